@@ -76,7 +76,8 @@ type Action struct {
 	AddForeignKey  *ForeignKey `json:"add_foreign_key,omitempty"` // alone
 	DropForeignKey string      `json:"drop_foreign_key,omitempty"`
 	// ValidateForeignKey names one that is NotValid.
-	ValidateForeignKey string `json:"validate_foreign_key,omitempty"`
+	ValidateForeignKey string       `json:"validate_foreign_key,omitempty"`
+	SetDeferral        *SetDeferral `json:"set_deferral,omitempty"`
 
 	// Of sequences:
 	SetOptions *sequence.Options `json:"set_options,omitempty"`
@@ -91,6 +92,13 @@ type SetIdentity struct {
 	New      *NewSequence `json:"new,omitempty"` // for a column that was none
 	// Sequence is that of New, or the one that goes: assigned.
 	Sequence ID `json:"sequence,omitempty"`
+}
+
+// SetDeferral says when the foreign key of that name is looked at.
+type SetDeferral struct {
+	Name       string `json:"name"`
+	Deferrable bool   `json:"deferrable,omitempty"`
+	Deferred   bool   `json:"deferred,omitempty"`
 }
 
 // Rename gives the column, index or constraint with that ID a new name.

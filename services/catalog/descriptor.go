@@ -178,6 +178,11 @@ type Index struct {
 	// comment of its own.
 	Constraint        bool   `json:"constraint,omitempty"`
 	ConstraintComment string `json:"constraint_comment,omitempty"`
+	// Deferrable and Deferred are as a ForeignKey's.
+	Deferrable bool `json:"deferrable,omitempty"`
+	Deferred   bool `json:"deferred,omitempty"`
+	// Referenced: foreign keys lead here, so that writers tell which keys go.
+	Referenced bool `json:"referenced,omitempty"`
 }
 
 // ConstraintID is the ID of the index's UNIQUE constraint, 0 if it has none.

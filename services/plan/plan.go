@@ -36,6 +36,7 @@ const (
 	KindDropIndex     Kind = 15
 	KindClaim         Kind = 16
 	KindDropKeys      Kind = 17
+	KindOwners        Kind = 18
 
 	KindKVGet    Kind = 32
 	KindKVPut    Kind = 33

@@ -101,6 +101,12 @@ var documentOps = map[plan.Kind]opForm{
 	}, func(w *tableForm) (*plan.DropIndex, error) {
 		return &plan.DropIndex{Collection: catalog.ID(w.Table), Index: catalog.ID(w.Index)}, nil
 	}),
+	plan.KindOwners: in(func(op *plan.Owners) ownersForm {
+		return ownersForm{Table: uint32(op.Table.ID), Version: op.Table.Version, Index: uint32(op.Index), Keys: packKeys(op.Keys)}
+	}, func(w *ownersForm) (*plan.Owners, error) {
+		var f fields
+		return &plan.Owners{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Index: catalog.ID(w.Index), Keys: f.keys(w.Keys)}, f.err
+	}),
 	plan.KindDropKeys: in(func(op *plan.DropKeys) tableForm { return tableForm{Table: uint32(op.Keys)} },
 		func(w *tableForm) (*plan.DropKeys, error) { return &plan.DropKeys{Keys: catalog.ID(w.Table)}, nil }),
 	plan.KindClaim: in(func(op *plan.Claim) claimForm {
@@ -119,6 +125,13 @@ var documentOps = map[plan.Kind]opForm{
 	}, func(w *tableForm) (*plan.Floor, error) {
 		return &plan.Floor{Collection: catalog.ID(w.Table), Version: w.Version}, nil
 	}),
+}
+
+type ownersForm struct {
+	Table   uint32
+	Version uint32
+	Index   uint32
+	Keys    []byte
 }
 
 type claimForm struct {

@@ -102,6 +102,7 @@ func samples() []sample {
 			{Index: 16401, VShard: 1, Key: []byte{0}, To: plan.OwnerOf(0, []byte{0})},
 		}})},
 		{"op-drop-keys", request(&plan.DropKeys{Keys: 16402})},
+		{"op-owners", request(&plan.Owners{Table: table, Index: 16400, Keys: keys})},
 		{"op-drop-index", request(&plan.DropIndex{Collection: 16390, Index: 16400})},
 		{"op-kv-get", request(&plan.KVGet{Table: table, Key: keys[0]})},
 		{"op-kv-put", request(&plan.KVPut{Table: table, Key: keys[1], Value: []byte("v"), NX: true, XX: true, TTL: 60_000})},
