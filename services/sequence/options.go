@@ -1,6 +1,9 @@
 package sequence
 
-import "nodedb.internal/services/value"
+import (
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
+)
 
 // Options are those of CREATE SEQUENCE, all of them decided.
 type Options struct {
@@ -36,4 +39,12 @@ func (o *Options) steps(v int64) uint64 {
 		return (uint64(v) - uint64(o.Min)) / -uint64(o.Increment)
 	}
 	return 0
+}
+
+// Exhausted is the error of a sequence that has no value left.
+func (o *Options) Exhausted(name string) error {
+	if o.Increment > 0 {
+		return dberr.New(dberr.SequenceLimitExceeded, "nextval: reached maximum value of sequence \"%s\" (%d)", name, o.Max)
+	}
+	return dberr.New(dberr.SequenceLimitExceeded, "nextval: reached minimum value of sequence \"%s\" (%d)", name, o.Min)
 }

@@ -3,6 +3,7 @@ package sequence
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 )
 
 // State is where a sequence stands. The zero State is that of a new sequence, which
@@ -53,6 +54,15 @@ func (s State) Draw(o *Options, count int64) (State, Range) {
 	s.Last, s.Called = first+more*o.Increment, true
 	s.Stamp++
 	return s, Range{First: first, Step: o.Increment, Count: more + 1, Epoch: s.Epoch, Stamp: s.Stamp}
+}
+
+// Behind returns how many values have to be drawn until none comes that was drawn at t.
+func (s State) Behind(o *Options, t State) int64 {
+	_, next := s.Draw(o, 1)
+	if !t.Called || next.Count == 0 || o.steps(next.First) < o.steps(t.Last) {
+		return 0
+	}
+	return int64(min(o.steps(next.First)-o.steps(t.Last), math.MaxInt64-1)) + 1
 }
 
 // GiveBack undoes what is left of the newest range. After any other change the rest is

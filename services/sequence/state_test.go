@@ -128,3 +128,18 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestBehind(t *testing.T) {
+	for _, step := range []int64{1, 3, -2} {
+		o := &Options{Start: 1, Increment: step, Min: -100, Max: 100}
+		for mine := range int64(4) {
+			for theirs := range int64(4) {
+				s, _ := State{}.Draw(o, mine)
+				other, _ := State{}.Draw(o, theirs)
+				if got, want := s.Behind(o, other), max(theirs-mine, 0); got != want {
+					t.Errorf("by %d, %d values against %d: got %d, want %d", step, mine, theirs, got, want)
+				}
+			}
+		}
+	}
+}

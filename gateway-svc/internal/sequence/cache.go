@@ -155,19 +155,12 @@ func (c *Cache) answered(q *Sequence, h *held, d *draw, sent time.Time, count in
 		if r.Count > 0 {
 			h.ahead = r
 		} else if count > 0 {
-			d.err = exhausted(q)
+			d.err = q.Exhausted(q.Name)
 		}
 	}
 	d.sent, h.draw = sent, nil
 	close(d.done)
 	return true
-}
-
-func exhausted(q *Sequence) error {
-	if q.Increment > 0 {
-		return dberr.New(dberr.SequenceLimitExceeded, "nextval: reached maximum value of sequence \"%s\" (%d)", q.Name, q.Max)
-	}
-	return dberr.New(dberr.SequenceLimitExceeded, "nextval: reached minimum value of sequence \"%s\" (%d)", q.Name, q.Min)
 }
 
 // Learn takes note of the epoch that setval, RESTART or ALTER SEQUENCE has begun. The
