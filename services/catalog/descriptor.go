@@ -119,6 +119,9 @@ type Column struct {
 	Identity Identity `json:"identity,omitempty"`
 	// New asks the catalog for a Sequence that the column will own. Stored columns have none.
 	New *NewSequence `json:"new,omitempty"`
+	// Fill asks for a value for each row that is there when the column is added. Stored columns
+	// have none.
+	Fill *Fill `json:"fill,omitempty"`
 	// Missing is what rows written before the column existed have in it: a
 	// constant, encoded by value.AppendTuple as column 1; nil is NULL.
 	Missing []byte `json:"missing,omitempty"`
@@ -134,6 +137,12 @@ type Column struct {
 type NewSequence struct {
 	Name    string           `json:"name,omitempty"`
 	Options sequence.Options `json:"options"`
+}
+
+// Fill is a volatile default as a session has it: what is stable in it is a constant.
+type Fill struct {
+	Bound    []byte `json:"bound"`               // as an Expr's
+	TimeZone string `json:"time_zone,omitempty"` // empty is UTC
 }
 
 // Identity says what becomes of values that are given for a generated key.
@@ -193,7 +202,11 @@ func (x *Index) ConstraintID() ID {
 	return 0
 }
 
-// Enforced reports whether writers have to keep the index's rows unique.
+// Claimed reports whether writers claim the keys that their rows gain. Those that rows lose
+// they give up in every state.
+func (x *Index) Claimed() bool { return x.Unique && (x.State == Backfilling || x.State == Public) }
+
+// Enforced reports whether the index's rows are unique, the old ones too.
 func (x *Index) Enforced() bool { return x.Unique && x.State == Public }
 
 // Readable reports whether a read at a timestamp, 0 for now, may use the index.

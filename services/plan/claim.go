@@ -53,6 +53,24 @@ func (o *Claim) About() About     { return About{Class: Writes, Table: o.Table} 
 func (o *Claim) Items() Items     { return &o.Keys }
 func (o *Claim) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
 
+// BackfillKeys claims, for a unique index that is being built, the keys that rows (To) had
+// at the timestamp At. A key that another row had then is a UniqueViolation.
+//
+// Whoever gains or loses a key meanwhile writes its claim. So a claim that is newer than At
+// is left as it is, and the answer has a row with the item's To (bytea): that one has to be
+// read again. The same goes for a key that is locked, unless it is the only one: to wait
+// while holding others could end in a deadlock.
+type BackfillKeys struct {
+	Table Table
+	Keys  OwnedKeys
+	At    uint64
+}
+
+func (*BackfillKeys) Kind() Kind         { return KindBackfillKeys }
+func (o *BackfillKeys) About() About     { return About{Class: Maintains, Table: o.Table} }
+func (o *BackfillKeys) Items() Items     { return &o.Keys }
+func (o *BackfillKeys) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
+
 // DropKeys removes all claims of a unique index in this shard: of one that is gone.
 type DropKeys struct{ Keys catalog.ID }
 

@@ -37,6 +37,7 @@ const (
 	KindClaim         Kind = 16
 	KindDropKeys      Kind = 17
 	KindOwners        Kind = 18
+	KindBackfillKeys  Kind = 19
 
 	KindKVGet    Kind = 32
 	KindKVPut    Kind = 33

@@ -110,15 +110,16 @@ var documentOps = map[plan.Kind]opForm{
 	plan.KindDropKeys: in(func(op *plan.DropKeys) tableForm { return tableForm{Table: uint32(op.Keys)} },
 		func(w *tableForm) (*plan.DropKeys, error) { return &plan.DropKeys{Keys: catalog.ID(w.Table)}, nil }),
 	plan.KindClaim: in(func(op *plan.Claim) claimForm {
-		return claimForm{Table: uint32(op.Table.ID), Version: op.Table.Version, Ask: op.Ask, Keys: pack(op.Keys, func(dst []byte, k plan.OwnedKey) []byte {
-			dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(k.Index)), uint64(k.VShard))
-			return appendBytes(appendBytes(appendBytes(dst, k.Key), k.From), k.To)
-		})}
+		return claimForm{Table: uint32(op.Table.ID), Version: op.Table.Version, Ask: op.Ask, Keys: packOwned(op.Keys)}
 	}, func(w *claimForm) (*plan.Claim, error) {
-		keys, err := unpack(w.Keys, 5, func(r *reader) plan.OwnedKey {
-			return plan.OwnedKey{Index: catalog.ID(r.upTo(1<<32 - 1)), VShard: r.vshard(), Key: r.bytes(), From: r.owner(), To: r.owner()}
-		})
+		keys, err := unpackOwned(w.Keys)
 		return &plan.Claim{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Ask: w.Ask, Keys: keys}, err
+	}),
+	plan.KindBackfillKeys: in(func(op *plan.BackfillKeys) backfillKeysForm {
+		return backfillKeysForm{Table: uint32(op.Table.ID), Version: op.Table.Version, At: op.At, Keys: packOwned(op.Keys)}
+	}, func(w *backfillKeysForm) (*plan.BackfillKeys, error) {
+		keys, err := unpackOwned(w.Keys)
+		return &plan.BackfillKeys{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, At: w.At, Keys: keys}, err
 	}),
 	plan.KindFloor: in(func(op *plan.Floor) tableForm {
 		return tableForm{Table: uint32(op.Collection), Version: op.Version}
@@ -139,6 +140,26 @@ type claimForm struct {
 	Version uint32
 	Keys    []byte
 	Ask     bool
+}
+
+type backfillKeysForm struct {
+	Table   uint32
+	Version uint32
+	Keys    []byte
+	At      uint64
+}
+
+func packOwned(keys plan.OwnedKeys) []byte {
+	return pack(keys, func(dst []byte, k plan.OwnedKey) []byte {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(k.Index)), uint64(k.VShard))
+		return appendBytes(appendBytes(appendBytes(dst, k.Key), k.From), k.To)
+	})
+}
+
+func unpackOwned(b []byte) (plan.OwnedKeys, error) {
+	return unpack(b, 5, func(r *reader) plan.OwnedKey {
+		return plan.OwnedKey{Index: catalog.ID(r.upTo(1<<32 - 1)), VShard: r.vshard(), Key: r.bytes(), From: r.owner(), To: r.owner()}
+	})
 }
 
 // owner reads the name of a row, nil being none.

@@ -97,6 +97,9 @@ func samples() []sample {
 		{"op-truncate", request(&plan.Truncate{Table: table})},
 		{"op-estimate-count", request(&plan.EstimateCount{Table: table})},
 		{"op-backfill-index", request(&plan.BackfillIndex{Table: table, Index: 16400, After: []byte("k"), Rows: 512})},
+		{"op-backfill-keys", request(&plan.BackfillKeys{Table: table, At: 1 << 40, Keys: plan.OwnedKeys{
+			{Index: 16400, VShard: 9, Key: []byte("k"), To: plan.OwnerOf(1023, []byte("b"))},
+		}})},
 		{"op-claim", request(&plan.Claim{Table: table, Ask: true, Keys: plan.OwnedKeys{
 			{Index: 16400, VShard: 9, Key: []byte("k"), From: plan.OwnerOf(3, []byte("a")), To: plan.OwnerOf(1023, []byte("b"))},
 			{Index: 16401, VShard: 1, Key: []byte{0}, To: plan.OwnerOf(0, []byte{0})},

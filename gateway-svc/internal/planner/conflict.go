@@ -150,7 +150,7 @@ func (b *binder) arbiters(n *physical.Insert, oc *sql.OnConflict, c *catalog.Col
 	}
 	for i := range c.Indexes {
 		ix := &c.Indexes[i]
-		if !ix.Enforced() {
+		if !ix.Enforced() && !(all && ix.Claimed()) { // one that is being built refuses rows already
 			continue
 		}
 		fits := all

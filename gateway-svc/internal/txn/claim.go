@@ -112,6 +112,9 @@ func netted(keys plan.OwnedKeys) plan.OwnedKeys {
 		switch o := &out[last]; {
 		case len(k.To) == 0 && bytes.Equal(k.From, o.To): // gained and lost
 			o.To = nil
+		case len(k.To) == 0 && len(o.From) > 0: // two rows had it, in an index that is being built
+			*o, k = k, *o
+			out = append(out, k)
 		case len(k.To) == 0: // lost by its first owner
 			o.From = k.From
 		case len(o.To) == 0:

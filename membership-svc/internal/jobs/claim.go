@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"nodedb.internal/membership-svc/internal/schema"
@@ -14,8 +15,8 @@ import (
 	"nodedb.internal/services/value"
 )
 
-// claimKeys claims the keys that the rows of a table have in a unique index. Nobody
-// writes to the table meanwhile; what was claimed before a crash is claimed again.
+// claimKeys claims the keys that the old rows of a table have in a unique index, while
+// writers claim those of theirs (decision 47). What was claimed before a crash is found so.
 func (e *Engine) claimKeys(ctx context.Context, w *schema.ClaimKeys) error {
 	c, err := e.collection(w.Collection)
 	if err != nil {
@@ -31,106 +32,122 @@ func (e *Engine) claimKeys(ctx context.Context, w *schema.ClaimKeys) error {
 	return nil
 }
 
+// claimer claims the keys of one index.
+type claimer struct {
+	e     *Engine
+	table *catalog.Collection
+	index *index.Index
+	rows  wholeRows
+}
+
 func (e *Engine) claimIndex(ctx context.Context, c *catalog.Collection, d *catalog.Index) error {
 	x, err := index.New(c, d)
 	if err != nil {
 		return err
 	}
-	src := plan.Source{Table: table(c), Limit: rowsAtOnce}
-	if c.HiddenKey {
-		src.Columns, src.Types = []uint32{catalog.RowID}, []value.Type{value.Of(value.Int8)}
-	}
-	first := len(src.Columns) // of the collection's own columns
-	var key []int             // where those of the primary key are
-	for i := range c.Columns {
-		src.Columns, src.Types = append(src.Columns, c.Columns[i].ID), append(src.Types, c.Columns[i].Type)
-	}
-	for _, id := range c.PrimaryKey {
-		for at, have := range src.Columns {
-			if have == id {
-				key = append(key, at)
-			}
-		}
-	}
-	ts, err := e.deps.Timestamp(ctx, 0)
-	if err != nil {
-		return err
-	}
-	return e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
-		var row index.Row
-		ec := &expr.Ctx{Context: ctx}
-		for span := (plan.Span{}); ; {
-			var keys plan.OwnedKeys
-			var last []byte
-			rows := 0
-			err := e.execute(ctx, sh, &plan.RangeScan{Source: src, Span: span}, ts, func() { keys, last, rows = nil, nil, 0 }, func(b *value.Batch) error {
-				vals, of := []value.Value(nil), make([]value.Value, len(key))
-				for i := range b.Len() {
-					vals = b.Row(vals[:0], i)
-					for k, at := range key {
-						of[k] = vals[at]
-					}
-					last = c.AppendKey(nil, of)
-					row.Set(vals[first:], c.VShardOf(of), last)
-					vshard, k, ok, err := x.Claim(ec, &row)
-					if err != nil {
-						return err
-					}
-					if ok {
-						keys = append(keys, plan.OwnedKey{Index: d.ID, VShard: vshard, Key: k, To: plan.OwnerOf(c.VShardOf(of), last)})
-					}
-				}
-				rows += b.Len()
-				return nil
-			})
-			if err == nil {
-				err = e.claimAt(ctx, c, keys)
-			}
-			if err != nil || rows < rowsAtOnce {
-				return err
-			}
-			span.Lower = append(last, 0)
-			if _, err := e.deps.Timestamp(ctx, ts); err != nil { // ts is still read at
-				return err
-			}
-		}
-	})
+	return e.eachShard(ctx, (&claimer{e: e, table: c, index: x, rows: rowsOf(c)}).shard)
 }
 
-// claimAt sends keys to the shards that they belong to.
-func (e *Engine) claimAt(ctx context.Context, c *catalog.Collection, keys plan.OwnedKeys) error {
+// shard goes through one shard's rows, each portion at a timestamp of its own.
+func (c *claimer) shard(ctx context.Context, sh catalog.Shard) error {
+	for span := (plan.Span{}); ; {
+		p, err := c.read(ctx, sh, &plan.RangeScan{Source: c.rows.Source, Span: span})
+		if err != nil {
+			return err
+		}
+		again, err := c.claim(ctx, p)
+		for _, row := range again {
+			if err == nil {
+				err = c.row(ctx, sh, row)
+			}
+		}
+		if err != nil || p.rows < rowsAtOnce {
+			return err
+		}
+		span.Lower = append(p.last, 0)
+	}
+}
+
+// row claims the key of a row, once no writer comes between reading and claiming it.
+func (c *claimer) row(ctx context.Context, sh catalog.Shard, row plan.Owner) error {
 	for {
-		snap := e.deps.Group.State().Catalog
-		byShard := map[uint32]plan.OwnedKeys{}
-		for _, k := range keys {
-			d := snap.ShardOf(k.VShard)
-			if d == nil {
-				return dberr.New(dberr.NoLeader, "no shard owns vshard %d", k.VShard)
-			}
-			byShard[d.ID] = append(byShard[d.ID], k)
+		p, err := c.read(ctx, sh, &plan.PointGet{Source: c.rows.Source, Keys: []plan.Key{row.Row()}})
+		if err != nil {
+			return err
 		}
-		var left plan.OwnedKeys
-		for _, sh := range snap.Shards() {
-			for all := byShard[sh.ID]; len(all) > 0; {
-				n := min(len(all), insertRows)
-				err := e.execute(ctx, sh, &plan.Claim{Table: table(c), Keys: all[:n]}, 0, nil, nil)
-				if errors.Is(err, dberr.ShardMoved) {
-					left = append(left, all...)
-					break
-				}
-				if dberr.CodeOf(err) == dberr.UniqueViolation {
-					return duplicates(err)
-				}
-				if err != nil {
-					return err
-				}
-				all = all[n:]
-			}
-		}
-		if keys = left; len(keys) == 0 {
-			return nil
+		if again, err := c.claim(ctx, p); err != nil || len(again) == 0 {
+			return err
 		}
 	}
+}
+
+// portion is the keys that some rows had at a timestamp.
+type portion struct {
+	at   uint64
+	keys plan.OwnedKeys
+	rows int    // those without a key too
+	last []byte // primary key
+}
+
+// read returns the keys that the rows of op have now.
+func (c *claimer) read(ctx context.Context, sh catalog.Shard, op plan.Op) (p portion, err error) {
+	ts, err := c.e.deps.Timestamp(ctx, 0)
+	if err != nil {
+		return p, err
+	}
+	var row index.Row
+	var vals []value.Value
+	ec := &expr.Ctx{Context: ctx}
+	err = c.e.execute(ctx, sh, op, ts, func() { p = portion{at: ts} }, func(b *value.Batch) error {
+		for i := range b.Len() {
+			vals = b.Row(vals[:0], i)
+			pk := c.rows.key(vals)
+			p.rows, p.last = p.rows+1, pk.Key
+			row.Set(vals[c.rows.first:], pk.VShard, pk.Key)
+			vshard, k, ok, err := c.index.Claim(ec, &row)
+			if err != nil {
+				return err
+			}
+			if ok {
+				p.keys = append(p.keys, plan.OwnedKey{Index: c.index.Desc.ID, VShard: vshard, Key: k, To: plan.OwnerOf(pk.VShard, pk.Key)})
+			}
+		}
+		return nil
+	})
+	return p, err
+}
+
+// claim sends keys to the shards that they belong to, and returns the rows that have to be
+// read again.
+func (c *claimer) claim(ctx context.Context, p portion) (again []plan.Owner, err error) {
+	keys := p.keys
+	slices.SortFunc(keys, func(a, b plan.OwnedKey) int { return int(a.VShard) - int(b.VShard) })
+	for len(keys) > 0 {
+		sh := c.e.deps.Group.State().Catalog.ShardOf(keys[0].VShard)
+		if sh == nil {
+			return nil, dberr.New(dberr.NoLeader, "no shard owns vshard %d", keys[0].VShard)
+		}
+		n := 0
+		for size := 0; n < min(len(keys), insertRows) && size < insertBytes && keys[n].VShard <= sh.Last; n++ {
+			size += len(keys[n].Key) + len(keys[n].To)
+		}
+		op, before := &plan.BackfillKeys{Table: table(c.table), Keys: keys[:n], At: p.at}, len(again)
+		err := c.e.execute(ctx, *sh, op, 0, func() { again = again[:before] }, func(b *value.Batch) error {
+			for i := range b.Len() {
+				again = append(again, plan.Owner(b.Cols[0].At(i).Str()))
+			}
+			return nil
+		})
+		switch {
+		case err == nil:
+			keys = keys[n:]
+		case errors.Is(err, dberr.UniqueViolation):
+			return nil, duplicates(err)
+		case !errors.Is(err, dberr.ShardMoved): // else to those that it was split into
+			return nil, err
+		}
+	}
+	return again, nil
 }
 
 // duplicates is the error of rows that stand in the way of a unique index.

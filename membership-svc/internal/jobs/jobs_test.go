@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
@@ -342,7 +343,7 @@ func TestWhatIsReadInPiecesIsKept(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			c, pieces := w.table("t"), 0
+			c, pieces, clock := w.table("t"), 0, uint64(0)
 			w.refuse = func(op plan.Op) error {
 				scan, ok := op.(*plan.RangeScan)
 				if !ok {
@@ -358,7 +359,9 @@ func TestWhatIsReadInPiecesIsKept(t *testing.T) {
 				}
 				w.shards[1].rows[c.ID] = rows
 				if len(scan.Span.Lower) > 0 {
-					if pieces++; w.kept < pieces {
+					fresh := name == "create unique index" && w.clock > clock // it has one for each
+					clock = w.clock
+					if pieces++; w.kept < pieces && !fresh {
 						t.Errorf("piece %d is read at a timestamp that was reported %d times", pieces+1, w.kept)
 					}
 				}
@@ -587,15 +590,15 @@ func TestADeposedMemberDoesNotSpoilTheCopy(t *testing.T) {
 }
 
 // A member that builds a unique index stops, another one is elected and builds it; then
-// the first goes on. It claims no key once others write to the table again.
-func TestADeposedMemberClaimsNothing(t *testing.T) {
+// the first goes on. What shards make of its keys, test/schemachange shows.
+func TestADeposedMemberDoesNotSpoilTheIndex(t *testing.T) {
 	w := newWorld(t, 3)
 	defer func() { w.fsm.Close() }()
 	w.withTable()
 	before := w.table("t")
 	d := &deposed{
 		world: w, stopped: make(chan struct{}), goesOn: make(chan struct{}),
-		stopsAt: func(op plan.Op) bool { _, ok := op.(*plan.Claim); return ok },
+		stopsAt: func(op plan.Op) bool { _, ok := op.(*plan.BackfillKeys); return ok },
 	}
 	d.believer = w.member(d, d, d.timestamp)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -612,7 +615,7 @@ func TestADeposedMemberClaimsNothing(t *testing.T) {
 	<-d.stopped
 	var open sync.Once
 	next := w.member(w, watched{w, func(op plan.Op) {
-		if _, ok := op.(*plan.Floor); ok && !w.table("t").Closed {
+		if _, ok := op.(*plan.Floor); ok && w.table("t").Indexes[1].Enforced() {
 			open.Do(func() {
 				close(d.goesOn)
 				<-gone
@@ -625,6 +628,43 @@ func TestADeposedMemberClaimsNothing(t *testing.T) {
 	}
 	if err := w.sound(); err != nil {
 		t.Error(err)
+	}
+}
+
+// Earlier versions closed a table for a unique index, in three steps and two back. A job of
+// theirs ends from each of them, and the table is open.
+func TestUniqueIndexesThatAnEarlierVersionBegan(t *testing.T) {
+	for name, x := range map[string]struct {
+		step  int
+		state catalog.State
+	}{
+		"closed": {1, catalog.Backfilling}, "claimed": {2, catalog.Backfilling}, "public": {3, catalog.Public},
+		"gone": {1, ""}, "remove the entries": {2, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 3)
+			defer func() { w.fsm.Close() }()
+			w.withTable()
+			before := w.table("t")
+			j := &metagroup.Job{ID: 99, Collection: before.ID, Before: before, Step: x.step, Change: *storyNamed("create unique index").change(before)}
+			ix := &j.Change.CreateIndex.Index
+			ix.ID, ix.Keys, ix.Name, ix.State = 20000, 20001, "u", x.state
+			now := *before
+			now.Version, now.Closed = now.Version+1, x.state == catalog.Backfilling
+			if x.state == "" {
+				j.Undo, j.UndoFrom = true, 1
+			} else {
+				now.Indexes = []catalog.Index{before.Indexes[0], *ix}
+			}
+			w.agree(&metagroup.Entry{Expect: w.fsm.State().Revision, Records: []metagroup.Record{catalog.Collections.Put(&now), metagroup.Jobs.Put(j)}})
+			w.live(func(context.Context, *Engine) {})
+			if got := w.table("t"); got.Closed || (got.Index(ix.ID) == nil) != j.Undo {
+				t.Errorf("got %+v", got)
+			}
+			if err := w.sound(); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
 

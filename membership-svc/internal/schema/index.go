@@ -47,45 +47,19 @@ func setIndex(n *catalog.Collection, index catalog.Index, state catalog.State) {
 	}
 }
 
+// createIndexSteps go beside writers. A job that an earlier version began may have closed the
+// table: from whichever step it goes on, the end opens it, as does the way back.
 func createIndexSteps(j *metagroup.Job) []Step {
 	id, ix := j.Collection, j.Change.CreateIndex.Index
 	floor := []catalog.ID{id}
+	fill := []Work{&Backfill{id, ix.ID}}
 	if ix.Unique {
-		return uniqueIndexSteps(id, ix)
+		fill = append(fill, &ClaimKeys{id, ix.ID})
 	}
 	return []Step{
 		{Name: "delete_only", Publish: withIndex(id, ix, catalog.DeleteOnly), Floor: floor},
 		{Name: "write_only", Publish: withIndex(id, ix, catalog.WriteOnly), Floor: floor},
-		{
-			Name: "backfilling", Publish: withIndex(id, ix, catalog.Backfilling), Floor: floor,
-			Work: []Work{&Backfill{id, ix.ID}},
-		},
-		{
-			Name: "public", Floor: floor, Complete: true, Final: true,
-			PublishAt: func(s *metagroup.State, ts uint64) []metagroup.Record {
-				return publish(id, func(n *catalog.Collection) {
-					setIndex(n, ix, catalog.Public)
-					n.Index(ix.ID).Since = ts
-				})(s)
-			},
-		},
-	}
-}
-
-// uniqueIndexSteps close the table for writers while the keys of its rows are compared, as
-// PostgreSQL's lock does. Reads go on.
-func uniqueIndexSteps(id catalog.ID, ix catalog.Index) []Step {
-	floor := []catalog.ID{id}
-	return []Step{
-		{
-			Name: "closed", Floor: floor, Work: []Work{&Backfill{id, ix.ID}, &ClaimKeys{id, ix.ID}},
-			Publish: publish(id, func(n *catalog.Collection) {
-				setIndex(n, ix, catalog.Backfilling)
-				n.Closed = true
-			}),
-		},
-		// A member that slept while another one led claims no keys from here on.
-		{Name: "claimed", Floor: floor, Publish: publish(id, func(*catalog.Collection) {})},
+		{Name: "backfilling", Publish: withIndex(id, ix, catalog.Backfilling), Floor: floor, Work: fill},
 		{
 			Name: "public", Floor: floor, Complete: true, Final: true,
 			PublishAt: func(s *metagroup.State, ts uint64) []metagroup.Record {
@@ -108,15 +82,12 @@ func undoCreateIndex(j *metagroup.Job) []Step {
 			n.Closed = false
 		})},
 	}
-	if ix.Unique {
-		return append(steps, Step{Name: "remove the entries", Publish: nothing, Work: []Work{&RemoveEntries{id, ix.ID, ix.Keys}}, Final: true})
-	}
-	if j.UndoFrom > 1 {
+	if j.UndoFrom > 1 || ix.Unique {
 		steps = append([]Step{
 			{Name: "delete_only", Publish: withIndex(id, ix, catalog.DeleteOnly), Floor: floor, Final: true},
 		}, steps...)
 		steps = append(steps, Step{
-			Name: "remove the entries", Publish: nothing, Work: []Work{&RemoveEntries{id, ix.ID, 0}}, Final: true,
+			Name: "remove the entries", Publish: nothing, Work: []Work{&RemoveEntries{id, ix.ID, ix.Keys}}, Final: true,
 		})
 	}
 	return steps

@@ -79,11 +79,13 @@ func rewriteSteps(j *metagroup.Job) []Step {
 	id, target := j.Collection, j.Target
 	steps := []Step{{
 		Name: "copying", Publish: publish(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
-		Floor: []catalog.ID{id}, Work: []Work{&CopyRows{id, target}, &ClaimKeys{target, 0}},
+		Floor: []catalog.ID{id}, Work: []Work{&CopyRows{id, target}},
 	}}
 	if slices.ContainsFunc(j.Before.Indexes, func(x catalog.Index) bool { return x.Unique }) {
-		// Claims that are still on their way come too late from here on.
-		steps = append(steps, Step{Name: "claimed", Floor: []catalog.ID{target}, Publish: publish(target, func(*catalog.Collection) {})})
+		// A step of its own: rows that have claims are not copied anew, with other keys maybe.
+		steps = append(steps, Step{Name: "claiming", Publish: publish(target, func(*catalog.Collection) {}),
+			Floor: []catalog.ID{target}, Work: []Work{&ClaimKeys{target, 0}},
+		})
 	}
 	steps = append(steps, Step{
 		Name: "replace", PublishAt: replace(id, target), Floor: []catalog.ID{id, target}, Complete: true, Final: true,

@@ -242,6 +242,9 @@ func (e *eval) Snapshot() uint64 {
 	return e.tx.snapshot
 }
 
+// Horizon returns the shard's.
+func (e *eval) Horizon() uint64 { return e.s.horizon }
+
 // close frees what was opened.
 func (e *eval) close() error {
 	for _, l := range e.found {

@@ -64,6 +64,8 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		return s.setSequence(ctx, req, op, sink)
 	case *plan.EstimateCount:
 		return s.estimate(ctx, req, op, sink)
+	case *plan.BackfillKeys:
+		return s.write(ctx, req, sink)
 	case *plan.BackfillIndex:
 		return s.backfill(ctx, req, op, sink)
 	case *plan.Prepare:

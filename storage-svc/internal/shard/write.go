@@ -25,8 +25,8 @@ func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	if err != nil {
 		return nil, err
 	}
-	if _, claims := req.Op.(*plan.Claim); t.Desc.Closed && about.Class != plan.Locks && !claims {
-		return nil, dberr.New(dberr.SchemaChanged, "a unique index or a foreign key of table %q is being added", t.Desc.Name)
+	if _, claims := req.Op.(*plan.Claim); t.Desc.Closed && about.Class != plan.Locks && about.Class != plan.Maintains && !claims {
+		return nil, dberr.New(dberr.SchemaChanged, "a constraint of table %q is being added", t.Desc.Name)
 	}
 	c := env(ctx, req)
 	w, err := document.NewWriter(t, req.Op, s.id, c, req.Now)

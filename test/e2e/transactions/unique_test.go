@@ -26,7 +26,7 @@ func TestRowsOfUniqueTablesStayWithALimit(t *testing.T) {
 // each other without end.
 func TestBlocksBesideChangesThatCloseTheirTable(t *testing.T) {
 	db := start(t)
-	for _, change := range []string{"CREATE UNIQUE INDEX ON t (v)", "ALTER TABLE t ADD PRIMARY KEY (id)", "TRUNCATE t"} {
+	for _, change := range []string{"ALTER TABLE t ADD PRIMARY KEY (id)", "TRUNCATE t"} {
 		t.Run(change, func(t *testing.T) {
 			a, b := connect(t, db), connect(t, db)
 			exec(t, a, "CREATE TABLE t (id int, v int)")

@@ -33,7 +33,7 @@ func (w *Writer) owned(x *index.Index, before, after bool, pk []byte, vshard uin
 			return err
 		}
 	}
-	if after && x.Desc.Enforced() {
+	if after && x.Desc.Claimed() {
 		if to.VShard, to.Key, has, err = x.Claim(w.ctx, &w.after); err != nil {
 			return err
 		}
@@ -81,9 +81,14 @@ func (w *Writer) claim(tx Tx, op *plan.Claim, k *plan.OwnedKey) error {
 	if v.Exists() {
 		owner = v.Payload()
 	}
+	// While old rows have keys without a claim, whoever gives one up leaves a version: by that
+	// backfillKey knows that what it has read is so no more.
+	tells := x.Desc.State == catalog.Backfilling
 	// Who asks is about to insert the row: if that has the key already, it is there.
 	if owner != nil && !bytes.Equal(owner, k.From) && (op.Ask || !bytes.Equal(owner, k.To)) {
 		switch { // who waited for the lock did not have it before
+		case len(k.To) == 0 && tells:
+			tx.Put(prefix, bytes.Clone(v.Value))
 		case len(k.To) == 0: // somebody else's: there is nothing to give up
 			tx.Unlock(prefix, true)
 		case op.Ask:
@@ -100,8 +105,37 @@ func (w *Writer) claim(tx Tx, op *plan.Claim, k *plan.OwnedKey) error {
 	switch {
 	case len(k.To) > 0:
 		tx.Put(prefix, mvcc.AppendValue(nil, k.VShard, k.To))
-	case owner != nil:
+	case owner != nil || tells:
 		tx.Put(prefix, mvcc.AppendTombstone(nil, k.VShard))
+	}
+	return nil
+}
+
+// backfillKey claims a key that an old row had at op.At, or answers that the row has to be
+// read again.
+func (w *Writer) backfillKey(tx Tx, op *plan.BackfillKeys, k *plan.OwnedKey) error {
+	x := w.table.index(k.Index)
+	if x == nil || !x.Desc.Claimed() {
+		return dberr.New(dberr.SchemaChanged, "unique index %d is gone", k.Index)
+	}
+	prefix := mvcc.AppendRow(make([]byte, 0, 12+len(k.Key)), w.shard, x.Desc.Keys, k.Key)
+	if err := tx.Lock(prefix, plan.ForUpdate); err != nil {
+		if len(op.Keys) == 1 {
+			return err
+		}
+		w.answer(value.NewString(value.Bytea, string(k.To)))
+		return nil
+	}
+	switch v, err := tx.Get(prefix); {
+	case err != nil:
+		return err
+	case v.Exists() && bytes.Equal(v.Payload(), k.To):
+	case v.TS > op.At && !v.Own, op.At < tx.Horizon():
+		w.answer(value.NewString(value.Bytea, string(k.To)))
+	case v.Exists():
+		return w.taken(x, k.Key)
+	default:
+		tx.Put(prefix, mvcc.AppendValue(nil, k.VShard, k.To))
 	}
 	return nil
 }

@@ -38,6 +38,8 @@ type Tx interface {
 	Wrote(prefix []byte) bool
 	// Snapshot is REPEATABLE READ's timestamp; 0 at other levels.
 	Snapshot() uint64
+	// Horizon is the timestamp up to which tombstones may have been removed.
+	Horizon() uint64
 }
 
 // Writer evaluates one write operation, target by target: its rows or keys, or
@@ -219,7 +221,10 @@ func (w *Writer) Targets() int {
 	if w.single {
 		return 1
 	}
-	if op, ok := w.op.(*plan.Claim); ok {
+	switch op := w.op.(type) {
+	case *plan.Claim:
+		return len(op.Keys)
+	case *plan.BackfillKeys:
 		return len(op.Keys)
 	}
 	if w.write != nil {
@@ -236,8 +241,11 @@ func (w *Writer) Do(tx Tx, i int) error {
 	if w.single {
 		return w.one(tx)
 	}
-	if op, ok := w.op.(*plan.Claim); ok {
+	switch op := w.op.(type) {
+	case *plan.Claim:
 		return w.claim(tx, op, &op.Keys[i])
+	case *plan.BackfillKeys:
+		return w.backfillKey(tx, op, &op.Keys[i])
 	}
 	if w.write != nil {
 		return w.insert(tx, &w.write.Rows[i])

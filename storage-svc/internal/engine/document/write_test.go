@@ -19,6 +19,7 @@ type memory struct {
 	wrote    map[string]bool
 	ts       uint64 // of what is there
 	snapshot uint64
+	horizon  uint64
 }
 
 func newMemory() *memory { return &memory{vals: map[string][]byte{}, wrote: map[string]bool{}} }
@@ -29,6 +30,7 @@ func (m *memory) Wrote(prefix []byte) bool                              { return
 func (m *memory) Committed([]byte) (v mvcc.Version, ok bool, err error) { return v, false, nil }
 func (m *memory) Settled([]byte) (v mvcc.Version, ok bool, err error)   { return v, false, nil }
 func (m *memory) Snapshot() uint64                                      { return m.snapshot }
+func (m *memory) Horizon() uint64                                       { return m.horizon }
 
 func (m *memory) Get(prefix []byte) (mvcc.Version, error) {
 	return mvcc.Version{TS: m.ts, Value: m.vals[string(prefix)]}, nil
