@@ -86,6 +86,16 @@ func (h *history) decide(m *Model, id int) {
 	}
 }
 
+// waits checks a transaction that begins to wait for a lock. Readers wait for what is
+// prepared, where no deadlock is looked for: the holder may be one of them.
+func (m *Model) waits(id int) {
+	for _, g := range m.groups {
+		if l := g.lead(); l != nil && l.shard.prepared[id] != nil {
+			m.violate("%d waits for a lock, and is prepared at shard %d", id, g.id)
+		}
+	}
+}
+
 // add notes what a client knows.
 func (h *history) add(m *Model, o *op) {
 	h.ops = append(h.ops, o)

@@ -185,6 +185,9 @@ func (m *Model) choose(o *op, lengths map[string]int) func(q *proc, g *gateway, 
 		return m.auto(expect)
 	case wideAppend:
 		o.kind, o.keys = "wide append", m.someKeys(2+m.rng.IntN(2))
+		if m.chance(200) { // rows, and a claim that may be refused
+			return m.auto(lengths[o.keys[len(o.keys)-1]])
+		}
 		return m.auto(-1)
 	case keyedAppend:
 		o.kind, o.keys = "keyed append", m.someKeys(1+m.rng.IntN(2))

@@ -28,13 +28,16 @@ func (s *shard) preparedInOrder() []*prepared {
 }
 
 // commit is Shard.commit and tryCommit: everything in one entry.
-func (s *shard) commit(p *proc, tx *txn, epoch uint64, k key, id int) (*reply, error) {
+func (s *shard) commit(p *proc, tx *txn, epoch uint64, others []int, k key, id int) (*reply, error) {
 	for {
 		fresh, err := s.fetch(p)
 		if err != nil {
 			return nil, err
 		}
-		r, cmd, wrote, again, err := s.tryCommit(tx, epoch, k, id, fresh)
+		if len(others) > 0 && s.m.broken == CommitWithoutFetch {
+			s.issued, fresh = max(s.issued, fresh), s.issued
+		}
+		r, cmd, wrote, again, err := s.tryCommit(tx, epoch, others, k, id, fresh)
 		if again {
 			continue
 		}
@@ -48,7 +51,7 @@ func (s *shard) commit(p *proc, tx *txn, epoch uint64, k key, id int) (*reply, e
 	}
 }
 
-func (s *shard) tryCommit(tx *txn, epoch uint64, k key, id int, fresh uint64) (r *reply, cmd *signal, wrote, again bool, err error) {
+func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fresh uint64) (r *reply, cmd *signal, wrote, again bool, err error) {
 	if err := s.check(epoch); err != nil {
 		return nil, nil, false, false, err
 	}
@@ -66,12 +69,12 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, k key, id int, fresh uint64) (r
 	if !ok {
 		return nil, nil, false, true, nil
 	}
-	if err := s.admit(k); err != nil {
+	if err := s.admit(k); err != nil && (len(others) == 0 || s.m.broken != CommitIgnoresKey) {
 		s.drop(tx)
 		return nil, nil, false, false, err
 	}
 	r = &reply{id: id}
-	if len(tx.order) == 0 && tx.area == nil {
+	if len(tx.order) == 0 && tx.area == nil && (len(others) == 0 || s.m.broken == LockingAnchorUnrecorded) {
 		s.maxRead = max(s.maxRead, fresh)
 		s.drop(tx)
 		return r, s.settled(tx.dep), false, false, nil
@@ -87,8 +90,15 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, k key, id int, fresh uint64) (r
 	}
 	s.stamp(e, ts)
 	r.commit = ts
+	if len(others) > 0 {
+		s.m.trace("shard %d: decides %d: %d", s.r.g.id, id, ts)
+		s.m.moment(s.r.g, onDecide)
+	}
+	if s.m.broken == RecordWithoutParticipants {
+		others = nil
+	}
 	if !tx.implicit {
-		s.setRecord(e, tx.id, ts, nil)
+		s.setRecord(e, tx.id, ts, others)
 	}
 	s.remember(e, k, ts, id)
 	s.drop(tx)
@@ -98,7 +108,7 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, k key, id int, fresh uint64) (r
 }
 
 // commitOp is Shard.commitOp and findCommit.
-func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, k key) (*reply, error) {
+func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, others []int, k key) (*reply, error) {
 	if err := s.check(epoch); err != nil {
 		return nil, err
 	}
@@ -115,7 +125,7 @@ func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, k key) (*rep
 		}
 		return nil, errNotWhole
 	}
-	r, err := s.commit(p, tx, epoch, k, id)
+	r, err := s.commit(p, tx, epoch, others, k, id)
 	if err != nil && err != errUnknown {
 		s.drop(tx)
 	}
@@ -191,9 +201,7 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 	}
 	e.then = append(e.then, func() { pr.applied = true })
 	s.m.trace("shard %d: prepares %d, minCommit %d", s.r.g.id, id, minCommit)
-	if anchor == s.r.g.id {
-		s.m.moment(s.r.g, onPrepare)
-	}
+	s.m.moment(s.m.groups[s.m.rng.IntN(shardCount)], onPrepare)
 	cmd = &signal{}
 	s.submit(e, cmd)
 	return &reply{minCommit: minCommit}, cmd, false, nil
@@ -202,9 +210,6 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 // setRecord is Shard.setRecord.
 func (s *shard) setRecord(e *entry, id int, commit uint64, participants []int) {
 	at := max(commit, s.maxRead, s.issued)
-	if s.m.broken == RecordWithoutAge {
-		at = commit
-	}
 	s.set(e, recordKey(id), 0, &record{commit: commit, at: at, participants: participants})
 	e.then = append(e.then, func() {
 		if w := s.waiting[id]; w != nil {
@@ -216,46 +221,28 @@ func (s *shard) setRecord(e *entry, id int, commit uint64, participants []int) {
 	})
 }
 
-// decide is Shard.decide and tryDecide. The first outcome wins. An abort brings
-// no timestamp: it fetches one, so that its record is as young as it is.
-func (s *shard) decide(p *proc, epoch uint64, id int, commit uint64, participants []int, k key) (*reply, error) {
-	if commit == 0 && s.m.broken != RecordWithoutAge {
-		fresh, err := s.fetch(p)
-		if err != nil {
-			return nil, err
-		}
-		s.issued = max(s.issued, fresh)
+// decide is Shard.decide and tryDecide of an abort. The first outcome wins. It fetches a
+// timestamp, so that its record is as young as it is.
+func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
+	fresh, err := s.fetch(p)
+	if err != nil {
+		return nil, err
 	}
+	s.issued = max(s.issued, fresh)
 	if err := s.check(epoch); err != nil {
 		return nil, err
 	}
 	if rec, dep := s.record(id); rec != nil && s.m.broken != LastOutcomeWins {
 		return &reply{commit: rec.commit, aborted: rec.commit == 0, id: id}, p.waitFor(s.settled(dep), true)
 	}
-	r := &reply{commit: commit, aborted: commit == 0, id: id}
-	pr := s.prepared[id]
-	if commit != 0 && s.m.broken != DecideIgnoresKey && s.admit(k) != nil {
-		r, commit = &reply{aborted: true, id: id}, 0
-	}
-	if commit != 0 {
-		if pr != nil && commit < pr.minCommit {
-			s.m.violate("transaction %d commits at %d, and was promised to commit from %d on", id, commit, pr.minCommit)
-			return nil, errInternal
-		}
-	}
+	r := &reply{aborted: true, id: id}
 	e := s.open()
-	if commit != 0 {
-		s.stamp(e, commit)
-		s.remember(e, k, commit, id)
+	if s.m.broken != AbortNotRecorded {
+		s.setRecord(e, id, 0, nil)
 	}
-	if commit != 0 || s.m.broken != AbortNotRecorded {
-		s.setRecord(e, id, commit, participants)
-	}
-	s.m.trace("shard %d: decides %d: %d", s.r.g.id, id, commit)
+	s.m.trace("shard %d: aborts %d", s.r.g.id, id)
 	s.m.moment(s.r.g, onDecide)
-	if pr != nil {
-		s.end(e, pr, commit)
-	} else if tx := s.txns[id]; tx != nil {
+	if tx := s.txns[id]; tx != nil {
 		tx.lost = true
 		s.drop(tx)
 	}
@@ -274,6 +261,9 @@ func (s *shard) end(e *entry, pr *prepared, commit uint64) {
 	}
 	pr.known, pr.commit = true, commit
 	if commit != 0 {
+		if commit < pr.minCommit {
+			s.m.violate("transaction %d commits at %d, and was promised to commit from %d on", pr.id, commit, pr.minCommit)
+		}
 		if s.m.broken != LearnedNotRead {
 			s.stamp(e, commit)
 		} else if e.minTS == 0 || commit < e.minTS {

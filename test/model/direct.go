@@ -4,7 +4,7 @@ package model
 const (
 	onProposal  = iota // an entry is in the leader's log, and nowhere else
 	onStored           // a follower has an entry, and its leader does not know it
-	onPrepare          // an anchor has prepared
+	onPrepare          // a participant has prepared
 	onDecide           // the anchor decides
 	onDenial           // somebody is told that a statement will not be carried out
 	onStatement        // a transaction has an overlay and locks

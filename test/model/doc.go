@@ -24,16 +24,17 @@
 //	             propose, endRun, complete, eval.newest, lockTable
 //	orphan.go    answerOrphan, settleOrphans, settleInstalled
 //	write.go     statement.autocommit, evaluate, run, begin, keyed
-//	keyed.go     admit, remember, settle; gateway-svc/internal/txn: alone, Settle
+//	keyed.go     admit, remember, settle; gateway-svc/internal/txn: alone, spread, Settle
 //	commit.go    commit, prepare, decide, resolve, inquire, learn, pursue
 //	read.go      view, pin, captured, inFlightBelow, checkIssued
 //	early.go     writeOut, commitArea, removeArea, move, adopt; locate
 //	janitor.go   tidy, renew, forget, RaiseHorizon
-//	gateway.go   gateway-svc/internal/txn and router: hints, settle, commitOne,
-//	             commitMany, decide, abort, tell, release, renew
+//	gateway.go   gateway-svc/internal/txn and router: hints, settle, prepare,
+//	             decide, abort, tell, release, renew
 //
 // A statement appends its transaction's ID to the lists at some keys, so that
-// every value tells its whole past. Checked are (check.go, state.go):
+// every value tells its whole past. A claim is a key whose list must have a certain
+// length, or the statement fails at all its shards. Checked are (check.go, state.go):
 //
 //   - every version extends its predecessor by one ID, at a later timestamp: no
 //     update is lost, none is applied twice, and none comes below the horizon;
@@ -46,6 +47,7 @@
 //   - a write that begins after an answer has a later timestamp;
 //   - REPEATABLE READ writes over nothing that came after its snapshot;
 //   - a statement in autocommit is carried out once, however often it is evaluated;
+//   - nobody waits for a lock while he is prepared somewhere;
 //   - recovery aborts nobody who was renewed in time;
 //   - replicas apply the same entry at each index, and have the same state in the
 //     end.

@@ -32,7 +32,7 @@ const (
 type participant struct {
 	shard      int
 	statements int
-	wrote      bool
+	prepared   bool // by its statement
 }
 
 func (g *gateway) begin(l level) *gtxn {
@@ -189,7 +189,7 @@ func (t *gtxn) write(p *proc, keys []string, st stmt, parallel bool) (map[string
 		}
 		var rep *reply
 		var err error
-		if x.statements == 0 {
+		if x.statements == 0 && !st.bundle {
 			rep, err = m.send(q, id, false, f)
 		} else {
 			rep, err = m.try(q, id, false, f) // another leader knows nothing of it
@@ -202,7 +202,10 @@ func (t *gtxn) write(p *proc, keys []string, st stmt, parallel bool) (map[string
 			return
 		}
 		x.statements++
-		x.wrote = true
+		x.prepared = st.bundle && id != t.anchor
+		if !st.bundle {
+			t.anchor = id
+		}
 	}
 	if !parallel || len(order) == 1 {
 		for _, id := range order {
@@ -271,94 +274,99 @@ func (t *gtxn) commit(p *proc, k key) (*reply, error) {
 			parts = append(parts, x)
 		}
 	}
-	switch {
-	case len(parts) == 0:
+	if len(parts) == 0 {
 		return &reply{}, nil
-	case len(parts) == 1:
-		return t.commitOne(p, parts[0], k)
 	}
-	return t.commitMany(p, parts, k)
-}
-
-// commitOne is Txn.commitOne.
-func (t *gtxn) commitOne(p *proc, x *participant, k key) (*reply, error) {
-	rep, err := t.g.m.settle(p, x.shard, func(q *proc, s *shard, epoch uint64) (*reply, error) {
-		return s.commitOp(q, epoch, t.id, x.statements, k)
-	})
-	switch {
-	case err == errUnknown || err == errDeadline:
-		return nil, errUnknown
-	case err != nil:
-		t.release([]*participant{x})
-		return nil, errAborted
-	case rep.aborted:
+	if err := t.prepare(p, parts); err != nil && (err != errUnknown || t.g.m.broken != CommitWithoutPrepare) {
+		t.abort(p, parts, false)
 		return nil, errAborted
 	}
-	return rep, nil
+	return t.decide(p, parts, k)
 }
 
-// commitMany is Txn.commitMany: Prepare, a timestamp, Decide.
-func (t *gtxn) commitMany(p *proc, parts []*participant, k key) (*reply, error) {
-	m := t.g.m
-	var failed error
-	ids := make([]int, len(parts))
-	for i, x := range parts {
-		ids[i] = x.shard
+// others are the shards of parts but the anchor.
+func (t *gtxn) others(parts []*participant) (ids []int) {
+	for _, x := range parts {
+		if x.shard != t.anchor {
+			ids = append(ids, x.shard)
+		}
 	}
-	all(p, t.g.host, ids, func(q *proc, id int) {
+	return ids
+}
+
+// prepare is Txn.prepare.
+func (t *gtxn) prepare(p *proc, parts []*participant) (failed error) {
+	all(p, t.g.host, t.others(parts), func(q *proc, id int) {
 		x := t.parts[id]
-		_, err := m.settle(q, id, func(r *proc, s *shard, epoch uint64) (*reply, error) {
+		if x.prepared {
+			return
+		}
+		q.deadline -= (q.deadline - q.m.now) / 4 // some time is left for what follows
+		_, err := t.g.m.settle(q, id, func(r *proc, s *shard, epoch uint64) (*reply, error) {
 			return s.prepare(r, epoch, t.id, t.anchor, x.statements)
 		})
 		if err != nil {
 			failed = err
 		}
 	})
-	if !m.calm && m.chance(m.mix.absent) {
+	return failed
+}
+
+// decide is Txn.decide: the anchor commits what it has, and with that all the rest.
+func (t *gtxn) decide(p *proc, parts []*participant, k key) (*reply, error) {
+	m, others := t.g.m, t.others(parts)
+	if len(others) > 0 && !m.calm && m.chance(m.mix.absent) {
 		t.g.host.paused = m.now + m.between(200*ms, 450*ms)
-	}
-	var commit uint64
-	if failed == nil {
-		commit, failed = t.g.oracle.fetch(p)
-	}
-	if failed != nil {
-		t.abort(parts)
-		return nil, errAborted
+		p.sleep(us)
 	}
 	if m.broken == ResolveBeforeDecide {
-		t.tell(commit, parts)
+		t.tell(m.issued+m.step, parts)
 	}
 	rep, err := m.settle(p, t.anchor, func(q *proc, s *shard, epoch uint64) (*reply, error) {
-		return s.decide(q, epoch, t.id, commit, ids, k)
+		return s.commitOp(q, epoch, t.id, t.parts[t.anchor].statements, others, k)
 	})
-	if err != nil {
+	unknown := err == errUnknown || err == errDeadline
+	switch {
+	case err == nil:
+		t.tell(rep.commit, parts)
+	case len(others) > 0:
+		if rep = t.abort(p, parts, unknown); m.broken == AbortAnswerIgnored {
+			return nil, errAborted
+		}
+	case unknown:
+		rep = nil
+	default:
+		t.release(parts)
+		return nil, errAborted
+	}
+	switch {
+	case rep == nil:
 		return nil, errUnknown // the record decides, whenever it comes
-	}
-	if rep.aborted {
-		commit = 0
-	}
-	t.tell(commit, parts)
-	if rep.aborted {
+	case rep.aborted:
 		return nil, errAborted
 	}
 	return rep, nil
 }
 
-// abort is Txn.abort.
-func (t *gtxn) abort(parts []*participant) {
-	m := t.g.m
-	m.spawn(t.g.host, m.now+200*ms, func(p *proc) {
-		rep, err := m.send(p, t.anchor, true, func(q *proc, s *shard, epoch uint64) (*reply, error) {
-			return s.decide(q, epoch, t.id, 0, nil, key{})
+// abort is Txn.abort. It returns the outcome, nil if a Commit is under way and the anchor
+// does not answer.
+func (t *gtxn) abort(p *proc, parts []*participant, underWay bool) (outcome *reply) {
+	if !underWay {
+		outcome = &reply{aborted: true}
+	}
+	all(p, t.g.host, []int{t.anchor}, func(q *proc, id int) {
+		q.deadline = q.m.now + 40*ms
+		rep, err := t.g.m.settle(q, id, func(r *proc, s *shard, epoch uint64) (*reply, error) {
+			return s.decide(r, epoch, t.id)
 		})
-		if err != nil {
-			return // its shards will ask
-		}
-		t.tell(rep.commit, parts)
-		if rep.aborted {
-			t.release(parts)
+		if err == nil {
+			outcome = rep
 		}
 	})
+	if outcome != nil {
+		t.tell(outcome.commit, parts)
+	}
+	return outcome
 }
 
 // tell is Txn.tell with the resolver.
@@ -393,11 +401,13 @@ func (t *gtxn) release(parts []*participant) {
 }
 
 // rollback is Txn.Rollback.
-func (t *gtxn) rollback() {
+func (t *gtxn) rollback() { t.release(t.take()) }
+
+// take ends the transaction and returns all shards that it was sent to.
+func (t *gtxn) take() (parts []*participant) {
 	delete(t.g.open, t.id)
-	var parts []*participant
 	for _, id := range sorted(maps.Keys(t.parts)) {
 		parts = append(parts, t.parts[id])
 	}
-	t.release(parts)
+	return parts
 }

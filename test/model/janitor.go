@@ -57,7 +57,7 @@ func (s *shard) tidy() {
 		}
 		s.m.history.recovered++
 		s.m.spawn(s.r.host, s.m.now+500*ms, func(p *proc) {
-			_, _ = s.decide(p, 0, id, 0, nil, key{}) // again at the next tick
+			_, _ = s.decide(p, 0, id) // again at the next tick
 		})
 	}
 }

@@ -146,13 +146,30 @@ func (g *gateway) auto(p *proc, keys []string, expect, request int, k key) (*rep
 		return g.alone(p, t, keys, expect, request, k)
 	}
 	m.history.evaluates(request, t.id)
-	found, err := t.write(p, keys, stmt{expect: expect}, true)
+	st := stmt{expect: expect, claim: keys[len(keys)-1]}
+	if m.chance(500) { // Stmt.spread
+		first := st
+		first.bundle = true
+		if _, err := t.write(p, keys, first, true); err == nil {
+			rep, err := t.commit(p, k)
+			return rep, t, err
+		}
+		t.abort(p, t.take(), false)
+		id := t.id
+		if t = g.begin(readCommitted); m.broken == BundleKeepsID {
+			t.id = id
+		} else {
+			m.history.evaluates(request, t.id)
+		}
+	}
+	found, err := t.write(p, keys, st, true)
 	if err != nil {
 		t.rollback()
 		if !errors.Is(err, errCheck) {
 			err = errAborted
 		}
-		return &reply{found: found}, t, err
+		// Of its other keys the client hears nothing.
+		return &reply{found: map[string][]int{st.claim: found[st.claim]}}, t, err
 	}
 	rep, err := t.commit(p, k)
 	return rep, t, err
@@ -168,7 +185,7 @@ func (g *gateway) alone(p *proc, t *gtxn, keys []string, expect, request int, k 
 	at := m.shardOf(keys[0])
 	for {
 		m.history.evaluates(request, t.id)
-		st := stmt{id: t.id, keys: keys, expect: expect, key: k}
+		st := stmt{id: t.id, keys: keys, expect: expect, claim: keys[len(keys)-1], key: k}
 		rep, err := m.send(p, at, false, func(q *proc, s *shard, epoch uint64) (*reply, error) {
 			st := st
 			st.epoch = epoch

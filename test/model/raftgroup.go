@@ -294,6 +294,7 @@ func (r *replica) install(from int, term uint64, st *state) {
 	if !r.heed(from, term) {
 		return
 	}
+	index := st.index // the state goes on while the answer is under way
 	r.onDisk(func() {
 		if r.term != term {
 			return
@@ -312,6 +313,6 @@ func (r *replica) install(from int, term uint64, st *state) {
 			r.shard.installed()
 			r.m.installedAt(r)
 		}
-		r.send(from, func(x *replica) { x.answered(r.i, term, term, true, st.index) })
+		r.send(from, func(x *replica) { x.answered(r.i, term, term, true, index) })
 	})
 }

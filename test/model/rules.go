@@ -59,18 +59,29 @@ const (
 	InstalledWithoutAreas
 	InstalledWithoutRun
 
-	// Prepare and Decide.
+	// Prepare, Commit and Decide.
 	OverlayNotWhole         // statement numbers are not compared
 	SnapshotIgnored         // REPEATABLE READ writes over what came after the snapshot
 	MinCommitBelowMaxRead   // minCommit is not above maxRead
 	PrepareSeesMaxReadFirst // a Prepare reads maxRead, and is visible later
 	LastOutcomeWins         // a Decide replaces the record
-	AbortNotRecorded        // an abort leaves no record for the late Decide
+	AbortNotRecorded        // an abort leaves no record for those who ask, and for the late Commit
 	PresumedAbort           // who asks for an undecided transaction is told that it aborted
 	CommitUnconfirmed       // a deposed leader that lacks the overlay says that nothing was committed
 	CommitTwice             // two Commits at the same time carry the transaction out twice
 	UnknownForgotten        // the coordinator takes a refused retry for a refused Commit
 	ResolveBeforeDecide     // participants are told before the record is there
+
+	// The anchor, which does not prepare.
+	CommitWithoutFetch        // it commits at a timestamp that it had before the Commit came
+	CommitWithoutPrepare      // it gets the Commit although a Prepare was not answered
+	LockingAnchorUnrecorded   // where it has only locked it writes no record
+	RecordWithoutParticipants // its record does not say who has to be told
+	AbortAnswerIgnored        // after a Commit without an answer, to ask for the abort is to have it
+
+	// Statements that bring their Prepare.
+	BundleWaits   // one waits for a lock, while another shard may have prepared
+	BundleKeepsID // what was given up is tried again under the same ID
 
 	// Intents.
 	NewestOverlooksIntents  // a read of the newest overlooks intents (tikv#8589)
@@ -95,14 +106,13 @@ const (
 	RenewalIgnored    // recovery aborts what was renewed
 	NeverRecovered    // nobody goes after intents
 	ForgetsUntold     // a record is forgotten before its participants were told
-	RecordWithoutAge  // an abort's record is as old as the shard's last timestamp
 	HorizonPassesMark // the horizon passes a minCommit
 	ReadsBelowHorizon // a read below the horizon is served
 
 	// Keyed statements.
 	KeyNotChecked         // what was settled is evaluated
 	KeyOutsideLatch       // the key is looked at before the evaluation
-	DecideIgnoresKey      // a Decide is carried out that was settled
+	CommitIgnoresKey      // a Commit with participants is carried out that was settled
 	OutcomeNotRemembered  // the outcome is not in the entry
 	OutcomesOfADroppedRun // what a leader remembers outlives its run
 	SettleUnconfirmed     // what a deposed leader says of an outcome counts
@@ -123,11 +133,13 @@ var ruleNames = [ruleCount]string{
 	"MarksNotLoaded", "OutcomesNotLoaded", "InstalledWithoutMarks", "InstalledWithoutRecords", "InstalledWithoutOutcomes", "InstalledWithoutDenials",
 	"InstalledWithoutAreas", "InstalledWithoutRun", "OverlayNotWhole", "SnapshotIgnored", "MinCommitBelowMaxRead", "PrepareSeesMaxReadFirst",
 	"LastOutcomeWins", "AbortNotRecorded", "PresumedAbort", "CommitUnconfirmed", "CommitTwice", "UnknownForgotten",
-	"ResolveBeforeDecide", "NewestOverlooksIntents", "NewestMixes", "DecidedIntentOverlooked", "InquireUnconfirmed", "IntentNotAsked",
+	"ResolveBeforeDecide", "CommitWithoutFetch", "CommitWithoutPrepare", "LockingAnchorUnrecorded",
+	"RecordWithoutParticipants", "AbortAnswerIgnored", "BundleWaits", "BundleKeepsID",
+	"NewestOverlooksIntents", "NewestMixes", "DecidedIntentOverlooked", "InquireUnconfirmed", "IntentNotAsked",
 	"WriterPassesIntent", "EarlySeen", "EarlyNotLocked", "EarlyLeftBehind", "PreparedAreaDropped", "CommittedAreaForgotten",
 	"CommittedAreaMissed", "EvaluatedBelowArea", "MoveTornApart", "HorizonPassesArea", "RenewalIgnored", "NeverRecovered",
-	"ForgetsUntold", "RecordWithoutAge", "HorizonPassesMark", "ReadsBelowHorizon", "KeyNotChecked", "KeyOutsideLatch",
-	"DecideIgnoresKey", "OutcomeNotRemembered", "OutcomesOfADroppedRun", "SettleUnconfirmed", "SettleNotRecorded", "SettlesOneShard",
+	"ForgetsUntold", "HorizonPassesMark", "ReadsBelowHorizon", "KeyNotChecked", "KeyOutsideLatch",
+	"CommitIgnoresKey", "OutcomeNotRemembered", "OutcomesOfADroppedRun", "SettleUnconfirmed", "SettleNotRecorded", "SettlesOneShard",
 	"ResentUnsettled",
 }
 

@@ -14,9 +14,16 @@ type stmt struct {
 	number   int // of the statement at this shard
 	anchor   int
 	snapshot uint64
-	expect   int // length that the value must have; -1: any
+	expect   int // length that the value of claim must have; -1: any
+	claim    string
 	key      key
 	holds    bool
+	bundle   bool // it does not wait, and prepares unless the shard is the anchor
+}
+
+// refuses tells whether the statement fails over a value.
+func (st *stmt) refuses(key string, val []int) bool {
+	return key == st.claim && st.expect >= 0 && len(val) != st.expect
 }
 
 // reply is what a shard answers.
@@ -104,7 +111,7 @@ func (s *shard) evaluate(p *proc, st *stmt, fresh uint64) (r *reply, cmd *signal
 		v, d := s.newest(key)
 		dep = max(dep, d)
 		r.found[key] = v.val
-		if st.expect >= 0 && len(v.val) != st.expect {
+		if st.refuses(key, v.val) {
 			// A failed check is a read: what comes later is above it.
 			if s.m.broken != CheckIsNoRead {
 				s.maxRead = max(s.maxRead, fresh)
@@ -135,7 +142,7 @@ func (s *shard) run1(p *proc, st *stmt) (*reply, error) {
 	s.txns[tx.id] = tx
 	r, err := s.evaluateIn(p, tx, st)
 	if err == nil {
-		r2, err2 := s.commit(p, tx, st.epoch, st.key, st.id)
+		r2, err2 := s.commit(p, tx, st.epoch, nil, st.key, st.id)
 		if err2 != nil {
 			s.drop(tx)
 			return nil, err2
@@ -197,6 +204,9 @@ func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 		s.writeOut(s.open(), tx)
 		s.kick()
 	}
+	if st.bundle && st.anchor != s.r.g.id {
+		return s.prepare(p, st.epoch, st.txn, st.anchor, st.number)
+	}
 	return r, p.waitFor(s.settled(tx.dep), false)
 }
 
@@ -247,6 +257,10 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 			if s.locked(tx, key); s.locks.acquire(tx, key) {
 				break
 			}
+			if st.bundle && s.m.broken != BundleWaits {
+				return fail(errBlocked)
+			}
+			s.m.waits(tx.id)
 			for _, pr := range s.preparedInOrder() { // chase
 				if s.locks[key].holder == pr.tx {
 					s.pursue(pr)
@@ -266,7 +280,7 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 			val = v.val
 		}
 		r.found[key] = val
-		if st.expect >= 0 && len(val) != st.expect {
+		if st.refuses(key, val) {
 			return fail(errCheck)
 		}
 		if st.holds {
