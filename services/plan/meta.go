@@ -37,13 +37,14 @@ type Outcome struct {
 	Marks  []uint16 // the participant's vshards
 }
 
-// Commit commits a transaction that wrote to this shard only: by one entry, without
-// Prepare and Decide.
+// Commit commits a transaction at its anchor's shard, which does not prepare: one entry has
+// what it wrote there, and the record. All other shards have prepared before it is sent.
 type Commit struct {
-	Txn        TxnID
-	Anchor     uint16
-	Statements uint32
-	Affected   int64 // of a keyed statement: what is remembered as its answer
+	Txn          TxnID
+	Anchor       uint16
+	Statements   uint32
+	Affected     int64    // of a keyed statement: what is remembered as its answer
+	Participants []uint16 // every vshard with a mark
 }
 
 // Inquire asks the anchor's shard how a transaction ended. With Wait the answer

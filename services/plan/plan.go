@@ -59,6 +59,7 @@ const (
 	KindFloor   Kind = 71
 	KindRelease Kind = 72
 	KindSettle  Kind = 73
+	KindBundle  Kind = 74
 )
 
 // Op is an operation. The set is closed.

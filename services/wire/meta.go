@@ -21,10 +21,10 @@ var txnOps = map[plan.Kind]opForm{
 		return &plan.Decide{Txn: f.id(w.Txn), Anchor: w.Anchor, Commit: w.Commit, Participants: f.uint16s(w.Participants), Affected: w.Affected}, f.err
 	}),
 	plan.KindCommit: in(func(op *plan.Commit) txnForm {
-		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Statements: op.Statements, Affected: op.Affected}
+		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Statements: op.Statements, Affected: op.Affected, Participants: packUint16s(op.Participants)}
 	}, func(w *txnForm) (*plan.Commit, error) {
-		id, err := w.id()
-		return &plan.Commit{Txn: id, Anchor: w.Anchor, Statements: w.Statements, Affected: w.Affected}, err
+		var f fields
+		return &plan.Commit{Txn: f.id(w.Txn), Anchor: w.Anchor, Statements: w.Statements, Affected: w.Affected, Participants: f.uint16s(w.Participants)}, f.err
 	}),
 	plan.KindInquire: in(func(op *plan.Inquire) txnForm {
 		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Wait: op.Wait}

@@ -27,7 +27,7 @@ type Remote interface {
 	// many rows it wrote. Returned rows go to sink, which may be nil.
 	Write(ctx context.Context, r *Request, sink func(*value.Batch) error) (affected int64, err error)
 	// RowIDs fills dst with new hidden row IDs. They embed their vshard: one on
-	// the transaction's first shard for a few, spread over all for many.
+	// the shard of the transaction's anchor for a few, spread over all for many.
 	RowIDs(ctx context.Context, dst []int64) error
 }
 

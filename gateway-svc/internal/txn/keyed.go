@@ -55,7 +55,7 @@ func (x *Stmt) alone(ctx context.Context, p *router.Part, params []value.Value, 
 	}
 }
 
-// Stands reports that what the statement wrote was committed by its one request,
+// Stands reports that what the statement wrote is committed already,
 // whatever becomes of its rows.
 func (x *Stmt) Stands() bool { return x.stands }
 

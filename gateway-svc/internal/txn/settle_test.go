@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,14 +20,13 @@ import (
 type scripted struct {
 	rpcclient.Directory
 	answers []error // the last one is repeated
-	asked   int
+	asked   atomic.Int64
 }
 
 func (s *scripted) Storage(string) rpcclient.Storage { return s }
 
 func (s *scripted) Execute(context.Context, *wire.ExecuteRequest, func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	err := s.answers[min(s.asked, len(s.answers)-1)]
-	s.asked++
+	err := s.answers[min(int(s.asked.Add(1)), len(s.answers))-1]
 	if err != nil {
 		return nil, err
 	}
@@ -88,5 +88,45 @@ func TestEndedTransactionsAreNotRenewed(t *testing.T) {
 	tx.enlist(&router.Part{Shard: follower.Current().Shards()[0], Op: &plan.PointInsert{}})
 	if len(c.open) > 0 {
 		t.Error("the transaction is open again")
+	}
+}
+
+// spanning returns a transaction with one statement at each of some shards.
+func spanning(dir *scripted, shards ...catalog.Shard) *Txn {
+	follower := &catalog.Follower{}
+	follower.Put(catalog.Edit(catalog.Build()).SetShards(catalog.EvenShards(2, "n1")).Snapshot(2))
+	c := New(Deps{Directory: dir, Catalog: follower})
+	c.resolver.close()
+	tx := c.Begin(ReadCommitted, false)
+	for _, d := range shards {
+		tx.enlist(&router.Part{Shard: d, VShard: d.First})
+		tx.count(d.ID, []uint16{d.First})
+	}
+	return tx
+}
+
+// Once a Commit is under way, the outcome is what the anchor says when it is asked to abort.
+func TestTheAbortsAnswerIsTheOutcome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		shards, givenUp := catalog.EvenShards(2, "n1"), dberr.New(dberr.StatementTimeout, "given up")
+		if err := spanning(&scripted{answers: []error{nil, givenUp, nil}}, shards...).Commit(t.Context()); err != nil {
+			t.Errorf("the anchor has committed: %v", err)
+		}
+		err := spanning(&scripted{answers: []error{nil, givenUp}}, shards...).Commit(t.Context())
+		if dberr.CodeOf(err) != dberr.StatementCompletionUnknown {
+			t.Errorf("the anchor does not answer: %v", err)
+		}
+	})
+}
+
+// What was written to a shard before its split is lost, although its successor has as many
+// statements of the transaction and would prepare for both.
+func TestNoCommitAcrossASplit(t *testing.T) {
+	shards := catalog.EvenShards(2, "n1")
+	half := shards[0]
+	half.ID, half.Last = 3, half.Last/2
+	err := spanning(&scripted{answers: []error{nil}}, shards[0], half, shards[1]).Commit(t.Context())
+	if err == nil || dberr.CodeOf(err) != dberr.SerializationFailure {
+		t.Errorf("got %v, want a serialization failure", err)
 	}
 }

@@ -323,13 +323,17 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 	if err != nil || len(parts) == 0 {
 		return 0, err
 	}
-	alone := x.t.auto && !x.t.Wrote() && len(parts) == 1 &&
+	only := x.t.auto && !x.t.Wrote() &&
 		x.s.Shape.Writes == physical.One && x.s.Shape.Reads == physical.None && !x.s.Shape.Locks
 	about := r.Op.About()
 	unique := x.unique(&about)
-	if alone && !(unique && about.Write != nil) || x.s.Settled != nil {
+	if only && len(parts) == 1 && !(unique && about.Write != nil) || x.s.Settled != nil {
 		n, err := x.alone(ctx, &parts[0], r.Params, sink)
 		if !errors.Is(err, dberr.Spreads) {
+			return n, err
+		}
+	} else if only && about.Write != nil {
+		if n, err := x.insert(ctx, r.Op); !errors.Is(err, dberr.Spreads) {
 			return n, err
 		}
 	}

@@ -63,6 +63,11 @@ type participant struct {
 	shard      catalog.Shard
 	statements uint32
 	vshards    []uint16 // written or locked
+	marks      []uint16 // once it has prepared
+}
+
+func (x *participant) owns(vshard uint16) bool {
+	return x.shard.First <= vshard && vshard <= x.shard.Last
 }
 
 // Begin begins a transaction block.
@@ -134,7 +139,8 @@ func (t *Txn) Snapshot() uint64 {
 	return t.snapshot
 }
 
-// count notes that a write statement succeeded at a shard.
+// count notes that a write statement succeeded at a shard. The anchor follows the statements:
+// its locks are the first to go, and the rows that many want tend to be taken last.
 func (t *Txn) count(shard uint32, vshards []uint16) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -144,6 +150,9 @@ func (t *Txn) count(shard uint32, vshards []uint16) {
 		if !slices.Contains(x.vshards, v) {
 			x.vshards = append(x.vshards, v)
 		}
+	}
+	if len(x.vshards) > 0 {
+		t.anchor = x.vshards[0]
 	}
 }
 
@@ -198,7 +207,7 @@ func (t *Txn) take() (parts []*participant, idle []*participant) {
 			idle = append(idle, x)
 		}
 	}
-	slices.SortFunc(parts, func(a, b *participant) int { return int(a.shard.ID) - int(b.shard.ID) })
+	slices.SortFunc(parts, func(a, b *participant) int { return int(a.shard.First) - int(b.shard.First) })
 	return parts, idle
 }
 
@@ -224,21 +233,16 @@ func (t *Txn) Commit(ctx context.Context) error {
 		return errors.Join(err, t.Rollback(ctx))
 	}
 	defer t.close()
+	parts, idle := t.take()
+	if t.release(idle); len(parts) == 0 {
+		return nil
+	}
 	limited, end := context.WithTimeout(ctx, commitPatience)
 	defer end()
 	settling, cancel := beyond(limited, settleGrace)
 	defer cancel()
-	parts, idle := t.take()
-	t.release(idle)
-	var err error
-	switch len(parts) {
-	case 0:
-		return nil
-	case 1:
-		err = t.commitOne(settling, parts[0])
-	default:
-		err = t.commitMany(settling, parts)
-	}
+	err := t.commit(settling, parts)
+	t.c.outcome[ending(len(parts), err)].Inc()
 	if ctx.Err() == nil && errors.Is(err, context.Canceled) && dberr.CodeOf(err) != dberr.StatementCompletionUnknown {
 		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: shards did not answer for %v", commitPatience)
 	}
@@ -272,151 +276,6 @@ func (t *Txn) release(xs []*participant) {
 		})
 	}
 	wg.Wait()
-}
-
-// commitOne commits at the only shard that was written to, in one entry.
-func (t *Txn) commitOne(ctx context.Context, x *participant) error {
-	p := router.Part{Shard: x.shard, VShard: t.anchor, Op: &plan.Commit{Txn: t.id, Anchor: t.anchor, Statements: x.statements, Affected: t.affected}}
-	if x.shard.First > p.VShard || p.VShard > x.shard.Last {
-		// Anchored at a shard that has nothing: the record goes where the writes are.
-		p.VShard = x.vshards[0]
-		p.Op = &plan.Commit{Txn: t.id, Anchor: p.VShard, Statements: x.statements, Affected: t.affected}
-	}
-	reply, err := t.c.settle(ctx, &p, t.commitKey(), nil)
-	switch {
-	case dberr.CodeOf(err) == dberr.StatementCompletionUnknown && err != nil:
-		t.c.outcome["unknown"].Inc()
-		return err
-	case err != nil:
-		t.c.outcome["aborted"].Inc()
-		t.release([]*participant{x})
-		return lost(err)
-	case reply.Outcome != wire.Committed:
-		t.c.outcome["aborted"].Inc()
-		return errAborted()
-	}
-	t.c.outcome["one_shard"].Inc()
-	return nil
-}
-
-// commitMany prepares at every shard at once, and lets the anchor's record
-// decide.
-func (t *Txn) commitMany(ctx context.Context, parts []*participant) error {
-	marks, err := t.prepare(ctx, parts)
-	if err == nil {
-		var ts uint64
-		if ts, err = t.c.oracle.Fetch(ctx); err == nil {
-			return t.decide(ctx, ts, marks, parts)
-		}
-	}
-	t.abort(parts)
-	t.c.outcome["aborted"].Inc()
-	if dberr.CodeOf(err) == dberr.StatementCompletionUnknown {
-		// Only the Prepare's answer is missing; without a record nothing commits.
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: a shard did not answer")
-	}
-	return lost(err)
-}
-
-func (t *Txn) prepare(ctx context.Context, parts []*participant) (marks []uint16, err error) {
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	one := func(x *participant) {
-		p := router.Part{Shard: x.shard, VShard: x.vshards[0],
-			Op: &plan.Prepare{Txn: t.id, Anchor: t.anchor, Statements: x.statements}}
-		reply, e := t.c.settle(ctx, &p, wire.Idempotency{}, nil)
-		mu.Lock()
-		defer mu.Unlock()
-		if e != nil {
-			if err == nil {
-				err = e
-			}
-			return
-		}
-		marks = append(marks, reply.Marks...)
-	}
-	for _, x := range parts[1:] {
-		wg.Go(func() { one(x) })
-	}
-	one(parts[0])
-	wg.Wait()
-	slices.Sort(marks)
-	return marks, err
-}
-
-// decide records the commit at the anchor and has the participants told. An
-// outcome that was recorded before is the answer.
-func (t *Txn) decide(ctx context.Context, ts uint64, marks []uint16, parts []*participant) error {
-	p, err := t.anchorPart(&plan.Decide{Txn: t.id, Anchor: t.anchor, Commit: ts, Participants: marks, Affected: t.affected})
-	var reply *wire.ExecuteReply
-	if err == nil {
-		reply, err = t.c.settle(ctx, p, t.commitKey(), nil)
-	}
-	if err != nil {
-		// The record decides, whenever it comes; recovery sees to the rest.
-		t.c.outcome["unknown"].Inc()
-		if dberr.CodeOf(err) == dberr.StatementCompletionUnknown {
-			return err
-		}
-		return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome of the transaction is not known")
-	}
-	commit := ts
-	if reply.Outcome != wire.Committed {
-		commit = 0
-	}
-	t.tell(commit, parts)
-	if commit == 0 {
-		t.c.outcome["aborted"].Inc()
-		return errAborted()
-	}
-	t.c.outcome["many_shards"].Inc()
-	return nil
-}
-
-// abort asks the anchor to record that the transaction is aborted, and has the
-// participants told whatever the record says.
-func (t *Txn) abort(parts []*participant) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-	defer cancel()
-	p, err := t.anchorPart(&plan.Decide{Txn: t.id, Anchor: t.anchor})
-	if err != nil {
-		return
-	}
-	reply, err := t.c.router.Send(ctx, p, &wire.ExecuteRequest{}, nil)
-	if err != nil {
-		t.c.log.Debug("cannot abort a transaction", "error", err)
-		return // its shards will ask
-	}
-	commit := uint64(0)
-	if reply.Outcome == wire.Committed {
-		commit = reply.CommitTS
-	}
-	t.tell(commit, parts)
-	if commit == 0 {
-		t.release(parts)
-	}
-}
-
-func (t *Txn) anchorPart(op plan.Op) (*router.Part, error) {
-	d := t.c.catalog.Current().ShardOf(t.anchor)
-	if d == nil {
-		return nil, dberr.New(dberr.NoLeader, "no shard owns vshard %d", t.anchor)
-	}
-	return &router.Part{Shard: *d, VShard: t.anchor, Op: op}, nil
-}
-
-// tell hands the outcome to the resolver for every participant but the anchor's
-// shard, which has carried it out with the record.
-func (t *Txn) tell(commit uint64, parts []*participant) {
-	for _, x := range parts {
-		if x.shard.First <= t.anchor && t.anchor <= x.shard.Last {
-			continue
-		}
-		t.c.resolver.add(x.shard.ID, plan.Outcome{Txn: t.id, Anchor: t.anchor, Commit: commit, Marks: x.vshards})
-	}
 }
 
 // lost turns the errors of shards that moved or changed their leader under a

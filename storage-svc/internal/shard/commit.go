@@ -62,9 +62,10 @@ func (s *Shard) validate(tx *txn) error {
 	return nil
 }
 
-// commit commits a transaction that wrote to this shard only, in one entry. A
-// transaction of the request's own leaves a record, so that a repeated COMMIT
-// finds its outcome.
+// commit commits what a transaction has at this shard, in one entry. A transaction of
+// the request's own leaves a record: a repeated COMMIT finds its outcome there, and so do
+// other shards. These have prepared before the request came, so that a timestamp which is
+// fetched now lies above what they promised.
 func (s *Shard) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (*wire.ExecuteReply, error) {
 	for {
 		fresh, err := s.fetch(ctx)
@@ -121,7 +122,12 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 		return nil, s.settled(e.dep), false, false, err
 	}
 	reply = &wire.ExecuteReply{Outcome: wire.Committed}
-	if tx.area == nil && len(tx.writes()) == 0 {
+	var others []uint16
+	if op, ok := req.Op.(*plan.Commit); ok {
+		tx.affected, others = op.Affected, op.Participants
+	}
+	writes := tx.writes()
+	if tx.area == nil && len(writes) == 0 && len(others) == 0 {
 		s.maxRead = max(s.maxRead, fresh)
 		dep := max(e.dep, tx.dep)
 		s.drop(tx)
@@ -134,22 +140,18 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 	if tx.area != nil {
 		s.writeOut(tx, ent)
 		s.commitArea(ent, tx, ts)
+		writes = tx.writes() // what keeps no versions
 	}
-	for _, w := range tx.writes() {
+	for _, w := range writes {
 		s.set(ent, w.prefix, w.val, ts, w.versioned)
 	}
 	s.stamp(ent, ts)
-	reply.CommitTS = ts
-	if tx.implicit {
-		reply.Affected = tx.affected
-	} else {
-		s.setRecord(ent, tx.id, tx.anchor, ts, nil)
-	}
-	if op, ok := req.Op.(*plan.Commit); ok {
-		reply.Affected = op.Affected
+	reply.CommitTS, reply.Affected = ts, tx.affected
+	if !tx.implicit {
+		s.setRecord(ent, tx.id, tx.anchor, ts, others)
 	}
 	rows := tx.rows
-	if tx.statements > 1 { // they are the last one's, and may not be all that the client got
+	if tx.statements > 1 || len(others) > 0 { // they are one request's, and may not be all that the client got
 		rows = nil
 	}
 	s.remember(ent, req.Idempotency, reply, rows)

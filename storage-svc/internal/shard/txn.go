@@ -55,7 +55,7 @@ type txn struct {
 	lost    bool // the run ended, or the transaction was dropped
 	dep     uint64
 	rows    *document.Rows // what the statement under way returns
-	// affected is how many rows an implicit transaction's statement wrote.
+	// affected is how many rows are remembered as the answer of its commit.
 	affected int64
 }
 

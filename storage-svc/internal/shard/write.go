@@ -17,7 +17,30 @@ import (
 
 // write evaluates an operation that writes or locks.
 func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	about := req.Op.About()
+	st, err := s.statement(ctx, req, req.Op)
+	if err != nil {
+		return nil, err
+	}
+	if req.Txn.ID == (plan.TxnID{}) && !st.about.Scans && st.named() <= chunk {
+		reply, err := st.autocommit(ctx)
+		if !isBlocked(err) {
+			return st.answer(ctx, reply, err, sink)
+		}
+		// Somebody has a lock: begin again, as a transaction that can wait for it.
+		if st, err = s.statement(ctx, req, req.Op); err != nil {
+			return nil, err
+		}
+	}
+	reply, err := st.run(ctx)
+	return st.answer(ctx, reply, err, sink)
+}
+
+// statement makes an operation of a request ready to be evaluated.
+func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan.Op) (*statement, error) {
+	if b, ok := op.(*plan.Bundle); ok {
+		return s.bundled(ctx, req, b)
+	}
+	about := op.About()
 	if err := s.space(about.Class); err != nil {
 		return nil, err
 	}
@@ -25,27 +48,14 @@ func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	if err != nil {
 		return nil, err
 	}
-	if _, claims := req.Op.(*plan.Claim); t.Desc.Closed && about.Class != plan.Locks && about.Class != plan.Maintains && !claims {
+	if _, claims := op.(*plan.Claim); t.Desc.Closed && about.Class != plan.Locks && about.Class != plan.Maintains && !claims {
 		return nil, dberr.New(dberr.SchemaChanged, "a constraint of table %q is being added", t.Desc.Name)
 	}
-	c := env(ctx, req)
-	w, err := document.NewWriter(t, req.Op, s.id, c, req.Now)
+	w, err := document.NewWriter(t, op, s.id, env(ctx, req), req.Now)
 	if err != nil {
 		return nil, err
 	}
-	st := &statement{s: s, req: req, about: about, table: about.Table, w: w, versioned: t.Desc.Versioned()}
-	if req.Txn.ID == (plan.TxnID{}) && !about.Scans && st.w.Targets() <= chunk {
-		reply, err := st.autocommit(ctx)
-		if !isBlocked(err) {
-			return st.answer(ctx, reply, err, sink)
-		}
-		// Somebody has a lock: begin again, as a transaction that can wait for it.
-		if st.w, err = document.NewWriter(t, req.Op, s.id, c, req.Now); err != nil {
-			return nil, err
-		}
-	}
-	reply, err := st.run(ctx)
-	return st.answer(ctx, reply, err, sink)
+	return &statement{s: s, req: req, op: op, about: about, table: about.Table, w: w, versioned: t.Desc.Versioned()}, nil
 }
 
 // space refuses writes while the disk is full; deletes make room.
@@ -60,6 +70,9 @@ func (s *Shard) space(c plan.Class) error {
 type statement struct {
 	s         *Shard
 	req       *wire.ExecuteRequest
+	op        plan.Op
+	bundle    *plan.Bundle // that op is of; nil: none
+	next      *statement   // in the bundle
 	about     plan.About
 	table     plan.Table
 	w         *document.Writer
@@ -161,7 +174,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 		return nil, nil, false, false, err
 	}
 	st.during = s.run
-	if err := s.checkFloor(st.table.ID, st.table.Version); err != nil {
+	if err := st.checkFloors(); err != nil {
 		return nil, nil, false, false, err
 	}
 	if err := s.admit(st.req.Idempotency); err != nil {
@@ -177,11 +190,16 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	s.issued = max(s.issued, fresh)
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
-	for i := range st.w.Targets() {
-		if err := st.w.Do(&e, i); err != nil {
-			// A failed check is a read as well.
-			s.maxRead = max(s.maxRead, fresh)
-			return nil, s.settled(e.dep), false, false, err
+	for part := st; part != nil; part = part.next {
+		for i := range part.w.Targets() {
+			if err := part.w.Do(&e, i); err != nil {
+				// A failed check is a read as well.
+				s.maxRead = max(s.maxRead, fresh)
+				return nil, s.settled(e.dep), false, false, err
+			}
+		}
+		if err := part.foreseen(); err != nil {
+			return nil, nil, false, false, err
 		}
 	}
 	if len(st.w.Claims) > 0 {
@@ -243,13 +261,15 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		}
 		st.tx.undo = nil
 	}()
-	if st.about.Scans {
-		err = st.scanned(ctx)
-	} else {
-		err = st.keyed(ctx)
-	}
-	if err != nil {
-		return nil, st.stands(ctx, err)
+	for part := st; part != nil; part = part.next {
+		if part.about.Scans {
+			err = part.scanned(ctx)
+		} else if err = part.keyed(ctx); err == nil {
+			err = part.foreseen()
+		}
+		if err != nil {
+			return nil, st.stands(ctx, err)
+		}
 	}
 	switch {
 	case implicit && len(st.w.Claims) > 0:
@@ -287,6 +307,14 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 	return reply, nil
 }
 
+// checkFloors refuses a statement that is older than one of its tables. Caller holds Shard.mu.
+func (st *statement) checkFloors() (err error) {
+	for ; st != nil && err == nil; st = st.next {
+		err = st.s.checkFloor(st.table.ID, st.table.Version)
+	}
+	return err
+}
+
 // enter begins the statement in its transaction.
 func (st *statement) enter(implicit bool) error {
 	s := st.s
@@ -295,7 +323,7 @@ func (st *statement) enter(implicit bool) error {
 	if err := s.check(st.req); err != nil {
 		return err
 	}
-	if err := s.checkFloor(st.table.ID, st.table.Version); err != nil {
+	if err := st.checkFloors(); err != nil {
 		return err
 	}
 	tx, err := s.begin(st.req, implicit)
@@ -305,18 +333,20 @@ func (st *statement) enter(implicit bool) error {
 	if err := s.validate(tx); err != nil { // it has no locks any more
 		return err
 	}
-	if v, ok := tx.tables[st.table.ID]; !ok || v > st.table.Version {
-		tx.tables[st.table.ID] = st.table.Version
-	}
-	if !st.versioned {
-		tx.flat[st.table.ID] = true
+	for part := st; part != nil; part = part.next {
+		if v, ok := tx.tables[part.table.ID]; !ok || v > part.table.Version {
+			tx.tables[part.table.ID] = part.table.Version
+		}
+		if !part.versioned {
+			tx.flat[part.table.ID] = true
+		}
+		part.req, part.tx = st.req, tx
 	}
 	tx.current = tx.statements + 1
 	tx.busy++
 	st.during = s.run
 	tx.undo = tx.undo[:0]
 	tx.rows = st.w.Rows
-	st.tx = tx
 	return nil
 }
 
@@ -388,7 +418,7 @@ func (st *statement) look(ctx context.Context) (err error) {
 	}
 	req := *st.req
 	req.Txn.Statement = st.tx.statements
-	view, err := st.s.view(ctx, &req, st.table, scopeOf(st.req.Op, st.s.id))
+	view, err := st.s.view(ctx, &req, st.table, scopeOf(st.op, st.s.id))
 	if err != nil {
 		return err
 	}
@@ -525,7 +555,7 @@ func (s *Shard) lostTxn(st *statement) error {
 
 // unwilling says what a statement does that must not wait: fail, or skip the row.
 func (st *statement) unwilling() (skip bool, err error) {
-	if st.req.Prepare != nil {
+	if st.req.Prepare != nil || st.bundle != nil && !st.tx.implicit {
 		return false, dberr.New(dberr.WouldWait, "a row is locked by another transaction")
 	}
 	if src := st.about.Source; src != nil {

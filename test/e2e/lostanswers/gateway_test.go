@@ -96,6 +96,8 @@ func TestAFrontendAsksAgain(t *testing.T) {
 		{"INSERT INTO u VALUES (2, 'x', 1) ON CONFLICT (mail) DO UPDATE SET n = u.n + 1", "INSERT 0 1", false, false},
 		{"INSERT INTO u VALUES (2, 'x', 1) ON CONFLICT (mail) DO UPDATE SET n = u.n + 1 RETURNING id, n", "", true, true},
 		{"INSERT INTO u VALUES (2, 'x', 1), (3, 'y', 1) ON CONFLICT (mail) DO UPDATE SET n = u.n + 1 RETURNING mail", "", true, true},
+		{"INSERT INTO u VALUES (10, 'a', 1)", "INSERT 0 1", false, false},
+		{"INSERT INTO u VALUES (11, 'b', 1), (12, 'c', 1), (13, 'd', 1)", "INSERT 0 3", false, false},
 		{"UPDATE u SET mail = mail || 'x' RETURNING mail", "", true, true},
 	} {
 		before := f.must("SELECT count(*), sum(v) FROM c", "SELECT 1")

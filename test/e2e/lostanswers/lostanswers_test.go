@@ -45,6 +45,8 @@ func TestNothingIsLostOrDoubled(t *testing.T) {
 	for _, sql := range []string{
 		"CREATE TABLE c (id int PRIMARY KEY, v int NOT NULL)",
 		"CREATE TABLE log (id bigint PRIMARY KEY, who int)",
+		"CREATE TABLE parents (id bigint PRIMARY KEY)",
+		"CREATE TABLE keyed (id bigint PRIMARY KEY REFERENCES parents, name bigint UNIQUE)",
 		"CREATE TABLE heap (who int, i int)",
 		fmt.Sprintf("INSERT INTO c SELECT i, 0 FROM generate_series(0, %d) i", counters-1),
 	} {
@@ -85,7 +87,7 @@ func TestNothingIsLostOrDoubled(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	for _, table := range []string{"log", "heap"} {
+	for _, table := range []string{"log", "heap", "parents", "keyed"} {
 		var count int
 		if err := setup.QueryRow(t.Context(), "SELECT count(*) FROM "+table).Scan(&count); err != nil || count != y.rows {
 			t.Errorf("%s has %d rows, want %d: %v", table, count, y.rows, err)
@@ -122,6 +124,11 @@ func work(t *testing.T, c *pgx.Conn, y *tally, rng *rand.Rand, who, i int) error
 		}
 		if tag, err = c.Exec(ctx, "INSERT INTO heap VALUES ($1, $2)", who, i); err != nil || tag.RowsAffected() != 1 {
 			return fmt.Errorf("insert without a key: %v, %w", tag, err)
+		}
+		for _, sql := range []string{"INSERT INTO parents VALUES ($1)", "INSERT INTO keyed VALUES ($1, $1)"} {
+			if tag, err = c.Exec(ctx, sql, who*1_000_000+i); err != nil || tag.RowsAffected() != 1 {
+				return fmt.Errorf("%s: %v, %w", sql, tag, err)
+			}
 		}
 		y.mu.Lock()
 		y.rows++

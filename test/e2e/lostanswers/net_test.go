@@ -13,6 +13,7 @@ import (
 
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
 	"nodedb.internal/services/process"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/wire"
@@ -21,9 +22,10 @@ import (
 
 // net is what lies between the services of a process.
 type net struct {
-	conn  atomic.Pointer[rpcclient.Conn] // without faults
-	lossy atomic.Bool
-	late  sync.WaitGroup
+	conn     atomic.Pointer[rpcclient.Conn] // without faults
+	lossy    atomic.Bool
+	late     sync.WaitGroup
+	steering atomic.Pointer[steering]
 
 	requests, answers, tardy atomic.Int64 // that were lost, or late
 
@@ -31,6 +33,14 @@ type net struct {
 	mu   sync.Mutex
 	rng  *rand.Rand // guarded by mu
 }
+
+// steering decides what becomes of a request to storage; send delivers it.
+type (
+	steering func(req *wire.ExecuteRequest, send sender) ([]byte, error)
+	sender   func() ([]byte, error)
+)
+
+func (n *net) steer(s steering) { n.steering.Store(&s) }
 
 type conn struct {
 	n    *net
@@ -59,7 +69,18 @@ func lost() error { return dberr.New(dberr.ConnectionFailure, "the connection br
 // Call loses what goes to storage.
 func (c conn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	n := c.n
-	if m != wire.StorageExecute || !n.lossy.Load() {
+	if m != wire.StorageExecute && m != wire.StorageReserved {
+		return c.next.Call(ctx, m, body, part)
+	}
+	req, err := wire.DecodeExecuteRequest(body)
+	if err != nil {
+		return nil, err
+	}
+	if s := n.steering.Load(); s != nil {
+		return (*s)(req, func() ([]byte, error) { return c.next.Call(context.WithoutCancel(ctx), m, body, part) })
+	}
+	// Without a Release others would wait for seconds, until the shard gives up.
+	if !n.lossy.Load() || req.Op.Kind() == plan.KindRelease {
 		return c.next.Call(ctx, m, body, part)
 	}
 	switch {

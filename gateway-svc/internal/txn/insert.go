@@ -1,0 +1,220 @@
+package txn
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/index"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// The short way of an INSERT in autocommit. Its keys follow from its rows, so that each shard
+// can get all its work at once, as a plan.Bundle. Whatever is unusual, must wait or goes wrong
+// leaves nothing behind, and takes the long way with the same rows: rows, claims, parents, one
+// after the other. So it is there that errors are worded.
+
+// errLongWay says that nothing was done.
+var errLongWay = dberr.New(dberr.Spreads, "the statement has to go step by step")
+
+// bundleBytes is how large rows and keys may be together: no shard gets two requests for them.
+const bundleBytes = 256 << 10
+
+// insert carries out and commits an insert that is all of its transaction.
+func (x *Stmt) insert(ctx context.Context, op plan.Op) (int64, error) {
+	parts, ok := x.bundles(ctx, op)
+	switch {
+	case !ok:
+		return 0, errLongWay
+	case len(parts) == 1:
+		return x.alone(ctx, &parts[0], nil, nil)
+	}
+	rows := int64(len(op.About().Write.Rows))
+	return rows, x.spread(ctx, parts, rows)
+}
+
+// spread commits bundles by two rounds. In the first all shards evaluate, and prepare but for
+// that of the first row, which decides in the second. They are a transaction of their own:
+// what comes late of it must not meet the long way.
+func (x *Stmt) spread(ctx context.Context, parts []router.Part, rows int64) error {
+	t := x.t.c.Auto()
+	defer t.close()
+	t.enlist(&parts[0])
+	errs := each(len(parts), func(i int) error {
+		p := &parts[i]
+		req := withOp(x.request(nil), p.Op)
+		if req.Txn = t.enlist(p); i > 0 {
+			req.Prepare = &plan.Prepare{Txn: t.id, Anchor: req.Txn.Anchor, Statements: 1}
+		}
+		reply, err := t.c.router.Try(ctx, &p.Shard, req, nil) // once: others are prepared meanwhile
+		if err == nil {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			*t.shards[p.Shard.ID] = participant{shard: p.Shard, statements: 1, vshards: reply.VShards, marks: reply.Marks}
+		}
+		return err
+	})
+	if cmp.Or(errs...) == nil {
+		t.Under(x.s.Key, rows)
+		err := t.Commit(ctx)
+		x.stands = err == nil
+		return err
+	}
+	done, failed := t.take()
+	if slices.Contains(errs[1:], nil) || slices.ContainsFunc(errs, uncertain) || ctx.Err() != nil {
+		t.abort(append(done, failed...), false)
+	} else {
+		t.release(append(done, failed...))
+	}
+	return cmp.Or(ctx.Err(), error(errLongWay))
+}
+
+// bundles returns what each shard has to do for an insert, that of the first row first.
+func (x *Stmt) bundles(ctx context.Context, insert plan.Op) (parts []router.Part, ok bool) {
+	w := insert.About().Write
+	k, ok := newRowKeys(x.s.Snapshot, w)
+	if !ok {
+		return nil, false
+	}
+	c := &expr.Ctx{Context: ctx}
+	keys := map[uint16]uint32{} // by the vshard of their rows
+	for i := range w.Rows {
+		n, ok := k.add(c, &w.Rows[i])
+		if !ok || k.bytes > bundleBytes {
+			return nil, false
+		}
+		keys[w.Rows[i].VShard] += n
+	}
+	for _, op := range k.behind(insert) {
+		some, err := router.Split(x.s.Snapshot, op, nil)
+		if err != nil {
+			return nil, false
+		}
+		for _, p := range some {
+			i := slices.IndexFunc(parts, func(q router.Part) bool { return q.Shard.ID == p.Shard.ID })
+			if i < 0 {
+				i, parts = len(parts), append(parts, router.Part{Shard: p.Shard, VShard: p.VShard, Op: &plan.Bundle{}})
+			}
+			b := parts[i].Op.(*plan.Bundle)
+			b.Ops = append(b.Ops, p.Op)
+		}
+	}
+	for _, p := range parts {
+		for v, n := range keys {
+			if p.Shard.First <= v && v <= p.Shard.Last {
+				p.Op.(*plan.Bundle).Keys += n
+			}
+		}
+	}
+	return parts, true
+}
+
+// rowKeys finds the unique keys and the parents of new rows, as their shards would.
+type rowKeys struct {
+	table   *catalog.Collection
+	ids     []uint32 // of its columns
+	types   []value.Type
+	unique  []*index.Index
+	parents []*catalog.Collection // by foreign key
+
+	claims plan.OwnedKeys
+	wanted []plan.Keys // of parents
+	bytes  int         // of rows and keys
+}
+
+// newRowKeys is false unless the insert is a plain one, and its constraints are plain and in use.
+func newRowKeys(snap *catalog.Snapshot, w *plan.Write) (*rowKeys, bool) {
+	c := snap.Collection(w.Table.ID)
+	if w.Conflict != nil || w.Overwrite || w.Returning != nil ||
+		c == nil || c.Version != w.Table.Version || c.Life != catalog.InUse || 2+len(c.ForeignKeys) > plan.MaxBundle {
+		return nil, false
+	}
+	k := &rowKeys{table: c, wanted: make([]plan.Keys, len(c.ForeignKeys))}
+	for i := range c.Columns {
+		if c.Columns[i].State != catalog.Public {
+			return nil, false
+		}
+		k.ids, k.types = append(k.ids, c.Columns[i].ID), append(k.types, c.Columns[i].Type)
+	}
+	for i := range c.Indexes {
+		if d := &c.Indexes[i]; d.Unique {
+			x, err := index.New(c, d)
+			if err != nil || d.State != catalog.Public || d.Deferrable {
+				return nil, false
+			}
+			k.unique = append(k.unique, x)
+		}
+	}
+	for i := range c.ForeignKeys {
+		p := snap.Collection(c.ForeignKeys[i].Parent)
+		if p == nil || p.Life != catalog.InUse || c.ForeignKeys[i].Index != 0 {
+			return nil, false
+		}
+		k.parents = append(k.parents, p)
+	}
+	return k, true
+}
+
+// add notes the keys of a row and returns how many it has; false if one cannot be made.
+func (k *rowKeys) add(c *expr.Ctx, r *plan.Row) (n uint32, ok bool) {
+	k.bytes += len(r.Key) + len(r.Tuple)
+	vals := make([]value.Value, len(k.ids))
+	if value.DecodeTuple(r.Tuple, k.ids, k.types, vals) != nil {
+		return 0, false
+	}
+	var row index.Row
+	row.Set(vals, r.VShard, r.Key)
+	for _, x := range k.unique {
+		vshard, key, has, err := x.Claim(c, &row)
+		if err != nil {
+			return 0, false
+		}
+		if has {
+			k.claims = append(k.claims, plan.OwnedKey{Index: x.Desc.ID, VShard: vshard, Key: key, To: plan.OwnerOf(r.VShard, r.Key)})
+			n, k.bytes = n+1, k.bytes+len(key)+len(r.Key)
+		}
+	}
+	for i, p := range k.parents {
+		fk := &k.table.ForeignKeys[i]
+		own := make([]value.Value, len(fk.Columns))
+		for j, id := range fk.Columns {
+			own[j] = vals[slices.Index(k.ids, id)]
+		}
+		if slices.ContainsFunc(own, value.Value.IsNull) {
+			continue // MATCH FULL is judged by the row's shard
+		}
+		theirs, ok := fk.ParentKey(p, own)
+		if !ok {
+			return 0, false
+		}
+		key := p.AppendKey(nil, theirs)
+		k.wanted[i] = append(k.wanted[i], plan.Key{VShard: p.VShardOf(theirs), Key: key})
+		n, k.bytes = n+1, k.bytes+len(key)
+	}
+	return n, true
+}
+
+// behind returns the insert, and behind it what its keys ask for. One shard alone may wait
+// for them: they are in the order in which everybody does.
+func (k *rowKeys) behind(insert plan.Op) []plan.Op {
+	slices.SortStableFunc(k.claims, func(a, b plan.OwnedKey) int {
+		return cmp.Or(cmp.Compare(a.VShard, b.VShard), cmp.Compare(a.Index, b.Index), bytes.Compare(a.Key, b.Key))
+	})
+	ops := []plan.Op{insert, &plan.Claim{Table: insert.About().Table, Keys: k.claims}}
+	for i, p := range k.parents {
+		slices.SortFunc(k.wanted[i], func(a, b plan.Key) int {
+			return cmp.Or(cmp.Compare(a.VShard, b.VShard), bytes.Compare(a.Key, b.Key))
+		})
+		ops = append(ops, &plan.PointGet{
+			Source: plan.Source{Table: plan.Table{ID: p.ID, Version: p.Version}, Lock: plan.ForKeyShare},
+			Keys:   slices.CompactFunc(k.wanted[i], func(a, b plan.Key) bool { return bytes.Equal(a.Key, b.Key) }),
+		})
+	}
+	return ops
+}

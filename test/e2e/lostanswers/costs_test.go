@@ -1,0 +1,174 @@
+package lostanswers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+)
+
+// name says what a request asks for.
+func name(req *wire.ExecuteRequest) string {
+	s := strings.TrimPrefix(fmt.Sprintf("%T", req.Op), "*plan.")
+	if req.Prepare != nil {
+		s += "+Prepare"
+	}
+	return s
+}
+
+// logs returns how long the log of each shard is, when nothing is under way.
+func (k *keyed) logs() map[uint32]uint64 {
+	c := k.snap.Lookup("public", "plain")
+	all := map[uint32]uint64{}
+	for _, d := range k.snap.Shards() { // a read waits for what was answered
+		all[d.ID] = k.ask(&d, &plan.PointGet{Source: plan.Source{Table: plan.Table{ID: c.ID, Version: c.Version}}}).Applied
+	}
+	return all
+}
+
+// rounds runs a statement whose requests have to come in these rounds: none goes on until all
+// of its round are there, and nobody is told of an outcome before the client is. It returns the
+// log entries in sequence: of each round those of the shard that wrote most.
+func (k *keyed) rounds(sql string, want ...string) (entries uint64) {
+	k.t.Helper()
+	type request struct {
+		name     string
+		sent, on chan struct{}
+	}
+	requests, over := make(chan request, 64), make(chan struct{})
+	told := make(chan struct{}, 64)
+	k.steer(func(req *wire.ExecuteRequest, send sender) ([]byte, error) {
+		switch req.Op.Kind() {
+		case plan.KindRenew, plan.KindInquire:
+			return send()
+		case plan.KindResolve:
+			k.await(over)
+			defer func() { told <- struct{}{} }()
+			return send()
+		}
+		r := request{name(req), make(chan struct{}), make(chan struct{})}
+		requests <- r
+		k.await(r.on)
+		defer close(r.sent)
+		return send()
+	})
+	defer k.steering.Store(nil)
+	done := make(chan error, 1)
+	go func() {
+		_, err := k.c.Exec(k.ctx, sql)
+		done <- err
+	}()
+	for i, round := range want {
+		var all []request
+		for left := strings.Fields(round); len(left) > 0; {
+			select {
+			case r := <-requests:
+				at := slices.Index(left, r.name)
+				if at < 0 {
+					k.t.Fatalf("%s: round %d has a %s, want %s", sql, i+1, r.name, round)
+				}
+				all, left = append(all, r), slices.Delete(left, at, at+1)
+			case err := <-done:
+				k.t.Fatalf("%s: round %d lacks %v: %v", sql, i+1, left, err)
+			}
+		}
+		before, most := k.logs(), uint64(0)
+		for _, r := range all {
+			close(r.on)
+			k.await(r.sent)
+		}
+		for id, n := range k.logs() {
+			most = max(most, n-before[id])
+		}
+		entries += most
+	}
+	select {
+	case r := <-requests:
+		k.t.Fatalf("%s: a %s comes behind %q", sql, r.name, want)
+	case err := <-done:
+		if err != nil {
+			k.t.Fatalf("%s: %v", sql, err)
+		}
+	}
+	close(over)
+	for range strings.Count(strings.Join(want, " "), "Prepare") {
+		k.await(told)
+	}
+	return entries
+}
+
+// What keys cost, counted in rounds of requests and in log entries that follow each other.
+func TestCosts(t *testing.T) {
+	k := startKeyed(t)
+	author := k.id("users", 1)
+	k.want("", "INSERT INTO users VALUES (%d, NULL)", author)
+	plain := func(shard uint32) string { return fmt.Sprintf("INSERT INTO plain VALUES (%d)", k.id("plain", shard)) }
+	user := func(shard uint32) string {
+		return fmt.Sprintf("INSERT INTO users VALUES (%d, %d) RETURNING id", k.id("users", shard), k.mail(1))
+	}
+	post := func(shard uint32) string {
+		return fmt.Sprintf("INSERT INTO posts VALUES (%d, %d)", k.id("posts", shard), author)
+	}
+	two := func(shard uint32) string { return fmt.Sprintf("%s, (%d)", plain(1), k.id("plain", shard)) }
+	block := func(shard uint32) string { return "BEGIN;" + plain(1) + ";" + plain(shard) + "; COMMIT" }
+	spread := []string{"Bundle Bundle+Prepare", "Commit"}
+	for _, c := range []struct {
+		name    string
+		sql     func(shard uint32) string
+		shard   uint32
+		rounds  []string
+		entries uint64
+	}{
+		{"a row without keys", plain, 1, []string{"PointInsert"}, 1},
+		{"a unique key in the row's shard", user, 1, []string{"Bundle"}, 1},
+		{"a child in its parent's shard", post, 1, []string{"Bundle"}, 1},
+		{"a unique key elsewhere", user, 2, spread, 2},
+		{"a parent elsewhere", post, 2, spread, 2},
+		{"rows of two shards", two, 2, spread, 2},
+		{"a block over two shards", block, 2, []string{"PointInsert", "PointInsert", "Prepare", "Commit"}, 2},
+	} {
+		// Shards write entries of their own now and then: the cheapest try counts.
+		got := k.rounds(c.sql(c.shard), c.rounds...)
+		for try := 0; got > c.entries && try < 10; try++ {
+			got = k.rounds(c.sql(c.shard), c.rounds...)
+		}
+		if got != c.entries {
+			t.Errorf("%s: %d entries in sequence, want %d", c.name, got, c.entries)
+		}
+	}
+}
+
+// A sequence writes one entry for 32 values, or for more where they are used fast.
+func TestCostOfASequence(t *testing.T) {
+	k := startKeyed(t)
+	k.want("", "CREATE SEQUENCE s")
+	var mu sync.Mutex
+	writes := 0
+	k.steer(func(req *wire.ExecuteRequest, send sender) ([]byte, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if req.Op.About().Class != plan.Reads {
+			writes++
+		}
+		return send()
+	})
+	const values, ahead = 320, 1
+	before := k.logs()
+	for range values {
+		k.want("", "SELECT nextval('s')")
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	var grown []uint64
+	for id, n := range k.logs() {
+		grown = append(grown, n-before[id])
+	}
+	// What all shards have written is not the sequence's; one may be an entry ahead with it.
+	if entries := int(slices.Max(grown) - slices.Min(grown)); writes == 0 || writes > values/32+ahead || entries > writes+1 {
+		t.Errorf("%d values took %d requests that write, and %d entries", values, writes, entries)
+	}
+}

@@ -1,0 +1,240 @@
+package lostanswers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+)
+
+// keyed is a database with tables that have keys, and knows in which shards these lie.
+type keyed struct {
+	*net
+	t    *testing.T
+	ctx  context.Context // ends what would wait for ever
+	cfg  *pgx.ConnConfig
+	c    *pgx.Conn
+	snap *catalog.Snapshot
+	last int64 // of the numbers given out
+}
+
+func startKeyed(t *testing.T) *keyed {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	n, cfg := start(t)
+	k := &keyed{net: n, t: t, ctx: ctx, cfg: cfg, c: connect(t, cfg)}
+	k.want("", "CREATE TABLE plain (id bigint PRIMARY KEY)")
+	k.want("", "CREATE TABLE users (id bigint PRIMARY KEY CHECK (id > 0), mail bigint UNIQUE)")
+	k.want("", "CREATE TABLE posts (id bigint PRIMARY KEY, author bigint REFERENCES users)")
+	err := rpcclient.NewMembership(*n.conn.Load()).Watch(ctx, func(s *catalog.Snapshot) error {
+		k.snap = s
+		return errors.New("enough")
+	})
+	if k.snap == nil {
+		t.Fatal(err)
+	}
+	return k
+}
+
+// want runs a statement that must end with an SQLSTATE, or without one.
+func (k *keyed) want(state, format string, args ...any) {
+	k.t.Helper()
+	sql := fmt.Sprintf(format, args...)
+	if _, err := k.c.Exec(k.ctx, sql); code(err) != state || state == "" && err != nil {
+		k.t.Fatalf("%s: got %v, want %q", sql, err, state)
+	}
+}
+
+// id returns a new primary key of a table that lies in a shard.
+func (k *keyed) id(table string, shard uint32) int64 {
+	return k.number(shard, func(v value.Value) uint16 { return k.snap.Lookup("public", table).VShardOf([]value.Value{v}) })
+}
+
+// mail returns a new unique key of users that is claimed in a shard.
+func (k *keyed) mail(shard uint32) int64 {
+	keys := k.snap.Lookup("public", "users").Indexes[0].Keys
+	return k.number(shard, func(v value.Value) uint16 { return catalog.VShard(keys, value.AppendKey(nil, v, false, false)) })
+}
+
+func (k *keyed) number(shard uint32, vshard func(value.Value) uint16) int64 {
+	for k.last++; k.snap.ShardOf(vshard(value.NewInt(value.Int8, k.last))).ID != shard; k.last++ {
+	}
+	return k.last
+}
+
+// insert inserts a user by another session.
+func (k *keyed) insert(id, mail int64) <-chan error {
+	c, done := connect(k.t, k.cfg), make(chan error, 1)
+	go func() {
+		_, err := c.Exec(k.ctx, "INSERT INTO users VALUES ($1, $2)", id, mail)
+		done <- err
+	}()
+	return done
+}
+
+func (k *keyed) await(event <-chan struct{}) {
+	select {
+	case <-event:
+	case <-k.ctx.Done():
+	}
+}
+
+func (k *keyed) wantUsers(want ...int64) {
+	k.t.Helper()
+	var got []int64
+	if err := k.c.QueryRow(k.ctx, "SELECT array_agg(id ORDER BY id) FROM users").Scan(&got); err != nil || !slices.Equal(got, want) {
+		k.t.Errorf("the users are %v, want %v: %v", got, want, err)
+	}
+}
+
+// Two sessions insert the same row. One is first at its primary key, the other at its unique
+// key: if they waited there it would be for each other.
+func TestCrossedInsertsAreNoDeadlock(t *testing.T) {
+	k := startKeyed(t)
+	var first atomic.Pointer[plan.TxnID]
+	var taken atomic.Int64
+	crossed := make(chan struct{})
+	k.steer(func(req *wire.ExecuteRequest, send sender) ([]byte, error) {
+		if req.Op.Kind() != plan.KindBundle {
+			return send()
+		}
+		if first.CompareAndSwap(nil, &req.Txn.ID); (*first.Load() == req.Txn.ID) == (req.Shard == 1) {
+			k.await(crossed)
+			return send()
+		}
+		b, err := send()
+		if taken.Add(1) == 2 {
+			close(crossed)
+		}
+		return b, err
+	})
+	id, mail := k.id("users", 1), k.mail(2)
+	one, two := k.insert(id, mail), k.insert(id, mail)
+	if a, b := <-one, <-two; a != nil && b != nil || code(errors.Join(a, b)) != "23505" || taken.Load() != 2 {
+		t.Errorf("got %v and %v after %d keys were taken, want one duplicate", a, b, taken.Load())
+	}
+	k.wantUsers(id)
+}
+
+// Nothing more comes of a gateway whose claim is prepared: the key becomes free, and the Commit
+// that arrives after all does not take it back.
+func TestKeysOfADeadGatewayBecomeFree(t *testing.T) {
+	k := startKeyed(t)
+	var dead atomic.Pointer[plan.TxnID]
+	died, back := make(chan struct{}), make(chan struct{})
+	k.steer(func(req *wire.ExecuteRequest, send sender) ([]byte, error) {
+		switch op := req.Op.(type) {
+		case *plan.Commit:
+			if len(op.Participants) > 0 && dead.CompareAndSwap(nil, &op.Txn) {
+				close(died)
+				k.await(back)
+			}
+		case *plan.Renew:
+			if id := dead.Load(); id != nil && slices.Contains(op.Txns, *id) {
+				return nil, lost()
+			}
+		}
+		return send()
+	})
+	other, mail := k.id("users", 2), k.mail(2)
+	late := k.insert(k.id("users", 1), mail)
+	k.await(died)
+	k.want("", "INSERT INTO users VALUES (%d, %d)", other, mail)
+	close(back)
+	if err := <-late; code(err) != "23505" {
+		t.Errorf("the late one: got %v, want a duplicate", err)
+	}
+	k.wantUsers(other)
+}
+
+// A row is refused while its claim is prepared: that is over before the client hears of it.
+func TestKeysOfARefusedRowAreFreeAtOnce(t *testing.T) {
+	k := startKeyed(t)
+	id, other, mail := k.id("users", 1), k.id("users", 3), k.mail(2)
+	k.want("", "INSERT INTO users VALUES (%d, NULL)", id)
+	var prepared atomic.Pointer[plan.Prepare]
+	k.steer(func(req *wire.ExecuteRequest, send sender) ([]byte, error) {
+		prepared.CompareAndSwap(nil, req.Prepare)
+		return send()
+	})
+	if k.want("23514", "INSERT INTO users VALUES (-1, %d)", mail); prepared.Load() != nil {
+		t.Fatal("a row that breaks a CHECK has claimed its key")
+	}
+	k.want("23505", "INSERT INTO users VALUES (%d, %d)", id, mail)
+	p := prepared.Load()
+	if p == nil {
+		t.Fatal("nothing was prepared")
+	}
+	if o := k.ask(k.snap.ShardOf(p.Anchor), &plan.Inquire{Txn: p.Txn, Anchor: p.Anchor}).Outcome; o != wire.Aborted {
+		t.Errorf("who wants the key is told of the outcome %d", o)
+	}
+	k.want("", "INSERT INTO users VALUES (%d, %d)", other, mail)
+	k.wantUsers(id, other)
+}
+
+// ask asks a shard itself.
+func (k *keyed) ask(d *catalog.Shard, op plan.Op) *wire.ExecuteReply {
+	k.t.Helper()
+	req := &wire.ExecuteRequest{Shard: d.ID, Epoch: d.Epoch, Op: op}
+	reply, err := rpcclient.NewStorage(*k.conn.Load()).Execute(k.ctx, req, nil)
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	return reply
+}
+
+// Whichever message of an insert is lost, or comes when all is over, there is one row, and it
+// has its key.
+func TestAnInsertSurvivesEachLostMessage(t *testing.T) {
+	k := startKeyed(t)
+	var ids []int64
+	for _, which := range []string{"Bundle+Prepare", "Bundle", "Commit"} {
+		for _, arrives := range []bool{true, false} {
+			var held atomic.Pointer[func()]
+			k.steer(func(req *wire.ExecuteRequest, send sender) ([]byte, error) {
+				deliver := sync.OnceFunc(func() { send() })
+				if name(req) != which || !held.CompareAndSwap(nil, &deliver) {
+					return send()
+				}
+				if arrives {
+					deliver()
+				}
+				return nil, lost()
+			})
+			id, mail := k.id("users", 1), k.mail(2)
+			if k.want("", "INSERT INTO users VALUES (%d, %d)", id, mail); held.Load() == nil {
+				t.Fatalf("there was no %s", which)
+			}
+			(*held.Load())()
+			k.want("23505", "INSERT INTO users VALUES (%d, %d)", k.id("users", 3), mail)
+			ids = append(ids, id)
+		}
+	}
+	k.wantUsers(ids...)
+}
+
+// Keys are judged in whatever shard they lie.
+func TestKeysHoldWhereverTheyLie(t *testing.T) {
+	k := startKeyed(t)
+	for _, at := range []uint32{1, 2} {
+		user, mail := k.id("users", at), k.mail(at)
+		k.want("23503", "INSERT INTO posts VALUES (%d, %d)", k.id("posts", 1), user)
+		k.want("23505", "INSERT INTO users VALUES (%d, %d), (%d, %[2]d)", k.id("users", 1), mail, k.id("users", 1))
+		k.want("", "INSERT INTO users VALUES (%d, %d)", user, mail)
+		k.want("23503", "INSERT INTO posts VALUES (%d, %d), (%d, %d)", k.id("posts", 1), user, k.id("posts", 1), k.id("users", at))
+		k.want("", "DELETE FROM users WHERE id = %d", user)
+		k.want("", "INSERT INTO users VALUES (%d, %d)", k.id("users", 1), mail)
+	}
+}
