@@ -131,7 +131,7 @@ func (x *execution) lifted(ctx context.Context) (bool, error) {
 	types, params := make([]uint32, len(ints)), make([]value.Value, len(ints))
 	for i, n := range ints {
 		t := value.Int4
-		if n > math.MaxInt32 {
+		if n > math.MaxInt32 || n < math.MinInt32 {
 			t = value.Int8
 		}
 		types[i], params[i] = value.Type{Kind: t}.OID(), value.NewInt(t, n)

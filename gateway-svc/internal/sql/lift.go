@@ -13,7 +13,7 @@ const (
 var liftable = func() (in [len(keywords)]bool) {
 	for _, k := range []kind{
 		kwSelect, kwFrom, kwWhere, kwAnd, kwInsert, kwInto, kwValues, kwOn, kwConflict, kwDo, kwNothing,
-		kwUpdate, kwSet, kwDelete, kwReturning, kwNull, kwTrue, kwFalse, kwDefault,
+		kwUpdate, kwSet, kwDelete, kwReturning, kwNull, kwTrue, kwFalse, kwDefault, kwCurrentTimestamp,
 	} {
 		in[k-firstKeyword] = true
 	}
@@ -38,8 +38,12 @@ func Lift(text string) (string, []int64, bool) {
 	buf := make([]byte, 0, len(text)+8)
 	var ints []int64
 	done := 0 // bytes of text that buf stands for
+	// Terms of sums are lifted only where they are written: in a condition an index may have them.
+	written := insert || t.kind == kwUpdate
+	sign := -1 // where a minus stands that belongs to a number behind it
 	for before := t.kind; ; before = t.kind {
 		l.next(&t)
+		written = written && t.kind != kwWhere && t.kind != kwOn && t.kind != kwFrom
 		switch {
 		case t.kind == tEOF || t.kind == ';':
 			if len(ints) == 0 || t.kind == ';' && !l.ends() {
@@ -48,23 +52,31 @@ func Lift(text string) (string, []int64, bool) {
 			return string(append(buf, text[done:t.start]...)), ints, true
 		case t.kind == tInt || t.kind == tNumeric:
 			n, err := strconv.ParseInt(t.str, 10, 64)
-			if err != nil || before == '-' || before == '+' {
-				continue // its sign belongs to it
+			if err != nil || (before == '-' || before == '+') && !written || before == '-' && sign < 0 {
+				continue
+			}
+			start := int(t.start)
+			if before == '-' {
+				n, start = -n, sign
 			}
 			if len(ints) == maxLifted {
 				return "", nil, false
 			}
 			ints = append(ints, n)
-			buf = append(append(buf, text[done:t.start]...), '$')
+			buf = append(append(buf, text[done:start]...), '$')
 			buf = strconv.AppendInt(buf, int64(len(ints)), 10)
 			done = int(t.end)
+		case t.kind == '-':
+			if sign = -1; before == '=' || before == '+' || before == ',' || before == '(' {
+				sign = int(t.start)
+			}
 		case t.kind == kwValues:
 			insert = false
-		case t.kind == '(' && (before == tIdent || before.isKeyword() && before.class() == unreserved && before != kwConflict) && !insert:
+		case t.kind == '(' && (before == tIdent || before == kwCurrentTimestamp || before.isKeyword() && before.class() == unreserved && before != kwConflict) && !insert:
 			return "", nil, false // a function may ask for a constant
 		case t.kind == tIdent, t.kind == tString, t.kind == '=', t.kind == '<', t.kind == '>', t.kind == tLessEquals,
 			t.kind == tGreaterEquals, t.kind == tNotEquals, t.kind == ',', t.kind == '.', t.kind == '(', t.kind == ')',
-			t.kind == '+', t.kind == '-', t.kind == '*':
+			t.kind == '+', t.kind == '*':
 		case t.kind.isKeyword() && (t.kind.class() == unreserved || liftable[t.kind-firstKeyword]):
 		default:
 			return "", nil, false
