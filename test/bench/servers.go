@@ -226,19 +226,31 @@ func (s *server) psql(sql ...string) error {
 	return nil
 }
 
-// pgbench runs a script for seconds and returns transactions a second and the
-// mean latency in ms.
-func (s *server) pgbench(script string, clients int, mode string, seconds int) (tps, ms float64, err error) {
+// runPgbench returns what pgbench prints.
+func (s *server) runPgbench(args ...string) ([]byte, error) {
 	bin, err := pgProgram("pgbench")
 	if err != nil {
-		return 0, 0, err
+		return nil, err
 	}
-	args := append([]string{"-n", "-f", script, "-M", mode, "-c", strconv.Itoa(clients), "-j", "1", "-T", strconv.Itoa(seconds)}, s.args...)
-	cmd := exec.Command(bin, append(args, s.db)...)
+	cmd := exec.Command(bin, append(append(args, s.args...), s.db)...)
 	cmd.Env = append(os.Environ(), s.env...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return 0, 0, fmt.Errorf("%s: pgbench: %w\n%s", s.name, err, out)
+		return nil, fmt.Errorf("%s: pgbench: %w\n%s", s.name, err, out)
+	}
+	return out, nil
+}
+
+// pgbench runs a script for seconds and returns transactions a second and the
+// mean latency in ms. Without a script it runs its own, TPC-B.
+func (s *server) pgbench(script string, clients int, mode string, seconds int) (tps, ms float64, err error) {
+	args := []string{"-n", "-M", mode, "-c", strconv.Itoa(clients), "-j", "1", "-T", strconv.Itoa(seconds)}
+	if script != "" {
+		args = append(args, "-f", script)
+	}
+	out, err := s.runPgbench(args...)
+	if err != nil {
+		return 0, 0, err
 	}
 	for line := range strings.Lines(string(out)) {
 		fmt.Sscanf(line, "tps = %f", &tps)
