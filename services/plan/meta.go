@@ -27,6 +27,9 @@ type Decide struct {
 // Commit or go (0).
 type Resolve struct {
 	Outcomes []Outcome
+	// Lazy: the answer does not say that they are in the log. They go there with the shard's
+	// next entry; if that is lost the records still tell.
+	Lazy bool
 }
 
 // Outcome is how a transaction ended.

@@ -40,10 +40,12 @@ var txnOps = map[plan.Kind]opForm{
 	}),
 	plan.KindCancel: in(func(op *plan.Cancel) txnForm { return txnForm{Commit: op.Request} },
 		func(w *txnForm) (*plan.Cancel, error) { return &plan.Cancel{Request: w.Commit}, nil }),
-	plan.KindResolve: in(func(op *plan.Resolve) listForm { return listForm{Outcomes: pack(op.Outcomes, appendOutcome)} },
+	plan.KindResolve: in(func(op *plan.Resolve) listForm {
+		return listForm{Outcomes: pack(op.Outcomes, appendOutcome), Lazy: op.Lazy}
+	},
 		func(w *listForm) (*plan.Resolve, error) {
 			os, err := unpack(w.Outcomes, 19, (*reader).outcome)
-			return &plan.Resolve{Outcomes: os}, err
+			return &plan.Resolve{Outcomes: os, Lazy: w.Lazy}, err
 		}),
 	plan.KindRenew: in(func(op *plan.Renew) listForm { return listForm{Txns: pack(op.Txns, appendTxnID)} },
 		func(w *listForm) (*plan.Renew, error) {
@@ -83,6 +85,7 @@ func (w *txnForm) id() (plan.TxnID, error) {
 type listForm struct {
 	Outcomes []byte
 	Txns     []byte
+	Lazy     bool
 }
 
 func appendTxnID(dst []byte, id plan.TxnID) []byte { return append(dst, id[:]...) }

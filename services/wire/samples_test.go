@@ -123,6 +123,7 @@ func samples() []sample {
 		{"op-commit", request(&plan.Commit{Txn: txn, Anchor: 6, Statements: 4, Affected: 5})},
 		{"op-commit-many", request(&plan.Commit{Txn: txn, Anchor: 6, Statements: 4, Participants: []uint16{300, 1023}})},
 		{"op-bundle", request(&plan.Bundle{Ops: []plan.Op{&plan.PointGet{Source: plain, Keys: keys}, &plan.PointGet{Source: plain, Keys: keys[:1]}}, Keys: 2})},
+		{"op-resolve-lazy", request(&plan.Resolve{Outcomes: []plan.Outcome{{Txn: txn, Commit: 9, Marks: []uint16{3}}}, Lazy: true})},
 		{"op-inquire", request(&plan.Inquire{Txn: txn, Anchor: 6, Wait: true})},
 		{"op-floor", request(&plan.Floor{Collection: 16390, Version: 12})},
 		{"op-settle", request(&plan.Settle{Session: [16]byte{7}, First: 1 << 32, Last: 1<<32 + 1<<16 - 1})},

@@ -473,7 +473,9 @@ func (x *Stmt) RowIDs(ctx context.Context, dst []int64) error {
 			}
 		}
 		n := len(x.ids.vshards) - 1
-		dst[i] = x.ids.base | int64(x.ids.vshards[n])
+		at := rand.IntN(n + 1)
+		dst[i] = x.ids.base | int64(x.ids.vshards[at])
+		x.ids.vshards[at] = x.ids.vshards[n]
 		x.ids.vshards = x.ids.vshards[:n]
 	}
 	return nil
@@ -499,13 +501,10 @@ func (x *Stmt) stock(ctx context.Context, wide bool) error {
 		}
 	}
 	x.ids.base = int64(ts/tso.Step) << 10
-	x.ids.vshards = x.ids.vshards[:0]
+	x.ids.vshards = slices.Grow(x.ids.vshards[:0], int(last-first)+1)
 	for v := int(first); v <= int(last); v++ {
 		x.ids.vshards = append(x.ids.vshards, uint16(v))
 	}
-	rand.Shuffle(len(x.ids.vshards), func(i, j int) {
-		x.ids.vshards[i], x.ids.vshards[j] = x.ids.vshards[j], x.ids.vshards[i]
-	})
 	return nil
 }
 

@@ -84,7 +84,7 @@ func (s *Shard) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (
 			err = s.confirm(ctx, run)
 		}
 		if err == nil {
-			reply.Applied, reply.Term = s.appliedIndex.Load(), s.appliedTerm.Load()
+			reply.Applied, reply.Term = max(s.appliedIndex.Load(), s.committedIndex.Load()), s.appliedTerm.Load()
 		}
 		return reply, err
 	}
@@ -137,7 +137,8 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 	if err != nil {
 		return nil, nil, false, false, err
 	}
-	if tx.area != nil {
+	large := tx.area != nil
+	if large {
 		s.writeOut(tx, ent)
 		s.commitArea(ent, tx, ts)
 		writes = tx.writes() // what keeps no versions
@@ -158,6 +159,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 	// Who waits for a lock goes on now, over what is pending.
 	s.drop(tx)
 	cmd = newCommand()
+	cmd.durable = !large
 	s.submit(ent, cmd)
 	return reply, cmd, true, false, nil
 }

@@ -189,7 +189,7 @@ func (s *Shard) end(ent *entry, p *prepared, commit uint64) {
 
 // resolve carries out outcomes that were decided elsewhere.
 func (s *Shard) resolve(ctx context.Context, req *wire.ExecuteRequest, op *plan.Resolve) (*wire.ExecuteReply, error) {
-	cmd, err := s.tryResolve(req, op.Outcomes)
+	cmd, err := s.tryResolve(req, op)
 	if err != nil {
 		return nil, err
 	}
@@ -199,20 +199,20 @@ func (s *Shard) resolve(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	return s.reply(), nil
 }
 
-func (s *Shard) tryResolve(req *wire.ExecuteRequest, outcomes []plan.Outcome) (*command, error) {
+func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.check(req); err != nil {
 		return nil, err
 	}
 	var cmd *command
-	for _, o := range outcomes {
+	for _, o := range op.Outcomes {
 		if tx := s.txns[o.Txn]; tx != nil && o.Commit == 0 {
 			tx.lost = true
 			s.drop(tx)
 		}
 		p := s.prepared[o.Txn]
-		if p == nil {
+		if p == nil || p.ending != 0 && op.Lazy {
 			continue
 		}
 		if p.ending != 0 {
@@ -226,7 +226,10 @@ func (s *Shard) tryResolve(req *wire.ExecuteRequest, outcomes []plan.Outcome) (*
 			s.kick() // what was submitted nobody waits for
 			return nil, err
 		}
-		s.end(ent, p, o.Commit)
+		if s.end(ent, p, o.Commit); op.Lazy {
+			s.linger(ent)
+			continue
+		}
 		cmd = newCommand()
 		s.submit(ent, cmd)
 	}

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"time"
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
@@ -30,6 +31,7 @@ type entry struct {
 	cmds     []*command
 	then     []func() // run under Shard.mu once applied
 	closed   bool     // it takes no commands
+	lingers  bool     // see Shard.linger
 	answered int      // commands, before it is applied
 	parts    int      // that raft has not answered
 	orphan   bool     // its run ended while it was in flight
@@ -168,24 +170,36 @@ func (s *Shard) kick() {
 	}
 }
 
+// lingerFor is how long an entry that nobody waits for waits for commands to share its sync.
+const lingerFor = 10 * time.Millisecond
+
+// linger has e proposed soon, unless somebody waits for it before. Caller holds s.mu.
+func (s *Shard) linger(e *entry) {
+	switch {
+	case e.lingers:
+	case len(s.queue) > 1: // those before it are full
+		s.kick()
+	case s.lingering == nil:
+		s.lingering = time.AfterFunc(lingerFor, s.kick)
+	default:
+		s.lingering.Reset(lingerFor)
+	}
+	e.lingers = true
+}
+
 // settled returns a command that is done when the pending entry number is
 // applied; nil if it is already. Caller holds s.mu.
 func (s *Shard) settled(number uint64) *command {
-	if number == 0 {
-		return nil
-	}
-	for _, e := range s.flying {
-		if e.number >= number {
-			c := newCommand()
-			e.cmds = append(e.cmds, c)
-			return c
-		}
-	}
-	for _, e := range s.queue {
-		if e.number >= number {
-			c := newCommand()
-			s.submit(e, c)
-			return c
+	for _, es := range [...][]*entry{s.flying, s.queue} {
+		for _, e := range es {
+			if e.number > number {
+				return nil
+			}
+			if e.number == number {
+				c := newCommand()
+				s.submit(e, c)
+				return c
+			}
 		}
 	}
 	return nil

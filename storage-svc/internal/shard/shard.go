@@ -169,6 +169,8 @@ type Shard struct {
 	pending mvcc.Layer
 	key     []byte
 	val     []byte
+	// lingering kicks the proposer for an entry that nobody waits for.
+	lingering *time.Timer
 
 	locks    lockTable
 	txns     map[plan.TxnID]*txn

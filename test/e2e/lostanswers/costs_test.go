@@ -47,8 +47,10 @@ func (k *keyed) rounds(sql string, want ...string) (entries uint64) {
 			return send()
 		case plan.KindResolve:
 			k.await(over)
+			eager := *req // so that its entry is not counted for the next statement
+			eager.Op = &plan.Resolve{Outcomes: req.Op.(*plan.Resolve).Outcomes}
 			defer func() { told <- struct{}{} }()
-			return send()
+			return (*k.conn.Load()).Call(k.ctx, wire.StorageReserved, eager.Append(nil), nil)
 		}
 		r := request{name(req), make(chan struct{}), make(chan struct{})}
 		requests <- r
