@@ -79,7 +79,12 @@ func (*DropKeys) About() About { return About{Class: Maintains} }
 
 // ReadClaims reads the keys that a write of a transaction has changed. They follow what
 // it returns, behind a batch without columns: the gateway claims them, when the statement
-// is through, since many may belong to other shards.
+// is through, since many may belong to other shards. Index tells what each is:
+//
+//	a unique index's ID    a key that row From gives up, or row To takes
+//	a foreign key's ID     the key of a parent that a row wants, in the row's types
+//	the primary key's ID   that of a deleted row, to which others may refer
+//	a unique index's Keys  the like, lost by row From; To is a tuple with its new key, if it stays
 func ReadClaims(b *value.Batch, keys OwnedKeys) OwnedKeys {
 	var row []value.Value
 	for i := range b.N {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// families are parents, which come and go, and children by two foreign keys: those of
-// heirs go along, those of wards hold their parent.
+// families are parents, which come and go, and children by three foreign keys: heirs go along,
+// wards hold their parent, and namesakes follow its unique name.
 type families struct{ next atomic.Int64 }
 
 const sharedParents = 6 // the others are their client's alone
@@ -18,7 +18,8 @@ func (*families) flaw() plant  { return plant{lose: true} }
 
 func (*families) setup() []string {
 	return []string{
-		"CREATE TABLE parents (id bigint PRIMARY KEY, v int DEFAULT 0)",
+		"CREATE TABLE parents (id bigint PRIMARY KEY, v int DEFAULT 0, name bigint UNIQUE)",
+		"CREATE TABLE namesakes (id bigint PRIMARY KEY, parent bigint REFERENCES parents (name) ON UPDATE CASCADE ON DELETE CASCADE)",
 		"CREATE TABLE heirs (id bigint PRIMARY KEY, parent bigint REFERENCES parents ON DELETE CASCADE)",
 		"CREATE TABLE wards (id bigint PRIMARY KEY, parent bigint REFERENCES parents)",
 	}
@@ -28,7 +29,7 @@ func (*families) setup() []string {
 func unrelated(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "23503") }
 
 func (w *families) clients() (fs []func(context.Context, *client) error) {
-	for i := range 3 {
+	for i := range 5 {
 		fs = append(fs, func(ctx context.Context, c *client) error {
 			id, parent := sharedParents+w.next.Add(1), c.rng.IntN(sharedParents)
 			var err error
@@ -43,6 +44,13 @@ func (w *families) clients() (fs []func(context.Context, *client) error) {
 						return err
 					}
 					_, _, err := c.do(ctx, "INSERT INTO wards VALUES ($1, $2)", id, parent)
+					return err
+				})
+			case 2:
+				_, _, err = c.do(ctx, "UPDATE parents SET name = $1 WHERE id = $2", id, parent)
+			case 3:
+				err = c.tx(ctx, "REPEATABLE READ", func() error {
+					_, _, err := c.do(ctx, "INSERT INTO namesakes SELECT $1::bigint, name FROM parents WHERE id = $2 AND name IS NOT NULL", id, parent)
 					return err
 				})
 			default:
@@ -70,8 +78,8 @@ func (w *families) clients() (fs []func(context.Context, *client) error) {
 }
 
 func (w *families) check(ctx context.Context, c *client) error {
-	for _, children := range []string{"heirs", "wards"} {
-		got, _, err := c.do(ctx, "SELECT id, parent FROM "+children+" c WHERE NOT EXISTS (SELECT FROM parents p WHERE p.id = c.parent)")
+	for children, key := range map[string]string{"heirs": "id", "wards": "id", "namesakes": "name"} {
+		got, _, err := c.do(ctx, "SELECT id, parent FROM "+children+" c WHERE NOT EXISTS (SELECT FROM parents p WHERE p."+key+" = c.parent)")
 		if err != nil {
 			return err
 		}

@@ -197,7 +197,7 @@ func TestSequencesAndKeys(t *testing.T) {
 		`CREATE SEQUENCE odd AS int INCREMENT BY 2 START 101 MINVALUE 1 MAXVALUE 9999 CACHE 5`, `CREATE SEQUENCE unused START 7`,
 		`CREATE SEQUENCE down INCREMENT BY -3 START -1`, `SELECT nextval('down'), nextval('down')`, `SELECT setval('unused', 40, false)`,
 		`CREATE TABLE filler (id int PRIMARY KEY)`, `DROP TABLE filler`, // other IDs than in a new cluster
-		`CREATE TABLE lines (o int)`, // its parent comes later
+		`CREATE TABLE lines (o int, mail text)`, // its parent comes later
 		`CREATE TABLE orders (id serial PRIMARY KEY, code text, note text, state text, no int DEFAULT nextval('odd'),
 			CONSTRAINT one_code UNIQUE (code))`,
 		`CREATE UNIQUE INDEX one_open ON orders (lower(note) DESC) WHERE state = 'open'`, `CREATE INDEX by_state ON orders (state)`,
@@ -208,6 +208,7 @@ func TestSequencesAndKeys(t *testing.T) {
 		`INSERT INTO orders (code, note, state) SELECT 'c' || i, 'n' || i % 10, CASE WHEN i <= 10 THEN 'open' ELSE 'done' END FROM generate_series(1, 3000) i`,
 		`INSERT INTO people (mail) SELECT 'm' || i FROM generate_series(1, 2000) i`, `INSERT INTO counted (v) VALUES (1), (2)`,
 		`INSERT INTO lines SELECT i FROM generate_series(1, 50) i`, `ALTER TABLE lines ADD CONSTRAINT of_order FOREIGN KEY (o) REFERENCES orders ON DELETE CASCADE`,
+		`UPDATE lines SET mail = 'm' || o + 10`, `ALTER TABLE lines ADD FOREIGN KEY (mail) REFERENCES people (mail), ADD UNIQUE (o) DEFERRABLE`,
 	)
 	store := &interrupted{directory: directory(t.TempDir())}
 	m, _, err := d.save(t.Context(), store, 4<<10, quiet)

@@ -192,11 +192,19 @@ func (l *loader) complete(ctx context.Context) error {
 	if err := l.make(ctx, l.server, l.mark()); err != nil { // no row is written again
 		return err
 	}
-	for _, t := range l.m.Tables {
-		l.now.Table = t.Collection.Name
-		l.report(l.now)
-		if err := l.collection(ctx, backup.Object{Collection: t.Collection, Complete: true}); err != nil {
-			return fmt.Errorf("complete table %s: %w", t.Collection.Name, err)
+	for _, references := range []bool{false, true} { // foreign keys last: they may need unique indexes
+		for _, t := range l.m.Tables {
+			c := *t.Collection
+			if !references {
+				c.ForeignKeys = nil
+			} else if len(c.ForeignKeys) == 0 {
+				continue
+			}
+			l.now.Table = c.Name
+			l.report(l.now)
+			if err := l.collection(ctx, backup.Object{Collection: &c, Complete: true}); err != nil {
+				return fmt.Errorf("complete table %s: %w", c.Name, err)
+			}
 		}
 	}
 	return nil

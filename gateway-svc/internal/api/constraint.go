@@ -16,26 +16,35 @@ func (x *execution) setConstraints(ctx context.Context, s *sql.SetConstraints) e
 	}
 	var keys []catalog.ID
 	for _, n := range s.Names {
-		k := x.view.foreignKey(n.Name)
-		if k == nil {
+		found := false
+		for _, c := range x.view.snap.Collections() { // of all tables that have one of the name
+			if !c.HasConstraint(n.Name) {
+				continue
+			}
+			found = true
+			if id := deferrable(c, n.Name); id != 0 {
+				keys = append(keys, id)
+			} else if s.Deferred {
+				return dberr.New(dberr.WrongObjectType, "constraint \"%s\" is not deferrable", n.Name)
+			}
+		}
+		if !found {
 			return dberr.New(dberr.UndefinedObject, "constraint \"%s\" does not exist", n.Name)
 		}
-		if !k.Deferrable {
-			return dberr.New(dberr.WrongObjectType, "constraint \"%s\" is not deferrable", n.Name)
-		}
-		keys = append(keys, k.ID)
 	}
-	if x.block == nil {
+	if x.block == nil || len(s.Names) > 0 && len(keys) == 0 {
 		return nil
 	}
 	return x.txn().SetConstraints(ctx, keys, s.Deferred)
 }
 
-func (v *sessionView) foreignKey(name string) *catalog.ForeignKey {
-	for _, c := range v.snap.Collections() {
-		if k := c.ForeignKeyNamed(name); k != nil {
-			return k
-		}
+// deferrable returns the ID of a constraint, 0 unless it is deferrable.
+func deferrable(c *catalog.Collection, name string) catalog.ID {
+	if k := c.ForeignKeyNamed(name); k != nil && k.Deferrable {
+		return k.ID
 	}
-	return nil
+	if x := c.IndexNamed(name); x != nil && x.Deferrable {
+		return x.ID
+	}
+	return 0
 }

@@ -287,12 +287,13 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 		x.readAt = at
 		return errYounger
 	}
+	memory := x.g.deps.Memory.Budget(x.view.memory("work_mem"))
+	defer memory.Close()
+	st.C, st.Memory = c, memory
 	remote, err := t.Statement(ctx, st)
 	if err != nil {
 		return err
 	}
-	memory := x.g.deps.Memory.Budget(x.view.memory("work_mem"))
-	defer memory.Close()
 	n, err := x.feed(ctx, p, remote, &physical.Execution{
 		C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
 		Input: x.input, Apart: x.apart(p), Kept: x.req.Kept,

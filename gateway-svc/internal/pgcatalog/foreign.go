@@ -33,7 +33,8 @@ func (o *Objects) foreignDefinition(r catalog.Reference) string {
 	if parent == nil {
 		return ""
 	}
-	s := "FOREIGN KEY " + columnNames(r.Child, k.Columns) + " REFERENCES " + o.RegName(value.Regclass, uint32(parent.ID)) + columnNames(parent, parent.PrimaryKey)
+	from, to := ends(k, parent)
+	s := "FOREIGN KEY " + columnNames(r.Child, from) + " REFERENCES " + o.RegName(value.Regclass, uint32(parent.ID)) + columnNames(parent, to)
 	if k.MatchFull {
 		s += " MATCH FULL"
 	}
@@ -46,16 +47,27 @@ func (o *Objects) foreignDefinition(r catalog.Reference) string {
 			s += " " + columnNames(r.Child, k.SetColumns)
 		}
 	}
-	if k.Deferrable {
-		s += " DEFERRABLE"
-	}
-	if k.Deferred {
-		s += " INITIALLY DEFERRED"
-	}
+	s += deferral(k.Deferrable, k.Deferred)
 	if k.NotValid {
 		s += " NOT VALID"
 	}
 	return s
+}
+
+// ends returns the columns of a foreign key and of its parent, in the order of its definition.
+func ends(k *catalog.ForeignKey, parent *catalog.Collection) (from, to []uint32) {
+	return catalog.AsWritten(k, k.Columns), catalog.AsWritten(k, k.ParentColumns(parent))
+}
+
+// deferral ends the definition of a constraint.
+func deferral(deferrable, deferred bool) string {
+	switch {
+	case deferred:
+		return " DEFERRABLE INITIALLY DEFERRED"
+	case deferrable:
+		return " DEFERRABLE"
+	}
+	return ""
 }
 
 // numbers are column IDs as arrays of the catalogs have them.

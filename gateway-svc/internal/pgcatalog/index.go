@@ -27,8 +27,9 @@ type indexView struct {
 	where            *catalog.Expr
 	comment          string
 	// constraint is the OID of the constraint that the index is for, 0 if there is none.
-	constraint        catalog.ID
-	constraintComment string
+	constraint           catalog.ID
+	constraintComment    string
+	deferrable, deferred bool
 }
 
 // partView is a key column of an index.
@@ -61,7 +62,7 @@ func viewOf(c *catalog.Collection, ix *catalog.Index) indexView {
 	x := indexView{
 		id: ix.ID, name: ix.Name, table: c, method: ix.Method, options: ix.Options,
 		ready: ix.State == catalog.Public, where: ix.Where, comment: ix.Comment,
-		unique: ix.Unique, nullsNotDistinct: ix.NullsNotDistinct,
+		unique: ix.Unique, nullsNotDistinct: ix.NullsNotDistinct, deferrable: ix.Deferrable, deferred: ix.Deferred,
 	}
 	if x.ready { // before, nothing is sure of the rows
 		x.constraint, x.constraintComment = ix.ConstraintID(), ix.ConstraintComment
@@ -122,7 +123,7 @@ func indexes(m *maker) error {
 			}
 			r := cols{
 				"indexrelid": x.id, "indrelid": c.ID, "indnatts": n, "indnkeyatts": n, "indisunique": x.unique,
-				"indnullsnotdistinct": x.nullsNotDistinct, "indisprimary": x.primary, "indimmediate": true, "indisvalid": x.ready, "indisready": x.ready,
+				"indnullsnotdistinct": x.nullsNotDistinct, "indisprimary": x.primary, "indimmediate": !x.deferrable, "indisvalid": x.ready, "indisready": x.ready,
 				"indislive": true, "indkey": key, "indcollation": collation, "indclass": class, "indoption": option,
 			}
 			if exprs != nil {
@@ -161,7 +162,7 @@ func (x *indexView) constraintDefinition() string {
 	case x.nullsNotDistinct:
 		kind = "UNIQUE NULLS NOT DISTINCT"
 	}
-	return kind + " (" + strings.Join(names, ", ") + ")"
+	return kind + " (" + strings.Join(names, ", ") + ")" + deferral(x.deferrable, x.deferred)
 }
 
 // text is the part as CREATE INDEX has it, without its order.

@@ -1,6 +1,9 @@
 package pgcatalog
 
 import (
+	"cmp"
+	"slices"
+
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
@@ -195,7 +198,7 @@ type constraint struct {
 // it: of a foreign key those that it refers to.
 func (k *constraint) over() (*catalog.Collection, []int64) {
 	if k.foreign != nil {
-		return k.parent, numbers(k.parent.PrimaryKey)
+		return k.parent, numbers(k.foreign.ParentColumns(k.parent))
 	}
 	return k.table, k.columns
 }
@@ -221,7 +224,7 @@ func eachConstraint(m *maker, nulls bool, f func(k *constraint) error) error {
 		for i := range c.ForeignKeys {
 			k := &c.ForeignKeys[i]
 			if parent := m.v.Snapshot.Collection(k.Parent); parent != nil {
-				all = append(all, constraint{table: c, name: k.Name, kind: "FOREIGN KEY", columns: numbers(k.Columns), foreign: k, parent: parent})
+				all = append(all, constraint{table: c, name: k.Name, kind: "FOREIGN KEY", columns: numbers(catalog.AsWritten(k, k.Columns)), foreign: k, parent: parent})
 			}
 		}
 		for i := range c.Checks {
@@ -258,6 +261,7 @@ func infoConstraints(m *maker) error {
 			r["is_deferrable"], r["initially_deferred"] = yesNo(k.foreign.Deferrable), yesNo(k.foreign.Deferred)
 		}
 		if k.kind == "UNIQUE" {
+			r["is_deferrable"], r["initially_deferred"] = yesNo(k.index.deferrable), yesNo(k.index.deferred)
 			r["nulls_distinct"] = yesNo(!k.index.nullsNotDistinct)
 		}
 		return m.emit(r)
@@ -288,7 +292,7 @@ func infoKeyColumns(m *maker) error {
 				"column_name": columnName(k.table, id), "ordinal_position": i + 1,
 			}
 			if k.foreign != nil {
-				r["position_in_unique_constraint"] = i + 1
+				r["position_in_unique_constraint"] = slices.Index(k.foreign.Columns, uint32(id)) + 1
 			}
 			if err := m.emit(r); err != nil {
 				return err
@@ -344,12 +348,16 @@ func infoReferences(m *maker) error {
 		if k.foreign.MatchFull {
 			match = "FULL"
 		}
-		return m.emit(cols{
+		r := cols{
 			"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
-			"unique_constraint_catalog": m.database(), "unique_constraint_schema": k.parent.Schema,
-			"unique_constraint_name": k.parent.PrimaryKeyName, "match_option": match,
-			"update_rule": refWords[k.foreign.OnUpdate], "delete_rule": refWords[k.foreign.OnDelete],
-		})
+			"match_option": match, "update_rule": refWords[k.foreign.OnUpdate], "delete_rule": refWords[k.foreign.OnDelete],
+		}
+		for _, x := range indexesOf(k.parent) {
+			if x.constraint != 0 && x.id == cmp.Or(k.foreign.Index, k.parent.PrimaryKeyID) {
+				r["unique_constraint_catalog"], r["unique_constraint_schema"], r["unique_constraint_name"] = m.database(), k.parent.Schema, x.name
+			}
+		}
+		return m.emit(r)
 	})
 }
 

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"sort"
 	"strconv"
 	"strings"
@@ -411,7 +412,7 @@ func constraints(m *maker) error {
 				kind = "p"
 			}
 			r := base(x.constraint, x.name, kind, x.columns())
-			r["conindid"], r["connoinherit"] = x.id, true
+			r["conindid"], r["connoinherit"], r["condeferrable"], r["condeferred"] = x.id, true, x.deferrable, x.deferred
 			if err := m.emit(r); err != nil {
 				return err
 			}
@@ -422,9 +423,10 @@ func constraints(m *maker) error {
 			if parent == nil {
 				continue
 			}
-			r := base(k.ID, k.Name, "f", numbers(k.Columns))
+			from, to := ends(k, parent)
+			r := base(k.ID, k.Name, "f", numbers(from))
 			r["convalidated"], r["condeferrable"], r["condeferred"] = !k.NotValid, k.Deferrable, k.Deferred
-			r["confrelid"], r["conindid"], r["confkey"], r["connoinherit"] = parent.ID, parent.PrimaryKeyID, numbers(parent.PrimaryKey), true
+			r["confrelid"], r["conindid"], r["confkey"], r["connoinherit"] = parent.ID, cmp.Or(k.Index, parent.PrimaryKeyID), numbers(to), true
 			r["confupdtype"], r["confdeltype"], r["confmatchtype"] = refLetters[k.OnUpdate], refLetters[k.OnDelete], "s"
 			if k.MatchFull {
 				r["confmatchtype"] = "f"

@@ -3,6 +3,7 @@ package physical
 import (
 	"context"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
@@ -26,6 +27,8 @@ type Remote interface {
 	// Write carries out r, an insert, update, delete or truncate, and returns how
 	// many rows it wrote. Returned rows go to sink, which may be nil.
 	Write(ctx context.Context, r *Request, sink func(*value.Batch) error) (affected int64, err error)
+	// Moved tells that the rows which the last Write deleted come back under other keys.
+	Moved(c *catalog.Collection, from []plan.Key, to []plan.Row)
 	// RowIDs fills dst with new hidden row IDs. They embed their vshard: one on
 	// the shard of the transaction's anchor for a few, spread over all for many.
 	RowIDs(ctx context.Context, dst []int64) error

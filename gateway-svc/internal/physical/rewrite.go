@@ -2,6 +2,7 @@ package physical
 
 import (
 	"context"
+	"slices"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/exec"
@@ -112,10 +113,11 @@ func (n *Rewrite) take(x *Execution, kr *keyReader, b *value.Batch, w *rewritten
 func (n *Rewrite) write(ctx context.Context, x *Execution, w *rewritten) error {
 	c := n.Maker.Coll
 	if len(w.gone) > 0 {
-		op := &plan.PointDelete{Source: plan.Source{Table: tableOf(c)}, Keys: sortKeys(w.gone)}
+		op := &plan.PointDelete{Source: plan.Source{Table: tableOf(c)}, Keys: sortKeys(slices.Clone(w.gone))}
 		if _, err := x.Remote.Write(ctx, &Request{Op: op}, nil); err != nil {
 			return err
 		}
+		x.Remote.Moved(c, w.gone, w.fresh)
 	}
 	put := func(rows []plan.Row, overwrite bool) error {
 		for len(rows) > 0 {

@@ -6,8 +6,10 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
 
@@ -73,6 +75,8 @@ func (nothing) ReadEach(context.Context, *physical.Request) ([]exec.Operator, er
 func (nothing) Write(context.Context, *physical.Request, func(*value.Batch) error) (int64, error) {
 	return 1, nil
 }
+
+func (nothing) Moved(*catalog.Collection, []plan.Key, []plan.Row) {}
 
 func (nothing) RowIDs(context.Context, []int64) error { return nil }
 

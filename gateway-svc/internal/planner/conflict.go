@@ -119,8 +119,7 @@ func (b *binder) arbiters(n *physical.Insert, oc *sql.OnConflict, c *catalog.Col
 			return nil
 		}
 		if ix := c.IndexNamed(oc.Constraint); ix != nil && ix.Constraint && ix.Enforced() {
-			n.Arbiters = []catalog.ID{ix.ID}
-			return nil
+			return b.arbiter(n, ix)
 		}
 		return b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", oc.Constraint, c.Name)
 	}
@@ -161,12 +160,22 @@ func (b *binder) arbiters(n *physical.Insert, oc *sql.OnConflict, c *catalog.Col
 			}
 		}
 		if fits {
-			n.Arbiters = append(n.Arbiters, ix.ID)
+			if err := b.arbiter(n, ix); err != nil {
+				return err
+			}
 		}
 	}
 	if !n.KeyArbiter && len(n.Arbiters) == 0 {
 		return b.errorf(-1, dberr.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
 	}
+	return nil
+}
+
+func (b *binder) arbiter(n *physical.Insert, ix *catalog.Index) error {
+	if ix.Deferrable {
+		return b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
+	}
+	n.Arbiters = append(n.Arbiters, ix.ID)
 	return nil
 }
 

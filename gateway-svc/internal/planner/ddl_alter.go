@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -44,6 +45,9 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 		if more, err := b.alterKeys(&now, &q.Actions[i]); err != nil {
 			return err
 		} else if more != nil {
+			if x := more.DropIndexes; x != nil && q.Actions[i].Cascade {
+				b.dropForeigns(p, func(r catalog.Reference) bool { return slices.Contains(x.Indexes, r.Key.Index) })
+			}
 			behind = append(behind, more)
 			continue
 		}
@@ -70,7 +74,15 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 	return nil
 }
 
+// alter adds actions to the statement's change of a table: a second one would be over a version
+// that the first has replaced.
 func (b *binder) alter(p *physical.Prepared, c *catalog.Collection, actions []catalog.Action) {
+	for i, change := range p.Changes {
+		if x := change.AlterCollection; len(actions) > 0 && x != nil && x.ID == c.ID {
+			actions, p.Changes = append(x.Actions, actions...), slices.Delete(p.Changes, i, i+1)
+			break
+		}
+	}
 	if len(actions) > 0 {
 		p.Changes = append(p.Changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Version: c.Version, Actions: actions}})
 	}
@@ -102,6 +114,8 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 			return nil, nil
 		}
 		return nil, b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", a.Name, c.Name)
+	case sql.AlterConstraint:
+		return b.alterConstraint(c, a.Constraint)
 	case sql.OwnerTo:
 		if b.Snapshot.User(a.Name) == nil {
 			return nil, b.errorf(-1, dberr.UndefinedObject, "role \"%s\" does not exist", a.Name)
@@ -182,6 +196,9 @@ func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *ca
 		gone := map[catalog.ID]bool{c.ID: true}
 		b.ownedBy(gone, c.ID, col.ID)
 		b.dropDefaults(p, gone)
+		if !c.IsKey(col.ID) { // else it stays
+			b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
+		}
 	}
 	for i := range c.Checks {
 		e, err := decodeStored(&c.Checks[i].Expr)

@@ -30,13 +30,20 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 	case c.Engine != catalog.Document || c.Schemaless:
 		return fk, b.unsupported(k.Pos(), "FOREIGN KEY constraints are not supported on collection \"%s\"", c.Name)
 	}
+	if fk.Name == "" {
+		fk.Name = choose(objectName(c.Name, strings.Join(k.Columns, "_"), "fkey"), taken)
+	} else if taken(fk.Name) {
+		return fk, b.constraintExists(c, fk.Name)
+	}
 	parent := c
 	if c.ID != 0 || r.Table.Name != c.Name || r.Table.Schema != "" && r.Table.Schema != c.Schema {
 		var err error
 		if parent, err = b.object(&r.Table); err != nil {
 			return fk, err
 		}
-		fk.Parent = parent.ID
+		if fk.Parent = parent.ID; parent.ID == c.ID {
+			parent = c // with what the statement has added
+		}
 	}
 	if parent.Engine != catalog.Document || parent.Schemaless {
 		return fk, b.errorf(-1, dberr.WrongObjectType, "referenced relation \"%s\" is not a table", parent.Name)
@@ -45,7 +52,7 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 	if err != nil {
 		return fk, err
 	}
-	if fk.Columns, err = b.keyOrder(c, parent, columns, r); err != nil {
+	if err := b.referredKey(&fk, c, parent, columns, r); err != nil {
 		return fk, err
 	}
 	if fk.SetColumns, err = b.foreignColumns(c, r.SetColumn); err != nil {
@@ -55,11 +62,6 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 		if !slices.Contains(columns, id) {
 			return fk, b.errorf(-1, dberr.InvalidColumnReference, "column \"%s\" referenced in ON DELETE SET action must be part of foreign key", c.Column(id).Name)
 		}
-	}
-	if fk.Name == "" {
-		fk.Name = choose(objectName(c.Name, strings.Join(k.Columns, "_"), "fkey"), taken)
-	} else if taken(fk.Name) {
-		return fk, b.constraintExists(c, fk.Name)
 	}
 	return fk, b.settable(c, &fk)
 }
@@ -75,40 +77,60 @@ func (b *binder) foreignColumns(c *catalog.Collection, names []string) (ids []ui
 	return ids, nil
 }
 
-// keyOrder returns the columns of a foreign key in the order of its parent's primary key.
-func (b *binder) keyOrder(c, parent *catalog.Collection, columns []uint32, r *sql.References) ([]uint32, error) {
+// referredKey finds the key of the parent that some columns refer to, and puts them in its order.
+func (b *binder) referredKey(fk *catalog.ForeignKey, c, parent *catalog.Collection, columns []uint32, r *sql.References) error {
 	to, err := b.foreignColumns(parent, r.Columns)
-	if err != nil {
-		return nil, err
-	}
-	if len(to) == 0 {
-		if parent.HiddenKey {
-			return nil, b.errorf(-1, dberr.UndefinedObject, "there is no primary key for referenced table \"%s\"", parent.Name)
-		}
+	switch {
+	case err != nil:
+	case len(to) > 0:
+		fk.To, err = b.uniqueOver(parent, to)
+	case parent.HiddenKey:
+		err = b.errorf(-1, dberr.UndefinedObject, "there is no primary key for referenced table \"%s\"", parent.Name)
+	default:
 		to = parent.PrimaryKey
 	}
+	if err != nil {
+		return err
+	}
 	if len(to) != len(columns) {
-		return nil, b.errorf(-1, dberr.InvalidForeignKey, "number of referencing and referenced columns for foreign key disagree")
+		return b.errorf(-1, dberr.InvalidForeignKey, "number of referencing and referenced columns for foreign key disagree")
 	}
-	if parent.HiddenKey || len(to) != len(parent.PrimaryKey) || slices.ContainsFunc(parent.PrimaryKey, func(id uint32) bool { return !slices.Contains(to, id) }) {
-		for i := range parent.Indexes {
-			if x := &parent.Indexes[i]; x.Unique && len(x.Parts) == len(to) && !slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return !slices.Contains(to, p.Column) }) {
-				return nil, b.unsupported(r.Pos(), "foreign keys can refer to the primary key only").
-					WithHint("Table \"%s\" has another unique key here.", parent.Name)
-			}
-		}
-		return nil, b.errorf(-1, dberr.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table \"%s\"", parent.Name)
-	}
-	out := make([]uint32, len(to))
-	for i, id := range parent.PrimaryKey {
-		out[i] = columns[slices.Index(to, id)]
-		from, has := c.Column(out[i]), parent.Column(id)
-		if !sameKeys(from.Type, has.Type) {
-			return nil, b.errorf(-1, dberr.DatatypeMismatch, "foreign key constraint cannot be implemented").
+	fk.Columns = make([]uint32, len(to))
+	for i, id := range to {
+		at := slices.Index(fk.ParentColumns(parent), id)
+		fk.Columns[at], fk.Written = columns[i], append(fk.Written, at)
+		if from, has := c.Column(columns[i]), parent.Column(id); !sameKeys(from.Type, has.Type) {
+			return b.errorf(-1, dberr.DatatypeMismatch, "foreign key constraint \"%s\" cannot be implemented", fk.Name).
 				WithDetail("Key columns \"%s\" and \"%s\" are of incompatible types: %s and %s.", from.Name, has.Name, value.FormatType(from.Type), value.FormatType(has.Type))
 		}
 	}
-	return out, nil
+	if slices.IsSorted(fk.Written) {
+		fk.Written = nil
+	}
+	return nil
+}
+
+// uniqueOver returns some columns in the order of the unique index over them, nil if that is the
+// primary key.
+func (b *binder) uniqueOver(c *catalog.Collection, columns []uint32) ([]uint32, error) {
+	sorted := slices.Compact(slices.Sorted(slices.Values(columns)))
+	if len(sorted) < len(columns) {
+		return nil, b.errorf(-1, dberr.InvalidForeignKey, "foreign key referenced-columns list must not contain duplicates")
+	}
+	same := func(key []uint32) bool { return slices.Equal(sorted, slices.Sorted(slices.Values(key))) }
+	if same(c.PrimaryKey) {
+		return nil, nil
+	}
+	err := b.errorf(-1, dberr.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table \"%s\"", c.Name)
+	for _, x := range c.Indexes {
+		if key := x.Referable(); same(key) {
+			return key, nil
+		}
+		if x.Deferrable = false; same(x.Referable()) {
+			err = b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "cannot use a deferrable unique constraint for referenced table \"%s\"", c.Name)
+		}
+	}
+	return nil, err
 }
 
 // sameKeys tells whether equal values of two types are equal as keys, too.
@@ -125,36 +147,20 @@ func sameKeys(a, b value.Type) bool {
 	return family(a.Kind) == family(b.Kind) && a.Elem == b.Elem
 }
 
-// settable refuses actions that would have to compute more than a constant.
+// settable refuses actions that would set a generated column.
 func (b *binder) settable(c *catalog.Collection, fk *catalog.ForeignKey) error {
-	if fk.OnDelete != catalog.RefSetNull && fk.OnDelete != catalog.RefSetDefault {
+	event := ""
+	switch {
+	case !slices.ContainsFunc(fk.Columns, func(id uint32) bool { return c.Column(id).Generated != nil }):
+		return nil
+	case fk.OnUpdate != catalog.RefNoAction && fk.OnUpdate != catalog.RefRestrict:
+		event = "UPDATE"
+	case fk.OnDelete == catalog.RefSetNull || fk.OnDelete == catalog.RefSetDefault:
+		event = "DELETE"
+	default:
 		return nil
 	}
-	for i := range c.Columns {
-		if c.Columns[i].Generated != nil {
-			return b.unsupported(-1, "ON DELETE SET is not supported on tables with generated columns")
-		}
-	}
-	if fk.OnDelete == catalog.RefSetNull {
-		return nil
-	}
-	for _, id := range fk.Columns {
-		col := c.Column(id)
-		if col.Sequence != 0 || col.New != nil {
-			return b.unsupported(-1, "ON DELETE SET DEFAULT is not supported with the default of column \"%s\"", col.Name)
-		}
-		if col.Default == nil {
-			continue
-		}
-		x, err := decodeStored(col.Default)
-		if err != nil {
-			return err
-		}
-		if expr.VolatilityOf(x) != expr.Immutable {
-			return b.unsupported(-1, "ON DELETE SET DEFAULT is not supported with the default of column \"%s\"", col.Name)
-		}
-	}
-	return nil
+	return b.errorf(-1, dberr.SyntaxError, "invalid ON %s action for foreign key constraint containing generated column", event)
 }
 
 // foreigns adds the foreign keys of a new table.
@@ -185,16 +191,31 @@ func (b *binder) alterForeign(c *catalog.Collection, a *sql.AlterAction) (*catal
 	return &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{{AddForeignKey: &fk}}}}, nil
 }
 
-// dropForeigns drops the foreign keys that lead to tables which are dropped.
-func (b *binder) dropForeigns(p *physical.Prepared, gone map[catalog.ID]bool) {
-	for id := range gone {
-		for _, r := range b.Snapshot.Referring(id) {
-			if !gone[r.Child.ID] {
-				notice(p, dberr.SuccessfulCompletion, "drop cascades to constraint %s on table %s", r.Key.Name, r.Child.Name)
-				b.alter(p, r.Child, []catalog.Action{{DropForeignKey: r.Key.Name}})
+// alterConstraint plans ALTER CONSTRAINT.
+func (b *binder) alterConstraint(c *catalog.Collection, k *sql.Constraint) ([]catalog.Action, error) {
+	switch {
+	case !c.HasConstraint(k.Name):
+		return nil, b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", k.Name, c.Name)
+	case c.ForeignKeyNamed(k.Name) == nil:
+		return nil, b.errorf(-1, dberr.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key constraint", k.Name, c.Name)
+	}
+	return []catalog.Action{{SetDeferral: &catalog.SetDeferral{Name: k.Name, Deferrable: k.Deferrable, Deferred: k.InitiallyDeferred}}}, nil
+}
+
+// dropForeigns drops the foreign keys that lead to what is dropped with CASCADE.
+func (b *binder) dropForeigns(p *physical.Prepared, leads func(catalog.Reference) bool) {
+	var lost []string
+	for _, c := range b.Snapshot.Collections() {
+		var actions []catalog.Action
+		for i := range c.ForeignKeys {
+			if k := &c.ForeignKeys[i]; leads(catalog.Reference{Child: c, Key: k}) {
+				actions = append(actions, catalog.Action{DropForeignKey: k.Name})
+				lost = append(lost, "constraint "+k.Name+" on table "+expr.QuoteIdent(c.Name))
 			}
 		}
+		b.alter(p, c, actions)
 	}
+	cascades(p, lost)
 }
 
 // truncated adds, with CASCADE, the tables that refer to those that are emptied, and

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"slices"
+
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
@@ -224,7 +226,7 @@ func (b *binder) dropTables(p *physical.Prepared, q *sql.Drop) error {
 			b.ownedBy(gone, id, 0)
 		}
 		b.dropDefaults(p, gone)
-		b.dropForeigns(p, gone)
+		b.dropForeigns(p, func(r catalog.Reference) bool { return gone[r.Key.Parent] && !gone[r.Child.ID] })
 	}
 	p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: ids}})
 	return nil
@@ -253,6 +255,9 @@ func (b *binder) dropIndexes(p *physical.Prepared, q *sql.Drop) error {
 			b.depend(c)
 			ids = append(ids, ix.ID)
 		}
+	}
+	if q.Cascade {
+		b.dropForeigns(p, func(r catalog.Reference) bool { return slices.Contains(ids, r.Key.Index) })
 	}
 	if len(ids) > 0 {
 		p.Changes = append(p.Changes, &catalog.Change{DropIndexes: &catalog.DropIndexes{Indexes: ids}})

@@ -12,11 +12,10 @@ import (
 // uniqueConstraint makes the index of a UNIQUE constraint.
 func (b *binder) uniqueConstraint(c *catalog.Collection, k *sql.Constraint, taken func(string) bool) (catalog.Index, error) {
 	ix := catalog.Index{Name: k.Name, Unique: true, NullsNotDistinct: k.NullsNotDistinct, Constraint: true}
+	ix.Deferrable, ix.Deferred = k.Deferrable, k.InitiallyDeferred
 	switch {
 	case c.Engine != catalog.Document || c.Schemaless:
 		return ix, b.unsupported(k.Pos(), "UNIQUE constraints are not supported on collection \"%s\"", c.Name)
-	case k.Deferrable:
-		return ix, b.unsupported(k.Pos(), "DEFERRABLE constraints are not supported")
 	case k.UsingIndex != "" || len(k.Include) > 0:
 		return ix, b.unsupported(k.Pos(), "this form of UNIQUE is not supported")
 	}
@@ -49,16 +48,17 @@ func (c *creation) merge() {
 	c.uniques = nil
 	for _, k := range all {
 		name := &c.keyName
-		if k.NullsNotDistinct || !slices.Equal(k.Columns, key) {
+		if k.NullsNotDistinct || k.Deferrable || !slices.Equal(k.Columns, key) {
 			name = nil
 		}
 		for i := range c.uniques {
-			if o := &c.uniques[i]; name == nil && o.NullsNotDistinct == k.NullsNotDistinct && slices.Equal(o.Columns, k.Columns) {
+			if o := &c.uniques[i]; name == nil && o.NullsNotDistinct == k.NullsNotDistinct && slices.Equal(o.Columns, k.Columns) &&
+				o.Deferrable == k.Deferrable && o.InitiallyDeferred == k.InitiallyDeferred {
 				name = &o.Name
 			}
 		}
 		switch {
-		case name == nil || k.Deferrable || k.UsingIndex != "" || len(k.Include) > 0:
+		case name == nil || k.UsingIndex != "" || len(k.Include) > 0:
 			c.uniques = append(c.uniques, k)
 		case *name == "":
 			*name = k.Name
@@ -92,9 +92,10 @@ func (b *binder) alterUnique(c *catalog.Collection, a *sql.AlterAction) (*catalo
 		if err != nil {
 			return nil, err
 		}
+		c.Indexes = append(slices.Clone(c.Indexes), ix) // a foreign key may follow that refers to it
 		return &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Index: ix}}, nil
 	case a.Kind == sql.DropConstraint:
-		if ix := c.IndexNamed(a.Name); ix != nil && ix.Constraint {
+		if ix := c.IndexNamed(a.Name); ix != nil && ix.Constraint && ix.ID != 0 {
 			return &catalog.Change{DropIndexes: &catalog.DropIndexes{Indexes: []catalog.ID{ix.ID}}}, nil
 		}
 	}

@@ -567,3 +567,5 @@ func (m *memory) checkRow(c *catalog.Collection, ids []uint32, checks []plan.Row
 	}
 	return nil
 }
+
+func (*memory) Moved(*catalog.Collection, []plan.Key, []plan.Row) {}

@@ -208,6 +208,11 @@ func (b *binder) dropDefaults(p *physical.Prepared, gone map[catalog.ID]bool) {
 		}
 		b.alter(p, c, actions)
 	}
+	cascades(p, lost)
+}
+
+// cascades tells what a DROP takes along.
+func cascades(p *physical.Prepared, lost []string) {
 	switch len(lost) {
 	case 0:
 	case 1:

@@ -226,7 +226,7 @@ func (p *parser) alterColumn(a *AlterAction) {
 		p.next()
 		c := Constraint{At: p.here(), Kind: ForeignKey, Name: p.colID()}
 		p.constraintTail(&c)
-		a.Name, a.Constraint, a.Text = c.Name, &c, p.text[start:p.prevEnd()]
+		a.Kind, a.Name, a.Constraint, a.Text = AlterConstraint, c.Name, &c, p.text[start:p.prevEnd()]
 		return
 	}
 	p.accept(kwColumn)

@@ -300,6 +300,7 @@ const (
 	SetUnlogged        //
 	ReplicaIdentity    // Text
 	SetTablespace      // Name
+	AlterConstraint    // Name, Constraint
 )
 
 // AlterAction is one clause of ALTER TABLE.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
@@ -70,7 +69,7 @@ func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 		n += len(x.claims[i].keys)
 	}
 	x.mu.Unlock()
-	if a.Write == nil && x.s.Snapshot.Collection(a.Table.ID).Referenced { // by rows that the statement may yet remove
+	if x.settling || (a.Write == nil || x.s.Shape.Moves) && x.s.Snapshot.Collection(a.Table.ID).Referenced { // by rows that the statement may yet remove
 		return nil
 	}
 	if n < soonClaims+2*waiting || a.Update != nil || a.Write != nil && (a.Write.Overwrite || a.Write.Conflict != nil) {
@@ -82,46 +81,25 @@ func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 // claim makes keys the rows' that the statement has written. It waits for one shard after
 // the other, in the order of vshards, so that two statements never wait for each other.
 func (x *Stmt) claim(ctx context.Context, t plan.Table, keys plan.OwnedKeys) error {
-	if keys = netted(keys); len(keys) == 0 {
-		return nil
-	}
-	parts, err := router.Split(x.s.Snapshot, &plan.Claim{Table: t, Keys: keys}, nil)
-	if err != nil {
-		return err
-	}
-	for i := range parts {
-		if _, err := x.writePart(ctx, &parts[i], 0, nil, nil); err != nil {
-			return err
-		}
-	}
-	return nil
+	return x.inTurn(ctx, &plan.Claim{Table: t, Keys: netted(keys)}, 0, nil, nil)
 }
 
-// netted brings changes of one key together, and all in the order of vshards.
+// netted keeps the last of what each row did about a key, and orders keys by their vshards. Rows
+// that give a key up come before those that take it: the second of these will fail.
 func netted(keys plan.OwnedKeys) plan.OwnedKeys {
-	slices.SortStableFunc(keys, func(a, b plan.OwnedKey) int {
+	byKey := func(a, b plan.OwnedKey) int {
 		return cmp.Or(cmp.Compare(a.VShard, b.VShard), cmp.Compare(a.Index, b.Index), bytes.Compare(a.Key, b.Key))
-	})
-	out := keys[:0]
-	for _, k := range keys {
-		last := len(out) - 1
-		if last < 0 || out[last].Index != k.Index || out[last].VShard != k.VShard || !bytes.Equal(out[last].Key, k.Key) {
-			out = append(out, k)
-			continue
-		}
-		switch o := &out[last]; {
-		case len(k.To) == 0 && bytes.Equal(k.From, o.To): // gained and lost
-			o.To = nil
-		case len(k.To) == 0 && len(o.From) > 0: // two rows had it, in an index that is being built
-			*o, k = k, *o
-			out = append(out, k)
-		case len(k.To) == 0: // lost by its first owner
-			o.From = k.From
-		case len(o.To) == 0:
-			o.To = k.To
-		default: // two rows want it: the second claim will fail
-			out = append(out, k)
-		}
 	}
-	return out
+	row := func(k plan.OwnedKey) plan.Owner {
+		if len(k.To) > 0 {
+			return k.To
+		}
+		return k.From
+	}
+	byRow := func(a, b plan.OwnedKey) int { return cmp.Or(byKey(a, b), bytes.Compare(row(a), row(b))) }
+	slices.Reverse(keys)
+	slices.SortStableFunc(keys, byRow)
+	keys = slices.CompactFunc(keys, func(a, b plan.OwnedKey) bool { return byRow(a, b) == 0 })
+	slices.SortFunc(keys, func(a, b plan.OwnedKey) int { return cmp.Or(byKey(a, b), cmp.Compare(len(a.To), len(b.To))) })
+	return keys
 }

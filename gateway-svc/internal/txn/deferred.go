@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -8,7 +9,9 @@ import (
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/clock"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
 )
 
 // deferred is a key of a parent that a deferred foreign key is about: at the end of the
@@ -16,40 +19,87 @@ import (
 // or went, does not matter, so that savepoints leave nothing to be undone.
 type deferred struct {
 	key    catalog.ID
-	parent string // its primary key
+	parent string
 }
 
 // maxDeferred is how many keys wait for the end of a transaction.
 const maxDeferred = 1 << 20
 
-// defers reports whether a foreign key is looked at when the transaction ends.
-func (t *Txn) defers(k *catalog.ForeignKey) bool {
-	if t.auto || !k.Deferrable {
+// deferrals is what ROLLBACK TO puts back. Savepoints share it: nothing in it is overwritten.
+type deferrals struct {
+	// constraints is what SET CONSTRAINTS said, under 0 of all.
+	constraints map[catalog.ID]bool
+	// unclaimed are the changes to keys of deferred unique indexes, in order.
+	unclaimed []unclaimed
+}
+
+type unclaimed struct {
+	table catalog.ID
+	plan.OwnedKey
+}
+
+// defers reports whether a constraint is looked at when the transaction ends.
+func (t *Txn) defers(constraint catalog.ID, deferrable, initially bool) bool {
+	if t.auto || !deferrable {
 		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, id := range []catalog.ID{k.ID, 0} {
+	for _, id := range []catalog.ID{constraint, 0} {
 		if wait, ok := t.constraints[id]; ok {
 			return wait
 		}
 	}
-	return k.Deferred
+	return initially
 }
 
-func (t *Txn) deferKey(d deferred) error {
+// deferKeys leaves keys of a foreign key to the end: parents have lost them, or rows want them.
+func (t *Txn) deferKeys(key catalog.ID, parents [][]byte, lost bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.deferred == nil {
 		t.deferred = map[deferred]bool{}
 	}
-	if t.deferred[d] = true; len(t.deferred) > maxDeferred {
-		return errTooMany()
+	for _, p := range parents {
+		d := deferred{key, string(p)}
+		if _, ok := t.deferred[d]; !ok {
+			t.deferred[d] = lost
+		}
 	}
-	return nil
+	return t.withinLimit()
 }
 
-// SetConstraints is SET CONSTRAINTS: whether deferrable foreign keys, all without a list,
+// deferClaims leaves to the end the keys that rows take in deferred unique indexes, and returns
+// the others. Keys are given up at once, so that who wants them waits for the transaction.
+func (t *Txn) deferClaims(c *catalog.Collection, keys plan.OwnedKeys) (now plan.OwnedKeys, err error) {
+	var later []unclaimed
+	now = keys[:0]
+	for _, k := range keys {
+		x := c.Index(k.Index)
+		waits := t.defers(x.ID, x.Deferrable, x.Deferred)
+		if waits {
+			later = append(later, unclaimed{c.ID, k})
+		}
+		if !waits || len(k.To) == 0 {
+			now = append(now, k)
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unclaimed = append(t.unclaimed, later...)
+	return now, t.withinLimit()
+}
+
+// withinLimit bounds what is deferred. Caller holds t.mu.
+func (t *Txn) withinLimit() error {
+	if max(len(t.deferred), len(t.unclaimed)) <= maxDeferred {
+		return nil
+	}
+	return dberr.New(dberr.ProgramLimitExceeded, "the transaction leaves more than %d keys to its end", maxDeferred).
+		WithHint("Begin it with SET CONSTRAINTS ALL IMMEDIATE, or commit in smaller portions.")
+}
+
+// SetConstraints is SET CONSTRAINTS: whether deferrable constraints, all without a list,
 // wait for the end of the transaction from now on. Those that have waited are looked at if
 // not.
 func (t *Txn) SetConstraints(ctx context.Context, keys []catalog.ID, wait bool) error {
@@ -65,7 +115,10 @@ func (t *Txn) SetConstraints(ctx context.Context, keys []catalog.ID, wait bool) 
 	}
 	t.constraints = said
 	t.mu.Unlock()
-	return t.checkDeferred(ctx, func(d deferred) bool { return !wait && (len(keys) == 0 || slices.Contains(keys, d.key)) })
+	if wait {
+		return nil
+	}
+	return t.checkDeferred(ctx, keys)
 }
 
 // ConstrainLike makes t keep to what SET CONSTRAINTS said in the transaction that it replaces.
@@ -81,69 +134,80 @@ func (t *Txn) ConstrainLike(old *Txn) {
 // epoch is that of SQL's times.
 var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// checkDeferred looks at those of the deferred keys that are due. They stay: ROLLBACK TO may
-// take back what they were found with.
-func (t *Txn) checkDeferred(ctx context.Context, due func(deferred) bool) error {
+// checkDeferred looks at what some constraints have deferred, without a list all. The keys of
+// parents stay: ROLLBACK TO may take back what they were found with.
+func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) error {
+	due := func(id catalog.ID) bool { return len(constraints) == 0 || slices.Contains(constraints, id) }
 	t.mu.Lock()
-	all := map[catalog.ID][][]byte{} // the parents' keys, by foreign key
+	if len(t.deferred)+len(t.unclaimed) == 0 {
+		t.mu.Unlock()
+		return nil
+	}
+	parents, claims := map[catalog.ID][][]byte{}, map[catalog.ID]plan.OwnedKeys{} // by foreign key, by table
 	for d := range t.deferred {
-		if due(d) {
-			all[d.key] = append(all[d.key], []byte(d.parent))
+		if due(d.key) {
+			parents[d.key] = append(parents[d.key], []byte(d.parent))
+		}
+	}
+	var rest []unclaimed
+	for _, u := range t.unclaimed {
+		if due(u.Index) {
+			claims[u.table] = append(claims[u.table], u.OwnedKey)
+		} else {
+			rest = append(rest, u)
 		}
 	}
 	t.mu.Unlock()
-	if len(all) == 0 {
-		return nil
-	}
-	x := &Stmt{t: t, s: Statement{Snapshot: t.c.catalog.Current(), Now: clock.Now().Sub(epoch).Microseconds()}, before: t.written()}
-	ts, err := t.c.oracle.Fetch(ctx)
-	if err != nil {
-		return err
-	}
-	for _, id := range slices.Sorted(maps.Keys(all)) {
-		if err := x.settleDeferred(ctx, reference(x.s.Snapshot, id), all[id], ts); err != nil {
-			return err
+	x := &Stmt{t: t, s: Statement{Snapshot: t.c.catalog.Current(), Now: clock.Now().Sub(epoch).Microseconds()}}
+	for _, id := range slices.Sorted(maps.Keys(claims)) {
+		if err := x.claimDeferred(ctx, x.s.Snapshot.Collection(id), claims[id]); err != nil {
+			return lost(err)
 		}
 	}
+	s := settlement{x: x}
+	for _, id := range slices.Sorted(maps.Keys(parents)) {
+		if err := s.checkDeferred(ctx, reference(x.s.Snapshot, id), parents[id]); err != nil {
+			return lost(err)
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unclaimed = rest
 	return nil
 }
 
-// settleDeferred looks at parents that the rows of a foreign key refer to, or did.
-func (x *Stmt) settleDeferred(ctx context.Context, r catalog.Reference, parents [][]byte, ts uint64) error {
+// claimDeferred claims the keys that rows still have after some changes.
+func (x *Stmt) claimDeferred(ctx context.Context, c *catalog.Collection, keys plan.OwnedKeys) error {
+	if c == nil || c.Life != catalog.InUse {
+		return catalog.ErrRewriting
+	}
+	keys = slices.DeleteFunc(netted(keys), func(k plan.OwnedKey) bool { return len(k.To) == 0 || c.Index(k.Index) == nil })
+	return x.claim(ctx, tableOf(c), keys)
+}
+
+// checkDeferred looks at parents that the rows of a foreign key refer to, or did.
+func (s *settlement) checkDeferred(ctx context.Context, r catalog.Reference, parents [][]byte) error {
 	if r.Child == nil {
 		return nil // dropped
 	}
-	parent := x.s.Snapshot.Collection(r.Key.Parent)
-	if parent == nil {
+	t, l := s.x.t, link{r, s.x.s.Snapshot.Collection(r.Key.Parent)}
+	if l.parent == nil {
 		return nil
 	}
-	if parent.Life == catalog.Rewriting || r.Child.Life == catalog.Rewriting {
-		return lost(catalog.ErrRewriting)
-	}
-	keys := make(plan.Keys, len(parents))
-	for i, key := range parents {
-		vals, err := keyValues(keyTypes(parent), key)
-		if err != nil {
-			return err
-		}
-		keys[i] = plan.Key{VShard: parent.VShardOf(vals), Key: key}
-	}
-	missing, err := x.missing(ctx, parent, keys)
+	slices.SortFunc(parents, bytes.Compare) // so that the same key is named each time
+	missing, err := s.x.lockParents(ctx, l, parents)
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(missing, orphanKeys) {
-		err := x.orphanedBy(ctx, parent, r, some, ts, catalog.RefRestrict)
-		for i := 0; isOrphan(err) && i < len(some); i++ { // whose?
-			if one := x.orphanedBy(ctx, parent, r, some[i:i+1], ts, catalog.RefRestrict); one != nil {
-				return x.deferredError(one, r.Child, r.Key, parent, some[i])
-			}
+	return s.childless(ctx, l, missing, func(parent *catalog.Collection, vals []value.Value) error {
+		key, _ := r.Key.ParentKey(parent, vals)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.deferred[deferred{r.Key.ID, string(parent.AppendKey(nil, key))}] {
+			return r.StillReferenced(parent, vals)
 		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+		return r.NoParent(parent, vals)
+	})
 }
 
 // reference finds a foreign key with the table that has it, which may have replaced another
@@ -157,16 +221,4 @@ func reference(s *catalog.Snapshot, key catalog.ID) catalog.Reference {
 		}
 	}
 	return catalog.Reference{}
-}
-
-// deferredError words a failure as that of the row that has no parent.
-func (x *Stmt) deferredError(err error, c *catalog.Collection, k *catalog.ForeignKey, parent *catalog.Collection, key []byte) error {
-	if !isOrphan(err) {
-		return err
-	}
-	vals, err := keyValues(keyTypes(parent), key)
-	if err != nil {
-		return err
-	}
-	return x.noParent(c, k, parent, vals)
 }

@@ -4,17 +4,15 @@ import (
 	"context"
 	"sync"
 
-	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/wire"
 )
 
-// Mark is a savepoint: how many statements each shard had seen, and what SET CONSTRAINTS had
-// said.
+// Mark is a savepoint: how many statements each shard had seen, and what was deferred.
 type Mark struct {
-	statements  map[uint32]uint32
-	constraints map[catalog.ID]bool
+	statements map[uint32]uint32
+	deferrals
 }
 
 // Mark sets a savepoint. As long as there is one, a statement that fails leaves
@@ -22,7 +20,7 @@ type Mark struct {
 func (t *Txn) Mark() *Mark {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	m := &Mark{make(map[uint32]uint32, len(t.shards)), t.constraints}
+	m := &Mark{make(map[uint32]uint32, len(t.shards)), t.deferrals}
 	for id, x := range t.shards {
 		m.statements[id] = x.statements
 	}
@@ -93,7 +91,7 @@ func (t *Txn) RollbackTo(ctx context.Context, m *Mark) error {
 			delete(t.shards, u.x.shard.ID)
 		}
 	}
-	t.failed, t.constraints = false, m.constraints
+	t.failed, t.deferrals = false, m.deferrals
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/exec"
+	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/tso"
 	"nodedb.internal/services/value"
@@ -39,6 +40,9 @@ type Statement struct {
 	// Ahead: the statement reads before its client asks for the rows, and touches
 	// nothing. An error of it leaves the transaction as it is.
 	Ahead bool
+	// C and Memory are those of its execution, for the rows that foreign keys change.
+	C      *expr.Ctx
+	Memory *exec.Budget
 }
 
 // Stmt runs one statement's requests at the shards. It is the statement's
@@ -55,6 +59,8 @@ type Stmt struct {
 	// before are the shards that had statements of the transaction when this one
 	// began: only there it has something of its own to see.
 	before map[uint32]bool
+	// settling: what is written is the doing of foreign keys.
+	settling bool
 
 	mu      sync.Mutex
 	started int

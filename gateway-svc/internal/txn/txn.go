@@ -40,11 +40,10 @@ type Txn struct {
 	marks    int // that RollbackTo may lead to
 	failed   bool
 	ended    bool
-	deferred map[deferred]bool
-	// constraints is what SET CONSTRAINTS said of foreign keys, under 0 of all.
-	constraints map[catalog.ID]bool
-	key         *wire.Idempotency // that the commit goes under; nil: none
-	affected    int64             // remembered with it
+	deferred map[deferred]bool // true: the parent lost it; false: a row wanted it
+	deferrals
+	key      *wire.Idempotency // that the commit goes under; nil: none
+	affected int64             // remembered with it
 }
 
 // Under makes the commit go under a key, with how many rows are remembered as the
@@ -229,7 +228,7 @@ func (t *Txn) Commit(ctx context.Context) error {
 	if t.Failed() {
 		return errors.Join(dberr.New(dberr.InFailedTransaction, "current transaction is aborted"), t.Rollback(ctx))
 	}
-	if err := t.checkDeferred(ctx, func(deferred) bool { return true }); err != nil {
+	if err := t.checkDeferred(ctx, nil); err != nil {
 		return errors.Join(err, t.Rollback(ctx))
 	}
 	defer t.close()

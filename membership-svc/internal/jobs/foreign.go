@@ -8,7 +8,6 @@ import (
 	"nodedb.internal/membership-svc/internal/schema"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
@@ -33,16 +32,9 @@ func (e *Engine) checkReferences(ctx context.Context, w *schema.CheckReferences)
 	if err != nil {
 		return err
 	}
-	src := plan.Source{Table: table(c), Limit: rowsAtOnce}
-	wanted := slices.Concat(c.PrimaryKey, k.Columns)
-	src.Columns = slices.Compact(slices.Sorted(slices.Values(wanted)))
-	for _, id := range src.Columns {
-		src.Types = append(src.Types, c.KeyType(id))
-	}
-	for _, id := range wanted {
-		i := slices.Index(src.Columns, id)
-		src.Project = append(src.Project, &expr.Column{Index: i, Typ: src.Types[i]})
-	}
+	r := catalog.Reference{Child: c, Key: k}
+	src := plan.SourceOf(c, slices.Concat(c.PrimaryKey, k.Columns))
+	src.Limit = rowsAtOnce
 	return e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
 		for span := (plan.Span{}); ; {
 			keys := map[string]plan.Key{}
@@ -55,20 +47,23 @@ func (e *Engine) checkReferences(ctx context.Context, w *schema.CheckReferences)
 					last = c.AppendKey(nil, row[:len(c.PrimaryKey)])
 					of := row[len(c.PrimaryKey):]
 					if slices.ContainsFunc(of, value.Value.IsNull) {
+						if k.MatchFull && slices.ContainsFunc(of, func(v value.Value) bool { return !v.IsNull() }) {
+							return r.MixedNulls()
+						}
 						continue
 					}
 					vals, ok := k.ParentKey(parent, of)
 					if !ok {
-						return noParent(c, k, parent, of)
+						return r.NoParent(parent, of)
 					}
 					key := parent.AppendKey(nil, vals)
-					keys[string(key)] = plan.Key{VShard: parent.VShardOf(vals), Key: key}
+					keys[string(key)] = plan.Key{VShard: k.ParentVShard(parent, vals), Key: key}
 				}
 				rows += b.Len()
 				return nil
 			})
 			if err == nil {
-				err = e.parentsAt(ctx, c, k, parent, keys, ts)
+				err = e.parentsAt(ctx, r, parent, keys, ts)
 			}
 			if err != nil || rows < rowsAtOnce {
 				return err
@@ -82,55 +77,38 @@ func (e *Engine) checkReferences(ctx context.Context, w *schema.CheckReferences)
 }
 
 // parentsAt fails if one of some keys has no row at a timestamp.
-func (e *Engine) parentsAt(ctx context.Context, c *catalog.Collection, k *catalog.ForeignKey, parent *catalog.Collection, keys map[string]plan.Key, ts uint64) error {
-	src := plan.Source{Table: table(parent), Columns: slices.Sorted(slices.Values(parent.PrimaryKey))}
-	for _, id := range src.Columns {
-		src.Types = append(src.Types, parent.KeyType(id))
-	}
-	for _, id := range parent.PrimaryKey {
-		i := slices.Index(src.Columns, id)
-		src.Project = append(src.Project, &expr.Column{Index: i, Typ: src.Types[i]})
-	}
-	err := e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
-		op := &plan.PointGet{Source: src}
+func (e *Engine) parentsAt(ctx context.Context, r catalog.Reference, parent *catalog.Collection, keys map[string]plan.Key, ts uint64) error {
+	return e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
+		var here plan.Keys
 		for _, key := range keys {
 			if sh.First <= key.VShard && key.VShard <= sh.Last {
-				op.Keys = append(op.Keys, key)
+				here = append(here, key)
 			}
 		}
-		if len(op.Keys) == 0 {
+		if len(here) == 0 {
 			return nil
+		}
+		var op plan.Op = &plan.PointGet{Source: plan.SourceOf(parent, parent.PrimaryKey), Keys: here}
+		keyOf := func(row []value.Value) string { return string(parent.AppendKey(nil, row)) }
+		if r.Key.Index != 0 {
+			op = &plan.Owners{Table: table(parent), Index: r.Key.Index, Keys: here}
+			keyOf = func(row []value.Value) string { return strings.Clone(row[0].Str()) }
 		}
 		found := map[string]bool{}
 		err := e.execute(ctx, sh, op, ts, func() { clear(found) }, func(b *value.Batch) error {
 			for i := range b.Len() {
-				found[string(parent.AppendKey(nil, b.Row(nil, i)))] = true
+				found[keyOf(b.Row(nil, i))] = true
 			}
 			return nil
 		})
-		for _, key := range op.Keys {
-			if err != nil || found[string(key.Key)] {
-				continue
-			}
-			vals, rest := make([]value.Value, len(k.Columns)), key.Key
-			for i, id := range parent.PrimaryKey {
-				if vals[i], rest, err = value.DecodeKey(parent.KeyType(id), rest, false, false); err != nil {
-					return err
-				}
-			}
-			err = noParent(c, k, parent, vals)
+		at := slices.IndexFunc(here, func(k plan.Key) bool { return !found[string(k.Key)] })
+		if err != nil || at < 0 {
+			return err
 		}
-		return err
+		vals, err := parent.DecodeKey(r.Key.ParentColumns(parent), here[at].Key)
+		if err != nil {
+			return err
+		}
+		return r.NoParent(parent, vals)
 	})
-	return err
-}
-
-func noParent(c *catalog.Collection, k *catalog.ForeignKey, parent *catalog.Collection, vals []value.Value) error {
-	var names, texts []string
-	for i, id := range k.Columns {
-		names, texts = append(names, c.Column(id).Name), append(texts, value.TextOf(vals[i], nil))
-	}
-	return dberr.New(dberr.ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", c.Name, k.Name).
-		WithDetail("Key (%s)=(%s) is not present in table %q.", strings.Join(names, ", "), strings.Join(texts, ", "), parent.Name).
-		On(c.Schema, c.Name).WithConstraint(k.Name)
 }

@@ -96,6 +96,9 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 		if err := prepareDropColumn(n, a.DropColumn); err != nil {
 			return err
 		}
+		if err := b.unreferredColumn(n, a.DropColumn); err != nil {
+			return err
+		}
 	case a.AddCheck != nil:
 		k := *a.AddCheck
 		a.AddCheck = &k
@@ -297,6 +300,10 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 		n.ForeignKeys = slices.Clone(n.ForeignKeys)
 		if k := n.ForeignKeyNamed(a.ValidateForeignKey); k != nil {
 			k.NotValid = false
+		}
+	case a.SetDeferral != nil:
+		if k := n.ForeignKeyNamed(a.SetDeferral.Name); k != nil {
+			k.Deferrable, k.Deferred = a.SetDeferral.Deferrable, a.SetDeferral.Deferred
 		}
 	case a.DropForeignKey != "":
 		n.ForeignKeys = slices.DeleteFunc(slices.Clone(n.ForeignKeys), func(k catalog.ForeignKey) bool { return k.Name == a.DropForeignKey })

@@ -68,6 +68,7 @@ func alterSteps(j *metagroup.Job) []Step {
 				})
 			}
 			n.Checks = slices.DeleteFunc(n.Checks, func(k catalog.Check) bool { return after.CheckNamed(k.Name) == nil })
+			n.ForeignKeys = slices.DeleteFunc(n.ForeignKeys, func(k catalog.ForeignKey) bool { return constraintName(after, k.ID) == nil })
 			indexState(n, indexes, catalog.WriteOnly)
 		}), Floor: floor, Final: true})
 	}
@@ -77,11 +78,7 @@ func alterSteps(j *metagroup.Job) []Step {
 		}), Floor: floor, Final: true})
 	}
 	drops := j.Change.AlterCollection.Drops
-	done := publish(id, func(n *catalog.Collection) {
-		version := n.Version
-		*n = *after
-		n.Version = version
-	})
+	done := publish(id, func(n *catalog.Collection) { become(n, after) })
 	steps = append(steps, Step{Name: "public", Publish: func(s *metagroup.State) []metagroup.Record {
 		records := done(s)
 		for _, seq := range drops {
@@ -174,11 +171,7 @@ func rowsToCheck(j *metagroup.Job) *CheckRows {
 // used: rows may hold values under them.
 func undoAlter(j *metagroup.Job) []Step {
 	id := j.Collection
-	restore := publish(id, func(n *catalog.Collection) {
-		version, column := n.Version, n.NextColumn
-		*n = *j.Before
-		n.Version, n.NextColumn = version, column
-	})
+	restore := publish(id, func(n *catalog.Collection) { become(n, j.Before) })
 	return []Step{{
 		Name: "as before", Publish: func(s *metagroup.State) []metagroup.Record {
 			records := restore(s)

@@ -72,12 +72,13 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	for i := range c.ForeignKeys {
 		k := &c.ForeignKeys[i]
 		if k.Parent == 0 { // the table itself
-			k.Parent, c.Referenced = c.ID, true
+			k.Parent = c.ID
 		}
 		if err := b.defineForeignKey(c, k); err != nil {
 			return err
 		}
 	}
+	referenced(c, c.ForeignKeys)
 	if len(parents(c.ID, c.ForeignKeys)) > 0 {
 		c.Closed = true
 		b.put(catalog.Collections.Put(c))

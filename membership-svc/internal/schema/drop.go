@@ -18,7 +18,8 @@ func (b *beginning) dropCollections(x *catalog.DropCollections) error {
 		if c == nil {
 			continue // each says so
 		}
-		if err := b.unreferred(c, all); err != nil {
+		stays := func(r catalog.Reference) bool { return !slices.Contains(all, r.Child.ID) }
+		if err := b.unreferred(c, "table "+c.Name, "table "+c.Name, stays); err != nil {
 			return err
 		}
 		what := "table "

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"slices"
+	"strings"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/services/catalog"
@@ -24,7 +25,14 @@ func (b *beginning) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKe
 			return err
 		}
 	}
-	if p.HiddenKey || len(k.Columns) != len(p.PrimaryKey) {
+	k.Index = 0
+	for i := range p.Indexes {
+		if x := &p.Indexes[i]; k.Index == 0 && len(k.To) > 0 && slices.Equal(x.Referable(), k.To) {
+			k.Index = x.ID
+		}
+	}
+	if k.Index == 0 && (p.HiddenKey || len(k.To) > 0) || len(k.Columns) != len(k.ParentColumns(p)) ||
+		slices.ContainsFunc(k.Written, func(at int) bool { return at < 0 || at >= len(k.Columns) }) {
 		return changed("the key of table %q is not what a foreign key is about", p.Name)
 	}
 	for _, id := range k.Columns {
@@ -49,23 +57,51 @@ func parents(id catalog.ID, keys []catalog.ForeignKey) (ids []catalog.ID) {
 	return ids
 }
 
-// refer returns a Publish that marks tables as referenced, and does what edit does with
-// the one that refers to them.
-func refer(id catalog.ID, to []catalog.ID, edit func(n *catalog.Collection)) func(*metagroup.State) []metagroup.Record {
+// refer returns a Publish that marks what some foreign keys lead to as referenced, and does what
+// edit does with the table that has them.
+func refer(id catalog.ID, keys []catalog.ForeignKey, edit func(n *catalog.Collection)) func(*metagroup.State) []metagroup.Record {
 	return func(s *metagroup.State) []metagroup.Record {
-		records := publish(id, edit)(s)
-		for _, p := range to {
-			records = append(records, publish(p, func(n *catalog.Collection) { n.Referenced = true })(s)...)
+		records := publish(id, func(n *catalog.Collection) {
+			referenced(n, keys)
+			edit(n)
+		})(s)
+		for _, p := range parents(id, keys) {
+			records = append(records, publish(p, func(n *catalog.Collection) { referenced(n, keys) })(s)...)
 		}
 		return records
 	}
+}
+
+// referenced marks a table, and its indexes, as far as some foreign keys lead there.
+func referenced(n *catalog.Collection, keys []catalog.ForeignKey) {
+	for i := range keys {
+		if k := &keys[i]; k.Parent == n.ID {
+			n.Referenced = true
+			if x := n.Index(k.Index); x != nil {
+				x.Referenced = true
+			}
+		}
+	}
+}
+
+// become makes n what a job has planned for it. Its parents may have been replaced meanwhile.
+func become(n, planned *catalog.Collection) {
+	keys := slices.Clone(planned.ForeignKeys)
+	for i := range keys {
+		if at := slices.IndexFunc(n.ForeignKeys, func(k catalog.ForeignKey) bool { return k.ID == keys[i].ID }); at >= 0 {
+			keys[i].Parent = n.ForeignKeys[at].Parent
+		}
+	}
+	version, column := n.Version, max(n.NextColumn, planned.NextColumn)
+	*n = *planned
+	n.Version, n.NextColumn, n.ForeignKeys = version, column, keys
 }
 
 // bornSteps open a new table that refers to others for writers.
 func bornSteps(j *metagroup.Job) []Step {
 	id, to := j.Collection, parents(j.Collection, j.Before.ForeignKeys)
 	return []Step{
-		{Name: "referenced", Publish: refer(id, to, func(*catalog.Collection) {}), Floor: append(to, id)},
+		{Name: "referenced", Publish: refer(id, j.Before.ForeignKeys, func(*catalog.Collection) {}), Floor: append(to, id)},
 		{
 			Name: "open", Publish: publish(id, func(n *catalog.Collection) { n.Closed = false }),
 			Floor: []catalog.ID{id}, Complete: true, Final: true,
@@ -113,10 +149,7 @@ func foreignSteps(j *metagroup.Job) []Step {
 	return []Step{
 		{
 			Name: "referenced", Floor: append(to, id),
-			Publish: refer(id, to, func(n *catalog.Collection) {
-				if k.Parent == id {
-					n.Referenced = true
-				}
+			Publish: refer(id, []catalog.ForeignKey{k}, func(n *catalog.Collection) {
 				n.ForeignKeys, n.Closed = append(slices.Clone(n.ForeignKeys), added), true
 			}),
 		},
@@ -146,14 +179,36 @@ func undoForeign(j *metagroup.Job) []Step {
 	}}
 }
 
-// unreferred refuses to drop a table that foreign keys of others lead to.
-func (b *beginning) unreferred(c *catalog.Collection, dropped []catalog.ID) error {
+// unreferred refuses to drop something of a table while a foreign key needs it. Errors call it
+// what, and what the key depends on so.
+func (b *beginning) unreferred(c *catalog.Collection, what, on string, needs func(catalog.Reference) bool) error {
+	var lines []string
 	for _, r := range b.s.Catalog.Referring(c.ID) {
-		if !slices.Contains(dropped, r.Child.ID) {
-			return dberr.New(dberr.DependentObjectsStillExist, "cannot drop table %s because other objects depend on it", c.Name).
-				WithDetail("constraint %s on table %s depends on table %s", r.Key.Name, r.Child.Name, c.Name).
-				WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+		if needs(r) {
+			lines = append(lines, "constraint "+r.Key.Name+" on table "+r.Child.Name+" depends on "+on)
 		}
 	}
-	return nil
+	if lines == nil {
+		return nil
+	}
+	return dberr.New(dberr.DependentObjectsStillExist, "cannot drop %s because other objects depend on it", what).
+		WithDetail("%s", strings.Join(lines, "\n")).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+}
+
+// unreferredIndex is unreferred for an index.
+func (b *beginning) unreferredIndex(c *catalog.Collection, x *catalog.Index) error {
+	what := "index " + x.Name
+	if x.Constraint {
+		what = "constraint " + x.Name + " on table " + c.Name
+	}
+	return b.unreferred(c, what, "index "+x.Name, func(r catalog.Reference) bool { return r.Key.Index == x.ID })
+}
+
+// unreferredColumn is unreferred for a column of n, whose own keys may be gone, or go with it.
+func (b *beginning) unreferredColumn(n *catalog.Collection, id uint32) error {
+	what := "column " + n.Column(id).Name + " of table " + n.Name
+	return b.unreferred(n, what, what, func(r catalog.Reference) bool {
+		goes := r.Child.ID == n.ID && (n.ForeignKeyNamed(r.Key.Name) == nil || slices.Contains(r.Key.Columns, id))
+		return !goes && slices.Contains(r.Key.To, id)
+	})
 }

@@ -101,6 +101,9 @@ func (b *beginning) dropIndexes(x *catalog.DropIndexes) error {
 		if err != nil {
 			return err
 		}
+		if err := b.unreferredIndex(c, c.Index(index)); err != nil {
+			return err
+		}
 		if byTable[c.ID] == nil {
 			tables = append(tables, c.ID)
 		}

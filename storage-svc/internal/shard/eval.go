@@ -245,6 +245,14 @@ func (e *eval) Snapshot() uint64 {
 // Horizon returns the shard's.
 func (e *eval) Horizon() uint64 { return e.s.horizon }
 
+// KeyShares returns how many KEY SHARE locks the transaction has taken.
+func (e *eval) KeyShares() int {
+	if e.tx == nil {
+		return 0
+	}
+	return e.tx.keyShares
+}
+
 // close frees what was opened.
 func (e *eval) close() error {
 	for _, l := range e.found {

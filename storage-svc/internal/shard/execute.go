@@ -49,6 +49,8 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		return s.kvGet(ctx, req, op, sink)
 	case *plan.KVScan:
 		return s.kvScan(ctx, req, op, sink)
+	case *plan.Owners:
+		return s.owners(ctx, req, op, sink)
 	case *plan.DropKeys:
 		if err := s.unclaimed(op.Keys); err != nil {
 			return nil, err

@@ -160,6 +160,9 @@ func (t *lockTable) acquire(tx *txn, key []byte, mode plan.LockMode) bool {
 func (l *lock) grant(tx *txn, mode plan.LockMode) {
 	l.holders = append(l.holders, holder{tx: tx, mode: mode, by: tx.current})
 	tx.locks = append(tx.locks, l)
+	if mode == plan.ForKeyShare {
+		tx.keyShares++
+	}
 }
 
 // enqueue makes tx wait for a lock. A deadlock makes the youngest of those in it

@@ -57,6 +57,8 @@ type txn struct {
 	rows    *document.Rows // what the statement under way returns
 	// affected is how many rows are remembered as the answer of its commit.
 	affected int64
+	// keyShares is how many KEY SHARE locks it has taken.
+	keyShares int
 }
 
 // undo is how an overlay's prefix was before the statement.

@@ -28,6 +28,9 @@ func (w *Writer) put(tx Tx, prefix, pk []byte, vshard uint16, old *mvcc.Version,
 				return err
 			}
 			before = w.old
+			if err := w.lockKeys(tx, prefix, before, vals); err != nil {
+				return err
+			}
 		}
 		if err := w.entries(tx, pk, vshard, before, vals); err != nil {
 			return err

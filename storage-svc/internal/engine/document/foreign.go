@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
@@ -14,12 +13,41 @@ func (t *Table) reports() bool {
 	return t.Desc.Life == catalog.InUse && (t.Desc.Referenced || len(t.Desc.ForeignKeys) > 0)
 }
 
-// refers notes the parents that a changed row has by foreign keys, and the key that others
-// may refer to, if the row goes. The gateway looks at both when the statement is through.
+// referable is a unique index that foreign keys may refer to.
+type referable struct {
+	index   *catalog.Index
+	columns []uint32
+}
+
+// differ tells whether two rows differ in some columns.
+func (t *Table) differ(columns []uint32, a, b []value.Value) bool {
+	for _, id := range columns {
+		at := t.position(id)
+		if a[at].IsNull() != b[at].IsNull() || !a[at].IsNull() && value.Compare(a[at], b[at]) != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// key encodes some columns of a row, and counts their NULLs.
+func (t *Table) key(columns []uint32, row []value.Value) (key []byte, nulls int) {
+	for _, id := range columns {
+		v := row[t.position(id)]
+		if v.IsNull() {
+			nulls++
+		}
+		key = value.AppendKey(key, v, false, false)
+	}
+	return key, nulls
+}
+
+// refers notes the parents that a changed row has by foreign keys, and the keys that it loses, to
+// which others may refer. The gateway looks at both when the statement is through.
 func (w *Writer) refers(before, after []value.Value, pk []byte, vshard uint16) error {
 	d := w.table.Desc
-	if d.Referenced && before != nil && after == nil {
-		if err := w.report(plan.OwnedKey{Index: d.PrimaryKeyID, VShard: vshard, Key: slices.Clone(pk)}); err != nil {
+	if d.Referenced && before != nil {
+		if err := w.loses(before, after, pk, vshard); err != nil {
 			return err
 		}
 	}
@@ -28,26 +56,47 @@ func (w *Writer) refers(before, after []value.Value, pk []byte, vshard uint16) e
 	}
 	for i := range d.ForeignKeys {
 		k := &d.ForeignKeys[i]
-		var key []byte
-		changed, nulls := before == nil, 0
-		for _, id := range k.Columns {
-			at := w.table.position(id)
-			if after[at].IsNull() {
-				nulls++
-			}
-			key = value.AppendKey(key, after[at], false, false)
-			changed = changed || before[at].IsNull() != after[at].IsNull() || !after[at].IsNull() && value.Compare(before[at], after[at]) != 0
-		}
-		switch {
-		case !changed || nulls == len(k.Columns) || nulls > 0 && !k.MatchFull:
+		if before != nil && !w.table.differ(k.Columns, before, after) {
 			continue
-		case nulls > 0:
-			return dberr.New(dberr.ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", d.Name, k.Name).
-				WithDetail("MATCH FULL does not allow mixing of null and nonnull key values.").On(d.Schema, d.Name).WithConstraint(k.Name)
 		}
-		if err := w.report(plan.OwnedKey{Index: k.ID, Key: key}); err != nil {
-			return err
+		switch key, nulls := w.table.key(k.Columns, after); {
+		case nulls == 0:
+			if err := w.report(plan.OwnedKey{Index: k.ID, Key: key}); err != nil {
+				return err
+			}
+		case k.MatchFull && nulls < len(k.Columns):
+			return catalog.Reference{Child: d, Key: k}.MixedNulls()
 		}
 	}
 	return nil
+}
+
+// loses notes the keys that a row has no more, as plan.ReadClaims describes them.
+func (w *Writer) loses(before, after []value.Value, pk []byte, vshard uint16) error {
+	t := w.table
+	for _, k := range t.keys {
+		if !k.index.Referenced || after != nil && !t.differ(k.columns, before, after) {
+			continue
+		}
+		key, nulls := t.key(k.columns, before)
+		if nulls > 0 {
+			continue
+		}
+		gone := plan.OwnedKey{Index: k.index.Keys, Key: key, From: plan.OwnerOf(vshard, pk)}
+		if after != nil {
+			ids := slices.Sorted(slices.Values(k.columns))
+			vals := make([]value.Value, len(ids))
+			for i, id := range ids {
+				vals[i] = after[t.position(id)]
+			}
+			gone.To = value.AppendTupleNulls(nil, ids, vals, ids...)
+		}
+		if err := w.report(gone); err != nil {
+			return err
+		}
+	}
+	if after != nil || t.Desc.HiddenKey {
+		return nil
+	}
+	return w.report(plan.OwnedKey{Index: t.Desc.PrimaryKeyID, VShard: vshard, Key: slices.Clone(pk)})
 }

@@ -27,6 +27,7 @@ type Table struct {
 	missing []value.Value // what absent columns are
 	nulls   []uint32      // columns whose NULLs are written down: those with a Missing value
 	indexes []*index.Index
+	keys    []referable
 }
 
 // NewTable compiles a descriptor.
@@ -53,6 +54,9 @@ func NewTable(c *catalog.Collection) (*Table, error) {
 			return nil, fmt.Errorf("index %q: %w", c.Indexes[i].Name, err)
 		}
 		t.indexes = append(t.indexes, x)
+		if columns := x.Desc.Referable(); columns != nil {
+			t.keys = append(t.keys, referable{x.Desc, columns})
+		}
 	}
 	return t, nil
 }

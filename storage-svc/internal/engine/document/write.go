@@ -40,6 +40,8 @@ type Tx interface {
 	Snapshot() uint64
 	// Horizon is the timestamp up to which tombstones may have been removed.
 	Horizon() uint64
+	// KeyShares is how many KEY SHARE locks the transaction has taken.
+	KeyShares() int
 }
 
 // Writer evaluates one write operation, target by target: its rows or keys, or
@@ -74,6 +76,7 @@ type Writer struct {
 	at     []uint16     // their vshards
 	lock   plan.LockMode
 	wait   plan.LockWait
+	seen   map[string][]byte // by prefix: see saw
 
 	vals, old, next []value.Value
 	before, after   index.Row // while their entries are made
@@ -286,7 +289,7 @@ func (w *Writer) Row(tx Tx, prefix []byte, vshard uint16) error {
 	if op, ok := w.op.(*plan.BackfillIndex); ok {
 		return w.backfill(tx, op, prefix)
 	}
-	if err := tx.Lock(prefix, mode); err != nil {
+	if err := w.lockRow(tx, prefix, mode); err != nil {
 		if v, ok, e := tx.Committed(prefix); e != nil {
 			return e
 		} else if ok {
@@ -300,8 +303,8 @@ func (w *Writer) Row(tx Tx, prefix []byte, vshard uint16) error {
 	if err != nil {
 		return err
 	}
-	if s := tx.Snapshot(); s > 0 && v.TS > s && !v.Own {
-		return errConcurrent()
+	if v, err = w.asSeen(tx, prefix, v); err != nil {
+		return err
 	}
 	if !v.Live(w.now) {
 		w.Missed = w.Missed || !v.Own
@@ -384,8 +387,7 @@ func (w *Writer) insert(tx Tx, r *plan.Row) error {
 		case tx.Snapshot() > 0 && v.TS > tx.Snapshot() && !v.Own:
 			return errConcurrent()
 		case w.write.Overwrite:
-			w.Affected++
-			return w.put(tx, prefix, r.Key, r.VShard, &v, r.Tuple, nil)
+			return w.count(w.put(tx, prefix, r.Key, r.VShard, &v, r.Tuple, nil))
 		case len(c.Set) == 0:
 			tx.Unlock(prefix, true) // it was waited for since another one had written the row
 			return nil
@@ -423,8 +425,15 @@ func (w *Writer) onConflict(tx Tx, prefix []byte, r *plan.Row, v mvcc.Version) e
 			return nil
 		}
 	}
-	w.Affected++
-	return w.change(tx, prefix, r.Key, r.VShard, v)
+	return w.count(w.change(tx, prefix, r.Key, r.VShard, v))
+}
+
+// count counts a row once it is written: one that has to wait for a lock comes again.
+func (w *Writer) count(err error) error {
+	if err == nil {
+		w.Affected++
+	}
+	return err
 }
 
 // change writes the row that update makes of v; batch holds what its expressions
@@ -544,12 +553,18 @@ func (w *Writer) Sees(view *mvcc.View, i int) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return w.matches(prefix, v)
+	return w.Matches(prefix, v)
 }
 
 // Matches tells whether a scanned row passes the operation's filter, so that only
 // rows that do are locked.
-func (w *Writer) Matches(prefix []byte, v mvcc.Version) (bool, error) { return w.matches(prefix, v) }
+func (w *Writer) Matches(prefix []byte, v mvcc.Version) (bool, error) {
+	ok, err := w.matches(prefix, v)
+	if ok && w.lock == plan.ForKeyShare {
+		w.saw(prefix, v)
+	}
+	return ok, err
+}
 
 // matches tells whether a row is live and passes the filter. Afterwards batch has
 // its values.

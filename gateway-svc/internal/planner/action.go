@@ -1,0 +1,71 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/exec"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
+)
+
+// Action plans what SET NULL, SET DEFAULT or ON UPDATE CASCADE do to some columns of a foreign key.
+func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32) (a *physical.Action, err error) {
+	b, c := &binder{Context: &Context{Snapshot: snap}}, r.Child
+	read, input := slices.Clone(c.PrimaryKey), map[uint32]int{}
+	for i := range c.Columns {
+		if col := &c.Columns[i]; writable(col) {
+			input[col.ID] = len(read) - len(c.PrimaryKey)
+			read = append(read, col.ID)
+		}
+	}
+	a = &physical.Action{Source: plan.SourceOf(c, read)}
+	a.Source.Lock = plan.ForUpdate
+	if a.Rewrite.Maker, err = b.maker(c, input); err != nil {
+		return nil, err
+	}
+	for _, id := range c.PrimaryKey {
+		a.Rewrite.KeyTypes = append(a.Rewrite.KeyTypes, c.KeyType(id))
+	}
+	for _, id := range r.Key.Columns {
+		a.Key = append(a.Key, len(c.PrimaryKey)+input[id])
+	}
+	u := &plan.Update{Source: plan.Source{Table: a.Source.Table, Columns: a.Source.Columns, Types: a.Source.Types}}
+	values, inPlace := map[uint32]expr.Expr{}, true
+	for _, id := range columns {
+		x, err := b.actionValue(r, action, c.Column(id))
+		if err != nil {
+			return nil, err
+		}
+		set, err := exec.Compile(x)
+		if err != nil {
+			return nil, err
+		}
+		a.At, a.Set = append(a.At, len(c.PrimaryKey)+input[id]), append(a.Set, set)
+		values[id], u.Set = x, append(u.Set, plan.Assign{Column: id, Value: x})
+		ok, dynamic := pushable(x)
+		inPlace = inPlace && ok && !dynamic
+	}
+	if err := b.generatedSet(c, u.Source.Columns, values, &u.Set); err != nil {
+		return nil, err
+	}
+	if inPlace && !slices.ContainsFunc(u.Set, func(s plan.Assign) bool { return c.IsKey(s.Column) }) {
+		a.InPlace = u
+		u.Checks, err = b.rowChecks(c, u.Source.Columns)
+	}
+	return a, err
+}
+
+// actionValue is what an action puts into a column.
+func (b *binder) actionValue(r catalog.Reference, action catalog.RefAction, col *catalog.Column) (expr.Expr, error) {
+	switch action {
+	case catalog.RefSetNull:
+		return &expr.Const{Typ: col.Type}, nil
+	case catalog.RefSetDefault:
+		return b.defaultOf(col)
+	}
+	parent, at := b.Snapshot.Collection(r.Key.Parent), slices.Index(r.Key.Columns, col.ID)
+	key := &expr.Param{Index: at, Typ: parent.KeyType(r.Key.ParentColumns(parent)[at])}
+	return expr.Coerce(key, col.Type, expr.Assignment, -1)
+}

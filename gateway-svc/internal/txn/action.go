@@ -1,0 +1,124 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// loss is keys that one write took from the parents of a foreign key.
+type loss struct {
+	link
+	keys [][]byte
+	rows [][]byte // for each key a tuple with what its row has in its place; nil: the rows are deleted
+}
+
+// maxCascades ends keys that change each other in a circle.
+const maxCascades = 1 << 14
+
+// act does what a foreign key says about the rows that refer to lost keys.
+func (s *settlement) act(ctx context.Context, l loss) (err error) {
+	action, columns := l.Key.OnDelete, l.Key.SetColumns
+	var next map[string][]value.Value
+	if l.rows != nil {
+		action, columns = l.Key.OnUpdate, nil
+		if l.keys, next, err = l.changed(); err != nil || len(l.keys) == 0 {
+			return err
+		}
+	}
+	if len(columns) == 0 {
+		columns = l.Key.Columns
+	}
+	switch action {
+	case catalog.RefRestrict:
+		return s.childless(ctx, l.link, l.keys, l.StillReferenced)
+	case catalog.RefNoAction:
+		if k := l.Key; s.x.t.defers(k.ID, k.Deferrable, k.Deferred) {
+			return s.x.t.deferKeys(k.ID, l.keys, true)
+		}
+		s.unheld = append(s.unheld, l)
+		return nil
+	case catalog.RefSetDefault: // the default may be what went
+		s.unheld = append(s.unheld, l)
+	}
+	s.acted = true
+	s.x.expect(tableOf(l.Child))
+	if action == catalog.RefCascade && l.rows == nil {
+		return s.children(ctx, l.link, l.keys, plan.SourceOf(l.Child, columns), func(src plan.Source, a plan.Access) error {
+			src.Project = nil
+			return s.x.inTurn(ctx, &plan.BulkDelete{Source: src, Access: a}, s.ts, nil, nil)
+		})
+	}
+	if action != catalog.RefCascade {
+		next = nil
+	} else if s.cascades++; s.cascades > maxCascades {
+		return dberr.New(dberr.ProgramLimitExceeded, "a changed key is passed on more than %d times", maxCascades).
+			WithHint("Look for foreign keys with ON UPDATE CASCADE that lead in a circle.").WithConstraint(l.Key.Name)
+	}
+	a, err := planner.Action(s.x.s.Snapshot, l.Reference, action, columns)
+	if err != nil {
+		return err
+	}
+	return s.update(ctx, l, a, next)
+}
+
+// changed returns the keys in whose place rows have others, and these by them. A row that got a
+// new primary key may have kept the key of an index.
+func (l loss) changed() (keys [][]byte, next map[string][]value.Value, err error) {
+	src := plan.SourceOf(l.parent, l.to())
+	next = make(map[string][]value.Value, len(l.keys))
+	for i, old := range l.keys {
+		row := make([]value.Value, len(src.Columns))
+		if err := value.DecodeTuple(l.rows[i], src.Columns, src.Types, row); err != nil {
+			return nil, nil, err
+		}
+		key := make([]value.Value, len(l.to()))
+		for n, id := range l.to() {
+			key[n] = row[slices.Index(src.Columns, id)]
+		}
+		if !bytes.Equal(old, l.parent.AppendKey(nil, key)) {
+			keys, next[string(old)] = append(keys, old), key
+		}
+	}
+	return keys, next, nil
+}
+
+// update carries out an action that changes children. next has the keys that it passes on, by
+// the old ones.
+func (s *settlement) update(ctx context.Context, l loss, a *physical.Action, next map[string][]value.Value) error {
+	x := s.x
+	if a.InPlace != nil && len(next) <= 1 {
+		return s.children(ctx, l.link, l.keys, a.InPlace.Source, func(src plan.Source, access plan.Access) error {
+			op := &plan.BulkUpdate{Update: *a.InPlace, Access: access}
+			op.Source = src
+			return x.inTurn(ctx, op, s.ts, next[string(l.keys[0])], nil)
+		})
+	}
+	// All are read before one is written: the new key of some may be the old one of others.
+	run := &physical.Execution{C: x.s.C, Remote: x, Snapshot: x.s.Snapshot, Memory: x.s.Memory}
+	return a.Run(ctx, run, func(sink func(*value.Batch) error) error {
+		return s.children(ctx, l.link, l.keys, a.Source, func(src plan.Source, access plan.Access) error {
+			return x.inTurn(ctx, readOf(src, access), s.ts, nil, sink)
+		})
+	}, func(old []value.Value) []value.Value {
+		key, _ := l.Key.ParentKey(l.parent, old)
+		return next[string(l.parent.AppendKey(nil, key))]
+	})
+}
+
+// checkLoss fails if a row refers to a lost key, unless an update has given that to another row.
+func (s *settlement) checkLoss(ctx context.Context, l loss) (err error) {
+	if l.rows != nil {
+		if l.keys, err = s.x.lockParents(ctx, l.link, l.keys); err != nil {
+			return err
+		}
+	}
+	return s.childless(ctx, l.link, l.keys, l.StillReferenced)
+}

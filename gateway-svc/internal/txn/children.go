@@ -1,0 +1,167 @@
+package txn
+
+import (
+	"context"
+	"slices"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/index"
+	indexkind "nodedb.internal/services/index/kind"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// childKeys is how many keys one request looks for.
+const childKeys = 256
+
+// children calls f with ways to find the rows that refer to some keys: src with a filter, and an
+// access. They are to be looked for at s.ts, which is fetched after their parents were locked:
+// whoever refers to one has held that lock before, and is committed.
+func (s *settlement) children(ctx context.Context, l link, keys [][]byte, src plan.Source, f func(plan.Source, plan.Access) error) (err error) {
+	if len(keys) == 0 {
+		return nil
+	}
+	if l.Child.Life == catalog.Rewriting {
+		return catalog.ErrRewriting
+	}
+	if s.ts == 0 {
+		if s.ts, err = s.x.t.c.oracle.Fetch(ctx); err != nil {
+			return err
+		}
+	}
+	ix, most := l.index(s.ts), childKeys
+	if ix != nil {
+		most = 1
+	}
+	for some := range slices.Chunk(keys, most) {
+		vals, err := l.childValues(some)
+		if err != nil {
+			return err
+		}
+		if len(vals) == 0 {
+			continue
+		}
+		if src.Filter, err = anyOf(&src, l.Key.Columns, vals); err != nil {
+			return err
+		}
+		access, err := l.access(ix, vals[0])
+		if err != nil {
+			return err
+		}
+		if err := f(src, access); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// childless fails, with the error that violation makes, if a row refers to one of some keys.
+func (s *settlement) childless(ctx context.Context, l link, keys [][]byte, violation func(*catalog.Collection, []value.Value) error) error {
+	src := plan.SourceOf(l.Child, l.Key.Columns)
+	src.Lock, src.Limit = plan.ForKeyShare, 1
+	return s.children(ctx, l, keys, src, func(src plan.Source, a plan.Access) error {
+		var found error
+		err := s.x.inTurn(ctx, readOf(src, a), s.ts, nil, func(b *value.Batch) error {
+			if b.N > 0 && found == nil {
+				found = violation(l.parent, b.Row(nil, 0))
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		return found
+	})
+}
+
+func readOf(src plan.Source, a plan.Access) plan.Op {
+	if a.Index != 0 {
+		return &plan.IndexLookup{Source: src, Index: a.Index, Span: a.Span}
+	}
+	return &plan.RangeScan{Source: src, Span: a.Span}
+}
+
+// childValues returns those of some keys that the child's columns can have, with their types.
+func (l link) childValues(keys [][]byte) (all [][]value.Value, err error) {
+	for _, key := range keys {
+		vals, err := l.values(key)
+		if err != nil {
+			return nil, err
+		}
+		if vals, ok := l.Child.AsKey(l.Key.Columns, vals); ok {
+			all = append(all, vals)
+		}
+	}
+	return all, nil
+}
+
+// index returns an index of the child that begins with the foreign key's columns, which may be
+// its primary key; nil if there is none.
+func (l link) index(ts uint64) *catalog.Index {
+	n := len(l.Key.Columns)
+	all := append([]catalog.Index{*index.Primary(l.Child)}, l.Child.Indexes...)
+	for i := range all {
+		ix := &all[i]
+		fits := ix.Readable(ts) && ix.Method == "" && ix.Where == nil && len(ix.Parts) >= n
+		for p := 0; fits && p < n; p++ {
+			fits = slices.Contains(l.Key.Columns, ix.Parts[p].Column)
+		}
+		if fits {
+			return ix
+		}
+	}
+	return nil
+}
+
+// access finds the rows that have a key by an index; without one, all rows.
+func (l link) access(ix *catalog.Index, key []value.Value) (a plan.Access, err error) {
+	if ix == nil {
+		return a, nil
+	}
+	kind, err := index.Of(ix.Method)
+	if err != nil {
+		return a, err
+	}
+	equal := make([]value.Value, len(key))
+	for i := range equal {
+		equal[i] = key[slices.Index(l.Key.Columns, ix.Parts[i].Column)]
+	}
+	a.Span, _ = kind.Span(ix, &indexkind.Range{Equal: equal})
+	if ix.ID != l.Child.PrimaryKeyID {
+		a.Index = ix.ID
+	}
+	return a, nil
+}
+
+// anyOf is the condition that columns have one of some keys.
+func anyOf(src *plan.Source, columns []uint32, keys [][]value.Value) (expr.Expr, error) {
+	equal := make([][]expr.Expr, len(keys))
+	for i, id := range columns {
+		at := slices.Index(src.Columns, id)
+		col := &expr.Column{Index: at, Typ: src.Types[at]}
+		eq, ok := expr.CompareFunc(expr.EQ, col.Typ, col.Typ)
+		if !ok {
+			return nil, dberr.New(dberr.Internal, "values of column %d of collection %d cannot be compared", id, src.Table.ID)
+		}
+		list := make([]expr.Expr, len(keys))
+		for k := range keys {
+			list[k] = &expr.Const{Value: keys[k][i], Typ: col.Typ}
+		}
+		if len(columns) == 1 {
+			return &expr.In{X: col, List: list, Eq: eq}, nil
+		}
+		for k := range keys {
+			equal[k] = append(equal[k], &expr.Call{Func: eq, Args: []expr.Expr{col, list[k]}, Typ: value.Of(value.Bool)})
+		}
+	}
+	each := make([]expr.Expr, len(keys))
+	for k := range keys {
+		each[k] = &expr.And{Args: equal[k]}
+	}
+	if len(each) == 1 {
+		return each[0], nil
+	}
+	return &expr.Or{Args: each}, nil
+}

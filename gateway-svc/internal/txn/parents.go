@@ -1,0 +1,197 @@
+package txn
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// link is a foreign key with both its tables. Its keys are encoded with the parent's types.
+type link struct {
+	catalog.Reference
+	parent *catalog.Collection
+}
+
+// to are the parent's columns.
+func (l link) to() []uint32 { return l.Key.ParentColumns(l.parent) }
+
+func (l link) values(key []byte) ([]value.Value, error) { return l.parent.DecodeKey(l.to(), key) }
+
+// refer locks the parents that written rows refer to, so that they stay until the transaction
+// ends, and fails if one is not there. If the statement goes on it may be a row of the same table
+// that is yet to come: left are the keys that want it.
+func (s *settlement) refer(ctx context.Context, wanted claims, goesOn bool) (left plan.OwnedKeys, err error) {
+	x := s.x
+	c := x.s.Snapshot.Collection(wanted.table.ID)
+	for i := range c.ForeignKeys {
+		k := &c.ForeignKeys[i]
+		l := link{catalog.Reference{Child: c, Key: k}, x.s.Snapshot.Collection(k.Parent)}
+		if l.parent == nil {
+			continue // it is being dropped with its foreign keys
+		}
+		keys, by, err := l.wanted(wanted.keys)
+		if err != nil {
+			return nil, err
+		}
+		if x.t.defers(k.ID, k.Deferrable, k.Deferred) {
+			if err := x.t.deferKeys(k.ID, keys, false); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		missing, err := x.lockParents(ctx, l, keys)
+		switch {
+		case err != nil || len(missing) == 0:
+		case goesOn && l.parent == c:
+			for _, key := range missing {
+				left = append(left, by[string(key)])
+			}
+		case s.acted:
+			err = s.childless(ctx, l, missing, l.NoParent)
+		default:
+			var vals []value.Value
+			if vals, err = l.values(missing[0]); err == nil {
+				err = l.NoParent(l.parent, vals)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return left, nil
+}
+
+// wanted returns the distinct keys that rows want by this foreign key, and for each who does.
+func (l link) wanted(all plan.OwnedKeys) (keys [][]byte, by map[string]plan.OwnedKey, err error) {
+	by = map[string]plan.OwnedKey{}
+	for _, o := range all {
+		if o.Index != l.Key.ID {
+			continue
+		}
+		own, err := l.Child.DecodeKey(l.Key.Columns, o.Key)
+		if err != nil {
+			return nil, nil, err
+		}
+		vals, ok := l.Key.ParentKey(l.parent, own)
+		if !ok {
+			return nil, nil, l.NoParent(l.parent, own)
+		}
+		key := l.parent.AppendKey(nil, vals)
+		if _, ok := by[string(key)]; !ok {
+			by[string(key)], keys = o, append(keys, key)
+		}
+	}
+	return keys, by, nil
+}
+
+// lockParents locks the rows that have some keys, and returns the keys that none has.
+func (x *Stmt) lockParents(ctx context.Context, l link, keys [][]byte) (missing [][]byte, err error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	if l.parent.Life == catalog.Rewriting { // a row that is locked there may be gone in what replaces it
+		return nil, catalog.ErrRewriting
+	}
+	wanted := make(plan.Keys, len(keys))
+	for i, key := range keys {
+		vals, err := l.values(key)
+		if err != nil {
+			return nil, err
+		}
+		wanted[i] = plan.Key{VShard: l.Key.ParentVShard(l.parent, vals), Key: key}
+	}
+	if l.Key.Index == 0 {
+		wanted, err = x.lockRows(ctx, l, slices.Clone(wanted), wanted)
+	} else {
+		wanted, err = x.lockOwners(ctx, l, wanted)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if at := x.t.Snapshot(); at != 0 && len(wanted) > 0 && (l.parent.Since > at || l.Key.Index != 0 && !l.parent.Index(l.Key.Index).Readable(at)) {
+		return nil, dberr.New(dberr.SerializationFailure, "could not serialize access: the keys of table \"%s\" are younger than the transaction's snapshot", l.parent.Name)
+	}
+	for _, k := range wanted {
+		missing = append(missing, k.Key)
+	}
+	return missing, nil
+}
+
+// lockRows locks rows of the parent, and returns those of the wanted keys that they do not have.
+func (x *Stmt) lockRows(ctx context.Context, l link, rows, wanted plan.Keys) (plan.Keys, error) {
+	slices.SortFunc(rows, func(a, b plan.Key) int { // as everybody does, so that no two wait for each other
+		return cmp.Or(cmp.Compare(a.VShard, b.VShard), bytes.Compare(a.Key, b.Key))
+	})
+	src := plan.SourceOf(l.parent, l.to())
+	src.Lock = plan.ForKeyShare
+	found := make(map[string]bool, len(rows))
+	var row []value.Value
+	err := x.inTurn(ctx, &plan.PointGet{Source: src, Keys: rows}, 0, nil, func(b *value.Batch) error {
+		for i := range b.N {
+			row = b.Row(row[:0], i)
+			found[string(l.parent.AppendKey(nil, row))] = true
+		}
+		return nil
+	})
+	return slices.DeleteFunc(wanted, func(k plan.Key) bool { return found[string(k.Key)] }), err
+}
+
+// lockOwners is lockRows for the keys of a unique index. One whose row has it no more by the
+// time that it is locked may be another's, or that of the same row under a new primary key.
+func (x *Stmt) lockOwners(ctx context.Context, l link, wanted plan.Keys) (plan.Keys, error) {
+	asked := map[string]string{} // the owner that each key had at the last look
+	for len(wanted) > 0 {
+		op := &plan.Owners{Table: tableOf(l.parent), Index: l.Key.Index, Keys: slices.Clone(wanted)}
+		parts, err := router.Split(x.s.Snapshot, op, nil)
+		if err != nil {
+			return nil, err
+		}
+		var rows plan.Keys
+		now := &Stmt{t: x.t, s: x.s, before: x.t.written()} // sees what this statement has claimed
+		for i := range parts {
+			err := now.read(ctx, &parts[i], 0, nil, func(b *value.Batch) error {
+				for r := range b.N {
+					key, owner := strings.Clone(b.Cols[0].At(r).Str()), strings.Clone(b.Cols[1].At(r).Str())
+					if asked[key] != owner {
+						asked[key], rows = owner, append(rows, plan.Owner(owner).Row())
+					}
+				}
+				return nil
+			})
+			if err != nil {
+				return nil, err
+			}
+		}
+		if len(rows) == 0 {
+			break
+		}
+		if wanted, err = x.lockRows(ctx, l, rows, wanted); err != nil {
+			return nil, err
+		}
+	}
+	return wanted, nil
+}
+
+func tableOf(c *catalog.Collection) plan.Table { return plan.Table{ID: c.ID, Version: c.Version} }
+
+// inTurn carries out an operation that writes or locks at one shard after the other.
+func (x *Stmt) inTurn(ctx context.Context, op plan.Op, ts uint64, params []value.Value, sink func(*value.Batch) error) error {
+	parts, err := router.Split(x.s.Snapshot, op, nil)
+	if err != nil {
+		return err
+	}
+	for i := range parts {
+		if _, err := x.writePart(ctx, &parts[i], ts, params, x.heed(sink)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+-- UNIQUE with DEFERRABLE.
+CREATE TABLE du (id int PRIMARY KEY, pos int UNIQUE DEFERRABLE INITIALLY DEFERRED, seat int CONSTRAINT seats UNIQUE DEFERRABLE, tag int UNIQUE);
+SELECT conname, condeferrable, condeferred, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'du'::regclass ORDER BY 1;
+SELECT indexrelid::regclass::text, indimmediate FROM pg_index WHERE indrelid = 'du'::regclass ORDER BY 1;
+SELECT constraint_name::text, is_deferrable::text, initially_deferred::text FROM information_schema.table_constraints WHERE table_name = 'du' AND constraint_type = 'UNIQUE' ORDER BY 1;
+INSERT INTO du VALUES (1, 1, 1), (2, 2, 2), (3, 3, 3);
+BEGIN;
+INSERT INTO du VALUES (4, 1, 4);
+COMMIT;
+UPDATE du SET seat = 4 - seat;
+INSERT INTO du VALUES (4, 1, 4) ON CONFLICT (pos) DO NOTHING;
+INSERT INTO du VALUES (4, 1, 4) ON CONFLICT ON CONSTRAINT seats DO NOTHING;
+INSERT INTO du VALUES (4, 1, 4) ON CONFLICT DO NOTHING;
+INSERT INTO du VALUES (1, 1, 4) ON CONFLICT (id) DO NOTHING;
+
+-- Three rows have one key for a while.
+BEGIN;
+UPDATE du SET pos = 1;
+SELECT id FROM du WHERE pos = 1 ORDER BY id;
+UPDATE du SET pos = 3 WHERE id = 2;
+UPDATE du SET pos = 2 WHERE id = 1;
+COMMIT;
+BEGIN;
+INSERT INTO du VALUES (4, 1);
+COMMIT;
+BEGIN;
+INSERT INTO du VALUES (4, 2);
+COMMIT;
+BEGIN;
+INSERT INTO du VALUES (4, 3);
+COMMIT;
+
+-- A row that never had the key for itself gives none up; one that comes back has it again.
+BEGIN;
+INSERT INTO du VALUES (4, 1), (5, 5);
+DELETE FROM du WHERE id > 3;
+UPDATE du SET pos = 9 WHERE id = 1;
+UPDATE du SET pos = 2 WHERE id = 1;
+COMMIT;
+BEGIN;
+INSERT INTO du VALUES (4, 1);
+COMMIT;
+BEGIN;
+INSERT INTO du VALUES (4, 2);
+COMMIT;
+INSERT INTO du VALUES (6, 5), (7, 9);
+
+-- SET CONSTRAINTS and savepoints.
+BEGIN;
+SET CONSTRAINTS du_tag_key IMMEDIATE;
+SET CONSTRAINTS du_tag_key DEFERRED;
+ROLLBACK;
+BEGIN;
+SET CONSTRAINTS seats DEFERRED;
+UPDATE du SET seat = 1 WHERE id = 1;
+SAVEPOINT s;
+SET CONSTRAINTS seats IMMEDIATE;
+ROLLBACK TO s;
+UPDATE du SET seat = 3 WHERE id = 3;
+SET CONSTRAINTS ALL IMMEDIATE;
+ROLLBACK TO s;
+COMMIT;
+BEGIN;
+INSERT INTO du VALUES (8, 8);
+SAVEPOINT s;
+INSERT INTO du VALUES (9, 8), (10, 10);
+DELETE FROM du WHERE id = 8;
+ROLLBACK TO s;
+COMMIT;
+BEGIN;
+INSERT INTO du VALUES (11, 8);
+COMMIT;
+INSERT INTO du VALUES (11, 10);
+SELECT * FROM du ORDER BY id;
+ALTER TABLE du DROP CONSTRAINT seats;
+ALTER TABLE du ADD UNIQUE (seat) INITIALLY DEFERRED;
+BEGIN;
+UPDATE du SET seat = 2 WHERE id = 1;
+COMMIT;
+DROP TABLE du;
