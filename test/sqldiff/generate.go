@@ -70,7 +70,7 @@ func GeneratedTables() []*Statement {
 	return out
 }
 
-func leaf(s string) *Node { return &Node{Text: strings.ReplaceAll(s, "%", "%")} }
+func leaf(s string) *Node { return &Node{Text: s} }
 
 func node(text string, parts ...*Node) *Node { return &Node{Text: text, Parts: parts} }
 

@@ -10,23 +10,9 @@ import (
 )
 
 // TestGenerated runs random queries on both servers. NODEDB_TEST_SEED chooses
-// the first seed, NODEDB_TEST_COUNT how many queries there are; each has a seed
-// of its own, which a failure names.
+// the first seed, NODEDB_TEST_COUNT how many queries of each subject there are; each
+// has a seed of its own, which a failure names.
 func TestGenerated(t *testing.T) {
-	first, set := seed.Given(t)
-	if !set {
-		first = 1
-	}
-	count := uint64(1500)
-	if s := os.Getenv("NODEDB_TEST_COUNT"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatalf("NODEDB_TEST_COUNT: %v", err)
-		}
-		count = n
-	} else if os.Getenv("NODEDB_TEST_SOAK") != "" {
-		count *= 100
-	}
 	postgres, nodedb := servers(t)
 	p, err := Connect(t.Context(), postgres, nodedb)
 	if err != nil {
@@ -38,35 +24,85 @@ func TestGenerated(t *testing.T) {
 			t.Fatal(describe(s, Simple, Compare(s, want, got), want, got))
 		}
 	}
+	library, err := ReadLibrary(t.Context(), p.Want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range []subject{
+		{"queries", 1500, (*Generator).Query},
+		{"library", 1500, library.Call},
+		{"formatting", 500, (*Generator).Formatting},
+		{"dates", 500, (*Generator).Dates},
+		{"matching", 500, (*Generator).Matching},
+		{"windows", 200, (*Generator).Windows},
+		{"outer", 100, (*Generator).OuterAggregates},
+		{"rows", 200, (*Generator).Rows},
+	} {
+		t.Run(s.name, func(t *testing.T) { s.hunt(t, p) })
+	}
+}
+
+// A subject is a kind of random query.
+type subject struct {
+	name  string
+	count uint64
+	query func(*Generator) *Node
+}
+
+func (sub subject) seeds(t *testing.T) (first, count uint64) {
+	first, set := seed.Given(t)
+	if !set {
+		first = 1
+	}
+	if s := os.Getenv("NODEDB_TEST_COUNT"); s != "" {
+		n, err := strconv.ParseUint(s, 10, 64)
+		if err != nil {
+			t.Fatalf("NODEDB_TEST_COUNT: %v", err)
+		}
+		return first, n
+	}
+	if os.Getenv("NODEDB_TEST_SOAK") != "" {
+		return first, sub.count * 100
+	}
+	return first, sub.count
+}
+
+// maxDifferences ends the hunt in a subject.
+const maxDifferences = 40
+
+func (sub subject) hunt(t *testing.T, p *Pair) {
+	first, count := sub.seeds(t)
 	var r Report
-	errors, failures := 0, 0
-	for i := first; i < first+count && failures < 10; i++ {
-		q := NewGenerator(i).Query()
+	refused := 0
+	for i := first; i < first+count && r.Different < maxDifferences; i++ {
+		q := sub.query(NewGenerator(i))
 		mode := Mode(i % numModes)
 		run := func(sql string) (s *Statement, d Difference, want, got *Outcome) {
 			s = &Statement{File: "seed", Line: int(i), SQL: sql}
 			want, got = p.Run(t.Context(), s, mode)
 			return s, generatedDifference(s, want, got), want, got
 		}
-		_, d, want, _ := run(q.String())
+		_, found, want, _ := run(q.String())
 		r.Compared++
 		if want.Err != nil {
-			errors++
+			refused++
 		}
-		if d.Equal() {
+		if found.Equal() {
 			r.Equal++
 			continue
 		}
 		r.Different++
-		failures++
 		q = Minimise(q, func(sql string) bool {
 			_, d, _, _ := run(sql)
-			return !d.Equal()
+			return slices.Equal(d.Kinds, found.Kinds)
 		}, 300)
 		s, d, want, got := run(q.String())
 		t.Errorf("%s\n%s", describe(s, mode, d, want, got), seed.Repeat(t, i, "NODEDB_TEST_COUNT=1"))
 	}
-	t.Logf("%v; both refuse %d", r, errors)
+	t.Logf("%v; PostgreSQL refuses %d", r, refused)
+	if r.Compared >= 100 && refused > r.Compared/2 {
+		t.Error("most queries are refused, and show nothing")
+	}
 }
 
 // generatedDifference compares what counts for a random query: where both refuse

@@ -28,7 +28,7 @@ func Minimise(n *Node, fails func(sql string) bool, tries int) *Node {
 // refuse the query, and it does not fail.
 func smaller(n *Node) []*Node {
 	if len(n.Parts) == 0 {
-		return nil
+		return n.Alt
 	}
 	out := append([]*Node{}, n.Alt...)
 	for _, s := range []string{"true", "1", "'a'"} {

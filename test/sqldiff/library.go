@@ -1,0 +1,102 @@
+package sqldiff
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Library is the functions, operators and casts that PostgreSQL has for the types of literals.
+type Library struct {
+	all      []signature
+	byResult map[string][]signature
+}
+
+type signature struct {
+	text   string // with %s for each of args
+	result string
+	args   []string
+}
+
+// signatures lists what depends on its arguments and the settings alone, but for what
+// PostgreSQL makes operators, casts, aggregates and indexes of. Arrays are of integers.
+const signatures = `
+WITH calls (text, types) AS (
+	SELECT quote_ident(proname) || '(' || substr(repeat(', %s', pronargs), 3) || ')', prorettype || proargtypes::oid[]
+	FROM pg_proc p
+	WHERE prokind = 'f' AND NOT proretset AND provariadic = 0 AND pronargs > 0
+		AND pronamespace = 'pg_catalog'::regnamespace AND proname !~ '^pg_|^ts_|^xml|hash|cmp|send$'
+		AND (provolatile = 'i' OR proname ~ '^(to_json|make_|quote_|array_to_)')
+		AND obj_description(oid, 'pg_proc') !~ '^(implementation of|aggregate |deprecated|I/O|larger of|smaller of)'
+		AND oid NOT IN (SELECT castfunc FROM pg_cast UNION SELECT amproc FROM pg_amproc)
+	UNION SELECT CASE oprkind WHEN 'b' THEN '(%s ' ELSE '(' END || replace(oprname, '%', '%%') || ' %s)',
+		array_remove(ARRAY[oprresult, oprleft, oprright], 0)
+	FROM pg_operator WHERE oprname <> '@@'
+	UNION SELECT '%s::"' || typname || '"', ARRAY[casttarget, castsource] FROM pg_cast JOIN pg_type t ON t.oid = casttarget
+	UNION SELECT '%s::text', ARRAY[25, oid] FROM pg_type
+)
+SELECT text, (
+	SELECT string_agg(CASE
+		WHEN typname IN ('anyarray', 'anycompatiblearray') THEN '_int4'
+		WHEN typname IN ('anyelement', 'anycompatible', 'anynonarray') THEN 'int4'
+		ELSE typname END, ' ' ORDER BY n)
+	FROM unnest(types) WITH ORDINALITY u (oid, n) JOIN pg_type USING (oid))
+FROM calls ORDER BY 1, 2`
+
+var (
+	// inexact are the functions whose last digits are the C library's affair.
+	inexact = regexp.MustCompile(`^(a?(sin|cos|tan|cot)2?[dh]?|d?(exp|log|log1|log10|pow|cbrt)|ln|power)\(|\^|\|\|/`)
+	// growing are those whose integers say how large the result is.
+	growing = regexp.MustCompile(`^(repeat|[lr]pad|factorial|array_fill)\(`)
+)
+
+// ReadLibrary asks PostgreSQL what it has.
+func ReadLibrary(ctx context.Context, postgres *Client) (*Library, error) {
+	o := postgres.Run(ctx, &Statement{SQL: signatures}, Simple)
+	if o.Err != nil || o.Lost != nil {
+		return nil, fmt.Errorf("read signatures: %v", o)
+	}
+	l := &Library{byResult: map[string][]signature{}}
+	for _, row := range o.Results[0].Rows {
+		types := strings.Fields(string(row[1]))
+		if slices.ContainsFunc(types, func(t string) bool { return literals[t] == nil }) {
+			continue
+		}
+		s := signature{string(row[0]), types[0], types[1:]}
+		if s.result == "float8" && inexact.MatchString(s.text) {
+			s.text += "::float4::float8"
+		}
+		l.all = append(l.all, s)
+		l.byResult[s.result] = append(l.byResult[s.result], s)
+	}
+	return l, nil
+}
+
+// Call is a SELECT of calls within calls, of anything in l.
+func (l *Library) Call(g *Generator) *Node {
+	return node("SELECT %s", l.call(g, l.all, g.r.IntN(3)))
+}
+
+func (l *Library) call(g *Generator, among []signature, depth int) *Node {
+	s := among[g.r.IntN(len(among))]
+	if s.result == "bool" { // comparisons are nearly half of all
+		s = among[g.r.IntN(len(among))]
+	}
+	n := node(s.text)
+	for _, typ := range s.args {
+		arg := g.literal(typ)
+		switch grows := growing.MatchString(s.text); {
+		case grows && strings.HasPrefix(typ, "int"):
+			arg = leaf(fmt.Sprint(g.r.IntN(30) - 2))
+		case !grows && depth > 0 && g.r.IntN(2) == 0:
+			inner := l.call(g, l.byResult[typ], depth-1)
+			inner.Alt = append(inner.Alt, arg)
+			arg = inner
+			n.Alt = append(n.Alt, inner)
+		}
+		n.Parts = append(n.Parts, arg)
+	}
+	return n
+}

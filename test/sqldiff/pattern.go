@@ -1,0 +1,121 @@
+package sqldiff
+
+import "strings"
+
+// The functions here take text in a language of its own, which random words do not speak.
+
+// joined is a string constant of parts, each of which minimising may leave out.
+func joined(parts ...string) *Node {
+	n := node("'" + strings.Repeat("%s", len(parts)) + "'")
+	for _, p := range parts {
+		n.Parts = append(n.Parts, &Node{Text: p, Alt: []*Node{leaf("")}})
+	}
+	return n
+}
+
+// several is a string constant of one to most parts.
+func (g *Generator) several(most int, part func() string) *Node {
+	parts := make([]string, 1+g.r.IntN(most))
+	for i := range parts {
+		parts[i] = part()
+	}
+	return joined(parts...)
+}
+
+// rarely is one of list, or more often nothing.
+func (g *Generator) rarely(list ...string) string {
+	if g.r.IntN(4) > 0 {
+		return ""
+	}
+	return g.pick(list...)
+}
+
+var timeFields = strings.Fields(`HH HH12 HH24 MI SS MS US FF1 FF3 FF6 SSSS AM pm A.M. Y,YYY YYYY YYYY YYY YY Y IYYY IY
+	BC a.d. MONTH Month MON mon MM MM DAY Day Dy DDD IDDD DD DD D ID W WW IW CC J Q RM rm TZ TZH TZM OF`)
+
+func (g *Generator) timePicture() *Node {
+	return g.several(5, func() string {
+		return g.rarely("FM") + g.pick(timeFields...) + g.rarely("", "TH", "th") + g.pick(" ", " ", "-", "/", ":", `"t"`, "")
+	})
+}
+
+func (g *Generator) numberPicture() *Node {
+	if g.r.IntN(12) == 0 {
+		return joined(g.pick("RN", "FMrn", "9.99EEEE", "9EEEE", "99V99", "9V9"))
+	}
+	return joined(g.rarely("FM"), g.rarely("S", "MI", "PL", "SG", "L", "B", `"x"`), g.some(4, "9", "999", "0", "9,9", "9G999"),
+		g.pick("", g.pick(".", "D")+g.some(4, "9", "0", "")), g.rarely("S", "MI", "PL", "PR", "TH", "th", " L", "%"))
+}
+
+// Formatting is a SELECT that writes a value by a picture, and may read it again.
+func (g *Generator) Formatting() *Node {
+	switch g.r.IntN(7) {
+	case 0:
+		return node("SELECT to_char(%s, %s)", g.literal(g.pick("timestamp", "timestamptz", "date", "interval", "time")), g.timePicture())
+	case 1, 2:
+		p := g.timePicture()
+		return node("SELECT "+g.pick("to_timestamp", "to_date")+"(to_char(%s, %s), %s)", g.literal("timestamptz"), p, p)
+	case 3, 4:
+		return node("SELECT to_char(%s, %s)", g.literal(g.pick("numeric", "numeric", "int4", "int8", "float4", "float8")), g.numberPicture())
+	case 5:
+		p := g.numberPicture()
+		return node("SELECT to_number(to_char(%s, %s), %s)", g.literal("numeric"), p, p)
+	}
+	p := g.several(3, func() string {
+		return "%" + g.rarely("1$", "3$") + g.rarely("-") + g.rarely("7", "*2$") + g.pick("s", "s", "I", "L", "%") + g.rarely(" ")
+	})
+	return node("SELECT format(%s, %s, %s, %s)", p, g.literal("text"), g.constant("int"), g.literal(g.pick("bool", "_text", "date")))
+}
+
+var units = strings.Fields(`microseconds milliseconds second minute hour day week month quarter year decade century
+	millennium epoch dow isodow doy isoyear julian timezone timezone_hour timezone_minute`)
+
+// Dates is a SELECT of units, zones, and dates as people write them.
+func (g *Generator) Dates() *Node {
+	unit := leaf(quoted(g.pick(units...)))
+	zone := leaf(quoted(g.pick("UTC", "Europe/Berlin", "America/New_York", "Asia/Kolkata", "Australia/Lord_Howe", "PST", "UTC+3")))
+	typ := g.pick("date", "time", "timetz", "timestamp", "timestamptz", "interval")
+	switch g.r.IntN(7) {
+	case 0, 1:
+		return node("SELECT "+g.pick("extract(%s FROM %s)", "date_part(%s, %s)", "date_trunc(%s, %s)"), unit, g.literal(typ))
+	case 2:
+		return node("SELECT date_trunc(%s, %s, %s)", unit, g.literal("timestamptz"), zone)
+	case 3:
+		return node("SELECT %s AT TIME ZONE %s", g.literal(g.pick("timestamp", "timestamptz")), zone)
+	case 4:
+		return node("SELECT %s::interval "+g.pick("(0)", "(2)", "year", "month", "day to minute", "hour", "second(1)"), g.literal("interval"))
+	case 5:
+		return node("SELECT %s::interval", joined(g.rarely("@ "), g.rarely("1-2 ", "-3 y ", "2 mons ", "1.5 decades "),
+			g.rarely("3 ", "-4 d ", "+1 week "), g.pick(g.clock(), "-"+g.clock(), "5", "7 min", "P1Y2.5DT3H", "2 ms"), g.rarely(" ago")))
+	}
+	day := g.pick(g.day(), "Jan 8, 1999", "8 January 99", "1/8/1999", "13/1/02", "19990108", "1999.008", "J2451187", "08-Jan-1999")
+	return node("SELECT %s::"+g.pick("date", "timestamp", "timestamptz", "timestamp(1)"), joined(g.rarely("Fri "), day,
+		g.pick(" ", " ", "T")+g.pick(g.clock(), "040506"), g.rarely(" AM", " pm"), g.rarely("Z", "-8", " +0530", " PST", " Europe/Berlin")))
+}
+
+// piece is a part of a regular expression.
+func (g *Generator) piece(depth int) string {
+	if g.r.IntN(10) == 0 {
+		return g.pick("^", "$", `\A`, `\Z`, `\y`)
+	}
+	atom := g.pick("a", "a", "b", "c", "ä", ".", "[ab]", "[^a]", "[[:alpha:]]", `\d`, `\w`, `\s`, `\W`, " ")
+	if depth > 0 && g.r.IntN(3) == 0 {
+		atom = g.pick("(", "(", "(?:") + g.piece(depth-1) + g.pick("", "|") + g.piece(depth-1) + ")"
+	}
+	return atom + g.pick("", "", "", "*", "+", "?", g.pick("{2}", "{1,2}", "*?", "+?"))
+}
+
+// Matching is a SELECT of a regular expression, SIMILAR TO or LIKE.
+func (g *Generator) Matching() *Node {
+	text := g.several(3, func() string { return strings.ReplaceAll(g.words(), "'", "") })
+	if g.r.IntN(5) == 0 {
+		p := g.several(4, func() string { return g.pick("%", "%", "_", "a", "b", "B", "ä", `\%`, "#_", "(a|b)", "[a-c]+", `#"`) })
+		return node("SELECT "+g.pick("%s LIKE %s", "%s ILIKE %s", "%s LIKE %s ESCAPE '#'", "%s SIMILAR TO %s",
+			"substring(%s SIMILAR %s ESCAPE '#')"), text, p)
+	}
+	flags := g.rarely("i", "n", "x", "p", "w", "q")
+	call := g.pick("%s ~ %s", "%s !~* %s", "substring(%s FROM %s)", "regexp_match(%s, %s, 'F')", "regexp_matches(%s, %s, 'gF')",
+		`regexp_replace(%s, %s, '<\&\1>', 'gF')`, "regexp_replace(%s, %s, '-', 2, 2, 'F')", "regexp_split_to_array(%s, %s, 'F')",
+		"regexp_count(%s, %s, 2, 'F')", "regexp_instr(%s, %s, 1, 2, 1, 'F')", "regexp_substr(%s, %s, 2, 1, 'F')")
+	return node("SELECT "+strings.Replace(call, "F'", flags+"'", 1), text, g.several(3, func() string { return g.piece(1) }))
+}
