@@ -13,7 +13,7 @@ run: ## start NodeDB on 127.0.0.1:6432, data in ./nodedb-data
 
 test: ## all tests; needs nothing but Go
 	@.ci/peers
-	go test -timeout 10m work
+	.ci/test -timeout 10m
 
 build: ## build everything; the binary is bin/nodedb
 	go build work

@@ -14,6 +14,7 @@ import (
 // A cluster's backup is restored into clusters of other sizes, though both commands are
 // killed on the way.
 func TestBackupsFitOtherClusters(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts clusters")
 	}

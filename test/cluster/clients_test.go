@@ -26,6 +26,7 @@ func (p *Process) connect(ctx context.Context) *pgx.Conn {
 
 // A frontend that dies takes the locks of its clients with it.
 func TestDeadFrontendKeepsNoLocks(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
@@ -91,6 +92,7 @@ func TestStoppingNodeFailsNoStatement(t *testing.T) {
 // Sessions outlive the gateway that they have something at, and what they had there is over:
 // when it is heard again no statement runs in it.
 func TestSessionsOutliveTheirGateway(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

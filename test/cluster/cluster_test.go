@@ -11,6 +11,7 @@ import (
 // A cluster of separate processes serves what was written, whoever is started
 // again.
 func TestClusterServes(t *testing.T) {
+	t.Parallel()
 	c := Start(t, Config{Members: 3, Gateways: 2})
 	p := c.Pool(4)
 	defer p.Close()
@@ -40,6 +41,7 @@ func TestClusterServes(t *testing.T) {
 // What a schema change has made is there for whoever asks next, by any gateway and any
 // frontend, and so is a new user.
 func TestChangesAreSeenEverywhere(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -7,4 +7,7 @@
 // Calls between processes go through a proxy per process, which knows who sends a
 // datagram by its source and drops it where the test says so: a cut has a
 // direction. The control interfaces (catalog watch, joining) are not cut.
+//
+// Tests that mostly wait run beside each other. Those that make load, shorten a timeout or read
+// the metrics of their own process run alone.
 package cluster

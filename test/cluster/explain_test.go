@@ -34,6 +34,7 @@ func (c *Cluster) awaitFindings(want ...string) {
 // Explain has nothing to say about a healthy cluster, and says of a broken one what
 // is wrong with it.
 func TestClusterExplainsItself(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -17,6 +17,7 @@ import (
 // The directory of a process that was alone becomes a cluster's first node, by the
 // commands that the page shows: others join it, and in the end nobody needs it.
 func TestADirectoryBecomesACluster(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
@@ -125,6 +126,7 @@ func want(t *testing.T, p *Process, n int) {
 // Three processes of all services, started by the commands that the page shows, are a
 // cluster that does without any one of them.
 func TestThreeNodesAreACluster(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -186,6 +186,7 @@ func TestQueuesEmpty(t *testing.T) {
 
 // The processes of a cluster together have all of them.
 func TestMetricsOfAClusterAreDocumented(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -82,6 +82,7 @@ func firstToken(t *testing.T, c *Cluster) string {
 
 // Every command that the page shows does what it says.
 func TestDocumentedCommandsOperateACluster(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -19,6 +19,7 @@ import (
 // Shards that were made while there was one storage process gain replicas when
 // more join, and then survive the loss of the first.
 func TestShardsGainReplicasWhenStorageJoins(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -14,6 +14,7 @@ import (
 
 // Who is ready can write: a frontend that starts while shards have no quorum is not.
 func TestReadyMeansThatRowsCanBeWritten(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

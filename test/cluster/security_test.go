@@ -87,6 +87,7 @@ func issue(t *testing.T, certs string, role pki.Role, node string) tls.Certifica
 // Processes let in whom the cluster's authority has certified, and nobody else;
 // clients of the database are no processes, and processes no users.
 func TestWhoIsLetIn(t *testing.T) {
+	t.Parallel()
 	c := Start(t, Config{Storage: 1})
 	pair := admin(t, c.certs)
 	front := c.Of(Frontend)[0]
@@ -146,6 +147,7 @@ func TestWhoIsLetIn(t *testing.T) {
 
 // Who lost its data directory is another process.
 func TestWipedDirectoryIsRefusedUnderItsOldName(t *testing.T) {
+	t.Parallel()
 	c := Start(t, Config{Storage: 1})
 	p := c.Of(Gateway)[0]
 	p.Kill()
@@ -166,6 +168,7 @@ func TestWipedDirectoryIsRefusedUnderItsOldName(t *testing.T) {
 // A member that lost its data directory has lost its votes with it: nobody talks
 // to it under its old name.
 func TestWipedMemberHasNoVote(t *testing.T) {
+	t.Parallel()
 	c := Start(t, Config{Members: 3, Storage: 1})
 	p := c.Of(Membership)[1]
 	p.Kill()

@@ -11,6 +11,7 @@ import (
 // Gateways draw from one sequence: no value comes twice, whoever leads its shard
 // meanwhile, and what setval says holds at all of them once it has returned.
 func TestSequencesOfSeveralGateways(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

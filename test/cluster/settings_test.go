@@ -11,6 +11,7 @@ import (
 // A transaction that is lost with its gateway takes along what it has set. What it has
 // drawn of sequences stays the session's.
 func TestSettingsOfATransactionThatIsLost(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
