@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/services/expr/bits"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/temporal"
 )
 
 type castKey struct{ from, to value.Kind }
@@ -131,7 +132,7 @@ func buildCasts() map[castKey]path {
 	// Dates and times.
 	datetime := func(from, to value.Kind, ctx CastContext, stable bool) {
 		m[castKey{from, to}] = path{ctx: ctx, stable: stable, conv: func(c *Ctx, v value.Value) (value.Value, error) {
-			return value.ConvertDatetime(v, to, c.TextEnv())
+			return temporal.ConvertDatetime(v, to, c.TextEnv())
 		}}
 	}
 	datetime(value.Date, value.Timestamp, Implicit, false)

@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/jsonpath"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/timetext"
 )
 
 // CastContext says how much a conversion may do unasked, weakest first.
@@ -137,9 +138,9 @@ func Coerce(e Expr, to value.Type, ctx CastContext, pos int) (Expr, error) {
 
 // settingsApart are sessions that read what depends on the session differently.
 var settingsApart = [...]value.Env{
-	{DateOrder: value.OrderMDY},
-	{DateOrder: value.OrderDMY, Zone: time.FixedZone("", 3601), IntervalStyle: value.IntervalSQLStandard},
-	{DateOrder: value.OrderYMD, Zone: time.FixedZone("", -3601)},
+	{DateOrder: timetext.OrderMDY},
+	{DateOrder: timetext.OrderDMY, Zone: time.FixedZone("", 3601), IntervalStyle: timetext.IntervalSQLStandard},
+	{DateOrder: timetext.OrderYMD, Zone: time.FixedZone("", -3601)},
 }
 
 // sameEverywhere reads the literal of a date, time or interval that says the same

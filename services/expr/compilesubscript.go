@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/json"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/jsonb"
 )
 
 // subscript compiles a[i][j], slices a[l:u], and j['key'] of jsonb. Outside of
@@ -117,7 +118,7 @@ func subscriptJSON(x Func, index []Func) Func {
 			} else if i.Kind() == value.Int4 {
 				n = n.Field(strconv.FormatInt(i.Int(), 10))
 			} else {
-				n = value.JSONGetPath(n, []string{i.Str()})
+				n = jsonb.GetPath(n, []string{i.Str()})
 			}
 			if n.Kind() == value.NodeAbsent {
 				return null, nil

@@ -207,16 +207,16 @@ func ArrayOverlaps(a, b Value) bool {
 // lookup returns a test whether an element is in a, which is to be called up to n
 // times.
 func (a *arrayView) lookup(n int) func(e Value) bool {
-	if !manyPairs(a.n, n) {
+	if !ManyPairs(a.n, n) {
 		return a.has
 	}
-	var set keySet
+	var set KeySet
 	for i := range a.n {
 		if x := a.at(i); !x.IsNull() {
-			set.add(x)
+			set.Add(x)
 		}
 	}
-	return set.has
+	return set.Has
 }
 
 func (a *arrayView) has(e Value) bool {
@@ -231,24 +231,26 @@ func (a *arrayView) has(e Value) bool {
 	return false
 }
 
-// manyPairs tells when to compare each of m values with each of n takes longer than
-// a keySet: two long arrays would hold a core for minutes.
-func manyPairs(m, n int) bool { return n > 8 && m > 8 && m*n > 1<<12 }
+// ManyPairs tells when to compare each of m values with each of n takes longer than
+// a KeySet: two long arrays would hold a core for minutes.
+func ManyPairs(m, n int) bool { return n > 8 && m > 8 && m*n > 1<<12 }
 
-// keySet is a set of values, none of them NULL, by what is equal for equal values.
-type keySet struct {
+// KeySet is a set of values, none of them NULL, by what is equal for equal values.
+type KeySet struct {
 	keys map[string]struct{}
 	buf  []byte
 }
 
-func (s *keySet) add(v Value) {
+// Add puts v into the set.
+func (s *KeySet) Add(v Value) {
 	if s.keys == nil {
 		s.keys = map[string]struct{}{}
 	}
 	s.keys[string(AppendKey(nil, v, false, false))] = struct{}{}
 }
 
-func (s *keySet) has(v Value) bool {
+// Has reports whether a value equal to v was added.
+func (s *KeySet) Has(v Value) bool {
 	if v.IsNull() {
 		return false
 	}

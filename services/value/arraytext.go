@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 // arrayParser reads the text of an array, level by level.
@@ -26,7 +27,7 @@ func (p *arrayParser) malformed(format string, args ...any) error {
 
 func (p *arrayParser) unexpected(c byte) error { return p.malformed(`Unexpected "%c" character.`, c) }
 
-func (p *arrayParser) blanks() { p.s = strings.TrimLeft(p.s, blanks) }
+func (p *arrayParser) blanks() { p.s = strings.TrimLeft(p.s, ascii.Blanks) }
 
 // parseArray reads {1,2,{...}} with optional bounds [1:2][0:1]= before it.
 func parseArray(t Type, s string, env *Env) (Value, error) {
@@ -255,7 +256,7 @@ func (p *arrayParser) word() (text string, quoted bool, err error) {
 			keep, quoted = len(b), true // an escape makes it no NULL
 		default:
 			b = append(b, c)
-			if !isBlank(c) {
+			if !ascii.IsBlank(c) {
 				keep = len(b)
 			}
 		}
@@ -311,7 +312,7 @@ func arrayNeedsQuotes(b []byte) bool {
 		return true
 	}
 	for _, c := range b {
-		if c == '"' || c == '\\' || c == '{' || c == '}' || c == ',' || isBlank(c) {
+		if c == '"' || c == '\\' || c == '{' || c == '}' || c == ',' || ascii.IsBlank(c) {
 			return true
 		}
 	}

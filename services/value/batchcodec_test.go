@@ -74,7 +74,7 @@ func FuzzDecodeBatch(f *testing.F) {
 	jb.Int(1)
 	jb.End()
 	doc, _ := jb.Done()
-	b.AppendRow([]Value{NewInt(Int4, 1), NewText("x"), newSmall(15, 1), doc, NewArray(Of(Int4), []Value{NewInt(Int4, 1), {}})})
+	b.AppendRow([]Value{NewInt(Int4, 1), NewText("x"), NewNumeric(15, 1), doc, NewArray(Of(Int4), []Value{NewInt(Int4, 1), {}})})
 	b.AppendRow(make([]Value, 5))
 	f.Add(AppendBatch(nil, b))
 	f.Add(AppendBatch(nil, &Batch{N: 3}))
@@ -106,7 +106,7 @@ func FuzzDecodeValue(f *testing.F) {
 func BenchmarkBatch(b *testing.B) {
 	batch := NewBatch([]Type{Of(Int8), Of(Text), Of(Numeric), Of(Float8)}, 1024)
 	for i := range 1024 {
-		batch.AppendRow([]Value{NewInt(Int8, int64(i)), NewText("a customer of ours"), newSmall(int64(i), 2), NewFloat(Float8, float64(i))})
+		batch.AppendRow([]Value{NewInt(Int8, int64(i)), NewText("a customer of ours"), NewNumeric(int64(i), 2), NewFloat(Float8, float64(i))})
 	}
 	enc := AppendBatch(nil, batch)
 	b.Run("append", func(b *testing.B) {

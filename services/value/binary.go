@@ -199,11 +199,11 @@ func (r *binaryReader) datetime(k Kind) (Value, error) {
 	case Date:
 		v.n = int64(r.int32())
 		if IsFinite(v) && (v.n < calendar.MinDate || v.n >= calendar.EndDate) {
-			return Value{}, errDateRange()
+			return Value{}, calendar.ErrDateRange()
 		}
 	case Time:
 		v.n = int64(r.uint(8))
-		if v.n < 0 || v.n > usecPerDay {
+		if v.n < 0 || v.n > calendar.UsecPerDay {
 			return Value{}, dberr.New(dberr.DatetimeFieldOverflow, "time out of range")
 		}
 	case TimeTZ:
@@ -212,7 +212,7 @@ func (r *binaryReader) datetime(k Kind) (Value, error) {
 		if r.bad {
 			return Value{}, nil
 		}
-		if v.n < 0 || v.n > usecPerDay {
+		if v.n < 0 || v.n > calendar.UsecPerDay {
 			return Value{}, dberr.New(dberr.DatetimeFieldOverflow, "time out of range")
 		}
 		if _, west := TimeTZParts(v); west <= -16*3600 || west >= 16*3600 {
@@ -221,7 +221,7 @@ func (r *binaryReader) datetime(k Kind) (Value, error) {
 	case Timestamp, Timestamptz:
 		v.n = int64(r.uint(8))
 		if IsFinite(v) && (v.n < calendar.MinTimestamp || v.n >= calendar.EndTimestamp) {
-			return Value{}, errTimestampRange()
+			return Value{}, calendar.ErrTimestampRange()
 		}
 	case Interval:
 		v.s = string(r.take(16))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 // Bit and Varbit are the number of bits(4, big endian), then the bits, the first
@@ -23,7 +24,7 @@ func parseBits(k Kind, s string) (Value, error) {
 	b := make([]byte, 4+(n+7)/8)
 	binary.BigEndian.PutUint32(b, uint32(n))
 	for i := range len(t) {
-		d := hexDigit(t[i])
+		d := ascii.HexDigit(t[i])
 		if d < 0 || d >= 1<<perDigit {
 			what := "binary"
 			if perDigit == 4 {
@@ -103,7 +104,7 @@ func parseIPv4(s string) (netip.Prefix, bool) {
 	}
 	number := func(s string, most int) (n int, ok bool) {
 		for i := 0; i < len(s) && n <= most; i++ {
-			if !isDigit(s[i]) {
+			if !ascii.IsDigit(s[i]) {
 				return 0, false
 			}
 			n = n*10 + int(s[i]-'0')

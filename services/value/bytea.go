@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 // parseBytea reads the hex and the escape form.
@@ -37,19 +38,6 @@ func parseBytea(s string) (Value, error) {
 
 func isOctal(c byte) bool { return c >= '0' && c <= '7' }
 
-// hexDigit returns the value of a hex digit, or -1.
-func hexDigit(c byte) int {
-	switch {
-	case c >= '0' && c <= '9':
-		return int(c - '0')
-	case c >= 'a' && c <= 'f':
-		return int(c-'a') + 10
-	case c >= 'A' && c <= 'F':
-		return int(c-'A') + 10
-	}
-	return -1
-}
-
 // parseHex reads pairs of hex digits; blanks may stand between pairs.
 func parseHex(s string) ([]byte, error) {
 	b := make([]byte, 0, len(s)/2)
@@ -57,14 +45,14 @@ func parseHex(s string) ([]byte, error) {
 		if strings.IndexByte(" \n\t\r", s[i]) >= 0 {
 			continue
 		}
-		hi := hexDigit(s[i])
+		hi := ascii.HexDigit(s[i])
 		if hi < 0 {
 			return nil, errHexDigit(s[i:])
 		}
 		if i++; i >= len(s) {
 			return nil, dberr.New(dberr.InvalidParameterValue, "invalid hexadecimal data: odd number of digits")
 		}
-		lo := hexDigit(s[i])
+		lo := ascii.HexDigit(s[i])
 		if lo < 0 {
 			return nil, errHexDigit(s[i:])
 		}
@@ -108,10 +96,10 @@ func parseUUID(s string) (Value, error) {
 	}
 	var b [16]byte
 	for i := range b {
-		if len(t) < 2 || hexDigit(t[0]) < 0 || hexDigit(t[1]) < 0 {
+		if len(t) < 2 || ascii.HexDigit(t[0]) < 0 || ascii.HexDigit(t[1]) < 0 {
 			return Value{}, errSyntax("uuid", s)
 		}
-		b[i] = byte(hexDigit(t[0])<<4 | hexDigit(t[1]))
+		b[i] = byte(ascii.HexDigit(t[0])<<4 | ascii.HexDigit(t[1]))
 		t = t[2:]
 		if i%2 == 1 && i < 15 && strings.HasPrefix(t, "-") {
 			t = t[1:]

@@ -3,6 +3,10 @@ package value
 import (
 	"encoding/binary"
 	"math"
+
+	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/internal/decimal"
+	"nodedb.internal/services/value/internal/jsonscan"
 )
 
 // The cell form of a value that is not fixed: its string, except for
@@ -63,7 +67,7 @@ func cellValue(t Type, c string) Value {
 func checkCell(t Type, c string, depth int) bool {
 	switch t.Kind {
 	case JSONB:
-		return checkNode(c, maxJSONDepth)
+		return checkNode(c, jsonscan.MaxDepth)
 	case Array:
 		return depth > 0 && checkArray(t.Elem, c, depth-1)
 	case Record:
@@ -79,7 +83,7 @@ func checkShallow(t Type, c string) bool {
 	case Numeric:
 		if len(c) > 3 && c[0] == 'n' {
 			_, w := varint(c[3:])
-			return w > 0 && 3+w == len(c) && int(c[1])<<8|int(c[2]) <= maxNumericScale
+			return w > 0 && 3+w == len(c) && int(c[1])<<8|int(c[2]) <= decimal.MaxScale
 		}
 		return len(c) > 0 && c[0] == 'N' && checkNumeric(c[1:])
 	case TimeTZ:
@@ -117,7 +121,7 @@ func checkFixed(k Kind, n int64) bool {
 	case OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
 		return int64(uint32(n)) == n
 	case Time:
-		return n >= 0 && n <= usecPerDay
+		return n >= 0 && n <= calendar.UsecPerDay
 	}
 	return true
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+
+	"nodedb.internal/services/value/calendar"
 )
 
 // Compare orders two values of one representation, neither NULL, as PostgreSQL's
@@ -17,7 +19,7 @@ func Compare(a, b Value) int {
 	case Float4, Float8:
 		return compareFloat(a.Float(), b.Float())
 	case Numeric:
-		return compareNumeric(a, b)
+		return CompareNumeric(a, b)
 	case Bpchar:
 		return strings.Compare(trimBlanks(a.s), trimBlanks(b.s))
 	case TimeTZ:
@@ -134,7 +136,7 @@ func trimBlanks(s string) string { return strings.TrimRight(s, " ") }
 func compareTimeTZ(a, b Value) int {
 	ta, za := TimeTZParts(a)
 	tb, zb := TimeTZParts(b)
-	if c := compareInt(ta+int64(za)*usecPerSec, tb+int64(zb)*usecPerSec); c != 0 {
+	if c := compareInt(ta+int64(za)*calendar.UsecPerSec, tb+int64(zb)*calendar.UsecPerSec); c != 0 {
 		return c
 	}
 	return compareInt(int64(za), int64(zb))
@@ -219,7 +221,7 @@ func compareJSON(a, b Node, root bool) int {
 	case NodeString:
 		return strings.Compare(a.Str(), b.Str())
 	case NodeNumber:
-		return compareNumeric(a.Number(), b.Number())
+		return CompareNumeric(a.Number(), b.Number())
 	case NodeBool:
 		return strings.Compare(a.b, b.b) // "f" or "t"
 	case NodeArray:

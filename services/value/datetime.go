@@ -31,8 +31,8 @@ func CivilOf(v Value, env *Env) Civil {
 	case Timestamp:
 		c = calendar.CivilOfTimestamp(v.n)
 	case Timestamptz:
-		off, abbrev := calendar.OffsetAt(v.n, env.zone())
-		c = calendar.CivilOfTimestamp(v.n + int64(off)*usecPerSec)
+		off, abbrev := calendar.OffsetAt(v.n, env.Location())
+		c = calendar.CivilOfTimestamp(v.n + int64(off)*calendar.UsecPerSec)
 		c.Offset, c.Zone = off, abbrev
 	}
 	return c
@@ -53,23 +53,23 @@ func IsFinite(v Value) bool {
 // FromTime converts to Timestamptz, or to the wall clock that t shows: Date,
 // Time, TimeTZ, Timestamp.
 func FromTime(k Kind, t time.Time) (Value, error) {
-	usec := (t.Unix()-calendar.UnixEpoch)*usecPerSec + int64(t.Nanosecond()/1000)
-	if s := t.Unix() - calendar.UnixEpoch; s < calendar.MinTimestamp/usecPerSec || s >= calendar.EndTimestamp/usecPerSec {
-		return Value{}, errTimestampRange()
+	usec := (t.Unix()-calendar.UnixEpoch)*calendar.UsecPerSec + int64(t.Nanosecond()/1000)
+	if s := t.Unix() - calendar.UnixEpoch; s < calendar.MinTimestamp/calendar.UsecPerSec || s >= calendar.EndTimestamp/calendar.UsecPerSec {
+		return Value{}, calendar.ErrTimestampRange()
 	}
 	_, off := t.Zone()
-	local := usec + int64(off)*usecPerSec
+	local := usec + int64(off)*calendar.UsecPerSec
 	switch k {
 	case Timestamptz:
 		return Value{kind: k, n: usec}, nil
 	case Timestamp:
 		return Value{kind: k, n: local}, nil
 	case Date:
-		return Value{kind: k, n: calendar.FloorDiv(local, usecPerDay)}, nil
+		return Value{kind: k, n: calendar.FloorDiv(local, calendar.UsecPerDay)}, nil
 	case Time:
-		return Value{kind: k, n: calendar.FloorMod(local, usecPerDay)}, nil
+		return Value{kind: k, n: calendar.FloorMod(local, calendar.UsecPerDay)}, nil
 	case TimeTZ:
-		return NewTimeTZ(calendar.FloorMod(local, usecPerDay), int32(-off)), nil
+		return NewTimeTZ(calendar.FloorMod(local, calendar.UsecPerDay), int32(-off)), nil
 	}
 	return Value{}, dberr.New(dberr.CannotCoerce, "cannot convert a time to %s", k)
 }
@@ -82,26 +82,11 @@ func ToTime(v Value) (time.Time, bool) {
 	case Date:
 		return time.Unix(v.n*86400+calendar.UnixEpoch, 0).UTC(), IsFinite(v)
 	case Timestamp, Timestamptz:
-		s := calendar.FloorDiv(usec, usecPerSec)
-		return time.Unix(s+calendar.UnixEpoch, (usec-s*usecPerSec)*1000).UTC(), IsFinite(v)
+		s := calendar.FloorDiv(usec, calendar.UsecPerSec)
+		return time.Unix(s+calendar.UnixEpoch, (usec-s*calendar.UsecPerSec)*1000).UTC(), IsFinite(v)
 	}
 	return time.Time{}, false
 }
 
-func errTimestampRange() error {
-	return dberr.New(dberr.DatetimeFieldOverflow, "timestamp out of range")
-}
-
-func errDateRange() error { return dberr.New(dberr.DatetimeFieldOverflow, "date out of range") }
-
 // Civil is a broken-down date and time.
 type Civil = calendar.Civil
-
-const (
-	usecPerSec    = calendar.UsecPerSec
-	usecPerMin    = calendar.UsecPerMin
-	usecPerHour   = calendar.UsecPerHour
-	usecPerDay    = calendar.UsecPerDay
-	daysPerMonth  = calendar.DaysPerMonth
-	monthsPerYear = calendar.MonthsPerYear
-)

@@ -1,68 +1,55 @@
 package value
 
 import (
-	"strconv"
-
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/timetext"
 )
 
-var monthNames = [...]string{"Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"}
-var dayNames = [...]string{"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"}
-
-func appendTwo(dst []byte, n int) []byte {
-	if n >= 0 && n < 100 {
-		return append(dst, '0'+byte(n/10), '0'+byte(n%10))
+func parseDatetime(k Kind, s string, env *Env) (Value, error) {
+	name := kinds[k].sql
+	if k == Time || k == Timestamp { // PostgreSQL says it shortly here
+		name = kinds[k].name
 	}
-	return strconv.AppendInt(dst, int64(n), 10)
-}
-
-// appendYear appends the year of its era, four digits or more.
-func appendYear(dst []byte, y int) []byte {
-	if y <= 0 {
-		y = 1 - y
+	m, err := timetext.ParseMoment(s, name, k == Time || k == TimeTZ, timetext.Reading{Order: env.DateOrder, Zone: env.Location(), Now: env.Now})
+	switch {
+	case err != nil:
+		return Value{}, err
+	case k == Time:
+		return Value{kind: Time, n: m.UsecOfDay()}, nil
+	case k == TimeTZ:
+		return NewTimeTZ(m.UsecOfDay(), int32(-m.Offset)), nil
+	case m.Infinite < 0 && k == Date:
+		return Value{kind: k, n: DateNegInfinity}, nil
+	case m.Infinite > 0 && k == Date:
+		return Value{kind: k, n: DateInfinity}, nil
+	case m.Infinite < 0:
+		return Value{kind: k, n: TimestampNegInfinity}, nil
+	case m.Infinite > 0:
+		return Value{kind: k, n: TimestampInfinity}, nil
 	}
-	for p := 1000; p > y && p > 1; p /= 10 {
-		dst = append(dst, '0')
+	if k == Date {
+		days := calendar.DaysFromCivil(m.Year, m.Month, m.Day)
+		if !calendar.ValidJulian(m.Year, m.Month) || days < calendar.MinDate || days >= calendar.EndDate {
+			return Value{}, dberr.New(dberr.DatetimeFieldOverflow, "date out of range: \"%s\"", s)
+		}
+		return Value{kind: k, n: days}, nil
 	}
-	return strconv.AppendInt(dst, int64(y), 10)
-}
-
-// appendClock appends hh:mm:ss and the fraction of the second.
-func appendClock(dst []byte, c *Civil) []byte {
-	dst = appendTwo(dst, c.Hour)
-	dst = appendTwo(append(dst, ':'), c.Minute)
-	dst = appendTwo(append(dst, ':'), c.Second)
-	return appendFraction(dst, c.Microsecond)
-}
-
-// appendFraction appends microseconds as a fraction without trailing zeros.
-func appendFraction(dst []byte, usec int) []byte {
-	if usec == 0 {
-		return dst
+	ts, ok := m.Timestamp()
+	if k == Timestamptz {
+		// Judge the range after the shift: the last hours may belong to it.
+		if calendar.ValidJulian(m.Year, m.Month) {
+			days := calendar.DaysFromCivil(m.Year, m.Month, m.Day)
+			if ok = days > -3000000 && days < 110000000; ok {
+				ts = days*calendar.UsecPerDay + m.UsecOfDay() - int64(m.Offset)*calendar.UsecPerSec
+				ok = ts >= calendar.MinTimestamp && ts < calendar.EndTimestamp
+			}
+		}
 	}
-	dst = append(dst, '.')
-	for p := 100000; usec > 0; p /= 10 {
-		dst = append(dst, '0'+byte(usec/p))
-		usec %= p
+	if !ok {
+		return Value{}, dberr.New(dberr.DatetimeFieldOverflow, "timestamp out of range: \"%s\"", s)
 	}
-	return dst
-}
-
-// appendOffset appends a zone's offset: +00, -03:30, +05:53:28.
-func appendOffset(dst []byte, east int) []byte {
-	if east < 0 {
-		dst, east = append(dst, '-'), -east
-	} else {
-		dst = append(dst, '+')
-	}
-	dst = appendTwo(dst, east/3600)
-	if east%3600 != 0 {
-		dst = appendTwo(append(dst, ':'), east/60%60)
-	}
-	if east%60 != 0 {
-		dst = appendTwo(append(dst, ':'), east%60)
-	}
-	return dst
+	return Value{kind: k, n: ts}, nil
 }
 
 func appendDatetime(dst []byte, v Value, env *Env) []byte {
@@ -75,73 +62,23 @@ func appendDatetime(dst []byte, v Value, env *Env) []byte {
 	c := CivilOf(v, env)
 	switch v.kind {
 	case Date:
-		return appendEra(appendDate(dst, &c, env), c.Year)
+		return timetext.AppendEra(timetext.AppendDate(dst, &c, env.DateStyle, env.DateOrder), c.Year)
 	case Time:
-		return appendClock(dst, &c)
+		return timetext.AppendClock(dst, &c)
 	case TimeTZ:
-		return appendOffset(appendClock(dst, &c), c.Offset)
+		return timetext.AppendOffset(timetext.AppendClock(dst, &c), c.Offset)
 	}
-	return appendTimestamp(dst, &c, v.kind == Timestamptz, env)
+	return timetext.AppendTimestamp(dst, &c, v.kind == Timestamptz, env.DateStyle, env.DateOrder)
 }
 
-func appendEra(dst []byte, year int) []byte {
-	if year <= 0 {
-		return append(dst, " BC"...)
+func parseInterval(s string, t Type, env *Env) (Value, error) {
+	fields := timetext.IntervalFullRange
+	if t.Mod != 0 {
+		fields = int(t.Typmod()) >> 16 & timetext.IntervalFullRange
 	}
-	return dst
-}
-
-// appendDate appends a date without its era.
-func appendDate(dst []byte, c *Civil, env *Env) []byte {
-	sep := byte('/')
-	switch env.DateStyle {
-	case DateISO:
-		dst = appendYear(dst, c.Year)
-		dst = appendTwo(append(dst, '-'), c.Month)
-		return appendTwo(append(dst, '-'), c.Day)
-	case DateGerman:
-		dst = appendTwo(dst, c.Day)
-		dst = appendTwo(append(dst, '.'), c.Month)
-		return appendYear(append(dst, '.'), c.Year)
-	case DatePostgres:
-		sep = '-'
+	months, days, usec, err := timetext.ParseInterval(s, fields, env.IntervalStyle)
+	if err != nil {
+		return Value{}, err
 	}
-	first, second := c.Month, c.Day
-	if env.DateOrder == OrderDMY {
-		first, second = second, first
-	}
-	dst = appendTwo(dst, first)
-	dst = appendTwo(append(dst, sep), second)
-	return appendYear(append(dst, sep), c.Year)
-}
-
-func appendTimestamp(dst []byte, c *Civil, zoned bool, env *Env) []byte {
-	if env.DateStyle == DatePostgres {
-		dst = append(dst, dayNames[calendar.Weekday(calendar.DaysFromCivil(c.Year, c.Month, c.Day))]...)
-		dst = append(dst, ' ')
-		if env.DateOrder == OrderDMY {
-			dst = appendTwo(dst, c.Day)
-			dst = append(append(dst, ' '), monthNames[c.Month-1]...)
-		} else {
-			dst = append(append(dst, monthNames[c.Month-1]...), ' ')
-			dst = appendTwo(dst, c.Day)
-		}
-		dst = appendClock(append(dst, ' '), c)
-		dst = appendYear(append(dst, ' '), c.Year)
-	} else {
-		dst = appendClock(append(appendDate(dst, c, env), ' '), c)
-	}
-	if zoned {
-		switch {
-		case env.DateStyle == DateISO:
-			dst = appendOffset(dst, c.Offset)
-		case c.Zone != "":
-			dst = append(append(dst, ' '), c.Zone...)
-		case env.DateStyle == DatePostgres:
-			dst = appendOffset(append(dst, ' '), c.Offset)
-		default:
-			dst = appendOffset(dst, c.Offset)
-		}
-	}
-	return appendEra(dst, c.Year)
+	return NewInterval(months, days, usec), nil
 }

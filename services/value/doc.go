@@ -14,6 +14,10 @@
 //	tuple     tuple.go              a stored row
 //	wire      valuecodec.go, batchcodec.go   between processes, checked when read
 //
+// Only forms are here, since Parse, Compare and the codecs need those of every type. What
+// computes with values lies above, in numeric, temporal and jsonb; what needs no Value lies
+// below, in calendar, timetext and internal.
+//
 // What is stored is for ever: key, tuple, cell, and the packed forms of numeric,
 // array, record and jsonb never change, except under a new version or tag.
 //

@@ -1,6 +1,10 @@
 package value
 
-import "time"
+import (
+	"time"
+
+	"nodedb.internal/services/value/timetext"
+)
 
 // Env is what text input and output of some types depend on. A nil *Env is the
 // default: UTC, ISO dates read month first, interval style postgres, shortest
@@ -9,9 +13,9 @@ type Env struct {
 	Zone *time.Location // nil: UTC
 	// ZoneName is the setting's own spelling; empty: Zone's name.
 	ZoneName      string
-	DateStyle     DateStyle
-	DateOrder     DateOrder
-	IntervalStyle IntervalStyle
+	DateStyle     timetext.DateStyle
+	DateOrder     timetext.DateOrder
+	IntervalStyle timetext.IntervalStyle
 	// ExtraFloatDigits as in PostgreSQL: above 0 is shortest-exact, below drops
 	// digits. A nil Env means 1.
 	ExtraFloatDigits int
@@ -31,38 +35,6 @@ type Env struct {
 	EnumName  func(ref uint32) string
 }
 
-// DateStyle is the output format of dates.
-type DateStyle uint8
-
-// The date styles.
-const (
-	DateISO DateStyle = iota
-	DateSQL
-	DatePostgres
-	DateGerman
-)
-
-// DateOrder says which of 1/2/2003 is the month.
-type DateOrder uint8
-
-// The date orders.
-const (
-	OrderMDY DateOrder = iota
-	OrderDMY
-	OrderYMD
-)
-
-// IntervalStyle is the output format of intervals.
-type IntervalStyle uint8
-
-// The interval styles.
-const (
-	IntervalPostgres IntervalStyle = iota
-	IntervalPostgresVerbose
-	IntervalSQLStandard
-	IntervalISO8601
-)
-
 var defaultEnv = Env{ExtraFloatDigits: 1}
 
 func (e *Env) orDefault() *Env {
@@ -72,7 +44,8 @@ func (e *Env) orDefault() *Env {
 	return e
 }
 
-func (e *Env) zone() *time.Location {
+// Location returns the session's zone.
+func (e *Env) Location() *time.Location {
 	if e == nil || e.Zone == nil {
 		return time.UTC
 	}

@@ -6,6 +6,8 @@ import (
 	"math/big"
 
 	"pgregory.net/rapid"
+
+	"nodedb.internal/services/value/calendar"
 )
 
 // keyTypes are the types that keys, tuples and batches are tested with.
@@ -35,9 +37,9 @@ func genValue(t *rapid.T, typ Type) Value {
 	case Char:
 		return NewInt(Char, int64(rapid.Byte().Draw(t, "char")))
 	case Time:
-		return NewInt(Time, rapid.Int64Range(0, usecPerDay).Draw(t, "time"))
+		return NewInt(Time, rapid.Int64Range(0, calendar.UsecPerDay).Draw(t, "time"))
 	case TimeTZ:
-		return NewTimeTZ(rapid.Int64Range(0, usecPerDay-1).Draw(t, "usec"),
+		return NewTimeTZ(rapid.Int64Range(0, calendar.UsecPerDay-1).Draw(t, "usec"),
 			rapid.SampledFrom([]int32{0, 3600, -3600, 57599, -57599}).Draw(t, "zone"))
 	case Float4, Float8:
 		f := rapid.OneOf(rapid.Float64(), rapid.SampledFrom([]float64{0, math.Copysign(0, -1), 1, -1,
@@ -51,7 +53,7 @@ func genValue(t *rapid.T, typ Type) Value {
 		return NewString(Bytea, string(rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 2, 0xfe, 0xff}), 0, 5).Draw(t, "bytea")))
 	case Interval:
 		return NewInterval(rapid.Int32Range(-3, 3).Draw(t, "months"), rapid.Int32Range(-70, 70).Draw(t, "days"),
-			rapid.SampledFrom([]int64{0, 1, -1, usecPerDay, -usecPerDay, 100 * usecPerDay, math.MaxInt64, math.MinInt64}).Draw(t, "usec"))
+			rapid.SampledFrom([]int64{0, 1, -1, calendar.UsecPerDay, -calendar.UsecPerDay, 100 * calendar.UsecPerDay, math.MaxInt64, math.MinInt64}).Draw(t, "usec"))
 	case UUID:
 		return NewString(UUID, string(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "uuid")))
 	case Vector:
@@ -122,9 +124,9 @@ func genNumeric(t *rapid.T) Value {
 		}
 		return v
 	case 3:
-		return newSmall(rapid.Int64().Draw(t, "coefficient"), rapid.IntRange(0, 40).Draw(t, "scale"))
+		return NewNumeric(rapid.Int64().Draw(t, "coefficient"), rapid.IntRange(0, 40).Draw(t, "scale"))
 	}
-	return newSmall(rapid.Int64Range(-200, 200).Draw(t, "coefficient"), rapid.IntRange(0, 4).Draw(t, "scale"))
+	return NewNumeric(rapid.Int64Range(-200, 200).Draw(t, "coefficient"), rapid.IntRange(0, 4).Draw(t, "scale"))
 }
 
 func genFinite(t *rapid.T) Value {

@@ -3,7 +3,6 @@ package value
 import (
 	"encoding/binary"
 
-	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value/calendar"
 )
 
@@ -29,8 +28,8 @@ func IntervalParts(v Value) (months, days int32, usec int64) {
 // the microseconds within the last day.
 func intervalSpan(v Value) (days, usec int64) {
 	m, d, u := IntervalParts(v)
-	days = int64(m)*daysPerMonth + int64(d) + calendar.FloorDiv(u, usecPerDay)
-	return days, u - calendar.FloorDiv(u, usecPerDay)*usecPerDay
+	days = int64(m)*calendar.DaysPerMonth + int64(d) + calendar.FloorDiv(u, calendar.UsecPerDay)
+	return days, u - calendar.FloorDiv(u, calendar.UsecPerDay)*calendar.UsecPerDay
 }
 
 // NewTimeTZ returns a time with zone: microseconds since midnight there, and the
@@ -43,7 +42,3 @@ func NewTimeTZ(usec int64, secondsWest int32) Value {
 
 // TimeTZParts returns the parts of a time with zone.
 func TimeTZParts(v Value) (usec int64, secondsWest int32) { return v.n, int32(beUint32(v.s)) }
-
-func errIntervalRange() error {
-	return dberr.New(dberr.DatetimeFieldOverflow, "interval out of range")
-}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/jsonscan"
 )
 
 // JSONBuilder builds a JSONB from its parts in document order: BeginObject, Key,
@@ -140,14 +141,10 @@ func (b *JSONBuilder) BeginArray() { b.open(false) }
 
 func (b *JSONBuilder) open(object bool) {
 	b.begin()
-	if len(b.frames) >= maxJSONDepth && b.err == nil {
-		b.err = errJSONDepth()
+	if len(b.frames) >= jsonscan.MaxDepth && b.err == nil {
+		b.err = jsonscan.ErrDepth()
 	}
 	b.frames = append(b.frames, jsonFrame{object: object, ent: len(b.ents), buf: len(b.buf), keys: len(b.keys)})
-}
-
-func errJSONDepth() error {
-	return dberr.New(dberr.StatementTooComplex, "stack depth limit exceeded")
 }
 
 // End closes the innermost container.

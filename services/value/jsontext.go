@@ -1,6 +1,10 @@
 package value
 
-import "strings"
+import (
+	"strings"
+
+	"nodedb.internal/services/value/internal/jsonscan"
+)
 
 // AppendJSONString appends s as a JSON string, quoted and escaped.
 func AppendJSONString(dst []byte, s string) []byte {
@@ -107,4 +111,35 @@ func (n Node) Text() (string, bool) {
 // JSONTypeOf is jsonb_typeof.
 func JSONTypeOf(n Node) string {
 	return [...]string{"", "null", "string", "number", "boolean", "array", "object"}[n.Kind()]
+}
+
+// jsonReader builds what a text says.
+type jsonReader struct{ *JSONBuilder }
+
+func (b jsonReader) Numeral(text string) error {
+	v, err := ParseNumeric(text)
+	if err == nil {
+		b.Number(v)
+	}
+	return err
+}
+
+// ValidateJSON checks JSON text, as the type json accepts it.
+func ValidateJSON(s string) error {
+	if err := CheckText(s); err != nil {
+		return err
+	}
+	return jsonscan.Check(s)
+}
+
+// ParseJSON reads JSON text to a JSONB.
+func ParseJSON(s string) (Value, error) {
+	if err := CheckText(s); err != nil {
+		return Value{}, err
+	}
+	var b JSONBuilder
+	if err := jsonscan.Scan(s, jsonReader{&b}); err != nil {
+		return Value{}, err
+	}
+	return b.Done()
 }

@@ -5,6 +5,9 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/internal/decimal"
 )
 
 // A key part begins with a marker: where NULL sorts first, keyNull0 for NULL;
@@ -102,7 +105,7 @@ func appendKeyBody(dst []byte, v Value) []byte {
 		return append(dst, v.s...)
 	case TimeTZ:
 		usec, west := TimeTZParts(v)
-		dst = appendOrdered64(dst, usec+int64(west)*usecPerSec)
+		dst = appendOrdered64(dst, usec+int64(west)*calendar.UsecPerSec)
 		return appendOrdered32(dst, west)
 	case Interval:
 		days, usec := intervalSpan(v)
@@ -223,7 +226,7 @@ func appendNumericKey(dst []byte, v Value) []byte {
 			return append(dst, keyNumZero)
 		}
 		neg = v.n < 0
-		digits = strconv.AppendUint(buf[:0], magnitude(v.n), 10)
+		digits = strconv.AppendUint(buf[:0], decimal.Magnitude(v.n), 10)
 	} else {
 		c := bigOf(v.s)
 		neg = c.Sign() < 0

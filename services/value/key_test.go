@@ -116,7 +116,7 @@ func BenchmarkCompare(b *testing.B) {
 	}{
 		{"int8", NewInt(Int8, 1), NewInt(Int8, 2)},
 		{"text", NewText("customer-000123"), NewText("customer-000124")},
-		{"numeric", newSmall(12345, 2), newSmall(123456, 3)},
+		{"numeric", NewNumeric(12345, 2), NewNumeric(123456, 3)},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()

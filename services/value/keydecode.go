@@ -5,6 +5,9 @@ import (
 	"math/big"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/internal/decimal"
+	"nodedb.internal/services/value/internal/jsonscan"
 )
 
 // DecodeKey reads the first part of key, which AppendKey wrote for a column of
@@ -126,7 +129,7 @@ func (d *keyDecoder) value(t Type, depth int) Value {
 	case TimeTZ:
 		usec, west := d.int64(), int32(0)
 		west = d.int32()
-		return NewTimeTZ(usec-int64(west)*usecPerSec, west)
+		return NewTimeTZ(usec-int64(west)*calendar.UsecPerSec, west)
 	case Interval:
 		return d.interval()
 	case Array:
@@ -190,7 +193,7 @@ func (d *keyDecoder) numeric() Value {
 	}
 	exp := int(d.uint(3)) - keyExpBias
 	end := bytes.IndexByte(d.b, d.mask)
-	if end < 1 || end > maxMagnitude*2 {
+	if end < 1 || end > decimal.MaxMagnitude*2 {
 		return d.fail()
 	}
 	v := d.decimal(d.b[:end], exp, neg)
@@ -234,21 +237,21 @@ func (d *keyDecoder) decimal(pairs []byte, exp int, neg bool) Value {
 		}
 	}
 	scale := n - exp
-	if scale > maxNumericScale || exp > maxNumericInt {
+	if scale > decimal.MaxScale || exp > decimal.MaxWhole {
 		return d.fail()
 	}
 	if text == nil && scale >= 0 {
 		if neg {
-			return newSmall(-int64(small), scale)
+			return NewNumeric(-int64(small), scale)
 		}
-		return newSmall(int64(small), scale)
+		return NewNumeric(int64(small), scale)
 	}
 	coef := new(big.Int).SetUint64(small)
 	if text != nil {
 		coef.SetString(string(text), 10)
 	}
 	if scale < 0 {
-		coef.Mul(coef, bigPow10(-scale))
+		coef.Mul(coef, decimal.BigPow10(-scale))
 		scale = 0
 	}
 	if neg {
@@ -259,22 +262,22 @@ func (d *keyDecoder) decimal(pairs []byte, exp int, neg bool) Value {
 
 func (d *keyDecoder) interval() Value {
 	days, usec := d.int64(), d.int64()
-	if d.bad || usec < 0 || usec >= usecPerDay {
+	if d.bad || usec < 0 || usec >= calendar.UsecPerDay {
 		return d.fail()
 	}
 	var months int64
 	if int64(int32(days)) != days {
-		months, days = days/daysPerMonth, days%daysPerMonth
+		months, days = days/calendar.DaysPerMonth, days%calendar.DaysPerMonth
 		if int64(int32(months)) != months {
 			// Months at their limit and days beyond: shift what does not fit.
 			m := max(min(months, 1<<31-1), -1<<31)
-			days += (months - m) * daysPerMonth
+			days += (months - m) * calendar.DaysPerMonth
 			months = m
 		}
 		if int64(int32(days)) != days {
 			// Only microseconds can hold the rest.
 			e := max(min(days, 1<<31-1), -1<<31)
-			usec += (days - e) * usecPerDay
+			usec += (days - e) * calendar.UsecPerDay
 			days = e
 		}
 	}
@@ -376,7 +379,7 @@ func (d *keyDecoder) vector() Value {
 func (d *keyDecoder) json() Value {
 	rank := d.byte()
 	var b JSONBuilder
-	d.node(&b, maxJSONDepth)
+	d.node(&b, jsonscan.MaxDepth)
 	if d.bad {
 		return Value{}
 	}

@@ -26,8 +26,6 @@ const (
 	tagArray  = '['
 	tagObject = '{'
 
-	// maxJSONDepth bounds nesting, so that recursion over a document is bounded.
-	maxJSONDepth = 5000
 	// maxJSONBytes is PostgreSQL's bound of a jsonb container.
 	maxJSONBytes = 1<<28 - 1
 )
@@ -233,3 +231,12 @@ func checkObject(s string, depth int) bool {
 	}
 	return base+prev == len(s)
 }
+
+// Equal reports nodes that say the same.
+func (n Node) Equal(m Node) bool { return compareJSON(n, m, false) == 0 }
+
+// EmptyJSONObject returns {}.
+func EmptyJSONObject() Node { return Node{"{\x00\x00\x00\x00"} }
+
+// EmptyJSONArray returns [].
+func EmptyJSONArray() Node { return Node{"[\x00\x00\x00\x00"} }

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/ascii"
+	"nodedb.internal/services/value/internal/decimal"
 )
 
 // parseInt reads an integer of that many bits.
@@ -14,9 +16,9 @@ func parseInt(k Kind, s string, bits int) (Value, error) {
 	if err == nil && !strings.Contains(s, "_") {
 		return Value{kind: k, n: n}, nil
 	}
-	t := strings.Trim(s, blanks)
+	t := strings.Trim(s, ascii.Blanks)
 	digits := strings.TrimLeft(t, "+-")
-	if digits == "" || len(t)-len(digits) > 1 || !allDigits(digits) {
+	if digits == "" || len(t)-len(digits) > 1 || !ascii.AllDigits(digits) {
 		return Value{}, errSyntax(kinds[k].sql, s)
 	}
 	if n, err = strconv.ParseInt(t, 10, bits); err != nil {
@@ -29,9 +31,9 @@ func parseInt(k Kind, s string, bits int) (Value, error) {
 // parseOID reads an unsigned 32-bit number; as in PostgreSQL negative ones of 32
 // bits are taken for their unsigned form.
 func parseOID(k Kind, s string) (Value, error) {
-	t := strings.Trim(s, blanks)
+	t := strings.Trim(s, ascii.Blanks)
 	digits := strings.TrimLeft(t, "+-")
-	if digits == "" || len(t)-len(digits) > 1 || !allDigits(digits) {
+	if digits == "" || len(t)-len(digits) > 1 || !ascii.AllDigits(digits) {
 		return Value{}, errSyntax(kinds[k].sql, s)
 	}
 	n, err := strconv.ParseInt(t, 10, 64)
@@ -47,7 +49,7 @@ func parseFloat(k Kind, s string) (Value, error) {
 	if k == Float4 {
 		bits = 32
 	}
-	t := strings.Trim(s, blanks)
+	t := strings.Trim(s, ascii.Blanks)
 	f, err := strconv.ParseFloat(t, bits)
 	if ne, ok := err.(*strconv.NumError); ok && ne.Err == strconv.ErrSyntax || strings.ContainsAny(t, "_") {
 		return Value{}, errSyntax(kinds[k].sql, s)
@@ -82,69 +84,12 @@ func appendFloat(dst []byte, k Kind, f float64, extra int) []byte {
 		bits, digits = 32, 6
 	}
 	if extra <= 0 {
-		return appendRounded(dst, f, max(digits+extra, 1))
+		return decimal.AppendRounded(dst, f, max(digits+extra, 1))
 	}
 	at := len(dst)
 	dst = strconv.AppendFloat(dst, f, 'e', -1, bits)
-	if exp := exponentOf(dst[at:]); exp >= -4 && exp < digits {
+	if exp := decimal.ExponentOf(dst[at:]); exp >= -4 && exp < digits {
 		dst = strconv.AppendFloat(dst[:at], f, 'f', -1, bits)
-	}
-	return dst
-}
-
-// exponentOf reads the exponent of strconv's 'e' format.
-func exponentOf(b []byte) int {
-	n := 0
-	for i := len(b) - 1; i >= 0; i-- {
-		if b[i] == '-' || b[i] == '+' {
-			for _, c := range b[i+1:] {
-				n = n*10 + int(c-'0')
-			}
-			if b[i] == '-' {
-				return -n
-			}
-			return n
-		}
-	}
-	return 0
-}
-
-// appendRounded is C's %.*g.
-func appendRounded(dst []byte, f float64, digits int) []byte {
-	switch {
-	case math.IsNaN(f):
-		return append(dst, "nan"...)
-	case math.IsInf(f, 1):
-		return append(dst, "inf"...)
-	case math.IsInf(f, -1):
-		return append(dst, "-inf"...)
-	}
-	at := len(dst)
-	dst = strconv.AppendFloat(dst, f, 'e', digits-1, 64)
-	exp := exponentOf(dst[at:])
-	if exp >= -4 && exp < digits {
-		dst = strconv.AppendFloat(dst[:at], f, 'f', digits-1-exp, 64)
-		return trimZeros(dst, at)
-	}
-	e := at + strings.IndexByte(string(dst[at:]), 'e')
-	tail := string(dst[e:])
-	return append(trimZeros(dst[:e], at), tail...)
-}
-
-// trimZeros drops the zeros that end the fraction of the number from at on.
-func trimZeros(dst []byte, at int) []byte {
-	point := false
-	for _, c := range dst[at:] {
-		point = point || c == '.'
-	}
-	if !point {
-		return dst
-	}
-	for dst[len(dst)-1] == '0' {
-		dst = dst[:len(dst)-1]
-	}
-	if dst[len(dst)-1] == '.' {
-		dst = dst[:len(dst)-1]
 	}
 	return dst
 }

@@ -6,7 +6,7 @@ import (
 	"math/big"
 	"math/bits"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/decimal"
 )
 
 // A Numeric is coefficient * 10^-scale, NaN or an infinity. Scale is the number
@@ -29,13 +29,6 @@ const (
 	numNegInf = "i"
 )
 
-// PostgreSQL's limits of numeric.
-const (
-	maxNumericScale = 16383  // digits after the point
-	maxNumericInt   = 131072 // digits before the point
-	maxMagnitude    = 61300  // bytes of the longest coefficient
-)
-
 // NumericNaN returns NaN.
 func NumericNaN() Value { return Value{kind: Numeric, s: numNaN} }
 
@@ -50,32 +43,31 @@ func NumericInf(sign int) Value {
 // NumericFromInt64 returns n with scale 0.
 func NumericFromInt64(n int64) Value { return Value{kind: Numeric, n: n} }
 
-// newSmall returns coef * 10^-scale.
-func newSmall(coef int64, scale int) Value {
+// NumericIsSmall reports the small form, whose coefficient is v.Int().
+func NumericIsSmall(v Value) bool { return v.s == "" }
+
+// NewNumeric returns coef * 10^-scale. The caller has checked the range of scale.
+func NewNumeric(coef int64, scale int) Value {
 	return Value{kind: Numeric, n: coef, scale: uint16(scale)}
 }
 
 // NumericFromBig returns coef * 10^-scale, where scale is 0 or more. It fails
 // when the number is outside numeric's range. It keeps no reference to coef.
 func NumericFromBig(coef *big.Int, scale int) (Value, error) {
-	if coef.IsInt64() && scale >= 0 && scale <= maxNumericScale {
-		return newSmall(coef.Int64(), scale), nil
+	if coef.IsInt64() && scale >= 0 && scale <= decimal.MaxScale {
+		return NewNumeric(coef.Int64(), scale), nil
 	}
-	if scale < 0 || scale > maxNumericScale || coef.BitLen() > 8*maxMagnitude ||
-		digitsOf(coef)-scale > maxNumericInt {
-		return Value{}, errNumericOverflow()
+	if scale < 0 || scale > decimal.MaxScale || coef.BitLen() > 8*decimal.MaxMagnitude ||
+		decimal.Digits(coef)-scale > decimal.MaxWhole {
+		return Value{}, decimal.ErrOverflow()
 	}
 	return packNumeric(coef, scale), nil
-}
-
-func errNumericOverflow() error {
-	return dberr.New(dberr.NumericValueOutOfRange, "value overflows numeric format")
 }
 
 // packNumeric makes the form that fits, without a check of the range.
 func packNumeric(coef *big.Int, scale int) Value {
 	if coef.IsInt64() {
-		return newSmall(coef.Int64(), scale)
+		return NewNumeric(coef.Int64(), scale)
 	}
 	b := make([]byte, 3+(coef.BitLen()+7)/8)
 	b[0] = numPos
@@ -92,16 +84,16 @@ func checkNumeric(s string) bool {
 	switch {
 	case s == numNaN || s == numInf || s == numNegInf:
 		return true
-	case len(s) < 3+8 || len(s) > 3+maxMagnitude || s[0] != numPos && s[0] != numNeg:
+	case len(s) < 3+8 || len(s) > 3+decimal.MaxMagnitude || s[0] != numPos && s[0] != numNeg:
 		return false
-	case int(s[1])<<8|int(s[2]) > maxNumericScale || s[3] == 0:
+	case int(s[1])<<8|int(s[2]) > decimal.MaxScale || s[3] == 0:
 		return false
 	case len(s) == 3+8 && s[3] < 0x80: // it fits the small form
 		return false
 	case s == "-\x00\x00\x80\x00\x00\x00\x00\x00\x00\x00":
 		return false
 	}
-	return len(s) < 3+maxMagnitude-1000 || digitsOf(bigOf(s)) <= maxNumericInt+maxNumericScale
+	return len(s) < 3+decimal.MaxMagnitude-1000 || decimal.Digits(bigOf(s)) <= decimal.MaxWhole+decimal.MaxScale
 }
 
 // NumericIsNaN reports NaN.
@@ -119,7 +111,7 @@ func NumericIsFinite(v Value) bool { return len(v.s) != 1 }
 func NumericSign(v Value) int {
 	switch {
 	case v.s == "":
-		return sign(v.n)
+		return decimal.Sign(v.n)
 	case v.s[0] == numNeg || v.s == numNegInf:
 		return -1
 	}
@@ -155,68 +147,8 @@ func bigOf(s string) *big.Int {
 	return x
 }
 
-func sign(n int64) int {
-	switch {
-	case n < 0:
-		return -1
-	case n > 0:
-		return 1
-	}
-	return 0
-}
-
-// magnitude returns |n|, also of the least int64.
-func magnitude(n int64) uint64 {
-	if n < 0 {
-		return -uint64(n)
-	}
-	return uint64(n)
-}
-
-// pow10s are the powers of ten that fit a uint64.
-var pow10s = func() (p [20]uint64) {
-	p[0] = 1
-	for i := 1; i < len(p); i++ {
-		p[i] = p[i-1] * 10
-	}
-	return
-}()
-
-// bigPow10 returns 10^n.
-func bigPow10(n int) *big.Int {
-	if n < len(pow10s) {
-		return new(big.Int).SetUint64(pow10s[n])
-	}
-	return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil)
-}
-
-// digits64 returns the decimal digits of u, 0 for 0.
-func digits64(u uint64) int {
-	n := bits.Len64(u) * 1233 >> 12 // log10(2) = 0.30103
-	if n < len(pow10s) && u >= pow10s[n] {
-		n++
-	}
-	return n
-}
-
-// digitsOf returns the decimal digits of |x|, 0 for 0.
-func digitsOf(x *big.Int) int {
-	if x.IsUint64() {
-		return digits64(x.Uint64())
-	}
-	// The estimate is at most one too low.
-	n := int(float64(x.BitLen()-1) * math.Log10(2))
-	if x.CmpAbs(bigPow10(n)) >= 0 {
-		n++
-	}
-	if x.CmpAbs(bigPow10(n)) >= 0 {
-		n++
-	}
-	return n
-}
-
-// compareNumeric is PostgreSQL's order: -Infinity, numbers, Infinity, NaN.
-func compareNumeric(a, b Value) int {
+// CompareNumeric is PostgreSQL's order: -Infinity, numbers, Infinity, NaN.
+func CompareNumeric(a, b Value) int {
 	if a.s == "" && b.s == "" {
 		if a.scale == b.scale {
 			return compareInt(a.n, b.n)
@@ -236,13 +168,13 @@ func compareNumeric(a, b Value) int {
 	sa, sb := NumericScale(a), NumericScale(b)
 	// The place of the first digit decides between numbers far apart, without
 	// the huge power of ten that aligning them would take.
-	if ea, eb := digitsOf(ca)-sa, digitsOf(cb)-sb; ea != eb {
+	if ea, eb := decimal.Digits(ca)-sa, decimal.Digits(cb)-sb; ea != eb {
 		return compareInt(int64(ea), int64(eb)) * ra
 	}
 	if sa < sb {
-		ca.Mul(ca, bigPow10(sb-sa))
+		ca.Mul(ca, decimal.BigPow10(sb-sa))
 	} else if sb < sa {
-		cb.Mul(cb, bigPow10(sa-sb))
+		cb.Mul(cb, decimal.BigPow10(sa-sb))
 	}
 	return ca.Cmp(cb)
 }
@@ -250,19 +182,19 @@ func compareNumeric(a, b Value) int {
 // compareSmall compares small forms of different scale in 128 bits; ok is false
 // if that is not enough.
 func compareSmall(a, b Value) (c int, ok bool) {
-	if sa, sb := sign(a.n), sign(b.n); sa != sb || sa == 0 {
+	if sa, sb := decimal.Sign(a.n), decimal.Sign(b.n); sa != sb || sa == 0 {
 		return compareInt(int64(sa), int64(sb)), true
 	}
-	flip := sign(a.n)
+	flip := decimal.Sign(a.n)
 	if a.scale > b.scale {
 		a, b, flip = b, a, -flip
 	}
 	d := int(b.scale - a.scale)
-	if d >= len(pow10s) {
+	if d >= len(decimal.Pow10s) {
 		return 0, false
 	}
-	hi, lo := bits.Mul64(magnitude(a.n), pow10s[d])
-	m := magnitude(b.n)
+	hi, lo := bits.Mul64(decimal.Magnitude(a.n), decimal.Pow10s[d])
+	m := decimal.Magnitude(b.n)
 	switch {
 	case hi > 0 || lo > m:
 		return flip, true
@@ -283,4 +215,32 @@ func numericRank(v Value) int {
 		return -2
 	}
 	return NumericSign(v)
+}
+
+// NumericNeg returns -v.
+func NumericNeg(v Value) Value {
+	switch v.s {
+	case "":
+		if v.n == math.MinInt64 {
+			return packNumeric(new(big.Int).Neg(big.NewInt(v.n)), int(v.scale))
+		}
+		v.n = -v.n
+		return v
+	case numNaN:
+		return v
+	case numInf:
+		return NumericInf(-1)
+	case numNegInf:
+		return NumericInf(1)
+	}
+	c := bigOf(v.s)
+	return packNumeric(c.Neg(c), NumericScale(v))
+}
+
+// NumericAbs returns |v|.
+func NumericAbs(v Value) Value {
+	if NumericSign(v) < 0 {
+		return NumericNeg(v)
+	}
+	return v
 }

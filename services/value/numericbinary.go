@@ -3,6 +3,8 @@ package value
 import (
 	"encoding/binary"
 	"math/big"
+
+	"nodedb.internal/services/value/internal/decimal"
 )
 
 // PostgreSQL's binary numeric: digits in base 10000, big endian:
@@ -48,18 +50,18 @@ func appendNumericBinary(dst []byte, v Value) []byte {
 	scale := NumericScale(v)
 	var buf [16]uint16
 	digits := buf[:0] // least first
-	fracDigits := (scale + baseDigits - 1) / baseDigits
-	pad := fracDigits*baseDigits - scale // brings the scale to whole digits
-	if m := magnitude(v.n); v.s == "" && m < 1<<62/1000 {
-		for m *= pow10s[pad]; m > 0; m /= numericBase {
+	fracDigits := (scale + decimal.BaseDigits - 1) / decimal.BaseDigits
+	pad := fracDigits*decimal.BaseDigits - scale // brings the scale to whole digits
+	if m := decimal.Magnitude(v.n); v.s == "" && m < 1<<62/1000 {
+		for m *= decimal.Pow10s[pad]; m > 0; m /= numericBase {
 			digits = append(digits, uint16(m%numericBase))
 		}
 	} else {
 		c := NumericCoefficient(v)
-		text := c.Mul(c.Abs(c), bigPow10(pad)).Append(nil, 10)
-		for end := len(text); end > 0; end -= baseDigits {
+		text := c.Mul(c.Abs(c), decimal.BigPow10(pad)).Append(nil, 10)
+		for end := len(text); end > 0; end -= decimal.BaseDigits {
 			d := uint16(0)
-			for _, t := range text[max(end-baseDigits, 0):end] {
+			for _, t := range text[max(end-decimal.BaseDigits, 0):end] {
 				d = d*10 + uint16(t-'0')
 			}
 			digits = append(digits, d)
@@ -87,7 +89,7 @@ func (r *binaryReader) numeric() (Value, error) {
 	if count < 0 || count > len(r.b)/2 {
 		return Value{}, errShortBinary()
 	}
-	if scale < 0 || scale > maxNumericScale {
+	if scale < 0 || scale > decimal.MaxScale {
 		return Value{}, errBinary("invalid scale in external \"numeric\" value")
 	}
 	switch sign {
@@ -101,7 +103,7 @@ func (r *binaryReader) numeric() (Value, error) {
 	default:
 		return Value{}, errBinary("invalid sign in external \"numeric\" value")
 	}
-	text := make([]byte, 0, count*baseDigits)
+	text := make([]byte, 0, count*decimal.BaseDigits)
 	for range count {
 		d := r.uint(2)
 		if d >= numericBase {
@@ -117,11 +119,11 @@ func (r *binaryReader) numeric() (Value, error) {
 		c.Neg(c)
 	}
 	// c * 10000^(weight+1-count), cut to the scale that is shown.
-	shift := (weight+1-count)*baseDigits + scale
+	shift := (weight+1-count)*decimal.BaseDigits + scale
 	if shift >= 0 {
-		c.Mul(c, bigPow10(shift))
+		c.Mul(c, decimal.BigPow10(shift))
 	} else {
-		c.Quo(c, bigPow10(-shift))
+		c.Quo(c, decimal.BigPow10(-shift))
 	}
 	return NumericFromBig(c, scale)
 }

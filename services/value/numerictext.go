@@ -8,12 +8,14 @@ import (
 	"strings"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/ascii"
+	"nodedb.internal/services/value/internal/decimal"
 )
 
 // ParseNumeric reads a numeric as PostgreSQL does: digits with point and
 // exponent, NaN, Infinity, blanks around. The scale is what the text shows.
 func ParseNumeric(s string) (Value, error) {
-	t := strings.Trim(s, blanks)
+	t := strings.Trim(s, ascii.Blanks)
 	if v, ok := specialNumeric(t); ok {
 		return v, nil
 	}
@@ -32,19 +34,19 @@ func ParseNumeric(s string) (Value, error) {
 		frac = len(mant) - point - 1
 		digits = mant[:point] + mant[point+1:]
 	}
-	if digits == "" || !allDigits(digits) {
+	if digits == "" || !ascii.AllDigits(digits) {
 		return Value{}, errSyntax("numeric", s)
 	}
 	scale := frac - exp
 	if digits = strings.TrimLeft(digits, "0"); digits == "" {
 		scale = max(scale, 0)
-		if scale > maxNumericScale {
-			return Value{}, errNumericOverflow()
+		if scale > decimal.MaxScale {
+			return Value{}, decimal.ErrOverflow()
 		}
-		return newSmall(0, scale), nil
+		return NewNumeric(0, scale), nil
 	}
-	if scale > maxNumericScale || len(digits)-scale > maxNumericInt {
-		return Value{}, errNumericOverflow()
+	if scale > decimal.MaxScale || len(digits)-scale > decimal.MaxWhole {
+		return Value{}, decimal.ErrOverflow()
 	}
 	if scale < 0 {
 		digits += strings.Repeat("0", -scale)
@@ -55,7 +57,7 @@ func ParseNumeric(s string) (Value, error) {
 		if neg {
 			n = -n
 		}
-		return newSmall(n, scale), nil
+		return NewNumeric(n, scale), nil
 	}
 	coef, _ := new(big.Int).SetString(digits, 10)
 	if neg {
@@ -64,20 +66,8 @@ func ParseNumeric(s string) (Value, error) {
 	return NumericFromBig(coef, scale)
 }
 
-// blanks are what isspace() accepts around input.
-const blanks = " \t\n\v\f\r"
-
 func errSyntax(typ, s string) error {
 	return dberr.New(dberr.InvalidTextRepresentation, "invalid input syntax for type %s: \"%s\"", typ, s)
-}
-
-func allDigits(s string) bool {
-	for i := range len(s) {
-		if s[i] < '0' || s[i] > '9' {
-			return false
-		}
-	}
-	return true
 }
 
 // splitExponent takes e+12 off the end of a number.
@@ -116,7 +106,7 @@ func appendNumeric(dst []byte, v Value) []byte {
 	switch {
 	case v.s == "":
 		neg = v.n < 0
-		digits = strconv.AppendUint(buf[:0], magnitude(v.n), 10)
+		digits = strconv.AppendUint(buf[:0], decimal.Magnitude(v.n), 10)
 	case v.s == numNaN:
 		return append(dst, "NaN"...)
 	case v.s == numInf:
@@ -169,12 +159,12 @@ func NumericFromFloat(k Kind, f float64) (Value, error) {
 func NumericScientific(v Value, places int) (string, error) {
 	coef, exp := NumericCoefficient(v), 0
 	if coef.Sign() != 0 {
-		size := digitsOf(coef)
+		size := decimal.Digits(coef)
 		exp = size - 1 - NumericScale(v)
 		if by := places - (size - 1); by >= 0 {
-			coef = new(big.Int).Mul(coef, bigPow10(by))
+			coef = new(big.Int).Mul(coef, decimal.BigPow10(by))
 		} else {
-			coef = quoRound(new(big.Int).Set(coef), bigPow10(-by))
+			coef = decimal.QuoRound(new(big.Int).Set(coef), decimal.BigPow10(-by))
 		}
 	}
 	sig, err := NumericFromBig(coef, places)
@@ -190,7 +180,7 @@ func NumericToFloat(v Value) float64 {
 	switch v.s {
 	case "":
 		// Both parts are exact here, so the quotient is rounded once.
-		if magnitude(v.n) <= 1<<53 && v.scale <= 22 {
+		if decimal.Magnitude(v.n) <= 1<<53 && v.scale <= 22 {
 			return float64(v.n) / math.Pow10(int(v.scale))
 		}
 	case numNaN:

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 func appendRecord(dst []byte, v Value, env *Env) []byte {
@@ -35,7 +36,7 @@ func appendRecord(dst []byte, v Value, env *Env) []byte {
 func recordNeedsQuotes(s string) bool {
 	for i := range len(s) {
 		switch c := s[i]; {
-		case c == '"' || c == '\\' || c == '(' || c == ')' || c == ',' || isBlank(c):
+		case c == '"' || c == '\\' || c == '(' || c == ')' || c == ',' || ascii.IsBlank(c):
 			return true
 		}
 	}
@@ -49,7 +50,7 @@ func ParseRecord(names []string, types []Type, s string, env *Env) (Value, error
 		return Value{}, dberr.New(dberr.InvalidTextRepresentation, "malformed record literal: \"%s\"", s).
 			WithDetail("%s", detail)
 	}
-	rest := strings.TrimLeft(s, blanks)
+	rest := strings.TrimLeft(s, ascii.Blanks)
 	if !strings.HasPrefix(rest, "(") {
 		return malformed("Missing left parenthesis.")
 	}
@@ -82,7 +83,7 @@ func ParseRecord(names []string, types []Type, s string, env *Env) (Value, error
 	if !strings.HasPrefix(rest, ")") {
 		return malformed("Too many columns.")
 	}
-	if strings.Trim(rest[1:], blanks) != "" {
+	if strings.Trim(rest[1:], ascii.Blanks) != "" {
 		return malformed("Junk after right parenthesis.")
 	}
 	return NewNamedRecord(names, types, fields), nil

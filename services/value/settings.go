@@ -7,6 +7,8 @@ import (
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/internal/ascii"
+	"nodedb.internal/services/value/timetext"
 )
 
 // NewEnv makes an Env of a session's settings by lower-case name: timezone,
@@ -23,7 +25,7 @@ func NewEnv(settings map[string]string) (*Env, error) {
 	}
 	if s, ok := settings["datestyle"]; ok {
 		var err error
-		if env.DateStyle, env.DateOrder, err = ParseDateStyle(s, DateISO, OrderMDY); err != nil {
+		if env.DateStyle, env.DateOrder, err = ParseDateStyle(s, timetext.DateISO, timetext.OrderMDY); err != nil {
 			return nil, err
 		}
 	}
@@ -55,25 +57,25 @@ func errSetting(name, val string) error {
 	return dberr.New(dberr.InvalidParameterValue, "invalid value for parameter \"%s\": \"%s\"", name, val)
 }
 
-var intervalStyles = map[string]IntervalStyle{
-	"postgres": IntervalPostgres, "postgres_verbose": IntervalPostgresVerbose,
-	"sql_standard": IntervalSQLStandard, "iso_8601": IntervalISO8601,
+var intervalStyles = map[string]timetext.IntervalStyle{
+	"postgres": timetext.IntervalPostgres, "postgres_verbose": timetext.IntervalPostgresVerbose,
+	"sql_standard": timetext.IntervalSQLStandard, "iso_8601": timetext.IntervalISO8601,
 }
 
 // ParseZoneSetting reads the value of the setting TimeZone: a zone's name, hours
 // east of UTC, or INTERVAL '+02:00'.
 func ParseZoneSetting(s string) (*time.Location, error) {
-	t := strings.Trim(s, blanks)
+	t := strings.Trim(s, ascii.Blanks)
 	if len(t) > 8 && strings.EqualFold(t[:8], "interval") {
 		v, err := Parse(Of(Interval), strings.Trim(t[8:], " '"), nil)
 		if err != nil {
 			return nil, err
 		}
 		months, days, usec := IntervalParts(v)
-		if months != 0 || days != 0 || usec%usecPerSec != 0 || usec >= usecPerDay || usec <= -usecPerDay {
+		if months != 0 || days != 0 || usec%calendar.UsecPerSec != 0 || usec >= calendar.UsecPerDay || usec <= -calendar.UsecPerDay {
 			return nil, errSetting("TimeZone", s)
 		}
-		return calendar.FixedZone(int(usec / usecPerSec)), nil
+		return calendar.FixedZone(int(usec / calendar.UsecPerSec)), nil
 	}
 	if hours, err := strconv.ParseFloat(t, 64); err == nil && hours > -168 && hours < 168 {
 		return calendar.FixedZone(int(hours * 3600)), nil
@@ -88,37 +90,37 @@ func ParseZoneSetting(s string) (*time.Location, error) {
 
 // ParseDateStyle reads the value of the setting DateStyle: a style, an order, or
 // both. What it does not name stays as given, but for the order that German implies.
-func ParseDateStyle(s string, style DateStyle, order DateOrder) (DateStyle, DateOrder, error) {
-	if strings.Trim(s, blanks) == "" {
+func ParseDateStyle(s string, style timetext.DateStyle, order timetext.DateOrder) (timetext.DateStyle, timetext.DateOrder, error) {
+	if strings.Trim(s, ascii.Blanks) == "" {
 		return style, order, nil
 	}
 	var styled, ordered, conflict bool
-	is := func(x DateStyle) { conflict, style, styled = conflict || styled && x != style, x, true }
-	in := func(x DateOrder) { conflict, order, ordered = conflict || ordered && x != order, x, true }
+	is := func(x timetext.DateStyle) { conflict, style, styled = conflict || styled && x != style, x, true }
+	in := func(x timetext.DateOrder) { conflict, order, ordered = conflict || ordered && x != order, x, true }
 	for word := range strings.SplitSeq(s, ",") {
-		switch w := strings.ToLower(strings.Trim(word, blanks)); {
+		switch w := strings.ToLower(strings.Trim(word, ascii.Blanks)); {
 		case w == "iso":
-			is(DateISO)
+			is(timetext.DateISO)
 		case w == "sql":
-			is(DateSQL)
+			is(timetext.DateSQL)
 		case strings.HasPrefix(w, "postgres"):
-			is(DatePostgres)
+			is(timetext.DatePostgres)
 		case w == "german":
-			if is(DateGerman); !ordered {
-				order = OrderDMY
+			if is(timetext.DateGerman); !ordered {
+				order = timetext.OrderDMY
 			}
 		case w == "ymd":
-			in(OrderYMD)
+			in(timetext.OrderYMD)
 		case w == "dmy" || strings.HasPrefix(w, "euro"):
-			in(OrderDMY)
+			in(timetext.OrderDMY)
 		case w == "mdy" || strings.HasPrefix(w, "us") || strings.HasPrefix(w, "noneuro"):
-			in(OrderMDY)
+			in(timetext.OrderMDY)
 		case w == "default":
 			if !styled {
-				style = DateISO
+				style = timetext.DateISO
 			}
 			if !ordered {
-				order = OrderMDY
+				order = timetext.OrderMDY
 			}
 		default:
 			return 0, 0, errSetting("DateStyle", s)
@@ -128,15 +130,4 @@ func ParseDateStyle(s string, style DateStyle, order DateOrder) (DateStyle, Date
 		return 0, 0, errSetting("DateStyle", s)
 	}
 	return style, order, nil
-}
-
-// String returns the setting's value, with the order.
-func (s DateStyle) String() string { return [...]string{"ISO", "SQL", "Postgres", "German"}[s] }
-
-// String returns the word of the setting DateStyle.
-func (o DateOrder) String() string { return [...]string{"MDY", "DMY", "YMD"}[o] }
-
-// String returns the value of the setting IntervalStyle.
-func (s IntervalStyle) String() string {
-	return [...]string{"postgres", "postgres_verbose", "sql_standard", "iso_8601"}[s]
 }

@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/ascii"
+	"nodedb.internal/services/value/timetext"
 )
 
 // Parse reads PostgreSQL's text form of type t. The typmod is not applied:
@@ -93,7 +95,7 @@ func AppendText(dst []byte, v Value, env *Env) []byte {
 	case Date, Time, TimeTZ, Timestamp, Timestamptz:
 		return appendDatetime(dst, v, env.orDefault())
 	case Interval:
-		return appendInterval(dst, v, env.orDefault().IntervalStyle)
+		return timetext.AppendInterval(dst, timetext.SpanOf(IntervalParts(v)), env.orDefault().IntervalStyle)
 	case UUID:
 		return appendUUID(dst, v.s)
 	case JSONB:
@@ -176,7 +178,7 @@ func TruncateName(s string) string {
 }
 
 func parseBool(s string) (Value, error) {
-	t := strings.ToLower(strings.Trim(s, blanks))
+	t := strings.ToLower(strings.Trim(s, ascii.Blanks))
 	is := func(word string, least int) bool { return len(t) >= least && strings.HasPrefix(word, t) }
 	switch {
 	case is("true", 1) || is("yes", 1) || t == "on" || t == "1":
@@ -210,11 +212,11 @@ func appendChar(dst []byte, c byte) []byte {
 }
 
 func parseReg(k Kind, s string, env *Env) (Value, error) {
-	t := strings.Trim(s, blanks)
+	t := strings.Trim(s, ascii.Blanks)
 	if t == "-" {
 		return Value{kind: k}, nil
 	}
-	if t != "" && allDigits(t) {
+	if t != "" && ascii.AllDigits(t) {
 		v, err := parseOID(OID, t)
 		return v.As(k), err
 	}

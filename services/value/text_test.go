@@ -3,12 +3,15 @@ package value
 import (
 	"encoding/hex"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"nodedb.internal/services/testkit/golden"
 	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/timetext"
 )
 
 // typeNamed reads a type as SQL writes it, as far as the golden files need it.
@@ -63,7 +66,7 @@ func testRows() map[string]Value {
 	return map[string]Value{
 		"row(1,'a',null)": NewRecord([]Type{i4, txt, txt}, []Value{n(1), u("a"), {}}),
 		`row('','a b','x"y','b\z','(',null,1.50)`: NewRecord([]Type{txt, txt, txt, txt, txt, txt, num},
-			[]Value{u(""), u("a b"), u(`x"y`), u(`b\z`), u("("), {}, newSmall(150, 2)}),
+			[]Value{u(""), u("a b"), u(`x"y`), u(`b\z`), u("("), {}, NewNumeric(150, 2)}),
 		"row(array[1,2],row(1,2))": NewRecord([]Type{ArrayOf(Int4), Of(Record)},
 			[]Value{NewArray(i4, []Value{n(1), n(2)}), NewRecord([]Type{i4, i4}, []Value{n(1), n(2)})}),
 		"row()":                  NewRecord(nil, nil),
@@ -74,7 +77,7 @@ func testRows() map[string]Value {
 
 func TestTextsAgreeWithPostgreSQL(t *testing.T) {
 	rows := testRows()
-	golden(t, "scalars.tsv", func(c []string) (string, error) {
+	golden.Run(t, "scalars.tsv", func(c []string) (string, error) {
 		switch c[0] {
 		case "row":
 			return TextOf(rows[c[1]], nil), nil
@@ -143,7 +146,7 @@ func TestAssignmentFitsOrFails(t *testing.T) {
 		}
 		got := ""
 		if err != nil {
-			got = describe(err)
+			got = golden.Describe(err)
 		} else {
 			got = TextOf(v, nil)
 		}
@@ -161,7 +164,7 @@ var textTypes = []Type{
 }
 
 func TestTextsAndBinariesComeBack(t *testing.T) {
-	envs := []*Env{nil, {ExtraFloatDigits: 1, ByteaEscape: true, DateStyle: DateSQL}}
+	envs := []*Env{nil, {ExtraFloatDigits: 1, ByteaEscape: true, DateStyle: timetext.DateSQL}}
 	rapid.Check(t, func(t *rapid.T) {
 		typ := rapid.SampledFrom(textTypes).Draw(t, "type")
 		v := genValue(t, typ)
@@ -209,15 +212,15 @@ func TestDatesAndTimesComeBackInEveryStyle(t *testing.T) {
 		}
 		env := &Env{
 			Zone:          zone,
-			DateStyle:     rapid.SampledFrom([]DateStyle{DateISO, DateSQL, DatePostgres, DateGerman}).Draw(t, "style"),
-			DateOrder:     rapid.SampledFrom([]DateOrder{OrderMDY, OrderDMY}).Draw(t, "order"),
-			IntervalStyle: rapid.SampledFrom([]IntervalStyle{IntervalPostgres, IntervalPostgresVerbose, IntervalSQLStandard, IntervalISO8601}).Draw(t, "istyle"),
+			DateStyle:     rapid.SampledFrom([]timetext.DateStyle{timetext.DateISO, timetext.DateSQL, timetext.DatePostgres, timetext.DateGerman}).Draw(t, "style"),
+			DateOrder:     rapid.SampledFrom([]timetext.DateOrder{timetext.OrderMDY, timetext.OrderDMY}).Draw(t, "order"),
+			IntervalStyle: rapid.SampledFrom([]timetext.IntervalStyle{timetext.IntervalPostgres, timetext.IntervalPostgresVerbose, timetext.IntervalSQLStandard, timetext.IntervalISO8601}).Draw(t, "istyle"),
 		}
-		if env.DateStyle != DateISO && k == Timestamptz {
+		if env.DateStyle != timetext.DateISO && k == Timestamptz {
 			env.Zone = nil // abbreviations do not tell the offset of old times
 		}
-		if env.DateStyle == DateGerman {
-			env.DateOrder = OrderDMY
+		if env.DateStyle == timetext.DateGerman {
+			env.DateOrder = timetext.OrderDMY
 		}
 		text := TextOf(v, env)
 		w, err := Parse(Of(k), text, env)
@@ -289,7 +292,7 @@ func BenchmarkText(b *testing.B) {
 		v    Value
 	}{
 		{"int8", NewInt(Int8, 1234567890)}, {"text", NewText("a customer of ours")},
-		{"numeric", newSmall(123456, 2)}, {"float8", NewFloat(Float8, 1234.5678)},
+		{"numeric", NewNumeric(123456, 2)}, {"float8", NewFloat(Float8, 1234.5678)},
 		{"timestamptz", NewInt(Timestamptz, 800000000123456)},
 	} {
 		b.Run(c.name, func(b *testing.B) {
@@ -310,4 +313,59 @@ func BenchmarkText(b *testing.B) {
 			}
 		})
 	}
+}
+
+func TestAddressesAreReadAsPostgreSQLReadsThem(t *testing.T) {
+	for in, want := range map[string]string{
+		"10.001.002.003": "10.1.2.3", "10.1.2.3.": "10.1.2.3", "10.1/16": "10.1.0.0/16", "010.1.2.3/08": "10.1.2.3/8",
+		"1.2.3/25": "1.2.3.0/25", "1.2.3.4/32": "1.2.3.4", "::1": "::1", "::1.2.3.4": "::1.2.3.4", "::1:2": "::0.1.0.2",
+		"::ffff:1.2.3.4/100": "::ffff:1.2.3.4/100", "1::/0": "1::/0",
+		"": "", "10.1": "", "1/31": "", "256.1.1.1": "", "1.2.3.4.5": "", "1.2.3.4..": "", "1.2.3.4/33": "", "1.2.3.4/": "",
+		" 1.2.3.4": "", "1.2.3.4 ": "", "1::/08": "", "1::/129": "", "::1%lo": "",
+	} {
+		v, err := Parse(Of(Inet), in, nil)
+		if err != nil {
+			if want != "" {
+				t.Errorf("%q: %v, want %s", in, err, want)
+			}
+			continue
+		}
+		if got := TextOf(v, nil); got != want {
+			t.Errorf("%q: got %s, want %q", in, got, want)
+		}
+	}
+}
+
+func TestJSONComesBackFromItsText(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		v := genValue(t, Of(JSONB))
+		for _, text := range []string{TextOf(v, nil), JSONPretty(v)} {
+			got, err := ParseJSON(text)
+			if err != nil || got != v {
+				t.Fatalf("%q came back as %q, %v", text, TextOf(got, nil), err)
+			}
+		}
+	})
+}
+
+func TestFloatsAgreeWithPostgreSQL(t *testing.T) {
+	golden.Run(t, "floats.tsv", func(c []string) (string, error) {
+		k := Float8
+		if c[0][len(c[0])-1] == '4' {
+			k = Float4
+		}
+		f, err := Parse(Of(k), c[1], nil)
+		if err != nil {
+			return "", err
+		}
+		if c[0][0] == 'o' {
+			digits, _ := strconv.Atoi(c[2])
+			return TextOf(f, &Env{ExtraFloatDigits: digits}), nil
+		}
+		n, err := NumericFromFloat(k, f.Float())
+		if err != nil {
+			return "", err
+		}
+		return TextOf(n, nil), nil
+	})
 }

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 // A TID is its text, (block,offset).
 
 func parseTID(s string) (Value, error) {
-	t := strings.Trim(s, blanks)
+	t := strings.Trim(s, ascii.Blanks)
 	block, offset, ok := strings.Cut(strings.TrimSuffix(strings.TrimPrefix(t, "("), ")"), ",")
 	if ok && strings.HasPrefix(t, "(") && strings.HasSuffix(t, ")") {
 		b, err1 := strconv.ParseUint(block, 10, 32)

@@ -1,5 +1,10 @@
 package value
 
+import (
+	"nodedb.internal/services/value/internal/jsonscan"
+	"nodedb.internal/services/value/timetext"
+)
+
 // ToJSON is to_jsonb(v): numbers, booleans, arrays and rows become what they are
 // in JSON, dates and times ISO 8601 strings, all others their text. NULL is null.
 func ToJSON(v Value, env *Env) (Value, error) {
@@ -38,7 +43,7 @@ func addJSON(b *JSONBuilder, v Value, env *Env) error {
 	case JSONB:
 		b.Node(JSONRoot(v))
 	case JSON:
-		return parseJSON(v.s, b, true)
+		return jsonscan.Scan(v.s, jsonReader{b})
 	case Array:
 		a := viewArray(v)
 		return addArrayJSON(b, &a, 0, 0, a.n, env)
@@ -95,17 +100,17 @@ func appendJSONPlain(dst []byte, v Value, env *Env) []byte {
 			break
 		}
 		c := CivilOf(v, env)
-		dst = appendDate(dst, &c, &defaultEnv)
+		dst = timetext.AppendDate(dst, &c, timetext.DateISO, timetext.OrderMDY)
 		if v.kind != Date {
-			dst = appendClock(append(dst, 'T'), &c)
+			dst = timetext.AppendClock(append(dst, 'T'), &c)
 		}
 		if v.kind == Timestamptz {
 			at := len(dst)
-			if dst = appendOffset(dst, c.Offset); len(dst) == at+3 {
+			if dst = timetext.AppendOffset(dst, c.Offset); len(dst) == at+3 {
 				dst = append(dst, ":00"...)
 			}
 		}
-		return appendEra(dst, c.Year)
+		return timetext.AppendEra(dst, c.Year)
 	}
 	return AppendText(dst, v, env)
 }

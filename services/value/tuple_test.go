@@ -81,7 +81,7 @@ func FuzzDecodeTuple(f *testing.F) {
 func BenchmarkTuple(b *testing.B) {
 	ids := []uint32{1, 2, 3, 4, 5}
 	types := []Type{Of(Int8), Of(Text), Of(Numeric), Of(Timestamptz), Of(Float8)}
-	vals := []Value{NewInt(Int8, 123456), NewText("a customer of ours"), newSmall(123456, 2),
+	vals := []Value{NewInt(Int8, 123456), NewText("a customer of ours"), NewNumeric(123456, 2),
 		NewInt(Timestamptz, 800000000000000), NewFloat(Float8, 1.5)}
 	tuple := AppendTuple(nil, ids, vals)
 	b.Run("append", func(b *testing.B) {

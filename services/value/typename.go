@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/timetext"
 )
 
 // otherNames are the names of types besides pg_type's and format_type's.
@@ -102,36 +103,23 @@ func FormatType(t Type) string {
 	return name
 }
 
-// The bits of an interval's typmod, above its precision.
-const (
-	intervalMonth  = 1 << 1
-	intervalYear   = 1 << 2
-	intervalDay    = 1 << 3
-	intervalHour   = 1 << 10
-	intervalMinute = 1 << 11
-	intervalSecond = 1 << 12
-
-	intervalFullRange     = 0x7fff
-	intervalFullPrecision = 0xffff
-)
-
 var intervalRanges = []struct {
 	bits int
 	name string
 }{
-	{intervalYear, "year"},
-	{intervalMonth, "month"},
-	{intervalDay, "day"},
-	{intervalHour, "hour"},
-	{intervalMinute, "minute"},
-	{intervalSecond, "second"},
-	{intervalYear | intervalMonth, "year to month"},
-	{intervalDay | intervalHour, "day to hour"},
-	{intervalDay | intervalHour | intervalMinute, "day to minute"},
-	{intervalDay | intervalHour | intervalMinute | intervalSecond, "day to second"},
-	{intervalHour | intervalMinute, "hour to minute"},
-	{intervalHour | intervalMinute | intervalSecond, "hour to second"},
-	{intervalMinute | intervalSecond, "minute to second"},
+	{timetext.IntervalYear, "year"},
+	{timetext.IntervalMonth, "month"},
+	{timetext.IntervalDay, "day"},
+	{timetext.IntervalHour, "hour"},
+	{timetext.IntervalMinute, "minute"},
+	{timetext.IntervalSecond, "second"},
+	{timetext.IntervalYear | timetext.IntervalMonth, "year to month"},
+	{timetext.IntervalDay | timetext.IntervalHour, "day to hour"},
+	{timetext.IntervalDay | timetext.IntervalHour | timetext.IntervalMinute, "day to minute"},
+	{timetext.IntervalDay | timetext.IntervalHour | timetext.IntervalMinute | timetext.IntervalSecond, "day to second"},
+	{timetext.IntervalHour | timetext.IntervalMinute, "hour to minute"},
+	{timetext.IntervalHour | timetext.IntervalMinute | timetext.IntervalSecond, "hour to second"},
+	{timetext.IntervalMinute | timetext.IntervalSecond, "minute to second"},
 }
 
 // IntervalTypmod returns the typmod of an interval type: fields as in SQL ("day
@@ -140,7 +128,7 @@ var intervalRanges = []struct {
 func IntervalTypmod(fields string, precision int) (m int32, ok bool) {
 	bits := -1
 	if fields == "" {
-		bits = intervalFullRange
+		bits = timetext.IntervalFullRange
 	}
 	for _, r := range intervalRanges {
 		if r.name == fields {
@@ -148,7 +136,7 @@ func IntervalTypmod(fields string, precision int) (m int32, ok bool) {
 		}
 	}
 	if precision < 0 {
-		precision = intervalFullPrecision
+		precision = timetext.IntervalFullPrecision
 	}
 	return int32(bits<<16 | precision), bits >= 0
 }
@@ -156,11 +144,11 @@ func IntervalTypmod(fields string, precision int) (m int32, ok bool) {
 func intervalModifier(m int) string {
 	s := ""
 	for _, r := range intervalRanges {
-		if r.bits == m>>16&intervalFullRange {
+		if r.bits == m>>16&timetext.IntervalFullRange {
 			s = " " + r.name
 		}
 	}
-	if p := m & intervalFullPrecision; p != intervalFullPrecision {
+	if p := m & timetext.IntervalFullPrecision; p != timetext.IntervalFullPrecision {
 		s += "(" + strconv.Itoa(p) + ")"
 	}
 	return s

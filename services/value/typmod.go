@@ -1,9 +1,13 @@
 package value
 
 import (
+	"math"
 	"strings"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/internal/decimal"
+	"nodedb.internal/services/value/timetext"
 )
 
 // MaxTimePrecision is the most digits of a second.
@@ -123,7 +127,7 @@ func fitNumeric(v Value, precision, scale int) (Value, error) {
 		return Value{}, err
 	}
 	if NumericSign(r) != 0 {
-		if _, exp := leadingDigits(r, 1); exp+1 > precision-scale {
+		if _, exp := NumericLeadingDigits(r, 1); exp+1 > precision-scale {
 			limit := "1"
 			if precision != scale {
 				limit = "10^" + TextOf(NumericFromInt64(int64(precision-scale)), nil)
@@ -138,9 +142,40 @@ func fitNumeric(v Value, precision, scale int) (Value, error) {
 
 // roundUsec rounds microseconds to p digits of a second, half away from zero.
 func roundUsec(usec int64, p int) int64 {
-	unit := int64(pow10s[MaxTimePrecision-min(max(p, 0), MaxTimePrecision)])
+	unit := int64(decimal.Pow10s[MaxTimePrecision-min(max(p, 0), MaxTimePrecision)])
 	if usec >= 0 {
 		return (usec + unit/2) / unit * unit
 	}
 	return -((-usec + unit/2) / unit * unit)
+}
+
+// fitInterval drops what an interval's fields do not hold, and rounds to its
+// precision.
+func fitInterval(v Value, m int) (Value, error) {
+	months, days, usec := IntervalParts(v)
+	fields := m >> 16 & timetext.IntervalFullRange
+	if fields != timetext.IntervalFullRange {
+		switch {
+		case fields == timetext.IntervalYear:
+			months, days, usec = months/calendar.MonthsPerYear*calendar.MonthsPerYear, 0, 0
+		case fields&timetext.IntervalMonth != 0:
+			days, usec = 0, 0
+		case fields == timetext.IntervalDay:
+			usec = 0
+		case fields&timetext.IntervalSecond != 0:
+		case fields&timetext.IntervalMinute != 0:
+			usec -= usec % calendar.UsecPerMin
+		case fields&timetext.IntervalHour != 0:
+			usec -= usec % calendar.UsecPerHour
+		default:
+			return Value{}, dberr.New(dberr.Internal, "unrecognized interval typmod: %d", m)
+		}
+	}
+	if p := m & timetext.IntervalFullPrecision; p < MaxTimePrecision {
+		if usec > math.MaxInt64-calendar.UsecPerSec || usec < math.MinInt64+calendar.UsecPerSec {
+			return Value{}, calendar.ErrIntervalRange()
+		}
+		usec = roundUsec(usec, p)
+	}
+	return NewInterval(months, days, usec), nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 // A Vector is its float32s, big endian, one after the other.
@@ -45,11 +46,11 @@ func float32bits(n int64) uint32 {
 }
 
 func parseVector(s string) (Value, error) {
-	t := strings.Trim(s, blanks)
+	t := strings.Trim(s, ascii.Blanks)
 	if !strings.HasPrefix(t, "[") || !strings.HasSuffix(t, "]") || len(t) < 2 {
 		return Value{}, errSyntax("vector", s)
 	}
-	t = strings.Trim(t[1:len(t)-1], blanks)
+	t = strings.Trim(t[1:len(t)-1], ascii.Blanks)
 	if t == "" {
 		return Value{}, dberr.New(dberr.DataException, "vector must have at least 1 dimension")
 	}
@@ -59,7 +60,7 @@ func parseVector(s string) (Value, error) {
 	}
 	xs := make([]float32, 0, n)
 	for word := range strings.SplitSeq(t, ",") {
-		word = strings.Trim(word, blanks)
+		word = strings.Trim(word, ascii.Blanks)
 		f, err := strconv.ParseFloat(word, 32)
 		if ne, ok := err.(*strconv.NumError); ok && ne.Err == strconv.ErrSyntax {
 			return Value{}, errSyntax("vector", s)

@@ -16,6 +16,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/timetext"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -447,7 +448,7 @@ func TestEnv(t *testing.T) {
 		}
 	}
 	e := s.Env()
-	if e.DateStyle != value.DateGerman || e.DateOrder != value.OrderDMY || e.IntervalStyle != value.IntervalISO8601 ||
+	if e.DateStyle != timetext.DateGerman || e.DateOrder != timetext.OrderDMY || e.IntervalStyle != timetext.IntervalISO8601 ||
 		e.ExtraFloatDigits != -3 || !e.ByteaEscape || s.settings.statementTimeout != 2*time.Second {
 		t.Errorf("got %+v, %v", e, s.settings.statementTimeout)
 	}

@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/charset"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/timetext"
 )
 
 func invalid(p *Param, v string) error {
@@ -215,7 +216,7 @@ func zone(_ *Param, v string) (string, error) {
 }
 
 func dateStyle(now, v string) (string, error) {
-	style, order, err := value.ParseDateStyle(now, value.DateISO, value.OrderMDY)
+	style, order, err := value.ParseDateStyle(now, timetext.DateISO, timetext.OrderMDY)
 	if err == nil {
 		style, order, err = value.ParseDateStyle(v, style, order)
 	}

@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/expr/compare"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/temporal"
 )
 
 // orderedSet is what the aggregates WITHIN GROUP share: the values, sorted at
@@ -135,14 +136,14 @@ func (s *orderedSet) continuous(f float64) (value.Value, error) {
 	}
 	part := at - float64(lo)
 	if a.Kind() == value.Interval {
-		d, err := value.IntervalSub(b, a)
+		d, err := temporal.IntervalSub(b, a)
 		if err != nil {
 			return null, err
 		}
-		if d, err = value.IntervalMul(d, part); err != nil {
+		if d, err = temporal.IntervalMul(d, part); err != nil {
 			return null, err
 		}
-		return value.IntervalAdd(d, a)
+		return temporal.IntervalAdd(d, a)
 	}
 	return fn.Float8(a.Float() + part*(b.Float()-a.Float())), nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/numeric"
 )
 
 // numericMoments is count, sum and sum of squares, exactly, for the variance
@@ -30,7 +31,7 @@ func (a *numericMoments) Add(_ *fn.Ctx, args []value.Value) error {
 		a.nan = true
 		return nil
 	}
-	sq, err := value.NumericMul(v, v)
+	sq, err := numeric.Mul(v, v)
 	if err != nil {
 		return err
 	}
@@ -91,13 +92,13 @@ func (a *numericMoments) Final(*fn.Ctx) (value.Value, error) {
 		return null, err
 	}
 	n := value.NumericFromInt64(a.n)
-	if sum, err = value.NumericMul(sum, sum); err != nil {
+	if sum, err = numeric.Mul(sum, sum); err != nil {
 		return null, err
 	}
-	if sq, err = value.NumericMul(n, sq); err != nil {
+	if sq, err = numeric.Mul(n, sq); err != nil {
 		return null, err
 	}
-	top, err := value.NumericSub(sq, sum)
+	top, err := numeric.Sub(sq, sum)
 	if err != nil {
 		return null, err
 	}
@@ -108,17 +109,17 @@ func (a *numericMoments) Final(*fn.Ctx) (value.Value, error) {
 	if sample {
 		m = value.NumericFromInt64(a.n - 1)
 	}
-	bottom, err := value.NumericMul(n, m)
+	bottom, err := numeric.Mul(n, m)
 	if err != nil {
 		return null, err
 	}
-	v, err := value.NumericDiv(top, bottom)
+	v, err := numeric.Div(top, bottom)
 	if err != nil || !root {
 		return v, err
 	}
 	// The root has as many digits as the variance.
 	scale := value.NumericScale(v)
-	if v, err = value.NumericSqrt(v); err != nil {
+	if v, err = numeric.Sqrt(v); err != nil {
 		return null, err
 	}
 	return value.NumericRound(v, scale)

@@ -7,6 +7,8 @@ import (
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/expr/number"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/numeric"
+	"nodedb.internal/services/value/temporal"
 )
 
 // count counts rows, or those whose argument is not NULL.
@@ -92,7 +94,7 @@ func (s *exactSum) add(v value.Value) error {
 		return nil
 	}
 	var err error
-	s.big, err = value.NumericAdd(s.big, v)
+	s.big, err = numeric.Add(s.big, v)
 	return err
 }
 
@@ -104,7 +106,7 @@ func (s *exactSum) value() (value.Value, error) {
 	if s.small == 0 {
 		return s.big, nil
 	}
-	return value.NumericAdd(s.big, value.NumericFromInt64(s.small))
+	return numeric.Add(s.big, value.NumericFromInt64(s.small))
 }
 
 func (s *exactSum) size() int { return 16 + s.big.Size() }
@@ -169,7 +171,7 @@ func (a *avgNumeric) Final(*fn.Ctx) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	return value.NumericDiv(s, value.NumericFromInt64(a.n))
+	return numeric.Div(s, value.NumericFromInt64(a.n))
 }
 func (a *avgNumeric) Size() int { return 8 + a.size() }
 
@@ -228,7 +230,7 @@ func (a *sumInterval) add(v value.Value, n int64) error {
 		return nil
 	}
 	var err error
-	a.sum, err = value.IntervalAdd(a.sum, v)
+	a.sum, err = temporal.IntervalAdd(a.sum, v)
 	return err
 }
 func (a *sumInterval) Add(_ *fn.Ctx, args []value.Value) error { return a.add(args[0], 1) }
@@ -241,7 +243,7 @@ func (a *sumInterval) Final(*fn.Ctx) (value.Value, error) {
 	if a.sum.IsNull() || !a.avg {
 		return a.sum, nil
 	}
-	return value.IntervalDiv(a.sum, float64(a.n))
+	return temporal.IntervalDiv(a.sum, float64(a.n))
 }
 func (a *sumInterval) Size() int { return 48 }
 

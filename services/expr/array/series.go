@@ -5,6 +5,8 @@ import (
 	"nodedb.internal/services/expr/compare"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/numeric"
+	"nodedb.internal/services/value/temporal"
 )
 
 func errStepZero() error {
@@ -74,7 +76,7 @@ func (s *numericSeries) Next(_ *fn.Ctx, dst []value.Value) (bool, error) {
 	}
 	dst[0] = s.next
 	var err error
-	s.next, err = value.NumericAdd(s.next, s.step)
+	s.next, err = numeric.Add(s.next, s.step)
 	return err == nil, err
 }
 
@@ -102,6 +104,6 @@ func (s *timeSeries) Next(c *fn.Ctx, dst []value.Value) (bool, error) {
 		return false, nil
 	}
 	var err error
-	s.next, err = value.AddInterval(s.next, s.step, 1, c.Env)
+	s.next, err = temporal.AddInterval(s.next, s.step, 1, c.Env)
 	return err == nil, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/temporal"
 )
 
 // Op is what a comparison function asks.
@@ -138,7 +139,7 @@ func (k Func) Moment(c *fn.Ctx, a, b value.Value) (value.Value, error) {
 		if p.Kind() == to {
 			continue
 		}
-		v, err := value.ConvertDatetime(*p, to, c.Env)
+		v, err := temporal.ConvertDatetime(*p, to, c.Env)
 		if err != nil {
 			beyond = Ints(p.Int(), 0)
 			if i == 1 {

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/temporal"
 )
 
 // exchange turns f(a, b) into f(b, a), for operators that commute.
@@ -25,39 +26,41 @@ func exchange(f any) any {
 func always(value.Value) bool { return true }
 
 func addDays(sign int64) fn.Try2 {
-	return func(d, n value.Value) (value.Value, error) { return value.AddDays(d, sign*n.Int()) }
+	return func(d, n value.Value) (value.Value, error) { return temporal.AddDays(d, sign*n.Int()) }
 }
 
 // addInterval adds or subtracts an interval; days and months of a timestamptz
 // are those of the session's zone.
 func addInterval(sign int) fn.F2 {
-	return func(c *fn.Ctx, v, iv value.Value) (value.Value, error) { return value.AddInterval(v, iv, sign, c.Env) }
+	return func(c *fn.Ctx, v, iv value.Value) (value.Value, error) {
+		return temporal.AddInterval(v, iv, sign, c.Env)
+	}
 }
 
 // dateTime is date + time.
 func dateTime(c *fn.Ctx, d, t value.Value) (value.Value, error) {
 	if t.Kind() == value.TimeTZ {
 		usec, west := value.TimeTZParts(t)
-		ts, err := value.ConvertDatetime(d, value.Timestamp, nil)
+		ts, err := temporal.ConvertDatetime(d, value.Timestamp, nil)
 		if err != nil || !value.IsFinite(ts) {
 			return ts.As(value.Timestamptz), err
 		}
 		return value.NewInt(value.Timestamptz, ts.Int()+usec+int64(west)*1_000_000), nil
 	}
-	ts, err := value.ConvertDatetime(d, value.Timestamp, nil)
+	ts, err := temporal.ConvertDatetime(d, value.Timestamp, nil)
 	if err != nil || !value.IsFinite(ts) {
 		return ts, err
 	}
 	return value.NewInt(value.Timestamp, ts.Int()+t.Int()), nil
 }
 
-func intervalMul(a, f value.Value) (value.Value, error) { return value.IntervalMul(a, f.Float()) }
+func intervalMul(a, f value.Value) (value.Value, error) { return temporal.IntervalMul(a, f.Float()) }
 
 func intervalDiv(a, f value.Value) (value.Value, error) {
 	if f.Float() == 0 {
 		return null, fn.ErrDivisionByZero()
 	}
-	return value.IntervalDiv(a, f.Float())
+	return temporal.IntervalDiv(a, f.Float())
 }
 
 // now returns a clock reading as a timestamptz.
@@ -91,15 +94,15 @@ func zone(c *fn.Ctx) *time.Location {
 }
 
 func makeDate(y, m, d value.Value) (value.Value, error) {
-	return value.MakeDate(int32(y.Int()), int32(m.Int()), int32(d.Int()))
+	return temporal.MakeDate(int32(y.Int()), int32(m.Int()), int32(d.Int()))
 }
 
 func makeTime(h, m, s value.Value) (value.Value, error) {
-	return value.MakeTime(int32(h.Int()), int32(m.Int()), s.Float())
+	return temporal.MakeTime(int32(h.Int()), int32(m.Int()), s.Float())
 }
 
 func makeTimestamp(_ *fn.Ctx, a []value.Value) (value.Value, error) {
-	return value.MakeTimestamp(int32(a[0].Int()), int32(a[1].Int()), int32(a[2].Int()), int32(a[3].Int()), int32(a[4].Int()), a[5].Float())
+	return temporal.MakeTimestamp(int32(a[0].Int()), int32(a[1].Int()), int32(a[2].Int()), int32(a[3].Int()), int32(a[4].Int()), a[5].Float())
 }
 
 func makeTimestamptz(c *fn.Ctx, a []value.Value) (value.Value, error) {
@@ -108,17 +111,17 @@ func makeTimestamptz(c *fn.Ctx, a []value.Value) (value.Value, error) {
 		return null, err
 	}
 	if len(a) > 6 {
-		return value.AtTimeZoneISO(ts, a[6].Str(), c.Env)
+		return temporal.AtTimeZoneISO(ts, a[6].Str(), c.Env)
 	}
-	return value.ConvertDatetime(ts, value.Timestamptz, c.Env)
+	return temporal.ConvertDatetime(ts, value.Timestamptz, c.Env)
 }
 
 func makeInterval(_ *fn.Ctx, a []value.Value) (value.Value, error) {
 	n := func(i int) int32 { return int32(a[i].Int()) }
-	return value.MakeInterval(n(0), n(1), n(2), n(3), n(4), n(5), a[6].Float())
+	return temporal.MakeInterval(n(0), n(1), n(2), n(3), n(4), n(5), a[6].Float())
 }
 
-func ageOf(c *fn.Ctx, a, b value.Value) (value.Value, error) { return value.Age(a, b, c.Env) }
+func ageOf(c *fn.Ctx, a, b value.Value) (value.Value, error) { return temporal.Age(a, b, c.Env) }
 
 // ageToday is the age at the beginning of the current day.
 func ageToday(c *fn.Ctx, a value.Value) (value.Value, error) {
@@ -126,19 +129,19 @@ func ageToday(c *fn.Ctx, a value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	d, err := value.ConvertDatetime(t, value.Date, c.Env)
+	d, err := temporal.ConvertDatetime(t, value.Date, c.Env)
 	if err != nil {
 		return null, err
 	}
-	m, err := value.ConvertDatetime(d, a.Kind(), c.Env)
+	m, err := temporal.ConvertDatetime(d, a.Kind(), c.Env)
 	if err != nil {
 		return null, err
 	}
-	return value.Age(m, a, c.Env)
+	return temporal.Age(m, a, c.Env)
 }
 
 func dateTrunc(c *fn.Ctx, field, v value.Value) (value.Value, error) {
-	return value.DateTrunc(field.Str(), v, c.Env)
+	return temporal.DateTrunc(field.Str(), v, c.Env)
 }
 
 func dateTruncZone(_ *fn.Ctx, field, v, zone value.Value) (value.Value, error) {
@@ -149,23 +152,23 @@ func dateTruncZone(_ *fn.Ctx, field, v, zone value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	return value.DateTrunc(field.Str(), v, &value.Env{Zone: loc})
+	return temporal.DateTrunc(field.Str(), v, &value.Env{Zone: loc})
 }
 
 func atTimeZone(c *fn.Ctx, zone, v value.Value) (value.Value, error) {
-	return value.AtTimeZone(v, zone.Str(), c.Env)
+	return temporal.AtTimeZone(v, zone.Str(), c.Env)
 }
 
 func atTimeZoneInterval(c *fn.Ctx, zone, v value.Value) (value.Value, error) {
-	return value.AtTimeZoneInterval(v, zone, c.Env)
+	return temporal.AtTimeZoneInterval(v, zone, c.Env)
 }
 
 func datePart(c *fn.Ctx, field, v value.Value) (value.Value, error) {
-	return value.DatePart(field.Str(), v, c.Env)
+	return temporal.DatePart(field.Str(), v, c.Env)
 }
 
 func extract(c *fn.Ctx, field, v value.Value) (value.Value, error) {
-	return value.Extract(field.Str(), v, c.Env)
+	return temporal.Extract(field.Str(), v, c.Env)
 }
 
 // overlaps takes two periods, each as beginning and end or length.
@@ -180,11 +183,11 @@ func overlaps(c *fn.Ctx, a []value.Value) (value.Value, error) {
 			continue
 		}
 		var err error
-		if p[i], err = value.AddInterval(p[i-1], p[i], 1, c.Env); err != nil {
+		if p[i], err = temporal.AddInterval(p[i-1], p[i], 1, c.Env); err != nil {
 			return null, err
 		}
 	}
-	return value.Overlaps(p[0], p[1], p[2], p[3]), nil
+	return temporal.Overlaps(p[0], p[1], p[2], p[3]), nil
 }
 
 // dateTimeAs is timestamptz(date, time): the wall clock of the session's zone.
@@ -193,7 +196,7 @@ func dateTimeAs(c *fn.Ctx, d, t value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	return value.ConvertDatetime(ts, value.Timestamptz, c.Env)
+	return temporal.ConvertDatetime(ts, value.Timestamptz, c.Env)
 }
 
 // unixEpoch is 2000-01-01 in seconds from 1970-01-01.
@@ -222,7 +225,7 @@ func toTimestampEpoch(a value.Value) (value.Value, error) {
 func timeBucket(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	width, v := args[0], args[1]
 	kind := v.Kind()
-	ts, err := value.ConvertDatetime(v, value.Timestamp, c.Env)
+	ts, err := temporal.ConvertDatetime(v, value.Timestamp, c.Env)
 	if kind == value.Timestamp || kind == value.Timestamptz {
 		ts, err = v.As(value.Timestamp), nil
 	}
@@ -242,21 +245,21 @@ func timeBucket(c *fn.Ctx, args []value.Value) (value.Value, error) {
 			origin, err = originOf(c, args[2])
 		}
 		if err == nil {
-			out, err = value.DateBin(width, ts, origin)
+			out, err = temporal.DateBin(width, ts, origin)
 		}
 	}
 	if err != nil {
 		return null, err
 	}
 	if kind == value.Date {
-		return value.ConvertDatetime(out, value.Date, c.Env)
+		return temporal.ConvertDatetime(out, value.Date, c.Env)
 	}
 	return out.As(kind), nil
 }
 
 func originOf(c *fn.Ctx, v value.Value) (value.Value, error) {
 	if v.Kind() == value.Date {
-		return value.ConvertDatetime(v, value.Timestamp, c.Env)
+		return temporal.ConvertDatetime(v, value.Timestamp, c.Env)
 	}
 	return v.As(value.Timestamp), nil
 }
@@ -278,7 +281,7 @@ func monthBucket(ts value.Value, width int32, args []value.Value) (value.Value, 
 	if m < 0 {
 		y, m = y-1, m+12
 	}
-	return value.MakeTimestamp(int32(2000+y), int32(m+1), 1, 0, 0, 0)
+	return temporal.MakeTimestamp(int32(2000+y), int32(m+1), 1, 0, 0, 0)
 }
 
 func bucketInt(width, v value.Value) (value.Value, error) {

@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/jsonb"
 )
 
 // The reading functions serve json and jsonb alike; see jsonDoc.
@@ -69,7 +70,7 @@ func jsonTypeOf(v value.Value) value.Value { return value.NewText(newJSONDoc(v).
 
 func jsonStripNulls(v value.Value) value.Value {
 	if v.Kind() == value.JSONB {
-		return value.JSONStripNulls(v)
+		return jsonb.StripNulls(v)
 	}
 	var b strings.Builder
 	stripNulls(&b, newJSONDoc(v))

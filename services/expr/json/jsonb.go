@@ -4,6 +4,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/jsonb"
 )
 
 // changePath reads the path of a changing function, whose elements may not be
@@ -26,7 +27,7 @@ func jsonbSet(_ *fn.Ctx, args []value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	return value.JSONSet(args[0], path, args[2], args[3].Bool())
+	return jsonb.Set(args[0], path, args[2], args[3].Bool())
 }
 
 // JSONBAssign is the function jsonb_assign(j, path, x): j with x at the path, as
@@ -42,7 +43,7 @@ func jsonbAssign(_ *fn.Ctx, args []value.Value) (value.Value, error) {
 		}
 		path[i] = step.Str()
 	}
-	return value.JSONAssign(args[0], path, args[2])
+	return jsonb.Assign(args[0], path, args[2])
 }
 
 // jsonbSetLax is jsonb_set for a replacement that may be NULL.
@@ -80,13 +81,13 @@ func jsonbInsert(_ *fn.Ctx, args []value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	return value.JSONInsert(args[0], path, args[2], args[3].Bool())
+	return jsonb.Insert(args[0], path, args[2], args[3].Bool())
 }
 
 func jsonbPretty(v value.Value) value.Value { return value.NewText(value.JSONPretty(v)) }
 
 func jsonbDeleteKey(v, key value.Value) (value.Value, error) {
-	return value.JSONDeleteKeys(v, key.Str())
+	return jsonb.DeleteKeys(v, key.Str())
 }
 
 func jsonbDeleteKeys(v, keys value.Value) (value.Value, error) {
@@ -96,11 +97,11 @@ func jsonbDeleteKeys(v, keys value.Value) (value.Value, error) {
 			ks = append(ks, k.Str())
 		}
 	}
-	return value.JSONDeleteKeys(v, ks...)
+	return jsonb.DeleteKeys(v, ks...)
 }
 
 func jsonbDeleteIndex(v, i value.Value) (value.Value, error) {
-	return value.JSONDeleteIndex(v, int(i.Int()))
+	return jsonb.DeleteIndex(v, int(i.Int()))
 }
 
 func jsonbDeletePath(v, path value.Value) (value.Value, error) {
@@ -108,11 +109,11 @@ func jsonbDeletePath(v, path value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	return value.JSONDeletePath(v, p)
+	return jsonb.DeletePath(v, p)
 }
 
 func jsonbContains(c *fn.Ctx, a, b value.Value) (value.Value, error) {
-	ok, err := value.JSONContains(c.Context, value.JSONRoot(a), value.JSONRoot(b))
+	ok, err := jsonb.Contains(c.Context, value.JSONRoot(a), value.JSONRoot(b))
 	if err != nil {
 		return null, c.More(0)
 	}
@@ -121,7 +122,7 @@ func jsonbContains(c *fn.Ctx, a, b value.Value) (value.Value, error) {
 
 func jsonbContained(c *fn.Ctx, a, b value.Value) (value.Value, error) { return jsonbContains(c, b, a) }
 
-func jsonbExists(a, key value.Value) bool { return value.JSONExists(value.JSONRoot(a), key.Str()) }
+func jsonbExists(a, key value.Value) bool { return jsonb.Exists(value.JSONRoot(a), key.Str()) }
 
 func jsonbExistsAny(a, keys value.Value) bool {
 	for i := range value.ArrayLen(keys) {

@@ -7,6 +7,7 @@ package json
 import (
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/jsonb"
 )
 
 // Functions has the functions and operators on json and jsonb.
@@ -56,7 +57,7 @@ var Functions = []fn.Def{
 	{5054, "jsonb_set_lax(jsonb_in jsonb, path text[], replacement jsonb, create_if_missing bool = true, null_value_treatment text = use_json_null) jsonb", "n", jsonbSetLax},
 	{3579, "jsonb_insert(jsonb_in jsonb, path text[], replacement jsonb, insert_after bool = false) jsonb", "", jsonbInsert},
 	{3306, "jsonb_pretty(jsonb) text", "", jsonbPretty},
-	{3301, "jsonb_concat(jsonb, jsonb) jsonb", "", value.JSONConcat},
+	{3301, "jsonb_concat(jsonb, jsonb) jsonb", "", jsonb.Concat},
 	{3302, "jsonb_delete(jsonb, text) jsonb", "", jsonbDeleteKey},
 	{3303, "jsonb_delete(jsonb, int4) jsonb", "", jsonbDeleteIndex},
 	{3343, "jsonb_delete(jsonb, variadic text[]) jsonb", "", jsonbDeleteKeys},

@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/expr/regexp"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/numeric"
 )
 
 // truth is the outcome of a predicate.
@@ -304,9 +305,9 @@ func (r *pathRun) method(out []value.Node, s *pathStep, n value.Node) ([]value.N
 	case "abs":
 		x = value.NumericAbs(x)
 	case "floor":
-		x, err = value.NumericFloor(x)
+		x, err = numeric.Floor(x)
 	case "ceiling":
-		x, err = value.NumericCeil(x)
+		x, err = numeric.Ceil(x)
 	}
 	return append(out, node(jsonNumber(x))), err
 }
@@ -369,15 +370,15 @@ func (r *pathRun) arithmetic(s *pathStep, cur value.Node) ([]value.Node, error) 
 	var err error
 	switch s.op {
 	case pathAdd:
-		n, err = value.NumericAdd(nums[0], nums[1])
+		n, err = numeric.Add(nums[0], nums[1])
 	case pathSub:
-		n, err = value.NumericSub(nums[0], nums[1])
+		n, err = numeric.Sub(nums[0], nums[1])
 	case pathMul:
-		n, err = value.NumericMul(nums[0], nums[1])
+		n, err = numeric.Mul(nums[0], nums[1])
 	case pathDiv:
-		n, err = value.NumericDiv(nums[0], nums[1])
+		n, err = numeric.Div(nums[0], nums[1])
 	default:
-		n, err = value.NumericMod(nums[0], nums[1])
+		n, err = numeric.Mod(nums[0], nums[1])
 	}
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/numeric"
 )
 
 func same(a value.Value) value.Value { return a }
@@ -197,5 +198,5 @@ func negFloat(a value.Value) value.Value { return value.NewFloat(a.Kind(), -a.Fl
 func absFloat(a value.Value) value.Value { return value.NewFloat(a.Kind(), math.Abs(a.Float())) }
 
 func numericInc(a value.Value) (value.Value, error) {
-	return value.NumericAdd(a, value.NumericFromInt64(1))
+	return numeric.Add(a, value.NumericFromInt64(1))
 }

@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/expr/compare"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/numeric"
 )
 
 // floatFn makes a function of one float that has no errors.
@@ -316,7 +317,7 @@ func lcmInt(a, b value.Value) (value.Value, error) {
 	return fn.Int(a.Kind(), int64(lo))
 }
 
-func factorial(a value.Value) (value.Value, error) { return value.NumericFactorial(a.Int()) }
+func factorial(a value.Value) (value.Value, error) { return numeric.Factorial(a.Int()) }
 
 func numericScale(_ *fn.Ctx, a value.Value) (value.Value, error) {
 	if value.NumericIsNaN(a) || value.NumericIsInf(a, 0) {
@@ -388,7 +389,7 @@ func widthBucketNumeric(_ *fn.Ctx, a []value.Value) (value.Value, error) {
 	if a[3].Int() <= 0 {
 		return null, errBucketCount()
 	}
-	n, err := value.NumericWidthBucket(a[0], a[1], a[2], int32(a[3].Int()))
+	n, err := numeric.WidthBucket(a[0], a[1], a[2], int32(a[3].Int()))
 	return fn.Int4(int(n)), err
 }
 

@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/expr/text"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/numeric"
 )
 
 func currentUser(c *fn.Ctx) (value.Value, error) {
@@ -268,7 +269,7 @@ func sizePrettyNumeric(a value.Value) (value.Value, error) {
 			break
 		}
 		unit++
-		if n, err = value.NumericDiv(n, value.NumericFromInt64(1024)); err != nil {
+		if n, err = numeric.Div(n, value.NumericFromInt64(1024)); err != nil {
 			return null, err
 		}
 	}
@@ -312,7 +313,7 @@ func sizeBytes(a value.Value) (value.Value, error) {
 		return null, bad.WithDetail("Invalid size unit: \"%s\".", strings.TrimSpace(s[i:])).
 			WithHint("Valid units are \"bytes\", \"B\", \"kB\", \"MB\", \"GB\", \"TB\", and \"PB\".")
 	}
-	if n, err = value.NumericMul(n, value.NumericFromInt64(factor)); err != nil {
+	if n, err = numeric.Mul(n, value.NumericFromInt64(factor)); err != nil {
 		return null, err
 	}
 	x, err := value.NumericToInt64(n, "bigint")

@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/numeric"
 )
 
 // numberTemplate is a template of to_char and to_number for numbers, taken
@@ -227,7 +228,7 @@ func (t *numberTemplate) digits(c *fn.Ctx, v value.Value) (negative bool, whole,
 			v = value.NumericFromInt64(v.Int())
 		}
 		if t.multi > 0 {
-			if v, err = value.NumericMul(v, value.NumericFromInt64(int64(math.Pow10(min(t.multi, 18))))); err != nil {
+			if v, err = numeric.Mul(v, value.NumericFromInt64(int64(math.Pow10(min(t.multi, 18))))); err != nil {
 				return false, "", "", err
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/numeric"
 )
 
 // toNumber reads a number that is laid out as a template says.
@@ -40,11 +41,11 @@ func toNumber(_ *fn.Ctx, s, format value.Value) (value.Value, error) {
 	if err != nil || t.multi == 0 {
 		return v, err
 	}
-	scale, err := value.NumericPow(value.NumericFromInt64(10), value.NumericFromInt64(int64(-t.multi)))
+	scale, err := numeric.Pow(value.NumericFromInt64(10), value.NumericFromInt64(int64(-t.multi)))
 	if err != nil {
 		return null, err
 	}
-	return value.NumericMul(v, scale)
+	return numeric.Mul(v, scale)
 }
 
 // numberReader goes through the text with the template: each digit position

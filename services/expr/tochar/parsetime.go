@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/temporal"
 )
 
 // timeParser reads text by a template, for to_timestamp and to_date.
@@ -48,7 +49,7 @@ func toTimestampText(c *fn.Ctx, s, format value.Value) (value.Value, error) {
 		off := int64(p.offsetSign*(p.offsetHours*3600+p.offsetMinutes*60)) * 1_000_000
 		return value.NewInt(value.Timestamptz, ts.Int()-off), nil
 	}
-	return value.ConvertDatetime(ts, value.Timestamptz, c.Env)
+	return temporal.ConvertDatetime(ts, value.Timestamptz, c.Env)
 }
 
 func toDate(_ *fn.Ctx, s, format value.Value) (value.Value, error) {
@@ -63,7 +64,7 @@ func toDate(_ *fn.Ctx, s, format value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	v, err := value.MakeDate(int32(civilToMake(y)), int32(m), int32(d))
+	v, err := temporal.MakeDate(int32(civilToMake(y)), int32(m), int32(d))
 	if err != nil {
 		return null, dberr.New(dberr.DatetimeFieldOverflow, "date out of range: \"%s\"", s.Str())
 	}
@@ -555,11 +556,11 @@ func (p *timeParser) timestamp(src string) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	day, err := value.MakeDate(int32(civilToMake(y)), int32(m), int32(d))
+	day, err := temporal.MakeDate(int32(civilToMake(y)), int32(m), int32(d))
 	if err != nil {
 		return null, dberr.New(dberr.DatetimeFieldOverflow, "timestamp out of range")
 	}
-	ts, err := value.ConvertDatetime(day, value.Timestamp, nil)
+	ts, err := temporal.ConvertDatetime(day, value.Timestamp, nil)
 	if err != nil {
 		return null, err
 	}

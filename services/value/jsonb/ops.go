@@ -1,48 +1,51 @@
-package value
+// Package jsonb searches documents and makes changed copies of them, as PostgreSQL's operators do.
+// Their form, value.Node, and what builds one are package value's.
+package jsonb
 
 import (
 	"context"
 	"strconv"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
 )
 
 func errJSONOp(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.InvalidParameterValue, format, args...)
 }
 
-// JSONIndex is v -> i: element i of an array, from the end if negative. A scalar
+// Index is v -> i: element i of an array, from the end if negative. A scalar
 // counts as an array of itself.
-func JSONIndex(n Node, i int) Node {
+func Index(n value.Node, i int) value.Node {
 	switch n.Kind() {
-	case NodeArray:
+	case value.NodeArray:
 		if i < 0 {
 			i += n.Len()
 		}
 		return n.Elem(i)
-	case NodeObject, NodeAbsent:
-		return Node{}
+	case value.NodeObject, value.NodeAbsent:
+		return value.Node{}
 	}
 	if i == 0 || i == -1 {
 		return n
 	}
-	return Node{}
+	return value.Node{}
 }
 
-// JSONGetPath is v #> path; absent if there is nothing.
-func JSONGetPath(n Node, path []string) Node {
+// GetPath is v #> path; absent if there is nothing.
+func GetPath(n value.Node, path []string) value.Node {
 	for _, step := range path {
 		switch n.Kind() {
-		case NodeObject:
+		case value.NodeObject:
 			n = n.Field(step)
-		case NodeArray:
+		case value.NodeArray:
 			i, ok := pathIndex(step)
 			if !ok {
-				return Node{}
+				return value.Node{}
 			}
-			n = JSONIndex(n, i)
+			n = Index(n, i)
 		default:
-			return Node{}
+			return value.Node{}
 		}
 	}
 	return n
@@ -53,34 +56,34 @@ func pathIndex(step string) (int, bool) {
 	return int(i), err == nil
 }
 
-// JSONArrayLength is jsonb_array_length.
-func JSONArrayLength(n Node) (int, error) {
+// ArrayLength is jsonb_array_length.
+func ArrayLength(n value.Node) (int, error) {
 	switch n.Kind() {
-	case NodeArray:
+	case value.NodeArray:
 		return n.Len(), nil
-	case NodeObject:
+	case value.NodeObject:
 		return 0, errJSONOp("cannot get array length of a non-array")
 	}
 	return 0, errJSONOp("cannot get array length of a scalar")
 }
 
-// JSONContains is a @> b. At the root an array contains the scalars that it has. It
+// Contains is a @> b. At the root an array contains the scalars that it has. It
 // fails when ctx, which may be nil, has ended.
-func JSONContains(ctx context.Context, a, b Node) (bool, error) {
+func Contains(ctx context.Context, a, b value.Node) (bool, error) {
 	if !b.IsContainer() {
-		if a.Kind() == NodeArray {
+		if a.Kind() == value.NodeArray {
 			return arrayHas(a, b), nil
 		}
-		return !a.IsContainer() && compareJSON(a, b, false) == 0, nil
+		return !a.IsContainer() && a.Equal(b), nil
 	}
 	c := containment{ctx: ctx}
 	ok := c.contains(a, b)
 	return ok, c.err
 }
 
-func arrayHas(a, scalar Node) bool {
+func arrayHas(a, scalar value.Node) bool {
 	for i := range a.Len() {
-		if e := a.Elem(i); e.Kind() == scalar.Kind() && compareJSON(e, scalar, false) == 0 {
+		if e := a.Elem(i); e.Kind() == scalar.Kind() && e.Equal(scalar) {
 			return true
 		}
 	}
@@ -102,12 +105,12 @@ func (c *containment) ended() bool {
 	return c.err != nil
 }
 
-func (c *containment) contains(a, b Node) bool {
+func (c *containment) contains(a, b value.Node) bool {
 	if a.Kind() != b.Kind() || c.ended() {
 		return false
 	}
 	switch b.Kind() {
-	case NodeObject:
+	case value.NodeObject:
 		if a.Len() < b.Len() {
 			return false
 		}
@@ -118,25 +121,25 @@ func (c *containment) contains(a, b Node) bool {
 			}
 		}
 		return true
-	case NodeArray:
+	case value.NodeArray:
 		return c.containsAll(a, b)
 	}
-	return compareJSON(a, b, false) == 0
+	return a.Equal(b)
 }
 
 // containsAll looks for the elements of array b in array a. Of long arrays it knows
 // the elements that are equal, scalars or not, by a set.
-func (c *containment) containsAll(a, b Node) bool {
-	var set keySet
-	many := manyPairs(a.Len(), b.Len())
+func (c *containment) containsAll(a, b value.Node) bool {
+	var set value.KeySet
+	many := value.ManyPairs(a.Len(), b.Len())
 	if many {
 		for i := range a.Len() {
-			set.add(a.Elem(i).Value())
+			set.Add(a.Elem(i).Value())
 		}
 	}
 	for i := range b.Len() {
 		e := b.Elem(i)
-		if many && set.has(e.Value()) {
+		if many && set.Has(e.Value()) {
 			continue
 		}
 		if !e.IsContainer() {
@@ -159,31 +162,31 @@ func (c *containment) containsAll(a, b Node) bool {
 	return true
 }
 
-// JSONExists is v ? key: a key of an object, a string in an array, or the string
+// Exists is v ? key: a key of an object, a string in an array, or the string
 // itself.
-func JSONExists(n Node, key string) bool {
+func Exists(n value.Node, key string) bool {
 	switch n.Kind() {
-	case NodeObject:
+	case value.NodeObject:
 		return n.Field(key).Exists()
-	case NodeArray:
+	case value.NodeArray:
 		for i := range n.Len() {
-			if e := n.Elem(i); e.Kind() == NodeString && e.Str() == key {
+			if e := n.Elem(i); e.Kind() == value.NodeString && e.Str() == key {
 				return true
 			}
 		}
-	case NodeString:
+	case value.NodeString:
 		return n.Str() == key
 	}
 	return false
 }
 
-// JSONConcat is a || b.
-func JSONConcat(a, b Value) (Value, error) {
-	x, y := JSONRoot(a), JSONRoot(b)
-	var out JSONBuilder
-	if x.Kind() == NodeObject && y.Kind() == NodeObject {
+// Concat is a || b.
+func Concat(a, b value.Value) (value.Value, error) {
+	x, y := value.JSONRoot(a), value.JSONRoot(b)
+	var out value.JSONBuilder
+	if x.Kind() == value.NodeObject && y.Kind() == value.NodeObject {
 		out.BeginObject()
-		for _, n := range []Node{x, y} {
+		for _, n := range []value.Node{x, y} {
 			for i := range n.Len() {
 				out.Key(n.Key(i))
 				out.Node(n.Val(i))
@@ -193,8 +196,8 @@ func JSONConcat(a, b Value) (Value, error) {
 		return out.Done()
 	}
 	out.BeginArray()
-	for _, n := range []Node{x, y} {
-		if n.Kind() != NodeArray {
+	for _, n := range []value.Node{x, y} {
+		if n.Kind() != value.NodeArray {
 			out.Node(n)
 			continue
 		}
@@ -206,9 +209,9 @@ func JSONConcat(a, b Value) (Value, error) {
 	return out.Done()
 }
 
-// JSONDeleteKeys is v - keys: keys of an object, or strings of an array.
-func JSONDeleteKeys(v Value, keys ...string) (Value, error) {
-	n := JSONRoot(v)
+// DeleteKeys is v - keys: keys of an object, or strings of an array.
+func DeleteKeys(v value.Value, keys ...string) (value.Value, error) {
+	n := value.JSONRoot(v)
 	drop := func(s string) bool {
 		for _, k := range keys {
 			if k == s {
@@ -217,9 +220,9 @@ func JSONDeleteKeys(v Value, keys ...string) (Value, error) {
 		}
 		return false
 	}
-	var out JSONBuilder
+	var out value.JSONBuilder
 	switch n.Kind() {
-	case NodeObject:
+	case value.NodeObject:
 		out.BeginObject()
 		for i := range n.Len() {
 			if !drop(n.Key(i)) {
@@ -227,29 +230,29 @@ func JSONDeleteKeys(v Value, keys ...string) (Value, error) {
 				out.Node(n.Val(i))
 			}
 		}
-	case NodeArray:
+	case value.NodeArray:
 		out.BeginArray()
 		for i := range n.Len() {
-			if e := n.Elem(i); e.Kind() != NodeString || !drop(e.Str()) {
+			if e := n.Elem(i); e.Kind() != value.NodeString || !drop(e.Str()) {
 				out.Node(e)
 			}
 		}
 	default:
-		return Value{}, errJSONOp("cannot delete from scalar")
+		return value.Value{}, errJSONOp("cannot delete from scalar")
 	}
 	out.End()
 	return out.Done()
 }
 
-// JSONDeleteIndex is v - i.
-func JSONDeleteIndex(v Value, i int) (Value, error) {
-	n := JSONRoot(v)
+// DeleteIndex is v - i.
+func DeleteIndex(v value.Value, i int) (value.Value, error) {
+	n := value.JSONRoot(v)
 	switch n.Kind() {
-	case NodeObject:
-		return Value{}, errJSONOp("cannot delete from object using integer index")
-	case NodeArray:
+	case value.NodeObject:
+		return value.Value{}, errJSONOp("cannot delete from object using integer index")
+	case value.NodeArray:
 	default:
-		return Value{}, errJSONOp("cannot delete from scalar")
+		return value.Value{}, errJSONOp("cannot delete from scalar")
 	}
 	if i < 0 {
 		i += n.Len()
@@ -257,7 +260,7 @@ func JSONDeleteIndex(v Value, i int) (Value, error) {
 	if i < 0 || i >= n.Len() {
 		return v, nil
 	}
-	var out JSONBuilder
+	var out value.JSONBuilder
 	out.BeginArray()
 	for j := range n.Len() {
 		if j != i {
@@ -268,10 +271,10 @@ func JSONDeleteIndex(v Value, i int) (Value, error) {
 	return out.Done()
 }
 
-// JSONStripNulls is jsonb_strip_nulls: without the object fields that are null.
-func JSONStripNulls(v Value) Value {
-	var b JSONBuilder
-	stripNulls(&b, JSONRoot(v))
+// StripNulls is jsonb_strip_nulls: without the object fields that are null.
+func StripNulls(v value.Value) value.Value {
+	var b value.JSONBuilder
+	stripNulls(&b, value.JSONRoot(v))
 	out, err := b.Done()
 	if err != nil { // no larger and no deeper than v
 		return v
@@ -279,18 +282,18 @@ func JSONStripNulls(v Value) Value {
 	return out
 }
 
-func stripNulls(b *JSONBuilder, n Node) {
+func stripNulls(b *value.JSONBuilder, n value.Node) {
 	switch n.Kind() {
-	case NodeObject:
+	case value.NodeObject:
 		b.BeginObject()
 		for i := range n.Len() {
-			if x := n.Val(i); x.Kind() != NodeNull {
+			if x := n.Val(i); x.Kind() != value.NodeNull {
 				b.Key(n.Key(i))
 				stripNulls(b, x)
 			}
 		}
 		b.End()
-	case NodeArray:
+	case value.NodeArray:
 		b.BeginArray()
 		for i := range n.Len() {
 			stripNulls(b, n.Elem(i))

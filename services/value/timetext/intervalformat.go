@@ -1,19 +1,23 @@
-package value
+package timetext
 
-import "strconv"
+import (
+	"strconv"
 
-// spanParts is an interval in the units that are shown; all have the sign of what
+	"nodedb.internal/services/value/calendar"
+)
+
+// Span is an interval in the units that are shown; all have the sign of what
 // they come from.
-type spanParts struct {
-	year, month, day, hour, minute, second, usec int64
+type Span struct {
+	Year, Month, Day, Hour, Minute, Second, Usec int64
 }
 
-func partsOf(v Value) spanParts {
-	months, days, usec := IntervalParts(v)
-	p := spanParts{year: int64(months) / monthsPerYear, month: int64(months) % monthsPerYear, day: int64(days)}
-	p.hour, usec = usec/usecPerHour, usec%usecPerHour
-	p.minute, usec = usec/usecPerMin, usec%usecPerMin
-	p.second, p.usec = usec/usecPerSec, usec%usecPerSec
+// SpanOf breaks an interval down.
+func SpanOf(months, days int32, usec int64) Span {
+	p := Span{Year: int64(months) / calendar.MonthsPerYear, Month: int64(months) % calendar.MonthsPerYear, Day: int64(days)}
+	p.Hour, usec = usec/calendar.UsecPerHour, usec%calendar.UsecPerHour
+	p.Minute, usec = usec/calendar.UsecPerMin, usec%calendar.UsecPerMin
+	p.Second, p.Usec = usec/calendar.UsecPerSec, usec%calendar.UsecPerSec
 	return p
 }
 
@@ -25,27 +29,27 @@ func abs64(n int64) int64 {
 }
 
 // appendSeconds appends |seconds| with the fraction; fill writes two digits.
-func (p *spanParts) appendSeconds(dst []byte, fill bool) []byte {
-	s := abs64(p.second)
+func (p *Span) appendSeconds(dst []byte, fill bool) []byte {
+	s := abs64(p.Second)
 	if fill {
 		dst = appendTwo(dst, int(s))
 	} else {
 		dst = strconv.AppendInt(dst, s, 10)
 	}
-	return appendFraction(dst, int(abs64(p.usec)))
+	return appendFraction(dst, int(abs64(p.Usec)))
 }
 
-func (p *spanParts) hasTime() bool {
-	return p.hour != 0 || p.minute != 0 || p.second != 0 || p.usec != 0
+func (p *Span) hasTime() bool {
+	return p.Hour != 0 || p.Minute != 0 || p.Second != 0 || p.Usec != 0
 }
 
 // negativeTime reports a time below zero; its parts have one sign.
-func (p *spanParts) negativeTime() bool {
-	return p.hour < 0 || p.minute < 0 || p.second < 0 || p.usec < 0
+func (p *Span) negativeTime() bool {
+	return p.Hour < 0 || p.Minute < 0 || p.Second < 0 || p.Usec < 0
 }
 
-func appendInterval(dst []byte, v Value, style IntervalStyle) []byte {
-	p := partsOf(v)
+// AppendInterval appends p in a style.
+func AppendInterval(dst []byte, p Span, style IntervalStyle) []byte {
 	switch style {
 	case IntervalPostgresVerbose:
 		return p.appendVerbose(dst)
@@ -59,7 +63,7 @@ func appendInterval(dst []byte, v Value, style IntervalStyle) []byte {
 	for _, u := range []struct {
 		n    int64
 		name string
-	}{{p.year, "year"}, {p.month, "mon"}, {p.day, "day"}} {
+	}{{p.Year, "year"}, {p.Month, "mon"}, {p.Day, "day"}} {
 		if u.n == 0 {
 			continue
 		}
@@ -87,8 +91,8 @@ func appendInterval(dst []byte, v Value, style IntervalStyle) []byte {
 	} else if before {
 		dst = append(dst, '+')
 	}
-	dst = appendHours(dst, abs64(p.hour))
-	dst = appendTwo(append(dst, ':'), int(abs64(p.minute)))
+	dst = appendHours(dst, abs64(p.Hour))
+	dst = appendTwo(append(dst, ':'), int(abs64(p.Minute)))
 	return p.appendSeconds(append(dst, ':'), true)
 }
 
@@ -100,13 +104,13 @@ func appendHours(dst []byte, h int64) []byte {
 	return strconv.AppendInt(dst, h, 10)
 }
 
-func (p *spanParts) appendVerbose(dst []byte) []byte {
+func (p *Span) appendVerbose(dst []byte) []byte {
 	dst = append(dst, '@')
 	zero, before := true, false
 	for _, u := range []struct {
 		n    int64
 		name string
-	}{{p.year, "year"}, {p.month, "mon"}, {p.day, "day"}, {p.hour, "hour"}, {p.minute, "min"}} {
+	}{{p.Year, "year"}, {p.Month, "mon"}, {p.Day, "day"}, {p.Hour, "hour"}, {p.Minute, "min"}} {
 		n := u.n
 		if n == 0 {
 			continue
@@ -125,9 +129,9 @@ func (p *spanParts) appendVerbose(dst []byte) []byte {
 		}
 		zero = false
 	}
-	if p.second != 0 || p.usec != 0 {
+	if p.Second != 0 || p.Usec != 0 {
 		dst = append(dst, ' ')
-		negative := p.second < 0 || p.usec < 0
+		negative := p.Second < 0 || p.Usec < 0
 		switch {
 		case negative && zero:
 			before = true
@@ -135,7 +139,7 @@ func (p *spanParts) appendVerbose(dst []byte) []byte {
 			dst = append(dst, '-')
 		}
 		dst = append(p.appendSeconds(dst, false), " sec"...)
-		if abs64(p.second) != 1 || p.usec != 0 {
+		if abs64(p.Second) != 1 || p.Usec != 0 {
 			dst = append(dst, 's')
 		}
 		zero = false
@@ -149,11 +153,11 @@ func (p *spanParts) appendVerbose(dst []byte) []byte {
 	return dst
 }
 
-func (p *spanParts) appendStandard(dst []byte) []byte {
-	negative := p.year < 0 || p.month < 0 || p.day < 0 || p.negativeTime()
-	positive := p.year > 0 || p.month > 0 || p.day > 0 || p.hasTime() && !p.negativeTime()
-	yearMonth := p.year != 0 || p.month != 0
-	dayTime := p.day != 0 || p.hasTime()
+func (p *Span) appendStandard(dst []byte) []byte {
+	negative := p.Year < 0 || p.Month < 0 || p.Day < 0 || p.negativeTime()
+	positive := p.Year > 0 || p.Month > 0 || p.Day > 0 || p.hasTime() && !p.negativeTime()
+	yearMonth := p.Year != 0 || p.Month != 0
+	dayTime := p.Day != 0 || p.hasTime()
 	sign := func(minus bool) byte {
 		if minus {
 			return '-'
@@ -161,22 +165,22 @@ func (p *spanParts) appendStandard(dst []byte) []byte {
 		return '+'
 	}
 	clock := func(dst []byte) []byte {
-		dst = strconv.AppendInt(dst, abs64(p.hour), 10)
-		dst = appendTwo(append(dst, ':'), int(abs64(p.minute)))
+		dst = strconv.AppendInt(dst, abs64(p.Hour), 10)
+		dst = appendTwo(append(dst, ':'), int(abs64(p.Minute)))
 		return p.appendSeconds(append(dst, ':'), true)
 	}
 	months := func(dst []byte) []byte {
-		dst = strconv.AppendInt(dst, abs64(p.year), 10)
-		return strconv.AppendInt(append(dst, '-'), abs64(p.month), 10)
+		dst = strconv.AppendInt(dst, abs64(p.Year), 10)
+		return strconv.AppendInt(append(dst, '-'), abs64(p.Month), 10)
 	}
 	switch {
 	case !negative && !positive:
 		return append(dst, '0')
 	case negative && positive || yearMonth && dayTime:
 		// Not of the standard: every part shows its sign.
-		dst = months(append(dst, sign(p.year < 0 || p.month < 0)))
-		dst = append(dst, ' ', sign(p.day < 0))
-		dst = strconv.AppendInt(dst, abs64(p.day), 10)
+		dst = months(append(dst, sign(p.Year < 0 || p.Month < 0)))
+		dst = append(dst, ' ', sign(p.Day < 0))
+		dst = strconv.AppendInt(dst, abs64(p.Day), 10)
 		return clock(append(dst, ' ', sign(p.negativeTime())))
 	}
 	if negative {
@@ -185,32 +189,32 @@ func (p *spanParts) appendStandard(dst []byte) []byte {
 	switch {
 	case yearMonth:
 		return months(dst)
-	case p.day != 0:
-		dst = append(strconv.AppendInt(dst, abs64(p.day), 10), ' ')
+	case p.Day != 0:
+		dst = append(strconv.AppendInt(dst, abs64(p.Day), 10), ' ')
 	}
 	return clock(dst)
 }
 
-func (p *spanParts) appendISO(dst []byte) []byte {
+func (p *Span) appendISO(dst []byte) []byte {
 	part := func(n int64, unit byte) {
 		if n != 0 {
 			dst = append(strconv.AppendInt(dst, n, 10), unit)
 		}
 	}
-	if *p == (spanParts{}) {
+	if *p == (Span{}) {
 		return append(dst, "PT0S"...)
 	}
 	dst = append(dst, 'P')
-	part(p.year, 'Y')
-	part(p.month, 'M')
-	part(p.day, 'D')
+	part(p.Year, 'Y')
+	part(p.Month, 'M')
+	part(p.Day, 'D')
 	if p.hasTime() {
 		dst = append(dst, 'T')
 	}
-	part(p.hour, 'H')
-	part(p.minute, 'M')
-	if p.second != 0 || p.usec != 0 {
-		if p.second < 0 || p.usec < 0 {
+	part(p.Hour, 'H')
+	part(p.Minute, 'M')
+	if p.Second != 0 || p.Usec != 0 {
+		if p.Second < 0 || p.Usec < 0 {
 			dst = append(dst, '-')
 		}
 		dst = append(p.appendSeconds(dst, false), 'S')

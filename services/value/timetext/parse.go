@@ -1,4 +1,4 @@
-package value
+package timetext
 
 import (
 	"time"
@@ -44,10 +44,10 @@ const (
 
 // dateParser decodes the fields of one text.
 type dateParser struct {
-	env    *Env
+	env    Reading
 	tokens []dateToken
 
-	c         Civil
+	c         calendar.Civil
 	has       int // parts seen so far
 	doy       int
 	special   int // resEpoch, resLate or resEarly
@@ -62,20 +62,36 @@ type dateParser struct {
 	badZone   string
 }
 
-func parseDatetime(k Kind, s string, env *Env) (Value, error) {
+// Moment is what a text says.
+type Moment struct {
+	calendar.Civil
+	Infinite int // -1 or 1 for the infinities
+}
+
+// ParseMoment reads a date with or without a time, or with timeOnly a time. Errors call its type name.
+func ParseMoment(s, name string, timeOnly bool, env Reading) (Moment, error) {
 	p := dateParser{env: env}
 	var ok bool
 	fault := dateBadFormat
 	if p.tokens, ok = splitDate(s); ok && len(p.tokens) > 0 {
-		fault = p.decode(k == Time || k == TimeTZ)
+		fault = p.decode(timeOnly)
 	}
 	if fault != dateOK {
-		return Value{}, p.error(fault, k, s)
+		return Moment{}, p.error(fault, name, s)
 	}
-	return p.value(k, s)
+	switch p.special {
+	case resEarly:
+		return Moment{Infinite: -1}, nil
+	case resLate:
+		return Moment{Infinite: 1}, nil
+	case resEpoch:
+		return Moment{Civil: calendar.Civil{Year: 1970, Month: 1, Day: 1}}, nil
+	}
+	p.c.Offset = -p.west
+	return Moment{Civil: p.c}, nil
 }
 
-func (p *dateParser) error(f dateFault, k Kind, s string) error {
+func (p *dateParser) error(f dateFault, name, s string) error {
 	switch f {
 	case dateOverflow:
 		return dberr.New(dberr.DatetimeFieldOverflow, "date/time field value out of range: \"%s\"", s)
@@ -89,59 +105,7 @@ func (p *dateParser) error(f dateFault, k Kind, s string) error {
 	case dateBadZone:
 		return calendar.ErrZone(p.badZone)
 	}
-	name := kinds[k].sql
-	if k == Time || k == Timestamp { // PostgreSQL says it shortly here
-		name = kinds[k].name
-	}
 	return dberr.New(dberr.InvalidDatetimeFormat, "invalid input syntax for type %s: \"%s\"", name, s)
-}
-
-// value makes the result of what was decoded.
-func (p *dateParser) value(k Kind, s string) (Value, error) {
-	switch k {
-	case Time:
-		return Value{kind: Time, n: p.c.UsecOfDay()}, nil
-	case TimeTZ:
-		return NewTimeTZ(p.c.UsecOfDay(), int32(p.west)), nil
-	}
-	infinite := map[Kind][2]int64{Date: {DateNegInfinity, DateInfinity}}
-	inf, ok := infinite[k]
-	if !ok {
-		inf = [2]int64{TimestampNegInfinity, TimestampInfinity}
-	}
-	switch p.special {
-	case resEarly:
-		return Value{kind: k, n: inf[0]}, nil
-	case resLate:
-		return Value{kind: k, n: inf[1]}, nil
-	case resEpoch:
-		if k == Date {
-			return Value{kind: k, n: -calendar.UnixEpoch / 86400}, nil
-		}
-		return Value{kind: k, n: -calendar.UnixEpoch * usecPerSec}, nil
-	}
-	if k == Date {
-		days := calendar.DaysFromCivil(p.c.Year, p.c.Month, p.c.Day)
-		if !calendar.ValidJulian(p.c.Year, p.c.Month) || days < calendar.MinDate || days >= calendar.EndDate {
-			return Value{}, dberr.New(dberr.DatetimeFieldOverflow, "date out of range: \"%s\"", s)
-		}
-		return Value{kind: k, n: days}, nil
-	}
-	ts, ok := p.c.Timestamp()
-	if k == Timestamptz {
-		// Judge the range after the shift: the last hours may belong to it.
-		if calendar.ValidJulian(p.c.Year, p.c.Month) {
-			days := calendar.DaysFromCivil(p.c.Year, p.c.Month, p.c.Day)
-			if ok = days > -3000000 && days < 110000000; ok {
-				ts = days*usecPerDay + p.c.UsecOfDay() + int64(p.west)*usecPerSec
-				ok = ts >= calendar.MinTimestamp && ts < calendar.EndTimestamp
-			}
-		}
-	}
-	if !ok {
-		return Value{}, dberr.New(dberr.DatetimeFieldOverflow, "timestamp out of range: \"%s\"", s)
-	}
-	return Value{kind: k, n: ts}, nil
 }
 
 // decode reads the fields. A time-only text may have a date too, which then
@@ -248,7 +212,7 @@ func (p *dateParser) validate() dateFault {
 // late tells that the time of day is beyond its end.
 func (p *dateParser) late() bool {
 	c := &p.c
-	return c.Hour > 24 || c.Minute > 59 || c.Second > 60 || c.UsecOfDay() > usecPerDay
+	return c.Hour > 24 || c.Minute > 59 || c.Second > 60 || c.UsecOfDay() > calendar.UsecPerDay
 }
 
 func (p *dateParser) finishDate() dateFault {
@@ -265,7 +229,7 @@ func (p *dateParser) finishDate() dateFault {
 		if p.has&hasDST != 0 {
 			return dateBadFormat
 		}
-		p.zone = p.env.zone()
+		p.zone = p.env.Zone
 	}
 	if p.zone != nil {
 		p.west = -p.offsetHere(p.zone)
@@ -279,12 +243,12 @@ func (p *dateParser) offsetHere(zone *time.Location) int {
 		return 0
 	}
 	days := calendar.DaysFromCivil(p.c.Year, p.c.Month, p.c.Day)
-	if days > calendar.EndTimestamp/usecPerDay {
+	if days > calendar.EndTimestamp/calendar.UsecPerDay {
 		return 0
 	}
-	local := days*usecPerDay + p.c.UsecOfDay()
+	local := days*calendar.UsecPerDay + p.c.UsecOfDay()
 	ts, _ := calendar.ToUTC(local, zone)
-	return int((local - ts) / usecPerSec)
+	return int((local - ts) / calendar.UsecPerSec)
 }
 
 func (p *dateParser) finishTime() dateFault {
@@ -299,7 +263,7 @@ func (p *dateParser) finishTime() dateFault {
 		if !full {
 			// A zone's offset depends on the date, unless it has but one.
 			a, _ := calendar.OffsetAt(0, p.zone)
-			b, _ := calendar.OffsetAt(182*usecPerDay, p.zone)
+			b, _ := calendar.OffsetAt(182*calendar.UsecPerDay, p.zone)
 			if a != b {
 				return dateBadFormat
 			}
@@ -310,7 +274,7 @@ func (p *dateParser) finishTime() dateFault {
 		if p.has&hasDST != 0 || p.has&hasDate != 0 && !full {
 			return dateBadFormat
 		}
-		p.zone = p.env.zone()
+		p.zone = p.env.Zone
 	}
 	if p.zone == nil {
 		return dateOK

@@ -1,71 +1,43 @@
-package value
+package timetext
 
 import (
 	"math"
-	"math/bits"
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 // intervalParser gathers the parts of an interval text, checked for overflow.
 type intervalParser struct {
-	years, months, days, usec int64
-	has                       int // units seen so far, as 1<<unit
-	overflow                  bool
+	calendar.Sum
+	has int // units seen so far, as 1<<unit
 }
 
-// parseInterval reads the postgres, SQL standard and ISO 8601 forms. The fields
-// of t's typmod decide what a number without unit means.
-func parseInterval(s string, t Type, env *Env) (Value, error) {
-	fields := intervalFullRange
-	if t.Mod != 0 {
-		fields = int(t.Typmod()) >> 16 & intervalFullRange
-	}
+// ParseInterval reads the postgres, SQL standard and ISO 8601 forms to months, days and
+// microseconds. The fields of a typmod decide what a number without unit means.
+func ParseInterval(s string, fields int, style IntervalStyle) (int32, int32, int64, error) {
 	var p intervalParser
 	fault := dateBadFormat
 	if tokens, ok := splitDate(s); ok && len(tokens) > 0 {
-		fault = p.decode(tokens, fields, env.IntervalStyle == IntervalSQLStandard)
+		fault = p.decode(tokens, fields, style == IntervalSQLStandard)
 	}
 	if fault == dateBadFormat {
 		p = intervalParser{}
 		fault = p.iso8601(s)
 	}
-	if fault == dateOK && p.overflow || fault == dateOverflow {
+	if fault == dateOK && p.Overflow || fault == dateOverflow {
 		fault = dateIntervalRange
 	}
 	if fault != dateOK {
-		return Value{}, (&dateParser{}).error(fault, Interval, s)
+		return 0, 0, 0, (&dateParser{}).error(fault, "interval", s)
 	}
-	months := p.years*monthsPerYear + p.months
+	months := p.Years*calendar.MonthsPerYear + p.Months
 	if int64(int32(months)) != months {
-		return Value{}, errIntervalRange()
+		return 0, 0, 0, calendar.ErrIntervalRange()
 	}
-	return NewInterval(int32(months), int32(p.days), p.usec), nil
-}
-
-// add adds n to *to, of 32 or 64 bits.
-func (p *intervalParser) add(to *int64, n int64, wide bool) {
-	sum := *to + n
-	if (*to^sum)&(n^sum) < 0 || !wide && int64(int32(sum)) != sum {
-		p.overflow = true
-		return
-	}
-	*to = sum
-}
-
-// scaled adds n * unit.
-func (p *intervalParser) scaled(to *int64, n, unit int64, wide bool) {
-	hi, lo := bits.Mul64(magnitude(n), uint64(unit))
-	switch {
-	case hi != 0 || lo > math.MaxInt64 && (n >= 0 || lo > 1<<63):
-		p.overflow = true
-	case n < 0:
-		p.add(to, int64(-lo), wide)
-	default:
-		p.add(to, int64(lo), wide)
-	}
+	return int32(months), int32(p.Days), p.Usec, nil
 }
 
 // fractUsec adds a fraction of a unit in microseconds, rounded.
@@ -78,48 +50,48 @@ func (p *intervalParser) fractUsec(frac float64, unit int64) {
 	case frac < -0.5:
 		n--
 	}
-	p.add(&p.usec, n, true)
+	p.Add(&p.Usec, n, true)
 }
 
 // fractDays adds a fraction of a unit in days, the rest in microseconds.
 func (p *intervalParser) fractDays(frac float64, unit int64) {
 	frac *= float64(unit)
 	n := int64(frac)
-	p.add(&p.days, n, false)
-	p.fractUsec(frac-float64(n), usecPerDay)
+	p.Add(&p.Days, n, false)
+	p.fractUsec(frac-float64(n), calendar.UsecPerDay)
 }
 
 // unit adds a number of units; it returns false for what is no unit of length.
 func (p *intervalParser) unit(u int, n int64, frac float64) bool {
 	switch u {
-	case unitMicrosecond:
-		p.add(&p.usec, n, true)
+	case UnitMicrosecond:
+		p.Add(&p.Usec, n, true)
 		p.fractUsec(frac, 1)
-	case unitMillisecond:
-		p.scaled(&p.usec, n, 1000, true)
+	case UnitMillisecond:
+		p.Scaled(&p.Usec, n, 1000, true)
 		p.fractUsec(frac, 1000)
-	case unitSecond:
-		p.scaled(&p.usec, n, usecPerSec, true)
-		p.fractUsec(frac, usecPerSec)
-	case unitMinute:
-		p.scaled(&p.usec, n, usecPerMin, true)
-		p.fractUsec(frac, usecPerMin)
-	case unitHour:
-		p.scaled(&p.usec, n, usecPerHour, true)
-		p.fractUsec(frac, usecPerHour)
-	case unitDay:
-		p.add(&p.days, n, false)
-		p.fractUsec(frac, usecPerDay)
-	case unitWeek:
-		p.scaled(&p.days, n, 7, false)
+	case UnitSecond:
+		p.Scaled(&p.Usec, n, calendar.UsecPerSec, true)
+		p.fractUsec(frac, calendar.UsecPerSec)
+	case UnitMinute:
+		p.Scaled(&p.Usec, n, calendar.UsecPerMin, true)
+		p.fractUsec(frac, calendar.UsecPerMin)
+	case UnitHour:
+		p.Scaled(&p.Usec, n, calendar.UsecPerHour, true)
+		p.fractUsec(frac, calendar.UsecPerHour)
+	case UnitDay:
+		p.Add(&p.Days, n, false)
+		p.fractUsec(frac, calendar.UsecPerDay)
+	case UnitWeek:
+		p.Scaled(&p.Days, n, 7, false)
 		p.fractDays(frac, 7)
-	case unitMonth:
-		p.add(&p.months, n, false)
-		p.fractDays(frac, daysPerMonth)
-	case unitYear, unitDecade, unitCentury, unitMillennium:
-		years := map[int]int64{unitYear: 1, unitDecade: 10, unitCentury: 100, unitMillennium: 1000}[u]
-		p.scaled(&p.years, n, years, false)
-		p.add(&p.months, int64(math.RoundToEven(frac*float64(years)*monthsPerYear)), false)
+	case UnitMonth:
+		p.Add(&p.Months, n, false)
+		p.fractDays(frac, calendar.DaysPerMonth)
+	case UnitYear, UnitDecade, UnitCentury, UnitMillennium:
+		years := map[int]int64{UnitYear: 1, UnitDecade: 10, UnitCentury: 100, UnitMillennium: 1000}[u]
+		p.Scaled(&p.Years, n, years, false)
+		p.Add(&p.Months, int64(math.RoundToEven(frac*float64(years)*calendar.MonthsPerYear)), false)
 	default:
 		return false
 	}
@@ -129,14 +101,14 @@ func (p *intervalParser) unit(u int, n int64, frac float64) bool {
 // rightmost returns the unit of a last number that has none.
 func rightmost(fields int) int {
 	for _, u := range []struct{ bit, unit int }{
-		{intervalSecond, unitSecond}, {intervalMinute, unitMinute}, {intervalHour, unitHour},
-		{intervalDay, unitDay}, {intervalMonth, unitMonth}, {intervalYear, unitYear},
+		{IntervalSecond, UnitSecond}, {IntervalMinute, UnitMinute}, {IntervalHour, UnitHour},
+		{IntervalDay, UnitDay}, {IntervalMonth, UnitMonth}, {IntervalYear, UnitYear},
 	} {
 		if fields&u.bit != 0 {
 			return u.unit
 		}
 	}
-	return unitSecond
+	return UnitSecond
 }
 
 // decode reads the fields from the right, so that units come before their number.
@@ -147,7 +119,7 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 			negative = false // explicit signs: the first is not for all
 		}
 	}
-	unit, ago := unitNone, false
+	unit, ago := UnitNone, false
 	for i := len(tokens) - 1; i >= 0; i-- {
 		t := tokens[i]
 		mask := 0
@@ -160,14 +132,14 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 			if negative {
 				usec = -usec
 			}
-			p.add(&p.usec, usec, true)
-			mask, unit = 1<<unitHour|1<<unitMinute|1<<unitSecond|1<<unitMillisecond|1<<unitMicrosecond, unitDay
+			p.Add(&p.Usec, usec, true)
+			mask, unit = 1<<UnitHour|1<<UnitMinute|1<<UnitSecond|1<<UnitMillisecond|1<<UnitMicrosecond, UnitDay
 		case fieldString, fieldSpecial:
 			if t.s == "@" {
 				continue
 			}
 			if t.s == "ago" {
-				ago, unit = true, unitNone
+				ago, unit = true, UnitNone
 				continue
 			}
 			u, ok := unitWords[cutToken(t.s)]
@@ -182,8 +154,8 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 					if t.s[0] == '-' || negative {
 						usec = -usec
 					}
-					p.add(&p.usec, usec, true)
-					mask, unit = 1<<unitHour|1<<unitMinute|1<<unitSecond|1<<unitMillisecond|1<<unitMicrosecond, unitDay
+					p.Add(&p.Usec, usec, true)
+					mask, unit = 1<<UnitHour|1<<UnitMinute|1<<UnitSecond|1<<UnitMillisecond|1<<UnitMicrosecond, UnitDay
 					break
 				}
 			}
@@ -201,9 +173,9 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 		return dateBadFormat
 	}
 	if ago {
-		p.overflow = p.overflow || p.usec == math.MinInt64 || p.days == math.MinInt32 ||
-			p.months == math.MinInt32 || p.years == math.MinInt32
-		p.years, p.months, p.days, p.usec = -p.years, -p.months, -p.days, -p.usec
+		p.Overflow = p.Overflow || p.Usec == math.MinInt64 || p.Days == math.MinInt32 ||
+			p.Months == math.MinInt32 || p.Years == math.MinInt32
+		p.Years, p.Months, p.Days, p.Usec = -p.Years, -p.Months, -p.Days, -p.Usec
 	}
 	return dateOK
 }
@@ -211,14 +183,14 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 // quantity reads a number, or years-months, of a unit; it returns the mask of
 // what it set and the unit for the number to its left.
 func (p *intervalParser) quantity(s string, unit, fields int, negative bool) (mask, next int, f dateFault) {
-	if unit == unitNone {
+	if unit == UnitNone {
 		unit = rightmost(fields)
 	}
 	end := 0
 	if s != "" && (s[0] == '-' || s[0] == '+') {
 		end = 1
 	}
-	for end < len(s) && isDigit(s[end]) {
+	for end < len(s) && ascii.IsDigit(s[end]) {
 		end++
 	}
 	digits, rest := s[:end], s[end:]
@@ -236,23 +208,23 @@ func (p *intervalParser) quantity(s string, unit, fields int, negative bool) (ma
 		if err != nil {
 			return 0, 0, rangeOrFormat(err)
 		}
-		if m < 0 || m >= monthsPerYear {
+		if m < 0 || m >= calendar.MonthsPerYear {
 			return 0, 0, dateOverflow
 		}
 		if minus {
 			m = -m
 		}
-		unit = unitMonth
+		unit = UnitMonth
 		var q intervalParser
-		q.scaled(&q.months, n, monthsPerYear, true)
-		q.add(&q.months, m, true)
-		if n = q.months; q.overflow {
+		q.Scaled(&q.Months, n, calendar.MonthsPerYear, true)
+		q.Add(&q.Months, m, true)
+		if n = q.Months; q.Overflow {
 			return 0, 0, dateOverflow
 		}
 	case strings.HasPrefix(rest, "."):
 		if rest != "." {
 			var err error
-			if frac, err = strconv.ParseFloat(rest, 64); err != nil || !allDigits(rest[1:]) {
+			if frac, err = strconv.ParseFloat(rest, 64); err != nil || !ascii.AllDigits(rest[1:]) {
 				return 0, 0, dateBadFormat
 			}
 		}
@@ -274,26 +246,26 @@ func (p *intervalParser) quantity(s string, unit, fields int, negative bool) (ma
 		return 0, 0, dateBadFormat
 	}
 	mask = 1 << unit
-	if unit == unitSecond && frac != 0 {
-		mask |= 1<<unitMillisecond | 1<<unitMicrosecond
+	if unit == UnitSecond && frac != 0 {
+		mask |= 1<<UnitMillisecond | 1<<UnitMicrosecond
 	}
 	next = unit
-	if unit == unitHour {
-		next = unitDay // 1 02:03
+	if unit == UnitHour {
+		next = UnitDay // 1 02:03
 	}
 	return mask, next, dateOK
 }
 
 // clockSpan reads hh:mm[:ss] as a span; hours may be many.
 func clockSpan(s string, fields int) (int64, dateFault) {
-	h, m, sec, usec, f := decodeClock(s, fields == intervalMinute|intervalSecond)
+	h, m, sec, usec, f := decodeClock(s, fields == IntervalMinute|IntervalSecond)
 	if f != dateOK {
 		return 0, f
 	}
-	if h > math.MaxInt64/usecPerHour-1 {
+	if h > math.MaxInt64/calendar.UsecPerHour-1 {
 		return 0, dateOverflow
 	}
-	return h*usecPerHour + int64(m)*usecPerMin + int64(sec)*usecPerSec + int64(usec), dateOK
+	return h*calendar.UsecPerHour + int64(m)*calendar.UsecPerMin + int64(sec)*calendar.UsecPerSec + int64(usec), dateOK
 }
 
 // iso8601 reads P1Y2M3DT4H5M6S, P1W and the alternative P0001-02-03T04:05:06.
@@ -318,9 +290,9 @@ func (p *intervalParser) iso8601(s string) dateFault {
 		if rest != "" {
 			designator = rest[0]
 		}
-		units := map[byte]int{'Y': unitYear, 'M': unitMonth, 'W': unitWeek, 'D': unitDay}
+		units := map[byte]int{'Y': UnitYear, 'M': UnitMonth, 'W': UnitWeek, 'D': UnitDay}
 		if !datePart {
-			units = map[byte]int{'H': unitHour, 'M': unitMinute, 'S': unitSecond}
+			units = map[byte]int{'H': UnitHour, 'M': UnitMinute, 'S': UnitSecond}
 		}
 		if u, ok := units[designator]; ok {
 			p.has |= 1 << u
@@ -343,7 +315,7 @@ func (p *intervalParser) iso8601(s string) dateFault {
 func isoNumber(s string) (n int64, frac float64, rest string, f dateFault) {
 	i := 0
 	digits := func() (n int) {
-		for ; i < len(s) && isDigit(s[i]); i++ {
+		for ; i < len(s) && ascii.IsDigit(s[i]); i++ {
 			n++
 		}
 		return n
@@ -386,32 +358,32 @@ func (p *intervalParser) isoAlternative(field, rest string, datePart bool, n int
 	if datePart {
 		switch {
 		case plain && size == 8: // basic format
-			p.unit(unitYear, n/10000, 0)
-			p.unit(unitMonth, n/100%100, 0)
-			p.unit(unitDay, n%100, frac)
+			p.unit(UnitYear, n/10000, 0)
+			p.unit(UnitMonth, n/100%100, 0)
+			p.unit(UnitDay, n%100, frac)
 			return rest, dateOK
 		case plain:
-			p.has |= 1 << unitYear
-			p.unit(unitYear, n, frac)
+			p.has |= 1 << UnitYear
+			p.unit(UnitYear, n, frac)
 			return rest, dateOK
 		case rest[0] == '-':
-			p.unit(unitYear, n, frac)
-			return p.isoParts(rest, '-', []int{unitMonth, unitDay})
+			p.unit(UnitYear, n, frac)
+			return p.isoParts(rest, '-', []int{UnitMonth, UnitDay})
 		}
 		return "", dateBadFormat
 	}
 	switch {
 	case rest == "" && size == 6:
-		p.unit(unitHour, n/10000, 0)
-		p.unit(unitMinute, n/100%100, 0)
-		p.unit(unitSecond, n%100, frac)
+		p.unit(UnitHour, n/10000, 0)
+		p.unit(UnitMinute, n/100%100, 0)
+		p.unit(UnitSecond, n%100, frac)
 		return rest, dateOK
 	case rest == "":
-		p.unit(unitHour, n, frac)
+		p.unit(UnitHour, n, frac)
 		return rest, dateOK
 	case rest[0] == ':':
-		p.unit(unitHour, n, frac)
-		return p.isoParts(rest, ':', []int{unitMinute, unitSecond})
+		p.unit(UnitHour, n, frac)
+		return p.isoParts(rest, ':', []int{UnitMinute, UnitSecond})
 	}
 	return "", dateBadFormat
 }
@@ -436,35 +408,4 @@ func (p *intervalParser) isoParts(s string, sep byte, units []int) (string, date
 		return "", dateBadFormat
 	}
 	return s, dateOK
-}
-
-// fitInterval drops what an interval's fields do not hold, and rounds to its
-// precision.
-func fitInterval(v Value, m int) (Value, error) {
-	months, days, usec := IntervalParts(v)
-	fields := m >> 16 & intervalFullRange
-	if fields != intervalFullRange {
-		switch {
-		case fields == intervalYear:
-			months, days, usec = months/monthsPerYear*monthsPerYear, 0, 0
-		case fields&intervalMonth != 0:
-			days, usec = 0, 0
-		case fields == intervalDay:
-			usec = 0
-		case fields&intervalSecond != 0:
-		case fields&intervalMinute != 0:
-			usec -= usec % usecPerMin
-		case fields&intervalHour != 0:
-			usec -= usec % usecPerHour
-		default:
-			return Value{}, dberr.New(dberr.Internal, "unrecognized interval typmod: %d", m)
-		}
-	}
-	if p := m & intervalFullPrecision; p < MaxTimePrecision {
-		if usec > math.MaxInt64-usecPerSec || usec < math.MinInt64+usecPerSec {
-			return Value{}, errIntervalRange()
-		}
-		usec = roundUsec(usec, p)
-	}
-	return NewInterval(months, days, usec), nil
 }

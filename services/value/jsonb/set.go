@@ -1,10 +1,11 @@
-package value
+package jsonb
 
 import (
 	"math"
 	"slices"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
 )
 
 // What a change does at the end of its path.
@@ -22,71 +23,71 @@ func (c jsonChange) adds() bool { return c >= jsonCreate && c <= jsonInsertAfter
 
 // pathEditor copies a document with one change.
 type pathEditor struct {
-	out  JSONBuilder
+	out  value.JSONBuilder
 	path []string
-	repl Node
+	repl value.Node
 	op   jsonChange
 }
 
-// JSONSet is jsonb_set: the value at path becomes repl; if there is none it is
+// Set is jsonb_set: the value at path becomes repl; if there is none it is
 // added when create is set and the path up to its last step exists.
-func JSONSet(v Value, path []string, repl Value, create bool) (Value, error) {
-	n := JSONRoot(v)
+func Set(v value.Value, path []string, repl value.Value, create bool) (value.Value, error) {
+	n := value.JSONRoot(v)
 	if !n.IsContainer() {
-		return Value{}, errJSONOp("cannot set path in scalar")
+		return value.Value{}, errJSONOp("cannot set path in scalar")
 	}
 	op := jsonReplace
 	if create {
 		op = jsonCreate
 	}
-	return editPath(v, path, JSONRoot(repl), op, n.Len() == 0 && !create)
+	return editPath(v, path, value.JSONRoot(repl), op, n.Len() == 0 && !create)
 }
 
-// JSONInsert is jsonb_insert: into an array before or after the element at path,
+// Insert is jsonb_insert: into an array before or after the element at path,
 // or as a new key of an object.
-func JSONInsert(v Value, path []string, repl Value, after bool) (Value, error) {
-	if !JSONRoot(v).IsContainer() {
-		return Value{}, errJSONOp("cannot set path in scalar")
+func Insert(v value.Value, path []string, repl value.Value, after bool) (value.Value, error) {
+	if !value.JSONRoot(v).IsContainer() {
+		return value.Value{}, errJSONOp("cannot set path in scalar")
 	}
 	op := jsonInsertBefore
 	if after {
 		op = jsonInsertAfter
 	}
-	return editPath(v, path, JSONRoot(repl), op, false)
+	return editPath(v, path, value.JSONRoot(repl), op, false)
 }
 
-// JSONDeletePath is v #- path.
-func JSONDeletePath(v Value, path []string) (Value, error) {
-	n := JSONRoot(v)
+// DeletePath is v #- path.
+func DeletePath(v value.Value, path []string) (value.Value, error) {
+	n := value.JSONRoot(v)
 	if !n.IsContainer() {
-		return Value{}, errJSONOp("cannot delete path in scalar")
+		return value.Value{}, errJSONOp("cannot delete path in scalar")
 	}
-	return editPath(v, path, Node{}, jsonDelete, n.Len() == 0)
+	return editPath(v, path, value.Node{}, jsonDelete, n.Len() == 0)
 }
 
-func editPath(v Value, path []string, repl Node, op jsonChange, nothing bool) (Value, error) {
+func editPath(v value.Value, path []string, repl value.Node, op jsonChange, nothing bool) (value.Value, error) {
 	if nothing || len(path) == 0 {
 		return v, nil
 	}
 	e := pathEditor{path: path, repl: repl, op: op}
-	if err := e.edit(JSONRoot(v), 0); err != nil {
-		return Value{}, err
+	if err := e.edit(value.JSONRoot(v), 0); err != nil {
+		return value.Value{}, err
 	}
 	return e.out.Done()
 }
 
-func (e *pathEditor) edit(n Node, level int) error {
+func (e *pathEditor) edit(n value.Node, level int) error {
 	switch n.Kind() {
-	case NodeObject:
+	case value.NodeObject:
 		return e.object(n, level)
-	case NodeArray:
+	case value.NodeArray:
 		return e.array(n, level)
 	}
 	e.out.Node(n)
 	return nil
 }
 
-func (e *pathEditor) object(n Node, level int) error {
+func (e *pathEditor) object(n value.Node, level int) error {
 	key, last := e.path[level], level == len(e.path)-1
 	e.out.BeginObject()
 	found := false
@@ -119,7 +120,7 @@ func (e *pathEditor) object(n Node, level int) error {
 	return nil
 }
 
-func (e *pathEditor) array(n Node, level int) error {
+func (e *pathEditor) array(n value.Node, level int) error {
 	size, last := n.Len(), level == len(e.path)-1
 	at, ok := pathIndex(e.path[level])
 	if !ok {
@@ -173,25 +174,25 @@ func (e *pathEditor) array(n Node, level int) error {
 // statement must not make a document of gigabytes.
 const maxJSONGap = 1 << 20
 
-// JSONAssign is v[path...] = repl of an UPDATE: unlike JSONSet it fills gaps with
+// Assign is v[path...] = repl of an UPDATE: unlike Set it fills gaps with
 // nulls and makes the containers that are missing.
-func JSONAssign(v Value, path []string, repl Value) (Value, error) {
-	e := pathEditor{path: path, repl: JSONRoot(repl)}
-	if err := e.assign(JSONRoot(v), 0); err != nil {
-		return Value{}, err
+func Assign(v value.Value, path []string, repl value.Value) (value.Value, error) {
+	e := pathEditor{path: path, repl: value.JSONRoot(repl)}
+	if err := e.assign(value.JSONRoot(v), 0); err != nil {
+		return value.Value{}, err
 	}
 	return e.out.Done()
 }
 
 // assign copies n with the rest of the path set in it.
-func (e *pathEditor) assign(n Node, level int) error {
+func (e *pathEditor) assign(n value.Node, level int) error {
 	if level == len(e.path) {
 		e.out.Node(e.repl)
 		return nil
 	}
 	step := e.path[level]
 	switch n.Kind() {
-	case NodeObject:
+	case value.NodeObject:
 		e.out.BeginObject()
 		for i := range n.Len() {
 			if n.Key(i) != step {
@@ -205,7 +206,7 @@ func (e *pathEditor) assign(n Node, level int) error {
 			return err
 		}
 		e.out.End()
-	case NodeArray:
+	case value.NodeArray:
 		at, ok := pathIndex(step)
 		if !ok {
 			return dberr.New(dberr.InvalidTextRepresentation,
@@ -242,17 +243,17 @@ func (e *pathEditor) assign(n Node, level int) error {
 
 // assignChild goes on in a member; one that is missing becomes an array for an
 // index, whose first element a negative one is, and an object for a key.
-func (e *pathEditor) assignChild(n Node, level int) error {
+func (e *pathEditor) assignChild(n value.Node, level int) error {
 	if n.Exists() || level == len(e.path) {
 		return e.assign(n, level)
 	}
 	at, isIndex := pathIndex(e.path[level])
 	if !isIndex {
-		return e.assign(Node{"{\x00\x00\x00\x00"}, level)
+		return e.assign(value.EmptyJSONObject(), level)
 	}
 	if at < 0 {
 		e.path = slices.Clone(e.path)
 		e.path[level] = "0"
 	}
-	return e.assign(Node{"[\x00\x00\x00\x00"}, level)
+	return e.assign(value.EmptyJSONArray(), level)
 }

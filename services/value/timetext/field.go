@@ -1,10 +1,11 @@
-package value
+package timetext
 
 import (
 	"strconv"
 	"strings"
 
 	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 // dateField reads a field with separators: a date, or when there is one already a
@@ -13,9 +14,9 @@ func (p *dateParser) dateField(i int, s string, timeOnly bool) (int, dateFault) 
 	switch {
 	case timeOnly && i == 0 && p.dateComesFirst():
 		return p.date(s)
-	case p.pending == unitJulian:
+	case p.pending == UnitJulian:
 		n := 0
-		for n < len(s) && isDigit(s[n]) {
+		for n < len(s) && ascii.IsDigit(s[n]) {
 			n++
 		}
 		p.pending = 0
@@ -27,7 +28,7 @@ func (p *dateParser) dateField(i int, s string, timeOnly bool) (int, dateFault) 
 		return hasDate | hasTime | hasZone, f
 	case p.pending == 0 && p.has&(hasMonth|hasDay) != hasMonth|hasDay && !timeOnly:
 		return p.date(s)
-	case !isDigit(s[0]) && p.pending == 0:
+	case !ascii.IsDigit(s[0]) && p.pending == 0:
 		return p.zoneName(s)
 	}
 	if p.pending != 0 && p.pending != unitTimeT || p.has&hasTime == hasTime {
@@ -70,19 +71,19 @@ func (p *dateParser) zoneName(s string) (int, dateFault) {
 func (p *dateParser) date(s string) (int, dateFault) {
 	var parts []string
 	for i := 0; i < len(s); {
-		for i < len(s) && !isDigit(s[i]) && !isAlpha(s[i]) {
+		for i < len(s) && !ascii.IsDigit(s[i]) && !ascii.IsAlpha(s[i]) {
 			i++
 		}
 		if i == len(s) {
 			return 0, dateBadFormat
 		}
 		start := i
-		if isDigit(s[i]) {
-			for i < len(s) && isDigit(s[i]) {
+		if ascii.IsDigit(s[i]) {
+			for i < len(s) && ascii.IsDigit(s[i]) {
 				i++
 			}
 		} else {
-			for i < len(s) && isAlpha(s[i]) {
+			for i < len(s) && ascii.IsAlpha(s[i]) {
 				i++
 			}
 		}
@@ -91,7 +92,7 @@ func (p *dateParser) date(s string) (int, dateFault) {
 	}
 	has, all := p.has, 0
 	for i, w := range parts {
-		if !isAlpha(w[0]) {
+		if !ascii.IsAlpha(w[0]) {
 			continue
 		}
 		word, ok := dateWords[cutToken(w)]
@@ -172,31 +173,31 @@ func (p *dateParser) labelled(s string) (int, dateFault) {
 	if err != nil {
 		return 0, dateOverflow
 	}
-	if dotted && unit != unitJulian && unit != unitTimeT && unit != unitSecond {
+	if dotted && unit != UnitJulian && unit != unitTimeT && unit != UnitSecond {
 		return 0, dateBadFormat
 	}
 	v := int(n)
 	switch unit {
-	case unitYear:
+	case UnitYear:
 		p.c.Year = v
 		return hasYear, dateOK
-	case unitMonth:
+	case UnitMonth:
 		if p.has&hasMonth != 0 && p.has&hasHour != 0 { // then it means minutes
 			p.c.Minute = v
 			return hasMinute, dateOK
 		}
 		p.c.Month = v
 		return hasMonth, dateOK
-	case unitDay:
+	case UnitDay:
 		p.c.Day = v
 		return hasDay, dateOK
-	case unitHour:
+	case UnitHour:
 		p.c.Hour = v
 		return hasHour, dateOK
-	case unitMinute:
+	case UnitMinute:
 		p.c.Minute = v
 		return hasMinute, dateOK
-	case unitSecond:
+	case UnitSecond:
 		p.c.Second = v
 		if dotted {
 			usec, ok := fraction("." + frac)
@@ -206,7 +207,7 @@ func (p *dateParser) labelled(s string) (int, dateFault) {
 			p.c.Microsecond = usec
 		}
 		return hasSecond, dateOK
-	case unitJulian:
+	case UnitJulian:
 		if !p.setJulian(whole) {
 			return 0, dateOverflow
 		}
@@ -217,7 +218,7 @@ func (p *dateParser) labelled(s string) (int, dateFault) {
 		if err != nil {
 			return 0, dateBadFormat
 		}
-		p.c.SetTime(int64(f * usecPerDay))
+		p.c.SetTime(int64(f * calendar.UsecPerDay))
 		return hasDate | hasTime, dateOK
 	case unitTimeT:
 		got, f := p.runTogether(s, p.has|hasDate)
@@ -232,7 +233,7 @@ func (p *dateParser) labelled(s string) (int, dateFault) {
 // runTogether reads yyyymmdd, yymmdd, hhmmss[.f] or hhmm.
 func (p *dateParser) runTogether(s string, has int) (int, dateFault) {
 	whole, frac, dotted := strings.Cut(s, ".")
-	if !allDigits(whole) || len(whole) > 18 {
+	if !ascii.AllDigits(whole) || len(whole) > 18 {
 		return 0, dateBadFormat
 	}
 	num := func(s string) int { n, _ := strconv.Atoi(s); return n }
@@ -289,9 +290,9 @@ func (p *dateParser) dateNumber(s string, has int) (int, dateFault) {
 	switch has & hasDate {
 	case 0:
 		switch {
-		case size >= 3 || p.env.DateOrder == OrderYMD:
+		case size >= 3 || p.env.Order == OrderYMD:
 			got = hasYear
-		case p.env.DateOrder == OrderDMY:
+		case p.env.Order == OrderDMY:
 			got = hasDay
 		default:
 			got = hasMonth
@@ -300,7 +301,7 @@ func (p *dateParser) dateNumber(s string, has int) (int, dateFault) {
 		got = hasMonth
 	case hasMonth:
 		got = hasDay
-		if p.textMonth && (size >= 3 || p.env.DateOrder == OrderYMD) {
+		if p.textMonth && (size >= 3 || p.env.Order == OrderYMD) {
 			got = hasYear
 		}
 	case hasYear | hasMonth:
@@ -403,7 +404,7 @@ func (p *dateParser) reserved(word int) (int, dateFault) {
 	if now.IsZero() {
 		return 0, dateBadFormat
 	}
-	now = now.In(p.env.zone())
+	now = now.In(p.env.Zone)
 	shift := map[int]int{resTomorrow: 1, resYesterday: -1}[word]
 	y, m, d := now.AddDate(0, 0, shift).Date()
 	p.c.Year, p.c.Month, p.c.Day = y, int(m), d

@@ -1,9 +1,14 @@
-package value
+package timetext
 
 import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 // decodeClock reads a time of day or a span; mmss takes two fields for minutes
@@ -68,10 +73,10 @@ func fraction(s string) (usec int, ok bool) {
 		return 0, true
 	}
 	f, err := strconv.ParseFloat(s, 64)
-	if err != nil || !allDigits(s[1:]) {
+	if err != nil || !ascii.AllDigits(s[1:]) {
 		return 0, false
 	}
-	return int(math.RoundToEven(f * usecPerSec)), true
+	return int(math.RoundToEven(f * calendar.UsecPerSec)), true
 }
 
 // decodeOffset reads a zone's offset, +hh, +hhmm or +hh:mm[:ss], and returns
@@ -82,7 +87,7 @@ func decodeOffset(s string) (west int, f dateFault) {
 	}
 	digits := s[1:]
 	n := 0
-	for n < len(digits) && isDigit(digits[n]) {
+	for n < len(digits) && ascii.IsDigit(digits[n]) {
 		n++
 	}
 	hour, err := strconv.Atoi("0" + digits[:n])
@@ -95,7 +100,7 @@ func decodeOffset(s string) (west int, f dateFault) {
 		parts := strings.SplitN(rest[1:], ":", 2)
 		for i, part := range parts {
 			v, err := strconv.Atoi("0" + part)
-			if err != nil || !allDigits(part) {
+			if err != nil || !ascii.AllDigits(part) {
 				return 0, rangeOrFormat(err)
 			}
 			if i == 0 {
@@ -119,4 +124,16 @@ func decodeOffset(s string) (west int, f dateFault) {
 		west = -west
 	}
 	return west, dateOK
+}
+
+// ParseOffset reads a zone that is written as ISO 8601 has it: +02, -03:30.
+func ParseOffset(zone string) (*time.Location, error) {
+	west, fault := decodeOffset(zone)
+	switch fault {
+	case dateOK:
+		return calendar.FixedZone(-west), nil
+	case dateZoneRange:
+		return nil, dberr.New(dberr.InvalidParameterValue, "numeric time zone \"%s\" out of range", zone)
+	}
+	return nil, calendar.ErrZone(zone)
 }

@@ -1,4 +1,5 @@
-package value
+// Package golden lets the tests of values compare with answers that PostgreSQL gave.
+package golden
 
 import (
 	"os"
@@ -8,10 +9,10 @@ import (
 	"nodedb.internal/services/dberr"
 )
 
-// golden reads rows of a file in testdata: answers of PostgreSQL 15, one case a
+// Run reads rows of a file in testdata: answers of PostgreSQL 15, one case a
 // line, tab-separated, the answer last: a value's text, <NULL>, or
 // "ERROR sqlstate message". run computes ours.
-func golden(t *testing.T, file string, run func(c []string) (string, error)) {
+func Run(t *testing.T, file string, run func(c []string) (string, error)) {
 	t.Helper()
 	data, err := os.ReadFile("testdata/" + file)
 	if err != nil {
@@ -26,7 +27,7 @@ func golden(t *testing.T, file string, run func(c []string) (string, error)) {
 		want := c[len(c)-1]
 		got, err := run(c[:len(c)-1])
 		if err != nil {
-			got = describe(err)
+			got = Describe(err)
 		}
 		n++
 		if got != want {
@@ -42,8 +43,8 @@ func golden(t *testing.T, file string, run func(c []string) (string, error)) {
 	t.Logf("%d cases, %d differ", n, bad)
 }
 
-// describe shows an error as the golden files do.
-func describe(err error) string {
+// Describe shows an error as the golden files do.
+func Describe(err error) string {
 	e := dberr.From(err)
 	s := "ERROR " + e.Code.SQLState() + " " + e.Message
 	if e.Detail != "" {

@@ -1,4 +1,6 @@
-package value
+package timetext
+
+import "nodedb.internal/services/value/internal/ascii"
 
 // What a field of a date, time or interval text is.
 type dateField uint8
@@ -20,10 +22,7 @@ type dateToken struct {
 	s    string // lower case
 }
 
-func isDigit(c byte) bool { return c >= '0' && c <= '9' }
-func isAlpha(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }
-func isBlank(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
-func isPunct(c byte) bool { return c > ' ' && c < 0x7f && !isDigit(c) && !isAlpha(c) }
+func isPunct(c byte) bool { return c > ' ' && c < 0x7f && !ascii.IsDigit(c) && !ascii.IsAlpha(c) }
 
 // splitDate cuts a text into fields as PostgreSQL does, so that the same mixtures
 // are understood. ok is false for what cannot be a date, time or interval.
@@ -36,30 +35,30 @@ func splitDate(s string) (tokens []dateToken, ok bool) {
 		return 0
 	}
 	digits := func() {
-		for isDigit(at()) {
+		for ascii.IsDigit(at()) {
 			i++
 		}
 	}
 	for i < len(s) {
 		start := i
 		switch c := s[i]; {
-		case isBlank(c):
+		case ascii.IsBlank(c):
 			i++
 			continue
-		case isDigit(c):
+		case ascii.IsDigit(c):
 			digits()
 			kind := fieldNumber
 			switch delim := at(); delim {
 			case ':':
 				kind = fieldTime
-				for isDigit(at()) || at() == ':' || at() == '.' {
+				for ascii.IsDigit(at()) || at() == ':' || at() == '.' {
 					i++
 				}
 			case '-', '/', '.':
 				i++
 				kind = fieldDate
-				if !isDigit(at()) {
-					for isDigit(at()) || isAlpha(at()) || at() == delim {
+				if !ascii.IsDigit(at()) {
+					for ascii.IsDigit(at()) || ascii.IsAlpha(at()) || at() == delim {
 						i++
 					}
 					break
@@ -70,51 +69,51 @@ func splitDate(s string) (tokens []dateToken, ok bool) {
 				digits()
 				if at() == delim {
 					kind = fieldDate
-					for isDigit(at()) || at() == delim {
+					for ascii.IsDigit(at()) || at() == delim {
 						i++
 					}
 				}
 			}
-			tokens = append(tokens, dateToken{kind, lowerASCII(s[start:i])})
+			tokens = append(tokens, dateToken{kind, ascii.Lower(s[start:i])})
 		case c == '.':
 			i++
 			digits()
 			tokens = append(tokens, dateToken{fieldNumber, s[start:i]})
-		case isAlpha(c):
-			for isAlpha(at()) {
+		case ascii.IsAlpha(c):
+			for ascii.IsAlpha(at()) {
 				i++
 			}
 			kind := fieldString
 			d := at()
-			_, known := dateWords[cutToken(lowerASCII(s[start:i]))]
-			if d == '-' || d == '/' || d == '.' || (d == '+' || isDigit(d)) && !known {
+			_, known := dateWords[cutToken(ascii.Lower(s[start:i]))]
+			if d == '-' || d == '/' || d == '.' || (d == '+' || ascii.IsDigit(d)) && !known {
 				kind = fieldDate
 				for d = at(); d == '+' || d == '-' || d == '/' || d == '_' || d == '.' || d == ':' ||
-					isDigit(d) || isAlpha(d); d = at() {
+					ascii.IsDigit(d) || ascii.IsAlpha(d); d = at() {
 					i++
 				}
 			}
-			tokens = append(tokens, dateToken{kind, lowerASCII(s[start:i])})
+			tokens = append(tokens, dateToken{kind, ascii.Lower(s[start:i])})
 		case c == '+' || c == '-':
 			i++
-			for isBlank(at()) {
+			for ascii.IsBlank(at()) {
 				i++
 			}
 			from, kind := i, fieldZone
 			switch {
-			case isDigit(at()):
-				for isDigit(at()) || at() == ':' || at() == '.' || at() == '-' {
+			case ascii.IsDigit(at()):
+				for ascii.IsDigit(at()) || at() == ':' || at() == '.' || at() == '-' {
 					i++
 				}
-			case isAlpha(at()):
+			case ascii.IsAlpha(at()):
 				kind = fieldSpecial
-				for isAlpha(at()) {
+				for ascii.IsAlpha(at()) {
 					i++
 				}
 			default:
 				return nil, false
 			}
-			tokens = append(tokens, dateToken{kind, string(c) + lowerASCII(s[from:i])})
+			tokens = append(tokens, dateToken{kind, string(c) + ascii.Lower(s[from:i])})
 		case isPunct(c):
 			i++
 			continue
@@ -126,21 +125,6 @@ func splitDate(s string) (tokens []dateToken, ok bool) {
 		}
 	}
 	return tokens, true
-}
-
-func lowerASCII(s string) string {
-	for i := range len(s) {
-		if s[i] >= 'A' && s[i] <= 'Z' {
-			b := []byte(s)
-			for ; i < len(b); i++ {
-				if b[i] >= 'A' && b[i] <= 'Z' {
-					b[i] += 'a' - 'A'
-				}
-			}
-			return string(b)
-		}
-	}
-	return s
 }
 
 // maxTokenLen is how much of a word counts.
@@ -165,30 +149,30 @@ const (
 
 // Reserved words, units, and others.
 const (
-	unitNone = iota
-	unitMicrosecond
-	unitMillisecond
-	unitSecond
-	unitMinute
-	unitHour
-	unitDay
-	unitWeek
-	unitMonth
-	unitQuarter
-	unitYear
-	unitDecade
-	unitCentury
-	unitMillennium
-	unitJulian
+	UnitNone = iota
+	UnitMicrosecond
+	UnitMillisecond
+	UnitSecond
+	UnitMinute
+	UnitHour
+	UnitDay
+	UnitWeek
+	UnitMonth
+	UnitQuarter
+	UnitYear
+	UnitDecade
+	UnitCentury
+	UnitMillennium
+	UnitJulian
 	unitTimeT
-	unitDOW
-	unitISODOW
-	unitDOY
-	unitISOYear
-	unitEpoch
-	unitZone
-	unitZoneHour
-	unitZoneMinute
+	UnitDOW
+	UnitISODOW
+	UnitDOY
+	UnitISOYear
+	UnitEpoch
+	UnitZone
+	UnitZoneHour
+	UnitZoneMinute
 
 	resNow = iota
 	resToday
@@ -228,29 +212,51 @@ var dateWords = map[string]dateWord{
 	"weds": {wordDay, 3}, "wednesday": {wordDay, 3}, "thu": {wordDay, 4}, "thur": {wordDay, 4},
 	"thurs": {wordDay, 4}, "thursday": {wordDay, 4}, "fri": {wordDay, 5}, "friday": {wordDay, 5},
 	"sat": {wordDay, 6}, "saturday": {wordDay, 6},
-	"d": {wordUnit, unitDay}, "h": {wordUnit, unitHour}, "m": {wordUnit, unitMonth},
-	"mm": {wordUnit, unitMinute}, "s": {wordUnit, unitSecond}, "y": {wordUnit, unitYear},
-	"j": {wordUnit, unitJulian}, "jd": {wordUnit, unitJulian}, "julian": {wordUnit, unitJulian},
-	"t": {wordISOTime, unitTimeT}, "dow": {wordUnit, unitDOW}, "doy": {wordUnit, unitDOY},
-	"isodow": {wordUnit, unitISODOW}, "isoyear": {wordUnit, unitISOYear},
+	"d": {wordUnit, UnitDay}, "h": {wordUnit, UnitHour}, "m": {wordUnit, UnitMonth},
+	"mm": {wordUnit, UnitMinute}, "s": {wordUnit, UnitSecond}, "y": {wordUnit, UnitYear},
+	"j": {wordUnit, UnitJulian}, "jd": {wordUnit, UnitJulian}, "julian": {wordUnit, UnitJulian},
+	"t": {wordISOTime, unitTimeT}, "dow": {wordUnit, UnitDOW}, "doy": {wordUnit, UnitDOY},
+	"isodow": {wordUnit, UnitISODOW}, "isoyear": {wordUnit, UnitISOYear},
 }
 
 // unitWords are the units of intervals, and the fields of extract and date_trunc,
 // cut to maxTokenLen.
 var unitWords = map[string]int{
-	"c": unitCentury, "cent": unitCentury, "centuries": unitCentury, "century": unitCentury,
-	"d": unitDay, "day": unitDay, "days": unitDay, "dec": unitDecade, "decade": unitDecade,
-	"decades": unitDecade, "decs": unitDecade, "h": unitHour, "hour": unitHour, "hours": unitHour,
-	"hr": unitHour, "hrs": unitHour, "m": unitMinute, "microsecon": unitMicrosecond,
-	"mil": unitMillennium, "millennia": unitMillennium, "millennium": unitMillennium,
-	"millisecon": unitMillisecond, "mils": unitMillennium, "min": unitMinute, "mins": unitMinute,
-	"minute": unitMinute, "minutes": unitMinute, "mon": unitMonth, "mons": unitMonth,
-	"month": unitMonth, "months": unitMonth, "ms": unitMillisecond, "msec": unitMillisecond,
-	"msecond": unitMillisecond, "mseconds": unitMillisecond, "msecs": unitMillisecond,
-	"qtr": unitQuarter, "quarter": unitQuarter, "s": unitSecond, "sec": unitSecond,
-	"second": unitSecond, "seconds": unitSecond, "secs": unitSecond, "timezone": unitZone,
-	"timezone_h": unitZoneHour, "timezone_m": unitZoneMinute, "us": unitMicrosecond,
-	"usec": unitMicrosecond, "usecond": unitMicrosecond, "useconds": unitMicrosecond,
-	"usecs": unitMicrosecond, "w": unitWeek, "week": unitWeek, "weeks": unitWeek, "y": unitYear,
-	"year": unitYear, "years": unitYear, "yr": unitYear, "yrs": unitYear,
+	"c": UnitCentury, "cent": UnitCentury, "centuries": UnitCentury, "century": UnitCentury,
+	"d": UnitDay, "day": UnitDay, "days": UnitDay, "dec": UnitDecade, "decade": UnitDecade,
+	"decades": UnitDecade, "decs": UnitDecade, "h": UnitHour, "hour": UnitHour, "hours": UnitHour,
+	"hr": UnitHour, "hrs": UnitHour, "m": UnitMinute, "microsecon": UnitMicrosecond,
+	"mil": UnitMillennium, "millennia": UnitMillennium, "millennium": UnitMillennium,
+	"millisecon": UnitMillisecond, "mils": UnitMillennium, "min": UnitMinute, "mins": UnitMinute,
+	"minute": UnitMinute, "minutes": UnitMinute, "mon": UnitMonth, "mons": UnitMonth,
+	"month": UnitMonth, "months": UnitMonth, "ms": UnitMillisecond, "msec": UnitMillisecond,
+	"msecond": UnitMillisecond, "mseconds": UnitMillisecond, "msecs": UnitMillisecond,
+	"qtr": UnitQuarter, "quarter": UnitQuarter, "s": UnitSecond, "sec": UnitSecond,
+	"second": UnitSecond, "seconds": UnitSecond, "secs": UnitSecond, "timezone": UnitZone,
+	"timezone_h": UnitZoneHour, "timezone_m": UnitZoneMinute, "us": UnitMicrosecond,
+	"usec": UnitMicrosecond, "usecond": UnitMicrosecond, "useconds": UnitMicrosecond,
+	"usecs": UnitMicrosecond, "w": UnitWeek, "week": UnitWeek, "weeks": UnitWeek, "y": UnitYear,
+	"year": UnitYear, "years": UnitYear, "yr": UnitYear, "yrs": UnitYear,
+}
+
+// UnitOf finds the unit that a field's name means in extract and date_trunc.
+func UnitOf(field string) int {
+	f := ascii.Lower(field)
+	if u, ok := unitWords[cutToken(f)]; ok {
+		return u
+	}
+	switch w := dateWords[cutToken(f)]; {
+	case f == "epoch":
+		return UnitEpoch
+	case w.kind == wordUnit && (w.val == UnitDOW || w.val == UnitISODOW || w.val == UnitDOY ||
+		w.val == UnitISOYear || w.val == UnitJulian):
+		return w.val
+	}
+	return UnitNone
+}
+
+// IsUnit reports the name of a unit, where UnitOf also knows fields such as dow and epoch.
+func IsUnit(field string) bool {
+	_, ok := unitWords[cutToken(ascii.Lower(field))]
+	return ok
 }

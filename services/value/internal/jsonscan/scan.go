@@ -1,4 +1,6 @@
-package value
+// Package jsonscan reads JSON text, and refuses in PostgreSQL's words what that refuses. It builds
+// nothing: a Sink does.
+package jsonscan
 
 import (
 	"fmt"
@@ -6,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value/internal/ascii"
 )
 
 // jsonToken is what the scanner found.
@@ -108,7 +111,7 @@ func (p *jsonScanner) scanNumber() error {
 	i, ok := p.start, true
 	digits := func() {
 		from := i
-		for i < len(p.s) && isDigit(p.s[i]) {
+		for i < len(p.s) && ascii.IsDigit(p.s[i]) {
 			i++
 		}
 		ok = ok && i > from
@@ -216,7 +219,7 @@ func (p *jsonScanner) unicode(i int, high rune) (int, rune, error) {
 			p.pos = i
 			return 0, 0, p.badToken()
 		}
-		d := hexDigit(p.s[i])
+		d := ascii.HexDigit(p.s[i])
 		if d < 0 {
 			return 0, 0, errJSON(`"\u" must be followed by four hexadecimal digits.`)
 		}
@@ -273,8 +276,8 @@ func (p *jsonScanner) expect(tok jsonToken, want string) error {
 	return p.next()
 }
 
-// jsonSink takes the parts of a document.
-type jsonSink interface {
+// Sink takes the parts of a document.
+type Sink interface {
 	BeginObject()
 	BeginArray()
 	End()
@@ -282,30 +285,28 @@ type jsonSink interface {
 	Null()
 	Bool(b bool)
 	Str(s string)
-	number(text string) error
+	Numeral(text string) error
 }
 
 // noSink only lets the text be checked.
 type noSink struct{}
 
-func (noSink) BeginObject()        {}
-func (noSink) BeginArray()         {}
-func (noSink) End()                {}
-func (noSink) Key(string)          {}
-func (noSink) Null()               {}
-func (noSink) Bool(bool)           {}
-func (noSink) Str(string)          {}
-func (noSink) number(string) error { return nil }
+func (noSink) BeginObject()         {}
+func (noSink) BeginArray()          {}
+func (noSink) End()                 {}
+func (noSink) Key(string)           {}
+func (noSink) Null()                {}
+func (noSink) Bool(bool)            {}
+func (noSink) Str(string)           {}
+func (noSink) Numeral(string) error { return nil }
 
-func (b *JSONBuilder) number(text string) error {
-	v, err := ParseNumeric(text)
-	if err == nil {
-		b.Number(v)
-	}
-	return err
-}
+// Check says what is wrong with s.
+func Check(s string) error { return parseJSON(s, noSink{}, false) }
 
-func parseJSON(s string, sink jsonSink, decode bool) error {
+// Scan hands the parts of s to sink.
+func Scan(s string, sink Sink) error { return parseJSON(s, sink, true) }
+
+func parseJSON(s string, sink Sink, decode bool) error {
 	p := jsonScanner{s: s, decode: decode}
 	if err := p.next(); err != nil {
 		return err
@@ -319,11 +320,11 @@ func parseJSON(s string, sink jsonSink, decode bool) error {
 	return nil
 }
 
-func (p *jsonScanner) value(sink jsonSink) error {
+func (p *jsonScanner) value(sink Sink) error {
 	switch p.tok {
 	case jsonOpenObject, jsonOpenArray:
-		if p.depth++; p.depth > maxJSONDepth {
-			return errJSONDepth()
+		if p.depth++; p.depth > MaxDepth {
+			return ErrDepth()
 		}
 		var err error
 		if p.tok == jsonOpenObject {
@@ -336,7 +337,7 @@ func (p *jsonScanner) value(sink jsonSink) error {
 	case jsonString:
 		sink.Str(p.str)
 	case jsonNumber:
-		if err := sink.number(p.text()); err != nil {
+		if err := sink.Numeral(p.text()); err != nil {
 			return err
 		}
 	case jsonTrue, jsonFalse:
@@ -349,7 +350,7 @@ func (p *jsonScanner) value(sink jsonSink) error {
 	return p.next()
 }
 
-func (p *jsonScanner) object(sink jsonSink) error {
+func (p *jsonScanner) object(sink Sink) error {
 	sink.BeginObject()
 	if err := p.next(); err != nil {
 		return err
@@ -385,7 +386,7 @@ func (p *jsonScanner) object(sink jsonSink) error {
 	return p.expect(jsonCloseObject, `"," or "}"`)
 }
 
-func (p *jsonScanner) array(sink jsonSink) error {
+func (p *jsonScanner) array(sink Sink) error {
 	sink.BeginArray()
 	if err := p.next(); err != nil {
 		return err
@@ -407,22 +408,10 @@ func (p *jsonScanner) array(sink jsonSink) error {
 	return p.expect(jsonCloseArray, `"," or "]"`)
 }
 
-// ValidateJSON checks JSON text, as the type json accepts it.
-func ValidateJSON(s string) error {
-	if err := CheckText(s); err != nil {
-		return err
-	}
-	return parseJSON(s, noSink{}, false)
-}
+// MaxDepth bounds nesting, so that recursion over a document is bounded.
+const MaxDepth = 5000
 
-// ParseJSON reads JSON text to a JSONB.
-func ParseJSON(s string) (Value, error) {
-	if err := CheckText(s); err != nil {
-		return Value{}, err
-	}
-	var b JSONBuilder
-	if err := parseJSON(s, &b, true); err != nil {
-		return Value{}, err
-	}
-	return b.Done()
+// ErrDepth is the error of nesting beyond MaxDepth.
+func ErrDepth() error {
+	return dberr.New(dberr.StatementTooComplex, "stack depth limit exceeded")
 }
