@@ -108,9 +108,11 @@ func arrayQuery(e *Subquery) Func {
 }
 
 // anyAllQuery compares Left with every row. With several columns a row is equal
-// when all columns are, and unknown when none differs but one is unknown.
+// when all columns are, and unknown when none differs but one is unknown; <> says
+// the opposite.
 func anyAllQuery(e *Subquery, left []Func, ops []fn.F2) Func {
 	decide := e.Kind == InAny
+	differ := operatorName(e.Ops[0]) == "<>"
 	return func(c *Ctx, b *value.Batch, row int) (value.Value, error) {
 		vals := make([]value.Value, len(left))
 		for i, f := range left {
@@ -122,7 +124,7 @@ func anyAllQuery(e *Subquery, left []Func, ops []fn.F2) Func {
 		}
 		out := value.NewBool(!decide)
 		err := runQuery(c, e, b, row, func(cols []value.Value) (bool, error) {
-			same := trueVal
+			same := value.NewBool(!differ)
 			for i := range ops {
 				r, err := ops[i](c, vals[i], cols[i])
 				if err != nil {
@@ -130,8 +132,8 @@ func anyAllQuery(e *Subquery, left []Func, ops []fn.F2) Func {
 				}
 				if r.IsNull() {
 					same = null
-				} else if !r.Bool() {
-					same = falseVal
+				} else if r.Bool() == differ {
+					same = r
 					break
 				}
 			}

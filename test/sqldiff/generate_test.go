@@ -2,8 +2,10 @@ package sqldiff
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"nodedb.internal/test/seed"
@@ -68,7 +70,7 @@ func (sub subject) seeds(t *testing.T) (first, count uint64) {
 }
 
 // maxDifferences ends the hunt in a subject.
-const maxDifferences = 40
+const maxDifferences = 10
 
 func (sub subject) hunt(t *testing.T, p *Pair) {
 	first, count := sub.seeds(t)
@@ -78,7 +80,7 @@ func (sub subject) hunt(t *testing.T, p *Pair) {
 		q := sub.query(NewGenerator(i))
 		mode := Mode(i % numModes)
 		run := func(sql string) (s *Statement, d Difference, want, got *Outcome) {
-			s = &Statement{File: "seed", Line: int(i), SQL: sql}
+			s = &Statement{File: sub.name, Line: int(i), SQL: sql}
 			want, got = p.Run(t.Context(), s, mode)
 			return s, generatedDifference(s, want, got), want, got
 		}
@@ -91,13 +93,17 @@ func (sub subject) hunt(t *testing.T, p *Pair) {
 			r.Equal++
 			continue
 		}
-		r.Different++
 		q = Minimise(q, func(sql string) bool {
 			_, d, _, _ := run(sql)
 			return slices.Equal(d.Kinds, found.Kinds)
 		}, 300)
-		s, d, want, got := run(q.String())
-		t.Errorf("%s\n%s", describe(s, mode, d, want, got), seed.Repeat(t, i, "NODEDB_TEST_COUNT=1"))
+		if listed.MatchString(q.String()) && !slices.Contains(found.Kinds, "connection") {
+			r.Excused++
+			continue
+		}
+		r.Different++
+		s, _, want, got := run(q.String())
+		t.Errorf("%s\n%s", describe(s, mode, found, want, got), seed.Repeat(t, i, "NODEDB_TEST_COUNT=1"))
 	}
 	t.Logf("%v; PostgreSQL refuses %d", r, refused)
 	if r.Compared >= 100 && refused > r.Compared/2 {
@@ -114,5 +120,25 @@ func generatedDifference(s *Statement, want, got *Outcome) Difference {
 	if want.Err != nil && got.Err != nil {
 		return Difference{}
 	}
+	// Nor is it fixed whether a NULL argument spares the others, and their errors.
+	if s.File == "library" && (isNull(got) && badData(want) || isNull(want) && badData(got)) {
+		return Difference{}
+	}
 	return d
 }
+
+// isNull reports an answer of one NULL.
+func isNull(o *Outcome) bool {
+	return len(o.Results) == 1 && len(o.Results[0].Rows) == 1 && o.Results[0].Rows[0][0] == nil
+}
+
+// badData reports an error that comes of the values of arguments, not of a function that is missing.
+func badData(o *Outcome) bool {
+	return o.Err != nil && (strings.HasPrefix(o.Err.Code, "22") || o.Err.Code == unsupported && o.Err.Position == 0)
+}
+
+// listed are the statements of docs/dialect.md, "Where answers differ", that are generated all the same.
+var listed = regexp.MustCompile("(?s)" + strings.Join([]string{
+	`(jsonb_set|jsonb_insert|#-).*NULL\}`, `"json".*-1\}`, `"right".*-2147483648`, `trim_array.*NULL`,
+	`regexp_.*::text|~.*::text`, `\d{8}\), '9+V`, `\d{8}.*::"float4"$`, `'-?0+'::"float.*Infinity`,
+}, "|"))

@@ -22,12 +22,15 @@ type signature struct {
 
 // signatures lists what depends on its arguments and the settings alone, but for what
 // PostgreSQL makes operators, casts, aggregates and indexes of. Arrays are of integers.
+// Names of zones are left to Dates.
 const signatures = `
 WITH calls (text, types) AS (
 	SELECT quote_ident(proname) || '(' || substr(repeat(', %s', pronargs), 3) || ')', prorettype || proargtypes::oid[]
 	FROM pg_proc p
 	WHERE prokind = 'f' AND NOT proretset AND provariadic = 0 AND pronargs > 0
-		AND pronamespace = 'pg_catalog'::regnamespace AND proname !~ '^pg_|^ts_|^xml|hash|cmp|send$'
+		AND pronamespace = 'pg_catalog'::regnamespace
+		AND proname !~ '^pg_|^ts_|^xml|hash|cmp|send$|subdiff|^int.(inc|dec)|^to_ascii'
+		AND NOT (proname IN ('timezone', 'make_timestamptz') AND 'text'::regtype = ANY (proargtypes))
 		AND (provolatile = 'i' OR proname ~ '^(to_json|make_|quote_|array_to_)')
 		AND obj_description(oid, 'pg_proc') !~ '^(implementation of|aggregate |deprecated|I/O|larger of|smaller of)'
 		AND oid NOT IN (SELECT castfunc FROM pg_cast UNION SELECT amproc FROM pg_amproc)
@@ -48,8 +51,8 @@ FROM calls ORDER BY 1, 2`
 var (
 	// inexact are the functions whose last digits are the C library's affair.
 	inexact = regexp.MustCompile(`^(a?(sin|cos|tan|cot)2?[dh]?|d?(exp|log|log1|log10|pow|cbrt)|ln|power)\(|\^|\|\|/`)
-	// growing are those whose integers say how large the result is.
-	growing = regexp.MustCompile(`^(repeat|[lr]pad|factorial|array_fill)\(`)
+	// growing are those whose numbers say how large the result is.
+	growing = regexp.MustCompile(`^(repeat|[lr]pad|factorial|array_fill|make_interval)\(`)
 )
 
 // ReadLibrary asks PostgreSQL what it has.
@@ -88,7 +91,7 @@ func (l *Library) call(g *Generator, among []signature, depth int) *Node {
 	for _, typ := range s.args {
 		arg := g.literal(typ)
 		switch grows := growing.MatchString(s.text); {
-		case grows && strings.HasPrefix(typ, "int"):
+		case grows && (strings.HasPrefix(typ, "int") || typ == "float8"):
 			arg = leaf(fmt.Sprint(g.r.IntN(30) - 2))
 		case !grows && depth > 0 && g.r.IntN(2) == 0:
 			inner := l.call(g, l.byResult[typ], depth-1)

@@ -68,6 +68,10 @@ func (g *Generator) decimal() string {
 	if g.r.IntN(8) == 0 {
 		return g.pick("0", "1", "-1", "0.5", "2.5", "NaN", "Infinity", "-Infinity", "1e20", "1e-20", "999.995")
 	}
+	return g.finite()
+}
+
+func (g *Generator) finite() string {
 	digits := func() string { return g.some(1<<g.r.IntN(5), strings.Split("001234567899", "")...) }
 	return g.pick("", "", "-") + digits() + g.pick("", "."+digits())
 }

@@ -3,6 +3,7 @@ package sqldiff
 import "strings"
 
 // The functions here take text in a language of its own, which random words do not speak.
+// They stay clear of the differences that docs/dialect.md lists.
 
 // joined is a string constant of parts, each of which minimising may leave out.
 func joined(parts ...string) *Node {
@@ -30,36 +31,62 @@ func (g *Generator) rarely(list ...string) string {
 	return g.pick(list...)
 }
 
-var timeFields = strings.Fields(`HH HH12 HH24 MI SS MS US FF1 FF3 FF6 SSSS AM pm A.M. Y,YYY YYYY YYYY YYY YY Y IYYY IY
-	BC a.d. MONTH Month MON mon MM MM DAY Day Dy DDD IDDD DD DD D ID W WW IW CC J Q RM rm TZ TZH TZM OF`)
+// The fields of pictures; a picture has at most one of each entry. Intervals have the first only.
+var (
+	spanFields = []string{
+		"HH HH12 HH24", "MI", "SS", "MS", "US FF1 FF3 FF6", "SSSS", "AM pm A.M.", "MONTH Month MON mon MM RM rm", "DD", "W",
+		"CC", "Q", "DDD", "WW", "Y,YYY YYYY YYY YY Y",
+	}
+	dateFields = append([]string{"DAY Day Dy D", "BC a.d.", "J", "TZ TZH OF", "TZM"}, spanFields...)
+	isoFields  = []string{"IYYY IYY IY I", "IW", "ID Dy", "IDDD", "HH24", "BC", "J"}
+)
 
-func (g *Generator) timePicture() *Node {
+func (g *Generator) timePicture(fields []string) *Node {
+	order := g.r.Perm(len(fields))
 	return g.several(5, func() string {
-		return g.rarely("FM") + g.pick(timeFields...) + g.rarely("", "TH", "th") + g.pick(" ", " ", "-", "/", ":", `"t"`, "")
+		field := g.pick(strings.Fields(fields[order[0]])...)
+		order = order[1:]
+		return g.rarely("FM") + field + g.rarely("", "TH", "th") + g.pick(" ", " ", "-", "/", ":", `"t"`, `""`)
 	})
 }
 
-func (g *Generator) numberPicture() *Node {
+// numberPicture is a picture for a number; with tail something may follow its digits.
+func (g *Generator) numberPicture(fill, tail bool) *Node {
 	if g.r.IntN(12) == 0 {
 		return joined(g.pick("RN", "FMrn", "9.99EEEE", "9EEEE", "99V99", "9V9"))
 	}
-	return joined(g.rarely("FM"), g.rarely("S", "MI", "PL", "SG", "L", "B", `"x"`), g.some(4, "9", "999", "0", "9,9", "9G999"),
-		g.pick("", g.pick(".", "D")+g.some(4, "9", "0", "")), g.rarely("S", "MI", "PL", "PR", "TH", "th", " L", "%"))
+	parts := []string{
+		g.rarely("S", "MI", "PL", "SG", "L", "B", `"x"`), g.some(4, "9", "999", "0", "9,9", "9G999"),
+		g.pick("", g.pick(".", "D")+g.some(4, "9", "0")),
+	}
+	if fill {
+		parts = append([]string{g.rarely("FM")}, parts...)
+	}
+	if tail {
+		parts = append(parts, g.rarely("S", "MI", "PL", "PR", "TH", "th", " L", "%"))
+	}
+	return joined(parts...)
 }
 
 // Formatting is a SELECT that writes a value by a picture, and may read it again.
 func (g *Generator) Formatting() *Node {
-	switch g.r.IntN(7) {
+	fields := [][]string{dateFields, dateFields, isoFields}[g.r.IntN(3)]
+	finite := leaf("(" + g.finite() + ")")
+	switch g.r.IntN(9) {
 	case 0:
-		return node("SELECT to_char(%s, %s)", g.literal(g.pick("timestamp", "timestamptz", "date", "interval", "time")), g.timePicture())
-	case 1, 2:
-		p := g.timePicture()
+		return node("SELECT to_char(%s, %s)", g.literal(g.pick("timestamp", "timestamptz", "date")), g.timePicture(fields))
+	case 1:
+		return node("SELECT to_char(%s, %s)", g.literal(g.pick("interval", "time")), g.timePicture(spanFields))
+	case 2, 3:
+		p := g.timePicture(fields)
 		return node("SELECT "+g.pick("to_timestamp", "to_date")+"(to_char(%s, %s), %s)", g.literal("timestamptz"), p, p)
-	case 3, 4:
-		return node("SELECT to_char(%s, %s)", g.literal(g.pick("numeric", "numeric", "int4", "int8", "float4", "float8")), g.numberPicture())
-	case 5:
-		p := g.numberPicture()
-		return node("SELECT to_number(to_char(%s, %s), %s)", g.literal("numeric"), p, p)
+	case 4:
+		return node("SELECT to_char(%s, %s)", g.literal(g.pick("numeric", "int8", "float4", "float8")), g.numberPicture(true, false))
+	case 5, 6:
+		return node("SELECT to_char(%s, %s)", finite, g.numberPicture(true, true))
+	case 7:
+		p := g.numberPicture(false, true)
+		return node("SELECT to_number(to_char(%s, %s), %s)", finite, p, p)
 	}
 	p := g.several(3, func() string {
 		return "%" + g.rarely("1$", "3$") + g.rarely("-") + g.rarely("7", "*2$") + g.pick("s", "s", "I", "L", "%") + g.rarely(" ")
@@ -90,24 +117,44 @@ func (g *Generator) Dates() *Node {
 	}
 	day := g.pick(g.day(), "Jan 8, 1999", "8 January 99", "1/8/1999", "13/1/02", "19990108", "1999.008", "J2451187", "08-Jan-1999")
 	return node("SELECT %s::"+g.pick("date", "timestamp", "timestamptz", "timestamp(1)"), joined(g.rarely("Fri "), day,
-		g.pick(" ", " ", "T")+g.pick(g.clock(), "040506"), g.rarely(" AM", " pm"), g.rarely("Z", "-8", " +0530", " PST", " Europe/Berlin")))
+		g.pick(" ", " ", "T")+g.pick(g.clock(), "040506"), g.rarely(" AM", " pm"), g.rarely("Z", " -8", " +0530", " PST", " Europe/Berlin")))
 }
 
-// piece is a part of a regular expression.
-func (g *Generator) piece(depth int) string {
-	if g.r.IntN(10) == 0 {
+// atom matches one character.
+func (g *Generator) atom() string {
+	return g.pick("a", "a", "b", "c", "ä", ".", "[ab]", "[^a]", "[[:alpha:]]", `\d`, `\w`, `\s`, `\W`, "-")
+}
+
+func (g *Generator) quantifier() string { return g.pick("", "", "", "*", "+", "?", "{2}", "{1,2}") }
+
+// branching is a greedy part of a regular expression, with branches and constraints.
+func (g *Generator) branching(depth int) string {
+	switch n := g.r.IntN(9); {
+	case n == 0:
 		return g.pick("^", "$", `\A`, `\Z`, `\y`)
+	case n < 4 && depth > 0:
+		return "(?:" + g.branching(depth-1) + g.pick("", "|") + g.branching(depth-1) + ")" + g.quantifier()
 	}
-	atom := g.pick("a", "a", "b", "c", "ä", ".", "[ab]", "[^a]", "[[:alpha:]]", `\d`, `\w`, `\s`, `\W`, " ")
-	if depth > 0 && g.r.IntN(3) == 0 {
-		atom = g.pick("(", "(", "(?:") + g.piece(depth-1) + g.pick("", "|") + g.piece(depth-1) + ")"
-	}
-	return atom + g.pick("", "", "", "*", "+", "?", g.pick("{2}", "{1,2}", "*?", "+?"))
+	return g.atom() + g.quantifier()
+}
+
+// capturing is a part of a regular expression that may be a group, and need not be greedy.
+func (g *Generator) capturing() string {
+	s := g.atom() + g.pick(g.quantifier(), g.quantifier(), g.pick("*?", "+?", "??", "{1,3}?"))
+	return g.pick(s, "("+s+")")
 }
 
 // Matching is a SELECT of a regular expression, SIMILAR TO or LIKE.
 func (g *Generator) Matching() *Node {
-	text := g.several(3, func() string { return strings.ReplaceAll(g.words(), "'", "") })
+	pattern := g.several(3, g.capturing)
+	if g.r.IntN(2) == 0 {
+		pattern = g.several(3, func() string { return g.branching(1) })
+	}
+	plain := strings.NewReplacer("'", "")
+	if strings.Contains(pattern.String(), `\y`) {
+		plain = strings.NewReplacer("'", "", "ä", "a")
+	}
+	text := g.several(3, func() string { return plain.Replace(g.words()) })
 	if g.r.IntN(5) == 0 {
 		p := g.several(4, func() string { return g.pick("%", "%", "_", "a", "b", "B", "ä", `\%`, "#_", "(a|b)", "[a-c]+", `#"`) })
 		return node("SELECT "+g.pick("%s LIKE %s", "%s ILIKE %s", "%s LIKE %s ESCAPE '#'", "%s SIMILAR TO %s",
@@ -117,5 +164,5 @@ func (g *Generator) Matching() *Node {
 	call := g.pick("%s ~ %s", "%s !~* %s", "substring(%s FROM %s)", "regexp_match(%s, %s, 'F')", "regexp_matches(%s, %s, 'gF')",
 		`regexp_replace(%s, %s, '<\&\1>', 'gF')`, "regexp_replace(%s, %s, '-', 2, 2, 'F')", "regexp_split_to_array(%s, %s, 'F')",
 		"regexp_count(%s, %s, 2, 'F')", "regexp_instr(%s, %s, 1, 2, 1, 'F')", "regexp_substr(%s, %s, 2, 1, 'F')")
-	return node("SELECT "+strings.Replace(call, "F'", flags+"'", 1), text, g.several(3, func() string { return g.piece(1) }))
+	return node("SELECT "+strings.Replace(call, "F'", flags+"'", 1), text, pattern)
 }

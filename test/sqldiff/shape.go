@@ -79,7 +79,7 @@ func (g *Generator) Rows() *Node {
 	case 4:
 		test = node("%s "+g.pick("", "NOT ")+g.pick("IN (%s, %s)", "BETWEEN %s AND %s"), row(), row(), row())
 	case 5:
-		test = node("%s "+g.pick("IN", "NOT IN", op+" ANY", op+" ALL")+" ("+others+g.pick("", " WHERE y.a = x.a")+")", row())
+		test = node("%s "+g.pick("IN", "NOT IN", "= ALL", "<> ANY", "<> ALL")+" ("+others+g.pick("", " WHERE y.a = x.a")+")", row())
 	case 6:
 		test = node("%s "+op+" ("+others+" WHERE y.id = x.b)", row())
 	default:

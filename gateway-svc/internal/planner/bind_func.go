@@ -35,9 +35,6 @@ func (b *binder) call(s *scope, e *sql.Func) (expr.Expr, error) {
 		return b.window(s, e)
 	}
 	agg := expr.IsAggregate(e.Name)
-	if agg && s.inAgg {
-		return nil, b.aggregateAllowed(s, e)
-	}
 	inner := s
 	if agg {
 		c := *s
@@ -49,7 +46,11 @@ func (b *binder) call(s *scope, e *sql.Func) (expr.Expr, error) {
 		return nil, err
 	}
 	if agg {
-		if at := b.aggregateLevel(s, args); at != s {
+		at, nested := b.aggregateLevel(s, args)
+		if nested {
+			return nil, b.errorf(start(e.Args[0]), dberr.GroupingError, "aggregate function calls cannot be nested")
+		}
+		if at != s {
 			// All that it is about lies further out: it is an aggregate of that query.
 			if err := b.aggregateAllowed(at, e); err != nil {
 				return nil, err
@@ -220,22 +221,26 @@ func (b *binder) setNotAllowed(s *scope, e *sql.Func) error {
 }
 
 // aggregateLevel returns the scope of the query that an aggregate belongs to: the
-// innermost one whose columns its arguments name, s itself if they name none.
-func (b *binder) aggregateLevel(s *scope, args []expr.Expr) *scope {
+// innermost one whose columns its arguments name, s itself if they name none. nested tells
+// that they have an aggregate of that query.
+func (b *binder) aggregateLevel(s *scope, args []expr.Expr) (at *scope, nested bool) {
 	var u colset
 	for _, a := range args {
 		b.uses(&u, a)
 	}
 	for level := s; level != nil; level = level.parent {
+		if level.group != nil && slices.ContainsFunc(level.group.out, func(c relCol) bool { return u.has(c.id) }) {
+			return level, true
+		}
 		for _, it := range level.items {
 			for i := range it.cols {
 				if u.has(it.cols[i].id) {
-					return level
+					return level, false
 				}
 			}
 		}
 	}
-	return s
+	return s, false
 }
 
 func (b *binder) aggregateAllowed(s *scope, e *sql.Func) error {

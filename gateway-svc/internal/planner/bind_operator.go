@@ -153,12 +153,20 @@ func (b *binder) between(s *scope, e *sql.Between) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	compare := func(op string, bound expr.Expr) (expr.Expr, error) {
+		_, written := e.X.(*sql.RowCtor)
+		l, _ := x.(*expr.RowCtor)
+		if r, ok := bound.(*expr.RowCtor); ok && written && l != nil && len(l.Fields) == len(r.Fields) && len(l.Fields) > 0 {
+			return b.fieldsCompare(op, l.Fields, r.Fields, e.Pos())
+		}
+		return b.infix(op, x, bound, e.Pos())
+	}
 	within := func(lo, hi expr.Expr) (expr.Expr, error) {
-		l, err := b.infix(">=", x, lo, e.Pos())
+		l, err := compare(">=", lo)
 		if err != nil {
 			return nil, err
 		}
-		r, err := b.infix("<=", x, hi, e.Pos())
+		r, err := compare("<=", hi)
 		if err != nil {
 			return nil, err
 		}

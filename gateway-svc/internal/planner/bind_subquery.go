@@ -155,6 +155,11 @@ func (b *binder) rowCompare(s *scope, op string, l, r *sql.RowCtor, offset int) 
 	if err != nil {
 		return nil, err
 	}
+	return b.fieldsCompare(op, ls, rs, offset)
+}
+
+// fieldsCompare is rowCompare of fields that are bound.
+func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.Expr, error) {
 	all := func(op string, n int) ([]expr.Expr, error) {
 		parts := make([]expr.Expr, n)
 		for i := range parts {
@@ -361,9 +366,6 @@ func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *sql.Selec
 
 // rowSubquery binds (a, b) op (query), where the query yields at most one row.
 func (b *binder) rowSubquery(s *scope, op string, l *sql.RowCtor, q *sql.Subquery, offset int) (expr.Expr, error) {
-	if op != "=" && op != "<>" {
-		return nil, b.unsupported(offset, "row comparison operator %s with a subquery is not supported", op)
-	}
 	left, err := b.rowFields(s, l)
 	if err != nil {
 		return nil, err
@@ -383,16 +385,9 @@ func (b *binder) rowSubquery(s *scope, op string, l *sql.RowCtor, q *sql.Subquer
 	c := b.newCol("row", row.Type())
 	sub := &expr.Subquery{Kind: expr.Scalar, Correlated: correlated, Typ: row.Type(), Pos: b.position(q.Pos())}
 	sub.ID = b.addSub(&projectRel{in: r, exprs: []expr.Expr{row}, out: []relCol{c}}, correlated)
-	var parts []expr.Expr
-	for i := range left {
-		x, err := b.infix(op, left[i], &expr.Field{X: sub, Index: i, Typ: cols[i].typ}, offset)
-		if err != nil {
-			return nil, err
-		}
-		parts = append(parts, x)
+	right := make([]expr.Expr, len(cols))
+	for i := range cols {
+		right[i] = &expr.Field{X: sub, Index: i, Typ: cols[i].typ}
 	}
-	if op == "=" {
-		return conjunction(parts), nil
-	}
-	return &expr.Or{Args: parts}, nil
+	return b.fieldsCompare(op, left, right, offset)
 }

@@ -217,6 +217,9 @@ func (b *binder) semiJoin(r rel, c expr.Expr) rel {
 	switch {
 	case q.Kind == expr.Exists && !q.Negate && sub.correlated:
 	case q.Kind == expr.InAny && !q.Negate && kind == exec.SemiJoin:
+		if op := expr.OperatorOf(q.Ops[0]); len(q.Ops) > 1 && op != nil && op.Name == "<>" {
+			return nil // one column that differs is enough
+		}
 		p, ok := inner.(*projectRel)
 		cols := inner.cols()
 		for i, l := range q.Left {

@@ -107,6 +107,12 @@ func stripNulls(b *strings.Builder, d jsonDoc) {
 			return true
 		})
 		b.WriteByte(']')
+	case value.NodeString:
+		if v, err := value.ParseJSON(d.text); err == nil { // its escapes are written anew
+			b.Write(value.AppendText(nil, v, nil))
+			break
+		}
+		fallthrough
 	default:
 		b.WriteString(d.text)
 	}

@@ -91,6 +91,9 @@ func jsonbDeleteKey(v, key value.Value) (value.Value, error) {
 }
 
 func jsonbDeleteKeys(v, keys value.Value) (value.Value, error) {
+	if len(value.ArrayDims(keys)) > 1 {
+		return null, dberr.New(dberr.ArraySubscriptError, "wrong number of array subscripts")
+	}
 	var ks []string
 	for i := range value.ArrayLen(keys) {
 		if k := value.ArrayElem(keys, i); !k.IsNull() {

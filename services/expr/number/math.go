@@ -151,7 +151,7 @@ func tand(x float64) float64 {
 
 func cotd(x float64) float64 {
 	t := tand(x)
-	if t == 0 && math.Mod(x, 360) < 0 {
+	if r := math.Mod(x, 360); r == 180 || r == 0 && math.Signbit(r) {
 		return math.Inf(-1)
 	}
 	if math.IsInf(t, 0) {

@@ -3,14 +3,11 @@ package regexp
 import (
 	"fmt"
 	"regexp"
-	"regexp/syntax"
-	"slices"
 	"strings"
 	"sync"
 	"unicode/utf8"
 
 	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
 )
 
@@ -63,124 +60,6 @@ var regexCache struct {
 	m map[regexKey]*pattern
 }
 
-// pattern is a compiled regular expression. contextual says that it looks at
-// what surrounds a match (^, $, word boundaries).
-type pattern struct {
-	*regexp.Regexp
-	contextual bool
-	// behind matches any character and the pattern behind it: so a contextual one
-	// sees what a search that goes on within a text has before it. Only long texts
-	// want it; it returns nil if that is too large a pattern.
-	behind func() *regexp.Regexp
-}
-
-// all finds up to n matches (all if n is negative) that begin at or after byte
-// from, with their groups. Behind a match that was not empty an empty one may
-// follow at once, other than in Go, unless the pattern is contextual. It ends with
-// the execution.
-func (p *pattern) all(c *fn.Ctx, s string, from, n int) ([][]int, error) {
-	if p.contextual {
-		return p.inContext(c, s, from, n)
-	}
-	var out [][]int
-	for at := from; at <= len(s) && len(out) != n; {
-		if len(out)&0xfff == 0xfff {
-			if err := c.More(len(out)); err != nil {
-				return nil, err
-			}
-		}
-		m := p.FindStringSubmatchIndex(s[at:])
-		if m == nil {
-			break
-		}
-		for i := range m {
-			if m[i] >= 0 {
-				m[i] += at
-			}
-		}
-		out = append(out, m)
-		at = m[1]
-		if m[0] == m[1] {
-			_, size := utf8.DecodeRuneInString(s[at:])
-			at += max(size, 1)
-		}
-	}
-	return out, nil
-}
-
-// atOnce is the length of a text that is searched without a look at the context.
-const atOnce = 1 << 12
-
-// inContext is all for patterns that look at what surrounds a match.
-func (p *pattern) inContext(c *fn.Ctx, s string, from, n int) ([][]int, error) {
-	var out [][]int
-	var behind *regexp.Regexp
-	if len(s) > atOnce {
-		behind = p.behind()
-	}
-	if behind == nil {
-		for _, m := range p.FindAllStringSubmatchIndex(s, -1) {
-			if m[0] >= from && len(out) != n {
-				out = append(out, m)
-			}
-		}
-		return out, c.More(len(out))
-	}
-	last := -1 // end of the match before
-	for at, i := 0, 0; at <= len(s) && len(out) != n; i++ {
-		if i&0xff == 0xff {
-			if err := c.More(len(out)); err != nil {
-				return nil, err
-			}
-		}
-		m := p.next(behind, s, at)
-		if m == nil {
-			break
-		}
-		empty := m[1] == at
-		if m[0] >= from && !(empty && m[0] == last) {
-			out = append(out, m)
-		}
-		at, last = m[1], m[1]
-		if empty {
-			_, size := utf8.DecodeRuneInString(s[at:])
-			at += max(size, 1)
-		}
-	}
-	return out, c.More(len(out))
-}
-
-// next finds the first match that begins at or after byte at; behind is what p.behind
-// returns.
-func (p *pattern) next(behind *regexp.Regexp, s string, at int) []int {
-	if at == 0 {
-		return p.FindStringSubmatchIndex(s)
-	}
-	_, size := utf8.DecodeLastRuneInString(s[:at])
-	start := at - size
-	m := behind.FindStringSubmatchIndex(s[start:])
-	if m == nil {
-		return nil
-	}
-	for i := range m {
-		if m[i] >= 0 {
-			m[i] += start
-		}
-	}
-	_, size = utf8.DecodeRuneInString(s[m[0]:])
-	m[0] += size
-	return m
-}
-
-// isContextual looks for assertions in a parsed expression.
-func isContextual(re *syntax.Regexp) bool {
-	switch re.Op {
-	case syntax.OpBeginLine, syntax.OpEndLine, syntax.OpBeginText, syntax.OpEndText, syntax.OpWordBoundary, syntax.OpNoWordBoundary:
-		return true
-	}
-	return slices.ContainsFunc(re.Sub, isContextual)
-}
-
 const regexCacheSize = 256
 
 // Compile returns a pattern, perhaps one that it has compiled before.
@@ -197,13 +76,7 @@ func Compile(src string, f Flags) (*pattern, error) {
 	if err != nil {
 		return nil, err
 	}
-	nonGreedy := hasNonGreedy(text)
-	tree, err := syntax.Parse(text, syntax.Perl)
-	if err == nil && nonGreedy {
-		inherit(tree)
-		text = tree.String()
-	}
-	compiled, err := regexp.Compile(text)
+	re, err = newPattern(text)
 	if err != nil {
 		msg := err.Error()
 		if i := strings.Index(msg, "`"); i > 0 {
@@ -211,20 +84,6 @@ func Compile(src string, f Flags) (*pattern, error) {
 		}
 		return nil, dberr.New(dberr.InvalidRegularExpression, "invalid regular expression: %s", regexMessage(msg))
 	}
-	re = &pattern{Regexp: compiled, contextual: isContextual(tree)}
-	if !nonGreedy {
-		re.Longest() // as POSIX has it: the leftmost, and of those the longest match
-	}
-	re.behind = sync.OnceValue(func() *regexp.Regexp {
-		behind, err := regexp.Compile("(?s:.)(?:" + text + ")")
-		if err != nil {
-			return nil
-		}
-		if !nonGreedy {
-			behind.Longest()
-		}
-		return behind
-	})
 	regexCache.Lock()
 	if regexCache.m == nil || len(regexCache.m) >= regexCacheSize {
 		regexCache.m = map[regexKey]*pattern{}
@@ -232,32 +91,6 @@ func Compile(src string, f Flags) (*pattern, error) {
 	regexCache.m[key] = re
 	regexCache.Unlock()
 	return re, nil
-}
-
-// inherit gives what a quantifier repeats the quantifier's preference: in
-// PostgreSQL (a*){1,1}? is as short as can be, whatever is in it.
-func inherit(re *syntax.Regexp) {
-	for _, sub := range re.Sub {
-		inherit(sub)
-	}
-	if quantifies(re) {
-		for _, sub := range re.Sub {
-			prefer(sub, re.Flags&syntax.NonGreedy)
-		}
-	}
-}
-
-func prefer(re *syntax.Regexp, how syntax.Flags) {
-	if quantifies(re) {
-		re.Flags = re.Flags&^syntax.NonGreedy | how
-	}
-	for _, sub := range re.Sub {
-		prefer(sub, how)
-	}
-}
-
-func quantifies(re *syntax.Regexp) bool {
-	return re.Op >= syntax.OpStar && re.Op <= syntax.OpRepeat
 }
 
 // regexMessage words Go's complaints as PostgreSQL does.
@@ -277,17 +110,6 @@ func regexMessage(msg string) string {
 		return "invalid escape \\ sequence"
 	}
 	return msg
-}
-
-// hasNonGreedy reports a quantifier that prefers the shortest match: then Go's
-// preference order is nearer to PostgreSQL's than longest matching.
-func hasNonGreedy(src string) bool {
-	for i := 1; i < len(src); i++ {
-		if src[i] == '?' && strings.IndexByte("*+?}", src[i-1]) >= 0 && (i < 2 || src[i-2] != '\\') {
-			return true
-		}
-	}
-	return false
 }
 
 // goRegex translates an advanced regular expression (manual section 9.7.3) to

@@ -37,7 +37,7 @@ func substringRegex(_ *fn.Ctx, a, p value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	m := re.FindStringSubmatchIndex(a.Str())
+	m := re.first(a.Str())
 	if m == nil {
 		return null, nil
 	}
@@ -71,8 +71,7 @@ func similarPattern(p, esc string, hasEsc bool) (string, error) {
 		i += n
 		if esc != "" && c == esc {
 			if i >= len(p) {
-				b.WriteString(`\\`)
-				break
+				break // it escapes nothing
 			}
 			_, n = utf8.DecodeRuneInString(p[i:])
 			next := p[i : i+n]
@@ -296,7 +295,7 @@ func regexpMatch(_ *fn.Ctx, args []value.Value) (value.Value, error) {
 	if err != nil {
 		return null, err
 	}
-	m := re.FindStringSubmatchIndex(args[0].Str())
+	m := re.first(args[0].Str())
 	if m == nil {
 		return null, nil
 	}

@@ -1,6 +1,7 @@
 package tochar
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
@@ -9,6 +10,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/value/calendar"
 	"nodedb.internal/services/value/temporal"
 )
 
@@ -22,13 +24,14 @@ type timeParser struct {
 	// precision is the number of digits that FFn rounds to; 0: all.
 	precision int
 
-	set                                               map[string]bool
-	year, month, day, yday, week, weekOfMonth         int
-	isoYear, isoWeek, isoDay, weekday, century        int
-	hour, minute, second, usec, sinceMidnight, julian int
-	yearDigits                                        int
-	pm, clock12, bc, hasOffset                        bool
-	offsetHours, offsetMinutes, offsetSign            int
+	// A field that is 0 counts as not given. Year, week and yday are ISO's if iso is set.
+	year, month, day, yday, week, weekOfMonth       int
+	weekday, century, julian                        int // weekday 1 is Sunday
+	hour, minute, second, msec, usec, sinceMidnight int
+	yearDigits                                      int
+	iso, gregorian                                  bool
+	pm, clock12, bc, hasOffset                      bool
+	offsetHours, offsetMinutes, offsetSign          int
 }
 
 func toTimestampText(c *fn.Ctx, s, format value.Value) (value.Value, error) {
@@ -88,7 +91,7 @@ func isSpaceAt(s string) bool { return s != "" && (s[0] == ' ' || s[0] >= '\t' &
 
 func parseByTemplate(s, format string) (*timeParser, error) {
 	fields, exact := parseTimeTemplate(format)
-	p := &timeParser{s: s, exact: exact, set: map[string]bool{}, offsetSign: 1}
+	p := &timeParser{s: s, exact: exact, offsetSign: 1}
 	extra := 0 // blanks of the input that the template did not ask for
 	blanks := func() {
 		for isSpaceAt(p.s) {
@@ -108,11 +111,17 @@ func parseByTemplate(s, format string) (*timeParser, error) {
 			p.literal(f, &extra)
 			continue
 		}
-		open := i+1 >= len(fields) || !digitField(&fields[i+1])
+		open := f.ordinal != "" || i+1 >= len(fields) || !digitField(&fields[i+1])
 		at := len(s) - len(p.s)
 		p.minus = extra > 0 && at > 0 && s[at-1] == '-'
+		if err := p.convention(f.pattern); err != nil {
+			return nil, err
+		}
 		if err := p.field(f, open); err != nil {
 			return nil, err
+		}
+		if f.ordinal != "" && digitField(f) && f.pattern != "TZM" {
+			p.s = p.s[min(2, len(p.s)):]
 		}
 		if !exact {
 			extra = 0
@@ -122,12 +131,28 @@ func parseByTemplate(s, format string) (*timeParser, error) {
 	return p, nil
 }
 
+// convention notes which calendar a pattern belongs to: a template has one.
+func (p *timeParser) convention(pattern string) error {
+	switch pattern {
+	case "D", "DD", "DDD", "MM", "MON", "MONTH", "RM", "W", "WW":
+		p.gregorian = true
+	default:
+		p.gregorian = p.gregorian || pattern[0] == 'Y'
+		p.iso = p.iso || pattern[0] == 'I'
+	}
+	if p.iso && p.gregorian {
+		return dberr.New(dberr.InvalidDatetimeFormat, "invalid combination of date conventions").
+			WithHint("Do not mix Gregorian and ISO week date conventions in a formatting template.")
+	}
+	return nil
+}
+
 func digitField(f *timeField) bool {
 	if f.pattern == "" {
 		return f.literal != "" && f.literal[0] >= '0' && f.literal[0] <= '9'
 	}
 	switch f.pattern {
-	case "MONTH", "MON", "DAY", "DY", "AM", "PM", "A.M.", "P.M.", "AD", "BC", "A.D.", "B.C.", "RM", "TZ", "OF", "TZH", "TZM":
+	case "MONTH", "MON", "DAY", "DY", "AM", "PM", "A.M.", "P.M.", "AD", "BC", "A.D.", "B.C.", "RM", "TZ", "OF", "TZH":
 		return false
 	}
 	return true
@@ -222,58 +247,50 @@ func (p *timeParser) number(f *timeField, width int, open bool) (int, error) {
 }
 
 // assign keeps a field; another value for the same one is a conflict.
-func (p *timeParser) assign(f *timeField, dst *int, key string, n int) error {
-	if p.set[key] && *dst != n {
+func (p *timeParser) assign(f *timeField, dst *int, n int) error {
+	if *dst != 0 && *dst != n {
 		return dberr.New(dberr.InvalidDatetimeFormat, "conflicting values for \"%s\" field in formatting string", f.word).
 			WithDetail("This value contradicts a previous setting for the same field type.")
 	}
-	p.set[key] = true
 	*dst = n
 	return nil
 }
 
 // intFields are the numeric patterns: where the number goes, and its width.
-func (p *timeParser) intField(pattern string) (dst *int, key string, width int) {
+func (p *timeParser) intField(pattern string) (dst *int, width int) {
 	switch pattern {
 	case "HH", "HH12":
 		p.clock12 = true
-		return &p.hour, "hour", 2
+		return &p.hour, 2
 	case "HH24":
-		return &p.hour, "hour", 2
+		return &p.hour, 2
 	case "MI":
-		return &p.minute, "minute", 2
+		return &p.minute, 2
 	case "SS":
-		return &p.second, "second", 2
+		return &p.second, 2
 	case "SSSS", "SSSSS":
-		return &p.sinceMidnight, "ssss", 5
+		return &p.sinceMidnight, len(pattern)
 	case "MM":
-		return &p.month, "month", 2
+		return &p.month, 2
 	case "DD":
-		return &p.day, "day", 2
-	case "DDD":
-		return &p.yday, "yday", 3
-	case "D":
-		return &p.weekday, "weekday", 1
-	case "ID":
-		return &p.isoDay, "isoday", 1
-	case "IDDD":
-		return &p.yday, "isoyday", 3
-	case "WW":
-		return &p.week, "week", 2
-	case "IW":
-		return &p.isoWeek, "isoweek", 2
+		return &p.day, 2
+	case "DDD", "IDDD":
+		return &p.yday, 3
+	case "D", "ID":
+		return &p.weekday, 1
+	case "WW", "IW":
+		return &p.week, 2
 	case "W":
-		return &p.weekOfMonth, "w", 1
+		return &p.weekOfMonth, 1
 	case "CC":
-		return &p.century, "century", 2
+		return &p.century, 2
 	case "J":
-		return &p.julian, "julian", 9
-	case "YYYY":
-		return &p.year, "year", 4
-	case "IYYY":
-		return &p.isoYear, "isoyear", 4
+		return &p.julian, 1
+	case "YYYY", "IYYY":
+		p.yearDigits = 4
+		return &p.year, 4
 	}
-	return nil, "", 0
+	return nil, 0
 }
 
 func (p *timeParser) field(f *timeField, open bool) error {
@@ -283,20 +300,20 @@ func (p *timeParser) field(f *timeField, open bool) error {
 		if err != nil {
 			return err
 		}
-		return p.assign(f, &p.month, "month", i+1)
+		return p.assign(f, &p.month, i+1)
 	case "DAY", "DY":
 		i, err := p.word(f, dayNames, f.pattern == "DY")
 		if err != nil {
 			return err
 		}
-		return p.assign(f, &p.weekday, "weekday", i+1)
+		return p.assign(f, &p.weekday, i+1)
 	case "RM":
 		names := []string{"XII", "XI", "X", "IX", "VIII", "VII", "VI", "V", "IV", "III", "II", "I"}
 		i, err := p.word(f, names, false)
 		if err != nil {
 			return err
 		}
-		return p.assign(f, &p.month, "month", 12-i)
+		return p.assign(f, &p.month, 12-i)
 	case "AM", "PM", "A.M.", "P.M.":
 		names := []string{"A.M.", "P.M.", "AM", "PM"}
 		i, err := p.word(f, names, false)
@@ -311,12 +328,8 @@ func (p *timeParser) field(f *timeField, open bool) error {
 	case "TZH", "TZM":
 		return p.offset(f, open)
 	case "Q":
-		n := 0
-		for n < len(p.s) && p.s[n] >= '0' && p.s[n] <= '9' && (open || n < 1) {
-			n++
-		}
-		p.s = p.s[n:]
-		return nil
+		_, err := p.number(f, 1, open)
+		return err
 	}
 	if err, ok := p.fraction(f, open); ok {
 		return err
@@ -324,22 +337,18 @@ func (p *timeParser) field(f *timeField, open bool) error {
 	if err, ok := p.shortYear(f, open); ok {
 		return err
 	}
-	dst, key, width := p.intField(f.pattern)
+	dst, width := p.intField(f.pattern)
 	if dst == nil {
 		return dberr.New(dberr.FeatureNotSupported, "formatting field \"%s\" is not supported for input", f.pattern)
 	}
-	before := len(strings.TrimLeft(p.s, " "))
 	n, err := p.number(f, width, open)
 	if err != nil {
 		return err
 	}
-	if f.pattern == "YYYY" {
-		p.yearDigits = before - len(p.s)
+	if f.pattern == "ID" {
+		n = min(n, 7)%7 + 1
 	}
-	if f.ordinal != "" && len(p.s) >= 2 {
-		p.s = p.s[2:]
-	}
-	return p.assign(f, dst, key, n)
+	return p.assign(f, dst, n)
 }
 
 func (p *timeParser) offset(f *timeField, open bool) error {
@@ -382,14 +391,14 @@ func (p *timeParser) fraction(f *timeField, open bool) (error, bool) {
 	if err != nil {
 		return err, true
 	}
-	digits := before - len(p.s)
-	for ; digits < 6; digits++ {
+	dst, places := &p.usec, 6
+	if f.pattern == "MS" {
+		dst, places = &p.msec, 3
+	}
+	for digits := before - len(p.s); digits < places; digits++ {
 		n *= 10
 	}
-	for ; digits > 6; digits-- {
-		n /= 10
-	}
-	return p.assign(f, &p.usec, f.pattern[:1], n), true
+	return p.assign(f, dst, n), true
 }
 
 // shortYear reads years of one to three digits, which are near 2020, and Y,YYY.
@@ -405,21 +414,14 @@ func (p *timeParser) shortYear(f *timeField, open bool) (error, bool) {
 		}
 		p.s = p.s[i+4:]
 		p.yearDigits = 4
-		return p.assign(f, &p.year, "year", a*1000+b), true
-	}
-	iso := strings.HasPrefix(f.pattern, "I")
-	width := len(strings.TrimPrefix(f.pattern, "I"))
-	if iso {
-		width++
+		return p.assign(f, &p.year, a*1000+b), true
 	}
 	switch f.pattern {
 	case "YYY", "YY", "Y", "IYY", "IY", "I":
 	default:
 		return nil, false
 	}
-	if iso {
-		width = len(f.pattern)
-	}
+	width := len(f.pattern)
 	before := len(strings.TrimLeft(p.s, " "))
 	n, err := p.number(f, width, open)
 	if err != nil {
@@ -439,113 +441,76 @@ func (p *timeParser) shortYear(f *timeField, open bool) (error, bool) {
 			n += 1000
 		}
 	}
-	if iso {
-		return p.assign(f, &p.isoYear, "isoyear", n), true
-	}
-	return p.assign(f, &p.year, "year", n), true
+	return p.assign(f, &p.year, n), true
 }
 
 func errFieldRange(s string) error {
 	return dberr.New(dberr.DatetimeFieldOverflow, "date/time field value out of range: \"%s\"", s)
 }
 
-// date works out the year (0 is 1 BC), month and day.
-func (p *timeParser) date(src string) (y, m, d int, err error) {
-	isoFields := p.set["isoyear"] || p.set["isoweek"] || p.set["isoday"] || p.set["isoyday"]
-	plain := p.set["year"] || p.set["month"] || p.set["day"] || p.set["yday"] || p.set["week"] || p.set["century"]
-	if isoFields && plain {
-		return 0, 0, 0, dberr.New(dberr.InvalidDatetimeFormat, "invalid combination of date conventions").
-			WithHint("Do not mix Gregorian and ISO week date conventions in a formatting template.")
-	}
-	if p.set["julian"] {
-		y, m, d = fromDays(p.julian - 2451545)
-		return y, m, d, nil
-	}
-	y, m, d = p.year, max(p.month, 1), max(p.day, 1)
-	if p.set["century"] {
-		switch {
-		case !p.set["year"]:
-			y = (p.century-1)*100 + 1
-		case p.yearDigits <= 2:
-			y = (p.century-1)*100 + p.year%100
-			if p.year%100 == 0 {
-				y = p.century * 100
-			}
+// fullYear works out the year; 0 is 1 BC.
+func (p *timeParser) fullYear() int {
+	y := p.year
+	if c := max(p.century, -p.century); c != 0 && (y == 0 || p.yearDigits <= 2) {
+		within := (y+99)%100 + 1
+		if y == 0 && p.bc == (p.century < 0) { // the century's earliest year
+			within = 1
+		}
+		if y = (c-1)*100 + within; p.century < 0 {
+			y = -y
 		}
 	}
-	switch {
-	case p.bc && y > 0:
-		y = 1 - y
-	case y < 0 && !p.bc: // -1 is 1 BC
-		y++
-	case y < 0: // two negations
+	if p.bc {
 		y = -y
 	}
-	if isoFields {
-		y, m, d = p.isoDate()
-		return y, m, d, nil
+	if y < 0 {
+		y++
 	}
-	if p.set["week"] {
+	return y
+}
+
+// date works out the year (0 is 1 BC), month and day. Fields that say more overrule others.
+func (p *timeParser) date(src string) (y, m, d int, err error) {
+	y, m, d = p.fullYear(), 1, 1
+	if p.julian != 0 {
+		y, m, d = fromDays(p.julian - 2451545)
+	}
+	switch {
+	case p.week != 0 && p.iso:
+		y, m, d = fromDays(firstMonday(y) + (p.week-1)*7 + (cmp.Or(p.weekday, 2)+5)%7)
+	case p.week != 0:
 		p.yday = (p.week-1)*7 + 1
-		p.set["yday"] = true
 	}
-	if p.set["yday"] && !p.set["month"] {
-		if p.yday < 1 || p.yday > 366 {
+	if p.weekOfMonth != 0 {
+		p.day = (p.weekOfMonth-1)*7 + 1
+	}
+	m, d = cmp.Or(p.month, m), cmp.Or(p.day, d)
+	switch {
+	case p.yday == 0 || m > 1 && d > 1:
+	case y == 0 && !p.bc:
+		return 0, 0, 0, dberr.New(dberr.InvalidDatetimeFormat, "cannot calculate day of year without year information")
+	case p.iso:
+		y, m, d = fromDays(firstMonday(y) + p.yday - 1)
+	default:
+		year, month, day := fromDays(civilDays(y, 1, 1) + p.yday - 1)
+		if year != y {
 			return 0, 0, 0, errFieldRange(src)
 		}
-		y, m, d = fromDays(civilDays(y, 1, 1) + p.yday - 1)
-		return y, m, d, nil
+		if m <= 1 {
+			m = month
+		}
+		if d <= 1 {
+			d = day
+		}
 	}
-	if p.set["w"] && !p.set["day"] {
-		d = (p.weekOfMonth-1)*7 + 1
-	}
-	if m > 12 || p.month < 0 || p.day < 0 {
-		return 0, 0, 0, errFieldRange(src)
-	}
-	ny, nm := y, m+1
-	if nm > 12 {
-		ny, nm = y+1, 1
-	}
-	if d > civilDays(ny, nm, 1)-civilDays(y, m, 1) {
+	if m < 1 || m > 12 || d < 1 || d > calendar.DaysInMonth(y, m) {
 		return 0, 0, 0, errFieldRange(src)
 	}
 	return y, m, d, nil
 }
 
-func (p *timeParser) isoDate() (y, m, d int) {
-	year := p.isoYear
-	jan4 := civilDays(year, 1, 4)
-	first := jan4 - ((jan4+5)%7+7)%7
-	switch {
-	case p.set["isoyday"]:
-		return fromDays(first + p.yday - 1)
-	case p.set["isoweek"]:
-		day := max(min(p.isoDay, 7), 1)
-		return fromDays(first + (p.isoWeek-1)*7 + day - 1)
-	}
-	return fromDays(first)
-}
-
 // fromDays is the inverse of civilDays.
-func fromDays(days int) (y, m, d int) {
-	z := days + 730425
-	era := z / 146097
-	if z < 0 {
-		era = (z - 146096) / 146097
-	}
-	doe := z - era*146097
-	yoe := (doe - doe/1460 + doe/36524 - doe/146096) / 365
-	doy := doe - (365*yoe + yoe/4 - yoe/100)
-	mp := (5*doy + 2) / 153
-	d = doy - (153*mp+2)/5 + 1
-	m = mp + 3
-	y = yoe + era*400
-	if m > 12 {
-		m -= 12
-		y++
-	}
-	return y, m, d
-}
+func fromDays(days int) (y, m, d int) { return calendar.CivilFromDays(int64(days)) }
 
 func (p *timeParser) timestamp(src string) (value.Value, error) {
 	usec, err := p.clock(src)
@@ -569,14 +534,12 @@ func (p *timeParser) timestamp(src string) (value.Value, error) {
 
 // clock works out the time of day in microseconds.
 func (p *timeParser) clock(src string) (int64, error) {
-	if p.set["ssss"] {
-		if p.sinceMidnight < 0 || p.sinceMidnight > 86400 {
-			return 0, errFieldRange(src)
-		}
-		p.hour, p.minute, p.second = p.sinceMidnight/3600, p.sinceMidnight/60%60, p.sinceMidnight%60
-	}
+	p.hour = cmp.Or(p.hour, p.sinceMidnight/3600)
+	p.minute = cmp.Or(p.minute, p.sinceMidnight/60%60)
+	p.second = cmp.Or(p.second, p.sinceMidnight%60)
+	p.usec += p.msec * 1000
 	if p.clock12 {
-		if p.hour < 1 && p.set["hour"] || p.hour > 12 {
+		if p.hour < 1 || p.hour > 12 {
 			return 0, dberr.New(dberr.InvalidDatetimeFormat, "hour \"%d\" is invalid for the 12-hour clock", p.hour).
 				WithHint("Use the 24-hour clock, or give an hour between 1 and 12.")
 		}
@@ -586,11 +549,11 @@ func (p *timeParser) clock(src string) (int64, error) {
 			p.hour = 0
 		}
 	}
-	if p.hour < 0 || p.hour > 24 || p.minute < 0 || p.minute > 59 || p.second < 0 || p.second > 60 || p.hour == 24 && (p.minute > 0 || p.second > 0) {
+	if min(p.hour, p.minute, p.second, p.usec) < 0 || p.hour > 23 || p.minute > 59 || p.second > 59 || p.usec > 999_999 {
 		return 0, errFieldRange(src)
 	}
-	if p.hasOffset && (p.offsetHours > 15 || p.offsetMinutes > 59) {
-		return 0, errFieldRange(src)
+	if p.hasOffset && (min(p.offsetHours, p.offsetMinutes) < 0 || p.offsetHours > 15 || p.offsetMinutes > 59) {
+		return 0, dberr.New(dberr.InvalidTimeZoneDisplacement, "time zone displacement out of range: \"%s\"", src)
 	}
 	return int64(p.hour*3600+p.minute*60+p.second)*1_000_000 + int64(p.usec), nil
 }

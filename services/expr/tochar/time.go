@@ -78,7 +78,9 @@ func parseTimeTemplate(s string) (fields []timeField, exact bool) {
 		fill = false
 		if s[0] == '"' {
 			text, rest := quotedText(s[1:])
-			fields = append(fields, timeField{literal: text, quoted: true})
+			if text != "" {
+				fields = append(fields, timeField{literal: text, quoted: true})
+			}
 			s = rest
 			continue
 		}
@@ -157,13 +159,17 @@ func newMoment(c *fn.Ctx, v value.Value) moment {
 	return m
 }
 
+// firstMonday is the day on which an ISO year begins: its first week has January 4th.
+func firstMonday(year int) int {
+	jan4 := civilDays(year, 1, 4)
+	return jan4 - ((jan4+5)%7+7)%7
+}
+
 // isoWeek returns the ISO year, week and day of the year.
 func (m *moment) isoWeek() (year, week, day int) {
 	year = m.Year + 1
 	for ; ; year-- {
-		// The first week has January 4th; it begins on a Monday.
-		jan4 := civilDays(year, 1, 4)
-		first := jan4 - ((jan4+5)%7+7)%7
+		first := firstMonday(year)
 		if m.days >= first {
 			return year, (m.days-first)/7 + 1, m.days - first + 1
 		}
@@ -232,13 +238,13 @@ func (m *moment) write(b *strings.Builder, f *timeField) error {
 		s = fmt.Sprintf("%+03d", n)
 	case f.fill && f.pattern != "TZM" && f.pattern != "MS" && f.pattern != "US" && !strings.HasPrefix(f.pattern, "FF"):
 		s = strconv.Itoa(n)
-	case n < 0 && f.pattern != "DD" && f.pattern != "DDD":
+	case n < 0 && f.pattern != "DD" && f.pattern != "DDD" && f.pattern != "WW":
 		s = fmt.Sprintf("-%0*d", width, -n)
 	default:
 		s = fmt.Sprintf("%0*d", width, n)
 	}
 	b.WriteString(s)
-	if f.ordinal != "" {
+	if f.ordinal != "" && !strings.HasPrefix(f.pattern, "TZ") {
 		suffix := ordinalSuffix(s)
 		if f.ordinal == "TH" {
 			suffix = strings.ToUpper(suffix)
@@ -318,7 +324,7 @@ func (m *moment) name(f *timeField) (s string, width int, ok bool, err error) {
 		if m.interval {
 			return "", 0, true, errIntervalFormat()
 		}
-		return offsetText(m.Offset), 0, true, nil
+		return offsetText(m.Offset, f.fill), 0, true, nil
 	}
 	return "", 0, false, nil
 }
@@ -350,17 +356,17 @@ func (m *moment) monthName(pattern string) (string, int, bool, error) {
 	return monthNames[i-1], 9, true, nil
 }
 
-func offsetText(seconds int) string {
+func offsetText(seconds int, fill bool) string {
 	sign := '+'
 	if seconds < 0 {
 		sign, seconds = '-', -seconds
 	}
 	s := fmt.Sprintf("%c%02d", sign, seconds/3600)
+	if fill {
+		s = fmt.Sprintf("%c%d", sign, seconds/3600)
+	}
 	if seconds%3600 != 0 {
 		s += fmt.Sprintf(":%02d", seconds/60%60)
-	}
-	if seconds%60 != 0 {
-		s += fmt.Sprintf(":%02d", seconds%60)
 	}
 	return s
 }
@@ -385,6 +391,9 @@ func (m *moment) number(f *timeField) (n, width int, err error) {
 		n = m.hours % 12
 		if n == 0 {
 			n = 12
+		}
+		if n == 12 && m.hours < 0 { // the place of the sign is filled
+			return n, 3, nil
 		}
 		return n, 2, nil
 	case "HH24":

@@ -181,7 +181,7 @@ func divRound(a, b value.Value, scale int) (value.Value, error) {
 		hi, lo := bits.Mul64(decimal.Magnitude(a.Int()), decimal.Pow10s[shift])
 		if d := decimal.Magnitude(b.Int()); hi < d {
 			q, r := bits.Div64(hi, lo, d)
-			if r >= d-r {
+			if r >= d-r && q < math.MaxUint64 {
 				q++
 			}
 			if q <= math.MaxInt64 {

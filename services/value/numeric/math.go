@@ -55,7 +55,7 @@ func Exp(v value.Value) (value.Value, error) {
 		}
 		return value.NewNumeric(0, scale), nil
 	}
-	x, err := expDecimal(toDecimal(v), precisionFor(weight, scale))
+	x, err := expDecimal(toDecimal(v), precisionFor(f*math.Log10E, scale))
 	if err != nil {
 		return value.Value{}, err
 	}

@@ -139,7 +139,7 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 				continue
 			}
 			if t.s == "ago" {
-				ago, unit = true, UnitNone
+				ago, unit = true, UnitEpoch // no length: a number before it needs a unit
 				continue
 			}
 			u, ok := unitWords[cutToken(t.s)]
