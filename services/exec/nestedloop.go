@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"io"
+	"math"
 
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
@@ -210,8 +211,14 @@ func (r *Replay) Open(ctx context.Context, _ *value.Batch, _ int) (Operator, err
 }
 
 // Load reads Input to its end, if that has not happened yet.
-func (r *Replay) Load(ctx context.Context) error {
-	for !r.read {
+func (r *Replay) Load(ctx context.Context) error { return r.load(ctx, math.MaxInt) }
+
+// Follow returns a reading from the start that reads Input only as far as it is read itself.
+func (r *Replay) Follow() Operator { return &replayed{r: r} }
+
+// load reads Input until n batches are kept, or to its end.
+func (r *Replay) load(ctx context.Context, n int) error {
+	for !r.read && len(r.batches) < n {
 		b := new(value.Batch)
 		err := r.Input.Next(ctx, b)
 		if err == io.EOF {
@@ -247,7 +254,10 @@ type replayed struct {
 }
 
 // Next fills b with a copy: consumers may take columns out of their batches.
-func (p *replayed) Next(_ context.Context, b *value.Batch) error {
+func (p *replayed) Next(ctx context.Context, b *value.Batch) error {
+	if err := p.r.load(ctx, p.at+1); err != nil {
+		return err
+	}
 	if p.at == len(p.r.batches) {
 		b.Truncate(0)
 		return io.EOF

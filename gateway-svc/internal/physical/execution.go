@@ -33,7 +33,7 @@ func (x *Execution) begin(ctx context.Context, p *Prepared) {
 		x.slots = make([]any, p.Slots)
 	}
 	if len(p.CTEs) > 0 {
-		x.ctes = make([]*exec.Replay, len(p.CTEs))
+		x.ctes, x.whole = make([]*exec.Replay, len(p.CTEs)), ctx
 	}
 	if len(p.Subplans) > 0 {
 		x.subplans = make([]*exec.Replay, len(p.Subplans))

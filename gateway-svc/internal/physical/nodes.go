@@ -89,6 +89,7 @@ type (
 
 	// CTERead reads the shared rows of a CTE.
 	CTERead struct {
+		Lazy   bool // the CTE is read only as far as one of its readers asks
 		Number int
 		Name   string
 		Out    []value.Type
@@ -249,12 +250,19 @@ func (n *SetOp) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 
 // Open reads the CTE when it is the first of its readers.
 func (n *CTERead) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
+	if n.Lazy {
+		ctx = x.whole // the CTE outlives a subquery that is its first reader
+	}
 	if x.ctes[n.Number] == nil {
 		in, err := x.prepared.CTEs[n.Number].Open(ctx, x)
 		if err != nil {
 			return nil, err
 		}
 		x.ctes[n.Number] = &exec.Replay{Input: in, Memory: x.Memory}
+	}
+	if n.Lazy {
+		rows := x.ctes[n.Number].Follow()
+		return exec.SourceFunc(func(_ context.Context, b *value.Batch) error { return rows.Next(ctx, b) }), nil
 	}
 	return x.ctes[n.Number].Open(ctx, nil, 0)
 }

@@ -145,6 +145,7 @@ type Execution struct {
 	slots    []any
 	subplans []*exec.Replay
 	ctes     []*exec.Replay
+	whole    context.Context // of the run, if it has CTEs
 }
 
 // Run executes p. Rows go to sink, which may be nil if there are none to be

@@ -22,6 +22,8 @@ type cte struct {
 	always     bool // MATERIALIZED
 	never      bool
 	correlated bool
+	locks      bool          // its query locks rows
+	lazy       bool          // it is shared, and read no further than a user asks
 	working    *recursiveRel // set while the recursive term is bound
 	// around is the scope of WITH while the query is not bound: with RECURSIVE one
 	// further on may be used before its turn.
@@ -108,7 +110,7 @@ func (b *binder) bindCTE(n *cte, recursive bool) error {
 	if err != nil {
 		return err
 	}
-	n.correlated = inner.correlated
+	n.correlated, n.locks = inner.correlated, locks(n.rel)
 	n.out = append([]relCol(nil), n.rel.cols()...)
 	if len(n.cols) > len(n.out) {
 		return b.errorf(n.offset, dberr.InvalidColumnReference, "WITH query \"%s\" has %d columns available but %d columns specified", n.name, len(n.out), len(n.cols))

@@ -221,16 +221,22 @@ func (b *binder) addSub(r rel, correlated bool) int {
 
 // subquery binds a query as an expression.
 func (b *binder) subquery(s *scope, e *sql.Subquery) (expr.Expr, error) {
-	r, correlated, err := b.nested(s, e.Query)
+	inner := &scope{parent: s, ctes: s.ctes, part: e.Kind == sql.ExistsSubquery}
+	r, err := b.query(inner, e.Query, nil)
 	if err != nil {
 		return nil, err
 	}
+	correlated := inner.correlated
 	out := &expr.Subquery{Correlated: correlated, Pos: b.position(e.Pos())}
 	cols := r.cols()
 	switch e.Kind {
 	case sql.ExistsSubquery:
 		out.Kind, out.Typ = expr.Exists, boolType
-		r = withoutOutput(r)
+		if b.lockedReads && locks(r) { // its first row, and no other
+			r = &limitRel{in: r, count: &expr.Const{Value: value.NewInt(value.Int8, 1), Typ: int8Type}}
+		} else {
+			r = withoutOutput(r)
+		}
 	case sql.ArraySubquery:
 		if len(cols) != 1 {
 			return nil, b.errorf(e.Pos(), dberr.SyntaxError, "subquery must return only one column")

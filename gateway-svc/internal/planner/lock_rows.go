@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"slices"
+
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
@@ -143,13 +145,28 @@ func (b *binder) asked(r rel) {
 		r.one = true
 		b.asked(r.in)
 	case *cteRel:
-		if r.cte.uses == 1 && len(r.cte.stmt.Locking) > 0 {
-			r.cte.always = false // what is read at once is locked at once
+		if r.cte.uses == 1 && r.cte.locks && r.cte.correlated {
+			r.cte.always = false // it cannot be shared
 		}
-		if r.cte.inline() {
+		// One that is lowered already has a user that reads all of it, or is lazy by now.
+		if r.cte.locks && r.cte.number < 0 {
+			r.cte.lazy = true
 			b.asked(r.cte.rel)
 		}
 	}
+}
+
+// locks reports whether reading r locks rows.
+func locks(r rel) bool {
+	switch r := r.(type) {
+	case *scanRel:
+		return r.lock != plan.NoLock
+	case *lockRel:
+		return true
+	case *cteRel:
+		return r.cte.locks
+	}
+	return slices.ContainsFunc(inputs(r), locks)
 }
 
 // sortKeys are the keys of ORDER BY over what targets are made of; false if they

@@ -98,7 +98,7 @@ func (lo *lowerer) cte(r *cteRel, need colset) (low, error) {
 		r.cte.number = len(lo.p.CTEs)
 		lo.p.CTEs = append(lo.p.CTEs, l.node)
 	}
-	n := &physical.CTERead{Number: r.cte.number, Name: r.cte.name}
+	n := &physical.CTERead{Number: r.cte.number, Name: r.cte.name, Lazy: r.cte.lazy}
 	var cols layout
 	for _, c := range r.out {
 		n.Out = append(n.Out, c.typ)

@@ -28,7 +28,7 @@ type scope struct {
 	// unseen are items of the same FROM that the expression must not refer to.
 	unseen []*scopeItem
 	inAgg  bool // within the arguments of an aggregate
-	// part tells that the query is one of WITH or FROM, of which the one around it
+	// part tells that the query is one of WITH, FROM or EXISTS, of which the one around it
 	// may ask for some rows only.
 	part bool
 	// open tells that the query is a side of a set operation, which decides the types
