@@ -142,17 +142,7 @@ func TestFullDisk(t *testing.T) {
 		mustExec(t, p, `INSERT INTO t VALUES ($1, 'x')`, i)
 	}
 	filler := filepath.Join(disk, "filler")
-	f, err := os.Create(filler)
-	if err != nil {
-		t.Fatal(err)
-	}
-	block := make([]byte, 1<<20)
-	for {
-		if _, err := f.Write(block); err != nil {
-			break
-		}
-	}
-	f.Close()
+	fill(t, filler)
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
 	refused := false
@@ -174,9 +164,17 @@ func TestFullDisk(t *testing.T) {
 		t.Fatalf("%d rows, want 20", n)
 	}
 	mustExec(t, p, `DELETE FROM t WHERE id = 1`)
+	// The catalog outgrows its file. A change is made or refused, and the process lives.
+	note := strings.Repeat("n", 200_000)
+	fill(t, filler)
+	_, noted := p.Exec(ctx, `COMMENT ON TABLE t IS '`+note+`'`)
+	if pg, ok := errors.AsType[*pgconn.PgError](noted); noted != nil && (!ok || pg.Code != "53100") {
+		t.Fatalf("a change of the catalog on a full disk: %v\n%s", noted, s.out.String())
+	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
+	err := ctx.Err()
 	for ctx.Err() == nil {
 		if _, err = p.Exec(ctx, `INSERT INTO t VALUES (1, 'back')`); err == nil {
 			break
@@ -185,7 +183,27 @@ func TestFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatalf("writes do not work again: %v", err)
 	}
+	mustExec(t, p, `CREATE TABLE u (id int)`)
+	s.Kill()
+	s = serve(t, filepath.Join(disk, "data"), freeAddr(t))
+	p = s.pool(1)
+	if got := one[string](t, p, `SELECT coalesce(obj_description('t'::regclass, 'pg_class'), '')`); (got == note) != (noted == nil) {
+		t.Errorf("the comment has %d bytes, and its statement ended with %v", len(got), noted)
+	}
 	p.Close()
 	s.stop()
 	s = nil
+}
+
+// fill lets a file take all the room that its disk has.
+func fill(t *testing.T, path string) {
+	t.Helper()
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for block := make([]byte, 1<<20); err == nil; {
+		_, err = f.Write(block)
+	}
 }

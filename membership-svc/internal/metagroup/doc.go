@@ -18,6 +18,8 @@
 // A value is a CRC-32C (4 bytes, little-endian) of bucket, key and the rest,
 // the format (1 byte), and JSON. What a batch of entries has changed is one bbolt
 // transaction, the position among it, synced before the entries count as applied.
+// On a full disk they count without it: they are durable in the log, which is not cut
+// until the file has caught up, and which refuses entries when it has no room itself.
 //
 // Records of kinds that this version does not know are kept and passed on. What the first
 // format wrote is read by old.go; a file of it is written anew when it is opened. The

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -24,11 +25,18 @@ var (
 type FSM struct {
 	store *store
 	fatal func(error)
-	// Of the goroutine that applies: the index of the last entry applied, and why
-	// nothing is applied any more.
-	index  uint64
-	broken error
-	state  atomic.Pointer[published]
+	state atomic.Pointer[published]
+
+	mu sync.Mutex // held while entries are applied and the file is written
+	// The file is behind what is applied only while the disk has no room for it.
+	applied, stored version // guarded by mu
+	broken          error   // guarded by mu: why nothing is applied any more
+}
+
+// version is a state, and the last entry that has led to it.
+type version struct {
+	state       *State
+	index, term uint64
 }
 
 // published is a state and the channel that closes when the next one is there.
@@ -38,18 +46,21 @@ type published struct {
 }
 
 // Open opens the catalog in dir and checks all of it. fatal is called when the
-// file cannot be written any more: what was agreed on is then in the log only,
-// and the process should exit.
+// file cannot be written any more, but for want of room: what was agreed on is then in
+// the log only, and the process should exit.
 func Open(dir string, fatal func(error)) (*FSM, error) {
 	s, state, err := openStore(dir)
 	if err != nil {
 		return nil, err
 	}
 	f := &FSM{store: s, fatal: fatal}
-	if f.index, _, err = s.position(context.Background()); err != nil {
+	index, term, err := s.position(context.Background())
+	if err != nil {
 		abandon(s.db)
 		return nil, err
 	}
+	f.applied = version{state, index, term}
+	f.stored = f.applied
 	f.publish(state)
 	return f, nil
 }
@@ -78,8 +89,10 @@ func (f *FSM) publish(s *State) {
 // *State that it led to, or ErrConflict. An entry that this version cannot read
 // is fatal: to pass over it would make this replica differ from the others.
 func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	answers := make([]any, len(entries))
-	if len(entries) == 0 || entries[len(entries)-1].Index <= f.index {
+	if len(entries) == 0 || entries[len(entries)-1].Index <= f.applied.index {
 		return answers
 	}
 	if f.broken != nil {
@@ -88,7 +101,7 @@ func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 	last, before := entries[len(entries)-1], f.State()
 	state := before
 	for i, l := range entries {
-		if l.Index <= f.index || l.Type != raft.LogCommand {
+		if l.Index <= f.applied.index || l.Type != raft.LogCommand {
 			continue
 		}
 		e, err := DecodeEntry(l.Data)
@@ -103,14 +116,41 @@ func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 		state = next
 		answers[i] = state
 	}
-	if err := f.store.write(last.Index, last.Term, before, state); err != nil {
-		return fill(answers, f.fail(dberr.Wrap(err, dberr.IOError, "write catalog file %s", f.store.path)))
+	next := version{state, last.Index, last.Term}
+	if err := f.save(next); f.broken != nil {
+		return fill(answers, err)
 	}
-	f.index = last.Index
+	f.applied = next
 	if state != before {
 		f.publish(state)
 	}
 	return answers
+}
+
+// save brings the file to v. Without room it stays as it is, and the error is DiskFull; any
+// other is fatal. Caller holds mu.
+func (f *FSM) save(v version) error {
+	if f.broken != nil {
+		return f.broken
+	}
+	switch err := f.store.write(v.index, v.term, f.stored.state, v.state); {
+	case refused(err):
+		return dberr.Wrap(err, dberr.DiskFull, "no room for catalog file %s", f.store.path)
+	case err != nil:
+		return f.fail(dberr.Wrap(err, dberr.IOError, "write catalog file %s", f.store.path))
+	}
+	f.stored = v
+	return nil
+}
+
+// expected returns what the file must hold: what is served, unless it is behind.
+func (f *FSM) expected() *State {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.stored != f.applied {
+		return f.stored.state
+	}
+	return f.State()
 }
 
 // fail has nothing applied any more.
@@ -127,19 +167,25 @@ func fill(answers []any, err error) []any {
 	return answers
 }
 
-// Persisted returns the position of the file: every batch is synced as it is
-// applied.
+// Persisted returns the position of the file, once that has all that is applied. While there is
+// no room for it the error is DiskFull, so that the log keeps its entries.
 func (f *FSM) Persisted(ctx context.Context) (index, term uint64, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.applied != f.stored {
+		if err := f.save(f.applied); err != nil {
+			return 0, 0, err
+		}
+	}
 	return f.store.position(ctx)
 }
 
 // Stream returns the whole state for another replica's Restore. It may run beside
 // ApplyBatch.
 func (f *FSM) Stream(_ context.Context, after uint64) (raftgroup.State, error) {
-	s, index, term, err := f.store.read()
-	if err != nil {
-		return raftgroup.State{}, err
-	}
+	f.mu.Lock()
+	s, index, term := f.applied.state, f.applied.index, f.applied.term
+	f.mu.Unlock()
 	if index < after {
 		return raftgroup.State{}, dberr.New(dberr.NoLeader, "the catalog has applied entry %d, and not %d yet", index, after)
 	}
@@ -154,15 +200,12 @@ func (f *FSM) Stream(_ context.Context, after uint64) (raftgroup.State, error) {
 // DataCorrupted. It may run beside ApplyBatch.
 func (f *FSM) Verify() error {
 	for {
-		memory := f.State()
+		memory := f.expected()
 		file, _, _, err := f.store.read()
 		if err != nil {
 			return err
 		}
-		if file.Revision != memory.Revision || file.Bound != memory.Bound {
-			if f.State() == memory && file.Revision < memory.Revision {
-				return corrupted(f.store.path, fmt.Errorf("it has revision %d, memory %d", file.Revision, memory.Revision))
-			}
+		if f.expected() != memory {
 			continue // a batch was applied in between
 		}
 		want, err := memory.Append(nil)
@@ -202,10 +245,13 @@ func (f *FSM) Restore(r io.Reader) error {
 	if err != nil {
 		return err
 	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if err := f.store.replace(m.Index, m.Term, s); err != nil {
 		return dberr.Wrap(err, dberr.IOError, "write catalog file %s", f.store.path)
 	}
-	f.index, f.broken = m.Index, nil
+	f.applied = version{s, m.Index, m.Term}
+	f.stored, f.broken = f.applied, nil
 	f.publish(s)
 	return nil
 }

@@ -36,7 +36,7 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// store is the file. One goroutine writes; position may be read beside it.
+// store is the file. One goroutine writes at a time; it may be read beside that.
 type store struct {
 	db   *bbolt.DB
 	path string
@@ -232,6 +232,13 @@ func (s *store) position(context.Context) (index, term uint64, err error) {
 // write makes the changes from one state to the next durable, together with the position.
 func (s *store) write(index, term uint64, from, to *State) error {
 	return s.db.Update(func(tx *bbolt.Tx) error { return put(tx, index, term, from, to) })
+}
+
+// refused reports a write for which there was no room: the file holds what it held. A sync that
+// fails is none, since nobody knows what it has left; bbolt returns its error bare.
+func refused(err error) bool {
+	op, ok := errors.AsType[*fs.PathError](err)
+	return ok && op.Op == "write" && dberr.NoSpace(err)
 }
 
 // replace writes a whole state over whatever the file holds.
