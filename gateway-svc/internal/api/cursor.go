@@ -73,7 +73,7 @@ func (x *execution) execute(ctx context.Context, s *sql.Execute) error {
 		x.req, x.text = &inner, prepared.SQL
 		return x.dispatch(ctx, stmt)
 	}
-	p, err := x.view.planFor(ctx, prepared.SQL, prepared.ParamTypes, stmt)
+	p, err := x.view.planFor(ctx, prepared.SQL, prepared.ParamTypes, stmt, nil)
 	if err != nil {
 		return err
 	}

@@ -95,7 +95,7 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 		if !plannable(stmt) {
 			return d, nil
 		}
-		p, err := x.view.planFor(ctx, req.SQL, req.ParamTypes, stmt)
+		p, err := x.view.planFor(ctx, req.SQL, req.ParamTypes, stmt, nil)
 		if err != nil {
 			return nil, err
 		}

@@ -2,15 +2,12 @@ package api
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"math"
 	"slices"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/plancache"
-	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/catalog"
@@ -23,99 +20,18 @@ import (
 	"nodedb.internal/services/value"
 )
 
-// key names the plan of a text in this session.
-func (v *sessionView) key(text string, types []uint32) plancache.Key {
-	k := plancache.Key{SQL: text, SearchPath: v.get("search_path"), User: v.User(), Database: v.Database()}
-	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
-		b := make([]byte, 0, 4*len(types))
-		for _, t := range types {
-			b = binary.LittleEndian.AppendUint32(b, t)
-		}
-		k.Params = string(b)
-	}
-	return k
-}
-
-// paramTypes returns the types that a client gave by OID.
-func paramTypes(oids []uint32) ([]value.Type, error) {
-	if len(oids) == 0 {
-		return nil, nil
-	}
-	types := make([]value.Type, len(oids))
-	for i, oid := range oids {
-		if oid == 0 {
-			continue
-		}
-		t, ok := value.ByOID(oid)
-		if !ok {
-			return nil, dberr.New(dberr.UndefinedObject, "type with OID %d does not exist", oid)
-		}
-		if t.Kind != value.Unknown {
-			types[i] = t
-		}
-	}
-	return types, nil
-}
-
-// planFor returns the plan of a statement: the cached one, or a new one. stmt is
-// nil where the text was not parsed yet.
-func (v *sessionView) planFor(ctx context.Context, text string, types []uint32, stmt sql.Stmt) (*physical.Prepared, error) {
-	cache := v.x.g.deps.Plans
-	k := v.key(text, types)
-	past := v.x.readAt != 0 // such plans are not kept
-	if e := cache.Get(k, v.snap); e != nil && !past {
-		return e.Plan, nil
-	}
-	if stmt == nil {
-		var err error
-		if stmt, err = sql.ParseOne(text); err != nil {
-			return nil, err
-		}
-	}
-	given, err := paramTypes(types)
-	if err != nil {
-		return nil, err
-	}
-	p, err := v.plan(ctx, text, stmt, given)
-	if err != nil {
-		return nil, err
-	}
-	switch e := plancache.NewEntry(p, v.snap); {
-	case p.Root == nil || past: // a change of the catalog runs once
-	case len(p.Params) > 0:
-		cache.Put(k, e)
-	default:
-		cache.Offer(k, e)
-	}
-	return p, nil
-}
-
-// plan plans a statement for the view's snapshot.
-func (v *sessionView) plan(ctx context.Context, text string, stmt sql.Stmt, types []value.Type) (*physical.Prepared, error) {
-	return v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Plan(c, text, stmt, types) })
-}
-
-// planBy has f plan for the view's snapshot.
-func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) (p *physical.Prepared, err error) {
-	err = v.unlocked(ctx, func() error {
-		p, err = f(&planner.Context{
-			Snapshot: v.snap, SearchPath: v.SearchPath(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
-			Alone: v.x.block == nil, ReadAt: v.x.readAt,
-		})
-		return err
-	})
-	return p, err
-}
-
 // cached runs the request's text if a plan of it is kept.
 func (x *execution) cached(ctx context.Context) (bool, error) {
-	if x.g.deps.Plans.Get(x.view.key(x.req.SQL, x.req.ParamTypes), x.view.snap) == nil {
+	e := x.g.deps.Plans.Get(x.view.key(x.req.SQL, x.req.ParamTypes), x.view.snap)
+	if e == nil {
 		return false, nil
 	}
 	if err := x.enter(); err != nil {
 		return true, err
 	}
-	return true, x.planned(ctx, nil)
+	return true, x.attempts(ctx, func() (*physical.Prepared, error) {
+		return x.view.planFrom(ctx, e, x.text, x.req.ParamTypes, nil, x.req.Params)
+	}, x.req.Params)
 }
 
 // lifted runs the request's text by the plan of one that has parameters for its
@@ -136,14 +52,17 @@ func (x *execution) lifted(ctx context.Context) (bool, error) {
 		}
 		types[i], params[i] = value.Type{Kind: t}.OID(), value.NewInt(t, n)
 	}
-	plan := func() (*physical.Prepared, error) { return x.view.planFor(ctx, text, types, nil) }
-	if cache, k := x.g.deps.Plans, x.view.key(text, types); cache.Get(k, x.view.snap) == nil {
+	cache, k := x.g.deps.Plans, x.view.key(text, types)
+	e := cache.Get(k, x.view.snap)
+	plan := func() (*physical.Prepared, error) { return x.view.planFrom(ctx, e, text, types, nil, params) }
+	if e == nil {
 		if !cache.Again(k) {
 			return false, nil
 		}
 		if _, err := plan(); err != nil {
 			return false, nil // the statement as it was written fails too, and its error names the place
 		}
+		e = cache.Get(k, x.view.snap)
 	}
 	if err := x.enter(); err != nil {
 		return true, err
@@ -154,7 +73,7 @@ func (x *execution) lifted(ctx context.Context) (bool, error) {
 // planned runs the request's text, a statement that is planned.
 func (x *execution) planned(ctx context.Context, stmt sql.Stmt) error {
 	return x.attempts(ctx, func() (*physical.Prepared, error) {
-		return x.view.planFor(ctx, x.text, x.req.ParamTypes, stmt)
+		return x.view.planFor(ctx, x.text, x.req.ParamTypes, stmt, x.req.Params)
 	}, x.req.Params)
 }
 

@@ -52,10 +52,10 @@ func (x *Execution) subquery(ctx context.Context, id int, row func([]value.Value
 	var op exec.Operator
 	var err error
 	if p.Correlated {
-		op, err = p.Root.Open(ctx, x)
+		op, err = x.Open(ctx, p.Root)
 	} else {
 		if x.subplans[id] == nil {
-			in, err := p.Root.Open(ctx, x)
+			in, err := x.Open(ctx, p.Root)
 			if err != nil {
 				return err
 			}

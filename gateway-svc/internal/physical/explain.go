@@ -15,6 +15,10 @@ type ExplainNode struct {
 	Name   string
 	Props  []ExplainProp
 	Inputs []*ExplainNode
+
+	estimate *Estimate // nil: not shown
+	actual   *actual   // nil: not shown
+	timed    bool      // with its times
 }
 
 // ExplainProp is a property of a node, in the order of printing.
@@ -36,6 +40,9 @@ type Explainer struct {
 	// Execution, if there is one, has the parameters that tell which shards a read
 	// goes to.
 	Execution *Execution
+
+	costs, timing bool
+	actuals       map[Node]*actual // nil: the plan did not run
 }
 
 // shards tells to which shards a read goes.
@@ -112,7 +119,7 @@ func (n *Project) Explain(e *Explainer) *ExplainNode {
 	if _, one := n.Input.(OneRow); one {
 		return &ExplainNode{Name: "result"}
 	}
-	return n.Input.Explain(e)
+	return e.node(n.Input)
 }
 
 // Explain describes the node.
@@ -313,7 +320,7 @@ func (a *Access) text() string {
 func (e *Explainer) nodes(ns ...Node) []*ExplainNode {
 	out := make([]*ExplainNode, len(ns))
 	for i, n := range ns {
-		out[i] = n.Explain(e)
+		out[i] = e.node(n)
 	}
 	return out
 }

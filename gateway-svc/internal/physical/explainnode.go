@@ -1,10 +1,10 @@
 package physical
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 	"time"
 
 	"nodedb.internal/services/exec"
@@ -15,6 +15,9 @@ import (
 type Explain struct {
 	Plan     *Prepared
 	Analyze  bool
+	Costs    bool // estimates are shown
+	Timing   bool // with Analyze: the times of nodes
+	Summary  bool // with Analyze: the time of the whole
 	JSON     bool
 	JSONType value.Type
 }
@@ -27,39 +30,63 @@ func (n *Explain) Explain(*Explainer) *ExplainNode { return &ExplainNode{Name: "
 
 // Open describes the plan.
 func (n *Explain) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	root := n.Plan.Describe(x)
+	e := &Explainer{Prepared: n.Plan, Execution: x, costs: n.Costs, timing: n.Timing}
+	begin := time.Now()
 	if n.Analyze {
-		begin := time.Now()
-		// The plan runs in an execution of its own on the same remote.
-		inner := &Execution{C: x.C, Remote: x.Remote, Snapshot: x.Snapshot, Memory: x.Memory, Kept: x.Kept}
-		saved := x.C.Subquery
-		rows, err := n.Plan.Run(ctx, inner, nil)
-		x.C.Subquery = saved
-		if err != nil {
+		var err error
+		if e.actuals, err = n.run(ctx, x); err != nil {
 			return nil, err
 		}
-		root.Add("rows", fmt.Sprint(rows)).Add("time", time.Since(begin).Round(time.Microsecond).String())
 	}
+	took, summary := millis(time.Since(begin)), n.Analyze && n.Summary
+	root := e.plan()
 	b := value.NewBatch(n.Types(), 1)
 	if n.JSON {
-		doc, err := json.MarshalIndent([]any{map[string]any{"Plan": jsonNode(root)}}, "", "  ")
+		top := map[string]any{"Plan": jsonNode(root)}
+		if summary {
+			top["Execution Time"] = took
+		}
+		doc, err := json.MarshalIndent([]any{top}, "", "  ")
 		if err != nil {
 			return nil, err
 		}
 		b.AppendRow([]value.Value{value.NewString(value.JSON, string(doc))})
 	} else {
-		for _, l := range root.Lines() {
+		lines := root.Lines()
+		if summary {
+			lines = append(lines, fmt.Sprintf("Execution Time: %.3f ms", took))
+		}
+		for _, l := range lines {
 			b.AppendRow([]value.Value{value.NewText(l)})
 		}
 	}
 	return &exec.Batches{List: []*value.Batch{b}}, nil
 }
 
+// run runs the plan in an execution of its own on the same remote.
+func (n *Explain) run(ctx context.Context, x *Execution) (map[Node]*actual, error) {
+	inner := &Execution{
+		C: x.C, Remote: x.Remote, Snapshot: x.Snapshot, Memory: x.Memory, Apart: x.Apart, Kept: x.Kept,
+		actuals: map[Node]*actual{},
+	}
+	saved := x.C.Subquery
+	rows, err := n.Plan.Run(ctx, inner, nil)
+	x.C.Subquery = saved
+	if n.Plan.Shape.Writes != None {
+		inner.Note(n.Plan.Root, "rows written", fmt.Sprint(rows))
+	}
+	return inner.actuals, err
+}
+
 // Describe returns the plan's description, subplans and CTEs included. With an
 // execution, which may be nil, it says which shards are read.
 func (p *Prepared) Describe(x *Execution) *ExplainNode {
-	e := &Explainer{Prepared: p, Execution: x}
-	root := p.Root.Explain(e)
+	return (&Explainer{Prepared: p, Execution: x}).plan()
+}
+
+func (e *Explainer) plan() *ExplainNode {
+	p := e.Prepared
+	root := e.node(p.Root)
 	for i, c := range p.CTEs {
 		root.Inputs = append(root.Inputs, &ExplainNode{Name: fmt.Sprintf("CTE %d", i+1), Inputs: e.nodes(c)})
 	}
@@ -73,39 +100,30 @@ func (p *Prepared) Describe(x *Execution) *ExplainNode {
 	return root
 }
 
-// Lines renders a description as text, two blanks a level.
-func (n *ExplainNode) Lines() []string {
-	var out []string
-	n.lines(&out, 0)
-	return out
-}
-
-func (n *ExplainNode) lines(out *[]string, depth int) {
-	pad := strings.Repeat("  ", depth)
-	arrow := ""
-	if depth > 0 {
-		arrow = "-> "
+// node describes a node with its figures. One that has no line of its own adds what
+// that of its input lacks.
+func (e *Explainer) node(n Node) *ExplainNode {
+	x := n.Explain(e)
+	judged := x.estimate != nil
+	if est, ok := e.Prepared.Estimates[n]; ok && e.costs && !judged {
+		x.estimate = &est
 	}
-	*out = append(*out, pad+arrow+n.Name)
-	for _, p := range n.Props {
-		*out = append(*out, pad+strings.Repeat(" ", len(arrow)+2)+p.Name+": "+p.Value)
+	if e.actuals == nil {
+		return x
 	}
-	for _, in := range n.Inputs {
-		in.lines(out, depth+1)
-	}
-}
-
-func jsonNode(n *ExplainNode) map[string]any {
-	m := map[string]any{"Node Type": n.Name}
-	for _, p := range n.Props {
-		m[p.Name] = p.Value
-	}
-	if len(n.Inputs) > 0 {
-		var in []any
-		for _, i := range n.Inputs {
-			in = append(in, jsonNode(i))
+	a := cmp.Or(e.actuals[n], &actual{})
+	x.actual, x.timed = cmp.Or(x.actual, a), e.timing
+	x.Props = append(x.Props, a.notes...)
+	if x.estimate != nil && !judged && a.loops > 0 && len(n.Types()) > 0 {
+		switch ratio := max(a.meanRows(), 1) / max(x.estimate.Rows, 1); {
+		case ratio >= farOff:
+			x.Add("estimate", fmt.Sprintf("%.0f times too low", ratio))
+		case 1/ratio >= farOff && a.ended == a.loops:
+			x.Add("estimate", fmt.Sprintf("%.0f times too high", 1/ratio))
 		}
-		m["Plans"] = in
 	}
-	return m
+	return x
 }
+
+// farOff is the factor from which a wrong estimate is pointed out.
+const farOff = 10

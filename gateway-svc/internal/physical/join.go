@@ -78,7 +78,7 @@ func (j *LoopJoin) Types() []value.Type { return j.Out }
 
 // Open makes the operator.
 func (j *HashJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	l, err := j.Left.Open(ctx, x)
+	l, err := x.Open(ctx, j.Left)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (j *HashJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error
 		LeftTypes: j.Left.Types(), RightTypes: j.Right.Types(), C: x.C, Memory: x.Memory,
 	}
 	if j.Lookup == nil {
-		if h.Right, err = j.Right.Open(ctx, x); err != nil {
+		if h.Right, err = x.Open(ctx, j.Right); err != nil {
 			return nil, err
 		}
 		return h, nil
@@ -138,7 +138,7 @@ func (l *lookupJoin) begin(ctx context.Context) error {
 	var err error
 	if !ended {
 		l.h.Left = &exec.UnionAll{Inputs: []exec.Operator{l.h.Left, rest}}
-		l.h.Right, err = l.j.Right.Open(ctx, l.x)
+		l.h.Right, err = l.x.Open(ctx, l.j.Right)
 		return err
 	}
 	keys, err := l.keys(head)
@@ -178,7 +178,7 @@ func (l *lookupJoin) keys(head []*value.Batch) ([]plan.Key, error) {
 
 // Open makes the operator.
 func (j *LoopJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	l, err := j.Left.Open(ctx, x)
+	l, err := x.Open(ctx, j.Left)
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +202,7 @@ type deferred struct {
 
 func (d *deferred) Open(ctx context.Context, b *value.Batch, i int) (exec.Operator, error) {
 	if d.replay == nil {
-		op, err := d.node.Open(d.ctx, d.x)
+		op, err := d.x.Open(d.ctx, d.node)
 		if err != nil {
 			return nil, err
 		}
@@ -223,7 +223,7 @@ func (l *lateral) Open(ctx context.Context, b *value.Batch, i int) (exec.Operato
 	in.push()
 	defer in.pop()
 	ctx, in.cancel = context.WithCancel(ctx)
-	op, err := l.node.Open(ctx, l.x)
+	op, err := l.x.Open(ctx, l.node)
 	if err != nil {
 		in.cancel()
 		return nil, err

@@ -36,7 +36,7 @@ func (n *LockRows) Types() []value.Type { return n.Input.Types() }
 
 // Open makes the operator.
 func (n *LockRows) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := n.Input.Open(ctx, x)
+	in, err := x.Open(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}

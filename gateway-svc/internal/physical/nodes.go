@@ -134,7 +134,7 @@ func (n *Values) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 
 // Open makes the operator.
 func (n *SetFunc) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := n.Input.Open(ctx, x)
+	in, err := x.Open(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (n *SetFunc) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 
 // Open makes the operator.
 func (n *Filter) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := n.Input.Open(ctx, x)
+	in, err := x.Open(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (n *Filter) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 
 // Open makes the operator.
 func (n *Project) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := n.Input.Open(ctx, x)
+	in, err := x.Open(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (n *Project) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 
 // Open makes the operator.
 func (n *Group) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := n.Input.Open(ctx, x)
+	in, err := x.Open(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func (n *Group) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 
 // Open makes the operator.
 func (n *Window) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := n.Input.Open(ctx, x)
+	in, err := x.Open(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +186,7 @@ func (n *Sort) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if limit == 0 {
 		return exec.Empty{}, nil
 	}
-	in, err := n.Input.Open(ctx, x)
+	in, err := x.Open(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +206,7 @@ func (n *Limit) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if count == 0 {
 		return exec.Empty{}, nil
 	}
-	in, err := n.Input.Open(ctx, x)
+	in, err := x.Open(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +215,7 @@ func (n *Limit) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 
 // Open makes the operator.
 func (n *Distinct) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := n.Input.Open(ctx, x)
+	in, err := x.Open(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +226,7 @@ func (n *Distinct) Open(ctx context.Context, x *Execution) (exec.Operator, error
 func (n *Union) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	u := &exec.UnionAll{}
 	for _, in := range n.Inputs {
-		op, err := in.Open(ctx, x)
+		op, err := x.Open(ctx, in)
 		if err != nil {
 			return nil, err
 		}
@@ -237,11 +237,11 @@ func (n *Union) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 
 // Open makes the operator.
 func (n *SetOp) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	l, err := n.Left.Open(ctx, x)
+	l, err := x.Open(ctx, n.Left)
 	if err != nil {
 		return nil, err
 	}
-	r, err := n.Right.Open(ctx, x)
+	r, err := x.Open(ctx, n.Right)
 	if err != nil {
 		return nil, err
 	}
@@ -254,7 +254,7 @@ func (n *CTERead) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 		ctx = x.whole // the CTE outlives a subquery that is its first reader
 	}
 	if x.ctes[n.Number] == nil {
-		in, err := x.prepared.CTEs[n.Number].Open(ctx, x)
+		in, err := x.Open(ctx, x.prepared.CTEs[n.Number])
 		if err != nil {
 			return nil, err
 		}

@@ -59,6 +59,10 @@ type Prepared struct {
 	CTEs []Node
 	// Slots are how many per-execution places nodes use, see Execution.slot.
 	Slots int
+	// Guards say for which values of the parameters the plan was made.
+	Guards []Guard
+	// Estimates are filled in by the planner unless the map is nil.
+	Estimates map[Node]Estimate
 }
 
 // SequenceChange is what ALTER TABLE says about the sequence of an identity column.
@@ -145,19 +149,23 @@ type Execution struct {
 	slots    []any
 	subplans []*exec.Replay
 	ctes     []*exec.Replay
-	whole    context.Context // of the run, if it has CTEs
+	actuals  map[Node]*actual // nil unless EXPLAIN ANALYZE runs the plan
+	whole    context.Context  // of the run, if it has CTEs
 }
 
 // Run executes p. Rows go to sink, which may be nil if there are none to be
 // expected. It returns how many rows were yielded or, by a write, written.
 func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch) error) (int64, error) {
+	if !p.Serves(x.C.Params) {
+		return 0, errGuard
+	}
 	if !p.brief() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel() // streams that were not read to their end
 	}
 	x.begin(ctx, p)
-	op, err := p.Root.Open(ctx, x)
+	op, err := x.Open(ctx, p.Root)
 	if err != nil {
 		return 0, err
 	}

@@ -33,7 +33,7 @@ func (n *WorkRead) Types() []value.Type  { return n.Out }
 
 // Open makes the operator.
 func (n *Recursive) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	first, err := n.First.Open(ctx, x)
+	first, err := x.Open(ctx, n.First)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (r *rounds) Next(ctx context.Context, b *value.Batch) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if r.op, err = r.n.Step.Open(ctx, r.x); err != nil {
+		if r.op, err = r.x.Open(ctx, r.n.Step); err != nil {
 			return err
 		}
 	}

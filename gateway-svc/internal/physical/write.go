@@ -87,7 +87,7 @@ func (n *Truncate) Types() []value.Type   { return nil }
 // before, shards show a read all that it has written, the statement's own rows
 // included: everything is read before the first row is written.
 func (x *Execution) source(ctx context.Context, n Node) (exec.Operator, error) {
-	in, err := n.Open(ctx, x)
+	in, err := x.Open(ctx, n)
 	if err != nil || !x.Apart {
 		return in, err
 	}

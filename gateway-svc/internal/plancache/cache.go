@@ -12,9 +12,7 @@ import (
 	"container/list"
 	"hash/maphash"
 	"sync"
-	"sync/atomic"
 
-	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/catalog"
 )
 
@@ -25,47 +23,9 @@ type Key struct {
 	SearchPath string
 	User       string
 	Database   string
-}
-
-// Entry is a plan that is kept. It is immutable but for what Valid remembers.
-type Entry struct {
-	Plan *physical.Prepared
-	// valid is the catalog version at which the plan was last found good.
-	valid atomic.Uint64
-}
-
-// NewEntry returns an entry for a plan that was made with snap.
-func NewEntry(p *physical.Prepared, snap *catalog.Snapshot) *Entry {
-	e := &Entry{Plan: p}
-	e.valid.Store(snap.Version)
-	return e
-}
-
-// Valid reports whether the plan is what planning with snap would yield: its
-// collections have the versions, and its names lead where they led.
-func (e *Entry) Valid(snap *catalog.Snapshot) bool {
-	if e.valid.Load() == snap.Version {
-		return true
-	}
-	for _, t := range e.Plan.Tables {
-		if t.ID < catalog.FirstID {
-			continue // a virtual table: those do not change
-		}
-		if c := snap.Collection(t.ID); c == nil || c.Version != t.Version {
-			return false
-		}
-	}
-	for _, n := range e.Plan.Names {
-		id := catalog.ID(0)
-		if c := snap.Lookup(n.Schema, n.Name); c != nil {
-			id = c.ID
-		}
-		if id != n.ID && (n.ID == 0 || n.ID >= catalog.FirstID) {
-			return false
-		}
-	}
-	e.valid.Store(snap.Version)
-	return true
+	// What the session's settings tell the planner.
+	LookupKeys   int32
+	WrittenOrder bool
 }
 
 // Stats counts what a Cache was good for.

@@ -13,7 +13,7 @@ import (
 // planExplain plans EXPLAIN: the plan of the statement within, shown or, with
 // ANALYZE, run and shown.
 func (b *binder) planExplain(p *physical.Prepared, q *sql.Explain) error {
-	n := &physical.Explain{}
+	n := &physical.Explain{Costs: true, Timing: true, Summary: true}
 	format := "text"
 	for i := range q.Options {
 		o := &q.Options[i]
@@ -30,7 +30,13 @@ func (b *binder) planExplain(p *physical.Prepared, q *sql.Explain) error {
 			n.Analyze = on
 		case "format":
 			format = word
-		case "verbose", "costs", "buffers", "timing", "summary", "settings", "wal", "distributed":
+		case "costs":
+			n.Costs = on
+		case "timing":
+			n.Timing = on
+		case "summary":
+			n.Summary = on
+		case "verbose", "buffers", "settings", "wal", "distributed":
 		default:
 			return b.errorf(o.Pos(), dberr.SyntaxError, "unrecognized EXPLAIN option \"%s\"", o.Name)
 		}
@@ -44,7 +50,7 @@ func (b *binder) planExplain(p *physical.Prepared, q *sql.Explain) error {
 	default:
 		return b.unsupported(-1, "EXPLAIN format \"%s\" is not supported", format)
 	}
-	inner := &physical.Prepared{}
+	inner := &physical.Prepared{Estimates: map[physical.Node]physical.Estimate{}}
 	if err := b.statement(inner, q.Stmt); err != nil {
 		return err
 	}
@@ -53,7 +59,7 @@ func (b *binder) planExplain(p *physical.Prepared, q *sql.Explain) error {
 	}
 	n.Plan = inner
 	p.Command = "EXPLAIN"
-	p.Root = n
+	p.Root, p.Guards = n, inner.Guards
 	p.Columns = []rpcclient.Column{{Name: "QUERY PLAN", Type: t}}
 	if n.Analyze {
 		p.Shape, p.AsOf = inner.Shape, inner.AsOf

@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/stats"
 	"nodedb.internal/services/value"
 )
 
@@ -25,6 +26,19 @@ type Context struct {
 	// ReadAt is the timestamp that the statement reads at, where that is known to be
 	// older than the snapshot's indexes may be; 0: now.
 	ReadAt uint64
+	// Stats returns the figures of a table. It may be nil, and so may its result. It is
+	// called only where a choice depends on them: the plan rests on those that it returned.
+	Stats func(*catalog.Collection) *stats.Table
+	// Params are the values of the first execution; nil where they are unknown. Nobody has
+	// checked yet that they are as many as the statement takes, or of its types.
+	Params []value.Value
+	// WrittenOrder: tables are joined in the order in which they are written.
+	WrittenOrder bool
+	// LookupKeys is 0 where cost decides about lookup joins, and negative for none. Otherwise
+	// they are used wherever possible, and give way to a hash join after so many keys.
+	LookupKeys int
+	// Estimates: the plan gets them, as one within EXPLAIN always does.
+	Estimates bool
 }
 
 // Plan plans one statement of text: SELECT, VALUES, INSERT, UPSERT, UPDATE,
@@ -40,6 +54,9 @@ func Plan(c *Context, text string, stmt sql.Stmt, paramTypes []value.Type) (*phy
 		}
 	}
 	p := &physical.Prepared{}
+	if c.Estimates {
+		p.Estimates = map[physical.Node]physical.Estimate{}
+	}
 	if err := b.statement(p, stmt); err != nil {
 		return nil, err
 	}

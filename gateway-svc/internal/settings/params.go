@@ -126,6 +126,8 @@ var params = [...]Param{
 	{Name: "log_temp_files", Default: "-1"},
 	{Name: "log_transaction_sample_rate", Default: "0"},
 	{Name: "logical_decoding_work_mem", Default: "64MB", check: memory},
+	{Name: "lookup_join_keys", Default: "0", check: integer(-1<<31, 1<<31-1),
+		Short: "Sets after how many keys lookup joins give way to hash joins: 0 by cost, negative for no lookups."},
 	{Name: "maintenance_io_concurrency", Default: "10"},
 	{Name: "maintenance_work_mem", Default: "64MB", check: memory},
 	{Name: "max_connections", Default: "1000", fixed: atStart},

@@ -1,0 +1,101 @@
+package physical
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/exec"
+	"nodedb.internal/services/value"
+)
+
+// Estimate is what the planner expects of one run of a node, its inputs included.
+type Estimate struct {
+	Start, Cost float64 // µs until the first row, and the last
+	Rows        float64
+	Width       int // bytes a row
+}
+
+// actual is what all runs of a node came to, its inputs included.
+type actual struct {
+	loops, rows  int64
+	ended        int64 // runs that were read to their end
+	start, total time.Duration
+	notes        []ExplainProp
+}
+
+// Open makes the operator of a node. Nodes open their inputs by it, so that EXPLAIN
+// ANALYZE sees their rows.
+func (x *Execution) Open(ctx context.Context, n Node) (exec.Operator, error) {
+	if x.actuals == nil {
+		return n.Open(ctx, x)
+	}
+	begin := time.Now()
+	op, err := n.Open(ctx, x)
+	if err != nil {
+		return nil, err
+	}
+	m := x.Measure(n, op)
+	m.(*measured).spent(begin)
+	return m, nil
+}
+
+// Measure is Open for an operator that yields the rows of n and was made in another way.
+func (x *Execution) Measure(n Node, op exec.Operator) exec.Operator {
+	if x.actuals == nil {
+		return op
+	}
+	a := x.actual(n)
+	a.loops++
+	return &measured{op: op, a: a}
+}
+
+// Note gives a node a property that EXPLAIN ANALYZE shows; the last value of a name stays.
+func (x *Execution) Note(n Node, name, value string) {
+	if x.actuals == nil {
+		return
+	}
+	a := x.actual(n)
+	if i := slices.IndexFunc(a.notes, func(p ExplainProp) bool { return p.Name == name }); i >= 0 {
+		a.notes[i].Value = value
+	} else {
+		a.notes = append(a.notes, ExplainProp{name, value})
+	}
+}
+
+func (x *Execution) actual(n Node) *actual {
+	if x.actuals[n] == nil {
+		x.actuals[n] = &actual{}
+	}
+	return x.actuals[n]
+}
+
+// measured counts one run of a node.
+type measured struct {
+	op             exec.Operator
+	a              *actual
+	started, ended bool
+}
+
+func (m *measured) Next(ctx context.Context, b *value.Batch) error {
+	begin := time.Now()
+	err := m.op.Next(ctx, b)
+	m.spent(begin)
+	switch {
+	case err == nil:
+		m.a.rows += int64(b.N)
+		m.started = m.started || b.N > 0
+	case !m.ended:
+		m.ended = true
+		m.a.ended++
+	}
+	return err
+}
+
+func (m *measured) spent(since time.Time) {
+	d := time.Since(since)
+	m.a.total += d
+	if !m.started {
+		m.a.start += d
+	}
+}
