@@ -76,7 +76,7 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 	}
 	switch {
 	case change["restart"] != nil:
-		return x.g.deps.Sequences.Set(ctx, c.ID, last, false)
+		return x.moveSequence(ctx, c.ID, last, false)
 	case changed:
 		return x.g.deps.Sequences.Keep(ctx, c.ID)
 	}
@@ -101,25 +101,6 @@ func (x *execution) holdBack(ctx context.Context, p *physical.Prepared, held map
 				return err
 			}
 			held[q.ID] = release
-		}
-	}
-	return nil
-}
-
-// restartIdentity lets the sequences of tables begin anew that were emptied row by row.
-func (x *execution) restartIdentity(ctx context.Context, s *sql.Truncate) error {
-	for i := range s.Tables {
-		c, err := x.view.table(ctx, s.Tables[i].Name)
-		if err != nil {
-			return err
-		}
-		for _, q := range x.view.snap.Collections() {
-			if q.OwnedBy == nil || q.OwnedBy.Collection != c.ID {
-				continue
-			}
-			if err := x.g.deps.Sequences.Set(ctx, q.ID, q.Sequence.Start, false); err != nil {
-				return err
-			}
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
 			return err
 		}
 	}
-	if err := x.apply(ctx, p.Changes...); err != nil {
+	if err := x.applyPlanned(ctx, p.Changes); err != nil {
 		return err
 	}
 	x.res.Tag = p.Command
@@ -78,6 +78,9 @@ func (v *sessionView) targets(c *catalog.Change) []catalog.ID {
 func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) error {
 	for _, c := range changes {
 		version, err := x.g.deps.Members.Change(ctx, c)
+		if dberr.CodeOf(err) == dberr.ConnectionFailure { // not the client's
+			return dberr.Wrap(err, dberr.StatementCompletionUnknown, "membership did not answer: the schema change is completed or undone later")
+		}
 		if err != nil {
 			return err
 		}

@@ -97,17 +97,15 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 
 // truncate runs TRUNCATE. Its plan is not kept: in a block it is another one.
 func (x *execution) truncate(ctx context.Context, s *sql.Truncate) error {
-	if s.RestartIdentity && x.block != nil && !x.block.implicit {
-		return unsupported("RESTART IDENTITY in a transaction block")
-	}
 	held := map[catalog.ID]func(){}
 	defer func() {
 		for _, release := range held {
 			release()
 		}
 	}()
-	err := x.attempts(ctx, func() (*physical.Prepared, error) {
-		p, err := x.view.plan(ctx, x.text, s, nil)
+	var p *physical.Prepared
+	err := x.attempts(ctx, func() (_ *physical.Prepared, err error) {
+		p, err = x.view.plan(ctx, x.text, s, nil)
 		if err == nil && s.RestartIdentity {
 			err = x.holdBack(ctx, p, held)
 		}
@@ -116,7 +114,7 @@ func (x *execution) truncate(ctx context.Context, s *sql.Truncate) error {
 	if err != nil || !s.RestartIdentity || x.block == nil {
 		return err
 	}
-	return x.restartIdentity(ctx, s)
+	return x.block.restart(x.view.snap, p.Root.(*physical.Truncate).Colls)
 }
 
 // alone refuses in a transaction block, that of a script too, what PostgreSQL refuses there.

@@ -47,6 +47,14 @@ func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 	if err := s.writable("nextval()"); err != nil {
 		return 0, err
 	}
+	var own sequence.Range
+	if s.x.block.count(c.ID, func(k *counter) { k.State, own = k.Draw(c.Sequence, 1) }) {
+		if own.Count == 0 {
+			return 0, c.Sequence.Exhausted(c.Name)
+		}
+		s.got(oid, own.First, true)
+		return own.First, nil
+	}
 	var v [1]int64
 	q := sequence.Sequence{ID: c.ID, Name: c.Name, Options: *c.Sequence}
 	if err := s.x.g.deps.Sequences.Cache.Next(ctx, &q, v[:]); err != nil {
@@ -129,7 +137,7 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 		return dberr.New(dberr.NumericValueOutOfRange, "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", v, c.Name, c.Sequence.Min, c.Sequence.Max)
 	}
 	s.x.sets = true
-	if err := s.x.g.deps.Sequences.Set(ctx, c.ID, v, called); err != nil {
+	if err := s.x.moveSequence(ctx, c.ID, v, called); err != nil {
 		return err
 	}
 	if called {
@@ -143,6 +151,10 @@ func (s sequenceFuncs) Standing(ctx context.Context, oid uint32) (int64, bool, e
 	c, err := s.find(oid)
 	if err != nil {
 		return 0, false, err
+	}
+	var own counter
+	if s.x.block.count(c.ID, func(k *counter) { own = *k }) {
+		return own.Last, own.Called, nil
 	}
 	d := s.x.g.deps.Sequences
 	if err := d.Cache.GiveBack(ctx, c.ID); err != nil { // so that gateways of their own agree with PostgreSQL

@@ -314,18 +314,19 @@ type block struct {
 	implicit bool
 	began    time.Time
 
-	mu      sync.Mutex
-	options beginOptions
-	txn     *txn.Txn            // nil until a statement needs it
-	bad     bool                // a statement failed
-	ran     int                 // planned statements that ended well
-	wrote   int                 // those of them that wrote
-	locked  bool                // one of them locked rows
-	tables  map[catalog.ID]bool // that those were about which wrote or locked
-	changes []settingChange
-	saved   []savepoint
-	cursor  string // the query of the last DECLARE
-	over    bool   // its session is gone
+	mu       sync.Mutex
+	options  beginOptions
+	txn      *txn.Txn            // nil until a statement needs it
+	bad      bool                // a statement failed
+	ran      int                 // planned statements that ended well
+	wrote    int                 // those of them that wrote
+	locked   bool                // one of them locked rows
+	tables   map[catalog.ID]bool // that those were about which wrote or locked
+	changes  []settingChange
+	counters []counter // of one sequence the last one counts
+	saved    []savepoint
+	cursor   string // the query of the last DECLARE
+	over     bool   // its session is gone
 }
 
 // beginOptions are how a block is to be.
@@ -336,10 +337,11 @@ type beginOptions struct {
 
 // savepoint is where ROLLBACK TO leads.
 type savepoint struct {
-	name    string
-	mark    *txn.Mark
-	wrote   int
-	changes int
+	name     string
+	mark     *txn.Mark
+	wrote    int
+	changes  int
+	counters int
 }
 
 // current returns the block that a statement runs in: the open one, a new

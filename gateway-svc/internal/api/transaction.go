@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/txn"
@@ -158,6 +159,10 @@ func (x *execution) leave(b *block) {
 
 // commit ends the block's transaction; whatever comes of it, the block is over.
 func (x *execution) commit(ctx context.Context, b *block) error {
+	counters := b.counted()
+	if err := x.catchUp(ctx, counters); err != nil {
+		return errors.Join(err, x.rollback(ctx, b))
+	}
 	x.leave(b)
 	b.mu.Lock()
 	t := b.txn
@@ -171,6 +176,7 @@ func (x *execution) commit(ctx context.Context, b *block) error {
 		}
 	}
 	x.view.restore(b, true)
+	x.adopt(ctx, counters)
 	return nil
 }
 
@@ -195,7 +201,7 @@ func (x *execution) savepoint(b *block, name string) error {
 	mark := b.transaction(x.g.deps.Coordinator).Mark()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes)})
+	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters)})
 	x.res.Tag = "SAVEPOINT"
 	return nil
 }
@@ -285,7 +291,7 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 		return err
 	}
 	b.mu.Lock()
-	b.bad, b.wrote = false, to.wrote
+	b.bad, b.wrote, b.counters = false, to.wrote, b.counters[:to.counters]
 	b.mu.Unlock()
 	x.view.undo(b, to.changes)
 	x.res.Tag = "ROLLBACK"

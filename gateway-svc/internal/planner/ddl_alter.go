@@ -8,9 +8,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
 )
 
 func lowerWords(s string) string { return strings.ToLower(s) }
@@ -56,12 +54,15 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 			return err
 		}
 		for k := range a {
+			if id := a[k].DropColumn; id != 0 {
+				now.Columns = slices.DeleteFunc(slices.Clone(now.Columns), func(o catalog.Column) bool { return o.ID == id })
+			}
 			col := a[k].AddColumn
 			if col == nil {
 				continue
 			}
 			now.Columns = append(append([]catalog.Column(nil), now.Columns...), *col)
-			more, err := b.columnKeys(&now, col, q.Actions[i].Column)
+			more, err := b.columnKeys(&now, q.Actions[i].Column)
 			if err != nil {
 				return err
 			}
@@ -223,87 +224,6 @@ func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *ca
 		}
 	}
 	return append(out, catalog.Action{DropColumn: col.ID}), nil
-}
-
-func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *sql.AlterAction, next *uint32) ([]catalog.Action, error) {
-	d := a.Column
-	if c.Schemaless {
-		return nil, b.unsupported(d.Pos(), "columns cannot be added to a schemaless collection: any field may be written")
-	}
-	if c.ColumnNamed(d.Name) != nil {
-		if a.IfNotExists {
-			notice(p, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists, skipping", d.Name, c.Name)
-			return nil, nil
-		}
-		return nil, b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", d.Name, c.Name)
-	}
-	if systemColumn(d.Name) {
-		return nil, b.errorf(-1, dberr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", d.Name)
-	}
-	col, err := b.columnType(d)
-	if err != nil {
-		return nil, err
-	}
-	col.ID = *next
-	*next++
-	notNull := false
-	var after []catalog.Action
-	for i := range d.Constraints {
-		k := &d.Constraints[i]
-		switch k.Kind {
-		case sql.NotNullConstraint:
-			notNull = true
-		case sql.NullConstraint:
-		case sql.DefaultConstraint:
-			if col.Default, err = b.defaultExpr(&col, k.Expr); err != nil {
-				return nil, err
-			}
-			if col.Missing, err = b.missingValue(&col, k); err != nil {
-				return nil, err
-			}
-		case sql.CheckConstraint:
-			more := *c
-			more.Columns = append(append([]catalog.Column(nil), c.Columns...), col)
-			check, err := b.check(&more, pendingCheck{k.Name, d.Name, k.Expr}, c.HasConstraint)
-			if err != nil {
-				return nil, err
-			}
-			after = append(after, catalog.Action{AddCheck: &check})
-		case sql.UniqueConstraint, sql.ForeignKey: // see columnKeys
-		default:
-			return nil, b.refuseConstraint(k)
-		}
-	}
-	col.NotNull = notNull && col.Missing != nil
-	out := []catalog.Action{{AddColumn: &col}}
-	if notNull && col.Missing == nil {
-		// Only right while there are no rows: the check of old rows will tell.
-		out = append(out, catalog.Action{SetNotNull: col.ID})
-	}
-	return append(out, after...), nil
-}
-
-// missingValue is what old rows have in a new column: the value of its default.
-func (b *binder) missingValue(col *catalog.Column, k *sql.Constraint) ([]byte, error) {
-	e, err := decodeStored(col.Default)
-	if err != nil {
-		return nil, err
-	}
-	if expr.VolatilityOf(e) != expr.Immutable {
-		return nil, b.unsupported(start(k.Expr), "the default of a column that is added to a table must be a constant")
-	}
-	f, err := exec.Compile(e)
-	if err != nil {
-		return nil, err
-	}
-	v, err := f.Eval(&expr.Ctx{}, nil, 0)
-	if err != nil {
-		return nil, b.at(err, start(k.Expr))
-	}
-	if v.IsNull() {
-		return nil, nil
-	}
-	return value.AppendTuple(nil, []uint32{1}, []value.Value{v}), nil
 }
 
 func (b *binder) addConstraint(c *catalog.Collection, k *sql.Constraint) ([]catalog.Action, error) {

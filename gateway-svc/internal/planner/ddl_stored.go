@@ -67,37 +67,43 @@ func (b *binder) storedColumns(c *creation) error {
 		}
 	}
 	for i := range c.stmt.Columns {
-		d := &c.stmt.Columns[i]
-		col := &c.coll.Columns[i]
-		for k := range d.Constraints {
-			var err error
-			switch kc := &d.Constraints[k]; kc.Kind {
-			case sql.DefaultConstraint:
-				switch {
-				case col.Identity != catalog.NoIdentity:
-					at := kc.Pos() // of the later one
-					for _, k := range d.Constraints {
-						if k.Kind == sql.IdentityConstraint {
-							at = max(at, k.Pos())
-						}
+		if err := b.storedColumn(c.coll, &c.stmt.Columns[i], &c.coll.Columns[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// storedColumn binds a column's default, or what generates it.
+func (b *binder) storedColumn(coll *catalog.Collection, d *sql.ColumnDef, col *catalog.Column) error {
+	for k := range d.Constraints {
+		var err error
+		switch kc := &d.Constraints[k]; kc.Kind {
+		case sql.DefaultConstraint:
+			switch {
+			case col.Identity != catalog.NoIdentity:
+				at := kc.Pos() // of the later one
+				for _, k := range d.Constraints {
+					if k.Kind == sql.IdentityConstraint {
+						at = max(at, k.Pos())
 					}
-					return b.errorf(at, dberr.SyntaxError, "both default and identity specified for column \"%s\" of table \"%s\"", d.Name, c.coll.Name)
-				case col.New != nil:
-					return b.errorf(-1, dberr.SyntaxError, "multiple default values specified for column \"%s\" of table \"%s\"", d.Name, c.coll.Name)
-				case col.Default != nil:
-					return b.errorf(kc.Pos(), dberr.SyntaxError, "multiple default values specified for column \"%s\" of table \"%s\"", d.Name, c.coll.Name)
 				}
-				col.Default, err = b.defaultExpr(col, kc.Expr)
-			case sql.GeneratedConstraint:
-				col.Generated, err = b.generated(c.coll, col, kc.Expr)
+				return b.errorf(at, dberr.SyntaxError, "both default and identity specified for column \"%s\" of table \"%s\"", d.Name, coll.Name)
+			case col.New != nil:
+				return b.errorf(-1, dberr.SyntaxError, "multiple default values specified for column \"%s\" of table \"%s\"", d.Name, coll.Name)
+			case col.Default != nil:
+				return b.errorf(kc.Pos(), dberr.SyntaxError, "multiple default values specified for column \"%s\" of table \"%s\"", d.Name, coll.Name)
 			}
-			if err != nil {
-				return err
-			}
+			col.Default, err = b.defaultExpr(col, kc.Expr)
+		case sql.GeneratedConstraint:
+			col.Generated, err = b.generated(coll, col, kc.Expr)
 		}
-		if col.Default != nil && col.Generated != nil {
-			return b.errorf(d.Pos(), dberr.SyntaxError, "both default and generation expression specified for column \"%s\" of table \"%s\"", d.Name, c.coll.Name)
+		if err != nil {
+			return err
 		}
+	}
+	if (col.Default != nil || col.New != nil) && col.Generated != nil {
+		return b.errorf(d.Pos(), dberr.SyntaxError, "both default and generation expression specified for column \"%s\" of table \"%s\"", d.Name, coll.Name)
 	}
 	return nil
 }

@@ -111,16 +111,12 @@ func (b *binder) alterKeys(c *catalog.Collection, a *sql.AlterAction) (*catalog.
 	return b.alterForeign(c, a)
 }
 
-// columnKeys returns what the constraints of a new column add behind it. Rows that are
-// there must have NULL in it: nothing that they have may stand in the way any more.
-func (b *binder) columnKeys(c *catalog.Collection, col *catalog.Column, d *sql.ColumnDef) (all []*catalog.Change, err error) {
+// columnKeys returns what the constraints of a new column add behind it.
+func (b *binder) columnKeys(c *catalog.Collection, d *sql.ColumnDef) (all []*catalog.Change, err error) {
 	for i := range d.Constraints {
 		k := d.Constraints[i]
 		if k.Kind != sql.UniqueConstraint && k.Kind != sql.ForeignKey {
 			continue
-		}
-		if col.Missing != nil {
-			return nil, b.refuseConstraint(&k)
 		}
 		k.Columns = []string{d.Name}
 		x, err := b.alterKeys(c, &sql.AlterAction{Kind: sql.AddConstraint, Constraint: &k})

@@ -1,15 +1,19 @@
 package jobs
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
@@ -22,19 +26,21 @@ func isFound(err error) bool { return errors.Is(err, errFound) }
 
 const (
 	rowsAtOnce   = 4096      // that one request reads
+	keysAtOnce   = 16384     // that are brought in order
 	insertRows   = 512       // that one request writes, at most
 	insertBytes  = 256 << 10 // of one request, about
 	copyAttempts = 5
 )
 
-// copier copies the rows of a table without a primary key to its replacement.
+// copier copies the rows of a table to its replacement.
 type copier struct {
 	e              *Engine
 	source, target *catalog.Collection
-	columns        []uint32 // of the source: the hidden key, then all others
-	types          []value.Type
+	from, to       wholeRows // of these
+	kept           []int     // for each value of to its place in from; -1: fill has it
+	fill           *filler
 	ts             uint64
-	places         []int // of the target's key columns among columns
+	span           plan.Span // of the keys whose rows are being copied
 
 	mu    sync.Mutex
 	begun []catalog.Shard // guarded by mu; those whose rows are copied, or are being
@@ -55,17 +61,12 @@ func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyR
 	if err != nil {
 		return err
 	}
-	c := &copier{e: e, source: source, target: target, columns: []uint32{catalog.RowID}, types: []value.Type{value.Of(value.Int8)}}
-	for _, col := range source.Columns {
-		c.columns = append(c.columns, col.ID)
-		c.types = append(c.types, col.Type)
+	c := &copier{e: e, source: source, from: rowsOf(source), to: rowsOf(target)}
+	for _, id := range c.to.Columns {
+		c.kept = append(c.kept, slices.Index(c.from.Columns, id))
 	}
-	for _, id := range target.PrimaryKey {
-		for at, have := range c.columns {
-			if have == id {
-				c.places = append(c.places, at)
-			}
-		}
+	if c.fill, err = newFiller(e, &c.to, w.Added, time.UnixMicro(j.Created)); err != nil {
+		return err
 	}
 	for attempt := 1; ; attempt++ {
 		if c.target, err = e.anew(ctx, j, w); err != nil {
@@ -77,8 +78,7 @@ func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyR
 		if c.ts, err = e.deps.Timestamp(ctx, 0); err != nil {
 			return err
 		}
-		c.begun = nil
-		err := e.eachShard(ctx, c.shard)
+		err := c.all(ctx)
 		if err == nil || permanent(err) || ctx.Err() != nil || attempt == copyAttempts {
 			return err
 		}
@@ -100,20 +100,75 @@ func (e *Engine) anew(ctx context.Context, j *metagroup.Job, w *schema.CopyRows)
 	return s.Catalog.Collection(w.Target), nil
 }
 
+// all copies all rows. Where they draw from sequences they do so in the order of their keys,
+// whichever shards have them: one span of keys after the other.
+func (c *copier) all(ctx context.Context) error {
+	for c.span = (plan.Span{}); ; c.span = (plan.Span{Lower: c.span.Upper}) {
+		if c.fill.draws() {
+			keys, err := c.bound(ctx)
+			if err != nil {
+				return err
+			}
+			if err := c.fill.draw(ctx, keys); err != nil {
+				return err
+			}
+		}
+		c.begun = nil
+		if err := c.e.eachShard(ctx, c.shard); err != nil || c.span.Upper == nil {
+			return err
+		}
+		if _, err := c.e.deps.Timestamp(ctx, c.ts); err != nil { // ts is still read at
+			return err
+		}
+	}
+}
+
+// bound ends the span where a shard has had its share of keysAtOnce, and returns the keys
+// within it in order.
+func (c *copier) bound(ctx context.Context) ([]string, error) {
+	src := c.from.Source
+	src.Limit = int64(min(keysAtOnce/max(len(c.e.deps.Group.State().Catalog.Shards()), 1), rowsAtOnce))
+	for _, at := range c.from.places {
+		src.Project = append(src.Project, &expr.Column{Index: at, Typ: src.Types[at]})
+	}
+	op := &plan.RangeScan{Source: src, Span: c.span}
+	var all, ends []string
+	err := c.e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
+		var keys []string
+		err := c.e.execute(ctx, sh, op, c.ts, func() { keys = nil }, func(b *value.Batch) error {
+			for i := range b.Len() {
+				keys = append(keys, string(c.source.AppendKey(nil, b.Row(nil, i))))
+			}
+			return nil
+		})
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if all = append(all, keys...); len(keys) == int(src.Limit) {
+			ends = append(ends, keys[len(keys)-1])
+		}
+		return err
+	})
+	if len(ends) > 0 {
+		end := slices.Min(ends)
+		all, c.span.Upper = slices.DeleteFunc(all, func(k string) bool { return k > end }), append([]byte(end), 0)
+	}
+	slices.Sort(all)
+	return slices.Compact(all), err // a shard that was split may have answered too
+}
+
 // shard copies one shard's rows, a bounded number a request.
 func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
 	if err := c.begin(&sh); err != nil {
 		return err
 	}
-	span := plan.Span{}
+	span, fill := c.span, c.fill.rows(ctx)
+	var old []value.Value
+	row := make([]value.Value, len(c.kept))
 	for {
 		buffers := map[uint32]*buffer{}
-		var last value.Value
+		var last []byte
 		rows := 0
-		op := &plan.RangeScan{
-			Source: plan.Source{Table: table(c.source), Columns: c.columns, Types: c.types, Limit: rowsAtOnce},
-			Span:   span,
-		}
+		op := &plan.RangeScan{Source: c.from.Source, Span: span}
 		// What a broken attempt has delivered is inserted or buffered already, so a
 		// second attempt would deliver it twice: it fails, and all begins anew.
 		attempts := 0
@@ -122,9 +177,18 @@ func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
 				return dberr.New(dberr.StatementCompletionUnknown, "the scan of table %q broke off", c.source.Name)
 			}
 			for i := range b.Len() {
-				last = b.Cols[0].At(i)
+				old = b.Row(old[:0], i)
+				last = c.from.key(old).Key
 				rows++
-				if err := c.row(ctx, buffers, b, i); err != nil {
+				for to, from := range c.kept {
+					if row[to] = (value.Value{}); from >= 0 {
+						row[to] = old[from]
+					}
+				}
+				if err := fill(last, row); err != nil {
+					return err
+				}
+				if err := c.row(ctx, buffers, row); err != nil {
 					return err
 				}
 			}
@@ -138,10 +202,9 @@ func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
 		if err != nil {
 			return err
 		}
-		if rows < rowsAtOnce {
+		if span.Lower = append(last, 0); rows < rowsAtOnce || bytes.Equal(span.Lower, span.Upper) {
 			return nil
 		}
-		span.Lower = append(c.source.AppendKey(nil, []value.Value{last}), 0)
 		if _, err := c.e.deps.Timestamp(ctx, c.ts); err != nil { // ts is still read at
 			return err
 		}
@@ -169,18 +232,18 @@ type buffer struct {
 	bytes int
 }
 
-func (c *copier) row(ctx context.Context, buffers map[uint32]*buffer, b *value.Batch, i int) error {
-	vals := b.Row(make([]value.Value, 0, len(c.columns)), i)
-	key := make([]value.Value, len(c.places))
-	for k, at := range c.places {
-		if key[k] = vals[at]; key[k].IsNull() {
-			return nullsIn(c.source, c.source.Column(c.columns[at]))
+// row adds a row of the target to its shard's buffer.
+func (c *copier) row(ctx context.Context, buffers map[uint32]*buffer, row []value.Value) error {
+	vals := row[c.to.first:]
+	for i := range vals {
+		if col := &c.target.Columns[i]; col.NotNull && vals[i].IsNull() {
+			return nullsIn(c.source, col)
 		}
 	}
-	r := plan.Row{
-		VShard: c.target.VShardOf(key),
-		Key:    c.target.AppendKey(nil, key),
-		Tuple:  value.AppendTuple(nil, c.columns[1:], vals[1:]),
+	key := c.to.key(row)
+	r := plan.Row{VShard: key.VShard, Key: key.Key, Tuple: value.AppendTuple(nil, c.to.Columns[c.to.first:], vals)}
+	if err := wire.CheckRow(r.Key, r.Tuple); err != nil {
+		return err
 	}
 	sh := c.e.deps.Group.State().Catalog.ShardOf(r.VShard)
 	if sh == nil {
@@ -191,11 +254,13 @@ func (c *copier) row(ctx context.Context, buffers map[uint32]*buffer, b *value.B
 		buf = &buffer{shard: *sh}
 		buffers[sh.ID] = buf
 	}
-	buf.rows = append(buf.rows, r)
-	buf.bytes += len(r.Key) + len(r.Tuple)
-	if len(buf.rows) >= insertRows || buf.bytes >= insertBytes {
-		return c.flush(ctx, buf)
+	size := len(r.Key) + len(r.Tuple)
+	if len(buf.rows) == insertRows || buf.bytes+size > insertBytes {
+		if err := c.flush(ctx, buf); err != nil {
+			return err
+		}
 	}
+	buf.rows, buf.bytes = append(buf.rows, r), buf.bytes+size
 	return nil
 }
 
@@ -237,7 +302,7 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 			return c.duplicate(de)
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case permanent(err) || de != nil && de.Code == dberr.ShardMoved:
+		case permanent(err), errors.Is(err, dberr.ShardMoved), errors.Is(err, dberr.SchemaChanged) && c.e.outdated(op.Table):
 			return err
 		}
 		hint = ""

@@ -15,6 +15,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/sequence"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
 )
@@ -141,6 +142,18 @@ var stories = []story{
 		},
 		made: func(w *world, before, after *catalog.Collection) bool {
 			return !after.HiddenKey && after.ID != before.ID && after.PrimaryKeyName == "t_pkey" && after.Column(1).NotNull
+		},
+	},
+	{
+		name: "add a serial primary key",
+		change: func(t *catalog.Collection) *catalog.Change {
+			c := int4(0, "id")
+			c.New = &catalog.NewSequence{Options: sequence.Options{Type: value.Int4, Start: 1, Increment: 1, Min: 1, Max: 1 << 30, Cache: 1}}
+			return alter(t, catalog.Action{AddColumn: &c}, catalog.Action{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: []uint32{3}}})
+		},
+		made: func(w *world, _, after *catalog.Collection) bool {
+			rows := len(w.shards[1].rows[after.ID]) + len(w.shards[2].rows[after.ID])
+			return after.IsKey(3) && w.table("t_id_seq").OwnedBy.Collection == after.ID && rows == len(w.rowsOf(after))
 		},
 	},
 	{

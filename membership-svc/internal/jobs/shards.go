@@ -124,7 +124,7 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if permanent(err) {
+		if permanent(err) || errors.Is(err, dberr.SchemaChanged) && e.outdated(op.About().Table) {
 			return nil, err
 		}
 		hint = ""
@@ -139,6 +139,13 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 		e.deps.Logger.Debug("shard is asked again", "shard", sh.ID, "operation", op.Kind(), "error", err)
 		pause.wait(ctx)
 	}
+}
+
+// outdated tells whether a collection has changed since an operation was made, as it may by the
+// job of another one: a sequence is altered, a parent is replaced.
+func (e *Engine) outdated(t plan.Table) bool {
+	c := e.deps.Group.State().Catalog.Collection(t.ID)
+	return t.ID != 0 && (c == nil || c.Version > t.Version)
 }
 
 // replica chooses whom to ask: the leader that a replica named, else each in

@@ -189,7 +189,7 @@ func (e *Engine) checkRows(ctx context.Context, w *schema.CheckRows) error {
 	for _, id := range w.Checks {
 		k := check(c, id)
 		if k == nil {
-			return dberr.New(dberr.Internal, "check %d of %q is gone while rows are checked", id, c.Name)
+			return dberr.New(dberr.UndefinedColumn, "a new check of relation %q is about a column that is dropped", c.Name)
 		}
 		x, _, err := expr.Decode(k.Expr.Bound)
 		if err != nil {

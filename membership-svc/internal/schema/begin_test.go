@@ -167,7 +167,7 @@ func TestChangesThatAreRefused(t *testing.T) {
 		{"an action of two things", alter(c, catalog.Action{RenameTo: "x", DropColumn: 2}), dberr.InvalidParameterValue, ""},
 		{"add of a column that is there", alter(c, add(int4(0, "b"))), dberr.DuplicateColumn, `column "b" of relation "t" already exists`},
 		{"add of a column twice", alter(c, add(int4(0, "z")), add(int4(0, "z"))), dberr.DuplicateColumn, `column "z" of relation "t" already exists`},
-		{"add of a generated column", alter(c, add(catalog.Column{Name: "z", Type: value.Of(value.Int4), Generated: &catalog.Expr{}})), dberr.FeatureNotSupported, ""},
+		{"add of a column that nothing generates", alter(c, add(catalog.Column{Name: "z", Type: value.Of(value.Int4), Generated: &catalog.Expr{}})), dberr.InvalidParameterValue, ""},
 		{"drop and add of one name as NOT NULL", alter(c, catalog.Action{DropColumn: 2}, add(catalog.Column{Name: "b", Type: value.Of(value.Int4), NotNull: true})), dberr.FeatureNotSupported, ""},
 		{"drop and add of one name, and SET NOT NULL", alter(c, catalog.Action{DropColumn: 2}, add(int4(0, "b")), catalog.Action{SetNotNull: 3}), dberr.FeatureNotSupported, ""},
 		{"drop of no column", alter(c, catalog.Action{DropColumn: 9}), dberr.UndefinedColumn, ""},
@@ -187,7 +187,7 @@ func TestChangesThatAreRefused(t *testing.T) {
 		{"a key over no column", alter(h, catalog.Action{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: []uint32{9}}}), dberr.UndefinedColumn, ""},
 		{"a key over nothing", alter(h, catalog.Action{AddPrimaryKey: &catalog.AddPrimaryKey{}}), dberr.InvalidTableDefinition, ""},
 		{"a key named as a table", alter(h, catalog.Action{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: []uint32{1}, Name: "t"}}), dberr.DuplicateTable, `relation "t" already exists`},
-		{"a key and more", alter(h, catalog.Action{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: []uint32{1}}}, catalog.Action{DropColumn: 2}), dberr.FeatureNotSupported, ""},
+		{"a key and a name", alter(h, catalog.Action{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: []uint32{1}}}, catalog.Action{RenameTo: "other"}), dberr.FeatureNotSupported, ""},
 
 		{"a user without name", &catalog.Change{PutUser: &catalog.PutUser{}}, dberr.InvalidName, ""},
 		{"dropping nobody", &catalog.Change{DropUser: &catalog.DropUser{Name: "nobody"}}, dberr.UndefinedObject, ""},

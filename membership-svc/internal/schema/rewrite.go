@@ -8,51 +8,88 @@ import (
 	"nodedb.internal/services/dberr"
 )
 
-// rewrites reports whether an ALTER copies the collection to a new one.
+// rewrites reports whether an ALTER copies the collection to a new one: the rows get other
+// keys, or each a value of its own in a new column.
 func rewrites(x *catalog.AlterCollection) bool {
-	return slices.ContainsFunc(x.Actions, func(a catalog.Action) bool { return a.AddPrimaryKey != nil })
+	return slices.ContainsFunc(x.Actions, func(a catalog.Action) bool {
+		c := a.AddColumn
+		return a.AddPrimaryKey != nil || c != nil && (c.New != nil || c.Sequence != 0 || c.Fill != nil || c.Generated != nil)
+	})
 }
 
-// rewrite begins ADD PRIMARY KEY. The rows' keys change, so they are copied to a
-// collection with an ID of its own, which then takes the name.
+// rewrite begins such an ALTER. The rows are copied to a collection with an ID of its own,
+// which is what all actions make of c, and then takes the name.
 func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) error {
-	if len(x.Actions) != 1 {
-		return dberr.New(dberr.FeatureNotSupported, "ADD PRIMARY KEY cannot be combined with other actions").
-			WithHint("Use a statement of its own.")
-	}
-	if err := one("an action of ALTER", &x.Actions[0]); err != nil {
-		return err
-	}
-	key := *x.Actions[0].AddPrimaryKey
-	if !c.HiddenKey {
-		return dberr.New(dberr.InvalidTableDefinition, "multiple primary keys for table %q are not allowed", c.Name)
-	}
-	if c.Engine != catalog.Document || c.Schemaless {
-		return dberr.New(dberr.FeatureNotSupported, "a primary key cannot be added to collection %q", c.Name)
-	}
-	for _, id := range key.Columns {
-		if _, err := publicColumn(c, id); err != nil {
+	n := next(c, func(*catalog.Collection) {})
+	for i := range x.Actions {
+		a := &x.Actions[i]
+		if namesOnly(a) || a.SetIdentity != nil || a.ValidateForeignKey != "" {
+			return dberr.New(dberr.FeatureNotSupported, "these actions cannot be combined: one of them rewrites table %q", c.Name).
+				WithHint("Use two statements.")
+		}
+		if err := b.prepare(n, a); err != nil {
+			return err
+		}
+		if err := b.dropsAlong(c, x, a); err != nil {
 			return err
 		}
 	}
-	target := b.replacement(c)
-	target.HiddenKey, target.PrimaryKey, target.PrimaryKeyName = false, key.Columns, key.Name
-	if len(key.Columns) == 0 {
-		return dberr.New(dberr.InvalidTableDefinition, "primary key of table %q has no columns", c.Name)
+	target := b.replacement(n)
+	for i := range x.Actions {
+		var err error
+		switch a := &x.Actions[i]; {
+		case a.AddPrimaryKey != nil:
+			err = b.addPrimaryKey(target, a.AddPrimaryKey)
+		case a.AddColumn != nil:
+			err = b.addFilled(target, a.AddColumn)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	if key.Name != "" && c.CheckNamed(key.Name) != nil {
-		return duplicateConstraint(c, key.Name)
-	}
-	if err := b.defineKey(target); err != nil {
-		return err
-	}
-	// The name and the OID are settled with the job.
-	key.Name = target.PrimaryKeyName
-	x.Actions[0].AddPrimaryKey = &key
 	b.put(catalog.Collections.Put(target))
 	return b.start(&metagroup.Job{
 		Collection: c.ID, Target: target.ID, Before: c, Change: catalog.Change{AlterCollection: x},
 	})
+}
+
+func (b *beginning) addPrimaryKey(target *catalog.Collection, key *catalog.AddPrimaryKey) error {
+	switch {
+	case !target.HiddenKey:
+		return dberr.New(dberr.InvalidTableDefinition, "multiple primary keys for table %q are not allowed", target.Name)
+	case target.Engine != catalog.Document || target.Schemaless:
+		return dberr.New(dberr.FeatureNotSupported, "a primary key cannot be added to collection %q", target.Name)
+	case len(key.Columns) == 0:
+		return dberr.New(dberr.InvalidTableDefinition, "primary key of table %q has no columns", target.Name)
+	case key.Name != "" && target.CheckNamed(key.Name) != nil:
+		return duplicateConstraint(target, key.Name)
+	}
+	target.HiddenKey, target.PrimaryKey, target.PrimaryKeyName = false, key.Columns, key.Name
+	return b.defineKey(target)
+}
+
+// addFilled creates the sequence of a new column, if it asks for one. The job keeps added, which
+// says what old rows get; later actions may have given the stored column another default.
+func (b *beginning) addFilled(target *catalog.Collection, added *catalog.Column) (err error) {
+	stored := target.Column(added.ID)
+	if added.Sequence = 0; added.New != nil {
+		added.Sequence, err = b.ownSequence(target, added, added.New)
+	}
+	if stored.New != nil {
+		stored.Sequence = added.Sequence
+	}
+	added.New, stored.New, stored.Fill = nil, nil, nil
+	return err
+}
+
+// added returns the columns that a job adds.
+func added(j *metagroup.Job) (all []catalog.Column) {
+	for _, a := range j.Change.AlterCollection.Actions {
+		if a.AddColumn != nil {
+			all = append(all, *a.AddColumn)
+		}
+	}
+	return all
 }
 
 // replacement returns the collection that is to replace c.
@@ -79,22 +116,30 @@ func rewriteSteps(j *metagroup.Job) []Step {
 	id, target := j.Collection, j.Target
 	steps := []Step{{
 		Name: "copying", Publish: publish(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
-		Floor: []catalog.ID{id}, Work: []Work{&CopyRows{id, target}},
+		Floor: []catalog.ID{id}, Work: []Work{&CopyRows{id, target, added(j)}},
 	}}
+	if rows := rowsToCheck(j); rows != nil { // NULLs are not copied in the first place
+		steps[0].Work = append(steps[0].Work, &CheckRows{Collection: target, Checks: rows.Checks})
+	}
 	if slices.ContainsFunc(j.Before.Indexes, func(x catalog.Index) bool { return x.Unique }) {
 		// A step of its own: rows that have claims are not copied anew, with other keys maybe.
 		steps = append(steps, Step{Name: "claiming", Publish: publish(target, func(*catalog.Collection) {}),
 			Floor: []catalog.ID{target}, Work: []Work{&ClaimKeys{target, 0}},
 		})
 	}
+	drops := j.Change.AlterCollection.Drops
 	steps = append(steps, Step{
-		Name: "replace", PublishAt: replace(id, target), Floor: []catalog.ID{id, target}, Complete: true, Final: true,
+		Name: "replace", PublishAt: replace(id, target, drops...), Floor: append([]catalog.ID{id, target}, drops...), Complete: true, Final: true,
 	})
+	for _, seq := range drops {
+		steps = append(steps, removeSteps(seq)...)
+	}
 	return append(steps, removeSteps(id)...)
 }
 
-// replace returns a PublishAt that gives a collection's name to target.
-func replace(id, target catalog.ID) func(*metagroup.State, uint64) []metagroup.Record {
+// replace returns a PublishAt that gives a collection's name to target, and its sequences
+// but those that are dropped.
+func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, uint64) []metagroup.Record {
 	return func(s *metagroup.State, ts uint64) []metagroup.Record {
 		follow := func(n *catalog.Collection) {
 			n.ForeignKeys = slices.Clone(n.ForeignKeys)
@@ -118,23 +163,33 @@ func replace(id, target catalog.ID) func(*metagroup.State, uint64) []metagroup.R
 		for _, seq := range owned(s, id, 0) {
 			records = append(records, publish(seq, func(n *catalog.Collection) {
 				n.OwnedBy = &catalog.ColumnRef{Collection: target, Column: n.OwnedBy.Column}
+				if slices.Contains(drops, seq) {
+					n.Life = catalog.Dropping
+				}
 			})(s)...)
 		}
 		return records
 	}
 }
 
-// undoRewrite gives the table back and removes the copy.
+// undoRewrite gives the table back, and removes the copy and the sequences of its new columns.
 func undoRewrite(j *metagroup.Job) []Step {
-	id, target := j.Collection, j.Target
-	both := func(s *metagroup.State) []metagroup.Record {
-		return append(
-			publish(id, func(n *catalog.Collection) { n.Life = catalog.InUse })(s),
-			publish(target, func(n *catalog.Collection) { n.Life = catalog.Dropping })(s)...)
+	id, gone := j.Collection, []catalog.ID{j.Target}
+	for _, col := range added(j) {
+		if col.Sequence != 0 {
+			gone = append(gone, col.Sequence)
+		}
 	}
-	return []Step{
-		{Name: "as before", Publish: both, Floor: []catalog.ID{id, target}, Complete: true, Final: true},
-		{Name: "remove the copy", Publish: nothing, Work: []Work{&RemoveRows{target}}, Final: true},
-		{Name: "forget the copy", Publish: forget(target), Final: true},
+	back := func(s *metagroup.State) []metagroup.Record {
+		records := publish(id, func(n *catalog.Collection) { n.Life = catalog.InUse })(s)
+		for _, c := range gone {
+			records = append(records, publish(c, func(n *catalog.Collection) { n.Life = catalog.Dropping })(s)...)
+		}
+		return records
 	}
+	steps := []Step{{Name: "as before", Publish: back, Floor: append([]catalog.ID{id}, gone...), Complete: true, Final: true}}
+	for _, c := range gone {
+		steps = append(steps, removeSteps(c)...)
+	}
+	return steps
 }

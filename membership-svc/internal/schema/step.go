@@ -63,7 +63,10 @@ type CheckReferences struct{ Collection, Key catalog.ID }
 
 // CopyRows makes Target hold the rows of Source, whatever it held. Each attempt
 // begins with a version of Target of its own.
-type CopyRows struct{ Source, Target catalog.ID }
+type CopyRows struct {
+	Source, Target catalog.ID
+	Added          []catalog.Column // those that Source lacks, with what its rows get in them
+}
 
 // RestartSequences lets the sequences that a collection owns begin anew. Gateway uses nothing of
 // what it has drawn of them.

@@ -79,7 +79,7 @@ func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Ru
 		return run, nil, nil, err
 	}
 	for _, p := range s.prepared {
-		if p.ending == 0 && p.wroteTo(op.Collection) {
+		if p.ending == 0 && p.concerns(op.Collection) {
 			before = append(before, p)
 		}
 	}
@@ -121,13 +121,14 @@ func (s *Shard) setFloor(ent *entry, id catalog.ID, version uint32) {
 	s.floors[id] = version
 }
 
-// wroteTo tells whether a transaction may have written to a collection. What lies in an
-// area that a former leader made is not known. Caller holds Shard.mu.
-func (p *prepared) wroteTo(id catalog.ID) bool {
+// concerns tells whether a transaction may have written to a collection, or locked rows of it: a
+// copy that replaces it has none of these locks. What lies in an area that a former leader made is
+// not known. Caller holds Shard.mu.
+func (p *prepared) concerns(id catalog.ID) bool {
 	if a := p.tx.area; a != nil && (a.colls[id] || len(a.colls) == 0) {
 		return true
 	}
-	return slices.ContainsFunc(p.writes, func(w intent) bool { return w.val != nil && mvcc.CollectionOf(w.prefix) == id })
+	return slices.ContainsFunc(p.writes, func(w intent) bool { return mvcc.CollectionOf(w.prefix) == id })
 }
 
 // awaitEnd waits until transactions that were prepared in a run are decided, and what

@@ -145,6 +145,37 @@ func TestAFloorWaitsForWhatWasPrepared(t *testing.T) {
 	}
 }
 
+// So it is with one that has only locked a row, the parent of what it writes elsewhere: in a copy
+// of the table the row could be deleted before the child is committed.
+func TestAFloorWaitsForPreparedLocks(t *testing.T) {
+	s, _, j := tried(t, 1<<20)
+	row := insertion(1)
+	txn := wire.Txn{ID: plan.TxnID{1}, Born: 1, Statement: 1, Anchor: row.Rows[0].VShard}
+	for _, req := range []*wire.ExecuteRequest{
+		{Op: row},
+		{Txn: txn, Op: &plan.PointGet{
+			Source: plan.Source{Table: row.Table, Lock: plan.ForKeyShare}, Keys: []plan.Key{{VShard: txn.Anchor, Key: row.Rows[0].Key}},
+		}},
+		{Op: &plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1}},
+	} {
+		req.Shard, req.Epoch = s.id, s.internal().Epoch
+		if _, err := s.Execute(t.Context(), req, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.alter()
+	raised := s.floor(t.Context(), 20000)
+	select {
+	case <-j.asked():
+	case err := <-raised:
+		t.Fatalf("the floor is there, %v, while a lock below it is held", err)
+	}
+	j.answer(wire.Aborted, 0)
+	if err := <-raised; err != nil {
+		t.Fatal(err)
+	}
+}
+
 // A floor that was raised and not answered is asked for again: it waits as before, at the
 // next leader too, which knows from the state alone what is prepared.
 func TestAFloorThatIsRepeatedWaitsAgain(t *testing.T) {

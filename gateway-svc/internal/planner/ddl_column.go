@@ -1,0 +1,84 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// addColumn plans ADD COLUMN. A default that is no constant is left in Fill, for who runs the plan.
+func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *sql.AlterAction, next *uint32) ([]catalog.Action, error) {
+	d := a.Column
+	if c.Schemaless {
+		return nil, b.unsupported(d.Pos(), "columns cannot be added to a schemaless collection: any field may be written")
+	}
+	if c.ColumnNamed(d.Name) != nil {
+		if a.IfNotExists {
+			notice(p, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists, skipping", d.Name, c.Name)
+			return nil, nil
+		}
+		return nil, b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", d.Name, c.Name)
+	}
+	if systemColumn(d.Name) {
+		return nil, b.errorf(-1, dberr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", d.Name)
+	}
+	col, err := b.columnType(d)
+	if err != nil {
+		return nil, err
+	}
+	col.ID = *next
+	*next++
+	more := *c
+	more.Columns, more.Checks = append(slices.Clone(c.Columns), col), slices.Clone(c.Checks)
+	out := []catalog.Action{{AddColumn: &col}}
+	for _, k := range d.Constraints {
+		switch k.Kind {
+		case sql.CheckConstraint:
+			var check catalog.Check
+			check, err = b.check(&more, pendingCheck{k.Name, d.Name, k.Expr}, more.HasConstraint)
+			out, more.Checks = append(out, catalog.Action{AddCheck: &check}), append(more.Checks, check)
+		case sql.PrimaryKey:
+			var key []catalog.Action
+			k.Columns = []string{d.Name}
+			key, err = b.addConstraint(&more, &k)
+			out = append(out, key...)
+		case sql.UniqueConstraint, sql.ForeignKey: // see columnKeys
+		default:
+			err = b.columnConstraint(&creation{coll: &more}, d, &col, &k)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if err := b.storedColumn(&more, d, &col); err != nil || col.Default == nil {
+		return out, err
+	}
+	e, err := decodeStored(col.Default)
+	if err != nil {
+		return nil, err
+	}
+	if expr.VolatilityOf(e) == expr.Immutable {
+		col.Missing, err = Missing(&expr.Ctx{}, e)
+	} else {
+		col.Fill = &catalog.Fill{Bound: col.Default.Bound}
+	}
+	return out, err
+}
+
+// Missing evaluates a default to what all old rows have in a new column.
+func Missing(c *expr.Ctx, e expr.Expr) ([]byte, error) {
+	f, err := expr.Compile(e)
+	if err != nil {
+		return nil, err
+	}
+	v, err := f(c, nil, 0)
+	if err != nil || v.IsNull() {
+		return nil, err
+	}
+	return value.AppendTuple(nil, []uint32{1}, []value.Value{v}), nil
+}

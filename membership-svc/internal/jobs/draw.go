@@ -1,0 +1,78 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/sequence"
+	"nodedb.internal/services/value"
+)
+
+// drawer answers nextval() for a job. It draws from the shards as a gateway does, and never sets
+// a sequence: an attempt that is repeated, or a member that was deposed, leaves a gap at most.
+type drawer struct {
+	e      *Engine
+	wanted int64 // how many values are drawn when none is left
+	left   map[uint32]sequence.Range
+}
+
+var _ expr.Sequences = (*drawer)(nil)
+
+func newDrawer(e *Engine) drawer { return drawer{e: e, left: map[uint32]sequence.Range{}} }
+
+// Next returns the next value of a sequence.
+func (d *drawer) Next(ctx context.Context, oid uint32) (v int64, err error) {
+	r := d.left[oid]
+	for pause := (backoff{}); r.Count == 0; {
+		if r, err = d.draw(ctx, catalog.ID(oid)); errors.Is(err, dberr.ShardMoved) || errors.Is(err, dberr.SchemaChanged) {
+			pause.wait(ctx)
+		} else if err != nil {
+			return 0, err
+		}
+	}
+	v = r.Cut(1).First
+	d.left[oid] = r
+	return v, nil
+}
+
+func (d *drawer) draw(ctx context.Context, id catalog.ID) (r sequence.Range, err error) {
+	s := d.e.deps.Group.State().Catalog
+	c, sh := s.Collection(id), s.ShardOf(plan.SequenceVShard(id))
+	switch {
+	case c == nil || c.Life == catalog.Dropping:
+		return r, dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", id)
+	case c.Engine != catalog.Sequence:
+		return r, dberr.New(dberr.WrongObjectType, "%q is not a sequence", c.Name)
+	case sh == nil:
+		return r, dberr.New(dberr.NoLeader, "there is no shard map yet")
+	}
+	err = d.e.execute(ctx, *sh, &plan.DrawValues{Table: table(c), Count: d.wanted}, 0, nil, func(b *value.Batch) error {
+		if b.Len() > 0 {
+			row := b.Row(nil, 0)
+			r = sequence.Range{First: row[0].Int(), Step: row[1].Int(), Count: row[2].Int()}
+		}
+		return nil
+	})
+	if err == nil && r.Count == 0 {
+		err = c.Sequence.Exhausted(c.Name)
+	}
+	return r, err
+}
+
+var errNoSession = dberr.New(dberr.FeatureNotSupported, "of the functions of sequences only nextval() can fill a new column")
+
+// Current is refused: a job has no session.
+func (*drawer) Current(uint32) (int64, error) { return 0, errNoSession }
+
+// Last is refused.
+func (*drawer) Last() (int64, error) { return 0, errNoSession }
+
+// Set is refused.
+func (*drawer) Set(context.Context, uint32, int64, bool) error { return errNoSession }
+
+// Standing is refused.
+func (*drawer) Standing(context.Context, uint32) (int64, bool, error) { return 0, false, errNoSession }

@@ -1,0 +1,135 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// filler gives rows that are copied their values in new columns.
+type filler struct {
+	to  *wholeRows
+	env *value.Env
+	now time.Time
+
+	drawing   []filling // evaluated ahead, in the order of keys
+	plain     []filling
+	generated []filling // over all the others
+
+	sequences drawer
+	drawn     map[string][]value.Value // of drawing, by the rows' old keys
+}
+
+// filling is how the values of one column come about.
+type filling struct {
+	at   int // in the row
+	eval expr.Func
+}
+
+func newFiller(e *Engine, to *wholeRows, added []catalog.Column, now time.Time) (*filler, error) {
+	f := &filler{to: to, now: now, sequences: newDrawer(e)}
+	for i := range added {
+		if err := f.add(&added[i]); err != nil {
+			return nil, dberr.Wrap(err, dberr.InvalidObjectDefinition, "the values of column %q cannot be computed", added[i].Name)
+		}
+	}
+	return f, nil
+}
+
+func (f *filler) add(col *catalog.Column) (err error) {
+	at := slices.Index(f.to.Columns, col.ID)
+	var x expr.Expr
+	among := &f.plain
+	switch {
+	case col.Sequence != 0:
+		f.drawing = append(f.drawing, filling{at, func(c *expr.Ctx, _ *value.Batch, _ int) (value.Value, error) {
+			n, err := c.Sequences.Next(c.Context, uint32(col.Sequence))
+			return value.NewInt(col.Type.Kind, n), err
+		}})
+		return nil
+	case col.Generated != nil:
+		if x, _, err = expr.Decode(col.Generated.Bound); err != nil {
+			return err
+		}
+		x, among = expr.MapColumns(x, func(id int) int {
+			if f.to.of.Column(uint32(id)) == nil {
+				err = dberr.New(dberr.UndefinedColumn, "column %d does not exist", id)
+			}
+			return slices.Index(f.to.Columns, uint32(id))
+		}), &f.generated
+	case col.Fill != nil:
+		if x, _, err = expr.Decode(col.Fill.Bound); err != nil {
+			return err
+		}
+		expr.Relations(x, func(uint32) { among = &f.drawing })
+		if name := col.Fill.TimeZone; name != "" {
+			f.env = &value.Env{ZoneName: name}
+			f.env.Zone, err = value.ParseZoneSetting(name)
+		}
+	case col.Missing != nil:
+		one := []value.Value{{}}
+		err = value.DecodeTuple(col.Missing, []uint32{1}, []value.Type{col.Type}, one)
+		x = &expr.Const{Value: one[0], Typ: col.Type}
+	}
+	if x == nil || err != nil {
+		return err
+	}
+	eval, err := expr.Compile(x)
+	*among = append(*among, filling{at, eval})
+	return err
+}
+
+func (f *filler) context(ctx context.Context) *expr.Ctx {
+	return &expr.Ctx{Context: ctx, Env: f.env, TxnTime: f.now, StmtTime: f.now}
+}
+
+// draws tells whether draw has to come before rows are filled.
+func (f *filler) draws() bool { return len(f.drawing) > 0 }
+
+// draw evaluates what comes of sequences for the rows of some keys, and forgets those before.
+func (f *filler) draw(ctx context.Context, keys []string) (err error) {
+	c := f.context(ctx)
+	c.Sequences, f.drawn = &f.sequences, make(map[string][]value.Value, len(keys))
+	for i, key := range keys {
+		f.sequences.wanted = int64(len(keys) - i)
+		vals := make([]value.Value, len(f.drawing))
+		for k, x := range f.drawing {
+			if vals[k], err = x.eval(c, nil, 0); err != nil {
+				return err
+			}
+		}
+		f.drawn[key] = vals
+	}
+	return nil
+}
+
+// rows returns a function, for one goroutine, that completes the row which had a key.
+func (f *filler) rows(ctx context.Context) func(key []byte, row []value.Value) error {
+	c := f.context(ctx)
+	var b value.Batch
+	return func(key []byte, row []value.Value) (err error) {
+		for k, v := range f.drawn[string(key)] {
+			row[f.drawing[k].at] = v
+		}
+		for _, x := range f.plain {
+			if row[x.at], err = x.eval(c, nil, 0); err != nil {
+				return err
+			}
+		}
+		if len(f.generated) > 0 {
+			b.Reset(f.to.Types)
+			b.AppendRow(row)
+		}
+		for _, x := range f.generated {
+			if row[x.at], err = x.eval(c, &b, 0); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
