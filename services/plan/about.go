@@ -41,6 +41,7 @@ type About struct {
 	Scans   bool
 	Access  Access
 	Reverse bool
+	Top     int64 // see Expand
 
 	// What it does with the rows: Write inserts them, Update changes them.
 	Write     *Write

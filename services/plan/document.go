@@ -98,6 +98,16 @@ type (
 	}
 )
 
+// Expand reads the rows of several spans of an index in its order, with Reverse all of
+// them backwards. Source applies to the whole.
+type Expand struct {
+	Source  Source
+	Index   catalog.ID // 0: primary key
+	Spans   []Span     // ascending, and not overlapping; none finds no row
+	Reverse bool
+	Top     int64 // rows at most of each span that pass the filter; 0 is all
+}
+
 // Update is what updates have in common: rows of Source that pass its filter get
 // Set, evaluated over Source.Columns.
 type Update struct {
@@ -140,6 +150,8 @@ type (
 type Access struct {
 	Index catalog.ID // 0: primary key
 	Span  Span
+	// Spans, unless empty, stand in place of Span. They ascend and do not overlap.
+	Spans []Span
 }
 
 // Truncate removes all rows of the collection in this shard, entries included. Of a
@@ -173,6 +185,7 @@ func (*BatchInsert) Kind() Kind   { return KindBatchInsert }
 func (*Scan) Kind() Kind          { return KindScan }
 func (*RangeScan) Kind() Kind     { return KindRangeScan }
 func (*IndexLookup) Kind() Kind   { return KindIndexLookup }
+func (*Expand) Kind() Kind        { return KindExpand }
 func (*PointUpdate) Kind() Kind   { return KindPointUpdate }
 func (*BulkUpdate) Kind() Kind    { return KindBulkUpdate }
 func (*PointDelete) Kind() Kind   { return KindPointDelete }
@@ -196,6 +209,14 @@ func (o *RangeScan) About() About {
 func (o *IndexLookup) About() About {
 	a := o.Source.read().scanning(Access{Index: o.Index, Span: o.Span})
 	a.Reverse = o.Reverse
+	return a
+}
+func (o *Expand) About() About {
+	a := o.Source.read().scanning(Access{Index: o.Index, Spans: o.Spans})
+	if len(o.Spans) == 0 {
+		a.Access.Span = Span{Lower: []byte{0}, Upper: []byte{0}} // the zero Span is everything
+	}
+	a.Reverse, a.Top = o.Reverse, o.Top
 	return a
 }
 func (o *PointInsert) About() About { return o.Write.about() }

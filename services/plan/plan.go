@@ -38,6 +38,7 @@ const (
 	KindDropKeys      Kind = 17
 	KindOwners        Kind = 18
 	KindBackfillKeys  Kind = 19
+	KindExpand        Kind = 24
 
 	KindKVGet    Kind = 32
 	KindKVPut    Kind = 33
@@ -108,6 +109,10 @@ type Source struct {
 	// Keys are expressions over Columns. Results arrive in order.
 	OrderBy []expr.SortKey
 	Limit   int64 // rows at most that this shard returns; 0 is no limit
+	// Sorted lets a read with a Limit stop early. With OrderBy, rows are met in the order of
+	// so many of its first keys. With Aggregate, any number above 0 says that the rows of a
+	// group are met one after the other: the first Limit groups are returned, whole.
+	Sorted int
 	// Aggregate turns the rows into partial aggregates, one row a group.
 	Aggregate *Aggregate
 	Lock      LockMode

@@ -33,6 +33,12 @@ var documentOps = map[plan.Kind]opForm{
 		var f fields
 		return &plan.IndexLookup{Source: f.source(w.Source), Index: catalog.ID(w.Index), Span: f.span(w.Span), Reverse: w.Reverse}, f.err
 	}),
+	plan.KindExpand: in(func(op *plan.Expand) expandForm {
+		return expandForm{Source: appendSource(nil, &op.Source), Index: uint32(op.Index), Spans: pack(op.Spans, appendSpan), Reverse: op.Reverse, Top: op.Top}
+	}, func(w *expandForm) (*plan.Expand, error) {
+		var f fields
+		return &plan.Expand{Source: f.source(w.Source), Index: catalog.ID(w.Index), Spans: f.spans(w.Spans), Reverse: w.Reverse, Top: w.Top}, f.err
+	}),
 
 	plan.KindPointInsert: in(func(op *plan.PointInsert) writeForm { return packWrite(&op.Write) },
 		func(w *writeForm) (*plan.PointInsert, error) {
@@ -60,7 +66,7 @@ var documentOps = map[plan.Kind]opForm{
 	}),
 	plan.KindBulkUpdate: in(func(op *plan.BulkUpdate) changeForm {
 		f := packUpdate(&op.Update)
-		f.Index, f.Span = uint32(op.Access.Index), appendSpan(nil, op.Access.Span)
+		f.Index, f.Span, f.Spans = uint32(op.Access.Index), appendSpan(nil, op.Access.Span), pack(op.Access.Spans, appendSpan)
 		return f
 	}, func(w *changeForm) (*plan.BulkUpdate, error) {
 		var f fields
@@ -75,7 +81,7 @@ var documentOps = map[plan.Kind]opForm{
 	plan.KindBulkDelete: in(func(op *plan.BulkDelete) changeForm {
 		return changeForm{
 			Source: appendSource(nil, &op.Source), Returning: packReturning(op.Returning),
-			Index: uint32(op.Access.Index), Span: appendSpan(nil, op.Access.Span),
+			Index: uint32(op.Access.Index), Span: appendSpan(nil, op.Access.Span), Spans: pack(op.Access.Spans, appendSpan),
 		}
 	}, func(w *changeForm) (*plan.BulkDelete, error) {
 		var f fields
@@ -182,6 +188,14 @@ type readForm struct {
 	Index   uint32
 	Span    []byte
 	Reverse bool
+}
+
+type expandForm struct {
+	Source  []byte
+	Index   uint32
+	Spans   []byte
+	Reverse bool
+	Top     int64
 }
 
 // writeForm is the form of PointInsert, PointUpsert and BatchInsert.
@@ -329,6 +343,7 @@ type changeForm struct {
 	Keys      []byte
 	Index     uint32
 	Span      []byte
+	Spans     []byte
 }
 
 func packUpdate(u *plan.Update) changeForm {
@@ -343,7 +358,7 @@ func (f *fields) update(w *changeForm) plan.Update {
 }
 
 func (f *fields) access(w *changeForm) plan.Access {
-	return plan.Access{Index: catalog.ID(w.Index), Span: f.span(w.Span)}
+	return plan.Access{Index: catalog.ID(w.Index), Span: f.span(w.Span), Spans: f.spans(w.Spans)}
 }
 
 // tableForm is the form of operations on a whole collection.

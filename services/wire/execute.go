@@ -30,7 +30,27 @@ type ExecuteRequest struct {
 	Trace       [16]byte
 	// LockTimeoutMS limits the wait for each row lock; 0 waits to the deadline.
 	LockTimeoutMS int64
+	// Together makes it a small read of these shards, Shard among them, as if they were one:
+	// order, limits and aggregates hold for the whole, and keys of other shards are left out.
+	// Several need ReadTS. It fails if one of them does, and with Spreads after SmallRows rows.
+	Together []ReadPart
 }
+
+// ReadPart is one of the shards that are read together.
+type ReadPart struct {
+	Shard       uint32
+	Epoch       uint64
+	First, Last uint16 // its vshards
+	// Statement is Txn.Statement at this shard; 0: the transaction has nothing to see there.
+	Statement uint32
+}
+
+const (
+	// MaxTogether is how many shards one request may read.
+	MaxTogether = 64
+	// SmallRows is how many rows a small read may look at.
+	SmallRows = 512
+)
 
 // MaxTimeoutMS is the longest that a request may live: far below the time that
 // transaction records stay.

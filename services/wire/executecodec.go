@@ -1,6 +1,9 @@
 package wire
 
 import (
+	"encoding/binary"
+	"math"
+
 	"nodedb.internal/services/plan"
 )
 
@@ -25,6 +28,7 @@ type executeRequestForm struct {
 	Request       uint64
 	Trace         []byte
 	LockTimeoutMS int64
+	Together      []byte
 }
 
 // Append appends the request's form.
@@ -36,6 +40,7 @@ func (r *ExecuteRequest) Append(dst []byte) []byte {
 		ReadTS: r.ReadTS, TimeoutMS: r.TimeoutMS,
 		Session: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
 		Request: r.Request, Trace: packID(r.Trace), LockTimeoutMS: r.LockTimeoutMS,
+		Together: pack(r.Together, appendReadPart),
 	}
 	if r.Prepare != nil {
 		f.Prepare = AppendOp(nil, r.Prepare)
@@ -58,6 +63,7 @@ func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
 		ReadTS: w.ReadTS, TimeoutMS: w.TimeoutMS,
 		Idempotency: Idempotency{Session: f.id(w.Session), Sequence: w.Sequence},
 		Request:     w.Request, Trace: f.id(w.Trace), LockTimeoutMS: w.LockTimeoutMS,
+		Together: f.readParts(w.Together),
 	}
 	if len(w.Prepare) > 0 {
 		p, err := DecodeOp(plan.KindPrepare, w.Prepare)
@@ -70,6 +76,26 @@ func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
 		return nil, malformed("a timeout of %d ms", w.TimeoutMS)
 	}
 	return r, nil
+}
+
+func appendReadPart(dst []byte, p ReadPart) []byte {
+	for _, n := range [...]uint64{uint64(p.Shard), p.Epoch, uint64(p.First), uint64(p.Last), uint64(p.Statement)} {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+func (f *fields) readParts(p []byte) []ReadPart {
+	parts, err := unpack(p, 5, func(r *reader) ReadPart {
+		return ReadPart{
+			Shard: uint32(r.upTo(math.MaxUint32)), Epoch: r.upTo(math.MaxUint64),
+			First: r.vshard(), Last: r.vshard(), Statement: uint32(r.upTo(math.MaxUint32)),
+		}
+	})
+	if len(parts) > MaxTogether {
+		err = malformed("a read of %d shards", len(parts))
+	}
+	return field(f, parts, err)
 }
 
 type executeReplyForm struct {

@@ -87,6 +87,14 @@ func samples() []sample {
 		{"op-scan-no-column", request(&plan.Scan{Source: plan.Source{Table: table, Project: []expr.Expr{}}})},
 		{"op-range-scan", request(&plan.RangeScan{Source: source, Span: span, Reverse: true})},
 		{"op-index-lookup", request(&plan.IndexLookup{Source: plain, Index: 16400, Span: plan.Span{Lower: []byte{}}, Reverse: true})},
+		{"op-expand", request(&plan.Expand{
+			Source: plan.Source{Table: table, Limit: 5, Sorted: 2}, Index: 16400, Spans: []plan.Span{span, {Lower: []byte("c")}}, Reverse: true, Top: 3,
+		})},
+		{"op-bulk-update-spans", request(&plan.BulkUpdate{Update: update, Access: plan.Access{Spans: []plan.Span{span}}})},
+		{"op-bulk-delete-spans", request(&plan.BulkDelete{Source: plain, Access: plan.Access{Spans: []plan.Span{span}}})},
+		{"execute-request-together", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, ReadTS: 9, Together: []ReadPart{
+			{Shard: 1, Epoch: 1 << 40, Last: 511}, {Shard: 7, Epoch: 2, First: 512, Last: 1023, Statement: 3},
+		}}},
 		{"op-point-insert", request(&plan.PointInsert{Write: write})},
 		{"op-point-upsert", request(&plan.PointUpsert{Write: write})},
 		{"op-batch-insert", request(&plan.BatchInsert{Write: plan.Write{Table: table}})},

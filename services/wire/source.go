@@ -24,6 +24,7 @@ type sourceForm struct {
 	// Projected tells an empty Project, which yields no column, from a nil one,
 	// which yields all.
 	Projected bool
+	Sorted    uint16
 }
 
 func appendSource(dst []byte, s *plan.Source) []byte {
@@ -32,6 +33,7 @@ func appendSource(dst []byte, s *plan.Source) []byte {
 		Columns: packUint32s(s.Columns), Types: packTypes(s.Types),
 		Filter: packExpr(s.Filter), Project: packExprs(s.Project), OrderBy: packSortKeys(s.OrderBy),
 		Limit: s.Limit, Lock: uint8(s.Lock), LockWait: uint8(s.LockWait), Projected: s.Project != nil,
+		Sorted: uint16(s.Sorted),
 	}
 	if s.Aggregate != nil {
 		f.Aggregate = appendAggregate(nil, s.Aggregate)
@@ -49,7 +51,7 @@ func decodeSource(b []byte) (s plan.Source, err error) {
 		Table:   plan.Table{ID: catalog.ID(w.Table), Version: w.Version},
 		Columns: f.uint32s(w.Columns), Types: f.types(w.Types),
 		Filter: f.expr(w.Filter), Project: f.exprs(w.Project), OrderBy: f.sortKeys(w.OrderBy),
-		Limit: w.Limit, Lock: plan.LockMode(w.Lock), LockWait: plan.LockWait(w.LockWait),
+		Limit: w.Limit, Sorted: int(w.Sorted), Lock: plan.LockMode(w.Lock), LockWait: plan.LockWait(w.LockWait),
 	}
 	if w.Projected && s.Project == nil {
 		s.Project = []expr.Expr{}
@@ -165,6 +167,11 @@ func (f *fields) span(p []byte) plan.Span {
 	r := &reader{b: p}
 	s := r.span()
 	return field(f, s, r.end())
+}
+
+func (f *fields) spans(p []byte) []plan.Span {
+	ss, err := unpack(p, 2, (*reader).span)
+	return field(f, ss, err)
 }
 
 func appendKey(dst []byte, k plan.Key) []byte {

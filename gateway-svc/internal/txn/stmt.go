@@ -3,11 +3,9 @@ package txn
 import (
 	"context"
 	"errors"
-	"io"
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -143,150 +141,6 @@ func (x *Stmt) request(params []value.Value) *wire.ExecuteRequest {
 	return &wire.ExecuteRequest{
 		Params: params, TimeZone: x.s.TimeZone, Now: x.s.Now, LockTimeoutMS: x.s.LockTimeout.Milliseconds(),
 	}
-}
-
-// Read starts r at all its shards and returns the rows as they come.
-func (x *Stmt) Read(ctx context.Context, r *physical.Request) (exec.Operator, error) {
-	parts, err := router.Split(x.s.Snapshot, r.Op, r.VShards)
-	if err != nil {
-		return nil, err
-	}
-	if len(parts) == 0 {
-		return exec.Empty{}, nil
-	}
-	ts, err := x.at(ctx, len(parts))
-	if err != nil {
-		return nil, err
-	}
-	if len(parts) == 1 && r.Op.About().Few {
-		return &fetched{x: x, part: parts[0], ts: ts, params: r.Params}, nil
-	}
-	s := x.stream(len(parts))
-	x.start(ctx, parts, ts, r, func(int) *stream { return s }, true)
-	return s, nil
-}
-
-func (x *Stmt) stream(producers int) *stream {
-	s := newStream(producers, &x.t.c.ahead)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.streams = append(x.streams, s)
-	return s
-}
-
-// ReadEach starts r at all its shards and returns a stream for each.
-func (x *Stmt) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Operator, error) {
-	parts, err := router.Split(x.s.Snapshot, r.Op, r.VShards)
-	if err != nil {
-		return nil, err
-	}
-	ts, err := x.at(ctx, len(parts))
-	if err != nil {
-		return nil, err
-	}
-	streams := make([]*stream, len(parts))
-	ops := make([]exec.Operator, len(parts))
-	for i := range parts {
-		streams[i] = x.stream(1)
-		ops[i] = streams[i]
-	}
-	x.start(ctx, parts, ts, r, func(i int) *stream { return streams[i] }, false)
-	return ops, nil
-}
-
-// start runs the parts of a read in the background. With mixed the order of rows does
-// not matter: then a shard may be split before it has answered.
-func (x *Stmt) start(ctx context.Context, parts []router.Part, ts uint64, r *physical.Request, to func(i int) *stream, mixed bool) {
-	ctx, cancel := context.WithCancel(ctx)
-	x.mu.Lock()
-	x.started++
-	id := x.started
-	if x.running == nil {
-		x.running = map[int]context.CancelFunc{}
-	}
-	x.running[id] = cancel
-	x.mu.Unlock()
-	var left atomic.Int64
-	left.Store(int64(len(parts)))
-	next := 0
-	for _, parts := range router.ByShard(parts) {
-		first := next
-		next += len(parts)
-		// One after the other: those that lock are statements of the transaction.
-		x.wg.Go(func() {
-			var err error
-			for i := range parts {
-				s := to(first + i)
-				sink := func(b *value.Batch) error { return s.put(ctx, b) }
-				if err == nil {
-					err = x.read(ctx, &parts[i], ts, r.Params, sink)
-					if mixed && ts != 0 && !locks(parts[i].Op) && errors.Is(err, dberr.ShardMoved) {
-						err = x.readAnew(ctx, &parts[i], ts, r.Params, sink)
-					}
-				}
-				s.end(err)
-			}
-			if left.Add(-int64(len(parts))) == 0 {
-				cancel()
-				x.mu.Lock()
-				delete(x.running, id)
-				x.mu.Unlock()
-			}
-		})
-	}
-}
-
-// halt ends what runs in the background, and waits for it.
-func (x *Stmt) halt() {
-	x.mu.Lock()
-	for _, cancel := range x.running {
-		cancel()
-	}
-	x.mu.Unlock()
-	x.wg.Wait()
-	for _, s := range x.streams {
-		s.drop()
-	}
-	x.streams = nil
-}
-
-// read runs one part of a read. A read that locks rows is a write statement of
-// the transaction.
-func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) error {
-	req := x.request(params)
-	req.ReadTS = ts
-	if locks(p.Op) {
-		reply, err := x.locked(ctx, p, req, sink)
-		if err == nil {
-			x.t.count(p.Shard.ID, reply.VShards)
-			err = ctx.Err() // rows may be missing then
-		}
-		return err
-	}
-	if x.before[p.Shard.ID] {
-		req.Txn = x.t.reader(p.Shard.ID)
-	} else {
-		req.Txn.Snapshot = x.t.snapshot
-	}
-	if req.Txn.ID != (plan.TxnID{}) {
-		_, err := x.t.c.router.Try(ctx, &p.Shard, withOp(req, p.Op), sink)
-		if err != nil && router.Patience(err) {
-			return lost(err)
-		}
-		return unanswered(err)
-	}
-	_, err := x.t.c.router.Send(ctx, p, req, sink)
-	return unanswered(err)
-}
-
-// readAnew reads a part whose shard was split at the shards that came out of it.
-func (x *Stmt) readAnew(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) error {
-	for _, p := range router.Anew(x.t.c.catalog.Current(), p) {
-		if err := x.read(ctx, &p, ts, params, sink); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func withOp(req *wire.ExecuteRequest, op plan.Op) *wire.ExecuteRequest {
@@ -511,37 +365,5 @@ func (x *Stmt) stock(ctx context.Context, wide bool) error {
 	for v := int(first); v <= int(last); v++ {
 		x.ids.vshards = append(x.ids.vshards, uint16(v))
 	}
-	return nil
-}
-
-// fetched is a read of few rows at one shard, made at the first Next.
-type fetched struct {
-	x       *Stmt
-	part    router.Part
-	ts      uint64
-	params  []value.Value
-	batches []value.Batch
-	asked   bool
-}
-
-// Next yields what came back.
-func (f *fetched) Next(ctx context.Context, b *value.Batch) error {
-	if !f.asked {
-		f.asked = true
-		err := f.x.read(ctx, &f.part, f.ts, f.params, func(in *value.Batch) error {
-			f.batches = append(f.batches, *in)
-			*in = value.Batch{}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	if len(f.batches) == 0 {
-		b.Truncate(0)
-		return io.EOF
-	}
-	*b = f.batches[0]
-	f.batches = f.batches[1:]
 	return nil
 }

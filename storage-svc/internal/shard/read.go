@@ -24,18 +24,19 @@ func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*v
 		return nil, err
 	}
 	c := env(ctx, req)
-	r, err := document.NewReader(t, req.Op, s.id, c, req.Now)
+	r, err := document.NewReader(t, req.Op, c, req.Now)
 	if err != nil {
 		return nil, err
 	}
-	view, err := s.view(ctx, req, table, scopeOf(req.Op, s.id))
+	sc := scopeOf(req.Op, s.id)
+	view, err := s.view(ctx, req, table, sc)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, view.Close()) }()
 	memory := s.opts.Memory.Budget(s.cfg.WorkMem)
 	defer memory.Close()
-	if err := r.Run(ctx, view, memory, sink); err != nil {
+	if err := r.Run(ctx, []document.Shard{{ID: s.id, View: view, Span: sc.span, Last: catalog.VShards - 1}}, memory, sink); err != nil {
 		return nil, err
 	}
 	return s.reply(), nil
@@ -88,7 +89,7 @@ func (sc *scope) covers(prefix []byte) bool {
 		// A lookup by an index also reads the rows of its entries.
 		return sc.span.Index != 0 && mvcc.IndexOf(prefix) == 0
 	}
-	return bytes.Compare(prefix, sc.span.Lower) >= 0 && bytes.Compare(prefix, sc.span.Upper) < 0
+	return sc.span.Contains(prefix)
 }
 
 // view returns what a read at the request's timestamp sees: leadership is

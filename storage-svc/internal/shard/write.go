@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -11,7 +12,6 @@ import (
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/engine/document"
-	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -590,7 +590,11 @@ func (st *statement) scanned(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, view.Close()) }()
-	sp := document.SpanOf(&st.about, s.id)
+	walk, err := document.NewWalker(st.table.ID, document.Shard{ID: s.id, View: view, Span: document.SpanOf(&st.about, s.id)})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, walk.Close()) }()
 	var keys [][]byte
 	var vshards []uint16
 	flush := func() error {
@@ -603,20 +607,34 @@ func (st *statement) scanned(ctx context.Context) (err error) {
 		keys, vshards = keys[:0:0], vshards[:0]
 		return err
 	}
-	err = document.Walk(ctx, view, sp, s.id, st.table.ID, func(prefix []byte, v mvcc.Version) (bool, error) {
-		ok, err := st.w.Matches(prefix, v)
-		if err != nil || !ok {
-			return err == nil, err
+	batch := int64(chunk)
+	if most > 0 {
+		batch = min(most, chunk)
+	}
+	for most == 0 || st.w.Affected < most {
+		prefix, v, ok, err := walk.Next(ctx)
+		if err != nil {
+			return err
 		}
-		keys = append(keys, append([]byte(nil), prefix...))
-		vshards = append(vshards, v.VShard())
-		if len(keys) == chunk {
-			err = flush()
+		if !ok {
+			break
 		}
-		return most == 0 || st.w.Affected < most, err
-	})
-	if err != nil {
-		return err
+		if ok, err = st.w.Matches(prefix, v); err != nil {
+			return err
+		} else if !ok {
+			continue
+		}
+		keys, vshards = append(keys, bytes.Clone(prefix)), append(vshards, v.VShard())
+		// A row counts for Top once it is locked.
+		if top, before := st.about.Top, st.w.Affected; top > 0 || int64(len(keys)) == batch {
+			if err := flush(); err != nil {
+				return err
+			}
+			if st.w.Affected > before {
+				walk.Count(top)
+			}
+			batch = min(4*batch, chunk)
+		}
 	}
 	return flush()
 }

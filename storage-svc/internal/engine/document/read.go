@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 
-	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
@@ -14,100 +13,40 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Span is a range of prefixes in one index.
-type Span struct {
-	Index        catalog.ID // 0: rows
-	Lower, Upper []byte
-	Reverse      bool
-}
-
-// SpanOf returns the span that an operation scans, which says this of itself.
-func SpanOf(a *plan.About, shard uint32) Span {
-	lo, hi := mvcc.IndexSpan(shard, a.Table.ID, a.Access.Index, a.Access.Span.Lower, a.Access.Span.Upper)
-	return Span{Index: a.Access.Index, Lower: lo, Upper: hi, Reverse: a.Reverse}
-}
-
-// Walk calls f for every row of a span until f returns false; prefix and version
-// are good during the call. Rows that an index entry names are looked up.
-func Walk(ctx context.Context, view *mvcc.View, sp Span, shard uint32, coll catalog.ID,
-	f func(prefix []byte, v mvcc.Version) (more bool, err error)) (err error) {
-	w, err := newWalk(view, sp, shard, coll)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, w.close()) }()
-	for i := 0; ; i++ {
-		if i%256 == 255 && ctx.Err() != nil {
-			return ctx.Err()
-		}
-		prefix, v, ok, err := w.next()
-		if err != nil || !ok {
-			return err
-		}
-		if more, err := f(prefix, v); err != nil || !more {
-			return err
-		}
-	}
-}
-
-// walk yields the rows of a span in its order.
-type walk struct {
-	view   *mvcc.View
-	cursor *mvcc.Cursor
-	rows   []byte // header of the rows, for entries; nil when walking rows
-	prefix []byte
-}
-
-func newWalk(view *mvcc.View, sp Span, shard uint32, coll catalog.ID) (*walk, error) {
-	c, err := view.Scan(sp.Lower, sp.Upper, sp.Reverse)
-	if err != nil {
-		return nil, err
-	}
-	w := &walk{view: view, cursor: c}
-	if sp.Index != 0 {
-		w.rows = mvcc.AppendHeader(nil, shard, coll, 0)
-	}
-	return w, nil
-}
-
-func (w *walk) next() (prefix []byte, v mvcc.Version, ok bool, err error) {
-	for w.cursor.Next() {
-		if w.rows == nil {
-			return w.cursor.Prefix(), w.cursor.Version(), true, nil
-		}
-		w.prefix = append(append(w.prefix[:0], w.rows...), w.cursor.Version().Payload()...)
-		if v, err = w.view.Get(w.prefix); err != nil {
-			return nil, v, false, err
-		}
-		if v.Exists() { // else the entry outlived its row, which DropIndex and crashes of builds leave
-			return w.prefix, v, true, nil
-		}
-	}
-	return nil, v, false, w.cursor.Err()
-}
-
-func (w *walk) close() error { return w.cursor.Close() }
-
-// Reader runs one read operation over a view. Rows come from Run.
+// Reader runs one read operation. Rows come from Run.
 type Reader struct {
+	// Small is how many rows it looks at before it fails with Spreads; 0: any number.
+	Small int
+
 	table  *Table
 	about  plan.About // the operation
 	src    *plan.Source
-	shard  uint32
 	now    int64
 	ctx    *expr.Ctx
 	layout *layout
-	view   *mvcc.View
-	vals   []value.Value
+	filter exec.Compiled
+	limit  limit
 
-	walk *walk
-	keys []plan.Key
-	key  []byte
-	done bool
+	shards []Shard
+	walk   *Walker    // of a scan
+	keys   []plan.Key // yet to be read
+	looked int        // rows
+	batch  int        // rows to look at for the next batch
+	err    error      // what comes behind the rows so far; io.EOF at the end
+
+	key    []byte
+	vals   []value.Value
+	passed []int32
+	spare  value.Batch
 }
 
+// firstBatch is how many rows a read begins with whose reader may need only few of them.
+const firstBatch = 32
+
+var errLarge = dberr.New(dberr.Spreads, "the read is not small: each shard has to be asked by itself")
+
 // NewReader prepares op over t.
-func NewReader(t *Table, op plan.Op, shard uint32, c *expr.Ctx, now int64) (*Reader, error) {
+func NewReader(t *Table, op plan.Op, c *expr.Ctx, now int64) (*Reader, error) {
 	a := op.About()
 	src := a.Source
 	if a.Class != plan.Reads || src == nil {
@@ -122,17 +61,27 @@ func NewReader(t *Table, op plan.Op, shard uint32, c *expr.Ctx, now int64) (*Rea
 			return nil, err
 		}
 	}
-	return &Reader{table: t, about: a, src: src, shard: shard, ctx: c, now: now, layout: l, keys: a.Keys}, nil
+	r := &Reader{table: t, about: a, src: src, ctx: c, now: now, layout: l, keys: a.Keys}
+	if src.Filter != nil {
+		if r.filter, err = compile(src.Filter); err != nil {
+			return nil, err
+		}
+	}
+	r.limit, err = newLimit(src)
+	return r, err
 }
 
-// Run reads over view and hands batches of rows to sink.
-func (r *Reader) Run(ctx context.Context, view *mvcc.View, budget *exec.Budget, sink func(*value.Batch) error) (err error) {
-	r.view = view
+// Run reads shards as if they were one, and hands batches of rows to sink.
+func (r *Reader) Run(ctx context.Context, shards []Shard, budget *exec.Budget, sink func(*value.Batch) error) (err error) {
+	r.shards, r.batch = shards, exec.BatchRows
+	if r.Small == 0 && (r.about.Access.Index != 0 || r.src.Limit > 0 && r.src.Filter != nil) {
+		r.batch = firstBatch
+	}
 	if r.about.Scans {
-		if r.walk, err = newWalk(view, SpanOf(&r.about, r.shard), r.shard, r.table.Desc.ID); err != nil {
+		if r.walk, err = NewWalker(r.table.Desc.ID, shards...); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, r.walk.close()) }()
+		defer func() { err = errors.Join(err, r.walk.Close()) }()
 	}
 	root, err := r.pipeline(budget)
 	if err != nil {
@@ -141,17 +90,10 @@ func (r *Reader) Run(ctx context.Context, view *mvcc.View, budget *exec.Budget, 
 	return exec.Drain(ctx, root, sink)
 }
 
-// pipeline puts filter, order, limit, projection and aggregates over the rows.
+// pipeline puts order, projection and aggregates over the rows.
 func (r *Reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
 	var op exec.Operator = exec.SourceFunc(r.fill)
 	src := r.src
-	if src.Filter != nil {
-		c, err := compile(src.Filter)
-		if err != nil {
-			return nil, err
-		}
-		op = &exec.Filter{Input: op, Cond: c, C: r.ctx}
-	}
 	if src.Aggregate != nil {
 		a, err := exec.NewAggregation(exec.Partial, src.Aggregate.GroupBy, src.Aggregate.Calls)
 		if err != nil {
@@ -159,14 +101,12 @@ func (r *Reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
 		}
 		return &exec.Aggregate{Input: op, Aggregation: a, C: r.ctx, Memory: budget}, nil
 	}
-	if len(src.OrderBy) > 0 {
+	if sorts(src) {
 		keys, err := exec.CompileKeys(src.OrderBy)
 		if err != nil {
 			return nil, err
 		}
 		op = &exec.Sort{Input: op, Keys: keys, Limit: src.Limit, C: r.ctx, Memory: budget}
-	} else if src.Limit > 0 {
-		op = &exec.Limit{Input: op, Count: src.Limit}
 	}
 	if src.Project != nil {
 		p, err := exec.NewProjection(src.Project)
@@ -178,25 +118,41 @@ func (r *Reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
 	return op, nil
 }
 
-// fill is the source: the next rows, before any filter.
+// fill is the source: the next rows that pass the filter, within the limits. Those before one
+// that fails come first.
 func (r *Reader) fill(ctx context.Context, b *value.Batch) error {
+	for r.err == nil {
+		r.err = r.gather(ctx, b)
+		r.batch = min(4*r.batch, exec.BatchRows)
+		if len(r.passed) == 0 || r.err == errLarge {
+			continue
+		}
+		if len(r.passed) < b.N {
+			r.spare.Reset(r.layout.all)
+			r.spare.Gather(b, r.passed)
+			*b, r.spare = r.spare, *b
+		}
+		return nil
+	}
+	b.Truncate(0)
+	return r.err
+}
+
+// gather fills b with the next rows, and notes which have passed. Each is judged as it comes,
+// so that none is read that no limit needs.
+func (r *Reader) gather(ctx context.Context, b *value.Batch) error {
 	b.Reset(r.layout.all)
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	most := exec.BatchRows
-	if r.src.Filter == nil && r.src.Aggregate == nil && len(r.src.OrderBy) == 0 && r.src.Limit > 0 {
-		most = int(min(int64(most), r.src.Limit))
-	}
-	bytes := 0
-	for b.N < most && bytes < exec.BatchBytes && !r.done {
-		prefix, v, ok, err := r.next()
+	r.passed = r.passed[:0]
+	for bytes := 0; b.N < r.batch && bytes < exec.BatchBytes; {
+		prefix, v, ok, err := r.next(ctx)
 		if err != nil {
 			return err
 		}
 		if !ok {
-			r.done = true
-			break
+			return io.EOF
+		}
+		if r.looked++; r.Small > 0 && r.looked > r.Small {
+			return errLarge
 		}
 		if !v.Live(r.now) {
 			continue
@@ -206,22 +162,47 @@ func (r *Reader) fill(ctx context.Context, b *value.Batch) error {
 		}
 		b.AppendRow(r.vals)
 		bytes += len(v.Value)
+		if err := r.judge(b); err != nil {
+			return err
+		}
 	}
-	if b.N == 0 && r.done {
-		return io.EOF
-	}
-	return nil
+	return ctx.Err()
 }
 
-func (r *Reader) next() (prefix []byte, v mvcc.Version, ok bool, err error) {
+// judge lets the last row of b pass, or not. io.EOF says that no more rows are needed.
+func (r *Reader) judge(b *value.Batch) error {
+	if r.filter.Eval != nil {
+		if v, err := r.filter.Eval(r.ctx, b, b.N-1); err != nil || !v.IsTrue() {
+			return err
+		}
+	}
+	if r.about.Top > 0 {
+		r.walk.Count(r.about.Top)
+	}
+	needed, more, err := r.limit.meet(r.ctx, b)
+	if needed {
+		r.passed = append(r.passed, int32(b.N-1))
+	}
+	if err == nil && !more {
+		return io.EOF
+	}
+	return err
+}
+
+func (r *Reader) next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bool, err error) {
 	if r.walk != nil {
-		return r.walk.next()
+		return r.walk.Next(ctx)
 	}
-	if len(r.keys) == 0 {
-		return nil, v, false, nil
+	for len(r.keys) > 0 {
+		k := &r.keys[0]
+		r.keys = r.keys[1:]
+		for i := range r.shards {
+			if s := &r.shards[i]; s.First <= k.VShard && k.VShard <= s.Last {
+				r.key = mvcc.AppendRow(r.key[:0], s.ID, r.table.Desc.ID, k.Key)
+				v, err = s.View.Get(r.key)
+				return r.key, v, true, err
+			}
+		}
 	}
-	r.key = mvcc.AppendRow(r.key[:0], r.shard, r.table.Desc.ID, r.keys[0].Key)
-	r.keys = r.keys[1:]
-	v, err = r.view.Get(r.key)
-	return r.key, v, true, err
+	return nil, v, false, nil
 }

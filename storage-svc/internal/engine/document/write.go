@@ -1,7 +1,6 @@
 package document
 
 import (
-	"bytes"
 	"strings"
 
 	"nodedb.internal/services/dberr"
@@ -602,5 +601,5 @@ func (w *Writer) indexed(prefix []byte, vshard uint16, v mvcc.Version) (bool, er
 	if err != nil || key == nil {
 		return false, err
 	}
-	return bytes.Compare(key, w.span.Lower) >= 0 && bytes.Compare(key, w.span.Upper) < 0, nil
+	return w.span.Contains(key), nil
 }

@@ -1,0 +1,67 @@
+package document
+
+import (
+	"nodedb.internal/services/exec"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// limit tells when a read has met all the rows that its Source.Limit needs.
+type limit struct {
+	most, met int64 // rows or groups; most is 0 where all rows have to be met
+	// keys are the same in rows that belong together: those of a group, or those whose order
+	// is yet to be found.
+	keys   []exec.Compiled
+	last   []value.Value // of keys
+	groups bool
+}
+
+func newLimit(src *plan.Source) (l limit, err error) {
+	var keys []expr.Expr
+	switch {
+	case src.Limit == 0:
+		return l, nil
+	case src.Aggregate == nil && !sorts(src):
+		return limit{most: src.Limit}, nil
+	case src.Sorted <= 0:
+		return l, nil
+	case src.Aggregate != nil:
+		keys, l.groups = src.Aggregate.GroupBy, true
+	default:
+		for _, k := range src.OrderBy[:src.Sorted] {
+			keys = append(keys, k.X)
+		}
+	}
+	l.most, l.last = src.Limit, make([]value.Value, len(keys))
+	l.keys, err = compileAll(keys)
+	return l, err
+}
+
+// sorts tells whether rows are met in another order than they are returned in.
+func sorts(src *plan.Source) bool { return src.Sorted < len(src.OrderBy) }
+
+// meet counts the last row of b. It tells whether that is needed, and whether more may be.
+func (l *limit) meet(c *expr.Ctx, b *value.Batch) (needed, more bool, err error) {
+	if len(l.keys) == 0 && !l.groups {
+		l.met++
+		return true, l.met != l.most, nil
+	}
+	changed := l.met == 0
+	for i := range l.keys {
+		v, err := l.keys[i].Eval(c, b, b.N-1)
+		if err != nil {
+			return false, false, err
+		}
+		if was := l.last[i]; v.IsNull() != was.IsNull() || !v.IsNull() && value.Compare(v, was) != 0 {
+			changed, l.last[i] = true, v.Clone()
+		}
+	}
+	if changed && l.met >= l.most {
+		return false, false, nil
+	}
+	if changed || !l.groups {
+		l.met++
+	}
+	return true, true, nil
+}

@@ -1,0 +1,213 @@
+package document
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sort"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// Span is a range of prefixes in one index.
+type Span struct {
+	Index        catalog.ID // 0: rows
+	Lower, Upper []byte
+	// Parts are the keys of the range that count; empty: all.
+	Parts   []plan.Span
+	Reverse bool
+}
+
+// SpanOf returns the span that an operation scans, which says this of itself.
+func SpanOf(a *plan.About, shard uint32) Span {
+	all, parts := a.Access.Span, a.Access.Spans
+	if len(parts) > 0 {
+		all = plan.Span{Lower: parts[0].Lower, Upper: parts[len(parts)-1].Upper}
+	}
+	lo, hi := mvcc.IndexSpan(shard, a.Table.ID, a.Access.Index, all.Lower, all.Upper)
+	return Span{Index: a.Access.Index, Lower: lo, Upper: hi, Parts: parts, Reverse: a.Reverse}
+}
+
+// Contains tells whether a prefix lies in the span.
+func (sp *Span) Contains(prefix []byte) bool {
+	if bytes.Compare(prefix, sp.Lower) < 0 || bytes.Compare(prefix, sp.Upper) >= 0 {
+		return false
+	}
+	if len(sp.Parts) == 0 {
+		return true
+	}
+	key := mvcc.UserKey(prefix)
+	i := sort.Search(len(sp.Parts)-1, func(i int) bool { return bytes.Compare(key, sp.Parts[i].Upper) < 0 })
+	return bytes.Compare(key, sp.Parts[i].Lower) >= 0
+}
+
+// check refuses parts by which rows would be met twice, or out of order.
+func (sp *Span) check() error {
+	var end []byte
+	for i, p := range sp.Parts {
+		if i > 0 && len(end) == 0 || bytes.Compare(p.Lower, end) < 0 || len(p.Upper) > 0 && bytes.Compare(p.Upper, p.Lower) < 0 {
+			return dberr.New(dberr.Internal, "span %d of %d is out of order", i+1, len(sp.Parts))
+		}
+		end = p.Upper
+	}
+	return nil
+}
+
+// Shard is what a read sees of one shard.
+type Shard struct {
+	ID          uint32
+	View        *mvcc.View
+	Span        Span   // of a scan
+	First, Last uint16 // of a read by key: the vshards that are looked for here
+}
+
+// Walk calls f for every row of a span until f returns false; prefix and version
+// are good during the call. Rows that an index entry names are looked up.
+func Walk(ctx context.Context, view *mvcc.View, sp Span, shard uint32, coll catalog.ID,
+	f func(prefix []byte, v mvcc.Version) (more bool, err error)) (err error) {
+	w, err := NewWalker(coll, Shard{ID: shard, View: view, Span: sp})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, w.Close()) }()
+	for {
+		prefix, v, ok, err := w.Next(ctx)
+		if err != nil || !ok {
+			return err
+		}
+		if more, err := f(prefix, v); err != nil || !more {
+			return err
+		}
+	}
+}
+
+// Walker yields the rows that some shards have in the same span, in the order of its index.
+type Walker struct {
+	coll    catalog.ID
+	span    *Span
+	cursors []cursor
+	heads   []cursor // those that have more of the current part, in order; the first has yielded last
+	begun   int      // parts
+	counted int64    // rows of the current part
+	steps   int
+	key     []byte
+}
+
+type cursor struct {
+	*mvcc.Cursor
+	shard *Shard
+}
+
+// NewWalker opens a walk over at least one shard. It is closed before their views.
+func NewWalker(coll catalog.ID, shards ...Shard) (*Walker, error) {
+	n := len(shards)
+	room := make([]cursor, 2*n)
+	w := &Walker{coll: coll, span: &shards[0].Span, cursors: room[:0:n], heads: room[n:n], key: make([]byte, 0, 64)}
+	if err := w.span.check(); err != nil {
+		return nil, err
+	}
+	for i := range shards {
+		s := &shards[i]
+		c, err := s.View.Scan(s.Span.Lower, s.Span.Upper, s.Span.Reverse)
+		if err != nil {
+			return nil, errors.Join(err, w.Close())
+		}
+		w.cursors = append(w.cursors, cursor{c, s})
+	}
+	return w, nil
+}
+
+// Next returns the next row, which is good until the next call.
+func (w *Walker) Next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bool, err error) {
+	for {
+		switch w.steps++; {
+		case w.steps%256 == 0 && ctx.Err() != nil:
+			err = ctx.Err()
+		case len(w.heads) > 0:
+			err = w.advance()
+		case w.begun < max(1, len(w.span.Parts)):
+			err = w.begin()
+		default:
+			return nil, v, false, nil
+		}
+		if err != nil {
+			return nil, v, false, err
+		}
+		if len(w.heads) == 0 {
+			continue
+		}
+		c := w.heads[0]
+		if w.span.Index == 0 {
+			return c.Prefix(), c.Version(), true, nil
+		}
+		w.key = mvcc.AppendRow(w.key[:0], c.shard.ID, w.coll, c.Version().Payload())
+		if v, err = c.shard.View.Get(w.key); err != nil {
+			return nil, v, false, err
+		}
+		if v.Exists() { // else the entry outlived its row, which DropIndex and crashes of builds leave
+			return w.key, v, true, nil
+		}
+	}
+}
+
+// Count counts the last row for its part of the span, whose rest is left out once that has
+// top rows.
+func (w *Walker) Count(top int64) {
+	if w.counted++; w.counted == top {
+		w.heads = w.heads[:0]
+	}
+}
+
+// begin moves all cursors to the next part.
+func (w *Walker) begin() error {
+	parts, i := w.span.Parts, w.begun
+	if w.span.Reverse {
+		i = len(parts) - 1 - i
+	}
+	w.begun, w.counted = w.begun+1, 0
+	for _, c := range w.cursors {
+		if len(parts) > 1 {
+			w.narrow(c, parts[i])
+		}
+		w.heads = slices.Insert(w.heads, 0, c)
+		if err := w.advance(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *Walker) narrow(c cursor, part plan.Span) {
+	w.key = append(mvcc.AppendHeader(w.key[:0], c.shard.ID, w.coll, w.span.Index), part.Lower...)
+	n, upper := len(w.key), c.shard.Span.Upper
+	if len(part.Upper) > 0 {
+		w.key = append(mvcc.AppendHeader(w.key, c.shard.ID, w.coll, w.span.Index), part.Upper...)
+		upper = w.key[n:]
+	}
+	c.Narrow(w.key[:n], upper)
+}
+
+// advance moves the first of heads on, and to its place among them.
+func (w *Walker) advance() error {
+	h, c := w.heads, w.heads[0]
+	if !c.Next() {
+		w.heads = slices.Delete(h, 0, 1)
+		return c.Err()
+	}
+	for i := 1; i < len(h) && bytes.Compare(mvcc.UserKey(h[i].Prefix()), mvcc.UserKey(c.Prefix())) < 0 != w.span.Reverse; i++ {
+		h[i-1], h[i] = h[i], c
+	}
+	return nil
+}
+
+// Close frees the cursors.
+func (w *Walker) Close() (err error) {
+	for _, c := range w.cursors {
+		err = errors.Join(err, c.Close())
+	}
+	return err
+}
