@@ -4,7 +4,7 @@
 //
 // Statements come from three places: scripts in testdata (script.go has their
 // form), a generator that makes random queries from a seed (generate.go, library.go,
-// pattern.go, shape.go), and,
+// pattern.go, shape.go; joins.go over random tables), and,
 // where NODEDB_TEST_DATA names a folder that has it, PostgreSQL's own regression
 // statements. Scripts and generator are gates; the regression statements are a
 // measurement.
