@@ -185,7 +185,7 @@ func sorted(rows [][][]byte) [][][]byte {
 }
 
 // ordered says that the statement itself, not one inside parentheses, has an
-// ORDER BY, and so its rows an order.
+// ORDER BY, and so its rows an order. So have those that an INSERT of VALUES returns.
 func ordered(sql string) bool {
 	depth, upper := 0, strings.ToUpper(sql)
 	var quote byte
@@ -203,6 +203,8 @@ func ordered(sql string) bool {
 		case c == ')':
 			depth--
 		case depth == 0 && c == 'O' && strings.HasPrefix(upper[i:], "ORDER BY"):
+			return true
+		case depth == 0 && strings.HasPrefix(upper, "INSERT") && strings.HasPrefix(upper[i:], "VALUES"):
 			return true
 		}
 	}

@@ -210,7 +210,7 @@ func (w *inserter) run(ctx context.Context, in exec.Operator) error {
 		for _, r := range w.pending[before:] {
 			w.bytes += len(r.Key) + len(r.Tuple) + 16
 		}
-		if w.n.Returning && w.conflict == nil {
+		if w.n.Returning && !w.mayConflict() {
 			if err := keepRows(w.x, &w.returned)(&rows); err != nil {
 				return err
 			}
@@ -226,6 +226,9 @@ func (w *inserter) run(ctx context.Context, in exec.Operator) error {
 	return w.flush(ctx)
 }
 
+// mayConflict reports that only shards know which rows are written. Hidden keys are new.
+func (w *inserter) mayConflict() bool { return w.conflict != nil && !w.n.Maker.Coll.HiddenKey }
+
 func (w *inserter) flush(ctx context.Context) error {
 	if len(w.pending) == 0 {
 		return nil
@@ -233,9 +236,9 @@ func (w *inserter) flush(ctx context.Context) error {
 	c := w.n.Maker.Coll
 	write := plan.Write{Table: tableOf(c), Rows: w.pending, Conflict: w.conflict, Overwrite: w.n.Overwrite}
 	var sink func(*value.Batch) error
-	if w.n.Returning && w.conflict != nil {
+	if w.n.Returning && w.mayConflict() {
 		write.Returning = w.n.Maker.AllColumns()
-		sink = keepRows(w.x, w.out)
+		sink = keepRows(w.x, &w.returned)
 	}
 	var op plan.Op
 	switch {
@@ -251,6 +254,9 @@ func (w *inserter) flush(ctx context.Context) error {
 		return w.place(err)
 	}
 	w.x.affected += k
+	if sink != nil {
+		w.returned = w.n.Maker.inOrder(w.pending, w.returned)
+	}
 	*w.out = append(*w.out, w.returned...)
 	w.pending, w.bytes, w.returned, w.given = nil, 0, nil, nil
 	return nil

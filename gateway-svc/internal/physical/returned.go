@@ -1,0 +1,51 @@
+package physical
+
+import (
+	"slices"
+
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// inOrder puts the rows that shards have returned into the order in which they were sent:
+// clients give the nth key that comes back to their nth object. The collection has a primary
+// key.
+func (m *RowMaker) inOrder(sent []plan.Row, returned []*value.Batch) []*value.Batch {
+	if len(sent) == 1 {
+		return returned
+	}
+	places := make(map[string]int, len(sent))
+	for i, r := range slices.Backward(sent) { // of two with one key the first is written
+		places[string(r.Key)] = i
+	}
+	type row struct {
+		in        *value.Batch
+		at, place int
+	}
+	var rows []row
+	var key []byte
+	vals := make([]value.Value, len(m.keyAt))
+	for _, b := range returned {
+		for r := range b.N {
+			for i, at := range m.keyAt {
+				vals[i] = b.Cols[at].At(r)
+			}
+			key = m.Coll.AppendKey(key[:0], vals)
+			place, ok := places[string(key)]
+			if !ok {
+				return returned // what one shard remembers of an earlier try, which drew other keys
+			}
+			rows = append(rows, row{b, r, place})
+		}
+	}
+	slices.SortFunc(rows, func(a, b row) int { return a.place - b.place })
+	out := make([]*value.Batch, len(returned))
+	for i, b := range returned {
+		out[i] = value.NewBatch(b.Types(), b.N)
+		for _, r := range rows[:b.N] {
+			out[i].AppendRange(r.in, r.at, r.at+1)
+		}
+		rows = rows[b.N:]
+	}
+	return out
+}
