@@ -117,6 +117,9 @@ type SetDefault struct {
 type SetType struct {
 	Column uint32     `json:"column"`
 	Type   value.Type `json:"type"`
+	// Fits tells that of a row, where the types alone do not. It is a check of the table until
+	// the change is complete; its ID and name are assigned.
+	Fits *Check `json:"fits,omitempty"`
 }
 
 // AddPrimaryKey gives a table without one a primary key: its rows are copied

@@ -68,6 +68,7 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 			}
 			behind = append(behind, more...)
 		}
+		retype(&now, a)
 		actions = append(actions, a...)
 	}
 	b.alter(p, c, actions)
@@ -177,17 +178,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 		}
 		return one(catalog.Action{DropNotNull: col.ID})
 	}
-	t, err := b.typeName(a.Column.Type)
-	if err != nil {
-		return nil, err
-	}
-	if a.Expr != nil {
-		return nil, b.unsupported(start(a.Expr), "USING is not supported in ALTER COLUMN TYPE")
-	}
-	if t == col.Type {
-		return nil, nil
-	}
-	return one(catalog.Action{SetType: &catalog.SetType{Column: col.ID, Type: t}})
+	return b.setType(c, col, a)
 }
 
 // dropColumn drops a column, and with it the checks that are about it alone.

@@ -200,6 +200,11 @@ func (e *Engine) checkRows(ctx context.Context, w *schema.CheckRows) error {
 			return err
 		}
 		if found {
+			for _, t := range w.Types {
+				if t.Fits.ID == id {
+					return schema.NeedsRewrite(c.Column(t.Column))
+				}
+			}
 			err := dberr.New(dberr.CheckViolation, "check constraint %q of relation %q is violated by some row", k.Name, c.Name).On(c.Schema, c.Name)
 			err.Constraint = k.Name
 			return err

@@ -146,16 +146,8 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 			b.Records = append(b.Records, publish(id, func(n *catalog.Collection) { n.Owner = a.SetOwner })(b.s)...)
 		}
 	case a.SetType != nil:
-		col, err := publicColumn(n, a.SetType.Column)
-		if err != nil {
+		if err := b.prepareType(n, a); err != nil {
 			return err
-		}
-		if err := checkType(col.Name, a.SetType.Type); err != nil {
-			return err
-		}
-		if !compatible(col.Type, a.SetType.Type) {
-			return dberr.New(dberr.FeatureNotSupported, "type of column %q cannot be changed: its stored values would have to be rewritten", col.Name).
-				WithHint("Add a column of the new type, fill it with UPDATE, and drop the old one.")
 		}
 	case a.SetIdentity != nil:
 		if err := b.prepareIdentity(n, a); err != nil {

@@ -67,7 +67,7 @@ func alterSteps(j *metagroup.Job) []Step {
 					c.State, c.NotNull, c.NotNullState = catalog.WriteOnly, false, ""
 				})
 			}
-			n.Checks = slices.DeleteFunc(n.Checks, func(k catalog.Check) bool { return after.CheckNamed(k.Name) == nil })
+			n.Checks = slices.DeleteFunc(n.Checks, func(k catalog.Check) bool { return after.CheckNamed(k.Name) == nil && !narrows(actions, after, k.ID) })
 			n.ForeignKeys = slices.DeleteFunc(n.ForeignKeys, func(k catalog.ForeignKey) bool { return constraintName(after, k.ID) == nil })
 			indexState(n, indexes, catalog.WriteOnly)
 		}), Floor: floor, Final: true})
@@ -139,6 +139,8 @@ func obey(n *catalog.Collection, a *catalog.Action) {
 		k := *a.AddCheck
 		k.State = catalog.WriteOnly
 		n.Checks = append(n.Checks, k)
+	case a.SetType != nil && a.SetType.Fits != nil:
+		n.Checks = append(n.Checks, *a.SetType.Fits)
 	}
 }
 
@@ -155,6 +157,8 @@ func rowsToCheck(j *metagroup.Job) *CheckRows {
 			}
 		case a.AddCheck != nil && !a.AddCheck.NotValid:
 			w.Checks = append(w.Checks, a.AddCheck.ID)
+		case a.SetType != nil && a.SetType.Fits != nil:
+			w.Checks, w.Types = append(w.Checks, a.SetType.Fits.ID), append(w.Types, a.SetType)
 		case a.ValidateCheck != "":
 			if k := j.Before.CheckNamed(a.ValidateCheck); k != nil && k.NotValid {
 				w.Checks = append(w.Checks, k.ID)

@@ -1,6 +1,49 @@
 package schema
 
-import "nodedb.internal/services/value"
+import (
+	"slices"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
+)
+
+// prepareType admits a type that all values of the old one have, and shorter text if the rows
+// turn out to fit.
+func (b *beginning) prepareType(n *catalog.Collection, a *catalog.Action) error {
+	x := *a.SetType
+	a.SetType = &x
+	col, err := publicColumn(n, x.Column)
+	if err != nil {
+		return err
+	}
+	if err := checkType(col.Name, x.Type); err != nil {
+		return err
+	}
+	switch {
+	case compatible(col.Type, x.Type):
+		x.Fits = nil
+	case x.Fits != nil && compatible(col.Type, x.Type.Bare()):
+		x.Fits = &catalog.Check{ID: b.id(), Name: choose(col.Name, "fits", n.HasConstraint), Expr: x.Fits.Expr, State: catalog.WriteOnly}
+	default:
+		return NeedsRewrite(col)
+	}
+	return nil
+}
+
+// NeedsRewrite refuses a change of a column's type.
+func NeedsRewrite(col *catalog.Column) error {
+	return dberr.New(dberr.FeatureNotSupported, "type of column %q cannot be changed: its stored values would have to be rewritten", col.Name).
+		WithHint("Add a column of the new type, fill it with UPDATE, and drop the old one.")
+}
+
+// narrows reports whether a check stands for the type that a column has after the actions.
+func narrows(actions []catalog.Action, after *catalog.Collection, check catalog.ID) bool {
+	return slices.ContainsFunc(actions, func(a catalog.Action) bool {
+		x := a.SetType
+		return x != nil && x.Fits != nil && x.Fits.ID == check && after.Column(x.Column) != nil
+	})
+}
 
 // compatible reports whether every stored value of type from is one of type to
 // as it stands, in rows and in keys.

@@ -23,12 +23,12 @@ func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) e
 	n := next(c, func(*catalog.Collection) {})
 	for i := range x.Actions {
 		a := &x.Actions[i]
-		if namesOnly(a) || a.SetIdentity != nil || a.ValidateForeignKey != "" {
-			return dberr.New(dberr.FeatureNotSupported, "these actions cannot be combined: one of them rewrites table %q", c.Name).
-				WithHint("Use two statements.")
-		}
 		if err := b.prepare(n, a); err != nil {
 			return err
+		}
+		if namesOnly(a) || a.SetIdentity != nil || a.ValidateForeignKey != "" || a.SetType != nil && a.SetType.Fits != nil {
+			return dberr.New(dberr.FeatureNotSupported, "these actions cannot be combined: one of them rewrites table %q", c.Name).
+				WithHint("Use two statements.")
 		}
 		if err := b.dropsAlong(c, x, a); err != nil {
 			return err

@@ -46,6 +46,7 @@ type CheckRows struct {
 	Collection catalog.ID
 	NotNull    []uint32
 	Checks     []catalog.ID
+	Types      []*catalog.SetType // those whose Fits is among Checks
 }
 
 // RemoveRows removes all rows of a collection.
