@@ -77,6 +77,8 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 		return x.describeTable(ctx, s)
 	case *sql.Backup:
 		return x.backup(ctx, s)
+	case *sql.CreateExtension:
+		return x.createExtension(s)
 	case *sql.CreateRole:
 		return x.createRole(ctx, s)
 	case *sql.AlterRole:
@@ -115,6 +117,16 @@ func (x *execution) truncate(ctx context.Context, s *sql.Truncate) error {
 		return err
 	}
 	return x.block.restart(x.view.snap, p.Root.(*physical.Truncate).Colls)
+}
+
+// createExtension passes over the one that every PostgreSQL has: schemas that were dumped there
+// ask for it whether they use it or not.
+func (x *execution) createExtension(s *sql.CreateExtension) error {
+	if s.Name != "plpgsql" || !s.IfNotExists {
+		return unsupported("CREATE EXTENSION")
+	}
+	x.warn(dberr.Warning, `extension "plpgsql" is skipped: functions are not supported`)
+	return x.tagged("CREATE EXTENSION")
 }
 
 // alone refuses in a transaction block, that of a script too, what PostgreSQL refuses there.

@@ -230,14 +230,7 @@ func (d *deparser) node(e expr.Expr) {
 	case *expr.Cast:
 		d.cast(e)
 	case *expr.In:
-		d.expr(e.X, e)
-		if e.Negate {
-			d.b.WriteString(" <> ALL (ARRAY[")
-		} else {
-			d.b.WriteString(" = ANY (ARRAY[")
-		}
-		d.list(e.List, &expr.ArrayCtor{}, ", ")
-		d.b.WriteString("])")
+		d.in(e)
 	case *expr.Coalesce:
 		d.function("COALESCE", e.Args, e)
 	case *expr.MinMax:
@@ -253,6 +246,31 @@ func (d *deparser) node(e expr.Expr) {
 	default:
 		d.unknown = true
 	}
+}
+
+// in renders IN as the comparison with an array. Literals beside a varchar are varchars to
+// PostgreSQL, whose array it casts.
+func (d *deparser) in(e *expr.In) {
+	d.expr(e.X, e)
+	if e.Negate {
+		d.b.WriteString(" <> ALL (")
+	} else {
+		d.b.WriteString(" = ANY (")
+	}
+	var varchars []expr.Expr
+	if k, ok := e.X.(*expr.Cast); ok && !k.Explicit && k.X.Type().Kind == value.Varchar && k.To.Kind == value.Text {
+		for _, x := range e.List {
+			if l, ok := x.(*expr.Const); ok {
+				varchars = append(varchars, &expr.Const{Value: l.Value, Typ: value.Of(value.Varchar)})
+			}
+		}
+	}
+	if len(varchars) == len(e.List) {
+		d.cast(&expr.Cast{X: &expr.ArrayCtor{Elems: varchars}, To: value.ArrayOf(value.Text)})
+	} else {
+		d.node(&expr.ArrayCtor{Elems: e.List})
+	}
+	d.b.WriteByte(')')
 }
 
 func (d *deparser) is(negate bool, what string) {

@@ -197,17 +197,35 @@ func (b *binder) arrayCtor(s *scope, e *sql.ArrayCtor, want value.Type) (expr.Ex
 	return out, nil
 }
 
+// vectorCtor binds ARRAY[...] that is cast to int2vector or oidvector, which other arrays cannot
+// be. It goes through their text, where a NULL is an error.
+func (b *binder) vectorCtor(s *scope, a *sql.ArrayCtor, elem value.Kind, t value.Type) (expr.Expr, error) {
+	x, err := b.arrayCtor(s, a, value.ArrayOf(elem))
+	if err != nil {
+		return nil, err
+	}
+	blank, null := &expr.Const{Value: value.NewText(" "), Typ: textType}, &expr.Const{Value: value.NewText("NULL"), Typ: textType}
+	if x, err = b.function("array_to_string", []expr.Expr{x, blank, null}, a.Pos()); err != nil {
+		return nil, err
+	}
+	return b.coerce(x, t, expr.Explicit, a.Pos())
+}
+
 func (b *binder) cast(s *scope, e *sql.Cast) (expr.Expr, error) {
 	t, err := b.typeName(e.Type)
 	if err != nil {
 		return nil, err
 	}
-	if a, ok := e.X.(*sql.ArrayCtor); ok && t.Kind == value.Array {
+	a, array := e.X.(*sql.ArrayCtor)
+	if array && t.Kind == value.Array {
 		x, err := b.arrayCtor(s, a, t)
 		if err != nil {
 			return nil, err
 		}
 		return b.coerce(x, t, expr.Explicit, e.Pos())
+	}
+	if elem, ok := vectorElem(t); ok && array {
+		return b.vectorCtor(s, a, elem, t)
 	}
 	x, err := b.expr(s, e.X)
 	if err != nil {

@@ -217,6 +217,15 @@ type SequenceOption struct {
 	Owned  Name // owned by; Name.Name "none"
 }
 
+// CreateExtension is CREATE EXTENSION.
+type CreateExtension struct {
+	At
+	IfNotExists bool
+	Name        string
+}
+
+func (*CreateExtension) stmt() {}
+
 // CreateSchema is CREATE SCHEMA; Elements are the statements within.
 type CreateSchema struct {
 	At

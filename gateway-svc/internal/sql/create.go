@@ -67,11 +67,21 @@ func (p *parser) create() Stmt {
 	case kwFunction, kwProcedure, kwAggregate, kwTrigger, kwConstraint, kwRule, kwLanguage, kwTrusted, kwProcedural,
 		kwTransform:
 		return p.createReplaceable(at)
-	case kwExtension, kwDomain, kwCast, kwOperator, kwConversion, kwDefault, kwCollation, kwDatabase, kwTablespace,
+	case kwExtension:
+		return p.installExtension(at)
+	case kwDomain, kwCast, kwOperator, kwConversion, kwDefault, kwCollation, kwDatabase, kwTablespace,
 		kwForeign, kwServer, kwPolicy, kwPublication, kwSubscription, kwStatistics, kwText, kwAccess, kwEvent:
 		return p.unsupported(at, "CREATE "+p.objectWords())
 	}
 	return p.createExtension(at)
+}
+
+// installExtension reads CREATE EXTENSION, and steps over its options.
+func (p *parser) installExtension(at At) Stmt {
+	p.next()
+	s := &CreateExtension{At: at, IfNotExists: p.ifNotExists(), Name: p.colID()}
+	p.unsupported(at, "")
+	return s
 }
 
 // persistence reads TEMPORARY, UNLOGGED and the like.
