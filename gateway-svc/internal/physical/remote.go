@@ -20,7 +20,7 @@ type Remote interface {
 	// Read starts r at all shards that it concerns and returns their rows as one
 	// stream in no order between shards.
 	Read(ctx context.Context, r *Request) (exec.Operator, error)
-	// ReadEach returns one stream for each shard, every one in the order of the
+	// ReadEach returns streams of one or more shards, every one in the order of the
 	// request (Source.OrderBy, or the key or index order of its span), for an
 	// ordered merge. Streams fill in the background, within bounds.
 	ReadEach(ctx context.Context, r *Request) ([]exec.Operator, error)

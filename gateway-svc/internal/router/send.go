@@ -47,13 +47,9 @@ func (r *Router) Snapshot() *catalog.Snapshot { return r.catalog.Current() }
 func (r *Router) Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	node := r.leader(d)
 	if node == "" {
-		return nil, dberr.New(dberr.NoLeader, "shard %d has no replica", d.ID)
+		return nil, errNoReplica(d)
 	}
-	req.Shard, req.Epoch = d.ID, d.Epoch
-	req.TimeoutMS = wire.MaxTimeoutMS
-	if t, ok := ctx.Deadline(); ok {
-		req.TimeoutMS = max(1, min(req.TimeoutMS, time.Until(t).Milliseconds()))
-	}
+	address(ctx, req, d)
 	if here := r.near(d); here != "" && here != node && newest(req) {
 		reply, err := r.directory.Storage(here).Execute(ctx, req, sink)
 		switch dberr.CodeOf(err) {
@@ -68,6 +64,19 @@ func (r *Router) Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteReq
 		r.failed(d, node, err)
 	}
 	return reply, err
+}
+
+func errNoReplica(d *catalog.Shard) error {
+	return dberr.New(dberr.NoLeader, "shard %d has no replica", d.ID)
+}
+
+// address makes req one for a shard, with the time that is left.
+func address(ctx context.Context, req *wire.ExecuteRequest, d *catalog.Shard) {
+	req.Shard, req.Epoch = d.ID, d.Epoch
+	req.TimeoutMS = wire.MaxTimeoutMS
+	if t, ok := ctx.Deadline(); ok {
+		req.TimeoutMS = max(1, min(req.TimeoutMS, time.Until(t).Milliseconds()))
+	}
 }
 
 // near returns this process if it has a replica of a shard, or "".

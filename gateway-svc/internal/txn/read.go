@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
 )
 
 // Read starts r at all its shards and returns the rows as they come.
@@ -30,6 +31,13 @@ func (x *Stmt) Read(ctx context.Context, r *physical.Request) (exec.Operator, er
 	if len(parts) == 1 && r.Op.About().Few {
 		return &fetched{x: x, part: parts[0], ts: ts, params: r.Params}, nil
 	}
+	if answers := x.small(ctx, parts, ts, r); answers != nil {
+		all := &answers[0]
+		for _, a := range answers[1:] {
+			all.List = append(all.List, a.List...)
+		}
+		return all, nil
+	}
 	s := x.stream(len(parts))
 	x.start(ctx, parts, ts, r, func(int) *stream { return s }, true)
 	return s, nil
@@ -43,7 +51,7 @@ func (x *Stmt) stream(producers int) *stream {
 	return s
 }
 
-// ReadEach starts r at all its shards and returns a stream for each.
+// ReadEach starts r at all its shards and returns streams that are each in its order.
 func (x *Stmt) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Operator, error) {
 	parts, err := router.Split(x.s.Snapshot, r.Op, r.VShards)
 	if err != nil {
@@ -52,6 +60,13 @@ func (x *Stmt) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Operat
 	ts, err := x.at(ctx, len(parts))
 	if err != nil {
 		return nil, err
+	}
+	if answers := x.small(ctx, parts, ts, r); answers != nil {
+		ops := make([]exec.Operator, len(answers))
+		for i := range answers {
+			ops[i] = &answers[i]
+		}
+		return ops, nil
 	}
 	streams := make([]*stream, len(parts))
 	ops := make([]exec.Operator, len(parts))
@@ -132,11 +147,7 @@ func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []val
 		}
 		return err
 	}
-	if x.before[p.Shard.ID] {
-		req.Txn = x.t.reader(p.Shard.ID)
-	} else {
-		req.Txn.Snapshot = x.t.snapshot
-	}
+	req.Txn = x.reader(p.Shard.ID)
 	if req.Txn.ID != (plan.TxnID{}) {
 		_, err := x.t.c.router.Try(ctx, &p.Shard, withOp(req, p.Op), sink)
 		if err != nil && router.Patience(err) {
@@ -146,6 +157,14 @@ func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []val
 	}
 	_, err := x.t.c.router.Send(ctx, p, req, sink)
 	return unanswered(err)
+}
+
+// reader returns the transaction as the statement's reads of a shard name it.
+func (x *Stmt) reader(shard uint32) wire.Txn {
+	if x.before[shard] {
+		return x.t.reader(shard)
+	}
+	return wire.Txn{Snapshot: x.t.snapshot}
 }
 
 // readAnew reads a part whose shard was split at the shards that came out of it.

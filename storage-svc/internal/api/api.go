@@ -154,7 +154,7 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		}
 	}()
 	if s == nil {
-		return nil, dberr.New(dberr.NoLeader, "shard %d is not served here", req.Shard)
+		return nil, errNotHere(req.Shard)
 	}
 	if !reserved(req.Op) {
 		defer a.running.Add(-1)
@@ -171,6 +171,13 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 			}
 			return sink(b)
 		}
+	}
+	if len(req.Together) > 1 {
+		shards, err := a.together(req.Together)
+		if err != nil {
+			return nil, err
+		}
+		return shard.ReadTogether(ctx, shards, req, pass)
 	}
 	if reply, err = s.Execute(ctx, req, pass); dberr.CodeOf(err) == dberr.NoLeader {
 		ctx, cancel := context.WithTimeout(ctx, electionPatience)
@@ -195,6 +202,21 @@ func (a *API) enter(id uint32) (*shard.Shard, error) {
 	a.requests.Add(1)
 	return a.shards[id], nil
 }
+
+// together finds the shards of a read.
+func (a *API) together(parts []wire.ReadPart) ([]*shard.Shard, error) {
+	shards := make([]*shard.Shard, len(parts))
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	for i, p := range parts {
+		if shards[i] = a.shards[p.Shard]; shards[i] == nil {
+			return nil, errNotHere(p.Shard)
+		}
+	}
+	return shards, nil
+}
+
+func errNotHere(id uint32) error { return dberr.New(dberr.NoLeader, "shard %d is not served here", id) }
 
 func errDraining() error {
 	return dberr.New(dberr.Draining, "the storage process is shutting down")

@@ -223,7 +223,7 @@ func compareView(view *View, want func(key string) string) error {
 		if reverse {
 			slices.Reverse(keys)
 		}
-		c, err := view.Scan(lower, upper, reverse)
+		c, err := scan(view, lower, upper, reverse, len(keys)%2 == 0)
 		if err != nil {
 			return err
 		}

@@ -35,6 +35,9 @@ func TestViewAgreesWithModel(t *testing.T) {
 		for range 80 {
 			ts += uint64(1 + rng.Intn(3))
 			key := fmt.Sprintf("k%02d", rng.Intn(20))
+			if rng.Intn(4) == 0 {
+				key = "k09" // has more versions than a cursor steps over
+			}
 			val := ""
 			if rng.Intn(4) > 0 {
 				val = fmt.Sprint("v", ts)
@@ -87,7 +90,7 @@ func TestViewAgreesWithModel(t *testing.T) {
 					slices.Reverse(keys)
 				}
 				lower, upper := IndexSpan(1, 9, 0, []byte(lo), []byte(hi))
-				c, err := view.Scan(lower, upper, reverse)
+				c, err := scan(view, lower, upper, reverse, seed%2 == 0)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -125,4 +128,18 @@ func TestViewAgreesWithModel(t *testing.T) {
 		}
 		db.Close()
 	}
+}
+
+// scan opens a cursor over a span; with narrowed one that has begun a walk of the whole index.
+func scan(view *View, lower, upper []byte, reverse, narrowed bool) (*Cursor, error) {
+	if !narrowed {
+		return view.Scan(lower, upper, reverse)
+	}
+	first, end := IndexSpan(1, 9, 0, nil, nil)
+	c, err := view.Scan(first, end, reverse)
+	if err == nil {
+		c.Next()
+		c.Narrow(lower, upper)
+	}
+	return c, err
 }

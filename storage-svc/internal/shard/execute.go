@@ -13,18 +13,22 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Execute carries out one operation. The request's deadline counts where ctx has
-// none that is about as early: a timer costs as much as a point read. At
-// MaxTimeoutMS there is none but the transport's.
-func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+// within adds the request's deadline where ctx has none that is about as early: a timer
+// costs as much as a point read. At MaxTimeoutMS there is none but the transport's.
+func within(ctx context.Context, req *wire.ExecuteRequest) (context.Context, context.CancelFunc) {
 	if req.TimeoutMS > 0 && req.TimeoutMS < wire.MaxTimeoutMS {
 		limit := time.Duration(req.TimeoutMS) * time.Millisecond
 		if t, ok := ctx.Deadline(); !ok || time.Until(t) > limit+time.Second {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, limit)
-			defer cancel()
+			return context.WithTimeout(ctx, limit)
 		}
 	}
+	return ctx, func() {}
+}
+
+// Execute carries out one operation.
+func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	ctx, cancel := within(ctx, req)
+	defer cancel()
 	switch op := req.Op.(type) {
 	case *plan.Truncate:
 		t, err := s.table(ctx, op.Table)

@@ -16,27 +16,41 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// read runs a read that takes no locks.
-func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
+// read runs a read that takes no locks, at s or at those of req.Together if they are several.
+func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error, together ...*Shard) (reply *wire.ExecuteReply, err error) {
 	table := req.Op.About().Table
 	t, err := s.table(ctx, table)
 	if err != nil {
 		return nil, err
 	}
-	c := env(ctx, req)
-	r, err := document.NewReader(t, req.Op, c, req.Now)
+	r, err := document.NewReader(t, req.Op, env(ctx, req), req.Now)
 	if err != nil {
 		return nil, err
 	}
-	sc := scopeOf(req.Op, s.id)
-	view, err := s.view(ctx, req, table, sc)
+	if len(req.Together) > 0 {
+		r.Small = wire.SmallRows
+	}
+	seen := make([]document.Shard, max(1, len(together)))
+	defer func() {
+		for i := range seen {
+			if v := seen[i].View; v != nil {
+				err = errors.Join(err, v.Close())
+			}
+		}
+	}()
+	if len(together) > 0 {
+		err = views(ctx, together, req, seen)
+	} else {
+		sc := scopeOf(req.Op, s.id)
+		seen[0] = document.Shard{ID: s.id, Span: sc.span, Last: catalog.VShards - 1}
+		seen[0].View, err = s.view(ctx, req, table, sc)
+	}
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, view.Close()) }()
 	memory := s.opts.Memory.Budget(s.cfg.WorkMem)
 	defer memory.Close()
-	if err := r.Run(ctx, []document.Shard{{ID: s.id, View: view, Span: sc.span, Last: catalog.VShards - 1}}, memory, sink); err != nil {
+	if err := r.Run(ctx, seen, memory, sink); err != nil {
 		return nil, err
 	}
 	return s.reply(), nil
@@ -51,6 +65,8 @@ type scope struct {
 	coll catalog.ID
 	span document.Span // of a scan
 	keys [][]byte      // prefixes, of a read by key
+	// confirmed: the lead was, since the timestamp of the read was issued.
+	confirmed bool
 }
 
 func scopeOf(op plan.Op, shard uint32) scope {
@@ -112,8 +128,10 @@ func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.T
 	if err != nil {
 		return nil, err
 	}
-	if err := s.group.Confirm(ctx); err != nil {
-		return nil, err
+	if !sc.confirmed {
+		if err := s.group.Confirm(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if err := s.waitFor(ctx, s.unapplied(), false); err != nil {
 		return nil, err

@@ -1,0 +1,56 @@
+package router
+
+import (
+	"context"
+	"slices"
+
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+)
+
+// Group is parts of a read whose shards one node leads, as far as is known.
+type Group struct {
+	Parts []*Part
+	node  string
+}
+
+// ByNode collects parts, each of another shard, into groups that one request can read.
+func (r *Router) ByNode(parts []Part) []Group {
+	var groups []Group
+	for i := range parts {
+		node := r.leader(&parts[i].Shard)
+		at := slices.IndexFunc(groups, func(g Group) bool { return g.node == node && len(g.Parts) < wire.MaxTogether })
+		if at < 0 {
+			at = len(groups)
+			groups = append(groups, Group{make([]*Part, 0, min(len(parts)-i, wire.MaxTogether)), node})
+		}
+		groups[at].Parts = append(groups[at].Parts, &parts[i])
+	}
+	return groups
+}
+
+// TryTogether sends req once, as a small read of a group's shards. req.Op is what the parts
+// were cut from; txn returns the transaction as a shard knows it. An error does not tell which
+// shard has moved: that is learned by asking each.
+func (r *Router) TryTogether(ctx context.Context, g Group, req *wire.ExecuteRequest, txn func(shard uint32) wire.Txn, sink func(*value.Batch) error) (err error) {
+	req.Together = make([]wire.ReadPart, len(g.Parts))
+	for i, p := range g.Parts {
+		d, t := &p.Shard, txn(p.Shard.ID)
+		req.Together[i] = wire.ReadPart{Shard: d.ID, Epoch: d.Epoch, First: d.First, Last: d.Last, Statement: t.Statement}
+		if i == 0 || t.Statement > 0 {
+			req.Txn = t
+		}
+	}
+	first := g.Parts[0]
+	switch {
+	case len(g.Parts) == 1:
+		req.Op = first.Op
+		_, err = r.Try(ctx, &first.Shard, req, sink)
+	case g.node == "":
+		err = errNoReplica(&first.Shard)
+	default:
+		address(ctx, req, &first.Shard)
+		_, err = r.directory.Storage(g.node).Execute(ctx, req, sink)
+	}
+	return err
+}

@@ -1,0 +1,81 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// ReadTogether carries out a small read of several shards, those of req.Together, all of
+// which this process has to lead.
+func ReadTogether(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	if req.ReadTS == 0 {
+		return nil, dberr.New(dberr.Internal, "a read of %d shards has no timestamp", len(shards))
+	}
+	ctx, cancel := within(ctx, req)
+	defer cancel()
+	return shards[0].read(ctx, req, sink, shards...)
+}
+
+// views is view for each of the shards that are read together. The caller closes those in
+// seen, also after an error.
+func views(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen []document.Shard) (err error) {
+	if err := confirmAll(ctx, shards, req.ReadTS); err != nil {
+		return err
+	}
+	a := req.Op.About()
+	for i, s := range shards {
+		p, one := &req.Together[i], *req
+		one.Shard, one.Epoch, one.Txn.Statement = p.Shard, p.Epoch, p.Statement
+		if p.Statement == 0 {
+			one.Txn = wire.Txn{}
+		}
+		sc := scope{coll: a.Table.ID, confirmed: true}
+		if a.Scans {
+			sc.span = document.SpanOf(&a, s.id)
+		}
+		for _, k := range a.Keys {
+			if p.First <= k.VShard && k.VShard <= p.Last {
+				sc.keys = append(sc.keys, mvcc.AppendRow(nil, s.id, sc.coll, k.Key))
+			}
+		}
+		seen[i] = document.Shard{ID: s.id, Span: sc.span, First: p.First, Last: p.Last}
+		if seen[i].View, err = s.view(ctx, &one, a.Table, sc); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// confirmAll confirms the leads of shards, and checks that ts was issued, in the time of one
+// round trip. The gateway has ts from the oracle, so it is older than the confirmations.
+func confirmAll(ctx context.Context, shards []*Shard, ts uint64) error {
+	errs := make([]error, len(shards)+1)
+	var wg sync.WaitGroup
+	for i, s := range shards {
+		if s.group.Sole() {
+			errs[i] = s.group.Confirm(ctx)
+		} else {
+			wg.Go(func() { errs[i] = s.group.Confirm(ctx) })
+		}
+	}
+	errs[len(shards)] = shards[0].checkIssued(ctx, ts)
+	wg.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	var issued uint64 // what the first one knows holds for all
+	for _, s := range shards {
+		s.mu.Lock()
+		issued = max(issued, s.issued)
+		s.issued = issued
+		s.mu.Unlock()
+	}
+	return nil
+}
