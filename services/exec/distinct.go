@@ -7,15 +7,17 @@ import (
 	"nodedb.internal/services/value"
 )
 
-// Distinct passes on the first row for each distinct value of On; without On
-// all columns count.
+// Distinct passes on the first row, and More further ones, for each distinct value of On;
+// without On all columns count.
 type Distinct struct {
 	Input  Operator
 	On     []Compiled
+	More   int64
 	C      *expr.Ctx
 	Memory *Budget
 
 	seen     *table
+	left     []int64 // of More, by value
 	in, keys value.Batch
 	types    []value.Type
 	sel      []int32
@@ -46,11 +48,18 @@ func (d *Distinct) Next(ctx context.Context, b *value.Batch) error {
 		}
 		d.sel = d.sel[:0]
 		for i := range d.in.N {
-			if _, fresh := d.seen.add(keys, i); fresh {
-				d.sel = append(d.sel, int32(i))
+			switch k, fresh := d.seen.add(keys, i); {
+			case fresh && d.More > 0:
+				d.left = append(d.left, d.More)
+			case fresh:
+			case d.More > 0 && d.left[k] > 0:
+				d.left[k]--
+			default:
+				continue
 			}
+			d.sel = append(d.sel, int32(i))
 		}
-		n := d.seen.bytes()
+		n := d.seen.bytes() + 8*len(d.left)
 		if err := d.Memory.Use(n-d.charged, "DISTINCT"); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
@@ -35,12 +36,17 @@ type HashJoin struct {
 	Kind                JoinKind
 	LeftKeys, RightKeys []Compiled // pairwise of one representation
 	On                  *Compiled
+	// Single makes a second match of a left row an error, as of a subquery that is a value.
+	Single bool
+	// NotIn makes an antijoin by one key take NULL for a match of any row.
+	NotIn bool
 	// Types of both sides: a side without rows still has columns.
 	LeftTypes, RightTypes []value.Type
 	C                     *expr.Ctx
 	Memory                *Budget
 
 	built    bool
+	nulls    bool        // a right row has a NULL key
 	rows     value.Batch // right rows
 	keys     *table
 	heads    []int32  // by key number: the first right row with the key
@@ -63,11 +69,9 @@ var _ Operator = (*HashJoin)(nil)
 // Next fills b with the next joined rows.
 func (j *HashJoin) Next(ctx context.Context, b *value.Batch) error {
 	if !j.built {
-		if err := j.build(ctx); err != nil {
+		if _, _, err := j.Build(ctx); err != nil {
 			return err
 		}
-		j.built = true
-		j.chain = -2
 	}
 	j.out.init(j.Kind, j.LeftTypes, j.RightTypes)
 	for {
@@ -101,6 +105,15 @@ func (j *HashJoin) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
+// Build reads Right, which else the first Next does, and returns how many rows and bytes it keeps.
+func (j *HashJoin) Build(ctx context.Context) (rows, bytes int, err error) {
+	if err := j.build(ctx); err != nil {
+		return 0, 0, err
+	}
+	j.built, j.chain = true, -2
+	return j.rows.N, j.charged, nil
+}
+
 func (j *HashJoin) build(ctx context.Context) error {
 	types := Types(j.RightKeys)
 	j.keys = newTable(types)
@@ -123,7 +136,7 @@ func (j *HashJoin) build(ctx context.Context) error {
 		keepAll := j.Kind == RightJoin || j.Kind == FullJoin
 		for i := range in.N {
 			null := anyNull(&keys, i)
-			if null && !keepAll {
+			if j.nulls = j.nulls || null; null && !keepAll {
 				continue
 			}
 			row := int32(j.rows.N)
@@ -159,8 +172,9 @@ func (j *HashJoin) probe(b *value.Batch) (full bool, err error) {
 	o.begin(&j.left, &j.rows)
 	for j.leftRow < j.left.N && !o.full() {
 		if j.chain == -2 {
-			j.chain, j.hit = -1, false
-			if !anyNull(&j.leftKeys, j.leftRow) {
+			null := anyNull(&j.leftKeys, j.leftRow)
+			j.chain, j.hit = -1, j.NotIn && (j.nulls || null && j.rows.N > 0)
+			if !null {
 				if k := j.keys.find(&j.leftKeys, j.leftRow); k >= 0 {
 					j.chain = j.heads[k]
 				}
@@ -178,6 +192,9 @@ func (j *HashJoin) probe(b *value.Batch) (full bool, err error) {
 			}
 			if !ok {
 				continue
+			}
+			if j.Single && j.hit {
+				return false, dberr.New(dberr.CardinalityViolation, "more than one row returned by a subquery used as an expression")
 			}
 			j.hit = true
 			if j.matched != nil {

@@ -77,7 +77,7 @@ func TestYoungIndexes(t *testing.T) {
 	run(old, "ROLLBACK")
 
 	run(old, "BEGIN ISOLATION LEVEL REPEATABLE READ")
-	rows, err := old.Query(ctx, "EXPLAIN SELECT id FROM t WHERE v = 1005")
+	rows, err := old.Query(ctx, "EXPLAIN (COSTS OFF) SELECT id FROM t WHERE v = 1005")
 	if err != nil {
 		t.Fatal(err)
 	}

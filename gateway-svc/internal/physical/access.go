@@ -28,16 +28,23 @@ type Access struct {
 	Kind AccessKind
 	// Index is what a span is one of: for ByKeyRange, the primary key as an index.
 	Index *catalog.Index
-	// Parts are the values of the leading key columns: of all columns for ByKey,
-	// where each may have several; of a prefix else, one each.
-	Parts []Part
-	// Next is the column after the prefix where Lower or Upper bound it.
-	Next         PartDef
-	Lower, Upper *Bound
-	Reverse      bool
+	Range
+	Or      []Range // further ones
+	Reverse bool
 	// Partition holds the values of the partition columns where all are bound:
 	// only their vshards are read.
 	Partition []Part
+}
+
+// Range is some of the keys, or of an index's entries.
+type Range struct {
+	// Parts are the values of the leading columns: of all for ByKey.
+	Parts []Part
+	// Bounded tells that the column Next, which follows them, is not NULL, and lies within
+	// Lower and Upper.
+	Bounded      bool
+	Next         PartDef
+	Lower, Upper *Bound
 }
 
 // PartDef is a column of a key or an index.
@@ -46,11 +53,25 @@ type PartDef struct {
 	Type value.Type
 }
 
-// Part is a key column that equals one of Vals, or an element of Array.
+// Part is a key column that equals one of Vals, an element of Array, or what Probe has.
 type Part struct {
 	PartDef
 	Vals  []exec.Compiled
 	Array *exec.Compiled
+	Probe *Probe
+}
+
+// Probe is one of the keys of a LookupJoin. Beside it, parts have other keys of the same join, or
+// one value.
+type Probe struct{ Slot, Key int }
+
+func probeOf(parts []Part) *Probe {
+	for i := range parts {
+		if parts[i].Probe != nil {
+			return parts[i].Probe
+		}
+	}
+	return nil
 }
 
 // Bound is an end of a range.
@@ -87,14 +108,20 @@ func fit(v value.Value, t value.Type) (out value.Value, below, above bool) {
 	return v.As(t.Kind), false, false
 }
 
+// fitted returns v as a value of the column; false if the column equals it in no row.
+func (p *PartDef) fitted(v value.Value) (value.Value, bool) {
+	if v.IsNull() {
+		return v, false
+	}
+	v, below, above := fit(v, p.Type)
+	return v, !below && !above
+}
+
 // values evaluates what a part may equal; NULLs and what does not fit are left
 // out.
 func (p *Part) values(x *Execution, dst []value.Value) ([]value.Value, error) {
 	add := func(v value.Value) {
-		if v.IsNull() {
-			return
-		}
-		if v, below, above := fit(v, p.Type); !below && !above {
+		if v, ok := p.fitted(v); ok {
 			dst = append(dst, v)
 		}
 	}
@@ -122,7 +149,7 @@ func (p *Part) values(x *Execution, dst []value.Value) ([]value.Value, error) {
 // OneKey reports that an access ByKey finds one key at most.
 func (a *Access) OneKey() bool {
 	for _, p := range a.Parts {
-		if len(p.Vals) > 1 || p.Array != nil {
+		if len(p.Vals) > 1 || p.Array != nil || p.Probe != nil {
 			return false
 		}
 	}
@@ -139,24 +166,44 @@ func (a *Access) keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 		}
 		return []plan.Key{keyOf(c, vals)}, nil
 	}
-	lists := make([][]value.Value, len(a.Parts))
-	n := 1
-	for i := range a.Parts {
-		vals, err := a.Parts[i].values(x, nil)
-		if err != nil {
-			return nil, err
+	var keys []plan.Key
+	ok, err := combine(x, a.Parts, func(row []value.Value) { keys = append(keys, keyOf(c, row)) })
+	if err == nil && !ok {
+		err = tooManyKeys()
+	}
+	return sortKeys(keys), err
+}
+
+// combine calls f with each combination of values that parts may have; false if these are too many.
+func combine(x *Execution, parts []Part, f func([]value.Value)) (ok bool, err error) {
+	lists, row, n := make([][]value.Value, len(parts)), make([]value.Value, len(parts)), 1
+	for i := range parts {
+		if parts[i].Probe != nil {
+			lists[i] = row[i : i+1]
+		} else if lists[i], err = parts[i].values(x, nil); err != nil {
+			return false, err
 		}
-		lists[i] = vals
-		if n *= len(vals); n > maxKeys {
-			return nil, tooManyKeys()
+		if n *= len(lists[i]); n > maxKeys {
+			return false, nil
 		}
 	}
-	keys := make([]plan.Key, 0, n)
-	row := make([]value.Value, len(a.Parts))
-	product(lists, row, 0, func() {
-		keys = append(keys, keyOf(c, row))
-	})
-	return sortKeys(keys), nil
+	each, probe := func() { f(row) }, probeOf(parts)
+	if probe == nil {
+		product(lists, row, 0, each)
+		return true, nil
+	}
+	for _, key := range x.slots[probe.Slot].([][]value.Value) {
+		ok = true
+		for i := 0; ok && i < len(parts); i++ {
+			if p := &parts[i]; p.Probe != nil {
+				row[i], ok = p.fitted(key[p.Probe.Key])
+			}
+		}
+		if ok {
+			product(lists, row, 0, each)
+		}
+	}
+	return true, nil
 }
 
 // product calls f for every combination of one value of each list.
@@ -186,21 +233,8 @@ func (a *Access) vshards(x *Execution, c *catalog.Collection) (shards []uint16, 
 	if a.Partition == nil {
 		return nil, false, nil
 	}
-	lists := make([][]value.Value, len(a.Partition))
-	n := 1
-	for i := range a.Partition {
-		vals, err := a.Partition[i].values(x, nil)
-		if err != nil {
-			return nil, false, err
-		}
-		lists[i] = vals
-		if n *= len(vals); n > catalog.VShards {
-			return nil, false, nil
-		}
-	}
 	var seen [catalog.VShards / 64]uint64
-	row := make([]value.Value, len(lists))
-	product(lists, row, 0, func() {
+	ok, err := combine(x, a.Partition, func(row []value.Value) {
 		v := catalog.VShard(c.ID, c.AppendKey(nil, row))
 		if seen[v>>6]&(1<<(v&63)) == 0 {
 			seen[v>>6] |= 1 << (v & 63)
@@ -208,36 +242,79 @@ func (a *Access) vshards(x *Execution, c *catalog.Collection) (shards []uint16, 
 		}
 	})
 	slices.Sort(shards)
-	return shards, len(shards) == 0, nil
+	return shards, ok && len(shards) == 0, err
 }
 
-// span returns the range of keys; none tells that no row can match.
-func (a *Access) span(x *Execution) (s plan.Span, none bool, err error) {
+// maxSpanBytes is how much of a request its spans may take.
+const maxSpanBytes = 1 << 20
+
+// spans returns the ranges of keys, in order and apart from each other; none if no row can match.
+// Where they are too many it returns the span of everything, and false: lists stay in the filter.
+func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
+	if len(a.Parts) == 0 && !a.Bounded {
+		return []plan.Span{{}}, true, nil
+	}
 	k, err := index.Of(a.Index.Method)
 	if err != nil {
-		return s, false, err
+		return nil, false, err
 	}
-	r := kind.Range{Equal: make([]value.Value, 0, len(a.Parts)), Bounded: a.Lower != nil || a.Upper != nil}
-	for i := range a.Parts {
-		if r.Equal, err = a.Parts[i].values(x, r.Equal); err != nil {
-			return s, false, err
+	size := 0
+	add := func(r *kind.Range) {
+		if size > maxSpanBytes && len(all) > 1 {
+			return
 		}
-		if len(r.Equal) == i {
-			return s, true, nil
+		if s, none := k.Span(a.Index, r); !none {
+			all, size = append(all, s), size+len(s.Lower)+len(s.Upper)
 		}
 	}
+	ok, err = a.Range.each(x, add)
+	for i := 0; ok && i < len(a.Or); i++ {
+		ok, err = a.Or[i].each(x, add)
+	}
+	if !ok || size > maxSpanBytes && len(all) > 1 {
+		return []plan.Span{{}}, false, err
+	}
+	return United(all), true, nil
+}
+
+// each calls f with the range for each combination of its parts' values; false if these are too many.
+func (r *Range) each(x *Execution, f func(*kind.Range)) (ok bool, err error) {
+	out := kind.Range{Bounded: r.Bounded}
 	var noLower, noUpper bool
-	if r.Lower, noLower, err = a.Lower.within(x, a.Next.Type, false); err != nil {
-		return s, false, err
+	if out.Lower, noLower, err = r.Lower.within(x, r.Next.Type, false); err != nil {
+		return false, err
 	}
-	if r.Upper, noUpper, err = a.Upper.within(x, a.Next.Type, true); err != nil {
-		return s, false, err
+	if out.Upper, noUpper, err = r.Upper.within(x, r.Next.Type, true); err != nil || noLower || noUpper {
+		return err == nil, err
 	}
-	if noLower || noUpper {
-		return s, true, nil
+	return combine(x, r.Parts, func(row []value.Value) {
+		out.Equal = row
+		f(&out)
+	})
+}
+
+// United sorts spans, and makes one of those that overlap.
+func United(spans []plan.Span) []plan.Span {
+	slices.SortFunc(spans, func(a, b plan.Span) int { return bytes.Compare(a.Lower, b.Lower) })
+	out := spans[:min(1, len(spans))]
+	for _, s := range spans[len(out):] {
+		switch last := &out[len(out)-1]; {
+		case len(last.Upper) == 0:
+		case bytes.Compare(s.Lower, last.Upper) >= 0:
+			out = append(out, s)
+		case len(s.Upper) == 0 || bytes.Compare(s.Upper, last.Upper) > 0:
+			last.Upper = s.Upper
+		}
 	}
-	s, none = k.Span(a.Index, &r)
-	return s, none, nil
+	return out
+}
+
+// index returns the ID of the index as operations name it.
+func (a *Access) index() catalog.ID {
+	if a.Kind == ByIndex {
+		return a.Index.ID
+	}
+	return 0
 }
 
 // within returns the bound among the values of t: open where all of them pass it.

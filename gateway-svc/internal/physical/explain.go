@@ -58,7 +58,7 @@ func (e *Explainer) shards(r *Read) string {
 	if a.Kind == ByKey {
 		by = a.Parts
 	}
-	if e.Execution == nil || len(e.Prepared.Subplans) > 0 {
+	if e.Execution == nil || len(e.Prepared.Subplans) > 0 || probeOf(by) != nil {
 		return "by " + partText(by)
 	}
 	var vshards []uint16
@@ -153,6 +153,9 @@ func (n *Limit) Explain(e *Explainer) *ExplainNode {
 
 // Explain describes the node.
 func (n *Distinct) Explain(e *Explainer) *ExplainNode {
+	if n.Count != nil {
+		return &ExplainNode{Name: "first of each", Inputs: e.nodes(n.Input)}
+	}
 	return &ExplainNode{Name: "distinct", Inputs: e.nodes(n.Input)}
 }
 
@@ -185,12 +188,17 @@ func (n *VirtualRead) Explain(*Explainer) *ExplainNode {
 
 // Explain describes the node.
 func (j *HashJoin) Explain(e *Explainer) *ExplainNode {
-	name := "hash join"
-	if j.Lookup != nil {
-		name = "lookup join"
+	return j.describe(&ExplainNode{Name: "hash join", Inputs: e.nodes(j.Left, j.Right)})
+}
+
+func (j *HashJoin) describe(n *ExplainNode) *ExplainNode {
+	kind := j.Kind.String()
+	if j.Single {
+		kind = "single"
+	} else if j.NotIn {
+		kind = "not in"
 	}
-	return (&ExplainNode{Name: name, Inputs: e.nodes(j.Left, j.Right)}).
-		Add("kind", j.Kind.String()).Add("on", j.Text).Add("filter", j.OnText)
+	return n.Add("kind", kind).Add("on", j.Text).Add("filter", j.OnText)
 }
 
 // Explain describes the node.
@@ -245,6 +253,9 @@ func (r *Read) Explain(e *Explainer) *ExplainNode {
 	if r.Limit != nil {
 		x.Add("limit", "per shard")
 	}
+	if r.Top != nil {
+		x.Add("limit", "per key")
+	}
 	if r.Source.Lock != plan.NoLock {
 		x.Add("lock", lockText(r.Source.Lock))
 	}
@@ -296,10 +307,20 @@ func partText(ps []Part) string {
 }
 
 func (a *Access) text() string {
+	all := []string{a.Range.text()}
+	for i := range a.Or {
+		all = append(all, a.Or[i].text())
+	}
+	return strings.Join(slices.Compact(all), " OR ")
+}
+
+func (a *Range) text() string {
 	var s []string
 	for i := range a.Parts {
 		p := &a.Parts[i]
 		switch {
+		case p.Probe != nil:
+			s = append(s, p.Name+" = each key")
 		case p.Array != nil:
 			s = append(s, p.Name+" = ANY")
 		case len(p.Vals) == 1:
@@ -307,6 +328,9 @@ func (a *Access) text() string {
 		default:
 			s = append(s, p.Name+" IN "+strconv.Itoa(len(p.Vals)))
 		}
+	}
+	if a.Bounded && a.Lower == nil && a.Upper == nil {
+		s = append(s, a.Next.Name+" IS NOT NULL")
 	}
 	if a.Lower != nil {
 		s = append(s, a.Next.Name+map[bool]string{true: " >=", false: " >"}[a.Lower.Inclusive])

@@ -2,11 +2,9 @@ package physical
 
 import (
 	"context"
-	"io"
 
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
 
@@ -18,11 +16,8 @@ type (
 		LeftKeys, RightKeys []exec.Compiled
 		On                  *exec.Compiled
 		Text, OnText        string
-		// Lookup, if set, reads the right side, a *Read, by primary key where the
-		// left side turns out to be small: expressions over the left columns, one
-		// for each key column.
-		Lookup []LookupKey
-		Out    []value.Type
+		Single, NotIn       bool // as exec.HashJoin has them
+		Out                 []value.Type
 	}
 
 	// LoopJoin tries all pairs, or reads the right side anew for each left row.
@@ -35,16 +30,6 @@ type (
 		Out         []value.Type
 	}
 )
-
-// LookupKey is a key column of a lookup.
-type LookupKey struct {
-	X    exec.Compiled
-	Type value.Type
-}
-
-// lookupRows is how many left rows a join looks up by key before it reads all of
-// the right side instead.
-const lookupRows = 2000
 
 var (
 	_ Node = (*HashJoin)(nil)
@@ -82,98 +67,17 @@ func (j *HashJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	if err != nil {
 		return nil, err
 	}
-	h := &exec.HashJoin{
-		Left: l, Kind: j.Kind, LeftKeys: j.LeftKeys, RightKeys: j.RightKeys, On: j.On,
+	h := j.operator(x, l)
+	h.Right, err = x.Open(ctx, j.Right)
+	return h, err
+}
+
+// operator returns the operator without its right side.
+func (j *HashJoin) operator(x *Execution, left exec.Operator) *exec.HashJoin {
+	return &exec.HashJoin{
+		Left: left, Kind: j.Kind, LeftKeys: j.LeftKeys, RightKeys: j.RightKeys, On: j.On, Single: j.Single, NotIn: j.NotIn,
 		LeftTypes: j.Left.Types(), RightTypes: j.Right.Types(), C: x.C, Memory: x.Memory,
 	}
-	if j.Lookup == nil {
-		if h.Right, err = x.Open(ctx, j.Right); err != nil {
-			return nil, err
-		}
-		return h, nil
-	}
-	return &lookupJoin{j: j, x: x, h: h}, nil
-}
-
-// lookupJoin reads the beginning of the left side before it decides how to read
-// the right one.
-type lookupJoin struct {
-	j     *HashJoin
-	x     *Execution
-	h     *exec.HashJoin
-	begun bool
-}
-
-func (l *lookupJoin) Next(ctx context.Context, b *value.Batch) error {
-	if !l.begun {
-		if err := l.begin(ctx); err != nil {
-			return err
-		}
-		l.begun = true
-	}
-	return l.h.Next(ctx, b)
-}
-
-func (l *lookupJoin) begin(ctx context.Context) error {
-	var head []*value.Batch
-	rows := 0
-	ended := false
-	for rows <= lookupRows {
-		b := new(value.Batch)
-		err := l.h.Left.Next(ctx, b)
-		if err == io.EOF {
-			ended = true
-			break
-		}
-		if err != nil {
-			return err
-		}
-		if b.N > 0 {
-			head = append(head, b)
-			rows += b.N
-		}
-	}
-	rest := l.h.Left
-	l.h.Left = &exec.Batches{List: head}
-	var err error
-	if !ended {
-		l.h.Left = &exec.UnionAll{Inputs: []exec.Operator{l.h.Left, rest}}
-		l.h.Right, err = l.x.Open(ctx, l.j.Right)
-		return err
-	}
-	keys, err := l.keys(head)
-	if err != nil {
-		return err
-	}
-	l.h.Right, err = l.j.Right.(*Read).openKeys(ctx, l.x, keys)
-	return err
-}
-
-func (l *lookupJoin) keys(head []*value.Batch) ([]plan.Key, error) {
-	coll := l.j.Right.(*Read).Coll
-	var keys []plan.Key
-	vals := make([]value.Value, len(l.j.Lookup))
-	for _, b := range head {
-	rows:
-		for i := range b.N {
-			for k := range l.j.Lookup {
-				v, err := l.j.Lookup[k].X.Eval(l.x.C, b, i)
-				if err != nil {
-					return nil, err
-				}
-				if v.IsNull() {
-					continue rows
-				}
-				v, below, above := fit(v, l.j.Lookup[k].Type)
-				if below || above {
-					continue rows
-				}
-				vals[k] = v
-			}
-			keys = append(keys, keyOf(coll, vals))
-		}
-	}
-	return sortKeys(keys), nil
 }
 
 // Open makes the operator.

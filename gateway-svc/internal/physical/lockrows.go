@@ -23,6 +23,9 @@ type LockRows struct {
 	Rows *Read
 	// From are columns of Rows, To the columns of the input in whose place they go.
 	From, To []int
+	// Joined are columns that left joins have added; beside a row that has changed they are Rejoin.
+	Joined []int
+	Rejoin []exec.Compiled
 	// Judge is what a row that has changed must still satisfy; nil: nothing.
 	Judge *exec.Compiled
 	// One locks one row after the other, as they are asked for.
@@ -90,7 +93,6 @@ func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) erro
 		return err
 	}
 	var row []value.Value
-	var now value.Batch // one row
 	for i := from; i < to; i++ {
 		key := at[i-from]
 		if key == nil {
@@ -108,18 +110,34 @@ func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) erro
 			same = same && identical(row[n.To[k]], v)
 			row[n.To[k]] = v
 		}
-		if !same && n.Judge != nil {
-			now.Reset(n.Types())
-			now.AppendRow(row)
-			if v, err := n.Judge.Eval(l.x.C, &now, 0); err != nil {
+		if !same {
+			if ok, err = l.judge(row); err != nil {
 				return err
-			} else if !v.IsTrue() {
-				continue
 			}
 		}
-		b.AppendRow(row)
+		if ok {
+			b.AppendRow(row)
+		}
 	}
 	return nil
+}
+
+// judge brings the rest of a changed row up to date, and tells whether it stays.
+func (l *rowLocker) judge(row []value.Value) (ok bool, err error) {
+	n := l.n
+	now := value.NewBatch(n.Types(), 2)
+	now.AppendRow(row)
+	for i, c := range n.Joined {
+		if row[c], err = n.Rejoin[i].Eval(l.x.C, now, 0); err != nil {
+			return false, err
+		}
+	}
+	if n.Judge == nil {
+		return true, nil
+	}
+	now.AppendRow(row)
+	v, err := n.Judge.Eval(l.x.C, now, 1)
+	return v.IsTrue(), err
 }
 
 // keys returns the distinct keys of rows, and each row's; nil for none.

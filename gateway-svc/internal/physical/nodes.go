@@ -2,6 +2,7 @@ package physical
 
 import (
 	"context"
+	"math"
 
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
@@ -68,12 +69,14 @@ type (
 	Limit struct {
 		Input         Node
 		Count, Offset *exec.Compiled
+		Head          bool // the rows before Offset are passed on, too
 	}
 
-	// Distinct passes on one row for each value of On; nil is all columns.
+	// Distinct passes on one row, or Count rows, for each value of On; nil is all columns.
 	Distinct struct {
 		Input Node
 		On    []exec.Compiled
+		Count *exec.Compiled
 	}
 
 	// Union concatenates.
@@ -210,7 +213,11 @@ func (n *Limit) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &exec.Limit{Input: in, Count: count, Offset: offset}, nil
+	if n.Head {
+		count, err = limitOf(x, n.Count, n.Offset)
+		offset = 0
+	}
+	return &exec.Limit{Input: in, Count: count, Offset: offset}, err
 }
 
 // Open makes the operator.
@@ -219,7 +226,13 @@ func (n *Distinct) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	if err != nil {
 		return nil, err
 	}
-	return &exec.Distinct{Input: in, On: n.On, C: x.C, Memory: x.Memory}, nil
+	count := int64(1)
+	if n.Count != nil {
+		if count, err = rowCount(x, n.Count, "LIMIT", math.MaxInt64); count == 0 {
+			return exec.Empty{}, err
+		}
+	}
+	return &exec.Distinct{Input: in, On: n.On, More: count - 1, C: x.C, Memory: x.Memory}, nil
 }
 
 // Open makes the operator.

@@ -22,6 +22,8 @@ type Read struct {
 	// Limit and Offset bound the rows that each shard returns, where all of the
 	// filter is the shards'.
 	Limit, Offset *exec.Compiled
+	// Top bounds the rows of each span.
+	Top *exec.Compiled
 	// Merge keys, over the columns returned: shards return rows in this order and
 	// are merged by it.
 	Merge []exec.Key
@@ -60,24 +62,34 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if none {
 		return r.empty(), nil
 	}
-	switch r.Access.Kind {
-	case AllRows:
-		req.Op = &plan.Scan{Source: src}
-	default:
-		span, none, err := r.Access.span(x)
-		if err != nil {
-			return nil, err
-		}
-		if none {
-			return r.empty(), nil
-		}
-		if r.Access.Kind == ByKeyRange {
-			req.Op = &plan.RangeScan{Source: src, Span: span, Reverse: r.Access.Reverse}
-		} else {
-			req.Op = &plan.IndexLookup{Source: src, Index: r.Access.Index.ID, Span: span, Reverse: r.Access.Reverse}
-		}
+	if req.Op, err = r.scan(x, src); err != nil || req.Op == nil {
+		return r.empty(), err
 	}
 	return r.start(ctx, x, req)
+}
+
+// scan returns the operation that reads the spans of the access; nil if there are none.
+func (r *Read) scan(x *Execution, src plan.Source) (plan.Op, error) {
+	a := &r.Access
+	spans, apart, err := a.spans(x)
+	if err != nil || len(spans) == 0 {
+		return nil, err
+	}
+	var top int64
+	if apart {
+		if top, err = rowCount(x, r.Top, "LIMIT", 0); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case a.Kind == AllRows:
+		return &plan.Scan{Source: src}, nil
+	case len(spans) > 1 || top > 0:
+		return &plan.Expand{Source: src, Index: a.index(), Spans: spans, Reverse: a.Reverse, Top: top}, nil
+	case a.Kind == ByIndex:
+		return &plan.IndexLookup{Source: src, Index: a.Index.ID, Span: spans[0], Reverse: a.Reverse}, nil
+	}
+	return &plan.RangeScan{Source: src, Span: spans[0], Reverse: a.Reverse}, nil
 }
 
 func (r *Read) start(ctx context.Context, x *Execution, req *Request) (exec.Operator, error) {

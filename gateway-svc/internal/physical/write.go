@@ -374,15 +374,13 @@ func target(x *Execution, c *catalog.Collection, a *Access) (keys []plan.Key, ac
 	if shards, none, err = a.vshards(x, c); err != nil || none {
 		return nil, acc, nil, none, err
 	}
-	if a.Kind != AllRows {
-		if acc.Span, none, err = a.span(x); err != nil || none {
-			return nil, acc, nil, none, err
-		}
-		if a.Kind == ByIndex {
-			acc.Index = a.Index.ID
-		}
+	spans, _, err := a.spans(x)
+	if acc.Index = a.index(); len(spans) == 1 {
+		acc.Span = spans[0]
+	} else {
+		acc.Spans = spans
 	}
-	return nil, acc, shards, false, nil
+	return nil, acc, shards, len(spans) == 0, err
 }
 
 // Open makes the operator.

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -108,5 +109,24 @@ func benchRun(b *testing.B, q string, params ...value.Value) {
 		if _, err := p.Run(ctx, &x, func(*value.Batch) error { return nil }); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// BenchmarkPlan20Tables joins 20 tables in a chain, in a star, and all by one key.
+func BenchmarkPlan20Tables(b *testing.B) {
+	s := benchServer(b)
+	for _, shape := range []struct{ name, on string }{{"chain", "t%[1]d.id = t%[2]d.n"}, {"star", "t%[1]d.id = t0.n + %[2]d"}, {"clique", "t%[1]d.id = t%[2]d.id"}} {
+		q := "SELECT count(*) FROM t t0"
+		for i := 1; i < 20; i++ {
+			q += fmt.Sprintf(" JOIN t t%[1]d ON "+shape.on, i, i-1)
+		}
+		b.Run(shape.name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := s.plan(q); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

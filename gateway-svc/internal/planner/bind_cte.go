@@ -22,6 +22,7 @@ type cte struct {
 	always     bool // MATERIALIZED
 	never      bool
 	correlated bool
+	names      colset        // see mentioned
 	locks      bool          // its query locks rows
 	lazy       bool          // it is shared, and read no further than a user asks
 	working    *recursiveRel // set while the recursive term is bound

@@ -7,7 +7,6 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
@@ -28,7 +27,7 @@ func (b *binder) from(s *scope, list []sql.TableExpr) (rel, error) {
 		if out == nil {
 			out = r
 		} else {
-			out = &joinRel{kind: exec.InnerJoin, l: out, r: r, lateral: lateral}
+			out = &joinRel{l: out, r: r, lateral: lateral}
 		}
 	}
 	if out == nil {

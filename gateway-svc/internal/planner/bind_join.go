@@ -29,7 +29,7 @@ func (b *binder) join(s *scope, t *sql.Join, left []*scopeItem) (rel, []*scopeIt
 		return nil, nil, false, err
 	}
 	kinds := [...]exec.JoinKind{sql.CrossJoin: exec.InnerJoin, sql.InnerJoin: exec.InnerJoin, sql.LeftJoin: exec.LeftJoin, sql.RightJoin: exec.RightJoin, sql.FullJoin: exec.FullJoin}
-	j := &joinRel{kind: kinds[t.Kind], l: l, r: r, lateral: rlat}
+	j := &joinRel{joining: joining{kind: kinds[t.Kind]}, l: l, r: r, lateral: rlat}
 	items := append(append([]*scopeItem(nil), litems...), ritems...)
 	if bad {
 		missable(litems, &outerSide{of: &j.l})

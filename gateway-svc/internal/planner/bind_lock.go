@@ -75,7 +75,9 @@ func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) {
 		b.lockScans(r.in, ids, l)
 	case *joinRel:
 		b.lockScans(r.l, ids, l)
-		b.lockScans(r.r, ids, l)
+		if !r.filters() && r.kind != exec.AntiJoin { // those are subqueries of WHERE
+			b.lockScans(r.r, ids, l)
+		}
 	case *projectRel:
 		b.lockScans(r.in, nil, l)
 	case *sortRel:

@@ -83,11 +83,11 @@ func (b *binder) deleteKV(p *physical.Prepared, lo *lowerer, w *written, returni
 	if !w.solo || w.in != rel(w.scan) || returning != nil {
 		return b.unsupported(-1, "this form of DELETE is not supported on key-value collections")
 	}
-	a, done, err := lo.choose(w.scan)
+	a, by, err := lo.choose(w.scan)
 	if err != nil {
 		return err
 	}
-	if a.Kind != physical.ByKey || len(done) != len(w.scan.conds) {
+	if a.Kind != physical.ByKey || len(by.exact()) != len(w.scan.conds) {
 		return b.unsupported(-1, "rows of key-value collection \"%s\" can be deleted by key only", w.coll.Name)
 	}
 	p.Root = &physical.BulkDelete{Coll: w.coll, Access: a}

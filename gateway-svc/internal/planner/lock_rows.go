@@ -14,7 +14,8 @@ import (
 // judged adds to conds what r demands of a row of s, beside the conditions of s
 // itself, for as long as it is joined with the same rows: PostgreSQL's
 // EvalPlanQual. It returns false where r is not made of scans, filters, inner
-// joins and semijoins around s: there rows are locked before they are joined.
+// joins, and left joins and semijoins that have s at their left:
+// there rows are locked before they are joined.
 func judged(conds []expr.Expr, r rel, s *scanRel) ([]expr.Expr, bool) {
 	switch r := r.(type) {
 	case *scanRel:
@@ -29,6 +30,8 @@ func judged(conds []expr.Expr, r rel, s *scanRel) ([]expr.Expr, bool) {
 		switch r.kind {
 		case exec.SemiJoin, exec.AntiJoin: // by what does not change, or without partner
 			return judged(conds, r.l, s)
+		case exec.LeftJoin: // see rejoined
+			return judged(conds, r.l, s)
 		case exec.FirstJoin:
 			return judged(append(conds, r.on...), r.l, s)
 		case exec.InnerJoin:
@@ -41,6 +44,27 @@ func judged(conds []expr.Expr, r rel, s *scanRel) ([]expr.Expr, bool) {
 		}
 	}
 	return nil, false
+}
+
+// rejoined returns what the right columns of the left joins over s are once a row of s has changed:
+// NULL where ON holds no more.
+func (b *binder) rejoined(r rel, s *scanRel) map[int]expr.Expr {
+	at := slices.IndexFunc(inputs(r), func(in rel) bool { return reads(in, s) })
+	if at < 0 {
+		return map[int]expr.Expr{}
+	}
+	now := b.rejoined(inputs(r)[at], s)
+	j, ok := r.(*joinRel)
+	if !ok || j.kind != exec.LeftJoin || len(j.on) == 0 {
+		return now
+	}
+	on := replace(conjunction(j.on), func(id int) expr.Expr { return now[id] })
+	if b.touches(on, colsOf(s)) && repeatable(on) {
+		for _, c := range j.r.cols() {
+			now[c.id] = &expr.Case{Whens: []expr.When{{Cond: on, Then: c.column()}}, Else: &expr.Const{Typ: c.typ}, Typ: c.typ}
+		}
+	}
+	return now
 }
 
 // reads reports whether s is part of r.
@@ -72,17 +96,22 @@ func (b *binder) lock(r rel, s *scanRel, mode plan.LockMode, wait plan.LockWait)
 // partners makes semijoins around s yield the row that they have found, unless
 // they are by the key of s, which stays what it is.
 func (b *binder) partners(r rel, s *scanRel) {
-	if j, ok := r.(*joinRel); ok && j.kind == exec.SemiJoin && reads(j.l, s) {
-		lo := &lowerer{b: b}
-		if in, _ := lo.lookupIn(j, lo.equalities(j)); in == nil {
-			j.kind = exec.FirstJoin
-		}
+	if j, ok := r.(*joinRel); ok && j.kind == exec.SemiJoin && reads(j.l, s) && !b.byKey(j, s) {
+		j.kind = exec.FirstJoin
 	}
 	for _, in := range inputs(r) {
 		if reads(in, s) {
 			b.partners(in, s)
 		}
 	}
+}
+
+// byKey reports whether a join's conditions are nothing but equalities with columns of the key of s.
+func (b *binder) byKey(j *joinRel, s *scanRel) bool {
+	eqs := b.equalities(j.on, colsOf(j.l), colsOf(j.r))
+	return len(eqs) == len(j.on) && !slices.ContainsFunc(eqs, func(e equality) bool {
+		return !slices.ContainsFunc(s.key(), func(c relCol) bool { return sameExpr(stripRelabel(e.l), c.column()) })
+	})
 }
 
 // lockJoined locks the rows of a query's tables after they were joined and put in
@@ -143,6 +172,9 @@ func (b *binder) asked(r rel) {
 		b.asked(r.in)
 	case *lockRel:
 		r.one = true
+		if s, ok := r.in.(*sortRel); ok {
+			s.few = someElements
+		}
 		b.asked(r.in)
 	case *cteRel:
 		if r.cte.uses == 1 && r.cte.locks && r.cte.correlated {
@@ -191,6 +223,10 @@ func (lo *lowerer) lockRows(r *lockRel, need colset) (low, error) {
 	}
 	conds, _ := judged(nil, r.in, s)
 	need = lo.needed(lo.needed(need, conds...), s.conds...)
+	now := lo.b.rejoined(r.in, s)
+	for _, x := range now {
+		need = lo.needed(need, x.(*expr.Case).Whens[0].Cond)
+	}
 	key := s.key()
 	need.addCols(key)
 	in, err := lo.closed(r.in, need)
@@ -216,7 +252,7 @@ func (lo *lowerer) lockRows(r *lockRel, need colset) (low, error) {
 	}
 	locked := *s
 	locked.lock, locked.wait = r.mode, r.wait
-	fresh, err := lo.scanBy(&locked, own, physical.Access{}, nil)
+	fresh, err := lo.scanBy(&locked, own, physical.Access{}, &path{})
 	if err != nil {
 		return low{}, err
 	}
@@ -232,6 +268,13 @@ func (lo *lowerer) lockRows(r *lockRel, need colset) (low, error) {
 	}
 	for i, id := range fresh.cols {
 		n.From, n.To = append(n.From, i), append(n.To, in.cols.index(id))
+	}
+	for i, id := range in.cols {
+		if x, _, err := lo.compiled(now[id], in.cols); err != nil {
+			return low{}, err
+		} else if x != nil {
+			n.Joined, n.Rejoin = append(n.Joined, i), append(n.Rejoin, *x)
+		}
 	}
 	lo.reads += 2
 	n.Judge, _, err = lo.compiled(conjunction(conds), in.cols)

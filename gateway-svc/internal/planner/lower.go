@@ -39,6 +39,16 @@ type low struct {
 
 // lower lowers r; need are the columns that are used above it.
 func (lo *lowerer) lower(r rel, need colset) (low, error) {
+	r = lo.optimized(r)
+	l, err := lo.lowerAsIs(r, need)
+	if _, scan := r.(*scanRel); scan && l.open != nil {
+		lo.note(l.open.read, r)
+	}
+	lo.note(l.node, r)
+	return l, err
+}
+
+func (lo *lowerer) lowerAsIs(r rel, need colset) (low, error) {
 	switch r := r.(type) {
 	case oneRel:
 		return low{node: physical.OneRow{}}, nil
@@ -62,6 +72,8 @@ func (lo *lowerer) lower(r rel, need colset) (low, error) {
 		return lo.window(r, need)
 	case *sortRel:
 		return lo.sort(r, need, nil)
+	case *topRel:
+		return lo.top(r, need)
 	case *lockRel:
 		return lo.lockRows(r, need)
 	case *limitRel:
@@ -214,7 +226,21 @@ func (lo *lowerer) compiled(e expr.Expr, cols layout) (*exec.Compiled, expr.Expr
 	return &c, x, nil
 }
 
+func (lo *lowerer) compiledAll(es []expr.Expr, cols layout) (all []exec.Compiled, err error) {
+	for _, e := range es {
+		c, _, err := lo.compiled(e, cols)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, *c)
+	}
+	return all, nil
+}
+
 func (lo *lowerer) project(r *projectRel, need colset) (low, error) {
+	if p := lo.unnested(r, need); p != nil {
+		r = p
+	}
 	var es []expr.Expr
 	need = need.clone()
 	for i, e := range r.exprs {
@@ -252,9 +278,6 @@ func (lo *lowerer) project(r *projectRel, need colset) (low, error) {
 }
 
 func (lo *lowerer) filter(r *filterRel, need colset) (low, error) {
-	if c, ok := r.in.(*cteRel); ok && c.cte.inline() {
-		return lo.lower(lo.b.push(inlined(c), r.conds), need)
-	}
 	in, err := lo.closed(r.in, lo.needed(need, r.conds...))
 	if err != nil {
 		return low{}, err

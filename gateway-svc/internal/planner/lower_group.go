@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -16,7 +17,7 @@ func (lo *lowerer) group(r *groupRel, need colset) (low, error) {
 		es = append(es, r.calls[i].Filter)
 	}
 	sub := lo.needed(nil, es...)
-	in, err := lo.lower(r.in, sub)
+	in, err := lo.lower(lo.extremes(r, sub), sub)
 	if err != nil {
 		return low{}, err
 	}
@@ -141,8 +142,13 @@ func (lo *lowerer) sort(r *sortRel, need colset, l *limitRel) (low, error) {
 	for _, k := range r.keys {
 		es = append(es, k.X)
 	}
-	sub := lo.needed(need, es...)
-	in, err := lo.lower(r.in, sub)
+	sub, g := lo.needed(need, es...), lo.goalOf(l)
+	g.keys, g.rows = r.keys, cmp.Or(g.rows, r.few)
+	wanted, ordered := lo.wanting(r.in, g)
+	if ordered {
+		return lo.closed(wanted, need)
+	}
+	in, err := lo.lower(wanted, sub)
 	if err != nil {
 		return low{}, err
 	}
@@ -158,9 +164,16 @@ func (lo *lowerer) sort(r *sortRel, need colset, l *limitRel) (low, error) {
 	if in, err = lo.close(in, sub); err != nil {
 		return low{}, err
 	}
+	in, err = lo.sorted(in, r.keys, l)
+	lo.note(in.node, r)
+	return in, err
+}
+
+// sorted sorts rows in the gateway; l, which may be nil, says how many are wanted.
+func (lo *lowerer) sorted(in low, by []expr.SortKey, l *limitRel) (_ low, err error) {
 	n := &physical.Sort{Input: in.node}
-	keys := make([]expr.SortKey, len(r.keys))
-	for i, k := range r.keys {
+	keys := make([]expr.SortKey, len(by))
+	for i, k := range by {
 		keys[i] = k
 		if keys[i].X, err = lo.expr(k.X, in.cols); err != nil {
 			return low{}, err
@@ -183,19 +196,14 @@ func (lo *lowerer) sort(r *sortRel, need colset, l *limitRel) (low, error) {
 
 func (lo *lowerer) limit(r *limitRel, need colset) (low, error) {
 	lo.b.asked(r.in)
-	var in low
-	var err error
-	if s, ok := r.in.(*sortRel); ok {
-		in, err = lo.sort(s, need, r)
-	} else if in, err = lo.lower(r.in, need); err == nil && in.open != nil {
-		if err = lo.pushLimit(in.open, r); err == nil {
-			in, err = lo.close(in, need)
-		}
+	if p := late(r); p != nil {
+		return lo.closed(p, need)
 	}
+	in, err := lo.limited(r, need)
 	if err != nil {
 		return low{}, err
 	}
-	n := &physical.Limit{Input: in.node}
+	n := &physical.Limit{Input: in.node, Head: r.head}
 	if n.Count, _, err = lo.compiled(r.count, nil); err != nil {
 		return low{}, err
 	}
@@ -205,8 +213,59 @@ func (lo *lowerer) limit(r *limitRel, need colset) (low, error) {
 	return low{node: n, cols: in.cols}, nil
 }
 
+// limited lowers the input of a limit.
+func (lo *lowerer) limited(r *limitRel, need colset) (low, error) {
+	if s, ok := r.in.(*sortRel); ok {
+		return lo.sort(s, need, r)
+	}
+	wanted, _ := lo.wanting(r.in, lo.goalOf(r))
+	in, err := lo.lower(wanted, need)
+	if err == nil && in.open != nil {
+		err = lo.pushLimit(in.open, r)
+	}
+	if err != nil {
+		return low{}, err
+	}
+	return lo.close(in, need)
+}
+
+// top lowers the first rows of each group. Where a span has those of one group in order, shards
+// read no further.
+func (lo *lowerer) top(r *topRel, need colset) (low, error) {
+	need = lo.needed(need, r.by...)
+	for _, k := range r.keys {
+		need = lo.needed(need, k.X)
+	}
+	count, _, err := lo.compiled(r.count, nil)
+	if err != nil {
+		return low{}, err
+	}
+	wanted, _ := lo.topOf(r)
+	in, err := lo.lower(wanted, need)
+	if err != nil {
+		return low{}, err
+	}
+	if o := in.open; o != nil && len(o.above) == 0 && o.path.tops(o.scan.want) {
+		o.read.Top = count
+	}
+	if in, err = lo.close(in, need); err != nil || r.loose {
+		return in, err
+	}
+	if len(r.keys) > 0 {
+		if in, err = lo.sorted(in, r.keys, nil); err != nil {
+			return low{}, err
+		}
+	}
+	n := &physical.Distinct{Input: in.node, Count: count}
+	n.On, err = lo.compiledAll(r.by, in.cols)
+	return low{node: n, cols: in.cols}, err
+}
+
 func (lo *lowerer) distinct(r *distinctRel, need colset) (low, error) {
 	all := colsOf(r.in)
+	if r.on != nil {
+		all = lo.needed(need, r.on...)
+	}
 	in, err := lo.lower(r.in, all)
 	if err != nil {
 		return low{}, err
@@ -225,12 +284,6 @@ func (lo *lowerer) distinct(r *distinctRel, need colset) (low, error) {
 		}
 		n.Input = in.node
 	}
-	for _, e := range on {
-		c, _, err := lo.compiled(e, in.cols)
-		if err != nil {
-			return low{}, err
-		}
-		n.On = append(n.On, *c)
-	}
-	return low{node: n, cols: in.cols}, nil
+	n.On, err = lo.compiledAll(on, in.cols)
+	return low{node: n, cols: in.cols}, err
 }

@@ -1,13 +1,12 @@
 package planner
 
 import (
+	"slices"
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
 )
 
 // equality is a condition of a join that equates the two sides.
@@ -16,28 +15,14 @@ type equality struct {
 	cond int
 }
 
-// join lowers a join: by hash where sides are equated, by key lookups where the
-// right side's primary key is, by trying all pairs otherwise.
+// join lowers a join: by hash where sides are equated, with lookups where that was
+// decided, by trying all pairs otherwise.
 func (lo *lowerer) join(r *joinRel, need colset) (low, error) {
 	need = lo.needed(need, r.on...)
 	if r.lateral {
 		return lo.lateral(r, need)
 	}
-	eqs := lo.equalities(r)
-	if in, keyed := lo.lookupIn(r, eqs); keyed != nil {
-		r, eqs = in, keyed
-	}
-	// A side that can be looked up by key goes to the right.
-	if r.kind == exec.InnerJoin && lo.lookups(r.r, eqs, false) == nil && lo.lookups(r.l, eqs, true) != nil {
-		r = &joinRel{kind: r.kind, l: r.r, r: r.l, on: r.on}
-		for i := range eqs {
-			eqs[i].l, eqs[i].r = eqs[i].r, eqs[i].l
-		}
-	}
-	var lookup []expr.Expr
-	if r.kind != exec.RightJoin && r.kind != exec.FullJoin {
-		lookup = lo.lookups(r.r, eqs, false)
-	}
+	eqs := lo.b.equalities(r.on, colsOf(r.l), colsOf(r.r))
 	l, err := lo.closed(r.l, need)
 	if err != nil {
 		return low{}, err
@@ -46,11 +31,16 @@ func (lo *lowerer) join(r *joinRel, need colset) (low, error) {
 	if err != nil {
 		return low{}, err
 	}
+	if r.lookup != nil {
+		if rr, err = lo.arrange(rr, those(r.r, need)); err != nil {
+			return low{}, err
+		}
+	}
 	both := append(append(layout(nil), l.cols...), rr.cols...)
 	if len(eqs) == 0 {
 		return lo.loopJoin(r, l, rr, both, false)
 	}
-	j := &physical.HashJoin{Left: l.node, Right: rr.node, Kind: r.kind}
+	j := &physical.HashJoin{Left: l.node, Right: rr.node, Kind: r.kind, Single: r.single, NotIn: r.notIn}
 	hashed := map[int]bool{}
 	var text []string
 	for _, e := range eqs {
@@ -80,33 +70,37 @@ func (lo *lowerer) join(r *joinRel, need colset) (low, error) {
 	if on != nil {
 		j.On, j.OnText = on, expr.Format(x)
 	}
-	if read, ok := rr.node.(*physical.Read); ok && lookup != nil && read.Access.Kind == physical.AllRows {
-		for i, e := range lookup {
-			c, _, err := lo.compiled(e, l.cols)
-			if err != nil {
-				return low{}, err
-			}
-			j.Lookup = append(j.Lookup, physical.LookupKey{X: *c, Type: read.Coll.KeyType(read.Coll.PrimaryKey[i])})
-		}
+	out := low{node: physical.NewHashJoin(j), cols: lo.joined(r.kind, l.cols, both)}
+	if r.lookup != nil {
+		out.node, err = lo.lookupJoin(r, j, eqs, need)
 	}
-	return low{node: physical.NewHashJoin(j), cols: lo.joined(r.kind, l.cols, both)}, nil
+	return out, err
 }
 
-// lookupIn turns key IN (query) into a lookup by the distinct keys that the query
-// yields; nil if r is no such semijoin.
-func (lo *lowerer) lookupIn(r *joinRel, eqs []equality) (*joinRel, []equality) {
-	if r.kind != exec.SemiJoin || len(eqs) != len(r.on) || lo.lookups(r.l, eqs, true) == nil {
-		return nil, nil
+// lookupJoin puts lookups in front of a hash join.
+func (lo *lowerer) lookupJoin(r *joinRel, hash *physical.HashJoin, eqs []equality, need colset) (physical.Node, error) {
+	l := r.lookup
+	l.slot = lo.p.Slots
+	lo.p.Slots++
+	j := &physical.LookupJoin{HashJoin: hash, Slot: l.slot, ByHash: r.byHash, Most: r.most, PerKey: l.est.rows}
+	for _, key := range l.keys {
+		j.Keys = append(j.Keys, hash.LeftKeys[slices.IndexFunc(eqs, func(e equality) bool { return sameExpr(e.r, key) })])
 	}
-	keys := &projectRel{in: r.r}
-	in := &joinRel{kind: exec.InnerJoin, l: &distinctRel{in: keys}, r: r.l, on: r.on}
-	out := make([]equality, len(eqs))
-	for i, e := range eqs {
-		c := lo.b.newCol("", e.r.Type())
-		keys.exprs, keys.out = append(keys.exprs, e.r), append(keys.out, c)
-		out[i] = equality{l: c.column(), r: e.l, cond: e.cond}
+	probed, err := lo.closed(l.rel, need)
+	if err == nil {
+		probed, err = lo.arrange(probed, those(r.r, need))
 	}
-	return in, out
+	j.Probed = probed.node
+	return j, err
+}
+
+// those returns the columns of r that are needed, its hidden key included.
+func those(r rel, need colset) []relCol {
+	cols := slices.Clone(r.cols())
+	if s, ok := r.(*scanRel); ok && s.rowKey >= 0 {
+		cols = append(cols, s.key()...)
+	}
+	return slices.DeleteFunc(cols, func(c relCol) bool { return !need.has(c.id) })
 }
 
 func (lo *lowerer) joined(k exec.JoinKind, l, both layout) layout {
@@ -130,10 +124,7 @@ func (lo *lowerer) loopJoin(r *joinRel, l, rr low, both layout, lateral bool) (l
 
 // lateral lowers a join whose right side refers to the left one.
 func (lo *lowerer) lateral(r *joinRel, need colset) (low, error) {
-	// What the right side names of the left one.
-	lneed := need.clone()
-	walkExprs(r.r, func(e expr.Expr) { lo.b.uses(&lneed, e) })
-	l, err := lo.closed(r.l, lneed)
+	l, err := lo.closed(r.l, need.with(lo.b.mentioned(r.r)))
 	if err != nil {
 		return low{}, err
 	}
@@ -148,58 +139,17 @@ func (lo *lowerer) lateral(r *joinRel, need colset) (low, error) {
 	return lo.loopJoin(r, l, rr, append(append(layout(nil), l.cols...), rr.cols...), true)
 }
 
-// equalities finds the conditions l = r between the sides of a join, whose
-// values hash alike.
-func (lo *lowerer) equalities(r *joinRel) []equality {
-	var out []equality
-	lset, rset := colsOf(r.l), colsOf(r.r)
-	for i, c := range r.on {
-		call, ok := c.(*expr.Call)
-		if !ok || len(call.Args) != 2 || expr.Comparison(call.Func) != expr.EQ {
-			continue
+// equalities finds the conditions l = r between two sets of columns.
+func (b *binder) equalities(conds []expr.Expr, left, right colset) (out []equality) {
+	only := func(x expr.Expr, of, other colset) bool { return b.touches(x, of) && !b.touches(x, other) }
+	for i, c := range conds {
+		switch l, r, ok := equated(c); {
+		case !ok:
+		case only(l, left, right) && only(r, right, left):
+			out = append(out, equality{l, r, i})
+		case only(r, left, right) && only(l, right, left):
+			out = append(out, equality{r, l, i})
 		}
-		a, b := call.Args[0], call.Args[1]
-		if hasSubquery(a) || hasSubquery(b) || expr.IsVolatile(c) || !keyable(a.Type(), b.Type()) {
-			continue
-		}
-		aL, aR := lo.b.touches(a, lset), lo.b.touches(a, rset)
-		bL, bR := lo.b.touches(b, lset), lo.b.touches(b, rset)
-		switch {
-		case aL && !aR && bR && !bL:
-			out = append(out, equality{a, b, i})
-		case aR && !aL && bL && !bR:
-			out = append(out, equality{b, a, i})
-		}
-	}
-	return out
-}
-
-// lookups returns an expression over the other side for each key column of a
-// scan, nil if the join does not bind them all. left tells that r is the left
-// side of the equalities.
-func (lo *lowerer) lookups(r rel, eqs []equality, left bool) []expr.Expr {
-	s, ok := r.(*scanRel)
-	if !ok || s.coll.HiddenKey || s.coll.Engine == catalog.KeyValue || s.lock != plan.NoLock || len(eqs) == 0 {
-		return nil
-	}
-	var out []expr.Expr
-	for _, id := range s.coll.PrimaryKey {
-		k := lo.columnOf(s, id)
-		var found expr.Expr
-		for _, e := range eqs {
-			mine, other := e.r, e.l
-			if left {
-				mine, other = e.l, e.r
-			}
-			if k.of != nil && sameExpr(stripRelabel(mine), k.of) && keyable(k.def.Type, other.Type()) {
-				found = other
-				break
-			}
-		}
-		if found == nil {
-			return nil
-		}
-		out = append(out, found)
 	}
 	return out
 }

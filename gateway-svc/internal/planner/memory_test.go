@@ -122,6 +122,12 @@ func (m *memory) find(op plan.Op, params []value.Value) (*plan.Source, []rowAt, 
 			slices.Reverse(rows)
 		}
 		return &op.Source, rows, nil
+	case *plan.Expand:
+		rows, err := m.access(op.Source.Table.ID, plan.Access{Index: op.Index, Spans: op.Spans}, nil)
+		if op.Reverse {
+			slices.Reverse(rows)
+		}
+		return &op.Source, rows, err
 	case *plan.IndexLookup:
 		rows, err := m.index(op.Source.Table.ID, op.Index, op.Span)
 		if op.Reverse {
@@ -372,12 +378,19 @@ func (m *memory) Write(_ context.Context, r *physical.Request, sink func(*value.
 }
 
 func (m *memory) access(id catalog.ID, a plan.Access, vshards []uint16) ([]rowAt, error) {
-	rows := m.span(id, a.Span)
-	if a.Index != 0 {
-		var err error
-		if rows, err = m.index(id, a.Index, a.Span); err != nil {
-			return nil, err
+	if len(a.Spans) == 0 {
+		a.Spans = []plan.Span{a.Span}
+	}
+	var rows []rowAt
+	for _, s := range a.Spans {
+		some := m.span(id, s)
+		if a.Index != 0 {
+			var err error
+			if some, err = m.index(id, a.Index, s); err != nil {
+				return nil, err
+			}
 		}
+		rows = append(rows, some...)
 	}
 	return slices.DeleteFunc(rows, func(r rowAt) bool { return vshards != nil && !slices.Contains(vshards, r.vshard) }), nil
 }

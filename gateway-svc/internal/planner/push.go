@@ -14,12 +14,33 @@ func (b *binder) uses(set *colset, e expr.Expr) {
 			set.add(x.Index)
 		case *expr.Subquery:
 			if sub := b.subs[x.ID]; sub.correlated {
-				walkExprs(sub.rel, func(e expr.Expr) { b.uses(set, e) })
+				*set = set.with(b.mentioned(sub.rel))
 			}
 		}
 		return true
 	})
 }
+
+// mentioned returns the columns that the expressions in r name: its own, and those of queries around it.
+func (b *binder) mentioned(r rel) (set colset) {
+	_ = mapOwn(r, func(e expr.Expr) (expr.Expr, error) {
+		b.uses(&set, e)
+		return e, nil
+	})
+	if c, ok := r.(*cteRel); ok && c.cte.correlated {
+		if c.cte.names == nil { // once: it may be used by others that are used many times
+			c.cte.names = append(b.mentioned(c.cte.rel), 0)
+		}
+		return c.cte.names
+	}
+	for _, in := range inputs(r) {
+		set = set.with(b.mentioned(in))
+	}
+	return set
+}
+
+// refers reports whether something in r names a column of set.
+func (b *binder) refers(r rel, set colset) bool { return len(set) > 0 && overlap(b.mentioned(r), set) }
 
 // touches reports whether e names a column of set.
 func (b *binder) touches(e expr.Expr, set colset) bool {
@@ -44,9 +65,11 @@ func (b *binder) filter(r rel, conds []expr.Expr) rel {
 	}
 	var rest []expr.Expr
 	for _, c := range conds {
-		if j := b.semiJoin(r, c); j != nil {
-			r = j
-			continue
+		if hasSubquery(c) {
+			if j := (&lowerer{b: b}).semiJoin(c, colsOf(r), nil); j != nil {
+				j.l, r = r, j
+				continue
+			}
 		}
 		rest = append(rest, c)
 	}
@@ -195,141 +218,4 @@ func rejectsNull(e expr.Expr, set colset) bool {
 		return ok && set.has(c.Index)
 	}
 	return false
-}
-
-// semiJoin turns [NOT] EXISTS (query) and x IN (query) into a join, where it can
-// be: nil where it cannot.
-func (b *binder) semiJoin(r rel, c expr.Expr) rel {
-	if _, one := r.(oneRel); one {
-		return nil
-	}
-	kind := exec.SemiJoin
-	if n, ok := c.(*expr.Not); ok {
-		kind, c = exec.AntiJoin, n.X
-	}
-	q, ok := c.(*expr.Subquery)
-	if !ok {
-		return nil
-	}
-	var on []expr.Expr
-	sub := b.subs[q.ID]
-	inner := sub.rel
-	switch {
-	case q.Kind == expr.Exists && !q.Negate && sub.correlated:
-	case q.Kind == expr.InAny && !q.Negate && kind == exec.SemiJoin:
-		if op := expr.OperatorOf(q.Ops[0]); len(q.Ops) > 1 && op != nil && op.Name == "<>" {
-			return nil // one column that differs is enough
-		}
-		p, ok := inner.(*projectRel)
-		cols := inner.cols()
-		for i, l := range q.Left {
-			if hasSubquery(l) {
-				return nil
-			}
-			var right expr.Expr = cols[i].column()
-			if ok && sub.correlated {
-				right = p.exprs[i]
-				if hasSubquery(right) || expr.IsVolatile(right) {
-					return nil
-				}
-			}
-			on = append(on, &expr.Call{Func: q.Ops[i], Args: []expr.Expr{l, right}, Typ: boolType, Pos: q.Pos})
-		}
-		if sub.correlated {
-			if !ok {
-				return nil
-			}
-			inner = p.in
-		}
-	default:
-		return nil
-	}
-	if sub.correlated {
-		own := colset{}
-		own.collect(inner)
-		if !b.pullable(inner, own) {
-			return nil
-		}
-		pulled := b.pull(inner, own)
-		on = append(on, pulled...)
-		// What is left must not name this query's columns.
-		outer := colsOf(r)
-		bad := false
-		walkExprs(inner, func(e expr.Expr) { bad = bad || b.touches(e, outer) })
-		if bad || len(on) == 0 {
-			b.push(inner, pulled) // put back
-			return nil
-		}
-	}
-	return &joinRel{kind: kind, l: r, r: inner, on: on}
-}
-
-// collect adds the columns of r and of all rels below it.
-func (s *colset) collect(r rel) {
-	s.addCols(r.cols())
-	for _, in := range inputs(r) {
-		s.collect(in)
-	}
-}
-
-// pullable reports whether the conditions of r that name foreign columns may
-// become the conditions of a join with r: r is made of scans, filters and inner
-// joins only.
-func (b *binder) pullable(r rel, own colset) bool {
-	switch r := r.(type) {
-	case *scanRel:
-		return r.lock == 0
-	case *virtualRel:
-		return true
-	case *filterRel:
-		return b.pullable(r.in, own)
-	case *joinRel:
-		return r.kind == exec.InnerJoin && !r.lateral && b.pullable(r.l, own) && b.pullable(r.r, own)
-	}
-	return false
-}
-
-// pull takes the conditions that name foreign columns out of r.
-func (b *binder) pull(r rel, own colset) []expr.Expr {
-	var out []expr.Expr
-	take := func(conds []expr.Expr) []expr.Expr {
-		var stay []expr.Expr
-		for _, c := range conds {
-			var u colset
-			b.uses(&u, c)
-			if !subset(u, own) && !hasSubquery(c) {
-				out = append(out, c)
-			} else {
-				stay = append(stay, c)
-			}
-		}
-		return stay
-	}
-	switch r := r.(type) {
-	case *scanRel:
-		r.conds = take(r.conds)
-	case *virtualRel:
-		r.conds = take(r.conds)
-	case *filterRel:
-		r.conds = take(r.conds)
-		out = append(out, b.pull(r.in, own)...)
-	case *joinRel:
-		r.on = take(r.on)
-		out = append(out, b.pull(r.l, own)...)
-		out = append(out, b.pull(r.r, own)...)
-	}
-	return out
-}
-
-func subset(a, b colset) bool {
-	for i := range a {
-		var w uint64
-		if i < len(b) {
-			w = b[i]
-		}
-		if a[i]&^w != 0 {
-			return false
-		}
-	}
-	return true
 }

@@ -7,8 +7,6 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
-	"nodedb.internal/services/index"
-	"nodedb.internal/services/index/kind"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
@@ -17,6 +15,7 @@ import (
 type openRead struct {
 	read *physical.Read
 	scan *scanRel
+	path *path
 	// cols are the columns of Source.Columns.
 	cols layout
 	// out are the columns to return, as expressions over cols.
@@ -109,21 +108,21 @@ func (lo *lowerer) scan(r *scanRel, need colset) (low, error) {
 		return low{node: n, cols: cols}, nil
 	}
 	lo.reads++
-	a, done, err := lo.choose(r)
+	a, p, err := lo.choose(r)
 	if err != nil {
 		return low{}, err
 	}
-	return lo.scanBy(r, need, a, done)
+	return lo.scanBy(r, need, a, p)
 }
 
-// scanBy opens a read that finds its rows by a; done are the conditions that a
-// takes care of.
-func (lo *lowerer) scanBy(r *scanRel, need colset, a physical.Access, done map[int]bool) (low, error) {
-	o := &openRead{scan: r, read: &physical.Read{Coll: r.coll, Access: a}}
+// scanBy opens a read that finds its rows by a, which is made of p.
+func (lo *lowerer) scanBy(r *scanRel, need colset, a physical.Access, p *path) (low, error) {
+	done := p.exact()
+	o := &openRead{scan: r, path: p, read: &physical.Read{Coll: r.coll, Access: a}}
 	var rest []expr.Expr
 	used := need.clone()
 	for i, c := range r.conds {
-		if done[i] {
+		if done[i] || lo.b.isProbe(c) {
 			continue
 		}
 		rest = append(rest, c)
@@ -260,73 +259,11 @@ func (lo *lowerer) pushSort(o *openRead, keys []expr.SortKey, l *limitRel) (bool
 			return false, err
 		}
 	}
-	if !lo.keyOrder(o, subst, l != nil) {
-		o.read.Source.OrderBy = subst
+	if o.path.sorted < len(keys) {
+		o.read.Source.OrderBy, o.read.Source.Sorted = subst, o.path.sorted
 	}
 	o.merged = keys
 	return true, nil
-}
-
-// keyOrder chooses a span whose order is the one wanted, so that nothing is
-// sorted.
-func (lo *lowerer) keyOrder(o *openRead, keys []expr.SortKey, limited bool) bool {
-	a := &o.read.Access
-	if a.Kind == physical.ByIndex {
-		return o.ordered(a.Index, lo.indexColumns(o.scan, a.Index), keys)
-	}
-	if c := o.scan.coll; !c.HiddenKey && o.ordered(index.Primary(c), lo.keyColumns(o.scan), keys) {
-		a.Kind = physical.ByKeyRange
-		return true
-	}
-	if a.Kind != physical.AllRows || !limited {
-		return false
-	}
-	for i := range o.scan.coll.Indexes {
-		ix := &o.scan.coll.Indexes[i]
-		if ix.Readable(lo.b.ReadAt) && ix.Where == nil && o.ordered(ix, lo.indexColumns(o.scan, ix), keys) {
-			a.Kind = physical.ByIndex
-			return true
-		}
-	}
-	return false
-}
-
-// ordered makes the read go by ix if that yields the order of keys, without another
-// condition than it uses already.
-func (o *openRead) ordered(ix *catalog.Index, cols []keyColumn, keys []expr.SortKey) bool {
-	k, err := index.Of(ix.Method)
-	if err != nil {
-		return false
-	}
-	a := &o.read.Access
-	q := kind.Query{Conds: make([]kind.Conds, len(cols)), Order: make([]kind.Order, len(keys))}
-	for i := range a.Parts {
-		q.Conds[i].Equal = true
-	}
-	if a.Lower != nil || a.Upper != nil {
-		q.Conds[len(a.Parts)] = kind.Conds{Lower: a.Lower != nil, Upper: a.Upper != nil}
-	}
-	for i, key := range keys {
-		c, ok := key.X.(*expr.Column)
-		if !ok {
-			return false
-		}
-		part := slices.IndexFunc(cols, func(k keyColumn) bool {
-			of, ok := k.of.(*expr.Column)
-			return ok && of.Index == o.cols[c.Index]
-		})
-		if part < 0 {
-			return false
-		}
-		q.Order[i] = kind.Order{
-			Part: part, Desc: key.Desc, NullsFirst: key.NullsFirst, NotNull: o.scan.coll.IsKey(o.read.Source.Columns[c.Index]),
-		}
-	}
-	m, ok := k.Match(ix, &q)
-	if ok {
-		a.Index, a.Reverse = ix, m.Reverse
-	}
-	return ok
 }
 
 func (lo *lowerer) limits(o *openRead, l *limitRel) error {
@@ -384,7 +321,11 @@ func (lo *lowerer) pushGroup(o *openRead, r *groupRel) (*plan.Aggregate, bool, e
 	}
 	o.read.Source.Aggregate = agg
 	o.closed = true
-	return agg, true, nil
+	if r.limit == nil || o.path.sorted < len(r.by) {
+		return agg, true, nil
+	}
+	o.read.Source.Sorted = len(r.by)
+	return agg, true, lo.limits(o, r.limit)
 }
 
 // aggregated finishes a read that returns partial aggregates.
@@ -487,7 +428,7 @@ func (lo *lowerer) close(l low, need colset) (low, error) {
 
 // kvScan reads a key-value collection, by key only.
 func (lo *lowerer) kvScan(r *scanRel, need colset) (low, error) {
-	a, done, err := lo.choose(r)
+	a, p, err := lo.choose(r)
 	if err != nil {
 		return low{}, err
 	}
@@ -499,7 +440,7 @@ func (lo *lowerer) kvScan(r *scanRel, need colset) (low, error) {
 		lo.reads++ // a request for each key
 	}
 	n := &physical.KVRead{Coll: r.coll, Access: a}
-	used := need
+	used, done := need, p.exact()
 	var rest []expr.Expr
 	for i, c := range r.conds {
 		if !done[i] {

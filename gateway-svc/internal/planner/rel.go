@@ -39,7 +39,10 @@ type (
 		conds  []expr.Expr
 		lock   plan.LockMode
 		wait   plan.LockWait
-		rowKey int // ID of the hidden key's column, -1 if not read
+		rowKey int   // ID of the hidden key's column, -1 if not read
+		want   *goal // nil: all rows in any order
+		// planned, here and below: it has come out of a block, and is lowered as it is.
+		planned bool
 	}
 
 	// virtualRel reads a virtual table.
@@ -74,16 +77,22 @@ type (
 
 	// filterRel keeps rows for which all conditions are true.
 	filterRel struct {
-		in    rel
-		conds []expr.Expr
+		in      rel
+		conds   []expr.Expr
+		planned bool
 	}
 
 	// joinRel joins. A lateral right side refers to columns of the left one.
 	joinRel struct {
-		kind    exec.JoinKind
+		joining
 		l, r    rel
 		on      []expr.Expr
 		lateral bool
+		planned bool
+		// lookup reads r by keys, as physical.LookupJoin says; nil: all of r is read.
+		lookup *lookup
+		byHash bool
+		most   float64
 	}
 
 	// groupRel groups: out is the grouping values, then the aggregates.
@@ -92,6 +101,8 @@ type (
 		by    []expr.Expr
 		calls []expr.AggCall
 		out   []relCol
+		keyed bool      // its user takes no row for the group without rows
+		limit *limitRel // in comes group by group, and only so many of them have to be whole
 	}
 
 	// windowRel adds the results of window functions to rows that come in order of by
@@ -107,6 +118,17 @@ type (
 	sortRel struct {
 		in   rel
 		keys []expr.SortKey
+		few  float64 // about so many rows will be asked for; 0: all, or what a limit says
+	}
+
+	// topRel keeps, of the rows with the same values of by, the first count in the order of keys.
+	// A loose one may keep more.
+	topRel struct {
+		in    rel
+		by    []expr.Expr
+		keys  []expr.SortKey
+		count expr.Expr
+		loose bool
 	}
 
 	// lockRel locks the rows of scan that in yields, which is made of it, and
@@ -125,6 +147,7 @@ type (
 	limitRel struct {
 		in            rel
 		count, offset expr.Expr
+		head          bool // the rows before the offset stay, for a limit further up
 	}
 
 	// distinctRel keeps the first row for each value of on; nil is all columns.
@@ -164,6 +187,22 @@ type (
 	}
 )
 
+// joining is how a join treats its right side.
+type joining struct {
+	kind exec.JoinKind
+	// scalar: a left join that stands for a subquery; single: a second partner is an error.
+	scalar, single bool
+	notIn          bool // an antijoin for which NULL may equal anything
+}
+
+// filters reports whether the join keeps left rows that have a partner, once.
+func (j joining) filters() bool { return j.kind == exec.SemiJoin || j.kind == exec.FirstJoin }
+
+// swaps reports whether the join's sides may change places.
+func (j joining) swaps() bool {
+	return j.kind == exec.InnerJoin || j.kind == exec.LeftJoin && !j.scalar
+}
+
 type setKind uint8
 
 const (
@@ -192,6 +231,7 @@ func (r *windowRel) cols() []relCol {
 	return append(append([]relCol(nil), r.in.cols()...), r.added...)
 }
 func (r *sortRel) cols() []relCol     { return r.in.cols() }
+func (r *topRel) cols() []relCol      { return r.in.cols() }
 func (r *lockRel) cols() []relCol     { return r.in.cols() }
 func (r *limitRel) cols() []relCol    { return r.in.cols() }
 func (r *distinctRel) cols() []relCol { return r.in.cols() }
@@ -227,6 +267,18 @@ func (s *colset) addCols(cs []relCol) {
 }
 
 func (s colset) clone() colset { return append(colset(nil), s...) }
+
+// with returns the columns of both sets.
+func (s colset) with(o colset) colset {
+	if len(s) < len(o) {
+		s, o = o, s
+	}
+	s = s.clone()
+	for i := range o {
+		s[i] |= o[i]
+	}
+	return s
+}
 
 func colsOf(r rel) colset {
 	var s colset

@@ -4,7 +4,6 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
@@ -57,7 +56,7 @@ func (b *binder) writeTarget(w *sql.With, t *sql.Table, from []sql.TableExpr, wh
 			return nil, err
 		}
 		s.items = append([]*scopeItem{out.item}, fs.items...)
-		r = &joinRel{kind: exec.InnerJoin, l: out.scan, r: other}
+		r = &joinRel{l: out.scan, r: other}
 	} else {
 		s.items = []*scopeItem{out.item}
 	}

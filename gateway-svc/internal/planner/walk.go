@@ -21,6 +21,8 @@ func inputs(r rel) []rel {
 		return []rel{r.in}
 	case *sortRel:
 		return []rel{r.in}
+	case *topRel:
+		return []rel{r.in}
 	case *lockRel:
 		return []rel{r.in}
 	case *limitRel:
@@ -123,6 +125,12 @@ func mapOwn(r rel, f func(expr.Expr) (expr.Expr, error)) error {
 			one(&r.order[i].X)
 		}
 	case *sortRel:
+		for i := range r.keys {
+			one(&r.keys[i].X)
+		}
+	case *topRel:
+		list(r.by)
+		one(&r.count)
 		for i := range r.keys {
 			one(&r.keys[i].X)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
@@ -31,11 +32,8 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, src pl
 			return err
 		}
 	}
-	ix, most := l.index(s.ts), childKeys
-	if ix != nil {
-		most = 1
-	}
-	for some := range slices.Chunk(keys, most) {
+	ix := l.index(s.ts)
+	for some := range slices.Chunk(keys, childKeys) {
 		vals, err := l.childValues(some)
 		if err != nil {
 			return err
@@ -46,7 +44,7 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, src pl
 		if src.Filter, err = anyOf(&src, l.Key.Columns, vals); err != nil {
 			return err
 		}
-		access, err := l.access(ix, vals[0])
+		access, err := l.access(ix, vals)
 		if err != nil {
 			return err
 		}
@@ -77,10 +75,10 @@ func (s *settlement) childless(ctx context.Context, l link, keys [][]byte, viola
 }
 
 func readOf(src plan.Source, a plan.Access) plan.Op {
-	if a.Index != 0 {
-		return &plan.IndexLookup{Source: src, Index: a.Index, Span: a.Span}
+	if a.Spans == nil {
+		return &plan.Scan{Source: src}
 	}
-	return &plan.RangeScan{Source: src, Span: a.Span}
+	return &plan.Expand{Source: src, Index: a.Index, Spans: a.Spans}
 }
 
 // childValues returns those of some keys that the child's columns can have, with their types.
@@ -115,8 +113,8 @@ func (l link) index(ts uint64) *catalog.Index {
 	return nil
 }
 
-// access finds the rows that have a key by an index; without one, all rows.
-func (l link) access(ix *catalog.Index, key []value.Value) (a plan.Access, err error) {
+// access finds the rows that have some keys by an index; without one, all rows.
+func (l link) access(ix *catalog.Index, keys [][]value.Value) (a plan.Access, err error) {
 	if ix == nil {
 		return a, nil
 	}
@@ -124,11 +122,15 @@ func (l link) access(ix *catalog.Index, key []value.Value) (a plan.Access, err e
 	if err != nil {
 		return a, err
 	}
-	equal := make([]value.Value, len(key))
-	for i := range equal {
-		equal[i] = key[slices.Index(l.Key.Columns, ix.Parts[i].Column)]
+	equal := make([]value.Value, len(l.Key.Columns))
+	for _, key := range keys {
+		for i := range equal {
+			equal[i] = key[slices.Index(l.Key.Columns, ix.Parts[i].Column)]
+		}
+		span, _ := kind.Span(ix, &indexkind.Range{Equal: equal})
+		a.Spans = append(a.Spans, span)
 	}
-	a.Span, _ = kind.Span(ix, &indexkind.Range{Equal: equal})
+	a.Spans = physical.United(a.Spans)
 	if ix.ID != l.Child.PrimaryKeyID {
 		a.Index = ix.ID
 	}

@@ -65,18 +65,11 @@ func (Kind) Match(x *catalog.Index, q *kind.Query) (kind.Access, bool) {
 	for a.Equal < len(x.Parts) && q.Conds[a.Equal].Equal {
 		a.Equal++
 	}
-	a.Score = 10 * a.Equal
 	if a.Equal < len(x.Parts) {
 		a.Lower, a.Upper = q.Conds[a.Equal].Lower, q.Conds[a.Equal].Upper
-		switch {
-		case a.Lower && a.Upper:
-			a.Score += 6
-		case a.Lower || a.Upper:
-			a.Score += 4
-		}
 	}
 	if q.Order == nil {
-		return a, a.Score > 0
+		return a, a.Equal > 0 || a.Lower || a.Upper
 	}
 	var ok bool
 	a.Reverse, ok = order(x.Parts, a.Equal, q.Order)

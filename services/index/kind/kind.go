@@ -57,9 +57,6 @@ type Access struct {
 	Equal        int  // so many leading parts equal a value each
 	Lower, Upper bool // the part behind them has these bounds
 	Reverse      bool // the wanted order is that from the last entry to the first
-	// Score says how few rows the access leaves: 10 for each value that a part
-	// equals, 4 for a bound. The best one is taken, none if it is 0.
-	Score int
 }
 
 // Range has the values of an Access.

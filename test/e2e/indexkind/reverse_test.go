@@ -46,7 +46,7 @@ func (reverse) Match(x *catalog.Index, q *kind.Query) (kind.Access, bool) {
 			return kind.Access{}, false
 		}
 	}
-	return kind.Access{Equal: len(x.Parts), Score: 10 * len(x.Parts)}, q.Order == nil
+	return kind.Access{Equal: len(x.Parts)}, q.Order == nil
 }
 
 func (reverse) Span(x *catalog.Index, r *kind.Range) (s plan.Span, none bool) {

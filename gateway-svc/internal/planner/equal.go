@@ -1,0 +1,116 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/services/exec"
+	"nodedb.internal/services/expr"
+)
+
+// equated returns the sides of a condition l = r whose values hash alike.
+func equated(c expr.Expr) (l, r expr.Expr, ok bool) {
+	call, ok := c.(*expr.Call)
+	if !ok || len(call.Args) != 2 || expr.Comparison(call.Func) != expr.EQ {
+		return nil, nil, false
+	}
+	l, r = call.Args[0], call.Args[1]
+	return l, r, !hasSubquery(c) && !expr.IsVolatile(c) && keyable(l.Type(), r.Type())
+}
+
+// member is a column of an item, in an equivalence class.
+type member struct {
+	x     expr.Expr
+	item  *item
+	class int
+}
+
+// member returns a side of an equality as one; without an item if it is no column.
+func (k *block) member(c *cond, side int) member {
+	if _, ok := stripRelabel(c.sides[side]).(*expr.Column); !ok || c.of[side] == 0 {
+		return member{}
+	}
+	return member{x: c.sides[side], item: k.items[c.of[side].Only()]}
+}
+
+// maxMembers is up to how many columns in classes a block's conditions are derived for.
+const maxMembers = 128
+
+// equate adds what follows from equalities. Columns that inner joins equate form a class: each
+// equals each, and what a term says of one holds for all. The right side of another join learns
+// from its ON, and gives nothing back.
+func (k *block) equate() {
+	members := k.classes()
+	said := make([][]term, len(members))
+	for i, m := range members {
+		said[i] = k.termsOf(m)
+	}
+	for i, a := range members {
+		for n, b := range members {
+			if a.class != b.class || n == i {
+				continue
+			}
+			b.learn(said[i])
+			if n > i && a.item != b.item {
+				if x := (&term{op: expr.EQ, x: b.x}).about(a.x); x != nil {
+					c := k.newCond(x)
+					c.class, c.derived = a.class, true
+				}
+			}
+		}
+	}
+	for _, c := range k.conds {
+		for side := range 2 {
+			to, from := k.member(c, side), k.member(c, 1-side)
+			if c.on != nil && !c.on.notIn && to.item == c.on && from.item != nil && from.item != c.on {
+				to.learn(k.termsOf(from))
+			}
+		}
+	}
+}
+
+// classes finds the equivalence classes, and notes them in the conditions that make them.
+func (k *block) classes() (members []member) {
+	place := func(m member) int {
+		at := slices.IndexFunc(members, func(o member) bool { return sameExpr(o.x, m.x) })
+		if at < 0 {
+			at, m.class = len(members), len(members)+1
+			members = append(members, m)
+		}
+		return at
+	}
+	in := map[*cond]int{}
+	for _, c := range k.conds {
+		a, b := k.member(c, 0), k.member(c, 1)
+		if c.on != nil || a.item == nil || b.item == nil || a.item.kind != exec.InnerJoin || b.item.kind != exec.InnerJoin || len(members) >= maxMembers {
+			continue
+		}
+		l, r := place(a), place(b)
+		in[c] = l
+		from, to := members[r].class, members[l].class
+		for i := range members {
+			if members[i].class == from {
+				members[i].class = to
+			}
+		}
+	}
+	for c, at := range in {
+		c.class = members[at].class
+	}
+	return members
+}
+
+// termsOf returns what an item's own conditions say about a column.
+func (k *block) termsOf(m member) []term {
+	return slices.DeleteFunc(k.lo.terms(m.item.own, m.item.cols), func(t term) bool {
+		return notNull(&t) || !sameExpr(t.of, stripRelabel(m.x)) || hasSubquery(m.item.own[t.cond])
+	})
+}
+
+// learn makes terms about an equal column conditions of the member's item.
+func (m member) learn(terms []term) {
+	for i := range terms {
+		if x := terms[i].about(m.x); x != nil && !containsExpr(m.item.own, x) {
+			m.item.own = append(m.item.own, x)
+		}
+	}
+}

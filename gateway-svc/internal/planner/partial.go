@@ -1,0 +1,81 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// covers reports whether an index has entries for all rows that the scan wants. A partial one
+// does if each part of its predicate is a condition or follows from one: guards say for which
+// parameters.
+func (lo *lowerer) covers(r *scanRel, ix *catalog.Index, terms []term) (guards []physical.Guard, ok bool) {
+	if ix.Where == nil {
+		return nil, true
+	}
+	w, err := lo.stored(r, ix.Where)
+	if err != nil {
+		return nil, false
+	}
+	for _, c := range conjuncts(nil, w) {
+		if containsExpr(r.conds, c) {
+			continue
+		}
+		wants := lo.terms([]expr.Expr{c}, colsOf(r))
+		if len(wants) == 0 {
+			return nil, false
+		}
+		follows := find(terms, wants[0].of, func(have *term) bool {
+			holds, varies := implication(have, &wants[0])
+			ok := holds(lo.b.Params)
+			switch {
+			case varies && ok:
+				guards = append(guards, physical.Guard{Holds: holds, Exact: true})
+			case varies: // other parameters are worth another plan
+				lo.guard(have, ix, func(params []value.Value) bool { return !holds(params) })
+			}
+			return ok
+		})
+		if follows == nil {
+			return nil, false
+		}
+	}
+	return guards, true
+}
+
+// implication returns whether all rows that one term is true for satisfy another about the same
+// column, and whether that depends on parameters.
+func implication(have, want *term) (holds func(params []value.Value) bool, varies bool) {
+	if notNull(want) { // as every term says
+		return func([]value.Value) bool { return true }, false
+	}
+	has, wants := knownValues(have), knownValues(want)
+	if has == nil || wants == nil || !(equal(have) || lower(have) && lower(want) || upper(have) && upper(want)) {
+		return func([]value.Value) bool { return false }, false
+	}
+	op, open := want.op, have.op == expr.LT || have.op == expr.GT
+	return func(params []value.Value) bool {
+		for _, h := range has {
+			v := h.of(params)
+			passes := func(w known) bool {
+				if w.constant.IsNull() {
+					return false
+				}
+				switch c := value.Compare(v, w.constant); {
+				case c < 0:
+					return op == expr.LT || op == expr.LE
+				case c > 0:
+					return op == expr.GT || op == expr.GE
+				}
+				return open || op != expr.LT && op != expr.GT
+			}
+			if v.IsNull() || !slices.ContainsFunc(wants, passes) {
+				return false
+			}
+		}
+		return true
+	}, slices.ContainsFunc(has, known.varies)
+}

@@ -1,0 +1,278 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/index"
+	"nodedb.internal/services/index/kind"
+)
+
+// path is a way to find the rows of a scan.
+type path struct {
+	kind   physical.AccessKind
+	index  *catalog.Index
+	cols   []keyColumn
+	ranges []keyRange // of the index; none: all of it
+	// partition are the terms that say which shards have the rows; nil: all may.
+	partition []*term
+	// sorted is how many of the wanted keys, from the first on, rows come in the order of.
+	sorted  int
+	reverse bool
+	// guards are what the predicate of a partial index demands of parameters.
+	guards []physical.Guard
+}
+
+// keyColumn is a column of a key or an index.
+type keyColumn struct {
+	of  expr.Expr
+	def physical.PartDef
+}
+
+// keyRange is what terms say about an index: values of its first columns, and bounds of the next.
+type keyRange struct {
+	parts                 []*term
+	lower, upper, notNull *term
+}
+
+func (r *keyRange) terms() []*term {
+	all := slices.Clip(r.parts)
+	for _, t := range []*term{r.lower, r.upper, r.notNull} {
+		if t != nil {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// exact returns the numbers of the conditions that need no filter. Several spans fulfil none: if
+// they turn out to be too many, the whole index is read.
+func (p *path) exact() map[int]bool {
+	if len(p.ranges) != 1 || p.kind != physical.ByKey && slices.ContainsFunc(p.ranges[0].parts, several) {
+		return nil
+	}
+	done := map[int]bool{}
+	for _, t := range p.ranges[0].terms() {
+		done[t.cond] = true
+	}
+	return done
+}
+
+// bestPath returns the cheapest way to a scan's rows.
+func (lo *lowerer) bestPath(r *scanRel) *path {
+	all := lo.paths(r)
+	if len(all) == 1 {
+		return all[0] // whatever the statistics say
+	}
+	best, least := all[0], lo.pathCost(r, all[0]).total()
+	for _, p := range all[1:] {
+		if c := lo.pathCost(r, p).total(); c < least {
+			best, least = p, c
+		}
+	}
+	return best
+}
+
+// paths lists the ways to a scan's rows: by each index, with and without the keys of lookups.
+func (lo *lowerer) paths(r *scanRel) (all []*path) {
+	terms := lo.terms(r.conds, colsOf(r))
+	key := lo.keyColumns(r)
+	choices := choices(terms)
+	for i, terms := range choices {
+		if parts := bind(key, terms); parts != nil {
+			all = append(all, &path{kind: physical.ByKey, cols: key, ranges: []keyRange{{parts: parts}}})
+			if i == 0 {
+				return all
+			}
+		}
+	}
+	var partition []keyColumn
+	for _, id := range r.coll.Partition() {
+		partition = append(partition, lo.columnOf(r, id))
+	}
+	ors := lo.alternatives(r, terms)
+	add := func(p path) {
+		for _, terms := range choices {
+			p.partition = bind(partition, terms)
+			for _, p.ranges = range match(p.index, p.cols, terms, ors) {
+				lo.orderOf(&p, r, terms)
+				if found := p; p.ranges != nil || p.sorted > 0 || p.index.Where != nil {
+					all = append(all, &found)
+				} else if p.kind == physical.ByKeyRange {
+					all = append(all, &path{partition: p.partition})
+				}
+			}
+		}
+	}
+	add(path{kind: physical.ByKeyRange, index: index.Primary(r.coll), cols: key})
+	for i := range r.coll.Indexes {
+		ix := &r.coll.Indexes[i]
+		if guards, ok := lo.covers(r, ix, terms); ok && ix.Readable(lo.b.ReadAt) {
+			add(path{kind: physical.ByIndex, index: ix, cols: lo.indexColumns(r, ix), guards: guards})
+		}
+	}
+	return all
+}
+
+// choices returns which terms may be used together: all but the keys of lookups, or those of one
+// lookup and no lists, which would multiply them.
+func choices(terms []term) [][]term {
+	all := [][]term{terms}
+	var seen []*lookup
+	for i := range terms {
+		by := terms[i].probe.lookup
+		if by == nil || slices.Contains(seen, by) {
+			continue
+		}
+		seen = append(seen, by)
+		all[0] = slices.DeleteFunc(slices.Clone(all[0]), func(t term) bool { return t.probe.lookup == by })
+		if find(terms, terms[i].of, func(t *term) bool { return t.list != nil && len(t.list) <= maxKnown }) != nil {
+			continue // a short list need not wait for the other side
+		}
+		all = append(all, slices.DeleteFunc(slices.Clone(terms), func(t term) bool { return several(&t) && t.probe.lookup != by }))
+	}
+	return all
+}
+
+// maxListKeys is how many keys lists may make before a scan is chosen.
+const maxListKeys = 100_000
+
+// bind returns a term with the values of each column; nil if one has none.
+func bind(cols []keyColumn, terms []term) (parts []*term) {
+	n := 1
+	for i := range cols {
+		t := valuesOf(terms, cols[i].of)
+		if t == nil {
+			return nil
+		}
+		if n *= max(1, len(t.list)); n > maxListKeys {
+			return nil
+		}
+		parts = append(parts, t)
+	}
+	return parts
+}
+
+// maxAlternatives is how many sides an OR may have that is read as ranges.
+const maxAlternatives = 1024
+
+// alternatives returns, for each condition that is an OR and no list, the terms of its sides. A
+// comparison of rows is one: (a, b) > (x, y) is bound as a > x OR a = x AND b > y.
+func (lo *lowerer) alternatives(r *scanRel, terms []term) (ors [][][]term) {
+	for i, c := range r.conds {
+		or, ok := c.(*expr.Or)
+		if !ok || len(or.Args) > maxAlternatives || slices.ContainsFunc(terms, func(t term) bool { return t.cond == i }) {
+			continue
+		}
+		sides := make([][]term, len(or.Args))
+		for k, side := range or.Args {
+			sides[k] = slices.DeleteFunc(lo.terms(conjuncts(nil, side), colsOf(r)), func(t term) bool { return several(&t) || !plainValue(t.x) })
+			for n := range sides[k] {
+				sides[k][n].cond = i
+			}
+		}
+		ors = append(ors, sides)
+	}
+	return ors
+}
+
+// match returns the ways to read an index: by what terms say, which may be nothing, and by that
+// together with each OR all of whose sides say more.
+func match(ix *catalog.Index, cols []keyColumn, terms []term, ors [][][]term) [][]keyRange {
+	ways := [][]keyRange{nil}
+	if r, ok := matchRange(ix, cols, terms); ok {
+		ways[0] = []keyRange{r}
+	}
+	for _, sides := range ors {
+		var ranges []keyRange
+		for _, side := range sides {
+			r, ok := matchRange(ix, cols, slices.Concat(side, terms))
+			if !ok || len(side) == 0 || !slices.ContainsFunc(r.terms(), func(t *term) bool { return t.cond == side[0].cond }) {
+				break
+			}
+			ranges = append(ranges, r)
+		}
+		if len(ranges) == len(sides) && len(ranges) > 1 {
+			ways = append(ways, ranges)
+		}
+	}
+	return ways
+}
+
+// matchRange asks an index which terms it serves: none, if only newer versions know its kind.
+func matchRange(ix *catalog.Index, cols []keyColumn, terms []term) (r keyRange, ok bool) {
+	k, err := index.Of(ix.Method)
+	if err != nil {
+		return r, false
+	}
+	q := kind.Query{Conds: make([]kind.Conds, len(cols))}
+	for i := range cols {
+		has := func(want func(*term) bool) bool { return find(terms, cols[i].of, want) != nil }
+		q.Conds[i] = kind.Conds{Equal: has(equal), Lower: has(lower) || has(notNull), Upper: has(upper)}
+	}
+	a, ok := k.Match(ix, &q)
+	if !ok {
+		return r, false
+	}
+	for i := range a.Equal {
+		r.parts = append(r.parts, valuesOf(terms, cols[i].of))
+	}
+	if a.Lower {
+		r.lower, r.notNull = find(terms, cols[a.Equal].of, lower), find(terms, cols[a.Equal].of, notNull)
+	}
+	if a.Upper {
+		r.upper = find(terms, cols[a.Equal].of, upper)
+	}
+	return r, true
+}
+
+// orderOf finds out how much of the wanted order a path has: over all its rows, or, where the
+// first rows of each group are wanted, within each span.
+func (lo *lowerer) orderOf(p *path, r *scanRel, terms []term) {
+	p.sorted, p.reverse = 0, false
+	k, err := index.Of(p.index.Method)
+	if r.want == nil || err != nil {
+		return
+	}
+	fixed := func(x expr.Expr) bool { return find(terms, x, single) != nil }
+	if r.want.each != nil {
+		fixed = p.binds
+	}
+	q := kind.Query{Conds: make([]kind.Conds, len(p.cols))}
+	for i := range p.cols {
+		q.Conds[i].Equal = fixed(p.cols[i].of)
+	}
+	for i, key := range r.want.keys {
+		x := stripRelabel(key.X)
+		if !fixed(x) {
+			part := slices.IndexFunc(p.cols, func(c keyColumn) bool { return sameExpr(c.of, x) })
+			if part < 0 {
+				return
+			}
+			q.Order = append(q.Order, kind.Order{
+				Part: part, Desc: key.Desc, NullsFirst: key.NullsFirst, NotNull: neverNull(r, x) || find(terms, x, func(t *term) bool { return t.probe.lookup == nil }) != nil,
+			})
+			a, ok := k.Match(p.index, &q)
+			if !ok {
+				return
+			}
+			p.reverse = a.Reverse
+		}
+		if q.Order != nil || i == len(r.want.keys)-1 {
+			p.sorted = i + 1
+		}
+	}
+}
+
+// binds reports whether x has one value within each span of the path.
+func (p *path) binds(x expr.Expr) bool {
+	return len(p.ranges) == 1 && slices.ContainsFunc(p.ranges[0].parts, func(t *term) bool { return sameExpr(t.of, stripRelabel(x)) })
+}
+
+// tops reports whether the first rows of each span are all that a goal can want.
+func (p *path) tops(g *goal) bool {
+	return g != nil && g.each != nil && p.kind != physical.ByKey && p.sorted == len(g.keys) &&
+		!slices.ContainsFunc(g.each, func(x expr.Expr) bool { return !p.binds(x) })
+}

@@ -1,0 +1,295 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/stats"
+	"nodedb.internal/services/value"
+)
+
+// What is assumed where statistics say nothing.
+const (
+	someRows     = 100_000 // of a table
+	someDistinct = 1000    // values of a column
+	someElements = 10      // of an array
+	someShare    = 0.3     // of rows that pass a condition
+	oneBound     = 0.1     // of rows beyond an unknown value; between two, its square
+)
+
+// origin is the column of a table that a column of the statement has its values from.
+type origin struct {
+	coll *catalog.Collection
+	attr uint32
+}
+
+// table returns a collection's statistics, which may be nil, and how many rows it is taken to have.
+func (lo *lowerer) table(c *catalog.Collection) (*stats.Table, float64) {
+	if lo.b.Stats != nil {
+		if t := lo.b.Stats(c); t != nil {
+			return t, max(1, t.Rows)
+		}
+	}
+	return nil, someRows
+}
+
+// spread is how the values of an expression are spread over rows.
+type spread struct {
+	column         *stats.Column // nil: unknown
+	distinct, rows float64       // 0 where it is no column of a table
+}
+
+func (lo *lowerer) spreadOf(x expr.Expr) (s spread) {
+	c, ok := stripRelabel(x).(*expr.Column)
+	if !ok {
+		return s
+	}
+	o, ok := lo.b.memo().origins[c.Index]
+	if !ok {
+		return s
+	}
+	t, rows := lo.table(o.coll)
+	s = spread{distinct: min(rows, someDistinct), rows: rows}
+	if t != nil {
+		s.column = t.Column(o.attr)
+	}
+	key := []uint32{o.attr}
+	if slices.Equal(o.coll.PrimaryKey, key) || slices.ContainsFunc(o.coll.Indexes, func(x catalog.Index) bool { return slices.Equal(x.Referable(), key) }) {
+		s.distinct = rows
+	} else if s.column != nil {
+		s.distinct = max(1, s.column.Distinct)
+	}
+	return s
+}
+
+// known is a value that a plan can be made for: a constant, or a parameter.
+type known struct {
+	constant value.Value
+	param    int // its number, from 1
+}
+
+func (k known) varies() bool { return k.param > 0 }
+
+// of returns the value, NULL where it is not known.
+func (k known) of(params []value.Value) value.Value {
+	if k.param > 0 && k.param <= len(params) {
+		return params[k.param-1]
+	}
+	return k.constant
+}
+
+func knownValue(x expr.Expr) (known, bool) {
+	if x == nil {
+		return known{}, false
+	}
+	if c, ok := x.(*expr.Cast); ok && widens(c) {
+		x = c.X
+	}
+	x, _ = expr.Fold(x) // its error comes when it is lowered
+	switch x := x.(type) {
+	case *expr.Const:
+		return known{constant: x.Value}, true
+	case *expr.Param:
+		return known{param: x.Index + 1}, true
+	}
+	return known{}, false
+}
+
+// maxKnown is how many values of a list are looked at one by one.
+const maxKnown = 32
+
+// knownValues returns what a term compares with; nil unless all of it is known.
+func knownValues(t *term) (all []known) {
+	if len(t.list) > maxKnown {
+		return nil
+	}
+	for _, x := range t.values() {
+		k, ok := knownValue(x)
+		if !ok {
+			return nil
+		}
+		all = append(all, k)
+	}
+	return all
+}
+
+// share estimates which part of the rows passes some conditions on the columns own.
+func (lo *lowerer) share(conds []expr.Expr, own colset) float64 {
+	terms := lo.terms(conds, own)
+	all, done := make([]*term, len(terms)), make([]bool, len(conds))
+	for i := range terms {
+		all[i], done[terms[i].cond] = &terms[i], true
+	}
+	share := lo.termShare(all)
+	for i, c := range conds {
+		if !done[i] {
+			share *= lo.otherShare(c, own)
+		}
+	}
+	return share
+}
+
+// otherShare is share for a condition that is no term.
+func (lo *lowerer) otherShare(c expr.Expr, own colset) float64 {
+	switch c := c.(type) {
+	case *expr.Or:
+		sum := 0.0
+		for _, side := range c.Args {
+			sum += lo.share(conjuncts(nil, side), own)
+		}
+		return min(1, sum)
+	case *expr.Not:
+		return 1 - lo.share(conjuncts(nil, c.X), own)
+	case *expr.IsNull:
+		if s := lo.spreadOf(c.X); s.column != nil && !c.Negate {
+			return s.column.Nulls
+		}
+	case *expr.Call:
+		if expr.Comparison(c.Func) == expr.NE {
+			return 1 - oneBound
+		}
+	}
+	if !lo.b.touches(c, own) {
+		return 1
+	}
+	return someShare
+}
+
+// termShare is share for terms. Columns are taken to be independent of each other.
+func (lo *lowerer) termShare(terms []*term) float64 {
+	share := 1.0
+	for terms = slices.Clone(terms); len(terms) > 0; {
+		var about []term
+		of := terms[0].of
+		terms = slices.DeleteFunc(terms, func(t *term) bool {
+			same := sameExpr(t.of, of)
+			if same {
+				about = append(about, *t)
+			}
+			return same
+		})
+		share *= lo.columnShare(about, of)
+	}
+	return share
+}
+
+// A plan serves parameters for which a column's terms leave up to guardFactor times more or fewer
+// rows than it was made for. Below fewRows it makes no difference.
+const (
+	guardFactor = 8
+	fewRows     = 16
+)
+
+// columnShare is share for those of some terms that are about one column.
+func (lo *lowerer) columnShare(terms []term, of expr.Expr) float64 {
+	s := lo.spreadOf(of)
+	var f func([]value.Value) float64
+	var vals []known
+	t, low, high := valuesOf(terms, of), find(terms, of, lower), find(terms, of, upper)
+	switch {
+	case t != nil:
+		f, vals = s.equal(t)
+	case low != nil || high != nil:
+		if t = low; t == nil {
+			t = high
+		}
+		f, vals = s.between(low, high)
+	case s.column != nil && find(terms, of, notNull) != nil:
+		return 1 - s.column.Nulls
+	default:
+		return 1
+	}
+	share := f(lo.b.Params)
+	if slices.ContainsFunc(vals, known.varies) {
+		was := max(fewRows, share*s.rows)
+		lo.guard(t, s.column, func(params []value.Value) bool {
+			now := max(fewRows, f(params)*s.rows)
+			return now <= was*guardFactor && was <= now*guardFactor
+		})
+	}
+	return share
+}
+
+// equal returns the share of a term's values by the parameters, and the values that it rests on.
+func (s spread) equal(t *term) (func([]value.Value) float64, []known) {
+	each, n := 1.0/someDistinct, float64(max(1, len(t.list)))
+	if s.distinct > 0 {
+		each = 1 / s.distinct
+	}
+	if t.array != nil {
+		array, _ := knownValue(t.array)
+		return func(params []value.Value) float64 { return min(1, elements(array.of(params))*each) }, []known{array}
+	}
+	vals := knownValues(t)
+	if s.column == nil || vals == nil || s.distinct == s.rows {
+		return func([]value.Value) float64 { return min(1, n*each) }, nil
+	}
+	return func(params []value.Value) (sum float64) {
+		for _, k := range vals {
+			if v := k.of(params); v.IsNull() {
+				sum += each
+			} else {
+				sum += s.column.Equal(v)
+			}
+		}
+		return min(1, sum)
+	}, vals
+}
+
+func elements(array value.Value) float64 {
+	if array.IsNull() {
+		return someElements
+	}
+	return float64(value.ArrayLen(array))
+}
+
+// between is equal for a range, one of whose bounds may be nil.
+func (s spread) between(low, high *term) (func([]value.Value) float64, []known) {
+	guess, bounds := 1.0, make([]known, 2)
+	for i, t := range []*term{low, high} {
+		if t == nil {
+			continue
+		}
+		if guess *= oneBound; s.column != nil {
+			bounds[i], _ = knownValue(t.x)
+		}
+	}
+	return func(params []value.Value) float64 {
+		from, to := bounds[0].of(params), bounds[1].of(params)
+		if low != nil && from.IsNull() || high != nil && to.IsNull() {
+			return guess
+		}
+		share := 1 - s.column.Nulls
+		if high != nil {
+			share = s.below(to, high.op == expr.LE)
+		}
+		if low != nil {
+			share -= s.below(from, low.op == expr.GT)
+		}
+		return min(1, max(share, 1/s.rows))
+	}, bounds
+}
+
+func (s spread) below(v value.Value, orEqual bool) float64 {
+	if orEqual {
+		return s.column.Below(v) + s.column.Equal(v)
+	}
+	return s.column.Below(v)
+}
+
+// maxGuards bounds what each execution of a cached plan looks at.
+const maxGuards = 16
+
+// guard notes, once for a term and what it is about, for which parameters the plan is a good one.
+func (lo *lowerer) guard(t *term, about any, holds func([]value.Value) bool) {
+	key, m := [3]any{t.values()[0], t.array, about}, lo.b.memo()
+	if m.guarded[key] || len(m.guarded) == maxGuards {
+		return
+	}
+	if m.guarded[key] = true; lo.b.Params == nil {
+		holds = func([]value.Value) bool { return false }
+	}
+	lo.p.Guards = append(lo.p.Guards, physical.Guard{Holds: holds})
+}

@@ -1,0 +1,188 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// term is a condition that can find rows by a key: Of is a column of the scan,
+// or an expression that an index may have.
+type term struct {
+	cond  int // number of the condition
+	of    expr.Expr
+	op    expr.CompareOp // none: IS NOT NULL
+	x     expr.Expr      // what of is compared with
+	list  []expr.Expr    // of IN
+	array expr.Expr      // of = ANY
+	probe probe          // that x stands for
+}
+
+// terms finds what conditions offer. own are the columns of the scan.
+func (lo *lowerer) terms(conds []expr.Expr, own colset) []term {
+	var out []term
+	foreign := func(e expr.Expr) bool { return !lo.b.touches(e, own) }
+	for i, c := range conds {
+		if expr.IsVolatile(c) {
+			continue
+		}
+		switch c := c.(type) {
+		case *expr.Call:
+			op := expr.Comparison(c.Func)
+			if op == expr.NoCompare || op == expr.NE || len(c.Args) != 2 {
+				continue
+			}
+			l, r := c.Args[0], c.Args[1]
+			switch {
+			case lo.b.touches(l, own) && foreign(r) && keyable(stripRelabel(l).Type(), r.Type()):
+				out = append(out, term{cond: i, of: stripRelabel(l), op: op, x: r, probe: lo.b.probeOf(r)})
+			case lo.b.touches(r, own) && foreign(l) && keyable(stripRelabel(r).Type(), l.Type()):
+				out = append(out, term{cond: i, of: stripRelabel(r), op: flip(op), x: l})
+			}
+		case *expr.In:
+			if c.Negate || expr.Comparison(c.Eq) != expr.EQ || !lo.b.touches(c.X, own) {
+				continue
+			}
+			ok := true
+			of := stripRelabel(c.X)
+			for _, x := range c.List {
+				ok = ok && foreign(x) && keyable(of.Type(), x.Type())
+			}
+			if ok {
+				out = append(out, term{cond: i, of: of, op: expr.EQ, list: c.List})
+			}
+		case *expr.Quantified:
+			of := stripRelabel(c.X)
+			if c.All || expr.Comparison(c.Op) != expr.EQ || !lo.b.touches(c.X, own) || !foreign(c.Array) {
+				continue
+			}
+			if keyable(of.Type(), value.Of(c.Array.Type().Elem)) {
+				out = append(out, term{cond: i, of: of, op: expr.EQ, array: c.Array})
+			}
+		case *expr.Or:
+			if t := lo.listOf(c, own); t != nil {
+				t.cond = i
+				out = append(out, *t)
+			}
+		case *expr.IsNull:
+			if c.Negate && c.X.Type().Kind != value.Record && lo.b.touches(c.X, own) {
+				out = append(out, term{cond: i, of: stripRelabel(c.X), op: expr.NoCompare})
+			}
+		case *expr.Column:
+			if c.Typ.Kind == value.Bool && own.has(c.Index) {
+				out = append(out, term{cond: i, of: c, op: expr.EQ, x: &expr.Const{Value: value.NewBool(true), Typ: boolType}})
+			}
+		}
+	}
+	return out
+}
+
+// listOf reads a = 1 OR a = 2 as a list of values, nil if it is something else.
+func (lo *lowerer) listOf(or *expr.Or, own colset) *term {
+	out := &term{op: expr.EQ}
+	for _, a := range or.Args {
+		ts := lo.terms([]expr.Expr{a}, own)
+		if len(ts) != 1 || ts[0].op != expr.EQ || ts[0].array != nil {
+			return nil
+		}
+		t := &ts[0]
+		if out.of != nil && !sameExpr(out.of, t.of) {
+			return nil
+		}
+		out.of = t.of
+		if t.x != nil {
+			out.list = append(out.list, t.x)
+		}
+		out.list = append(out.list, t.list...)
+	}
+	return out
+}
+
+func flip(op expr.CompareOp) expr.CompareOp {
+	switch op {
+	case expr.LT:
+		return expr.GT
+	case expr.LE:
+		return expr.GE
+	case expr.GT:
+		return expr.LT
+	case expr.GE:
+		return expr.LE
+	}
+	return op
+}
+
+// stripRelabel looks through casts between text kinds, which change nothing.
+func stripRelabel(e expr.Expr) expr.Expr {
+	if c, ok := e.(*expr.Cast); ok && c.To.Kind == value.Text && c.To.Mod == 0 && c.X.Type().Kind == value.Varchar {
+		return c.X
+	}
+	return e
+}
+
+// keyable reports whether a value of type x can be looked up in keys of type
+// key: it is the same kind, or one whose values are found by conversion.
+func keyable(key, x value.Type) bool {
+	if key.Kind == x.Kind {
+		return key.Kind != value.Array || key.Elem == x.Elem
+	}
+	isInt := func(k value.Kind) bool { return k == value.Int2 || k == value.Int4 || k == value.Int8 }
+	isText := func(k value.Kind) bool { return k == value.Text || k == value.Varchar }
+	return isInt(key.Kind) && isInt(x.Kind) || isText(key.Kind) && isText(x.Kind)
+}
+
+func find(terms []term, of expr.Expr, want func(*term) bool) *term {
+	if of == nil {
+		return nil
+	}
+	for i := range terms {
+		if want(&terms[i]) && sameExpr(terms[i].of, of) {
+			return &terms[i]
+		}
+	}
+	return nil
+}
+
+func single(t *term) bool  { return t.op == expr.EQ && t.x != nil && t.probe.lookup == nil }
+func equal(t *term) bool   { return t.op == expr.EQ }
+func lower(t *term) bool   { return t.op == expr.GT || t.op == expr.GE }
+func upper(t *term) bool   { return t.op == expr.LT || t.op == expr.LE }
+func several(t *term) bool { return equal(t) && !single(t) }
+func notNull(t *term) bool { return t.op == expr.NoCompare }
+
+// valuesOf returns the term that leaves a column the fewest values; nil if none names values.
+func valuesOf(terms []term, of expr.Expr) *term {
+	if t := find(terms, of, single); t != nil {
+		return t
+	}
+	return find(terms, of, equal)
+}
+
+// values returns the list of a term, or its one value.
+func (t *term) values() []expr.Expr {
+	if t.list != nil {
+		return t.list
+	}
+	return []expr.Expr{t.x}
+}
+
+// about returns the condition that says the same of another expression; nil if there is none.
+func (t *term) about(of expr.Expr) expr.Expr {
+	var typ value.Type
+	if t.array != nil {
+		typ = value.Of(t.array.Type().Elem)
+	} else {
+		typ = t.values()[0].Type()
+	}
+	op, ok := expr.CompareFunc(t.op, of.Type(), typ)
+	switch {
+	case !ok || slices.ContainsFunc(t.list, func(x expr.Expr) bool { return x.Type().Kind != typ.Kind }):
+		return nil
+	case t.array != nil:
+		return &expr.Quantified{X: of, Op: op, Array: t.array}
+	case t.list != nil:
+		return &expr.In{X: of, List: t.list, Eq: op}
+	}
+	return &expr.Call{Func: op, Args: []expr.Expr{of, t.x}, Typ: boolType}
+}
