@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
 	"nodedb.internal/gateway-svc/internal/plancache"
 	"nodedb.internal/gateway-svc/internal/sequence"
+	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/config"
@@ -77,8 +78,9 @@ func (g *Gateway) Build(env *process.Env) error {
 	numbers := api.Sequences{Storage: &api.SequenceStorage{Router: coordinator.Router(), Catalog: g.catalog, Gateway: env.Node()}}
 	numbers.Cache = sequence.New(numbers.Storage)
 	plans := plancache.New(g.cfg.API.Plans)
+	figures := statcache.New(coordinator.Router())
 	server := api.New(g.cfg.API, api.Deps{
-		Catalog: g.catalog, Members: members, Coordinator: coordinator, Plans: plans,
+		Catalog: g.catalog, Members: members, Coordinator: coordinator, Plans: plans, Stats: figures,
 		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers,
 		Memory: env.QueryMemory(), Metrics: api.NewMetrics(env.Metrics()), Logger: env.Logger(),
 	})
@@ -101,6 +103,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	})
 	env.Drain(lifecycle.DrainingControlPlane, "sequences", numbers.Cache.Stop)
 	env.Go(lifecycle.RegistryWarmup, "invalidator", invalidator.New(plans, g.catalog).Run)
+	env.Go(lifecycle.RegistryWarmup, "statistics", figures.Run)
 	// Transactions are renewed until the last client is gone.
 	env.Go(lifecycle.RegistryWarmup, "transactions", coordinator.Run, process.StopIn(lifecycle.DrainingControlPlane))
 	if members := env.Liveness(); members != nil {

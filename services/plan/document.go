@@ -159,9 +159,6 @@ type Access struct {
 // becomes the floor.
 type Truncate struct{ Table Table }
 
-// EstimateCount returns about how many rows the shard holds: one row, one int8.
-type EstimateCount struct{ Table Table }
-
 // BackfillIndex adds entries for old rows, from After on, at most Rows of them;
 // it returns one row: the key to go on after (bytea, NULL at the end) and how
 // many rows it saw (int8).
@@ -191,7 +188,6 @@ func (*BulkUpdate) Kind() Kind    { return KindBulkUpdate }
 func (*PointDelete) Kind() Kind   { return KindPointDelete }
 func (*BulkDelete) Kind() Kind    { return KindBulkDelete }
 func (*Truncate) Kind() Kind      { return KindTruncate }
-func (*EstimateCount) Kind() Kind { return KindEstimateCount }
 func (*BackfillIndex) Kind() Kind { return KindBackfillIndex }
 func (*DropIndex) Kind() Kind     { return KindDropIndex }
 
@@ -232,9 +228,6 @@ func (o *BulkDelete) About() About {
 }
 func (o *Truncate) About() About {
 	return About{Class: Removes, Table: o.Table, Source: &Source{Table: o.Table}}.scanning(Access{})
-}
-func (o *EstimateCount) About() About {
-	return About{Class: Reads, Table: o.Table, Few: true}.scanning(Access{})
 }
 func (o *BackfillIndex) About() About {
 	return About{Class: Maintains, Table: o.Table}.scanning(behind(o.After))

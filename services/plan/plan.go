@@ -17,7 +17,7 @@ import (
 // Kind is the stable discriminant of an operation on the wire. Never renumber.
 type Kind uint8
 
-// The discriminants.
+// The discriminants. 13 is not to be used again.
 const (
 	KindPointGet      Kind = 1
 	KindPointInsert   Kind = 2
@@ -31,7 +31,6 @@ const (
 	KindBulkUpdate    Kind = 10
 	KindBulkDelete    Kind = 11
 	KindTruncate      Kind = 12
-	KindEstimateCount Kind = 13
 	KindBackfillIndex Kind = 14
 	KindDropIndex     Kind = 15
 	KindClaim         Kind = 16
@@ -39,6 +38,7 @@ const (
 	KindOwners        Kind = 18
 	KindBackfillKeys  Kind = 19
 	KindExpand        Kind = 24
+	KindStatistics    Kind = 25
 
 	KindKVGet    Kind = 32
 	KindKVPut    Kind = 33

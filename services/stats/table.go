@@ -1,6 +1,3 @@
-// Package stats says what is in a table, for the planner's estimates.
-//
-// A Table is immutable and safe for concurrent use.
 package stats
 
 import "nodedb.internal/services/catalog"

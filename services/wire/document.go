@@ -90,8 +90,7 @@ var documentOps = map[plan.Kind]opForm{
 
 	plan.KindTruncate: in(func(op *plan.Truncate) tableForm { return packTable(op.Table) },
 		func(w *tableForm) (*plan.Truncate, error) { return &plan.Truncate{Table: w.table()}, nil }),
-	plan.KindEstimateCount: in(func(op *plan.EstimateCount) tableForm { return packTable(op.Table) },
-		func(w *tableForm) (*plan.EstimateCount, error) { return &plan.EstimateCount{Table: w.table()}, nil }),
+	plan.KindStatistics: in(packStatistics, (*statisticsForm).unpack),
 	plan.KindBackfillIndex: in(func(op *plan.BackfillIndex) tableForm {
 		f := packTable(op.Table)
 		f.Index, f.After, f.Rows = uint32(op.Index), op.After, op.Rows

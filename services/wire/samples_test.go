@@ -103,7 +103,7 @@ func samples() []sample {
 		{"op-point-delete", request(&plan.PointDelete{Source: plain, Keys: keys, Returning: returning})},
 		{"op-bulk-delete", request(&plan.BulkDelete{Source: source, Access: plan.Access{Span: span}, Returning: returning})},
 		{"op-truncate", request(&plan.Truncate{Table: table})},
-		{"op-estimate-count", request(&plan.EstimateCount{Table: table})},
+		{"op-statistics", request(&plan.Statistics{Table: table, Effort: plan.Glance, Have: 7})},
 		{"op-backfill-index", request(&plan.BackfillIndex{Table: table, Index: 16400, After: []byte("k"), Rows: 512})},
 		{"op-backfill-keys", request(&plan.BackfillKeys{Table: table, At: 1 << 40, Keys: plan.OwnedKeys{
 			{Index: 16400, VShard: 9, Key: []byte("k"), To: plan.OwnerOf(1023, []byte("b"))},

@@ -206,9 +206,10 @@ func (s *Service) openShards(ctx context.Context) error {
 		Node: s.node, Catalog: s.catalog, API: s.api, Log: wal, State: store, Logger: s.log,
 		Shard: shard.Options{
 			Network: s.network, Oracle: s.oracle, Peers: s.api, Catalog: s.catalog, Tables: &document.Tables{}, Detector: s.detector,
-			Memory: s.memory,
-			Space:  func() error { return diskFull(wal) },
-			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, Led: led, Config: s.cfg.shards(),
+			Surveys: shard.NewTurn(),
+			Memory:  s.memory,
+			Space:   func() error { return diskFull(wal) },
+			Logger:  s.log, Metrics: s.metrics, Fatal: s.fatal, Led: led, Config: s.cfg.shards(),
 		},
 	})
 	if err := h.Open(ctx); err != nil {

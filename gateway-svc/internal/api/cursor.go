@@ -100,7 +100,7 @@ func (x *execution) arguments(ctx context.Context, s *sql.Execute, types []value
 	if len(types) == 0 {
 		return nil, nil
 	}
-	p, err := x.view.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) {
+	p, _, err := x.view.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) {
 		return planner.Arguments(c, x.text, s.Args, types)
 	})
 	if err != nil {

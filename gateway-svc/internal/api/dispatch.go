@@ -43,10 +43,7 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 	case *sql.Notify:
 		return unsupported("NOTIFY")
 	case *sql.Vacuum:
-		if err := x.alone("VACUUM"); err != nil {
-			return err
-		}
-		return x.known(ctx, "VACUUM", s.Tables)
+		return x.vacuum(ctx, s)
 	case *sql.CreateIndex:
 		if s.Concurrently {
 			if err := x.alone("CREATE INDEX CONCURRENTLY"); err != nil {
@@ -60,7 +57,7 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 			}
 		}
 	case *sql.Analyze:
-		return x.known(ctx, "ANALYZE", s.Tables)
+		return x.analyze(ctx, "ANALYZE", s.Tables)
 	case *sql.Checkpoint:
 		return x.tagged("CHECKPOINT")
 	case *sql.LockTable:
@@ -144,14 +141,4 @@ func unsupported(what string) error {
 func (x *execution) tagged(tag string) error {
 	x.res.Tag = tag
 	return nil
-}
-
-// known answers a statement that has nothing to do, if its tables exist.
-func (x *execution) known(ctx context.Context, tag string, tables []sql.VacuumTable) error {
-	for _, t := range tables {
-		if _, err := x.view.table(ctx, t.Name); err != nil {
-			return err
-		}
-	}
-	return x.tagged(tag)
 }

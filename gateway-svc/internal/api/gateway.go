@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/plancache"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/clock"
@@ -47,6 +48,7 @@ type Deps struct {
 	Members     rpcclient.Membership
 	Coordinator *txn.Coordinator
 	Plans       *plancache.Cache
+	Stats       *statcache.Cache // nil: there are no statistics
 	// Virtual has the tables of pg_catalog and information_schema; nil: none.
 	Virtual physical.VirtualSchema
 	// Objects answers the functions about schema objects; nil: none.
@@ -98,6 +100,8 @@ type execution struct {
 	// readAt is the timestamp that the statement reads at, once a plan turned out to
 	// use an index that is younger; 0: now, or whatever its plan can do.
 	readAt uint64
+	// figuresBy is until when it waits for statistics, once it has needed some.
+	figuresBy time.Time
 	// block is the transaction block that the statement runs in; nil: none.
 	block *block
 	// input yields the rows of COPY FROM.

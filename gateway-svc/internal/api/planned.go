@@ -215,7 +215,7 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	}
 	n, err := x.feed(ctx, p, remote, &physical.Execution{
 		C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
-		Input: x.input, Apart: x.apart(p), Kept: x.req.Kept,
+		Input: x.input, Apart: x.apart(p), Kept: x.req.Kept, Sizes: x.g.deps.Stats,
 	})
 	if enough(ctx, p.Shape, err) || x.refused && remote.Stands() {
 		err = nil
@@ -227,6 +227,7 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 		return err
 	}
 	x.ended(p)
+	x.wrote(p, n)
 	x.res.Tag = p.Tag(n)
 	x.res.Notices = append(x.res.Notices, p.Notices...)
 	return nil

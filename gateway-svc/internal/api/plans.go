@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/plancache"
 	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value"
 )
@@ -66,14 +67,17 @@ func (v *sessionView) planFor(ctx context.Context, text string, types []uint32, 
 // planFrom is planFor for one who has asked the cache: e is what it had, or nil.
 func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text string, types []uint32, stmt sql.Stmt, params []value.Value) (*physical.Prepared, error) {
 	past := v.x.readAt != 0 // such plans are not kept
+	known := e != nil
 	if len(params) == 0 {
 		params = nil
 	}
 	var err error
-	if e != nil && !past && e.Valid(v.snap) {
-		if params == nil {
-			return e.Plan, nil
-		}
+	switch {
+	case !known || past || !e.Valid(v.snap) || v.x.outgrown(ctx, e):
+		e = nil
+	case params == nil:
+		return e.Plan, nil
+	default:
 		if params, err = v.x.bind(e.Plan, params); err != nil {
 			return nil, err
 		}
@@ -90,17 +94,18 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 	if err != nil {
 		return nil, err
 	}
-	p, err := v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) {
-		c.Params, c.Estimates = cloneValues(params), params != nil
+	p, basis, err := v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) {
+		c.Params, c.Estimates = cloneValues(params), e != nil
 		p, err := planner.Plan(c, text, stmt, given)
-		if err != nil || params == nil || len(p.Guards) == 0 {
+		if err != nil || e != nil || params == nil || len(p.Guards) == 0 {
 			return p, err
 		}
+		// The values count: they must be those that it runs with, and it will be one of several.
 		bound, err := v.x.bind(p, params)
-		if err != nil || slices.Equal(bound, params) {
-			return p, err
+		if err != nil {
+			return nil, err
 		}
-		c.Params = cloneValues(bound) // names have become object IDs
+		c.Params, c.Estimates = cloneValues(bound), true
 		return planner.Plan(c, text, stmt, given)
 	})
 	if err != nil {
@@ -109,12 +114,12 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 	_, explains := stmt.(*sql.Explain)
 	switch cache, k := v.x.g.deps.Plans, v.key(text, types); {
 	case p.Root == nil || past || explains: // a change of the catalog runs once; estimates are those of now
-	case len(p.Params) == 0:
-		cache.Offer(k, plancache.NewEntry(p, v.snap))
+	case len(p.Params) == 0 && !known:
+		cache.Offer(k, plancache.NewEntry(p, v.snap, basis...))
 	case params == nil:
-		cache.Put(k, plancache.NewEntry(p, v.snap))
+		cache.Put(k, plancache.NewEntry(p, v.snap, basis...))
 	default:
-		cache.Put(k, e.With(p, v.snap))
+		cache.Put(k, e.With(p, v.snap, basis...))
 	}
 	return p, nil
 }
@@ -130,18 +135,23 @@ func cloneValues(vals []value.Value) []value.Value {
 
 // plan plans a statement for the view's snapshot.
 func (v *sessionView) plan(ctx context.Context, text string, stmt sql.Stmt, types []value.Type) (*physical.Prepared, error) {
-	return v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Plan(c, text, stmt, types) })
+	p, _, err := v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Plan(c, text, stmt, types) })
+	return p, err
 }
 
-// planBy has f plan for the view's snapshot.
-func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) (p *physical.Prepared, err error) {
+// planBy has f plan for the view's snapshot; once more if statistics that it asked for come in time.
+func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) (p *physical.Prepared, _ []statcache.Basis, err error) {
+	figures := &consulted{cache: v.x.g.deps.Stats}
 	written, keys := v.joins()
 	err = v.unlocked(ctx, func() error {
-		p, err = f(&planner.Context{
+		c := &planner.Context{
 			Snapshot: v.snap, SearchPath: v.SearchPath(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
-			Alone: v.x.block == nil, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys),
-		})
+			Alone: v.x.block == nil, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
+		}
+		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.newer(ctx, v.x.patience()) {
+			p, err = f(c)
+		}
 		return err
 	})
-	return p, err
+	return p, figures.basis, err
 }

@@ -322,6 +322,7 @@ type block struct {
 	wrote    int                 // those of them that wrote
 	locked   bool                // one of them locked rows
 	tables   map[catalog.ID]bool // that those were about which wrote or locked
+	rows     int64               // that they have added or removed
 	changes  []settingChange
 	counters []counter // of one sequence the last one counts
 	saved    []savepoint

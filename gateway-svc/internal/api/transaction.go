@@ -177,6 +177,7 @@ func (x *execution) commit(ctx context.Context, b *block) error {
 	}
 	x.view.restore(b, true)
 	x.adopt(ctx, counters)
+	x.wroteBlock(b)
 	return nil
 }
 

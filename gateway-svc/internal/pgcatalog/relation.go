@@ -138,6 +138,9 @@ func classes(m *maker) error {
 			r["relam"], r["relreplident"] = heapOID, "d"
 			r["relnatts"] = int(c.NextColumn) - 1
 			r["relchecks"] = len(c.Checks)
+			if m.v.Sizes != nil {
+				r["reltuples"] = int(m.v.Sizes.Rows(c.ID))
+			}
 			r["relhasindex"] = !c.HiddenKey || len(c.Indexes) > 0
 			r["relhastriggers"] = len(c.ForeignKeys) > 0 || len(m.v.Snapshot.Referring(c.ID)) > 0 // as PostgreSQL keeps them
 			if err := m.emit(r); err != nil {

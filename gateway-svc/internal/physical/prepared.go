@@ -138,7 +138,8 @@ type Execution struct {
 	// Apart keeps a write's reads apart from what it writes: see source.
 	Apart bool
 	// Kept is what the session's frontend keeps; nil unless the plan shows it.
-	Kept *rpcclient.Kept
+	Kept  *rpcclient.Kept
+	Sizes Sizes // may be nil
 
 	prepared *Prepared
 	affected int64

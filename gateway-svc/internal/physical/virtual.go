@@ -45,7 +45,14 @@ type VirtualCtx struct {
 	C        *expr.Ctx
 	Equal    map[int]value.Value
 	// Kept is what the session's frontend keeps, for tables that show it.
-	Kept *rpcclient.Kept
+	Kept  *rpcclient.Kept
+	Sizes Sizes // may be nil
+}
+
+// Sizes knows how large tables are.
+type Sizes interface {
+	// Rows is about how many a table has; -1: unknown.
+	Rows(catalog.ID) float64
 }
 
 // VirtualSchema finds virtual tables by schema and name. What it holds is fixed

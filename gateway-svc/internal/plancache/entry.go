@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/value"
 )
@@ -16,6 +17,8 @@ const maxPlans = 4
 type Entry struct {
 	// Plan is the newest. It says what all take and yield; For says which one to run.
 	Plan *physical.Prepared
+	// Basis is the statistics that they were made with.
+	Basis []statcache.Basis
 	// guarded are those that were made for certain values, the oldest first.
 	guarded []guarded
 	// valid is the catalog version at which the plans were last found good.
@@ -28,18 +31,24 @@ type guarded struct {
 }
 
 // NewEntry returns an entry for a plan that was made with snap.
-func NewEntry(p *physical.Prepared, snap *catalog.Snapshot) *Entry {
-	e := &Entry{Plan: p}
+func NewEntry(p *physical.Prepared, snap *catalog.Snapshot, basis ...statcache.Basis) *Entry {
+	e := &Entry{Plan: p, Basis: basis}
 	e.valid.Store(snap.Version)
 	return e
 }
 
 // With returns an entry with the plans of e, which may be nil, and one that was made
 // with snap for the values of an execution. Of too many the last one goes.
-func (e *Entry) With(p *physical.Prepared, snap *catalog.Snapshot) *Entry {
-	next := NewEntry(p, snap)
+func (e *Entry) With(p *physical.Prepared, snap *catalog.Snapshot, basis ...statcache.Basis) *Entry {
+	next := NewEntry(p, snap, basis...)
 	if e != nil && e.Valid(snap) {
 		next.guarded = slices.Clone(e.guarded[:min(len(e.guarded), maxPlans-1)])
+		next.Basis = slices.Clone(e.Basis)
+		for _, b := range basis {
+			if !slices.ContainsFunc(e.Basis, func(old statcache.Basis) bool { return old.ID == b.ID }) {
+				next.Basis = append(next.Basis, b)
+			}
+		}
 	}
 	g := guarded{plan: p}
 	for _, n := range p.Estimates {

@@ -16,6 +16,7 @@
 //	reads        views at a timestamp, past intents              read.go
 //	floors       the oldest descriptors that may write           floor.go
 //	leases       who may use what was drawn of a sequence        sequence.go
+//	figures      statistics of tables, for planners              figures.go statistics.go
 //
 // The protocol is that of the transactions page in docs/. Intents lie within
 // their transaction's mark, and the leader has them in memory: see

@@ -68,8 +68,8 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		return s.readSequence(ctx, req, op, sink)
 	case *plan.SetSequence:
 		return s.setSequence(ctx, req, op, sink)
-	case *plan.EstimateCount:
-		return s.estimate(ctx, req, op, sink)
+	case *plan.Statistics:
+		return s.statistics(ctx, req, op, sink)
 	case *plan.BackfillKeys:
 		return s.write(ctx, req, sink)
 	case *plan.BackfillIndex:
@@ -283,42 +283,4 @@ func (s *Shard) backfillEach(ctx context.Context, req *wire.ExecuteRequest, t *d
 		}
 	}
 	return reply, nil
-}
-
-// countExactly is up to how many rows estimate counts.
-const countExactly = 100_000
-
-// estimate counts rows, not further than countExactly; larger collections are
-// judged by their size on disk.
-func (s *Shard) estimate(ctx context.Context, req *wire.ExecuteRequest, op *plan.EstimateCount, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	sc := scopeOf(op, s.id)
-	view, err := s.view(ctx, req, op.Table, sc)
-	if err != nil {
-		return nil, err
-	}
-	defer view.Close()
-	n, bytes := int64(0), int64(0)
-	err = document.Walk(ctx, view, sc.span, s.id, op.Table.ID, func(prefix []byte, v mvcc.Version) (bool, error) {
-		n++
-		bytes += int64(len(prefix) + len(v.Value))
-		return n < countExactly, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	if n == countExactly {
-		lower, upper := mvcc.CollectionSpan(s.id, op.Table.ID)
-		disk, err := s.db.EstimateDiskUsage(mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
-		if err == nil && bytes > 0 {
-			n = max(n, int64(float64(disk)/float64(bytes)*float64(n)))
-		}
-	}
-	if sink != nil {
-		b := value.NewBatch([]value.Type{value.Of(value.Int8)}, 1)
-		b.AppendRow([]value.Value{value.NewInt(value.Int8, n)})
-		if err := sink(b); err != nil {
-			return nil, err
-		}
-	}
-	return s.reply(), nil
 }

@@ -67,6 +67,7 @@ type Options struct {
 	Catalog  Catalog
 	Tables   *document.Tables
 	Detector *Detector
+	Surveys  Turn         // nil: tables are surveyed by ANALYZE only
 	Memory   *exec.Pool   // that reads keep rows in; nil is unlimited
 	Space    func() error // nil, or a DiskFull error while writes must be refused
 	Logger   *slog.Logger
@@ -132,6 +133,7 @@ type Shard struct {
 	prepares    atomic.Uint64
 	intentCount atomic.Int64
 	standing    standing
+	figures     figureBook
 
 	// proposing is held from when an entry leaves the queue until raft has it: a
 	// barrier under it comes after every entry of the runs before.

@@ -1,0 +1,230 @@
+package statcache
+
+import (
+	"context"
+	"maps"
+	"math"
+	"sync"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/stats"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+)
+
+const (
+	roundTimeout   = 10 * time.Second
+	analyzeTimeout = 5 * time.Minute
+	leaderTimeout  = time.Second // for which a shard's leader is looked for
+	maxAsking      = 16          // shards at a time, about one table
+)
+
+// round asks every shard about a table.
+type round struct {
+	id     catalog.ID
+	effort plan.Effort
+	began  time.Time
+	rows   float64         // that the table had then
+	had    map[keys]answer // by then
+	cancel func()          // nil: it runs for a statement
+	ready  chan struct{}   // closed when the table has figures of this round, or will get none
+}
+
+// keys are the vshards of a shard: its answer does not outlive a split.
+type keys struct{ first, last uint16 }
+
+// answer is what a shard said. Without a summary: nothing.
+type answer struct {
+	keys            keys
+	stamp, analyzed int64
+	summary         *stats.Summary
+	bytes           int
+}
+
+// newRound takes the place of a round that is under way. Caller holds Cache.mu.
+func (t *table) newRound(id catalog.ID, e plan.Effort, cancel func()) *round {
+	t.endRound()
+	t.written = 0
+	t.round = &round{id: id, effort: e, began: time.Now(), rows: t.rows(), had: t.answers, cancel: cancel, ready: make(chan struct{})}
+	return t.round
+}
+
+func (t *table) endRound() {
+	if t.round != nil && t.round.cancel != nil {
+		t.round.cancel()
+	}
+	t.round = nil
+}
+
+// begin starts a round in the background. Caller holds c.mu.
+func (c *Cache) begin(id catalog.ID, t *table, e plan.Effort) {
+	if c.ctx.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, roundTimeout)
+	r := t.newRound(id, e, cancel)
+	c.rounds.Go(func() { c.run(ctx, t, r) })
+}
+
+// await waits for figures; not for those of a round that has used up its Patience.
+func (r *round) await(ctx context.Context, deadline time.Time) {
+	if left := min(time.Until(deadline), Patience-time.Since(r.began)); left > 0 {
+		select {
+		case <-r.ready:
+		case <-time.After(left):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// run carries out a round, and returns how many shards did not answer. Where some are slow,
+// what the others have said serves meanwhile.
+func (c *Cache) run(ctx context.Context, t *table, r *round) (missing int) {
+	ready := sync.OnceFunc(func() { close(r.ready) })
+	defer ready()
+	snap := c.shards.Snapshot()
+	shards, coll := snap.Shards(), snap.Collection(r.id)
+	if coll == nil {
+		shards = nil
+	}
+	answers, asking := make(chan answer), make(chan struct{}, maxAsking)
+	for i := range shards {
+		go func() {
+			asking <- struct{}{}
+			a := c.ask(ctx, r, coll, &shards[i])
+			<-asking
+			answers <- a
+		}()
+	}
+	got := map[keys]answer{}
+	soon, overdue, served := time.After(Patience/2), false, r.effort == plan.Analyze
+	for len(got)+missing < len(shards) {
+		if overdue && !served && len(got) > 0 {
+			c.publish(t, r, shards, got)
+			ready()
+			served = true
+		}
+		select {
+		case <-soon:
+			overdue = true
+		case a := <-answers:
+			if a.summary == nil {
+				missing++
+			} else {
+				got[a.keys] = a
+			}
+		}
+	}
+	c.publish(t, r, shards, got)
+	c.finish(t, r, len(shards), missing > 0 || overdue && r.effort == plan.AsKept && r.had != nil)
+	return missing
+}
+
+// finish says when a table is asked about next.
+func (c *Cache) finish(t *table, r *round, shards int, late bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t.round != r {
+		return
+	}
+	t.endRound()
+	t.late, t.due = late, time.Now().Add(max(minAge, time.Duration(shards)*agePerShard))
+	if math.Abs(t.rows()-r.rows) > r.rows/4+t.slack/2 {
+		t.slack = minSlack
+	} else if r.effort == plan.Glance {
+		t.slack = min(2*t.slack, maxSlack)
+	}
+}
+
+// publish gives the table the figures that follow from the answers so far.
+func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[keys]answer) {
+	answers, analyzed := r.complete(shards, got)
+	if len(got) == 0 || maps.Equal(answers, r.had) {
+		return
+	}
+	var summaries []*stats.Summary
+	var have, all, bytes int
+	for _, d := range shards {
+		width := int(d.Last-d.First) + 1
+		all += width
+		if a, ok := answers[keys{d.First, d.Last}]; ok {
+			summaries, have, bytes = append(summaries, a.summary), have+width, bytes+a.bytes
+		}
+	}
+	figures := stats.Merge(summaries, float64(have)/float64(all))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t.round != r && (r.effort != plan.Analyze || c.tables[r.id] != t) {
+		return
+	}
+	c.bytes += bytes - t.bytes
+	t.figures, t.answers, t.bytes = figures, answers, bytes
+	if analyzed {
+		t.analyses++
+	}
+	if c.bytes > maxBytes {
+		c.trim(r.id)
+	}
+}
+
+// complete adds what silent shards said before, unless the others have changed so much since
+// that they are the better guess. It tells whether one of those was analyzed meanwhile.
+func (r *round) complete(shards []catalog.Shard, got map[keys]answer) (all map[keys]answer, analyzed bool) {
+	var before, now float64
+	for k, a := range got {
+		old, ok := r.had[k]
+		if ok {
+			before, now = before+old.summary.Rows, now+a.summary.Rows
+		}
+		analyzed = analyzed || a.analyzed != 0 && a.analyzed != old.analyzed
+	}
+	all = maps.Clone(got)
+	for _, d := range shards {
+		k := keys{d.First, d.Last}
+		if old, ok := r.had[k]; ok && all[k].summary == nil && math.Abs(now-before) <= before/2 {
+			all[k] = old
+		}
+	}
+	return all, analyzed
+}
+
+// ask asks one shard.
+func (c *Cache) ask(ctx context.Context, r *round, coll *catalog.Collection, d *catalog.Shard) answer {
+	k := keys{d.First, d.Last}
+	op := &plan.Statistics{Table: plan.Table{ID: coll.ID, Version: coll.Version}, Effort: r.effort, Have: r.had[k].stamp}
+	for began, pause := time.Now(), time.Millisecond; ctx.Err() == nil; pause *= 2 {
+		a := r.had[k]
+		a.keys = k
+		_, err := c.shards.Try(ctx, d, &wire.ExecuteRequest{Op: op}, a.read)
+		if err == nil {
+			return a
+		}
+		if !router.Patience(err) || time.Since(began)+pause > leaderTimeout {
+			break
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
+	return answer{}
+}
+
+// read takes the row of plan.Statistics.
+func (a *answer) read(b *value.Batch) (err error) {
+	for i := range b.N {
+		row := b.Row(nil, i)
+		if len(row) != 3 {
+			return dberr.New(dberr.ProtocolViolation, "statistics come in %d columns", len(row))
+		}
+		if a.stamp, a.analyzed = row[0].Int(), row[1].Int(); !row[2].IsNull() {
+			a.bytes = len(row[2].Str())
+			a.summary, err = stats.Decode([]byte(row[2].Str()))
+		}
+	}
+	return err
+}

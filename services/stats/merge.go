@@ -1,0 +1,85 @@
+package stats
+
+// pool is what the shards that know a column or a prefix say of it together.
+type pool struct {
+	rows, seen, nulls float64
+	sketch            sketch
+	points            []point
+}
+
+func poolOf[K comparable](pools map[K]*pool, key K, s *Summary, values sketch) *pool {
+	p := pools[key]
+	if p == nil {
+		p = &pool{}
+		pools[key] = p
+	}
+	p.rows += s.Rows
+	p.seen += float64(s.seen)
+	p.sketch.unite(values)
+	return p
+}
+
+// Merge makes a table's figures of those of shards, which own a share of all keys. The others
+// are taken to be like them.
+func Merge(shards []*Summary, share float64) *Table {
+	t := &Table{columns: map[uint32]*Column{}, prefixes: map[prefix]float64{}}
+	columns, prefixes := map[uint32]*pool{}, map[prefix]*pool{}
+	for _, s := range shards {
+		if s.Rows == 0 {
+			continue
+		}
+		t.Rows += s.Rows / share
+		t.Bytes += s.bytes / share
+		for _, c := range s.columns {
+			p := poolOf(columns, c.id, s, c.sketch)
+			p.nulls += c.nulls
+			for _, x := range c.points {
+				// Shards may have looked before and after a change of the column's type.
+				if len(p.points) == 0 || p.points[0].v.Type() == x.v.Type() {
+					p.points = append(p.points, x)
+				}
+			}
+		}
+		for _, x := range s.prefixes {
+			poolOf(prefixes, x.prefix, s, x.sketch)
+		}
+	}
+	for id, p := range columns {
+		t.columns[id] = p.column(t.Rows)
+	}
+	for id, p := range prefixes {
+		t.prefixes[id] = p.sketch.distinct(t.Rows, p.seen/t.Rows)
+	}
+	return t
+}
+
+// column makes the figures of a column of a table with so many rows.
+func (p *pool) column(rows float64) *Column {
+	c := &Column{Nulls: min(p.nulls/p.rows, 1)}
+	all := 1 - c.Nulls
+	c.Distinct = p.sketch.distinct(rows*all, p.seen/rows)
+	points := condense(p.points, sureHits)
+	var sum, below float64
+	for _, x := range points {
+		sum += x.rows
+	}
+	// Where most values were too long to be kept, the points say nothing of those.
+	scale := 1 / p.rows
+	if sum > p.rows*all/2 {
+		scale = all / sum
+	}
+	rest, others := all, c.Distinct
+	for _, x := range points {
+		share := x.rows * scale
+		if x.hits > 0 {
+			c.steps = append(c.steps, step{x.v, below, share})
+			rest, others = rest-share, others-1
+		} else {
+			c.steps = append(c.steps, step{x.v, below + share/2, 0})
+		}
+		below += share
+	}
+	c.other = min(max(rest/max(others, 1), 1/rows), 1)
+	c.edge = max(rest, 0) / (4 * maxBounds)
+	return c
+}

@@ -1,0 +1,70 @@
+package stats
+
+import (
+	"cmp"
+	"slices"
+)
+
+// sketchSize makes a count exact below it, and good to about 6 % above.
+const sketchSize = 256
+
+// sketch counts distinct values by the smallest of their hashes, ascending (Bar-Yossef and
+// others 2002, "Counting distinct elements in a data stream").
+type sketch []mark
+
+type mark struct {
+	hash      uint32
+	stretches uint32 // in how many the value was seen
+	last      uint32 // of them, while a Collector counts
+}
+
+// at returns the mark of a hash; nil if it is not among the smallest.
+func (s *sketch) at(hash uint32) *mark {
+	if len(*s) == sketchSize && hash > (*s)[sketchSize-1].hash {
+		return nil
+	}
+	i, found := slices.BinarySearchFunc(*s, hash, func(m mark, h uint32) int { return cmp.Compare(m.hash, h) })
+	if !found {
+		*s = slices.Insert((*s)[:min(len(*s), sketchSize-1)], i, mark{hash: hash})
+	}
+	return &(*s)[i]
+}
+
+func (s *sketch) add(hash uint64, stretch uint32) {
+	if m := s.at(uint32(hash >> 32)); m != nil && m.last != stretch {
+		m.stretches++
+		m.last = stretch
+	}
+}
+
+func (s *sketch) unite(other sketch) {
+	for _, o := range other {
+		if m := s.at(o.hash); m != nil {
+			m.stretches += o.stretches
+		}
+	}
+}
+
+// distinct estimates the values in so many rows, of which a share was seen. Those that were
+// seen once tell of the unseen (Haas and Stokes 1998, the first-order jackknife). Once is in
+// one stretch, as neighbours are alike (Chaudhuri, Das and Srivastava 2004).
+func (s sketch) distinct(rows, seen float64) float64 {
+	if len(s) == 0 {
+		return 0
+	}
+	n := float64(len(s))
+	if len(s) == sketchSize {
+		n = (sketchSize - 1) * (1 << 32) / (float64(s[sketchSize-1].hash) + 1)
+	}
+	var once, all float64
+	for _, m := range s {
+		if all += float64(m.stretches); m.stretches == 1 {
+			once++
+		}
+	}
+	n /= 1 - (1-seen)*once/max(all, 1)
+	if len(s) == sketchSize && once == all && n > 0.8*rows {
+		n = rows // unique, as far as a sketch can tell
+	}
+	return max(min(n, rows), 1)
+}

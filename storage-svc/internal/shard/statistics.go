@@ -1,0 +1,170 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/stats"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/engine/document"
+)
+
+// Statistics are made when somebody asks, and kept in the leader's memory: nothing is written,
+// and a shard that nobody asks does nothing. See docs/planner.md.
+
+// Turn lets one of the shards that share it survey unasked, a twentieth of the time.
+type Turn chan struct{}
+
+// NewTurn returns a Turn that is free.
+func NewTurn() Turn { return make(Turn, 1) }
+
+// take runs work when its turn has come, unless ctx ends before.
+func (t Turn) take(ctx context.Context, work func()) {
+	select {
+	case t <- struct{}{}:
+	case <-ctx.Done():
+		return
+	}
+	begin := time.Now()
+	work()
+	select {
+	case <-time.After(19 * time.Since(begin)):
+	case <-ctx.Done():
+	}
+	<-t
+}
+
+// statistics answers with the figures of a table.
+func (s *Shard) statistics(ctx context.Context, req *wire.ExecuteRequest, op *plan.Statistics, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	s.mu.Lock()
+	term, err := s.term, s.check(req)
+	s.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	f := s.figures.of(op.Table.ID, term, req.Epoch, s.opts.Catalog.Current())
+	if op.Effort == plan.Analyze {
+		err = s.survey(ctx, op, f)
+	} else {
+		err = s.glance(ctx, op, f)
+	}
+	if err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	row := []value.Value{value.NewInt(value.Int8, f.stamp), value.NewInt(value.Int8, f.analyzed), {}}
+	if f.stamp != op.Have {
+		row[2] = value.NewString(value.Bytea, f.summary)
+	}
+	if !f.queued && f.due(op.Table.Version) {
+		f.queued = s.surveyLater(op.Table, f)
+	}
+	f.mu.Unlock()
+	if sink != nil {
+		b := value.NewBatch([]value.Type{value.Of(value.Int8), value.Of(value.Int8), value.Of(value.Bytea)}, 1)
+		b.AppendRow(row)
+		if err := sink(b); err != nil {
+			return nil, err
+		}
+	}
+	return s.reply(), nil
+}
+
+// glance sees to it that the figures have about the right number of rows.
+func (s *Shard) glance(ctx context.Context, op *plan.Statistics, f *figures) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if op.Effort == plan.AsKept && !f.farOff() {
+		return nil
+	}
+	changes := f.changes.Load()
+	sum, err := s.summarize(ctx, op, document.Glance)
+	if err != nil {
+		return err
+	}
+	// What a survey has found is better, as long as it may be true.
+	if f.counted = changes; f.rough || sum.Whole() || math.Abs(sum.Rows-f.seemed) > f.seemed/3 {
+		f.keep(sum, op.Table, changes)
+		f.rough, f.seemed = !sum.Whole(), sum.Rows
+	}
+	return nil
+}
+
+// survey makes the figures anew. Meanwhile the old ones are served.
+func (s *Shard) survey(ctx context.Context, op *plan.Statistics, f *figures) error {
+	f.mu.Lock()
+	stamp, changes := f.stamp, f.changes.Load()
+	f.mu.Unlock()
+	// Later glances are held against this one, which errs as they do.
+	glanced, err := s.summarize(ctx, op, document.Glance)
+	if err != nil {
+		return err
+	}
+	sum, err := s.summarize(ctx, op, document.Survey)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if op.Effort == plan.Analyze || f.stamp == stamp {
+		f.keep(sum, op.Table, changes)
+		f.seemed = glanced.Rows
+	}
+	if op.Effort == plan.Analyze {
+		f.analyzed = f.stamp
+	}
+	return nil
+}
+
+// keep takes a summary that was begun after so many changes. Caller holds f.mu.
+func (f *figures) keep(sum *stats.Summary, t plan.Table, changes int64) {
+	f.summary, f.rows, f.stamp = string(sum.Append(nil)), sum.Rows, rand.Int64()|1
+	f.version, f.rough, f.made, f.counted = t.Version, false, changes, changes
+	f.size.Store(int64(len(f.summary)))
+}
+
+// surveyLater reports whether a survey will come.
+func (s *Shard) surveyLater(t plan.Table, f *figures) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.ready || s.opts.Surveys == nil {
+		return false
+	}
+	s.tasks.Go(func() { s.opts.Surveys.take(s.closing, func() { s.surveyQueued(t, f) }) })
+	return true
+}
+
+func (s *Shard) surveyQueued(t plan.Table, f *figures) {
+	f.mu.Lock()
+	due := f.due(t.Version)
+	f.mu.Unlock()
+	if due && s.opts.Catalog.Current().At(t.ID, t.Version) != nil {
+		ctx, cancel := context.WithTimeout(s.closing, time.Minute)
+		defer cancel()
+		if err := s.survey(ctx, &plan.Statistics{Table: t}, f); err != nil {
+			s.log.Debug("cannot survey a table", "shard", s.id, "table", t.ID, "error", err)
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.queued = false
+}
+
+// summarize looks at the newest rows.
+func (s *Shard) summarize(ctx context.Context, op *plan.Statistics, d document.Depth) (*stats.Summary, error) {
+	t, err := s.table(ctx, op.Table)
+	if err != nil {
+		return nil, err
+	}
+	view, err := s.view(ctx, s.internal(), op.Table, scopeOf(op, s.id))
+	if err != nil {
+		return nil, err
+	}
+	sum, err := document.Summarize(ctx, t, view, s.id, d)
+	return sum, errors.Join(err, view.Close())
+}
