@@ -203,6 +203,9 @@ func (h *history) read(m *Model, r *seen) error {
 				if i != len(val)-1 {
 					return fmt.Errorf("%s is %v: somebody followed %d before it committed", key, val, r.own)
 				}
+				if i > 0 && h.at(key, val[i-1]) == 0 {
+					return fmt.Errorf("%s was read as %v, and %d was never committed", key, val, val[i-1])
+				}
 				continue // over what its statement judged
 			}
 		}

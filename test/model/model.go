@@ -151,6 +151,7 @@ func (m *Model) heal() {
 	}
 	for _, g := range m.groups {
 		for _, r := range g.reps {
+			r.fifo = max(r.fifo, r.host.paused+us) // no proposal overtakes one that the pause holds
 			r.host.paused, r.deaf = 0, 0
 			r.restart()
 			m.epochs[g.id] = max(m.epochs[g.id], r.st.epoch)

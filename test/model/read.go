@@ -21,6 +21,11 @@ func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int
 		}
 		tx.renewed = s.m.now
 		own = s.ownAll(tx)
+		if s.m.broken != OwnReadOverPending {
+			if err := p.waitFor(s.settled(tx.dep), false); err != nil {
+				return nil, err
+			}
+		}
 	}
 	confirmed := false
 	for {

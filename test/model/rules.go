@@ -26,17 +26,18 @@ const (
 	CheckIsNoRead         // a failed check does not raise maxRead (tikv#11315)
 
 	// Leadership, runs and entries.
-	ReadUnconfirmed   // a deposed leader answers reads
-	CheckUnconfirmed  // a deposed leader answers failed checks
-	ApplyIgnoresTerm  // an entry of an earlier term's evaluation is applied
-	ApplyIgnoresGaps  // an entry is applied without its predecessor
-	ApplyIgnoresEpoch // an entry is applied after the hand-over
-	RunNotSettled     // a run begins while entries of the last are under way
-	FailedRunIsSafe   // one entry that was not proposed proves it for those before it
-	PendingKept       // the pending writes of a dropped run are evaluated over
-	AnswerBeforeApply // an answer goes out before its entry is applied
-	CheckOverPending  // a check that failed over pending writes is answered before they are applied
-	LateLockKept      // a lock that is granted after the Release stays
+	ReadUnconfirmed    // a deposed leader answers reads
+	CheckUnconfirmed   // a deposed leader answers failed checks
+	ApplyIgnoresTerm   // an entry of an earlier term's evaluation is applied
+	ApplyIgnoresGaps   // an entry is applied without its predecessor
+	ApplyIgnoresEpoch  // an entry is applied after the hand-over
+	RunNotSettled      // a run begins while entries of the last are under way
+	FailedRunIsSafe    // one entry that was not proposed proves it for those before it
+	PendingKept        // the pending writes of a dropped run are evaluated over
+	AnswerBeforeApply  // an answer goes out before its entry is applied
+	CheckOverPending   // a check that failed over pending writes is answered before they are applied
+	OwnReadOverPending // a transaction reads what it wrote over pending writes before they are applied
+	LateLockKept       // a lock that is granted after the Release stays
 
 	// Several replicas.
 	AckBeforeQuorum   // a leader commits what only it has
@@ -128,7 +129,7 @@ var ruleNames = [ruleCount]string{
 	"AssignAboveIssued", "WriteSeesMaxReadFirst", "ReadLeavesNoTrace", "LooksBeforeMaxRead", "InFlightIgnored", "LearnedNotRead",
 	"LeaderWithoutFetch", "ReadsTheFuture", "CheckIsNoRead", "ReadUnconfirmed", "CheckUnconfirmed", "ApplyIgnoresTerm",
 	"ApplyIgnoresGaps", "ApplyIgnoresEpoch", "RunNotSettled", "FailedRunIsSafe", "PendingKept", "AnswerBeforeApply",
-	"CheckOverPending", "LateLockKept", "AckBeforeQuorum", "AckBeforeSync", "OldLogElected", "VotesTwice",
+	"CheckOverPending", "OwnReadOverPending", "LateLockKept", "AckBeforeQuorum", "AckBeforeSync", "OldLogElected", "VotesTwice",
 	"ServesUnproven", "ReadsByLease", "UnknownIsSafe", "OvertakenAccepted", "InstallProvesLoss", "LocksOutliveRun",
 	"MarksNotLoaded", "OutcomesNotLoaded", "InstalledWithoutMarks", "InstalledWithoutRecords", "InstalledWithoutOutcomes", "InstalledWithoutDenials",
 	"InstalledWithoutAreas", "InstalledWithoutRun", "OverlayNotWhole", "SnapshotIgnored", "MinCommitBelowMaxRead", "PrepareSeesMaxReadFirst",

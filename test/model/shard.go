@@ -292,7 +292,10 @@ func (s *shard) settled(number uint64) *signal {
 	}
 	for _, es := range [2][]*entry{s.flying, s.queue} {
 		for _, e := range es {
-			if e.number >= number {
+			if e.number > number {
+				return nil
+			}
+			if e.number == number {
 				c := &signal{}
 				s.submit(e, c)
 				return c

@@ -207,6 +207,9 @@ func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 	if st.bundle && st.anchor != s.r.g.id {
 		return s.prepare(p, st.epoch, st.txn, st.anchor, st.number)
 	}
+	if st.expect < 0 && !st.holds && !st.bundle { // statement.blind
+		return r, nil
+	}
 	return r, p.waitFor(s.settled(tx.dep), false)
 }
 
