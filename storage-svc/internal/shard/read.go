@@ -128,6 +128,9 @@ func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.T
 	if err != nil {
 		return nil, err
 	}
+	if err := s.waitFor(ctx, own.rests, false); err != nil {
+		return nil, err
+	}
 	if !sc.confirmed {
 		if err := s.group.Confirm(ctx); err != nil {
 			return nil, err
@@ -199,6 +202,7 @@ func closeIf(err error, view *mvcc.View) error {
 type own struct {
 	layers []*mvcc.Layer // the latest first
 	areas  []mvcc.Area   // at most one
+	rests  *command      // done when what they were made of is applied; nil: it is
 }
 
 // own returns what the request's transaction has written up to the request's
@@ -220,7 +224,7 @@ func (s *Shard) own(req *wire.ExecuteRequest) (o own, err error) {
 	case tx == nil || tx.statements < req.Txn.Statement:
 		return o, errNotWhole()
 	}
-	tx.renewed = now()
+	tx.renewed, o.rests = now(), s.settled(tx.dep)
 	o.layers = append(o.layers, tx.overlay)
 	for i := len(tx.sealed) - 1; i >= 0; i-- {
 		o.layers = append(o.layers, tx.sealed[i].layer)

@@ -199,10 +199,13 @@ func (s *Shard) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error) {
 	if !implicit && req.Txn.Statement > 1 {
 		return nil, errNotWhole()
 	}
-	if o, _, err := s.record(id, req.Txn.Anchor); err != nil {
-		return nil, err
-	} else if o != wire.NoOutcome { // a statement that comes after the end
-		return nil, dberr.New(dberr.SerializationFailure, "the transaction was ended already")
+	// Only the anchor's shard can have a record, and to find none costs as much as a row.
+	if d := s.opts.Catalog.Current().ShardOf(req.Txn.Anchor); !implicit && (d == nil || d.ID == s.id) {
+		if o, _, err := s.record(id, req.Txn.Anchor); err != nil {
+			return nil, err
+		} else if o != wire.NoOutcome { // a statement that comes after the end
+			return nil, dberr.New(dberr.SerializationFailure, "the transaction was ended already")
+		}
 	}
 	tx := &txn{
 		shard: s, id: id, anchor: req.Txn.Anchor, born: req.Txn.Born, snapshot: req.Txn.Snapshot, implicit: implicit,

@@ -366,6 +366,9 @@ func (st *statement) finish() (*command, error) {
 		return nil, s.lostTxn(st)
 	}
 	st.tx.statements = st.tx.current
+	if st.tx.dep == 0 || st.blind() {
+		return nil, nil
+	}
 	return s.settled(st.tx.dep), nil
 }
 

@@ -1,0 +1,110 @@
+package shard
+
+import (
+	"context"
+	"runtime"
+	"testing"
+
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+)
+
+// waits tells whether an operation waits for the log, which the caller keeps entries from.
+func (s *Shard) waits(t *testing.T, txn wire.Txn, op plan.Op) bool {
+	t.Helper()
+	waiting := func() (n int) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, e := range s.queue {
+			n += len(e.cmds)
+		}
+		return n
+	}
+	req, before, done := s.internal(), waiting(), make(chan error, 1)
+	req.Txn, req.Op = txn, op
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		_, err := s.Execute(ctx, req, func(*value.Batch) error { return nil })
+		done <- err
+	}()
+	for len(done) == 0 && waiting() == before {
+		runtime.Gosched()
+	}
+	cancel()
+	if err := <-done; err != nil && waiting() == before {
+		t.Fatalf("%T: %v", op, err)
+	}
+	return waiting() > before
+}
+
+// Only an answer that tells nothing of a pending write comes before that is in the log.
+func TestWhoWaitsForPendingWrites(t *testing.T) {
+	int8 := value.Of(value.Int8)
+	row := insertion(1).Rows[0]
+	keys := plan.Keys{{VShard: row.VShard, Key: row.Key}}
+	src := plan.Source{Table: insertion(1).Table, Columns: []uint32{1}, Types: []value.Type{int8}}
+	update := plan.PointUpdate{Update: plan.Update{Source: src}, Keys: keys}
+	remove := &plan.PointDelete{Source: src, Keys: keys}
+	filtered, checked, returning := update, update, update
+	filtered.Source.Filter = &expr.Const{Value: value.NewBool(true), Typ: value.Of(value.Bool)}
+	checked.Checks = []plan.RowCheck{{Expr: filtered.Source.Filter}}
+	returning.Returning = &plan.Returning{Columns: src.Columns, Project: []expr.Expr{&expr.Column{Typ: int8}}}
+	for name, c := range map[string]struct {
+		there       int64
+		pending, op plan.Op
+		waits       bool
+	}{
+		"an update behind another":      {1, &update, &update, false},
+		"with a condition":              {1, &update, &filtered, true},
+		"with a check":                  {1, &update, &checked, true},
+		"with rows to return":           {1, &update, &returning, true},
+		"an update behind the insert":   {2, insertion(1), &update, true},
+		"an update behind the deletion": {1, remove, &update, true},
+		"an insert behind the deletion": {1, remove, insertion(1), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, clock := only(t)
+			req := s.internal()
+			req.Op = insertion(c.there)
+			if _, err := s.Execute(t.Context(), req, nil); err != nil {
+				t.Fatal(err)
+			}
+			s.alter()
+			s.rowsAt(t, clock.last.Load()) // it is applied then
+			s.proposing.Lock()
+			defer s.proposing.Unlock()
+			s.waits(t, wire.Txn{}, c.pending)
+			txn := wire.Txn{ID: plan.TxnID{1}, Statement: 1}
+			if got := s.waits(t, txn, c.op); got != c.waits {
+				t.Fatalf("it waits: %v, want %v", got, c.waits)
+			}
+			if !c.waits && !s.waits(t, txn, &plan.PointGet{Source: src, Keys: keys}) {
+				t.Error("the transaction reads what it has made of a pending write")
+			}
+		})
+	}
+}
+
+// A lazy Resolve is answered without an entry, which follows by itself.
+func TestALazyResolveReachesTheLog(t *testing.T) {
+	s, clock := only(t)
+	id := s.prepareRow(t, 1)
+	commit, _ := clock.Fetch(t.Context())
+	s.alter()
+	s.proposing.Lock()
+	if s.waits(t, wire.Txn{}, &plan.Resolve{Outcomes: []plan.Outcome{{Txn: id, Commit: commit}}, Lazy: true}) {
+		t.Error("it waits for its entry")
+	}
+	s.mu.Lock()
+	if s.settled(s.number-1) != nil {
+		t.Error("who rests on an applied entry waits for a later one")
+	}
+	applied := s.settled(s.number)
+	s.mu.Unlock()
+	s.proposing.Unlock()
+	if err := <-applied.done; err != nil || s.rowsAt(t, commit) != 1 {
+		t.Errorf("the row is not there: %v", err)
+	}
+}
