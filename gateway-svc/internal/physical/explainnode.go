@@ -114,7 +114,7 @@ func (e *Explainer) node(n Node) *ExplainNode {
 	a := cmp.Or(e.actuals[n], &actual{})
 	x.actual, x.timed = cmp.Or(x.actual, a), e.timing
 	x.Props = append(x.Props, a.notes...)
-	if x.estimate != nil && !judged && a.loops > 0 && len(n.Types()) > 0 {
+	if x.estimate != nil && !judged && a.loops > 0 && yieldsEstimated(n) {
 		switch ratio := max(a.meanRows(), 1) / max(x.estimate.Rows, 1); {
 		case ratio >= farOff:
 			x.Add("estimate", fmt.Sprintf("%.0f times too low", ratio))
@@ -127,3 +127,12 @@ func (e *Explainer) node(n Node) *ExplainNode {
 
 // farOff is the factor from which a wrong estimate is pointed out.
 const farOff = 10
+
+// yieldsEstimated reports whether a node yields the rows that its estimate counts. That of a read
+// is of those before shards group or limit them; a write may yield none.
+func yieldsEstimated(n Node) bool {
+	if r, ok := n.(*Read); ok {
+		return r.Source.Aggregate == nil && r.Limit == nil
+	}
+	return len(n.Types()) > 0
+}

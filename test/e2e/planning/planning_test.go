@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -52,7 +53,7 @@ func TestPlanning(t *testing.T) {
 	s.ask(`INSERT INTO orders SELECT i, i % 10, i % 100 FROM generate_series(1, 3000) i`)
 	s.ask(`ANALYZE orders`)
 	for name, test := range map[string]func(session){
-		"analyze": analyze, "what was": whatWas, "other values": otherValues,
+		"analyze": analyze, "what was": whatWas, "other values": otherValues, "estimates": estimates, "just filled": justFilled,
 	} {
 		t.Run(name, func(t *testing.T) { test(session{t, conn}) })
 	}
@@ -97,5 +98,31 @@ func otherValues(s session) {
 		s.shows(fmt.Sprint(count, n), `^30$`, pgx.QueryExecModeSimpleProtocol)
 		s.shows(fmt.Sprintf(`EXECUTE counted (%d)`, n), `^30$`)
 		s.shows(`EXPLAIN ANALYZE SELECT id FROM orders WHERE amount = $1`, `rows=30 loops=1`, n)
+	}
+}
+
+func estimates(s session) {
+	s.shows(`EXPLAIN SELECT id FROM orders WHERE customer = $1`, `^scan  \(cost=[\d.]+ rows=300 width=\d+\)\n`, 3)
+	s.shows(`EXPLAIN SELECT id FROM orders WHERE customer < 2`, `rows=600 `)
+	s.shows(`EXPLAIN (FORMAT JSON) SELECT id FROM orders`, `"Plan Rows": 3000,.*"Total Cost"`)
+	s.shows(`EXPLAIN SELECT id FROM orders WHERE amount = $1`, `index: large`, 95)
+	s.shows(`EXPLAIN ANALYZE SELECT id FROM orders WHERE customer * 0 = 0`, `estimate: \d+ times too low`)
+	s.shows(`EXPLAIN ANALYZE SELECT count(*) FROM orders`, `partial aggregates: count\(\*\)\nExecution`)
+}
+
+// Statements do not wait for shards on a slow machine, so the figures may come with a later one.
+func justFilled(s session) {
+	s.ask(`CREATE TABLE fresh (id int PRIMARY KEY)`)
+	s.ask(`EXPLAIN SELECT * FROM fresh`)
+	s.ask(`INSERT INTO fresh SELECT generate_series(1, 10000)`)
+	about := regexp.MustCompile(`rows=(9|10)\d\d\d `)
+	for deadline := time.Now().Add(time.Minute); ; <-time.After(10 * time.Millisecond) {
+		plan := s.ask(`EXPLAIN SELECT * FROM fresh`)
+		if about.MatchString(plan) {
+			return
+		}
+		if time.Now().After(deadline) {
+			s.Fatal(plan)
+		}
 	}
 }
