@@ -87,7 +87,9 @@ func hashRow(b *value.Batch, row int) uint64 {
 			}
 		}
 	}
-	return h
+	// Slots go by the low bits, which mix leaves alike for numbers that follow each other.
+	h *= hashSeed
+	return h ^ h>>32
 }
 
 func mix(h, x uint64) uint64 {
