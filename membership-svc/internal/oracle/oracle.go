@@ -116,14 +116,15 @@ func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
 	defer o.waiting.Add(-1)
 	for {
 		o.mu.Lock()
+		if !o.busy {
+			o.busy = true
+			o.mu.Unlock()
+			return o.alone(ctx)
+		}
 		r := o.round
 		if r == nil {
 			r = &round{baton: make(chan struct{}, 1), done: make(chan struct{})}
 			o.round = r
-			if !o.busy {
-				o.busy = true
-				r.baton <- struct{}{}
-			}
 		}
 		o.mu.Unlock()
 		select {
@@ -144,6 +145,16 @@ func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
 	}
 }
 
+// alone confirms leadership for a caller who found nobody else at it, and needs no round.
+func (o *Oracle) alone(ctx context.Context) (uint64, error) {
+	defer o.handOn()
+	term, err := o.lead(ctx)
+	if ctx.Err() != nil {
+		return 0, canceled(ctx)
+	}
+	return term, err
+}
+
 // carry confirms leadership for a round and hands the baton on.
 func (o *Oracle) carry(ctx context.Context, r *round) {
 	o.mu.Lock()
@@ -153,6 +164,11 @@ func (o *Oracle) carry(ctx context.Context, r *round) {
 		r.err = carrierLeft{r.err}
 	}
 	close(r.done)
+	o.handOn()
+}
+
+// handOn ends a confirmation.
+func (o *Oracle) handOn() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.round != nil {
