@@ -30,7 +30,7 @@ var shopSchema = []string{
 }
 
 // byKeys are statements that are fast only if the planner uses keys. $1 is another number
-// from 1 to customers each time. Those with it are prepared, the others planned as the server likes.
+// from 1 to customers each time. Those with it are prepared, the others sent as text each time.
 var byKeys = map[string]string{
 	"point":    `SELECT name FROM customers WHERE id = $1`,
 	"by-index": `SELECT id, total FROM orders WHERE customer = $1`,
@@ -86,10 +86,18 @@ func (s *shop) open(o *owner) error {
 		return err
 	}
 	o.Cleanup(p.stop)
-	if s.ours, err = stock(o, p.ours); err == nil {
-		s.reference, err = stock(o, p.reference)
+	if s.ours, err = stock(o, p.ours); err != nil {
+		return err
 	}
-	return err
+	if s.reference, err = stock(o, p.reference); err != nil {
+		return err
+	}
+	for range 10 { // until what was loaded is compacted
+		if share, _, err := idleCPU(p.ours.pid); err != nil || share < 0.05 {
+			return err
+		}
+	}
+	return nil
 }
 
 // stock fills a server and connects to it.
