@@ -15,20 +15,21 @@ type names struct {
 }
 
 // namer returns the names for rows of these columns, as far as the client wants
-// text.
+// text; nil if there are none.
 func namer(cols []rpcclient.Column, formats []int16, c *expr.Ctx) *names {
-	n := &names{}
+	var columns []int
 	for i := range cols {
 		t := cols[i].Type
 		if (t.Kind.IsReg() || t.Elem.IsReg() || t.Kind == value.Record) && !inBinary(formats, i) {
-			n.columns = append(n.columns, i)
+			columns = append(columns, i)
 		}
 	}
-	if n.columns != nil {
-		n.env = *c.Env
-		if c.Catalog != nil {
-			n.env.RegName = c.Catalog.RegName
-		}
+	if columns == nil {
+		return nil
+	}
+	n := &names{columns: columns, env: *c.Env}
+	if c.Catalog != nil {
+		n.env.RegName = c.Catalog.RegName
 	}
 	return n
 }
@@ -46,7 +47,7 @@ func inBinary(formats []int16, i int) bool {
 
 // batch returns b with names; it is good until the next call.
 func (n *names) batch(b *value.Batch) *value.Batch {
-	if n.columns == nil {
+	if n == nil {
 		return b
 	}
 	n.out.N = b.N

@@ -147,6 +147,7 @@ func everywhere(snap *catalog.Snapshot, op plan.Op, vshards []uint16) ([]Part, e
 	}
 	var parts []Part
 	if vshards == nil {
+		parts = make([]Part, 0, len(shards))
 		for _, d := range shards {
 			parts = append(parts, Part{d, op, d.First})
 		}

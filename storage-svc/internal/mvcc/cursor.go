@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -30,13 +31,17 @@ type Cursor struct {
 	buf, kept, seekKey []byte
 }
 
+// cursors are closed ones, with their buffers for keys.
+var cursors = sync.Pool{New: func() any { return new(Cursor) }}
+
 // Scan opens a cursor over the prefixes in [lower, upper), which lie in one
 // index. The cursor sees the store as the view does, and is closed before it.
 func (v *View) Scan(lower, upper []byte, reverse bool) (*Cursor, error) {
 	if err := v.Pin(); err != nil {
 		return nil, err
 	}
-	c := &Cursor{view: v, reverse: reverse}
+	c := cursors.Get().(*Cursor)
+	c.view, c.reverse = v, reverse
 	var opts pebble.IterOptions
 	opts.LowerBound, opts.UpperBound = c.bounds(lower, upper)
 	var err error
@@ -286,11 +291,13 @@ func (c *Cursor) Version() Version { return c.version }
 // Err returns what ended the walk early.
 func (c *Cursor) Err() error { return c.err }
 
-// Close frees the cursor.
+// Close frees the cursor, and what it has returned.
 func (c *Cursor) Close() error {
 	err := c.iter.Close()
 	for _, a := range c.areas {
 		err = errors.Join(err, a.iter.Close())
 	}
+	*c = Cursor{stored: item{prefix: c.stored.prefix}, buf: c.buf, seekKey: c.seekKey}
+	cursors.Put(c)
 	return err
 }

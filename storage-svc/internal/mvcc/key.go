@@ -37,6 +37,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -90,7 +91,7 @@ func AppendSystem(dst []byte, shard uint32, kind System) []byte {
 
 // AppendRow appends the prefix of a row.
 func AppendRow(dst []byte, shard uint32, coll catalog.ID, pk []byte) []byte {
-	return append(AppendHeader(dst, shard, coll, 0), pk...)
+	return append(AppendHeader(slices.Grow(dst, headerLen+len(pk)), shard, coll, 0), pk...)
 }
 
 // IndexSpan returns the bounds of the prefixes of an index that lie in [lower,
@@ -106,7 +107,7 @@ func IndexSpan(shard uint32, coll, index catalog.ID, lower, upper []byte) (lo, h
 
 // AppendVersion appends the key of prefix's version at ts.
 func AppendVersion(dst, prefix []byte, ts uint64) []byte {
-	dst = append(append(dst, prefix...), 0)
+	dst = append(append(slices.Grow(dst, len(prefix)+tailLen), prefix...), 0)
 	return append(binary.BigEndian.AppendUint64(dst, ^ts), suffixLen)
 }
 

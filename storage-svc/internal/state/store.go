@@ -118,6 +118,8 @@ func Open(dir string, o Options) (*Store, error) {
 	po.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	for i := range po.Levels {
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
+		// Tables of a few megabytes then have one level of index: a block less for each seek.
+		po.Levels[i].IndexBlockSize = 128 << 10
 	}
 	po.EnsureDefaults() // tables of received states are written by them
 	db, err := pebble.Open(dir, po)

@@ -31,6 +31,7 @@ func (t *Table) newLayout(ids []uint32, types []value.Type) (*layout, error) {
 	if len(ids) > 0 && ids[0] == catalog.RowID {
 		l.hidden, l.ids, l.types = true, ids[1:], types[1:]
 	}
+	l.missing = make([]value.Value, 0, len(l.ids))
 	for i, id := range l.ids {
 		if i > 0 && id <= l.ids[i-1] {
 			return nil, dberr.New(dberr.Internal, "column %d comes after column %d", id, l.ids[i-1])
