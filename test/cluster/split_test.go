@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"nodedb.internal/services/rpcclient"
 )
@@ -56,6 +59,22 @@ func TestShardsSplitUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	var reader sync.WaitGroup
+	var done atomic.Bool
+	stop := func() {
+		done.Store(true)
+		reader.Wait()
+	}
+	defer stop()
+	reader.Go(func() { // a small read, of each node's shards together
+		for ; !done.Load(); time.Sleep(5 * time.Millisecond) {
+			var n int
+			if err := l.pool.QueryRow(t.Context(), `SELECT count(*) FROM old WHERE v = 7`).Scan(&n); err != nil || n != 200 {
+				t.Errorf("the index finds %d rows, want 200: %v", n, err)
+				return
+			}
+		}
+	})
 	lower, upper := c.splitShard(1, func() {})
 	out, err := c.Nodedb(append([]string{"cluster", "split-shard", "1"}, c.AdminArgs()...)...)
 	if err == nil || !strings.Contains(out, "there is no shard 1") {
@@ -81,5 +100,6 @@ func TestShardsSplitUnderLoad(t *testing.T) {
 	if shards < 3 {
 		t.Errorf("there are %d shards", shards)
 	}
+	stop()
 	l.end(t)
 }
