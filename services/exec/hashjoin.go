@@ -134,10 +134,17 @@ func (j *HashJoin) build(ctx context.Context) error {
 			return err
 		}
 		keepAll := j.Kind == RightJoin || j.Kind == FullJoin
+		keepOne := j.On == nil && (j.Kind == SemiJoin || j.Kind == AntiJoin || j.Kind == FirstJoin) // of each key
 		for i := range in.N {
 			null := anyNull(&keys, i)
 			if j.nulls = j.nulls || null; null && !keepAll {
 				continue
+			}
+			k, fresh := 0, false
+			if !null {
+				if k, fresh = j.keys.add(&keys, i); !fresh && keepOne {
+					continue
+				}
 			}
 			row := int32(j.rows.N)
 			j.rows.AppendRange(&in, i, i+1)
@@ -145,7 +152,6 @@ func (j *HashJoin) build(ctx context.Context) error {
 			if null {
 				continue
 			}
-			k, fresh := j.keys.add(&keys, i)
 			if fresh {
 				j.heads = append(j.heads, row)
 				j.tails = append(j.tails, row)
