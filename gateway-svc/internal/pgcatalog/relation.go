@@ -295,6 +295,9 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 	if s, ok := named(c, e, names, pretty); ok {
 		return s
 	}
+	if x, _, err := expr.Decode(e.Bound); err == nil && (groupOf(x) == arith || groupOf(x) == op) {
+		return deparse(c, e, pretty)
+	}
 	return literalText(e.SQL, col.Type)
 }
 

@@ -9,6 +9,7 @@ import (
 	"bytes"
 	_ "embed"
 	"slices"
+	"strings"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
@@ -50,7 +51,12 @@ func (Kind) Define(x *catalog.Index) error {
 		if p.Class != "" && !slices.Contains(classes, p.Class) {
 			return dberr.New(dberr.FeatureNotSupported, "operator class \"%s\" is not supported", p.Class)
 		}
-		p.Class = ""
+		switch {
+		case !strings.HasSuffix(p.Class, "_pattern_ops"):
+			p.Class = "" // definitions do not name a default
+		case p.Type.Category() != 'S':
+			return dberr.New(dberr.DatatypeMismatch, "operator class \"%s\" does not accept data type %s", p.Class, value.FormatType(p.Type))
+		}
 		if !value.Orderable(p.Type) {
 			return dberr.New(dberr.UndefinedObject, "data type %s has no default operator class for access method \"btree\"", value.FormatType(p.Type)).
 				WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
