@@ -14,7 +14,6 @@ import (
 // A cluster's backup is restored into clusters of other sizes, though both commands are
 // killed on the way.
 func TestBackupsFitOtherClusters(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts clusters")
 	}
