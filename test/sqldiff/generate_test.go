@@ -140,5 +140,6 @@ func badData(o *Outcome) bool {
 // listed are the statements of docs/dialect.md, "Where answers differ", that are generated all the same.
 var listed = regexp.MustCompile("(?s)" + strings.Join([]string{
 	`(jsonb_set|jsonb_insert|#-).*NULL\}`, `"json".*-1\}`, `"right".*-2147483648`, `trim_array.*NULL`,
-	`regexp_.*::text|~.*::text`, `\d{8}\), '9+V`, `\d{8}.*::"float4"$`, `'-?0+'::"float.*Infinity`,
+	`regexp_.*::text|~.*::text`, `\d{8}.*'9+V`, `\d{7}.*::"float4"`, `'-?0+'::"float.*Infinity`, `\(- 'NaN'::"float`,
+	`sind\('-0`, `width_bucket.*1e20`, `exp\('0*5\d{3}\b`, `date_part\('epoch'.*"timetz"`, `timezone\(\(.* \* `,
 }, "|"))

@@ -118,11 +118,7 @@ func (a *numericMoments) Final(*fn.Ctx) (value.Value, error) {
 		return v, err
 	}
 	// The root has as many digits as the variance.
-	scale := value.NumericScale(v)
-	if v, err = numeric.Sqrt(v); err != nil {
-		return null, err
-	}
-	return value.NumericRound(v, scale)
+	return numeric.SqrtTo(v, value.NumericScale(v))
 }
 func (a *numericMoments) Size() int { return 32 + a.sum.size() + a.sq.size() }
 

@@ -27,7 +27,11 @@ func Sqrt(v value.Value) (value.Value, error) {
 		return value.Value{}, errPower("cannot take square root of a negative number")
 	}
 	w, _ := weightOf(v)
-	scale := displayScale(minSigDigits-(w*decimal.BaseDigits/2+1), value.NumericScale(v))
+	return SqrtTo(v, displayScale(minSigDigits-(w*decimal.BaseDigits/2+1), value.NumericScale(v)))
+}
+
+// SqrtTo returns the square root of a finite v that is not negative, rounded to a scale.
+func SqrtTo(v value.Value, scale int) (value.Value, error) {
 	// sqrt(c / 10^s) * 10^scale = sqrt(c * 10^(2*scale-s)); two digits more to round.
 	c, shift := value.NumericCoefficient(v), 2*(scale+1)-value.NumericScale(v)
 	if shift >= 0 {

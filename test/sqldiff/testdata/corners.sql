@@ -26,6 +26,7 @@ SELECT to_timestamp('+16', 'TZH');
 SELECT interval '5 ago';
 
 -- Numbers.
+SELECT sum(s) FROM (SELECT stddev(g * k) FROM generate_series(100, 400) g, generate_series(1, 4) k GROUP BY g) x (s);
 SELECT md5(exp(4700::numeric)::text), cotd(180), cotd(-180), cotd('-0'), cotd(360), cotd(-360);
 SELECT 1844674407370975453::numeric / 1000000000000011;
 
