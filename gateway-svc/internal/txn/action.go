@@ -47,6 +47,10 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 		return nil
 	case catalog.RefSetDefault: // the default may be what went
 		s.unheld = append(s.unheld, l)
+	case catalog.RefCascade:
+		if l.rows != nil && l.converts() { // the new key may be rounded or cut to the old one
+			s.unheld = append(s.unheld, l)
+		}
 	}
 	s.acted = true
 	s.x.expect(tableOf(l.Child))
@@ -67,6 +71,13 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 		return err
 	}
 	return s.update(ctx, l, a, next)
+}
+
+// converts reports whether a column of the children has another type than that of the parents.
+func (l loss) converts() bool {
+	return !slices.EqualFunc(l.Key.Columns, l.to(), func(from, to uint32) bool {
+		return l.Child.KeyType(from) == l.parent.KeyType(to)
+	})
 }
 
 // changed returns the keys in whose place rows have others, and these by them. A row that got a

@@ -157,3 +157,21 @@ DELETE FROM rp WHERE id = 2;
 ROLLBACK;
 SELECT * FROM rp ORDER BY id;
 DROP TABLE rp, rc;
+
+-- A new key that the child's type rounds or cuts to the old one. PostgreSQL notices that only in rows
+-- which the transaction has written before, and leaves others without a parent.
+CREATE TABLE rp (n numeric PRIMARY KEY, code text UNIQUE);
+CREATE TABLE rc (n numeric(4, 1) REFERENCES rp ON UPDATE CASCADE, code varchar(2) REFERENCES rp (code) ON UPDATE CASCADE);
+INSERT INTO rp VALUES (1, 'ab');
+INSERT INTO rc VALUES (1, 'ab');
+BEGIN;
+UPDATE rc SET n = n;
+UPDATE rp SET n = 1.04;
+ROLLBACK;
+BEGIN;
+UPDATE rc SET n = n;
+UPDATE rp SET code = 'ab ';
+ROLLBACK;
+UPDATE rp SET n = 1.5, code = 'cd';
+SELECT * FROM rc;
+DROP TABLE rp, rc;
