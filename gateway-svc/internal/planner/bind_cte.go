@@ -24,6 +24,7 @@ type cte struct {
 	correlated bool
 	names      colset        // see mentioned
 	locks      bool          // its query locks rows
+	volatile   bool          // its query calls a volatile function
 	lazy       bool          // it is shared, and read no further than a user asks
 	working    *recursiveRel // set while the recursive term is bound
 	// around is the scope of WITH while the query is not bound: with RECURSIVE one
@@ -47,6 +48,8 @@ func (s *cteScope) find(name string) *cte {
 	}
 	return nil
 }
+
+func (s *cteScope) has(c *cte) bool { return s != nil && (s.cte == c || s.next.has(c)) }
 
 // with binds the CTEs of a query into its scope.
 func (b *binder) with(s *scope, w *sql.With) error {
@@ -111,7 +114,7 @@ func (b *binder) bindCTE(n *cte, recursive bool) error {
 	if err != nil {
 		return err
 	}
-	n.correlated, n.locks = inner.correlated, locks(n.rel)
+	n.correlated, n.locks, n.volatile = inner.correlated, locks(n.rel), b.callsVolatile(n.rel)
 	n.out = append([]relCol(nil), n.rel.cols()...)
 	if len(n.cols) > len(n.out) {
 		return b.errorf(n.offset, dberr.InvalidColumnReference, "WITH query \"%s\" has %d columns available but %d columns specified", n.name, len(n.out), len(n.cols))
@@ -125,11 +128,14 @@ func (b *binder) bindCTE(n *cte, recursive bool) error {
 }
 
 // useCTE reads a CTE in FROM. Every use has columns of its own.
-func (b *binder) useCTE(c *cte, t *sql.Table) (rel, *scopeItem, error) {
+func (b *binder) useCTE(s *scope, c *cte, t *sql.Table) (rel, *scopeItem, error) {
 	if err := b.bindCTE(c, true); err != nil {
 		return nil, nil, err
 	}
 	c.uses++
+	for ; c.correlated && s != nil && s.ctes.has(c); s = s.parent { // up to the query of its WITH
+		s.correlated = true
+	}
 	var out []relCol
 	for _, col := range c.out {
 		n := b.newCol(col.name, col.typ)
@@ -169,7 +175,7 @@ func (b *binder) recursive(s *scope, n *cte, q *sql.Select, offset int) error {
 	if err := b.with(s, q.With); err != nil {
 		return err
 	}
-	first, err := b.query(&scope{parent: s.parent, ctes: s.ctes}, q.Left, nil)
+	first, err := b.query(&scope{parent: s, ctes: s.ctes}, q.Left, nil)
 	if err != nil {
 		return err
 	}

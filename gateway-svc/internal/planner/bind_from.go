@@ -82,7 +82,7 @@ func (b *binder) table(s *scope, t *sql.Table) (rel, *scopeItem, error) {
 	}
 	if t.Name.Schema == "" {
 		if c := s.ctes.find(t.Name.Name); c != nil {
-			return b.useCTE(c, t)
+			return b.useCTE(s, c, t)
 		}
 	}
 	c, v, schema, err := b.lookup(&t.Name)

@@ -215,7 +215,7 @@ func (b *binder) nested(s *scope, q *sql.Select) (rel, bool, error) {
 }
 
 func (b *binder) addSub(r rel, correlated bool) int {
-	b.subs = append(b.subs, &boundSub{rel: r, correlated: correlated})
+	b.subs = append(b.subs, &boundSub{rel: r, correlated: correlated, volatile: b.callsVolatile(r)})
 	return len(b.subs) - 1
 }
 

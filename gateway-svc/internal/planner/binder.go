@@ -48,6 +48,8 @@ type binder struct {
 type boundSub struct {
 	rel        rel
 	correlated bool
+	volatile   bool
+	copies     int // how often it was lowered
 	plan       int // its number in Prepared.Subplans plus 1, once it is lowered
 }
 

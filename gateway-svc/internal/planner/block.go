@@ -148,7 +148,7 @@ func (k *block) add(r rel, room int) {
 
 // dissolved adds what is below a projection in its place, if that is of any use.
 func (k *block) dissolved(r rel, room int) bool {
-	if c, ok := r.(*cteRel); ok && c.cte.uses == 1 && c.cte.inline() {
+	if c, ok := r.(*cteRel); ok && c.cte.transparent() {
 		r = inlined(c)
 	}
 	if v, ok := r.(*valuesRel); ok && len(v.rows) == 1 {

@@ -106,9 +106,12 @@ func (k *block) termsOf(m member) []term {
 	})
 }
 
+// maxLearnt is how many conditions an item has at most that learns another.
+const maxLearnt = 32
+
 // learn makes terms about an equal column conditions of the member's item.
 func (m member) learn(terms []term) {
-	for i := range terms {
+	for i := 0; i < len(terms) && len(m.item.own) <= maxLearnt; i++ {
 		if x := terms[i].about(m.x); x != nil && !containsExpr(m.item.own, x) {
 			m.item.own = append(m.item.own, x)
 		}

@@ -69,7 +69,7 @@ func (b *binder) rereadable(r rel, size *int) bool {
 	case *distinctRel:
 		ok = r.on == nil
 	case *cteRel:
-		below, ok = []rel{r.cte.rel}, r.cte.uses == 1 && r.cte.inline()
+		below, ok = []rel{r.cte.rel}, r.cte.transparent()
 	}
 	_ = mapOwn(r, func(x expr.Expr) (expr.Expr, error) {
 		ok = ok && !expr.IsVolatile(x)

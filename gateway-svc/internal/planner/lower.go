@@ -2,6 +2,7 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
@@ -150,12 +151,19 @@ func (lo *lowerer) column(c *expr.Column, cols layout) (expr.Expr, error) {
 	return nil, lo.b.unsupported(lo.b.refOffset(c), "column \"%s\" cannot be referenced here", c.Name)
 }
 
+// maxCopies is how often a subquery may be lowered. One that both finds and judges rows is lowered
+// twice, and so is all within it.
+const maxCopies = 4096
+
 func (lo *lowerer) subquery(q *expr.Subquery, cols layout) (expr.Expr, error) {
 	sub := lo.b.subs[q.ID]
 	if sub.plan > 0 && !q.Correlated { // rows are judged twice where they are locked
 		c := *q
 		c.ID = sub.plan - 1
 		return &c, nil
+	}
+	if sub.copies++; sub.copies > maxCopies {
+		return nil, dberr.New(dberr.StatementTooComplex, "subqueries are nested too deeply")
 	}
 	inner := &lowerer{b: lo.b, p: lo.p, outer: append(append([]layout(nil), lo.outer...), cols)}
 	l, err := inner.closed(sub.rel, inner.wanted(sub.rel))

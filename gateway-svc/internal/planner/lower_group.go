@@ -196,7 +196,7 @@ func (lo *lowerer) sorted(in low, by []expr.SortKey, l *limitRel) (_ low, err er
 
 func (lo *lowerer) limit(r *limitRel, need colset) (low, error) {
 	lo.b.asked(r.in)
-	if p := late(r); p != nil {
+	if p := lo.b.late(r); p != nil {
 		return lo.closed(p, need)
 	}
 	in, err := lo.limited(r, need)

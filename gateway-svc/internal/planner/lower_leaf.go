@@ -68,6 +68,9 @@ func (lo *lowerer) setFunc(r *setFuncRel, need colset) (low, error) {
 // inline tells that the CTE's only user reads its query itself.
 func (c *cte) inline() bool { return (c.uses == 1 && !c.always) || c.never }
 
+// transparent tells that what its user wants may go into the CTE's query.
+func (c *cte) transparent() bool { return c.uses == 1 && c.inline() && !c.volatile }
+
 // inlined is the CTE's query under the columns of its use.
 func inlined(r *cteRel) rel {
 	p := &projectRel{in: r.cte.rel, out: r.out}

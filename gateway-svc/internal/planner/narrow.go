@@ -34,7 +34,7 @@ func (b *binder) narrow(r rel, conds []expr.Expr) rel {
 		v.conds = slices.DeleteFunc(slices.Concat(v.conds, conds), b.isProbe)
 		return &v
 	case *cteRel:
-		if x.cte.uses == 1 && x.cte.inline() {
+		if x.cte.transparent() {
 			return b.narrow(inlined(x), conds)
 		}
 		up = conds
@@ -89,7 +89,7 @@ func replace(x expr.Expr, by func(id int) expr.Expr) expr.Expr {
 // one has none, or none that may be computed again.
 func madeOf(x expr.Expr, out []relCol, exprs []expr.Expr) expr.Expr {
 	ok := true
-	x = replace(x, func(id int) expr.Expr {
+	made := replace(x, func(id int) expr.Expr {
 		i := slices.IndexFunc(out, func(c relCol) bool { return c.id == id })
 		if i < 0 {
 			return nil
@@ -99,10 +99,22 @@ func madeOf(x expr.Expr, out []relCol, exprs []expr.Expr) expr.Expr {
 		}
 		return exprs[i]
 	})
-	if !ok {
+	if !ok || swollen(x, made) {
 		return nil
 	}
-	return x
+	return made
+}
+
+// maxGrowth is how many nodes an expression may gain from one projection. Without a limit it
+// doubles with each that names a column twice.
+const maxGrowth = 4096
+
+// swollen reports whether x has grown too much by getting expressions in the place of its columns.
+func swollen(x, made expr.Expr) bool {
+	room := maxGrowth
+	expr.Walk(x, func(expr.Expr) bool { room++; return true })
+	expr.Walk(made, func(expr.Expr) bool { room--; return room >= 0 })
+	return room < 0
 }
 
 // below returns an expression as it reads below the projection; nil if it cannot go there.

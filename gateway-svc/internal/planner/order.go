@@ -72,7 +72,7 @@ func (lo *lowerer) wanting(r rel, g goal) (out rel, ordered bool) {
 			return r.wanting(g), false
 		}
 	case *cteRel:
-		if r.cte.uses == 1 && r.cte.inline() {
+		if r.cte.transparent() {
 			return lo.wanting(inlined(r), g)
 		}
 	case *projectRel:
@@ -151,13 +151,13 @@ func (lo *lowerer) extremes(r *groupRel, need colset) rel {
 
 // late moves a projection that shards cannot compute above its limit, so that it is computed for the
 // rows that stay. It returns nil where there is none, or the order needs it.
-func late(r *limitRel) rel {
+func (b *binder) late(r *limitRel) rel {
 	in, g := r.in, goal{}
 	if s, ok := in.(*sortRel); ok {
 		in, g.keys = s.in, s.keys
 	}
 	p, ok := in.(*projectRel)
-	if !ok || !slices.ContainsFunc(p.exprs, gatewaysOwn) || slices.ContainsFunc(p.exprs, expr.IsVolatile) || locks(p) {
+	if !ok || !slices.ContainsFunc(p.exprs, gatewaysOwn) || slices.ContainsFunc(p.exprs, b.hasVolatile) || locks(p) {
 		return nil
 	}
 	if g, ok = g.through(p.below); !ok {

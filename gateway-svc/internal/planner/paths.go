@@ -158,12 +158,15 @@ func bind(cols []keyColumn, terms []term) (parts []*term) {
 // maxAlternatives is how many sides an OR may have that is read as ranges.
 const maxAlternatives = 1024
 
+// maxOrs is how many ORs of a scan are tried for that.
+const maxOrs = 16
+
 // alternatives returns, for each condition that is an OR and no list, the terms of its sides. A
 // comparison of rows is one: (a, b) > (x, y) is bound as a > x OR a = x AND b > y.
 func (lo *lowerer) alternatives(r *scanRel, terms []term) (ors [][][]term) {
 	for i, c := range r.conds {
 		or, ok := c.(*expr.Or)
-		if !ok || len(or.Args) > maxAlternatives || slices.ContainsFunc(terms, func(t term) bool { return t.cond == i }) {
+		if !ok || len(ors) == maxOrs || len(or.Args) > maxAlternatives || slices.ContainsFunc(terms, func(t term) bool { return t.cond == i }) {
 			continue
 		}
 		sides := make([][]term, len(or.Args))

@@ -125,7 +125,7 @@ func (b *binder) pushProject(r *projectRel, conds []expr.Expr) rel {
 			}
 			return e, nil
 		})
-		if ok {
+		if ok && !swollen(c, x) {
 			down = append(down, x)
 		} else {
 			up = append(up, c)

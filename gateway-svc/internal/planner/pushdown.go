@@ -206,7 +206,7 @@ func (lo *lowerer) substitute(o *openRead, e expr.Expr) (expr.Expr, bool) {
 		}
 		return lo.column(c, nil)
 	})
-	if err != nil {
+	if err != nil || swollen(e, x) {
 		return nil, false
 	}
 	ok, dynamic := pushable(x)

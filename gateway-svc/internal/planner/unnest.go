@@ -18,7 +18,7 @@ func (lo *lowerer) semiJoin(c expr.Expr, outer colset, sure func(expr.Expr) bool
 		c = n.X
 	}
 	q, ok := c.(*expr.Subquery)
-	if !ok || q.Kind != expr.Exists && q.Kind != expr.InAny || !b.touches(q, outer) || slices.ContainsFunc(q.Left, hasSubquery) {
+	if !ok || q.Kind != expr.Exists && q.Kind != expr.InAny || !b.touches(q, outer) || slices.ContainsFunc(q.Left, hasSubquery) || expr.IsVolatile(q) {
 		return nil
 	}
 	if not = not != q.Negate; not {
@@ -160,12 +160,22 @@ func (lo *lowerer) uncorrelated(r rel, outer colset) (in rel, on []expr.Expr, ok
 	if in, on, ok = (puller{lo.b, outer, true}).pull(r); !ok {
 		return nil, nil, false
 	}
-	walkExprs(in, func(x expr.Expr) { ok = ok && harmless(x) })
 	keys := lo.b.keysOf(on, colsOf(in), outer)
-	if !ok || len(keys) == 0 || slices.ContainsFunc(keys, func(x expr.Expr) bool { return !harmless(x) }) {
+	if risky(in) || len(keys) == 0 || slices.ContainsFunc(keys, func(x expr.Expr) bool { return !harmless(x) }) {
 		return nil, nil, false
 	}
 	return in, on, lo.lookup(in, keys, false) != nil || lo.estimate(in).work < someRows*scanCost
+}
+
+// risky reports whether reading all of r may fail, or never end, where reading some of it does not.
+func risky(r rel) bool {
+	switch r := r.(type) {
+	case *recursiveRel:
+		return true
+	case *cteRel: // a shared one is read whole in any case
+		return r.cte.uses == 1 && r.cte.inline() && risky(r.cte.rel)
+	}
+	return anyExpr(r, func(x expr.Expr) bool { return !harmless(x) }) || slices.ContainsFunc(inputs(r), risky)
 }
 
 // keysOf returns, of the equalities between the columns own and outer, the sides of own.

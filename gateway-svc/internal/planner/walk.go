@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"slices"
+
 	"nodedb.internal/services/expr"
 )
 
@@ -35,6 +37,34 @@ func inputs(r rel) []rel {
 		return []rel{r.first, r.step}
 	}
 	return nil
+}
+
+// anyExpr reports whether f is true of an expression of r alone.
+func anyExpr(r rel, f func(expr.Expr) bool) (found bool) {
+	_ = mapOwn(r, func(x expr.Expr) (expr.Expr, error) {
+		found = found || f(x)
+		return x, nil
+	})
+	return found
+}
+
+// callsVolatile reports whether reading r calls a volatile function, be it in a subquery.
+func (b *binder) callsVolatile(r rel) bool {
+	if c, ok := r.(*cteRel); ok {
+		return c.cte.volatile
+	}
+	return anyExpr(r, b.hasVolatile) || slices.ContainsFunc(inputs(r), b.callsVolatile)
+}
+
+// hasVolatile is callsVolatile for an expression.
+func (b *binder) hasVolatile(x expr.Expr) bool {
+	found := expr.IsVolatile(x)
+	expr.Walk(x, func(x expr.Expr) bool {
+		q, ok := x.(*expr.Subquery)
+		found = found || ok && b.subs[q.ID].volatile
+		return !found
+	})
+	return found
 }
 
 // walkExprs calls f for every expression of r and what is below it.

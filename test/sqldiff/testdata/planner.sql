@@ -47,6 +47,26 @@ SELECT (SELECT day FROM po WHERE customer = pc.id) FROM pc WHERE id > 297;
 SELECT count(CASE WHEN id > 260 THEN (SELECT day FROM po WHERE customer = pc.id) END) FROM pc;
 SELECT (SELECT sum(note::int) FROM po WHERE customer = pc.id) FROM pc WHERE id + 0 = 7;
 
+-- So do their CTEs, which need not end.
+WITH s AS (SELECT state, 9 / state n FROM po) SELECT (SELECT sum(n) FROM s WHERE state = pc.id) FROM pc WHERE id + 0 = 7;
+WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT (SELECT n FROM r WHERE n = pc.id LIMIT 1) FROM pc WHERE id < 3;
+
+-- CTEs about an outer row.
+SELECT (WITH RECURSIVE r(n) AS (SELECT c.id UNION ALL SELECT boss FROM pc JOIN r ON id = n) SELECT sum(n) FROM r) FROM pc c WHERE id > 297;
+SELECT sum(n) FROM pc c, LATERAL (WITH RECURSIVE r(n) AS (SELECT c.id UNION SELECT n / 2 FROM r) TABLE r) l WHERE id > 297;
+SELECT (WITH a AS (SELECT c.id), b AS (TABLE a) SELECT id FROM b) FROM pc c WHERE id > 297;
+SELECT id, (WITH a AS (SELECT c.id) SELECT (SELECT id FROM (TABLE a) x)) FROM pc c WHERE id > 297;
+
+-- Volatile functions are called once for each row.
+CREATE SEQUENCE ps;
+WITH s AS (SELECT nextval('ps') n, id FROM pc) SELECT count(n) FROM s WHERE id = 3;
+SELECT currval('ps');
+SELECT count(*) FROM pc WHERE id + 0 * nextval('ps') IN (SELECT state FROM po WHERE id < 5);
+SELECT currval('ps');
+SELECT (SELECT nextval('ps') + 0 * pc.id) > 0 FROM (SELECT id FROM pc WHERE id < 6) pc ORDER BY id OFFSET 3;
+SELECT currval('ps');
+DROP SEQUENCE ps;
+
 -- NOT IN and NULL.
 SELECT count(*) FROM pc WHERE id NOT IN (SELECT customer FROM po);
 SELECT count(*) FROM pc WHERE id NOT IN (SELECT customer FROM po WHERE customer > 0);
