@@ -524,7 +524,7 @@ func TestMemoryIsBounded(t *testing.T) {
 			return &exec.Aggregate{Input: rows(1000, 2, big), Aggregation: agg, C: c, Memory: m}
 		},
 		"hash join": func(m *exec.Budget) exec.Operator {
-			return &exec.HashJoin{Left: exec.Empty{}, Right: rows(1000, 2, big), LeftKeys: []exec.Compiled{col(0)}, RightKeys: []exec.Compiled{col(0)}, LeftTypes: types, RightTypes: types, C: c, Memory: m}
+			return &exec.HashJoin{Left: rows(1000, 2, big), Right: rows(1000, 2, big), LeftKeys: []exec.Compiled{col(0)}, RightKeys: []exec.Compiled{col(0)}, LeftTypes: types, RightTypes: types, C: c, Memory: m}
 		},
 		"set operation": func(m *exec.Budget) exec.Operator {
 			return &exec.SetOp{Left: exec.Empty{}, Right: rows(1000, 2, big), Types: types, Memory: m}

@@ -68,11 +68,6 @@ var _ Operator = (*HashJoin)(nil)
 
 // Next fills b with the next joined rows.
 func (j *HashJoin) Next(ctx context.Context, b *value.Batch) error {
-	if !j.built {
-		if _, _, err := j.Build(ctx); err != nil {
-			return err
-		}
-	}
 	j.out.init(j.Kind, j.LeftTypes, j.RightTypes)
 	for {
 		for !j.leftDone && j.leftRow >= j.left.N {
@@ -88,6 +83,15 @@ func (j *HashJoin) Next(ctx context.Context, b *value.Batch) error {
 			if err := evalAll(j.C, j.LeftKeys, Types(j.LeftKeys), &j.left, &j.leftKeys); err != nil {
 				return err
 			}
+		}
+		if !j.built && (!j.leftDone || j.Kind == RightJoin || j.Kind == FullJoin) {
+			if _, _, err := j.Build(ctx); err != nil {
+				return err
+			}
+		}
+		if !j.built {
+			b.Truncate(0)
+			return io.EOF
 		}
 		if j.leftDone {
 			return j.finish(b)
@@ -105,7 +109,7 @@ func (j *HashJoin) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// Build reads Right, which else the first Next does, and returns how many rows and bytes it keeps.
+// Build reads Right, which else Next does once there is a left row, and returns how many rows and bytes it keeps.
 func (j *HashJoin) Build(ctx context.Context) (rows, bytes int, err error) {
 	if err := j.build(ctx); err != nil {
 		return 0, 0, err

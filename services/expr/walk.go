@@ -64,7 +64,8 @@ func Walk(e Expr, visit func(Expr) bool) {
 	if e == nil || !visit(e) {
 		return
 	}
-	for _, x := range Children(nil, e) {
+	var few [4]Expr
+	for _, x := range Children(few[:0], e) {
 		Walk(x, visit)
 	}
 }

@@ -68,8 +68,16 @@ func (j *HashJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error
 		return nil, err
 	}
 	h := j.operator(x, l)
-	h.Right, err = x.Open(ctx, j.Right)
-	return h, err
+	var right exec.Operator // opened when it is needed: without left rows it is not
+	h.Right = exec.SourceFunc(func(next context.Context, b *value.Batch) (err error) {
+		if right == nil {
+			if right, err = x.Open(ctx, j.Right); err != nil {
+				return err
+			}
+		}
+		return right.Next(next, b)
+	})
+	return h, nil
 }
 
 // operator returns the operator without its right side.

@@ -22,6 +22,8 @@ type Read struct {
 	// Limit and Offset bound the rows that each shard returns, where all of the
 	// filter is the shards'.
 	Limit, Offset *exec.Compiled
+	// Many tells that the access is expected to find more rows than a small read has.
+	Many bool
 	// Top bounds the rows of each span.
 	Top *exec.Compiled
 	// Merge keys, over the columns returned: shards return rows in this order and
@@ -48,7 +50,7 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 		}
 		return r.openKeys(ctx, x, keys)
 	}
-	req := &Request{Params: x.params}
+	req := &Request{Params: x.params, Many: r.Many && r.Limit == nil && r.Top == nil}
 	src, none, err := r.source(x)
 	if err != nil {
 		return nil, err

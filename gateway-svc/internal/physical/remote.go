@@ -47,6 +47,8 @@ type Request struct {
 	Params []value.Value
 	// VShards limits scans and bulk writes to rows of these; nil is all.
 	VShards []uint16
+	// Many tells that a read is not expected to be a small one.
+	Many bool
 }
 
 // Count tells how many requests a plan makes.

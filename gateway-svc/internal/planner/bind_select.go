@@ -131,7 +131,7 @@ func (b *binder) finish(s *scope, q *sql.Select, r rel, targets []target, visibl
 		}
 		r, inOrder = b.lockJoined(s, q, r, targets, order)
 	}
-	p := &projectRel{in: r}
+	p := &projectRel{in: r, exprs: make([]expr.Expr, 0, len(targets)), out: make([]relCol, 0, len(targets))}
 	for i := range targets {
 		c := b.newCol(targets[i].name, targets[i].x.Type())
 		if col, ok := targets[i].x.(*expr.Column); ok {

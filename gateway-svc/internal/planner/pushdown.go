@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
 )
 
 // openRead is a read of one collection while work is pushed down to it.
@@ -112,7 +113,12 @@ func (lo *lowerer) scan(r *scanRel, need colset) (low, error) {
 	if err != nil {
 		return low{}, err
 	}
-	return lo.scanBy(r, need, a, p)
+	l, err := lo.scanBy(r, need, a, p)
+	if err == nil && p.kind != physical.ByKey && p.ranges != nil && (r.want == nil || r.want.limit == nil) {
+		t, _ := lo.table(r.coll)
+		l.open.read.Many = t != nil && lo.pathCost(r, p).rows > wire.SmallRows
+	}
+	return l, err
 }
 
 // scanBy opens a read that finds its rows by a, which is made of p.
@@ -171,7 +177,7 @@ func (lo *lowerer) sourceColumns(o *openRead, used colset) {
 		id   int
 		typ  value.Type
 	}
-	var cs []src
+	cs := make([]src, 0, 16)
 	for _, c := range o.scan.out {
 		if used.has(c.id) {
 			cs = append(cs, src{c.attr, c.id, c.typ})
@@ -181,10 +187,13 @@ func (lo *lowerer) sourceColumns(o *openRead, used colset) {
 		cs = append(cs, src{catalog.RowID, k, int8Type})
 	}
 	slices.SortFunc(cs, func(a, b src) int { return int(a.attr) - int(b.attr) })
+	source := &o.read.Source
+	o.cols, o.out = slices.Grow(o.cols, len(cs)), slices.Grow(o.out, len(cs))
+	source.Columns, source.Types = slices.Grow(source.Columns, len(cs)), slices.Grow(source.Types, len(cs))
 	for _, c := range cs {
 		o.cols = append(o.cols, c.id)
-		o.read.Source.Columns = append(o.read.Source.Columns, c.attr)
-		o.read.Source.Types = append(o.read.Source.Types, c.typ)
+		source.Columns = append(source.Columns, c.attr)
+		source.Types = append(source.Types, c.typ)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 // streams of single shards find leaders, follow splits and report errors.
 func (x *Stmt) small(ctx context.Context, parts []router.Part, ts uint64, r *physical.Request) []exec.Batches {
 	// A time that the client chose has to be checked before leads are confirmed.
-	if x.s.AsOf != 0 || !maybeSmall(r.Op, parts) {
+	if x.s.AsOf != 0 || r.Many || !maybeSmall(r.Op, parts) {
 		return nil
 	}
 	groups := x.t.c.router.ByNode(parts)
