@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -62,4 +63,56 @@ func TestNoOrphanWhenTheParentsLeaderIsKilled(t *testing.T) {
 	if gone := must(parent, remove); commit.Outcome != wire.Committed || gone.CommitTS <= commit.CommitTS {
 		t.Errorf("the child came at %d, its parent went at %d", commit.CommitTS, gone.CommitTS)
 	}
+}
+
+// A row that a large transaction has written out stays locked as it was, whoever locks it as a
+// parent: the transaction itself, or one whose lock a new leader finds in a mark.
+func TestKeyShareDoesNotHideALockThatWasWrittenOut(t *testing.T) {
+	c := newCluster(t, 1, func(c *shard.Config) { c.WriteOutAt, c.RenewWithin, c.RecoverAfter = 1, time.Hour, time.Hour }, "n1", "n2", "n3")
+	defer c.stop()
+	c.elect(1, "n1")
+	cl := &client{c: c}
+	must := func(op plan.Op, txn wire.Txn) {
+		t.Helper()
+		if _, _, err := cl.do(0, op, true, in(txn)); err != nil {
+			t.Fatalf("%T: %v", op, err)
+		}
+		if err := c.shard(1, "n1").AwaitAreas(t.Context()); err != nil { // it is written out
+			t.Fatal(err)
+		}
+	}
+	lock := func(id int64, mode plan.LockMode) plan.Op {
+		op := &plan.PointGet{Source: source(nil), Keys: []plan.Key{key(id)}}
+		op.Source.Lock = mode
+		return op
+	}
+	update := func(id int64) plan.Op {
+		return &plan.PointUpdate{Update: plan.Update{Source: source(nil)}, Keys: []plan.Key{key(id)}}
+	}
+	waits := func(who string, op plan.Op) {
+		t.Helper()
+		_, _, err := cl.do(0, op, true, in(begin(1)), func(r *wire.ExecuteRequest) { r.LockTimeoutMS = 1 })
+		if !errors.Is(err, dberr.LockNotAvailable) {
+			t.Errorf("%s does not wait: %v", who, err)
+		}
+	}
+	for id := range int64(3) {
+		must(upsert(id, 1), wire.Txn{})
+	}
+	large, child := begin(1), begin(1)
+	ops := []plan.Op{update(0), lock(0, plan.ForKeyShare), upsert(1, 2), lock(1, plan.ForKeyShare), update(2)}
+	for i, op := range ops {
+		large.Statement = uint32(i + 1)
+		must(op, large)
+	}
+	waits("an update of an updated row", update(0))
+	waits("a child of a row that was replaced", lock(1, plan.ForKeyShare))
+
+	must(lock(2, plan.ForKeyShare), child)
+	for _, txn := range []wire.Txn{large, child} {
+		must(&plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: txn.Statement}, wire.Txn{})
+	}
+	c.crash("n1")
+	c.elect(1, "n2")
+	waits("an update at the next leader", update(2))
 }

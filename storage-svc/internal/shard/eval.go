@@ -163,11 +163,10 @@ func (e *eval) wrote(tx *txn, prefix []byte) (bool, error) {
 	return ok, err
 }
 
-// locate puts the lock of a row that somebody has written out into the lock table.
+// locate puts the lock of a row that somebody has written out into the lock table. That the table
+// knows the row says nothing: the writer may have locked it again, more weakly, and a new leader
+// has only the locks of marks.
 func (e *eval) locate(prefix []byte) error {
-	if e.s.locks.m[string(prefix)] != nil {
-		return nil
-	}
 	for _, a := range e.s.early {
 		if a.tx == e.tx {
 			continue
@@ -177,7 +176,9 @@ func (e *eval) locate(prefix []byte) error {
 			return err
 		}
 		if ok && w.Mode != uint8(plan.NoLock) {
-			e.found = append(e.found, e.s.locks.restore(a.tx, prefix, plan.LockMode(w.Mode), mvcc.Statement(w.First)))
+			if l := e.s.locks.restore(a.tx, prefix, plan.LockMode(w.Mode), mvcc.Statement(w.First)); l != nil {
+				e.found = append(e.found, l)
+			}
 			return nil
 		}
 	}

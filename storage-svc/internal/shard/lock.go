@@ -370,12 +370,25 @@ func (s *Shard) await(ctx context.Context, w *waiter, timeout time.Duration) err
 	return err
 }
 
-// restore puts in the lock that tx has by having written out the row.
-func (t *lockTable) restore(tx *txn, key []byte, mode plan.LockMode, by uint32) *lock {
-	l := &lock{key: string(key), holders: []holder{{tx: tx, mode: mode, by: by}}}
-	t.m[l.key] = l
-	tx.locks = append(tx.locks, l)
-	return l
+// restore puts in the lock that tx has by having written out the row, and returns it if the
+// table had none of that row.
+func (t *lockTable) restore(tx *txn, key []byte, mode plan.LockMode, by uint32) (made *lock) {
+	l := t.m[string(key)]
+	if l == nil {
+		l = &lock{key: string(key)}
+		t.m[l.key], made = l, l
+	}
+	switch h := l.holder(tx); {
+	case h == nil:
+		l.holders = append(l.holders, holder{tx: tx, mode: mode, by: by})
+		tx.locks = append(tx.locks, l)
+	case h.mode < mode:
+		*h = holder{tx: tx, mode: mode, by: min(h.by, by)}
+	default:
+		return nil
+	}
+	t.rewatch(l)
+	return made
 }
 
 // unwanted takes out a restored lock if nobody else has come to it.
