@@ -64,12 +64,12 @@ func TestRestartIdentityIsTheBlocksOwn(t *testing.T) {
 	during := b.number("SELECT nextval('t_id_seq')")
 	var unset atomic.Int64
 	d.on(func(_ context.Context, op plan.Op, _ func() error) {
-		if op.Kind() == plan.KindSetSequence {
-			unset.Store(int64(b.number("SELECT last_value FROM t_id_seq")))
+		if set, ok := op.(*plan.SetSequence); ok && !set.Keep {
+			unset.Store(int64(b.number("SELECT nextval('t_id_seq')")))
 		}
 	})
 	a.must("COMMIT")
-	if after := b.number("SELECT nextval('t_id_seq')"); during != 2 || unset.Load() < 500 || after != 501 {
-		t.Errorf("the sequence is at %d, %d, %d; want 2, 500, 501", during, unset.Load(), after)
+	if after := b.number("SELECT nextval('t_id_seq')"); during != 2 || unset.Load() <= 500 || after != 501 {
+		t.Errorf("the sequence is at %d, %d, %d; want 2, above 500, 501", during, unset.Load(), after)
 	}
 }

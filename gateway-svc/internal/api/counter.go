@@ -92,6 +92,9 @@ func (x *execution) catchUp(ctx context.Context, counters map[catalog.ID]sequenc
 		if err == nil { // one at least, so that nothing can be given back
 			_, err = d.Storage.Draw(ctx, id, max(at.Behind(c.Sequence, own), 1))
 		}
+		if err == nil { // what gateways have in stock may be numbers of the block's rows
+			err = d.Keep(ctx, id)
+		}
 		if err != nil {
 			return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: sequence %q cannot be restarted now", c.Name)
 		}
