@@ -35,7 +35,9 @@ func (x *execution) setConstraints(ctx context.Context, s *sql.SetConstraints) e
 	if x.block == nil || len(s.Names) > 0 && len(keys) == 0 {
 		return nil
 	}
-	return x.txn().SetConstraints(ctx, keys, s.Deferred)
+	t := x.txn()
+	t.WaitAtMost(x.view.duration("lock_timeout"))
+	return t.SetConstraints(ctx, keys, s.Deferred)
 }
 
 // deferrable returns the ID of a constraint, 0 unless it is deferrable.

@@ -170,6 +170,7 @@ func (x *execution) commit(ctx context.Context, b *block) error {
 	b.mu.Unlock()
 	if t != nil {
 		t.Under(x.key(), 0)
+		t.WaitAtMost(x.view.duration("lock_timeout"))
 		if err := t.Commit(ctx); err != nil {
 			x.view.restore(b, false)
 			return err

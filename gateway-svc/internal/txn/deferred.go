@@ -99,6 +99,9 @@ func (t *Txn) withinLimit() error {
 		WithHint("Begin it with SET CONSTRAINTS ALL IMMEDIATE, or commit in smaller portions.")
 }
 
+// WaitAtMost limits how long SetConstraints and Commit wait for the lock of a deferred key; 0: not.
+func (t *Txn) WaitAtMost(d time.Duration) { t.lockTimeout = d }
+
 // SetConstraints is SET CONSTRAINTS: whether deferrable constraints, all without a list,
 // wait for the end of the transaction from now on. Those that have waited are looked at if
 // not.
@@ -158,7 +161,7 @@ func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) error
 		}
 	}
 	t.mu.Unlock()
-	x := &Stmt{t: t, s: Statement{Snapshot: t.c.catalog.Current(), Now: clock.Now().Sub(epoch).Microseconds()}}
+	x := &Stmt{t: t, s: Statement{Snapshot: t.c.catalog.Current(), Now: clock.Now().Sub(epoch).Microseconds(), LockTimeout: t.lockTimeout}}
 	for _, id := range slices.Sorted(maps.Keys(claims)) {
 		if err := x.claimDeferred(ctx, x.s.Snapshot.Collection(id), claims[id]); err != nil {
 			return lost(err)

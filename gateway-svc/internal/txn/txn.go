@@ -32,6 +32,8 @@ type Txn struct {
 	readOnly bool
 	auto     bool
 
+	lockTimeout time.Duration // for deferred keys; 0: none
+
 	mu       sync.Mutex
 	snapshot uint64 // of REPEATABLE READ, from its first statement on
 	anchored bool

@@ -70,3 +70,23 @@ func TestRowsThatAreInsertedAgainKeepTheirKeys(t *testing.T) {
 		t.Errorf("another row gets the key: %v", err)
 	}
 }
+
+// Deferred keys are waited for no longer than any other lock.
+func TestLockTimeoutHoldsForDeferredKeys(t *testing.T) {
+	db := start(t)
+	a, b := connect(t, db), connect(t, db)
+	exec(t, a, "CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE INITIALLY DEFERRED, up int REFERENCES t INITIALLY DEFERRED)")
+	exec(t, a, "INSERT INTO t VALUES (1, 1)")
+	exec(t, a, "BEGIN; DELETE FROM t")
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	for _, row := range []string{"(2, 1, NULL)", "(2, 2, 1)"} {
+		for _, end := range []string{"COMMIT", "SET CONSTRAINTS ALL IMMEDIATE"} {
+			exec(t, b, "BEGIN; INSERT INTO t VALUES "+row+"; SET LOCAL lock_timeout = 1")
+			if _, err := b.Exec(ctx, end); code(err) != "55P03" {
+				t.Fatalf("%s after %s: got %v, want 55P03", end, row, err)
+			}
+			exec(t, b, "ROLLBACK")
+		}
+	}
+}
