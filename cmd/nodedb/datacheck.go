@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"nodedb.internal/membership-svc/membership"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/pki"
 	"nodedb.internal/services/process"
 	"nodedb.internal/services/raftlog"
@@ -37,7 +38,10 @@ func (d damage) String() string {
 // directory.
 func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err error) {
 	found := func(file string, offset int64, reason string) { all = append(all, damage{file, offset, reason}) }
-	id := checkIdentity(dir, found)
+	id, err := checkIdentity(dir, found)
+	if err != nil {
+		return nil, err
+	}
 	if hosts(dir, id, pki.Membership, membership.Directory) {
 		log := logs[filepath.Join(dir, membership.Directory, membership.LogDirectory)]
 		applied, known, err := membership.Check(dir, id, found)
@@ -68,19 +72,21 @@ func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err e
 }
 
 // checkIdentity returns the identity in a data directory, nil if there is none that can be
-// read.
-func checkIdentity(dir string, found func(string, int64, string)) *process.Identity {
+// read. A directory of a later release is an error, and no damage.
+func checkIdentity(dir string, found func(string, int64, string)) (*process.Identity, error) {
 	path := filepath.Join(dir, "identity")
 	id, err := process.ReadIdentity(dir)
 	switch {
 	case err == nil:
-		return &id
+		return &id, nil
+	case errors.Is(err, dberr.FeatureNotSupported):
+		return nil, err
 	case !errors.Is(err, fs.ErrNotExist):
 		found(path, 0, err.Error())
 	case lostIdentity(dir) == path: // before the first start is complete there may be none
 		found(path, -1, "the file is missing")
 	}
-	return nil
+	return nil, nil
 }
 
 // hosts tells whether a process keeps data of a service: as its identity says, or, where it

@@ -53,6 +53,17 @@ func TestLogCheckFindsNothingInSoundData(t *testing.T) {
 	}
 }
 
+// Who is told of damage goes back to a copy, and loses what came after it.
+func TestLogCheckTakesNewerDataForNoDamage(t *testing.T) {
+	dir := makeData(t, false)
+	if err := os.WriteFile(filepath.Join(dir, "identity"), []byte(`{"version":99}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, errs, code := run(t, "log", "check", dir); code != 1 || !strings.Contains(errs, "later release") || strings.Contains(out, "DAMAGED") {
+		t.Errorf("exit code %d, %s%s", code, out, errs)
+	}
+}
+
 // listing names the files below dir with their sizes and times.
 func listing(t *testing.T, dir string) string {
 	t.Helper()

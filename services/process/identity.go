@@ -18,7 +18,7 @@ import (
 // Identity is who a process is, from one start to the next. It is kept in the
 // file "identity" of the data directory:
 //
-//	{"version":1,"node":"storage-k3v9x2ap","role":"storage","epoch":7}
+//	{"version":2,"node":"storage-k3v9x2ap","role":"storage","epoch":7}
 type Identity struct {
 	// Node is the process's name in the cluster. A directory that is new, or was
 	// wiped, has a new name, unless one is asked for.
@@ -31,8 +31,10 @@ type Identity struct {
 }
 
 const (
-	identityFile    = "identity"
-	identityVersion = 1
+	identityFile = "identity"
+	// identityVersion stands for the whole directory: a start reads and writes it before all
+	// else. A release raises it if older ones would misread anything that it keeps there.
+	identityVersion = 2
 	maxIdentity     = 4096
 )
 
@@ -110,7 +112,8 @@ func readIdentity(path string) (Identity, error) {
 		return Identity{}, damaged(err.Error())
 	}
 	if version.Version > identityVersion {
-		return Identity{}, fmt.Errorf("%s has version %d, which a later release wrote; this one knows %d", path, version.Version, identityVersion)
+		return Identity{}, dberr.New(dberr.FeatureNotSupported, "%s has version %d, which a later release wrote; this one knows %d",
+			path, version.Version, identityVersion).WithHint("Use the version that wrote it, or a newer one.")
 	}
 	var s storedIdentity
 	d := json.NewDecoder(bytes.NewReader(b))
@@ -118,7 +121,7 @@ func readIdentity(path string) (Identity, error) {
 	if err := d.Decode(&s); err != nil {
 		return Identity{}, damaged(err.Error())
 	}
-	if s.Version != identityVersion || s.Epoch == 0 {
+	if s.Version < 1 || s.Epoch == 0 {
 		return Identity{}, damaged("version or epoch is missing")
 	}
 	if err := pki.ValidateName(s.Node); err != nil {

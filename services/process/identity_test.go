@@ -80,7 +80,7 @@ func TestIdentityThatDoesNotFitIsRefused(t *testing.T) {
 		{`{"version":1,"node":"g1","role":"king","epoch":3}`, "damaged"},
 		{`{"version":1,"node":"g1","role":"gateway","epoch":-3}`, "damaged"},
 		{`{"version":1,"node":"g1","role":"gateway","epoch":3,"x":1}`, "damaged"},
-		{`{"version":2,"name":"g1"}`, "later release"},
+		{`{"version":99,"name":"g1"}`, "later release"},
 		{strings.Repeat(" ", 5000), "damaged"},
 	} {
 		if err := os.WriteFile(filepath.Join(dir, identityFile), []byte(c.content), 0o600); err != nil {

@@ -153,7 +153,7 @@ func TestStreamsAreLimited(t *testing.T) {
 
 // released is the protocol of the version before this one. Its members cannot read what this
 // one writes into the log that they share, and could not be started again.
-const released = "nodedb/3"
+const released = "nodedb/4"
 
 // Who calls a node of another version is told so, and its log says it once.
 func TestAnotherVersionIsNamed(t *testing.T) {

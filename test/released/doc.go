@@ -11,6 +11,7 @@
 //	NAME.tgz      a data directory: stopped in order, killed, or whatever else
 //	NAME.txt      what is to be answered there, as `psql -f check.sql` prints it
 //
-// make.sql makes the role reader, whose password is reader. check.sql is run more
+// make.sql makes the role reader, whose password is reader, and the tables person (id, name),
+// with the rows (1, 'p1'), (25, 'p25') and (60, 'p60'), and no_key (a, b). check.sql is run more
 // than once on a directory, so that its answers must not change by that.
 package released

@@ -124,10 +124,7 @@ func refuseOld(tx *bbolt.Tx) error {
 		}
 	}
 	key := []byte("counters")
-	v := seal(metaBucket, key, nil)
-	v[4] = recordFormat + 1
-	binary.LittleEndian.PutUint32(v, sum(metaBucket, key, v[4:]))
-	return tx.Bucket(metaBucket).Put(key, v)
+	return tx.Bucket(metaBucket).Put(key, seal(metaBucket, key, nil))
 }
 
 // readOldFile reads the file. Keys that are IDs were big-endian there; the counts of records

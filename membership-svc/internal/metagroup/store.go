@@ -18,14 +18,16 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 )
 
 // FileName is the catalog's file in the group's directory.
 const FileName = "catalog.db"
 
-// recordFormat is the version of a stored record's encoding.
-const recordFormat = 1
+// recordFormat is the version of a stored record's encoding: that of the descriptors in it.
+// The totals, which every write replaces, have the newest of a file.
+const recordFormat = catalog.Format
 
 var (
 	metaBucket   = []byte("meta")

@@ -1,0 +1,38 @@
+package released
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"nodedb.internal/services/catalog"
+)
+
+// A version refuses directories and backups by numbers in them that are higher than its own.
+func TestOlderVersionsAreToldOfNewerData(t *testing.T) {
+	const older = "testdata/428aa7c" // the last one that would misread what this one writes
+	numbers := func(file string) (n struct{ Version, Catalog int }) {
+		t.Helper()
+		_, object, _ := strings.Cut(read(t, file), "{")
+		if err := json.Unmarshal([]byte("{"+object), &n); err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+
+	dir := open(t, older+"/stopped.tgz")
+	before := numbers(dir + "/identity").Version
+	play(t, dir, nil)
+	if after := numbers(dir + "/identity").Version; after <= before {
+		t.Errorf("a directory has version %d after a start, want more than %d", after, before)
+	}
+
+	manifests, err := filepath.Glob(open(t, older+"/backups.tgz") + "/backups/*")
+	if err != nil || len(manifests) == 0 {
+		t.Fatalf("no manifest: %v", err)
+	}
+	if before := numbers(manifests[0]).Catalog; catalog.Format <= before {
+		t.Errorf("descriptors have format %d, want more than %d", catalog.Format, before)
+	}
+}

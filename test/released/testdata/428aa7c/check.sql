@@ -1,0 +1,16 @@
+select count(*), count(distinct email), count(boss) from person;
+select count(*), sum(id), sum(ticket) from purchase;
+select * from item order by id;
+select * from no_key order by a;
+select conname, pg_get_constraintdef(oid) from pg_constraint where contype in ('f', 'u') order by 1;
+select nextval('ticket') > max(ticket) as ticket, nextval('purchase_id_seq') > max(id) as serial, nextval('item_id_seq') > 3 as identity from purchase;
+insert into person values (200, 'twin', 'moved@example.com');
+insert into person values (7, 'P8');
+insert into no_key values (2, 'one');
+insert into no_key values (778, 'other');
+insert into purchase (person) values (7);
+delete from shelf where place = 2;
+update person set id = 300 where id = 20;
+begin; insert into item (purchase) values (-1);
+commit;
+begin; insert into person values (7, 'p7', 'p14@example.com'); insert into item (place, room) values (1, 'b'); delete from person where id = 9; select count(*), (select count(boss) from person) as bosses from purchase; rollback;

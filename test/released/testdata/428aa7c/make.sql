@@ -1,0 +1,16 @@
+create table person (id int primary key, name text not null, email text unique, boss int references person on delete set null);
+insert into person select i, 'p' || i, 'p' || i || '@example.com', nullif(i / 10, 0) from generate_series(1, 100) i;
+create unique index person_lower on person (lower(name)) where id < 50;
+create sequence ticket start 1000 increment 10;
+create table purchase (id serial primary key, person int not null references person on delete cascade, ticket bigint default nextval('ticket'), unique (person, ticket));
+insert into purchase (person) select 1 + i % 20 from generate_series(1, 60) i;
+create table shelf (room text, place int, primary key (room, place));
+insert into shelf values ('a', 1), ('a', 2), ('b', 1);
+create table item (id bigint generated always as identity primary key, purchase int references purchase deferrable initially deferred, place int, room text, constraint lies foreign key (place, room) references shelf (place, room) match full on delete restrict);
+insert into item (purchase, place, room) values (1, 1, 'a'), (2, 2, 'a'), (3, null, null);
+create table no_key (a int, b text unique);
+insert into no_key values (1, 'one'), (777, 'nobody');
+alter table no_key add foreign key (a) references person not valid;
+create role reader password 'reader';
+update person set email = 'moved@example.com' where id = 14;
+delete from person where id = 7;
