@@ -1,7 +1,7 @@
 // Package backup has what `nodedb backup` and `nodedb restore` say to a gateway, and
 // what it answers: the statements of a backup, and the form of rows in it.
 //
-//	BACKUP CATALOG     one row for each Object, as JSON; the first has the Time
+//	BACKUP CATALOG     one row for each Object, as JSON; the first has Time and Format
 //	BACKUP ROWS        rows of a Part, $1: their key and their Row, in the order of keys
 //	RESTORE CATALOG    makes the Objects of $1, a JSON array, those that are there aside,
 //	                   and completes collections that have their rows
@@ -28,10 +28,28 @@ import (
 // otherwise. Who sets it takes over: what older restorers still send is refused.
 const RestoreSetting = "restore"
 
+// FormatSetting is the setting of the session in which a program tells its catalog.Format.
+const FormatSetting = "nodedb.backup_format"
+
+// SameFormat refuses a program and a cluster that differ in catalog.Format; 0 is that of one
+// too old to tell. Both read descriptors and write them again, so that the older one would
+// drop what it does not know.
+func SameFormat(program, cluster int) error {
+	if program == cluster {
+		return nil
+	}
+	age := "an older"
+	if program > cluster {
+		age = "a newer"
+	}
+	return dberr.New(dberr.FeatureNotSupported, "this program is of %s version of NodeDB than the cluster: use the one that the cluster runs", age)
+}
+
 // Object is something of the catalog; one field is set, and those that go with a Collection.
 type Object struct {
 	// Time is the timestamp at which the catalog is as the other objects say.
 	Time       uint64              `json:"time,omitempty"`
+	Format     int                 `json:"format,omitempty"` // with Time: the cluster's catalog.Format
 	Collection *catalog.Collection `json:"collection,omitempty"`
 	User       *catalog.User       `json:"user,omitempty"`
 	Setting    *catalog.PutSetting `json:"setting,omitempty"`

@@ -3,7 +3,10 @@ package archive
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"nodedb.internal/services/backup"
 )
 
 // testdata has backups that released versions have made, each named by its version.
@@ -34,5 +37,20 @@ func TestReleasedBackupsAreRestored(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// An older program would leave out of a backup what it does not know of descriptors.
+func TestProgramsOfOtherVersionsAreRefused(t *testing.T) {
+	d := start(t)
+	for format, want := range map[string]string{"": "an older version", "99": "a newer version"} {
+		s := d.server().Another()
+		t.Cleanup(s.Close)
+		if s.config.RuntimeParams[backup.FormatSetting] = format; format == "" {
+			delete(s.config.RuntimeParams, backup.FormatSetting)
+		}
+		if _, err := s.catalog(t.Context()); codeOf(err) != "0A000" || !strings.Contains(err.Error(), want) {
+			t.Errorf("format %q: got %v, want that it is of %s", format, err, want)
+		}
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/services/backup"
+	"nodedb.internal/services/catalog"
 )
 
 // Server is the cluster that is backed up, or restored into. It asks again, over a new
@@ -32,6 +34,7 @@ func Connect(ctx context.Context, dsn string) (*Server, error) {
 		config.RuntimeParams["application_name"] = "nodedb backup"
 	}
 	config.RuntimeParams["statement_timeout"] = "0"
+	config.RuntimeParams[backup.FormatSetting] = strconv.Itoa(catalog.Format)
 	s := &Server{config: config}
 	s.conn, err = pgconn.ConnectConfig(ctx, config)
 	return s, err
@@ -137,6 +140,9 @@ func (s *Server) catalog(ctx context.Context) (objects []backup.Object, err erro
 	err = s.ask(ctx, "BACKUP CATALOG", none, nil, func(row [][]byte) error {
 		var o backup.Object
 		err := json.Unmarshal(row[0], &o)
+		if err == nil && o.Time != 0 {
+			err = backup.SameFormat(catalog.Format, o.Format) // an older cluster does not look
+		}
 		objects = append(objects, o)
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -81,8 +82,13 @@ func (x *execution) argument(to any) error {
 	return nil
 }
 
-// backupCatalog yields the catalog, and a timestamp at which it was so.
+// backupCatalog yields the catalog, and a timestamp at which it was so. Every backup and
+// every restore begins with it.
 func (x *execution) backupCatalog(ctx context.Context) error {
+	format, _ := strconv.Atoi(x.req.Session.Settings[backup.FormatSetting]) // 0 if none is told
+	if err := backup.SameFormat(format, catalog.Format); err != nil {
+		return err
+	}
 	var ts uint64
 	var standing map[catalog.ID]sequence.State
 	err := x.view.unlocked(ctx, func() error {
@@ -114,7 +120,7 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	objects := []backup.Object{{Time: ts}}
+	objects := []backup.Object{{Time: ts, Format: catalog.Format}}
 	for _, r := range catalog.Changes(nil, x.view.snap) {
 		switch v := r.Value.(type) {
 		case *catalog.Collection:

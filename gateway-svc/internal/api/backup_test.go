@@ -2,9 +2,11 @@ package api
 
 import (
 	"encoding/json"
+	"strconv"
 	"testing"
 
 	"nodedb.internal/services/backup"
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/tso"
@@ -17,6 +19,7 @@ func TestBackupsHoldTheirVersions(t *testing.T) {
 	h := newHarness(t)
 	run := func(name, sql string, args ...any) error {
 		k := h.client(name)
+		k.session.Settings = map[string]string{backup.FormatSetting: strconv.Itoa(catalog.Format)}
 		req := &rpcclient.GatewayRequest{Session: &k.session, SQL: sql}
 		for _, a := range args {
 			b, err := json.Marshal(a)

@@ -1,9 +1,11 @@
 package api
 
 import (
+	"strconv"
 	"testing"
 	"testing/synctest"
 
+	"nodedb.internal/services/backup"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
@@ -39,8 +41,9 @@ func TestStatementsWaitForACopy(t *testing.T) {
 					}
 					put(table(20000, catalog.Rewriting), table(20001, catalog.Building))
 					k := h.client("a")
+					k.session.Settings = map[string]string{backup.FormatSetting: strconv.Itoa(catalog.Format)}
 					if end == "lock_timeout" {
-						k.session.Settings = map[string]string{"lock_timeout": "1min"}
+						k.session.Settings["lock_timeout"] = "1min"
 					}
 					done := make(chan error, 1)
 					go func() {
