@@ -43,8 +43,9 @@ func NumericInf(sign int) Value {
 // NumericFromInt64 returns n with scale 0.
 func NumericFromInt64(n int64) Value { return Value{kind: Numeric, n: n} }
 
-// NumericIsSmall reports the small form, whose coefficient is v.Int().
-func NumericIsSmall(v Value) bool { return v.s == "" }
+// NumericSmall returns the parts of the small form, if v has it. It takes a pointer since to copy
+// a Value takes as long as to add two.
+func NumericSmall(v *Value) (coef int64, scale int, ok bool) { return v.n, int(v.scale), v.s == "" }
 
 // NewNumeric returns coef * 10^-scale. The caller has checked the range of scale.
 func NewNumeric(coef int64, scale int) Value {

@@ -69,6 +69,9 @@ func (v Value) IsTrue() bool { return v.kind == Bool && v.n != 0 }
 // Int returns the integer of a fixed kind.
 func (v Value) Int() int64 { return v.n }
 
+// KindAndInt is Kind and Int for hot paths: each of those copies the Value.
+func KindAndInt(v *Value) (Kind, int64) { return v.kind, v.n }
+
 // Float returns the number of a Float4 or Float8.
 func (v Value) Float() float64 { return math.Float64frombits(uint64(v.n)) }
 

@@ -21,11 +21,12 @@ const (
 
 // align brings small forms to the larger of their scales.
 func align(a, b value.Value) (x, y int64, scale int, ok bool) {
-	if !value.NumericIsSmall(a) || !value.NumericIsSmall(b) {
+	m, sa, smallA := value.NumericSmall(&a)
+	n, sb, smallB := value.NumericSmall(&b)
+	if !smallA || !smallB {
 		return 0, 0, 0, false
 	}
-	sa, sb := value.NumericScale(a), value.NumericScale(b)
-	x, y, scale, ok = a.Int(), b.Int(), max(sa, sb), true
+	x, y, scale, ok = m, n, max(sa, sb), true
 	if sa < sb {
 		x, ok = decimal.Rescale(x, sb-sa)
 	} else if sb < sa {
@@ -80,10 +81,12 @@ func Sub(a, b value.Value) (value.Value, error) { return Add(a, value.NumericNeg
 
 // Mul returns a * b.
 func Mul(a, b value.Value) (value.Value, error) {
-	if value.NumericIsSmall(a) && value.NumericIsSmall(b) {
-		hi, lo := bits.Mul64(decimal.Magnitude(a.Int()), decimal.Magnitude(b.Int()))
-		if scale := value.NumericScale(a) + value.NumericScale(b); hi == 0 && lo <= math.MaxInt64 && scale <= decimal.MaxScale {
-			if a.Int() < 0 != (b.Int() < 0) {
+	m, sa, smallA := value.NumericSmall(&a)
+	n, sb, smallB := value.NumericSmall(&b)
+	if smallA && smallB {
+		hi, lo := bits.Mul64(decimal.Magnitude(m), decimal.Magnitude(n))
+		if scale := sa + sb; hi == 0 && lo <= math.MaxInt64 && scale <= decimal.MaxScale {
+			if m < 0 != (n < 0) {
 				return value.NewNumeric(-int64(lo), scale), nil
 			}
 			return value.NewNumeric(int64(lo), scale), nil
@@ -177,15 +180,17 @@ func Div(a, b value.Value) (value.Value, error) {
 func divRound(a, b value.Value, scale int) (value.Value, error) {
 	// a/10^sa / (b/10^sb) * 10^scale = a * 10^shift / b
 	shift := scale + value.NumericScale(b) - value.NumericScale(a)
-	if value.NumericIsSmall(a) && value.NumericIsSmall(b) && shift >= 0 && shift < len(decimal.Pow10s) {
-		hi, lo := bits.Mul64(decimal.Magnitude(a.Int()), decimal.Pow10s[shift])
-		if d := decimal.Magnitude(b.Int()); hi < d {
+	m, _, smallA := value.NumericSmall(&a)
+	n, _, smallB := value.NumericSmall(&b)
+	if smallA && smallB && shift >= 0 && shift < len(decimal.Pow10s) {
+		hi, lo := bits.Mul64(decimal.Magnitude(m), decimal.Pow10s[shift])
+		if d := decimal.Magnitude(n); hi < d {
 			q, r := bits.Div64(hi, lo, d)
 			if r >= d-r && q < math.MaxUint64 {
 				q++
 			}
 			if q <= math.MaxInt64 {
-				if a.Int() < 0 != (b.Int() < 0) {
+				if m < 0 != (n < 0) {
 					return value.NewNumeric(-int64(q), scale), nil
 				}
 				return value.NewNumeric(int64(q), scale), nil

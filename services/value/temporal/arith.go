@@ -31,6 +31,7 @@ func AddDays(d value.Value, days int64) (value.Value, error) {
 // then microseconds. A Date yields a Timestamp; Time and TimeTZ go round the
 // clock.
 func AddInterval(v, iv value.Value, sign int, env *value.Env) (value.Value, error) {
+	kind, at := value.KindAndInt(&v)
 	months, days, usec := value.IntervalParts(iv)
 	if sign < 0 {
 		if months == math.MinInt32 || days == math.MinInt32 || usec == math.MinInt64 {
@@ -38,7 +39,7 @@ func AddInterval(v, iv value.Value, sign int, env *value.Env) (value.Value, erro
 		}
 		months, days, usec = -months, -days, -usec
 	}
-	switch v.Kind() {
+	switch kind {
 	case value.Date:
 		ts, err := dateToTimestamp(v)
 		if err != nil {
@@ -50,12 +51,12 @@ func AddInterval(v, iv value.Value, sign int, env *value.Env) (value.Value, erro
 	case value.Timestamptz:
 		return addToTimestamp(v, months, days, usec, env.Location())
 	case value.Time:
-		return value.NewInt(value.Time, calendar.FloorMod(v.Int()+usec%calendar.UsecPerDay, calendar.UsecPerDay)), nil
+		return value.NewInt(value.Time, calendar.FloorMod(at+usec%calendar.UsecPerDay, calendar.UsecPerDay)), nil
 	case value.TimeTZ:
 		t, west := value.TimeTZParts(v)
 		return value.NewTimeTZ(calendar.FloorMod(t+usec%calendar.UsecPerDay, calendar.UsecPerDay), west), nil
 	}
-	return value.Value{}, errNoDatetime(v.Kind())
+	return value.Value{}, errNoDatetime(kind)
 }
 
 func errNoDatetime(k value.Kind) error {
@@ -63,10 +64,11 @@ func errNoDatetime(k value.Kind) error {
 }
 
 func addToTimestamp(v value.Value, months, days int32, usec int64, zone *time.Location) (value.Value, error) {
+	kind, at := value.KindAndInt(&v)
 	if !value.IsFinite(v) {
 		return v, nil
 	}
-	ts, ok := v.Int(), true
+	ts, ok := at, true
 	if months != 0 {
 		c := calendar.CivilOfTimestamp(calendar.ToLocal(ts, zone))
 		m := int64(c.Year)*calendar.MonthsPerYear + int64(c.Month) - 1 + int64(months)
@@ -90,7 +92,7 @@ func addToTimestamp(v value.Value, months, days int32, usec int64, zone *time.Lo
 	if !ok {
 		return value.Value{}, calendar.ErrTimestampRange()
 	}
-	return value.NewInt(v.Kind(), ts), nil
+	return value.NewInt(kind, ts), nil
 }
 
 // SubDatetime is a - b of one kind: of Dates the days as Int4, of others an
@@ -132,11 +134,12 @@ func dateToTimestamp(v value.Value) (value.Value, error) {
 // ConvertDatetime casts between Date, Time, TimeTZ, Timestamp, Timestamptz and
 // Interval as PostgreSQL does. A time of an infinity is NULL.
 func ConvertDatetime(v value.Value, to value.Kind, env *value.Env) (value.Value, error) {
-	if v.Kind() == to {
+	kind, at := value.KindAndInt(&v)
+	if kind == to {
 		return v, nil
 	}
 	zone := env.Location()
-	switch v.Kind() {
+	switch kind {
 	case value.Date:
 		ts, err := dateToTimestamp(v)
 		if err != nil || to == value.Timestamp {
@@ -150,9 +153,9 @@ func ConvertDatetime(v value.Value, to value.Kind, env *value.Env) (value.Value,
 	case value.Time:
 		switch to {
 		case value.Interval:
-			return value.NewInterval(0, 0, v.Int()), nil
+			return value.NewInterval(0, 0, at), nil
 		case value.TimeTZ:
-			return value.NewTimeTZ(v.Int(), int32(-currentOffset(zone, env))), nil
+			return value.NewTimeTZ(at, int32(-currentOffset(zone, env))), nil
 		}
 	case value.TimeTZ:
 		if to == value.Time {
@@ -165,29 +168,30 @@ func ConvertDatetime(v value.Value, to value.Kind, env *value.Env) (value.Value,
 			return value.NewInt(value.Time, calendar.FloorMod(usec, calendar.UsecPerDay)), nil
 		}
 	}
-	return value.Value{}, dberr.New(dberr.CannotCoerce, "cannot cast type %s to %s", value.FormatType(value.Of(v.Kind())), value.FormatType(value.Of(to)))
+	return value.Value{}, dberr.New(dberr.CannotCoerce, "cannot cast type %s to %s", value.FormatType(value.Of(kind)), value.FormatType(value.Of(to)))
 }
 
 func convertTimestamp(v value.Value, to value.Kind, zone *time.Location) (value.Value, error) {
+	kind, at := value.KindAndInt(&v)
 	finite := value.IsFinite(v)
-	local, off := v.Int(), 0
-	if v.Kind() == value.Timestamptz && finite {
-		off, _ = calendar.OffsetAt(v.Int(), zone)
+	local, off := at, 0
+	if kind == value.Timestamptz && finite {
+		off, _ = calendar.OffsetAt(at, zone)
 		local += int64(off) * calendar.UsecPerSec
 	}
 	switch {
 	case to == value.Timestamptz:
 		return withZone(v, zone)
 	case to == value.Timestamp && !finite:
-		return value.NewInt(value.Timestamp, v.Int()), nil
+		return value.NewInt(value.Timestamp, at), nil
 	case to == value.Timestamp:
 		if local < calendar.MinTimestamp || local >= calendar.EndTimestamp {
 			return value.Value{}, calendar.ErrTimestampRange()
 		}
 		return value.NewInt(value.Timestamp, local), nil
-	case to == value.Date && v.Int() == value.TimestampInfinity:
+	case to == value.Date && at == value.TimestampInfinity:
 		return value.NewInt(value.Date, value.DateInfinity), nil
-	case to == value.Date && v.Int() == value.TimestampNegInfinity:
+	case to == value.Date && at == value.TimestampNegInfinity:
 		return value.NewInt(value.Date, value.DateNegInfinity), nil
 	case to == value.Date:
 		return value.NewInt(value.Date, calendar.FloorDiv(local, calendar.UsecPerDay)), nil
@@ -195,10 +199,10 @@ func convertTimestamp(v value.Value, to value.Kind, zone *time.Location) (value.
 		return value.Value{}, nil
 	case to == value.Time:
 		return value.NewInt(value.Time, calendar.FloorMod(local, calendar.UsecPerDay)), nil
-	case to == value.TimeTZ && v.Kind() == value.Timestamptz:
+	case to == value.TimeTZ && kind == value.Timestamptz:
 		return value.NewTimeTZ(calendar.FloorMod(local, calendar.UsecPerDay), int32(-off)), nil
 	}
-	return value.Value{}, dberr.New(dberr.CannotCoerce, "cannot cast type %s to %s", value.FormatType(value.Of(v.Kind())), value.FormatType(value.Of(to)))
+	return value.Value{}, dberr.New(dberr.CannotCoerce, "cannot cast type %s to %s", value.FormatType(value.Of(kind)), value.FormatType(value.Of(to)))
 }
 
 // withZone reads a Timestamp in a zone.
