@@ -121,7 +121,7 @@ func toJSONCase(op, sql string) (string, error) {
 	}
 	i4 := func(n int64) value.Value { return value.NewInt(value.Int4, n) }
 	row := value.NewRecord([]value.Type{value.Of(value.Int4), value.Of(value.Text), value.Of(value.Text), value.Of(value.Bool)}, []value.Value{i4(1), value.NewText("a"), {}, value.NewBool(true)})
-	grid, _ := value.NewArrayDims(value.Of(value.Int4), []value.Value{i4(1), i4(2), i4(3), i4(4)}, []value.Dim{{2, 1}, {2, 1}})
+	grid, _ := value.NewArrayDims(value.Of(value.Int4), []value.Value{i4(1), i4(2), i4(3), i4(4)}, []value.Dim{{Len: 2, Lower: 1}, {Len: 2, Lower: 1}})
 	pair := value.NewRecord([]value.Type{value.Of(value.Int4), value.Of(value.Int4)}, []value.Value{i4(1), i4(2)})
 	v := map[string]value.Value{
 		"timestamptz '2024-01-15 10:11:12.5+02'": parse(value.Timestamptz, "2024-01-15 10:11:12.5+02"),
