@@ -220,13 +220,8 @@ func (r *setFuncRel) cols() []relCol {
 }
 func (r *projectRel) cols() []relCol { return r.out }
 func (r *filterRel) cols() []relCol  { return r.in.cols() }
-func (r *joinRel) cols() []relCol {
-	if r.kind == exec.SemiJoin || r.kind == exec.AntiJoin {
-		return r.l.cols()
-	}
-	return append(append([]relCol(nil), r.l.cols()...), r.r.cols()...)
-}
-func (r *groupRel) cols() []relCol { return r.out }
+func (r *joinRel) cols() []relCol    { return appendCols(nil, r) }
+func (r *groupRel) cols() []relCol   { return r.out }
 func (r *windowRel) cols() []relCol {
 	return append(append([]relCol(nil), r.in.cols()...), r.added...)
 }
@@ -240,6 +235,18 @@ func (r *cteRel) cols() []relCol      { return r.out }
 
 func (r *recursiveRel) cols() []relCol { return r.out }
 func (r *workRel) cols() []relCol      { return r.out }
+
+// appendCols appends the columns of r, each once however many joins lie above it.
+func appendCols(dst []relCol, r rel) []relCol {
+	j, ok := r.(*joinRel)
+	if !ok {
+		return append(dst, r.cols()...)
+	}
+	if dst = appendCols(dst, j.l); j.kind == exec.SemiJoin || j.kind == exec.AntiJoin {
+		return dst
+	}
+	return appendCols(dst, j.r)
+}
 
 // column returns the expression of a column.
 func (c *relCol) column() *expr.Column {
