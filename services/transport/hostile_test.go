@@ -161,7 +161,15 @@ func TestAnotherVersionIsNamed(t *testing.T) {
 	var log bytes.Buffer
 	a := m.start("n1", func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	other := pkitest.Keys(t, m.ca, "n2").Server(pki.ServerOptions{Protocols: []string{released}})
-	l, err := quic.ListenAddr("127.0.0.1:0", other, a.quicConfig())
+	// A socket of quic.ListenAddr stays open until refused connections have drained.
+	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	tr := &quic.Transport{Conn: socket}
+	defer tr.Close()
+	l, err := tr.Listen(other, a.quicConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
