@@ -21,7 +21,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 		}
 	}
 	a = &physical.Action{Source: plan.SourceOf(c, read)}
-	a.Source.Lock = plan.ForUpdate
+	a.Source.Lock = plan.ForNoKeyUpdate
 	if a.Rewrite.Maker, err = b.maker(c, input); err != nil {
 		return nil, err
 	}

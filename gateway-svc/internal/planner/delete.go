@@ -5,6 +5,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
 )
 
 // planDelete plans DELETE.
@@ -44,7 +45,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *sql.Delete) error {
 	if q.Returning != nil {
 		extra = b.fromColumns(w.s.items[1:])
 	}
-	in, err := b.locked(lo, w)
+	in, err := b.locked(lo, w, plan.ForUpdate)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"slices"
+
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
@@ -163,7 +165,7 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set [
 
 // locked is the target's rows with what they are joined with, locked: where the
 // shards can judge a row by themselves they lock it as they read it.
-func (b *binder) locked(lo *lowerer, w *written) (rel, error) {
+func (b *binder) locked(lo *lowerer, w *written, mode plan.LockMode) (rel, error) {
 	reads := lo.reads
 	defer func() { lo.reads = reads }()
 	if w.in == rel(w.scan) {
@@ -172,11 +174,11 @@ func (b *binder) locked(lo *lowerer, w *written) (rel, error) {
 			return nil, err
 		}
 		if l.open == nil || len(l.open.above) == 0 {
-			w.scan.lock = plan.ForUpdate
+			w.scan.lock = mode
 			return w.in, nil
 		}
 	}
-	r, ok := b.lock(w.in, w.scan, plan.ForUpdate, plan.Wait)
+	r, ok := b.lock(w.in, w.scan, mode, plan.Wait)
 	if !ok {
 		return nil, b.unsupported(-1, "this join of the table that is written is not supported")
 	}
@@ -191,7 +193,11 @@ func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []as
 	if returning != nil {
 		extra = b.fromColumns(w.s.items[1:])
 	}
-	in, err := b.locked(lo, w)
+	mode := plan.ForNoKeyUpdate // shards make it stronger where a unique key changes
+	if slices.ContainsFunc(set, func(a assignment) bool { return w.coll.IsKey(a.col.ID) }) {
+		mode = plan.ForUpdate
+	}
+	in, err := b.locked(lo, w, mode)
 	if err != nil {
 		return err
 	}

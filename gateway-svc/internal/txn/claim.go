@@ -17,6 +17,7 @@ import (
 type claims struct {
 	table plan.Table
 	keys  plan.OwnedKeys
+	later int // so many of them claimNow has left
 }
 
 // maxClaims is how many keys wait for the end of their statement; soonClaims from how
@@ -63,6 +64,9 @@ func (x *Stmt) expect(t plan.Table) {
 // claimSoon claims the keys of an operation that only adds rows, or only removes them,
 // once they are many.
 func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
+	if w := a.Write; w != nil && w.Conflict != nil && w.Conflict.Arbiter != 0 {
+		return x.claimNow(ctx)
+	}
 	x.mu.Lock()
 	n, waiting := 0, x.waiting
 	for i := range x.claims {
@@ -76,6 +80,27 @@ func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 		return nil
 	}
 	return x.settleKeys(ctx, true)
+}
+
+// claimNow claims the unique keys that the rows so far have changed: the next row of an ON CONFLICT
+// asks whose they are.
+func (x *Stmt) claimNow(ctx context.Context) error {
+	x.mu.Lock()
+	last := &x.claims[len(x.claims)-1]
+	t := x.s.Snapshot.Collection(last.table.ID)
+	var now plan.OwnedKeys
+	later := slices.DeleteFunc(last.keys[last.later:], func(k plan.OwnedKey) bool {
+		ix := t.Index(k.Index)
+		if ix == nil || ix.Deferrable {
+			return false
+		}
+		now = append(now, k)
+		return true
+	})
+	last.later += len(later)
+	last.keys = last.keys[:last.later]
+	x.mu.Unlock()
+	return x.claim(ctx, last.table, now)
 }
 
 // claim makes keys the rows' that the statement has written. It waits for one shard after

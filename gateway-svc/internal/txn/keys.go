@@ -59,7 +59,7 @@ func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) error {
 			return err
 		}
 		if waiting += len(left); len(left) > 0 {
-			later = append(later, claims{c.table, left})
+			later = append(later, claims{table: c.table, keys: left})
 		}
 	}
 	x.mu.Lock()
@@ -86,7 +86,7 @@ func (s *settlement) gather(ctx context.Context) error {
 			return err
 		}
 		if len(refers) > 0 {
-			s.refers = append(s.refers, claims{c.table, refers})
+			s.refers = append(s.refers, claims{table: c.table, keys: refers})
 		}
 		if len(gone) > 0 {
 			s.lose(t, gone)

@@ -113,3 +113,11 @@ INSERT INTO uc (email) VALUES ('a') ON CONFLICT (hits) DO NOTHING;
 INSERT INTO uc (email) VALUES ('a') ON CONFLICT ON CONSTRAINT uc_lower DO NOTHING;
 INSERT INTO uc (email) VALUES ('a') ON CONFLICT (email, n) DO NOTHING;
 SELECT email, n, hits FROM uc ORDER BY email, n;
+
+-- DO UPDATE changes the key that a later row proposes.
+CREATE TABLE uk (id int PRIMARY KEY, k text UNIQUE);
+INSERT INTO uk VALUES (1, 'a');
+INSERT INTO uk VALUES (2, 'a'), (3, 'a') ON CONFLICT (k) DO UPDATE SET k = 'b';
+INSERT INTO uk VALUES (4, 'a'), (5, 'c') ON CONFLICT (k) DO UPDATE SET k = 'c';
+SELECT * FROM uk ORDER BY id;
+DROP TABLE uk;

@@ -350,8 +350,12 @@ func (w *Writer) fill(l *layout, vals []value.Value) {
 func (w *Writer) insert(tx Tx, r *plan.Row) error {
 	t := w.table
 	prefix := mvcc.AppendRow(make([]byte, 0, 12+len(r.Key)), w.shard, t.Desc.ID, r.Key)
-	if err := tx.Lock(prefix, plan.ForUpdate); err != nil {
-		if c := w.write.Conflict; w.write.Overwrite || c != nil && len(c.Set) > 0 {
+	updates, mode := w.write.Overwrite || w.update != nil, plan.ForUpdate
+	if updates {
+		mode = plan.ForNoKeyUpdate
+	}
+	if err := tx.Lock(prefix, mode); err != nil {
+		if updates {
 			return err
 		}
 		v, settled, e := tx.Settled(prefix)
@@ -392,6 +396,11 @@ func (w *Writer) insert(tx Tx, r *plan.Row) error {
 			return nil
 		default:
 			return w.onConflict(tx, prefix, r, v)
+		}
+	}
+	if updates { // after all the row is new, and so are its keys
+		if err := tx.Lock(prefix, plan.ForUpdate); err != nil {
+			return err
 		}
 	}
 	w.Affected++
