@@ -16,6 +16,8 @@ type Read struct {
 	Coll   *catalog.Collection
 	Source plan.Source
 	Access Access
+	// Gate sees no row: unless it is true nothing is read, and no key is computed.
+	Gate *exec.Compiled
 	// Dynamic tells that expressions of Source hold what must be replaced by
 	// values for each execution: outer rows and stable functions.
 	Dynamic bool
@@ -43,6 +45,11 @@ func tooManyKeys() error {
 
 // Open asks the shards.
 func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
+	if r.Gate != nil {
+		if v, err := r.Gate.Eval(x.C, nil, 0); err != nil || !v.IsTrue() {
+			return r.empty(), err
+		}
+	}
 	if r.Access.Kind == ByKey {
 		keys, err := r.Access.keys(x, r.Coll)
 		if err != nil {

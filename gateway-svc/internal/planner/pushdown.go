@@ -114,11 +114,23 @@ func (lo *lowerer) scan(r *scanRel, need colset) (low, error) {
 		return low{}, err
 	}
 	l, err := lo.scanBy(r, need, a, p)
+	if err == nil && len(lo.outer) > 0 {
+		l.open.read.Gate, err = lo.gate(r)
+	}
 	if err == nil && p.kind != physical.ByKey && p.ranges != nil && (r.want == nil || r.want.limit == nil) {
 		t, _ := lo.table(r.coll)
 		l.open.read.Many = t != nil && lo.pathCost(r, p).rows > wire.SmallRows
 	}
 	return l, err
+}
+
+// gate returns the conditions of a scan that are about outer rows alone; nil if there are none.
+func (lo *lowerer) gate(r *scanRel) (*exec.Compiled, error) {
+	own := colsOf(r)
+	c, _, err := lo.compiled(conjunction(slices.DeleteFunc(slices.Clone(r.conds), func(c expr.Expr) bool {
+		return !repeatable(c) || lo.b.touches(c, own) || lo.b.isProbe(c)
+	})), nil)
+	return c, err
 }
 
 // scanBy opens a read that finds its rows by a, which is made of p.

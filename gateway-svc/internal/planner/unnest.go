@@ -161,10 +161,18 @@ func (lo *lowerer) uncorrelated(r rel, outer colset) (in rel, on []expr.Expr, ok
 		return nil, nil, false
 	}
 	keys := lo.b.keysOf(on, colsOf(in), outer)
-	if risky(in) || len(keys) == 0 || slices.ContainsFunc(keys, func(x expr.Expr) bool { return !harmless(x) }) {
+	if risky(in) || len(keys) == 0 || slices.ContainsFunc(slices.Concat(keys, guarded(on)), func(x expr.Expr) bool { return !harmless(x) }) {
 		return nil, nil, false
 	}
 	return in, on, lo.lookup(in, keys, false) != nil || lo.estimate(in).work < someRows*scanCost
+}
+
+// guarded returns conditions if one of them may be what keeps another from failing.
+func guarded(on []expr.Expr) []expr.Expr {
+	if len(on) < 2 {
+		return nil
+	}
+	return on
 }
 
 // risky reports whether reading all of r may fail, or never end, where reading some of it does not.

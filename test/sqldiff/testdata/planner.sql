@@ -66,6 +66,7 @@ SELECT currval('ps');
 SELECT (SELECT nextval('ps') + 0 * pc.id) > 0 FROM (SELECT id FROM pc WHERE id < 6) pc ORDER BY id OFFSET 3;
 SELECT currval('ps');
 DROP SEQUENCE ps;
+SELECT count((SELECT town FROM pc WHERE o.note = '1' AND id = o.note::int)) FROM po o;
 
 -- NOT IN and NULL.
 SELECT count(*) FROM pc WHERE id NOT IN (SELECT customer FROM po);
