@@ -113,6 +113,8 @@ type Column struct {
 	Type    value.Type `json:"type"`
 	NotNull bool       `json:"not_null,omitempty"`
 	Default *Expr      `json:"default,omitempty"`
+	// Collation is the one that was named, for definitions: all of them compare bytes.
+	Collation string `json:"collation,omitempty"`
 	// Sequence is what the column draws from where no value is given: a serial column,
 	// or one with Identity.
 	Sequence ID       `json:"sequence,omitempty"`
@@ -220,7 +222,8 @@ type IndexPart struct {
 	Column     uint32     `json:"column,omitempty"` // 0: Expr
 	Expr       *Expr      `json:"expr,omitempty"`
 	Type       value.Type `json:"type"`
-	Class      string     `json:"class,omitempty"` // operator class; empty: the type's default
+	Class      string     `json:"class,omitempty"`     // operator class; empty: the type's default
+	Collation  string     `json:"collation,omitempty"` // empty: the column's
 	Desc       bool       `json:"desc,omitempty"`
 	NullsFirst bool       `json:"nulls_first,omitempty"`
 }

@@ -37,7 +37,7 @@ func Define(x *catalog.Index) error {
 	if err != nil {
 		return err
 	}
-	if x.Method = k.Names()[0]; k == Kinds[0] {
+	if x.Method == Kinds[0].Names()[0] {
 		x.Method = "" // as descriptors have it since before there were others
 	}
 	return k.Define(x)

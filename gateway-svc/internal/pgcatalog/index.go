@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -34,13 +35,15 @@ type indexView struct {
 
 // partView is a key column of an index.
 type partView struct {
-	name       string // as a column of the index
-	column     uint32 // 0: expr
-	expr       *catalog.Expr
-	typ        value.Type
-	class      string // empty: the default one
-	desc       bool
-	nullsFirst bool
+	name   string // as a column of the index
+	column uint32 // 0: expr
+	expr   *catalog.Expr
+	typ    value.Type
+	class  string // empty: the default one
+	// collation is its own, or else that of its column, which is inherited.
+	collation, inherited string
+	desc                 bool
+	nullsFirst           bool
 }
 
 // indexesOf are the indexes of a collection, its primary key first.
@@ -67,16 +70,17 @@ func viewOf(c *catalog.Collection, ix *catalog.Index) indexView {
 	if x.ready { // before, nothing is sure of the rows
 		x.constraint, x.constraintComment = ix.ConstraintID(), ix.ConstraintComment
 	}
-	if k, err := index.Of(ix.Method); err == nil {
+	if k, err := index.Of(ix.Method); err == nil && ix.Method == "" {
 		x.method = k.Names()[0]
 	}
 	for _, p := range ix.Parts {
 		v := partView{column: p.Column, expr: p.Expr, typ: p.Type, class: p.Class, desc: p.Desc, nullsFirst: p.NullsFirst}
 		if col := c.Column(p.Column); p.Column != 0 && col != nil {
-			v.name, v.typ = col.Name, col.Type
+			v.name, v.typ, v.inherited = col.Name, col.Type, col.Collation
 		} else if p.Expr != nil {
 			v.name = nameOf(c, p.Expr)
 		}
+		v.collation = cmp.Or(p.Collation, v.inherited)
 		for name, n := v.name, 1; slices.ContainsFunc(x.parts, func(o partView) bool { return o.name == v.name }); n++ {
 			v.name = name + decimal(n)
 		}
@@ -108,7 +112,7 @@ func indexes(m *maker) error {
 			key, collation, class, option := make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n)
 			var exprs, pretty []string
 			for i, p := range x.parts {
-				key[i], collation[i], class[i] = int64(p.column), int64(m.t.of.physicalOf(p.typ).collation), int64(m.t.of.opclassOf(x.method, &p))
+				key[i], collation[i], class[i] = int64(p.column), int64(m.t.of.collationOf(p.typ, p.collation)), int64(m.t.of.opclassOf(x.method, &p))
 				if p.expr != nil {
 					key[i] = 0
 					exprs = append(exprs, deparse(c, p.expr, false))
@@ -168,7 +172,7 @@ func (x *indexView) constraintDefinition() string {
 // text is the part as CREATE INDEX has it, without its order.
 func (p *partView) text(c *catalog.Collection, pretty bool) string {
 	if p.expr == nil {
-		return expr.QuoteIdent(p.name)
+		return expr.QuoteIdent(columnName(c, int64(p.column)))
 	}
 	s := deparse(c, p.expr, pretty)
 	if isCall(s) {
@@ -208,6 +212,9 @@ func (x *indexView) definition(bare, pretty bool) string {
 			b.WriteString(", ")
 		}
 		b.WriteString(p.text(x.table, pretty))
+		if cmp.Or(p.collation, "default") != cmp.Or(p.inherited, "default") {
+			b.WriteString(" COLLATE " + expr.QuoteIdent(p.collation))
+		}
 		if p.class != "" {
 			b.WriteString(" " + expr.QuoteIdent(p.class))
 		}

@@ -101,6 +101,9 @@ func infoColumns(m *maker) error {
 				continue
 			}
 			r := m.column(c.Schema, c.Name, int(col.ID), col.Name, col.Type, col.NotNull || c.IsKey(col.ID))
+			if collations[col.Collation] != 0 {
+				r["collation_catalog"], r["collation_schema"], r["collation_name"] = m.database(), pgCatalog, col.Collation
+			}
 			switch {
 			case col.Generated != nil:
 				r["is_generated"], r["generation_expression"], r["is_updatable"] = "ALWAYS", m.defaultText(c, col, false), "NO"

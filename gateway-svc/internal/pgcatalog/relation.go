@@ -215,6 +215,7 @@ func attributes(m *maker) error {
 			}
 			a := m.attribute(c.ID, int(col.ID), col.Name, col.Type)
 			a["attnotnull"] = col.NotNull || c.IsKey(col.ID)
+			a["attcollation"] = m.t.of.collationOf(col.Type, col.Collation)
 			a["atthasdef"] = defaultOf(col) != nil
 			a["atthasmissing"] = col.Missing != nil
 			if col.Generated != nil {

@@ -259,6 +259,7 @@ func (b *binder) columnType(d *sql.ColumnDef) (catalog.Column, error) {
 		if _, err := b.collate(&scope{}, &sql.Collate{At: d.Collation.At, X: &sql.Literal{Kind: sql.StringLiteral}, Name: *d.Collation}); err != nil {
 			return col, err
 		}
+		col.Collation = d.Collation.Name
 	}
 	col.Type = t
 	return col, nil

@@ -79,6 +79,9 @@ func (b *binder) indexPart(c *catalog.Collection, p *sql.IndexPart) (catalog.Ind
 	if p.OpClass != nil {
 		out.Class = p.OpClass.Name
 	}
+	if p.Collation != nil {
+		out.Collation = p.Collation.Name
+	}
 	e := p.Expr
 	if e == nil {
 		col := c.ColumnNamed(p.Column)

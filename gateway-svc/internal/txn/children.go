@@ -102,7 +102,8 @@ func (l link) index(ts uint64) *catalog.Index {
 	all := append([]catalog.Index{*index.Primary(l.Child)}, l.Child.Indexes...)
 	for i := range all {
 		ix := &all[i]
-		fits := ix.Readable(ts) && ix.Method == "" && ix.Where == nil && len(ix.Parts) >= n
+		kind, _ := index.Of(ix.Method)
+		fits := ix.Readable(ts) && kind == index.Kinds[0] && ix.Where == nil && len(ix.Parts) >= n
 		for p := 0; fits && p < n; p++ {
 			fits = slices.Contains(l.Key.Columns, ix.Parts[p].Column)
 		}

@@ -14,8 +14,8 @@ import (
 
 // Kind is a way to keep entries of rows, and to find the rows by them.
 type Kind interface {
-	// Names are what CREATE INDEX ... USING calls the access method. The first one
-	// is its name in pg_am.
+	// Names are what CREATE INDEX ... USING and pg_am call the access method. The first
+	// one is its own; it stands in for the others.
 	Names() []string
 	// Catalog has the kind's rows of pg_am, pg_opclass and what belongs to them, in
 	// the form of package pgcatalog's data/rows.txt.

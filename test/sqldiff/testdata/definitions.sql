@@ -7,3 +7,14 @@ SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'df'::regclas
 SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'df'::regclass ORDER BY conname;
 SELECT indexdef FROM pg_indexes WHERE tablename = 'df' ORDER BY indexname;
 SELECT indclass FROM pg_index WHERE indexrelid = 'df_class'::regclass;
+
+-- Collations and access methods.
+CREATE TABLE dc (a text COLLATE "POSIX", b varchar(3), n int);
+CREATE INDEX dc_1 ON dc (a, b COLLATE "C" varchar_pattern_ops, a COLLATE "default", a COLLATE "POSIX");
+CREATE INDEX dc_2 ON dc USING hash (n);
+SELECT pg_get_indexdef(indexrelid), indcollation, indclass FROM pg_index WHERE indrelid = 'dc'::regclass ORDER BY 1;
+SELECT amname FROM pg_class c JOIN pg_am a ON a.oid = relam WHERE relname = 'dc_2';
+SELECT attcollation FROM pg_attribute WHERE attrelid = 'dc'::regclass AND attnum > 0 ORDER BY attnum;
+SELECT collation_name::text FROM information_schema.columns WHERE table_name = 'dc' ORDER BY ordinal_position;
+INSERT INTO dc VALUES ('a', 'b', 1), ('c', 'd', 2);
+SELECT a FROM dc WHERE n = 2;
