@@ -17,7 +17,7 @@ import (
 type claims struct {
 	table plan.Table
 	keys  plan.OwnedKeys
-	later int // so many of them claimNow has left
+	later int // how many of the first keys claimNow has left for the statement's end
 }
 
 // maxClaims is how many keys wait for the end of their statement; soonClaims from how
@@ -62,7 +62,7 @@ func (x *Stmt) expect(t plan.Table) {
 }
 
 // claimSoon claims the keys of an operation that only adds rows, or only removes them,
-// once they are many.
+// once they are many; those of an ON CONFLICT on a unique index at once.
 func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 	if w := a.Write; w != nil && w.Conflict != nil && w.Conflict.Arbiter != 0 {
 		return x.claimNow(ctx)

@@ -256,7 +256,7 @@ func (p *timeParser) assign(f *timeField, dst *int, n int) error {
 	return nil
 }
 
-// intFields are the numeric patterns: where the number goes, and its width.
+// intField returns where the number of a numeric pattern goes, and its width.
 func (p *timeParser) intField(pattern string) (dst *int, width int) {
 	switch pattern {
 	case "HH", "HH12":

@@ -5,7 +5,8 @@
 // applied and what is pending (proposed and not yet applied). What they write
 // goes into entries, many commands to an entry; an entry is a list of keys and
 // values that every replica applies as bytes. A command is answered when the
-// entry that it rests on is applied.
+// entry that it rests on is applied; a sole voter's write when that is durable, and
+// a transaction's statement that tells nothing of it at once (blind.go).
 //
 //	Shard        the parts, leadership, dispatch of operations   shard.go
 //	entry, run   what is proposed, and when it may be applied    entry.go propose.go fsm.go
@@ -13,7 +14,7 @@
 //	lockTable    row locks and their queues; Detector            lock.go detector.go
 //	txn          overlays of open transactions                   txn.go
 //	prepared     intents, marks, records, recovery               commit.go decide.go janitor.go
-//	reads        views at a timestamp, past intents              read.go
+//	reads        views at a timestamp, past intents              read.go together.go
 //	floors       the oldest descriptors that may write           floor.go
 //	leases       who may use what was drawn of a sequence        sequence.go
 //	figures      statistics of tables, for planners              figures.go statistics.go

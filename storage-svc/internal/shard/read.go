@@ -65,7 +65,7 @@ type scope struct {
 	coll catalog.ID
 	span document.Span // of a scan
 	keys [][]byte      // prefixes, of a read by key
-	// confirmed: the lead was, since the timestamp of the read was issued.
+	// confirmed tells that a quorum has confirmed the lead since the read's timestamp was issued.
 	confirmed bool
 }
 
