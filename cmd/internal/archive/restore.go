@@ -218,9 +218,12 @@ func (l *loader) chunks(ctx context.Context) error {
 	}
 	defer z.Close()
 	g, ctx := errgroup.WithContext(ctx)
-	idle := make(chan *Server, restorers)
-	for range restorers {
-		idle <- l.server.Another()
+	// Restorers take turns, so that none runs ahead of a slow one: an interrupted restore goes on at
+	// the first chunk that is missing.
+	var idle [restorers]chan *Server
+	for i := range idle {
+		idle[i] = make(chan *Server, 1)
+		idle[i] <- l.server.Another()
 	}
 	n, first := 0, l.first
 	for _, t := range l.m.Tables {
@@ -239,12 +242,12 @@ func (l *loader) chunks(ctx context.Context) error {
 			}
 			var s *Server
 			select {
-			case s = <-idle:
+			case s = <-idle[at%restorers]:
 			case <-ctx.Done():
 				continue
 			}
 			g.Go(func() error {
-				defer func() { idle <- s }()
+				defer func() { idle[at%restorers] <- s }()
 				if err := l.chunk(ctx, z, s, t, &t.Chunks[i]); err != nil {
 					return fmt.Errorf("restore table %s: %w", t.Collection.Name, err)
 				}
@@ -254,8 +257,8 @@ func (l *loader) chunks(ctx context.Context) error {
 		}
 	}
 	err = g.Wait()
-	for range restorers {
-		(<-idle).Close()
+	for _, s := range idle {
+		(<-s).Close()
 	}
 	return err
 }
