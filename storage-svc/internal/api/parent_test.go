@@ -100,7 +100,8 @@ func TestKeyShareDoesNotHideALockThatWasWrittenOut(t *testing.T) {
 		must(upsert(id, 1), wire.Txn{})
 	}
 	large, child := begin(1), begin(1)
-	ops := []plan.Op{update(0), lock(0, plan.ForKeyShare), upsert(1, 2), lock(1, plan.ForKeyShare), update(2)}
+	remove := &plan.PointDelete{Source: source(nil), Keys: []plan.Key{key(1)}}
+	ops := []plan.Op{update(0), lock(0, plan.ForKeyShare), remove, upsert(1, 2), lock(1, plan.ForKeyShare), update(2)}
 	for i, op := range ops {
 		large.Statement = uint32(i + 1)
 		must(op, large)
