@@ -15,6 +15,9 @@ type Change struct {
 	AlterCollection  *AlterCollection  `json:"alter_collection,omitempty"`
 	CreateIndex      *CreateIndex      `json:"create_index,omitempty"`
 	DropIndexes      *DropIndexes      `json:"drop_indexes,omitempty"`
+	MoveCollection   *MoveCollection   `json:"move_collection,omitempty"`
+	CreateSchema     *CreateSchema     `json:"create_schema,omitempty"`
+	AlterSchema      *AlterSchema      `json:"alter_schema,omitempty"`
 	PutUser          *PutUser          `json:"put_user,omitempty"`
 	DropUser         *DropUser         `json:"drop_user,omitempty"`
 	PutSetting       *PutSetting       `json:"put_setting,omitempty"`

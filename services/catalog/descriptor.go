@@ -75,6 +75,7 @@ type Collection struct {
 	Indexes     []Index  `json:"indexes,omitempty"`
 	Checks      []Check  `json:"checks,omitempty"`
 	Comment     string   `json:"comment,omitempty"`
+	OnCommit    OnCommit `json:"on_commit,omitempty"`
 	// TTL in seconds after the last write, key-value collections only; 0 is none.
 	TTL         int64        `json:"ttl,omitempty"`
 	ForeignKeys []ForeignKey `json:"foreign_keys,omitempty"`
@@ -233,6 +234,7 @@ type User struct {
 	ID        ID     `json:"id"`
 	Name      string `json:"name"`
 	Superuser bool   `json:"superuser,omitempty"`
+	Comment   string `json:"comment,omitempty"`
 	// SCRAM is PostgreSQL's stored form:
 	// SCRAM-SHA-256$<iterations>:<salt>$<stored key>:<server key>.
 	SCRAM string `json:"scram,omitempty"`

@@ -116,6 +116,8 @@ const (
 	NameTooLong
 	ReservedName
 	DuplicateColumn
+	DuplicateSchema
+	InvalidSchemaDefinition
 	AmbiguousColumn
 	UndefinedColumn
 	UndefinedObject
@@ -272,6 +274,8 @@ var infos = [codeCount]Info{
 	NameTooLong:                {"name_too_long", "42622", 400, "ERR", Final, ""},
 	ReservedName:               {"reserved_name", "42939", 400, "ERR", Final, ""},
 	DuplicateColumn:            {"duplicate_column", "42701", 409, "ERR", Final, ""},
+	DuplicateSchema:            {"duplicate_schema", "42P06", 409, "ERR", Final, ""},
+	InvalidSchemaDefinition:    {"invalid_schema_definition", "42P15", 400, "ERR", Final, ""},
 	AmbiguousColumn:            {"ambiguous_column", "42702", 400, "ERR", Final, ""},
 	UndefinedColumn:            {"undefined_column", "42703", 400, "ERR", Final, ""},
 	UndefinedObject:            {"undefined_object", "42704", 404, "ERR", Final, ""},

@@ -74,12 +74,9 @@ func (x *execution) showObjects(ctx context.Context, s *sql.ShowObjects) error {
 	case "DATABASES":
 		t.add(x.view.Database())
 	case "SCHEMAS":
-		seen := map[string]bool{"public": true}
-		t.add("public")
-		for _, c := range snap.Collections() {
-			if !seen[c.Schema] {
-				seen[c.Schema] = true
-				t.add(c.Schema)
+		for _, n := range snap.Schemas() {
+			if !catalog.IsTemp(n.Name) {
+				t.add(n.Name)
 			}
 		}
 	}

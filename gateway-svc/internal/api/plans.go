@@ -17,7 +17,7 @@ import (
 
 // key names the plan of a text in this session.
 func (v *sessionView) key(text string, types []uint32) plancache.Key {
-	k := plancache.Key{SQL: text, SearchPath: v.get("search_path"), User: v.User(), Database: v.Database()}
+	k := plancache.Key{SQL: text, SearchPath: v.get("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
 	k.WrittenOrder, k.LookupKeys = v.joins()
 	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
 		b := make([]byte, 0, 4*len(types))
@@ -145,9 +145,10 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 	written, keys := v.joins()
 	err = v.unlocked(ctx, func() error {
 		c := &planner.Context{
-			Snapshot: v.snap, SearchPath: v.SearchPath(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
+			Snapshot: v.snap, User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
 			Alone: v.x.block == nil, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
 		}
+		v.locate(c)
 		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.newer(ctx, v.x.patience()) {
 			p, err = f(c)
 		}

@@ -19,11 +19,11 @@ func (v *sessionView) table(ctx context.Context, n sql.Name) (c *catalog.Collect
 }
 
 func (v *sessionView) find(n sql.Name) (*catalog.Collection, error) {
-	schemas, full := v.SearchPath(), n.Name
+	full := n.Name
 	if n.Schema != "" {
-		schemas, full = []string{n.Schema}, n.Schema+"."+n.Name
+		full = n.Schema + "." + n.Name
 	}
-	for _, schema := range schemas {
+	for _, schema := range v.searched(n.Schema) {
 		if c := v.snap.Lookup(schema, n.Name); c != nil {
 			return c, nil
 		}

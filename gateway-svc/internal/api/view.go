@@ -98,33 +98,6 @@ func (v *sessionView) TransactionID() int64 {
 	return clock.Now().UnixMicro()
 }
 
-// SearchPath returns the schemas that are searched; "$user" is the user's.
-func (v *sessionView) SearchPath() []string {
-	if v.path == nil {
-		v.path = []string{}
-		for _, name := range splitNames(v.get("search_path")) {
-			if name == "$user" {
-				if name = v.User(); !v.hasSchema(name) {
-					continue
-				}
-			}
-			v.path = append(v.path, name)
-		}
-	}
-	return v.path
-}
-
-// hasSchema reports whether there is something in a schema; schemas are no
-// objects of their own.
-func (v *sessionView) hasSchema(name string) bool {
-	for _, c := range v.snap.Collections() {
-		if c.Schema == name {
-			return true
-		}
-	}
-	return false
-}
-
 // splitNames reads a list of names, quoted or not.
 func splitNames(s string) []string {
 	var names []string

@@ -2,7 +2,6 @@ package pgcatalog
 
 import (
 	"cmp"
-	"sort"
 	"strconv"
 	"strings"
 
@@ -11,39 +10,6 @@ import (
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
-
-// namespaceOID is the OID of a schema. Schemas are no objects of their own: those
-// of the user's are numbered by their first collection.
-func namespaceOID(snap *catalog.Snapshot, schema string) uint32 {
-	switch schema {
-	case pgCatalog:
-		return pgCatalogOID
-	case information:
-		return infoOID
-	case "public":
-		return publicOID
-	}
-	for _, c := range snap.Collections() {
-		if c.Schema == schema {
-			return uint32(c.ID) | 1<<31
-		}
-	}
-	return 0
-}
-
-// schemas are the schemas of the user's, by name.
-func schemas(snap *catalog.Snapshot) []string {
-	all := []string{"public"}
-	seen := map[string]bool{"public": true}
-	for _, c := range snap.Collections() {
-		if !seen[c.Schema] {
-			seen[c.Schema] = true
-			all = append(all, c.Schema)
-		}
-	}
-	sort.Strings(all)
-	return all
-}
 
 // ownerOID is the OID of a role; who is not there any more is the first superuser.
 func ownerOID(snap *catalog.Snapshot, name string) uint32 {
@@ -70,23 +36,6 @@ func superuser(snap *catalog.Snapshot) *catalog.User {
 		}
 	}
 	return first
-}
-
-func systemNamespaces(m *maker) error {
-	if err := m.emit(cols{"oid": pgCatalogOID, "nspname": pgCatalog, "nspowner": firstSuperuser}); err != nil {
-		return err
-	}
-	return m.emit(cols{"oid": infoOID, "nspname": information, "nspowner": firstSuperuser})
-}
-
-func namespaces(m *maker) error {
-	for _, s := range schemas(m.v.Snapshot) {
-		err := m.emit(cols{"oid": namespaceOID(m.v.Snapshot, s), "nspname": s, "nspowner": firstSuperuser})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // relation are the columns of pg_class that all relations share.

@@ -15,7 +15,6 @@ import (
 // The OIDs of fixed objects.
 const (
 	pgCatalogOID = 11
-	publicOID    = 2200
 	infoOID      = 13207
 	databaseOID  = 5
 	heapOID      = 2

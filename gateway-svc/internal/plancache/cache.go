@@ -21,6 +21,7 @@ type Key struct {
 	SQL        string
 	Params     string // OIDs, 4 bytes each
 	SearchPath string
+	Temp       string // the session's temporary schema, if it has one
 	User       string
 	Database   string
 	// What the session's settings tell the planner.

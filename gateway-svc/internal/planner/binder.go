@@ -37,6 +37,8 @@ type binder struct {
 	generatedIDs map[uint32]bool
 	// rows tells what columns of subqueries that are rows consist of.
 	rows map[int]*expr.RowCtor
+	// needsTemp: the session's temporary schema is to be made first.
+	needsTemp bool
 	// showsKept is Prepared.ShowsKept.
 	showsKept bool
 	// lockedReads tells that some read takes row locks.
@@ -261,11 +263,15 @@ func (b *binder) lookup(n *sql.Name) (*catalog.Collection, physical.VirtualTable
 				return nil, v, n.Schema, nil
 			}
 		}
-		c := b.lookupIn(n.Schema, n.Name)
+		schema := b.schemaOf(n.Schema)
+		c := b.lookupIn(schema, n.Name)
 		if c == nil {
-			return nil, nil, "", b.Snapshot.Rewriting(n.Schema, n.Name)
+			return nil, nil, "", b.Snapshot.Rewriting(schema, n.Name)
 		}
-		return c, nil, n.Schema, nil
+		if b.othersTemp(schema) {
+			return nil, nil, "", b.unsupported(-1, "cannot access temporary tables of other sessions")
+		}
+		return c, nil, schema, nil
 	}
 	// pg_catalog is searched first unless the path names it.
 	if b.Virtual != nil && !contains(b.SearchPath, "pg_catalog") {
@@ -338,24 +344,14 @@ func (b *binder) relation(n *sql.Name) (*catalog.Collection, error) {
 func (b *binder) object(n *sql.Name) (*catalog.Collection, error) {
 	c, err := b.relation(n)
 	if e, ok := dberr.As(err); ok && e.Code == dberr.UndefinedTable {
+		if n.Schema != "" && !b.hasSchema(n.Schema) {
+			return nil, b.noSchema(n.Schema, -1)
+		}
 		bare := *e
 		bare.Position = 0
 		return nil, &bare
 	}
 	return c, err
-}
-
-// hasSchema reports whether there is such a schema.
-func (b *binder) hasSchema(name string) bool {
-	if name == "public" || b.Virtual != nil && b.Virtual.HasSchema(name) {
-		return true
-	}
-	for _, c := range b.Snapshot.Collections() {
-		if c.Schema == name {
-			return true
-		}
-	}
-	return false
 }
 
 func contains(list []string, s string) bool {

@@ -18,7 +18,7 @@ func lowerWords(s string) string { return strings.ToLower(s) }
 func (b *binder) altered(p *physical.Prepared, n *sql.Name, ifExists bool) (*catalog.Collection, error) {
 	p.Changes = []*catalog.Change{}
 	c, err := b.object(n)
-	if err == nil || !ifExists || dberr.CodeOf(err) != dberr.UndefinedTable {
+	if err == nil || !ifExists || dberr.CodeOf(err) != dberr.UndefinedTable && dberr.CodeOf(err) != dberr.InvalidSchemaName {
 		return c, err
 	}
 	notice(p, dberr.SuccessfulCompletion, "relation \"%s\" does not exist, skipping", n.Name)

@@ -18,31 +18,6 @@ func notice(p *physical.Prepared, c dberr.Code, format string, args ...any) {
 	p.Notices = append(p.Notices, rpcclient.Notice{Severity: "NOTICE", SQLState: c.SQLState(), Message: e.Message})
 }
 
-// newName finds the schema that a new object goes to.
-func (b *binder) newName(n *sql.Name) (string, error) {
-	schema := n.Schema
-	if schema == "" {
-		for _, s := range b.SearchPath {
-			// Schemas of the path that do not exist, as "$user" mostly, are passed over.
-			if b.hasSchema(s) && (b.Virtual == nil || !b.Virtual.HasSchema(s)) {
-				schema = s
-				break
-			}
-		}
-		if schema == "" {
-			return "", b.errorf(n.Pos(), dberr.InvalidSchemaName, "no schema has been selected to create in")
-		}
-	}
-	if !b.hasSchema(schema) {
-		return "", b.errorf(n.Pos(), dberr.InvalidSchemaName, "schema \"%s\" does not exist", schema)
-	}
-	if b.Virtual != nil && b.Virtual.HasSchema(schema) {
-		return "", b.errorf(-1, dberr.InsufficientPrivilege, "permission denied to create \"%s.%s\"", schema, n.Name).
-			WithDetail("System catalog modifications are currently disallowed.")
-	}
-	return schema, nil
-}
-
 // creation is a CREATE TABLE or COLLECTION while it is bound.
 type creation struct {
 	stmt     *sql.CreateTable

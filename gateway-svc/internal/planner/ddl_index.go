@@ -269,11 +269,7 @@ func (b *binder) dropIndexes(p *physical.Prepared, q *sql.Drop) error {
 }
 
 func (b *binder) namedIndex(n *sql.Name) (*catalog.Collection, *catalog.Index, bool, error) {
-	schemas := b.SearchPath
-	if n.Schema != "" {
-		schemas = []string{n.Schema}
-	}
-	for _, s := range schemas {
+	for _, s := range b.searched(n.Schema) {
 		if c, ix, pk := b.findIndex(s, n.Name); c != nil {
 			return c, ix, pk, nil
 		}

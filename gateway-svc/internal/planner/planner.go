@@ -14,12 +14,17 @@ import (
 // Context is what names and types of a statement mean where it is planned.
 type Context struct {
 	Snapshot *catalog.Snapshot
-	// SearchPath without the implicit pg_catalog; the first is where CREATE goes.
+	// SearchPath without the implicit pg_catalog. CREATE passes over the first Implied of them,
+	// which search_path does not name.
 	SearchPath []string
-	User       string
-	Database   string
-	Virtual    physical.VirtualSchema // nil: none
-	Objects    expr.Catalog           // finds the relations that stored expressions name; nil: they are found later
+	Implied    int
+	// Temp is the session's temporary schema, as it is or would be.
+	Temp catalog.Schema
+
+	User     string
+	Database string
+	Virtual  physical.VirtualSchema // nil: none
+	Objects  expr.Catalog           // finds the relations that stored expressions name; nil: they are found later
 	// Alone: the statement is a transaction of its own, and may be a change of the
 	// catalog where it else would write rows.
 	Alone bool
@@ -121,6 +126,9 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 	}
 	p.Params, p.Tables, p.Names, p.NoParams, p.ReadAt = b.params, b.tables, b.names, b.noParams, b.ReadAt
 	p.ShowsKept = b.showsKept
+	if b.needsTemp && len(p.Changes) > 0 {
+		p.Changes = append([]*catalog.Change{{CreateSchema: &catalog.CreateSchema{Schema: b.Temp, IfNotExists: true}}}, p.Changes...)
+	}
 	return p, nil
 }
 

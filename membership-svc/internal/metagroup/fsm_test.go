@@ -194,8 +194,10 @@ func TestReplicasAgree(t *testing.T) {
 func TestEveryKindIsKept(t *testing.T) {
 	samples := []Record{ // in the order of changes
 		catalog.Collections.Put(collection(16384, 2)),
+		catalog.Extensions.Put(&catalog.Extension{ID: 16386, Name: "pgcrypto", Schema: "s"}),
 		catalog.Nodes.Put(&catalog.Node{Name: "n1", Role: catalog.RoleAll}),
 		catalog.Previous.Put(collection(16384, 1)),
+		catalog.Schemas.Put(&catalog.Schema{ID: 16385, Name: "s"}),
 		catalog.Settings.Put(&catalog.Setting{Name: "a", Value: "b"}),
 		catalog.ShardMap.Put(new(catalog.EvenShards(2, "n1"))),
 		{Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"of":"a newer version"}`)},

@@ -47,6 +47,12 @@ func Begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 		err = b.createIndex(c.CreateIndex)
 	case c.DropIndexes != nil:
 		err = b.dropIndexes(c.DropIndexes)
+	case c.MoveCollection != nil:
+		err = b.moveCollection(c.MoveCollection)
+	case c.CreateSchema != nil:
+		err = b.createSchema(c.CreateSchema)
+	case c.AlterSchema != nil:
+		err = b.alterSchema(c.AlterSchema)
 	case c.PutUser != nil:
 		err = b.record(catalog.Users.Put(&c.PutUser.User))
 	case c.DropUser != nil:

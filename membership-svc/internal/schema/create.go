@@ -18,8 +18,8 @@ const (
 
 func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	c := next(&x.Collection, func(n *catalog.Collection) { n.Version = 1 })
-	if c.Schema != publicSchema {
-		return dberr.New(dberr.InvalidSchemaName, "schema %q does not exist", c.Schema)
+	if err := b.inSchema(c.Schema); err != nil {
+		return err
 	}
 	if err := relationName(b.s, c.Schema, c.Name); err != nil {
 		if x.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateTable {

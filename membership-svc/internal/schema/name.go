@@ -13,9 +13,6 @@ import (
 // maxName is the size of the longest identifier, in bytes.
 const maxName = 63
 
-// publicSchema is the only schema that collections lie in.
-const publicSchema = "public"
-
 func checkName(what, name string) error {
 	switch {
 	case name == "":

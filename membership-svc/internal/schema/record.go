@@ -10,6 +10,9 @@ import (
 var rules = map[string]func(b *beginning, r catalog.Record) error{
 	catalog.Users.Name():    rule(catalog.Users, (*beginning).putUser, (*beginning).dropUser),
 	catalog.Settings.Name(): rule(catalog.Settings, (*beginning).putSetting, nil),
+
+	catalog.Schemas.Name():    (*beginning).schemaRecord,
+	catalog.Extensions.Name(): rule(catalog.Extensions, (*beginning).putExtension, (*beginning).dropExtension),
 }
 
 // rule is that of a kind. put may change its copy of the value; without drop nothing is
@@ -65,6 +68,12 @@ func (b *beginning) dropUser(name string) error {
 		if c.Owner == u.Name {
 			return dberr.New(dberr.DependentObjectsStillExist, "role %q cannot be dropped because some objects depend on it", u.Name).
 				WithDetail("owner of table %s", c.Name)
+		}
+	}
+	for _, s := range b.s.Catalog.Schemas() {
+		if s.Owner == u.Name {
+			return dberr.New(dberr.DependentObjectsStillExist, "role %q cannot be dropped because some objects depend on it", u.Name).
+				WithDetail("owner of schema %s", s.Name)
 		}
 	}
 	others := 0

@@ -43,6 +43,9 @@ func (b *beginning) checkOwner(c *catalog.Collection, ref *catalog.ColumnRef) er
 	if t.Owner != c.Owner {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "sequence must have same owner as table it is linked to")
 	}
+	if t.Schema != c.Schema {
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "sequence must be in same schema as table it is linked to")
+	}
 	return nil
 }
 

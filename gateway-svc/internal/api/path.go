@@ -1,0 +1,71 @@
+package api
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/services/catalog"
+)
+
+// NamedPath returns the schemas that search_path names, whether they exist or not.
+func (v *sessionView) NamedPath() []string {
+	path := []string{}
+	for _, name := range splitNames(v.get("search_path")) {
+		switch {
+		case name == "$user":
+			name = v.User()
+		case name == planner.TempAlias:
+			name = v.tempName()
+		}
+		if !slices.Contains(path, name) && (!catalog.IsTemp(name) || name == v.tempName()) {
+			path = append(path, name)
+		}
+	}
+	return path
+}
+
+// SearchPath returns the schemas that are searched. A temporary one that is not named comes
+// first, even before pg_catalog.
+func (v *sessionView) SearchPath() []string {
+	if v.path == nil {
+		v.path = v.NamedPath()
+	}
+	switch temp := v.TempSchema(); {
+	case temp == "" || slices.Contains(v.path, temp):
+		return v.path
+	case slices.Contains(v.path, "pg_catalog"):
+		return append([]string{temp}, v.path...)
+	default:
+		return append([]string{temp, "pg_catalog"}, v.path...)
+	}
+}
+
+// searched returns where a name with that qualifier, or with none, is looked for.
+func (v *sessionView) searched(qualifier string) []string {
+	switch {
+	case qualifier == "":
+		return v.SearchPath()
+	case qualifier == planner.TempAlias:
+		qualifier = v.tempName()
+	case catalog.IsTemp(qualifier) && qualifier != v.tempName():
+		return nil
+	}
+	return []string{qualifier}
+}
+
+// TempSchema returns the name of the session's temporary schema, empty while there is none.
+func (v *sessionView) TempSchema() string {
+	if s := v.snap.TempSchema(v.x.req.Session.ID); s != nil {
+		return s.Name
+	}
+	return ""
+}
+
+func (v *sessionView) tempName() string { return catalog.TempName(v.x.req.Session.ID) }
+
+// locate tells the planner where the session's names lead.
+func (v *sessionView) locate(c *planner.Context) {
+	c.SearchPath = v.SearchPath()
+	c.Implied = len(c.SearchPath) - len(v.path)
+	c.Temp = catalog.Schema{Name: v.tempName()}
+}

@@ -1,0 +1,87 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+)
+
+// TempAlias is what every session may call its temporary schema.
+const TempAlias = "pg_temp"
+
+// schemaOf returns the schema that a qualifier means.
+func (b *binder) schemaOf(written string) string {
+	if written == TempAlias && b.Temp.Name != "" {
+		return b.Temp.Name
+	}
+	return written
+}
+
+// searched returns where a name with that qualifier, or with none, is looked for. Schemas that
+// do not exist are among them: a plan rests on what was not found there.
+func (b *binder) searched(qualifier string) []string {
+	if qualifier == "" {
+		return b.SearchPath
+	}
+	return []string{b.schemaOf(qualifier)}
+}
+
+// hasSchema reports whether there is such a schema.
+func (b *binder) hasSchema(name string) bool {
+	return b.systemSchema(name) || b.Snapshot.SchemaNamed(b.schemaOf(name)) != nil
+}
+
+func (b *binder) systemSchema(name string) bool { return b.Virtual != nil && b.Virtual.HasSchema(name) }
+
+// othersTemp tells the temporary schema of another session.
+func (b *binder) othersTemp(schema string) bool {
+	return catalog.IsTemp(schema) && schema != b.Temp.Name
+}
+
+func (b *binder) noSchema(name string, offset int) error {
+	return b.errorf(offset, dberr.InvalidSchemaName, "schema \"%s\" does not exist", name)
+}
+
+// newName finds the schema that a new object goes to. The session's temporary one comes with
+// the first thing in it.
+func (b *binder) newName(n *sql.Name) (string, error) {
+	schema := b.schemaOf(n.Schema)
+	if schema == "" {
+		named := b.SearchPath[b.Implied:]
+		i := slices.IndexFunc(named, func(s string) bool { return b.hasSchema(s) || catalog.IsTemp(s) })
+		if i < 0 {
+			return "", b.errorf(n.Pos(), dberr.InvalidSchemaName, "no schema has been selected to create in")
+		}
+		schema = named[i]
+	}
+	switch {
+	case schema == b.Temp.Name:
+		b.needsTemp = !b.hasSchema(schema)
+	case !b.hasSchema(schema):
+		return "", b.noSchema(schema, n.Pos())
+	case b.othersTemp(schema):
+		return "", b.errorf(n.Pos(), dberr.InvalidTableDefinition, "cannot create relations in temporary schemas of other sessions")
+	case b.systemSchema(schema):
+		return "", b.errorf(-1, dberr.InsufficientPrivilege, "permission denied to create \"%s.%s\"", schema, n.Name).
+			WithDetail("System catalog modifications are currently disallowed.")
+	}
+	return schema, nil
+}
+
+// newRelation is newName for what may be TEMPORARY.
+func (b *binder) newRelation(n *sql.Name, how sql.Persistence) (string, error) {
+	if how == sql.Temporary && n.Schema == "" {
+		n = &sql.Name{At: n.At, Schema: TempAlias, Name: n.Name}
+	}
+	schema, err := b.newName(n)
+	switch {
+	case err != nil:
+	case how == sql.Temporary && !catalog.IsTemp(schema):
+		err = b.errorf(n.Pos(), dberr.InvalidTableDefinition, "cannot create temporary relation in non-temporary schema")
+	case how == sql.Unlogged && catalog.IsTemp(schema):
+		err = b.errorf(n.Pos(), dberr.InvalidTableDefinition, "only temporary relations may be created in temporary schemas")
+	}
+	return schema, err
+}

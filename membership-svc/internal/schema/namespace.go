@@ -1,0 +1,165 @@
+package schema
+
+import (
+	"cmp"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+)
+
+// inSchema refuses a schema that nothing can be put into.
+func (b *beginning) inSchema(name string) error {
+	if b.s.Catalog.SchemaNamed(name) == nil {
+		return dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", name)
+	}
+	return nil
+}
+
+func (b *beginning) freeSchemaName(name string) error {
+	if b.s.Catalog.SchemaNamed(name) != nil {
+		return dberr.New(dberr.DuplicateSchema, "schema \"%s\" already exists", name)
+	}
+	return checkName("schema", name)
+}
+
+func (b *beginning) createSchema(x *catalog.CreateSchema) error {
+	s := x.Schema
+	if x.IfNotExists && b.inSchema(s.Name) == nil {
+		return nil
+	}
+	if err := b.freeSchemaName(s.Name); err != nil {
+		return err
+	}
+	s.ID, s.Dropped = b.id(), false
+	b.put(catalog.Schemas.Put(&s))
+	return nil
+}
+
+// schemaRecord drops a schema, or has it be as a backup says.
+func (b *beginning) schemaRecord(r catalog.Record) error {
+	v, ok := r.Value.(*catalog.Schema)
+	if !ok || v.Dropped {
+		return b.dropSchema(r.Key)
+	}
+	s, old := *v, b.s.Catalog.SchemaNamed(v.Name)
+	if old == nil {
+		return b.createSchema(&catalog.CreateSchema{Schema: s})
+	}
+	s.ID = old.ID
+	b.put(catalog.Schemas.Put(&s))
+	return nil
+}
+
+func (b *beginning) dropSchema(name string) error {
+	within, err := b.rehoused(name, name)
+	if err != nil {
+		return err
+	}
+	if len(within) > 0 { // who asked did not know of it
+		return changed("something was created in schema %q meanwhile", name)
+	}
+	b.forgetSchema(name)
+	return nil
+}
+
+func (b *beginning) forgetSchema(name string) {
+	if name == catalog.PublicSchema {
+		b.put(catalog.Schemas.Put(&catalog.Schema{Name: name, Dropped: true}))
+	} else {
+		b.put(catalog.Schemas.Drop(name))
+	}
+}
+
+func (b *beginning) alterSchema(x *catalog.AlterSchema) error {
+	if err := b.inSchema(x.Name); err != nil {
+		return err
+	}
+	s := *b.s.Catalog.SchemaNamed(x.Name)
+	s.Owner, s.Comment = cmp.Or(x.Owner, s.Owner), *cmp.Or(x.Comment, &s.Comment)
+	if x.RenameTo != "" {
+		if err := b.freeSchemaName(x.RenameTo); err != nil {
+			return err
+		}
+		within, err := b.rehoused(x.Name, x.RenameTo)
+		if err != nil {
+			return err
+		}
+		b.Records = append(b.Records, within...)
+		b.forgetSchema(x.Name)
+		s.Name = x.RenameTo
+	}
+	b.put(catalog.Schemas.Put(&s))
+	return nil
+}
+
+// rehoused returns all that lies in a schema, as it would be in another one.
+func (b *beginning) rehoused(from, to string) (all []catalog.Record, _ error) {
+	for _, c := range b.s.Catalog.AllCollections() {
+		if c.Schema != from || c.Life == catalog.Dropping {
+			continue
+		}
+		r, err := b.moved(c.ID, to)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, r)
+	}
+	for _, e := range catalog.Extensions.All(b.s.Catalog) {
+		if n := *e; e.Schema == from {
+			n.Schema = to
+			all = append(all, catalog.Extensions.Put(&n))
+		}
+	}
+	return all, nil
+}
+
+// moved returns a collection as it would be in another schema.
+func (b *beginning) moved(id catalog.ID, to string) (catalog.Record, error) {
+	c, err := b.current(id)
+	if err != nil {
+		return catalog.Record{}, err
+	}
+	return catalog.Collections.Put(next(c, func(n *catalog.Collection) { n.Schema = to })), nil
+}
+
+func (b *beginning) moveCollection(x *catalog.MoveCollection) error {
+	if err := b.inSchema(x.Schema); err != nil {
+		return err
+	}
+	for _, id := range append([]catalog.ID{x.ID}, owned(b.s, x.ID, 0)...) {
+		r, err := b.moved(id, x.Schema)
+		if err != nil {
+			return err
+		}
+		c := b.s.Catalog.Collection(id)
+		names := []string{c.Name, c.PrimaryKeyName}
+		for i := range c.Indexes {
+			names = append(names, c.Indexes[i].Name)
+		}
+		for _, name := range names {
+			if name != "" && c.Schema != x.Schema && taken(b.s, x.Schema, name) {
+				return dberr.New(dberr.DuplicateTable, "relation \"%s\" already exists in schema \"%s\"", name, x.Schema)
+			}
+		}
+		b.put(r)
+	}
+	return nil
+}
+
+func (b *beginning) putExtension(e *catalog.Extension) error {
+	if err := checkName("extension", e.Name); err != nil {
+		return err
+	}
+	if old := catalog.Extensions.Get(b.s.Catalog, e.Name); old != nil {
+		e.ID = old.ID
+	} else {
+		e.ID = b.id()
+	}
+	if e.Schema == "pg_catalog" {
+		return nil
+	}
+	return b.inSchema(e.Schema)
+}
+
+// dropExtension has nothing against it: stored expressions call its functions by number.
+func (b *beginning) dropExtension(string) error { return nil }

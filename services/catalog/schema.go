@@ -1,0 +1,113 @@
+package catalog
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Schema is a space of names. What lies in it names it: to rename it changes all of those.
+type Schema struct {
+	ID      ID     `json:"id"`
+	Name    string `json:"name"`
+	Owner   string `json:"owner,omitempty"` // empty: the first superuser
+	Comment string `json:"comment,omitempty"`
+	// Frontend is the node that has the session of a temporary schema.
+	Frontend string `json:"frontend,omitempty"`
+	// Dropped is how a catalog says that it has no PublicSchema, which is there without a record.
+	Dropped bool `json:"dropped,omitempty"`
+}
+
+// PublicSchema is the schema that a catalog begins with.
+const PublicSchema = "public"
+
+var public = &Schema{ID: 2200, Name: PublicSchema, Comment: "standard public schema"}
+
+// Extension says that a set of built-in functions has names in a schema.
+type Extension struct {
+	ID      ID     `json:"id"`
+	Name    string `json:"name"`
+	Schema  string `json:"schema"`
+	Comment string `json:"comment,omitempty"`
+}
+
+// The kinds of both, by name.
+var (
+	Schemas    = define(Kind[Schema]{name: "schema", key: func(s *Schema) string { return s.Name }, id: func(s *Schema) ID { return s.ID }})
+	Extensions = define(Kind[Extension]{name: "extension", key: func(e *Extension) string { return e.Name }, id: func(e *Extension) ID { return e.ID }})
+)
+
+// SchemaNamed returns a schema, nil if there is none.
+func (s *Snapshot) SchemaNamed(name string) *Schema {
+	switch found := Schemas.Get(s, name); {
+	case found == nil && name == PublicSchema:
+		return public
+	case found != nil && !found.Dropped:
+		return found
+	}
+	return nil
+}
+
+// Schemas returns all schemas by name.
+func (s *Snapshot) Schemas() []*Schema {
+	all := slices.DeleteFunc(Schemas.unsorted(s), func(n *Schema) bool { return n.Dropped })
+	if s.SchemaNamed(PublicSchema) == public {
+		all = append(all, public)
+	}
+	slices.SortFunc(all, func(a, b *Schema) int { return cmp.Compare(a.Name, b.Name) })
+	return all
+}
+
+const tempPrefix = "pg_temp_"
+
+// IsTemp tells the name of a temporary schema: it belongs to one session, and goes with it.
+func IsTemp(schema string) bool { return strings.HasPrefix(schema, tempPrefix) }
+
+// TempName returns what the temporary schema of a session is called.
+func TempName(session [16]byte) string { return string(appendTempName(nil, session)) }
+
+func appendTempName(dst []byte, session [16]byte) []byte {
+	n := binary.BigEndian.Uint64(session[:8]) ^ binary.BigEndian.Uint64(session[8:])
+	return strconv.AppendUint(append(dst, tempPrefix...), n, 10)
+}
+
+// TempSchema returns the temporary schema of a session, nil if it has none. Every statement asks.
+func (s *Snapshot) TempSchema(session [16]byte) *Schema {
+	if t := s.tables[Schemas.name]; t == nil || t.len == 0 {
+		return nil
+	}
+	var name [32]byte
+	return Schemas.Get(s, string(appendTempName(name[:0], session)))
+}
+
+// OnCommit is what becomes of a temporary table at the end of each transaction.
+type OnCommit string
+
+const (
+	PreserveRows OnCommit = ""
+	DeleteRows   OnCommit = "delete_rows"
+	DropTable    OnCommit = "drop"
+)
+
+// CreateSchema adds a schema. A name that exists is DuplicateSchema, or, with IfNotExists,
+// nothing. A Record drops one that is empty.
+type CreateSchema struct {
+	Schema      Schema `json:"schema"`
+	IfNotExists bool   `json:"if_not_exists,omitempty"`
+}
+
+// AlterSchema changes what is set of a schema.
+type AlterSchema struct {
+	Name     string  `json:"name"`
+	RenameTo string  `json:"rename_to,omitempty"`
+	Owner    string  `json:"owner,omitempty"`
+	Comment  *string `json:"comment,omitempty"`
+}
+
+// MoveCollection puts a collection into another schema, with its indexes and its sequences.
+type MoveCollection struct {
+	ID     ID     `json:"id"`
+	Schema string `json:"schema"`
+}
