@@ -82,6 +82,8 @@ type Action struct {
 	ValidateForeignKey string       `json:"validate_foreign_key,omitempty"`
 	SetDeferral        *SetDeferral `json:"set_deferral,omitempty"`
 
+	SetView *SetView `json:"set_view,omitempty"`
+
 	// Of sequences:
 	SetOptions *sequence.Options `json:"set_options,omitempty"`
 	SetOwnedBy *ColumnRef        `json:"set_owned_by,omitempty"` // zero: of nobody

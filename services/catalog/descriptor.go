@@ -19,6 +19,7 @@ const (
 	Document Engine = "document"
 	KeyValue Engine = "key_value"
 	Sequence Engine = "sequence" // one value, no columns
+	Viewed   Engine = "view"     // no rows of its own
 )
 
 // VShards is the number of virtual shards that rows hash to.
@@ -86,6 +87,8 @@ type Collection struct {
 	// Sequence has the options of a sequence, OwnedBy the column that it goes with.
 	Sequence *sequence.Options `json:"sequence,omitempty"`
 	OwnedBy  *ColumnRef        `json:"owned_by,omitempty"`
+	// View is the query of a view, materialized or not.
+	View *View `json:"view,omitempty"`
 
 	Life Life `json:"life,omitempty"`
 	// Since is the timestamp at which the collection replaced another one, which had
