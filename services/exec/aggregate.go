@@ -98,6 +98,7 @@ type Aggregate struct {
 	*Aggregation
 	C      *expr.Ctx
 	Memory *Budget
+	Sets   []GroupingSet // nil: by all grouping values
 
 	groups   *table
 	states   []expr.Aggregate // group-major
@@ -106,6 +107,7 @@ type Aggregate struct {
 	charged  int // all of it
 	tables   int // of it, for groups and states of fixed size
 	in, keys value.Batch
+	key      value.Batch // of one row in one set
 	args     []value.Value
 }
 
@@ -144,6 +146,9 @@ func (a *Aggregate) read(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := a.totals(); err != nil {
+		return err
+	}
 	for {
 		err := a.Input.Next(ctx, &a.in)
 		if err == io.EOF {
@@ -169,16 +174,21 @@ func (a *Aggregate) add() error {
 			return err
 		}
 	}
-	kept := 0
+	kept, groups := 0, []int{0} // of the row
+	if a.Sets != nil {
+		groups = make([]int, len(a.Sets))
+	}
 	for row := range a.in.N {
-		g := 0
-		if grouped {
-			var err error
-			if g, err = a.group(&a.keys, row); err != nil {
-				return err
-			}
+		var err error
+		if grouped && a.Sets == nil {
+			groups[0], err = a.group(&a.keys, row)
 		}
-		states := a.states[g*len(a.calls) : (g+1)*len(a.calls)]
+		for set := 0; set < len(a.Sets) && err == nil; set++ {
+			groups[set], err = a.groupIn(set, row)
+		}
+		if err != nil {
+			return err
+		}
 		col := len(a.groupBy)
 		for i := range a.calls {
 			c := &a.calls[i]
@@ -188,8 +198,10 @@ func (a *Aggregate) add() error {
 					a.args = append(a.args, a.in.Cols[col].At(row))
 					col++
 				}
-				if err := states[i].Merge(a.args); err != nil {
-					return err
+				for _, g := range groups {
+					if err := a.states[g*len(a.calls)+i].Merge(a.args); err != nil {
+						return err
+					}
 				}
 				continue
 			}
@@ -208,22 +220,28 @@ func (a *Aggregate) add() error {
 					return err
 				}
 				if c.keeps {
-					kept += v.Size()
+					kept += v.Size() * len(groups)
 				}
 				a.args = append(a.args, v)
 			}
-			if err := states[i].Add(a.C, a.args); err != nil {
-				return err
+			for _, g := range groups {
+				if err := a.states[g*len(a.calls)+i].Add(a.C, a.args); err != nil {
+					return err
+				}
 			}
 		}
-		if kept > BatchBytes { // a few rows may be all that there is memory for
-			a.charged += kept
-			if err := a.Memory.Use(kept, "aggregation"); err != nil {
+		if kept > BatchBytes || a.Sets != nil { // a few rows may be all that there is memory for
+			if err := a.charge(kept); err != nil {
 				return err
 			}
 			kept = 0
 		}
 	}
+	return a.charge(kept)
+}
+
+// charge asks for the memory of new groups, and of what their states have kept.
+func (a *Aggregate) charge(kept int) error {
 	size := a.groups.bytes() + len(a.states)*stateBytes
 	d := size - a.tables + kept
 	a.tables = size

@@ -128,8 +128,19 @@ func (n *Group) Explain(e *Explainer) *ExplainNode {
 	if n.Mode == exec.Final {
 		name = "merge aggregates"
 	}
+	by := n.By
+	if n.Sets != nil {
+		by = nil
+	}
+	for _, without := range n.Sets {
+		set := slices.Clone(n.By[:len(n.By)-1])
+		for _, at := range slices.Backward(without) {
+			set = slices.Delete(set, at, at+1)
+		}
+		by = append(by, "("+strings.Join(set, ", ")+")")
+	}
 	return (&ExplainNode{Name: name, Inputs: e.nodes(n.Input)}).
-		Add("group by", strings.Join(n.By, ", ")).Add("aggregates", strings.Join(n.Calls, ", "))
+		Add("group by", strings.Join(by, ", ")).Add("aggregates", strings.Join(n.Calls, ", "))
 }
 
 // Explain describes the node.

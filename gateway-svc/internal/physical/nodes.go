@@ -46,6 +46,7 @@ type (
 		Input Node
 		*exec.Aggregation
 		Mode  exec.AggMode
+		Sets  []exec.GroupingSet
 		By    []string // for EXPLAIN
 		Calls []string
 	}
@@ -168,7 +169,7 @@ func (n *Group) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &exec.Aggregate{Input: in, Aggregation: n.Aggregation, C: x.C, Memory: x.Memory}, nil
+	return &exec.Aggregate{Input: in, Aggregation: n.Aggregation, Sets: n.Sets, C: x.C, Memory: x.Memory}, nil
 }
 
 // Open makes the operator.
