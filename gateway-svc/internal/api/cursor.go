@@ -143,6 +143,8 @@ func (x *execution) declare(s *sql.DeclareCursor) error {
 		return dberr.New(dberr.NoActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks")
 	case s.Scroll == sql.Yes && s.Query.Locking != nil:
 		return dberr.New(dberr.FeatureNotSupported, "DECLARE SCROLL CURSOR ... FOR UPDATE is not supported")
+	case s.Query.With.Writes():
+		return dberr.New(dberr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
 	case s.Query.Into != nil:
 		return dberr.New(dberr.InvalidCursorName, "cannot open SELECT INTO as cursor")
 	}

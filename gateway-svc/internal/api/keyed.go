@@ -54,7 +54,7 @@ func (x *execution) replay(ctx context.Context, stmt sql.Stmt, s *txn.Settled) e
 	case p.Columns == nil:
 		x.res.Tag = p.Tag(s.Affected)
 		return nil
-	case s.Affected > 0 && !s.HasRows():
+	case s.Affected > 0 && !s.HasRows() || p.Shape.Parts:
 		return dberr.New(dberr.FeatureNotSupported, "what this statement returned is not remembered")
 	}
 	params, err := x.bind(p, x.req.Params)

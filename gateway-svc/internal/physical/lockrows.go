@@ -30,6 +30,8 @@ type LockRows struct {
 	Judge *exec.Compiled
 	// One locks one row after the other, as they are asked for.
 	One bool
+	// Outer keeps a row that would be left out, with NULLs for To.
+	Outer bool
 }
 
 var _ Node = (*LockRows)(nil)
@@ -100,13 +102,10 @@ func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) erro
 			continue
 		}
 		r, ok := where[string(key)]
-		if !ok {
-			continue
-		}
 		row = l.found.Row(row[:0], i)
 		same := true
-		for k, c := range n.From {
-			v := rows.Cols[c].At(r)
+		for k := 0; ok && k < len(n.From); k++ {
+			v := rows.Cols[n.From[k]].At(r)
 			same = same && identical(row[n.To[k]], v)
 			row[n.To[k]] = v
 		}
@@ -115,9 +114,15 @@ func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) erro
 				return err
 			}
 		}
-		if ok {
-			b.AppendRow(row)
+		if !ok {
+			if !n.Outer {
+				continue
+			}
+			for _, c := range n.To {
+				row[c] = value.Value{}
+			}
 		}
+		b.AppendRow(row)
 	}
 	return nil
 }

@@ -151,6 +151,7 @@ type Execution struct {
 	subplans []*exec.Replay
 	ctes     []*exec.Replay
 	actuals  map[Node]*actual // nil unless EXPLAIN ANALYZE runs the plan
+	changed  *changed         // nil unless the statement has Parts
 	whole    context.Context  // of the run, if it has CTEs
 }
 

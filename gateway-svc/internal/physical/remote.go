@@ -70,4 +70,7 @@ type Shape struct {
 	Locks bool
 	// Moves tells that rows which are deleted come back under other keys.
 	Moves bool
+	// Parts tells that reads may follow writes, which they must not see, and that a later write
+	// may bring the keys that an earlier one refers to.
+	Parts bool
 }

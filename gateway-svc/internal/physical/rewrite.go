@@ -1,10 +1,12 @@
 package physical
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
@@ -15,7 +17,24 @@ type keyReader struct {
 	coll *catalog.Collection
 	n    int
 	seen map[string]bool
+	// once tells that a key must not be met twice; err, that one was.
+	once bool
+	err  error
 }
+
+func (x *Execution) keyReader(c *catalog.Collection, n int) *keyReader {
+	k := &keyReader{coll: c, n: n, seen: map[string]bool{}}
+	if all := x.changed; all != nil {
+		if all.keys[c.ID] == nil {
+			all.keys[c.ID] = k.seen
+		}
+		k.seen, k.once = all.keys[c.ID], all.merge
+	}
+	return k
+}
+
+var errMergedTwice = dberr.New(dberr.CardinalityViolation, "MERGE command cannot affect row a second time").
+	WithHint("Ensure that not more than one source row matches any one target row.")
 
 // take returns the key of row i, false if it was met before or has no row (the
 // NULLs of an outer join).
@@ -28,6 +47,9 @@ func (k *keyReader) take(b *value.Batch, i int) (plan.Key, bool) {
 	}
 	key := keyOf(k.coll, vals)
 	if k.seen[string(key.Key)] {
+		if k.once {
+			k.err = errMergedTwice
+		}
 		return key, false
 	}
 	k.seen[string(key.Key)] = true
@@ -53,7 +75,7 @@ type rewritten struct {
 // run reads all of the input before it writes, so that it does not meet its own
 // rows.
 func (n *Rewrite) run(ctx context.Context, x *Execution, in exec.Operator, out *[]*value.Batch) error {
-	kr := &keyReader{coll: n.Maker.Coll, n: len(n.KeyTypes), seen: map[string]bool{}}
+	kr := x.keyReader(n.Maker.Coll, len(n.KeyTypes))
 	var w rewritten
 	err := exec.Drain(ctx, in, func(b *value.Batch) error { return n.take(x, kr, b, &w, out) })
 	if err != nil {
@@ -75,8 +97,8 @@ func (n *Rewrite) take(x *Execution, kr *keyReader, b *value.Batch, w *rewritten
 			}
 		}
 	}
-	if len(sel) == 0 {
-		return nil
+	if len(sel) == 0 || kr.err != nil {
+		return kr.err
 	}
 	picked := value.NewBatch(b.Types(), len(sel))
 	picked.Gather(b, sel)
@@ -145,7 +167,7 @@ func (n *DeleteKeys) Open(ctx context.Context, x *Execution) (exec.Operator, err
 		return nil, err
 	}
 	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
-		kr := &keyReader{coll: n.Coll, n: len(n.KeyTypes), seen: map[string]bool{}}
+		kr := x.keyReader(n.Coll, len(n.KeyTypes))
 		var keys []plan.Key
 		err := exec.Drain(ctx, in, func(b *value.Batch) error {
 			var sel []int32
@@ -167,7 +189,7 @@ func (n *DeleteKeys) Open(ctx context.Context, x *Execution) (exec.Operator, err
 			picked.Gather(b, sel)
 			return keepRows(x, out)(&value.Batch{Cols: picked.Cols[len(n.KeyTypes):], N: picked.N})
 		})
-		if err != nil || len(keys) == 0 {
+		if err = cmp.Or(err, kr.err); err != nil || len(keys) == 0 {
 			return err
 		}
 		op := &plan.PointDelete{Source: plan.Source{Table: tableOf(n.Coll)}, Keys: sortKeys(keys)}

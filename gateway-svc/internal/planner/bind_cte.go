@@ -9,13 +9,14 @@ import (
 
 // cte is one query of a WITH.
 type cte struct {
-	name string
-	stmt *sql.Select
-	cols []string
-	ctes *cteScope // what its own query sees
-	out  []relCol  // names and types of its columns
-	rel  rel       // bound; used as it is by the only user
-	uses int
+	name  string
+	stmt  *sql.Select
+	write sql.Stmt // instead of stmt
+	cols  []string
+	ctes  *cteScope // what its own query sees
+	out   []relCol  // names and types of its columns
+	rel   rel       // bound; used as it is by the only user
+	uses  int
 	// shared queries are read once per execution: their number among the plan's,
 	// -1 while undecided.
 	number     int
@@ -64,15 +65,21 @@ func (b *binder) with(s *scope, w *sql.With) error {
 			return b.errorf(c.Pos(), dberr.DuplicateAlias, "WITH query name \"%s\" specified more than once", c.Name)
 		}
 		seen[c.Name] = true
-		q, ok := c.Stmt.(*sql.Select)
-		if !ok {
-			return b.unsupported(c.Pos(), "data-modifying statements in WITH are not supported")
-		}
+		q, reads := c.Stmt.(*sql.Select)
 		if c.Search != nil || c.Cycle != nil {
 			return b.unsupported(c.Pos(), "SEARCH and CYCLE are not supported")
 		}
 		n := &cte{name: c.Name, stmt: q, cols: c.Columns, ctes: s.ctes, number: -1, around: s, offset: c.Pos(),
 			always: c.Materialize == sql.MaterializeAlways, never: c.Materialize == sql.MaterializeNever}
+		if !reads {
+			if err := b.mayWrite(w, c); err != nil {
+				return err
+			}
+			n.write = c.Stmt
+		}
+		if b.parts != nil && b.parts.with == w { // a write is lowered before all uses are counted
+			n.always, n.never = true, false
+		}
 		list = append(list, n)
 		if !w.Recursive {
 			if err := b.bindCTE(n, false); err != nil {
@@ -100,13 +107,17 @@ func (b *binder) bindCTE(n *cte, recursive bool) error {
 	switch {
 	case n.around == nil:
 		return nil
+	case n.binding && n.write != nil:
+		return b.errorf(n.offset, dberr.InvalidRecursion, "recursive query \"%s\" must not contain data-modifying statements", n.name)
 	case n.binding:
 		return b.unsupported(n.offset, "mutual recursion between WITH items is not implemented")
 	}
 	n.binding = true
 	inner := &scope{parent: n.around, ctes: n.ctes, part: true}
 	var err error
-	if recursive && mentions(n.stmt, n.name) {
+	if n.write != nil {
+		err = b.writeCTE(n)
+	} else if recursive && mentions(n.stmt, n.name) {
 		err = b.recursive(inner, n, n.stmt, n.offset)
 	} else {
 		n.rel, err = b.query(inner, n.stmt, nil)
@@ -131,6 +142,9 @@ func (b *binder) bindCTE(n *cte, recursive bool) error {
 func (b *binder) useCTE(s *scope, c *cte, t *sql.Table) (rel, *scopeItem, error) {
 	if err := b.bindCTE(c, true); err != nil {
 		return nil, nil, err
+	}
+	if c.write != nil && len(c.out) == 0 {
+		return nil, nil, b.unsupported(t.Pos(), "WITH query \"%s\" does not have a RETURNING clause", c.name)
 	}
 	c.uses++
 	for ; c.correlated && s != nil && s.ctes.has(c); s = s.parent { // up to the query of its WITH

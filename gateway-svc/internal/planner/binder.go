@@ -43,7 +43,8 @@ type binder struct {
 	showsKept bool
 	// lockedReads tells that some read takes row locks.
 	lockedReads bool
-	learnt      *memo // made when something is estimated
+	parts       *parts // nil unless WITH writes
+	learnt      *memo  // made when something is estimated
 }
 
 // boundSub is a subquery of an expression, by expr.Subquery.ID.

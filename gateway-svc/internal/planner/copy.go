@@ -16,7 +16,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *sql.Copy) error {
 		if !ok {
 			return b.unsupported(-1, "COPY from this kind of statement is not supported")
 		}
-		if err := b.planSelect(p, s); err != nil {
+		if err := b.statement(p, s); err != nil {
 			return err
 		}
 		p.Command = "COPY"

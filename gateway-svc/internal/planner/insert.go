@@ -28,7 +28,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
 	if err != nil {
 		return err
 	}
-	s := &scope{}
+	s := b.outermost()
 	if err := b.with(s, q.With); err != nil {
 		return err
 	}
@@ -176,10 +176,11 @@ func (b *binder) insertWidth(ins *insertion, n int, offset func(i int) int) erro
 	return nil
 }
 
-// insertValues binds VALUES; DEFAULT may stand in it.
+// insertValues binds VALUES; DEFAULT may stand in it. Those of MERGE are computed for each row
+// of ins.in, which s names.
 func (b *binder) insertValues(s *scope, ins *insertion, q *sql.Select) error {
-	vs := &scope{ctes: s.ctes, clause: clauseValues}
-	if len(q.Values) == 1 { // which is a SELECT list to PostgreSQL
+	vs := &scope{items: s.items, unseen: s.unseen, ctes: s.ctes, clause: clauseValues}
+	if len(q.Values) == 1 && ins.in == nil { // which is a SELECT list to PostgreSQL
 		vs.sets = &setCalls{}
 	}
 	n := len(q.Values[0])
@@ -219,7 +220,7 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *sql.Select) error {
 			}
 		}
 	}
-	var in rel
+	in := ins.in
 	if vs.sets != nil && len(vs.sets.calls) > 0 {
 		in = vs.sets.over(oneRel{})
 	}

@@ -222,8 +222,11 @@ func (lo *lowerer) lockRows(r *lockRel, need colset) (low, error) {
 		return lo.closed(r.in, need)
 	}
 	conds, _ := judged(nil, r.in, s)
-	need = lo.needed(lo.needed(need, conds...), s.conds...)
 	now := lo.b.rejoined(r.in, s)
+	if r.on != nil {
+		conds, now = []expr.Expr{r.on}, nil
+	}
+	need = lo.needed(lo.needed(need, conds...), s.conds...)
 	for _, x := range now {
 		need = lo.needed(need, x.(*expr.Case).Whens[0].Cond)
 	}
@@ -242,7 +245,7 @@ func (lo *lowerer) lockRows(r *lockRel, need colset) (low, error) {
 	if in, err = lo.arrange(in, cols); err != nil {
 		return low{}, err
 	}
-	n := &physical.LockRows{Input: in.node, KeyTypes: typesOf(key), One: r.one, On: s.coll.Name}
+	n := &physical.LockRows{Input: in.node, KeyTypes: typesOf(key), One: r.one, Outer: r.on != nil, On: s.coll.Name}
 	// The rows by their key, as they are once they are locked.
 	var own colset
 	for _, c := range append(append([]relCol(nil), s.out...), relCol{id: s.rowKey}) {

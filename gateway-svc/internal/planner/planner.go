@@ -70,6 +70,9 @@ func Plan(c *Context, text string, stmt sql.Stmt, paramTypes []value.Type) (*phy
 
 // statement plans stmt into p.
 func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
+	if b.parts == nil && withOf(stmt).Writes() {
+		return b.planParts(p, stmt)
+	}
 	switch s := stmt.(type) {
 	case *sql.Select:
 		return b.planSelect(p, s)
@@ -110,7 +113,7 @@ func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
 	case *sql.CreateEnum:
 		return b.unsupported(-1, "enum types are not supported")
 	case *sql.Merge:
-		return b.unsupported(-1, "MERGE is not supported")
+		return b.planMerge(p, s)
 	case *sql.Refresh:
 		return b.unsupported(-1, "materialized views are not supported")
 	}

@@ -141,6 +141,9 @@ type (
 		// one tells that there is a limit above: no row is locked before it is
 		// asked for.
 		one bool
+		// on is set where scan is the right side of a left join by it: a row whose partner is
+		// one no more stays, without.
+		on expr.Expr
 	}
 
 	// limitRel has nil for what is not limited.

@@ -72,6 +72,7 @@ const (
 	clauseFilter
 	clauseFunctionFrom
 	clauseExecute
+	clauseMergeWhen
 )
 
 // in what PostgreSQL calls the places: "aggregate functions are not allowed in".
@@ -83,7 +84,7 @@ var clauseNames = [...]string{
 	clauseDefault: "DEFAULT expressions", clauseIndex: "index expressions",
 	clauseIndexPredicate: "index predicates", clauseGenerated: "column generation expressions",
 	clauseFilter: "FILTER", clauseFunctionFrom: "functions in FROM",
-	clauseExecute: "EXECUTE parameters",
+	clauseExecute: "EXECUTE parameters", clauseMergeWhen: "MERGE WHEN conditions",
 }
 
 // scopeItem is an item of FROM.

@@ -18,7 +18,9 @@ type written struct {
 	item *scopeItem
 	s    *scope
 	in   rel // the scan, joined with FROM or USING, filtered
+	// solo: shards may find the rows by themselves. They would meet what other parts have written.
 	solo bool
+	held bool // the rows of in are locked
 }
 
 // writeTarget binds the table that is written, what it is joined with, and WHERE.
@@ -27,11 +29,12 @@ func (b *binder) writeTarget(w *sql.With, t *sql.Table, from []sql.TableExpr, wh
 	if err != nil {
 		return nil, err
 	}
-	s := &scope{clause: clauseFrom}
+	s := b.outermost()
+	s.clause = clauseFrom
 	if err := b.with(s, w); err != nil {
 		return nil, err
 	}
-	out := &written{coll: c, s: s, solo: len(from) == 0}
+	out := &written{coll: c, s: s, solo: len(from) == 0 && (b.parts == nil || c.Engine == catalog.KeyValue)}
 	out.scan = b.scan(c)
 	out.item = itemOf(t.Name.Name, c.Schema, out.scan.out)
 	out.item.table = t.Name.Name
@@ -166,9 +169,12 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set [
 // locked is the target's rows with what they are joined with, locked: where the
 // shards can judge a row by themselves they lock it as they read it.
 func (b *binder) locked(lo *lowerer, w *written, mode plan.LockMode) (rel, error) {
+	if w.held {
+		return w.in, nil
+	}
 	reads := lo.reads
 	defer func() { lo.reads = reads }()
-	if w.in == rel(w.scan) {
+	if w.solo && w.in == rel(w.scan) {
 		l, err := lo.scan(w.scan, nil)
 		if err != nil {
 			return nil, err

@@ -1,5 +1,7 @@
 package sql
 
+import "slices"
+
 // ColumnTarget is a column of INSERT's list or of a SET clause, with what is
 // below it: name.field, name[1].
 type ColumnTarget struct {
@@ -80,6 +82,14 @@ type Delete struct {
 	Using     []TableExpr
 	Where     Expr
 	Returning []Target
+}
+
+// Writes reports whether a WITH, which may be nil, has statements other than queries.
+func (w *With) Writes() bool {
+	return w != nil && slices.ContainsFunc(w.CTEs, func(c CTE) bool {
+		_, reads := c.Stmt.(*Select)
+		return !reads
+	})
 }
 
 // Merge is MERGE.

@@ -73,7 +73,7 @@ func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 		n += len(x.claims[i].keys)
 	}
 	x.mu.Unlock()
-	if x.settling || (a.Write == nil || x.s.Shape.Moves) && x.s.Snapshot.Collection(a.Table.ID).Referenced { // by rows that the statement may yet remove
+	if x.settling || x.s.Shape.Parts || (a.Write == nil || x.s.Shape.Moves) && x.s.Snapshot.Collection(a.Table.ID).Referenced { // by rows that the statement may yet remove
 		return nil
 	}
 	if n < soonClaims+2*waiting || a.Update != nil || a.Write != nil && (a.Write.Overwrite || a.Write.Conflict != nil) {
@@ -85,11 +85,19 @@ func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 // claimNow claims the unique keys that the rows so far have changed: the next row of an ON CONFLICT
 // asks whose they are.
 func (x *Stmt) claimNow(ctx context.Context) error {
+	for i := range x.claims {
+		if err := x.claimOf(ctx, &x.claims[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (x *Stmt) claimOf(ctx context.Context, c *claims) error {
 	x.mu.Lock()
-	last := &x.claims[len(x.claims)-1]
-	t := x.s.Snapshot.Collection(last.table.ID)
+	t := x.s.Snapshot.Collection(c.table.ID)
 	var now plan.OwnedKeys
-	later := slices.DeleteFunc(last.keys[last.later:], func(k plan.OwnedKey) bool {
+	later := slices.DeleteFunc(c.keys[c.later:], func(k plan.OwnedKey) bool {
 		ix := t.Index(k.Index)
 		if ix == nil || ix.Deferrable {
 			return false
@@ -97,10 +105,10 @@ func (x *Stmt) claimNow(ctx context.Context) error {
 		now = append(now, k)
 		return true
 	})
-	last.later += len(later)
-	last.keys = last.keys[:last.later]
+	c.later += len(later)
+	c.keys = c.keys[:c.later]
 	x.mu.Unlock()
-	return x.claim(ctx, last.table, now)
+	return x.claim(ctx, c.table, now)
 }
 
 // claim makes keys the rows' that the statement has written. It waits for one shard after

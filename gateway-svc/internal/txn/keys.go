@@ -158,6 +158,7 @@ func (x *Stmt) Moved(c *catalog.Collection, from []plan.Key, to []plan.Row) {
 	keys := x.claims[len(x.claims)-1].keys
 	for i := range keys {
 		switch k := &keys[i]; {
+		case len(k.To) > 0: // of an earlier part of the statement
 		case k.Index == c.PrimaryKeyID:
 			k.To = tuples[string(k.Key)]
 		case isGone(c, k):

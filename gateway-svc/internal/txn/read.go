@@ -161,10 +161,15 @@ func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []val
 
 // reader returns the transaction as the statement's reads of a shard name it.
 func (x *Stmt) reader(shard uint32) wire.Txn {
-	if x.before[shard] {
-		return x.t.reader(shard)
+	n := x.before[shard]
+	if n == 0 {
+		return wire.Txn{Snapshot: x.t.snapshot}
 	}
-	return wire.Txn{Snapshot: x.t.snapshot}
+	t := x.t.reader(shard)
+	if x.s.Shape.Parts {
+		t.Statement = n
+	}
+	return t
 }
 
 // readAnew reads a part whose shard was split at the shards that came out of it.

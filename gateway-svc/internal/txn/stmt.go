@@ -54,9 +54,9 @@ type Stmt struct {
 	stands bool
 	reads  int
 	ids    rowIDs
-	// before are the shards that had statements of the transaction when this one
-	// began: only there it has something of its own to see.
-	before map[uint32]bool
+	// before is how many statements of the transaction each shard had when this one
+	// began: where it had none, there is nothing of its own to see.
+	before map[uint32]uint32
 	// settling: what is written is the doing of foreign keys.
 	settling bool
 
@@ -182,6 +182,11 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 	parts, err := router.Split(x.s.Snapshot, r.Op, r.VShards)
 	if err != nil || len(parts) == 0 {
 		return 0, err
+	}
+	if _, asks := r.Op.(*plan.Claim); asks && x.s.Shape.Parts {
+		if err := x.claimNow(ctx); err != nil {
+			return 0, err
+		}
 	}
 	only := x.t.auto && !x.t.Wrote() &&
 		x.s.Shape.Writes == physical.One && x.s.Shape.Reads == physical.None && !x.s.Shape.Locks

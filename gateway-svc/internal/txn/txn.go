@@ -169,16 +169,16 @@ func (t *Txn) reader(shard uint32) wire.Txn {
 	return wire.Txn{ID: t.id, Anchor: t.anchor, Statement: x.statements, Snapshot: t.snapshot, Born: t.born}
 }
 
-// written returns the shards that have statements of the transaction.
-func (t *Txn) written() map[uint32]bool {
+// written returns how many statements of the transaction each shard has.
+func (t *Txn) written() map[uint32]uint32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.shards) == 0 {
 		return nil
 	}
-	m := make(map[uint32]bool, len(t.shards))
+	m := make(map[uint32]uint32, len(t.shards))
 	for id, x := range t.shards {
-		m[id] = x.statements > 0
+		m[id] = x.statements
 	}
 	return m
 }

@@ -225,9 +225,16 @@ func (s *Shard) own(req *wire.ExecuteRequest) (o own, err error) {
 		return o, errNotWhole()
 	}
 	tx.renewed, o.rests = now(), s.settled(tx.dep)
-	o.layers = append(o.layers, tx.overlay)
-	for i := len(tx.sealed) - 1; i >= 0; i-- {
-		o.layers = append(o.layers, tx.sealed[i].layer)
+	if req.Txn.Statement < tx.statements {
+		o.layers = append(o.layers, tx.overlayAt(req.Txn.Statement))
+		if n := len(tx.sealed); n > 0 { // what these replaced is in the area alone
+			o.rests = s.settled(max(tx.dep, tx.sealed[n-1].entry))
+		}
+	} else {
+		o.layers = append(o.layers, tx.overlay)
+		for i := len(tx.sealed) - 1; i >= 0; i-- {
+			o.layers = append(o.layers, tx.sealed[i].layer)
+		}
 	}
 	// There may be no area yet, and one by the time that the view is pinned: then
 	// all that it sees of it is in the layers.

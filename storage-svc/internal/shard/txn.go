@@ -37,6 +37,9 @@ type txn struct {
 	undo    []undo // of the statement under way
 	// older has the versions that later statements replaced, for their undoing.
 	older []replaced
+	// past is the overlay as statement pastAt left it, if a read has asked for that.
+	past   *mvcc.Layer
+	pastAt uint32
 	// tables has the oldest version of each collection that a statement was made with.
 	tables map[catalog.ID]uint32
 	// order has the written prefixes in the order of their first write; those that
@@ -88,6 +91,24 @@ func (tx *txn) put(prefix, val []byte) {
 	tx.touch(v.VShard())
 }
 
+// overlayAt returns the overlay without what the statements after one did to it.
+func (tx *txn) overlayAt(statement uint32) *mvcc.Layer {
+	if tx.past != nil && tx.pastAt == statement {
+		return tx.past
+	}
+	tx.past, tx.pastAt = &mvcc.Layer{}, statement
+	keep := func(prefix []byte, v mvcc.Version) {
+		if mvcc.Statement(v.TS) <= statement {
+			tx.past.Put(prefix, v)
+		}
+	}
+	for _, r := range tx.older {
+		keep(r.prefix, r.old)
+	}
+	tx.overlay.Each(func(prefix string, v mvcc.Version) { keep([]byte(prefix), v) })
+	return tx.past
+}
+
 // lockBytes is about what a lock costs, its key aside.
 const lockBytes = 200
 
@@ -131,7 +152,7 @@ func (tx *txn) takeBack(e *eval, from uint32) error {
 	for ; n > 0 && tx.older[n-1].by >= from; n-- {
 		tx.overlay.Put(tx.older[n-1].prefix, tx.older[n-1].old)
 	}
-	tx.older = tx.older[:n]
+	tx.older, tx.past = tx.older[:n], nil
 	for _, p := range tx.order {
 		if v, ok := tx.overlay.Get(p); ok && mvcc.Statement(v.TS) >= from {
 			tx.overlay.Delete(p)

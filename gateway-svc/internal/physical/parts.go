@@ -1,0 +1,83 @@
+package physical
+
+import (
+	"context"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/exec"
+	"nodedb.internal/services/value"
+)
+
+// Parts runs a statement that consists of several writes: those of its WITH, or the actions of
+// MERGE. Each runs once and to its end, before the first row is yielded. None sees what another
+// has written, and a row is changed by the first that comes to it.
+type Parts struct {
+	// Before and After are the numbers of CTEs that run around Main.
+	Before, After []int
+	// Main is nil for MERGE, which counts the rows of all parts and must not meet one twice.
+	Main Node
+	// Query tells that Main writes nothing: what it yields is counted.
+	Query bool
+}
+
+// changed are the keys of the rows that the parts of a statement have updated or deleted.
+type changed struct {
+	keys  map[catalog.ID]map[string]bool
+	merge bool
+}
+
+// Types are those of Main.
+func (n *Parts) Types() []value.Type {
+	if n.Main == nil {
+		return nil
+	}
+	return n.Main.Types()
+}
+
+// Explain describes the node. Its other parts are shown among the CTEs.
+func (n *Parts) Explain(e *Explainer) *ExplainNode {
+	if n.Main == nil {
+		return &ExplainNode{Name: "merge"}
+	}
+	return &ExplainNode{Name: "with writes", Inputs: e.nodes(n.Main)}
+}
+
+// Open makes the operator.
+func (n *Parts) Open(_ context.Context, x *Execution) (exec.Operator, error) {
+	if x.changed == nil {
+		x.changed = &changed{keys: map[catalog.ID]map[string]bool{}}
+	}
+	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
+		x.changed.merge = n.Main == nil
+		err := x.runParts(ctx, n.Before)
+		if x.changed.merge = false; err != nil || n.Main == nil {
+			return err
+		}
+		x.affected = 0
+		main, err := x.Open(ctx, n.Main)
+		if err != nil {
+			return err
+		}
+		if err := exec.Drain(ctx, main, keepRows(x, out)); err != nil {
+			return err
+		}
+		rows := x.affected
+		if n.Query {
+			for _, b := range *out {
+				rows += int64(b.N)
+			}
+		}
+		err = x.runParts(ctx, n.After)
+		x.affected = rows
+		return err
+	}}, nil
+}
+
+func (x *Execution) runParts(ctx context.Context, numbers []int) error {
+	for _, n := range numbers {
+		if _, err := (&CTERead{Number: n}).Open(ctx, x); err != nil { // which reads all of it
+			return err
+		}
+	}
+	return nil
+}

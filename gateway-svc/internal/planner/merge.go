@@ -1,0 +1,184 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/exec"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// merging is a MERGE while it is planned.
+type merging struct {
+	*written
+	source *scope // what WHEN NOT MATCHED sees
+	join   *joinRel
+	on     expr.Expr
+	cols   []relCol // of target and source
+}
+
+// planMerge plans MERGE. The source is joined with the target, partners are locked, and each row
+// gets the number of its WHEN. These rows are kept, and every WHEN is a write that reads its own.
+func (b *binder) planMerge(p *physical.Prepared, q *sql.Merge) error {
+	m, err := b.mergeJoin(q)
+	if err != nil {
+		return err
+	}
+	choice, err := b.mergeChoice(m, q.Whens)
+	if err != nil {
+		return err
+	}
+	var in rel = m.join
+	if repeatable(choice) { // rows that nothing is done about are not locked
+		in = &filterRel{in: in, conds: []expr.Expr{&expr.IsNull{X: choice, Negate: true}}, planned: true}
+	}
+	rows := &projectRel{in: &lockRel{in: in, scan: m.scan, mode: plan.ForNoKeyUpdate, on: m.on}}
+	for _, c := range m.cols {
+		rows.pass(c)
+	}
+	chosen := b.newCol("action", int4Type)
+	rows.exprs, rows.out = append(rows.exprs, choice), append(rows.out, chosen)
+	kept := &cte{name: "merge", rel: rows, always: true, number: -1}
+	if _, err := (&lowerer{b: b, p: p}).cte(&cteRel{cte: kept}, nil); err != nil {
+		return err
+	}
+	byAction := map[sql.MergeAction][]int{}
+	for i := range q.Whens {
+		when := &q.Whens[i]
+		if when.Action == sql.MergeDoNothing {
+			continue
+		}
+		own, err := b.infix("=", chosen.column(), whenNumber(i), -1)
+		if err != nil {
+			return err
+		}
+		m.in, m.held = &filterRel{in: &cteRel{cte: kept, out: rows.out}, conds: []expr.Expr{own}}, true
+		if err := b.mergeAction(p, m, when); err != nil {
+			return err
+		}
+		byAction[when.Action] = append(byAction[when.Action], part(p))
+	}
+	// Keys are given up before they are taken.
+	order := slices.Concat([]int{kept.number}, byAction[sql.MergeDelete], byAction[sql.MergeUpdate], byAction[sql.MergeInsert])
+	p.Command, p.Counted, p.Root, p.Shape = "MERGE", true, &physical.Parts{Before: order}, partsShape
+	return nil
+}
+
+func whenNumber(i int) expr.Expr {
+	return &expr.Const{Value: value.NewInt(value.Int4, int64(i)), Typ: int4Type}
+}
+
+// mergeJoin binds target, source and ON.
+func (b *binder) mergeJoin(q *sql.Merge) (*merging, error) {
+	if q.With != nil && q.With.Recursive {
+		return nil, b.errorf(-1, dberr.SyntaxError, "WITH RECURSIVE is not supported for MERGE statement")
+	}
+	w, err := b.writeTarget(q.With, &q.Table, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	if w.coll.Engine == catalog.KeyValue {
+		return nil, b.unsupported(-1, "MERGE into key-value collections is not supported; use UPSERT")
+	}
+	m := &merging{written: w, source: &scope{clause: clauseFrom, ctes: w.s.ctes, unseen: []*scopeItem{w.item}}}
+	source, err := b.from(m.source, []sql.TableExpr{q.Source})
+	if err != nil {
+		return nil, err
+	}
+	if b.distinctNames(w.s.items, m.source.items, -1) != nil {
+		return nil, b.errorf(-1, dberr.DuplicateAlias, "name \"%s\" specified more than once", w.item.name).
+			WithDetail("The name is used both as MERGE target table and data source.")
+	}
+	b.fromColumns(m.source.items) // whole rows of outer joins get their column
+	if m.cols = slices.Concat(w.scan.out, source.cols()); w.coll.HiddenKey {
+		m.cols = append(m.cols, w.scan.key()...)
+	}
+	w.s.items, w.s.clause = append(w.s.items, m.source.items...), clauseOn
+	if m.on, err = b.condition(w.s, q.On, "JOIN/ON"); err != nil {
+		return nil, err
+	}
+	m.join = &joinRel{l: source, r: w.scan, on: conjuncts(nil, m.on)}
+	if slices.ContainsFunc(q.Whens, func(w sql.MergeWhen) bool { return w.Action == sql.MergeInsert }) {
+		m.join.kind = exec.LeftJoin
+	}
+	b.settleOn(m.join)
+	return m, nil
+}
+
+// mergeChoice returns the number of the WHEN that acts on a row, NULL if none does.
+func (b *binder) mergeChoice(m *merging, whens []sql.MergeWhen) (expr.Expr, error) {
+	nothing := &expr.Const{Typ: int4Type}
+	// By whether the row is matched.
+	scopes := map[bool]*scope{true: m.s, false: m.source}
+	cases, closed := map[bool][]expr.When{}, map[bool]bool{}
+	for i, w := range whens {
+		if closed[w.Matched] {
+			return nil, b.errorf(-1, dberr.SyntaxError, "unreachable WHEN clause specified after unconditional WHEN clause")
+		}
+		when := expr.When{Cond: &expr.Const{Value: value.NewBool(true), Typ: boolType}, Then: whenNumber(i)}
+		if w.Action == sql.MergeDoNothing {
+			when.Then = nothing
+		}
+		if closed[w.Matched] = w.Cond == nil; w.Cond != nil {
+			var err error
+			scopes[w.Matched].clause = clauseMergeWhen
+			if when.Cond, err = b.condition(scopes[w.Matched], w.Cond, "WHEN"); err != nil {
+				return nil, err
+			}
+		}
+		cases[w.Matched] = append(cases[w.Matched], when)
+	}
+	choice := &expr.Case{Else: nothing, Typ: int4Type}
+	for _, matched := range []bool{true, false} {
+		if whens := cases[matched]; whens != nil {
+			choice.Whens = append(choice.Whens, expr.When{
+				Cond: &expr.IsNull{X: m.scan.key()[0].column(), Negate: matched},
+				Then: &expr.Case{Whens: whens, Else: nothing, Typ: int4Type},
+			})
+		}
+	}
+	return choice, nil
+}
+
+// mergeAction makes p do what a WHEN says with the rows of m.in.
+func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *sql.MergeWhen) error {
+	lo := &lowerer{b: b, p: p}
+	switch when.Action {
+	case sql.MergeDelete:
+		keys := &projectRel{in: m.in}
+		for _, c := range m.scan.key() {
+			keys.pass(c)
+		}
+		in, err := lo.root(keys)
+		p.Root = &physical.DeleteKeys{Input: in, Coll: m.coll, KeyTypes: typesOf(keys.out)}
+		return err
+	case sql.MergeUpdate:
+		m.s.clause = clauseUpdate
+		set, err := b.assignments(m.s, m.coll, when.Set, m.item)
+		if err != nil {
+			return err
+		}
+		return b.rewrite(p, lo, m.written, set, nil)
+	}
+	ins := &insertion{stmt: &sql.Insert{Columns: when.Columns, Overriding: when.Overriding}, coll: m.coll, input: map[uint32]int{}, in: m.in}
+	if err := b.insertColumns(ins); err != nil {
+		return err
+	}
+	if when.Values != nil {
+		if err := b.insertValues(m.source, ins, &sql.Select{Values: [][]sql.Expr{when.Values}}); err != nil {
+			return err
+		}
+	}
+	maker, err := b.maker(m.coll, ins.input)
+	if err != nil {
+		return err
+	}
+	in, err := lo.root(ins.in)
+	p.Root = &physical.Insert{Input: in, Maker: maker}
+	return err
+}

@@ -1,0 +1,102 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+)
+
+// parts is a statement whose WITH writes, while it is planned.
+type parts struct {
+	p    *physical.Prepared
+	with *sql.With
+	ctes *cteScope // what the part sees that is being planned
+}
+
+// partsShape is that of any statement with several writes.
+var partsShape = physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true, Parts: true}
+
+// outermost returns the scope of a statement, or of a part of one.
+func (b *binder) outermost() *scope {
+	if b.parts == nil {
+		return &scope{}
+	}
+	return &scope{ctes: b.parts.ctes}
+}
+
+// withOf returns the WITH of a statement, if it has one.
+func withOf(stmt sql.Stmt) *sql.With {
+	switch s := stmt.(type) {
+	case *sql.Select:
+		return s.With
+	case *sql.Insert:
+		return s.With
+	case *sql.Update:
+		return s.With
+	case *sql.Delete:
+		return s.With
+	case *sql.Merge:
+		return s.With
+	}
+	return nil
+}
+
+// planParts plans a statement whose WITH writes. As in PostgreSQL, writes whose rows nobody reads
+// come last, and the last of them first.
+func (b *binder) planParts(p *physical.Prepared, stmt sql.Stmt) error {
+	q, query := stmt.(*sql.Select)
+	if query && q.AsOf != nil {
+		return b.unsupported(q.AsOf.Pos(), "AS OF SYSTEM TIME is not allowed in a statement that writes")
+	}
+	b.parts = &parts{p: p, with: withOf(stmt)}
+	if err := b.statement(p, stmt); err != nil {
+		return err
+	}
+	n := &physical.Parts{Main: p.Root, Query: query}
+	for _, c := range b.allCTEs {
+		switch {
+		case c.write == nil:
+		case c.uses > 0:
+			n.Before = append(n.Before, c.number)
+		default:
+			n.After = append(n.After, c.number)
+		}
+	}
+	slices.Reverse(n.After)
+	p.Root, p.Shape, p.ReadOnly = n, partsShape, false
+	return nil
+}
+
+// mayWrite refuses a write in WITH where there must be none.
+func (b *binder) mayWrite(w *sql.With, c *sql.CTE) error {
+	if _, ok := c.Stmt.(*sql.Merge); ok {
+		return b.unsupported(c.Pos(), "MERGE not supported in WITH query")
+	}
+	if b.parts == nil || b.parts.with != w {
+		return b.unsupported(c.Pos(), "WITH clause containing a data-modifying statement must be at the top level")
+	}
+	return nil
+}
+
+// writeCTE plans the write of a CTE.
+func (b *binder) writeCTE(c *cte) error {
+	p, around := b.parts.p, b.parts.ctes
+	b.parts.ctes = c.ctes
+	err := b.statement(p, c.write)
+	if b.parts.ctes = around; err != nil {
+		return err
+	}
+	var out []relCol
+	for _, col := range p.Columns {
+		out = append(out, b.newCol(col.Name, col.Type))
+	}
+	c.rel, c.number = &workRel{out: out}, part(p) // which has rows of its own, too: it is never lowered
+	return nil
+}
+
+// part makes a CTE of what p does so far, and returns its number.
+func part(p *physical.Prepared) int {
+	p.CTEs, p.Root, p.Columns = append(p.CTEs, p.Root), nil, nil
+	return len(p.CTEs) - 1
+}
