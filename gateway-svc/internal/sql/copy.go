@@ -8,7 +8,7 @@ func (p *parser) copy() Stmt {
 	p.next()
 	if p.k == '(' {
 		p.next()
-		s.Query = p.preparable(false)
+		s.Query = p.preparable()
 		p.expect(')')
 		p.expect(kwTo)
 	} else {

@@ -338,7 +338,7 @@ func (p *parser) cte() CTE {
 		c.Materialize = MaterializeNever
 	}
 	p.expect('(')
-	c.Stmt = p.preparable(false)
+	c.Stmt = p.preparable()
 	p.expect(')')
 	if p.k == kwSearch {
 		s := &CTESearch{At: p.here()}
@@ -372,8 +372,8 @@ func (p *parser) cte() CTE {
 }
 
 // preparable reads a statement that may stand in a CTE or after PREPARE:
-// SELECT, INSERT, UPDATE, DELETE and, with wide, MERGE, VALUES included anyway.
-func (p *parser) preparable(wide bool) Stmt {
+// SELECT, INSERT, UPDATE, DELETE, MERGE and VALUES.
+func (p *parser) preparable() Stmt {
 	if !p.enter() {
 		p.leave()
 		return nil
@@ -393,7 +393,7 @@ func (p *parser) preparable(wide bool) Stmt {
 		return p.delete(nil)
 	case p.isWord(0, "upsert") && p.peek(1) == kwInto:
 		return p.insert(nil)
-	case wide && p.k == kwMerge:
+	case p.k == kwMerge:
 		return p.merge(nil)
 	}
 	p.unexpected()

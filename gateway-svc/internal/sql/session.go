@@ -391,7 +391,7 @@ func (p *parser) prepare() Stmt {
 	}
 	p.expect(kwAs)
 	s.Start = int(p.here())
-	s.Stmt = p.preparable(true)
+	s.Stmt = p.preparable()
 	s.End = p.prevEnd()
 	return s
 }
