@@ -165,6 +165,7 @@ const (
 	ObjectInUse
 	CantChangeRuntimeParam
 	LockNotAvailable
+	PreconditionFailed
 
 	QueryCanceled
 	StatementTimeout
@@ -175,6 +176,7 @@ const (
 
 	IOError
 	DataCorrupted
+	NoDataFound
 
 	// Between gateway and storage.
 	NotLeader
@@ -322,6 +324,7 @@ var infos = [codeCount]Info{
 	ObjectNotInPrerequisiteState: {"object_not_in_prerequisite_state", "55000", 409, "ERR", Final, ""},
 	ObjectInUse:                  {"object_in_use", "55006", 409, "ERR", Safe, ""},
 	CantChangeRuntimeParam:       {"cant_change_runtime_param", "55P02", 400, "ERR", Final, ""},
+	PreconditionFailed:           {"precondition_failed", "55000", 412, "ERR", Final, "Read the document again."},
 	LockNotAvailable:             {"lock_not_available", "55P03", 409, "TRYAGAIN", Restart, ""},
 
 	QueryCanceled:      {"query_canceled", "57014", 499, "ERR", Restart, ""},
@@ -331,6 +334,7 @@ var infos = [codeCount]Info{
 	IdleSessionTimeout: {"idle_session_timeout", "57P05", 503, "ERR", Safe, "Connect again."},
 	Draining:           {"draining", "57P01", 503, "TRYAGAIN", Safe, "Connect again."},
 
+	NoDataFound:   {"no_data_found", "P0002", 404, "ERR", Final, ""},
 	IOError:       {"io_error", "58030", 500, "ERR", Unknown, ""},
 	DataCorrupted: {"data_corrupted", "XX001", 500, "ERR", Final, "Run `nodedb log check` on the data directory; restore from a backup or another replica."},
 

@@ -311,7 +311,7 @@ func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) 
 	// A key lets another gateway find out what became of it. The caller's request
 	// stays as it is.
 	r := *req
-	keyed := !inBlock && !req.Implicit && changesRows(req.SQL) || inBlock && commits(req.SQL)
+	keyed := !inBlock && !req.Implicit && isChange(req) || inBlock && commits(req.SQL)
 	if keyed {
 		r.Idempotency = g.lanes.Take()
 	}
@@ -320,7 +320,7 @@ func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) 
 		res, err = gw.Execute(ctx, &r, &noted{sink, a})
 		g.learn(res)
 		if dberr.CodeOf(err) == dberr.ConnectionFailure {
-			a.repeat = (keyed || !inBlock && !req.Implicit && onlyReads(req.SQL)) && !setsSequences(req.SQL)
+			a.repeat = (keyed || !inBlock && !req.Implicit && isRead(req)) && !setsSequences(req.SQL)
 			if keyed {
 				r.Idempotency = r.Idempotency.Try()
 			}
@@ -334,7 +334,7 @@ func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) 
 	if keyed && settled(res, err) {
 		g.lanes.Free(r.Idempotency)
 	}
-	return res, broken(err, err != nil && (onlyReads(req.SQL) && !setsSequences(req.SQL) || inBlock && neverEnds(req.SQL)))
+	return res, broken(err, err != nil && (isRead(req) && !setsSequences(req.SQL) || inBlock && (req.Operation != nil || neverEnds(req.SQL))))
 }
 
 // CopyData feeds rows to a COPY where it has begun.

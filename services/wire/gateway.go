@@ -63,6 +63,8 @@ const (
 type GatewayRequest struct {
 	Session *Session
 	SQL     string
+	// Operation, if there is one, is the statement; SQL is then what operators see of it.
+	Operation *Operation
 	// ParamTypes are the OIDs that the client gave at Parse, 0 is undecided.
 	ParamTypes []uint32
 	// Params have the types that Describe answered. Names for parameters of the

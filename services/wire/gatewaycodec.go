@@ -14,6 +14,7 @@ type gatewayForm struct {
 	Key        []byte // of Idempotency: the session
 	Sequence   uint64
 	Catalog    uint64
+	Operation  []byte
 }
 
 func (f *fields) key(w *gatewayForm) Idempotency {
@@ -42,7 +43,7 @@ func (r *GatewayRequest) Append(dst []byte) []byte {
 		Session: packSession(r.Session), SQL: r.SQL, ParamTypes: packUint32s(r.ParamTypes),
 		Params: packValues(r.Params), Implicit: r.Implicit, Prepared: packPrepared(r.Prepared),
 		Data: packFormats(r.Formats), Key: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
-		Catalog: r.Catalog, SessionID: packKept(r.Kept),
+		Catalog: r.Catalog, SessionID: packKept(r.Kept), Operation: packOperation(r.Operation),
 	})
 }
 
@@ -56,7 +57,7 @@ func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
 		Session: f.session(w.Session), SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes),
 		Params: f.values(w.Params), Implicit: w.Implicit, Prepared: f.prepared(w.Prepared),
 		Formats: unpackFormats(w.Data), Idempotency: f.key(w), Catalog: w.Catalog,
-		Kept: f.kept(w.SessionID),
+		Kept: f.kept(w.SessionID), Operation: f.operation(w.Operation),
 	}
 	return r, f.needs(r.Session)
 }

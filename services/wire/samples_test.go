@@ -145,6 +145,10 @@ func samples() []sample {
 			Session: session, SQL: "SELECT $1", ParamTypes: []uint32{23, 0}, Params: []value.Value{value.NewInt(value.Int4, 1), {}},
 			Implicit: true, Prepared: prepared, Idempotency: Idempotency{Session: [16]byte{7}, Sequence: 3<<32 | 1<<16}, Catalog: 12,
 		}},
+		{"gateway-request-operation", &GatewayRequest{Session: session, SQL: "PUT users", Operation: &Operation{
+			Verb: Put, Schema: "public", Collection: "users", Key: []string{"ada", ""}, Document: "{}",
+			IfMatch: []string{"*"}, IfAbsent: true, Cursor: "YQA", Limit: 7,
+		}}},
 		{"gateway-request-kept", &GatewayRequest{Session: session, SQL: "TABLE pg_cursors", Kept: &Kept{
 			Statements: []KeptStatement{{Name: "p", Text: "SELECT $1", Params: []uint32{23}, FromSQL: true, Since: 1 << 50, Runs: 3}, {}},
 			Cursors:    []KeptCursor{{Name: "c", Text: "SELECT 1", Hold: true, Binary: true, Since: 1 << 50}, {}},

@@ -294,6 +294,9 @@ func (x *execution) run(ctx context.Context) error {
 		return dberr.New(dberr.ProgramLimitExceeded, "the statement is %d bytes long, at most %d are possible",
 			len(x.req.SQL), x.g.cfg.Text)
 	}
+	if x.req.Operation != nil {
+		return x.operate(ctx, nil)
+	}
 	if ok, err := x.cached(ctx); ok {
 		return err
 	}

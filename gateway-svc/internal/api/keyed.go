@@ -3,9 +3,11 @@ package api
 import (
 	"context"
 
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
 )
 
@@ -24,6 +26,12 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 	s, err := x.g.deps.Coordinator.Settle(ctx, x.req.Idempotency)
 	if s == nil || err != nil {
 		return false, err
+	}
+	if x.req.Operation != nil {
+		if err = x.operate(ctx, s); err != nil && dberr.CodeOf(err) != dberr.PreconditionFailed {
+			err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "the operation was carried out, but its answer is lost")
+		}
+		return true, err
 	}
 	all, err := sql.Parse(x.req.SQL)
 	if err != nil || len(all) != 1 {
@@ -48,6 +56,11 @@ func (x *execution) replay(ctx context.Context, stmt sql.Stmt, s *txn.Settled) e
 	if err != nil {
 		return err
 	}
+	return x.replayed(ctx, p, x.req.Params, s)
+}
+
+// replayed is replay for one who has the plan.
+func (x *execution) replayed(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) error {
 	switch {
 	case p.Root == nil:
 		return dberr.New(dberr.Internal, "a change of the schema has no such outcome")
@@ -57,7 +70,7 @@ func (x *execution) replay(ctx context.Context, stmt sql.Stmt, s *txn.Settled) e
 	case s.Affected > 0 && !s.HasRows() || p.Shape.Parts:
 		return dberr.New(dberr.FeatureNotSupported, "what this statement returned is not remembered")
 	}
-	params, err := x.bind(p, x.req.Params)
+	params, err := x.bind(p, params)
 	if err != nil {
 		return err
 	}

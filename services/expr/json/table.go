@@ -56,6 +56,8 @@ var Functions = []fn.Def{
 	{JSONBAssign, "jsonb_assign(jsonb, text[], jsonb) jsonb", "", jsonbAssign},
 	{5054, "jsonb_set_lax(jsonb_in jsonb, path text[], replacement jsonb, create_if_missing bool = true, null_value_treatment text = use_json_null) jsonb", "n", jsonbSetLax},
 	{3579, "jsonb_insert(jsonb_in jsonb, path text[], replacement jsonb, insert_after bool = false) jsonb", "", jsonbInsert},
+	{20160, "jsonb_merge_patch(target jsonb, patch jsonb) jsonb", "", jsonbMergePatch},
+	{20161, "row_etag(record) text", "", rowETag},
 	{3306, "jsonb_pretty(jsonb) text", "", jsonbPretty},
 	{3301, "jsonb_concat(jsonb, jsonb) jsonb", "", jsonb.Concat},
 	{3302, "jsonb_delete(jsonb, text) jsonb", "", jsonbDeleteKey},

@@ -1,0 +1,29 @@
+package session
+
+import (
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// Discard is an Output that keeps nothing and refuses COPY. Others embed it.
+type Discard struct{}
+
+var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY is supported by PostgreSQL's protocol only")
+
+func (Discard) Columns([]rpcclient.Column) error       { return nil }
+func (Discard) BinaryColumns([]rpcclient.Column) error { return nil }
+func (Discard) Rows(*value.Batch, int, int) error      { return nil }
+func (Discard) CopyOut(int, bool) error                { return errNoCopy }
+func (Discard) CopyOutData([]byte) error               { return errNoCopy }
+func (Discard) Notice(*rpcclient.Notice) error         { return nil }
+func (Discard) Complete(string) error                  { return nil }
+func (Discard) Empty() error                           { return nil }
+func (Discard) Suspended() error                       { return nil }
+
+// CopyIn returns a source that fails: the gateway has begun, and must hear of it.
+func (Discard) CopyIn(*rpcclient.CopyIn) (CopySource, error) { return noCopy{}, nil }
+
+type noCopy struct{}
+
+func (noCopy) Next() ([]byte, error) { return nil, errNoCopy }

@@ -1,0 +1,130 @@
+package session
+
+import (
+	"context"
+	"strings"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// What a batch may have, and yield.
+const (
+	MaxBatch   = 1000
+	batchBytes = 32 << 20
+)
+
+// Outcome is what came of an operation.
+type Outcome struct {
+	// Found: a row was read, written or deleted.
+	Found bool
+	// Documents are those that were read, or as they are written now.
+	Documents []Document
+	// Next is the cursor of a list's next page; empty on the last one.
+	Next string
+}
+
+// Document is a row as a JSON object.
+type Document struct {
+	Key        []string
+	ETag, JSON string
+}
+
+// Operate runs an operation without SQL, by itself or in the open transaction.
+func (s *Session) Operate(ctx context.Context, op *rpcclient.Operation) (Outcome, error) {
+	if err := checkNames(op.Schema, op.Collection); err != nil {
+		s.Fail()
+		s.errored = false
+		return Outcome{}, err
+	}
+	label := strings.ToUpper(op.Verb.String()) + " " + op.Collection
+	s.req = rpcclient.GatewayRequest{Session: s.info, SQL: label, Operation: op, Implicit: s.implicit}
+	var out documents
+	res, err := s.run(ctx, &s.req, &out)
+	s.req.Operation, s.errored = nil, false
+	if err != nil {
+		return Outcome{}, err
+	}
+	out.Found = !strings.HasSuffix(res.Tag, " 0")
+	return out.Outcome, nil
+}
+
+func checkNames(names ...string) error {
+	for _, name := range names {
+		if err := value.CheckText(name); err != nil {
+			return err
+		}
+		if value.TruncateName(name) != name {
+			return dberr.New(dberr.NameTooLong, "a name has at most 63 bytes")
+		}
+	}
+	return nil
+}
+
+// Batch runs operations as one transaction, or in the open one. With an error come the
+// outcomes of those before the one that failed, of which nothing stays.
+func (s *Session) Batch(ctx context.Context, ops []rpcclient.Operation) (all []Outcome, err error) {
+	err = s.Atomically(ctx, func() error {
+		if len(ops) > MaxBatch {
+			return dberr.New(dberr.ProgramLimitExceeded, "a batch has at most %d operations", MaxBatch)
+		}
+		bytes := 0
+		for i := range ops {
+			o, err := s.Operate(ctx, &ops[i])
+			if err != nil {
+				return err
+			}
+			for _, d := range o.Documents {
+				bytes += len(d.JSON)
+			}
+			if bytes > batchBytes {
+				return dberr.New(dberr.ProgramLimitExceeded, "a batch yields at most %d bytes", batchBytes)
+			}
+			all = append(all, o)
+		}
+		return nil
+	})
+	return all, err
+}
+
+// Atomically runs f in a transaction, which it commits unless f fails; or in the open one,
+// which fails with f.
+func (s *Session) Atomically(ctx context.Context, f func() error) error {
+	own := s.status == rpcclient.Idle
+	if own {
+		if err := s.Script(ctx, "BEGIN", Discard{}); err != nil {
+			return err
+		}
+	}
+	err := f()
+	switch {
+	case err == nil && own:
+		return s.Script(ctx, "COMMIT", Discard{})
+	case own:
+		_ = s.Script(context.WithoutCancel(ctx), "ROLLBACK", Discard{}) // the block is over either way
+	case err != nil:
+		s.Fail()
+		s.errored = false
+	}
+	return err
+}
+
+// documents is the Output of an operation.
+type documents struct {
+	Discard
+	Outcome
+}
+
+// Rows keeps documents.
+func (d *documents) Rows(b *value.Batch, from, to int) error {
+	for i := from; i < to; i++ {
+		text := func(column int) string { return strings.Clone(b.Cols[column].At(i).Str()) }
+		doc := Document{ETag: text(1), JSON: text(2)}
+		for _, part := range value.ArrayElems(b.Cols[0].At(i), nil) {
+			doc.Key = append(doc.Key, strings.Clone(part.Str()))
+		}
+		d.Documents, d.Next = append(d.Documents, doc), text(3)
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package api
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/gateway-svc/internal/operation"
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/clock"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
+)
+
+// errReshaped tells that the statement of an operation was made for an older version of its
+// collection.
+var errReshaped = dberr.New(dberr.SchemaChanged, "the collection was altered")
+
+// operate runs the request's operation. settled is its outcome if it was carried out before.
+func (x *execution) operate(ctx context.Context, settled *txn.Settled) (err error) {
+	if err := x.enter(); err != nil {
+		return err
+	}
+	for range x.g.cfg.Replans + 1 {
+		if err = x.operateOnce(ctx, settled); !errors.Is(err, error(errReshaped)) {
+			break
+		}
+	}
+	if e, ok := dberr.As(err); ok && e.Position > 0 { // in a text that the client has not seen
+		bare := *e
+		bare.Position = 0
+		return &bare
+	}
+	return err
+}
+
+func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error {
+	var c *catalog.Collection
+	err := x.view.unlocked(ctx, func() (err error) {
+		c, err = x.operand()
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	st, err := operation.New(x.req.Operation, c)
+	if err != nil {
+		return err
+	}
+	var params []value.Value
+	plan := func() (*physical.Prepared, error) {
+		p, err := x.view.planFor(ctx, st.SQL, nil, nil, params)
+		if now := x.view.snap.Collection(c.ID); now == nil || now.Version != c.Version {
+			return nil, errReshaped
+		} else if err != nil {
+			return nil, err
+		}
+		return st.Plan(p), nil
+	}
+	p, err := plan()
+	if err != nil {
+		return err
+	}
+	env := *x.view.environment()
+	env.Now = clock.Now()
+	if params, err = st.Params(p.Params, &env); err != nil {
+		return err
+	}
+	answer := st.Answer(x.sink, &env)
+	x.text, x.sink, x.described = st.SQL, answer, false
+	if settled != nil {
+		err = x.replayed(ctx, p, params, settled)
+	} else {
+		err = x.attempts(ctx, plan, params)
+	}
+	if x.sink = answer.Sink; err == nil {
+		x.res.Tag, err = answer.Send(x.res.Tag)
+	}
+	return err
+}
+
+// operand finds the collection of the request's operation.
+func (x *execution) operand() (*catalog.Collection, error) {
+	op := x.req.Operation
+	for _, schema := range x.view.searched(op.Schema) {
+		if c := x.view.snap.Lookup(schema, op.Collection); c != nil {
+			return c, nil
+		}
+		if err := x.view.snap.Rewriting(schema, op.Collection); err != nil {
+			return nil, err
+		}
+	}
+	name := op.Collection
+	if op.Schema != "" {
+		name = op.Schema + "." + name
+	}
+	return nil, dberr.New(dberr.UndefinedTable, "relation \"%s\" does not exist", name)
+}

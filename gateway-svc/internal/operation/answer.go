@@ -1,0 +1,140 @@
+package operation
+
+import (
+	"encoding/base64"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// pageBytes is from how many bytes of documents on a page ends.
+const pageBytes = 4 << 20
+
+var (
+	text    = value.Of(value.Text)
+	types   = []value.Type{value.ArrayOf(value.Text), text, text, text}
+	columns = []rpcclient.Column{
+		{Name: "key", Type: types[0]}, {Name: "etag", Type: text}, {Name: "document", Type: text}, {Name: "next", Type: text},
+	}
+	// keyEnv writes keys that every session reads alike.
+	keyEnv = &value.Env{ExtraFloatDigits: 1}
+)
+
+// Answer is the sink of a Statement. It keeps the documents until the statement has ended well.
+type Answer struct {
+	rpcclient.Sink // the client's
+
+	s     *Statement
+	env   *value.Env
+	rows  [][4]value.Value
+	last  []string // key
+	bytes int
+}
+
+// Answer returns the sink for s, whose documents are to go to client.
+func (s *Statement) Answer(client rpcclient.Sink, env *value.Env) *Answer {
+	return &Answer{Sink: client, s: s, env: env}
+}
+
+// Columns has nothing to learn.
+func (a *Answer) Columns([]rpcclient.Column) error { return nil }
+
+// Batch makes documents of rows.
+func (a *Answer) Batch(b *value.Batch) error {
+	var row []value.Value
+	for i := range b.N {
+		if len(a.rows) == a.s.limit || a.bytes >= pageBytes {
+			a.rows[len(a.rows)-1][3] = value.NewText(cursorOf(a.last))
+			return rpcclient.ErrEnough
+		}
+		row = b.Row(row[:0], i)
+		doc, err := a.document(row)
+		if err != nil {
+			return err
+		}
+		a.last = a.last[:0]
+		for _, at := range a.s.keyAt {
+			a.last = append(a.last, string(value.AppendText(nil, row[at], keyEnv)))
+		}
+		a.rows = append(a.rows, [4]value.Value{textArray(a.last), row[len(row)-1].Clone(), value.NewText(string(doc))})
+		a.bytes += len(doc)
+	}
+	return nil
+}
+
+func (a *Answer) document(row []value.Value) (doc []byte, err error) {
+	doc = append(make([]byte, 0, 256), '{')
+	field := func(name string) []byte {
+		if len(doc) > 1 {
+			doc = append(doc, ',')
+		}
+		return append(value.AppendJSONString(doc, name), ':')
+	}
+	for i, c := range a.s.columns {
+		if c != a.s.rest || row[i].IsNull() || value.JSONRoot(row[i]).Kind() != value.NodeObject {
+			if doc, err = value.AppendJSONText(field(c.Name), row[i], a.env); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		rest := value.JSONRoot(row[i])
+		for j := range rest.Len() {
+			if !a.s.isColumn(rest.Key(j)) {
+				doc = rest.Val(j).AppendText(field(rest.Key(j)))
+			}
+		}
+	}
+	return append(doc, '}'), nil
+}
+
+// Send hands the documents to the client. Of the statement's tag it makes the operation's.
+func (a *Answer) Send(tag string) (string, error) {
+	op, found := a.s.op, len(a.rows)
+	if op.Verb == rpcclient.Delete && tag != "DELETE 0" {
+		found = 1
+	}
+	switch {
+	case found == 0 && op.IfAbsent:
+		return "", dberr.New(dberr.PreconditionFailed, "there is a document with this key already")
+	case found == 0 && len(op.IfMatch) > 0:
+		return "", dberr.New(dberr.PreconditionFailed, "there is no document with this key and ETag")
+	}
+	tag = strings.ToUpper(op.Verb.String()) + " " + strconv.Itoa(found)
+	if len(a.rows) == 0 {
+		return tag, nil
+	}
+	b := value.NewBatch(types, len(a.rows))
+	for i := range a.rows {
+		b.AppendRow(a.rows[i][:])
+	}
+	if err := a.Sink.Columns(columns); err != nil {
+		return "", err
+	}
+	return tag, a.Sink.Batch(b)
+}
+
+func textArray(texts []string) value.Value {
+	elems := make([]value.Value, len(texts))
+	for i, s := range texts {
+		elems[i] = value.NewText(s)
+	}
+	return value.NewArray(text, elems)
+}
+
+// cursorOf returns the cursor behind a key: its parts, each ended by what no text has.
+func cursorOf(key []string) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(strings.Join(key, "\x00") + "\x00"))
+}
+
+// keyOfCursor returns nil for what is no cursor.
+func keyOfCursor(cursor string) []string {
+	b, err := base64.RawURLEncoding.DecodeString(cursor)
+	parts, ok := strings.CutSuffix(string(b), "\x00")
+	if err != nil || !ok {
+		return nil
+	}
+	return strings.SplitN(parts, "\x00", 64)
+}

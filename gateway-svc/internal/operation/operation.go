@@ -1,0 +1,170 @@
+// Package operation makes statements of operations without SQL, and documents of their rows.
+//
+// The text of such a statement has names of the catalog only; all that the client gave is in
+// parameters. So its plan is cached, and constraints, indexes, locks and retries are those of
+// SQL. A document has a field for each column; in a schemaless collection the fields of column
+// doc stand in its place.
+package operation
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr/json"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// The rows of a page.
+const (
+	defaultLimit = 100
+	maxLimit     = 1000
+)
+
+// Statement is an operation on one version of a collection.
+type Statement struct {
+	// SQL yields all columns and their ETag, unless it deletes.
+	SQL string
+
+	op      *rpcclient.Operation
+	coll    *catalog.Collection
+	columns []*catalog.Column
+	keyAt   []int           // where the key is among columns
+	rest    *catalog.Column // that has the other fields of a schemaless document
+	doc     value.Node
+	limit   int
+	key     []string     // the first parameters
+	args    []value.Node // the others
+	locks   bool         // it reads an entry of a key-value collection, and then writes it
+}
+
+// New returns the statement that carries out op on c.
+func New(op *rpcclient.Operation, c *catalog.Collection) (*Statement, error) {
+	if c.HiddenKey || len(c.PrimaryKey) == 0 || c.Engine != catalog.Document && c.Engine != catalog.KeyValue {
+		return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "\"%s\" has no primary key", c.Name).WithHint("Use SQL.")
+	}
+	s := &Statement{op: op, coll: c, key: op.Key, limit: cmp.Or(op.Limit, defaultLimit)}
+	for i := range c.Columns {
+		if c.Columns[i].State == catalog.Public {
+			s.columns = append(s.columns, &c.Columns[i])
+		}
+	}
+	for _, id := range c.PrimaryKey {
+		s.keyAt = append(s.keyAt, slices.Index(s.columns, c.Column(id)))
+	}
+	if doc := c.ColumnNamed("doc"); c.Schemaless && doc != nil && doc.Type.Kind == value.JSONB {
+		s.rest = doc
+	}
+	err := s.check()
+	if err == nil {
+		s.SQL, err = s.text()
+	}
+	return s, err
+}
+
+func invalid(format string, args ...any) error {
+	return dberr.New(dberr.InvalidParameterValue, format, args...)
+}
+
+// check refuses what does not fit the verb, and reads document and cursor.
+func (s *Statement) check() (err error) {
+	op := s.op
+	keyless := op.Verb == rpcclient.Insert || op.Verb == rpcclient.List
+	stores := op.Writes() && op.Verb != rpcclient.Delete
+	switch {
+	case op.Verb.String() == "":
+		return invalid("there is no such operation")
+	case keyless && len(op.Key)+len(op.IfMatch) > 0:
+		return invalid("%s takes neither a key nor an ETag", op.Verb)
+	case !keyless && len(op.Key) != len(s.keyAt):
+		return invalid("the key of \"%s\" has %d parts, not %d", s.coll.Name, len(s.keyAt), len(op.Key))
+	case op.IfAbsent && (op.Verb != rpcclient.Put || len(op.IfMatch) > 0):
+		return invalid("only a put without an ETag can demand that a key is absent")
+	case !stores && op.Document != "":
+		return invalid("%s takes no document", op.Verb)
+	case s.limit < 1 || s.limit > maxLimit:
+		return invalid("the limit must be between 1 and %d", maxLimit)
+	case op.Verb == rpcclient.List && op.Cursor != "":
+		if s.key = keyOfCursor(op.Cursor); len(s.key) != len(s.keyAt) {
+			return invalid("this is no cursor of \"%s\"", s.coll.Name)
+		}
+	}
+	for _, text := range slices.Concat(s.key, op.IfMatch, []string{op.Document}) {
+		if err := value.CheckText(text); err != nil {
+			return err
+		}
+	}
+	if !stores {
+		return nil
+	}
+	doc, err := value.ParseJSON(op.Document)
+	if err != nil {
+		return err
+	}
+	if s.doc = value.JSONRoot(doc); s.doc.Kind() != value.NodeObject {
+		return invalid("a document must be a JSON object")
+	}
+	return nil
+}
+
+// param adds a parameter and returns its name.
+func (s *Statement) param(n value.Node) string {
+	s.args = append(s.args, n)
+	return "$" + strconv.Itoa(len(s.key)+len(s.args))
+}
+
+// Params returns the parameters, in the types that the plan of SQL takes.
+func (s *Statement) Params(types []value.Type, env *value.Env) (params []value.Value, err error) {
+	params = make([]value.Value, len(s.key)+len(s.args))
+	for i := range params {
+		if i >= len(s.key) {
+			params[i], err = json.FromNode(s.args[i-len(s.key)], types[i].Bare(), env)
+		} else {
+			params[i], err = s.keyPart(i, types[i].Bare(), env)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return params, nil
+}
+
+// keyPart reads a column of the key. The document may repeat it.
+func (s *Statement) keyPart(i int, t value.Type, env *value.Env) (value.Value, error) {
+	name := s.columns[s.keyAt[i]].Name
+	v, err := value.Parse(t, s.key[i], env)
+	if err != nil || !s.doc.Exists() || !s.doc.Field(name).Exists() {
+		return v, err
+	}
+	again, err := json.FromNode(s.doc.Field(name), t, env)
+	if err == nil && (again.IsNull() || !value.Equal(v, again)) {
+		err = invalid("field \"%s\" of the document differs from its key", name)
+	}
+	return v, err
+}
+
+// Plan adds to the plan of SQL what SQL cannot say of key-value collections.
+func (s *Statement) Plan(p *physical.Prepared) *physical.Prepared {
+	switch {
+	case s.locks:
+		q := *p
+		q.Root = &physical.KVLocked{Node: p.Root, Coll: s.coll}
+		q.Shape = physical.Shape{Reads: physical.One, Writes: physical.Many, Locks: true}
+		return &q
+	case s.keyValue() && s.op.Verb == rpcclient.List:
+		q, list := *p, &physical.KVList{Coll: s.coll, Out: p.Root.Types()}
+		for _, c := range s.columns {
+			list.Columns = append(list.Columns, c.ID)
+		}
+		q.Root, q.Shape = list, physical.Shape{Reads: physical.Many}
+		q.Params, q.NoParams, q.Guards = p.Params[:len(s.key)], nil, nil
+		return &q
+	}
+	return p
+}
+
+func (s *Statement) keyValue() bool { return s.coll.Engine == catalog.KeyValue }

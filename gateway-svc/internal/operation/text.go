@@ -1,0 +1,237 @@
+package operation
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// writer puts the text of a statement together.
+type writer struct {
+	*Statement
+	table string
+	names []string // of columns
+	etag  string
+	row   string // what is returned
+	where string // finds the key, if its ETag is as demanded
+}
+
+func list(items []string) string { return strings.Join(items, ", ") }
+
+func (s *Statement) text() (_ string, err error) {
+	w := writer{Statement: s, table: sql.QuoteName(s.coll.Schema) + "." + sql.QuoteName(s.coll.Name)}
+	for _, c := range s.columns {
+		w.names = append(w.names, sql.QuoteName(c.Name))
+	}
+	all := list(w.names)
+	w.etag = "row_etag(ROW(" + all + "))"
+	w.row = all + ", " + w.etag
+	if w.where, err = w.condition(); err != nil {
+		return "", err
+	}
+	switch s.op.Verb {
+	case rpcclient.Get:
+		return w.get(), nil
+	case rpcclient.List:
+		return w.page(), nil
+	case rpcclient.Delete:
+		return w.delete(), nil
+	}
+	values, err := w.values()
+	if err != nil {
+		return "", err
+	}
+	if s.op.Verb == rpcclient.Patch || len(s.op.IfMatch) > 0 || s.op.Verb == rpcclient.Put && !s.op.IfAbsent && w.drawsKey() {
+		return w.update(values), nil
+	}
+	return w.insert(values), nil
+}
+
+// keyed returns the columns of the key, and their parameters.
+func (w *writer) keyed() (names, params []string) {
+	for i, at := range w.keyAt {
+		names, params = append(names, w.names[at]), append(params, "$"+strconv.Itoa(i+1))
+	}
+	return names, params
+}
+
+func equal(names, values []string) string {
+	terms := make([]string, len(names))
+	for i := range names {
+		terms[i] = names[i] + " = " + values[i]
+	}
+	return " WHERE " + strings.Join(terms, " AND ")
+}
+
+func (w *writer) condition() (string, error) {
+	where := equal(w.keyed())
+	if len(w.op.IfMatch) == 0 || slices.Contains(w.op.IfMatch, "*") {
+		return where, nil
+	}
+	tags, err := value.ToJSON(textArray(w.op.IfMatch), nil)
+	if err != nil {
+		return "", err
+	}
+	return where + " AND " + w.etag + " = ANY (" + w.param(value.JSONRoot(tags)) + "::text[])", nil
+}
+
+func (w *writer) get() string { return "SELECT " + w.row + " FROM " + w.table + w.where }
+
+// page reads one row beyond the page, which tells whether there is another.
+func (w *writer) page() string {
+	if w.keyValue() {
+		return w.get() // for its types: see Plan
+	}
+	names, params := w.keyed()
+	text := "SELECT " + w.row + " FROM " + w.table
+	switch {
+	case w.key == nil:
+	case len(names) == 1:
+		text += " WHERE " + names[0] + " > $1"
+	default:
+		text += fmt.Sprintf(" WHERE %s >= $1 AND (%s) > (%s)", names[0], list(names), list(params))
+	}
+	return fmt.Sprintf("%s ORDER BY %s LIMIT %d", text, list(names), w.limit+1)
+}
+
+func (w *writer) delete() string {
+	if !w.keyValue() || len(w.args) == 0 {
+		return "DELETE FROM " + w.table + w.where
+	}
+	w.locks = true
+	names, params := w.keyed()
+	params[0] = "(SELECT " + names[0] + " FROM " + w.table + w.where + ")"
+	return "DELETE FROM " + w.table + equal(names, params)
+}
+
+// drawsKey tells whether new rows cannot be given their key.
+func (w *writer) drawsKey() bool {
+	return slices.ContainsFunc(w.keyAt, func(at int) bool { return computed(w.columns[at]) })
+}
+
+func computed(c *catalog.Column) bool { return c.Generated != nil || c.Identity == catalog.Always }
+
+// settable tells whether a document says what a column has. What it says of the others is
+// passed over, so that one that was read can be written.
+func (w *writer) settable(c *catalog.Column) bool {
+	return !computed(c) && (w.op.Verb == rpcclient.Insert || !w.coll.IsKey(c.ID))
+}
+
+// values returns the expression for each column; none where the document has no such field.
+func (w *writer) values() ([]string, error) {
+	rest, err := w.otherFields()
+	if err != nil {
+		return nil, err
+	}
+	values := make([]string, len(w.columns))
+	for i, c := range w.columns {
+		field := w.doc.Field(c.Name)
+		if c == w.rest {
+			field = rest
+		}
+		if !field.Exists() || !w.settable(c) {
+			continue
+		}
+		values[i] = w.param(field)
+		if k := c.Type.Kind; w.op.Verb == rpcclient.Patch && field.Kind() == value.NodeObject && (k == value.JSONB || k == value.JSON) {
+			values[i] = fmt.Sprintf("jsonb_merge_patch(coalesce(%s::jsonb, '{}'), %s)", w.names[i], values[i])
+		}
+	}
+	return values, nil
+}
+
+// otherFields returns the fields of the document that are no columns.
+func (w *writer) otherFields() (value.Node, error) {
+	var b value.JSONBuilder
+	b.BeginObject()
+	for i := range w.doc.Len() {
+		name := w.doc.Key(i)
+		if w.isColumn(name) {
+			continue
+		}
+		if w.rest == nil {
+			return value.Node{}, dberr.New(dberr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", name, w.coll.Name)
+		}
+		b.Key(name)
+		b.Node(w.doc.Val(i))
+	}
+	b.End()
+	v, err := b.Done()
+	if err != nil {
+		return value.Node{}, err
+	}
+	return value.JSONRoot(v), nil
+}
+
+func (s *Statement) isColumn(field string) bool {
+	c := s.coll.ColumnNamed(field)
+	return c != nil && c != s.rest
+}
+
+// insert writes a row that need not be there.
+func (w *writer) insert(values []string) string {
+	names, params := w.keyed()
+	for i := range w.key {
+		values[w.keyAt[i]] = params[i]
+	}
+	var set []string
+	for i, c := range w.columns {
+		if values[i] == "" {
+			values[i] = "DEFAULT"
+		}
+		if w.settable(c) {
+			set = append(set, w.names[i]+" = excluded."+w.names[i])
+		}
+	}
+	verb, conflict := "INSERT", ""
+	switch {
+	case w.op.Verb == rpcclient.Insert:
+	case w.op.IfAbsent:
+		conflict = " ON CONFLICT (" + list(names) + ") DO NOTHING"
+	case set != nil && !w.keyValue() && slices.ContainsFunc(w.columns, computed): // an identity stays
+		conflict = " ON CONFLICT (" + list(names) + ") DO UPDATE SET " + list(set)
+	default:
+		verb = "UPSERT"
+	}
+	return fmt.Sprintf("%s INTO %s (%s) VALUES (%s)%s RETURNING %s", verb, w.table, list(w.names), list(values), conflict, w.row)
+}
+
+// update writes a row that is there.
+func (w *writer) update(values []string) string {
+	if w.keyValue() {
+		return w.replace(values)
+	}
+	var set []string
+	for i, c := range w.columns {
+		if values[i] != "" {
+			set = append(set, w.names[i]+" = "+values[i])
+		} else if w.op.Verb == rpcclient.Put && w.settable(c) {
+			set = append(set, w.names[i]+" = DEFAULT")
+		}
+	}
+	if set == nil {
+		return w.get()
+	}
+	return "UPDATE " + w.table + " SET " + list(set) + w.where + " RETURNING " + w.row
+}
+
+// replace is update for a key-value collection.
+func (w *writer) replace(values []string) string {
+	w.locks = true
+	var names, from []string
+	for i, c := range w.columns {
+		if values[i] != "" {
+			names, from = append(names, w.names[i]), append(from, values[i])
+		} else if w.coll.IsKey(c.ID) || w.op.Verb == rpcclient.Patch && !computed(c) {
+			names, from = append(names, w.names[i]), append(from, w.names[i])
+		}
+	}
+	return fmt.Sprintf("UPSERT INTO %s (%s) SELECT %s FROM %[1]s%[4]s RETURNING %s", w.table, list(names), list(from), w.where, w.row)
+}

@@ -1,0 +1,33 @@
+package rpcclient
+
+import "nodedb.internal/services/wire"
+
+// An Operation is what Gateway.Execute runs in place of SQL.
+type (
+	Operation = wire.Operation
+	Verb      = wire.Verb
+)
+
+// The verbs of operations.
+const (
+	Get    = wire.Get
+	Put    = wire.Put
+	Insert = wire.Insert
+	Patch  = wire.Patch
+	Delete = wire.Delete
+	List   = wire.List
+)
+
+func isChange(req *GatewayRequest) bool {
+	if req.Operation != nil {
+		return req.Operation.Writes()
+	}
+	return changesRows(req.SQL)
+}
+
+func isRead(req *GatewayRequest) bool {
+	if req.Operation != nil {
+		return !req.Operation.Writes()
+	}
+	return onlyReads(req.SQL)
+}
