@@ -123,7 +123,7 @@ func url(f *Frontend) string {
 	return fmt.Sprintf("postgres://nodedb:pw@%s/nodedb?sslmode=require", f.PGAddr())
 }
 
-// The port is open from ClientBind on and says that the server starts, until
+// The port is open from Boot on and says that the server starts, until
 // every phase has passed.
 func TestService(t *testing.T) {
 	b := newBackend()

@@ -264,6 +264,19 @@ func (b *Bus) Draining() bool {
 	}
 }
 
+// Phase names the phase under way: "Leaving" before the first, "" before Shutdown.
+func (b *Bus) Phase() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case b.begun > 0:
+		return Drain(b.begun - 1).String()
+	case b.Draining():
+		return "Leaving"
+	}
+	return ""
+}
+
 // Shutdown starts the walk through the phases and returns at once; Wait awaits
 // its end. Only the first call counts. reason is nil for an orderly stop.
 func (b *Bus) Shutdown(reason error) {

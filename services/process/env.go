@@ -144,6 +144,12 @@ func (e *Env) Ready() bool { return e.p.seq.Ready() && !e.p.bus.Draining() }
 // Draining is closed when shutdown is asked for.
 func (e *Env) Draining() <-chan struct{} { return e.p.bus.Signal() }
 
+// Stopping returns the phase of shutdown, "" before it, and whether a failure is its reason.
+func (e *Env) Stopping() (phase string, failed bool) {
+	reason := e.p.bus.Reason()
+	return e.p.bus.Phase(), reason != nil && !errors.Is(reason, lifecycle.ErrDraining)
+}
+
 // Lifecycle returns the process's Sequencer, for its Snapshot.
 func (e *Env) Lifecycle() *lifecycle.Sequencer { return e.p.seq }
 

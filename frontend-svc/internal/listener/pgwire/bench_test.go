@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
 	"nodedb.internal/services/charset"
 	"nodedb.internal/services/rpcclient"
@@ -46,14 +47,13 @@ func (c *loopConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
 
 // detached is a connection with a session, and no server around it.
 func detached(t testing.TB, nc net.Conn, gw rpcclient.Gateway) *conn {
-	s, err := New(DefaultConfig(), Options{Gateway: gw})
+	s, err := newServer(listener.DefaultConfig(), listener.Options{Gateway: gw})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newConn(s, nc)
-	c.r = newReader(nc, s.cfg.MaxMessage, s.reserve)
-	c.w.timeout = s.cfg.WriteTimeout
-	c.s = session.New(gw, session.Client{User: "nodedb", Database: "nodedb", PID: 1}, s.cfg.Session)
+	c := newConn(s, s.NewConn(nc))
+	c.Started()
+	c.s = session.New(gw, session.Client{User: "nodedb", Database: "nodedb", PID: 1}, s.Config.Session)
 	c.out.c = c
 	return c
 }
@@ -170,7 +170,7 @@ func BenchmarkRows(b *testing.B) {
 // machine.
 func BenchmarkPointSelectTCP(b *testing.B) {
 	r := start(b, nil, nil)
-	r.Server.gw = newStill(1)
+	r.Gateway = newStill(1)
 	each := encode(&pgproto3.Bind{PreparedStatement: "s", Parameters: [][]byte{[]byte("12345678")}},
 		&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{}, &pgproto3.Sync{})
 	const clients = 8

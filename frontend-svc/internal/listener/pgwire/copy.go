@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
 	"nodedb.internal/services/dberr"
 )
@@ -52,7 +53,7 @@ func (s *copySource) Next() ([]byte, error) {
 				return s.buf, nil
 			}
 			s.buf = append(s.buf, body...)
-			if len(s.buf) >= copyChunk || !s.c.r.ready() {
+			if len(s.buf) >= copyChunk || !s.c.Buffered() {
 				return s.buf, nil
 			}
 		case 'c':
@@ -67,7 +68,7 @@ func (s *copySource) Next() ([]byte, error) {
 		case 'H', 'S':
 			// Clients send Sync behind Execute before they know of the COPY.
 		case 'X':
-			s.finish(errQuiet)
+			s.finish(listener.ErrQuiet)
 		default:
 			s.finish(dberr.New(dberr.ProtocolViolation, "unexpected message type 0x%02X during COPY from stdin", typ))
 		}

@@ -4,40 +4,14 @@ import (
 	"strconv"
 	"strings"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
 )
 
-// ending are the codes after which the connection is closed, wherever they come
-// from: their severity is FATAL.
-var ending = map[dberr.Code]bool{
-	dberr.IdleInTransactionTimeout: true,
-	dberr.IdleSessionTimeout:       true,
-	dberr.AdminShutdown:            true,
-}
-
-// said replaces the SQLSTATE of codes that mean something else to a client than
-// between services. Every code that is not here goes by its own.
-var said = map[dberr.Code]string{
-	// A request that could not be placed before its deadline: its transaction may
-	// be run again.
-	dberr.NotLeader:  "40001",
-	dberr.ShardMoved: "40001",
-	dberr.WouldWait:  "55P03",
-	dberr.TooOld:     "57014",
-}
-
-// state returns the SQLSTATE with which a client sees a code.
-func state(c dberr.Code) string {
-	if s, ok := said[c]; ok {
-		return s
-	}
-	return c.SQLState()
-}
-
 // severity returns FATAL or ERROR.
-func severity(c dberr.Code) string {
-	if ending[c] {
+func severity(err error) string {
+	if listener.Tell(err).Fatal {
 		return "FATAL"
 	}
 	return "ERROR"
@@ -45,23 +19,14 @@ func severity(c dberr.Code) string {
 
 // sendError appends err as an ErrorResponse.
 func (w *writer) sendError(severity string, err error) {
-	e := dberr.From(err)
-	info := e.Code.Info()
-	hint := e.Hint
-	if hint == "" {
-		hint = info.Advice
-	}
+	e := listener.Tell(err)
 	at := w.begin('E')
 	w.field('S', severity)
 	w.field('V', severity)
-	w.field('C', state(e.Code))
-	message := e.Message
-	if message == "" {
-		message = info.Name
-	}
-	w.field('M', message)
+	w.field('C', e.SQLState)
+	w.field('M', e.Message)
 	w.field('D', e.Detail)
-	w.field('H', hint)
+	w.field('H', e.Hint)
 	if e.Position > 0 {
 		w.field('P', strconv.Itoa(e.Position))
 	}

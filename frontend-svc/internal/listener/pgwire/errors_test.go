@@ -28,7 +28,7 @@ func TestEveryCode(t *testing.T) {
 	valid := regexp.MustCompile(`^[0-9A-Z]{5}$`)
 	for _, code := range dberr.Codes() {
 		w := &writer{}
-		w.sendError(severity(code), dberr.New(code, ""))
+		w.sendError(severity(dberr.New(code, "")), dberr.New(code, ""))
 		m := decodeError(t, w)
 		wantSeverity := "ERROR"
 		switch code {
@@ -38,10 +38,10 @@ func TestEveryCode(t *testing.T) {
 		if m.Severity != wantSeverity || m.SeverityUnlocalized != wantSeverity {
 			t.Errorf("%v: got severity %q, want %q", code, m.Severity, wantSeverity)
 		}
-		if !valid.MatchString(m.Code) || m.Code != state(code) {
+		if !valid.MatchString(m.Code) {
 			t.Errorf("%v: got SQLSTATE %q", code, m.Code)
 		}
-		if _, own := said[code]; !own && m.Code != code.SQLState() {
+		if m.Code != code.SQLState() {
 			t.Errorf("%v: got SQLSTATE %q, want %q", code, m.Code, code.SQLState())
 		}
 		if m.Message == "" || m.Hint != code.Info().Advice {

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/testkit/pgscript"
 )
 
@@ -19,9 +20,7 @@ func (r *rig) awaitSessions(t testing.TB, n int) {
 	t.Helper()
 	ctx := bounded(t)
 	for {
-		r.mu.Lock()
-		got := r.active
-		r.mu.Unlock()
+		got := r.Sessions()
 		if got == n {
 			return
 		}
@@ -204,10 +203,7 @@ func (r *rig) onlyClient(t testing.TB) *conn {
 // waitsUntil returns the time up to which the server waits for c, once it does.
 func (c *conn) waitsUntil(t testing.TB) time.Time {
 	for ctx := bounded(t); ctx.Err() == nil; runtime.Gosched() {
-		c.mu.Lock()
-		waiting, until := c.waiting, c.deadline
-		c.mu.Unlock()
-		if waiting {
+		if until, waiting := c.Waiting(); waiting {
 			return until
 		}
 	}
@@ -220,7 +216,7 @@ func TestVanishedClient(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs Linux")
 	}
-	r := start(t, nil, func(c *Config) { c.CheckInterval = 5 * time.Millisecond })
+	r := start(t, nil, func(c *listener.Config) { c.CheckInterval = 5 * time.Millisecond })
 	s := r.script(t)
 	query(t, s, "SLEEP")
 	query(t, s, "VALUES (1)") // unread bytes do not hide that it is gone
@@ -236,7 +232,7 @@ func TestVanishedClient(t *testing.T) {
 
 // A client that does not read costs a buffer, and ends.
 func TestClientThatDoesNotRead(t *testing.T) {
-	r := start(t, nil, func(c *Config) { c.WriteTimeout = 100 * time.Millisecond })
+	r := start(t, nil, func(c *listener.Config) { c.WriteTimeout = 100 * time.Millisecond })
 	s := r.script(t)
 	query(t, s, "ROWS 100000000")
 	if !r.gw.Await(bounded(t), "close") {
@@ -249,7 +245,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 }
 
 func TestDrain(t *testing.T) {
-	r := start(t, nil, func(c *Config) { c.DrainTimeout = 10 * time.Second })
+	r := start(t, nil, func(c *listener.Config) { c.DrainTimeout = 10 * time.Second })
 	idle, open, prepared := r.script(t), r.script(t), r.script(t)
 	query(t, open, "BEGIN")
 	open.Read(t, 1, "")
@@ -277,7 +273,7 @@ func TestDrain(t *testing.T) {
 
 // A server that leaves serves transactions that are open for as long as it may.
 func TestLeave(t *testing.T) {
-	r := start(t, nil, func(c *Config) { c.DrainTimeout = time.Millisecond })
+	r := start(t, nil, func(c *listener.Config) { c.DrainTimeout = time.Millisecond })
 	idle, open := r.script(t), r.script(t)
 	query(t, open, "BEGIN")
 	open.Read(t, 1, "")
@@ -300,7 +296,7 @@ func TestLeave(t *testing.T) {
 
 // What does not end in time is cut, and told.
 func TestDrainCuts(t *testing.T) {
-	r := start(t, nil, func(c *Config) { c.DrainTimeout = 20 * time.Millisecond })
+	r := start(t, nil, func(c *listener.Config) { c.DrainTimeout = 20 * time.Millisecond })
 	busy, open := r.script(t), r.script(t)
 	query(t, busy, "SLEEP")
 	if !r.gw.Await(bounded(t), "asleep") {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/dberr"
 )
 
@@ -31,20 +32,9 @@ func (c *conn) loop() error {
 			return err
 		}
 		if c.w.err != nil || c.ctx.Err() != nil {
-			return c.lost()
+			return c.Lost()
 		}
 	}
-}
-
-// lost tells why a connection cannot go on: the server stops, or the client is
-// gone.
-func (c *conn) lost() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.stopping {
-		return errShutdown
-	}
-	return errQuiet
 }
 
 func (c *conn) dispatch(typ byte, body []byte) error {
@@ -66,7 +56,7 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 	case 'S':
 		return c.sync()
 	case 'X':
-		return errQuiet
+		return listener.ErrQuiet
 	case 'F':
 		err := c.extended(dberr.New(dberr.FeatureNotSupported, "function calls by message are not supported").
 			WithHint("Call the function in a SELECT."))
@@ -122,7 +112,7 @@ func (c *conn) sync() error {
 func (c *conn) flush() error {
 	c.due = false
 	if err := c.w.flush(); err != nil {
-		return c.lost()
+		return c.Lost()
 	}
 	return nil
 }
@@ -141,10 +131,9 @@ func (c *conn) extended(err error) error {
 // refuse sends err, unless it or the state of the connection ends it.
 func (c *conn) refuse(err error) error {
 	if c.w.err != nil || c.ctx.Err() != nil {
-		return c.lost()
+		return c.Lost()
 	}
-	e := dberr.From(err)
-	if err == errQuiet || ending[e.Code] {
+	if err == listener.ErrQuiet || listener.Tell(err).Fatal {
 		return err
 	}
 	c.fail(c.s.Cause(err))
@@ -153,11 +142,11 @@ func (c *conn) refuse(err error) error {
 
 // fail sends err as the statement's.
 func (c *conn) fail(err error) {
-	c.srv.metrics.failure(err)
+	c.srv.Metrics.Failure(err)
 	if dberr.CodeOf(err) == dberr.Internal {
-		c.srv.log.Error("internal error", "remote", c.remote, "err", err)
+		c.srv.Logger.Error("internal error", "remote", c.Remote, "err", err)
 	}
-	c.w.sendError(severity(dberr.CodeOf(err)), err)
+	c.w.sendError(severity(err), err)
 	c.out.done()
 	c.due = true
 }

@@ -137,7 +137,7 @@ func (o *output) Complete(tag string) error {
 	at := o.c.w.begin('C')
 	o.c.w.cstring(tag)
 	o.c.w.end(at)
-	o.c.srv.metrics.completed(tag)
+	o.c.srv.Metrics.Completed(tag)
 	o.done()
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/testkit/pgscript"
 )
 
@@ -24,7 +25,7 @@ import (
 // Messages are written as package pgscript says.
 func TestProtocol(t *testing.T) {
 	datadriven.Walk(t, "testdata/protocol", func(t *testing.T, path string) {
-		r := start(t, nil, func(c *Config) {
+		r := start(t, nil, func(c *listener.Config) {
 			c.Session.StreamBytes = 1 << 10
 			c.Session.HeldBytes = 64 << 10
 			c.Session.Statements, c.Session.Portals = 20, 20

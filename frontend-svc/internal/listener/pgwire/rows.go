@@ -11,7 +11,7 @@ import (
 )
 
 // maxRow bounds one DataRow; clients refuse longer messages.
-const maxRow = maxClaim
+const maxRow = 1 << 30
 
 // rows encodes the rows of one statement.
 type rows struct {

@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,12 +18,16 @@ import (
 	"go.uber.org/goleak"
 
 	"nodedb.internal/frontend-svc/internal/fakegateway"
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/catalog"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const password = "geheim"
+const (
+	password    = "geheim"
+	scramRounds = 4096
+)
 
 // verifier makes PostgreSQL's stored form of a password.
 func verifier(password string) string {
@@ -51,34 +56,38 @@ func users() *catalog.Snapshot {
 
 // rig is a running server over a fake gateway.
 type rig struct {
-	*Server
-	gw   *fakegateway.Gateway
-	stop func() // begins the drain and waits for its end
+	*server
+	starting *atomic.Bool
+	gw       *fakegateway.Gateway
+	stop     func() // begins the drain and waits for its end
 }
 
 // start runs a server. change may alter its settings; cert may be nil.
-func start(t testing.TB, cert *tls.Certificate, change func(*Config)) *rig {
+func start(t testing.TB, cert *tls.Certificate, change func(*listener.Config)) *rig {
 	t.Helper()
-	cfg := DefaultConfig()
+	cfg := listener.DefaultConfig()
 	cfg.Addr = "127.0.0.1:0"
 	if change != nil {
 		change(&cfg)
 	}
 	gw := fakegateway.New()
 	snap := users()
-	s, err := New(cfg, Options{Gateway: gw, Catalog: func() *catalog.Snapshot { return snap }, Certificate: cert})
+	starting := new(atomic.Bool)
+	s, err := newServer(cfg, listener.Options{
+		Gateway: gw, Catalog: func() *catalog.Snapshot { return snap }, Certificate: cert,
+		Ready: func() bool { return !starting.Load() },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Listen(); err != nil {
+	if err := s.Listen(cfg.Addr); err != nil {
 		t.Fatal(err)
 	}
-	s.Enable()
 	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(ctx, context.Background()) }()
 	stopped := false
-	r := &rig{Server: s, gw: gw}
+	r := &rig{server: s, starting: starting, gw: gw}
 	r.stop = func() {
 		if stopped {
 			return

@@ -3,19 +3,15 @@ package pgwire
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"encoding/binary"
-	"errors"
 	"io"
-	"net"
 	"sort"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/dberr"
 )
 
@@ -30,16 +26,8 @@ const (
 
 	// maxStart is PostgreSQL's MAX_STARTUP_PACKET_LENGTH.
 	maxStart = 10_000
-	// maxAuth is PostgreSQL's limit of a message before authentication.
-	maxAuth = 65_535
-	// recordTLS is the first byte of a TLS handshake, which no length has.
-	recordTLS = 0x16
-	alpn      = "postgresql"
+	alpn     = "postgresql"
 )
-
-// errQuiet ends a connection without a word: there is nobody to tell, or all has
-// been said.
-var errQuiet = errors.New("the connection is over")
 
 // startMessage is what a client says first.
 type startMessage struct {
@@ -49,45 +37,35 @@ type startMessage struct {
 }
 
 // greet goes through encryption requests up to the startup message. It answers
-// cancel requests, which end the connection: errQuiet.
+// cancel requests, which end the connection: listener.ErrQuiet.
 func (c *conn) greet() (*startMessage, error) {
-	var ssl, gss bool
+	if err := c.Sniff(); err != nil {
+		return nil, err
+	}
+	ssl, gss := c.TLS != nil, false
+	if ssl && c.TLS.NegotiatedProtocol != alpn {
+		return nil, dberr.New(dberr.ProtocolViolation, "received direct SSL connection request without ALPN protocol negotiation extension")
+	}
 	for {
 		var first [4]byte
-		if _, err := io.ReadFull(c.nc, first[:1]); err != nil {
-			return nil, errQuiet
-		}
-		if first[0] == recordTLS && !ssl && !gss {
-			if c.srv.tls == nil {
-				return nil, errQuiet
-			}
-			if err := c.encrypt(&prefixed{Conn: c.nc, first: first[:1:1]}); err != nil {
-				return nil, err
-			}
-			if c.tls.NegotiatedProtocol != alpn {
-				return nil, dberr.New(dberr.ProtocolViolation, "received direct SSL connection request without ALPN protocol negotiation extension")
-			}
-			ssl = true
-			continue
-		}
-		if _, err := io.ReadFull(c.nc, first[1:]); err != nil {
-			return nil, errQuiet
+		if _, err := io.ReadFull(c, first[:]); err != nil {
+			return nil, listener.ErrQuiet
 		}
 		n := binary.BigEndian.Uint32(first[:])
 		if n < 8 || n > maxStart {
 			return nil, dberr.New(dberr.ProtocolViolation, "invalid length of startup packet")
 		}
 		body := make([]byte, n-4)
-		if _, err := io.ReadFull(c.nc, body); err != nil {
-			return nil, errQuiet
+		if _, err := io.ReadFull(c, body); err != nil {
+			return nil, listener.ErrQuiet
 		}
 		switch code := binary.BigEndian.Uint32(body); {
 		case code == codeCancel:
 			c.srv.cancelRequest(body)
-			return nil, errQuiet
+			return nil, listener.ErrQuiet
 		case code == codeSSL && !ssl:
 			ssl = true
-			if c.srv.tls == nil {
+			if c.srv.Certificate == nil {
 				if err := c.answer('N'); err != nil {
 					return nil, err
 				}
@@ -96,7 +74,7 @@ func (c *conn) greet() (*startMessage, error) {
 			if err := c.answer('S'); err != nil {
 				return nil, err
 			}
-			if err := c.encrypt(c.nc); err != nil {
+			if err := c.Encrypt(); err != nil {
 				return nil, err
 			}
 		case code == codeGSS && !gss:
@@ -115,40 +93,10 @@ func (c *conn) greet() (*startMessage, error) {
 
 // answer sends the single byte that answers an encryption request.
 func (c *conn) answer(b byte) error {
-	if _, err := c.nc.Write([]byte{b}); err != nil {
-		return errQuiet
+	if _, err := c.Write([]byte{b}); err != nil {
+		return listener.ErrQuiet
 	}
 	return nil
-}
-
-// encrypt makes the connection a TLS one. What a client sent in clear behind its
-// request was not read: it reaches the handshake and fails it.
-func (c *conn) encrypt(under net.Conn) error {
-	t := tls.Server(under, c.srv.tls)
-	if err := t.Handshake(); err != nil {
-		c.srv.log.Debug("tls handshake failed", "remote", c.remote, "err", err)
-		return errQuiet
-	}
-	state := t.ConnectionState()
-	c.nc, c.tls = t, &state
-	c.w.conn = t
-	return nil
-}
-
-// prefixed gives back bytes that were read ahead.
-type prefixed struct {
-	net.Conn
-	first []byte
-}
-
-// Read returns the first bytes, then the connection's.
-func (p *prefixed) Read(b []byte) (int, error) {
-	if len(p.first) > 0 {
-		n := copy(b, p.first)
-		p.first = p.first[n:]
-		return n, nil
-	}
-	return p.Conn.Read(b)
 }
 
 func parseStart(version uint32, b []byte) (*startMessage, error) {
@@ -199,7 +147,7 @@ func (c *conn) start() error {
 	case !isOff(m.params["replication"]):
 		return dberr.New(dberr.FeatureNotSupported, "replication connections are not supported")
 	}
-	if err := c.srv.admit(c); err != nil {
+	if err := c.Admit(); err != nil {
 		return err
 	}
 	if m.version > version32 || len(m.unknown) > 0 {
@@ -207,34 +155,28 @@ func (c *conn) start() error {
 			NewestMinorProtocol: min(m.version, version32), UnrecognizedOptions: m.unknown,
 		})
 	}
-	c.r = newReader(c.nc, maxAuth, c.srv.reserve)
-	c.r.read = c.srv.metrics.received
-	superuser, err := c.authenticate(user)
+	known, err := c.authenticate(user)
 	if err != nil {
 		return err
 	}
-	if database != c.srv.cfg.Database {
+	if database != c.srv.Config.Database {
 		return dberr.New(dberr.InvalidCatalogName, "database %q does not exist", database)
 	}
-	if err := c.srv.register(c, superuser, m.version >= version32); err != nil {
+	if err := c.Register(known); err != nil {
 		return err
 	}
-	c.s = session.New(c.srv.gw, session.Client{
-		User: user, Database: database, PID: c.pid, RemoteAddr: c.remote, Superuser: superuser,
-	}, c.srv.cfg.Session)
+	c.s = c.NewSession(known)
 	c.id = c.s.ID()
 	c.w.charset = c.s.Charset
-	c.srv.activate(c)
+	c.srv.activate(c, m.version >= version32)
 	c.out.c = c
 	if err := c.settingsOf(m.params); err != nil {
 		return err
 	}
-	c.nc.SetDeadline(time.Time{})
-	c.r.max = c.srv.cfg.MaxMessage
-	c.w.timeout = c.srv.cfg.WriteTimeout
+	c.Started()
 	c.w.send(&pgproto3.AuthenticationOk{})
 	c.report()
-	c.w.send(&pgproto3.BackendKeyData{ProcessID: uint32(c.pid), SecretKey: c.key})
+	c.w.send(&pgproto3.BackendKeyData{ProcessID: uint32(c.PID), SecretKey: c.key})
 	c.readyForQuery()
 	return c.w.flush()
 }
@@ -271,7 +213,7 @@ func (c *conn) settingsOf(params map[string]string) error {
 	}
 	sort.Strings(names)
 	for _, name := range names {
-		ctx, cancel := context.WithTimeout(c.ctx, c.srv.cfg.StartTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, c.srv.Config.StartTimeout)
 		err := c.s.Set(ctx, name, set[name], &c.out)
 		cancel()
 		if err != nil {

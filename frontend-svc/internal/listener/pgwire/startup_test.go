@@ -17,6 +17,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/testkit/pgscript"
 )
 
@@ -202,19 +203,19 @@ func TestEncryption(t *testing.T) {
 // Until it is enabled a server tells every client that it is starting.
 func TestStarting(t *testing.T) {
 	r := start(t, testCertificate(t), nil)
-	r.enabled.Store(false)
+	r.starting.Store(true)
 	for _, mode := range []string{"sslmode=disable", "sslmode=require"} {
 		_, err := pgx.Connect(bounded(t), r.url("nodedb", password, mode))
 		if err == nil || !strings.Contains(err.Error(), "57P03") || !strings.Contains(err.Error(), "starting up") {
 			t.Errorf("%s: got %v", mode, err)
 		}
 	}
-	r.Enable()
+	r.starting.Store(false)
 	r.connect(t)
 }
 
 func TestConnectionLimits(t *testing.T) {
-	r := start(t, nil, func(c *Config) { c.MaxConnections, c.Reserved = 3, 1 })
+	r := start(t, nil, func(c *listener.Config) { c.MaxConnections, c.Reserved = 3, 1 })
 	ctx := bounded(t)
 	alice := func() error {
 		c, err := pgx.Connect(ctx, r.url("alice", "alice's", "sslmode=disable"))
@@ -244,7 +245,7 @@ func TestConnectionLimits(t *testing.T) {
 // Clients that do not say who they are keep nobody out who does, and those that have
 // to go for him hear why.
 func TestSilentClients(t *testing.T) {
-	r := start(t, nil, func(c *Config) { c.MaxConnections, c.Reserved = 3, 0 })
+	r := start(t, nil, func(c *listener.Config) { c.MaxConnections, c.Reserved = 3, 0 })
 	var silent []*script
 	for range 3 {
 		silent = append(silent, pgscript.New(r.dial(t)))
@@ -258,7 +259,7 @@ func TestSilentClients(t *testing.T) {
 
 // As many clients as there may be sessions can start at the same time.
 func TestAllAtOnce(t *testing.T) {
-	r := start(t, nil, func(c *Config) { c.MaxConnections = 300 })
+	r := start(t, nil, func(c *listener.Config) { c.MaxConnections = 300 })
 	var all []net.Conn
 	for range 300 {
 		nc := r.dial(t)
@@ -273,36 +274,8 @@ func TestAllAtOnce(t *testing.T) {
 	}
 }
 
-func TestLeastLikely(t *testing.T) {
-	type client struct {
-		addr              string
-		spoke, registered bool
-	}
-	for _, c := range []struct {
-		name    string
-		clients []client
-		want    uint64
-	}{
-		{"the oldest", []client{{addr: "10.0.0.1"}, {addr: "10.0.0.1"}}, 0},
-		{"not one that has spoken", []client{{addr: "10.0.0.1", spoke: true}, {addr: "10.0.0.1"}}, 1},
-		{"not one with a session", []client{{addr: "10.0.0.1", registered: true}, {addr: "10.0.0.1", spoke: true}}, 1},
-		{"of the address with most", []client{{addr: "10.0.0.1"}, {addr: "10.0.0.2", spoke: true}, {addr: "10.0.0.2", spoke: true}}, 1},
-		{"a host has many addresses", []client{{addr: "2001:db8::1"}, {addr: "2001:db8:1::1"}, {addr: "2001:db8:1::2"}}, 1},
-	} {
-		s := &Server{conns: map[*conn]struct{}{}}
-		for i, k := range c.clients {
-			s.conns[&conn{
-				arrival: uint64(i), from: network(&net.TCPAddr{IP: net.ParseIP(k.addr)}), spoke: k.spoke, registered: k.registered,
-			}] = struct{}{}
-		}
-		if got := s.leastLikely().arrival; got != c.want {
-			t.Errorf("%s: got client %d, want %d", c.name, got, c.want)
-		}
-	}
-}
-
 func TestSlowStart(t *testing.T) {
-	r := start(t, nil, func(c *Config) { c.StartTimeout = 50 * time.Millisecond })
+	r := start(t, nil, func(c *listener.Config) { c.StartTimeout = 50 * time.Millisecond })
 	nc := r.dial(t)
 	nc.Write([]byte{0, 0})
 	if _, err := io.ReadAll(nc); err != nil && !strings.Contains(err.Error(), "reset") {

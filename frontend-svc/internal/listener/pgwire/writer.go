@@ -2,11 +2,11 @@ package pgwire
 
 import (
 	"encoding/binary"
-	"net"
+	"io"
 	"sync"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
 	"nodedb.internal/services/charset"
 )
 
@@ -20,14 +20,10 @@ var writeBuffers = sync.Pool{New: func() any { b := make([]byte, 0, writeAt+8<<1
 
 // writer gathers the messages to a client and writes many at once.
 type writer struct {
-	conn    net.Conn
-	buf     []byte
-	pooled  *[]byte // where buf came from, if from the pool
-	timeout time.Duration
-	// expires is the write deadline that the connection has.
-	expires time.Time
-	err     error // the first failure; nothing is written after it
-	written func(n int)
+	conn   io.Writer
+	buf    []byte
+	pooled *[]byte // where buf came from, if from the pool
+	err    error   // the first failure; nothing is written after it
 	// charset returns the client's encoding; nil before it has a session.
 	charset func() *charset.Charset
 }
@@ -75,19 +71,7 @@ func (w *writer) relieve() error {
 // flush writes everything.
 func (w *writer) flush() error {
 	if w.err == nil && len(w.buf) > 0 {
-		if w.timeout > 0 {
-			// Moving the deadline costs more than looking at the clock: it is moved
-			// when a quarter of the time is used up.
-			if now := time.Now(); w.expires.Sub(now) < w.timeout*3/4 {
-				w.expires = now.Add(w.timeout)
-				w.conn.SetWriteDeadline(w.expires)
-			}
-		}
-		var n int
-		n, w.err = w.conn.Write(w.buf)
-		if w.written != nil {
-			w.written(n)
-		}
+		_, w.err = w.conn.Write(w.buf)
 	}
 	w.buf = w.buf[:0]
 	return w.err

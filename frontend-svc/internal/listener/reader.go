@@ -1,4 +1,4 @@
-package pgwire
+package listener
 
 import (
 	"encoding/binary"
@@ -25,7 +25,6 @@ type reader struct {
 	max  int // longest body
 	// reserve accounts for memory beyond readBuffer; false is too much.
 	reserve func(n int) bool
-	read    func(n int) // counts bytes; may be nil
 }
 
 func newReader(src io.Reader, max int, reserve func(int) bool) *reader {
@@ -85,9 +84,6 @@ func (r *reader) fill(n int) error {
 		}
 		m, err := r.src.Read(r.buf[r.w:])
 		r.w += m
-		if r.read != nil && m > 0 {
-			r.read(m)
-		}
 		if err != nil && r.w-r.r < n {
 			if err == io.EOF {
 				err = io.ErrUnexpectedEOF

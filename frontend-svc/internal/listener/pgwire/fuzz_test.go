@@ -4,95 +4,15 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"io"
 	"strings"
 	"testing"
-	"testing/iotest"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"nodedb.internal/frontend-svc/internal/fakegateway"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/rpcclient"
 )
-
-func raw(typ byte, claim uint32, body string) []byte {
-	return append(binary.BigEndian.AppendUint32([]byte{typ}, claim), body...)
-}
-
-// Messages come out as they went in, however they are cut, and large ones give
-// their memory back.
-func TestReader(t *testing.T) {
-	var in []byte
-	var want []string
-	for _, n := range []int{0, 1, 100, readBuffer - 5, readBuffer, 3 * readBuffer, 300_000, 7, 0} {
-		body := strings.Repeat("x", n)
-		in = append(in, raw('d', uint32(n+4), body)...)
-		want = append(want, body)
-	}
-	for name, src := range map[string]io.Reader{
-		"at once":      bytes.NewReader(in),
-		"byte by byte": iotest.OneByteReader(bytes.NewReader(in)),
-		"half":         iotest.HalfReader(bytes.NewReader(in)),
-		"with the end": iotest.DataErrReader(bytes.NewReader(in)),
-	} {
-		reserved := 0
-		r := newReader(src, 1<<20, func(n int) bool { reserved += n; return true })
-		for i, w := range want {
-			typ, body, err := r.next()
-			if err != nil || typ != 'd' || string(body) != w {
-				t.Fatalf("%s: message %d: got %c, %d bytes, %v, want %d", name, i, typ, len(body), err, len(w))
-			}
-		}
-		if _, _, err := r.next(); err != io.EOF {
-			t.Errorf("%s: got %v at the end", name, err)
-		}
-		r.release()
-		if reserved != 0 {
-			t.Errorf("%s: %d bytes stay reserved", name, reserved)
-		}
-	}
-}
-
-func TestReaderRefuses(t *testing.T) {
-	for _, c := range []struct {
-		name string
-		in   []byte
-		code dberr.Code
-	}{
-		{"length 0", raw('Q', 0, ""), dberr.ProtocolViolation},
-		{"length 3", raw('Q', 3, ""), dberr.ProtocolViolation},
-		{"negative length", raw('Q', 0xffffffff, ""), dberr.ProtocolViolation},
-		{"2 GB", raw('Q', 0x7fffffff, ""), dberr.ProtocolViolation},
-		{"1 GB", raw('Q', 1<<30, ""), dberr.ProgramLimitExceeded},
-		{"above the limit", raw('Q', 4+1<<20+1, ""), dberr.ProgramLimitExceeded},
-	} {
-		r := newReader(bytes.NewReader(c.in), 1<<20, func(int) bool { t.Errorf("%s: memory was taken", c.name); return true })
-		if _, _, err := r.next(); dberr.CodeOf(err) != c.code || err == nil {
-			t.Errorf("%s: got %v, want %v", c.name, err, c.code)
-		}
-	}
-}
-
-// A length that is claimed costs nothing; only bytes that come do.
-func TestReaderGrowsWithTheBytes(t *testing.T) {
-	reserved, peak := 0, 0
-	r := newReader(bytes.NewReader(raw('Q', 60<<20, strings.Repeat("x", 100_000))), 64<<20, func(n int) bool {
-		reserved += n
-		peak = max(peak, reserved)
-		return true
-	})
-	if _, _, err := r.next(); err != io.ErrUnexpectedEOF {
-		t.Errorf("got %v", err)
-	}
-	if peak > 400_000 {
-		t.Errorf("%d bytes were taken for 100000 that came", peak)
-	}
-	r = newReader(bytes.NewReader(raw('Q', 60<<20, strings.Repeat("x", 100_000))), 64<<20, func(n int) bool { return n < 60_000 })
-	if _, _, err := r.next(); dberr.CodeOf(err) != dberr.OutOfMemory {
-		t.Errorf("got %v", err)
-	}
-}
 
 // FuzzMessages: whatever a client sends after its start, the loop ends, and what
 // it answered is made of messages.
@@ -110,7 +30,7 @@ func FuzzMessages(f *testing.F) {
 		}
 		nc := &recordConn{loopConn: loopConn{in: in, left: 1}}
 		c := detached(t, nc, awake{fakegateway.New()})
-		if err := c.guard(c.loop); err != nil && err != errQuiet {
+		if err := c.Guard(c.loop); err != nil && err != listener.ErrQuiet {
 			c.w.sendError("FATAL", err)
 		}
 		c.w.flush()
@@ -151,12 +71,12 @@ func (g awake) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink 
 func FuzzStart(f *testing.F) {
 	f.Add(startBytes(version30, "user", "nodedb"))
 	f.Add(append(request(codeSSL), startBytes(version32, "user", "a", "options", `-c a=b\ c`)...))
-	f.Add([]byte{recordTLS, 3, 1, 0, 5})
+	f.Add([]byte{0x16, 3, 1, 0, 5})
 	f.Add(append(startBytes(version30, "user", "x"), encode(&pgproto3.SASLInitialResponse{AuthMechanism: scramPlain, Data: []byte("n,,n=,r=abc")})...))
 	r := start(f, nil, nil)
 	f.Fuzz(func(t *testing.T, in []byte) {
 		nc := &recordConn{loopConn: loopConn{in: in, left: 1}}
-		c := newConn(r.Server, nc)
+		c := newConn(r.server, r.NewConn(nc))
 		c.serve()
 	})
 }

@@ -1,0 +1,150 @@
+package frontend
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/listener/pgwire"
+	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/process"
+)
+
+// door is a protocol that the frontend speaks.
+type door struct {
+	listener.Protocol
+	cfg   *listener.Config
+	build func(*process.Env, listener.Options) (*listener.Door, error)
+}
+
+// doors lists them all, in the order in which their sockets are opened.
+func (c *Config) doors() []door {
+	return []door{
+		{pgwire.Protocol, &c.PG, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
+			return pgwire.New(c.PG, o)
+		}},
+	}
+}
+
+// addrs returns where a door listens, in the order of preference.
+//
+// A port that nobody has asked for must not keep another process on the machine from
+// starting. So the usual ones are for the process that has the usual port of PostgreSQL's
+// protocol, and a node of a cluster leaves the port behind that to the next node.
+func (c *Config) addrs(d door, clustered bool) []string {
+	if d.cfg.Addr != listener.Auto {
+		return []string{d.cfg.Addr}
+	}
+	const free = "127.0.0.1:0"
+	_, port, err := net.SplitHostPort(c.PG.Addr)
+	if err == nil && port != strconv.Itoa(pgwire.Protocol.Port) || clustered && d.Port == pgwire.Protocol.Port+1 {
+		return []string{free}
+	}
+	return []string{"127.0.0.1:" + strconv.Itoa(d.Port), free}
+}
+
+// Addr returns the address of the door whose protocol has that name: "pgwire", "native" or
+// "http". It is nil before Boot has passed, and for a door that is off.
+func (f *Frontend) Addr(name string) net.Addr {
+	if d := f.door(name); d != nil {
+		return d.Addr()
+	}
+	return nil
+}
+
+// PGAddr is the Addr at which PostgreSQL clients are served.
+func (f *Frontend) PGAddr() net.Addr { return f.Addr(pgwire.Protocol.Name) }
+
+func (f *Frontend) door(name string) *listener.Door {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.opened[name]
+}
+
+// buildDoors has the doors answer from the first phase of startup to the last of shutdown.
+func (f *Frontend) buildDoors(env *process.Env) {
+	doors := slices.DeleteFunc(f.cfg.doors(), func(d door) bool { return d.cfg.Addr == listener.Off })
+	env.Hold(lifecycle.Boot, "doors", func(context.Context) error { return f.open(env, doors) })
+	for _, d := range doors {
+		ifOpen := func(do func(*listener.Door, context.Context)) func(context.Context) error {
+			return func(ctx context.Context) error {
+				if open := f.door(d.Name); open != nil {
+					do(open, ctx)
+				}
+				return nil
+			}
+		}
+		env.Go(lifecycle.Boot, d.Name+" socket", func(ctx context.Context) error {
+			return f.door(d.Name).Serve(ctx, lifecycle.Hard(ctx))
+		}, process.StopIn(lifecycle.Closed))
+		if env.Clustered() {
+			// Clients go to another frontend while this process hands over what it leads.
+			env.Leave(d.Clients, ifOpen((*listener.Door).Leave))
+		}
+		env.Drain(lifecycle.DrainingListeners, d.Name, ifOpen((*listener.Door).Drain))
+	}
+}
+
+// open makes the doors and opens their sockets.
+func (f *Frontend) open(env *process.Env, doors []door) error {
+	cert, err := f.cfg.certificate(filepath.Join(env.DataDir(), "frontend"), time.Now())
+	if err != nil {
+		return err
+	}
+	o := listener.Options{
+		Gateway:     env.Directory().Gateway(),
+		Catalog:     f.catalog.Current,
+		Ready:       env.Lifecycle().Ready,
+		Status:      func() listener.Status { return status(env) },
+		Certificate: cert,
+		Metrics:     env.Metrics(),
+	}
+	for _, d := range doors {
+		o.Logger = env.Logger().With("listener", d.Name)
+		open, err := d.build(env, o)
+		if err != nil {
+			return err
+		}
+		if err := open.Listen(f.cfg.addrs(d, env.Clustered())...); err != nil {
+			return fmt.Errorf("%s socket: %w", d.Name, err)
+		}
+		// Startup may fail before Serve has the socket.
+		if !env.Drain(lifecycle.Closed, d.Name+" socket", func(context.Context) error { open.CloseSocket(); return nil }) {
+			open.CloseSocket()
+		}
+		o.Logger.Info("listening", "addr", open.Addr().String())
+		f.mu.Lock()
+		f.opened[d.Name] = open
+		f.mu.Unlock()
+	}
+	return nil
+}
+
+// status leaves out why a start has failed: that may name files and peers.
+func status(env *process.Env) listener.Status {
+	snap := env.Lifecycle().Snapshot()
+	phase, failed := env.Stopping()
+	switch {
+	case failed, phase == "" && snap.Error != "":
+		return listener.Status{State: "failed", Phase: cmp.Or(phase, snap.Phase)}
+	case phase != "":
+		return listener.Status{State: "draining", Phase: phase}
+	case snap.Ready:
+		return listener.Status{State: "ready", Phase: snap.Phase}
+	}
+	s := listener.Status{State: "starting", Phase: snap.Phase}
+	for _, p := range snap.Phases {
+		for _, g := range p.Gates {
+			if p.Phase == snap.Phase && g.State == "open" {
+				s.Waiting = append(s.Waiting, g.Name)
+			}
+		}
+	}
+	return s
+}

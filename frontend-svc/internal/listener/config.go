@@ -1,0 +1,96 @@
+package listener
+
+import (
+	"fmt"
+	"net"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/config"
+)
+
+// Addresses that are none.
+const (
+	Auto = "auto" // the frontend finds a port of loopback
+	Off  = "off"  // the door stays closed
+)
+
+// Config are the tunables of a Door.
+type Config struct {
+	Addr     string // host:port, Auto or Off
+	Database string // the database that there is
+
+	// MaxConnections bounds sessions, of which Reserved are for superusers, and as
+	// many more connections that have not proven who they are.
+	MaxConnections, Reserved int
+	// StartTimeout is for the start, up to the proof of who the client is.
+	StartTimeout time.Duration
+	// WriteTimeout is how long a client may take none of what is sent to it.
+	WriteTimeout time.Duration
+	// CheckInterval is how often a client with a running statement is looked
+	// after: is it still there?
+	CheckInterval time.Duration
+	// DrainTimeout is for open transactions when the server stops.
+	DrainTimeout time.Duration
+
+	// MaxMessage is the longest message in bytes. LargeMemory bounds the memory
+	// of all messages longer than a few KiB that are being received.
+	MaxMessage, LargeMemory config.Size
+
+	Session session.Limits
+}
+
+// DefaultConfig returns the defaults.
+func DefaultConfig() Config {
+	return Config{
+		Addr:           Auto,
+		Database:       "nodedb",
+		MaxConnections: 500,
+		Reserved:       3,
+		StartTimeout:   15 * time.Second,
+		WriteTimeout:   5 * time.Minute,
+		CheckInterval:  time.Second,
+		DrainTimeout:   300 * time.Millisecond,
+		MaxMessage:     64 << 20,
+		LargeMemory:    256 << 20,
+		Session:        session.DefaultLimits(),
+	}
+}
+
+// Validate refuses what cannot work.
+func (c *Config) Validate(p Protocol) error {
+	if c.Addr != Auto && c.Addr != Off {
+		if _, port, err := net.SplitHostPort(c.Addr); err != nil {
+			return fmt.Errorf("%s-addr %q: want host:port", p.Prefix, c.Addr)
+		} else if _, err := net.LookupPort("tcp", port); err != nil {
+			return fmt.Errorf("%s-addr %q: no such port", p.Prefix, c.Addr)
+		}
+	}
+	switch {
+	case c.MaxConnections < 1 || c.Reserved < 0 || c.Reserved >= c.MaxConnections:
+		return fmt.Errorf("%[1]s-max-connections must be above %[1]s-reserved-connections, which must not be negative", p.Prefix)
+	case c.StartTimeout <= 0 || c.WriteTimeout < 0 || c.CheckInterval <= 0 || c.DrainTimeout < 0:
+		return fmt.Errorf("%s timeouts must be positive", p.Prefix)
+	case c.MaxMessage < 64<<10 || c.MaxMessage > maxClaim:
+		return fmt.Errorf("%s-max-message must be between 64KiB and 1GiB", p.Prefix)
+	case c.LargeMemory < c.MaxMessage:
+		return fmt.Errorf("the memory for long messages must hold one of them")
+	}
+	return nil
+}
+
+// Configure registers the settings of a door.
+func (c *Config) Configure(p Protocol, set *config.Set) {
+	addr := "address for " + p.Clients
+	if c.Addr == Auto {
+		addr += fmt.Sprintf("; auto: 127.0.0.1:%d, or a free port; off: none", p.Port)
+	}
+	set.String(&c.Addr, p.Prefix+"-addr", addr)
+	set.Int(&c.MaxConnections, p.Prefix+"-max-connections", "sessions of "+p.Clients)
+	set.Int(&c.Reserved, p.Prefix+"-reserved-connections", "how many of them are for superusers")
+	set.Duration(&c.StartTimeout, p.Prefix+"-start-timeout", "time for a client to connect and prove who it is")
+	set.Duration(&c.WriteTimeout, p.Prefix+"-write-timeout", "how long a client may take none of its answer; 0: for ever")
+	set.Duration(&c.DrainTimeout, p.Prefix+"-drain-timeout", "time for open transactions when the process stops")
+	set.Size(&c.MaxMessage, p.Prefix+"-max-message", "longest message of a client")
+	set.Size(&c.LargeMemory, p.Prefix+"-message-memory", "memory for all long messages that are being received")
+}

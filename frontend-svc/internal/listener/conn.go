@@ -1,0 +1,168 @@
+package listener
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/netip"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"nodedb.internal/services/dberr"
+)
+
+// Conn is one client's connection. Its goroutine owns it; others may call Context, Cut
+// and Interrupt.
+type Conn struct {
+	net.Conn // the socket, or TLS over it
+	Door     *Door
+	Remote   string
+	TLS      *tls.ConnectionState // nil without encryption
+	PID      int32                // of its last session
+
+	raw    net.Conn // the socket
+	r      *reader  // nil before the first message
+	ctx    context.Context
+	cancel context.CancelFunc
+	// patience is the time for a write, 0 if it has none of its own; expires is the
+	// deadline that the socket has.
+	patience time.Duration
+	expires  time.Time
+
+	// Of its start; the door's mutex guards them.
+	from       netip.Prefix // the client's network
+	arrival    uint64       // its number among all connections
+	spoke      bool         // it has said what it wants
+	turned     bool         // it gave up its place to another
+	registered bool
+
+	messages atomic.Uint64 // received so far
+	checked  uint64        // messages at the last look of watchClients
+	busy     atomic.Bool   // not waiting for the client
+
+	mu          sync.Mutex
+	waiting     bool  // for a message
+	idle        bool  // waiting between transactions
+	stopped     error // what it is to end with as soon as it waits
+	interrupted bool
+	deadline    time.Time // of reads
+}
+
+// NewConn makes a connection of nc. It has no seat: those of the door's socket get one.
+func (d *Door) NewConn(nc net.Conn) *Conn {
+	c := &Conn{Conn: nc, Door: d, raw: nc, Remote: nc.RemoteAddr().String()}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// Context is that of everything that runs for the client. It ends when the client is
+// gone, or cut off.
+func (c *Conn) Context() context.Context { return c.ctx }
+
+// Read counts what it reads.
+func (c *Conn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.Door.Metrics.in.Add(float64(max(n, 0)))
+	return n, err
+}
+
+// Write gives the client WriteTimeout to take b.
+func (c *Conn) Write(b []byte) (int, error) {
+	if c.patience > 0 {
+		// Moving the deadline costs more than looking at the clock: it is moved
+		// when a quarter of the time is used up.
+		if now := time.Now(); c.expires.Sub(now) < c.patience*3/4 {
+			c.expires = now.Add(c.patience)
+			c.SetWriteDeadline(c.expires)
+		}
+	}
+	n, err := c.Conn.Write(b)
+	c.Door.Metrics.out.Add(float64(max(n, 0)))
+	return n, err
+}
+
+// Started ends the client's start: it has time now, and may send long messages.
+func (c *Conn) Started() {
+	c.SetDeadline(time.Time{})
+	c.patience = c.Door.Config.WriteTimeout
+	c.reader().max = int(c.Door.Config.MaxMessage)
+}
+
+// Run is the life of a connection with a session: start leads to it, loop serves it, and
+// tell sends the error that ends either. The Context has ended afterwards.
+func (c *Conn) Run(start, loop func() error, tell func(error) error) {
+	defer c.cancel()
+	if err := c.Guard(start); err != nil {
+		if c.Door.turnedAway(c) {
+			err = ErrTooMany // and that is why nothing could be read
+		}
+		if err != ErrQuiet {
+			c.Door.Logger.Info("a client was refused", "remote", c.Remote, "err", err)
+			c.Door.Metrics.Refuse(err)
+			c.farewell(err, tell)
+		}
+		return
+	}
+	if err := c.Guard(loop); err != nil && err != ErrQuiet {
+		c.Door.Metrics.Failure(err)
+		c.farewell(err, tell)
+	}
+}
+
+// Guard runs f; a panic costs the connection and not the process.
+func (c *Conn) Guard(f func() error) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			c.Door.Logger.Error("a connection panicked", "remote", c.Remote, "panic", v, "stack", string(debug.Stack()))
+			err = dberr.New(dberr.Internal, "internal error, the connection ends")
+		}
+	}()
+	return f()
+}
+
+// farewell sends the error that ends the connection.
+func (c *Conn) farewell(err error, tell func(error) error) {
+	if e, ok := dberr.As(err); !ok {
+		c.Door.Logger.Debug("a connection ended", "remote", c.Remote, "err", err)
+		return
+	} else if e.Code == dberr.Internal {
+		c.Door.Logger.Error("a connection ended", "remote", c.Remote, "err", err)
+	}
+	c.Conn.SetWriteDeadline(time.Now().Add(time.Second))
+	c.patience = 0
+	if tell(err) != nil || !c.unread(err) {
+		return
+	}
+	// Closing with unread bytes resets the connection, and the client may never
+	// read why.
+	if t, ok := c.raw.(interface{ CloseWrite() error }); ok {
+		t.CloseWrite()
+		c.raw.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
+		var sink [4096]byte
+		for range 256 {
+			if _, err := c.raw.Read(sink[:]); err != nil {
+				break
+			}
+		}
+	}
+}
+
+// unread reports whether the client may have sent more than was read.
+func (c *Conn) unread(err error) bool {
+	switch dberr.CodeOf(err) {
+	case dberr.ProtocolViolation, dberr.ProgramLimitExceeded, dberr.OutOfMemory, dberr.Internal, dberr.TooManyConnections:
+		return true
+	}
+	return c.r != nil && c.r.w > c.r.r
+}
+
+func (c *Conn) end() {
+	c.cancel()
+	c.Close()
+	if c.r != nil {
+		c.r.release()
+	}
+	c.Door.forget(c)
+}

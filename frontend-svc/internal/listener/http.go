@@ -1,0 +1,131 @@
+package listener
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	maxHeader = 32 << 10
+	// keepAlive is how long a connection of HTTP keeps its place between requests.
+	keepAlive = 2 * time.Minute
+)
+
+type connKey struct{}
+
+// ConnOf returns the connection of a request that came through a door of NewHTTP.
+func ConnOf(ctx context.Context) *Conn { return ctx.Value(connKey{}).(*Conn) }
+
+// NewHTTP returns a door that speaks HTTP/1.1, with and without TLS. h calls Admit and
+// Register of ConnOf its requests, and bounds their bodies. If it hijacks a connection
+// it watches Draining, and closes it.
+func NewHTTP(p Protocol, cfg Config, o Options, h http.Handler) (*Door, error) {
+	in := &handover{conns: make(chan net.Conn), closed: make(chan struct{})}
+	d, err := New(p, cfg, o, in.serve)
+	if err != nil {
+		return nil, err
+	}
+	in.door = d
+	server := &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.TLS = ConnOf(r.Context()).TLS
+			h.ServeHTTP(w, r)
+		}),
+		ConnContext: func(_ context.Context, nc net.Conn) context.Context {
+			c := nc.(*lent).Conn
+			return context.WithValue(c.ctx, connKey{}, c)
+		},
+		ConnState: func(nc net.Conn, state http.ConnState) {
+			if state == http.StateIdle && d.draining() {
+				nc.Close()
+			}
+		},
+		ReadHeaderTimeout: cfg.StartTimeout,
+		IdleTimeout:       keepAlive,
+		MaxHeaderBytes:    maxHeader,
+		ErrorLog:          slog.NewLogLogger(d.Logger.Handler(), slog.LevelWarn),
+	}
+	d.beside = func(ctx context.Context) {
+		context.AfterFunc(d.leaving, func() { server.SetKeepAlivesEnabled(false) })
+		context.AfterFunc(ctx, func() { server.Close() })
+		server.Serve(in)
+	}
+	return d, nil
+}
+
+// handover is the net.Listener through which net/http gets a door's connections.
+type handover struct {
+	door   *Door
+	conns  chan net.Conn
+	closed chan struct{}
+}
+
+func (h *handover) serve(c *Conn) {
+	if c.Sniff() != nil {
+		return
+	}
+	c.SetWriteDeadline(time.Time{})
+	c.patience = c.Door.Config.WriteTimeout
+	back := make(chan struct{})
+	h.conns <- &lent{Conn: c, giveBack: sync.OnceFunc(func() { close(back) })}
+	<-back
+}
+
+// Accept returns the next connection that has sent something.
+func (h *handover) Accept() (net.Conn, error) {
+	select {
+	case c := <-h.conns:
+		return c, nil
+	case <-h.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close ends Accept; net/http calls it once.
+func (h *handover) Close() error {
+	close(h.closed)
+	return nil
+}
+
+// Addr returns the door's address.
+func (h *handover) Addr() net.Addr { return h.door.Addr() }
+
+// lent is a connection in the hands of net/http, which cannot undo the door's deadlines.
+type lent struct {
+	*Conn
+	giveBack func()
+}
+
+// SetReadDeadline does nothing once the door has ended all reading.
+func (l *lent) SetReadDeadline(t time.Time) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stopped == nil {
+		l.readUntil(t)
+	}
+	return nil
+}
+
+// SetDeadline is SetReadDeadline.
+func (l *lent) SetDeadline(t time.Time) error { return l.SetReadDeadline(t) }
+
+// SetWriteDeadline does nothing: every write has WriteTimeout.
+func (l *lent) SetWriteDeadline(time.Time) error { return nil }
+
+// CloseWrite lets a client read its refusal although what it sent was not read.
+func (l *lent) CloseWrite() error {
+	if t, ok := l.raw.(interface{ CloseWrite() error }); ok {
+		return t.CloseWrite()
+	}
+	return nil
+}
+
+// Close gives the connection back to the door.
+func (l *lent) Close() error {
+	defer l.giveBack()
+	return l.Conn.Close()
+}

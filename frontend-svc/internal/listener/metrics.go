@@ -1,0 +1,88 @@
+package listener
+
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"nodedb.internal/services/telemetry"
+)
+
+// Metrics count what clients do. Statements are counted by the first word of
+// their command tags, errors by SQLSTATE; both sets are closed.
+type Metrics struct {
+	opened, vanished prometheus.Counter
+	in, out          prometheus.Counter
+	refused, errors  *prometheus.CounterVec
+	statements       map[string]prometheus.Counter
+	other            prometheus.Counter
+}
+
+var kinds = []string{
+	"SELECT", "INSERT", "UPDATE", "DELETE", "COPY", "BEGIN", "COMMIT", "ROLLBACK", "SET", "SHOW", "FETCH",
+	"MOVE", "CREATE", "DROP", "ALTER", "TRUNCATE", "PREPARE", "DEALLOCATE", "DECLARE", "EXPLAIN", "VACUUM",
+}
+
+func newMetrics(p Protocol, reg prometheus.Registerer) *Metrics {
+	counter := func(name, help string) prometheus.Counter {
+		return prometheus.NewCounter(prometheus.CounterOpts{Name: "nodedb_" + p.Name + "_" + name, Help: help})
+	}
+	vec := func(name, label, help string) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "nodedb_" + p.Name + "_" + name, Help: help}, []string{label})
+	}
+	m := &Metrics{
+		opened:     counter("connections_total", "Connections accepted."),
+		vanished:   counter("vanished_clients_total", "Clients that were gone while their statement ran."),
+		in:         counter("received_bytes_total", "Bytes from clients, after decryption."),
+		out:        counter("sent_bytes_total", "Bytes to clients, before encryption."),
+		refused:    vec("refused_total", "sqlstate", "Connections refused."),
+		errors:     vec("errors_total", "sqlstate", "Errors sent in sessions."),
+		statements: map[string]prometheus.Counter{},
+	}
+	all := vec("statements_total", "kind", "Statements completed.")
+	for _, k := range kinds {
+		m.statements[k] = all.WithLabelValues(strings.ToLower(k))
+	}
+	for _, err := range []error{ErrTooMany, errReserved, ErrStarting, ErrStopping} { // so that they are there before the first
+		m.refused.WithLabelValues(Tell(err).SQLState)
+	}
+	m.other = all.WithLabelValues("other")
+	if reg != nil {
+		reg.MustRegister(m.opened, m.vanished, m.in, m.out, m.refused, m.errors, all)
+	}
+	return m
+}
+
+// queues registers what waits at the door, or takes one of its places.
+func (d *Door) queues(r prometheus.Registerer) {
+	count := func(f func() int) func() int64 {
+		return func() int64 {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			return int64(f())
+		}
+	}
+	h := &d.held
+	telemetry.Queue(r, d.Protocol.Prefix+"_connections_starting", count(d.starting), &d.crowded)
+	telemetry.Queue(r, d.Protocol.Prefix+"_sessions", count(func() int { return d.active }), &d.full)
+	telemetry.Queue(r, d.Protocol.Prefix+"_message_bytes", d.large.Load, &d.tooLarge)
+	telemetry.Queue(r, d.Protocol.Prefix+"_statements", h.Statements.Load, &h.StatementsRefused)
+	telemetry.Queue(r, d.Protocol.Prefix+"_portals", h.Portals.Load, &h.PortalsRefused)
+	telemetry.Queue(r, d.Protocol.Prefix+"_row_bytes", h.RowBytes.Load, &h.RowBytesRefused)
+}
+
+// Refuse counts a client that was not let in.
+func (m *Metrics) Refuse(err error) { m.refused.WithLabelValues(Tell(err).SQLState).Inc() }
+
+// Failure counts an error that was sent in a session.
+func (m *Metrics) Failure(err error) { m.errors.WithLabelValues(Tell(err).SQLState).Inc() }
+
+// Completed counts a statement.
+func (m *Metrics) Completed(tag string) {
+	kind, _, _ := strings.Cut(tag, " ")
+	if c, ok := m.statements[kind]; ok {
+		c.Inc()
+		return
+	}
+	m.other.Inc()
+}

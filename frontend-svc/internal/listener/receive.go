@@ -1,0 +1,165 @@
+package listener
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"time"
+
+	"nodedb.internal/services/dberr"
+)
+
+// maxStart is the longest message before Started, as in PostgreSQL.
+const maxStart = 65_535
+
+// past is a deadline that ends a read at once.
+var past = time.Unix(1, 0)
+
+// Wait says how a connection waits for its client.
+type Wait struct {
+	// Idle is between transactions: a door that drains ends the connection.
+	Idle bool
+	// Late is the error of a client that is silent beyond Until; the zero time is never.
+	Until time.Time
+	Late  error
+}
+
+func (c *Conn) reader() *reader {
+	if c.r == nil {
+		c.r = newReader(c, maxStart, c.Door.Reserve)
+	}
+	return c.r
+}
+
+// Buffered reports whether the next message is here in full.
+func (c *Conn) Buffered() bool { return c.reader().ready() }
+
+// Next returns the next message, for the client's start and when it is Buffered. A message
+// is a byte for its type, its length without that byte (four bytes, big-endian), and a
+// body, which is valid until the next one is read.
+func (c *Conn) Next() (byte, []byte, error) {
+	c.messages.Add(1)
+	typ, body, err := c.reader().next()
+	return typ, body, quiet(err)
+}
+
+// quiet makes ErrQuiet of the socket's errors.
+func quiet(err error) error {
+	if err == nil {
+		return nil
+	}
+	if _, ok := dberr.As(err); ok {
+		return err
+	}
+	return ErrQuiet
+}
+
+// Receive is Next for a connection that has Started: it watches the time and the door's
+// end. After ErrInterrupted it may be called again, and nothing is lost.
+func (c *Conn) Receive(w Wait) (byte, []byte, error) {
+	defer c.resume()
+	for {
+		if err := c.wait(w); err != nil {
+			return 0, nil, err
+		}
+		typ, body, err := c.r.next()
+		switch {
+		case !errors.Is(err, os.ErrDeadlineExceeded):
+			return typ, body, quiet(err)
+		case !w.Until.IsZero() && !time.Now().Before(w.Until):
+			return 0, nil, w.Late
+		}
+	}
+}
+
+// wait notes that the connection waits for its client, unless it is not to.
+func (c *Conn) wait(w Wait) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.stopped != nil:
+		return c.stopped
+	case w.Idle && c.Door.draining():
+		return ErrShutdown
+	case c.interrupted:
+		c.interrupted = false
+		return ErrInterrupted
+	}
+	c.readUntil(w.Until)
+	c.waiting, c.idle = true, w.Idle
+	c.busy.Store(false)
+	return nil
+}
+
+// readUntil sets the deadline of reads. Caller holds c.mu.
+func (c *Conn) readUntil(t time.Time) {
+	if t != c.deadline {
+		c.raw.SetReadDeadline(t)
+		c.deadline = t
+	}
+}
+
+func (c *Conn) resume() {
+	c.messages.Add(1)
+	c.busy.Store(true)
+	c.mu.Lock()
+	c.waiting = false
+	c.mu.Unlock()
+}
+
+// Waiting reports whether the connection waits in Receive, and until when.
+func (c *Conn) Waiting() (until time.Time, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.deadline, c.waiting
+}
+
+// wake has a connection look at the door's state if it is between transactions.
+func (c *Conn) wake() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.waiting && c.idle {
+		c.readUntil(past)
+	}
+}
+
+// Interrupt has the Receive that waits, or else the next one, return ErrInterrupted.
+func (c *Conn) Interrupt() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.interrupted = true
+	if c.waiting {
+		c.readUntil(past)
+	}
+}
+
+// Cut ends a connection with ErrShutdown, whatever it is doing.
+func (c *Conn) Cut() {
+	c.stop(ErrShutdown)
+	c.cancel()
+}
+
+// stop ends all reading.
+func (c *Conn) stop(why error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopped = why
+	c.readUntil(past)
+}
+
+// Lost tells why a connection whose Context has ended, or whose write has failed, cannot go
+// on: it was cut, or the client is gone.
+func (c *Conn) Lost() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return cmp.Or(c.stopped, ErrQuiet)
+}
+
+// busySinceLastCheck reports whether the same message is being worked on as at
+// the last call. Only watchClients calls it.
+func (c *Conn) busySinceLastCheck() bool {
+	n := c.messages.Load()
+	same := n == c.checked && n > 0
+	c.checked = n
+	return same && c.busy.Load()
+}
