@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/lifecycle"
 	"nodedb.internal/services/process"
@@ -49,6 +50,14 @@ func (f *Frontend) Build(env *process.Env) error {
 		_, err := f.catalog.Newer(ctx, 0)
 		return err
 	})
+	sessions := session.NewRegistry(env.Node(), f.catalog)
+	for _, d := range f.cfg.doors() {
+		d.cfg.Session.Registry = sessions
+	}
+	env.Serve(sessions)
+	if env.Clustered() {
+		env.Go(lifecycle.GatewayEnable, "listening sessions", sessions.Watch)
+	}
 	f.buildDoors(env)
 	return nil
 }

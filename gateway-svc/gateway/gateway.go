@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/api"
 	"nodedb.internal/gateway-svc/internal/invalidator"
+	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
 	"nodedb.internal/gateway-svc/internal/plancache"
 	"nodedb.internal/gateway-svc/internal/sequence"
@@ -18,6 +19,7 @@ import (
 	"nodedb.internal/services/config"
 	"nodedb.internal/services/lifecycle"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/telemetry"
 	"nodedb.internal/services/tso"
 )
@@ -60,6 +62,7 @@ func (g *Gateway) Name() string { return "gateway-svc" }
 func (g *Gateway) Configure(set *config.Set) {
 	set.Int(&g.cfg.API.Plans, "gateway-plans", "plans that the gateway keeps")
 	set.Int(&g.cfg.API.OpenSessions, "gateway-sessions", "sessions that may have a transaction open at the gateway")
+	set.Duration(&g.cfg.API.Slow, "log-min-duration-statement", "log statements that take this long; 0: none")
 	set.Check(g.cfg.Validate)
 }
 
@@ -79,9 +82,14 @@ func (g *Gateway) Build(env *process.Env) error {
 	numbers.Cache = sequence.New(numbers.Storage)
 	plans := plancache.New(g.cfg.API.Plans)
 	figures := statcache.New(coordinator.Router())
+	office := notify.New(func() []rpcclient.Peer { return env.Peers(catalog.RoleFrontend) })
+	env.Drain(lifecycle.DrainingEventPlane, "notifications", func(context.Context) error {
+		office.Stop()
+		return nil
+	})
 	server := api.New(g.cfg.API, api.Deps{
 		Catalog: g.catalog, Members: members, Coordinator: coordinator, Plans: plans, Stats: figures,
-		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers,
+		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Peers: env.Peers, Office: office,
 		Memory: env.QueryMemory(), Metrics: api.NewMetrics(env.Metrics()), Logger: env.Logger(),
 	})
 	server.Watch(env.Metrics())

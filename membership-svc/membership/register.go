@@ -19,6 +19,9 @@ func asRegistered(self catalog.Node, known *catalog.Node) catalog.Node {
 	if known != nil && known.Epoch == self.Epoch && self.Epoch != 0 && self.State == catalog.Serving {
 		self.State = known.State
 	}
+	if known != nil {
+		self.Number = known.Number
+	}
 	return self
 }
 
@@ -55,7 +58,27 @@ func register(st *metagroup.State, self catalog.Node) ([]metagroup.Record, error
 			return nil, nil
 		}
 	}
+	if self.Number == 0 && self.Hosts(catalog.RoleFrontend) && self.Transport != "" {
+		if self.Number = freeNumber(st.Catalog); self.Number == 0 {
+			return nil, dberr.New(dberr.ProgramLimitExceeded, "a cluster may have %d frontends", catalog.MaxNodeNumber)
+		}
+	}
 	return []metagroup.Record{catalog.Nodes.Put(&self)}, nil
+}
+
+// freeNumber returns a number that no node has, or 0. The search begins further on each time,
+// so that the number of a node that was forgotten does not come again soon.
+func freeNumber(snap *catalog.Snapshot) int {
+	taken := map[int]bool{}
+	for _, n := range snap.Nodes() {
+		taken[n.Number] = true
+	}
+	for i := range uint64(catalog.MaxNodeNumber) {
+		if n := int((snap.Version+i)%catalog.MaxNodeNumber) + 1; !taken[n] {
+			return n
+		}
+	}
+	return 0
 }
 
 // Register enters a process into the catalog, or brings its entry up to date. See

@@ -45,7 +45,13 @@ type Node struct {
 	// Key names the process's public key. A name belongs to the key that had it
 	// first: a process whose directory was wiped is another one. Empty: it has none.
 	Key string `json:"key,omitempty"`
+	// Number is from 1 to MaxNodeNumber for the frontends of a cluster, and another for each:
+	// the PIDs of their sessions begin with it.
+	Number int `json:"number,omitempty"`
 }
+
+// MaxNodeNumber is how many frontends a cluster may have.
+const MaxNodeNumber = 2000
 
 // MaxNodeName is how long a node's name may be, in bytes.
 const MaxNodeName = 63

@@ -39,6 +39,7 @@ const (
 	KindBackfillKeys  Kind = 19
 	KindExpand        Kind = 24
 	KindStatistics    Kind = 25
+	KindSize          Kind = 26
 
 	KindKVGet    Kind = 32
 	KindKVPut    Kind = 33

@@ -29,6 +29,12 @@ var callers = map[wire.Method][]pki.Role{
 	wire.GatewayKeep:     {pki.Frontend},
 	wire.GatewayLeads:    {pki.Storage},
 
+	wire.FrontendSessions:    {pki.Gateway},
+	wire.FrontendInterrupt:   {pki.Gateway},
+	wire.FrontendPost:        {pki.Gateway},
+	wire.GatewayTallies:      {pki.Gateway},
+	wire.GatewayResetTallies: {pki.Gateway},
+
 	wire.SwimSend:    processes,
 	wire.CatalogSeen: {pki.Membership},
 }

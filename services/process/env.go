@@ -230,7 +230,7 @@ func (e *Env) Liveness() *detector.Detector {
 	return nil
 }
 
-// Serve makes impl, a rpcclient.Membership, Storage or Gateway, the process's
+// Serve makes impl, a rpcclient.Membership, Storage, Gateway or Frontend, the process's
 // own, so that the Directory finds it.
 func (e *Env) Serve(impl any) { e.p.loop.Serve(impl) }
 

@@ -16,6 +16,7 @@ type Server struct {
 	Membership Membership
 	Storage    Storage
 	Gateway    Gateway
+	Frontend   Frontend
 }
 
 // partBytes is how large a part that carries rows grows before it is split. A batch
@@ -41,6 +42,10 @@ func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part fun
 			return nil, notHere("gateway")
 		}
 		return s.gateway(ctx, m, body, part)
+	case wire.GatewayTallies, wire.GatewayResetTallies:
+		return s.tallier(ctx, m, body, part)
+	case wire.FrontendSessions, wire.FrontendInterrupt, wire.FrontendPost:
+		return s.frontend(ctx, m, body, part)
 	}
 	return nil, dberr.New(dberr.ProtocolViolation, "unknown method %d", m)
 }

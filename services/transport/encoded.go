@@ -125,6 +125,9 @@ func (l *Loopback) Server() *rpcclient.Server {
 	if g := l.gateway.Load(); g != nil {
 		s.Gateway = *g
 	}
+	if f := l.frontend.Load(); f != nil {
+		s.Frontend = *f
+	}
 	return s
 }
 

@@ -39,6 +39,7 @@ type Loopback struct {
 	membership atomic.Pointer[rpcclient.Membership]
 	storage    atomic.Pointer[rpcclient.Storage]
 	gateway    atomic.Pointer[rpcclient.Gateway]
+	frontend   atomic.Pointer[rpcclient.Frontend]
 }
 
 var _ rpcclient.Directory = (*Loopback)(nil)
@@ -53,7 +54,7 @@ func Intercept(f func(rpcclient.Conn) rpcclient.Conn) *Loopback {
 }
 
 // Serve makes impl the one that the Directory's clients reach. It panics unless
-// impl is a Membership, a Storage or a Gateway.
+// impl is a Membership, a Storage, a Gateway or a Frontend.
 func (l *Loopback) Serve(impl any) {
 	known := false
 	if m, ok := impl.(rpcclient.Membership); ok {
@@ -68,6 +69,10 @@ func (l *Loopback) Serve(impl any) {
 		l.gateway.Store(&g)
 		known = true
 	}
+	if f, ok := impl.(rpcclient.Frontend); ok {
+		l.frontend.Store(&f)
+		known = true
+	}
 	if !known {
 		panic(fmt.Sprintf("transport: %T is no service interface", impl))
 	}
@@ -76,7 +81,7 @@ func (l *Loopback) Serve(impl any) {
 // Membership returns the client of the process's membership service.
 func (l *Loopback) Membership() rpcclient.Membership {
 	if l.mode == Encoded {
-		return rpcclient.NewMembership(l.conn())
+		return rpcclient.NewMembership(l.Conn())
 	}
 	return directMembership{l}
 }
@@ -85,7 +90,7 @@ func (l *Loopback) Membership() rpcclient.Membership {
 // node's name.
 func (l *Loopback) Storage(string) rpcclient.Storage {
 	if l.mode == Encoded {
-		return rpcclient.NewStorage(l.conn())
+		return rpcclient.NewStorage(l.Conn())
 	}
 	return directStorage{l}
 }
@@ -93,7 +98,7 @@ func (l *Loopback) Storage(string) rpcclient.Storage {
 // Gateway returns the client of the process's gateway.
 func (l *Loopback) Gateway() rpcclient.Gateway {
 	if l.mode == Encoded {
-		return rpcclient.NewGateway(l.conn())
+		return rpcclient.NewGateway(l.Conn())
 	}
 	return directGateway{l}
 }
@@ -105,8 +110,8 @@ func (l *Loopback) encoded() encodedConn {
 	}}
 }
 
-// conn is what this process's clients call over.
-func (l *Loopback) conn() rpcclient.Conn {
+// Conn is what this process's clients call over.
+func (l *Loopback) Conn() rpcclient.Conn {
 	if l.intercept != nil {
 		return l.intercept(l.encoded())
 	}

@@ -91,6 +91,7 @@ var documentOps = map[plan.Kind]opForm{
 	plan.KindTruncate: in(func(op *plan.Truncate) tableForm { return packTable(op.Table) },
 		func(w *tableForm) (*plan.Truncate, error) { return &plan.Truncate{Table: w.table()}, nil }),
 	plan.KindStatistics: in(packStatistics, (*statisticsForm).unpack),
+	plan.KindSize:       in(packSize, (*sizeForm).unpack),
 	plan.KindBackfillIndex: in(func(op *plan.BackfillIndex) tableForm {
 		f := packTable(op.Table)
 		f.Index, f.After, f.Rows = uint32(op.Index), op.After, op.Rows

@@ -98,6 +98,12 @@ const (
 
 	SwimSend    Method = 64 // SwimMessage; the answer is empty
 	CatalogSeen Method = 65 // AppendNumber: a version; answered when the process has it
+
+	FrontendSessions    Method = 80 // empty; the answer streams Activities
+	FrontendInterrupt   Method = 81 // Interruption; the answer is a number: 1 if the session is there
+	FrontendPost        Method = 82 // Post; the answer is empty
+	GatewayTallies      Method = 83 // empty; the answer streams Tallies
+	GatewayResetTallies Method = 84 // TallyFilter; the answer is empty
 )
 
 // Class says which capacity of a connection a request uses.
@@ -116,7 +122,7 @@ const (
 func (m Method) Class() Class {
 	switch m {
 	case StorageReserved, StorageShard, RaftAskVote, RaftAskPreVote, RaftTimeoutNow, RaftHeartbeat, RaftConfirm, SwimSend,
-		GatewayLeads, GatewayKeep, GatewayClose, GatewayCancel, CatalogSeen:
+		GatewayLeads, GatewayKeep, GatewayClose, GatewayCancel, CatalogSeen, FrontendPost:
 		return Reserved
 	case RaftSend, RaftSendChunk, RaftOffer, RaftReport:
 		return Raft
@@ -132,7 +138,7 @@ func (m Method) OfSession() bool { return m >= GatewayDescribe && m <= GatewayEn
 // MaxRequest is the longest body of a request.
 func (m Method) MaxRequest() int {
 	switch m {
-	case GatewayDescribe, GatewayExecute, GatewayCopyData:
+	case GatewayDescribe, GatewayExecute, GatewayCopyData, FrontendPost:
 		return MaxStatement
 	}
 	return MaxMessage

@@ -104,6 +104,12 @@ func samples() []sample {
 		{"op-bulk-delete", request(&plan.BulkDelete{Source: source, Access: plan.Access{Span: span}, Returning: returning})},
 		{"op-truncate", request(&plan.Truncate{Table: table})},
 		{"op-statistics", request(&plan.Statistics{Table: table, Effort: plan.Glance, Have: 7})},
+		{"op-size", request(&plan.Size{Collection: 16390, Index: 16391})},
+		{"activities", Activities{{1001, "ada", "nodedb", "psql", "[::1]:5", "f1", "pgwire", true, Open, "SELECT 1", 1, 2, 3, 4}}},
+		{"interruption", &Interruption{PID: 1001, Terminate: true, User: "ada"}},
+		{"tallies", Tallies{{"ada", -7, "SELECT $1", 2, 3, 1.5, 0.5, 1, 0.125}}},
+		{"tally-filter", &TallyFilter{User: "ada", ID: -7}},
+		{"post", &Post{9, []Letter{{Number: 1, Notifications: []Notification{{1001, "a", ""}}}, {Number: 2, Kind: LetterCommitted, Of: 1}}}},
 		{"op-backfill-index", request(&plan.BackfillIndex{Table: table, Index: 16400, After: []byte("k"), Rows: 512})},
 		{"op-backfill-keys", request(&plan.BackfillKeys{Table: table, At: 1 << 40, Keys: plan.OwnedKeys{
 			{Index: 16400, VShard: 9, Key: []byte("k"), To: plan.OwnerOf(1023, []byte("b"))},
@@ -368,6 +374,16 @@ func decode(like any, b []byte) (any, error) {
 		return DecodeHeader(b)
 	case *Greeting:
 		return DecodeGreeting(b)
+	case Activities:
+		return DecodeActivities(b)
+	case *Interruption:
+		return DecodeInterruption(b)
+	case Tallies:
+		return DecodeTallies(b)
+	case *TallyFilter:
+		return DecodeTallyFilter(b)
+	case *Post:
+		return DecodePost(b)
 	}
 	panic("no decoder")
 }

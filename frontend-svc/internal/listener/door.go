@@ -99,6 +99,9 @@ func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Door, error) {
 	d.left = make(chan struct{})
 	d.allLeft = sync.OnceFunc(func() { close(d.left) })
 	d.Config.Session.Counts = &d.held
+	if cfg.Session.Registry == nil {
+		d.Config.Session.Registry = session.NewRegistry("", new(catalog.Follower))
+	}
 	d.passwords.init()
 	d.queues(o.Metrics)
 	if d.Logger == nil {

@@ -1,25 +1,38 @@
 package listener
 
 import (
+	"cmp"
 	"context"
-	"math"
-	"sync/atomic"
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/session"
 	"nodedb.internal/services/catalog"
 )
 
-// lastPID counts the sessions of all doors.
-var lastPID atomic.Uint32
-
-// NewSession returns a session for the client, and sets c.PID to its process ID.
+// NewSession returns a session for the client, and sets c.PID to its process ID. When others
+// end the session, they end the connection.
 func (c *Conn) NewSession(user *catalog.User) *session.Session {
+	return c.NewSessionWith(user, session.Client{})
+}
+
+// NewSessionWith is NewSession for a door that has a Wake, an Interrupt or an End of its own.
+func (c *Conn) NewSessionWith(user *catalog.User, client session.Client) *session.Session {
 	d := c.Door
-	c.PID = 1000 + int32(lastPID.Add(1)%(math.MaxInt32-1000))
-	return session.New(d.Gateway, session.Client{
-		User: user.Name, Database: d.Config.Database, PID: c.PID, RemoteAddr: c.Remote, Superuser: user.Superuser,
-	}, d.Config.Session)
+	client.User, client.Superuser, client.Database = user.Name, user.Superuser, d.Config.Database
+	client.RemoteAddr, client.Door = c.Remote, cmp.Or(client.Door, d.Protocol.Name)
+	if client.End == nil {
+		client.End = c.terminate
+	}
+	s := session.New(d.Gateway, client, d.Config.Session)
+	c.PID = s.PID()
+	return s
+}
+
+// terminate ends the connection, also one whose client does not take what is written.
+func (c *Conn) terminate(why error) {
+	c.stop(why)
+	c.cancel()
+	time.AfterFunc(3*time.Second, func() { c.raw.Close() })
 }
 
 // CloseSession ends a session, also of a client that is gone.

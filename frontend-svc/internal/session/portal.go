@@ -133,6 +133,10 @@ func (s *Session) closePortals(held bool) {
 // Execute runs a portal, or what is left of it, for at most limit rows (0 is
 // all). implicit: in an implicit block.
 func (s *Session) Execute(ctx context.Context, p *Portal, limit uint32, implicit bool, out Output) error {
+	if err := s.work(p.text); err != nil {
+		return err
+	}
+	defer s.rest()
 	switch {
 	case p.told, p.ran && p.columns() == nil:
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "portal %q cannot be run", p.name)

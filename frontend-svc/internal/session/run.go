@@ -43,6 +43,10 @@ func (k *sink) CopyOutData(p []byte) error { return k.keep(k.out.CopyOutData(p))
 // Script runs a text of one or several statements: several run in an implicit
 // block, of which the first error ends all.
 func (s *Session) Script(ctx context.Context, sql string, out Output) error {
+	if err := s.work(sql); err != nil {
+		return err
+	}
+	defer s.rest()
 	s.dropStatement("")
 	s.ClosePortal("")
 	s.req = rpcclient.GatewayRequest{Session: s.info, SQL: sql, Implicit: s.implicit}

@@ -63,6 +63,8 @@ type Limits struct {
 	// Counts is what sessions with these limits hold together; nil counts nothing
 	// that anybody sees.
 	Counts *Counts
+	// Registry is where others find these sessions; nil is nowhere.
+	Registry *Registry
 }
 
 // Counts is what sessions hold, and how often they were refused more.
@@ -86,15 +88,26 @@ func DefaultLimits() Limits {
 type Client struct {
 	User       string
 	Database   string
-	PID        int32
 	RemoteAddr string
 	Superuser  bool
+	// Door is the protocol that the client speaks.
+	Door string
+
+	// These are called by other goroutines, must neither block nor use the Session, and may be nil.
+
+	// Wake says that notifications wait. A client without it cannot LISTEN.
+	Wake func()
+	// End asks to cancel what runs, to tell the client why, and to close the session.
+	End func(why error)
+	// Interrupt says that the statement is canceled, which may wait for the client.
+	Interrupt func()
 }
 
 // Session is one client's session.
 type Session struct {
-	gw     rpcclient.Gateway
-	limits Limits
+	gw      rpcclient.Gateway
+	limits  Limits
+	backend *backend
 	// info is what gateways see. It is replaced and never changed: statements
 	// that run hold it.
 	info     *rpcclient.Session
@@ -134,9 +147,10 @@ func New(gw rpcclient.Gateway, c Client, limits Limits) *Session {
 		portals:    map[string]*Portal{},
 		status:     rpcclient.Idle,
 	}
-	s.info = &rpcclient.Session{User: c.User, Database: c.Database, PID: c.PID, RemoteAddr: c.RemoteAddr}
+	s.info = &rpcclient.Session{User: c.User, Database: c.Database, RemoteAddr: c.RemoteAddr}
 	rand.Read(s.info.ID[:])
 	s.settings.init(c)
+	s.register(c)
 	return s
 }
 
@@ -192,6 +206,7 @@ func (s *Session) Fail() {
 		info := *s.info
 		info.Failed = true
 		s.info = &info
+		s.rest()
 	}
 }
 
@@ -200,6 +215,7 @@ func (s *Session) ImplicitOpen() bool { return s.implicit }
 
 // Close ends the session; an open transaction is rolled back.
 func (s *Session) Close(ctx context.Context) error {
+	defer s.unregister()
 	for _, p := range s.portals {
 		s.stopStream(p)
 	}
@@ -216,6 +232,7 @@ func (s *Session) Sync(ctx context.Context, out Output) error {
 	s.errored = false
 	var err error
 	if s.implicit {
+		defer s.rest()
 		err = s.end(ctx, commit, out)
 	}
 	if s.status == rpcclient.Idle {
@@ -256,6 +273,7 @@ func (s *Session) lose() {
 // its notices on.
 func (s *Session) settle(res *rpcclient.Result, out Output) error {
 	s.results++
+	s.refuseDeaf(res)
 	s.status, s.implicit = res.TxnStatus, res.ImplicitOpen
 	if s.status == 0 {
 		s.status = rpcclient.Idle
@@ -352,4 +370,5 @@ func (s *Session) applySettings(set map[string]string, unset []string) {
 		s.settings.set(name, v)
 	}
 	s.info = &info
+	s.publish()
 }

@@ -76,7 +76,7 @@ func open(t *testing.T, gw rpcclient.Gateway, change func(*Limits)) (*Session, *
 	if change != nil {
 		change(&limits)
 	}
-	s := New(gw, Client{User: "nodedb", Database: "nodedb", PID: 1}, limits)
+	s := New(gw, Client{User: "nodedb", Database: "nodedb"}, limits)
 	t.Cleanup(func() { s.Close(context.Background()) })
 	return s, &recorder{}
 }

@@ -19,6 +19,8 @@ import (
 // its own and takes the rows that CopyData makes of the client's bytes. Rows wait
 // in a short queue, so that neither side gets far ahead.
 type copyIn struct {
+	text    string
+	began   time.Time
 	types   []value.Type
 	reader  *copyformat.Reader
 	binary  bool
@@ -102,6 +104,7 @@ func (x *execution) copyFrom(ctx context.Context, s *sql.Copy, o copyformat.Opti
 	env := *x.view.environment()
 	env.Now = x.context(ctx, nil).TxnTime
 	c := &copyIn{
+		text: x.text, began: time.Now(),
 		env: &env, types: types, reader: r, binary: o.Format == copyformat.Binary, charset: o.Charset, block: x.block,
 		batch: value.NewBatch(types, mostCopyRows), places: &places{}, rows: make(chan copyRows, 2), done: make(chan struct{}),
 	}
@@ -185,6 +188,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	s.mu.Unlock()
 	x.res.Tag = c.tag
 	x.close(ctx, err)
+	x.account(c.text, time.Since(c.began))
 	return x.res, nil
 }
 

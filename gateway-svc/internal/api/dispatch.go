@@ -37,11 +37,11 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 	case *sql.CloseCursor:
 		return x.closeCursor(s)
 	case *sql.Unlisten:
-		return x.tagged("UNLISTEN") // nobody listens
+		return x.unlisten(s)
 	case *sql.Listen:
-		return unsupported("LISTEN")
+		return x.listen(s)
 	case *sql.Notify:
-		return unsupported("NOTIFY")
+		return x.notify(s)
 	case *sql.Vacuum:
 		return x.vacuum(ctx, s)
 	case *sql.CreateIndex:

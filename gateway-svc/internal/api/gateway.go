@@ -8,10 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/plancache"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/statcache"
+	"nodedb.internal/gateway-svc/internal/tally"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/clock"
@@ -35,6 +37,8 @@ type Config struct {
 	Replans int
 	// CopyMemory limits the unread bytes of a COPY FROM.
 	CopyMemory int
+	// Slow is log_min_duration_statement of sessions that have not set it; 0 logs nothing.
+	Slow time.Duration
 }
 
 // DefaultConfig returns the defaults.
@@ -54,6 +58,9 @@ type Deps struct {
 	// Objects answers the functions about schema objects; nil: none.
 	Objects   func(snap *catalog.Snapshot, s expr.Session) expr.Catalog
 	Sequences Sequences
+	// Peers finds the processes of a role, Office sends notifications; nil: there is nobody.
+	Peers  func(catalog.Role) []rpcclient.Peer
+	Office *notify.Office
 	// Memory is what the executions of the process share; nil is unlimited.
 	Memory  *exec.Pool
 	Metrics *Metrics
@@ -67,6 +74,8 @@ type Gateway struct {
 	log  *slog.Logger
 	open sessions
 	took atomic.Int64 // see Took
+
+	tallies tally.Book
 }
 
 var (
@@ -106,6 +115,8 @@ type execution struct {
 	block *block
 	// input yields the rows of COPY FROM.
 	input physical.Input
+	// raised are the notifications of the statement, until it ends.
+	raised *notify.Pending
 	// described: Columns went to the sink.
 	described bool
 	columns   []rpcclient.Column
@@ -142,6 +153,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	took := time.Since(begin)
 	g.took.Add(int64(took))
 	g.deps.Metrics.statement(x.res, took)
+	x.account(x.text, took)
 	return x.res, nil
 }
 

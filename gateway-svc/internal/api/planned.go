@@ -220,7 +220,7 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	if enough(ctx, p.Shape, err) || x.refused && remote.Stands() {
 		err = nil
 	}
-	if err = remote.Finish(ctx, n, err); err != nil && st.Ahead && !t.Failed() {
+	if err = x.finish(ctx, remote, n, err); err != nil && st.Ahead && !t.Failed() {
 		return errAhead{err}
 	} else if err != nil {
 		x.block.letGo(ctx)

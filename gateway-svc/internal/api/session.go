@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/clock"
@@ -326,6 +327,7 @@ type block struct {
 	changes  []settingChange
 	counters []counter // of one sequence the last one counts
 	saved    []savepoint
+	raised   *notify.Pending
 	cursor   string // the query of the last DECLARE
 	over     bool   // its session is gone
 }
@@ -343,6 +345,7 @@ type savepoint struct {
 	wrote    int
 	changes  int
 	counters int
+	raised   int
 }
 
 // current returns the block that a statement runs in: the open one, a new

@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
 )
 
 // set runs SET.
@@ -170,7 +171,7 @@ func (x *execution) reset(s *sql.Reset) error {
 
 func (x *execution) resetAll() {
 	for name := range x.req.Session.Settings {
-		if p := settings.Lookup(name); p == nil || p.Changeable() {
+		if p := settings.Lookup(name); p == nil && name != wire.Listening || p != nil && p.Changeable() {
 			x.view.assign(name, nil, false)
 		}
 	}
@@ -186,6 +187,7 @@ func (x *execution) discard(s *sql.Discard) error {
 			return err
 		}
 		x.resetAll()
+		x.listenTo(nil)
 		x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseAll: true}, rpcclient.SessionAction{DeallocateAll: true})
 	}
 	return x.tagged("DISCARD " + s.What)

@@ -158,7 +158,9 @@ func (x *execution) leave(b *block) {
 }
 
 // commit ends the block's transaction; whatever comes of it, the block is over.
-func (x *execution) commit(ctx context.Context, b *block) error {
+func (x *execution) commit(ctx context.Context, b *block) (err error) {
+	decide := x.g.announceBlock(b)
+	defer func() { decide(err) }()
 	counters := b.counted()
 	if err := x.catchUp(ctx, counters); err != nil {
 		return errors.Join(err, x.rollback(ctx, b))
@@ -203,7 +205,7 @@ func (x *execution) savepoint(b *block, name string) error {
 	mark := b.transaction(x.g.deps.Coordinator).Mark()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters)})
+	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All())})
 	x.res.Tag = "SAVEPOINT"
 	return nil
 }
@@ -294,6 +296,7 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 	}
 	b.mu.Lock()
 	b.bad, b.wrote, b.counters = false, to.wrote, b.counters[:to.counters]
+	b.raised.Keep(to.raised)
 	b.mu.Unlock()
 	x.view.undo(b, to.changes)
 	x.res.Tag = "ROLLBACK"

@@ -144,6 +144,8 @@ func (v *sessionView) Setting(name string) (string, bool) {
 			return "on", true
 		}
 		return "off", true
+	case slowSetting:
+		return v.slow(), true
 	case "session_authorization":
 		return v.SessionUser(), true
 	case "is_superuser":

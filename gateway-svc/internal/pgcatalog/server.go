@@ -98,21 +98,6 @@ func settingRows(m *maker) error {
 	return nil
 }
 
-// activity is the session's own line: a gateway does not know the others.
-func activity(m *maker) error {
-	if m.v.C == nil || m.v.C.Session == nil {
-		return nil
-	}
-	s := m.v.C.Session
-	name, _ := s.Setting("application_name")
-	return m.emit(cols{
-		"datid": databaseOID, "datname": s.Database(), "pid": int(s.BackendPID()),
-		"usesysid": ownerOID(m.v.Snapshot, s.User()), "usename": s.User(), "application_name": name,
-		"xact_start": instant(m.v.C.TxnTime.UnixMicro()), "query_start": instant(m.v.C.StmtTime.UnixMicro()),
-		"state": "active", "backend_type": "client backend", "query": "",
-	})
-}
-
 // instant makes a timestamptz of microseconds since 1970.
 func instant(micros int64) value.Value {
 	const y2000 = 946684800 * 1e6

@@ -19,6 +19,7 @@ func fixedSources() map[string]source {
 // liveSources are the rows of the snapshot and of the session, by table.
 func liveSources() map[string]source {
 	return map[string]source{
+		"nodedb_sessions":          sessionPlaces,
 		"pg_attrdef":               defaults,
 		"pg_attribute":             attributes,
 		"pg_authid":                authIDs,
@@ -41,6 +42,7 @@ func liveSources() map[string]source {
 		"pg_stat_all_indexes":      indexStatistics,
 		"pg_stat_all_tables":       tableStatistics,
 		"pg_stat_database":         databaseStatistics,
+		"pg_stat_statements":       statementStatistics,
 		"pg_stat_user_indexes":     indexStatistics,
 		"pg_stat_user_tables":      tableStatistics,
 		"pg_statio_all_indexes":    indexStatistics,

@@ -137,6 +137,14 @@ func duration(p *Param, v string) (string, error) {
 	return formatDuration(d), nil
 }
 
+// durationOrNever checks a time that may be -1.
+func durationOrNever(p *Param, v string) (string, error) {
+	if strings.TrimSpace(v) == "-1" {
+		return "-1", nil
+	}
+	return duration(p, v)
+}
+
 // formatDuration writes a time with the largest unit that divides it.
 func formatDuration(d time.Duration) string {
 	if d == 0 {

@@ -112,7 +112,7 @@ var params = [...]Param{
 	{Name: "log_executor_stats", Default: "off", check: boolean},
 	{Name: "log_lock_waits", Default: "off", check: boolean},
 	{Name: "log_min_duration_sample", Default: "-1"},
-	{Name: "log_min_duration_statement", Default: "-1"},
+	{Name: "log_min_duration_statement", Default: "-1", check: durationOrNever, Short: "Sets how long a statement has to take to be logged."},
 	{Name: "log_min_error_statement", Default: "error"},
 	{Name: "log_min_messages", Default: "warning"},
 	{Name: "log_parameter_max_length", Default: "-1"},

@@ -53,7 +53,7 @@ func detached(t testing.TB, nc net.Conn, gw rpcclient.Gateway) *conn {
 	}
 	c := newConn(s, s.NewConn(nc))
 	c.Started()
-	c.s = session.New(gw, session.Client{User: "nodedb", Database: "nodedb", PID: 1}, s.Config.Session)
+	c.s = session.New(gw, session.Client{User: "nodedb", Database: "nodedb"}, s.Config.Session)
 	c.out.c = c
 	return c
 }

@@ -100,6 +100,11 @@ func (c *conn) wait() listener.Wait {
 
 // interrupted does what the wait for the client was interrupted for; nil is to wait on.
 func (c *conn) interrupted() error {
+	if c.ready {
+		c.notifications()
+		defer c.w.rest()
+		return c.flush()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.canceled {

@@ -163,6 +163,7 @@ func (c *conn) report() {
 
 // readyForQuery says that the client may go on, and the transaction's status.
 func (c *conn) readyForQuery() {
+	c.notifications()
 	c.report()
 	at := c.w.begin('Z')
 	c.w.buf = append(c.w.buf, byte(c.s.Status()))

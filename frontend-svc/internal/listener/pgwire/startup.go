@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
 	"nodedb.internal/services/dberr"
 )
 
@@ -165,7 +166,7 @@ func (c *conn) start() error {
 	if err := c.Register(known); err != nil {
 		return err
 	}
-	c.s = c.NewSession(known)
+	c.s = c.NewSessionWith(known, session.Client{Wake: c.Interrupt, Interrupt: c.interruptCopy})
 	c.id = c.s.ID()
 	c.w.charset = c.s.Charset
 	c.srv.activate(c, m.version >= version32)

@@ -1,0 +1,66 @@
+package session
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/wire"
+)
+
+// Notification is what a session has sent to a channel.
+type Notification = wire.Notification
+
+// inbox has the notifications that wait for a session. The post's mutex guards it; the session
+// may read channels and bytes without.
+type inbox struct {
+	channels []string
+	waiting  []Notification
+	bytes    atomic.Int64
+}
+
+// Notifications takes those that wait, in their order. Within a transaction block there are
+// none. A door asks after each statement, and when Client.Wake was called.
+func (s *Session) Notifications() []Notification {
+	if s.backend.inbox.bytes.Load() == 0 || s.status != rpcclient.Idle {
+		return nil
+	}
+	b, p := s.backend, &s.backend.registry.post
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(p.empty(b), func(n Notification) bool { return !p.listeners[n.Channel][b] })
+}
+
+// subscribe makes these the channels whose notifications are collected.
+func (s *Session) subscribe(channels []string) {
+	b, p := s.backend, &s.backend.registry.post
+	if slices.Equal(channels, b.inbox.channels) || b.client.Wake == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, name := range b.inbox.channels {
+		if delete(p.listeners[name], b); len(p.listeners[name]) == 0 {
+			delete(p.listeners, name)
+		}
+	}
+	for _, name := range channels {
+		if p.listeners[name] == nil {
+			p.listeners[name] = map[*backend]bool{}
+		}
+		p.listeners[name][b] = true
+	}
+	if b.inbox.channels = channels; len(channels) == 0 {
+		p.empty(b)
+	}
+}
+
+// refuseDeaf fails a LISTEN of a client that nothing can be sent to unasked.
+func (s *Session) refuseDeaf(res *rpcclient.Result) {
+	if res.Tag == "LISTEN" && s.backend.client.Wake == nil {
+		delete(res.Settings, wire.Listening)
+		res.Err = dberr.New(dberr.FeatureNotSupported, "LISTEN is not supported over this protocol").
+			WithHint("Use PostgreSQL's protocol, or WebSocket.")
+	}
+}

@@ -1,0 +1,138 @@
+package session
+
+import (
+	"context"
+	"sync"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/wire"
+)
+
+// Registry has the sessions of a frontend, whichever door they came by, and is where gateways
+// reach them. It is safe for concurrent use.
+type Registry struct {
+	node    string
+	catalog *catalog.Follower
+	post    post
+
+	mu    sync.Mutex // guards byPID and last
+	byPID map[int32]*backend
+	last  int32
+}
+
+var _ rpcclient.Frontend = (*Registry)(nil)
+
+// NewRegistry returns the Registry of the frontend on that node.
+func NewRegistry(node string, f *catalog.Follower) *Registry {
+	r := &Registry{node: node, catalog: f, byPID: map[int32]*backend{}, last: 1000}
+	r.post.init()
+	return r
+}
+
+// pids is how many PIDs a frontend has: the millions of a PID are its node's number.
+const pids = 1_000_000
+
+// enter gives b a PID that no other session of the cluster has.
+func (r *Registry) enter(b *backend) {
+	var base int32
+	if n := r.catalog.Current().Node(r.node); n != nil {
+		base = int32(n.Number) * pids
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for b.pid == 0 || r.byPID[b.pid] != nil {
+		r.last = r.last%(pids-1) + 1
+		b.pid = base + r.last
+	}
+	r.byPID[b.pid] = b
+}
+
+func (r *Registry) leave(b *backend) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byPID[b.pid] == b {
+		delete(r.byPID, b.pid)
+	}
+}
+
+// Sessions returns what all sessions do.
+func (r *Registry) Sessions(context.Context) (wire.Activities, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := make(wire.Activities, 0, len(r.byPID))
+	for _, b := range r.byPID {
+		all = append(all, b.activity())
+	}
+	return all, nil
+}
+
+var errTerminated = dberr.New(dberr.AdminShutdown, "terminating connection due to administrator command")
+
+// Interrupt cancels what a session runs, or ends it: for its own user, and for superusers.
+func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool, error) {
+	r.mu.Lock()
+	b := r.byPID[req.PID]
+	r.mu.Unlock()
+	if b == nil {
+		return false, nil
+	}
+	if err := r.allow(req, b.client.User); err != nil {
+		return true, err
+	}
+	switch {
+	case req.Terminate && b.client.End != nil:
+		b.end(errTerminated)
+		return true, nil
+	case req.Terminate: // its door learns of it with the next statement
+		b.end(errTerminated)
+		r.leave(b)
+		return true, b.gw.Close(ctx, b.id)
+	case b.client.Interrupt != nil:
+		b.client.Interrupt()
+	}
+	return true, b.gw.Cancel(ctx, b.id)
+}
+
+// allow refuses who may not interrupt the sessions of a user.
+func (r *Registry) allow(req *wire.Interruption, owner string) error {
+	super := func(name string) bool {
+		u := r.catalog.Current().User(name)
+		return u != nil && u.Superuser
+	}
+	verb, done, what := "cancel", "canceled", "query"
+	if req.Terminate {
+		verb, done, what = "terminate", "terminated", "process"
+	}
+	switch {
+	case req.User == owner || super(req.User):
+		return nil
+	case super(owner):
+		return dberr.New(dberr.InsufficientPrivilege, "must be a superuser to %s superuser %s", verb, what)
+	}
+	return dberr.New(dberr.InsufficientPrivilege, "must be a member of the role whose %s is being %s or member of pg_signal_backend", what, done)
+}
+
+// Post takes a gateway's notifications.
+func (r *Registry) Post(_ context.Context, p *wire.Post) error {
+	r.post.take(p)
+	return nil
+}
+
+// Watch ends those who listen when the cluster has forgotten this frontend, and again when it
+// is back: no gateway writes to it in between. It returns when ctx ends.
+func (r *Registry) Watch(ctx context.Context) error {
+	for snap := r.catalog.Current(); ; {
+		next, err := r.catalog.Newer(ctx, snap.Version)
+		if err != nil {
+			return nil
+		}
+		if was, is := snap.Node(r.node), next.Node(r.node); was == nil || is == nil || was.Number != is.Number {
+			r.post.mu.Lock()
+			r.post.missedAll()
+			r.post.mu.Unlock()
+		}
+		snap = next
+	}
+}

@@ -1,0 +1,197 @@
+// Package notify sends the notifications of a gateway's transactions to all frontends: announced
+// before the commit, and its outcome afterwards. Frontends know who listens; see
+// docs/notifications.md.
+//
+// An Office is safe for concurrent use, and does nothing while nobody notifies.
+package notify
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/wire"
+)
+
+const (
+	// patience is how long a frontend may take to answer, again how long it is left alone then.
+	patience, again = 3 * time.Second, 100 * time.Millisecond
+	// beat is how often frontends hear of a gateway that owes them an outcome.
+	beat = time.Second
+	// postBytes is the size beyond which a post takes no more letters.
+	postBytes = 1 << 20
+	// maxBacklog is how many bytes wait for a frontend that does not answer.
+	maxBacklog = 2 * MaxBytes
+)
+
+// Office sends the letters of one gateway.
+type Office struct {
+	id        uint64
+	frontends func() []rpcclient.Peer
+	ctx       context.Context
+	stop      context.CancelFunc
+
+	mu        sync.Mutex // guards the fields below, and the routes
+	last      uint64     // number of a letter
+	undecided int
+	routes    map[address]*route
+	progress  chan struct{} // closed and replaced when a route has made some
+}
+
+type address struct {
+	node  string
+	epoch uint64
+}
+
+// route is the way to a frontend, for as long as there is something to tell it.
+type route struct {
+	letters []wire.Letter // that it has not taken
+	bytes   int
+	away    bool // its last post failed: nobody waits for it
+	more    chan struct{}
+}
+
+// New returns an Office that writes to these frontends.
+func New(frontends func() []rpcclient.Peer) *Office {
+	o := &Office{id: rand.Uint64(), frontends: frontends, routes: map[address]*route{}, progress: make(chan struct{})}
+	o.ctx, o.stop = context.WithCancel(context.Background())
+	return o
+}
+
+// Stop gives up what frontends have not taken.
+func (o *Office) Stop() { o.stop() }
+
+// Announce tells of a transaction that is about to commit. decide must follow, with the commit's
+// error. Both return when all frontends know that can be reached.
+func (o *Office) Announce(all []wire.Notification) (decide func(error)) {
+	number := o.send(wire.Letter{Notifications: all}, +1)
+	return func(err error) {
+		outcome := wire.LetterAborted
+		switch _, typed := dberr.As(err); {
+		case err == nil:
+			outcome = wire.LetterCommitted
+		case typed && dberr.CodeOf(err).Safety() == dberr.Unknown:
+			outcome = wire.LetterInDoubt
+		}
+		o.send(wire.Letter{Kind: outcome, Of: number}, -1)
+	}
+}
+
+// send returns the number of a letter when it has arrived.
+func (o *Office) send(l wire.Letter, undecided int) uint64 {
+	frontends, size := o.frontends(), l.Size()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.last++
+	o.undecided += undecided
+	l.Number = o.last
+	for _, f := range frontends {
+		to := address{f.Node, f.Epoch}
+		if o.routes[to] == nil {
+			o.routes[to] = &route{more: make(chan struct{}, 1)}
+			go o.carry(to, rpcclient.NewFrontend(f.Conn), o.routes[to])
+		}
+		o.routes[to].add(l, size)
+	}
+	for o.onItsWay(l.Number) {
+		progress := o.progress
+		o.mu.Unlock()
+		<-progress
+		o.mu.Lock()
+	}
+	return l.Number
+}
+
+func (o *Office) onItsWay(number uint64) bool {
+	for _, r := range o.routes {
+		if !r.away && len(r.letters) > 0 && r.letters[0].Number <= number {
+			return true
+		}
+	}
+	return false
+}
+
+// carry takes a route's letters to its frontend until there are none to come, or it is no more.
+func (o *Office) carry(to address, f rpcclient.Frontend, r *route) {
+	for {
+		o.mu.Lock()
+		letters := r.next()
+		o.mu.Unlock()
+		ctx, cancel := context.WithTimeout(o.ctx, patience)
+		err := f.Post(ctx, &wire.Post{Sender: o.id, Letters: letters})
+		cancel()
+		if !o.posted(to, r, letters, err) {
+			return
+		}
+		more, pause := r.more, beat
+		if err != nil {
+			more, pause = nil, again
+		}
+		select {
+		case <-more:
+		case <-time.After(pause):
+		case <-o.ctx.Done():
+		}
+	}
+}
+
+// posted notes what became of letters, and tells whether the route goes on.
+func (o *Office) posted(to address, r *route, letters []wire.Letter, err error) bool {
+	gone := o.ctx.Err() != nil ||
+		err != nil && !slices.ContainsFunc(o.frontends(), func(f rpcclient.Peer) bool { return to == address{f.Node, f.Epoch} })
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if r.away = err != nil; !r.away && len(letters) > 0 {
+		r.taken(letters[len(letters)-1].Number)
+	}
+	close(o.progress)
+	o.progress = make(chan struct{})
+	if gone || len(r.letters) == 0 && o.undecided == 0 {
+		delete(o.routes, to)
+		return false
+	}
+	return true
+}
+
+func (r *route) add(l wire.Letter, size int) {
+	if r.away && r.bytes+size > maxBacklog {
+		missed := wire.Letter{Number: l.Number - 1, Kind: wire.LetterMissed}
+		r.letters, r.bytes = []wire.Letter{missed}, missed.Size()
+	}
+	r.letters, r.bytes = append(r.letters, l), r.bytes+size
+	r.wake()
+}
+
+func (r *route) wake() {
+	select {
+	case r.more <- struct{}{}:
+	default:
+	}
+}
+
+// next returns the letters of the next post.
+func (r *route) next() []wire.Letter {
+	select {
+	case <-r.more:
+	default:
+	}
+	n := 0
+	for size := 0; n < len(r.letters) && size < postBytes; n++ {
+		size += r.letters[n].Size()
+	}
+	return r.letters[:n]
+}
+
+// taken forgets the letters up to a number.
+func (r *route) taken(number uint64) {
+	for len(r.letters) > 0 && r.letters[0].Number <= number {
+		r.letters, r.bytes = r.letters[1:], r.bytes-r.letters[0].Size()
+	}
+	if len(r.letters) > 0 {
+		r.wake()
+	}
+}

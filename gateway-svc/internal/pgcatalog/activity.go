@@ -1,0 +1,110 @@
+package pgcatalog
+
+import (
+	"context"
+	"maps"
+	"math"
+	"net/netip"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+)
+
+// Monitor is an expr.Session that knows what goes on in the cluster.
+type Monitor interface {
+	Sessions(ctx context.Context) (wire.Activities, error)
+	Statements(ctx context.Context) (wire.Tallies, error)
+}
+
+// hiddenQuery stands for a statement of another user.
+const hiddenQuery = "<insufficient privilege>"
+
+// monitored emits a row for each of what a Monitor lists.
+func monitored[L ~[]E, E any](m *maker, list func(Monitor, context.Context) (L, error), row func(E) cols) error {
+	if m.v.C == nil {
+		return nil
+	}
+	monitor, ok := m.v.C.Session.(Monitor)
+	if !ok {
+		return nil
+	}
+	all, err := list(monitor, m.v.C.Context)
+	for i := 0; i < len(all) && err == nil; i++ {
+		err = m.emit(row(all[i]))
+	}
+	return err
+}
+
+// oversees tells whether the session may see what a user does.
+func (m *maker) oversees(user string) bool {
+	u := m.v.Snapshot.User(m.v.C.Session.User())
+	return u != nil && (u.Superuser || u.Name == user)
+}
+
+var idleStates = map[wire.TxnStatus]string{wire.Idle: "idle", wire.Open: "idle in transaction", wire.Failed: "idle in transaction (aborted)"}
+
+// activity is pg_stat_activity.
+func activity(m *maker) error {
+	return monitored(m, Monitor.Sessions, func(a wire.Activity) cols {
+		row := cols{
+			"datid": databaseOID, "datname": a.Database, "pid": int(a.PID), "usesysid": ownerOID(m.v.Snapshot, a.User),
+			"usename": a.User, "application_name": a.Application, "query": hiddenQuery,
+		}
+		if !m.oversees(a.User) {
+			return row
+		}
+		maps.Copy(row, cols{"backend_type": "client backend", "state": "active", "query": sql.Redact(a.Query, 2*len(a.Query))})
+		if !a.Active {
+			maps.Copy(row, cols{"state": idleStates[a.Status], "wait_event_type": "Client", "wait_event": "ClientRead"})
+		}
+		for name, at := range map[string]int64{"backend_start": a.Start, "xact_start": a.TxnStart, "query_start": a.QueryStart, "state_change": a.Changed} {
+			if at != 0 {
+				row[name] = instant(at)
+			}
+		}
+		if from, err := netip.ParseAddrPort(a.RemoteAddr); err == nil {
+			row["client_addr"], _ = value.Parse(value.Of(value.Inet), from.Addr().WithZone("").String(), nil)
+			row["client_port"] = int(from.Port())
+		}
+		return row
+	})
+}
+
+// sessionPlaces is nodedb_sessions: what pg_stat_activity has no columns for.
+func sessionPlaces(m *maker) error {
+	return monitored(m, Monitor.Sessions, func(a wire.Activity) cols {
+		return cols{"pid": int(a.PID), "frontend": a.Frontend, "protocol": a.Door}
+	})
+}
+
+// statementStatistics is pg_stat_statements.
+func statementStatistics(m *maker) error {
+	return monitored(m, Monitor.Statements, func(t wire.Tally) cols {
+		row := cols{
+			"userid": ownerOID(m.v.Snapshot, t.User), "dbid": databaseOID, "toplevel": true, "query": hiddenQuery,
+			"calls": t.Calls, "rows": t.Rows, "total_exec_time": t.Total, "min_exec_time": t.Min, "max_exec_time": t.Max,
+			"mean_exec_time": t.Total / float64(t.Calls), "stddev_exec_time": math.Sqrt(t.Squares / float64(t.Calls)),
+			"wal_bytes": value.NumericFromInt64(0),
+		}
+		if m.oversees(t.User) {
+			row["queryid"], row["query"] = t.ID, t.Query
+		}
+		return row
+	})
+}
+
+// Chosen returns the tallies that the arguments of pg_stat_statements_reset mean; nil is none.
+func Chosen(snap *catalog.Snapshot, user, database uint32, query int64) *wire.TallyFilter {
+	f := &wire.TallyFilter{ID: query}
+	for _, u := range snap.Users() {
+		if user != 0 && roleOID(snap, u) == user {
+			f.User = u.Name
+		}
+	}
+	if user != 0 && f.User == "" || database != 0 && database != databaseOID {
+		return nil
+	}
+	return f
+}

@@ -1,0 +1,49 @@
+package pgcatalog
+
+import (
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// Measured returns what shards have to measure for pg_relation_size or one of its kin, and
+// whether the object exists. Rows lie in the order of their primary key, whose index takes no room.
+func Measured(snap *catalog.Snapshot, database, function string, object value.Value) ([]plan.Size, bool, error) {
+	is := func(name string, oid int64) bool {
+		return object.Kind() == value.Name && object.Str() == name || object.Kind() != value.Name && object.Int() == oid
+	}
+	whole, space := function == "pg_database_size", function == "pg_tablespace_size"
+	switch {
+	case whole && is(database, databaseOID), space && is("pg_default", defaultSpace):
+		return []plan.Size{{}}, true, nil
+	case space && is("pg_global", defaultSpace+1):
+		return nil, true, nil
+	case whole && object.Kind() == value.Name:
+		return nil, false, dberr.New(dberr.InvalidCatalogName, "database \"%s\" does not exist", object.Str())
+	case space && object.Kind() == value.Name:
+		return nil, false, dberr.New(dberr.UndefinedObject, "tablespace \"%s\" does not exist", object.Str())
+	case whole, space:
+		return nil, false, nil
+	}
+	id, indexesOnly := catalog.ID(object.Int()), function == "pg_indexes_size"
+	var all []plan.Size
+	for _, c := range snap.Collections() {
+		if c.ID != id && c.Index(id) == nil && (c.PrimaryKeyID != id || id == 0) {
+			continue
+		}
+		if c.ID == id && !indexesOnly {
+			all = append(all, plan.Size{Collection: id})
+		}
+		for _, x := range c.Indexes {
+			if x.ID == id && !indexesOnly || c.ID == id && (indexesOnly || function == "pg_total_relation_size") {
+				all = append(all, plan.Size{Collection: c.ID, Index: x.ID})
+				if x.Keys != 0 {
+					all = append(all, plan.Size{Collection: x.Keys})
+				}
+			}
+		}
+		return all, true, nil
+	}
+	return nil, New().byID[id] != nil, nil
+}

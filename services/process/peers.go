@@ -1,0 +1,25 @@
+package process
+
+import (
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/pki"
+	"nodedb.internal/services/rpcclient"
+)
+
+// Peers returns the processes that run the service of a role, as far as the catalog knows;
+// this one too, if it does. Whether they live is not asked.
+func (e *Env) Peers(r catalog.Role) (all []rpcclient.Peer) {
+	c := e.p.cluster
+	if c == nil || e.p.id.Role.Hosts(pki.Role(r)) {
+		all = append(all, rpcclient.Peer{Node: e.Node(), Conn: e.p.loop.Conn()})
+	}
+	if c == nil {
+		return all
+	}
+	for _, n := range c.catalog.Current().Nodes() {
+		if n.Hosts(r) && n.State != catalog.Left && n.Name != e.Node() {
+			all = append(all, rpcclient.Peer{Node: n.Name, Epoch: n.Epoch, Conn: c.endpoint.Conn(n.Name)})
+		}
+	}
+	return all
+}

@@ -1,0 +1,107 @@
+package wire
+
+import (
+	"encoding/binary"
+	"strings"
+)
+
+// Listening is the setting that has a session's channels, with zero bytes between them.
+// As a setting they follow commits, rollbacks and savepoints, and outlive gateways. No client
+// can name it: theirs are in lower case.
+const Listening = "LISTEN"
+
+// Channels returns the names in a value of Listening.
+func Channels(setting string) []string {
+	return strings.FieldsFunc(setting, func(r rune) bool { return r == 0 })
+}
+
+// Channels returns what the session listens to, whatever its open block has asked for.
+func (s *Session) Channels() []string {
+	for _, c := range s.Changes {
+		switch {
+		case c.Name != Listening:
+		case c.Before == nil:
+			return nil
+		default:
+			return Channels(*c.Before)
+		}
+	}
+	return Channels(s.Settings[Listening])
+}
+
+// Notification is what NOTIFY sends.
+type Notification struct {
+	PID              int32 // of the session that sent it
+	Channel, Payload string
+}
+
+// Size is about the bytes that it takes in memory, and more than in a message.
+func (n Notification) Size() int { return 40 + len(n.Channel) + len(n.Payload) }
+
+// Post is what a gateway tells a frontend of notifications; see docs/notifications.md.
+// Without letters it says that the gateway lives.
+type Post struct {
+	// Sender names the gateway, another after each start.
+	Sender  uint64
+	Letters []Letter
+}
+
+// Letter is news of one transaction.
+type Letter struct {
+	// Number ascends with a sender's letters: one that comes again is known by it.
+	Number uint64
+	Kind   LetterKind
+	// Of is the number of the announcement that an outcome belongs to.
+	Of            uint64
+	Notifications []Notification
+}
+
+// Size is about the bytes that it takes in memory, and more than in a message.
+func (l *Letter) Size() int {
+	size := 48
+	for _, n := range l.Notifications {
+		size += n.Size()
+	}
+	return size
+}
+
+// LetterKind is what a letter says. Never renumber.
+type LetterKind uint8
+
+// The kinds of letters.
+const (
+	LetterAnnounced LetterKind = iota // a transaction with these notifications is about to commit
+	LetterCommitted
+	LetterAborted
+	LetterInDoubt // nobody knows whether it has committed
+	LetterMissed  // letters up to this one were dropped
+)
+
+type postForm struct {
+	Sender  uint64
+	Letters []byte
+}
+
+// Append appends the post's form.
+func (p *Post) Append(dst []byte) []byte {
+	return marshal(dst, &postForm{p.Sender, pack(p.Letters, func(dst []byte, l Letter) []byte {
+		dst = binary.AppendUvarint(append(binary.AppendUvarint(dst, l.Number), byte(l.Kind)), l.Of)
+		return appendList(dst, l.Notifications, func(dst []byte, n Notification) []byte {
+			return appendString(appendString(binary.AppendVarint(dst, int64(n.PID)), n.Channel), n.Payload)
+		})
+	})})
+}
+
+// DecodePost reads what Append wrote.
+func DecodePost(b []byte) (*Post, error) {
+	var w postForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	letters, err := unpack(w.Letters, 4, func(r *reader) Letter {
+		return Letter{r.uvarint(), LetterKind(r.upTo(uint64(LetterMissed))), r.uvarint(), list(r, 4, func(r *reader) Notification {
+			return Notification{int32(r.varint()), r.string(), r.string()}
+		})}
+	})
+	return &Post{w.Sender, letters}, err
+}

@@ -1,0 +1,35 @@
+package shard
+
+import (
+	"context"
+
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// size answers with the bytes of an index, of a table's rows, or of all.
+func (s *Shard) size(ctx context.Context, req *wire.ExecuteRequest, op *plan.Size, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	s.mu.Lock()
+	err := s.check(req)
+	s.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	lower, upper := mvcc.ShardSpan(s.id)
+	if op.Collection != 0 {
+		lower, upper = mvcc.IndexSpan(s.id, op.Collection, op.Index, nil, nil)
+		lower, upper = mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper)
+	}
+	n, err := s.db.Size(ctx, lower, upper)
+	if err == nil && sink != nil {
+		b := value.NewBatch([]value.Type{value.Of(value.Int8)}, 1)
+		b.AppendRow([]value.Value{value.NewInt(value.Int8, n)})
+		err = sink(b)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.reply(), nil
+}

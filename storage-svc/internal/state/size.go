@@ -1,0 +1,48 @@
+package state
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// counted is up to how many bytes in files a range of keys is read to learn its size. Files
+// know nothing of what is still in memory, and that may be all of a small table.
+const counted = 8 << 20
+
+// Size returns the bytes of the keys in [lower, upper) and of their values, before
+// compression. That of a large range is what its files say.
+func (s *Store) Size(ctx context.Context, lower, upper []byte) (int64, error) {
+	if bytes.Compare(lower, upper) >= 0 {
+		return 0, nil
+	}
+	if n, err := s.filed(lower, upper); err != nil || n > counted {
+		return n, err
+	}
+	it, err := s.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	if err != nil {
+		return 0, err
+	}
+	var n int64
+	for ok := it.First(); ok && ctx.Err() == nil; ok = it.Next() {
+		v := it.LazyValue()
+		n += int64(len(it.Key()) + v.Len())
+	}
+	return n, errors.Join(ctx.Err(), it.Close())
+}
+
+// filed estimates the size of a range by its share of each file.
+func (s *Store) filed(lower, upper []byte) (n int64, err error) {
+	const trailer = 8 // bytes that Pebble adds to a key
+	levels, err := s.SSTables(pebble.WithProperties(), pebble.WithKeyRangeFilter(lower, upper), pebble.WithApproximateSpanBytes())
+	for _, files := range levels {
+		for _, f := range files {
+			p := f.Properties
+			raw := float64(p.RawKeySize+p.RawValueSize) - trailer*float64(p.NumEntries)
+			n += int64(raw * float64(f.ApproximateSpanBytes) / float64(max(f.Size, 1)))
+		}
+	}
+	return n, err
+}
