@@ -14,8 +14,8 @@ type Schema struct {
 	Name    string `json:"name"`
 	Owner   string `json:"owner,omitempty"` // empty: the first superuser
 	Comment string `json:"comment,omitempty"`
-	// Frontend is the node that has the session of a temporary schema.
-	Frontend string `json:"frontend,omitempty"`
+	// PID is that of a temporary schema's session: it tells which frontend has that.
+	PID int32 `json:"pid,omitempty"`
 	// Dropped is how a catalog says that it has no PublicSchema, which is there without a record.
 	Dropped bool `json:"dropped,omitempty"`
 }
@@ -24,6 +24,9 @@ type Schema struct {
 const PublicSchema = "public"
 
 var public = &Schema{ID: 2200, Name: PublicSchema, Comment: "standard public schema"}
+
+// DatabaseComment is the Setting that has the comment on the database.
+const DatabaseComment = "database_comment"
 
 // Extension says that a set of built-in functions has names in a schema.
 type Extension struct {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -111,7 +112,7 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 			}
 			now := x.g.deps.Catalog.Current()
 			still := maps.EqualFunc(before, standing, sameEpoch) || attempt >= patientAttempts
-			if now.Schema == x.view.snap.Schema && still {
+			if still && !slices.ContainsFunc(catalog.Changes(x.view.snap, now), x.backedUp) {
 				return nil
 			}
 			x.view.see(now)
@@ -124,12 +125,16 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 	for _, r := range catalog.Changes(nil, x.view.snap) {
 		switch v := r.Value.(type) {
 		case *catalog.Collection:
-			if r.Kind == catalog.Collections.Name() && v.Life == catalog.InUse {
+			if r.Kind == catalog.Collections.Name() && v.Life == catalog.InUse && !catalog.IsTemp(v.Schema) {
 				o := backup.Object{Collection: asSeen(v)}
 				if at := standing[v.ID]; at.Stamp != 0 {
 					o.Standing = &backup.Standing{Last: at.Last, Called: at.Called}
 				}
 				objects = append(objects, o)
+			}
+		case *catalog.Schema:
+			if !catalog.IsTemp(v.Name) {
+				objects = append(objects, backup.Object{Record: &r})
 			}
 		case *catalog.User:
 			objects = append(objects, backup.Object{User: v})
@@ -152,6 +157,21 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 	return x.yield(t, "BACKUP")
 }
 
+// backedUp tells that a change of the catalog concerns a backup. Temporary tables may come and go
+// all the time.
+func (x *execution) backedUp(r catalog.Record) bool {
+	switch r.Kind {
+	case catalog.Schemas.Name():
+		return !catalog.IsTemp(r.Key)
+	case catalog.Previous.Name():
+		return false
+	case catalog.Collections.Name():
+		c, _ := r.Value.(*catalog.Collection)
+		return !catalog.IsTemp(cmp.Or(c, catalog.Collections.Get(x.view.snap, r.Key)).Schema)
+	}
+	return !r.Places()
+}
+
 // patientAttempts is how often a moment is looked for in which nobody sets a sequence: some
 // clients do so all the time.
 const patientAttempts = 20
@@ -165,7 +185,7 @@ func (x *execution) standing(ctx context.Context) (map[catalog.ID]sequence.State
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(sequencesAtOnce)
 	for _, c := range x.view.snap.Collections() {
-		if c.Engine != catalog.Sequence {
+		if c.Engine != catalog.Sequence || catalog.IsTemp(c.Schema) {
 			continue
 		}
 		g.Go(func() error {

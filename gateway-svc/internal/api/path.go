@@ -67,5 +67,5 @@ func (v *sessionView) tempName() string { return catalog.TempName(v.x.req.Sessio
 func (v *sessionView) locate(c *planner.Context) {
 	c.SearchPath = v.SearchPath()
 	c.Implied = len(c.SearchPath) - len(v.path)
-	c.Temp = catalog.Schema{Name: v.tempName()}
+	c.Temp = catalog.Schema{Name: v.tempName(), PID: v.BackendPID()}
 }

@@ -17,7 +17,14 @@ func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (st
 		return o.indexDefinition(oid, column, pretty)
 	case "pg_get_constraintdef":
 		return o.constraintDefinition(oid, pretty)
+	case "shobj_description":
+		return o.remark(true, of, oid)
 	case "obj_description", "col_description":
+		if fn == "obj_description" && of != "pg_class" {
+			if s, ok := o.remark(false, of, oid); ok {
+				return s, true
+			}
+		}
 		s := o.comment(of, oid, column)
 		return s, s != ""
 	case "pg_get_expr":

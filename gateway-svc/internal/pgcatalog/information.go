@@ -26,6 +26,10 @@ func infoSchemata(m *maker) error {
 		owner = u.Name
 	}
 	for _, s := range list {
+		owner := owner
+		if n := m.v.Snapshot.SchemaNamed(s); n != nil && n.Owner != "" {
+			owner = n.Owner
+		}
 		if err := m.emit(cols{"catalog_name": m.database(), "schema_name": s, "schema_owner": owner}); err != nil {
 			return err
 		}
@@ -37,6 +41,9 @@ func infoTables(m *maker) error {
 	add := func(schema, name, typ string, writable bool) error {
 		if !m.mayBe("table_name", name) || !m.mayBe("table_schema", schema) {
 			return nil
+		}
+		if catalog.IsTemp(schema) {
+			typ = "LOCAL TEMPORARY"
 		}
 		return m.emit(cols{
 			"table_catalog": m.database(), "table_schema": schema, "table_name": name, "table_type": typ,

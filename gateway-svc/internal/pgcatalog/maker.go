@@ -143,7 +143,7 @@ func (m *maker) relations(column string) []*catalog.Collection {
 			return []*catalog.Collection{c}
 		}
 	}
-	return m.v.Snapshot.Collections()
+	return slices.DeleteFunc(m.v.Snapshot.Collections(), func(c *catalog.Collection) bool { return m.hidden(c.Schema) })
 }
 
 // database is the name of the session's database.

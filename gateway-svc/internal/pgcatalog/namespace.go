@@ -1,6 +1,9 @@
 package pgcatalog
 
-import "nodedb.internal/services/catalog"
+import (
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/value"
+)
 
 // namespaceOID is the OID of a schema, 0 if there is none.
 func namespaceOID(snap *catalog.Snapshot, schema string) uint32 {
@@ -29,6 +32,35 @@ func systemNamespaces(m *maker) error {
 		return err
 	}
 	return m.emit(cols{"oid": infoOID, "nspname": information, "nspowner": firstSuperuser})
+}
+
+// tempSchema is the name of a session's temporary schema; empty: it has none.
+func tempSchema(s any) string {
+	if t, ok := s.(interface{ TempSchema() string }); ok {
+		return t.TempSchema()
+	}
+	return ""
+}
+
+// hidden tells a schema that information_schema does not show: another session's temporary one.
+func (m *maker) hidden(schema string) bool {
+	return m.t.schema == information && catalog.IsTemp(schema) && (m.v.C == nil || schema != tempSchema(m.v.C.Session))
+}
+
+// markTemporary has rows of pg_class say whether their schema is a temporary one, until the
+// function is called that it returns.
+func (m *maker) markTemporary() func() {
+	temp, out := map[int64]bool{}, m.out
+	for _, s := range m.v.Snapshot.Schemas() {
+		temp[int64(s.ID)] = catalog.IsTemp(s.Name)
+	}
+	m.out = func(row []value.Value) error {
+		if temp[row[m.t.index["relnamespace"]].Int()] {
+			row[m.t.index["relpersistence"]] = value.NewInt(value.Char, 't')
+		}
+		return out(row)
+	}
+	return func() { m.out = out }
 }
 
 func namespaces(m *maker) error {

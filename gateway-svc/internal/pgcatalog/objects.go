@@ -270,6 +270,9 @@ func (o *Objects) class(parts []string) (uint32, error) {
 			}
 		}
 	case 2:
+		if temp := tempSchema(o.s); parts[0] == "pg_temp" && temp != "" {
+			parts[0] = temp
+		}
 		if oid, ok := o.find(parts[0], parts[1]); ok {
 			return oid, nil
 		}

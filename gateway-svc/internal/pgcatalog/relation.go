@@ -69,6 +69,7 @@ func systemSchemaOID(schema string) uint32 {
 }
 
 func classes(m *maker) error {
+	defer m.markTemporary()()
 	snap := m.v.Snapshot
 	column := "oid"
 	if v, ok := m.wanted("oid"); ok && snap.Collection(catalog.ID(v.Int())) == nil {
@@ -346,7 +347,7 @@ func descriptions(m *maker) error {
 			}
 		}
 	}
-	return nil
+	return remarkRows(m)
 }
 
 func constraints(m *maker) error {

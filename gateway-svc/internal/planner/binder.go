@@ -286,7 +286,7 @@ func (b *binder) lookup(n *sql.Name) (*catalog.Collection, physical.VirtualTable
 				return nil, v, s, nil
 			}
 		}
-		if c := b.lookupIn(s, n.Name); c != nil {
+		if c := b.lookupIn(s, n.Name); c != nil && c != b.unseen {
 			return c, nil, s, nil
 		}
 		if err := b.Snapshot.Rewriting(s, n.Name); err != nil {

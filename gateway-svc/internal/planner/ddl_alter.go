@@ -35,6 +35,9 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 	if c == nil || err != nil {
 		return err
 	}
+	if a := &q.Actions[0]; a.Kind == sql.SetSchema && len(q.Actions) == 1 {
+		return b.setSchema(p, c, a.Name)
+	}
 	next := c.NextColumn
 	var actions []catalog.Action
 	now := *c                    // as the actions before leave it

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/dberr"
 )
 
-// planComment plans COMMENT ON tables, columns, indexes and constraints.
+// planComment plans COMMENT ON.
 func (b *binder) planComment(p *physical.Prepared, q *sql.Comment) error {
 	p.Command = "COMMENT"
 	k := &catalog.Comment{Text: q.Text}
@@ -15,7 +15,7 @@ func (b *binder) planComment(p *physical.Prepared, q *sql.Comment) error {
 		k.Text = ""
 	}
 	switch q.Type {
-	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE":
+	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW":
 		c, err := b.object(&q.Name)
 		if err != nil {
 			return err
@@ -27,6 +27,8 @@ func (b *binder) planComment(p *physical.Prepared, q *sql.Comment) error {
 				return b.noColumn(c, q.Sub, -1)
 			}
 			k.Column = col.ID
+		} else if kind := lowerWords(string(q.Type)); kind != c.Kind() && (kind != "collection" || c.Kind() != "table") {
+			return b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a %s", c.Name, kind)
 		}
 	case "INDEX":
 		c, ix, pk, err := b.namedIndex(&q.Name)
@@ -62,8 +64,49 @@ func (b *binder) planComment(p *physical.Prepared, q *sql.Comment) error {
 			return b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", q.Sub, c.Name)
 		}
 	default:
-		return b.unsupported(-1, "COMMENT ON %s is not supported", q.Type)
+		return b.commentOnOther(p, q.Type, q.Name.Name, k.Text)
 	}
 	p.Changes = []*catalog.Change{{Comment: k}}
+	return nil
+}
+
+// commentOnOther plans a comment on what lies in no schema.
+func (b *binder) commentOnOther(p *physical.Prepared, kind sql.ObjectType, name, text string) error {
+	var r catalog.Record
+	switch kind {
+	case "SCHEMA":
+		return b.alterSchema(p, &catalog.AlterSchema{Name: name, Comment: &text})
+	case "EXTENSION":
+		if name == plpgsql { // it was skipped
+			return nil
+		}
+		old := catalog.Extensions.Get(b.Snapshot, name)
+		if old == nil {
+			return b.noExtension(name)
+		}
+		e := *old
+		e.Comment = text
+		r = catalog.Extensions.Put(&e)
+	case "ROLE":
+		old, me := b.Snapshot.User(name), b.Snapshot.User(b.User)
+		if old == nil {
+			return b.errorf(-1, dberr.UndefinedObject, "role \"%s\" does not exist", name)
+		}
+		if me == nil || !me.Superuser {
+			return b.errorf(-1, dberr.InsufficientPrivilege, "must be superuser")
+		}
+		u := *old
+		u.Comment = text
+		r = catalog.Users.Put(&u)
+	case "DATABASE":
+		if name != b.Database { // as a dump of another one has it
+			warning(p, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)
+			return nil
+		}
+		r = catalog.Settings.Put(&catalog.Setting{Name: catalog.DatabaseComment, Value: text})
+	default:
+		return b.unsupported(-1, "COMMENT ON %s is not supported", kind)
+	}
+	p.Changes = []*catalog.Change{{Record: &r}}
 	return nil
 }

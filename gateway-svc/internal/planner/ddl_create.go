@@ -18,6 +18,12 @@ func notice(p *physical.Prepared, c dberr.Code, format string, args ...any) {
 	p.Notices = append(p.Notices, rpcclient.Notice{Severity: "NOTICE", SQLState: c.SQLState(), Message: e.Message})
 }
 
+// warning adds a WARNING.
+func warning(p *physical.Prepared, c dberr.Code, format string, args ...any) {
+	notice(p, c, format, args...)
+	p.Notices[len(p.Notices)-1].Severity = "WARNING"
+}
+
 // creation is a CREATE TABLE or COLLECTION while it is bound.
 type creation struct {
 	stmt     *sql.CreateTable
@@ -28,19 +34,26 @@ type creation struct {
 	uniques  []sql.Constraint
 	foreigns []sql.Constraint
 	names    map[string]bool // of constraints
+	// given are the columns, by ID, that come from a query or from likes.
+	given map[uint32]catalog.Column
+	likes []*likeness
 }
 
 // planCreateTable plans CREATE TABLE and CREATE COLLECTION.
 func (b *binder) planCreateTable(p *physical.Prepared, q *sql.CreateTable) error {
+	return b.defineTable(p, q, map[uint32]catalog.Column{})
+}
+
+func (b *binder) defineTable(p *physical.Prepared, q *sql.CreateTable, given map[uint32]catalog.Column) error {
 	p.Command = "CREATE TABLE"
 	if q.Collection {
 		p.Command = "CREATE COLLECTION"
 	}
-	schema, err := b.newName(&q.Name)
+	schema, err := b.newRelation(&q.Name, q.Persistence)
 	if err != nil {
 		return err
 	}
-	if err := b.refuseTable(q); err != nil {
+	if err := b.refuseTable(q, schema); err != nil {
 		return err
 	}
 	if b.lookupIn(schema, q.Name.Name) != nil {
@@ -51,9 +64,12 @@ func (b *binder) planCreateTable(p *physical.Prepared, q *sql.CreateTable) error
 		p.Changes = []*catalog.Change{}
 		return nil
 	}
-	c := &creation{stmt: q, keyAt: -1, names: map[string]bool{}, coll: &catalog.Collection{
-		Schema: schema, Name: q.Name.Name, Owner: b.User, Engine: catalog.Document, Columns: []catalog.Column{},
+	c := &creation{stmt: q, given: given, keyAt: -1, names: map[string]bool{}, coll: &catalog.Collection{
+		Schema: schema, Name: q.Name.Name, Owner: b.User, Engine: catalog.Document, Columns: []catalog.Column{}, OnCommit: onCommits[q.OnCommit],
 	}}
+	if err := b.likes(c); err != nil {
+		return err
+	}
 	if err := b.engine(c); err != nil {
 		return err
 	}
@@ -85,13 +101,11 @@ func (b *binder) planCreateTable(p *physical.Prepared, q *sql.CreateTable) error
 	return nil
 }
 
+var onCommits = map[string]catalog.OnCommit{"DROP": catalog.DropTable, "DELETE ROWS": catalog.DeleteRows}
+
 // refuseTable refuses what NodeDB's tables do not have.
-func (b *binder) refuseTable(q *sql.CreateTable) error {
+func (b *binder) refuseTable(q *sql.CreateTable, schema string) error {
 	switch {
-	case q.Persistence == sql.Temporary:
-		return b.unsupported(-1, "temporary tables are not supported")
-	case len(q.Likes) > 0:
-		return b.unsupported(q.Likes[0].Pos(), "LIKE is not supported in CREATE TABLE")
 	case len(q.Inherits) > 0:
 		return b.unsupported(q.Inherits[0].Pos(), "table inheritance is not supported")
 	case q.OfType != nil:
@@ -101,7 +115,7 @@ func (b *binder) refuseTable(q *sql.CreateTable) error {
 	case q.PartitionBy != nil && !q.Collection:
 		return b.unsupported(q.PartitionBy.Pos(), "PARTITION BY %s is not supported: tables are sharded by themselves", strings.ToUpper(q.PartitionBy.Strategy)).
 			WithHint("Use CREATE COLLECTION ... PARTITION BY (columns) to choose which rows lie together.")
-	case q.OnCommit != "":
+	case q.OnCommit != "" && !catalog.IsTemp(schema):
 		return b.errorf(-1, dberr.InvalidTableDefinition, "ON COMMIT can only be used on temporary tables")
 	case q.Using != "" && q.Using != "heap":
 		return b.errorf(-1, dberr.UndefinedObject, "access method \"%s\" does not exist", q.Using)
@@ -179,9 +193,12 @@ func (b *binder) columns(c *creation) error {
 		if systemColumn(d.Name) {
 			return b.errorf(-1, dberr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", d.Name)
 		}
-		col, err := b.columnType(d)
-		if err != nil {
-			return err
+		col, given := c.given[uint32(i+1)]
+		if !given {
+			var err error
+			if col, err = b.columnType(d); err != nil {
+				return err
+			}
 		}
 		col.ID = uint32(i + 1)
 		c.coll.Columns = append(c.coll.Columns, col)
@@ -197,6 +214,11 @@ func (b *binder) columns(c *creation) error {
 	}
 	for i := range q.Constraints {
 		if err := b.tableConstraint(c, &q.Constraints[i]); err != nil {
+			return err
+		}
+	}
+	for _, l := range c.likes {
+		if err := b.likeConstraints(c, l); err != nil {
 			return err
 		}
 	}
@@ -224,11 +246,8 @@ func (b *binder) columnType(d *sql.ColumnDef) (catalog.Column, error) {
 	if err != nil {
 		return col, err
 	}
-	switch t.Kind {
-	case value.Unknown, value.Record, value.Void, value.AnyElement, value.AnyArray, value.Any, value.Trigger, value.Internal, value.CString:
-		return col, b.errorf(d.Pos(), dberr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", d.Name, value.FormatType(t))
-	case value.Enum, value.Vector, value.Inet:
-		return col, b.unsupported(d.Type.Pos(), "columns of type %s are not supported", value.FormatType(t))
+	if err := b.storable(d.Name, t, d.Pos(), d.Type.Pos()); err != nil {
+		return col, err
 	}
 	if d.Collation != nil {
 		if _, err := b.collate(&scope{}, &sql.Collate{At: d.Collation.At, X: &sql.Literal{Kind: sql.StringLiteral}, Name: *d.Collation}); err != nil {
@@ -238,6 +257,17 @@ func (b *binder) columnType(d *sql.ColumnDef) (catalog.Column, error) {
 	}
 	col.Type = t
 	return col, nil
+}
+
+// storable refuses the types that no column can have.
+func (b *binder) storable(column string, t value.Type, columnAt, typeAt int) error {
+	switch t.Kind {
+	case value.Unknown, value.Record, value.Void, value.AnyElement, value.AnyArray, value.Any, value.Trigger, value.Internal, value.CString:
+		return b.errorf(columnAt, dberr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", column, value.FormatType(t))
+	case value.Enum, value.Vector, value.Inet:
+		return b.unsupported(typeAt, "columns of type %s are not supported", value.FormatType(t))
+	}
+	return nil
 }
 
 // key completes the primary key; without one rows get a hidden key.

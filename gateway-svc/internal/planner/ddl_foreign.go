@@ -36,7 +36,7 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 		return fk, b.constraintExists(c, fk.Name)
 	}
 	parent := c
-	if c.ID != 0 || r.Table.Name != c.Name || r.Table.Schema != "" && r.Table.Schema != c.Schema {
+	if c.ID != 0 || !b.willFind(&r.Table, c) {
 		var err error
 		if parent, err = b.object(&r.Table); err != nil {
 			return fk, err
@@ -47,6 +47,9 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 	}
 	if parent.Engine != catalog.Document || parent.Schemaless {
 		return fk, b.errorf(-1, dberr.WrongObjectType, "referenced relation \"%s\" is not a table", parent.Name)
+	}
+	if err := b.lastsAsLong(c, parent); err != nil {
+		return fk, err
 	}
 	columns, err := b.foreignColumns(c, k.Columns)
 	if err != nil {
@@ -64,6 +67,20 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 		}
 	}
 	return fk, b.settable(c, &fk)
+}
+
+// lastsAsLong refuses a foreign key between tables whose rows go at different times.
+func (b *binder) lastsAsLong(c, parent *catalog.Collection) error {
+	switch temp := catalog.IsTemp(c.Schema); {
+	case temp && !catalog.IsTemp(parent.Schema):
+		return b.errorf(-1, dberr.InvalidTableDefinition, "constraints on temporary tables may reference only temporary tables")
+	case !temp && catalog.IsTemp(parent.Schema):
+		return b.errorf(-1, dberr.InvalidTableDefinition, "constraints on permanent tables may reference only permanent tables")
+	case parent.OnCommit == catalog.DeleteRows && c.OnCommit != catalog.DeleteRows:
+		return b.unsupported(-1, "unsupported ON COMMIT and foreign key combination").
+			WithDetail("Table \"%s\" references \"%s\", but they do not have the same ON COMMIT setting.", c.Name, parent.Name)
+	}
+	return nil
 }
 
 func (b *binder) foreignColumns(c *catalog.Collection, names []string) (ids []uint32, err error) {

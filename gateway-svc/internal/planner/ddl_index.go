@@ -172,6 +172,10 @@ func (b *binder) planDrop(p *physical.Prepared, q *sql.Drop) error {
 		return b.dropTables(p, q)
 	case "INDEX":
 		return b.dropIndexes(p, q)
+	case "SCHEMA":
+		return b.dropSchemas(p, q)
+	case "EXTENSION":
+		return b.dropExtensions(p, q)
 	}
 	if q.IfExists {
 		for i := range q.Names {
@@ -183,11 +187,6 @@ func (b *binder) planDrop(p *physical.Prepared, q *sql.Drop) error {
 	switch q.Type {
 	case "VIEW", "MATERIALIZED VIEW", "FOREIGN TABLE":
 		code = dberr.UndefinedTable
-	case "SCHEMA":
-		if b.hasSchema(name) {
-			return b.unsupported(-1, "DROP SCHEMA is not supported")
-		}
-		code = dberr.InvalidSchemaName
 	}
 	return b.errorf(-1, code, "%s \"%s\" does not exist", lowerWords(string(q.Type)), name)
 }
@@ -204,6 +203,9 @@ func (b *binder) dropTables(p *physical.Prepared, q *sql.Drop) error {
 			return b.errorf(-1, dberr.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", n.Name).On(schema, n.Name)
 		}
 		if c == nil {
+			if !q.IfExists && n.Schema != "" && !b.hasSchema(n.Schema) {
+				return b.noSchema(n.Schema, -1)
+			}
 			if !q.IfExists {
 				return b.errorf(-1, dberr.UndefinedTable, "%s \"%s\" does not exist", lowerWords(string(q.Type)), n.Name)
 			}
@@ -219,10 +221,15 @@ func (b *binder) dropTables(p *physical.Prepared, q *sql.Drop) error {
 		}
 		ids = append(ids, c.ID)
 	}
+	return b.dropCollections(p, ids, q.Cascade)
+}
+
+// dropCollections drops collections; with cascade, what depends on them too.
+func (b *binder) dropCollections(p *physical.Prepared, ids []catalog.ID, cascade bool) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	if q.Cascade {
+	if cascade {
 		gone := map[catalog.ID]bool{}
 		for _, id := range ids {
 			gone[id] = true

@@ -28,6 +28,13 @@ func (b *binder) searched(qualifier string) []string {
 	return []string{b.schemaOf(qualifier)}
 }
 
+// willFind tells whether a name leads to a table once that is created.
+func (b *binder) willFind(n *sql.Name, c *catalog.Collection) bool {
+	schemas := b.searched(n.Schema)
+	first := slices.IndexFunc(schemas, func(s string) bool { return s == c.Schema || b.lookupIn(s, n.Name) != nil })
+	return n.Name == c.Name && (first >= 0 && schemas[first] == c.Schema || n.Schema == "" && b.needsTemp)
+}
+
 // hasSchema reports whether there is such a schema.
 func (b *binder) hasSchema(name string) bool {
 	return b.systemSchema(name) || b.Snapshot.SchemaNamed(b.schemaOf(name)) != nil

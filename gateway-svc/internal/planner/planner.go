@@ -20,6 +20,8 @@ type Context struct {
 	Implied    int
 	// Temp is the session's temporary schema, as it is or would be.
 	Temp catalog.Schema
+	// unseen is a table that its bare name does not find: the query that fills it is older.
+	unseen *catalog.Collection
 
 	User     string
 	Database string
@@ -105,11 +107,15 @@ func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
 	case *sql.Unsupported:
 		return b.unsupported(-1, "%s is not supported", s.Name)
 	case *sql.CreateTableAs:
-		return b.unsupported(-1, "CREATE TABLE AS is not supported")
+		return b.unsupported(-1, "CREATE TABLE AS is not supported here")
 	case *sql.CreateView:
 		return b.unsupported(-1, "views are not supported")
 	case *sql.CreateSchema:
-		return b.unsupported(-1, "CREATE SCHEMA is not supported")
+		return b.planCreateSchema(p, s)
+	case *sql.AlterSchema:
+		return b.planAlterSchema(p, s)
+	case *sql.CreateExtension:
+		return b.planCreateExtension(p, s)
 	case *sql.CreateEnum:
 		return b.unsupported(-1, "enum types are not supported")
 	case *sql.Merge:

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -112,14 +113,11 @@ func (b *binder) givenIdentity(col *catalog.Column, o sql.Overriding) error {
 func (b *binder) planCreateSequence(p *physical.Prepared, q *sql.CreateSequence) error {
 	p.Command = "CREATE SEQUENCE"
 	p.Changes = []*catalog.Change{}
-	if q.Persistence == sql.Temporary {
-		return b.unsupported(-1, "temporary sequences are not supported")
-	}
 	change, at, err := sequence.Read(q.Options, false)
 	if err != nil {
 		return b.at(err, at)
 	}
-	schema, err := b.newName(&q.Name)
+	schema, err := b.newRelation(&sql.Name{At: -1, Schema: q.Name.Schema, Name: q.Name.Name}, q.Persistence)
 	if err != nil {
 		return err
 	}
@@ -203,7 +201,7 @@ func (b *binder) dropDefaults(p *physical.Prepared, gone map[catalog.ID]bool) {
 		for i := range c.Columns {
 			if col := &c.Columns[i]; !gone[c.ID] && col.Identity == catalog.NoIdentity && drawsOf(col, gone) {
 				actions = append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID}})
-				lost = append(lost, "default value for column "+expr.QuoteIdent(col.Name)+" of table "+expr.QuoteIdent(c.Name))
+				lost = append(lost, "default value for column "+expr.QuoteIdent(col.Name)+" of table "+b.shownName(c.Schema, c.Name))
 			}
 		}
 		b.alter(p, c, actions)
@@ -211,15 +209,20 @@ func (b *binder) dropDefaults(p *physical.Prepared, gone map[catalog.ID]bool) {
 	cascades(p, lost)
 }
 
-// cascades tells what a DROP takes along.
+// cascades tells what a DROP takes along: in one notice, with what it has told just before.
 func cascades(p *physical.Prepared, lost []string) {
+	const to = "drop cascades to "
+	if last := len(p.Notices) - 1; last >= 0 && strings.HasPrefix(p.Notices[last].Message, to) {
+		told := cmp.Or(p.Notices[last].Detail, p.Notices[last].Message)
+		lost, p.Notices = append(strings.Split(told[len(to):], "\n"+to), lost...), p.Notices[:last]
+	}
 	switch len(lost) {
 	case 0:
 	case 1:
-		notice(p, dberr.SuccessfulCompletion, "drop cascades to %s", lost[0])
+		notice(p, dberr.SuccessfulCompletion, to+"%s", lost[0])
 	default:
-		notice(p, dberr.SuccessfulCompletion, "drop cascades to %d other objects", len(lost))
-		p.Notices[len(p.Notices)-1].Detail = "drop cascades to " + strings.Join(lost, "\ndrop cascades to ")
+		notice(p, dberr.SuccessfulCompletion, to+"%d other objects", len(lost))
+		p.Notices[len(p.Notices)-1].Detail = to + strings.Join(lost, "\n"+to)
 	}
 }
 

@@ -29,7 +29,9 @@ func (p *parser) alter() Stmt {
 	case kwGroup:
 		p.next()
 		return p.alterRole(at, "GROUP")
-	case kwSchema, kwType, kwDatabase:
+	case kwSchema:
+		return p.alterSchema(at)
+	case kwType, kwDatabase:
 		t := ObjectType(upper(p.tok().str))
 		if p.peek(2) == kwRename && p.peek(3) == kwTo {
 			p.next()

@@ -222,6 +222,8 @@ type CreateExtension struct {
 	At
 	IfNotExists bool
 	Name        string
+	Schema      string
+	Version     string
 }
 
 func (*CreateExtension) stmt() {}

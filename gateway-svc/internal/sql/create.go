@@ -76,14 +76,6 @@ func (p *parser) create() Stmt {
 	return p.createExtension(at)
 }
 
-// installExtension reads CREATE EXTENSION, and steps over its options.
-func (p *parser) installExtension(at At) Stmt {
-	p.next()
-	s := &CreateExtension{At: at, IfNotExists: p.ifNotExists(), Name: p.colID()}
-	p.unsupported(at, "")
-	return s
-}
-
 // persistence reads TEMPORARY, UNLOGGED and the like.
 func (p *parser) persistence() Persistence {
 	switch p.k {

@@ -1,0 +1,36 @@
+package pgcatalog
+
+import (
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr/extension"
+)
+
+func extensions(m *maker) error {
+	for _, known := range extension.All {
+		e := catalog.Extensions.Get(m.v.Snapshot, known.Name)
+		if e == nil {
+			continue
+		}
+		err := m.emit(cols{
+			"oid": e.ID, "extname": e.Name, "extowner": firstSuperuser, "extnamespace": namespaceOID(m.v.Snapshot, e.Schema),
+			"extrelocatable": true, "extversion": known.Version,
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func availableExtensions(m *maker) error {
+	for _, e := range extension.All {
+		r := cols{"name": e.Name, "default_version": e.Version, "comment": e.Comment}
+		if catalog.Extensions.Get(m.v.Snapshot, e.Name) != nil {
+			r["installed_version"] = e.Version
+		}
+		if err := m.emit(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package pgcatalog
+
+import (
+	"slices"
+
+	"nodedb.internal/services/catalog"
+)
+
+// remark is the comment on something that lies in no schema.
+type remark struct {
+	of   string // the table that has it
+	oid  uint32
+	text string
+}
+
+// remarks returns those on schemas and extensions, or, if shared, those on roles and the database.
+func remarks(snap *catalog.Snapshot, shared bool) (all []remark) {
+	if shared {
+		text, _ := snap.Setting(catalog.DatabaseComment)
+		all = append(all, remark{"pg_database", databaseOID, text})
+		for _, u := range snap.Users() {
+			all = append(all, remark{"pg_authid", roleOID(snap, u), u.Comment})
+		}
+	} else {
+		for _, s := range snap.Schemas() {
+			all = append(all, remark{"pg_namespace", uint32(s.ID), s.Comment})
+		}
+		for _, e := range catalog.Extensions.All(snap) {
+			all = append(all, remark{"pg_extension", uint32(e.ID), e.Comment})
+		}
+	}
+	return slices.DeleteFunc(all, func(r remark) bool { return r.text == "" })
+}
+
+// remarkRows are those of pg_shdescription, or some of pg_description.
+func remarkRows(m *maker) error {
+	for _, r := range remarks(m.v.Snapshot, m.t.name == "pg_shdescription") {
+		if err := m.emit(cols{"objoid": r.oid, "classoid": m.t.of.named(r.of).id, "description": r.text}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// remark finds one, of any table where of is empty.
+func (o *Objects) remark(shared bool, of string, oid uint32) (string, bool) {
+	for _, r := range remarks(o.snap, shared) {
+		if r.oid == oid && (of == "" || of == r.of) {
+			return r.text, true
+		}
+	}
+	return "", false
+}

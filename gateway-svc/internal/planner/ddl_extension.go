@@ -1,0 +1,178 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/expr/extension"
+)
+
+// plpgsql is the extension that every PostgreSQL has: schemas that were dumped there ask for it
+// whether they use it or not.
+const plpgsql = "plpgsql"
+
+// planCreateExtension plans CREATE EXTENSION.
+func (b *binder) planCreateExtension(p *physical.Prepared, q *sql.CreateExtension) (err error) {
+	p.Command, p.Changes = "CREATE EXTENSION", []*catalog.Change{}
+	known, there := extension.Named(q.Name), catalog.Extensions.Get(b.Snapshot, q.Name) != nil
+	switch {
+	case q.Name == plpgsql && q.IfNotExists:
+		warning(p, dberr.Warning, `extension "plpgsql" is skipped: functions are not supported`)
+		return nil
+	case known == nil:
+		var names []string
+		for _, e := range extension.All {
+			names = append(names, e.Name)
+		}
+		return b.unsupported(-1, "extension \"%s\" is not available", q.Name).WithHint("Built in are %s.", strings.Join(names, ", "))
+	case there && q.IfNotExists:
+		notice(p, dberr.DuplicateObject, "extension \"%s\" already exists, skipping", q.Name)
+		return nil
+	case there:
+		return b.errorf(-1, dberr.DuplicateObject, "extension \"%s\" already exists", q.Name)
+	case q.Version != "" && q.Version != known.Version:
+		return b.errorf(-1, dberr.InvalidParameterValue, "extension \"%s\" has no installation script nor update path for version \"%s\"", q.Name, q.Version)
+	}
+	e := &catalog.Extension{Name: q.Name, Schema: q.Schema, Comment: known.Comment}
+	if e.Schema != "pg_catalog" {
+		if e.Schema, err = b.newName(&sql.Name{At: -1, Schema: q.Schema, Name: q.Name}); err != nil {
+			return err
+		}
+	}
+	if catalog.IsTemp(e.Schema) {
+		return b.unsupported(-1, "extensions cannot be temporary")
+	}
+	p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Extensions.Put(e))})
+	return nil
+}
+
+// dropExtensions plans DROP EXTENSION.
+func (b *binder) dropExtensions(p *physical.Prepared, q *sql.Drop) error {
+	var names []string
+	for i := range q.Names {
+		switch name := q.Names[i].Name; {
+		case catalog.Extensions.Get(b.Snapshot, name) != nil:
+			names = append(names, name)
+		case q.IfExists:
+			notice(p, dberr.SuccessfulCompletion, "extension \"%s\" does not exist, skipping", name)
+		default:
+			return b.noExtension(name)
+		}
+	}
+	return b.removeExtensions(p, names, nil, q.Cascade)
+}
+
+func (b *binder) noExtension(name string) error {
+	return b.errorf(-1, dberr.UndefinedObject, "extension \"%s\" does not exist", name)
+}
+
+// removeExtensions drops extensions, and what calls their functions in tables that stay.
+func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []catalog.ID, cascade bool) error {
+	if len(names) == 0 {
+		return nil
+	}
+	var lost, why []string
+	calls := func(e *catalog.Expr, what string) bool {
+		f := calledOf(e, names)
+		if f != nil {
+			lost, why = append(lost, what), append(why, what+" depends on function "+f.Name+"("+expr.FormatArgs(f)+")")
+		}
+		return f != nil
+	}
+	for _, c := range b.Snapshot.Collections() {
+		if !slices.Contains(gone, c.ID) {
+			b.dropExpressions(p, c, calls)
+		}
+	}
+	if len(lost) > 0 && !cascade {
+		return b.stillNeeded("extension", names, why)
+	}
+	cascades(p, lost)
+	for _, name := range names {
+		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Extensions.Drop(name))})
+	}
+	return nil
+}
+
+// dropExpressions drops the parts of a table that have an expression which goes.
+func (b *binder) dropExpressions(p *physical.Prepared, c *catalog.Collection, goes func(e *catalog.Expr, what string) bool) {
+	table := "table " + b.shownName(c.Schema, c.Name)
+	for _, ix := range c.Indexes {
+		what := "index " + b.shownName(c.Schema, ix.Name)
+		if goes(ix.Where, what) || slices.ContainsFunc(ix.Parts, func(k catalog.IndexPart) bool { return goes(k.Expr, what) }) {
+			p.Changes = append(p.Changes, &catalog.Change{DropIndexes: &catalog.DropIndexes{Indexes: []catalog.ID{ix.ID}}})
+		}
+	}
+	var actions []catalog.Action
+	for _, k := range c.Checks {
+		if goes(&k.Expr, "constraint "+k.Name+" on "+table) {
+			actions = append(actions, catalog.Action{DropCheck: k.Name})
+		}
+	}
+	for _, col := range c.Columns {
+		switch what := "column " + col.Name + " of " + table; {
+		case goes(col.Default, "default value for "+what):
+			actions = append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID}})
+		case goes(col.Generated, what):
+			actions = append(actions, catalog.Action{DropColumn: col.ID})
+		}
+	}
+	if len(actions) > 0 {
+		p.Changes = append(p.Changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: actions}})
+	}
+}
+
+// calledOf returns a function of some extensions that a stored expression calls, if there is one.
+func calledOf(e *catalog.Expr, extensions []string) (found *expr.Overload) {
+	if e == nil {
+		return nil
+	}
+	x, err := decodeStored(e)
+	if err != nil {
+		return nil
+	}
+	expr.Walk(x, func(x expr.Expr) bool {
+		if c, ok := x.(*expr.Call); ok {
+			f := expr.Lookup(c.Func)
+			if of := extension.Of(f.Name); of != nil && slices.Contains(extensions, of.Name) {
+				found = f
+			}
+		}
+		return found == nil
+	})
+	return found
+}
+
+// callable refuses the call of a function that is not in the schema that it names, or whose
+// extension was not created.
+func (b *binder) callable(e *sql.Func) error {
+	system := e.Schema == "" || e.Schema == "pg_catalog" || e.Schema == "information_schema" && e.Name == "_pg_expandarray"
+	of := extension.Of(e.Name)
+	if e.Name == "gen_random_uuid" && !system { // pgcrypto has one of its own
+		of = extension.Named("pgcrypto")
+	}
+	if of == nil && system {
+		return nil
+	}
+	if !system && !b.hasSchema(e.Schema) {
+		return b.noSchema(e.Schema, e.Pos())
+	}
+	missing := b.errorf(e.Pos(), dberr.UndefinedFunction, "function %s does not exist", strings.TrimPrefix(e.Schema+"."+e.Name, "."))
+	if of == nil {
+		return missing
+	}
+	switch there := catalog.Extensions.Get(b.Snapshot, of.Name); {
+	case there == nil:
+		return missing.WithHint("It belongs to an extension: CREATE EXTENSION %s.", expr.QuoteIdent(of.Name))
+	case e.Schema != "" && e.Schema != there.Schema:
+		return missing
+	case !expr.Known(e.Name):
+		return b.unsupported(e.Pos(), "function %s of extension \"%s\" is not supported", e.Name, of.Name)
+	}
+	return nil
+}

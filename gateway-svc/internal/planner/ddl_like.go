@@ -1,0 +1,168 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+)
+
+// likeness is a LIKE of CREATE TABLE.
+type likeness struct {
+	*sql.TableLike
+	of  *catalog.Collection
+	ids map[uint32]uint32 // of the new table's columns, by those of the old one's
+	err error             // the first of expr
+}
+
+// includes tells whether something is taken over: the last word on it counts.
+func (l *likeness) includes(what string) (yes bool) {
+	for _, o := range l.Options {
+		if how, of, _ := strings.Cut(o, " "); of == what || of == "ALL" {
+			yes = how == "INCLUDING"
+		}
+	}
+	return yes
+}
+
+func (l *likeness) comment(text string) string {
+	if l.includes("COMMENTS") {
+		return text
+	}
+	return ""
+}
+
+// expr returns a stored expression over the columns of the new table.
+func (l *likeness) expr(e *catalog.Expr) *catalog.Expr {
+	if e == nil {
+		return nil
+	}
+	x, err := decodeStored(e)
+	if err != nil {
+		l.err = cmp.Or(l.err, err)
+		return e
+	}
+	expr.Columns(x, func(c *expr.Column) { c.Index = int(l.ids[uint32(c.Index)]) })
+	return storedExpr(x, e.SQL)
+}
+
+// likes puts the columns of other tables among those that the statement defines, where their
+// LIKE stands.
+func (b *binder) likes(c *creation) error {
+	q, own := *c.stmt, c.stmt.Columns
+	c.stmt, q.Columns = &q, nil
+	for i := range q.Likes {
+		l := &likeness{TableLike: &q.Likes[i], ids: map[uint32]uint32{}}
+		for ; len(own) > 0 && own[0].Pos() < l.Pos(); own = own[1:] {
+			q.Columns = append(q.Columns, own[0])
+		}
+		var err error
+		if l.of, err = b.relation(&l.Table); err != nil {
+			return err
+		}
+		if l.of.Engine == catalog.Sequence {
+			return b.errorf(l.Table.Pos(), dberr.WrongObjectType, "relation \"%s\" is invalid in LIKE clause", l.of.Name).
+				WithDetail("This operation is not supported for sequences.")
+		}
+		columns := slices.DeleteFunc(slices.Clone(l.of.Columns), func(col catalog.Column) bool { return col.State != catalog.Public })
+		for _, col := range columns {
+			q.Columns = append(q.Columns, sql.ColumnDef{At: -1, Name: col.Name})
+			l.ids[col.ID] = uint32(len(q.Columns))
+		}
+		if len(q.Columns) > maxColumns {
+			break // and is refused
+		}
+		for _, col := range columns {
+			c.given[l.ids[col.ID]] = b.likeColumn(l, col)
+		}
+		c.likes = append(c.likes, l)
+	}
+	q.Columns = append(q.Columns, own...)
+	return nil
+}
+
+func (b *binder) likeColumn(l *likeness, old catalog.Column) catalog.Column {
+	col := typedLike(&old)
+	col.NotNull, col.Comment = old.NotNull, l.comment(old.Comment)
+	switch {
+	case old.Identity != catalog.NoIdentity:
+		if s := b.Snapshot.Collection(old.Sequence); s != nil && l.includes("IDENTITY") {
+			col.Identity, col.New = old.Identity, &catalog.NewSequence{Options: *s.Sequence}
+		}
+	case old.Generated != nil && l.includes("GENERATED"):
+		col.Generated = l.expr(old.Generated)
+	case l.includes("DEFAULTS"):
+		col.Default, col.Sequence = old.Default, old.Sequence
+	}
+	return col
+}
+
+// typedLike returns a column with the name and the type of another one.
+func typedLike(old *catalog.Column) catalog.Column {
+	return catalog.Column{Name: old.Name, Type: old.Type, Collation: old.Collation, State: catalog.Public}
+}
+
+// likeConstraints takes over checks, keys and indexes.
+func (b *binder) likeConstraints(c *creation, l *likeness) error {
+	for _, k := range l.of.Checks {
+		if l.includes("CONSTRAINTS") && k.State != catalog.WriteOnly {
+			c.names[k.Name] = true
+			c.coll.Checks = append(c.coll.Checks, catalog.Check{Name: k.Name, Expr: *l.expr(&k.Expr), Comment: l.comment(k.Comment)})
+		}
+	}
+	if !l.includes("INDEXES") {
+		return l.err
+	}
+	if !l.of.HiddenKey {
+		key := &sql.Constraint{At: -1, Kind: sql.PrimaryKey}
+		for _, id := range l.of.PrimaryKey {
+			key.Columns = append(key.Columns, l.of.Column(id).Name)
+		}
+		if err := b.primaryKey(c, key); err != nil {
+			return err
+		}
+		c.coll.PrimaryKeyIndexComment = l.comment(l.of.PrimaryKeyIndexComment)
+	}
+	for _, ix := range l.of.Indexes {
+		if ix.State == catalog.Public {
+			b.likeIndex(c, l, ix)
+		}
+	}
+	return l.err
+}
+
+func (b *binder) likeIndex(c *creation, l *likeness, ix catalog.Index) {
+	ix.ID, ix.Keys, ix.Since, ix.Referenced, ix.ConstraintComment = 0, 0, 0, false, ""
+	ix.Parts, ix.Where, ix.Comment = slices.Clone(ix.Parts), l.expr(ix.Where), l.comment(ix.Comment)
+	labels := make([]string, len(ix.Parts))
+	for i := range ix.Parts {
+		part := &ix.Parts[i]
+		labels[i] = partLabel(l.of, part)
+		part.Column, part.Expr = l.ids[part.Column], l.expr(part.Expr)
+	}
+	suffix := "idx"
+	if ix.Constraint {
+		suffix = "key"
+	}
+	ix.Name = choose(objectName(c.coll.Name, strings.Join(labels, "_"), suffix), func(n string) bool {
+		return c.names[n] || b.relationExists(c.coll.Schema, n)
+	})
+	c.names[ix.Name] = true
+	c.coll.Indexes = append(c.coll.Indexes, ix)
+}
+
+// partLabel is what a part adds to the name of its index.
+func partLabel(c *catalog.Collection, part *catalog.IndexPart) string {
+	if part.Expr == nil {
+		return c.Column(part.Column).Name
+	}
+	x, _ := decodeStored(part.Expr)
+	if call, ok := x.(*expr.Call); ok && expr.OperatorOf(call.Func) == nil {
+		return expr.Lookup(call.Func).Name
+	}
+	return "expr"
+}

@@ -1,0 +1,192 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+)
+
+// role returns the user that a statement means.
+func (b *binder) role(name string) (string, error) {
+	switch {
+	case name == "" || name == "current_user" || name == "current_role" || name == "session_user":
+		return b.User, nil
+	case b.Snapshot.User(name) == nil:
+		return "", b.errorf(-1, dberr.UndefinedObject, "role \"%s\" does not exist", name)
+	}
+	return name, nil
+}
+
+// planCreateSchema plans CREATE SCHEMA without its elements.
+func (b *binder) planCreateSchema(p *physical.Prepared, q *sql.CreateSchema) error {
+	p.Command, p.Changes = "CREATE SCHEMA", []*catalog.Change{}
+	owner, err := b.role(q.Authorization)
+	if err != nil {
+		return err
+	}
+	s := catalog.Schema{Name: cmp.Or(q.Name, owner), Owner: owner}
+	if err = b.freeSchemaName(s.Name); q.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateSchema {
+		notice(p, dberr.DuplicateSchema, "schema \"%s\" already exists, skipping", s.Name)
+		return nil
+	}
+	p.Changes = append(p.Changes, &catalog.Change{CreateSchema: &catalog.CreateSchema{Schema: s, IfNotExists: q.IfNotExists}})
+	return err
+}
+
+func (b *binder) freeSchemaName(name string) error {
+	switch {
+	case strings.HasPrefix(name, "pg_"):
+		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
+			WithDetail("The prefix \"pg_\" is reserved for system schemas.")
+	case b.hasSchema(name):
+		return b.errorf(-1, dberr.DuplicateSchema, "schema \"%s\" already exists", name)
+	}
+	return nil
+}
+
+// planAlterSchema plans ALTER SCHEMA.
+func (b *binder) planAlterSchema(p *physical.Prepared, q *sql.AlterSchema) (err error) {
+	p.Command = "ALTER SCHEMA"
+	x := &catalog.AlterSchema{Name: q.Name, RenameTo: q.RenameTo}
+	if err := b.alterSchema(p, x); err != nil {
+		return err
+	}
+	if q.RenameTo != "" {
+		return b.freeSchemaName(q.RenameTo)
+	}
+	x.Owner, err = b.role(q.Owner)
+	return err
+}
+
+func (b *binder) alterSchema(p *physical.Prepared, x *catalog.AlterSchema) error {
+	switch {
+	case b.systemSchema(x.Name) || catalog.IsTemp(x.Name):
+		return b.errorf(-1, dberr.InsufficientPrivilege, "permission denied: \"%s\" is a system schema", x.Name)
+	case b.Snapshot.SchemaNamed(x.Name) == nil:
+		return b.noSchema(x.Name, -1)
+	}
+	p.Changes = []*catalog.Change{{AlterSchema: x}}
+	return nil
+}
+
+// movesTo checks SET SCHEMA.
+func (b *binder) movesTo(from, to string) error {
+	switch {
+	case to != TempAlias && !b.hasSchema(to):
+		return b.noSchema(to, -1)
+	case catalog.IsTemp(from) || catalog.IsTemp(b.schemaOf(to)):
+		return b.unsupported(-1, "cannot move objects into or out of temporary schemas")
+	case b.systemSchema(to):
+		return b.errorf(-1, dberr.InsufficientPrivilege, "permission denied for schema %s", to)
+	}
+	return nil
+}
+
+// setSchema plans SET SCHEMA of a relation.
+func (b *binder) setSchema(p *physical.Prepared, c *catalog.Collection, to string) error {
+	if c.OwnedBy != nil {
+		e := b.unsupported(-1, "cannot move an owned sequence into another schema")
+		if t := b.Snapshot.Collection(c.OwnedBy.Collection); t != nil {
+			e = e.WithDetail("Sequence \"%s\" is linked to table \"%s\".", c.Name, t.Name)
+		}
+		return e
+	}
+	p.Changes = []*catalog.Change{{MoveCollection: &catalog.MoveCollection{ID: c.ID, Schema: to}}}
+	return b.movesTo(c.Schema, to)
+}
+
+// dropSchemas plans DROP SCHEMA.
+func (b *binder) dropSchemas(p *physical.Prepared, q *sql.Drop) error {
+	var names []string
+	for i := range q.Names {
+		switch n := &q.Names[i]; {
+		case n.Schema != "":
+			return b.errorf(n.Pos()+len(n.Schema), dberr.SyntaxError, "syntax error at or near \".\"")
+		case b.systemSchema(n.Name):
+			return b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop schema %s because it is required by the database system", n.Name)
+		case slices.Contains(names, n.Name):
+		case b.Snapshot.SchemaNamed(n.Name) != nil:
+			names = append(names, n.Name)
+		case q.IfExists:
+			notice(p, dberr.SuccessfulCompletion, "schema \"%s\" does not exist, skipping", n.Name)
+		default:
+			return b.noSchema(n.Name, -1)
+		}
+	}
+	within, err := b.emptySchemas(p, names)
+	if err != nil {
+		return err
+	}
+	if len(within) > 0 && !q.Cascade {
+		return b.stillNeeded("schema", names, within)
+	}
+	for _, name := range names {
+		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Schemas.Drop(name))})
+	}
+	return nil
+}
+
+// stillNeeded is the error of a DROP without CASCADE; why has a line for each thing in its way.
+func (b *binder) stillNeeded(kind string, names, why []string) error {
+	e := b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop desired object(s) because other objects depend on them")
+	if len(names) == 1 {
+		e = b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop %s %s because other objects depend on it", kind, names[0])
+	}
+	return e.WithDetail("%s", strings.Join(why, "\n")).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+}
+
+// emptySchemas drops all that lies in schemas, with what depends on it elsewhere, and returns a
+// line for each thing that lay there.
+func (b *binder) emptySchemas(p *physical.Prepared, schemas []string) (within []string, _ error) {
+	var lost []string
+	found := func(what, schema string) {
+		lost, within = append(lost, what), append(within, what+" depends on schema "+schema)
+	}
+	var extensions []string
+	for _, e := range catalog.Extensions.All(b.Snapshot) {
+		if slices.Contains(schemas, e.Schema) {
+			extensions = append(extensions, e.Name)
+			found("extension "+e.Name, e.Schema)
+		}
+	}
+	var ids []catalog.ID
+	for _, c := range b.Snapshot.AllCollections() {
+		switch {
+		case !slices.Contains(schemas, c.Schema) || c.OwnedBy != nil:
+		case c.Life == catalog.Rewriting:
+			return nil, catalog.ErrRewriting
+		case c.Life == catalog.InUse:
+			ids = append(ids, c.ID)
+			found(c.Kind()+" "+b.shownName(c.Schema, c.Name), c.Schema)
+		}
+	}
+	cascades(p, lost)
+	if err := b.dropCollections(p, ids, true); err != nil {
+		return nil, err
+	}
+	return within, b.removeExtensions(p, extensions, ids, true)
+}
+
+// shownName is a name as messages have it: qualified unless its schema is searched.
+func (b *binder) shownName(schema, name string) string {
+	if slices.Contains(b.SearchPath, schema) {
+		return expr.QuoteIdent(name)
+	}
+	return expr.QuoteIdent(schema) + "." + expr.QuoteIdent(name)
+}
+
+// DiscardTemp plans the end of all that is in the session's temporary schema, which stays.
+func DiscardTemp(c *Context) (*physical.Prepared, error) {
+	b, p := &binder{Context: c}, &physical.Prepared{Command: "DISCARD TEMP"}
+	if _, err := b.emptySchemas(p, []string{c.Temp.Name}); err != nil {
+		return nil, err
+	}
+	p.Notices = nil
+	return b.done(p)
+}

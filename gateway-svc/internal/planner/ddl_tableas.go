@@ -1,0 +1,71 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
+)
+
+// TableAs plans the table of a CREATE TABLE AS with a query; FillTable plans its rows.
+func TableAs(c *Context, text string, q *sql.CreateTableAs, types []value.Type) (*physical.Prepared, error) {
+	b, p := &binder{Context: c, text: text, params: slices.Clone(types)}, &physical.Prepared{}
+	if err := b.planTableAs(p, q); err != nil {
+		return nil, err
+	}
+	return b.done(p)
+}
+
+func (b *binder) planTableAs(p *physical.Prepared, q *sql.CreateTableAs) error {
+	var rows physical.Prepared
+	if err := b.statement(&rows, q.Query); err != nil {
+		return err
+	}
+	if rows.AsOf != nil {
+		return b.unsupported(-1, "AS OF SYSTEM TIME is not supported in CREATE TABLE AS")
+	}
+	if len(q.Columns) > len(rows.Columns) {
+		return b.errorf(-1, dberr.SyntaxError, "too many column names were specified")
+	}
+	table := &sql.CreateTable{
+		At: q.At, Name: q.Name, IfNotExists: q.IfNotExists, Persistence: q.Persistence, HasElements: true,
+		With: q.With, OnCommit: q.OnCommit, Tablespace: q.Tablespace, Using: q.Using,
+	}
+	table.Name.At = -1
+	given := map[uint32]catalog.Column{}
+	for i, out := range rows.Columns {
+		col := catalog.Column{Type: out.Type, State: catalog.Public}
+		if c := b.Snapshot.Collection(catalog.ID(out.TableOID)); c != nil {
+			if old := c.Column(uint32(out.Attr)); old != nil && old.Type == out.Type {
+				col = typedLike(old)
+			}
+		}
+		if col.Name = out.Name; i < len(q.Columns) {
+			col.Name = q.Columns[i]
+		}
+		if err := b.storable(col.Name, col.Type, -1, -1); err != nil {
+			return err
+		}
+		table.Columns, given[uint32(i+1)] = append(table.Columns, sql.ColumnDef{At: -1, Name: col.Name}), col
+	}
+	err := b.defineTable(p, table, given)
+	p.Command = "CREATE TABLE AS"
+	for _, c := range p.Changes {
+		c.CreateCollection.IfNotExists = false // or the rows might go into the table of one who was faster
+	}
+	return err
+}
+
+// FillTable plans that the rows of a query go into the table that was made for them.
+func FillTable(c *Context, text string, q *sql.Select, into *catalog.Collection, types []value.Type) (*physical.Prepared, error) {
+	rows := *q
+	rows.With, c.unseen = nil, c.Snapshot.Lookup(into.Schema, into.Name)
+	p, err := Plan(c, text, &sql.Insert{With: q.With, Table: sql.Name{At: -1, Schema: into.Schema, Name: into.Name}, Query: &rows}, types)
+	if err == nil {
+		p.Command = "SELECT"
+	}
+	return p, err
+}
