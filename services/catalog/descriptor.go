@@ -117,6 +117,8 @@ type Column struct {
 	Type    value.Type `json:"type"`
 	NotNull bool       `json:"not_null,omitempty"`
 	Default *Expr      `json:"default,omitempty"`
+	// Domain is the OID of the domain, or of the arrays of one, that Type stands for.
+	Domain ID `json:"domain,omitempty"`
 	// Collation is the one that was named, for definitions: all of them compare bytes.
 	Collation string `json:"collation,omitempty"`
 	// Sequence is what the column draws from where no value is given: a serial column,

@@ -17,6 +17,7 @@ var (
 	// Previous are the descriptors before the current ones: a plan may have been made with them.
 	Previous = define(Kind[Collection]{name: "previous", key: (*Collection).key})
 	Users    = define(Kind[User]{name: "user", key: func(u *User) string { return u.Name }, id: func(u *User) ID { return u.ID }})
+	Types    = define(Kind[Type]{name: "type", key: func(t *Type) string { return t.ID.Key() }})
 	Settings = define(Kind[Setting]{name: "setting", key: func(s *Setting) string { return s.Name }, enter: enterSetting})
 	// ShardMap is one record, since shards make sense together only.
 	ShardMap = define(Kind[[]Shard]{name: "shards", key: func(*[]Shard) string { return "map" }, check: checkShards, enter: enterShards, placement: true})

@@ -24,6 +24,7 @@ var samples = map[string]Record{
 	"setting":    Settings.Put(&Setting{Name: "gc_window", Value: "1h"}),
 	"shards":     ShardMap.Put(new(EvenShards(2, "n1"))),
 	"node":       Nodes.Put(&Node{Name: "n1", Role: RoleAll, Epoch: 3}),
+	"type":       Types.Put(&Type{ID: TypeID(16390), Name: "mood", Form: Enum, Labels: NewLabels([]string{"sad", "ok"})}),
 	"unheard of": {Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"a":[1,2]}`)}, // of a newer version
 }
 

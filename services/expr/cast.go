@@ -33,6 +33,8 @@ func castPath(from, to value.Type) (path, bool) {
 		return p, true
 	}
 	switch {
+	case from.Kind == value.Record && to.Kind == value.Record:
+		return recordPath(from, to)
 	case to.Kind == value.Vector && from.Kind == value.Array && isNumber(from.Elem):
 		toFloat4, err := castFn(from.ElemType(), value.Of(value.Float4), true)
 		p := path{ctx: Assignment, conv: vector.FromArray(toFloat4)}
@@ -166,6 +168,10 @@ func (k *compiler) cast(e *Cast) (Func, error) {
 
 func toText(to value.Kind) fn.F1 {
 	return func(c *Ctx, v value.Value) (value.Value, error) {
+		if v.Kind() == value.Enum {
+			label, err := value.EnumLabel(v, c.TextEnv())
+			return value.NewString(to, label), err
+		}
 		s := c.Text(v)
 		if to == value.Name {
 			s = value.TruncateName(s)

@@ -131,7 +131,11 @@ func TestCatalogue(t *testing.T) {
 		if f.impl == nil && f.Kind != KindWindow {
 			t.Errorf("%s (%d) does nothing", f.Name, f.ID)
 		}
-		if _, isSet := f.impl.(fn.Set); isSet != (f.RetSet || f.AnyRecord()) {
+		impl := f.impl
+		if typed, ok := impl.(fn.Typed); ok {
+			impl = typed(f.Args, f.Ret)
+		}
+		if _, isSet := impl.(fn.Set); isSet != (f.RetSet || f.AnyRecord()) {
 			t.Errorf("%s (%d): a set or not", f.Name, f.ID)
 		}
 		if len(f.Defaults) > len(f.Args) || f.ArgNames != nil && len(f.ArgNames) != len(f.Args) {

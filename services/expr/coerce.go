@@ -74,7 +74,7 @@ func readsEnv(t value.Type) bool {
 		k = t.Elem
 	}
 	switch k {
-	case value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz, value.Interval, value.Record:
+	case value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz, value.Interval, value.Record, value.Enum:
 		return true
 	}
 	return k.IsReg()

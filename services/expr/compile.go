@@ -39,7 +39,10 @@ func CompileAll(es []Expr) ([]Func, error) {
 	return fs, nil
 }
 
-type compiler struct{ depth int }
+type compiler struct {
+	depth  int
+	guards int // whose rules are being compiled
+}
 
 var (
 	null     = value.Value{}

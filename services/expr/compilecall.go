@@ -10,6 +10,12 @@ import (
 // call compiles a function call. Comparisons of a column with a constant take
 // paths of their own, as these are most of what filters do.
 func (k *compiler) call(e *Call) (Func, error) {
+	switch {
+	case e.Func == guardFunc:
+		return k.guard(e)
+	case e.Func == guardedFunc && k.guards == 0:
+		return nil, dberr.New(dberr.Internal, "VALUE outside of a domain")
+	}
 	f := Lookup(e.Func)
 	if f == nil {
 		return nil, dberr.New(dberr.UndefinedFunction, "function with OID %d does not exist", e.Func)

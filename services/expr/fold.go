@@ -70,8 +70,12 @@ func foldable(c *Ctx, x Expr) bool {
 	case *Const, *Column, *Param, *OuterRef, *Subquery, *And, *Or:
 		return false
 	case *Call:
+		if of, _ := GuardOf(x); of != nil {
+			_, constant := of.(*Const)
+			return constant && c != nil // what is stored goes on to name the domain
+		}
 		f := Lookup(x.Func)
-		if f == nil || f.RetSet || f.Kind != KindFunction || f.Volatility == Volatile || f.Volatility == Stable && c == nil {
+		if f == nil || f.RetSet || f.ID == guardedFunc || f.Kind != KindFunction || f.Volatility == Volatile || f.Volatility == Stable && c == nil {
 			return false
 		}
 	case *Cast:

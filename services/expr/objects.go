@@ -11,9 +11,6 @@ import (
 // typeOf is pg_typeof: the static type of its argument.
 var typeOf = fn.Typed(func(args []value.Type, _ value.Type) any {
 	oid := int64(args[0].OID())
-	if args[0].Ref != 0 {
-		oid = int64(args[0].Ref)
-	}
 	return func(*Ctx, value.Value) (value.Value, error) { return value.NewInt(value.Regtype, oid), nil }
 })
 

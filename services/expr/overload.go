@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"nodedb.internal/services/expr/bits"
+	"nodedb.internal/services/expr/enum"
 	"nodedb.internal/services/expr/vector"
 	"nodedb.internal/services/value"
 )
@@ -159,8 +160,11 @@ func buildRegistry() *registry {
 			r.byName[f.Name] = append(r.byName[f.Name], f)
 		}
 	}
+	for _, d := range unnamedTable {
+		r.byID[d.ID] = newOverload(d)
+	}
 	slices.SortFunc(r.funcs, func(a, b *Overload) int { return cmp.Compare(a.ID, b.ID) })
-	for _, d := range slices.Concat(operatorDefs, bits.Operators, vector.Operators) {
+	for _, d := range slices.Concat(operatorDefs, bits.Operators, vector.Operators, enum.Operators) {
 		f := r.byID[d.Func]
 		if f == nil {
 			continue

@@ -125,7 +125,7 @@ func (b *binding) actual(t value.Type) (value.Type, error) {
 	case value.AnyCompatible:
 		return b.compatible, nil
 	case value.AnyCompatibleArray:
-		return value.ArrayOf(b.compatible.Kind), nil
+		return b.compatible.ArrayType(), nil
 	}
 	if b.elem.Kind == value.Null {
 		return t, dberr.New(dberr.DatatypeMismatch, "could not determine polymorphic type because input has type unknown")
@@ -134,7 +134,7 @@ func (b *binding) actual(t value.Type) (value.Type, error) {
 		if b.elem.Kind == value.Array { // the array type of an array is itself
 			return b.elem, nil
 		}
-		return value.Type{Kind: value.Array, Elem: b.elem.Kind}, nil
+		return b.elem.ArrayType(), nil
 	}
 	return b.elem, nil
 }

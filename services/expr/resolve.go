@@ -473,7 +473,7 @@ func (r *Resolution) Build(args []Expr, pos int) (Expr, error) {
 	if r.PackFrom >= 0 {
 		elem := r.ArgTypes[r.PackFrom]
 		rest := slices.Clone(out[r.PackFrom:])
-		out = append(out[:r.PackFrom:r.PackFrom], &ArrayCtor{Elems: rest, Typ: value.ArrayOf(elem.Kind)})
+		out = append(out[:r.PackFrom:r.PackFrom], &ArrayCtor{Elems: rest, Typ: elem.ArrayType()})
 	}
 	if r.Order != nil {
 		given := out

@@ -31,7 +31,7 @@ func (p *arrayParser) blanks() { p.s = strings.TrimLeft(p.s, ascii.Blanks) }
 
 // parseArray reads {1,2,{...}} with optional bounds [1:2][0:1]= before it.
 func parseArray(t Type, s string, env *Env) (Value, error) {
-	p := arrayParser{all: s, s: s, elem: Of(t.Elem), env: env}
+	p := arrayParser{all: s, s: s, elem: t.ElemType().Bare(), env: env}
 	bounds, err := p.bounds()
 	if err != nil {
 		return Value{}, err

@@ -31,10 +31,8 @@ func AppendBinary(dst []byte, v Value) ([]byte, error) {
 		return JSONRoot(v).AppendText(append(dst, 1)), nil
 	case JSONPath:
 		return append(append(dst, 1), v.s...), nil
-	case Array:
-		return appendArrayBinary(dst, v)
-	case Record:
-		return appendRecordBinary(dst, v)
+	case Array, Record:
+		return AppendBinaryOf(dst, v, v.Type(), nil)
 	case Int2Vector, OIDVector:
 		return appendIntVectorBinary(dst, v), nil
 	case TID:
@@ -58,6 +56,7 @@ func AppendBinary(dst []byte, v Value) ([]byte, error) {
 type binaryReader struct {
 	b   []byte
 	bad bool
+	env *Env
 }
 
 func (r *binaryReader) take(n int) []byte {
@@ -92,7 +91,7 @@ func errShortBinary() error {
 // Textual tells whether the binary format of a type is text, too.
 func (k Kind) Textual() bool {
 	switch k {
-	case Text, Varchar, Bpchar, Name, Unknown, Null, JSON, JSONB:
+	case Text, Varchar, Bpchar, Name, Unknown, Null, JSON, JSONB, Enum:
 		return true
 	}
 	return false
@@ -100,10 +99,10 @@ func (k Kind) Textual() bool {
 
 // ParseBinary reads PostgreSQL's binary form of type t; the typmod is not
 // applied. The value has memory of its own.
-func ParseBinary(t Type, b []byte) (Value, error) { return parseBinary(t, b, maxCellDepth) }
+func ParseBinary(t Type, b []byte) (Value, error) { return ParseBinaryOf(t, b, nil) }
 
-func parseBinary(t Type, b []byte, depth int) (Value, error) {
-	r := binaryReader{b: b}
+func parseBinary(t Type, b []byte, env *Env, depth int) (Value, error) {
+	r := binaryReader{b: b, env: env}
 	v, err := r.value(t, depth)
 	switch {
 	case err != nil:
@@ -163,7 +162,12 @@ func (r *binaryReader) value(t Type, depth int) (Value, error) {
 	case Array:
 		return r.array(t, depth)
 	case Record:
+		if t.Ref != 0 {
+			return r.composite(t, depth)
+		}
 		return r.record(depth)
+	case Enum:
+		return parseEnum(t, string(r.take(len(r.b))), r.env)
 	case Int2Vector, OIDVector:
 		return r.intVector(t.Kind, depth)
 	case TID:
@@ -240,6 +244,7 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 		return Value{}, errBinary("invalid number of dimensions: %d", ndim)
 	case flags != 0 && flags != 1:
 		return Value{}, errBinary("invalid array flags")
+	case t.Ref != 0: // the OID may be that of another database
 	case !known || elem.Kind != t.Elem && !sameBinary(elem.Kind, t.Elem):
 		return Value{}, dberr.New(dberr.DatatypeMismatch,
 			"binary data has array element type %d (%s) instead of expected %d (%s)",
@@ -265,7 +270,7 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 	elems := make([]Value, n)
 	for i := range elems {
 		var err error
-		if elems[i], err = r.item(Of(t.Elem), depth); err != nil {
+		if elems[i], err = r.item(t.ElemType().Bare(), depth); err != nil {
 			return Value{}, err
 		}
 	}
@@ -291,7 +296,7 @@ func (r *binaryReader) item(t Type, depth int) (Value, error) {
 	if n < -1 || n > len(r.b) {
 		return Value{}, errShortBinary()
 	}
-	return parseBinary(t, r.take(n), depth-1)
+	return parseBinary(t, r.take(n), r.env, depth-1)
 }
 
 func (r *binaryReader) record(depth int) (Value, error) {
@@ -365,19 +370,19 @@ func appendInetBinary(dst []byte, s string) []byte {
 	return append(append(dst, family, byte(max(p.Bits(), 0)), 0, byte(len(addr))), addr...)
 }
 
-func appendItem(dst []byte, v Value) ([]byte, error) {
+func appendItem(dst []byte, v Value, t Type, env *Env) ([]byte, error) {
 	if v.IsNull() {
 		return binary.BigEndian.AppendUint32(dst, math.MaxUint32), nil
 	}
 	at := len(dst)
-	dst, err := AppendBinary(append(dst, 0, 0, 0, 0), v)
+	dst, err := AppendBinaryOf(append(dst, 0, 0, 0, 0), v, t, env)
 	if err == nil {
 		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	}
 	return dst, err
 }
 
-func appendArrayBinary(dst []byte, v Value) ([]byte, error) {
+func appendArrayBinary(dst []byte, v Value, elem Type, env *Env) ([]byte, error) {
 	be := binary.BigEndian
 	a := viewArray(v)
 	flags := uint32(0)
@@ -386,14 +391,14 @@ func appendArrayBinary(dst []byte, v Value) ([]byte, error) {
 	}
 	dst = be.AppendUint32(dst, uint32(a.ndim))
 	dst = be.AppendUint32(dst, flags)
-	dst = be.AppendUint32(dst, Of(a.elem).OID())
+	dst = be.AppendUint32(dst, Type{Kind: a.elem, Ref: elem.Ref}.OID())
 	for d := range a.ndim {
 		dst = be.AppendUint32(dst, uint32(a.dim(d).Len))
 		dst = be.AppendUint32(dst, uint32(a.dim(d).Lower))
 	}
 	var err error
 	for i := range a.n {
-		if dst, err = appendItem(dst, a.at(i)); err != nil {
+		if dst, err = appendItem(dst, a.at(i), elem, env); err != nil {
 			return dst, err
 		}
 	}
@@ -417,17 +422,4 @@ func appendIntVectorBinary(dst []byte, v Value) []byte {
 		dst = appendFixed(dst, elem, n)
 	}
 	return dst
-}
-
-func appendRecordBinary(dst []byte, v Value) ([]byte, error) {
-	r := readRecord(v)
-	dst = binary.BigEndian.AppendUint32(dst, uint32(r.n))
-	var err error
-	for r.next() {
-		dst = binary.BigEndian.AppendUint32(dst, r.typ.OID())
-		if dst, err = appendItem(dst, r.val); err != nil {
-			return dst, err
-		}
-	}
-	return dst, nil
 }

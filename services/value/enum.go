@@ -1,16 +1,12 @@
 package value
 
-import (
-	"strconv"
-
-	"nodedb.internal/services/dberr"
-)
+import "nodedb.internal/services/dberr"
 
 // An Enum is the catalog ID of its type and the label's place in the type's
 // order, in one integer, so that values sort by place. Labels are known to the
-// catalog only: Env's hooks ask it.
+// catalog only: Env.Types asks it.
 
-// NewEnum returns the label at a place, counted from 0, of enum type ref.
+// NewEnum returns the label at a place of enum type ref.
 func NewEnum(ref, place uint32) Value {
 	return Value{kind: Enum, n: int64(ref&(1<<31-1))<<32 | int64(place)}
 }
@@ -19,24 +15,32 @@ func NewEnum(ref, place uint32) Value {
 func EnumParts(v Value) (ref, place uint32) { return uint32(v.n >> 32), uint32(v.n) }
 
 func parseEnum(t Type, s string, env *Env) (Value, error) {
-	if env.EnumPlace != nil {
-		if place, ok := env.EnumPlace(t.Ref, s); ok {
-			return NewEnum(t.Ref, place), nil
+	if env.Types != nil {
+		if v, ok := env.Types.Labelled(t.Ref, s); ok {
+			return v, nil
 		}
 	}
-	name := FormatType(t)
-	if env.EnumName != nil {
-		name = env.EnumName(t.Ref)
+	if err := CheckText(s); err != nil {
+		return Value{}, err
 	}
-	return Value{}, dberr.New(dberr.InvalidTextRepresentation, "invalid input value for enum %s: \"%s\"", name, s)
+	return Value{}, dberr.New(dberr.InvalidTextRepresentation, "invalid input value for enum %s: \"%s\"", FormatType(t), s)
+}
+
+var errNoLabel = dberr.New(dberr.SchemaChanged, "could not serialize access: an enum was altered")
+
+// EnumLabel returns the text of an enum's value. It fails if the label is younger than env's Types.
+func EnumLabel(v Value, env *Env) (string, error) {
+	if env != nil && env.Types != nil {
+		if label, ok := env.Types.Label(v); ok {
+			return label, nil
+		}
+	}
+	return "", errNoLabel
 }
 
 func appendEnum(dst []byte, v Value, env *Env) []byte {
-	ref, place := EnumParts(v)
-	if env.EnumLabel != nil {
-		if label, ok := env.EnumLabel(ref, place); ok {
-			return append(dst, label...)
-		}
+	if label, err := EnumLabel(v, env); err == nil {
+		return append(dst, label...)
 	}
-	return strconv.AppendUint(dst, uint64(place), 10)
+	return appendMarked(dst, v.n)
 }

@@ -27,12 +27,8 @@ type Env struct {
 	// prints the number. RegOID finds one by name; nil refuses names.
 	RegName func(k Kind, oid uint32) string
 	RegOID  func(k Kind, name string) (uint32, error)
-	// EnumLabel, EnumPlace and EnumName answer for the enum type ref: the label at
-	// a place, the place of a label, the type's name. Without them enums read as
-	// their place, and are refused as input.
-	EnumLabel func(ref, place uint32) (string, bool)
-	EnumPlace func(ref uint32, label string) (uint32, bool)
-	EnumName  func(ref uint32) string
+	// Types knows those of users. Without it they are refused as input, and labels are left for Reveal.
+	Types Types
 }
 
 var defaultEnv = Env{ExtraFloatDigits: 1}

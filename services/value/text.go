@@ -49,7 +49,7 @@ func Parse(t Type, s string, env *Env) (Value, error) {
 	case Array:
 		return parseArray(t, s, env)
 	case Record:
-		return Value{}, dberr.New(dberr.FeatureNotSupported, "input of anonymous composite types is not implemented")
+		return parseComposite(t, s, env)
 	case OID, XID, CID:
 		return parseOID(t.Kind, s)
 	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:

@@ -28,7 +28,7 @@ const (
 	JSON                           // text as given
 	JSONB                          // binary form, see jsonb.go
 	Array                          // of Type.Elem, see array.go
-	Record                         // anonymous row, see record.go
+	Record                         // a row, see record.go
 	OID                            // uint32
 	Name                           // identifier, at most 63 bytes
 	Char                           // "char": one byte
@@ -42,7 +42,7 @@ const (
 	TimeTZ                         // n: microseconds since midnight; s: 4 bytes, zone offset in seconds west
 	Bit                            // bit strings, see bitstring.go
 	Varbit                         //
-	Enum                           // ordinal within the type Type.Ref (reserved)
+	Enum                           // a label of the type Type.Ref, see enum.go
 	Vector                         // float32s (reserved)
 	Int2Vector                     // int2 array in the catalog's text form ("1 2 3")
 	OIDVector                      // oid array in the catalog's text form
@@ -71,7 +71,7 @@ type Type struct {
 	Kind Kind
 	Elem Kind   // of an Array
 	Mod  int32  // PostgreSQL's typmod + 1, so that 0 means none
-	Ref  uint32 // catalog ID of an Enum or named Record
+	Ref  uint32 // OID of a user's Enum or composite Record, in arrays of it too
 }
 
 // Of returns the plain type of a kind.
@@ -90,7 +90,10 @@ func (t Type) Typmod() int32 { return t.Mod - 1 }
 func (t Type) Bare() Type { t.Mod = 0; return t }
 
 // ElemType returns the element type of an array, with the array's typmod.
-func (t Type) ElemType() Type { return Type{Kind: t.Elem, Mod: t.Mod} }
+func (t Type) ElemType() Type { return Type{Kind: t.Elem, Mod: t.Mod, Ref: t.Ref} }
+
+// ArrayType returns the type of arrays of t, without its typmod.
+func (t Type) ArrayType() Type { return Type{Kind: Array, Elem: t.Kind, Ref: t.Ref} }
 
 type kindInfo struct {
 	name     string // pg_type.typname
@@ -187,6 +190,12 @@ func (k Kind) String() string {
 
 // OID returns the type's PostgreSQL OID.
 func (t Type) OID() uint32 {
+	switch {
+	case t.Ref != 0 && t.Kind == Array:
+		return t.Ref + 1
+	case t.Ref != 0:
+		return t.Ref
+	}
 	if t.Kind == Array {
 		if t.Elem == Null || !t.Elem.Known() {
 			return kinds[Array].oid
@@ -200,7 +209,12 @@ func (t Type) OID() uint32 {
 func (t Type) Size() int16 { return kinds[t.Kind].size }
 
 // Category returns pg_type.typcategory.
-func (t Type) Category() byte { return kinds[t.Kind].category }
+func (t Type) Category() byte {
+	if t.Kind == Record && t.Ref != 0 {
+		return 'C'
+	}
+	return kinds[t.Kind].category
+}
 
 var byOID = func() map[uint32]Type {
 	m := map[uint32]Type{}

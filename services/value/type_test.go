@@ -2,6 +2,7 @@ package value
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"nodedb.internal/services/dberr"
@@ -48,20 +49,34 @@ func TestEveryTypeComesBackFromItsNameAndOID(t *testing.T) {
 	}
 }
 
-func TestEnumsAskTheCatalogForLabels(t *testing.T) {
-	labels := []string{"sad", "ok", "happy"}
-	env := &Env{
-		EnumLabel: func(_, place uint32) (string, bool) { return labels[place], true },
-		EnumPlace: func(_ uint32, label string) (uint32, bool) {
-			for i, l := range labels {
-				if l == label {
-					return uint32(i), true
-				}
-			}
-			return 0, false
-		},
-		EnumName: func(uint32) string { return "mood" },
+// moods is an enum that has the OID 77.
+type moods struct{ Types }
+
+var moodLabels = []string{"sad", "ok", "happy"}
+
+func (moods) TypeName(ref uint32) string { return map[uint32]string{77: "mood"}[ref] }
+
+func (moods) Label(v Value) (string, bool) {
+	if ref, place := EnumParts(v); ref == 77 {
+		return moodLabels[place], true
 	}
+	return "", false
+}
+
+func (moods) Labelled(ref uint32, label string) (Value, bool) {
+	i := slices.Index(moodLabels, label)
+	return NewEnum(ref, uint32(i)), i >= 0
+}
+
+func TestRevealLeavesOtherTextAlone(t *testing.T) {
+	other := mark + "x" + mark + "5" + mark
+	if got := Reveal(other+TextOf(NewEnum(77, 2), nil)+mark, moods{}); got != other+"happy"+mark {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestEnumsAskTheCatalogForLabels(t *testing.T) {
+	env := &Env{Types: moods{}}
 	typ := Type{Kind: Enum, Ref: 77}
 	ok, err := Parse(typ, "ok", env)
 	if err != nil || TextOf(ok, env) != "ok" {
@@ -72,7 +87,7 @@ func TestEnumsAskTheCatalogForLabels(t *testing.T) {
 		t.Error("ok is not below happy")
 	}
 	_, err = Parse(typ, "bored", env)
-	if !errors.Is(err, dberr.InvalidTextRepresentation) || err.Error() != `invalid input value for enum mood: "bored"` {
+	if !errors.Is(err, dberr.InvalidTextRepresentation) || Reveal(err.Error(), env.Types) != `invalid input value for enum mood: "bored"` {
 		t.Errorf("bored: %v", err)
 	}
 }

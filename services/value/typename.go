@@ -73,13 +73,17 @@ func NoType(name string) error {
 	return dberr.New(dberr.UndefinedObject, "type \"%s\" does not exist", name)
 }
 
-// FormatType returns format_type's name of t, modifiers included.
+// FormatType returns format_type's name of t, modifiers included. That of a user's type is left
+// for Reveal.
 func FormatType(t Type) string {
 	if t.Kind == Array && t.Elem != Null {
 		return FormatType(t.ElemType()) + "[]"
 	}
 	if !t.Kind.Known() {
 		return "???"
+	}
+	if t.Ref != 0 {
+		return string(appendMarked(nil, int64(t.Ref)))
 	}
 	name := kinds[t.Kind].sql
 	if t.Mod == 0 {

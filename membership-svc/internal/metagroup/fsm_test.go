@@ -200,6 +200,7 @@ func TestEveryKindIsKept(t *testing.T) {
 		catalog.Schemas.Put(&catalog.Schema{ID: 16385, Name: "s"}),
 		catalog.Settings.Put(&catalog.Setting{Name: "a", Value: "b"}),
 		catalog.ShardMap.Put(new(catalog.EvenShards(2, "n1"))),
+		catalog.Types.Put(&catalog.Type{ID: catalog.TypeID(16390), Name: "mood", Form: catalog.Enum}),
 		{Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"of":"a newer version"}`)},
 		catalog.Users.Put(&catalog.User{ID: 10, Name: "nodedb"}),
 		IDs.Put(&Counters{NextID: 20000, NextJob: 9}),

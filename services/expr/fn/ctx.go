@@ -10,11 +10,12 @@ import (
 )
 
 // Ctx is what an evaluation may look at beside its row. Storage fills Context,
-// Env and Params only. A Ctx belongs to one goroutine.
+// Env, Params and Types only. A Ctx belongs to one goroutine.
 type Ctx struct {
 	Context context.Context // long loops look at it now and then
 	Env     *value.Env
 	Params  []value.Value
+	Types   value.Types
 
 	// Gateways only.
 	TxnTime  time.Time // now(), current_timestamp
@@ -33,6 +34,8 @@ type Ctx struct {
 
 	// Stack holds the arguments of the calls under way: package expr's.
 	Stack []value.Value
+	// Guarded is where in Stack the value is that a domain's constraints look at.
+	Guarded int
 	// Random is what random() draws from after setseed(), before that nil.
 	Random *rand.Rand
 	// fullEnv is what env made of envOf.
@@ -116,6 +119,7 @@ func (c *Ctx) TextEnv() *value.Env {
 	if e.RegOID == nil {
 		e.RegOID = c.regOID
 	}
+	e.Types = c.Types
 	c.fullEnv, c.envOf = &e, c.Env
 	return c.fullEnv
 }

@@ -74,6 +74,8 @@ func jsonTo(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
 		return null, nil
 	case to.Kind == value.Array && kind != value.NodeString:
 		return jsonToArray(c, d, to)
+	case to.Kind == value.Record && kind != value.NodeString:
+		return populate(c, null, d, to)
 	case to.Kind == value.JSONB && d.binary:
 		return d.value(), nil
 	case to.Kind == value.JSON || to.Kind == value.JSONB:
