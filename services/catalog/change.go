@@ -24,6 +24,12 @@ type Change struct {
 	Comment          *Comment          `json:"comment,omitempty"`
 	// Record puts or drops a thing as a whole, of a kind that takes no steps for it.
 	Record *Record `json:"record,omitempty"`
+
+	// Of transactions:
+	Drafted *Drafted `json:"drafted,omitempty"`
+	Revert  *Revert  `json:"revert,omitempty"`
+	// Settled is complete when a draft whose transaction has ended is no more.
+	Settled *DraftID `json:"settled,omitempty"`
 }
 
 // CreateCollection adds a collection. A name that exists is DuplicateTable,
@@ -65,7 +71,7 @@ type Action struct {
 	SetDefault       *SetDefault    `json:"set_default,omitempty"`
 	SetNotNull       uint32         `json:"set_not_null,omitempty"`
 	DropNotNull      uint32         `json:"drop_not_null,omitempty"`
-	SetType          *SetType       `json:"set_type,omitempty"` // binary compatible only
+	SetType          *SetType       `json:"set_type,omitempty"`
 	AddCheck         *Check         `json:"add_check,omitempty"`
 	ValidateCheck    string         `json:"validate_check,omitempty"`
 	DropCheck        string         `json:"drop_check,omitempty"`
@@ -118,13 +124,19 @@ type SetDefault struct {
 	Default *Expr  `json:"default,omitempty"`
 }
 
-// SetType changes a column's type where every stored value stays as it is.
+// SetType changes a column's type. Without Using it is FeatureNotSupported unless every stored value
+// stays as it is.
 type SetType struct {
 	Column uint32     `json:"column"`
 	Type   value.Type `json:"type"`
 	// Fits tells that of a row, where the types alone do not. It is a check of the table until
 	// the change is complete; its ID and name are assigned.
 	Fits *Check `json:"fits,omitempty"`
+	// Using makes the new value of the row as it was: the rows are copied. Indexes and Generated are
+	// those over the column, for its new type.
+	Using     *Fill   `json:"using,omitempty"`
+	Indexes   []Index `json:"indexes,omitempty"`
+	Generated *Expr   `json:"generated,omitempty"`
 }
 
 // AddPrimaryKey gives a table without one a primary key: its rows are copied

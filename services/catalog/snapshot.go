@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+	"sync"
 
 	"nodedb.internal/services/dberr"
 )
@@ -19,6 +20,9 @@ type Snapshot struct {
 	names    *table[[2]string, *Collection] // of those in use, by schema and name
 	shards   []Shard                        // by First
 	settings map[string]string
+	// See SeenBy.
+	sights *sync.Map
+	sight  sight
 }
 
 // Len returns how many records there are.

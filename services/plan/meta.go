@@ -51,7 +51,8 @@ type Commit struct {
 }
 
 // Inquire asks the anchor's shard how a transaction ended. With Wait the answer
-// comes when it is decided, else at once, perhaps pending.
+// comes when it is decided, else at once, perhaps pending. A request that names another transaction
+// only says that this one waits for it, as long as the request lasts: its answer is a deadlock.
 type Inquire struct {
 	Txn    TxnID
 	Anchor uint16
@@ -81,7 +82,7 @@ type Release struct {
 type Cancel struct{ Request uint64 }
 
 // Floor raises the schema floor of a collection in this shard: nothing below
-// Version is evaluated or applied afterwards.
+// Version is evaluated or applied afterwards, but for what the request's transaction has written.
 type Floor struct {
 	Collection catalog.ID
 	Version    uint32

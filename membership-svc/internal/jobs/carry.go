@@ -121,6 +121,7 @@ func (e *Engine) do(ctx context.Context, r *run, j *metagroup.Job, step *schema.
 			}
 		}()
 	}
+	ctx = context.WithValue(ctx, jobKey{}, j)
 	err := e.raiseFloors(ctx, step.Floor)
 	for _, w := range step.Work {
 		if err == nil {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
@@ -65,7 +64,7 @@ func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyR
 	for _, id := range c.to.Columns {
 		c.kept = append(c.kept, slices.Index(c.from.Columns, id))
 	}
-	if c.fill, err = newFiller(e, &c.to, w.Added, time.UnixMicro(j.Created)); err != nil {
+	if c.fill, err = newFiller(e, j, &c.from, &c.to, w); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
@@ -185,7 +184,7 @@ func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
 						row[to] = old[from]
 					}
 				}
-				if err := fill(last, row); err != nil {
+				if err := fill(last, b, i, row); err != nil {
 					return err
 				}
 				if err := c.row(ctx, buffers, row); err != nil {

@@ -36,6 +36,8 @@ type Engine struct {
 
 	mu   sync.Mutex // guards runs
 	runs map[uint64]*run
+	// settling has the IDs of the drafts whose end is awaited.
+	settling sync.Map
 }
 
 // run is a job as this process knows it.
@@ -88,6 +90,16 @@ func (e *Engine) Run(ctx context.Context) error {
 			e.disown(state)
 		}
 		if err == nil {
+			for _, d := range catalog.Drafts.All(state.Catalog) {
+				if _, awaited := e.settling.LoadOrStore(d.ID, true); !awaited {
+					reign := now.ctx
+					wg.Go(func() {
+						e.settle(reign, d.ID)
+						e.settling.Delete(d.ID)
+						e.Wake()
+					})
+				}
+			}
 			for _, j := range state.JobList() {
 				r := e.run(j.ID)
 				if !e.launch(r) {
@@ -168,6 +180,12 @@ const undoPatience = 2 * time.Second
 // seen, when it is complete. When ctx ends first, the change is undone, if that
 // is still possible.
 func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64, err error) {
+	switch {
+	case c.Settled != nil:
+		return e.settled(ctx, *c.Settled)
+	case c.Revert != nil:
+		return e.interrupting(ctx, func(s *metagroup.State) ([]metagroup.Record, error) { return schema.Revert(s, c.Revert) })
+	}
 	var state *metagroup.State
 	var started *schema.Started
 	var runs []*run
@@ -184,6 +202,12 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			}
 			return started.Records, nil
 		})
+		if draft, held := catalog.HeldBy(err); held && c.Drafted == nil {
+			if _, err := e.settled(ctx, draft); err != nil {
+				return 0, err
+			}
+			continue
+		}
 		var busy *schema.BusyError
 		if !errors.As(err, &busy) {
 			break
@@ -228,10 +252,7 @@ func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
 		return r.version, r.err
 	case <-ctx.Done():
 	}
-	r.once.Do(func() {
-		r.why = giveUp(ctx)
-		close(r.canceled)
-	})
+	r.cancel(giveUp(ctx))
 	t := time.NewTimer(undoPatience)
 	defer t.Stop()
 	select {
@@ -240,6 +261,14 @@ func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
 	case <-t.C:
 		return 0, dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "the schema change goes on in the background")
 	}
+}
+
+// cancel asks for the way back.
+func (r *run) cancel(why *givenUp) {
+	r.once.Do(func() {
+		r.why = why
+		close(r.canceled)
+	})
 }
 
 // answer completes a run for who waits. Only the first answer counts.

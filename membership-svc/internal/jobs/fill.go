@@ -5,20 +5,22 @@ import (
 	"slices"
 	"time"
 
+	"nodedb.internal/membership-svc/internal/metagroup"
+	"nodedb.internal/membership-svc/internal/schema"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
 
-// filler gives rows that are copied their values in new columns.
+// filler gives rows that are copied their values in new columns, and in those of new types.
 type filler struct {
 	to  *wholeRows
 	env *value.Env
 	now time.Time
 
 	drawing   []filling // evaluated ahead, in the order of keys
-	plain     []filling
+	plain     []filling // over the row as it was
 	generated []filling // over all the others
 
 	sequences drawer
@@ -31,14 +33,54 @@ type filling struct {
 	eval expr.Func
 }
 
-func newFiller(e *Engine, to *wholeRows, added []catalog.Column, now time.Time) (*filler, error) {
+func newFiller(e *Engine, j *metagroup.Job, from, to *wholeRows, w *schema.CopyRows) (*filler, error) {
+	added, now := w.Added, time.UnixMicro(j.Created)
 	f := &filler{to: to, now: now, sequences: newDrawer(e)}
 	for i := range added {
 		if err := f.add(&added[i]); err != nil {
 			return nil, dberr.Wrap(err, dberr.InvalidObjectDefinition, "the values of column %q cannot be computed", added[i].Name)
 		}
 	}
+	for _, x := range w.Retyped {
+		if err := f.retype(from, x); err != nil {
+			return nil, dberr.Wrap(err, dberr.InvalidObjectDefinition, "the values of column %d cannot be computed", x.Column)
+		}
+	}
 	return f, nil
+}
+
+func (f *filler) retype(from *wholeRows, t *catalog.SetType) error {
+	at := slices.Index(f.to.Columns, t.Column)
+	x, among, err := f.read(t.Using)
+	if err != nil || at < 0 {
+		return err
+	}
+	x = expr.MapColumns(x, func(id int) int {
+		if from.of.Column(uint32(id)) == nil || among == &f.drawing {
+			err = dberr.New(dberr.UndefinedColumn, "column %d is not at hand", id)
+		}
+		return slices.Index(from.Columns, uint32(id))
+	})
+	if err != nil {
+		return err
+	}
+	eval, err := expr.Compile(x)
+	*among = append(*among, filling{at, eval})
+	return err
+}
+
+// read returns a session's expression, and among which it is evaluated.
+func (f *filler) read(fill *catalog.Fill) (x expr.Expr, among *[]filling, err error) {
+	if x, _, err = expr.Decode(fill.Bound); err != nil {
+		return nil, nil, err
+	}
+	among = &f.plain
+	expr.Relations(x, func(uint32) { among = &f.drawing })
+	if name := fill.TimeZone; name != "" {
+		f.env = &value.Env{ZoneName: name, ExtraFloatDigits: 1}
+		f.env.Zone, err = value.ParseZoneSetting(name)
+	}
+	return x, among, err
 }
 
 func (f *filler) add(col *catalog.Column) (err error) {
@@ -63,14 +105,7 @@ func (f *filler) add(col *catalog.Column) (err error) {
 			return slices.Index(f.to.Columns, uint32(id))
 		}), &f.generated
 	case col.Fill != nil:
-		if x, _, err = expr.Decode(col.Fill.Bound); err != nil {
-			return err
-		}
-		expr.Relations(x, func(uint32) { among = &f.drawing })
-		if name := col.Fill.TimeZone; name != "" {
-			f.env = &value.Env{ZoneName: name}
-			f.env.Zone, err = value.ParseZoneSetting(name)
-		}
+		x, among, err = f.read(col.Fill)
 	case col.Missing != nil:
 		one := []value.Value{{}}
 		err = value.DecodeTuple(col.Missing, []uint32{1}, []value.Type{col.Type}, one)
@@ -108,16 +143,17 @@ func (f *filler) draw(ctx context.Context, keys []string) (err error) {
 	return nil
 }
 
-// rows returns a function, for one goroutine, that completes the row which had a key.
-func (f *filler) rows(ctx context.Context) func(key []byte, row []value.Value) error {
+// rows returns a function, for one goroutine, that completes the row which had a key, and was the
+// i-th of a batch.
+func (f *filler) rows(ctx context.Context) func(key []byte, old *value.Batch, i int, row []value.Value) error {
 	c := f.context(ctx)
 	var b value.Batch
-	return func(key []byte, row []value.Value) (err error) {
+	return func(key []byte, old *value.Batch, i int, row []value.Value) (err error) {
 		for k, v := range f.drawn[string(key)] {
 			row[f.drawing[k].at] = v
 		}
 		for _, x := range f.plain {
-			if row[x.at], err = x.eval(c, nil, 0); err != nil {
+			if row[x.at], err = x.eval(c, old, i); err != nil {
 				return err
 			}
 		}

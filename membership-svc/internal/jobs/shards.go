@@ -98,6 +98,7 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 	pause := backoff{}
 	hint := ""
 	var refused error
+	txn := onBehalf(ctx, sh.ID, op)
 	sink := func(b *value.Batch) error {
 		if rows != nil {
 			refused = rows(b)
@@ -112,7 +113,7 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 			}
 			var reply *wire.ExecuteReply
 			reply, err = e.deps.Storage(node).Execute(ctx, &wire.ExecuteRequest{
-				Shard: sh.ID, Epoch: sh.Epoch, Op: op, ReadTS: readTS, TimeoutMS: requestTimeoutMS,
+				Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, ReadTS: readTS, TimeoutMS: requestTimeoutMS,
 			}, sink)
 			if err == nil {
 				return reply, nil
@@ -123,6 +124,9 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 		}
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
+		}
+		if txn.Statement > 0 && errors.Is(err, dberr.SerializationFailure) { // the shard has lost it
+			return nil, &givenUp{err}
 		}
 		if permanent(err) || errors.Is(err, dberr.SchemaChanged) && e.outdated(op.About().Table) {
 			return nil, err

@@ -194,7 +194,9 @@ func TestReplicasAgree(t *testing.T) {
 func TestEveryKindIsKept(t *testing.T) {
 	samples := []Record{ // in the order of changes
 		catalog.Collections.Put(collection(16384, 2)),
+		catalog.Drafts.Put(&catalog.Draft{ID: catalog.DraftID{1}, Marks: []int{2}}),
 		catalog.Extensions.Put(&catalog.Extension{ID: 16386, Name: "pgcrypto", Schema: "s"}),
+		catalog.Holds.Put(&catalog.Hold{Draft: catalog.DraftID{1}, Before: []catalog.Before{{Change: 1, Record: catalog.Collections.Put(collection(16384, 1))}}}),
 		catalog.Nodes.Put(&catalog.Node{Name: "n1", Role: catalog.RoleAll}),
 		catalog.Previous.Put(collection(16384, 1)),
 		catalog.Schemas.Put(&catalog.Schema{ID: 16385, Name: "s"}),

@@ -18,6 +18,11 @@ type Job struct {
 	Before *catalog.Collection `json:"before"`
 	// Target is the collection that takes the name, where another one does.
 	Target catalog.ID `json:"target,omitempty"`
+	// Draft is the one that the change is part of, Statements as in catalog.Drafted.
+	Draft      catalog.DraftID   `json:"draft,omitzero"`
+	Statements map[uint32]uint32 `json:"statements,omitempty"`
+	// Sweeps: the job has no Change, but removes what a draft has left.
+	Sweeps bool `json:"sweeps,omitempty"`
 	// Step counts the steps whose descriptor is published, from 1: step Step's own
 	// floors and work may be outstanding. With Undo it counts those of the way back.
 	Step int  `json:"step"`

@@ -25,10 +25,8 @@ type BusyError struct{ Job uint64 }
 // Error says so in words.
 func (e *BusyError) Error() string { return fmt.Sprintf("schema change %d is under way", e.Job) }
 
-// Begin returns what change c begins with over state s. now dates jobs. Errors
-// are those that PostgreSQL gives, SchemaChanged where c was made over a
-// descriptor that is not current any more, or a *BusyError.
-func Begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
+// begin is Begin where there are no drafts.
+func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
 	if err := one("a change of the catalog", c); err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // prepareType admits a type that all values of the old one have, and shorter text if the rows
-// turn out to fit.
+// turn out to fit; any other one if the rows are copied.
 func (b *beginning) prepareType(n *catalog.Collection, a *catalog.Action) error {
 	x := *a.SetType
 	a.SetType = &x
@@ -21,6 +21,15 @@ func (b *beginning) prepareType(n *catalog.Collection, a *catalog.Action) error 
 		return err
 	}
 	switch {
+	case x.Using != nil && n.Engine != catalog.Document:
+		return dberr.New(dberr.FeatureNotSupported, "values of %q cannot be rewritten: its engine is %s", n.Name, n.Engine)
+	case x.Using != nil:
+		x.Fits, col.Generated = nil, x.Generated
+		for i := range x.Indexes {
+			if ix := n.Index(x.Indexes[i].ID); ix != nil {
+				ix.Parts, ix.Where = x.Indexes[i].Parts, x.Indexes[i].Where
+			}
+		}
 	case compatible(col.Type, x.Type):
 		x.Fits = nil
 	case x.Fits != nil && compatible(col.Type, x.Type.Bare()):
@@ -31,10 +40,9 @@ func (b *beginning) prepareType(n *catalog.Collection, a *catalog.Action) error 
 	return nil
 }
 
-// NeedsRewrite refuses a change of a column's type.
+// NeedsRewrite refuses a change of a column's type that comes without Using.
 func NeedsRewrite(col *catalog.Column) error {
-	return dberr.New(dberr.FeatureNotSupported, "type of column %q cannot be changed: its stored values would have to be rewritten", col.Name).
-		WithHint("Add a column of the new type, fill it with UPDATE, and drop the old one.")
+	return dberr.New(dberr.FeatureNotSupported, "type of column %q cannot be changed: its stored values would have to be rewritten", col.Name)
 }
 
 // narrows reports whether a check stands for the type that a column has after the actions.

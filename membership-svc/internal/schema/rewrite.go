@@ -9,11 +9,12 @@ import (
 )
 
 // rewrites reports whether an ALTER copies the collection to a new one: the rows get other
-// keys, or each a value of its own in a new column.
+// keys, or each a value of its own in a new column, or one of another type.
 func rewrites(x *catalog.AlterCollection) bool {
 	return slices.ContainsFunc(x.Actions, func(a catalog.Action) bool {
 		c := a.AddColumn
-		return a.AddPrimaryKey != nil || c != nil && (c.New != nil || c.Sequence != 0 || c.Fill != nil || c.Generated != nil)
+		return a.AddPrimaryKey != nil || a.SetType != nil && a.SetType.Using != nil ||
+			c != nil && (c.New != nil || c.Sequence != 0 || c.Fill != nil || c.Generated != nil)
 	})
 }
 
@@ -92,6 +93,16 @@ func added(j *metagroup.Job) (all []catalog.Column) {
 	return all
 }
 
+// converted returns the changes of types for which a job computes values.
+func converted(j *metagroup.Job) (all []*catalog.SetType) {
+	for _, a := range j.Change.AlterCollection.Actions {
+		if a.SetType != nil && a.SetType.Using != nil {
+			all = append(all, a.SetType)
+		}
+	}
+	return all
+}
+
 // replacement returns the collection that is to replace c.
 func (b *beginning) replacement(c *catalog.Collection) *catalog.Collection {
 	return next(c, func(n *catalog.Collection) {
@@ -116,7 +127,7 @@ func rewriteSteps(j *metagroup.Job) []Step {
 	id, target := j.Collection, j.Target
 	steps := []Step{{
 		Name: "copying", Publish: publish(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
-		Floor: []catalog.ID{id}, Work: []Work{&CopyRows{id, target, added(j)}},
+		Floor: []catalog.ID{id}, Work: []Work{&CopyRows{id, target, added(j), converted(j)}},
 	}}
 	if rows := rowsToCheck(j); rows != nil { // NULLs are not copied in the first place
 		steps[0].Work = append(steps[0].Work, &CheckRows{Collection: target, Checks: rows.Checks})

@@ -67,6 +67,7 @@ type CheckReferences struct{ Collection, Key catalog.ID }
 type CopyRows struct {
 	Source, Target catalog.ID
 	Added          []catalog.Column // those that Source lacks, with what its rows get in them
+	Retyped        []*catalog.SetType
 }
 
 // RestartSequences lets the sequences that a collection owns begin anew. Gateway uses nothing of
@@ -92,9 +93,19 @@ func (*RestartSequences) work() {}
 
 // Steps returns the steps of a job: its way back, if it is undone.
 func Steps(j *metagroup.Job) ([]Step, error) {
+	steps, err := allSteps(j)
+	if j.Draft != (catalog.DraftID{}) { // nothing is removed before its end
+		steps = untilComplete(steps)
+	}
+	return steps, err
+}
+
+func allSteps(j *metagroup.Job) ([]Step, error) {
 	c := &j.Change
 	switch {
 	case j.Before == nil:
+	case j.Sweeps:
+		return sweepSteps(j), nil
 	case c.CreateCollection != nil && j.Undo:
 		return dropSteps(j), nil
 	case c.CreateCollection != nil:

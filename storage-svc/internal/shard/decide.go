@@ -238,6 +238,9 @@ func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command
 
 // inquire answers how a transaction that is anchored here stands.
 func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, error) {
+	if req.Txn.ID != (plan.TxnID{}) {
+		return nil, s.standBehind(ctx, req, op.Txn)
+	}
 	for {
 		run := s.running()
 		reply, cmd, decided, err := s.tryInquire(req, op)

@@ -202,7 +202,11 @@ func (s *Shard) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, building
 // backfillRows is how many rows a backfill looks at if the request does not say.
 const backfillRows = 1000
 
-// backfill adds the entries of some old rows to an index.
+// backfillBytes bounds the rows that a backfill keeps.
+const backfillBytes = 4 << 20
+
+// backfill adds the entries of some old rows to an index. A transaction that the request names has
+// the table to itself: the rows are those that it sees.
 func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan.BackfillIndex, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	t, err := s.table(ctx, op.Table)
 	if err != nil {
@@ -219,7 +223,8 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 	}
 	var prefixes [][]byte
 	var vshards []uint16
-	more := false
+	var own []mvcc.Version
+	more, size := false, 0
 	err = document.Walk(ctx, view, sc.span, s.id, op.Table.ID, func(prefix []byte, v mvcc.Version) (bool, error) {
 		if int64(len(prefixes)) == most {
 			more = true
@@ -227,6 +232,12 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 		}
 		prefixes = append(prefixes, append([]byte(nil), prefix...))
 		vshards = append(vshards, v.VShard())
+		if req.Txn.ID != (plan.TxnID{}) {
+			own = append(own, mvcc.Version{Value: append([]byte(nil), v.Value...)})
+			if size += len(v.Value); size > backfillBytes {
+				most = int64(len(prefixes))
+			}
+		}
 		return true, nil
 	})
 	if closeErr := view.Close(); err == nil {
@@ -241,6 +252,7 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 		return nil, err
 	}
 	w.SetRows(prefixes, vshards)
+	w.Own = own
 	st := &statement{s: s, req: req, table: op.Table, w: w, versioned: true}
 	reply, err := st.autocommit(ctx)
 	if isBlocked(err) {

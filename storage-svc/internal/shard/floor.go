@@ -24,6 +24,7 @@ import (
 // A floor that is raised already waits as well: who asks again, maybe another leader,
 // has not been told that it is there.
 func (s *Shard) raiseFloor(ctx context.Context, req *wire.ExecuteRequest, op *plan.Floor) (*wire.ExecuteReply, error) {
+	s.spare(req.Txn.ID, op)
 	if err := s.awaitOlder(ctx, op); err != nil {
 		return nil, err
 	}

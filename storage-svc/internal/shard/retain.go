@@ -17,7 +17,7 @@ type record struct {
 func (s *Shard) oldRecords(limit uint64) (rs []record, err error) {
 	err = s.eachSystem(mvcc.SysRecord, func(key, val []byte) error {
 		commit, at, participants, err := decodeRecord(val)
-		if err != nil || at >= limit {
+		if err != nil || at >= limit || s.drafted(plan.TxnID(key[2:])) {
 			return err
 		}
 		anchor, id := binary.BigEndian.Uint16(key), plan.TxnID(key[2:])

@@ -56,6 +56,8 @@ type Writer struct {
 	claimed int // their size in bytes
 	// Missed tells that a row was not there, and not by the transaction's own doing.
 	Missed bool
+	// Own are, for a backfill, the rows of SetRows as the only one who writes them has them.
+	Own []mvcc.Version
 
 	table  *Table
 	op     plan.Op
@@ -248,6 +250,10 @@ func (w *Writer) Do(tx Tx, i int) error {
 		return w.claim(tx, op, &op.Keys[i])
 	case *plan.BackfillKeys:
 		return w.backfillKey(tx, op, &op.Keys[i])
+	case *plan.BackfillIndex:
+		if w.Own != nil {
+			return w.backfillRow(tx, op, w.rows[i], w.Own[i])
+		}
 	}
 	if w.write != nil {
 		return w.insert(tx, &w.write.Rows[i])
@@ -527,6 +533,10 @@ func (w *Writer) backfill(tx Tx, op *plan.BackfillIndex, prefix []byte) error {
 	if err != nil || !v.Exists() {
 		return err
 	}
+	return w.backfillRow(tx, op, prefix, v)
+}
+
+func (w *Writer) backfillRow(tx Tx, op *plan.BackfillIndex, prefix []byte, v mvcc.Version) (err error) {
 	t := w.table
 	if w.old, err = t.decode(w.old, v.Payload()); err != nil {
 		return err

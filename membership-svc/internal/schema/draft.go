@@ -1,0 +1,167 @@
+package schema
+
+import (
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"nodedb.internal/membership-svc/internal/metagroup"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+)
+
+const (
+	// maxMarks is to how many savepoints between its changes a draft may go back.
+	maxMarks = 1024
+	// maxHeld bounds the Bytes of a draft's holds, so that one entry can end it. For each hold that
+	// entry needs about endBytes more, and a quarter of that for each of its indexes.
+	maxHeld  = metagroup.MaxEntry * 7 / 8
+	endBytes = 512
+)
+
+// Begin returns what change c begins with over state s. now dates jobs. Errors are those that
+// PostgreSQL gives, SchemaChanged where c was made over a descriptor that is not current any more,
+// the ErrHeld of a draft, or a *BusyError.
+func Begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
+	in := c.Drafted
+	if in == nil || in.Change == nil {
+		in = &catalog.Drafted{Change: c}
+	}
+	own := in.Draft.ID
+	if in.Begun && catalog.Drafts.Get(s.Catalog, own.Key()) == nil {
+		return nil, catalog.ErrGivenUp
+	}
+	for _, d := range catalog.Drafts.All(s.Catalog) {
+		if d.ID != own && depends(s, in.Change, d, now) {
+			return nil, d.ID.ErrHeld()
+		}
+	}
+	started, err := begin(s, in.Change, now)
+	if err != nil || own == (catalog.DraftID{}) || len(started.Records) == 0 {
+		return started, err
+	}
+	return started, started.draft(s, in)
+}
+
+// depends tells whether a change touches what a draft holds, or comes out otherwise once the draft
+// goes back. So no rule has to know of drafts.
+func depends(s *metagroup.State, c *catalog.Change, d *catalog.Draft, now time.Time) bool {
+	outcome := func(over *catalog.Snapshot) (records []metagroup.Record, failure string) {
+		state := *s
+		state.Catalog = over
+		started, err := begin(&state, c, now)
+		if err != nil {
+			return nil, err.Error()
+		}
+		return started.course(&state), ""
+	}
+	records, failure := outcome(s.Catalog)
+	for i := range records {
+		if h := catalog.Holds.Get(s.Catalog, records[i].Place()); h != nil && h.Draft == d.ID {
+			return true
+		}
+	}
+	return slices.ContainsFunc(append([]int{0}, d.Marks...), func(mark int) bool {
+		r, f := outcome(s.Catalog.Back(d.ID, mark))
+		return f != failure || !reflect.DeepEqual(r, records)
+	})
+}
+
+// course returns the records that a change will have put in the catalog when it is complete, those
+// on the way included.
+func (st *Started) course(s *metagroup.State) []metagroup.Record {
+	after := s.After(st.Records)
+	all := changesOf(s, after)
+	for _, id := range st.Jobs {
+		all = append(all, ahead(after, after.Jobs[id])...)
+	}
+	return all
+}
+
+// ahead returns the records that a job has yet to put in the catalog before its change is complete.
+func ahead(s *metagroup.State, j *metagroup.Job) (all []metagroup.Record) {
+	steps, _ := Steps(j) // a job without steps puts nothing
+	steps = untilComplete(steps)
+	for i := j.Step; i < len(steps); i++ {
+		after := s.After(steps[i].Records(s, 0))
+		all, s = append(all, changesOf(s, after)...), after
+	}
+	return all
+}
+
+// untilComplete leaves out the steps that remove what nobody uses any more.
+func untilComplete(steps []Step) []Step {
+	return steps[:slices.IndexFunc(steps, func(s Step) bool { return s.Complete })+1]
+}
+
+func changesOf(from, to *metagroup.State) []metagroup.Record {
+	return slices.DeleteFunc(catalog.Changes(from.Catalog, to.Catalog), func(r metagroup.Record) bool { return r.Kind == catalog.Previous.Name() })
+}
+
+// draft makes the change part of a draft, which holds from now on all that its jobs will touch.
+func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
+	if in.Number < 1 || len(in.Draft.Marks) > maxMarks {
+		return dberr.New(dberr.ProgramLimitExceeded, "the transaction has more than %d savepoints between changes of the schema", maxMarks)
+	}
+	holds := map[string]*catalog.Hold{}
+	for _, r := range st.course(s) {
+		if holds[r.Place()] == nil {
+			holds[r.Place()] = hold(s.Catalog, in, &r)
+		}
+		note(holds[r.Place()], r)
+	}
+	for _, j := range s.JobList() {
+		touched := append(ahead(s, j), catalog.Collections.Drop(j.Collection.Key()), catalog.Collections.Drop(j.Target.Key()))
+		if slices.ContainsFunc(touched, func(r metagroup.Record) bool { return holds[r.Place()] != nil }) {
+			return &BusyError{Job: j.ID}
+		}
+	}
+	for _, r := range st.Records {
+		if j, ok := r.Value.(*metagroup.Job); ok {
+			j.Draft, j.Statements = in.Draft.ID, in.Statements
+		}
+	}
+	st.Records = append(st.Records, catalog.Drafts.Put(&in.Draft))
+	for _, place := range slices.Sorted(maps.Keys(holds)) {
+		st.Records = append(st.Records, catalog.Holds.Put(holds[place]))
+	}
+	size := 0
+	for _, h := range s.After(st.Records).Catalog.HoldsOf(in.Draft.ID) {
+		size += h.Bytes + endBytes + endBytes/4*len(h.Indexes)
+	}
+	if size > maxHeld {
+		return dberr.New(dberr.ProgramLimitExceeded, "the transaction changes more than %d kB of the catalog", maxHeld>>10).
+			WithHint("Change the schema in several transactions.")
+	}
+	return nil
+}
+
+// hold returns the hold on a record that is about to change. It keeps what a mark leads back to.
+func hold(s *catalog.Snapshot, in *catalog.Drafted, r *catalog.Record) *catalog.Hold {
+	h := &catalog.Hold{Draft: in.Draft.ID, Indexes: map[catalog.ID]catalog.ID{}}
+	all := []catalog.Before{{Change: in.Number, Record: s.Now(r)}}
+	if old := catalog.Holds.Get(s, r.Place()); old != nil {
+		all, h.Bytes = slices.Concat(old.Before, all), old.Bytes
+		maps.Copy(h.Indexes, old.Indexes)
+	}
+	for i, b := range all {
+		if i == 0 || slices.ContainsFunc(in.Draft.Marks, func(m int) bool { return all[i-1].Change <= m && m < b.Change }) {
+			h.Before = append(h.Before, b)
+		}
+	}
+	note(h, s.Now(r))
+	return h
+}
+
+// note lets a hold know of a value that its record has at some time.
+func note(h *catalog.Hold, r catalog.Record) {
+	b, _ := json.Marshal(r) // else no entry can be made of it
+	h.Bytes = max(h.Bytes, len(b))
+	if c, ok := r.Value.(*catalog.Collection); ok {
+		for i := range c.Indexes {
+			h.Indexes[c.Indexes[i].ID] = c.Indexes[i].Keys
+		}
+	}
+}

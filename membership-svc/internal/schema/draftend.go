@@ -1,0 +1,115 @@
+package schema
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"nodedb.internal/membership-svc/internal/metagroup"
+	"nodedb.internal/services/catalog"
+)
+
+// A draft goes back, or ends, in one step: nobody but its transaction has written by the versions
+// in between, and what that has written goes back or ends with them.
+
+// Revert returns the records that take a draft back to a mark. It goes on holding them.
+func Revert(s *metagroup.State, x *catalog.Revert) (records []metagroup.Record, err error) {
+	if catalog.Drafts.Get(s.Catalog, x.Draft.Key()) == nil {
+		return nil, catalog.ErrGivenUp
+	}
+	for _, h := range s.Catalog.HoldsOf(x.Draft) {
+		if r := h.At(x.Mark); r != nil {
+			records = append(records, restored(s.Catalog, r))
+		}
+	}
+	return records, idle(s, x.Draft)
+}
+
+// End returns the records that end a draft whose transaction was committed at a timestamp, or
+// aborted (0), and that begin to remove the rows and entries which nobody needs now.
+func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) ([]metagroup.Record, error) {
+	b := &beginning{s: s, counters: s.Counters, created: now.UnixMicro()}
+	for _, h := range s.Catalog.HoldsOf(id) {
+		r := restored(s.Catalog, h.At(0))
+		if commit != 0 {
+			r = committed(s.Catalog, h.At(0), commit)
+		}
+		b.Records = append(b.Records, r, catalog.Holds.Drop(h.Key()))
+		if c, ok := r.Value.(*catalog.Collection); ok {
+			b.sweep(c, h.Indexes)
+		}
+	}
+	return append(b.Records, catalog.Drafts.Drop(id.Key()), metagroup.IDs.Put(&b.counters)), idle(s, id)
+}
+
+// idle returns a *BusyError while a draft has a job.
+func idle(s *metagroup.State, id catalog.DraftID) error {
+	for _, j := range s.Jobs {
+		if j.Draft == id {
+			return &BusyError{Job: j.ID}
+		}
+	}
+	return nil
+}
+
+// restored returns the record that brings back an earlier one. The versions of a collection only
+// rise, and one that was not there may have rows by now.
+func restored(s *catalog.Snapshot, before *catalog.Record) metagroup.Record {
+	was, _ := before.Value.(*catalog.Collection)
+	now, _ := s.Now(before).Value.(*catalog.Collection)
+	switch {
+	case now == nil:
+		return *before
+	case was == nil:
+		return catalog.Collections.Put(next(now, func(n *catalog.Collection) { n.Life = catalog.Dropping }))
+	}
+	return catalog.Collections.Put(next(was, func(n *catalog.Collection) { n.Version = now.Version + 1 }))
+}
+
+// committed returns a record as others are to see it. Copies and new indexes have had the
+// transaction's rows before their time, so nobody may read them at an earlier one. Each collection
+// gets a version, since others have planned with the old descriptor under the present one.
+func committed(s *catalog.Snapshot, before *catalog.Record, commit uint64) metagroup.Record {
+	was, _ := before.Value.(*catalog.Collection)
+	now, _ := s.Now(before).Value.(*catalog.Collection)
+	if now == nil {
+		return s.Now(before)
+	}
+	return catalog.Collections.Put(next(now, func(n *catalog.Collection) {
+		if was == nil && n.Since != 0 {
+			n.Since = commit
+		}
+		for i := range n.Indexes {
+			if x := &n.Indexes[i]; x.Since != 0 && (was == nil || was.Index(x.ID) == nil) {
+				x.Since = commit
+			}
+		}
+	}))
+}
+
+// sweep begins the job that removes what a draft has left of a collection, which has had some
+// indexes. The job's Before has no more than these, and the Life.
+func (b *beginning) sweep(c *catalog.Collection, had map[catalog.ID]catalog.ID) {
+	left := &catalog.Collection{ID: c.ID, Life: c.Life}
+	for _, id := range slices.Sorted(maps.Keys(had)) {
+		if c.Index(id) == nil {
+			left.Indexes = append(left.Indexes, catalog.Index{ID: id, Keys: had[id]})
+		}
+	}
+	if len(left.Indexes) > 0 || c.Life == catalog.Dropping {
+		b.put(metagroup.Jobs.Put(&metagroup.Job{ID: b.counters.NextJob, Collection: c.ID, Before: left, Sweeps: true, Step: 1, Created: b.created}))
+		b.counters.NextJob++
+	}
+}
+
+// sweepSteps begin with a floor, which waits until what the transaction has written is in its place.
+func sweepSteps(j *metagroup.Job) []Step {
+	steps := []Step{{Name: "remove the entries", Publish: nothing, Floor: []catalog.ID{j.Collection}, Complete: true, Final: true}}
+	for _, x := range j.Before.Indexes {
+		steps[0].Work = append(steps[0].Work, &RemoveEntries{j.Collection, x.ID, x.Keys})
+	}
+	if j.Before.Life == catalog.Dropping {
+		steps = append(steps, removeSteps(j.Collection)...)
+	}
+	return steps
+}

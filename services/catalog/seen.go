@@ -1,0 +1,97 @@
+package catalog
+
+import (
+	"reflect"
+	"slices"
+	"sync"
+)
+
+// sight is what a snapshot that SeenBy has made knows of drafts.
+type sight struct {
+	viewer string
+	others []DraftID
+	held   map[ID]held
+}
+
+// held is a collection that somebody else's draft holds.
+type held struct {
+	by       DraftID
+	readable bool
+}
+
+// sights returns room for what is seen of a snapshot, by DraftID; nil if it has no drafts.
+func sights(s *Snapshot) *sync.Map {
+	if t := s.tables[Drafts.name]; t == nil || t.len == 0 {
+		return nil
+	}
+	return new(sync.Map)
+}
+
+// Committed returns the catalog without what drafts have changed.
+func (s *Snapshot) Committed() *Snapshot { return s.SeenBy(DraftID{}) }
+
+// SeenBy returns the catalog as a transaction sees it: with its own changes, and nobody else's that
+// are not committed. It has the same Version, and no drafts or holds.
+func (s *Snapshot) SeenBy(id DraftID) *Snapshot {
+	if s.sights == nil {
+		return s
+	}
+	if Drafts.Get(s, id.Key()) == nil {
+		id = DraftID{}
+	}
+	seen, ok := s.sights.Load(id)
+	if !ok {
+		seen, _ = s.sights.LoadOrStore(id, s.seenBy(id))
+	}
+	return seen.(*Snapshot)
+}
+
+func (s *Snapshot) seenBy(id DraftID) *Snapshot {
+	b, in := Edit(s), sight{held: map[ID]held{}}
+	for _, d := range Drafts.unsorted(s) {
+		if b.set(Drafts.Drop(d.ID.Key())); d.ID == id {
+			in.viewer = id.Key()
+		} else {
+			in.others = append(in.others, d.ID)
+		}
+	}
+	for _, h := range Holds.unsorted(s) {
+		if b.set(Holds.Drop(h.Key())); h.Draft == id {
+			continue
+		}
+		r := *h.At(0)
+		if was, ok := r.Value.(*Collection); ok {
+			now := s.Collection(was.ID)
+			if in.held[was.ID] = (held{h.Draft, readsAs(now, was)}); in.held[was.ID].readable {
+				same := *was
+				same.Version, r.Value = now.Version, &same // shards take no older one
+			}
+		}
+		b.set(r)
+	}
+	seen := b.Snapshot(s.Version)
+	seen.Schema, seen.sight = s.Schema, in
+	return seen
+}
+
+// readsAs tells whether shards answer by one descriptor the reads that were planned with another.
+func readsAs(now, was *Collection) bool {
+	return now != nil && now.Life == InUse && now.Engine == Document && now.Name == was.Name && now.Schema == was.Schema &&
+		reflect.DeepEqual(now.Columns, was.Columns) &&
+		!slices.ContainsFunc(was.Indexes, func(x Index) bool { return now.Index(x.ID) == nil || now.Index(x.ID).State != x.State })
+}
+
+// Viewer tells apart what is seen of one Version: it is the key of the draft whose changes the
+// snapshot has, or empty.
+func (s *Snapshot) Viewer() string { return s.sight.viewer }
+
+// Unseen returns the drafts whose changes the snapshot lacks. The slice is its own.
+func (s *Snapshot) Unseen() []DraftID { return s.sight.others }
+
+// Held returns the ErrHeld of the draft for which a reader or writer of a collection has to wait.
+func (s *Snapshot) Held(id ID, writes bool) error {
+	if h, ok := s.sight.held[id]; ok && (writes || !h.readable) {
+		return h.by.ErrHeld()
+	}
+	return nil
+}
