@@ -55,6 +55,9 @@ func (f *Frontend) Build(env *process.Env) error {
 		d.cfg.Session.Registry = sessions
 	}
 	env.Serve(sessions)
+	env.Go(lifecycle.GatewayEnable, "temporary schemas", func(ctx context.Context) error {
+		return sessions.DropTemporaries(ctx, env.Directory().Gateway(), env.Logger())
+	})
 	if env.Clustered() {
 		env.Go(lifecycle.GatewayEnable, "listening sessions", sessions.Watch)
 	}

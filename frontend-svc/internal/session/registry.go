@@ -16,6 +16,7 @@ type Registry struct {
 	node    string
 	catalog *catalog.Follower
 	post    post
+	untidy  chan struct{} // a temporary schema may have lost its session
 
 	mu    sync.Mutex // guards byPID and last
 	byPID map[int32]*backend
@@ -26,7 +27,7 @@ var _ rpcclient.Frontend = (*Registry)(nil)
 
 // NewRegistry returns the Registry of the frontend on that node.
 func NewRegistry(node string, f *catalog.Follower) *Registry {
-	r := &Registry{node: node, catalog: f, byPID: map[int32]*backend{}, last: 1000}
+	r := &Registry{node: node, catalog: f, untidy: make(chan struct{}, 1), byPID: map[int32]*backend{}, last: 1000}
 	r.post.init()
 	return r
 }
@@ -54,6 +55,9 @@ func (r *Registry) leave(b *backend) {
 	defer r.mu.Unlock()
 	if r.byPID[b.pid] == b {
 		delete(r.byPID, b.pid)
+	}
+	if r.catalog.Current().TempSchema(b.id) != nil {
+		r.tidy()
 	}
 }
 

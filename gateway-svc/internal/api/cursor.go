@@ -55,6 +55,11 @@ func typeOf(n *sql.TypeName) (value.Type, error) {
 
 // execute runs EXECUTE.
 func (x *execution) execute(ctx context.Context, s *sql.Execute) error {
+	return x.executeBy(ctx, s, x.dispatch)
+}
+
+// executeBy makes the request that of a prepared statement with its arguments, and has it run.
+func (x *execution) executeBy(ctx context.Context, s *sql.Execute, run func(context.Context, sql.Stmt) error) error {
 	prepared := x.req.Prepared
 	if prepared == nil || prepared.Name != s.Name {
 		x.res.NeedsPrepared = s.Name
@@ -71,7 +76,7 @@ func (x *execution) execute(ctx context.Context, s *sql.Execute) error {
 		inner := *x.req
 		inner.SQL, inner.ParamTypes, inner.Params, inner.Prepared = prepared.SQL, prepared.ParamTypes, nil, nil
 		x.req, x.text = &inner, prepared.SQL
-		return x.dispatch(ctx, stmt)
+		return run(ctx, stmt)
 	}
 	p, err := x.view.planFor(ctx, prepared.SQL, prepared.ParamTypes, stmt, nil)
 	if err != nil {
@@ -87,7 +92,7 @@ func (x *execution) execute(ctx context.Context, s *sql.Execute) error {
 	inner := *x.req
 	inner.SQL, inner.ParamTypes, inner.Params, inner.Prepared = prepared.SQL, prepared.ParamTypes, params, nil
 	x.req, x.text = &inner, prepared.SQL
-	return x.planned(ctx, stmt)
+	return run(ctx, stmt)
 }
 
 func wrongCount(s *sql.Execute, want int) error {

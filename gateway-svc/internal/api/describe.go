@@ -53,6 +53,9 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 	failed := s.block != nil && s.block.failed()
 	x.block = s.block
 	s.mu.Unlock()
+	if err := x.dropFleeting(ctx); err != nil {
+		return nil, err
+	}
 	if !failed {
 		if e := g.deps.Plans.Get(x.view.key(req.SQL, req.ParamTypes), x.view.snap); e != nil {
 			return &rpcclient.Description{Params: e.Plan.Params, Columns: e.Plan.Columns}, nil
@@ -64,6 +67,9 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 	}
 	if _, exit := stmt.(*sql.Transaction); failed && stmt != nil && !exit {
 		return nil, errInFailed
+	}
+	if t := sql.TableAs(stmt); t != nil {
+		return x.describeTableAs(ctx, t)
 	}
 	d := &rpcclient.Description{Empty: stmt == nil}
 	switch t := stmt.(type) {

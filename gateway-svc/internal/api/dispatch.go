@@ -11,6 +11,9 @@ import (
 
 // dispatch runs a statement other than those of transactions.
 func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
+	if s := sql.TableAs(stmt); s != nil {
+		return x.tableAs(ctx, s)
+	}
 	switch s := stmt.(type) {
 	case *sql.SetVar:
 		return x.set(s)
@@ -23,7 +26,7 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 	case *sql.Reset:
 		return x.reset(s)
 	case *sql.Discard:
-		return x.discard(s)
+		return x.discard(ctx, s)
 	case *sql.Prepare:
 		return x.prepare(ctx, s)
 	case *sql.Execute:
@@ -74,8 +77,10 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 		return x.describeTable(ctx, s)
 	case *sql.Backup:
 		return x.backup(ctx, s)
-	case *sql.CreateExtension:
-		return x.createExtension(s)
+	case *sql.CreateSchema:
+		if len(s.Elements) > 0 {
+			return x.createSchema(ctx, s)
+		}
 	case *sql.CreateRole:
 		return x.createRole(ctx, s)
 	case *sql.AlterRole:
@@ -114,16 +119,6 @@ func (x *execution) truncate(ctx context.Context, s *sql.Truncate) error {
 		return err
 	}
 	return x.block.restart(x.view.snap, p.Root.(*physical.Truncate).Colls)
-}
-
-// createExtension passes over the one that every PostgreSQL has: schemas that were dumped there
-// ask for it whether they use it or not.
-func (x *execution) createExtension(s *sql.CreateExtension) error {
-	if s.Name != "plpgsql" || !s.IfNotExists {
-		return unsupported("CREATE EXTENSION")
-	}
-	x.warn(dberr.Warning, `extension "plpgsql" is skipped: functions are not supported`)
-	return x.tagged("CREATE EXTENSION")
 }
 
 // alone refuses in a transaction block, that of a script too, what PostgreSQL refuses there.

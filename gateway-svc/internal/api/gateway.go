@@ -75,6 +75,8 @@ type Gateway struct {
 	open sessions
 	took atomic.Int64 // see Took
 
+	fleeting atomic.Pointer[fleeting]
+
 	tallies tally.Book
 }
 
@@ -302,6 +304,9 @@ func (x *execution) run(ctx context.Context) error {
 	} else if lost {
 		return x.reportLost(ctx)
 	}
+	if err := x.onCommit(ctx); err != nil {
+		return err
+	}
 	if len(x.req.SQL) > x.g.cfg.Text {
 		return dberr.New(dberr.ProgramLimitExceeded, "the statement is %d bytes long, at most %d are possible",
 			len(x.req.SQL), x.g.cfg.Text)
@@ -325,6 +330,11 @@ func (x *execution) run(ctx context.Context) error {
 		return nil
 	case 1:
 	default:
+		for _, s := range all {
+			if err := refuseRoutine(x.req.SQL, s.Start, s.Stmt); err != nil {
+				return err
+			}
+		}
 		x.res.Statements = make([]rpcclient.StatementSpan, len(all))
 		for i, s := range all {
 			x.res.Statements[i] = rpcclient.StatementSpan{Start: s.Start, End: s.End}

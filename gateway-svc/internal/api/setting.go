@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/settings"
@@ -178,7 +179,7 @@ func (x *execution) resetAll() {
 }
 
 // discard runs DISCARD.
-func (x *execution) discard(s *sql.Discard) error {
+func (x *execution) discard(ctx context.Context, s *sql.Discard) error {
 	if s.What == "ALL" || s.What == "SEQUENCES" {
 		x.res.Drew, x.res.Drawn = true, nil
 	}
@@ -189,6 +190,11 @@ func (x *execution) discard(s *sql.Discard) error {
 		x.resetAll()
 		x.listenTo(nil)
 		x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseAll: true}, rpcclient.SessionAction{DeallocateAll: true})
+	}
+	if s.What == "ALL" || s.What == "TEMP" {
+		if err := x.discardTemp(ctx); err != nil {
+			return err
+		}
 	}
 	return x.tagged("DISCARD " + s.What)
 }

@@ -140,6 +140,9 @@ func (x *execution) end(ctx context.Context, b *block, t *sql.Transaction, commi
 		x.res.Tag = "ROLLBACK"
 		err = x.rollback(ctx, b)
 	}
+	if err == nil {
+		err = x.behindBlock(ctx, t.Chain)
+	}
 	if err == nil && t.Chain {
 		x.s.mu.Lock()
 		x.s.block = &block{began: clock.Now(), options: options}
