@@ -92,6 +92,7 @@ require (
 	google.golang.org/protobuf v1.36.12 // indirect
 	gopkg.in/ini.v1 v1.67.3 // indirect
 	gopkg.in/yaml.v3 v3.0.1 // indirect
+	nodedb.internal/client v0.0.0 // indirect
 )
 
 replace nodedb.internal/proto => ../proto
@@ -107,3 +108,5 @@ replace nodedb.internal/gateway-svc => ../gateway-svc
 replace nodedb.internal/frontend-svc => ../frontend-svc
 
 replace nodedb.internal/embedded => ../embedded
+
+replace nodedb.internal/client => ../client

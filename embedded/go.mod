@@ -2,7 +2,11 @@ module nodedb.internal/embedded
 
 go 1.26.0
 
-require nodedb.internal/proto v0.0.0 // indirect
+require (
+	github.com/philhofer/fwd v1.2.0 // indirect
+	github.com/tinylib/msgp v1.6.4 // indirect
+	nodedb.internal/proto v0.0.0 // indirect
+)
 
 require nodedb.internal/services v0.0.0
 
@@ -75,6 +79,7 @@ require (
 	google.golang.org/grpc v1.85.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 	gopkg.in/yaml.v3 v3.0.1 // indirect
+	nodedb.internal/client v0.0.0 // indirect
 )
 
 replace nodedb.internal/proto => ../proto
@@ -88,3 +93,5 @@ replace nodedb.internal/storage-svc => ../storage-svc
 replace nodedb.internal/gateway-svc => ../gateway-svc
 
 replace nodedb.internal/frontend-svc => ../frontend-svc
+
+replace nodedb.internal/client => ../client

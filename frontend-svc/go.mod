@@ -2,7 +2,10 @@ module nodedb.internal/frontend-svc
 
 go 1.26.0
 
-require nodedb.internal/proto v0.0.0 // indirect
+require (
+	github.com/philhofer/fwd v1.2.0 // indirect
+	nodedb.internal/proto v0.0.0 // indirect
+)
 
 require nodedb.internal/services v0.0.0
 
@@ -10,6 +13,7 @@ require (
 	github.com/cockroachdb/datadriven v1.0.3
 	github.com/jackc/pgx/v5 v5.12.0
 	github.com/prometheus/client_golang v1.25.0
+	github.com/tinylib/msgp v1.6.4
 	github.com/xdg-go/scram v1.4.0
 	go.uber.org/goleak v1.3.0
 	golang.org/x/sys v0.48.0
@@ -50,8 +54,11 @@ require (
 	google.golang.org/grpc v1.85.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 	gopkg.in/yaml.v3 v3.0.1 // indirect
+	nodedb.internal/client v0.0.0
 )
 
 replace nodedb.internal/proto => ../proto
 
 replace nodedb.internal/services => ../services
+
+replace nodedb.internal/client => ../client

@@ -47,9 +47,11 @@ require (
 	github.com/jinzhu/now v1.1.5 // indirect
 	github.com/miekg/dns v1.1.73 // indirect
 	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
+	github.com/philhofer/fwd v1.2.0 // indirect
 	github.com/quic-go/quic-go v0.65.0 // indirect
 	github.com/ryszard/goskiplist v0.0.0-20150312221310-2dfbae5fcf46 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
+	github.com/tinylib/msgp v1.6.4 // indirect
 	go.etcd.io/etcd/api/v3 v3.6.7 // indirect
 	go.etcd.io/etcd/client/pkg/v3 v3.6.7 // indirect
 	go.shabbyrobe.org/gocovmerge v0.0.0-20230507111327-fa4f82cfbf4d // indirect
@@ -117,6 +119,7 @@ require (
 	google.golang.org/grpc v1.85.0
 	google.golang.org/protobuf v1.36.12 // indirect
 	gopkg.in/yaml.v3 v3.0.1 // indirect
+	nodedb.internal/client v0.0.0 // indirect
 )
 
 replace nodedb.internal/proto => ../proto
@@ -134,3 +137,5 @@ replace nodedb.internal/frontend-svc => ../frontend-svc
 replace nodedb.internal/embedded => ../embedded
 
 replace nodedb.internal/cmd => ../cmd
+
+replace nodedb.internal/client => ../client

@@ -9,7 +9,8 @@ import (
 
 // Config are the settings of a frontend.
 type Config struct {
-	PG listener.Config
+	PG     listener.Config
+	Native listener.Config
 	// TLS offers encryption. CertFile and KeyFile name the certificate; without
 	// them the frontend makes one of its own at its first start.
 	TLS               bool
@@ -21,6 +22,7 @@ func DefaultConfig() Config {
 	c := Config{TLS: true}
 	c.PG = listener.DefaultConfig()
 	c.PG.Addr = "127.0.0.1:6432"
+	c.Native = listener.DefaultConfig()
 	return c
 }
 

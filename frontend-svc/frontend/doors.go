@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/listener/native"
 	"nodedb.internal/frontend-svc/internal/listener/pgwire"
 	"nodedb.internal/services/lifecycle"
 	"nodedb.internal/services/process"
@@ -28,6 +29,9 @@ func (c *Config) doors() []door {
 	return []door{
 		{pgwire.Protocol, &c.PG, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
 			return pgwire.New(c.PG, o)
+		}},
+		{native.Protocol, &c.Native, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
+			return native.New(c.Native, o)
 		}},
 	}
 }

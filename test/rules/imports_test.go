@@ -73,14 +73,15 @@ func module(importPath string) string {
 // mayImport tells which modules a module may import, itself aside.
 var mayImport = map[string][]string{
 	"proto":          {},
+	"client":         {},
 	"services":       {"proto"},
 	"membership-svc": {"proto", "services"},
 	"storage-svc":    {"proto", "services"},
 	"gateway-svc":    {"proto", "services"},
-	"frontend-svc":   {"proto", "services"},
-	"embedded":       {"proto", "services", "membership-svc", "storage-svc", "gateway-svc", "frontend-svc"},
-	"cmd":            {"proto", "services", "membership-svc", "storage-svc", "gateway-svc", "frontend-svc", "embedded"},
-	"test":           {"proto", "services", "membership-svc", "storage-svc", "gateway-svc", "frontend-svc", "embedded", "cmd"},
+	"frontend-svc":   {"proto", "services", "client"},
+	"embedded":       {"proto", "services", "membership-svc", "storage-svc", "gateway-svc", "client", "frontend-svc"},
+	"cmd":            {"proto", "services", "membership-svc", "storage-svc", "gateway-svc", "client", "frontend-svc", "embedded"},
+	"test":           {"proto", "services", "membership-svc", "storage-svc", "gateway-svc", "client", "frontend-svc", "embedded", "cmd"},
 }
 
 // reserved are libraries that only some packages may import: one package owns
@@ -91,7 +92,8 @@ var reserved = []struct {
 }{
 	{"github.com/quic-go/quic-go", []string{"services/transport"}},
 	{"github.com/hashicorp/raft", []string{"services/raftgroup", "services/raftnet", "services/raftlog", "membership-svc/internal/metagroup", "storage-svc/internal/shard", "test/bench"}},
-	{"github.com/hashicorp/go-msgpack", []string{"services/wire", "frontend-svc/internal/listener/native"}},
+	{"github.com/hashicorp/go-msgpack", []string{"services/wire"}},
+	{"github.com/tinylib/msgp", []string{"client/protocol", "frontend-svc/internal/listener/native"}},
 	{"github.com/vmihailenco/msgpack", nil},
 	{"github.com/cockroachdb/pebble", []string{
 		"services/raftlog", "services/raftgroup", "services/testkit", "storage-svc/internal/*", "storage-svc/internal/engine/*", "storage-svc/storage", "cmd/nodedb", "test/*", "test/*/*",

@@ -1,8 +1,8 @@
 package pgwire
 
 import (
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/charset"
-	"nodedb.internal/services/clock"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value"
 )
@@ -30,39 +30,7 @@ func param(t value.Type, format int16, raw []byte, env *value.Env, cs *charset.C
 		}
 		return value.ParseBinary(t, raw)
 	}
-	switch t.Kind {
-	case value.Text, value.Unknown, value.Null:
-		return value.NewText(string(raw)), nil
-	case value.Regclass, value.Regtype, value.Regproc, value.Regnamespace, value.Regrole, value.Regprocedure, value.Regoper:
-		if !digits(raw) {
-			// Only the gateway knows the names.
-			return value.NewText(string(raw)), nil
-		}
-	}
-	if isTime(t.Kind) && len(raw) > 0 && raw[0]|0x20 >= 'a' && raw[0]|0x20 <= 'z' {
-		// 'now', 'tomorrow' and the like.
-		e := *env
-		e.Now = clock.Now()
-		env = &e
-	}
-	return value.Parse(t, string(raw), env)
-}
-
-func isTime(k value.Kind) bool {
-	switch k {
-	case value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz:
-		return true
-	}
-	return false
-}
-
-func digits(b []byte) bool {
-	for _, ch := range b {
-		if ch < '0' || ch > '9' {
-			return false
-		}
-	}
-	return len(b) > 0
+	return listener.TextParam(t, string(raw), env)
 }
 
 func errBinaryArray(cs *charset.Charset) error {

@@ -1,0 +1,209 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	"nodedb.internal/client/protocol"
+)
+
+// bufferSize is the memory that a connection keeps for each direction.
+const bufferSize = 32 << 10
+
+// Conn is one session. It sends nothing twice, and serves one goroutine at a time.
+type Conn struct {
+	requests
+	cfg *Config
+	nc  net.Conn
+	in  *bufio.Reader
+	out []byte
+	pid int
+
+	closed        bool
+	transaction   string                // as the last Done had it
+	prepared      map[string]*statement // by SQL
+	named         int                   // statements so far
+	notifications []Notification
+	idleSince     time.Time // in a Pool
+
+	// Of the request under way; ctx is nil between requests.
+	ctx     context.Context
+	unwatch func()
+	op      protocol.Op
+	req     protocol.Request
+	reply   protocol.Reply // the last one
+	row     []any          // the last one
+}
+
+func newConn(cfg *Config, nc net.Conn) *Conn {
+	c := &Conn{cfg: cfg, nc: nc, in: bufio.NewReaderSize(nc, bufferSize), prepared: map[string]*statement{}}
+	c.on = func(_ context.Context, f func(*Conn) error) error { return f(c) }
+	return c
+}
+
+// PID is the session's number in pg_stat_activity.
+func (c *Conn) PID() int { return c.pid }
+
+// Close ends the session; an open transaction is rolled back.
+func (c *Conn) Close() error {
+	if c.closed {
+		return nil
+	}
+	c.closed = true
+	c.finish()
+	return c.nc.Close()
+}
+
+// reusable reports whether somebody else may have the connection.
+func (c *Conn) reusable() bool { return !c.closed && c.ctx == nil && c.transaction == "" }
+
+// begin has reads and writes end with ctx, until finish.
+func (c *Conn) begin(ctx context.Context, op protocol.Op) error {
+	switch {
+	case c.closed:
+		return connectionFailure(net.ErrClosed, c.undone())
+	case c.ctx != nil:
+		return errBusy
+	case ctx.Err() != nil:
+		return ctx.Err()
+	}
+	c.ctx, c.op = ctx, op
+	if ctx.Done() == nil {
+		return nil
+	}
+	ended := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		c.nc.SetDeadline(time.Unix(1, 0))
+		close(ended)
+	})
+	c.unwatch = func() {
+		if !stop() {
+			<-ended
+			c.nc.SetDeadline(time.Time{})
+		}
+	}
+	return nil
+}
+
+func (c *Conn) finish() {
+	if c.unwatch != nil {
+		c.unwatch()
+	}
+	c.ctx, c.unwatch = nil, nil
+}
+
+// undone is the Retry of a request that did nothing and lost its connection.
+func (c *Conn) undone() string {
+	if c.transaction != "" {
+		return protocol.RetryTransaction
+	}
+	return protocol.RetryRequest
+}
+
+// fail closes a connection that has failed under a request.
+func (c *Conn) fail(err error) error {
+	retry := c.undone()
+	switch c.op {
+	case protocol.Query, protocol.Execute, protocol.Commit: // any text may commit
+		retry = protocol.RetryUnknown
+	case protocol.Put, protocol.Insert, protocol.Patch, protocol.Delete, protocol.Batch:
+		if c.transaction == "" {
+			retry = protocol.RetryUnknown
+		}
+	}
+	if c.ctx != nil {
+		err = cmp.Or(c.ctx.Err(), err)
+	}
+	c.Close()
+	return connectionFailure(err, retry)
+}
+
+// send begins a request; next must follow until it returns Done or an error.
+func (c *Conn) send(ctx context.Context, op protocol.Op, req protocol.Request) error {
+	if err := c.begin(ctx, op); err != nil {
+		return err
+	}
+	c.req = req
+	frame := c.req.Append(c.out[:0], op)
+	if c.req = (protocol.Request{}); cap(frame) <= bufferSize {
+		c.out = frame
+	}
+	if _, err := c.nc.Write(frame); err != nil {
+		defer c.Close()
+		return cmp.Or(c.skip(), err) // a server that hangs up has said why
+	}
+	return nil
+}
+
+// frame reads one. Its body is valid until the next.
+func (c *Conn) frame() (protocol.Op, []byte, error) {
+	header, err := c.in.Peek(protocol.HeaderSize)
+	if err != nil {
+		return 0, nil, err
+	}
+	op, size := protocol.Header(header)
+	c.in.Discard(protocol.HeaderSize)
+	switch {
+	case op < protocol.Done || size < 0:
+		return 0, nil, errors.New("the server does not speak the native protocol")
+	case size <= bufferSize:
+		body, err := c.in.Peek(size)
+		c.in.Discard(len(body))
+		return op, body, err
+	}
+	var long bytes.Buffer // grows with what comes, not with what is claimed
+	_, err = io.CopyN(&long, c.in, int64(size))
+	return op, long.Bytes(), err
+}
+
+// next reads a reply into c.reply or c.row.
+func (c *Conn) next() (protocol.Op, error) {
+	op, body, err := c.frame()
+	switch {
+	case err != nil:
+	case op == protocol.Row:
+		c.row, err = protocol.DecodeRow(body)
+	case op <= protocol.Notify:
+		err = c.reply.Decode(body)
+	}
+	switch e := c.reply.Error; {
+	case err != nil:
+		return 0, c.fail(err)
+	case op == protocol.Notice && e != nil && c.cfg.OnNotice != nil:
+		c.cfg.OnNotice(e)
+	case op == protocol.Notify:
+		return op, c.notified()
+	case op == protocol.Done && e != nil && e.Severity == "FATAL":
+		c.Close()
+		return op, e
+	case op == protocol.Done:
+		c.finish()
+		if c.transaction = c.reply.Transaction; e != nil {
+			return op, e
+		}
+	}
+	return op, nil
+}
+
+// skip reads up to Done.
+func (c *Conn) skip() error {
+	for {
+		if op, err := c.next(); err != nil || op == protocol.Done {
+			return err
+		}
+	}
+}
+
+// call makes a request whose answer is all in its Done.
+func (c *Conn) call(ctx context.Context, op protocol.Op, req protocol.Request) error {
+	if err := c.send(ctx, op, req); err != nil {
+		return err
+	}
+	return c.skip()
+}

@@ -1,0 +1,85 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"nodedb.internal/client/protocol"
+)
+
+type (
+	// Operation reads or changes documents without SQL.
+	Operation = protocol.Operation
+	// Outcome is what came of an Operation.
+	Outcome = protocol.Outcome
+)
+
+// Do runs an operation. Get, Put, Patch and Delete are short for the usual ones.
+func (r requests) Do(ctx context.Context, op Operation) (Outcome, error) {
+	if op.Op < protocol.Get || op.Op > protocol.List {
+		return Outcome{}, fmt.Errorf("nodedb: %#x is no operation", op.Op)
+	}
+	all, err := r.operate(ctx, op.Op, protocol.Request{Operation: op})
+	if err != nil || len(all) == 0 {
+		return Outcome{}, err
+	}
+	return all[0], nil
+}
+
+// Batch runs up to 1000 operations as one transaction, or in the open one.
+func (r requests) Batch(ctx context.Context, ops ...Operation) ([]Outcome, error) {
+	return r.operate(ctx, protocol.Batch, protocol.Request{Batch: ops})
+}
+
+func (r requests) operate(ctx context.Context, op protocol.Op, req protocol.Request) (all []Outcome, err error) {
+	err = r.on(ctx, func(c *Conn) error {
+		if err := c.call(ctx, op, req); err != nil {
+			return err
+		}
+		all = c.reply.Outcomes
+		return nil
+	})
+	return all, err
+}
+
+// Get unmarshals the document of a key into doc, and returns its ETag; or ErrNotFound.
+func (r requests) Get(ctx context.Context, collection, key string, doc any) (etag string, err error) {
+	o, err := r.Do(ctx, Operation{Op: protocol.Get, Collection: collection, Key: []string{key}})
+	if len(o.Documents) == 0 {
+		return "", cmp.Or(err, ErrNotFound)
+	}
+	return o.Documents[0].ETag, json.Unmarshal([]byte(o.Documents[0].JSON), doc)
+}
+
+// Put makes doc, as JSON, the document of a key. With ifMatch there must be one with that ETag.
+func (r requests) Put(ctx context.Context, collection, key string, doc any, ifMatch ...string) error {
+	return r.write(ctx, Operation{Op: protocol.Put, Collection: collection, Key: []string{key}, IfMatch: ifMatch}, doc)
+}
+
+// Patch merges patch into the document of a key (RFC 7396), or returns ErrNotFound.
+func (r requests) Patch(ctx context.Context, collection, key string, patch any, ifMatch ...string) error {
+	return r.write(ctx, Operation{Op: protocol.Patch, Collection: collection, Key: []string{key}, IfMatch: ifMatch}, patch)
+}
+
+// Delete removes the document of a key, or returns ErrNotFound.
+func (r requests) Delete(ctx context.Context, collection, key string, ifMatch ...string) error {
+	return found(r.Do(ctx, Operation{Op: protocol.Delete, Collection: collection, Key: []string{key}, IfMatch: ifMatch}))
+}
+
+func (r requests) write(ctx context.Context, op Operation, doc any) error {
+	text, err := json.Marshal(doc)
+	if err != nil {
+		return err
+	}
+	op.Document = string(text)
+	return found(r.Do(ctx, op))
+}
+
+func found(o Outcome, err error) error {
+	if err == nil && !o.Found {
+		return ErrNotFound
+	}
+	return err
+}

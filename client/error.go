@@ -1,0 +1,43 @@
+package client
+
+import (
+	"errors"
+	"strings"
+
+	"nodedb.internal/client/protocol"
+)
+
+// Error is an error or a notice of the server, or the failure of a connection.
+type Error = protocol.Error
+
+// ErrNotFound says that no document has the key.
+var ErrNotFound = errors.New("nodedb: no such document")
+
+// ErrClosed is the answer of a Pool after Close.
+var ErrClosed = errors.New("nodedb: the pool is closed")
+
+var errBusy = errors.New("nodedb: the connection has rows that are not closed")
+
+// SafeToRetry reports whether nothing was done of the request that failed with err, and it may
+// go well when it is sent again.
+func SafeToRetry(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Retry == protocol.RetryRequest
+}
+
+// restarts reports whether a transaction that failed with err has left nothing, and is worth
+// another try. One that was canceled, or was not to wait, is not.
+func restarts(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	if !ok || e.Retry != protocol.RetryTransaction {
+		return false
+	}
+	return strings.HasPrefix(e.SQLState, "40") || strings.HasPrefix(e.SQLState, "08") || strings.HasPrefix(e.SQLState, "57P")
+}
+
+func connectionFailure(cause error, retry string) *Error {
+	return &Error{
+		Severity: "FATAL", Code: "connection_failure", SQLState: "08006", Retry: retry,
+		Message: "the connection has failed: " + cause.Error(), Cause: cause,
+	}
+}

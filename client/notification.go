@@ -1,0 +1,58 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/client/protocol"
+)
+
+// maxNotifications is how many a connection keeps that nobody has asked for. It fails with
+// the next.
+const maxNotifications = 10_000
+
+// Notification is what a NOTIFY has sent.
+type Notification struct {
+	PID              int
+	Channel, Payload string
+}
+
+// Notification waits for the next one on the channels of the session's LISTENs. The
+// connection outlives ctx.
+func (c *Conn) Notification(ctx context.Context) (Notification, error) {
+	for len(c.notifications) == 0 {
+		if err := c.await(ctx); err != nil {
+			return Notification{}, err
+		}
+	}
+	n := c.notifications[0]
+	c.notifications = c.notifications[1:]
+	return n, nil
+}
+
+// await reads a frame that no request has asked for.
+func (c *Conn) await(ctx context.Context) error {
+	if err := c.begin(ctx, protocol.Notify); err != nil {
+		return err
+	}
+	defer c.finish()
+	// Nothing is taken before all of it is there.
+	header, err := c.in.Peek(protocol.HeaderSize)
+	if err == nil {
+		_, size := protocol.Header(header)
+		_, err = c.in.Peek(min(protocol.HeaderSize+size, bufferSize))
+	}
+	if err != nil && ctx.Err() != nil {
+		return ctx.Err()
+	}
+	_, err = c.next()
+	return err
+}
+
+func (c *Conn) notified() error {
+	if len(c.notifications) >= maxNotifications {
+		return c.fail(errors.New("too many notifications were not taken"))
+	}
+	c.notifications = append(c.notifications, Notification{c.reply.PID, c.reply.Channel, c.reply.Payload})
+	return nil
+}

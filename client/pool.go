@@ -1,0 +1,148 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+// trustedFor is how long an idle connection is taken to be alive. Later it is asked first: a
+// write into one whose server has died would have an unknown outcome.
+const trustedFor = time.Second
+
+// Pool is connections that many goroutines share. Each request may get another one: what
+// needs a session (SET, LISTEN) is for a Conn, and transactions are for Transact.
+type Pool struct {
+	requests
+	cfg    Config
+	places chan struct{} // one for each connection in use
+
+	mu     sync.Mutex
+	idle   []*Conn // the last used at the end
+	closed bool
+}
+
+// Open is NewPool for a URL: see ParseURL.
+func Open(url string) (*Pool, error) {
+	cfg, err := ParseURL(url)
+	if err != nil {
+		return nil, err
+	}
+	return NewPool(cfg), nil
+}
+
+// NewPool returns a pool, which connects when it needs to.
+func NewPool(cfg Config) *Pool {
+	p := &Pool{cfg: cfg, places: make(chan struct{}, cmp.Or(max(cfg.MaxConns, 0), 16))}
+	p.on = func(ctx context.Context, f func(*Conn) error) error { return p.retry(ctx, SafeToRetry, f) }
+	return p
+}
+
+// Close closes the connections; those in use when they come back.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.idle {
+		c.Close()
+	}
+	p.idle, p.closed = nil, true
+}
+
+// With lends f a connection, once. Settings that f changes stay with it.
+func (p *Pool) With(ctx context.Context, f func(*Conn) error) error {
+	select {
+	case p.places <- struct{}{}:
+		defer func() { <-p.places }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	c, err := p.take(ctx)
+	if err != nil {
+		return err
+	}
+	defer p.giveBack(c)
+	if err = f(c); err == nil && c.transaction != "" {
+		return errors.New("nodedb: a transaction was left open, and is rolled back: use Transact")
+	}
+	return err
+}
+
+// retry is With, again after errors for which that is right, with growing pauses.
+func (p *Pool) retry(ctx context.Context, again func(error) bool, f func(*Conn) error) error {
+	var until time.Time
+	for pause := time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+		err := p.With(ctx, f)
+		if err == nil || !again(err) {
+			return err
+		}
+		if until.IsZero() {
+			until = time.Now().Add(cmp.Or(p.cfg.RetryFor, 5*time.Second))
+		}
+		if time.Now().After(until) {
+			return err
+		}
+		select {
+		case <-time.After(pause/2 + rand.N(pause)):
+		case <-ctx.Done():
+			return errors.Join(err, ctx.Err())
+		}
+	}
+}
+
+func (p *Pool) take(ctx context.Context) (*Conn, error) {
+	for ctx.Err() == nil {
+		switch c, err := p.pop(); {
+		case err != nil:
+			return nil, err
+		case c == nil:
+			return Connect(ctx, p.cfg)
+		case c.alive(ctx):
+			return c, nil
+		default:
+			c.Close()
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// alive tells whether a connection that was idle still has its server.
+func (c *Conn) alive(ctx context.Context) bool {
+	if time.Since(c.idleSince) < trustedFor {
+		return true
+	}
+	ctx, cancel := c.cfg.connecting(ctx)
+	defer cancel()
+	return c.Ping(ctx) == nil
+}
+
+func (p *Pool) pop() (c *Conn, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return nil, ErrClosed
+	}
+	if n := len(p.idle); n > 0 {
+		c, p.idle = p.idle[n-1], p.idle[:n-1]
+	}
+	return c, nil
+}
+
+func (p *Pool) giveBack(c *Conn) {
+	c.idleSince = time.Now()
+	p.mu.Lock()
+	keep := c.reusable() && !p.closed
+	if keep {
+		p.idle = append(p.idle, c)
+	} else if c.closed { // what has ended one may have ended all
+		for _, other := range p.idle {
+			other.idleSince = time.Time{}
+		}
+	}
+	p.mu.Unlock()
+	if !keep {
+		c.Close()
+	}
+}

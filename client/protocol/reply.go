@@ -1,0 +1,100 @@
+package protocol
+
+// maxList bounds the lists of a reply.
+const maxList = 65_535
+
+// Reply is the body of every reply but Row.
+type Reply struct {
+	// Error is why a request has failed, in Done; and what a Notice says.
+	Error *Error
+	// Transaction is "open", "failed" or empty, in Done.
+	Transaction string
+
+	Columns []Column // of Columns, and of the Done of Prepare
+	Params  []Column // of the Done of Prepare; they have no names
+	Tag     string   // of Complete
+	// Outcomes has one for each operation.
+	Outcomes []Outcome
+
+	SCRAM string
+	PID   int // of the new session, or of the one that notifies
+
+	Channel, Payload string // of Notify
+
+	Server *Server // of the Done of Status
+}
+
+func (r *Reply) fields(c *codec) {
+	optional(c, "error", &r.Error)
+	c.string("transaction", &r.Transaction)
+	objects(c, "columns", &r.Columns, maxList)
+	objects(c, "params", &r.Params, maxList)
+	c.string("tag", &r.Tag)
+	objects(c, "outcomes", &r.Outcomes, MaxBatch)
+	c.string("scram", &r.SCRAM)
+	c.int("pid", &r.PID)
+	c.string("channel", &r.Channel)
+	c.string("payload", &r.Payload)
+	optional(c, "server", &r.Server)
+}
+
+// Append appends r as a frame.
+func (r *Reply) Append(dst []byte, op Op) []byte { return encode(dst, op, r) }
+
+// Decode makes r what body says. It keeps nothing of body.
+func (r *Reply) Decode(body []byte) error {
+	*r = Reply{}
+	return decode(body, r, false)
+}
+
+// Column has the name of a column and that of its type, as SQL spells it.
+type Column struct{ Name, Type string }
+
+func (k *Column) fields(c *codec) {
+	c.string("name", &k.Name)
+	c.string("type", &k.Type)
+}
+
+// Outcome is what came of an Operation.
+type Outcome struct {
+	// Found: a document was read, written or deleted.
+	Found bool
+	// Documents are those that were read, or as they are written now.
+	Documents []Document
+	// Next is the cursor of a list's next page; empty on the last one.
+	Next string
+}
+
+func (o *Outcome) fields(c *codec) {
+	c.bool("found", &o.Found)
+	objects(c, "documents", &o.Documents, maxList)
+	c.string("next", &o.Next)
+}
+
+// Document is a row as a JSON object.
+type Document struct {
+	Key        []string
+	ETag, JSON string
+}
+
+func (d *Document) fields(c *codec) {
+	list(c, "key", &d.Key, maxStrings, (*codec).text)
+	c.string("etag", &d.ETag)
+	c.string("document", &d.JSON)
+}
+
+// Server is how a server stands.
+type Server struct {
+	// State is "starting", "ready", "draining" or "failed".
+	State string
+	// Phase is that of startup or shutdown.
+	Phase string
+	// Waiting names what keeps the phase of startup from passing.
+	Waiting []string
+}
+
+func (s *Server) fields(c *codec) {
+	c.string("state", &s.State)
+	c.string("phase", &s.Phase)
+	list(c, "waiting", &s.Waiting, maxList, (*codec).text)
+}

@@ -1,0 +1,94 @@
+package protocol
+
+// What the lists of a request may hold.
+const (
+	MaxParams  = 65_535
+	MaxBatch   = 1000
+	maxStrings = 256 // parts of a key, ETags, settings
+)
+
+// Request is the body of every request; its opcode says which fields count.
+type Request struct {
+	// Of Hello and Proof. A client sends its Password, or messages of SCRAM-SHA-256.
+	Version                         int
+	User, Database, Password, SCRAM string
+	Settings                        []Setting
+
+	SQL    string
+	Name   string // of a prepared statement
+	Params []any  // nil, bool, int64, float64, string or []byte
+	Text   bool   // all values are wanted as text
+
+	// Of Begin.
+	Isolation string
+	ReadOnly  bool
+
+	Operation
+	Batch []Operation
+}
+
+func (r *Request) fields(c *codec) {
+	c.int("version", &r.Version)
+	c.string("user", &r.User)
+	c.string("database", &r.Database)
+	c.string("password", &r.Password)
+	c.string("scram", &r.SCRAM)
+	objects(c, "settings", &r.Settings, maxStrings)
+	c.string("sql", &r.SQL)
+	c.string("name", &r.Name)
+	list(c, "params", &r.Params, MaxParams, (*codec).value)
+	c.bool("text", &r.Text)
+	c.string("isolation", &r.Isolation)
+	c.bool("read_only", &r.ReadOnly)
+	r.Operation.fields(c)
+	objects(c, "batch", &r.Batch, MaxBatch)
+}
+
+// Append appends r as a frame.
+func (r *Request) Append(dst []byte, op Op) []byte { return encode(dst, op, r) }
+
+// Decode makes r what body says. It keeps nothing of body.
+func (r *Request) Decode(body []byte) error {
+	*r = Request{}
+	return decode(body, r, true)
+}
+
+// Setting is one that a session begins with.
+type Setting struct{ Name, Value string }
+
+func (s *Setting) fields(c *codec) {
+	c.string("name", &s.Name)
+	c.string("value", &s.Value)
+}
+
+// Operation reads or changes documents of a collection, rows of a table or entries of a
+// key-value collection, without SQL.
+type Operation struct {
+	// Op is one of Get to List. Outside of a batch the frame's counts.
+	Op Op
+	// Schema is empty for the search path.
+	Schema, Collection string
+	// Key has the text of each column of the primary key. Insert and List have none.
+	Key []string
+	// Document is a JSON object; for Patch a merge patch (RFC 7396).
+	Document string
+	// IfMatch demands that there is a document with one of these ETags; "*" is any.
+	IfMatch []string
+	// IfAbsent demands of Put that there is none.
+	IfAbsent bool
+	// Cursor and Limit choose a page of List: the zero values the first 100 documents.
+	Cursor string
+	Limit  int
+}
+
+func (o *Operation) fields(c *codec) {
+	c.op("op", &o.Op)
+	c.string("schema", &o.Schema)
+	c.string("collection", &o.Collection)
+	list(c, "key", &o.Key, maxStrings, (*codec).text)
+	c.string("document", &o.Document)
+	list(c, "if_match", &o.IfMatch, maxStrings, (*codec).text)
+	c.bool("if_absent", &o.IfAbsent)
+	c.string("cursor", &o.Cursor)
+	c.int("limit", &o.Limit)
+}

@@ -1,0 +1,102 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"nodedb.internal/client/protocol"
+)
+
+// Rows are the results of a request, read as they come. Their connection serves nothing else
+// until Close, and only Close tells whether the request has gone well.
+type Rows struct {
+	c       *Conn
+	columns []Column
+	row     []any
+	tag     string
+	within  bool // a result, whose Complete is to come
+	done    bool
+	err     error
+}
+
+// Stream is Query for results of any size, and for those of all statements.
+func (c *Conn) Stream(ctx context.Context, sql string, args ...any) (*Rows, error) {
+	return c.stream(ctx, protocol.Query, protocol.Request{SQL: sql}, args)
+}
+
+func (c *Conn) stream(ctx context.Context, op protocol.Op, req protocol.Request, args []any) (_ *Rows, err error) {
+	req.Text, req.Params = c.cfg.Text, make([]any, len(args))
+	for i, arg := range args {
+		if req.Params[i], err = param(arg); err != nil {
+			return nil, fmt.Errorf("nodedb: $%d: %w", i+1, err)
+		}
+	}
+	if err := c.send(ctx, op, req); err != nil {
+		return nil, err
+	}
+	r := &Rows{c: c}
+	if r.NextResult(); r.err != nil {
+		return nil, r.err
+	}
+	return r, nil
+}
+
+func (r *Rows) read() (op protocol.Op) {
+	switch op, r.err = r.c.next(); {
+	case r.err != nil || op == protocol.Done:
+		r.done, r.within = true, false
+	case op == protocol.Columns:
+		r.columns, r.tag, r.within = r.c.reply.Columns, "", true
+	case op == protocol.Complete:
+		if !r.within {
+			r.columns = nil
+		}
+		r.tag, r.within = r.c.reply.Tag, false
+	}
+	return op
+}
+
+// Columns are those of the statement at hand.
+func (r *Rows) Columns() []Column { return r.columns }
+
+// Next moves to the statement's next row, and reports whether there is one.
+func (r *Rows) Next() bool {
+	for r.within {
+		if r.read() != protocol.Row {
+			continue
+		}
+		if r.row = r.c.row; !r.c.cfg.Text {
+			readTimes(r.columns, r.row)
+		}
+		return true
+	}
+	return false
+}
+
+// Values returns the row, which is the caller's.
+func (r *Rows) Values() []any { return r.row }
+
+// Tag is the statement's, once Next is false.
+func (r *Rows) Tag() string { return r.tag }
+
+// NextResult moves to the next statement, and reports whether there is one.
+func (r *Rows) NextResult() bool {
+	for r.within {
+		r.read()
+	}
+	for !r.done {
+		if op := r.read(); op == protocol.Columns || op == protocol.Complete {
+			return true
+		}
+	}
+	return false
+}
+
+// Close reads what is left, and returns the request's error. To give up on it, end the
+// context.
+func (r *Rows) Close() error {
+	for !r.done {
+		r.read()
+	}
+	return r.err
+}

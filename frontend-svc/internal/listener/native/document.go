@@ -1,0 +1,66 @@
+package native
+
+import (
+	"context"
+
+	"nodedb.internal/client/protocol"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+)
+
+var verbs = map[protocol.Op]rpcclient.Verb{
+	protocol.Get: rpcclient.Get, protocol.Put: rpcclient.Put, protocol.Insert: rpcclient.Insert,
+	protocol.Patch: rpcclient.Patch, protocol.Delete: rpcclient.Delete, protocol.List: rpcclient.List,
+}
+
+func operation(o *protocol.Operation) (rpcclient.Operation, error) {
+	verb, ok := verbs[o.Op]
+	if !ok {
+		return rpcclient.Operation{}, dberr.New(dberr.ProtocolViolation, "unexpected opcode %#02x", o.Op)
+	}
+	return rpcclient.Operation{
+		Verb: verb, Schema: o.Schema, Collection: o.Collection, Key: o.Key, Document: o.Document,
+		IfMatch: o.IfMatch, IfAbsent: o.IfAbsent, Cursor: o.Cursor, Limit: o.Limit,
+	}, nil
+}
+
+func (c *conn) operate(ctx context.Context) error {
+	op, err := operation(&c.req.Operation)
+	if err != nil {
+		return err
+	}
+	o, err := c.s.Operate(ctx, &op)
+	if err == nil {
+		c.yield(o)
+	}
+	return err
+}
+
+func (c *conn) batch(ctx context.Context) (err error) {
+	ops := make([]rpcclient.Operation, len(c.req.Batch))
+	for i := range ops {
+		if ops[i], err = operation(&c.req.Batch[i]); err != nil {
+			return err
+		}
+	}
+	all, err := c.s.Batch(ctx, ops)
+	if err != nil && len(all) < len(ops) {
+		return dberr.From(err).WithContext("operation %d of the batch", len(all)+1)
+	} else if err != nil {
+		return err
+	}
+	for _, o := range all {
+		c.yield(o)
+	}
+	return nil
+}
+
+func (c *conn) yield(o session.Outcome) {
+	told := protocol.Outcome{Found: o.Found, Next: o.Next, Documents: make([]protocol.Document, len(o.Documents))}
+	for i, d := range o.Documents {
+		told.Documents[i] = protocol.Document{Key: d.Key, ETag: d.ETag, JSON: d.JSON}
+	}
+	c.done.Outcomes = append(c.done.Outcomes, told)
+	c.Door.Metrics.Completed("")
+}

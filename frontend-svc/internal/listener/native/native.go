@@ -1,0 +1,128 @@
+// Package native serves NodeDB's own protocol: the frames of client/protocol, as docs/native.md
+// describes them.
+//
+// Each connection has one goroutine and one session. Requests are answered in their order, and
+// answers are written when no request waits, or when they are long.
+package native
+
+import (
+	"errors"
+	"time"
+
+	"nodedb.internal/client/protocol"
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+)
+
+// Protocol is the native one.
+var Protocol = listener.Protocol{Name: "native", Prefix: "native", Clients: "native clients", Port: 6433, ALPN: protocol.ALPN}
+
+// New returns a door for its clients.
+func New(cfg listener.Config, o listener.Options) (*listener.Door, error) {
+	return listener.New(Protocol, cfg, o, serve)
+}
+
+// conn is one client's connection.
+type conn struct {
+	*listener.Conn
+	s   *session.Session
+	out output
+
+	req  protocol.Request
+	done protocol.Reply // what ends the answer to req
+	// inBlock: a transaction was open after the last request. running: req is begun, and not
+	// answered.
+	inBlock, running bool
+}
+
+func serve(lc *listener.Conn) {
+	c := &conn{Conn: lc}
+	c.out.c = c
+	c.Run(c.start, c.loop, c.farewell)
+	if c.s != nil {
+		c.CloseSession(c.s)
+	}
+}
+
+// loop serves the client's requests until it goes, or has to.
+func (c *conn) loop() error {
+	for {
+		op, body, err := c.receive()
+		if err != nil {
+			return err
+		}
+		c.running = true
+		if err = c.decode(body); err == nil {
+			err = c.dispatch(c.Context(), op)
+		}
+		if err != nil {
+			if c.out.err != nil || c.Context().Err() != nil {
+				return c.Lost()
+			}
+			if listener.Tell(err).Fatal {
+				return err
+			}
+			c.refuse(c.s.Cause(err))
+		}
+		if err := c.s.Sync(c.Context(), &c.out); err != nil {
+			return err
+		}
+		c.answer()
+	}
+}
+
+// receive returns the next request, and passes notifications on while it waits.
+func (c *conn) receive() (protocol.Op, []byte, error) {
+	wait := listener.Wait{Idle: !c.inBlock}
+	if timeout, late := c.s.IdleTimeout(); timeout > 0 {
+		wait.Until, wait.Late = time.Now().Add(timeout), late
+	}
+	for {
+		for _, n := range c.s.Notifications() {
+			c.out.send(protocol.Notify, protocol.Reply{PID: int(n.PID), Channel: n.Channel, Payload: n.Payload})
+		}
+		if !c.Buffered() {
+			c.out.flush()
+		}
+		if c.out.err != nil {
+			return 0, nil, c.Lost()
+		}
+		if op, body, err := c.Receive(wait); err != listener.ErrInterrupted {
+			return protocol.Op(op), body, err
+		}
+	}
+}
+
+// decode reads c.req, and has it answered in its own encoding.
+func (c *conn) decode(body []byte) (err error) {
+	if c.out.json = len(body) > 0 && body[0] == '{'; c.out.json {
+		body, err = fromJSON(body)
+	}
+	if err == nil {
+		err = c.req.Decode(body)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, protocol.ErrTooLong):
+		return dberr.New(dberr.ProgramLimitExceeded, "invalid request: %v", err)
+	}
+	return dberr.New(dberr.ProtocolViolation, "invalid request: %v", err)
+}
+
+// answer ends a request.
+func (c *conn) answer() {
+	if c.s != nil {
+		switch c.s.Status() {
+		case rpcclient.Open:
+			c.done.Transaction = "open"
+		case rpcclient.Failed:
+			c.done.Transaction = "failed"
+		}
+	}
+	c.out.send(protocol.Done, c.done)
+	c.inBlock, c.running, c.out.completed = c.done.Transaction != "", false, false
+	c.req, c.done = protocol.Request{}, protocol.Reply{}
+}

@@ -1,0 +1,118 @@
+package native
+
+import (
+	"bytes"
+
+	"github.com/tinylib/msgp/msgp"
+
+	"nodedb.internal/client/protocol"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+const (
+	// writeAt is how much is gathered before it is written in the middle of an answer.
+	writeAt  = 32 << 10
+	maxFrame = 1 << 30
+)
+
+// output gathers the frames to a client.
+type output struct {
+	session.Discard
+	c         *conn
+	buf       []byte
+	err       error // the first failure; nothing is written after it
+	json      bool  // the last request was
+	completed bool  // a statement of the request has
+
+	// Memory that is used again.
+	reply   protocol.Reply
+	columns []protocol.Column
+	text    []byte
+}
+
+var _ session.Output = (*output)(nil)
+
+func (o *output) send(op protocol.Op, r protocol.Reply) error {
+	at := len(o.buf)
+	o.reply = r
+	o.buf = o.reply.Append(o.buf, op)
+	o.reply = protocol.Reply{}
+	return o.seal(at)
+}
+
+// seal completes the last frame, which begins at that offset.
+func (o *output) seal(at int) error {
+	if body := at + protocol.HeaderSize; o.json && o.err == nil {
+		var text bytes.Buffer
+		_, o.err = msgp.UnmarshalAsJSON(&text, o.buf[body:])
+		o.buf = append(o.buf[:body], text.Bytes()...)
+	}
+	if n := len(o.buf) - at; n > maxFrame {
+		o.buf = o.buf[:at]
+		return dberr.New(dberr.ProgramLimitExceeded, "a row of %d bytes is too long for the protocol", n)
+	}
+	protocol.Seal(o.buf[at:])
+	if len(o.buf) < writeAt {
+		return o.err
+	}
+	return o.flush()
+}
+
+func (o *output) flush() error {
+	if o.err == nil && len(o.buf) > 0 {
+		_, o.err = o.c.Write(o.buf)
+	}
+	if o.buf = o.buf[:0]; cap(o.buf) > 2*writeAt {
+		o.buf, o.text = nil, nil
+	}
+	return o.err
+}
+
+func (o *output) describe(cols []rpcclient.Column) []protocol.Column {
+	o.columns = o.columns[:0]
+	for _, c := range cols {
+		o.columns = append(o.columns, protocol.Column{Name: c.Name, Type: o.c.Door.TypeName(c.Type)})
+	}
+	return o.columns
+}
+
+// Columns announces rows.
+func (o *output) Columns(cols []rpcclient.Column) error {
+	return o.send(protocol.Columns, protocol.Reply{Columns: o.describe(cols)})
+}
+
+// BinaryColumns is Columns: values have one form here.
+func (o *output) BinaryColumns(cols []rpcclient.Column) error { return o.Columns(cols) }
+
+// Rows sends a frame for each.
+func (o *output) Rows(b *value.Batch, from, to int) error {
+	for i := from; i < to; i++ {
+		at := len(o.buf)
+		o.buf = msgp.AppendArrayHeader(protocol.Open(o.buf, protocol.Row), uint32(len(b.Cols)))
+		for c := range b.Cols {
+			o.buf = o.appendValue(o.buf, b.Cols[c].At(i))
+		}
+		if err := o.seal(at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Notice passes one on.
+func (o *output) Notice(n *rpcclient.Notice) error {
+	return o.send(protocol.Notice, protocol.Reply{Error: &protocol.Error{
+		Severity: n.Severity, SQLState: n.SQLState, Position: n.Position,
+		Message: valid(n.Message), Detail: valid(n.Detail), Hint: valid(n.Hint),
+	}})
+}
+
+// Complete ends a statement.
+func (o *output) Complete(tag string) error {
+	o.completed = true
+	o.c.Door.Metrics.Completed(tag)
+	return o.send(protocol.Complete, protocol.Reply{Tag: tag})
+}

@@ -1,0 +1,130 @@
+package native
+
+import (
+	"context"
+
+	"nodedb.internal/client/protocol"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// dispatch does what c.req asks for.
+func (c *conn) dispatch(ctx context.Context, op protocol.Op) error {
+	req := &c.req
+	if err := checkText(req.SQL, req.Name); err != nil {
+		return err
+	}
+	switch op {
+	case protocol.Status:
+		c.status()
+	case protocol.Ping:
+	case protocol.Query:
+		return c.query(ctx)
+	case protocol.Prepare:
+		return c.prepare(ctx)
+	case protocol.Execute:
+		return c.execute(ctx, req.Name)
+	case protocol.Forget:
+		c.s.CloseStatement(req.Name)
+	case protocol.Begin:
+		return c.begin(ctx)
+	case protocol.Commit:
+		return c.commit(ctx)
+	case protocol.Rollback:
+		return c.s.Script(ctx, "ROLLBACK", &c.out)
+	case protocol.Batch:
+		return c.batch(ctx)
+	default:
+		req.Op = op
+		return c.operate(ctx)
+	}
+	return nil
+}
+
+func checkText(all ...string) error {
+	for _, s := range all {
+		if err := value.CheckText(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *conn) query(ctx context.Context) error {
+	if len(c.req.Params) == 0 {
+		return c.s.Script(ctx, c.req.SQL, &c.out)
+	}
+	if err := c.s.Parse(ctx, "", c.req.SQL, nil); err != nil {
+		return err
+	}
+	return c.execute(ctx, "")
+}
+
+func (c *conn) prepare(ctx context.Context) error {
+	name := c.req.Name
+	if value.TruncateName(name) != name {
+		return dberr.New(dberr.NameTooLong, "a name has at most 63 bytes")
+	}
+	c.s.CloseStatement(name)
+	if err := c.s.Parse(ctx, name, c.req.SQL, nil); err != nil {
+		return err
+	}
+	desc, err := c.s.Describe(ctx, name)
+	if err != nil {
+		return err
+	}
+	c.done.Columns = c.out.describe(desc.Columns)
+	for _, t := range desc.Params {
+		c.done.Params = append(c.done.Params, protocol.Column{Type: c.Door.TypeName(t)})
+	}
+	return nil
+}
+
+func (c *conn) execute(ctx context.Context, name string) error {
+	st, desc, err := c.s.Statement(ctx, name)
+	if err != nil {
+		return err
+	}
+	if len(c.req.Params) != len(desc.Params) {
+		return dberr.New(dberr.ProtocolViolation, "the request supplies %d parameters, but the statement requires %d",
+			len(c.req.Params), len(desc.Params))
+	}
+	params := make([]value.Value, len(desc.Params))
+	for i, t := range desc.Params {
+		if params[i], err = param(t, c.req.Params[i], c.s.Env()); err != nil {
+			return dberr.From(err).WithContext("parameter $%d", i+1)
+		}
+	}
+	portal, err := c.s.Bind("", st, desc, params, nil)
+	if err != nil {
+		return err
+	}
+	return c.s.Execute(ctx, portal, 0, false, &c.out)
+}
+
+func (c *conn) begin(ctx context.Context) error {
+	text := "BEGIN"
+	switch level := c.req.Isolation; level {
+	case "":
+	case "read uncommitted", "read committed", "repeatable read", "serializable":
+		text += " ISOLATION LEVEL " + level
+	default:
+		return dberr.New(dberr.InvalidParameterValue, "%.32q is no level of isolation", level)
+	}
+	if c.req.ReadOnly {
+		text += " READ ONLY"
+	}
+	return c.s.Script(ctx, text, &c.out)
+}
+
+// commit differs from COMMIT in that it is an error where nothing was committed.
+func (c *conn) commit(ctx context.Context) error {
+	failed := c.s.Status() == rpcclient.Failed
+	err := c.s.Script(ctx, "COMMIT", &c.out)
+	if err == nil && failed {
+		return dberr.New(dberr.InFailedTransaction, "the transaction has failed, and was rolled back").
+			WithHint("One of its statements had an error.")
+	}
+	return err
+}

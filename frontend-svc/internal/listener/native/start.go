@@ -1,0 +1,108 @@
+package native
+
+import (
+	"context"
+	"strings"
+
+	"nodedb.internal/client/protocol"
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+)
+
+// start leads a client from its first byte to its session.
+func (c *conn) start() error {
+	if err := c.Sniff(); err != nil {
+		return err
+	}
+	if err := c.expect(protocol.Hello); err != nil {
+		return err
+	}
+	hello := c.req
+	switch {
+	case hello.Version != protocol.Version:
+		return dberr.New(dberr.FeatureNotSupported, "unsupported version %d of the native protocol: the server has %d",
+			hello.Version, protocol.Version)
+	case hello.User == "":
+		return dberr.New(dberr.InvalidAuthorization, "no user name was given")
+	}
+	if err := c.Admit(); err != nil {
+		return err
+	}
+	user, err := c.authenticate()
+	if err != nil {
+		return err
+	}
+	if hello.Database != "" && hello.Database != c.Door.Config.Database {
+		return dberr.New(dberr.InvalidCatalogName, "database %q does not exist", hello.Database)
+	}
+	if err := c.Register(user); err != nil {
+		return err
+	}
+	c.s = c.NewSessionWith(user, session.Client{Wake: c.Interrupt})
+	if err := c.set(hello.Settings); err != nil {
+		return err
+	}
+	c.Started()
+	c.done.PID = int(c.PID)
+	c.answer()
+	return nil
+}
+
+// expect reads a request of the client's start, and answers Status before it.
+func (c *conn) expect(want protocol.Op) error {
+	for c.out.flush() == nil {
+		op, body, err := c.Next()
+		if err == nil {
+			err = c.decode(body)
+		}
+		switch op := protocol.Op(op); {
+		case err != nil, op == want:
+			return err
+		case op != protocol.Status:
+			return dberr.New(dberr.InvalidAuthorization, "log in first: opcode %#02x is expected, not %#02x", want, op)
+		}
+		c.status()
+		c.answer()
+	}
+	return listener.ErrQuiet
+}
+
+func (c *conn) status() { c.done.Server = new(protocol.Server(c.Door.Status())) }
+
+func (c *conn) authenticate() (user *catalog.User, err error) {
+	if c.req.SCRAM == "" {
+		ctx, cancel := context.WithTimeout(c.Context(), c.Door.Config.StartTimeout)
+		defer cancel()
+		return c.Door.CheckPassword(ctx, c.req.User, c.req.Password)
+	}
+	exchange, err := c.Challenge(c.req.User)
+	if err != nil {
+		return nil, err
+	}
+	if c.done.SCRAM, err = exchange.First(c.req.SCRAM); err != nil {
+		return nil, err
+	}
+	c.answer()
+	if err := c.expect(protocol.Proof); err != nil {
+		return nil, err
+	}
+	user, c.done.SCRAM, err = exchange.Final(c.req.SCRAM)
+	return user, err
+}
+
+func (c *conn) set(settings []protocol.Setting) error {
+	ctx, cancel := context.WithTimeout(c.Context(), c.Door.Config.StartTimeout)
+	defer cancel()
+	for _, s := range settings {
+		if err := checkText(s.Name, s.Value); err != nil {
+			return err
+		}
+		if err := c.s.Set(ctx, strings.ToLower(s.Name), s.Value, &c.out); err != nil {
+			return err
+		}
+	}
+	c.s.Started()
+	return nil
+}

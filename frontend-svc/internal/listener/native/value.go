@@ -1,0 +1,69 @@
+package native
+
+import (
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/tinylib/msgp/msgp"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/services/expr/json"
+	"nodedb.internal/services/value"
+)
+
+// appendValue appends v as what the encoding has for it, or else as its text.
+func (o *output) appendValue(dst []byte, v value.Value) []byte {
+	switch k := v.Kind(); {
+	case k == value.Null:
+		return msgp.AppendNil(dst)
+	case k == value.Text, k == value.Varchar, k == value.Name:
+		return msgp.AppendString(dst, v.Str())
+	case o.c.req.Text:
+	case k == value.Int2, k == value.Int4, k == value.Int8:
+		return msgp.AppendInt64(dst, v.Int())
+	case k == value.Bool:
+		return msgp.AppendBool(dst, v.Bool())
+	case k == value.Float4, k == value.Float8:
+		if f := v.Float(); !o.json || !math.IsNaN(f) && !math.IsInf(f, 0) {
+			return msgp.AppendFloat64(dst, f)
+		}
+	case k == value.Bytea && !o.json:
+		return append(msgp.AppendBytesHeader(dst, uint32(len(v.Str()))), v.Str()...)
+	}
+	o.text = value.AppendText(o.text[:0], v, o.c.s.Env())
+	return msgp.AppendStringFromBytes(dst, o.text)
+}
+
+// param makes a parameter of type t: v counts as its text would.
+func param(t value.Type, v any, env *value.Env) (value.Value, error) {
+	var text string
+	switch v := v.(type) {
+	case nil:
+		return value.Value{}, nil
+	case int64:
+		if t.Kind == value.Int8 || t.Kind == value.Int4 && v == int64(int32(v)) {
+			return value.NewInt(t.Kind, v), nil
+		}
+		text = strconv.FormatInt(v, 10)
+	case float64:
+		text = strconv.FormatFloat(v, 'f', -1, 64)
+	case bool:
+		text = strconv.FormatBool(v)
+	case []byte:
+		if text = string(v); t.Kind == value.Bytea {
+			return value.NewString(value.Bytea, text), nil
+		}
+	case string:
+		text = v
+	}
+	if err := value.CheckText(text); err != nil {
+		return value.Value{}, err
+	}
+	if t.Kind == value.Array && t.Ref == 0 && strings.HasPrefix(text, "[") { // no literal of an array is JSON
+		if doc, err := value.ParseJSON(text); err == nil {
+			return json.FromNode(value.JSONRoot(doc), t, env)
+		}
+	}
+	return listener.TextParam(t, text, env)
+}

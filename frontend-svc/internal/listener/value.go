@@ -1,0 +1,59 @@
+package listener
+
+import (
+	"nodedb.internal/services/clock"
+	"nodedb.internal/services/value"
+)
+
+// TypeName returns the name of a column's type, as SQL spells it, without modifiers.
+func (d *Door) TypeName(t value.Type) string {
+	switch {
+	case t.Kind == value.Null || t.Kind == value.Unknown:
+		return "text"
+	case t.Ref == 0:
+		return value.FormatType(t.Bare())
+	case t.Kind == value.Array:
+		return d.Catalog().TypeName(t.Ref) + "[]"
+	}
+	return d.Catalog().TypeName(t.Ref)
+}
+
+// TextParam reads a parameter of type t from text that is valid.
+func TextParam(t value.Type, text string, env *value.Env) (value.Value, error) {
+	if t.Ref != 0 { // only the gateway knows labels and fields
+		return value.NewText(text), nil
+	}
+	switch t.Kind {
+	case value.Text, value.Unknown, value.Null:
+		return value.NewText(text), nil
+	case value.Regclass, value.Regtype, value.Regproc, value.Regnamespace, value.Regrole, value.Regprocedure, value.Regoper:
+		if !digits(text) {
+			// Only the gateway knows the names.
+			return value.NewText(text), nil
+		}
+	}
+	if isTime(t.Kind) && len(text) > 0 && text[0]|0x20 >= 'a' && text[0]|0x20 <= 'z' {
+		// 'now', 'tomorrow' and the like.
+		e := *env
+		e.Now = clock.Now()
+		env = &e
+	}
+	return value.Parse(t, text, env)
+}
+
+func isTime(k value.Kind) bool {
+	switch k {
+	case value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz:
+		return true
+	}
+	return false
+}
+
+func digits(b string) bool {
+	for _, ch := range b {
+		if ch < '0' || ch > '9' {
+			return false
+		}
+	}
+	return len(b) > 0
+}
