@@ -62,6 +62,8 @@ const (
 	KindRelease Kind = 72
 	KindSettle  Kind = 73
 	KindBundle  Kind = 74
+
+	KindLocking Kind = 80
 )
 
 // Op is an operation. The set is closed.

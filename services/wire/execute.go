@@ -34,6 +34,12 @@ type ExecuteRequest struct {
 	// order, limits and aggregates hold for the whole, and keys of other shards are left out.
 	// Several need ReadTS. It fails if one of them does, and with Spreads after SmallRows rows.
 	Together []ReadPart
+	// Session is that of the statement (SessionID.Short): while it waits for a row, so do those who
+	// want its tables and advisory locks.
+	Session uint64
+	// Unchanged: the read returns nothing, and fails unless it finds the same at Txn.Snapshot as at
+	// ReadTS, the writes of Txn aside.
+	Unchanged bool
 }
 
 // ReadPart is one of the shards that are read together.

@@ -29,6 +29,8 @@ type executeRequestForm struct {
 	Trace         []byte
 	LockTimeoutMS int64
 	Together      []byte
+	Waiter        uint64
+	Unchanged     bool
 }
 
 // Append appends the request's form.
@@ -40,7 +42,7 @@ func (r *ExecuteRequest) Append(dst []byte) []byte {
 		ReadTS: r.ReadTS, TimeoutMS: r.TimeoutMS,
 		Session: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
 		Request: r.Request, Trace: packID(r.Trace), LockTimeoutMS: r.LockTimeoutMS,
-		Together: pack(r.Together, appendReadPart),
+		Together: pack(r.Together, appendReadPart), Waiter: r.Session, Unchanged: r.Unchanged,
 	}
 	if r.Prepare != nil {
 		f.Prepare = AppendOp(nil, r.Prepare)
@@ -63,7 +65,7 @@ func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
 		ReadTS: w.ReadTS, TimeoutMS: w.TimeoutMS,
 		Idempotency: Idempotency{Session: f.id(w.Session), Sequence: w.Sequence},
 		Request:     w.Request, Trace: f.id(w.Trace), LockTimeoutMS: w.LockTimeoutMS,
-		Together: f.readParts(w.Together),
+		Together: f.readParts(w.Together), Session: w.Waiter, Unchanged: w.Unchanged,
 	}
 	if len(w.Prepare) > 0 {
 		p, err := DecodeOp(plan.KindPrepare, w.Prepare)

@@ -1,6 +1,9 @@
 package wire
 
-import "nodedb.internal/services/value"
+import (
+	"nodedb.internal/services/lock"
+	"nodedb.internal/services/value"
+)
 
 // SessionID names a client session in the cluster.
 type SessionID [16]byte
@@ -91,6 +94,10 @@ type GatewayRequest struct {
 	// Catalog is the newest version of the schema that the frontend has heard of:
 	// the gateway waits until it has it, too.
 	Catalog uint64
+	// Locks are the advisory locks of the session. With Tend, which is lock.Renew or lock.Release,
+	// that is done with them, and nothing is run.
+	Locks []lock.Claim
+	Tend  lock.Verb
 }
 
 // DescribeRequest asks what a statement takes and yields.
@@ -200,6 +207,8 @@ type Result struct {
 	// Catalog is the version of the catalog that last changed the schema, as far as the
 	// gateway knows.
 	Catalog uint64
+	// Locks are those of the session whose Count has changed, whether the statement failed or not.
+	Locks []lock.Claim
 }
 
 // StatementSpan is one statement of several, in bytes of the text.

@@ -1,5 +1,7 @@
 package wire
 
+import "nodedb.internal/services/lock"
+
 // gatewayForm is the form of GatewayRequest, DescribeRequest and
 // CopyDataRequest, and of the requests that name a session only.
 type gatewayForm struct {
@@ -15,6 +17,8 @@ type gatewayForm struct {
 	Sequence   uint64
 	Catalog    uint64
 	Operation  []byte
+	Locks      []byte
+	Tend       uint8
 }
 
 func (f *fields) key(w *gatewayForm) Idempotency {
@@ -43,7 +47,7 @@ func (r *GatewayRequest) Append(dst []byte) []byte {
 		Session: packSession(r.Session), SQL: r.SQL, ParamTypes: packUint32s(r.ParamTypes),
 		Params: packValues(r.Params), Implicit: r.Implicit, Prepared: packPrepared(r.Prepared),
 		Data: packFormats(r.Formats), Key: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
-		Catalog: r.Catalog, SessionID: packKept(r.Kept), Operation: packOperation(r.Operation),
+		Catalog: r.Catalog, SessionID: packKept(r.Kept), Locks: PackClaims(r.Locks), Tend: uint8(r.Tend), Operation: packOperation(r.Operation),
 	})
 }
 
@@ -57,7 +61,7 @@ func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
 		Session: f.session(w.Session), SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes),
 		Params: f.values(w.Params), Implicit: w.Implicit, Prepared: f.prepared(w.Prepared),
 		Formats: unpackFormats(w.Data), Idempotency: f.key(w), Catalog: w.Catalog,
-		Kept: f.kept(w.SessionID), Operation: f.operation(w.Operation),
+		Kept: f.kept(w.SessionID), Locks: f.claims(w.Locks), Tend: lock.Verb(w.Tend), Operation: f.operation(w.Operation),
 	}
 	return r, f.needs(r.Session)
 }

@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/sequence"
 	"nodedb.internal/services/value"
@@ -140,6 +141,9 @@ func samples() []sample {
 		{"op-resolve-lazy", request(&plan.Resolve{Outcomes: []plan.Outcome{{Txn: txn, Commit: 9, Marks: []uint16{3}}}, Lazy: true})},
 		{"op-inquire", request(&plan.Inquire{Txn: txn, Anchor: 6, Wait: true})},
 		{"op-floor", request(&plan.Floor{Collection: 16390, Version: 12})},
+		{"op-locking", request(&plan.Locking{Verb: lock.Acquire, IDs: []uint64{7}, Wait: 5, Txn: plan.TxnID{1}, Born: 2, Claims: []lock.Claim{
+			{ID: 1 << 63, Key: lock.Key{Space: lock.Pair, Number: 3}, Mode: lock.Share, Session: 4, PID: 5, Implicit: true, Waits: 6, Count: 7},
+		}})},
 		{"op-settle", request(&plan.Settle{Session: [16]byte{7}, First: 1 << 32, Last: 1<<32 + 1<<16 - 1})},
 		{"op-release", request(&plan.Release{Txn: txn, From: 3})},
 		{"error", &dberr.Error{

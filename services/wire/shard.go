@@ -148,6 +148,8 @@ type LockWait struct {
 	Txn    plan.TxnID
 	Born   int64
 	On     []LockTarget
+	// Session is that of the transaction; 0: none.
+	Session uint64
 }
 
 // LockTarget is for whom a wait is: who holds the lock, or only stands before in
@@ -165,8 +167,9 @@ type LockWaits struct {
 }
 
 type lockWaitsForm struct {
-	Node  string
-	Waits []byte
+	Node     string
+	Waits    []byte
+	Sessions []byte // of each wait
 }
 
 // Append appends the message's form.
@@ -178,7 +181,7 @@ func (m *LockWaits) Append(dst []byte) []byte {
 		return appendList(dst, w.On, func(dst []byte, t LockTarget) []byte {
 			return append(append(dst, t.Txn[:]...), boolByte(t.Holds))
 		})
-	})})
+	}), pack(m.Waits, func(dst []byte, w LockWait) []byte { return binary.AppendUvarint(dst, w.Session) })})
 }
 
 // DecodeLockWaits reads what Append wrote.
@@ -198,7 +201,14 @@ func DecodeLockWaits(b []byte) (*LockWaits, error) {
 	if len(waits) > MaxWaits {
 		return nil, malformed("%d waits", len(waits))
 	}
+	sessions, err := unpack(w.Sessions, 1, (*reader).uvarint)
+	if err != nil {
+		return nil, err
+	}
 	for i := range waits {
+		if i < len(sessions) {
+			waits[i].Session = sessions[i]
+		}
 		if len(waits[i].On) > MaxWaitTargets {
 			return nil, malformed("a wait for %d transactions", len(waits[i].On))
 		}

@@ -170,31 +170,17 @@ func encodingMaxLength(_ *fn.Ctx, n value.Value) (value.Value, error) {
 	return null, nil
 }
 
-func nothing(*fn.Ctx) (value.Value, error)                       { return null, nil }
-func nothing1(*fn.Ctx, value.Value) (value.Value, error)         { return null, nil }
-func no0(*fn.Ctx) (value.Value, error)                           { return falseVal, nil }
-func no1(*fn.Ctx, value.Value) (value.Value, error)              { return falseVal, nil }
-func no2(*fn.Ctx, value.Value, value.Value) (value.Value, error) { return falseVal, nil }
-func noOID(*fn.Ctx) (value.Value, error)                         { return value.NewInt(value.OID, 0), nil }
-func zeroDepth(*fn.Ctx) (value.Value, error)                     { return fn.Int4(0), nil }
-func emptyText(value.Value) value.Value                          { return value.NewText("") }
-func noRows(*fn.Ctx, []value.Value) (fn.Rows, error)             { return &fn.Values{}, nil }
-func statZero(value.Value) value.Value                           { return value.NewInt(value.Int8, 0) }
-func alwaysVisible(value.Value) value.Value                      { return trueVal }
-func noPIDs(value.Value) value.Value                             { return value.NewArray(value.Of(value.Int4), nil) }
-
-// Nobody has an advisory lock: to give all of them back is what pools of
-// connections do at the end of each use, to take one is refused.
-func noAdvisoryLock1(*fn.Ctx, value.Value) (value.Value, error) { return null, errNoAdvisoryLock }
-
-func noAdvisoryLock2(*fn.Ctx, value.Value, value.Value) (value.Value, error) {
-	return null, errNoAdvisoryLock
-}
-
-func noLocks(*fn.Ctx) (value.Value, error) { return value.NewInt(value.Void, 0), nil }
-
-var errNoAdvisoryLock = dberr.New(dberr.FeatureNotSupported, "advisory locks are not supported").
-	WithHint("Lock a row instead: SELECT ... FOR UPDATE.")
+func nothing(*fn.Ctx) (value.Value, error)               { return null, nil }
+func nothing1(*fn.Ctx, value.Value) (value.Value, error) { return null, nil }
+func no0(*fn.Ctx) (value.Value, error)                   { return falseVal, nil }
+func no1(*fn.Ctx, value.Value) (value.Value, error)      { return falseVal, nil }
+func noOID(*fn.Ctx) (value.Value, error)                 { return value.NewInt(value.OID, 0), nil }
+func zeroDepth(*fn.Ctx) (value.Value, error)             { return fn.Int4(0), nil }
+func emptyText(value.Value) value.Value                  { return value.NewText("") }
+func noRows(*fn.Ctx, []value.Value) (fn.Rows, error)     { return &fn.Values{}, nil }
+func statZero(value.Value) value.Value                   { return value.NewInt(value.Int8, 0) }
+func alwaysVisible(value.Value) value.Value              { return trueVal }
+func noPIDs(value.Value) value.Value                     { return value.NewArray(value.Of(value.Int4), nil) }
 
 // started is when the process began, as far as anybody asks.
 var started = time.Now()

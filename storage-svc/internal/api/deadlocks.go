@@ -31,6 +31,10 @@ func (a *API) Waits(_ context.Context, w *wire.LockWaits) (wire.LockVictims, err
 	if err := s.Leading(); err != nil {
 		return nil, err
 	}
+	if w.Node != a.node {
+		// Waits for sessions are here, and must not be old: a session goes on after it has let go.
+		a.board.Report(s.Waits(time.Now()), time.Now())
+	}
 	return a.board.Report(w, time.Now()), nil
 }
 

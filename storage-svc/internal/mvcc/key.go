@@ -59,15 +59,16 @@ const Newest = uint64(math.MaxUint64)
 type System uint32
 
 const (
-	SysApplied System = 1 // no key: what was applied last
-	SysFloor   System = 2 // collection(4): the schema floor
-	SysRecord  System = 3 // vshard(2) transaction(16): an outcome
-	SysMark    System = 4 // vshard(2) transaction(16): a participant's mark with its intents
-	SysOutcome System = 5 // session(16): the last outcome of its keyed statements
-	SysHorizon System = 6 // no key: no version below it is read any more
-	SysArea    System = 7 // area(4): whose it is, and how that transaction stands
-	SysEarly   System = 8 // area(4) ...: a write of an undecided transaction, see Area
-	SysSplit   System = 9 // no key: how far the shard's split has come
+	SysApplied System = 1  // no key: what was applied last
+	SysFloor   System = 2  // collection(4): the schema floor
+	SysRecord  System = 3  // vshard(2) transaction(16): an outcome
+	SysMark    System = 4  // vshard(2) transaction(16): a participant's mark with its intents
+	SysOutcome System = 5  // session(16): the last outcome of its keyed statements
+	SysHorizon System = 6  // no key: no version below it is read any more
+	SysArea    System = 7  // area(4): whose it is, and how that transaction stands
+	SysEarly   System = 8  // area(4) ...: a write of an undecided transaction, see Area
+	SysSplit   System = 9  // no key: how far the shard's split has come
+	SysLock    System = 16 // claim(8): a lock on a table or an advisory lock, in the shard of vshard 0
 )
 
 // ShardSpan returns the bounds, as keys, of everything that a shard keeps.

@@ -28,6 +28,12 @@ func NewView(db pebble.Reader, ts uint64, layers ...*Layer) *View {
 	return &View{db: db, ts: ts, layers: layers}
 }
 
+// At returns the view's timestamp.
+func (v *View) At() uint64 { return v.ts }
+
+// Under puts a layer over all others.
+func (v *View) Under(l *Layer) { v.layers = append([]*Layer{l}, v.layers...) }
+
 // Close frees the view's iterators.
 func (v *View) Close() error {
 	if v.iter == nil {

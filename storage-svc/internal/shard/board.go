@@ -41,7 +41,7 @@ func (d *Detector) Waits(t time.Time) (waits []wire.LockWait, others bool) {
 				others = true
 				continue
 			}
-			w := wire.LockWait{Number: e.number, Txn: id, Born: e.waiter.tx.born}
+			w := wire.LockWait{Number: e.number, Txn: id, Born: e.waiter.tx.born, Session: e.waiter.tx.session}
 			for _, on := range e.on[:min(len(e.on), wire.MaxWaitTargets)] {
 				w.On = append(w.On, wire.LockTarget{Txn: on.id, Holds: on.holds})
 			}
@@ -49,6 +49,12 @@ func (d *Detector) Waits(t time.Time) (waits []wire.LockWait, others bool) {
 		}
 	}
 	return waits, others
+}
+
+// Waits returns those of the shard's process.
+func (s *Shard) Waits(t time.Time) *wire.LockWaits {
+	waits, _ := s.opts.Detector.Waits(t)
+	return &wire.LockWaits{Node: s.opts.Node, Waits: waits}
 }
 
 // Refuse ends waits of this process that are part of a deadlock, as far as they
@@ -98,12 +104,12 @@ func (b *Board) Report(m *wire.LockWaits, t time.Time) wire.LockVictims {
 			continue
 		}
 		for _, w := range r.waits {
-			e := &edge{waiter: &waiter{tx: &txn{id: w.Txn, born: w.Born}}, number: w.Number}
+			e := &edge{waiter: &waiter{tx: &txn{id: w.Txn, born: w.Born, session: w.Session}}, number: w.Number}
 			for _, on := range w.On {
 				e.on = append(e.on, target{on.Txn, on.Holds})
 			}
 			own[e.waiter] = node == m.Node
-			d.waits[w.Txn] = append(d.waits[w.Txn], e)
+			d.add(e)
 		}
 	}
 	var ids []plan.TxnID

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +16,8 @@ type Detector struct {
 	mu sync.Mutex
 	// waits has, for each waiting transaction, its waits: one a shard at most.
 	waits map[plan.TxnID][]*edge
+	// sessions has the transaction that a session waits in, by anyOf.
+	sessions map[plan.TxnID]plan.TxnID
 	// victims has the waits that are being refused, by transaction. A victim is in
 	// no cycle any more: its transaction ends, whatever else it waits for.
 	victims map[plan.TxnID]*waiter
@@ -43,6 +46,7 @@ type target struct {
 func NewDetector() *Detector {
 	return &Detector{
 		waits: map[plan.TxnID][]*edge{}, victims: map[plan.TxnID]*waiter{}, begun: make(chan struct{}, 1),
+		sessions: map[plan.TxnID]plan.TxnID{},
 	}
 }
 
@@ -66,12 +70,26 @@ func (d *Detector) wait(w *waiter, on []target) {
 		case d.begun <- struct{}{}:
 		default:
 		}
-		d.waits[id] = append(d.waits[id], e)
+		d.add(e)
 	case slices.Equal(e.on, on):
 		return // no new cycle: with many waiters most of them are as they were
 	}
 	e.on = on
 	d.search(id)
+}
+
+// anyOf stands for whichever transaction a session waits in.
+func anyOf(session uint64) (id plan.TxnID) {
+	binary.BigEndian.PutUint64(id[8:], session)
+	return id
+}
+
+// add notes a new wait. Caller holds d.mu.
+func (d *Detector) add(e *edge) {
+	tx := e.waiter.tx
+	if d.waits[tx.id] = append(d.waits[tx.id], e); tx.session != 0 {
+		d.sessions[anyOf(tx.session)] = tx.id
+	}
 }
 
 // search finds victims until id is in no cycle. Caller holds d.mu.
@@ -108,6 +126,9 @@ func (d *Detector) done(w *waiter) {
 	}
 	if len(edges) == 0 {
 		delete(d.waits, id)
+		if s := anyOf(w.tx.session); d.sessions[s] == id {
+			delete(d.sessions, s)
+		}
 		return
 	}
 	d.waits[id] = edges
@@ -132,6 +153,9 @@ func (d *Detector) cycle(start plan.TxnID) *edge {
 		for _, e := range d.waits[id] {
 			path = append(path, step{e, wants})
 			for _, next := range e.on {
+				if in, ok := d.sessions[next.id]; ok {
+					next.id = in
+				}
 				if next.id == start {
 					path[0].wants = path[0].wants || next.holds
 					return true
@@ -173,6 +197,12 @@ func errDeadlock() error {
 func (s *Shard) refuse(w *waiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if w.claim != nil {
+		if s.ready {
+			s.keeper.refuse(w)
+		}
+		return
+	}
 	w.over = true
 	if s.locks.leave(w) {
 		w.granted <- errDeadlock()

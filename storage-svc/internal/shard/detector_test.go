@@ -34,7 +34,7 @@ func want(t *testing.T, w *waiter, state string) {
 // beside returns a second shard under the detector of the first, and what brings
 // a transaction there.
 func beside(locks *lockTable) (*lockTable, func(*txn) *txn) {
-	s := &Shard{locks: lockTable{m: map[string]*lock{}, detector: locks.detector}}
+	s := &Shard{locks: lockTable{m: map[string]*rowLock{}, detector: locks.detector}}
 	return &s.locks, func(tx *txn) *txn { return &txn{shard: s, id: tx.id, born: tx.born} }
 }
 

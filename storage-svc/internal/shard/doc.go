@@ -12,9 +12,10 @@
 //	entry, run   what is proposed, and when it may be applied    entry.go propose.go fsm.go
 //	eval         a write statement, over locks and pending       eval.go write.go
 //	lockTable    row locks and their queues; Detector            lock.go detector.go
+//	keeper       locks on tables, advisory locks                 keeper.go locking.go
 //	txn          overlays of open transactions                   txn.go
 //	prepared     intents, marks, records, recovery               commit.go decide.go janitor.go
-//	reads        views at a timestamp, past intents              read.go together.go
+//	reads        views at a timestamp, past intents              read.go together.go unchanged.go
 //	floors       the oldest descriptors that may write           floor.go
 //	leases       who may use what was drawn of a sequence        sequence.go
 //	figures      statistics of tables, for planners              figures.go statistics.go

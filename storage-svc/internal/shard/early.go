@@ -191,7 +191,7 @@ func (s *Shard) writeOut(tx *txn, ent *entry) {
 // rollback may take back the writes and not the lock. So does one that was locked more
 // strongly since.
 func (t *lockTable) shed(tx *txn, layer *mvcc.Layer, first map[string]uint32) {
-	tx.locks = slices.DeleteFunc(tx.locks, func(l *lock) bool {
+	tx.locks = slices.DeleteFunc(tx.locks, func(l *rowLock) bool {
 		if len(l.queue) > 0 || len(l.holders) != 1 || t.m[l.key] != l {
 			return false
 		}

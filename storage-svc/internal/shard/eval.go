@@ -23,7 +23,7 @@ type eval struct {
 	// aside is for looking while versions of view are in use.
 	aside *mvcc.View
 	// found are the locks that were found in areas.
-	found []*lock
+	found []*rowLock
 	// dep is the newest pending entry that was looked at: the answer rests on it.
 	dep uint64
 	// took tells that the last Lock took a lock that the transaction did not have;

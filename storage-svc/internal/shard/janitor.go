@@ -22,6 +22,7 @@ func (s *Shard) janitor(ctx context.Context) {
 			return
 		case <-time.After(clock.Until(every)):
 		}
+		s.expireClaims(every)
 		if ds := s.tidy(now()); len(ds) > 0 {
 			s.abandon(ctx, ds)
 		}

@@ -13,12 +13,12 @@ import (
 
 // lockTable holds the row locks of a shard. All of it is guarded by Shard.mu.
 type lockTable struct {
-	m        map[string]*lock
+	m        map[string]*rowLock
 	detector *Detector
 }
 
-// lock is one row's: who has it, and who waits, in order.
-type lock struct {
+// rowLock is one row's: who has it, and who waits, in order.
+type rowLock struct {
 	key     string
 	holders []holder
 	queue   []*waiter
@@ -85,10 +85,11 @@ func (h *holder) weaken(statements uint32) bool {
 // lock is there, or why it never will be.
 type waiter struct {
 	tx      *txn
-	lock    *lock
+	lock    *rowLock
 	mode    plan.LockMode
 	granted chan error
-	over    bool // the transaction ends with this wait
+	over    bool   // the transaction ends with this wait
+	claim   *claim // in place of lock and granted, where it waits at the keeper
 }
 
 // conflict is PostgreSQL's table of row-level locks (section 13.3.2).
@@ -134,7 +135,7 @@ func (t *lockTable) holds(tx *txn, key string) bool {
 func (t *lockTable) acquire(tx *txn, key []byte, mode plan.LockMode) bool {
 	l := t.m[string(key)]
 	if l == nil {
-		l = &lock{key: string(key)}
+		l = &rowLock{key: string(key)}
 		t.m[l.key] = l
 	}
 	own := -1
@@ -157,7 +158,7 @@ func (t *lockTable) acquire(tx *txn, key []byte, mode plan.LockMode) bool {
 	return true
 }
 
-func (l *lock) grant(tx *txn, mode plan.LockMode) {
+func (l *rowLock) grant(tx *txn, mode plan.LockMode) {
 	l.holders = append(l.holders, holder{tx: tx, mode: mode, by: tx.current})
 	tx.locks = append(tx.locks, l)
 	if mode == plan.ForKeyShare {
@@ -184,14 +185,14 @@ func (t *lockTable) enqueue(tx *txn, b *blocked) *waiter {
 
 // watch tells the detector who waits for whom: everybody for whom he stands
 // behind, and for the holders that he cannot share the lock with.
-func (t *lockTable) watch(l *lock) {
+func (t *lockTable) watch(l *rowLock) {
 	for i := range l.queue {
 		t.watchOne(l, i)
 	}
 }
 
 // rewatch is watch after the holders have changed, for those who wait for them.
-func (t *lockTable) rewatch(l *lock) {
+func (t *lockTable) rewatch(l *rowLock) {
 	for i := range l.queue {
 		if l.wantsHolders(i) {
 			t.watchOne(l, i)
@@ -202,12 +203,12 @@ func (t *lockTable) rewatch(l *lock) {
 // wantsHolders tells whether the waiter i waits for the holders themselves: he is
 // the first, goes along with his predecessor, or may close a cycle by what he
 // holds.
-func (l *lock) wantsHolders(i int) bool {
+func (l *rowLock) wantsHolders(i int) bool {
 	w := l.queue[i]
 	return i == 0 || !conflict(w.mode, l.queue[i-1].mode) || len(w.tx.locks) > 0
 }
 
-func (t *lockTable) watchOne(l *lock, i int) {
+func (t *lockTable) watchOne(l *rowLock, i int) {
 	w := l.queue[i]
 	var on []target
 	if l.wantsHolders(i) {
@@ -282,7 +283,7 @@ func (t *lockTable) release(tx *txn) {
 }
 
 // handOn grants the lock to the front of its queue.
-func (t *lockTable) handOn(l *lock) {
+func (t *lockTable) handOn(l *rowLock) {
 	for len(l.queue) > 0 {
 		w := l.queue[0]
 		free := true
@@ -330,7 +331,7 @@ func (t *lockTable) fail(err error) {
 		}
 		l.queue, l.holders = nil, nil
 	}
-	t.m = map[string]*lock{}
+	t.m = map[string]*rowLock{}
 }
 
 // await waits until the lock is granted. Without the grant it has left the queue.
@@ -372,10 +373,10 @@ func (s *Shard) await(ctx context.Context, w *waiter, timeout time.Duration) err
 
 // restore puts in the lock that tx has by having written out the row, and returns it if the
 // table had none of that row.
-func (t *lockTable) restore(tx *txn, key []byte, mode plan.LockMode, by uint32) (made *lock) {
+func (t *lockTable) restore(tx *txn, key []byte, mode plan.LockMode, by uint32) (made *rowLock) {
 	l := t.m[string(key)]
 	if l == nil {
-		l = &lock{key: string(key)}
+		l = &rowLock{key: string(key)}
 		t.m[l.key], made = l, l
 	}
 	switch h := l.holder(tx); {
@@ -392,7 +393,7 @@ func (t *lockTable) restore(tx *txn, key []byte, mode plan.LockMode, by uint32) 
 }
 
 // unwanted takes out a restored lock if nobody else has come to it.
-func (t *lockTable) unwanted(l *lock) {
+func (t *lockTable) unwanted(l *rowLock) {
 	if len(l.queue) > 0 || len(l.holders) != 1 || t.m[l.key] != l {
 		return
 	}
@@ -401,7 +402,7 @@ func (t *lockTable) unwanted(l *lock) {
 }
 
 // forget takes a lock off the list of tx. It is one of the last, mostly.
-func (tx *txn) forget(l *lock) {
+func (tx *txn) forget(l *rowLock) {
 	for i := len(tx.locks) - 1; i >= 0; i-- {
 		if tx.locks[i] == l {
 			tx.locks = slices.Delete(tx.locks, i, i+1)
@@ -418,7 +419,7 @@ func (t *lockTable) holder(tx *txn, key []byte) *holder {
 	return nil
 }
 
-func (l *lock) holder(tx *txn) *holder {
+func (l *rowLock) holder(tx *txn) *holder {
 	for i := range l.holders {
 		if h := &l.holders[i]; h.tx == tx {
 			return h

@@ -10,7 +10,7 @@ import (
 )
 
 func newLocks() *lockTable {
-	return &lockTable{m: map[string]*lock{}, detector: NewDetector()}
+	return &lockTable{m: map[string]*rowLock{}, detector: NewDetector()}
 }
 
 // A transaction of a run that has ended gives back its locks: not those that the
@@ -172,7 +172,7 @@ func TestReaderPassesTheQueue(t *testing.T) {
 // him, over another shard, is found.
 func TestDeadlockBehindOneThatLeft(t *testing.T) {
 	locks, begin := newShardLocks()
-	elsewhere := &Shard{locks: lockTable{m: map[string]*lock{}, detector: locks.detector}}
+	elsewhere := &Shard{locks: lockTable{m: map[string]*rowLock{}, detector: locks.detector}}
 	a, b, c := begin(1), begin(2), begin(3)
 	there := &txn{shard: elsewhere, id: c.id, born: c.born} // c at the other shard
 	locks.acquire(a, []byte("row"), plan.ForUpdate)

@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/mvcc"
@@ -121,6 +122,7 @@ type loaded struct {
 	areas    map[uint32]*area
 	open     []uint32 // areas without their overlay
 	outcomes map[[16]byte]lastOutcome
+	claims   []lock.Claim
 }
 
 // load reads marks, floors, horizon and the last outcomes of sessions.
@@ -190,6 +192,9 @@ func (s *Shard) load() (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
+	if l.claims, err = s.loadClaims(); err != nil {
+		return nil, err
+	}
 	t := now()
 	err = s.eachSystem(mvcc.SysOutcome, func(key, val []byte) error {
 		if len(key) != 16 {
@@ -233,6 +238,8 @@ func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) erro
 // adopt takes over what was loaded. Caller holds s.mu.
 func (s *Shard) adopt(l *loaded) {
 	s.floors, s.horizon, s.outcomes = l.floors, l.horizon, l.outcomes
+	s.keeper.close()
+	s.keeper = newKeeper(s, l.claims)
 	for _, p := range l.prepared {
 		s.serial++
 		p.number = s.serial

@@ -344,6 +344,8 @@ func (s *Shard) endRun() {
 	}
 	s.early, s.committed, s.garbage = nil, nil, nil
 	s.locks.fail(lost)
+	s.keeper.close()
+	s.keeper = newKeeper(s, nil)
 	for _, tx := range s.txns {
 		tx.lost = true
 	}

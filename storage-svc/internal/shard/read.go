@@ -67,6 +67,8 @@ type scope struct {
 	keys [][]byte      // prefixes, of a read by key
 	// confirmed tells that a quorum has confirmed the lead since the read's timestamp was issued.
 	confirmed bool
+	// doubts, unless nil, takes the undecided transactions: the read does not wait for them.
+	doubts *[]doubt
 }
 
 func scopeOf(op plan.Op, shard uint32) scope {
@@ -306,6 +308,10 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 		if c := s.settled(ending); c != nil {
 			return nil, nil, c, nil
 		}
+	}
+	if sc.doubts != nil {
+		sc.note(asked)
+		asked = nil
 	}
 	if ts != 0 && len(asked) > 0 {
 		return nil, asked, nil, nil

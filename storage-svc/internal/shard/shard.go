@@ -175,6 +175,7 @@ type Shard struct {
 	lingering *time.Timer
 
 	locks    lockTable
+	keeper   *keeper
 	txns     map[plan.TxnID]*txn
 	intents  mvcc.Layer // Version.Number is prepared.number
 	prepared map[plan.TxnID]*prepared
@@ -203,9 +204,10 @@ func Open(id uint32, o Options) (*Shard, error) {
 		floors:   map[catalog.ID]uint32{},
 		leases:   map[catalog.ID]*sequence.Leases{},
 		outcomes: map[[16]byte]lastOutcome{},
-		locks:    lockTable{m: map[string]*lock{}, detector: o.Detector},
+		locks:    lockTable{m: map[string]*rowLock{}, detector: o.Detector},
 	}
 	s.records.init()
+	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())
 	a, err := o.DB.Applied(id)

@@ -272,6 +272,7 @@ func (x *splitting) each(key, val []byte, f func(shard uint32) error) error {
 		switch mvcc.System(mvcc.IndexOf(key)) {
 		case mvcc.SysFloor, mvcc.SysOutcome, mvcc.SysHorizon:
 			both = true
+		case mvcc.SysLock: // of vshard 0
 		case mvcc.SysRecord:
 			vshard, both = binary.BigEndian.Uint16(mvcc.UserKey(key)), false
 		default:

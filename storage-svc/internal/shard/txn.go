@@ -23,6 +23,7 @@ type txn struct {
 	id       plan.TxnID
 	anchor   uint16
 	born     int64
+	session  uint64
 	snapshot uint64
 	implicit bool // one statement in autocommit
 
@@ -51,7 +52,7 @@ type txn struct {
 	touched map[uint16]struct{}
 	fresh   []uint16
 
-	locks   []*lock
+	locks   []*rowLock
 	waits   *waiter // the last one, which may have its lock by now
 	renewed time.Time
 	busy    int  // statements under way
@@ -231,7 +232,7 @@ func (s *Shard) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error) {
 	tx := &txn{
 		shard: s, id: id, anchor: req.Txn.Anchor, born: req.Txn.Born, snapshot: req.Txn.Snapshot, implicit: implicit,
 		tables: map[catalog.ID]uint32{}, flat: map[catalog.ID]bool{}, renewed: now(),
-		touched: map[uint16]struct{}{}, overlay: &mvcc.Layer{},
+		touched: map[uint16]struct{}{}, overlay: &mvcc.Layer{}, session: req.Session,
 	}
 	s.txns[id] = tx
 	return tx, nil

@@ -1,0 +1,64 @@
+package document
+
+import (
+	"bytes"
+	"context"
+
+	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// Differs returns the prefix of a row that the read finds in one of two views of a shard, and that
+// has another version in the other one; nil if there is none. Limits do not count.
+func (r *Reader) Differs(ctx context.Context, seen [2]Shard) (row []byte, err error) {
+	for i := 0; i < len(seen) && row == nil && err == nil; i++ {
+		err = r.each(ctx, &seen[i], func(prefix []byte, v mvcc.Version) (bool, error) {
+			// What is not newer than the first view is in it, too.
+			if i == 1 && v.TS <= seen[0].View.At() || !r.mayPass(prefix, v) {
+				return true, nil
+			}
+			other, err := seen[1-i].View.Get(prefix)
+			if err == nil && other.TS != v.TS {
+				row = bytes.Clone(prefix)
+			}
+			return row == nil, err
+		})
+	}
+	return row, err
+}
+
+// each is Walk over the rows that the read looks at.
+func (r *Reader) each(ctx context.Context, s *Shard, f func(prefix []byte, v mvcc.Version) (bool, error)) error {
+	if r.about.Scans {
+		return Walk(ctx, s.View, s.Span, s.ID, r.table.Desc.ID, f)
+	}
+	for _, k := range r.about.Keys {
+		r.key = mvcc.AppendRow(r.key[:0], s.ID, r.table.Desc.ID, k.Key)
+		v, err := s.View.Get(r.key)
+		if err != nil {
+			return err
+		}
+		if !v.Exists() {
+			continue
+		}
+		if more, err := f(r.key, v); err != nil || !more {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayPass tells whether a row passes the filter, or would make the read fail.
+func (r *Reader) mayPass(prefix []byte, v mvcc.Version) bool {
+	if r.src.Filter == nil {
+		return true
+	}
+	var passes value.Value
+	var err error
+	if r.vals, err = r.layout.row(r.vals, prefix, v); err == nil {
+		r.spare.Reset(r.layout.all)
+		r.spare.AppendRow(r.vals)
+		passes, err = r.filter.Eval(r.ctx, &r.spare, 0)
+	}
+	return err != nil || passes.IsTrue()
+}

@@ -1,0 +1,176 @@
+package shard
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/lock"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/transport/capacity"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// claimsInRow is how many claims travel together.
+const claimsInRow = 1024
+
+// locking carries out plan.Locking. It answers when what the keeper has done so far is in the log,
+// and the lead is confirmed.
+func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	s.mu.Lock()
+	run := s.run
+	answer, err := s.keep(ctx, req, op)
+	stored := s.settled(s.keeper.entry)
+	s.mu.Unlock()
+	if err != nil && dberr.CodeOf(err) != dberr.LockNotAvailable {
+		return nil, err
+	}
+	if err := s.waitFor(ctx, stored, false); err != nil {
+		return nil, err
+	}
+	if err := s.confirm(ctx, run); err != nil {
+		return nil, err
+	}
+	if err != nil {
+		return nil, err
+	}
+	for some := range slices.Chunk(answer, claimsInRow) {
+		b := value.NewBatch([]value.Type{value.Of(value.Bytea)}, 1)
+		b.AppendRow([]value.Value{value.NewString(value.Bytea, string(wire.PackClaims(some)))})
+		if err := sink(b); err != nil {
+			return nil, err
+		}
+	}
+	return s.reply(), nil
+}
+
+// keep does what the keeper is asked for. Caller holds s.mu, which is let go during waits.
+func (s *Shard) keep(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Claim, err error) {
+	if err := s.check(req); err != nil {
+		return nil, err
+	}
+	switch k := s.keeper; op.Verb {
+	case lock.Acquire, lock.Try:
+		return k.acquire(ctx, op)
+	case lock.Watch:
+		return k.watch(ctx, op)
+	case lock.Impose:
+		for _, c := range op.Claims {
+			if k.impose(c) == nil {
+				answer = append(answer, c)
+			}
+		}
+	case lock.Renew:
+		for _, id := range op.IDs {
+			if c := k.claims[id]; c != nil {
+				c.unheard = 0
+			} else {
+				answer = append(answer, lock.Claim{ID: id})
+			}
+		}
+	case lock.Release:
+		for _, id := range op.IDs {
+			if c := k.claims[id]; c != nil {
+				k.remove(c)
+			}
+		}
+	case lock.List:
+		for _, c := range k.claims {
+			if c.Key != gateways {
+				answer = append(answer, c.Claim)
+			}
+		}
+	}
+	return answer, nil
+}
+
+func (k *keeper) acquire(ctx context.Context, op *plan.Locking) ([]lock.Claim, error) {
+	c, err := k.enqueue(op)
+	if err != nil {
+		return nil, err
+	}
+	if err := k.await(ctx, c.decided, op.Wait, true); err != nil {
+		if k.leads() && k.claims[c.ID] == c && c.Waits != 0 {
+			k.remove(c)
+		}
+		return nil, err
+	}
+	if k.claims[c.ID] != c || c.Waits != 0 {
+		return op.Claims, c.refusal
+	}
+	return nil, nil
+}
+
+func (k *keeper) watch(ctx context.Context, op *plan.Locking) (answer []lock.Claim, err error) {
+	g := k.impose(lock.Claim{ID: op.Claims[0].ID, Key: gateways})
+	g.heeds = map[uint64]bool{}
+	for _, number := range op.IDs {
+		if k.announced[number] != nil {
+			g.heeds[number] = true
+		}
+	}
+	known, news := len(g.heeds) == len(op.IDs) && len(op.IDs) == len(k.announced), k.news
+	if k.heard(); known {
+		if err := k.await(ctx, news, op.Wait, false); err != nil {
+			return nil, err
+		}
+	}
+	for number, c := range k.announced {
+		answer = append(answer, lock.Claim{ID: number, Key: c.Key, Mode: c.Mode, Session: c.Session})
+	}
+	return answer, nil
+}
+
+func (k *keeper) leads() bool { return k.s.ready && k.s.keeper == k }
+
+// await lets go of Shard.mu until an event, or for some time. Who waits for other sessions gives
+// its capacity back.
+func (k *keeper) await(ctx context.Context, event <-chan struct{}, most time.Duration, sessions bool) (err error) {
+	select {
+	case <-event:
+		return nil
+	default:
+	}
+	k.s.mu.Unlock()
+	if sessions {
+		err = capacity.GiveBack(ctx)
+	}
+	if err == nil {
+		select {
+		case <-event:
+		case <-time.After(most):
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	k.s.mu.Lock()
+	if !k.leads() {
+		return k.s.errNotLeader()
+	}
+	return err
+}
+
+// expireClaims lets time pass for the keeper.
+func (s *Shard) expireClaims(passed time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ready {
+		s.keeper.expire(passed)
+	}
+}
+
+// loadClaims reads those that were granted.
+func (s *Shard) loadClaims() (all []lock.Claim, err error) {
+	err = s.eachSystem(mvcc.SysLock, func(key, val []byte) error {
+		claims, err := wire.UnpackClaims(val)
+		if err != nil {
+			return dberr.Wrap(err, dberr.DataCorrupted, "lock %x has an unknown form", key)
+		}
+		all = append(all, claims...)
+		return nil
+	})
+	return all, err
+}

@@ -1,0 +1,113 @@
+package shard
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// unchanged fails unless a read finds the same versions at the snapshot of a SERIALIZABLE
+// transaction as at req.ReadTS, where that is about to commit. Like any read it makes later writes
+// come after that time, and needs nothing that a change of the leader or a split would lose.
+//
+// Of two that are prepared, and have each written what the other has read, the older one waits and
+// the younger one fails.
+func (s *Shard) unchanged(ctx context.Context, req *wire.ExecuteRequest) (*wire.ExecuteReply, error) {
+	for {
+		p, err := s.compare(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		if p == nil {
+			return s.reply(), nil
+		}
+		if _, err := s.learn(ctx, p, bytes.Compare(req.Txn.ID[:], p.id[:]) < 0); err != nil {
+			return nil, err
+		}
+		s.mu.Lock()
+		undecided := p.ending == 0 && s.prepared[p.id] == p
+		s.mu.Unlock()
+		if undecided {
+			return nil, errReadChanged()
+		}
+	}
+}
+
+func errReadChanged() error {
+	return dberr.New(dberr.SerializationFailure, "could not serialize access due to read/write dependencies among transactions").
+		WithDetail("Another transaction has changed rows that this one has read.").
+		WithHint("The transaction might succeed if retried.")
+}
+
+// compare is unchanged as far as transactions are decided. It returns one whose outcome matters.
+func (s *Shard) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prepared, err error) {
+	table := req.Op.About().Table
+	t, err := s.table(ctx, table)
+	if err != nil {
+		return nil, err
+	}
+	r, err := document.NewReader(t, req.Op, env(ctx, req), req.Now)
+	if err != nil {
+		return nil, err
+	}
+	var undecided []doubt
+	var seen [2]document.Shard
+	sc := scopeOf(req.Op, s.id)
+	sc.doubts = &undecided
+	for i, ts := range [...]uint64{req.Txn.Snapshot, req.ReadTS} {
+		seen[i] = document.Shard{ID: s.id, Span: sc.span}
+		if seen[i].View, err = s.view(ctx, &wire.ExecuteRequest{Shard: req.Shard, Epoch: req.Epoch, ReadTS: ts}, table, sc); err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, seen[i].View.Close()) }()
+		sc.confirmed = true
+	}
+	if row, err := r.Differs(ctx, seen); err != nil {
+		return nil, err
+	} else if row != nil {
+		return nil, errReadChanged()
+	}
+	undecided = slices.DeleteFunc(undecided, func(d doubt) bool { return d.id == req.Txn.ID })
+	if len(undecided) == 0 {
+		return nil, nil
+	}
+	// No two have written the same row: what they do not change together none of them does.
+	intents, writer := &mvcc.Layer{}, map[string]*prepared{}
+	for _, d := range undecided {
+		if d.large {
+			return d.prepared, nil
+		}
+		for _, w := range d.writes {
+			if w.val != nil {
+				intents.Put(w.prefix, mvcc.Version{TS: mvcc.Newest, Value: w.val})
+				writer[string(w.prefix)] = d.prepared
+			}
+		}
+	}
+	seen[1].View.Under(intents)
+	row, err := r.Differs(ctx, seen)
+	if row != nil && writer[string(row)] == nil {
+		return nil, errReadChanged()
+	}
+	return writer[string(row)], err
+}
+
+// doubt is an undecided transaction that a view leaves out, though it may commit before.
+type doubt struct {
+	*prepared
+	large bool // it has written more than its intents tell
+}
+
+// note takes the transactions that a read would have to ask for. Caller holds Shard.mu.
+func (sc *scope) note(ps []*prepared) {
+	*sc.doubts = nil
+	for _, p := range ps {
+		*sc.doubts = append(*sc.doubts, doubt{p, p.tx.area != nil})
+	}
+}
