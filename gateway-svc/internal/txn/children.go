@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/index"
 	indexkind "nodedb.internal/services/index/kind"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
@@ -26,6 +27,13 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, src pl
 	}
 	if l.Child.Life == catalog.Rewriting {
 		return catalog.ErrRewriting
+	}
+	mode := lock.RowExclusive
+	if src.Lock == plan.ForKeyShare {
+		mode = lock.RowShare
+	}
+	if err := s.x.use(ctx, l.Child.ID, mode); err != nil {
+		return err
 	}
 	if s.ts == 0 {
 		if s.ts, err = s.x.t.c.oracle.Fetch(ctx); err != nil {

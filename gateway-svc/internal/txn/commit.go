@@ -29,6 +29,9 @@ func (t *Txn) commit(ctx context.Context, parts []*participant) error {
 		at, t.anchor = 0, parts[0].vshards[0]
 	}
 	parts[0], parts[at] = parts[at], parts[0]
+	if reads := t.toValidate(); len(reads) > 0 {
+		return t.commitSerial(ctx, parts, reads)
+	}
 	err := t.prepare(ctx, parts[1:])
 	if err == nil {
 		return t.decide(ctx, parts)
@@ -75,6 +78,11 @@ func (t *Txn) decide(ctx context.Context, parts []*participant) error {
 	for _, x := range parts[1:] {
 		op.Participants = append(op.Participants, x.marks...)
 	}
+	return t.conclude(ctx, parts, op)
+}
+
+// conclude sends what records the commit.
+func (t *Txn) conclude(ctx context.Context, parts []*participant, op plan.Op) error {
 	reply, err := t.c.settle(ctx, &router.Part{Shard: parts[0].shard, VShard: t.anchor, Op: op}, t.commitKey(), nil)
 	switch {
 	case err == nil:
@@ -82,7 +90,7 @@ func (t *Txn) decide(ctx context.Context, parts []*participant) error {
 			return errAborted()
 		}
 		return nil
-	case len(parts) > 1:
+	case len(parts) > 1 || len(parts[0].marks) > 0:
 		switch t.abort(parts, uncertain(err)) {
 		case wire.Committed:
 			return nil

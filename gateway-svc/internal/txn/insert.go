@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/index"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
@@ -29,10 +30,19 @@ const bundleBytes = 256 << 10
 // insert carries out and commits an insert that is all of its transaction.
 func (x *Stmt) insert(ctx context.Context, op plan.Op) (int64, error) {
 	parts, ok := x.bundles(ctx, op)
-	switch {
-	case !ok:
+	if !ok {
 		return 0, errLongWay
-	case len(parts) == 1:
+	}
+	for _, p := range parts {
+		for _, op := range p.Op.(*plan.Bundle).Ops {
+			if parents, ok := op.(*plan.PointGet); ok {
+				if err := x.use(ctx, parents.Source.Table.ID, lock.RowShare); err != nil {
+					return 0, err
+				}
+			}
+		}
+	}
+	if len(parts) == 1 {
 		return x.alone(ctx, &parts[0], nil, nil)
 	}
 	rows := int64(len(op.About().Write.Rows))

@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
@@ -99,6 +100,9 @@ func (x *Stmt) lockParents(ctx context.Context, l link, keys [][]byte) (missing 
 	}
 	if l.parent.Life == catalog.Rewriting { // a row that is locked there may be gone in what replaces it
 		return nil, catalog.ErrRewriting
+	}
+	if err := x.use(ctx, l.parent.ID, lock.RowShare); err != nil {
+		return nil, err
 	}
 	wanted := make(plan.Keys, len(keys))
 	for i, key := range keys {

@@ -17,6 +17,9 @@ import (
 
 // Read starts r at all its shards and returns the rows as they come.
 func (x *Stmt) Read(ctx context.Context, r *physical.Request) (exec.Operator, error) {
+	if err := x.note(r); err != nil {
+		return nil, err
+	}
 	parts, err := router.Split(x.s.Snapshot, r.Op, r.VShards)
 	if err != nil {
 		return nil, err
@@ -53,6 +56,9 @@ func (x *Stmt) stream(producers int) *stream {
 
 // ReadEach starts r at all its shards and returns streams that are each in its order.
 func (x *Stmt) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Operator, error) {
+	if err := x.note(r); err != nil {
+		return nil, err
+	}
 	parts, err := router.Split(x.s.Snapshot, r.Op, r.VShards)
 	if err != nil {
 		return nil, err

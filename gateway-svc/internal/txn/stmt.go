@@ -41,6 +41,9 @@ type Statement struct {
 	// C and Memory are those of its execution, for the rows that foreign keys change.
 	C      *expr.Ctx
 	Memory *exec.Budget
+	// Session is wire.ExecuteRequest.Session. Tables may be nil.
+	Session uint64
+	Tables  Tables
 }
 
 // Stmt runs one statement's requests at the shards. It is the statement's
@@ -80,10 +83,9 @@ func (t *Txn) Statement(ctx context.Context, s Statement) (*Stmt, error) {
 		return nil, dberr.New(dberr.ReadOnlyTransaction, "cannot execute the statement in a read-only transaction")
 	}
 	x := &Stmt{t: t, s: s, before: t.written()}
-	if t.level == RepeatableRead {
-		if err := t.takeSnapshot(ctx); err != nil {
-			return nil, err
-		}
+	t.session.Store(s.Session)
+	if err := t.FixSnapshot(ctx); err != nil {
+		return nil, err
 	}
 	if s.AsOf != 0 {
 		x.choose(s.AsOf)
@@ -140,6 +142,7 @@ func (x *Stmt) at(ctx context.Context, parts int) (uint64, error) {
 func (x *Stmt) request(params []value.Value) *wire.ExecuteRequest {
 	return &wire.ExecuteRequest{
 		Params: params, TimeZone: x.s.TimeZone, Now: x.s.Now, LockTimeoutMS: x.s.LockTimeout.Milliseconds(),
+		Session: x.t.session.Load(),
 	}
 }
 
@@ -191,6 +194,7 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 	only := x.t.auto && !x.t.Wrote() &&
 		x.s.Shape.Writes == physical.One && x.s.Shape.Reads == physical.None && !x.s.Shape.Locks
 	about := r.Op.About()
+	only = only && (x.t.level != Serializable || serial(&about))
 	unique := x.unique(&about)
 	if only && len(parts) == 1 && !(unique && about.Write != nil) || x.s.Settled != nil {
 		n, err := x.alone(ctx, &parts[0], r.Params, sink)
@@ -202,6 +206,9 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 			return n, err
 		}
 	}
+	if err := x.note(r); err != nil {
+		return 0, err
+	}
 	if unique {
 		x.expect(about.Table)
 	}
@@ -212,6 +219,9 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 		}
 	}
 	n, err := x.writeParts(ctx, parts, ts, r.Params, sink, unique)
+	if err == nil {
+		x.t.overwrote(&about, n)
+	}
 	if err == nil && unique {
 		err = x.claimSoon(ctx, &about)
 	}
@@ -296,7 +306,7 @@ func (x *Stmt) Finish(ctx context.Context, affected int64, err error) error {
 	if err == nil {
 		err = x.SettleKeys(ctx)
 	}
-	if x.t.auto {
+	if err = x.t.explain(ctx, err); x.t.auto {
 		if err != nil {
 			return errors.Join(err, x.t.Rollback(ctx))
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
@@ -21,7 +22,16 @@ type Level uint8
 const (
 	ReadCommitted Level = iota
 	RepeatableRead
+	Serializable
 )
+
+var levels = []string{"read committed", "repeatable read", "serializable"}
+
+// String is the level as a setting has it.
+func (l Level) String() string { return levels[l] }
+
+// LevelOf returns the level that a setting means.
+func LevelOf(setting string) Level { return Level(max(0, slices.Index(levels, setting))) }
 
 // Txn is a transaction block, or one statement in autocommit.
 type Txn struct {
@@ -44,6 +54,8 @@ type Txn struct {
 	ended    bool
 	deferred map[deferred]bool // true: the parent lost it; false: a row wanted it
 	deferrals
+	reads    readSet
+	session  atomic.Uint64     // that its statements came with
 	key      *wire.Idempotency // that the commit goes under; nil: none
 	affected int64             // remembered with it
 }
@@ -82,6 +94,13 @@ func (c *Coordinator) Begin(level Level, readOnly bool) *Txn {
 func (c *Coordinator) Auto() *Txn {
 	now := clock.Now()
 	return &Txn{c: c, id: newID(now), born: now.UnixMicro(), auto: true}
+}
+
+// AutoSerializable is Auto for a statement that writes, at that level.
+func (c *Coordinator) AutoSerializable() *Txn {
+	t := c.Auto()
+	t.level = Serializable
+	return t
 }
 
 // Failed reports whether a statement of the block failed: only Rollback is left.

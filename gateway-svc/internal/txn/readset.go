@@ -1,0 +1,153 @@
+package txn
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+)
+
+// readSet is what a SERIALIZABLE transaction has read, also behind savepoints that it went back to:
+// its client has seen that. Guarded by Txn.mu.
+type readSet struct {
+	tables map[catalog.ID]*tableReads
+	bytes  int
+	writes bool // the transaction has tried to
+}
+
+// Beyond these a table counts as read as a whole.
+const (
+	readSetBytes = 1 << 20 // of all tables
+	tableScans   = 64
+)
+
+type tableReads struct {
+	version uint32
+	whole   bool
+	keys    map[string]uint16 // with their vshards
+	scans   []pastRead
+	bytes   int
+}
+
+// pastRead finds the rows that a read has depended on.
+type pastRead struct {
+	op      plan.Op
+	vshards []uint16
+	params  []value.Value
+	zone    string
+}
+
+// note adds what a request reads to the read set. Unique and foreign keys need no note: locks keep
+// them.
+func (x *Stmt) note(r *physical.Request) error {
+	if x.t.level != Serializable || x.s.AsOf != 0 {
+		return nil
+	}
+	a := r.Op.About()
+	if a.Engine == catalog.KeyValue && a.Class == plan.Reads {
+		return dberr.New(dberr.FeatureNotSupported, "a SERIALIZABLE transaction cannot read a key-value collection").
+			WithDetail("Such collections keep no versions.")
+	}
+	x.t.mu.Lock()
+	defer x.t.mu.Unlock()
+	s := &x.t.reads
+	s.writes = s.writes || a.Class == plan.Writes || a.Class == plan.Removes
+	// Behind a savepoint the client may go on after it has learnt that a key is taken.
+	if a.Write != nil && (a.Write.Conflict != nil || x.t.marks > 0) {
+		for _, row := range a.Write.Rows {
+			a.Keys = append(a.Keys, plan.Key{VShard: row.VShard, Key: row.Key})
+		}
+	}
+	if !x.t.readOnly && a.Engine == "" && (a.Scans || len(a.Keys) > 0) {
+		s.add(&a, r, x.s.TimeZone)
+	}
+	return nil
+}
+
+func (s *readSet) add(a *plan.About, r *physical.Request, zone string) {
+	if s.tables == nil {
+		s.tables = map[catalog.ID]*tableReads{}
+	}
+	t := s.tables[a.Table.ID]
+	if t == nil {
+		t = &tableReads{version: a.Table.Version, keys: map[string]uint16{}}
+		s.tables[a.Table.ID] = t
+	}
+	if t.whole {
+		return
+	}
+	s.bytes -= t.bytes
+	for _, k := range a.Keys {
+		if _, ok := t.keys[string(k.Key)]; !ok {
+			t.keys[string(k.Key)] = k.VShard
+			t.bytes += len(k.Key) + 48
+		}
+	}
+	if a.Scans {
+		op := &plan.Expand{Source: plan.Source{Table: a.Table}, Index: a.Access.Index, Spans: a.Access.Spans}
+		if len(op.Spans) == 0 {
+			op.Spans = []plan.Span{a.Access.Span}
+		}
+		read := pastRead{op: op, vshards: r.VShards, zone: zone}
+		if src := a.Source; src.Filter != nil {
+			op.Source.Columns, op.Source.Types, op.Source.Filter = src.Columns, src.Types, src.Filter
+			read.params = slices.Clone(r.Params)
+		}
+		t.scans = append(t.scans, read)
+		t.bytes += len(wire.AppendOp(nil, op))
+		for _, v := range read.params {
+			t.bytes += v.Size()
+		}
+	}
+	if s.bytes+t.bytes > readSetBytes || len(t.scans) > tableScans {
+		*t = tableReads{version: t.version, whole: true}
+	}
+	s.bytes += t.bytes
+}
+
+// overwrote takes rows out of the read set that a statement has changed, if these are all that it
+// names: they were as in the snapshot, and are locked for good.
+func (t *Txn) overwrote(a *plan.About, affected int64) {
+	if t.level != Serializable || affected != int64(len(a.Keys)) {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if reads := t.reads.tables[a.Table.ID]; reads != nil && t.marks == 0 {
+		for _, k := range a.Keys {
+			delete(reads.keys, string(k.Key))
+		}
+	}
+}
+
+// toValidate returns the reads that a commit has to check.
+func (t *Txn) toValidate() (reads []pastRead) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.reads.writes {
+		return nil
+	}
+	for id, r := range t.reads.tables {
+		src := plan.Source{Table: plan.Table{ID: id, Version: r.version}}
+		if c := t.c.catalog.Current().Collection(id); c != nil {
+			src.Table.Version = c.Version
+		}
+		// Columns and indexes of an earlier version may be gone.
+		if r.whole || len(r.scans) > 0 && src.Table.Version != r.version {
+			reads = append(reads, pastRead{op: &plan.Scan{Source: src}})
+			continue
+		}
+		if reads = append(reads, r.scans...); len(r.keys) > 0 {
+			op := &plan.PointGet{Source: src}
+			for key, vshard := range r.keys {
+				op.Keys = append(op.Keys, plan.Key{VShard: vshard, Key: []byte(key)})
+			}
+			reads = append(reads, pastRead{op: op})
+		}
+	}
+	return reads
+}
