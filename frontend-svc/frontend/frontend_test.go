@@ -281,9 +281,10 @@ func TestPsql(t *testing.T) {
 		t.Fatal(err)
 	}
 	host, port, _ := strings.Cut(f.PGAddr().String(), ":")
+	locale := "C.UTF-8"
 	psql := func(pw, mode, stdin string, args ...string) string {
 		cmd := exec.CommandContext(ctx, program, append([]string{"-X", "-A", "-w", "-h", host, "-p", port, "-U", "nodedb", "-d", "nodedb"}, args...)...)
-		cmd.Env = append(os.Environ(), "PGPASSWORD="+pw, "PGSSLMODE="+mode, "LC_ALL=C.UTF-8")
+		cmd.Env = append(os.Environ(), "PGPASSWORD="+pw, "PGSSLMODE="+mode, "PGCLIENTENCODING=auto", "LC_ALL="+locale)
 		cmd.Stdin = strings.NewReader(stdin)
 		out, _ := cmd.CombinedOutput()
 		return string(out)
@@ -298,6 +299,10 @@ func TestPsql(t *testing.T) {
 		if got := psql(c.pw, c.mode, "", "-c", c.sql); got != c.want {
 			t.Errorf("%s: got:\n%swant:\n%s", c.sql, got, c.want)
 		}
+	}
+	locale = "C" // as in a bare container
+	if got := psql("pw", "disable", "", "-t", "-c", "\\encoding", "-c", "VALUES ('größer')"); got != "SQL_ASCII\ngrößer\n" {
+		t.Errorf("without a locale: got %s", got)
 	}
 	if got := psql("wrong", "require", "", "-c", "VALUES (1)"); !strings.Contains(got, `FATAL:  password authentication failed for user "nodedb"`) {
 		t.Errorf("got %s", got)
