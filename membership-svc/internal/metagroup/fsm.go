@@ -247,7 +247,9 @@ func (f *FSM) Restore(r io.Reader) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.store.replace(m.Index, m.Term, s); err != nil {
+	if err := f.store.replace(m.Index, m.Term, s); refused(err) {
+		return dberr.Wrap(err, dberr.DiskFull, "no room for catalog file %s", f.store.path)
+	} else if err != nil {
 		return dberr.Wrap(err, dberr.IOError, "write catalog file %s", f.store.path)
 	}
 	f.applied = version{s, m.Index, m.Term}
