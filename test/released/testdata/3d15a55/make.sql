@@ -1,0 +1,15 @@
+create table person (id int primary key, name text collate "C" not null, email text unique, n int default 1 + 2);
+insert into person select i, 'p' || i, 'p' || i || '@example.com' from generate_series(1, 100) i;
+create index person_name on person (name text_pattern_ops);
+create table seat (id int primary key, holder text references person (email) on update cascade, place int unique deferrable);
+insert into seat select i, 'p' || i || '@example.com', i from generate_series(70, 74) i;
+alter table seat add column ticket serial;
+create table no_key (a int, b text);
+insert into no_key values (1, 'one'), (777, 'nobody');
+create collection notes;
+insert into notes { id: 'a', words: 2 };
+create collection visits type key_value (key text primary key, value text);
+insert into visits values ('k', 'v');
+create role reader password 'reader';
+analyze;
+update person set email = 'moved@example.com' where id = 70;
