@@ -13,6 +13,7 @@ import (
 type grouping struct {
 	calls []expr.AggCall
 	out   []relCol
+	ops   []groupingOp
 	// having is set where HAVING makes a query grouped that has no aggregate.
 	grouped bool
 }
@@ -387,13 +388,4 @@ func aggVolatile(c *expr.AggCall) bool {
 		}
 	}
 	return c.Filter != nil && (hasSubquery(c.Filter) || expr.IsVolatile(c.Filter))
-}
-
-// groupingCall binds GROUPING(...): with plain GROUP BY every argument is
-// grouped, so the answer is 0.
-func (b *binder) groupingCall(s *scope, e *sql.Grouping) (expr.Expr, error) {
-	if s.group == nil {
-		return nil, b.errorf(e.Pos(), dberr.GroupingError, "grouping operations are not allowed in %s", clauseNames[s.clause])
-	}
-	return nil, b.unsupported(e.Pos(), "GROUPING is not supported")
 }

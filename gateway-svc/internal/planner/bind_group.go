@@ -6,22 +6,19 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
 
-// groupBy binds GROUP BY's items.
+// groupBy binds the items of a plain GROUP BY.
 func (b *binder) groupBy(s *scope, items []sql.GroupItem, targets []target) ([]expr.Expr, error) {
 	s.clause = clauseGroupBy
 	var by []expr.Expr
 	for i := range items {
 		it := &items[i]
-		switch it.Kind {
-		case sql.GroupEmpty:
+		if it.Kind == sql.GroupEmpty {
 			continue
-		case sql.GroupExpr:
-		default:
-			return nil, b.unsupported(it.Pos(), "GROUPING SETS, ROLLUP and CUBE are not supported")
 		}
 		e := it.Exprs[0]
 		x, err := b.groupItem(s, e, targets)
@@ -36,17 +33,32 @@ func (b *binder) groupBy(s *scope, items []sql.GroupItem, targets []target) ([]e
 			}
 			continue
 		}
-		if a := aggregateIn(s.group, x); a != nil {
-			return nil, b.errorf(b.refOffset(a), dberr.GroupingError, "aggregate functions are not allowed in GROUP BY")
+		if by, err = b.groupAlso(s, by, x, start(e)); err != nil {
+			return nil, err
 		}
-		if !value.Orderable(x.Type()) {
-			return nil, b.errorf(start(e), dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(x.Type()))
+	}
+	return by, nil
+}
+
+// groupAlso adds x to what is grouped by, unless it is there.
+func (b *binder) groupAlso(s *scope, by []expr.Expr, x expr.Expr, offset int) ([]expr.Expr, error) {
+	var named colset
+	b.uses(&named, x)
+	for _, op := range s.group.ops {
+		if named.has(op.out.id) {
+			return nil, b.errorf(op.call.Pos(), dberr.GroupingError, "aggregate functions are not allowed in GROUP BY")
 		}
-		if !containsExpr(by, x) {
-			by = append(by, x)
-			if len(by) > maxTargets { // PostgreSQL has them in its target list
-				return nil, b.errorf(-1, dberr.TooManyColumns, "target lists can have at most %d entries", maxTargets)
-			}
+	}
+	if a := aggregateIn(s.group, x); a != nil {
+		return nil, b.errorf(b.refOffset(a), dberr.GroupingError, "aggregate functions are not allowed in GROUP BY")
+	}
+	if !value.Orderable(x.Type()) {
+		return nil, b.errorf(offset, dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(x.Type()))
+	}
+	if !containsExpr(by, x) {
+		by = append(by, x)
+		if len(by) > maxTargets { // PostgreSQL has them in its target list
+			return nil, b.errorf(-1, dberr.TooManyColumns, "target lists can have at most %d entries", maxTargets)
 		}
 	}
 	return by, nil
@@ -330,6 +342,7 @@ type grouped struct {
 	b     *binder
 	s     *scope
 	by    []expr.Expr
+	sets  []exec.GroupingSet
 	out   []relCol
 	local colset // columns of the query's FROM
 	above colset // columns of its set-returning calls and window functions
@@ -337,7 +350,7 @@ type grouped struct {
 
 // apply puts the grouping over r and rewrites what is above it in place.
 func (g *grouped) apply(r rel, targets []target, having *expr.Expr, order []orderItem, distinctOn []expr.Expr, sets *setCalls) (rel, error) {
-	below := sets.split(g.by)
+	below, written := sets.split(g.by), len(g.by)
 	r = below.over(r)
 	g.local = colsOf(r)
 	g.above.addCols(sets.out)
@@ -395,7 +408,7 @@ func (g *grouped) apply(r rel, targets []target, having *expr.Expr, order []orde
 			g.s.items = append(g.s.items, &scopeItem{cols: []scopeCol{{id: g.out[i].id, table: g.out[i].table, attr: g.out[i].attr}}})
 		}
 	}
-	return group, nil
+	return g.inSets(group, written)
 }
 
 func (g *grouped) rewrite(x expr.Expr) (expr.Expr, error) {
@@ -500,8 +513,8 @@ func (g *grouped) groupsBy(it *scopeItem, attr uint32) bool {
 		if it.cols[i].attr != attr || it.cols[i].table == 0 {
 			continue
 		}
-		for _, x := range g.by {
-			if c, ok := x.(*expr.Column); ok && c.Index == it.cols[i].id {
+		for at, x := range g.by {
+			if c, ok := x.(*expr.Column); ok && c.Index == it.cols[i].id && always(g.sets, at) {
 				return true
 			}
 		}

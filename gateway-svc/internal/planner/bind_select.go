@@ -91,7 +91,7 @@ func (b *binder) selectQuery(s *scope, q *sql.Select, want []value.Type) (rel, e
 		return nil, err
 	}
 	s.windows = nil
-	groupBy, err := b.groupBy(s, q.GroupBy, targets)
+	groupBy, groupingSets, err := b.groupingSets(s, q, targets)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (b *binder) selectQuery(s *scope, q *sql.Select, want []value.Type) (rel, e
 		return nil, err
 	}
 	if s.group.grouped {
-		g := &grouped{b: b, s: s, by: groupBy}
+		g := &grouped{b: b, s: s, by: groupBy, sets: groupingSets}
 		if r, err = g.apply(r, targets, &having, order, distinctOn, sets); err != nil {
 			return nil, err
 		}

@@ -21,7 +21,7 @@ func (lo *lowerer) group(r *groupRel, need colset) (low, error) {
 	if err != nil {
 		return low{}, err
 	}
-	n := &physical.Group{}
+	n := &physical.Group{Sets: r.sets}
 	var cols layout
 	for _, c := range r.out {
 		cols = append(cols, c.id)

@@ -53,6 +53,22 @@ func (b *binder) narrow(r rel, conds []expr.Expr) rel {
 	case *sortRel:
 		s := *x
 		s.in, r = sink(s.in, ifHarmless), &s
+	case *distinctRel:
+		d := *x
+		if d.on == nil {
+			d.in, r = sink(d.in, ifHarmless), &d
+		} else {
+			d.in, r = sink(d.in, (&topRel{in: x, by: d.on}).below), &d
+		}
+	case *windowRel:
+		w := *x
+		w.in, r = sink(w.in, (&topRel{in: x, by: w.by}).below), &w
+	case *setRel:
+		s := *x
+		conds = slices.DeleteFunc(slices.Clone(conds), b.isProbe) // one side may find nothing by them
+		s.l = sink(s.l, s.below(s.l))
+		up = nil // both sides take the same
+		s.r, r = sink(s.r, s.below(s.r)), &s
 	default:
 		if isBlock(r) {
 			return &filterRel{in: r, conds: conds}
@@ -127,10 +143,21 @@ func (r *projectRel) below(x expr.Expr) expr.Expr {
 
 // below returns a condition that leaves out whole groups as it reads for their rows.
 func (r *groupRel) below(c expr.Expr) expr.Expr {
-	if len(r.by) == 0 || !harmless(c) {
+	if len(r.by) == 0 || r.sets != nil || !harmless(c) {
 		return nil
 	}
 	return madeOf(c, r.out, r.by)
+}
+
+// below returns what puts a condition into the terms of one side.
+func (r *setRel) below(side rel) func(expr.Expr) expr.Expr {
+	cols := keep(side, side.cols()).(*projectRel).exprs
+	return func(c expr.Expr) expr.Expr {
+		if !harmless(c) {
+			return nil
+		}
+		return madeOf(c, r.out, cols)
+	}
 }
 
 // below returns a condition if it leaves out whole groups.

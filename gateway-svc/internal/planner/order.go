@@ -96,7 +96,7 @@ func gatewaysOwn(x expr.Expr) bool {
 // order: a group among the first of all is among the first of every shard that has it.
 func (lo *lowerer) firstGroups(r *groupRel, g goal) rel {
 	scan, ok := r.in.(*scanRel)
-	if !ok || !scan.free() || isBlock(scan) || r.limit != nil || g.limit == nil || len(r.by) == 0 {
+	if !ok || !scan.free() || isBlock(scan) || r.limit != nil || g.limit == nil || len(r.by) == 0 || r.sets != nil {
 		return r
 	}
 	g.keys = slices.Clone(g.keys)

@@ -101,8 +101,9 @@ type (
 		by    []expr.Expr
 		calls []expr.AggCall
 		out   []relCol
-		keyed bool      // its user takes no row for the group without rows
-		limit *limitRel // in comes group by group, and only so many of them have to be whole
+		sets  []exec.GroupingSet // with them the last of by stands for the number of the set
+		keyed bool               // its user takes no row for the group without rows
+		limit *limitRel          // in comes group by group, and only so many of them have to be whole
 	}
 
 	// windowRel adds the results of window functions to rows that come in order of by

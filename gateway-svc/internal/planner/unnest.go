@@ -278,7 +278,7 @@ func (p puller) pullThrough(r rel) (out rel, on []expr.Expr, ok bool) {
 		}
 		return top, on, len(keys) == len(on) && r.offset == nil && plainValue(r.count) && (top.keys != nil || !sorts(in))
 	case *groupRel:
-		if len(keys) != len(on) || len(r.by) == 0 && !r.keyed || slices.ContainsFunc(r.calls, mayFail) {
+		if len(keys) != len(on) || r.sets != nil || len(r.by) == 0 && !r.keyed || slices.ContainsFunc(r.calls, mayFail) {
 			return nil, nil, false
 		}
 		g := &groupRel{in: in, by: slices.Concat(keys, r.by), calls: r.calls}

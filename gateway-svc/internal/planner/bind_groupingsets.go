@@ -1,0 +1,213 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/exec"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// PostgreSQL's limits.
+const (
+	maxGroupingSets = 4096
+	maxCube         = 12
+	maxGroupingArgs = 31
+)
+
+// groupingOp is a call of GROUPING, and the column that has its result.
+type groupingOp struct {
+	call *sql.Grouping
+	args []expr.Expr
+	out  relCol
+}
+
+// expansion turns a GROUP BY into sets of places in by.
+type expansion struct {
+	b       *binder
+	s       *scope
+	targets []target
+	by      []expr.Expr
+}
+
+// groupingSets binds GROUP BY. The sets are nil for a plain one.
+func (b *binder) groupingSets(s *scope, q *sql.Select, targets []target) ([]expr.Expr, []exec.GroupingSet, error) {
+	if !slices.ContainsFunc(q.GroupBy, func(it sql.GroupItem) bool { return it.Kind > sql.GroupEmpty }) {
+		by, err := b.groupBy(s, q.GroupBy, targets)
+		return by, nil, err
+	}
+	e := &expansion{b: b, s: s, targets: targets}
+	all := []colset{nil}
+	for i := range q.GroupBy {
+		sets, err := e.item(&q.GroupBy[i])
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(all)*len(sets) > maxGroupingSets {
+			return nil, nil, errTooManySets
+		}
+		all = product(all, sets)
+	}
+	var out []exec.GroupingSet
+	for i, set := range all {
+		if q.GroupDistinct && slices.ContainsFunc(all[:i], func(o colset) bool { return slices.Equal(o, set) }) {
+			continue
+		}
+		var without exec.GroupingSet
+		for at := range e.by {
+			if !set.has(at) {
+				without = append(without, at)
+			}
+		}
+		out = append(out, without)
+	}
+	return e.by, out, nil
+}
+
+var errTooManySets = dberr.New(dberr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
+
+// product returns the unions of each of as with each of bs.
+func product(as, bs []colset) (out []colset) {
+	for _, a := range as {
+		for _, b := range bs {
+			out = append(out, a.with(b))
+		}
+	}
+	return out
+}
+
+// item returns the sets that an item stands for.
+func (e *expansion) item(it *sql.GroupItem) (sets []colset, err error) {
+	if it.Kind == sql.GroupSets {
+		for i := range it.Sets {
+			more, err := e.item(&it.Sets[i])
+			if err != nil {
+				return nil, err
+			}
+			if sets = append(sets, more...); len(sets) > maxGroupingSets {
+				return nil, errTooManySets
+			}
+		}
+		return sets, nil
+	}
+	switch {
+	case it.Kind == sql.GroupCube && len(it.Exprs) > maxCube:
+		return nil, e.b.errorf(it.Pos(), dberr.TooManyColumns, "CUBE is limited to %d elements", maxCube)
+	case len(it.Exprs) >= maxGroupingSets:
+		return nil, errTooManySets
+	}
+	sets = []colset{nil}
+	for _, x := range it.Exprs {
+		var set colset
+		if err := e.element(&set, x); err != nil {
+			return nil, err
+		}
+		switch it.Kind {
+		case sql.GroupRollup:
+			sets = slices.Insert(sets, 0, sets[0].with(set))
+		case sql.GroupCube:
+			sets = product(sets, []colset{set, nil})
+		default:
+			sets[0] = set
+		}
+	}
+	return sets, nil
+}
+
+// element adds an expression, or a list of them in parentheses, to a set.
+func (e *expansion) element(set *colset, x sql.Expr) error {
+	if list, ok := x.(*sql.RowCtor); ok && !list.Explicit {
+		for _, f := range list.Fields {
+			if err := e.element(set, f); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	e.s.clause = clauseGroupBy
+	by, err := e.b.groupItem(e.s, x, e.targets)
+	if err != nil {
+		return err
+	}
+	if e.by, err = e.b.groupAlso(e.s, e.by, by, start(x)); err == nil {
+		at := indexExpr(e.by, by)
+		if at < 0 { // it is like no expression, not even itself
+			at = len(e.by) - 1
+		}
+		set.add(at)
+	}
+	return err
+}
+
+func indexExpr(list []expr.Expr, x expr.Expr) int {
+	return slices.IndexFunc(list, func(o expr.Expr) bool { return sameExpr(o, x) })
+}
+
+// groupingCall binds GROUPING(...), which belongs to a query as an aggregate does.
+func (b *binder) groupingCall(s *scope, e *sql.Grouping) (expr.Expr, error) {
+	if len(e.Args) > maxGroupingArgs {
+		return nil, b.errorf(e.Pos(), dberr.TooManyArguments, "GROUPING must have fewer than %d arguments", maxGroupingArgs+1)
+	}
+	args, err := b.rowFields(s, &sql.RowCtor{Fields: e.Args})
+	if err != nil {
+		return nil, err
+	}
+	at, _ := b.aggregateLevel(s, args)
+	switch {
+	case at.group == nil || at.clause != clauseSelect && at.clause != clauseHaving && at.clause != clauseOrderBy:
+		return nil, b.errorf(e.Pos(), dberr.GroupingError, "grouping operations are not allowed in %s", clauseNames[at.clause])
+	case at.inAgg:
+		return nil, b.errorf(e.Pos(), dberr.GroupingError, "aggregate function calls cannot be nested")
+	}
+	g := at.group
+	i := slices.IndexFunc(g.ops, func(o groupingOp) bool { return slices.EqualFunc(o.args, args, sameExpr) })
+	if i < 0 {
+		i, g.grouped = len(g.ops), true
+		g.ops = append(g.ops, groupingOp{e, args, b.newCol("grouping", int4Type)})
+	}
+	return g.ops[i].out.column(), nil
+}
+
+// inSets makes r group by each of the query's sets, and adds the results of GROUPING. The first
+// written of its values are those of GROUP BY.
+func (g *grouped) inSets(r *groupRel, written int) (rel, error) {
+	zero, number := &expr.Const{Value: value.NewInt(value.Int4, 0), Typ: int4Type}, relCol{}
+	if r.sets = g.sets; g.sets != nil {
+		number = g.b.newCol("set", int4Type)
+		r.out, r.by = slices.Insert(r.out, len(r.by), number), append(r.by, zero)
+	}
+	if len(g.s.group.ops) == 0 {
+		return r, nil
+	}
+	p := keep(r, slices.Clone(r.out)).(*projectRel)
+	for _, op := range g.s.group.ops {
+		masks := make([]value.Value, len(g.sets))
+		for i, a := range op.args {
+			at := indexExpr(g.by[:written], a)
+			if at < 0 {
+				return nil, g.b.errorf(start(op.call.Args[i]), dberr.GroupingError, "arguments to GROUPING must be grouping expressions of the associated query level")
+			}
+			for n, without := range g.sets {
+				mask := masks[n].Int() << 1
+				if slices.Contains(without, at) {
+					mask++
+				}
+				masks[n] = value.NewInt(value.Int4, mask)
+			}
+		}
+		var x expr.Expr = zero
+		if g.sets != nil {
+			all := &expr.Const{Value: value.NewArray(int4Type, masks), Typ: value.ArrayOf(value.Int4)}
+			x = &expr.Subscript{X: all, Index: []expr.SubscriptIndex{{Upper: number.column()}}, Typ: int4Type}
+		}
+		p.exprs, p.out = append(p.exprs, x), append(p.out, op.out)
+	}
+	return p, nil
+}
+
+// always reports whether every set groups by the value at a place.
+func always(sets []exec.GroupingSet, at int) bool {
+	return !slices.ContainsFunc(sets, func(without exec.GroupingSet) bool { return slices.Contains(without, at) })
+}
