@@ -33,7 +33,8 @@ func (s Standing) Before(o *sequence.Options, t Standing) bool {
 }
 
 // Relocate returns c with other IDs of the collections that it names: sequences, what
-// owns one, parents, and constants of type regclass in its expressions. to returns the new ones.
+// owns one, parents, sources of views, and constants of type regclass in its expressions.
+// to returns the new ones.
 func Relocate(c *catalog.Collection, to func(catalog.ID) (catalog.ID, error)) (*catalog.Collection, error) {
 	r := relocation{to: to}
 	n := *c
@@ -62,6 +63,13 @@ func Relocate(c *catalog.Collection, to func(catalog.ID) (catalog.ID, error)) (*
 		x.Where, x.Parts = r.expr(x.Where), slices.Clone(x.Parts)
 		for k := range x.Parts {
 			x.Parts[k].Expr = r.expr(x.Parts[k].Expr)
+		}
+	}
+	if c.View != nil {
+		v := *c.View
+		n.View, v.Sources = &v, slices.Clone(v.Sources)
+		for i := range v.Sources {
+			v.Sources[i].ID = r.id(v.Sources[i].ID)
 		}
 	}
 	return &n, r.err

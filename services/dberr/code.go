@@ -89,6 +89,7 @@ const (
 	ForeignKeyViolation
 	UniqueViolation
 	CheckViolation
+	WithCheckOptionViolation
 	CardinalityViolation
 
 	InvalidTransactionState
@@ -249,6 +250,7 @@ var infos = [codeCount]Info{
 	ForeignKeyViolation:          {"foreign_key_violation", "23503", 409, "ERR", Final, ""},
 	UniqueViolation:              {"unique_violation", "23505", 409, "ERR", Final, ""},
 	CheckViolation:               {"check_violation", "23514", 409, "ERR", Final, ""},
+	WithCheckOptionViolation:     {"with_check_option_violation", "44000", 409, "ERR", Final, ""},
 	CardinalityViolation:         {"cardinality_violation", "21000", 400, "ERR", Final, ""},
 
 	InvalidTransactionState:  {"invalid_transaction_state", "25000", 400, "ERR", Final, ""},

@@ -177,7 +177,7 @@ func (b *saver) begin(ctx context.Context) error {
 		case o.Collection != nil && o.Collection.Engine == catalog.Sequence:
 			b.m.Sequences = append(b.m.Sequences, o)
 		case o.Collection != nil:
-			b.m.Tables = append(b.m.Tables, &Table{Collection: o.Collection})
+			b.m.Tables = append(b.m.Tables, &Table{Collection: o.Collection, Done: o.Collection.Engine == catalog.Viewed})
 		case underWay(o):
 			return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster has a part of a backup only").
 				WithHint("Run `nodedb restore` to its end first.")

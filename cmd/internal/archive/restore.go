@@ -164,8 +164,8 @@ func (l *loader) collections(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, t := range l.m.Tables {
-		if err := create(backup.Object{Collection: t.Collection}); err != nil {
+	for _, c := range sourcesFirst(l.m.Tables) {
+		if err := create(backup.Object{Collection: c}); err != nil {
 			return err
 		}
 	}
@@ -178,6 +178,28 @@ func (l *loader) collections(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// sourcesFirst returns collections so that views come behind what they use.
+func sourcesFirst(tables []*Table) (all []*catalog.Collection) {
+	left := map[catalog.ID]*catalog.Collection{}
+	for _, t := range tables {
+		left[t.Collection.ID] = t.Collection
+	}
+	var add func(catalog.ID)
+	add = func(id catalog.ID) {
+		if c := left[id]; c != nil {
+			delete(left, id)
+			for i := 0; c.View != nil && i < len(c.View.Sources); i++ {
+				add(c.View.Sources[i].ID)
+			}
+			all = append(all, c)
+		}
+	}
+	for _, t := range tables {
+		add(t.Collection.ID)
+	}
+	return all
 }
 
 // collection makes a collection, with the names of those that it needs and that are there.

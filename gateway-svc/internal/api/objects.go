@@ -46,7 +46,7 @@ func (x *execution) showObjects(ctx context.Context, s *sql.ShowObjects) error {
 	switch s.What {
 	case "COLLECTIONS", "TABLES":
 		for _, c := range snap.Collections() {
-			if c.Engine != catalog.Sequence {
+			if c.Kind() == "table" {
 				t.add(c.Schema, c.Name, engineName(c), c.Owner)
 			}
 		}

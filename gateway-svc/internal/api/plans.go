@@ -148,6 +148,13 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 			Snapshot: v.snap, User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
 			Alone: v.x.block == nil, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
 		}
+		c.Env = func() *value.Env {
+			env := *v.environment()
+			if env.Now = v.x.context(ctx, nil).TxnTime; c.Objects != nil {
+				env.RegOID = c.Objects.RegOID
+			}
+			return &env
+		}
 		v.locate(c)
 		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.newer(ctx, v.x.patience()) {
 			p, err = f(c)

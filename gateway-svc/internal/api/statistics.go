@@ -25,7 +25,7 @@ type consulted struct {
 
 // table answers the planner with what is there: planning waits for nothing.
 func (c *consulted) table(coll *catalog.Collection) *stats.Table {
-	if c.cache == nil || coll.Engine == catalog.Sequence {
+	if c.cache == nil || coll.Engine == catalog.Sequence || coll.Engine == catalog.Viewed {
 		return nil
 	}
 	if i := slices.IndexFunc(c.basis, func(b statcache.Basis) bool { return b.ID == coll.ID }); i >= 0 {
@@ -106,7 +106,7 @@ func (x *execution) analyze(ctx context.Context, tag string, names []sql.VacuumT
 		return err
 	}
 	for _, c := range tables {
-		if x.g.deps.Stats == nil || c.Engine == catalog.Sequence {
+		if x.g.deps.Stats == nil || c.Engine == catalog.Sequence || c.Engine == catalog.Viewed {
 			continue
 		}
 		missing := x.g.deps.Stats.Analyze(ctx, c.ID)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
@@ -59,7 +60,12 @@ func infoTables(m *maker) error {
 			return err
 		}
 	}
-	for _, c := range m.collections("") {
+	for _, c := range m.ofKind("", "view") {
+		if err := add(c.Schema, c.Name, "VIEW", viewdef.Updatable(m.v.Snapshot, c)); err != nil {
+			return err
+		}
+	}
+	for _, c := range m.ofKind("", "table") {
 		if err := add(c.Schema, c.Name, "BASE TABLE", true); err != nil {
 			return err
 		}
@@ -67,7 +73,7 @@ func infoTables(m *maker) error {
 	return nil
 }
 
-// infoViews are the views of the two schemas; there are no others.
+// infoViews are the views of the two schemas, and those of users.
 func infoViews(m *maker) error {
 	for _, t := range m.t.of.list {
 		if t.kind != "v" || !m.mayBe("table_schema", t.schema) {
@@ -82,7 +88,7 @@ func infoViews(m *maker) error {
 			return err
 		}
 	}
-	return nil
+	return infoUserViews(m)
 }
 
 func infoColumns(m *maker) error {
@@ -98,7 +104,7 @@ func infoColumns(m *maker) error {
 			}
 		}
 	}
-	for _, c := range m.collections("") {
+	for _, c := range m.ofKind("", "table", "view") {
 		if !m.mayBe("table_name", c.Name) || !m.mayBe("table_schema", c.Schema) {
 			continue
 		}
@@ -108,6 +114,7 @@ func infoColumns(m *maker) error {
 				continue
 			}
 			r := m.column(c.Schema, c.Name, int(col.ID), col.Name, col.Type, col.NotNull || c.IsKey(col.ID))
+			r["is_updatable"] = yesNo(viewdef.Writable(m.v.Snapshot, c, col.ID))
 			if collations[col.Collation] != 0 {
 				r["collation_catalog"], r["collation_schema"], r["collation_name"] = m.database(), pgCatalog, col.Collation
 			}

@@ -93,6 +93,9 @@ func classes(m *maker) error {
 			}
 			r["relhasindex"] = !c.HiddenKey || len(c.Indexes) > 0
 			r["relhastriggers"] = len(c.ForeignKeys) > 0 || len(m.v.Snapshot.Referring(c.ID)) > 0 // as PostgreSQL keeps them
+			if c.View != nil {
+				viewClass(r, c)
+			}
 			if err := m.emit(r); err != nil {
 				return err
 			}

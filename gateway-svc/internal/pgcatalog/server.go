@@ -110,7 +110,7 @@ func databaseStatistics(m *maker) error {
 
 // tableStatistics name the tables; nothing is counted.
 func tableStatistics(m *maker) error {
-	for _, c := range m.collections("relid") {
+	for _, c := range m.ofKind("relid", "table", "materialized view") {
 		if !m.mayBe("relname", c.Name) {
 			continue
 		}
@@ -164,7 +164,7 @@ func systemViews(m *maker) error {
 }
 
 func tables(m *maker) error {
-	for _, c := range m.collections("") {
+	for _, c := range m.ofKind("", "table") {
 		if !m.mayBe("tablename", c.Name) {
 			continue
 		}
@@ -200,6 +200,9 @@ func indexViews(m *maker) error {
 // belongs to it, a default to its column, a sequence to the one that owns it.
 func dependencies(m *maker) error {
 	for _, c := range m.v.Snapshot.Collections() {
+		if err := m.ruleDependencies(c); err != nil {
+			return err
+		}
 		if c.Engine == catalog.Sequence {
 			if err := m.ownership(c); err != nil {
 				return err

@@ -31,8 +31,10 @@ func liveSources() map[string]source {
 		"pg_description":           descriptions,
 		"pg_index":                 indexes,
 		"pg_indexes":               indexViews,
+		"pg_matviews":              materializedViews,
 		"pg_namespace":             namespaces,
 		"pg_prepared_statements":   preparedStatements,
+		"pg_rewrite":               rules,
 		"pg_roles":                 roles,
 		"pg_sequence":              sequences,
 		"pg_sequences":             sequenceViews,
@@ -55,6 +57,7 @@ func liveSources() map[string]source {
 		"pg_timezone_abbrevs":      zoneAbbreviations,
 		"pg_timezone_names":        zoneNames,
 		"pg_user":                  users,
+		"pg_views":                 views,
 
 		"information_schema.check_constraints":               infoChecks,
 		"information_schema.collations":                      infoCollations,
@@ -73,6 +76,8 @@ func liveSources() map[string]source {
 		"information_schema.table_privileges":                infoPrivileges,
 		"information_schema.role_table_grants":               infoPrivileges,
 		"information_schema.tables":                          infoTables,
+		"information_schema.view_column_usage":               infoViewUsage,
+		"information_schema.view_table_usage":                infoViewUsage,
 		"information_schema.views":                           infoViews,
 	}
 }

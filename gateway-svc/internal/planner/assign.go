@@ -21,6 +21,9 @@ type assignment struct {
 // assignments binds SET. Fields of a schemaless collection, and paths into jsonb
 // columns, become changes of the column that holds them.
 func (b *binder) assignments(s *scope, c *catalog.Collection, list []sql.Assign, item *scopeItem) ([]assignment, error) {
+	if b.through[c] != nil {
+		return b.assignThrough(s, c, list, item)
+	}
 	var out []assignment
 	for i := range list {
 		a := &list[i]

@@ -28,7 +28,11 @@ func (b *binder) expr(s *scope, e sql.Expr) (expr.Expr, error) {
 	defer b.leave()
 	switch e := e.(type) {
 	case *sql.ColumnRef:
-		return b.columnRef(s, e)
+		x, err := b.columnRef(s, e)
+		if err == nil && b.defining != nil {
+			b.defineColumn(s, e, x)
+		}
+		return x, err
 	case *sql.Literal:
 		return b.literal(e)
 	case *sql.Param:

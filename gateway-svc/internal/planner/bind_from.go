@@ -58,6 +58,14 @@ func (b *binder) tableExpr(s *scope, t sql.TableExpr, left []*scopeItem) (rel, [
 		return nil, nil, false, err
 	}
 	defer b.leave()
+	r, items, lateral, err := b.fromItem(s, t, left)
+	if err == nil && b.defining != nil {
+		err = b.defineItem(s, t, items)
+	}
+	return r, items, lateral, err
+}
+
+func (b *binder) fromItem(s *scope, t sql.TableExpr, left []*scopeItem) (rel, []*scopeItem, bool, error) {
 	switch t := t.(type) {
 	case *sql.Table:
 		r, it, err := b.table(s, t)
@@ -99,6 +107,10 @@ func (b *binder) table(s *scope, t *sql.Table) (rel, *scopeItem, error) {
 	case v != nil:
 		vr := b.scanVirtual(v, t.Name.Name)
 		r, cols = vr, vr.out[:len(vr.out)-1]
+	case c != nil && c.View != nil && b.defining == nil: // a definition needs its columns only
+		if r, cols, err = b.readView(c); err != nil {
+			return nil, nil, err
+		}
 	case c != nil:
 		b.depend(c)
 		sr := b.scan(c)

@@ -85,12 +85,18 @@ func (b *binder) groupItem(s *scope, e sql.Expr, targets []target) (expr.Expr, e
 	}
 	if c, ok := e.(*sql.ColumnRef); ok && len(c.Parts) == 1 && !c.Star {
 		x, err := b.inputColumn(s, c)
+		if x != nil && b.defining != nil {
+			b.defineColumn(s, c, x)
+		}
 		if x != nil || err != nil {
 			return x, err
 		}
 		if i, err := b.named(c, "GROUP BY", targets, len(targets)); err != nil {
 			return nil, err
 		} else if i >= 0 {
+			if b.defining != nil { // a column that is added later would take the name
+				b.defining.swaps[c] = &sql.Literal{Kind: sql.IntLiteral, Int: int32(i + 1)}
+			}
 			return targets[i].x, nil
 		}
 	}
@@ -498,6 +504,7 @@ func (g *grouped) dependent(e *expr.Column) expr.Expr {
 					return nil
 				}
 			}
+			g.b.defining.keyed(coll.ID)
 			c := g.b.newCol(e.Name, e.Typ)
 			c.table, c.attr = it.cols[i].table, it.cols[i].attr
 			g.by = append(g.by, e)

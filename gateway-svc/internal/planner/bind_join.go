@@ -46,6 +46,9 @@ func (b *binder) join(s *scope, t *sql.Join, left []*scopeItem) (rel, []*scopeIt
 		if err != nil {
 			return nil, nil, false, err
 		}
+		if b.defining != nil {
+			b.defining.using(t, using, merged.cols[:len(using)])
+		}
 		items = append(hideColumns(items), merged)
 		if t.UsingAlias.Name != "" {
 			a := &scopeItem{name: t.UsingAlias.Name, rels: true, joined: true, cols: merged.cols[:len(using)]}
@@ -219,7 +222,7 @@ func (b *binder) using(s *scope, j *joinRel, t *sql.Join, names []string, l, r [
 			return nil, err
 		}
 		j.on = append(j.on, eq)
-		m := scopeCol{name: n, typ: lc.typ, id: lc.id, table: lc.table, attr: lc.attr, merged: lc.merged}
+		m := scopeCol{name: n, typ: lc.typ, id: lc.id, table: lc.table, attr: lc.attr, merged: lc.merged, stored: lc.stored}
 		switch {
 		case j.kind == exec.RightJoin:
 			m = *rc

@@ -53,6 +53,19 @@ func (b *binder) locking(s *scope, q *sql.Select, r rel) error {
 			b.lockScans(r, ids, l)
 		}
 	}
+	return b.lockable(r)
+}
+
+// lockable refuses locks on rows of materialized views.
+func (b *binder) lockable(r rel) error {
+	if s, ok := r.(*scanRel); ok && s.lock != plan.NoLock && s.coll.View != nil && b.defining == nil {
+		return b.errorf(-1, dberr.WrongObjectType, "cannot lock rows in materialized view \"%s\"", s.coll.Name)
+	}
+	for _, in := range inputs(r) {
+		if err := b.lockable(in); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -79,7 +92,9 @@ func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) {
 			b.lockScans(r.r, ids, l)
 		}
 	case *projectRel:
-		b.lockScans(r.in, nil, l)
+		if ids == nil || overlap(ids, colsOf(r)) {
+			b.lockScans(r.in, nil, l)
+		}
 	case *sortRel:
 		b.lockScans(r.in, ids, l)
 	case *limitRel:

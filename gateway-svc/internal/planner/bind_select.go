@@ -68,6 +68,9 @@ func (b *binder) selectQuery(s *scope, q *sql.Select, want []value.Type) (rel, e
 			}
 		}
 	}
+	if b.defining != nil {
+		b.defineSelect(s, q, targets)
+	}
 	visible := len(targets)
 	s.sets, s.windows = nil, nil
 	if q.Where != nil {

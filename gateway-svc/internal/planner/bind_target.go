@@ -11,6 +11,7 @@ type target struct {
 	x      expr.Expr
 	name   string
 	offset int
+	stored *sql.ColumnRef // of the column that a star stands for
 }
 
 // noteRow remembers what a column that is a row consists of.
@@ -55,6 +56,7 @@ func (b *binder) targets(s *scope, list []sql.Target) ([]target, error) {
 			if err != nil {
 				return nil, err
 			}
+			b.defining.star(c, more)
 			out = append(out, more...)
 			continue
 		}
@@ -63,6 +65,7 @@ func (b *binder) targets(s *scope, list []sql.Target) ([]target, error) {
 			if err != nil {
 				return nil, err
 			}
+			b.defining.star(f, more)
 			out = append(out, more...)
 			continue
 		}
@@ -111,7 +114,7 @@ func (b *binder) star(s *scope, c *sql.ColumnRef) ([]target, error) {
 	add := func(it *scopeItem) {
 		for i := range it.cols {
 			if !it.cols[i].hidden {
-				out = append(out, target{x: b.colExpr(it, &it.cols[i], c.Pos()), name: it.cols[i].name, offset: c.Pos()})
+				out = append(out, target{x: b.colExpr(it, &it.cols[i], c.Pos()), name: it.cols[i].name, offset: c.Pos(), stored: it.cols[i].stored})
 			}
 		}
 	}

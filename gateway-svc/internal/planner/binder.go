@@ -45,6 +45,10 @@ type binder struct {
 	lockedReads bool
 	parts       *parts // nil unless WITH writes
 	learnt      *memo  // made when something is estimated
+
+	defining        *definition                      // of a view
+	through         map[*catalog.Collection]*through // see writtenTo
+	views, viewText int                              // that were read
 }
 
 // boundSub is a subquery of an expression, by expr.Subquery.ID.
@@ -314,16 +318,15 @@ func (b *binder) missing(n *sql.Name) error {
 	return b.errorf(n.Pos(), dberr.UndefinedTable, "relation \"%s\" does not exist", n.Name)
 }
 
-// collection finds a collection for a statement that changes it or its rows.
-func (b *binder) collection(n *sql.Name) (*catalog.Collection, error) {
-	c, err := b.relation(n)
-	if err == nil && c.Engine == catalog.Sequence {
-		return nil, b.errorf(-1, dberr.WrongObjectType, "cannot change sequence \"%s\"", c.Name)
+// changeable refuses a collection whose rows cannot be written, or not now.
+func (b *binder) changeable(c *catalog.Collection) error {
+	if c.Kind() != "table" {
+		return b.errorf(-1, dberr.WrongObjectType, "cannot change %s \"%s\"", c.Kind(), c.Name)
 	}
-	if err == nil && c.Closed {
-		return nil, catalog.ErrRewriting // a later version can be written to
+	if c.Closed {
+		return catalog.ErrRewriting // a later version can be written to
 	}
-	return c, err
+	return nil
 }
 
 // relation finds a table or a sequence.

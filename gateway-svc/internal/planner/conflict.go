@@ -17,7 +17,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	if ins.stmt.Upsert {
 		return b.errorf(oc.Pos(), dberr.SyntaxError, "UPSERT does not take ON CONFLICT")
 	}
-	if err := b.arbiters(n, oc, c); err != nil {
+	if err := b.arbiters(n, oc, b.face(c)); err != nil {
 		return err
 	}
 	if len(oc.Columns) == 0 && oc.Constraint == "" && !oc.DoNothing {
@@ -55,6 +55,11 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	if c.Schemaless {
 		if i := indexCol(ti, "doc"); i >= 0 {
 			ti.doc, ei.doc = &ti.cols[i], &ei.cols[i]
+		}
+	}
+	for _, it := range []*scopeItem{ti, ei} {
+		if _, err := b.seenThrough(c, it); err != nil {
+			return err
 		}
 	}
 	cs := &scope{items: []*scopeItem{ti, ei}, clause: clauseUpdate, ctes: s.ctes}

@@ -36,6 +36,12 @@ func (b *binder) planCopy(p *physical.Prepared, q *sql.Copy) error {
 		_, err := b.object(q.Table)
 		return err
 	}
+	if c != nil && c.View != nil {
+		if q.From {
+			return b.errorf(-1, dberr.WrongObjectType, "cannot copy to %s \"%s\"", c.Kind(), c.Name)
+		}
+		return b.errorf(-1, dberr.WrongObjectType, "cannot copy from %s \"%s\"", c.Kind(), c.Name).WithHint("Try the COPY (SELECT ...) TO variant.")
+	}
 	if !q.From {
 		return b.copyOut(p, q, c)
 	}

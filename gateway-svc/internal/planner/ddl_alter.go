@@ -28,7 +28,7 @@ func (b *binder) altered(p *physical.Prepared, n *sql.Name, ifExists bool) (*cat
 // planAlter plans ALTER TABLE.
 func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 	p.Command = "ALTER " + string(q.Type)
-	if q.Type != "TABLE" && q.Type != "COLLECTION" && q.Type != "SEQUENCE" {
+	if q.Type != "TABLE" && q.Type != "COLLECTION" && q.Type != "SEQUENCE" && !isView(q.Type) {
 		return b.unsupported(-1, "ALTER %s is not supported", q.Type)
 	}
 	c, err := b.altered(p, &q.Name, q.IfExists)
@@ -38,11 +38,22 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 	if a := &q.Actions[0]; a.Kind == sql.SetSchema && len(q.Actions) == 1 {
 		return b.setSchema(p, c, a.Name)
 	}
+	if wrong := isA(c, q.Type); wrong != nil && isView(q.Type) {
+		return wrong
+	}
 	next := c.NextColumn
 	var actions []catalog.Action
 	now := *c                    // as the actions before leave it
 	var behind []*catalog.Change // of what the columns have to be there for
 	for i := range q.Actions {
+		if c.View != nil {
+			if a, done, err := b.alterView(&now, &q.Actions[i]); err != nil {
+				return err
+			} else if done {
+				actions = append(actions, a...)
+				continue
+			}
+		}
 		if more, err := b.alterKeys(&now, &q.Actions[i]); err != nil {
 			return err
 		} else if more != nil {
@@ -191,6 +202,7 @@ func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *ca
 		gone := map[catalog.ID]bool{c.ID: true}
 		b.ownedBy(gone, c.ID, col.ID)
 		b.dropDefaults(p, gone)
+		b.dropViewsOf(p, c, col)
 		if !c.IsKey(col.ID) { // else it stays
 			b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
 		}

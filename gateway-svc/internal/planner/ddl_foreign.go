@@ -45,7 +45,7 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 			parent = c // with what the statement has added
 		}
 	}
-	if parent.Engine != catalog.Document || parent.Schemaless {
+	if parent.Engine != catalog.Document || parent.View != nil || parent.Schemaless {
 		return fk, b.errorf(-1, dberr.WrongObjectType, "referenced relation \"%s\" is not a table", parent.Name)
 	}
 	if err := b.lastsAsLong(c, parent); err != nil {

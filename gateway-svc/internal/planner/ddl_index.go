@@ -2,6 +2,7 @@ package planner
 
 import (
 	"slices"
+	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
@@ -23,6 +24,9 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error
 	}
 	if _, err := index.Of(q.Using); err != nil {
 		return err
+	}
+	if c.Engine == catalog.Viewed {
+		return notFor(c, "cannot create index on relation \"%s\"")
 	}
 	if c.Engine != catalog.Document {
 		return b.errorf(-1, dberr.WrongObjectType, "key-value collection \"%s\" cannot have indexes", c.Name)
@@ -168,7 +172,7 @@ func (b *binder) planDrop(p *physical.Prepared, q *sql.Drop) error {
 	p.Command = "DROP " + string(q.Type)
 	p.Changes = []*catalog.Change{}
 	switch q.Type {
-	case "TABLE", "COLLECTION", "SEQUENCE":
+	case "TABLE", "COLLECTION", "SEQUENCE", "VIEW", "MATERIALIZED VIEW":
 		return b.dropTables(p, q)
 	case "INDEX":
 		return b.dropIndexes(p, q)
@@ -185,7 +189,7 @@ func (b *binder) planDrop(p *physical.Prepared, q *sql.Drop) error {
 	}
 	code, name := dberr.UndefinedObject, q.Names[0].Name
 	switch q.Type {
-	case "VIEW", "MATERIALIZED VIEW", "FOREIGN TABLE":
+	case "FOREIGN TABLE":
 		code = dberr.UndefinedTable
 	}
 	return b.errorf(-1, code, "%s \"%s\" does not exist", lowerWords(string(q.Type)), name)
@@ -213,11 +217,8 @@ func (b *binder) dropTables(p *physical.Prepared, q *sql.Drop) error {
 			continue
 		}
 		b.depend(c)
-		switch sequence := q.Type == "SEQUENCE"; {
-		case sequence && c.Engine != catalog.Sequence:
-			return b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name).WithHint("Use DROP TABLE to remove a table.")
-		case !sequence && c.Engine == catalog.Sequence:
-			return b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a table", c.Name).WithHint("Use DROP SEQUENCE to remove a sequence.")
+		if wrong := isA(c, q.Type); wrong != nil {
+			return wrong.WithHint("Use DROP %s to remove a %s.", strings.ToUpper(c.Kind()), c.Kind())
 		}
 		ids = append(ids, c.ID)
 	}
@@ -235,6 +236,7 @@ func (b *binder) dropCollections(p *physical.Prepared, ids []catalog.ID, cascade
 			gone[id] = true
 			b.ownedBy(gone, id, 0)
 		}
+		ids = append(ids, b.dropViews(p, gone)...)
 		b.dropDefaults(p, gone)
 		b.dropForeigns(p, func(r catalog.Reference) bool { return gone[r.Key.Parent] && !gone[r.Child.ID] })
 	}

@@ -11,7 +11,7 @@ import (
 func (b *binder) planRename(p *physical.Prepared, q *sql.Rename) error {
 	p.Command = "ALTER " + string(q.Type)
 	switch q.Type {
-	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE":
+	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW":
 	case "INDEX":
 		return b.renameIndex(p, q)
 	default:
@@ -23,6 +23,9 @@ func (b *binder) planRename(p *physical.Prepared, q *sql.Rename) error {
 	c, err := b.altered(p, &q.Name, q.IfExists)
 	if c == nil || err != nil {
 		return err
+	}
+	if wrong := isA(c, q.Type); wrong != nil && isView(q.Type) && q.Column == "" {
+		return wrong
 	}
 	switch {
 	case q.Constraint != "":

@@ -10,7 +10,7 @@ import (
 
 // planDelete plans DELETE.
 func (b *binder) planDelete(p *physical.Prepared, q *sql.Delete) error {
-	w, err := b.writeTarget(q.With, &q.Table, q.Using, q.Where)
+	w, err := b.writeTarget(deleting, q.With, &q.Table, q.Using, q.Where)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (b *binder) planTruncate(p *physical.Prepared, q *sql.Truncate) error {
 		if err != nil {
 			return err
 		}
-		if c.Engine == catalog.Sequence {
+		if c.Kind() != "table" {
 			return b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a table", c.Name)
 		}
 		n.Colls = append(n.Colls, c)

@@ -24,10 +24,14 @@ type insertion struct {
 
 // planInsert plans INSERT and UPSERT.
 func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
-	c, err := b.collection(&q.Table)
+	c, err := b.writtenTo(&q.Table, inserting)
 	if err != nil {
 		return err
 	}
+	if b.through[c] != nil && (q.Upsert || q.Documents != nil) {
+		return b.unsupported(-1, "UPSERT and INSERT of documents are not supported on views")
+	}
+	returning := b.through[c].returned(q.Returning)
 	s := b.outermost()
 	if err := b.with(s, q.With); err != nil {
 		return err
@@ -45,7 +49,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
 	if err != nil {
 		return err
 	}
-	n := &physical.Insert{Maker: maker, Overwrite: q.Upsert, Returning: q.Returning != nil}
+	n := &physical.Insert{Maker: maker, Overwrite: q.Upsert, Returning: returning != nil}
 	if q.OnConflict != nil {
 		if err := b.onConflict(n, ins, s); err != nil {
 			return err
@@ -60,7 +64,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
 	if c.Engine == catalog.KeyValue && p.Shape.Writes != physical.One || len(n.Arbiters) > 0 {
 		p.Shape.Writes = physical.Many
 	}
-	if q.Returning == nil {
+	if returning == nil {
 		return nil
 	}
 	n.Out = maker.Types
@@ -68,7 +72,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
 	if name == "" {
 		name = q.Table.Name
 	}
-	return b.returning(p, q.Returning, c, maker, name, s.ctes, nil, lo)
+	return b.returning(p, returning, c, maker, name, s.ctes, nil, lo)
 }
 
 // insertWrites tells how many requests the rows take: a short list takes one.
@@ -92,7 +96,7 @@ func (b *binder) insertWrites(ins *insertion) physical.Count {
 
 // insertColumns resolves the column list; without one, all columns in order.
 func (b *binder) insertColumns(ins *insertion) error {
-	c, q := ins.coll, ins.stmt
+	c, q := b.face(ins.coll), ins.stmt
 	if len(q.Columns) == 0 {
 		for i := range c.Columns {
 			if c.Columns[i].State == catalog.Public {
@@ -173,7 +177,7 @@ func (b *binder) insertWidth(ins *insertion, n int, offset func(i int) int) erro
 		return b.errorf(ins.stmt.Columns[n].Pos(), dberr.SyntaxError, "INSERT has more target columns than expressions")
 	}
 	ins.cols, ins.fields = ins.cols[:n], ins.fields[:n]
-	return nil
+	return b.through[ins.coll].assignable(ins.coll, ins.cols)
 }
 
 // insertValues binds VALUES; DEFAULT may stand in it. Those of MERGE are computed for each row

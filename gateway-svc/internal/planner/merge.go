@@ -78,7 +78,10 @@ func (b *binder) mergeJoin(q *sql.Merge) (*merging, error) {
 	if q.With != nil && q.With.Recursive {
 		return nil, b.errorf(-1, dberr.SyntaxError, "WITH RECURSIVE is not supported for MERGE statement")
 	}
-	w, err := b.writeTarget(q.With, &q.Table, nil, nil)
+	if c, err := b.relation(&q.Table.Name); err == nil && c.View != nil {
+		return nil, b.unsupported(-1, "cannot execute MERGE on relation \"%s\"", c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
+	}
+	w, err := b.writeTarget(updating, q.With, &q.Table, nil, nil)
 	if err != nil {
 		return nil, err
 	}

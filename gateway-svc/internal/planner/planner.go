@@ -27,6 +27,8 @@ type Context struct {
 	Database string
 	Virtual  physical.VirtualSchema // nil: none
 	Objects  expr.Catalog           // finds the relations that stored expressions name; nil: they are found later
+	// Env tells how the session reads literals; nil: those of a view are read when it is.
+	Env func() *value.Env
 	// Alone: the statement is a transaction of its own, and may be a change of the
 	// catalog where it else would write rows.
 	Alone bool
@@ -109,7 +111,7 @@ func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
 	case *sql.CreateTableAs:
 		return b.unsupported(-1, "CREATE TABLE AS is not supported here")
 	case *sql.CreateView:
-		return b.unsupported(-1, "views are not supported")
+		return b.planCreateView(p, s)
 	case *sql.CreateSchema:
 		return b.planCreateSchema(p, s)
 	case *sql.AlterSchema:

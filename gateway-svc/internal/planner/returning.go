@@ -59,6 +59,9 @@ func (b *binder) returning(p *physical.Prepared, list []sql.Target, c *catalog.C
 			cols = append(cols, rc.id)
 		}
 	}
+	if err := lo.checkThrough(p, c, m, it, cols); err != nil || len(list) == 0 {
+		return err
+	}
 	targets, err := b.targets(s, list)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
@@ -124,6 +125,8 @@ type scopeCol struct {
 	merged expr.Expr
 	// hidden columns are reached by name, not by *.
 	hidden bool
+	// stored is how the view that is being defined names it.
+	stored *sql.ColumnRef
 }
 
 func (c *scopeCol) relCol() relCol {

@@ -24,8 +24,8 @@ type written struct {
 }
 
 // writeTarget binds the table that is written, what it is joined with, and WHERE.
-func (b *binder) writeTarget(w *sql.With, t *sql.Table, from []sql.TableExpr, where sql.Expr) (*written, error) {
-	c, err := b.collection(&t.Name)
+func (b *binder) writeTarget(v verb, w *sql.With, t *sql.Table, from []sql.TableExpr, where sql.Expr) (*written, error) {
+	c, err := b.writtenTo(&t.Name, v)
 	if err != nil {
 		return nil, err
 	}
@@ -47,10 +47,17 @@ func (b *binder) writeTarget(w *sql.With, t *sql.Table, from []sql.TableExpr, wh
 			out.item.doc = &out.item.cols[i]
 		}
 	}
+	shown, err := b.seenThrough(c, out.item)
+	if err != nil {
+		return nil, err
+	}
 	if err := b.alias(out.item, &t.Alias, t.Name.Name); err != nil {
 		return nil, err
 	}
 	var r rel = out.scan
+	for _, cond := range shown {
+		r = b.filter(r, conjuncts(nil, cond))
+	}
 	if len(from) > 0 {
 		fs := &scope{clause: clauseFrom, ctes: s.ctes}
 		other, err := b.from(fs, from)
@@ -61,7 +68,7 @@ func (b *binder) writeTarget(w *sql.With, t *sql.Table, from []sql.TableExpr, wh
 			return nil, err
 		}
 		s.items = append([]*scopeItem{out.item}, fs.items...)
-		r = &joinRel{l: out.scan, r: other}
+		r = &joinRel{l: r, r: other}
 	} else {
 		s.items = []*scopeItem{out.item}
 	}
@@ -79,7 +86,7 @@ func (b *binder) writeTarget(w *sql.With, t *sql.Table, from []sql.TableExpr, wh
 
 // planUpdate plans UPDATE.
 func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
-	w, err := b.writeTarget(q.With, &q.Table, q.From, q.Where)
+	w, err := b.writeTarget(updating, q.With, &q.Table, q.From, q.Where)
 	if err != nil {
 		return err
 	}
@@ -93,11 +100,12 @@ func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
 	}
 	p.Command, p.Counted = "UPDATE", true
 	lo := &lowerer{b: b, p: p}
-	done, err := b.bulkUpdate(p, lo, w, set, q.Returning)
+	returning := b.through[w.coll].returned(q.Returning)
+	done, err := b.bulkUpdate(p, lo, w, set, returning)
 	if err != nil || done {
 		return err
 	}
-	return b.rewrite(p, lo, w, set, q.Returning)
+	return b.rewrite(p, lo, w, set, returning)
 }
 
 // bulkUpdate plans an update that shards carry out alone; false if they cannot.

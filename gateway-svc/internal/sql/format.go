@@ -45,7 +45,11 @@ func QuoteString(s string) string {
 }
 
 // formatter writes SQL.
-type formatter struct{ strings.Builder }
+type formatter struct {
+	strings.Builder
+	swap  Swap // nil: nodes are written as they are
+	depth int  // of queries
+}
 
 func (f *formatter) add(parts ...string) {
 	for _, s := range parts {
@@ -141,7 +145,7 @@ func not(n bool) string {
 
 // typeName writes a type; the grammar's own ones by their SQL names.
 func (f *formatter) typeName(t *TypeName) {
-	if t.SetOf {
+	if t = swapped(f, t); t.SetOf {
 		f.add("SETOF ")
 	}
 	mods := t.Mods
@@ -166,7 +170,7 @@ func (f *formatter) typeName(t *TypeName) {
 			f.add(name)
 			f.add(t.Interval.String())
 		default:
-			if n, ok := sqlNames[name]; ok {
+			if n, ok := sqlNames[name]; ok && (mods != nil || name != "bpchar" && name != "bit") { // alone they have length 1
 				f.add(n)
 			} else {
 				f.add("pg_catalog.", QuoteName(name))

@@ -7,7 +7,7 @@ import (
 
 // expr writes an expression.
 func (f *formatter) expr(x Expr) {
-	switch x := x.(type) {
+	switch x := swapped(f, x).(type) {
 	case nil:
 		f.add("NULL")
 	case *ColumnRef:
@@ -132,7 +132,13 @@ func (f *formatter) expr(x Expr) {
 		f.base2(x.X)
 		f.add(".*")
 	case *Subscript:
-		f.base(x.X)
+		if _, nested := x.X.(*Subscript); nested { // its brackets would join these
+			f.add("(")
+			f.expr(x.X)
+			f.add(")")
+		} else {
+			f.base(x.X)
+		}
 		for _, i := range x.Index {
 			f.subscript(i)
 		}
@@ -218,7 +224,11 @@ func (f *formatter) elements(a *ArrayCtor) {
 func (f *formatter) cast(x *Cast) {
 	switch x.Style {
 	case CastPrefix:
-		f.typeName(&TypeName{Schema: x.Type.Schema, Name: x.Type.Name, Mods: x.prefixMods()})
+		if x.Type.Interval != 0 {
+			f.typeName(&TypeName{Schema: x.Type.Schema, Name: x.Type.Name})
+		} else {
+			f.typeName(x.Type)
+		}
 		f.add(" ")
 		f.expr(x.X)
 		if x.Type.Interval != 0 {
@@ -248,14 +258,6 @@ func (f *formatter) cast(x *Cast) {
 		f.add("::")
 		f.typeName(x.Type)
 	}
-}
-
-// prefixMods are the modifiers before the string of a typed literal.
-func (x *Cast) prefixMods() []Expr {
-	if x.Type.Interval != 0 {
-		return nil
-	}
-	return x.Type.Mods
 }
 
 func (f *formatter) caseExpr(x *Case) {

@@ -1,19 +1,30 @@
 package sql
 
-import "nodedb.internal/services/expr"
+import (
+	"strings"
+
+	"nodedb.internal/services/expr"
+)
 
 // query writes a query.
 func (f *formatter) query(q *Select) {
-	if q.With != nil {
+	f.depth++
+	f.clauses(q)
+	f.depth--
+}
+
+func (f *formatter) clauses(q *Select) {
+	if q = swapped(f, q); q.With != nil {
 		f.with(q.With)
 	}
 	switch {
 	case q.Op != NoSetOp:
 		f.branch(q.Left)
-		f.add([...]string{"", " UNION ", " INTERSECT ", " EXCEPT "}[q.Op])
+		f.add(f.line(0), [...]string{"", "UNION", "INTERSECT", "EXCEPT"}[q.Op])
 		if q.All {
-			f.add("ALL ")
+			f.add(" ALL")
 		}
+		f.add(f.line(1))
 		f.branch(q.Right)
 	case q.Values != nil:
 		f.add("VALUES ")
@@ -29,6 +40,7 @@ func (f *formatter) query(q *Select) {
 		f.core(q)
 	}
 	if len(q.OrderBy) > 0 {
+		f.add(strings.TrimSuffix(f.line(2), " "))
 		f.orderBy(q.OrderBy)
 	}
 	if q.WithTies {
@@ -36,11 +48,11 @@ func (f *formatter) query(q *Select) {
 		f.expr(q.Limit)
 		f.add(") ROWS WITH TIES")
 	} else if q.Limit != nil {
-		f.add(" LIMIT ")
+		f.add(f.line(1), "LIMIT ")
 		f.expr(q.Limit)
 	}
 	if q.Offset != nil {
-		f.add(" OFFSET ")
+		f.add(f.line(1), "OFFSET ")
 		f.expr(q.Offset)
 	}
 	for _, l := range q.Locking {
@@ -61,7 +73,7 @@ func (f *formatter) branch(q *Select) {
 		f.add(")")
 		return
 	}
-	f.query(q)
+	f.clauses(q)
 }
 
 // core writes SELECT up to its WINDOW clause.
@@ -87,7 +99,7 @@ func (f *formatter) core(q *Select) {
 		f.name(q.Into.Name)
 	}
 	for i, t := range q.From {
-		f.add([...]string{" FROM ", ", "}[min(i, 1)])
+		f.add([...]string{f.line(3) + "FROM ", "," + f.line(4)}[min(i, 1)])
 		f.table(t)
 	}
 	if q.AsOf != nil {
@@ -95,18 +107,18 @@ func (f *formatter) core(q *Select) {
 		f.expr(q.AsOf)
 	}
 	if q.Where != nil {
-		f.add(" WHERE ")
+		f.add(f.line(2), "WHERE ")
 		f.expr(q.Where)
 	}
 	if q.GroupBy != nil {
-		f.add(" GROUP BY ")
+		f.add(f.line(2), "GROUP BY ")
 		if q.GroupDistinct {
 			f.add("DISTINCT ")
 		}
 		f.groups(q.GroupBy)
 	}
 	if q.Having != nil {
-		f.add(" HAVING ")
+		f.add(f.line(1), "HAVING ")
 		f.expr(q.Having)
 	}
 	for i := range q.Windows {
@@ -118,7 +130,7 @@ func (f *formatter) core(q *Select) {
 
 func (f *formatter) targets(list []Target) {
 	for i, t := range list {
-		f.add([...]string{" ", ", "}[min(i, 1)])
+		f.add([...]string{" ", "," + f.line(4)}[min(i, 1)])
 		f.expr(t.X)
 		if t.Name != "" {
 			f.add(" AS ", QuoteName(t.Name))
@@ -215,7 +227,7 @@ func (f *formatter) alias(a Alias) {
 
 // table writes an item of FROM.
 func (f *formatter) table(t TableExpr) {
-	switch t := t.(type) {
+	switch t := swapped(f, t).(type) {
 	case *Table:
 		if t.Only {
 			f.add("ONLY ")
@@ -313,11 +325,11 @@ func (f *formatter) join(j *Join) {
 	if j.Alias.Name != "" {
 		f.add("(")
 	}
-	side(j.Left)
-	if j.Natural {
-		f.add(" NATURAL")
+	f.table(j.Left)
+	if f.add(f.line(5)); j.Natural {
+		f.add("NATURAL ")
 	}
-	f.add([...]string{" CROSS", " INNER", " LEFT", " RIGHT", " FULL"}[j.Kind], " JOIN ")
+	f.add([...]string{"CROSS ", "", "LEFT ", "RIGHT ", "FULL "}[j.Kind], "JOIN ")
 	side(j.Right)
 	switch {
 	case j.Using != nil:

@@ -39,7 +39,7 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 			return err
 		}
 	}
-	if !stepwise {
+	if !stepwise || c.View != nil {
 		b.put(catalog.Collections.Put(n))
 		return nil
 	}
@@ -84,6 +84,9 @@ func (b *beginning) dropsAlong(c *catalog.Collection, x *catalog.AlterCollection
 // as later actions of the same statement have to see it.
 func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 	if err := one("an action of ALTER", a); err != nil {
+		return err
+	}
+	if err := b.prepareView(n, a); err != nil {
 		return err
 	}
 	switch {
@@ -310,6 +313,9 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 				c.Sequence = 0
 			}
 		})
+	case a.SetView != nil:
+		n.View, n.Columns = a.SetView.View, append(n.Columns, a.SetView.Added...)
+		n.NextColumn += uint32(len(a.SetView.Added))
 	case a.SetOptions != nil:
 		n.Sequence = a.SetOptions
 	case a.SetOwnedBy != nil:

@@ -29,7 +29,7 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	}
 	c.ID, c.Life, c.Closed = b.id(), catalog.InUse, false
 	switch c.Engine {
-	case catalog.Document, catalog.KeyValue:
+	case catalog.Document, catalog.KeyValue, catalog.Viewed:
 	case catalog.Sequence:
 		if err := b.defineSequence(c); err != nil {
 			return err
@@ -40,6 +40,9 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 		return dberr.New(dberr.InvalidParameterValue, "unknown engine %q", c.Engine)
 	}
 	if err := defineColumns(c); err != nil {
+		return err
+	}
+	if err := b.checkView(c); err != nil {
 		return err
 	}
 	if err := b.defineKey(c); err != nil {

@@ -30,7 +30,14 @@ func (b *beginning) dropCollections(x *catalog.DropCollections) error {
 			return err
 		}
 	}
+	if err := b.unviewed(x.IDs, all); err != nil {
+		return err
+	}
 	return b.each(all, func(c *catalog.Collection, id []catalog.ID) error {
+		if c.Engine == catalog.Viewed { // no shard knows of it
+			b.put(catalog.Collections.Drop(c.ID.Key()))
+			return nil
+		}
 		return b.start(&metagroup.Job{
 			Collection: c.ID, Before: c, Change: catalog.Change{DropCollections: &catalog.DropCollections{IDs: id}},
 		})

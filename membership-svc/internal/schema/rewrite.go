@@ -153,7 +153,7 @@ func rewriteSteps(j *metagroup.Job) []Step {
 func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, uint64) []metagroup.Record {
 	return func(s *metagroup.State, ts uint64) []metagroup.Record {
 		follow := func(n *catalog.Collection) {
-			n.ForeignKeys = slices.Clone(n.ForeignKeys)
+			n.ForeignKeys, n.View = slices.Clone(n.ForeignKeys), n.View.Following(id, target)
 			for i := range n.ForeignKeys {
 				if n.ForeignKeys[i].Parent == id {
 					n.ForeignKeys[i].Parent = target
@@ -167,7 +167,7 @@ func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, 
 				follow(n)
 			})(s)...)
 		for _, c := range s.Catalog.AllCollections() { // copies that are being built, too
-			if c.ID != id && c.ID != target && slices.ContainsFunc(c.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent == id }) {
+			if c.View.Uses(id, 0) || c.ID != id && c.ID != target && slices.ContainsFunc(c.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent == id }) {
 				records = append(records, publish(c.ID, follow)(s)...)
 			}
 		}

@@ -38,3 +38,4 @@ SELECT sum(grouping(a)) FROM gs GROUP BY a;
 SELECT grouping(a) FROM gs GROUP BY a, 1;
 SELECT 1 FROM gs GROUP BY ROLLUP (count(*));
 SELECT 1 FROM gs GROUP BY CUBE (a, a, a, a, a, a, a, a, a, a, a, a, a);
+DROP TABLE gs;

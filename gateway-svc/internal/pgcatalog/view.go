@@ -1,0 +1,178 @@
+package pgcatalog
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/value"
+)
+
+// rewriteOID is pg_rewrite's. The one rule of a view has the view's OID there.
+const rewriteOID = 2618
+
+// ofKind are the relations of these kinds, as catalog.Collection.Kind calls them.
+func (m *maker) ofKind(column string, kinds ...string) []*catalog.Collection {
+	return slices.DeleteFunc(m.relations(column), func(c *catalog.Collection) bool { return !slices.Contains(kinds, c.Kind()) })
+}
+
+// viewClass turns the row of a table in pg_class into a view's.
+func viewClass(r cols, c *catalog.Collection) {
+	r["relkind"], r["relhasrules"], r["relispopulated"] = "m", true, !c.View.Unpopulated
+	if c.Engine == catalog.Viewed {
+		r["relkind"], r["relam"], r["relfilenode"], r["relreplident"], r["reltuples"] = "v", 0, 0, "n", -1
+	}
+	if len(c.View.Options) > 0 {
+		r["reloptions"] = c.View.Options
+	}
+}
+
+func (o *Objects) viewDefinition(oid uint32) (string, bool) {
+	c := o.snap.Collection(catalog.ID(oid))
+	if c == nil || c.View == nil {
+		return "", false
+	}
+	text, err := viewdef.Text(o.snap, c, func(k value.Kind, id catalog.ID) bool {
+		visible, _ := o.Visible(k, uint32(id))
+		return visible
+	})
+	return " " + text + ";", err == nil
+}
+
+// Writable reports whether a column of a relation can be written. 0 stands for any, and -1 for
+// whether rows can be deleted.
+func (o *Objects) Writable(oid uint32, column int) bool {
+	switch c := o.snap.Collection(catalog.ID(oid)); {
+	case c == nil:
+		t := o.schema.byID[catalog.ID(oid)]
+		return t != nil && t.kind == "r"
+	case column < 0 || c.View == nil:
+		return viewdef.Writable(o.snap, c, 0)
+	case column == 0:
+		return viewdef.Updatable(o.snap, c)
+	default:
+		return column <= len(c.Columns) && viewdef.Writable(o.snap, c, uint32(column))
+	}
+}
+
+// eachView emits a row for each view of a kind whose name the query may want in a column.
+func (m *maker) eachView(kind, column string, row func(c *catalog.Collection, definition string) cols) error {
+	for _, c := range m.ofKind("", kind) {
+		if !m.mayBe(column, c.Name) {
+			continue
+		}
+		text, _ := m.objects().Definition("pg_get_viewdef", uint32(c.ID), 0, false)
+		r := row(c, text)
+		r[column] = c.Name
+		if err := m.emit(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func views(m *maker) error {
+	return m.eachView("view", "viewname", func(c *catalog.Collection, text string) cols {
+		return cols{"schemaname": c.Schema, "viewowner": c.Owner, "definition": text}
+	})
+}
+
+func materializedViews(m *maker) error {
+	return m.eachView("materialized view", "matviewname", func(c *catalog.Collection, text string) cols {
+		return cols{
+			"schemaname": c.Schema, "matviewowner": c.Owner, "definition": text,
+			"hasindexes": len(c.Indexes) > 0, "ispopulated": !c.View.Unpopulated,
+		}
+	})
+}
+
+func infoUserViews(m *maker) error {
+	return m.eachView("view", "table_name", func(c *catalog.Collection, text string) cols {
+		writable := yesNo(viewdef.Updatable(m.v.Snapshot, c))
+		return cols{
+			"table_catalog": m.database(), "table_schema": c.Schema, "view_definition": text,
+			"check_option": strings.ToUpper(cmp.Or(viewdef.Option(c.View, "check_option"), "none")),
+			"is_updatable": writable, "is_insertable_into": writable,
+			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
+		}
+	})
+}
+
+// used returns what a view uses, each once: columns, and with column 0 relations that it has none of.
+func used(v *catalog.View, columns bool) (all []catalog.ColumnRef) {
+	for _, s := range v.Sources {
+		if len(s.Columns) == 0 || !columns {
+			all = append(all, catalog.ColumnRef{Collection: s.ID})
+			continue
+		}
+		for _, id := range s.Columns {
+			all = append(all, catalog.ColumnRef{Collection: s.ID, Column: id})
+		}
+	}
+	slices.SortFunc(all, func(a, b catalog.ColumnRef) int {
+		return cmp.Or(cmp.Compare(a.Collection, b.Collection), cmp.Compare(a.Column, b.Column))
+	})
+	return slices.Compact(all)
+}
+
+// infoViewUsage is view_column_usage, or view_table_usage.
+func infoViewUsage(m *maker) error {
+	_, columns := m.t.index["column_name"]
+	for _, c := range m.ofKind("", "view") {
+		for _, u := range used(c.View, columns) {
+			of := m.v.Snapshot.Collection(u.Collection)
+			if of == nil || of.Kind() != "table" && of.Kind() != "view" || columns && u.Column == 0 {
+				continue
+			}
+			r := cols{
+				"view_catalog": m.database(), "view_schema": c.Schema, "view_name": c.Name,
+				"table_catalog": m.database(), "table_schema": of.Schema, "table_name": of.Name,
+			}
+			if columns {
+				r["column_name"] = columnName(of, int64(u.Column))
+			}
+			if err := m.emit(r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func rules(m *maker) error {
+	for _, c := range m.ofKind("ev_class", "view", "materialized view") {
+		err := m.emit(cols{"oid": c.ID, "rulename": "_RETURN", "ev_class": c.ID, "ev_type": "1", "ev_enabled": "O", "is_instead": true, "ev_qual": "<>"})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ruleDependencies are the rows of pg_depend by which pg_dump puts views in order.
+func (m *maker) ruleDependencies(c *catalog.Collection) (err error) {
+	if c.View == nil {
+		return nil
+	}
+	on := func(class any, id catalog.ID, column uint32, kind string) {
+		if err == nil {
+			err = m.emit(cols{"classid": rewriteOID, "objid": c.ID, "refclassid": class, "refobjid": id, "refobjsubid": column, "deptype": kind})
+		}
+	}
+	on(classOID, c.ID, 0, "i")
+	for _, u := range used(c.View, true) {
+		on(classOID, u.Collection, u.Column, "n")
+	}
+	for _, s := range c.View.Sources {
+		if of := m.v.Snapshot.Collection(s.ID); s.Keyed && of != nil {
+			on(constraintOID, indexesOf(of)[0].constraint, 0, "n")
+		}
+	}
+	for _, id := range slices.Sorted(maps.Values(c.View.Types)) {
+		on(m.t.of.named("pg_type").id, id, 0, "n")
+	}
+	return err
+}

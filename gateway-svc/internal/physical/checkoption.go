@@ -1,0 +1,50 @@
+package physical
+
+import (
+	"context"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/exec"
+	"nodedb.internal/services/value"
+)
+
+// CheckOption passes on the rows that its input has written, and fails at one that a view would
+// not show. They begin with the columns of Maker.
+type CheckOption struct {
+	Input Node
+	Maker *RowMaker
+	View  string
+	Cond  exec.Compiled
+}
+
+// Types are those of the input.
+func (n *CheckOption) Types() []value.Type { return n.Input.Types() }
+
+// Explain describes the node.
+func (n *CheckOption) Explain(e *Explainer) *ExplainNode {
+	return (&ExplainNode{Name: "check option", Inputs: e.nodes(n.Input)}).Add("view", n.View)
+}
+
+// Open makes the operator. It looks at all rows before it yields one: its user may not want all.
+func (n *CheckOption) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
+	in, err := x.Open(ctx, n.Input)
+	if err != nil {
+		return nil, err
+	}
+	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
+		keep := keepRows(x, out)
+		return exec.Drain(ctx, in, func(b *value.Batch) error {
+			for row := range b.N {
+				v, err := n.Cond.Eval(x.C, b, row)
+				if err != nil {
+					return err
+				}
+				if !v.IsTrue() {
+					return dberr.New(dberr.WithCheckOptionViolation, "new row violates check option for view \"%s\"", n.View).
+						WithDetail("Failing row contains (%s).", n.Maker.rowText(x, b, row))
+				}
+			}
+			return keep(b)
+		})
+	}}, nil
+}

@@ -1,0 +1,225 @@
+package planner
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// planCreateView plans CREATE [OR REPLACE] VIEW.
+func (b *binder) planCreateView(p *physical.Prepared, q *sql.CreateView) error {
+	p.Command = "CREATE VIEW"
+	query, options, how := q.Query, q.With, q.Persistence
+	if q.Recursive {
+		query = &sql.Select{
+			With:    &sql.With{Recursive: true, CTEs: []sql.CTE{{At: -1, Name: q.Name.Name, Columns: q.Columns, Stmt: q.Query}}},
+			Targets: []sql.Target{{X: &sql.ColumnRef{Star: true}}}, From: []sql.TableExpr{&sql.Table{Name: sql.Name{Name: q.Name.Name}}},
+		}
+	}
+	c := &catalog.Collection{Name: q.Name.Name, Owner: b.User, Engine: catalog.Viewed}
+	err := b.defineView(c, query, q.Columns)
+	if err != nil {
+		return err
+	}
+	if q.CheckOption != "" {
+		word := &sql.Literal{Kind: sql.StringLiteral, Text: strings.ToLower(q.CheckOption)}
+		options = append(slices.Clip(options), sql.Option{Name: "check_option", Value: word})
+	}
+	if err := setViewOptions(c.View, options, false); err != nil {
+		return err
+	}
+	switch {
+	case how == sql.Unlogged:
+		return b.errorf(-1, dberr.SyntaxError, "views cannot be unlogged because they do not have storage")
+	case how == sql.Permanent && b.usesTemp(c.View):
+		how = sql.Temporary
+		notice(p, dberr.SuccessfulCompletion, "view \"%s\" will be a temporary view", c.Name)
+	}
+	if c.Schema, err = b.newRelation(&sql.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}, how); err != nil {
+		return err
+	}
+	if old := b.lookupIn(c.Schema, c.Name); old != nil && q.Replace {
+		return b.replaceView(p, old, c)
+	}
+	if b.relationExists(c.Schema, c.Name) {
+		return b.errorf(-1, dberr.DuplicateTable, "relation \"%s\" already exists", c.Name)
+	}
+	p.Changes = []*catalog.Change{{CreateCollection: &catalog.CreateCollection{Collection: *c}}}
+	return nil
+}
+
+// defineView gives c its query and its columns, the first of which have these names.
+func (b *binder) defineView(c *catalog.Collection, q *sql.Select, names []string) error {
+	switch {
+	case q.Into != nil:
+		return b.unsupported(-1, "views must not contain SELECT INTO")
+	case q.With.Writes():
+		return b.unsupported(-1, "views must not contain data-modifying statements in WITH")
+	}
+	v, cols, err := b.define(q)
+	switch {
+	case err != nil:
+		return err
+	case len(names) > len(cols) && c.Engine == catalog.Viewed:
+		return b.errorf(-1, dberr.SyntaxError, "CREATE VIEW specifies more column names than columns")
+	case len(names) > len(cols):
+		return b.errorf(-1, dberr.SyntaxError, "too many column names were specified")
+	}
+	c.View = v
+	for i, col := range cols {
+		if i < len(names) {
+			col.name = names[i]
+		}
+		if c.ColumnNamed(col.name) != nil {
+			return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" specified more than once", col.name)
+		}
+		c.Columns = append(c.Columns, catalog.Column{ID: uint32(i + 1), Name: col.name, Type: col.typ, State: catalog.Public})
+	}
+	// Nothing is stored that cannot be read again.
+	again, back := &binder{Context: b.Context}, []relCol(nil)
+	err = again.inView(c, func(q *sql.Select) (err error) {
+		_, back, err = again.define(q)
+		return err
+	})
+	switch code := dberr.CodeOf(err); {
+	case code == dberr.StatementTooComplex || code == dberr.SchemaChanged:
+		return err
+	case err != nil:
+		return b.unsupported(-1, "this query is not supported in a view").WithDetail("Its stored form fails: %v.", err)
+	case !slices.Equal(typesOf(back), typesOf(cols)):
+		return b.unsupported(-1, "this query is not supported in a view").WithDetail("Its stored form has other columns.")
+	}
+	return nil
+}
+
+func (b *binder) usesTemp(v *catalog.View) bool {
+	return slices.ContainsFunc(v.Sources, func(s catalog.ViewSource) bool { return catalog.IsTemp(b.Snapshot.Collection(s.ID).Schema) })
+}
+
+// replaceView gives a view the query of c, which may have more columns.
+func (b *binder) replaceView(p *physical.Prepared, old, c *catalog.Collection) error {
+	if err := isA(old, "VIEW"); err != nil {
+		return err
+	}
+	if len(c.Columns) < len(old.Columns) {
+		return b.errorf(-1, dberr.InvalidTableDefinition, "cannot drop columns from view")
+	}
+	for i, was := range old.Columns {
+		switch is := c.Columns[i]; {
+		case was.Name != is.Name:
+			return b.errorf(-1, dberr.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", was.Name, is.Name).
+				WithHint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.")
+		case was.Type != is.Type:
+			return b.errorf(-1, dberr.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s",
+				was.Name, value.FormatType(was.Type), value.FormatType(is.Type))
+		}
+	}
+	b.alter(p, old, []catalog.Action{{SetView: &catalog.SetView{View: c.View, Added: c.Columns[len(old.Columns):]}}})
+	return nil
+}
+
+// setViewOptions sets or resets options of a view.
+func setViewOptions(v *catalog.View, list []sql.Option, reset bool) error {
+	values := indexOptions(list)
+	for i, o := range list {
+		v.Options = slices.DeleteFunc(slices.Clone(v.Options), func(s string) bool { return strings.HasPrefix(s, o.Name+"=") })
+		switch val := values[o.Name]; {
+		case reset:
+			continue
+		case slices.ContainsFunc(list[:i], func(before sql.Option) bool { return before.Name == o.Name }):
+			return dberr.New(dberr.InvalidParameterValue, "parameter \"%s\" specified more than once", o.Name)
+		case o.Name == "check_option":
+			if !strings.EqualFold(val, "local") && !strings.EqualFold(val, "cascaded") {
+				return dberr.New(dberr.InvalidParameterValue, "invalid value for enum option \"%s\": %s", o.Name, val).
+					WithDetail("Valid values are \"local\" and \"cascaded\".")
+			}
+		case o.Name == "security_barrier" || o.Name == "security_invoker":
+			if _, err := value.Parse(boolType, val, nil); err != nil {
+				return dberr.New(dberr.InvalidParameterValue, "invalid value for boolean option \"%s\": %s", o.Name, val)
+			}
+		default:
+			return dberr.New(dberr.InvalidParameterValue, "unrecognized parameter \"%s\"", o.Name)
+		}
+		v.Options = append(v.Options, o.Name+"="+values[o.Name])
+	}
+	if viewdef.Option(v, "check_option") != "" && cmp.Or(v.Base...) == 0 {
+		return dberr.New(dberr.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views").
+			WithHint("%s", cmp.Or(v.Fixed, noColumnsToWrite))
+	}
+	return nil
+}
+
+// alterView plans a clause of ALTER on c, the statement's own copy of a view. It is false for
+// those that are planned as a table's.
+func (b *binder) alterView(c *catalog.Collection, a *sql.AlterAction) (_ []catalog.Action, done bool, err error) {
+	plain := c.Engine == catalog.Viewed
+	switch options := a.Kind == sql.SetOptions || a.Kind == sql.ResetOptions; {
+	case plain && options:
+		v := *c.View
+		c.View = &v
+		return []catalog.Action{{SetView: &catalog.SetView{View: &v}}}, true, setViewOptions(&v, a.Options, a.Kind == sql.ResetOptions)
+	case a.Kind == sql.OwnerTo, a.Kind == sql.SetSchema, a.Kind == sql.AlterOther,
+		plain && (a.Kind == sql.SetDefault || a.Kind == sql.DropDefault),
+		!plain && (options || a.Kind == sql.SetStatistics || a.Kind == sql.SetStorage):
+		return nil, false, nil
+	}
+	return nil, true, notFor(c, "this ALTER action cannot be performed on relation \"%s\"")
+}
+
+// notFor refuses what is not done with this kind of collection; format has a place for its name.
+func notFor(c *catalog.Collection, format string) error {
+	return dberr.New(dberr.WrongObjectType, format, c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
+}
+
+func isView(t sql.ObjectType) bool { return t == "VIEW" || t == "MATERIALIZED VIEW" }
+
+// isA refuses a collection that is not of the kind that a statement says.
+func isA(c *catalog.Collection, t sql.ObjectType) *dberr.Error {
+	if t == "COLLECTION" {
+		t = "TABLE"
+	}
+	if strings.EqualFold(c.Kind(), string(t)) {
+		return nil
+	}
+	return dberr.New(dberr.WrongObjectType, "\"%s\" is not a %s", c.Name, lowerWords(string(t)))
+}
+
+// dropViewsOf drops the views that go with a column, but those that the statement drops already.
+func (b *binder) dropViewsOf(p *physical.Prepared, c *catalog.Collection, col *catalog.Column) {
+	gone := map[catalog.ID]bool{}
+	b.ownedBy(gone, c.ID, col.ID)
+	for _, change := range p.Changes {
+		for i := 0; change.DropCollections != nil && i < len(change.DropCollections.IDs); i++ {
+			gone[change.DropCollections.IDs[i]] = true
+		}
+	}
+	first := slices.DeleteFunc(b.Snapshot.Viewing(c.ID, col.ID), func(v *catalog.Collection) bool { return gone[v.ID] })
+	if ids := b.dropViews(p, gone, first...); ids != nil {
+		p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: ids}})
+	}
+}
+
+// dropViews adds some views to gone, and all that depend on what is there. It returns them, and says so.
+func (b *binder) dropViews(p *physical.Prepared, gone map[catalog.ID]bool, first ...*catalog.Collection) (ids []catalog.ID) {
+	for _, c := range first {
+		gone[c.ID] = true
+	}
+	for _, d := range b.Snapshot.Dependents(slices.Sorted(maps.Keys(gone))...) {
+		first, gone[d.View.ID] = append(first, d.View), true
+	}
+	var lost []string
+	for _, c := range first {
+		ids, lost = append(ids, c.ID), append(lost, c.Kind()+" "+expr.QuoteIdent(c.Name))
+	}
+	cascades(p, lost)
+	return ids
+}

@@ -1,0 +1,300 @@
+package planner
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// A definition watches while the query of a new view is bound, and writes it so that it means the
+// same whatever is renamed or added later: see catalog.View.
+type definition struct {
+	view    catalog.View
+	read    [][]scopeCol // the columns of view.Sources
+	swaps   map[any]any  // what is stored in the place of nodes
+	stars   map[sql.Expr][]sql.Expr
+	aliases viewdef.Names
+	pinned  map[string]bool
+	fields  map[string]bool       // taken of rows, which may be those of sources
+	whole   map[*expr.Column]bool // named as parts of whole rows, which are what their tables are
+	// literals are those that the session reads, by where they stand.
+	literals map[int]sql.Expr
+}
+
+// define binds a view's query, and returns what is stored of it, and its columns.
+func (b *binder) define(q *sql.Select) (*catalog.View, []relCol, error) {
+	d := &definition{
+		swaps: map[any]any{}, stars: map[sql.Expr][]sql.Expr{}, aliases: viewdef.Names{}, pinned: map[string]bool{},
+		fields: map[string]bool{}, whole: map[*expr.Column]bool{}, literals: map[int]sql.Expr{},
+	}
+	b.defining = d
+	s := &scope{parent: &scope{}}
+	r, err := b.query(s, q, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	if b.noParams != nil {
+		return nil, nil, b.noParams
+	}
+	if d.view.Fixed = b.fixedBy(s, q); d.view.Fixed == "" {
+		for _, c := range r.cols() {
+			d.view.Base = append(d.view.Base, c.attr)
+		}
+	}
+	if err := b.readLiterals(r); err != nil {
+		return nil, nil, err
+	}
+	d.view.Query, d.view.Pinned = sql.FormatQuery(q, d.swap), slices.Sorted(maps.Keys(d.pinned))
+	d.columnsUsed(b.refs)
+	return &d.view, r.cols(), nil
+}
+
+func (d *definition) swap(node any) any {
+	switch n := node.(type) {
+	case *sql.Literal:
+		if x := d.literals[n.Pos()]; x != nil && n.Kind == sql.StringLiteral {
+			return x
+		}
+	case *sql.Cast:
+		if _, literal := n.X.(*sql.Literal); literal {
+			if relation, ok := d.swap(n.X).(*sql.Param); ok {
+				return relation
+			}
+		}
+	case *sql.Field:
+		d.pinned[n.Name], d.fields[n.Name] = true, true
+	}
+	return cmp.Or(d.swaps[node], node)
+}
+
+func (d *definition) columnsUsed(refs []colRef) {
+	var used colset
+	for _, r := range refs {
+		if !d.whole[r.c] || d.fields[lastPart(r.c.Name)] {
+			used.add(r.c.Index)
+		}
+	}
+	for i, cols := range d.read {
+		s := &d.view.Sources[i]
+		s.Names = map[uint32]string{}
+		for _, c := range cols {
+			if used.has(c.id) {
+				s.Columns = append(s.Columns, c.attr)
+			}
+			if name := c.stored.Parts[1]; used.has(c.id) || d.pinned[name] {
+				s.Names[c.attr] = name
+			}
+		}
+	}
+}
+
+// readLiterals reads now what another session would read otherwise: times, and names of relations.
+func (b *binder) readLiterals(r rel) (err error) {
+	rels := []rel{r}
+	for _, s := range b.subs {
+		rels = append(rels, s.rel)
+	}
+	for _, c := range b.allCTEs {
+		rels = append(rels, c.rel)
+	}
+	for _, r := range rels {
+		walkExprs(r, func(x expr.Expr) {
+			expr.Walk(x, func(x expr.Expr) bool {
+				if c, ok := x.(*expr.Cast); ok && err == nil {
+					err = b.readLiteral(c)
+				}
+				return err == nil
+			})
+		})
+	}
+	return err
+}
+
+func (b *binder) readLiteral(c *expr.Cast) error {
+	k, ok := c.X.(*expr.Const)
+	if !ok || k.Typ.Kind != value.Unknown || k.Value.IsNull() || b.Env == nil {
+		return nil
+	}
+	switch cmp.Or(c.To.Elem, c.To.Kind) {
+	case value.Regclass, value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz:
+	default:
+		return nil
+	}
+	d, at := b.defining, b.literalOffset(k, -1)
+	v, err := value.Parse(c.To, k.Value.Str(), b.Env())
+	switch {
+	case err != nil:
+		return b.at(err, at)
+	case c.To.Kind == value.Regclass && b.Snapshot.Collection(catalog.ID(v.Int())) != nil:
+		d.view.Sources = append(d.view.Sources, catalog.ViewSource{ID: catalog.ID(v.Int())})
+		d.literals[at] = &sql.Param{Number: len(d.view.Sources)}
+	case c.To.Kind != value.Regclass && c.To.Elem != value.Regclass:
+		d.literals[at] = &sql.Literal{Kind: sql.StringLiteral, Text: value.TextOf(v, nil)}
+	}
+	return nil
+}
+
+// defineItem notes an item of FROM.
+func (b *binder) defineItem(s *scope, t sql.TableExpr, items []*scopeItem) error {
+	d, it := b.defining, items[0]
+	switch t := t.(type) {
+	case *sql.Table:
+		n := *t
+		n.Alias, d.swaps[t] = d.label(it, t.Alias.Columns != nil), &n
+		if t.Name.Schema == "" && s.ctes.find(t.Name.Name) != nil {
+			return nil
+		}
+		c, _, schema, err := b.lookup(&t.Name)
+		if n.Name = (sql.Name{Schema: schema, Name: t.Name.Name}); c == nil {
+			return err
+		}
+		d.pin(n.Alias.Columns[:len(t.Alias.Columns)])
+		d.view.Sources = append(d.view.Sources, catalog.ViewSource{ID: c.ID, Alias: n.Alias.Name, Unnamed: t.Alias.Name == ""})
+		if d.read = append(d.read, nil); c.Engine != catalog.Sequence {
+			d.read[len(d.read)-1] = it.cols
+		}
+	case *sql.SubqueryTable:
+		n := *t
+		n.Alias, d.swaps[t] = d.label(it, t.Alias.Columns != nil), &n
+	case *sql.FuncTable:
+		n := *t
+		n.Alias, d.swaps[t] = d.label(it, t.Defs == nil), &n
+	case *sql.Join:
+		if t.Alias.Name == "" {
+			return nil
+		}
+		if t.Alias.Columns != nil {
+			return b.unsupported(t.Alias.Pos(), "column aliases of a join are not supported in a view")
+		}
+		n := *d.swap(t).(*sql.Join)
+		n.Alias.Name, d.swaps[t] = d.label(it, false).Name, &n
+		for _, c := range it.cols {
+			d.pinned[c.name] = true
+		}
+	}
+	return nil
+}
+
+func (d *definition) pin(names []string) {
+	for _, n := range names {
+		d.pinned[n] = true
+	}
+}
+
+// label gives an item an alias that no other has, and its columns names that differ.
+func (d *definition) label(it *scopeItem, listed bool) sql.Alias {
+	a, names := sql.Alias{Name: d.aliases.Fresh(it.name)}, viewdef.Names{}
+	for i := range it.cols {
+		c := &it.cols[i]
+		name := names.Fresh(c.name)
+		if c.stored = (&sql.ColumnRef{Parts: []string{a.Name, name}}); !c.hidden {
+			a.Columns, listed = append(a.Columns, name), listed || name != c.name
+		}
+	}
+	if !listed {
+		a.Columns = nil
+	}
+	return a
+}
+
+// labelOf returns the alias that an item has got.
+func labelOf(it *scopeItem) string {
+	if len(it.cols) == 0 {
+		return it.name
+	}
+	return it.cols[0].stored.Parts[0]
+}
+
+// using notes a join by equal names. Merged columns that are not just one side's get an alias.
+func (d *definition) using(t *sql.Join, names []string, merged []scopeCol) {
+	n := *t
+	if n.Natural, n.Using, d.swaps[t] = false, names, &n; len(names) == 0 {
+		n.On = &sql.Literal{Kind: sql.BoolLiteral, Int: 1}
+	}
+	if d.pin(names); t.UsingAlias.Name != "" || slices.ContainsFunc(merged, func(c scopeCol) bool { return c.stored == nil }) {
+		n.UsingAlias = d.label(&scopeItem{name: cmp.Or(t.UsingAlias.Name, "joined"), cols: merged}, false)
+	}
+}
+
+// defineColumn notes what a name has turned out to be: x.
+func (b *binder) defineColumn(s *scope, e *sql.ColumnRef, x expr.Expr) {
+	d, parts := b.defining, slices.Concat([]string{"", ""}, e.Parts)
+	schema, table, name := parts[len(parts)-3], parts[len(parts)-2], parts[len(parts)-1]
+	for level := s; level != nil && !e.Star; level = level.parent {
+		var docs []*scopeItem
+		for _, it := range level.items {
+			if table == "" && !it.plain || table != "" && (!it.rels || it.name != table || schema != "" && it.schema != schema) {
+				continue
+			}
+			if c, _ := it.find(name); c != nil {
+				d.swaps[e] = c.stored
+				return
+			}
+			if it.doc != nil {
+				docs = append(docs, it)
+			}
+		}
+		if len(docs) == 1 {
+			d.swaps[e] = &sql.ColumnRef{Parts: []string{labelOf(docs[0]), name}}
+			return
+		}
+	}
+	if it, _, _ := b.item(s, table, name, -1); it != nil {
+		d.swaps[e], d.pinned[labelOf(it)] = &sql.ColumnRef{Parts: []string{labelOf(it)}, Star: e.Star}, true
+		expr.Columns(x, func(c *expr.Column) { d.whole[c] = true })
+	}
+}
+
+// defineSelect notes the targets of a query, without stars and each with its name, and what it locks.
+func (b *binder) defineSelect(s *scope, q *sql.Select, targets []target) {
+	d, n := b.defining, *q
+	n.Targets, n.Locking, d.swaps[q] = nil, nil, &n
+	for _, t := range q.Targets {
+		all, star := d.stars[t.X]
+		if !star {
+			all = []sql.Expr{t.X}
+		}
+		for _, x := range all {
+			n.Targets = append(n.Targets, sql.Target{X: x, Name: targets[len(n.Targets)].name})
+		}
+	}
+	for _, l := range q.Locking {
+		l.Of = slices.Clone(l.Of)
+		for i, name := range l.Of {
+			if it, _, _ := b.item(s, name.Schema, name.Name, -1); it != nil {
+				l.Of[i] = sql.Name{Name: labelOf(it)}
+			}
+		}
+		n.Locking = append(n.Locking, l)
+	}
+}
+
+// star notes the targets that a star stands for. d may be nil.
+func (d *definition) star(e sql.Expr, targets []target) {
+	if d == nil {
+		return
+	}
+	d.stars[e] = nil
+	for _, t := range targets {
+		var x sql.Expr = t.stored
+		if f, ok := e.(*sql.FieldStar); ok {
+			x = &sql.Field{X: f.X, Name: t.name}
+		}
+		d.stars[e] = append(d.stars[e], x)
+	}
+}
+
+// keyed notes that GROUP BY relies on the primary key of a table. d may be nil.
+func (d *definition) keyed(id catalog.ID) {
+	for i := 0; d != nil && i < len(d.view.Sources); i++ {
+		if s := &d.view.Sources[i]; s.ID == id {
+			s.Keyed = true
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package planner
+
+import (
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// How many views one statement may read, those within views included, and how much text they
+// may have: views that name another one twice double it.
+const (
+	maxViews    = 4096
+	maxViewText = 4 << 20
+)
+
+// inView calls bind with the query of a view.
+func (b *binder) inView(c *catalog.Collection, bind func(*sql.Select) error) error {
+	if b.views, b.viewText = b.views+1, b.viewText+len(c.View.Query); b.views > maxViews || b.viewText > maxViewText {
+		return dberr.New(dberr.StatementTooComplex, "the statement reads too many views, or too long ones")
+	}
+	text, err := viewdef.Text(b.Snapshot, c, nil)
+	if err != nil {
+		return err
+	}
+	q, err := viewdef.Parse(text)
+	if err != nil {
+		return err
+	}
+	for _, s := range c.View.Sources {
+		b.depend(b.Snapshot.Collection(s.ID))
+	}
+	// The text has the schemas of all but what is built in.
+	around, outer, inner := b.text, b.Context, *b.Context
+	inner.SearchPath, inner.Implied = nil, 0
+	b.Context, b.text, b.near, b.runes = &inner, text, 0, 0
+	err = bind(q)
+	b.Context, b.text, b.near, b.runes = outer, around, 0, 0
+	if e, ok := dberr.As(err); ok && e.Position != 0 { // no place in the client's text
+		bare := *e
+		bare.Position = 0
+		return &bare
+	}
+	return err
+}
+
+// viewQuery binds the query of a view, materialized or not.
+func (b *binder) viewQuery(c *catalog.Collection) (r rel, err error) {
+	err = b.inView(c, func(q *sql.Select) (err error) {
+		r, err = b.query(&scope{parent: &scope{}, part: true}, q, nil)
+		return err
+	})
+	return r, err
+}
+
+// readView binds a view in FROM.
+func (b *binder) readView(c *catalog.Collection) (rel, []relCol, error) {
+	b.depend(c)
+	switch {
+	case c.View.Unpopulated:
+		return nil, nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", c.Name).
+			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
+	case c.Engine != catalog.Viewed:
+		r := b.scan(c)
+		return r, r.out, nil
+	}
+	r, err := b.viewQuery(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	cols := appendCols(nil, r)
+	for i := range cols {
+		cols[i].table, cols[i].attr = c.ID, uint32(i+1)
+	}
+	if on, _ := value.Parse(boolType, viewdef.Option(c.View, "security_barrier"), nil); on.IsTrue() {
+		r = &limitRel{in: r, offset: &expr.Const{Value: value.NewInt(value.Int8, 0), Typ: int8Type}} // no condition passes it
+	}
+	return r, cols, nil
+}

@@ -1,0 +1,258 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+)
+
+// through is the way from a view that a statement writes to, to the table below it.
+type through struct {
+	verb  verb
+	views []*catalog.Collection // from the top down
+	// face is the table with the name and the columns of the view. Those that are none of the
+	// table have ID 0.
+	face *catalog.Collection
+	// checked tells of each view whether new rows have to meet its condition.
+	checked []bool
+}
+
+// verb is a kind of write in the words of errors.
+type verb string
+
+const (
+	inserting verb = "insert into"
+	updating  verb = "update"
+	deleting  verb = "delete from"
+)
+
+const noColumnsToWrite = "Views that have no updatable columns are not automatically updatable."
+
+// fixedBy returns why the view that is being defined cannot be written through; empty if it can.
+func (b *binder) fixedBy(s *scope, q *sql.Select) string {
+	why := "that do not select from a single table or view"
+	switch sources := b.defining.view.Sources; {
+	case q.Distinct:
+		why = "containing DISTINCT"
+	case q.GroupBy != nil:
+		why = "containing GROUP BY"
+	case q.Having != nil:
+		why = "containing HAVING"
+	case q.Op != sql.NoSetOp:
+		why = "containing UNION, INTERSECT, or EXCEPT"
+	case q.With != nil:
+		why = "containing WITH"
+	case q.Limit != nil || q.Offset != nil:
+		why = "containing LIMIT or OFFSET"
+	case q.Values != nil:
+	case s.group.grouped:
+		why = "that return aggregate functions"
+	case len(s.windows.rels) > 0:
+		why = "that return window functions"
+	case len(s.sets.calls) > 0:
+		why = "that return set-returning functions"
+	case len(s.items) == 1 && len(sources) > 0 && sources[0].Alias == labelOf(s.items[0]):
+		if c := b.Snapshot.Collection(sources[0].ID); c.Engine == catalog.Viewed || c.Kind() == "table" {
+			return ""
+		}
+	}
+	return "Views " + why + " are not automatically updatable."
+}
+
+// writtenTo finds the table that a statement writes to. For a view it is a descriptor of the
+// statement's own, by which b.through knows the way.
+func (b *binder) writtenTo(n *sql.Name, v verb) (*catalog.Collection, error) {
+	c, err := b.relation(n)
+	if err != nil {
+		return nil, err
+	}
+	if c.Engine != catalog.Viewed {
+		return c, b.changeable(c)
+	}
+	t, cascaded := &through{verb: v}, false
+	for c.Engine == catalog.Viewed {
+		why := c.View.Fixed
+		if why == "" && v != deleting && cmp.Or(c.View.Base...) == 0 {
+			why = noColumnsToWrite
+		}
+		if why != "" {
+			return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "cannot %s view \"%s\"", v, c.Name).WithDetail("%s", why)
+		}
+		check := viewdef.Option(c.View, "check_option")
+		cascaded = cascaded || check == "cascaded"
+		t.views, t.checked = append(t.views, c), append(t.checked, v != deleting && (cascaded || check != ""))
+		if c = b.Snapshot.Collection(c.View.Sources[0].ID); c == nil || c.Life != catalog.InUse {
+			return nil, catalog.ErrRewriting
+		}
+		b.depend(c)
+	}
+	table := t.reach(c)
+	if b.through == nil {
+		b.through = map[*catalog.Collection]*through{}
+	}
+	b.through[table] = t
+	return table, b.changeable(c)
+}
+
+// reach makes the face, and returns the table with the defaults that the views give.
+func (t *through) reach(c *catalog.Collection) *catalog.Collection {
+	table, face := *c, *c
+	table.Columns = slices.Clone(c.Columns)
+	for i, v := range slices.Backward(t.views) {
+		for _, col := range v.Columns {
+			if id, _, _ := t.base(i, col.ID); id != 0 && col.Default != nil {
+				table.Column(id).Default = col.Default
+			}
+		}
+	}
+	face.Name, face.Schemaless, face.Columns, t.face = t.views[0].Name, false, nil, &face
+	for _, col := range t.views[0].Columns {
+		name := col.Name
+		if col.ID, _, _ = t.base(0, col.ID); col.ID != 0 {
+			col = *table.Column(col.ID)
+		}
+		col.Name = name
+		face.Columns = append(face.Columns, col)
+	}
+	return &table
+}
+
+// base returns which column of the table one of a view is; else 0, and where it is computed.
+func (t *through) base(view int, column uint32) (id uint32, in *catalog.Collection, as string) {
+	for _, v := range t.views[view:] {
+		below := v.View.Base[column-1]
+		if below == 0 {
+			return 0, v, v.Column(column).Name
+		}
+		column = below
+	}
+	return column, nil, ""
+}
+
+// face returns a written table as the statement knows it.
+func (b *binder) face(c *catalog.Collection) *catalog.Collection {
+	if t := b.through[c]; t != nil {
+		return t.face
+	}
+	return c
+}
+
+// assignable refuses values for columns of the face that are none of the table, or the same one.
+// t may be nil.
+func (t *through) assignable(table *catalog.Collection, cols []*catalog.Column) error {
+	for i := 0; t != nil && i < len(cols); i++ {
+		id, in, as := t.base(0, t.views[0].ColumnNamed(cols[i].Name).ID)
+		if id == 0 {
+			return dberr.New(dberr.FeatureNotSupported, "cannot %s column \"%s\" of view \"%s\"", t.verb, as, in.Name).
+				WithDetail("View columns that are not columns of their base relation are not updatable.")
+		}
+		if slices.ContainsFunc(cols[:i], func(o *catalog.Column) bool { return o.ID == id }) {
+			return dberr.New(dberr.SyntaxError, "multiple assignments to same column \"%s\"", table.Column(id).Name)
+		}
+	}
+	return nil
+}
+
+// assignThrough binds SET. Its DEFAULT is the view's own, or NULL.
+func (b *binder) assignThrough(s *scope, c *catalog.Collection, list []sql.Assign, item *scopeItem) ([]assignment, error) {
+	t := b.through[c]
+	face := *t.face
+	face.Columns = slices.Clone(face.Columns)
+	for i := range face.Columns {
+		face.Columns[i].Default, face.Columns[i].Sequence = t.views[0].Columns[i].Default, 0
+	}
+	set, err := b.assignments(s, &face, list, item)
+	var cols []*catalog.Column
+	for _, a := range set {
+		cols = append(cols, a.col)
+	}
+	return set, cmp.Or(err, t.assignable(c, cols))
+}
+
+// returned returns a statement's RETURNING: an empty one where rows come back to be checked only.
+// t may be nil.
+func (t *through) returned(list []sql.Target) []sql.Target {
+	if list == nil && t != nil && slices.Contains(t.checked, true) {
+		return []sql.Target{}
+	}
+	return list
+}
+
+// seenThrough turns it, a row of a written table, into what the statement's view shows of that.
+// It returns the conditions of the views from the bottom up, nil for one that has none.
+func (b *binder) seenThrough(c *catalog.Collection, it *scopeItem) (conds []expr.Expr, err error) {
+	t := b.through[c]
+	if t == nil {
+		return nil, nil
+	}
+	it.cols = slices.DeleteFunc(slices.Clone(it.cols), func(col scopeCol) bool { return c.ColumnNamed(col.name) == nil })
+	for _, v := range slices.Backward(t.views) {
+		var cond expr.Expr
+		err := b.inView(v, func(q *sql.Select) (err error) {
+			cond, err = b.seenIn(v, q, it)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		conds = append(conds, cond)
+	}
+	return conds, nil
+}
+
+func (b *binder) seenIn(v *catalog.Collection, q *sql.Select, it *scopeItem) (cond expr.Expr, err error) {
+	from, below := q.From[0].(*sql.Table), *it
+	below.name = from.Name.Name
+	if err := b.alias(&below, &from.Alias, below.name); err != nil {
+		return nil, err
+	}
+	s := &scope{items: []*scopeItem{&below}, clause: clauseWhere}
+	targets, err := b.targets(s, q.Targets)
+	if err != nil {
+		return nil, err
+	}
+	it.schema, it.cols, it.doc = v.Schema, nil, nil
+	for i, t := range targets {
+		if t.x, err = b.known(t.x, t.offset); err != nil {
+			return nil, err
+		}
+		col := scopeCol{name: t.name, typ: t.x.Type(), table: v.ID, attr: uint32(i + 1)}
+		if plain, ok := t.x.(*expr.Column); ok {
+			col.id = plain.Index
+		} else {
+			col.id, col.merged = b.newCol(t.name, col.typ).id, t.x
+		}
+		it.cols = append(it.cols, col)
+	}
+	if q.Where == nil {
+		return nil, nil
+	}
+	return b.condition(s, q.Where, "WHERE")
+}
+
+// checkThrough is seenThrough for the rows that the plan's root has written and yields as cols.
+// It puts the views' CHECK OPTION on top.
+func (lo *lowerer) checkThrough(p *physical.Prepared, c *catalog.Collection, m *physical.RowMaker, it *scopeItem, cols layout) error {
+	conds, err := lo.b.seenThrough(c, it)
+	for i, cond := range conds {
+		t, at := lo.b.through[c], len(conds)-1-i
+		if cond == nil || !t.checked[at] {
+			continue
+		}
+		x, _, err := lo.compiled(cond, cols)
+		if err != nil {
+			return err
+		}
+		p.Root = &physical.CheckOption{Input: p.Root, Maker: m, View: t.views[at].Name, Cond: *x}
+		if p.Shape.Writes = physical.Many; lo.reads > 0 { // the write must not stand before
+			p.Shape.Reads = physical.Many
+		}
+	}
+	return err
+}

@@ -1,0 +1,37 @@
+package viewdef
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/catalog"
+)
+
+// Option returns the value of a view's option in lower case, empty if it is not set.
+func Option(v *catalog.View, name string) string {
+	for _, o := range v.Options {
+		if val, ok := strings.CutPrefix(o, name+"="); ok {
+			return strings.ToLower(val)
+		}
+	}
+	return ""
+}
+
+// Writable reports whether a column of a table or view can be written; column 0: whether rows
+// can be deleted.
+func Writable(snap *catalog.Snapshot, c *catalog.Collection, column uint32) bool {
+	for c != nil && c.Engine == catalog.Viewed && c.View.Fixed == "" {
+		if column != 0 {
+			if column = c.View.Base[column-1]; column == 0 {
+				return false
+			}
+		}
+		c = snap.Collection(c.View.Sources[0].ID)
+	}
+	return c != nil && c.Kind() == "table"
+}
+
+// Updatable reports whether some column of a view can be written.
+func Updatable(snap *catalog.Snapshot, c *catalog.Collection) bool {
+	return slices.ContainsFunc(c.Columns, func(col catalog.Column) bool { return Writable(snap, c, col.ID) })
+}

@@ -1,0 +1,214 @@
+// Package viewdef says a view's query in the names that things have now.
+//
+// The catalog keeps the query with the names of the time of its definition, and the IDs of what
+// they meant (catalog.View). Text is both what the planner puts in the view's place and what
+// pg_get_viewdef shows, so that a dump means what the view does. All is safe for concurrent use.
+package viewdef
+
+import (
+	"slices"
+	"strconv"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
+)
+
+// Visible reports whether a relation (value.Regclass) or a type (value.Regtype) is found without
+// its schema.
+type Visible func(k value.Kind, id catalog.ID) bool
+
+// Text returns the query of a view. If visible is nil all names are qualified.
+func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (string, error) {
+	q, err := Parse(c.View.Query)
+	if err != nil {
+		return "", err
+	}
+	r := &renaming{snap: snap, view: c.View, visible: visible, items: map[string]*item{}, aliases: Names{}, ctes: Names{}, pinned: Names{}}
+	for _, name := range c.View.Pinned {
+		r.pinned[name]++
+	}
+	sql.FormatQuery(q, r.note)
+	for i := range c.View.Sources {
+		s := &c.View.Sources[i]
+		of := snap.Collection(s.ID)
+		if of == nil {
+			return "", dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", s.ID)
+		}
+		if s.Alias != "" {
+			r.items[s.Alias] = r.item(s, of)
+		}
+	}
+	return sql.FormatQuery(titled(q, c), r.swap), nil
+}
+
+// Parse reads a view's query.
+func Parse(text string) (*sql.Select, error) {
+	stmt, err := sql.ParseOne(text)
+	if q, ok := stmt.(*sql.Select); ok && err == nil {
+		return q, nil
+	}
+	return nil, dberr.New(dberr.DataCorrupted, "the query of a view cannot be read: %v", err)
+}
+
+// renaming leads from the names of a stored query to those of a snapshot.
+type renaming struct {
+	snap                  *catalog.Snapshot
+	view                  *catalog.View
+	visible               Visible
+	items                 map[string]*item // by their stored alias
+	aliases, ctes, pinned Names
+}
+
+// item is a collection in FROM.
+type item struct {
+	name    sql.Name
+	alias   sql.Alias
+	columns map[string]string // by their stored names
+}
+
+// note finds the names that the query gives.
+func (r *renaming) note(node any) any {
+	switch n := node.(type) {
+	case *sql.Table:
+		r.aliases[n.Alias.Name]++
+	case *sql.SubqueryTable:
+		r.aliases[n.Alias.Name]++
+	case *sql.FuncTable:
+		r.aliases[n.Alias.Name]++
+	case *sql.Join:
+		r.aliases[n.Alias.Name]++
+		r.aliases[n.UsingAlias.Name]++
+	case *sql.Select:
+		for i := 0; n.With != nil && i < len(n.With.CTEs); i++ {
+			r.ctes[n.With.CTEs[i].Name]++
+		}
+	}
+	return node
+}
+
+func (r *renaming) item(s *catalog.ViewSource, c *catalog.Collection) *item {
+	it := &item{name: r.nameOf(c), alias: sql.Alias{Name: s.Alias}, columns: map[string]string{}}
+	if s.Unnamed && r.aliases[c.Name] == 0 && r.pinned[s.Alias] == 0 {
+		it.alias.Name = r.aliases.Fresh(c.Name)
+	}
+	var names []string
+	taken, listed := Names{}, 0
+	for i := range c.Columns {
+		col := &c.Columns[i]
+		if col.State != catalog.Public {
+			continue
+		}
+		stored := s.Names[col.ID]
+		name := stored
+		if r.pinned[stored] == 0 {
+			for name = taken.Fresh(col.Name); r.pinned[name] > 0; {
+				name = taken.Fresh(col.Name)
+			}
+		}
+		if it.columns[stored], names = name, append(names, name); name != col.Name {
+			listed = len(names)
+		}
+	}
+	if listed > 0 {
+		it.alias.Columns = names[:listed]
+	}
+	return it
+}
+
+func (r *renaming) nameOf(c *catalog.Collection) sql.Name {
+	if r.visible != nil && r.ctes[c.Name] == 0 && r.visible(value.Regclass, c.ID) {
+		return sql.Name{Name: c.Name}
+	}
+	return sql.Name{Schema: c.Schema, Name: c.Name}
+}
+
+func (r *renaming) swap(node any) any {
+	switch n := node.(type) {
+	case *sql.ColumnRef:
+		return r.column(n)
+	case *sql.Table:
+		if it := r.items[n.Alias.Name]; it != nil {
+			if n.Name, n.Alias.Name = it.name, it.alias.Name; len(it.columns) > 0 { // those of a sequence stay
+				n.Alias = it.alias
+			}
+		}
+		if n.Alias.Name == n.Name.Name && n.Alias.Columns == nil {
+			n.Alias.Name = ""
+		}
+	case *sql.Param:
+		if n.Number >= 1 && n.Number <= len(r.view.Sources) {
+			name := r.nameOf(r.snap.Collection(r.view.Sources[n.Number-1].ID))
+			text := &sql.Literal{Kind: sql.StringLiteral, Text: Qualified(name.Schema, name.Name)}
+			return &sql.Cast{X: text, Type: &sql.TypeName{Name: "regclass"}}
+		}
+	case *sql.Select:
+		r.query(n)
+	}
+	return node
+}
+
+func (r *renaming) column(c *sql.ColumnRef) *sql.ColumnRef {
+	if len(c.Parts) != 2 || r.items[c.Parts[0]] == nil {
+		return c
+	}
+	it := r.items[c.Parts[0]]
+	name, ok := it.columns[c.Parts[1]]
+	if !ok { // a field of documents
+		name = c.Parts[1]
+	}
+	return &sql.ColumnRef{Parts: []string{it.alias.Name, name}}
+}
+
+// query leaves out AS where it says nothing, and renames what is locked.
+func (r *renaming) query(q *sql.Select) {
+	for i, t := range q.Targets {
+		if c, ok := t.X.(*sql.ColumnRef); ok && len(c.Parts) == 2 && r.column(c).Parts[1] == t.Name {
+			q.Targets[i].Name = ""
+		}
+	}
+	for _, l := range q.Locking {
+		for i, n := range l.Of {
+			if it := r.items[n.Name]; it != nil {
+				l.Of[i].Name = it.alias.Name
+			}
+		}
+	}
+}
+
+// titled returns q with the names of the view's columns: a dump has no list of them.
+func titled(q *sql.Select, c *catalog.Collection) *sql.Select {
+	first := q
+	for first.Op != sql.NoSetOp {
+		first = first.Left
+	}
+	var old, names []string
+	for i := range c.Columns {
+		old, names = append(old, "column"+strconv.Itoa(i+1)), append(names, c.Columns[i].Name)
+		if i < len(first.Targets) {
+			old[i], first.Targets[i].Name = first.Targets[i].Name, names[i]
+		}
+	}
+	switch {
+	case slices.Equal(old, names):
+		return q
+	case first.Values != nil:
+		all := &sql.SubqueryTable{Query: q, Alias: sql.Alias{Name: c.Name, Columns: names}}
+		return &sql.Select{Targets: []sql.Target{{X: &sql.ColumnRef{Star: true}}}, From: []sql.TableExpr{all}}
+	}
+	number := func(x *sql.Expr) {
+		if ref, ok := (*x).(*sql.ColumnRef); ok && len(ref.Parts) == 1 && slices.Contains(old, ref.Parts[0]) {
+			*x = &sql.Literal{Kind: sql.IntLiteral, Int: int32(slices.Index(old, ref.Parts[0]) + 1)}
+		}
+	}
+	for left := q; left != nil; left = left.Left {
+		for i := range left.OrderBy {
+			number(&left.OrderBy[i].X)
+		}
+		for i := range left.DistinctOn {
+			number(&left.DistinctOn[i])
+		}
+	}
+	return q
+}

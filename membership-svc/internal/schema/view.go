@@ -1,0 +1,107 @@
+package schema
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+)
+
+// maxViewQuery is the size of the longest query of a view, in bytes.
+const maxViewQuery = 256 << 10
+
+// checkView sees to it that all which c's query uses, if it has one, is there and not about to go.
+func (b *beginning) checkView(c *catalog.Collection) error {
+	v := c.View
+	switch {
+	case v == nil && c.Engine != catalog.Viewed:
+		return nil
+	case v == nil || v.Fixed == "" && (len(v.Sources) == 0 || len(v.Base) != len(c.Columns)):
+		return dberr.New(dberr.InvalidObjectDefinition, "view %q has no query that fits it", c.Name)
+	case len(v.Query) > maxViewQuery:
+		return dberr.New(dberr.ProgramLimitExceeded, "the query of view %q has more than %d bytes", c.Name, maxViewQuery)
+	case v.Uses(c.ID, 0) || slices.ContainsFunc(b.s.Catalog.Dependents(c.ID), func(d catalog.Dependent) bool { return v.Uses(d.View.ID, 0) }):
+		return dberr.New(dberr.InvalidObjectDefinition, "infinite recursion detected in rules for relation %q", c.Name)
+	}
+	for _, s := range v.Sources {
+		of, err := b.current(s.ID)
+		if err != nil {
+			return err
+		}
+		for _, id := range s.Columns {
+			if _, err := publicColumn(of, id); err != nil {
+				return changed("a column of %s is gone", described(of))
+			}
+		}
+	}
+	return nil
+}
+
+// prepareView judges an action for the views that it concerns: n itself, or those that use it.
+func (b *beginning) prepareView(n *catalog.Collection, a *catalog.Action) error {
+	switch {
+	case a.SetView != nil:
+		if n.View == nil || a.SetView.View == nil {
+			return dberr.New(dberr.WrongObjectType, "%q is not a view", n.Name)
+		}
+		after := next(n, func(n *catalog.Collection) { carryOut(n, a) })
+		if err := defineColumns(after); err != nil {
+			return err
+		}
+		return b.checkView(after)
+	case a.DropColumn != 0:
+		if views, column := b.viewing(n, a.DropColumn); len(views) > 0 {
+			var lines []string
+			for _, v := range views {
+				lines = append(append(lines, described(v)+" depends on column "+expr.QuoteIdent(column)+" of "+described(n)), b.dependents(v.ID)...)
+			}
+			return stillUsed("column "+expr.QuoteIdent(column)+" of "+described(n)+" because other objects depend on it", lines)
+		}
+	case a.SetType != nil:
+		if views, column := b.viewing(n, a.SetType.Column); len(views) > 0 {
+			return dberr.New(dberr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
+				WithDetail("rule _RETURN on %s depends on column %q", described(views[0]), column)
+		}
+	}
+	return nil
+}
+
+// viewing returns the views that use a column, and its name.
+func (b *beginning) viewing(c *catalog.Collection, column uint32) ([]*catalog.Collection, string) {
+	if col := c.Column(column); col != nil {
+		return b.s.Catalog.Viewing(c.ID, column), col.Name
+	}
+	return nil, ""
+}
+
+// unviewed refuses to drop collections that other views use: those that are named, and all with them.
+func (b *beginning) unviewed(named, all []catalog.ID) error {
+	lines := b.dependents(all...)
+	if len(lines) == 0 {
+		return nil
+	}
+	if c := b.s.Catalog.Collection(named[0]); len(named) == 1 && c != nil {
+		return stillUsed(described(c)+" because other objects depend on it", lines)
+	}
+	return stillUsed("desired object(s) because other objects depend on them", lines)
+}
+
+func (b *beginning) dependents(ids ...catalog.ID) (lines []string) {
+	for _, d := range b.s.Catalog.Dependents(ids...) {
+		lines = append(lines, described(d.View)+" depends on "+described(d.On))
+	}
+	return lines
+}
+
+// maxReported is how many dependent objects an error names.
+const maxReported = 100
+
+func stillUsed(what string, lines []string) error {
+	return dberr.New(dberr.DependentObjectsStillExist, "cannot drop %s", what).
+		WithDetail("%s", strings.Join(lines[:min(len(lines), maxReported)], "\n")).
+		WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+}
+
+func described(c *catalog.Collection) string { return c.Kind() + " " + expr.QuoteIdent(c.Name) }
