@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/api"
 	"nodedb.internal/gateway-svc/internal/invalidator"
+	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
 	"nodedb.internal/gateway-svc/internal/plancache"
@@ -87,9 +88,10 @@ func (g *Gateway) Build(env *process.Env) error {
 		office.Stop()
 		return nil
 	})
+	held := locks.New(coordinator.Router(), env.Clustered())
 	server := api.New(g.cfg.API, api.Deps{
 		Catalog: g.catalog, Members: members, Coordinator: coordinator, Plans: plans, Stats: figures,
-		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Peers: env.Peers, Office: office,
+		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Office: office,
 		Memory: env.QueryMemory(), Metrics: api.NewMetrics(env.Metrics()), Logger: env.Logger(),
 	})
 	server.Watch(env.Metrics())
@@ -114,12 +116,14 @@ func (g *Gateway) Build(env *process.Env) error {
 	env.Go(lifecycle.RegistryWarmup, "statistics", figures.Run)
 	// Transactions are renewed until the last client is gone.
 	env.Go(lifecycle.RegistryWarmup, "transactions", coordinator.Run, process.StopIn(lifecycle.DrainingControlPlane))
+	env.Go(lifecycle.RegistryWarmup, "locks", held.Run, process.StopIn(lifecycle.DrainingControlPlane))
 	if members := env.Liveness(); members != nil {
 		env.Go(lifecycle.RegistryWarmup, "routes", func(ctx context.Context) error {
 			return coordinator.Router().Follow(ctx, &members.Tracker)
 		}, process.StopIn(lifecycle.DrainingControlPlane))
 	}
 	if env.Clustered() {
+		env.Go(lifecycle.RegistryWarmup, "locked tables", held.Watch, process.StopIn(lifecycle.DrainingControlPlane))
 		env.Go(lifecycle.RegistryWarmup, "abandoned sessions", server.Sweep, process.StopIn(lifecycle.DrainingControlPlane))
 		// Other gateways take what this one refuses.
 		env.Leave("open transactions", server.Leave)

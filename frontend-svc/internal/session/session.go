@@ -108,6 +108,7 @@ type Session struct {
 	gw      rpcclient.Gateway
 	limits  Limits
 	backend *backend
+	locks   locking // gw is this
 	// info is what gateways see. It is replaced and never changed: statements
 	// that run hold it.
 	info     *rpcclient.Session
@@ -151,6 +152,8 @@ func New(gw rpcclient.Gateway, c Client, limits Limits) *Session {
 	rand.Read(s.info.ID[:])
 	s.settings.init(c)
 	s.register(c)
+	s.locks.Gateway, s.locks.end = s.gw, s.backend.end
+	s.gw = &s.locks
 	return s
 }
 
@@ -216,6 +219,7 @@ func (s *Session) ImplicitOpen() bool { return s.implicit }
 // Close ends the session; an open transaction is rolled back.
 func (s *Session) Close(ctx context.Context) error {
 	defer s.unregister()
+	defer s.locks.release(ctx)
 	for _, p := range s.portals {
 		s.stopStream(p)
 	}

@@ -64,7 +64,7 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 	case *sql.Checkpoint:
 		return x.tagged("CHECKPOINT")
 	case *sql.LockTable:
-		return unsupported("LOCK TABLE")
+		return x.lockTables(ctx, s)
 	case *sql.AlterSequence:
 		return x.alterSequence(ctx, s)
 	case *sql.Truncate:

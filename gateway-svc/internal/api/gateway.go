@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/plancache"
@@ -58,6 +59,7 @@ type Deps struct {
 	// Objects answers the functions about schema objects; nil: none.
 	Objects   func(snap *catalog.Snapshot, s expr.Session) expr.Catalog
 	Sequences Sequences
+	Locks     *locks.Client // nil: those of a gateway that is alone, which nobody renews
 	// Peers finds the processes of a role, Office sends notifications; nil: there is nobody.
 	Peers  func(catalog.Role) []rpcclient.Peer
 	Office *notify.Office
@@ -93,6 +95,9 @@ func New(cfg Config, deps Deps) *Gateway {
 	if deps.Metrics == nil {
 		deps.Metrics = NewMetrics(nil)
 	}
+	if deps.Locks == nil {
+		deps.Locks = locks.New(deps.Coordinator.Router(), false)
+	}
 	g := &Gateway{cfg: cfg, deps: deps, log: deps.Logger}
 	g.open.init(cfg.OpenSessions)
 	return g
@@ -115,6 +120,10 @@ type execution struct {
 	figuresBy time.Time
 	// block is the transaction block that the statement runs in; nil: none.
 	block *block
+	// locks are those of a statement outside of a block, within is its transaction.
+	locks  locks.Holder
+	within *txn.Txn
+	waited bool // for a table
 	// input yields the rows of COPY FROM.
 	input physical.Input
 	// raised are the notifications of the statement, until it ends.
@@ -123,12 +132,15 @@ type execution struct {
 	described bool
 	columns   []rpcclient.Column
 	delivered bool // rows, too
-	sets      bool // it has called setval(): run again, it would let others' values come twice
+	sets      bool // it has called setval(), or changed the session's locks: that must not happen twice
 	refused   bool // the sink takes no more rows: its client is gone
 }
 
 // Execute runs one statement.
 func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
+	if req.Tend != 0 {
+		return g.tend(ctx, req), nil
+	}
 	begin := time.Now()
 	s, err := g.enter(ctx, req.Session)
 	if err != nil {
@@ -172,7 +184,7 @@ func (g *Gateway) leave(ctx context.Context, s *session) { g.rollback(ctx, g.ope
 // rollback ends what a session has left behind. Where that fails shards end it, since
 // nobody renews it.
 func (g *Gateway) rollback(ctx context.Context, left remains) {
-	if err := left.end(ctx); err != nil {
+	if err := g.end(ctx, left); err != nil {
 		g.log.Warn("cannot roll back what a session has left behind", "error", err)
 	}
 }
@@ -260,9 +272,13 @@ func (x *execution) close(ctx context.Context, err error) {
 		x.res.Err = canceled(ctx, err)
 		x.res.Tag = ""
 	}
+	x.handOverLocks(ctx)
 	x.view.settle()
 	x.res.Catalog = x.g.deps.Catalog.Current().Schema
 	x.res.TxnStatus, x.res.ImplicitOpen = x.s.status(x.res.Err)
+	if x.res.TxnStatus == rpcclient.Failed {
+		x.unlockFailed()
+	}
 }
 
 // canceled says why a statement ended whose context did.
@@ -393,7 +409,7 @@ func (g *Gateway) Cancel(_ context.Context, id rpcclient.SessionID) error {
 
 // Close forgets the session; an open transaction is rolled back.
 func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
-	return g.open.drop(id).end(ctx)
+	return g.end(ctx, g.open.drop(id))
 }
 
 // End ends the implicit block of a session.

@@ -85,8 +85,8 @@ func (x *execution) attempts(ctx context.Context, plan func() (*physical.Prepare
 		if err != nil {
 			return err
 		}
-		if err = x.once(ctx, p, params); errors.Is(err, error(errYounger)) {
-			continue // x.readAt is known now
+		if err = x.once(ctx, p, params); errors.Is(err, error(errYounger)) || err == error(errReplan) {
+			continue // x.readAt is known now, or a newer catalog
 		}
 		if err == nil || !x.again(ctx, err, attempt) {
 			return err
@@ -151,6 +151,12 @@ func (x *execution) once(ctx context.Context, p *physical.Prepared, params []val
 	if err := x.allowed(p); err != nil {
 		return err
 	}
+	if x.block == nil {
+		defer x.g.deps.Locks.Back(&x.locks, 0)
+	}
+	if err := x.useTables(ctx, p); err != nil {
+		return err
+	}
 	if p.Root == nil {
 		if err := x.change(ctx, p); err != nil {
 			return err
@@ -183,7 +189,7 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	c := x.context(ctx, params)
 	st := txn.Statement{
 		Snapshot: x.view.snap, Shape: p.Shape, TimeZone: x.view.zone(), Now: micros(c.TxnTime),
-		LockTimeout: x.view.duration("lock_timeout"), Key: x.key(), Settled: s,
+		LockTimeout: x.view.duration("lock_timeout"), Key: x.key(), Settled: s, Session: x.req.Session.ID.Short(), Tables: x,
 		Ahead: x.mayRunAhead() && p.Shape.Writes == physical.None && !p.Shape.Locks,
 	}
 	if p.AsOf != nil {
@@ -192,6 +198,10 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 		}
 	}
 	t := x.txn()
+	if x.block == nil && p.Shape.Writes != physical.None && x.view.defaultLevel() == txn.Serializable {
+		t = x.g.deps.Coordinator.AutoSerializable()
+	}
+	x.within = t
 	at := st.AsOf
 	if at == 0 {
 		at = t.Snapshot()
@@ -219,6 +229,9 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	})
 	if enough(ctx, p.Shape, err) || x.refused && remote.Stands() {
 		err = nil
+	}
+	if err == nil && !remote.Stands() {
+		err = x.g.deps.Locks.Check(ctx, x.holder())
 	}
 	if err = x.finish(ctx, remote, n, err); err != nil && st.Ahead && !t.Failed() {
 		return errAhead{err}

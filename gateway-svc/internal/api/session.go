@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/catalog"
@@ -50,6 +51,8 @@ type running struct {
 	// waits is how many of its calls wait in the Sink, for a client that may
 	// never ask for more: Cancel does not mean those.
 	waits int
+	// locks are those of the session, once the statement has to do with them.
+	locks *locks.Session
 }
 
 func (g *sessions) init(limit int) {
@@ -314,6 +317,7 @@ func (s *session) waiting(ctx context.Context) func() {
 type block struct {
 	implicit bool
 	began    time.Time
+	locks    locks.Holder
 
 	mu       sync.Mutex
 	options  beginOptions
@@ -346,6 +350,7 @@ type savepoint struct {
 	changes  int
 	counters int
 	raised   int
+	locks    locks.Mark
 }
 
 // current returns the block that a statement runs in: the open one, a new

@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/settings"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
@@ -105,9 +106,7 @@ func (x *execution) setInBlock(name, val string) error {
 	m := sql.TxnModes{}
 	switch name {
 	case "transaction_isolation":
-		if m.Isolation = sql.ReadCommitted; canonical == "repeatable read" {
-			m.Isolation = sql.RepeatableRead
-		}
+		m.Isolation = sql.ReadCommitted + sql.Isolation(txn.LevelOf(canonical))
 	case "transaction_read_only":
 		if m.ReadOnly = sql.No; canonical == "on" {
 			m.ReadOnly = sql.Yes
@@ -130,7 +129,7 @@ func (x *execution) setTransaction(s *sql.SetTransaction) error {
 		return err
 	}
 	if s.Modes.Isolation != sql.IsolationUnset {
-		level := [...]string{"", "read uncommitted", "read committed", "repeatable read", ""}[s.Modes.Isolation]
+		level := [...]string{"", "read uncommitted", "read committed", "repeatable read", "serializable"}[s.Modes.Isolation]
 		if err := x.view.SetSetting("default_transaction_isolation", level, false); err != nil {
 			return err
 		}
@@ -189,6 +188,9 @@ func (x *execution) discard(ctx context.Context, s *sql.Discard) error {
 		}
 		x.resetAll()
 		x.listenTo(nil)
+		if err := x.view.UnlockAll(ctx); err != nil {
+			return err
+		}
 		x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseAll: true}, rpcclient.SessionAction{DeallocateAll: true})
 	}
 	if s.What == "ALL" || s.What == "TEMP" {

@@ -83,8 +83,7 @@ func applyModes(o *beginOptions, m sql.TxnModes) error {
 	case sql.RepeatableRead:
 		o.level = txn.RepeatableRead
 	case sql.Serializable:
-		return dberr.New(dberr.FeatureNotSupported, "isolation level SERIALIZABLE is not supported").
-			WithHint("REPEATABLE READ is snapshot isolation.")
+		o.level = txn.Serializable
 	}
 	if m.ReadOnly != sql.Unset {
 		o.readOnly = m.ReadOnly == sql.Yes
@@ -164,6 +163,10 @@ func (x *execution) leave(b *block) {
 func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	decide := x.g.announceBlock(b)
 	defer func() { decide(err) }()
+	defer x.g.deps.Locks.End(&b.locks)
+	if err := x.g.deps.Locks.Check(ctx, &b.locks); err != nil {
+		return errors.Join(err, x.rollback(ctx, b))
+	}
 	counters := b.counted()
 	if err := x.catchUp(ctx, counters); err != nil {
 		return errors.Join(err, x.rollback(ctx, b))
@@ -189,6 +192,7 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 
 // rollback ends the block without a trace.
 func (x *execution) rollback(ctx context.Context, b *block) error {
+	defer x.g.deps.Locks.End(&b.locks)
 	x.leave(b)
 	x.view.restore(b, false)
 	return b.rollback(ctx)
@@ -208,7 +212,7 @@ func (x *execution) savepoint(b *block, name string) error {
 	mark := b.transaction(x.g.deps.Coordinator).Mark()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All())})
+	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Mark(&b.locks)})
 	x.res.Tag = "SAVEPOINT"
 	return nil
 }
@@ -302,6 +306,7 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 	b.raised.Keep(to.raised)
 	b.mu.Unlock()
 	x.view.undo(b, to.changes)
+	x.g.deps.Locks.Back(&b.locks, to.locks)
 	x.res.Tag = "ROLLBACK"
 	return nil
 }

@@ -71,11 +71,11 @@ func (v *sessionView) memory(name string) int64 {
 
 // beginOptions are how a new block is unless it says otherwise.
 func (v *sessionView) beginOptions() beginOptions {
-	o := beginOptions{readOnly: v.get("default_transaction_read_only") == "on"}
-	if v.get("default_transaction_isolation") == "repeatable read" {
-		o.level = txn.RepeatableRead
-	}
-	return o
+	return beginOptions{level: v.defaultLevel(), readOnly: v.get("default_transaction_read_only") == "on"}
+}
+
+func (v *sessionView) defaultLevel() txn.Level {
+	return txn.LevelOf(v.get("default_transaction_isolation"))
 }
 
 // User returns the session's user.
@@ -135,10 +135,7 @@ func (v *sessionView) Setting(name string) (string, bool) {
 	lower := strings.ToLower(name)
 	switch lower {
 	case "transaction_isolation":
-		if v.options().level == txn.RepeatableRead {
-			return "repeatable read", true
-		}
-		return "read committed", true
+		return v.options().level.String(), true
 	case "transaction_read_only":
 		if v.options().readOnly {
 			return "on", true

@@ -31,6 +31,7 @@ func liveSources() map[string]source {
 		"pg_description":           descriptions,
 		"pg_index":                 indexes,
 		"pg_indexes":               indexViews,
+		"pg_locks":                 lockRows,
 		"pg_matviews":              materializedViews,
 		"pg_namespace":             namespaces,
 		"pg_prepared_statements":   preparedStatements,

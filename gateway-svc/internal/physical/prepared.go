@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
@@ -26,6 +27,8 @@ type Prepared struct {
 	// Tables are the collections that the plan rests on. It is stale when one of
 	// them has another version, or when Names leads elsewhere.
 	Tables []plan.Table
+	// Modes has those of them that the statement does more with than to read them.
+	Modes map[catalog.ID]lock.Mode
 	// Names tells what names of the statement led to, in the order of looking:
 	// where ID is 0 the name led nowhere. A plan is stale when that changes.
 	Names []NameRef

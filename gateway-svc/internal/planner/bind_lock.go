@@ -2,8 +2,10 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/exec"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
@@ -15,6 +17,14 @@ var lockModes = [...]plan.LockMode{
 
 func lockName(s sql.LockStrength) string {
 	return [...]string{"", "FOR KEY SHARE", "FOR SHARE", "FOR NO KEY UPDATE", "FOR UPDATE"}[s]
+}
+
+// lockTable notes that the statement writes to a table, or locks rows of it.
+func (b *binder) lockTable(c *catalog.Collection, m lock.Mode) {
+	if b.depend(c); b.modes == nil {
+		b.modes = map[catalog.ID]lock.Mode{}
+	}
+	b.modes[c.ID] = max(b.modes[c.ID], m)
 }
 
 // locking marks the scans of a query whose rows it locks.
@@ -84,6 +94,7 @@ func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) {
 			r.wait = w
 		}
 		b.lockedReads = true
+		b.lockTable(r.coll, lock.RowShare)
 	case *filterRel:
 		b.lockScans(r.in, ids, l)
 	case *joinRel:

@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
@@ -49,6 +50,8 @@ type binder struct {
 	defining        *definition                      // of a view
 	through         map[*catalog.Collection]*through // see writtenTo
 	views, viewText int                              // that were read
+	// modes become Prepared.Modes.
+	modes map[catalog.ID]lock.Mode
 }
 
 // boundSub is a subquery of an expression, by expr.Subquery.ID.
@@ -326,6 +329,7 @@ func (b *binder) changeable(c *catalog.Collection) error {
 	if c.Closed {
 		return catalog.ErrRewriting // a later version can be written to
 	}
+	b.lockTable(c, lock.RowExclusive)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/rpcclient"
 )
 
@@ -45,7 +46,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *sql.Copy) error {
 	if !q.From {
 		return b.copyOut(p, q, c)
 	}
-	b.depend(c)
+	b.lockTable(c, lock.RowExclusive)
 	cols, err := b.copyColumns(c, q.Columns)
 	if err != nil {
 		return err

@@ -136,7 +136,7 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 		}
 	}
 	p.Params, p.Tables, p.Names, p.NoParams, p.ReadAt = b.params, b.tables, b.names, b.noParams, b.ReadAt
-	p.ShowsKept = b.showsKept
+	p.ShowsKept, p.Modes = b.showsKept, b.modes
 	if b.needsTemp && len(p.Changes) > 0 {
 		p.Changes = append([]*catalog.Change{{CreateSchema: &catalog.CreateSchema{Schema: b.Temp, IfNotExists: true}}}, p.Changes...)
 	}

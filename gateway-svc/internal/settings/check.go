@@ -256,15 +256,7 @@ func onlyOn(p *Param, v string) (string, error) {
 
 // Isolation reads an isolation level.
 func isolation(p *Param, v string) (string, error) {
-	s, err := oneOf("read committed", "read uncommitted", "repeatable read", "serializable")(p, v)
-	if err != nil {
-		return "", err
-	}
-	if s == "serializable" {
-		return "", dberr.New(dberr.FeatureNotSupported, "isolation level SERIALIZABLE is not supported").
-			WithHint("REPEATABLE READ is snapshot isolation.")
-	}
-	return s, nil
+	return oneOf("read committed", "read uncommitted", "repeatable read", "serializable")(p, v)
 }
 
 // printable replaces what is not printable ASCII, as PostgreSQL does with names of

@@ -18,6 +18,9 @@ import (
 
 // read runs a read that takes no locks, at s or at those of req.Together if they are several.
 func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error, together ...*Shard) (reply *wire.ExecuteReply, err error) {
+	if req.Unchanged {
+		return s.unchanged(ctx, req)
+	}
 	table := req.Op.About().Table
 	t, err := s.table(ctx, table)
 	if err != nil {

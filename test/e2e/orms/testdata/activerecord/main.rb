@@ -1,7 +1,7 @@
 # A shop on ActiveRecord.
 require "active_record"
 
-ActiveRecord::Base.establish_connection(adapter: "postgresql", encoding: "unicode", advisory_locks: false)
+ActiveRecord::Base.establish_connection(adapter: "postgresql", encoding: "unicode")
 ActiveRecord::Migration.verbose = false
 
 class Author < ActiveRecord::Base

@@ -1,0 +1,252 @@
+package locks
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/lock"
+	"nodedb.internal/services/plan"
+)
+
+// Holder has locks that end together: those of a transaction. The zero Holder has none.
+type Holder struct {
+	holds  []hold
+	first  [1]hold // so that most statements allocate nothing
+	at     int     // in Client.holders
+	taken  Mark
+	ended  bool
+	leased atomic.Bool // the keeper has heard of one of them
+}
+
+// Mark is a moment in the life of a Holder; 0 is its beginning.
+type Mark uint32
+
+type hold struct {
+	lock.Claim
+	lease *lease // nil: only this gateway knows of it
+	mark  Mark   // before it
+	waits bool
+}
+
+// Patience says how a lock is waited for.
+type Patience struct {
+	NoWait  bool
+	Timeout time.Duration // 0: none
+	// Txn and Born name the transaction that waits, if there is one, and its age.
+	Txn  plan.TxnID
+	Born int64
+}
+
+// ErrTaken says that a lock would have to be waited for.
+var ErrTaken = dberr.New(dberr.LockNotAvailable, "could not obtain lock")
+
+// ErrTooMany says that a session or a transaction has all the locks that it may.
+var ErrTooMany = dberr.New(dberr.OutOfMemory, "out of shared memory").
+	WithDetail("A session may have %d locks, and so may a transaction.", lock.MaxOwned)
+
+var (
+	errTimeout = dberr.New(dberr.LockNotAvailable, "canceling statement due to lock timeout")
+	errEnded   = dberr.New(dberr.QueryCanceled, "canceling statement because its transaction has ended")
+	errLost    = dberr.New(dberr.SerializationFailure, "could not serialize access: a lock of the transaction could not be renewed").
+			WithHint("Run the transaction again.")
+)
+
+// Quick takes a lock if nobody has to be asked for it, and tells whether h has it.
+func (c *Client) Quick(h *Holder, claim *lock.Claim) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range h.holds {
+		if x := &h.holds[i]; x.Key == claim.Key && x.Mode == claim.Mode && x.Implicit == claim.Implicit && !x.waits {
+			return true
+		}
+	}
+	if h.ended || !claim.Implicit || c.contested(claim) || !c.informed(claim.Key) {
+		return false
+	}
+	c.add(h, claim)
+	return true
+}
+
+// add gives h a hold, which is good while the caller holds c.mu.
+func (c *Client) add(h *Holder, claim *lock.Claim) *hold {
+	if len(h.holds) == 0 {
+		h.holds, h.at = h.first[:0], len(c.holders)
+		c.holders = append(c.holders, h)
+	}
+	h.holds = append(h.holds, hold{Claim: *claim, mark: h.taken})
+	h.taken++
+	return &h.holds[len(h.holds)-1]
+}
+
+// enlist makes a hold one that the keeper can be told of. Caller holds c.mu.
+func (c *Client) enlist(h *Holder, x *hold) {
+	x.ID, x.Volatile = rand.Uint64(), c.alone
+	x.lease = &lease{id: x.ID}
+	c.leases[x.ID] = x.lease
+	h.leased.Store(true)
+}
+
+// Take takes a lock. If the keeper was asked for it, claim gets its ID.
+func (c *Client) Take(ctx context.Context, h *Holder, claim *lock.Claim, p Patience) error {
+	if p.Timeout > 0 { // the keeper sees to it, unless there is none
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout+lock.Trust/2, errTimeout)
+		defer cancel()
+	}
+	err := c.inform(ctx, claim)
+	if err == nil && !c.Quick(h, claim) {
+		err = c.take(ctx, h, claim, p)
+	}
+	if err != nil && context.Cause(ctx) == error(errTimeout) {
+		return errTimeout
+	}
+	return err
+}
+
+func (c *Client) take(ctx context.Context, h *Holder, claim *lock.Claim, p Patience) error {
+	if err := c.want(h, claim); err != nil {
+		return err
+	}
+	is := func(x hold) bool { return x.ID == claim.ID }
+	sent, err := c.acquire(ctx, claim, p)
+	c.mu.Lock()
+	if i := slices.IndexFunc(h.holds, is); err != nil {
+		c.drop(h, is)
+	} else if i < 0 {
+		err = errEnded
+	} else {
+		x := &h.holds[i]
+		x.waits, x.lease.granted, x.lease.renewed = false, true, sent
+	}
+	c.mu.Unlock()
+	if err != nil && err != error(ErrTaken) {
+		c.Release([]uint64{claim.ID})
+	}
+	return err
+}
+
+// want notes a claim that h is about to wait for.
+func (c *Client) want(h *Holder, claim *lock.Claim) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case h.ended:
+		return errEnded
+	case len(h.holds) >= lock.MaxOwned && !claim.Implicit:
+		return ErrTooMany
+	}
+	x := c.add(h, claim)
+	c.enlist(h, x)
+	if x.waits, *claim = true, x.Claim; c.alone && claim.Announced() {
+		c.wanted[claim.Key] = append(c.wanted[claim.Key], *claim)
+	}
+	return nil
+}
+
+// acquire waits at the keeper, and returns when the request was sent that succeeded.
+func (c *Client) acquire(ctx context.Context, claim *lock.Claim, p Patience) (sent time.Time, err error) {
+	if c.alone && claim.Announced() {
+		if err := c.impose(ctx); err != nil {
+			return sent, err
+		}
+	}
+	for end := time.Now().Add(p.Timeout); ; {
+		op := &plan.Locking{Verb: lock.Acquire, Claims: []lock.Claim{*claim}, Wait: time.Minute, Txn: p.Txn, Born: p.Born}
+		if p.NoWait {
+			op.Verb = lock.Try
+		}
+		if sent = time.Now(); p.Timeout > 0 {
+			op.Wait = min(op.Wait, end.Sub(sent))
+		}
+		switch waiting, err := c.Ask(ctx, op); {
+		case dberr.CodeOf(err) == dberr.LockNotAvailable:
+			return sent, ErrTaken
+		case err != nil || len(waiting) == 0:
+			return sent, err
+		case p.Timeout > 0 && !time.Now().Before(end):
+			return sent, errTimeout
+		}
+	}
+}
+
+// drop forgets holds, and returns the IDs of those that the keeper may have. Caller holds c.mu.
+func (c *Client) drop(h *Holder, which func(hold) bool) (ids []uint64) {
+	if len(h.holds) == 0 {
+		return nil
+	}
+	h.holds = slices.DeleteFunc(h.holds, func(x hold) bool {
+		goes := which(x)
+		if goes && x.lease != nil {
+			ids = append(ids, x.ID)
+			delete(c.leases, x.ID)
+			c.withdraw(&x.Claim)
+		}
+		return goes
+	})
+	if last := len(c.holders) - 1; len(h.holds) == 0 {
+		c.holders[last].at, c.holders[h.at] = h.at, c.holders[last]
+		c.holders[last], c.holders = nil, c.holders[:last]
+	}
+	return ids
+}
+
+// Mark returns where Back leads.
+func (c *Client) Mark(h *Holder) Mark {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return h.taken
+}
+
+// Back releases what was taken since a mark.
+func (c *Client) Back(h *Holder, to Mark) {
+	c.mu.Lock()
+	ids := c.drop(h, func(x hold) bool { return x.mark >= to })
+	c.mu.Unlock()
+	c.Release(ids)
+}
+
+// End releases all locks of h, which takes none any more.
+func (c *Client) End(h *Holder) { c.Release(c.abandon(h)) }
+
+// abandon is End that leaves it to others to renew or release the claims.
+func (c *Client) abandon(h *Holder) []uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	h.ended = true
+	return c.drop(h, func(hold) bool { return true })
+}
+
+// fresh is how old a renewal may be that Check relies on.
+const fresh = 2 * lock.RenewEvery
+
+// Check fails unless h has all its locks, and will have them for lock.Trust.
+func (c *Client) Check(ctx context.Context, h *Holder) error {
+	for h.leased.Load() {
+		stale, lost := c.stale(h)
+		if lost || c.renew(ctx, stale, lock.Lease) != nil {
+			return errLost
+		}
+		if len(stale) == 0 {
+			break
+		}
+	}
+	return nil
+}
+
+func (c *Client) stale(h *Holder) (stale []*lease, lost bool) {
+	old := time.Now().Add(-fresh)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range h.holds {
+		if l := h.holds[i].lease; l != nil && l.granted {
+			if lost = lost || l.lost; l.renewed.Before(old) {
+				stale = append(stale, l)
+			}
+		}
+	}
+	return stale, lost
+}

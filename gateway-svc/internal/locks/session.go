@@ -1,0 +1,83 @@
+package locks
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"nodedb.internal/services/lock"
+)
+
+// Session has the advisory locks of a session during one statement, and belongs to its goroutine.
+// They come from the frontend, which hears at the end what has changed; until then the new ones are
+// renewed here.
+type Session struct {
+	c       *Client
+	claims  []lock.Claim
+	changed map[uint64]lock.Claim
+	taken   Holder
+}
+
+// Session begins a statement of a session that has claims. End must follow.
+func (c *Client) Session(claims []lock.Claim) *Session {
+	return &Session{c: c, claims: slices.Clone(claims), changed: map[uint64]lock.Claim{}}
+}
+
+func (s *Session) find(k lock.Key, m lock.Mode) int {
+	return slices.IndexFunc(s.claims, func(c lock.Claim) bool { return c.Key == k && c.Mode == m })
+}
+
+// Lock takes a lock, or counts it once more.
+func (s *Session) Lock(ctx context.Context, claim *lock.Claim, p Patience) error {
+	i := s.find(claim.Key, claim.Mode)
+	if i < 0 {
+		if i = len(s.claims); i >= lock.MaxOwned {
+			return ErrTooMany
+		}
+		if err := s.c.Take(ctx, &s.taken, claim, p); err != nil {
+			return err
+		}
+		s.claims = append(s.claims, *claim)
+	}
+	s.claims[i].Count++
+	s.changed[s.claims[i].ID] = s.claims[i]
+	return nil
+}
+
+// Unlock counts a lock once less, and tells whether the session had it.
+func (s *Session) Unlock(k lock.Key, m lock.Mode) bool {
+	i := s.find(k, m)
+	if i < 0 {
+		return false
+	}
+	c := &s.claims[i]
+	if c.Count--; c.Count > 0 {
+		s.changed[c.ID] = *c
+	} else {
+		s.release(i, i+1)
+	}
+	return true
+}
+
+// UnlockAll releases all locks.
+func (s *Session) UnlockAll() { s.release(0, len(s.claims)) }
+
+func (s *Session) release(from, to int) {
+	ids := lock.IDs(s.claims[from:to])
+	s.claims = slices.Delete(s.claims, from, to)
+	for _, id := range ids {
+		s.changed[id] = lock.Claim{ID: id}
+	}
+	s.c.mu.Lock()
+	for _, id := range s.c.drop(&s.taken, func(x hold) bool { return s.changed[x.ID].Count == 0 }) {
+		delete(s.changed, id) // the frontend has never heard of it
+	}
+	s.c.mu.Unlock()
+	s.c.Release(ids)
+}
+
+// End returns the claims whose counts have changed. With an error some may be lost.
+func (s *Session) End() ([]lock.Claim, error) {
+	defer s.c.abandon(&s.taken)
+	return slices.Collect(maps.Values(s.changed)), s.c.Check(context.Background(), &s.taken)
+}

@@ -1,0 +1,47 @@
+package pgcatalog
+
+import (
+	"strconv"
+
+	"nodedb.internal/services/expr/fn"
+	"nodedb.internal/services/lock"
+)
+
+// lockRows are the advisory locks of the cluster, and the locks on tables that a LOCK TABLE has to
+// do with. What a session has both for itself and for its transaction is one row.
+func lockRows(m *maker) error {
+	if m.v.C == nil {
+		return nil
+	}
+	locks, ok := m.v.C.Session.(fn.Locks)
+	if !ok {
+		return nil
+	}
+	all, err := locks.AllLocks(m.v.C.Context)
+	if err != nil {
+		return err
+	}
+	shown := map[lock.Claim]bool{}
+	for _, c := range all {
+		if c.ID, c.Implicit = 0, false; shown[c] {
+			continue
+		}
+		shown[c] = true
+		row := cols{
+			"database": databaseOID, "pid": int(c.PID), "virtualtransaction": strconv.Itoa(int(c.PID)) + "/0",
+			"mode": c.Mode.String(), "granted": c.Waits == 0, "fastpath": false,
+		}
+		if n := c.Key.Number; c.Key.Space == lock.Table {
+			row["locktype"], row["relation"] = "relation", uint32(n)
+		} else {
+			row["locktype"], row["classid"], row["objid"], row["objsubid"] = "advisory", uint32(n>>32), uint32(n), int(c.Key.Space)
+		}
+		if c.Waits != 0 {
+			row["waitstart"] = instant(c.Waits)
+		}
+		if err := m.emit(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
