@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/listener/web"
 	"nodedb.internal/services/config"
 )
 
@@ -11,6 +12,7 @@ import (
 type Config struct {
 	PG     listener.Config
 	Native listener.Config
+	HTTP   web.Config
 	// TLS offers encryption. CertFile and KeyFile name the certificate; without
 	// them the frontend makes one of its own at its first start.
 	TLS               bool
@@ -19,7 +21,7 @@ type Config struct {
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
-	c := Config{TLS: true}
+	c := Config{HTTP: web.DefaultConfig(), TLS: true}
 	c.PG = listener.DefaultConfig()
 	c.PG.Addr = "127.0.0.1:6432"
 	c.Native = listener.DefaultConfig()
@@ -48,6 +50,7 @@ func (f *Frontend) Configure(set *config.Set) {
 	for _, d := range c.doors() {
 		d.cfg.Configure(d.Protocol, set)
 	}
+	c.HTTP.Configure(set)
 	set.Bool(&c.TLS, "pg-tls", "offer encryption, to the clients of all protocols")
 	set.String(&c.CertFile, "pg-tls-cert", "file with the certificate, PEM; empty: make one")
 	set.String(&c.KeyFile, "pg-tls-key", "file with the certificate's key, PEM")

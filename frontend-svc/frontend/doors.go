@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/listener/native"
 	"nodedb.internal/frontend-svc/internal/listener/pgwire"
+	"nodedb.internal/frontend-svc/internal/listener/web"
 	"nodedb.internal/services/lifecycle"
 	"nodedb.internal/services/process"
 )
@@ -32,6 +33,9 @@ func (c *Config) doors() []door {
 		}},
 		{native.Protocol, &c.Native, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
 			return native.New(c.Native, o)
+		}},
+		{web.Protocol, &c.HTTP.Config, func(env *process.Env, o listener.Options) (*listener.Door, error) {
+			return web.New(c.HTTP, o, web.Deps{Overview: env.Overview})
 		}},
 	}
 }

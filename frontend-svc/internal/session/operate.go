@@ -34,8 +34,7 @@ type Document struct {
 // Operate runs an operation without SQL, by itself or in the open transaction.
 func (s *Session) Operate(ctx context.Context, op *rpcclient.Operation) (Outcome, error) {
 	if err := checkNames(op.Schema, op.Collection); err != nil {
-		s.Fail()
-		s.errored = false
+		s.Refuse()
 		return Outcome{}, err
 	}
 	label := strings.ToUpper(op.Verb.String()) + " " + op.Collection
@@ -108,8 +107,7 @@ func (s *Session) Atomically(ctx context.Context, f func() error) error {
 	case own:
 		_ = s.Script(context.WithoutCancel(ctx), "ROLLBACK", Discard{}) // the block is over either way
 	case err != nil:
-		s.Fail()
-		s.errored = false
+		s.Refuse()
 	}
 	return err
 }

@@ -22,7 +22,7 @@ type sink struct {
 }
 
 func (k *sink) keep(err error) error {
-	if err != nil && k.err == nil {
+	if err != nil && k.err == nil && err != rpcclient.ErrEnough {
 		k.err = err
 	}
 	return err

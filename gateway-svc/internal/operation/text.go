@@ -92,7 +92,7 @@ func (w *writer) page() string {
 	names, params := w.keyed()
 	text := "SELECT " + w.row + " FROM " + w.table
 	switch {
-	case w.key == nil:
+	case len(w.key) == 0:
 	case len(names) == 1:
 		text += " WHERE " + names[0] + " > $1"
 	default:

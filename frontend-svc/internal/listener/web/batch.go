@@ -1,0 +1,104 @@
+package web
+
+import (
+	"encoding/json"
+	"strconv"
+
+	"nodedb.internal/services/rpcclient"
+)
+
+type batch struct {
+	Operations list[operation] `json:"operations"`
+}
+
+type operation struct {
+	Op         string          `json:"op"`
+	Schema     string          `json:"schema"`
+	Collection string          `json:"collection"`
+	Key        key             `json:"key"`
+	Document   json.RawMessage `json:"document"`
+	IfMatch    *string         `json:"if_match"`
+	IfAbsent   bool            `json:"if_absent"`
+	Cursor     string          `json:"cursor"`
+	Limit      int             `json:"limit"`
+}
+
+// key is a string, a number or a boolean, or an array of those.
+type key []string
+
+// UnmarshalJSON takes the text of each part.
+func (k *key) UnmarshalJSON(text []byte) error {
+	parts := list[json.RawMessage]{text}
+	if text[0] == '[' || text[0] == 'n' {
+		if err := parts.UnmarshalJSON(text); err != nil {
+			return err
+		}
+	}
+	*k = make(key, len(parts))
+	for i, part := range parts {
+		switch part[0] {
+		case '[', '{', 'n':
+			return malformed("the parts of a key are strings, numbers or booleans")
+		case '"':
+			if err := json.Unmarshal(part, &(*k)[i]); err != nil {
+				return err
+			}
+		default:
+			(*k)[i] = string(part)
+		}
+	}
+	return nil
+}
+
+func (o *operation) request() rpcclient.Operation {
+	op := rpcclient.Operation{
+		Schema: o.Schema, Collection: o.Collection, Key: o.Key, Document: string(o.Document),
+		IfAbsent: o.IfAbsent, Cursor: o.Cursor, Limit: o.Limit,
+	}
+	for verb := rpcclient.Get; verb.String() != ""; verb++ {
+		if verb.String() == o.Op {
+			op.Verb = verb
+		}
+	}
+	if o.IfMatch != nil {
+		op.IfMatch = []string{*o.IfMatch}
+	}
+	return op
+}
+
+func (c *call) batch() error {
+	var b batch
+	if err := c.read(&b); err != nil {
+		return err
+	}
+	return c.persist(func() error {
+		defer c.out.raw("}")
+		return c.runBatch(&b, c.out.raw("{"))
+	})
+}
+
+// runBatch appends the fields of a batch's answer to out, which must have room before it commits.
+func (c *call) runBatch(b *batch, out *buffer) error {
+	ops := make([]rpcclient.Operation, len(b.Operations))
+	for i := range ops {
+		ops[i] = b.Operations[i].request()
+	}
+	return c.session().Atomically(c.ctx, func() error {
+		all, err := c.sess.Batch(c.ctx, ops)
+		if err != nil {
+			return &atIndex{error: err, index: len(all)}
+		}
+		out.raw(`"results":[`)
+		for i, o := range all {
+			c.s.door.Metrics.Completed(counted[ops[i].Verb])
+			out.comma().raw(`{"found":`).raw(strconv.FormatBool(o.Found))
+			if ops[i].Verb == rpcclient.List {
+				out.comma().documents(&o)
+			} else if len(o.Documents) > 0 {
+				out.comma().document(&o.Documents[0])
+			}
+			out.raw("}")
+		}
+		return out.raw("]").account()
+	})
+}

@@ -1,0 +1,121 @@
+package web
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+)
+
+// strangersBody is the longest body of who has not logged in.
+const strangersBody = 8 << 10
+
+func (c *call) readUntil(t time.Time) { http.NewResponseController(c.w).SetReadDeadline(t) }
+
+// body reads the request's JSON. Its type is demanded since no form of a page can claim it.
+func (c *call) body() ([]byte, error) {
+	limit := int(c.s.cfg.MaxMessage)
+	if c.user == nil {
+		limit = strangersBody
+	}
+	kind, _, _ := strings.Cut(c.r.Header.Get("Content-Type"), ";")
+	kind = strings.ToLower(strings.TrimSpace(kind))
+	coding := c.r.Header.Get("Content-Encoding")
+	switch {
+	case kind != "application/json" && (kind != "application/merge-patch+json" || c.r.Method != http.MethodPatch):
+		return nil, refusal(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
+	case coding != "" && coding != "gzip":
+		return nil, refusal(http.StatusUnsupportedMediaType, "the only Content-Encoding is gzip")
+	case c.r.ContentLength > int64(limit):
+		return nil, errTooLong(limit)
+	}
+	var r io.Reader = c.r.Body
+	var err error
+	if coding != "" {
+		r, err = gzip.NewReader(r)
+	}
+	if c.in = newBuffer(c.s.door); err == nil {
+		err = c.in.fill(r, limit, func() { c.readUntil(time.Now().Add(c.s.cfg.StartTimeout)) })
+	}
+	if err == nil {
+		c.readUntil(time.Time{})
+		return c.in.b, nil
+	}
+	c.header.Set("Connection", "close")
+	switch _, typed := dberr.As(err); {
+	case typed:
+		return nil, err
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return nil, refusal(http.StatusRequestTimeout, "the body comes too slowly")
+	}
+	return nil, malformed("the body cannot be read: %v", err)
+}
+
+// read decodes the body into v.
+func (c *call) read(v any) error {
+	body, err := c.body()
+	if err != nil {
+		return err
+	}
+	return decode(body, v)
+}
+
+// decode refuses fields that v has not: a misspelt one may be the one that asks for a transaction.
+func decode(text []byte, v any) error {
+	if !utf8.Valid(text) {
+		return dberr.New(dberr.CharacterNotInRepertoire, "invalid byte sequence for encoding \"UTF8\"")
+	}
+	d := strict(text)
+	err := d.Decode(v)
+	if err == nil {
+		if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
+			return malformed("something follows the request's JSON")
+		}
+		return nil
+	}
+	if _, typed := dberr.As(err); typed {
+		return err
+	}
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && e.Field != "" {
+		return malformed("field %q of the request cannot be a JSON %.40s", e.Field[strings.LastIndexByte(e.Field, '.')+1:], e.Value)
+	} else if ok {
+		return malformed("the request must be a JSON object")
+	}
+	return malformed("the request's JSON is not valid: %.200s", strings.TrimPrefix(err.Error(), "json: "))
+}
+
+func strict(text []byte) *json.Decoder {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	return d
+}
+
+// list is an array of a request, which is refused before too many elements take memory.
+type list[T any] []T
+
+// UnmarshalJSON reads the elements.
+func (l *list[T]) UnmarshalJSON(text []byte) error {
+	if text[0] != '[' {
+		return json.Unmarshal(text, (*[]T)(l))
+	}
+	d := strict(text)
+	_, err := d.Token()
+	for *l = (list[T]{}); err == nil && d.More(); {
+		if len(*l) == session.MaxBatch {
+			return dberr.New(dberr.ProgramLimitExceeded, "a list of a request has at most %d elements", session.MaxBatch)
+		}
+		var one T
+		err = d.Decode(&one)
+		*l = append(*l, one)
+	}
+	return err
+}

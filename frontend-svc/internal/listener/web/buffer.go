@@ -1,0 +1,110 @@
+package web
+
+import (
+	"encoding/json"
+	"io"
+	"slices"
+	"sync"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/value"
+)
+
+// small is what a buffer may hold without asking the door.
+const small = 32 << 10
+
+// buffer holds a body, a message or an answer, within the door's memory for long ones.
+type buffer struct {
+	b    []byte
+	door *listener.Door
+	held int // of that memory
+}
+
+var buffers = sync.Pool{New: func() any { return &buffer{b: make([]byte, 0, 1024)} }}
+
+func newBuffer(door *listener.Door) *buffer {
+	b := buffers.Get().(*buffer)
+	b.door = door
+	return b
+}
+
+func (b *buffer) free() {
+	if b.held > 0 {
+		b.door.Reserve(-b.held)
+	}
+	if cap(b.b) <= small {
+		*b = buffer{b: b.b[:0]}
+		buffers.Put(b)
+	}
+}
+
+var errNoMemory = dberr.New(dberr.Busy, "too many long requests and answers are under way")
+
+// account asks the door for what the buffer has grown by.
+func (b *buffer) account() error {
+	if len(b.b) <= small+b.held {
+		return nil
+	}
+	more := len(b.b) - b.held
+	if !b.door.Reserve(more) {
+		return errNoMemory
+	}
+	b.held += more
+	return nil
+}
+
+// fill reads r to its end. progress is called whenever it has come a good deal further.
+func (b *buffer) fill(r io.Reader, limit int, progress func()) error {
+	for {
+		before := len(b.b)
+		b.b = slices.Grow(b.b, 512)
+		n, err := r.Read(b.b[before:cap(b.b)])
+		if b.b = b.b[:before+n]; len(b.b) > limit {
+			return errTooLong(limit)
+		}
+		if err := b.account(); err != nil {
+			return err
+		}
+		switch {
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return err
+		case len(b.b)/small > before/small:
+			progress()
+		}
+	}
+}
+
+func errTooLong(limit int) error {
+	return dberr.New(dberr.ProgramLimitExceeded, "the request is longer than %d bytes", limit)
+}
+
+func (b *buffer) raw(s string) *buffer {
+	b.b = append(b.b, s...)
+	return b
+}
+
+func (b *buffer) string(s string) *buffer {
+	b.b = value.AppendJSONString(b.b, s)
+	return b
+}
+
+// comma parts what follows from what came before in the same array or object.
+func (b *buffer) comma() *buffer {
+	if last := b.b[len(b.b)-1]; last != '[' && last != '{' {
+		b.raw(",")
+	}
+	return b
+}
+
+// json appends what is not worth writing by hand.
+func (b *buffer) json(v any) *buffer {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(err) // strings and whole numbers only
+	}
+	b.b = append(b.b, text...)
+	return b
+}

@@ -1,0 +1,127 @@
+package web
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/catalog"
+)
+
+// call is a request and its answer.
+type call struct {
+	s    *server
+	conn *listener.Conn
+	ctx  context.Context // ends when the client goes
+	r    *http.Request
+	w    http.ResponseWriter
+	id   string
+	user *catalog.User
+	sess *session.Session // nil until it is needed
+	in   *buffer          // nil until the body is read
+
+	status int
+	header http.Header
+	out    *buffer
+	sent   bool // the answer went, or goes, another way
+}
+
+func (s *server) handler(serve func(*call) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		c := &call{
+			s: s, conn: listener.ConnOf(r.Context()), ctx: r.Context(), r: r, w: w, id: requestID(r),
+			status: http.StatusOK, header: w.Header(), out: newBuffer(s.door),
+		}
+		defer c.out.free()
+		c.header["X-Request-Id"] = []string{c.id}
+		c.header["Content-Security-Policy"] = dataPolicy
+		c.header["X-Content-Type-Options"] = noSniff
+		c.header["Cache-Control"] = noStore
+		if r.ContentLength != 0 { // also for a body that net/http only discards
+			c.readUntil(time.Now().Add(s.cfg.StartTimeout))
+		}
+		err := s.checkHost(r)
+		if err == nil {
+			err = c.conn.Guard(func() error { return serve(c) })
+		}
+		// Before the client hears: its next request finds no lock of this one.
+		c.release()
+		switch {
+		case c.sent:
+		case err != nil:
+			c.fail(err)
+		default:
+			c.send(jsonType)
+		}
+	}
+}
+
+// requestID returns the client's if it is fit for a log, or a new one.
+func requestID(r *http.Request) string {
+	id := r.Header.Get("X-Request-Id")
+	if id == "" || len(id) > 64 || strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return strconv.FormatUint(rand.Uint64(), 36)
+	}
+	return id
+}
+
+// admit lets the client in.
+func (c *call) admit(who access) error {
+	if who == always {
+		return nil
+	}
+	if err := c.conn.Admit(); err != nil || who == anybody {
+		return err
+	}
+	user, err := c.authenticate()
+	if err == nil {
+		err = c.conn.Register(user)
+	}
+	if err == nil {
+		c.user = user
+	}
+	return err
+}
+
+func (c *call) session() *session.Session {
+	if c.sess == nil {
+		c.sess = c.conn.NewSession(c.user)
+	}
+	return c.sess
+}
+
+// release gives back all but the answer.
+func (c *call) release() {
+	if c.sess != nil {
+		c.conn.CloseSession(c.sess)
+	}
+	if c.in != nil {
+		c.in.free()
+	}
+	c.sess, c.in = nil, nil
+}
+
+// send sends the answer. That a client does not take it ends its connection, and no more.
+func (c *call) send(contentType []string) {
+	if len(c.out.b) == 0 {
+		c.w.WriteHeader(c.status)
+		return
+	}
+	c.out.raw("\n")
+	c.header["Content-Type"] = contentType
+	if len(c.out.b) >= compressFrom && takesGzip(c.r) {
+		z, done := c.compress()
+		defer done()
+		c.w.WriteHeader(c.status)
+		z.Write(c.out.b)
+		return
+	}
+	c.header["Content-Length"] = []string{strconv.Itoa(len(c.out.b))}
+	c.w.WriteHeader(c.status)
+	c.w.Write(c.out.b)
+}

@@ -1,0 +1,40 @@
+package web
+
+import (
+	"compress/gzip"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// compressFrom is the length below which an answer is not worth compressing.
+const compressFrom = 2 << 10
+
+var compressors = sync.Pool{New: func() any {
+	z, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is a valid one
+	return z
+}}
+
+func takesGzip(r *http.Request) bool {
+	for coding := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
+		name, weight, _ := strings.Cut(coding, ";")
+		if strings.EqualFold(strings.TrimSpace(name), "gzip") {
+			q, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(weight), "q="), 64)
+			return err != nil || q > 0
+		}
+	}
+	return false
+}
+
+// compress returns where the answer is to be written, and what ends it.
+func (c *call) compress() (z *gzip.Writer, done func()) {
+	c.header.Set("Content-Encoding", "gzip")
+	c.header.Set("Vary", "Accept-Encoding")
+	z = compressors.Get().(*gzip.Writer)
+	z.Reset(c.w)
+	return z, func() {
+		z.Close()
+		compressors.Put(z)
+	}
+}

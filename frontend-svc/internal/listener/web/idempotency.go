@@ -1,0 +1,183 @@
+package web
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+)
+
+// The answer to a request with an Idempotency-Key is a row that commits with what the request
+// does. The row is inserted first, so that a second request waits for the first one's outcome.
+const (
+	answersSchema = "nodedb_http"
+	answersTable  = "answers"
+	answers       = answersSchema + "." + answersTable
+
+	createSchema = "CREATE SCHEMA IF NOT EXISTS " + answersSchema
+	createTable  = "CREATE TABLE IF NOT EXISTS " + answers + ` (key text PRIMARY KEY, request text NOT NULL,
+		made timestamptz NOT NULL DEFAULT now(), status int, header jsonb, body text)`
+	claimKey = "INSERT INTO " + answers + " (key, request) VALUES ($1, $2) ON CONFLICT DO NOTHING"
+	// Keys are hashes, so the rows behind one are a fair sample: of each eight, at most about one
+	// is kept for too long.
+	sweepEvery = 64
+	sweepKeys  = "DELETE FROM " + answers + " WHERE made < now() - interval '24 hours' AND key = ANY (ARRAY(" +
+		"(SELECT key FROM " + answers + " WHERE key > $1 ORDER BY key LIMIT 512) UNION ALL " +
+		"(SELECT key FROM " + answers + " ORDER BY key LIMIT 8)))"
+
+	maxKept = 1 << 20 // bytes of an answer
+)
+
+// answerHeaders are those that belong to a good answer.
+var answerHeaders = []string{"Etag", "Location"}
+
+// kept is a row of answers.
+type kept struct {
+	Request string            `json:"request"`
+	Status  int               `json:"status"`
+	Header  map[string]string `json:"header"`
+	Body    string            `json:"body"`
+}
+
+func (c *call) idempotencyKey() string { return c.r.Header.Get("Idempotency-Key") }
+
+// persist is once for operations, which can be run again as a whole when they meet a deadlock,
+// a new leader or a changed schema.
+func (c *call) persist(f func() error) error {
+	for wait := 5 * time.Millisecond; ; wait *= 4 {
+		err := c.once(f)
+		if err == nil || wait > time.Second {
+			return err
+		}
+		if state := listener.Tell(err).SQLState; state != dberr.SerializationFailure.SQLState() && state != dberr.DeadlockDetected.SQLState() {
+			return err
+		}
+		c.out.b = c.out.b[:0]
+		select {
+		case <-time.After(wait):
+		case <-c.ctx.Done():
+			return err
+		}
+	}
+}
+
+// once has f make the answer, unless one was made for the request's key before.
+func (c *call) once(f func() error) error {
+	if c.idempotencyKey() == "" {
+		return f()
+	}
+	var body []byte
+	if c.in != nil {
+		body = c.in.b
+	}
+	key := digest(nil, c.user.Name, c.idempotencyKey())
+	request := digest(body, c.r.Method, c.r.URL.RequestURI(), c.r.Header["If-Match"], c.r.Header["If-None-Match"])
+	if err := c.tendAnswers(key); err != nil {
+		return err
+	}
+	row := &rpcclient.Operation{Schema: answersSchema, Collection: answersTable, Key: []string{key}}
+	return c.session().Atomically(c.ctx, func() error {
+		var claim tagged
+		if err := c.sess.Query(c.ctx, claimKey, fmt.Sprintf("[%q,%q]", key, request), &claim); err != nil {
+			return err
+		}
+		if claim.tag != "INSERT 0 1" {
+			return c.replay(row, request)
+		}
+		if err := f(); err != nil {
+			return err
+		}
+		return c.keep(row, request)
+	})
+}
+
+func digest(body []byte, texts ...any) string {
+	h := sha256.New()
+	fmt.Fprintf(h, "%q", texts)
+	h.Write(body)
+	return hex.EncodeToString(h.Sum(nil)[:20])
+}
+
+// tendAnswers makes the table if there is none, and now and then removes old rows.
+func (c *call) tendAnswers(key string) error {
+	if c.s.door.Catalog().Lookup(answersSchema, answersTable) == nil {
+		for _, sql := range []string{createSchema, createTable} {
+			err := c.session().Script(c.ctx, sql, session.Discard{})
+			if err != nil && !errors.Is(err, dberr.DuplicateSchema) && !errors.Is(err, dberr.DuplicateTable) {
+				return err
+			}
+		}
+	}
+	if c.s.keyed.Add(1)%sweepEvery == 1 {
+		if err := c.session().Query(c.ctx, sweepKeys, fmt.Sprintf("[%q]", key), session.Discard{}); err != nil {
+			c.s.door.Logger.Warn("cannot remove old answers", "request", c.id, "err", err)
+		}
+	}
+	return nil
+}
+
+func (c *call) keep(row *rpcclient.Operation, request string) error {
+	if len(c.out.b) > maxKept {
+		return dberr.New(dberr.ProgramLimitExceeded, "the answer to a request with an Idempotency-Key has at most %d bytes", maxKept)
+	}
+	k := kept{Request: request, Status: c.status, Header: map[string]string{}, Body: string(c.out.b)}
+	for _, name := range answerHeaders {
+		k.Header[name] = c.header.Get(name)
+	}
+	doc, err := json.Marshal(k)
+	if err != nil {
+		return err
+	}
+	row.Verb, row.Document = rpcclient.Patch, string(doc)
+	_, err = c.sess.Operate(c.ctx, row)
+	return err
+}
+
+func (c *call) replay(row *rpcclient.Operation, request string) error {
+	row.Verb = rpcclient.Get
+	o, err := c.sess.Operate(c.ctx, row)
+	if err != nil {
+		return err
+	}
+	if !o.Found {
+		return dberr.New(dberr.SerializationFailure, "the Idempotency-Key has just been used, or forgotten")
+	}
+	var k kept
+	switch err := json.Unmarshal([]byte(o.Documents[0].JSON), &k); {
+	case err != nil:
+		return fmt.Errorf("read %s: %w", answers, err)
+	case k.Request != request:
+		return refusal(http.StatusUnprocessableEntity, "the Idempotency-Key was used for another request")
+	case k.Status/100 != 2: // it had a COMMIT of its own
+		return dberr.New(dberr.StatementCompletionUnknown, "the request with this Idempotency-Key was carried out in part")
+	}
+	for _, name := range answerHeaders {
+		if v := k.Header[name]; v != "" {
+			c.header.Set(name, v)
+		}
+	}
+	c.header.Set("Idempotent-Replayed", "true")
+	c.status = k.Status
+	c.out.raw(k.Body)
+	return nil
+}
+
+// tagged keeps a statement's tag.
+type tagged struct {
+	session.Discard
+	tag string
+}
+
+// Complete keeps the tag.
+func (t *tagged) Complete(tag string) error {
+	t.tag = tag
+	return nil
+}

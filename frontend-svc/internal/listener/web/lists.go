@@ -1,0 +1,118 @@
+package web
+
+import (
+	"cmp"
+	"encoding/base64"
+	"slices"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+)
+
+const maxPage = 1000
+
+// page returns which part of a list is asked for.
+func (c *call) page() (cursor string, limit int, err error) {
+	q := c.r.URL.Query()
+	if limit, err = strconv.Atoi(cmp.Or(q.Get("limit"), "100")); err != nil || limit < 1 || limit > maxPage {
+		return "", 0, dberr.New(dberr.InvalidParameterValue, "the limit must be between 1 and %d", maxPage)
+	}
+	return q.Get("cursor"), limit, nil
+}
+
+func (c *call) listDocuments() (err error) {
+	op := c.operation(rpcclient.List)
+	if op.Cursor, op.Limit, err = c.page(); err != nil {
+		return err
+	}
+	o, err := c.session().Operate(c.ctx, op)
+	if err != nil {
+		return err
+	}
+	c.s.door.Metrics.Completed(counted[op.Verb])
+	return c.out.raw("{").documents(&o).raw("}").account()
+}
+
+func (b *buffer) documents(o *session.Outcome) *buffer {
+	b.raw(`"documents":[`)
+	for i := range o.Documents {
+		b.comma().raw("{").document(&o.Documents[i]).raw("}")
+	}
+	return b.raw("]").next(o.Next)
+}
+
+func (b *buffer) document(d *session.Document) *buffer {
+	b.raw(`"key":[`)
+	for _, part := range d.Key {
+		b.comma().string(part)
+	}
+	return b.raw(`],"etag":`).string(d.ETag).raw(`,"document":`).raw(d.JSON)
+}
+
+func (b *buffer) next(cursor string) *buffer {
+	if cursor == "" {
+		return b
+	}
+	return b.raw(`,"next":`).string(cursor)
+}
+
+type collection struct {
+	Schema string   `json:"schema"`
+	Name   string   `json:"name"`
+	Kind   string   `json:"kind"`
+	Key    []string `json:"key"`
+}
+
+func (c collection) compare(d collection) int {
+	return cmp.Or(cmp.Compare(c.Schema, d.Schema), cmp.Compare(c.Name, d.Name))
+}
+
+// collectionOf returns one without Kind for what is not listed.
+func collectionOf(c *catalog.Collection) collection {
+	about := collection{Schema: c.Schema, Name: c.Name, Key: []string{}}
+	switch {
+	case catalog.IsTemp(c.Schema) || c.Schema == answersSchema:
+	case c.Schemaless:
+		about.Kind = "document"
+	case c.Engine == catalog.Document:
+		about.Kind = "table"
+	case c.Engine == catalog.KeyValue:
+		about.Kind = "key_value"
+	}
+	for _, id := range c.PrimaryKey {
+		if column := c.Column(id); column != nil {
+			about.Key = append(about.Key, column.Name)
+		}
+	}
+	return about
+}
+
+func (c *call) listCollections() error {
+	cursor, limit, err := c.page()
+	if err != nil {
+		return err
+	}
+	text, err := base64.RawURLEncoding.DecodeString(cursor)
+	if err != nil {
+		return dberr.New(dberr.InvalidParameterValue, "this is no cursor")
+	}
+	var last collection
+	last.Schema, last.Name, _ = strings.Cut(string(text), "\x00")
+	all := []collection{}
+	for _, coll := range c.s.door.Catalog().Collections() {
+		if about := collectionOf(coll); about.Kind != "" && about.compare(last) > 0 {
+			all = append(all, about)
+		}
+	}
+	slices.SortFunc(all, collection.compare)
+	if cursor = ""; len(all) > limit {
+		all, last = all[:limit], all[limit-1]
+		cursor = base64.RawURLEncoding.EncodeToString([]byte(last.Schema + "\x00" + last.Name))
+	}
+	c.out.raw(`{"collections":`).json(all).next(cursor).raw("}")
+	return nil
+}

@@ -1,0 +1,83 @@
+package web
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/clock"
+	"nodedb.internal/services/dberr"
+)
+
+var errNoLogin = dberr.New(dberr.InvalidAuthorization, "the request does not say whose it is").
+	WithHint("Send name and password (Basic), or a token of POST /v1/login (Bearer).")
+
+func (c *call) authenticate() (*catalog.User, error) {
+	if name, password, ok := c.r.BasicAuth(); ok {
+		return c.s.door.CheckPassword(c.ctx, name, password)
+	}
+	scheme, token, _ := strings.Cut(c.r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		cookie, err := c.r.Cookie(c.cookieName())
+		if err != nil {
+			return nil, errNoLogin
+		}
+		token = cookie.Value
+	}
+	return tokenUser(token, c.s.door.Catalog().User, clock.Now())
+}
+
+// cookieName has the port in it: browsers keep the cookies of all servers of a host together.
+func (c *call) cookieName() string { return "nodedb" + (&url.URL{Host: c.r.Host}).Port() }
+
+func (c *call) setCookie(token string, seconds int) {
+	http.SetCookie(c.w, &http.Cookie{
+		Name: c.cookieName(), Value: token, Path: "/v1/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		Secure: c.r.TLS != nil || strings.HasPrefix(c.r.Header.Get("Origin"), "https:"),
+	})
+}
+
+type credentials struct {
+	User     string `json:"user"`
+	Password string `json:"password"`
+	Cookie   bool   `json:"cookie"`
+}
+
+type identity struct {
+	User      string    `json:"user"`
+	Superuser bool      `json:"superuser"`
+	Expires   time.Time `json:"expires,omitzero"`
+	Token     string    `json:"token,omitempty"`
+}
+
+func (c *call) login() error {
+	var given credentials
+	if err := c.read(&given); err != nil {
+		return err
+	}
+	u, err := c.s.door.CheckPassword(c.ctx, given.User, given.Password)
+	if err != nil {
+		return err
+	}
+	id := identity{User: u.Name, Superuser: u.Superuser, Expires: clock.Now().Add(c.s.cfg.TokenLife).UTC().Truncate(time.Second)}
+	if token := newToken(u, id.Expires); given.Cookie {
+		c.setCookie(token, int(c.s.cfg.TokenLife/time.Second))
+	} else {
+		id.Token = token
+	}
+	c.out.json(id)
+	return nil
+}
+
+func (c *call) logout() error {
+	c.setCookie("", -1)
+	c.status = http.StatusNoContent
+	return nil
+}
+
+func (c *call) getSession() error {
+	c.out.json(identity{User: c.user.Name, Superuser: c.user.Superuser})
+	return nil
+}

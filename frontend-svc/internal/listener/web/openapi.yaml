@@ -1,0 +1,309 @@
+openapi: 3.1.0
+info:
+  title: NodeDB
+  version: "1"
+  description: SQL, documents and keys over HTTP. Every answer has an X-Request-Id, the request's if it had one.
+security: [{basic: []}, {bearer: []}]
+paths:
+  /v1/status:
+    get:
+      operationId: getStatus
+      summary: How the process is, in every phase of its life
+      security: []
+      responses:
+        "200":
+          description: It is ready.
+          content: &status {application/json: {schema: {$ref: "#/components/schemas/Status"}}}
+        "503": {description: It starts or stops., content: *status}
+        default: &problem {$ref: "#/components/responses/Problem"}
+  /v1/openapi.json:
+    get:
+      operationId: getOpenAPI
+      summary: This description
+      security: []
+      responses:
+        "200": {description: OpenAPI 3.1, content: {application/json: {schema: {type: object}}}}
+        default: *problem
+  /v1/login:
+    post:
+      operationId: login
+      summary: Get a token, or a cookie
+      security: []
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Credentials"}}}}
+      responses: &identity
+        "200": {description: The user, content: {application/json: {schema: {$ref: "#/components/schemas/Identity"}}}}
+        default: *problem
+  /v1/logout:
+    post:
+      operationId: logout
+      summary: Have the browser forget the cookie
+      security: []
+      responses: {"204": {description: Done}, default: *problem}
+  /v1/session:
+    get: {operationId: getSession, summary: Whose the request is, responses: *identity}
+  /v1/cluster:
+    get:
+      operationId: getCluster
+      summary: Processes, shards, and what is wrong; for superusers
+      responses:
+        "200": {description: The cluster, content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}}
+        default: *problem
+  /v1/query:
+    post:
+      operationId: query
+      summary: Run SQL
+      parameters: [&once {$ref: "#/components/parameters/IdempotencyKey"}]
+      requestBody: &query {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Query"}}}}
+      responses:
+        "200":
+          description: A result for each statement
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [results]
+                properties:
+                  results: {type: array, items: {$ref: "#/components/schemas/Result"}}
+                  notices: {type: array, items: {$ref: "#/components/schemas/Notice"}}
+        default: *problem
+  /v1/query/stream:
+    post:
+      operationId: stream
+      summary: Run SQL, and get rows as they come
+      requestBody: *query
+      responses:
+        "200":
+          description: >-
+            For each statement a line with "columns" and an array for each row, if it yields rows, and a line with
+            "tag". The last line has "done", or a problem as "error".
+          content: {application/x-ndjson: {schema: {type: string}}}
+        default: *problem
+  /v1/batch:
+    post:
+      operationId: batch
+      summary: Run operations on documents as one transaction
+      parameters: [*once]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Batch"}}}}
+      responses:
+        "200":
+          description: A result for each operation
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  results:
+                    type: array
+                    items:
+                      allOf:
+                        - {type: object, required: [found], properties: {found: {type: boolean}}}
+                        - {$ref: "#/components/schemas/Entry"}
+                        - {$ref: "#/components/schemas/Page"}
+        default: *problem
+  /v1/collections:
+    get:
+      operationId: listCollections
+      summary: Tables and collections, by schema and name
+      parameters: &page
+        - {name: limit, in: query, schema: &limit {type: integer, minimum: 1, maximum: 1000, default: 100}}
+        - {name: cursor, in: query, description: The "next" of the page before, schema: {type: string}}
+      responses:
+        "200":
+          description: A page
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  collections: {type: array, items: {$ref: "#/components/schemas/Collection"}}
+                  next: {type: string}
+        default: *problem
+  /v1/collections/{name}:
+    parameters:
+      - &name {name: name, in: path, required: true, schema: {type: string}}
+      - &schema {name: schema, in: query, description: Without it the search path, schema: {type: string}}
+    get:
+      operationId: listDocuments
+      summary: Documents in the order of their keys
+      parameters: *page
+      responses:
+        "200": {description: A page, content: {application/json: {schema: {$ref: "#/components/schemas/Page"}}}}
+        default: *problem
+    post:
+      operationId: insertDocument
+      summary: Add a document, whose key is among its fields or a default
+      parameters: [*once]
+      requestBody: &object {required: true, content: {application/json: {schema: {type: object}}}}
+      responses: {"201": &document {$ref: "#/components/responses/Document"}, default: *problem}
+  /v1/collections/{name}/{key}:
+    parameters:
+      - *name
+      - *schema
+      - {name: key, in: path, required: true, description: A segment for each column of the key, schema: {type: string}}
+      - {name: If-Match, in: header, description: "ETags, or * for any; else 412", schema: {type: string}}
+    get:
+      operationId: getDocument
+      summary: Read a document
+      parameters: [{name: If-None-Match, in: header, schema: {type: string}}]
+      responses: {"200": *document, "304": {description: It has that ETag.}, default: *problem}
+    put:
+      operationId: putDocument
+      summary: Write a whole document
+      parameters: [*once, {name: If-None-Match, in: header, description: Only if there is none, schema: {const: "*"}}]
+      requestBody: *object
+      responses: {"200": *document, "201": *document, default: *problem}
+    patch:
+      operationId: patchDocument
+      summary: Change fields, as RFC 7396 says
+      parameters: [*once]
+      requestBody:
+        required: true
+        content: {application/merge-patch+json: {schema: {type: object}}, application/json: {schema: {type: object}}}
+      responses: {"200": *document, default: *problem}
+    delete:
+      operationId: deleteDocument
+      summary: Remove a document
+      parameters: [*once]
+      responses: {"204": {description: It is gone.}, default: *problem}
+  /v1/ws:
+    get:
+      operationId: upgrade
+      summary: A session over WebSocket, with JSON-RPC 2.0
+      responses: {"101": {description: The socket is open.}, default: *problem}
+components:
+  securitySchemes:
+    basic: {type: http, scheme: basic}
+    bearer: {type: http, scheme: bearer, description: A token of /v1/login}
+  parameters:
+    IdempotencyKey:
+      name: Idempotency-Key
+      in: header
+      description: For 24 hours the same request gets the first good answer again, and does nothing.
+      schema: {type: string}
+  responses:
+    Problem:
+      description: An error (RFC 9457)
+      content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+    Document:
+      description: The document as it is stored
+      headers:
+        ETag: {schema: {type: string}}
+        Location: {description: With 201, schema: {type: string}}
+      content: {application/json: {schema: {type: object}}}
+  schemas:
+    Status:
+      type: object
+      required: [state, phase]
+      properties:
+        state: {enum: [starting, ready, draining, failed]}
+        phase: {type: string}
+        waiting: &strings {type: array, items: {type: string}}
+    Credentials:
+      type: object
+      required: [user, password]
+      properties:
+        user: {type: string}
+        password: {type: string, format: password}
+        cookie: {type: boolean, description: Set a cookie in place of returning the token}
+    Identity:
+      type: object
+      required: [user, superuser]
+      properties:
+        user: {type: string}
+        superuser: {type: boolean}
+        expires: {type: string, format: date-time}
+        token: {type: string}
+    Cluster:
+      type: object
+      description: What the commands status, nodes, shards and explain of `nodedb cluster` print as JSON
+      properties:
+        status: {type: object}
+        nodes: &objects {type: array, items: {type: object}}
+        shards: *objects
+        findings: *objects
+    Statement:
+      type: object
+      required: [sql]
+      properties:
+        sql: &sql {type: string, description: Without parameters it may be a script}
+        params: &params {type: array, items: {}, description: "Values for $1, $2, ..."}
+    Query:
+      type: object
+      oneOf: [{required: [sql]}, {required: [statements]}]
+      properties:
+        sql: *sql
+        params: *params
+        statements: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Statement"}}
+        transaction: {type: boolean, description: All statements or none}
+        settings: {type: object, additionalProperties: {type: string}}
+        max_rows: {type: integer, minimum: 0, description: Of each statement; 0 is all}
+        format: {enum: [json, text], default: json}
+    Result:
+      type: object
+      required: [tag]
+      properties:
+        columns: {type: array, items: {type: object, properties: {name: {type: string}, type: {type: string}}}}
+        rows: {type: array, items: {type: array, items: {}}}
+        tag: {type: string}
+        count: {type: integer}
+        truncated: {type: boolean}
+    Notice:
+      type: object
+      properties:
+        severity: {type: string}
+        sqlstate: {type: string}
+        message: {type: string}
+        details: {type: string}
+        advice: {type: string}
+    Batch:
+      type: object
+      properties:
+        operations: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Operation"}}
+    Operation:
+      type: object
+      required: [op, collection]
+      properties:
+        op: {enum: [get, put, insert, patch, delete, list]}
+        schema: {type: string}
+        collection: {type: string}
+        key: {type: [string, number, boolean, array], items: {type: [string, number, boolean]}}
+        document: {type: object}
+        if_match: {type: string}
+        if_absent: {type: boolean}
+        cursor: {type: string}
+        limit: *limit
+    Entry:
+      type: object
+      properties: {key: *strings, etag: {type: string}, document: {type: object}}
+    Page:
+      type: object
+      properties:
+        documents: {type: array, items: {$ref: "#/components/schemas/Entry"}}
+        next: {type: string}
+    Collection:
+      type: object
+      properties:
+        schema: {type: string}
+        name: {type: string}
+        kind: {enum: [table, document, key_value]}
+        key: *strings
+    Problem:
+      type: object
+      required: [type, title, status, detail, code, sqlstate, retry, request_id]
+      properties:
+        type: {type: string, format: uri}
+        title: {type: string}
+        status: {type: integer}
+        detail: {type: string, description: The message}
+        code: {type: string}
+        sqlstate: {type: string}
+        retry: {enum: ["no", request, transaction, unknown]}
+        position: {type: integer, description: "The character of the SQL, from 1"}
+        index: {type: integer, description: "The statement or operation, from 0"}
+        details: {type: string}
+        advice: {type: string}
+        schema: {type: string}
+        table: {type: string}
+        column: {type: string}
+        constraint: {type: string}
+        request_id: {type: string}

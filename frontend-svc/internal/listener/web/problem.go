@@ -1,0 +1,125 @@
+package web
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"strings"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/services/dberr"
+)
+
+// problem is an error in the form of RFC 9457.
+type problem struct {
+	Type       string `json:"type"`
+	Title      string `json:"title"`
+	Status     int    `json:"status"`
+	Detail     string `json:"detail"`
+	Code       string `json:"code"`
+	SQLState   string `json:"sqlstate"`
+	Retry      string `json:"retry"`
+	Position   int    `json:"position,omitempty"`
+	Index      *int   `json:"index,omitempty"`
+	Details    string `json:"details,omitempty"`
+	Advice     string `json:"advice,omitempty"`
+	Schema     string `json:"schema,omitempty"`
+	Table      string `json:"table,omitempty"`
+	Column     string `json:"column,omitempty"`
+	Constraint string `json:"constraint,omitempty"`
+	RequestID  string `json:"request_id"`
+}
+
+// withStatus is an error for which HTTP has a better status than its code has.
+type withStatus struct {
+	error
+	status int
+}
+
+// Unwrap returns the error itself.
+func (e *withStatus) Unwrap() error { return e.error }
+
+// atIndex is the error of one of a request's statements or operations.
+type atIndex struct {
+	error
+	index int
+	stays bool // what came before it
+}
+
+// Unwrap returns the error itself.
+func (e *atIndex) Unwrap() error { return e.error }
+
+func malformed(format string, args ...any) error {
+	return dberr.New(dberr.ProtocolViolation, format, args...)
+}
+
+func refusal(status int, message string) error { return &withStatus{malformed("%s", message), status} }
+
+func problemOf(err error, requestID string) *problem {
+	t := listener.Tell(err)
+	p := &problem{
+		Type: "urn:nodedb:error:" + t.Name, Title: strings.ReplaceAll(t.Name, "_", " "), Status: t.HTTP, Detail: t.Message,
+		Code: t.Name, SQLState: t.SQLState, Retry: t.Retry(), Position: t.Position, Details: t.Detail, Advice: t.Hint,
+		Schema: t.Schema, Table: t.Table, Column: t.Column, Constraint: t.Constraint, RequestID: requestID,
+	}
+	if e, ok := errors.AsType[*withStatus](err); ok {
+		p.Status = e.status
+	} else if p.Status == http.StatusRequestTimeout { // upon which browsers send a request again
+		p.Status = http.StatusGatewayTimeout
+	}
+	if e, ok := errors.AsType[*atIndex](err); ok {
+		if p.Index = &e.index; e.stays && t.Safety != dberr.Unknown {
+			p.Retry = "no"
+		}
+	}
+	return p
+}
+
+// problem counts an error, and returns what the client is told.
+func (c *call) problem(err error) *problem {
+	if code := dberr.CodeOf(err); code == dberr.QueryCanceled || code == dberr.Internal {
+		err = cmp.Or(c.cut(), err)
+	}
+	if c.user == nil {
+		c.s.door.Metrics.Refuse(err)
+	} else {
+		c.s.door.Metrics.Failure(err)
+	}
+	p := problemOf(err, c.id)
+	switch {
+	case p.Status == http.StatusInternalServerError && c.ctx.Err() == nil:
+		c.s.door.Logger.Error("a request failed", "request", c.id, "remote", c.conn.Remote, "err", err)
+	case errors.Is(err, dberr.InvalidPassword):
+		c.s.door.Logger.Info("a client was refused", "request", c.id, "remote", c.conn.Remote, "err", err)
+	}
+	return p
+}
+
+// cut returns why the server has ended the connection, if it has.
+func (c *call) cut() error {
+	if err := c.conn.Lost(); err != listener.ErrQuiet {
+		return err
+	}
+	return nil
+}
+
+// fail sends an error in place of the answer.
+func (c *call) fail(err error) {
+	p := c.problem(err)
+	for _, name := range answerHeaders {
+		c.header.Del(name)
+	}
+	switch p.Status {
+	case http.StatusServiceUnavailable:
+		c.header.Set("Retry-After", "1")
+		c.header.Set("Connection", "close")
+	case http.StatusUnauthorized:
+		c.header.Set("WWW-Authenticate", `Bearer realm="NodeDB"`)
+		if !strings.HasPrefix(c.r.UserAgent(), "Mozilla/") { // a browser would ask by a dialog of its own
+			c.header.Add("WWW-Authenticate", `Basic realm="NodeDB", charset="UTF-8"`)
+		}
+	}
+	c.status, c.out.b = p.Status, c.out.b[:0]
+	c.out.json(p)
+	c.send([]string{"application/problem+json"})
+}

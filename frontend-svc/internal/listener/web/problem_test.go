@@ -1,0 +1,23 @@
+package web
+
+import (
+	"net/http"
+	"testing"
+
+	"nodedb.internal/services/dberr"
+)
+
+func TestEveryCodeIsAProblem(t *testing.T) {
+	for _, code := range dberr.Codes() {
+		if code.SQLState() < "02" { // no errors
+			continue
+		}
+		p := problemOf(dberr.New(code, ""), "id")
+		if p.Status < 400 || p.Status == http.StatusRequestTimeout || p.SQLState != code.SQLState() || p.Detail == "" {
+			t.Errorf("%v: got %+v", code, p)
+		}
+		if p := problemOf(&atIndex{dberr.New(code, ""), 1, true}, "id"); p.Retry != "no" && p.Retry != "unknown" {
+			t.Errorf("%v: a request of which a part stays may be sent again: %s", code, p.Retry)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+type statement struct {
+	SQL    *string         `json:"sql"`
+	Params json.RawMessage `json:"params"`
+}
+
+// query asks for SQL to be run.
+type query struct {
+	statement
+	Statements  list[statement] `json:"statements"`
+	Transaction bool            `json:"transaction"`
+	Settings    settings        `json:"settings"`
+	shape
+}
+
+// shape says how rows are wanted.
+type shape struct {
+	MaxRows uint32 `json:"max_rows"` // 0: all
+	Format  string `json:"format"`
+}
+
+func (s shape) check() error {
+	if s.Format != "" && s.Format != "json" && s.Format != "text" {
+		return malformed(`the format is "json" or "text"`)
+	}
+	return nil
+}
+
+type settings map[string]string
+
+// maxSettings bounds the JSON of a request's settings.
+const maxSettings = 4 << 10
+
+// UnmarshalJSON refuses too many.
+func (s *settings) UnmarshalJSON(text []byte) error {
+	if len(text) > maxSettings {
+		return dberr.New(dberr.ProgramLimitExceeded, "the settings are longer than %d bytes", maxSettings)
+	}
+	return json.Unmarshal(text, (*map[string]string)(s))
+}
+
+// prepare checks the query and gives its settings to the session.
+func (q *query) prepare(ctx context.Context, s *session.Session) error {
+	if (q.Statements == nil) == (q.SQL == nil) || q.SQL == nil && q.Params != nil {
+		return malformed(`a query has either "sql" or "statements"`)
+	}
+	if err := q.check(); err != nil {
+		return err
+	}
+	for i, st := range q.Statements {
+		if st.SQL == nil {
+			return &atIndex{error: malformed(`a statement needs "sql"`), index: i}
+		}
+	}
+	for name, v := range q.Settings {
+		if err := value.CheckText(name + v); err != nil {
+			return err
+		}
+		if err := s.Set(ctx, name, v, session.Discard{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run runs the statements into r.
+func (q *query) run(ctx context.Context, r *results) error {
+	if r.atomic = q.Transaction; r.atomic {
+		return r.s.Atomically(ctx, func() error { return q.each(ctx, r) })
+	}
+	return q.each(ctx, r)
+}
+
+func (q *query) each(ctx context.Context, r *results) error {
+	if q.SQL != nil {
+		return r.s.Query(ctx, *q.SQL, string(q.Params), r)
+	}
+	stays := false
+	for i, st := range q.Statements {
+		if err := r.s.Query(ctx, *st.SQL, string(st.Params), r); err != nil {
+			return &atIndex{err, i, stays}
+		}
+		stays = stays || r.s.Status() == rpcclient.Idle
+	}
+	return nil
+}
+
+// collect appends the fields of a query's answer to out.
+func (c *call) collect(q *query, out *buffer) error {
+	return c.gather(q.shape, out, func(r *results) error { return q.run(c.ctx, r) })
+}
+
+func (c *call) gather(how shape, out *buffer, run func(*results) error) error {
+	r := &results{shape: how, s: c.session(), out: out.raw(`"results":[`)}
+	err := run(r)
+	out.raw("]")
+	r.appendNotices()
+	return err
+}
+
+func (c *call) readQuery() (*query, error) {
+	q := new(query)
+	if err := c.read(q); err != nil {
+		return nil, err
+	}
+	return q, q.prepare(c.ctx, c.session())
+}
+
+// leftOpen fails a request that has ended well, but not its transaction.
+func (c *call) leftOpen(err error) error {
+	if err != nil || c.sess.Status() == rpcclient.Idle {
+		return err
+	}
+	return dberr.New(dberr.ActiveTransaction, "the request has left a transaction open, which is rolled back").
+		WithHint("End it in the same request, or use /v1/ws.")
+}
+
+func (c *call) query() error {
+	q, err := c.readQuery()
+	if err != nil {
+		return err
+	}
+	q.Transaction = q.Transaction || c.idempotencyKey() != ""
+	return c.leftOpen(c.once(func() error {
+		defer c.out.raw("}")
+		return c.collect(q, c.out.raw("{"))
+	}))
+}
+
+// stream answers a query line by line. An error has its status until the first rows have gone.
+func (c *call) stream() error {
+	q, err := c.readQuery()
+	if err != nil {
+		return err
+	}
+	if c.idempotencyKey() != "" {
+		return dberr.New(dberr.FeatureNotSupported, "a stream cannot have an Idempotency-Key").WithHint("Use /v1/query.")
+	}
+	lines := &lines{c: c, w: c.w}
+	r := &results{shape: q.shape, s: c.session(), out: c.out, flush: lines.flush}
+	if err = c.leftOpen(q.run(c.ctx, r)); err != nil && !c.sent {
+		return err
+	}
+	if err != nil {
+		c.out.raw(`{"error":`).json(c.problem(err))
+	} else {
+		c.out.raw(`{"done":true`)
+	}
+	r.appendNotices()
+	c.out.raw("}\n")
+	c.release()
+	if err = lines.flush(); lines.done != nil {
+		lines.done()
+	}
+	return err
+}
+
+// lines sends a call's answer as it grows.
+type lines struct {
+	c    *call
+	w    io.Writer
+	done func() // of compression
+}
+
+func (l *lines) flush() error {
+	c := l.c
+	if !c.sent {
+		c.sent = true
+		c.header.Set("Content-Type", "application/x-ndjson")
+		if takesGzip(c.r) {
+			l.w, l.done = c.compress()
+		}
+	}
+	_, err := l.w.Write(c.out.b)
+	c.out.b = c.out.b[:0]
+	if z, ok := l.w.(interface{ Flush() error }); ok && err == nil {
+		err = z.Flush()
+	}
+	if err == nil {
+		err = http.NewResponseController(c.w).Flush()
+	}
+	if err != nil {
+		return dberr.Wrap(err, dberr.ConnectionFailure, "the client is gone")
+	}
+	return nil
+}

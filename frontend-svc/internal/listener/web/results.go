@@ -1,0 +1,176 @@
+package web
+
+import (
+	"strings"
+
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// maxNotices is how many notices an answer has; further ones are dropped.
+const maxNotices = 100
+
+type notice struct {
+	Severity string `json:"severity"`
+	SQLState string `json:"sqlstate"`
+	Message  string `json:"message"`
+	Details  string `json:"details,omitempty"`
+	Advice   string `json:"advice,omitempty"`
+}
+
+// results writes what statements yield as JSON: an element of an array for each, or with flush
+// a line for columns, each row and the end.
+type results struct {
+	session.Discard
+	shape
+	s       *session.Session
+	out     *buffer
+	flush   func() error
+	atomic  bool // the transaction is the request's, not its statements'
+	notices []notice
+	scratch []byte
+
+	// Of the statement that runs.
+	described bool
+	rows      uint32
+	truncated bool
+	full      bool
+}
+
+// Columns begins a result.
+func (r *results) Columns(cols []rpcclient.Column) error {
+	if r.described = true; r.flush != nil {
+		r.out.raw("{").columns(cols).raw("}\n")
+	} else {
+		r.out.comma().raw("{").columns(cols).raw(`,"rows":[`)
+	}
+	return nil
+}
+
+// BinaryColumns is Columns: JSON has one form.
+func (r *results) BinaryColumns(cols []rpcclient.Column) error { return r.Columns(cols) }
+
+func (b *buffer) columns(cols []rpcclient.Column) *buffer {
+	b.raw(`"columns":[`)
+	for i := range cols {
+		b.comma().raw(`{"name":`).string(cols[i].Name).raw(`,"type":`).typeName(cols[i].Type).raw("}")
+	}
+	return b.raw("]")
+}
+
+func (b *buffer) typeName(t value.Type) *buffer { return b.string(value.FormatType(t)) }
+
+// Rows appends rows, as many as are wanted and fit.
+func (r *results) Rows(b *value.Batch, from, to int) error {
+	for i := from; i < to; i++ {
+		if r.truncated = r.MaxRows > 0 && r.rows == r.MaxRows; r.truncated || r.full {
+			return rpcclient.ErrEnough
+		}
+		if r.rows++; r.flush == nil {
+			r.out.comma()
+		}
+		if err := r.row(b, i); err != nil {
+			return err
+		}
+		if r.flush != nil {
+			r.out.raw("\n")
+		} else if r.overflows() {
+			return rpcclient.ErrEnough
+		}
+		if r.flush != nil && (len(r.out.b) >= small || i == to-1) {
+			if err := r.flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *results) overflows() bool {
+	r.full = r.full || len(r.out.b) > int(r.out.door.Config.MaxMessage) || r.out.account() != nil
+	return r.full
+}
+
+func (r *results) row(b *value.Batch, i int) (err error) {
+	line, env := append(r.out.b, '['), r.s.Env()
+	for j := range b.Cols {
+		if j > 0 {
+			line = append(line, ',')
+		}
+		switch v := b.Cols[j].At(i); {
+		case v.Kind() == value.Text || v.Kind() == value.Varchar:
+			line = value.AppendJSONString(line, v.Str())
+		case r.Format == "text" && !v.IsNull():
+			r.scratch = value.AppendText(r.scratch[:0], v, env)
+			line = value.AppendJSONString(line, string(r.scratch))
+		default:
+			at := len(line)
+			if line, err = value.AppendJSONText(line, v, env); err != nil {
+				return err
+			}
+			for ; r.flush != nil && at < len(line); at++ { // type json keeps its white space
+				if line[at] == '\n' || line[at] == '\r' {
+					line[at] = ' '
+				}
+			}
+		}
+	}
+	r.out.b = append(line, ']')
+	return nil
+}
+
+// Complete ends a result.
+func (r *results) Complete(tag string) error {
+	switch {
+	case r.atomic && (tag == "COMMIT" || tag == "ROLLBACK"):
+		return dberr.New(dberr.InvalidTransactionState, "a request that is one transaction cannot have a %s of its own", tag).
+			WithDetail("The %s was carried out, and nothing behind it.", tag)
+	case r.overflows():
+		return r.errFull()
+	case r.flush != nil:
+		r.out.raw("{")
+	case r.described:
+		r.out.raw("],")
+	default:
+		r.out.comma().raw("{")
+	}
+	r.out.door.Metrics.Completed(tag)
+	switch command := strings.TrimRight(tag, " 0123456789"); {
+	case r.truncated: // nobody has counted
+		r.out.raw(`"tag":`).string(command).raw(`,"truncated":true}`)
+	case command != tag:
+		r.out.raw(`"tag":`).string(tag).raw(`,"count":`).raw(tag[strings.LastIndexByte(tag, ' ')+1:]).raw("}")
+	default:
+		r.out.raw(`"tag":`).string(tag).raw("}")
+	}
+	r.described, r.rows, r.truncated = false, 0, false
+	if r.flush != nil && len(r.out.raw("\n").b) >= small {
+		return r.flush()
+	}
+	return nil
+}
+
+func (r *results) errFull() error {
+	e := dberr.New(dberr.ProgramLimitExceeded, "there is no room for an answer of %d bytes and more", len(r.out.b)).
+		WithHint(`Use /v1/query/stream, LIMIT or "max_rows".`)
+	if r.s.Status() == rpcclient.Idle {
+		return e.WithDetail("If the statement has changed rows, they stay changed.")
+	}
+	return e
+}
+
+// Notice keeps a notice for the end.
+func (r *results) Notice(n *rpcclient.Notice) error {
+	if len(r.notices) < maxNotices {
+		r.notices = append(r.notices, notice{n.Severity, n.SQLState, n.Message, n.Detail, n.Hint})
+	}
+	return nil
+}
+
+func (r *results) appendNotices() {
+	if r.notices != nil {
+		r.out.raw(`,"notices":`).json(r.notices)
+	}
+}

@@ -1,0 +1,218 @@
+package web
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// The codes of JSON-RPC 2.0.
+const (
+	rpcParse    = -32700
+	rpcRequest  = -32600
+	rpcMethod   = -32601
+	rpcParams   = -32602
+	rpcDatabase = -32000
+)
+
+// request is a message of JSON-RPC 2.0.
+type request struct {
+	Version string          `json:"jsonrpc"`
+	ID      json.RawMessage `json:"id"`
+	Method  string          `json:"method"`
+	Params  json.RawMessage `json:"params"`
+
+	text *buffer
+	err  error
+	code int // of err
+}
+
+// parse tells whether the text is a request. One that is none is answered, with or without an ID.
+func (r *request) parse() bool {
+	r.err = decode(r.text.b, r)
+	if r.err == nil && (r.Version != "2.0" || r.Method == "") {
+		r.err = malformed(`a request has "jsonrpc": "2.0" and a "method"`)
+	}
+	if r.code = rpcDatabase; r.err == nil {
+		return true
+	}
+	if r.code = rpcRequest; !json.Valid(r.text.b) {
+		r.code = rpcParse
+	}
+	if r.ID == nil {
+		r.ID = json.RawMessage("null")
+	}
+	return false
+}
+
+// procedure appends the fields of its result to out.
+type procedure func(s *socket, r *request, out *buffer) error
+
+// taking returns the procedure that has f do its work.
+func taking[P any](f func(*socket, *P, *buffer) error) procedure {
+	return func(s *socket, r *request, out *buffer) error {
+		params := new(P)
+		if r.Params != nil {
+			if err := decode(r.Params, params); err != nil {
+				r.code = rpcParams
+				return err
+			}
+		}
+		return f(s, params, out)
+	}
+}
+
+var procedures = map[string]procedure{
+	"query":      taking((*socket).runQuery),
+	"batch":      taking((*socket).runBatch),
+	"prepare":    taking((*socket).prepare),
+	"execute":    taking((*socket).execute),
+	"deallocate": taking((*socket).deallocate),
+	"begin":      taking((*socket).begin),
+	"commit":     taking((*socket).commit),
+	"rollback":   taking(func(s *socket, _ *struct{}, _ *buffer) error { return s.run("ROLLBACK") }),
+	"listen":     taking(func(s *socket, p *channel, _ *buffer) error { return s.run("LISTEN " + p.quoted()) }),
+	"unlisten":   taking(func(s *socket, p *channel, _ *buffer) error { return s.run("UNLISTEN " + p.quoted()) }),
+	"notify":     taking((*socket).post),
+	"ping":       nothing,
+	"cancel":     nothing, // more than receive has done
+}
+
+func nothing(*socket, *request, *buffer) error { return nil }
+
+var transactionStates = map[rpcclient.TxnStatus]string{rpcclient.Idle: "idle", rpcclient.Open: "open", rpcclient.Failed: "failed"}
+
+// answer carries out a request. Its error is the socket's, not the request's.
+func (s *socket) answer(r *request) error {
+	defer r.text.free()
+	out := newBuffer(s.s.door)
+	defer out.free()
+	head := len(out.raw(`{"jsonrpc":"2.0","id":`).raw(string(r.ID)).b)
+	switch f := procedures[r.Method]; {
+	case r.err != nil:
+	case f == nil:
+		r.code, r.err = rpcMethod, malformed("there is no method %.40q", r.Method)
+	default:
+		r.err = f(s, r, out.raw(`,"result":{`))
+	}
+	if r.err == nil {
+		out.comma().raw(`"transaction":`).string(transactionStates[s.sess.Status()])
+	} else {
+		s.sess.Refuse() // a commit that is on its way must not keep the rest
+		p := s.problem(s.sess.Cause(r.err))
+		out.b = out.b[:head]
+		out.raw(`,"error":{"code":`).raw(strconv.Itoa(r.code)).raw(`,"message":`).string(p.Detail).raw(`,"data":`).json(p)
+	}
+	if r.ID == nil {
+		return nil
+	}
+	return s.write(out.raw("}}"))
+}
+
+func (s *socket) run(sql string) error { return s.sess.Query(s.ctx, sql, "", session.Discard{}) }
+
+func (s *socket) runQuery(q *query, out *buffer) error {
+	if err := q.prepare(s.ctx, s.sess); err != nil {
+		return err
+	}
+	return s.collect(q, out)
+}
+
+type named struct {
+	Name string `json:"name"`
+}
+
+type preparation struct {
+	named
+	SQL string `json:"sql"`
+}
+
+func (s *socket) prepare(p *preparation, out *buffer) error {
+	if p.Name == "" || value.TruncateName(p.Name) != p.Name {
+		return malformed("a prepared statement needs a name of up to 63 bytes")
+	}
+	if err := value.CheckText(p.Name + p.SQL); err != nil {
+		return err
+	}
+	if err := s.sess.Parse(s.ctx, p.Name, p.SQL, nil); err != nil {
+		return err
+	}
+	d, err := s.sess.Describe(s.ctx, p.Name)
+	if err != nil {
+		return err
+	}
+	out.raw(`"params":[`)
+	for _, t := range d.Params {
+		out.comma().typeName(t)
+	}
+	out.raw("],").columns(d.Columns)
+	return nil
+}
+
+type execution struct {
+	named
+	Params json.RawMessage `json:"params"`
+	shape
+}
+
+func (s *socket) execute(e *execution, out *buffer) error {
+	if err := e.check(); err != nil {
+		return err
+	}
+	return s.gather(e.shape, out, func(r *results) error { return s.sess.QueryPrepared(s.ctx, e.Name, string(e.Params), r) })
+}
+
+func (s *socket) deallocate(p *named, _ *buffer) error {
+	s.sess.CloseStatement(p.Name)
+	return nil
+}
+
+type transactionModes struct {
+	Isolation string `json:"isolation"`
+	ReadOnly  bool   `json:"read_only"`
+}
+
+func (s *socket) begin(m *transactionModes, _ *buffer) error {
+	sql := "BEGIN"
+	switch level := strings.ToUpper(m.Isolation); level {
+	case "":
+	case "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE":
+		sql += " ISOLATION LEVEL " + level
+	default:
+		return dberr.New(dberr.InvalidParameterValue, "there is no isolation level %.40q", m.Isolation)
+	}
+	if m.ReadOnly {
+		sql += " READ ONLY"
+	}
+	return s.run(sql)
+}
+
+// commit fails where SQL's COMMIT answers ROLLBACK.
+func (s *socket) commit(*struct{}, *buffer) error {
+	var end tagged
+	if err := s.sess.Script(s.ctx, "COMMIT", &end); err != nil || end.tag == "COMMIT" {
+		return err
+	}
+	return dberr.New(dberr.InFailedTransaction, "the transaction had failed, and was rolled back").WithHint("Run it again.")
+}
+
+type channel struct {
+	Channel string `json:"channel"`
+}
+
+func (c *channel) quoted() string { return `"` + strings.ReplaceAll(c.Channel, `"`, `""`) + `"` }
+
+type notification struct {
+	channel
+	Payload string `json:"payload"`
+}
+
+func (s *socket) post(n *notification, _ *buffer) error {
+	params := new(buffer).json([]string{n.Channel, n.Payload})
+	return s.sess.Query(s.ctx, "SELECT pg_notify($1, $2)", string(params.b), session.Discard{})
+}

@@ -1,0 +1,150 @@
+// Package web is the door for HTTP and WebSocket. openapi.yaml has its routes, docs/http.md is
+// its manual.
+//
+// Every request has a session of its own, and a WebSocket one for its life. Nothing is kept here
+// between requests: tokens are checked against the catalog, and the answers for idempotency keys
+// are rows of a table, so that any frontend may get the next request.
+package web
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/services/config"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+)
+
+// Protocol names the door.
+var Protocol = listener.Protocol{Name: "http", Prefix: "http", Clients: "HTTP clients", Port: 6480, ALPN: "http/1.1"}
+
+// Config are the door's tunables. MaxMessage bounds bodies, and answers that are no streams.
+type Config struct {
+	listener.Config
+	// Hosts are the names by which clients may call the server, parted by commas. Addresses
+	// and localhost need no entry.
+	Hosts string
+	// TokenLife is how long a login lasts.
+	TokenLife time.Duration
+}
+
+// DefaultConfig returns the defaults.
+func DefaultConfig() Config {
+	c := Config{Config: listener.DefaultConfig(), TokenLife: 12 * time.Hour}
+	c.MaxConnections, c.MaxMessage = 2000, 16<<20
+	return c
+}
+
+// Configure registers the settings that other doors do not have.
+func (c *Config) Configure(set *config.Set) {
+	set.String(&c.Hosts, "http-hosts", "names by which HTTP clients may call this server, beside addresses and localhost")
+	set.Duration(&c.TokenLife, "http-token-life", "how long a login by HTTP lasts")
+	set.Check(func() error {
+		if c.TokenLife < time.Second {
+			return errors.New("http-token-life must be a second at least")
+		}
+		return nil
+	})
+}
+
+// Deps are what this door needs beside the Options of all.
+type Deps struct {
+	// Overview asks how the cluster is.
+	Overview func(context.Context) (*rpcclient.Overview, error)
+	// Console gets what is asked for outside of /v1/, without a login; it may be nil.
+	Console http.Handler
+}
+
+type server struct {
+	door     *listener.Door
+	cfg      Config
+	deps     Deps
+	hosts    []string
+	overview recent
+	keyed    atomic.Uint64 // requests with an idempotency key
+}
+
+// access is who may use a route.
+type access uint8
+
+const (
+	always access = iota // anybody, also while the process starts or stops
+	anybody
+	users
+)
+
+// methods are what a route does, by the request's method. What they put into the call's answer
+// is sent unless they fail.
+type methods map[string]func(*call) error
+
+type route struct {
+	path    string
+	access  access
+	methods methods
+}
+
+var routes = []route{
+	{"/v1/status", always, methods{"GET": (*call).getStatus}},
+	{"/v1/openapi.json", always, methods{"GET": (*call).getOpenAPI}},
+	{"/v1/login", anybody, methods{"POST": (*call).login}},
+	{"/v1/logout", always, methods{"POST": (*call).logout}},
+	{"/v1/session", users, methods{"GET": (*call).getSession}},
+	{"/v1/cluster", users, methods{"GET": (*call).getCluster}},
+	{"/v1/query", users, methods{"POST": (*call).query}},
+	{"/v1/query/stream", users, methods{"POST": (*call).stream}},
+	{"/v1/batch", users, methods{"POST": (*call).batch}},
+	{"/v1/collections", users, methods{"GET": (*call).listCollections}},
+	{"/v1/collections/{name}", users, methods{"GET": (*call).listDocuments, "POST": document(rpcclient.Insert)}},
+	{"/v1/collections/{name}/{key...}", users, methods{
+		"GET": document(rpcclient.Get), "PUT": document(rpcclient.Put),
+		"PATCH": document(rpcclient.Patch), "DELETE": document(rpcclient.Delete),
+	}},
+	{"/v1/ws", users, methods{"GET": (*call).upgrade}},
+}
+
+// New returns the door, which has no socket yet.
+func New(cfg Config, o listener.Options, deps Deps) (_ *listener.Door, err error) {
+	s := &server{cfg: cfg, deps: deps, hosts: strings.Fields(strings.ReplaceAll(strings.ToLower(cfg.Hosts), ",", " "))}
+	mux := http.NewServeMux()
+	for _, r := range routes {
+		mux.Handle(r.path, s.handler(r.serve))
+	}
+	mux.Handle("/", s.handler((*call).console))
+	s.door, err = listener.NewHTTP(Protocol, cfg.Config, o, mux)
+	return s.door, err
+}
+
+func (r route) serve(c *call) error {
+	if err := checkOrigin(c.r); err != nil {
+		return err
+	}
+	f := r.methods[c.r.Method]
+	if c.r.Method == http.MethodHead {
+		f = r.methods[http.MethodGet]
+	}
+	if f == nil {
+		c.header.Set("Allow", strings.Join(slices.Sorted(maps.Keys(r.methods)), ", "))
+		return refusal(http.StatusMethodNotAllowed, "this path does not take that method")
+	}
+	if err := c.admit(r.access); err != nil {
+		return err
+	}
+	return f(c)
+}
+
+func (c *call) console() error {
+	if c.s.deps.Console == nil || strings.HasPrefix(c.r.URL.Path, "/v1/") || c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
+		return dberr.New(dberr.UndefinedObject, "there is no such path").WithHint("/v1/openapi.json lists them.")
+	}
+	c.sent = true
+	c.header["Content-Security-Policy"] = pagePolicy
+	c.s.deps.Console.ServeHTTP(c.w, c.r)
+	return nil
+}

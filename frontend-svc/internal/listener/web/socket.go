@@ -1,0 +1,182 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+)
+
+// readAhead is how many requests of a socket wait while one runs. Behind them, a cancel and the
+// client's end are not noticed.
+const readAhead = 16
+
+// socket is a WebSocket and its session. One goroutine reads, the handler's runs the requests.
+type socket struct {
+	*call
+	ws       *websocket.Conn
+	requests chan *request
+	notified chan struct{}
+	stop     context.CancelCauseFunc
+}
+
+func (c *call) upgrade() error {
+	if !strings.EqualFold(c.r.Header.Get("Upgrade"), "websocket") {
+		c.header.Set("Upgrade", "websocket")
+		return refusal(http.StatusUpgradeRequired, "this path is for WebSockets")
+	}
+	c.sent = true
+	ws, err := websocket.Accept(c.w, c.r, nil)
+	if err != nil {
+		return err // which Accept has answered
+	}
+	ws.SetReadLimit(-1) // fill has it
+	s := &socket{call: c, ws: ws, requests: make(chan *request, readAhead), notified: make(chan struct{}, 1)}
+	c.ctx, s.stop = context.WithCancelCause(c.conn.Context())
+	c.sess = c.conn.NewSessionWith(c.user, session.Client{Door: "websocket", Wake: s.wake, End: s.terminate})
+	id := c.sess.ID()
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		defer close(s.requests)
+		s.stop(c.conn.Guard(func() error { return s.receive(id) }))
+	})
+	err = c.conn.Guard(s.serve)
+	s.stop(err)
+	c.release()
+	s.close(err)
+	reader.Wait()
+	for r := range s.requests {
+		r.text.free()
+	}
+	return nil
+}
+
+// receive reads requests until the client or the session ends.
+func (s *socket) receive(id rpcclient.SessionID) error {
+	for {
+		_, message, err := s.ws.Reader(context.Background()) // whose end would close without a word
+		if err != nil {
+			return err
+		}
+		r := &request{text: newBuffer(s.s.door)}
+		err = r.text.fill(message, int(s.s.cfg.MaxMessage), func() {})
+		if err == nil && r.parse() && r.Method == "cancel" {
+			r.err = s.s.door.Gateway.Cancel(s.ctx, id)
+		}
+		if err == nil {
+			select {
+			case s.requests <- r:
+				continue
+			case <-s.ctx.Done():
+			}
+		}
+		r.text.free()
+		return err
+	}
+}
+
+// serve answers requests in their order, and returns why it does not any more.
+func (s *socket) serve() error {
+	for s.ctx.Err() == nil {
+		if err := s.notify(); err != nil {
+			return err
+		}
+		r, err := s.await()
+		if r != nil {
+			err = s.answer(r)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return cmp.Or(s.cut(), context.Cause(s.ctx))
+}
+
+// await returns the next request, if nothing else happens first.
+func (s *socket) await() (*request, error) {
+	var draining <-chan struct{}
+	if s.sess.Status() == rpcclient.Idle {
+		draining = s.s.door.Draining()
+	}
+	var late <-chan time.Time
+	patience, errLate := s.sess.IdleTimeout()
+	if patience > 0 {
+		late = time.After(patience)
+	}
+	select {
+	case r := <-s.requests:
+		return r, nil
+	case <-draining:
+		return nil, listener.ErrShutdown
+	case <-late:
+		return nil, errLate
+	case <-s.notified:
+	case <-s.ctx.Done():
+	}
+	return nil, nil
+}
+
+// terminate ends the socket, also one whose client does not take what is written.
+func (s *socket) terminate(why error) {
+	s.stop(why)
+	time.AfterFunc(3*time.Second, func() { s.conn.Close() })
+}
+
+func (s *socket) wake() {
+	select {
+	case s.notified <- struct{}{}:
+	default:
+	}
+}
+
+func (s *socket) notify() error {
+	for _, n := range s.sess.Notifications() {
+		if err := s.tell("notification", map[string]any{"channel": n.Channel, "payload": n.Payload, "pid": n.PID}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tell sends what the client has not asked for.
+func (s *socket) tell(method string, params any) error {
+	s.out.b = s.out.b[:0]
+	return s.write(s.out.raw(`{"jsonrpc":"2.0","method":`).string(method).raw(`,"params":`).json(params).raw("}"))
+}
+
+// write has the door's WriteTimeout.
+func (s *socket) write(b *buffer) error {
+	return s.ws.Write(context.Background(), websocket.MessageText, b.b)
+}
+
+// close tells the client why the socket ends, unless that was its own doing.
+func (s *socket) close(err error) {
+	defer s.ws.CloseNow()
+	if _, typed := dberr.As(err); !typed {
+		return
+	}
+	p, status := s.problem(err), websocket.StatusPolicyViolation
+	switch {
+	case errors.Is(err, dberr.AdminShutdown):
+		status = websocket.StatusServiceRestart
+	case errors.Is(err, dberr.ProgramLimitExceeded):
+		status = websocket.StatusMessageTooBig
+	case errors.Is(err, dberr.Busy):
+		status = websocket.StatusTryAgainLater
+	case errors.Is(err, dberr.Internal):
+		status = websocket.StatusInternalError
+	}
+	if s.tell("closing", p) == nil {
+		s.ws.Close(status, p.SQLState)
+	}
+}

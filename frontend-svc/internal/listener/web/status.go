@@ -1,0 +1,66 @@
+package web
+
+import (
+	"context"
+	_ "embed"
+	"net/http"
+	"sync"
+	"time"
+
+	"gopkg.in/yaml.v3"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+)
+
+func (c *call) getStatus() error {
+	status := c.s.door.Status()
+	if status.State != "ready" {
+		c.status = http.StatusServiceUnavailable
+		c.header.Set("Retry-After", "1")
+	}
+	c.out.json(status)
+	return nil
+}
+
+//go:embed openapi.yaml
+var openAPIText []byte
+
+var openAPI = sync.OnceValues(func() (doc map[string]any, err error) {
+	err = yaml.Unmarshal(openAPIText, &doc)
+	return doc, err
+})
+
+func (c *call) getOpenAPI() error {
+	doc, err := openAPI()
+	c.out.json(doc)
+	return err
+}
+
+func (c *call) getCluster() error {
+	if !c.user.Superuser {
+		return dberr.New(dberr.InsufficientPrivilege, "must be superuser to look at the cluster")
+	}
+	o, err := c.s.overview.get(c.ctx, c.s.deps.Overview)
+	c.out.json(o)
+	return err
+}
+
+// recent is the last overview: however many look, the cluster is asked once a second.
+type recent struct {
+	mu       sync.Mutex // guards the others
+	at       time.Time
+	overview *rpcclient.Overview
+	err      error
+}
+
+func (r *recent) get(ctx context.Context, ask func(context.Context) (*rpcclient.Overview, error)) (*rpcclient.Overview, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.at) >= time.Second {
+		if r.overview, r.err = ask(ctx); ctx.Err() == nil {
+			r.at = time.Now()
+		}
+	}
+	return r.overview, r.err
+}

@@ -1,0 +1,135 @@
+package process
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/pki"
+	"nodedb.internal/services/rpcclient"
+)
+
+const (
+	// glanceTime is for a process to say how it is, overviewTime for membership to ask all.
+	glanceTime   = 2 * time.Second
+	overviewTime = 15 * time.Second
+	// glances is how many processes are asked at a time.
+	glances = 16
+)
+
+var errNoMembership = dberr.New(dberr.CannotConnectNow, "no membership process answers")
+
+// Overview asks how the cluster is, or the process if it is alone.
+func (e *Env) Overview(ctx context.Context) (*rpcclient.Overview, error) {
+	ctx, cancel := context.WithTimeout(ctx, overviewTime)
+	defer cancel()
+	p := e.p
+	if p.cluster == nil {
+		return p.ownOverview(ctx)
+	}
+	addrs := p.cluster.memberAddrs()
+	if p.loop.Server().Membership != nil {
+		addrs = append([]string{p.Advertised()}, addrs...)
+	}
+	failure := errNoMembership
+	for _, addr := range addrs {
+		o, err := p.overviewAt(ctx, addr)
+		if err == nil {
+			p.glanceAt(ctx, o.Nodes)
+			return o, nil
+		}
+		failure = errNoMembership.WithDetail("%s: %v", addr, err)
+	}
+	return nil, failure
+}
+
+func (p *Process) dial(addr string, who pki.Expect) (*grpc.ClientConn, error) {
+	return rpcclient.DialControl(addr, credentials.NewTLS(p.Keys().Client(who)))
+}
+
+func (p *Process) overviewAt(ctx context.Context, addr string) (*rpcclient.Overview, error) {
+	conn, err := p.dial(addr, pki.Expect{Roles: []pki.Role{pki.Membership}})
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	soon, cancel := context.WithTimeout(ctx, glanceTime)
+	defer cancel()
+	control := rpcclient.NewControl(conn)
+	status, err := control.Status(soon)
+	if err != nil {
+		return nil, err
+	}
+	return control.Overview(ctx, status)
+}
+
+// glanceAt adds what those that may live say of themselves.
+func (p *Process) glanceAt(ctx context.Context, nodes []rpcclient.NodeOverview) {
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, glances)
+	for i := range nodes {
+		if n := &nodes[i]; n.Liveness != rpcclient.Dead && n.Liveness != rpcclient.Left {
+			slots <- struct{}{}
+			wg.Go(func() {
+				if err := p.glance(ctx, n); err != nil {
+					n.Error = "it does not answer: " + err.Error()
+				}
+				<-slots
+			})
+		}
+	}
+	wg.Wait()
+}
+
+func (p *Process) glance(ctx context.Context, n *rpcclient.NodeOverview) error {
+	conn, err := p.dial(n.Control, pki.Expect{Node: n.Name})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, glanceTime)
+	defer cancel()
+	s, err := rpcclient.AskProcess(ctx, conn)
+	if err == nil {
+		n.Phase, n.Ready, n.Draining, n.Waiting, n.Error = s.Phase, s.Ready, s.Draining, s.Gates, s.Error
+	}
+	return err
+}
+
+// overseer is the membership service of this process.
+type overseer interface {
+	Status() rpcclient.ClusterStatus
+	Nodes() ([]rpcclient.NodeStatus, error)
+	Shards(context.Context) []rpcclient.ShardStatus
+}
+
+// ownOverview is that of a process alone, which may have no control interface. All that can be
+// wrong with it are its troubles.
+func (p *Process) ownOverview(ctx context.Context) (*rpcclient.Overview, error) {
+	m, ok := p.loop.Server().Membership.(overseer)
+	if !ok {
+		return nil, errNoMembership
+	}
+	nodes, err := m.Nodes()
+	if err != nil {
+		return nil, err
+	}
+	status := m.Status()
+	o := &rpcclient.Overview{Status: &status, Shards: m.Shards(ctx), Findings: []rpcclient.Finding{}}
+	for _, n := range nodes {
+		n.Liveness = rpcclient.Alive
+		o.Nodes = append(o.Nodes, rpcclient.NodeOverview{NodeStatus: n, Phase: status.Phase, Ready: status.Ready, Draining: p.bus.Draining()})
+	}
+	for _, trouble := range p.sayTroubles() {
+		problem, advice, _ := strings.Cut(trouble, "\n")
+		o.Findings = append(o.Findings, rpcclient.Finding{
+			Severity: rpcclient.SeverityWarning, Subject: "node " + status.Node, Problem: problem, Advice: advice,
+		})
+	}
+	return o, nil
+}

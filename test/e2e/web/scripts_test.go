@@ -1,0 +1,78 @@
+package web
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+)
+
+// TestScripts runs testdata. Each line of "sql" is a statement; of "http" a request, `METHOD path
+// body | header | ...`, where ETAG is the last one that came; of "ws" `method params`.
+func TestScripts(t *testing.T) {
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		s := start(t, t.TempDir(), "--http-hosts=db.test", "--http-max-message=64KiB")
+		ws, etag := s.dial(), ""
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			var out strings.Builder
+			for line := range strings.SplitSeq(d.Input, "\n") {
+				switch d.Cmd {
+				case "sql":
+					if rows := s.sql(line); rows != "" {
+						fmt.Fprintln(&out, rows)
+					}
+				case "ws":
+					fmt.Fprintln(&out, ws.call(line))
+				default:
+					parts := strings.Split(strings.ReplaceAll(line, "ETAG", etag), " | ")
+					words := append(strings.SplitN(parts[0], " ", 3), "")
+					a := s.do(words[0]+" "+words[1], words[2], append(parts[1:], "X-Request-Id: id")...)
+					if e := a.Header.Get("ETag"); e != "" {
+						etag = e
+					}
+					fmt.Fprintln(&out, a.StatusCode, a.brief())
+				}
+			}
+			return regexp.MustCompile(`(?m)"etag":"\w+",| +$`).ReplaceAllString(out.String(), "")
+		})
+	})
+}
+
+func (a answer) brief() string {
+	if a.field("sqlstate") == "" {
+		return strings.TrimSpace(a.Header.Get("Location") + " " + a.text)
+	}
+	text := a.field("sqlstate") + " " + a.field("detail")
+	for _, name := range []string{"index", "position"} {
+		if v := a.field(name); v != "" {
+			text += ", " + name + " " + v
+		}
+	}
+	return text
+}
+
+func TestExamplesOfTheManual(t *testing.T) {
+	for _, tool := range []string{"bash", "curl", "jq"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skip(err)
+		}
+	}
+	page, err := os.ReadFile("../../../docs/http.md")
+	must(t, err)
+	all := func(pattern string) (text string) {
+		for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(page, -1) {
+			text += string(m[1])
+		}
+		return text
+	}
+	cmd := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", all("(?s)```sh\n(.*?)```"))
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "PASSWORD=" + password, "NODEDB=http://" + start(t, t.TempDir()).addr}
+	got, err := cmd.CombinedOutput()
+	if want := all(`(?m)^# => (.*\n)`); err != nil || want == "" || string(got) != want {
+		t.Errorf("%v: got\n%swant\n%s", err, got, want)
+	}
+}
