@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/services/expr/compare"
 	"nodedb.internal/services/expr/datetime"
 	"nodedb.internal/services/expr/enum"
+	"nodedb.internal/services/expr/extension"
 	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/expr/json"
 	"nodedb.internal/services/expr/jsonpath"
@@ -36,7 +37,7 @@ func init() {
 
 func allTables() [][]fn.Def {
 	return [][]fn.Def{
-		compare.Functions, bits.Functions, sendTable, text.Functions, aggregate.Functions, vector.Functions, uuid.Functions, enum.Functions, windowTable, datetime.Functions, tochar.Functions, castFuncTable,
+		compare.Functions, bits.Functions, sendTable, text.Functions, aggregate.Functions, vector.Functions, uuid.Functions, extension.Functions, enum.Functions, windowTable, datetime.Functions, tochar.Functions, castFuncTable,
 		number.Functions, array.Functions, regexp.Functions, json.Functions, jsonpath.Functions, session.Functions, objectTable,
 	}
 }

@@ -188,7 +188,7 @@ const wordChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_01234567
 // no parentheses around it.
 func isCall(s string) bool {
 	open := strings.IndexByte(s, '(')
-	if open <= 0 || s[len(s)-1] != ')' || strings.Trim(s[:open], `"`+wordChars) != "" {
+	if open <= 0 || s[len(s)-1] != ')' || strings.Trim(s[:open], `".`+wordChars) != "" {
 		return false
 	}
 	return closes(s[open:])

@@ -57,8 +57,8 @@ func (o *Objects) lists() *found {
 		for i := range c.ForeignKeys {
 			f.foreigns[uint32(c.ForeignKeys[i].ID)] = catalog.Reference{Child: c, Key: &c.ForeignKeys[i]}
 		}
-		for i := range c.Checks {
-			f.checks[uint32(c.Checks[i].ID)] = checkView{c, &c.Checks[i]}
+		for _, k := range checksOf(c) {
+			f.checks[uint32(k.ID)] = checkView{c, &k}
 		}
 	}
 	o.found = f

@@ -87,7 +87,7 @@ func classes(m *maker) error {
 			r := relation(c.ID, c.Name, "r", schema, owner)
 			r["relam"], r["relreplident"] = heapOID, "d"
 			r["relnatts"] = int(c.NextColumn) - 1
-			r["relchecks"] = len(c.Checks)
+			r["relchecks"] = len(checksOf(c))
 			if m.v.Sizes != nil {
 				r["reltuples"] = int(m.v.Sizes.Rows(c.ID))
 			}
@@ -398,8 +398,7 @@ func constraints(m *maker) error {
 				return err
 			}
 		}
-		for i := range c.Checks {
-			k := &c.Checks[i]
+		for _, k := range checksOf(c) {
 			r := base(k.ID, k.Name, "c", columnsOf(&k.Expr))
 			r["conbin"] = expr.NodeTree(inParens(deparse(c, &k.Expr, false), false), deparse(c, &k.Expr, true))
 			r["convalidated"] = k.Valid()

@@ -27,8 +27,8 @@ func (n *KVLocked) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	return x.Open(ctx, n.Node)
 }
 
-// KVList reads a key-value collection in the order of its keys: Columns, and their ETag. If
-// there are parameters, they are the key behind which it begins.
+// KVList reads a key-value collection in the order of its keys: Columns, and their ETag if
+// Out has room for it. If there are parameters, they are the key behind which it begins.
 type KVList struct {
 	Coll    *catalog.Collection
 	Columns []uint32
@@ -74,7 +74,10 @@ func (e *kvEntries) Next(ctx context.Context, b *value.Batch) error {
 		if err != nil {
 			return err
 		}
-		b.AppendRow(append(row, json.ETag(row)))
+		if len(e.n.Out) > len(row) {
+			row = append(row, json.ETag(row))
+		}
+		b.AppendRow(row)
 	}
 	return nil
 }

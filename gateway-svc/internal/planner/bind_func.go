@@ -26,11 +26,8 @@ type setCalls struct {
 
 // call binds a function call: plain, aggregate or set-returning.
 func (b *binder) call(s *scope, e *sql.Func) (expr.Expr, error) {
-	if e.Schema != "" && e.Schema != "pg_catalog" && !(e.Schema == "information_schema" && e.Name == "_pg_expandarray") {
-		if !b.hasSchema(e.Schema) {
-			return nil, b.errorf(e.Pos(), dberr.InvalidSchemaName, "schema \"%s\" does not exist", e.Schema)
-		}
-		return nil, b.errorf(e.Pos(), dberr.UndefinedFunction, "function %s.%s does not exist", e.Schema, e.Name)
+	if err := b.callable(e); err != nil {
+		return nil, err
 	}
 	if e.Over != nil {
 		return b.window(s, e)

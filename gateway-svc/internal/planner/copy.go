@@ -88,6 +88,9 @@ func (b *binder) copyOut(p *physical.Prepared, q *sql.Copy, c *catalog.Collectio
 		if err := b.copyForced(c, q); err != nil {
 			return err
 		}
+		if c.Engine == catalog.KeyValue {
+			return b.copyEntries(p, c, cols)
+		}
 		for _, col := range cols {
 			names = append(names, col.Name)
 		}

@@ -238,13 +238,16 @@ func (b *binder) addConstraint(c *catalog.Collection, k *sql.Constraint) ([]cata
 		if k.Name != "" && c.HasConstraint(k.Name) {
 			return nil, b.constraintExists(c, k.Name)
 		}
-		check, err := b.check(c, pendingCheck{k.Name, "", k.Expr}, c.HasConstraint)
+		check, err := b.check(c, pendingCheck{k.Name, k.Expr}, c.HasConstraint)
 		if err != nil {
 			return nil, err
 		}
 		check.NotValid = k.NotValid
 		return []catalog.Action{{AddCheck: &check}}, nil
 	case sql.PrimaryKey:
+		if actions, again := b.keyAgain(c, k); again {
+			return actions, nil
+		}
 		if !c.HiddenKey {
 			return nil, b.errorf(-1, dberr.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", c.Name)
 		}

@@ -40,7 +40,7 @@ func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *sql.A
 		switch k.Kind {
 		case sql.CheckConstraint:
 			var check catalog.Check
-			check, err = b.check(&more, pendingCheck{k.Name, d.Name, k.Expr}, more.HasConstraint)
+			check, err = b.check(&more, pendingCheck{k.Name, k.Expr}, more.HasConstraint)
 			out, more.Checks = append(out, catalog.Action{AddCheck: &check}), append(more.Checks, check)
 		case sql.PrimaryKey:
 			var key []catalog.Action

@@ -9,9 +9,8 @@ import (
 )
 
 type pendingCheck struct {
-	name   string
-	column string // of a column's constraint
-	x      sql.Expr
+	name string
+	x    sql.Expr
 }
 
 func (b *binder) columnConstraint(c *creation, d *sql.ColumnDef, col *catalog.Column, k *sql.Constraint) error {
@@ -28,7 +27,7 @@ func (b *binder) columnConstraint(c *creation, d *sql.ColumnDef, col *catalog.Co
 	case sql.IdentityConstraint:
 		return b.identity(c.coll.Name, col, k)
 	case sql.CheckConstraint:
-		c.checks = append(c.checks, pendingCheck{k.Name, d.Name, k.Expr})
+		c.checks = append(c.checks, pendingCheck{k.Name, k.Expr})
 	case sql.PrimaryKey, sql.UniqueConstraint, sql.ForeignKey:
 		k := *k
 		k.Columns = []string{d.Name}
@@ -42,7 +41,10 @@ func (b *binder) columnConstraint(c *creation, d *sql.ColumnDef, col *catalog.Co
 func (b *binder) tableConstraint(c *creation, k *sql.Constraint) error {
 	switch k.Kind {
 	case sql.CheckConstraint:
-		c.checks = append(c.checks, pendingCheck{k.Name, "", k.Expr})
+		if is, err := b.marked(c, k); is {
+			return err
+		}
+		c.checks = append(c.checks, pendingCheck{k.Name, k.Expr})
 		return nil
 	case sql.PrimaryKey:
 		return b.primaryKey(c, k)
@@ -141,11 +143,7 @@ func (b *binder) check(coll *catalog.Collection, k pendingCheck, taken func(stri
 	}
 	name := k.name
 	if name == "" {
-		column := k.column
-		if column == "" {
-			column = onlyColumn(coll, x)
-		}
-		name = choose(objectName(coll.Name, column, "check"), taken)
+		name = choose(objectName(coll.Name, onlyColumn(coll, x), "check"), taken)
 	}
 	return catalog.Check{Name: name, Expr: *storedExpr(x, sql.Format(k.x))}, nil
 }

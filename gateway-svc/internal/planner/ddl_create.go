@@ -284,7 +284,7 @@ func (b *binder) key(c *creation) error {
 		}
 		coll.PrimaryKeyName = c.keyName
 		if c.keyName == "" {
-			coll.PrimaryKeyName = objectName(coll.Name, "", "pkey")
+			coll.PrimaryKeyName = choose(objectName(coll.Name, "", "pkey"), func(n string) bool { return b.relationExists(coll.Schema, n) })
 		}
 		c.names[coll.PrimaryKeyName] = true
 	}

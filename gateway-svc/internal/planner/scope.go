@@ -231,7 +231,7 @@ func (b *binder) item(s *scope, schema, name string, offset int) (*scopeItem, *s
 	for level := s; level != nil; level = level.parent {
 		var found *scopeItem
 		for _, it := range level.items {
-			if !it.rels || it.name != name || schema != "" && it.schema != schema {
+			if !it.rels || it.name != name || schema != "" && it.schema != b.schemaOf(schema) {
 				continue
 			}
 			if it.lateralOnly && it.lateralBad {

@@ -4,14 +4,12 @@ import (
 	"context"
 	"fmt"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/fn"
-	"nodedb.internal/services/expr/text"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/value/numeric"
 )
@@ -35,44 +33,6 @@ func currentDatabase(c *fn.Ctx) (value.Value, error) {
 		return null, fn.ErrNoSession("current_database()")
 	}
 	return fn.Name(c.Session.Database()), nil
-}
-
-func currentSchema(c *fn.Ctx) (value.Value, error) {
-	if c.Session == nil {
-		return null, fn.ErrNoSession("current_schema()")
-	}
-	path := schemas(c)
-	if len(path) == 0 {
-		return null, nil
-	}
-	return fn.Name(path[0]), nil
-}
-
-// schemas are those of the search path that there are.
-func schemas(c *fn.Ctx) []string {
-	path := c.Session.SearchPath()
-	if c.Catalog == nil {
-		return path
-	}
-	return slices.DeleteFunc(slices.Clone(path), func(s string) bool {
-		_, err := c.Catalog.RegOID(value.Regnamespace, text.QuoteIdent(s))
-		return err != nil
-	})
-}
-
-func currentSchemas(c *fn.Ctx, implicit value.Value) (value.Value, error) {
-	if c.Session == nil {
-		return null, fn.ErrNoSession("current_schemas()")
-	}
-	var names []value.Value
-	path := schemas(c)
-	if implicit.Bool() && !slices.Contains(path, "pg_catalog") {
-		names = append(names, fn.Name("pg_catalog"))
-	}
-	for _, s := range path {
-		names = append(names, fn.Name(s))
-	}
-	return value.NewArray(value.Of(value.Name), names), nil
 }
 
 func currentSetting(c *fn.Ctx, args []value.Value) (value.Value, error) {
@@ -174,7 +134,6 @@ func nothing(*fn.Ctx) (value.Value, error)               { return null, nil }
 func nothing1(*fn.Ctx, value.Value) (value.Value, error) { return null, nil }
 func no0(*fn.Ctx) (value.Value, error)                   { return falseVal, nil }
 func no1(*fn.Ctx, value.Value) (value.Value, error)      { return falseVal, nil }
-func noOID(*fn.Ctx) (value.Value, error)                 { return value.NewInt(value.OID, 0), nil }
 func zeroDepth(*fn.Ctx) (value.Value, error)             { return fn.Int4(0), nil }
 func emptyText(value.Value) value.Value                  { return value.NewText("") }
 func noRows(*fn.Ctx, []value.Value) (fn.Rows, error)     { return &fn.Values{}, nil }

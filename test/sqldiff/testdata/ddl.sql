@@ -151,6 +151,7 @@ CREATE TYPE mood AS ENUM ('sad', 'ok');
 --! cleanup
 DROP TYPE IF EXISTS mood;
 CREATE SCHEMA sch;
+DROP SCHEMA sch;
 DROP TABLE base;
 
 -- The literal of a date that every session reads alike is a constant.

@@ -1,0 +1,24 @@
+package pgcatalog
+
+import (
+	"slices"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+)
+
+// checksOf are a table's checks in pg_constraint: its own, and its Mark, which has its OID.
+func checksOf(c *catalog.Collection) []catalog.Check {
+	if c.Mark() == "" {
+		return c.Checks
+	}
+	var parts []expr.Expr
+	for _, id := range c.PrimaryKey {
+		parts = append(parts, &expr.IsNull{X: &expr.Column{Index: int(id), Typ: c.KeyType(id)}, Negate: true})
+	}
+	x := parts[0]
+	if len(parts) > 1 {
+		x = &expr.And{Args: parts}
+	}
+	return append(slices.Clone(c.Checks), catalog.Check{ID: c.ID, Name: c.Mark(), Expr: catalog.Expr{Bound: expr.Append(nil, x)}})
+}

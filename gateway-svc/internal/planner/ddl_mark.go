@@ -1,0 +1,66 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// marked makes a new table the collection that it was dumped of, if a constraint says so: see
+// catalog.Collection.Mark.
+func (b *binder) marked(c *creation, k *sql.Constraint) (bool, error) {
+	coll := c.coll
+	if c.stmt.Collection || !coll.SetMark(k.Name) {
+		return false, nil
+	}
+	x, err := b.stand(b.rowScope(coll, clauseCheck), k.Expr, "check constraint")
+	if err != nil {
+		return true, err
+	}
+	key := &sql.Constraint{At: k.At, Kind: sql.PrimaryKey}
+	expr.Columns(x, func(col *expr.Column) { key.Columns = append(key.Columns, coll.Column(uint32(col.Index)).Name) })
+	has := func(id uint32, name string, kind value.Kind) bool {
+		col := coll.Column(id)
+		return col != nil && col.Name == name && col.Type.Kind == kind
+	}
+	if coll.Schemaless && !(has(1, "id", value.Text) && has(2, "doc", value.JSONB) && slices.Equal(key.Columns, []string{"id"})) {
+		return true, b.errorf(k.Pos(), dberr.InvalidTableDefinition, "a schemaless collection begins with its key id text, and doc jsonb")
+	}
+	return true, b.primaryKey(c, key)
+}
+
+// keyAgain tells an ADD PRIMARY KEY that a dump has for a collection which got that key by its
+// mark. All that it can change is the key's name.
+func (b *binder) keyAgain(c *catalog.Collection, k *sql.Constraint) (actions []catalog.Action, again bool) {
+	if ids, _ := b.keyColumns(c, k); c.Mark() == "" || k.Name == "" || !slices.Equal(ids, c.PrimaryKey) {
+		return nil, false
+	}
+	if k.Name != c.PrimaryKeyName {
+		actions = []catalog.Action{{RenameIndex: &catalog.Rename{ID: uint32(c.PrimaryKeyID), To: k.Name}}}
+	}
+	return actions, true
+}
+
+// copyEntries plans COPY TO of a key-value collection, which no query can scan.
+func (b *binder) copyEntries(p *physical.Prepared, c *catalog.Collection, cols []*catalog.Column) error {
+	n := &physical.KVList{Coll: c}
+	for _, col := range cols {
+		n.Columns, n.Out = append(n.Columns, col.ID), append(n.Out, col.Type)
+		p.Columns = append(p.Columns, rpcclient.Column{Name: col.Name, Type: col.Type})
+	}
+	if !slices.IsSorted(n.Columns) {
+		return b.unsupported(-1, "columns of key-value collection \"%s\" are copied in their own order only", c.Name)
+	}
+	if c.TTL > 0 {
+		warning(p, dberr.Warning, "entries of \"%s\" are copied without the time at which they expire", c.Name)
+	}
+	b.depend(c)
+	p.Command, p.Counted, p.ReadOnly, p.Root, p.Shape.Reads = "COPY", true, true, n, physical.Many
+	return nil
+}
