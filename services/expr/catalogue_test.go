@@ -188,7 +188,6 @@ func (objects) Visible(_ value.Kind, oid uint32) (bool, bool) { return true, oid
 func (objects) Definition(fn string, oid uint32, column int, _ bool) (string, bool) {
 	return fn, oid == 16400
 }
-func (objects) RelationSize(string, uint32) (int64, bool) { return 8192, true }
 
 func TestSessionFunctions(t *testing.T) {
 	at := time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)

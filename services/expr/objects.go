@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"context"
 	"strings"
 
 	"nodedb.internal/services/dberr"
@@ -185,16 +186,17 @@ func userByID(c *Ctx, oid value.Value) (value.Value, error) {
 	return fn.Name("unknown (OID=" + value.TextOf(oid, nil) + ")"), nil
 }
 
+// Sizes is a Session that answers pg_relation_size and its kin, of an object's OID or name.
+type Sizes interface {
+	Size(ctx context.Context, function string, object value.Value) (bytes int64, exists bool, err error)
+}
+
 func relationSize(function string) fn.FN {
 	return func(c *Ctx, args []value.Value) (value.Value, error) {
-		if c.Catalog == nil {
+		sizes, ok := c.Session.(Sizes)
+		if !ok {
 			return null, fn.ErrNoSession(function + "()")
 		}
-		var oid uint32
-		if args[0].Kind() != value.Name {
-			oid = uint32(args[0].Int())
-		}
-		name := function
 		if len(args) > 1 && args[1].Str() != "main" {
 			switch args[1].Str() {
 			case "fsm", "vm", "init":
@@ -203,9 +205,9 @@ func relationSize(function string) fn.FN {
 			return null, dberr.New(dberr.InvalidParameterValue, "invalid fork name").
 				WithHint("Valid fork names are \"main\", \"fsm\", \"vm\", and \"init\".")
 		}
-		n, ok := c.Catalog.RelationSize(name, oid)
+		n, ok, err := sizes.Size(c.Context, function, args[0])
 		if !ok {
-			return null, nil
+			return null, err
 		}
 		return value.NewInt(value.Int8, n), nil
 	}

@@ -70,6 +70,9 @@ func (v *sessionView) Sessions(ctx context.Context) (wire.Activities, error) {
 // Interrupt cancels the statement of a session, or terminates it, whichever frontend has it.
 func (v *sessionView) Interrupt(ctx context.Context, pid int32, terminate bool, wait time.Duration) (bool, error) {
 	req := &wire.Interruption{PID: pid, Terminate: terminate, User: v.User()}
+	if terminate && pid == v.BackendPID() {
+		wait = peerPatience // the statement is not to end well before its session does
+	}
 	for deadline, first := time.Now().Add(wait), true; ; first = false {
 		answers, err := askAll(ctx, v.x, catalog.RoleFrontend, func(ctx context.Context, c rpcclient.Conn) (bool, error) {
 			return rpcclient.NewFrontend(c).Interrupt(ctx, req)

@@ -66,17 +66,17 @@ func (x *execution) finish(ctx context.Context, remote *txn.Stmt, rows int64, er
 	return x.raise(err, func(err error) error { return remote.Finish(ctx, rows, err) })
 }
 
-// raise hands on the notifications of a statement that has not failed: to its block, or to
+// raise hands on the notifications of a statement: to its block, or to
 // the frontends around end, which then is its commit.
 func (x *execution) raise(err error, end func(error) error) error {
 	raised, b := x.raised, x.block
 	x.raised = nil
 	switch {
-	case raised == nil || err != nil:
-	case b == nil:
+	case raised == nil:
+	case b == nil: // also with an error, which may leave the outcome open
 		decide := x.g.announce(raised)
 		defer func() { decide(err) }()
-	default:
+	case err == nil:
 		b.mu.Lock()
 		b.raised, err = b.raised.With(raised.All()...)
 		b.mu.Unlock()

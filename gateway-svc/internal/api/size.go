@@ -9,9 +9,12 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
 	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
 )
+
+var _ expr.Sizes = (*sessionView)(nil)
 
 // sizePatience is how long shards may take to find a leader and to measure.
 const sizePatience = 30 * time.Second

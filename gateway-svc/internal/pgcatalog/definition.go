@@ -145,6 +145,3 @@ func functionDefinition(oid uint32) (string, bool) {
 	b.WriteString("\nAS $function$" + f.Name + "$function$\n")
 	return b.String(), true
 }
-
-// RelationSize is not known: rows are counted by nobody.
-func (o *Objects) RelationSize(string, uint32) (int64, bool) { return 0, false }

@@ -65,7 +65,6 @@ type Catalog interface {
 	// Definition serves pg_get_indexdef, pg_get_constraintdef, pg_get_viewdef,
 	// pg_get_expr and their kin: fn is the function's name.
 	Definition(fn string, oid uint32, column int, pretty bool) (string, bool)
-	RelationSize(fn string, oid uint32) (int64, bool)
 }
 
 // Builtin finds the types, functions and operators that need no catalog: package

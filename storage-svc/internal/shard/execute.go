@@ -68,6 +68,8 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		return s.readSequence(ctx, req, op, sink)
 	case *plan.SetSequence:
 		return s.setSequence(ctx, req, op, sink)
+	case *plan.Size:
+		return s.size(ctx, req, op, sink)
 	case *plan.Statistics:
 		return s.statistics(ctx, req, op, sink)
 	case *plan.BackfillKeys:

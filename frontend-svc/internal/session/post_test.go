@@ -1,0 +1,49 @@
+package session
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/wire"
+)
+
+func TestWhatBecomesOfAnnouncements(t *testing.T) {
+	announce := func(number uint64, channel, payload string) wire.Letter {
+		return wire.Letter{Number: number, Notifications: []Notification{{Channel: channel, Payload: payload}}}
+	}
+	outcome := func(number uint64, kind wire.LetterKind, of uint64) wire.Letter {
+		return wire.Letter{Number: number, Kind: kind, Of: of}
+	}
+	x, y := announce(1, "a", "x"), announce(2, "a", "y")
+	for name, c := range map[string]struct {
+		letters []wire.Letter
+		heard   string
+		ended   error
+	}{
+		"they keep their order":             {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2), outcome(4, wire.LetterCommitted, 1)}, "xy", nil},
+		"one is aborted":                    {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2), outcome(4, wire.LetterAborted, 1)}, "y", nil},
+		"one is in doubt":                   {[]wire.Letter{x, outcome(2, wire.LetterInDoubt, 1)}, "", errInDoubt},
+		"the gateway dies":                  {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2)}, "", errInDoubt},
+		"it dies with one of other channel": {[]wire.Letter{announce(1, "b", "x"), y, outcome(3, wire.LetterCommitted, 2)}, "y", nil},
+		"letters were dropped":              {[]wire.Letter{outcome(9, wire.LetterMissed, 0)}, "", errCutOff},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := NewRegistry("", new(catalog.Follower))
+			s := New(nil, Client{Wake: func() {}}, Limits{Registry: r})
+			s.subscribe([]string{"a"})
+			for range 2 { // the first answer is lost
+				r.post.take(&wire.Post{Letters: c.letters})
+			}
+			time.Sleep(2 * senderSilence)
+			heard := ""
+			for _, n := range s.Notifications() {
+				heard += n.Payload
+			}
+			if heard != c.heard || s.Ended() != c.ended {
+				t.Errorf("%s: heard %q and ended with %v, want %q and %v", name, heard, s.Ended(), c.heard, c.ended)
+			}
+		})
+	}
+}

@@ -1,0 +1,66 @@
+package notify
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/wire"
+)
+
+// frontend notes what it is sent, from a time on.
+type frontend struct {
+	from  time.Time
+	mu    sync.Mutex
+	posts int
+	kinds []wire.LetterKind
+}
+
+func (f *frontend) Call(_ context.Context, _ wire.Method, body []byte, _ func([]byte) error) ([]byte, error) {
+	if time.Now().Before(f.from) {
+		return nil, dberr.New(dberr.CannotConnectNow, "away")
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p, err := wire.DecodePost(body)
+	f.posts++
+	for _, l := range p.Letters {
+		f.kinds = append(f.kinds, l.Kind)
+	}
+	return nil, err
+}
+
+func (f *frontend) alone() []rpcclient.Peer { return []rpcclient.Peer{{Conn: f}} }
+
+func TestAGatewayIsHeardWhileItCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &frontend{}
+		decide := New(f.alone).Announce(nil)
+		time.Sleep(10*beat + beat/2)
+		decide(dberr.New(dberr.StatementCompletionUnknown, "lost"))
+		if want := []wire.LetterKind{wire.LetterAnnounced, wire.LetterInDoubt}; f.posts != 12 || !slices.Equal(f.kinds, want) {
+			t.Errorf("got %v in %d posts, want %v in 12", f.kinds, f.posts, want)
+		}
+	})
+}
+
+func TestAFrontendIsToldWhatItHasMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &frontend{from: time.Now().Add(again / 2)}
+		o := New(f.alone)
+		for range 3 {
+			o.Announce([]wire.Notification{{Payload: strings.Repeat("x", maxBacklog/3)}})(nil)
+		}
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if want := []wire.LetterKind{wire.LetterMissed, wire.LetterAnnounced, wire.LetterCommitted}; !slices.Equal(f.kinds, want) {
+			t.Errorf("got %v, want %v", f.kinds, want)
+		}
+	})
+}
