@@ -67,6 +67,10 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 		return x.lockTables(ctx, s)
 	case *sql.AlterSequence:
 		return x.alterSequence(ctx, s)
+	case *sql.CreateTableAs:
+		return x.materialize(ctx, s)
+	case *sql.Refresh:
+		return x.refresh(ctx, s)
 	case *sql.Truncate:
 		return x.truncate(ctx, s)
 	case *sql.Copy:

@@ -84,7 +84,7 @@ func (b *binder) lockable(r rel) error {
 func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) {
 	switch r := r.(type) {
 	case *scanRel:
-		if ids != nil && (len(r.out) == 0 || !ids.has(r.out[0].id)) {
+		if ids != nil && !overlap(ids, colsOf(r)) {
 			return
 		}
 		if m := lockModes[l.Strength]; m > r.lock {

@@ -11,7 +11,6 @@ import (
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
 
@@ -82,7 +81,12 @@ func (b *binder) defineView(c *catalog.Collection, q *sql.Select, names []string
 		if c.ColumnNamed(col.name) != nil {
 			return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" specified more than once", col.name)
 		}
-		c.Columns = append(c.Columns, catalog.Column{ID: uint32(i + 1), Name: col.name, Type: col.typ, State: catalog.Public})
+		own := catalog.Column{Type: col.typ, State: catalog.Public}
+		if of := b.Snapshot.Collection(col.table); of != nil && of.Column(col.attr) != nil {
+			own = typedLike(of.Column(col.attr))
+		}
+		own.ID, own.Name = uint32(i+1), col.name
+		c.Columns = append(c.Columns, own)
 	}
 	// Nothing is stored that cannot be read again.
 	again, back := &binder{Context: b.Context}, []relCol(nil)
@@ -218,7 +222,7 @@ func (b *binder) dropViews(p *physical.Prepared, gone map[catalog.ID]bool, first
 	}
 	var lost []string
 	for _, c := range first {
-		ids, lost = append(ids, c.ID), append(lost, c.Kind()+" "+expr.QuoteIdent(c.Name))
+		ids, lost = append(ids, c.ID), append(lost, c.Kind()+" "+b.shownName(c.Schema, c.Name))
 	}
 	cascades(p, lost)
 	return ids

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"slices"
+
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/catalog"
@@ -55,6 +57,29 @@ func (b *binder) viewQuery(c *catalog.Collection) (r rel, err error) {
 	return r, err
 }
 
+// unprojected returns r and its columns; the scan itself, if r only picks columns of one: then rows
+// are locked as late as a table's.
+func unprojected(r rel) (rel, []relCol) {
+	cols := appendCols(nil, r)
+	p, ok := r.(*projectRel)
+	if !ok {
+		return r, cols
+	}
+	scan, ok := p.in.(*scanRel)
+	picked, seen := slices.Clone(cols), colset{}
+	for i, x := range p.exprs {
+		c, plain := x.(*expr.Column)
+		if ok = ok && plain && !seen.has(c.Index); ok {
+			picked[i].id = c.Index
+			seen.add(c.Index)
+		}
+	}
+	if !ok {
+		return r, cols
+	}
+	return scan, picked
+}
+
 // readView binds a view in FROM.
 func (b *binder) readView(c *catalog.Collection) (rel, []relCol, error) {
 	b.depend(c)
@@ -70,7 +95,7 @@ func (b *binder) readView(c *catalog.Collection) (rel, []relCol, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	cols := appendCols(nil, r)
+	r, cols := unprojected(r)
 	for i := range cols {
 		cols[i].table, cols[i].attr = c.ID, uint32(i+1)
 	}

@@ -99,6 +99,25 @@ CREATE UNLOGGED VIEW bad AS SELECT 1;
 CREATE VIEW fenced WITH (security_barrier) AS SELECT key FROM a WHERE key > 1;
 SELECT * FROM fenced WHERE 1 / (key - 1) = 1;
 
+-- Schemas.
+CREATE SCHEMA viewed;
+CREATE TABLE viewed.b (other int);
+CREATE VIEW viewed.both AS SELECT views.b.other, viewed.b.other AS second FROM b FULL JOIN viewed.b USING (other);
+CREATE VIEW across AS TABLE viewed.both;
+INSERT INTO b VALUES (1);
+CREATE TEMP TABLE b (other text);
+CREATE VIEW passing AS TABLE b;
+CREATE VIEW views.bad AS TABLE b;
+CREATE TEMP VIEW brief AS TABLE across;
+ALTER SCHEMA viewed RENAME TO moved;
+ALTER VIEW across SET SCHEMA moved;
+SET search_path = '';
+SELECT *, pg_get_viewdef('brief') FROM brief;
+SET search_path = views;
+DROP SCHEMA moved CASCADE;
+DISCARD TEMP;
+TABLE passing;
+
 -- What is for tables only.
 CREATE INDEX ON plain (id);
 TRUNCATE plain;

@@ -1,0 +1,134 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+)
+
+// Materialize plans CREATE MATERIALIZED VIEW without its rows.
+func Materialize(c *Context, text string, q *sql.CreateTableAs) (*physical.Prepared, error) {
+	b, p := &binder{Context: c, text: text}, &physical.Prepared{}
+	if err := b.planMaterialized(p, q); err != nil {
+		return nil, err
+	}
+	return b.done(p)
+}
+
+func (b *binder) planMaterialized(p *physical.Prepared, q *sql.CreateTableAs) error {
+	p.Command, p.Changes = "CREATE MATERIALIZED VIEW", []*catalog.Change{}
+	query, ok := q.Query.(*sql.Select)
+	if !ok {
+		return b.errorf(q.Query.Pos(), dberr.SyntaxError, "syntax error at or near \"EXECUTE\"")
+	}
+	c := &catalog.Collection{Name: q.Name.Name, Owner: b.User, Engine: catalog.Document}
+	err := b.defineView(c, query, q.Columns)
+	switch {
+	case err != nil:
+		return err
+	case b.usesTemp(c.View):
+		return b.unsupported(-1, "materialized views must not use temporary tables or views")
+	case q.Persistence != sql.Permanent:
+		return b.unsupported(-1, "materialized views cannot be unlogged")
+	}
+	if c.Schema, err = b.newName(&sql.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}); err != nil {
+		return err
+	}
+	for _, col := range c.Columns {
+		if err := b.storable(col.Name, col.Type, -1, -1); err != nil {
+			return err
+		}
+	}
+	if c.View.Unpopulated = q.WithNoData; q.IfNotExists && b.relationExists(c.Schema, c.Name) {
+		notice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", c.Name)
+		return nil
+	}
+	p.Changes = append(p.Changes, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c}})
+	return nil
+}
+
+// Refreshable refuses a REFRESH that PostgreSQL refuses.
+func Refreshable(c *catalog.Collection, q *sql.Refresh) error {
+	identifies := func(x catalog.Index) bool {
+		return x.Enforced() && x.Where == nil && !slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return p.Expr != nil })
+	}
+	switch {
+	case c.View == nil && c.Engine != catalog.Sequence:
+		return dberr.New(dberr.FeatureNotSupported, "\"%s\" is not a materialized view", c.Name)
+	case c.Engine != catalog.Document:
+		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a table or materialized view", c.Name)
+	case !q.Concurrently:
+	case c.View.Unpopulated:
+		return dberr.New(dberr.FeatureNotSupported, "CONCURRENTLY cannot be used when the materialized view is not populated")
+	case q.WithNoData:
+		return dberr.New(dberr.SyntaxError, "CONCURRENTLY and WITH NO DATA options cannot be used together")
+	case !slices.ContainsFunc(c.Indexes, identifies):
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "cannot refresh materialized view \"%s\" concurrently", viewdef.Qualified(c.Schema, c.Name)).
+			WithHint("Create a unique index with no WHERE clause on one or more columns of the materialized view.")
+	}
+	return nil
+}
+
+// RefreshStep is a statement of those that a REFRESH consists of.
+type RefreshStep uint8
+
+const (
+	Empty      RefreshStep = iota // the rows go
+	Fill                          // those of the query come
+	Populate                      // the view may be read
+	Depopulate                    // it may not
+)
+
+// Refresh plans a step for a materialized view.
+func Refresh(ctx *Context, id catalog.ID, step RefreshStep) (*physical.Prepared, error) {
+	b, p := &binder{Context: ctx}, &physical.Prepared{Command: "REFRESH MATERIALIZED VIEW"}
+	c := b.Snapshot.Collection(id)
+	switch {
+	case c == nil || c.Life != catalog.InUse:
+		return nil, dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", id)
+	case c.Closed:
+		return nil, catalog.ErrRewriting
+	}
+	switch b.depend(c); step {
+	case Empty:
+		p.Root, p.Shape.Writes = &physical.Refresh{Node: &physical.Truncate{Colls: []*catalog.Collection{c}}}, physical.One
+	case Fill:
+		if err := b.fillView(p, c); err != nil {
+			return nil, err
+		}
+	default:
+		v := *c.View
+		if v.Unpopulated = step == Depopulate; v.Unpopulated != c.View.Unpopulated {
+			b.alter(p, c, []catalog.Action{{SetView: &catalog.SetView{View: &v}}})
+		}
+	}
+	return b.done(p)
+}
+
+func (b *binder) fillView(p *physical.Prepared, c *catalog.Collection) error {
+	r, err := b.viewQuery(c)
+	if err != nil {
+		return err
+	}
+	ins := &insertion{stmt: &sql.Insert{}, coll: c, input: map[uint32]int{}}
+	var row []expr.Expr
+	for i, col := range r.cols() {
+		ins.cols, row = append(ins.cols, &c.Columns[i]), append(row, col.column())
+	}
+	if err := b.insertRows(ins, r, [][]expr.Expr{row}, func(_, _ int) int { return -1 }); err != nil {
+		return err
+	}
+	n, lo := &physical.Insert{Overwrite: true}, &lowerer{b: b, p: p}
+	if n.Maker, err = b.maker(c, ins.input); err != nil {
+		return err
+	}
+	n.Input, err = lo.root(ins.in)
+	p.Command, p.Counted, p.Root = "SELECT", true, &physical.Refresh{Node: n}
+	p.Shape = physical.Shape{Reads: count(lo.reads), Writes: physical.Many, Locks: b.lockedReads}
+	return err
+}
