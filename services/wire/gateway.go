@@ -73,6 +73,9 @@ type GatewayRequest struct {
 	// Params have the types that Describe answered. Names for parameters of the
 	// reg* types (regclass, ...) come as Text: only gateways know them.
 	Params []value.Value
+	// Arguments, a JSON array, stand for Params: the gateway reads them as the types that the
+	// statement takes, so that nobody has to ask for those first.
+	Arguments string
 	// Formats are a Bind's formats of result columns: none, one for all, or one
 	// each; 0 is text, 1 binary. Columns of the reg* types come as names where they
 	// are to be text, and as numbers otherwise.

@@ -19,6 +19,7 @@ type gatewayForm struct {
 	Operation  []byte
 	Locks      []byte
 	Tend       uint8
+	Arguments  string
 }
 
 func (f *fields) key(w *gatewayForm) Idempotency {
@@ -45,7 +46,7 @@ func unpackFormats(b []byte) []int16 {
 func (r *GatewayRequest) Append(dst []byte) []byte {
 	return marshal(dst, &gatewayForm{
 		Session: packSession(r.Session), SQL: r.SQL, ParamTypes: packUint32s(r.ParamTypes),
-		Params: packValues(r.Params), Implicit: r.Implicit, Prepared: packPrepared(r.Prepared),
+		Params: packValues(r.Params), Arguments: r.Arguments, Implicit: r.Implicit, Prepared: packPrepared(r.Prepared),
 		Data: packFormats(r.Formats), Key: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
 		Catalog: r.Catalog, SessionID: packKept(r.Kept), Locks: PackClaims(r.Locks), Tend: uint8(r.Tend), Operation: packOperation(r.Operation),
 	})
@@ -59,7 +60,7 @@ func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
 	}
 	r := &GatewayRequest{
 		Session: f.session(w.Session), SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes),
-		Params: f.values(w.Params), Implicit: w.Implicit, Prepared: f.prepared(w.Prepared),
+		Params: f.values(w.Params), Arguments: w.Arguments, Implicit: w.Implicit, Prepared: f.prepared(w.Prepared),
 		Formats: unpackFormats(w.Data), Idempotency: f.key(w), Catalog: w.Catalog,
 		Kept: f.kept(w.SessionID), Locks: f.claims(w.Locks), Tend: lock.Verb(w.Tend), Operation: f.operation(w.Operation),
 	}

@@ -159,6 +159,7 @@ func samples() []sample {
 			Verb: Put, Schema: "public", Collection: "users", Key: []string{"ada", ""}, Document: "{}",
 			IfMatch: []string{"*"}, IfAbsent: true, Cursor: "YQA", Limit: 7,
 		}}},
+		{"gateway-request-arguments", &GatewayRequest{Session: session, SQL: "SELECT $1", Arguments: "[1]"}},
 		{"gateway-request-kept", &GatewayRequest{Session: session, SQL: "TABLE pg_cursors", Kept: &Kept{
 			Statements: []KeptStatement{{Name: "p", Text: "SELECT $1", Params: []uint32{23}, FromSQL: true, Since: 1 << 50, Runs: 3}, {}},
 			Cursors:    []KeptCursor{{Name: "c", Text: "SELECT 1", Hold: true, Binary: true, Since: 1 << 50}, {}},

@@ -350,7 +350,13 @@ func (s *Session) fetch(ctx context.Context, f *rpcclient.Fetch, out Output) (in
 	if p.stream == nil || p.told {
 		return 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "portal %q cannot be run", p.name)
 	}
-	rows, columns := out.Rows, out.Columns
+	rows := func(b *value.Batch, from, to int) error {
+		if err := out.Rows(b, from, to); err != rpcclient.ErrEnough {
+			return err
+		}
+		return nil // the cursor moves as far as it was told to
+	}
+	columns := out.Columns
 	if p.binary {
 		columns = out.BinaryColumns
 	}

@@ -15,7 +15,8 @@ import (
 )
 
 // sink passes a statement's rows from the gateway on to the client. It keeps the
-// client's first error: that one counts, whatever the gateway makes of it.
+// client's first error: that one counts, whatever the gateway makes of it. ErrEnough is
+// none: the statement is completed without further rows.
 type sink struct {
 	out Output
 	err error
@@ -43,13 +44,17 @@ func (k *sink) CopyOutData(p []byte) error { return k.keep(k.out.CopyOutData(p))
 // Script runs a text of one or several statements: several run in an implicit
 // block, of which the first error ends all.
 func (s *Session) Script(ctx context.Context, sql string, out Output) error {
+	return s.script(ctx, sql, nil, "", out)
+}
+
+func (s *Session) script(ctx context.Context, sql string, types []uint32, arguments string, out Output) error {
 	if err := s.work(sql); err != nil {
 		return err
 	}
 	defer s.rest()
 	s.dropStatement("")
 	s.ClosePortal("")
-	s.req = rpcclient.GatewayRequest{Session: s.info, SQL: sql, Implicit: s.implicit}
+	s.req = rpcclient.GatewayRequest{Session: s.info, SQL: sql, ParamTypes: types, Arguments: arguments, Implicit: s.implicit}
 	res, err := s.run(ctx, &s.req, out)
 	if err == nil && res.Statements == nil {
 		err = s.finish(ctx, res, out)

@@ -330,6 +330,9 @@ func (x *execution) run(ctx context.Context) error {
 	if x.req.Operation != nil {
 		return x.operate(ctx, nil)
 	}
+	if err := x.readArguments(ctx); err != nil {
+		return err
+	}
 	if ok, err := x.cached(ctx); ok {
 		return err
 	}

@@ -52,6 +52,9 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 
 // replay gives the answer of a statement that was carried out before.
 func (x *execution) replay(ctx context.Context, stmt sql.Stmt, s *txn.Settled) error {
+	if err := x.readArguments(ctx); err != nil {
+		return err
+	}
 	p, err := x.view.planFor(ctx, x.text, x.req.ParamTypes, stmt, x.req.Params)
 	if err != nil {
 		return err

@@ -6,9 +6,8 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/operation"
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/txn"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/clock"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value"
 )
@@ -36,11 +35,7 @@ func (x *execution) operate(ctx context.Context, settled *txn.Settled) (err erro
 }
 
 func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error {
-	var c *catalog.Collection
-	err := x.view.unlocked(ctx, func() (err error) {
-		c, err = x.operand()
-		return err
-	})
+	c, err := x.view.table(ctx, sql.Name{Schema: x.req.Operation.Schema, Name: x.req.Operation.Collection})
 	if err != nil {
 		return err
 	}
@@ -62,12 +57,11 @@ func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error
 	if err != nil {
 		return err
 	}
-	env := *x.view.environment()
-	env.Now = clock.Now()
-	if params, err = st.Params(p.Params, &env); err != nil {
+	env := x.context(ctx, nil).TextEnv()
+	if params, err = st.Params(p.Params, env); err != nil {
 		return err
 	}
-	answer := st.Answer(x.sink, &env)
+	answer := st.Answer(x.sink, env)
 	x.text, x.sink, x.described = st.SQL, answer, false
 	if settled != nil {
 		err = x.replayed(ctx, p, params, settled)
@@ -78,22 +72,4 @@ func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error
 		x.res.Tag, err = answer.Send(x.res.Tag)
 	}
 	return err
-}
-
-// operand finds the collection of the request's operation.
-func (x *execution) operand() (*catalog.Collection, error) {
-	op := x.req.Operation
-	for _, schema := range x.view.searched(op.Schema) {
-		if c := x.view.snap.Lookup(schema, op.Collection); c != nil {
-			return c, nil
-		}
-		if err := x.view.snap.Rewriting(schema, op.Collection); err != nil {
-			return nil, err
-		}
-	}
-	name := op.Collection
-	if op.Schema != "" {
-		name = op.Schema + "." + name
-	}
-	return nil, dberr.New(dberr.UndefinedTable, "relation \"%s\" does not exist", name)
 }

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"errors"
+
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
 )
@@ -37,5 +39,8 @@ func (x *execution) yield(t *table, tag string) error {
 	if t.batch.N == 0 {
 		return nil
 	}
-	return x.sink.Batch(t.batch)
+	if err := x.sink.Batch(t.batch); !errors.Is(err, rpcclient.ErrEnough) {
+		return err
+	}
+	return nil
 }

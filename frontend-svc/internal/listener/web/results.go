@@ -60,7 +60,7 @@ func (b *buffer) columns(cols []rpcclient.Column) *buffer {
 	return b.raw("]")
 }
 
-func (b *buffer) typeName(t value.Type) *buffer { return b.string(value.FormatType(t)) }
+func (b *buffer) typeName(t value.Type) *buffer { return b.string(b.door.TypeName(t)) }
 
 // Rows appends rows, as many as are wanted and fit.
 func (r *results) Rows(b *value.Batch, from, to int) error {
