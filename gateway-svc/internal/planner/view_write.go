@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/lock"
 )
 
 // through is the way from a view that a statement writes to, to the table below it.
@@ -86,6 +87,7 @@ func (b *binder) writtenTo(n *sql.Name, v verb) (*catalog.Collection, error) {
 		}
 		check := viewdef.Option(c.View, "check_option")
 		cascaded = cascaded || check == "cascaded"
+		b.lockTable(c, lock.RowExclusive)
 		t.views, t.checked = append(t.views, c), append(t.checked, v != deleting && (cascaded || check != ""))
 		if c = b.Snapshot.Collection(c.View.Sources[0].ID); c == nil || c.Life != catalog.InUse {
 			return nil, catalog.ErrRewriting

@@ -88,6 +88,8 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		return s.inquire(ctx, req, op)
 	case *plan.Settle:
 		return s.settle(ctx, req, op, sink)
+	case *plan.Locking:
+		return s.locking(ctx, req, op, sink)
 	case *plan.Renew:
 		return s.renew(req, op)
 	case *plan.Release:
