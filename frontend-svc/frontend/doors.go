@@ -14,6 +14,7 @@ import (
 	"nodedb.internal/frontend-svc/internal/listener/native"
 	"nodedb.internal/frontend-svc/internal/listener/pgwire"
 	"nodedb.internal/frontend-svc/internal/listener/web"
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/lifecycle"
 	"nodedb.internal/services/process"
 )
@@ -107,7 +108,7 @@ func (f *Frontend) open(env *process.Env, doors []door) error {
 	}
 	o := listener.Options{
 		Gateway:     env.Directory().Gateway(),
-		Catalog:     f.catalog.Current,
+		Catalog:     func() *catalog.Snapshot { return f.catalog.Current().Committed() },
 		Ready:       env.Lifecycle().Ready,
 		Status:      func() listener.Status { return status(env) },
 		Certificate: cert,

@@ -26,6 +26,9 @@ func deparse(c *catalog.Collection, x *catalog.Expr, pretty bool) string {
 	return d.b.String()
 }
 
+// Deparse returns a stored expression as SQL, for the planner to bind it anew.
+func (*Objects) Deparse(c *catalog.Collection, x *catalog.Expr) string { return deparse(c, x, false) }
+
 // inParens is what stands in CHECK (...) and WHERE: all but pretty text has
 // parentheses of its own, unless it is a column or one call of a function.
 func inParens(s string, pretty bool) string {

@@ -22,6 +22,7 @@ type Key struct {
 	Params     string // OIDs, 4 bytes each
 	SearchPath string
 	Temp       string // the session's temporary schema, if it has one
+	Draft      string // whose changes of the schema the plan sees
 	User       string
 	Database   string
 	// What the session's settings tell the planner.

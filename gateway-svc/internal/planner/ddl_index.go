@@ -58,23 +58,30 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error
 		return err
 	}
 	if q.Where != nil {
-		x, err := b.stand(b.rowScope(c, clauseIndexPredicate), q.Where, "index predicate")
-		if err != nil {
+		if ix.Where, err = b.indexPredicate(c, q.Where); err != nil {
 			return err
 		}
-		if x, err = b.boolean(x, "WHERE", start(q.Where)); err != nil {
-			return err
-		}
-		if expr.VolatilityOf(x) != expr.Immutable {
-			return b.errorf(-1, dberr.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE")
-		}
-		ix.Where = storedExpr(x, sql.Format(q.Where))
 	}
 	if ix.Name == "" {
 		ix.Name = choose(objectName(c.Name, label, "idx"), func(n string) bool { return b.relationExists(c.Schema, n) })
 	}
 	p.Changes = []*catalog.Change{{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Version: c.Version, Index: ix, IfNotExists: q.IfNotExists}}}
 	return nil
+}
+
+// indexPredicate binds the condition of a partial index.
+func (b *binder) indexPredicate(c *catalog.Collection, e sql.Expr) (*catalog.Expr, error) {
+	x, err := b.stand(b.rowScope(c, clauseIndexPredicate), e, "index predicate")
+	if err != nil {
+		return nil, err
+	}
+	if x, err = b.boolean(x, "WHERE", start(e)); err != nil {
+		return nil, err
+	}
+	if expr.VolatilityOf(x) != expr.Immutable {
+		return nil, b.errorf(-1, dberr.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE")
+	}
+	return storedExpr(x, sql.Format(e)), nil
 }
 
 // indexPart binds a key of an index and returns its name within the index's.

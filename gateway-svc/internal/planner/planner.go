@@ -32,6 +32,8 @@ type Context struct {
 	// Alone: the statement is a transaction of its own, and may be a change of the
 	// catalog where it else would write rows.
 	Alone bool
+	// Rewrite: every change of a column's type copies the rows.
+	Rewrite bool
 	// ReadAt is the timestamp that the statement reads at, where that is known to be
 	// older than the snapshot's indexes may be; 0: now.
 	ReadAt uint64
@@ -67,6 +69,11 @@ func Plan(c *Context, text string, stmt sql.Stmt, paramTypes []value.Type) (*phy
 		p.Estimates = map[physical.Node]physical.Estimate{}
 	}
 	if err := b.statement(p, stmt); err != nil {
+		for _, t := range b.tables { // it may be another one by the time that it can be used
+			if held := c.Snapshot.Held(t.ID, false); held != nil {
+				return nil, held
+			}
+		}
 		return nil, err
 	}
 	return b.done(p)

@@ -66,6 +66,7 @@ const (
 	clauseReturning
 	clauseUpdate
 	clauseCheck
+	clauseTransform
 	clauseDefault
 	clauseIndex
 	clauseIndexPredicate
@@ -81,7 +82,7 @@ var clauseNames = [...]string{
 	clauseOther: "this context", clauseSelect: "SELECT", clauseFrom: "FROM clause of its own query level",
 	clauseOn: "JOIN conditions", clauseWhere: "WHERE", clauseGroupBy: "GROUP BY", clauseHaving: "HAVING",
 	clauseOrderBy: "ORDER BY", clauseLimit: "LIMIT", clauseOffset: "OFFSET", clauseValues: "VALUES",
-	clauseReturning: "RETURNING", clauseUpdate: "UPDATE", clauseCheck: "check constraints",
+	clauseReturning: "RETURNING", clauseUpdate: "UPDATE", clauseCheck: "check constraints", clauseTransform: "transform expressions",
 	clauseDefault: "DEFAULT expressions", clauseIndex: "index expressions",
 	clauseIndexPredicate: "index predicates", clauseGenerated: "column generation expressions",
 	clauseFilter: "FILTER", clauseFunctionFrom: "functions in FROM",

@@ -23,7 +23,7 @@ func (s *Shard) spare(id plan.TxnID, op *plan.Floor) {
 // standBehind lets the detector know that the request's transaction waits for another one, until ctx
 // ends or it has to give way. Both are stood in for: neither need have anything at this shard.
 func (s *Shard) standBehind(ctx context.Context, req *wire.ExecuteRequest, other plan.TxnID) error {
-	first, second := &txn{shard: s, id: other}, &txn{shard: s, id: req.Txn.ID, born: req.Txn.Born}
+	first, second := &txn{shard: s, id: other}, &txn{shard: s, id: req.Txn.ID, born: req.Txn.Born, session: req.Session}
 	key := "behind " + string(other[:]) + string(second.id[:])
 	s.mu.Lock()
 	if err := s.check(req); err != nil {
