@@ -1,0 +1,95 @@
+// The page that runs statements.
+import {query} from './api.js';
+import {coloured, editor} from './editor.js';
+import {fill, h} from './dom.js';
+import {duration, shorten} from './format.js';
+import {result} from './result.js';
+import {button, dialog, empty, heading, note, notices, problem} from './widgets.js';
+import {loadColumns, tokens} from './words.js';
+
+// What stays while other pages are shown, and while a login has expired; in memory only, since
+// statements may hold secrets.
+let desk;
+
+export function forget() {
+  desk?.stop();
+  desk = null;
+}
+
+export function sql({user}) {
+  if (desk?.user !== user.user) {
+    forget();
+    desk = {user: user.user, ...newDesk()};
+  }
+  desk.learn();
+  return desk.elements;
+}
+
+function newDesk() {
+  let history = [], running;
+  const {element, area, set, know} = editor(explains => run(explains ? 'FORMAT JSON' : ''));
+  const learn = () => loadColumns().then(know, () => {}); // keywords are completed without
+  const status = h('span.muted', {role: 'status'});
+  const output = h('div.stack', empty('Ctrl+Enter runs the text, or what is selected; Ctrl+Space completes names. ' +
+    'Each run is a session of its own.'));
+  const stop = () => running?.abort();
+  const go = button('Run', () => running ? stop() : run(''), {class: 'primary'});
+
+  // run runs the text, or explains it with these options.
+  async function run(options) {
+    const selected = area.value.slice(area.selectionStart, area.selectionEnd);
+    const text = selected || area.value;
+    if (running || !text.trim()) return;
+    const prefix = options && `EXPLAIN (${options}) `, began = performance.now();
+    history = [text, ...history.filter(old => old !== text)].slice(0, 50);
+    running = new AbortController();
+    fill(go, 'Cancel');
+    fill(status, 'Running…');
+    try {
+      const answer = await (prefix ? explain : query)(prefix + text, {signal: running.signal});
+      fill(output, notices(answer.notices), answer.results.map(result));
+      if (answer.results.some(r => /^(CREATE|ALTER|DROP)/.test(r.tag))) learn();
+    } catch (error) {
+      const at = error.position > prefix.length && [...text].slice(0, error.position - prefix.length - 1).join('').length;
+      if (running.signal.aborted) fill(output, note('warn', 'Canceled.', 'What had committed by then stays.'));
+      else fill(output, problem(error), at !== false && place(text, at));
+      if (at !== false && !selected) area.setSelectionRange(at, at);
+    }
+    running = null;
+    fill(go, 'Run');
+    fill(status, duration(performance.now() - began));
+  }
+
+  function recall() {
+    const box = dialog('History', history.length === 0 ? empty('Nothing has run yet.') :
+      h('div.history', history.map(text => button(h('code', coloured(shorten(text, 200))), () => {
+        box.close();
+        set(text);
+        area.focus();
+      }))));
+  }
+
+  return {learn, stop, elements: [
+    heading('SQL', button('History', recall)),
+    h('section.card', element, h('footer', go,
+      button('Explain', () => run('FORMAT JSON'), {title: 'Ctrl+Shift+Enter'}),
+      button('Run and explain', () => run('ANALYZE, FORMAT JSON')), status)),
+    output,
+  ]};
+}
+
+// explain refuses a script, whose other statements would be run.
+function explain(sql, options) {
+  const all = tokens(sql).filter(t => t.kind !== 'comment' && t.text.trim());
+  if (all.some((t, i) => t.text !== ';' && all[i - 1]?.text === ';')) {
+    throw new Error('Select the one statement that is to be explained.');
+  }
+  return query(sql, options);
+}
+
+// place shows the line of an error, with a mark.
+function place(text, at) {
+  const lines = text.slice(0, at).split('\n'), [, word, rest] = text.slice(at).match(/^(\w+|.?)(.*)/u);
+  return h('pre.card.place', h('span.muted', `Line ${lines.length}: `),
+    lines.at(-1).slice(-80), h('mark', word || ' '), shorten(rest, 80));
+}

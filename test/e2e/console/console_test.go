@@ -1,0 +1,196 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"nodedb.internal/embedded"
+)
+
+// markup is in names, keys, values, statements and errors.
+const markup = "<u>x</u>"
+
+const shop = `
+CREATE TABLE cities (id int PRIMARY KEY, city text);
+INSERT INTO cities VALUES (0, 'Lagos'), (1, 'Lima'), (2, 'Oslo'), (3, 'Pune'), (4, 'Kyoto'), (5, '<u>x</u>');
+CREATE TABLE orders (id int PRIMARY KEY, city_id int, placed date, total numeric(8, 2));
+INSERT INTO orders SELECT n, n * n % 13 % 7, date '2026-01-01' + n / 4, n * 37 % 101 + 0.5 FROM generate_series(1, 120) n;
+CREATE TABLE "<u>x</u>" ("<u>x</u>" text);
+INSERT INTO "<u>x</u>" VALUES ('<u>x</u>');
+CREATE COLLECTION users;
+INSERT INTO users [{ id: 'ada', name: 'Ada', card: 9007199254740993, tags: ['math'] }, { id: '<u>x</u>', name: '<u>x</u>' }];
+CREATE USER "<u>x</u>" PASSWORD 'sesame'`
+
+// visit is a browser and a client of the same database.
+type visit struct {
+	*browser
+	db   *embedded.DB
+	conn *pgx.Conn
+}
+
+func TestConsole(t *testing.T) {
+	db, err := embedded.Start(embedded.Config{})
+	check(t, err)
+	t.Cleanup(func() { db.Stop(context.Background()) })
+	conn, err := pgx.Connect(t.Context(), db.DSN())
+	check(t, err)
+	v := visit{open(t, "http://"+db.Addr("http")), db, conn}
+	for sql := range strings.SplitSeq(shop, ";") {
+		check(t, v.exec(sql))
+	}
+	v.logIn()
+	v.cluster()
+	v.statements()
+	v.collections()
+	v.activity()
+	v.anotherUser()
+}
+
+func (v visit) exec(sql string) error {
+	_, err := v.conn.Exec(v.t.Context(), sql)
+	return err
+}
+
+func (v visit) logIn() {
+	v.write("[name=password]:focus", "wrong")
+	v.look("login")
+	v.press("Enter")
+	v.see("[role=alert]", "password")
+	v.write("[name=password]:focus", v.db.Password())
+	v.press("Enter")
+}
+
+// troubled is a cluster that one process cannot be.
+const troubled = `{status: {leader: 'member-1'},
+	findings: [{severity: 'warning', subject: 'node storage-3', problem: 'it is dead', advice: 'Start <u>x</u> again.'}],
+	nodes: [
+		{name: 'storage-1', role: 'storage', liveness: 'alive', ready: true, phase: 'GatewayEnable', replicas: 1},
+		{name: 'storage-2', role: 'storage', liveness: 'alive', phase: 'ShardReplay', waiting: ['shards'], replicas: 1},
+		{name: 'storage-3', role: 'storage', liveness: 'dead', error: 'silent', replicas: 1}],
+	shards: [{id: 1, first: 0, last: 1023, term: 3, leader: 'storage-1', replicas: ['storage-1', 'storage-2', 'storage-3'], lags: {'storage-2': 1200}}]}`
+
+func (v visit) cluster() {
+	v.see("dd", "4 of 4")
+	v.see("[aria-label=Processes] .good", "ready")
+	v.look("cluster")
+	v.eval(`{ const real = fetch; fetch = async (url, o) => url === '/v1/cluster' ? Response.json(%s) : real(url, o) }`, troubled)
+	v.see(".badge", "storage-2, 1,200 behind")
+	v.see(".note.warn", markup)
+	v.look("troubled")
+}
+
+func (v visit) run(sql string) {
+	v.write("textarea", sql)
+	v.press("Ctrl+Enter")
+}
+
+func (v visit) statements() {
+	v.use("a", "SQL")
+	v.write("textarea:focus", "SELECT * FROM ord")
+	v.see("[role=option]", "orders")
+	v.look("completion")
+	v.press("Tab")
+	v.press("Ctrl+Enter")
+	v.see("h2", "120 rows")
+
+	v.run("-- Where do we sell?\nSELECT city, count(*) AS \"<u>x</u>\", sum(total) AS revenue\n" +
+		"FROM orders JOIN cities c ON c.id = city_id\nWHERE city <> '<u>y</u>' GROUP BY city ORDER BY 3 DESC;")
+	v.see("td", markup)
+	v.look("table")
+	v.use("button", "Chart")
+	v.see("rect", markup)
+	v.look("bars")
+	v.use("button", "Run and explain")
+	v.see(".plan details details", "<u>y</u>")
+	v.look("plan")
+	v.run("SELECT placed, sum(total) FROM orders GROUP BY 1")
+	v.use("button", "Chart")
+	v.see("circle", "2026-01-31")
+	v.look("line")
+
+	v.write("textarea", "SELECT 1; DROP TABLE orders")
+	v.use("button", "Explain")
+	v.see("[role=alert]", "one statement")
+	v.run("SELECT '😀',\n  nope FROM orders")
+	v.see("mark", "nope")
+	v.run("SELECT '<u>x</u>'::int")
+	v.see("[role=alert]", markup)
+	v.look("error")
+	v.run("SELECT pg_sleep(600)")
+	v.use("button", "Cancel")
+	v.see(".note", "Canceled")
+	v.use("button", "History")
+	v.use("dialog button", "SELECT * FROM orders")
+	v.see(".editor pre", "SELECT * FROM orders")
+}
+
+func (v visit) collections() {
+	v.use("a", "Collections")
+	v.see("td", markup)
+	v.look("keyless")
+	v.use("a", "orders")
+	v.use("button", "Next")
+	v.see("footer", "Page 2")
+	v.press("Enter")
+	v.see("footer", "Page 3, 20 documents")
+	v.use("a", "users")
+	v.see("td", "9007199254740993")
+	v.look("collections")
+
+	v.use("td button", "ada")
+	v.with("textarea:focus", "Ada", "e.value = e.value.replace('Ada', 'Lovelace')")
+	v.look("document")
+	v.press("Ctrl+Enter")
+	v.see("td", "Lovelace")
+	v.see("td", "9007199254740993")
+
+	v.use("td button", "ada")
+	v.see("textarea", "Lovelace")
+	check(v.t, v.exec("UPSERT INTO users { id: 'ada', name: 'Countess' }"))
+	v.use("button", "Save")
+	v.see("[role=alert]", "meanwhile")
+	v.press("Escape")
+
+	v.use("td button", markup)
+	v.use("dialog[open] button", "Delete…")
+	v.use("dialog + dialog button", "Delete")
+	v.see("footer", "1 document")
+	v.use("button", "New")
+	v.write("textarea:focus", `{"id": "eve"}`)
+	v.press("Ctrl+Enter")
+	v.see("td", "eve")
+}
+
+func (v visit) activity() {
+	check(v.t, v.exec("BEGIN; SET application_name = '<u>x</u>'"))
+	pid, ended := v.conn.PgConn().PID(), make(chan error, 1)
+	go func() { ended <- v.exec("SELECT pg_sleep(600), '<u>x</u>'") }()
+	v.use("a", "Activity")
+	v.see("[aria-label=Sessions] code", "pg_sleep(600), '"+markup)
+	v.see("[aria-label='Slow statements']", "INSERT INTO cities VALUES ($1")
+	v.look("activity")
+	v.use(fmt.Sprintf("[aria-label$='of %d']", pid), "Cancel")
+	v.see("#toasts", "Canceled")
+	if err := <-ended; !strings.Contains(fmt.Sprint(err), "57014") {
+		v.t.Errorf("the statement ended with %v, want 57014", err)
+	}
+	v.use(fmt.Sprintf("[aria-label='End session %d']", pid), "")
+	v.use("dialog button", "End session")
+	v.see(".empty", "Nothing is running")
+}
+
+// anotherUser finds nothing of the one before.
+func (v visit) anotherUser() {
+	v.use("[aria-label='Log out']", "")
+	v.write("[name=user]", markup)
+	v.press("Tab")
+	v.write("[name=password]:focus", "sesame")
+	v.press("Enter")
+	v.use("nav a:first-child", "SQL")
+	v.see("textarea:placeholder-shown", "")
+	v.see(".account", markup)
+}
