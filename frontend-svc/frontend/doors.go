@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"nodedb.internal/frontend-svc/internal/console"
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/listener/native"
 	"nodedb.internal/frontend-svc/internal/listener/pgwire"
@@ -36,7 +37,7 @@ func (c *Config) doors() []door {
 			return native.New(c.Native, o)
 		}},
 		{web.Protocol, &c.HTTP.Config, func(env *process.Env, o listener.Options) (*listener.Door, error) {
-			return web.New(c.HTTP, o, web.Deps{Overview: env.Overview})
+			return web.New(c.HTTP, o, web.Deps{Overview: env.Overview, Console: console.Handler()})
 		}},
 	}
 }
