@@ -40,6 +40,7 @@ func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (st
 		if t := o.schema.byID[catalog.ID(oid)]; t != nil && t.kind == "v" {
 			return "", true
 		}
+		return o.viewDefinition(oid)
 	}
 	return "", false
 }

@@ -129,8 +129,6 @@ func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
 		return b.unsupported(-1, "enum types are not supported")
 	case *sql.Merge:
 		return b.planMerge(p, s)
-	case *sql.Refresh:
-		return b.unsupported(-1, "materialized views are not supported")
 	}
 	return b.unsupported(-1, "statement is not planned")
 }

@@ -107,7 +107,7 @@ CREATE VIEW across AS TABLE viewed.both;
 INSERT INTO b VALUES (1);
 CREATE TEMP TABLE b (other text);
 CREATE VIEW passing AS TABLE b;
-CREATE VIEW views.bad AS TABLE b;
+CREATE TEMP VIEW views.bad AS TABLE b;
 CREATE TEMP VIEW brief AS TABLE across;
 ALTER SCHEMA viewed RENAME TO moved;
 ALTER VIEW across SET SCHEMA moved;
