@@ -49,7 +49,7 @@ func startCommand() *cobra.Command {
 			return nil
 		},
 		Ready: func(_ context.Context, p *process.Process) error {
-			banner(services.Frontend.PGAddr(), settings.DataDir, p.MetricsAddr())
+			banner(services.Frontend.Addr, settings.DataDir, p.MetricsAddr())
 			if addr := p.Advertised(); addr != "" {
 				fmt.Printf("  nodedb start --join %s --certs %s\n", addr, shellWord(settings.Cluster.Certs))
 			}
@@ -69,14 +69,20 @@ func startCommand() *cobra.Command {
 }
 
 // banner says how to connect.
-func banner(addr net.Addr, dir, metrics string) {
-	host, port, _ := net.SplitHostPort(addr.String())
+func banner(door func(protocol string) net.Addr, dir, metrics string) {
+	host, port, _ := net.SplitHostPort(door("pgwire").String())
 	psql := fmt.Sprintf("psql -h %s -p %s -U %s %s", host, port, embedded.User, embedded.Database)
 	file := filepath.Join(dir, "password")
 	if _, err := os.Stat(file); err == nil {
 		psql = fmt.Sprintf("PGPASSWORD=$(cat %s) %s", shellWord(file), psql)
 	}
 	fmt.Printf("NodeDB is ready.\n  %s\n", psql)
+	if addr := door("http"); addr != nil {
+		fmt.Printf("  http://%s/ (console), /v1/query, /v1/ws\n", addr)
+	}
+	if addr := door("native"); addr != nil {
+		fmt.Printf("  nodedb://%s@%s\n", embedded.User, addr)
+	}
 	if metrics != "" {
 		fmt.Printf("  http://%s/readyz, /metrics\n", metrics)
 	}

@@ -67,8 +67,13 @@ func (b *beside) open(o *owner, cfg cluster.Config) error {
 
 // run compares the rates of n clients of both.
 func (b *beside) run(op operation, n int, ours **store) func(string) (Run, error) {
+	return compareStores(op, n, ours, &b.etcd)
+}
+
+// compareStores compares the rates of n clients of two stores that a fixture will have opened.
+func compareStores(op operation, n int, ours, reference **store) func(string) (Run, error) {
 	return func(string) (Run, error) {
-		for _, s := range []*store{*ours, b.etcd} {
+		for _, s := range []*store{*ours, *reference} {
 			if _, err := s.connected(n); err != nil {
 				return Run{}, err
 			}
@@ -80,7 +85,7 @@ func (b *beside) run(op operation, n int, ours **store) func(string) (Run, error
 				if err != nil {
 					return 0, 0, err
 				}
-				them, err := b.etcd.load(op, n, *loadTime)
+				them, err := (*reference).load(op, n, *loadTime)
 				all[0], all[1] = append(all[0], us), append(all[1], them)
 				return us.rate, them.rate, err
 			},

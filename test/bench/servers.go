@@ -78,7 +78,7 @@ func freePort() (string, error) {
 }
 
 // startNodeDB starts `nodedb start` and waits until it is ready.
-func startNodeDB(dir string) (*server, error) {
+func startNodeDB(dir string, more ...string) (*server, error) {
 	bin, err := cluster.Binary()
 	if err != nil {
 		return nil, err
@@ -88,6 +88,7 @@ func startNodeDB(dir string) (*server, error) {
 		return nil, err
 	}
 	cmd := exec.Command(bin, "start", "--data", filepath.Join(dir, "nodedb"), "--listen", "127.0.0.1:"+port, "--metrics", "")
+	cmd.Args = append(cmd.Args, more...)
 	cmd.Env = append(os.Environ(), "NODEDB_PASSWORD=bench")
 	out, err := cmd.StdoutPipe()
 	if err != nil {

@@ -37,6 +37,12 @@ func documentedMetrics(t *testing.T) metrics {
 	if err != nil {
 		t.Fatal(err)
 	}
+	page = regexp.MustCompile(`(?m)^\|.*DOOR_.*\n`).ReplaceAllFunc(page, func(row []byte) (rows []byte) {
+		for name, prefix := range map[string]string{"pgwire": "pg", "native": "native", "http": "http"} {
+			rows = append(rows, strings.NewReplacer("nodedb_DOOR", "nodedb_"+name, "DOOR", prefix).Replace(string(row))...)
+		}
+		return rows
+	})
 	all := metrics{}
 	for _, row := range metricRow.FindAllStringSubmatch(string(page), -1) {
 		all[row[1]] = strings.Contains(row[2], "cluster")

@@ -50,6 +50,7 @@ func TestLifeOfADoorOfHTTP(t *testing.T) {
 		return c.Register(user)
 	}
 	cfg := DefaultConfig()
+	cfg.MaxConnections, cfg.Reserved = 1, 0
 	cfg.DrainTimeout = time.Hour // connections between requests do not need it
 	d, err := NewHTTP(Protocol{Name: "test"}, cfg, Options{Ready: ready.Load, Catalog: users.Load},
 		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -91,6 +92,10 @@ func TestLifeOfADoorOfHTTP(t *testing.T) {
 	users.Store(withPassword(t, "new"))
 	get("ada:old", 401)
 	get("ada:new", 200)
+	full := d.Full()
 	d.Drain(t.Context())
+	if full == nil || d.Full() != nil {
+		t.Errorf("full with its one client: %v; without: %v", full, d.Full())
+	}
 	get("ada:new", 503)
 }

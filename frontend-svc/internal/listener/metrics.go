@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/telemetry"
 )
 
@@ -46,6 +47,7 @@ func newMetrics(p Protocol, reg prometheus.Registerer) *Metrics {
 	for _, err := range []error{ErrTooMany, errReserved, ErrStarting, ErrStopping} { // so that they are there before the first
 		m.refused.WithLabelValues(Tell(err).SQLState)
 	}
+	m.errors.WithLabelValues(dberr.Internal.SQLState())
 	m.other = all.WithLabelValues("other")
 	if reg != nil {
 		reg.MustRegister(m.opened, m.vanished, m.in, m.out, m.refused, m.errors, all)

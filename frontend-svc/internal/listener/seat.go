@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
 )
 
 // starting counts connections that have not proven who they are. Caller holds d.mu.
@@ -122,6 +123,16 @@ func (c *Conn) Register(user *catalog.User) error {
 	d.active++
 	c.registered = true
 	return nil
+}
+
+// Full is an error while the door has no place for another ordinary user.
+func (d *Door) Full() error {
+	n := d.Sessions()
+	if n < d.Config.MaxConnections-d.Config.Reserved {
+		return nil
+	}
+	return dberr.New(dberr.TooManyConnections, "it turns %s away: %d are connected", d.Protocol.Clients, n).
+		WithHint("Close idle connections, add a frontend, or raise --%s-max-connections.", d.Protocol.Prefix)
 }
 
 // Sessions counts the connections that are registered.

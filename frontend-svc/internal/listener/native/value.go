@@ -60,10 +60,21 @@ func param(t value.Type, v any, env *value.Env) (value.Value, error) {
 	if err := value.CheckText(text); err != nil {
 		return value.Value{}, err
 	}
-	if t.Kind == value.Array && t.Ref == 0 && strings.HasPrefix(text, "[") { // no literal of an array is JSON
+	if t.Kind == value.Array && strings.HasPrefix(text, "[") { // no literal of an array is JSON
 		if doc, err := value.ParseJSON(text); err == nil {
-			return json.FromNode(value.JSONRoot(doc), t, env)
+			return arrayParam(t, value.JSONRoot(doc), env)
 		}
 	}
 	return listener.TextParam(t, text, env)
+}
+
+func arrayParam(t value.Type, list value.Node, env *value.Env) (value.Value, error) {
+	if t.Ref == 0 {
+		return json.FromNode(list, t, env)
+	}
+	texts, err := json.FromNode(list, value.ArrayOf(value.Text), env)
+	if err != nil {
+		return texts, err
+	}
+	return listener.TextParam(t, string(value.AppendText(nil, texts, env)), env)
 }
