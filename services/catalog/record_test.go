@@ -25,6 +25,8 @@ var samples = map[string]Record{
 	"shards":     ShardMap.Put(new(EvenShards(2, "n1"))),
 	"node":       Nodes.Put(&Node{Name: "n1", Role: RoleAll, Epoch: 3}),
 	"type":       Types.Put(&Type{ID: TypeID(16390), Name: "mood", Form: Enum, Labels: NewLabels([]string{"sad", "ok"})}),
+	"schema":     Schemas.Put(&Schema{ID: 16391, Name: "pg_temp_1", PID: 1001}),
+	"extension":  Extensions.Put(&Extension{ID: 16392, Name: "pgcrypto", Schema: "public"}),
 	"unheard of": {Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"a":[1,2]}`)}, // of a newer version
 }
 

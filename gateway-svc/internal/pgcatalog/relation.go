@@ -149,6 +149,13 @@ func (m *maker) attribute(rel catalog.ID, number int, name string, t value.Type)
 	}
 }
 
+// dropped keeps the place of a column that is gone, or not there yet: pg_dump takes no gaps.
+func (m *maker) dropped(rel catalog.ID, number int) error {
+	a := m.attribute(rel, number, "........pg.dropped."+strconv.Itoa(number)+"........", value.Of(value.Int4))
+	a["atttypid"], a["attstattarget"], a["attisdropped"] = 0, 0, true
+	return m.emit(a)
+}
+
 func attributes(m *maker) error {
 	column := "attrelid"
 	if v, ok := m.wanted(column); ok && m.v.Snapshot.Collection(catalog.ID(v.Int())) == nil {
@@ -161,9 +168,12 @@ func attributes(m *maker) error {
 			}
 			continue
 		}
-		for i := range c.Columns {
-			col := &c.Columns[i]
-			if col.State != catalog.Public {
+		for id := uint32(1); id < c.NextColumn; id++ {
+			col := c.Column(id)
+			if col == nil || col.State != catalog.Public {
+				if err := m.dropped(c.ID, int(id)); err != nil {
+					return err
+				}
 				continue
 			}
 			a := m.attribute(c.ID, int(col.ID), col.Name, col.Type)

@@ -42,16 +42,13 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error
 	ix := catalog.Index{
 		Name: q.Name, Method: q.Using, Options: indexOptions(q.With), Unique: q.Unique, NullsNotDistinct: q.Unique && q.NullsNotDistinct,
 	}
-	label := ""
+	var labels []string
 	for i := range q.Parts {
 		part, name, err := b.indexPart(c, &q.Parts[i])
 		if err != nil {
 			return err
 		}
-		if label != "" {
-			label += "_"
-		}
-		label += name
+		labels = append(labels, name)
 		ix.Parts = append(ix.Parts, part)
 	}
 	if err := index.Define(&ix); err != nil {
@@ -63,7 +60,7 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error
 		}
 	}
 	if ix.Name == "" {
-		ix.Name = choose(objectName(c.Name, label, "idx"), func(n string) bool { return b.relationExists(c.Schema, n) })
+		ix.Name = choose(objectName(c.Name, joinLabels(labels), "idx"), func(n string) bool { return b.relationExists(c.Schema, n) })
 	}
 	p.Changes = []*catalog.Change{{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Version: c.Version, Index: ix, IfNotExists: q.IfNotExists}}}
 	return nil
@@ -82,6 +79,14 @@ func (b *binder) indexPredicate(c *catalog.Collection, e sql.Expr) (*catalog.Exp
 		return nil, b.errorf(-1, dberr.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE")
 	}
 	return storedExpr(x, sql.Format(e)), nil
+}
+
+// joinLabels makes the middle of an index's name: what comes twice is numbered.
+func joinLabels(labels []string) string {
+	for i := range labels {
+		labels[i] = choose(labels[i], func(n string) bool { return slices.Contains(labels[:i], n) })
+	}
+	return strings.Join(labels, "_")
 }
 
 // indexPart binds a key of an index and returns its name within the index's.
