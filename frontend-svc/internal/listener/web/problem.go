@@ -43,11 +43,16 @@ func (e *withStatus) Unwrap() error { return e.error }
 type atIndex struct {
 	error
 	index int
-	stays bool // what came before it
 }
 
 // Unwrap returns the error itself.
 func (e *atIndex) Unwrap() error { return e.error }
+
+// partly is the error of a request of which something is committed.
+type partly struct{ error }
+
+// Unwrap returns the error itself.
+func (e partly) Unwrap() error { return e.error }
 
 func malformed(format string, args ...any) error {
 	return dberr.New(dberr.ProtocolViolation, format, args...)
@@ -68,9 +73,10 @@ func problemOf(err error, requestID string) *problem {
 		p.Status = http.StatusGatewayTimeout
 	}
 	if e, ok := errors.AsType[*atIndex](err); ok {
-		if p.Index = &e.index; e.stays && t.Safety != dberr.Unknown {
-			p.Retry = "no"
-		}
+		p.Index = &e.index
+	}
+	if errors.As(err, new(partly)) && t.Safety != dberr.Unknown {
+		p.Retry = "no"
 	}
 	return p
 }

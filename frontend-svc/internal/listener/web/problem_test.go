@@ -16,7 +16,7 @@ func TestEveryCodeIsAProblem(t *testing.T) {
 		if p.Status < 400 || p.Status == http.StatusRequestTimeout || p.SQLState != code.SQLState() || p.Detail == "" {
 			t.Errorf("%v: got %+v", code, p)
 		}
-		if p := problemOf(&atIndex{dberr.New(code, ""), 1, true}, "id"); p.Retry != "no" && p.Retry != "unknown" {
+		if p := problemOf(partly{dberr.New(code, "")}, "id"); p.Retry != "no" && p.Retry != "unknown" {
 			t.Errorf("%v: a request of which a part stays may be sent again: %s", code, p.Retry)
 		}
 	}

@@ -81,19 +81,21 @@ func (q *query) run(ctx context.Context, r *results) error {
 	if r.atomic = q.Transaction; r.atomic {
 		return r.s.Atomically(ctx, func() error { return q.each(ctx, r) })
 	}
-	return q.each(ctx, r)
+	err := q.each(ctx, r)
+	if err != nil && r.committed {
+		return partly{err}
+	}
+	return err
 }
 
 func (q *query) each(ctx context.Context, r *results) error {
 	if q.SQL != nil {
 		return r.s.Query(ctx, *q.SQL, string(q.Params), r)
 	}
-	stays := false
 	for i, st := range q.Statements {
 		if err := r.s.Query(ctx, *st.SQL, string(st.Params), r); err != nil {
-			return &atIndex{err, i, stays}
+			return &atIndex{err, i}
 		}
-		stays = stays || r.s.Status() == rpcclient.Idle
 	}
 	return nil
 }

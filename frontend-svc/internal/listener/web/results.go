@@ -25,12 +25,13 @@ type notice struct {
 type results struct {
 	session.Discard
 	shape
-	s       *session.Session
-	out     *buffer
-	flush   func() error
-	atomic  bool // the transaction is the request's, not its statements'
-	notices []notice
-	scratch []byte
+	s         *session.Session
+	out       *buffer
+	flush     func() error
+	atomic    bool // the transaction is the request's, not its statements'
+	committed bool // something has
+	notices   []notice
+	scratch   []byte
 
 	// Of the statement that runs.
 	described bool
@@ -137,6 +138,7 @@ func (r *results) Complete(tag string) error {
 		r.out.comma().raw("{")
 	}
 	r.out.door.Metrics.Completed(tag)
+	r.committed = r.committed || tag == "COMMIT" || r.s.Status() == rpcclient.Idle
 	switch command := strings.TrimRight(tag, " 0123456789"); {
 	case r.truncated: // nobody has counted
 		r.out.raw(`"tag":`).string(command).raw(`,"truncated":true}`)
