@@ -27,6 +27,8 @@ var samples = map[string]Record{
 	"type":       Types.Put(&Type{ID: TypeID(16390), Name: "mood", Form: Enum, Labels: NewLabels([]string{"sad", "ok"})}),
 	"schema":     Schemas.Put(&Schema{ID: 16391, Name: "pg_temp_1", PID: 1001}),
 	"extension":  Extensions.Put(&Extension{ID: 16392, Name: "pgcrypto", Schema: "public"}),
+	"draft":      Drafts.Put(&Draft{ID: DraftID{1}, Marks: []int{2}}),
+	"hold":       Holds.Put(&Hold{Draft: DraftID{1}, Before: []Before{{1, Collections.Put(descriptor(16384, 1, "a"))}}}),
 	"unheard of": {Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"a":[1,2]}`)}, // of a newer version
 }
 

@@ -75,6 +75,8 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 		return err
 	}
 	switch {
+	case change["restart"] != nil && x.block != nil:
+		return x.block.countFrom(c.ID, counter{}.Set(last, false))
 	case change["restart"] != nil:
 		return x.moveSequence(ctx, c.ID, last, false)
 	case changed:

@@ -99,6 +99,11 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 					return catalog.ErrRewriting
 				}
 			}
+			for _, c := range x.view.snap.Collections() {
+				if err := x.view.snap.Held(c.ID, true); err != nil && !catalog.IsTemp(c.Schema) {
+					return err
+				}
+			}
 			before, err := x.standing(ctx)
 			if err != nil {
 				return err
@@ -112,8 +117,8 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 			}
 			now := x.g.deps.Catalog.Current()
 			still := maps.EqualFunc(before, standing, sameEpoch) || attempt >= patientAttempts
-			if still && !slices.ContainsFunc(catalog.Changes(x.view.snap, now), x.backedUp) {
-				return nil
+			if still && !slices.ContainsFunc(catalog.Changes(x.view.snap, now.SeenBy(x.ongoing().DraftID())), x.backedUp) {
+				return x.view.behind(ctx)
 			}
 			x.view.see(now)
 		}

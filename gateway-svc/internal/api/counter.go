@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sequence"
 )
 
-// counter stands for a sequence in a block that has restarted it by TRUNCATE. Others go on with
+// counter stands for a sequence in a block that has restarted it. Others go on with
 // the sequence itself, which is put where the counter is once the block is committed.
 type counter struct {
 	id catalog.ID
@@ -23,22 +23,30 @@ const maxCounters = 16384
 
 // restart gives the block new counters for the sequences that some tables own.
 func (b *block) restart(s *catalog.Snapshot, tables []*catalog.Collection) error {
+	for _, q := range s.Collections() {
+		if q.OwnedBy == nil || !slices.ContainsFunc(tables, func(c *catalog.Collection) bool { return c.ID == q.OwnedBy.Collection }) {
+			continue
+		}
+		if err := b.countFrom(q.ID, sequence.State{}.Restart(q.Sequence)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// countFrom gives the block a new counter for a sequence.
+func (b *block) countFrom(id catalog.ID, at sequence.State) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	kept := 0
 	if n := len(b.saved); n > 0 {
 		kept = b.saved[n-1].counters
 	}
-	for _, q := range s.Collections() {
-		if q.OwnedBy == nil || !slices.ContainsFunc(tables, func(c *catalog.Collection) bool { return c.ID == q.OwnedBy.Collection }) {
-			continue
-		}
-		n := kept + len(slices.DeleteFunc(b.counters[kept:], func(k counter) bool { return k.id == q.ID }))
-		if n == maxCounters {
-			return dberr.New(dberr.ProgramLimitExceeded, "the transaction restarts more than %d sequences", maxCounters)
-		}
-		b.counters = append(b.counters[:n], counter{q.ID, sequence.State{}.Restart(q.Sequence)})
+	n := kept + len(slices.DeleteFunc(b.counters[kept:], func(k counter) bool { return k.id == id }))
+	if n == maxCounters {
+		return dberr.New(dberr.ProgramLimitExceeded, "the transaction restarts more than %d sequences", maxCounters)
 	}
+	b.counters = append(b.counters[:n], counter{id, at})
 	return nil
 }
 

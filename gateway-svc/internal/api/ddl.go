@@ -2,19 +2,44 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 )
 
-// change carries out a change of the catalog. It takes effect at once.
-func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
-	if b := x.block; b != nil && len(p.Changes) > 0 {
-		if err := x.changeInBlock(ctx, b, p); err != nil {
+// changeAll runs a plan that changes the catalog, all of it or nothing.
+func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
+	all := func() error {
+		if err := x.lockAltered(ctx, p); err != nil {
 			return err
 		}
+		if err := x.useTables(ctx, p); err != nil {
+			return err
+		}
+		if err := x.change(ctx, p); err != nil {
+			return err
+		}
+		for _, s := range p.Sequences {
+			c := x.view.snap.Collection(s.ID)
+			if c == nil { // dropped while the table changed
+				return dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", s.ID)
+			}
+			if err := x.setSequence(ctx, p.Command, c, s.Change); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
+	if len(p.Changes)+len(p.Sequences) > 1 || setsType(p, true) {
+		return x.atomically(ctx, all)
+	}
+	return all()
+}
+
+// change carries out the Changes of a plan.
+func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
 	if err := x.applyPlanned(ctx, p.Changes); err != nil {
 		return err
 	}
@@ -23,70 +48,48 @@ func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
 	return nil
 }
 
-// changeInBlock readies a block for a change of the catalog, which is no part of
-// its transaction. A change of a table that the block has written to, or has locked rows
-// of, would wait for the block's own end.
-func (x *execution) changeInBlock(ctx context.Context, b *block, p *physical.Prepared) error {
-	b.mu.Lock()
-	touched := false
-	for _, c := range p.Changes {
-		for _, id := range x.view.targets(c) {
-			touched = touched || b.tables[id]
+// apply changes the catalog, in a block as a part of that, and waits until this gateway sees it.
+func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err error) {
+	for len(changes) > 0 && err == nil {
+		switch c := changes[0]; {
+		case x.block != nil:
+			err = x.draft(ctx, c)
+		case x.view.duration("lock_timeout") > 0:
+			err = x.ask(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c}})
+		default:
+			err = x.ask(ctx, c)
+		}
+		if id, held := catalog.HeldBy(err); held {
+			err = x.awaitNew(ctx, id)
+		} else {
+			changes = changes[1:]
 		}
 	}
-	b.mu.Unlock()
-	switch {
-	case !b.implicit && touched:
-		return dberr.New(dberr.ActiveTransaction, "%s cannot run in a transaction that has written to the table or locked rows of it", p.Command).
-			WithHint("Commit first: changes of the schema are no part of transactions.")
-	case !b.implicit:
-		x.warn(dberr.Warning, p.Command+" takes effect at once and is not undone by ROLLBACK")
-	case touched:
-		// A script: what it has written so far is committed.
-		if err := x.commit(ctx, b); err != nil {
-			return err
-		}
-		return x.enter()
-	}
-	return nil
+	return err
 }
 
-// targets returns the collections that exist and that a change is about.
-func (v *sessionView) targets(c *catalog.Change) []catalog.ID {
-	switch {
-	case c.AlterCollection != nil:
-		return []catalog.ID{c.AlterCollection.ID}
-	case c.CreateIndex != nil:
-		return []catalog.ID{c.CreateIndex.Collection}
-	case c.DropCollections != nil:
-		return c.DropCollections.IDs
-	case c.DropIndexes != nil:
-		var ids []catalog.ID
-		for _, coll := range v.snap.Collections() {
-			for _, id := range c.DropIndexes.Indexes {
-				if coll.Index(id) != nil {
-					ids = append(ids, coll.ID)
-				}
-			}
+// awaitNew waits for a draft of which this gateway may not have heard yet.
+func (x *execution) awaitNew(ctx context.Context, id catalog.DraftID) error {
+	if !slices.Contains(x.view.snap.Unseen(), id) {
+		if _, err := x.g.deps.Catalog.Newer(ctx, x.view.snap.Version); err != nil {
+			return err
 		}
-		return ids
 	}
-	return nil
+	return x.view.await(ctx, id)
 }
 
-// apply changes the catalog and waits until this gateway sees it.
-func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) error {
-	for _, c := range changes {
-		version, err := x.g.deps.Members.Change(ctx, c)
-		if dberr.CodeOf(err) == dberr.ConnectionFailure { // not the client's
-			return dberr.Wrap(err, dberr.StatementCompletionUnknown, "membership did not answer: the schema change is completed or undone later")
-		}
-		if err != nil {
-			return err
-		}
-		if x.view.snap, err = x.g.deps.Catalog.AtLeast(ctx, version); err != nil {
-			return err
-		}
+// ask sends a change to membership.
+func (x *execution) ask(ctx context.Context, c *catalog.Change) error {
+	version, err := x.g.deps.Members.Change(ctx, c)
+	if dberr.CodeOf(err) == dberr.ConnectionFailure { // not the client's
+		return dberr.Wrap(err, dberr.StatementCompletionUnknown, "membership did not answer: the schema change is completed or undone later")
 	}
-	return nil
+	if err != nil {
+		return err
+	}
+	s, err := x.g.deps.Catalog.AtLeast(ctx, version)
+	if err == nil {
+		x.view.see(s)
+	}
+	return err
 }

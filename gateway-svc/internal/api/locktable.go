@@ -130,11 +130,19 @@ func (x *execution) useTables(ctx context.Context, p *physical.Prepared) error {
 		return nil
 	}
 	x.waited = false
+	return x.stillPlanned(ctx, p)
+}
+
+// stillPlanned returns errReplan if a table of a plan has changed during a wait, or is changing.
+func (x *execution) stillPlanned(ctx context.Context, p *physical.Prepared) error {
 	x.view.see(x.g.deps.Catalog.Current())
 	for _, t := range p.Tables {
 		if c := x.view.snap.Collection(t.ID); c == nil || c.Version != t.Version {
 			return errReplan
 		}
+	}
+	if x.view.held(ctx, p) != nil {
+		return errReplan
 	}
 	return nil
 }

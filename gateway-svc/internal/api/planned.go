@@ -85,11 +85,16 @@ func (x *execution) attempts(ctx context.Context, plan func() (*physical.Prepare
 		if err != nil {
 			return err
 		}
-		if err = x.once(ctx, p, params); errors.Is(err, error(errYounger)) || err == error(errReplan) {
+		if err = x.once(ctx, p, params); errors.Is(err, error(errYounger)) || errors.Is(err, error(errReplan)) {
 			continue // x.readAt is known now, or a newer catalog
 		}
-		if err == nil || !x.again(ctx, err, attempt) {
+		if err == nil || !x.rewrites(p, err) && !x.again(ctx, p, err, attempt) {
 			return err
+		}
+		if id, held := catalog.HeldBy(err); held {
+			if err := x.view.await(ctx, id); err != nil {
+				return err
+			}
 		}
 	}
 }
@@ -100,9 +105,10 @@ var errYounger = dberr.New(dberr.SchemaChanged, "an index is younger than the st
 
 // again reports whether a statement that failed with err is run again, and
 // readies what it needs for that.
-func (x *execution) again(ctx context.Context, err error, attempt int) bool {
+func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, attempt int) bool {
 	copied := errors.Is(err, error(catalog.ErrRewriting)) // by a name that was looked up while the plan ran
-	if attempt >= x.g.cfg.Replans && !copied || x.delivered || x.sets || ctx.Err() != nil {
+	_, held := catalog.HeldBy(err)
+	if attempt >= x.g.cfg.Replans && !copied && !held || x.delivered || x.sets || ctx.Err() != nil {
 		return false
 	}
 	changed := false
@@ -117,9 +123,9 @@ func (x *execution) again(ctx context.Context, err error, attempt int) bool {
 	default:
 		return false
 	}
-	if b := x.block; b != nil {
+	if b := x.block; b != nil && (p.Root != nil || x.view.altered) {
 		b.mu.Lock()
-		fresh := b.wrote == 0 && !b.locked && (b.ran == 0 || b.options.level == txn.ReadCommitted)
+		fresh := !b.txn.Drafted() && b.wrote == 0 && !b.locked && (b.ran == 0 || b.options.level == txn.ReadCommitted)
 		if fresh {
 			b.anew(x.g.deps.Coordinator) // the failure has ended it, and nothing was in it
 		}
@@ -135,6 +141,7 @@ func (x *execution) again(ctx context.Context, err error, attempt int) bool {
 	pause, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	switch {
+	case held: // the caller waits
 	case copied:
 		x.g.deps.Catalog.Newer(ctx, x.view.snap.Version) //nolint: ctx tells
 	case changed:
@@ -154,23 +161,11 @@ func (x *execution) once(ctx context.Context, p *physical.Prepared, params []val
 	if x.block == nil {
 		defer x.g.deps.Locks.Back(&x.locks, 0)
 	}
+	if p.Root == nil {
+		return x.changeAll(ctx, p)
+	}
 	if err := x.useTables(ctx, p); err != nil {
 		return err
-	}
-	if p.Root == nil {
-		if err := x.change(ctx, p); err != nil {
-			return err
-		}
-		for _, s := range p.Sequences {
-			c := x.view.snap.Collection(s.ID)
-			if c == nil { // dropped while the table changed
-				return dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", s.ID)
-			}
-			if err := x.setSequence(ctx, p.Command, c, s.Change); err != nil {
-				return err
-			}
-		}
-		return nil
 	}
 	if p.ShowsKept && x.req.Kept == nil {
 		x.res.NeedsKept = true

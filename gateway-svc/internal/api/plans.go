@@ -17,7 +17,7 @@ import (
 
 // key names the plan of a text in this session.
 func (v *sessionView) key(text string, types []uint32) plancache.Key {
-	k := plancache.Key{SQL: text, SearchPath: v.get("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
+	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.get("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
 	k.WrittenOrder, k.LookupKeys = v.joins()
 	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
 		b := make([]byte, 0, 4*len(types))
@@ -73,7 +73,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 	}
 	var err error
 	switch {
-	case !known || past || !e.Valid(v.snap) || v.x.outgrown(ctx, e):
+	case !known || past || !e.Valid(v.snap) || v.x.outgrown(ctx, e) || v.held(ctx, e.Plan) != nil:
 		e = nil
 	case params == nil:
 		return e.Plan, nil
@@ -146,7 +146,7 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 	err = v.unlocked(ctx, func() error {
 		c := &planner.Context{
 			Snapshot: v.snap, User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
-			Alone: v.x.block == nil, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
+			Alone: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
 		}
 		c.Env = func() *value.Env {
 			env := *v.environment()
@@ -159,7 +159,10 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.newer(ctx, v.x.patience()) {
 			p, err = f(c)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return v.held(ctx, p)
 	})
 	return p, figures.basis, err
 }

@@ -28,7 +28,7 @@ func (s sequenceFuncs) find(oid uint32) (*catalog.Collection, error) {
 	case c.Engine != catalog.Sequence:
 		return nil, dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
 	}
-	return c, nil
+	return c, s.x.view.snap.Held(c.ID, true)
 }
 
 func (s sequenceFuncs) writable(function string) error {

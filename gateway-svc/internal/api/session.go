@@ -317,6 +317,7 @@ func (s *session) waiting(ctx context.Context) func() {
 type block struct {
 	implicit bool
 	began    time.Time
+	drafted  atomic.Bool // it has changed the catalog
 	locks    locks.Holder
 
 	mu       sync.Mutex
@@ -447,7 +448,7 @@ func (b *block) failed() bool {
 func (b *block) undone() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.wrote > 0 || len(b.changes) > 0
+	return b.wrote > 0 || b.drafted.Load() || len(b.changes) > 0
 }
 
 // rollback ends the block's transaction.

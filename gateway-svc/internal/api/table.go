@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -25,7 +26,7 @@ func (v *sessionView) find(n sql.Name) (*catalog.Collection, error) {
 	}
 	for _, schema := range v.searched(n.Schema) {
 		if c := v.snap.Lookup(schema, n.Name); c != nil {
-			return c, nil
+			return c, v.snap.Held(c.ID, false)
 		}
 		if err := v.snap.Rewriting(schema, n.Name); err != nil {
 			return nil, err
@@ -35,11 +36,20 @@ func (v *sessionView) find(n sql.Name) (*catalog.Collection, error) {
 }
 
 // unlocked does something with the view's snapshot; while that says that a table
-// is being copied it waits for the next snapshot, as for a lock, and does it anew.
+// is being copied, or held by a draft, it waits for the next snapshot, as for a lock, and does it anew.
 func (v *sessionView) unlocked(ctx context.Context, do func() error) error {
 	patience := ctx
 	for {
 		err := do()
+		if err != nil && dberr.CodeOf(err) != dberr.SchemaChanged { // maybe for want of a name
+			err = cmp.Or(v.x.givenUp(v.x.block), v.behind(ctx), err)
+		}
+		if id, held := catalog.HeldBy(err); held {
+			if err := v.await(ctx, id); err != nil {
+				return err
+			}
+			continue
+		}
 		if !errors.Is(err, error(catalog.ErrRewriting)) {
 			return err
 		}
@@ -58,5 +68,9 @@ func (v *sessionView) unlocked(ctx context.Context, do func() error) error {
 	}
 }
 
-// see gives the view a newer snapshot.
-func (v *sessionView) see(s *catalog.Snapshot) { v.snap, v.path = s, nil }
+// see gives the view a newer snapshot, without what other transactions have not committed.
+func (v *sessionView) see(s *catalog.Snapshot) {
+	if v.snap, v.path = s.Committed(), nil; v.snap != s {
+		v.snap = s.SeenBy(v.x.ongoing().DraftID())
+	}
+}

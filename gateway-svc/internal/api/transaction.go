@@ -168,7 +168,7 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 		return errors.Join(err, x.rollback(ctx, b))
 	}
 	counters := b.counted()
-	if err := x.catchUp(ctx, counters); err != nil {
+	if err := errors.Join(x.givenUp(b), x.catchUp(ctx, counters)); err != nil {
 		return errors.Join(err, x.rollback(ctx, b))
 	}
 	x.leave(b)
@@ -177,6 +177,7 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	b.txn = nil
 	b.mu.Unlock()
 	if t != nil {
+		defer x.settleDraft(ctx, t)
 		t.Under(x.key(), 0)
 		t.WaitAtMost(x.view.duration("lock_timeout"))
 		if err := t.Commit(ctx); err != nil {
@@ -195,6 +196,7 @@ func (x *execution) rollback(ctx context.Context, b *block) error {
 	defer x.g.deps.Locks.End(&b.locks)
 	x.leave(b)
 	x.view.restore(b, false)
+	defer x.settleDraft(ctx, b.ongoing())
 	return b.rollback(ctx)
 }
 
@@ -299,6 +301,9 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 	to, t := b.saved[i], b.txn
 	b.mu.Unlock()
 	if err := t.RollbackTo(ctx, to.mark); err != nil {
+		return err
+	}
+	if err := x.revert(ctx, b, t, to.mark); err != nil {
 		return err
 	}
 	b.mu.Lock()

@@ -23,6 +23,10 @@ type sessionView struct {
 	changed map[string]bool   // names that go into the result
 	path    []string
 	env     *value.Env
+	// rewrite: a change of a column's type has turned out to need a copy of the rows.
+	rewrite bool
+	// altered: the statement has changed the catalog within its block.
+	altered bool
 }
 
 var _ expr.Session = (*sessionView)(nil)
@@ -37,7 +41,7 @@ type settingChange struct {
 
 func (v *sessionView) init(x *execution) {
 	v.x = x
-	v.snap = x.g.deps.Catalog.Current()
+	v.see(x.g.deps.Catalog.Current())
 	v.current = x.req.Session.Settings
 }
 

@@ -9,11 +9,8 @@ import (
 
 // EachLock calls f with the tables that the statement locks by using them, in PostgreSQL's modes.
 func (p *Prepared) EachLock(snap *catalog.Snapshot, f func(catalog.ID, lock.Mode)) {
-	for _, c := range p.Changes {
-		ids, mode := altered(snap, c)
-		for _, id := range ids {
-			f(id, mode)
-		}
+	if len(p.Changes) > 0 {
+		p.EachAltered(snap, f)
 	}
 	if t, ok := p.Root.(*Truncate); ok {
 		for _, c := range t.Colls {
@@ -25,11 +22,47 @@ func (p *Prepared) EachLock(snap *catalog.Snapshot, f func(catalog.ID, lock.Mode
 	}
 }
 
+// EachAltered is EachLock for the tables that the statement changes in the catalog. Those to which
+// their foreign keys lead come first, as they do for most writers.
+func (p *Prepared) EachAltered(snap *catalog.Snapshot, f func(catalog.ID, lock.Mode)) {
+	modes := map[catalog.ID]lock.Mode{}
+	var order []catalog.ID
+	for _, c := range p.Changes {
+		ids, mode := altered(snap, c)
+		for _, id := range ids {
+			modes[id], order = max(modes[id], mode), append(order, id)
+		}
+		for _, id := range referred(c) {
+			modes[id], order = max(modes[id], lock.ShareRowExclusive), slices.Insert(order, 0, id)
+		}
+	}
+	for _, id := range order {
+		f(id, modes[id])
+	}
+}
+
+// referred returns the tables to which a change adds foreign keys.
+func referred(c *catalog.Change) (ids []catalog.ID) {
+	if x := c.CreateCollection; x != nil {
+		for _, k := range x.Collection.ForeignKeys {
+			if k.Parent != 0 {
+				ids = append(ids, k.Parent)
+			}
+		}
+	}
+	if x := c.AlterCollection; x != nil && len(x.Actions) == 1 && x.Actions[0].AddForeignKey != nil {
+		ids = append(ids, x.Actions[0].AddForeignKey.Parent)
+	}
+	return ids
+}
+
 // altered returns the tables that a change of the catalog is about.
 func altered(snap *catalog.Snapshot, c *catalog.Change) (ids []catalog.ID, _ lock.Mode) {
 	switch {
 	case c.CreateIndex != nil:
 		return []catalog.ID{c.CreateIndex.Collection}, lock.Share
+	case c.AlterCollection != nil && referred(c) != nil:
+		return []catalog.ID{c.AlterCollection.ID}, lock.ShareRowExclusive
 	case c.AlterCollection != nil:
 		ids = []catalog.ID{c.AlterCollection.ID}
 	case c.DropCollections != nil:

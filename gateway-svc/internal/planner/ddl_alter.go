@@ -85,8 +85,12 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 		retype(&now, a)
 		actions = append(actions, a...)
 	}
+	actions, keys, err := b.retyped(p, c, &now, actions)
+	if err != nil {
+		return err
+	}
 	b.alter(p, c, actions)
-	p.Changes = append(p.Changes, behind...)
+	p.Changes = slices.Concat(p.Changes, keys, behind)
 	return nil
 }
 
@@ -192,7 +196,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 		}
 		return one(catalog.Action{DropNotNull: col.ID})
 	}
-	return b.setType(c, col, a)
+	return b.setType(p, c, col, a)
 }
 
 // dropColumn drops a column, and with it the checks that are about it alone.

@@ -3,57 +3,145 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sequence"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/index"
 	"nodedb.internal/services/value"
 )
 
-// setType plans ALTER COLUMN TYPE. Stored values stay as they are, so USING may cast the
-// column to its new type and no more.
-func (b *binder) setType(c *catalog.Collection, col *catalog.Column, a *sql.AlterAction) ([]catalog.Action, error) {
-	t, err := b.typeName(a.Column.Type)
+// setType plans ALTER COLUMN TYPE. Where the column is only cast, stored values are taken to stay as
+// they are, until Context.Rewrite says otherwise.
+func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, a *sql.AlterAction) ([]catalog.Action, error) {
+	was := b.Snapshot.Collection(c.ID)
+	switch old := was.Column(col.ID); {
+	case old == nil:
+		return nil, b.noColumn(c, col.Name, -1)
+	case old.Type != col.Type:
+		return nil, b.unsupported(-1, "cannot alter type of column \"%s\" twice", col.Name)
+	}
+	to, err := b.columnType(&sql.ColumnDef{Name: col.Name, Type: a.Column.Type})
 	if err != nil {
 		return nil, err
 	}
-	how := expr.Assignment
-	if using := a.Expr; using != nil {
-		if k, ok := using.(*sql.Cast); ok {
-			if to, err := b.typeName(k.Type); err == nil && to == t {
-				using, how = k.X, expr.Explicit
-			}
-		}
-		x, err := b.stand(b.rowScope(c, clauseCheck), using, "transform expression")
-		if err != nil {
-			return nil, err
-		}
-		if own, ok := x.(*expr.Column); !ok || own.Index != int(col.ID) {
-			return nil, b.unsupported(start(a.Expr), "USING is not supported with more than a cast of the column to its new type")
-		}
+	if to.New != nil {
+		return nil, value.NoType(a.Column.Type.Name)
 	}
-	if t == col.Type {
+	t := to.Type
+	using, how, err := b.transform(was, col, t, a.Expr)
+	if err != nil {
+		return nil, err
+	}
+	own, _ := using.(*expr.Column)
+	cast := own != nil && own.Index == int(col.ID)
+	if cast && t == col.Type {
 		return nil, nil
 	}
 	set := &catalog.SetType{Column: col.ID, Type: t}
-	actions := []catalog.Action{{SetType: set}}
 	text := func(t value.Type) bool { return t.Kind == value.Text || t.Kind == value.Varchar }
-	if !text(col.Type) || !text(t) || col.Generated != nil || c.Engine != catalog.Document {
-		return actions, nil
+	if using, err = b.coerce(using, t, how, -1); err != nil {
+		return nil, err
 	}
-	if set.Fits, err = b.fits(col, t, how); err != nil || col.Default == nil {
+	switch {
+	case !cast || b.Rewrite:
+		err = b.rewriting(p, c, set, using)
+	case text(col.Type) && text(t) && col.Generated == nil && c.Engine == catalog.Document:
+		set.Fits, err = b.fits(col, t, how)
+	}
+	actions := []catalog.Action{{SetType: set}}
+	if err != nil || col.Default == nil {
 		return actions, err
 	}
-	x, err := decodeStored(col.Default)
+	d, err := b.recast(col, col.Default, t, "default")
+	return append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID, Default: d}}), err
+}
+
+// transform binds USING, which may be nil, but for its last cast to t.
+func (b *binder) transform(c *catalog.Collection, col *catalog.Column, t value.Type, using sql.Expr) (x expr.Expr, how expr.CastContext, err error) {
+	name := value.FormatType(t.Bare())
+	if using == nil {
+		if !expr.CanCast(col.Type, t, expr.Assignment) {
+			err = b.errorf(-1, dberr.DatatypeMismatch, "column \"%s\" cannot be cast automatically to type %s", col.Name, name).
+				WithHint("You might need to specify \"USING %s::%s\".", expr.QuoteIdent(col.Name), value.FormatType(t))
+		}
+		return &expr.Column{Index: int(col.ID), Typ: col.Type, Name: col.Name}, expr.Assignment, err
+	}
+	s := b.rowScope(c, clauseTransform)
+	if x, err = b.stand(s, using, "transform expression"); err != nil {
+		return nil, how, err
+	}
+	if k, ok := using.(*sql.Cast); ok && x.Type() == t {
+		if _, ok := k.X.(*sql.ColumnRef); ok {
+			x, err = b.expr(s, k.X)
+			return x, expr.Explicit, err
+		}
+	}
+	if x.Type().Kind != value.Unknown && !expr.CanCast(x.Type(), t, expr.Assignment) {
+		err = b.errorf(-1, dberr.DatatypeMismatch, "result of USING clause for column \"%s\" cannot be cast automatically to type %s", col.Name, name).
+			WithHint("You might need to add an explicit cast.")
+	}
+	return x, expr.Assignment, err
+}
+
+// rewriting makes a change of a type one that gives each row the value of an expression.
+func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *catalog.SetType, using expr.Expr) (err error) {
+	col := c.Column(set.Column)
+	for i := range c.Columns {
+		if k := &c.Columns[i]; slices.Contains(columnsOf(k.Generated), col.ID) {
+			return b.errorf(-1, dberr.FeatureNotSupported, "cannot alter type of a column used by a generated column").
+				WithDetail("Column \"%s\" is used by generated column \"%s\".", col.Name, k.Name)
+		}
+	}
+	if using, err = b.relationsNamed(using); err != nil {
+		return err
+	}
+	stored, draws := storedExpr(using, ""), false
+	expr.Relations(using, func(uint32) { draws = true })
+	set.Using = &catalog.Fill{Bound: stored.Bound}
+	switch {
+	case draws && len(columnsOf(stored)) > 0:
+		err = b.unsupported(-1, "USING cannot look at both the row and a sequence")
+	case col.Generated != nil:
+		set.Generated, err = b.recast(col, col.Generated, set.Type, "generation expression")
+	case col.Identity != catalog.NoIdentity:
+		_, _, err = sequence.Change{}.Create(set.Type.Kind)
+		as := &sql.SequenceOption{Name: "as", Type: &sql.TypeName{Name: value.FormatType(set.Type)}}
+		p.Sequences = append(p.Sequences, physical.SequenceChange{ID: col.Sequence, Change: sequence.Change{"as": as}})
+	case col.Sequence != 0 && !expr.CanCast(value.Of(value.Int8), set.Type, expr.Assignment):
+		err = b.notRecast(col, set.Type, "default")
+	}
+	if err != nil || !c.IsKey(col.ID) {
+		return err
+	}
+	return index.Define(&catalog.Index{Parts: []catalog.IndexPart{{Column: col.ID, Type: set.Type}}})
+}
+
+// recast gives a column's default, or what generates it, a new type.
+func (b *binder) recast(col *catalog.Column, e *catalog.Expr, t value.Type, what string) (*catalog.Expr, error) {
+	x, err := decodeStored(e)
 	if err != nil {
 		return nil, err
 	}
 	if k, ok := x.(*expr.Cast); ok && !k.Explicit {
-		x = k.X // without the old length
+		x = k.X // without the old type
+	}
+	if k, ok := x.(*expr.Const); ok && k.Value.IsNull() {
+		x = &expr.Const{Typ: t}
+	}
+	if !expr.CanCast(x.Type(), t, expr.Assignment) {
+		return nil, b.notRecast(col, t, what)
 	}
 	if x, err = b.coerce(x, t, expr.Assignment, -1); err != nil {
 		return nil, err
 	}
-	return append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID, Default: storedExpr(x, col.Default.SQL)}}), nil
+	return storedExpr(x, e.SQL), nil
+}
+
+func (b *binder) notRecast(col *catalog.Column, t value.Type, what string) error {
+	return b.errorf(-1, dberr.DatatypeMismatch, "%s for column \"%s\" cannot be cast automatically to type %s", what, col.Name, value.FormatType(t.Bare()))
 }
 
 // fits is the check that a cast to t leaves the text in a column as it is.
@@ -79,7 +167,11 @@ func retype(c *catalog.Collection, actions []catalog.Action) {
 		case a.SetType != nil:
 			c.Column(a.SetType.Column).Type = a.SetType.Type
 		case a.SetDefault != nil:
-			c.Column(a.SetDefault.Column).Default = a.SetDefault.Default
+			col := c.Column(a.SetDefault.Column)
+			col.Default, col.Sequence = a.SetDefault.Default, 0
+		case a.SetIdentity != nil && a.SetIdentity.Identity == catalog.NoIdentity:
+			col := c.Column(a.SetIdentity.Column)
+			col.Identity, col.Sequence = catalog.NoIdentity, 0
 		}
 	}
 }

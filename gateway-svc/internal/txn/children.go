@@ -35,6 +35,9 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, src pl
 	if err := s.x.use(ctx, l.Child.ID, mode); err != nil {
 		return err
 	}
+	if err := s.x.s.Snapshot.Held(l.Child.ID, true); err != nil {
+		return err
+	}
 	if s.ts == 0 {
 		if s.ts, err = s.x.t.c.oracle.Fetch(ctx); err != nil {
 			return err

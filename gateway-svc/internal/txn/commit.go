@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/wire"
@@ -16,13 +17,16 @@ import (
 // commit has all shards prepare but the anchor's, whose own commit then decides for all.
 // parts are in the order of their vshards.
 func (t *Txn) commit(ctx context.Context, parts []*participant) error {
-	for i, x := range parts[1:] {
+	for i, x := range parts[min(1, len(parts)):] {
 		// What is sent to a shard that was split goes to its successor, which would take its own
 		// statements for those that are lost.
 		if parts[i].owns(x.shard.First) {
 			t.release(parts)
 			return lost(dberr.New(dberr.ShardMoved, "a shard was split"))
 		}
+	}
+	if t.Drafted() {
+		return t.commitDraft(ctx, parts)
 	}
 	at := slices.IndexFunc(parts, func(x *participant) bool { return x.owns(t.anchor) })
 	if at < 0 { // what it had was taken back
@@ -115,6 +119,9 @@ func (t *Txn) abort(parts []*participant, underWay bool) wire.Outcome {
 		if x.owns(t.anchor) {
 			p.Shard = x.shard
 		}
+	}
+	if t.Drafted() {
+		p = *t.c.atDraftAnchor(&plan.Decide{Txn: t.id, Anchor: catalog.DraftAnchor})
 	}
 	reply, err := t.c.settle(ctx, &p, wire.Idempotency{}, nil)
 	if err != nil {

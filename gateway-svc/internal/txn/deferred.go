@@ -161,7 +161,11 @@ func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) error
 		}
 	}
 	t.mu.Unlock()
-	x := &Stmt{t: t, s: Statement{Snapshot: t.c.catalog.Current(), Now: clock.Now().Sub(epoch).Microseconds(), LockTimeout: t.lockTimeout}}
+	snap, err := t.catalogFor(ctx, slices.Collect(maps.Keys(parents)))
+	if err != nil {
+		return err
+	}
+	x := &Stmt{t: t, s: Statement{Snapshot: snap, Now: clock.Now().Sub(epoch).Microseconds(), LockTimeout: t.lockTimeout}}
 	for _, id := range slices.Sorted(maps.Keys(claims)) {
 		if err := x.claimDeferred(ctx, x.s.Snapshot.Collection(id), claims[id]); err != nil {
 			return lost(err)

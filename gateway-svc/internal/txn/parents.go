@@ -104,6 +104,9 @@ func (x *Stmt) lockParents(ctx context.Context, l link, keys [][]byte) (missing 
 	if err := x.use(ctx, l.parent.ID, lock.RowShare); err != nil {
 		return nil, err
 	}
+	if err := x.s.Snapshot.Held(l.parent.ID, false); err != nil {
+		return nil, err
+	}
 	wanted := make(plan.Keys, len(keys))
 	for i, key := range keys {
 		vals, err := l.values(key)

@@ -13,6 +13,7 @@ import (
 type Mark struct {
 	statements map[uint32]uint32
 	deferrals
+	changes int // of the catalog
 }
 
 // Mark sets a savepoint. As long as there is one, a statement that fails leaves
@@ -20,7 +21,7 @@ type Mark struct {
 func (t *Txn) Mark() *Mark {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	m := &Mark{make(map[uint32]uint32, len(t.shards)), t.deferrals}
+	m := &Mark{make(map[uint32]uint32, len(t.shards)), t.deferrals, t.changes}
 	for id, x := range t.shards {
 		m.statements[id] = x.statements
 	}

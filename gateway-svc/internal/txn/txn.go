@@ -50,6 +50,7 @@ type Txn struct {
 	anchor   uint16
 	shards   map[uint32]*participant
 	marks    int // that RollbackTo may lead to
+	changes  int // of the catalog that it has asked for
 	failed   bool
 	ended    bool
 	deferred map[deferred]bool // true: the parent lost it; false: a row wanted it
@@ -123,6 +124,9 @@ func (t *Txn) shardIDs() []uint32 {
 	ids := make([]uint32, 0, len(t.shards)+1)
 	for id := range t.shards {
 		ids = append(ids, id)
+	}
+	if t.changes > 0 {
+		ids = append(ids, t.c.atDraftAnchor(nil).Shard.ID)
 	}
 	return ids
 }
@@ -254,7 +258,7 @@ func (t *Txn) Commit(ctx context.Context) error {
 	}
 	defer t.close()
 	parts, idle := t.take()
-	if t.release(idle); len(parts) == 0 {
+	if t.release(idle); len(parts) == 0 && !t.Drafted() {
 		return nil
 	}
 	limited, end := context.WithTimeout(ctx, commitPatience)
@@ -270,11 +274,13 @@ func (t *Txn) Commit(ctx context.Context) error {
 }
 
 // Rollback aborts the transaction. Nothing was prepared, so the shards only
-// forget it.
+// forget it; the catalog waits for a record.
 func (t *Txn) Rollback(context.Context) error {
 	defer t.close()
 	parts, idle := t.take()
-	t.release(append(parts, idle...))
+	if t.release(append(parts, idle...)); t.Drafted() {
+		t.abort(nil, false)
+	}
 	return nil
 }
 

@@ -14,9 +14,6 @@ import (
 
 // Revert returns the records that take a draft back to a mark. It goes on holding them.
 func Revert(s *metagroup.State, x *catalog.Revert) (records []metagroup.Record, err error) {
-	if catalog.Drafts.Get(s.Catalog, x.Draft.Key()) == nil {
-		return nil, catalog.ErrGivenUp
-	}
 	for _, h := range s.Catalog.HoldsOf(x.Draft) {
 		if r := h.At(x.Mark); r != nil {
 			records = append(records, restored(s.Catalog, r))

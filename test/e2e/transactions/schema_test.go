@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Changes of the schema are no part of transactions, but may stand in them.
+// Changes of the schema stand in transactions, also behind writes of their tables.
 func TestSchemaChangesInBlocks(t *testing.T) {
 	db := start(t)
 	c := connect(t, db)
@@ -29,19 +29,19 @@ func TestSchemaChangesInBlocks(t *testing.T) {
 	if n := number(t, c, "SELECT count(*) FROM b"); n != 1 {
 		t.Errorf("got %d rows, want 1", n)
 	}
-	for _, before := range []string{"INSERT INTO a VALUES (2)", "SELECT id FROM a FOR UPDATE"} { // else it waits for itself
+	for _, before := range []string{"INSERT INTO a VALUES (2)", "SELECT id FROM a FOR UPDATE"} {
 		err = pgx.BeginFunc(t.Context(), c, func(tx pgx.Tx) error {
 			if _, err := tx.Exec(t.Context(), before); err != nil {
 				return err
 			}
-			_, err := tx.Exec(t.Context(), "ALTER TABLE a ADD COLUMN v int")
+			_, err := tx.Exec(t.Context(), "ALTER TABLE a ADD COLUMN v int; SELECT 1 / (count(v))::int FROM a")
 			return err
 		})
-		if code(err) != "25001" {
-			t.Errorf("%s, and then ALTER TABLE: got %q, want 25001", before, code(err))
+		if code(err) != "22012" {
+			t.Errorf("%s, and then ALTER TABLE: got %q, want 22012", before, code(err))
 		}
 	}
-	// In a script the part before is committed.
+	// Neither the row nor the column has stayed.
 	script := "INSERT INTO a VALUES (3); ALTER TABLE a ADD COLUMN v int DEFAULT 7; INSERT INTO a VALUES (4, 8)"
 	if _, err := c.PgConn().Exec(t.Context(), script).ReadAll(); err != nil {
 		t.Error(err)

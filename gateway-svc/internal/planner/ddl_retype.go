@@ -1,0 +1,196 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/index"
+	"nodedb.internal/services/value"
+)
+
+// retyping binds anew what rests on the columns whose values an ALTER TABLE rewrites.
+type retyping struct {
+	*binder
+	was, now *catalog.Collection
+	types    map[uint32]*catalog.SetType // by column
+	actions  []catalog.Action
+}
+
+// retyped completes the actions that make one table of another. Checks and foreign keys over columns
+// that are rewritten are dropped and added again, the latter by changes that are to come behind.
+func (b *binder) retyped(p *physical.Prepared, was, now *catalog.Collection, actions []catalog.Action) ([]catalog.Action, []*catalog.Change, error) {
+	r := &retyping{binder: b, was: was, now: now, types: map[uint32]*catalog.SetType{}, actions: actions}
+	var last *catalog.SetType
+	for _, a := range actions {
+		if x := a.SetType; x != nil && x.Using != nil {
+			r.types[x.Column], last = x, x
+		}
+	}
+	if last == nil {
+		return actions, nil, nil
+	}
+	for _, ix := range was.Indexes {
+		if stays, err := r.index(&ix); err != nil {
+			return nil, nil, err
+		} else if stays {
+			last.Indexes = append(last.Indexes, ix)
+		}
+	}
+	if err := r.checks(); err != nil {
+		return nil, nil, err
+	}
+	behind, err := r.foreignKeys(p)
+	return r.actions, behind, err
+}
+
+// columnsOf returns the IDs of the columns that stored expressions look at, in order.
+func columnsOf(all ...*catalog.Expr) []uint32 {
+	ids := map[uint32]bool{}
+	for _, e := range all {
+		if e == nil {
+			continue
+		}
+		if x, err := decodeStored(e); err == nil {
+			expr.Columns(x, func(c *expr.Column) { ids[uint32(c.Index)] = true })
+		}
+	}
+	return slices.Sorted(maps.Keys(ids))
+}
+
+// concerns tells whether one of some columns is rewritten, and none is dropped.
+func (r *retyping) concerns(columns []uint32) bool {
+	return slices.ContainsFunc(columns, func(id uint32) bool { return r.types[id] != nil }) &&
+		!slices.ContainsFunc(columns, func(id uint32) bool { return r.now.Column(id) == nil })
+}
+
+// anew binds a stored expression by its text, if it has to be.
+func (r *retyping) anew(e *catalog.Expr, bind func(sql.Expr) (*catalog.Expr, error)) (*catalog.Expr, error) {
+	if !r.concerns(columnsOf(e)) {
+		return e, nil
+	}
+	text := e.SQL
+	if d, ok := r.Objects.(interface {
+		Deparse(*catalog.Collection, *catalog.Expr) string
+	}); ok {
+		text = d.Deparse(r.was, e)
+	}
+	stmt, err := sql.ParseOne("SELECT " + text)
+	q, ok := stmt.(*sql.Select)
+	if err != nil || !ok || len(q.Targets) != 1 {
+		return nil, dberr.New(dberr.Internal, "stored expression %s cannot be read", text)
+	}
+	defer func(own *binder) { r.binder = own }(r.binder)
+	r.binder = &binder{Context: r.Context, text: "SELECT " + text}
+	bound, err := bind(q.Targets[0].X)
+	if dberr.CodeOf(err) == dberr.UndefinedColumn || err == nil && !slices.Equal(columnsOf(e), columnsOf(bound)) {
+		return nil, r.unsupported(-1, "expression %s cannot follow the new type, since its columns were renamed", text)
+	}
+	if e, ok := dberr.As(err); ok {
+		bare := *e
+		bare.Position = 0 // in a text that the client has not sent
+		return nil, &bare
+	}
+	return bound, err
+}
+
+// index gives an index the new types; false: it needs none.
+func (r *retyping) index(ix *catalog.Index) (_ bool, err error) {
+	columns := columnsOf(ix.Where)
+	for _, p := range ix.Parts {
+		if columns = append(columns, columnsOf(p.Expr)...); p.Expr == nil {
+			columns = append(columns, p.Column)
+		}
+	}
+	if !r.concerns(columns) {
+		return false, nil
+	}
+	ix.Parts = slices.Clone(ix.Parts)
+	for i := range ix.Parts {
+		p := &ix.Parts[i]
+		if p.Expr == nil {
+			p.Type = r.now.Column(p.Column).Type
+		}
+		p.Expr, err = r.anew(p.Expr, func(e sql.Expr) (*catalog.Expr, error) {
+			part, _, err := r.indexPart(r.now, &sql.IndexPart{Expr: e})
+			p.Type = part.Type
+			return part.Expr, err
+		})
+		if err != nil {
+			return false, err
+		}
+	}
+	if ix.Where, err = r.anew(ix.Where, func(e sql.Expr) (*catalog.Expr, error) { return r.indexPredicate(r.now, e) }); err != nil {
+		return false, err
+	}
+	return true, index.Define(ix)
+}
+
+func (r *retyping) checks() error {
+	for _, k := range r.was.Checks {
+		if !r.concerns(columnsOf(&k.Expr)) || slices.Contains(r.actions, catalog.Action{DropCheck: k.Name}) {
+			continue
+		}
+		e, err := r.anew(&k.Expr, func(e sql.Expr) (*catalog.Expr, error) {
+			bound, err := r.check(r.now, pendingCheck{k.Name, e}, nil)
+			return &bound.Expr, err
+		})
+		if err != nil {
+			return err
+		}
+		k.Expr, k.NotValid = *e, k.NotValid && !slices.Contains(r.actions, catalog.Action{ValidateCheck: k.Name})
+		r.actions = slices.DeleteFunc(r.actions, func(a catalog.Action) bool { return a.ValidateCheck == k.Name })
+		r.actions = append(r.actions, catalog.Action{DropCheck: k.Name}, catalog.Action{AddCheck: &k})
+	}
+	return nil
+}
+
+// foreignKeys drops those with an end that is rewritten, and returns what adds them again.
+func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, err error) {
+	table := func(id catalog.ID) *catalog.Collection {
+		if id == r.now.ID {
+			return r.now
+		}
+		return r.Snapshot.Collection(id)
+	}
+	for _, c := range r.Snapshot.AllCollections() {
+		for _, k := range c.ForeignKeys {
+			child, parent, drop := table(c.ID), table(k.Parent), catalog.Action{DropForeignKey: k.Name}
+			switch {
+			case c.Life == catalog.Dropping, child == r.now && slices.Contains(r.actions, drop),
+				!(child == r.now && r.concerns(k.Columns) || parent == r.now && r.concerns(k.ParentColumns(parent))):
+				continue
+			case c.Life != catalog.InUse:
+				return nil, catalog.ErrRewriting
+			}
+			if stays, err := r.matches(&k, child, parent); err != nil {
+				return nil, err
+			} else if !stays {
+				continue
+			}
+			r.depend(c)
+			r.alter(p, c, []catalog.Action{drop})
+			behind = append(behind, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{{AddForeignKey: &k}}}})
+		}
+	}
+	return behind, nil
+}
+
+// matches refuses a foreign key whose ends cannot be compared any more; false: a column of it goes.
+func (r *retyping) matches(k *catalog.ForeignKey, child, parent *catalog.Collection) (bool, error) {
+	for i, id := range k.ParentColumns(parent) {
+		from, to := child.Column(k.Columns[i]), parent.Column(id)
+		if from == nil || to == nil {
+			return false, nil
+		}
+		if !sameKeys(from.Type, to.Type) {
+			return false, r.errorf(-1, dberr.DatatypeMismatch, "foreign key constraint \"%s\" cannot be implemented", k.Name).
+				WithDetail("Key columns \"%s\" and \"%s\" are of incompatible types: %s and %s.", from.Name, to.Name, value.FormatType(from.Type), value.FormatType(to.Type))
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,190 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+)
+
+// DraftID names the transaction's changes of the catalog; t may be nil.
+func (t *Txn) DraftID() catalog.DraftID {
+	if t == nil {
+		return catalog.DraftID{}
+	}
+	return catalog.DraftID(t.id)
+}
+
+// Draft makes a change of the catalog one of the transaction, whose savepoints are marks. From now on
+// the transaction is renewed at catalog.DraftAnchor, and ends by a record there.
+func (t *Txn) Draft(c *catalog.Change, marks []*Mark) (*catalog.Drafted, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ended {
+		return nil, errAborted()
+	}
+	t.c.mu.Lock()
+	t.c.open[t.id] = t
+	t.c.mu.Unlock()
+	t.changes++
+	t.reads.writes = true
+	d := &catalog.Drafted{Draft: catalog.Draft{ID: t.DraftID()}, Number: t.changes, Statements: map[uint32]uint32{}, Change: c}
+	for id, x := range t.shards {
+		d.Statements[id] = x.statements
+	}
+	for _, m := range marks {
+		d.Draft.Marks = append(d.Draft.Marks, m.changes)
+	}
+	d.Draft.Marks = slices.Compact(d.Draft.Marks)
+	return d, nil
+}
+
+// Drafted tells whether Draft was called; t may be nil.
+func (t *Txn) Drafted() bool { return t != nil && t.Revert(&Mark{}) != nil }
+
+// Revert returns what takes back the changes of the catalog since a mark; nil: there were none.
+func (t *Txn) Revert(m *Mark) *catalog.Revert {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.changes == m.changes {
+		return nil
+	}
+	return &catalog.Revert{Draft: t.DraftID(), Mark: m.changes}
+}
+
+// commitDraft has all shards prepare, since the anchor was chosen before any was known.
+func (t *Txn) commitDraft(ctx context.Context, parts []*participant) error {
+	t.anchor = catalog.DraftAnchor
+	op := &plan.Decide{Txn: t.id, Anchor: t.anchor, Affected: t.affected}
+	err := t.prepare(ctx, parts)
+	if err == nil {
+		op.Commit, err = t.validate(ctx, t.toValidate())
+	}
+	if err != nil {
+		t.abort(parts, false)
+		return lost(unanswered(err))
+	}
+	for _, x := range parts {
+		op.Participants = append(op.Participants, x.marks...)
+	}
+	reply, err := t.c.settle(ctx, t.c.atDraftAnchor(op), t.commitKey(), nil)
+	if err != nil {
+		switch t.abort(parts, true) {
+		case wire.Committed:
+			return nil
+		case wire.Aborted:
+			return lost(unanswered(err))
+		}
+		return errUnknown(err)
+	}
+	if t.tell(reply.CommitTS, parts); reply.Outcome != wire.Committed {
+		return errAborted()
+	}
+	return nil
+}
+
+func (c *Coordinator) atDraftAnchor(op plan.Op) *router.Part {
+	p := &router.Part{VShard: catalog.DraftAnchor, Op: op}
+	if sh := c.catalog.Current().ShardOf(p.VShard); sh != nil {
+		p.Shard = *sh
+	}
+	return p
+}
+
+// inquiryTime is how long Unsettled waits for the anchor.
+const inquiryTime = time.Second
+
+// Unsettled returns the ErrHeld of a draft that a snapshot lacks although its transaction has
+// committed; nil if there is none, or nobody says.
+func (c *Coordinator) Unsettled(ctx context.Context, s *catalog.Snapshot) error {
+	ctx, cancel := context.WithTimeout(ctx, inquiryTime)
+	defer cancel()
+	for _, id := range s.Unseen() {
+		ask := c.atDraftAnchor(&plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor})
+		if reply, err := c.router.Send(ctx, ask, &wire.ExecuteRequest{}, nil); err == nil && reply.Outcome == wire.Committed {
+			return id.ErrHeld()
+		}
+	}
+	return nil
+}
+
+// AwaitDraft waits until a draft has left the catalog, as for a lock: at most for limit, unless that
+// is 0. The transaction that waits, if there is one, is rolled back where it has to give way.
+func (c *Coordinator) AwaitDraft(ctx context.Context, t *Txn, session uint64, id catalog.DraftID, limit time.Duration) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	if limit > 0 {
+		defer time.AfterFunc(limit, func() { end(dberr.New(dberr.LockNotAvailable, "canceling statement due to lock timeout")) }).Stop()
+	}
+	if t == nil { // its session may have locks
+		t = c.Auto()
+	}
+	wg.Go(func() { end(t.standBehind(ctx, session, id)) })
+	for s := c.catalog.Current(); catalog.Drafts.Get(s, id.Key()) != nil; {
+		var err error
+		if s, err = c.catalog.Newer(ctx, s.Version); err != nil {
+			if err = context.Cause(ctx); errors.Is(err, dberr.DeadlockDetected) {
+				return errors.Join(err, t.Rollback(ctx))
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// standBehind lets those who look for deadlocks know of a wait, until they find one or ctx ends.
+func (t *Txn) standBehind(ctx context.Context, session uint64, id catalog.DraftID) error {
+	for {
+		ask := t.c.atDraftAnchor(&plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor})
+		_, err := t.c.router.Send(ctx, ask, &wire.ExecuteRequest{Txn: wire.Txn{ID: t.id, Born: t.born}, Session: session}, nil)
+		if errors.Is(err, dberr.DeadlockDetected) {
+			return err
+		}
+		select {
+		case <-time.After(renewEvery):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// catalogFor returns what the transaction sees of the catalog, once the parents of some foreign keys
+// can be looked at.
+func (t *Txn) catalogFor(ctx context.Context, keys []catalog.ID) (*catalog.Snapshot, error) {
+	for {
+		s := t.c.catalog.Current().SeenBy(t.DraftID())
+		var held error
+		for i := 0; i < len(keys) && held == nil && len(s.Unseen()) > 0; i++ {
+			if r := reference(s, keys[i]); r.Child != nil {
+				held = s.Held(r.Key.Parent, false)
+			}
+		}
+		id, ok := catalog.HeldBy(held)
+		if !ok {
+			return s, nil
+		}
+		if err := t.c.AwaitDraft(ctx, t, t.session.Load(), id, t.lockTimeout); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// ForgetDropped forgets the deferred keys of tables that a change of the transaction has dropped, or has
+// copied: all keys of a copy are claimed.
+func (t *Txn) ForgetDropped(s *catalog.Snapshot) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unclaimed = slices.DeleteFunc(slices.Clone(t.unclaimed), func(u unclaimed) bool {
+		c := s.Collection(u.table)
+		return c != nil && c.Life == catalog.Dropping
+	})
+}
