@@ -132,12 +132,14 @@ func (l *loader) begin(ctx context.Context) error {
 	if err := l.server.make(ctx, l.mark()); err != nil {
 		return err
 	}
-	for _, o := range l.m.Objects { // schemas first: all else lies in them
-		if o.Record == nil || o.Record.Kind != catalog.Schemas.Name() {
-			continue
-		}
-		if err := l.make(ctx, l.server, o); err != nil {
-			return err
+	for _, kind := range []string{catalog.Schemas.Name(), catalog.Types.Name()} { // collections need them
+		for _, o := range l.m.Objects {
+			if o.Record == nil || o.Record.Kind != kind {
+				continue
+			}
+			if err := l.make(ctx, l.server, o); err != nil {
+				return err
+			}
 		}
 	}
 	return l.collections(ctx)

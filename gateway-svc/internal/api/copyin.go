@@ -102,7 +102,7 @@ func (x *execution) copyFrom(ctx context.Context, s *sql.Copy, o copyformat.Opti
 		return err
 	}
 	env := *x.view.environment()
-	env.Now = x.context(ctx, nil).TxnTime
+	env.Now, env.Types = x.context(ctx, nil).TxnTime, x.view.snap
 	c := &copyIn{
 		text: x.text, began: time.Now(),
 		env: &env, types: types, reader: r, binary: o.Format == copyformat.Binary, charset: o.Charset, block: x.block,
@@ -290,7 +290,7 @@ func (c *copyIn) field(t value.Type, data []byte) (v value.Value, err error) {
 	}
 	switch {
 	case c.binary:
-		v, err = value.ParseBinary(t.Bare(), append([]byte(nil), data...))
+		v, err = value.ParseBinaryOf(t.Bare(), append([]byte(nil), data...), c.env)
 	default:
 		v, err = value.Parse(t.Bare(), string(data), c.env)
 	}

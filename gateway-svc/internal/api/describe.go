@@ -103,7 +103,7 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 		}
 		p, err := x.view.planFor(ctx, req.SQL, req.ParamTypes, stmt, nil)
 		if err != nil {
-			return nil, err
+			return nil, x.revealed(err)
 		}
 		d.Params, d.Columns = p.Params, p.Columns
 	}

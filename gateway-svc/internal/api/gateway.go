@@ -269,7 +269,7 @@ func (g *Gateway) Leave(ctx context.Context) error { return g.open.leaveAll(ctx)
 // transaction stands.
 func (x *execution) close(ctx context.Context, err error) {
 	if err != nil {
-		x.res.Err = canceled(ctx, err)
+		x.res.Err = x.revealed(canceled(ctx, err))
 		x.res.Tag = ""
 	}
 	x.handOverLocks(ctx)

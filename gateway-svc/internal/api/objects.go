@@ -171,7 +171,11 @@ func (x *execution) describeTable(ctx context.Context, s *sql.Describe) error {
 		case slices.ContainsFunc(c.Indexes, func(x catalog.Index) bool { return keeps(&x, col.ID) }):
 			key = "unique"
 		}
-		t.add(col.Name, value.FormatType(col.Type), nullable, def, key)
+		typ := value.FormatType(col.Type)
+		if col.Domain != 0 || col.Type.Ref != 0 {
+			typ = shownTypes{x.view.snap, objects}.TypeName(uint32(col.TypeOID()))
+		}
+		t.add(col.Name, typ, nullable, def, key)
 	}
 	return x.yield(t, "DESCRIBE")
 }

@@ -19,8 +19,6 @@ var (
 	columns = []rpcclient.Column{
 		{Name: "key", Type: types[0]}, {Name: "etag", Type: text}, {Name: "document", Type: text}, {Name: "next", Type: text},
 	}
-	// keyEnv writes keys that every session reads alike.
-	keyEnv = &value.Env{ExtraFloatDigits: 1}
 )
 
 // Answer is the sink of a Statement. It keeps the documents until the statement has ended well.
@@ -45,6 +43,7 @@ func (a *Answer) Columns([]rpcclient.Column) error { return nil }
 // Batch makes documents of rows.
 func (a *Answer) Batch(b *value.Batch) error {
 	var row []value.Value
+	keyEnv := &value.Env{ExtraFloatDigits: 1, Types: a.env.Types} // every session reads these keys alike
 	for i := range b.N {
 		if len(a.rows) == a.s.limit || a.bytes >= pageBytes {
 			a.rows[len(a.rows)-1][3] = value.NewText(cursorOf(a.last))

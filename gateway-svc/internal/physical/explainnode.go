@@ -50,14 +50,14 @@ func (n *Explain) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 		if err != nil {
 			return nil, err
 		}
-		b.AppendRow([]value.Value{value.NewString(value.JSON, string(doc))})
+		b.AppendRow([]value.Value{value.NewString(value.JSON, value.Reveal(string(doc), inJSON{x.Snapshot}))})
 	} else {
 		lines := root.Lines()
 		if summary {
 			lines = append(lines, fmt.Sprintf("Execution Time: %.3f ms", took))
 		}
 		for _, l := range lines {
-			b.AppendRow([]value.Value{value.NewText(l)})
+			b.AppendRow([]value.Value{value.NewText(value.Reveal(l, x.Snapshot))})
 		}
 	}
 	return &exec.Batches{List: []*value.Batch{b}}, nil
@@ -135,4 +135,21 @@ func yieldsEstimated(n Node) bool {
 		return r.Source.Aggregate == nil && r.Limit == nil
 	}
 	return len(n.Types()) > 0
+}
+
+// inJSON has names and labels as they stand within a string of JSON.
+type inJSON struct{ value.Types }
+
+func escaped(s string) string {
+	b := value.AppendJSONString(nil, s)
+	return string(b[1 : len(b)-1])
+}
+
+// TypeName returns the escaped name.
+func (t inJSON) TypeName(ref uint32) string { return escaped(t.Types.TypeName(ref)) }
+
+// Label returns the escaped label.
+func (t inJSON) Label(v value.Value) (string, bool) {
+	s, ok := t.Types.Label(v)
+	return escaped(s), ok
 }

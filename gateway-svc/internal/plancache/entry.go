@@ -23,6 +23,8 @@ type Entry struct {
 	guarded []guarded
 	// valid is the catalog version at which the plans were last found good.
 	valid atomic.Uint64
+	// types is the TypesStamp of that catalog: no plan outlives a change of any type.
+	types any
 }
 
 type guarded struct {
@@ -32,7 +34,7 @@ type guarded struct {
 
 // NewEntry returns an entry for a plan that was made with snap.
 func NewEntry(p *physical.Prepared, snap *catalog.Snapshot, basis ...statcache.Basis) *Entry {
-	e := &Entry{Plan: p, Basis: basis}
+	e := &Entry{Plan: p, Basis: basis, types: snap.TypesStamp()}
 	e.valid.Store(snap.Version)
 	return e
 }
@@ -86,6 +88,9 @@ func (e *Entry) For(params []value.Value) *physical.Prepared {
 func (e *Entry) Valid(snap *catalog.Snapshot) bool {
 	if e.valid.Load() == snap.Version {
 		return true
+	}
+	if e.types != snap.TypesStamp() {
+		return false
 	}
 	for _, t := range e.Plan.Tables {
 		if t.ID < catalog.FirstID {

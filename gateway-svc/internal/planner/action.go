@@ -35,6 +35,9 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 	values, inPlace := map[uint32]expr.Expr{}, true
 	for _, id := range columns {
 		x, err := b.actionValue(r, action, c.Column(id))
+		if err == nil {
+			x, err = b.guarded(c.Column(id), x)
+		}
 		if err != nil {
 			return nil, err
 		}

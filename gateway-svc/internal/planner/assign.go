@@ -75,6 +75,12 @@ func (b *binder) assignments(s *scope, c *catalog.Collection, list []sql.Assign,
 			out = append(out, assignment{col, x, t.Pos()})
 		}
 	}
+	for i := range out {
+		var err error
+		if out[i].x, err = b.guarded(out[i].col, out[i].x); err != nil {
+			return nil, err
+		}
+	}
 	return out, nil
 }
 
@@ -139,7 +145,7 @@ func (b *binder) assigned(s *scope, c *catalog.Collection, a *sql.Assign) ([]exp
 // assignPath sets a part of a jsonb column or an array, over what earlier clauses
 // have made of the column.
 func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *catalog.Column, path []sql.PathStep, x expr.Expr, at, offset int) ([]assignment, error) {
-	if col.Type.Kind != value.JSONB && !(col.Type.Kind == value.Array && elementPath(path)) {
+	if col.Type.Kind != value.JSONB && !isComposite(col.Type) && !(col.Type.Kind == value.Array && elementPath(path)) {
 		return nil, b.unsupported(offset, "assignment to a part of column \"%s\" of type %s is not supported", col.Name, value.FormatType(col.Type))
 	}
 	if x == nil {
@@ -156,8 +162,14 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 		sc, _ := item.find(col.Name)
 		base = b.colExpr(item, sc, offset)
 	}
-	if col.Type.Kind == value.Array {
-		y, err := b.assignElement(s, col, base, path, x, at)
+	if col.Type.Kind != value.JSONB {
+		var y expr.Expr
+		var err error
+		if isComposite(col.Type) {
+			y, err = b.withField(col.Name, base, path, x, at, offset)
+		} else {
+			y, err = b.assignElement(s, col, base, path, x, at)
+		}
 		switch {
 		case err != nil:
 			return nil, err
@@ -278,6 +290,9 @@ func (b *binder) generatedSet(c *catalog.Collection, ids []uint32, values map[ui
 			}
 			return x, nil
 		})
+		if err == nil {
+			e, err = b.guarded(col, e)
+		}
 		if err != nil {
 			return err
 		}

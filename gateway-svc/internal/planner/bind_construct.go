@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -189,7 +190,7 @@ func (b *binder) arrayCtor(s *scope, e *sql.ArrayCtor, want value.Type) (expr.Ex
 	}
 	out := &expr.ArrayCtor{Elems: xs, Nested: nested, Typ: t.Bare()}
 	if !nested {
-		out.Typ = value.ArrayOf(t.Kind)
+		out.Typ = t.ArrayType()
 		if out.Typ.OID() == 0 {
 			return nil, b.errorf(e.Pos(), dberr.UndefinedObject, "could not find array type for data type %s", value.FormatType(t))
 		}
@@ -212,10 +213,18 @@ func (b *binder) vectorCtor(s *scope, a *sql.ArrayCtor, elem value.Kind, t value
 }
 
 func (b *binder) cast(s *scope, e *sql.Cast) (expr.Expr, error) {
-	t, err := b.typeName(e.Type)
+	col, err := b.declaredType(e.Type)
 	if err != nil {
 		return nil, err
 	}
+	x, err := b.castTo(s, e, col.Type)
+	if err != nil {
+		return nil, err
+	}
+	return b.guarded(&col, x)
+}
+
+func (b *binder) castTo(s *scope, e *sql.Cast, t value.Type) (expr.Expr, error) {
 	a, array := e.X.(*sql.ArrayCtor)
 	if array && t.Kind == value.Array {
 		x, err := b.arrayCtor(s, a, t)
@@ -245,6 +254,13 @@ func (b *binder) field(s *scope, e *sql.Field) (expr.Expr, error) {
 	x, err := b.expr(s, e.X)
 	if err != nil {
 		return nil, err
+	}
+	if isComposite(x.Type()) {
+		r := b.fieldsOf(x)
+		if i := slices.Index(r.Names, e.Name); i >= 0 {
+			return r.Fields[i], nil
+		}
+		return nil, b.errorf(start(e.X), dberr.UndefinedColumn, "column \"%s\" not found in data type %s", e.Name, value.FormatType(x.Type()))
 	}
 	if r := b.rowOf(x); r != nil {
 		if n, err := strconv.Atoi(strings.TrimPrefix(e.Name, "f")); err == nil && n >= 1 && n <= len(r.Fields) {

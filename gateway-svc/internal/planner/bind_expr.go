@@ -85,7 +85,7 @@ func (b *binder) expr(s *scope, e sql.Expr) (expr.Expr, error) {
 			return nil, err
 		}
 		for i := range fields {
-			if fields[i], err = b.known(fields[i], e.Pos()); err != nil {
+			if fields[i], err = b.rowField(fields[i], e.Pos()); err != nil {
 				return nil, err
 			}
 		}

@@ -312,8 +312,8 @@ func (b *binder) funcTable(s *scope, t *sql.FuncTable, left []*scopeItem) (rel, 
 			colName = t.Alias.Name
 		}
 		c := b.newCol(colName, x.Type())
-		p := &projectRel{in: oneRel{}, exprs: []expr.Expr{x}, out: []relCol{c}}
-		it := itemOf(name, "", p.out)
+		p := b.unpacked(&projectRel{in: oneRel{}, exprs: []expr.Expr{x}, out: []relCol{c}})
+		it := itemOf(name, "", p.cols())
 		if err := b.alias(it, &t.Alias, name); err != nil {
 			return nil, nil, false, err
 		}
@@ -332,12 +332,13 @@ func (b *binder) funcTable(s *scope, t *sql.FuncTable, left []*scopeItem) (rel, 
 	for _, c := range r.calls {
 		lateral = lateral || refersTo(c, left)
 	}
-	it := itemOf(name, "", r.added)
+	out := b.unpacked(r)
+	it := itemOf(name, "", out.cols())
 	if err := b.alias(it, &t.Alias, name); err != nil {
 		return nil, nil, false, err
 	}
 	it.scalar = len(r.added) == 1 && r.added[0].typ.Kind != value.Record
-	return r, []*scopeItem{it}, lateral, nil
+	return out, []*scopeItem{it}, lateral, nil
 }
 
 // defineColumns returns the call of a function that returns records with the

@@ -72,6 +72,9 @@ func (b *binder) call(s *scope, e *sql.Func) (expr.Expr, error) {
 	if agg {
 		return b.aggregate(s, inner, e, args, types, shape)
 	}
+	if x, err := b.declaredCall(s, e, args, types, shape); x != nil || err != nil {
+		return x, err
+	}
 	return b.plainCall(s, e, args, types, shape)
 }
 

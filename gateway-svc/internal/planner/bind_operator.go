@@ -50,6 +50,13 @@ func (b *binder) binary(s *scope, e *sql.Binary) (expr.Expr, error) {
 // infix binds an operator over bound operands.
 func (b *binder) infix(op string, l, r expr.Expr, offset int) (expr.Expr, error) {
 	l, r = b.docOperands(op, l, r)
+	l, err := b.likeOther(l, r, offset)
+	if err == nil {
+		r, err = b.likeOther(r, l, offset)
+	}
+	if err != nil {
+		return nil, err
+	}
 	return b.operator(op, l, r, offset)
 }
 

@@ -241,7 +241,7 @@ func (b *binder) subquery(s *scope, e *sql.Subquery) (expr.Expr, error) {
 		if len(cols) != 1 {
 			return nil, b.errorf(e.Pos(), dberr.SyntaxError, "subquery must return only one column")
 		}
-		out.Kind, out.Typ = expr.ArrayOfQ, value.ArrayOf(cols[0].typ.Kind)
+		out.Kind, out.Typ = expr.ArrayOfQ, cols[0].typ.ArrayType()
 		if cols[0].typ.Kind == value.Array {
 			out.Typ = cols[0].typ
 		}
@@ -314,7 +314,7 @@ func (b *binder) quantified(s *scope, e *sql.Quantified) (expr.Expr, error) {
 	if x, err = b.coerce(x, res.ArgTypes[0], expr.Implicit, start(e.X)); err != nil {
 		return nil, err
 	}
-	want := value.ArrayOf(res.ArgTypes[1].Kind)
+	want := res.ArgTypes[1].ArrayType()
 	if t := a.Type(); t.Kind != value.Int2Vector && t.Kind != value.OIDVector {
 		if a, err = b.coerce(a, want, expr.Implicit, start(e.Array)); err != nil {
 			return nil, err

@@ -25,6 +25,9 @@ func (b *binder) noteRow(id int, row *expr.RowCtor) {
 // rowOf returns the fields of a row-valued expression, nil if they are not
 // known.
 func (b *binder) rowOf(x expr.Expr) *expr.RowCtor {
+	if isComposite(x.Type()) {
+		return b.fieldsOf(x)
+	}
 	switch x := x.(type) {
 	case *expr.RowCtor:
 		return x
@@ -100,7 +103,9 @@ func (b *binder) fieldStar(s *scope, f *sql.FieldStar) ([]target, error) {
 	var out []target
 	for i, e := range r.Fields {
 		name := "f" + itoa(i+1)
-		if c, ok := e.(*expr.Column); ok && c.Name != "" {
+		if r.Names != nil {
+			name = r.Names[i]
+		} else if c, ok := e.(*expr.Column); ok && c.Name != "" {
 			name = lastPart(c.Name)
 		}
 		out = append(out, target{x: e, name: name, offset: f.Pos()})

@@ -40,6 +40,10 @@ type binder struct {
 	rows map[int]*expr.RowCtor
 	// needsTemp: the session's temporary schema is to be made first.
 	needsTemp bool
+	// madeText has what undecided fields of ROW() were; paramsReused which parameters were named
+	// again since.
+	madeText     map[expr.Expr]expr.Expr
+	paramsReused map[int]bool
 	// showsKept is Prepared.ShowsKept.
 	showsKept bool
 	// lockedReads tells that some read takes row locks.
@@ -183,6 +187,8 @@ func (b *binder) param(n, offset int) (expr.Expr, error) {
 	t := b.params[n-1]
 	if t.Kind == value.Null {
 		t = value.Of(value.Unknown)
+	} else {
+		b.reused(n - 1)
 	}
 	return &expr.Param{Index: n - 1, Typ: t}, nil
 }
@@ -201,6 +207,7 @@ func (b *binder) settle(e expr.Expr, t value.Type) expr.Expr {
 	}
 	if have := b.params[p.Index]; have.Kind != value.Null {
 		t = have
+		b.reused(p.Index)
 	} else {
 		b.params[p.Index] = t
 	}
@@ -212,6 +219,11 @@ func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset 
 	e = b.settle(e, to)
 	if e.Type() == to {
 		return e, nil
+	}
+	if to.Ref != 0 {
+		if x, err := b.toDefined(e, to, cc, offset); x != nil || err != nil {
+			return x, err
+		}
 	}
 	if to.Mod != 0 && e.Type().Kind == value.Unknown && to.Kind != value.Interval {
 		// What is wrong with the text has a place, what exceeds the length has none.

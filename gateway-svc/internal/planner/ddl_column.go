@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -55,17 +56,19 @@ func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *sql.A
 			return nil, err
 		}
 	}
-	if err := b.storedColumn(&more, d, &col); err != nil || col.Default == nil {
+	err = b.storedColumn(&more, d, &col)
+	given := cmp.Or(col.Default, b.domainDefault(&col))
+	if err != nil || given == nil || col.Generated != nil {
 		return out, err
 	}
-	e, err := decodeStored(col.Default)
+	e, err := decodeStored(given)
 	if err != nil {
 		return nil, err
 	}
 	if expr.VolatilityOf(e) == expr.Immutable {
 		col.Missing, err = Missing(&expr.Ctx{}, e)
 	} else {
-		col.Fill = &catalog.Fill{Bound: col.Default.Bound}
+		col.Fill = &catalog.Fill{Bound: given.Bound}
 	}
 	return out, err
 }

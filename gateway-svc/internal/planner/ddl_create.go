@@ -242,11 +242,11 @@ func (b *binder) columnType(d *sql.ColumnDef) (catalog.Column, error) {
 	if ok, err := b.serialColumn(d, &col); ok {
 		return col, err
 	}
-	t, err := b.typeName(d.Type)
+	declared, err := b.declaredType(d.Type)
 	if err != nil {
 		return col, err
 	}
-	if err := b.storable(d.Name, t, d.Pos(), d.Type.Pos()); err != nil {
+	if err := b.storable(d.Name, declared.Type, d.Pos(), d.Type.Pos()); err != nil {
 		return col, err
 	}
 	if d.Collation != nil {
@@ -255,7 +255,7 @@ func (b *binder) columnType(d *sql.ColumnDef) (catalog.Column, error) {
 		}
 		col.Collation = d.Collation.Name
 	}
-	col.Type = t
+	col.Type, col.Domain = declared.Type, declared.Domain
 	return col, nil
 }
 
@@ -263,8 +263,10 @@ func (b *binder) columnType(d *sql.ColumnDef) (catalog.Column, error) {
 func (b *binder) storable(column string, t value.Type, columnAt, typeAt int) error {
 	switch t.Kind {
 	case value.Unknown, value.Record, value.Void, value.AnyElement, value.AnyArray, value.Any, value.Trigger, value.Internal, value.CString:
-		return b.errorf(columnAt, dberr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", column, value.FormatType(t))
-	case value.Enum, value.Vector, value.Inet:
+		if t.Ref == 0 {
+			return b.errorf(columnAt, dberr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", column, value.FormatType(t))
+		}
+	case value.Vector, value.Inet:
 		return b.unsupported(typeAt, "columns of type %s are not supported", value.FormatType(t))
 	}
 	return nil

@@ -161,7 +161,7 @@ func sameKeys(a, b value.Type) bool {
 		}
 		return k
 	}
-	return family(a.Kind) == family(b.Kind) && a.Elem == b.Elem
+	return family(a.Kind) == family(b.Kind) && a.Elem == b.Elem && a.Ref == b.Ref
 }
 
 // settable refuses actions that would set a generated column.

@@ -155,6 +155,13 @@ func (b *binder) emptySchemas(p *physical.Prepared, schemas []string) (within []
 			found("extension "+e.Name, e.Schema)
 		}
 	}
+	var types []*catalog.Type
+	for _, t := range catalog.Types.All(b.Snapshot) {
+		if slices.Contains(schemas, t.Schema) {
+			types = append(types, t)
+			found("type "+b.shownName(t.Schema, t.Name), t.Schema)
+		}
+	}
 	var ids []catalog.ID
 	for _, c := range b.Snapshot.AllCollections() {
 		switch {
@@ -170,7 +177,10 @@ func (b *binder) emptySchemas(p *physical.Prepared, schemas []string) (within []
 	if err := b.dropCollections(p, ids, true); err != nil {
 		return nil, err
 	}
-	return within, b.removeExtensions(p, extensions, ids, true)
+	if err := b.removeExtensions(p, extensions, ids, true); err != nil {
+		return nil, err
+	}
+	return within, b.dropTypesBehind(p, types, ids)
 }
 
 // shownName is a name as messages have it: qualified unless its schema is searched.

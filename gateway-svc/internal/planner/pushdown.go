@@ -55,6 +55,8 @@ func pushable(e expr.Expr) (ok, dynamic bool) {
 		case *expr.Call:
 			f := expr.Lookup(e.Func)
 			switch {
+			case expr.IsGuarded(e):
+				return true
 			case f == nil || f.Volatility == expr.Volatile || f.RetSet:
 				ok = false
 			case f.Volatility == expr.Stable && columns:

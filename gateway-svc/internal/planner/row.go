@@ -27,7 +27,7 @@ func (b *binder) maker(c *catalog.Collection, input map[uint32]int) (*physical.R
 		rc := physical.RowColumn{Column: col, Input: -1, NotNull: col.NotNull || col.NotNullState != ""}
 		if at, ok := input[col.ID]; ok {
 			rc.Input = at
-		} else if col.Generated == nil && (col.Default != nil || col.Sequence != 0) {
+		} else if col.Generated == nil && (col.Default != nil || col.Sequence != 0 || b.domainDefault(col) != nil) {
 			e, err := b.defaultOf(col)
 			if err != nil {
 				return nil, err
@@ -42,6 +42,9 @@ func (b *binder) maker(c *catalog.Collection, input map[uint32]int) (*physical.R
 	}
 	for i := range m.Columns {
 		col := m.Columns[i].Column
+		if err := b.guardRows(m, i); err != nil {
+			return nil, err
+		}
 		if col.Generated == nil {
 			continue
 		}
@@ -59,6 +62,21 @@ func (b *binder) maker(c *catalog.Collection, input map[uint32]int) (*physical.R
 		m.Checks = append(m.Checks, physical.Check{Name: c.Checks[i].Name, Expr: *k})
 	}
 	return m.Init(), nil
+}
+
+// guardRows has the values of a column checked against its domains.
+func (b *binder) guardRows(m *physical.RowMaker, i int) error {
+	col := m.Columns[i].Column
+	if col.Domain == 0 && col.Type.Kind != value.Record && col.Type.Elem != value.Record {
+		return nil
+	}
+	x, err := b.guarded(col, &expr.Column{Index: i, Typ: col.Type})
+	if err != nil {
+		return err
+	}
+	k, err := exec.Compile(passes(x))
+	m.Checks = append(m.Checks, physical.Check{Expr: k})
+	return err
 }
 
 // storedOver compiles a stored expression over columns at these positions by
@@ -114,6 +132,8 @@ func (b *binder) defaultOf(col *catalog.Column) (expr.Expr, error) {
 	switch {
 	case col.Default == nil && col.Sequence != 0:
 		return b.drawn(col)
+	case col.Default == nil && b.domainDefault(col) != nil:
+		return decodeStored(b.domainDefault(col))
 	case col.Default == nil:
 		return &expr.Const{Typ: col.Type}, nil
 	}

@@ -171,7 +171,7 @@ func (t *term) values() []expr.Expr {
 func (t *term) about(of expr.Expr) expr.Expr {
 	var typ value.Type
 	if t.array != nil {
-		typ = value.Of(t.array.Type().Elem)
+		typ = t.array.Type().ElemType().Bare()
 	} else {
 		typ = t.values()[0].Type()
 	}

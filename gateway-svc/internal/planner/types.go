@@ -2,49 +2,43 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value"
 )
 
-// typeName resolves the name of a type with its modifiers.
+// typeName resolves the name of a type with its modifiers; of a domain it is the type below.
 func (b *binder) typeName(n *sql.TypeName) (value.Type, error) {
+	col, err := b.declaredType(n)
+	return col.Type, err
+}
+
+// declaredType returns Type and Domain of a column of that type.
+func (b *binder) declaredType(n *sql.TypeName) (col catalog.Column, _ error) {
 	if n.PctType {
-		return value.Type{}, b.unsupported(n.Pos(), "%%TYPE is not supported")
+		return col, b.unsupported(n.Pos(), "%%TYPE is not supported")
 	}
 	if n.SetOf {
-		return value.Type{}, b.errorf(n.Pos(), dberr.InvalidTableDefinition, "SETOF is not allowed here")
+		return col, b.errorf(n.Pos(), dberr.InvalidTableDefinition, "SETOF is not allowed here")
 	}
-	name := n.Name
-	if n.Schema != "" && n.Schema != "pg_catalog" && !b.hasSchema(n.Schema) {
-		return value.Type{}, b.errorf(n.Pos(), dberr.InvalidSchemaName, "schema \"%s\" does not exist", n.Schema)
-	}
-	if n.Schema != "" && n.Schema != "pg_catalog" && n.Schema != "public" {
-		return value.Type{}, b.errorf(n.Pos(), dberr.UndefinedObject, "type \"%s.%s\" does not exist", n.Schema, n.Name)
-	}
-	t, ok := value.TypeByName(name)
-	if name == "char" {
+	t, ok := value.TypeByName(n.Name)
+	if n.Name == "char" {
 		t, ok = value.Of(value.Char), true // quoted: the type of one byte
 	}
-	if !ok || n.Schema == "public" {
-		if n.Schema != "" {
-			name = n.Schema + "." + name
-		}
-		return value.Type{}, b.at(value.NoType(name), n.Pos())
+	if !ok || n.Schema != "" && n.Schema != "pg_catalog" {
+		return b.userType(n)
 	}
 	mod, err := b.typmod(n, t)
 	if err != nil {
-		return value.Type{}, err
+		return col, err
 	}
 	if n.ArrayDims > 0 {
-		if t.Kind == value.Array {
-			return value.Type{}, b.errorf(n.Pos(), dberr.UndefinedObject, "type \"%s[]\" does not exist", name)
-		}
-		t = value.ArrayOf(t.Kind)
-		if t.OID() == 0 {
-			return value.Type{}, b.errorf(n.Pos(), dberr.UndefinedObject, "type \"%s[]\" does not exist", name)
+		if t = t.ArrayType(); t.OID() == 0 {
+			return col, b.errorf(n.Pos(), dberr.UndefinedObject, "type \"%s[]\" does not exist", n.Name)
 		}
 	}
-	return t.WithMod(mod), nil
+	col.Type = t.WithMod(mod)
+	return col, nil
 }
 
 // typmod turns modifiers into PostgreSQL's typmod, -1 for none.

@@ -31,7 +31,7 @@ func (p *parser) alter() Stmt {
 		return p.alterRole(at, "GROUP")
 	case kwSchema:
 		return p.alterSchema(at)
-	case kwType, kwDatabase:
+	case kwDatabase:
 		t := ObjectType(upper(p.tok().str))
 		if p.peek(2) == kwRename && p.peek(3) == kwTo {
 			p.next()
@@ -42,10 +42,12 @@ func (p *parser) alter() Stmt {
 			return r
 		}
 		return p.unsupported(at, "ALTER "+string(t))
+	case kwType, kwDomain:
+		return p.alterUserType(at)
 	case kwDefault:
 		return p.unsupported(at, "ALTER DEFAULT PRIVILEGES")
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwTrigger, kwRule, kwLanguage, kwProcedural, kwExtension,
-		kwDomain, kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPolicy, kwPublication,
+		kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPolicy, kwPublication,
 		kwSubscription, kwStatistics, kwText, kwAccess, kwEvent, kwLarge, kwSystem:
 	default:
 		if p.acceptCollection() {

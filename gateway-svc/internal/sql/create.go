@@ -69,7 +69,9 @@ func (p *parser) create() Stmt {
 		return p.createReplaceable(at)
 	case kwExtension:
 		return p.installExtension(at)
-	case kwDomain, kwCast, kwOperator, kwConversion, kwDefault, kwCollation, kwDatabase, kwTablespace,
+	case kwDomain:
+		return p.createDomain(at)
+	case kwCast, kwOperator, kwConversion, kwDefault, kwCollation, kwDatabase, kwTablespace,
 		kwForeign, kwServer, kwPolicy, kwPublication, kwSubscription, kwStatistics, kwText, kwAccess, kwEvent:
 		return p.unsupported(at, "CREATE "+p.objectWords())
 	}
@@ -385,6 +387,9 @@ func (p *parser) createSchema(at At) Stmt {
 func (p *parser) createType(at At) Stmt {
 	p.next()
 	s := &CreateEnum{At: at, Name: p.anyName()}
+	if p.accept2(kwAs, '(') {
+		return p.composite(at, s.Name)
+	}
 	if !p.accept2(kwAs, kwEnum) {
 		return p.unsupported(at, "CREATE TYPE")
 	}

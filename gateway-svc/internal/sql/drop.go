@@ -96,7 +96,9 @@ func (p *parser) comment() Stmt {
 		s.Type = ObjectType(upper(p.take()))
 		s.Sub = p.colID()
 		p.expect(kwOn)
-		p.accept(kwDomain)
+		if p.k == kwDomain && p.peek(1) != kwIs && s.Type == "CONSTRAINT" {
+			s.Type = ObjectType(upper(p.take()))
+		}
 		s.Name = p.name()
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwLanguage, kwProcedural, kwCast, kwOperator, kwText,
 		kwAccess, kwEvent, kwTransform, kwForeign, kwLarge:

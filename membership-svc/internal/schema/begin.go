@@ -65,6 +65,9 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 	if err != nil {
 		return nil, err
 	}
+	if err := b.besideTypes(); err != nil {
+		return nil, err
+	}
 	if b.counters != s.Counters {
 		b.put(metagroup.IDs.Put(&b.counters))
 	}

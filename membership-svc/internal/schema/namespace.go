@@ -104,6 +104,12 @@ func (b *beginning) rehoused(from, to string) (all []catalog.Record, _ error) {
 		}
 		all = append(all, r)
 	}
+	for _, t := range catalog.Types.All(b.s.Catalog) {
+		if n := *t; t.Schema == from {
+			n.Schema, n.Version = to, t.Version+1
+			all = append(all, catalog.Types.Put(&n))
+		}
+	}
 	for _, e := range catalog.Extensions.All(b.s.Catalog) {
 		if n := *e; e.Schema == from {
 			n.Schema = to

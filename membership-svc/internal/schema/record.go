@@ -12,6 +12,7 @@ var rules = map[string]func(b *beginning, r catalog.Record) error{
 	catalog.Settings.Name(): rule(catalog.Settings, (*beginning).putSetting, nil),
 
 	catalog.Schemas.Name():    (*beginning).schemaRecord,
+	catalog.Types.Name():      rule(catalog.Types, (*beginning).putType, (*beginning).dropType),
 	catalog.Extensions.Name(): rule(catalog.Extensions, (*beginning).putExtension, (*beginning).dropExtension),
 }
 
@@ -74,6 +75,12 @@ func (b *beginning) dropUser(name string) error {
 		if s.Owner == u.Name {
 			return dberr.New(dberr.DependentObjectsStillExist, "role %q cannot be dropped because some objects depend on it", u.Name).
 				WithDetail("owner of schema %s", s.Name)
+		}
+	}
+	for _, t := range catalog.Types.All(b.s.Catalog) {
+		if t.Owner == u.Name {
+			return dberr.New(dberr.DependentObjectsStillExist, "role %q cannot be dropped because some objects depend on it", u.Name).
+				WithDetail("owner of type %s", t.Name)
 		}
 	}
 	others := 0

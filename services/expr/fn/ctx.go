@@ -118,7 +118,9 @@ func (c *Ctx) TextEnv() *value.Env {
 	if e.RegOID == nil {
 		e.RegOID = c.regOID
 	}
-	e.Types = c.Types
+	if e.Types == nil {
+		e.Types = c.Types
+	}
 	c.fullEnv, c.envOf = &e, c.Env
 	return c.fullEnv
 }

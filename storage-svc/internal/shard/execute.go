@@ -250,7 +250,7 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 	if err != nil {
 		return nil, err
 	}
-	c := env(ctx, req)
+	c := s.env(ctx, req)
 	w, err := document.NewWriter(t, op, s.id, c, req.Now)
 	if err != nil {
 		return nil, err
@@ -283,7 +283,7 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 // while holding others could end in a deadlock.
 func (s *Shard) backfillEach(ctx context.Context, req *wire.ExecuteRequest, t *document.Table, op *plan.BackfillIndex,
 	prefixes [][]byte, vshards []uint16) (reply *wire.ExecuteReply, err error) {
-	c := env(ctx, req)
+	c := s.env(ctx, req)
 	for i := range prefixes {
 		w, err := document.NewWriter(t, op, s.id, c, req.Now)
 		if err != nil {

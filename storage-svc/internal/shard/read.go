@@ -26,7 +26,7 @@ func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*v
 	if err != nil {
 		return nil, err
 	}
-	r, err := document.NewReader(t, req.Op, env(ctx, req), req.Now)
+	r, err := document.NewReader(t, req.Op, s.env(ctx, req), req.Now)
 	if err != nil {
 		return nil, err
 	}

@@ -529,8 +529,8 @@ func (s *Shard) errAltered(id catalog.ID) error {
 }
 
 // env returns the environment of a request's expressions.
-func env(ctx context.Context, req *wire.ExecuteRequest) *expr.Ctx {
-	c := &expr.Ctx{Context: ctx, Params: req.Params}
+func (s *Shard) env(ctx context.Context, req *wire.ExecuteRequest) *expr.Ctx {
+	c := &expr.Ctx{Context: ctx, Params: req.Params, Types: s.opts.Catalog.Current()}
 	if req.TimeZone != "" {
 		if z, err := value.ParseZoneSetting(req.TimeZone); err == nil {
 			c.Env = &value.Env{Zone: z, ZoneName: req.TimeZone}

@@ -52,7 +52,7 @@ func (s *Shard) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prepa
 	if err != nil {
 		return nil, err
 	}
-	r, err := document.NewReader(t, req.Op, env(ctx, req), req.Now)
+	r, err := document.NewReader(t, req.Op, s.env(ctx, req), req.Now)
 	if err != nil {
 		return nil, err
 	}

@@ -51,7 +51,7 @@ func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan
 	if _, claims := op.(*plan.Claim); t.Desc.Closed && about.Class != plan.Locks && about.Class != plan.Maintains && !claims {
 		return nil, dberr.New(dberr.SchemaChanged, "a constraint of table %q is being added", t.Desc.Name)
 	}
-	w, err := document.NewWriter(t, op, s.id, env(ctx, req), req.Now)
+	w, err := document.NewWriter(t, op, s.id, s.env(ctx, req), req.Now)
 	if err != nil {
 		return nil, err
 	}

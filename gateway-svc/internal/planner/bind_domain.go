@@ -1,0 +1,159 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// maxGuarded is how many values of users' types a value may be made of.
+const maxGuarded = 10_000
+
+// guarded returns x, a value for a column, behind the constraints of the domains that the column's
+// type is or has in it; x itself if there is no domain.
+func (b *binder) guarded(col *catalog.Column, x expr.Expr) (expr.Expr, error) {
+	if col.Domain == 0 && col.Type.Ref == 0 {
+		return x, nil
+	}
+	return b.guard(col, x, new(maxGuarded))
+}
+
+func (b *binder) guard(col *catalog.Column, x expr.Expr, budget *int) (expr.Expr, error) {
+	id, array := catalog.ElemOID(col.TypeOID())
+	t := b.Snapshot.Type(id)
+	if t == nil {
+		return x, nil
+	}
+	rules, err := b.rules(t, budget)
+	if err != nil || len(rules) == 0 && t.Form != catalog.Domain {
+		return x, err
+	}
+	return (&expr.Guard{OID: uint32(col.TypeOID()), Schema: t.Schema, Name: t.Name, Elements: array, Rules: rules}).Over(x), nil
+}
+
+// rules returns what values of a type obey, in the order in which PostgreSQL asks.
+func (b *binder) rules(t *catalog.Type, budget *int) (rules []expr.Rule, err error) {
+	if *budget -= 1 + len(t.Checks); *budget < 0 {
+		return nil, b.errorf(-1, dberr.StatementTooComplex, "a type is made of more than %d types and constraints", maxGuarded)
+	}
+	self, _ := t.Column(false)
+	whole := expr.Guarded(self.Type)
+	for i := range t.Columns {
+		col, part := &t.Columns[i], whole
+		if t.Form == catalog.Composite {
+			part = &expr.Field{X: whole, Index: i, Typ: col.Type}
+		} else if base := b.Snapshot.Type(col.Domain); base != nil {
+			if rules, err = b.rules(base, budget); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		x, err := b.guard(col, part, budget)
+		if err != nil {
+			return nil, err
+		}
+		if x != part {
+			rules = append(rules, expr.Rule{Cond: &expr.Or{Args: []expr.Expr{absent(whole), passes(x)}}})
+		}
+	}
+	var checks []*catalog.Check
+	for i := range t.Checks {
+		checks = append(checks, &t.Checks[i])
+	}
+	slices.SortFunc(checks, func(a, b *catalog.Check) int { return strings.Compare(a.Name, b.Name) })
+	if t.Form == catalog.Domain && t.Columns[0].NotNull {
+		checks = slices.Insert(checks, 0, nil)
+	}
+	for _, k := range checks {
+		r, err := domainRule(t, k)
+		if err != nil {
+			return nil, err
+		}
+		rules = append(rules, r)
+	}
+	return rules, nil
+}
+
+// domainRule is a check of a domain, or without one its NOT NULL.
+func domainRule(t *catalog.Type, k *catalog.Check) (expr.Rule, error) {
+	v := expr.Guarded(t.Columns[0].Type)
+	if k == nil {
+		return expr.Rule{Cond: &expr.Not{X: absent(v)}}, nil
+	}
+	x, err := decodeStored(&k.Expr)
+	if err == nil {
+		x, err = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
+			if _, ok := x.(*expr.Column); ok {
+				return v, nil
+			}
+			return x, nil
+		})
+	}
+	return expr.Rule{Name: k.Name, Cond: x}, err
+}
+
+// absent is IS NULL, but false for a row of NULLs.
+func absent(x expr.Expr) expr.Expr {
+	if x.Type().Kind == value.Record {
+		x = &expr.RowCtor{Fields: []expr.Expr{x}}
+	}
+	return &expr.IsNull{X: x}
+}
+
+// passes is the condition that is true unless x fails.
+func passes(x expr.Expr) expr.Expr { return &expr.IsNull{X: &expr.IsNull{X: x}, Negate: true} }
+
+// domainDefault is the default of the column's domain, nil if there is none.
+func (b *binder) domainDefault(col *catalog.Column) *catalog.Expr {
+	if col.Domain != 0 {
+		if t := b.Snapshot.Type(col.Domain); t != nil {
+			return t.Columns[0].Default
+		}
+	}
+	return nil
+}
+
+// declaredCall is plainCall for the functions that need more of a type than their argument tells; nil
+// for other calls.
+func (b *binder) declaredCall(s *scope, e *sql.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (_ expr.Expr, err error) {
+	typeOf := e.Name == "pg_typeof" && len(args) == 1
+	if !typeOf && (len(args) == 0 || !strings.Contains(e.Name, "_populate_record")) {
+		return nil, nil
+	}
+	switch oid := b.declaredOID(s, args[0]); {
+	case typeOf && oid != 0:
+		return &expr.Const{Value: value.NewInt(value.Regtype, int64(oid)), Typ: value.Of(value.Regtype)}, nil
+	case catalog.IsRowType(catalog.ID(oid)):
+		types[0].Ref = oid
+		if args[0], err = b.coerce(args[0], types[0], expr.Implicit, e.Pos()); err == nil {
+			return b.plainCall(s, e, args, types, shape)
+		}
+	}
+	return nil, err
+}
+
+// declaredOID is the type of a cast to a domain, of a table's column of one, or of a table's whole
+// row; else 0.
+func (b *binder) declaredOID(s *scope, x expr.Expr) uint32 {
+	_, oid := expr.GuardOf(x)
+	for _, it := range s.items {
+		for _, c := range it.cols {
+			table := b.Snapshot.Collection(c.table)
+			if table == nil || table.Column(c.attr) == nil {
+				continue
+			}
+			is := func(x expr.Expr) bool { k, ok := x.(*expr.Column); return ok && k.Index == c.id }
+			if row := b.rowOf(x); is(x) {
+				oid = uint32(table.Column(c.attr).Domain)
+			} else if row != nil && row.Names != nil && it.table != "" && is(row.Fields[0]) {
+				oid = uint32(table.RowTypeID())
+			}
+		}
+	}
+	return oid
+}

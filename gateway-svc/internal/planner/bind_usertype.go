@@ -1,0 +1,239 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+func dotted(schema, name string) string {
+	if schema == "" {
+		return name
+	}
+	return schema + "." + name
+}
+
+// typeNamed finds a user's type or a row type; nil if there is none.
+func (b *binder) typeNamed(qualifier, name string) (*catalog.Type, error) {
+	if qualifier != "" && qualifier != "pg_catalog" && !b.hasSchema(qualifier) {
+		return nil, b.errorf(-1, dberr.InvalidSchemaName, "schema \"%s\" does not exist", qualifier)
+	}
+	for _, schema := range b.searched(qualifier) {
+		if c := b.lookupIn(schema, name); c != nil {
+			b.depend(c)
+		}
+		if t := b.Snapshot.TypeNamed(schema, name); t != nil {
+			return t, nil
+		}
+		if err := b.Snapshot.Rewriting(schema, name); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// userType returns Type and Domain for a name that no built-in type has.
+func (b *binder) userType(n *sql.TypeName) (catalog.Column, error) {
+	array := n.ArrayDims > 0
+	t, err := b.typeNamed(n.Schema, n.Name)
+	if elem, ok := strings.CutPrefix(n.Name, "_"); ok && t == nil && err == nil && !array {
+		t, err = b.typeNamed(n.Schema, elem)
+		array = true
+	}
+	switch {
+	case err == error(catalog.ErrRewriting):
+		return catalog.Column{}, err
+	case err != nil:
+		return catalog.Column{}, b.at(err, n.Pos())
+	case t == nil:
+		return catalog.Column{}, b.at(value.NoType(dotted(n.Schema, n.Name)), n.Pos())
+	case len(n.Mods) > 0:
+		return catalog.Column{}, b.errorf(n.Pos(), dberr.SyntaxError, "type modifier is not allowed for type \"%s\"", n.Name)
+	}
+	col, ok := t.Column(array)
+	if !ok {
+		return col, b.unsupported(n.Pos(), "arrays of a domain over arrays are not supported")
+	}
+	return col, nil
+}
+
+// TypeNamed resolves the name of a type in a statement's text; of a domain it is the type below.
+func TypeNamed(c *Context, text string, n *sql.TypeName) (value.Type, error) {
+	return (&binder{Context: c, text: text}).typeName(n)
+}
+
+// toDefined converts a literal or a row to a user's type. It is nil where expr.Coerce does that.
+func (b *binder) toDefined(e expr.Expr, to value.Type, cc expr.CastContext, offset int) (expr.Expr, error) {
+	if k, ok := e.(*expr.Const); ok && k.Typ.Kind == value.Unknown && !k.Value.IsNull() {
+		v, err := expr.ReadDefined(k.Value.Str(), to, b.Snapshot)
+		if err != nil || v.IsNull() {
+			return nil, b.at(err, offset)
+		}
+		return &expr.Const{Value: v, Typ: to}, nil
+	}
+	if to.Kind != value.Record || e.Type() != value.Of(value.Record) {
+		return nil, nil
+	}
+	if c, ok := e.(*expr.Case); ok { // as the whole row of an outer join is
+		return b.branchesTo(c, to, cc, offset)
+	}
+	row := b.rowOf(e)
+	if row == nil {
+		return nil, nil
+	}
+	fields, _ := b.Snapshot.Fields(to.Ref)
+	x, err := b.rowAs(row, to, fields, cc, offset)
+	if err != nil {
+		return nil, err
+	}
+	x = composite(x, to, fields)
+	if e != expr.Expr(row) {
+		x = &expr.Case{Whens: []expr.When{{Cond: &expr.Not{X: absent(e)}, Then: x}}, Typ: to}
+	}
+	return x, nil
+}
+
+func (b *binder) branchesTo(c *expr.Case, to value.Type, cc expr.CastContext, offset int) (_ expr.Expr, err error) {
+	out := &expr.Case{Whens: slices.Clone(c.Whens), Typ: to}
+	if c.Else != nil {
+		out.Else, err = b.coerce(c.Else, to, cc, offset)
+	}
+	for i := 0; i < len(c.Whens) && err == nil; i++ {
+		out.Whens[i].Then, err = b.coerce(c.Whens[i].Then, to, cc, offset)
+	}
+	return out, err
+}
+
+// composite is a row that has the types of these fields as a value of their type.
+func composite(row expr.Expr, t value.Type, fields []value.Field) expr.Expr {
+	like := &expr.Const{Value: value.NewComposite(fields, make([]value.Value, len(fields))), Typ: t}
+	return &expr.Call{Func: expr.AsComposite, Args: []expr.Expr{row, like}, Typ: t}
+}
+
+// rowAs converts the fields of a row to those of a composite type.
+func (b *binder) rowAs(row *expr.RowCtor, to value.Type, fields []value.Field, cc expr.CastContext, offset int) (expr.Expr, error) {
+	cannot := b.errorf(offset, dberr.CannotCoerce, "cannot cast type record to %s", value.FormatType(to))
+	switch {
+	case len(row.Fields) < len(fields):
+		return nil, cannot.WithDetail("Input has too few columns.")
+	case len(row.Fields) > len(fields):
+		return nil, cannot.WithDetail("Input has too many columns.")
+	}
+	out := &expr.RowCtor{}
+	for i, x := range row.Fields {
+		at := offset
+		switch open := b.madeText[x].(type) {
+		case *expr.Const:
+			x, at = open, b.literalOffset(open, offset)
+		case *expr.Param:
+			if !b.paramsReused[open.Index] {
+				x, b.params[open.Index] = open, value.Type{}
+			}
+		}
+		if !expr.CanCast(x.Type(), fields[i].Type, cc) {
+			return nil, cannot.WithDetail("Cannot cast type %s to %s in column %d.", value.FormatType(x.Type()), value.FormatType(fields[i].Type.Bare()), i+1)
+		}
+		x, err := b.coerce(x, fields[i].Type, cc, at)
+		if err != nil {
+			return nil, err
+		}
+		out.Fields = append(out.Fields, x)
+	}
+	return out, nil
+}
+
+// rowField is known for a field of ROW(), which a composite type may yet decide otherwise.
+func (b *binder) rowField(open expr.Expr, offset int) (expr.Expr, error) {
+	if p, ok := open.(*expr.Param); ok && b.params[p.Index].Kind != value.Null {
+		open = b.settle(open, textType) // another field has decided it
+	}
+	x, err := b.known(open, offset)
+	if err == nil && x != open {
+		if b.madeText == nil {
+			b.madeText, b.paramsReused = map[expr.Expr]expr.Expr{}, map[int]bool{}
+		}
+		b.madeText[x] = open
+	}
+	return x, err
+}
+
+// reused notes that something rests on the type that a parameter has.
+func (b *binder) reused(param int) {
+	if b.paramsReused != nil {
+		b.paramsReused[param] = true
+	}
+}
+
+// likeOther gives a ROW() that is compared with a value of a composite type the types of its fields.
+func (b *binder) likeOther(x, other expr.Expr, offset int) (expr.Expr, error) {
+	row, ok := x.(*expr.RowCtor)
+	if !ok || !isComposite(other.Type()) {
+		return x, nil
+	}
+	fields, _ := b.Snapshot.Fields(other.Type().Ref)
+	for i := range fields {
+		fields[i].Type = fields[i].Type.Bare()
+	}
+	return b.rowAs(row, other.Type(), fields, expr.Implicit, offset)
+}
+
+func isComposite(t value.Type) bool { return t.Kind == value.Record && t.Ref != 0 }
+
+// fieldsOf takes a value of a composite type apart.
+func (b *binder) fieldsOf(x expr.Expr) *expr.RowCtor {
+	fields, _ := b.Snapshot.Fields(x.Type().Ref)
+	row := &expr.RowCtor{}
+	for i, f := range fields {
+		row.Names, row.Fields = append(row.Names, f.Name), append(row.Fields, &expr.Field{X: x, Index: i, Typ: f.Type})
+	}
+	return row
+}
+
+// withField is base, of a composite type, with x in the field that a path leads to.
+func (b *binder) withField(column string, base expr.Expr, path []sql.PathStep, x expr.Expr, at, offset int) (expr.Expr, error) {
+	t := base.Type()
+	if len(path) == 0 {
+		return b.assign(&catalog.Column{Name: column, Type: t}, x, at)
+	}
+	if !isComposite(t) || path[0].Index != nil {
+		return nil, b.unsupported(offset, "assignment to a part of column \"%s\" of type %s is not supported", column, value.FormatType(t))
+	}
+	row := b.fieldsOf(base)
+	if c, ok := base.(*expr.Call); ok && c.Func == expr.AsComposite { // of an earlier clause
+		row.Fields = slices.Clone(c.Args[0].(*expr.RowCtor).Fields)
+	}
+	i := slices.Index(row.Names, path[0].Field)
+	if i < 0 {
+		return nil, b.errorf(offset, dberr.UndefinedColumn, "cannot assign to field \"%s\" of column \"%s\" because there is no such column in data type %s",
+			path[0].Field, column, value.FormatType(t))
+	}
+	var err error
+	if row.Fields[i], err = b.withField(path[0].Field, row.Fields[i], path[1:], x, at, offset); err != nil {
+		return nil, err
+	}
+	fields, _ := b.Snapshot.Fields(t.Ref)
+	return composite(&expr.RowCtor{Fields: row.Fields}, t, fields), nil
+}
+
+// unpacked is what functions yield in FROM, with the fields of composite values as columns.
+func (b *binder) unpacked(r rel) rel {
+	if !slices.ContainsFunc(r.cols(), func(c relCol) bool { return isComposite(c.typ) }) {
+		return r
+	}
+	p := &projectRel{in: r}
+	for _, c := range r.cols() {
+		row := &expr.RowCtor{Names: []string{c.name}, Fields: []expr.Expr{c.column()}}
+		if isComposite(c.typ) {
+			row = b.fieldsOf(c.column())
+		}
+		for i, x := range row.Fields {
+			p.exprs, p.out = append(p.exprs, x), append(p.out, b.newCol(row.Names[i], x.Type()))
+		}
+	}
+	return p
+}

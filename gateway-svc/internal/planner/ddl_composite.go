@@ -1,0 +1,76 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+)
+
+func (b *binder) createComposite(q *sql.CreateComposite) (*catalog.Type, error) {
+	t, err := b.newType(&q.Name, catalog.Composite)
+	for i := 0; i < len(q.Fields) && err == nil; i++ {
+		if t.AsTable().ColumnNamed(q.Fields[i].Name) != nil {
+			return nil, b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" specified more than once", q.Fields[i].Name)
+		}
+		err = b.addField(t, &q.Fields[i])
+	}
+	return t, err
+}
+
+func (b *binder) addField(t *catalog.Type, d *sql.ColumnDef) error {
+	if len(t.Columns) == maxColumns {
+		return b.errorf(-1, dberr.TooManyColumns, "tables can have at most %d columns", maxColumns)
+	}
+	col, err := b.memberType(d, uint32(len(t.Columns)+1))
+	t.Columns = append(t.Columns, col)
+	return err
+}
+
+// memberType is columnType within a type, where there are no serials.
+func (b *binder) memberType(d *sql.ColumnDef, id uint32) (catalog.Column, error) {
+	if _, err := b.typeName(d.Type); err != nil {
+		return catalog.Column{}, err
+	}
+	col, err := b.columnType(d)
+	col.ID = id
+	return col, err
+}
+
+func dropField(t *catalog.Type, name string) {
+	t.Columns = slices.DeleteFunc(t.Columns, func(c catalog.Column) bool { return c.Name == name })
+	for i := range t.Columns {
+		t.Columns[i].ID = uint32(i + 1)
+	}
+}
+
+func (b *binder) fieldExists(t *catalog.Type, name string) error {
+	return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", name, t.Name)
+}
+
+// alterField plans a clause about an ATTRIBUTE. The catalog refuses it for a type that is in use,
+// since values have their fields' names and types in them.
+func (b *binder) alterField(p *physical.Prepared, t *catalog.Type, a *sql.AlterAction) error {
+	switch col := t.AsTable().ColumnNamed(a.Name); {
+	case t.Form != catalog.Composite:
+		return b.missing(&sql.Name{Name: t.Name})
+	case a.Kind == sql.AddColumn && col != nil:
+		return b.fieldExists(t, a.Name)
+	case a.Kind == sql.AddColumn:
+		return b.addField(t, a.Column)
+	case col == nil && a.IfExists:
+		notice(p, dberr.SuccessfulCompletion, "column \"%s\" of relation \"%s\" does not exist, skipping", a.Name, t.Name)
+	case col == nil:
+		return b.noColumn(t.AsTable(), a.Name, -1)
+	case a.Kind == sql.DropColumn:
+		dropField(t, a.Name)
+	default:
+		to, err := b.memberType(a.Column, col.ID)
+		to.Comment = col.Comment
+		*col = to
+		return err
+	}
+	return nil
+}

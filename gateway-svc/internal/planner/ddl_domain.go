@@ -1,0 +1,165 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/usertype"
+	"nodedb.internal/services/value"
+)
+
+func (b *binder) createDomain(q *sql.CreateDomain) (*catalog.Type, error) {
+	t, err := b.newType(&q.Name, catalog.Domain)
+	if err != nil {
+		return nil, err
+	}
+	if base, err := b.typeName(q.Value.Type); err == nil && (base.Category() == 'P' || undecided(base)) {
+		return nil, b.errorf(-1, dberr.DatatypeMismatch, "\"%s\" is not a valid base type for a domain", value.FormatType(base))
+	}
+	col, err := b.memberType(&q.Value, 1)
+	if err != nil {
+		return nil, err
+	}
+	col.Name, col.Default = "value", b.domainDefault(&col)
+	t.Columns = []catalog.Column{col}
+	seen := map[sql.ConstraintKind]bool{}
+	for i := 0; i < len(q.Value.Constraints) && err == nil; i++ {
+		switch k := &q.Value.Constraints[i]; k.Kind {
+		case sql.DefaultConstraint:
+			if err = b.setDomainDefault(t, k.Expr); seen[k.Kind] {
+				err = b.errorf(-1, dberr.SyntaxError, "multiple default expressions")
+			}
+			seen[k.Kind] = true
+		case sql.NotNullConstraint, sql.NullConstraint:
+			if seen[k.Kind] = true; seen[sql.NotNullConstraint] && seen[sql.NullConstraint] {
+				err = b.errorf(-1, dberr.SyntaxError, "conflicting NULL/NOT NULL constraints")
+			}
+		default:
+			err = b.addDomainCheck(t, k)
+		}
+	}
+	t.Columns[0].NotNull = seen[sql.NotNullConstraint]
+	return t, err
+}
+
+func (b *binder) setDomainDefault(t *catalog.Type, e sql.Expr) error {
+	d, err := b.defaultExpr(&catalog.Column{Name: t.Name, Type: t.Columns[0].Type}, e)
+	if err != nil {
+		return err
+	}
+	t.Columns[0].Default = d
+	x, err := decodeStored(d)
+	expr.Relations(x, func(uint32) { err = b.unsupported(-1, "sequences are not supported in the default of a domain") })
+	return err
+}
+
+func (b *binder) addDomainCheck(t *catalog.Type, k *sql.Constraint) error {
+	c := t.AsTable()
+	switch {
+	case k.Kind == sql.ForeignKey || keyWords[k.Kind] != "":
+		return b.errorf(-1, dberr.SyntaxError, "%s constraints not possible for domains", cmp.Or(keyWords[k.Kind], "foreign key"))
+	case k.Kind != sql.CheckConstraint:
+		return b.refuseConstraint(k)
+	case c.HasConstraint(k.Name):
+		return b.errorf(-1, dberr.DuplicateObject, "constraint \"%s\" for domain \"%s\" already exists", k.Name, t.Name)
+	}
+	name := cmp.Or(k.Name, choose(objectName(t.Name, "", "check"), c.HasConstraint))
+	check, err := b.check(c, pendingCheck{name: name, x: k.Expr}, c.HasConstraint)
+	check.NotValid = k.NotValid
+	t.Checks = append(t.Checks, check)
+	return err
+}
+
+func (b *binder) alterDomain(p *physical.Prepared, t *catalog.Type, a *sql.AlterAction) error {
+	col, check := &t.Columns[0], t.AsTable().CheckNamed(a.Name)
+	switch {
+	case a.Kind == sql.SetDefault:
+		return b.setDomainDefault(t, a.Expr)
+	case a.Kind == sql.DropDefault:
+		col.Default = nil
+	case a.Kind == sql.DropNotNull:
+		col.NotNull = false
+	case a.Kind == sql.SetNotNull:
+		col.NotNull = true
+		return b.validateDomain(p, t, nil)
+	case a.Kind == sql.AddConstraint:
+		if err := b.addDomainCheck(t, a.Constraint); err != nil || a.Constraint.NotValid {
+			return err
+		}
+		return b.validateDomain(p, t, &t.Checks[len(t.Checks)-1])
+	case check == nil && a.IfExists:
+		notice(p, dberr.SuccessfulCompletion, "constraint \"%s\" of domain \"%s\" does not exist, skipping", a.Name, t.Name)
+	case check == nil:
+		return b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of domain \"%s\" does not exist", a.Name, t.Name)
+	case a.Kind == sql.DropConstraint:
+		dropDomainCheck(t, a.Name)
+	default:
+		check.NotValid = false
+		return b.validateDomain(p, t, check)
+	}
+	return nil
+}
+
+func dropDomainCheck(t *catalog.Type, name string) {
+	t.Checks = slices.DeleteFunc(t.Checks, func(k catalog.Check) bool { return k.Name == name })
+}
+
+// validateDomain has all columns of a domain looked at for a check of it, or for NULLs.
+func (b *binder) validateDomain(p *physical.Prepared, t *catalog.Type, k *catalog.Check) error {
+	rule, err := domainRule(t, k)
+	if err != nil {
+		return err
+	}
+	guard := expr.Guard{OID: uint32(t.ID), Schema: t.Schema, Name: t.Name, Rules: []expr.Rule{rule}}
+	uses := usertype.All(b.Snapshot)
+	within := map[catalog.ID]bool{t.ID: false} // types whose values have one of t; true: as a part
+	for todo := []catalog.ID{t.ID}; len(todo) > 0; todo = todo[1:] {
+		for _, u := range uses {
+			if u.Of != todo[0] || u.Column == nil || u.Default || u.Table.Engine == catalog.Viewed {
+				continue
+			}
+			declared, _ := catalog.ElemOID(u.Column.TypeOID())
+			switch part := within[u.Of] || u.Array; {
+			case declared != u.Of: // only what generates it has the type
+			case u.Type != nil:
+				if _, seen := within[u.Type.ID]; !seen {
+					within[u.Type.ID], todo = part || u.Type.Form == catalog.Composite, append(todo, u.Type.ID)
+				}
+			case part || u.Table.Engine != catalog.Document:
+				return b.unsupported(-1, "cannot alter type \"%s\" because column \"%s.%s\" uses it", t.Name, u.Table.Name, u.Column.Name)
+			default:
+				p.Changes = append(p.Changes, lookOver(u.Table, u.Column, guard.Over(storedColumnOf(u.Column)))...)
+			}
+		}
+	}
+	return nil
+}
+
+func storedColumnOf(col *catalog.Column) expr.Expr {
+	return &expr.Column{Index: int(col.ID), Typ: col.Type}
+}
+
+// lookOver returns the changes that fail if x, which is about a column, does for some row. The table
+// gets a check and loses it again, which also waits for those who write by older plans.
+func lookOver(c *catalog.Collection, col *catalog.Column, x expr.Expr) (changes []*catalog.Change) {
+	name := choose(objectName(c.Name, col.Name, "domain"), c.HasConstraint)
+	for _, a := range []catalog.Action{{AddCheck: &catalog.Check{Name: name, Expr: *storedExpr(passes(x), "true")}}, {DropCheck: name}} {
+		changes = append(changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{a}}})
+	}
+	return changes
+}
+
+// oldRowsConform returns the changes that hold what rows have in a new column against its domains.
+func (b *binder) oldRowsConform(c *catalog.Collection, col *catalog.Column) ([]*catalog.Change, error) {
+	plain := storedColumnOf(col)
+	x, err := b.guarded(col, plain)
+	if err != nil || x == plain {
+		return nil, err
+	}
+	return lookOver(c, col, x), nil
+}

@@ -1,0 +1,223 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/usertype"
+)
+
+// planDropTypes plans DROP TYPE and DROP DOMAIN.
+func (b *binder) planDropTypes(p *physical.Prepared, q *sql.Drop) error {
+	p.Command, p.Changes = "DROP "+string(q.Type), []*catalog.Change{}
+	var types []*catalog.Type
+	var names []string
+	for i := range q.Names {
+		n := &q.Names[i]
+		if t, _ := b.typeNamed(n.Schema, n.Name); t != nil && catalog.IsRowType(t.ID) && q.Type == "TYPE" {
+			name := expr.QuoteIdent(t.Name)
+			return b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop type %s because table %[1]s requires it", name).
+				WithHint("You can drop table %s instead.", name)
+		}
+		t, err := b.ownType(n, q.Type)
+		switch code := dberr.CodeOf(err); {
+		case err == nil:
+			types, names = append(types, t), append(names, b.shownName(t.Schema, t.Name))
+		case q.IfExists && (code == dberr.UndefinedObject || code == dberr.InvalidSchemaName):
+			notice(p, dberr.SuccessfulCompletion, "%s, skipping", err)
+		default:
+			return err
+		}
+	}
+	d := b.typeDropOf(types, nil)
+	if len(d.lost) > 0 && !q.Cascade {
+		return b.stillNeeded("type", names, d.why)
+	}
+	cascades(p, d.lost)
+	return b.dropTypes(p, d)
+}
+
+// dropTypesBehind drops types and all that needs them, behind the collections of their schemas.
+func (b *binder) dropTypesBehind(p *physical.Prepared, types []*catalog.Type, gone []catalog.ID) error {
+	if len(types) == 0 {
+		return nil
+	}
+	for _, v := range b.Snapshot.Dependents(gone...) {
+		gone = append(gone, v.View.ID)
+	}
+	d := b.typeDropOf(types, gone)
+	cascades(p, d.lost)
+	return b.dropTypes(p, d)
+}
+
+// typeDrop is what goes with some types.
+type typeDrop struct {
+	types     []catalog.ID // each before those that it needs
+	views     []catalog.ID
+	parts     []usertype.Use // of what stays
+	lost, why []string
+}
+
+// typeDropOf finds what goes with types, but for collections that are gone by then.
+func (b *binder) typeDropOf(types []*catalog.Type, gone []catalog.ID) *typeDrop {
+	d, uses, seen := &typeDrop{}, usertype.All(b.Snapshot), map[catalog.ID]bool{}
+	var found []usertype.Use
+	var visit func(catalog.ID)
+	named := func(t *catalog.Type) bool {
+		return slices.ContainsFunc(types, func(o *catalog.Type) bool { return o.ID == t.ID })
+	}
+	visit = func(id catalog.ID) {
+		if seen[id] {
+			return
+		}
+		seen[id] = true
+		for _, u := range uses {
+			if u.Of != id || slices.Contains(gone, u.Table.ID) {
+				continue
+			}
+			if u.Type == nil || !named(u.Type) {
+				found = append(found, u)
+			}
+			if u.Type != nil && (u.Whole() || named(u.Type)) {
+				visit(u.Type.ID)
+			}
+		}
+		d.types = append(d.types, id)
+	}
+	for _, t := range types {
+		visit(t.ID)
+	}
+	columns, told := map[*catalog.Column]bool{}, map[[2]string]bool{}
+	for _, u := range found {
+		columns[u.Column] = columns[u.Column] || u.Column != nil && !u.Default
+	}
+	for _, u := range found {
+		name := [2]string{u.Table.Schema + "." + u.Table.Name, u.String()}
+		if told[name] || goesAlong(u, columns) {
+			continue
+		}
+		told[name] = true
+		on := "type " + expr.QuoteIdent(b.Snapshot.Type(u.Of).Name)
+		if u.Array {
+			on += "[]"
+		}
+		d.tell(u.String(), on)
+		if !u.Whole() {
+			d.parts = append(d.parts, u)
+		} else if u.Type == nil {
+			d.views = append(d.views, u.Table.ID)
+		}
+	}
+	b.viewsOver(d, gone)
+	return d
+}
+
+func (d *typeDrop) tell(what, on string) {
+	d.lost, d.why = append(d.lost, what), append(d.why, what+" depends on "+on)
+}
+
+// viewsOver adds the views that go with the columns and views of d.
+func (b *binder) viewsOver(d *typeDrop, gone []catalog.ID) {
+	add := func(v *catalog.Collection, on string) {
+		if !slices.Contains(d.views, v.ID) && !slices.Contains(gone, v.ID) {
+			d.views = append(d.views, v.ID)
+			d.tell(v.Kind()+" "+expr.QuoteIdent(v.Name), on)
+		}
+	}
+	for _, u := range d.parts {
+		if u.Column != nil && !u.Default {
+			for _, v := range b.Snapshot.Viewing(u.Table.ID, u.Column.ID) {
+				add(v, u.String())
+			}
+		}
+	}
+	for _, v := range b.Snapshot.Dependents(d.views...) {
+		add(v.View, v.On.Kind()+" "+expr.QuoteIdent(v.On.Name))
+	}
+}
+
+// goesAlong reports whether a default, check or index is about one of the columns that go.
+func goesAlong(u usertype.Use, columns map[*catalog.Column]bool) bool {
+	along := u.Default && columns[u.Column]
+	over := func(x *catalog.Expr) {
+		if x == nil {
+			return
+		}
+		if e, err := decodeStored(x); err == nil {
+			expr.Columns(e, func(c *expr.Column) { along = along || columns[u.Table.Column(uint32(c.Index))] })
+		}
+	}
+	if u.Check != nil {
+		over(&u.Check.Expr)
+	}
+	if u.Index != nil {
+		over(u.Index.Where)
+		for _, part := range u.Index.Parts {
+			over(part.Expr)
+			along = along || columns[u.Table.Column(part.Column)]
+		}
+	}
+	return along
+}
+
+// dropTypes adds the changes that drop all that d has.
+func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
+	first := len(p.Changes)
+	if len(d.views) > 0 {
+		p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: d.views}})
+	}
+	rest := map[catalog.ID]*catalog.Type{} // of types that lose a part
+	columns := map[*catalog.Column]bool{}
+	for _, u := range d.parts {
+		var actions []catalog.Action
+		if u.Type != nil && rest[u.Type.ID] == nil {
+			rest[u.Type.ID] = u.Type.Clone()
+		}
+		switch {
+		case slices.Contains(d.views, u.Table.ID):
+		case u.Type != nil && u.Check != nil:
+			dropDomainCheck(rest[u.Type.ID], u.Check.Name)
+		case u.Type != nil:
+			dropField(rest[u.Type.ID], u.Column.Name)
+		case u.Index != nil:
+			p.Changes = append(p.Changes, &catalog.Change{DropIndexes: &catalog.DropIndexes{Indexes: []catalog.ID{u.Index.ID}}})
+		case u.Check != nil:
+			actions = append(actions, catalog.Action{DropCheck: u.Check.Name})
+		case u.Default:
+			actions = append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: u.Column.ID}})
+		case u.Table.IsKey(u.Column.ID):
+			return b.unsupported(-1, "cannot drop %s: it is part of the primary key", &u)
+		default:
+			for i := range u.Table.Checks {
+				k := usertype.Use{Table: u.Table, Check: &u.Table.Checks[i]}
+				if goesAlong(k, map[*catalog.Column]bool{u.Column: true}) && !goesAlong(k, columns) {
+					actions = append(actions, catalog.Action{DropCheck: k.Check.Name})
+				}
+			}
+			actions, columns[u.Column] = append(actions, catalog.Action{DropColumn: u.Column.ID}), true
+		}
+		if actions != nil {
+			p.Changes = append(p.Changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: u.Table.ID, Actions: actions}})
+		}
+	}
+	keys := &physical.Prepared{} // those that lead to the columns go first
+	b.dropForeigns(keys, func(r catalog.Reference) bool {
+		return slices.ContainsFunc(r.Key.To, func(id uint32) bool { return columns[b.Snapshot.Collection(r.Key.Parent).Column(id)] })
+	})
+	for _, c := range keys.Changes {
+		c.AlterCollection.Version = 0 // other changes may come before
+	}
+	p.Changes = slices.Insert(p.Changes, first, keys.Changes...)
+	for _, id := range slices.Sorted(maps.Keys(rest)) {
+		p.Changes = append(p.Changes, putType(rest[id]))
+	}
+	for _, id := range d.types {
+		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Types.Drop(id.Key()))})
+	}
+	return nil
+}

@@ -1,0 +1,164 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+// typeStatement plans a statement if it is about users' types.
+func (b *binder) typeStatement(p *physical.Prepared, stmt sql.Stmt) (is bool, err error) {
+	isType := func(t sql.ObjectType) bool { return t == "TYPE" || t == "DOMAIN" }
+	var t *catalog.Type // as it is to be
+	switch q := stmt.(type) {
+	case *sql.CreateEnum:
+		p.Command = "CREATE TYPE"
+		t, err = b.createEnum(q)
+	case *sql.CreateComposite:
+		p.Command = "CREATE TYPE"
+		t, err = b.createComposite(q)
+	case *sql.CreateDomain:
+		p.Command = "CREATE DOMAIN"
+		t, err = b.createDomain(q)
+	case *sql.AlterType:
+		p.Command = "ALTER " + string(q.Type)
+		t, err = b.alterType(p, q)
+	case *sql.Rename:
+		if isType(q.Type) {
+			p.Command = "ALTER " + string(q.Type)
+			t, err = b.renameInType(q)
+		}
+	case *sql.Comment:
+		if isType(q.Type) || q.Type == "COLUMN" && b.isComposite(&q.Name) {
+			p.Command = "COMMENT"
+			t, err = b.commentInType(q)
+		}
+	case *sql.Drop:
+		if isType(q.Type) {
+			return true, b.planDropTypes(p, q)
+		}
+	}
+	if t == nil || err != nil {
+		return err != nil, withoutPlace(err)
+	}
+	p.Changes = slices.Insert(p.Changes, 0, putType(t))
+	return true, nil
+}
+
+func putType(t *catalog.Type) *catalog.Change {
+	return &catalog.Change{Record: new(catalog.Types.Put(t))}
+}
+
+// withoutPlace takes the position out of an error: PostgreSQL has none for definitions of types.
+func withoutPlace(err error) error {
+	if e, ok := dberr.As(err); ok && e.Position != 0 {
+		bare := *e
+		bare.Position = 0
+		return &bare
+	}
+	return err
+}
+
+func (b *binder) newType(n *sql.Name, form catalog.Form) (*catalog.Type, error) {
+	if n.Schema == TempAlias {
+		return nil, b.unsupported(-1, "temporary types are not supported")
+	}
+	schema, err := b.newName(n)
+	return &catalog.Type{Schema: schema, Name: n.Name, Owner: b.User, Form: form}, err
+}
+
+// ownType returns a copy of the type that a statement is to change.
+func (b *binder) ownType(n *sql.Name, as sql.ObjectType) (*catalog.Type, error) {
+	t, err := b.typeNamed(n.Schema, n.Name)
+	_, builtin := value.TypeByName(n.Name)
+	switch {
+	case err != nil:
+		return nil, err
+	case t == nil && builtin && (n.Schema == "" || n.Schema == "pg_catalog"):
+		return nil, b.errorf(-1, dberr.InsufficientPrivilege, "must be owner of type %s", n.Name)
+	case t == nil:
+		return nil, b.errorf(-1, dberr.UndefinedObject, "type \"%s\" does not exist", dotted(n.Schema, n.Name))
+	case as == "DOMAIN" && t.Form != catalog.Domain:
+		return nil, b.errorf(-1, dberr.WrongObjectType, "%s is not a domain", expr.QuoteIdent(t.Name))
+	case catalog.IsRowType(t.ID):
+		return nil, b.errorf(-1, dberr.WrongObjectType, "%s is a table's row type", expr.QuoteIdent(t.Name)).WithHint("Use ALTER TABLE instead.")
+	}
+	return t.Clone(), nil
+}
+
+func (b *binder) isComposite(n *sql.Name) bool {
+	t, _ := b.typeNamed(n.Schema, n.Name)
+	return t != nil && t.Form == catalog.Composite && !catalog.IsRowType(t.ID)
+}
+
+func (b *binder) alterType(p *physical.Prepared, q *sql.AlterType) (*catalog.Type, error) {
+	t, err := b.ownType(&q.Name, q.Type)
+	if err == nil && q.Label != nil {
+		err = b.alterLabel(p, t, q.Label)
+	}
+	for i := 0; i < len(q.Actions) && err == nil; i++ {
+		switch a := &q.Actions[i]; {
+		case a.Kind == sql.OwnerTo:
+			t.Owner, err = b.role(a.Name)
+		case a.Kind == sql.SetSchema:
+			err = b.movesTo(t.Schema, a.Name)
+			t.Schema = a.Name
+		case q.Type == "DOMAIN":
+			err = b.alterDomain(p, t, a)
+		default:
+			err = b.alterField(p, t, a)
+		}
+	}
+	return t, err
+}
+
+func (b *binder) renameInType(q *sql.Rename) (*catalog.Type, error) {
+	t, err := b.ownType(&q.Name, q.Type)
+	if err != nil {
+		return nil, err
+	}
+	switch c := t.AsTable(); {
+	case q.Constraint != "" && c.CheckNamed(q.Constraint) == nil:
+		err = b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" for domain %s does not exist", q.Constraint, t.Name)
+	case q.Constraint != "" && c.CheckNamed(q.To) != nil:
+		err = b.errorf(-1, dberr.DuplicateObject, "constraint \"%s\" for domain %s already exists", q.To, t.Name)
+	case q.Constraint != "":
+		c.CheckNamed(q.Constraint).Name = q.To
+	case q.Column == "":
+		t.Name = q.To
+	case t.Form != catalog.Composite:
+		err = b.missing(&q.Name)
+	case c.ColumnNamed(q.Column) == nil:
+		err = b.errorf(-1, dberr.UndefinedColumn, "column \"%s\" does not exist", q.Column)
+	case c.ColumnNamed(q.To) != nil:
+		err = b.fieldExists(t, q.To)
+	default:
+		c.ColumnNamed(q.Column).Name = q.To
+	}
+	return t, err
+}
+
+func (b *binder) commentInType(q *sql.Comment) (*catalog.Type, error) {
+	t, err := b.ownType(&q.Name, q.Type)
+	if err != nil {
+		return nil, err
+	}
+	switch c := t.AsTable(); {
+	case q.Sub == "":
+		t.Comment = q.Text
+	case q.Type == "COLUMN" && c.ColumnNamed(q.Sub) == nil:
+		err = b.noColumn(c, q.Sub, -1)
+	case q.Type == "COLUMN":
+		c.ColumnNamed(q.Sub).Comment = q.Text
+	case c.CheckNamed(q.Sub) == nil:
+		err = b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" for domain %s does not exist", q.Sub, t.Name)
+	default:
+		c.CheckNamed(q.Sub).Comment = q.Text
+	}
+	return t, err
+}

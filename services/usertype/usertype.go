@@ -1,0 +1,127 @@
+// Package usertype finds where a catalog uses the types that users have defined. Nothing records
+// that: it is read from columns and stored expressions, by whoever drops a type, checks a
+// descriptor or fills pg_depend.
+package usertype
+
+import (
+	"maps"
+	"slices"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+)
+
+// Use is a part of a collection, or of a type, that needs a type. One that has no Column, Check or
+// Index is the query of a view.
+type Use struct {
+	Of    catalog.ID // the type
+	Array bool       // arrays of it
+
+	Table   *catalog.Collection // of a Type its AsTable
+	Type    *catalog.Type       // nil for a collection
+	Column  *catalog.Column
+	Default bool // the Column's default does, not the column
+	Check   *catalog.Check
+	Index   *catalog.Index
+}
+
+// All returns the uses by types, and by collections that are not being dropped.
+func All(s *catalog.Snapshot) (all []Use) {
+	types := catalog.Types.All(s)
+	if len(types) == 0 {
+		return nil
+	}
+	for _, t := range types {
+		all = append(all, ByType(t)...)
+	}
+	for _, c := range s.AllCollections() {
+		if c.Life != catalog.Dropping {
+			all = append(all, By(c)...)
+		}
+	}
+	return all
+}
+
+// Of returns the uses of one type.
+func Of(s *catalog.Snapshot, id catalog.ID) []Use {
+	return slices.DeleteFunc(All(s), func(u Use) bool { return u.Of != id })
+}
+
+// ByType returns what a type uses.
+func ByType(t *catalog.Type) []Use {
+	all := By(t.AsTable())
+	for i := range all {
+		all[i].Type = t
+	}
+	return all
+}
+
+// By returns what a collection uses.
+func By(c *catalog.Collection) (all []Use) {
+	seen := map[Use]bool{}
+	add := func(u Use, oid catalog.ID) {
+		u.Table = c
+		if u.Of, u.Array = catalog.ElemOID(oid); !seen[u] {
+			seen[u], all = true, append(all, u)
+		}
+	}
+	within := func(u Use, x *catalog.Expr) {
+		if x == nil {
+			return
+		}
+		if e, _, err := expr.Decode(x.Bound); err == nil {
+			expr.DefinedTypes(e, func(oid uint32) { add(u, catalog.ID(oid)) })
+		}
+	}
+	for i := range c.Columns {
+		col := &c.Columns[i]
+		if col.Domain != 0 || col.Type.Ref != 0 {
+			add(Use{Column: col}, col.TypeOID())
+		}
+		within(Use{Column: col}, col.Generated)
+		within(Use{Column: col, Default: true}, col.Default)
+	}
+	for i := range c.Checks {
+		within(Use{Check: &c.Checks[i]}, &c.Checks[i].Expr)
+	}
+	for i := range c.Indexes {
+		x := &c.Indexes[i]
+		within(Use{Index: x}, x.Where)
+		for k := range x.Parts {
+			within(Use{Index: x}, x.Parts[k].Expr)
+		}
+	}
+	if c.View != nil {
+		for _, oid := range slices.Sorted(maps.Values(c.View.Types)) {
+			add(Use{}, oid)
+		}
+	}
+	return all
+}
+
+// Whole reports whether what uses the type cannot be without it: a view, or a domain over it.
+func (u *Use) Whole() bool {
+	return u.Table.View != nil && u.Index == nil || u.Type != nil && u.Type.Form == catalog.Domain && u.Column != nil
+}
+
+// String names what uses the type, as PostgreSQL's messages do.
+func (u *Use) String() string {
+	name := expr.QuoteIdent(u.Table.Name)
+	switch {
+	case u.Type != nil && u.Whole():
+		return "type " + name
+	case u.Whole():
+		return u.Table.Kind() + " " + name
+	case u.Index != nil:
+		return "index " + expr.QuoteIdent(u.Index.Name)
+	case u.Check != nil && u.Type != nil:
+		return "constraint " + u.Check.Name
+	case u.Check != nil:
+		return "constraint " + u.Check.Name + " on table " + name
+	case u.Type != nil:
+		return "column " + u.Column.Name + " of composite type " + name
+	case u.Default:
+		return "default value for column " + u.Column.Name + " of table " + name
+	}
+	return "column " + u.Column.Name + " of table " + name
+}

@@ -1,0 +1,41 @@
+package sqldiff
+
+import "encoding/binary"
+
+// levelTypes gives all users' types within binary values one OID: each server numbers them its way.
+func levelTypes(r *Result) {
+	for i, f := range r.Fields {
+		if f.Format == 1 && (f.Type == userTypes || f.Type == recordType) {
+			for _, row := range r.Rows {
+				levelValue(row[i])
+			}
+		}
+	}
+}
+
+// levelValue does so in an array of a user's type, or in a row. Labels look like neither.
+func levelValue(b []byte) {
+	be := binary.BigEndian
+	if len(b) < 12 || b[0] != 0 {
+		return
+	}
+	array := be.Uint32(b[4:]) <= 1 // flags, where a row has its first OID
+	level := func(oid []byte) bool {
+		be.PutUint32(oid, min(be.Uint32(oid), userTypes))
+		return be.Uint32(oid) == userTypes
+	}
+	at, users := 4, false
+	if array {
+		at, users = 12+8*int(be.Uint32(b)), level(b[8:])
+	}
+	for at+8 <= len(b) {
+		if !array {
+			at, users = at+4, level(b[at:])
+		}
+		end := at + 4 + max(int(int32(be.Uint32(b[at:]))), 0)
+		if users && end <= len(b) {
+			levelValue(b[at+4 : end])
+		}
+		at = end
+	}
+}
