@@ -108,8 +108,8 @@ func TestAcrossFrontendsAndGateways(t *testing.T) {
 	at := func(i int) *client { return connect(t, embedded.DSN(frontends[i].SQL(), cluster.Password)) }
 	listener, sender := at(0), at(1)
 	count(listener, sender, at(0), at(1), at(1))
-	sender.want("SELECT count(DISTINCT pid), count(DISTINCT frontend) FROM nodedb_sessions", "5 2")
-	sender.want("SELECT calls FROM pg_stat_statements WHERE query LIKE 'UPDATE counter%'", "60")
+	sender.await("SELECT count(DISTINCT pid), count(DISTINCT frontend) FROM nodedb_sessions", "5 2")
+	sender.await("SELECT calls FROM pg_stat_statements WHERE query LIKE 'UPDATE counter%'", "60")
 	sender.want("SELECT pg_table_size('counter') > 0", "t")
 
 	// What is sent while a frontend is cut off waits for it.

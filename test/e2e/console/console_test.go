@@ -23,6 +23,8 @@ CREATE TABLE "<u>x</u>" ("<u>x</u>" text);
 INSERT INTO "<u>x</u>" VALUES ('<u>x</u>');
 CREATE COLLECTION users;
 INSERT INTO users [{ id: 'ada', name: 'Ada', card: 9007199254740993, tags: ['math'] }, { id: '<u>x</u>', name: '<u>x</u>' }];
+CREATE COLLECTION carts TYPE KEY_VALUE (key text PRIMARY KEY, value text);
+INSERT INTO carts VALUES ('k', 'apples');
 CREATE USER "<u>x</u>" PASSWORD 'sesame'`
 
 // visit is a browser and a client of the same database.
@@ -132,6 +134,8 @@ func (v visit) collections() {
 	v.use("a", "Collections")
 	v.see("td", markup)
 	v.look("keyless")
+	v.use("a", "carts")
+	v.see("td", "apples")
 	v.use("a", "orders")
 	v.use("button", "Next")
 	v.see("footer", "Page 2")
@@ -174,7 +178,7 @@ func (v visit) activity() {
 	v.see("[aria-label='Slow statements']", "INSERT INTO cities VALUES ($1")
 	v.look("activity")
 	v.use(fmt.Sprintf("[aria-label$='of %d']", pid), "Cancel")
-	v.see("#toasts", "Canceled")
+	v.see(".badge", "aborted")
 	if err := <-ended; !strings.Contains(fmt.Sprint(err), "57014") {
 		v.t.Errorf("the statement ended with %v, want 57014", err)
 	}

@@ -41,10 +41,10 @@ export function activity({user, signal}) {
   return [
     heading('Activity', state), errors, top,
     card('Sessions', h('label.row', idle, 'Idle ones too'), running),
-    card('Slow statements', [
+    card('Slow statements', h('div.row',
       choice('Order', Object.keys(orders), 0, i => { order = Object.values(orders)[i]; now(); }),
       user.superuser && button('Reset…', reset),
-    ], slow),
+    ), slow),
   ];
 }
 

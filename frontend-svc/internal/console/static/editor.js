@@ -35,7 +35,7 @@ export function editor(onrun) {
     }, h('span', offer.text), h('small', offer.about))));
     area.setAttribute('aria-activedescendant', offers.length ? `offer-${chosen}` : '');
     const mark = paint();
-    list.style.left = `${Math.max(0, Math.min(mark.offsetLeft - 12, element.clientWidth - list.offsetWidth))}px`;
+    list.style.left = `clamp(0px, ${mark.offsetLeft - 12}px, 100% - ${list.offsetWidth}px)`;
     list.style.top = `${mark.offsetTop - area.scrollTop + 22}px`;
   }
 

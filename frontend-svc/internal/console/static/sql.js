@@ -70,10 +70,10 @@ function newDesk() {
   }
 
   return {learn, stop, elements: [
-    heading('SQL', button('History', recall)),
+    heading('SQL', status, button('History', recall)),
     h('section.card', element, h('footer', go,
       button('Explain', () => run('FORMAT JSON'), {title: 'Ctrl+Shift+Enter'}),
-      button('Run and explain', () => run('ANALYZE, FORMAT JSON')), status)),
+      button('Run and explain', () => run('ANALYZE, FORMAT JSON')))),
     output,
   ]};
 }

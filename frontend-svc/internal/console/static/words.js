@@ -11,7 +11,7 @@ const keywords = new Set(`ALL ALTER ANALYZE AND ANY ARRAY AS ASC BEGIN BETWEEN B
 const token = new RegExp([
   /(?<comment>--.*|\/\*[^]*?(?:\*\/|$))/,
   /(?<string>[eE]'(?:[^'\\]|\\[^])*'?|'[^']*'?|(?<tag>\$(?:[A-Za-z_]\w*)?\$)[^]*?(?:\k<tag>|$))/,
-  /(?<number>\d[\d.]*)/,
+  /(?<number>\$?\d[\d.]*)/,
   /(?<name>[\p{L}_][\p{L}\d_$]*|"[^"]*"?)/u,
   /\s+|[^]/,
 ].map(part => part.source).join('|'), 'gu');
