@@ -14,6 +14,7 @@ type Compiled struct {
 	Column int
 	// Const tells that the value is the same in every row.
 	Const bool
+	locks bool // see Locks
 }
 
 // Compile makes e ready to run.
@@ -22,7 +23,7 @@ func Compile(e expr.Expr) (Compiled, error) {
 	if err != nil {
 		return Compiled{}, err
 	}
-	c := Compiled{Eval: f, Type: e.Type(), Column: -1}
+	c := Compiled{Eval: f, Type: e.Type(), Column: -1, locks: Locks(e)}
 	switch e := e.(type) {
 	case *expr.Column:
 		c.Column = e.Index

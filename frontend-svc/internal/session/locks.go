@@ -42,7 +42,17 @@ func (l *locking) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 		l.change(res.Locks)
 	}
 	l.judge(false)
+	if err != nil && unanswered(err) && (rpcclient.TakesLocks(req.SQL) || req.Prepared != nil && rpcclient.TakesLocks(req.Prepared.SQL)) {
+		l.lose()
+		return nil, rpcclient.ErrLocksLost
+	}
 	return res, err
+}
+
+// unanswered tells whether a call that failed may have run at a gateway.
+func unanswered(err error) bool {
+	code := dberr.CodeOf(err)
+	return code == dberr.SerializationFailure || code.Safety() == dberr.Unknown
 }
 
 // enter begins a statement, unless locks are lost.

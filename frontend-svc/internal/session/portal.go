@@ -206,6 +206,9 @@ func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out 
 		n = -1
 	}
 	taken, end, err := p.stream.take(n, out.Rows)
+	if err == nil && !end && rpcclient.TakesLocks(p.text) {
+		p.stream.quiesce() // the next statement has to know of them
+	}
 	if lateErr := late(); err == nil && !end {
 		err = lateErr
 	}

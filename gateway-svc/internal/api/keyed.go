@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
 )
@@ -32,6 +33,9 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 			err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "the operation was carried out, but its answer is lost")
 		}
 		return true, err
+	}
+	if rpcclient.TakesLocks(x.req.SQL) { // only the other gateway knew which
+		return true, rpcclient.ErrLocksLost
 	}
 	all, err := sql.Parse(x.req.SQL)
 	if err != nil || len(all) != 1 {

@@ -151,7 +151,7 @@ func (n *Filter) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &exec.Filter{Input: in, Cond: n.Cond, C: x.C}, nil
+	return &exec.Filter{Input: exec.Paced(in, n.Cond), Cond: n.Cond, C: x.C}, nil
 }
 
 // Open makes the operator.
@@ -160,7 +160,7 @@ func (n *Project) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 	if err != nil {
 		return nil, err
 	}
-	return &exec.Project{Input: in, Projection: n.Projection, C: x.C}, nil
+	return &exec.Project{Input: exec.Paced(in, n.Projection.Exprs...), Projection: n.Projection, C: x.C}, nil
 }
 
 // Open makes the operator.

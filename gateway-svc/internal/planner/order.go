@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
@@ -157,7 +158,10 @@ func (b *binder) late(r *limitRel) rel {
 		in, g.keys = s.in, s.keys
 	}
 	p, ok := in.(*projectRel)
-	if !ok || !slices.ContainsFunc(p.exprs, gatewaysOwn) || slices.ContainsFunc(p.exprs, b.hasVolatile) || locks(p) {
+	if !ok || !slices.ContainsFunc(p.exprs, gatewaysOwn) || locks(p) {
+		return nil
+	}
+	if slices.ContainsFunc(p.exprs, b.hasVolatile) && !slices.ContainsFunc(p.exprs, exec.Locks) {
 		return nil
 	}
 	if g, ok = g.through(p.below); !ok {
