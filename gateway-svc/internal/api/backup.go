@@ -141,6 +141,10 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 			if !catalog.IsTemp(v.Name) {
 				objects = append(objects, backup.Object{Record: &r})
 			}
+		case *catalog.Type:
+			t := *v
+			t.Version = 0 // so that it is restored, and not taken for a change
+			objects = append(objects, backup.Object{Record: new(catalog.Types.Put(&t))})
 		case *catalog.User:
 			objects = append(objects, backup.Object{User: v})
 		case *catalog.Setting:

@@ -16,14 +16,14 @@ import (
 func (x *execution) prepare(ctx context.Context, s *sql.Prepare) error {
 	oids := make([]uint32, len(s.Types))
 	for i, n := range s.Types {
-		t, err := typeOf(n)
+		t, err := planner.TypeNamed(&planner.Context{Snapshot: x.view.snap, SearchPath: x.view.SearchPath()}, x.text, n)
 		if err != nil {
 			return err
 		}
 		oids[i] = t.OID()
 	}
 	text := x.text[s.Start:s.End]
-	given, err := paramTypes(oids)
+	given, err := x.view.paramTypes(oids)
 	if err != nil {
 		return err
 	}
@@ -39,18 +39,6 @@ func (x *execution) prepare(ctx context.Context, s *sql.Prepare) error {
 		Prepare: &rpcclient.PreparedStatement{Name: s.Name, SQL: text, ParamTypes: oids, FromSQL: true},
 	})
 	return x.tagged("PREPARE")
-}
-
-// typeOf finds a built-in type.
-func typeOf(n *sql.TypeName) (value.Type, error) {
-	t, ok := value.TypeByName(n.Name)
-	if !ok || n.Schema != "" && n.Schema != "pg_catalog" {
-		return value.Type{}, value.NoType(n.Name)
-	}
-	if n.ArrayDims > 0 && t.Kind != value.Array {
-		t = value.ArrayOf(t.Kind)
-	}
-	return t, nil
 }
 
 // execute runs EXECUTE.

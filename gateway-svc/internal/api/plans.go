@@ -36,7 +36,7 @@ func (v *sessionView) joins() (writtenOrder bool, lookupKeys int32) {
 }
 
 // paramTypes returns the types that a client gave by OID.
-func paramTypes(oids []uint32) ([]value.Type, error) {
+func (v *sessionView) paramTypes(oids []uint32) ([]value.Type, error) {
 	if len(oids) == 0 {
 		return nil, nil
 	}
@@ -45,7 +45,7 @@ func paramTypes(oids []uint32) ([]value.Type, error) {
 		if oid == 0 {
 			continue
 		}
-		t, ok := value.ByOID(oid)
+		t, ok := typeByOID(v.snap, oid)
 		if !ok {
 			return nil, dberr.New(dberr.UndefinedObject, "type with OID %d does not exist", oid)
 		}
@@ -90,7 +90,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 			return nil, err
 		}
 	}
-	given, err := paramTypes(types)
+	given, err := v.paramTypes(types)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func (x *execution) tableAs(ctx context.Context, s *sql.CreateTableAs) error {
 }
 
 func (x *execution) planTableAs(ctx context.Context, s *sql.CreateTableAs) (*physical.Prepared, error) {
-	types, err := paramTypes(x.req.ParamTypes)
+	types, err := x.view.paramTypes(x.req.ParamTypes)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func (x *execution) describeTableAs(ctx context.Context, s *sql.CreateTableAs) (
 	if !ok {
 		return &rpcclient.Description{}, nil
 	}
-	types, err := paramTypes(x.req.ParamTypes)
+	types, err := x.view.paramTypes(x.req.ParamTypes)
 	if err != nil {
 		return nil, err
 	}

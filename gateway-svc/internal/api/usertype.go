@@ -6,7 +6,6 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
-	"nodedb.internal/services/expr/json"
 	"nodedb.internal/services/value"
 )
 
@@ -87,10 +86,10 @@ func typeByOID(snap *catalog.Snapshot, oid uint32) (value.Type, bool) {
 }
 
 // unread reports whether a frontend has left a parameter as the client sent it, since only the
-// catalog tells what it means: Text, JSONB, or Bytea for the binary form.
+// catalog tells what it means: Text, or Bytea for the binary form.
 func unread(t value.Type, v value.Value) bool {
 	k := v.Kind()
-	return t.Kind.IsReg() && k == value.Text || t.Ref != 0 && (k == value.Text || k == value.JSONB || k == value.Bytea)
+	return t.Kind.IsReg() && k == value.Text || t.Ref != 0 && (k == value.Text || k == value.Bytea)
 }
 
 // readParam reads such a parameter.
@@ -99,10 +98,7 @@ func (x *execution) readParam(t value.Type, v value.Value) (value.Value, error) 
 	if o := x.objects(); o != nil {
 		env.RegOID = o.RegOID
 	}
-	switch env.Types = x.view.snap; v.Kind() {
-	case value.JSONB:
-		return json.FromNode(value.JSONRoot(v), t, &env)
-	case value.Bytea:
+	if env.Types = x.view.snap; v.Kind() == value.Bytea {
 		return value.ParseBinaryOf(t, []byte(v.Str()), &env)
 	}
 	return value.Parse(t, v.Str(), &env)

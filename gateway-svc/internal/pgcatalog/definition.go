@@ -52,12 +52,12 @@ func (o *Objects) indexDefinition(oid uint32, column int, pretty bool) (string, 
 	}
 	if column == 0 {
 		bare := pretty && o.shown(uint32(r.table.ID), relationName{schema: r.table.Schema, name: r.table.Name})
-		return r.index.definition(bare, pretty), true
+		return r.index.definition(o, bare, pretty), true
 	}
 	if column < 0 || column > len(r.index.parts) {
 		return "", true
 	}
-	return r.index.parts[column-1].text(r.table, pretty), true
+	return r.index.parts[column-1].text(o, r.table, pretty), true
 }
 
 // columnDefault is the default of a table's column.
@@ -84,7 +84,7 @@ func (o *Objects) constraintDefinition(oid uint32, pretty bool) (string, bool) {
 	if !ok {
 		return "", false
 	}
-	s := "CHECK (" + inParens(deparse(k.table, &k.Expr, pretty), pretty) + ")"
+	s := "CHECK (" + inParens(deparse(o, k.table, &k.Expr, pretty), pretty) + ")"
 	if !k.Valid() {
 		s += " NOT VALID"
 	}
@@ -93,6 +93,9 @@ func (o *Objects) constraintDefinition(oid uint32, pretty bool) (string, bool) {
 
 // comment is that on an object of a catalog, or, where that is empty, of any.
 func (o *Objects) comment(of string, oid uint32, column int) string {
+	if t := o.snap.Type(catalog.ID(oid)); t != nil && (of == "" || of == "pg_type") {
+		return t.Comment
+	}
 	r, ok := o.relation(oid)
 	if of == "pg_constraint" || of == "" && !ok {
 		if x := o.lists().keys[oid]; x != nil {

@@ -13,12 +13,12 @@ import (
 // compare: with all parentheses, or with those that its rules for pretty text
 // leave. An expression of a form that is not known here is shown as it was
 // written.
-func deparse(c *catalog.Collection, x *catalog.Expr, pretty bool) string {
+func deparse(names expr.Catalog, c *catalog.Collection, x *catalog.Expr, pretty bool) string {
 	e, rest, err := expr.Decode(x.Bound)
 	if err != nil || len(rest) > 0 {
 		return x.SQL
 	}
-	d := deparser{table: c, pretty: pretty}
+	d := deparser{table: c, pretty: pretty, names: names, defined: hasDefined(e)}
 	d.expr(e, nil)
 	if d.unknown {
 		return x.SQL
@@ -27,7 +27,9 @@ func deparse(c *catalog.Collection, x *catalog.Expr, pretty bool) string {
 }
 
 // Deparse returns a stored expression as SQL, for the planner to bind it anew.
-func (*Objects) Deparse(c *catalog.Collection, x *catalog.Expr) string { return deparse(c, x, false) }
+func (o *Objects) Deparse(c *catalog.Collection, x *catalog.Expr) string {
+	return deparse(o, c, x, false)
+}
 
 // inParens is what stands in CHECK (...) and WHERE: all but pretty text has
 // parentheses of its own, unless it is a column or one call of a function.
@@ -74,6 +76,8 @@ type deparser struct {
 	pretty  bool
 	unknown bool
 	names   expr.Catalog // of relations; nil: they are shown by number
+	// defined: there are users' types, whose names and labels may not be those that were written.
+	defined bool
 }
 
 // group is what decides about parentheses.
@@ -150,6 +154,12 @@ func bare(child, parent expr.Expr, right bool) bool {
 	if g == atom || parent == nil {
 		return true
 	}
+	switch child.(type) {
+	case *expr.In, *expr.Quantified:
+		if groupOf(parent) != atom {
+			return false
+		}
+	}
 	switch p := parent.(type) {
 	case *expr.And:
 		return g != orOf
@@ -206,6 +216,9 @@ func (d *deparser) list(es []expr.Expr, parent expr.Expr, between string) {
 }
 
 func (d *deparser) node(e expr.Expr) {
+	if d.ofUserType(e) {
+		return
+	}
 	switch e := e.(type) {
 	case *expr.Const:
 		d.constant(e)
@@ -310,10 +323,12 @@ func (d *deparser) call(e *expr.Call) {
 
 // typeName names a type in a cast. character and bit alone mean a length of 1:
 // those without a length go by their names in the catalog.
-func typeName(t value.Type) string {
+func (d *deparser) typeName(t value.Type) string {
 	switch {
+	case t.Ref != 0 && d.names != nil:
+		return d.names.RegName(value.Regtype, t.OID())
 	case t.Kind == value.Array && t.Elem != value.Null:
-		return typeName(t.ElemType()) + "[]"
+		return d.typeName(t.ElemType()) + "[]"
 	case t.Mod != 0:
 	case t.Kind == value.Bpchar:
 		return "bpchar"
@@ -325,7 +340,7 @@ func typeName(t value.Type) string {
 
 func (d *deparser) cast(e *expr.Cast) {
 	if k, ok := e.X.(*expr.Const); ok && k.Typ.Kind == value.Unknown && !k.Value.IsNull() {
-		d.b.WriteString(expr.QuoteLiteral(k.Value.Str()) + "::" + typeName(e.To))
+		d.b.WriteString(expr.QuoteLiteral(k.Value.Str()) + "::" + d.typeName(e.To))
 		return
 	}
 	if d.pretty {
@@ -335,17 +350,17 @@ func (d *deparser) cast(e *expr.Cast) {
 		d.expr(e.X, e)
 		d.b.WriteByte(')')
 	}
-	d.b.WriteString("::" + typeName(e.To))
+	d.b.WriteString("::" + d.typeName(e.To))
 }
 
 // constant shows the type of all but plain numbers and booleans.
 func (d *deparser) constant(e *expr.Const) {
-	name := typeName(e.Typ)
+	name := d.typeName(e.Typ)
 	if e.Value.IsNull() {
 		d.b.WriteString("NULL::" + name)
 		return
 	}
-	s := value.TextOf(e.Value, nil)
+	s := value.TextOf(e.Value, d.env())
 	switch e.Typ.Kind {
 	case value.Regclass:
 		if d.names != nil {
@@ -376,7 +391,7 @@ func (d *deparser) constant(e *expr.Const) {
 			return
 		}
 	case value.Unknown, value.JSON, value.Record:
-		d.unknown = true
+		d.unknown = d.unknown || e.Typ.Ref == 0
 	}
 	d.b.WriteString(expr.QuoteLiteral(s) + "::" + name)
 }

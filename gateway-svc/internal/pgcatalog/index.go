@@ -92,7 +92,7 @@ func viewOf(c *catalog.Collection, ix *catalog.Index) indexView {
 // nameOf is the name of the column that an index has for an expression: a function's, or
 // expr.
 func nameOf(c *catalog.Collection, x *catalog.Expr) string {
-	s := deparse(c, x, true)
+	s := deparse(nil, c, x, true)
 	if !isCall(s) {
 		return "expr"
 	}
@@ -115,8 +115,8 @@ func indexes(m *maker) error {
 				key[i], collation[i], class[i] = int64(p.column), int64(m.t.of.collationOf(p.typ, p.collation)), int64(m.t.of.opclassOf(x.method, &p))
 				if p.expr != nil {
 					key[i] = 0
-					exprs = append(exprs, deparse(c, p.expr, false))
-					pretty = append(pretty, deparse(c, p.expr, true))
+					exprs = append(exprs, deparse(m.objects(), c, p.expr, false))
+					pretty = append(pretty, deparse(m.objects(), c, p.expr, true))
 				}
 				if p.desc {
 					option[i] |= optionDesc
@@ -134,7 +134,7 @@ func indexes(m *maker) error {
 				r["indexprs"] = expr.NodeTree(strings.Join(exprs, ", "), strings.Join(pretty, ", "))
 			}
 			if x.where != nil {
-				r["indpred"] = expr.NodeTree(inParens(deparse(c, x.where, false), false), deparse(c, x.where, true))
+				r["indpred"] = expr.NodeTree(inParens(deparse(m.objects(), c, x.where, false), false), deparse(m.objects(), c, x.where, true))
 			}
 			if err := m.emit(r); err != nil {
 				return err
@@ -170,11 +170,11 @@ func (x *indexView) constraintDefinition() string {
 }
 
 // text is the part as CREATE INDEX has it, without its order.
-func (p *partView) text(c *catalog.Collection, pretty bool) string {
+func (p *partView) text(names expr.Catalog, c *catalog.Collection, pretty bool) string {
 	if p.expr == nil {
 		return expr.QuoteIdent(columnName(c, int64(p.column)))
 	}
-	s := deparse(c, p.expr, pretty)
+	s := deparse(names, c, p.expr, pretty)
 	if isCall(s) {
 		return s
 	}
@@ -196,7 +196,7 @@ func isCall(s string) bool {
 
 // definition is the statement that would make the index. The table's schema is
 // left out where it goes without saying.
-func (x *indexView) definition(bare, pretty bool) string {
+func (x *indexView) definition(names expr.Catalog, bare, pretty bool) string {
 	var b strings.Builder
 	b.WriteString("CREATE ")
 	if x.unique {
@@ -211,7 +211,7 @@ func (x *indexView) definition(bare, pretty bool) string {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		b.WriteString(p.text(x.table, pretty))
+		b.WriteString(p.text(names, x.table, pretty))
 		if cmp.Or(p.collation, "default") != cmp.Or(p.inherited, "default") {
 			b.WriteString(" COLLATE " + expr.QuoteIdent(p.collation))
 		}
@@ -242,7 +242,7 @@ func (x *indexView) definition(bare, pretty bool) string {
 		b.WriteString(" WITH (" + strings.Join(with, ", ") + ")")
 	}
 	if x.where != nil {
-		b.WriteString(" WHERE " + inParens(deparse(x.table, x.where, pretty), pretty))
+		b.WriteString(" WHERE " + inParens(deparse(names, x.table, x.where, pretty), pretty))
 	}
 	return b.String()
 }

@@ -115,6 +115,7 @@ func infoColumns(m *maker) error {
 			}
 			r := m.column(c.Schema, c.Name, int(col.ID), col.Name, col.Type, col.NotNull || c.IsKey(col.ID))
 			r["is_updatable"] = yesNo(viewdef.Writable(m.v.Snapshot, c, col.ID))
+			m.describeColumn(r, col)
 			if collations[col.Collation] != 0 {
 				r["collation_catalog"], r["collation_schema"], r["collation_name"] = m.database(), pgCatalog, col.Collation
 			}
@@ -246,7 +247,7 @@ func eachConstraint(m *maker, nulls bool, f func(k *constraint) error) error {
 		}
 		for i := range c.Checks {
 			k := &c.Checks[i]
-			all = append(all, constraint{table: c, name: k.Name, kind: "CHECK", columns: columnsOf(&k.Expr), check: "(" + inParens(deparse(c, &k.Expr, false), false) + ")"})
+			all = append(all, constraint{table: c, name: k.Name, kind: "CHECK", columns: columnsOf(&k.Expr), check: "(" + inParens(deparse(m.objects(), c, &k.Expr, false), false) + ")"})
 		}
 		for i := range c.Columns {
 			col := &c.Columns[i]

@@ -21,7 +21,7 @@ type Objects struct {
 	found *found
 }
 
-// found has the indexes and checks of a snapshot.
+// found has the indexes and checks of a snapshot; among the indexes are composite types.
 type found struct {
 	indexes    map[uint32]relationName
 	indexNames map[[2]string]uint32  // by schema and name
@@ -59,6 +59,15 @@ func (o *Objects) lists() *found {
 		}
 		for _, k := range checksOf(c) {
 			f.checks[uint32(k.ID)] = checkView{c, &k}
+		}
+	}
+	for _, t := range catalog.Types.All(o.snap) {
+		for i := range t.Checks {
+			f.checks[uint32(t.Checks[i].ID)] = checkView{t.AsTable(), &t.Checks[i]}
+		}
+		if id := uint32(t.Relation()); id != 0 {
+			f.indexes[id] = relationName{schema: t.Schema, name: t.Name, table: t.AsTable()}
+			f.indexNames[[2]string{t.Schema, t.Name}] = id
 		}
 	}
 	o.found = f
@@ -137,6 +146,9 @@ func (o *Objects) Visible(k value.Kind, oid uint32) (visible, exists bool) {
 		r, ok := o.relation(oid)
 		return ok && o.shown(oid, r), ok
 	case value.Regtype:
+		if name, visible := o.userType(oid); name != "" {
+			return visible, true
+		}
 		_, ok := value.ByOID(oid)
 		return ok, ok
 	case value.Regproc:
@@ -162,6 +174,8 @@ func (o *Objects) RegName(k value.Kind, oid uint32) string {
 		if t, ok := value.ByOID(oid); ok {
 			return value.FormatType(t)
 		}
+		name, _ := o.userType(oid)
+		return name
 	case value.Regproc:
 		f := allFunctions().byID[oid]
 		switch {
@@ -298,6 +312,13 @@ func (o *Objects) typeNamed(name string) (uint32, error) {
 		}
 		bare = strings.TrimSpace(bare[:open])
 		array++
+	}
+	if parts, err := splitName(bare); err == nil {
+		if _, builtin := value.TypeByName(parts[0]); !builtin || len(parts) > 1 {
+			if oid := o.userTypeNamed(parts, array > 0); oid != 0 {
+				return oid, nil
+			}
+		}
 	}
 	// numeric(10,2), timestamp(3) with time zone
 	if open := strings.IndexByte(bare, '('); open >= 0 {

@@ -87,6 +87,7 @@ func classes(m *maker) error {
 			r := relation(c.ID, c.Name, "r", schema, owner)
 			r["relam"], r["relreplident"] = heapOID, "d"
 			r["relnatts"] = int(c.NextColumn) - 1
+			r["reltype"] = c.RowTypeID()
 			r["relchecks"] = len(checksOf(c))
 			if m.v.Sizes != nil {
 				r["reltuples"] = int(m.v.Sizes.Rows(c.ID))
@@ -176,9 +177,8 @@ func attributes(m *maker) error {
 				}
 				continue
 			}
-			a := m.attribute(c.ID, int(col.ID), col.Name, col.Type)
+			a := m.declared(c.ID, col)
 			a["attnotnull"] = col.NotNull || c.IsKey(col.ID)
-			a["attcollation"] = m.t.of.collationOf(col.Type, col.Collation)
 			a["atthasdef"] = defaultOf(col) != nil
 			a["atthasmissing"] = col.Missing != nil
 			if col.Generated != nil {
@@ -236,7 +236,7 @@ func defaultOf(col *catalog.Column) *catalog.Expr {
 		return col.Generated
 	case col.Default == nil && col.Sequence != 0 && col.Identity == catalog.NoIdentity:
 		return drawn(col.Sequence)
-	case col.Default != nil && strings.EqualFold(col.Default.SQL, "NULL"):
+	case col.Domain == 0 && col.Default != nil && strings.EqualFold(col.Default.SQL, "NULL"):
 		return nil
 	}
 	return col.Default
@@ -253,30 +253,30 @@ func (m *maker) defaultText(c *catalog.Collection, col *catalog.Column, pretty b
 // defaultText is the text of a column's default.
 func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog, pretty bool) string {
 	if col.Generated != nil {
-		return deparse(c, col.Generated, pretty)
+		return deparse(names, c, col.Generated, pretty)
 	}
 	e := defaultOf(col)
 	if s, ok := named(c, e, names, pretty); ok {
 		return s
 	}
 	if x, _, err := expr.Decode(e.Bound); err == nil && (groupOf(x) == arith || groupOf(x) == op) {
-		return deparse(c, e, pretty)
+		return deparse(names, c, e, pretty)
 	}
 	return literalText(e.SQL, col.Type)
 }
 
-// named renders a default that names relations: they may have other names by now than
+// named renders a default that names relations or types: they may have other names by now than
 // in the statement that made it.
 func named(c *catalog.Collection, x *catalog.Expr, names expr.Catalog, pretty bool) (string, bool) {
 	e, rest, err := expr.Decode(x.Bound)
-	if err != nil || len(rest) > 0 || len(relationsOf(e)) == 0 {
+	if err != nil || len(rest) > 0 || len(relationsOf(e)) == 0 && !hasDefined(e) {
 		return "", false
 	}
 	var parent expr.Expr
 	if k, ok := e.(*expr.Cast); ok && !k.Explicit {
 		e, parent = k.X, k // to the column's type, which is not shown
 	}
-	d := deparser{table: c, pretty: pretty, names: names}
+	d := deparser{table: c, pretty: pretty, names: names, defined: hasDefined(e)}
 	d.expr(e, parent)
 	return d.b.String(), !d.unknown
 }
@@ -410,7 +410,7 @@ func constraints(m *maker) error {
 		}
 		for _, k := range checksOf(c) {
 			r := base(k.ID, k.Name, "c", columnsOf(&k.Expr))
-			r["conbin"] = expr.NodeTree(inParens(deparse(c, &k.Expr, false), false), deparse(c, &k.Expr, true))
+			r["conbin"] = expr.NodeTree(inParens(deparse(m.objects(), c, &k.Expr, false), false), deparse(m.objects(), c, &k.Expr, true))
 			r["convalidated"] = k.Valid()
 			if err := m.emit(r); err != nil {
 				return err

@@ -100,7 +100,7 @@ func readSchema() *Schema {
 	for name, f := range fixedSources() {
 		s.named(name).fixed = f
 	}
-	for name, f := range liveSources() {
+	for name, f := range withTypes(liveSources()) {
 		s.named(name).live = f
 	}
 	return s

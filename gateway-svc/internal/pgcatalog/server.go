@@ -186,7 +186,7 @@ func indexViews(m *maker) error {
 		}
 		for _, x := range indexesOf(c) {
 			err := m.emit(cols{
-				"schemaname": c.Schema, "tablename": c.Name, "indexname": x.name, "indexdef": x.definition(false, false),
+				"schemaname": c.Schema, "tablename": c.Name, "indexname": x.name, "indexdef": x.definition(m.objects(), false, false),
 			})
 			if err != nil {
 				return err

@@ -7,6 +7,7 @@ type stored struct {
 	byValue        bool
 	align, storage string
 	collation      uint32
+	output, send   uint32
 }
 
 func (s *Schema) readLayouts() map[uint32]stored {
@@ -17,6 +18,7 @@ func (s *Schema) readLayouts() map[uint32]stored {
 		all[uint32(r[t.index["oid"]].Int())] = stored{
 			byValue: r[t.index["typbyval"]].Bool(), collation: uint32(r[t.index["typcollation"]].Int()),
 			align: letter(r[t.index["typalign"]]), storage: letter(r[t.index["typstorage"]]),
+			output: uint32(r[t.index["typoutput"]].Int()), send: uint32(r[t.index["typsend"]].Int()),
 		}
 	}
 	return all
@@ -25,6 +27,7 @@ func (s *Schema) readLayouts() map[uint32]stored {
 func letter(v value.Value) string { return string([]byte{byte(v.Int())}) }
 
 func (s *Schema) physicalOf(t value.Type) stored {
+	t.Ref = 0 // as anyenum and record
 	if p, ok := s.layouts()[t.OID()]; ok {
 		return p
 	}
@@ -68,6 +71,7 @@ func (s *Schema) opclassOf(method string, p *partView) uint32 {
 		return s.opclasses()[opclass{method: s.methods()[method], name: p.class}]
 	}
 	t := p.typ
+	t.Ref = 0
 	switch t.Kind {
 	case value.Varchar:
 		t = value.Of(value.Text)

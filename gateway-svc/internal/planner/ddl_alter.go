@@ -80,7 +80,11 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 			if err != nil {
 				return err
 			}
-			behind = append(behind, more...)
+			conform, err := b.oldRowsConform(&now, col)
+			if err != nil {
+				return err
+			}
+			behind = slices.Concat(behind, conform, more)
 		}
 		retype(&now, a)
 		actions = append(actions, a...)

@@ -103,7 +103,7 @@ func (b *binder) likeColumn(l *likeness, old catalog.Column) catalog.Column {
 
 // typedLike returns a column with the name and the type of another one.
 func typedLike(old *catalog.Column) catalog.Column {
-	return catalog.Column{Name: old.Name, Type: old.Type, Collation: old.Collation, State: catalog.Public}
+	return catalog.Column{Name: old.Name, Type: old.Type, Domain: old.Domain, Collation: old.Collation, State: catalog.Public}
 }
 
 // likeConstraints takes over checks, keys and indexes.

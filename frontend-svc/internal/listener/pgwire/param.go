@@ -21,6 +21,15 @@ func param(t value.Type, format int16, raw []byte, env *value.Env, cs *charset.C
 			return value.Value{}, err
 		}
 	}
+	if format == 1 && t.Ref != 0 { // only the gateway knows users' types
+		switch {
+		case t.Kind.Textual():
+			return value.NewText(string(raw)), nil
+		case cs.Converts():
+			return value.Value{}, errBinaryArray(cs)
+		}
+		return value.NewString(value.Bytea, string(raw)), nil
+	}
 	if format == 1 {
 		switch {
 		case t.Kind == value.Text || t.Kind == value.Unknown || t.Kind == value.Null:

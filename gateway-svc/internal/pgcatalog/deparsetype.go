@@ -1,0 +1,98 @@
+package pgcatalog
+
+import (
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+func hasDefined(e expr.Expr) (has bool) {
+	expr.DefinedTypes(e, func(uint32) { has = true })
+	return has
+}
+
+// env knows labels, if there is a catalog.
+func (d *deparser) env() *value.Env {
+	if o, ok := d.names.(*Objects); ok {
+		return &value.Env{ExtraFloatDigits: 1, Types: o.snap}
+	}
+	return nil
+}
+
+// ofUserType renders what comes with users' types, and the forms that without them are shown as
+// they were written. It is false for all else.
+func (d *deparser) ofUserType(e expr.Expr) bool {
+	switch e := e.(type) {
+	case *expr.Column:
+		if d.table.ID != 0 { // else it is a domain
+			return false
+		}
+		d.b.WriteString("VALUE")
+		return true
+	case *expr.Field:
+		fields, err := d.env().FieldsOf(e.X.Type())
+		if err == nil {
+			d.around("(", e.X, ")."+expr.QuoteIdent(fields[e.Index].Name))
+		}
+		return err == nil
+	case *expr.Call:
+		if x, oid := expr.GuardOf(e); x != nil && d.names != nil {
+			d.around("(", x, ")::"+d.names.RegName(value.Regtype, oid))
+			return true
+		}
+		if e.Func == expr.AsComposite {
+			d.around("", e.Args[0], "::"+d.typeName(e.Typ))
+			return true
+		}
+	}
+	return d.defined && d.otherForm(e)
+}
+
+func (d *deparser) around(before string, e expr.Expr, after string) {
+	d.b.WriteString(before)
+	d.expr(e, nil)
+	d.b.WriteString(after)
+}
+
+func (d *deparser) otherForm(e expr.Expr) bool {
+	switch e := e.(type) {
+	case *expr.RowCtor:
+		d.function("ROW", e.Fields, nil)
+	case *expr.IsDistinct:
+		d.expr(e.L, e)
+		d.is(e.Negate, "DISTINCT FROM ")
+		d.expr(e.R, e)
+	case *expr.Quantified:
+		word := " ANY ("
+		if e.All {
+			word = " ALL ("
+		}
+		d.expr(e.X, e)
+		d.around(" "+expr.OperatorOf(e.Op).Name+word, spelledOut(e.Array), ")")
+	case *expr.Case:
+		d.b.WriteString("CASE")
+		for _, w := range e.Whens {
+			d.around(" WHEN ", w.Cond, "")
+			d.around(" THEN ", w.Then, "")
+		}
+		if e.Else != nil {
+			d.around(" ELSE ", e.Else, "")
+		}
+		d.b.WriteString(" END")
+	default:
+		return false
+	}
+	return true
+}
+
+// spelledOut is a constant array of ANY as IN shows its list, which a dump has made of that.
+func spelledOut(e expr.Expr) expr.Expr {
+	k, ok := e.(*expr.Const)
+	if !ok || k.Value.IsNull() || len(value.ArrayDims(k.Value)) != 1 {
+		return e
+	}
+	list := &expr.ArrayCtor{}
+	for _, v := range value.ArrayElems(k.Value, nil) {
+		list.Elems = append(list.Elems, &expr.Const{Value: v, Typ: k.Typ.ElemType()})
+	}
+	return list
+}
