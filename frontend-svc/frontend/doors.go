@@ -98,6 +98,12 @@ func (f *Frontend) buildDoors(env *process.Env) {
 			env.Leave(d.Clients, ifOpen((*listener.Door).Leave))
 		}
 		env.Drain(lifecycle.DrainingListeners, d.Name, ifOpen((*listener.Door).Drain))
+		env.Trouble(func() error {
+			if open := f.door(d.Name); open != nil {
+				return open.Full()
+			}
+			return nil
+		})
 	}
 }
 
