@@ -39,9 +39,11 @@ type Overload struct {
 	Columns    []SetColumn // of a set of rows with more than one column
 	Strict     bool        // NULL for a NULL argument, without a call
 	Volatility Volatility
-	Kind       byte
-	RetSet     bool
-	Direct     int // arguments before WITHIN GROUP of an ordered-set aggregate, else -1
+	// Once: a second call would do harm, and no key tells whether there was a first.
+	Once   bool
+	Kind   byte
+	RetSet bool
+	Direct int // arguments before WITHIN GROUP of an ordered-set aggregate, else -1
 
 	impl any // one of the shapes of package fn
 }

@@ -42,6 +42,8 @@ func newOverload(d fn.Def) *Overload {
 			f.Volatility = Stable
 		case 'v':
 			f.Volatility = Volatile
+		case 'o':
+			f.Once = true
 		case 'n':
 			f.Strict = false
 		case 'a':

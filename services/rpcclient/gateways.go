@@ -306,12 +306,22 @@ func (g *gateways) Describe(ctx context.Context, req *DescribeRequest) (d *Descr
 }
 
 // Execute runs one statement.
-func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) (res *Result, err error) {
-	inBlock := req.Session.Block != NoBlock
+func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) (*Result, error) {
+	res, err := g.execute(ctx, req, expected(req), sink)
+	if err == nil && res.Unexpected {
+		return g.execute(ctx, req, wire.AnyEffect, sink)
+	}
+	return res, err
+}
+
+// execute runs a statement if it has no more than that effect.
+func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire.Effect, sink Sink) (res *Result, err error) {
+	alone := req.Session.Block == NoBlock && !req.Implicit
 	// A key lets another gateway find out what became of it. The caller's request
 	// stays as it is.
 	r := *req
-	keyed := !inBlock && !req.Implicit && isChange(req) || inBlock && commits(req.SQL)
+	r.Expected = effect
+	keyed := effect == wire.KeyedEffect
 	if keyed {
 		r.Idempotency = g.lanes.Take()
 	}
@@ -320,7 +330,7 @@ func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) 
 		res, err = gw.Execute(ctx, &r, &noted{sink, a})
 		g.learn(res)
 		if dberr.CodeOf(err) == dberr.ConnectionFailure {
-			a.repeat = (keyed || !inBlock && !req.Implicit && isRead(req)) && !setsSequences(req.SQL)
+			a.repeat = keyed || alone && effect == wire.NoEffect
 			if keyed {
 				r.Idempotency = r.Idempotency.Try()
 			}
@@ -334,7 +344,7 @@ func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) 
 	if keyed && settled(res, err) {
 		g.lanes.Free(r.Idempotency)
 	}
-	return res, broken(err, err != nil && (isRead(req) && !setsSequences(req.SQL) || inBlock && (req.Operation != nil || neverEnds(req.SQL))))
+	return res, broken(err, effect == wire.NoEffect)
 }
 
 // CopyData feeds rows to a COPY where it has begun.

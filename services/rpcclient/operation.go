@@ -17,17 +17,3 @@ const (
 	Delete = wire.Delete
 	List   = wire.List
 )
-
-func isChange(req *GatewayRequest) bool {
-	if req.Operation != nil {
-		return req.Operation.Writes()
-	}
-	return changesRows(req.SQL)
-}
-
-func isRead(req *GatewayRequest) bool {
-	if req.Operation != nil {
-		return !req.Operation.Writes()
-	}
-	return onlyReads(req.SQL)
-}

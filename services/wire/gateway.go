@@ -101,6 +101,8 @@ type GatewayRequest struct {
 	// that is done with them, and nothing is run.
 	Locks []lock.Claim
 	Tend  lock.Verb
+	// Expected is what the sender will count on if it gets no answer: see Result.Unexpected.
+	Expected Effect
 }
 
 // DescribeRequest asks what a statement takes and yields.
@@ -212,6 +214,8 @@ type Result struct {
 	Catalog uint64
 	// Locks are those of the session whose Count has changed, whether the statement failed or not.
 	Locks []lock.Claim
+	// Unexpected: the statement has more of an effect than was expected; nothing was run.
+	Unexpected bool
 }
 
 // StatementSpan is one statement of several, in bytes of the text.

@@ -73,6 +73,7 @@ type resultForm struct {
 	Drew          bool
 	Drawn         []byte
 	Locks         []byte
+	Unexpected    bool
 }
 
 // Append appends the result's form. encodeErr appends the form of Result.Err:
@@ -87,7 +88,7 @@ func (r *Result) Append(dst []byte, encodeErr func([]byte, error) []byte) []byte
 		}),
 		Session:       pack(r.Session, func(dst []byte, a SessionAction) []byte { return appendBytes(dst, appendAction(nil, &a)) }),
 		NeedsPrepared: r.NeedsPrepared, Catalog: r.Catalog, NeedsKept: r.NeedsKept, Drew: r.Drew, Drawn: packDrawn(r.Drawn),
-		Locks: PackClaims(r.Locks),
+		Locks: PackClaims(r.Locks), Unexpected: r.Unexpected,
 	}
 	if r.Err != nil {
 		f.Err = encodeErr(nil, r.Err)
@@ -108,7 +109,7 @@ func DecodeResult(b []byte, decodeErr func([]byte) error) (*Result, error) {
 	r := &Result{
 		Tag: w.Tag, Empty: w.Empty, TxnStatus: TxnStatus(w.TxnStatus), ImplicitOpen: w.ImplicitOpen,
 		Settings: f.settings(w.Settings), Unset: f.strings(w.Unset), Changes: f.changes(w.Changes), NeedsPrepared: w.NeedsPrepared, Catalog: w.Catalog,
-		NeedsKept: w.NeedsKept, Drew: w.Drew, Drawn: f.drawn(w.Drawn), Locks: f.claims(w.Locks),
+		NeedsKept: w.NeedsKept, Drew: w.Drew, Drawn: f.drawn(w.Drawn), Locks: f.claims(w.Locks), Unexpected: w.Unexpected,
 	}
 	notices, err := unpackForms(w.Notices, decodeNotice)
 	r.Notices = field(&f, notices, err)

@@ -185,6 +185,8 @@ func samples() []sample {
 			},
 			NeedsPrepared: "q", Catalog: 13,
 		}},
+		{"gateway-request-expected", &GatewayRequest{Session: &Session{ID: SessionID{9}}, SQL: "SELECT", Expected: NoEffect}},
+		{"result-unexpected", &Result{TxnStatus: Idle, Unexpected: true}},
 		{"result-needs-kept", &Result{TxnStatus: Open, NeedsKept: true}},
 		{"result-drew", &Result{Tag: "SELECT 1", TxnStatus: Idle, Drew: true, Drawn: []Drawn{{16400, -1 << 40}, {1 << 31, 7}}}},
 		{"end-request-drawn", &EndRequest{Session: &Session{ID: SessionID{9}, User: "ada", Drawn: []Drawn{{16400, 1}}}}},

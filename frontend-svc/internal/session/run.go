@@ -11,6 +11,7 @@ import (
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/sqlword"
 	"nodedb.internal/services/value"
 )
 
@@ -156,7 +157,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		req.Kept = s.kept()
 		res, err = s.gw.Execute(ctx, req, &s.sink)
 	}
-	if err != nil && s.status != rpcclient.Idle && !s.implicit && endsTransaction(req.SQL) && !chains(req.SQL) {
+	if err != nil && s.status != rpcclient.Idle && !s.implicit && endsTransaction(req.SQL) && !sqlword.Chains(req.SQL) {
 		return s.over(ctx, req.SQL, err)
 	}
 	if err != nil {
@@ -166,7 +167,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 	if res.Statements != nil {
 		return res, nil
 	}
-	if res.Err == nil && res.Tag == "ROLLBACK" && !told && commits(req.SQL) {
+	if res.Err == nil && res.Tag == "ROLLBACK" && !told && sqlword.Commits(req.SQL) {
 		// Who has heard of no error takes any answer to a COMMIT for one.
 		if res.Err = s.unseen; res.Err == nil {
 			res.Err = dberr.New(dberr.SerializationFailure, "the transaction has failed, and was rolled back").WithHint("Run the transaction again.")
@@ -191,7 +192,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 func (s *Session) over(ctx context.Context, sql string, err error) (*rpcclient.Result, error) {
 	_ = s.gw.Close(ctx, s.info.ID) // a gateway that does not hear it ends the block by itself
 	s.lose()
-	if commits(sql) {
+	if sqlword.Commits(sql) {
 		return nil, s.timeoutError(ctx, err)
 	}
 	return &rpcclient.Result{Tag: "ROLLBACK"}, nil
@@ -391,7 +392,7 @@ func (s *Session) timeoutError(ctx context.Context, err error) error {
 // transaction. It only decides whether portals are closed early: what it misses
 // the gateway ends.
 func endsTransaction(sql string) bool {
-	switch w, _ := word(sql); w {
+	switch w, _ := sqlword.Next(sql); w {
 	case "commit", "end", "abort":
 		return true
 	case "rollback":
@@ -401,19 +402,10 @@ func endsTransaction(sql string) bool {
 	return false
 }
 
-// commits tells whether a statement is a COMMIT.
-func commits(sql string) bool {
-	w, _ := word(sql)
-	return w == "commit" || w == "end"
-}
-
-// chains tells whether a COMMIT or ROLLBACK may begin another block.
-func chains(sql string) bool { return strings.Contains(strings.ToLower(sql), "chain") }
-
 // mayWrite tells whether a statement may change rows. What only looks as if costs
 // a wait.
 func mayWrite(sql string) bool {
-	switch word, _ := rpcclient.FirstWord(sql); word {
+	switch sqlword.First(sql) {
 	case "fetch", "move", "close", "declare", "select", "values", "table", "show", "set", "reset",
 		"commit", "end", "abort", "rollback", "savepoint", "release", "deallocate", "prepare":
 		return false
@@ -424,11 +416,11 @@ func mayWrite(sql string) bool {
 // runsAlone tells whether a statement is refused in a block, that of a pipeline too: the first
 // one of a pipeline is in none yet.
 func runsAlone(sql string) bool {
-	switch word, _ := rpcclient.FirstWord(sql); word {
+	switch sqlword.First(sql) {
 	case "vacuum", "discard":
 		return true
 	case "create", "drop":
-		return strings.Contains(strings.ToLower(sql), "concurrently")
+		return sqlword.Follows(sql, "index", "concurrently")
 	}
 	return false
 }
@@ -437,6 +429,6 @@ func runsAlone(sql string) bool {
 // implicit block around it. What it misses the gateway makes an open transaction
 // of.
 func beginsTransaction(sql string) bool {
-	word, _ := rpcclient.FirstWord(sql)
+	word := sqlword.First(sql)
 	return word == "begin" || word == "start"
 }

@@ -1,6 +1,6 @@
 package session
 
-import "strings"
+import "nodedb.internal/services/sqlword"
 
 // savepoint is where ROLLBACK TO leads: the portals that were opened later end.
 type savepoint struct {
@@ -39,9 +39,9 @@ func (s *Session) goBack(sql string) {
 func (s *Session) follow(sql, tag string) {
 	switch tag {
 	case "SAVEPOINT":
-		s.savepoints = append(s.savepoints, savepoint{lastWord(sql), s.opened})
+		s.savepoints = append(s.savepoints, savepoint{sqlword.Last(sql), s.opened})
 	case "RELEASE":
-		if i := s.saved(lastWord(sql)); i >= 0 {
+		if i := s.saved(sqlword.Last(sql)); i >= 0 {
 			s.savepoints = s.savepoints[:i]
 		}
 	case "COMMIT":
@@ -70,90 +70,27 @@ func (s *Session) ended(committed bool) {
 	}
 }
 
-// word returns the first word of a statement, behind blanks, comments and semicolons,
-// and what follows it: a name as it is known, in lower case unless it is quoted, or a
-// single byte of anything else. At the end it is empty.
-func word(sql string) (w, rest string) {
-	sql = skipBlank(sql)
-	if strings.HasPrefix(sql, `"`) {
-		for i := 1; i < len(sql); i++ {
-			switch {
-			case sql[i] != '"':
-			case strings.HasPrefix(sql[i+1:], `"`):
-				i++
-			default:
-				return strings.ReplaceAll(sql[1:i], `""`, `"`), sql[i+1:]
-			}
-		}
-	}
-	n := 0
-	for n < len(sql) && (isLetter(sql[n]) || n > 0 && (sql[n] >= '0' && sql[n] <= '9' || sql[n] == '$')) {
-		n++
-	}
-	if n == 0 {
-		n = min(1, len(sql))
-	}
-	return strings.ToLower(sql[:n]), sql[n:]
-}
-
-func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' || c == '_' || c >= 0x80 }
-
-// skipBlank returns sql without what stands between statements and words.
-func skipBlank(sql string) string {
-	for {
-		sql = strings.TrimLeft(sql, " \t\r\n\f\v;")
-		switch {
-		case strings.HasPrefix(sql, "--"):
-			_, sql, _ = strings.Cut(sql, "\n")
-		case strings.HasPrefix(sql, "/*"):
-			sql = sql[2:]
-			for depth := 1; depth > 0 && sql != ""; {
-				switch {
-				case strings.HasPrefix(sql, "*/"):
-					depth--
-					sql = sql[2:]
-				case strings.HasPrefix(sql, "/*"):
-					depth++
-					sql = sql[2:]
-				default:
-					sql = sql[1:]
-				}
-			}
-		default:
-			return sql
-		}
-	}
-}
-
 // rollbackTo returns the savepoint that a statement goes back to, if it does.
 func rollbackTo(sql string) (name string, ok bool) {
-	w, rest := word(sql)
+	w, rest := sqlword.Next(sql)
 	if w != "rollback" {
 		return "", false
 	}
-	if w, rest = word(rest); w == "work" || w == "transaction" {
-		w, rest = word(rest)
+	if w, rest = sqlword.Next(rest); w == "work" || w == "transaction" {
+		w, rest = sqlword.Next(rest)
 	}
 	if w != "to" {
 		return "", false
 	}
-	return lastWord(rest), true
-}
-
-// lastWord returns the last word of a statement: the savepoint, where it is about one.
-func lastWord(sql string) (last string) {
-	for sql = skipBlank(sql); sql != ""; sql = skipBlank(sql) {
-		last, sql = word(sql)
-	}
-	return last
+	return sqlword.Last(rest), true
 }
 
 // declaresBinary tells whether a DECLARE is that of a BINARY cursor.
 func declaresBinary(sql string) bool {
-	_, sql = word(sql) // DECLARE
-	_, sql = word(sql) // the name
+	_, sql = sqlword.Next(sql) // DECLARE
+	_, sql = sqlword.Next(sql) // the name
 	for {
-		switch w, rest := word(sql); w {
+		switch w, rest := sqlword.Next(sql); w {
 		case "binary":
 			return true
 		case "", "cursor", "for":

@@ -30,6 +30,9 @@ func (x *execution) readArguments(ctx context.Context) error {
 	env := x.context(ctx, nil).TextEnv()
 	req.Params = make([]value.Value, len(d.Params))
 	for i, t := range d.Params {
+		if t.Kind.IsReg() { // bind looks names up
+			t = value.Of(value.Text)
+		}
 		if req.Params[i], err = json.FromNode(list.Elem(i), t.Bare(), env); err != nil {
 			return err
 		}

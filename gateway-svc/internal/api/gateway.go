@@ -161,7 +161,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	err = unknownIfTried(req, err)
 	x.view.init(x)
 	if err == nil {
-		err = x.run(ctx)
+		err = x.unexpected(x.run(ctx))
 	}
 	x.close(ctx, err)
 	took := time.Since(begin)
@@ -384,6 +384,9 @@ func (x *execution) reportLost(ctx context.Context) error {
 
 // statement runs a statement.
 func (x *execution) statement(ctx context.Context, stmt sql.Stmt) error {
+	if x.effectOf(stmt).Exceeds(x.req.Expected) {
+		return errUnexpected
+	}
 	if t, ok := stmt.(*sql.Transaction); ok {
 		return x.transaction(ctx, t)
 	}

@@ -155,6 +155,9 @@ func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, 
 
 // once runs a plan.
 func (x *execution) once(ctx context.Context, p *physical.Prepared, params []value.Value) error {
+	if x.effectOfPlan(p).Exceeds(x.req.Expected) {
+		return errUnexpected
+	}
 	if err := x.allowed(p); err != nil {
 		return err
 	}

@@ -42,6 +42,8 @@ type Prepared struct {
 	ReadOnly bool
 	// ShowsKept: the statement reads Execution.Kept.
 	ShowsKept bool
+	// Once: it may call a function that is expr.Overload.Once.
+	Once bool
 	// Root yields the rows; nil for a change of the catalog.
 	Root Node
 	// Changes are what the statement does to the catalog, in order; nil for

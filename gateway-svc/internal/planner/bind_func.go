@@ -115,6 +115,7 @@ func (b *binder) plainCall(s *scope, e *sql.Func, args []expr.Expr, types []valu
 	if res.Func == nil { // a cast that is written like a call
 		return b.build(&res, args, e.Pos())
 	}
+	b.callsOnce = b.callsOnce || res.Func.Once
 	if last := len(args) - 1; res.Spread && args[last].Type().Kind != value.Array {
 		return nil, b.errorf(start(e.Args[last]), dberr.DatatypeMismatch, "VARIADIC argument must be an array")
 	}

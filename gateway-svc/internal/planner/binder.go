@@ -46,6 +46,8 @@ type binder struct {
 	paramsReused map[int]bool
 	// showsKept is Prepared.ShowsKept.
 	showsKept bool
+	// callsOnce is Prepared.Once.
+	callsOnce bool
 	// lockedReads tells that some read takes row locks.
 	lockedReads bool
 	parts       *parts // nil unless WITH writes

@@ -142,6 +142,7 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 	}
 	p.Params, p.Tables, p.Names, p.NoParams, p.ReadAt = b.params, b.tables, b.names, b.noParams, b.ReadAt
 	p.ShowsKept, p.Modes = b.showsKept, b.modes
+	p.Once = b.callsOnce
 	if b.needsTemp && len(p.Changes) > 0 {
 		p.Changes = append([]*catalog.Change{{CreateSchema: &catalog.CreateSchema{Schema: b.Temp, IfNotExists: true}}}, p.Changes...)
 	}

@@ -133,9 +133,25 @@ func (b *binder) defaultOf(col *catalog.Column) (expr.Expr, error) {
 	case col.Default == nil && col.Sequence != 0:
 		return b.drawn(col)
 	case col.Default == nil && b.domainDefault(col) != nil:
-		return decodeStored(b.domainDefault(col))
+		return b.storedDefault(b.domainDefault(col))
 	case col.Default == nil:
 		return &expr.Const{Typ: col.Type}, nil
 	}
-	return decodeStored(col.Default)
+	return b.storedDefault(col.Default)
+}
+
+// storedDefault decodes a default that the statement may evaluate.
+func (b *binder) storedDefault(s *catalog.Expr) (expr.Expr, error) {
+	e, err := decodeStored(s)
+	if err != nil {
+		return nil, err
+	}
+	expr.Walk(e, func(x expr.Expr) bool {
+		if c, ok := x.(*expr.Call); ok {
+			f := expr.Lookup(c.Func)
+			b.callsOnce = b.callsOnce || f != nil && f.Once
+		}
+		return true
+	})
+	return e, nil
 }

@@ -45,8 +45,8 @@ type ID uint32
 //	name(direct types order by types) type
 //
 // Flags has one letter for each way in which the function differs from an
-// immutable strict one: s stable, v volatile, n called with NULLs, a aggregate,
-// w window.
+// immutable strict one: s stable, v volatile, o never to be repeated for a lost answer,
+// n called with NULLs, a aggregate, w window.
 type Def = struct {
 	ID    ID
 	Sig   string
