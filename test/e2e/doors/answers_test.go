@@ -1,0 +1,98 @@
+package doors
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// dialect returns the statements of docs/dialect.md, block by block.
+func dialect(t *testing.T) (blocks [][]string) {
+	page, err := os.ReadFile("../../../docs/dialect.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	comment, statement := regexp.MustCompile(`(?m) *-- (=>|error) .*$`), regexp.MustCompile(`(?s).*?;\n`)
+	for _, block := range regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		blocks = append(blocks, statement.FindAllString(comment.ReplaceAllString(block[1], ""), -1))
+	}
+	if n := len(slices.Concat(blocks...)); n < 50 {
+		t.Fatalf("the page has %d statements: the test looks in the wrong place", n)
+	}
+	return blocks
+}
+
+// outcome is an answer or an error, in a form to compare.
+func (c *conn) outcome(t *testing.T, text string, params ...any) string {
+	a, err := c.query(bounded(t), text, params...)
+	if err != nil {
+		if state(err) == "" {
+			t.Fatalf("%s: %v", text, err)
+		}
+		return err.Error()
+	}
+	var rows []string
+	for _, row := range a.Rows {
+		rows = append(rows, fmt.Sprintf("%q", row))
+	}
+	if strings.HasPrefix(strings.TrimSpace(text), "EXPLAIN") {
+		rows = nil // they have times, and depend on when statistics were made
+	}
+	if !strings.Contains(text, "ORDER BY") {
+		slices.Sort(rows)
+	}
+	return fmt.Sprint(a.Columns, rows, a.Tag)
+}
+
+// ofSession are statements that leave something in their session.
+var ofSession = regexp.MustCompile(`(?m)^(BEGIN|SET|PREPARE|DECLARE|LISTEN|CREATE TEMP)|currval|lastval|advisory`)
+
+// Each door has a database of its own, and all get the same statements. Where a request is a
+// session, the blocks of the page that need a longer one go through the door's neighbour.
+func TestSameAnswers(t *testing.T) {
+	t.Parallel()
+	var own, lasting []*conn
+	for _, d := range doors {
+		s := start(t, setup{})
+		c := s.connect(t, d)
+		if own = append(own, c); !d.keeps {
+			c = s.connect(t, doors[len(doors)-1])
+		}
+		lasting = append(lasting, c)
+	}
+	compare := func(conns []*conn, text string, params ...any) {
+		want := conns[0].outcome(t, text, params...)
+		for i, c := range conns[1:] {
+			if got := c.outcome(t, text, params...); got != want {
+				t.Errorf("%s %v\n%s: %s\n%s: %s", text, params, doors[i+1].name, got, doors[0].name, want)
+			}
+		}
+	}
+	for _, block := range dialect(t) {
+		conns := own
+		if slices.ContainsFunc(block, ofSession.MatchString) {
+			conns = lasting
+		}
+		for _, text := range block {
+			compare(conns, text)
+		}
+	}
+	for _, text := range []string{";", "SELECT 'ü'; SELEC", "SELECT 'ü'; SELECT nosuch", "SELECT $1", "SELECT 1 AS a, NULL AS a WHERE false"} {
+		compare(own, text)
+	}
+	compare(own, "CREATE TYPE door_side AS ENUM ('in', 'out')")
+	for typ, params := range map[string][]any{
+		"int": {1, "2", nil, "x", 1 << 40}, "int8": {math.MaxInt64}, "numeric": {"1.50", 0.25}, "float8": {"NaN", 1.5},
+		"bool": {true, "no"}, "text": {"", "<'ü\"\\>", 1}, "bytea": {`\x00ff`}, "int[]": {"{1,NULL}"},
+		"timestamptz": {"2020-02-03 04:05:06+07", "never"}, "regclass": {"pg_class"},
+		"door_side": {"in", "up"}, "door_side[]": {"{out}"},
+	} {
+		for _, p := range params {
+			compare(own, "SELECT $1::"+typ, p)
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package doors
+
+import (
+	"net"
+	"runtime"
+	"testing"
+)
+
+// aside runs a statement that is to fail, beside the test.
+func aside(t *testing.T, c *conn, text string) {
+	ended := make(chan error)
+	go func() {
+		_, err := c.query(t.Context(), text)
+		ended <- err
+	}()
+	t.Cleanup(func() {
+		if <-ended == nil {
+			t.Errorf("%s has gone well", text)
+		}
+	})
+}
+
+func TestVanishedClient(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs Linux")
+	}
+	t.Parallel()
+	s := start(t, setup{})
+	other := s.connect(t, doors[0])
+	other.must(t, "CREATE TABLE t (door text PRIMARY KEY)")
+	for _, d := range doors {
+		network := newRelay(t, s.addr(d.port))
+		sleep := "SELECT pg_sleep(3600) AS " + d.name
+		aside(t, connect(t, d, network.addr), "INSERT INTO t VALUES ('"+d.name+"'); "+sleep)
+		await(t, d.name+" sleeps", func() bool {
+			return other.must(t, "SELECT FROM pg_stat_activity WHERE strpos(query, $1) > 0", sleep) != "[]"
+		})
+		network.cut()
+	}
+	for _, d := range doors {
+		other.must(t, "INSERT INTO t VALUES ($1)", d.name) // the key is free again
+	}
+	other.close()
+	for _, d := range doors {
+		s.awaitQueue(t, d.prefix+"_sessions", 0)
+	}
+}
+
+func TestClientThatDoesNotRead(t *testing.T) {
+	t.Parallel()
+	var with setup
+	for _, d := range doors {
+		with.flags = append(with.flags, "--"+d.prefix+"-write-timeout=2s")
+	}
+	s := start(t, with)
+	for _, d := range doors {
+		network := newRelay(t, s.addr(d.port))
+		slow := connect(t, d, network.addr)
+		network.stall.Store(true)
+		aside(t, slow, "SELECT repeat('x', 10000) FROM generate_series(1, 1200)")
+		<-network.stalled
+		other := s.connect(t, d)
+		other.must(t, "SELECT 1")
+		other.close()
+	}
+	for _, d := range doors {
+		s.awaitQueue(t, d.prefix+"_sessions", 0)
+	}
+}
+
+// Half of them are silent, and half stop within their first message.
+func TestThousandConnections(t *testing.T) {
+	forEach(t, func(t *testing.T, d door) {
+		s := start(t, setup{flags: []string{"--" + d.prefix + "-max-connections=600"}})
+		before := s.connect(t, d)
+		for i := range 1000 {
+			nc, err := net.Dial("tcp", s.addr(d.port))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer nc.Close()
+			nc.Write([]byte("G")[:i%2])
+		}
+		s.awaitQueue(t, d.prefix+"_connections_starting", 600)
+		before.must(t, "SELECT 1")
+		s.connect(t, d).must(t, "SELECT 1")
+	})
+}
+
+func TestFullDoor(t *testing.T) {
+	forEach(t, func(t *testing.T, d door) {
+		s := start(t, setup{flags: []string{"--" + d.prefix + "-max-connections=1", "--" + d.prefix + "-reserved-connections=0"}})
+		first := s.connect(t, d)
+		if _, err := d.dial(bounded(t), s.addr(d.port), password); state(err) != "53300" {
+			t.Errorf("got %v, want 53300", err)
+		}
+		for _, other := range doors {
+			if other.port != d.port {
+				s.connect(t, other)
+			}
+		}
+		first.close()
+		s.awaitQueue(t, d.prefix+"_sessions", 0)
+		s.connect(t, d)
+	})
+}

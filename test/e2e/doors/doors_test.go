@@ -1,0 +1,236 @@
+package doors
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"testing"
+
+	"github.com/coder/websocket"
+	"github.com/coder/websocket/wsjson"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/client"
+	"nodedb.internal/embedded"
+)
+
+// door is a protocol, and a client of it.
+type door struct {
+	name         string
+	port, prefix string // the frontend's name for its listener, and that of its settings
+	// keeps: a connection has one session, from statement to statement.
+	keeps bool
+	dial  func(ctx context.Context, addr, password string) (*conn, error)
+}
+
+var doors = []door{
+	{"pgwire", "pgwire", "pg", true, dialPG},
+	{"native", "native", "native", true, dialNative},
+	{"http", "http", "http", false, dialHTTP},
+	{"websocket", "http", "http", true, dialWebSocket},
+}
+
+func forEach(t *testing.T, f func(*testing.T, door)) {
+	t.Parallel()
+	for _, d := range doors {
+		t.Run(d.name, func(t *testing.T) {
+			t.Parallel()
+			f(t, d)
+		})
+	}
+}
+
+// conn is a client that has logged in. query returns the answer of the last statement.
+type conn struct {
+	query func(ctx context.Context, text string, params ...any) (answer, error)
+	close func()
+}
+
+// answer has values as text, or nil.
+type answer struct {
+	Columns []struct{ Name string }
+	Rows    [][]any
+	Tag     string
+}
+
+func (a *answer) column(name string) { a.Columns = append(a.Columns, struct{ Name string }{name}) }
+
+// refusal is an error that a door has told in its own tongue.
+type refusal struct {
+	SQLState string
+	Message  string `json:"detail"`
+	Position int
+}
+
+func (r refusal) Error() string {
+	return fmt.Sprintf("%s at %d: %s", r.SQLState, r.Position, r.Message)
+}
+
+// told makes a refusal of the errors of libraries.
+func told(err error) error {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return refusal{e.Code, e.Message, int(e.Position)}
+	}
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Cause == nil {
+		return refusal{e.SQLState, e.Message, e.Position}
+	}
+	return err
+}
+
+func state(err error) string {
+	r, _ := errors.AsType[refusal](told(err))
+	return r.SQLState
+}
+
+func dialPG(ctx context.Context, addr, password string) (*conn, error) {
+	c, err := pgconn.Connect(ctx, embedded.DSN(addr, password)+"?sslmode=disable")
+	if err != nil {
+		return nil, told(err)
+	}
+	return &conn{close: func() { c.Conn().Close() }, query: func(ctx context.Context, text string, params ...any) (a answer, err error) {
+		if len(params) > 0 {
+			raw := make([][]byte, len(params))
+			for i, p := range params {
+				if p != nil {
+					raw[i] = []byte(fmt.Sprint(p))
+				}
+			}
+			return readPG(c.ExecParams(ctx, text, raw, nil, nil, nil))
+		}
+		all := c.Exec(ctx, text)
+		for all.NextResult() {
+			a, _ = readPG(all.ResultReader())
+		}
+		return a, told(all.Close())
+	}}, nil
+}
+
+func readPG(r *pgconn.ResultReader) (a answer, err error) {
+	for _, f := range r.FieldDescriptions() {
+		a.column(f.Name)
+	}
+	for r.NextRow() {
+		row := make([]any, len(r.Values()))
+		for i, v := range r.Values() {
+			if v != nil {
+				row[i] = string(v)
+			}
+		}
+		a.Rows = append(a.Rows, row)
+	}
+	tag, err := r.Close()
+	a.Tag = tag.String()
+	return a, told(err)
+}
+
+func dialNative(ctx context.Context, addr, password string) (*conn, error) {
+	c, err := client.Connect(ctx, client.Config{
+		Addrs: []string{addr}, User: embedded.User, Password: password, Text: true, ConnectTimeout: patience,
+	})
+	if err != nil {
+		return nil, told(err)
+	}
+	return &conn{close: func() { c.Close() }, query: func(ctx context.Context, text string, params ...any) (answer, error) {
+		res, err := c.Query(ctx, text, params...)
+		if err != nil {
+			return answer{}, told(err)
+		}
+		a := answer{Rows: res.Rows, Tag: res.Tag}
+		for _, c := range res.Columns {
+			a.column(c.Name)
+		}
+		return a, nil
+	}}, nil
+}
+
+// results is the answer to a query of HTTP and WebSocket.
+type results struct{ Results []answer }
+
+func (r results) last() answer {
+	if len(r.Results) == 0 {
+		return answer{}
+	}
+	return r.Results[len(r.Results)-1]
+}
+
+func queryOf(text string, params []any) map[string]any {
+	q := map[string]any{"sql": text, "format": "text"}
+	if len(params) > 0 {
+		q["params"] = params
+	}
+	return q
+}
+
+func headers(password string) http.Header {
+	r := http.Request{Header: http.Header{"Content-Type": {"application/json"}}}
+	r.SetBasicAuth(embedded.User, password)
+	return r.Header
+}
+
+func problem(resp *http.Response) error {
+	var r refusal
+	if err := json.NewDecoder(resp.Body).Decode(&r); err != nil {
+		return fmt.Errorf("%s: %w", resp.Status, err)
+	}
+	if r.SQLState == "57P03" && (resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") == "") {
+		return fmt.Errorf("%v comes as %s, %v", r, resp.Status, resp.Header)
+	}
+	return r
+}
+
+func dialHTTP(ctx context.Context, addr, password string) (*conn, error) {
+	transport := &http.Transport{DisableCompression: true, MaxConnsPerHost: 1}
+	c := &conn{close: transport.CloseIdleConnections, query: func(ctx context.Context, text string, params ...any) (answer, error) {
+		body, _ := json.Marshal(queryOf(text, params))
+		req, _ := http.NewRequestWithContext(ctx, "POST", "http://"+addr+"/v1/query", bytes.NewReader(body))
+		req.Header = headers(password)
+		resp, err := transport.RoundTrip(req)
+		if err != nil {
+			return answer{}, err
+		}
+		defer resp.Body.Close()
+		defer io.Copy(io.Discard, resp.Body)
+		if resp.StatusCode != http.StatusOK {
+			return answer{}, problem(resp)
+		}
+		var r results
+		err = json.NewDecoder(resp.Body).Decode(&r)
+		return r.last(), err
+	}}
+	if _, err := c.query(ctx, "SELECT"); err != nil {
+		c.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func dialWebSocket(ctx context.Context, addr, password string) (*conn, error) {
+	c, resp, err := websocket.Dial(ctx, "ws://"+addr+"/v1/ws", &websocket.DialOptions{
+		HTTPHeader: headers(password), HTTPClient: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: -1}},
+	})
+	if err != nil && resp != nil {
+		return nil, problem(resp)
+	} else if err != nil {
+		return nil, err
+	}
+	c.SetReadLimit(-1)
+	return &conn{close: func() { c.CloseNow() }, query: func(ctx context.Context, text string, params ...any) (answer, error) {
+		err := wsjson.Write(ctx, c, map[string]any{"jsonrpc": "2.0", "id": 1, "method": "query", "params": queryOf(text, params)})
+		var reply struct {
+			ID     int
+			Result results
+			Error  *struct{ Data refusal }
+		}
+		for err == nil && reply.ID == 0 { // notifications have none
+			err = wsjson.Read(ctx, c, &reply)
+		}
+		if reply.Error != nil {
+			err = reply.Error.Data
+		}
+		return reply.Result.last(), err
+	}}, nil
+}

@@ -1,0 +1,194 @@
+package doors
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"nodedb.internal/client"
+	"nodedb.internal/client/protocol"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/wire"
+)
+
+// gate keeps a phase from passing.
+type gate struct{ reached, open chan struct{} }
+
+func newGate() gate { return gate{make(chan struct{}), make(chan struct{})} }
+
+func (g gate) hold(t *testing.T) func(context.Context) error {
+	return func(context.Context) error {
+		close(g.reached)
+		select {
+		case <-g.open:
+		case <-t.Context().Done():
+		}
+		return nil
+	}
+}
+
+// refuses checks that every door says "not now", and that Status says why. Of several tries
+// the fastest counts: the others may have waited for a processor.
+func (s *server) refuses(t *testing.T, want string, phase fmt.Stringer) *protocol.Server {
+	t.Helper()
+	for _, d := range doors {
+		await(t, d.name+" refuses within 50 ms", func() bool {
+			began := time.Now()
+			if _, err := d.dial(bounded(t), s.addr(d.port), password); state(err) != "57P03" {
+				t.Fatalf("%s in %v: got %v, want 57P03", d.name, phase, err)
+			}
+			return time.Since(began) < 50*time.Millisecond
+		})
+	}
+	got, err := client.Status(bounded(t), s.addr("native"))
+	if err != nil || got.State != want || got.Phase != phase.String() {
+		t.Fatalf("got status %+v, %v, want %s in %v", got, err, want, phase)
+	}
+	return got
+}
+
+func TestEveryPhase(t *testing.T) {
+	t.Parallel()
+	up, down := map[lifecycle.Phase]gate{}, map[lifecycle.Drain]gate{}
+	s := launch(t, setup{build: func(env *process.Env) {
+		for p := lifecycle.WALRecovery; p <= lifecycle.GatewayEnable; p++ {
+			up[p] = newGate()
+			env.Hold(p, "gate", up[p].hold(t))
+		}
+		for d := lifecycle.DrainingControlPlane; d < lifecycle.Closed; d++ {
+			down[d] = newGate()
+			env.Drain(d, "gate", down[d].hold(t))
+		}
+	}})
+	for _, p := range slices.Sorted(maps.Keys(up)) {
+		<-up[p].reached
+		if got := s.refuses(t, "starting", p); !slices.Contains(got.Waiting, "test: gate") {
+			t.Errorf("%v waits for %q", p, got.Waiting)
+		}
+		close(up[p].open)
+	}
+	if err := s.Ready(bounded(t)); err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range doors {
+		s.connect(t, d).must(t, "SELECT 1")
+		if _, err := d.dial(bounded(t), s.addr(d.port), "wrong"); state(err) != "28P01" {
+			t.Errorf("%s with a wrong password: %v", d.name, err)
+		}
+	}
+	s.Shutdown()
+	for _, d := range slices.Sorted(maps.Keys(down)) {
+		<-down[d].reached
+		s.refuses(t, "draining", d)
+		close(down[d].open)
+	}
+}
+
+func TestFailedStart(t *testing.T) {
+	t.Parallel()
+	g, broken := newGate(), errors.New("broken")
+	s := launch(t, setup{build: func(env *process.Env) {
+		env.Hold(lifecycle.GatewayEnable, "gate", func(context.Context) error { return broken })
+		env.Drain(lifecycle.DrainingListeners, "gate", g.hold(t))
+	}})
+	<-g.reached
+	s.refuses(t, "failed", lifecycle.DrainingListeners)
+	close(g.open)
+	if err := s.Wait(); !errors.Is(err, broken) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// deposed has shards say that they do not lead, a number of times.
+type deposed struct {
+	rpcclient.Conn
+	times *atomic.Int64
+}
+
+func (d deposed) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+	if m == wire.StorageExecute && d.times.Add(-1) >= 0 {
+		return nil, dberr.New(dberr.NotLeader, "another one leads")
+	}
+	return d.Conn.Call(ctx, m, body, part)
+}
+
+func TestNotLeaderIsNeverShown(t *testing.T) {
+	t.Parallel()
+	var times atomic.Int64
+	s := start(t, setup{Options: process.Options{Intercept: func(c rpcclient.Conn) rpcclient.Conn { return deposed{c, &times} }}})
+	s.connect(t, doors[0]).must(t, "CREATE TABLE t (door text PRIMARY KEY, n int)")
+	for _, d := range doors {
+		c := s.connect(t, d)
+		for _, text := range []string{
+			"INSERT INTO t VALUES ($1, 1) RETURNING n + 1", "UPDATE t SET n = n + 1 WHERE door = $1 RETURNING n", "SELECT n FROM t WHERE door = $1",
+		} {
+			times.Store(4)
+			if got := c.must(t, text, d.name); got != "[[2]]" || times.Load() >= 0 {
+				t.Errorf("%s: %s: got %s, with %d refusals left", d.name, text, got, times.Load())
+			}
+		}
+	}
+}
+
+// What is stored after a stop is what was acknowledged, no more and no less: of clients that
+// write as fast as they can, of an open transaction, and of a statement that waits for it.
+func TestDrainLosesNoAnswer(t *testing.T) {
+	forEach(t, func(t *testing.T, d door) {
+		with := setup{Options: process.Options{DataDir: t.TempDir()}}
+		with.flags = []string{"--pg-drain-timeout=2m", "--" + d.prefix + "-drain-timeout=2m"}
+		s, ctx := start(t, with), bounded(t)
+		watcher, waiter, holder := s.connect(t, doors[0]), s.connect(t, d), s.connect(t, doors[0])
+		if d.keeps {
+			holder = s.connect(t, d)
+		}
+		holder.must(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)")
+		holder.must(t, "BEGIN; UPDATE t SET n = n + 1 WHERE id = 0")
+		waited := make(chan error, 1)
+		go func() {
+			_, err := waiter.query(ctx, "UPDATE t SET n = n + 10 WHERE id = 0")
+			waited <- err
+		}()
+		await(t, "it waits", func() bool { return watcher.running(t, "UPDATE") })
+		var ids, acknowledged atomic.Int64
+		var writers sync.WaitGroup
+		for range 4 {
+			c := s.connect(t, d)
+			writers.Go(func() {
+				for {
+					if _, err := c.query(ctx, "INSERT INTO t VALUES ($1, 0)", ids.Add(1)); err != nil {
+						return
+					}
+					acknowledged.Add(1)
+				}
+			})
+		}
+		await(t, "they write", func() bool { return acknowledged.Load() > 20 })
+		s.Shutdown()
+		writers.Wait()
+		holder.must(t, "COMMIT")
+		err := <-waited
+		holder.close()
+		waiter.close()
+		if err := errors.Join(err, s.Wait()); err != nil {
+			t.Fatal(err)
+		}
+		got := start(t, with).connect(t, d).must(t, "SELECT count(*) - 1, sum(n) FROM t")
+		if want := fmt.Sprintf("[[%d 11]]", acknowledged.Load()); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+// running tells whether some session runs a statement that begins so.
+func (c *conn) running(t *testing.T, prefix string) bool {
+	return c.must(t, "SELECT FROM pg_stat_activity WHERE state = 'active' AND starts_with(query, $1)", prefix) != "[]"
+}
