@@ -15,6 +15,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/lifecycle"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/telemetry"
 )
 
 // Frontend is the service.
@@ -55,6 +56,7 @@ func (f *Frontend) Build(env *process.Env) error {
 		d.cfg.Session.Registry = sessions
 	}
 	env.Serve(sessions)
+	telemetry.Queue(env.Metrics(), "frontend_notify_bytes", sessions.Waiting, nil)
 	env.Go(lifecycle.GatewayEnable, "temporary schemas", func(ctx context.Context) error {
 		return sessions.DropTemporaries(ctx, env.Directory().Gateway(), env.Logger())
 	})

@@ -97,6 +97,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	server.Watch(env.Metrics())
 	env.Requests(server.Took)
 	telemetry.Queue(env.Metrics(), "gateway_timestamps", oracle.Waiting, nil)
+	telemetry.Queue(env.Metrics(), "gateway_notify_bytes", office.Waiting, nil)
 	env.Hold(lifecycle.RegistryWarmup, "catalog", func(ctx context.Context) error {
 		_, err := g.catalog.Newer(ctx, 0)
 		return err

@@ -124,6 +124,13 @@ func (r *Registry) Post(_ context.Context, p *wire.Post) error {
 	return nil
 }
 
+// Waiting returns the bytes of notifications that wait for an outcome, or for a session.
+func (r *Registry) Waiting() int64 {
+	r.post.mu.Lock()
+	defer r.post.mu.Unlock()
+	return r.post.inboxes + int64(r.post.heldBytes)
+}
+
 // Watch ends those who listen when the cluster has forgotten this frontend, and again when it
 // is back: no gateway writes to it in between. It returns when ctx ends.
 func (r *Registry) Watch(ctx context.Context) error {

@@ -65,6 +65,16 @@ func New(frontends func() []rpcclient.Peer) *Office {
 // Stop gives up what frontends have not taken.
 func (o *Office) Stop() { o.stop() }
 
+// Waiting returns the bytes that frontends have not taken.
+func (o *Office) Waiting() (n int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, r := range o.routes {
+		n += int64(r.bytes)
+	}
+	return n
+}
+
 // Announce tells of a transaction that is about to commit. decide must follow, with the commit's
 // error. Both return when all frontends know that can be reached.
 func (o *Office) Announce(all []wire.Notification) (decide func(error)) {
