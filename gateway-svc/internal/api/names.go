@@ -1,37 +1,60 @@
 package api
 
 import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/copyformat"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
 )
 
-// names puts the names of objects in the place of their numbers: frontends do
-// not know the catalog.
+// names puts the names of objects, and labels, in the place of their numbers: frontends do not
+// know the catalog. A column becomes Text, or Bytea with its binary form.
 type names struct {
 	columns []int // that have to be replaced
+	cols    []rpcclient.Column
+	formats []int16
 	env     value.Env
 	out     value.Batch
 }
 
-// namer returns the names for rows of these columns, as far as the client wants
-// text; nil if there are none.
+// namer returns the names for rows of these columns; nil if there are none.
 func namer(cols []rpcclient.Column, formats []int16, c *expr.Ctx) *names {
 	var columns []int
 	for i := range cols {
 		t := cols[i].Type
-		if (t.Kind.IsReg() || t.Elem.IsReg() || t.Kind == value.Record) && !inBinary(formats, i) {
+		if t.Ref != 0 || t.Kind == value.Record || t.Elem == value.Record || (t.Kind.IsReg() || t.Elem.IsReg()) && !inBinary(formats, i) {
 			columns = append(columns, i)
 		}
 	}
 	if columns == nil {
 		return nil
 	}
-	n := &names{columns: columns, env: *c.Env}
+	n := &names{columns: columns, cols: cols, formats: formats, env: *c.Env}
+	n.env.Types = c.Types
 	if c.Catalog != nil {
 		n.env.RegName = c.Catalog.RegName
 	}
 	return n
+}
+
+// keepDefined leaves columns of users' types as they are, for a sink that knows these.
+func (n *names) keepDefined() {
+	if n != nil {
+		n.columns = slices.DeleteFunc(n.columns, func(i int) bool { return n.cols[i].Type.Ref != 0 })
+	}
+}
+
+// formats are those in which the rows go out.
+func (x *execution) formats() []int16 {
+	switch k, copies := x.sink.(*copySink); {
+	case !copies:
+		return x.req.Formats
+	case k.o.Format == copyformat.Binary:
+		return []int16{1}
+	}
+	return nil
 }
 
 // inBinary reports whether a column is wanted in binary.
@@ -46,23 +69,33 @@ func inBinary(formats []int16, i int) bool {
 }
 
 // batch returns b with names; it is good until the next call.
-func (n *names) batch(b *value.Batch) *value.Batch {
+func (n *names) batch(b *value.Batch) (_ *value.Batch, err error) {
 	if n == nil {
-		return b
+		return b, nil
 	}
 	n.out.N = b.N
 	n.out.Cols = append(n.out.Cols[:0], b.Cols...)
+	var buf []byte
 	for _, i := range n.columns {
-		text := value.NewVec(value.Of(value.Text), b.N)
+		t, kind := n.cols[i].Type, value.Text
+		if inBinary(n.formats, i) && t.Kind != value.Enum {
+			kind = value.Bytea
+		}
+		out := value.NewVec(value.Of(kind), b.N)
 		for r := range b.N {
-			v := b.Cols[i].At(r)
-			if v.IsNull() {
-				text.Append(value.Value{})
-			} else {
-				text.Append(value.NewText(value.TextOf(v, &n.env)))
+			switch v := b.Cols[i].At(r); {
+			case v.IsNull():
+				out.Append(v)
+			case kind == value.Bytea || t.Kind == value.Enum:
+				if buf, err = value.AppendBinaryOf(buf[:0], v, t, &n.env); err != nil {
+					return nil, err
+				}
+				out.Append(value.NewString(kind, string(buf)))
+			default:
+				out.Append(value.NewText(value.TextOf(v, &n.env)))
 			}
 		}
-		n.out.Cols[i] = text
+		n.out.Cols[i] = out
 	}
-	return &n.out
+	return &n.out, nil
 }

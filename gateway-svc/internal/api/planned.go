@@ -304,12 +304,19 @@ func (x *execution) describe(cols []rpcclient.Column) error {
 
 // rows returns the function that hands batches to the sink.
 func (x *execution) rows(ctx context.Context, cols []rpcclient.Column, c *expr.Ctx) func(*value.Batch) error {
-	names := namer(cols, x.req.Formats, c)
+	names := namer(cols, x.formats(), c)
+	if x.req.Operation != nil {
+		names.keepDefined()
+	}
 	return func(b *value.Batch) error {
+		b, err := names.batch(b)
+		if err != nil {
+			return err
+		}
 		done := x.s.waiting(ctx)
 		defer done()
 		x.delivered = true
-		err := x.sink.Batch(names.batch(b))
+		err = x.sink.Batch(b)
 		x.refused = x.refused || err != nil
 		return err
 	}
@@ -358,7 +365,7 @@ func (x *execution) allowed(p *physical.Prepared) error {
 	return nil
 }
 
-// bind checks the parameters, and resolves names that stand for object IDs.
+// bind checks the parameters, and reads those that need the catalog.
 func (x *execution) bind(p *physical.Prepared, params []value.Value) ([]value.Value, error) {
 	if len(params) == 0 && p.NoParams != nil {
 		return nil, p.NoParams
@@ -372,17 +379,13 @@ func (x *execution) bind(p *physical.Prepared, params []value.Value) ([]value.Va
 	}
 	var own []value.Value
 	for i, t := range p.Params {
-		if !t.Kind.IsReg() || params[i].IsNull() || params[i].Type().Kind != value.Text {
+		if !unread(t, params[i]) {
 			continue
 		}
 		if own == nil {
 			own = slices.Clone(params)
 		}
-		env := *x.view.environment()
-		if o := x.objects(); o != nil {
-			env.RegOID = o.RegOID
-		}
-		v, err := value.Parse(t, params[i].Str(), &env)
+		v, err := x.readParam(t, params[i])
 		if err != nil {
 			return nil, err
 		}
@@ -406,7 +409,7 @@ func (x *execution) context(ctx context.Context, params []value.Value) *expr.Ctx
 	now := clock.Now()
 	c := &expr.Ctx{
 		Context: ctx, Env: x.view.environment(), Params: params, TxnTime: now, StmtTime: now,
-		Session: &x.view, Catalog: x.objects(), Sequences: sequenceFuncs{x},
+		Session: &x.view, Catalog: x.objects(), Sequences: sequenceFuncs{x}, Types: x.typesFor(ctx),
 	}
 	if b := x.block; b != nil {
 		c.TxnTime = b.began

@@ -84,6 +84,9 @@ func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
 	if b.parts == nil && withOf(stmt).Writes() {
 		return b.planParts(p, stmt)
 	}
+	if is, err := b.typeStatement(p, stmt); is {
+		return err
+	}
 	switch s := stmt.(type) {
 	case *sql.Select:
 		return b.planSelect(p, s)
@@ -125,8 +128,6 @@ func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
 		return b.planAlterSchema(p, s)
 	case *sql.CreateExtension:
 		return b.planCreateExtension(p, s)
-	case *sql.CreateEnum:
-		return b.unsupported(-1, "enum types are not supported")
 	case *sql.Merge:
 		return b.planMerge(p, s)
 	}
