@@ -141,6 +141,8 @@ func (c *client) close() {
 // out twice, or not at all.
 type plant struct {
 	stale, double, lose bool
+	// weak has the workload ask for less isolation than it needs.
+	weak bool
 
 	mu   sync.Mutex
 	seen map[string]rows

@@ -13,6 +13,7 @@ import (
 func workloads() []workload {
 	return []workload{
 		&registers{}, bank{}, &counters{}, &counters{readFirst: true}, &fork{}, &causality{}, indexes{}, &lists{}, &sessions{}, &names{}, &families{},
+		&skew{}, &skew{locked: true},
 	}
 }
 

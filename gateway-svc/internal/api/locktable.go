@@ -62,9 +62,15 @@ func (x *execution) lockTables(ctx context.Context, s *sql.LockTable) error {
 // lockNamed locks what has a name, which may be another table after the wait.
 func (x *execution) lockNamed(ctx context.Context, n sql.Name, m lock.Mode, nowait bool) error {
 	for locked := catalog.ID(0); ; x.view.see(x.g.deps.Catalog.Current()) {
-		c, err := x.view.table(ctx, n)
-		if err != nil || c.ID == locked {
-			return err
+		// Who changes the table has a lock on it, too, and that is where NOWAIT counts.
+		c, err := x.view.find(n)
+		if err != nil && (c == nil || locked != 0) {
+			if c, err = x.view.table(ctx, n); err != nil {
+				return err
+			}
+		}
+		if c.ID == locked {
+			return nil
 		}
 		if !lockable(c) {
 			return dberr.New(dberr.WrongObjectType, "cannot lock relation \"%s\"", c.Name).

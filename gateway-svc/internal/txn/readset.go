@@ -62,10 +62,16 @@ func (x *Stmt) note(r *physical.Request) error {
 			a.Keys = append(a.Keys, plan.Key{VShard: row.VShard, Key: row.Key})
 		}
 	}
-	if !x.t.readOnly && a.Engine == "" && (a.Scans || len(a.Keys) > 0) {
+	if !x.t.readOnly && a.Engine == "" && (a.Scans || len(a.Keys) > 0) && !x.t.made(a.Table.ID) {
 		s.add(&a, r, x.s.TimeZone)
 	}
 	return nil
+}
+
+// made tells whether a table that the transaction sees is there for nobody else. Caller holds t.mu.
+func (t *Txn) made(id catalog.ID) bool {
+	all := t.c.catalog.Current()
+	return t.changes > 0 && all.Collection(id) != nil && all.Committed().Collection(id) == nil
 }
 
 func (s *readSet) add(a *plan.About, r *physical.Request, zone string) {

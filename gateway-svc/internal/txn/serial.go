@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/wire"
@@ -53,7 +54,11 @@ func (t *Txn) validate(ctx context.Context, reads []pastRead) (uint64, error) {
 
 // unchanged checks a read at the shards that have its rows now.
 func (t *Txn) unchanged(ctx context.Context, r *pastRead, at uint64) error {
-	parts, err := router.Split(t.c.catalog.Current(), r.op, r.vshards)
+	all := t.c.catalog.Current()
+	if t.dropped(all, r.op.About().Table.ID) {
+		return dberr.New(dberr.SerializationFailure, "could not serialize access: a table was dropped, truncated or rewritten")
+	}
+	parts, err := router.Split(all, r.op, r.vshards)
 	if err != nil {
 		return err
 	}
@@ -63,6 +68,15 @@ func (t *Txn) unchanged(ctx context.Context, r *pastRead, at uint64) error {
 		}, nil)
 		return err
 	})...)
+}
+
+// dropped tells whether somebody else has taken a table out of use: its rows change no more, but
+// those of its successor may.
+func (t *Txn) dropped(all *catalog.Snapshot, id catalog.ID) bool {
+	inUse := func(s *catalog.Snapshot) bool {
+		return s.Collection(id) != nil && s.Collection(id).Life == catalog.InUse
+	}
+	return !inUse(all) && (!inUse(all.Committed()) || inUse(all.SeenBy(t.DraftID())))
 }
 
 // explain returns the error of a statement. A key that was free when the transaction looked is no
