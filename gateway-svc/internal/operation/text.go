@@ -140,11 +140,23 @@ func (w *writer) values() ([]string, error) {
 			continue
 		}
 		values[i] = w.param(field)
-		if k := c.Type.Kind; w.op.Verb == rpcclient.Patch && field.Kind() == value.NodeObject && (k == value.JSONB || k == value.JSON) {
-			values[i] = fmt.Sprintf("jsonb_merge_patch(coalesce(%s::jsonb, '{}'), %s)", w.names[i], values[i])
+		if w.op.Verb == rpcclient.Patch && field.Kind() == value.NodeObject {
+			values[i] = merged(w.names[i], c.Type, values[i])
 		}
 	}
 	return values, nil
+}
+
+// merged returns the expression for a column with an object patched into it.
+func merged(column string, t value.Type, patch string) string {
+	switch t.Kind {
+	case value.JSON, value.JSONB:
+		return fmt.Sprintf("jsonb_merge_patch(coalesce(%s::jsonb, '{}'), %s)", column, patch)
+	case value.Record: // CASE is a NULL of its type
+		return fmt.Sprintf("jsonb_populate_record(CASE WHEN false THEN %s END, %s)",
+			column, merged("to_jsonb("+column+")", value.Of(value.JSONB), patch))
+	}
+	return patch
 }
 
 // otherFields returns the fields of the document that are no columns.
