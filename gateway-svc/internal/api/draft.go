@@ -116,6 +116,16 @@ func (x *execution) revert(ctx context.Context, b *block, t *txn.Txn, to *txn.Ma
 	return x.givenUp(b)
 }
 
+// dropDraft ends the draft of a block that has failed and has no savepoint: others wait for it.
+func (x *execution) dropDraft(b *block) {
+	b.mu.Lock()
+	t, saved := b.txn, len(b.saved) > 0
+	b.mu.Unlock()
+	if t.Drafted() && !saved {
+		_ = t.Rollback(context.Background()) // else its anchor gives it up
+	}
+}
+
 // givenUp fails if the changes that a block has made have left the catalog.
 func (x *execution) givenUp(b *block) error {
 	if b != nil && b.drafted.Load() && x.view.snap.Viewer() == "" {

@@ -177,6 +177,7 @@ func (x *execution) unlockFailed() {
 	if b == nil {
 		return
 	}
+	x.dropDraft(b)
 	var to locks.Mark
 	b.mu.Lock()
 	if n := len(b.saved); n > 0 {

@@ -208,6 +208,10 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 		if st.AsOf != 0 {
 			return dberr.New(dberr.SnapshotTooOld, "what table \"%s\" had at that time was truncated or rewritten", c.Name)
 		}
+		if x.view.snap.Viewer() != "" && x.g.deps.Catalog.Current().Committed().Collection(c.ID) == nil { // no other try would help
+			return dberr.New(dberr.FeatureNotSupported, "table \"%s\" cannot be used: the transaction has rewritten it after taking its snapshot", c.Name).
+				WithHint("Use READ COMMITTED, or alter the table before the first query.")
+		}
 		return dberr.New(dberr.SchemaChanged, "table \"%s\" was truncated or rewritten after the transaction's snapshot", c.Name)
 	}
 	if p.Overlooks(x.view.snap, at) {
