@@ -116,5 +116,5 @@ func (r *relocation) expr(s *catalog.Expr) *catalog.Expr {
 	if err != nil || !changed {
 		return s
 	}
-	return &catalog.Expr{SQL: s.SQL, Bound: expr.Append(nil, e)}
+	return &catalog.Expr{SQL: s.SQL, Bound: expr.Append(nil, e), Collations: s.Collations}
 }

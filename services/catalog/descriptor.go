@@ -168,6 +168,8 @@ const (
 type Expr struct {
 	SQL   string `json:"sql"`
 	Bound []byte `json:"bound"`
+	// Collations are those that were named, by the numbers that their nodes have in expr.Walk.
+	Collations map[int]string `json:"collations,omitempty"`
 }
 
 // Index describes a secondary index, local to its rows. Package index knows what

@@ -261,9 +261,6 @@ func hasPrivilege(what string) fn.FN {
 	}
 }
 
-// updatable has a bit for each of insert, update and delete.
-func updatable(_ *Ctx, _, _ value.Value) (value.Value, error) { return fn.Int4(8 | 4 | 16), nil }
-
 func indexColumnProperty(_ *Ctx, _, _, prop value.Value) (value.Value, error) {
 	switch prop.Str() {
 	case "asc", "nulls_last", "orderable", "returnable", "search_array", "search_nulls":
@@ -333,5 +330,3 @@ func (r *optionRows) Next(_ *Ctx, dst []value.Value) (bool, error) {
 
 // relationFile is pg_relation_filenode: a table's rows are found by its OID.
 func relationFile(_ *Ctx, rel value.Value) (value.Value, error) { return rel.As(value.OID), nil }
-
-func columnUpdatable(_ *Ctx, _ []value.Value) (value.Value, error) { return trueVal, nil }

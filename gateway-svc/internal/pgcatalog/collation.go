@@ -1,6 +1,9 @@
 package pgcatalog
 
-import "nodedb.internal/services/value"
+import (
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
 
 // collations are those of pg_collation that a definition may name. All of them compare bytes.
 var collations = map[string]uint32{"C": 950, "POSIX": 951, "ucs_basic": 12340}
@@ -12,4 +15,36 @@ func (s *Schema) collationOf(t value.Type, name string) uint32 {
 		return oid
 	}
 	return own
+}
+
+// collationsIn finds the nodes of catalog.Expr.Collations.
+func collationsIn(e expr.Expr, numbered map[int]string) map[expr.Expr]string {
+	all, n := map[expr.Expr]string{}, 0
+	expr.Walk(e, func(x expr.Expr) bool {
+		if numbered[n] != "" {
+			all[x] = numbered[n]
+		}
+		n++
+		return len(all) < len(numbered)
+	})
+	return all
+}
+
+// collated renders e with its COLLATE; false if it has none.
+func (d *deparser) collated(e, parent expr.Expr) bool {
+	name := d.collations[e]
+	if name == "" {
+		return false
+	}
+	delete(d.collations, e)
+	parens := !d.pretty || parent != nil && groupOf(parent) != atom
+	if parens {
+		d.b.WriteByte('(')
+	}
+	d.expr(e, &expr.Cast{X: e}) // which binds as closely
+	d.b.WriteString(" COLLATE " + expr.QuoteIdent(name))
+	if parens {
+		d.b.WriteByte(')')
+	}
+	return true
 }

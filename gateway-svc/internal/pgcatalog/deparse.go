@@ -19,6 +19,7 @@ func deparse(names expr.Catalog, c *catalog.Collection, x *catalog.Expr, pretty 
 		return x.SQL
 	}
 	d := deparser{table: c, pretty: pretty, names: names, defined: hasDefined(e)}
+	d.collations = collationsIn(e, x.Collations)
 	d.expr(e, nil)
 	if d.unknown {
 		return x.SQL
@@ -71,11 +72,12 @@ func closes(s string) bool {
 }
 
 type deparser struct {
-	b       strings.Builder
-	table   *catalog.Collection
-	pretty  bool
-	unknown bool
-	names   expr.Catalog // of relations; nil: they are shown by number
+	b          strings.Builder
+	table      *catalog.Collection
+	pretty     bool
+	unknown    bool
+	collations map[expr.Expr]string // that are yet to be written
+	names      expr.Catalog         // of relations; nil: they are shown by number
 	// defined: there are users' types, whose names and labels may not be those that were written.
 	defined bool
 }
@@ -191,6 +193,9 @@ func bare(child, parent expr.Expr, right bool) bool {
 func (d *deparser) expr(e, parent expr.Expr) { d.operand(e, parent, false) }
 
 func (d *deparser) operand(e, parent expr.Expr, right bool) {
+	if d.collated(e, parent) || d.collated(seen(e), parent) {
+		return
+	}
 	e = seen(e)
 	g := groupOf(e)
 	parens := g != atom && g != castOf

@@ -259,8 +259,18 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 	if s, ok := named(c, e, names, pretty); ok {
 		return s
 	}
-	if x, _, err := expr.Decode(e.Bound); err == nil && (groupOf(x) == arith || groupOf(x) == op) {
-		return deparse(names, c, e, pretty)
+	x, _, err := expr.Decode(e.Bound)
+	for k, ok := x.(*expr.Cast); ok && !k.Explicit && e.Collations == nil; k, ok = x.(*expr.Cast) {
+		x = k.X // to the column's type, which is not shown
+	}
+	if err == nil && (groupOf(x) == arith || groupOf(x) == op) {
+		s := deparse(names, c, &catalog.Expr{SQL: e.SQL, Bound: expr.Append(nil, x), Collations: e.Collations}, pretty)
+		for _, cast := range []bool{x.Type().Kind != col.Type.Kind, col.Type.Mod != 0} {
+			if cast && pretty { // hidden casts leave their parentheses
+				s = "(" + s + ")"
+			}
+		}
+		return s
 	}
 	return literalText(e.SQL, col.Type)
 }

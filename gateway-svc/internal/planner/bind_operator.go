@@ -267,5 +267,9 @@ func (b *binder) collate(s *scope, e *sql.Collate) (expr.Expr, error) {
 	if x.Type().Category() != 'S' {
 		return nil, b.errorf(e.Pos(), dberr.DatatypeMismatch, "collations are not supported by type %s", value.FormatType(x.Type()))
 	}
+	if b.collated == nil {
+		b.collated = map[expr.Expr]string{}
+	}
+	b.collated[x] = e.Name.Name
 	return x, nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
@@ -55,6 +56,7 @@ func (b *binder) userType(n *sql.TypeName) (catalog.Column, error) {
 	case len(n.Mods) > 0:
 		return catalog.Column{}, b.errorf(n.Pos(), dberr.SyntaxError, "type modifier is not allowed for type \"%s\"", n.Name)
 	}
+	b.defining.typed(n, t, array)
 	col, ok := t.Column(array)
 	if !ok {
 		return col, b.unsupported(n.Pos(), "arrays of a domain over arrays are not supported")
@@ -74,7 +76,11 @@ func (b *binder) toDefined(e expr.Expr, to value.Type, cc expr.CastContext, offs
 		if err != nil || v.IsNull() {
 			return nil, b.at(err, offset)
 		}
-		return &expr.Const{Value: v, Typ: to}, nil
+		c := &expr.Const{Value: v, Typ: to}
+		if b.defining != nil {
+			b.defining.literals[b.literalOffset(k, -1)] = viewdef.Constant(c)
+		}
+		return c, nil
 	}
 	if to.Kind != value.Record || e.Type() != value.Of(value.Record) {
 		return nil, nil

@@ -44,6 +44,8 @@ type binder struct {
 	// again since.
 	madeText     map[expr.Expr]expr.Expr
 	paramsReused map[int]bool
+	// collated is what COLLATE has said, for definitions: all collations compare bytes.
+	collated map[expr.Expr]string
 	// showsKept is Prepared.ShowsKept.
 	showsKept bool
 	// callsOnce is Prepared.Once.

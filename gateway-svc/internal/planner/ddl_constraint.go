@@ -145,7 +145,7 @@ func (b *binder) check(coll *catalog.Collection, k pendingCheck, taken func(stri
 	if name == "" {
 		name = choose(objectName(coll.Name, onlyColumn(coll, x), "check"), taken)
 	}
-	return catalog.Check{Name: name, Expr: *storedExpr(x, sql.Format(k.x))}, nil
+	return catalog.Check{Name: name, Expr: *b.stored(x, k.x)}, nil
 }
 
 // onlyColumn is the name of the one column that x is about, if there is just one.

@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
@@ -84,15 +85,27 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 		}
 		return f != nil
 	}
+	for _, d := range b.Snapshot.Dependents(gone...) {
+		gone = append(slices.Clip(gone), d.View.ID)
+	}
+	var views []*catalog.Collection
+	dropped := map[catalog.ID]bool{}
 	for _, c := range b.Snapshot.Collections() {
-		if !slices.Contains(gone, c.ID) {
+		if slices.Contains(gone, c.ID) {
+			dropped[c.ID] = true
+		} else if f := viewdef.Calls(c.View, names); f != "" {
+			views, why = append(views, c), append(why, c.Kind()+" "+b.shownName(c.Schema, c.Name)+" depends on function "+f)
+		} else {
 			b.dropExpressions(p, c, calls)
 		}
 	}
-	if len(lost) > 0 && !cascade {
+	if len(why) > 0 && !cascade {
 		return b.stillNeeded("extension", names, why)
 	}
 	cascades(p, lost)
+	if ids := b.dropViews(p, dropped, views...); ids != nil {
+		p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: ids}})
+	}
 	for _, name := range names {
 		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Extensions.Drop(name))})
 	}

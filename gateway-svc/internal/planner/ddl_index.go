@@ -78,7 +78,7 @@ func (b *binder) indexPredicate(c *catalog.Collection, e sql.Expr) (*catalog.Exp
 	if expr.VolatilityOf(x) != expr.Immutable {
 		return nil, b.errorf(-1, dberr.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE")
 	}
-	return storedExpr(x, sql.Format(e)), nil
+	return b.stored(x, e), nil
 }
 
 // joinLabels makes the middle of an index's name: what comes twice is numbered.
@@ -125,7 +125,7 @@ func (b *binder) indexPart(c *catalog.Collection, p *sql.IndexPart) (catalog.Ind
 	if expr.VolatilityOf(x) != expr.Immutable {
 		return out, "", b.errorf(-1, dberr.InvalidObjectDefinition, "functions in index expression must be marked IMMUTABLE")
 	}
-	out.Expr, out.Type = storedExpr(x, sql.Format(e)), x.Type()
+	out.Expr, out.Type = b.stored(x, e), x.Type()
 	if n, _ := figureName(e); p.Expr != nil && n != "" {
 		name = n
 	}

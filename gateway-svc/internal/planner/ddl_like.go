@@ -47,7 +47,7 @@ func (l *likeness) expr(e *catalog.Expr) *catalog.Expr {
 		return e
 	}
 	expr.Columns(x, func(c *expr.Column) { c.Index = int(l.ids[uint32(c.Index)]) })
-	return storedExpr(x, e.SQL)
+	return &catalog.Expr{SQL: e.SQL, Bound: expr.Append(nil, x), Collations: e.Collations}
 }
 
 // likes puts the columns of other tables among those that the statement defines, where their

@@ -12,6 +12,22 @@ func storedExpr(e expr.Expr, text string) *catalog.Expr {
 	return &catalog.Expr{SQL: text, Bound: expr.Append(nil, e)}
 }
 
+// stored is storedExpr for x, which b has bound of e.
+func (b *binder) stored(x expr.Expr, e sql.Expr) *catalog.Expr {
+	s, n := storedExpr(x, sql.Format(e)), 0
+	expr.Walk(x, func(x expr.Expr) bool {
+		if name := b.collated[x]; name != "" {
+			if s.Collations == nil {
+				s.Collations = map[int]string{}
+			}
+			s.Collations[n] = name
+		}
+		n++
+		return true
+	})
+	return s
+}
+
 // rowScope is the scope of expressions over a row of a collection: columns have
 // their own IDs.
 func (b *binder) rowScope(coll *catalog.Collection, c clause) *scope {
@@ -132,10 +148,14 @@ func (b *binder) defaultExpr(col *catalog.Column, e sql.Expr) (*catalog.Expr, er
 	if x, err = b.relationsNamed(x); err != nil {
 		return nil, err
 	}
-	if x, err = expr.Fold(x); err != nil {
+	folded, err := expr.Fold(x)
+	if err != nil {
 		return nil, err
 	}
-	return storedExpr(x, sql.Format(e)), nil
+	if _, shown := e.(*sql.Binary); !shown { // operators are shown as they are stored
+		x = folded
+	}
+	return b.stored(x, e), nil
 }
 
 // relationsNamed puts constants in the place of sequences' names, so that what is stored
@@ -190,7 +210,7 @@ func (b *binder) generated(coll *catalog.Collection, col *catalog.Column, e sql.
 	if x, err = expr.Fold(x); err != nil {
 		return nil, err
 	}
-	return storedExpr(x, sql.Format(e)), nil
+	return b.stored(x, e), nil
 }
 
 // isGenerated reports whether a column of a table that is being created is

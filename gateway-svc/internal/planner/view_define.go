@@ -33,7 +33,7 @@ func (b *binder) define(q *sql.Select) (*catalog.View, []relCol, error) {
 		swaps: map[any]any{}, stars: map[sql.Expr][]sql.Expr{}, aliases: viewdef.Names{}, pinned: map[string]bool{},
 		fields: map[string]bool{}, whole: map[*expr.Column]bool{}, literals: map[int]sql.Expr{},
 	}
-	b.defining = d
+	b.defining, d.view.Types = d, map[string]catalog.ID{}
 	s := &scope{parent: &scope{}}
 	r, err := b.query(s, q, nil)
 	if err != nil {
@@ -63,8 +63,11 @@ func (d *definition) swap(node any) any {
 		}
 	case *sql.Cast:
 		if _, literal := n.X.(*sql.Literal); literal {
-			if relation, ok := d.swap(n.X).(*sql.Param); ok {
-				return relation
+			switch x := d.swap(n.X).(type) {
+			case *sql.Param: // which is a cast when it is shown
+				return x
+			case *sql.Func: // which cannot stand behind a type
+				return &sql.Cast{X: x, Type: n.Type}
 			}
 		}
 	case *sql.Field:
@@ -288,6 +291,18 @@ func (d *definition) star(e sql.Expr, targets []target) {
 		}
 		d.stars[e] = append(d.stars[e], x)
 	}
+}
+
+// typed notes which of the users' types a name means. d may be nil.
+func (d *definition) typed(n *sql.TypeName, t *catalog.Type, array bool) {
+	if d == nil {
+		return
+	}
+	stored := &sql.TypeName{Schema: t.Schema, Name: t.Name}
+	if array {
+		stored.ArrayDims = 1
+	}
+	d.swaps[n], d.view.Types[viewdef.Qualified(t.Schema, t.Name)] = stored, t.ID
 }
 
 // keyed notes that GROUP BY relies on the primary key of a table. d may be nil.

@@ -137,6 +137,10 @@ func (r *renaming) swap(node any) any {
 		if n.Alias.Name == n.Name.Name && n.Alias.Columns == nil {
 			n.Alias.Name = ""
 		}
+	case *sql.Func:
+		return r.call(n)
+	case *sql.TypeName:
+		return r.typeName(n)
 	case *sql.Param:
 		if n.Number >= 1 && n.Number <= len(r.view.Sources) {
 			name := r.nameOf(r.snap.Collection(r.view.Sources[n.Number-1].ID))

@@ -8,6 +8,17 @@ SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'df'::regcl
 SELECT indexdef FROM pg_indexes WHERE tablename = 'df' ORDER BY indexname;
 SELECT indclass FROM pg_index WHERE indexrelid = 'df_class'::regclass;
 
+-- Constants are not computed, and COLLATE stays.
+CREATE TABLE dk (a int DEFAULT 1 + 2, b bigint DEFAULT 2 * (3 - 1), v varchar(4) DEFAULT 'a' || 'b',
+    t text CHECK (t COLLATE "C" > 'a') CHECK ((t || 'x') COLLATE "POSIX" <> 'b'), g bool GENERATED ALWAYS AS (t < 'm' COLLATE "C") STORED);
+CREATE INDEX dk_1 ON dk (lower(t COLLATE "C")) WHERE t COLLATE "C" < 'z';
+ALTER TABLE dk RENAME t TO u;
+INSERT INTO dk (u) VALUES ('c') RETURNING *;
+ALTER TABLE dk ADD n numeric DEFAULT 1 + 0.5;
+SELECT pg_get_expr(adbin, adrelid), pg_get_expr(adbin, adrelid, true) FROM pg_attrdef WHERE adrelid = 'dk'::regclass ORDER BY adnum;
+SELECT pg_get_constraintdef(oid), pg_get_constraintdef(oid, true) FROM pg_constraint WHERE conrelid = 'dk'::regclass ORDER BY conname;
+SELECT pg_get_indexdef('dk_1'::regclass), pg_get_indexdef('dk_1'::regclass, 0, true), n FROM dk;
+
 -- Collations and access methods.
 CREATE TABLE dc (a text COLLATE "POSIX", b varchar(3), n int);
 CREATE INDEX dc_1 ON dc (a, b COLLATE "C" varchar_pattern_ops, a COLLATE "default", a COLLATE "POSIX");

@@ -118,6 +118,32 @@ DROP SCHEMA moved CASCADE;
 DISCARD TEMP;
 TABLE passing;
 
+-- Types and extensions.
+CREATE TYPE mood AS ENUM ('sad', 'glad');
+CREATE TYPE pair AS (m mood, n int);
+CREATE DOMAIN small AS int CHECK (VALUE < 9);
+CREATE TABLE felt (m mood, p pair, s small);
+CREATE VIEW typed AS SELECT m::text, (p).n, s, 1::small + 1 AS two, mood 'sad' < m AS better FROM felt
+    WHERE m = 'sad' OR m IN ('sad', 'glad') AND m = ANY ('{sad,glad}') OR p = '(sad,1)'::pair;
+CREATE VIEW spread AS SELECT (p).* FROM felt;
+CREATE VIEW unnested AS SELECT u.* FROM felt, unnest(ARRAY[p]) u;
+CREATE VIEW lone AS SELECT 'sad'::mood::text;
+INSERT INTO felt VALUES ('sad', '(glad,2)', 1);
+INSERT INTO typed (s) VALUES (10);
+ALTER TYPE mood RENAME VALUE 'sad' TO 'low';
+ALTER TYPE mood RENAME TO temper;
+ALTER DOMAIN small RENAME TO tiny;
+SELECT *, (SELECT m::text FROM spread), (SELECT n FROM unnested) FROM typed, lone;
+DROP TABLE felt CASCADE;
+DROP TYPE pair;
+DROP TYPE temper;
+DROP TYPE temper CASCADE;
+CREATE EXTENSION "uuid-ossp";
+CREATE VIEW extended AS SELECT uuid_nil();
+TABLE extended;
+DROP EXTENSION "uuid-ossp";
+DROP EXTENSION "uuid-ossp" CASCADE;
+
 -- What is for tables only.
 CREATE INDEX ON plain (id);
 TRUNCATE plain;

@@ -1,0 +1,70 @@
+package viewdef
+
+import (
+	"encoding/hex"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/expr/extension"
+	"nodedb.internal/services/value"
+)
+
+// constant names the calls that stand for values in a stored query. There is no such function.
+const constant = "$constant"
+
+// Constant returns what is stored for a literal of a user's type: labels may be renamed.
+func Constant(c *expr.Const) sql.Expr {
+	return &sql.Func{Name: constant, Args: []sql.Expr{&sql.Literal{Kind: sql.StringLiteral, Text: hex.EncodeToString(expr.Append(nil, c))}}}
+}
+
+// call turns a Constant into a literal again, and gives the function of an extension its schema.
+func (r *renaming) call(f *sql.Func) sql.Expr {
+	if f.Name == constant && len(f.Args) == 1 {
+		if l, ok := f.Args[0].(*sql.Literal); ok {
+			b, _ := hex.DecodeString(l.Text)
+			x, _, _ := expr.Decode(b) // what cannot be read stays a call, which fails
+			if c, ok := x.(*expr.Const); ok {
+				return &sql.Literal{Kind: sql.StringLiteral, Text: value.TextOf(c.Value, &value.Env{ExtraFloatDigits: 1, Types: r.snap})}
+			}
+		}
+	}
+	if f.Schema != "pg_catalog" && f.Schema != "information_schema" {
+		f.Schema = ""
+	}
+	if of := extension.Of(f.Name); of != nil {
+		if there := catalog.Extensions.Get(r.snap, of.Name); there != nil {
+			f.Schema = there.Schema
+		}
+	}
+	return f
+}
+
+func (r *renaming) typeName(n *sql.TypeName) *sql.TypeName {
+	t := r.snap.Type(r.view.Types[Qualified(n.Schema, n.Name)])
+	if t == nil {
+		return n
+	}
+	now := &sql.TypeName{Schema: t.Schema, Name: t.Name, ArrayDims: n.ArrayDims}
+	if r.visible != nil && r.visible(value.Regtype, t.ID) {
+		now.Schema = ""
+	}
+	return now
+}
+
+// Calls returns a function of some extensions that a view calls, if there is one. v may be nil.
+func Calls(v *catalog.View, extensions []string) (name string) {
+	if v == nil {
+		return ""
+	}
+	if q, err := Parse(v.Query); err == nil {
+		sql.FormatQuery(q, func(node any) any {
+			if f, ok := node.(*sql.Func); ok && extension.Of(f.Name) != nil && slices.Contains(extensions, extension.Of(f.Name).Name) {
+				name = f.Name
+			}
+			return node
+		})
+	}
+	return name
+}
