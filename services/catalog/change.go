@@ -127,6 +127,7 @@ type SetDefault struct {
 // SetType changes a column's type. Without Using it is FeatureNotSupported unless every stored value
 // stays as it is.
 type SetType struct {
+	Domain ID         `json:"domain,omitempty"` // as a Column's
 	Column uint32     `json:"column"`
 	Type   value.Type `json:"type"`
 	// Fits tells that of a row, where the types alone do not. It is a check of the table until

@@ -32,6 +32,9 @@ type Type struct {
 	// and NOT NULL; Checks are over that.
 	Columns []Column `json:"columns,omitempty"`
 	Checks  []Check  `json:"checks,omitempty"`
+	// Validating are the columns that a new constraint of a domain will be held against: the change is
+	// SchemaChanged if there are others. Stored types have none.
+	Validating *[]ColumnRef `json:"validating,omitempty"`
 }
 
 // The OIDs of types have ranges of their own, and are made of IDs below MaxTyped.

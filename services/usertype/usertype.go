@@ -47,6 +47,40 @@ func Of(s *catalog.Snapshot, id catalog.ID) []Use {
 	return slices.DeleteFunc(All(s), func(u Use) bool { return u.Of != id })
 }
 
+// Column is a column whose rows have values of a type.
+type Column struct {
+	Use
+	Within bool // in arrays or composite values
+}
+
+// Ref names the column.
+func (c *Column) Ref() catalog.ColumnRef {
+	return catalog.ColumnRef{Collection: c.Table.ID, Column: c.Column.ID}
+}
+
+// Columns returns where values of a type are stored, as those of other types too.
+func Columns(s *catalog.Snapshot, id catalog.ID) (all []Column) {
+	uses, within := All(s), map[catalog.ID]bool{id: false}
+	for todo := []catalog.ID{id}; len(todo) > 0; todo = todo[1:] {
+		for _, u := range uses {
+			if u.Of != todo[0] || u.Column == nil || u.Default || u.Table.Engine == catalog.Viewed {
+				continue
+			}
+			declared, _ := catalog.ElemOID(u.Column.TypeOID())
+			switch part := within[u.Of] || u.Array; {
+			case declared != u.Of: // only what generates it has the type
+			case u.Type == nil:
+				all = append(all, Column{u, part})
+			default:
+				if _, seen := within[u.Type.ID]; !seen {
+					within[u.Type.ID], todo = part || u.Type.Form == catalog.Composite, append(todo, u.Type.ID)
+				}
+			}
+		}
+	}
+	return all
+}
+
 // ByType returns what a type uses.
 func ByType(t *catalog.Type) []Use {
 	all := By(t.AsTable())

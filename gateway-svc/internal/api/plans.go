@@ -153,6 +153,7 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 			if env.Now = v.x.context(ctx, nil).TxnTime; c.Objects != nil {
 				env.RegOID = c.Objects.RegOID
 			}
+			env.Types = v.snap
 			return &env
 		}
 		v.locate(c)

@@ -225,8 +225,7 @@ func typeDependencies(m *maker) error {
 			add(constraintOID, u.Check.ID, 0, u.Of, "n")
 		case u.Index != nil:
 			add(classOID, u.Index.ID, 0, u.Of, "n")
-		case u.Column == nil:
-			add(classOID, u.Table.ID, 0, u.Of, "n")
+		case u.Column == nil: // the view's rule has it
 		case u.Type != nil && u.Whole():
 			add(typeClassOID, u.Type.ID, 0, u.Of, "n")
 		case u.Default:

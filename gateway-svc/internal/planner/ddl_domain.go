@@ -116,26 +116,19 @@ func (b *binder) validateDomain(p *physical.Prepared, t *catalog.Type, k *catalo
 		return err
 	}
 	guard := expr.Guard{OID: uint32(t.ID), Schema: t.Schema, Name: t.Name, Rules: []expr.Rule{rule}}
-	uses := usertype.All(b.Snapshot)
-	within := map[catalog.ID]bool{t.ID: false} // types whose values have one of t; true: as a part
-	for todo := []catalog.ID{t.ID}; len(todo) > 0; todo = todo[1:] {
-		for _, u := range uses {
-			if u.Of != todo[0] || u.Column == nil || u.Default || u.Table.Engine == catalog.Viewed {
-				continue
-			}
-			declared, _ := catalog.ElemOID(u.Column.TypeOID())
-			switch part := within[u.Of] || u.Array; {
-			case declared != u.Of: // only what generates it has the type
-			case u.Type != nil:
-				if _, seen := within[u.Type.ID]; !seen {
-					within[u.Type.ID], todo = part || u.Type.Form == catalog.Composite, append(todo, u.Type.ID)
-				}
-			case part || u.Table.Engine != catalog.Document:
-				return b.unsupported(-1, "cannot alter type \"%s\" because column \"%s.%s\" uses it", t.Name, u.Table.Name, u.Column.Name)
-			default:
-				p.Changes = append(p.Changes, lookOver(u.Table, u.Column, guard.Over(storedColumnOf(u.Column)))...)
-			}
+	t.Validating = &[]catalog.ColumnRef{}
+	for _, c := range usertype.Columns(b.Snapshot, t.ID) {
+		switch {
+		case c.Within || c.Table.Engine != catalog.Document:
+			return b.unsupported(-1, "cannot alter type \"%s\" because column \"%s.%s\" uses it", t.Name, c.Table.Name, c.Column.Name)
+		case c.Table.Life != catalog.InUse:
+			return catalog.ErrRewriting
 		}
+		changes, err := b.lookOver(c.Table, c.Column, guard.Over(storedColumnOf(c.Column)))
+		if err != nil {
+			return err
+		}
+		p.Changes, *t.Validating = append(p.Changes, changes...), append(*t.Validating, c.Ref())
 	}
 	return nil
 }
@@ -146,12 +139,18 @@ func storedColumnOf(col *catalog.Column) expr.Expr {
 
 // lookOver returns the changes that fail if x, which is about a column, does for some row. The table
 // gets a check and loses it again, which also waits for those who write by older plans.
-func lookOver(c *catalog.Collection, col *catalog.Column, x expr.Expr) (changes []*catalog.Change) {
+func (b *binder) lookOver(c *catalog.Collection, col *catalog.Column, x expr.Expr) (changes []*catalog.Change, err error) {
+	if b.Env != nil { // shards have no now()
+		env := b.Env()
+		if x, err = expr.FoldStable(&expr.Ctx{Env: env, TxnTime: env.Now, StmtTime: env.Now}, x); err != nil {
+			return nil, err
+		}
+	}
 	name := choose(objectName(c.Name, col.Name, "domain"), c.HasConstraint)
 	for _, a := range []catalog.Action{{AddCheck: &catalog.Check{Name: name, Expr: *storedExpr(passes(x), "true")}}, {DropCheck: name}} {
 		changes = append(changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{a}}})
 	}
-	return changes
+	return changes, nil
 }
 
 // oldRowsConform returns the changes that hold what rows have in a new column against its domains.
@@ -161,5 +160,5 @@ func (b *binder) oldRowsConform(c *catalog.Collection, col *catalog.Column) ([]*
 	if err != nil || x == plain {
 		return nil, err
 	}
-	return lookOver(c, col, x), nil
+	return b.lookOver(c, col, x)
 }

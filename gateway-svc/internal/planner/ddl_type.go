@@ -36,13 +36,16 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 		return nil, err
 	}
 	own, _ := using.(*expr.Column)
-	cast := own != nil && own.Index == int(col.ID)
-	if cast && t == col.Type {
+	cast := own != nil && own.Index == int(col.ID) && (to.Domain == 0 || to.Domain == col.Domain)
+	if cast && t == col.Type && to.Domain == col.Domain {
 		return nil, nil
 	}
-	set := &catalog.SetType{Column: col.ID, Type: t}
+	set := &catalog.SetType{Column: col.ID, Type: t, Domain: to.Domain}
 	text := func(t value.Type) bool { return t.Kind == value.Text || t.Kind == value.Varchar }
 	if using, err = b.coerce(using, t, how, -1); err != nil {
+		return nil, err
+	}
+	if using, err = b.guarded(&to, using); err != nil {
 		return nil, err
 	}
 	switch {
@@ -165,7 +168,8 @@ func retype(c *catalog.Collection, actions []catalog.Action) {
 	for _, a := range actions {
 		switch {
 		case a.SetType != nil:
-			c.Column(a.SetType.Column).Type = a.SetType.Type
+			col := c.Column(a.SetType.Column)
+			col.Type, col.Domain = a.SetType.Type, a.SetType.Domain
 		case a.SetDefault != nil:
 			col := c.Column(a.SetDefault.Column)
 			col.Default, col.Sequence = a.SetDefault.Default, 0

@@ -15,9 +15,10 @@ import (
 
 // filler gives rows that are copied their values in new columns, and in those of new types.
 type filler struct {
-	to  *wholeRows
-	env *value.Env
-	now time.Time
+	to    *wholeRows
+	env   *value.Env
+	now   time.Time
+	types value.Types
 
 	drawing   []filling // evaluated ahead, in the order of keys
 	plain     []filling // over the row as it was
@@ -35,7 +36,7 @@ type filling struct {
 
 func newFiller(e *Engine, j *metagroup.Job, from, to *wholeRows, w *schema.CopyRows) (*filler, error) {
 	added, now := w.Added, time.UnixMicro(j.Created)
-	f := &filler{to: to, now: now, sequences: newDrawer(e)}
+	f := &filler{to: to, now: now, types: e.deps.Group.State().Catalog, sequences: newDrawer(e)}
 	for i := range added {
 		if err := f.add(&added[i]); err != nil {
 			return nil, dberr.Wrap(err, dberr.InvalidObjectDefinition, "the values of column %q cannot be computed", added[i].Name)
@@ -120,7 +121,7 @@ func (f *filler) add(col *catalog.Column) (err error) {
 }
 
 func (f *filler) context(ctx context.Context) *expr.Ctx {
-	return &expr.Ctx{Context: ctx, Env: f.env, TxnTime: f.now, StmtTime: f.now}
+	return &expr.Ctx{Context: ctx, Env: f.env, Types: f.types, TxnTime: f.now, StmtTime: f.now}
 }
 
 // draws tells whether draw has to come before rows are filled.

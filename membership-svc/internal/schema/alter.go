@@ -323,7 +323,7 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 			n.OwnedBy = nil
 		}
 	case a.SetType != nil:
-		withColumn(n, a.SetType.Column, func(c *catalog.Column) { c.Type = a.SetType.Type })
+		withColumn(n, a.SetType.Column, func(c *catalog.Column) { c.Type, c.Domain = a.SetType.Type, a.SetType.Domain })
 	case a.RenameColumn != nil:
 		withColumn(n, a.RenameColumn.ID, func(c *catalog.Column) { c.Name = a.RenameColumn.To })
 	case a.RenameTo != "":

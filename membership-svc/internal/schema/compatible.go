@@ -60,7 +60,7 @@ func compatible(from, to value.Type) bool {
 		return true
 	}
 	if from.Kind == value.Array || to.Kind == value.Array {
-		return from.Kind == to.Kind && from.Elem == to.Elem && widens(from.Elem, from, to)
+		return from.Kind == to.Kind && from.Elem == to.Elem && from.Ref == to.Ref && widens(from.Elem, from, to)
 	}
 	if from.Kind == to.Kind {
 		return from.Ref == to.Ref && widens(from.Kind, from, to)

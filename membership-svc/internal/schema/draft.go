@@ -59,7 +59,7 @@ func depends(s *metagroup.State, c *catalog.Change, d *catalog.Draft, now time.T
 	}
 	records, failure := outcome(s.Catalog)
 	for i := range records {
-		if h := catalog.Holds.Get(s.Catalog, records[i].Place()); h != nil && h.Draft == d.ID {
+		if h := catalog.Holds.Get(s.Catalog, records[i].Place()); h != nil && h.Draft == d.ID || usesHeld(s.Catalog, records[i], d.ID) {
 			return true
 		}
 	}

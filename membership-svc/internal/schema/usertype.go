@@ -29,7 +29,14 @@ func (b *beginning) putType(t *catalog.Type) error {
 	case old == nil || old.Version != t.Version || old.Form != t.Form:
 		return changed("type %q changed meanwhile", t.Name)
 	}
-	t.Version++
+	if t.Validating != nil {
+		for _, c := range usertype.Columns(b.s.Catalog, t.ID) {
+			if !slices.Contains(*t.Validating, c.Ref()) {
+				return changed("%s has come to use type %q", &c.Use, t.Name)
+			}
+		}
+	}
+	t.Version, t.Validating = t.Version+1, nil
 	if err := checkDefinition(t); err != nil {
 		return err
 	}
@@ -165,6 +172,29 @@ func (b *beginning) dropType(key string) error {
 		}
 	}
 	return nil
+}
+
+// usesHeld reports whether a record needs a domain or composite type that a draft has changed:
+// values that are written meanwhile might not be any of what it becomes.
+func usesHeld(s *catalog.Snapshot, r catalog.Record, draft catalog.DraftID) bool {
+	var uses []usertype.Use
+	switch v := r.Value.(type) {
+	case *catalog.Collection:
+		uses = usertype.By(v)
+	case *catalog.Type:
+		uses = usertype.ByType(v)
+	}
+	for seen := map[catalog.ID]bool{}; len(uses) > 0; uses = uses[1:] {
+		t := s.Type(uses[0].Of)
+		if t == nil || t.Form == catalog.Enum || seen[t.ID] {
+			continue
+		}
+		if h := catalog.Holds.Get(s, new(catalog.Types.Put(t)).Place()); h != nil && h.Draft == draft {
+			return true
+		}
+		seen[t.ID], uses = true, append(uses, usertype.ByType(t)...)
+	}
+	return false
 }
 
 // besideTypes checks what is new in the collections that the change puts: that no type has their

@@ -71,6 +71,14 @@ INSERT INTO copied VALUES (10);
 DROP TABLE copied;
 ALTER TABLE part ADD more small;
 ALTER TABLE part ADD bad positive DEFAULT 0;
+ALTER TABLE part ADD since bygone DEFAULT '2020-01-01Z', ADD n bigint DEFAULT 0;
+ALTER DOMAIN bygone ADD CHECK (VALUE < current_date + 1);
+ALTER TABLE part ALTER n TYPE positive;
+ALTER TABLE part ALTER n TYPE positive USING n + 1;
+UPDATE part SET n = 0;
+ALTER TABLE part ALTER n TYPE int;
+UPDATE part SET n = 0;
+ALTER TABLE part ALTER n TYPE positive;
 SELECT * FROM part;
 
 ALTER DOMAIN positive ADD CONSTRAINT tiny CHECK (VALUE < 8);
