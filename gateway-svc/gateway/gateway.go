@@ -124,7 +124,9 @@ func (g *Gateway) Build(env *process.Env) error {
 		}, process.StopIn(lifecycle.DrainingControlPlane))
 	}
 	if env.Clustered() {
-		env.Go(lifecycle.RegistryWarmup, "locked tables", held.Watch, process.StopIn(lifecycle.DrainingControlPlane))
+		env.Go(lifecycle.RegistryWarmup, "locked tables", func(ctx context.Context) error {
+			return held.Watch(ctx, env.Node())
+		}, process.StopIn(lifecycle.DrainingControlPlane))
 		env.Go(lifecycle.RegistryWarmup, "abandoned sessions", server.Sweep, process.StopIn(lifecycle.DrainingControlPlane))
 		// Other gateways take what this one refuses.
 		env.Leave("open transactions", server.Leave)

@@ -156,10 +156,12 @@ func TestLocksUnderFaults(t *testing.T) {
 	c.Named(keeper).Kill()
 	a.do("SELECT pg_try_advisory_lock(2), pg_advisory_unlock(1), pg_advisory_lock(3)", "f|t|")
 	wait("")
-	for _, p := range c.Of(cluster.Gateway) {
+	for i, p := range c.Of(cluster.Gateway) {
 		p.Kill()
-		p.Start()
-		p.AwaitReady()
+		if i == 0 {
+			p.Start()
+			p.AwaitReady()
+		}
 	}
 	b.do("SELECT pg_try_advisory_lock(3)", "f")
 
@@ -176,7 +178,7 @@ func TestLocksUnderFaults(t *testing.T) {
 		t.Error("two sessions believe that they have the lock")
 	}
 	b.do("SELECT objid FROM pg_locks", "2 3")
-	b.do("BEGIN; LOCK t", "") // the dead gateways are not waited for any more
+	b.do("BEGIN; LOCK t", "") // the dead gateway is not waited for any more
 }
 
 // What a SERIALIZABLE transaction has read may also change by way of the schema, or by a large write.

@@ -33,6 +33,8 @@ type Client struct {
 	leases  map[uint64]*lease
 	wanted  map[lock.Key][]lock.Claim // by LOCK TABLE
 	watch   watch
+	// unreleased are claims whose release has failed. Each new leader would keep them for a lease.
+	unreleased []uint64
 }
 
 // lease is what is known of a claim that the keeper may have.
@@ -82,15 +84,20 @@ func (c *Client) Ask(ctx context.Context, op *plan.Locking) ([]lock.Claim, error
 	}
 }
 
-// Release ends claims, even for a statement that was canceled. It need not succeed: what is not
-// renewed ends by itself.
-func (c *Client) Release(ids []uint64) {
+// Release ends claims, even for a statement that was canceled. Where that fails Run tries again.
+func (c *Client) Release(ids []uint64) { c.release(context.Background(), ids) }
+
+func (c *Client) release(ctx context.Context, ids []uint64) {
 	if len(ids) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lock.Trust/2)
+	ctx, cancel := context.WithTimeout(ctx, 2*lock.RenewEvery)
 	defer cancel()
-	_, _ = c.Ask(ctx, &plan.Locking{Verb: lock.Release, IDs: ids})
+	if _, err := c.Ask(ctx, &plan.Locking{Verb: lock.Release, IDs: ids}); err != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.unreleased = append(c.unreleased, ids[:min(len(ids), lock.MaxClaims-len(c.unreleased))]...)
+	}
 }
 
 // Run renews claims until ctx ends.
@@ -102,9 +109,11 @@ func (c *Client) Run(ctx context.Context) error {
 			return nil
 		}
 		c.mu.Lock()
-		all := slices.Collect(maps.Values(c.leases))
+		all, unreleased := slices.Collect(maps.Values(c.leases)), c.unreleased
+		c.unreleased = nil
 		c.mu.Unlock()
 		_ = c.renew(ctx, all, 2*lock.RenewEvery) // Holder.Check tells those whom it concerns
+		c.release(ctx, unreleased)
 	}
 }
 

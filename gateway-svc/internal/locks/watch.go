@@ -2,8 +2,8 @@ package locks
 
 import (
 	"context"
+	"hash/fnv"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -67,9 +67,12 @@ func (c *Client) withdraw(claim *lock.Claim) {
 	}
 }
 
-// Watch heeds what the keeper announces, until ctx ends.
-func (c *Client) Watch(ctx context.Context) error {
-	self := []lock.Claim{{ID: rand.Uint64(), Key: lock.Key{Space: lock.Gateway}}}
+// Watch heeds what the keeper announces, until ctx ends. A node that is started again takes over its
+// claim, so that nobody waits for the former process.
+func (c *Client) Watch(ctx context.Context, node string) error {
+	id := fnv.New64a()
+	id.Write([]byte(node))
+	self := []lock.Claim{{ID: id.Sum64(), Key: lock.Key{Space: lock.Gateway}}}
 	op := &plan.Locking{Verb: lock.Watch, Claims: self}
 	for ctx.Err() == nil {
 		heeded, err := c.look(ctx, op)
