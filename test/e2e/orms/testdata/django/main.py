@@ -132,7 +132,6 @@ transactions()
 introspect()
 manage("migrate", "notes", "zero")
 fixtures()
-for app in ("shop", "sessions", "admin"):
+for app in ("shop", "sessions", "admin", "auth", "contenttypes"):
     manage("migrate", app, "zero")
-manage("migrate", "auth", "0005")  # further back it writes rows, and then alters their table
 print("tables:", *connection.introspection.table_names())

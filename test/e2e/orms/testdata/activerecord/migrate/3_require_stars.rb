@@ -1,7 +1,9 @@
 class RequireStars < ActiveRecord::Migration[6.1]
-  disable_ddl_transaction! # it fills in a value, and then alters the table
-
   def change
     change_column_null :memos, :stars, false, 0
+    reversible do |way|
+      way.up { change_column :memos, :stars, :decimal, precision: 4, scale: 1, default: -1 }
+      way.down { change_column :memos, :stars, :integer, default: -1 }
+    end
   end
 end

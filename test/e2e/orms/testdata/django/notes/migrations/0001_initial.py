@@ -5,7 +5,7 @@ class Migration(migrations.Migration):
     dependencies = [("auth", "0001_initial")]
     operations = [
         migrations.CreateModel("Note", [
-            ("id", models.BigAutoField(primary_key=True)),
+            ("id", models.AutoField(primary_key=True)),
             ("title", models.CharField(max_length=20)),
             ("body", models.CharField(max_length=200, null=True)),
             ("stars", models.IntegerField(default=0)),

@@ -2,6 +2,9 @@ from django.db import migrations, models
 
 
 class Migration(migrations.Migration):
-    atomic = False  # it fills in the default, and then alters the table
     dependencies = [("notes", "0002_changes")]
-    operations = [migrations.AlterField("Memo", "body", models.TextField(default="none"))]
+    operations = [
+        migrations.AlterField("Memo", "body", models.TextField(default="none")),
+        migrations.AlterField("Memo", "stars", models.BigIntegerField(default=0)),
+        migrations.AlterField("Memo", "id", models.BigAutoField(primary_key=True)),
+    ]
