@@ -205,7 +205,8 @@ func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out 
 	if limit == 0 {
 		n = -1
 	}
-	taken, end, err := p.stream.take(n, out.Rows)
+	cols := p.stream.columns()
+	taken, end, err := p.stream.take(n, func(b *value.Batch, from, to int) error { return giveRows(out, cols, b, from, to) })
 	if err == nil && !end && rpcclient.TakesLocks(p.text) {
 		p.stream.quiesce() // the next statement has to know of them
 	}
@@ -309,9 +310,7 @@ func (s *Session) declare(ctx context.Context, c *rpcclient.Cursor, req *rpcclie
 	p := &Portal{name: c.Name, cursor: c, binary: declaresBinary(req.SQL), text: req.SQL}
 	q := &rpcclient.GatewayRequest{
 		Session: s.info, SQL: c.SQL, ParamTypes: req.ParamTypes, Params: req.Params, Implicit: req.Implicit,
-	}
-	if p.binary {
-		q.Formats = []int16{1}
+		Formats: []int16{rpcclient.EitherFormat},
 	}
 	limit := s.limits.StreamBytes
 	if c.Hold {
@@ -354,7 +353,7 @@ func (s *Session) fetch(ctx context.Context, f *rpcclient.Fetch, out Output) (in
 		return 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "portal %q cannot be run", p.name)
 	}
 	rows := func(b *value.Batch, from, to int) error {
-		if err := out.Rows(b, from, to); err != rpcclient.ErrEnough {
+		if err := giveRows(out, p.stream.columns(), b, from, to); err != rpcclient.ErrEnough {
 			return err
 		}
 		return nil // the cursor moves as far as it was told to

@@ -75,27 +75,44 @@ func (n *names) batch(b *value.Batch) (_ *value.Batch, err error) {
 	}
 	n.out.N = b.N
 	n.out.Cols = append(n.out.Cols[:0], b.Cols...)
-	var buf []byte
 	for _, i := range n.columns {
-		t, kind := n.cols[i].Type, value.Text
-		if inBinary(n.formats, i) && t.Kind != value.Enum {
-			kind = value.Bytea
+		t, as := n.cols[i].Type, value.Of(value.Text)
+		switch {
+		case t.Kind == value.Enum: // both its forms are the label
+		case inBinary(n.formats, i):
+			as = value.Of(value.Bytea)
+		case slices.Equal(n.formats, []int16{rpcclient.EitherFormat}):
+			as = value.ArrayOf(value.Bytea)
 		}
-		out := value.NewVec(value.Of(kind), b.N)
+		n.out.Cols[i] = value.NewVec(as, b.N)
 		for r := range b.N {
-			switch v := b.Cols[i].At(r); {
-			case v.IsNull():
-				out.Append(v)
-			case kind == value.Bytea || t.Kind == value.Enum:
-				if buf, err = value.AppendBinaryOf(buf[:0], v, t, &n.env); err != nil {
+			v := b.Cols[i].At(r)
+			if !v.IsNull() {
+				if v, err = n.form(v, t, as.Kind); err != nil {
 					return nil, err
 				}
-				out.Append(value.NewString(kind, string(buf)))
-			default:
-				out.Append(value.NewText(value.TextOf(v, &n.env)))
 			}
+			n.out.Cols[i].Append(v)
 		}
-		n.out.Cols[i] = out
 	}
 	return &n.out, nil
+}
+
+// form returns the text of v, its binary form, or an Array of both.
+func (n *names) form(v value.Value, t value.Type, as value.Kind) (value.Value, error) {
+	switch {
+	case t.Kind == value.Enum:
+		label, err := value.EnumLabel(v, &n.env)
+		return value.NewText(label), err
+	case as == value.Bytea:
+		b, err := value.AppendBinaryOf(nil, v, t, &n.env)
+		return value.NewString(as, string(b)), err
+	case as == value.Text:
+		return value.NewText(value.TextOf(v, &n.env)), nil
+	}
+	forms := []value.Value{value.NewString(value.Bytea, value.TextOf(v, &n.env))}
+	if binary, err := n.form(v, t, value.Bytea); err == nil {
+		forms = append(forms, binary)
+	}
+	return value.NewArray(value.Of(value.Bytea), forms), nil
 }

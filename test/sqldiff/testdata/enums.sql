@@ -75,6 +75,9 @@ SELECT id, name FROM person JOIN colour USING (m);
 SELECT name FROM colour WHERE m = 'ok';
 
 -- Labels come and change their names; rows, indexes, defaults and plans follow.
+CREATE VIEW calm AS SELECT id, mood 'ok' AS a, '{ok}'::_mood AS b, m::text::mood AS c, CASE WHEN id = 3 THEN 'ok' ELSE m END AS d FROM person
+  WHERE m IN ('ok', 'sad') AND 'ok' IN (m, 'sad') OR m BETWEEN 'ok' AND 'ok' UNION SELECT 0, 'ok', ARRAY['ok']::mood[], NULL, NULL;
+CREATE VIEW calmer AS SELECT *, 'ok' AS word FROM calm WHERE a = 'ok';
 PREPARE of_mood (mood) AS SELECT id, m FROM person WHERE m = $1;
 PREPARE fine AS SELECT enum_range(NULL::mood);
 EXECUTE fine;
@@ -110,6 +113,7 @@ ALTER SCHEMA heart RENAME TO soul;
 ALTER TYPE soul.feeling OWNER TO CURRENT_USER;
 COMMENT ON TYPE soul.feeling IS 'how it goes';
 SELECT 'sad'::feeling;
+SELECT * FROM calmer;
 SELECT enumlabel, enumsortorder FROM pg_enum WHERE enumtypid = 'soul.feeling'::regtype ORDER BY 2;
 SELECT typname, typtype, typcategory, typlen, typbyval, typalign, typstorage, typinput::text, typsend::text, typelem::regtype::text,
   typarray::regtype::text, pg_type_is_visible(oid), obj_description(oid, 'pg_type') FROM pg_type WHERE typname ~ 'feeling|Odd';
@@ -129,3 +133,45 @@ SELECT * FROM odd;
 DROP SCHEMA soul CASCADE;
 SELECT * FROM person;
 DROP TABLE person;
+
+-- What migrations do: text becomes an enum, and an enum loses a label.
+CREATE TABLE task (id int PRIMARY KEY, state text NOT NULL DEFAULT 'open', seen text[]);
+INSERT INTO task VALUES (1, 'open', '{done}'), (2, 'done', '{open,done}');
+CREATE INDEX ON task (state);
+BEGIN;
+CREATE TYPE state AS ENUM ('open');
+ALTER TABLE task ALTER state DROP DEFAULT, ALTER state TYPE state USING state::state;
+ROLLBACK;
+CREATE TYPE state AS ENUM ('open', 'stuck', 'done');
+ALTER TABLE task ALTER state TYPE state;
+ALTER TABLE task ALTER state TYPE state USING state::state;
+ALTER TABLE task ALTER state DROP DEFAULT, ALTER state TYPE state USING state::state, ALTER state SET DEFAULT 'open',
+  ALTER seen TYPE state[] USING seen::state[];
+BEGIN;
+CREATE TYPE state_new AS ENUM ('done', 'open');
+ALTER TABLE task ALTER state DROP DEFAULT;
+ALTER TABLE task ALTER state TYPE state_new USING (state::text::state_new), ALTER seen TYPE state_new[] USING seen::text::state_new[];
+ALTER TYPE state RENAME TO state_old;
+ALTER TYPE state_new RENAME TO state;
+DROP TYPE state_old;
+ALTER TABLE task ALTER state SET DEFAULT 'open';
+INSERT INTO task VALUES (3) RETURNING *;
+COMMIT;
+SELECT * FROM task ORDER BY state, id;
+BEGIN;
+ALTER TYPE state RENAME VALUE 'open' TO 'due';
+SELECT * FROM task WHERE state = 'due';
+ALTER TABLE task ALTER state DROP DEFAULT, ALTER state TYPE text, DROP seen;
+DROP TYPE state;
+SELECT * FROM task;
+ROLLBACK;
+SELECT * FROM task WHERE state = 'due';
+BEGIN;
+DECLARE tasks CURSOR FOR SELECT state, seen FROM task ORDER BY id;
+FETCH 2 FROM tasks;
+COMMIT;
+BEGIN;
+ALTER TABLE task DROP state, DROP seen;
+DROP TYPE state;
+DROP TABLE task;
+COMMIT;

@@ -49,6 +49,9 @@ func (o *output) BinaryColumns(cols []rpcclient.Column) error {
 	return o.Columns(cols)
 }
 
+// InBinary tells whether a column goes out in binary.
+func (o *output) InBinary(column int) bool { return o.rows.binary[column] }
+
 // formatOf returns the format of value i: 0 is text, 1 binary.
 func formatOf(formats []int16, i int) int16 {
 	switch {

@@ -1,0 +1,52 @@
+package session
+
+import (
+	"slices"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+)
+
+// Formatted is an Output whose client may want columns in binary.
+type Formatted interface {
+	// InBinary tells that of a column of the rows that are going out.
+	InBinary(column int) bool
+}
+
+// giveRows hands rows of a portal to out. Of a cursor's columns that come in both forms (see
+// rpcclient.EitherFormat) it gets the one that it wants.
+func giveRows(out Output, cols []rpcclient.Column, b *value.Batch, from, to int) error {
+	both := func(i int) bool { return b.Cols[i].Type.Elem == value.Bytea && cols[i].Type.Elem != value.Bytea }
+	var chosen *value.Batch
+	for i := 0; i < len(cols) && len(cols) == len(b.Cols); i++ {
+		if both(i) {
+			chosen = &value.Batch{N: to - from, Cols: slices.Clone(b.Cols)}
+			break
+		}
+	}
+	if chosen == nil {
+		return out.Rows(b, from, to)
+	}
+	for i := range cols {
+		t, form := b.Cols[i].Type, 0
+		if f, ok := out.(Formatted); both(i) && ok && f.InBinary(i) {
+			t, form = value.Of(value.Bytea), 1
+		} else if both(i) {
+			t = value.Of(value.Text)
+		}
+		chosen.Cols[i] = value.NewVec(t, chosen.N)
+		for r := from; r < to; r++ {
+			v := b.Cols[i].At(r)
+			if both(i) && !v.IsNull() {
+				forms := value.ArrayElems(v, nil)
+				if form >= len(forms) {
+					return dberr.New(dberr.UndefinedFunction, "no binary output function available for column %q", cols[i].Name)
+				}
+				v = forms[form].As(t.Kind)
+			}
+			chosen.Cols[i].Append(v)
+		}
+	}
+	return out.Rows(chosen, 0, chosen.N)
+}
