@@ -34,7 +34,7 @@ func (x *execution) account(text string, took time.Duration) {
 		rows, _ = strconv.ParseInt(n, 10, 64)
 	}
 	if x.res.Err == nil {
-		x.g.tallies.Count(s.User, text, len(x.req.Params) > 0, took, rows)
+		x.g.tallies.Count(s.User, text, len(x.req.Params) > 0 || x.req.Operation != nil, took, rows)
 	}
 	slow, logs := x.g.cfg.Slow, x.g.cfg.Slow > 0
 	if own, ok := s.Settings[slowSetting]; ok {

@@ -88,6 +88,11 @@ func statementStatistics(m *maker) error {
 			"mean_exec_time": t.Total / float64(t.Calls), "stddev_exec_time": math.Sqrt(t.Squares / float64(t.Calls)),
 			"wal_bytes": value.NumericFromInt64(0),
 		}
+		for _, c := range m.t.columns[m.t.index["plans"]:] { // the counters
+			if row[c.Name] == nil {
+				row[c.Name] = 0
+			}
+		}
 		if m.oversees(t.User) {
 			row["queryid"], row["query"] = t.ID, t.Query
 		}

@@ -10,13 +10,13 @@ import (
 )
 
 // columnsSQL lists the columns of all tables of both schemas, with domains as the
-// types that they are of.
-const columnsSQL = `SELECT n.nspname || '.' || c.relname, c.relkind::text, string_agg(a.attname || ' ' ||
+// types that they are of. pg_stat_statements, an extension of PostgreSQL, counts among them.
+const columnsSQL = `SELECT replace(n.nspname, 'public', 'pg_catalog') || '.' || c.relname, c.relkind::text, string_agg(a.attname || ' ' ||
 	CASE WHEN t.typtype = 'd' THEN format_type(t.typbasetype, t.typtypmod) ELSE format_type(a.atttypid, a.atttypmod) END ||
 	CASE WHEN a.attnotnull THEN ' not null' ELSE '' END, ', ' ORDER BY a.attnum)
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid
 JOIN pg_type t ON t.oid = a.atttypid
-WHERE n.nspname IN ('pg_catalog', 'information_schema') AND c.relkind IN ('r', 'v') AND a.attnum > 0
+WHERE (n.nspname IN ('pg_catalog', 'information_schema') OR c.relname = 'pg_stat_statements') AND c.relkind IN ('r', 'v') AND a.attnum > 0
 GROUP BY 1, 2 ORDER BY 1`
 
 // typesUnknown are types that NodeDB has not, and what it has instead.
@@ -33,7 +33,11 @@ func TestColumnsOnPostgres(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close(t.Context())
+	if _, err := c.Exec(t.Context(), "CREATE EXTENSION pg_stat_statements").ReadAll(); err != nil {
+		t.Fatal(err)
+	}
 	want, got := columns(t, c), columns(t, connect(t, start(t)))
+	want["pg_catalog.nodedb_sessions"] = "v: pid integer, frontend text, protocol text"
 	for name, w := range want {
 		if g := got[name]; g != typesUnknown.Replace(w) {
 			t.Errorf("%s:\n got %s\nwant %s", name, g, typesUnknown.Replace(w))
