@@ -157,7 +157,11 @@ func (m *maker) ruleDependencies(c *catalog.Collection) (err error) {
 	if c.View == nil {
 		return nil
 	}
-	on := func(class any, id catalog.ID, column uint32, kind string) {
+	err = m.emit(cols{
+		"classid": classOID, "objid": c.ID, "refclassid": m.t.of.named("pg_namespace").id,
+		"refobjid": namespaceOID(m.v.Snapshot, c.Schema), "deptype": "n",
+	})
+	on := func(class int, id catalog.ID, column uint32, kind string) {
 		if err == nil {
 			err = m.emit(cols{"classid": rewriteOID, "objid": c.ID, "refclassid": class, "refobjid": id, "refobjsubid": column, "deptype": kind})
 		}
@@ -172,7 +176,7 @@ func (m *maker) ruleDependencies(c *catalog.Collection) (err error) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Values(c.View.Types)) {
-		on(m.t.of.named("pg_type").id, id, 0, "n")
+		on(typeClassOID, id, 0, "n")
 	}
 	return err
 }

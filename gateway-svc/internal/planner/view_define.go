@@ -125,7 +125,7 @@ func (b *binder) readLiteral(c *expr.Cast) error {
 		return nil
 	}
 	switch cmp.Or(c.To.Elem, c.To.Kind) {
-	case value.Regclass, value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz:
+	case value.Regclass, value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz, value.Interval:
 	default:
 		return nil
 	}

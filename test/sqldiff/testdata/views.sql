@@ -95,9 +95,36 @@ CREATE VIEW bad AS SELECT nope FROM a;
 CREATE VIEW bad AS SELECT nextval('nope');
 CREATE VIEW bad AS WITH d AS (DELETE FROM b RETURNING *) TABLE d;
 CREATE VIEW bad WITH (fillfactor = 1) AS SELECT 1;
+CREATE VIEW bad AS SELECT interval 'soon';
 CREATE UNLOGGED VIEW bad AS SELECT 1;
 CREATE VIEW fenced WITH (security_barrier) AS SELECT key FROM a WHERE key > 1;
 SELECT * FROM fenced WHERE 1 / (key - 1) = 1;
+
+-- Tables are replaced, several at once and in blocks.
+CREATE TABLE l (n int, o int);
+CREATE TABLE k (n int);
+CREATE VIEW pairs AS SELECT n FROM l FULL JOIN k USING (n);
+TRUNCATE l, k;
+INSERT INTO l VALUES (1);
+BEGIN;
+CREATE VIEW fresh AS SELECT n FROM l;
+ALTER TABLE l ALTER o TYPE text;
+INSERT INTO fresh VALUES (2);
+TABLE pairs;
+ROLLBACK;
+TABLE pairs;
+ALTER TABLE l ALTER n TYPE bigint;
+BEGIN;
+DROP VIEW pairs;
+ALTER TABLE l ALTER n TYPE bigint;
+CREATE VIEW pairs AS TABLE l;
+CREATE MATERIALIZED VIEW copied AS TABLE pairs;
+CREATE UNIQUE INDEX ON copied (n);
+INSERT INTO pairs VALUES (3);
+REFRESH MATERIALIZED VIEW CONCURRENTLY copied;
+COMMIT;
+TABLE copied;
+ALTER TABLE l DROP n CASCADE, DROP o CASCADE;
 
 -- Schemas.
 CREATE SCHEMA viewed;
