@@ -173,7 +173,15 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 	}
 	rest := map[catalog.ID]*catalog.Type{} // of types that lose a part
 	columns := map[*catalog.Column]bool{}
+	var generated, others []usertype.Use // the former need the latter
 	for _, u := range d.parts {
+		if u.Column != nil && u.Column.Generated != nil {
+			generated = append(generated, u)
+		} else {
+			others = append(others, u)
+		}
+	}
+	for _, u := range append(generated, others...) {
 		var actions []catalog.Action
 		if u.Type != nil && rest[u.Type.ID] == nil {
 			rest[u.Type.ID] = u.Type.Clone()

@@ -127,6 +127,7 @@ DROP TYPE mood;
 DROP TYPE IF EXISTS mood, nowhere.mood, nothing;
 DROP TYPE person;
 DROP TABLE colour CASCADE;
+ALTER TABLE person ADD blank bool GENERATED ALWAYS AS (o = '') STORED;
 CREATE VIEW odd AS SELECT o FROM person;
 DROP TYPE "Odd One" CASCADE;
 SELECT * FROM odd;

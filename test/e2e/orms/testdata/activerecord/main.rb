@@ -76,6 +76,16 @@ def transactions
   puts "tries: #{tries}, committed: #{Author.find(1).credit} #{Tag.order(:name).pluck(:name)}"
 end
 
+def enums
+  db.execute("CREATE TYPE cover AS ENUM ('soft', 'hard')")
+  db.add_column :books, :cover, :cover, default: "soft", null: false
+  Book.reset_column_information
+  Book.first.update!(cover: "hard")
+  puts "covers: #{Book.columns_hash['cover'].type} #{Book.new.cover} #{Book.where(cover: %w[soft hard]).order(:cover).pluck(:cover)}"
+  db.remove_column :books, :cover
+  db.execute("DROP TYPE cover")
+end
+
 def schema = ActiveRecord::SchemaDumper.dump(db, StringIO.new).string.lines.grep_v(/^\s*(#|enable_extension|$)/).join
 
 migrations = ActiveRecord::MigrationContext.new("migrate", ActiveRecord::SchemaMigration)
@@ -83,6 +93,7 @@ migrations.migrate
 rows
 constraints
 transactions
+enums
 puts dumped = schema
 db.truncate_tables(*db.tables)
 puts "truncated: #{Book.count}"

@@ -15,6 +15,7 @@ public class Main {
         rows();
         constraints();
         transactions();
+        enums();
         introspect();
         run("DROP TABLE books, authors");
         db.commit();
@@ -39,6 +40,16 @@ public class Main {
             ALTER TABLE IF EXISTS books ADD CONSTRAINT written_by FOREIGN KEY (author_id) REFERENCES authors;
             CREATE INDEX newest ON books (printed DESC);
             COMMENT ON COLUMN books.title IS 'as printed'""");
+        db.commit();
+    }
+
+    static void enums() throws SQLException {
+        run("CREATE TYPE cover AS ENUM ('soft', 'hard'); ALTER TABLE books ADD cover cover DEFAULT 'soft'");
+        try (var s = db.prepareStatement("SELECT DISTINCT cover, enum_range(cover) FROM books WHERE cover < ? AND cover = ANY (?)")) {
+            s.setObject(1, "hard", Types.OTHER);
+            s.setArray(2, db.createArrayOf("cover", new String[] {"soft"}));
+            show("covers", s.executeQuery());
+        }
         db.commit();
     }
 

@@ -35,6 +35,7 @@ class Book(Base):
     price = sa.Column(sa.Numeric(8, 2))
     detail = sa.Column(JSONB)
     years = sa.Column(ARRAY(sa.Integer))
+    cover = sa.Column(sa.Enum("soft", "hard", name="cover"), server_default="soft")
     tags = relationship("Tag", secondary=book_tags, order_by="Tag.name")
 
 
@@ -48,7 +49,7 @@ def rows(s):
     tags = [Tag(name="gothic"), Tag(name="novel")]
     mary = Author(email="mary@example.com", books=[
         Book(title="Frankenstein", price=9.5, detail={"pages": 280}, years=[1818, 1831], tags=tags),
-        Book(title="Mathilda", price=4.25, tags=tags[1:]),
+        Book(title="Mathilda", price=4.25, cover="hard", tags=tags[1:]),
     ])
     percy = Author(email="percy@example.com", books=[Book(title="Ozymandias", tags=tags[:1])])
     s.add_all([mary, percy])
@@ -60,6 +61,7 @@ def rows(s):
     for b in s.query(Book).options(selectinload(Book.author), joinedload(Book.tags)).order_by(Book.title).limit(5):
         print("book:", b.title, b.author.email, b.price, b.detail, b.years, [t.name for t in b.tags])
     print("sums:", *s.query(Author.email, sa.func.sum(Book.price)).join(Book).group_by(Author.id).order_by(Author.id))
+    print("covers:", *s.query(Book.cover, sa.func.count()).group_by(Book.cover).order_by(Book.cover))
     thick = (Book.detail["pages"].as_integer() > 100) & Book.years.contains([1818])
     print("cursor:", [a.email for a in s.query(Author).filter(Author.books.any(thick)).yield_per(1)])
     s.delete(percy)
@@ -108,7 +110,7 @@ def transactions(s):
 
 def introspect(s):
     i = sa.inspect(engine)
-    print(i.get_schema_names(), i.get_view_names(), sorted(i.get_sequence_names()))
+    print(i.get_schema_names(), i.get_view_names(), sorted(i.get_sequence_names()), i.get_enums())
     for table in sorted(i.get_table_names()):
         print(table, i.get_pk_constraint(table), i.get_table_comment(table))
         for get in i.get_columns, i.get_foreign_keys, i.get_unique_constraints, i.get_check_constraints, i.get_indexes:
