@@ -7,8 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/transport/capacity"
 	"nodedb.internal/services/wire"
 )
 
@@ -256,6 +258,9 @@ func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 			}
 			reply.Applied, reply.Term = s.appliedIndex.Load(), s.appliedTerm.Load()
 			return reply, nil
+		}
+		if op.Anchor == catalog.DraftAnchor { // a draft takes as long as its client does
+			_ = capacity.GiveBack(ctx) // else it waits with it
 		}
 		select {
 		case <-decided:
