@@ -30,7 +30,7 @@ func (r *Registry) DropTemporaries(ctx context.Context, gw rpcclient.Gateway, lo
 	defer wg.Wait()
 	wg.Go(func() { r.followTemporaries(ctx) })
 	for {
-		for some := range slices.Chunk(r.orphans(r.catalog.Current()), dropsAtOnce) {
+		for some := range slices.Chunk(r.orphans(r.catalog.Current().Committed()), dropsAtOnce) {
 			var drops sync.WaitGroup
 			for _, name := range some {
 				drops.Go(func() {
@@ -67,8 +67,8 @@ func (r *Registry) followTemporaries(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		for _, s := range snap.Schemas() {
-			if catalog.IsTemp(s.Name) && next.SchemaNamed(s.Name) == nil {
+		for _, s := range snap.Committed().Schemas() {
+			if catalog.IsTemp(s.Name) && next.Committed().SchemaNamed(s.Name) == nil {
 				if b := r.owner(s); b != nil {
 					b.end(errTempLost)
 				}

@@ -18,7 +18,7 @@ func deparse(names expr.Catalog, c *catalog.Collection, x *catalog.Expr, pretty 
 	if err != nil || len(rest) > 0 {
 		return x.SQL
 	}
-	d := deparser{table: c, pretty: pretty, names: names, defined: hasDefined(e)}
+	d := deparser{table: c, pretty: pretty, names: names}
 	d.collations = collationsIn(e, x.Collations)
 	d.expr(e, nil)
 	if d.unknown {
@@ -35,7 +35,7 @@ func (o *Objects) Deparse(c *catalog.Collection, x *catalog.Expr) string {
 // inParens is what stands in CHECK (...) and WHERE: all but pretty text has
 // parentheses of its own, unless it is a column or one call of a function.
 func inParens(s string, pretty bool) string {
-	if pretty || len(s) > 0 && s[0] == '(' && closes(s) || isCall(s) || isName(s) {
+	if pretty || len(s) > 0 && s[0] == '(' && closes(s) || isCall(s) || isName(s) || strings.HasPrefix(s, "\nCASE") {
 		return s
 	}
 	return "(" + s + ")"
@@ -78,8 +78,6 @@ type deparser struct {
 	unknown    bool
 	collations map[expr.Expr]string // that are yet to be written
 	names      expr.Catalog         // of relations; nil: they are shown by number
-	// defined: there are users' types, whose names and labels may not be those that were written.
-	defined bool
 }
 
 // group is what decides about parentheses.
@@ -265,7 +263,7 @@ func (d *deparser) node(e expr.Expr) {
 		d.list(e.Elems, e, ", ")
 		d.b.WriteString("]")
 	default:
-		d.unknown = true
+		d.form(e)
 	}
 }
 
@@ -319,11 +317,11 @@ func (d *deparser) call(e *expr.Call) {
 		return
 	}
 	f := expr.Lookup(e.Func)
-	if f == nil || f.Variadic {
+	if f == nil {
 		d.unknown = true
 		return
 	}
-	d.function(expr.QuoteIdent(f.Name), e.Args, e)
+	d.plainCall(f, e)
 }
 
 // typeName names a type in a cast. character and bit alone mean a length of 1:
@@ -345,7 +343,7 @@ func (d *deparser) typeName(t value.Type) string {
 
 func (d *deparser) cast(e *expr.Cast) {
 	if k, ok := e.X.(*expr.Const); ok && k.Typ.Kind == value.Unknown && !k.Value.IsNull() {
-		d.b.WriteString(expr.QuoteLiteral(k.Value.Str()) + "::" + d.typeName(e.To))
+		d.b.WriteString(literal(k.Value.Str()) + "::" + d.typeName(e.To))
 		return
 	}
 	if d.pretty {
@@ -357,6 +355,9 @@ func (d *deparser) cast(e *expr.Cast) {
 	}
 	d.b.WriteString("::" + d.typeName(e.To))
 }
+
+// literal quotes a string; backslashes stand for themselves.
+func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
 // constant shows the type of all but plain numbers and booleans.
 func (d *deparser) constant(e *expr.Const) {
@@ -398,5 +399,5 @@ func (d *deparser) constant(e *expr.Const) {
 	case value.Unknown, value.JSON, value.Record:
 		d.unknown = d.unknown || e.Typ.Ref == 0
 	}
-	d.b.WriteString(expr.QuoteLiteral(s) + "::" + name)
+	d.b.WriteString(literal(s) + "::" + name)
 }

@@ -18,8 +18,7 @@ func (d *deparser) env() *value.Env {
 	return nil
 }
 
-// ofUserType renders what comes with users' types, and the forms that without them are shown as
-// they were written. It is false for all else.
+// ofUserType renders what comes with users' types. It is false for all else.
 func (d *deparser) ofUserType(e expr.Expr) bool {
 	switch e := e.(type) {
 	case *expr.Column:
@@ -44,44 +43,13 @@ func (d *deparser) ofUserType(e expr.Expr) bool {
 			return true
 		}
 	}
-	return d.defined && d.otherForm(e)
+	return false
 }
 
 func (d *deparser) around(before string, e expr.Expr, after string) {
 	d.b.WriteString(before)
 	d.expr(e, nil)
 	d.b.WriteString(after)
-}
-
-func (d *deparser) otherForm(e expr.Expr) bool {
-	switch e := e.(type) {
-	case *expr.RowCtor:
-		d.function("ROW", e.Fields, nil)
-	case *expr.IsDistinct:
-		d.expr(e.L, e)
-		d.is(e.Negate, "DISTINCT FROM ")
-		d.expr(e.R, e)
-	case *expr.Quantified:
-		word := " ANY ("
-		if e.All {
-			word = " ALL ("
-		}
-		d.expr(e.X, e)
-		d.around(" "+expr.OperatorOf(e.Op).Name+word, spelledOut(e.Array), ")")
-	case *expr.Case:
-		d.b.WriteString("CASE")
-		for _, w := range e.Whens {
-			d.around(" WHEN ", w.Cond, "")
-			d.around(" THEN ", w.Then, "")
-		}
-		if e.Else != nil {
-			d.around(" ELSE ", e.Else, "")
-		}
-		d.b.WriteString(" END")
-	default:
-		return false
-	}
-	return true
 }
 
 // spelledOut is a constant array of ANY as IN shows its list, which a dump has made of that.

@@ -188,10 +188,15 @@ const wordChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_01234567
 // no parentheses around it.
 func isCall(s string) bool {
 	open := strings.IndexByte(s, '(')
-	if open <= 0 || s[len(s)-1] != ')' || strings.Trim(s[:open], `".`+wordChars) != "" {
+	if open <= 0 || s[len(s)-1] != ')' || !isQualifiedName(s[:open]) {
 		return false
 	}
 	return closes(s[open:])
+}
+
+func isQualifiedName(s string) bool {
+	dot := strings.LastIndexByte(s, '.')
+	return isName(s[dot+1:]) && (dot < 0 || isName(s[:dot]))
 }
 
 // definition is the statement that would make the index. The table's schema is

@@ -63,6 +63,15 @@ func (m *maker) markTemporary() func() {
 	return func() { m.out = out }
 }
 
+// inSchema is the dependency of a relation on its schema. From there pg_dump finds the order in
+// which materialized views are filled.
+func (m *maker) inSchema(c *catalog.Collection) error {
+	return m.emit(cols{
+		"classid": classOID, "objid": c.ID, "deptype": "n",
+		"refclassid": m.t.of.named("pg_namespace").id, "refobjid": namespaceOID(m.v.Snapshot, c.Schema),
+	})
+}
+
 func namespaces(m *maker) error {
 	for _, s := range m.v.Snapshot.Schemas() {
 		if err := m.emit(cols{"oid": s.ID, "nspname": s.Name, "nspowner": ownerOID(m.v.Snapshot, s.Owner)}); err != nil {

@@ -272,21 +272,21 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 		}
 		return s
 	}
-	return literalText(e.SQL, col.Type)
+	return literalText(behindDefault(e.SQL), col.Type)
 }
 
-// named renders a default that names relations or types: they may have other names by now than
-// in the statement that made it.
+// named renders a default that names relations, types or functions of extensions: they may have
+// other names by now than in the statement that made it.
 func named(c *catalog.Collection, x *catalog.Expr, names expr.Catalog, pretty bool) (string, bool) {
 	e, rest, err := expr.Decode(x.Bound)
-	if err != nil || len(rest) > 0 || len(relationsOf(e)) == 0 && !hasDefined(e) {
+	if err != nil || len(rest) > 0 || len(relationsOf(e)) == 0 && !hasDefined(e) && !callsExtension(e) {
 		return "", false
 	}
 	var parent expr.Expr
 	if k, ok := e.(*expr.Cast); ok && !k.Explicit {
 		e, parent = k.X, k // to the column's type, which is not shown
 	}
-	d := deparser{table: c, pretty: pretty, names: names, defined: hasDefined(e)}
+	d := deparser{table: c, pretty: pretty, names: names}
 	d.expr(e, parent)
 	return d.b.String(), !d.unknown
 }

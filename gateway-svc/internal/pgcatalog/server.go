@@ -200,6 +200,9 @@ func indexViews(m *maker) error {
 // belongs to it, a default to its column, a sequence to the one that owns it.
 func dependencies(m *maker) error {
 	for _, c := range m.v.Snapshot.Collections() {
+		if err := m.inSchema(c); err != nil {
+			return err
+		}
 		if err := m.ruleDependencies(c); err != nil {
 			return err
 		}

@@ -1,0 +1,149 @@
+package pgcatalog
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/expr/extension"
+	"nodedb.internal/services/value"
+)
+
+// form renders the expressions that have a syntax of their own.
+func (d *deparser) form(e expr.Expr) {
+	switch e := e.(type) {
+	case *expr.Case:
+		d.cases(e)
+	case *expr.IsDistinct:
+		d.expr(e.L, e)
+		d.is(e.Negate, "DISTINCT FROM ")
+		d.expr(e.R, e)
+	case *expr.Quantified:
+		d.quantified(e)
+	case *expr.RowCtor:
+		d.function("ROW", e.Fields, nil)
+	case *expr.Subscript:
+		d.subscript(e)
+	default:
+		d.unknown = true
+	}
+}
+
+// cases renders CASE, and NULLIF, which is bound to one.
+func (d *deparser) cases(e *expr.Case) {
+	if eq := nullIf(e); eq != nil {
+		d.function("NULLIF", eq.Args, e)
+		return
+	}
+	d.b.WriteString("\nCASE")
+	for _, w := range e.Whens {
+		d.b.WriteString("\n    WHEN ")
+		d.expr(w.Cond, e)
+		d.b.WriteString(" THEN ")
+		d.expr(w.Then, e)
+	}
+	d.b.WriteString("\n    ELSE ")
+	if e.Else != nil {
+		d.expr(e.Else, e)
+	} else {
+		d.constant(&expr.Const{Typ: e.Typ})
+	}
+	d.b.WriteString("\nEND")
+}
+
+// nullIf returns the comparison of a CASE that does what NULLIF does; nil for others.
+func nullIf(e *expr.Case) *expr.Call {
+	if len(e.Whens) != 1 || e.Else == nil {
+		return nil
+	}
+	eq, _ := e.Whens[0].Cond.(*expr.Call)
+	then, _ := e.Whens[0].Then.(*expr.Const)
+	if eq == nil || then == nil || !then.Value.IsNull() || operatorOf(eq) == nil || operatorOf(eq).Name != "=" ||
+		!slices.Equal(expr.Append(nil, seen(eq.Args[0])), expr.Append(nil, seen(e.Else))) {
+		return nil
+	}
+	return eq
+}
+
+func (d *deparser) quantified(e *expr.Quantified) {
+	o, word := expr.OperatorOf(e.Op), " ANY ("
+	if o == nil {
+		d.unknown = true
+		return
+	}
+	if e.All {
+		word = " ALL ("
+	}
+	d.expr(e.X, e)
+	d.around(" "+o.Name+word, spelledOut(e.Array), ")")
+}
+
+func (d *deparser) subscript(e *expr.Subscript) {
+	if _, column := e.X.(*expr.Column); column {
+		d.node(e.X)
+	} else {
+		d.around("(", e.X, ")")
+	}
+	for _, i := range e.Index {
+		d.b.WriteByte('[')
+		if i.Lower != nil {
+			d.expr(i.Lower, nil)
+		}
+		if i.Slice {
+			d.b.WriteByte(':')
+		}
+		if i.Upper != nil {
+			d.expr(i.Upper, nil)
+		}
+		d.b.WriteByte(']')
+	}
+}
+
+// plainCall renders the call of a function by its name.
+func (d *deparser) plainCall(f *expr.Overload, e *expr.Call) {
+	if o, ok := d.names.(*Objects); ok {
+		d.b.WriteString(o.qualifier(f.Name))
+	}
+	d.b.WriteString(expr.QuoteIdent(f.Name) + "(")
+	for i, a := range e.Args {
+		if i > 0 {
+			d.b.WriteString(", ")
+		}
+		if i == len(e.Args)-1 && f.Variadic && (e.Spread || f.Args[len(f.Args)-1].Kind != value.Any) {
+			d.b.WriteString("VARIADIC ")
+		}
+		d.expr(a, e)
+	}
+	d.b.WriteByte(')')
+}
+
+func callsExtension(e expr.Expr) (calls bool) {
+	expr.Walk(e, func(x expr.Expr) bool {
+		if c, ok := x.(*expr.Call); ok && expr.Lookup(c.Func) != nil {
+			calls = calls || extension.Of(expr.Lookup(c.Func).Name) != nil
+		}
+		return !calls
+	})
+	return calls
+}
+
+// behindDefault returns an expression as it may stand behind DEFAULT, where IS NULL, AT TIME ZONE
+// and their like need parentheses.
+func behindDefault(s string) string {
+	if _, err := sql.ParseOne("CREATE TABLE t (c int DEFAULT " + s + ")"); err != nil {
+		return "(" + s + ")"
+	}
+	return s
+}
+
+// qualifier is the schema and the dot that the name of a function needs: one of an extension that
+// is not on the path.
+func (o *Objects) qualifier(function string) string {
+	if of := extension.Of(function); of != nil {
+		if e := catalog.Extensions.Get(o.snap, of.Name); e != nil && !slices.Contains(o.path(), e.Schema) {
+			return expr.QuoteIdent(e.Schema) + "."
+		}
+	}
+	return ""
+}
