@@ -10,11 +10,14 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"nodedb.internal/client"
 	"nodedb.internal/client/protocol"
+	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/process"
 )
 
 func urlOf(addr string) string { return "nodedb://nodedb:" + password + "@" + addr + "/nodedb" }
@@ -59,7 +62,7 @@ func TestClient(t *testing.T) {
 }
 
 func values(t *testing.T, addr string) {
-	p := open(t, urlOf(addr)+"?tls=on&timezone=Asia/Kolkata")
+	p := open(t, urlOf(addr)+"?tls=on&timezone=Asia/Kolkata", "CREATE TYPE side AS ENUM ('in', 'out')")
 	long := strings.Repeat("ü", 200_000)
 	for _, c := range []struct {
 		typ       string
@@ -68,7 +71,7 @@ func values(t *testing.T, addr string) {
 		{"int2", uint8(7), int64(7)}, {"int8", int64(math.MinInt64), int64(math.MinInt64)}, {"int", (*int)(nil), nil},
 		{"float8", math.Inf(1), math.Inf(1)}, {"numeric", 0.1, "0.1"}, {"bool", true, true}, {"text", long, long},
 		{"bytea", []byte{0, 255}, []byte{0, 255}}, {"bytea", []byte{}, []byte{}}, {"bytea", []byte(nil), nil},
-		{"text[]", []string{"a,b", ""}, `{"a,b",""}`}, {"int[]", "[0:0]={1}", "[0:0]={1}"},
+		{"text[]", []string{"a,b", ""}, `{"a,b",""}`}, {"int[]", "[0:0]={1}", "[0:0]={1}"}, {"side[]", []string{"out"}, "{out}"},
 		{"jsonb", map[string]int{"a": 1}, `{"a": 1}`}, {"jsonb", json.RawMessage("[]"), "[]"},
 		{"date", "infinity", "infinity"}, {"date", "2020-02-03", time.Date(2020, 2, 3, 0, 0, 0, 0, time.UTC)},
 	} {
@@ -242,5 +245,43 @@ func databaseSQL(t *testing.T, addr string) {
 	}
 	if !slices.Equal(got, []int{1, 2, 3}) || state(rows.Err()) != "22012" {
 		t.Errorf("got %v, %v", got, rows.Err())
+	}
+}
+
+// Two databases stand in for two frontends: each write is at one of them, once.
+func TestPoolOutlivesAFrontend(t *testing.T) {
+	t.Parallel()
+	with := setup{Options: process.Options{DataDir: t.TempDir()}, flags: []string{"--native-drain-timeout=2m"}}
+	g := newGate() // keeps the port from going to another test
+	stopping := with
+	stopping.build = func(env *process.Env) { env.Drain(lifecycle.DrainingControlPlane, "gate", g.hold(t)) }
+	a, b, ctx := start(t, stopping), start(t, setup{}), bounded(t)
+	for _, s := range []*server{a, b} {
+		open(t, urlOf(s.addr("native")), "CREATE TABLE t (n int)")
+	}
+	p := open(t, urlOf(a.addr("native"))+"?also="+b.addr("native"))
+	const writers, each = 16, 40
+	var wg sync.WaitGroup
+	for range writers {
+		wg.Go(func() {
+			for i := range each {
+				if i == each/2 {
+					a.Shutdown()
+				}
+				if _, err := p.Execute(ctx, "INSERT INTO t VALUES ($1)", i); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	close(g.open)
+	check(t, a.Wait())
+	var rows int64
+	for _, s := range []*server{start(t, with), b} {
+		rows += one(t, open(t, urlOf(s.addr("native"))), "SELECT count(*) FROM t").(int64)
+	}
+	if rows != writers*each {
+		t.Errorf("got %d rows, want %d", rows, writers*each)
 	}
 }
