@@ -120,7 +120,7 @@ require (
 	google.golang.org/grpc v1.85.0
 	google.golang.org/protobuf v1.36.12 // indirect
 	gopkg.in/yaml.v3 v3.0.1 // indirect
-	nodedb.internal/client v0.0.0 // indirect
+	nodedb.internal/client v0.0.0
 )
 
 replace nodedb.internal/proto => ../proto
