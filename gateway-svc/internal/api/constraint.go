@@ -16,19 +16,15 @@ func (x *execution) setConstraints(ctx context.Context, s *sql.SetConstraints) e
 	}
 	var keys []catalog.ID
 	for _, n := range s.Names {
-		found := false
-		for _, c := range x.view.snap.Collections() { // of all tables that have one of the name
-			if !c.HasConstraint(n.Name) {
-				continue
-			}
-			found = true
+		tables := x.view.constrained(n)
+		for _, c := range tables {
 			if id := deferrable(c, n.Name); id != 0 {
 				keys = append(keys, id)
 			} else if s.Deferred {
 				return dberr.New(dberr.WrongObjectType, "constraint \"%s\" is not deferrable", n.Name)
 			}
 		}
-		if !found {
+		if tables == nil {
 			return dberr.New(dberr.UndefinedObject, "constraint \"%s\" does not exist", n.Name)
 		}
 	}
@@ -38,6 +34,21 @@ func (x *execution) setConstraints(ctx context.Context, s *sql.SetConstraints) e
 	t := x.txn()
 	t.WaitAtMost(x.view.duration("lock_timeout"))
 	return t.SetConstraints(ctx, keys, s.Deferred)
+}
+
+// constrained returns the tables with a constraint of a name, in the first schema that has any.
+func (v *sessionView) constrained(n sql.Name) (tables []*catalog.Collection) {
+	for _, schema := range v.searched(n.Schema) {
+		for _, c := range v.snap.Collections() {
+			if c.Schema == schema && c.HasConstraint(n.Name) {
+				tables = append(tables, c)
+			}
+		}
+		if tables != nil {
+			break
+		}
+	}
+	return tables
 }
 
 // deferrable returns the ID of a constraint, 0 unless it is deferrable.

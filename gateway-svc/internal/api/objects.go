@@ -45,13 +45,13 @@ func (x *execution) showObjects(ctx context.Context, s *sql.ShowObjects) error {
 	snap := x.view.snap
 	switch s.What {
 	case "COLLECTIONS", "TABLES":
-		for _, c := range snap.Collections() {
+		for _, c := range x.view.collections() {
 			if c.Kind() == "table" {
 				t.add(c.Schema, c.Name, engineName(c), c.Owner)
 			}
 		}
 	case "INDEXES":
-		list := snap.Collections()
+		list := x.view.collections()
 		if s.On != nil {
 			c, err := x.view.table(ctx, *s.On)
 			if err != nil {

@@ -53,6 +53,11 @@ func (v *sessionView) searched(qualifier string) []string {
 	return []string{qualifier}
 }
 
+// collections returns those in use, without the temporary ones of other sessions.
+func (v *sessionView) collections() []*catalog.Collection {
+	return slices.DeleteFunc(v.snap.Collections(), func(c *catalog.Collection) bool { return v.searched(c.Schema) == nil })
+}
+
 // TempSchema returns the name of the session's temporary schema, empty while there is none.
 func (v *sessionView) TempSchema() string {
 	if s := v.snap.TempSchema(v.x.req.Session.ID); s != nil {

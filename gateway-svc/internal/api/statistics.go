@@ -125,7 +125,7 @@ func (x *execution) analyze(ctx context.Context, tag string, names []sql.VacuumT
 // named finds the tables of VACUUM and ANALYZE: all, if none is named.
 func (x *execution) named(ctx context.Context, names []sql.VacuumTable) (tables []*catalog.Collection, err error) {
 	if len(names) == 0 {
-		return x.view.snap.Collections(), nil
+		return x.view.collections(), nil
 	}
 	for _, t := range names {
 		c, err := x.view.table(ctx, t.Name)

@@ -14,8 +14,8 @@
 //
 // Objects and their OIDs: a collection is a table or a sequence, with its ID as OID; a
 // table's primary key an index and a constraint, both under PrimaryKeyID; indexes, checks,
-// foreign keys and the constraints of unique indexes have their own IDs. Names are found in
-// a schema, public unless the collection says otherwise. A hidden key is not shown.
+// foreign keys and the constraints of unique indexes have their own IDs. So have schemas and
+// extensions. A hidden key is not shown.
 //
 // Tables are read by package physical like any others: filters, joins and limits
 // are the planner's. Schema is safe for concurrent use; an Objects belongs to one

@@ -283,7 +283,7 @@ func (b *binder) lookup(n *sql.Name) (*catalog.Collection, physical.VirtualTable
 	}
 	if n.Schema != "" {
 		if b.Virtual != nil {
-			if v := b.Virtual.VirtualTable(n.Schema, n.Name); v != nil {
+			if v := b.Virtual.VirtualTable(b.homeOf(n), n.Name); v != nil {
 				return nil, v, n.Schema, nil
 			}
 		}

@@ -161,6 +161,15 @@ func calledOf(e *catalog.Expr, extensions []string) (found *expr.Overload) {
 	return found
 }
 
+// homeOf returns the schema in which a virtual table of that name would be. The view that is called
+// as its extension has a second name in the schema of that.
+func (b *binder) homeOf(n *sql.Name) string {
+	if e := catalog.Extensions.Get(b.Snapshot, n.Name); e != nil && e.Schema == n.Schema {
+		return "pg_catalog"
+	}
+	return n.Schema
+}
+
 // callable refuses the call of a function that is not in the schema that it names, or whose
 // extension was not created.
 func (b *binder) callable(e *sql.Func) error {

@@ -61,7 +61,7 @@ func (b *binder) likes(c *creation) error {
 			q.Columns = append(q.Columns, own[0])
 		}
 		var err error
-		if l.of, err = b.relation(&l.Table); err != nil {
+		if l.of, err = b.model(&l.Table); err != nil {
 			return err
 		}
 		if l.of.Engine == catalog.Sequence {
@@ -83,6 +83,17 @@ func (b *binder) likes(c *creation) error {
 	}
 	q.Columns = append(q.Columns, own...)
 	return nil
+}
+
+// model finds what LIKE names: a relation, or a composite type as a table of its fields.
+func (b *binder) model(n *sql.Name) (*catalog.Collection, error) {
+	c, err := b.relation(n)
+	if dberr.CodeOf(err) == dberr.UndefinedTable {
+		if t, _ := b.typeNamed(n.Schema, n.Name); t != nil && t.Form == catalog.Composite {
+			return &catalog.Collection{Columns: t.Columns, HiddenKey: true}, nil
+		}
+	}
+	return c, err
 }
 
 func (b *binder) likeColumn(l *likeness, old catalog.Column) catalog.Column {

@@ -9,6 +9,7 @@ CREATE SCHEMA ext;
 CREATE EXTENSION pgcrypto VERSION '9';
 CREATE EXTENSION pgcrypto SCHEMA ext VERSION '1.3';
 CREATE EXTENSION pg_stat_statements;
+PREPARE figures AS SELECT calls FROM public.pg_stat_statements;
 SELECT extname, extversion, extnamespace::regnamespace::text, obj_description(oid, 'pg_extension') FROM pg_extension WHERE extname <> 'plpgsql' ORDER BY 1;
 SELECT * FROM pg_available_extensions WHERE name = 'pgcrypto';
 COMMENT ON EXTENSION pgcrypto IS 'hashes';

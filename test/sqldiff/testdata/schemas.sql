@@ -81,6 +81,13 @@ CREATE SEQUENCE sc.loose;
 ALTER SEQUENCE sc.loose OWNED BY st.id;
 ALTER SEQUENCE sc.loose SET SCHEMA "S b";
 
+CREATE TABLE sc.late (a int CONSTRAINT st_v_key UNIQUE DEFERRABLE);
+BEGIN;
+SET CONSTRAINTS sc.st_v_key DEFERRED;
+SET CONSTRAINTS st_v_key DEFERRED;
+ROLLBACK;
+DROP TABLE sc.late;
+
 -- Comments.
 COMMENT ON SCHEMA sc IS 'it''s empty';
 COMMENT ON SCHEMA nowhere IS 'x';

@@ -104,7 +104,7 @@ func (c *call) listCollections() error {
 	last.Schema, last.Name, _ = strings.Cut(string(text), "\x00")
 	all := []collection{}
 	for _, coll := range c.s.door.Catalog().Collections() {
-		if about := collectionOf(coll); about.Kind != "" && about.compare(last) > 0 {
+		if about := collectionOf(coll); about.Kind != "" && !catalog.IsTemp(coll.Schema) && about.compare(last) > 0 {
 			all = append(all, about)
 		}
 	}
