@@ -252,8 +252,9 @@ func (lo *lowerer) checkThrough(p *physical.Prepared, c *catalog.Collection, m *
 			return err
 		}
 		p.Root = &physical.CheckOption{Input: p.Root, Maker: m, View: t.views[at].Name, Cond: *x}
-		if p.Shape.Writes = physical.Many; lo.reads > 0 { // the write must not stand before
-			p.Shape.Reads = physical.Many
+		p.Shape.Writes = physical.Many // the write must not stand before
+		if hasSubquery(cond) {
+			p.Shape = partsShape // whose reads do not see what the statement writes
 		}
 	}
 	return err
