@@ -151,6 +151,8 @@ type NewSequence struct {
 type Fill struct {
 	Bound    []byte `json:"bound"`               // as an Expr's
 	TimeZone string `json:"time_zone,omitempty"` // empty is UTC
+	// Styles are the session's other settings of how values are read and written as text.
+	Styles map[string]string `json:"styles,omitempty"`
 }
 
 // Identity says what becomes of values that are given for a generated key.

@@ -59,7 +59,12 @@ func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, err
 	if e, err = expr.FoldStable(x.context(ctx, nil), e); err != nil {
 		return nil, err
 	}
-	*f = catalog.Fill{Bound: expr.Append(nil, e), TimeZone: x.view.zone()}
+	*f = catalog.Fill{Bound: expr.Append(nil, e), TimeZone: x.view.zone(), Styles: map[string]string{}}
+	for _, name := range []string{"datestyle", "intervalstyle", "extra_float_digits", "bytea_output"} {
+		if s, ok := x.view.current[name]; ok {
+			f.Styles[name] = s
+		}
+	}
 	if expr.VolatilityOf(e) == expr.Volatile {
 		expr.Relations(e, func(oid uint32) { // so that the rows go on where this gateway is
 			err = errors.Join(err, x.g.deps.Sequences.Cache.GiveBack(ctx, catalog.ID(oid)))

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"regexp"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -105,8 +106,8 @@ func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *cat
 	expr.Relations(using, func(uint32) { draws = true })
 	set.Using = &catalog.Fill{Bound: stored.Bound}
 	switch {
-	case draws && len(columnsOf(stored)) > 0:
-		err = b.unsupported(-1, "USING cannot look at both the row and a sequence")
+	case (draws || looksUp(using)) && len(columnsOf(stored)) > 0:
+		err = b.unsupported(-1, "USING cannot look at both the row and a sequence, the catalog or the session")
 	case col.Generated != nil:
 		set.Generated, err = b.recast(col, col.Generated, set.Type, "generation expression")
 	case col.Identity != catalog.NoIdentity:
@@ -121,6 +122,24 @@ func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *cat
 	}
 	return index.Define(&catalog.Index{Parts: []catalog.IndexPart{{Column: col.ID, Type: set.Type}}})
 }
+
+// looksUp tells whether an expression may need names or settings that the copying of rows lacks.
+func looksUp(e expr.Expr) (found bool) {
+	expr.Walk(e, func(x expr.Expr) bool {
+		switch x := x.(type) {
+		case *expr.RowCtor:
+			found = found || x.Names != nil
+		case *expr.Call:
+			f := expr.Lookup(x.Func)
+			found = found || f != nil && f.Volatility != expr.Immutable && lookups.MatchString(f.Name)
+		}
+		found = found || x.Type().Kind.IsReg() || x.Type().Elem.IsReg()
+		return !found
+	})
+	return found
+}
+
+var lookups = regexp.MustCompile(`^(pg_|has_|format_type|current_setting|set_config)|_description$`)
 
 // recast gives a column's default, or what generates it, a new type.
 func (b *binder) recast(col *catalog.Column, e *catalog.Expr, t value.Type, what string) (*catalog.Expr, error) {

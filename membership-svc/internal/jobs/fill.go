@@ -1,7 +1,9 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -77,10 +79,9 @@ func (f *filler) read(fill *catalog.Fill) (x expr.Expr, among *[]filling, err er
 	}
 	among = &f.plain
 	expr.Relations(x, func(uint32) { among = &f.drawing })
-	if name := fill.TimeZone; name != "" {
-		f.env = &value.Env{ZoneName: name, ExtraFloatDigits: 1}
-		f.env.Zone, err = value.ParseZoneSetting(name)
-	}
+	settings := map[string]string{"timezone": cmp.Or(fill.TimeZone, "UTC")}
+	maps.Copy(settings, fill.Styles)
+	f.env, err = value.NewEnv(settings)
 	return x, among, err
 }
 
