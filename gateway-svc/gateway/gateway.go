@@ -77,6 +77,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	var coordinator *txn.Coordinator
 	oracle := tso.NewClient(members, func() uint64 { return coordinator.Oldest() })
 	coordinator = txn.New(txn.Deps{
+		Near:      !env.Clustered(),
 		Directory: env.Directory(), Catalog: g.catalog, Oracle: oracle, Logger: env.Logger(), Metrics: env.Metrics(),
 	})
 	numbers := api.Sequences{Storage: &api.SequenceStorage{Router: coordinator.Router(), Catalog: g.catalog, Gateway: env.Node()}}

@@ -83,7 +83,14 @@ type Bound struct {
 // keyOf encodes a primary key. Where the partition key is all of it, its encoding
 // serves for both.
 func keyOf(c *catalog.Collection, vals []value.Value) plan.Key {
-	key := c.AppendKey(make([]byte, 0, 24), vals)
+	return keyIn(make([]byte, 0, keyRoom), c, vals)
+}
+
+// keyRoom is enough for most keys.
+const keyRoom = 24
+
+func keyIn(room []byte, c *catalog.Collection, vals []value.Value) plan.Key {
+	key := c.AppendKey(room, vals)
 	if c.HiddenKey || len(c.PartitionBy) > 0 {
 		return plan.Key{VShard: c.VShardOf(vals), Key: key}
 	}
@@ -164,7 +171,12 @@ func (a *Access) keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 		if err != nil || len(vals) == 0 {
 			return nil, err
 		}
-		return []plan.Key{keyOf(c, vals)}, nil
+		one := &struct { // one allocation
+			key  [1]plan.Key
+			room [keyRoom]byte
+		}{}
+		one.key[0] = keyIn(one.room[:0], c, vals)
+		return one.key[:], nil
 	}
 	var keys []plan.Key
 	ok, err := combine(x, a.Parts, func(row []value.Value) { keys = append(keys, keyOf(c, row)) })

@@ -127,7 +127,12 @@ func (r *Read) openKeys(ctx context.Context, x *Execution, keys []plan.Key) (exe
 	if none {
 		return r.empty(), nil
 	}
-	return r.start(ctx, x, &Request{Op: &plan.PointGet{Source: src, Keys: keys}, Params: x.params})
+	both := &struct { // one allocation
+		Request
+		get plan.PointGet
+	}{}
+	both.get.Source, both.get.Keys, both.Op, both.Params = src, keys, &both.get, x.params
+	return r.start(ctx, x, &both.Request)
 }
 
 // empty yields nothing; of an aggregation without groups the one empty group

@@ -40,6 +40,8 @@ type Deps struct {
 	Oracle    Oracle
 	Logger    *slog.Logger
 	Metrics   prometheus.Registerer // nil: none
+	// Near tells that all shards are in this process.
+	Near bool
 }
 
 // Coordinator coordinates the transactions of a gateway.
@@ -48,6 +50,7 @@ type Coordinator struct {
 	catalog  *catalog.Follower
 	oracle   Oracle
 	log      *slog.Logger
+	near     bool
 	resolver *resolver
 	renewals sync.WaitGroup
 	lanes    *lane.Lanes  // of statements that come without a key
@@ -64,7 +67,7 @@ type Coordinator struct {
 func New(d Deps) *Coordinator {
 	c := &Coordinator{
 		router:  router.New(d.Directory, d.Catalog),
-		catalog: d.Catalog, oracle: d.Oracle, log: d.Logger, lanes: lane.New(),
+		catalog: d.Catalog, oracle: d.Oracle, log: d.Logger, near: d.Near, lanes: lane.New(),
 		open: map[plan.TxnID]*Txn{}, renewing: map[uint32]bool{}, reading: map[any]uint64{}, outcome: map[string]prometheus.Counter{},
 	}
 	if c.log == nil {

@@ -31,8 +31,8 @@ func (x *Stmt) Read(ctx context.Context, r *physical.Request) (exec.Operator, er
 	if err != nil {
 		return nil, err
 	}
-	if len(parts) == 1 && r.Op.About().Few {
-		return &fetched{x: x, part: parts[0], ts: ts, params: r.Params}, nil
+	if len(parts) == 1 && r.Op.About().Few || locks(r.Op) && x.quick(parts) {
+		return &fetched{x: x, parts: parts, ts: ts, params: r.Params}, nil
 	}
 	if answers := x.small(ctx, parts, ts, r); answers != nil {
 		all := &answers[0]
@@ -188,21 +188,19 @@ func (x *Stmt) readAnew(ctx context.Context, p *router.Part, ts uint64, params [
 	return nil
 }
 
-// fetched is a read of few rows at one shard, made at the first Next.
+// fetched is a read of few rows, made at the first Next.
 type fetched struct {
 	x       *Stmt
-	part    router.Part
+	parts   []router.Part // not asked yet
 	ts      uint64
 	params  []value.Value
 	batches []value.Batch
-	asked   bool
 }
 
 // Next yields what came back.
 func (f *fetched) Next(ctx context.Context, b *value.Batch) error {
-	if !f.asked {
-		f.asked = true
-		err := f.x.read(ctx, &f.part, f.ts, f.params, func(in *value.Batch) error {
+	for ; len(f.parts) > 0; f.parts = f.parts[1:] {
+		err := f.x.read(ctx, &f.parts[0], f.ts, f.params, func(in *value.Batch) error {
 			f.batches = append(f.batches, *in)
 			*in = value.Batch{}
 			return nil

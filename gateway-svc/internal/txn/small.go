@@ -52,6 +52,24 @@ func (x *Stmt) small(ctx context.Context, parts []router.Part, ts uint64, r *phy
 	return answers
 }
 
+// quickRows is up to how many rows take less time than the goroutines that would share them.
+const quickRows = 8
+
+// quick reports whether the parts of an operation are best done one after the other.
+func (x *Stmt) quick(parts []router.Part) bool {
+	rows := 0
+	for i := range parts {
+		a := parts[i].Op.About()
+		if rows += len(a.Keys); a.Write != nil {
+			rows += len(a.Write.Rows)
+		}
+		if !x.t.c.near || a.Scans || rows > quickRows {
+			return false
+		}
+	}
+	return rows > 0
+}
+
 var errWide = dberr.New(dberr.Spreads, "the rows are too wide for a small read")
 
 // smallSpans is how many spans a small read may have: each is taken to have a few rows.

@@ -264,19 +264,20 @@ func (x *Stmt) writeParts(ctx context.Context, parts []router.Part, ts uint64, p
 		affected += n
 		return true
 	}
-	if len(parts) == 1 {
-		one(&parts[0])
+	all := func(parts []router.Part) {
+		for i := range parts {
+			if !one(&parts[i]) {
+				return
+			}
+		}
+	}
+	if len(parts) == 1 || x.quick(parts) {
+		all(parts)
 		return affected, err
 	}
 	var wg sync.WaitGroup
 	for _, parts := range router.ByShard(parts) {
-		wg.Go(func() {
-			for i := range parts {
-				if !one(&parts[i]) {
-					return
-				}
-			}
-		})
+		wg.Go(func() { all(parts) })
 	}
 	wg.Wait()
 	return affected, err
