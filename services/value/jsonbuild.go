@@ -19,6 +19,7 @@ type JSONBuilder struct {
 	ents   []jsonEntry
 	frames []jsonFrame
 	tmp    []byte
+	zeros  int // that the large exponents of its texts stand for
 	err    error
 }
 

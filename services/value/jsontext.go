@@ -1,8 +1,10 @@
 package value
 
 import (
+	"strconv"
 	"strings"
 
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value/internal/jsonscan"
 )
 
@@ -116,12 +118,24 @@ func JSONTypeOf(n Node) string {
 // jsonReader builds what a text says.
 type jsonReader struct{ *JSONBuilder }
 
+// Numbers are kept and shown with all their digits, so that a few bytes of exponents could ask for gigabytes.
+const floatExponent, maxZeros = 400, 1 << 20
+
 func (b jsonReader) Numeral(text string) error {
 	v, err := ParseNumeric(text)
-	if err == nil {
-		b.Number(v)
+	if err != nil {
+		return err
 	}
-	return err
+	if at := max(strings.IndexByte(text, 'e'), strings.IndexByte(text, 'E')); at >= 0 {
+		if n, _ := strconv.Atoi(strings.TrimLeft(text[at+1:], "+-")); n > floatExponent {
+			b.zeros += min(n, maxZeros)
+		}
+	}
+	if b.zeros > maxZeros {
+		return dberr.New(dberr.ProgramLimitExceeded, "the exponents of a jsonb value stand for more than %d digits", maxZeros)
+	}
+	b.Number(v)
+	return b.err
 }
 
 // ValidateJSON checks JSON text, as the type json accepts it.
