@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/xdg-go/scram"
 
@@ -61,7 +62,8 @@ func dial(ctx context.Context, cfg *Config, addr string) (*Conn, error) {
 
 // login proves that the client knows the password, and has the server prove that it does.
 func (c *Conn) login(ctx context.Context) error {
-	prover, err := scram.SHA256.NewClient("", c.cfg.Password, "")
+	// PostgreSQL takes U+200B for a space, and not for nothing.
+	prover, err := scram.SHA256.NewClient("", strings.ReplaceAll(c.cfg.Password, "\u200b", " "), "")
 	if err != nil { // what SASLprep refuses counts as it is
 		if prover, err = scram.SHA256.NewClientUnprepped("", c.cfg.Password, ""); err != nil {
 			return err

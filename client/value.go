@@ -2,6 +2,7 @@ package client
 
 import (
 	"database/sql/driver"
+	"encoding"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -11,11 +12,7 @@ import (
 func param(arg any) (any, error) {
 	v, err := driver.DefaultParameterConverter.ConvertValue(arg)
 	if _, own := arg.(driver.Valuer); err != nil && !own {
-		text, err := json.Marshal(arg)
-		if string(text) == "null" {
-			return nil, nil
-		}
-		return string(text), err
+		return composite(arg)
 	}
 	switch t := v.(type) {
 	case nil, bool, int64, float64, string:
@@ -29,6 +26,27 @@ func param(arg any) (any, error) {
 		return fmt.Sprint(t), nil
 	}
 	return v, err
+}
+
+// composite makes text of what database/sql does not convert.
+func composite(arg any) (any, error) {
+	if all, ok := arg.([][]byte); ok && all != nil { // JSON's base64 would be taken for the bytes
+		texts := make([]any, len(all))
+		for i, b := range all {
+			if b != nil {
+				texts[i] = fmt.Sprintf(`\x%x`, b)
+			}
+		}
+		arg = texts
+	}
+	text, err := json.Marshal(arg)
+	if err != nil || string(text) == "null" {
+		return nil, err
+	}
+	if m, ok := arg.(encoding.TextMarshaler); ok && text[0] == '"' {
+		text, err = m.MarshalText()
+	}
+	return string(text), err
 }
 
 // layouts are those of DateStyle ISO, by type.
