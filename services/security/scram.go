@@ -6,7 +6,9 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/xdg-go/stringprep"
@@ -30,6 +32,16 @@ func ScramVerifier(password string) (string, error) {
 }
 
 func scramVerifier(password string, salt []byte, iterations int) (string, error) {
+	client, server, err := ScramKeys(password, salt, iterations)
+	if err != nil {
+		return "", err
+	}
+	stored, b64 := sha256.Sum256(client), base64.StdEncoding.EncodeToString
+	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", iterations, b64(salt), b64(stored[:]), b64(server)), nil
+}
+
+// ScramKeys derives the two keys of a password. Of the client's only a hash is ever stored.
+func ScramKeys(password string, salt []byte, iterations int) (client, server []byte, err error) {
 	// RFC 4013 has U+200B among the spaces and among what is mapped to nothing. PostgreSQL and
 	// its clients take it for a space. A password that SASLprep refuses they use as it is.
 	prepared, err := stringprep.SASLprep.Prepare(strings.ReplaceAll(password, "\u200b", " "))
@@ -38,11 +50,36 @@ func scramVerifier(password string, salt []byte, iterations int) (string, error)
 	}
 	salted, err := pbkdf2.Key(sha256.New, prepared, salt, iterations, sha256.Size)
 	if err != nil {
-		return "", fmt.Errorf("derive a key from the password: %w", err)
+		return nil, nil, fmt.Errorf("derive a key from the password: %w", err)
 	}
-	stored := sha256.Sum256(keyed(salted, "Client Key"))
-	b64 := base64.StdEncoding.EncodeToString
-	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", iterations, b64(salt), b64(stored[:]), b64(keyed(salted, "Server Key"))), nil
+	return keyed(salted, "Client Key"), keyed(salted, "Server Key"), nil
+}
+
+// Verifier has the parts of what ScramVerifier returns.
+type Verifier struct {
+	Iterations                 int
+	Salt, StoredKey, ServerKey []byte
+}
+
+// ParseVerifier reads PostgreSQL's stored form of a password.
+func ParseVerifier(s string) (v Verifier, ok bool) {
+	rest, ok := strings.CutPrefix(s, "SCRAM-SHA-256$")
+	head, keys, _ := strings.Cut(rest, "$")
+	rounds, salt, _ := strings.Cut(head, ":")
+	stored, server, _ := strings.Cut(keys, ":")
+	var errs [4]error
+	v.Iterations, errs[0] = strconv.Atoi(rounds)
+	v.Salt, errs[1] = base64.StdEncoding.DecodeString(salt)
+	v.StoredKey, errs[2] = base64.StdEncoding.DecodeString(stored)
+	v.ServerKey, errs[3] = base64.StdEncoding.DecodeString(server)
+	return v, ok && errors.Join(errs[:]...) == nil && v.Iterations > 0 && len(v.Salt) > 0 &&
+		len(v.StoredKey) == sha256.Size && len(v.ServerKey) == sha256.Size
+}
+
+// Accepts tells whether this is the client's key of the password.
+func (v Verifier) Accepts(clientKey []byte) bool {
+	stored := sha256.Sum256(clientKey)
+	return hmac.Equal(stored[:], v.StoredKey)
 }
 
 func keyed(key []byte, message string) []byte {

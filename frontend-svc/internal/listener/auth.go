@@ -3,16 +3,13 @@ package listener
 import (
 	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/base64"
-	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/xdg-go/scram"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/security"
 )
 
 // scramRounds is PostgreSQL's number of iterations.
@@ -22,7 +19,7 @@ const scramRounds = 4096
 var ErrMalformed = dberr.New(dberr.ProtocolViolation, "malformed SCRAM message")
 
 func errPassword(user string) error {
-	return dberr.New(dberr.InvalidPassword, "password authentication failed for user %q", user)
+	return dberr.New(dberr.InvalidPassword, "password authentication failed for user %.63q", user)
 }
 
 // Challenge has a client prove who it is by SCRAM-SHA-256 (RFC 5802, RFC 7677). A user
@@ -44,7 +41,10 @@ func (c *Conn) Challenge(user string) (*Challenge, error) {
 	if snap.Version == 0 {
 		return nil, ErrStarting
 	}
-	known, stored := credentials(snap, user)
+	known, v := credentials(snap, user)
+	stored := scram.StoredCredentials{
+		KeyFactors: scram.KeyFactors{Salt: string(v.Salt), Iters: v.Iterations}, StoredKey: v.StoredKey, ServerKey: v.ServerKey,
+	}
 	server, err := scram.SHA256.NewServer(func(string) (scram.StoredCredentials, error) { return stored, nil })
 	if err != nil {
 		return nil, err
@@ -78,48 +78,19 @@ func (ch *Challenge) Final(message string) (*catalog.User, string, error) {
 
 // credentials returns what a proof is checked against, and the user if one of that name
 // has a password.
-func credentials(snap *catalog.Snapshot, name string) (*catalog.User, scram.StoredCredentials) {
+func credentials(snap *catalog.Snapshot, name string) (*catalog.User, security.Verifier) {
 	if user := snap.User(name); user != nil {
-		if c, ok := parseVerifier(user.SCRAM); ok {
+		if c, ok := security.ParseVerifier(user.SCRAM); ok {
 			return user, c
 		}
 	}
 	return nil, mockCredentials(snap, name)
 }
 
-// parseVerifier reads PostgreSQL's stored form of a password.
-func parseVerifier(s string) (scram.StoredCredentials, bool) {
-	var c scram.StoredCredentials
-	rest, ok := strings.CutPrefix(s, "SCRAM-SHA-256$")
-	if !ok {
-		return c, false
-	}
-	head, keys, ok1 := strings.Cut(rest, "$")
-	rounds, salt, ok2 := strings.Cut(head, ":")
-	stored, server, ok3 := strings.Cut(keys, ":")
-	if !ok1 || !ok2 || !ok3 {
-		return c, false
-	}
-	n, err := strconv.Atoi(rounds)
-	if err != nil || n < 1 {
-		return c, false
-	}
-	var errs [3]error
-	var rawSalt []byte
-	rawSalt, errs[0] = base64.StdEncoding.DecodeString(salt)
-	c.StoredKey, errs[1] = base64.StdEncoding.DecodeString(stored)
-	c.ServerKey, errs[2] = base64.StdEncoding.DecodeString(server)
-	if errors.Join(errs[:]...) != nil || len(c.StoredKey) != sha256.Size || len(c.ServerKey) != sha256.Size {
-		return c, false
-	}
-	c.Salt, c.Iters = string(rawSalt), n
-	return c, true
-}
-
 // mockCredentials are a user's who does not exist. The salt is the same each
 // time, at every frontend and after a restart, as a real user's is; it follows
 // from what no client knows, the oldest user's verifier.
-func mockCredentials(snap *catalog.Snapshot, user string) scram.StoredCredentials {
+func mockCredentials(snap *catalog.Snapshot, user string) security.Verifier {
 	secret, rounds := "", scramRounds
 	var oldest *catalog.User
 	for _, u := range snap.Users() {
@@ -129,8 +100,8 @@ func mockCredentials(snap *catalog.Snapshot, user string) scram.StoredCredential
 	}
 	if oldest != nil {
 		secret = oldest.SCRAM
-		if c, ok := parseVerifier(secret); ok {
-			rounds = c.Iters
+		if c, ok := security.ParseVerifier(secret); ok {
+			rounds = c.Iterations
 		}
 	}
 	derive := func(what string) []byte {
@@ -138,8 +109,9 @@ func mockCredentials(snap *catalog.Snapshot, user string) scram.StoredCredential
 		fmt.Fprintf(h, "%s of nobody: %s", what, user)
 		return h.Sum(nil)
 	}
-	return scram.StoredCredentials{
-		KeyFactors: scram.KeyFactors{Salt: string(derive("salt")[:16]), Iters: rounds},
+	return security.Verifier{
+		Iterations: rounds,
+		Salt:       derive("salt")[:16],
 		StoredKey:  derive("stored key"),
 		ServerKey:  derive("server key"),
 	}

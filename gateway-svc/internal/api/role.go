@@ -112,7 +112,7 @@ func (x *execution) roleOptions(u *catalog.User, options []sql.RoleOption) error
 				return dberr.New(dberr.SyntaxError, "a password is a string")
 			}
 			var err error
-			if u.SCRAM, err = security.ScramVerifier(l.Text); err != nil {
+			if u.SCRAM, err = x.verifier(l.Text); err != nil {
 				return err
 			}
 		case "login", "inherit", "nocreatedb", "nocreaterole", "noreplication", "nobypassrls", "encrypted", "connection limit":
@@ -121,4 +121,23 @@ func (x *execution) roleOptions(u *catalog.User, options []sql.RoleOption) error
 		}
 	}
 	return nil
+}
+
+// What a client's own verifier may have: frontends do its iterations when they are sent a password.
+const maxIterations, maxSalt = 100_000, 256
+
+// verifier returns what is kept of a password. Clients may have made that themselves, as psql does.
+func (x *execution) verifier(password string) (string, error) {
+	switch v, made := security.ParseVerifier(password); {
+	case password == "":
+		x.res.Notices = append(x.res.Notices, rpcclient.Notice{
+			Severity: "NOTICE", SQLState: dberr.SuccessfulCompletion.SQLState(), Message: "empty string is not a valid password, clearing password",
+		})
+		return "", nil
+	case !made:
+		return security.ScramVerifier(password)
+	case v.Iterations > maxIterations || len(v.Salt) > maxSalt:
+		return "", dberr.New(dberr.ProgramLimitExceeded, "a password has at most %d iterations and %d bytes of salt", maxIterations, maxSalt)
+	}
+	return password, nil
 }

@@ -57,12 +57,12 @@ func (c *call) login() error {
 	if err := c.read(&given); err != nil {
 		return err
 	}
-	u, err := c.s.door.CheckPassword(c.ctx, given.User, given.Password)
+	u, key, err := c.s.door.ClientKey(c.ctx, given.User, given.Password)
 	if err != nil {
 		return err
 	}
 	id := identity{User: u.Name, Superuser: u.Superuser, Expires: clock.Now().Add(c.s.cfg.TokenLife).UTC().Truncate(time.Second)}
-	if token := newToken(u, id.Expires); given.Cookie {
+	if token := newToken(u, key, id.Expires); given.Cookie {
 		c.setCookie(token, int(c.s.cfg.TokenLife/time.Second))
 	} else {
 		id.Token = token
