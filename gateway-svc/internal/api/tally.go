@@ -47,7 +47,7 @@ func (x *execution) account(text string, took time.Duration) {
 	if x.res.Err != nil {
 		state = dberr.CodeOf(x.res.Err).SQLState()
 	}
-	x.g.log.Info("slow statement", "duration", took, "user", s.User, "pid", s.PID, "rows", rows, "sqlstate", state,
+	x.g.log.Warn("slow statement", "duration", took, "user", s.User, "pid", s.PID, "rows", rows, "sqlstate", state,
 		"query_id", sql.Fingerprint(text), "statement", sql.Redact(text, loggedBytes))
 }
 

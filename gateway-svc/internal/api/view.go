@@ -173,6 +173,11 @@ func (v *sessionView) options() beginOptions {
 
 // SetSetting gives a setting a value, checked.
 func (v *sessionView) SetSetting(name, val string, local bool) error {
+	if strings.EqualFold(name, slowSetting) {
+		if err := v.x.superuser(`set parameter "` + slowSetting + `"`); err != nil {
+			return err
+		}
+	}
 	canonical, err := settings.Check(name, v.get(strings.ToLower(name)), val)
 	if err != nil {
 		return err

@@ -82,7 +82,7 @@ func TestSlowStatementsAreLogged(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	db, err := embedded.Start(embedded.Config{Logger: slog.New(slog.NewTextHandler(file, nil))})
+	db, err := embedded.Start(embedded.Config{Logger: slog.New(slog.NewTextHandler(file, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 	if err != nil {
 		t.Fatal(err)
 	}
