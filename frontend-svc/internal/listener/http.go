@@ -48,6 +48,8 @@ func NewHTTP(p Protocol, cfg Config, o Options, h http.Handler) (*Door, error) {
 		IdleTimeout:       keepAlive,
 		MaxHeaderBytes:    maxHeader,
 		ErrorLog:          slog.NewLogLogger(d.Logger.Handler(), slog.LevelWarn),
+
+		DisableGeneralOptionsHandler: true, // which would wait for a body for ever
 	}
 	d.beside = func(ctx context.Context) {
 		context.AfterFunc(d.leaving, func() { server.SetKeepAlivesEnabled(false) })

@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/sqlword"
 	"nodedb.internal/services/value"
 )
 
@@ -92,7 +93,7 @@ func (s *Session) Batch(ctx context.Context, ops []rpcclient.Operation) (all []O
 }
 
 // Atomically runs f in a transaction, which it commits unless f fails; or in the open one,
-// which fails with f.
+// which fails with f. Statements of f cannot end it.
 func (s *Session) Atomically(ctx context.Context, f func() error) error {
 	own := s.status == rpcclient.Idle
 	if own {
@@ -100,7 +101,10 @@ func (s *Session) Atomically(ctx context.Context, f func() error) error {
 			return err
 		}
 	}
+	outer := s.atomic
+	s.atomic = true
 	err := f()
+	s.atomic = outer
 	switch {
 	case err == nil && own:
 		return s.Script(ctx, "COMMIT", Discard{})
@@ -110,6 +114,15 @@ func (s *Session) Atomically(ctx context.Context, f func() error) error {
 		s.Refuse()
 	}
 	return err
+}
+
+// errNotAtomic refuses a statement that would end the transaction of Atomically.
+func errNotAtomic(sql string) error {
+	what := "ROLLBACK"
+	if sqlword.Commits(sql) {
+		what = "COMMIT"
+	}
+	return dberr.New(dberr.InvalidTransactionState, "a request that is one transaction cannot have a %s of its own", what)
 }
 
 // documents is the Output of an operation.

@@ -118,6 +118,9 @@ func shift(err error, chars int) error {
 
 // run executes a statement in this goroutine. A failed statement is an error.
 func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Output) (*rpcclient.Result, error) {
+	if s.atomic && endsTransaction(req.SQL) {
+		return nil, errNotAtomic(req.SQL)
+	}
 	told := s.Status() == rpcclient.Failed && s.unseen == nil
 	if s.streams > 0 && endsTransaction(req.SQL) {
 		// Their statements end before the transaction does.

@@ -125,6 +125,7 @@ type Session struct {
 
 	status   rpcclient.TxnStatus
 	implicit bool // the open transaction is an implicit block
+	atomic   bool // the open transaction is not for statements to end
 	errored  bool // a statement failed since the last Sync
 	results  uint64
 	// unseen is why the open transaction has failed, if that was a portal's statement that

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -24,7 +25,7 @@ var (
 // to this machine, and a browser then takes his page for one of this server.
 func (s *server) checkHost(r *http.Request) error {
 	name := strings.ToLower((&url.URL{Host: r.Host}).Hostname())
-	if name == "localhost" || slices.Contains(s.hosts, name) {
+	if r.Host == "" || name == "localhost" || slices.Contains(s.hosts, name) { // none: a balancer's check by HTTP/1.0
 		return nil
 	}
 	if _, err := netip.ParseAddr(name); err == nil {
@@ -41,6 +42,38 @@ func checkOrigin(r *http.Request) error {
 	_, host, _ := strings.Cut(origin, "://")
 	if origin != "" && !strings.EqualFold(host, r.Host) || site == "cross-site" || site == "same-site" {
 		return dberr.New(dberr.InsufficientPrivilege, "pages of other origins may not use this server")
+	}
+	return nil
+}
+
+// literally refuses the paths that mux would redirect: a DELETE would go on to another key.
+func (s *server) literally(mux *http.ServeMux) http.HandlerFunc {
+	refuse := s.handler(func(*call) error {
+		return dberr.New(dberr.ProtocolViolation, "the path has a segment that is empty, or of dots").
+			WithHint("Escape the key, or use /v1/batch.")
+	})
+	return func(w http.ResponseWriter, r *http.Request) {
+		if p := r.URL.EscapedPath(); p != "/" && path.Clean("/"+p) != strings.TrimSuffix(p, "/") {
+			refuse(w, r)
+		} else {
+			mux.ServeHTTP(w, r)
+		}
+	}
+}
+
+// checkQuery refuses parameters that would be passed over: a write would go to another schema.
+func checkQuery(r *http.Request) error {
+	if r.URL.RawQuery == "" {
+		return nil
+	}
+	params, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return malformed("the URL is not valid: %v", err)
+	}
+	for name := range params {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead && (name != "schema" || r.PathValue("name") == "") {
+			return malformed("this request has no parameter %.40q", name)
+		}
 	}
 	return nil
 }

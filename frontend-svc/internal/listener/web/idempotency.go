@@ -79,7 +79,8 @@ func (c *call) once(f func() error) error {
 		body = c.in.b
 	}
 	key := digest(nil, c.user.Name, c.idempotencyKey())
-	request := digest(body, c.r.Method, c.r.URL.RequestURI(), c.r.Header["If-Match"], c.r.Header["If-None-Match"])
+	// With the key, which is not kept, so that who reads the row cannot guess a password in the body.
+	request := digest(body, c.idempotencyKey(), c.r.Method, c.r.URL.RequestURI(), c.r.Header["If-Match"], c.r.Header["If-None-Match"])
 	if err := c.tendAnswers(key); err != nil {
 		return err
 	}
@@ -156,8 +157,8 @@ func (c *call) replay(row *rpcclient.Operation, request string) error {
 		return fmt.Errorf("read %s: %w", answers, err)
 	case k.Request != request:
 		return refusal(http.StatusUnprocessableEntity, "the Idempotency-Key was used for another request")
-	case k.Status/100 != 2: // it had a COMMIT of its own
-		return dberr.New(dberr.StatementCompletionUnknown, "the request with this Idempotency-Key was carried out in part")
+	case k.Status/100 != 2: // SQL has changed the row
+		return dberr.New(dberr.StatementCompletionUnknown, "the answer for this Idempotency-Key is lost")
 	}
 	for _, name := range answerHeaders {
 		if v := k.Header[name]; v != "" {

@@ -60,11 +60,19 @@ func malformed(format string, args ...any) error {
 
 func refusal(status int, message string) error { return &withStatus{malformed("%s", message), status} }
 
+// brief cuts a text that may quote a value of any length.
+func brief(text string) string {
+	if len(text) <= small {
+		return text
+	}
+	return strings.ToValidUTF8(text[:small], "") + "..."
+}
+
 func problemOf(err error, requestID string) *problem {
 	t := listener.Tell(err)
 	p := &problem{
-		Type: "urn:nodedb:error:" + t.Name, Title: strings.ReplaceAll(t.Name, "_", " "), Status: t.HTTP, Detail: t.Message,
-		Code: t.Name, SQLState: t.SQLState, Retry: t.Retry(), Position: t.Position, Details: t.Detail, Advice: t.Hint,
+		Type: "urn:nodedb:error:" + t.Name, Title: strings.ReplaceAll(t.Name, "_", " "), Status: t.HTTP, Detail: brief(t.Message),
+		Code: t.Name, SQLState: t.SQLState, Retry: t.Retry(), Position: t.Position, Details: brief(t.Detail), Advice: t.Hint,
 		Schema: t.Schema, Table: t.Table, Column: t.Column, Constraint: t.Constraint, RequestID: requestID,
 	}
 	if e, ok := errors.AsType[*withStatus](err); ok {
@@ -84,7 +92,11 @@ func problemOf(err error, requestID string) *problem {
 // problem counts an error, and returns what the client is told.
 func (c *call) problem(err error) *problem {
 	if code := dberr.CodeOf(err); code == dberr.QueryCanceled || code == dberr.Internal {
-		err = cmp.Or(c.cut(), err)
+		if cause := cmp.Or(c.cut(), err); errors.As(err, new(partly)) {
+			err = partly{cause}
+		} else {
+			err = cause
+		}
 	}
 	if c.user == nil {
 		c.s.door.Metrics.Refuse(err)
@@ -117,7 +129,9 @@ func (c *call) fail(err error) {
 	}
 	switch p.Status {
 	case http.StatusServiceUnavailable:
-		c.header.Set("Retry-After", "1")
+		if p.Retry == "request" || p.Retry == "transaction" {
+			c.header.Set("Retry-After", "1")
+		}
 		c.header.Set("Connection", "close")
 	case http.StatusUnauthorized:
 		c.header.Set("WWW-Authenticate", `Bearer realm="NodeDB"`)

@@ -78,7 +78,7 @@ func (q *query) prepare(ctx context.Context, s *session.Session) error {
 
 // run runs the statements into r.
 func (q *query) run(ctx context.Context, r *results) error {
-	if r.atomic = q.Transaction; r.atomic {
+	if q.Transaction {
 		return r.s.Atomically(ctx, func() error { return q.each(ctx, r) })
 	}
 	err := q.each(ctx, r)

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"math"
 	"strings"
 
 	"nodedb.internal/frontend-svc/internal/session"
@@ -28,7 +29,6 @@ type results struct {
 	s         *session.Session
 	out       *buffer
 	flush     func() error
-	atomic    bool // the transaction is the request's, not its statements'
 	committed bool // something has
 	notices   []notice
 	scratch   []byte
@@ -96,13 +96,17 @@ func (r *results) overflows() bool {
 
 func (r *results) row(b *value.Batch, i int) (err error) {
 	line, env := append(r.out.b, '['), r.s.Env()
-	for j := range b.Cols {
+	most := math.MaxInt
+	if r.flush == nil { // an answer that is longer is not sent: it need not be made
+		most = int(r.out.door.Config.MaxMessage)
+	}
+	for j := 0; j < len(b.Cols) && len(line) <= most; j++ {
 		if j > 0 {
 			line = append(line, ',')
 		}
 		switch v := b.Cols[j].At(i); {
 		case v.Kind() == value.Text || v.Kind() == value.Varchar:
-			line = value.AppendJSONString(line, v.Str())
+			line = value.AppendJSONString(line, v.Str()[:min(len(v.Str()), most)])
 		case r.Format == "text" && !v.IsNull():
 			r.scratch = value.AppendText(r.scratch[:0], v, env)
 			line = value.AppendJSONString(line, string(r.scratch))
@@ -125,9 +129,6 @@ func (r *results) row(b *value.Batch, i int) (err error) {
 // Complete ends a result.
 func (r *results) Complete(tag string) error {
 	switch {
-	case r.atomic && (tag == "COMMIT" || tag == "ROLLBACK"):
-		return dberr.New(dberr.InvalidTransactionState, "a request that is one transaction cannot have a %s of its own", tag).
-			WithDetail("The %s was carried out, and nothing behind it.", tag)
 	case r.overflows():
 		return r.errFull()
 	case r.flush != nil:

@@ -93,6 +93,7 @@ func (s *socket) answer(r *request) error {
 	out := newBuffer(s.s.door)
 	defer out.free()
 	head := len(out.raw(`{"jsonrpc":"2.0","id":`).raw(string(r.ID)).b)
+	inBlock := s.sess.Status() != rpcclient.Idle
 	switch f := procedures[r.Method]; {
 	case r.err != nil:
 	case f == nil:
@@ -105,6 +106,9 @@ func (s *socket) answer(r *request) error {
 	} else {
 		s.sess.Refuse() // a commit that is on its way must not keep the rest
 		p := s.problem(s.sess.Cause(r.err))
+		if p.Retry == "request" && (inBlock || s.sess.Status() != rpcclient.Idle) {
+			p.Retry = "transaction"
+		}
 		out.b = out.b[:head]
 		out.raw(`,"error":{"code":`).raw(strconv.Itoa(r.code)).raw(`,"message":`).string(p.Detail).raw(`,"data":`).json(p)
 	}

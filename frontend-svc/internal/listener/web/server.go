@@ -117,7 +117,7 @@ func New(cfg Config, o listener.Options, deps Deps) (_ *listener.Door, err error
 		mux.Handle(r.path, s.handler(r.serve))
 	}
 	mux.Handle("/", s.handler((*call).console))
-	s.door, err = listener.NewHTTP(Protocol, cfg.Config, o, mux)
+	s.door, err = listener.NewHTTP(Protocol, cfg.Config, o, s.literally(mux))
 	return s.door, err
 }
 
@@ -132,6 +132,9 @@ func (r route) serve(c *call) error {
 	if f == nil {
 		c.header.Set("Allow", strings.Join(slices.Sorted(maps.Keys(r.methods)), ", "))
 		return refusal(http.StatusMethodNotAllowed, "this path does not take that method")
+	}
+	if err := checkQuery(c.r); err != nil {
+		return err
 	}
 	if err := c.admit(r.access); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -69,7 +70,7 @@ func (s *socket) receive(id rpcclient.SessionID) error {
 			return err
 		}
 		r := &request{text: newBuffer(s.s.door)}
-		err = r.text.fill(message, int(s.s.cfg.MaxMessage), func() {})
+		err = s.fill(r.text, message)
 		if err == nil && r.parse() && r.Method == "cancel" {
 			r.err = s.s.door.Gateway.Cancel(s.ctx, id)
 		}
@@ -83,6 +84,16 @@ func (s *socket) receive(id rpcclient.SessionID) error {
 		r.text.free()
 		return err
 	}
+}
+
+// fill reads a message. A long one has memory that all share, and has to keep coming.
+func (s *socket) fill(b *buffer, message io.Reader) error {
+	stop := func() bool { return false }
+	defer func() { stop() }()
+	return b.fill(message, int(s.s.cfg.MaxMessage), func() {
+		stop()
+		stop = time.AfterFunc(s.s.cfg.StartTimeout, func() { s.terminate(malformed("the message comes too slowly")) }).Stop
+	})
 }
 
 // serve answers requests in their order, and returns why it does not any more.
