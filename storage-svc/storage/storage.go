@@ -18,6 +18,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/liveness"
 	"nodedb.internal/services/process"
 	"nodedb.internal/services/raftlog"
 	"nodedb.internal/services/raftnet"
@@ -61,6 +62,7 @@ type Service struct {
 	detector *shard.Detector
 	network  *raftnet.Network // nil in a process alone
 	memory   *exec.Pool
+	lives    func(node string) bool // nil in a process alone
 	marker   host.Marker
 	leads    *host.Announcer // nil in a process alone
 
@@ -92,6 +94,12 @@ func (s *Service) Build(env *process.Env) error {
 	}
 	s.node, s.dir, s.log, s.fatal = env.Node(), filepath.Join(env.DataDir(), Directory), env.Logger(), env.Fatal
 	s.network, s.memory = env.Raft(), env.QueryMemory()
+	if d := env.Liveness(); d != nil {
+		s.lives = func(node string) bool {
+			seems := d.State(node)
+			return seems == liveness.Alive || seems == liveness.Suspect
+		}
+	}
 	s.marker = markerIn(env.DataDir())
 	if env.Clustered() {
 		// Before the process asks for another one, and forgets its name when it is refused.
@@ -209,7 +217,7 @@ func (s *Service) openShards(ctx context.Context) error {
 			Surveys: shard.NewTurn(),
 			Memory:  s.memory,
 			Space:   func() error { return diskFull(wal) },
-			Logger:  s.log, Metrics: s.metrics, Fatal: s.fatal, Led: led, Config: s.cfg.shards(),
+			Logger:  s.log, Metrics: s.metrics, Fatal: s.fatal, Lives: s.lives, Led: led, Config: s.cfg.shards(),
 		},
 	})
 	if err := h.Open(ctx); err != nil {

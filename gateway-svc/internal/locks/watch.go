@@ -2,7 +2,6 @@ package locks
 
 import (
 	"context"
-	"hash/fnv"
 	"maps"
 	"slices"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"nodedb.internal/services/clock"
 	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/rpcclient"
 )
 
 // watch is how well a gateway knows which tables others want.
@@ -70,9 +70,7 @@ func (c *Client) withdraw(claim *lock.Claim) {
 // Watch heeds what the keeper announces, until ctx ends. A node that is started again takes over its
 // claim, so that nobody waits for the former process.
 func (c *Client) Watch(ctx context.Context, node string) error {
-	id := fnv.New64a()
-	id.Write([]byte(node))
-	self := []lock.Claim{{ID: id.Sum64(), Key: lock.Key{Space: lock.Gateway}}}
+	self := []lock.Claim{{ID: rpcclient.WatchID(node), Key: lock.Key{Space: lock.Gateway}}}
 	op := &plan.Locking{Verb: lock.Watch, Claims: self}
 	for ctx.Err() == nil {
 		heeded, err := c.look(ctx, op)

@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
@@ -292,8 +293,21 @@ func (k *keeper) refuse(w *waiter) {
 // process others need a moment.
 func (k *keeper) expire(passed time.Duration) {
 	for _, c := range k.claims {
-		if c.unheard += passed; c.unheard > lock.Lease {
+		if c.unheard += passed; c.unheard > lock.Lease && !k.cutOff(c) {
 			k.remove(c)
 		}
 	}
+}
+
+// cutOff tells whether a claim that is not renewed is that of a gateway which lives. It goes on
+// serving, so LOCK TABLE has to wait for it.
+func (k *keeper) cutOff(c *claim) bool {
+	if o := &k.s.opts; c.Key == gateways && o.Lives != nil {
+		for _, n := range o.Catalog.Current().Nodes() {
+			if rpcclient.WatchID(n.Name) == c.ID {
+				return o.Lives(n.Name)
+			}
+		}
+	}
+	return false
 }

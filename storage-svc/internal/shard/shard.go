@@ -73,6 +73,8 @@ type Options struct {
 	Logger   *slog.Logger
 	Metrics  *Metrics
 	Fatal    func(error) // called when the process must end
+	// Lives tells whether a node is not taken for gone. It must not wait; nil knows of none.
+	Lives func(node string) bool
 	// Led is told of a lead that begins. It must not wait; nil is nobody.
 	Led    func(shard uint32, term uint64)
 	Config Config
