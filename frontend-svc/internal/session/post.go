@@ -37,8 +37,8 @@ type post struct {
 
 // sender is a gateway.
 type sender struct {
-	last      uint64 // of its letters
-	undecided map[uint64]*parcel
+	last      uint64             // of its letters
+	undecided map[uint64]*parcel // also those that were given up: they may commit yet
 	heard     time.Time
 	timer     *time.Timer
 }
@@ -74,14 +74,19 @@ func (p *post) take(in *wire.Post) {
 		switch of := from.undecided[l.Of]; {
 		case l.Kind == wire.LetterAnnounced:
 			from.undecided[l.Number] = &l
-			p.held, p.heldBytes = append(p.held, &l), p.heldBytes+l.Size()
+			p.hold(&l)
 		case l.Kind == wire.LetterMissed:
 			p.missedAll()
 			from.giveUp()
-		case of != nil:
+			clear(from.undecided)
+		case of != nil && of.Kind == wire.LetterAnnounced:
 			of.Kind = l.Kind
-			delete(from.undecided, l.Of)
+		case of != nil: // for those who have come to listen since it was given up
+			p.hold(&parcel{Kind: l.Kind, Notifications: of.Notifications})
+		case l.Kind != wire.LetterAborted:
+			p.missedAll()
 		}
+		delete(from.undecided, l.Of)
 	}
 	if from.heard = time.Now(); len(from.undecided) > 0 {
 		from.timer.Reset(senderSilence)
@@ -90,6 +95,8 @@ func (p *post) take(in *wire.Post) {
 	}
 	p.release()
 }
+
+func (p *post) hold(l *parcel) { p.held, p.heldBytes = append(p.held, l), p.heldBytes+l.Size() }
 
 // sender finds or makes what is known of a gateway.
 func (p *post) sender(id uint64) *sender {
@@ -119,7 +126,6 @@ func (s *sender) giveUp() {
 	for _, l := range s.undecided {
 		l.Kind = wire.LetterInDoubt
 	}
-	clear(s.undecided)
 }
 
 // release hands out the parcels that no undecided one is in front of. One that holds up too
@@ -129,8 +135,11 @@ func (p *post) release() {
 		l := p.held[0]
 		p.held[0] = nil
 		p.held, p.heldBytes = p.held[1:], p.heldBytes-l.Size()
-		if l.Kind == wire.LetterAborted {
+		switch l.Kind {
+		case wire.LetterAborted:
 			continue
+		case wire.LetterAnnounced:
+			l.Kind = wire.LetterInDoubt
 		}
 		for _, n := range l.Notifications {
 			for b := range p.listeners[n.Channel] {

@@ -1,0 +1,29 @@
+package session
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/wire"
+)
+
+// A gateway that has slept commits after those who were ended for it have come back.
+func TestOutcomesThatComeLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := NewRegistry("", new(catalog.Follower))
+		take := func(l wire.Letter) { r.post.take(&wire.Post{Letters: []wire.Letter{l}}) }
+		take(wire.Letter{Number: 2, Notifications: []Notification{{Channel: "a"}}})
+		time.Sleep(2 * senderSilence)
+		s := New(nil, Client{Wake: func() {}}, Limits{Registry: r})
+		s.subscribe([]string{"a"})
+		take(wire.Letter{Number: 3, Kind: wire.LetterCommitted, Of: 2})
+		if heard := s.Notifications(); len(heard) != 1 || s.Ended() != nil {
+			t.Errorf("heard %v and ended with %v", heard, s.Ended())
+		}
+		if take(wire.Letter{Number: 4, Kind: wire.LetterCommitted, Of: 1}); s.Ended() == nil {
+			t.Error("a commit whose announcement was missed goes unnoticed")
+		}
+	})
+}
