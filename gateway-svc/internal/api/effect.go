@@ -33,6 +33,8 @@ func (x *execution) effectOf(stmt sql.Stmt) wire.Effect {
 	case *sql.Transaction:
 		if s.Chain { // no other gateway knows the options of the next block
 			return wire.AnyEffect
+		} else if s.Kind == sql.Commit && x.s.onlyNotifies() {
+			return wire.AnyEffect
 		} else if s.Kind == sql.Commit {
 			return wire.KeyedEffect
 		}

@@ -63,6 +63,11 @@ func (x *execution) notify(s *sql.Notify) error {
 
 // finish ends a planned statement that has come as far as err says.
 func (x *execution) finish(ctx context.Context, remote *txn.Stmt, rows int64, err error) error {
+	if err == nil && x.raised != nil && x.block == nil { // what is announced holds up all behind it
+		if err = remote.SettleKeys(ctx); err == nil {
+			err = x.within.Ready(ctx)
+		}
+	}
 	return x.raise(err, func(err error) error { return remote.Finish(ctx, rows, err) })
 }
 
@@ -83,6 +88,19 @@ func (x *execution) raise(err error, end func(error) error) error {
 	}
 	err = end(err)
 	return err
+}
+
+// onlyNotifies tells whether the session has a block of whose commit listeners would know, but no shard.
+func (s *session) onlyNotifies() bool {
+	s.mu.Lock()
+	b := s.block
+	s.mu.Unlock()
+	if b == nil {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.raised.All()) > 0 && (b.txn == nil || !b.txn.Recorded())
 }
 
 // announceBlock is announce for a block.

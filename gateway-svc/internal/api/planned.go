@@ -196,8 +196,15 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 		}
 	}
 	t := x.txn()
-	if x.block == nil && p.Shape.Writes != physical.None && x.view.defaultLevel() == txn.Serializable {
+	switch {
+	case x.block != nil || x.view.defaultLevel() != txn.Serializable:
+	case p.Shape.Writes != physical.None:
 		t = x.g.deps.Coordinator.AutoSerializable()
+	default: // at a timestamp: the newest rows may lack a transaction that has its place before them
+		st.Shape.Reads = physical.Many
+	}
+	if p.Once && p.Shape.Writes != physical.None { // no shard may commit before notifications are announced
+		st.Shape.Writes = physical.Many
 	}
 	x.within = t
 	at := st.AsOf

@@ -161,6 +161,12 @@ func (x *execution) leave(b *block) {
 
 // commit ends the block's transaction; whatever comes of it, the block is over.
 func (x *execution) commit(ctx context.Context, b *block) (err error) {
+	if t := b.ongoing(); t != nil { // first: no announcement is to wait, no lease to grow old
+		t.WaitAtMost(x.view.duration("lock_timeout"))
+		if err := t.Ready(ctx); err != nil {
+			return errors.Join(err, x.rollback(ctx, b))
+		}
+	}
 	decide := x.g.announceBlock(b)
 	defer func() { decide(err) }()
 	defer x.g.deps.Locks.End(&b.locks)
@@ -179,7 +185,6 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	if t != nil {
 		defer x.settleDraft(ctx, t)
 		t.Under(x.key(), 0)
-		t.WaitAtMost(x.view.duration("lock_timeout"))
 		if err := t.Commit(ctx); err != nil {
 			x.view.restore(b, false)
 			return err

@@ -28,9 +28,11 @@ const (
 type tableReads struct {
 	version uint32
 	whole   bool
-	keys    map[string]uint16 // with their vshards
-	scans   []pastRead
-	bytes   int
+	// inserted: a row that is changed now may be another one than was read under its key.
+	inserted bool
+	keys     map[string]uint16 // with their vshards
+	scans    []pastRead
+	bytes    int
 }
 
 // pastRead finds the rows that a read has depended on.
@@ -64,6 +66,9 @@ func (x *Stmt) note(r *physical.Request) error {
 	}
 	if !x.t.readOnly && a.Engine == "" && (a.Scans || len(a.Keys) > 0) && !x.t.made(a.Table.ID) {
 		s.add(&a, r, x.s.TimeZone)
+	}
+	if t := s.tables[a.Table.ID]; t != nil && a.Write != nil {
+		t.inserted = true
 	}
 	return nil
 }
@@ -123,7 +128,7 @@ func (t *Txn) overwrote(a *plan.About, affected int64) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if reads := t.reads.tables[a.Table.ID]; reads != nil && t.marks == 0 {
+	if reads := t.reads.tables[a.Table.ID]; reads != nil && !reads.inserted && t.marks == 0 {
 		for _, k := range a.Keys {
 			delete(reads.keys, string(k.Key))
 		}

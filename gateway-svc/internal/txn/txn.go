@@ -80,6 +80,8 @@ type participant struct {
 	marks      []uint16 // once it has prepared
 }
 
+func (x *participant) takesPart() bool { return x.statements > 0 && len(x.vshards) > 0 }
+
 func (x *participant) owns(vshard uint16) bool {
 	return x.shard.First <= vshard && vshard <= x.shard.Last
 }
@@ -225,7 +227,7 @@ func (t *Txn) take() (parts []*participant, idle []*participant) {
 	}
 	t.ended = true
 	for _, x := range t.shards {
-		if x.statements > 0 && len(x.vshards) > 0 {
+		if x.takesPart() {
 			parts = append(parts, x)
 		} else {
 			idle = append(idle, x)
@@ -241,6 +243,29 @@ func (t *Txn) close() {
 	delete(t.c.open, t.id)
 	t.c.mu.Unlock()
 	t.c.drop(t)
+}
+
+// Recorded tells whether a commit would leave a record, by which others find out about it.
+func (t *Txn) Recorded() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, x := range t.shards {
+		if x.takesPart() {
+			return true
+		}
+	}
+	return t.changes > 0
+}
+
+// Ready does the part of Commit that may wait for other sessions. Commit or Rollback comes next.
+func (t *Txn) Ready(ctx context.Context) error {
+	if err := t.checkDeferred(ctx, nil); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.deferred = nil
+	return nil
 }
 
 // commitPatience is how long a COMMIT may take. It waits for no lock: only for shards that
