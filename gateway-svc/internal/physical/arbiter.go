@@ -160,6 +160,9 @@ func (a *arbitrated) write(ctx context.Context, r *plan.Row, plain bool, by cata
 	n, err := a.x.Remote.Write(ctx, &Request{Op: op, Params: a.x.params}, sink)
 	if n > 0 {
 		a.x.affected += n
+		if a.upserts() {
+			a.x.keyReader(a.n.Maker.Coll, 0).seen[string(r.Key)] = true
+		}
 	}
 	return n, err
 }

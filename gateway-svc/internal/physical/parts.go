@@ -26,6 +26,32 @@ type changed struct {
 	merge bool
 }
 
+// upserts tells whether an INSERT is a part that may change rows which were there.
+func (w *inserter) upserts() bool {
+	return w.x.changed != nil && (w.n.Overwrite || w.conflict != nil && len(w.conflict.Set) > 0)
+}
+
+// noteChanged keeps later parts off those of the pending rows that were written.
+func (w *inserter) noteChanged() {
+	m := w.n.Maker
+	seen := w.x.keyReader(m.Coll, 0).seen
+	if !w.mayConflict() {
+		for _, r := range w.pending {
+			seen[string(r.Key)] = true
+		}
+		return
+	}
+	key := make([]value.Value, len(m.keyAt))
+	for _, b := range w.returned {
+		for i := range b.N {
+			for k, at := range m.keyAt {
+				key[k] = b.Cols[at].At(i)
+			}
+			seen[string(keyOf(m.Coll, key).Key)] = true
+		}
+	}
+}
+
 // Types are those of Main.
 func (n *Parts) Types() []value.Type {
 	if n.Main == nil {

@@ -236,7 +236,7 @@ func (w *inserter) flush(ctx context.Context) error {
 	c := w.n.Maker.Coll
 	write := plan.Write{Table: tableOf(c), Rows: w.pending, Conflict: w.conflict, Overwrite: w.n.Overwrite}
 	var sink func(*value.Batch) error
-	if w.n.Returning && w.mayConflict() {
+	if (w.n.Returning || w.upserts()) && w.mayConflict() {
 		write.Returning = w.n.Maker.AllColumns()
 		sink = keepRows(w.x, &w.returned)
 	}
@@ -254,7 +254,12 @@ func (w *inserter) flush(ctx context.Context) error {
 		return w.place(err)
 	}
 	w.x.affected += k
-	if sink != nil {
+	if w.upserts() {
+		w.noteChanged()
+	}
+	if !w.n.Returning {
+		w.returned = nil
+	} else if sink != nil {
 		w.returned = w.n.Maker.inOrder(w.pending, w.returned)
 	}
 	*w.out = append(*w.out, w.returned...)
