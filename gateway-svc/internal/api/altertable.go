@@ -67,6 +67,11 @@ func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, err
 	}
 	if expr.VolatilityOf(e) == expr.Volatile {
 		expr.Relations(e, func(oid uint32) { // so that the rows go on where this gateway is
+			if x.block.count(catalog.ID(oid), func(*counter) {}) { // the job would draw from the sequence itself
+				err = dberr.New(dberr.FeatureNotSupported, "old rows cannot get values of a sequence that the transaction has restarted").
+					WithHint("Use setval() in place of RESTART.")
+				return
+			}
 			err = errors.Join(err, x.g.deps.Sequences.Cache.GiveBack(ctx, catalog.ID(oid)))
 		})
 	}

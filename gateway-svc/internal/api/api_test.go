@@ -38,6 +38,9 @@ func (c *cluster) Gateway() rpcclient.Gateway                                 { 
 func (c *cluster) Watch(context.Context, func(*catalog.Snapshot) error) error { return nil }
 
 func (c *cluster) Change(_ context.Context, ch *catalog.Change) (uint64, error) {
+	if ch.Drafted != nil {
+		ch = ch.Drafted.Change
+	}
 	c.changes = append(c.changes, ch)
 	old := c.follower.Current()
 	b := catalog.Edit(old)

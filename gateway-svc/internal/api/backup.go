@@ -118,6 +118,7 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 			now := x.g.deps.Catalog.Current()
 			still := maps.EqualFunc(before, standing, sameEpoch) || attempt >= patientAttempts
 			if still && !slices.ContainsFunc(catalog.Changes(x.view.snap, now.SeenBy(x.ongoing().DraftID())), x.backedUp) {
+				x.view.see(now) // a draft may have begun and committed meanwhile
 				return x.view.behind(ctx)
 			}
 			x.view.see(now)

@@ -51,13 +51,10 @@ func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
 // apply changes the catalog, in a block as a part of that, and waits until this gateway sees it.
 func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err error) {
 	for len(changes) > 0 && err == nil {
-		switch c := changes[0]; {
-		case x.block != nil:
+		if c := changes[0]; x.block != nil {
 			err = x.draft(ctx, c)
-		case x.view.duration("lock_timeout") > 0:
+		} else { // a wait at membership would know neither deadlocks nor lock_timeout
 			err = x.ask(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c}})
-		default:
-			err = x.ask(ctx, c)
 		}
 		if id, held := catalog.HeldBy(err); held {
 			err = x.awaitNew(ctx, id)
@@ -75,7 +72,20 @@ func (x *execution) awaitNew(ctx context.Context, id catalog.DraftID) error {
 			return err
 		}
 	}
-	return x.view.await(ctx, id)
+	before := x.view.snap
+	if err := x.view.await(ctx, id); err != nil || !redefined(before, x.view.snap) {
+		return err
+	}
+	return dberr.New(dberr.SchemaChanged, "could not serialize access: a type was altered")
+}
+
+// redefined tells whether a domain or composite type has changed: what a plan has as values of it may be
+// none any more.
+func redefined(before, now *catalog.Snapshot) bool {
+	return before.TypesStamp() != now.TypesStamp() && slices.ContainsFunc(catalog.Types.All(before), func(t *catalog.Type) bool {
+		n := now.Type(t.ID)
+		return t.Form != catalog.Enum && n != nil && n.Version != t.Version
+	})
 }
 
 // ask sends a change to membership.

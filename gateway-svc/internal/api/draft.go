@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -23,15 +22,10 @@ func (x *execution) lockAltered(ctx context.Context, p *physical.Prepared) (err 
 	if x.block == nil {
 		return nil
 	}
-	wrote := x.txn().Wrote()
+	x.txn() // by which it is known in deadlocks
 	known := x.g.deps.Catalog.Current().Committed()
 	p.EachAltered(x.view.snap, func(id catalog.ID, m lock.Mode) {
-		switch c := known.Collection(id); {
-		case err != nil || c == nil || c.Engine == catalog.Viewed || catalog.IsTemp(c.Schema):
-		case wrote && slices.ContainsFunc(c.Indexes, func(ix catalog.Index) bool { return ix.State == catalog.Backfilling }):
-			// The job may be waiting for the block's rows, and nobody would find that deadlock.
-			err = dberr.New(dberr.SerializationFailure, "could not serialize access: an index of table %q is being built", c.Name)
-		default:
+		if c := known.Collection(id); err == nil && c != nil && c.Engine != catalog.Viewed && !catalog.IsTemp(c.Schema) {
 			err = x.lockTable(ctx, c, m, false)
 		}
 	})

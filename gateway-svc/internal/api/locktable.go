@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -87,6 +88,11 @@ func lockable(c *catalog.Collection) bool { return c.Kind() == "table" || c.Kind
 
 // lockTable locks a table until the transaction ends, or a view with all that it reads.
 func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock.Mode, nowait bool) error {
+	building := slices.ContainsFunc(c.Indexes, func(ix catalog.Index) bool { return ix.State == catalog.Backfilling })
+	if t := x.block.ongoing(); building && m > lock.RowShare && !nowait && t != nil && t.Wrote() {
+		// The job may be waiting for the block's rows, and nobody would find that deadlock.
+		return dberr.New(dberr.SerializationFailure, "could not serialize access: an index of table %q is being built", c.Name)
+	}
 	claim := x.tableClaim(c.ID, m, false)
 	if x.g.deps.Locks.Quick(x.holder(), &claim) {
 		return nil
@@ -139,15 +145,16 @@ func (x *execution) useTables(ctx context.Context, p *physical.Prepared) error {
 	return x.stillPlanned(ctx, p)
 }
 
-// stillPlanned returns errReplan if a table of a plan has changed during a wait, or is changing.
+// stillPlanned returns errReplan if a table of a plan, or a type, has changed during a wait, or is changing.
 func (x *execution) stillPlanned(ctx context.Context, p *physical.Prepared) error {
+	before := x.view.snap
 	x.view.see(x.g.deps.Catalog.Current())
 	for _, t := range p.Tables {
 		if c := x.view.snap.Collection(t.ID); c == nil || c.Version != t.Version {
 			return errReplan
 		}
 	}
-	if x.view.held(ctx, p) != nil {
+	if redefined(before, x.view.snap) || x.view.held(ctx, p) != nil {
 		return errReplan
 	}
 	return nil

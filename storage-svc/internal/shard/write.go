@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
@@ -51,7 +52,9 @@ func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan
 	if _, claims := op.(*plan.Claim); t.Desc.Closed && about.Class != plan.Locks && about.Class != plan.Maintains && !claims {
 		return nil, dberr.New(dberr.SchemaChanged, "a constraint of table %q is being added", t.Desc.Name)
 	}
-	w, err := document.NewWriter(t, op, s.id, s.env(ctx, req), req.Now)
+	c := s.env(ctx, req)
+	c.Types = s.opts.Catalog.Current().SeenBy(catalog.DraftID(req.Txn.ID)) // checks may look at labels
+	w, err := document.NewWriter(t, op, s.id, c, req.Now)
 	if err != nil {
 		return nil, err
 	}
