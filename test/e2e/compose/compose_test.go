@@ -171,6 +171,7 @@ func TestCompose(t *testing.T) {
 		}
 	}
 	control(t, root)
+	p.doors()
 	p.owned()
 	p.scraped(9)
 	if out := p.compose("exec", "-T", "membership-1", "nodedb", "cluster", "status", "--help"); !strings.Contains(out, "status") {
@@ -209,6 +210,7 @@ func TestCompose(t *testing.T) {
 	conn = p.connect()
 	insert()
 	check("with another frontend")
+	p.doors()
 
 	// Everything starts anew, at other addresses.
 	began := p.move()
