@@ -235,6 +235,7 @@ func TestSessionsAndGateways(t *testing.T) {
 		}
 		for sql, want := range map[string]dberr.Code{
 			"INSERT 1":         dberr.SerializationFailure,
+			"ALTER 1":          dberr.SerializationFailure,
 			"COMMIT":           dberr.SuccessfulCompletion,
 			"/* x */ COMMIT":   dberr.SuccessfulCompletion,
 			"COMMIT -- chain":  dberr.SuccessfulCompletion,

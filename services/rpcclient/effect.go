@@ -18,7 +18,7 @@ func expected(req *GatewayRequest) wire.Effect {
 		case "insert", "update", "delete", "upsert", "merge", "with":
 			writes = true
 		case "copy", "declare", "fetch", "move", "close", "savepoint", "release", "set", "reset", "explain",
-			"lock", "listen", "unlisten", "notify":
+			"lock", "listen", "unlisten", "notify", "create", "alter", "drop", "truncate", "comment", "refresh":
 			stays = true
 		}
 	}

@@ -47,11 +47,9 @@ func (x *execution) effectOf(stmt sql.Stmt) wire.Effect {
 
 func (x *execution) effectOfPlan(p *physical.Prepared) wire.Effect {
 	switch {
-	case p.Root == nil:
-		return wire.AnyEffect
 	case x.req.Session.Block != wire.NoBlock:
 		return wire.NoEffect
-	case p.Once:
+	case p.Root == nil, p.Once:
 		return wire.AnyEffect
 	case p.Shape.Writes != physical.None:
 		return wire.KeyedEffect
