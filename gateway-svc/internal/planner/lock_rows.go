@@ -120,6 +120,37 @@ func (b *binder) byKey(j *joinRel, s *scanRel) bool {
 // LIMIT 1 FOR UPDATE SKIP LOCKED. A row that changed meanwhile keeps its place in the
 // order. It returns what to project from, and whether that is in order.
 func (b *binder) lockJoined(s *scope, q *sql.Select, r rel, targets []target, order []orderItem) (rel, bool) {
+	if _, alone := r.(*scanRel); alone && q.Limit == nil && (!s.part || len(order) == 0) {
+		return r, false // its rows are locked where they are read
+	}
+	keys, _ := sortKeys(targets, order)
+	out, locked := b.lockSorted(r, keys)
+	return out, locked && len(keys) > 0
+}
+
+// lockSorted sorts the rows of r and locks them then, before a view or a subquery computes its
+// columns of them. It returns r and false if none can be locked so late.
+func (b *binder) lockSorted(r rel, keys []expr.SortKey) (rel, bool) {
+	switch r := r.(type) {
+	case *sortRel:
+		if len(keys) > 0 { // PostgreSQL locks all that is sorted once more
+			return r, false
+		}
+		if out, locked := b.lockSorted(r.in, r.keys); locked {
+			return out, true
+		}
+		return r, false
+	case *projectRel:
+		keys = slices.Clone(keys)
+		for i := range keys {
+			if keys[i].X = madeOf(keys[i].X, r.out, r.exprs); keys[i].X == nil {
+				return r, false
+			}
+		}
+		var locked bool
+		r.in, locked = b.lockSorted(r.in, keys)
+		return r, locked
+	}
 	var scans []*scanRel
 	var collect func(r rel)
 	collect = func(r rel) {
@@ -131,12 +162,9 @@ func (b *binder) lockJoined(s *scope, q *sql.Select, r rel, targets []target, or
 		}
 	}
 	collect(r)
-	if _, alone := r.(*scanRel); alone && q.Limit == nil && (!s.part || len(order) == 0) {
-		return r, false // its rows are locked where they are read
-	}
-	out, ordered := r, false
-	if keys, ok := sortKeys(targets, order); ok && len(keys) > 0 {
-		out, ordered = &sortRel{in: r, keys: keys}, true
+	out := r
+	if len(keys) > 0 {
+		out = &sortRel{in: r, keys: keys}
 	}
 	locked := false
 	for _, s := range scans {
@@ -150,7 +178,7 @@ func (b *binder) lockJoined(s *scope, q *sql.Select, r rel, targets []target, or
 	if !locked {
 		return r, false
 	}
-	return out, ordered
+	return out, true
 }
 
 // asked makes r lock its rows one by one, as they are asked for: there is a limit

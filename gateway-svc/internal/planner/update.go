@@ -47,6 +47,7 @@ func (b *binder) writeTarget(v verb, w *sql.With, t *sql.Table, from []sql.Table
 			out.item.doc = &out.item.cols[i]
 		}
 	}
+	row := *out.item
 	shown, err := b.seenThrough(c, out.item)
 	if err != nil {
 		return nil, err
@@ -55,8 +56,12 @@ func (b *binder) writeTarget(v verb, w *sql.With, t *sql.Table, from []sql.Table
 		return nil, err
 	}
 	var r rel = out.scan
-	for _, cond := range shown {
-		r = b.filter(r, conjuncts(nil, cond))
+	for i, cond := range shown {
+		conds, err := b.barred(c, row, i, cond)
+		if err != nil {
+			return nil, err
+		}
+		r = b.filter(r, conds)
 	}
 	if len(from) > 0 {
 		fs := &scope{clause: clauseFrom, ctes: s.ctes}
@@ -78,7 +83,11 @@ func (b *binder) writeTarget(v verb, w *sql.With, t *sql.Table, from []sql.Table
 		if err != nil {
 			return nil, err
 		}
-		r = b.filter(r, conjuncts(nil, x))
+		conds, err := b.barred(c, row, len(shown), x)
+		if err != nil {
+			return nil, err
+		}
+		r = b.filter(r, conds)
 	}
 	out.in = r
 	return out, nil

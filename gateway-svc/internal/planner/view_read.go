@@ -99,7 +99,7 @@ func (b *binder) readView(c *catalog.Collection) (rel, []relCol, error) {
 	for i := range cols {
 		cols[i].table, cols[i].attr = c.ID, uint32(i+1)
 	}
-	if on, _ := value.Parse(boolType, viewdef.Option(c.View, "security_barrier"), nil); on.IsTrue() {
+	if isBarrier(c) {
 		r = &limitRel{in: r, offset: &expr.Const{Value: value.NewInt(value.Int8, 0), Typ: int8Type}} // no condition passes it
 	}
 	return r, cols, nil

@@ -80,3 +80,19 @@ DELETE FROM computed WHERE m = 2;
 DROP TABLE t, allowed CASCADE;
 DROP SCHEMA viewwrites CASCADE;
 RESET search_path;
+-- No condition looks at a row behind a security barrier.
+CREATE TABLE sb (id int PRIMARY KEY, s text, open bool);
+INSERT INTO sb VALUES (1, '1', true), (2, 'secret', NULL), (3, '3', true);
+CREATE VIEW sb1 WITH (security_barrier) AS SELECT * FROM sb WHERE (SELECT o.open FROM sb o WHERE o.id = sb.id);
+CREATE VIEW sb2 AS SELECT id, s, s::int AS n FROM sb1 WHERE s::int > 0;
+UPDATE sb1 SET s = '4' WHERE s::int = 1 RETURNING *;
+UPDATE sb1 SET s = '5' WHERE id = 2 AND s::int = 1;
+UPDATE sb2 SET s = '6' FROM (VALUES (4)) v (x) WHERE n = x RETURNING n;
+DELETE FROM sb1 WHERE s::int IN (SELECT 3) RETURNING id;
+-- Locks below the columns of a view keep its order.
+CREATE VIEW sb3 AS SELECT upper(s) AS u, 1 AS one FROM sb ORDER BY -id;
+SELECT * FROM sb3 LIMIT 1 FOR UPDATE;
+SELECT u, (SELECT length(u)) FROM sb3 ORDER BY one, u LIMIT 1 FOR UPDATE;
+SELECT * FROM sb3 WHERE u <> '' ORDER BY u DESC FOR SHARE;
+DROP VIEW sb3, sb2, sb1;
+DROP TABLE sb;

@@ -1,0 +1,51 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/value"
+)
+
+func isBarrier(view *catalog.Collection) bool {
+	on, _ := value.Parse(boolType, viewdef.Option(view.View, "security_barrier"), nil)
+	return on.IsTrue()
+}
+
+// barred returns the conjuncts of a condition that stands above so many of the views through which c is
+// written. Wherever the plan puts them, they are not evaluated for a row that a security barrier hides.
+func (b *binder) barred(c *catalog.Collection, row scopeItem, above int, cond expr.Expr) ([]expr.Expr, error) {
+	conds, t := conjuncts(nil, cond), b.through[c]
+	for above > 0 && !isBarrier(t.views[len(t.views)-above]) {
+		above--
+	}
+	for i, x := range conds {
+		if above == 0 || discreet(x) {
+			continue
+		}
+		shown, err := b.seenThrough(c, new(row)) // anew: a subquery has one place
+		if err != nil {
+			return nil, err
+		}
+		for _, visible := range slices.Backward(shown[:above]) {
+			if visible != nil {
+				conds[i] = &expr.Case{Whens: []expr.When{{Cond: visible, Then: conds[i]}}, Else: &expr.Const{Typ: boolType}, Typ: boolType}
+			}
+		}
+	}
+	return conds, nil
+}
+
+// discreet reports whether x is an equality that computes nothing of a row, so that no error tells of one.
+func discreet(x expr.Expr) bool {
+	bare := func(x expr.Expr) bool {
+		_, column := stripRelabel(x).(*expr.Column)
+		fixed := !hasSubquery(x) && !expr.IsVolatile(x)
+		expr.Columns(x, func(*expr.Column) { fixed = false })
+		return column || fixed
+	}
+	l, r, ok := equated(x)
+	return ok && bare(l) && bare(r)
+}
