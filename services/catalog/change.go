@@ -78,6 +78,7 @@ type Action struct {
 	RenameTo         string         `json:"rename_to,omitempty"`
 	SetOwner         string         `json:"set_owner,omitempty"`
 	AddPrimaryKey    *AddPrimaryKey `json:"add_primary_key,omitempty"`
+	DropPrimaryKey   bool           `json:"drop_primary_key,omitempty"`  // copies the rows too
 	RenameIndex      *Rename        `json:"rename_index,omitempty"`      // its constraint, too
 	RenameConstraint *Rename        `json:"rename_constraint,omitempty"` // a check or foreign key
 	SetIdentity      *SetIdentity   `json:"set_identity,omitempty"`

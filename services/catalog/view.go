@@ -112,3 +112,10 @@ func (s *Snapshot) Dependents(ids ...ID) (all []Dependent) {
 func (s *Snapshot) Viewing(id ID, column uint32) []*Collection {
 	return slices.DeleteFunc(s.Collections(), func(c *Collection) bool { return !c.View.Uses(id, column) })
 }
+
+// GroupingByKey returns the views whose GROUP BY relies on the primary key of a table.
+func (s *Snapshot) GroupingByKey(id ID) []*Collection {
+	return slices.DeleteFunc(s.Viewing(id, 0), func(v *Collection) bool {
+		return !slices.ContainsFunc(v.View.Sources, func(from ViewSource) bool { return from.ID == id && from.Keyed })
+	})
+}

@@ -131,7 +131,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 			return one(catalog.Action{DropCheck: a.Name})
 		}
 		if a.Name == c.PrimaryKeyName && !c.HiddenKey {
-			return nil, b.unsupported(a.Pos(), "the primary key of a table cannot be dropped")
+			return b.dropPrimaryKey(p, c, a.Cascade), nil
 		}
 		if a.IfExists {
 			notice(p, dberr.SuccessfulCompletion, "constraint \"%s\" of relation \"%s\" does not exist, skipping", a.Name, c.Name)
@@ -203,17 +203,28 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 	return b.setType(p, c, col, a)
 }
 
+// dropPrimaryKey takes the key from c, the statement's own copy of a table.
+func (b *binder) dropPrimaryKey(p *physical.Prepared, c *catalog.Collection, cascade bool) []catalog.Action {
+	if cascade {
+		b.dropViewsOnce(p, map[catalog.ID]bool{}, b.Snapshot.GroupingByKey(c.ID))
+		b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && r.Key.Index == 0 })
+	}
+	c.HiddenKey, c.PrimaryKey = true, []uint32{catalog.RowID}
+	return []catalog.Action{{DropPrimaryKey: true}}
+}
+
 // dropColumn drops a column, and with it the checks that are about it alone.
 func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, a *sql.AlterAction) ([]catalog.Action, error) {
 	var out []catalog.Action
+	if c.IsKey(col.ID) {
+		out = b.dropPrimaryKey(p, c, a.Cascade)
+	}
 	if a.Cascade {
 		gone := map[catalog.ID]bool{c.ID: true}
 		b.ownedBy(gone, c.ID, col.ID)
 		b.dropDefaults(p, gone)
 		b.dropViewsOf(p, c, col)
-		if !c.IsKey(col.ID) { // else it stays
-			b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
-		}
+		b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
 	}
 	for i := range c.Checks {
 		e, err := decodeStored(&c.Checks[i].Expr)
@@ -253,6 +264,9 @@ func (b *binder) addConstraint(c *catalog.Collection, k *sql.Constraint) ([]cata
 		check.NotValid = k.NotValid
 		return []catalog.Action{{AddCheck: &check}}, nil
 	case sql.PrimaryKey:
+		if k.UsingIndex != "" {
+			return nil, b.unsupported(k.Pos(), "this form of PRIMARY KEY is not supported")
+		}
 		if actions, again := b.keyAgain(c, k); again {
 			return actions, nil
 		}

@@ -162,6 +162,7 @@ func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, 
 			child, parent, drop := table(c.ID), table(k.Parent), catalog.Action{DropForeignKey: k.Name}
 			switch {
 			case c.Life == catalog.Dropping, child == r.now && slices.Contains(r.actions, drop),
+				parent == r.now && parent.HiddenKey && k.Index == 0, // it goes with the primary key, or keeps that from going
 				!(child == r.now && r.concerns(k.Columns) || parent == r.now && r.concerns(k.ParentColumns(parent))):
 				continue
 			case c.Life != catalog.InUse:

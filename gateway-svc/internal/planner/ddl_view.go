@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
 
@@ -64,10 +65,12 @@ func (b *binder) defineView(c *catalog.Collection, q *sql.Select, names []string
 	case q.With.Writes():
 		return b.unsupported(-1, "views must not contain data-modifying statements in WITH")
 	}
-	v, cols, err := b.define(q)
-	switch {
-	case err != nil:
+	v, r, err := b.define(q)
+	if err != nil {
 		return err
+	}
+	cols := r.cols()
+	switch {
 	case len(names) > len(cols) && c.Engine == catalog.Viewed:
 		return b.errorf(-1, dberr.SyntaxError, "CREATE VIEW specifies more column names than columns")
 	case len(names) > len(cols):
@@ -81,7 +84,7 @@ func (b *binder) defineView(c *catalog.Collection, q *sql.Select, names []string
 		if c.ColumnNamed(col.name) != nil {
 			return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" specified more than once", col.name)
 		}
-		own := catalog.Column{Type: col.typ, State: catalog.Public}
+		own := catalog.Column{Type: col.typ, Domain: b.castDomain(r, col.id), State: catalog.Public}
 		if of := b.Snapshot.Collection(col.table); of != nil && of.Column(col.attr) != nil {
 			own = typedLike(of.Column(col.attr))
 		}
@@ -89,7 +92,7 @@ func (b *binder) defineView(c *catalog.Collection, q *sql.Select, names []string
 		c.Columns = append(c.Columns, own)
 	}
 	// Nothing is stored that cannot be read again.
-	again, back := &binder{Context: b.Context}, []relCol(nil)
+	again, back := &binder{Context: b.Context}, rel(nil)
 	err = again.inView(c, func(q *sql.Select) (err error) {
 		_, back, err = again.define(q)
 		return err
@@ -99,10 +102,32 @@ func (b *binder) defineView(c *catalog.Collection, q *sql.Select, names []string
 		return err
 	case err != nil:
 		return b.unsupported(-1, "this query is not supported in a view").WithDetail("Its stored form fails: %v.", err)
-	case !slices.Equal(typesOf(back), typesOf(cols)):
+	case !slices.Equal(typesOf(back.cols()), typesOf(cols)):
 		return b.unsupported(-1, "this query is not supported in a view").WithDetail("Its stored form has other columns.")
 	}
 	return nil
+}
+
+// castDomain returns the domain to which a column of r is cast, or 0. A dump declares a view by such
+// casts of NULL where its query has to wait for a primary key.
+func (b *binder) castDomain(r rel, column int) catalog.ID {
+	if p, ok := r.(*projectRel); ok {
+		at := slices.IndexFunc(p.out, func(c relCol) bool { return c.id == column })
+		if at < 0 {
+			return 0
+		}
+		if c, ok := p.exprs[at].(*expr.Column); ok {
+			return b.castDomain(p.in, c.Index)
+		}
+		_, oid := expr.GuardOf(p.exprs[at])
+		id, _ := catalog.ElemOID(catalog.ID(oid))
+		if t := b.Snapshot.Type(id); t != nil && t.Form == catalog.Domain {
+			return catalog.ID(oid)
+		}
+	} else if in := inputs(r); len(in) == 1 {
+		return b.castDomain(in[0], column)
+	}
+	return 0
 }
 
 func (b *binder) usesTemp(v *catalog.View) bool {
@@ -197,16 +222,21 @@ func isA(c *catalog.Collection, t sql.ObjectType) *dberr.Error {
 	return dberr.New(dberr.WrongObjectType, "\"%s\" is not a %s", c.Name, lowerWords(string(t)))
 }
 
-// dropViewsOf drops the views that go with a column, but those that the statement drops already.
+// dropViewsOf drops the views that go with a column.
 func (b *binder) dropViewsOf(p *physical.Prepared, c *catalog.Collection, col *catalog.Column) {
 	gone := map[catalog.ID]bool{}
 	b.ownedBy(gone, c.ID, col.ID)
+	b.dropViewsOnce(p, gone, b.Snapshot.Viewing(c.ID, col.ID))
+}
+
+// dropViewsOnce drops what dropViews finds, but what the statement drops already.
+func (b *binder) dropViewsOnce(p *physical.Prepared, gone map[catalog.ID]bool, views []*catalog.Collection) {
 	for _, change := range p.Changes {
 		for i := 0; change.DropCollections != nil && i < len(change.DropCollections.IDs); i++ {
 			gone[change.DropCollections.IDs[i]] = true
 		}
 	}
-	first := slices.DeleteFunc(b.Snapshot.Viewing(c.ID, col.ID), func(v *catalog.Collection) bool { return gone[v.ID] })
+	first := slices.DeleteFunc(views, func(v *catalog.Collection) bool { return gone[v.ID] })
 	if ids := b.dropViews(p, gone, first...); ids != nil {
 		p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: ids}})
 	}

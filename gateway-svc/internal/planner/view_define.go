@@ -27,8 +27,8 @@ type definition struct {
 	literals map[int]sql.Expr
 }
 
-// define binds a view's query, and returns what is stored of it, and its columns.
-func (b *binder) define(q *sql.Select) (*catalog.View, []relCol, error) {
+// define binds a view's query, and returns what is stored of it, and its rows.
+func (b *binder) define(q *sql.Select) (*catalog.View, rel, error) {
 	d := &definition{
 		swaps: map[any]any{}, stars: map[sql.Expr][]sql.Expr{}, aliases: viewdef.Names{}, pinned: map[string]bool{},
 		fields: map[string]bool{}, whole: map[*expr.Column]bool{}, literals: map[int]sql.Expr{},
@@ -52,7 +52,7 @@ func (b *binder) define(q *sql.Select) (*catalog.View, []relCol, error) {
 	}
 	d.view.Query, d.view.Pinned = sql.FormatQuery(q, d.swap), slices.Sorted(maps.Keys(d.pinned))
 	d.columnsUsed(b.refs)
-	return &d.view, r.cols(), nil
+	return &d.view, r, nil
 }
 
 func (d *definition) swap(node any) any {

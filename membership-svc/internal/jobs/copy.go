@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
@@ -40,6 +41,8 @@ type copier struct {
 	fill           *filler
 	ts             uint64
 	span           plan.Span // of the keys whose rows are being copied
+	// rowID counts the rows that lose their primary key. Those of gateways are made of the time, and far above.
+	rowID atomic.Int64
 
 	mu    sync.Mutex
 	begun []catalog.Shard // guarded by mu; those whose rows are copied, or are being
@@ -238,6 +241,9 @@ func (c *copier) row(ctx context.Context, buffers map[uint32]*buffer, row []valu
 		if col := &c.target.Columns[i]; col.NotNull && vals[i].IsNull() {
 			return nullsIn(c.source, col)
 		}
+	}
+	if c.target.HiddenKey && !c.source.HiddenKey {
+		row[0] = value.NewInt(value.Int8, c.rowID.Add(1))
 	}
 	key := c.to.key(row)
 	r := plan.Row{VShard: key.VShard, Key: key.Key, Tuple: value.AppendTuple(nil, c.to.Columns[c.to.first:], vals)}

@@ -101,6 +101,8 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 		if err := b.unreferredColumn(n, a.DropColumn); err != nil {
 			return err
 		}
+	case a.DropPrimaryKey:
+		return b.dropPrimaryKey(n)
 	case a.AddCheck != nil:
 		k := *a.AddCheck
 		a.AddCheck = &k

@@ -13,7 +13,7 @@ import (
 func rewrites(x *catalog.AlterCollection) bool {
 	return slices.ContainsFunc(x.Actions, func(a catalog.Action) bool {
 		c := a.AddColumn
-		return a.AddPrimaryKey != nil || a.SetType != nil && a.SetType.Using != nil ||
+		return a.AddPrimaryKey != nil || a.DropPrimaryKey || a.SetType != nil && a.SetType.Using != nil ||
 			c != nil && (c.New != nil || c.Sequence != 0 || c.Fill != nil || c.Generated != nil)
 	})
 }
@@ -40,7 +40,7 @@ func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) e
 		var err error
 		switch a := &x.Actions[i]; {
 		case a.AddPrimaryKey != nil:
-			err = b.addPrimaryKey(target, a.AddPrimaryKey)
+			err = b.addPrimaryKey(c, target, a.AddPrimaryKey)
 		case a.AddColumn != nil:
 			err = b.addFilled(target, a.AddColumn)
 		}
@@ -54,7 +54,7 @@ func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) e
 	})
 }
 
-func (b *beginning) addPrimaryKey(target *catalog.Collection, key *catalog.AddPrimaryKey) error {
+func (b *beginning) addPrimaryKey(old, target *catalog.Collection, key *catalog.AddPrimaryKey) error {
 	switch {
 	case !target.HiddenKey:
 		return dberr.New(dberr.InvalidTableDefinition, "multiple primary keys for table %q are not allowed", target.Name)
@@ -66,7 +66,39 @@ func (b *beginning) addPrimaryKey(target *catalog.Collection, key *catalog.AddPr
 		return duplicateConstraint(target, key.Name)
 	}
 	target.HiddenKey, target.PrimaryKey, target.PrimaryKeyName = false, key.Columns, key.Name
-	return b.defineKey(target)
+	if old.HiddenKey || key.Name != old.PrimaryKeyName {
+		return b.defineKey(target)
+	}
+	target.PrimaryKeyName = "" // the key that it replaces has the name still
+	err := b.defineKey(target)
+	target.PrimaryKeyName = key.Name
+	return err
+}
+
+// dropPrimaryKey gives n, whose own foreign keys may be gone, a hidden key.
+func (b *beginning) dropPrimaryKey(n *catalog.Collection) error {
+	switch {
+	case n.HiddenKey:
+		return dberr.New(dberr.UndefinedObject, "table %q has no primary key", n.Name)
+	case n.Engine != catalog.Document || n.Schemaless || len(n.PartitionBy) > 0:
+		return dberr.New(dberr.FeatureNotSupported, "the primary key of collection %q cannot be dropped", n.Name)
+	}
+	what := "constraint " + n.PrimaryKeyName + " on table " + n.Name
+	err := b.unreferred(n, what, "index "+n.PrimaryKeyName, func(r catalog.Reference) bool {
+		return r.Key.Index == 0 && (r.Child.ID != n.ID || n.ForeignKeyNamed(r.Key.Name) != nil)
+	})
+	if err != nil {
+		return err
+	}
+	var lines []string
+	for _, v := range b.s.Catalog.GroupingByKey(n.ID) {
+		lines = append(append(lines, described(v)+" depends on "+what), b.dependents(v.ID)...)
+	}
+	if lines != nil {
+		return stillUsed(what+" because other objects depend on it", lines)
+	}
+	n.HiddenKey, n.PrimaryKeyComment, n.PrimaryKeyIndexComment = true, "", ""
+	return b.defineKey(n)
 }
 
 // addFilled creates the sequence of a new column, if it asks for one. The job keeps added, which
