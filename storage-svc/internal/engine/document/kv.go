@@ -20,6 +20,17 @@ func (t *Table) Keeps(e catalog.Engine) error {
 	return dberr.New(dberr.WrongObjectType, "%q is not a key-value collection", t.Desc.Name)
 }
 
+// unreadable returns the error of decoding a row. That of an entry is no damage: it need not be a tuple.
+func (t *Table) unreadable(err error) error {
+	if err != nil && t.Desc.Engine == catalog.KeyValue {
+		return errEntries
+	}
+	return err
+}
+
+var errEntries error = dberr.New(dberr.FeatureNotSupported, "this is not supported on a key-value collection that has entries").
+	WithHint("TRUNCATE empties it outside of blocks and scripts.")
+
 // maxTTL keeps the time of expiry within what microseconds can say.
 const maxTTL = math.MaxInt64 / 4000
 

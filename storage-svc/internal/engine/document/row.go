@@ -73,7 +73,7 @@ func (l *layout) row(dst []value.Value, prefix []byte, v mvcc.Version) ([]value.
 	}
 	n := len(dst)
 	dst = append(dst, l.missing...)
-	return dst, value.DecodeTuple(v.Payload(), l.ids, l.types, dst[n:])
+	return dst, l.table.unreadable(value.DecodeTuple(v.Payload(), l.ids, l.types, dst[n:]))
 }
 
 // compiled caches compiled expressions by identity: plans are cached and

@@ -74,7 +74,7 @@ func (t *Table) position(id uint32) int {
 // decode appends the values of all columns of a row to dst[:0].
 func (t *Table) decode(dst []value.Value, tuple []byte) ([]value.Value, error) {
 	dst = append(dst[:0], t.missing...)
-	return dst, value.DecodeTuple(tuple, t.ids, t.types, dst)
+	return dst, t.unreadable(value.DecodeTuple(tuple, t.ids, t.types, dst))
 }
 
 // encode makes the tuple of a row.
