@@ -167,6 +167,11 @@ func (x *execution) once(ctx context.Context, p *physical.Prepared, params []val
 	if p.Root == nil {
 		return x.changeAll(ctx, p)
 	}
+	if _, empties := p.Root.(*physical.Truncate); empties {
+		if err := x.lockAltered(ctx, p); err != nil {
+			return err
+		}
+	}
 	if err := x.useTables(ctx, p); err != nil {
 		return err
 	}

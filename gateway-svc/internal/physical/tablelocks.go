@@ -9,22 +9,22 @@ import (
 
 // EachLock calls f with the tables that the statement locks by using them, in PostgreSQL's modes.
 func (p *Prepared) EachLock(snap *catalog.Snapshot, f func(catalog.ID, lock.Mode)) {
-	if len(p.Changes) > 0 {
+	if _, empties := p.Root.(*Truncate); empties || len(p.Changes) > 0 {
 		p.EachAltered(snap, f)
-	}
-	if t, ok := p.Root.(*Truncate); ok {
-		for _, c := range t.Colls {
-			f(c.ID, lock.AccessExclusive)
-		}
 	}
 	for _, t := range p.Tables {
 		f(t.ID, p.Modes[t.ID])
 	}
 }
 
-// EachAltered is EachLock for the tables that the statement changes in the catalog. Those to which
+// EachAltered is EachLock for the tables that the statement alters or empties. Those to which
 // their foreign keys lead come first, as they do for most writers.
 func (p *Prepared) EachAltered(snap *catalog.Snapshot, f func(catalog.ID, lock.Mode)) {
+	if t, ok := p.Root.(*Truncate); ok {
+		for _, c := range t.Colls {
+			f(c.ID, lock.AccessExclusive)
+		}
+	}
 	modes := map[catalog.ID]lock.Mode{}
 	var order []catalog.ID
 	for _, c := range p.Changes {

@@ -30,6 +30,7 @@ type expansion struct {
 	s       *scope
 	targets []target
 	by      []expr.Expr
+	named   map[int]int // which target stands for a place
 }
 
 // groupingSets binds GROUP BY. The sets are nil for a plain one.
@@ -38,7 +39,7 @@ func (b *binder) groupingSets(s *scope, q *sql.Select, targets []target) ([]expr
 		by, err := b.groupBy(s, q.GroupBy, targets)
 		return by, nil, err
 	}
-	e := &expansion{b: b, s: s, targets: targets}
+	e := &expansion{b: b, s: s, targets: targets, named: map[int]int{}}
 	all := []colset{nil}
 	for i := range q.GroupBy {
 		sets, err := e.item(&q.GroupBy[i])
@@ -137,6 +138,12 @@ func (e *expansion) element(set *colset, x sql.Expr) error {
 			at = len(e.by) - 1
 		}
 		set.add(at)
+		if t := slices.IndexFunc(e.targets, func(t target) bool { return t.x == by }); t >= 0 {
+			if other, ok := e.named[at]; ok && other != t {
+				return e.b.unsupported(start(x), "grouping sets over two columns with the same expression are not supported")
+			}
+			e.named[at] = t
+		}
 	}
 	return err
 }

@@ -45,7 +45,9 @@ func (b *binder) locking(s *scope, q *sql.Select, r rel) error {
 	for i := range q.Locking {
 		l := &q.Locking[i]
 		if len(l.Of) == 0 {
-			b.lockScans(r, nil, l)
+			if err := b.lockScans(r, nil, l); err != nil {
+				return err
+			}
 			continue
 		}
 		for _, n := range l.Of {
@@ -60,7 +62,9 @@ func (b *binder) locking(s *scope, q *sql.Select, r rel) error {
 			for j := range it.cols {
 				ids.add(it.cols[j].id)
 			}
-			b.lockScans(r, ids, l)
+			if err := b.lockScans(r, ids, l); err != nil {
+				return err
+			}
 		}
 	}
 	return b.lockable(r)
@@ -81,11 +85,11 @@ func (b *binder) lockable(r rel) error {
 
 // lockScans marks the scans below r, those that read a column of ids if it is
 // not nil.
-func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) {
+func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) error {
 	switch r := r.(type) {
 	case *scanRel:
 		if ids != nil && !overlap(ids, colsOf(r)) {
-			return
+			return nil
 		}
 		if m := lockModes[l.Strength]; m > r.lock {
 			r.lock = m
@@ -96,23 +100,30 @@ func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) {
 		b.lockedReads = true
 		b.lockTable(r.coll, lock.RowShare)
 	case *filterRel:
-		b.lockScans(r.in, ids, l)
+		return b.lockScans(r.in, ids, l)
 	case *joinRel:
-		b.lockScans(r.l, ids, l)
+		if err := b.lockScans(r.l, ids, l); err != nil {
+			return err
+		}
 		if !r.filters() && r.kind != exec.AntiJoin { // those are subqueries of WHERE
-			b.lockScans(r.r, ids, l)
+			return b.lockScans(r.r, ids, l)
 		}
 	case *projectRel:
 		if ids == nil || overlap(ids, colsOf(r)) {
-			b.lockScans(r.in, nil, l)
+			return b.lockScans(r.in, nil, l)
 		}
 	case *sortRel:
-		b.lockScans(r.in, ids, l)
+		return b.lockScans(r.in, ids, l)
 	case *limitRel:
-		b.lockScans(r.in, ids, l)
+		return b.lockScans(r.in, ids, l)
 	case *setFuncRel:
-		b.lockScans(r.in, ids, l)
+		return b.lockScans(r.in, ids, l)
+	case *groupRel, *distinctRel, *windowRel, *setRel:
+		if ids == nil || overlap(ids, colsOf(r)) {
+			return b.unsupported(-1, "%s is not allowed with a subquery or view whose rows are made of several", lockName(l.Strength))
+		}
 	}
+	return nil
 }
 
 // asOf binds AS OF SYSTEM TIME's argument: a time, an interval back from now, or

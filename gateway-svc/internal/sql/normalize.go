@@ -26,6 +26,10 @@ func shape(text string, f func(t token)) {
 			return
 		case tInt, tNumeric, tBit, tHex:
 			t.kind = tString
+		case tIdent:
+			if before == kwPassword { // in the wrong quotes, or in none
+				t.kind = tString
+			}
 		}
 		f(t)
 		before = t.kind

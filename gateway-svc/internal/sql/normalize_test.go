@@ -9,6 +9,7 @@ func TestConstantsAreTakenOut(t *testing.T) {
 		`ALTER USER a PASSWORD E'it\'s'`:                "ALTER USER a PASSWORD $1",
 		"ALTER USER a PASSWORD 'cut sho":                "ALTER USER a PASSWORD",
 		"":                                              "",
+		`ALTER ROLE a PASSWORD "secret"`:                "ALTER ROLE a PASSWORD $1",
 	} {
 		if got := Normalize(text, 100); got != want || Fingerprint(text) != Fingerprint(want) {
 			t.Errorf("%s: got %q, want %q and its fingerprint", text, got, want)

@@ -91,6 +91,9 @@ func (r *numberReader) run() {
 		case "TH":
 			r.s = r.s[min(2, len(r.s)):]
 		case "":
+			if r.peek() == '-' && r.t.hasSignToken && !r.signed && r.point && r.frac == r.t.post {
+				r.negative, r.signed = true, true
+			}
 			r.drop()
 		case "L":
 			if c := r.peek(); c < '0' || c > '9' {

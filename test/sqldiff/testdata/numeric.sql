@@ -74,3 +74,4 @@ SELECT float8send(1.5), int4send(-1), numeric_send(1.5), textsend('a'), uuid_sen
 SELECT to_char(1.25, '9.9EEEE'), to_char(2.5, '9EEEE'), to_char(1.2345e-5, '9.999EEEE'), to_char(-9.99, '9.9EEEE'), to_char(0.0, '9.9EEEE');
 SELECT to_char(25::int4, '9EEEE'), to_char(25::int8, '9EEEE'), to_char(1.25::float8, '9.9EEEE'), to_char(9223372036854775807, '9.999999999999999999EEEE');
 SELECT to_char('1e400'::numeric, '9.9EEEE'), to_char(1e-400::numeric, '9.9EEEE'), to_char('nan'::numeric, '9.9EEEE'), to_char('-inf'::float8, '9.9EEEE');
+SELECT to_number(' . 0 1-', ' 9 9 . 9 9 S');

@@ -209,3 +209,15 @@ SELECT viewname FROM pg_views WHERE schemaname = current_schema;
 DEALLOCATE ALL;
 DROP SCHEMA views CASCADE;
 RESET search_path;
+-- Rows that are made of several cannot be locked.
+CREATE TABLE vlock (id int PRIMARY KEY, n int);
+INSERT INTO vlock VALUES (1, 1);
+CREATE VIEW vlock_sums AS SELECT n, count(*) FROM vlock GROUP BY n;
+SELECT * FROM vlock_sums FOR UPDATE;
+SELECT * FROM (SELECT DISTINCT n FROM vlock) s FOR SHARE;
+SELECT * FROM vlock JOIN vlock_sums USING (n) FOR UPDATE OF vlock;
+SELECT *, (SELECT max(n) FROM vlock o WHERE o.id = v.id) FROM vlock v
+  WHERE n IN (SELECT n FROM vlock_sums) AND n = (SELECT min(n) FROM vlock o WHERE o.id = v.id) FOR UPDATE;
+SELECT * FROM (SELECT id, (SELECT max(n) FROM vlock o WHERE o.id = v.id) FROM vlock v) s FOR UPDATE;
+SELECT * FROM vlock, (SELECT 1 UNION ALL SELECT 2) s FOR UPDATE;
+DROP TABLE vlock CASCADE;
