@@ -97,6 +97,11 @@ func TestALazyResolveReachesTheLog(t *testing.T) {
 	if s.waits(t, wire.Txn{}, &plan.Resolve{Outcomes: []plan.Outcome{{Txn: id, Commit: commit}}, Lazy: true}) {
 		t.Error("it waits for its entry")
 	}
+	if s.waits(t, wire.Txn{Snapshot: commit}, &plan.Scan{Source: plan.Source{Table: insertion(1).Table}}) {
+		t.Error("a query waits for the entry")
+	} else if before, then := s.rowsAt(t, commit-1), s.rowsAt(t, commit); before != 0 || then != 1 {
+		t.Errorf("queries find %d rows before the commit and %d at it, want 0 and 1", before, then)
+	}
 	s.mu.Lock()
 	if s.settled(s.number-1) != nil {
 		t.Error("who rests on an applied entry waits for a later one")

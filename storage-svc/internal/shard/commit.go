@@ -38,6 +38,9 @@ type prepared struct {
 	commit  uint64
 	ending  uint64 // entry that ends it, 0 while undecided here
 	asking  bool
+	// told: its outcome is durable elsewhere and all its writes are versions in memory, so that
+	// a read at a timestamp can take them from here.
+	told bool
 }
 
 // vshards returns the vshards that tx wrote to, in order; where it only locked

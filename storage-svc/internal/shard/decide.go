@@ -189,6 +189,16 @@ func (s *Shard) end(ent *entry, p *prepared, commit uint64) {
 	s.endPrepared(p, ent)
 }
 
+// endLazily is end for an entry that nobody is to wait for, readers neither. Caller holds s.mu.
+func (s *Shard) endLazily(ent *entry, p *prepared, commit uint64) {
+	p.told = p.tx.area == nil && !slices.ContainsFunc(p.writes, func(w intent) bool { return w.val != nil && !w.versioned })
+	awaited := ent.minTS
+	if s.end(ent, p, commit); p.told {
+		ent.minTS = awaited
+	}
+	s.linger(ent)
+}
+
 // resolve carries out outcomes that were decided elsewhere.
 func (s *Shard) resolve(ctx context.Context, req *wire.ExecuteRequest, op *plan.Resolve) (*wire.ExecuteReply, error) {
 	cmd, err := s.tryResolve(req, op)
@@ -228,10 +238,11 @@ func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command
 			s.kick() // what was submitted nobody waits for
 			return nil, err
 		}
-		if s.end(ent, p, o.Commit); op.Lazy {
-			s.linger(ent)
+		if op.Lazy {
+			s.endLazily(ent, p, o.Commit)
 			continue
 		}
+		s.end(ent, p, o.Commit)
 		cmd = newCommand()
 		s.submit(ent, cmd)
 	}

@@ -24,7 +24,7 @@ type entry struct {
 	run      state.Run
 	number   uint64
 	epoch    uint64 // set when it is proposed
-	minTS    uint64 // lowest timestamp that it gives, 0 if none
+	minTS    uint64 // lowest timestamp that it gives to what readers find nowhere else, 0 if none
 	data     []byte // header space, then ops
 	maxTS    uint64
 	keys     [][]byte // prefixes that it put into pending

@@ -45,6 +45,7 @@ func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*v
 		err = views(ctx, together, req, seen)
 	} else {
 		sc := scopeOf(req.Op, s.id)
+		sc.query = true
 		seen[0] = document.Shard{ID: s.id, Span: sc.span, Last: catalog.VShards - 1}
 		seen[0].View, err = s.view(ctx, req, table, sc)
 	}
@@ -70,6 +71,7 @@ type scope struct {
 	keys [][]byte      // prefixes, of a read by key
 	// confirmed tells that a quorum has confirmed the lead since the read's timestamp was issued.
 	confirmed bool
+	query     bool // rows are read, and nothing rests on them but the answer
 	// doubts, unless nil, takes the undecided transactions: the read does not wait for them.
 	doubts *[]doubt
 }
@@ -366,6 +368,10 @@ func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
 		if ts != 0 && ts < p.minCommit {
 			continue
 		}
+		if p.told && ts != 0 && !sc.query && p.concerns(sc.coll) {
+			c.ending = max(c.ending, p.ending)
+			continue
+		}
 		if a := p.tx.area; a != nil {
 			hit, err := s.concerns(a, sc)
 			if err != nil {
@@ -381,7 +387,7 @@ func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
 			if w.val == nil || !sc.covers(w.prefix) {
 				continue
 			}
-			if p.ending != 0 {
+			if p.ending != 0 && (!p.told || ts == 0) {
 				c.ending = max(c.ending, p.ending)
 				break
 			}

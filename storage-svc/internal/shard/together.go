@@ -36,7 +36,7 @@ func views(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen 
 		if p.Statement == 0 {
 			one.Txn = wire.Txn{}
 		}
-		sc := scope{coll: a.Table.ID, confirmed: true}
+		sc := scope{coll: a.Table.ID, confirmed: true, query: true}
 		if a.Scans {
 			sc.span = document.SpanOf(&a, s.id)
 		}
