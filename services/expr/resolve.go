@@ -102,17 +102,18 @@ func ResolveOperator(op string, left, right value.Type) (Resolution, error) {
 	} else if isUnknown(args[1]) {
 		exact[1] = args[0]
 	}
-	var cands []candidate
-	for _, o := range catalogue().opByName[op] {
-		f := Lookup(o.Func)
-		if len(f.Args) != len(args) {
-			continue
-		}
-		c := candidate{f: f, args: f.Args, packFrom: -1}
-		if slices.Equal(f.Args, exact) && !isUnknown(exact[0]) {
+	named := catalogue().opByName[op]
+	for _, o := range named {
+		if f := Lookup(o.Func); slices.Equal(f.Args, exact) && !isUnknown(exact[0]) {
+			c := candidate{f: f, args: f.Args, packFrom: -1}
 			return c.resolution(args)
 		}
-		cands = append(cands, c)
+	}
+	var cands []candidate
+	for _, o := range named {
+		if f := Lookup(o.Func); len(f.Args) == len(args) {
+			cands = append(cands, candidate{f: f, args: f.Args, packFrom: -1})
+		}
 	}
 	best, n := selectCandidate(cands, args)
 	if n == 1 {

@@ -165,17 +165,20 @@ func (a *Access) OneKey() bool {
 
 // keys returns the primary keys that the access names, without duplicates.
 func (a *Access) keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
-	var buf [4]value.Value
 	if len(a.Parts) == 1 && len(a.Parts[0].Vals) == 1 && a.Parts[0].Array == nil {
-		vals, err := a.Parts[0].values(x, buf[:0])
-		if err != nil || len(vals) == 0 {
+		v, err := a.Parts[0].Vals[0].Eval(x.C, nil, 0)
+		if err != nil {
 			return nil, err
+		}
+		v, ok := a.Parts[0].fitted(v)
+		if !ok {
+			return nil, nil
 		}
 		one := &struct { // one allocation
 			key  [1]plan.Key
 			room [keyRoom]byte
 		}{}
-		one.key[0] = keyIn(one.room[:0], c, vals)
+		one.key[0] = keyIn(one.room[:0], c, []value.Value{v})
 		return one.key[:], nil
 	}
 	var keys []plan.Key

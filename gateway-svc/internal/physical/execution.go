@@ -29,9 +29,10 @@ func (x *Execution) begin(ctx context.Context, p *Prepared) {
 		}
 		x.params[i] = value.Value{}
 	}
-	if p.Slots > 0 {
-		x.slots = make([]any, p.Slots)
+	if p.Slots+len(p.CTEs)+len(p.Subplans) == 0 {
+		return
 	}
+	x.shared = &shared{slots: make([]any, p.Slots)}
 	if len(p.CTEs) > 0 {
 		x.ctes, x.whole = make([]*exec.Replay, len(p.CTEs)), ctx
 	}

@@ -150,14 +150,19 @@ type Execution struct {
 	affected int64
 	// params go with requests: without the large ones, if long, which are put in
 	// the place of the expressions that name them.
-	params   []value.Value
-	long     bool
+	params  []value.Value
+	long    bool
+	actuals map[Node]*actual // nil unless EXPLAIN ANALYZE runs the plan
+	changed *changed         // nil unless the statement has Parts
+	*shared                  // nil for a plan without slots, subplans and CTEs
+}
+
+// shared is what several nodes of an execution use.
+type shared struct {
 	slots    []any
 	subplans []*exec.Replay
 	ctes     []*exec.Replay
-	actuals  map[Node]*actual // nil unless EXPLAIN ANALYZE runs the plan
-	changed  *changed         // nil unless the statement has Parts
-	whole    context.Context  // of the run, if it has CTEs
+	whole    context.Context // of the run, if it has CTEs
 }
 
 // Run executes p. Rows go to sink, which may be nil if there are none to be

@@ -58,7 +58,8 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 		return r.openKeys(ctx, x, keys)
 	}
 	req := &Request{Params: x.params, Many: r.Many && r.Limit == nil && r.Top == nil}
-	src, none, err := r.source(x)
+	var src plan.Source
+	none, err := r.source(x, &src)
 	if err != nil {
 		return nil, err
 	}
@@ -120,18 +121,14 @@ func (r *Read) openKeys(ctx context.Context, x *Execution, keys []plan.Key) (exe
 	if len(keys) == 0 {
 		return r.empty(), nil
 	}
-	src, none, err := r.source(x)
-	if err != nil {
-		return nil, err
-	}
-	if none {
-		return r.empty(), nil
-	}
 	both := &struct { // one allocation
 		Request
 		get plan.PointGet
 	}{}
-	both.get.Source, both.get.Keys, both.Op, both.Params = src, keys, &both.get, x.params
+	if none, err := r.source(x, &both.get.Source); err != nil || none {
+		return r.empty(), err
+	}
+	both.get.Keys, both.Op, both.Params = keys, &both.get, x.params
 	return r.start(ctx, x, &both.Request)
 }
 
@@ -141,22 +138,22 @@ func (r *Read) empty() exec.Operator { return exec.Empty{} }
 
 // source completes the source for one execution. none tells that no row is
 // wanted.
-func (r *Read) source(x *Execution) (src plan.Source, none bool, err error) {
-	src = r.Source
+func (r *Read) source(x *Execution, src *plan.Source) (none bool, err error) {
+	*src = r.Source
 	if r.Limit != nil || r.Offset != nil {
 		n, err := limitOf(x, r.Limit, r.Offset)
 		if err != nil {
-			return src, false, err
+			return false, err
 		}
 		if n == 0 {
-			return src, true, nil
+			return true, nil
 		}
 		src.Limit = max(n, 0)
 	}
 	if r.Dynamic || x.long {
-		err = bindSource(x.C, &src)
+		err = bindSource(x.C, src)
 	}
-	return src, false, err
+	return false, err
 }
 
 // limitOf is how many rows a limit needs, those that the offset skips included;
