@@ -3,8 +3,10 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 	"math/rand/v2"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"nodedb.internal/services/dberr"
@@ -20,6 +22,8 @@ const maxYields = 4096
 // committer is the state of who commits: the commit goroutine, or, where nobody else
 // writes, the caller itself. It alone writes batches and changes what groups contain.
 type committer struct {
+	expected atomic.Uint64 // a bit for each group that has called Expect
+
 	turn chan struct{} // has a value while somebody commits, who alone has what follows
 
 	active   *segment
@@ -152,6 +156,21 @@ func (l *Log) waiting() int {
 	return n
 }
 
+// Expect tells that the group is about to write, and that others may be for the same reason.
+func (g *Group) Expect() { g.Log().commit.expected.Or(1 << (g.id % 64)) }
+
+// gather waits a moment for the groups that are expected, and for those that have yet to say so.
+func (l *Log) gather() {
+	c, began := &l.commit, time.Now()
+	for range maxYields {
+		runtime.Gosched()
+		if l.waiting() >= bits.OnesCount64(c.expected.Load()) || time.Since(began) > maxWindow/2 {
+			break
+		}
+	}
+	c.expected.Store(0)
+}
+
 // linger waits a moment for the groups that wrote together lately, so that one
 // sync serves them all. The window adapts: it grows while waiting brings groups
 // in, and shrinks to nothing while it does not. One group alone never waits.
@@ -161,6 +180,9 @@ func (l *Log) waiting() int {
 // which is more than a sync.
 func (l *Log) linger() {
 	c := &l.commit
+	if c.expected.Load() != 0 {
+		l.gather()
+	}
 	have := l.waiting()
 	if c.recent < 2 || have >= c.recent {
 		c.recent = have

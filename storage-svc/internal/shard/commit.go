@@ -226,6 +226,9 @@ func (s *Shard) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn, *wi
 
 // prepare makes what this shard has of a transaction durable as intents.
 func (s *Shard) prepare(ctx context.Context, req *wire.ExecuteRequest, op *plan.Prepare) (*wire.ExecuteReply, error) {
+	if s.group.Sole() { // else the participants are far apart
+		s.opts.Log.Expect()
+	}
 	for {
 		fresh, err := s.fetch(ctx)
 		if err != nil {
@@ -313,6 +316,7 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 	s.addPrepared(p)
 	ent.then = append(ent.then, func() { p.applied = true })
 	cmd = newCommand()
+	cmd.durable = tx.area == nil
 	s.submit(ent, cmd)
 	return &wire.ExecuteReply{MinCommit: minCommit, Marks: p.vshards}, cmd, false, nil
 }

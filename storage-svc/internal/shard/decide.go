@@ -346,8 +346,7 @@ func (s *Shard) learn(ctx context.Context, p *prepared, wait bool) (commit uint6
 	if err != nil {
 		return 0, err
 	}
-	s.end(ent, p, commit)
-	s.kick()
+	s.endLazily(ent, p, commit)
 	return commit, nil
 }
 

@@ -403,7 +403,9 @@ func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
 				if !w.versioned {
 					v.TS = unversionedT
 				}
-				c.layer.Put(w.prefix, v)
+				if other, _ := c.layer.Get(w.prefix); other.TS <= v.TS {
+					c.layer.Put(w.prefix, v)
+				}
 			}
 		}
 	}
