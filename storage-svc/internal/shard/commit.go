@@ -316,7 +316,6 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 	s.addPrepared(p)
 	ent.then = append(ent.then, func() { p.applied = true })
 	cmd = newCommand()
-	cmd.durable = tx.area == nil
 	s.submit(ent, cmd)
 	return &wire.ExecuteReply{MinCommit: minCommit, Marks: p.vshards}, cmd, false, nil
 }
