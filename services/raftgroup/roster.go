@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -71,10 +72,26 @@ func newEntries(log *raftlog.Group, store *snapshots, node string) *entries {
 // GetLog implements raft.LogStore.
 func (e *entries) GetLog(index uint64, l *raft.Log) error {
 	err := e.Group.GetLog(index, l)
+	if errors.Is(err, raft.ErrLogNotFound) && e.standIn(index, l) {
+		return nil
+	}
 	if err == nil && l.Type == raft.LogConfiguration && e.starting.Load() {
 		e.read[index] = newRoster(index, raft.DecodeConfiguration(l.Data), e.node)
 	}
 	return err
+}
+
+// standIn makes l the last entry of a received state, which the log never had. Raft asks for its
+// term when the entries behind it come twice; without it they are refused, and the state is sent
+// again. It is never sent itself: that takes the term of the one before.
+func (e *entries) standIn(index uint64, l *raft.Log) bool {
+	m := e.store.newest()
+	if m == nil || m.Index != index || index < 2 ||
+		e.Group.GetLog(index+1, new(raft.Log)) != nil || !errors.Is(e.Group.GetLog(index-1, new(raft.Log)), raft.ErrLogNotFound) {
+		return false
+	}
+	*l = raft.Log{Index: index, Term: m.Term, Type: raft.LogNoop}
+	return true
 }
 
 // begin takes the configurations that NewRaft has read. No message has reached
