@@ -33,7 +33,7 @@ func (x *execution) effectOf(stmt sql.Stmt) wire.Effect {
 	case *sql.Transaction:
 		if s.Chain { // no other gateway knows the options of the next block
 			return wire.AnyEffect
-		} else if s.Kind == sql.Commit && x.s.onlyNotifies() {
+		} else if s.Kind == sql.Commit && (x.s.onlyNotifies() || x.s.restarts()) {
 			return wire.AnyEffect
 		} else if s.Kind == sql.Commit {
 			return wire.KeyedEffect
@@ -43,6 +43,15 @@ func (x *execution) effectOf(stmt sql.Stmt) wire.Effect {
 		return wire.NoEffect
 	}
 	return wire.AnyEffect
+}
+
+// restarts reports whether the session's block has restarted sequences. These follow its commit,
+// whose record therefore does not tell another gateway that all is done.
+func (s *session) restarts() bool {
+	s.mu.Lock()
+	b := s.block
+	s.mu.Unlock()
+	return b != nil && len(b.counted()) > 0
 }
 
 func (x *execution) effectOfPlan(p *physical.Prepared) wire.Effect {

@@ -54,9 +54,12 @@ func TestEffectsOfStatements(t *testing.T) {
 	// Nothing stays of a block's changes of the schema, unless it commits.
 	s := rpcclient.Session{ID: rpcclient.SessionID{1}, User: embedded.User}
 	effect := wire.AnyEffect
-	for _, text := range []string{"BEGIN", "ALTER TABLE t ADD n int", "DROP TABLE d", "ROLLBACK"} {
+	for _, text := range []string{"BEGIN", "ALTER TABLE t ADD n int", "DROP TABLE d", "ALTER SEQUENCE s RESTART", "COMMIT", "ROLLBACK"} {
+		if text == "COMMIT" { // whose record would not tell of the sequence
+			effect = wire.KeyedEffect
+		}
 		res, err := gw.Execute(bounded(t), &rpcclient.GatewayRequest{Session: new(s), SQL: text, Expected: effect}, unseen{})
-		if check(t, err); res.Err != nil || res.Unexpected {
+		if check(t, err); res.Err != nil || res.Unexpected != (text == "COMMIT") {
 			t.Errorf("%s in a block: got %+v", text, res)
 		}
 		s.Block, effect = wire.ExplicitBlock, wire.NoEffect
