@@ -26,8 +26,9 @@ func TestLabelsOfADraftAreItsOwn(t *testing.T) {
 		"BEGIN", "ALTER TYPE e ADD VALUE 'added'", "ALTER TYPE e RENAME VALUE 'old' TO 'new'")
 	b.fails("22P02", "ALTER TABLE t ALTER s TYPE e USING s::e")
 	b.fails("23514", "UPDATE u SET n = 0")
+	b.fails("23514", "ALTER TABLE t ADD CHECK (x::text <> 'old')")
 	b.must("ALTER TABLE t ALTER x TYPE text")
-	a.must("UPDATE u SET n = 0", "ROLLBACK")
+	a.must("ALTER TABLE u ADD CHECK (x::text = 'new')", "UPDATE u SET n = 0", "ROLLBACK")
 	if n := b.number("SELECT count(*) FROM t WHERE x = 'old'"); n != 1 {
 		t.Errorf("got %d rows with the committed label, want 1", n)
 	}

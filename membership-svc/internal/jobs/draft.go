@@ -81,7 +81,7 @@ type jobKey struct{}
 // written, and floors spare it. What jobs write is no part of it, but goes where only it looks.
 func onBehalf(ctx context.Context, shard uint32, op plan.Op) wire.Txn {
 	j, _ := ctx.Value(jobKey{}).(*metagroup.Job)
-	if j == nil || j.Statements[shard] == 0 {
+	if j == nil || j.Statements[shard] == 0 && op.Kind() != plan.KindRangeScan { // which may look at its labels
 		return wire.Txn{}
 	}
 	if k := op.Kind(); k != plan.KindFloor && k != plan.KindBackfillIndex && op.About().Class != plan.Reads {

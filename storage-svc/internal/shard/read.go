@@ -26,7 +26,11 @@ func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*v
 	if err != nil {
 		return nil, err
 	}
-	r, err := document.NewReader(t, req.Op, s.env(ctx, req), req.Now)
+	c := s.env(ctx, req)
+	if req.Session == 0 && req.Op.Kind() == plan.KindRangeScan { // of a job, which names its draft if it has one
+		c.Types = s.opts.Catalog.Current().SeenBy(catalog.DraftID(req.Txn.ID))
+	}
+	r, err := document.NewReader(t, req.Op, c, req.Now)
 	if err != nil {
 		return nil, err
 	}
