@@ -17,9 +17,6 @@ import (
 	"nodedb.internal/services/security"
 )
 
-// superuserID is the first user's ID, as in PostgreSQL.
-const superuserID catalog.ID = 10
-
 // bootstrap makes the cluster, once: its name, the shard map, the first user. This
 // process is registered as a node.
 func (s *Service) bootstrap(ctx context.Context) error {
@@ -52,7 +49,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 			metagroup.Identity.Put(&cluster),
 			metagroup.IDs.Put(&st.Counters),
 			catalog.Settings.Put(&catalog.Setting{Name: schema.GCWindow, Value: schema.DefaultGCWindow.String()}),
-			catalog.Users.Put(&catalog.User{ID: superuserID, Name: s.cfg.Superuser, Superuser: true, SCRAM: verifier}),
+			catalog.Users.Put(&catalog.User{ID: catalog.FirstUser, Name: s.cfg.Superuser, Superuser: true, SCRAM: verifier}),
 		), nil
 	})
 	if err != nil {

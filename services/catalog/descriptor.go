@@ -94,6 +94,8 @@ type Collection struct {
 	// Since is the timestamp at which the collection replaced another one, which had
 	// the name before; it has no versions for reads below. 0: it replaced none.
 	Since uint64 `json:"since,omitempty"`
+	// Origin is the first of the collections that this one has replaced; 0: it replaced none.
+	Origin ID `json:"origin,omitempty"`
 }
 
 // ColumnRef names a column of a collection.
@@ -236,17 +238,6 @@ type IndexPart struct {
 	Collation  string     `json:"collation,omitempty"` // empty: the column's
 	Desc       bool       `json:"desc,omitempty"`
 	NullsFirst bool       `json:"nulls_first,omitempty"`
-}
-
-// User is somebody who may log in.
-type User struct {
-	ID        ID     `json:"id"`
-	Name      string `json:"name"`
-	Superuser bool   `json:"superuser,omitempty"`
-	Comment   string `json:"comment,omitempty"`
-	// SCRAM is PostgreSQL's stored form:
-	// SCRAM-SHA-256$<iterations>:<salt>$<stored key>:<server key>.
-	SCRAM string `json:"scram,omitempty"`
 }
 
 // Setting is a cluster setting.

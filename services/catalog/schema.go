@@ -23,7 +23,9 @@ type Schema struct {
 // PublicSchema is the schema that a catalog begins with.
 const PublicSchema = "public"
 
-var public = &Schema{ID: 2200, Name: PublicSchema, Comment: "standard public schema"}
+const publicID ID = 2200
+
+var public = &Schema{ID: publicID, Name: PublicSchema, Comment: "standard public schema"}
 
 // DatabaseComment is the Setting that has the comment on the database.
 const DatabaseComment = "database_comment"

@@ -18,6 +18,7 @@ import (
 	"nodedb.internal/services/pki"
 	"nodedb.internal/services/raftnet"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/swim/detector"
 )
 
@@ -169,6 +170,9 @@ func (e *Env) Catalog() *catalog.Follower {
 	}
 	return &e.p.catalog
 }
+
+// Registries returns what this process decides about access by: all of its services have the same.
+func (e *Env) Registries() *security.Registries { return e.p.registries }
 
 // follow keeps the catalog from a phase on.
 func (e *Env) follow(from lifecycle.Phase) {

@@ -20,6 +20,7 @@ import (
 	"nodedb.internal/services/lifecycle"
 	"nodedb.internal/services/pki"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/telemetry"
 	"nodedb.internal/services/transport"
 )
@@ -73,8 +74,9 @@ type Process struct {
 	memory   *exec.Pool
 	started  time.Time
 
-	catalog   catalog.Follower
-	following sync.Once // where cluster does not see to it: see Env.Catalog
+	catalog    catalog.Follower
+	following  sync.Once // where cluster does not see to it: see Env.Catalog
+	registries *security.Registries
 }
 
 // Start builds the services and begins startup; it does not await its end, see
@@ -87,7 +89,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Process{opts: opts, log: opts.Logger, loop: transport.NewLoopback(mode), started: time.Now()}
+	p := &Process{opts: opts, log: opts.Logger, loop: transport.NewLoopback(mode), started: time.Now(), registries: security.NewRegistries()}
 	if opts.Intercept != nil {
 		p.loop = transport.Intercept(opts.Intercept)
 	}

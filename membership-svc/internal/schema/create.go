@@ -27,7 +27,7 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 		}
 		return err
 	}
-	c.ID, c.Life, c.Closed = b.id(), catalog.InUse, false
+	c.ID, c.Origin, c.Life, c.Closed = b.id(), 0, catalog.InUse, false
 	switch c.Engine {
 	case catalog.Document, catalog.KeyValue, catalog.Viewed:
 	case catalog.Sequence:

@@ -138,6 +138,7 @@ func converted(j *metagroup.Job) (all []*catalog.SetType) {
 // replacement returns the collection that is to replace c.
 func (b *beginning) replacement(c *catalog.Collection) *catalog.Collection {
 	return next(c, func(n *catalog.Collection) {
+		n.Origin = n.Object().ID
 		n.ID, n.Version, n.Life = b.id(), 1, catalog.Building
 		if !n.HiddenKey {
 			n.PrimaryKeyID = b.id() // both are there for a while
