@@ -22,6 +22,7 @@ import (
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/wire"
 )
 
@@ -50,6 +51,7 @@ func DefaultConfig() Config {
 // Deps are what a Gateway works with.
 type Deps struct {
 	Catalog     *catalog.Follower
+	Registries  *security.Registries // nil: its own
 	Members     rpcclient.Membership
 	Coordinator *txn.Coordinator
 	Plans       *plancache.Cache
@@ -94,6 +96,9 @@ func New(cfg Config, deps Deps) *Gateway {
 	}
 	if deps.Metrics == nil {
 		deps.Metrics = NewMetrics(nil)
+	}
+	if deps.Registries == nil {
+		deps.Registries = security.NewRegistries()
 	}
 	if deps.Locks == nil {
 		deps.Locks = locks.New(deps.Coordinator.Router(), false)

@@ -145,7 +145,7 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 	written, keys := v.joins()
 	err = v.unlocked(ctx, func() error {
 		c := &planner.Context{
-			Snapshot: v.snap, User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
+			Snapshot: v.snap, Rights: v.x.rights(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
 			Alone: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
 		}
 		c.Env = func() *value.Env {

@@ -88,7 +88,7 @@ func (x *execution) dropRole(ctx context.Context, s *sql.DropRole) error {
 }
 
 func (x *execution) superuser(what string) error {
-	if u := x.view.snap.User(x.view.User()); u == nil || !u.Superuser {
+	if u := x.role(); u == nil || !u.Superuser {
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied to %s", what)
 	}
 	return nil

@@ -82,12 +82,6 @@ func (v *sessionView) defaultLevel() txn.Level {
 	return txn.LevelOf(v.get("default_transaction_isolation"))
 }
 
-// User returns the session's user.
-func (v *sessionView) User() string { return v.x.req.Session.User }
-
-// SessionUser returns who logged in.
-func (v *sessionView) SessionUser() string { return v.x.req.Session.User }
-
 // Database returns the database's name.
 func (v *sessionView) Database() string { return v.x.req.Session.Database }
 
@@ -150,7 +144,7 @@ func (v *sessionView) Setting(name string) (string, bool) {
 	case "session_authorization":
 		return v.SessionUser(), true
 	case "is_superuser":
-		if u := v.snap.User(v.User()); u != nil && u.Superuser {
+		if u := v.x.role(); u != nil && u.Superuser {
 			return "on", true
 		}
 		return "off", true

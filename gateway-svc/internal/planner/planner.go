@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/stats"
 	"nodedb.internal/services/value"
 )
@@ -23,7 +24,8 @@ type Context struct {
 	// unseen is a table that its bare name does not find: the query that fills it is older.
 	unseen *catalog.Collection
 
-	User     string
+	User     string // the current one
+	Rights   *security.Rights
 	Database string
 	Virtual  physical.VirtualSchema // nil: none
 	Objects  expr.Catalog           // finds the relations that stored expressions name; nil: they are found later
