@@ -11,6 +11,8 @@ type Check struct {
 	Comment string `json:"comment,omitempty"`
 	// NotValid: rows that are older than the check were not looked at.
 	NotValid bool `json:"not_valid,omitempty"`
+	// Domain is the one whose new constraint the check holds the rows against, for a moment.
+	Domain ID `json:"domain,omitempty"`
 }
 
 // Valid reports whether all rows obey the check.

@@ -11,7 +11,7 @@ import (
 // has not ended yet, and a Hold on each of these records keeps what was there before (decision 50).
 var (
 	Drafts = define(Kind[Draft]{name: "draft", key: func(d *Draft) string { return d.ID.Key() }})
-	Holds  = define(Kind[Hold]{name: "hold", key: (*Hold).Key})
+	Holds  = define(Kind[Hold]{name: "hold", key: (*Hold).Key, public: (*Hold).public})
 )
 
 // DraftAnchor is the vshard that has the records of all transactions with a draft.
@@ -99,6 +99,16 @@ type Drafted struct {
 	// Statements is how many of the transaction each shard has: old rows are read as these left them.
 	Statements map[uint32]uint32 `json:"statements,omitempty"`
 	Change     *Change           `json:"change,omitempty"`
+	// By is who asks for it: the leader judges it for him.
+	By *Client `json:"by,omitempty"`
+}
+
+// Client is a session as its gateway vouches for it. One without a User clears away temporary schemas.
+type Client struct {
+	User        string `json:"user,omitempty"` // whose rights count
+	SessionUser string `json:"session_user,omitempty"`
+	Address     string `json:"address,omitempty"`
+	Temp        string `json:"temp,omitempty"` // what its temporary schema is, or would be, called
 }
 
 // Revert takes back the changes of a draft that came after a mark.

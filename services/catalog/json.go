@@ -39,13 +39,21 @@ func Decode(b []byte) (*Snapshot, error) { return new(Receiver).Decode(b) }
 // Sender writes snapshots for one Receiver, which gets all documents in order: the first
 // one is whole, the others say what has changed since the one before. Its zero value is
 // ready. It keeps the last snapshot, and no more however slow the Receiver is.
-type Sender struct{ last *Snapshot }
+type Sender struct {
+	// Public: the Receiver gets no secrets.
+	Public bool
+
+	last *Snapshot
+}
 
 // Append appends the document that has s.
 func (x *Sender) Append(dst []byte, s *Snapshot) ([]byte, error) {
 	d := document{Format: documentFormat, Version: s.Version, Schema: s.Schema, Records: Changes(x.last, s)}
 	if x.last != nil {
 		d.After = x.last.Version
+	}
+	for i := 0; x.Public && i < len(d.Records); i++ {
+		d.Records[i] = d.Records[i].Public()
 	}
 	b, err := json.Marshal(&d)
 	if err != nil {

@@ -16,7 +16,7 @@ var (
 	Collections = define(Kind[Collection]{name: "collection", key: (*Collection).key, id: func(c *Collection) ID { return c.ID }, enter: enterCollection, follow: keepPrevious})
 	// Previous are the descriptors before the current ones: a plan may have been made with them.
 	Previous = define(Kind[Collection]{name: "previous", key: (*Collection).key})
-	Users    = define(Kind[User]{name: "user", key: func(u *User) string { return u.Name }, id: func(u *User) ID { return u.ID }})
+	Users    = define(Kind[User]{name: "user", key: func(u *User) string { return u.Name }, id: func(u *User) ID { return u.ID }, public: (*User).public})
 	Types    = define(Kind[Type]{name: "type", key: func(t *Type) string { return t.ID.Key() }})
 	Settings = define(Kind[Setting]{name: "setting", key: func(s *Setting) string { return s.Name }, enter: enterSetting})
 	// ShardMap is one record, since shards make sense together only.
@@ -37,6 +37,8 @@ type Kind[V any] struct {
 	enter func(b *Builder, old, new *V)
 	// follow puts other records that a change of this one brings about.
 	follow func(b *Builder, old, new *V)
+	// public returns a copy without secrets, or the value itself; nil: the kind has none.
+	public func(*V) *V
 	// placement: statements mean the same whatever becomes of these records.
 	placement bool
 }
@@ -48,6 +50,7 @@ type kind interface {
 	followed(b *Builder, old, new any)
 	idOf(value any) ID
 	places() bool
+	withheld(value any) any
 }
 
 var kinds = map[string]kind{} // by name

@@ -35,6 +35,7 @@ type Extension struct {
 	ID      ID     `json:"id"`
 	Name    string `json:"name"`
 	Schema  string `json:"schema"`
+	Owner   string `json:"owner,omitempty"` // empty: the first superuser
 	Comment string `json:"comment,omitempty"`
 }
 

@@ -1,0 +1,39 @@
+package catalog
+
+import "slices"
+
+// Withheld stands for a secret in the catalog of a process that has no need of it. Nothing proves it.
+const Withheld = "********"
+
+// Public returns the record without its secrets.
+func (r Record) Public() Record {
+	if k := kinds[r.Kind]; k != nil {
+		r.Value = k.withheld(r.Value)
+	}
+	return r
+}
+
+func (k *Kind[V]) withheld(value any) any {
+	if v, ok := value.(*V); ok && k.public != nil {
+		return k.public(v)
+	}
+	return value
+}
+
+func (u *User) public() *User {
+	if u.SCRAM == "" {
+		return u
+	}
+	n := *u
+	n.SCRAM = Withheld
+	return &n
+}
+
+func (h *Hold) public() *Hold {
+	n := *h
+	n.Before = slices.Clone(h.Before)
+	for i := range n.Before {
+		n.Before[i].Record = n.Before[i].Record.Public()
+	}
+	return &n
+}
