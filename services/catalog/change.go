@@ -22,6 +22,7 @@ type Change struct {
 	DropUser         *DropUser         `json:"drop_user,omitempty"`
 	PutSetting       *PutSetting       `json:"put_setting,omitempty"`
 	Comment          *Comment          `json:"comment,omitempty"`
+	AuditTable       *AuditTable       `json:"audit_table,omitempty"`
 	// Record puts or drops a thing as a whole, of a kind that takes no steps for it.
 	Record *Record `json:"record,omitempty"`
 

@@ -82,6 +82,8 @@ type Collection struct {
 	ForeignKeys []ForeignKey `json:"foreign_keys,omitempty"`
 	// Referenced: foreign keys lead here, so that writers tell which keys go.
 	Referenced bool `json:"referenced,omitempty"`
+	// Audit says which statements over its rows are logged.
+	Audit AuditLevel `json:"audit,omitempty"`
 	// Closed: who writes to the table waits for a later version of it.
 	Closed bool `json:"closed,omitempty"`
 	// Sequence has the options of a sequence, OwnedBy the column that it goes with.

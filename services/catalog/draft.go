@@ -101,6 +101,8 @@ type Drafted struct {
 	Change     *Change           `json:"change,omitempty"`
 	// By is who asks for it: the leader judges it for him.
 	By *Client `json:"by,omitempty"`
+	// Text is the statement without its constants, for the audit log.
+	Text string `json:"text,omitempty"`
 }
 
 // Client is a session as its gateway vouches for it. One without a User clears away temporary schemas.

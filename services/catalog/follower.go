@@ -29,6 +29,18 @@ func (f *Follower) Put(s *Snapshot) error {
 	return nil
 }
 
+// Replace takes over a snapshot in the place of a damaged one, unless that is newer.
+func (f *Follower) Replace(s *Snapshot) bool {
+	_ = f.Put(s) // which has no errors
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.current.Version > s.Version {
+		return false
+	}
+	f.current = s
+	return true
+}
+
 var empty = &Snapshot{}
 
 // Current returns the newest snapshot, never nil.

@@ -20,6 +20,15 @@ var callers = map[wire.Method][]pki.Role{
 	wire.MembershipTimestamps: processes,
 	wire.MembershipHorizon:    processes,
 
+	wire.MembershipVersion:    processes,
+	wire.MembershipDigest:     processes,
+	wire.MembershipConfirm:    {pki.Gateway},
+	wire.MembershipCheck:      {pki.Gateway, pki.Membership},
+	wire.MembershipQuarantine: {pki.Gateway},
+	wire.MembershipAuditLog:   {pki.Gateway},
+	wire.MembershipAudit:      {pki.Gateway},
+	wire.ProcessCheck:         {pki.Membership},
+
 	wire.GatewayDescribe: {pki.Frontend},
 	wire.GatewayExecute:  {pki.Frontend},
 	wire.GatewayCopyData: {pki.Frontend},

@@ -1,6 +1,9 @@
 package security
 
 import (
+	"fmt"
+	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -29,9 +32,11 @@ type Registries struct {
 // NewRegistries returns empty ones, which allow nothing.
 func NewRegistries() *Registries {
 	rs := &Registries{}
-	rs.Roles = register(rs, "roles", loadRoles, func(r *Rights) *map[string]*Role { return &r.roles })
-	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Rights) *map[catalog.Object]*catalog.ACL { return &r.permissions })
-	rs.now.Store(rs.load(new(catalog.Snapshot)))
+	rs.Roles = register(rs, "roles", loadRoles, func(r *Rights) *map[string]*Role { return &r.roles }).
+		of(catalog.Users, catalog.Memberships)
+	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Rights) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
+		of(catalog.ACLs)
+	rs.now.Store(rs.load(new(Rights), new(catalog.Snapshot)))
 	return rs
 }
 
@@ -41,7 +46,7 @@ func (rs *Registries) For(snap *catalog.Snapshot) *Rights {
 	if snap.Viewer() != "" {
 		r := rs.drafted.Load()
 		if r == nil || r.from != snap {
-			r = rs.load(snap)
+			r = rs.load(rs.now.Load(), snap)
 			rs.drafted.Store(r)
 		}
 		return r
@@ -51,47 +56,112 @@ func (rs *Registries) For(snap *catalog.Snapshot) *Rights {
 	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if rs.now.Load().from.Schema < snap.Schema {
-		rs.now.Store(rs.load(snap.Committed()))
+	if r := rs.now.Load(); r.from.Schema < snap.Schema {
+		rs.now.Store(rs.load(r, snap.Committed()))
 	}
 	return rs.now.Load()
 }
 
-func (rs *Registries) load(store *catalog.Snapshot) *Rights {
-	r := &Rights{from: store}
+// load returns the rights of a store. What is the same as in old they share with that.
+func (rs *Registries) load(old *Rights, store *catalog.Snapshot) *Rights {
+	r := *old
+	r.from = store
 	for _, one := range rs.all {
-		one.fill(r, store)
+		if old.from == nil || one.concerns(old.from, store) {
+			one.fill(&r, store)
+		}
 	}
-	return r
+	return &r
+}
+
+// Drift is an entry of a registry that was not what the catalog says.
+type Drift struct {
+	Registry, Key string
+	Problem       string
+}
+
+// Repair compares all registries with the newest catalog that there is, entry by entry, and installs
+// them anew. It returns what was wrong.
+func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	store := newest().Committed() // under the lock nobody has a newer one
+	have, want := rs.now.Load(), rs.load(new(Rights), store)
+	if have.from.Schema < store.Schema {
+		have = rs.load(have, store)
+	}
+	for _, one := range rs.all {
+		found = append(found, one.compare(have, want)...)
+	}
+	if len(found) == 0 { // what was made of these entries stays good
+		kept := *have
+		kept.from, want = store, &kept
+	}
+	rs.now.Store(want)
+	rs.drafted.Store(nil)
+	return found
 }
 
 // registry is a Registry of whatever type.
 type registry interface {
+	concerns(from, to *catalog.Snapshot) bool
 	fill(r *Rights, store *catalog.Snapshot)
+	compare(have, want *Rights) []Drift
 }
 
-// Registry is one part of Rights, made of the catalog.
+// Registry is one part of Rights, made of the catalog. Its keys are no secrets, and its values
+// are equal by reflect.DeepEqual whenever they are made of equal records.
 type Registry[K comparable, V any] struct {
 	Name string
 
-	of      *Registries
+	in      *Registries
+	kinds   []kind // of records that load reads; none: any
 	load    func(*catalog.Snapshot) map[K]V
 	entries func(*Rights) *map[K]V
 }
 
+type kind interface{ Name() string }
+
 func register[K comparable, V any](rs *Registries, name string, load func(*catalog.Snapshot) map[K]V, entries func(*Rights) *map[K]V) *Registry[K, V] {
-	g := &Registry[K, V]{Name: name, of: rs, load: load, entries: entries}
+	g := &Registry[K, V]{Name: name, in: rs, load: load, entries: entries}
 	rs.all = append(rs.all, g)
 	return g
 }
 
+// of says which kinds of records the registry is made of: changes of others leave it as it is.
+func (g *Registry[K, V]) of(kinds ...kind) *Registry[K, V] {
+	g.kinds = kinds
+	return g
+}
+
+func (g *Registry[K, V]) concerns(from, to *catalog.Snapshot) bool {
+	return g.kinds == nil || slices.ContainsFunc(g.kinds, func(k kind) bool { return catalog.Changed(from, to, k.Name()) })
+}
+
 func (g *Registry[K, V]) fill(r *Rights, store *catalog.Snapshot) { *g.entries(r) = g.load(store) }
+
+func (g *Registry[K, V]) compare(have, want *Rights) (found []Drift) {
+	had, wanted := *g.entries(have), *g.entries(want)
+	for key, w := range wanted {
+		if h, ok := had[key]; !ok {
+			found = append(found, Drift{g.Name, fmt.Sprint(key), "it was missing"})
+		} else if !reflect.DeepEqual(h, w) {
+			found = append(found, Drift{g.Name, fmt.Sprint(key), "it differed from the catalog"})
+		}
+	}
+	for key := range had {
+		if _, ok := wanted[key]; !ok {
+			found = append(found, Drift{g.Name, fmt.Sprint(key), "it was not in the catalog"})
+		}
+	}
+	return found
+}
 
 // ClearAndInstallFrom replaces the content by what store has, at one stroke.
 func (g *Registry[K, V]) ClearAndInstallFrom(store *catalog.Snapshot) {
-	g.of.mu.Lock()
-	defer g.of.mu.Unlock()
-	r := *g.of.now.Load()
+	g.in.mu.Lock()
+	defer g.in.mu.Unlock()
+	r := *g.in.now.Load()
 	g.fill(&r, store.Committed())
-	g.of.now.Store(&r)
+	g.in.now.Store(&r)
 }

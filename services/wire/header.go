@@ -76,6 +76,15 @@ const (
 	MembershipTimestamps Method = 18
 	MembershipHorizon    Method = 19
 
+	// Those of rpcclient.Steward.
+	MembershipVersion    Method = 24
+	MembershipDigest     Method = 25
+	MembershipConfirm    Method = 26
+	MembershipCheck      Method = 27
+	MembershipQuarantine Method = 28
+	MembershipAuditLog   Method = 29
+	MembershipAudit      Method = 30
+
 	GatewayDescribe Method = 32
 	GatewayExecute  Method = 33
 	GatewayCopyData Method = 34
@@ -96,8 +105,9 @@ const (
 	RaftFetch      Method = 56 // AppendRaftNumbers: the group and the offer; the answer streams
 	RaftReport     Method = 57 // RaftOrphans
 
-	SwimSend    Method = 64 // SwimMessage; the answer is empty
-	CatalogSeen Method = 65 // AppendNumber: a version; answered when the process has it
+	SwimSend     Method = 64 // SwimMessage; the answer is empty
+	CatalogSeen  Method = 65 // AppendNumber: a version; answered when the process has it
+	ProcessCheck Method = 70 // the recovery check; the answer is rpcclient.Repairs as JSON
 
 	FrontendSessions    Method = 80 // empty; the answer streams Activities
 	FrontendInterrupt   Method = 81 // Interruption; the answer is a number: 1 if the session is there
@@ -122,7 +132,7 @@ const (
 func (m Method) Class() Class {
 	switch m {
 	case StorageReserved, StorageShard, RaftAskVote, RaftAskPreVote, RaftTimeoutNow, RaftHeartbeat, RaftConfirm, SwimSend,
-		GatewayLeads, GatewayKeep, GatewayClose, GatewayCancel, CatalogSeen, FrontendPost:
+		GatewayLeads, GatewayKeep, GatewayClose, GatewayCancel, CatalogSeen, MembershipVersion, FrontendPost:
 		return Reserved
 	case RaftSend, RaftSendChunk, RaftOffer, RaftReport:
 		return Raft

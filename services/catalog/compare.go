@@ -1,0 +1,40 @@
+package catalog
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// Changed tells whether the records of a kind may differ between two snapshots. It is quick where
+// one was made of the other.
+func Changed(from, to *Snapshot, kind string) (changed bool) {
+	differences(from.tables[kind], to.tables[kind], func(_ string, old, new any) { changed = changed || !same(old, new) })
+	return changed
+}
+
+// Differences is Changes for snapshots that share nothing: it compares what the records say.
+func Differences(from, to *Snapshot) []Record {
+	return slices.DeleteFunc(Changes(from, to), func(r Record) bool {
+		old, _ := json.Marshal(from.Now(&r)) // what cannot be encoded differs from all that can
+		new, _ := json.Marshal(r)
+		return bytes.Equal(old, new)
+	})
+}
+
+// Digest returns a hash of all records; public: as they are without their secrets.
+func (s *Snapshot) Digest(public bool) (string, error) {
+	h := sha256.New()
+	to := json.NewEncoder(h)
+	for _, r := range Changes(nil, s) {
+		if public {
+			r = r.Public()
+		}
+		if err := to.Encode(r); err != nil {
+			return "", fmt.Errorf("encode catalog record %s: %w", r.Place(), err)
+		}
+	}
+	return fmt.Sprintf("%x", h.Sum(nil)), nil
+}

@@ -1,0 +1,35 @@
+package security
+
+import (
+	"slices"
+
+	"nodedb.internal/services/catalog"
+)
+
+// Narrows tells whether somebody may have less access by one catalog than by an earlier one. Of
+// a kind of records that it does not know, any change may do that.
+func Narrows(before, after *catalog.Snapshot) bool {
+	return slices.ContainsFunc(catalog.Changes(before, after), func(r catalog.Record) bool {
+		old := before.Now(&r).Value
+		switch r.Kind {
+		case catalog.Previous.Name(), catalog.Extensions.Name():
+			return false
+		case catalog.Settings.Name(), catalog.Users.Name(), catalog.Memberships.Name():
+			return old != nil
+		case catalog.Collections.Name():
+			return differ(old, r.Value, func(c *catalog.Collection) any { return [2]any{c.Owner, c.Audit} })
+		case catalog.Schemas.Name():
+			return differ(old, r.Value, func(s *catalog.Schema) any { return s.Owner })
+		case catalog.Types.Name():
+			return differ(old, r.Value, func(t *catalog.Type) any { return t.Owner })
+		}
+		return !r.Places()
+	})
+}
+
+// differ tells whether something that stays has changed in the part that decides about access.
+func differ[V any](old, new any, part func(*V) any) bool {
+	a, was := old.(*V)
+	b, is := new.(*V)
+	return was && is && part(a) != part(b)
+}
