@@ -31,6 +31,7 @@ import (
 	"nodedb.internal/services/raftlog"
 	"nodedb.internal/services/raftnet"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/telemetry"
 )
 
@@ -68,6 +69,8 @@ type Service struct {
 	startup   func() lifecycle.Snapshot
 	storage   func(node string) rpcclient.Storage
 	controls  controls
+	// registries are the process's.
+	registries *security.Registries
 	// admission and credentials are nil in a process without certificates.
 	admission   *pki.Admission
 	credentials credentials.TransportCredentials
@@ -122,7 +125,7 @@ func (s *Service) Build(env *process.Env) error {
 		return dberr.New(dberr.InvalidParameterValue, "membership needs a data directory")
 	}
 	s.node, s.dir, s.log = env.Node(), filepath.Join(env.DataDir(), Directory), env.Logger()
-	s.files = filesIn(env.DataDir())
+	s.files, s.registries = filesIn(env.DataDir()), env.Registries()
 	if err := s.meet(env); err != nil {
 		return err
 	}
@@ -257,7 +260,7 @@ func (s *Service) join(ctx context.Context, dir rpcclient.Directory) error {
 	}
 	s.oracle = oracle.New(s.group, s.now)
 	s.engine = jobs.New(jobs.Deps{
-		Group: s.group, Storage: dir.Storage, Now: s.now, Logger: s.log,
+		Group: s.group, Registries: s.registries, Storage: dir.Storage, Now: s.now, Logger: s.log,
 		Timestamp: func(ctx context.Context, oldest uint64) (uint64, error) { return s.oracle.Fetch(ctx, 1, oldest) },
 		Spread:    s.spread,
 	})

@@ -109,6 +109,7 @@ type Drafted struct {
 type Client struct {
 	User        string `json:"user,omitempty"` // whose rights count
 	SessionUser string `json:"session_user,omitempty"`
+	Database    string `json:"database,omitempty"` // what messages call it
 	Address     string `json:"address,omitempty"`
 	Temp        string `json:"temp,omitempty"` // what its temporary schema is, or would be, called
 }

@@ -27,6 +27,9 @@ func (x *execution) alterSequence(ctx context.Context, s *sql.AlterSequence) err
 	if err != nil {
 		return err
 	}
+	if err := x.judge().Owns(c); err != nil {
+		return err
+	}
 	if c.Engine != catalog.Sequence {
 		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
 	}

@@ -11,6 +11,9 @@ import (
 
 // changeAll runs a plan that changes the catalog, all of it or nothing.
 func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
+	if err := x.mayChange(p.Changes); err != nil {
+		return err
+	}
 	all := func() error {
 		if err := x.lockAltered(ctx, p); err != nil {
 			return err
@@ -54,7 +57,7 @@ func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err 
 		if c := changes[0]; x.block != nil {
 			err = x.draft(ctx, c)
 		} else { // a wait at membership would know neither deadlocks nor lock_timeout
-			err = x.ask(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c}})
+			err = x.ask(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c, By: x.client()}})
 		}
 		if id, held := catalog.HeldBy(err); held {
 			err = x.awaitNew(ctx, id)

@@ -68,7 +68,7 @@ func (x *execution) draft(ctx context.Context, c *catalog.Change) error {
 	if err != nil {
 		return err
 	}
-	d.Begun = b.drafted.Load()
+	d.Begun, d.By = b.drafted.Load(), x.client()
 	if err := x.askFor(ctx, t, &catalog.Change{Drafted: d}); err != nil {
 		return err
 	}

@@ -43,6 +43,9 @@ func (x *execution) refresh(ctx context.Context, s *sql.Refresh) error {
 	return x.atomically(ctx, func() error {
 		for locked := catalog.ID(0); ; x.view.see(x.g.deps.Catalog.Current()) {
 			c, err := x.view.table(ctx, s.Name)
+			if err == nil {
+				err = x.judge().Owns(c)
+			}
 			if err != nil {
 				return err
 			}

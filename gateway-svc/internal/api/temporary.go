@@ -91,6 +91,7 @@ func (x *execution) aside(ctx context.Context, stmt sql.Stmt) error {
 	inner := &execution{g: x.g, s: x.s, req: &rpcclient.GatewayRequest{Session: &session}, res: &rpcclient.Result{}}
 	inner.view.init(inner)
 	err := inner.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) {
+		c.Tidying = true
 		c.Alone = false // rows are deleted: the catalog of all is not to change with each transaction
 		return planner.Plan(c, "", stmt, nil)
 	})

@@ -17,7 +17,7 @@ func lowerWords(s string) string { return strings.ToLower(s) }
 // excuses that there is none.
 func (b *binder) altered(p *physical.Prepared, n *sql.Name, ifExists bool) (*catalog.Collection, error) {
 	p.Changes = []*catalog.Change{}
-	c, err := b.object(n)
+	c, err := b.ownObject(n)
 	if err == nil || !ifExists || dberr.CodeOf(err) != dberr.UndefinedTable && dberr.CodeOf(err) != dberr.InvalidSchemaName {
 		return c, err
 	}
@@ -141,10 +141,8 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 	case sql.AlterConstraint:
 		return b.alterConstraint(c, a.Constraint)
 	case sql.OwnerTo:
-		if b.Snapshot.User(a.Name) == nil {
-			return nil, b.errorf(-1, dberr.UndefinedObject, "role \"%s\" does not exist", a.Name)
-		}
-		return one(catalog.Action{SetOwner: a.Name})
+		owner, err := b.role(a.Name)
+		return []catalog.Action{{SetOwner: owner}}, err
 	case sql.SetOptions, sql.ResetOptions, sql.SetStatistics, sql.SetStorage, sql.SetLogged, sql.SetUnlogged, sql.ReplicaIdentity:
 		return nil, nil // nothing here depends on them
 	case sql.ValidateConstraint:

@@ -17,6 +17,9 @@ func (b *binder) planComment(p *physical.Prepared, q *sql.Comment) error {
 	switch q.Type {
 	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW":
 		c, err := b.object(&q.Name)
+		if err == nil {
+			err = b.ownsCommented(c, q.Type)
+		}
 		if err != nil {
 			return err
 		}
@@ -38,12 +41,18 @@ func (b *binder) planComment(p *physical.Prepared, q *sql.Comment) error {
 		if c == nil {
 			return b.errorf(-1, dberr.UndefinedTable, "relation \"%s\" does not exist", q.Name.Name)
 		}
+		if err := b.judge().MustOwn(c.Owner, "index", q.Name.Name); err != nil {
+			return err
+		}
 		k.Collection, k.Index = c.ID, c.PrimaryKeyID
 		if !pk {
 			k.Index = ix.ID
 		}
 	case "CONSTRAINT":
 		c, err := b.object(&q.Name)
+		if err == nil {
+			err = b.ownsCommented(c, q.Type)
+		}
 		if err != nil {
 			return err
 		}

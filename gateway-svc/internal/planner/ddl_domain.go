@@ -124,7 +124,7 @@ func (b *binder) validateDomain(p *physical.Prepared, t *catalog.Type, k *catalo
 		case c.Table.Life != catalog.InUse:
 			return catalog.ErrRewriting
 		}
-		changes, err := b.lookOver(c.Table, c.Column, guard.Over(storedColumnOf(c.Column)))
+		changes, err := b.lookOver(t.ID, c.Table, c.Column, guard.Over(storedColumnOf(c.Column)))
 		if err != nil {
 			return err
 		}
@@ -138,8 +138,9 @@ func storedColumnOf(col *catalog.Column) expr.Expr {
 }
 
 // lookOver returns the changes that fail if x, which is about a column, does for some row. The table
-// gets a check and loses it again, which also waits for those who write by older plans.
-func (b *binder) lookOver(c *catalog.Collection, col *catalog.Column, x expr.Expr) (changes []*catalog.Change, err error) {
+// gets a check and loses it again, which also waits for those who write by older plans. domain is
+// the one that is altered, if any.
+func (b *binder) lookOver(domain catalog.ID, c *catalog.Collection, col *catalog.Column, x expr.Expr) (changes []*catalog.Change, err error) {
 	if b.Env != nil { // shards have no now()
 		env := b.Env()
 		if x, err = expr.FoldStable(&expr.Ctx{Env: env, TxnTime: env.Now, StmtTime: env.Now}, x); err != nil {
@@ -147,7 +148,7 @@ func (b *binder) lookOver(c *catalog.Collection, col *catalog.Column, x expr.Exp
 		}
 	}
 	name := choose(objectName(c.Name, col.Name, "domain"), c.HasConstraint)
-	for _, a := range []catalog.Action{{AddCheck: &catalog.Check{Name: name, Expr: *storedExpr(passes(x), "true")}}, {DropCheck: name}} {
+	for _, a := range []catalog.Action{{AddCheck: &catalog.Check{Name: name, Expr: *storedExpr(passes(x), "true"), Domain: domain}}, {DropCheck: name}} {
 		changes = append(changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{a}}})
 	}
 	return changes, nil
@@ -160,5 +161,5 @@ func (b *binder) oldRowsConform(c *catalog.Collection, col *catalog.Column) ([]*
 	if err != nil || x == plain {
 		return nil, err
 	}
-	return b.lookOver(c, col, x)
+	return b.lookOver(0, c, col, x)
 }

@@ -24,7 +24,10 @@ func (b *binder) planDropTypes(p *physical.Prepared, q *sql.Drop) error {
 			return b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop type %s because table %[1]s requires it", name).
 				WithHint("You can drop table %s instead.", name)
 		}
-		t, err := b.ownType(n, q.Type)
+		t, err := b.usersType(n, q.Type)
+		if err == nil {
+			err = b.judge().MayDrop(t.Owner, t.Schema, "type", b.shownName(t.Schema, t.Name))
+		}
 		switch code := dberr.CodeOf(err); {
 		case err == nil:
 			types, names = append(types, t), append(names, b.shownName(t.Schema, t.Name))

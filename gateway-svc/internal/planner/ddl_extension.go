@@ -39,9 +39,9 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *sql.CreateExtensio
 	case q.Version != "" && q.Version != known.Version:
 		return b.errorf(-1, dberr.InvalidParameterValue, "extension \"%s\" has no installation script nor update path for version \"%s\"", q.Name, q.Version)
 	}
-	e := &catalog.Extension{Name: q.Name, Schema: q.Schema, Comment: known.Comment}
+	e := &catalog.Extension{Name: q.Name, Schema: q.Schema, Owner: b.User, Comment: known.Comment}
 	if e.Schema != "pg_catalog" {
-		if e.Schema, err = b.newName(&sql.Name{At: -1, Schema: q.Schema, Name: q.Name}); err != nil {
+		if e.Schema, err = b.creationSchema(&sql.Name{At: -1, Schema: q.Schema, Name: q.Name}); err != nil {
 			return err
 		}
 	}
@@ -56,8 +56,12 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *sql.CreateExtensio
 func (b *binder) dropExtensions(p *physical.Prepared, q *sql.Drop) error {
 	var names []string
 	for i := range q.Names {
-		switch name := q.Names[i].Name; {
-		case catalog.Extensions.Get(b.Snapshot, name) != nil:
+		name := q.Names[i].Name
+		switch e := catalog.Extensions.Get(b.Snapshot, name); {
+		case e != nil:
+			if err := b.judge().MustOwn(e.Owner, "extension", name); err != nil {
+				return err
+			}
 			names = append(names, name)
 		case q.IfExists:
 			notice(p, dberr.SuccessfulCompletion, "extension \"%s\" does not exist, skipping", name)

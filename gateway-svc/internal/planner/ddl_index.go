@@ -19,6 +19,9 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error
 	if err != nil {
 		return err
 	}
+	if err := b.judge().MayIndex(c); err != nil {
+		return err
+	}
 	if len(q.Include) > 0 {
 		return b.unsupported(q.Include[0].Pos(), "INCLUDE is not supported")
 	}
@@ -232,6 +235,9 @@ func (b *binder) dropTables(p *physical.Prepared, q *sql.Drop) error {
 		if wrong := isA(c, q.Type); wrong != nil {
 			return wrong.WithHint("Use DROP %s to remove a %s.", strings.ToUpper(c.Kind()), c.Kind())
 		}
+		if err := b.judge().MayDrop(c.Owner, c.Schema, c.Kind(), c.Name); err != nil {
+			return err
+		}
 		ids = append(ids, c.ID)
 	}
 	return b.dropCollections(p, ids, q.Cascade)
@@ -261,6 +267,9 @@ func (b *binder) dropIndexes(p *physical.Prepared, q *sql.Drop) error {
 	for i := range q.Names {
 		n := &q.Names[i]
 		c, ix, pk, err := b.namedIndex(n)
+		if c != nil {
+			err = b.judge().MayDrop(c.Owner, c.Schema, "index", n.Name)
+		}
 		if err != nil {
 			return err
 		}

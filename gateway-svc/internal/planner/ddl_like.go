@@ -68,6 +68,11 @@ func (b *binder) likes(c *creation) error {
 			return b.errorf(l.Table.Pos(), dberr.WrongObjectType, "relation \"%s\" is invalid in LIKE clause", l.of.Name).
 				WithDetail("This operation is not supported for sequences.")
 		}
+		if l.of.ID != 0 { // else a type
+			if err := b.judge().Needs(catalog.SelectRight, l.of); err != nil {
+				return err
+			}
+		}
 		columns := slices.DeleteFunc(slices.Clone(l.of.Columns), func(col catalog.Column) bool { return col.State != catalog.Public })
 		for _, col := range columns {
 			q.Columns = append(q.Columns, sql.ColumnDef{At: -1, Name: col.Name})

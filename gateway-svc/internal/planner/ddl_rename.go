@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"cmp"
+
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
@@ -63,6 +65,9 @@ func (b *binder) renameIndex(p *physical.Prepared, q *sql.Rename) error {
 			return nil
 		}
 		return b.errorf(-1, dberr.UndefinedTable, "relation \"%s\" does not exist", q.Name.Name)
+	}
+	if err := cmp.Or(b.judge().MustOwn(c.Owner, "index", q.Name.Name), b.judge().MayCreateIn(c.Schema)); err != nil {
+		return err
 	}
 	id := c.PrimaryKeyID
 	if !pk {

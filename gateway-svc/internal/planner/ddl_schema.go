@@ -30,6 +30,9 @@ func (b *binder) planCreateSchema(p *physical.Prepared, q *sql.CreateSchema) err
 	if err != nil {
 		return err
 	}
+	if err := b.judge().MayCreateSchema(owner); err != nil {
+		return err
+	}
 	s := catalog.Schema{Name: cmp.Or(q.Name, owner), Owner: owner}
 	if err = b.freeSchemaName(s.Name); q.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateSchema {
 		notice(p, dberr.DuplicateSchema, "schema \"%s\" already exists, skipping", s.Name)
@@ -112,6 +115,9 @@ func (b *binder) dropSchemas(p *physical.Prepared, q *sql.Drop) error {
 			return b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop schema %s because it is required by the database system", n.Name)
 		case slices.Contains(names, n.Name):
 		case b.Snapshot.SchemaNamed(n.Name) != nil:
+			if err := b.judge().MayDropSchema(n.Name); err != nil {
+				return err
+			}
 			names = append(names, n.Name)
 		case q.IfExists:
 			notice(p, dberr.SuccessfulCompletion, "schema \"%s\" does not exist, skipping", n.Name)

@@ -72,8 +72,17 @@ func (b *binder) newType(n *sql.Name, form catalog.Form) (*catalog.Type, error) 
 	return &catalog.Type{Schema: schema, Name: n.Name, Owner: b.User, Form: form}, err
 }
 
-// ownType returns a copy of the type that a statement is to change.
+// ownType returns a copy of the type that a statement is to change, which only its owner may give.
 func (b *binder) ownType(n *sql.Name, as sql.ObjectType) (*catalog.Type, error) {
+	t, err := b.usersType(n, as)
+	if err != nil {
+		return nil, err
+	}
+	return t, b.judge().MustOwn(t.Owner, "type", b.shownName(t.Schema, t.Name))
+}
+
+// usersType returns a copy of a type that a user has defined.
+func (b *binder) usersType(n *sql.Name, as sql.ObjectType) (*catalog.Type, error) {
 	t, err := b.typeNamed(n.Schema, n.Name)
 	_, builtin := value.TypeByName(n.Name)
 	switch {

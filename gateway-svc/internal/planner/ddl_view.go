@@ -136,6 +136,9 @@ func (b *binder) usesTemp(v *catalog.View) bool {
 
 // replaceView gives a view the query of c, which may have more columns.
 func (b *binder) replaceView(p *physical.Prepared, old, c *catalog.Collection) error {
+	if err := b.judge().Owns(old); err != nil {
+		return err
+	}
 	if err := isA(old, "VIEW"); err != nil {
 		return err
 	}

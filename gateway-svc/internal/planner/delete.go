@@ -118,6 +118,9 @@ func (b *binder) planTruncate(p *physical.Prepared, q *sql.Truncate) error {
 	if n.Colls, err = b.truncated(p, n.Colls, q.Cascade); err != nil {
 		return err
 	}
+	if err := b.mayTruncate(n, q.RestartIdentity); err != nil {
+		return err
+	}
 	if b.Alone {
 		empty := &catalog.EmptyCollections{Restart: q.RestartIdentity}
 		for _, c := range n.Colls {

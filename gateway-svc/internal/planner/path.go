@@ -51,9 +51,18 @@ func (b *binder) noSchema(name string, offset int) error {
 	return b.errorf(offset, dberr.InvalidSchemaName, "schema \"%s\" does not exist", name)
 }
 
-// newName finds the schema that a new object goes to. The session's temporary one comes with
-// the first thing in it.
+// newName finds the schema that a new object goes to, which takes CREATE on it.
 func (b *binder) newName(n *sql.Name) (string, error) {
+	schema, err := b.creationSchema(n)
+	if err != nil {
+		return "", err
+	}
+	return schema, b.at(b.judge().MayCreateIn(schema), n.Pos())
+}
+
+// creationSchema finds the schema for a new name. The session's temporary one comes with the first
+// thing in it.
+func (b *binder) creationSchema(n *sql.Name) (string, error) {
 	schema := b.schemaOf(n.Schema)
 	if schema == "" {
 		named := b.SearchPath[b.Implied:]

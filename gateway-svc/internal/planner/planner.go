@@ -34,6 +34,8 @@ type Context struct {
 	// Alone: the statement is a transaction of its own, and may be a change of the
 	// catalog where it else would write rows.
 	Alone bool
+	// Tidying: no client has given the statement, which clears away what is temporary.
+	Tidying bool
 	// Rewrite: every change of a column's type copies the rows.
 	Rewrite bool
 	// ReadAt is the timestamp that the statement reads at, where that is known to be

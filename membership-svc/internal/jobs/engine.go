@@ -11,13 +11,17 @@ import (
 	"nodedb.internal/membership-svc/internal/schema"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/judge"
 	"nodedb.internal/services/lane"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 )
 
 // Deps is what an Engine works with.
 type Deps struct {
 	Group *metagroup.Group
+	// Registries are those by which the changes of clients are judged.
+	Registries *security.Registries
 	// Storage reaches the storage process of a node.
 	Storage func(node string) rpcclient.Storage
 	// Timestamp returns a fresh timestamp; oldest is what the engine still reads at.
@@ -195,6 +199,9 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			if started, err = schema.Begin(s, c, e.deps.Now()); err != nil {
 				return nil, err
 			}
+			if err := e.judge(s.Catalog, c.Drafted); err != nil {
+				return nil, err
+			}
 			// Known before the entry is agreed on, so that no run can end unseen.
 			runs = runs[:0]
 			for _, id := range started.Jobs {
@@ -228,6 +235,16 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 		version = max(version, v)
 	}
 	return version, nil
+}
+
+// judge refuses what a client may not do to the catalog as his transaction sees it. A change that
+// names no client is from within this process: others may send none.
+func (e *Engine) judge(s *catalog.Snapshot, d *catalog.Drafted) error {
+	if d == nil || d.By == nil || d.Change == nil {
+		return nil
+	}
+	s = s.SeenBy(d.Draft.ID)
+	return judge.New(s, e.deps.Registries.For(s), *d.By).Change(d.Change)
 }
 
 // ended returns when a job is no more.

@@ -13,6 +13,8 @@ import (
 // PostgreSQL 15, which dumps repeat.
 type Extension struct {
 	Name, Version, Comment string
+	// Trusted: it takes no superuser to create it.
+	Trusted bool
 
 	functions []fn.Def
 	lacks     string // names of functions that only PostgreSQL's has
@@ -21,8 +23,8 @@ type Extension struct {
 // All are the extensions, by name.
 var All = []*Extension{
 	{Name: "pg_stat_statements", Version: "1.10", Comment: "track planning and execution statistics of all SQL statements executed"},
-	{Name: "pgcrypto", Version: "1.3", Comment: "cryptographic functions", functions: cryptoFunctions, lacks: cryptoLacks},
-	{Name: "uuid-ossp", Version: "1.1", Comment: "generate universally unique identifiers (UUIDs)", functions: uuidFunctions},
+	{Name: "pgcrypto", Version: "1.3", Comment: "cryptographic functions", Trusted: true, functions: cryptoFunctions, lacks: cryptoLacks},
+	{Name: "uuid-ossp", Version: "1.1", Comment: "generate universally unique identifiers (UUIDs)", Trusted: true, functions: uuidFunctions},
 }
 
 // Functions has those of all extensions.

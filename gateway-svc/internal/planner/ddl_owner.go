@@ -1,0 +1,48 @@
+package planner
+
+import (
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/judge"
+)
+
+// judge is asked about what a statement names, where PostgreSQL asks: before much else can be
+// wrong with it, and even if nothing is to be done. The plan's changes are judged when it runs.
+func (b *binder) judge() *judge.Judge {
+	if b.Rights == nil || b.Tidying {
+		return judge.Trusting(b.Snapshot)
+	}
+	return judge.New(b.Snapshot, b.Rights, catalog.Client{User: b.User, Database: b.Database, Temp: b.Temp.Name})
+}
+
+// ownObject is object for a statement that only the owner may give.
+func (b *binder) ownObject(n *sql.Name) (*catalog.Collection, error) {
+	c, err := b.object(n)
+	if err == nil {
+		err = b.judge().Owns(c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// ownsCommented refuses who may not COMMENT on a collection, or on a part of it.
+func (b *binder) ownsCommented(c *catalog.Collection, what sql.ObjectType) error {
+	if what == "COLUMN" || what == "CONSTRAINT" {
+		return b.judge().MustOwn(c.Owner, "relation", c.Name)
+	}
+	return b.judge().Owns(c)
+}
+
+// mayTruncate wants the privilege for all tables, those that CASCADE has added too.
+func (b *binder) mayTruncate(n *physical.Truncate, restart bool) error {
+	j := b.judge()
+	for _, c := range n.Colls {
+		if err := j.MayTruncate(c, restart); err != nil {
+			return err
+		}
+	}
+	return nil
+}
