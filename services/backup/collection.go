@@ -33,7 +33,7 @@ func (s Standing) Before(o *sequence.Options, t Standing) bool {
 }
 
 // Relocate returns c with other IDs of the collections that it names: sequences, what
-// owns one, parents, sources of views, and constants of type regclass in its expressions.
+// owns one, parents, sources of views and policies, and constants of type regclass in its expressions.
 // to returns the new ones.
 func Relocate(c *catalog.Collection, to func(catalog.ID) (catalog.ID, error)) (*catalog.Collection, error) {
 	r := relocation{to: to}
@@ -65,12 +65,10 @@ func Relocate(c *catalog.Collection, to func(catalog.ID) (catalog.ID, error)) (*
 			x.Parts[k].Expr = r.expr(x.Parts[k].Expr)
 		}
 	}
-	if c.View != nil {
-		v := *c.View
-		n.View, v.Sources = &v, slices.Clone(v.Sources)
-		for i := range v.Sources {
-			v.Sources[i].ID = r.id(v.Sources[i].ID)
-		}
+	n.View, n.Policies = r.view(c.View), slices.Clone(c.Policies)
+	for i := range n.Policies {
+		p := &n.Policies[i]
+		p.Using, p.Check = r.view(p.Using), r.view(p.Check)
 	}
 	return &n, r.err
 }
@@ -87,6 +85,18 @@ func (r *relocation) id(old catalog.ID) catalog.ID {
 		r.err = err
 	}
 	return id
+}
+
+func (r *relocation) view(old *catalog.View) *catalog.View {
+	if old == nil {
+		return nil
+	}
+	v := *old
+	v.Sources = slices.Clone(v.Sources)
+	for i := range v.Sources {
+		v.Sources[i].ID = r.id(v.Sources[i].ID)
+	}
+	return &v
 }
 
 func (r *relocation) expr(s *catalog.Expr) *catalog.Expr {

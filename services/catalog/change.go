@@ -92,6 +92,11 @@ type Action struct {
 
 	SetView *SetView `json:"set_view,omitempty"`
 
+	PutPolicy        *Policy `json:"put_policy,omitempty"`  // alone; without an ID a new one
+	DropPolicy       ID      `json:"drop_policy,omitempty"` // alone
+	SetRowSecurity   *bool   `json:"set_row_security,omitempty"`
+	ForceRowSecurity *bool   `json:"force_row_security,omitempty"`
+
 	// Of sequences:
 	SetOptions *sequence.Options `json:"set_options,omitempty"`
 	SetOwnedBy *ColumnRef        `json:"set_owned_by,omitempty"` // zero: of nobody

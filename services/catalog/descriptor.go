@@ -91,6 +91,10 @@ type Collection struct {
 	OwnedBy  *ColumnRef        `json:"owned_by,omitempty"`
 	// View is the query of a view, materialized or not.
 	View *View `json:"view,omitempty"`
+	// RowSecurity: rows are used as far as Policies allow; with ForceRowSecurity by the owner, too.
+	RowSecurity      bool     `json:"row_security,omitempty"`
+	ForceRowSecurity bool     `json:"force_row_security,omitempty"`
+	Policies         []Policy `json:"policies,omitempty"` // by name
 
 	Life Life `json:"life,omitempty"`
 	// Since is the timestamp at which the collection replaced another one, which had

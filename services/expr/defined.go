@@ -20,6 +20,7 @@ var unnamedTable = []fn.Def{
 	{guardFunc, "as_domain(variadic any) anyelement", "n", nil},
 	{guardedFunc, "value() anyelement", "", func(c *Ctx) (value.Value, error) { return c.Stack[c.Guarded], nil }},
 	{AsComposite, "as_composite(record, record) record", "", asComposite},
+	{demandFunc, "demand(bool, text) bool", "n", demand},
 }
 
 func asComposite(row, like value.Value) value.Value {

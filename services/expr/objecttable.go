@@ -35,6 +35,8 @@ var objectTable = []fn.Def{
 	{1643, "pg_get_indexdef(oid) text", "s", definition("pg_get_indexdef")},
 	{1662, "pg_get_triggerdef(oid) text", "s", definition("pg_get_triggerdef")},
 	{1665, "pg_get_serial_sequence(text, text) text", "s", serialSequence},
+	{3298, "row_security_active(oid) bool", "s", rowSecurityActive},
+	{3299, "row_security_active(text) bool", "s", rowSecurityActive},
 	{1716, "pg_get_expr(pg_node_tree, oid) text", "s", getExpr},
 	{1922, "has_table_privilege(name, text, text) bool", "s", hasPrivilege("table")},
 	{1923, "has_table_privilege(name, oid, text) bool", "s", hasPrivilege("table")},

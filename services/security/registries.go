@@ -15,6 +15,7 @@ type Rights struct {
 	from        *catalog.Snapshot
 	roles       map[string]*Role
 	permissions map[catalog.Object]*catalog.ACL
+	policies    map[catalog.ID]*Policies
 }
 
 // Registries are those of one process. Their addresses never change, and they are safe for
@@ -22,6 +23,7 @@ type Rights struct {
 type Registries struct {
 	Roles       *Registry[string, *Role]
 	Permissions *Registry[catalog.Object, *catalog.ACL]
+	Policies    *Registry[catalog.ID, *Policies]
 
 	all     []registry
 	mu      sync.Mutex // of those who replace now
@@ -36,6 +38,8 @@ func NewRegistries() *Registries {
 		of(catalog.Users, catalog.Memberships)
 	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Rights) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
 		of(catalog.ACLs)
+	rs.Policies = register(rs, "policies", loadPolicies, func(r *Rights) *map[catalog.ID]*Policies { return &r.policies }).
+		of(catalog.Collections)
 	rs.now.Store(rs.load(new(Rights), new(catalog.Snapshot)))
 	return rs
 }

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/expr"
 )
 
-// Use is a part of a collection, or of a type, that needs a type. One that has no Column, Check or
-// Index is the query of a view.
+// Use is a part of a collection, or of a type, that needs a type. One that has no Column, Check,
+// Index or Policy is the query of a view.
 type Use struct {
 	Of    catalog.ID // the type
 	Array bool       // arrays of it
@@ -23,6 +23,7 @@ type Use struct {
 	Default bool // the Column's default does, not the column
 	Check   *catalog.Check
 	Index   *catalog.Index
+	Policy  *catalog.Policy
 }
 
 // All returns the uses by types, and by collections that are not being dropped.
@@ -125,9 +126,17 @@ func By(c *catalog.Collection) (all []Use) {
 			within(Use{Index: x}, x.Parts[k].Expr)
 		}
 	}
+	query := func(u Use, v *catalog.View) {
+		for _, oid := range slices.Sorted(maps.Values(v.Types)) {
+			add(u, oid)
+		}
+	}
 	if c.View != nil {
-		for _, oid := range slices.Sorted(maps.Values(c.View.Types)) {
-			add(Use{}, oid)
+		query(Use{}, c.View)
+	}
+	for i := range c.Policies {
+		for _, v := range c.Policies[i].Conditions() {
+			query(Use{Policy: &c.Policies[i]}, v)
 		}
 	}
 	return all
@@ -146,6 +155,8 @@ func (u *Use) String() string {
 		return "type " + name
 	case u.Whole():
 		return u.Table.Kind() + " " + name
+	case u.Policy != nil:
+		return "policy " + u.Policy.Name + " on table " + name
 	case u.Index != nil:
 		return "index " + expr.QuoteIdent(u.Index.Name)
 	case u.Check != nil && u.Type != nil:

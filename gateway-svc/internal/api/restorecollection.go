@@ -30,7 +30,7 @@ func (x *execution) restoreCollection(ctx context.Context, o *backup.Object) err
 	if o.Complete {
 		return x.completeCollection(ctx, c)
 	}
-	c.OwnedBy, c.ForeignKeys, c.Referenced, c.Closed = nil, nil, false, false
+	c.OwnedBy, c.ForeignKeys, c.Policies, c.Referenced, c.Closed = nil, nil, nil, false, false
 	c.Indexes = slices.DeleteFunc(c.Indexes, func(i catalog.Index) bool { return i.Unique })
 	err = x.apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
 	if err != nil || o.Standing == nil {

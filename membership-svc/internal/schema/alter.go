@@ -20,6 +20,9 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 	if len(x.Actions) == 0 {
 		return nil
 	}
+	if len(x.Actions) > 1 && slices.ContainsFunc(x.Actions, func(a catalog.Action) bool { return a.PutPolicy != nil || a.DropPolicy != 0 }) {
+		return dberr.New(dberr.InvalidParameterValue, "a policy is changed by an ALTER of its own")
+	}
 	change := *x
 	change.Actions, change.Drops = slices.Clone(x.Actions), nil
 	if foreign(x) != nil {
@@ -34,7 +37,8 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 		if err := b.prepare(n, &change.Actions[i]); err != nil {
 			return err
 		}
-		stepwise = stepwise || !namesOnly(&change.Actions[i])
+		// An owner gets past policies: shards must refuse the plans that were made for the old one.
+		stepwise = stepwise || !namesOnly(&change.Actions[i]) || change.Actions[i].SetOwner != "" && c.RowSecurity
 		if err := b.dropsAlong(c, &change, &change.Actions[i]); err != nil {
 			return err
 		}
@@ -87,6 +91,9 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 		return err
 	}
 	if err := b.prepareView(n, a); err != nil {
+		return err
+	}
+	if err := b.preparePolicies(n, a); err != nil {
 		return err
 	}
 	switch {
@@ -318,6 +325,14 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 	case a.SetView != nil:
 		n.View, n.Columns = a.SetView.View, append(n.Columns, a.SetView.Added...)
 		n.NextColumn += uint32(len(a.SetView.Added))
+	case a.PutPolicy != nil:
+		putPolicy(n, a.PutPolicy)
+	case a.DropPolicy != 0:
+		dropPolicy(n, a.DropPolicy)
+	case a.SetRowSecurity != nil:
+		n.RowSecurity = *a.SetRowSecurity
+	case a.ForceRowSecurity != nil:
+		n.ForceRowSecurity = *a.ForceRowSecurity
 	case a.SetOptions != nil:
 		n.Sequence = a.SetOptions
 	case a.SetOwnedBy != nil:

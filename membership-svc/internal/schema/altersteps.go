@@ -78,7 +78,11 @@ func alterSteps(j *metagroup.Job) []Step {
 		}), Floor: floor, Final: true})
 	}
 	drops := j.Change.AlterCollection.Drops
-	done := publish(id, func(n *catalog.Collection) { become(n, after) })
+	done := publish(id, func(n *catalog.Collection) {
+		if become(n, after); actions[0].PutPolicy != nil || actions[0].DropPolicy != 0 {
+			n.Policies = after.Policies
+		}
+	})
 	steps = append(steps, Step{Name: "public", Publish: func(s *metagroup.State) []metagroup.Record {
 		records := done(s)
 		for _, seq := range drops {

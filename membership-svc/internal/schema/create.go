@@ -42,6 +42,9 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	if err := defineColumns(c); err != nil {
 		return err
 	}
+	if len(c.Policies) > 0 {
+		return dberr.New(dberr.InvalidObjectDefinition, "a new table has no policies")
+	}
 	if err := b.checkView(c); err != nil {
 		return err
 	}

@@ -84,7 +84,8 @@ func referenced(n *catalog.Collection, keys []catalog.ForeignKey) {
 	}
 }
 
-// become makes n what a job has planned for it. Its parents may have been replaced meanwhile.
+// become makes n what a job has planned for it. Its parents, and the sources of its policies, may
+// have been replaced meanwhile: so the policies stay as they are.
 func become(n, planned *catalog.Collection) {
 	keys := slices.Clone(planned.ForeignKeys)
 	for i := range keys {
@@ -92,9 +93,9 @@ func become(n, planned *catalog.Collection) {
 			keys[i].Parent = n.ForeignKeys[at].Parent
 		}
 	}
-	version, column := n.Version, max(n.NextColumn, planned.NextColumn)
+	version, column, policies := n.Version, max(n.NextColumn, planned.NextColumn), n.Policies
 	*n = *planned
-	n.Version, n.NextColumn, n.ForeignKeys = version, column, keys
+	n.Version, n.NextColumn, n.ForeignKeys, n.Policies = version, column, keys, policies
 }
 
 // bornSteps open a new table that refers to others for writers.

@@ -187,6 +187,7 @@ func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, 
 	return func(s *metagroup.State, ts uint64) []metagroup.Record {
 		follow := func(n *catalog.Collection) {
 			n.ForeignKeys, n.View = slices.Clone(n.ForeignKeys), n.View.Following(id, target)
+			n.Policies = following(n.Policies, id, target)
 			for i := range n.ForeignKeys {
 				if n.ForeignKeys[i].Parent == id {
 					n.ForeignKeys[i].Parent = target
@@ -200,7 +201,9 @@ func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, 
 				follow(n)
 			})(s)...)
 		for _, c := range s.Catalog.AllCollections() { // copies that are being built, too
-			if c.View.Uses(id, 0) || c.ID != id && c.ID != target && slices.ContainsFunc(c.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent == id }) {
+			names := slices.ContainsFunc(c.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent == id }) ||
+				slices.ContainsFunc(c.Policies, func(p catalog.Policy) bool { return p.Uses(id, 0) })
+			if c.View.Uses(id, 0) || c.ID != id && c.ID != target && names {
 				records = append(records, publish(c.ID, follow)(s)...)
 			}
 		}

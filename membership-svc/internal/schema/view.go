@@ -25,6 +25,11 @@ func (b *beginning) checkView(c *catalog.Collection) error {
 	case v.Uses(c.ID, 0) || slices.ContainsFunc(b.s.Catalog.Dependents(c.ID), func(d catalog.Dependent) bool { return v.Uses(d.View.ID, 0) }):
 		return dberr.New(dberr.InvalidObjectDefinition, "infinite recursion detected in rules for relation %q", c.Name)
 	}
+	return b.checkSources(v)
+}
+
+// checkSources is checkView for any query.
+func (b *beginning) checkSources(v *catalog.View) error {
 	for _, s := range v.Sources {
 		of, err := b.current(s.ID)
 		if err != nil {
@@ -76,9 +81,14 @@ func (b *beginning) viewing(c *catalog.Collection, column uint32) ([]*catalog.Co
 	return nil, ""
 }
 
-// unviewed refuses to drop collections that other views use: those that are named, and all with them.
+// unviewed refuses to drop collections that other views or policies use: those that are named, and all with them.
 func (b *beginning) unviewed(named, all []catalog.ID) error {
 	lines := b.dependents(all...)
+	for _, id := range all {
+		if c := b.s.Catalog.Collection(id); c != nil {
+			lines = append(lines, b.policiesOn(id, 0, described(c), all)...)
+		}
+	}
 	if len(lines) == 0 {
 		return nil
 	}

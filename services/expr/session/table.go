@@ -77,7 +77,6 @@ var Functions = []fn.Def{
 	{2561, "pg_blocking_pids(int4) int4[]", "v", noPIDs},
 	{3376, "pg_safe_snapshot_blocking_pids(int4) int4[]", "v", noPIDs},
 	{6121, "pg_relation_is_publishable(regclass) bool", "s", no1},
-	{3298, "row_security_active(oid) bool", "s", no1},
 	{3035, "pg_listening_channels() setof text", "s", fn.Set(listeningChannels)},
 	{3036, "pg_notify(text, text) void", "nvo", notify},
 	{2171, "pg_cancel_backend(int4) bool", "vo", cancelBackend},

@@ -1,0 +1,129 @@
+package schema
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+)
+
+// Limits of a table's policies: their number, the size of all their conditions in bytes, and the
+// roles of one.
+const (
+	maxPolicies    = 256
+	maxPolicyText  = maxViewQuery
+	maxPolicyRoles = 1024
+)
+
+// preparePolicies judges an action for the policies that it concerns: those of n, or those that use it.
+func (b *beginning) preparePolicies(n *catalog.Collection, a *catalog.Action) error {
+	switch {
+	case a.PutPolicy != nil, a.SetRowSecurity != nil, a.ForceRowSecurity != nil:
+		if n.Kind() != "table" {
+			return dberr.New(dberr.WrongObjectType, "%q is not a table", n.Name)
+		}
+		if a.PutPolicy != nil {
+			a.PutPolicy = new(*a.PutPolicy)
+			return b.definePolicy(n, a.PutPolicy)
+		}
+	case a.DropPolicy != 0:
+		if policyAt(n, a.DropPolicy) < 0 {
+			return changed("a policy of table %q is gone", n.Name)
+		}
+	case a.DropColumn != 0 && n.Column(a.DropColumn) != nil:
+		what := "column " + expr.QuoteIdent(n.Column(a.DropColumn).Name) + " of " + described(n)
+		if lines := b.policiesOn(n.ID, a.DropColumn, what, nil); lines != nil {
+			return stillUsed(what+" because other objects depend on it", lines)
+		}
+	case a.SetType != nil && n.Column(a.SetType.Column) != nil:
+		if lines := b.policiesOn(n.ID, a.SetType.Column, `column "`+n.Column(a.SetType.Column).Name+`"`, nil); lines != nil {
+			return dberr.New(dberr.FeatureNotSupported, "cannot alter type of a column used in a policy definition").WithDetail("%s", lines[0])
+		}
+	}
+	return nil
+}
+
+// definePolicy checks a policy for n, and gives a new one its ID.
+func (b *beginning) definePolicy(n *catalog.Collection, p *catalog.Policy) error {
+	if err := checkName("policy", p.Name); err != nil {
+		return err
+	}
+	switch same := n.PolicyNamed(p.Name); {
+	case same != nil && same.ID != p.ID:
+		return dberr.New(dberr.DuplicateObject, "policy %q for table %q already exists", p.Name, n.Name)
+	case p.ID == 0:
+		p.ID = b.id()
+	case policyAt(n, p.ID) < 0:
+		return changed("a policy of table %q is gone", n.Name)
+	}
+	if !slices.Contains([]catalog.Privileges{0, catalog.SelectRight, catalog.InsertRight, catalog.UpdateRight, catalog.DeleteRight}, p.Command) ||
+		len(p.Roles) == 0 || len(p.Roles) > maxPolicyRoles {
+		return dberr.New(dberr.InvalidObjectDefinition, "policy %q needs one command, and 1 to %d roles", p.Name, maxPolicyRoles)
+	}
+	roles := b.s.Catalog.Users()
+	for _, id := range p.Roles {
+		if id != catalog.Everybody && !slices.ContainsFunc(roles, func(u *catalog.User) bool { return u.ID == id }) {
+			return changed("a role of policy %q is gone", p.Name)
+		}
+	}
+	for _, v := range p.Conditions() {
+		if len(v.Sources) == 0 || v.Sources[0].ID != n.ID {
+			return dberr.New(dberr.InvalidObjectDefinition, "a condition of policy %q is not about table %q", p.Name, n.Name)
+		}
+		if err := b.checkSources(v); err != nil {
+			return err
+		}
+	}
+	return fewPolicies(next(n, func(n *catalog.Collection) { putPolicy(n, p) }))
+}
+
+func fewPolicies(n *catalog.Collection) error {
+	size := 0
+	for i := range n.Policies {
+		for _, v := range n.Policies[i].Conditions() {
+			size += len(v.Query)
+		}
+	}
+	if len(n.Policies) > maxPolicies || size > maxPolicyText {
+		return dberr.New(dberr.ProgramLimitExceeded, "a table can have at most %d policies, with %d kB of conditions", maxPolicies, maxPolicyText>>10)
+	}
+	return nil
+}
+
+func policyAt(n *catalog.Collection, id catalog.ID) int {
+	return slices.IndexFunc(n.Policies, func(p catalog.Policy) bool { return p.ID == id })
+}
+
+func dropPolicy(n *catalog.Collection, id catalog.ID) {
+	n.Policies = slices.DeleteFunc(slices.Clone(n.Policies), func(p catalog.Policy) bool { return p.ID == id })
+}
+
+// putPolicy keeps them in the order of their names, in which they are checked.
+func putPolicy(n *catalog.Collection, p *catalog.Policy) {
+	dropPolicy(n, p.ID)
+	n.Policies = append(n.Policies, *p)
+	slices.SortFunc(n.Policies, func(a, b catalog.Policy) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// policiesOn returns a line for each policy that uses what, a collection or its column, but for those
+// of tables that go.
+func (b *beginning) policiesOn(id catalog.ID, column uint32, what string, gone []catalog.ID) (lines []string) {
+	for _, p := range b.s.Catalog.Policies(func(p *catalog.Policy) bool { return p.Uses(id, column) }) {
+		if !slices.Contains(gone, p.Table.ID) {
+			lines = append(lines, "policy "+p.Name+" on "+described(p.Table)+" depends on "+what)
+		}
+	}
+	return lines
+}
+
+// following returns policies with another collection in the place of one.
+func following(policies []catalog.Policy, from, to catalog.ID) []catalog.Policy {
+	policies = slices.Clone(policies)
+	for i := range policies {
+		p := &policies[i]
+		p.Using, p.Check = p.Using.Following(from, to), p.Check.Following(from, to)
+	}
+	return policies
+}

@@ -1,0 +1,72 @@
+package catalog
+
+import (
+	"reflect"
+	"slices"
+)
+
+// Policy says which rows of a table some roles may see or write.
+type Policy struct {
+	ID   ID     `json:"id"`
+	Name string `json:"name"`
+	// Command is the one privilege whose statements it is about; 0: all.
+	Command     Privileges `json:"command,omitempty"`
+	Restrictive bool       `json:"restrictive,omitempty"`
+	Roles       []ID       `json:"roles"`
+	// Using is about rows that are there, Check about new ones; either may be nil. Each is kept as
+	// the query of the rows that meet it, whose first source is the table.
+	Using   *View  `json:"using,omitempty"`
+	Check   *View  `json:"check,omitempty"`
+	Comment string `json:"comment,omitempty"`
+}
+
+// Conditions returns those of Using and Check that there are.
+func (p *Policy) Conditions() []*View {
+	return slices.DeleteFunc([]*View{p.Using, p.Check}, func(v *View) bool { return v == nil })
+}
+
+// Uses reports whether the policy names a collection, and its column unless that is 0.
+func (p *Policy) Uses(id ID, column uint32) bool {
+	return p.Using.Uses(id, column) || p.Check.Uses(id, column)
+}
+
+// PolicyNamed returns the policy of that name, nil if there is none.
+func (c *Collection) PolicyNamed(name string) *Policy {
+	if i := slices.IndexFunc(c.Policies, func(p Policy) bool { return p.Name == name }); i >= 0 {
+		return &c.Policies[i]
+	}
+	return nil
+}
+
+// securedAs tells whether two descriptors show everybody the same rows.
+func (c *Collection) securedAs(o *Collection) bool {
+	return c.RowSecurity == o.RowSecurity &&
+		(!c.RowSecurity || c.ForceRowSecurity == o.ForceRowSecurity && c.Owner == o.Owner && reflect.DeepEqual(c.Policies, o.Policies))
+}
+
+// TablePolicy is a policy and its table.
+type TablePolicy struct {
+	Table *Collection
+	*Policy
+}
+
+// Policies returns those of all tables of which f is true.
+func (s *Snapshot) Policies(f func(*Policy) bool) (all []TablePolicy) {
+	for _, c := range s.AllCollections() {
+		for i := 0; i < len(c.Policies) && (c.Life == InUse || c.Life == Rewriting); i++ {
+			if f(&c.Policies[i]) {
+				all = append(all, TablePolicy{c, &c.Policies[i]})
+			}
+		}
+	}
+	return all
+}
+
+// Without returns the action that takes a role out of the policy, or drops one that has no other.
+func (p *Policy) Without(role ID) Action {
+	rest := *p
+	if rest.Roles = slices.DeleteFunc(slices.Clone(p.Roles), func(id ID) bool { return id == role }); len(rest.Roles) == 0 {
+		return Action{DropPolicy: p.ID}
+	}
+	return Action{PutPolicy: &rest}
+}
