@@ -129,7 +129,7 @@ func (c *Cluster) lay() {
 func (c *Cluster) process(role, name string) *Process {
 	p := &Process{
 		c: c, Role: role, Name: name, Dir: filepath.Join(c.dir, name),
-		control: peer.Port(c.t), transport: peer.Port(c.t),
+		control: peer.Port(c.t), transport: peer.Port(c.t), metrics: peer.Port(c.t),
 	}
 	if role == Frontend || role == Node {
 		p.sql = peer.Port(c.t)
@@ -277,7 +277,7 @@ func (c *Cluster) args(p *Process) []string {
 	}
 	args := []string{
 		command, "--node", p.Name, "--data", p.Dir, "--certs", c.certs,
-		"--control", p.Control(), "--metrics", "", "--advertise", "127.0.0.1",
+		"--control", p.Control(), "--metrics", fmt.Sprintf("127.0.0.1:%d", p.metrics), "--advertise", "127.0.0.1",
 		"--transport", fmt.Sprintf("127.0.0.1:%d", p.transport), "--advertise-transport", p.Transport(),
 		"--join", strings.Join(join, ","), "--hosts", strings.Join(hosts, ","),
 	}

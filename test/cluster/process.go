@@ -15,11 +15,11 @@ import (
 type Process struct {
 	Role, Name, Dir string
 
-	c                       *Cluster
-	control, transport, sql int      // ports
-	proxy                   *proxy   // nil: there are none
-	disk                    bool     // Dir is a disk of its own
-	line                    []string // its command line, where its role does not say it
+	c                                *Cluster
+	control, transport, metrics, sql int      // ports
+	proxy                            *proxy   // nil: there are none
+	disk                             bool     // Dir is a disk of its own
+	line                             []string // its command line, where its role does not say it
 
 	mu    sync.Mutex // guards the fields below
 	run   *Run

@@ -21,7 +21,12 @@ type client struct {
 	rng   *rand.Rand
 	// figures count errors; may be nil.
 	figures *figures
+	// stalled is told of a statement that has taken half of givesUpAfter; may be nil.
+	stalled func(sql string, args []any)
 }
+
+// givesUpAfter is how long a client waits for a statement before it gives up its connection.
+const givesUpAfter = 30 * time.Second
 
 // rows are a result, as text.
 type rows [][]string
@@ -76,8 +81,11 @@ func (c *client) send(ctx context.Context, sql string, args []any) (rows, int64,
 		params[i] = []byte(fmt.Sprint(args[i]))
 	}
 	// Not ctx: what was begun at the end of the run is finished.
-	limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), givesUpAfter)
 	defer cancel()
+	if c.stalled != nil {
+		defer time.AfterFunc(givesUpAfter/2, func() { c.stalled(sql, args) }).Stop()
+	}
 	res := c.c.ExecParams(limit, sql, params, nil, nil, nil).Read()
 	if err := res.Err; err != nil {
 		c.figures.failed(err, c.c.IsClosed())

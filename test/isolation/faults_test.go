@@ -3,6 +3,7 @@ package isolation
 import (
 	"context"
 	"os"
+	"sync"
 	"testing"
 	"time"
 
@@ -71,6 +72,11 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 	d := time.Duration(setting(t, "NODEDB_TEST_FAULT_SECONDS", 2)) * time.Second
 	c := cluster.Start(t, cfg)
 	h := &history{dsn: c.DSN(), works: workloads()}
+	stacks := sync.OnceFunc(c.LogStacks)
+	h.stalled = func(sql string, args []any) {
+		t.Logf("%s: no answer yet to %s %v", time.Now().UTC().Format(time.TimeOnly), sql, args)
+		stacks()
+	}
 	if err := h.setup(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -35,6 +35,7 @@ type history struct {
 	plant   bool
 	done    atomic.Int64 // pieces of work
 	figures figures
+	stalled func(sql string, args []any) // see client
 
 	mu     sync.Mutex
 	failed map[string]error
@@ -76,7 +77,7 @@ func (h *history) run(ctx context.Context, seed uint64) {
 		}
 		for _, f := range w.clients() {
 			seed++
-			c := &client{dsn: turned(h.dsn, int(seed)), plant: p, figures: &h.figures, rng: rand.New(rand.NewPCG(seed, 7))}
+			c := &client{dsn: turned(h.dsn, int(seed)), plant: p, figures: &h.figures, stalled: h.stalled, rng: rand.New(rand.NewPCG(seed, 7))}
 			wg.Go(func() {
 				defer c.close()
 				for ctx.Err() == nil {
