@@ -2,6 +2,7 @@ package session
 
 import (
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -51,8 +52,10 @@ var defaults = map[string]string{
 	"in_hot_standby":                      "off",
 	"integer_datetimes":                   "on",
 	"intervalstyle":                       "postgres",
+	"is_superuser":                        "off",
 	"server_encoding":                     "UTF8",
 	"server_version":                      ServerVersion,
+	"session_authorization":               "",
 	"standard_conforming_strings":         "on",
 	"statement_timeout":                   "0",
 	"timezone":                            "UTC",
@@ -60,9 +63,10 @@ var defaults = map[string]string{
 
 // settings are the ones that the frontend acts on, with what follows from them.
 type settings struct {
-	base    map[string]string // the session's defaults
-	current map[string]string // those that differ
-	changed []string          // reported ones that changed, in order
+	user      string            // the default of session_authorization
+	superuser bool              // and of is_superuser
+	current   map[string]string // those that differ
+	changed   []string          // reported ones that changed, in order; at first shared
 
 	env               *value.Env
 	charset           *charset.Charset // of the client
@@ -72,30 +76,32 @@ type settings struct {
 	minMessages       int
 }
 
-func (t *settings) init(c Client) {
-	t.base = maps.Clone(defaults)
-	t.base["is_superuser"] = "off"
-	if c.Superuser {
-		t.base["is_superuser"] = "on"
-	}
-	t.base["session_authorization"] = c.User
-	t.current, t.env = map[string]string{}, &value.Env{ExtraFloatDigits: 1}
-	t.changed = append(t.changed,
-		"application_name", "client_encoding", "datestyle", "default_transaction_read_only",
-		"in_hot_standby", "integer_datetimes", "intervalstyle", "is_superuser", "server_encoding",
-		"server_version", "session_authorization", "standard_conforming_strings", "timezone")
+// unchanged are settings as they begin. A request by HTTP is a session: it makes none of this.
+var unchanged = func() (t settings) {
+	t.changed = slices.Clip(slices.Sorted(maps.Keys(reported)))
 	t.derive()
+	return t
+}()
+
+func (t *settings) init(c Client) {
+	*t = unchanged
+	t.user, t.superuser, t.current, t.env = c.User, c.Superuser, map[string]string{}, new(*unchanged.env)
 }
 
 func (t *settings) get(name string) string {
-	if v, ok := t.current[name]; ok {
+	switch v, ok := t.current[name]; {
+	case ok:
 		return v
+	case name == "session_authorization":
+		return t.user
+	case name == "is_superuser" && t.superuser:
+		return "on"
 	}
-	return t.base[name]
+	return defaults[name]
 }
 
 func (t *settings) set(name, v string) {
-	if _, mine := t.base[name]; !mine {
+	if _, mine := defaults[name]; !mine {
 		return
 	}
 	before := t.get(name)
@@ -133,7 +139,7 @@ func (t *settings) takeReports() []Report {
 	for i, name := range t.changed {
 		all[i] = Report{Name: reported[name], Value: t.get(name)}
 	}
-	t.changed = t.changed[:0]
+	t.changed = nil
 	return all
 }
 
