@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"net"
 	"time"
@@ -117,6 +116,9 @@ func (c *Conn) fail(err error) error {
 			retry = protocol.RetryUnknown
 		}
 	}
+	if err == errForeign && c.op == protocol.Hello {
+		retry = protocol.RetryNo
+	}
 	if c.ctx != nil {
 		err = cmp.Or(c.ctx.Err(), err)
 	}
@@ -151,7 +153,7 @@ func (c *Conn) frame() (protocol.Op, []byte, error) {
 	c.in.Discard(protocol.HeaderSize)
 	switch {
 	case op < protocol.Done || size < 0:
-		return 0, nil, errors.New("the server does not speak the native protocol")
+		return 0, nil, errForeign
 	case size <= bufferSize:
 		body, err := c.in.Peek(size)
 		c.in.Discard(len(body))

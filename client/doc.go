@@ -11,7 +11,8 @@
 // timestamps that it can hold); all others as their text. Arguments may be those, whatever
 // database/sql converts to them, and slices, maps and structs, which are sent as JSON: that
 // serves for json, jsonb and arrays. An encoding.TextMarshaler among them is sent as its text.
-// A time.Duration is a number of nanoseconds, and no interval.
+// A time.Duration is a number of nanoseconds, and no interval. To database/sql json and jsonb
+// come as []byte.
 //
 // # Errors
 //

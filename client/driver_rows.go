@@ -91,8 +91,11 @@ func (r *sqlRows) Next(dest []driver.Value) error {
 		return cmp.Or(r.rows.err, io.EOF)
 	}
 	row := r.rows.Values()
-	for i := range min(len(dest), len(row)) {
+	for i := range min(len(dest), len(row), len(r.columns)) {
 		dest[i] = row[i]
+		if text, ok := row[i].(string); ok && (r.columns[i].Type == "json" || r.columns[i].Type == "jsonb") {
+			dest[i] = []byte(text) // as json.RawMessage needs it, and Scanners for other drivers expect it
+		}
 	}
 	return nil
 }

@@ -18,6 +18,10 @@ var ErrClosed = errors.New("nodedb: the pool is closed")
 
 var errBusy = errors.New("nodedb: the connection has rows that are not closed")
 
+var errForeign = errors.New("the server does not speak the native protocol, whose port is 6433 by default")
+
+var errEnded = errors.New("nodedb: the function of Transact has ended the transaction itself")
+
 // SafeToRetry reports whether nothing was done of the request that failed with err, and it may
 // go well when it is sent again.
 func SafeToRetry(err error) bool {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	"nodedb.internal/client/protocol"
 )
@@ -28,16 +29,19 @@ func (c *Conn) Rollback(ctx context.Context) error {
 	return c.call(ctx, protocol.Rollback, protocol.Request{})
 }
 
-// Transact runs f in a transaction, and commits unless f fails; f does not end it. After a
-// conflict, a deadlock or the end of a server f runs again, if it is sure that nothing was
-// committed.
+// Transact runs f in a transaction, and commits unless f fails; it is an error if f ends it.
+// After a conflict, a deadlock or the end of a server f runs again, if it is sure that nothing
+// was committed.
 func (p *Pool) Transact(ctx context.Context, o TxOptions, f func(*Conn) error) error {
-	again := func(err error) bool { return SafeToRetry(err) || restarts(err) }
+	again := func(err error) bool { return !errors.Is(err, errEnded) && (SafeToRetry(err) || restarts(err)) }
 	return p.retry(ctx, again, func(c *Conn) error {
 		if err := c.Begin(ctx, o); err != nil {
 			return err
 		}
-		if err := f(c); err != nil {
+		switch err := f(c); {
+		case c.transaction == "": // a part may be committed, or all rolled back
+			return errors.Join(errEnded, err)
+		case err != nil:
 			c.Rollback(ctx) // or else the pool closes the connection
 			return err
 		}

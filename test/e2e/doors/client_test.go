@@ -139,6 +139,16 @@ func conflicts(t *testing.T, addr string) {
 	if _, err := p.Query(ctx, "BEGIN"); err == nil {
 		t.Error("a pool has begun a transaction that nobody can end")
 	}
+	if p.Transact(ctx, client.TxOptions{}, func(c *client.Conn) error { return c.Rollback(ctx) }) == nil {
+		t.Error("a transaction that was rolled back has gone well")
+	}
+	err := p.Transact(ctx, client.TxOptions{}, func(c *client.Conn) error {
+		_, err := c.Query(ctx, "UPDATE counter SET n = n + 1; COMMIT")
+		return errors.Join(err, &client.Error{SQLState: "40001", Retry: protocol.RetryTransaction})
+	})
+	if n := one(t, p, "SELECT n FROM counter"); n != int64(12) || state(err) != "40001" {
+		t.Errorf("a function that commits and then fails: got %v, %v", n, err)
+	}
 }
 
 func lostAnswers(t *testing.T, addr string) {
@@ -234,6 +244,11 @@ func databaseSQL(t *testing.T, addr string) {
 	var at time.Time
 	if err := db.QueryRow("SELECT body, at FROM notes WHERE id = $1", 1).Scan(&body, &at); err != nil || body != nil || at.IsZero() {
 		t.Errorf("got %v, %v, %v", body, at, err)
+	}
+	var doc json.RawMessage
+	var text string
+	if err := db.QueryRow(`SELECT '[1]'::jsonb, '2'::json`).Scan(&doc, &text); err != nil || string(doc) != "[1]" || text != "2" {
+		t.Errorf("got %s, %s, %v", doc, text, err)
 	}
 	rows, err := db.Query("DELETE FROM notes; VALUES (1), (2); SELECT 1 WHERE false; SELECT 3; SELECT 1/0")
 	check(t, err)
