@@ -27,6 +27,7 @@ type Protocol struct {
 	Clients string // for people: "PostgreSQL clients"
 	Port    int    // the usual one
 	ALPN    string
+	Lowest  byte // with which a client may begin
 }
 
 // Status is what anybody may know of the process behind a door.

@@ -21,10 +21,14 @@ func (c *Conn) Sniff() error {
 		return ErrQuiet
 	}
 	c.Conn = &prefixed{Conn: c.Conn, first: first}
-	if first[0] != recordTLS {
-		return nil
+	switch {
+	case first[0] == recordTLS:
+		return c.Encrypt()
+	case first[0] < c.Door.Protocol.Lowest:
+		c.sendAway(first[0])
+		return ErrQuiet
 	}
-	return c.Encrypt()
+	return nil
 }
 
 // Encrypt makes the connection a TLS one. What a client sent in clear and was not read

@@ -1,8 +1,11 @@
 package doors
 
 import (
+	"io"
 	"net"
+	"net/http"
 	"runtime"
+	"strings"
 	"testing"
 )
 
@@ -87,6 +90,19 @@ func TestThousandConnections(t *testing.T) {
 	})
 }
 
+// overview returns what cluster explain says, among other things.
+func (s *server) overview(t *testing.T) string {
+	req, err := http.NewRequestWithContext(bounded(t), "GET", "http://"+s.addr("http")+"/v1/cluster", nil)
+	check(t, err)
+	req.Header, req.Close = headers(password), true
+	resp, err := http.DefaultClient.Do(req)
+	check(t, err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	check(t, err)
+	return string(text)
+}
+
 func TestFullDoor(t *testing.T) {
 	forEach(t, func(t *testing.T, d door) {
 		s := start(t, setup{flags: []string{"--" + d.prefix + "-max-connections=1", "--" + d.prefix + "-reserved-connections=0"}})
@@ -98,6 +114,9 @@ func TestFullDoor(t *testing.T) {
 			if other.port != d.port {
 				s.connect(t, other)
 			}
+		}
+		if d.port != "http" && !strings.Contains(s.overview(t), "--"+d.prefix+"-max-connections") {
+			t.Errorf("the door is not among the findings of %s", s.overview(t))
 		}
 		first.close()
 		s.awaitQueue(t, d.prefix+"_sessions", 0)

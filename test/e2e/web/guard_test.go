@@ -37,6 +37,10 @@ func TestWritesGoWhereTheirURLSays(t *testing.T) {
 	s.want(200, "GET collections/c/a?fresh=1", "")
 }
 
+func TestAnEmptyIdempotencyKeyIsNotPassedOver(t *testing.T) {
+	start(t, t.TempDir()).want(400, "POST query", `{"sql":""}`, "Idempotency-Key: ")
+}
+
 func TestFormsOfPasswords(t *testing.T) {
 	s := start(t, t.TempDir())
 	s.sql("CREATE USER ada")

@@ -10,6 +10,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 
 	"nodedb.internal/client/protocol"
+	"nodedb.internal/frontend-svc/internal/listener"
 )
 
 // What a request in JSON may have: more than any that makes sense.
@@ -23,6 +24,9 @@ const (
 func fromJSON(body []byte) ([]byte, error) {
 	if !utf8.Valid(body) || !json.Valid(body) {
 		return nil, errors.New("it is not JSON")
+	}
+	if err := listener.CheckSurrogates(body); err != nil {
+		return nil, err
 	}
 	t := transcoder{in: json.NewDecoder(bytes.NewReader(body))}
 	t.in.UseNumber()

@@ -17,7 +17,9 @@ import (
 )
 
 // Protocol is the native one.
-var Protocol = listener.Protocol{Name: "native", Prefix: "native", Clients: "native clients", Port: 6433, ALPN: protocol.ALPN}
+var Protocol = listener.Protocol{
+	Name: "native", Prefix: "native", Clients: "native clients", Port: 6433, ALPN: protocol.ALPN, Lowest: byte(protocol.Hello),
+}
 
 // New returns a door for its clients.
 func New(cfg listener.Config, o listener.Options) (*listener.Door, error) {
@@ -106,6 +108,8 @@ func (c *conn) decode(body []byte) (err error) {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, dberr.InvalidTextRepresentation):
+		return err
 	case errors.Is(err, protocol.ErrTooLong):
 		return dberr.New(dberr.ProgramLimitExceeded, "invalid request: %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
 	"nodedb.internal/services/dberr"
 )
@@ -80,7 +81,7 @@ func decode(text []byte, v any) error {
 		if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
 			return malformed("something follows the request's JSON")
 		}
-		return nil
+		return listener.CheckSurrogates(text)
 	}
 	if _, typed := dberr.As(err); typed {
 		return err

@@ -185,7 +185,7 @@ func (s *socket) begin(m *transactionModes, _ *buffer) error {
 	sql := "BEGIN"
 	switch level := strings.ToUpper(m.Isolation); level {
 	case "":
-	case "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE":
+	case "READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE":
 		sql += " ISOLATION LEVEL " + level
 	default:
 		return dberr.New(dberr.InvalidParameterValue, "there is no isolation level %.40q", m.Isolation)

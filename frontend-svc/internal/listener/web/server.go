@@ -23,7 +23,7 @@ import (
 )
 
 // Protocol names the door.
-var Protocol = listener.Protocol{Name: "http", Prefix: "http", Clients: "HTTP clients", Port: 6480, ALPN: "http/1.1"}
+var Protocol = listener.Protocol{Name: "http", Prefix: "http", Clients: "HTTP clients", Port: 6480, ALPN: "http/1.1", Lowest: '\n'}
 
 // Config are the door's tunables. MaxMessage bounds bodies, and answers that are no streams.
 type Config struct {
@@ -135,6 +135,9 @@ func (r route) serve(c *call) error {
 	}
 	if err := checkQuery(c.r); err != nil {
 		return err
+	}
+	if keys := c.r.Header["Idempotency-Key"]; len(keys) > 1 || slices.Contains(keys, "") {
+		return malformed("a request has one Idempotency-Key that is not empty, or none") // its client counts on it
 	}
 	if err := c.admit(r.access); err != nil {
 		return err

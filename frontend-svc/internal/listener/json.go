@@ -1,0 +1,36 @@
+package listener
+
+import (
+	"bytes"
+	"strconv"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"nodedb.internal/services/dberr"
+)
+
+// CheckSurrogates refuses valid JSON that has half a character, of which encoding/json makes
+// U+FFFD without a word: different keys would be one.
+func CheckSurrogates(text []byte) error {
+	unit := func(escape []byte) rune {
+		if !bytes.HasPrefix(escape, []byte(`\u`)) {
+			return 0
+		}
+		n, _ := strconv.ParseUint(string(escape[2:6]), 16, 16)
+		return rune(n)
+	}
+	for {
+		at := bytes.IndexByte(text, '\\')
+		if at < 0 {
+			return nil
+		}
+		switch first := unit(text[at:]); {
+		case !utf16.IsSurrogate(first):
+			text = text[at+2:]
+		case utf16.DecodeRune(first, unit(text[at+6:])) != utf8.RuneError:
+			text = text[at+12:]
+		default:
+			return dberr.New(dberr.InvalidTextRepresentation, "a string has half of a Unicode surrogate pair")
+		}
+	}
+}
