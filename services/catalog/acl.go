@@ -1,5 +1,7 @@
 package catalog
 
+import "slices"
+
 // Privileges is a set of them. The bits are PostgreSQL's, and stored.
 type Privileges uint16
 
@@ -18,6 +20,35 @@ const (
 	TemporaryRight
 	ConnectRight
 )
+
+// ColumnRights are those that a column knows.
+const ColumnRights = InsertRight | SelectRight | UpdateRight | ReferencesRight
+
+// privilegeNames are in the order of the bits.
+var privilegeNames = [...]string{
+	"INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER", "EXECUTE", "USAGE", "CREATE", "TEMPORARY", "CONNECT",
+}
+
+// PrivilegeNamed returns the privilege that SQL calls so, in upper case; 0 if there is none.
+func PrivilegeNamed(name string) Privileges {
+	if name == "TEMP" {
+		return TemporaryRight
+	}
+	if i := slices.Index(privilegeNames[:], name); i >= 0 {
+		return 1 << i
+	}
+	return 0
+}
+
+// Names returns what SQL calls the privileges.
+func (p Privileges) Names() (names []string) {
+	for i, name := range privilegeNames {
+		if p&(1<<i) != 0 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
 
 // ObjectKind says what an Object is.
 type ObjectKind string
@@ -110,3 +141,36 @@ func (o Object) FirstPrivileges() (owner, public Privileges) {
 	}
 	return owner, public
 }
+
+// FirstGrants returns FirstPrivileges as an ACL would have them.
+func (o Object) FirstGrants(owner ID) []Grant {
+	own, public := o.FirstPrivileges()
+	grants := []Grant{{Grantee: Everybody, Grantor: owner, Privileges: public}, {Grantee: owner, Grantor: owner, Privileges: own}}
+	if o.Kind == SchemaObject {
+		slices.Reverse(grants)
+	}
+	return slices.DeleteFunc(grants, func(g Grant) bool { return g.Privileges == 0 })
+}
+
+// Grants returns those on an object, whether it has an ACL or not. They must not be changed.
+func (s *Snapshot) Grants(o Object, owner string) []Grant {
+	if acl := ACLs.Get(s, o.Key()); acl != nil {
+		return acl.Grants
+	}
+	return o.FirstGrants(s.OwnerID(owner))
+}
+
+// DefaultACL has the grants on objects of a kind that a role will create. One for a schema adds to
+// that for everywhere, which stands in place of FirstGrants.
+type DefaultACL struct {
+	Role   ID         `json:"role"`
+	Schema ID         `json:"schema,omitempty"` // 0: everywhere
+	Kind   ObjectKind `json:"kind"`
+	Grants []Grant    `json:"grants"`
+}
+
+// Key returns the key of its record.
+func (d *DefaultACL) Key() string { return d.Role.Key() + " " + d.Schema.Key() + " " + string(d.Kind) }
+
+// DefaultACLs is their kind.
+var DefaultACLs = define(Kind[DefaultACL]{name: "default acl", key: (*DefaultACL).Key})

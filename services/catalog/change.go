@@ -20,6 +20,7 @@ type Change struct {
 	AlterSchema      *AlterSchema      `json:"alter_schema,omitempty"`
 	PutUser          *PutUser          `json:"put_user,omitempty"`
 	DropUser         *DropUser         `json:"drop_user,omitempty"`
+	Rights           *RightsChange     `json:"rights,omitempty"`
 	PutSetting       *PutSetting       `json:"put_setting,omitempty"`
 	Comment          *Comment          `json:"comment,omitempty"`
 	AuditTable       *AuditTable       `json:"audit_table,omitempty"`

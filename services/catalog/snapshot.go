@@ -86,10 +86,7 @@ func (s *Snapshot) AllCollections() []*Collection {
 	return all
 }
 
-// User returns a user by name, nil if there is none.
-func (s *Snapshot) User(name string) *User { return Users.Get(s, name) }
-
-// Users returns all users by name.
+// Users returns the roles that were created, by name.
 func (s *Snapshot) Users() []*User { return Users.All(s) }
 
 // Shards returns the shard map by vshard. The slice is the snapshot's own.

@@ -36,6 +36,8 @@ const (
 	// Warnings and notices.
 	SuccessfulCompletion
 	Warning
+	PrivilegeNotGranted
+	PrivilegeNotRevoked
 
 	ConnectionFailure
 	ProtocolViolation
@@ -145,6 +147,7 @@ const (
 	WindowingError
 	InvalidForeignKey
 	InsufficientPrivilege
+	InvalidGrantOperation
 	AmbiguousParameter
 	AmbiguousAlias
 	GeneratedAlways
@@ -197,6 +200,8 @@ var infos = [codeCount]Info{
 	Internal:             {"internal_error", "XX000", 500, "ERR", Final, "This is a fault of the server; its log holds more."},
 	SuccessfulCompletion: {"successful_completion", "00000", 200, "OK", Final, ""},
 	Warning:              {"warning", "01000", 200, "OK", Final, ""},
+	PrivilegeNotGranted:  {"privilege_not_granted", "01007", 200, "OK", Final, ""},
+	PrivilegeNotRevoked:  {"privilege_not_revoked", "01006", 200, "OK", Final, ""},
 
 	ConnectionFailure:            {"connection_failure", "08006", 503, "ERR", Unknown, "Connect again."},
 	ProtocolViolation:            {"protocol_violation", "08P01", 400, "ERR", Final, ""},
@@ -306,6 +311,7 @@ var infos = [codeCount]Info{
 	WindowingError:             {"windowing_error", "42P20", 400, "ERR", Final, ""},
 	InvalidForeignKey:          {"invalid_foreign_key", "42830", 400, "ERR", Final, ""},
 	InsufficientPrivilege:      {"insufficient_privilege", "42501", 403, "NOPERM", Final, ""},
+	InvalidGrantOperation:      {"invalid_grant_operation", "0LP01", 400, "ERR", Final, ""},
 	AmbiguousParameter:         {"ambiguous_parameter", "42P08", 400, "ERR", Final, ""},
 	AmbiguousAlias:             {"ambiguous_alias", "42P09", 400, "ERR", Final, ""},
 	GeneratedAlways:            {"generated_always", "428C9", 400, "ERR", Final, ""},

@@ -11,7 +11,8 @@ type SessionID [16]byte
 // Session is what a gateway needs to know of a client session.
 type Session struct {
 	ID         SessionID
-	User       string
+	User       string // who logged in, by the name of that time
+	UserID     uint32 // which outlasts the name; 0: whoever has that
 	Database   string
 	PID        int32 // what the client saw as its backend's process ID
 	RemoteAddr string

@@ -18,6 +18,7 @@ type sessionForm struct {
 	Changes    []byte
 	Visit      uint64
 	Drawn      []byte
+	UserID     uint32
 }
 
 func packSession(s *Session) []byte {
@@ -27,7 +28,7 @@ func packSession(s *Session) []byte {
 	return marshal(nil, &sessionForm{
 		ID: packID(s.ID), User: s.User, Database: s.Database, PID: s.PID, RemoteAddr: s.RemoteAddr,
 		Settings: packSettings(s.Settings), Failed: s.Failed, Block: uint8(s.Block), Changes: packChanges(s.Changes),
-		Visit: s.Visit, Drawn: packDrawn(s.Drawn),
+		Visit: s.Visit, Drawn: packDrawn(s.Drawn), UserID: s.UserID,
 	})
 }
 
@@ -45,7 +46,7 @@ func (f *fields) session(p []byte) *Session {
 	return &Session{
 		ID: f.id(w.ID), User: w.User, Database: w.Database, PID: w.PID, RemoteAddr: w.RemoteAddr,
 		Settings: f.settings(w.Settings), Failed: w.Failed, Block: Block(w.Block), Changes: f.changes(w.Changes),
-		Visit: w.Visit, Drawn: f.drawn(w.Drawn),
+		Visit: w.Visit, Drawn: f.drawn(w.Drawn), UserID: w.UserID,
 	}
 }
 

@@ -19,6 +19,7 @@ func (c *Conn) NewSession(user *catalog.User) *session.Session {
 func (c *Conn) NewSessionWith(user *catalog.User, client session.Client) *session.Session {
 	d := c.Door
 	client.User, client.Superuser, client.Database = user.Name, user.Superuser, d.Config.Database
+	client.UserID, client.Settings = uint32(user.ID), user.Settings
 	client.RemoteAddr, client.Door = c.Remote, cmp.Or(client.Door, d.Protocol.Name)
 	if client.End == nil {
 		client.End = c.terminate

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"maps"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -87,9 +88,12 @@ func DefaultLimits() Limits {
 // Client is who has a session.
 type Client struct {
 	User       string
+	UserID     uint32
 	Database   string
 	RemoteAddr string
 	Superuser  bool
+	// Settings are those of the user, as name=value: checked, and in their canonical form.
+	Settings []string
 	// Door is the protocol that the client speaks.
 	Door string
 
@@ -149,13 +153,29 @@ func New(gw rpcclient.Gateway, c Client, limits Limits) *Session {
 		portals:    map[string]*Portal{},
 		status:     rpcclient.Idle,
 	}
-	s.info = &rpcclient.Session{User: c.User, Database: c.Database, RemoteAddr: c.RemoteAddr}
+	s.info = &rpcclient.Session{User: c.User, UserID: c.UserID, Database: c.Database, RemoteAddr: c.RemoteAddr}
 	rand.Read(s.info.ID[:])
 	s.settings.init(c)
 	s.register(c)
 	s.locks.Gateway, s.locks.end = s.gw, s.backend.end
 	s.gw = &s.locks
+	s.beginWith(c.Settings)
 	return s
+}
+
+// beginWith applies the user's settings. The encoding of a client is not for its user to say.
+func (s *Session) beginWith(settings []string) {
+	if len(settings) == 0 {
+		return
+	}
+	set := map[string]string{}
+	for _, one := range settings {
+		if name, v, _ := strings.Cut(one, "="); name != "client_encoding" {
+			set[name] = v
+		}
+	}
+	s.applySettings(set, nil)
+	s.Started()
 }
 
 // ID names the session in the cluster.

@@ -16,6 +16,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/grant"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/tso"
 	"nodedb.internal/services/value"
@@ -44,14 +45,14 @@ func (c *cluster) Change(_ context.Context, ch *catalog.Change) (uint64, error) 
 	c.changes = append(c.changes, ch)
 	old := c.follower.Current()
 	b := catalog.Edit(old)
-	if ch.PutUser != nil {
-		b.PutUser(&ch.PutUser.User)
-	}
-	if ch.DropUser != nil {
-		if old.User(ch.DropUser.Name) == nil {
-			return 0, dberr.New(dberr.UndefinedObject, "role %q does not exist", ch.DropUser.Name)
+	if ch.Rights != nil {
+		out, err := grant.Apply(old, ch.Rights, func() catalog.ID { return catalog.FirstID + catalog.ID(old.Version) })
+		if err != nil {
+			return 0, err
 		}
-		b.DropUser(ch.DropUser.Name)
+		for _, r := range out.Records {
+			b.Put(r)
+		}
 	}
 	return old.Version + 1, c.follower.Put(b.Snapshot(old.Version + 1))
 }

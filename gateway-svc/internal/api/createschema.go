@@ -38,9 +38,12 @@ func (x *execution) createSchema(ctx context.Context, s *sql.CreateSchema) error
 
 func (x *execution) createIn(ctx context.Context, s *catalog.Schema, stmt sql.Stmt) error {
 	name := elementOf(stmt).name
+	_, grants := stmt.(*sql.Grant)
 	switch {
+	case grants:
+		name = &sql.Name{}
 	case name == nil:
-		return dberr.New(dberr.FeatureNotSupported, "only sequences, tables, views and indexes are supported within CREATE SCHEMA")
+		return dberr.New(dberr.FeatureNotSupported, "only sequences, tables, views, indexes and GRANT are supported within CREATE SCHEMA")
 	case name.Schema != "" && name.Schema != s.Name:
 		return dberr.New(dberr.InvalidSchemaDefinition, "CREATE specifies a schema (%s) different from the one being created (%s)", name.Schema, s.Name)
 	}
@@ -67,6 +70,8 @@ func elementOf(stmt sql.Stmt) element {
 		return element{3, &s.Name}
 	case *sql.CreateIndex:
 		return element{4, &s.Table}
+	case *sql.Grant:
+		return element{turn: 5}
 	}
 	return element{}
 }

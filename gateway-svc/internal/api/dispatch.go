@@ -85,20 +85,12 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 		if len(s.Elements) > 0 {
 			return x.createSchema(ctx, s)
 		}
-	case *sql.CreateRole:
-		return x.createRole(ctx, s)
-	case *sql.AlterRole:
-		return x.alterRole(ctx, s)
-	case *sql.DropRole:
-		return x.dropRole(ctx, s)
 	case *sql.Unsupported:
 		return unsupported(s.Name)
 	case *sql.Do:
 		return unsupported("DO")
 	case *sql.Call:
 		return unsupported("CALL")
-	case *sql.Grant, *sql.GrantRole:
-		return unsupported("GRANT and REVOKE")
 	}
 	return x.planned(ctx, stmt)
 }

@@ -398,6 +398,9 @@ func (x *execution) statement(ctx context.Context, stmt sql.Stmt) error {
 	if err := x.enter(); err != nil {
 		return err
 	}
+	if err := x.somebody(stmt); err != nil {
+		return err
+	}
 	return x.dispatch(ctx, stmt)
 }
 

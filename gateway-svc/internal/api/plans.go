@@ -148,6 +148,7 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 			Snapshot: v.snap, Rights: v.x.rights(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
 			Alone: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
 		}
+		c.SessionUser, c.Setting = v.SessionUser(), v.get
 		c.Env = func() *value.Env {
 			env := *v.environment()
 			if env.Now = v.x.context(ctx, nil).TxnTime; c.Objects != nil {

@@ -26,32 +26,18 @@ func (x *execution) set(s *sql.SetVar) error {
 	if s.Default {
 		return x.unset(s.Name, local)
 	}
-	p := settings.Lookup(s.Name)
-	if p == nil && !settings.Custom(s.Name) {
+	if settings.Lookup(s.Name) == nil && !settings.Custom(s.Name) {
 		return settings.Unknown(s.Name)
 	}
-	val, err := settingText(s, p)
+	val, err := settings.Text(s)
 	if err != nil {
 		return err
 	}
 	switch s.Name {
 	case "transaction_isolation", "transaction_read_only", "transaction_deferrable":
 		return x.setInBlock(s.Name, val)
-	case "session_authorization", "role":
-		return x.become(s.Name, val)
 	}
 	return x.view.SetSetting(s.Name, val, local)
-}
-
-// become allows to become oneself.
-func (x *execution) become(name, user string) error {
-	if user == x.view.User() || name == "role" && strings.EqualFold(user, "none") {
-		return nil
-	}
-	if x.view.snap.User(user) == nil {
-		return dberr.New(dberr.InvalidParameterValue, "role \"%s\" does not exist", user)
-	}
-	return dberr.New(dberr.FeatureNotSupported, "a session cannot change its user")
 }
 
 // unset gives a setting its default again.
@@ -60,41 +46,14 @@ func (x *execution) unset(name string, local bool) error {
 	switch {
 	case p == nil && !settings.Custom(name):
 		return settings.Unknown(name)
-	case p != nil && !p.Changeable() && name != "session_authorization":
+	case isIdentity(name):
+		return x.become(strings.ToLower(name), nil, local)
+	case p != nil && !p.Changeable():
 		_, err := settings.Check(name, "", "")
 		return err
 	}
 	x.view.assign(name, nil, local)
 	return nil
-}
-
-// settingText is the text of SET's values.
-func settingText(s *sql.SetVar, p *settings.Param) (string, error) {
-	list := p != nil && p.List()
-	if len(s.Args) > 1 && !list {
-		return "", dberr.New(dberr.InvalidParameterValue, "SET %s takes only one argument", s.Name)
-	}
-	var parts []string
-	for _, a := range s.Args {
-		text := ""
-		switch a := a.(type) {
-		case *sql.Literal:
-			text = a.Text
-			if list && s.Name != "datestyle" {
-				text = sql.QuoteName(text)
-			}
-		case *sql.Unary:
-			if l, ok := a.X.(*sql.Literal); ok {
-				text = a.Op + l.Text
-			}
-		case *sql.Cast:
-			if l, ok := a.X.(*sql.Literal); ok {
-				text = "INTERVAL '" + l.Text + "'"
-			}
-		}
-		parts = append(parts, text)
-	}
-	return strings.Join(parts, ", "), nil
 }
 
 // setInBlock is SET of what belongs to the transaction.
@@ -171,7 +130,7 @@ func (x *execution) reset(s *sql.Reset) error {
 
 func (x *execution) resetAll() {
 	for name := range x.req.Session.Settings {
-		if p := settings.Lookup(name); p == nil && name != wire.Listening || p != nil && p.Changeable() {
+		if p := settings.Lookup(name); p == nil && name != wire.Listening || p != nil && p.Changeable() && name != roleSetting {
 			x.view.assign(name, nil, false)
 		}
 	}
@@ -184,6 +143,9 @@ func (x *execution) discard(ctx context.Context, s *sql.Discard) error {
 	}
 	if s.What == "ALL" {
 		if err := x.alone("DISCARD ALL"); err != nil {
+			return err
+		}
+		if err := x.become(authorizationSetting, nil, false); err != nil {
 			return err
 		}
 		x.resetAll()

@@ -141,9 +141,9 @@ func (v *sessionView) Setting(name string) (string, bool) {
 		return "off", true
 	case slowSetting:
 		return v.slow(), true
-	case "session_authorization":
+	case authorizationSetting:
 		return v.SessionUser(), true
-	case "is_superuser":
+	case superuserSetting:
 		if u := v.x.role(); u != nil && u.Superuser {
 			return "on", true
 		}
@@ -167,6 +167,9 @@ func (v *sessionView) options() beginOptions {
 
 // SetSetting gives a setting a value, checked.
 func (v *sessionView) SetSetting(name, val string, local bool) error {
+	if isIdentity(name) {
+		return v.x.become(strings.ToLower(name), &val, local)
+	}
 	if strings.EqualFold(name, slowSetting) {
 		if err := v.x.superuser(`set parameter "` + slowSetting + `"`); err != nil {
 			return err

@@ -97,16 +97,7 @@ func (b *binder) commentOnOther(p *physical.Prepared, kind sql.ObjectType, name,
 		e.Comment = text
 		r = catalog.Extensions.Put(&e)
 	case "ROLE":
-		old, me := b.Snapshot.User(name), b.Snapshot.User(b.User)
-		if old == nil {
-			return b.errorf(-1, dberr.UndefinedObject, "role \"%s\" does not exist", name)
-		}
-		if me == nil || !me.Superuser {
-			return b.errorf(-1, dberr.InsufficientPrivilege, "must be superuser")
-		}
-		u := *old
-		u.Comment = text
-		r = catalog.Users.Put(&u)
+		return b.changeRights(p, catalog.RightsChange{CommentOnRole: &catalog.CommentOnRole{Name: name, Text: text}})
 	case "DATABASE":
 		if name != b.Database { // as a dump of another one has it
 			warning(p, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)

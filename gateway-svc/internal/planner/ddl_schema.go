@@ -14,10 +14,7 @@ import (
 
 // role returns the user that a statement means.
 func (b *binder) role(name string) (string, error) {
-	switch {
-	case name == "" || name == "current_user" || name == "current_role" || name == "session_user":
-		return b.User, nil
-	case b.Snapshot.User(name) == nil:
+	if name = cmp.Or(b.roleName(name), b.User); name != b.User && b.Snapshot.User(name) == nil {
 		return "", b.errorf(-1, dberr.UndefinedObject, "role \"%s\" does not exist", name)
 	}
 	return name, nil

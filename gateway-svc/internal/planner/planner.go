@@ -27,8 +27,12 @@ type Context struct {
 	User     string // the current one
 	Rights   *security.Rights
 	Database string
-	Virtual  physical.VirtualSchema // nil: none
-	Objects  expr.Catalog           // finds the relations that stored expressions name; nil: they are found later
+	// SessionUser and Setting are needed by statements about roles.
+	SessionUser string
+	Setting     func(name string) string
+
+	Virtual physical.VirtualSchema // nil: none
+	Objects expr.Catalog           // finds the relations that stored expressions name; nil: they are found later
 	// Env tells how the session reads literals; nil: those of a view are read when it is.
 	Env func() *value.Env
 	// Alone: the statement is a transaction of its own, and may be a change of the
@@ -87,6 +91,9 @@ func Plan(c *Context, text string, stmt sql.Stmt, paramTypes []value.Type) (*phy
 func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
 	if b.parts == nil && withOf(stmt).Writes() {
 		return b.planParts(p, stmt)
+	}
+	if is, err := b.rightsStatement(p, stmt); is {
+		return err
 	}
 	if is, err := b.typeStatement(p, stmt); is {
 		return err

@@ -41,11 +41,18 @@ func (p *parser) alter() Stmt {
 			r.To = p.colID()
 			return r
 		}
+		if p.peek(2) == kwOwner && p.peek(3) == kwTo {
+			p.next()
+			s := &AlterDatabase{At: at, Name: p.colID()}
+			p.accept2(kwOwner, kwTo)
+			s.Owner = p.role()
+			return s
+		}
 		return p.unsupported(at, "ALTER "+string(t))
 	case kwType, kwDomain:
 		return p.alterUserType(at)
 	case kwDefault:
-		return p.unsupported(at, "ALTER DEFAULT PRIVILEGES")
+		return p.alterDefaults(at)
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwTrigger, kwRule, kwLanguage, kwProcedural, kwExtension,
 		kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPolicy, kwPublication,
 		kwSubscription, kwStatistics, kwText, kwAccess, kwEvent, kwLarge, kwSystem:

@@ -271,6 +271,8 @@ type AlterRole struct {
 	Options  []RoleOption
 	Set      *SetVar
 	Reset    *Reset
+	// DropMembers: those of option "role" leave, as ALTER GROUP ... DROP USER says.
+	DropMembers bool
 }
 
 // RoleOption is one option of a role, in lower case: "superuser",
@@ -300,6 +302,7 @@ type Grant struct {
 	Type        ObjectType  // TABLE, SEQUENCE, SCHEMA, DATABASE, FUNCTION, ...
 	AllInSchema bool        // Names are schemas
 	Names       []Name
+	Arguments   [][]*TypeName // of each function; nil: not given
 	Grantees    []string
 	GrantOption bool // WITH GRANT OPTION, GRANT OPTION FOR
 	GrantedBy   string
@@ -317,6 +320,7 @@ type GrantRole struct {
 	At
 	Revoke      bool
 	Roles       []string
+	Columns     bool // were named behind one of them
 	Grantees    []string
 	AdminOption bool
 	GrantedBy   string

@@ -31,9 +31,11 @@ func (p *parser) drop() Stmt {
 		r.IfExists = p.ifExists()
 		r.Names = p.roles()
 		return r
+	case kwOwned:
+		return p.dropOwned(at)
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwTrigger, kwRule, kwLanguage, kwProcedural, kwCast,
 		kwOperator, kwDatabase, kwTablespace, kwServer, kwPolicy, kwPublication, kwSubscription, kwText, kwAccess,
-		kwEvent, kwTransform, kwOwned:
+		kwEvent, kwTransform:
 		return p.unsupported(at, "DROP "+p.objectWords())
 	default:
 		if p.acceptCollection() {

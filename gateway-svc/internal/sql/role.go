@@ -126,7 +126,11 @@ func (p *parser) alterRole(at At, kind string) Stmt {
 		return s
 	}
 	if kind == "GROUP" && (p.k == kwAdd || p.k == kwDrop) {
-		return p.unsupported(at, "ALTER GROUP")
+		s.DropMembers = p.k == kwDrop
+		p.next()
+		p.expect(kwUser)
+		s.Options = []RoleOption{{At: p.here(), Name: "role", Roles: p.roles()}}
+		return s
 	}
 	p.accept(kwWith)
 	s.Options = p.roleOptions(false)
@@ -135,11 +139,24 @@ func (p *parser) alterRole(at At, kind string) Stmt {
 
 // grant reads GRANT and REVOKE.
 func (p *parser) grant() Stmt {
+	g, admin := p.grantHead()
+	if p.k != kwOn || admin {
+		return p.grantRole(g, admin)
+	}
+	p.next()
+	p.grantTarget(g)
+	p.grantees(g)
+	g.GrantedBy = p.grantedBy()
+	g.Cascade = g.Revoke && p.cascade()
+	return g
+}
+
+// grantHead reads GRANT or REVOKE and the privileges, which may be roles; admin is ADMIN OPTION FOR.
+func (p *parser) grantHead() (g *Grant, admin bool) {
 	at := p.here()
 	revoke := p.k == kwRevoke
 	p.next()
-	g := &Grant{At: at, Revoke: revoke, Type: "TABLE"}
-	admin := false
+	g = &Grant{At: at, Revoke: revoke, Type: "TABLE"}
 	if revoke {
 		switch {
 		case p.k == kwGrant && p.peek(1) == kwOption:
@@ -179,24 +196,10 @@ func (p *parser) grant() Stmt {
 			}
 		}
 	}
-	if p.k != kwOn {
-		return p.grantRole(g, admin)
-	}
-	p.next()
-	p.grantTarget(g)
-	p.grantees(g)
-	if !revoke && p.accept(kwWith) {
-		p.expect(kwGrant)
-		p.expect(kwOption)
-		g.GrantOption = true
-	}
-	g.GrantedBy = p.grantedBy()
-	if revoke {
-		g.Cascade = p.cascade()
-	}
-	return g
+	return g, admin
 }
 
+// grantees reads to whom privileges go, and whether with their option.
 func (p *parser) grantees(g *Grant) {
 	if g.Revoke {
 		p.expect(kwFrom)
@@ -207,8 +210,13 @@ func (p *parser) grantees(g *Grant) {
 		p.accept(kwGroup)
 		g.Grantees = append(g.Grantees, p.role())
 		if !p.accept(',') {
-			return
+			break
 		}
+	}
+	if !g.Revoke && p.accept(kwWith) {
+		p.expect(kwGrant)
+		p.expect(kwOption)
+		g.GrantOption = true
 	}
 }
 
@@ -222,11 +230,13 @@ func (p *parser) grantedBy() string {
 // grantRole makes a grant of roles of what was read as privileges.
 func (p *parser) grantRole(g *Grant, admin bool) Stmt {
 	r := &GrantRole{At: g.At, Revoke: g.Revoke, AdminOption: admin}
-	if g.Privileges == nil {
+	if g.Privileges == nil || g.GrantOption {
 		p.expect(kwOn)
 	}
 	for _, pr := range g.Privileges {
-		r.Roles = append(r.Roles, pr.Name)
+		if r.Roles = append(r.Roles, pr.Name); pr.Columns != nil {
+			r.Columns = true
+		}
 	}
 	if g.Revoke {
 		p.expect(kwFrom)
@@ -278,8 +288,8 @@ func (p *parser) grantTarget(g *Grant) {
 		g.Type = ObjectType(upper(p.take()))
 		for {
 			g.Names = append(g.Names, p.name())
-			if p.k == '(' {
-				p.skipParens()
+			if g.Arguments = append(g.Arguments, nil); p.k == '(' {
+				g.Arguments[len(g.Names)-1] = p.argumentTypes()
 			}
 			if !p.accept(',') {
 				return

@@ -89,7 +89,9 @@ func (p *parser) statement() Stmt {
 			p.unexpected()
 		}
 		return &Call{at, f}
-	case kwCluster, kwReindex, kwReassign, kwSecurity, kwImport, kwLoad:
+	case kwReassign:
+		return p.reassignOwned(at)
+	case kwCluster, kwReindex, kwSecurity, kwImport, kwLoad:
 		return p.unsupported(at, upper(p.take()))
 	}
 	if s := p.extension(at); s != nil {

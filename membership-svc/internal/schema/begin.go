@@ -55,6 +55,8 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 		err = b.record(catalog.Users.Put(&c.PutUser.User))
 	case c.DropUser != nil:
 		err = b.record(catalog.Users.Drop(c.DropUser.Name))
+	case c.Rights != nil:
+		err = b.rights(c.Rights)
 	case c.PutSetting != nil:
 		err = b.record(catalog.Settings.Put((*catalog.Setting)(c.PutSetting)))
 	case c.Comment != nil:
@@ -68,6 +70,10 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 	if err := b.besideTypes(); err != nil {
 		return nil, err
 	}
+	if err := b.ownersStay(); err != nil {
+		return nil, err
+	}
+	b.Records = withACLs(s, b.Records)
 	if b.counters != s.Counters {
 		b.put(metagroup.IDs.Put(&b.counters))
 	}

@@ -28,9 +28,9 @@ type Step struct {
 // Records returns what the step begins with. ts matters where PublishAt is set.
 func (st *Step) Records(s *metagroup.State, ts uint64) []metagroup.Record {
 	if st.PublishAt != nil {
-		return st.PublishAt(s, ts)
+		return withACLs(s, st.PublishAt(s, ts))
 	}
-	return st.Publish(s)
+	return withACLs(s, st.Publish(s))
 }
 
 // Work is what has to be done in every shard before a step is done. The set is

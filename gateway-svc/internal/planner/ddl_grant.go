@@ -1,0 +1,214 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/grant"
+	"nodedb.internal/services/value"
+)
+
+// grantKinds are the objects that GRANT knows, by its words.
+var grantKinds = map[sql.ObjectType]catalog.ObjectKind{
+	"TABLE": catalog.TableObject, "SEQUENCE": catalog.SequenceObject, "SCHEMA": catalog.SchemaObject,
+	"TYPE": catalog.TypeObject, "DOMAIN": catalog.TypeObject, "DATABASE": catalog.DatabaseObject,
+	"FUNCTION": catalog.FunctionObject, "ROUTINE": catalog.FunctionObject, "PROCEDURE": catalog.FunctionObject,
+}
+
+func (b *binder) grant(q *sql.Grant) (*catalog.GrantPrivileges, error) {
+	if grantKinds[q.Type] == "" {
+		return nil, b.unsupported(-1, "%s ON %s is not supported", grantCommand(q.Revoke), q.Type)
+	}
+	switch grantor, err := b.role(q.GrantedBy); {
+	case err != nil:
+		return nil, err
+	case grantor != b.User:
+		return nil, b.unsupported(-1, "grantor must be current user")
+	}
+	x := &catalog.GrantPrivileges{}
+	for i := range q.Names {
+		objects, err := b.grantedOn(q, i)
+		if err != nil {
+			return nil, withoutPlace(err)
+		}
+		x.Objects = append(x.Objects, objects...)
+	}
+	known, _ := grantKinds[q.Type].Privileges()
+	if q.Type == "TABLE" { // it may be a sequence
+		known |= catalog.UsageRight
+	}
+	return x, b.privileges(q, known, x)
+}
+
+// privileges reads who gets which of the known privileges.
+func (b *binder) privileges(q *sql.Grant, known catalog.Privileges, x *catalog.GrantPrivileges) error {
+	x.Granting = catalog.Granting{Revoke: q.Revoke, All: q.Privileges == nil, Grantees: b.roleNames(q.Grantees), Option: q.GrantOption, Cascade: q.Cascade}
+	x.Columns = map[string]catalog.Privileges{}
+	for _, pr := range q.Privileges {
+		name, what, may := strings.ToUpper(pr.Name), lowerWords(string(q.Type)), known
+		named := catalog.PrivilegeNamed(name)
+		if q.Type == "TABLE" {
+			what = "relation"
+		}
+		if pr.Columns != nil {
+			what, may = "column", catalog.ColumnRights
+		}
+		switch {
+		case pr.Columns != nil && q.Type != "TABLE":
+			return b.errorf(-1, dberr.InvalidGrantOperation, "column privileges are only valid for relations")
+		case pr.Columns != nil && name == "ALL":
+			named = may
+		case name == "RULE": // as old dumps have it
+		case named == 0 && name != "SET" && name != "ALTER SYSTEM":
+			return b.errorf(-1, dberr.SyntaxError, "unrecognized privilege type \"%s\"", pr.Name)
+		case named&may == 0:
+			return b.errorf(-1, dberr.InvalidGrantOperation, "invalid privilege type %s for %s", strings.TrimSuffix(name, "ORARY"), what)
+		}
+		for _, column := range pr.Columns {
+			x.Columns[column] |= named
+		}
+		if pr.Columns == nil {
+			x.Privileges |= named
+		}
+	}
+	return nil
+}
+
+// grantedOn returns the objects that one of the names of a GRANT means.
+func (b *binder) grantedOn(q *sql.Grant, i int) (_ []catalog.Object, err error) {
+	var o catalog.Object
+	switch n, kind := &q.Names[i], grantKinds[q.Type]; {
+	case q.AllInSchema:
+		return b.allInSchema(n.Name, q.Type)
+	case kind == catalog.DatabaseObject:
+		o, err = catalog.Database, b.thisDatabase(n.Name)
+	case kind == catalog.SchemaObject:
+		s, err := b.grantedSchema(n.Name)
+		if err != nil {
+			return nil, err
+		}
+		o = s.Object()
+	case kind == catalog.TypeObject:
+		o, err = b.grantedType(n, q.Type)
+	case kind == catalog.FunctionObject:
+		o, err = b.grantedFunction(n, q.Arguments[i], q.Type)
+	default:
+		o, err = b.grantedRelation(n, kind)
+	}
+	return []catalog.Object{o}, err
+}
+
+func (b *binder) grantedSchema(name string) (*catalog.Schema, error) {
+	switch s := b.Snapshot.SchemaNamed(name); {
+	case b.systemSchema(name) || catalog.IsTemp(b.schemaOf(name)):
+		return nil, b.unsupported(-1, "privileges on schema \"%s\" cannot be changed", name)
+	case s == nil:
+		return nil, b.noSchema(name, -1)
+	default:
+		return s, nil
+	}
+}
+
+func (b *binder) allInSchema(name string, of sql.ObjectType) (all []catalog.Object, _ error) {
+	s, err := b.grantedSchema(name)
+	if err != nil {
+		return nil, err
+	}
+	if b.Rights.Privileges(b.Rights.Role(b.User), s.Object(), s.Owner)&catalog.UsageRight == 0 {
+		return nil, b.errorf(-1, dberr.InsufficientPrivilege, "permission denied for schema %s", name)
+	}
+	for _, t := range grant.Things(b.Snapshot) {
+		if t.Schema == name && t.Kind == grantKinds[of] {
+			all = append(all, t.Object)
+		}
+	}
+	return all, nil
+}
+
+func (b *binder) grantedRelation(n *sql.Name, kind catalog.ObjectKind) (none catalog.Object, _ error) {
+	if _, virtual, _, _ := b.lookup(n); virtual != nil {
+		return none, b.unsupported(-1, "privileges on system catalog \"%s\" cannot be changed", n.Name)
+	}
+	c, err := b.object(n)
+	if err != nil {
+		if table, _, _, _ := b.namedIndex(n); table != nil {
+			return none, b.errorf(-1, dberr.WrongObjectType, "\"%s\" is an index", n.Name)
+		}
+		if b.isComposite(n) {
+			return none, b.errorf(-1, dberr.WrongObjectType, "\"%s\" is a composite type", n.Name)
+		}
+		return none, err
+	}
+	if kind == catalog.SequenceObject && c.Engine != catalog.Sequence {
+		return none, b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
+	}
+	return c.Object(), nil
+}
+
+func (b *binder) grantedType(n *sql.Name, as sql.ObjectType) (none catalog.Object, _ error) {
+	t, err := b.typeNamed(n.Schema, n.Name)
+	_, builtin := value.TypeByName(n.Name)
+	switch {
+	case err != nil:
+		return none, err
+	case t == nil && !builtin:
+		return none, b.errorf(-1, dberr.UndefinedObject, "type \"%s\" does not exist", dotted(n.Schema, n.Name))
+	case as == "DOMAIN" && (t == nil || t.Form != catalog.Domain):
+		return none, b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a domain", n.Name)
+	case t == nil || catalog.IsRowType(t.ID):
+		return none, b.unsupported(-1, "privileges on built-in types and on row types cannot be changed")
+	}
+	return t.Object(), nil
+}
+
+// grantedFunction finds a built-in function; by its name alone where arguments are nil.
+func (b *binder) grantedFunction(n *sql.Name, arguments []*sql.TypeName, as sql.ObjectType) (none catalog.Object, _ error) {
+	var types []value.Type
+	var names []string
+	for _, a := range arguments {
+		t, err := b.typeName(a)
+		if err != nil {
+			return none, err
+		}
+		types, names = append(types, t), append(names, value.FormatType(t))
+	}
+	var found []*expr.Overload
+	for _, f := range expr.Functions() {
+		fits := arguments == nil || slices.EqualFunc(f.Args, types, func(a, b value.Type) bool { return a.OID() == b.OID() })
+		if f.Name == n.Name && fits && (n.Schema == "" || n.Schema == "pg_catalog") {
+			found = append(found, f)
+		}
+	}
+	name, signature := dotted(n.Schema, n.Name), "("+strings.Join(names, ", ")+")"
+	switch {
+	case len(found) > 1:
+		return none, b.errorf(-1, dberr.AmbiguousFunction, "function name \"%s\" is not unique", name).
+			WithHint("Specify the argument list to select the function unambiguously.")
+	case found == nil && arguments == nil:
+		return none, b.errorf(-1, dberr.UndefinedFunction, "could not find a function named \"%s\"", name)
+	case found == nil:
+		return none, b.errorf(-1, dberr.UndefinedFunction, "function %s%s does not exist", name, signature)
+	case as == "PROCEDURE":
+		return none, b.errorf(-1, dberr.WrongObjectType, "%s%s is not a procedure", name, signature)
+	}
+	return catalog.Object{Kind: catalog.FunctionObject, ID: catalog.ID(found[0].ID)}, nil
+}
+
+func (b *binder) alterDefaults(q *sql.AlterDefaults) (*catalog.AlterDefaults, error) {
+	if slices.ContainsFunc(q.Grant.Privileges, func(pr sql.Privilege) bool { return pr.Columns != nil }) {
+		return nil, b.errorf(-1, dberr.InvalidGrantOperation, "default privileges cannot be set for columns")
+	}
+	x := &catalog.AlterDefaults{Kind: grantKinds[q.Grant.Type], Roles: b.roleNames(q.Roles), Schemas: q.Schemas}
+	if x.Roles == nil {
+		x.Roles = []string{b.User}
+	}
+	var read catalog.GrantPrivileges
+	known, _ := x.Kind.Privileges()
+	err := b.privileges(q.Grant, known, &read)
+	x.Granting = read.Granting
+	return x, err
+}

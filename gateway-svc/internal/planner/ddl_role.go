@@ -1,0 +1,263 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/settings"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/grant"
+	"nodedb.internal/services/security"
+	"nodedb.internal/services/value"
+)
+
+// rightsStatement plans a statement if it is about roles or privileges.
+func (b *binder) rightsStatement(p *physical.Prepared, stmt sql.Stmt) (is bool, err error) {
+	var c catalog.RightsChange
+	switch q := stmt.(type) {
+	case *sql.CreateRole:
+		return true, b.planCreateRole(p, q)
+	case *sql.AlterRole:
+		p.Command = "ALTER ROLE"
+		err = b.alterRole(p, q, &c)
+	case *sql.DropRole:
+		p.Command = "DROP ROLE"
+		c.DropRoles, err = b.droppedRoles(p, q)
+	case *sql.GrantRole:
+		p.Command = grantCommand(q.Revoke) + " ROLE"
+		c.GrantRoles = &catalog.GrantRoles{
+			Revoke: q.Revoke, Roles: q.Roles, Members: b.roleNames(q.Grantees), Admin: q.AdminOption, Grantor: b.roleName(q.GrantedBy),
+		}
+		if q.Columns {
+			err = b.errorf(-1, dberr.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
+		}
+	case *sql.Grant:
+		p.Command = grantCommand(q.Revoke)
+		c.Grant, err = b.grant(q)
+	case *sql.AlterDefaults:
+		p.Command = "ALTER DEFAULT PRIVILEGES"
+		c.Defaults, err = b.alterDefaults(q)
+	case *sql.ReassignOwned:
+		p.Command = "REASSIGN OWNED"
+		c.Reassign = &catalog.ReassignOwned{From: b.roleNames(q.From), To: b.roleName(q.To)}
+	case *sql.DropOwned:
+		return true, b.planDropOwned(p, q)
+	case *sql.AlterDatabase:
+		p.Command = "ALTER DATABASE"
+		c.DatabaseOwner, err = b.roleName(q.Owner), b.thisDatabase(q.Name)
+	case *sql.Rename:
+		if q.Type != "ROLE" {
+			return false, nil
+		}
+		p.Command = "ALTER ROLE"
+		c.RenameRole, err = &catalog.RenameRole{Name: q.Name.Name, To: q.To}, cmp.Or(plainRole(q.Name.Name), plainRole(q.To))
+	default:
+		return false, nil
+	}
+	if err != nil {
+		return true, err
+	}
+	return true, b.changeRights(p, c)
+}
+
+func grantCommand(revoke bool) string {
+	if revoke {
+		return "REVOKE"
+	}
+	return "GRANT"
+}
+
+// changeRights adds a change to the plan, with the notices that it has over the catalog as it is here.
+func (b *binder) changeRights(p *physical.Prepared, c catalog.RightsChange) error {
+	c.As, c.Session = b.User, b.SessionUser
+	out, err := grant.Apply(b.Snapshot, &c, func() catalog.ID { return ^catalog.ID(0) })
+	if err != nil {
+		return err
+	}
+	for _, n := range out.Notices {
+		if n.Code == dberr.SuccessfulCompletion {
+			notice(p, n.Code, "%s", n.Message)
+		} else {
+			warning(p, n.Code, "%s", n.Message)
+		}
+	}
+	p.Changes = append(p.Changes, &catalog.Change{Rights: &c})
+	return nil
+}
+
+// roleName returns the name of the role that a statement means, whether there is one or not.
+func (b *binder) roleName(name string) string {
+	switch name {
+	case "current_user", "current_role":
+		return b.User
+	case "session_user":
+		return cmp.Or(b.SessionUser, b.User)
+	}
+	return name
+}
+
+func (b *binder) roleNames(names []string) (all []string) {
+	for _, name := range names {
+		all = append(all, b.roleName(name))
+	}
+	return all
+}
+
+// plainRole refuses the words that stand for roles.
+func plainRole(name string) error {
+	if slices.Contains([]string{"current_user", "current_role", "session_user"}, name) {
+		return dberr.New(dberr.ReservedName, "%s cannot be used as a role name here", strings.ToUpper(name))
+	}
+	return nil
+}
+
+func (b *binder) thisDatabase(name string) error {
+	if name != b.Database {
+		return b.errorf(-1, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)
+	}
+	return nil
+}
+
+func (b *binder) planCreateRole(p *physical.Prepared, q *sql.CreateRole) error {
+	p.Command = "CREATE ROLE"
+	x, err := b.roleOptions(p, q.Options)
+	if err = cmp.Or(plainRole(q.Name), err); err != nil {
+		return err
+	}
+	x.Name, x.Options.Login = q.Name, cmp.Or(x.Options.Login, new(q.Kind == "USER"))
+	err = b.changeRights(p, catalog.RightsChange{CreateRole: x})
+	if q.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateObject {
+		notice(p, dberr.DuplicateObject, "role \"%s\" already exists, skipping", q.Name)
+		return nil
+	}
+	return err
+}
+
+// roleOptions returns a role without a name that has these options.
+func (b *binder) roleOptions(p *physical.Prepared, options []sql.RoleOption) (x *catalog.CreateRole, err error) {
+	x = &catalog.CreateRole{}
+	to, seen := &x.Options, map[string]bool{}
+	flags := map[string]**bool{
+		"superuser": &to.Superuser, "login": &to.Login, "inherit": &to.Inherit, "createrole": &to.CreateRole,
+		"createdb": &to.CreateDB, "replication": &to.Replication, "bypassrls": &to.BypassRLS,
+	}
+	for _, o := range options {
+		name, negated := strings.CutPrefix(o.Name, "no")
+		if seen[name] {
+			return nil, b.errorf(o.Pos(), dberr.SyntaxError, "conflicting or redundant options")
+		}
+		seen[name] = true
+		given, _ := o.Value.(*sql.Literal)
+		switch name {
+		case "password":
+			if to.SCRAM = new(""); given != nil {
+				*to.SCRAM, err = verifier(p, given.Text)
+			}
+		case "connection limit":
+			to.ConnectionLimit = &given.Int
+		case "valid until":
+			var until value.Value
+			if until, err = value.Parse(value.Of(value.Timestamptz), given.Text, b.Env()); err == nil {
+				to.ValidUntil = new(until.Int())
+			}
+		case "in role":
+			x.In = b.roleNames(o.Roles)
+		case "role":
+			x.Members = b.roleNames(o.Roles)
+		case "admin":
+			x.Admins = b.roleNames(o.Roles)
+		case "sysid":
+			notice(p, dberr.SuccessfulCompletion, "SYSID can no longer be specified")
+		default:
+			*flags[name] = new(!negated)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return x, nil
+}
+
+// What a client's own verifier may have: frontends do its iterations when they are sent a password.
+const maxIterations, maxSalt = 100_000, 256
+
+// verifier returns what is kept of a password. Clients may have made that themselves, as psql does.
+func verifier(p *physical.Prepared, password string) (string, error) {
+	switch v, made := security.ParseVerifier(password); {
+	case password == "":
+		notice(p, dberr.SuccessfulCompletion, "empty string is not a valid password, clearing password")
+		return "", nil
+	case !made:
+		return security.ScramVerifier(password)
+	case v.Iterations > maxIterations || len(v.Salt) > maxSalt:
+		return "", dberr.New(dberr.ProgramLimitExceeded, "a password has at most %d iterations and %d bytes of salt", maxIterations, maxSalt)
+	}
+	return password, nil
+}
+
+func (b *binder) alterRole(p *physical.Prepared, q *sql.AlterRole, c *catalog.RightsChange) (err error) {
+	switch {
+	case q.All:
+		return b.unsupported(-1, "ALTER ROLE ALL is not supported")
+	case q.Set != nil || q.Reset != nil:
+		c.SetForRole, err = b.setForRole(q)
+		return err
+	}
+	x, err := b.roleOptions(p, q.Options)
+	if err == nil {
+		c.AlterRole = &catalog.AlterRole{Name: b.roleName(q.Name), Options: x.Options, Members: x.Members, Drop: q.DropMembers}
+	}
+	return err
+}
+
+// setForRole checks the value now: sessions begin with it as it is.
+func (b *binder) setForRole(q *sql.AlterRole) (*catalog.SetForRole, error) {
+	x := &catalog.SetForRole{Name: b.roleName(q.Name)}
+	if err := b.thisDatabase(cmp.Or(q.Database, b.Database)); err != nil {
+		return nil, err
+	}
+	if q.Reset != nil && q.Reset.All {
+		return x, nil
+	}
+	if q.Reset != nil {
+		x.Setting = strings.ToLower(q.Reset.Name)
+	} else {
+		x.Setting = strings.ToLower(q.Set.Name)
+	}
+	switch {
+	case settings.Lookup(x.Setting) == nil && !settings.Custom(x.Setting):
+		return nil, settings.Unknown(x.Setting)
+	case q.Reset != nil || q.Set.Default:
+		return x, nil
+	case strings.HasPrefix(x.Setting, "transaction_"):
+		return nil, b.unsupported(-1, "a role cannot set %s", x.Setting).WithHint("Set default_%s.", x.Setting)
+	}
+	now := b.Setting(x.Setting)
+	text, err := settings.Text(q.Set)
+	if q.Set.FromNow {
+		text = now
+	}
+	if err == nil {
+		text, err = settings.Check(x.Setting, now, text)
+	}
+	x.Value = &text
+	return x, err
+}
+
+func (b *binder) droppedRoles(p *physical.Prepared, q *sql.DropRole) (names []string, _ error) {
+	for _, name := range q.Names {
+		switch {
+		case plainRole(name) != nil || name == catalog.EverybodyName:
+			return nil, b.errorf(-1, dberr.InvalidParameterValue, "cannot use special role specifier in DROP ROLE")
+		case q.IfExists && (b.Snapshot.User(name) == nil || slices.Contains(names, name)):
+			notice(p, dberr.SuccessfulCompletion, "role \"%s\" does not exist, skipping", name)
+		default:
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}

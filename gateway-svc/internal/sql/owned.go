@@ -1,0 +1,117 @@
+package sql
+
+import "nodedb.internal/services/dberr"
+
+// AlterDefaults is ALTER DEFAULT PRIVILEGES; Grant has no Names.
+type AlterDefaults struct {
+	At
+	Roles   []string
+	Schemas []string
+	Grant   *Grant
+}
+
+// ReassignOwned is REASSIGN OWNED.
+type ReassignOwned struct {
+	At
+	From []string
+	To   string
+}
+
+// DropOwned is DROP OWNED.
+type DropOwned struct {
+	At
+	Roles   []string
+	Cascade bool
+}
+
+// AlterDatabase is ALTER DATABASE ... OWNER TO.
+type AlterDatabase struct {
+	At
+	Name, Owner string
+}
+
+func (*AlterDefaults) stmt() {}
+func (*ReassignOwned) stmt() {}
+func (*DropOwned) stmt()     {}
+func (*AlterDatabase) stmt() {}
+
+// alterDefaults reads ALTER DEFAULT PRIVILEGES behind its first word.
+func (p *parser) alterDefaults(at At) Stmt {
+	p.next()
+	p.expect(kwPrivileges)
+	s := &AlterDefaults{At: at}
+	for p.failed == nil && p.k != kwGrant && p.k != kwRevoke {
+		option, twice := p.here(), false
+		if p.accept(kwIn) {
+			p.expect(kwSchema)
+			twice = s.Schemas != nil
+			for more := true; more; more = p.accept(',') {
+				s.Schemas = append(s.Schemas, p.colID())
+			}
+		} else {
+			if p.expect(kwFor); !p.accept(kwUser) {
+				p.expect(kwRole)
+			}
+			twice, s.Roles = s.Roles != nil, p.roles()
+		}
+		if twice {
+			p.errorAt(option, dberr.SyntaxError, "conflicting or redundant options")
+		}
+	}
+	s.Grant, _ = p.grantHead()
+	p.expect(kwOn)
+	switch p.k {
+	case kwTables, kwSequences, kwFunctions, kwRoutines, kwTypes, kwSchemas:
+		plural := upper(p.take())
+		s.Grant.Type = ObjectType(plural[:len(plural)-1])
+	default:
+		p.unexpected()
+	}
+	p.grantees(s.Grant)
+	s.Grant.Cascade = s.Grant.Revoke && p.cascade()
+	return s
+}
+
+func (p *parser) reassignOwned(at At) Stmt {
+	p.next()
+	p.expect(kwOwned)
+	p.expect(kwBy)
+	s := &ReassignOwned{At: at, From: p.roles()}
+	p.expect(kwTo)
+	s.To = p.role()
+	return s
+}
+
+// dropOwned reads DROP OWNED behind its first word.
+func (p *parser) dropOwned(at At) Stmt {
+	p.next()
+	p.expect(kwBy)
+	return &DropOwned{At: at, Roles: p.roles(), Cascade: p.cascade()}
+}
+
+// argumentTypes reads the arguments that tell a function from others of its name: never nil. Their
+// names do not count, nor do those that are OUT.
+func (p *parser) argumentTypes() []*TypeName {
+	types := []*TypeName{}
+	p.expect('(')
+	for more := p.k != ')'; more && p.failed == nil; more = p.accept(',') {
+		out := false
+		mode := func() {
+			if p.k == kwIn || p.k == kwOut || p.k == kwInout || p.k == kwVariadic {
+				out = p.k == kwOut
+				p.next()
+			}
+		}
+		mode()
+		t := p.typeName()
+		if p.k != ',' && p.k != ')' { // that was its name
+			mode()
+			t = p.typeName()
+		}
+		if !out {
+			types = append(types, t)
+		}
+	}
+	p.expect(')')
+	return types
+}

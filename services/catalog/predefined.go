@@ -1,0 +1,92 @@
+package catalog
+
+import "slices"
+
+// The predefined roles, which have no records. All but the last are PostgreSQL's, with its OIDs.
+const (
+	Monitor         ID = 3373
+	ReadAllSettings ID = 3374
+	ReadAllStats    ID = 3375
+	StatScanTables  ID = 3377
+	SignalBackend   ID = 4200
+	Checkpoint      ID = 4544
+	// DatabaseOwner has one member, who needs no record either: see Snapshot.DatabaseOwner.
+	DatabaseOwner ID = 6171
+	ReadAllData   ID = 6181
+	WriteAllData  ID = 6182
+	// OwnAllObjects may do with every relation, schema and type what its owner may. Users of versions
+	// without rights become its members.
+	OwnAllObjects ID = 9100
+)
+
+// OwnAllObjectsName is what OwnAllObjects is called.
+const OwnAllObjectsName = "pg_own_all_objects"
+
+var predefined = []*User{
+	{ID: Checkpoint, Name: "pg_checkpoint", NoLogin: true},
+	{ID: DatabaseOwner, Name: "pg_database_owner", NoLogin: true},
+	{ID: Monitor, Name: "pg_monitor", NoLogin: true},
+	{ID: OwnAllObjects, Name: OwnAllObjectsName, NoLogin: true},
+	{ID: ReadAllData, Name: "pg_read_all_data", NoLogin: true},
+	{ID: ReadAllSettings, Name: "pg_read_all_settings", NoLogin: true},
+	{ID: ReadAllStats, Name: "pg_read_all_stats", NoLogin: true},
+	{ID: SignalBackend, Name: "pg_signal_backend", NoLogin: true},
+	{ID: StatScanTables, Name: "pg_stat_scan_tables", NoLogin: true},
+	{ID: WriteAllData, Name: "pg_write_all_data", NoLogin: true},
+}
+
+var predefinedMemberships = []*Membership{
+	{Member: Monitor, Role: ReadAllSettings, Grantor: FirstUser},
+	{Member: Monitor, Role: ReadAllStats, Grantor: FirstUser},
+	{Member: Monitor, Role: StatScanTables, Grantor: FirstUser},
+}
+
+// Predefined tells whether the role is there without a record.
+func (u *User) Predefined() bool {
+	return slices.ContainsFunc(predefined, func(p *User) bool { return p.ID == u.ID })
+}
+
+// User returns a role by name, a predefined one too; nil if there is none.
+func (s *Snapshot) User(name string) *User {
+	if u := Users.Get(s, name); u != nil {
+		return u
+	}
+	for _, u := range predefined {
+		if u.Name == name {
+			return u
+		}
+	}
+	return nil
+}
+
+// Roles returns the predefined roles, and then Users.
+func (s *Snapshot) Roles() []*User { return slices.Concat(predefined, s.Users()) }
+
+// RoleByID returns one of Roles, nil if there is none.
+func (s *Snapshot) RoleByID(id ID) *User {
+	for _, u := range append(Users.unsorted(s), predefined...) {
+		if u.ID == id {
+			return u
+		}
+	}
+	return nil
+}
+
+// Memberships returns those among predefined roles, and then those that were granted.
+func (s *Snapshot) Memberships() []*Membership {
+	return slices.Concat(predefinedMemberships, Memberships.All(s))
+}
+
+// OwnerID returns the ID of an owner as descriptors name him. Who is unknown owns nothing.
+func (s *Snapshot) OwnerID(owner string) ID {
+	if u := s.User(owner); u != nil {
+		return u.ID
+	}
+	return FirstUser
+}
+
+// DatabaseOwnerSetting is the Setting that names the owner of the database.
+const DatabaseOwnerSetting = "database_owner"
+
+// DatabaseOwner returns who owns the database; empty: the first superuser.
+func (s *Snapshot) DatabaseOwner() string { return s.settings[DatabaseOwnerSetting] }

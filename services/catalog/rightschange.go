@@ -1,0 +1,118 @@
+package catalog
+
+// RightsChange is a statement about roles or privileges as it was asked for: package grant says
+// who may ask, and what comes of it. Roles are named. One of the fields behind Session is set.
+type RightsChange struct {
+	As      string `json:"as"`                // the current user
+	Session string `json:"session,omitempty"` // the session's user
+
+	CreateRole    *CreateRole      `json:"create_role,omitempty"`
+	AlterRole     *AlterRole       `json:"alter_role,omitempty"`
+	RenameRole    *RenameRole      `json:"rename_role,omitempty"`
+	CommentOnRole *CommentOnRole   `json:"comment_on_role,omitempty"`
+	SetForRole    *SetForRole      `json:"set_for_role,omitempty"`
+	DropRoles     []string         `json:"drop_roles,omitempty"`
+	GrantRoles    *GrantRoles      `json:"grant_roles,omitempty"`
+	Grant         *GrantPrivileges `json:"grant,omitempty"`
+	Defaults      *AlterDefaults   `json:"defaults,omitempty"`
+	Reassign      *ReassignOwned   `json:"reassign,omitempty"`
+	// Disown is DROP OWNED without the objects: the roles lose privileges and default privileges.
+	Disown []string `json:"disown,omitempty"`
+	// DatabaseOwner is who gets the database.
+	DatabaseOwner string `json:"database_owner,omitempty"`
+}
+
+// RoleOptions are attributes of a role; nil ones were not named.
+type RoleOptions struct {
+	Superuser   *bool `json:"superuser,omitempty"`
+	Login       *bool `json:"login,omitempty"`
+	Inherit     *bool `json:"inherit,omitempty"`
+	CreateRole  *bool `json:"create_role,omitempty"`
+	CreateDB    *bool `json:"create_db,omitempty"`
+	Replication *bool `json:"replication,omitempty"`
+	BypassRLS   *bool `json:"bypass_rls,omitempty"`
+
+	SCRAM           *string `json:"scram,omitempty"` // empty: no password
+	ValidUntil      *int64  `json:"valid_until,omitempty"`
+	ConnectionLimit *int32  `json:"connection_limit,omitempty"` // -1: none
+}
+
+// CreateRole adds a role, as a member of In, with Members, and with Admins who have the admin option.
+type CreateRole struct {
+	Name    string      `json:"name"`
+	Options RoleOptions `json:"options"`
+	In      []string    `json:"in,omitempty"`
+	Members []string    `json:"members,omitempty"`
+	Admins  []string    `json:"admins,omitempty"`
+}
+
+// AlterRole changes attributes of a role, and adds Members or, with Drop, removes them.
+type AlterRole struct {
+	Name    string      `json:"name"`
+	Options RoleOptions `json:"options"`
+	Members []string    `json:"members,omitempty"`
+	Drop    bool        `json:"drop,omitempty"`
+}
+
+// RenameRole gives a role another name, wherever it is named.
+type RenameRole struct {
+	Name string `json:"name"`
+	To   string `json:"to"`
+}
+
+// CommentOnRole sets a role's comment.
+type CommentOnRole struct {
+	Name string `json:"name"`
+	Text string `json:"text"`
+}
+
+// SetForRole sets what a role's sessions begin with. Without a Value it removes that; without a
+// Setting all of them.
+type SetForRole struct {
+	Name    string  `json:"name"`
+	Setting string  `json:"setting,omitempty"`
+	Value   *string `json:"value,omitempty"`
+}
+
+// GrantRoles makes Members members of Roles, or with Revoke ends that.
+type GrantRoles struct {
+	Revoke  bool     `json:"revoke,omitempty"`
+	Roles   []string `json:"roles"`
+	Members []string `json:"members"`
+	Admin   bool     `json:"admin,omitempty"`   // WITH ADMIN OPTION, ADMIN OPTION FOR
+	Grantor string   `json:"grantor,omitempty"` // empty: the current user
+}
+
+// EverybodyName is Everybody among names of roles.
+const EverybodyName = "public"
+
+// Granting is what all statements about privileges say.
+type Granting struct {
+	Revoke     bool       `json:"revoke,omitempty"`
+	Privileges Privileges `json:"privileges,omitempty"`
+	All        bool       `json:"all,omitempty"` // instead: those that each object knows
+	Grantees   []string   `json:"grantees"`
+	Option     bool       `json:"option,omitempty"` // WITH GRANT OPTION, GRANT OPTION FOR
+	Cascade    bool       `json:"cascade,omitempty"`
+}
+
+// GrantPrivileges is GRANT or REVOKE on objects. Columns has what is said of columns of each, by name.
+type GrantPrivileges struct {
+	Granting
+	Objects []Object              `json:"objects"`
+	Columns map[string]Privileges `json:"columns,omitempty"`
+}
+
+// AlterDefaults changes the default privileges of Roles, in Schemas or, without any, everywhere.
+type AlterDefaults struct {
+	Granting
+	Kind    ObjectKind `json:"kind"`
+	Roles   []string   `json:"roles"`
+	Schemas []string   `json:"schemas,omitempty"`
+}
+
+// ReassignOwned gives all that some roles own to another.
+type ReassignOwned struct {
+	From []string `json:"from"`
+	To   string   `json:"to"`
+}
