@@ -18,7 +18,7 @@ import (
 )
 
 // bootstrap makes the cluster, once: its name, the shard map, the first user. This
-// process is registered as a node.
+// process is registered as a node. A cluster of a version without rights gets them.
 func (s *Service) bootstrap(ctx context.Context) error {
 	var verifier string
 	if _, err := s.group.Leading(); err != nil {
@@ -33,13 +33,19 @@ func (s *Service) bootstrap(ctx context.Context) error {
 			return err
 		}
 	}
+	var heirs []string
 	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
 		records, err := register(st, s.self(st.Catalog.Node(s.node)))
+		if heirs = nil; err == nil && lacksRights(st) {
+			var more []metagroup.Record
+			more, heirs = inherit(st)
+			return append(records, more...), nil
+		}
 		if err != nil || st.Cluster != nil {
 			return records, err
 		}
 		cluster := metagroup.Cluster{
-			ID: rand.Text(), Created: s.now().UnixMicro(),
+			ID: rand.Text(), Created: s.now().UnixMicro(), Rights: true,
 			Shards: s.cfg.InitialShards, Replication: s.cfg.Replication, StorageNodes: s.cfg.InitialStorageNodes,
 		}
 		if shards := placement.First(goal(&cluster), []*catalog.Node{&s.peers.Self}); shards != nil {
@@ -55,6 +61,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("make the cluster: %w", err)
 	}
+	s.tellOfHeirs(heirs)
 	return nil
 }
 

@@ -162,6 +162,8 @@ func (s *Service) keepRegistered(ctx context.Context) error {
 		state, applied := s.group.Watch()
 		var err error
 		switch known := state.Catalog.Node(s.node); {
+		case now.Leading && lacksRights(state):
+			err = s.bootstrap(ctx)
 		case known != nil && *known == asRegistered(s.self(known), known):
 			pause = registerPause
 		case now.Leading:

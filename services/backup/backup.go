@@ -54,6 +54,8 @@ type Object struct {
 	User       *catalog.User       `json:"user,omitempty"`
 	Setting    *catalog.PutSetting `json:"setting,omitempty"`
 	Record     *catalog.Record     `json:"record,omitempty"` // of all other kinds
+	// On is what a Record is about, where that gets another ID: a collection or, without a Name, a schema.
+	On *Name `json:"on,omitempty"`
 	// Restorer makes what follows it only while the cluster is restored by that one.
 	Restorer string `json:"restorer,omitempty"`
 

@@ -1,10 +1,11 @@
 package catalog
 
 // RightsChange is a statement about roles or privileges as it was asked for: package grant says
-// who may ask, and what comes of it. Roles are named. One of the fields behind Session is set.
+// who may ask, and what comes of it. Roles are named. One of the fields behind Database is set.
 type RightsChange struct {
-	As      string `json:"as"`                // the current user
-	Session string `json:"session,omitempty"` // the session's user
+	As       string `json:"as"`                 // the current user
+	Session  string `json:"session,omitempty"`  // the session's user
+	Database string `json:"database,omitempty"` // what messages call it
 
 	CreateRole    *CreateRole      `json:"create_role,omitempty"`
 	AlterRole     *AlterRole       `json:"alter_role,omitempty"`

@@ -27,7 +27,7 @@ const maxNotices = 1000
 
 // Apply carries out a statement over a catalog. newID gives the ID of a new role.
 func Apply(over *catalog.Snapshot, c *catalog.RightsChange, newID func() catalog.ID) (*Outcome, error) {
-	e := &edit{snap: over, session: c.Session}
+	e := &edit{snap: over, session: c.Session, database: c.Database}
 	u := over.User(c.As)
 	if u == nil {
 		return nil, denied("permission denied: role \"%s\" does not exist", c.As)
@@ -36,7 +36,7 @@ func Apply(over *catalog.Snapshot, c *catalog.RightsChange, newID func() catalog
 	if err := e.run(c, newID); err != nil {
 		return nil, err
 	}
-	if err := KeepsSuperuser(over, e.snap); err != nil {
+	if err := keepsSuperuser(over, e.snap); err != nil {
 		return nil, err
 	}
 	records := slices.DeleteFunc(catalog.Changes(over, e.snap), func(r catalog.Record) bool { return r.Kind == catalog.Previous.Name() })
@@ -71,8 +71,8 @@ func (e *edit) run(c *catalog.RightsChange, newID func() catalog.ID) error {
 	return e.dropRoles(c.DropRoles)
 }
 
-// KeepsSuperuser refuses to go from a catalog with a superuser who can log in to one without.
-func KeepsSuperuser(before, after *catalog.Snapshot) error {
+// keepsSuperuser refuses to go from a catalog with a superuser who can log in to one without.
+func keepsSuperuser(before, after *catalog.Snapshot) error {
 	is := func(u *catalog.User) bool { return u.Superuser && !u.NoLogin }
 	was := before.Users()
 	if i := slices.IndexFunc(was, is); i >= 0 && !slices.ContainsFunc(after.Users(), is) {
@@ -83,11 +83,12 @@ func KeepsSuperuser(before, after *catalog.Snapshot) error {
 
 // edit is a statement under way.
 type edit struct {
-	snap    *catalog.Snapshot // with what it has done so far
-	me      *security.Role    // the current user, as the statement found him
-	session string
-	notices []Notice
-	roles   *security.Hierarchy // of snap; nil: not known yet
+	snap     *catalog.Snapshot // with what it has done so far
+	me       *security.Role    // the current user, as the statement found him
+	session  string
+	database string
+	notices  []Notice
+	roles    *security.Hierarchy // of snap; nil: not known yet
 }
 
 func (e *edit) put(records ...catalog.Record) {

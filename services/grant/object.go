@@ -33,14 +33,12 @@ func ofSchema(s *catalog.Schema) *Thing {
 	return &Thing{Object: s.Object(), Name: s.Name, Owner: s.Owner}
 }
 
-// databaseName is what the database is called here, where its name is not known.
-const databaseName = "nodedb"
-
 func ofDatabase(s *catalog.Snapshot) *Thing {
-	return &Thing{Object: catalog.Database, Name: databaseName, Owner: s.DatabaseOwner()}
+	return &Thing{Object: catalog.Database, Owner: s.DatabaseOwner()}
 }
 
 // Things returns all objects in the order of their IDs; of functions only those that have an ACL.
+// The database has no name.
 func Things(s *catalog.Snapshot) []*Thing {
 	all := []*Thing{ofDatabase(s)}
 	for _, n := range s.Schemas() {
@@ -60,6 +58,12 @@ func Things(s *catalog.Snapshot) []*Thing {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *Thing) int { return cmp.Compare(a.ID, b.ID) })
+	return all
+}
+
+func (e *edit) things() []*Thing {
+	all := Things(e.snap)
+	find(all, catalog.Database).Name = e.database
 	return all
 }
 

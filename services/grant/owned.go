@@ -43,7 +43,7 @@ func (e *edit) dropRole(u *catalog.User) error {
 // dependents has a line for everything that keeps a role from being dropped.
 func (e *edit) dependents(u *catalog.User) (all []string) {
 	schemas := map[catalog.ID]string{}
-	for _, t := range Things(e.snap) {
+	for _, t := range e.things() {
 		if t.Kind == catalog.SchemaObject {
 			schemas[t.ID] = " in schema " + expr.QuoteIdent(t.Name)
 		}
@@ -55,6 +55,11 @@ func (e *edit) dependents(u *catalog.User) (all []string) {
 			if acl := catalog.ACLs.Get(e.snap, part.Key()); acl != nil && mentions(acl.Grants, u.ID) {
 				all = append(all, "privileges for "+t.describe(part))
 			}
+		}
+	}
+	for _, x := range catalog.Extensions.All(e.snap) {
+		if x.Owner == u.Name {
+			all = append(all, "owner of extension "+x.Name)
 		}
 	}
 	for _, d := range catalog.DefaultACLs.All(e.snap) {
@@ -117,7 +122,7 @@ func (e *edit) mayReassign(from *catalog.User) error {
 	has, _ := e.me.Granted(e.snap.Grants(catalog.Database, owner))
 	if (has|e.me.OnAll(catalog.DatabaseObject))&catalog.CreateRight == 0 &&
 		slices.ContainsFunc(e.snap.Schemas(), func(s *catalog.Schema) bool { return s.Owner == from.Name }) {
-		return denied("permission denied for database %s", databaseName)
+		return denied("permission denied for database %s", e.database)
 	}
 	return nil
 }
@@ -143,6 +148,12 @@ func (e *edit) handOver(from, to string) {
 			records = append(records, catalog.Schemas.Put(&n))
 		}
 	}
+	for _, x := range catalog.Extensions.All(e.snap) {
+		if n := *x; x.Owner == from {
+			n.Owner = to
+			records = append(records, catalog.Extensions.Put(&n))
+		}
+	}
 	if e.snap.DatabaseOwner() == from {
 		records = append(records, catalog.Settings.Put(&catalog.Setting{Name: catalog.DatabaseOwnerSetting, Value: to}))
 	}
@@ -157,7 +168,7 @@ func (e *edit) giveDatabase(to string) error {
 	case err != nil || u.ID == old:
 		return err
 	case !e.me.Inherits(old):
-		return denied("must be owner of database %s", databaseName)
+		return denied("must be owner of database %s", e.database)
 	case !e.me.MemberOf(u.ID):
 		return denied("must be member of role \"%s\"", to)
 	case !e.me.CreateDB && !e.me.Superuser:
@@ -180,7 +191,7 @@ func (e *edit) disown(names []string) error {
 			return dberr.New(dberr.DependentObjectsStillExist,
 				"cannot drop objects owned by role %s because they are required by the database system", u.Name)
 		}
-		for _, t := range Things(e.snap) {
+		for _, t := range e.things() {
 			named := func(part catalog.Object) bool { return mentions(e.snap.Grants(part, t.Owner), u.ID) }
 			if slices.Contains(names, t.Owner) || !slices.ContainsFunc(t.Parts(), named) {
 				continue

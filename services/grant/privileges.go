@@ -30,7 +30,7 @@ func (e *edit) grant(x *catalog.GrantPrivileges) error {
 		return err
 	}
 	known := map[catalog.Object]*Thing{}
-	for _, t := range Things(e.snap) {
+	for _, t := range e.things() {
 		known[t.Object] = t
 	}
 	for _, o := range x.Objects {

@@ -117,7 +117,7 @@ func (j *Judge) dropExtension(e *catalog.Extension) error {
 
 func (j *Judge) putSetting(name string) error {
 	if name == catalog.DatabaseComment {
-		return j.MustOwn("", "database", j.by.Database)
+		return j.MustOwn(j.snap.DatabaseOwner(), "database", j.by.Database)
 	}
 	return denied("permission denied to set parameter \"%s\"", name)
 }

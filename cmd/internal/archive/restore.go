@@ -16,6 +16,7 @@ import (
 	"nodedb.internal/services/backup"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/grant"
 	"nodedb.internal/services/tso"
 )
 
@@ -63,7 +64,7 @@ func (l *loader) run(ctx context.Context) error {
 		return err
 	}
 	// Users come last, and with the mark: one of them is who restores, and his password changes.
-	end := append([]backup.Object{}, l.m.Objects...)
+	end := slices.Concat(l.m.Objects, l.m.inheritance())
 	err := l.make(ctx, l.server, append(end, backup.Object{Setting: &catalog.PutSetting{Name: backup.RestoreSetting}})...)
 	if takenOver(err) { // or it was done, and the answer lost
 		there, failed := l.server.catalog(ctx)
@@ -72,6 +73,24 @@ func (l *loader) run(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// withRights is the first catalog.Format that has them.
+const withRights = 4
+
+// inheritance returns the memberships by which the users of a backup without rights keep theirs.
+func (m *Manifest) inheritance() (all []backup.Object) {
+	var users []*catalog.User
+	for _, o := range m.Objects {
+		if o.User != nil && m.Catalog < withRights {
+			users = append(users, o.User)
+		}
+	}
+	records, _ := grant.Inheritance(users)
+	for i := range records {
+		all = append(all, backup.Object{Record: &records[i]})
+	}
+	return all
 }
 
 // make makes objects, unless another restore has taken over.

@@ -156,6 +156,7 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 			}
 		}
 	}
+	objects = withNames(x.view.snap, objects)
 	t := newTable(backupColumns(&sql.Backup{})...)
 	for i := range objects {
 		b, err := json.Marshal(&objects[i])

@@ -73,7 +73,7 @@ func (x *execution) somebody(stmt sql.Stmt) error {
 	}
 	name, hint := x.view.current[roleSetting], "Run RESET ROLE."
 	switch rights := x.rights(); {
-	case x.role() != nil:
+	case x.role() != nil, x.req.Session.User == "": // a frontend, which clears away temporary schemas
 		return nil
 	case x.loginRole(rights) == nil:
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied: role \"%s\" was dropped", x.req.Session.User)

@@ -23,6 +23,8 @@ func objectColumns(s *sql.ShowObjects) []rpcclient.Column {
 		names = []string{"schema", "table", "name", "columns", "unique", "state"}
 	case "USERS", "ROLES":
 		names = []string{"name", "superuser"}
+	case "GRANTS":
+		names = grantColumns
 	case "SHARDS":
 		names = []string{"shard", "first", "last", "epoch", "replicas"}
 	case "DATABASES", "SCHEMAS":
@@ -65,6 +67,13 @@ func (x *execution) showObjects(ctx context.Context, s *sql.ShowObjects) error {
 	case "USERS", "ROLES":
 		for _, u := range snap.Users() {
 			t.add(u.Name, strconv.FormatBool(u.Superuser))
+		}
+	case "GRANTS":
+		if s.On != nil {
+			return unsupported("SHOW GRANTS ON")
+		}
+		if err := x.showGrants(t, s.For); err != nil {
+			return err
 		}
 	case "SHARDS":
 		for _, d := range snap.Shards() {

@@ -23,6 +23,7 @@ func (x *execution) restoreCatalog(ctx context.Context) error {
 	if err := x.argument(&objects); err != nil {
 		return err
 	}
+	roles := restoredRoles{}
 	for _, o := range objects {
 		if o.Restorer != "" {
 			if err := x.restoredBy(ctx, o.Restorer); err != nil {
@@ -36,11 +37,16 @@ func (x *execution) restoreCatalog(ctx context.Context) error {
 			}
 			continue
 		}
-		c := &catalog.Change{PutSetting: o.Setting, Record: o.Record}
 		if o.User != nil {
-			c.PutUser = &catalog.PutUser{User: *o.User}
+			if err := x.restoreUser(ctx, *o.User, roles); err != nil {
+				return err
+			}
+			continue
 		}
-		if err := x.apply(ctx, c); err != nil {
+		if err := x.relocate(ctx, &o, roles); err != nil {
+			return err
+		}
+		if err := x.apply(ctx, &catalog.Change{PutSetting: o.Setting, Record: o.Record}); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/tally"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/grant"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/wire"
 )
@@ -19,7 +20,7 @@ import (
 var _ rpcclient.Tallier = (*Gateway)(nil)
 
 const (
-	slowSetting = "log_min_duration_statement"
+	slowSetting = grant.SlowSetting
 	loggedBytes = 4096 // of a statement
 )
 

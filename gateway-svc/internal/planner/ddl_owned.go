@@ -77,7 +77,7 @@ func (b *binder) ownedThings(roles []string) *owned {
 		}
 	}
 	for _, e := range catalog.Extensions.All(b.Snapshot) {
-		if goes("extension", e.Schema, e.Name, "") {
+		if goes("extension", e.Schema, e.Name, e.Owner) {
 			o.extensions = append(o.extensions, e.Name)
 		}
 	}

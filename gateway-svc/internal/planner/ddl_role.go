@@ -73,7 +73,7 @@ func grantCommand(revoke bool) string {
 
 // changeRights adds a change to the plan, with the notices that it has over the catalog as it is here.
 func (b *binder) changeRights(p *physical.Prepared, c catalog.RightsChange) error {
-	c.As, c.Session = b.User, b.SessionUser
+	c.As, c.Session, c.Database = b.User, b.SessionUser, b.Database
 	out, err := grant.Apply(b.Snapshot, &c, func() catalog.ID { return ^catalog.ID(0) })
 	if err != nil {
 		return err
@@ -189,14 +189,17 @@ const maxIterations, maxSalt = 100_000, 256
 func verifier(p *physical.Prepared, password string) (string, error) {
 	switch v, made := security.ParseVerifier(password); {
 	case password == "":
-		notice(p, dberr.SuccessfulCompletion, "empty string is not a valid password, clearing password")
-		return "", nil
 	case !made:
 		return security.ScramVerifier(password)
 	case v.Iterations > maxIterations || len(v.Salt) > maxSalt:
 		return "", dberr.New(dberr.ProgramLimitExceeded, "a password has at most %d iterations and %d bytes of salt", maxIterations, maxSalt)
+	default:
+		if key, _, err := security.ScramKeys("", v.Salt, v.Iterations); err != nil || !v.Accepts(key) {
+			return password, err
+		}
 	}
-	return password, nil
+	notice(p, dberr.SuccessfulCompletion, "empty string is not a valid password, clearing password")
+	return "", nil
 }
 
 func (b *binder) alterRole(p *physical.Prepared, q *sql.AlterRole, c *catalog.RightsChange) (err error) {

@@ -45,6 +45,8 @@ type Cluster struct {
 	Shards       int `json:"shards,omitempty"`
 	Replication  int `json:"replication,omitempty"`
 	StorageNodes int `json:"storage_nodes,omitempty"`
+	// Rights: it was made by a version that has them, or its users of before have got theirs.
+	Rights bool `json:"rights,omitempty"`
 	// Tokens are join tokens, beside those in the members' directories of certificates.
 	Tokens []Token `json:"tokens,omitempty"`
 }

@@ -11,6 +11,10 @@ var rules = map[string]func(b *beginning, r catalog.Record) error{
 	catalog.Users.Name():    rule(catalog.Users, (*beginning).putUser, (*beginning).dropUser),
 	catalog.Settings.Name(): rule(catalog.Settings, (*beginning).putSetting, nil),
 
+	catalog.Memberships.Name(): rule(catalog.Memberships, (*beginning).putMembership, nil),
+	catalog.ACLs.Name():        rule(catalog.ACLs, (*beginning).putACL, nil),
+	catalog.DefaultACLs.Name(): rule(catalog.DefaultACLs, (*beginning).putDefaultACL, nil),
+
 	catalog.Schemas.Name():    (*beginning).schemaRecord,
 	catalog.Types.Name():      rule(catalog.Types, (*beginning).putType, (*beginning).dropType),
 	catalog.Extensions.Name(): rule(catalog.Extensions, (*beginning).putExtension, (*beginning).dropExtension),
@@ -52,7 +56,7 @@ func (b *beginning) putUser(u *catalog.User) error {
 	if err := checkName("role", u.Name); err != nil {
 		return err
 	}
-	if old := b.s.Catalog.User(u.Name); old != nil {
+	if old := catalog.Users.Get(b.s.Catalog, u.Name); old != nil {
 		u.ID = old.ID
 	} else {
 		u.ID = b.id()

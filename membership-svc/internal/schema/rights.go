@@ -11,6 +11,9 @@ import (
 
 // rights carries out a statement about roles or privileges.
 func (b *beginning) rights(x *catalog.RightsChange) error {
+	if c := b.s.Cluster; c != nil && !c.Rights { // a new role would be taken for an old one
+		return dberr.New(dberr.CannotConnectNow, "the users of the earlier version have not got their rights yet")
+	}
 	out, err := grant.Apply(b.s.Catalog, x, b.id)
 	if err != nil {
 		return err
@@ -70,6 +73,26 @@ func (b *beginning) ownersStay() error {
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// The rules of what a restore puts: its roles are there.
+
+func (b *beginning) putMembership(m *catalog.Membership) error { return b.roles(nil, m.Member, m.Role) }
+func (b *beginning) putACL(a *catalog.ACL) error               { return b.roles(a.Grants) }
+func (b *beginning) putDefaultACL(d *catalog.DefaultACL) error { return b.roles(d.Grants, d.Role) }
+
+func (b *beginning) roles(grants []catalog.Grant, ids ...catalog.ID) error {
+	for _, g := range grants {
+		if ids = append(ids, g.Grantor); g.Grantee != catalog.Everybody {
+			ids = append(ids, g.Grantee)
+		}
+	}
+	for _, id := range ids {
+		if b.s.Catalog.RoleByID(id) == nil {
+			return dberr.New(dberr.UndefinedObject, "role with OID %d does not exist", id)
 		}
 	}
 	return nil

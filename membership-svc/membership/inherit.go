@@ -1,0 +1,44 @@
+package membership
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/membership-svc/internal/metagroup"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/grant"
+)
+
+// lacksRights tells a cluster that was made by a version in which every user could do everything.
+func lacksRights(st *metagroup.State) bool { return st.Cluster != nil && !st.Cluster.Rights }
+
+// inherit returns the records by which such a cluster comes to have rights, and the users who keep theirs.
+func inherit(st *metagroup.State) (records []metagroup.Record, heirs []string) {
+	users := st.Catalog.Users()
+	for _, u := range st.Catalog.Committed().Users() { // a transaction may be about to drop them
+		if st.Catalog.User(u.Name) == nil {
+			users = append(users, u)
+		}
+	}
+	records, heirs = grant.Inheritance(users)
+	if st.Catalog.RoleByID(catalog.FirstUser) == nil { // he could be dropped: the oldest superuser takes his place
+		all := st.Catalog.Users()
+		slices.SortFunc(all, func(a, b *catalog.User) int { return int(a.ID) - int(b.ID) })
+		if i := slices.IndexFunc(all, func(u *catalog.User) bool { return u.Superuser }); i >= 0 {
+			first := *all[i]
+			first.ID = catalog.FirstUser
+			records = append(records, catalog.Users.Put(&first))
+		}
+	}
+	cluster := *st.Cluster
+	cluster.Rights = true
+	return append(records, metagroup.Identity.Put(&cluster)), heirs
+}
+
+func (s *Service) tellOfHeirs(heirs []string) {
+	if len(heirs) > 0 {
+		s.log.Warn("users of an earlier version may go on reading, changing and dropping everything, as members of a role",
+			"role", catalog.OwnAllObjectsName, "users", strings.Join(heirs, ", "),
+			"next", "GRANT each what he needs, then REVOKE "+catalog.OwnAllObjectsName+" FROM him")
+	}
+}
