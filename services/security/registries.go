@@ -16,6 +16,9 @@ type Rights struct {
 	roles       map[string]*Role
 	permissions map[catalog.Object]*catalog.ACL
 	policies    map[catalog.ID]*Policies
+	keys        map[string]*Key
+	denied      map[catalog.Denied]*catalog.Denial
+	credentials map[string]*Credential
 }
 
 // Registries are those of one process. Their addresses never change, and they are safe for
@@ -24,6 +27,9 @@ type Registries struct {
 	Roles       *Registry[string, *Role]
 	Permissions *Registry[catalog.Object, *catalog.ACL]
 	Policies    *Registry[catalog.ID, *Policies]
+	Keys        *Registry[string, *Key]
+	Denied      *Registry[catalog.Denied, *catalog.Denial]
+	Credentials *Registry[string, *Credential]
 
 	all     []registry
 	mu      sync.Mutex // of those who replace now
@@ -40,6 +46,12 @@ func NewRegistries() *Registries {
 		of(catalog.ACLs)
 	rs.Policies = register(rs, "policies", loadPolicies, func(r *Rights) *map[catalog.ID]*Policies { return &r.policies }).
 		of(catalog.Collections)
+	rs.Keys = register(rs, "API keys", loadKeys, func(r *Rights) *map[string]*Key { return &r.keys }).
+		of(catalog.APIKeys, catalog.Users)
+	rs.Denied = register(rs, "deny list", loadDenied, func(r *Rights) *map[catalog.Denied]*catalog.Denial { return &r.denied }).
+		of(catalog.Denials)
+	rs.Credentials = register(rs, "credentials", loadCredentials, func(r *Rights) *map[string]*Credential { return &r.credentials }).
+		of(catalog.Users, catalog.LoginRules)
 	rs.now.Store(rs.load(new(Rights), new(catalog.Snapshot)))
 	return rs
 }

@@ -78,6 +78,8 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 		d.Columns = showColumns(t)
 	case *sql.ShowObjects:
 		d.Columns = objectColumns(t)
+	case *sql.CreateKey:
+		d.Columns = keyColumns
 	case *sql.Describe:
 		d.Columns = describeColumns
 	case *sql.Backup:

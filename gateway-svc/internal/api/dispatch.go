@@ -85,6 +85,16 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 		if len(s.Elements) > 0 {
 			return x.createSchema(ctx, s)
 		}
+	case *sql.CreateKey:
+		return x.createKey(ctx, s)
+	case *sql.DropKey:
+		return x.dropKey(ctx, s)
+	case *sql.Deny:
+		return x.deny(ctx, s)
+	case *sql.CreateLoginRule:
+		return x.createLoginRule(ctx, s)
+	case *sql.DropLoginRule:
+		return x.dropLoginRule(ctx, s)
 	case *sql.Unsupported:
 		return unsupported(s.Name)
 	case *sql.Do:

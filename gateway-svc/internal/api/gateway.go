@@ -178,6 +178,9 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 
 // enter finds or makes what is known of a session; leave must follow.
 func (g *Gateway) enter(ctx context.Context, info *rpcclient.Session) (*session, error) {
+	if err := g.denied(info); err != nil {
+		return nil, err
+	}
 	s, left, err := g.open.enter(ctx, info)
 	// First, since the session's next statement may need the rows that it has locked.
 	g.rollback(ctx, left)

@@ -15,7 +15,7 @@ import (
 
 // objectColumns are what SHOW of objects yields.
 func objectColumns(s *sql.ShowObjects) []rpcclient.Column {
-	var names []string
+	names := loginLists[s.What].columns
 	switch s.What {
 	case "COLLECTIONS", "TABLES":
 		names = []string{"schema", "name", "type", "owner"}
@@ -44,6 +44,9 @@ func (x *execution) showObjects(ctx context.Context, s *sql.ShowObjects) error {
 		return unsupported("SHOW " + s.What)
 	}
 	t := newTable(cols...)
+	if _, ok := loginLists[s.What]; ok {
+		return x.showLogins(t, s.What)
+	}
 	snap := x.view.snap
 	switch s.What {
 	case "COLLECTIONS", "TABLES":

@@ -154,6 +154,9 @@ func (p *parser) objectWords() string {
 
 // createExtension reads CREATE of NodeDB's own objects.
 func (p *parser) createExtension(at At) Stmt {
+	if s := p.createLogin(at); s != nil {
+		return s
+	}
 	t := p.tok()
 	if t.quoted || !p.k.isLabel() {
 		p.unexpected()
@@ -166,7 +169,7 @@ func (p *parser) createExtension(at At) Stmt {
 	case "timeseries", "topic", "schedule", "alert":
 		return p.unsupportedBody(at, "CREATE "+upper(t.str))
 	}
-	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"}, {"api", "key"}, {"change", "stream"},
+	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"}, {"change", "stream"},
 		{"consumer", "group"}, {"retention", "policy"}} {
 		if t.str == pair[0] && two(pair[1]) {
 			return p.unsupportedBody(at, "CREATE "+upper(pair[0], pair[1]))

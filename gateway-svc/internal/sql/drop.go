@@ -50,14 +50,17 @@ func (p *parser) drop() Stmt {
 	return s
 }
 
-// dropExtension reads DROP of NodeDB's own objects that it does not carry out.
+// dropExtension reads DROP of NodeDB's own objects.
 func (p *parser) dropExtension(at At) Stmt {
+	if s := p.dropLogin(at); s != nil {
+		return s
+	}
 	t := p.tok()
 	if !t.quoted && p.k.isLabel() {
 		switch t.str {
 		case "timeseries", "topic", "schedule", "alert":
 			return p.unsupported(at, "DROP "+upper(t.str))
-		case "vector", "search", "api", "change", "consumer", "retention":
+		case "vector", "search", "change", "consumer", "retention":
 			if p.peek(1).isLabel() {
 				return p.unsupported(at, upper("drop", t.str, p.toks[p.i+1].str))
 			}

@@ -85,9 +85,10 @@ func Normalize(text string, limit int) string {
 	return strings.Trim(b.String(), "; ")
 }
 
-// Redact returns the beginning of a text for others to see: normalized, if it may have a password.
+// Redact returns the beginning of a text for others to see: normalized, if it may have a password
+// or an API key.
 func Redact(text string, limit int) string {
-	if text = clip(text, limit); strings.Contains(strings.ToLower(text), "password") {
+	if text = clip(text, limit); strings.Contains(strings.ToLower(text), "password") || strings.Contains(text, "ndb_") {
 		return Normalize(text, limit)
 	}
 	return text

@@ -325,7 +325,9 @@ func (p *parser) show() Stmt {
 			s.For = p.role()
 		}
 		return s
-	case p.isWord(0, "audit") || p.isWord(0, "change") || p.isWord(0, "consumer") || p.isWord(0, "api"):
+	case p.isWord(0, "api") && p.isWord(1, "keys"), p.isWord(0, "login") && p.isWord(1, "rules"):
+		return &ShowObjects{At: at, What: upper(p.take(), p.take())}
+	case p.isWord(0, "audit") || p.isWord(0, "change") || p.isWord(0, "consumer"):
 		if p.peek(1).isLabel() {
 			name := upper("show", t.str, p.toks[p.i+1].str)
 			return p.unsupported(at, name)

@@ -156,7 +156,7 @@ func (p *parser) extension(at At) Stmt {
 	case "deny", "allow":
 		switch second {
 		case "user", "address", "key":
-			return p.unsupported(at, upper(t.str, second))
+			return p.deny(at)
 		}
 	}
 	return nil

@@ -74,6 +74,9 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 		return nil, err
 	}
 	b.Records = withACLs(s, b.Records)
+	if err := b.besideLogins(); err != nil {
+		return nil, err
+	}
 	if b.counters != s.Counters {
 		b.put(metagroup.IDs.Put(&b.counters))
 	}

@@ -18,6 +18,10 @@ var rules = map[string]func(b *beginning, r catalog.Record) error{
 	catalog.Schemas.Name():    (*beginning).schemaRecord,
 	catalog.Types.Name():      rule(catalog.Types, (*beginning).putType, (*beginning).dropType),
 	catalog.Extensions.Name(): rule(catalog.Extensions, (*beginning).putExtension, (*beginning).dropExtension),
+
+	catalog.APIKeys.Name():    rule(catalog.APIKeys, (*beginning).putKey, (*beginning).dropKey),
+	catalog.Denials.Name():    rule(catalog.Denials, (*beginning).putDenial, (*beginning).dropDenial),
+	catalog.LoginRules.Name(): rule(catalog.LoginRules, (*beginning).putLoginRules, nil),
 }
 
 // rule is that of a kind. put may change its copy of the value; without drop nothing is

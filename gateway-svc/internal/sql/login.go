@@ -1,0 +1,122 @@
+package sql
+
+// CreateKey is CREATE API KEY.
+type CreateKey struct {
+	At
+	Name, Role string
+	Expires    *string // an interval or a time
+}
+
+// DropKey is DROP API KEY.
+type DropKey struct {
+	At
+	Name     string
+	IfExists bool
+}
+
+// Deny is DENY or ALLOW. What is USER, KEY or ADDRESS.
+type Deny struct {
+	At
+	Allow      bool
+	What, Name string
+}
+
+// CreateLoginRule is CREATE LOGIN RULE. Without Methods it rejects.
+type CreateLoginRule struct {
+	At
+	Number                       int32
+	Users, Groups, From, Methods []string
+	TLS                          *bool
+}
+
+// DropLoginRule is DROP LOGIN RULE.
+type DropLoginRule struct {
+	At
+	Number   int32
+	IfExists bool
+}
+
+func (*CreateKey) stmt()       {}
+func (*DropKey) stmt()         {}
+func (*Deny) stmt()            {}
+func (*CreateLoginRule) stmt() {}
+func (*DropLoginRule) stmt()   {}
+
+// acceptPair steps over a word of NodeDB's own and a keyword.
+func (p *parser) acceptPair(word string, k kind) bool {
+	if !p.isWord(0, word) || p.peek(1) != k {
+		return false
+	}
+	p.next()
+	p.next()
+	return true
+}
+
+// createLogin reads what follows CREATE if that is API KEY or LOGIN RULE; else it is nil.
+func (p *parser) createLogin(at At) Stmt {
+	if p.acceptPair("login", kwRule) {
+		return p.createLoginRule(at)
+	}
+	if !p.acceptPair("api", kwKey) {
+		return nil
+	}
+	s := &CreateKey{At: at, Name: p.colID()}
+	p.expect(kwRole)
+	s.Role = p.role()
+	if p.acceptWord("expires") {
+		s.Expires = new(p.str())
+	}
+	return s
+}
+
+func (p *parser) createLoginRule(at At) Stmt {
+	s := &CreateLoginRule{At: at, Number: int32(p.signedInt())}
+	for more := p.accept(kwFor) && !p.accept(kwAll); more; more = p.accept(',') {
+		if p.accept(kwGroup) {
+			s.Groups = append(s.Groups, p.nonReserved())
+		} else {
+			s.Users = append(s.Users, p.nonReserved())
+		}
+	}
+	for more := p.accept(kwFrom); more; more = p.accept(',') {
+		s.From = append(s.From, p.str())
+	}
+	if with := p.accept(kwWith); with || p.accept(kwWithout) {
+		if s.TLS = &with; !p.acceptWord("tls") {
+			p.unexpected()
+		}
+	}
+	if p.acceptWord("reject") {
+		return s
+	}
+	p.expect(kwUsing)
+	for more := true; more; more = p.accept(',') {
+		s.Methods = append(s.Methods, p.nonReserved())
+	}
+	return s
+}
+
+// dropLogin is createLogin for DROP.
+func (p *parser) dropLogin(at At) Stmt {
+	switch {
+	case p.acceptPair("login", kwRule):
+		return &DropLoginRule{At: at, IfExists: p.ifExists(), Number: int32(p.signedInt())}
+	case p.acceptPair("api", kwKey):
+		return &DropKey{At: at, IfExists: p.ifExists(), Name: p.colID()}
+	}
+	return nil
+}
+
+// deny reads DENY or ALLOW, of which the second word is known to be right.
+func (p *parser) deny(at At) Stmt {
+	s := &Deny{At: at, Allow: p.take() == "allow", What: upper(p.take())}
+	switch s.What {
+	case "USER":
+		s.Name = p.role()
+	case "KEY":
+		s.Name = p.colID()
+	default:
+		s.Name = p.str()
+	}
+	return s
+}

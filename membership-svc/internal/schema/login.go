@@ -1,0 +1,131 @@
+package schema
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/security"
+)
+
+// How many there may be. The parts of a rule are its names and networks.
+const maxKeys, maxDenials, maxRules, maxRuleParts = 10_000, 10_000, 256, 32
+
+func (b *beginning) putKey(k *catalog.APIKey) error {
+	if err := security.CheckKeyName(k.Name); err != nil {
+		return err
+	}
+	if _, ok := security.ParseVerifier(k.SCRAM); !ok {
+		return dberr.New(dberr.InvalidParameterValue, "API key %q has no verifier", k.Name)
+	}
+	switch old := catalog.APIKeys.Get(b.s.Catalog, k.Name); {
+	case old != nil && !reflect.DeepEqual(old, k): // a restore may repeat itself
+		return dberr.New(dberr.DuplicateObject, "API key %q already exists", k.Name)
+	case old == nil && len(catalog.APIKeys.All(b.s.Catalog)) >= maxKeys:
+		return dberr.New(dberr.ProgramLimitExceeded, "there can be at most %d API keys", maxKeys)
+	}
+	return b.loginRole(k.Role)
+}
+
+func (b *beginning) dropKey(name string) error {
+	if err := b.hasKey(name); err != nil {
+		return err
+	}
+	b.allow(catalog.Denied{APIKey: name})
+	return nil
+}
+
+func (b *beginning) hasKey(name string) error {
+	if catalog.APIKeys.Get(b.s.Catalog, name) == nil {
+		return dberr.New(dberr.UndefinedObject, "API key %q does not exist", name)
+	}
+	return nil
+}
+
+func (b *beginning) loginRole(id catalog.ID) error {
+	if !slices.ContainsFunc(b.s.Catalog.Users(), func(u *catalog.User) bool { return u.ID == id }) {
+		return dberr.New(dberr.UndefinedObject, "role %d was concurrently dropped", id)
+	}
+	return nil
+}
+
+func (b *beginning) putDenial(d *catalog.Denial) error {
+	if err := one("a denial", &d.Denied); err != nil {
+		return err
+	}
+	switch {
+	case len(catalog.Denials.All(b.s.Catalog)) >= maxDenials:
+		return dberr.New(dberr.ProgramLimitExceeded, "the deny list has at most %d entries", maxDenials).WithHint("Deny whole networks.")
+	case d.Role != 0:
+		return b.loginRole(d.Role)
+	case d.APIKey != "":
+		return b.hasKey(d.APIKey)
+	}
+	_, err := security.ParseNetwork(d.Network.String())
+	return err
+}
+
+func (b *beginning) dropDenial(string) error { return nil }
+
+// allow takes somebody from the deny list, if he is on it.
+func (b *beginning) allow(d catalog.Denied) {
+	if catalog.Denials.Get(b.s.Catalog, d.Key()) != nil {
+		b.put(catalog.Denials.Drop(d.Key()))
+	}
+}
+
+func (b *beginning) putLoginRules(l *catalog.RuleList) error {
+	if old := b.s.Catalog.Rules(); old.Version != 0 && l.Version != old.Version+1 && !reflect.DeepEqual(&old, l) {
+		return dberr.New(dberr.SerializationFailure, "could not serialize access: the login rules were changed meanwhile")
+	}
+	if len(l.Rules) > maxRules || slices.ContainsFunc(l.Rules, func(r catalog.LoginRule) bool {
+		return len(r.Users)+len(r.Groups)+len(r.From) > maxRuleParts
+	}) {
+		return dberr.New(dberr.ProgramLimitExceeded, "there can be at most %d login rules, each with %d names and networks", maxRules, maxRuleParts)
+	}
+	return nil
+}
+
+// loginKinds are the kinds of records that say who gets in.
+var loginKinds = []string{catalog.Users.Name(), catalog.Memberships.Name(), catalog.Denials.Name(), catalog.LoginRules.Name()}
+
+// besideLogins drops keys and denials with their roles, and refuses a change that locks the last
+// superuser out.
+func (b *beginning) besideLogins() error {
+	if !slices.ContainsFunc(b.Records, func(r catalog.Record) bool { return slices.Contains(loginKinds, r.Kind) }) {
+		return nil
+	}
+	edit := catalog.Edit(b.s.Catalog)
+	for _, r := range b.Records {
+		if slices.Contains(loginKinds, r.Kind) {
+			edit.Put(r)
+		}
+	}
+	after, now := edit.Snapshot(b.s.Catalog.Version), time.UnixMicro(b.created)
+	if !security.WayIn(after, now) && security.WayIn(b.s.Catalog, now) {
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "no superuser could log in with a password any more").
+			WithHint("Give another superuser a way in first.")
+	}
+	stays := map[catalog.ID]bool{}
+	for _, u := range after.Users() {
+		stays[u.ID] = true
+	}
+	for _, u := range b.s.Catalog.Users() {
+		if !stays[u.ID] {
+			b.dropLogins(u.ID)
+		}
+	}
+	return nil
+}
+
+func (b *beginning) dropLogins(role catalog.ID) {
+	b.allow(catalog.Denied{Role: role})
+	for _, k := range catalog.APIKeys.All(b.s.Catalog) {
+		if k.Role == role {
+			b.allow(catalog.Denied{APIKey: k.Name})
+			b.put(catalog.APIKeys.Drop(k.Name))
+		}
+	}
+}
