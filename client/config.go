@@ -19,6 +19,9 @@ type Config struct {
 	// Addrs are frontends, as host:port; none is 127.0.0.1:6433.
 	Addrs          []string
 	User, Password string
+	// Key is an API key, JWT a token of an identity provider: either stands for User and Password.
+	// With none of the three, a certificate in TLS has to be proof enough.
+	Key, JWT string
 	// Database is empty for the server's own.
 	Database string
 	// Settings are what each session begins with, as application_name.

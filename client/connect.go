@@ -60,12 +60,37 @@ func dial(ctx context.Context, cfg *Config, addr string) (*Conn, error) {
 	return newConn(cfg, nc), nil
 }
 
-// login proves that the client knows the password, and has the server prove that it does.
+// login says who the client is, and proves it.
 func (c *Conn) login(ctx context.Context) error {
+	cfg := c.cfg
+	req := protocol.Request{Version: protocol.Version, User: cfg.User, Database: cfg.Database}
+	for _, name := range slices.Sorted(maps.Keys(cfg.Settings)) {
+		req.Settings = append(req.Settings, protocol.Setting{Name: name, Value: cfg.Settings[name]})
+	}
+	switch certified := cfg.TLS != nil && (len(cfg.TLS.Certificates) > 0 || cfg.TLS.GetClientCertificate != nil); {
+	case cfg.Key != "":
+		rest, ok := strings.CutPrefix(cfg.Key, "ndb_")
+		end := strings.LastIndexByte(rest, '_')
+		if !ok || end < 1 {
+			return errors.New("nodedb: Key is no API key")
+		}
+		req.User = "key." + rest[:end]
+		return c.prove(ctx, req, cfg.Key)
+	case cfg.JWT == "" && (cfg.Password != "" || !certified):
+		return c.prove(ctx, req, cfg.Password)
+	}
+	req.Password = cfg.JWT
+	err := c.call(ctx, protocol.Hello, req)
+	c.pid = c.reply.PID
+	return err
+}
+
+// prove shows that the client knows a password, and has the server prove that it does.
+func (c *Conn) prove(ctx context.Context, req protocol.Request, password string) error {
 	// PostgreSQL takes U+200B for a space, and not for nothing.
-	prover, err := scram.SHA256.NewClient("", strings.ReplaceAll(c.cfg.Password, "\u200b", " "), "")
+	prover, err := scram.SHA256.NewClient("", strings.ReplaceAll(password, "\u200b", " "), "")
 	if err != nil { // what SASLprep refuses counts as it is
-		if prover, err = scram.SHA256.NewClientUnprepped("", c.cfg.Password, ""); err != nil {
+		if prover, err = scram.SHA256.NewClientUnprepped("", password, ""); err != nil {
 			return err
 		}
 	}
@@ -77,10 +102,6 @@ func (c *Conn) login(ctx context.Context) error {
 		} else if c.cfg.TLS.InsecureSkipVerify {
 			return fmt.Errorf("nodedb: this certificate has to be verified: %w", err)
 		}
-	}
-	req := protocol.Request{Version: protocol.Version, User: c.cfg.User, Database: c.cfg.Database}
-	for _, name := range slices.Sorted(maps.Keys(c.cfg.Settings)) {
-		req.Settings = append(req.Settings, protocol.Setting{Name: name, Value: c.cfg.Settings[name]})
 	}
 	for _, op := range []protocol.Op{protocol.Hello, protocol.Proof} {
 		if req.SCRAM, err = talk.Step(c.reply.SCRAM); err != nil {

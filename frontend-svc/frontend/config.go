@@ -3,6 +3,7 @@ package frontend
 import (
 	"fmt"
 
+	"nodedb.internal/frontend-svc/internal/issuer"
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/listener/web"
 	"nodedb.internal/services/config"
@@ -13,6 +14,7 @@ type Config struct {
 	PG     listener.Config
 	Native listener.Config
 	HTTP   web.Config
+	Login  listener.LoginConfig
 	// TLS offers encryption. CertFile and KeyFile name the certificate; without
 	// them the frontend makes one of its own at its first start.
 	TLS               bool
@@ -25,6 +27,7 @@ func DefaultConfig() Config {
 	c.PG = listener.DefaultConfig()
 	c.PG.Addr = "127.0.0.1:6432"
 	c.Native = listener.DefaultConfig()
+	c.Login.JWT = issuer.DefaultConfig()
 	return c
 }
 
@@ -32,6 +35,9 @@ func DefaultConfig() Config {
 func (c *Config) Validate() error {
 	if (c.CertFile == "") != (c.KeyFile == "") {
 		return fmt.Errorf("pg-tls-cert and pg-tls-key go together")
+	}
+	if c.Login.ClientCA != "" && !c.TLS {
+		return fmt.Errorf("client-ca needs pg-tls")
 	}
 	if c.PG.Addr == listener.Off { // backups, and the other commands, come through it
 		return fmt.Errorf("pg-addr %q: want host:port", c.PG.Addr)
@@ -41,7 +47,7 @@ func (c *Config) Validate() error {
 			return err
 		}
 	}
-	return nil
+	return c.Login.JWT.Validate()
 }
 
 // Configure registers the settings of the service.
@@ -51,6 +57,7 @@ func (f *Frontend) Configure(set *config.Set) {
 		d.cfg.Configure(d.Protocol, set)
 	}
 	c.HTTP.Configure(set)
+	c.Login.Configure(set)
 	set.Bool(&c.TLS, "pg-tls", "offer encryption, to the clients of all protocols")
 	set.String(&c.CertFile, "pg-tls-cert", "file with the certificate, PEM; empty: make one")
 	set.String(&c.KeyFile, "pg-tls-key", "file with the certificate's key, PEM")

@@ -120,6 +120,10 @@ func (f *Frontend) open(env *process.Env, doors []door) error {
 		Status:      func() listener.Status { return status(env) },
 		Certificate: cert,
 		Metrics:     env.Metrics(),
+		Logger:      env.Logger(),
+	}
+	if o.Logins, err = listener.NewLogins(f.cfg.Login, env.Registries(), o); err != nil {
+		return err
 	}
 	for _, d := range doors {
 		o.Logger = env.Logger().With("listener", d.Name)

@@ -60,6 +60,7 @@ func (f *Frontend) Build(env *process.Env) error {
 	env.Go(lifecycle.GatewayEnable, "temporary schemas", func(ctx context.Context) error {
 		return sessions.DropTemporaries(ctx, env.Directory().Gateway(), env.Logger())
 	})
+	env.Go(lifecycle.GatewayEnable, "denied sessions", func(ctx context.Context) error { return listener.Expel(ctx, sessions, f.catalog) })
 	if env.Clustered() {
 		env.Go(lifecycle.GatewayEnable, "listening sessions", sessions.Watch)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/security"
 )
 
 // Conn is one client's connection. Its goroutine owns it; others may call Context, Cut
@@ -21,6 +22,11 @@ type Conn struct {
 	Remote   string
 	TLS      *tls.ConnectionState // nil without encryption
 	PID      int32                // of its last session
+
+	addr   netip.Addr      // the client's
+	login  *security.Login // that Register has counted; nil if there is none
+	proven string          // the verifier of the last password that was right
+	halted chan struct{}   // closed when stopped is set
 
 	raw    net.Conn // the socket
 	r      *reader  // nil before the first message
@@ -52,7 +58,8 @@ type Conn struct {
 
 // NewConn makes a connection of nc. It has no seat: those of the door's socket get one.
 func (d *Door) NewConn(nc net.Conn) *Conn {
-	c := &Conn{Conn: nc, Door: d, raw: nc, Remote: nc.RemoteAddr().String()}
+	c := &Conn{Conn: nc, Door: d, raw: nc, Remote: nc.RemoteAddr().String(), halted: make(chan struct{})}
+	c.addr = security.Address(c.Remote)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -164,5 +171,6 @@ func (c *Conn) end() {
 	if c.r != nil {
 		c.r.release()
 	}
+	c.Logout()
 	c.Door.forget(c)
 }

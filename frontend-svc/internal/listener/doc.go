@@ -2,9 +2,14 @@
 // a protocol; each protocol is a folder here, and an entry in the frontend's list.
 //
 // A Door accepts connections and gives each a goroutine, in which the protocol leads its
-// Conn through these steps: Admit when the client has said what it wants, Challenge or
-// CheckPassword, Register, NewSession, Started, and then Receive until one side ends.
+// Conn through these steps: Admit when the client has said what it wants, Claim and a proof, or
+// Login, then Register, NewSession, Started, and Receive until one side ends.
 // NewHTTP puts net/http behind a door. Tell is the one table of how errors are told.
+//
+// # Logins
+//
+// A protocol only carries names and proofs. Who gets in is decided here, by the registries of
+// package security and the frontend's Logins, which also slows guessing; docs/login.md has the rules.
 //
 // # States
 //

@@ -17,6 +17,7 @@ import (
 	"nodedb.internal/frontend-svc/internal/session"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/socket"
 )
 
@@ -45,6 +46,8 @@ type Options struct {
 	Gateway rpcclient.Gateway
 	// Catalog returns the newest snapshot; version 0 is none yet.
 	Catalog func() *catalog.Snapshot
+	// Logins decides who gets in; nil gives the door its own, for passwords and keys.
+	Logins *Logins
 	// Ready reports whether clients may come in. Once it has said so it is not asked
 	// again; nil is always.
 	Ready  func() bool
@@ -63,10 +66,9 @@ type Door struct {
 	Config   Config
 	Metrics  *Metrics
 
-	serve     func(*Conn)
-	tls       *tls.Config
-	binding   []byte
-	passwords passwords
+	serve   func(*Conn)
+	tls     *tls.Config
+	binding []byte
 	// beside, if not nil, runs as long as Serve does.
 	beside func(context.Context)
 
@@ -103,16 +105,24 @@ func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Door, error) {
 	if cfg.Session.Registry == nil {
 		d.Config.Session.Registry = session.NewRegistry("", new(catalog.Follower))
 	}
-	d.passwords.init()
 	d.queues(o.Metrics)
 	if d.Logger == nil {
 		d.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Logins == nil {
+		var err error
+		if d.Logins, err = NewLogins(LoginConfig{}, security.NewRegistries(), d.Options); err != nil {
+			return nil, err
+		}
 	}
 	if o.Certificate != nil {
 		d.tls = &tls.Config{
 			Certificates: []tls.Certificate{*o.Certificate},
 			MinVersion:   tls.VersionTLS12,
 			NextProtos:   []string{p.ALPN},
+		}
+		if d.tls.ClientCAs = d.Logins.authorities; d.tls.ClientCAs != nil {
+			d.tls.ClientAuth = tls.VerifyClientCertIfGiven
 		}
 		leaf, err := x509.ParseCertificate(o.Certificate.Certificate[0])
 		if err != nil {

@@ -13,41 +13,42 @@ import (
 	"go.uber.org/goleak"
 
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/security"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // withPassword returns a catalog whose user ada has that password.
-func withPassword(t *testing.T, password string) *catalog.Snapshot {
+func withPassword(t *testing.T, password string, version uint64) *catalog.Snapshot {
 	client, err := scram.SHA256.NewClient("", password, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := client.GetStoredCredentialsWithError(scram.KeyFactors{Salt: "salt", Iters: scramRounds})
+	c, err := client.GetStoredCredentialsWithError(scram.KeyFactors{Salt: "salt", Iters: security.ScramIterations})
 	if err != nil {
 		t.Fatal(err)
 	}
 	b64 := base64.StdEncoding.EncodeToString
 	verifier := fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", c.Iters, b64([]byte(c.Salt)), b64(c.StoredKey), b64(c.ServerKey))
 	return catalog.Edit(nil).PutUser(&catalog.User{ID: 10, Name: "ada", SCRAM: verifier}).
-		PutUser(&catalog.User{ID: 11, Name: "nopass"}).Snapshot(1)
+		PutUser(&catalog.User{ID: 11, Name: "nopass"}).Snapshot(version)
 }
 
 func TestLifeOfADoorOfHTTP(t *testing.T) {
 	var ready atomic.Bool
 	var users atomic.Pointer[catalog.Snapshot]
-	users.Store(withPassword(t, "old"))
+	users.Store(withPassword(t, "old", 1))
 	enter := func(r *http.Request) error {
 		c := ConnOf(r.Context())
 		if err := c.Admit(); err != nil {
 			return err
 		}
 		name, password, _ := r.BasicAuth()
-		user, err := c.Door.CheckPassword(r.Context(), name, password)
+		login, err := c.Login(r.Context(), name, password)
 		if err != nil {
 			return err
 		}
-		return c.Register(user)
+		return c.Register(login)
 	}
 	cfg := DefaultConfig()
 	cfg.MaxConnections, cfg.Reserved = 1, 0
@@ -89,7 +90,7 @@ func TestLifeOfADoorOfHTTP(t *testing.T) {
 	get("ada:new", 401)
 	get("bob:old", 401)
 	get("nopass:", 401)
-	users.Store(withPassword(t, "new"))
+	users.Store(withPassword(t, "new", 2))
 	get("ada:old", 401)
 	get("ada:new", 200)
 	full := d.Full()

@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"sync"
 
-	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/security"
 )
@@ -25,72 +24,69 @@ type passwords struct {
 	// leave processors to others.
 	deriving chan struct{}
 
-	mu    sync.RWMutex
-	right map[[sha256.Size]byte][]byte // clients' keys, by digests of secret, verifier and password
+	mu   sync.RWMutex
+	keys map[[sha256.Size]byte][]byte // clients' keys, by digests of secret, verifier and password
 }
 
 func (p *passwords) init() {
 	p.secret = rand.Text()
 	p.deriving = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
-	p.right = map[[sha256.Size]byte][]byte{}
+	p.keys = map[[sha256.Size]byte][]byte{}
 }
 
-func (p *passwords) digest(user *catalog.User, password string) [sha256.Size]byte {
-	return sha256.Sum256([]byte(p.secret + user.SCRAM + "\x00" + password))
+func (p *passwords) digest(verifier, password string) [sha256.Size]byte {
+	return sha256.Sum256([]byte(p.secret + verifier + "\x00" + password))
 }
 
-func (p *passwords) known(user *catalog.User, password string) (key []byte) {
-	if user == nil {
-		return nil
-	}
+func (p *passwords) known(verifier, password string) (key []byte) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.right[p.digest(user, password)]
+	return p.keys[p.digest(verifier, password)]
 }
 
-func (p *passwords) remember(user *catalog.User, password string, key []byte) {
+func (p *passwords) remember(verifier, password string, key []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.right) >= maxRemembered {
-		clear(p.right)
+	if len(p.keys) >= maxRemembered {
+		clear(p.keys)
 	}
-	p.right[p.digest(user, password)] = key
+	p.keys[p.digest(verifier, password)] = key
 }
 
-// CheckPassword returns the user whose name and password these are. One that does not
-// exist takes as long as a wrong password, and gets the same answer.
-func (d *Door) CheckPassword(ctx context.Context, name, password string) (*catalog.User, error) {
-	user, _, err := d.ClientKey(ctx, name, password)
-	return user, err
-}
-
-// ClientKey is CheckPassword, and returns the client's key of SCRAM too, which must not be changed.
-func (d *Door) ClientKey(ctx context.Context, name, password string) (*catalog.User, []byte, error) {
-	snap, p := d.Catalog(), &d.passwords
-	switch {
-	case snap.Version == 0:
-		return nil, nil, ErrStarting
-	case password == "" || len(password) > maxPassword:
-		return nil, nil, errPassword(name)
+// check returns the client's key of an account's password, nil if it is another. An account that
+// has none takes as long as one that has.
+func (p *passwords) check(ctx context.Context, r *security.Rights, a *security.Account, password string) ([]byte, error) {
+	if password == "" || len(password) > maxPassword {
+		return nil, nil
 	}
-	user := snap.User(name)
-	if key := p.known(user, password); key != nil {
-		return user, key, nil
+	if key := p.known(a.SCRAM, password); key != nil {
+		return key, nil
 	}
 	select {
 	case p.deriving <- struct{}{}:
 		defer func() { <-p.deriving }()
 	case <-ctx.Done():
-		return nil, nil, dberr.Wrap(ctx.Err(), dberr.Busy, "too many clients are logging in")
+		return nil, dberr.Wrap(ctx.Err(), dberr.Busy, "too many clients are logging in")
 	}
-	user, stored := credentials(snap, name)
-	if key := p.known(user, password); key != nil { // another has brought it meanwhile
-		return user, key, nil
+	if key := p.known(a.SCRAM, password); key != nil { // another has brought it meanwhile
+		return key, nil
 	}
+	stored := r.Verifier(a)
 	key, _, err := security.ScramKeys(password, stored.Salt, stored.Iterations)
-	if err != nil || !stored.Accepts(key) || user == nil {
-		return nil, nil, errPassword(name)
+	if err != nil || !stored.Accepts(key) || p.empty(a.SCRAM, stored) {
+		return nil, nil
 	}
-	p.remember(user, password, key)
-	return user, key, nil
+	p.remember(a.SCRAM, password, key)
+	return key, nil
+}
+
+// empty tells whether a verifier is that of the empty password, which is none. Clients make
+// verifiers themselves, and SCRAM does not show what they have proven.
+func (p *passwords) empty(verifier string, stored security.Verifier) bool {
+	key := p.known(verifier, "")
+	if key == nil {
+		key, _, _ = security.ScramKeys("", stored.Salt, stored.Iterations) // without a key nothing is accepted
+		p.remember(verifier, "", key)
+	}
+	return stored.Accepts(key)
 }

@@ -143,6 +143,9 @@ func (c *Conn) Cut() {
 func (c *Conn) stop(why error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.stopped == nil {
+		close(c.halted)
+	}
 	c.stopped = why
 	c.readUntil(past)
 }

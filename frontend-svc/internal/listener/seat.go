@@ -4,8 +4,8 @@ import (
 	"net"
 	"net/netip"
 
-	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/security"
 )
 
 // starting counts connections that have not proven who they are. Caller holds d.mu.
@@ -100,8 +100,25 @@ func (c *Conn) Admit() error {
 }
 
 // Register gives a client that has proven who it is a place, unless it has one, until its
-// connection ends.
-func (c *Conn) Register(user *catalog.User) error {
+// connection ends. The login counts against its role's CONNECTION LIMIT until then, or Logout.
+func (c *Conn) Register(login *security.Login) error {
+	if err := c.Door.Logins.count(login.Role); err != nil {
+		return err
+	}
+	c.Logout()
+	c.login = login
+	return c.place(login.Role)
+}
+
+// Logout is for protocols whose every request is a login.
+func (c *Conn) Logout() {
+	if c.login != nil {
+		c.Door.Logins.uncount(c.login.Role)
+		c.login = nil
+	}
+}
+
+func (c *Conn) place(user *security.Role) error {
 	if c.registered {
 		return nil
 	}

@@ -6,21 +6,21 @@ import (
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/catalog"
 )
 
-// NewSession returns a session for the client, and sets c.PID to its process ID. When others
+// NewSession returns a session for the client that is registered, and sets c.PID to its process ID. When others
 // end the session, they end the connection.
-func (c *Conn) NewSession(user *catalog.User) *session.Session {
-	return c.NewSessionWith(user, session.Client{})
+func (c *Conn) NewSession() *session.Session {
+	return c.NewSessionWith(session.Client{})
 }
 
 // NewSessionWith is NewSession for a door that has a Wake, an Interrupt or an End of its own.
-func (c *Conn) NewSessionWith(user *catalog.User, client session.Client) *session.Session {
-	d := c.Door
+func (c *Conn) NewSessionWith(client session.Client) *session.Session {
+	d, user := c.Door, c.login.Role
 	client.User, client.Superuser, client.Database = user.Name, user.Superuser, d.Config.Database
 	client.UserID, client.Settings = uint32(user.ID), user.Settings
 	client.RemoteAddr, client.Door = c.Remote, cmp.Or(client.Door, d.Protocol.Name)
+	client.Standing = d.Logins.standing(c.login, d.Logger)
 	if client.End == nil {
 		client.End = c.terminate
 	}

@@ -62,6 +62,7 @@ func (s *Session) Ended() error {
 
 // work shows that the session runs a statement, until rest.
 func (s *Session) work(sql string) error {
+	s.backend.review()
 	if err := s.Ended(); err != nil {
 		return err
 	}
@@ -115,5 +116,15 @@ func cut(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)]
 func (b *backend) end(why *dberr.Error) {
 	if b.ended.CompareAndSwap(nil, why) && b.client.End != nil {
 		b.client.End(why)
+	}
+}
+
+// review ends a session that has lost its standing.
+func (b *backend) review() {
+	if b.client.Standing == nil {
+		return
+	}
+	if why := b.client.Standing(); why != nil {
+		b.end(why)
 	}
 }

@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 
 	"nodedb.internal/services/catalog"
@@ -70,6 +72,16 @@ func (r *Registry) Sessions(context.Context) (wire.Activities, error) {
 		all = append(all, b.activity())
 	}
 	return all, nil
+}
+
+// Review ends the sessions that have lost their standing, whatever they are doing.
+func (r *Registry) Review() {
+	r.mu.Lock()
+	all := slices.Collect(maps.Values(r.byPID))
+	r.mu.Unlock()
+	for _, b := range all {
+		b.review()
+	}
 }
 
 var errTerminated = dberr.New(dberr.AdminShutdown, "terminating connection due to administrator command")

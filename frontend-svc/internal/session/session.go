@@ -105,6 +105,8 @@ type Client struct {
 	End func(why error)
 	// Interrupt says that the statement is canceled, which may wait for the client.
 	Interrupt func()
+	// Standing says why the client may not have its session any more, if so.
+	Standing func() *dberr.Error
 }
 
 // Session is one client's session.

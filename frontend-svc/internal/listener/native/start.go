@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/client/protocol"
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/security"
 )
 
 // start leads a client from its first byte to its session.
@@ -24,23 +24,23 @@ func (c *conn) start() error {
 	case hello.Version != protocol.Version:
 		return dberr.New(dberr.FeatureNotSupported, "unsupported version %d of the native protocol: the server has %d",
 			hello.Version, protocol.Version)
-	case hello.User == "":
+	case hello.User == "" && (hello.SCRAM != "" || hello.Password == "" && c.CommonName() == ""):
 		return dberr.New(dberr.InvalidAuthorization, "no user name was given")
 	}
 	if err := c.Admit(); err != nil {
 		return err
 	}
-	user, err := c.authenticate()
+	login, err := c.authenticate()
 	if err != nil {
 		return err
 	}
 	if hello.Database != "" && hello.Database != c.Door.Config.Database {
 		return dberr.New(dberr.InvalidCatalogName, "database %q does not exist", hello.Database)
 	}
-	if err := c.Register(user); err != nil {
+	if err := c.Register(login); err != nil {
 		return err
 	}
-	c.s = c.NewSessionWith(user, session.Client{Wake: c.Interrupt})
+	c.s = c.NewSessionWith(session.Client{Wake: c.Interrupt})
 	if err := c.set(hello.Settings); err != nil {
 		return err
 	}
@@ -71,13 +71,17 @@ func (c *conn) expect(want protocol.Op) error {
 
 func (c *conn) status() { c.done.Server = new(protocol.Server(c.Door.Status())) }
 
-func (c *conn) authenticate() (user *catalog.User, err error) {
+func (c *conn) authenticate() (login *security.Login, err error) {
 	if c.req.SCRAM == "" {
 		ctx, cancel := context.WithTimeout(c.Context(), c.Door.Config.StartTimeout)
 		defer cancel()
-		return c.Door.CheckPassword(ctx, c.req.User, c.req.Password)
+		return c.Login(ctx, c.req.User, c.req.Password)
 	}
-	exchange, err := c.Challenge(c.req.User)
+	claim, err := c.Claim(c.req.User)
+	if err != nil {
+		return nil, err
+	}
+	exchange, err := claim.Challenge()
 	if err != nil {
 		return nil, err
 	}
@@ -88,8 +92,8 @@ func (c *conn) authenticate() (user *catalog.User, err error) {
 	if err := c.expect(protocol.Proof); err != nil {
 		return nil, err
 	}
-	user, c.done.SCRAM, err = exchange.Final(c.req.SCRAM)
-	return user, err
+	login, c.done.SCRAM, err = exchange.Final(c.Context(), c.req.SCRAM)
+	return login, err
 }
 
 func (c *conn) set(settings []protocol.Setting) error {

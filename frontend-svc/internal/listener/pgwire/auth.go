@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/security"
 )
 
 const (
@@ -16,8 +17,39 @@ const (
 )
 
 // authenticate has the client prove that it is the user of that name.
-func (c *conn) authenticate(name string) (*catalog.User, error) {
-	exchange, err := c.Challenge(name)
+func (c *conn) authenticate(name string) (*security.Login, error) {
+	claim, err := c.Claim(name)
+	switch {
+	case err != nil:
+		return nil, err
+	case claim.Certified():
+	case claim.Challenges():
+		return c.challenge(claim)
+	case claim.Methods&catalog.ByJWT != 0:
+		return c.askForToken(name)
+	}
+	return claim.ByCertificate(c.ctx)
+}
+
+// askForToken has the client send its password as it is: a JWT cannot be proven by SCRAM.
+func (c *conn) askForToken(name string) (*security.Login, error) {
+	c.w.send(&pgproto3.AuthenticationCleartextPassword{})
+	if err := c.w.flush(); err != nil {
+		return nil, listener.ErrQuiet
+	}
+	body, err := c.receiveAuth()
+	if err != nil {
+		return nil, err
+	}
+	var m pgproto3.PasswordMessage
+	if m.Decode(body) != nil {
+		return nil, dberr.New(dberr.ProtocolViolation, "invalid password packet size")
+	}
+	return c.Login(c.ctx, name, m.Password)
+}
+
+func (c *conn) challenge(claim *listener.Claim) (*security.Login, error) {
+	exchange, err := claim.Challenge()
 	if err != nil {
 		return nil, err
 	}
@@ -59,12 +91,12 @@ func (c *conn) authenticate(name string) (*catalog.User, error) {
 	if body, err = c.receiveAuth(); err != nil {
 		return nil, err
 	}
-	user, final, err := exchange.Final(string(body))
+	login, final, err := exchange.Final(c.ctx, string(body))
 	if err != nil {
 		return nil, err
 	}
 	c.w.send(&pgproto3.AuthenticationSASLFinal{Data: []byte(final)})
-	return user, nil
+	return login, nil
 }
 
 // receiveAuth returns the body of the next message, which answers a challenge.

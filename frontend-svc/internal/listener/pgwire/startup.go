@@ -166,7 +166,7 @@ func (c *conn) start() error {
 	if err := c.Register(known); err != nil {
 		return err
 	}
-	c.s = c.NewSessionWith(known, session.Client{Wake: c.Interrupt, Interrupt: c.interruptCopy})
+	c.s = c.NewSessionWith(session.Client{Wake: c.Interrupt, Interrupt: c.interruptCopy})
 	c.id = c.s.ID()
 	c.w.charset = c.s.Charset
 	c.srv.activate(c, m.version >= version32)

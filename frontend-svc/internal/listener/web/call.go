@@ -78,19 +78,19 @@ func (c *call) admit(who access) error {
 	if err := c.conn.Admit(); err != nil || who == anybody {
 		return err
 	}
-	user, err := c.authenticate()
+	login, err := c.authenticate()
 	if err == nil {
-		err = c.conn.Register(user)
+		err = c.conn.Register(login)
 	}
 	if err == nil {
-		c.user = user
+		c.user = &login.Role.User
 	}
 	return err
 }
 
 func (c *call) session() *session.Session {
 	if c.sess == nil {
-		c.sess = c.conn.NewSession(c.user)
+		c.sess = c.conn.NewSession()
 	}
 	return c.sess
 }
@@ -104,6 +104,7 @@ func (c *call) release() {
 		c.in.free()
 	}
 	c.sess, c.in = nil, nil
+	c.conn.Logout()
 }
 
 // send sends the answer. That a client does not take it ends its connection, and no more.

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -128,6 +129,9 @@ func (c *call) tendAnswers(key string) error {
 func (c *call) keep(row *rpcclient.Operation, request string) error {
 	if len(c.out.b) > maxKept {
 		return dberr.New(dberr.ProgramLimitExceeded, "the answer to a request with an Idempotency-Key has at most %d bytes", maxKept)
+	}
+	if bytes.Contains(c.out.b, []byte(`"tag":"CREATE API KEY"`)) {
+		return dberr.New(dberr.FeatureNotSupported, "CREATE API KEY cannot have an Idempotency-Key: the key would be kept")
 	}
 	k := kept{Request: request, Status: c.status, Header: map[string]string{}, Body: string(c.out.b)}
 	for _, name := range answerHeaders {

@@ -6,27 +6,40 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/frontend-svc/internal/issuer"
 	"nodedb.internal/services/clock"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/security"
 )
 
 var errNoLogin = dberr.New(dberr.InvalidAuthorization, "the request does not say whose it is").
-	WithHint("Send name and password (Basic), or a token of POST /v1/login (Bearer).")
+	WithHint("Send name and password (Basic), or an API key or a token of POST /v1/login (Bearer).")
 
-func (c *call) authenticate() (*catalog.User, error) {
+func (c *call) authenticate() (*security.Login, error) {
 	if name, password, ok := c.r.BasicAuth(); ok {
-		return c.s.door.CheckPassword(c.ctx, name, password)
+		return c.conn.Login(c.ctx, name, password)
 	}
-	scheme, token, _ := strings.Cut(c.r.Header.Get("Authorization"), " ")
-	if !strings.EqualFold(scheme, "Bearer") {
-		cookie, err := c.r.Cookie(c.cookieName())
-		if err != nil {
-			return nil, errNoLogin
+	if scheme, token, _ := strings.Cut(c.r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		if _, key := security.KeyName(token); key || issuer.IsToken(token) {
+			return c.conn.Login(c.ctx, "", token)
 		}
-		token = cookie.Value
+		return c.resume(token)
 	}
-	return tokenUser(token, c.s.door.Catalog().User, clock.Now())
+	if cookie, err := c.r.Cookie(c.cookieName()); err == nil {
+		return c.resume(cookie.Value)
+	}
+	if c.conn.CommonName() != "" {
+		return c.conn.Login(c.ctx, "", "")
+	}
+	return nil, errNoLogin
+}
+
+func (c *call) resume(text string) (*security.Login, error) {
+	t, ok := readToken(text, clock.Now())
+	if !ok {
+		return nil, errToken
+	}
+	return c.conn.Resume(t.user(), t.proves, errToken)
 }
 
 // cookieName has the port in it: browsers keep the cookies of all servers of a host together.
@@ -57,12 +70,12 @@ func (c *call) login() error {
 	if err := c.read(&given); err != nil {
 		return err
 	}
-	u, key, err := c.s.door.ClientKey(c.ctx, given.User, given.Password)
+	login, key, err := c.conn.ClientKey(c.ctx, given.User, given.Password)
 	if err != nil {
 		return err
 	}
-	id := identity{User: u.Name, Superuser: u.Superuser, Expires: clock.Now().Add(c.s.cfg.TokenLife).UTC().Truncate(time.Second)}
-	if token := newToken(u, key, id.Expires); given.Cookie {
+	id := identity{User: login.Role.Name, Superuser: login.Role.Superuser, Expires: clock.Now().Add(c.s.cfg.TokenLife).UTC().Truncate(time.Second)}
+	if token := newToken(&login.Account, key, id.Expires); given.Cookie {
 		c.setCookie(token, int(c.s.cfg.TokenLife/time.Second))
 	} else {
 		id.Token = token

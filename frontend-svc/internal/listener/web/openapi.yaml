@@ -3,7 +3,7 @@ info:
   title: NodeDB
   version: "1"
   description: SQL, documents and keys over HTTP. Every answer has an X-Request-Id, the request's if it had one.
-security: [{basic: []}, {bearer: []}]
+security: [{basic: []}, {bearer: []}, {certificate: []}]
 paths:
   /v1/status:
     get:
@@ -173,7 +173,8 @@ paths:
 components:
   securitySchemes:
     basic: {type: http, scheme: basic}
-    bearer: {type: http, scheme: bearer, description: A token of /v1/login}
+    bearer: {type: http, scheme: bearer, description: "A token of /v1/login, an API key, or a JWT"}
+    certificate: {type: mutualTLS, description: Its common name is the user}
   parameters:
     IdempotencyKey:
       name: Idempotency-Key
@@ -200,10 +201,10 @@ components:
         waiting: &strings {type: array, items: {type: string}}
     Credentials:
       type: object
-      required: [user, password]
+      required: [password]
       properties:
-        user: {type: string}
-        password: {type: string, format: password}
+        user: {type: string, description: An API key needs none}
+        password: {type: string, format: password, description: A password or an API key}
         cookie: {type: boolean, description: Set a cookie in place of returning the token}
     Identity:
       type: object

@@ -14,11 +14,14 @@ func TestTokensEnd(t *testing.T) {
 	two, _ := security.ScramVerifier("two")
 	v, _ := security.ParseVerifier(one)
 	key, _, _ := security.ScramKeys("one", v.Salt, v.Iterations)
-	ada, bare := &catalog.User{ID: 7, Name: "ada", SCRAM: one}, &catalog.User{ID: 7, Name: "ada"}
+	account := func(id catalog.ID, verifier string) *security.Account {
+		return &security.Account{Name: "ada", Role: &security.Role{User: catalog.User{ID: id}}, SCRAM: verifier}
+	}
+	ada, bare := account(7, one), account(7, "")
 	token := newToken(ada, key, now.Add(time.Second))
 	for name, c := range map[string]struct {
 		token string
-		user  *catalog.User
+		user  *security.Account
 		good  bool
 	}{
 		"in its time":               {token, ada, true},
@@ -26,13 +29,13 @@ func TestTokensEnd(t *testing.T) {
 		"made of the verifier":      {newToken(ada, v.StoredKey, now.Add(time.Hour)), ada, false},
 		"cut short":                 {token[:20], ada, false},
 		"with another claim":        {token + "AAAA", ada, false},
-		"with a new password":       {token, &catalog.User{ID: 7, Name: "ada", SCRAM: two}, false},
-		"of a user that is gone":    {token, nil, false},
-		"of an earlier namesake":    {token, &catalog.User{ID: 8, Name: "ada", SCRAM: one}, false},
+		"with a new password":       {token, account(7, two), false},
+		"of a user that is gone":    {token, &security.Account{Name: "ada"}, false},
+		"of an earlier namesake":    {token, account(8, one), false},
 		"of one without a password": {newToken(bare, key, now.Add(time.Hour)), bare, false},
 	} {
-		if _, err := tokenUser(c.token, func(string) *catalog.User { return c.user }, now); (err == nil) != c.good {
-			t.Errorf("%s: got %v, want good = %v", name, err, c.good)
+		if read, ok := readToken(c.token, now); (ok && read.proves(c.user)) != c.good {
+			t.Errorf("%s: want good = %v", name, c.good)
 		}
 	}
 }

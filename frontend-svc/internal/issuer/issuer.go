@@ -1,0 +1,173 @@
+// Package issuer checks the JSON Web Tokens (RFC 7519) of one identity provider, against its keys
+// (JWKS, RFC 7517) in a file or at a URL.
+//
+// It says whose a token is; whether he may log in is left to the listener. Keys are read when a token
+// needs them. An Issuer is safe for concurrent use.
+package issuer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"nodedb.internal/services/clock"
+	"nodedb.internal/services/config"
+)
+
+const (
+	maxToken = 16 << 10
+	leeway   = 30 * time.Second // for clocks that differ
+)
+
+// algorithms are those with public keys: with any other, who can check a token can make one.
+var algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
+
+// Config says whose tokens count.
+type Config struct {
+	Keys             string // a file or a URL; empty: nobody's
+	Issuer, Audience string
+	Algorithms       string // parted by commas
+	UserClaim        string
+	Refresh          time.Duration
+}
+
+// DefaultConfig returns the defaults.
+func DefaultConfig() Config {
+	return Config{Algorithms: "RS256,ES256", UserClaim: "sub", Refresh: 5 * time.Minute}
+}
+
+// Configure registers the settings.
+func (c *Config) Configure(set *config.Set) {
+	set.String(&c.Keys, "jwt-keys", "file or https URL with the keys (JWKS) that sign clients' JWTs")
+	set.String(&c.Issuer, "jwt-issuer", "what a JWT must have as iss")
+	set.String(&c.Audience, "jwt-audience", "what a JWT must have as aud")
+	set.String(&c.Algorithms, "jwt-algorithms", "how a JWT may be signed")
+	set.String(&c.UserClaim, "jwt-user-claim", "claim of a JWT that names the role")
+	set.Duration(&c.Refresh, "jwt-refresh", "how old the keys may be before they are read again")
+}
+
+// Validate refuses what would let strangers in.
+func (c *Config) Validate() error {
+	switch {
+	case c.Keys == "":
+		return nil
+	case c.Issuer == "" || c.Audience == "" || c.UserClaim == "":
+		return errors.New("jwt-keys needs jwt-issuer, jwt-audience and jwt-user-claim")
+	case c.Refresh <= 0:
+		return errors.New("jwt-refresh must be positive")
+	}
+	for a := range strings.SplitSeq(c.Algorithms, ",") {
+		if !slices.Contains(algorithms, a) {
+			return fmt.Errorf("jwt-algorithms %q: want some of %s", c.Algorithms, strings.Join(algorithms, ","))
+		}
+	}
+	return checkSource(c.Keys)
+}
+
+// Issuer is an identity provider.
+type Issuer struct {
+	cfg    Config
+	log    *slog.Logger
+	parser *jwt.Parser
+	keys   atomic.Pointer[keySet] // nil until they were read
+
+	mu    sync.Mutex // of him who reads the keys; guards tried
+	tried time.Time
+}
+
+// New returns the Issuer of a valid Config, nil if that names none. A file has to be there.
+func New(cfg Config, log *slog.Logger) (*Issuer, error) {
+	if cfg.Keys == "" {
+		return nil, nil
+	}
+	i := &Issuer{cfg: cfg, log: log, parser: jwt.NewParser(
+		jwt.WithValidMethods(strings.Split(cfg.Algorithms, ",")), jwt.WithIssuer(cfg.Issuer), jwt.WithAudience(cfg.Audience),
+		jwt.WithExpirationRequired(), jwt.WithLeeway(leeway), jwt.WithTimeFunc(clock.Now),
+	)}
+	if !isURL(cfg.Keys) {
+		keys, err := readKeys(cfg.Keys)
+		if err != nil {
+			return nil, fmt.Errorf("jwt-keys: %w", err)
+		}
+		i.keys.Store(keys)
+	}
+	return i, nil
+}
+
+// IsToken tells whether a text has the form of a JWT.
+func IsToken(s string) bool { return strings.HasPrefix(s, "eyJ") && strings.Count(s, ".") == 2 }
+
+// User returns whose a token is. Errors are for the log, and do not have the token.
+func (i *Issuer) User(token string) (string, error) {
+	switch {
+	case i == nil:
+		return "", errors.New("this frontend has no --jwt-keys")
+	case len(token) > maxToken:
+		return "", errors.New("the token is too long")
+	}
+	claims := jwt.MapClaims{}
+	t, err := i.parser.ParseWithClaims(token, claims, i.key)
+	if err != nil {
+		return "", err
+	}
+	if _, ok := t.Header["crit"]; ok { // RFC 7515, section 4.1.11
+		return "", errors.New("the token depends on extensions")
+	}
+	user, _ := claims[i.cfg.UserClaim].(string)
+	if user == "" {
+		return "", fmt.Errorf("the token has no claim %q", i.cfg.UserClaim)
+	}
+	return user, nil
+}
+
+var errNoKeys = errors.New("the keys cannot be read")
+
+// key returns what has signed a token. Keys that are due are read by one client, while others go on.
+func (i *Issuer) key(t *jwt.Token) (any, error) {
+	if keys := i.keys.Load(); keys != nil && time.Since(keys.read) > i.cfg.Refresh && i.mu.TryLock() {
+		i.refresh()
+		i.mu.Unlock()
+	}
+	key, unknown := i.find(t)
+	if unknown == nil {
+		return key, nil
+	}
+	i.mu.Lock() // the provider may have a new one
+	defer i.mu.Unlock()
+	failed := i.refresh()
+	key, err := i.find(t)
+	if err != nil {
+		return nil, cmp.Or(failed, err)
+	}
+	return key, nil
+}
+
+func (i *Issuer) find(t *jwt.Token) (any, error) {
+	keys := i.keys.Load()
+	if keys == nil || time.Since(keys.read) > i.cfg.Refresh+grace {
+		return nil, errNoKeys
+	}
+	return keys.Keyfunc.Keyfunc(t)
+}
+
+// refresh reads the keys, unless that was tried a moment ago. Caller holds i.mu.
+func (i *Issuer) refresh() error {
+	if time.Since(i.tried) < min(pause, i.cfg.Refresh) {
+		return nil
+	}
+	keys, err := readKeys(i.cfg.Keys)
+	if i.tried = time.Now(); err != nil {
+		i.log.Warn("cannot read the keys of JWTs", "err", err)
+		return errNoKeys
+	}
+	i.keys.Store(keys)
+	return nil
+}

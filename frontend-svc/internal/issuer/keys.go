@@ -1,0 +1,93 @@
+package issuer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/MicahParks/jwkset"
+	"github.com/MicahParks/keyfunc/v3"
+)
+
+const (
+	maxKeys   = 256 << 10 // bytes
+	fetchTime = 5 * time.Second
+	// pause is between two readings, however many tokens name keys that nobody knows.
+	pause = 10 * time.Second
+	// grace is how long keys that are due still count while they cannot be read.
+	grace = time.Hour
+)
+
+// keySet is what was read at one time.
+type keySet struct {
+	keyfunc.Keyfunc
+	read time.Time
+}
+
+func isURL(source string) bool { return strings.Contains(source, "://") }
+
+// checkSource refuses a URL on the way to which others could change the keys.
+func checkSource(source string) error {
+	if !isURL(source) {
+		return nil
+	}
+	if u, err := url.Parse(source); err == nil {
+		if host, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "https" && u.Host != "" || u.Scheme == "http" && host.IsLoopback() {
+			return nil
+		}
+	}
+	return errors.New("jwt-keys: want a file, an https URL, or an http URL with an address of loopback")
+}
+
+func open(source string) (io.ReadCloser, error) {
+	if !isURL(source) {
+		return os.Open(source)
+	}
+	client := http.Client{
+		Timeout:       fetchTime,
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	resp, err := client.Get(source)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode != http.StatusOK {
+		resp.Body.Close()
+		return nil, fmt.Errorf("the server answers with status %d", resp.StatusCode)
+	}
+	return resp.Body, nil
+}
+
+// readKeys passes over keys that are not for signatures, or not understood (RFC 7517, section 5).
+func readKeys(source string) (*keySet, error) {
+	r, err := open(source)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	var set jwkset.JWKSMarshal
+	if err := json.NewDecoder(http.MaxBytesReader(nil, r, maxKeys)).Decode(&set); err != nil || set.Keys == nil {
+		return nil, errors.Join(fmt.Errorf("want a JWKS of up to %d bytes", maxKeys), err)
+	}
+	store := jwkset.NewMemoryStorage()
+	for _, m := range set.Keys {
+		key, err := jwkset.NewJWKFromMarshal(m, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
+		if err != nil || m.USE == jwkset.UseEnc {
+			continue
+		}
+		if err := store.KeyWrite(context.Background(), key); err != nil {
+			return nil, err
+		}
+	}
+	keys, err := keyfunc.New(keyfunc.Options{Storage: store})
+	return &keySet{keys, time.Now()}, err
+}

@@ -1,0 +1,81 @@
+package listener
+
+import (
+	"hash/maphash"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+const (
+	freeFailures = 5                     // cost nothing: people mistype
+	firstDelay   = 50 * time.Millisecond // for the next one; it doubles with each further one
+	maxDelay     = 2 * time.Second
+	maxFailures  = 30               // that are remembered
+	forgetEvery  = 10 * time.Second // one of them
+	maxQueue     = 8 * time.Second
+	guessSlots   = 1 << 13
+)
+
+// guesses says how long the answer to a login has to wait. It counts failures by address, by user
+// and by the pair of both, in tables of a fixed size, where those whose hashes meet share a count.
+//
+// A pair that has logged in before waits for its own failures only. Any other waits for those of its
+// address and its user too, and its attempts take turns, so that many at once gain nothing.
+type guesses struct {
+	seed maphash.Seed
+
+	mu                      sync.Mutex
+	addresses, users, pairs [guessSlots]failures
+	turns                   [guessSlots]time.Duration // of pairs: when the last that waits is answered
+	known                   [guessSlots]uint64        // hashes of pairs
+	since                   time.Time                 // of all times
+}
+
+// failures is a count that falls with time, kept as the time at which it is 0.
+type failures time.Duration
+
+func (f failures) delay(now time.Duration) time.Duration {
+	n := int((time.Duration(f) - now + forgetEvery - 1) / forgetEvery)
+	if n < freeFailures {
+		return 0
+	}
+	return min(firstDelay<<(n-freeFailures), maxDelay)
+}
+
+func (f *failures) add(now time.Duration) {
+	*f = failures(min(max(time.Duration(*f), now)+forgetEvery, now+maxFailures*forgetEvery))
+}
+
+func (g *guesses) init() { g.seed, g.since = maphash.MakeSeed(), time.Now() }
+
+func (g *guesses) hashes(from netip.Prefix, name string) (address, user, pair uint64) {
+	address, user = maphash.Comparable(g.seed, from), maphash.String(g.seed, name)
+	return address, user, maphash.Comparable(g.seed, [2]uint64{address, user})
+}
+
+// note counts an attempt. Its delay does not depend on whether it is right; without ok it gets no
+// answer at all, since too many wait before it.
+func (g *guesses) note(from netip.Prefix, name string, right bool, at time.Time) (delay time.Duration, ok bool) {
+	a, u, p := g.hashes(from, name)
+	now := at.Sub(g.since)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	address, user, pair := &g.addresses[a%guessSlots], &g.users[u%guessSlots], &g.pairs[p%guessSlots]
+	delay = pair.delay(now)
+	if turn := &g.turns[p%guessSlots]; g.known[p%guessSlots] != p {
+		if delay += max(*turn-now, 0); delay > maxQueue {
+			return delay, false
+		}
+		*turn = now + delay
+		delay = max(delay, address.delay(now), user.delay(now))
+	}
+	if right {
+		g.known[p%guessSlots] = p
+	} else {
+		address.add(now)
+		user.add(now)
+		pair.add(now)
+	}
+	return delay, true
+}

@@ -1,0 +1,54 @@
+package listener
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+)
+
+func TestGuessingIsSlowedAndTheUserIsNot(t *testing.T) {
+	g := new(guesses)
+	var now time.Time
+	home, cafe, thief := netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.2/32"), netip.MustParsePrefix("192.0.2.3/32")
+	want := func(what string, from netip.Prefix, name string, right bool, delay time.Duration) {
+		t.Helper()
+		if got, ok := g.note(from, name, right, now); got != delay || !ok {
+			t.Fatalf("%s: got %v, %v, want %v", what, got, ok, delay)
+		}
+	}
+	for meet := true; meet; { // slots are shared by chance
+		g.init()
+		slots := map[uint64]bool{}
+		for _, from := range []netip.Prefix{home, cafe, thief} {
+			for _, name := range []string{"ada", "bob"} {
+				a, u, p := g.hashes(from, name)
+				slots[a%guessSlots], slots[u%guessSlots], slots[p%guessSlots] = true, true, true
+			}
+		}
+		meet, now = len(slots) < 3+2+6, g.since
+	}
+	want("at home", home, "ada", true, 0)
+	for range freeFailures {
+		want("a slip", thief, "ada", false, 0)
+	}
+	want("one too many", thief, "ada", false, firstDelay)
+	want("another at once", thief, "ada", false, firstDelay+2*firstDelay)
+
+	answered := 0
+	for range 1000 {
+		if _, ok := g.note(thief, "ada", false, now); ok {
+			answered++
+		}
+	}
+	if _, ok := g.note(thief, "ada", true, now); ok || answered > 10 {
+		t.Errorf("of many at once %d are answered; the right one: %v", answered, ok)
+	}
+	want("at home meanwhile", home, "ada", true, 0)
+	want("another user", cafe, "bob", true, 0)
+	want("at a new place", cafe, "ada", true, maxDelay)
+	want("there again", cafe, "ada", true, 0)
+	want("another name from that address", thief, "bob", false, maxDelay)
+
+	now = now.Add(maxFailures * forgetEvery)
+	want("much later", thief, "ada", false, 0)
+}

@@ -1,0 +1,262 @@
+package listener
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/issuer"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/clock"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/security"
+)
+
+var errGuessing = dberr.New(dberr.TooManyConnections, "too many logins of this user have failed from this address").
+	WithHint("Try again in a few seconds.")
+
+// Claim is a client's word of who it is. One of its methods proves it, and returns the Login for
+// Register. Until then nothing tells whether the user exists.
+type Claim struct {
+	// Methods are those that the login rules leave to the client.
+	Methods catalog.Methods
+
+	c      *Conn
+	rights *security.Rights
+	login  security.Login
+}
+
+// Claim begins the login of a client that says it is user.
+func (c *Conn) Claim(user string) (*Claim, error) {
+	if _, secret := security.KeyName(user); secret { // and would be logged
+		return nil, dberr.New(dberr.InvalidAuthorization, "an API key is no user name").
+			WithHint("Give it as the password of the user %sNAME.", security.KeyUser)
+	}
+	cl, err := c.claim(user)
+	switch {
+	case err != nil:
+		return nil, err
+	case cl.login.Method == catalog.ByKey: // whose role has its rule when the key is proven
+		cl.Methods = catalog.ByKey
+		err = cl.rights.DeniedAddress(cl.login.Addr)
+	default:
+		cl.Methods, err = cl.rights.Methods(user, cl.login.Origin)
+	}
+	return cl, err
+}
+
+func (c *Conn) claim(user string) (*Claim, error) {
+	l := c.Door.Logins
+	snap := l.catalog()
+	if snap.Version == 0 {
+		return nil, ErrStarting
+	}
+	r := l.registries.For(snap)
+	return &Claim{c: c, rights: r, login: security.Login{Account: r.Account(user), Origin: security.Origin{
+		Addr: c.addr, TLS: c.TLS != nil, Database: c.Door.Config.Database, Rescue: l.rescue && c.addr.IsLoopback(),
+	}}}, nil
+}
+
+// Login is for protocols whose clients send what they have at once: a password, an API key, a JWT, or
+// nothing but a certificate. All but the first say whose they are, and need no user.
+func (c *Conn) Login(ctx context.Context, user, secret string) (*security.Login, error) {
+	if _, key := security.KeyName(secret); key {
+		login, _, err := c.ClientKey(ctx, user, secret)
+		return login, err
+	}
+	if user == "" && issuer.IsToken(secret) {
+		cl, err := c.claim("")
+		if err == nil {
+			err = cl.rights.DeniedAddress(c.addr)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return cl.byJWT(ctx, secret)
+	}
+	if user == "" && secret == "" {
+		user = c.CommonName()
+	}
+	cl, err := c.Claim(user)
+	switch {
+	case err != nil:
+		return nil, err
+	case cl.Certified() || !cl.Challenges() && cl.Methods&catalog.ByJWT == 0:
+		return cl.ByCertificate(ctx)
+	case cl.Methods&catalog.ByJWT != 0 && (issuer.IsToken(secret) || !cl.Challenges()):
+		return cl.byJWT(ctx, secret)
+	}
+	login, _, err := cl.byPassword(ctx, secret)
+	return login, err
+}
+
+// ClientKey is Login for a password or an API key. It returns the client's key of SCRAM too, which
+// must not be changed.
+func (c *Conn) ClientKey(ctx context.Context, user, secret string) (*security.Login, []byte, error) {
+	name := user
+	if key, ok := security.KeyName(secret); ok {
+		name = security.KeyUser + key
+	}
+	cl, err := c.Claim(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	login, key, err := cl.byPassword(ctx, secret)
+	if err == nil && user != "" && user != name && user != login.Role.Name {
+		return nil, nil, dberr.New(dberr.InvalidAuthorization, "the API key is of role \"%s\", not of the user that was given", login.Role.Name).
+			WithHint("Give %s as the user.", name)
+	}
+	return login, key, err
+}
+
+// Resume is Login by what a door has given out after ClientKey: proves says whether that is good for an
+// account. Otherwise the error is invalid.
+func (c *Conn) Resume(user string, proves func(*security.Account) bool, invalid error) (*security.Login, error) {
+	cl, err := c.claim(user)
+	if err != nil {
+		return nil, err
+	}
+	if cl.login.Role == nil || !proves(&cl.login.Account) || cl.tooOld() {
+		return nil, invalid
+	}
+	return cl.admit()
+}
+
+// CommonName returns whom the client's certificate names; empty if it has none.
+func (c *Conn) CommonName() string {
+	t := c.TLS
+	if t == nil || len(t.VerifiedChains) == 0 || time.Now().After(t.VerifiedChains[0][0].NotAfter) {
+		return ""
+	}
+	return t.VerifiedChains[0][0].Subject.CommonName
+}
+
+// Certified tells whether the client's certificate is proof enough.
+func (cl *Claim) Certified() bool {
+	return cl.Methods&catalog.ByCertificate != 0 && cl.login.Name != "" && cl.c.CommonName() == cl.login.Name
+}
+
+// ByCertificate ends the login of a client that is Certified, or of which there is nothing else to ask.
+func (cl *Claim) ByCertificate(ctx context.Context) (*security.Login, error) {
+	if cl.Methods&catalog.ByCertificate == 0 {
+		return nil, cl.otherMethod(cl.login.Method)
+	}
+	cl.login.Method = catalog.ByCertificate
+	switch name := cl.c.CommonName(); {
+	case name == "":
+		return nil, dberr.New(dberr.InvalidAuthorization, "connection requires a valid client certificate")
+	case name != cl.login.Name:
+		return nil, cl.fail(ctx, fmt.Sprintf("the certificate is of %.63q", name))
+	}
+	return cl.admit()
+}
+
+// otherMethod returns the error for a method that is not among the claim's.
+func (cl *Claim) otherMethod(m catalog.Methods) error {
+	return cl.rights.Allows(cl.login.Name, cl.login.Origin, m)
+}
+
+func (cl *Claim) byJWT(ctx context.Context, token string) (*security.Login, error) {
+	cl.login.Method = catalog.ByJWT
+	switch user, err := cl.c.Door.Logins.issuer.User(token); {
+	case err != nil:
+		return nil, cl.fail(ctx, fmt.Sprintf("%.200s", err))
+	case cl.login.Name != "" && cl.login.Name != user:
+		return nil, cl.fail(ctx, fmt.Sprintf("the token is of %.63q", user))
+	default:
+		cl.login.Account = security.Account{Name: user, Method: catalog.ByJWT, Role: cl.rights.Role(user)}
+	}
+	return cl.admit()
+}
+
+func (cl *Claim) byPassword(ctx context.Context, password string) (_ *security.Login, key []byte, err error) {
+	if !cl.Challenges() {
+		return nil, nil, cl.otherMethod(cl.login.Method)
+	}
+	if key, err = cl.c.Door.Logins.passwords.check(ctx, cl.rights, &cl.login.Account, password); err != nil {
+		return nil, nil, err
+	}
+	login, err := cl.conclude(ctx, key != nil)
+	return login, key, err
+}
+
+func (cl *Claim) tooOld() bool {
+	l := &cl.login
+	return l.Method == catalog.ByPassword && l.Expired(clock.Now()) && !l.Rescues(l.Role)
+}
+
+// conclude ends a login by password or key, which was right or not.
+func (cl *Claim) conclude(ctx context.Context, right bool) (*security.Login, error) {
+	l := &cl.login
+	switch {
+	case l.Role == nil:
+		return nil, cl.fail(ctx, "there is no such user")
+	case l.SCRAM == "":
+		return nil, cl.fail(ctx, "the user has no password")
+	case !right:
+		return nil, cl.fail(ctx, "the password is wrong")
+	case cl.tooOld():
+		return nil, cl.fail(ctx, "the password has expired")
+	}
+	// A right password waits as a wrong one does, or who guesses would not wait for the answer.
+	if l.Method == catalog.ByPassword && cl.c.proven != l.SCRAM {
+		if err := cl.wait(ctx, true); err != nil {
+			return nil, err
+		}
+		cl.c.proven = l.SCRAM
+	}
+	return cl.admit()
+}
+
+// fail logs why a proof is none, and returns what the client is told, when that is due.
+func (cl *Claim) fail(ctx context.Context, why string) error {
+	l, c := &cl.login, cl.c
+	method, user := security.Names(l.Method)[0], strings.ToValidUTF8(l.Name[:min(len(l.Name), 63)], "")
+	c.Door.Logins.failures.WithLabelValues(method).Inc()
+	c.Door.Logger.Warn("a login has failed", "user", user, "remote", c.Remote, "method", method, "why", why)
+	if err := cl.wait(ctx, false); err != nil {
+		return err
+	}
+	switch l.Method {
+	case catalog.ByCertificate:
+		return dberr.New(dberr.InvalidAuthorization, "certificate authentication failed for user %q", user)
+	case catalog.ByJWT:
+		return dberr.New(dberr.InvalidAuthorization, "JWT authentication failed").WithHint("Get a new token. The server's log says what is wrong.")
+	}
+	return dberr.New(dberr.InvalidPassword, "password authentication failed for user %.63q", l.Name)
+}
+
+// wait holds an answer back for as long as earlier failures demand. Its errors do not tell the answer.
+func (cl *Claim) wait(ctx context.Context, right bool) error {
+	c, l := cl.c, cl.c.Door.Logins
+	delay, ok := l.guesses.note(network(c.raw.RemoteAddr()), cl.login.Name, right, time.Now())
+	if delay == 0 {
+		return nil
+	}
+	if l.slowed.Inc(); !ok {
+		return errGuessing
+	}
+	select {
+	case <-time.After(delay):
+		return nil
+	case <-c.Door.Draining():
+		return ErrStopping
+	case <-c.halted:
+		return c.Lost()
+	case <-ctx.Done():
+		return errGuessing
+	}
+}
+
+// admit ends the login of a client that has proven who it is, by the rights as they are by now.
+func (cl *Claim) admit() (*security.Login, error) {
+	l, logins := &cl.login, cl.c.Door.Logins
+	if l.Role == nil {
+		return nil, dberr.New(dberr.InvalidAuthorization, "role %.63q does not exist", l.Name)
+	}
+	if err := logins.registries.For(logins.catalog()).Admit(l, clock.Now()); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
