@@ -15,13 +15,10 @@ func loadDenied(store *catalog.Snapshot) map[catalog.Denied]*catalog.Denial {
 	return denied
 }
 
-// DeniedUser is an error if the user of that name is on the deny list.
-func (r *Rights) DeniedUser(name string) error {
-	if len(r.denied) == 0 {
-		return nil
-	}
-	if o := r.roles[name]; o != nil && r.denied[catalog.Denied{Role: o.ID}] != nil {
-		return refusal("role \"%s\" is denied access", name)
+// DeniedUser is an error if the role is on the deny list.
+func (r *Rights) DeniedUser(role *Role) error {
+	if role != nil && r.denied[catalog.Denied{Role: role.ID}] != nil {
+		return refusal("role \"%s\" is denied access", role.Name)
 	}
 	return nil
 }

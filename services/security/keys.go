@@ -52,7 +52,7 @@ type Key struct {
 
 func loadKeys(store *catalog.Snapshot) map[string]*Key {
 	keys, names := map[string]*Key{}, map[catalog.ID]string{}
-	for _, u := range store.Users() {
+	for _, u := range store.Roles() {
 		names[u.ID] = u.Name
 	}
 	for _, k := range catalog.APIKeys.All(store) {

@@ -101,7 +101,7 @@ func (r *Rights) fits(rule *catalog.LoginRule, user string, o Origin) bool {
 	role := r.roles[user]
 	return role != nil && slices.ContainsFunc(rule.Groups, func(name string) bool {
 		group := r.roles[name]
-		return group != nil && contains(role.memberOf, group.ID) // a superuser is not in every group here
+		return group != nil && role.Reaches(group.ID)
 	})
 }
 
@@ -110,10 +110,11 @@ func (r *Rights) Admit(l *Login, now time.Time) error {
 	if err := r.Standing(l, now); err != nil {
 		return err
 	}
-	if err := r.Allows(l.Role.Name, l.Origin, l.Method); err != nil {
+	role := r.Known(l.Role.Name, l.Role.ID)
+	if err := r.Allows(role.Name, l.Origin, l.Method); err != nil {
 		return err
 	}
-	switch role := r.roles[l.Role.Name]; {
+	switch {
 	case role.NoLogin:
 		return refusal("role \"%s\" is not permitted to log in", role.Name)
 	case r.Privileges(role, catalog.Database, "")&catalog.ConnectRight == 0:
@@ -124,10 +125,10 @@ func (r *Rights) Admit(l *Login, now time.Time) error {
 }
 
 // Standing is an error once the sessions of a login have to end. As in PostgreSQL they outlast a
-// change of the password, of NOLOGIN, of CONNECT and of the rules.
+// change of the name, of the password, of NOLOGIN, of CONNECT and of the rules.
 func (r *Rights) Standing(l *Login, now time.Time) error {
-	role := r.roles[l.Role.Name]
-	if role == nil || role.ID != l.Role.ID {
+	role := r.Known(l.Role.Name, l.Role.ID)
+	if role == nil {
 		return refusal("role \"%s\" does not exist", l.Role.Name)
 	}
 	if l.Method == catalog.ByKey {
@@ -141,7 +142,7 @@ func (r *Rights) Standing(l *Login, now time.Time) error {
 			return refusal("API key \"%s\" is denied access", name)
 		}
 	}
-	if err := r.DeniedUser(role.Name); err != nil || l.Rescues(role) {
+	if err := r.DeniedUser(role); err != nil || l.Rescues(role) {
 		return err
 	}
 	return r.DeniedAddress(l.Addr)
@@ -160,18 +161,18 @@ func WayIn(store *catalog.Snapshot, now time.Time) bool {
 	}
 	for name, role := range r.roles {
 		a := r.Account(name)
-		if !role.Superuser || role.NoLogin || a.SCRAM == "" || a.Expired(now) || r.DeniedUser(name) != nil {
+		if !role.Superuser || role.NoLogin || a.SCRAM == "" || a.Expired(now) || r.DeniedUser(role) != nil {
 			continue
 		}
-		if slices.ContainsFunc(from, func(addr netip.Addr) bool { return r.Reaches(name, addr, catalog.ByPassword) }) {
+		if slices.ContainsFunc(from, func(addr netip.Addr) bool { return r.Open(name, addr, catalog.ByPassword) }) {
 			return true
 		}
 	}
 	return false
 }
 
-// Reaches tells whether a user may log in from an address by one of these methods, with or without TLS.
-func (r *Rights) Reaches(user string, addr netip.Addr, by catalog.Methods) bool {
+// Open tells whether a user may log in from an address by one of these methods, with or without TLS.
+func (r *Rights) Open(user string, addr netip.Addr, by catalog.Methods) bool {
 	return r.Allows(user, Origin{Addr: addr, TLS: true}, by) == nil || r.Allows(user, Origin{Addr: addr}, by) == nil
 }
 

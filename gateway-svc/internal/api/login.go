@@ -17,7 +17,8 @@ import (
 
 // denied refuses the session of a denied user, of which its frontend may not have heard.
 func (g *Gateway) denied(s *rpcclient.Session) error {
-	return g.deps.Registries.For(g.deps.Catalog.Current().Committed()).DeniedUser(s.User)
+	rights := g.deps.Registries.For(g.deps.Catalog.Current().Committed())
+	return rights.DeniedUser(rights.Known(s.User, catalog.ID(s.UserID)))
 }
 
 // mayChangeLogins refuses a command that says who may log in.
@@ -48,8 +49,8 @@ func (x *execution) absent(command string, ifExists bool, format string, name an
 	return x.tagged(command)
 }
 
-// loginRole finds the role of a key or a denial.
-func (x *execution) loginRole(name string) (*catalog.User, error) {
+// namedRole finds the role of a key or a denial.
+func (x *execution) namedRole(name string) (*catalog.User, error) {
 	switch name {
 	case "current_user", "current_role":
 		name = x.view.User()
@@ -70,7 +71,7 @@ func (x *execution) createKey(ctx context.Context, s *sql.CreateKey) error {
 	if err := cmp.Or(x.mayChangeLogins(command), security.CheckKeyName(s.Name)); err != nil {
 		return err
 	}
-	role, err := x.loginRole(s.Role)
+	role, err := x.namedRole(s.Role)
 	if err != nil {
 		return err
 	}
@@ -134,7 +135,7 @@ func (x *execution) deny(ctx context.Context, s *sql.Deny) error {
 	if err := x.mayChangeLogins(command); err != nil {
 		return err
 	}
-	who, own, err := x.whom(s)
+	who, err := x.whom(s)
 	if err != nil {
 		return err
 	}
@@ -146,30 +147,36 @@ func (x *execution) deny(ctx context.Context, s *sql.Deny) error {
 		fallthrough
 	case listed:
 		return x.tagged(command)
-	case own:
+	case x.among(who):
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "DENY %s would lock this session out", s.What).
 			WithHint("Run it as another superuser, or from another address.")
 	}
 	return x.changeLogins(ctx, command, catalog.Denials.Put(&catalog.Denial{Denied: who, By: x.view.SessionUser(), Since: micros(clock.Now())}))
 }
 
-// whom returns whom DENY or ALLOW names, and whether that is this session.
-func (x *execution) whom(s *sql.Deny) (who catalog.Denied, own bool, err error) {
+// whom returns whom DENY or ALLOW names.
+func (x *execution) whom(s *sql.Deny) (who catalog.Denied, err error) {
 	switch s.What {
 	case "USER":
-		u, err := x.loginRole(s.Name)
+		u, err := x.namedRole(s.Name)
 		if err != nil {
-			return who, false, err
+			return who, err
 		}
-		return catalog.Denied{Role: u.ID}, u.Name == x.req.Session.User, nil
+		who.Role = u.ID
 	case "KEY":
-		if catalog.APIKeys.Get(x.view.snap, s.Name) == nil {
+		if who.APIKey = s.Name; catalog.APIKeys.Get(x.view.snap, s.Name) == nil {
 			err = dberr.New(dberr.UndefinedObject, "API key %q does not exist", s.Name)
 		}
-		return catalog.Denied{APIKey: s.Name}, false, err
+	default:
+		who.Network, err = security.ParseNetwork(s.Name)
 	}
-	who.Network, err = security.ParseNetwork(s.Name)
-	return who, who.Network.Contains(security.Address(x.req.Session.RemoteAddr)), err
+	return who, err
+}
+
+// among tells whether the session is of that user, or from that network.
+func (x *execution) among(who catalog.Denied) bool {
+	role := x.loginRole(x.rights())
+	return role != nil && role.ID == who.Role || who.Network.Contains(security.Address(x.req.Session.RemoteAddr))
 }
 
 func (x *execution) createLoginRule(ctx context.Context, s *sql.CreateLoginRule) error {
@@ -233,9 +240,9 @@ func (x *execution) dropLoginRule(ctx context.Context, s *sql.DropLoginRule) err
 
 // putRules replaces the rules, unless the session's user could then not come back from where he is.
 func (x *execution) putRules(ctx context.Context, command string, rules []catalog.LoginRule) error {
-	user, from := x.req.Session.User, security.Address(x.req.Session.RemoteAddr)
+	user, from := nameOf(x.loginRole(x.rights())), security.Address(x.req.Session.RemoteAddr)
 	const anyhow = ^catalog.Methods(0)
-	if r := x.rights(); r.Reaches(user, from, anyhow) && !r.WithRules(rules).Reaches(user, from, anyhow) {
+	if r := x.rights(); r.Open(user, from, anyhow) && !r.WithRules(rules).Open(user, from, anyhow) {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the login rules would lock user \"%s\" out at %s", user, from).
 			WithHint("Who has no rule is refused once there is one. Make a rule for yourself first, and drop it last.")
 	}

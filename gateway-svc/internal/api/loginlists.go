@@ -73,7 +73,7 @@ func listRules(t *table, snap *catalog.Snapshot) {
 
 func namesOfRoles(snap *catalog.Snapshot) map[catalog.ID]string {
 	names := map[catalog.ID]string{}
-	for _, u := range snap.Users() {
+	for _, u := range snap.Roles() {
 		names[u.ID] = u.Name
 	}
 	return names

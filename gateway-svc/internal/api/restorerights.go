@@ -98,6 +98,14 @@ func (x *execution) relocate(ctx context.Context, o *backup.Object, roles restor
 	case *catalog.Membership:
 		err = roles.all(&v.Member, &v.Role, &v.Grantor)
 		*o.Record = catalog.Memberships.Put(v)
+	case *catalog.APIKey:
+		err = roles.all(&v.Role)
+	case *catalog.Denial:
+		err = roles.all(&v.Role)
+		if *o.Record = catalog.Denials.Put(v); x.among(v.Denied) { // it would end the restore
+			x.warn(dberr.Warning, "the backup denies the user or the address of this restore: that is left out")
+			*o.Record = catalog.Denials.Drop(v.Key())
+		}
 	case *catalog.DefaultACL:
 		ids := append(rolesIn(v.Grants, false), &v.Role)
 		if err = roles.all(ids...); err == nil && o.On != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"nodedb.internal/services/backup"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/security"
@@ -26,7 +27,7 @@ func (b *beginning) putKey(k *catalog.APIKey) error {
 	case old == nil && len(catalog.APIKeys.All(b.s.Catalog)) >= maxKeys:
 		return dberr.New(dberr.ProgramLimitExceeded, "there can be at most %d API keys", maxKeys)
 	}
-	return b.loginRole(k.Role)
+	return b.roles(nil, k.Role)
 }
 
 func (b *beginning) dropKey(name string) error {
@@ -44,13 +45,6 @@ func (b *beginning) hasKey(name string) error {
 	return nil
 }
 
-func (b *beginning) loginRole(id catalog.ID) error {
-	if !slices.ContainsFunc(b.s.Catalog.Users(), func(u *catalog.User) bool { return u.ID == id }) {
-		return dberr.New(dberr.UndefinedObject, "role %d was concurrently dropped", id)
-	}
-	return nil
-}
-
 func (b *beginning) putDenial(d *catalog.Denial) error {
 	if err := one("a denial", &d.Denied); err != nil {
 		return err
@@ -59,7 +53,7 @@ func (b *beginning) putDenial(d *catalog.Denial) error {
 	case len(catalog.Denials.All(b.s.Catalog)) >= maxDenials:
 		return dberr.New(dberr.ProgramLimitExceeded, "the deny list has at most %d entries", maxDenials).WithHint("Deny whole networks.")
 	case d.Role != 0:
-		return b.loginRole(d.Role)
+		return b.roles(nil, d.Role)
 	case d.APIKey != "":
 		return b.hasKey(d.APIKey)
 	}
@@ -104,7 +98,8 @@ func (b *beginning) besideLogins() error {
 		}
 	}
 	after, now := edit.Snapshot(b.s.Catalog.Version), time.UnixMicro(b.created)
-	if !security.WayIn(after, now) && security.WayIn(b.s.Catalog, now) {
+	restoring, _ := after.Setting(backup.RestoreSetting) // which brings its ways in one by one
+	if restoring == "" && !security.WayIn(after, now) && security.WayIn(b.s.Catalog, now) {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "no superuser could log in with a password any more").
 			WithHint("Give another superuser a way in first.")
 	}
