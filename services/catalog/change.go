@@ -19,7 +19,6 @@ type Change struct {
 	CreateSchema     *CreateSchema     `json:"create_schema,omitempty"`
 	AlterSchema      *AlterSchema      `json:"alter_schema,omitempty"`
 	PutUser          *PutUser          `json:"put_user,omitempty"`
-	DropUser         *DropUser         `json:"drop_user,omitempty"`
 	Rights           *RightsChange     `json:"rights,omitempty"`
 	PutSetting       *PutSetting       `json:"put_setting,omitempty"`
 	Comment          *Comment          `json:"comment,omitempty"`
@@ -168,14 +167,9 @@ type DropIndexes struct {
 	Indexes []ID `json:"indexes"`
 }
 
-// PutUser adds or replaces a user.
+// PutUser adds or replaces a role as a backup has it.
 type PutUser struct {
 	User User `json:"user"`
-}
-
-// DropUser removes a user who owns nothing. The last superuser stays.
-type DropUser struct {
-	Name string `json:"name"`
 }
 
 // PutSetting sets a cluster setting.

@@ -1,6 +1,7 @@
 package grant
 
 import (
+	"cmp"
 	"slices"
 
 	"nodedb.internal/services/catalog"
@@ -11,20 +12,23 @@ import (
 // and columns. What is among the records already is left out.
 func Along(before, after *catalog.Snapshot, records []catalog.Record) (more []catalog.Record) {
 	was, now := touched(before, records), touched(after, records)
-	for _, t := range now {
-		if find(was, t.Object) != nil {
+	for o, t := range now {
+		if was[o] != nil {
 			continue
 		}
 		if acl := firstACL(after, t); acl != nil {
 			more = append(more, catalog.ACLs.Put(acl))
 		}
 	}
-	for _, t := range was {
-		more = append(more, follow(before, after, t, find(now, t.Object))...)
+	for o, t := range was {
+		more = append(more, follow(before, after, t, now[o])...)
 	}
-	return slices.DeleteFunc(more, func(r catalog.Record) bool {
-		return slices.ContainsFunc(records, func(o catalog.Record) bool { return o.Kind == r.Kind && o.Key == r.Key })
-	})
+	there := map[string]bool{}
+	for i := 0; i < len(records) && more != nil; i++ {
+		there[records[i].Place()] = true
+	}
+	slices.SortFunc(more, func(a, b catalog.Record) int { return cmp.Compare(a.Place(), b.Place()) })
+	return slices.DeleteFunc(more, func(r catalog.Record) bool { return there[r.Place()] })
 }
 
 // follow returns what changes with a thing that was there; now is nil if it is gone.
@@ -50,10 +54,11 @@ func follow(before, after *catalog.Snapshot, was, now *Thing) (more []catalog.Re
 }
 
 // touched returns the things that a catalog has in the places of some records.
-func touched(s *catalog.Snapshot, records []catalog.Record) (all []*Thing) {
+func touched(s *catalog.Snapshot, records []catalog.Record) map[catalog.Object]*Thing {
+	all := map[catalog.Object]*Thing{}
 	for i := range records {
-		if t := thingAt(s, &records[i]); t != nil && find(all, t.Object) == nil {
-			all = append(all, t)
+		if t := thingAt(s, &records[i]); t != nil {
+			all[t.Object] = t
 		}
 	}
 	return all
@@ -76,15 +81,6 @@ func thingAt(s *catalog.Snapshot, r *catalog.Record) *Thing {
 	case catalog.Settings.Name():
 		if r.Key == catalog.DatabaseOwnerSetting {
 			return ofDatabase(s)
-		}
-	}
-	return nil
-}
-
-func find(things []*Thing, o catalog.Object) *Thing {
-	for _, t := range things {
-		if t.Object == o {
-			return t
 		}
 	}
 	return nil

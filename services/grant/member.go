@@ -5,11 +5,12 @@ import (
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/security"
 )
 
 func (e *edit) grantRoles(x *catalog.GrantRoles) (err error) {
 	grantor := &e.me.User
-	if x.Grantor != "" {
+	if x.Grantor != "" && !x.Revoke {
 		if grantor, err = e.user(x.Grantor); err != nil {
 			return err
 		}
@@ -25,15 +26,16 @@ func (e *edit) grantRoles(x *catalog.GrantRoles) (err error) {
 			return err
 		case role.Superuser && !e.me.Superuser:
 			return denied("must be superuser to alter superusers")
-		case !e.managesRoles() && !e.administers(role.ID):
+		case !e.managesRoles() && !e.administers(grantor, role):
 			return denied("must have admin option on role \"%s\"", role.Name)
-		case !x.Revoke && grantor.ID != e.me.ID && !e.me.Superuser:
+		case grantor.ID != e.me.ID && !e.me.Superuser:
 			return denied("must be superuser to set grantor")
 		}
+		joined := e.hierarchy().Role(role.ID) // members do not change what it is a member of
 		for _, member := range members {
 			if x.Revoke {
 				e.removeMember(role, member, x.Admin)
-			} else if err := e.addMember(role, member, grantor.ID, x.Admin); err != nil {
+			} else if err := e.addMember(joined, member, grantor.ID, x.Admin); err != nil {
 				return err
 			}
 		}
@@ -41,21 +43,22 @@ func (e *edit) grantRoles(x *catalog.GrantRoles) (err error) {
 	return nil
 }
 
-// administers tells whether the current user, or a role that he is a member of, has the admin option on one.
-func (e *edit) administers(role catalog.ID) bool {
+// administers tells whether who, or a role that he is a member of, has the admin option on a role.
+func (e *edit) administers(who, role *catalog.User) bool {
+	holder := e.hierarchy().Role(who.ID)
 	return slices.ContainsFunc(catalog.Memberships.All(e.snap), func(m *catalog.Membership) bool {
-		return m.Role == role && m.Admin && e.me.Reaches(m.Member)
+		return m.Role == role.ID && m.Admin && holder.Reaches(m.Member)
 	})
 }
 
-func (e *edit) addMember(role, member *catalog.User, grantor catalog.ID, admin bool) error {
+func (e *edit) addMember(role *security.Role, member *catalog.User, grantor catalog.ID, admin bool) error {
 	m := &catalog.Membership{Member: member.ID, Role: role.ID, Grantor: grantor, Admin: admin}
 	switch old := catalog.Memberships.Get(e.snap, m.Key()); {
 	case role.ID == catalog.DatabaseOwner:
 		return invalid("role \"%s\" cannot have explicit members", role.Name)
 	case member.ID == catalog.DatabaseOwner:
 		return invalid("role \"%s\" cannot be a member of any role", member.Name)
-	case e.hierarchy().Role(role.ID).Reaches(member.ID):
+	case role.Reaches(member.ID):
 		return invalid("role \"%s\" is a member of role \"%s\"", role.Name, member.Name)
 	case old != nil && (old.Admin || !admin):
 		e.tell(dberr.SuccessfulCompletion, "role \"%s\" is already a member of role \"%s\"", member.Name, role.Name)

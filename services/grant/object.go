@@ -63,7 +63,7 @@ func Things(s *catalog.Snapshot) []*Thing {
 
 func (e *edit) things() []*Thing {
 	all := Things(e.snap)
-	find(all, catalog.Database).Name = e.database
+	all[slices.IndexFunc(all, func(t *Thing) bool { return t.Object == catalog.Database })].Name = e.database
 	return all
 }
 

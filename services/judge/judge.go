@@ -55,6 +55,9 @@ func (j *Judge) Change(c *catalog.Change) error {
 		return j.alterSchema(c.AlterSchema)
 	case c.Rights != nil && c.Rights.As == j.by.User: // package grant judges it as his
 		return nil
+	case c.Rights != nil && c.Rights.Grant != nil: // within CREATE SCHEMA it is its owner's
+		_, err := j.as(c.Rights.As)
+		return err
 	case c.PutSetting != nil:
 		return j.putSetting(c.PutSetting.Name)
 	case c.Record != nil:

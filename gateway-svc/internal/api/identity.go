@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql"
@@ -71,7 +72,7 @@ func (x *execution) somebody(stmt sql.Stmt) error {
 	case *sql.SetVar, *sql.Reset, *sql.Discard, *sql.Show:
 		return nil
 	}
-	name, hint := x.view.current[roleSetting], "Run RESET ROLE."
+	name, hint := x.view.current[roleSetting], "Run SET ROLE NONE."
 	switch rights := x.rights(); {
 	case x.role() != nil, x.req.Session.User == "": // a frontend, which clears away temporary schemas
 		return nil
@@ -109,16 +110,17 @@ func (x *execution) become(setting string, user *string, local bool) error {
 		}
 	}
 	v := &x.view
+	if _, other := v.current[authorizationSetting]; other && setting == roleSetting {
+		user = cmp.Or(user, new(noRole)) // the role that the session began with was another user's
+	}
 	v.assign(setting, user, local)
-	switch _, other := v.current[authorizationSetting]; {
-	case setting == authorizationSetting && user != nil:
-		v.assign(roleSetting, new(noRole), local)
-	case setting == authorizationSetting:
+	if user == nil { // the frontend knows what the session began with
 		v.assign(roleSetting, nil, local)
-		fallthrough
-	case user == nil && !other: // the frontend knows what the session began with
 		v.assign(superuserSetting, nil, local)
 		return nil
+	}
+	if setting == authorizationSetting {
+		v.assign(roleSetting, new(noRole), local)
 	}
 	is, _ := v.Setting(superuserSetting)
 	v.assign(superuserSetting, &is, local)

@@ -130,7 +130,10 @@ func (x *execution) reset(s *sql.Reset) error {
 
 func (x *execution) resetAll() {
 	for name := range x.req.Session.Settings {
-		if p := settings.Lookup(name); p == nil && name != wire.Listening || p != nil && p.Changeable() && name != roleSetting {
+		if name == wire.Listening || name == roleSetting || name == superuserSetting {
+			continue
+		}
+		if p := settings.Lookup(name); p == nil || p.Changeable() {
 			x.view.assign(name, nil, false)
 		}
 	}

@@ -54,7 +54,7 @@ func (b *binder) rightsStatement(p *physical.Prepared, stmt sql.Stmt) (is bool, 
 			return false, nil
 		}
 		p.Command = "ALTER ROLE"
-		c.RenameRole, err = &catalog.RenameRole{Name: q.Name.Name, To: q.To}, cmp.Or(plainRole(q.Name.Name), plainRole(q.To))
+		c.RenameRole = &catalog.RenameRole{Name: q.Name.Name, To: q.To}
 	default:
 		return false, nil
 	}
@@ -107,14 +107,6 @@ func (b *binder) roleNames(names []string) (all []string) {
 	return all
 }
 
-// plainRole refuses the words that stand for roles.
-func plainRole(name string) error {
-	if slices.Contains([]string{"current_user", "current_role", "session_user"}, name) {
-		return dberr.New(dberr.ReservedName, "%s cannot be used as a role name here", strings.ToUpper(name))
-	}
-	return nil
-}
-
 func (b *binder) thisDatabase(name string) error {
 	if name != b.Database {
 		return b.errorf(-1, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)
@@ -125,7 +117,7 @@ func (b *binder) thisDatabase(name string) error {
 func (b *binder) planCreateRole(p *physical.Prepared, q *sql.CreateRole) error {
 	p.Command = "CREATE ROLE"
 	x, err := b.roleOptions(p, q.Options)
-	if err = cmp.Or(plainRole(q.Name), err); err != nil {
+	if err != nil {
 		return err
 	}
 	x.Name, x.Options.Login = q.Name, cmp.Or(x.Options.Login, new(q.Kind == "USER"))
@@ -254,7 +246,7 @@ func (b *binder) setForRole(q *sql.AlterRole) (*catalog.SetForRole, error) {
 func (b *binder) droppedRoles(p *physical.Prepared, q *sql.DropRole) (names []string, _ error) {
 	for _, name := range q.Names {
 		switch {
-		case plainRole(name) != nil || name == catalog.EverybodyName:
+		case b.roleName(name) != name || name == catalog.EverybodyName:
 			return nil, b.errorf(-1, dberr.InvalidParameterValue, "cannot use special role specifier in DROP ROLE")
 		case q.IfExists && (b.Snapshot.User(name) == nil || slices.Contains(names, name)):
 			notice(p, dberr.SuccessfulCompletion, "role \"%s\" does not exist, skipping", name)

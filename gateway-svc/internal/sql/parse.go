@@ -370,7 +370,7 @@ func (p *parser) role() string {
 	case kwCurrentUser, kwSessionUser, kwCurrentRole:
 		return p.take()
 	}
-	if p.k == kwNone {
+	if p.k.isLabel() && p.tok().str == "none" {
 		p.errorAt(p.here(), dberr.ReservedName, `role name "none" is reserved`)
 		return ""
 	}

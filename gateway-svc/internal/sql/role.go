@@ -6,10 +6,22 @@ import "nodedb.internal/services/dberr"
 func (p *parser) createRole(at At, kind string) Stmt {
 	s := &CreateRole{At: at, Kind: kind}
 	s.IfNotExists = p.ifNotExists()
-	s.Name = p.role()
+	s.Name = p.roleName()
 	p.accept(kwWith)
 	s.Options = p.roleOptions(true)
 	return s
+}
+
+// roleName reads the name that a role has or is to get, not a word that stands for one.
+func (p *parser) roleName() string {
+	at, name := p.here(), p.role()
+	switch name {
+	case "public":
+		p.errorAt(at, dberr.ReservedName, `role name "public" is reserved`)
+	case "current_user", "current_role", "session_user":
+		p.errorAt(at, dberr.ReservedName, "%s cannot be used as a role name here", upper(name))
+	}
+	return name
 }
 
 // ifNotExists reads IF NOT EXISTS.
@@ -102,16 +114,18 @@ func (p *parser) roleOptions(create bool) []RoleOption {
 // alterRole reads ALTER USER|ROLE|GROUP behind that word.
 func (p *parser) alterRole(at At, kind string) Stmt {
 	s := &AlterRole{At: at, Kind: kind}
+	if p.k != kwAll && p.peek(1) == kwRename {
+		r := &Rename{At: at, Type: "ROLE", Name: Name{At: at, Name: p.roleName()}}
+		p.next()
+		p.expect(kwTo)
+		r.To = p.roleName()
+		return r
+	}
 	if p.k == kwAll {
 		p.next()
 		s.All, s.Name = true, "all"
 	} else {
 		s.Name = p.role()
-	}
-	if !s.All && p.k == kwRename {
-		p.next()
-		p.expect(kwTo)
-		return &Rename{At: at, Type: "ROLE", Name: Name{At: at, Name: s.Name}, To: p.role()}
 	}
 	if p.accept2(kwIn, kwDatabase) {
 		s.Database = p.colID()

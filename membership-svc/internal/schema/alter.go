@@ -150,7 +150,7 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 			return e
 		}
 	case a.SetOwner != "":
-		if n.OwnedBy != nil {
+		if n.OwnedBy != nil && a.SetOwner != n.Owner {
 			return dberr.New(dberr.FeatureNotSupported, "cannot change owner of sequence %q", n.Name).
 				WithDetail("Sequence %q is linked to table %q.", n.Name, b.s.Catalog.Collection(n.OwnedBy.Collection).Name)
 		}

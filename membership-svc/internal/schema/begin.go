@@ -53,8 +53,6 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 		err = b.alterSchema(c.AlterSchema)
 	case c.PutUser != nil:
 		err = b.record(catalog.Users.Put(&c.PutUser.User))
-	case c.DropUser != nil:
-		err = b.record(catalog.Users.Drop(c.DropUser.Name))
 	case c.Rights != nil:
 		err = b.rights(c.Rights)
 	case c.PutSetting != nil:

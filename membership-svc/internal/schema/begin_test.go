@@ -190,7 +190,7 @@ func TestChangesThatAreRefused(t *testing.T) {
 		{"a key and a name", alter(h, catalog.Action{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: []uint32{1}}}, catalog.Action{RenameTo: "other"}), dberr.FeatureNotSupported, ""},
 
 		{"a user without name", &catalog.Change{PutUser: &catalog.PutUser{}}, dberr.InvalidName, ""},
-		{"dropping nobody", &catalog.Change{DropUser: &catalog.DropUser{Name: "nobody"}}, dberr.UndefinedObject, ""},
+		{"a statement of nobody", asRoot(catalog.RightsChange{DropRoles: []string{"u"}}), dberr.InsufficientPrivilege, ""},
 		{"a setting out of range", &catalog.Change{PutSetting: &catalog.PutSetting{Name: GCWindow, Value: "1s"}}, dberr.InvalidParameterValue, `invalid value for parameter "gc_window": "1s"`},
 		{"a setting that is no duration", &catalog.Change{PutSetting: &catalog.PutSetting{Name: GCWindow, Value: "x"}}, dberr.InvalidParameterValue, ""},
 		{"a comment on no column", &catalog.Change{Comment: &catalog.Comment{Collection: c.ID, Column: 9}}, dberr.SchemaChanged, ""},
@@ -318,23 +318,6 @@ func TestUsersKeepTheirIDs(t *testing.T) {
 	s = finish(t, s, &catalog.Change{PutUser: &catalog.PutUser{User: catalog.User{Name: "u", ID: 5, SCRAM: "x"}}})
 	if u := s.Catalog.User("u"); u.ID != id || id < catalog.FirstID || u.SCRAM != "x" {
 		t.Errorf("got %+v, first had ID %d", u, id)
-	}
-}
-
-// Owners stay, and so does the last superuser.
-func TestDropUser(t *testing.T) {
-	s, _, _ := fixture(t)
-	for _, u := range []catalog.User{{Name: "root", Superuser: true}, {Name: "admin", Superuser: true}, {Name: "u"}} {
-		s = finish(t, s, &catalog.Change{PutUser: &catalog.PutUser{User: u}})
-	}
-	drop := func(name string) *catalog.Change { return &catalog.Change{DropUser: &catalog.DropUser{Name: name}} }
-	s = finish(t, s, drop("u"))
-	s = finish(t, s, drop("admin"))
-	if s.Catalog.User("u") != nil || s.Catalog.User("admin") != nil {
-		t.Error("a user is still there")
-	}
-	if _, err := Begin(s, drop("root"), time.Now()); !errors.Is(err, dberr.ObjectInUse) {
-		t.Errorf("the last superuser: got %v, want object_in_use", err)
 	}
 }
 

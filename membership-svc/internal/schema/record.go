@@ -8,7 +8,7 @@ import (
 // rules has what is checked, and assigned, before a record of a kind is put or dropped as
 // it is. Kinds that are not here change in other ways.
 var rules = map[string]func(b *beginning, r catalog.Record) error{
-	catalog.Users.Name():    rule(catalog.Users, (*beginning).putUser, (*beginning).dropUser),
+	catalog.Users.Name():    rule(catalog.Users, (*beginning).putUser, nil),
 	catalog.Settings.Name(): rule(catalog.Settings, (*beginning).putSetting, nil),
 
 	catalog.Memberships.Name(): rule(catalog.Memberships, (*beginning).putMembership, nil),
@@ -64,41 +64,6 @@ func (b *beginning) putUser(u *catalog.User) error {
 		u.ID = old.ID
 	} else {
 		u.ID = b.id()
-	}
-	return nil
-}
-
-func (b *beginning) dropUser(name string) error {
-	u := b.s.Catalog.User(name)
-	if u == nil {
-		return dberr.New(dberr.UndefinedObject, "role %q does not exist", name)
-	}
-	for _, c := range b.s.Catalog.AllCollections() {
-		if c.Owner == u.Name {
-			return dberr.New(dberr.DependentObjectsStillExist, "role %q cannot be dropped because some objects depend on it", u.Name).
-				WithDetail("owner of table %s", c.Name)
-		}
-	}
-	for _, s := range b.s.Catalog.Schemas() {
-		if s.Owner == u.Name {
-			return dberr.New(dberr.DependentObjectsStillExist, "role %q cannot be dropped because some objects depend on it", u.Name).
-				WithDetail("owner of schema %s", s.Name)
-		}
-	}
-	for _, t := range catalog.Types.All(b.s.Catalog) {
-		if t.Owner == u.Name {
-			return dberr.New(dberr.DependentObjectsStillExist, "role %q cannot be dropped because some objects depend on it", u.Name).
-				WithDetail("owner of type %s", t.Name)
-		}
-	}
-	others := 0
-	for _, o := range b.s.Catalog.Users() {
-		if o.Superuser && o.Name != u.Name {
-			others++
-		}
-	}
-	if u.Superuser && others == 0 {
-		return dberr.New(dberr.ObjectInUse, "role %q cannot be dropped because it is the last superuser", u.Name)
 	}
 	return nil
 }

@@ -22,7 +22,8 @@ func TestRecordsAreChangedByTheRulesOfTheirKind(t *testing.T) {
 		want error // nil: it is made
 	}{
 		{"a user", catalog.Users.Put(&catalog.User{Name: "ada"}), nil},
-		{"the last superuser goes", catalog.Users.Drop("nodedb"), dberr.ObjectInUse},
+		{"a user goes unjudged", catalog.Users.Drop("nodedb"), dberr.FeatureNotSupported},
+		{"a membership of nobody", catalog.Memberships.Put(&catalog.Membership{Member: 77, Role: 10}), dberr.UndefinedObject},
 		{"a setting", catalog.Settings.Put(&catalog.Setting{Name: GCWindow, Value: "2h"}), nil},
 		{"a setting that cannot be", catalog.Settings.Put(&catalog.Setting{Name: GCWindow, Value: "1s"}), dberr.InvalidParameterValue},
 		{"a setting goes", catalog.Settings.Drop(GCWindow), dberr.FeatureNotSupported},

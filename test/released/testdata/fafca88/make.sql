@@ -1,0 +1,13 @@
+create table person (id int primary key, name text not null);
+insert into person select i, 'p' || i from generate_series(1, 100) i;
+create table no_key (a int, b text);
+insert into no_key values (1, 'one'), (777, 'nobody');
+create role reader password 'reader';
+create user ada;
+create schema shop authorization ada;
+create type shop.size as enum ('small', 'large');
+create domain shop.price as numeric check (value > 0);
+create table shop.item (id serial primary key, size shop.size, price shop.price);
+alter table shop.item owner to ada;
+insert into shop.item (size, price) values ('small', 1), ('large', 2.5);
+create view shop.cheap as select * from shop.item where price < 2;
