@@ -11,6 +11,8 @@ package dberr
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -27,6 +29,10 @@ type Error struct {
 	Context string
 	// Where the error lies in the schema, for constraint and type errors.
 	Schema, Table, Column, Type, Constraint string
+	// Row has the row that Detail shows, as each column's name and text in turn. It is not for
+	// clients: a gateway leaves of it what they may read.
+	Row []string
+
 	// Leader tells, for NotLeader, who leads the shard now: the node's name and
 	// the term in which the answering replica learned it.
 	Leader     string
@@ -86,6 +92,22 @@ func (e *Error) WithContext(format string, args ...any) *Error {
 	c := *e
 	c.Context = fmt.Sprintf(format, args...)
 	return &c
+}
+
+// WithRow returns a copy of e whose detail shows the row that has failed: see Error.Row.
+func (e *Error) WithRow(row []string) *Error {
+	const most = 64 // characters of one value
+	row = slices.Clone(row)
+	var texts []string
+	for i := 1; i < len(row); i += 2 {
+		if r := []rune(row[i]); len(r) > most {
+			row[i] = string(r[:most]) + "..."
+		}
+		texts = append(texts, row[i])
+	}
+	c := e.WithDetail("Failing row contains (%s).", strings.Join(texts, ", "))
+	c.Row = row
+	return c
 }
 
 // At returns a copy of e with a 1-based character position; 0 and below leave

@@ -28,6 +28,11 @@ const (
 type About struct {
 	Class Class
 	Table Table // that it is about; zero: none
+	// Needs are the privileges on Table of which who asks must have one. An Open operation needs
+	// none: a gateway asks for all its sessions, and checks before one of them gets anything of it.
+	// Beside these only operations that end transactions, or ask for them, are for gateways.
+	Needs catalog.Privileges
+	Open  bool
 	// Engine is the only one that knows the operation; empty: any that has rows.
 	Engine catalog.Engine
 	// Few: it returns so few rows that they need no stream.
@@ -51,19 +56,19 @@ type About struct {
 
 // read is what reads say of themselves.
 func (s *Source) read() About {
-	a := About{Class: Reads, Table: s.Table, Source: s}
+	a := About{Class: Reads, Table: s.Table, Needs: toRead, Source: s}
 	if s.Lock != NoLock {
-		a.Class = Locks
+		a.Class, a.Needs = Locks, toLock
 	}
 	return a
 }
 
 func (w *Write) about() About {
-	return About{Class: Writes, Table: w.Table, Write: w, Returning: w.Returning}
+	return About{Class: Writes, Table: w.Table, Needs: toInsert, Write: w, Returning: w.Returning}
 }
 
 func (u *Update) about() About {
-	return About{Class: Writes, Table: u.Source.Table, Source: &u.Source, Update: u, Returning: u.Returning}
+	return About{Class: Writes, Table: u.Source.Table, Needs: catalog.UpdateRight, Source: &u.Source, Update: u, Returning: u.Returning}
 }
 
 // naming adds the keys of rows.

@@ -38,14 +38,21 @@ func (*KVDelete) Kind() Kind { return KindKVDelete }
 func (*KVScan) Kind() Kind   { return KindKVScan }
 
 func (o *KVGet) About() About {
-	return About{Class: Reads, Table: o.Table, Engine: catalog.KeyValue, Few: true}
+	return About{Class: Reads, Table: o.Table, Needs: toRead, Engine: catalog.KeyValue, Few: true}
 }
-func (o *KVPut) About() About { return About{Class: Writes, Table: o.Table, Engine: catalog.KeyValue} }
+func (o *KVPut) About() About {
+	a := About{Class: Writes, Table: o.Table, Needs: toInsert, Engine: catalog.KeyValue}
+	if o.NX && o.XX { // it only locks the key
+		a.Needs = toWrite
+	}
+	return a
+}
+
 func (o *KVDelete) About() About {
-	return About{Class: Removes, Table: o.Table, Engine: catalog.KeyValue}
+	return About{Class: Removes, Table: o.Table, Needs: toDelete, Engine: catalog.KeyValue}
 }
 func (o *KVScan) About() About {
-	return About{Class: Reads, Table: o.Table, Engine: catalog.KeyValue}.scanning(behind(o.After))
+	return About{Class: Reads, Table: o.Table, Needs: toRead, Engine: catalog.KeyValue}.scanning(behind(o.After))
 }
 
 func (o *KVGet) Items() Items    { return &o.Key }

@@ -47,20 +47,20 @@ func (*SetSequence) Kind() Kind  { return KindSetSequence }
 func (*ReturnValues) Kind() Kind { return KindReturnValues }
 
 func (o *DrawValues) About() About {
-	return About{Class: Writes, Table: o.Table, Engine: catalog.Sequence}
+	return About{Class: Writes, Table: o.Table, Open: true, Engine: catalog.Sequence}
 }
 func (o *ReadSequence) About() About {
-	a := About{Class: Reads, Table: o.Table, Engine: catalog.Sequence, Few: true}
+	a := About{Class: Reads, Table: o.Table, Open: true, Engine: catalog.Sequence, Few: true}
 	if o.Gateway != "" {
 		a.Class = Locks // who sets the sequence waits for the gateway
 	}
 	return a
 }
 func (o *SetSequence) About() About {
-	return About{Class: Writes, Table: o.Table, Engine: catalog.Sequence}
+	return About{Class: Writes, Table: o.Table, Open: true, Engine: catalog.Sequence}
 }
 func (o *ReturnValues) About() About {
-	return About{Class: Writes, Table: o.Table, Engine: catalog.Sequence}
+	return About{Class: Writes, Table: o.Table, Open: true, Engine: catalog.Sequence}
 }
 
 func (o *DrawValues) Items() Items   { return itself(o.Table.ID) }

@@ -23,4 +23,6 @@ const (
 
 func (*Statistics) Kind() Kind { return KindStatistics }
 
-func (o *Statistics) About() About { return About{Class: Reads, Table: o.Table}.scanning(Access{}) }
+func (o *Statistics) About() About {
+	return About{Class: Reads, Table: o.Table, Open: true}.scanning(Access{})
+}

@@ -572,6 +572,8 @@ func (c *cluster) serve(ctx context.Context, peer transport.Peer, m wire.Method,
 		return nil, c.seen(ctx, body)
 	case m.OfSession():
 		ctx = rpcclient.Remote(ctx)
+	case (m == wire.StorageExecute || m == wire.StorageReserved) && !pki.Role(peer.Role).Hosts(pki.Membership):
+		ctx = rpcclient.WithoutJobs(ctx)
 	}
 	return c.p.loop.Server().Serve(ctx, m, body, part)
 }

@@ -31,3 +31,13 @@ type Replicas interface {
 	// that must give way, since they are part of a deadlock over several processes.
 	Waits(ctx context.Context, w *wire.LockWaits) (wire.LockVictims, error)
 }
+
+type noJobsKey struct{}
+
+// WithoutJobs marks the request of a process that is none of membership.
+func WithoutJobs(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noJobsKey{}, true)
+}
+
+// MayRunJobs tells whether storage may believe a request that says it is of a job of membership.
+func MayRunJobs(ctx context.Context) bool { return ctx.Value(noJobsKey{}) == nil }

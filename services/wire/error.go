@@ -29,6 +29,7 @@ type errorForm struct {
 	Leader     string
 	LeaderTerm uint64
 	Context    string
+	Row        []byte
 }
 
 // AppendError appends the form of an error. What wrapped it and what it wraps
@@ -39,7 +40,7 @@ func AppendError(dst []byte, e *dberr.Error, s Signal) []byte {
 		Signal: uint8(s), Code: e.Code.String(), SQLState: e.Code.SQLState(),
 		Message: e.Message, Detail: e.Detail, Hint: e.Hint, Position: int64(e.Position),
 		Schema: e.Schema, Table: e.Table, Column: e.Column, Type: e.Type, Constraint: e.Constraint,
-		Leader: e.Leader, LeaderTerm: e.LeaderTerm, Context: e.Context,
+		Leader: e.Leader, LeaderTerm: e.LeaderTerm, Context: e.Context, Row: packStrings(e.Row),
 	})
 }
 
@@ -53,9 +54,13 @@ func DecodeError(b []byte) (*dberr.Error, Signal, error) {
 	if w.Position < 0 || w.Position > 1<<31-1 {
 		return nil, NoSignal, malformed("position %d", w.Position)
 	}
+	row, err := unpackStrings(w.Row)
+	if err != nil {
+		return nil, NoSignal, err
+	}
 	return &dberr.Error{
 		Code: dberr.Parse(w.Code), Message: w.Message, Detail: w.Detail, Hint: w.Hint, Position: int(w.Position),
 		Schema: w.Schema, Table: w.Table, Column: w.Column, Type: w.Type, Constraint: w.Constraint,
-		Leader: w.Leader, LeaderTerm: w.LeaderTerm, Context: w.Context,
+		Leader: w.Leader, LeaderTerm: w.LeaderTerm, Context: w.Context, Row: row,
 	}, Signal(w.Signal), nil
 }

@@ -40,6 +40,8 @@ type ExecuteRequest struct {
 	// Unchanged: the read returns nothing, and fails unless it finds the same at Txn.Snapshot as at
 	// ReadTS, the writes of Txn aside.
 	Unchanged bool
+
+	By Authority
 }
 
 // ReadPart is one of the shards that are read together.

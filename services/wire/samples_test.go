@@ -96,6 +96,11 @@ func samples() []sample {
 		{"execute-request-together", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, ReadTS: 9, Together: []ReadPart{
 			{Shard: 1, Epoch: 1 << 40, Last: 511}, {Shard: 7, Epoch: 2, First: 512, Last: 1023, Statement: 3},
 		}}},
+		{"execute-request-authority", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, By: Authority{
+			User: "ada", Catalog: 12, Draft: [16]byte{3}, Upkeep: true, Job: true, Needs: []plan.Need{
+				{As: "bob", Privileges: 2, Table: table, Columns: []uint32{1, 300}, AnyColumn: true}, {Privileges: 256, Schema: "app"}, {Privileges: 128, Function: 65},
+			},
+		}}},
 		{"op-point-insert", request(&plan.PointInsert{Write: write})},
 		{"op-point-upsert", request(&plan.PointUpsert{Write: write})},
 		{"op-batch-insert", request(&plan.BatchInsert{Write: plan.Write{Table: table}})},
@@ -150,6 +155,7 @@ func samples() []sample {
 			Code: dberr.UniqueViolation, Message: "duplicate key", Detail: "Key (id)=(1) exists.", Hint: "Choose another.",
 			Position: 17, Schema: "public", Table: "t", Column: "id", Type: "int4", Constraint: "t_pkey", Leader: "n2", LeaderTerm: 6,
 		}},
+		{"error-row", &dberr.Error{Code: dberr.CheckViolation, Message: "new row", Row: []string{"id", "1"}}},
 		{"error-context", &dberr.Error{Code: dberr.BadCopyFileFormat, Message: "extra data", Context: "COPY t, line 3"}},
 		{"gateway-request", &GatewayRequest{
 			Session: session, SQL: "SELECT $1", ParamTypes: []uint32{23, 0}, Params: []value.Value{value.NewInt(value.Int4, 1), {}},

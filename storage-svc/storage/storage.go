@@ -115,7 +115,7 @@ func (s *Service) Build(env *process.Env) error {
 	s.api = api.New(s.node, env.Directory(), s.catalog, s.cfg.MaxRequests)
 	s.register(env.Metrics())
 	s.api.Queues(env.Metrics(), s.metrics)
-	env.Serve(s.api)
+	env.Serve(api.Guarded{API: s.api, Registries: env.Registries()})
 	env.Trouble(func() error {
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -34,7 +34,7 @@ type slow struct {
 // ask sends an operation to the shard of a vshard.
 func (c *cluster) ask(vshard uint16, op plan.Op, txn wire.Txn) (*wire.ExecuteReply, error) {
 	sh := c.snapshot(0).ShardOf(vshard)
-	return c.d.Storage("n1").Execute(c.t.Context(), &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, TimeoutMS: 30_000}, nil)
+	return c.d.Storage("n1").Execute(c.t.Context(), &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, TimeoutMS: 30_000, By: wire.Authority{Job: true}}, nil)
 }
 
 // run carries out one transaction.
@@ -100,7 +100,7 @@ func (w *slow) run(rng *mathrand.Rand) error {
 func (c *cluster) keys(ts uint64, op plan.Op) (keys []int64) {
 	c.t.Helper()
 	for _, sh := range c.snapshot(0).Shards() {
-		req := &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, ReadTS: ts, TimeoutMS: 30_000}
+		req := &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, ReadTS: ts, TimeoutMS: 30_000, By: wire.Authority{Job: true}}
 		if _, err := c.d.Storage("n1").Execute(c.t.Context(), req, func(b *value.Batch) error {
 			for i := range b.Len() {
 				keys = append(keys, b.Cols[0].At(i).Int())

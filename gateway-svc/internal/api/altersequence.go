@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
 	"nodedb.internal/services/rpcclient"
 )
 
@@ -45,6 +46,10 @@ func (x *execution) alterSequence(ctx context.Context, s *sql.AlterSequence) err
 
 // setSequence changes the options of a sequence, and where it stands.
 func (x *execution) setSequence(ctx context.Context, command string, c *catalog.Collection, change sequence.Change) error {
+	by, err := x.authorize([]plan.Need{on(c, 0)})
+	if err != nil {
+		return err
+	}
 	p := &physical.Prepared{Command: command}
 	a := &catalog.AlterCollection{ID: c.ID, Version: c.Version}
 	owner, err := change.Owner(func(n *sql.Name) (*catalog.Collection, error) { return x.view.table(ctx, *n) })
@@ -54,7 +59,7 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 	if owner != nil {
 		a.Actions = append(a.Actions, catalog.Action{SetOwnedBy: owner})
 	}
-	last, called, err := sequenceFuncs{x}.Standing(ctx, uint32(c.ID))
+	last, called, err := sequenceFuncs{x}.Read(ctx, uint32(c.ID))
 	if err != nil {
 		return err
 	}
@@ -81,7 +86,7 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 	case change["restart"] != nil && x.block != nil:
 		return x.block.countFrom(c.ID, counter{}.Set(last, false))
 	case change["restart"] != nil:
-		return x.moveSequence(ctx, c.ID, last, false)
+		return x.moveSequence(ctx, by, c.ID, last, false)
 	case changed:
 		return x.g.deps.Sequences.Keep(ctx, c.ID)
 	}

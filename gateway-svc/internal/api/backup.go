@@ -26,6 +26,7 @@ import (
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/sequence"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
 )
 
 // backup runs the statements of package services/backup.
@@ -250,6 +251,7 @@ func (x *execution) backupRows(ctx context.Context) error {
 		return errAltered
 	}
 	st := txn.Statement{
+		By:       wire.Authority{User: x.view.User(), Catalog: x.rights().Version()},
 		Snapshot: x.view.snap, Shape: physical.Shape{Reads: physical.Many}, Now: micros(clock.Now()), AsOf: p.Time,
 	}
 	if c != nil && c.Engine == catalog.KeyValue {

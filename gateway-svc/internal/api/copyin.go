@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"time"
@@ -19,6 +20,7 @@ import (
 // its own and takes the rows that CopyData makes of the client's bytes. Rows wait
 // in a short queue, so that neither side gets far ahead.
 type copyIn struct {
+	plan    *physical.Prepared
 	text    string
 	began   time.Time
 	types   []value.Type
@@ -89,7 +91,7 @@ func (x *execution) copyFrom(ctx context.Context, s *sql.Copy, o copyformat.Opti
 	if err != nil {
 		return err
 	}
-	if err := x.allowed(p); err != nil {
+	if err := cmp.Or(x.permit(p), x.allowed(p)); err != nil {
 		return err
 	}
 	names := make([]string, len(p.CopyIn))
@@ -104,7 +106,7 @@ func (x *execution) copyFrom(ctx context.Context, s *sql.Copy, o copyformat.Opti
 	env := *x.view.environment()
 	env.Now, env.Types = x.context(ctx, nil).TxnTime, x.view.snap
 	c := &copyIn{
-		text: x.text, began: time.Now(),
+		plan: p, text: x.text, began: time.Now(),
 		env: &env, types: types, reader: r, binary: o.Format == copyformat.Binary, charset: o.Charset, block: x.block,
 		batch: value.NewBatch(types, mostCopyRows), places: &places{}, rows: make(chan copyRows, 2), done: make(chan struct{}),
 	}
@@ -172,7 +174,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 		x.close(ctx, dberr.New(dberr.ProtocolViolation, "there is no COPY that takes data"))
 		return x.res, nil
 	}
-	x.block = c.block
+	x.block, x.plan = c.block, c.plan
 	err = x.take(ctx, c, req)
 	if err == nil && !req.Done {
 		return nil, nil

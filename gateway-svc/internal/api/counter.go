@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/sequence"
+	"nodedb.internal/services/wire"
 )
 
 // counter stands for a sequence in a block that has restarted it. Others go on with
@@ -81,11 +82,11 @@ func (b *block) counted() map[catalog.ID]sequence.State {
 }
 
 // moveSequence puts a sequence somewhere, or the counter that stands for it.
-func (x *execution) moveSequence(ctx context.Context, id catalog.ID, last int64, called bool) error {
+func (x *execution) moveSequence(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
 	if x.block.count(id, func(k *counter) { k.State = k.Set(last, called) }) {
 		return nil
 	}
-	return x.g.deps.Sequences.Set(ctx, id, last, called)
+	return x.g.deps.Sequences.Set(ctx, by, id, last, called)
 }
 
 // catchUp draws from sequences that their counters have overtaken, before the commit. If the
@@ -122,7 +123,7 @@ func (x *execution) adopt(ctx context.Context, counters map[catalog.ID]sequence.
 	all.SetLimit(64)
 	for id, own := range counters {
 		all.Go(func() error {
-			if err := x.g.deps.Sequences.Set(ctx, id, own.Last, own.Called); dberr.CodeOf(err) != dberr.UndefinedTable {
+			if err := x.g.deps.Sequences.Set(ctx, wire.Authority{}, id, own.Last, own.Called); dberr.CodeOf(err) != dberr.UndefinedTable {
 				return err
 			}
 			return nil // it was dropped

@@ -129,6 +129,9 @@ type execution struct {
 	locks  locks.Holder
 	within *txn.Txn
 	waited bool // for a table
+	// plan is the one that it has come to, by is what that runs with at storage.
+	plan *physical.Prepared
+	by   wire.Authority
 	// input yields the rows of COPY FROM.
 	input physical.Input
 	// raised are the notifications of the statement, until it ends.
@@ -277,7 +280,7 @@ func (g *Gateway) Leave(ctx context.Context) error { return g.open.leaveAll(ctx)
 // transaction stands.
 func (x *execution) close(ctx context.Context, err error) {
 	if err != nil {
-		x.res.Err = x.revealed(canceled(ctx, err))
+		x.res.Err = x.revealed(x.concealed(canceled(ctx, err)))
 		x.res.Tag = ""
 	}
 	x.handOverLocks(ctx)

@@ -25,6 +25,9 @@ func (x *execution) rights() *security.Rights { return x.g.deps.Registries.For(x
 // role returns the current user; nil, who may do nothing, if there is none any more.
 func (x *execution) role() *security.Role {
 	rights := x.rights()
+	if x.view.as != "" {
+		return rights.Role(x.view.as)
+	}
 	session := x.sessionRole(rights)
 	name, set := x.view.current[roleSetting]
 	if !set || name == noRole {

@@ -68,7 +68,9 @@ func (x *execution) replay(ctx context.Context, stmt sql.Stmt, s *txn.Settled) e
 
 // replayed is replay for one who has the plan.
 func (x *execution) replayed(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) error {
-	switch {
+	switch err := x.permit(p); {
+	case err != nil:
+		return err
 	case p.Root == nil:
 		return dberr.New(dberr.Internal, "a change of the schema has no such outcome")
 	case p.Columns == nil:

@@ -77,6 +77,9 @@ func (x *execution) lockNamed(ctx context.Context, n sql.Name, m lock.Mode, nowa
 			return dberr.New(dberr.WrongObjectType, "cannot lock relation \"%s\"", c.Name).
 				WithDetail("This operation is not supported for %ss.", c.Kind())
 		}
+		if err := x.mayLock(c, m, "", map[[2]string]bool{}); err != nil {
+			return err
+		}
 		if err := x.lockTable(ctx, c, m, nowait); err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ func (x *execution) materialize(ctx context.Context, s *sql.CreateTableAs) error
 		if err != nil {
 			return err
 		}
-		return x.refreshBy(ctx, c.ID, planner.Fill)
+		return x.refreshBy(ctx, c, planner.Fill)
 	})
 }
 
@@ -53,7 +53,7 @@ func (x *execution) refresh(ctx context.Context, s *sql.Refresh) error {
 				if err := planner.Refreshable(c, s); err != nil {
 					return err
 				}
-				return x.refreshBy(ctx, c.ID, steps...)
+				return x.refreshBy(ctx, c, steps...)
 			}
 			if err := x.lockTable(ctx, c, mode, false); err != nil {
 				return x.giveWay(ctx, err)
@@ -63,9 +63,17 @@ func (x *execution) refresh(ctx context.Context, s *sql.Refresh) error {
 	})
 }
 
-func (x *execution) refreshBy(ctx context.Context, id catalog.ID, steps ...planner.RefreshStep) error {
+func (x *execution) refreshBy(ctx context.Context, view *catalog.Collection, steps ...planner.RefreshStep) error {
 	for _, step := range steps {
-		err := x.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Refresh(c, id, step) })
+		do := func() error {
+			return x.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Refresh(c, view.ID, step) })
+		}
+		var err error
+		if step == planner.Fill {
+			err = x.asOwner(view, do)
+		} else {
+			err = do()
+		}
 		if err != nil {
 			return err
 		}

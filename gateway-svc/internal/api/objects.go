@@ -50,15 +50,18 @@ func (x *execution) showObjects(ctx context.Context, s *sql.ShowObjects) error {
 	snap := x.view.snap
 	switch s.What {
 	case "COLLECTIONS", "TABLES":
-		for _, c := range x.view.collections() {
+		for _, c := range x.known() {
 			if c.Kind() == "table" {
 				t.add(c.Schema, c.Name, engineName(c), c.Owner)
 			}
 		}
 	case "INDEXES":
-		list := x.view.collections()
+		list := x.known()
 		if s.On != nil {
 			c, err := x.view.table(ctx, *s.On)
+			if err == nil {
+				err = x.mayKnow(c)
+			}
 			if err != nil {
 				return err
 			}
@@ -149,6 +152,9 @@ func keeps(x *catalog.Index, column uint32) bool {
 // describeTable runs DESCRIBE.
 func (x *execution) describeTable(ctx context.Context, s *sql.Describe) error {
 	c, err := x.view.table(ctx, s.Name)
+	if err == nil {
+		err = x.mayKnow(c)
+	}
 	if err != nil {
 		return err
 	}

@@ -7,21 +7,41 @@ import (
 	"nodedb.internal/services/catalog"
 )
 
-// NamedPath returns the schemas that search_path names, whether they exist or not.
+// NamedPath returns the schemas that search_path names, whether they exist or not, without those
+// that the current user may not use.
 func (v *sessionView) NamedPath() []string {
 	path := []string{}
-	for _, name := range splitNames(v.get("search_path")) {
-		switch {
-		case name == "$user":
-			name = v.User()
-		case name == planner.TempAlias:
+	v.eachNamed(func(name string) {
+		if name == planner.TempAlias {
 			name = v.tempName()
 		}
-		if !slices.Contains(path, name) && (!catalog.IsTemp(name) || name == v.tempName()) {
+		if !slices.Contains(path, name) && (!catalog.IsTemp(name) || name == v.tempName()) && v.mayUse(name) {
 			path = append(path, name)
 		}
-	}
+	})
 	return path
+}
+
+func (v *sessionView) eachNamed(f func(schema string)) {
+	eachName(v.get("search_path"), func(name string) {
+		if name == "$user" {
+			name = v.User()
+		}
+		f(name)
+	})
+}
+
+// passedOver returns the schemas that NamedPath leaves out for want of a right, as one text.
+func (v *sessionView) passedOver() (names string) {
+	if role := v.x.role(); role != nil && role.Superuser {
+		return ""
+	}
+	v.eachNamed(func(name string) {
+		if !v.mayUse(name) {
+			names += name + "\x00"
+		}
+	})
+	return names
 }
 
 // SearchPath returns the schemas that are searched. A temporary one that is not named comes

@@ -161,6 +161,9 @@ func (x *execution) once(ctx context.Context, p *physical.Prepared, params []val
 	if err := x.allowed(p); err != nil {
 		return err
 	}
+	if err := x.permit(p); err != nil {
+		return err
+	}
 	if x.block == nil {
 		defer x.g.deps.Locks.Back(&x.locks, 0)
 	}
@@ -191,7 +194,7 @@ func (x *execution) once(ctx context.Context, p *physical.Prepared, params []val
 func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) (err error) {
 	c := x.context(ctx, params)
 	st := txn.Statement{
-		Snapshot: x.view.snap, Shape: p.Shape, TimeZone: x.view.zone(), Now: micros(c.TxnTime),
+		Snapshot: x.view.snap, Shape: p.Shape, By: x.by, TimeZone: x.view.zone(), Now: micros(c.TxnTime),
 		LockTimeout: x.view.duration("lock_timeout"), Key: x.key(), Settled: s, Session: x.req.Session.ID.Short(), Tables: x,
 		Ahead: x.mayRunAhead() && p.Shape.Writes == physical.None && !p.Shape.Locks,
 	}

@@ -18,6 +18,7 @@ import (
 // key names the plan of a text in this session.
 func (v *sessionView) key(text string, types []uint32) plancache.Key {
 	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.get("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
+	k.PassedOver = v.passedOver()
 	k.WrittenOrder, k.LookupKeys = v.joins()
 	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
 		b := make([]byte, 0, 4*len(types))

@@ -15,6 +15,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
 )
 
 // restoreCatalog makes objects of a backup.
@@ -117,9 +118,11 @@ func (x *execution) restoreRows(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(restoreWrites)
+	by := wire.Authority{User: x.view.User(), Catalog: x.rights().Version()}
 	err := x.eachWrite(c, []byte(x.req.Params[1].Str()), func(op plan.Op) {
 		g.Go(func() error {
 			remote, err := x.g.deps.Coordinator.Auto().Statement(ctx, txn.Statement{
+				By:       by,
 				Snapshot: x.view.snap, Shape: physical.Shape{Writes: physical.One}, Now: micros(clock.Now()),
 			})
 			if err != nil {

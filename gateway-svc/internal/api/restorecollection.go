@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/backup"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/wire"
 )
 
 // restoreCollection creates a collection of a backup, or completes it. What is there
@@ -52,7 +53,7 @@ func (x *execution) advance(ctx context.Context, c *catalog.Collection, to backu
 	if err != nil || now.Stamp != 0 && !(backup.Standing{Last: now.Last, Called: now.Called}).Before(c.Sequence, to) {
 		return err
 	}
-	return x.g.deps.Sequences.Set(ctx, c.ID, to.Last, to.Called)
+	return x.g.deps.Sequences.Set(ctx, wire.Authority{User: x.view.User()}, c.ID, to.Last, to.Called)
 }
 
 // completeCollection adds what a collection lacks of c: its owner, defaults that name what

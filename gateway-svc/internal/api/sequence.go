@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
 	"nodedb.internal/services/rpcclient"
 )
 
@@ -31,6 +32,17 @@ func (s sequenceFuncs) find(oid uint32) (*catalog.Collection, error) {
 	return c, s.x.view.snap.Held(c.ID, true)
 }
 
+// usable finds a sequence on which the current user has one of some privileges.
+func (s sequenceFuncs) usable(oid uint32, privileges catalog.Privileges) (*catalog.Collection, error) {
+	c, err := s.find(oid)
+	if err != nil {
+		return nil, err
+	}
+	return c, s.x.require(on(c, privileges))
+}
+
+const toDraw, toLook = catalog.UsageRight | catalog.UpdateRight, catalog.UsageRight | catalog.SelectRight
+
 func (s sequenceFuncs) writable(function string) error {
 	if s.x.view.options().readOnly {
 		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute %s in a read-only transaction", function)
@@ -41,6 +53,9 @@ func (s sequenceFuncs) writable(function string) error {
 // Next returns the next value of a sequence.
 func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 	c, err := s.find(oid)
+	if err == nil && (s.x.plan == nil || !slices.Contains(s.x.plan.Identities, c.ID)) {
+		err = s.x.require(on(c, toDraw))
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -103,7 +118,7 @@ func (s sequenceFuncs) has() []rpcclient.Drawn {
 
 // Current returns what the session got last of a sequence.
 func (s sequenceFuncs) Current(oid uint32) (int64, error) {
-	c, err := s.find(oid)
+	c, err := s.usable(oid, toLook)
 	if err != nil {
 		return 0, err
 	}
@@ -121,12 +136,20 @@ func (s sequenceFuncs) Last() (int64, error) {
 	if len(all) == 0 || s.x.view.snap.Collection(catalog.ID(all[len(all)-1].Sequence)) == nil {
 		return 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
 	}
-	return all[len(all)-1].Value, nil
+	last := all[len(all)-1]
+	if err := s.x.require(on(s.x.view.snap.Collection(catalog.ID(last.Sequence)), toLook)); err != nil {
+		return 0, err
+	}
+	return last.Value, nil
 }
 
 // Set is setval().
 func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool) error {
 	c, err := s.find(oid)
+	if err != nil {
+		return err
+	}
+	by, err := s.x.authorize([]plan.Need{on(c, catalog.UpdateRight)})
 	if err != nil {
 		return err
 	}
@@ -137,7 +160,7 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 		return dberr.New(dberr.NumericValueOutOfRange, "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", v, c.Name, c.Sequence.Min, c.Sequence.Max)
 	}
 	s.x.sets = true
-	if err := s.x.moveSequence(ctx, c.ID, v, called); err != nil {
+	if err := s.x.moveSequence(ctx, by, c.ID, v, called); err != nil {
 		return err
 	}
 	if called {
@@ -148,6 +171,14 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 
 // Standing returns the value that anybody has drawn last.
 func (s sequenceFuncs) Standing(ctx context.Context, oid uint32) (int64, bool, error) {
+	if _, err := s.usable(oid, toLook); err != nil {
+		return 0, false, err
+	}
+	return s.Read(ctx, oid)
+}
+
+// Read implements planner.SequenceReader.
+func (s sequenceFuncs) Read(ctx context.Context, oid uint32) (int64, bool, error) {
 	c, err := s.find(oid)
 	if err != nil {
 		return 0, false, err

@@ -22,8 +22,8 @@ type Sequences struct {
 }
 
 // Set puts a sequence somewhere. Nothing comes any more of what was drawn before.
-func (s Sequences) Set(ctx context.Context, id catalog.ID, last int64, called bool) error {
-	return s.moved(ctx, id, s.Storage.Set(ctx, id, last, called))
+func (s Sequences) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
+	return s.moved(ctx, id, s.Storage.Set(ctx, by, id, last, called))
 }
 
 // Keep lets a sequence stand where it does, under its new options, as Set would.
@@ -59,7 +59,7 @@ func (s *SequenceStorage) Draw(ctx context.Context, id catalog.ID, count int64) 
 		st, err := s.read(ctx, id, s.Gateway)
 		return sequence.Range{Epoch: st.Epoch, Stamp: st.Stamp}, err
 	}
-	err = s.ask(ctx, id, func(t plan.Table) plan.Op {
+	err = s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op {
 		return &plan.DrawValues{Table: t, Gateway: s.Gateway, Count: count}
 	}, func(row []value.Value) {
 		r = sequence.Range{First: row[0].Int(), Step: row[1].Int(), Count: row[2].Int(), Epoch: uint64(row[3].Int()), Stamp: uint64(row[4].Int())}
@@ -69,7 +69,7 @@ func (s *SequenceStorage) Draw(ctx context.Context, id catalog.ID, count int64) 
 
 // GiveBack returns what is left of the newest range.
 func (s *SequenceStorage) GiveBack(ctx context.Context, id catalog.ID, rest sequence.Rest) error {
-	return s.ask(ctx, id, func(t plan.Table) plan.Op { return &plan.ReturnValues{Table: t, Rest: rest} }, nil)
+	return s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReturnValues{Table: t, Rest: rest} }, nil)
 }
 
 // State returns where a sequence stands.
@@ -78,7 +78,7 @@ func (s *SequenceStorage) State(ctx context.Context, id catalog.ID) (state.State
 }
 
 func (s *SequenceStorage) read(ctx context.Context, id catalog.ID, gateway string) (st state.State, err error) {
-	err = s.ask(ctx, id, func(t plan.Table) plan.Op { return &plan.ReadSequence{Table: t, Gateway: gateway} }, func(row []value.Value) {
+	err = s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReadSequence{Table: t, Gateway: gateway} }, func(row []value.Value) {
 		st = state.State{Last: row[0].Int(), Called: row[1].Bool(), Epoch: uint64(row[2].Int()), Stamp: uint64(row[3].Int())}
 	})
 	return st, err
@@ -86,19 +86,19 @@ func (s *SequenceStorage) read(ctx context.Context, id catalog.ID, gateway strin
 
 // Set puts a sequence somewhere. If the answer is lost, so is the knowledge whether it
 // was done: it must not be done twice, since others may have drawn in between.
-func (s *SequenceStorage) Set(ctx context.Context, id catalog.ID, last int64, called bool) error {
-	return s.ask(ctx, id, func(t plan.Table) plan.Op {
+func (s *SequenceStorage) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
+	return s.ask(ctx, by, id, func(t plan.Table) plan.Op {
 		return &plan.SetSequence{Table: t, Gateway: s.Gateway, Last: last, Called: called}
 	}, nil)
 }
 
 // Keep makes new options of a sequence count from where it stands.
 func (s *SequenceStorage) Keep(ctx context.Context, id catalog.ID) error {
-	return s.ask(ctx, id, func(t plan.Table) plan.Op { return &plan.SetSequence{Table: t, Gateway: s.Gateway, Keep: true} }, nil)
+	return s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.SetSequence{Table: t, Gateway: s.Gateway, Keep: true} }, nil)
 }
 
 // ask sends an operation on the newest version of a sequence that is known here.
-func (s *SequenceStorage) ask(ctx context.Context, id catalog.ID, make func(plan.Table) plan.Op, row func([]value.Value)) error {
+func (s *SequenceStorage) ask(ctx context.Context, by wire.Authority, id catalog.ID, make func(plan.Table) plan.Op, row func([]value.Value)) error {
 	for snap := s.Catalog.Current(); ; {
 		c := snap.Collection(id)
 		if c == nil || c.Life != catalog.InUse {
@@ -109,7 +109,7 @@ func (s *SequenceStorage) ask(ctx context.Context, id catalog.ID, make func(plan
 		if err != nil {
 			return err
 		}
-		_, err = s.Router.Send(ctx, &parts[0], &wire.ExecuteRequest{}, func(b *value.Batch) error {
+		_, err = s.Router.Send(ctx, &parts[0], &wire.ExecuteRequest{By: by}, func(b *value.Batch) error {
 			if row != nil && b.N > 0 {
 				row(b.Row(nil, 0))
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -93,7 +94,7 @@ func (x *execution) vacuum(ctx context.Context, s *sql.Vacuum) error {
 	if slices.ContainsFunc(s.Options, func(o sql.Option) bool { return o.Name == "analyze" }) {
 		return x.analyze(ctx, "VACUUM", s.Tables)
 	}
-	if _, err := x.named(ctx, s.Tables); err != nil {
+	if _, err := x.owned(ctx, "VACUUM", s.Tables); err != nil {
 		return err
 	}
 	return x.tagged("VACUUM")
@@ -101,7 +102,7 @@ func (x *execution) vacuum(ctx context.Context, s *sql.Vacuum) error {
 
 // analyze runs ANALYZE: of all columns, whichever are named.
 func (x *execution) analyze(ctx context.Context, tag string, names []sql.VacuumTable) error {
-	tables, err := x.named(ctx, names)
+	tables, err := x.owned(ctx, tag, names)
 	if err != nil {
 		return err
 	}
@@ -120,6 +121,20 @@ func (x *execution) analyze(ctx context.Context, tag string, names []sql.VacuumT
 		}
 	}
 	return x.tagged(tag)
+}
+
+// owned is named without the tables of others, each of which gets a warning.
+func (x *execution) owned(ctx context.Context, command string, names []sql.VacuumTable) ([]*catalog.Collection, error) {
+	tables, err := x.named(ctx, names)
+	return slices.DeleteFunc(tables, func(c *catalog.Collection) bool {
+		if x.rights().Owns(x.role(), c.Owner) {
+			return false
+		}
+		if len(names) > 0 || c.Engine != catalog.Sequence && c.Engine != catalog.Viewed {
+			x.warn(dberr.Warning, fmt.Sprintf("skipping \"%s\" --- only table or database owner can %s it", c.Name, strings.ToLower(command)))
+		}
+		return true
+	}), err
 }
 
 // named finds the tables of VACUUM and ANALYZE: all, if none is named.

@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
 )
 
 // table finds the collection that a name means.
@@ -23,6 +24,11 @@ func (v *sessionView) find(n sql.Name) (*catalog.Collection, error) {
 	full := n.Name
 	if n.Schema != "" {
 		full = n.Schema + "." + n.Name
+	}
+	if n.Schema != "" {
+		if err := v.x.require(plan.Need{Schema: n.Schema, Privileges: catalog.UsageRight}); err != nil {
+			return nil, err
+		}
 	}
 	for _, schema := range v.searched(n.Schema) {
 		if c := v.snap.Lookup(schema, n.Name); c != nil {

@@ -22,7 +22,9 @@ type sessionView struct {
 	current map[string]string // of the session; copied before it is changed
 	changed map[string]bool   // names that go into the result
 	path    []string
-	env     *value.Env
+	// as is the current user while that is not the session's: see asOwner.
+	as  string
+	env *value.Env
 	// rewrite: a change of a column's type has turned out to need a copy of the rows.
 	rewrite bool
 	// altered: the statement has changed the catalog within its block.
@@ -96,36 +98,31 @@ func (v *sessionView) TransactionID() int64 {
 	return clock.Now().UnixMicro()
 }
 
-// splitNames reads a list of names, quoted or not.
-func splitNames(s string) []string {
-	var names []string
+// eachName reads a list of names, quoted or not. For the usual ones it allocates nothing.
+func eachName(s string, f func(string)) {
 	for i := 0; i < len(s); {
 		switch {
 		case s[i] == ',' || s[i] == ' ' || s[i] == '\t' || s[i] == '\n':
 			i++
 		case s[i] == '"':
-			var b strings.Builder
-			for i++; i < len(s); i++ {
-				if s[i] == '"' {
-					if i+1 == len(s) || s[i+1] != '"' {
-						i++
-						break
-					}
-					i++
+			end := i + 1
+			for end < len(s) && (s[end] != '"' || strings.HasPrefix(s[end:], `""`)) {
+				if s[end] == '"' {
+					end++
 				}
-				b.WriteByte(s[i])
+				end++
 			}
-			names = append(names, b.String())
+			f(strings.ReplaceAll(s[i+1:end], `""`, `"`))
+			i = end + 1
 		default:
 			end := strings.IndexByte(s[i:], ',')
 			if end < 0 {
 				end = len(s) - i
 			}
-			names = append(names, strings.ToLower(strings.TrimSpace(s[i:i+end])))
+			f(strings.ToLower(strings.TrimSpace(s[i : i+end])))
 			i += end
 		}
 	}
-	return names
 }
 
 // Setting returns a setting as SHOW prints it.

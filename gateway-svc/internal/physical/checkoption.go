@@ -41,7 +41,7 @@ func (n *CheckOption) Open(ctx context.Context, x *Execution) (exec.Operator, er
 				}
 				if !v.IsTrue() {
 					return dberr.New(dberr.WithCheckOptionViolation, "new row violates check option for view \"%s\"", n.View).
-						WithDetail("Failing row contains (%s).", n.Maker.rowText(x, b, row))
+						WithRow(n.Maker.shown(x, b, row)).On(n.Maker.Coll.Schema, n.Maker.Coll.Name)
 				}
 			}
 			return keep(b)

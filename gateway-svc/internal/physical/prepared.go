@@ -27,6 +27,12 @@ type Prepared struct {
 	// Tables are the collections that the plan rests on. It is stale when one of
 	// them has another version, or when Names leads elsewhere.
 	Tables []plan.Table
+	// Needs are checked whenever the statement runs.
+	Needs []plan.Need
+	// Given are the columns of tables for which it names a value: errors may show these.
+	Given []catalog.ColumnRef
+	// Identities are the sequences of the identity columns that it fills, which takes no right on them.
+	Identities []catalog.ID
 	// Modes has those of them that the statement does more with than to read them.
 	Modes map[catalog.ID]lock.Mode
 	// Names tells what names of the statement led to, in the order of looking:

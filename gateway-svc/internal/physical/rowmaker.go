@@ -1,8 +1,6 @@
 package physical
 
 import (
-	"strings"
-
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/exec"
@@ -111,7 +109,7 @@ func (m *RowMaker) check(x *Execution, rows *value.Batch) error {
 		for i := range m.Columns {
 			if m.Columns[i].NotNull && rows.Cols[i].IsNull(r) {
 				e := dberr.New(dberr.NotNullViolation, "null value in column \"%s\" of relation \"%s\" violates not-null constraint", m.Columns[i].Column.Name, m.Coll.Name).
-					WithDetail("Failing row contains (%s).", m.rowText(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
+					WithRow(m.shown(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
 				e.Column = m.Columns[i].Column.Name
 				return x.place(r, e)
 			}
@@ -123,7 +121,7 @@ func (m *RowMaker) check(x *Execution, rows *value.Batch) error {
 			}
 			if !v.IsNull() && !v.Bool() {
 				e := dberr.New(dberr.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", m.Coll.Name, m.Checks[i].Name).
-					WithDetail("Failing row contains (%s).", m.rowText(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
+					WithRow(m.shown(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
 				e.Constraint = m.Checks[i].Name
 				return x.place(r, e)
 			}
@@ -140,25 +138,19 @@ func (x *Execution) place(i int, err error) error {
 	return err
 }
 
-// rowText shows a row as PostgreSQL does in error details.
-func (m *RowMaker) rowText(x *Execution, rows *value.Batch, r int) string {
-	const most = 64 // characters of one value
-	var parts []string
+// shown returns row r as errors have it.
+func (m *RowMaker) shown(x *Execution, rows *value.Batch, r int) (row []string) {
 	for i := range m.Columns {
 		if m.Columns[i].Column.State != catalog.Public {
 			continue
 		}
-		v := rows.Cols[i].At(r)
-		s := "null"
-		if !v.IsNull() {
-			s = value.TextOf(v, x.C.Env)
+		text := "null"
+		if v := rows.Cols[i].At(r); !v.IsNull() {
+			text = value.TextOf(v, x.C.Env)
 		}
-		if rs := []rune(s); len(rs) > most {
-			s = string(rs[:most]) + "..."
-		}
-		parts = append(parts, s)
+		row = append(row, m.Columns[i].Column.Name, text)
 	}
-	return strings.Join(parts, ", ")
+	return row
 }
 
 // encode appends the rows to dst. hidden holds a row ID for each where the

@@ -21,6 +21,7 @@ type Key struct {
 	SQL        string
 	Params     string // OIDs, 4 bytes each
 	SearchPath string
+	PassedOver string // those of its schemas that the user may not use
 	Temp       string // the session's temporary schema, if it has one
 	Draft      string // whose changes of the schema the plan sees
 	User       string

@@ -160,7 +160,9 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 	}
 	if base == nil {
 		sc, _ := item.find(col.Name)
-		base = b.colExpr(item, sc, offset)
+		unread := *sc // what stays of the value is not shown
+		unread.use = nil
+		base = b.colExpr(item, &unread, offset)
 	}
 	if col.Type.Kind != value.JSONB {
 		var y expr.Expr

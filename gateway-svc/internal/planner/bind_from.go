@@ -97,6 +97,8 @@ func (b *binder) table(s *scope, t *sql.Table) (rel, *scopeItem, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	u := b.use(c)
+	b.need(u, catalog.SelectRight)
 	if c != nil && c.Engine == catalog.Sequence {
 		b.depend(c)
 		c, v = nil, sequenceTable{c}
@@ -108,18 +110,19 @@ func (b *binder) table(s *scope, t *sql.Table) (rel, *scopeItem, error) {
 		vr := b.scanVirtual(v, t.Name.Name)
 		r, cols = vr, vr.out[:len(vr.out)-1]
 	case c != nil && c.View != nil && b.defining == nil: // a definition needs its columns only
-		if r, cols, err = b.readView(c); err != nil {
+		if r, cols, err = b.readView(u); err != nil {
 			return nil, nil, err
 		}
 	case c != nil:
 		b.depend(c)
 		sr := b.scan(c)
-		r, cols = sr, sr.out
+		r, cols, sr.use = sr, sr.out, u
 	default:
 		return nil, nil, b.missing(&t.Name)
 	}
 	it := itemOf(t.Name.Name, schema, cols)
 	it.table = t.Name.Name
+	it.readBy(u)
 	if c != nil && c.Schemaless {
 		if i := indexCol(it, "doc"); i >= 0 {
 			it.doc = &it.cols[i]

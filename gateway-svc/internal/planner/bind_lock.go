@@ -99,6 +99,9 @@ func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) error {
 		}
 		b.lockedReads = true
 		b.lockTable(r.coll, lock.RowShare)
+		for u := r.use; u != nil && u != b.within; u = u.within {
+			b.need(u, catalog.UpdateRight)
+		}
 	case *filterRel:
 		return b.lockScans(r.in, ids, l)
 	case *joinRel:

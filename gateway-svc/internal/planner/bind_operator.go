@@ -90,6 +90,9 @@ func (b *binder) build(res *expr.Resolution, args []expr.Expr, offset int) (expr
 			}
 		}
 	}
+	if res.Func != nil {
+		b.needFunction(res.Func.ID)
+	}
 	x, err := res.Build(args, b.position(offset))
 	if err != nil {
 		return nil, b.at(err, offset)
@@ -237,6 +240,7 @@ func (b *binder) like(s *scope, e *sql.Like) (expr.Expr, error) {
 
 // function binds a call by name over bound arguments.
 func (b *binder) function(name string, args []expr.Expr, offset int) (expr.Expr, error) {
+	defer b.needless(len(b.needs)) // the statement does not name it
 	types := make([]value.Type, len(args))
 	for i, a := range args {
 		types[i] = a.Type()

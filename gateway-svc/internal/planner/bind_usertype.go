@@ -24,6 +24,9 @@ func (b *binder) typeNamed(qualifier, name string) (*catalog.Type, error) {
 	if qualifier != "" && qualifier != "pg_catalog" && !b.hasSchema(qualifier) {
 		return nil, b.errorf(-1, dberr.InvalidSchemaName, "schema \"%s\" does not exist", qualifier)
 	}
+	if err := b.needSchema(qualifier, -1); err != nil {
+		return nil, err
+	}
 	for _, schema := range b.searched(qualifier) {
 		if c := b.lookupIn(schema, name); c != nil {
 			b.depend(c)

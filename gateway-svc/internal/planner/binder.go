@@ -58,6 +58,14 @@ type binder struct {
 	defining        *definition                      // of a view
 	through         map[*catalog.Collection]*through // see writtenTo
 	views, viewText int                              // that were read
+	needs           []plan.Need
+	identities      []catalog.ID
+	given           []catalog.ColumnRef
+	// as is the owner of the view whose text is being bound, empty where the caller's rights
+	// count; within is the use of that view, if it is read.
+	as      string
+	within  *use
+	inViews int
 	// modes become Prepared.Modes.
 	modes map[catalog.ID]lock.Mode
 }
@@ -162,6 +170,7 @@ func (b *binder) refer(c *scopeCol, qualifier string, offset int) *expr.Column {
 	if qualifier != "" {
 		name = qualifier + "." + name
 	}
+	b.need(c.use, catalog.SelectRight, c.attr)
 	e := &expr.Column{Index: c.id, Typ: c.typ, Name: name}
 	b.refs = append(b.refs, colRef{e, offset})
 	return e
@@ -288,6 +297,9 @@ func (b *binder) lookup(n *sql.Name) (*catalog.Collection, physical.VirtualTable
 			}
 		}
 		schema := b.schemaOf(n.Schema)
+		if err := b.needSchema(schema, n.Pos()); err != nil {
+			return nil, nil, "", err
+		}
 		c := b.lookupIn(schema, n.Name)
 		if c == nil {
 			return nil, nil, "", b.Snapshot.Rewriting(schema, n.Name)

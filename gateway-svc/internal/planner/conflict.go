@@ -25,6 +25,9 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 			WithHint("For example, ON CONFLICT (column_name).")
 	}
 	n.Conflict = &plan.Conflict{}
+	if len(oc.Columns) > 0 || oc.Constraint != "" {
+		b.needArbiters(c, n)
+	}
 	if oc.DoNothing {
 		return nil
 	}
@@ -43,6 +46,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	}
 	for i := range m.Columns {
 		excluded = append(excluded, b.newCol(m.Columns[i].Column.Name, m.Columns[i].Column.Type))
+		excluded[i].attr = m.IDs[i]
 	}
 	for _, rc := range append(append([]relCol(nil), existing...), excluded...) {
 		cols = append(cols, rc.id)
@@ -67,6 +71,8 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	if err != nil {
 		return err
 	}
+	b.given = slices.DeleteFunc(b.given, func(o catalog.ColumnRef) bool { return o.Collection == c.ID }) // the row may be an old one
+	b.needToAssign(c, oc.Set)
 	lo := &lowerer{b: b}
 	place := func(x expr.Expr, what string) (expr.Expr, error) {
 		if hasSubquery(x) {
@@ -243,6 +249,7 @@ func (b *binder) rowChecks(c *catalog.Collection, ids []uint32) ([]plan.RowCheck
 		if err != nil {
 			return nil, err
 		}
+		b.needCalls(e)
 		out = append(out, plan.RowCheck{Name: c.Checks[i].Name, Expr: expr.MapColumns(e, func(id int) int { return pos[id] })})
 	}
 	return out, nil

@@ -54,6 +54,8 @@ func (b *binder) planCopy(p *physical.Prepared, q *sql.Copy) error {
 	if err := b.copyForced(c, q); err != nil {
 		return err
 	}
+	b.needToWrite(c, catalog.InsertRight, cols)
+	b.give(c, cols...)
 	src := &physical.InputRows{}
 	input := map[uint32]int{}
 	for i, col := range cols {

@@ -61,6 +61,7 @@ func (b *binder) copyEntries(p *physical.Prepared, c *catalog.Collection, cols [
 		warning(p, dberr.Warning, "entries of \"%s\" are copied without the time at which they expire", c.Name)
 	}
 	b.depend(c)
+	b.need(b.use(c), catalog.SelectRight, n.Columns...)
 	p.Command, p.Counted, p.ReadOnly, p.Root, p.Shape.Reads = "COPY", true, true, n, physical.Many
 	return nil
 }

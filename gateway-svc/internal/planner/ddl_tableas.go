@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
 
@@ -66,6 +67,9 @@ func FillTable(c *Context, text string, q *sql.Select, into *catalog.Collection,
 	p, err := Plan(c, text, &sql.Insert{With: q.With, Table: sql.Name{At: -1, Schema: into.Schema, Name: into.Name}, Query: &rows}, types)
 	if err == nil {
 		p.Command = "SELECT"
+		// The table is the caller's own, whatever he has of it by default.
+		p.Needs = slices.DeleteFunc(p.Needs, func(n plan.Need) bool { return n.Table.ID == c.unseen.ID })
+		p.Needs = append(p.Needs, plan.Need{Table: plan.Table{ID: c.unseen.ID, Version: c.unseen.Version}})
 	}
 	return p, err
 }

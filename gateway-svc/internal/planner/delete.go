@@ -15,6 +15,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *sql.Delete) error {
 		return err
 	}
 	p.Command, p.Counted = "DELETE", true
+	b.needToWrite(w.coll, catalog.DeleteRight, nil)
 	lo := &lowerer{b: b, p: p}
 	m, err := b.maker(w.coll, nil)
 	if err != nil {
@@ -129,6 +130,7 @@ func (b *binder) planTruncate(p *physical.Prepared, q *sql.Truncate) error {
 		p.Changes = []*catalog.Change{{EmptyCollections: empty}}
 		return nil
 	}
+	b.needToTruncate(n.Colls)
 	p.Root = n
 	p.Shape.Writes = count(len(n.Colls))
 	return nil

@@ -45,6 +45,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
 	if err != nil {
 		return err
 	}
+	b.needToInsert(ins)
 	maker, err := b.maker(c, ins.input)
 	if err != nil {
 		return err

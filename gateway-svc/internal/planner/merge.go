@@ -63,6 +63,9 @@ func (b *binder) planMerge(p *physical.Prepared, q *sql.Merge) error {
 		}
 		byAction[when.Action] = append(byAction[when.Action], part(p))
 	}
+	if len(byAction[sql.MergeDelete])+len(byAction[sql.MergeUpdate]) == 0 {
+		b.needToWrite(m.coll, catalog.SelectRight, nil)
+	}
 	// Keys are given up before they are taken.
 	order := slices.Concat([]int{kept.number}, byAction[sql.MergeDelete], byAction[sql.MergeUpdate], byAction[sql.MergeInsert])
 	p.Command, p.Counted, p.Root, p.Shape = "MERGE", true, &physical.Parts{Before: order}, partsShape
@@ -153,6 +156,7 @@ func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *sql.MergeWh
 	lo := &lowerer{b: b, p: p}
 	switch when.Action {
 	case sql.MergeDelete:
+		b.needToWrite(m.coll, catalog.DeleteRight, nil)
 		keys := &projectRel{in: m.in}
 		for _, c := range m.scan.key() {
 			keys.pass(c)
@@ -166,6 +170,7 @@ func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *sql.MergeWh
 		if err != nil {
 			return err
 		}
+		b.needToAssign(m.coll, when.Set)
 		return b.rewrite(p, lo, m.written, set, nil)
 	}
 	ins := &insertion{stmt: &sql.Insert{Columns: when.Columns, Overriding: when.Overriding}, coll: m.coll, input: map[uint32]int{}, in: m.in}
@@ -177,6 +182,7 @@ func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *sql.MergeWh
 			return err
 		}
 	}
+	b.needToInsert(ins)
 	maker, err := b.maker(m.coll, ins.input)
 	if err != nil {
 		return err

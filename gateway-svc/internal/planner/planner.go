@@ -155,6 +155,12 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 	p.Params, p.Tables, p.Names, p.NoParams, p.ReadAt = b.params, b.tables, b.names, b.noParams, b.ReadAt
 	p.ShowsKept, p.Modes = b.showsKept, b.modes
 	p.Once = b.callsOnce
+	if p.Root != nil { // a definition only names what it will read
+		p.Needs, p.Identities = b.needs, b.identities
+		if !p.Shape.Parts { // what one part gives, the rows of another may have had
+			p.Given = b.given
+		}
+	}
 	if b.needsTemp && len(p.Changes) > 0 {
 		p.Changes = append([]*catalog.Change{{CreateSchema: &catalog.CreateSchema{Schema: b.Temp, IfNotExists: true}}}, p.Changes...)
 	}

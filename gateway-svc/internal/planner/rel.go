@@ -39,6 +39,7 @@ type (
 		conds  []expr.Expr
 		lock   plan.LockMode
 		wait   plan.LockWait
+		use    *use  // nil for the table that is written
 		rowKey int   // ID of the hidden key's column, -1 if not read
 		want   *goal // nil: all rows in any order
 		// planned, here and below: it has come out of a block, and is lowered as it is.

@@ -16,6 +16,9 @@ func writable(c *catalog.Column) bool { return c.State != catalog.DeleteOnly }
 // maker prepares the writing of rows whose values come from input columns: input
 // tells which, by column ID; columns that are not in it take their default.
 func (b *binder) maker(c *catalog.Collection, input map[uint32]int) (*physical.RowMaker, error) {
+	if input == nil { // it describes rows, and makes none
+		defer b.needless(len(b.needs))
+	}
 	m := &physical.RowMaker{Coll: c}
 	pos := map[int]int{}
 	for i := range c.Columns {
@@ -86,6 +89,7 @@ func (b *binder) storedOver(s *catalog.Expr, pos map[int]int) (*exec.Compiled, e
 	if err != nil {
 		return nil, err
 	}
+	b.needCalls(e)
 	c, err := exec.Compile(expr.MapColumns(e, func(id int) int { return pos[id] }))
 	return &c, err
 }
@@ -146,6 +150,7 @@ func (b *binder) storedDefault(s *catalog.Expr) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	b.needCalls(e)
 	expr.Walk(e, func(x expr.Expr) bool {
 		if c, ok := x.(*expr.Call); ok {
 			f := expr.Lookup(c.Func)

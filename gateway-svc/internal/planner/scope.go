@@ -128,6 +128,8 @@ type scopeCol struct {
 	hidden bool
 	// stored is how the view that is being defined names it.
 	stored *sql.ColumnRef
+	// use is the relation on whose column attr it takes SELECT to name this one; nil: none.
+	use *use
 }
 
 func (c *scopeCol) relCol() relCol {
@@ -209,6 +211,7 @@ func (b *binder) docField(level *scope, name string, offset int) expr.Expr {
 
 func (b *binder) colExpr(it *scopeItem, c *scopeCol, offset int) expr.Expr {
 	if c.merged != nil {
+		b.need(c.use, catalog.SelectRight, c.attr)
 		return c.merged
 	}
 	return b.refer(c, it.name, offset)

@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -28,12 +29,18 @@ func (t sequenceTable) ShowsKept() bool { return false }
 // Columns are PostgreSQL's.
 func (t sequenceTable) Columns() []physical.VirtualColumn { return physical.SequenceColumns }
 
+// SequenceReader is expr.Sequences.Standing for a plan that has the right among its needs.
+type SequenceReader interface {
+	Read(ctx context.Context, oid uint32) (last int64, called bool, err error)
+}
+
 // Rows yields where the sequence stands.
 func (t sequenceTable) Rows(ctx context.Context, v *physical.VirtualCtx, row func([]value.Value) error) error {
-	if v.C.Sequences == nil {
+	at, ok := v.C.Sequences.(SequenceReader)
+	if !ok {
 		return dberr.New(dberr.FeatureNotSupported, "sequence \"%s\" cannot be read here", t.c.Name)
 	}
-	last, called, err := v.C.Sequences.Standing(ctx, uint32(t.c.ID))
+	last, called, err := at.Read(ctx, uint32(t.c.ID))
 	if err != nil {
 		return err
 	}
@@ -42,6 +49,9 @@ func (t sequenceTable) Rows(ctx context.Context, v *physical.VirtualCtx, row fun
 
 // drawn is the default of a column that draws from a sequence.
 func (b *binder) drawn(col *catalog.Column) (expr.Expr, error) {
+	if col.Identity != catalog.NoIdentity && !slices.Contains(b.identities, col.Sequence) {
+		b.identities = append(b.identities, col.Sequence)
+	}
 	oid := value.Of(value.Regclass)
 	x, err := b.function("nextval", []expr.Expr{&expr.Const{Value: value.NewInt(value.Regclass, int64(col.Sequence)), Typ: oid}}, -1)
 	if err != nil {

@@ -108,6 +108,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
 		return err
 	}
 	p.Command, p.Counted = "UPDATE", true
+	b.needToAssign(w.coll, q.Set)
 	lo := &lowerer{b: b, p: p}
 	returning := b.through[w.coll].returned(q.Returning)
 	done, err := b.bulkUpdate(p, lo, w, set, returning)

@@ -94,6 +94,7 @@ func Refresh(ctx *Context, id catalog.ID, step RefreshStep) (*physical.Prepared,
 	case c.Closed:
 		return nil, catalog.ErrRewriting
 	}
+	b.need(b.use(c), 0)
 	switch b.depend(c); step {
 	case Empty:
 		p.Root, p.Shape.Writes = &physical.Refresh{Node: &physical.Truncate{Colls: []*catalog.Collection{c}}}, physical.One

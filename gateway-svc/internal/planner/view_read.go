@@ -38,7 +38,10 @@ func (b *binder) inView(c *catalog.Collection, bind func(*sql.Select) error) err
 	around, outer, inner := b.text, b.Context, *b.Context
 	inner.SearchPath, inner.Implied = nil, 0
 	b.Context, b.text, b.near, b.runes = &inner, text, 0, 0
+	as := b.as
+	b.as, b.inViews = viewdef.RunsAs(b.Snapshot, c), b.inViews+1
 	err = bind(q)
+	b.as, b.inViews = as, b.inViews-1
 	b.Context, b.text, b.near, b.runes = outer, around, 0, 0
 	if e, ok := dberr.As(err); ok && e.Position != 0 { // no place in the client's text
 		bare := *e
@@ -81,7 +84,8 @@ func unprojected(r rel) (rel, []relCol) {
 }
 
 // readView binds a view in FROM.
-func (b *binder) readView(c *catalog.Collection) (rel, []relCol, error) {
+func (b *binder) readView(u *use) (rel, []relCol, error) {
+	c := u.of
 	b.depend(c)
 	switch {
 	case c.View.Unpopulated:
@@ -91,7 +95,9 @@ func (b *binder) readView(c *catalog.Collection) (rel, []relCol, error) {
 		r := b.scan(c)
 		return r, r.out, nil
 	}
+	b.within = u
 	r, err := b.viewQuery(c)
+	b.within = u.within
 	if err != nil {
 		return nil, nil, err
 	}

@@ -22,6 +22,8 @@ type through struct {
 	face *catalog.Collection
 	// checked tells of each view whether new rows have to meet its condition.
 	checked []bool
+	// uses are those of the views, and then that of the table.
+	uses []*use
 }
 
 // verb is a kind of write in the words of errors.
@@ -76,7 +78,7 @@ func (b *binder) writtenTo(n *sql.Name, v verb) (*catalog.Collection, error) {
 	if c.Engine != catalog.Viewed {
 		return c, b.changeable(c)
 	}
-	t, cascaded := &through{verb: v}, false
+	t, cascaded := &through{verb: v, uses: []*use{b.use(c)}}, false
 	for c.Engine == catalog.Viewed {
 		why := c.View.Fixed
 		if why == "" && v != deleting && cmp.Or(c.View.Base...) == 0 {
@@ -89,10 +91,12 @@ func (b *binder) writtenTo(n *sql.Name, v verb) (*catalog.Collection, error) {
 		cascaded = cascaded || check == "cascaded"
 		b.lockTable(c, lock.RowExclusive)
 		t.views, t.checked = append(t.views, c), append(t.checked, v != deleting && (cascaded || check != ""))
+		as := viewdef.RunsAs(b.Snapshot, c)
 		if c = b.Snapshot.Collection(c.View.Sources[0].ID); c == nil || c.Life != catalog.InUse {
 			return nil, catalog.ErrRewriting
 		}
 		b.depend(c)
+		t.uses = append(t.uses, &use{of: c, as: as})
 	}
 	table := t.reach(c)
 	if b.through == nil {
@@ -191,10 +195,12 @@ func (t *through) returned(list []sql.Target) []sql.Target {
 func (b *binder) seenThrough(c *catalog.Collection, it *scopeItem) (conds []expr.Expr, err error) {
 	t := b.through[c]
 	if t == nil {
+		it.readBy(b.use(c))
 		return nil, nil
 	}
+	it.readBy(t.uses[len(t.views)])
 	it.cols = slices.DeleteFunc(slices.Clone(it.cols), func(col scopeCol) bool { return c.ColumnNamed(col.name) == nil })
-	for _, v := range slices.Backward(t.views) {
+	for i, v := range slices.Backward(t.views) {
 		var cond expr.Expr
 		err := b.inView(v, func(q *sql.Select) (err error) {
 			cond, err = b.seenIn(v, q, it)
@@ -203,6 +209,7 @@ func (b *binder) seenThrough(c *catalog.Collection, it *scopeItem) (conds []expr
 		if err != nil {
 			return nil, err
 		}
+		it.readBy(t.uses[i])
 		conds = append(conds, cond)
 	}
 	return conds, nil

@@ -73,7 +73,7 @@ func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 		n += len(x.claims[i].keys)
 	}
 	x.mu.Unlock()
-	if x.settling || x.s.Shape.Parts || (a.Write == nil || x.s.Shape.Moves) && x.s.Snapshot.Collection(a.Table.ID).Referenced { // by rows that the statement may yet remove
+	if x.settling.Load() || x.s.Shape.Parts || (a.Write == nil || x.s.Shape.Moves) && x.s.Snapshot.Collection(a.Table.ID).Referenced { // by rows that the statement may yet remove
 		return nil
 	}
 	if n < soonClaims+2*waiting || a.Update != nil || a.Write != nil && (a.Write.Overwrite || a.Write.Conflict != nil) {

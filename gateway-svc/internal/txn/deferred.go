@@ -165,7 +165,7 @@ func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) error
 	if err != nil {
 		return err
 	}
-	x := &Stmt{t: t, s: Statement{Snapshot: snap, Now: clock.Now().Sub(epoch).Microseconds(), LockTimeout: t.lockTimeout}}
+	x := &Stmt{t: t, s: Statement{Snapshot: snap, By: t.upkeep(), Now: clock.Now().Sub(epoch).Microseconds(), LockTimeout: t.lockTimeout}}
 	for _, id := range slices.Sorted(maps.Keys(claims)) {
 		if err := x.claimDeferred(ctx, x.s.Snapshot.Collection(id), claims[id]); err != nil {
 			return lost(err)

@@ -30,8 +30,8 @@ type settlement struct {
 // settleKeys leaves for later, if the statement goes on, rows that refer to others of their
 // own table which are not there yet.
 func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) error {
-	x.settling = true
-	defer func() { x.settling = false }()
+	x.settling.Store(true)
+	defer x.settling.Store(false)
 	s := settlement{x: x}
 	for {
 		if err := s.gather(ctx); err != nil {

@@ -64,7 +64,7 @@ func (t *Txn) unchanged(ctx context.Context, r *pastRead, at uint64) error {
 	}
 	return cmp.Or(each(len(parts), func(i int) error {
 		_, err := t.c.router.Send(ctx, &parts[i], &wire.ExecuteRequest{
-			Unchanged: true, Txn: wire.Txn{ID: t.id, Snapshot: t.snapshot}, ReadTS: at, Params: r.params, TimeZone: r.zone,
+			Unchanged: true, Txn: wire.Txn{ID: t.id, Snapshot: t.snapshot}, ReadTS: at, Params: r.params, TimeZone: r.zone, By: t.upkeep(),
 		}, nil)
 		return err
 	})...)

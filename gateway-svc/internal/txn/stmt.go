@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -25,6 +26,7 @@ type Statement struct {
 	// Snapshot is the catalog that the statement was planned with.
 	Snapshot *catalog.Snapshot
 	Shape    physical.Shape
+	By       wire.Authority
 	TimeZone string
 	// Now is the transaction's time in microseconds since 2000-01-01 UTC.
 	Now         int64
@@ -61,7 +63,7 @@ type Stmt struct {
 	// began: where it had none, there is nothing of its own to see.
 	before map[uint32]uint32
 	// settling: what is written is the doing of foreign keys.
-	settling bool
+	settling atomic.Bool
 
 	mu      sync.Mutex
 	started int
@@ -84,6 +86,9 @@ func (t *Txn) Statement(ctx context.Context, s Statement) (*Stmt, error) {
 	}
 	x := &Stmt{t: t, s: s, before: t.written()}
 	t.session.Store(s.Session)
+	t.mu.Lock()
+	t.user = s.By.User
+	t.mu.Unlock()
 	if err := t.FixSnapshot(ctx); err != nil {
 		return nil, err
 	}
@@ -140,9 +145,11 @@ func (x *Stmt) at(ctx context.Context, parts int) (uint64, error) {
 }
 
 func (x *Stmt) request(params []value.Value) *wire.ExecuteRequest {
+	by := x.s.By
+	by.Upkeep = by.Upkeep || x.settling.Load()
 	return &wire.ExecuteRequest{
 		Params: params, TimeZone: x.s.TimeZone, Now: x.s.Now, LockTimeoutMS: x.s.LockTimeout.Milliseconds(),
-		Session: x.t.session.Load(),
+		Session: x.t.session.Load(), By: by,
 	}
 }
 

@@ -49,8 +49,9 @@ type Txn struct {
 	anchored bool
 	anchor   uint16
 	shards   map[uint32]*participant
-	marks    int // that RollbackTo may lead to
-	changes  int // of the catalog that it has asked for
+	marks    int    // that RollbackTo may lead to
+	changes  int    // of the catalog that it has asked for
+	user     string // who has run its last statement
 	failed   bool
 	ended    bool
 	deferred map[deferred]bool // true: the parent lost it; false: a row wanted it
@@ -104,6 +105,13 @@ func (c *Coordinator) AutoSerializable() *Txn {
 	t := c.Auto()
 	t.level = Serializable
 	return t
+}
+
+// upkeep is the authority for what the transaction does between its statements.
+func (t *Txn) upkeep() wire.Authority {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return wire.Authority{User: t.user, Upkeep: true}
 }
 
 // Failed reports whether a statement of the block failed: only Rollback is left.

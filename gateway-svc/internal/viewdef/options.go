@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/value"
 )
 
 // Option returns the value of a view's option in lower case, empty if it is not set.
@@ -34,4 +35,24 @@ func Writable(snap *catalog.Snapshot, c *catalog.Collection, column uint32) bool
 // Updatable reports whether some column of a view can be written.
 func Updatable(snap *catalog.Snapshot, c *catalog.Collection) bool {
 	return slices.ContainsFunc(c.Columns, func(col catalog.Column) bool { return Writable(snap, c, col.ID) })
+}
+
+// RunsAs returns the role whose rights count for what a view reads: its owner, or, with
+// security_invoker, the empty name of whoever runs the statement.
+func RunsAs(snap *catalog.Snapshot, view *catalog.Collection) string {
+	if invoker, _ := value.Parse(value.Of(value.Bool), Option(view.View, "security_invoker"), nil); invoker.IsTrue() {
+		return ""
+	}
+	return Owner(snap, view)
+}
+
+// Owner returns the name of a relation's owner. What is nobody's is the first user's.
+func Owner(snap *catalog.Snapshot, c *catalog.Collection) string {
+	if snap.User(c.Owner) != nil {
+		return c.Owner
+	}
+	if first := snap.RoleByID(catalog.FirstUser); first != nil {
+		return first.Name
+	}
+	return "?" // no role, and not the empty name of the caller
 }

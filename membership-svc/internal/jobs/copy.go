@@ -284,7 +284,7 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 		node, err := replica(&buf.shard, hint, attempt)
 		if err == nil {
 			_, err = c.e.deps.Storage(node).Execute(ctx, &wire.ExecuteRequest{
-				Shard: buf.shard.ID, Epoch: buf.shard.Epoch, Op: op, TimeoutMS: requestTimeoutMS, Idempotency: key,
+				Shard: buf.shard.ID, Epoch: buf.shard.Epoch, Op: op, TimeoutMS: requestTimeoutMS, Idempotency: key, By: wire.Authority{Job: true},
 			}, nil)
 		}
 		de, _ := dberr.As(err)

@@ -113,7 +113,7 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 			}
 			var reply *wire.ExecuteReply
 			reply, err = e.deps.Storage(node).Execute(ctx, &wire.ExecuteRequest{
-				Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, ReadTS: readTS, TimeoutMS: requestTimeoutMS,
+				Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, ReadTS: readTS, TimeoutMS: requestTimeoutMS, By: wire.Authority{Job: true},
 			}, sink)
 			if err == nil {
 				return reply, nil

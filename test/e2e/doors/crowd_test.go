@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"nodedb.internal/embedded"
 )
 
 // aside runs a statement that is to fail, beside the test.
@@ -94,7 +96,7 @@ func TestThousandConnections(t *testing.T) {
 func (s *server) overview(t *testing.T) string {
 	req, err := http.NewRequestWithContext(bounded(t), "GET", "http://"+s.addr("http")+"/v1/cluster", nil)
 	check(t, err)
-	req.Header, req.Close = headers(password), true
+	req.Header, req.Close = headers(embedded.User, password), true
 	resp, err := http.DefaultClient.Do(req)
 	check(t, err)
 	defer resp.Body.Close()

@@ -1,3 +1,3 @@
-// Package doors tests what holds for every protocol of clients, over a list of them; and the
-// Go client of the native one.
+// Package doors lists the protocols of clients, each with a client for tests. It tests what holds
+// for all of them, and the Go client of the native one.
 package doors

@@ -17,11 +17,7 @@ import (
 	"nodedb.internal/services/process"
 )
 
-const (
-	password = "sesame"
-	// patience is for what takes a moment, on a machine that is busy.
-	patience = 2 * time.Minute
-)
+const password = "sesame"
 
 func bounded(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -177,4 +173,19 @@ func (r *relay) pass(ctx context.Context, near net.Conn, to string) {
 		}
 		near.Write(buf[:n])
 	}
+}
+
+func forEach(t *testing.T, f func(*testing.T, door)) {
+	t.Parallel()
+	for _, d := range doors {
+		t.Run(d.name, func(t *testing.T) {
+			t.Parallel()
+			f(t, d)
+		})
+	}
+}
+
+// dial logs in as the first user.
+func (d door) dial(ctx context.Context, addr, password string) (*conn, error) {
+	return d.logIn(ctx, addr, embedded.User, password)
 }

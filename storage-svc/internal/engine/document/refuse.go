@@ -11,29 +11,21 @@ import (
 func notNull(t *Table, column int, vals []value.Value) error {
 	name := t.Desc.Columns[column].Name
 	e := dberr.New(dberr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", name, t.Desc.Name).
-		WithDetail("Failing row contains (%s).", rowText(vals)).On(t.Desc.Schema, t.Desc.Name)
+		WithRow(t.shown(vals)).On(t.Desc.Schema, t.Desc.Name)
 	e.Column = name
 	return e
 }
 
-// rowText shows a row as PostgreSQL does in error details.
-func rowText(vals []value.Value) string {
-	const most = 64 // characters of one value
-	var b strings.Builder
+// shown returns a row as errors have it.
+func (t *Table) shown(vals []value.Value) (row []string) {
 	for i, v := range vals {
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		s := "null"
+		text := "null"
 		if !v.IsNull() {
-			s = value.TextOf(v, nil)
+			text = value.TextOf(v, nil)
 		}
-		if r := []rune(s); len(r) > most {
-			s = string(r[:most]) + "..."
-		}
-		b.WriteString(s)
+		row = append(row, t.Desc.Columns[i].Name, text)
 	}
-	return b.String()
+	return row
 }
 
 // duplicate is the error of an insert whose key is taken.

@@ -508,7 +508,7 @@ func (w *Writer) check(vals []value.Value, prefix []byte) error {
 		}
 		if !ok.IsNull() && !ok.Bool() {
 			return dberr.New(dberr.CheckViolation, "new row for relation %q violates check constraint %q", t.Desc.Name, k.name).
-				WithDetail("Failing row contains (%s).", rowText(vals)).
+				WithRow(t.shown(vals)).
 				On(t.Desc.Schema, t.Desc.Name).WithConstraint(k.name)
 		}
 	}

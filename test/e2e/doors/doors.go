@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"testing"
+	"net/url"
+	"slices"
+	"time"
 
 	"github.com/coder/websocket"
 	"github.com/coder/websocket/wsjson"
@@ -18,13 +20,16 @@ import (
 	"nodedb.internal/embedded"
 )
 
+// patience is for what takes a moment, on a machine that is busy.
+const patience = 2 * time.Minute
+
 // door is a protocol, and a client of it.
 type door struct {
 	name         string
 	port, prefix string // the frontend's name for its listener, and that of its settings
 	// keeps: a connection has one session, from statement to statement.
 	keeps bool
-	dial  func(ctx context.Context, addr, password string) (*conn, error)
+	logIn func(ctx context.Context, addr, user, password string) (*conn, error)
 }
 
 var doors = []door{
@@ -34,15 +39,35 @@ var doors = []door{
 	{"websocket", "http", "http", true, dialWebSocket},
 }
 
-func forEach(t *testing.T, f func(*testing.T, door)) {
-	t.Parallel()
+// Names returns those of all doors.
+func Names() (names []string) {
 	for _, d := range doors {
-		t.Run(d.name, func(t *testing.T) {
-			t.Parallel()
-			f(t, d)
-		})
+		names = append(names, d.name)
 	}
+	return names
 }
+
+// Client has logged in at a door.
+type Client struct{ c *conn }
+
+// Dial logs in at the door of that name. addr tells where a listener of the frontend is.
+func Dial(ctx context.Context, name string, addr func(port string) string, user, password string) (Client, error) {
+	d := doors[slices.Index(Names(), name)]
+	c, err := d.logIn(ctx, addr(d.port), user, password)
+	return Client{c}, err
+}
+
+// Query runs a script, and returns the rows of its last statement as text, or nil.
+func (c Client) Query(ctx context.Context, text string, params ...any) ([][]any, error) {
+	a, err := c.c.query(ctx, text, params...)
+	return a.Rows, err
+}
+
+// Close hangs up.
+func (c Client) Close() { c.c.close() }
+
+// State returns the SQLSTATE of a door's refusal; it is empty for other errors.
+func State(err error) string { return state(err) }
 
 // conn is a client that has logged in. query returns the answer of the last statement.
 type conn struct {
@@ -86,8 +111,8 @@ func state(err error) string {
 	return r.SQLState
 }
 
-func dialPG(ctx context.Context, addr, password string) (*conn, error) {
-	c, err := pgconn.Connect(ctx, embedded.DSN(addr, password)+"?sslmode=disable")
+func dialPG(ctx context.Context, addr, user, password string) (*conn, error) {
+	c, err := pgconn.Connect(ctx, "postgres://"+url.UserPassword(user, password).String()+"@"+addr+"/"+embedded.Database+"?sslmode=disable")
 	if err != nil {
 		return nil, told(err)
 	}
@@ -127,9 +152,9 @@ func readPG(r *pgconn.ResultReader) (a answer, err error) {
 	return a, told(err)
 }
 
-func dialNative(ctx context.Context, addr, password string) (*conn, error) {
+func dialNative(ctx context.Context, addr, user, password string) (*conn, error) {
 	c, err := client.Connect(ctx, client.Config{
-		Addrs: []string{addr}, User: embedded.User, Password: password, Text: true, ConnectTimeout: patience,
+		Addrs: []string{addr}, User: user, Password: password, Text: true, ConnectTimeout: patience,
 	})
 	if err != nil {
 		return nil, told(err)
@@ -165,9 +190,9 @@ func queryOf(text string, params []any) map[string]any {
 	return q
 }
 
-func headers(password string) http.Header {
+func headers(user, password string) http.Header {
 	r := http.Request{Header: http.Header{"Content-Type": {"application/json"}}}
-	r.SetBasicAuth(embedded.User, password)
+	r.SetBasicAuth(user, password)
 	return r.Header
 }
 
@@ -182,12 +207,12 @@ func problem(resp *http.Response) error {
 	return r
 }
 
-func dialHTTP(ctx context.Context, addr, password string) (*conn, error) {
+func dialHTTP(ctx context.Context, addr, user, password string) (*conn, error) {
 	transport := &http.Transport{DisableCompression: true, MaxConnsPerHost: 1}
 	c := &conn{close: transport.CloseIdleConnections, query: func(ctx context.Context, text string, params ...any) (answer, error) {
 		body, _ := json.Marshal(queryOf(text, params))
 		req, _ := http.NewRequestWithContext(ctx, "POST", "http://"+addr+"/v1/query", bytes.NewReader(body))
-		req.Header = headers(password)
+		req.Header = headers(user, password)
 		resp, err := transport.RoundTrip(req)
 		if err != nil {
 			return answer{}, err
@@ -208,9 +233,9 @@ func dialHTTP(ctx context.Context, addr, password string) (*conn, error) {
 	return c, nil
 }
 
-func dialWebSocket(ctx context.Context, addr, password string) (*conn, error) {
+func dialWebSocket(ctx context.Context, addr, user, password string) (*conn, error) {
 	c, resp, err := websocket.Dial(ctx, "ws://"+addr+"/v1/ws", &websocket.DialOptions{
-		HTTPHeader: headers(password), HTTPClient: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: -1}},
+		HTTPHeader: headers(user, password), HTTPClient: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: -1}},
 	})
 	if err != nil && resp != nil {
 		return nil, problem(resp)

@@ -1,0 +1,111 @@
+package api
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/lock"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/security"
+	"nodedb.internal/services/wire"
+)
+
+// authorize refuses unless the current user meets some needs, and returns what storage is to
+// check again. It allocates nothing.
+func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
+	rights, role, snap := x.rights(), x.role(), x.view.snap
+	if n := rights.Unmet(snap, role, needs); n != nil {
+		return wire.Authority{}, security.Refusal(snap, n)
+	}
+	by := wire.Authority{User: nameOf(role), Catalog: max(rights.Version(), snap.Schema)}
+	if role == nil || !role.Superuser || slices.ContainsFunc(needs, func(n plan.Need) bool { return n.As != "" }) {
+		by.Needs = needs
+	}
+	if snap.Viewer() != "" {
+		by.Draft = x.ongoing().DraftID()
+	}
+	return by, nil
+}
+
+// permit makes p the plan that the execution runs, if the current user may. A plan is shared and
+// outlives grants, so that is asked each time.
+func (x *execution) permit(p *physical.Prepared) (err error) {
+	x.plan = p
+	x.by, err = x.authorize(p.Needs)
+	return err
+}
+
+// require refuses unless the current user meets one need.
+func (x *execution) require(n plan.Need) error {
+	if x.rights().Unmet(x.view.snap, x.role(), []plan.Need{n}) != nil {
+		return security.Refusal(x.view.snap, &n)
+	}
+	return nil
+}
+
+// on is the need for one of some privileges on all of a relation; without any, to own it.
+func on(c *catalog.Collection, privileges catalog.Privileges) plan.Need {
+	return plan.Need{Table: plan.Table{ID: c.ID, Version: c.Version}, Privileges: privileges}
+}
+
+// mayUse tells whether the current user may look for names in a schema.
+func (v *sessionView) mayUse(schema string) bool {
+	return v.x.rights().MayUse(v.snap, v.x.role(), schema)
+}
+
+// mayLock refuses LOCK TABLE of a table, or of a view with all that it reads, to a role; the
+// empty one is the current user.
+func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen map[[2]string]bool) error {
+	n := on(c, catalog.UpdateRight|catalog.DeleteRight|catalog.TruncateRight)
+	switch n.As = as; m {
+	case lock.AccessShare:
+		n.Privileges = catalog.SelectRight
+	case lock.RowExclusive:
+		n.Privileges |= catalog.InsertRight
+	}
+	key := [2]string{c.ID.Key(), as}
+	if seen[key] {
+		return nil
+	}
+	seen[key] = true
+	err := x.require(n)
+	for i := 0; err == nil && c.Engine == catalog.Viewed && i < len(c.View.Sources); i++ {
+		s := &c.View.Sources[i]
+		if source := x.view.snap.Collection(s.ID); source != nil && s.Alias != "" && lockable(source) {
+			err = x.mayLock(source, m, viewdef.RunsAs(x.view.snap, c), seen)
+		}
+	}
+	return err
+}
+
+// mayKnow refuses to describe a relation to who has nothing to do with it.
+func (x *execution) mayKnow(c *catalog.Collection) error {
+	if x.rights().Owns(x.role(), c.Owner) {
+		return nil
+	}
+	n := on(c, ^catalog.Privileges(0))
+	n.AnyColumn = true
+	return x.require(n)
+}
+
+// known returns the collections that SHOW lists.
+func (x *execution) known() []*catalog.Collection {
+	return slices.DeleteFunc(x.view.collections(), func(c *catalog.Collection) bool { return x.mayKnow(c) != nil })
+}
+
+// asOwner has do run with the owner of a relation for the current user. What it sets ends with it:
+// the session is not his. The statement is in a block.
+func (x *execution) asOwner(c *catalog.Collection, do func() error) error {
+	b := x.block
+	b.mu.Lock()
+	changes := len(b.changes)
+	b.mu.Unlock()
+	x.view.as, x.view.path = viewdef.Owner(x.view.snap, c), nil
+	defer func() {
+		x.view.as, x.view.path = "", nil
+		x.view.undo(b, changes)
+	}()
+	return do()
+}

@@ -1,0 +1,216 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/security"
+)
+
+// What a statement needs is noted as its names are bound, so that it does not depend on what the
+// plan makes of them.
+
+// use is a relation as a statement names it.
+type use struct {
+	of     *catalog.Collection
+	as     string // see plan.Need.As
+	within *use   // the view in whose text it is read
+}
+
+// use returns that of a relation which is named here; nil for none.
+func (b *binder) use(c *catalog.Collection) *use {
+	if c == nil {
+		return nil
+	}
+	return &use{of: c, as: b.as, within: b.within}
+}
+
+// readBy has it take SELECT on a relation to name the item's columns; nil: nothing.
+func (it *scopeItem) readBy(u *use) {
+	for i := range it.cols {
+		it.cols[i].use = u
+	}
+}
+
+// need notes that the statement needs a privilege on some columns; without, on any. With no
+// privilege it needs ownership. u may be nil.
+func (b *binder) need(u *use, privilege catalog.Privileges, columns ...uint32) {
+	if u == nil {
+		return
+	}
+	n := b.noted(plan.Need{As: u.as, Privileges: privilege, Table: plan.Table{ID: u.of.ID, Version: u.of.Version}})
+	n.AnyColumn = privilege&(catalog.SelectRight|catalog.InsertRight|catalog.UpdateRight) != 0
+	for _, id := range columns {
+		if !slices.Contains(n.Columns, id) {
+			n.Columns = append(n.Columns, id)
+		}
+	}
+}
+
+// noted returns the statement's need for what n is about, which it adds if it is new.
+func (b *binder) noted(n plan.Need) *plan.Need {
+	for i := len(b.needs) - 1; i >= 0; i-- {
+		if o := &b.needs[i]; o.Table == n.Table && o.Function == n.Function && o.Privileges == n.Privileges && o.As == n.As && o.Schema == n.Schema {
+			return o
+		}
+	}
+	if b.needs == nil {
+		b.needs = make([]plan.Need, 0, 2)
+	}
+	b.needs = append(b.needs, n)
+	return &b.needs[len(b.needs)-1]
+}
+
+// needless forgets all needs but the first n.
+func (b *binder) needless(n int) { b.needs = b.needs[:n] }
+
+// needSchema refuses a qualifier that the role may not use, before it learns what is there. The
+// names in a view were looked up when that was made, and CREATE TABLE AS does not look for its table.
+func (b *binder) needSchema(name string, offset int) error {
+	if b.inViews > 0 || name == "" || b.unseen != nil && b.unseen.Schema == name && offset < 0 {
+		return nil
+	}
+	n := b.noted(plan.Need{Privileges: catalog.UsageRight, Schema: name})
+	if b.Rights != nil && !b.Rights.MayUse(b.Snapshot, b.Rights.Role(b.User), name) {
+		return b.at(security.Refusal(b.Snapshot, n), offset)
+	}
+	return nil
+}
+
+// needFunction is for who runs the statement, in a view too.
+func (b *binder) needFunction(id expr.FuncID) {
+	b.noted(plan.Need{Privileges: catalog.ExecuteRight, Function: catalog.ID(id)})
+}
+
+// needCalls notes the functions of a stored expression.
+func (b *binder) needCalls(e expr.Expr) {
+	expr.Walk(e, func(x expr.Expr) bool {
+		if c, ok := x.(*expr.Call); ok {
+			b.needFunction(c.Func)
+		}
+		return true
+	})
+}
+
+// needToWrite notes a privilege on columns of the table that is written, as the statement knows
+// them, and on what they are in each view on the way.
+func (b *binder) needToWrite(c *catalog.Collection, privilege catalog.Privileges, columns []*catalog.Column) {
+	t, ids := b.through[c], make([]uint32, len(columns))
+	for i, col := range columns {
+		if ids[i] = col.ID; t != nil {
+			ids[i] = t.views[0].ColumnNamed(col.Name).ID
+		}
+	}
+	if t == nil {
+		b.need(b.use(c), privilege, ids...)
+		return
+	}
+	for _, u := range t.uses {
+		b.need(u, privilege, ids...)
+		for i := 0; u.of.View != nil && i < len(ids); i++ {
+			ids[i] = u.of.View.Base[ids[i]-1]
+		}
+	}
+}
+
+// needToAssign notes the columns of SET. A field of a document is a part of column doc.
+func (b *binder) needToAssign(c *catalog.Collection, list []sql.Assign) {
+	var columns []*catalog.Column
+	for i := range list {
+		for _, t := range list[i].Columns {
+			col := b.face(c).ColumnNamed(t.Name)
+			if col == nil {
+				col = c.ColumnNamed("doc")
+			}
+			if col.ID == 0 { // a view computes it
+				continue
+			}
+			if columns = append(columns, col); len(t.Path) == 0 && col.Name == t.Name { // else the rest of the value is old
+				b.give(c, col)
+			}
+		}
+	}
+	b.needToWrite(c, catalog.UpdateRight, columns)
+}
+
+// needToInsert notes the columns that get values. Documents give all of them one, and UPSERT
+// changes all but the key of a row that is there.
+func (b *binder) needToInsert(ins *insertion) {
+	c := ins.coll
+	var given, replaced []*catalog.Column
+	for i := range c.Columns {
+		if col := &c.Columns[i]; col.State == catalog.Public && col.Generated == nil {
+			if ins.stmt.Documents != nil {
+				given = append(given, col)
+			}
+			if !c.IsKey(col.ID) {
+				replaced = append(replaced, col)
+			}
+		}
+	}
+	for i := 0; len(ins.input) > 0 && i < len(ins.cols); i++ { // none with DEFAULT VALUES
+		if ins.cols[i] != nil {
+			given = append(given, ins.cols[i])
+		} else {
+			given = append(given, c.ColumnNamed("doc"))
+		}
+	}
+	b.give(c, given...)
+	if b.needToWrite(c, catalog.InsertRight, given); ins.stmt.Upsert {
+		b.needToWrite(c, catalog.UpdateRight, replaced)
+	}
+}
+
+// give notes Prepared.Given. A generated column is computed of others, whatever is said of it.
+func (b *binder) give(c *catalog.Collection, columns ...*catalog.Column) {
+	for _, col := range columns {
+		if col.Generated == nil {
+			b.given = append(b.given, catalog.ColumnRef{Collection: c.ID, Column: col.ID})
+		}
+	}
+}
+
+// needArbiters notes that ON CONFLICT reads the columns of the constraints that it names.
+func (b *binder) needArbiters(c *catalog.Collection, n *physical.Insert) {
+	var columns []*catalog.Column
+	add := func(id uint32) {
+		if col := b.face(c).Column(id); col != nil && id != 0 {
+			columns = append(columns, col)
+		}
+	}
+	addAll := func(s *catalog.Expr) {
+		if s == nil {
+			return
+		}
+		if e, err := decodeStored(s); err == nil { // else the index was not found to fit
+			expr.Columns(e, func(col *expr.Column) { add(uint32(col.Index)) })
+		}
+	}
+	for i := 0; n.KeyArbiter && i < len(c.PrimaryKey); i++ {
+		add(c.PrimaryKey[i])
+	}
+	for _, id := range n.Arbiters {
+		addAll(c.Index(id).Where)
+		for _, p := range c.Index(id).Parts {
+			add(p.Column)
+			addAll(p.Expr)
+		}
+	}
+	b.needToWrite(c, catalog.SelectRight, columns)
+}
+
+// needToTruncate notes some tables. ON COMMIT was asked for by their owners, whoever the session is now.
+func (b *binder) needToTruncate(tables []*catalog.Collection) {
+	for _, c := range tables {
+		if b.Tidying {
+			b.need(&use{of: c, as: viewdef.Owner(b.Snapshot, c)}, 0)
+		} else {
+			b.need(b.use(c), catalog.TruncateRight)
+		}
+	}
+}

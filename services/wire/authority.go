@@ -1,0 +1,43 @@
+package wire
+
+import (
+	"encoding/binary"
+	"math"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/plan"
+)
+
+// Authority says on whose behalf storage is asked. The zero Authority is nobody's.
+type Authority struct {
+	// User runs the statement, which has these Needs. Those of a superuser himself are left out.
+	User  string
+	Needs []plan.Need
+	// Catalog is the version by which the gateway has found them met, with the changes of Draft.
+	Catalog uint64
+	Draft   catalog.DraftID
+	// Upkeep: the operation sees to a constraint or to isolation, in the name of its table's owner.
+	Upkeep bool
+	// Job: membership asks, for a change of the schema.
+	Job bool
+}
+
+func appendNeed(dst []byte, n plan.Need) []byte {
+	for _, u := range [...]uint64{uint64(n.Privileges), uint64(n.Table.ID), uint64(n.Table.Version), uint64(n.Function)} {
+		dst = binary.AppendUvarint(dst, u)
+	}
+	dst = appendList(dst, n.Columns, func(dst []byte, id uint32) []byte { return binary.AppendUvarint(dst, uint64(id)) })
+	return appendString(appendString(appendBool(dst, n.AnyColumn), n.As), n.Schema)
+}
+
+func (f *fields) needList(p []byte) []plan.Need {
+	number := func(r *reader) uint32 { return uint32(r.upTo(math.MaxUint32)) }
+	needs, err := unpack(p, 8, func(r *reader) plan.Need {
+		return plan.Need{
+			Privileges: catalog.Privileges(r.upTo(math.MaxUint16)),
+			Table:      plan.Table{ID: catalog.ID(number(r)), Version: number(r)}, Function: catalog.ID(number(r)),
+			Columns: list(r, 1, number), AnyColumn: r.bool(), As: r.string(), Schema: r.string(),
+		}
+	})
+	return field(f, needs, err)
+}

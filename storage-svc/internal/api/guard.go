@@ -1,0 +1,102 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+)
+
+// Guarded is the API as other services reach it. It does not rely on a gateway's judgment, which may
+// rest on an old catalog: it checks the needs of the statement again, and that one of them serves
+// the operation.
+type Guarded struct {
+	*API
+	Registries *security.Registries
+}
+
+// Execute carries out req if who asks may.
+func (g Guarded) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	if err := g.admit(ctx, req); err != nil {
+		return nil, err
+	}
+	return g.API.Execute(ctx, req, sink)
+}
+
+// catalogPatience is how long a request waits for the grant that its gateway has heard of.
+const catalogPatience = 2 * time.Second
+
+func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
+	by, op := &req.By, req.Op
+	if b, ok := op.(*plan.Bundle); ok && len(b.Ops) > 0 {
+		return g.admitBundle(ctx, by, b)
+	}
+	switch a := op.About(); {
+	case by.Job && rpcclient.MayRunJobs(ctx):
+		return nil
+	case by.Job || a.Class == plan.Maintains:
+		return dberr.New(dberr.InsufficientPrivilege, "only membership may ask for operation %d", op.Kind())
+	case by.User == "" && (a.Open || a.Class == plan.Ends || a.Class == plan.Asks):
+		return nil
+	default:
+		return g.allow(ctx, by, &a)
+	}
+}
+
+// admitBundle takes the claims and the locks on parents for the upkeep of the new rows.
+func (g Guarded) admitBundle(ctx context.Context, by *wire.Authority, b *plan.Bundle) error {
+	for _, op := range b.Ops {
+		part, a := *by, op.About()
+		part.Upkeep = by.Upkeep || op.Kind() == plan.KindClaim || a.Class == plan.Locks
+		if err := g.allow(ctx, &part, &a); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (g Guarded) allow(ctx context.Context, by *wire.Authority, a *plan.About) error {
+	if by.User == "" {
+		return dberr.New(dberr.InsufficientPrivilege, "permission denied: the request names no role")
+	}
+	snap := g.catalog.Current()
+	err := g.judge(snap, by, a)
+	if err == nil || snap.Version >= by.Catalog {
+		return err
+	}
+	soon, cancel := context.WithTimeout(ctx, catalogPatience)
+	defer cancel()
+	if snap, err = g.catalog.AtLeast(soon, by.Catalog); err != nil {
+		return dberr.Wrap(err, dberr.SchemaChanged, "could not serialize access: storage has not heard of the newest rights")
+	}
+	return g.judge(snap, by, a)
+}
+
+func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About) error {
+	snap := all.SeenBy(by.Draft)
+	rights := g.Registries.For(snap)
+	role := rights.Role(by.User)
+	unmet := rights.Unmet(snap, role, by.Needs)
+	if unmet == nil {
+		if a.Open || by.Upkeep && a.Needs != 0 || role != nil && role.Superuser ||
+			slices.ContainsFunc(by.Needs, func(n plan.Need) bool { return n.Serves(a) }) {
+			return nil
+		}
+		unmet = &plan.Need{Table: a.Table, Privileges: catalog.SelectRight}
+	}
+	c := snap.Collection(unmet.Table.ID)
+	switch {
+	case by.Draft != (catalog.DraftID{}) && snap.Viewer() == "":
+		return catalog.ErrGivenUp
+	case !a.Open && unmet.Table.ID != 0 && (c == nil || c.Version > unmet.Table.Version): // its grants may have gone with it
+		return dberr.New(dberr.SchemaChanged, "could not serialize access: a table was altered or dropped")
+	}
+	return security.Refusal(snap, unmet)
+}
