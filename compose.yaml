@@ -25,8 +25,21 @@ x-member: &member
   depends_on:
     certs: {condition: service_completed_successfully}
 
+# Health and metrics are for the containers' network; the port is not published.
+x-settings: &settings {NODEDB_CERTS: /certs, NODEDB_SCRAPE: ":7403", NODEDB_SCRAPE_FROM: local}
+
+x-member-settings: &member-settings
+  <<: *settings
+  NODEDB_PASSWORD: "${NODEDB_PASSWORD:-}"
+  NODEDB_PASSWORD_FILE: /password/password
+  # In a member's container `nodedb cluster` shows the member's own certificate.
+  NODEDB_CA: /certs/ca.crt
+  NODEDB_CERT: /var/lib/nodedb/certs/process.crt
+  NODEDB_KEY: /var/lib/nodedb/certs/process.key
+
 services:
-  # Makes certificates, join token and an admin's certificate, once.
+  # Makes certificates, join token and an admin's certificate, once. No other container sees
+  # deploy/certs: at each start this one deals out to each kind what it needs of it.
   certs:
     image: nodedb
     build:
@@ -34,30 +47,35 @@ services:
       dockerfile: deploy/Dockerfile
       args:
         GO_IMAGE: ${GO_IMAGE:-golang:1.26}
-    command: [certs, init, --if-missing, --out, /certs, --san, "localhost,127.0.0.1"]
-    volumes: ["./deploy/certs:/certs"]
+    command: [certs, init, --if-missing, --out, /certs, --san, "localhost,127.0.0.1", --deal, /dealt]
+    volumes:
+      - ./deploy/certs:/certs
+      - membership-certs:/dealt/membership
+      - storage-certs:/dealt/storage
+      - gateway-certs:/dealt/gateway
+      - frontend-certs:/dealt/frontend
 
   membership-1:
     <<: *member
     hostname: membership-1
     command: &membership [membership-svc, --initial-members, "membership-1,membership-2,membership-3", --initial-storage-nodes, "3"]
-    environment: {NODEDB_NODE: membership-1, NODEDB_ADVERTISE: membership-1, NODEDB_JOIN: "membership-2:7400,membership-3:7400", NODEDB_CERTS: /certs, NODEDB_SCRAPE: ":7403", NODEDB_PASSWORD: "${NODEDB_PASSWORD:-}", NODEDB_PASSWORD_FILE: /password/password}
+    environment: {<<: *member-settings, NODEDB_NODE: membership-1, NODEDB_ADVERTISE: membership-1, NODEDB_JOIN: "membership-2:7400,membership-3:7400"}
     ports: ["7400:7400"]
-    volumes: ["./deploy/certs:/certs:ro", "membership-1:/var/lib/nodedb", "password:/password"]
+    volumes: ["membership-certs:/certs:ro", "membership-1:/var/lib/nodedb", "password:/password"]
 
   membership-2:
     <<: *member
     hostname: membership-2
     command: *membership
-    environment: {NODEDB_NODE: membership-2, NODEDB_ADVERTISE: membership-2, NODEDB_JOIN: "membership-1:7400,membership-3:7400", NODEDB_CERTS: /certs, NODEDB_SCRAPE: ":7403", NODEDB_PASSWORD: "${NODEDB_PASSWORD:-}", NODEDB_PASSWORD_FILE: /password/password}
-    volumes: ["./deploy/certs:/certs:ro", "membership-2:/var/lib/nodedb", "password:/password"]
+    environment: {<<: *member-settings, NODEDB_NODE: membership-2, NODEDB_ADVERTISE: membership-2, NODEDB_JOIN: "membership-1:7400,membership-3:7400"}
+    volumes: ["membership-certs:/certs:ro", "membership-2:/var/lib/nodedb", "password:/password"]
 
   membership-3:
     <<: *member
     hostname: membership-3
     command: *membership
-    environment: {NODEDB_NODE: membership-3, NODEDB_ADVERTISE: membership-3, NODEDB_JOIN: "membership-1:7400,membership-2:7400", NODEDB_CERTS: /certs, NODEDB_SCRAPE: ":7403", NODEDB_PASSWORD: "${NODEDB_PASSWORD:-}", NODEDB_PASSWORD_FILE: /password/password}
-    volumes: ["./deploy/certs:/certs:ro", "membership-3:/var/lib/nodedb", "password:/password"]
+    environment: {<<: *member-settings, NODEDB_NODE: membership-3, NODEDB_ADVERTISE: membership-3, NODEDB_JOIN: "membership-1:7400,membership-2:7400"}
+    volumes: ["membership-certs:/certs:ro", "membership-3:/var/lib/nodedb", "password:/password"]
 
   # Ends when the members have a leader. The others wait for that, so that there is a password
   # when `up` returns.
@@ -72,9 +90,9 @@ services:
     depends_on: &joins
       members: {condition: service_completed_successfully}
     command: [storage-svc, --data-claim]
-    environment: &join {NODEDB_JOIN: "membership-1:7400,membership-2:7400,membership-3:7400", NODEDB_CERTS: /certs, NODEDB_SCRAPE: ":7403"}
+    environment: &join {<<: *settings, NODEDB_JOIN: "membership-1:7400,membership-2:7400,membership-3:7400"}
     deploy: {replicas: "${NODEDB_STORAGE:-3}"}
-    volumes: ["./deploy/certs:/certs:ro", "storage:/var/lib/nodedb"]
+    volumes: ["storage-certs:/certs:ro", "storage:/var/lib/nodedb"]
 
   gateway-svc:
     <<: *nodedb
@@ -82,7 +100,7 @@ services:
     command: [gateway-svc]
     environment: *join
     deploy: {replicas: 2}
-    volumes: ["./deploy/certs:/certs:ro"]
+    volumes: ["gateway-certs:/certs:ro"]
 
   frontend-svc:
     <<: *nodedb
@@ -90,7 +108,7 @@ services:
     command: [frontend-svc, --pg-addr, ":6432", --native-addr, ":6433", --http-addr, ":6480", --http-hosts, frontend-svc]
     environment: *join
     ports: ["6432:6432", "127.0.0.1:6433:6433", "127.0.0.1:6480:6480"]
-    volumes: ["./deploy/certs:/certs:ro", "frontend:/var/lib/nodedb"]
+    volumes: ["frontend-certs:/certs:ro", "frontend:/var/lib/nodedb"]
 
 volumes:
   membership-1:
@@ -99,3 +117,7 @@ volumes:
   password: # whichever member leads first makes it up
   storage:
   frontend:
+  membership-certs:
+  storage-certs:
+  gateway-certs:
+  frontend-certs:

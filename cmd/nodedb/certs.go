@@ -32,6 +32,7 @@ func certsInitCommand() *cobra.Command {
 	dir, cluster := defaultCerts, "nodedb"
 	var names []string
 	var ifMissing bool
+	var deal string
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Make a cluster's authority, join token and admin certificate",
@@ -48,6 +49,7 @@ func certsInitCommand() *cobra.Command {
 	cmd.Flags().StringVar(&cluster, "cluster", cluster, "name of the cluster: a-z, 0-9, '-', '_'")
 	cmd.Flags().StringSliceVar(&names, "san", nil, "DNS names and addresses that all processes are called by, beside localhost and their own")
 	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "do nothing where the directory is complete already")
+	cmd.Flags().StringVar(&deal, "deal", "", "also put what each kind of process needs, and no more, into DIR/membership, storage, gateway and frontend")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		all, err := pki.ParseNames(names...)
 		if err != nil {
@@ -58,6 +60,9 @@ func certsInitCommand() *cobra.Command {
 			wrote, err = pki.EnsureFiles(dir, cluster, all, time.Now())
 		} else {
 			err = pki.InitFiles(dir, cluster, all, time.Now())
+		}
+		if err == nil && deal != "" {
+			err = pki.Deal(dir, deal)
 		}
 		switch {
 		case errors.Is(err, pki.ErrExists):
@@ -102,6 +107,7 @@ func certsAdminCommand() *cobra.Command {
 
 func certsTokenCommand() *cobra.Command {
 	dir := defaultCerts
+	var roles []string
 	cmd := &cobra.Command{
 		Use:   "token",
 		Short: "Make up another join token",
@@ -111,12 +117,17 @@ func certsTokenCommand() *cobra.Command {
 		Args:    usage(cobra.NoArgs),
 	}
 	cmd.Flags().StringVar(&dir, "certs", dir, "the cluster's directory of certificates, with ca.key")
+	cmd.Flags().StringSliceVar(&roles, "for", nil, tokenRoles)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		f, err := pki.LoadFiles(dir)
 		if err != nil {
 			return fmt.Errorf("join token: %w", err)
 		}
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), pki.NewToken(f.Authority).Text())
+		token, err := pki.NewToken(f.Authority).For(roles...)
+		if err != nil {
+			return &process.UsageError{Cause: fmt.Errorf("--for: %w", err)}
+		}
+		_, err = fmt.Fprintln(cmd.OutOrStdout(), token.Text())
 		return err
 	}
 	return cmd
@@ -175,7 +186,7 @@ func showCerts(w io.Writer, dir string, now time.Time) error {
 	}
 	if tokens, err := pki.LoadTokens(filepath.Join(dir, pki.TokenFile)); err == nil {
 		for _, token := range tokens {
-			fmt.Fprintf(t, "%s\tcluster %s\t\t%s\t\n", pki.TokenFile, token.Cluster, token.Authority)
+			fmt.Fprintf(t, "%s\tcluster %s\t\t%s\t%s\n", pki.TokenFile, token.Cluster, token.Authority, strings.Join(token.Roles(), " "))
 		}
 	}
 	return t.Flush()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -30,10 +31,12 @@ func (o *operator) token() *cobra.Command {
 	return cmd
 }
 
+const tokenRoles = "kinds of processes that it admits: storage, gateway, frontend (default: all three)"
+
 func (o *operator) createToken() *cobra.Command {
-	lifetime := 24 * time.Hour
+	req := rpcclient.TokenRequest{Lifetime: 24 * time.Hour}
 	cmd := o.query("create", "Make a join token, and print it: it is not shown again", func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
-		t, text, err := c.CreateToken(ctx, lifetime)
+		t, text, err := c.CreateToken(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -46,8 +49,10 @@ func (o *operator) createToken() *cobra.Command {
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
 		return err
 	})
-	cmd.Example = "  nodedb cluster token create --expires 1h"
-	cmd.Flags().DurationVar(&lifetime, "expires", lifetime, "how long it is good, up to a year")
+	cmd.Example = "  nodedb cluster token create --expires 1h\n  nodedb cluster token create --for storage --once"
+	cmd.Flags().DurationVar(&req.Lifetime, "expires", req.Lifetime, "how long it is good, up to a year")
+	cmd.Flags().StringSliceVar(&req.Roles, "for", nil, tokenRoles)
+	cmd.Flags().BoolVar(&req.Once, "once", false, "it admits one process only")
 	return cmd
 }
 
@@ -57,9 +62,15 @@ func (o *operator) tokens(ctx context.Context, cmd *cobra.Command, c *rpcclient.
 		return err
 	}
 	return o.print(cmd, tokens, func(w *tabwriter.Writer) {
-		fmt.Fprintln(w, "ID\tCREATED\tEXPIRES")
+		fmt.Fprintln(w, "ID\tCREATED\tEXPIRES\tFOR\tUSES")
 		for _, t := range tokens {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", t.ID, t.Created.UTC().Format(time.RFC3339), t.Expires.UTC().Format(time.RFC3339))
+			uses := "any"
+			if t.UsedBy != "" {
+				uses = "used by " + t.UsedBy
+			} else if t.Once {
+				uses = "one"
+			}
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", t.ID, t.Created.UTC().Format(time.RFC3339), t.Expires.UTC().Format(time.RFC3339), strings.Join(t.Roles, ","), uses)
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/telemetry"
 )
 
 func healthCommand() *cobra.Command {
@@ -24,7 +25,8 @@ func healthCommand() *cobra.Command {
 		Long: "Ask a process at its --metrics address whether it is ready. Exit code 0 means yes, 1 no, or\n" +
 			"that nobody answers. For health checks of containers that have no shell: without --addr the\n" +
 			"address is the one in NODEDB_METRICS, else whichever of the services' default addresses on\n" +
-			"this machine answers. Probes that run every few seconds cost less with nodedb-health.",
+			"this machine answers. Probes that run every few seconds cost less with nodedb-health.\n" +
+			"Another machine may want the password in the file that NODEDB_SCRAPE_PASSWORD_FILE names.",
 		Example: "  nodedb health\n" +
 			"  nodedb health --addr 127.0.0.1:7502 --live\n" +
 			"  nodedb health --wait 5m",
@@ -107,6 +109,13 @@ func askHealth(ctx context.Context, url string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return "", err
+	}
+	password, err := telemetry.ReadPassword(os.Getenv("NODEDB_SCRAPE_PASSWORD_FILE"))
+	if err != nil {
+		return "", err
+	}
+	if password != "" {
+		req.SetBasicAuth("nodedb", password)
 	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // no proxy: it is this machine
 	resp, err := client.Do(req)

@@ -92,7 +92,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	held := locks.New(coordinator.Router(), env.Clustered())
 	server := api.New(g.cfg.API, api.Deps{
 		Catalog: g.catalog, Registries: env.Registries(), Members: members, Coordinator: coordinator, Plans: plans, Stats: figures,
-		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Office: office,
+		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Secrets: env.Secrets, Office: office,
 		Memory: env.QueryMemory(), Metrics: api.NewMetrics(env.Metrics()), Logger: env.Logger(),
 	})
 	server.Watch(env.Metrics())

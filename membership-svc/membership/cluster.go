@@ -57,6 +57,22 @@ func (s *Service) Admit(peer *x509.Certificate, r rpcclient.JoinRequest) (catalo
 	}, nil
 }
 
+// Confides tells who gets the catalog's secrets; see api.Cluster.
+func (s *Service) Confides(peer *x509.Certificate, superuser string) (bool, error) {
+	id, err := pki.IdentityOf(peer)
+	if err != nil || id.Role.KnowsSecrets() || superuser == "" {
+		return id.Role.KnowsSecrets(), err
+	}
+	if err := s.up(); err != nil {
+		return false, err
+	}
+	if u := s.group.State().Catalog.Committed().User(superuser); id.Role != pki.Gateway || u == nil || !u.Superuser {
+		return false, dberr.New(dberr.InsufficientPrivilege, "%v may not read secrets on behalf of %.64q", id, superuser)
+	}
+	s.log.Info("a gateway reads the catalog's secrets", "node", id.Node, "user", superuser)
+	return true, nil
+}
+
 // Status is how this member sees the cluster.
 func (s *Service) Status() rpcclient.ClusterStatus {
 	startup := s.startup()

@@ -16,11 +16,19 @@ import (
 const (
 	maxTokens        = 100 // that are good at the same time
 	maxTokenLifetime = 365 * 24 * time.Hour
+	// spendTime is how long members may take to agree that a token is used.
+	spendTime = 10 * time.Second
 )
 
 // about returns what may be known of a token; its ID is the beginning of its hash.
 func about(t metagroup.Token) rpcclient.JoinToken {
-	return rpcclient.JoinToken{ID: hex.EncodeToString(t.Hash[:4]), Created: time.UnixMicro(t.Created), Expires: time.UnixMicro(t.Expires)}
+	if t.Roles == nil {
+		t.Roles = pki.Token{}.Roles()
+	}
+	return rpcclient.JoinToken{
+		ID: hex.EncodeToString(t.Hash[:4]), Created: time.UnixMicro(t.Created), Expires: time.UnixMicro(t.Expires),
+		Roles: t.Roles, Once: t.Once, UsedBy: t.Node,
+	}
 }
 
 // goodTokens returns the join tokens that have not expired.
@@ -52,19 +60,21 @@ func (s *Service) updateTokens(ctx context.Context, edit func([]metagroup.Token)
 	return err
 }
 
-// CreateToken makes a join token that is good for lifetime. Nobody is told its text
-// again.
-func (s *Service) CreateToken(ctx context.Context, lifetime time.Duration) (*rpcclient.JoinToken, string, error) {
+// CreateToken makes a join token. Nobody is told its text again.
+func (s *Service) CreateToken(ctx context.Context, r rpcclient.TokenRequest) (*rpcclient.JoinToken, string, error) {
 	switch {
 	case s.admission == nil:
 		return nil, "", dberr.New(dberr.FeatureNotSupported, "this process runs without certificates, so that none can join it")
-	case lifetime <= 0 || lifetime > maxTokenLifetime:
-		return nil, "", dberr.New(dberr.InvalidParameterValue, "a join token is good for up to %v, not for %v", maxTokenLifetime, lifetime)
+	case r.Lifetime <= 0 || r.Lifetime > maxTokenLifetime:
+		return nil, "", dberr.New(dberr.InvalidParameterValue, "a join token is good for up to %v, not for %v", maxTokenLifetime, r.Lifetime)
 	}
-	token := pki.NewToken(s.admission.Authority())
+	token, err := pki.NewToken(s.admission.Authority()).For(r.Roles...)
+	if err != nil {
+		return nil, "", dberr.New(dberr.InvalidParameterValue, "%v", err)
+	}
 	hash, now := token.Hash(), s.now()
-	t := metagroup.Token{Hash: hash[:], Created: now.UnixMicro(), Expires: now.Add(lifetime).UnixMicro()}
-	err := s.updateTokens(ctx, func(tokens []metagroup.Token) ([]metagroup.Token, error) {
+	t := metagroup.Token{Hash: hash[:], Created: now.UnixMicro(), Expires: now.Add(r.Lifetime).UnixMicro(), Roles: token.Roles(), Once: r.Once}
+	err = s.updateTokens(ctx, func(tokens []metagroup.Token) ([]metagroup.Token, error) {
 		if len(tokens) >= maxTokens {
 			return nil, dberr.New(dberr.ProgramLimitExceeded, "there are %d join tokens already", len(tokens)).
 				WithHint("Revoke some: nodedb cluster token revoke ID")
@@ -104,11 +114,28 @@ func (s *Service) RevokeToken(ctx context.Context, id string) error {
 }
 
 // issued reports whether CreateToken has made a token that is good. Only the leader
-// can: others may not have heard of it, or of its end.
-func (s *Service) issued(token pki.Token) (bool, error) {
+// can: others may not have heard of it, or of its end. One for one use is that process's from
+// now on, which may come again: the answer may not have reached it.
+func (s *Service) issued(token pki.Token, g *pki.Grant) (bool, error) {
 	if err := s.leading(); err != nil {
 		return false, err
 	}
 	hash := token.Hash()
-	return slices.ContainsFunc(s.goodTokens(s.group.State()), func(t metagroup.Token) bool { return bytes.Equal(t.Hash, hash[:]) }), nil
+	is := func(t metagroup.Token) bool { return bytes.Equal(t.Hash, hash[:]) }
+	tokens := s.goodTokens(s.group.State())
+	if i := slices.IndexFunc(tokens, is); i < 0 || !tokens[i].Once {
+		return i >= 0, nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), spendTime)
+	defer cancel()
+	err := s.updateTokens(ctx, func(tokens []metagroup.Token) ([]metagroup.Token, error) {
+		i := slices.IndexFunc(tokens, is)
+		if i < 0 || tokens[i].Node != "" && (tokens[i].Node != g.Identity.Node || tokens[i].Key != g.Key) {
+			return nil, dberr.New(dberr.InvalidAuthorization, "the join token was for one use, and is used up").
+				WithHint("Make another one: nodedb cluster token create")
+		}
+		tokens[i].Node, tokens[i].Key = g.Identity.Node, g.Key
+		return tokens, nil
+	})
+	return err == nil, err
 }

@@ -3,6 +3,7 @@ package membership_test
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -27,16 +28,19 @@ func TestJoinTokens(t *testing.T) {
 	}
 	g.ready()
 	c := g.control(g.follower())
-	create := func(lifetime time.Duration) (made rpcclient.JoinToken, token pki.Token, err error) {
+	createBy := func(r rpcclient.TokenRequest) (made rpcclient.JoinToken, token pki.Token, err error) {
 		var text string
 		err = settled(func() error {
-			made, text, err = c.CreateToken(t.Context(), lifetime)
+			made, text, err = c.CreateToken(t.Context(), r)
 			return err
 		})
 		if err == nil {
 			token, err = pki.ParseToken(text)
 		}
 		return made, token, err
+	}
+	create := func(lifetime time.Duration) (rpcclient.JoinToken, pki.Token, error) {
+		return createBy(rpcclient.TokenRequest{Lifetime: lifetime})
 	}
 	joined := 0
 	join := func(token pki.Token, role catalog.Role) error {
@@ -72,8 +76,8 @@ func TestJoinTokens(t *testing.T) {
 			all, err = c.Tokens(t.Context())
 			return err
 		})
-		all = slices.DeleteFunc(all, func(x rpcclient.JoinToken) bool { return x != short && x != long })
-		if err != nil || !slices.Equal(all, want) {
+		all = slices.DeleteFunc(all, func(x rpcclient.JoinToken) bool { return x.ID != short.ID && x.ID != long.ID })
+		if err != nil || !slices.EqualFunc(all, want, func(a, b rpcclient.JoinToken) bool { return reflect.DeepEqual(a, b) }) {
 			t.Errorf("tokens: got %v, %v; want %v", all, err, want)
 		}
 	}
@@ -100,5 +104,32 @@ func TestJoinTokens(t *testing.T) {
 		if _, _, err := create(lifetime); !errors.Is(err, dberr.InvalidParameterValue) {
 			t.Errorf("a token for %v: %v", lifetime, err)
 		}
+	}
+
+	// A token for one gateway.
+	if _, _, err := createBy(rpcclient.TokenRequest{Lifetime: time.Hour, Roles: []string{"membership"}}); !errors.Is(err, dberr.InvalidParameterValue) {
+		t.Errorf("a token for members: %v", err)
+	}
+	made, single, err := createBy(rpcclient.TokenRequest{Lifetime: time.Hour, Roles: []string{"gateway"}, Once: true})
+	if err != nil || !made.Once || !slices.Equal(made.Roles, []string{"gateway"}) {
+		t.Fatalf("got %+v, %v", made, err)
+	}
+	widened, _ := single.For("gateway", "frontend")
+	for _, token := range []pki.Token{single, widened} {
+		if err := join(token, catalog.RoleFrontend); !errors.Is(err, dberr.InvalidAuthorization) {
+			t.Errorf("a frontend joins by the token of a gateway: %v", err)
+		}
+	}
+	first, key := catalog.Node{Name: "g1", Role: catalog.RoleGateway, Epoch: 1}, newKey(t)
+	for range 2 { // its answer may be lost
+		if _, err := g.joinBy(single, g.follower(), first, key); err != nil {
+			t.Error(err)
+		}
+	}
+	if err := join(single, catalog.RoleGateway); !errors.Is(err, dberr.InvalidAuthorization) {
+		t.Errorf("a second process joins by a token for one: %v", err)
+	}
+	if _, err := g.joinBy(single, g.follower(), first, newKey(t)); !errors.Is(err, dberr.InvalidAuthorization) {
+		t.Errorf("another key joins by a token for one: %v", err)
 	}
 }

@@ -9,10 +9,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"nodedb.internal/services/pki"
+	"nodedb.internal/services/telemetry"
 )
 
 // access says who may call a method.
@@ -21,15 +23,18 @@ type access struct {
 	// stranger: also who shows no certificate. The method itself finds out who
 	// calls.
 	stranger bool
-	// plain: also where the interface runs without TLS.
-	plain bool
+	// plain: also where the interface runs without TLS, for this machine; with gated, for all whom
+	// Config.Gate admits.
+	plain, gated bool
 }
 
 var (
-	plain = access{roles: pki.Roles(), plain: true}
+	plain = access{roles: pki.Roles(), plain: true, gated: true}
 	// everybody has a certificate of the cluster.
 	everybody = access{roles: pki.Roles()}
 	strangers = access{roles: pki.Roles(), stranger: true}
+	// viewers see how the cluster is: frontends for their console.
+	viewers = access{roles: []pki.Role{pki.Admin, pki.Membership, pki.Frontend}}
 	// admins act, and membership processes hand on what they were asked for.
 	admins = access{roles: []pki.Role{pki.Admin, pki.Membership}}
 )
@@ -47,11 +52,11 @@ var methods = map[string]access{
 
 	"/nodedb.membership.v1.CatalogService/Watch":          everybody,
 	"/nodedb.membership.v1.ClusterService/Join":           strangers,
-	"/nodedb.membership.v1.ClusterService/ListNodes":      everybody,
-	"/nodedb.membership.v1.ClusterService/GetLiveness":    everybody,
-	"/nodedb.membership.v1.ClusterService/ListShards":     everybody,
-	"/nodedb.membership.v1.ClusterService/GetStatus":      everybody,
-	"/nodedb.membership.v1.ClusterService/ListMembers":    everybody,
+	"/nodedb.membership.v1.ClusterService/ListNodes":      viewers,
+	"/nodedb.membership.v1.ClusterService/GetLiveness":    viewers,
+	"/nodedb.membership.v1.ClusterService/ListShards":     viewers,
+	"/nodedb.membership.v1.ClusterService/GetStatus":      viewers,
+	"/nodedb.membership.v1.ClusterService/ListMembers":    viewers,
 	"/nodedb.membership.v1.ClusterService/AddMember":      admins,
 	"/nodedb.membership.v1.ClusterService/RemoveMember":   admins,
 	"/nodedb.membership.v1.ClusterService/TransferLeader": admins,
@@ -60,7 +65,7 @@ var methods = map[string]access{
 	"/nodedb.membership.v1.ClusterService/Decommission":   admins,
 	"/nodedb.membership.v1.ClusterService/MoveReplica":    admins,
 	"/nodedb.membership.v1.ClusterService/SplitShard":     admins,
-	"/nodedb.membership.v1.ClusterService/Explain":        everybody,
+	"/nodedb.membership.v1.ClusterService/Explain":        viewers,
 	"/nodedb.membership.v1.ClusterService/CreateToken":    admins,
 	"/nodedb.membership.v1.ClusterService/ListTokens":     admins,
 	"/nodedb.membership.v1.ClusterService/RevokeToken":    admins,
@@ -75,7 +80,7 @@ func authorize(ctx context.Context, method string, cfg *Config) error {
 	}
 	if cfg.Keys == nil {
 		if a.plain {
-			return nil
+			return admitPlain(ctx, method, a, cfg.Gate)
 		}
 		return status.Errorf(codes.Unauthenticated, "%s needs to know who calls: this process runs without certificates, see `nodedb certs init --help`", method)
 	}
@@ -99,6 +104,24 @@ func authorize(ctx context.Context, method string, cfg *Config) error {
 		}
 	}
 	return nil
+}
+
+// admitPlain refuses other machines where there are no certificates to tell who calls.
+func admitPlain(ctx context.Context, method string, a access, gate telemetry.Gate) error {
+	addr, authorization := "", ""
+	if p, ok := peer.FromContext(ctx); ok {
+		addr = p.Addr.String()
+	}
+	if given := metadata.ValueFromIncomingContext(ctx, "authorization"); len(given) > 0 {
+		authorization = given[0]
+	}
+	switch {
+	case telemetry.Loopback(addr), a.gated && gate.Admits(addr, authorization):
+		return nil
+	case a.gated:
+		return status.Error(codes.Unauthenticated, telemetry.Refusal)
+	}
+	return status.Errorf(codes.Unauthenticated, "%s is for the process's own machine, as long as it runs without certificates", method)
 }
 
 // PeerCertificate returns the verified certificate of who makes a call, nil if

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"io"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +17,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -25,6 +28,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/lifecycle"
 	"nodedb.internal/services/pki"
+	"nodedb.internal/services/telemetry"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -309,4 +313,19 @@ func certificates(authorities ...*pki.Authority) []*x509.Certificate {
 		all = append(all, a.Certificate())
 	}
 	return all
+}
+
+// Without TLS another machine needs the gate's leave, and gets no more than health for it.
+func TestWithoutCertificatesOtherMachinesAreRefused(t *testing.T) {
+	cfg := &Config{Gate: telemetry.Gate{Password: "the password"}}
+	from := peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}})
+	for method := range methods {
+		for _, password := range []string{"", "another one", "the password"} {
+			ctx := metadata.NewIncomingContext(from, metadata.Pairs("authorization", "Bearer "+password))
+			watches := strings.HasPrefix(method, "/grpc.") || strings.HasSuffix(method, "LifecycleService/Get")
+			if err := authorize(ctx, method, cfg); (err == nil) != (watches && password == "the password") {
+				t.Errorf("%s with %q: %v", method, password, err)
+			}
+		}
+	}
 }

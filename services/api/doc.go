@@ -5,7 +5,7 @@
 // With a Keyring it talks mutual TLS, and the table in access.go says which roles
 // may call which method. What is not in the table nobody may call. Without a
 // Keyring there is no telling who calls: then only health, startup and reflection
-// are served, which tell nothing but names.
+// are served, to this machine and to whom a telemetry.Gate admits.
 //
 // Errors of package dberr travel as a gRPC status with a nodedb.error.v1.Error as
 // its detail. A Server is safe for concurrent use.

@@ -21,6 +21,7 @@ import (
 	"nodedb.internal/services/clock"
 	"nodedb.internal/services/lifecycle"
 	"nodedb.internal/services/pki"
+	"nodedb.internal/services/telemetry"
 )
 
 // Probes are what the server reports.
@@ -39,6 +40,8 @@ type Config struct {
 	// Keys make it TLS; nil: plain, for health and startup only. See the package's
 	// page.
 	Keys *pki.Keyring
+	// Gate says who beside this machine is told health and startup without Keys.
+	Gate telemetry.Gate
 	// Admit refuses callers whose certificates are good, but not taken any more; nil
 	// refuses nobody.
 	Admit func(pki.Identity, *x509.Certificate) error

@@ -13,6 +13,9 @@ func (r Record) Public() Record {
 	return r
 }
 
+// Secret tells whether the record has a secret, or one that is withheld.
+func (r Record) Secret() bool { return !same(r.Public().Value, r.Value) }
+
 func (k *Kind[V]) withheld(value any) any {
 	if v, ok := value.(*V); ok && k.public != nil {
 		return k.public(v)

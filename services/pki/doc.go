@@ -30,10 +30,12 @@
 // A token is one line of printable characters without spaces:
 //
 //	nodedb-join-1.<cluster>.<authority>.<secret>
+//	nodedb-join-2.<roles>.<cluster>.<authority>.<secret>
 //
 // with the SHA-256 of the authority's certificate and 24 random bytes, both in
 // unpadded base64url. Who joins by it sends the secret only to a server that the
-// authority has certified as role membership. 1 is the version of the format.
+// authority has certified as role membership. The first form admits storage, gateway
+// and frontend; the second those that it names, in this order and joined by "+".
 //
 // # Admission
 //

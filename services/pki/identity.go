@@ -29,6 +29,10 @@ func Roles() []Role { return []Role{Membership, Storage, Gateway, Frontend, All,
 // Hosts reports whether a process of role r has the service of another role.
 func (r Role) Hosts(service Role) bool { return r == service || r == All && service != Admin }
 
+// KnowsSecrets tells who gets the catalog with verifiers and hashes of keys: who keeps them, who
+// lets clients in, and admins, who may let any process join.
+func (r Role) KnowsSecrets() bool { return r.Hosts(Membership) || r.Hosts(Frontend) || r == Admin }
+
 // Validate refuses what is none of the roles.
 func (r Role) Validate() error {
 	if !slices.Contains(Roles(), r) {

@@ -274,7 +274,10 @@ func TestTokensAreChecked(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"", "this is none"},
 		{"hunter2", "this is none"},
-		{"nodedb-join-2." + strings.Join(parts[1:], "."), "version"},
+		{"nodedb-join-3." + strings.Join(parts[1:], "."), "version"},
+		{"nodedb-join-2." + strings.Join(parts[1:], "."), "not copied whole"},
+		{"nodedb-join-2.membership." + strings.Join(parts[1:], "."), "not copied whole"},
+		{"nodedb-join-2.gateway+storage." + strings.Join(parts[1:], "."), "not copied whole"},
 		{strings.Join(parts[:3], "."), "not copied whole"},
 		{want.Text()[:len(want.Text())-1], "not copied whole"},
 		{want.Text() + "x", "not copied whole"},
@@ -296,6 +299,7 @@ func TestTokensAreChecked(t *testing.T) {
 func FuzzParseToken(f *testing.F) {
 	f.Add(NewToken(authority(f, "prod")).Text())
 	f.Add("nodedb-join-1.a.b.c")
+	f.Add("nodedb-join-2.storage+gateway.a.b.c")
 	f.Add("nodedb-join-9.")
 	f.Fuzz(func(t *testing.T, s string) {
 		token, err := ParseToken(s)

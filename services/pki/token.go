@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -23,6 +24,7 @@ func (f Fingerprint) String() string { return fmt.Sprintf("%x", f[:8]) }
 const (
 	tokenPrefix = "nodedb-join-"
 	tokenV1     = tokenPrefix + "1"
+	tokenV2     = tokenPrefix + "2" // names roles
 	secretBytes = 24
 	maxToken    = 256
 )
@@ -31,6 +33,7 @@ const (
 type Token struct {
 	Cluster   string
 	Authority Fingerprint
+	roles     string // those that it admits, joined by "+"; empty: all Joiners
 	secret    [secretBytes]byte
 }
 
@@ -41,6 +44,40 @@ func NewToken(a *Authority) Token {
 	return t
 }
 
+// Joiners returns the roles that can join by a token.
+func Joiners() []Role { return []Role{Storage, Gateway, Frontend} }
+
+// For returns a token that admits some roles only; without any it admits all Joiners. It is
+// another token than t: what it admits is part of what members compare.
+func (t Token) For(roles ...string) (Token, error) {
+	var names []string
+	for _, r := range Joiners() {
+		if slices.Contains(roles, string(r)) {
+			names = append(names, string(r))
+		}
+	}
+	for _, r := range roles {
+		if !slices.Contains(names, r) {
+			return Token{}, fmt.Errorf("a join token is for some of %v, not for %.20q", Joiners(), r)
+		}
+	}
+	t.roles = strings.Join(names, "+")
+	return t, nil
+}
+
+// Admits tells whether a process of a role may join by the token.
+func (t Token) Admits(r Role) bool { return slices.Contains(t.Roles(), string(r)) }
+
+// Roles returns the names of those that it admits.
+func (t Token) Roles() (names []string) {
+	for _, r := range Joiners() {
+		if t.roles == "" || slices.Contains(strings.Split(t.roles, "+"), string(r)) {
+			names = append(names, string(r))
+		}
+	}
+	return names
+}
+
 // String returns the token without its secret; see Text.
 func (t Token) String() string {
 	return "join token of cluster " + t.Cluster + ", authority " + t.Authority.String()
@@ -49,7 +86,11 @@ func (t Token) String() string {
 // Text returns the whole token: a secret.
 func (t Token) Text() string {
 	enc := base64.RawURLEncoding
-	return strings.Join([]string{tokenV1, t.Cluster, enc.EncodeToString(t.Authority[:]), enc.EncodeToString(t.secret[:])}, ".")
+	parts := []string{tokenV1, t.Cluster, enc.EncodeToString(t.Authority[:]), enc.EncodeToString(t.secret[:])}
+	if t.roles != "" {
+		parts = append([]string{tokenV2, t.roles}, parts[1:]...)
+	}
+	return strings.Join(parts, ".")
 }
 
 // Hash returns the token's SHA-256, which is no secret: what it is made from has too
@@ -65,13 +106,22 @@ func ParseToken(s string) (Token, error) {
 	if !strings.HasPrefix(parts[0], tokenPrefix) {
 		return Token{}, errors.New("join token: this is none; one begins with " + tokenV1)
 	}
-	if parts[0] != tokenV1 {
-		return Token{}, fmt.Errorf("join token: version %.20q is not known here, 1 is", strings.TrimPrefix(parts[0], tokenPrefix))
+	want, known := map[string]int{tokenV1: 4, tokenV2: 5}[parts[0]]
+	if !known {
+		return Token{}, fmt.Errorf("join token: version %.20q is not known here, 1 and 2 are", strings.TrimPrefix(parts[0], tokenPrefix))
 	}
-	if len(parts) != 4 {
-		return Token{}, fmt.Errorf("join token: %d parts, want 4: it was not copied whole", len(parts))
+	if len(parts) != want {
+		return Token{}, fmt.Errorf("join token: %d parts, want %d: it was not copied whole", len(parts), want)
 	}
-	t := Token{Cluster: parts[1]}
+	var t Token
+	if parts[0] == tokenV2 {
+		var err error
+		if t, err = t.For(strings.Split(parts[1], "+")...); err != nil || t.roles != parts[1] {
+			return Token{}, errors.New("join token: it was not copied whole")
+		}
+		parts = parts[1:]
+	}
+	t.Cluster = parts[1]
 	if err := validateCluster(t.Cluster); err != nil {
 		return Token{}, fmt.Errorf("join token: cluster: %w", err)
 	}
@@ -93,5 +143,5 @@ func decodeExactly(dst []byte, s string) bool {
 
 // Equal compares two tokens in a time that tells nothing about the secret.
 func (t Token) Equal(o Token) bool {
-	return t.Cluster == o.Cluster && t.Authority == o.Authority && subtle.ConstantTimeCompare(t.secret[:], o.secret[:]) == 1
+	return t.Cluster == o.Cluster && t.Authority == o.Authority && t.roles == o.roles && subtle.ConstantTimeCompare(t.secret[:], o.secret[:]) == 1
 }

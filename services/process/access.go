@@ -3,6 +3,8 @@ package process
 import (
 	"slices"
 
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/pki"
 	"nodedb.internal/services/wire"
 )
@@ -16,9 +18,9 @@ var callers = map[wire.Method][]pki.Role{
 	wire.StorageWaits:    {pki.Storage},
 
 	wire.MembershipWatch:      processes,
-	wire.MembershipChange:     processes,
-	wire.MembershipTimestamps: processes,
-	wire.MembershipHorizon:    processes,
+	wire.MembershipChange:     {pki.Gateway},
+	wire.MembershipTimestamps: {pki.Gateway, pki.Storage},
+	wire.MembershipHorizon:    processes, // by which the leader is found, too
 
 	wire.MembershipVersion:    processes,
 	wire.MembershipDigest:     processes,
@@ -59,4 +61,20 @@ func (c *cluster) mayCall(peer pki.Role, m wire.Method) bool {
 		})
 	}
 	return slices.ContainsFunc(callers[m], peer.Hosts)
+}
+
+// vouched refuses a change of the catalog that names no client: only then can the leader judge it.
+// A gateway may end drafts by itself.
+func vouched(body []byte) error {
+	c, err := wire.DecodeChange(body)
+	if err != nil {
+		return err
+	}
+	switch d := c.Drafted; {
+	case d != nil && d.By != nil && d.Change != nil && *c == (catalog.Change{Drafted: d}):
+	case *c == (catalog.Change{Revert: c.Revert}), *c == (catalog.Change{Settled: c.Settled}):
+	default:
+		return dberr.New(dberr.InsufficientPrivilege, "a change of the catalog has to say which client asks for it")
+	}
+	return nil
 }

@@ -1,10 +1,14 @@
 package process
 
 import (
+	"errors"
 	"testing"
 
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/pki"
 	"nodedb.internal/services/raftnet"
+	"nodedb.internal/services/transport"
 	"nodedb.internal/services/wire"
 )
 
@@ -27,11 +31,42 @@ func TestWhoMayCallAProcess(t *testing.T) {
 		{pki.Storage, pki.Membership, wire.RaftSend, false},
 		{pki.Gateway, pki.All, wire.RaftSend, false},
 		{pki.Gateway, pki.Gateway, wire.RaftSend, false},
+		{pki.Gateway, pki.Membership, wire.MembershipChange, true},
+		{pki.Storage, pki.Membership, wire.MembershipChange, false},
+		{pki.Frontend, pki.All, wire.MembershipChange, false},
+		{pki.Frontend, pki.Membership, wire.MembershipTimestamps, false},
 		{pki.Admin, pki.All, wire.StorageExecute, false},
 	} {
 		c := &cluster{p: &Process{id: Identity{Role: x.own}}, network: raftnet.New(raftnet.Config{})}
 		if got := c.mayCall(x.peer, x.method); got != x.may {
 			t.Errorf("%s calls method %d of %s: %v, want %v", x.peer, x.method, x.own, got, x.may)
+		}
+	}
+}
+
+// A gateway's change names a client, but for those that end a draft.
+func TestChangesWithoutAClientAreRefused(t *testing.T) {
+	put, by := &catalog.PutUser{User: catalog.User{Name: "eve", Superuser: true}}, &catalog.Client{User: "ada"}
+	for _, x := range []struct {
+		change catalog.Change
+		taken  bool
+	}{
+		{catalog.Change{Drafted: &catalog.Drafted{By: by, Change: &catalog.Change{PutUser: put}}}, true},
+		{catalog.Change{Revert: &catalog.Revert{}}, true},
+		{catalog.Change{Settled: &catalog.DraftID{}}, true},
+		{catalog.Change{PutUser: put}, false},
+		{catalog.Change{Drafted: &catalog.Drafted{Change: &catalog.Change{PutUser: put}}}, false},
+		{catalog.Change{Drafted: &catalog.Drafted{By: by}, PutUser: put}, false},
+		{catalog.Change{Settled: &catalog.DraftID{}, PutUser: put}, false},
+	} {
+		body, err := wire.AppendChange(nil, &x.change)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := &cluster{p: &Process{id: Identity{Role: pki.Membership}, loop: transport.NewLoopback(transport.Direct)}, network: raftnet.New(raftnet.Config{})}
+		_, err = c.serve(t.Context(), transport.Peer{Role: string(pki.Gateway)}, wire.MembershipChange, body, nil)
+		if refused := errors.Is(err, dberr.InsufficientPrivilege); refused == x.taken {
+			t.Errorf("%+v: %v", x.change, err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -180,8 +181,8 @@ func (c *certificates) joiner(p *Process) *rpcclient.Joiner {
 	}
 }
 
-// token returns the configured join token, or the first in the directory of
-// certificates, "" if there is none: a process that has a certificate needs none.
+// token returns the configured join token, or the first for this kind of process in the
+// directory of certificates, "" if there is none: a process that has a certificate needs none.
 func (c *certificates) token() (string, error) {
 	if c.cfg.Token != "" || c.cfg.Certs == "" {
 		return c.cfg.Token, nil
@@ -193,5 +194,6 @@ func (c *certificates) token() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return tokens[0].Text(), nil
+	// Where none is for this kind, a member says so.
+	return tokens[max(0, slices.IndexFunc(tokens, func(t pki.Token) bool { return t.Admits(c.id.Role) }))].Text(), nil
 }

@@ -70,7 +70,7 @@ func MemberSettings(role pki.Role) Settings {
 	s := DefaultSettings(string(role) + "-svc")
 	s.Role, s.Node = role, ""
 	s.Control = fmt.Sprintf(":%d", port)
-	s.Metrics = fmt.Sprintf("127.0.0.1:%d", port+2) // profiles too: nobody is asked who they are
+	s.Metrics = fmt.Sprintf("127.0.0.1:%d", port+2)
 	s.Cluster = &Cluster{Certs: "certs", Transport: fmt.Sprintf(":%d", port+1), Swim: swim.DefaultConfig()}
 	return s
 }
@@ -570,6 +570,12 @@ func (c *cluster) serve(ctx context.Context, peer transport.Peer, m wire.Method,
 		return c.members.Serve(ctx, peer, body)
 	case m == wire.CatalogSeen:
 		return nil, c.seen(ctx, body)
+	case m == wire.MembershipChange:
+		if err := vouched(body); err != nil {
+			return nil, err
+		}
+	case m == wire.MembershipWatch && !pki.Role(peer.Role).KnowsSecrets():
+		ctx = rpcclient.Public(ctx)
 	case m.OfSession():
 		ctx = rpcclient.Remote(ctx)
 	case (m == wire.StorageExecute || m == wire.StorageReserved) && !pki.Role(peer.Role).Hosts(pki.Membership):

@@ -32,6 +32,7 @@ type Settings struct {
 	Node     string
 	Metrics  string
 	Scrape   string
+	Gate     telemetry.Gate
 	Control  string
 	Log      telemetry.LogConfig
 	LameDuck time.Duration
@@ -64,6 +65,13 @@ func (c *Settings) Configure(set *config.Set) {
 	set.String(&c.Node, "node", "name of this process in the cluster (default: n1 for one that joins nobody, else made up)")
 	set.String(&c.Metrics, "metrics", "address of /livez, /startupz, /readyz, /metrics and /debug/pprof; empty: none")
 	set.String(&c.Scrape, "scrape", "address of the same without /debug/pprof, for Prometheus on other machines; empty: none")
+	var from, passwordFile string
+	set.String(&from, "scrape-from", "networks that get health and metrics without a password, separated by commas; local: those of this machine")
+	set.String(&passwordFile, "scrape-password-file", "file with the password for which any machine gets health, metrics and profiles")
+	set.Check(func() (err error) {
+		c.Gate, err = telemetry.ParseGate(list(from), passwordFile)
+		return err
+	})
 	set.String(&c.Control, "control", "address of the control interface, gRPC: health and startup; empty: none")
 	set.String(&c.Log.Level, "log-level", "what is logged: debug, info, warn, error")
 	set.String(&c.Log.Format, "log-format", "how it is logged: text, json")
@@ -113,7 +121,7 @@ func (c *Settings) Options(name string, w io.Writer) (Options, error) {
 	}
 	return Options{
 		Name: name, Claim: c.Claim, Role: c.Role, Cluster: c.Cluster, DataDir: c.DataDir, Node: c.Node, Metrics: c.Metrics, Scrape: c.Scrape, Control: c.Control, Logger: log,
-		People:   c.Log.Format == "text" && isTerminal(w),
+		Gate: c.Gate, People: c.Log.Format == "text" && isTerminal(w),
 		LameDuck: c.LameDuck, LeaveBudget: c.Leave, Budget: c.Budget, QueryMemory: int64(c.Memory),
 	}, nil
 }

@@ -42,6 +42,8 @@ type Options struct {
 	Metrics string
 	// Scrape is the address of health and metrics without pprof; empty: none.
 	Scrape string
+	// Gate says who beside this machine is answered there, and at a Control without certificates.
+	Gate telemetry.Gate
 	// Control is the address of the control interface, gRPC; empty: none.
 	Control string
 	Logger  *slog.Logger // default: silent
@@ -101,7 +103,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	registerMetrics(p)
 	p.memory = newQueryMemory(opts.QueryMemory, p.registry)
 	p.troubles = append(p.troubles, p.memory.Short)
-	probes := telemetry.Probes{Startup: p.seq.Snapshot, Draining: p.bus.Draining, Gatherer: p.registry}
+	probes := telemetry.Probes{Startup: p.seq.Snapshot, Draining: p.bus.Draining, Gatherer: p.registry, Gate: opts.Gate}
 	p.http, p.scrape = telemetry.NewServer(opts.Metrics, probes), telemetry.NewServer(opts.Scrape, probes)
 	p.http.Profiles()
 	var names []string
@@ -111,7 +113,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	if err := p.boot(); err != nil {
 		return nil, err
 	}
-	p.control = api.New(api.Config{Addr: opts.Control, Keys: p.Keys(), Admit: p.admit}, api.Probes{
+	p.control = api.New(api.Config{Addr: opts.Control, Keys: p.Keys(), Admit: p.admit, Gate: opts.Gate}, api.Probes{
 		Startup: p.seq.Snapshot, Draining: p.bus.Draining, Services: names, Drain: p.Shutdown, Troubles: p.sayTroubles,
 	})
 	telemetry.Queue(p.registry, "control_calls", p.control.Calls, nil)
@@ -133,6 +135,9 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	if opts.Scrape != "" {
 		if err := p.scrape.Listen(); err != nil {
 			return nil, errors.Join(err, p.abandon(err))
+		}
+		if len(opts.Gate.From) == 0 && opts.Gate.Password == "" {
+			p.log.Warn("--scrape answers this machine only: name networks with --scrape-from, or give --scrape-password-file")
 		}
 		base.Go(lifecycle.Boot, "metrics for others", p.scrape.Serve, StopIn(lifecycle.Closed))
 	}

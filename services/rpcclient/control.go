@@ -53,9 +53,13 @@ func NewControl(conn grpc.ClientConnInterface) *Control {
 // Watch sends the catalog's snapshot to f, then each later one; versions up to
 // from are left out. It returns when ctx ends, f fails, or the connection does.
 func (c *Control) Watch(ctx context.Context, from uint64, f func(*catalog.Snapshot) error) error {
+	return c.watch(ctx, &membershipv1.WatchRequest{FromVersion: from}, f)
+}
+
+func (c *Control) watch(ctx context.Context, r *membershipv1.WatchRequest, f func(*catalog.Snapshot) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := c.catalog.Watch(ctx, &membershipv1.WatchRequest{FromVersion: from})
+	stream, err := c.catalog.Watch(ctx, r)
 	if err != nil {
 		return FromStatus(err)
 	}

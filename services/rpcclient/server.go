@@ -145,7 +145,7 @@ func (s *Server) membership(ctx context.Context, m wire.Method, body []byte, par
 		if part == nil {
 			return nil, dberr.New(dberr.ProtocolViolation, "nobody takes what the watch sends")
 		}
-		var to catalog.Sender
+		to := catalog.Sender{Public: isPublic(ctx)}
 		err := s.Membership.Watch(ctx, func(snap *catalog.Snapshot) error {
 			b, err := to.Append(nil, snap)
 			if err != nil {

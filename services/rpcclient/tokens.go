@@ -14,16 +14,30 @@ type JoinToken struct {
 	ID      string    `json:"id"`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires"`
+	// Roles are the kinds of processes that it admits.
+	Roles []string `json:"roles"`
+	// Once: it admits one process only, which is UsedBy once that has come.
+	Once   bool   `json:"once,omitempty"`
+	UsedBy string `json:"used_by,omitempty"`
+}
+
+// TokenRequest asks for a join token.
+type TokenRequest struct {
+	Lifetime time.Duration
+	Roles    []string // none: storage, gateway and frontend
+	Once     bool
 }
 
 func joinToken(t *membershipv1.JoinToken) JoinToken {
-	return JoinToken{ID: t.GetId(), Created: t.GetCreated().AsTime(), Expires: t.GetExpires().AsTime()}
+	return JoinToken{
+		ID: t.GetId(), Created: t.GetCreated().AsTime(), Expires: t.GetExpires().AsTime(),
+		Roles: t.GetRoles(), Once: t.GetOnce(), UsedBy: t.GetUsedBy(),
+	}
 }
 
-// CreateToken makes a join token that is good for lifetime; text is the secret, which
-// nobody is told again.
-func (c *Control) CreateToken(ctx context.Context, lifetime time.Duration) (t JoinToken, text string, err error) {
-	r, err := c.cluster.CreateToken(ctx, &membershipv1.CreateTokenRequest{Lifetime: durationpb.New(lifetime)})
+// CreateToken makes a join token; text is the secret, which nobody is told again.
+func (c *Control) CreateToken(ctx context.Context, req TokenRequest) (t JoinToken, text string, err error) {
+	r, err := c.cluster.CreateToken(ctx, &membershipv1.CreateTokenRequest{Lifetime: durationpb.New(req.Lifetime), Roles: req.Roles, Once: req.Once})
 	if err != nil {
 		return t, "", FromStatus(err)
 	}

@@ -22,6 +22,8 @@ type Probes struct {
 	Startup  func() lifecycle.Snapshot
 	Draining func() bool
 	Gatherer prometheus.Gatherer
+	// Gate says to whom.
+	Gate Gate
 }
 
 // Server serves health and metrics over HTTP, and profiles if it is told to.
@@ -50,7 +52,7 @@ func NewServer(addr string, probes Probes) *Server {
 	s.mux.HandleFunc("GET /readyz", s.readyz)
 	s.mux.Handle("GET /metrics", promhttp.HandlerFor(probes.Gatherer, promhttp.HandlerOpts{}))
 	s.server = &http.Server{
-		Handler:           s.mux,
+		Handler:           probes.Gate.guard(s.mux),
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       time.Minute,
 		MaxHeaderBytes:    64 << 10,

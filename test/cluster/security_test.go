@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,9 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/pki"
+	"nodedb.internal/services/rpcclient"
 )
 
 // health asks a process how it is, with the given TLS.
@@ -121,6 +124,8 @@ func TestWhoIsLetIn(t *testing.T) {
 		}
 	}
 
+	secretsAreWithheld(t, c)
+
 	// A cluster's certificate is no password.
 	connect := func(password string) error {
 		cfg, err := pgx.ParseConfig(fmt.Sprintf("postgres://nodedb:%s@%s/nodedb?sslmode=require", password, front.SQL()))
@@ -142,6 +147,45 @@ func TestWhoIsLetIn(t *testing.T) {
 	}
 	if err := connect(Password); err != nil {
 		t.Errorf("with the password: %v", err)
+	}
+}
+
+// secretsAreWithheld asks a member for the catalog as each kind of process. A backup has the
+// secrets although it goes through a gateway.
+func secretsAreWithheld(t *testing.T, c *Cluster) {
+	for _, x := range []struct {
+		role         pki.Role
+		behalf, want string
+	}{
+		{pki.Frontend, "", "SCRAM-SHA-256"},
+		{pki.Storage, "", catalog.Withheld},
+		{pki.Gateway, "", catalog.Withheld},
+		{pki.Gateway, "nodedb", "SCRAM-SHA-256"},
+		{pki.Gateway, "nobody", "may not read secrets"},
+		{pki.Storage, "nodedb", "may not read secrets"},
+	} {
+		conn, err := rpcclient.DialControl(c.Of(Membership)[0].Control(), credentials.NewTLS(tool(t, c.certs, issue(t, c.certs, x.role, "another"))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		snap, err := rpcclient.NewControl(conn).Secrets(t.Context(), x.behalf, 0)
+		conn.Close()
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = snap.User("nodedb").SCRAM
+		}
+		if !strings.Contains(got, x.want) {
+			t.Errorf("a %s on behalf of %q gets %q, want %q", x.role, x.behalf, got, x.want)
+		}
+	}
+	dir := filepath.Join(t.TempDir(), "backups")
+	c.must("backup", dir, "--url", c.DSN())
+	manifests, _ := filepath.Glob(filepath.Join(dir, "*", "*.json"))
+	if !slices.ContainsFunc(manifests, func(path string) bool {
+		b, _ := os.ReadFile(path)
+		return strings.Contains(string(b), "SCRAM-SHA-256")
+	}) {
+		t.Errorf("none of %v has a verifier", manifests)
 	}
 }
 

@@ -128,8 +128,12 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	records, err := x.withSecrets(ctx)
+	if err != nil {
+		return err
+	}
 	objects := []backup.Object{{Time: ts, Format: catalog.Format}}
-	for _, r := range catalog.Changes(nil, x.view.snap) {
+	for _, r := range records {
 		switch v := r.Value.(type) {
 		case *catalog.Collection:
 			if r.Kind == catalog.Collections.Name() && v.Life == catalog.InUse && !catalog.IsTemp(v.Schema) {

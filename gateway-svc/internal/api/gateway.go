@@ -65,6 +65,8 @@ type Deps struct {
 	// Peers finds the processes of a role, Office sends notifications; nil: there is nobody.
 	Peers  func(catalog.Role) []rpcclient.Peer
 	Office *notify.Office
+	// Secrets returns the catalog with its secrets, for a superuser; nil: Catalog has them.
+	Secrets func(ctx context.Context, superuser string) (*catalog.Snapshot, error)
 	// Memory is what the executions of the process share; nil is unlimited.
 	Memory  *exec.Pool
 	Metrics *Metrics

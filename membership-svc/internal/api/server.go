@@ -19,6 +19,9 @@ import (
 type Cluster interface {
 	// Watch sends the catalog's snapshot, then each later one.
 	Watch(ctx context.Context, f func(*catalog.Snapshot) error) error
+	// Confides tells whether who shows a certificate gets the catalog's secrets. A gateway may ask for
+	// them on behalf of a superuser.
+	Confides(peer *x509.Certificate, superuser string) (bool, error)
 	// Admit checks who wants to join: peer is the certificate of the connection, nil
 	// if none was shown. It returns what is to be registered, and what makes the
 	// answer once it is.
@@ -53,7 +56,7 @@ type Cluster interface {
 	// Explain says what is wrong. Only the leader can, if there is one.
 	Explain(ctx context.Context) ([]rpcclient.Finding, error)
 	// CreateToken, Tokens and RevokeToken look after join tokens. Only the leader can.
-	CreateToken(ctx context.Context, lifetime time.Duration) (t *rpcclient.JoinToken, text string, err error)
+	CreateToken(ctx context.Context, r rpcclient.TokenRequest) (t *rpcclient.JoinToken, text string, err error)
 	Tokens() ([]rpcclient.JoinToken, error)
 	RevokeToken(ctx context.Context, id string) error
 	// Control connects to the control interface of a process.
@@ -81,9 +84,16 @@ func Register(r grpc.ServiceRegistrar, c Cluster, certificate func(context.Conte
 // piece is how much of a document a message carries.
 const piece = 256 << 10
 
+// errOnce ends a watch on behalf of a superuser: he may be none by the next version.
+var errOnce = dberr.New(dberr.CannotConnectNow, "secrets are sent once")
+
 // Watch streams the catalog: the whole first, then what changes.
 func (s *Server) Watch(r *membershipv1.WatchRequest, stream grpc.ServerStreamingServer[membershipv1.WatchResponse]) error {
-	var to catalog.Sender
+	secrets, err := s.cluster.Confides(s.certificate(stream.Context()), r.SecretsFor)
+	if err != nil {
+		return err
+	}
+	to := catalog.Sender{Public: !secrets}
 	return s.cluster.Watch(stream.Context(), func(snap *catalog.Snapshot) error {
 		if snap.Version <= r.FromVersion {
 			return nil
@@ -98,7 +108,9 @@ func (s *Server) Watch(r *membershipv1.WatchRequest, stream grpc.ServerStreaming
 			if err := stream.Send(m); err != nil {
 				return err
 			}
-			if doc = doc[n:]; m.Last {
+			if doc = doc[n:]; m.Last && r.SecretsFor != "" {
+				return errOnce
+			} else if m.Last {
 				return nil
 			}
 		}

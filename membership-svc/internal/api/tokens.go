@@ -11,7 +11,7 @@ import (
 
 // CreateToken makes a join token.
 func (s *Server) CreateToken(ctx context.Context, r *membershipv1.CreateTokenRequest) (*membershipv1.CreateTokenResponse, error) {
-	t, text, err := s.cluster.CreateToken(ctx, r.Lifetime.AsDuration())
+	t, text, err := s.cluster.CreateToken(ctx, rpcclient.TokenRequest{Lifetime: r.Lifetime.AsDuration(), Roles: r.Roles, Once: r.Once})
 	if err != nil {
 		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.CreateTokenResponse, error) {
 			return c.CreateToken(ctx, r)
@@ -21,7 +21,9 @@ func (s *Server) CreateToken(ctx context.Context, r *membershipv1.CreateTokenReq
 }
 
 func joinToken(t *rpcclient.JoinToken) *membershipv1.JoinToken {
-	return &membershipv1.JoinToken{Id: t.ID, Created: timestamppb.New(t.Created), Expires: timestamppb.New(t.Expires)}
+	return &membershipv1.JoinToken{
+		Id: t.ID, Created: timestamppb.New(t.Created), Expires: timestamppb.New(t.Expires), Roles: t.Roles, Once: t.Once, UsedBy: t.UsedBy,
+	}
 }
 
 // ListTokens returns the tokens that are good.

@@ -57,6 +57,12 @@ type Token struct {
 	// When it was made and ends, in microseconds since 1970.
 	Created int64 `json:"created"`
 	Expires int64 `json:"expires"`
+	// Roles are those that it admits, for who lists it: the hash is over them, too. None: all.
+	Roles []string `json:"roles,omitempty"`
+	// Once: it admits one process, which is that of Node and Key once these are set.
+	Once bool   `json:"once,omitempty"`
+	Node string `json:"node,omitempty"`
+	Key  string `json:"key,omitempty"`
 }
 
 // Append appends the entry's encoding.

@@ -173,6 +173,7 @@ func TestCompose(t *testing.T) {
 	control(t, root)
 	p.doors()
 	p.owned()
+	p.dealt()
 	p.scraped(9)
 	if out := p.compose("exec", "-T", "membership-1", "nodedb", "cluster", "status", "--help"); !strings.Contains(out, "status") {
 		t.Errorf("nodedb in a container: %s", out)
@@ -273,6 +274,19 @@ func (p *project) owned() {
 	}
 	if out := p.run("git", "status", "--porcelain", "--untracked-files=all", "deploy/certs"); out != "" {
 		p.t.Errorf("git would add\n%s", out)
+	}
+}
+
+// dealt checks what the containers see of the certificates.
+func (p *project) dealt() {
+	p.t.Helper()
+	for service, want := range map[string]string{
+		"membership-1": "ca.crt ca.key join-token names", "storage-svc": "join-token", "gateway-svc": "join-token", "frontend-svc": "join-token",
+	} {
+		list := p.run("sh", "-c", "docker cp "+p.containers(service)[0]+":/certs - | tar -t | sed s,^certs/,, | sort")
+		if got := strings.Join(strings.Fields(list), " "); got != want {
+			p.t.Errorf("%s sees %s, want %s", service, got, want)
+		}
 	}
 }
 

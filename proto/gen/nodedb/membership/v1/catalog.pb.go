@@ -26,7 +26,10 @@ const (
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version that the caller has: only later ones are sent. 0: none.
-	FromVersion   uint64 `protobuf:"varint,1,opt,name=from_version,json=fromVersion,proto3" json:"from_version,omitempty"`
+	FromVersion uint64 `protobuf:"varint,1,opt,name=from_version,json=fromVersion,proto3" json:"from_version,omitempty"`
+	// The superuser on whose behalf a gateway asks for secrets, too. Otherwise gateways and
+	// storage processes get none.
+	SecretsFor    string `protobuf:"bytes,2,opt,name=secrets_for,json=secretsFor,proto3" json:"secrets_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -66,6 +69,13 @@ func (x *WatchRequest) GetFromVersion() uint64 {
 		return x.FromVersion
 	}
 	return 0
+}
+
+func (x *WatchRequest) GetSecretsFor() string {
+	if x != nil {
+		return x.SecretsFor
+	}
+	return ""
 }
 
 // WatchResponse is a piece of a document: the first has all of the catalog, each later
@@ -136,9 +146,11 @@ var File_nodedb_membership_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_nodedb_membership_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\"nodedb/membership/v1/catalog.proto\x12\x14nodedb.membership.v1\"1\n" +
+	"\"nodedb/membership/v1/catalog.proto\x12\x14nodedb.membership.v1\"R\n" +
 	"\fWatchRequest\x12!\n" +
-	"\ffrom_version\x18\x01 \x01(\x04R\vfromVersion\"S\n" +
+	"\ffrom_version\x18\x01 \x01(\x04R\vfromVersion\x12\x1f\n" +
+	"\vsecrets_for\x18\x02 \x01(\tR\n" +
+	"secretsFor\"S\n" +
 	"\rWatchResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05piece\x18\x02 \x01(\fR\x05piece\x12\x12\n" +

@@ -2188,7 +2188,11 @@ func (x *Finding) GetAdvice() string {
 type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For how long it is good: up to a year.
-	Lifetime      *durationpb.Duration `protobuf:"bytes,1,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
+	Lifetime *durationpb.Duration `protobuf:"bytes,1,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
+	// The kinds of processes that it admits: storage, gateway, frontend. None: all three.
+	Roles []string `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`
+	// It admits one process only.
+	Once          bool `protobuf:"varint,3,opt,name=once,proto3" json:"once,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2228,6 +2232,20 @@ func (x *CreateTokenRequest) GetLifetime() *durationpb.Duration {
 		return x.Lifetime
 	}
 	return nil
+}
+
+func (x *CreateTokenRequest) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *CreateTokenRequest) GetOnce() bool {
+	if x != nil {
+		return x.Once
+	}
+	return false
 }
 
 type CreateTokenResponse struct {
@@ -2285,10 +2303,15 @@ func (x *CreateTokenResponse) GetToken() string {
 
 // JoinToken is what is known of a join token.
 type JoinToken struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Created       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=created,proto3" json:"created,omitempty"`
-	Expires       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires,proto3" json:"expires,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Created *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=created,proto3" json:"created,omitempty"`
+	Expires *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires,proto3" json:"expires,omitempty"`
+	// The kinds of processes that it admits.
+	Roles []string `protobuf:"bytes,4,rep,name=roles,proto3" json:"roles,omitempty"`
+	// It admits one process only: used_by, once that has come.
+	Once          bool   `protobuf:"varint,5,opt,name=once,proto3" json:"once,omitempty"`
+	UsedBy        string `protobuf:"bytes,6,opt,name=used_by,json=usedBy,proto3" json:"used_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2342,6 +2365,27 @@ func (x *JoinToken) GetExpires() *timestamppb.Timestamp {
 		return x.Expires
 	}
 	return nil
+}
+
+func (x *JoinToken) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *JoinToken) GetOnce() bool {
+	if x != nil {
+		return x.Once
+	}
+	return false
+}
+
+func (x *JoinToken) GetUsedBy() string {
+	if x != nil {
+		return x.UsedBy
+	}
+	return ""
 }
 
 type ListTokensRequest struct {
@@ -2643,16 +2687,21 @@ const file_nodedb_membership_v1_cluster_proto_rawDesc = "" +
 	"\bseverity\x18\x01 \x01(\x0e2\x1e.nodedb.membership.v1.SeverityR\bseverity\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x18\n" +
 	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n" +
-	"\x06advice\x18\x04 \x01(\tR\x06advice\"K\n" +
+	"\x06advice\x18\x04 \x01(\tR\x06advice\"u\n" +
 	"\x12CreateTokenRequest\x125\n" +
-	"\blifetime\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\blifetime\"f\n" +
+	"\blifetime\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\blifetime\x12\x14\n" +
+	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x12\n" +
+	"\x04once\x18\x03 \x01(\bR\x04once\"f\n" +
 	"\x13CreateTokenResponse\x129\n" +
 	"\acreated\x18\x01 \x01(\v2\x1f.nodedb.membership.v1.JoinTokenR\acreated\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token\"\x87\x01\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\"\xca\x01\n" +
 	"\tJoinToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\acreated\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x124\n" +
-	"\aexpires\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\"\x13\n" +
+	"\aexpires\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x14\n" +
+	"\x05roles\x18\x04 \x03(\tR\x05roles\x12\x12\n" +
+	"\x04once\x18\x05 \x01(\bR\x04once\x12\x17\n" +
+	"\aused_by\x18\x06 \x01(\tR\x06usedBy\"\x13\n" +
 	"\x11ListTokensRequest\"M\n" +
 	"\x12ListTokensResponse\x127\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x1f.nodedb.membership.v1.JoinTokenR\x06tokens\"$\n" +

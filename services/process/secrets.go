@@ -1,0 +1,41 @@
+package process
+
+import (
+	"context"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/pki"
+	"nodedb.internal/services/rpcclient"
+)
+
+// secretsTime is how long one member may take to send the catalog.
+const secretsTime = 10 * time.Second
+
+// Secrets returns the catalog, at least as new as the process's own, with the secrets that a
+// gateway's lacks. It is for a statement of a superuser, and not to be kept.
+func (e *Env) Secrets(ctx context.Context, superuser string) (whole *catalog.Snapshot, err error) {
+	own := e.p.catalog.Current()
+	if e.p.cluster == nil || e.p.id.Role.KnowsSecrets() {
+		return own, nil
+	}
+	err = errNoMembership
+	for _, addr := range e.p.cluster.memberAddrs() {
+		if whole, err = e.p.secretsAt(ctx, addr, superuser, own.Version); err == nil || dberr.CodeOf(err) == dberr.InsufficientPrivilege {
+			break
+		}
+	}
+	return whole, err
+}
+
+func (p *Process) secretsAt(ctx context.Context, addr, superuser string, version uint64) (*catalog.Snapshot, error) {
+	conn, err := p.dial(addr, pki.Expect{Roles: []pki.Role{pki.Membership}})
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, secretsTime)
+	defer cancel()
+	return rpcclient.NewControl(conn).Secrets(ctx, superuser, version)
+}
