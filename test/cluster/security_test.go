@@ -180,7 +180,7 @@ func secretsAreWithheld(t *testing.T, c *Cluster) {
 	}
 	dir := filepath.Join(t.TempDir(), "backups")
 	c.must("backup", dir, "--url", c.DSN())
-	manifests, _ := filepath.Glob(filepath.Join(dir, "*", "*.json"))
+	manifests, _ := filepath.Glob(filepath.Join(dir, "backups", "*"))
 	if !slices.ContainsFunc(manifests, func(path string) bool {
 		b, _ := os.ReadFile(path)
 		return strings.Contains(string(b), "SCRAM-SHA-256")
