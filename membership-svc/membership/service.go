@@ -140,7 +140,7 @@ func (s *Service) Build(env *process.Env) error {
 		s.storage = env.Directory().Storage
 	}
 	if s.admission = env.Admission(); s.admission != nil {
-		s.admission.Issued = s.issued
+		s.admission.Issued, s.admission.Spend = s.issued, s.spend
 	}
 	if s.keys = env.Keys(); s.keys != nil {
 		s.credentials = credentials.NewTLS(s.keys.Client(pki.Expect{}, "h2"))

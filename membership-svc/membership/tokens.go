@@ -114,28 +114,35 @@ func (s *Service) RevokeToken(ctx context.Context, id string) error {
 }
 
 // issued reports whether CreateToken has made a token that is good. Only the leader
-// can: others may not have heard of it, or of its end. One for one use is that process's from
-// now on, which may come again: the answer may not have reached it.
-func (s *Service) issued(token pki.Token, g *pki.Grant) (bool, error) {
+// can: others may not have heard of it, or of its end.
+func (s *Service) issued(token pki.Token) (bool, error) {
 	if err := s.leading(); err != nil {
 		return false, err
 	}
+	return indexOf(s.goodTokens(s.group.State()), token) >= 0, nil
+}
+
+func indexOf(tokens []metagroup.Token, token pki.Token) int {
 	hash := token.Hash()
-	is := func(t metagroup.Token) bool { return bytes.Equal(t.Hash, hash[:]) }
+	return slices.IndexFunc(tokens, func(t metagroup.Token) bool { return bytes.Equal(t.Hash, hash[:]) })
+}
+
+// spend gives a token for one use to the process that is admitted by it. That one may come again:
+// the answer may not have reached it.
+func (s *Service) spend(token pki.Token, g *pki.Grant) error {
 	tokens := s.goodTokens(s.group.State())
-	if i := slices.IndexFunc(tokens, is); i < 0 || !tokens[i].Once {
-		return i >= 0, nil
+	if i := indexOf(tokens, token); i >= 0 && !tokens[i].Once {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), spendTime)
 	defer cancel()
-	err := s.updateTokens(ctx, func(tokens []metagroup.Token) ([]metagroup.Token, error) {
-		i := slices.IndexFunc(tokens, is)
+	return s.updateTokens(ctx, func(tokens []metagroup.Token) ([]metagroup.Token, error) {
+		i := indexOf(tokens, token)
 		if i < 0 || tokens[i].Node != "" && (tokens[i].Node != g.Identity.Node || tokens[i].Key != g.Key) {
-			return nil, dberr.New(dberr.InvalidAuthorization, "the join token was for one use, and is used up").
+			return nil, dberr.New(dberr.InvalidAuthorization, "the join token is used up").
 				WithHint("Make another one: nodedb cluster token create")
 		}
 		tokens[i].Node, tokens[i].Key = g.Identity.Node, g.Key
 		return tokens, nil
 	})
-	return err == nil, err
 }

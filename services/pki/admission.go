@@ -15,9 +15,10 @@ type Admission struct {
 	Authority func() *Authority
 	// Tokens are those that are good now.
 	Tokens func() []Token
-	// Issued reports whether a token that is none of Tokens is good, too; nil: none is. It is asked
-	// last, so that it may take the token for used by who applies.
-	Issued func(Token, *Grant) (bool, error)
+	// Issued reports whether a token that is none of Tokens is good, too; nil: none is.
+	Issued func(Token) (bool, error)
+	// Spend is told last who is admitted by such a token, and may still refuse him; may be nil.
+	Spend func(Token, *Grant) error
 	// Trusted are all authorities to trust; nil: Authority alone.
 	Trusted func() []*x509.Certificate
 	// Names are put into every certificate beside those that were asked for; nil:
@@ -50,7 +51,7 @@ type Grant struct {
 	// ByToken: the process has no certificate yet.
 	ByToken bool
 
-	token     Token
+	issued    *Token // nil: it is not by a token that Issued knows
 	admission *Admission
 	request   *Request
 }
@@ -87,33 +88,15 @@ func (a *Admission) Admit(p Application) (*Grant, error) {
 		return nil, dberr.New(dberr.InvalidAuthorization, "a process keeps its key: the certificate request is for another one than %v has", g.Identity)
 	}
 	g.Key, g.request = key, r
-	if g.ByToken {
-		if err := a.redeem(g); err != nil {
+	if g.issued != nil && a.Spend != nil {
+		if err := a.Spend(*g.issued, g); err != nil {
 			return nil, err
 		}
 	}
 	return g, nil
 }
 
-// redeem refuses a token that is not good.
-func (a *Admission) redeem(g *Grant) (err error) {
-	good := false
-	for _, want := range a.Tokens() {
-		good = want.Equal(g.token) || good
-	}
-	if !good && a.Issued != nil {
-		if good, err = a.Issued(g.token, g); err != nil {
-			return err
-		}
-	}
-	if !good {
-		return dberr.New(dberr.InvalidAuthorization, "wrong join token, or it has expired or was revoked").
-			WithHint("Make another one: nodedb cluster token create")
-	}
-	return nil
-}
-
-// authenticate finds out who applies, by certificate, or who he says that he is, by token.
+// authenticate finds out who applies, by certificate or by token.
 func (a *Admission) authenticate(p Application, g *Grant) error {
 	if p.Peer != nil {
 		id, err := IdentityOf(p.Peer)
@@ -133,6 +116,20 @@ func (a *Admission) authenticate(p Application, g *Grant) error {
 	if err != nil {
 		return dberr.New(dberr.InvalidAuthorization, "%v", err)
 	}
+	good := false
+	for _, want := range a.Tokens() {
+		good = want.Equal(t) || good
+	}
+	if !good && a.Issued != nil {
+		if good, err = a.Issued(t); err != nil {
+			return err
+		}
+		g.issued = &t
+	}
+	if !good {
+		return dberr.New(dberr.InvalidAuthorization, "wrong join token, or it has expired or was revoked").
+			WithHint("Make another one: nodedb cluster token create")
+	}
 	if p.Role.Hosts(Membership) {
 		// Its certificate lets it sign others: more than a token is worth.
 		return dberr.New(dberr.InvalidAuthorization, "a membership process has its certificate from the authority's key, not by a token").
@@ -142,7 +139,7 @@ func (a *Admission) authenticate(p Application, g *Grant) error {
 		return dberr.New(dberr.InvalidAuthorization, "the join token is for %s, not for %s", strings.Join(t.Roles(), " and "), p.Role).
 			WithHint("Make another one: nodedb cluster token create --for %s", p.Role)
 	}
-	g.Identity, g.ByToken, g.token = Identity{Cluster: t.Cluster, Role: p.Role, Node: p.Node}, true, t
+	g.Identity, g.ByToken = Identity{Cluster: t.Cluster, Role: p.Role, Node: p.Node}, true
 	return nil
 }
 
