@@ -88,3 +88,28 @@ func TestWhatADraftCannotDoIsRefused(t *testing.T) {
 	s.must("ROLLBACK", "BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE c", "ALTER TABLE p ALTER n TYPE text")
 	s.fails("0A000", "INSERT INTO c VALUES (1)")
 }
+
+func TestANewTypeKeepsWhatWasDeferred(t *testing.T) {
+	s := startDatabase(t).session(t)
+	s.must("CREATE TABLE p (id int PRIMARY KEY)", "CREATE TABLE c (p int)",
+		"ALTER TABLE c ADD FOREIGN KEY (p) REFERENCES p INITIALLY DEFERRED NOT VALID", "BEGIN", "INSERT INTO c VALUES (1)")
+	s.fails("23503", "ALTER TABLE c ALTER p TYPE bigint")
+	s.must("ROLLBACK", "BEGIN", "INSERT INTO c VALUES (1)", "INSERT INTO p VALUES (1)", "ALTER TABLE c ALTER p TYPE bigint", "COMMIT")
+	s.fails("0A000", "ALTER TABLE c ADD CONSTRAINT k CHECK (p > 1) NOT VALID, VALIDATE CONSTRAINT k")
+}
+
+func TestEmptyingLeavesNoRowsBehindASnapshot(t *testing.T) {
+	d := startDatabase(t)
+	a, b := d.session(t), d.session(t)
+	a.must("CREATE TABLE p (id int PRIMARY KEY)", "CREATE TABLE c (p int REFERENCES p)", "CREATE MATERIALIZED VIEW m AS TABLE c", "INSERT INTO p VALUES (1)")
+	for _, empty := range []string{"REFRESH MATERIALIZED VIEW m", "TRUNCATE p, c"} {
+		a.must("BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1")
+		b.must("INSERT INTO c VALUES (1)", "REFRESH MATERIALIZED VIEW m")
+		a.fails("40001", empty)
+		a.must("ROLLBACK")
+	}
+	a.must("BEGIN ISOLATION LEVEL REPEATABLE READ", "INSERT INTO p VALUES (2)", "ALTER TABLE p ADD n int", "TRUNCATE p, c", "COMMIT")
+	if n := b.number("SELECT (SELECT count(*) FROM p) + (SELECT count(*) FROM c)"); n != 0 {
+		t.Errorf("%d rows are left", n)
+	}
+}

@@ -13,6 +13,9 @@ import (
 
 // applyPlanned makes the changes of one statement, which it completes on the way.
 func (x *execution) applyPlanned(ctx context.Context, changes []*catalog.Change) error {
+	if err := x.checkReplacedKeys(ctx, changes); err != nil {
+		return err
+	}
 	for i, c := range changes {
 		a, before := c.AlterCollection, x.view.snap
 		if err := x.forOldRows(ctx, a); err != nil {
@@ -27,6 +30,21 @@ func (x *execution) applyPlanned(ctx context.Context, changes []*catalog.Change)
 		old := before.Collection(a.ID)
 		if now := x.view.snap.Lookup(old.Schema, old.Name); now != nil { // which may be a copy
 			redirect(changes[i+1:], old.ID, now.ID)
+		}
+	}
+	return nil
+}
+
+// checkReplacedKeys looks at what the block has deferred for the foreign keys that a new type makes anew.
+// Those that are NOT VALID will not look at its rows again.
+func (x *execution) checkReplacedKeys(ctx context.Context, changes []*catalog.Change) error {
+	for _, c := range changes {
+		for i := 0; c.AlterCollection != nil && i < len(c.AlterCollection.Actions); i++ {
+			if k := c.AlterCollection.Actions[i].AddForeignKey; k != nil && k.ID != 0 && k.NotValid {
+				if err := x.txn().CheckNow(ctx, k.ID); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil

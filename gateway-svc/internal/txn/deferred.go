@@ -124,6 +124,11 @@ func (t *Txn) SetConstraints(ctx context.Context, keys []catalog.ID, wait bool) 
 	return t.checkDeferred(ctx, keys)
 }
 
+// CheckNow looks at what a constraint has deferred so far.
+func (t *Txn) CheckNow(ctx context.Context, constraint catalog.ID) error {
+	return t.checkDeferred(ctx, []catalog.ID{constraint})
+}
+
 // ConstrainLike makes t keep to what SET CONSTRAINTS said in the transaction that it replaces.
 func (t *Txn) ConstrainLike(old *Txn) {
 	old.mu.Lock()

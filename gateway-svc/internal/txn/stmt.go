@@ -198,6 +198,11 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 			return 0, err
 		}
 	}
+	if op, empties := r.Op.(*plan.Truncate); empties {
+		if err := x.seesAll(ctx, op.Table); err != nil {
+			return 0, err
+		}
+	}
 	only := x.t.auto && !x.t.Wrote() &&
 		x.s.Shape.Writes == physical.One && x.s.Shape.Reads == physical.None && !x.s.Shape.Locks
 	about := r.Op.About()

@@ -1,0 +1,23 @@
+package txn
+
+import (
+	"context"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+)
+
+// seesAll fails if others have written to a table since the transaction's snapshot: emptying it would
+// leave their rows. The statement has locked the table, so that no more of them come.
+func (x *Stmt) seesAll(ctx context.Context, table plan.Table) error {
+	c := x.s.Snapshot.Collection(table.ID)
+	if x.t.Snapshot() == 0 || c.Engine != catalog.Document || catalog.IsTemp(c.Schema) {
+		return nil
+	}
+	_, err := x.t.validate(ctx, []pastRead{{op: &plan.Scan{Source: plan.Source{Table: table}}}})
+	if dberr.CodeOf(err) == dberr.SerializationFailure {
+		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: \"%s\" has changed since the transaction's snapshot", c.Name)
+	}
+	return lost(unanswered(err))
+}
