@@ -83,6 +83,11 @@ type Action struct {
 	RenameIndex      *Rename        `json:"rename_index,omitempty"`      // its constraint, too
 	RenameConstraint *Rename        `json:"rename_constraint,omitempty"` // a check or foreign key
 	SetIdentity      *SetIdentity   `json:"set_identity,omitempty"`
+	DropExpression   uint32         `json:"drop_expression,omitempty"` // a generated column becomes an ordinary one
+
+	DropIndex ID `json:"drop_index,omitempty"`
+	// AdoptIndex makes a unique index that of a UNIQUE constraint.
+	AdoptIndex ID `json:"adopt_index,omitempty"`
 
 	AddForeignKey  *ForeignKey `json:"add_foreign_key,omitempty"` // alone
 	DropForeignKey string      `json:"drop_foreign_key,omitempty"`
@@ -134,9 +139,10 @@ type SetDefault struct {
 // SetType changes a column's type. Without Using it is FeatureNotSupported unless every stored value
 // stays as it is.
 type SetType struct {
-	Domain ID         `json:"domain,omitempty"` // as a Column's
-	Column uint32     `json:"column"`
-	Type   value.Type `json:"type"`
+	Domain    ID         `json:"domain,omitempty"` // as a Column's
+	Column    uint32     `json:"column"`
+	Type      value.Type `json:"type"`
+	Collation string     `json:"collation,omitempty"`
 	// Fits tells that of a row, where the types alone do not. It is a check of the table until
 	// the change is complete; its ID and name are assigned.
 	Fits *Check `json:"fits,omitempty"`

@@ -45,49 +45,31 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 	var actions []catalog.Action
 	now := *c                    // as the actions before leave it
 	var behind []*catalog.Change // of what the columns have to be there for
-	for i := range q.Actions {
+	var added []*sql.ColumnDef
+	for _, clause := range inPasses(c, q.Actions) {
 		if c.View != nil {
-			if a, done, err := b.alterView(&now, &q.Actions[i]); err != nil {
+			if a, done, err := b.alterView(&now, clause); err != nil {
 				return err
 			} else if done {
 				actions = append(actions, a...)
 				continue
 			}
 		}
-		if more, err := b.alterKeys(&now, &q.Actions[i]); err != nil {
-			return err
-		} else if more != nil {
-			if x := more.DropIndexes; x != nil && q.Actions[i].Cascade {
-				b.dropForeigns(p, func(r catalog.Reference) bool { return slices.Contains(x.Indexes, r.Key.Index) })
-			}
-			behind = append(behind, more)
-			continue
-		}
-		a, err := b.alterAction(p, &now, &q.Actions[i], &next)
+		a, more, err := b.alterClause(p, &now, clause, &next)
 		if err != nil {
 			return err
 		}
-		for k := range a {
-			if id := a[k].DropColumn; id != 0 {
-				now.Columns = slices.DeleteFunc(slices.Clone(now.Columns), func(o catalog.Column) bool { return o.ID == id })
-			}
-			col := a[k].AddColumn
-			if col == nil {
-				continue
-			}
-			now.Columns = append(append([]catalog.Column(nil), now.Columns...), *col)
-			more, err := b.columnKeys(&now, q.Actions[i].Column)
-			if err != nil {
-				return err
-			}
-			conform, err := b.oldRowsConform(&now, col)
-			if err != nil {
-				return err
-			}
-			behind = slices.Concat(behind, conform, more)
+		actions, behind = append(actions, a...), append(behind, more...)
+		if clause.Kind == sql.AddColumn && len(a) > 0 {
+			added = append(added, clause.Column)
 		}
-		retype(&now, a)
-		actions = append(actions, a...)
+	}
+	for _, d := range added { // they may lead to any key of the statement
+		more, err := b.columnKeys(&now, d, sql.ForeignKey)
+		if err != nil {
+			return err
+		}
+		behind = append(behind, more...)
 	}
 	actions, keys, err := b.retyped(p, c, &now, actions)
 	if err != nil {
@@ -96,6 +78,28 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 	b.alter(p, c, actions)
 	p.Changes = slices.Concat(p.Changes, keys, behind)
 	return nil
+}
+
+// alterClause plans one clause, and makes c what that leaves of the table. behind are changes of their own.
+func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *sql.AlterAction, next *uint32) (actions []catalog.Action, behind []*catalog.Change, err error) {
+	if a.Kind == sql.AddConstraint && a.Constraint.UsingIndex != "" {
+		return b.usingIndex(p, c, a.Constraint)
+	}
+	if key, err := b.alterKeys(c, a); key != nil || err != nil {
+		return nil, []*catalog.Change{key}, err
+	}
+	if actions, err = b.alterAction(p, c, a, next); err != nil {
+		return nil, nil, err
+	}
+	if foresee(c, actions); len(actions) == 0 || actions[0].AddColumn == nil {
+		return actions, nil, nil
+	}
+	keys, err := b.columnKeys(c, a.Column, sql.UniqueConstraint)
+	if err != nil {
+		return nil, nil, err
+	}
+	conform, err := b.oldRowsConform(c, actions[0].AddColumn)
+	return actions, append(conform, keys...), err
 }
 
 // alter adds actions to the statement's change of a table: a second one would be over a version
@@ -133,6 +137,12 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 		if a.Name == c.PrimaryKeyName && !c.HiddenKey {
 			return b.dropPrimaryKey(p, c, a.Cascade), nil
 		}
+		if ix := c.IndexNamed(a.Name); ix != nil && ix.Constraint {
+			if a.Cascade {
+				b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Index == ix.ID })
+			}
+			return one(catalog.Action{DropIndex: ix.ID})
+		}
 		if a.IfExists {
 			notice(p, dberr.SuccessfulCompletion, "constraint \"%s\" of relation \"%s\" does not exist, skipping", a.Name, c.Name)
 			return nil, nil
@@ -143,12 +153,14 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 	case sql.OwnerTo:
 		owner, err := b.role(a.Name)
 		return []catalog.Action{{SetOwner: owner}}, err
-	case sql.SetOptions, sql.ResetOptions, sql.SetStatistics, sql.SetStorage, sql.SetLogged, sql.SetUnlogged, sql.ReplicaIdentity:
+	case sql.SetOptions, sql.ResetOptions, sql.SetStatistics, sql.SetStorage, sql.SetLogged, sql.SetUnlogged, sql.ReplicaIdentity, sql.Tune:
 		return nil, nil // nothing here depends on them
 	case sql.ValidateConstraint:
 		switch foreign, check := c.ForeignKeyNamed(a.Name), c.CheckNamed(a.Name); {
 		case a.Name == c.PrimaryKeyName && !c.HiddenKey, c.IndexNamed(a.Name) != nil:
 			return nil, b.errorf(-1, dberr.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key or check constraint", a.Name, c.Name)
+		case foreign != nil && foreign.NotValid && foreign.ID == 0, check != nil && check.NotValid && check.ID == 0:
+			return nil, b.unsupported(-1, "constraint \"%s\" cannot be validated by the statement that adds it as NOT VALID", a.Name)
 		case foreign != nil && foreign.NotValid:
 			return one(catalog.Action{ValidateForeignKey: a.Name})
 		case foreign != nil:
@@ -159,7 +171,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 		}
 		return nil, nil
 	case sql.DropColumn, sql.SetDefault, sql.DropDefault, sql.SetNotNull, sql.DropNotNull, sql.SetType,
-		sql.AddIdentity, sql.SetIdentity, sql.DropIdentity:
+		sql.AddIdentity, sql.SetIdentity, sql.DropIdentity, sql.DropExpression:
 	default:
 		return nil, b.unsupported(a.Pos(), "this form of ALTER TABLE is not supported")
 	}
@@ -178,7 +190,9 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 	case sql.AddIdentity, sql.SetIdentity, sql.DropIdentity:
 		return b.alterIdentity(p, c, col, a)
 	case sql.DropColumn:
-		return b.dropColumn(p, c, col, a)
+		return b.dropColumn(p, c, col, a.Cascade), nil
+	case sql.DropExpression:
+		return b.dropExpression(p, c, col, a.IfExists)
 	case sql.SetDefault:
 		d, err := b.defaultExpr(col, a.Expr)
 		if err != nil {
@@ -211,42 +225,37 @@ func (b *binder) dropPrimaryKey(p *physical.Prepared, c *catalog.Collection, cas
 	return []catalog.Action{{DropPrimaryKey: true}}
 }
 
-// dropColumn drops a column, and with it the checks that are about it alone.
-func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, a *sql.AlterAction) ([]catalog.Action, error) {
-	var out []catalog.Action
+// dropColumn drops a column; its indexes and constraints go along.
+func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, cascade bool) (out []catalog.Action) {
 	if c.IsKey(col.ID) {
-		out = b.dropPrimaryKey(p, c, a.Cascade)
+		out = b.dropPrimaryKey(p, c, cascade)
 	}
-	if a.Cascade {
+	if cascade {
+		for i := range c.Columns {
+			if k := &c.Columns[i]; slices.Contains(columnsOf(k.Generated), col.ID) {
+				cascades(p, []string{"column " + k.Name + " of table " + expr.QuoteIdent(c.Name)})
+				out = append(out, b.dropColumn(p, c, k, true)...)
+			}
+		}
 		gone := map[catalog.ID]bool{c.ID: true}
 		b.ownedBy(gone, c.ID, col.ID)
 		b.dropDefaults(p, gone)
 		b.dropViewsOf(p, c, col)
 		b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
 	}
-	for i := range c.Checks {
-		e, err := decodeStored(&c.Checks[i].Expr)
-		if err != nil {
-			return nil, err
-		}
-		uses, others := false, false
-		expr.Columns(e, func(x *expr.Column) {
-			if uint32(x.Index) == col.ID {
-				uses = true
-			} else {
-				others = true
-			}
-		})
-		if uses && others && !a.Cascade {
-			return nil, b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop column %s of table %s because other objects depend on it", col.Name, c.Name).
-				WithDetail("constraint %s on table %s depends on column %s of table %s", c.Checks[i].Name, c.Name, col.Name, c.Name).
-				WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
-		}
-		if uses {
-			out = append(out, catalog.Action{DropCheck: c.Checks[i].Name})
-		}
+	return append(out, catalog.Action{DropColumn: col.ID})
+}
+
+func (b *binder) dropExpression(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, ifExists bool) ([]catalog.Action, error) {
+	const plain = "column \"%s\" of relation \"%s\" is not a stored generated column"
+	switch {
+	case col.Generated != nil:
+		return []catalog.Action{{DropExpression: col.ID}}, nil
+	case !ifExists:
+		return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, plain, col.Name, c.Name)
 	}
-	return append(out, catalog.Action{DropColumn: col.ID}), nil
+	notice(p, dberr.SuccessfulCompletion, plain+", skipping", col.Name, c.Name)
+	return nil, nil
 }
 
 func (b *binder) addConstraint(c *catalog.Collection, k *sql.Constraint) ([]catalog.Action, error) {
@@ -262,9 +271,6 @@ func (b *binder) addConstraint(c *catalog.Collection, k *sql.Constraint) ([]cata
 		check.NotValid = k.NotValid
 		return []catalog.Action{{AddCheck: &check}}, nil
 	case sql.PrimaryKey:
-		if k.UsingIndex != "" {
-			return nil, b.unsupported(k.Pos(), "this form of PRIMARY KEY is not supported")
-		}
 		if actions, again := b.keyAgain(c, k); again {
 			return actions, nil
 		}
@@ -282,7 +288,7 @@ func (b *binder) addConstraint(c *catalog.Collection, k *sql.Constraint) ([]cata
 		}
 		name := k.Name
 		if name == "" {
-			name = objectName(c.Name, "", "pkey")
+			name = choose(objectName(c.Name, "", "pkey"), b.keyNameTaken(c))
 		}
 		return []catalog.Action{{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: ids, Name: name}}}, nil
 	}

@@ -22,6 +22,9 @@ func (b *binder) planRename(p *physical.Prepared, q *sql.Rename) error {
 	if q.Type == "COLUMN" {
 		p.Command = "ALTER TABLE"
 	}
+	if c, _, _, _ := b.namedIndex(&q.Name); c != nil && q.Type == "TABLE" && q.Column+q.Constraint == "" {
+		return b.renameIndex(p, q)
+	}
 	c, err := b.altered(p, &q.Name, q.IfExists)
 	if c == nil || err != nil {
 		return err

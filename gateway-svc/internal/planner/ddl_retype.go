@@ -35,6 +35,9 @@ func (b *binder) retyped(p *physical.Prepared, was, now *catalog.Collection, act
 		return actions, nil, nil
 	}
 	for _, ix := range was.Indexes {
+		if now.Index(ix.ID) == nil {
+			continue
+		}
 		if stays, err := r.index(&ix); err != nil {
 			return nil, nil, err
 		} else if stays {
@@ -60,6 +63,17 @@ func columnsOf(all ...*catalog.Expr) []uint32 {
 		}
 	}
 	return slices.Sorted(maps.Keys(ids))
+}
+
+// indexColumns returns the IDs of the columns that an index looks at.
+func indexColumns(ix *catalog.Index) []uint32 {
+	columns := columnsOf(ix.Where)
+	for _, p := range ix.Parts {
+		if columns = append(columns, columnsOf(p.Expr)...); p.Expr == nil {
+			columns = append(columns, p.Column)
+		}
+	}
+	return columns
 }
 
 // concerns tells whether one of some columns is rewritten, and none is dropped.
@@ -100,13 +114,7 @@ func (r *retyping) anew(e *catalog.Expr, bind func(sql.Expr) (*catalog.Expr, err
 
 // index gives an index the new types; false: it needs none.
 func (r *retyping) index(ix *catalog.Index) (_ bool, err error) {
-	columns := columnsOf(ix.Where)
-	for _, p := range ix.Parts {
-		if columns = append(columns, columnsOf(p.Expr)...); p.Expr == nil {
-			columns = append(columns, p.Column)
-		}
-	}
-	if !r.concerns(columns) {
+	if !r.concerns(indexColumns(ix)) {
 		return false, nil
 	}
 	ix.Parts = slices.Clone(ix.Parts)
@@ -162,7 +170,8 @@ func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, 
 			child, parent, drop := table(c.ID), table(k.Parent), catalog.Action{DropForeignKey: k.Name}
 			switch {
 			case c.Life == catalog.Dropping, child == r.now && slices.Contains(r.actions, drop),
-				parent == r.now && parent.HiddenKey && k.Index == 0, // it goes with the primary key, or keeps that from going
+				parent == r.now && parent.HiddenKey && k.Index == 0,             // it goes with the primary key, or keeps that from going
+				parent == r.now && k.Index != 0 && parent.Index(k.Index) == nil, // likewise
 				!(child == r.now && r.concerns(k.Columns) || parent == r.now && r.concerns(k.ParentColumns(parent))):
 				continue
 			case c.Life != catalog.InUse:

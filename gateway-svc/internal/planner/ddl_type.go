@@ -24,7 +24,7 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	case old.Type != col.Type:
 		return nil, b.unsupported(-1, "cannot alter type of column \"%s\" twice", col.Name)
 	}
-	to, err := b.columnType(&sql.ColumnDef{Name: col.Name, Type: a.Column.Type})
+	to, err := b.columnType(&sql.ColumnDef{Name: col.Name, Type: a.Column.Type, Collation: a.Column.Collation})
 	if err != nil {
 		return nil, err
 	}
@@ -38,10 +38,10 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	}
 	own, _ := using.(*expr.Column)
 	cast := own != nil && own.Index == int(col.ID) && (to.Domain == 0 || to.Domain == col.Domain)
-	if cast && t == col.Type && to.Domain == col.Domain {
+	if cast && t == col.Type && to.Domain == col.Domain && to.Collation == col.Collation {
 		return nil, nil
 	}
-	set := &catalog.SetType{Column: col.ID, Type: t, Domain: to.Domain}
+	set := &catalog.SetType{Column: col.ID, Type: t, Domain: to.Domain, Collation: to.Collation}
 	text := func(t value.Type) bool { return t.Kind == value.Text || t.Kind == value.Varchar }
 	if using, err = b.coerce(using, t, how, -1); err != nil {
 		return nil, err
@@ -179,22 +179,4 @@ func (b *binder) fits(col *catalog.Column, t value.Type, how expr.CastContext) (
 	}
 	name := expr.QuoteIdent(col.Name)
 	return &catalog.Check{Expr: *storedExpr(same, name+" = "+name+"::"+value.FormatType(t))}, nil
-}
-
-// retype lets later actions of a statement see the types and defaults that these have set.
-func retype(c *catalog.Collection, actions []catalog.Action) {
-	c.Columns = slices.Clone(c.Columns)
-	for _, a := range actions {
-		switch {
-		case a.SetType != nil:
-			col := c.Column(a.SetType.Column)
-			col.Type, col.Domain = a.SetType.Type, a.SetType.Domain
-		case a.SetDefault != nil:
-			col := c.Column(a.SetDefault.Column)
-			col.Default, col.Sequence = a.SetDefault.Default, 0
-		case a.SetIdentity != nil && a.SetIdentity.Identity == catalog.NoIdentity:
-			col := c.Column(a.SetIdentity.Column)
-			col.Identity, col.Sequence = catalog.NoIdentity, 0
-		}
-	}
 }

@@ -81,41 +81,40 @@ func (b *binder) uniques(c *creation) error {
 	return nil
 }
 
-// alterUnique returns what adds or drops a UNIQUE constraint; nil for other actions.
-func (b *binder) alterUnique(c *catalog.Collection, a *sql.AlterAction) (*catalog.Change, error) {
-	switch {
-	case a.Kind == sql.AddConstraint && a.Constraint.Kind == sql.UniqueConstraint:
-		ix, err := b.uniqueConstraint(c, a.Constraint, func(n string) bool { return c.HasConstraint(n) || b.relationExists(c.Schema, n) })
-		if e, ok := dberr.As(err); ok && e.Code == dberr.UndefinedColumn {
-			e.Position = 0 // as PostgreSQL has it in ALTER
-		}
-		if err != nil {
-			return nil, err
-		}
-		c.Indexes = append(slices.Clone(c.Indexes), ix) // a foreign key may follow that refers to it
-		return &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Index: ix}}, nil
-	case a.Kind == sql.DropConstraint:
-		if ix := c.IndexNamed(a.Name); ix != nil && ix.Constraint && ix.ID != 0 {
-			return &catalog.Change{DropIndexes: &catalog.DropIndexes{Indexes: []catalog.ID{ix.ID}}}, nil
-		}
+// keyNameTaken tells which names a new key of a table cannot have. c lacks what its statement drops.
+func (b *binder) keyNameTaken(c *catalog.Collection) func(string) bool {
+	return func(name string) bool {
+		owner, _, _ := b.findIndex(c.Schema, name)
+		return c.HasConstraint(name) || c.IndexNamed(name) != nil || owner != nil && owner.ID != c.ID || b.lookupIn(c.Schema, name) != nil
 	}
-	return nil, nil
 }
 
-// alterKeys returns what adds or drops a UNIQUE constraint or adds a foreign key: a change
-// of its own; nil for other actions.
+// addUnique returns what adds a UNIQUE constraint.
+func (b *binder) addUnique(c *catalog.Collection, k *sql.Constraint) (*catalog.Change, error) {
+	ix, err := b.uniqueConstraint(c, k, b.keyNameTaken(c))
+	if e, ok := dberr.As(err); ok && e.Code == dberr.UndefinedColumn {
+		e.Position = 0 // as PostgreSQL has it in ALTER
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.Indexes = append(slices.Clone(c.Indexes), ix) // a foreign key may follow that refers to it
+	return &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Index: ix}}, nil
+}
+
+// alterKeys returns what adds a UNIQUE constraint or a foreign key: a change of its own; nil for other actions.
 func (b *binder) alterKeys(c *catalog.Collection, a *sql.AlterAction) (*catalog.Change, error) {
-	if x, err := b.alterUnique(c, a); x != nil || err != nil {
-		return x, err
+	if a.Kind == sql.AddConstraint && a.Constraint.Kind == sql.UniqueConstraint {
+		return b.addUnique(c, a.Constraint)
 	}
 	return b.alterForeign(c, a)
 }
 
-// columnKeys returns what the constraints of a new column add behind it.
-func (b *binder) columnKeys(c *catalog.Collection, d *sql.ColumnDef) (all []*catalog.Change, err error) {
+// columnKeys returns what a new column's constraints of a kind add behind it.
+func (b *binder) columnKeys(c *catalog.Collection, d *sql.ColumnDef, kind sql.ConstraintKind) (all []*catalog.Change, err error) {
 	for i := range d.Constraints {
 		k := d.Constraints[i]
-		if k.Kind != sql.UniqueConstraint && k.Kind != sql.ForeignKey {
+		if k.Kind != kind {
 			continue
 		}
 		k.Columns = []string{d.Name}

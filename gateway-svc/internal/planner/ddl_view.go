@@ -201,7 +201,7 @@ func (b *binder) alterView(c *catalog.Collection, a *sql.AlterAction) (_ []catal
 		return []catalog.Action{{SetView: &catalog.SetView{View: &v}}}, true, setViewOptions(&v, a.Options, a.Kind == sql.ResetOptions)
 	case a.Kind == sql.OwnerTo, a.Kind == sql.SetSchema, a.Kind == sql.AlterOther,
 		plain && (a.Kind == sql.SetDefault || a.Kind == sql.DropDefault),
-		!plain && (options || a.Kind == sql.SetStatistics || a.Kind == sql.SetStorage):
+		!plain && (options || a.Kind == sql.SetStatistics || a.Kind == sql.SetStorage || a.Kind == sql.Tune):
 		return nil, false, nil
 	}
 	return nil, true, notFor(c, "this ALTER action cannot be performed on relation \"%s\"")

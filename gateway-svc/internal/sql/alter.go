@@ -154,8 +154,11 @@ func (p *parser) alterAction(t ObjectType) AlterAction {
 // alterOther steps over an action that NodeDB does not carry out.
 func (p *parser) alterOther(a *AlterAction) {
 	start := p.tok().start
-	if p.k == kwReplica && p.peek(1) == kwIdentity {
+	switch {
+	case p.k == kwReplica && p.peek(1) == kwIdentity:
 		a.Kind = ReplicaIdentity
+	case p.k == kwCluster, p.k == kwWithout, p.k == kwCompression, p.k == kwReset, p.k == '(':
+		a.Kind = Tune
 	}
 	enable, rowSecurity := p.k == kwEnable, p.peek(1) == kwRow
 	for depth := 0; p.failed == nil; p.next() {

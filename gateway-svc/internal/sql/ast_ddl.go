@@ -310,6 +310,7 @@ const (
 	SetLogged          //
 	SetUnlogged        //
 	ReplicaIdentity    // Text
+	Tune               // Text: CLUSTER ON, SET WITHOUT, a column's compression and options
 	SetTablespace      // Name
 	AlterConstraint    // Name, Constraint
 )

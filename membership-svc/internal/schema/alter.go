@@ -61,7 +61,8 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 
 // namesOnly reports whether writers need not care about an action.
 func namesOnly(a *catalog.Action) bool {
-	return a.RenameTo != "" || a.RenameColumn != nil || a.RenameIndex != nil || a.RenameConstraint != nil || a.SetOwner != "" || a.SetOwnedBy != nil
+	return a.RenameTo != "" || a.RenameColumn != nil || a.RenameIndex != nil || a.RenameConstraint != nil || a.SetOwner != "" || a.SetOwnedBy != nil ||
+		a.AdoptIndex != 0
 }
 
 // dropsAlong notes the sequences that go with what an action drops.
@@ -110,6 +111,21 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 		}
 	case a.DropPrimaryKey:
 		return b.dropPrimaryKey(n)
+	case a.DropIndex != 0:
+		if n.Index(a.DropIndex) == nil {
+			return changed("an index of table %q is gone", n.Name)
+		}
+		if err := b.unreferredIndex(n, n.Index(a.DropIndex)); err != nil {
+			return err
+		}
+	case a.AdoptIndex != 0:
+		if ix := n.Index(a.AdoptIndex); ix == nil || !ix.Enforced() {
+			return changed("an index of table %q is gone", n.Name)
+		}
+	case a.DropExpression != 0:
+		if _, err := publicColumn(n, a.DropExpression); err != nil {
+			return err
+		}
 	case a.AddCheck != nil:
 		k := *a.AddCheck
 		a.AddCheck = &k
@@ -290,6 +306,12 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 		n.ForeignKeys = slices.DeleteFunc(slices.Clone(n.ForeignKeys), func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, a.DropColumn) })
 		n.Indexes = slices.DeleteFunc(n.Indexes, func(ix catalog.Index) bool { return indexUses(&ix, a.DropColumn) })
 		n.Checks = slices.DeleteFunc(n.Checks, func(k catalog.Check) bool { return uses(&k.Expr, a.DropColumn) })
+	case a.DropIndex != 0:
+		n.Indexes = slices.DeleteFunc(n.Indexes, func(ix catalog.Index) bool { return ix.ID == a.DropIndex })
+	case a.AdoptIndex != 0:
+		n.Index(a.AdoptIndex).Constraint = true
+	case a.DropExpression != 0:
+		withColumn(n, a.DropExpression, func(c *catalog.Column) { c.Generated = nil })
 	case a.AddCheck != nil:
 		n.Checks = append(n.Checks, *a.AddCheck)
 	case a.ValidateCheck != "":
@@ -340,7 +362,9 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 			n.OwnedBy = nil
 		}
 	case a.SetType != nil:
-		withColumn(n, a.SetType.Column, func(c *catalog.Column) { c.Type, c.Domain = a.SetType.Type, a.SetType.Domain })
+		withColumn(n, a.SetType.Column, func(c *catalog.Column) {
+			c.Type, c.Domain, c.Collation = a.SetType.Type, a.SetType.Domain, a.SetType.Collation
+		})
 	case a.RenameColumn != nil:
 		withColumn(n, a.RenameColumn.ID, func(c *catalog.Column) { c.Name = a.RenameColumn.To })
 	case a.RenameTo != "":

@@ -12,8 +12,8 @@ import (
 //	new columns are kept up by writers, seen by nobody
 //	they are seen; new rows obey new checks and NOT NULLs; then old rows are checked
 //	   (up to here it can be undone)
-//	dropped columns are seen by nobody, nor used indexes over them
-//	their indexes get no new entries
+//	dropped columns are seen by nobody, nor are dropped indexes used
+//	these indexes get no new entries
 //	everything is as asked
 //	entries of dropped indexes are removed
 //
@@ -60,14 +60,16 @@ func alterSteps(j *metagroup.Job) []Step {
 			indexes = append(indexes, before.Indexes[i].ID)
 		}
 	}
-	if len(columns) > 0 {
+	if len(columns)+len(indexes) > 0 {
 		steps = append(steps, Step{Name: "hiding", Publish: publish(id, func(n *catalog.Collection) {
 			for _, col := range columns {
 				withColumn(n, col, func(c *catalog.Column) {
 					c.State, c.NotNull, c.NotNullState = catalog.WriteOnly, false, ""
 				})
 			}
-			n.Checks = slices.DeleteFunc(n.Checks, func(k catalog.Check) bool { return after.CheckNamed(k.Name) == nil && !narrows(actions, after, k.ID) })
+			n.Checks = slices.DeleteFunc(n.Checks, func(k catalog.Check) bool {
+				return constraintName(after, k.ID) == nil && !narrows(actions, after, k.ID)
+			})
 			n.ForeignKeys = slices.DeleteFunc(n.ForeignKeys, func(k catalog.ForeignKey) bool { return constraintName(after, k.ID) == nil })
 			indexState(n, indexes, catalog.WriteOnly)
 		}), Floor: floor, Final: true})

@@ -202,7 +202,9 @@ func (b *beginning) unreferredIndex(c *catalog.Collection, x *catalog.Index) err
 	if x.Constraint {
 		what = "constraint " + x.Name + " on table " + c.Name
 	}
-	return b.unreferred(c, what, "index "+x.Name, func(r catalog.Reference) bool { return r.Key.Index == x.ID })
+	return b.unreferred(c, what, "index "+x.Name, func(r catalog.Reference) bool {
+		return r.Key.Index == x.ID && (r.Child.ID != c.ID || c.ForeignKeyNamed(r.Key.Name) != nil)
+	})
 }
 
 // unreferredColumn is unreferred for a column of n, whose own keys may be gone, or go with it.

@@ -66,10 +66,11 @@ func (b *beginning) addPrimaryKey(old, target *catalog.Collection, key *catalog.
 		return duplicateConstraint(target, key.Name)
 	}
 	target.HiddenKey, target.PrimaryKey, target.PrimaryKeyName = false, key.Columns, key.Name
-	if old.HiddenKey || key.Name != old.PrimaryKeyName {
+	freed := old.IndexNamed(key.Name) != nil && target.IndexNamed(key.Name) == nil || !old.HiddenKey && key.Name == old.PrimaryKeyName
+	if !freed {
 		return b.defineKey(target)
 	}
-	target.PrimaryKeyName = "" // the key that it replaces has the name still
+	target.PrimaryKeyName = "" // the key or index that it replaces has the name still
 	err := b.defineKey(target)
 	target.PrimaryKeyName = key.Name
 	return err

@@ -1,0 +1,90 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+)
+
+// The passes in which PostgreSQL carries out the clauses of one ALTER TABLE, however they are written.
+const (
+	dropPass = iota
+	typePass
+	columnPass
+	constraintPass
+	lastPass
+)
+
+// inPasses returns the clauses of an ALTER of c in the order of their passes.
+func inPasses(c *catalog.Collection, clauses []sql.AlterAction) []*sql.AlterAction {
+	all := make([]*sql.AlterAction, len(clauses))
+	for i := range clauses {
+		all[i] = &clauses[i]
+	}
+	slices.SortStableFunc(all, func(a, b *sql.AlterAction) int { return pass(c, a) - pass(c, b) })
+	return all
+}
+
+func pass(c *catalog.Collection, a *sql.AlterAction) int {
+	switch a.Kind {
+	case sql.DropColumn, sql.DropConstraint:
+		return dropPass
+	case sql.DropDefault, sql.DropNotNull, sql.DropIdentity, sql.DropExpression:
+		if c.ColumnNamed(a.Name) != nil { // else the statement may add it
+			return dropPass
+		}
+	case sql.SetType:
+		return typePass
+	case sql.AddColumn:
+		return columnPass
+	case sql.SetNotNull:
+		return constraintPass
+	case sql.AddConstraint:
+		if a.Constraint.Kind != sql.ForeignKey {
+			return constraintPass
+		}
+	}
+	return lastPass
+}
+
+// foresee lets later clauses of a statement see in c, its own copy of a table, what actions will do.
+func foresee(c *catalog.Collection, actions []catalog.Action) {
+	c.Columns, c.Indexes = slices.Clone(c.Columns), slices.Clone(c.Indexes)
+	c.Checks, c.ForeignKeys = slices.Clone(c.Checks), slices.Clone(c.ForeignKeys)
+	for _, a := range actions {
+		switch {
+		case a.AddColumn != nil:
+			c.Columns = append(c.Columns, *a.AddColumn)
+		case a.DropColumn != 0:
+			goes := func(columns []uint32) bool { return slices.Contains(columns, a.DropColumn) }
+			c.Columns = slices.DeleteFunc(c.Columns, func(k catalog.Column) bool { return k.ID == a.DropColumn })
+			c.Indexes = slices.DeleteFunc(c.Indexes, func(k catalog.Index) bool { return goes(indexColumns(&k)) })
+			c.Checks = slices.DeleteFunc(c.Checks, func(k catalog.Check) bool { return goes(columnsOf(&k.Expr)) })
+			c.ForeignKeys = slices.DeleteFunc(c.ForeignKeys, func(k catalog.ForeignKey) bool { return goes(k.Columns) })
+		case a.AddCheck != nil:
+			c.Checks = append(c.Checks, *a.AddCheck)
+		case a.DropCheck != "":
+			c.Checks = slices.DeleteFunc(c.Checks, func(k catalog.Check) bool { return k.Name == a.DropCheck })
+		case a.DropForeignKey != "":
+			c.ForeignKeys = slices.DeleteFunc(c.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Name == a.DropForeignKey })
+		case a.DropIndex != 0:
+			c.Indexes = slices.DeleteFunc(c.Indexes, func(k catalog.Index) bool { return k.ID == a.DropIndex })
+		case a.SetNotNull != 0:
+			c.Column(a.SetNotNull).NotNull = true
+		case a.DropNotNull != 0:
+			c.Column(a.DropNotNull).NotNull = false
+		case a.DropExpression != 0:
+			c.Column(a.DropExpression).Generated = nil
+		case a.SetType != nil:
+			col := c.Column(a.SetType.Column)
+			col.Type, col.Domain = a.SetType.Type, a.SetType.Domain
+		case a.SetDefault != nil:
+			col := c.Column(a.SetDefault.Column)
+			col.Default, col.Sequence = a.SetDefault.Default, 0
+		case a.SetIdentity != nil && a.SetIdentity.Identity == catalog.NoIdentity:
+			col := c.Column(a.SetIdentity.Column)
+			col.Identity, col.Sequence = catalog.NoIdentity, 0
+		}
+	}
+}

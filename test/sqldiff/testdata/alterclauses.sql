@@ -1,0 +1,86 @@
+-- A constraint is replaced under its name by one statement.
+CREATE TABLE ka (id int PRIMARY KEY, up int REFERENCES ka, u int UNIQUE, n int CHECK (n > 0));
+INSERT INTO ka VALUES (1, NULL, 1, 1), (2, 1, 2, 2);
+ALTER TABLE ka DROP CONSTRAINT ka_n_check, ADD CONSTRAINT ka_n_check CHECK (n > 1);
+INSERT INTO ka VALUES (3, 1, 3, 0);
+ALTER TABLE ka DROP CONSTRAINT ka_n_check, ADD CONSTRAINT ka_n_check CHECK (n >= 0);
+ALTER TABLE ka DROP CONSTRAINT ka_up_fkey, ADD CONSTRAINT ka_up_fkey FOREIGN KEY (up) REFERENCES ka ON DELETE SET NULL;
+ALTER TABLE ka ADD CONSTRAINT ka_u_key UNIQUE (u, n), DROP CONSTRAINT ka_u_key;
+INSERT INTO ka VALUES (3, 1, 1, 0);
+INSERT INTO ka VALUES (4, 1, 1, 0);
+ALTER TABLE ka DROP CONSTRAINT ka_u_key, ADD CONSTRAINT ka_u_key UNIQUE (u);
+INSERT INTO ka VALUES (4, 1, 1, 0);
+ALTER TABLE ka ADD CHECK (u > 0), ADD CHECK (u < 9);
+SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'ka'::regclass ORDER BY 1;
+-- What is dropped is not held against the new values.
+BEGIN;
+ALTER TABLE ka DROP CONSTRAINT ka_u_key, ALTER u TYPE bigint;
+ROLLBACK;
+ALTER TABLE ka ALTER n TYPE bigint USING 0, DROP CONSTRAINT ka_u_key;
+SELECT * FROM ka ORDER BY id;
+-- Drops come first, then types, columns, constraints and defaults.
+CREATE TABLE kb (id int PRIMARY KEY, a int NOT NULL, b int UNIQUE, c int, CHECK (a < c));
+INSERT INTO kb VALUES (1, 1, 1, 2);
+ALTER TABLE kb ALTER a DROP NOT NULL, ALTER a SET NOT NULL;
+INSERT INTO kb VALUES (2, NULL, 2, 2);
+ALTER TABLE kb DROP CONSTRAINT kb_b_key, DROP b, DROP c;
+ALTER TABLE kb ALTER a SET DEFAULT 'x', ALTER a TYPE text;
+ALTER TABLE kb ADD FOREIGN KEY (up) REFERENCES kb (z), ADD UNIQUE (z), ADD z int, ADD up int;
+SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'kb'::regclass ORDER BY 1;
+ALTER TABLE kb DROP CONSTRAINT kb_z_key;
+ALTER TABLE kb DROP CONSTRAINT kb_up_fkey, DROP CONSTRAINT kb_z_key;
+ALTER TABLE kb ADD PRIMARY KEY (a), DROP CONSTRAINT kb_pkey;
+INSERT INTO kb (id) VALUES (1) RETURNING *;
+SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'kb'::regclass ORDER BY 1;
+ALTER TABLE kb ALTER a TYPE text COLLATE "C";
+SELECT collation_name::text FROM information_schema.columns WHERE table_name = 'kb' AND column_name = 'a';
+-- Generated columns.
+CREATE TABLE kc (a int, b int GENERATED ALWAYS AS (a * 2) STORED, c int GENERATED ALWAYS AS (a * 3) STORED);
+INSERT INTO kc VALUES (1);
+ALTER TABLE kc ALTER b DROP EXPRESSION;
+ALTER TABLE kc ALTER b DROP EXPRESSION;
+ALTER TABLE kc ALTER b DROP EXPRESSION IF EXISTS;
+UPDATE kc SET a = 5 RETURNING *;
+ALTER TABLE kc DROP a;
+ALTER TABLE kc DROP a CASCADE;
+INSERT INTO kc VALUES (7);
+SELECT * FROM kc ORDER BY 1;
+-- A primary key finds a free name; ALTER TABLE renames indexes too.
+CREATE INDEX kc_pkey ON kc (b);
+ALTER TABLE kc ADD PRIMARY KEY (b);
+ALTER TABLE kc_pkey RENAME TO kc_b;
+SELECT indexname FROM pg_indexes WHERE tablename = 'kc' ORDER BY 1;
+-- What dumps say about PostgreSQL's storage.
+ALTER TABLE kc CLUSTER ON kc_b;
+ALTER TABLE kc SET WITHOUT CLUSTER, SET WITHOUT OIDS;
+ALTER TABLE ONLY kb ALTER COLUMN a SET COMPRESSION pglz, ALTER a SET (n_distinct = 5), ALTER a RESET (n_distinct);
+-- Constraints take over indexes that were built beforehand.
+CREATE TABLE kd (id int, e text UNIQUE, n int);
+INSERT INTO kd VALUES (1, 'a', 1), (2, 'b', 2);
+CREATE UNIQUE INDEX kd_id ON kd (id);
+CREATE UNIQUE INDEX kd_en ON kd (e, n);
+CREATE UNIQUE INDEX kd_n ON kd (n);
+CREATE UNIQUE INDEX kd_some ON kd (id) WHERE n > 0;
+CREATE UNIQUE INDEX kd_lower ON kd (lower(e), n);
+CREATE UNIQUE INDEX kd_desc ON kd (id DESC);
+CREATE INDEX kd_plain ON kd (n);
+ALTER TABLE kd ADD UNIQUE USING INDEX kd_none;
+ALTER TABLE kd ADD UNIQUE USING INDEX kc_b;
+ALTER TABLE kd ADD UNIQUE USING INDEX kd_e_key;
+ALTER TABLE kd ADD UNIQUE USING INDEX kd_some;
+ALTER TABLE kd ADD UNIQUE USING INDEX kd_lower;
+ALTER TABLE kd ADD UNIQUE USING INDEX kd_desc;
+ALTER TABLE kd ADD UNIQUE USING INDEX kd_plain;
+DROP INDEX kd_some, kd_lower, kd_desc, kd_plain;
+ALTER TABLE kd DROP CONSTRAINT kd_e_key, ADD CONSTRAINT kd_e_key UNIQUE USING INDEX kd_en;
+ALTER TABLE kd ADD PRIMARY KEY USING INDEX kd_id;
+ALTER TABLE kd ADD UNIQUE USING INDEX kd_n DEFERRABLE INITIALLY DEFERRED;
+SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'kd'::regclass ORDER BY 1;
+SELECT indexdef FROM pg_indexes WHERE tablename = 'kd' ORDER BY 1;
+INSERT INTO kd VALUES (3, 'a', 1) ON CONFLICT ON CONSTRAINT kd_e_key DO NOTHING;
+BEGIN;
+INSERT INTO kd VALUES (3, 'c', 1);
+COMMIT;
+INSERT INTO kd VALUES (1, 'c', 3);
+DROP INDEX kd_e_key;
+DROP TABLE ka, kb, kc, kd;
