@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -24,9 +25,11 @@ func (x *execution) showGrants(t *table, role string) error {
 	if err != nil {
 		return err
 	}
+	var rows [][]string
+	add := func(row ...string) { rows = append(rows, row) }
 	for _, m := range catalog.Memberships.All(snap) {
 		if meant(m.Member) {
-			t.add("role", "", names[m.Role], "", names[m.Member], "MEMBER", strconv.FormatBool(m.Admin), names[m.Grantor])
+			add("role", "", names[m.Role], "", names[m.Member], "MEMBER", strconv.FormatBool(m.Admin), names[m.Grantor])
 		}
 	}
 	for _, thing := range grant.Things(snap) {
@@ -42,11 +45,15 @@ func (x *execution) showGrants(t *table, role string) error {
 			for _, g := range snap.Grants(part, thing.Owner) {
 				for i, some := range [...]catalog.Privileges{g.Privileges &^ g.Grantable, g.Grantable} {
 					if some != 0 && meant(g.Grantee) {
-						t.add(kind, thing.Schema, name, column, names[g.Grantee], strings.Join(some.Names(), ", "), strconv.FormatBool(i == 1), names[g.Grantor])
+						add(kind, thing.Schema, name, column, names[g.Grantee], strings.Join(some.Names(), ", "), strconv.FormatBool(i == 1), names[g.Grantor])
 					}
 				}
 			}
 		}
+	}
+	slices.SortFunc(rows, slices.Compare)
+	for _, row := range rows {
+		t.add(row...)
 	}
 	return nil
 }
