@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/rpcclient"
 )
 
-// Tokens, idempotency keys and notifications are those of the cluster, not of a frontend.
+// Tokens, idempotency keys, notifications, API keys and denials are those of the cluster, not of a frontend.
 func TestHTTPAtTwoFrontends(t *testing.T) {
 	c := Start(t, Config{Frontends: 2})
 	var at []string
@@ -70,4 +70,13 @@ func TestHTTPAtTwoFrontends(t *testing.T) {
 	if len(o.Nodes) != len(c.All()) || len(o.Shards) != 4 || !o.Nodes[0].Ready {
 		t.Errorf("got %+v", o)
 	}
+
+	made := do("POST", at[0]+"query", `{"sql":"CREATE USER ada; CREATE API KEY hers ROLE ada"}`, "ndb_")
+	hers := http.Header{"Authorization": {"Bearer " + regexp.MustCompile(`ndb_\w+`).FindString(string(made))}}
+	if ws, _, err = websocket.Dial(t.Context(), at[1]+"ws", &websocket.DialOptions{HTTPHeader: hers}); err != nil {
+		t.Fatal(err)
+	}
+	defer ws.CloseNow()
+	do("POST", at[0]+"query", `{"sql":"DENY USER ada"}`, "DENY")
+	hear("57P01")
 }

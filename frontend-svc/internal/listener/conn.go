@@ -24,7 +24,7 @@ type Conn struct {
 	PID      int32                // of its last session
 
 	addr   netip.Addr      // the client's
-	login  *security.Login // that Register has counted; nil if there is none
+	login  *security.Login // of the last Register
 	proven string          // the verifier of the last password that was right
 	halted chan struct{}   // closed when stopped is set
 
@@ -43,6 +43,9 @@ type Conn struct {
 	spoke      bool         // it has said what it wants
 	turned     bool         // it gave up its place to another
 	registered bool
+
+	// counted is the role of login until Logout: a connection of HTTP may end under its request.
+	counted atomic.Pointer[security.Role]
 
 	messages atomic.Uint64 // received so far
 	checked  uint64        // messages at the last look of watchClients

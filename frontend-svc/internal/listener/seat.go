@@ -107,14 +107,14 @@ func (c *Conn) Register(login *security.Login) error {
 	}
 	c.Logout()
 	c.login = login
+	c.counted.Store(login.Role)
 	return c.place(login.Role)
 }
 
 // Logout is for protocols whose every request is a login.
 func (c *Conn) Logout() {
-	if c.login != nil {
-		c.Door.Logins.uncount(c.login.Role)
-		c.login = nil
+	if role := c.counted.Swap(nil); role != nil {
+		c.Door.Logins.uncount(role)
 	}
 }
 

@@ -139,19 +139,21 @@ func (x *execution) deny(ctx context.Context, s *sql.Deny) error {
 	if err != nil {
 		return err
 	}
-	switch listed := catalog.Denials.Get(x.view.snap, who.Key()) != nil; {
-	case s.Allow && listed:
-		return x.changeLogins(ctx, command, catalog.Denials.Drop(who.Key()))
+	// Also what changes nothing goes to membership: this gateway may be behind.
+	entry := catalog.Denials.Get(x.view.snap, who.Key())
+	switch {
 	case s.Allow:
-		x.warn(dberr.Warning, "\""+s.Name+"\" is not on the deny list")
-		fallthrough
-	case listed:
-		return x.tagged(command)
+		if entry == nil {
+			x.warn(dberr.Warning, "\""+s.Name+"\" is not on the deny list")
+		}
+		return x.changeLogins(ctx, command, catalog.Denials.Drop(who.Key()))
 	case x.among(who):
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "DENY %s would lock this session out", s.What).
 			WithHint("Run it as another superuser, or from another address.")
+	case entry == nil:
+		entry = &catalog.Denial{Denied: who, By: x.view.SessionUser(), Since: micros(clock.Now())}
 	}
-	return x.changeLogins(ctx, command, catalog.Denials.Put(&catalog.Denial{Denied: who, By: x.view.SessionUser(), Since: micros(clock.Now())}))
+	return x.changeLogins(ctx, command, catalog.Denials.Put(entry))
 }
 
 // whom returns whom DENY or ALLOW names.

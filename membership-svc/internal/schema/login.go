@@ -50,7 +50,7 @@ func (b *beginning) putDenial(d *catalog.Denial) error {
 		return err
 	}
 	switch {
-	case len(catalog.Denials.All(b.s.Catalog)) >= maxDenials:
+	case catalog.Denials.Get(b.s.Catalog, d.Key()) == nil && len(catalog.Denials.All(b.s.Catalog)) >= maxDenials:
 		return dberr.New(dberr.ProgramLimitExceeded, "the deny list has at most %d entries", maxDenials).WithHint("Deny whole networks.")
 	case d.Role != 0:
 		return b.roles(nil, d.Role)

@@ -107,7 +107,7 @@ func (c *call) problem(err error) *problem {
 	switch {
 	case p.Status == http.StatusInternalServerError && c.ctx.Err() == nil:
 		c.s.door.Logger.Error("a request failed", "request", c.id, "remote", c.conn.Remote, "err", err)
-	case errors.Is(err, dberr.InvalidPassword):
+	case p.Status == http.StatusUnauthorized && err != error(errNoLogin):
 		c.s.door.Logger.Info("a client was refused", "request", c.id, "remote", c.conn.Remote, "err", err)
 	}
 	return p
