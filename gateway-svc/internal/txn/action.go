@@ -55,10 +55,10 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 	s.acted = true
 	s.x.expect(tableOf(l.Child))
 	if action == catalog.RefCascade && l.rows == nil {
-		return s.children(ctx, l.link, l.keys, plan.SourceOf(l.Child, columns), func(src plan.Source, a plan.Access) error {
+		return s.children(ctx, l.link, l.keys, childWork{src: plan.SourceOf(l.Child, columns), op: func(src plan.Source, a plan.Access) plan.Op {
 			src.Project = nil
-			return s.x.inTurn(ctx, &plan.BulkDelete{Source: src, Access: a}, s.ts, nil, nil)
-		})
+			return &plan.BulkDelete{Source: src, Access: a}
+		}})
 	}
 	if action != catalog.RefCascade {
 		next = nil
@@ -106,18 +106,17 @@ func (l loss) changed() (keys [][]byte, next map[string][]value.Value, err error
 func (s *settlement) update(ctx context.Context, l loss, a *physical.Action, next map[string][]value.Value) error {
 	x := s.x
 	if a.InPlace != nil && len(next) <= 1 {
-		return s.children(ctx, l.link, l.keys, a.InPlace.Source, func(src plan.Source, access plan.Access) error {
+		update := func(src plan.Source, access plan.Access) plan.Op {
 			op := &plan.BulkUpdate{Update: *a.InPlace, Access: access}
 			op.Source = src
-			return x.inTurn(ctx, op, s.ts, next[string(l.keys[0])], nil)
-		})
+			return op
+		}
+		return s.children(ctx, l.link, l.keys, childWork{src: a.InPlace.Source, op: update, params: next[string(l.keys[0])]})
 	}
 	// All are read before one is written: the new key of some may be the old one of others.
 	run := &physical.Execution{C: x.s.C, Remote: x, Snapshot: x.s.Snapshot, Memory: x.s.Memory}
 	return a.Run(ctx, run, func(sink func(*value.Batch) error) error {
-		return s.children(ctx, l.link, l.keys, a.Source, func(src plan.Source, access plan.Access) error {
-			return x.inTurn(ctx, readOf(src, access), s.ts, nil, sink)
-		})
+		return s.children(ctx, l.link, l.keys, childWork{src: a.Source, op: readOf, sink: sink})
 	}, func(old []value.Value) []value.Value {
 		key, _ := l.Key.ParentKey(l.parent, old)
 		return next[string(l.parent.AppendKey(nil, key))]

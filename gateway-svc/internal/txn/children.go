@@ -1,10 +1,12 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
@@ -18,17 +20,25 @@ import (
 // childKeys is how many keys one request looks for.
 const childKeys = 256
 
-// children calls f with ways to find the rows that refer to some keys: src with a filter, and an
-// access. They are to be looked for at s.ts, which is fetched after their parents were locked:
-// whoever refers to one has held that lock before, and is committed.
-func (s *settlement) children(ctx context.Context, l link, keys [][]byte, src plan.Source, f func(plan.Source, plan.Access) error) (err error) {
+// childWork is what is done with the rows that refer to some keys.
+type childWork struct {
+	src plan.Source
+	// op makes the operation of src with a filter, and an access.
+	op     func(plan.Source, plan.Access) plan.Op
+	params []value.Value
+	sink   func(*value.Batch) error
+}
+
+// children does work on the rows that refer to some keys. They are looked for at s.ts, which is fetched
+// after their parents were locked: whoever refers to one has held that lock before, and is committed.
+func (s *settlement) children(ctx context.Context, l link, keys [][]byte, w childWork) (err error) {
 	if len(keys) == 0 {
 		return nil
 	}
 	if l.Child.Life == catalog.Rewriting {
 		return catalog.ErrRewriting
 	}
-	mode := lock.RowExclusive
+	src, mode := w.src, lock.RowExclusive
 	if src.Lock == plan.ForKeyShare {
 		mode = lock.RowShare
 	}
@@ -59,30 +69,57 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, src pl
 		if err != nil {
 			return err
 		}
-		if err := f(src, access); err != nil {
+		parts, err := router.Split(s.x.s.Snapshot, w.op(src, access), nil)
+		if err == nil {
+			parts, err = s.withRows(ctx, parts, src, access)
+		}
+		if err == nil {
+			err = s.x.partsInTurn(ctx, parts, s.ts, w.params, w.sink)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// withRows leaves out the parts whose shards have none of the rows. Locks are waited for at one shard
+// after the other; this takes none, and asks all at once.
+func (s *settlement) withRows(ctx context.Context, parts []router.Part, src plan.Source, a plan.Access) ([]router.Part, error) {
+	if len(parts) < 2 {
+		return parts, nil
+	}
+	one := plan.Source{Table: src.Table, Columns: src.Columns, Types: src.Types, Filter: src.Filter, Limit: 1}
+	looks, err := router.Split(s.x.s.Snapshot, readOf(one, a), nil)
+	if err != nil {
+		return nil, err
+	}
+	now, found := s.x.now(), make([]bool, len(looks))
+	err = cmp.Or(each(len(looks), func(i int) error {
+		return now.read(ctx, &looks[i], s.ts, nil, func(b *value.Batch) error {
+			found[i] = found[i] || b.N > 0
+			return nil
+		})
+	})...)
+	has := map[uint32]bool{}
+	for i, p := range looks {
+		has[p.Shard.ID] = has[p.Shard.ID] || found[i]
+	}
+	return slices.DeleteFunc(parts, func(p router.Part) bool { return !has[p.Shard.ID] }), err
+}
+
 // childless fails, with the error that violation makes, if a row refers to one of some keys.
 func (s *settlement) childless(ctx context.Context, l link, keys [][]byte, violation func(*catalog.Collection, []value.Value) error) error {
 	src := plan.SourceOf(l.Child, l.Key.Columns)
 	src.Lock, src.Limit = plan.ForKeyShare, 1
-	return s.children(ctx, l, keys, src, func(src plan.Source, a plan.Access) error {
-		var found error
-		err := s.x.inTurn(ctx, readOf(src, a), s.ts, nil, func(b *value.Batch) error {
-			if b.N > 0 && found == nil {
-				found = violation(l.parent, b.Row(nil, 0))
-			}
-			return nil
-		})
-		if err != nil {
-			return err
+	var found error
+	err := s.children(ctx, l, keys, childWork{src: src, op: readOf, sink: func(b *value.Batch) error {
+		if b.N > 0 && found == nil {
+			found = violation(l.parent, b.Row(nil, 0))
 		}
-		return found
-	})
+		return nil
+	}})
+	return cmp.Or(err, found)
 }
 
 func readOf(src plan.Source, a plan.Access) plan.Op {

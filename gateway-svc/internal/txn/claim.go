@@ -114,7 +114,7 @@ func (x *Stmt) claimOf(ctx context.Context, c *claims) error {
 // claim makes keys the rows' that the statement has written. It waits for one shard after
 // the other, in the order of vshards, so that two statements never wait for each other.
 func (x *Stmt) claim(ctx context.Context, t plan.Table, keys plan.OwnedKeys) error {
-	return x.inTurn(ctx, &plan.Claim{Table: t, Keys: netted(keys)}, 0, nil, nil)
+	return x.inTurn(ctx, &plan.Claim{Table: t, Keys: netted(keys)}, nil)
 }
 
 // netted keeps the last of what each row did about a key, and orders keys by their vshards. Rows

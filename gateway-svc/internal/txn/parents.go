@@ -146,7 +146,7 @@ func (x *Stmt) lockRows(ctx context.Context, l link, rows, wanted plan.Keys) (pl
 	src.Lock = plan.ForKeyShare
 	found := make(map[string]bool, len(rows))
 	var row []value.Value
-	err := x.inTurn(ctx, &plan.PointGet{Source: src, Keys: rows}, 0, nil, func(b *value.Batch) error {
+	err := x.inTurn(ctx, &plan.PointGet{Source: src, Keys: rows}, func(b *value.Batch) error {
 		for i := range b.N {
 			row = b.Row(row[:0], i)
 			found[string(l.parent.AppendKey(nil, row))] = true
@@ -167,7 +167,7 @@ func (x *Stmt) lockOwners(ctx context.Context, l link, wanted plan.Keys) (plan.K
 			return nil, err
 		}
 		var rows plan.Keys
-		now := &Stmt{t: x.t, s: x.s, before: x.t.written()} // sees what this statement has claimed
+		now := x.now()
 		for i := range parts {
 			err := now.read(ctx, &parts[i], 0, nil, func(b *value.Batch) error {
 				for r := range b.N {
@@ -194,12 +194,23 @@ func (x *Stmt) lockOwners(ctx context.Context, l link, wanted plan.Keys) (plan.K
 
 func tableOf(c *catalog.Collection) plan.Table { return plan.Table{ID: c.ID, Version: c.Version} }
 
+// now returns a statement for the reads of foreign keys, which see what this one has written and claimed so far.
+func (x *Stmt) now() *Stmt {
+	now := &Stmt{t: x.t, s: x.s, before: x.t.written()}
+	now.settling.Store(true)
+	return now
+}
+
 // inTurn carries out an operation that writes or locks at one shard after the other.
-func (x *Stmt) inTurn(ctx context.Context, op plan.Op, ts uint64, params []value.Value, sink func(*value.Batch) error) error {
+func (x *Stmt) inTurn(ctx context.Context, op plan.Op, sink func(*value.Batch) error) error {
 	parts, err := router.Split(x.s.Snapshot, op, nil)
 	if err != nil {
 		return err
 	}
+	return x.partsInTurn(ctx, parts, 0, nil, sink)
+}
+
+func (x *Stmt) partsInTurn(ctx context.Context, parts []router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) error {
 	for i := range parts {
 		if _, err := x.writePart(ctx, &parts[i], ts, params, x.heed(sink)); err != nil {
 			return err

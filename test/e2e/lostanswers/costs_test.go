@@ -144,6 +144,16 @@ func TestCosts(t *testing.T) {
 	}
 }
 
+// A parent's children are looked for in one round, however many shards there are, and a shard
+// without any takes no part in the commit.
+func TestCostOfAParent(t *testing.T) {
+	k := startKeyed(t)
+	parent := k.id("users", 1)
+	k.want("", "INSERT INTO users VALUES (%d, NULL)", parent)
+	everywhere := strings.Repeat("Scan ", len(k.snap.Shards()))
+	k.rounds(fmt.Sprintf("BEGIN; DELETE FROM users WHERE id = %d; COMMIT", parent), "PointDelete", everywhere, "Commit")
+}
+
 // A sequence writes one entry for 32 values, or for more where they are used fast.
 func TestCostOfASequence(t *testing.T) {
 	k := startKeyed(t)
