@@ -187,7 +187,7 @@ func TestKeysOfARefusedRowAreFreeAtOnce(t *testing.T) {
 // ask asks a shard itself.
 func (k *keyed) ask(d *catalog.Shard, op plan.Op) *wire.ExecuteReply {
 	k.t.Helper()
-	req := &wire.ExecuteRequest{Shard: d.ID, Epoch: d.Epoch, Op: op}
+	req := &wire.ExecuteRequest{Shard: d.ID, Epoch: d.Epoch, Op: op, By: wire.Authority{User: k.cfg.User}}
 	reply, err := rpcclient.NewStorage(*k.conn.Load()).Execute(k.ctx, req, nil)
 	if err != nil {
 		k.t.Fatal(err)
