@@ -349,7 +349,7 @@ func parseIdent(a, strict value.Value) (value.Value, error) {
 			for i < len(s) && (isIdentStart(s[i]) || s[i] >= '0' && s[i] <= '9' || s[i] == '$') {
 				i++
 			}
-			parts = append(parts, value.NewText(strings.ToLower(s[start:i])))
+			parts = append(parts, value.NewText(strings.Map(foldASCII, s[start:i])))
 		case len(parts) > 0:
 			return null, bad("No valid identifier after \".\".")
 		case i < len(s) && s[i] == '.':
@@ -372,4 +372,12 @@ func parseIdent(a, strict value.Value) (value.Value, error) {
 
 func isIdentStart(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c >= 0x80
+}
+
+// foldASCII lowers a letter of a name without quotes: others than those of ASCII stay.
+func foldASCII(r rune) rune {
+	if 'A' <= r && r <= 'Z' {
+		r += 'a' - 'A'
+	}
+	return r
 }

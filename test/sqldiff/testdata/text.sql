@@ -26,7 +26,7 @@ SELECT true::text, 'yes'::bool, 'off'::bool, 't'::bool, '1'::bool, 1::bool, 0::b
 SELECT 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'::uuid, '{A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11}'::uuid, 'a0eebc999c0b4ef8bb6d6bb9bd380a11'::uuid < 'b0eebc999c0b4ef8bb6d6bb9bd380a11'::uuid, gen_random_uuid() IS NOT NULL;
 SELECT 'abc' COLLATE "C" < 'ABC', 'ä' > 'z' COLLATE "C", normalize('é', NFD) = 'é', unistr('\0041');
 SELECT 'x' IS NORMALIZED;
-SELECT num_nulls(1, NULL, 'a'), num_nonnulls(1, NULL, 'a'), pg_column_size(1), parse_ident('a.b'), string_agg(x, ',' ORDER BY x) FROM (VALUES ('b'), ('a')) v(x);
+SELECT num_nulls(1, NULL, 'a'), num_nonnulls(1, NULL, 'a'), pg_column_size(1), parse_ident('a.ÄB'), string_agg(x, ',' ORDER BY x) FROM (VALUES ('b'), ('a')) v(x);
 CREATE TABLE tx1 (id int PRIMARY KEY, t text, v varchar(10), c char(6), b bytea, u uuid, bo bool);
 INSERT INTO tx1 SELECT g, repeat(chr(97 + g % 26), g % 5 + 1), 'v' || g, 'c' || g % 10, decode(lpad(to_hex(g), 4, '0'), 'hex'), md5(g::text)::uuid, g % 2 = 0 FROM generate_series(1, 120) g;
 SELECT * FROM tx1 ORDER BY id LIMIT 5;
