@@ -55,7 +55,10 @@ func (s *Service) bootstrap(ctx context.Context) error {
 			metagroup.Identity.Put(&cluster),
 			metagroup.IDs.Put(&st.Counters),
 			catalog.Settings.Put(&catalog.Setting{Name: schema.GCWindow, Value: schema.DefaultGCWindow.String()}),
-			catalog.Users.Put(&catalog.User{ID: catalog.FirstUser, Name: s.cfg.Superuser, Superuser: true, SCRAM: verifier}),
+			catalog.Users.Put(&catalog.User{
+				ID: catalog.FirstUser, Name: s.cfg.Superuser, SCRAM: verifier,
+				Superuser: true, CreateRole: true, CreateDB: true, Replication: true, BypassRLS: true,
+			}),
 		), nil
 	})
 	if err != nil {

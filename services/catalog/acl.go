@@ -131,6 +131,9 @@ type ACL struct {
 // ACLs is their kind.
 var ACLs = define(Kind[ACL]{name: "acl", key: func(a *ACL) string { return a.Object.Key() }})
 
+// resetStatementsID is the function pg_stat_statements_reset.
+const resetStatementsID ID = 20800
+
 // FirstPrivileges returns what its owner, and what everybody may do with an object that has no ACL.
 func (o Object) FirstPrivileges() (owner, public Privileges) {
 	switch owner, public = o.Kind.Privileges(); {
@@ -138,6 +141,8 @@ func (o Object) FirstPrivileges() (owner, public Privileges) {
 		return 0, 0
 	case o == Object{Kind: SchemaObject, ID: publicID}:
 		return owner, UsageRight
+	case o == Object{Kind: FunctionObject, ID: resetStatementsID}:
+		return owner, 0
 	}
 	return owner, public
 }

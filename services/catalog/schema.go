@@ -25,7 +25,7 @@ const PublicSchema = "public"
 
 const publicID ID = 2200
 
-var public = &Schema{ID: publicID, Name: PublicSchema, Comment: "standard public schema"}
+var public = &Schema{ID: publicID, Name: PublicSchema, Owner: "pg_database_owner", Comment: "standard public schema"}
 
 // DatabaseComment is the Setting that has the comment on the database.
 const DatabaseComment = "database_comment"

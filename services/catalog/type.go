@@ -88,7 +88,7 @@ func (c *Collection) RowType() *Type {
 
 // AsTable returns a table with the type's columns and checks, for what binds and shows those.
 func (t *Type) AsTable() *Collection {
-	return &Collection{ID: t.Relation(), Schema: t.Schema, Name: t.Name, HiddenKey: true, Columns: t.Columns, Checks: t.Checks}
+	return &Collection{ID: t.Relation(), Schema: t.Schema, Name: t.Name, Owner: t.Owner, HiddenKey: true, Columns: t.Columns, Checks: t.Checks}
 }
 
 // Column returns Type and Domain of a column of t, or of its arrays. It is false for arrays of a

@@ -213,7 +213,6 @@ func TestSessionFunctions(t *testing.T) {
 		{"format_type", []Expr{oid(1043), intConst(14)}, "character varying(10)"},
 		{"format_type", []Expr{oid(1), intConst(-1)}, "???"},
 		{"pg_get_function_arguments", []Expr{oid(3464)}, "years integer DEFAULT 0, months integer DEFAULT 0, weeks integer DEFAULT 0, days integer DEFAULT 0, hours integer DEFAULT 0, mins integer DEFAULT 0, secs double precision DEFAULT 0.0"},
-		{"has_table_privilege", []Expr{oid(16400), textConst("select")}, "t"},
 		{"txid_current", nil, "99"},
 	}
 	for _, tt := range tests {

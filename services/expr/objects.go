@@ -177,15 +177,6 @@ func getExpr(_ *Ctx, args []value.Value) (value.Value, error) {
 	return value.NewText(text), nil
 }
 
-func userByID(c *Ctx, oid value.Value) (value.Value, error) {
-	if c.Catalog != nil {
-		if s := c.Catalog.RegName(value.Regrole, uint32(oid.Int())); s != "" {
-			return fn.Name(s), nil
-		}
-	}
-	return fn.Name("unknown (OID=" + value.TextOf(oid, nil) + ")"), nil
-}
-
 // Sizes is a Session that answers pg_relation_size and its kin, of an object's OID or name.
 type Sizes interface {
 	Size(ctx context.Context, function string, object value.Value) (bytes int64, exists bool, err error)
@@ -229,38 +220,6 @@ func toReg(k value.Kind) fn.F1 {
 	}
 }
 
-// hasPrivilege answers has_table_privilege([user,] object, [column,] privilege)
-// and its kin.
-func hasPrivilege(what string) fn.FN {
-	return func(c *Ctx, args []value.Value) (value.Value, error) {
-		rest := args
-		user := ""
-		full := 3
-		if what == "column" {
-			full = 4
-		}
-		if len(args) == full {
-			rest = args[1:]
-			user = args[0].Str()
-			if args[0].Kind() == value.OID && c.Catalog != nil {
-				user = c.Catalog.RegName(value.Regrole, uint32(args[0].Int()))
-			}
-		} else if c.Session != nil {
-			user = c.Session.User()
-		}
-		p, ok := c.Catalog.(Privileges)
-		if !ok {
-			return trueVal, nil
-		}
-		column := null
-		if what == "column" {
-			column = rest[1]
-		}
-		has, err := p.HasPrivilege(what, user, rest[0], column, rest[len(rest)-1].Str())
-		return value.NewBool(has), err
-	}
-}
-
 func indexColumnProperty(_ *Ctx, _, _, prop value.Value) (value.Value, error) {
 	switch prop.Str() {
 	case "asc", "nulls_last", "orderable", "returnable", "search_array", "search_nulls":
@@ -290,9 +249,6 @@ func indexProperty(_ *Ctx, _, prop value.Value) (value.Value, error) {
 	}
 	return null, nil
 }
-
-// noPrivileges is acldefault: privileges are not kept as lists.
-func noPrivileges(_ *Ctx, _, _ value.Value) (value.Value, error) { return null, nil }
 
 // vectorTypeNames is oidvectortypes: the names of types, as a function's arguments
 // are shown.

@@ -33,17 +33,20 @@ func sequenceParameters(c *Ctx, args []value.Value) (Rows, error) {
 		return nil, err
 	}
 	number := func(n int64) value.Value { return value.NewInt(value.Int8, n) }
-	return &oneRow{vals: []value.Value{
+	return &listedRows{[][]value.Value{{
 		number(o.Start), number(o.Min), number(o.Max), number(o.Increment), value.NewBool(o.Cycle), number(o.Cache),
 		value.NewInt(value.OID, int64(value.Of(o.Type).OID())),
-	}}, nil
+	}}}, nil
 }
 
-// oneRow yields vals once.
-type oneRow struct{ vals []value.Value }
+// listedRows yields rows that are there already.
+type listedRows struct{ rows [][]value.Value }
 
-func (r *oneRow) Next(_ *Ctx, dst []value.Value) (bool, error) {
-	n := copy(dst, r.vals)
-	r.vals = nil
-	return n > 0, nil
+func (r *listedRows) Next(_ *Ctx, dst []value.Value) (bool, error) {
+	if len(r.rows) == 0 {
+		return false, nil
+	}
+	copy(dst, r.rows[0])
+	r.rows = r.rows[1:]
+	return true, nil
 }

@@ -67,7 +67,7 @@ func (s *Shell) meta(ctx context.Context, line string) (quit bool, err error) {
 	case `\di`:
 		return false, s.query(ctx, "List of relations", fmt.Sprintf(listRelations, "'i'"))
 	case `\du`:
-		return false, s.query(ctx, "List of roles", `SELECT rolname AS "Role name", CASE WHEN rolsuper THEN 'Superuser' ELSE '' END AS "Attributes" FROM pg_catalog.pg_roles ORDER BY 1`)
+		return false, s.query(ctx, "List of roles", `SELECT rolname AS "Role name", CASE WHEN rolsuper THEN 'Superuser' ELSE '' END AS "Attributes" FROM pg_catalog.pg_roles WHERE rolname !~ '^pg_' ORDER BY 1`)
 	case `\l`:
 		return false, s.query(ctx, "List of databases", `SELECT datname AS "Name", pg_catalog.pg_get_userbyid(datdba) AS "Owner" FROM pg_catalog.pg_database ORDER BY 1`)
 	case `\d`:

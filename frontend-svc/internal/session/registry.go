@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/wire"
 )
 
@@ -113,19 +114,26 @@ func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool,
 
 // allow refuses who may not interrupt the sessions of a user.
 func (r *Registry) allow(req *wire.Interruption, owner string) error {
-	super := func(name string) bool {
-		u := r.catalog.Current().User(name)
-		return u != nil && u.Superuser
+	snap := r.catalog.Current()
+	roles := security.HierarchyOf(snap)
+	role := func(name string) *security.Role {
+		if u := snap.User(name); u != nil {
+			return roles.Role(u.ID)
+		}
+		return nil
 	}
+	asker, other := role(req.User), role(owner)
 	verb, done, what := "cancel", "canceled", "query"
 	if req.Terminate {
 		verb, done, what = "terminate", "terminated", "process"
 	}
 	switch {
-	case req.User == owner || super(req.User):
+	case req.User == owner || asker != nil && asker.Superuser:
 		return nil
-	case super(owner):
+	case other != nil && other.Superuser:
 		return dberr.New(dberr.InsufficientPrivilege, "must be a superuser to %s superuser %s", verb, what)
+	case asker.Inherits(catalog.SignalBackend) || other != nil && asker.Inherits(other.ID):
+		return nil
 	}
 	return dberr.New(dberr.InsufficientPrivilege, "must be a member of the role whose %s is being %s or member of pg_signal_backend", what, done)
 }

@@ -21,7 +21,7 @@ const sizePatience = 30 * time.Second
 
 // Size answers pg_relation_size and its kin.
 func (v *sessionView) Size(ctx context.Context, function string, object value.Value) (int64, bool, error) {
-	ops, exists, err := pgcatalog.Measured(v.snap, v.Database(), function, object)
+	ops, exists, err := pgcatalog.Measured(v.snap, v, function, object)
 	if err != nil {
 		return 0, false, err
 	}

@@ -37,11 +37,8 @@ func monitored[L ~[]E, E any](m *maker, list func(Monitor, context.Context) (L, 
 	return err
 }
 
-// oversees tells whether the session may see what a user does.
-func (m *maker) oversees(user string) bool {
-	u := m.v.Snapshot.User(m.v.C.Session.User())
-	return u != nil && (u.Superuser || u.Name == user)
-}
+// oversees tells whether the session may see what everybody does.
+func (m *maker) oversees() bool { return m.objects().me().Inherits(catalog.ReadAllStats) }
 
 var idleStates = map[wire.TxnStatus]string{wire.Idle: "idle", wire.Open: "idle in transaction", wire.Failed: "idle in transaction (aborted)"}
 
@@ -52,7 +49,7 @@ func activity(m *maker) error {
 			"datid": databaseOID, "datname": a.Database, "pid": int(a.PID), "usesysid": ownerOID(m.v.Snapshot, a.User),
 			"usename": a.User, "application_name": a.Application, "query": hiddenQuery,
 		}
-		if !m.oversees(a.User) {
+		if u := m.v.Snapshot.User(a.User); !m.oversees() && (u == nil || !m.objects().me().Inherits(u.ID)) {
 			return row
 		}
 		maps.Copy(row, cols{"backend_type": "client backend", "state": "active", "query": sql.Redact(a.Query, 2*len(a.Query))})
@@ -93,7 +90,7 @@ func statementStatistics(m *maker) error {
 				row[c.Name] = 0
 			}
 		}
-		if m.oversees(t.User) {
+		if m.oversees() || t.User == m.v.C.Session.User() {
 			row["queryid"], row["query"] = t.ID, t.Query
 		}
 		return row
@@ -104,7 +101,7 @@ func statementStatistics(m *maker) error {
 func Chosen(snap *catalog.Snapshot, user, database uint32, query int64) *wire.TallyFilter {
 	f := &wire.TallyFilter{ID: query}
 	for _, u := range snap.Users() {
-		if user != 0 && roleOID(snap, u) == user {
+		if user != 0 && uint32(u.ID) == user {
 			f.User = u.Name
 		}
 	}

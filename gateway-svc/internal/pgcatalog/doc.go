@@ -17,6 +17,9 @@
 // foreign keys and the constraints of unique indexes have their own IDs. So have schemas and
 // extensions. A hidden key is not shown.
 //
+// Rights are asked of the session (Warden). pg_catalog is open to all but for a few tables;
+// information_schema shows a role what it owns or has privileges on. An aclitem is its text.
+//
 // Tables are read by package physical like any others: filters, joins and limits
 // are the planner's. Schema is safe for concurrent use; an Objects belongs to one
 // statement.

@@ -12,7 +12,7 @@ func extensions(m *maker) error {
 			continue
 		}
 		err := m.emit(cols{
-			"oid": e.ID, "extname": e.Name, "extowner": firstSuperuser, "extnamespace": namespaceOID(m.v.Snapshot, e.Schema),
+			"oid": e.ID, "extname": e.Name, "extowner": ownerOID(m.v.Snapshot, e.Owner), "extnamespace": namespaceOID(m.v.Snapshot, e.Schema),
 			"extrelocatable": true, "extversion": known.Version,
 		})
 		if err != nil {

@@ -1,8 +1,6 @@
 package pgcatalog
 
 import (
-	"sync"
-
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
@@ -95,8 +93,10 @@ type functionTable struct {
 	byName map[string][]*function
 }
 
-var allFunctions = sync.OnceValue(func() *functionTable {
-	t := New().named("pg_proc")
+func allFunctions() *functionTable { return New().functions() }
+
+func (s *Schema) readFunctions() *functionTable {
+	t := s.named("pg_proc")
 	t.once.Do(t.fix)
 	all := &functionTable{byID: map[uint32]*function{}, byName: map[string][]*function{}}
 	for _, r := range t.rows {
@@ -108,4 +108,4 @@ var allFunctions = sync.OnceValue(func() *functionTable {
 		all.byName[f.name] = append(all.byName[f.name], f)
 	}
 	return all
-})
+}

@@ -21,21 +21,19 @@ func yesNo(b bool) string {
 func infoCatalogName(m *maker) error { return m.emit(cols{"catalog_name": m.database()}) }
 
 func infoSchemata(m *maker) error {
-	list := append([]string{information, pgCatalog}, schemas(m.v.Snapshot)...)
-	owner := ""
-	if u := superuser(m.v.Snapshot); u != nil {
-		owner = u.Name
-	}
-	for _, s := range list {
-		owner := owner
-		if n := m.v.Snapshot.SchemaNamed(s); n != nil && n.Owner != "" {
-			owner = n.Owner
-		}
-		if err := m.emit(cols{"catalog_name": m.database(), "schema_name": s, "schema_owner": owner}); err != nil {
-			return err
+	var rows []cols
+	for _, s := range append([]string{information, pgCatalog}, schemas(m.v.Snapshot)...) {
+		if g := guardedSchema(m.v.Snapshot, s); m.sees(g, anyRight) {
+			rows = append(rows, cols{"catalog_name": m.database(), "schema_name": s, "schema_owner": m.ownerName(g.owner)})
 		}
 	}
-	return nil
+	return m.emitEach(rows...)
+}
+
+// systemSeen are the tables of this package that the current user may read.
+func (m *maker) systemSeen() []*table {
+	me := m.objects().me()
+	return slices.DeleteFunc(slices.Clone(m.t.of.list), func(t *table) bool { return t.Refuses(me) != nil })
 }
 
 func infoTables(m *maker) error {
@@ -51,7 +49,7 @@ func infoTables(m *maker) error {
 			"is_insertable_into": yesNo(writable), "is_typed": "NO",
 		})
 	}
-	for _, t := range m.t.of.list {
+	for _, t := range m.systemSeen() {
 		typ := "BASE TABLE"
 		if t.kind == "v" {
 			typ = "VIEW"
@@ -60,13 +58,15 @@ func infoTables(m *maker) error {
 			return err
 		}
 	}
-	for _, c := range m.ofKind("", "view") {
-		if err := add(c.Schema, c.Name, "VIEW", viewdef.Updatable(m.v.Snapshot, c)); err != nil {
-			return err
+	for _, c := range append(m.ofKind("", "view"), m.ofKind("", "table")...) {
+		if !m.mayBe("table_name", c.Name) || !m.seesRelation(c, anyRight) {
+			continue
 		}
-	}
-	for _, c := range m.ofKind("", "table") {
-		if err := add(c.Schema, c.Name, "BASE TABLE", true); err != nil {
+		typ, writable := "BASE TABLE", true
+		if c.View != nil {
+			typ, writable = "VIEW", viewdef.Updatable(m.v.Snapshot, c)
+		}
+		if err := add(c.Schema, c.Name, typ, writable); err != nil {
 			return err
 		}
 	}
@@ -75,7 +75,7 @@ func infoTables(m *maker) error {
 
 // infoViews are the views of the two schemas, and those of users.
 func infoViews(m *maker) error {
-	for _, t := range m.t.of.list {
+	for _, t := range m.systemSeen() {
 		if t.kind != "v" || !m.mayBe("table_schema", t.schema) {
 			continue
 		}
@@ -92,7 +92,7 @@ func infoViews(m *maker) error {
 }
 
 func infoColumns(m *maker) error {
-	for _, t := range m.t.of.list {
+	for _, t := range m.systemSeen() {
 		if !m.mayBe("table_name", t.name) || !m.mayBe("table_schema", t.schema) {
 			continue
 		}
@@ -110,7 +110,7 @@ func infoColumns(m *maker) error {
 		}
 		for i := range c.Columns {
 			col := &c.Columns[i]
-			if col.State != catalog.Public {
+			if col.State != catalog.Public || !m.seesColumn(c, col.ID) {
 				continue
 			}
 			r := m.column(c.Schema, c.Name, int(col.ID), col.Name, col.Type, col.NotNull || c.IsKey(col.ID))
@@ -270,6 +270,9 @@ func eachConstraint(m *maker, nulls bool, f func(k *constraint) error) error {
 
 func infoConstraints(m *maker) error {
 	return eachConstraint(m, true, func(k *constraint) error {
+		if !m.seesRelation(k.table, anyButSelect) {
+			return nil
+		}
 		r := cols{
 			"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
 			"table_catalog": m.database(), "table_schema": k.table.Schema, "table_name": k.table.Name,
@@ -288,7 +291,7 @@ func infoConstraints(m *maker) error {
 
 func infoChecks(m *maker) error {
 	return eachConstraint(m, true, func(k *constraint) error {
-		if k.kind != "CHECK" {
+		if k.kind != "CHECK" || !m.owns(k.table.Owner) {
 			return nil
 		}
 		return m.emit(cols{
@@ -304,6 +307,9 @@ func infoKeyColumns(m *maker) error {
 			return nil
 		}
 		for i, id := range k.columns {
+			if !m.seesColumn(k.table, uint32(id)) {
+				continue
+			}
 			r := cols{
 				"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
 				"table_catalog": m.database(), "table_schema": k.table.Schema, "table_name": k.table.Name,
@@ -330,6 +336,9 @@ func columnName(c *catalog.Collection, id int64) string {
 func infoConstraintColumns(m *maker) error {
 	return eachConstraint(m, false, func(k *constraint) error {
 		table, columns := k.over()
+		if !m.owns(table.Owner) {
+			return nil
+		}
 		for _, id := range columns {
 			err := m.emit(cols{
 				"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
@@ -346,10 +355,10 @@ func infoConstraintColumns(m *maker) error {
 
 func infoConstraintTables(m *maker) error {
 	return eachConstraint(m, false, func(k *constraint) error {
-		if k.index == nil && k.foreign == nil {
+		table, _ := k.over()
+		if k.index == nil && k.foreign == nil || !m.owns(table.Owner) {
 			return nil
 		}
-		table, _ := k.over()
 		return m.emit(cols{
 			"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
 			"table_catalog": m.database(), "table_schema": table.Schema, "table_name": table.Name,
@@ -359,7 +368,7 @@ func infoConstraintTables(m *maker) error {
 
 func infoReferences(m *maker) error {
 	return eachConstraint(m, false, func(k *constraint) error {
-		if k.foreign == nil {
+		if k.foreign == nil || !m.seesRelation(k.table, anyButSelect) {
 			return nil
 		}
 		match := "NONE"
@@ -379,32 +388,6 @@ func infoReferences(m *maker) error {
 	})
 }
 
-func infoRoles(m *maker) error {
-	if m.v.C == nil || m.v.C.Session == nil {
-		return nil
-	}
-	return m.emit(cols{"role_name": m.v.C.Session.User()})
-}
-
-// infoPrivileges: a table's owner may do everything with it.
-func infoPrivileges(m *maker) error {
-	for _, c := range m.collections("") {
-		if !m.mayBe("table_name", c.Name) || !m.mayBe("table_schema", c.Schema) {
-			continue
-		}
-		for _, p := range []string{"INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER"} {
-			err := m.emit(cols{
-				"grantor": c.Owner, "grantee": c.Owner, "table_catalog": m.database(), "table_schema": c.Schema,
-				"table_name": c.Name, "privilege_type": p, "is_grantable": "YES", "with_hierarchy": yesNo(p == "SELECT"),
-			})
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 func infoCharacterSets(m *maker) error {
 	return m.emit(cols{
 		"character_set_name": "UTF8", "character_repertoire": "UCS", "form_of_use": "UTF8",
@@ -412,8 +395,10 @@ func infoCharacterSets(m *maker) error {
 	})
 }
 
+var collationNames = []string{"default", "C", "POSIX", "ucs_basic"}
+
 func infoCollations(m *maker) error {
-	for _, name := range []string{"default", "C", "POSIX", "ucs_basic"} {
+	for _, name := range collationNames {
 		err := m.emit(cols{
 			"collation_catalog": m.database(), "collation_schema": pgCatalog, "collation_name": name, "pad_attribute": "NO PAD",
 		})
@@ -424,14 +409,18 @@ func infoCollations(m *maker) error {
 	return nil
 }
 
+func specificName(f *expr.Overload) string { return f.Name + "_" + decimal(int(f.ID)) }
+
 func infoRoutines(m *maker) error {
 	for _, f := range expr.Functions() {
 		if f.Kind == expr.KindAggregate || !m.mayBe("routine_name", f.Name) || !m.mayBe("routine_schema", pgCatalog) {
 			continue
 		}
-		specific := f.Name + "_" + decimal(int(f.ID))
+		if !m.objects().may(guardedFunction(uint32(f.ID)), anyRight) {
+			continue
+		}
 		r := cols{
-			"specific_catalog": m.database(), "specific_schema": pgCatalog, "specific_name": specific,
+			"specific_catalog": m.database(), "specific_schema": pgCatalog, "specific_name": specificName(f),
 			"routine_catalog": m.database(), "routine_schema": pgCatalog, "routine_name": f.Name, "routine_type": "FUNCTION",
 			"type_udt_catalog": m.database(), "type_udt_schema": pgCatalog, "dtd_identifier": "0",
 			"routine_body": "EXTERNAL", "external_name": f.Name, "external_language": "INTERNAL", "parameter_style": "GENERAL",

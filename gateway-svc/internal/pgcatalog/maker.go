@@ -6,7 +6,6 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
 
@@ -17,7 +16,7 @@ type maker struct {
 	v     *physical.VirtualCtx
 	out   func([]value.Value) error
 	row   []value.Value
-	names expr.Catalog // of objects
+	names *Objects
 }
 
 // cols are columns by name. Values: nil, string, bool, int, int64, uint32, catalog.ID,
@@ -106,7 +105,7 @@ func (m *maker) mayBe(column, text string) bool {
 }
 
 // objects names relations as the session finds them.
-func (m *maker) objects() expr.Catalog {
+func (m *maker) objects() *Objects {
 	if m.names == nil {
 		o := &Objects{schema: New(), snap: m.v.Snapshot}
 		if m.v.C != nil {

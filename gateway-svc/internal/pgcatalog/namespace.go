@@ -74,7 +74,8 @@ func (m *maker) inSchema(c *catalog.Collection) error {
 
 func namespaces(m *maker) error {
 	for _, s := range m.v.Snapshot.Schemas() {
-		if err := m.emit(cols{"oid": s.ID, "nspname": s.Name, "nspowner": ownerOID(m.v.Snapshot, s.Owner)}); err != nil {
+		acl := m.objects().aclOf(guardedSchema(m.v.Snapshot, s.Name))
+		if err := m.emit(cols{"oid": s.ID, "nspname": s.Name, "nspowner": ownerOID(m.v.Snapshot, s.Owner), "nspacl": acl}); err != nil {
 			return err
 		}
 	}

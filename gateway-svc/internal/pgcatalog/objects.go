@@ -19,6 +19,7 @@ type Objects struct {
 	// found is what has no place in the snapshot's own maps; made when it is first
 	// needed.
 	found *found
+	roles map[catalog.ID]string // their names, likewise
 }
 
 // found has the indexes and checks of a snapshot; among the indexes are composite types.
@@ -202,10 +203,8 @@ func (o *Objects) RegName(k value.Kind, oid uint32) string {
 			}
 		}
 	case value.Regrole:
-		for _, u := range o.snap.Users() {
-			if roleOID(o.snap, u) == oid {
-				return u.Name
-			}
+		if name := o.RoleName(oid); name != "" {
+			return expr.QuoteIdent(name)
 		}
 	}
 	return ""
@@ -258,10 +257,13 @@ func (o *Objects) RegOID(k value.Kind, name string) (uint32, error) {
 		}
 		return 0, dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", last)
 	case value.Regrole:
-		if u := o.snap.User(last); len(parts) == 1 && u != nil {
-			return roleOID(o.snap, u), nil
+		if len(parts) > 1 {
+			return 0, dberr.New(dberr.InvalidName, "invalid name syntax")
 		}
-		return 0, dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", last)
+		if u := o.snap.User(last); u != nil {
+			return uint32(u.ID), nil
+		}
+		return 0, noRole(last)
 	}
 	return 0, dberr.New(dberr.FeatureNotSupported, "names of type %s are not known here", k)
 }
@@ -286,6 +288,9 @@ func (o *Objects) class(parts []string) (uint32, error) {
 	case 2:
 		if temp := tempSchema(o.s); parts[0] == "pg_temp" && temp != "" {
 			parts[0] = temp
+		}
+		if err := o.mayUse(parts[0]); err != nil {
+			return 0, err
 		}
 		if oid, ok := o.find(parts[0], parts[1]); ok {
 			return oid, nil
@@ -314,6 +319,11 @@ func (o *Objects) typeNamed(name string) (uint32, error) {
 		array++
 	}
 	if parts, err := splitName(bare); err == nil {
+		if len(parts) > 1 {
+			if err := o.mayUse(parts[len(parts)-2]); err != nil {
+				return 0, err
+			}
+		}
 		if _, builtin := value.TypeByName(parts[0]); !builtin || len(parts) > 1 {
 			if oid := o.userTypeNamed(parts, array > 0); oid != 0 {
 				return oid, nil

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -10,7 +11,9 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/expr/fn"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/sequence"
 	"nodedb.internal/services/value"
 )
@@ -26,6 +29,11 @@ func (s session) Setting(string) (string, bool)         { return "x", true }
 func (s session) SetSetting(string, string, bool) error { return nil }
 func (s session) BackendPID() int32                     { return 7 }
 func (s session) TransactionID() int64                  { return 1 }
+
+func (s session) Rights() *security.Rights                                 { return sampleRights }
+func (s session) Verifiers(context.Context) (map[catalog.ID]string, error) { return nil, nil }
+
+var sampleRights = security.NewRegistries().For(sample())
 
 func sample() *catalog.Snapshot {
 	check := expr.Append(nil, &expr.IsNull{X: &expr.Column{Index: 2, Typ: value.Of(value.Text)}, Negate: true})
@@ -82,7 +90,7 @@ func sample() *catalog.Snapshot {
 	}
 	return catalog.Edit(catalog.Build(strict, hidden, counted, counter(16421, "public", "counted_a_seq", 1),
 		counter(16422, "public", "counted_b_seq", 2), counter(16423, "other", "Free", 0))).
-		PutUser(&catalog.User{ID: 16385, Name: "ada", Superuser: true}).
+		PutUser(&catalog.User{ID: catalog.FirstUser, Name: "ada", Superuser: true}).
 		PutUser(&catalog.User{ID: 16386, Name: "bob"}).
 		Snapshot(2)
 }
@@ -398,8 +406,8 @@ func TestOwnedSequences(t *testing.T) {
 		t.Errorf("options of a table: got %v", err)
 	}
 	for privilege, want := range map[string]dberr.Code{"usage": dberr.SuccessfulCompletion, "Select, UPDATE with grant option": dberr.SuccessfulCompletion, "insert": dberr.InvalidParameterValue} {
-		ok, err := o.HasPrivilege("sequence", "ada", value.NewInt(value.OID, 16421), value.Value{}, privilege)
-		if ok != (want == dberr.SuccessfulCompletion) || err != nil && !errors.Is(err, want) {
+		ok, err := o.HasPrivilege(fn.Question{What: "sequence", Object: value.NewInt(value.OID, 16421), Privileges: privilege})
+		if ok.IsTrue() != (want == dberr.SuccessfulCompletion) || err != nil && !errors.Is(err, want) {
 			t.Errorf("privilege %q: got %v, %v", privilege, ok, err)
 		}
 	}

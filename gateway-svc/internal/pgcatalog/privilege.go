@@ -4,37 +4,255 @@ import (
 	"slices"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/fn"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/value"
 )
 
 var _ fn.Privileges = (*Objects)(nil)
 
-// HasPrivilege grants everything: there are no rights yet. It refuses questions about
-// sequences that are about something else.
-func (o *Objects) HasPrivilege(what, _ string, object, _ value.Value, privilege string) (bool, error) {
-	if what != "sequence" {
-		return true, nil
+// HasPrivilege answers has_table_privilege and its kin.
+func (o *Objects) HasPrivilege(q fn.Question) (none value.Value, _ error) {
+	role, err := o.askedOf(q)
+	if err != nil {
+		return none, err
 	}
-	oid := uint32(0)
-	if object.Kind() == value.Text {
-		var err error
-		if oid, err = o.RegOID(value.Regclass, object.Str()); err != nil {
-			return false, err
+	if q.What == "role" {
+		return o.hasRole(role, q)
+	}
+	known, parts, err := o.askedAbout(q)
+	if err != nil {
+		return none, err
+	}
+	var want, wantGrantable catalog.Privileges
+	for word := range strings.SplitSeq(q.Privileges, ",") {
+		name, option := strings.CutSuffix(strings.ToUpper(strings.TrimSpace(word)), " WITH GRANT OPTION")
+		switch p := privilegeNamed(name) & known; {
+		case p == 0 && (name != "RULE" || q.What != "table"): // which tables once had
+			return none, noPrivilege(word)
+		case option:
+			wantGrantable |= p
+		default:
+			want |= p
 		}
-	} else {
-		oid = uint32(object.Int())
 	}
-	if r, ok := o.relation(oid); ok && (r.table == nil || r.table.Engine != catalog.Sequence) {
-		return false, notSequence(r)
+	if parts == nil {
+		return none, nil
 	}
-	for p := range strings.SplitSeq(privilege, ",") {
-		bare, _ := strings.CutSuffix(strings.ToLower(strings.TrimSpace(p)), " with grant option")
-		if !slices.Contains([]string{"usage", "select", "update"}, bare) {
-			return false, dberr.New(dberr.InvalidParameterValue, "unrecognized privilege type: \"%s\"", strings.TrimSpace(p))
+	return value.NewBool(slices.ContainsFunc(parts, func(g guarded) bool {
+		has, grantable := o.held(role, g)
+		return has&want|grantable&wantGrantable != 0
+	})), nil
+}
+
+func noPrivilege(word string) error {
+	return dberr.New(dberr.InvalidParameterValue, "unrecognized privilege type: \"%s\"", strings.TrimSpace(word))
+}
+
+func noRole(name string) error {
+	return dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", name)
+}
+
+// byName tells an argument that names its object from one that has its number.
+func byName(v value.Value) bool { return v.Kind() == value.Text || v.Kind() == value.Name }
+
+// askedOf returns the role that a question is about.
+func (o *Objects) askedOf(q fn.Question) (*security.Role, error) {
+	switch {
+	case q.User.IsNull():
+		return o.me(), nil
+	case byName(q.User) && q.User.Str() == catalog.EverybodyName && q.What != "role":
+		return new(security.Role), nil
+	}
+	return o.roleMeant(q.User)
+}
+
+// roleMeant finds a role. An OID that is nobody's has what everybody has.
+func (o *Objects) roleMeant(v value.Value) (*security.Role, error) {
+	if byName(v) {
+		if role := o.rights().Role(v.Str()); role != nil {
+			return role, nil
+		}
+		return nil, noRole(v.Str())
+	}
+	if role := o.rights().Role(o.RoleName(uint32(v.Int()))); role != nil {
+		return role, nil
+	}
+	return &security.Role{User: catalog.User{ID: catalog.ID(v.Int())}}, nil
+}
+
+// hasRole is pg_has_role.
+func (o *Objects) hasRole(role *security.Role, q fn.Question) (none value.Value, _ error) {
+	other, err := o.roleMeant(q.Object)
+	if err != nil || role == nil {
+		return none, err
+	}
+	has := false
+	for word := range strings.SplitSeq(q.Privileges, ",") {
+		switch strings.ToUpper(strings.TrimSpace(word)) {
+		case "USAGE":
+			has = has || role.ID == other.ID || role.Superuser || other.ID != catalog.Everybody && role.Inherits(other.ID)
+		case "MEMBER":
+			has = has || role.ID == other.ID || role.MemberOf(other.ID)
+		case "USAGE WITH GRANT OPTION", "USAGE WITH ADMIN OPTION", "MEMBER WITH GRANT OPTION", "MEMBER WITH ADMIN OPTION":
+			has = has || role.Superuser || slices.ContainsFunc(o.snap.Memberships(), func(m *catalog.Membership) bool {
+				return m.Role == other.ID && m.Admin && role.Reaches(m.Member)
+			})
+		default:
+			return none, noPrivilege(word)
 		}
 	}
-	return true, nil
+	return value.NewBool(has), nil
+}
+
+// askedAbout returns the privileges that a question may name, and the things on one of which the role
+// has to have them: none, if a number names nothing.
+func (o *Objects) askedAbout(q fn.Question) (known catalog.Privileges, parts []guarded, err error) {
+	known, _ = catalog.ObjectKind(q.What).Privileges()
+	var g guarded
+	var found bool
+	switch q.What {
+	case "column", "any_column":
+		known = catalog.ColumnRights
+		fallthrough
+	case "table", "sequence":
+		parts, err = o.relationAsked(q)
+		return known, parts, err
+	case "schema":
+		g, found, err = o.schemaAsked(q.Object)
+	case "type":
+		g, found, err = o.typeAsked(q.Object)
+	case "function":
+		var oid uint32
+		oid, err = o.oidOf(value.Regprocedure, q.Object)
+		g, found = guardedFunction(oid), allFunctions().byID[oid] != nil
+	case "database":
+		g = guardedDatabase(o.snap)
+		if found = means(q.Object, o.s.Database(), databaseOID); !found && byName(q.Object) {
+			err = dberr.New(dberr.InvalidCatalogName, "database \"%s\" does not exist", q.Object.Str())
+		}
+	case "parameter":
+		known, g, found = setRight|alterSystemRight, ofSystem("", 0, 0), true
+	default:
+		kind := fixedKinds[q.What]
+		known, g = kind.known, ofSystem("", 0, kind.public)
+		if found = o.schema.named(kind.table).has(q.Object); !found && byName(q.Object) {
+			err = dberr.New(dberr.UndefinedObject, "%s \"%s\" does not exist", kind.noun, q.Object.Str())
+		}
+	}
+	if found {
+		parts = []guarded{g}
+	}
+	return known, parts, err
+}
+
+// fixedKinds are the objects that no statement makes.
+var fixedKinds = map[string]struct {
+	table, noun   string
+	known, public catalog.Privileges
+}{
+	"language":             {"pg_language", "language", catalog.UsageRight, catalog.UsageRight},
+	"tablespace":           {"pg_tablespace", "tablespace", catalog.CreateRight, 0},
+	"server":               {"pg_foreign_server", "server", catalog.UsageRight, 0},
+	"foreign_data_wrapper": {"pg_foreign_data_wrapper", "foreign-data wrapper", catalog.UsageRight, 0},
+}
+
+// has tells whether an argument means one of the fixed rows, which begin with an OID and a name.
+func (t *table) has(object value.Value) bool {
+	t.once.Do(t.fix)
+	return slices.ContainsFunc(t.rows, func(r []value.Value) bool { return means(object, r[1].Str(), r[0].Int()) })
+}
+
+// means tells whether an argument is that name or that number.
+func means(v value.Value, name string, number int64) bool {
+	if byName(v) {
+		return v.Str() == name
+	}
+	return v.Int() == number
+}
+
+func (o *Objects) oidOf(k value.Kind, v value.Value) (uint32, error) {
+	if byName(v) {
+		return o.RegOID(k, v.Str())
+	}
+	return uint32(v.Int()), nil
+}
+
+func (o *Objects) schemaAsked(v value.Value) (_ guarded, found bool, err error) {
+	for _, name := range append(schemas(o.snap), pgCatalog, information) {
+		if means(v, name, int64(namespaceOID(o.snap, name))) {
+			return guardedSchema(o.snap, name), true, nil
+		}
+	}
+	if byName(v) {
+		err = dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", v.Str())
+	}
+	return guarded{}, false, err
+}
+
+// typeAsked takes an array for its elements.
+func (o *Objects) typeAsked(v value.Value) (_ guarded, found bool, _ error) {
+	oid, err := o.oidOf(value.Regtype, v)
+	id, _ := catalog.ElemOID(catalog.ID(oid))
+	if t := o.snap.Type(id); t != nil {
+		return guardedType(t), true, err
+	}
+	_, found = value.ByOID(oid)
+	return ofSystem(catalog.TypeObject, id, catalog.UsageRight), found, err
+}
+
+// relationAsked returns a relation, its column, or both it and all its columns.
+func (o *Objects) relationAsked(q fn.Question) (parts []guarded, _ error) {
+	oid, err := o.oidOf(value.Regclass, q.Object)
+	r, found := o.relation(oid)
+	switch {
+	case err != nil || !found:
+		return nil, err
+	case q.What == "sequence" && (r.table == nil || r.table.Engine != catalog.Sequence):
+		return nil, notSequence(r)
+	}
+	g, columns := o.guardedParts(oid, r)
+	if q.What != "column" {
+		parts = append(parts, g)
+	}
+	for id, name := range columns {
+		if q.What == "any_column" || q.What == "column" && means(q.Column, name, int64(id)) {
+			parts = append(parts, g.column(id))
+		}
+	}
+	if parts == nil && byName(q.Column) {
+		return nil, dberr.New(dberr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", q.Column.Str(), r.name)
+	}
+	return parts, nil
+}
+
+// guardedParts returns a relation of any kind, and the names of its columns by number.
+func (o *Objects) guardedParts(oid uint32, r relationName) (guarded, map[uint32]string) {
+	columns := map[uint32]string{}
+	switch {
+	case r.table == nil:
+		t := o.schema.byID[catalog.ID(oid)]
+		for i, c := range t.columns {
+			columns[uint32(i+1)] = c.Name
+		}
+		return t.guarded(), columns
+	case r.index != nil:
+		for i, p := range r.index.parts {
+			columns[uint32(i+1)] = p.name
+		}
+		return guarded{Object: catalog.Object{Kind: catalog.TableObject, ID: r.index.id}, owner: r.table.Owner}, columns
+	case r.table.Engine == catalog.Sequence:
+		for i, c := range physical.SequenceColumns {
+			columns[uint32(i+1)] = c.Name
+		}
+	}
+	for _, c := range r.table.Columns {
+		if c.State == catalog.Public {
+			columns[c.ID] = c.Name
+		}
+	}
+	return guardedRelation(r.table), columns
 }

@@ -12,31 +12,7 @@ import (
 )
 
 // ownerOID is the OID of a role; who is not there any more is the first superuser.
-func ownerOID(snap *catalog.Snapshot, name string) uint32 {
-	if u := snap.User(name); u != nil {
-		return roleOID(snap, u)
-	}
-	return firstSuperuser
-}
-
-// roleOID is a user's OID: of the oldest superuser it is PostgreSQL's, so that
-// what belongs to nobody else is seen to be theirs.
-func roleOID(snap *catalog.Snapshot, u *catalog.User) uint32 {
-	if u == superuser(snap) {
-		return firstSuperuser
-	}
-	return uint32(u.ID)
-}
-
-func superuser(snap *catalog.Snapshot) *catalog.User {
-	var first *catalog.User
-	for _, u := range snap.Users() {
-		if u.Superuser && (first == nil || u.ID < first.ID) {
-			first = u
-		}
-	}
-	return first
-}
+func ownerOID(snap *catalog.Snapshot, name string) uint32 { return uint32(snap.OwnerID(name)) }
 
 // relation are the columns of pg_class that all relations share.
 func relation(oid catalog.ID, name, kind string, schema, owner uint32) cols {
@@ -87,7 +63,7 @@ func classes(m *maker) error {
 			r := relation(c.ID, c.Name, "r", schema, owner)
 			r["relam"], r["relreplident"] = heapOID, "d"
 			r["relnatts"] = int(c.NextColumn) - 1
-			r["reltype"] = c.RowTypeID()
+			r["reltype"], r["relacl"] = c.RowTypeID(), m.objects().aclOf(guardedRelation(c))
 			r["relchecks"] = len(checksOf(c))
 			if m.v.Sizes != nil {
 				r["reltuples"] = int(m.v.Sizes.Rows(c.ID))
@@ -181,6 +157,7 @@ func attributes(m *maker) error {
 			a["attnotnull"] = col.NotNull || c.IsKey(col.ID)
 			a["atthasdef"] = defaultOf(col) != nil
 			a["atthasmissing"] = col.Missing != nil
+			a["attacl"] = m.objects().aclOf(guardedRelation(c).column(id))
 			if col.Generated != nil {
 				a["attgenerated"] = "s"
 			}

@@ -19,7 +19,7 @@ func remarks(snap *catalog.Snapshot, shared bool) (all []remark) {
 		text, _ := snap.Setting(catalog.DatabaseComment)
 		all = append(all, remark{"pg_database", databaseOID, text})
 		for _, u := range snap.Users() {
-			all = append(all, remark{"pg_authid", roleOID(snap, u), u.Comment})
+			all = append(all, remark{"pg_authid", uint32(u.ID), u.Comment})
 		}
 	} else {
 		for _, s := range snap.Schemas() {

@@ -49,6 +49,7 @@ type Schema struct {
 	layouts   func() map[uint32]stored // by type OID
 	methods   func() map[string]uint32 // OIDs of access methods by name
 	opclasses func() map[opclass]uint32
+	functions func() *functionTable
 	castFuncs func() map[[2]uint32]bool // by the OIDs of two types
 }
 
@@ -82,7 +83,7 @@ func readSchema() *Schema {
 	s := &Schema{tables: map[[2]string]*table{}, byID: map[catalog.ID]*table{}}
 	s.layouts = sync.OnceValue(s.readLayouts)
 	s.methods, s.opclasses = sync.OnceValue(s.readMethods), sync.OnceValue(s.readOpclasses)
-	s.castFuncs = sync.OnceValue(s.readCastFuncs)
+	s.castFuncs, s.functions = sync.OnceValue(s.readCastFuncs), sync.OnceValue(s.readFunctions)
 	for line := range strings.Lines(definitions) {
 		t, err := readTable(strings.Fields(line))
 		if err != nil {
@@ -96,6 +97,9 @@ func readSchema() *Schema {
 	for name, rows := range readRows() {
 		t := s.named(name)
 		t.lines, t.lineColumns = rows.lines, rows.columns
+	}
+	for _, name := range restricted {
+		s.named(name).restricted = true
 	}
 	for name, f := range fixedSources() {
 		s.named(name).fixed = f

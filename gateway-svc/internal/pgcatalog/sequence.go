@@ -40,6 +40,7 @@ func (m *maker) sequenceClass(c *catalog.Collection, schema, owner uint32) error
 	}
 	r := relation(c.ID, c.Name, "S", schema, owner)
 	r["relnatts"], r["reltuples"], r["relpages"] = len(physical.SequenceColumns), 1, 1
+	r["relacl"] = m.objects().aclOf(guardedRelation(c))
 	return m.emit(r)
 }
 
@@ -94,7 +95,7 @@ func sequenceViews(m *maker) error {
 		}
 		o := c.Sequence
 		r := cols{
-			"schemaname": c.Schema, "sequencename": c.Name, "sequenceowner": c.Owner, "data_type": value.Of(o.Type).OID(),
+			"schemaname": c.Schema, "sequencename": c.Name, "sequenceowner": m.ownerName(c.Owner), "data_type": value.Of(o.Type).OID(),
 			"start_value": o.Start, "min_value": o.Min, "max_value": o.Max, "increment_by": o.Increment, "cycle": o.Cycle,
 			"cache_size": o.Cache,
 		}
@@ -117,7 +118,7 @@ func sequenceViews(m *maker) error {
 // infoSequences leaves out those of identity columns, as the standard has it.
 func infoSequences(m *maker) error {
 	for _, c := range m.sequences("") {
-		if !m.mayBe("sequence_name", c.Name) || !m.mayBe("sequence_schema", c.Schema) || identifies(m.v.Snapshot, c) {
+		if !m.mayBe("sequence_name", c.Name) || !m.mayBe("sequence_schema", c.Schema) || identifies(m.v.Snapshot, c) || !m.seesRelation(c, anyRight) {
 			continue
 		}
 		o, t := c.Sequence, cols{}
@@ -197,6 +198,8 @@ func (o *Objects) SequenceOptions(oid uint32) (*sequence.Options, error) {
 		return nil, dberr.New(dberr.UndefinedTable, "there is no sequence %d", oid)
 	case r.table == nil || r.table.Engine != catalog.Sequence:
 		return nil, notSequence(r)
+	case !o.may(guardedRelation(r.table), anyRight):
+		return nil, denied("sequence", r.name)
 	default:
 		return r.table.Sequence, nil
 	}

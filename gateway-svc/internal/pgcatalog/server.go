@@ -13,59 +13,12 @@ import (
 const utf8 = 6
 
 func databases(m *maker) error {
+	g := guardedDatabase(m.v.Snapshot)
 	return m.emit(cols{
-		"oid": databaseOID, "datname": m.database(), "datdba": firstSuperuser, "encoding": utf8, "datlocprovider": "c",
+		"datdba": ownerOID(m.v.Snapshot, g.owner), "datacl": m.objects().aclOf(g),
+		"oid": databaseOID, "datname": m.database(), "encoding": utf8, "datlocprovider": "c",
 		"datallowconn": true, "datconnlimit": -1, "dattablespace": defaultSpace, "datcollate": "C", "datctype": "C",
 	})
-}
-
-func eachUser(m *maker, f func(u *catalog.User, oid uint32) error) error {
-	for _, u := range m.v.Snapshot.Users() {
-		if err := f(u, roleOID(m.v.Snapshot, u)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func role(u *catalog.User, oid uint32) cols {
-	return cols{
-		"oid": oid, "rolname": u.Name, "rolsuper": u.Superuser, "rolinherit": true, "rolcreaterole": u.Superuser,
-		"rolcreatedb": u.Superuser, "rolcanlogin": true, "rolreplication": false, "rolconnlimit": -1,
-		"rolbypassrls": u.Superuser,
-	}
-}
-
-func roles(m *maker) error {
-	return eachUser(m, func(u *catalog.User, oid uint32) error {
-		r := role(u, oid)
-		r["rolpassword"] = "********"
-		return m.emit(r)
-	})
-}
-
-// authIDs is pg_authid, without the passwords: no client needs to see them.
-func authIDs(m *maker) error {
-	return eachUser(m, func(u *catalog.User, oid uint32) error { return m.emit(role(u, oid)) })
-}
-
-func user(u *catalog.User, oid uint32) cols {
-	return cols{
-		"usename": u.Name, "usesysid": oid, "usecreatedb": u.Superuser, "usesuper": u.Superuser, "userepl": false,
-		"usebypassrls": u.Superuser,
-	}
-}
-
-func users(m *maker) error {
-	return eachUser(m, func(u *catalog.User, oid uint32) error {
-		r := user(u, oid)
-		r["passwd"] = "********"
-		return m.emit(r)
-	})
-}
-
-func shadows(m *maker) error {
-	return eachUser(m, func(u *catalog.User, oid uint32) error { return m.emit(user(u, oid)) })
 }
 
 // settingRows is pg_settings: all parameters with the session's values.
@@ -169,7 +122,7 @@ func tables(m *maker) error {
 			continue
 		}
 		err := m.emit(cols{
-			"schemaname": c.Schema, "tablename": c.Name, "tableowner": c.Owner,
+			"schemaname": c.Schema, "tablename": c.Name, "tableowner": m.ownerName(c.Owner),
 			"hasindexes": !c.HiddenKey || len(c.Indexes) > 0, "hasrules": false, "hastriggers": false, "rowsecurity": false,
 		})
 		if err != nil {

@@ -3,21 +3,25 @@ package pgcatalog
 import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
 
 // Measured returns what shards have to measure for pg_relation_size or one of its kin, and
 // whether the object exists. Rows lie in the order of their primary key, whose index takes no room.
-func Measured(snap *catalog.Snapshot, database, function string, object value.Value) ([]plan.Size, bool, error) {
-	is := func(name string, oid int64) bool {
-		return object.Kind() == value.Name && object.Str() == name || object.Kind() != value.Name && object.Int() == oid
-	}
+func Measured(snap *catalog.Snapshot, s expr.Session, function string, object value.Value) ([]plan.Size, bool, error) {
+	o := &Objects{schema: New(), snap: snap, s: s}
 	whole, space := function == "pg_database_size", function == "pg_tablespace_size"
-	switch {
-	case whole && is(database, databaseOID), space && is("pg_default", defaultSpace):
+	database, global := whole && means(object, s.Database(), databaseOID), space && means(object, "pg_global", defaultSpace+1)
+	switch oversees := o.me().Inherits(catalog.ReadAllStats); {
+	case database && !oversees && !o.may(guardedDatabase(snap), catalog.ConnectRight):
+		return nil, false, denied("database", s.Database())
+	case global && !oversees:
+		return nil, false, denied("tablespace", "pg_global")
+	case database, space && means(object, "pg_default", defaultSpace):
 		return []plan.Size{{}}, true, nil
-	case space && is("pg_global", defaultSpace+1):
+	case global:
 		return nil, true, nil
 	case whole && object.Kind() == value.Name:
 		return nil, false, dberr.New(dberr.InvalidCatalogName, "database \"%s\" does not exist", object.Str())

@@ -19,6 +19,7 @@ type table struct {
 	id           catalog.ID
 	schema, name string
 	kind         string // pg_class.relkind
+	restricted   bool   // to superusers
 	columns      []physical.VirtualColumn
 	index        map[string]int // of columns by name
 	blank        []value.Value  // a row that nothing was set in
@@ -55,13 +56,15 @@ func (t *table) Rows(ctx context.Context, v *physical.VirtualCtx, row func([]val
 	if t.err != nil {
 		return t.err
 	}
-	if err := t.fixedRows(v.Equal, row); err != nil {
+	m := &maker{t: t, v: v, out: row, row: slices.Clone(t.blank)}
+	if t.restricted {
+		if err := t.Refuses(m.objects().me()); err != nil {
+			return err
+		}
+	}
+	if err := t.fixedRows(v.Equal, m.withACLs(row)); err != nil || t.live == nil {
 		return err
 	}
-	if t.live == nil {
-		return nil
-	}
-	m := &maker{t: t, v: v, out: row, row: slices.Clone(t.blank)}
 	return t.live(m)
 }
 

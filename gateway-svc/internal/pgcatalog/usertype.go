@@ -52,7 +52,7 @@ func withTypes(all map[string]source) map[string]source {
 func eachType(form catalog.Form, rows func(*maker, *catalog.Type) []cols) source {
 	return func(m *maker) error {
 		for _, t := range catalog.Types.All(m.v.Snapshot) {
-			if form != "" && t.Form != form {
+			if form != "" && t.Form != form || m.t.schema == information && !m.sees(guardedType(t), anyRight) {
 				continue
 			}
 			if err := m.emitEach(rows(m, t)...); err != nil {
@@ -118,6 +118,7 @@ func (m *maker) typeRows(t *catalog.Type) (self, array cols) {
 	col, _ := t.Column(false)
 	self, array = row(t.ID, t.Name, string(t.Form[:1]), col.Type), row(t.ID+1, arrayName(t), "b", col.Type.ArrayType())
 	self["typarray"], self["typrelid"] = t.ID+1, t.Relation()
+	self["typacl"] = m.objects().aclOf(guardedType(t))
 	array["typelem"], array["typsubscript"] = t.ID, arraySubscripts
 	if t.Form == catalog.Domain {
 		base := &t.Columns[0]

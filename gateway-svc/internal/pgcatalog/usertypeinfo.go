@@ -54,6 +54,9 @@ func infoDomainConstraints(m *maker, t *catalog.Type) (rows []cols) {
 }
 
 func infoDomainChecks(m *maker, t *catalog.Type) (rows []cols) {
+	if !m.owns(t.Owner) {
+		return nil
+	}
 	for _, k := range t.Checks {
 		rows = append(rows, cols{
 			"constraint_catalog": m.database(), "constraint_schema": t.Schema, "constraint_name": k.Name,
@@ -67,7 +70,7 @@ func infoDomainUsage(m *maker) error {
 	var rows []cols
 	for _, c := range m.v.Snapshot.Collections() {
 		for _, col := range c.Columns {
-			if t := m.v.Snapshot.Type(col.Domain); t != nil && col.State == catalog.Public {
+			if t := m.v.Snapshot.Type(col.Domain); t != nil && col.State == catalog.Public && m.owns(t.Owner) {
 				rows = append(rows, cols{
 					"domain_catalog": m.database(), "domain_schema": t.Schema, "domain_name": t.Name,
 					"table_catalog": m.database(), "table_schema": c.Schema, "table_name": c.Name, "column_name": col.Name,

@@ -61,7 +61,7 @@ func (o *Objects) Writable(oid uint32, column int) bool {
 // eachView emits a row for each view of a kind whose name the query may want in a column.
 func (m *maker) eachView(kind, column string, row func(c *catalog.Collection, definition string) cols) error {
 	for _, c := range m.ofKind("", kind) {
-		if !m.mayBe(column, c.Name) {
+		if !m.mayBe(column, c.Name) || m.t.schema == information && !m.seesRelation(c, anyRight) {
 			continue
 		}
 		text, _ := m.objects().Definition("pg_get_viewdef", uint32(c.ID), 0, false)
@@ -76,14 +76,14 @@ func (m *maker) eachView(kind, column string, row func(c *catalog.Collection, de
 
 func views(m *maker) error {
 	return m.eachView("view", "viewname", func(c *catalog.Collection, text string) cols {
-		return cols{"schemaname": c.Schema, "viewowner": c.Owner, "definition": text}
+		return cols{"schemaname": c.Schema, "viewowner": m.ownerName(c.Owner), "definition": text}
 	})
 }
 
 func materializedViews(m *maker) error {
 	return m.eachView("materialized view", "matviewname", func(c *catalog.Collection, text string) cols {
 		return cols{
-			"schemaname": c.Schema, "matviewowner": c.Owner, "definition": text,
+			"schemaname": c.Schema, "matviewowner": m.ownerName(c.Owner), "definition": text,
 			"hasindexes": len(c.Indexes) > 0, "ispopulated": !c.View.Unpopulated,
 		}
 	})
@@ -92,8 +92,12 @@ func materializedViews(m *maker) error {
 func infoUserViews(m *maker) error {
 	return m.eachView("view", "table_name", func(c *catalog.Collection, text string) cols {
 		writable := yesNo(viewdef.Updatable(m.v.Snapshot, c))
+		var definition any
+		if m.owns(c.Owner) {
+			definition = text
+		}
 		return cols{
-			"table_catalog": m.database(), "table_schema": c.Schema, "view_definition": text,
+			"table_catalog": m.database(), "table_schema": c.Schema, "view_definition": definition,
 			"check_option": strings.ToUpper(cmp.Or(viewdef.Option(c.View, "check_option"), "none")),
 			"is_updatable": writable, "is_insertable_into": writable,
 			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
@@ -124,7 +128,7 @@ func infoViewUsage(m *maker) error {
 	for _, c := range m.ofKind("", "view") {
 		for _, u := range used(c.View, columns) {
 			of := m.v.Snapshot.Collection(u.Collection)
-			if of == nil || of.Kind() != "table" && of.Kind() != "view" || columns && u.Column == 0 {
+			if of == nil || of.Kind() != "table" && of.Kind() != "view" || columns && u.Column == 0 || !m.owns(of.Owner) {
 				continue
 			}
 			r := cols{

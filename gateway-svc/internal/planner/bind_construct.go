@@ -213,7 +213,12 @@ func (b *binder) vectorCtor(s *scope, a *sql.ArrayCtor, elem value.Kind, t value
 }
 
 func (b *binder) cast(s *scope, e *sql.Cast) (expr.Expr, error) {
-	col, err := b.declaredType(e.Type)
+	to := e.Type
+	if to.Name == "aclitem" && (to.Schema == "" || to.Schema == "pg_catalog") { // the catalogs have its text
+		to = new(*to)
+		to.Name = "text"
+	}
+	col, err := b.declaredType(to)
 	if err != nil {
 		return nil, err
 	}

@@ -107,6 +107,9 @@ func (b *binder) table(s *scope, t *sql.Table) (rel, *scopeItem, error) {
 	var cols []relCol
 	switch {
 	case v != nil:
+		if err := b.needVirtual(v); err != nil {
+			return nil, nil, err
+		}
 		vr := b.scanVirtual(v, t.Name.Name)
 		r, cols = vr, vr.out[:len(vr.out)-1]
 	case c != nil && c.View != nil && b.defining == nil: // a definition needs its columns only

@@ -181,6 +181,8 @@ const maxIterations, maxSalt = 100_000, 256
 func verifier(p *physical.Prepared, password string) (string, error) {
 	switch v, made := security.ParseVerifier(password); {
 	case password == "":
+	case len(password) == 35 && strings.HasPrefix(password, "md5") && strings.Trim(password[3:], "0123456789abcdef") == "":
+		return "", dberr.New(dberr.FeatureNotSupported, "MD5 hashes of passwords are not supported").WithHint("Give the password itself, or its SCRAM verifier.")
 	case !made:
 		return security.ScramVerifier(password)
 	case v.Iterations > maxIterations || len(v.Salt) > maxSalt:

@@ -82,6 +82,15 @@ func (b *binder) needSchema(name string, offset int) error {
 	return nil
 }
 
+// needVirtual refuses a table of the system to a view whose owner may not read it. Whether the
+// current user may, the table asks when it is read.
+func (b *binder) needVirtual(v physical.VirtualTable) error {
+	if t, ok := v.(interface{ Refuses(*security.Role) error }); ok && b.as != "" && b.defining == nil && b.Rights != nil {
+		return t.Refuses(b.Rights.Role(b.as))
+	}
+	return nil
+}
+
 // needFunction is for who runs the statement, in a view too.
 func (b *binder) needFunction(id expr.FuncID) {
 	b.noted(plan.Need{Privileges: catalog.ExecuteRight, Function: catalog.ID(id)})

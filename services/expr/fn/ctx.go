@@ -74,13 +74,6 @@ var Builtin struct {
 	OID  func(k value.Kind, name string) (uint32, error)
 }
 
-// Privileges is implemented by a Catalog that knows who may do what. What is
-// the kind of object ("table", "schema", "role", ...), object its OID or name,
-// column a name or number or NULL. Without it everything is allowed.
-type Privileges interface {
-	HasPrivilege(what, user string, object, column value.Value, privilege string) (bool, error)
-}
-
 // Plain is text as a cast to text gives it: char(n) without its blanks, true
 // and false in full.
 func (c *Ctx) Plain(v value.Value) string {

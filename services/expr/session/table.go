@@ -86,7 +86,6 @@ var Functions = []fn.Def{
 	{3425, "pg_partition_ancestors(partitionid regclass) setof regclass", "v", fn.Set(noRows)},
 	{3778, "pg_tablespace_location(oid) text", "s", emptyText},
 	{3408, "pg_get_partition_constraintdef(oid) text", "s", nothing1},
-	{1689, "aclexplode(text[]) setof (grantor oid, grantee oid, privilege_type text, is_grantable bool)", "s", fn.Set(noRows)},
 	{6120, "pg_get_replica_identity_index(regclass) regclass", "s", nothing1},
 	{2878, "pg_stat_get_live_tuples(oid) int8", "s", statZero},
 	{1928, "pg_stat_get_numscans(oid) int8", "s", statZero},

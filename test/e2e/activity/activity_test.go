@@ -40,12 +40,14 @@ func TestSessionsAreShownCanceledAndEnded(t *testing.T) {
 	admin.await(state, "active t SELECT pg_sleep(600)")
 	bob.want(ada.about("SELECT pg_cancel_backend(PID)"), "42501")
 	bob.want(admin.about("SELECT pg_terminate_backend(PID)"), "42501")
-	admin.await(ada.about("SELECT pg_cancel_backend(PID); ")+state, "idle in transaction (aborted) t SELECT pg_sleep(600)")
+	admin.do("GRANT pg_monitor, pg_signal_backend TO bob")
+	bob.want(admin.about("SELECT pg_cancel_backend(PID)"), "42501")
+	bob.await(ada.about("SELECT pg_cancel_backend(PID); ")+state, "idle in transaction (aborted) t SELECT pg_sleep(600)")
 	if got := <-slept; got != "57014" {
 		t.Errorf("the canceled statement: got %q, want 57014", got)
 	}
 
-	admin.do("CREATE TABLE t (k int PRIMARY KEY)")
+	admin.do("CREATE TABLE t (k int PRIMARY KEY); GRANT INSERT ON t TO ada")
 	ada.do("ROLLBACK; BEGIN; INSERT INTO t VALUES (1)")
 	admin.want("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = 'ada'", "t")
 	admin.want(state, "")
@@ -72,7 +74,9 @@ func TestStatementsAreCounted(t *testing.T) {
 	admin.do("SELECT pg_stat_statements_reset(userid, dbid, queryid) FROM pg_stat_statements WHERE query LIKE 'INSERT%'")
 	admin.want(inserts, "")
 	admin.want(creates, "3")
-	admin.want("SELECT pg_stat_statements_reset(); "+creates, "0")
+	admin.do("GRANT pg_read_all_stats TO ada; GRANT EXECUTE ON FUNCTION pg_stat_statements_reset TO ada")
+	ada.want(creates, "3")
+	ada.want("SELECT pg_stat_statements_reset(); "+creates, "0")
 }
 
 func TestSlowStatementsAreLogged(t *testing.T) {

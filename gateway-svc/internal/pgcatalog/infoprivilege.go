@@ -1,0 +1,166 @@
+package pgcatalog
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
+)
+
+func infoEnabledRoles(m *maker) error {
+	var rows []cols
+	me := m.objects().me()
+	for _, u := range m.v.Snapshot.Roles() {
+		if me.Inherits(u.ID) {
+			rows = append(rows, cols{"role_name": u.Name})
+		}
+	}
+	return m.emitEach(rows...)
+}
+
+// infoMemberships is applicable_roles, or administrable_role_authorizations.
+func infoMemberships(m *maker) error {
+	o, snap := m.objects(), m.v.Snapshot
+	owner := &catalog.Membership{Member: snap.OwnerID(snap.DatabaseOwner()), Role: catalog.DatabaseOwner}
+	var rows []cols
+	for _, x := range append(snap.Memberships(), owner) {
+		if o.me().Inherits(x.Member) && (x.Admin || m.t.name == "applicable_roles") {
+			rows = append(rows, cols{"grantee": o.RoleName(uint32(x.Member)), "role_name": o.RoleName(uint32(x.Role)), "is_grantable": yesNo(x.Admin)})
+		}
+	}
+	return m.emitEach(rows...)
+}
+
+// granted returns a row for each of some privileges in grants that were made by or to a role of the
+// current user's, with the columns that say what they are on. The views that are not called role_...
+// also have those to everybody.
+func (m *maker) granted(grants []catalog.Grant, owner string, some catalog.Privileges, on cols) (rows []cols) {
+	o := m.objects()
+	me, ownerID := o.me(), m.v.Snapshot.OwnerID(owner)
+	for _, g := range grants {
+		grantee, shown := o.RoleName(uint32(g.Grantee)), me.Inherits(g.Grantee)
+		owns := o.rights().Role(grantee).Inherits(ownerID)
+		if g.Grantee == catalog.Everybody {
+			grantee, shown = "PUBLIC", !strings.HasPrefix(m.t.name, "role_")
+		}
+		if !shown && !me.Inherits(g.Grantor) {
+			continue
+		}
+		for _, p := range singly(g.Privileges & some) {
+			r := cols{
+				"grantor": o.RoleName(uint32(g.Grantor)), "grantee": grantee,
+				"privilege_type": privilegeName(p), "is_grantable": yesNo(owns || g.Grantable&p != 0),
+			}
+			maps.Copy(r, on)
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
+// named returns the three columns that name an object.
+func (m *maker) named(prefix, schema, name string) cols {
+	return cols{prefix + "_catalog": m.database(), prefix + "_schema": schema, prefix + "_name": name}
+}
+
+// eachGuardedTable yields the rows of each table and view that the query may want.
+func (m *maker) eachGuardedTable(rows func(oid uint32, r relationName) []cols) (err error) {
+	add := func(id catalog.ID, r relationName) {
+		if err == nil && m.mayBe("table_name", r.name) && m.mayBe("table_schema", r.schema) {
+			err = m.emitEach(rows(uint32(id), r)...)
+		}
+	}
+	for _, t := range m.t.of.list {
+		add(t.id, relationName{schema: t.schema, name: t.name})
+	}
+	for _, c := range m.ofKind("", "table", "view") {
+		add(c.ID, relationName{schema: c.Schema, name: c.Name, table: c})
+	}
+	return err
+}
+
+func infoTablePrivileges(m *maker) error {
+	o := m.objects()
+	return m.eachGuardedTable(func(oid uint32, r relationName) []cols {
+		g, _ := o.guardedParts(oid, r)
+		rows := m.granted(o.grants(g), g.owner, anyRight, m.named("table", r.schema, r.name))
+		for _, row := range rows {
+			row["with_hierarchy"] = yesNo(row["privilege_type"] == "SELECT")
+		}
+		return rows
+	})
+}
+
+// infoColumnPrivileges has what is granted on a table for each of its columns.
+func infoColumnPrivileges(m *maker) error {
+	o := m.objects()
+	return m.eachGuardedTable(func(oid uint32, r relationName) (rows []cols) {
+		g, columns := o.guardedParts(oid, r)
+		for _, id := range slices.Sorted(maps.Keys(columns)) {
+			on := m.named("table", r.schema, r.name)
+			on["column_name"] = columns[id]
+			whole := m.granted(o.grants(g), g.owner, catalog.ColumnRights, on)
+			own := slices.DeleteFunc(m.granted(o.grants(g.column(id)), g.owner, catalog.ColumnRights, on), func(row cols) bool {
+				return slices.ContainsFunc(whole, func(other cols) bool { return maps.Equal(row, other) })
+			})
+			rows = append(append(rows, whole...), own...)
+		}
+		return rows
+	})
+}
+
+// infoUsagePrivileges are those on collations, which are everybody's, on domains and on sequences.
+func infoUsagePrivileges(m *maker) error {
+	var rows []cols
+	add := func(kind, schema, name, owner string, grants []catalog.Grant) {
+		on := m.named("object", schema, name)
+		on["object_type"] = kind
+		rows = append(rows, m.granted(grants, owner, catalog.UsageRight, on)...)
+	}
+	for _, name := range collationNames {
+		add("COLLATION", pgCatalog, name, "", []catalog.Grant{{Grantor: firstSuperuser, Privileges: catalog.UsageRight}})
+	}
+	snap := m.v.Snapshot
+	for _, t := range catalog.Types.All(snap) {
+		if t.Form == catalog.Domain {
+			add("DOMAIN", t.Schema, t.Name, t.Owner, snap.Grants(t.Object(), t.Owner))
+		}
+	}
+	for _, c := range m.sequences("") {
+		if catalog.ACLs.Get(snap, c.Object().Key()) != nil { // PostgreSQL leaves the others out, too
+			add("SEQUENCE", c.Schema, c.Name, c.Owner, snap.Grants(c.Object(), c.Owner))
+		}
+	}
+	return m.emitEach(rows...)
+}
+
+// infoTypePrivileges are those on composite types and on the types of rows.
+func infoTypePrivileges(m *maker) error {
+	all := catalog.Types.All(m.v.Snapshot)
+	for _, c := range m.collections("") {
+		all = append(all, c.RowType())
+	}
+	var rows []cols
+	for _, t := range all {
+		if t != nil && t.Form == catalog.Composite {
+			on := m.named("udt", t.Schema, t.Name)
+			on["privilege_type"] = "TYPE USAGE"
+			rows = append(rows, m.granted(m.v.Snapshot.Grants(t.Object(), t.Owner), t.Owner, anyRight, on)...)
+		}
+	}
+	return m.emitEach(rows...)
+}
+
+func infoRoutinePrivileges(m *maker) error {
+	var rows []cols
+	for _, f := range expr.Functions() {
+		if m.mayBe("routine_name", f.Name) && m.mayBe("routine_schema", pgCatalog) {
+			on := m.named("routine", pgCatalog, f.Name)
+			maps.Copy(on, m.named("specific", pgCatalog, specificName(f)))
+			rows = append(rows, m.granted(m.objects().grants(guardedFunction(uint32(f.ID))), "", anyRight, on)...)
+		}
+	}
+	return m.emitEach(rows...)
+}

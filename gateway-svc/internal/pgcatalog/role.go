@@ -1,0 +1,220 @@
+package pgcatalog
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/settings"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/grant"
+	"nodedb.internal/services/value"
+)
+
+// RoleName names a role; empty if there is none.
+func (o *Objects) RoleName(oid uint32) string {
+	if o.roles == nil {
+		o.roles = map[catalog.ID]string{}
+		for _, u := range o.snap.Roles() {
+			o.roles[u.ID] = u.Name
+		}
+	}
+	return o.roles[catalog.ID(oid)]
+}
+
+// ownerName names an owner; who is not there any more is the first superuser.
+func (m *maker) ownerName(owner string) string {
+	return m.objects().RoleName(uint32(m.v.Snapshot.OwnerID(owner)))
+}
+
+// passwords returns what a table says of each role's: the verifier if only superusers read it, and
+// else stars, whether there is one or not.
+func (m *maker) passwords() (func(*catalog.User) any, error) {
+	w, ok := m.objects().s.(Warden)
+	if !ok || !m.t.restricted {
+		return func(*catalog.User) any { return "********" }, nil
+	}
+	verifiers, err := w.Verifiers(m.v.C.Context)
+	return func(u *catalog.User) any {
+		if v := verifiers[u.ID]; v != "" {
+			return v
+		}
+		return nil
+	}, err
+}
+
+func validUntil(u *catalog.User) any {
+	if u.ValidUntil == nil {
+		return nil
+	}
+	return value.NewInt(value.Timestamptz, *u.ValidUntil)
+}
+
+// roleSettings are a role's, with their names spelt as in pg_settings; nil if it has none.
+func roleSettings(u *catalog.User) any {
+	if len(u.Settings) == 0 {
+		return nil
+	}
+	all := slices.Clone(u.Settings)
+	for i := range all {
+		name, text, _ := strings.Cut(all[i], "=")
+		if p := settings.Lookup(name); p != nil {
+			all[i] = p.Name + "=" + text
+		}
+	}
+	return all
+}
+
+// roles is pg_roles, or pg_authid.
+func roles(m *maker) error {
+	password, err := m.passwords()
+	if err != nil {
+		return err
+	}
+	var rows []cols
+	for _, u := range m.v.Snapshot.Roles() {
+		if !m.mayBe("rolname", u.Name) {
+			continue
+		}
+		r := cols{
+			"oid": u.ID, "rolname": u.Name, "rolsuper": u.Superuser, "rolinherit": !u.NoInherit, "rolcreaterole": u.CreateRole,
+			"rolcreatedb": u.CreateDB, "rolcanlogin": !u.NoLogin, "rolreplication": u.Replication, "rolconnlimit": -1,
+			"rolbypassrls": u.BypassRLS, "rolpassword": password(u), "rolvaliduntil": validUntil(u),
+		}
+		if u.ConnectionLimit != nil {
+			r["rolconnlimit"] = int(*u.ConnectionLimit)
+		}
+		if m.t.name == "pg_roles" {
+			r["rolconfig"] = roleSettings(u)
+		}
+		rows = append(rows, r)
+	}
+	return m.emitEach(rows...)
+}
+
+// users is pg_user, or pg_shadow: the roles that may log in.
+func users(m *maker) error {
+	password, err := m.passwords()
+	if err != nil {
+		return err
+	}
+	var rows []cols
+	for _, u := range m.v.Snapshot.Users() {
+		if !u.NoLogin {
+			rows = append(rows, cols{
+				"usename": u.Name, "usesysid": u.ID, "usecreatedb": u.CreateDB, "usesuper": u.Superuser, "userepl": u.Replication,
+				"usebypassrls": u.BypassRLS, "passwd": password(u), "valuntil": validUntil(u), "useconfig": roleSettings(u),
+			})
+		}
+	}
+	return m.emitEach(rows...)
+}
+
+// groups are the others.
+func groups(m *maker) error {
+	members := map[catalog.ID][]int64{}
+	for _, x := range m.v.Snapshot.Memberships() {
+		members[x.Role] = append(members[x.Role], int64(x.Member))
+	}
+	var rows []cols
+	for _, u := range m.v.Snapshot.Roles() {
+		if u.NoLogin {
+			rows = append(rows, cols{"groname": u.Name, "grosysid": u.ID, "grolist": members[u.ID]})
+		}
+	}
+	return m.emitEach(rows...)
+}
+
+func memberships(m *maker) error {
+	var rows []cols
+	for _, x := range m.v.Snapshot.Memberships() {
+		rows = append(rows, cols{"roleid": x.Role, "member": x.Member, "grantor": x.Grantor, "admin_option": x.Admin})
+	}
+	return m.emitEach(rows...)
+}
+
+// settingsOfRoles is pg_db_role_setting. With one database, each holds in all.
+func settingsOfRoles(m *maker) error {
+	var rows []cols
+	for _, u := range m.v.Snapshot.Users() {
+		if len(u.Settings) > 0 {
+			rows = append(rows, cols{"setrole": u.ID, "setconfig": roleSettings(u)})
+		}
+	}
+	return m.emitEach(rows...)
+}
+
+// defaultACLKinds are defaclobjtype.
+var defaultACLKinds = map[catalog.ObjectKind]string{
+	catalog.TableObject: "r", catalog.SequenceObject: "S", catalog.FunctionObject: "f", catalog.TypeObject: "T", catalog.SchemaObject: "n",
+}
+
+// defaultACLOID is that of one of a snapshot's, by its place: they have no IDs.
+func defaultACLOID(i int) catalog.ID { return catalog.ID(1<<31 | uint32(i)) }
+
+func defaultACLs(m *maker) error {
+	var rows []cols
+	for i, d := range catalog.DefaultACLs.All(m.v.Snapshot) {
+		rows = append(rows, cols{
+			"oid": defaultACLOID(i), "defaclrole": d.Role, "defaclnamespace": d.Schema,
+			"defaclobjtype": defaultACLKinds[d.Kind], "defaclacl": m.objects().acl(d.Grants),
+		})
+	}
+	return m.emitEach(rows...)
+}
+
+// classesOfKinds are the tables that have the objects of each kind.
+var classesOfKinds = map[catalog.ObjectKind]string{
+	catalog.TableObject: "pg_class", catalog.SequenceObject: "pg_class", catalog.SchemaObject: "pg_namespace",
+	catalog.TypeObject: "pg_type", catalog.FunctionObject: "pg_proc", catalog.DatabaseObject: "pg_database",
+}
+
+// roleDependencies is pg_shdepend: what keeps a role from being dropped. Those that a database begins
+// with are never dropped, and have no rows.
+func roleDependencies(m *maker) error {
+	snap := m.v.Snapshot
+	var rows []cols
+	add := func(class string, oid catalog.ID, column uint32, kind string, roles ...catalog.ID) {
+		slices.Sort(roles)
+		for _, id := range slices.Compact(roles) {
+			if id == catalog.Everybody || id == catalog.FirstUser || (&catalog.User{ID: id}).Predefined() {
+				continue
+			}
+			r := cols{"classid": m.t.of.named(class).id, "objid": oid, "objsubid": column, "refclassid": m.t.of.named("pg_authid").id, "refobjid": id, "deptype": kind}
+			if class != "pg_database" {
+				r["dbid"] = databaseOID
+			}
+			rows = append(rows, r)
+		}
+	}
+	for _, t := range grant.Things(snap) {
+		class, oid, owner := classesOfKinds[t.Kind], t.ID, snap.OwnerID(t.Owner)
+		if t.Collection != nil {
+			oid = t.Collection.ID
+		}
+		add(class, oid, 0, "o", owner)
+		for _, part := range t.Parts() {
+			add(class, oid, part.Column, "a", namedBy(snap.Grants(part, t.Owner), owner)...)
+		}
+	}
+	for i, d := range catalog.DefaultACLs.All(snap) {
+		add("pg_default_acl", defaultACLOID(i), 0, "o", d.Role)
+		add("pg_default_acl", defaultACLOID(i), 0, "a", namedBy(d.Grants, d.Role)...)
+	}
+	for _, e := range catalog.Extensions.All(snap) {
+		add("pg_extension", e.ID, 0, "o", snap.OwnerID(e.Owner))
+	}
+	for _, c := range snap.Collections() {
+		for _, p := range c.Policies {
+			add("pg_policy", p.ID, 0, "r", slices.Clone(p.Roles)...)
+		}
+	}
+	return m.emitEach(rows...)
+}
+
+// namedBy returns the roles in some grants, but for the owner.
+func namedBy(grants []catalog.Grant, owner catalog.ID) (roles []catalog.ID) {
+	for _, g := range grants {
+		roles = append(roles, g.Grantee, g.Grantor)
+	}
+	return slices.DeleteFunc(roles, func(id catalog.ID) bool { return id == owner })
+}

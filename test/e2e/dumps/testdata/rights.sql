@@ -1,0 +1,36 @@
+-- Roles, owners and privileges of every kind that dumps have.
+CREATE ROLE staff;
+CREATE USER ada PASSWORD 'sesame' IN ROLE staff, pg_monitor;
+CREATE ROLE keeper LOGIN CREATEDB CONNECTION LIMIT 5 VALID UNTIL '2040-01-01 00:00+00';
+CREATE ROLE "Odd ""one"", é" NOINHERIT CREATEROLE BYPASSRLS VALID UNTIL 'infinity';
+GRANT staff TO keeper WITH ADMIN OPTION;
+COMMENT ON ROLE staff IS 'all who work here';
+ALTER ROLE ada SET search_path = shop, "$user";
+ALTER ROLE ada SET timezone = 'Europe/Paris';
+ALTER ROLE keeper SET statement_timeout = '5min';
+
+CREATE SCHEMA shop AUTHORIZATION keeper;
+GRANT USAGE ON SCHEMA shop TO staff, "Odd ""one"", é";
+GRANT CREATE ON SCHEMA public TO keeper;
+REVOKE EXECUTE ON FUNCTION pg_sleep(float8) FROM PUBLIC;
+SET ROLE keeper;
+CREATE TYPE shop.size AS ENUM ('s', 'l');
+CREATE DOMAIN shop.price AS numeric CHECK (VALUE >= 0);
+CREATE TABLE shop.items (id serial PRIMARY KEY, size shop.size, price shop.price, cost numeric);
+CREATE TABLE shop.log (id int GENERATED ALWAYS AS IDENTITY, line text);
+CREATE VIEW shop.offers AS SELECT id, price FROM shop.items;
+CREATE MATERIALIZED VIEW shop.totals AS SELECT count(*) FROM shop.items;
+CREATE SEQUENCE shop.tickets;
+INSERT INTO shop.items (size, price, cost) VALUES ('s', 3, 1);
+GRANT SELECT ON shop.offers TO staff WITH GRANT OPTION;
+GRANT SELECT (id, size), UPDATE (size) ON shop.items TO staff;
+GRANT SELECT ON shop.totals TO PUBLIC;
+GRANT USAGE ON shop.tickets, shop.items_id_seq, shop.log_id_seq TO ada;
+REVOKE UPDATE, DELETE ON shop.log FROM keeper;
+REVOKE USAGE ON TYPE shop.size FROM PUBLIC;
+GRANT USAGE ON DOMAIN shop.price TO staff;
+ALTER DEFAULT PRIVILEGES IN SCHEMA shop GRANT SELECT ON TABLES TO staff;
+ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO ada WITH GRANT OPTION;
+ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
+SET ROLE staff;
+GRANT SELECT ON shop.offers TO "Odd ""one"", é";
