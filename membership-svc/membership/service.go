@@ -69,6 +69,7 @@ type Service struct {
 	startup   func() lifecycle.Snapshot
 	storage   func(node string) rpcclient.Storage
 	controls  controls
+	processes processes
 	// registries are the process's.
 	registries *security.Registries
 	// admission and credentials are nil in a process without certificates.
@@ -135,6 +136,8 @@ func (s *Service) Build(env *process.Env) error {
 	s.register(env.Metrics())
 	env.Serve(s)
 	env.Control(func(r grpc.ServiceRegistrar) { api.Register(r, s, control.PeerCertificate) })
+	env.Control(func(r grpc.ServiceRegistrar) { api.RegisterRecovery(r, env.Steward()) })
+	s.processes = env
 	s.startup = env.Lifecycle().Snapshot
 	if s.storage = s.peers.Storage; s.storage == nil {
 		s.storage = env.Directory().Storage
@@ -151,8 +154,7 @@ func (s *Service) Build(env *process.Env) error {
 	env.Hold(lifecycle.MetadataReplay, "metadata group", func(ctx context.Context) error {
 		return s.join(ctx, env.Directory())
 	})
-	env.Hold(lifecycle.SanityCheck, "recovery check", func(context.Context) error { return s.Check() })
-	env.Go(lifecycle.HealthLoop, "recovery check", s.checkNowAndThen)
+	env.Check(s.check)
 	env.Go(lifecycle.MetadataReplay, "registration", s.keepRegistered)
 	env.Go(lifecycle.MetadataReplay, "placement", s.place)
 	// Jobs need the shards, and end before the group does.
@@ -312,46 +314,6 @@ func (s *Service) start(ctx context.Context) error {
 	return err
 }
 
-// Check compares the catalog in memory with its file, and its tables with each
-// other. What dangles is logged; what must not be served is an error.
-func (s *Service) Check() error {
-	if err := s.up(); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.fsm == nil {
-		return nil // shutdown came first
-	}
-	if err := s.fsm.Verify(); err != nil {
-		return err
-	}
-	report := recovery.Check(s.group.State())
-	for _, d := range report.Dangling {
-		s.log.Warn("catalog: something refers to nothing", "finding", d)
-	}
-	return report.Err()
-}
-
-// checkEvery is how often a running service checks itself.
-const checkEvery = 10 * time.Minute
-
-// checkNowAndThen shuts the process down when the catalog is not what it was.
-func (s *Service) checkNowAndThen(ctx context.Context) error {
-	t := time.NewTicker(checkEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-			if err := s.Check(); err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
 func (s *Service) stop(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -437,5 +399,7 @@ func (s *Service) register(r prometheus.Registerer) {
 	})
 	gauge("catalog_version", "Version of the catalog.", func() float64 { return float64(s.group.State().Catalog.Version) })
 	gauge("collections", "Collections in use.", func() float64 { return float64(len(s.group.State().Catalog.Collections())) })
+	gauge("audit_entries", "Entries that the audit log has ever had.", func() float64 { return float64(s.group.State().AuditExtent().Last) })
+	gauge("quarantined", "Records in quarantine.", func() float64 { return float64(len(metagroup.Quarantine.All(s.group.State().Kept))) })
 	gauge("timestamp_bound", "Bound below which timestamps may be issued.", func() float64 { return float64(s.group.State().Bound) })
 }

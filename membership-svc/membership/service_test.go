@@ -168,8 +168,8 @@ func TestCollectionsOutliveARestart(t *testing.T) {
 
 	m, stop = run(t, dir, membership.Config{})
 	defer stop()
-	if err := m.Check(); err != nil {
-		t.Error(err)
+	if found, err := m.CheckAll(t.Context()); err != nil || len(found) > 0 {
+		t.Errorf("the recovery check has found %v, %v", found, err)
 	}
 	s := snapshot(t, m, 1)
 	if got := s.Lookup("public", "a"); got == nil || got.ID != a.ID {

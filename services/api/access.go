@@ -50,6 +50,8 @@ var methods = map[string]access{
 	"/nodedb.lifecycle.v1.LifecycleService/Get":   plain,
 	"/nodedb.lifecycle.v1.LifecycleService/Drain": admins,
 
+	"/nodedb.membership.v1.RecoveryService/Check": {roles: admins.roles, plain: true},
+
 	"/nodedb.membership.v1.CatalogService/Watch":          everybody,
 	"/nodedb.membership.v1.ClusterService/Join":           strangers,
 	"/nodedb.membership.v1.ClusterService/ListNodes":      viewers,

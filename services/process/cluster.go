@@ -576,6 +576,8 @@ func (c *cluster) serve(ctx context.Context, peer transport.Peer, m wire.Method,
 		}
 	case m == wire.MembershipWatch && !pki.Role(peer.Role).KnowsSecrets():
 		ctx = rpcclient.Public(ctx)
+	case m == wire.ProcessCheck:
+		return rpcclient.AnswerJSON(body, part, func(struct{}) ([]rpcclient.Repair, error) { return c.p.checker.onDemand(ctx), nil })
 	case m.OfSession():
 		ctx = rpcclient.Remote(ctx)
 	case (m == wire.StorageExecute || m == wire.StorageReserved) && !pki.Role(peer.Role).Hosts(pki.Membership):

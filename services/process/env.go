@@ -176,8 +176,9 @@ func (e *Env) Registries() *security.Registries { return e.p.registries }
 
 // follow keeps the catalog from a phase on.
 func (e *Env) follow(from lifecycle.Phase) {
+	e.p.checker.replace = make(chan replacement)
 	e.Go(from, "catalog watch", func(ctx context.Context) error {
-		rpcclient.Follow(ctx, e.Directory().Membership(), &e.p.catalog, e.Logger())
+		e.p.checker.follow(ctx, e.Directory().Membership(), e.Logger())
 		return nil
 	}, StopIn(lifecycle.DrainingEventPlane))
 }

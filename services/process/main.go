@@ -39,6 +39,8 @@ type Settings struct {
 	Budget   time.Duration
 	Leave    time.Duration
 	Memory   config.Size
+	Check    time.Duration
+	Lease    time.Duration
 	// Cluster is nil for a process that is always alone.
 	Cluster *Cluster
 	// Open has a process of all services be a node of a cluster; without it Cluster does
@@ -54,6 +56,7 @@ func DefaultSettings(name string) Settings {
 		Log:     telemetry.LogConfig{Level: "warn", Format: "text"},
 		Budget:  500 * time.Millisecond,
 		Leave:   5 * time.Second,
+		Check:   defaultCheckEvery,
 	}
 }
 
@@ -79,6 +82,14 @@ func (c *Settings) Configure(set *config.Set) {
 	set.Duration(&c.Budget, "drain-budget", "time for each phase of shutdown")
 	set.Duration(&c.Leave, "leave-budget", "time for open transactions and for handing over to other processes, before the phases of shutdown")
 	set.Size(&c.Memory, "query-memory", "memory that all queries of the process may keep together; 0: a quarter of what there is")
+	set.Duration(&c.Check, "check-interval", "time between recovery checks")
+	set.Duration(&c.Lease, "rights-lease", "a gateway or frontend refuses clients when it has not heard from the metadata leader for this long; 0: never")
+	set.Check(func() error {
+		if c.Check < time.Second || c.Lease != 0 && c.Lease < minLease {
+			return errors.New("check-interval, and rights-lease unless it is 0, must be at least 1s")
+		}
+		return nil
+	})
 	set.Check(func() error { return c.Log.Validate() })
 	if c.Cluster != nil {
 		if c.Role == "" {
@@ -123,6 +134,7 @@ func (c *Settings) Options(name string, w io.Writer) (Options, error) {
 		Name: name, Claim: c.Claim, Role: c.Role, Cluster: c.Cluster, DataDir: c.DataDir, Node: c.Node, Metrics: c.Metrics, Scrape: c.Scrape, Control: c.Control, Logger: log,
 		Gate: c.Gate, People: c.Log.Format == "text" && isTerminal(w),
 		LameDuck: c.LameDuck, LeaveBudget: c.Leave, Budget: c.Budget, QueryMemory: int64(c.Memory),
+		CheckEvery: c.Check, RightsLease: c.Lease,
 	}, nil
 }
 

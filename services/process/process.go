@@ -51,6 +51,10 @@ type Options struct {
 	// QueryMemory is how many bytes all queries may keep together; 0 is a quarter of
 	// the memory that there is.
 	QueryMemory int64
+	// CheckEvery is the time between recovery checks; 0 is ten minutes.
+	CheckEvery time.Duration
+	// RightsLease: see Env.Lease.
+	RightsLease time.Duration
 	// Intercept is a test's: see transport.Intercept.
 	Intercept func(rpcclient.Conn) rpcclient.Conn
 	// Budget and LameDuck: see lifecycle.BusConfig.
@@ -79,6 +83,8 @@ type Process struct {
 	catalog    catalog.Follower
 	following  sync.Once // where cluster does not see to it: see Env.Catalog
 	registries *security.Registries
+	lease      *security.Lease
+	checker    *checker
 }
 
 // Start builds the services and begins startup; it does not await its end, see
@@ -101,6 +107,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 		Budget: opts.Budget, LameDuck: opts.LameDuck, LeaveBudget: opts.LeaveBudget, Entered: p.drainEntered,
 	})
 	registerMetrics(p)
+	p.checker = newChecker(p)
 	p.memory = newQueryMemory(opts.QueryMemory, p.registry)
 	p.troubles = append(p.troubles, p.memory.Short)
 	probes := telemetry.Probes{Startup: p.seq.Snapshot, Draining: p.bus.Draining, Gatherer: p.registry, Gate: opts.Gate}
@@ -125,6 +132,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 		p.registry.MustRegister(p.certs.keys)
 		p.certs.run(p, base)
 		p.cluster.run(base)
+		p.keepLease(base)
 	}
 	if opts.Metrics != "" {
 		if err := p.http.Listen(); err != nil {
@@ -153,6 +161,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 			return nil, errors.Join(err, p.abandon(err))
 		}
 	}
+	p.checker.schedule(base)
 	go p.watchStartup()
 	p.seq.Start()
 	return p, nil

@@ -41,13 +41,17 @@ func DialControl(addr string, creds credentials.TransportCredentials) (*grpc.Cli
 // Control is the control interface of a membership process. Errors are those that
 // the process answered with. It is safe for concurrent use.
 type Control struct {
-	cluster membershipv1.ClusterServiceClient
-	catalog membershipv1.CatalogServiceClient
+	cluster  membershipv1.ClusterServiceClient
+	catalog  membershipv1.CatalogServiceClient
+	recovery membershipv1.RecoveryServiceClient
 }
 
 // NewControl returns the membership process at the other end of conn.
 func NewControl(conn grpc.ClientConnInterface) *Control {
-	return &Control{cluster: membershipv1.NewClusterServiceClient(conn), catalog: membershipv1.NewCatalogServiceClient(conn)}
+	return &Control{
+		cluster: membershipv1.NewClusterServiceClient(conn), catalog: membershipv1.NewCatalogServiceClient(conn),
+		recovery: membershipv1.NewRecoveryServiceClient(conn),
+	}
 }
 
 // Watch sends the catalog's snapshot to f, then each later one; versions up to

@@ -101,11 +101,13 @@ type Drift struct {
 func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	store := newest().Committed() // under the lock nobody has a newer one
-	have, want := rs.now.Load(), rs.load(new(Rights), store)
+	have, store := rs.now.Load(), newest().Committed()
 	if have.from.Schema < store.Schema {
 		have = rs.load(have, store)
+	} else if have.from.Schema > store.Schema { // a member's own state may be ahead of its process's
+		store = have.from
 	}
+	want := rs.load(new(Rights), store)
 	for _, one := range rs.all {
 		found = append(found, one.compare(have, want)...)
 	}

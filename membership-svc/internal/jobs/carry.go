@@ -6,8 +6,10 @@ import (
 	"maps"
 	"time"
 
+	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
+	"nodedb.internal/services/audit"
 	"nodedb.internal/services/dberr"
 )
 
@@ -154,6 +156,9 @@ func (e *Engine) advance(ctx context.Context, j *metagroup.Job, steps []schema.S
 		}
 		step := &steps[j.Step]
 		records := step.Records(s, ts)
+		if step.Final && !steps[j.Step-1].Final && !j.Undo {
+			records = append(records, auditlog.JobEnded(s, e.deps.Now(), j.ID, audit.Done)...)
+		}
 		if j.Step+1 == len(steps) && len(step.Floor) == 0 && len(step.Work) == 0 && !step.Complete {
 			return append(records, metagroup.EndJob(j.ID)), nil
 		}
@@ -179,7 +184,8 @@ func (e *Engine) undo(ctx context.Context, j *metagroup.Job, cause error) error 
 		if err != nil {
 			return nil, err
 		}
-		return append(steps[0].Records(s, 0), metagroup.Jobs.Put(&next)), nil
+		records := append(steps[0].Records(s, 0), metagroup.Jobs.Put(&next))
+		return append(records, auditlog.JobEnded(s, e.deps.Now(), j.ID, audit.RolledBack)...), nil
 	})
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
 	"nodedb.internal/services/catalog"
@@ -24,7 +25,8 @@ func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
 			continue // a transaction may take longer than a request
 		}
 		_, err = e.interrupting(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
-			return schema.End(s, id, reply.CommitTS, e.deps.Now())
+			records, err := schema.End(s, id, reply.CommitTS, e.deps.Now())
+			return append(records, auditlog.DraftEnded(s, e.deps.Now(), id, 0, reply.CommitTS != 0)...), err
 		})
 		if err == nil {
 			return

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
 	"nodedb.internal/services/catalog"
@@ -188,7 +189,10 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 	case c.Settled != nil:
 		return e.settled(ctx, *c.Settled)
 	case c.Revert != nil:
-		return e.interrupting(ctx, func(s *metagroup.State) ([]metagroup.Record, error) { return schema.Revert(s, c.Revert) })
+		return e.interrupting(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
+			records, err := schema.Revert(s, c.Revert)
+			return append(records, auditlog.DraftEnded(s, e.deps.Now(), c.Revert.Draft, c.Revert.Mark, false)...), err
+		})
 	}
 	var state *metagroup.State
 	var started *schema.Started
@@ -207,7 +211,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			for _, id := range started.Jobs {
 				runs = append(runs, e.run(id))
 			}
-			return started.Records, nil
+			return auditlog.Began(s, e.deps.Now(), c, started), nil
 		})
 		if draft, held := catalog.HeldBy(err); held && c.Drafted == nil {
 			if _, err := e.settled(ctx, draft); err != nil {

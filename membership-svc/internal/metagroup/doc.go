@@ -12,7 +12,7 @@
 //
 // A bbolt database with two buckets:
 //
-//	meta     "totals": what is counted in a state, and its position in the log
+//	meta     "totals": what is counted in a state, its position in the log, the sum of all checksums
 //	records  KIND/KEY: the Record, of the catalog or of the group's own kinds
 //
 // A value is a CRC-32C (4 bytes, little-endian) of bucket, key and the rest,

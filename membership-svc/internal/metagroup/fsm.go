@@ -23,7 +23,7 @@ var (
 // FSM is the state machine. Its methods are called as raftgroup says; State and
 // Changed by anybody.
 type FSM struct {
-	store *store
+	store *store // guarded by mu
 	fatal func(error)
 	state atomic.Pointer[published]
 
@@ -66,7 +66,11 @@ func Open(dir string, fatal func(error)) (*FSM, error) {
 }
 
 // Close closes the file.
-func (f *FSM) Close() error { return f.store.close() }
+func (f *FSM) Close() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.store.close()
+}
 
 // State returns the newest state.
 func (f *FSM) State() *State { return f.state.Load().state }
@@ -143,16 +147,6 @@ func (f *FSM) save(v version) error {
 	return nil
 }
 
-// expected returns what the file must hold: what is served, unless it is behind.
-func (f *FSM) expected() *State {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.stored != f.applied {
-		return f.stored.state
-	}
-	return f.State()
-}
-
 // fail has nothing applied any more.
 func (f *FSM) fail(err error) error {
 	f.broken = err
@@ -194,33 +188,6 @@ func (f *FSM) Stream(_ context.Context, after uint64) (raftgroup.State, error) {
 		return raftgroup.State{}, err
 	}
 	return raftgroup.State{Index: index, Term: term, Size: int64(len(b)), Data: io.NopCloser(bytes.NewReader(b))}, nil
-}
-
-// Verify compares the state in memory with the file; a difference is
-// DataCorrupted. It may run beside ApplyBatch.
-func (f *FSM) Verify() error {
-	for {
-		memory := f.expected()
-		file, _, _, err := f.store.read()
-		if err != nil {
-			return err
-		}
-		if f.expected() != memory {
-			continue // a batch was applied in between
-		}
-		want, err := memory.Append(nil)
-		if err != nil {
-			return err
-		}
-		got, err := file.Append(nil)
-		if err != nil {
-			return err
-		}
-		if !bytes.Equal(got, want) {
-			return corrupted(f.store.path, fmt.Errorf("at revision %d it differs from memory", file.Revision))
-		}
-		return nil
-	}
 }
 
 // Restore replaces the state by what another replica's Send wrote.

@@ -102,7 +102,7 @@ func oldImage(b []byte) (*image, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &State{Revision: old.Revision, Bound: old.Bound, Catalog: snap, Counters: old.Counters, Cluster: old.Cluster, Jobs: map[uint64]*Job{}}
+	s := &State{Revision: old.Revision, Bound: old.Bound, Catalog: snap, Kept: new(catalog.Snapshot), Counters: old.Counters, Cluster: old.Cluster, Jobs: map[uint64]*Job{}}
 	for i := range old.Jobs {
 		s.Jobs[old.Jobs[i].ID] = &old.Jobs[i]
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 
 	"nodedb.internal/services/catalog"
@@ -43,12 +44,26 @@ var own = map[string]ownKind{
 		}
 	}),
 	Identity.Name(): ownKindOf(Identity, func(s *State, _ string, c *Cluster) { s.Cluster = c }),
+
+	AuditEntries.Name(): keptKind(AuditEntries),
+	AuditExtents.Name(): keptKind(AuditExtents),
+	Quarantine.Name():   keptKind(Quarantine),
 }
 
 type ownKind struct {
 	decode func(key string, value []byte) (any, error)
-	enter  func(s *State, key string, value any)
+	enter  func(s *State, key string, value any) // nil: it is of State.Kept
 }
+
+func (k ownKind) put(s *State, kept *catalog.Builder, r Record) {
+	if k.enter == nil {
+		kept.Put(r)
+	} else {
+		k.enter(s, r.Key, r.Value)
+	}
+}
+
+func keptKind[V any](k *catalog.Kind[V]) ownKind { return ownKind{decode: ownKindOf(k, nil).decode} }
 
 func ownKindOf[V any](k *catalog.Kind[V], enter func(s *State, key string, v *V)) ownKind {
 	return ownKind{
@@ -77,7 +92,7 @@ func resolve(records []Record) error {
 	return nil
 }
 
-// ownRecords returns what the state has of the group's own kinds.
+// ownRecords returns what the state has of the group's own kinds, but for Kept.
 func (s *State) ownRecords() []Record {
 	all := []Record{IDs.Put(&s.Counters)}
 	if s.Cluster != nil {
@@ -92,9 +107,9 @@ func (s *State) ownRecords() []Record {
 // changes returns the records that make one state of another; out of nil all there are.
 func changes(from, to *State) []Record {
 	if from == nil {
-		return append(catalog.Changes(nil, to.Catalog), to.ownRecords()...)
+		return slices.Concat(catalog.Changes(nil, to.Catalog), catalog.Changes(nil, to.Kept), to.ownRecords())
 	}
-	all := catalog.Changes(from.Catalog, to.Catalog)
+	all := append(catalog.Changes(from.Catalog, to.Catalog), catalog.Changes(from.Kept, to.Kept)...)
 	type place struct{ kind, key string }
 	old := map[place]any{}
 	for _, r := range from.ownRecords() {

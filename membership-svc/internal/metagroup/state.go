@@ -15,6 +15,8 @@ type State struct {
 	// services see something of.
 	Revision uint64
 	Catalog  *catalog.Snapshot
+	// Kept has what is of many records, and goes to no follower: the audit log and the quarantine.
+	Kept     *catalog.Snapshot
 	Jobs     map[uint64]*Job
 	Counters Counters
 	Cluster  *Cluster // nil before bootstrap
@@ -27,6 +29,7 @@ var ErrConflict = dberr.New(dberr.SchemaChanged, "the catalog changed meanwhile"
 func empty() *State {
 	return &State{
 		Catalog:  catalog.Edit(nil).Snapshot(0),
+		Kept:     new(catalog.Snapshot),
 		Jobs:     map[uint64]*Job{},
 		Counters: Counters{NextID: catalog.FirstID, NextJob: 1},
 	}
@@ -50,16 +53,17 @@ func (s *State) After(records []Record) *State {
 	n := *s
 	n.Revision++
 	n.Jobs = maps.Clone(s.Jobs)
-	b := catalog.Edit(s.Catalog)
+	b, kept := catalog.Edit(s.Catalog), catalog.Edit(s.Kept)
 	seen := false // by services
 	for _, r := range records {
 		if k, ok := own[r.Kind]; ok {
-			k.enter(&n, r.Key, r.Value)
+			k.put(&n, kept, r)
 			continue
 		}
 		seen = true
 		b.Put(r)
 	}
+	n.Kept = kept.Snapshot(0)
 	if seen {
 		n.Catalog = b.Snapshot(s.Catalog.Version + 1)
 	}
@@ -96,10 +100,13 @@ type totals struct {
 	Bound    uint64 `json:"bound"`
 	// Count is how many records there are: a page that has lost its last ones looks sound.
 	Count int `json:"count"`
+	// Sum adds up the checksums of a file's records: one that another has replaced looks sound.
+	// 0 is not known.
+	Sum uint64 `json:"sum,omitempty"`
 }
 
 func (s *State) totals(index, term uint64) totals {
-	return totals{index, term, s.Revision, s.Catalog.Version, s.Catalog.Schema, s.Bound, s.Catalog.Len() + len(s.ownRecords())}
+	return totals{index, term, s.Revision, s.Catalog.Version, s.Catalog.Schema, s.Bound, s.Catalog.Len() + s.Kept.Len() + len(s.ownRecords()), 0}
 }
 
 // restore returns the state that has these records.
@@ -113,13 +120,15 @@ func restore(t totals, records []Record) (*State, error) {
 	s := empty()
 	s.Revision, s.Bound = t.Revision, t.Bound
 	var shared []Record
+	kept := catalog.Edit(nil)
 	for _, r := range records {
 		if k, ok := own[r.Kind]; ok {
-			k.enter(s, r.Key, r.Value)
+			k.put(s, kept, r)
 		} else {
 			shared = append(shared, r)
 		}
 	}
+	s.Kept = kept.Snapshot(0)
 	var err error
 	s.Catalog, err = catalog.Restore(t.Version, t.Schema, shared)
 	return s, err

@@ -42,6 +42,8 @@ var (
 type store struct {
 	db   *bbolt.DB
 	path string
+	file fs.FileInfo // of the one that is open
+	sum  uint64      // totals.Sum of what was written
 }
 
 // openStore opens the file, creating it if there is none, and checks all of it:
@@ -88,7 +90,10 @@ func openStore(dir string) (s *store, state *State, err error) {
 		return nil, nil, corrupted(path, err)
 	}
 	s = &store{db: db, path: path}
-	if state, err = s.load(); err != nil {
+	if s.file, err = os.Stat(path); err == nil {
+		state, err = s.load()
+	}
+	if err != nil {
 		abandon(db)
 		return nil, nil, err
 	}
@@ -125,9 +130,10 @@ func (s *store) load() (*State, error) {
 		}
 		return state, nil
 	}
-	state, index, term, err := s.read()
+	state, t, err := s.read()
+	s.sum = t.Sum
 	if err == nil && !slices.ContainsFunc(buckets, func(b []byte) bool { return bytes.Equal(b, recordBucket) }) {
-		if err := s.replace(index, term, state); err != nil {
+		if err := s.replace(t.Index, t.Term, state); err != nil {
 			return nil, dberr.Wrap(err, dberr.IOError, "write catalog file %s anew", s.path)
 		}
 	}
@@ -154,7 +160,9 @@ func readRecords(tx *bbolt.Tx) (t totals, records []Record, err error) {
 	if t, err = readTotals(tx); err != nil {
 		return t, nil, err
 	}
+	var sum uint64
 	err = stored.ForEach(func(k, v []byte) error {
+		sum += checksumOf(v)
 		payload, err := open(recordBucket, k, v)
 		if err != nil {
 			return err
@@ -166,7 +174,19 @@ func readRecords(tx *bbolt.Tx) (t totals, records []Record, err error) {
 		records = append(records, r)
 		return nil
 	})
+	if err == nil && len(records) == t.Count && t.Sum != 0 && t.Sum != sum {
+		err = errors.New("its records are not those that were written")
+	}
+	t.Sum = sum
 	return t, records, err
+}
+
+// checksumOf returns what a stored value adds to totals.Sum.
+func checksumOf(v []byte) uint64 {
+	if len(v) < 4 {
+		return 0
+	}
+	return uint64(binary.LittleEndian.Uint32(v))
 }
 
 // seal returns payload as a stored value.
@@ -196,26 +216,27 @@ func sum(bucket, key, rest []byte) uint32 {
 	return crc32.Update(c, castagnoli, rest)
 }
 
-// read returns what the file holds now, and its position.
-func (s *store) read() (state *State, index, term uint64, err error) {
+// read returns what the file holds now.
+func (s *store) read() (state *State, t totals, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		t, records, err := readRecords(tx)
-		if err == nil {
-			state, err = restore(t, records)
-		}
-		if e, ok := dberr.As(err); err != nil && !(ok && e.Code == dberr.FeatureNotSupported) {
-			err = corrupted(s.path, err)
-		}
-		index, term = t.Index, t.Term
+		state, t, err = s.readIn(tx)
 		return err
 	})
-	if err != nil {
-		if _, typed := dberr.As(err); !typed {
-			err = dberr.Wrap(err, dberr.IOError, "read catalog file %s", s.path)
-		}
-		return nil, 0, 0, err
+	if _, typed := dberr.As(err); err != nil && !typed {
+		err = dberr.Wrap(err, dberr.IOError, "read catalog file %s", s.path)
 	}
-	return state, index, term, nil
+	return state, t, err
+}
+
+func (s *store) readIn(tx *bbolt.Tx) (state *State, t totals, err error) {
+	t, records, err := readRecords(tx)
+	if err == nil {
+		state, err = restore(t, records)
+	}
+	if e, ok := dberr.As(err); err != nil && !(ok && e.Code == dberr.FeatureNotSupported) {
+		err = corrupted(s.path, err)
+	}
+	return state, t, err
 }
 
 // position returns the index and term of the last entry that is in the file.
@@ -233,7 +254,17 @@ func (s *store) position(context.Context) (index, term uint64, err error) {
 
 // write makes the changes from one state to the next durable, together with the position.
 func (s *store) write(index, term uint64, from, to *State) error {
-	return s.db.Update(func(tx *bbolt.Tx) error { return put(tx, index, term, from, to) })
+	return s.update(func(tx *bbolt.Tx, sum *uint64) error { return put(tx, sum, index, term, from, to) })
+}
+
+// update is a transaction that changes the records, and their sum.
+func (s *store) update(f func(tx *bbolt.Tx, sum *uint64) error) error {
+	sum := s.sum
+	err := s.db.Update(func(tx *bbolt.Tx) error { return f(tx, &sum) })
+	if err == nil {
+		s.sum = sum
+	}
+	return err
 }
 
 // refused reports a write for which there was no room: the file holds what it held. A sync that
@@ -245,7 +276,8 @@ func refused(err error) bool {
 
 // replace writes a whole state over whatever the file holds.
 func (s *store) replace(index, term uint64, state *State) error {
-	return s.db.Update(func(tx *bbolt.Tx) error {
+	return s.update(func(tx *bbolt.Tx, sum *uint64) error {
+		*sum = 0
 		var old [][]byte
 		if err := tx.ForEach(func(name []byte, _ *bbolt.Bucket) error { old = append(old, bytes.Clone(name)); return nil }); err != nil {
 			return err
@@ -263,14 +295,15 @@ func (s *store) replace(index, term uint64, state *State) error {
 		if err := refuseOld(tx); err != nil {
 			return err
 		}
-		return put(tx, index, term, nil, state)
+		return put(tx, sum, index, term, nil, state)
 	})
 }
 
-func put(tx *bbolt.Tx, index, term uint64, from, to *State) error {
+func put(tx *bbolt.Tx, sum *uint64, index, term uint64, from, to *State) error {
 	stored := tx.Bucket(recordBucket)
 	for _, r := range changes(from, to) {
 		key := []byte(r.Kind + "/" + r.Key)
+		*sum -= checksumOf(stored.Get(key))
 		if r.Value == nil {
 			if err := stored.Delete(key); err != nil {
 				return err
@@ -281,11 +314,15 @@ func put(tx *bbolt.Tx, index, term uint64, from, to *State) error {
 		if err != nil {
 			return err
 		}
-		if err := stored.Put(key, seal(recordBucket, key, payload)); err != nil {
+		sealed := seal(recordBucket, key, payload)
+		*sum += checksumOf(sealed)
+		if err := stored.Put(key, sealed); err != nil {
 			return err
 		}
 	}
-	payload, err := json.Marshal(to.totals(index, term))
+	t := to.totals(index, term)
+	t.Sum = *sum
+	payload, err := json.Marshal(t)
 	if err != nil {
 		return err
 	}

@@ -1,8 +1,8 @@
 // Package recovery compares what the catalog holds: with the log that it was
 // made from, and its tables with each other.
 //
-// What makes the catalog unusable is an error that says so. What merely dangles
-// is reported and left where it is.
+// What makes the catalog unusable is an error that says so. A record about access
+// that refers to nothing is quarantined; what else dangles is reported and left where it is.
 package recovery
 
 import (

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
+	"nodedb.internal/services/audit"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 )
@@ -59,6 +60,8 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 		err = b.record(catalog.Settings.Put((*catalog.Setting)(c.PutSetting)))
 	case c.Comment != nil:
 		err = b.comment(c.Comment)
+	case c.AuditTable != nil:
+		err = b.auditTable(c.AuditTable)
 	case c.Record != nil:
 		err = b.record(*c.Record)
 	}
@@ -167,6 +170,8 @@ func changed(format string, args ...any) error {
 // settings that this package can judge; others are the business of who reads
 // them.
 var settings = map[string]func(string) error{
+	audit.DataSetting: checkAuditLevel,
+	audit.KeepSetting: checkAuditKeep,
 	GCWindow: func(v string) error {
 		d, err := time.ParseDuration(v)
 		if err == nil && d < MinGCWindow {

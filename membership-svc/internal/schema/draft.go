@@ -55,7 +55,7 @@ func depends(s *metagroup.State, c *catalog.Change, d *catalog.Draft, now time.T
 		if err != nil {
 			return nil, err.Error()
 		}
-		return started.course(&state), ""
+		return started.Course(&state), ""
 	}
 	records, failure := outcome(s.Catalog)
 	for i := range records {
@@ -69,9 +69,9 @@ func depends(s *metagroup.State, c *catalog.Change, d *catalog.Draft, now time.T
 	})
 }
 
-// course returns the records that a change will have put in the catalog when it is complete, those
+// Course returns the records that a change will have put in the catalog when it is complete, those
 // on the way included.
-func (st *Started) course(s *metagroup.State) []metagroup.Record {
+func (st *Started) Course(s *metagroup.State) []metagroup.Record {
 	after := s.After(st.Records)
 	all := changesOf(s, after)
 	for _, id := range st.Jobs {
@@ -106,7 +106,7 @@ func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
 		return dberr.New(dberr.ProgramLimitExceeded, "the transaction has more than %d savepoints between changes of the schema", maxMarks)
 	}
 	holds := map[string]*catalog.Hold{}
-	for _, r := range st.course(s) {
+	for _, r := range st.Course(s) {
 		if holds[r.Place()] == nil {
 			holds[r.Place()] = hold(s.Catalog, in, &r)
 		}

@@ -1,0 +1,111 @@
+// Package auditlog makes the records by which the metadata group's audit log grows, and reads it.
+//
+// Its functions are pure. Their records go into the entry of the change that they tell of, so that
+// the two are durable together. Package services/audit has the form of entries.
+package auditlog
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"nodedb.internal/membership-svc/internal/metagroup"
+	"nodedb.internal/membership-svc/internal/schema"
+	"nodedb.internal/services/audit"
+	"nodedb.internal/services/catalog"
+)
+
+// maxTrimmed is how many old entries go with a new one.
+const maxTrimmed = 1000
+
+// Append returns the records that add an event to the log of s, and remove what is too much then.
+func Append(s *metagroup.State, now time.Time, e audit.Event) (records []metagroup.Record) {
+	e.Time = now
+	x, text, keep := s.AuditExtent(), e.Text(), keeps(s)
+	x.Last++
+	x.Bytes += len(text)
+	for ; x.First < x.Last && (x.Last-x.First >= keep || x.Bytes > audit.MaxBytes) && len(records) < maxTrimmed; x.First++ {
+		key := metagroup.NumberKey(x.First)
+		if old := metagroup.AuditEntries.Get(s.Kept, key); old != nil {
+			x.Bytes -= len(old.Text)
+		}
+		records = append(records, metagroup.AuditEntries.Drop(key))
+	}
+	entry := &audit.Entry{Number: x.Last, First: x.First, Text: text, Previous: x.Hash}
+	entry.Hash = entry.Sum()
+	x.Hash = entry.Hash
+	return append(records, metagroup.AuditEntries.Put(entry), metagroup.AuditExtents.Put(&x))
+}
+
+func keeps(s *metagroup.State) uint64 {
+	v, _ := s.Catalog.Committed().Setting(audit.KeepSetting)
+	if n, err := strconv.ParseUint(v, 10, 64); err == nil {
+		return n
+	}
+	return audit.DefaultKeep
+}
+
+// Began returns the records that a change begins with, and those of its entry.
+func Began(s *metagroup.State, now time.Time, c *catalog.Change, st *schema.Started) []metagroup.Record {
+	if len(st.Records) == 0 {
+		return nil
+	}
+	e := audit.Event{Actions: actions(s.Catalog, st.Course(s)), Jobs: st.Undoable()}
+	if d := c.Drafted; d != nil {
+		e.Statement = d.Text
+		if d.By != nil {
+			e.User, e.SessionUser, e.Address = d.By.User, d.By.SessionUser, d.By.Address
+		}
+		if d.Draft.ID != (catalog.DraftID{}) {
+			e.Txn, e.Step = d.Draft.ID.Key(), d.Number
+		}
+	}
+	return slices.Concat(st.Records, Append(s, now, e))
+}
+
+// JobEnded returns the records which say that a job is past the point of no return, or is undone.
+func JobEnded(s *metagroup.State, now time.Time, job uint64, how audit.Outcome) []metagroup.Record {
+	return Append(s, now, audit.Event{Jobs: []uint64{job}, Ends: how})
+}
+
+// DraftEnded returns the records which say what has become of a draft's changes behind a mark.
+func DraftEnded(s *metagroup.State, now time.Time, id catalog.DraftID, mark int, committed bool) []metagroup.Record {
+	if catalog.Drafts.Get(s.Catalog, id.Key()) == nil {
+		return nil
+	}
+	e := audit.Event{Txn: id.Key(), Step: mark, Ends: audit.RolledBack}
+	if committed {
+		e.Ends = audit.Done
+	}
+	return Append(s, now, e)
+}
+
+// Newest is rpcclient.Steward.AuditLog.
+func Newest(s *metagroup.State, limit int) []*audit.Entry {
+	x := s.AuditExtent()
+	if limit <= 0 { // whatever there is, also outside of the extent
+		all := metagroup.AuditEntries.All(s.Kept)
+		if x.Last > 0 && (len(all) == 0 || all[len(all)-1].Number < x.Last) {
+			all = append(all, &audit.Entry{Number: x.Last})
+		}
+		slices.Reverse(all)
+		return all
+	}
+	var some []*audit.Entry
+	for n := x.Last; n >= max(x.First, 1) && limit > 0; n-- {
+		if e := metagroup.AuditEntries.Get(s.Kept, metagroup.NumberKey(n)); e != nil {
+			if some = append(some, e); e.Event().Ends == "" {
+				limit--
+			}
+		}
+	}
+	return some
+}
+
+// Verify checks the chain, and that it ends where the group has left it.
+func Verify(s *metagroup.State) error {
+	all, x := Newest(s, 0), s.AuditExtent()
+	slices.Reverse(all)
+	_, err := audit.Verify(all, audit.Head{Number: x.Last, Hash: x.Hash})
+	return err
+}

@@ -1,0 +1,35 @@
+package metagroup
+
+import (
+	"fmt"
+
+	"nodedb.internal/services/audit"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/rpcclient"
+)
+
+// The kinds of State.Kept.
+var (
+	AuditEntries = catalog.NewKind("audit", func(e *audit.Entry) string { return NumberKey(e.Number) })
+	AuditExtents = catalog.NewKind("audit extent", func(*AuditExtent) string { return "log" })
+	Quarantine   = catalog.NewKind("quarantine", func(q *rpcclient.Quarantined) string { return NumberKey(q.Number) })
+)
+
+// NumberKey returns a key that sorts as the number does.
+func NumberKey(n uint64) string { return fmt.Sprintf("%020d", n) }
+
+// AuditExtent says which entries the audit log has.
+type AuditExtent struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+	Hash  string `json:"hash"`  // of the last
+	Bytes int    `json:"bytes"` // of their texts
+}
+
+// AuditExtent returns that of the state's log; Last is 0 while it is empty.
+func (s *State) AuditExtent() AuditExtent {
+	if x := AuditExtents.Get(s.Kept, "log"); x != nil {
+		return *x
+	}
+	return AuditExtent{First: 1}
+}

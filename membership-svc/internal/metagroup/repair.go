@@ -1,0 +1,122 @@
+package metagroup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+
+	"go.etcd.io/bbolt"
+
+	"nodedb.internal/services/atomicfile"
+	"nodedb.internal/services/dberr"
+)
+
+// errMemory is the cause of a difference where the file has what was written to it.
+var errMemory = errors.New("memory differs from it")
+
+// Verify compares the state in memory with the file; a difference is DataCorrupted. It may run
+// beside ApplyBatch.
+func (f *FSM) Verify() error {
+	f.mu.Lock()
+	_, err := f.compare(f.mu.Unlock)
+	return err
+}
+
+// compare returns what the file has, and how it differs from memory. Caller holds mu, which is
+// needed until begun is called.
+func (f *FSM) compare(begun func()) (file *State, err error) {
+	s, stored, sum, memory := f.store, f.stored, f.store.sum, f.State()
+	if f.stored != f.applied { // the file is behind for want of room
+		memory = stored.state
+	}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			file, err = nil, corrupted(s.path, fmt.Errorf("%v", p))
+		}
+	}()
+	tx, err := func() (*bbolt.Tx, error) {
+		defer begun()
+		return s.db.Begin(false)
+	}()
+	if err != nil {
+		return nil, dberr.Wrap(err, dberr.IOError, "read catalog file %s", s.path)
+	}
+	file, t, err := func() (*State, totals, error) {
+		defer tx.Rollback()
+		return s.readIn(tx)
+	}()
+	switch now, gone := os.Stat(s.path); {
+	case gone != nil || !os.SameFile(now, s.file):
+		return nil, corrupted(s.path, errors.New("it was removed or replaced"))
+	case err != nil:
+		return nil, err
+	case t.Index != stored.index || t.Term != stored.term:
+		return nil, corrupted(s.path, fmt.Errorf("it has entry %d as its last, but %d is applied", t.Index, stored.index))
+	case t.Sum != sum:
+		return nil, corrupted(s.path, errors.New("its records are not those that were written"))
+	}
+	want, unfit := memory.Append(nil)
+	got, err := file.Append(nil)
+	if err == nil && (unfit != nil || !bytes.Equal(got, want)) {
+		err = corrupted(s.path, errMemory)
+	}
+	return file, err
+}
+
+// Repair makes the file and memory agree, and says what it has done; "" if they did. The file is right
+// if it has what was written to it. Else it is written anew from memory, unless distrust objects.
+func (f *FSM) Repair(distrust func(*State) error) (done string, err error) {
+	if err := f.Verify(); !errors.Is(err, dberr.DataCorrupted) {
+		return "", err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	file, damage := f.compare(func() {})
+	switch {
+	case !errors.Is(damage, dberr.DataCorrupted):
+		return "", damage
+	case errors.Is(damage, errMemory) && f.stored != f.applied:
+		return "", damage // what is applied beyond the file rests on it
+	case errors.Is(damage, errMemory):
+		f.applied.state = file
+		f.stored = f.applied
+		f.publish(file)
+		return "the catalog in memory differed from its file, and was read again", nil
+	}
+	if err := distrust(f.applied.state); err != nil {
+		return "", errors.Join(damage, err)
+	}
+	if err := f.rewrite(); err != nil {
+		return "", errors.Join(damage, err)
+	}
+	return damage.Error() + "; it was written anew from memory", nil
+}
+
+// rewrite puts a new file in the place of the store's, whose pages may be in any state. Caller holds mu.
+func (f *FSM) rewrite() error {
+	path := f.store.path
+	dir := path + ".new"
+	if err := os.RemoveAll(dir); err != nil { // a crash has left it
+		return err
+	}
+	defer os.RemoveAll(dir)
+	s, _, err := openStore(dir)
+	if err != nil {
+		return err
+	}
+	if err = s.replace(f.applied.index, f.applied.term, f.applied.state); err == nil {
+		err = os.Rename(s.path, path)
+	}
+	if err != nil {
+		abandon(s.db)
+		return err
+	}
+	abandon(f.store.db)
+	s.path = path
+	f.store, f.stored = s, f.applied
+	return atomicfile.SyncDir(filepath.Dir(path))
+}

@@ -1,0 +1,158 @@
+package membership
+
+import (
+	"context"
+
+	"nodedb.internal/membership-svc/internal/auditlog"
+	"nodedb.internal/membership-svc/internal/metagroup"
+	"nodedb.internal/membership-svc/internal/recovery"
+	"nodedb.internal/services/audit"
+	"nodedb.internal/services/rpcclient"
+)
+
+var _ rpcclient.Steward = (*Service)(nil)
+
+// processes is what the service asks of the process that it runs in; *process.Env has it.
+type processes interface {
+	Confirm(ctx context.Context, version uint64) []string
+	CheckAll(ctx context.Context) []rpcclient.Repair
+	CheckServices(ctx context.Context) ([]rpcclient.Repair, error)
+}
+
+// newest returns the state as it was at some moment after the call. Only the leader can.
+func (s *Service) newest(ctx context.Context) (*metagroup.State, error) {
+	if err := s.leading(); err != nil {
+		return nil, err
+	}
+	if err := s.group.Confirm(ctx); err != nil {
+		return nil, err
+	}
+	return s.group.State(), nil
+}
+
+// Version returns that of the newest catalog.
+func (s *Service) Version(ctx context.Context) (uint64, error) {
+	st, err := s.newest(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return st.Catalog.Version, nil
+}
+
+// Digest returns that of the newest catalog.
+func (s *Service) Digest(ctx context.Context, doubt bool) (d rpcclient.Digest, err error) {
+	if doubt && s.leading() == nil {
+		if _, err := s.processes.CheckServices(ctx); err != nil {
+			return d, err
+		}
+	}
+	st, err := s.newest(ctx)
+	if err != nil {
+		return d, err
+	}
+	d.Version = st.Catalog.Version
+	if d.Whole, err = st.Catalog.Digest(false); err == nil {
+		d.Public, err = st.Catalog.Digest(true)
+	}
+	return d, err
+}
+
+// Confirm names the processes that do not confirm a version of the catalog.
+func (s *Service) Confirm(ctx context.Context, version uint64) ([]string, error) {
+	if err := s.leading(); err != nil {
+		return nil, err
+	}
+	return s.processes.Confirm(ctx, version), nil
+}
+
+// CheckAll runs the recovery check in all processes.
+func (s *Service) CheckAll(ctx context.Context) ([]rpcclient.Repair, error) {
+	if err := s.leading(); err != nil {
+		return nil, err
+	}
+	return s.processes.CheckAll(ctx), nil
+}
+
+// Quarantine returns what the recovery check has set aside.
+func (s *Service) Quarantine(ctx context.Context) ([]*rpcclient.Quarantined, error) {
+	st, err := s.newest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return metagroup.Quarantine.All(st.Kept), nil
+}
+
+// AuditLog returns the newest entries of the audit log.
+func (s *Service) AuditLog(ctx context.Context, limit int) ([]*audit.Entry, error) {
+	st, err := s.newest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return auditlog.Newest(st, limit), nil
+}
+
+// Audit adds a gateway's event. That cannot be, or end, a change of the catalog.
+func (s *Service) Audit(ctx context.Context, e audit.Event) error {
+	if err := s.up(); err != nil {
+		return err
+	}
+	e.Txn, e.Jobs = "rows "+e.Txn, nil
+	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
+		return auditlog.Append(st, s.now(), e), nil
+	})
+	return err
+}
+
+// check is the service's part of the recovery check: the catalog in memory against its file, its
+// records against each other, and the audit log. What must not be served is an error.
+func (s *Service) check(ctx context.Context) (found []rpcclient.Repair, err error) {
+	if err := s.up(); err != nil {
+		return nil, err
+	}
+	add := func(subject, problem string, a rpcclient.Action) {
+		found = append(found, rpcclient.Repair{Subject: subject, Problem: problem, Action: a})
+	}
+	done, err := s.repairFile()
+	if err != nil {
+		return nil, err
+	}
+	if done != "" {
+		add("catalog file", done, rpcclient.Repaired)
+	}
+	st := s.group.State()
+	report := recovery.Check(st)
+	if err := report.Err(); err != nil {
+		return found, err
+	}
+	for _, d := range report.Dangling {
+		add("catalog", d, rpcclient.LeftAsItIs)
+	}
+	if err := auditlog.Verify(st); err != nil {
+		add("audit log", err.Error(), rpcclient.LeftAsItIs)
+	}
+	for more := s.leading() == nil; more; {
+		var aside []*rpcclient.Quarantined
+		_, err := s.group.Update(ctx, func(st *metagroup.State) (records []metagroup.Record, err error) {
+			records, aside, err = recovery.Quarantine(st, s.now())
+			return records, err
+		})
+		if err != nil {
+			add("references", err.Error(), rpcclient.NotChecked)
+			break
+		}
+		for _, q := range aside {
+			add(q.Subject, q.Problem, rpcclient.SetAside)
+		}
+		more = len(aside) > 0
+	}
+	return found, nil
+}
+
+func (s *Service) repairFile() (done string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.fsm == nil {
+		return "", nil // shutdown came first
+	}
+	return s.fsm.Repair(func(st *metagroup.State) error { return recovery.Check(st).Err() })
+}
