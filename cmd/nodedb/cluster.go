@@ -67,6 +67,7 @@ func clusterCommand() *cobra.Command {
 		o.query("shards", "List the shards, their replicas and leaders", o.shards),
 		o.query("members", "List who lives as the process that is asked has it, who says otherwise, and who votes", o.members),
 		o.query("explain", "Say in words what is wrong with the cluster, and what to do", o.explain),
+		o.query("check", "Run the recovery check in all processes, and list what it has found and repaired", o.check),
 		member,
 		o.action("drain NODE", "Have a process hand over what it leads, finish what is in flight, and end",
 			"  nodedb cluster drain storage-1", o.drain),

@@ -6,6 +6,7 @@
 //	nodedb backup      all data as it is at one moment, to a directory or a bucket
 //	nodedb restore     a backup into an empty cluster
 //	nodedb cluster     what a cluster is doing, and how it is operated
+//	nodedb audit       whether the audit log is as it was written
 //	nodedb certs       certificates with which processes trust each other
 //	nodedb health      whether a process is ready
 //	nodedb log check   what is in the logs, and what is damaged or missing
@@ -61,7 +62,7 @@ func root() *cobra.Command {
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &process.UsageError{Cause: err} })
 	cmd.CompletionOptions.HiddenDefaultCmd = true
 	cmd.AddGroup(&cobra.Group{ID: "services", Title: "Processes of a cluster:"})
-	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), clusterCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())
+	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), clusterCommand(), auditCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())
 	cmd.AddCommand(serviceCommands()...)
 	refuseStrangers(cmd)
 	cmd.PersistentPreRun = func(cmd *cobra.Command, _ []string) { warnOfVariables(cmd.ErrOrStderr(), cmd.Root(), os.Environ()) }

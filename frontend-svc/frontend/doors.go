@@ -114,7 +114,7 @@ func (f *Frontend) open(env *process.Env, doors []door) error {
 		return err
 	}
 	o := listener.Options{
-		Gateway:     env.Directory().Gateway(),
+		Gateway:     gatewayOf(env),
 		Catalog:     func() *catalog.Snapshot { return f.catalog.Current().Committed() },
 		Ready:       env.Lifecycle().Ready,
 		Status:      func() listener.Status { return status(env) },

@@ -93,8 +93,10 @@ func (g *Gateway) Build(env *process.Env) error {
 	server := api.New(g.cfg.API, api.Deps{
 		Catalog: g.catalog, Registries: env.Registries(), Members: members, Coordinator: coordinator, Plans: plans, Stats: figures,
 		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Secrets: env.Secrets, Office: office,
+		Steward: env.Steward(), Lease: env.Lease(),
 		Memory: env.QueryMemory(), Metrics: api.NewMetrics(env.Metrics()), Logger: env.Logger(),
 	})
+	env.Repaired(plans.Clear)
 	server.Watch(env.Metrics())
 	env.Requests(server.Took)
 	telemetry.Queue(env.Metrics(), "gateway_timestamps", oracle.Waiting, nil)

@@ -1,6 +1,7 @@
 package security
 
 import (
+	"reflect"
 	"slices"
 
 	"nodedb.internal/services/catalog"
@@ -17,7 +18,9 @@ func Narrows(before, after *catalog.Snapshot) bool {
 		case catalog.Settings.Name(), catalog.Users.Name(), catalog.Memberships.Name():
 			return old != nil
 		case catalog.Collections.Name():
-			return differ(old, r.Value, func(c *catalog.Collection) any { return [2]any{c.Owner, c.Audit} })
+			return differ(old, r.Value, func(c *catalog.Collection) any {
+				return []any{c.Owner, c.Audit, c.RowSecurity, c.ForceRowSecurity, c.Policies}
+			})
 		case catalog.Schemas.Name():
 			return differ(old, r.Value, func(s *catalog.Schema) any { return s.Owner })
 		case catalog.Types.Name():
@@ -31,5 +34,5 @@ func Narrows(before, after *catalog.Snapshot) bool {
 func differ[V any](old, new any, part func(*V) any) bool {
 	a, was := old.(*V)
 	b, is := new.(*V)
-	return was && is && part(a) != part(b)
+	return was && is && !reflect.DeepEqual(part(a), part(b))
 }

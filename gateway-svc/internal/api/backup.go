@@ -254,6 +254,11 @@ func (x *execution) backupRows(ctx context.Context) error {
 	if c == nil && p.Collection != 0 {
 		return errAltered
 	}
+	if tables := x.auditedTables([]plan.Table{{ID: p.Collection}}, false); tables != nil {
+		if err := x.auditing(ctx, "back up", tables, false, func() error { return nil }); err != nil {
+			return err
+		}
+	}
 	st := txn.Statement{
 		By:       wire.Authority{User: x.view.User(), Catalog: x.rights().Version()},
 		Snapshot: x.view.snap, Shape: physical.Shape{Reads: physical.Many}, Now: micros(clock.Now()), AsOf: p.Time,

@@ -53,6 +53,9 @@ func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
 
 // apply changes the catalog, in a block as a part of that, and waits until this gateway sees it.
 func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err error) {
+	if x.block == nil {
+		defer x.confirmSince(ctx, x.g.deps.Catalog.Current())
+	}
 	for len(changes) > 0 && err == nil {
 		if c := changes[0]; x.block != nil {
 			err = x.draft(ctx, c)
@@ -93,6 +96,9 @@ func redefined(before, now *catalog.Snapshot) bool {
 
 // ask sends a change to membership.
 func (x *execution) ask(ctx context.Context, c *catalog.Change) error {
+	if c.Drafted != nil {
+		c.Drafted.Text = x.audited()
+	}
 	version, err := x.g.deps.Members.Change(ctx, c)
 	if dberr.CodeOf(err) == dberr.ConnectionFailure { // not the client's
 		return dberr.Wrap(err, dberr.StatementCompletionUnknown, "membership did not answer: the schema change is completed or undone later")

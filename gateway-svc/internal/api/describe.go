@@ -82,6 +82,12 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 		d.Columns = keyColumns
 	case *sql.Describe:
 		d.Columns = describeColumns
+	case *sql.ShowAudit:
+		d.Columns = auditColumns(t)
+	case *sql.CheckCatalog:
+		d.Columns = repairColumns
+	case *sql.ShowQuarantine:
+		d.Columns = quarantineColumns
 	case *sql.Backup:
 		d.Params, d.Columns = backupParams(t), backupColumns(t)
 	case *sql.Fetch:

@@ -79,6 +79,14 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 		return x.showObjects(ctx, s)
 	case *sql.Describe:
 		return x.describeTable(ctx, s)
+	case *sql.Audit:
+		return x.setAudit(ctx, s)
+	case *sql.ShowAudit:
+		return x.showAudit(ctx, s)
+	case *sql.CheckCatalog:
+		return x.checkCatalog(ctx)
+	case *sql.ShowQuarantine:
+		return x.showQuarantine(ctx)
 	case *sql.Backup:
 		return x.backup(ctx, s)
 	case *sql.CreateSchema:

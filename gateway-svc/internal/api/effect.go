@@ -28,7 +28,7 @@ func (x *execution) effectOf(stmt sql.Stmt) wire.Effect {
 			return wire.AnyEffect
 		}
 		return wire.NoEffect
-	case *sql.Insert, *sql.Update, *sql.Delete, *sql.Merge, *sql.Show, *sql.ShowObjects, *sql.Describe:
+	case *sql.Insert, *sql.Update, *sql.Delete, *sql.Merge, *sql.Show, *sql.ShowObjects, *sql.ShowAudit, *sql.ShowQuarantine, *sql.Describe:
 		return wire.NoEffect
 	case *sql.Transaction:
 		if s.Chain { // no other gateway knows the options of the next block

@@ -53,6 +53,8 @@ type Deps struct {
 	Catalog     *catalog.Follower
 	Registries  *security.Registries // nil: its own
 	Members     rpcclient.Membership
+	Steward     rpcclient.Steward // nil: nobody confirms changes of rights
+	Lease       *security.Lease
 	Coordinator *txn.Coordinator
 	Plans       *plancache.Cache
 	Stats       *statcache.Cache // nil: there are no statistics
@@ -165,7 +167,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	defer end()
 	x := &execution{g: g, s: s, req: req, res: &rpcclient.Result{}, sink: sink, text: req.SQL}
 	err = g.catalogAt(ctx, req.Catalog)
-	if errors.Is(err, error(errOld)) && !req.Idempotency.Tried() {
+	if (errors.Is(err, error(errOld)) || errors.Is(err, error(security.ErrLeaseOver))) && !req.Idempotency.Tried() {
 		return nil, err // another one may be asked
 	}
 	err = unknownIfTried(req, err)
@@ -209,8 +211,12 @@ func (g *Gateway) Took() time.Duration { return time.Duration(g.took.Load()) }
 const catalogPatience = 2 * time.Second
 
 // catalogAt waits until the gateway has a version of the catalog that its client
-// knows of, by another gateway: which is to be asked where it takes too long here.
+// knows of, by another gateway: which is to be asked where it takes too long here, or the
+// lease of its rights has run out.
 func (g *Gateway) catalogAt(ctx context.Context, version uint64) error {
+	if err := g.deps.Lease.Check(); err != nil {
+		return err
+	}
 	if version <= g.deps.Catalog.Current().Version {
 		return nil
 	}

@@ -30,11 +30,7 @@ func objectColumns(s *sql.ShowObjects) []rpcclient.Column {
 	case "DATABASES", "SCHEMAS":
 		names = []string{"name"}
 	}
-	cols := make([]rpcclient.Column, len(names))
-	for i, n := range names {
-		cols[i] = textColumn(n)
-	}
-	return cols
+	return textColumns(names...)
 }
 
 // showObjects runs SHOW COLLECTIONS and its kin.

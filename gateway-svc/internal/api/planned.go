@@ -186,6 +186,10 @@ func (x *execution) once(ctx context.Context, p *physical.Prepared, params []val
 	if err != nil {
 		return err
 	}
+	writes := p.Shape.Writes != physical.None
+	if tables := x.auditedTables(p.Tables, writes); tables != nil {
+		return x.auditing(ctx, p.Command, tables, writes, func() error { return x.bound(ctx, p, params, nil) })
+	}
 	return x.bound(ctx, p, params, nil)
 }
 

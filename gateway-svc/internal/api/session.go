@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/audit"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/clock"
 	"nodedb.internal/services/dberr"
@@ -333,6 +334,7 @@ type block struct {
 	counters []counter // of one sequence the last one counts
 	saved    []savepoint
 	raised   *notify.Pending
+	trail    *trail // nil: the audit log has nothing of its rows
 	cursor   string // the query of the last DECLARE
 	over     bool   // its session is gone
 }
@@ -352,6 +354,7 @@ type savepoint struct {
 	counters int
 	raised   int
 	locks    locks.Mark
+	audited  int
 }
 
 // current returns the block that a statement runs in: the open one, a new
@@ -454,9 +457,10 @@ func (b *block) undone() bool {
 // rollback ends the block's transaction.
 func (b *block) rollback(ctx context.Context) error {
 	b.mu.Lock()
-	t := b.txn
-	b.txn = nil
+	t, trail := b.txn, b.trail
+	b.txn, b.trail = nil, nil
 	b.mu.Unlock()
+	defer trail.end(ctx, 0, audit.RolledBack)
 	if t == nil {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/audit"
 	"nodedb.internal/services/clock"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
@@ -179,10 +180,16 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	}
 	x.leave(b)
 	b.mu.Lock()
-	t := b.txn
-	b.txn = nil
+	t, trail := b.txn, b.trail
+	b.txn, b.trail = nil, nil
 	b.mu.Unlock()
 	if t != nil {
+		narrows := x.narrows(t)
+		defer func() {
+			if trail.finish(ctx, err); narrows && err == nil {
+				x.confirmDraft(ctx, t.DraftID())
+			}
+		}()
 		defer x.settleDraft(ctx, t)
 		t.Under(x.key(), 0)
 		if err := t.Commit(ctx); err != nil {
@@ -219,7 +226,7 @@ func (x *execution) savepoint(b *block, name string) error {
 	mark := b.transaction(x.g.deps.Coordinator).Mark()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Mark(&b.locks)})
+	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Mark(&b.locks), b.trail.step()})
 	x.res.Tag = "SAVEPOINT"
 	return nil
 }
@@ -303,10 +310,15 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 		return noSavepoint(name)
 	}
 	b.forget(i + 1)
-	to, t := b.saved[i], b.txn
+	to, t, trail, audited := b.saved[i], b.txn, b.trail, b.trail.step()
 	b.mu.Unlock()
 	if err := t.RollbackTo(ctx, to.mark); err != nil {
 		return err
+	}
+	if audited > to.audited { // unless the log knows, it would take these statements for committed
+		if err := trail.end(ctx, to.audited, audit.RolledBack); err != nil {
+			return err
+		}
 	}
 	if err := x.revert(ctx, b, t, to.mark); err != nil {
 		return err

@@ -44,3 +44,28 @@ func (x *execution) yield(t *table, tag string) error {
 	}
 	return nil
 }
+
+// yieldAll hands any number of rows to the sink.
+func (x *execution) yieldAll(cols []rpcclient.Column, rows [][]string, tag string) error {
+	const atOnce = 1024
+	err := x.yield(newTable(cols...), tag)
+	for ; err == nil && len(rows) > 0; rows = rows[min(atOnce, len(rows)):] {
+		t := newTable(cols...)
+		for _, row := range rows[:min(atOnce, len(rows))] {
+			t.add(row...)
+		}
+		err = x.sink.Batch(t.batch)
+	}
+	if errors.Is(err, rpcclient.ErrEnough) {
+		return nil
+	}
+	return err
+}
+
+func textColumns(names ...string) []rpcclient.Column {
+	cols := make([]rpcclient.Column, len(names))
+	for i, n := range names {
+		cols[i] = textColumn(n)
+	}
+	return cols
+}

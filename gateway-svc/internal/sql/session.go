@@ -312,6 +312,9 @@ func (p *parser) show() Stmt {
 	if p.accept(kwAll) {
 		return &Show{At: at, All: true}
 	}
+	if s := p.showAudit(at); s != nil {
+		return s
+	}
 	t := p.tok()
 	what, ok := shown[t.str]
 	switch {
@@ -327,7 +330,7 @@ func (p *parser) show() Stmt {
 		return s
 	case p.isWord(0, "api") && p.isWord(1, "keys"), p.isWord(0, "login") && p.isWord(1, "rules"):
 		return &ShowObjects{At: at, What: upper(p.take(), p.take())}
-	case p.isWord(0, "audit") || p.isWord(0, "change") || p.isWord(0, "consumer"):
+	case p.isWord(0, "change") || p.isWord(0, "consumer"):
 		if p.peek(1).isLabel() {
 			name := upper("show", t.str, p.toks[p.i+1].str)
 			return p.unsupported(at, name)

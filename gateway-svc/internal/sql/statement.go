@@ -123,6 +123,14 @@ func (p *parser) extension(at At) Stmt {
 			p.next()
 			return &Backup{At: at, Restore: t.str == "restore", Rows: second == "rows"}
 		}
+	case "audit":
+		return p.audit(at, second)
+	case "check":
+		if second == "catalog" {
+			p.next()
+			p.next()
+			return &CheckCatalog{at}
+		}
 	case "describe":
 		if p.peek(1).isColID() {
 			p.next()

@@ -1,0 +1,31 @@
+package frontend
+
+import (
+	"context"
+
+	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
+)
+
+// gatewayOf returns what the process's sessions send their statements to.
+func gatewayOf(env *process.Env) rpcclient.Gateway {
+	if env.Lease() == nil {
+		return env.Directory().Gateway()
+	}
+	return leased{env.Directory().Gateway(), env.Lease()}
+}
+
+// leased passes on no statement while the frontend may have missed that its sessions are to end.
+type leased struct {
+	rpcclient.Gateway
+	lease *security.Lease
+}
+
+// Execute runs a statement, or tends a session's locks.
+func (l leased) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
+	if err := l.lease.Check(); err != nil && req.Tend == 0 {
+		return nil, err
+	}
+	return l.Gateway.Execute(ctx, req, sink)
+}
