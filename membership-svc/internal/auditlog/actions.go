@@ -85,7 +85,7 @@ func (n *names) of(r catalog.Record) string {
 func (n *names) role(id catalog.ID) string {
 	if n.roles == nil {
 		n.roles = map[catalog.ID]string{}
-		for _, u := range slices.Concat(n.before.Users(), n.after.Users()) {
+		for _, u := range slices.Concat(n.before.Roles(), n.after.Roles()) {
 			n.roles[u.ID] = u.Name
 		}
 	}

@@ -16,8 +16,10 @@ import (
 	hraft "github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
+	"nodedb.internal/services/audit"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
 )
 
@@ -208,6 +210,9 @@ func TestEveryKindIsKept(t *testing.T) {
 		catalog.Types.Put(&catalog.Type{ID: catalog.TypeID(16390), Name: "mood", Form: catalog.Enum}),
 		{Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"of":"a newer version"}`)},
 		catalog.Users.Put(&catalog.User{ID: 10, Name: "nodedb"}),
+		AuditEntries.Put(&audit.Entry{Number: 1, Text: "{}"}),
+		AuditExtents.Put(&AuditExtent{First: 1, Last: 1}),
+		Quarantine.Put(&rpcclient.Quarantined{Number: 1, Value: json.RawMessage("{}")}),
 		IDs.Put(&Counters{NextID: 20000, NextJob: 9}),
 		Identity.Put(&Cluster{ID: "c"}),
 		Jobs.Put(&Job{ID: 7, Step: 1}),

@@ -94,6 +94,16 @@ func (t things) judge(value any) (problem string, rest any) {
 		// Even without a grant it stays: an object that has no ACL has its first privileges.
 		problem, grants := t.sound(v.Grants)
 		return problem, &catalog.ACL{Object: v.Object, Grants: grants}
+	case *catalog.DefaultACL:
+		if v.Schema != 0 && !t.object(catalog.Object{Kind: catalog.SchemaObject, ID: v.Schema}) {
+			return "its schema does not exist", nil
+		}
+		if problem := t.missing(v.Role); problem != "" {
+			return problem, nil
+		}
+		d := *v
+		problem, d.Grants = t.sound(v.Grants)
+		return problem, &d
 	}
 	return "", nil
 }

@@ -83,6 +83,13 @@ func Check(s *metagroup.State) *Report {
 	for _, c := range s.Catalog.AllCollections() {
 		r.collection(s, c, ids, names)
 	}
+	// No policy is quarantined: without a restrictive one its table would be open.
+	there := existing(s.Catalog)
+	for _, p := range s.Catalog.Policies(func(*catalog.Policy) bool { return true }) {
+		if problem := there.missing(p.Roles...); problem != "" {
+			r.dangling("policy %q of table %q: %s", p.Name, p.Table.Name, problem)
+		}
+	}
 	for _, j := range s.JobList() {
 		if s.Catalog.Collection(j.Collection) == nil {
 			r.dangling("schema change %d works on collection %d, which is gone", j.ID, j.Collection)

@@ -22,6 +22,7 @@ func sound() (*metagroup.State, *catalog.Collection) {
 	s := &metagroup.State{
 		Catalog: catalog.Edit(nil).PutCollection(c).PutCollection(q).PutUser(&catalog.User{ID: 10, Name: "nodedb"}).
 			SetShards(catalog.EvenShards(2, "n1")).PutNode(&catalog.Node{Name: "n1"}).Snapshot(1),
+		Kept:     new(catalog.Snapshot),
 		Counters: metagroup.Counters{NextID: 16400, NextJob: 5},
 		Jobs:     map[uint64]*metagroup.Job{1: {ID: 1, Collection: 16384}},
 	}
@@ -59,6 +60,9 @@ func TestContradictionsAreFound(t *testing.T) {
 			s.Catalog = catalog.Edit(s.Catalog).DropNode("n1").Snapshot(2)
 		}, false, "not registered"},
 		{"an owner that nobody knows", func(s *metagroup.State, c *catalog.Collection) { c.Owner = "x" }, false, "who does not exist"},
+		{"a policy for nobody", func(_ *metagroup.State, c *catalog.Collection) {
+			c.Policies = []catalog.Policy{{Name: "p", Roles: []catalog.ID{16399}}}
+		}, false, "role 16399 does not exist"},
 		{"a job over nothing", func(s *metagroup.State, _ *catalog.Collection) { s.Jobs[1].Collection = 99 }, false, "which is gone"},
 	} {
 		t.Run(x.name, func(t *testing.T) {

@@ -1,0 +1,59 @@
+package auditlog
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"nodedb.internal/membership-svc/internal/metagroup"
+	"nodedb.internal/services/audit"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+)
+
+func logOf(entries int, keep string) *metagroup.State {
+	s := &metagroup.State{Catalog: catalog.Edit(nil).PutSetting(audit.KeepSetting, keep).Snapshot(1), Kept: new(catalog.Snapshot)}
+	for range entries {
+		s = s.After(Append(s, time.Unix(0, 0), audit.Event{User: "ada"}))
+	}
+	return s
+}
+
+func TestRetentionKeepsTheChainVerifiable(t *testing.T) {
+	s := logOf(250, "100")
+	all, x := Newest(s, 0), s.AuditExtent()
+	if len(all) != 100 || all[0].Number != 250 || x.First != 151 || x.Bytes != 100*len(all[0].Text) {
+		t.Errorf("%d entries are kept: %+v", len(all), x)
+	}
+	if err := Verify(s); err != nil {
+		t.Error(err)
+	}
+	if s.Catalog.Version != 1 || s.Catalog.Len() != 1 {
+		t.Error("followers get something of the log")
+	}
+	x.Bytes += audit.MaxBytes - 50*len(all[0].Text)
+	s = s.After([]metagroup.Record{metagroup.AuditExtents.Put(&x)})
+	if s = s.After(Append(s, time.Unix(0, 0), audit.Event{User: "ada"})); len(Newest(s, 0)) != 50 || Verify(s) != nil {
+		t.Errorf("with room for 50 it keeps %d: %v", len(Newest(s, 0)), Verify(s))
+	}
+}
+
+// What is forged shows in what the log hands out, without a head that was kept.
+func TestAForgedRecordBreaksTheChain(t *testing.T) {
+	sound := logOf(110, "100")
+	for _, n := range []uint64{5, 11, 60, 110, 111} {
+		forged := []metagroup.Record{metagroup.AuditEntries.Put(&audit.Entry{Number: n, Text: "{}"})}
+		if key := metagroup.NumberKey(n); metagroup.AuditEntries.Get(sound.Kept, key) != nil {
+			forged = append(forged, metagroup.AuditEntries.Drop(key))
+		}
+		for _, r := range forged {
+			s := sound.After([]metagroup.Record{r})
+			all := Newest(s, 0)
+			slices.Reverse(all)
+			if _, err := audit.Verify(all, audit.Head{}); !errors.Is(err, dberr.DataCorrupted) || Verify(s) == nil {
+				t.Errorf("%v: got %v", r, err)
+			}
+		}
+	}
+}

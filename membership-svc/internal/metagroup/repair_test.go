@@ -1,0 +1,199 @@
+package metagroup
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	hraft "github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
+
+	"nodedb.internal/services/audit"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+)
+
+// aboutAccess returns a record of each kind that registries are made of, and of the audit log. Those of
+// one number have the same places, and differ by variant.
+func aboutAccess(number, variant catalog.ID) []Record {
+	id := catalog.FirstID + 10*number
+	table := collection(id+1, 1)
+	table.RowSecurity, table.Policies = true, []catalog.Policy{{Roles: []catalog.ID{variant}}}
+	return []Record{
+		catalog.Users.Put(&catalog.User{ID: id, Name: id.Key(), SCRAM: variant.Key()}),
+		catalog.Memberships.Put(&catalog.Membership{Member: id, Role: catalog.FirstUser, Grantor: variant}),
+		catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: variant}}}),
+		catalog.Collections.Put(table),
+		AuditEntries.Put(&audit.Entry{Number: uint64(id), Text: variant.Key()}),
+	}
+}
+
+// eachFault runs f with a state machine, and a record that is dropped, changed or added.
+func eachFault(t *testing.T, f func(t *testing.T, fsm *FSM, dir string, fault Record)) {
+	for i, r := range aboutAccess(0, 1) {
+		for how, fault := range map[string]Record{"dropped": {Kind: r.Kind, Key: r.Key}, "changed": aboutAccess(0, 2)[i], "added": aboutAccess(1, 1)[i]} {
+			t.Run(r.Kind+" "+how, func(t *testing.T) {
+				t.Parallel()
+				dir := t.TempDir()
+				fsm := mustOpen(t, dir)
+				defer fsm.Close()
+				fsm.ApplyBatch([]*hraft.Log{logOf(t, 1, &Entry{Records: aboutAccess(0, 1)})})
+				f(t, fsm, dir, fault)
+			})
+		}
+	}
+}
+
+// forge writes a record to the file with a checksum that fits it.
+func forge(t *testing.T, f *FSM, r Record) {
+	t.Helper()
+	err := f.store.db.Update(func(tx *bbolt.Tx) error {
+		key := []byte(r.Kind + "/" + r.Key)
+		if r.Value == nil {
+			return tx.Bucket(recordBucket).Delete(key)
+		}
+		payload, _ := json.Marshal(&r)
+		return tx.Bucket(recordBucket).Put(key, seal(recordBucket, key, payload))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func trusting(*State) error { return nil }
+
+// repairs wants a repair that says so, and leaves memory and file as they were before the fault.
+func repairs(t *testing.T, f *FSM, dir, says string, want []byte) {
+	t.Helper()
+	if done, err := f.Repair(trusting); err != nil || !strings.Contains(done, says) {
+		t.Fatalf("got %q, %v; want %q", done, err, says)
+	}
+	if done, err := f.Repair(trusting); done != "" || err != nil || !bytes.Equal(bytesOf(t, f.State()), want) {
+		t.Fatalf("it is not repaired: %q, %v", done, err)
+	}
+	f.ApplyBatch([]*hraft.Log{logOf(t, 2, &Entry{Expect: 1, Records: aboutAccess(2, 1)})})
+	f.Close()
+	again := mustOpen(t, dir)
+	defer again.Close()
+	if again.State().Revision != 2 || !bytes.Equal(bytesOf(t, again.State()), bytesOf(t, f.State())) {
+		t.Error("the file lacks what was applied after the repair")
+	}
+}
+
+func TestAFileThatHasDriftedIsWrittenAnew(t *testing.T) {
+	eachFault(t, func(t *testing.T, f *FSM, dir string, fault Record) {
+		want := bytesOf(t, f.State())
+		forge(t, f, fault)
+		if _, err := f.Repair(func(*State) error { return errors.New("memory is no better") }); !errors.Is(err, dberr.DataCorrupted) {
+			t.Errorf("where memory is not trusted: got %v", err)
+		}
+		repairs(t, f, dir, "written anew", want)
+	})
+}
+
+func TestMemoryThatHasDriftedIsReadAgain(t *testing.T) {
+	eachFault(t, func(t *testing.T, f *FSM, dir string, fault Record) {
+		sound := f.State()
+		drifted := sound.After([]Record{fault})
+		drifted.Revision, drifted.Catalog.Version, drifted.Catalog.Schema = sound.Revision, 1, 1
+		f.applied.state, f.stored.state = drifted, drifted
+		f.publish(drifted)
+		repairs(t, f, dir, "read again", bytesOf(t, sound))
+	})
+}
+
+func TestAFileThatHasDriftedStopsTheStart(t *testing.T) {
+	eachFault(t, func(t *testing.T, f *FSM, dir string, fault Record) {
+		forge(t, f, fault)
+		f.Close()
+		if _, err := Open(dir, nil); !errors.Is(err, dberr.DataCorrupted) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestAFileThatIsGoneOrBehindIsWrittenAnew(t *testing.T) {
+	for name, spoil := range map[string]func(f *FSM) error{
+		"gone":   func(f *FSM) error { return os.Remove(f.store.path) },
+		"behind": func(f *FSM) error { return f.store.write(0, 0, f.State(), f.State()) },
+	} {
+		dir := t.TempDir()
+		f := mustOpen(t, dir)
+		f.ApplyBatch([]*hraft.Log{logOf(t, 1, &Entry{Records: aboutAccess(0, 1)})})
+		// What a crash in an earlier repair has left is not in the way.
+		left := filepath.Join(dir, FileName+".new")
+		if err := errors.Join(spoil(f), os.Mkdir(left, 0o700), os.WriteFile(filepath.Join(left, FileName), []byte("half"), 0o600)); err != nil {
+			t.Fatal(name, err)
+		}
+		repairs(t, f, dir, "written anew", bytesOf(t, f.State()))
+	}
+}
+
+// crashes returns what a crash may leave of a file on its way between two contents: bbolt writes pages
+// that are free, syncs, and then writes one of the first two. Each page may be cut off in the middle.
+func crashes(before, after []byte) (all [][]byte) {
+	now := append(slices.Clone(before), make([]byte, max(0, len(after)-len(before)))...)
+	pages := len(after) / pageSize
+	for i := range pages {
+		at := (i + 2) % pages * pageSize
+		for _, n := range []int{40, pageSize} { // 40 is within what the first two have
+			if !bytes.Equal(now[at:at+n], after[at:at+n]) {
+				copy(now[at:at+n], after[at:])
+				all = append(all, slices.Clone(now))
+			}
+		}
+	}
+	return all
+}
+
+func TestACrashAtAnyWriteOfTheFileLosesNothing(t *testing.T) {
+	var log []*hraft.Log
+	for i, records := range [][]Record{
+		aboutAccess(0, 1), slices.Concat(aboutAccess(0, 2), aboutAccess(1, 1), aboutAccess(2, 1), aboutAccess(3, 1)),
+		{catalog.Users.Drop(catalog.FirstID.Key()), AuditEntries.Drop(NumberKey(uint64(catalog.FirstID)))},
+	} {
+		log = append(log, logOf(t, uint64(i+1), &Entry{Expect: uint64(i), Records: records}))
+	}
+	f := mustOpen(t, t.TempDir())
+	defer f.Close()
+	content := func() []byte {
+		b, err := os.ReadFile(f.store.path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	images := [][]byte{{}}
+	for i := range len(log) + 1 {
+		before := content()
+		if i < len(log) {
+			f.ApplyBatch(log[i : i+1])
+		} else if err := f.store.replace(f.applied.index, f.applied.term, f.State()); err != nil { // as for a state received
+			t.Fatal(err)
+		}
+		images = append(images, crashes(before, content())...)
+	}
+	if len(images) < 20 {
+		t.Fatalf("there are %d points of writing", len(images))
+	}
+	for i, image := range images {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			dir := t.TempDir()
+			if err := os.WriteFile(filepath.Join(dir, FileName), image, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			again := mustOpen(t, dir)
+			defer again.Close()
+			again.ApplyBatch(log)
+			if err := again.Verify(); err != nil || !bytes.Equal(bytesOf(t, again.State()), bytesOf(t, f.State())) {
+				t.Errorf("its log does not bring it to the same state: %v", err)
+			}
+		})
+	}
+}
