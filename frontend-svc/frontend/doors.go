@@ -115,6 +115,7 @@ func (f *Frontend) open(env *process.Env, doors []door) error {
 	}
 	o := listener.Options{
 		Gateway:     gatewayOf(env),
+		Lease:       env.Lease(),
 		Catalog:     func() *catalog.Snapshot { return f.catalog.Current().Committed() },
 		Ready:       env.Lifecycle().Ready,
 		Status:      func() listener.Status { return status(env) },

@@ -69,6 +69,7 @@ func server(t *testing.T, keys *pki.Keyring, c *cluster) *Server {
 	s.Register(func(r grpc.ServiceRegistrar) {
 		membershipv1.RegisterClusterServiceServer(r, c)
 		membershipv1.RegisterCatalogServiceServer(r, membershipv1.UnimplementedCatalogServiceServer{})
+		membershipv1.RegisterRecoveryServiceServer(r, membershipv1.UnimplementedRecoveryServiceServer{})
 		r.RegisterService(&secret, nil)
 	})
 	if err := s.Listen(); err != nil {

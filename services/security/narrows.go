@@ -15,7 +15,7 @@ func Narrows(before, after *catalog.Snapshot) bool {
 		switch r.Kind {
 		case catalog.Previous.Name(), catalog.Extensions.Name():
 			return false
-		case catalog.Settings.Name(), catalog.Users.Name(), catalog.Memberships.Name():
+		case catalog.Users.Name(), catalog.Memberships.Name():
 			return old != nil
 		case catalog.Collections.Name():
 			return differ(old, r.Value, func(c *catalog.Collection) any {

@@ -20,7 +20,11 @@ func withAll(n int) *catalog.Snapshot {
 		table := &catalog.Collection{ID: id + 1, Version: 1, Name: name, Owner: name, RowSecurity: true}
 		b.PutUser(&catalog.User{ID: id, Name: name, SCRAM: "verifier"}).PutCollection(table)
 		b.Put(catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: id, Privileges: catalog.SelectRight}}}))
+		b.Put(catalog.APIKeys.Put(&catalog.APIKey{Name: name, Role: id}))
+		b.Put(catalog.Denials.Put(&catalog.Denial{Denied: catalog.Denied{Role: id}}))
 	}
+	b.Put(catalog.Memberships.Put(&catalog.Membership{Member: catalog.FirstID, Role: catalog.ReadAllStats}))
+	b.Put(catalog.LoginRules.Put(&catalog.RuleList{Rules: []catalog.LoginRule{{Number: 1}}}))
 	return b.Snapshot(1)
 }
 

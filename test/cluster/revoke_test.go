@@ -152,18 +152,23 @@ func TestRevokingReachesWhoIsCutOff(t *testing.T) {
 		c.Cut(p, member)
 	}
 	const named = "WARNING: the change of rights is made, but not confirmed by frontend-2, frontend-3, gateway-2, gateway-3:"
-	if got := admin.says(t, "BEGIN; REVOKE SELECT ON t FROM ada; COMMIT"); !strings.HasPrefix(got, named) {
+	if got := admin.says(t, "BEGIN; REVOKE SELECT ON t FROM ada; CREATE TABLE later (); COMMIT"); !strings.HasPrefix(got, named) {
 		t.Errorf("REVOKE says %q", got)
 	}
-	// The gateway believes that she may, and storage knows better.
-	res := ada.ExecParams(t.Context(), "SELECT has_table_privilege('t', 'select')", nil, nil, nil, nil).Read()
-	if res.Err != nil || string(res.Rows[0][0]) != "t" {
+	if got := admin.says(t, "REVOKE SELECT ON t FROM ada"); !strings.HasPrefix(got, named) {
+		t.Errorf("REVOKE once more says %q", got)
+	}
+	res := ada.ExecParams(t.Context(), "SELECT count(*) FROM pg_class WHERE relname = 'later'", nil, nil, nil, nil).Read()
+	if res.Err != nil || string(res.Rows[0][0]) != "0" {
 		t.Errorf("the gateway is not cut off: %q, %v", res.Rows, res.Err)
 	}
 	if got := ada.says(t, read); !strings.Contains(got, "42501") {
 		t.Errorf("storage answers a gateway that is cut off with %q", got)
 	}
 	adaLeased.awaits(t, "SELECT 1", "its lease has run out")
+	if _, err := pgconn.Connect(t.Context(), "postgres://ada:x@"+leasedFront.SQL()+"/nodedb?sslmode=disable"); err == nil || !strings.Contains(err.Error(), "57P03") {
+		t.Errorf("a login without a lease: got %v", err)
+	}
 
 	way.lead(member.Control())
 	c.Heal()

@@ -44,6 +44,8 @@ type Status struct {
 // Options are what all doors of a frontend get from it.
 type Options struct {
 	Gateway rpcclient.Gateway
+	// Lease lets nobody log in once it has run out; nil never does.
+	Lease *security.Lease
 	// Catalog returns the newest snapshot; version 0 is none yet.
 	Catalog func() *catalog.Snapshot
 	// Logins decides who gets in; nil gives the door its own, for passwords and keys.

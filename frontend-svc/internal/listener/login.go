@@ -52,6 +52,9 @@ func (c *Conn) claim(user string) (*Claim, error) {
 	if snap.Version == 0 {
 		return nil, ErrStarting
 	}
+	if err := c.Door.Lease.Check(); err != nil {
+		return nil, err
+	}
 	r := l.registries.For(snap)
 	return &Claim{c: c, rights: r, login: security.Login{Account: r.Account(user), Origin: security.Origin{
 		Addr: c.addr, TLS: c.TLS != nil, Database: c.Door.Config.Database, Rescue: l.rescue && c.addr.IsLoopback(),

@@ -127,7 +127,7 @@ func (x *execution) copyFrom(ctx context.Context, s *sql.Copy, o copyformat.Opti
 func (x *execution) insert(ctx context.Context, c *copyIn, p *physical.Prepared) {
 	defer close(c.done)
 	inner := &execution{
-		g: x.g, s: x.s, req: x.req, res: &rpcclient.Result{}, view: x.view, block: c.block, input: c,
+		g: x.g, s: x.s, req: x.req, res: &rpcclient.Result{}, view: x.view, block: c.block, input: c, text: x.text,
 		sink: collect(func(*value.Batch) {}),
 	}
 	inner.view.x = inner

@@ -53,9 +53,11 @@ func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
 
 // apply changes the catalog, in a block as a part of that, and waits until this gateway sees it.
 func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err error) {
-	if x.block == nil {
-		defer x.confirmSince(ctx, x.g.deps.Catalog.Current())
-	}
+	defer func(before *catalog.Snapshot, all []*catalog.Change) {
+		if x.block == nil && err == nil {
+			x.confirmSince(ctx, before, all)
+		}
+	}(x.g.deps.Catalog.Current(), changes)
 	for len(changes) > 0 && err == nil {
 		if c := changes[0]; x.block != nil {
 			err = x.draft(ctx, c)

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -50,11 +51,17 @@ func (x *execution) showQuarantine(ctx context.Context) error {
 	return x.yieldAll(quarantineColumns, rows, "SHOW")
 }
 
-// confirmSince waits for all processes if the catalog has come to allow somebody less than it did.
-func (x *execution) confirmSince(ctx context.Context, before *catalog.Snapshot) {
-	if security.Narrows(before.Committed(), x.g.deps.Catalog.Current().Committed()) {
+// confirmSince waits for all processes if the catalog has come to allow somebody less than it did. A REVOKE
+// does in any case: so it can be repeated until nobody is missing.
+func (x *execution) confirmSince(ctx context.Context, before *catalog.Snapshot, changes []*catalog.Change) {
+	if slices.ContainsFunc(changes, revokes) || security.Narrows(before.Committed(), x.g.deps.Catalog.Current().Committed()) {
 		x.confirm(ctx)
 	}
+}
+
+func revokes(c *catalog.Change) bool {
+	r := c.Rights
+	return r != nil && (r.Grant != nil && r.Grant.Revoke || r.GrantRoles != nil && r.GrantRoles.Revoke)
 }
 
 // narrows tells whether the commit of a transaction takes access away.

@@ -195,13 +195,16 @@ func TestReplicasAgree(t *testing.T) {
 // Whatever kinds there are: a record goes through the log, the file and an image as it is.
 func TestEveryKindIsKept(t *testing.T) {
 	samples := []Record{ // in the order of changes
+		catalog.ACLs.Put(&catalog.ACL{Object: catalog.Database}),
 		catalog.APIKeys.Put(&catalog.APIKey{Name: "ci", Role: 10, SCRAM: "v"}),
 		catalog.Collections.Put(collection(16384, 2)),
+		catalog.DefaultACLs.Put(&catalog.DefaultACL{Role: 10, Kind: catalog.TableObject}),
 		catalog.Denials.Put(&catalog.Denial{Denied: catalog.Denied{APIKey: "ci"}, By: "nodedb"}),
 		catalog.Drafts.Put(&catalog.Draft{ID: catalog.DraftID{1}, Marks: []int{2}}),
 		catalog.Extensions.Put(&catalog.Extension{ID: 16386, Name: "pgcrypto", Schema: "s"}),
 		catalog.Holds.Put(&catalog.Hold{Draft: catalog.DraftID{1}, Before: []catalog.Before{{Change: 1, Record: catalog.Collections.Put(collection(16384, 1))}}}),
 		catalog.LoginRules.Put(&catalog.RuleList{Version: 1, Rules: []catalog.LoginRule{{Number: 1, Methods: catalog.ByKey}}}),
+		catalog.Memberships.Put(&catalog.Membership{Member: 10, Role: 11}),
 		catalog.Nodes.Put(&catalog.Node{Name: "n1", Role: catalog.RoleAll}),
 		catalog.Previous.Put(collection(16384, 1)),
 		catalog.Schemas.Put(&catalog.Schema{ID: 16385, Name: "s"}),

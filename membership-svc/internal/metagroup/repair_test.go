@@ -29,6 +29,8 @@ func aboutAccess(number, variant catalog.ID) []Record {
 		catalog.Users.Put(&catalog.User{ID: id, Name: id.Key(), SCRAM: variant.Key()}),
 		catalog.Memberships.Put(&catalog.Membership{Member: id, Role: catalog.FirstUser, Grantor: variant}),
 		catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: variant}}}),
+		catalog.APIKeys.Put(&catalog.APIKey{Name: id.Key(), Role: variant}),
+		catalog.Denials.Put(&catalog.Denial{Denied: catalog.Denied{Role: id}, By: variant.Key()}),
 		catalog.Collections.Put(table),
 		AuditEntries.Put(&audit.Entry{Number: uint64(id), Text: variant.Key()}),
 	}

@@ -87,6 +87,8 @@ func (t things) judge(value any) (problem string, rest any) {
 	switch v := value.(type) {
 	case *catalog.Membership:
 		return t.missing(v.Member, v.Role), nil
+	case *catalog.APIKey:
+		return t.missing(v.Role), nil
 	case *catalog.ACL:
 		if !t.object(v.Object) {
 			return "its object does not exist", nil

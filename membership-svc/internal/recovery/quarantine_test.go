@@ -32,6 +32,8 @@ func TestWhatDanglesIsQuarantinedAndOpensNothing(t *testing.T) {
 		"a member":                  {catalog.Memberships.Put(&catalog.Membership{Member: ada, Role: catalog.ReadAllStats}), false, true},
 		"a member of nothing":       {catalog.Memberships.Put(&catalog.Membership{Member: ada, Role: gone}), true, false},
 		"nobody as a member":        {catalog.Memberships.Put(&catalog.Membership{Member: gone, Role: ada}), true, false},
+		"a key of nobody":           {catalog.APIKeys.Put(&catalog.APIKey{Name: "k", Role: gone}), true, false},
+		"a denial of nobody":        {catalog.Denials.Put(&catalog.Denial{Denied: catalog.Denied{Role: gone}}), false, true},
 		"defaults of nobody":        {catalog.DefaultACLs.Put(&catalog.DefaultACL{Role: gone}), true, false},
 		"defaults nowhere":          {catalog.DefaultACLs.Put(&catalog.DefaultACL{Role: ada, Schema: gone}), true, false},
 		"defaults for nobody":       {catalog.DefaultACLs.Put(&catalog.DefaultACL{Role: ada, Grants: []catalog.Grant{grant(gone, ada)}}), true, true},

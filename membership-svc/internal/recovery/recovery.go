@@ -83,8 +83,13 @@ func Check(s *metagroup.State) *Report {
 	for _, c := range s.Catalog.AllCollections() {
 		r.collection(s, c, ids, names)
 	}
-	// No policy is quarantined: without a restrictive one its table would be open.
+	// What forbids something is never quarantined.
 	there := existing(s.Catalog)
+	for _, d := range catalog.Denials.All(s.Catalog) {
+		if problem := there.missing(d.Role); problem != "" {
+			r.dangling("the deny list: %s", problem)
+		}
+	}
 	for _, p := range s.Catalog.Policies(func(*catalog.Policy) bool { return true }) {
 		if problem := there.missing(p.Roles...); problem != "" {
 			r.dangling("policy %q of table %q: %s", p.Name, p.Table.Name, problem)

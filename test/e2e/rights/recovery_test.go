@@ -1,0 +1,66 @@
+package rights
+
+import (
+	"strings"
+	"testing"
+
+	"nodedb.internal/services/catalog"
+)
+
+func TestRecoveryCheck(t *testing.T) {
+	t.Parallel()
+	s := own(t, t.TempDir())
+	admin := s.admin(t)
+	admin.must(t, "CREATE USER ada PASSWORD '"+password+"'; CREATE TABLE t (a int); CREATE TABLE open (a int); GRANT SELECT ON open TO ada")
+	admin.must(t, "ALTER TABLE open ENABLE ROW LEVEL SECURITY; CREATE API KEY ci ROLE ada; DENY KEY ci")
+	ada := s.at(t, "pgwire", "ada")
+	finds := func(want ...string) {
+		t.Helper()
+		got := admin.must(t, "CHECK CATALOG")
+		for _, w := range want {
+			if !strings.Contains(got, w) {
+				t.Errorf("the check finds %s, and not %q", got, w)
+			}
+		}
+		if got := admin.must(t, "CHECK CATALOG"); got != "[]" {
+			t.Errorf("the next check finds %s", got)
+		}
+		ada.must(t, "TABLE open")
+		ada.fails(t, "42501", "TABLE t")
+	}
+	finds()
+
+	// The process's catalog gains a grant and loses one.
+	sound := s.env.Catalog().Current()
+	forged := catalog.ACLs.Put(&catalog.ACL{Object: sound.Lookup("public", "t").Object(), Grants: []catalog.Grant{{Privileges: catalog.SelectRight}}})
+	lost := catalog.ACLs.Drop(sound.Lookup("public", "open").Object().Key())
+	drifted := catalog.Edit(sound).Put(forged).Put(lost).Snapshot(sound.Version)
+	rs := s.env.Registries()
+	s.env.Catalog().Replace(drifted)
+	rs.Permissions.ClearAndInstallFrom(drifted)
+	ada.must(t, "TABLE t")
+	finds("record "+forged.Place()+" the leader does not have it repaired", "record "+lost.Place()+" it was missing repaired", "registry permissions")
+	admin.must(t, "CREATE TABLE later (a int)") // it is still followed
+
+	// Each registry loses all but the superuser.
+	bare := catalog.Edit(nil).PutUser(sound.User("nodedb")).Snapshot(1)
+	finds()
+	for _, install := range []func(*catalog.Snapshot){
+		rs.Permissions.ClearAndInstallFrom, rs.Policies.ClearAndInstallFrom, rs.Keys.ClearAndInstallFrom, rs.Denied.ClearAndInstallFrom,
+		rs.Credentials.ClearAndInstallFrom,
+	} {
+		install(bare)
+	}
+	finds("registry permissions", "registry policies", "registry API keys: ci", "registry deny list", "registry credentials: ada")
+
+	// A record names a role that is not there.
+	stray := catalog.Memberships.Put(&catalog.Membership{Member: sound.User("ada").ID, Role: 1 << 30})
+	if _, err := s.env.Directory().Membership().Change(bounded(t), &catalog.Change{Record: &stray}); err != nil {
+		t.Fatal(err)
+	}
+	finds(stray.Place() + " role 1073741824 does not exist quarantined")
+	s.Stop(bounded(t))
+	if got := own(t, s.dir).admin(t).must(t, "SHOW QUARANTINE"); !strings.Contains(got, `"role":1073741824`) {
+		t.Errorf("the quarantine has %s", got)
+	}
+}
