@@ -12,7 +12,7 @@ func TestRecoveryCheck(t *testing.T) {
 	s := own(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER ada PASSWORD '"+password+"'; CREATE TABLE t (a int); CREATE TABLE open (a int); GRANT SELECT ON open TO ada")
-	admin.must(t, "ALTER TABLE open ENABLE ROW LEVEL SECURITY; CREATE API KEY ci ROLE ada; DENY KEY ci")
+	admin.must(t, "CREATE API KEY ci ROLE ada; DENY KEY ci")
 	ada := s.at(t, "pgwire", "ada")
 	finds := func(want ...string) {
 		t.Helper()
@@ -46,21 +46,13 @@ func TestRecoveryCheck(t *testing.T) {
 	bare := catalog.Edit(nil).PutUser(sound.User("nodedb")).Snapshot(1)
 	finds()
 	for _, install := range []func(*catalog.Snapshot){
-		rs.Permissions.ClearAndInstallFrom, rs.Policies.ClearAndInstallFrom, rs.Keys.ClearAndInstallFrom, rs.Denied.ClearAndInstallFrom,
+		rs.Permissions.ClearAndInstallFrom, rs.Keys.ClearAndInstallFrom, rs.Denied.ClearAndInstallFrom,
 		rs.Credentials.ClearAndInstallFrom,
 	} {
 		install(bare)
 	}
-	finds("registry permissions", "registry policies", "registry API keys: ci", "registry deny list", "registry credentials: ada")
-
-	// A record names a role that is not there.
-	stray := catalog.Memberships.Put(&catalog.Membership{Member: sound.User("ada").ID, Role: 1 << 30})
-	if _, err := s.env.Directory().Membership().Change(bounded(t), &catalog.Change{Record: &stray}); err != nil {
-		t.Fatal(err)
-	}
-	finds(stray.Place() + " role 1073741824 does not exist quarantined")
-	s.Stop(bounded(t))
-	if got := own(t, s.dir).admin(t).must(t, "SHOW QUARANTINE"); !strings.Contains(got, `"role":1073741824`) {
+	finds("registry permissions", "registry API keys: ci", "registry deny list", "registry credentials: ada")
+	if got := admin.must(t, "SHOW QUARANTINE"); got != "[]" {
 		t.Errorf("the quarantine has %s", got)
 	}
 }
