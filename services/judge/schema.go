@@ -6,7 +6,9 @@ import (
 	"nodedb.internal/services/expr/extension"
 )
 
-func (j *Judge) onDatabase(p catalog.Privileges) bool { return j.has(p, catalog.Database, "") }
+func (j *Judge) onDatabase(p catalog.Privileges) bool {
+	return j.has(p, catalog.Database, j.snap.DatabaseOwner())
+}
 
 // MayCreateIn refuses who may put nothing into a schema.
 func (j *Judge) MayCreateIn(schema string) error {

@@ -299,6 +299,9 @@ func (b *binder) dropIndexes(p *physical.Prepared, q *sql.Drop) error {
 }
 
 func (b *binder) namedIndex(n *sql.Name) (*catalog.Collection, *catalog.Index, bool, error) {
+	if err := b.needSchema(b.schemaOf(n.Schema), -1); err != nil {
+		return nil, nil, false, err
+	}
 	for _, s := range b.searched(n.Schema) {
 		if c, ix, pk := b.findIndex(s, n.Name); c != nil {
 			return c, ix, pk, nil
