@@ -68,6 +68,8 @@ type Object struct {
 	// indexes and foreign keys, since rows are not written over with them, and what needs
 	// others in Names.
 	Complete bool `json:"complete,omitempty"`
+	// Secure gives a collection that is there its policies. It comes behind the users that they name.
+	Secure bool `json:"secure,omitempty"`
 }
 
 // Part says which rows are wanted: those of a collection at a timestamp, from behind a

@@ -62,10 +62,10 @@ func (s *Snapshot) Policies(f func(*Policy) bool) (all []TablePolicy) {
 	return all
 }
 
-// Without returns the action that takes a role out of the policy, or drops one that has no other.
-func (p *Policy) Without(role ID) Action {
+// Without returns the action that takes some roles out of the policy, or drops one that has no other.
+func (p *Policy) Without(role func(ID) bool) Action {
 	rest := *p
-	if rest.Roles = slices.DeleteFunc(slices.Clone(p.Roles), func(id ID) bool { return id == role }); len(rest.Roles) == 0 {
+	if rest.Roles = slices.DeleteFunc(slices.Clone(p.Roles), role); len(rest.Roles) == 0 {
 		return Action{DropPolicy: p.ID}
 	}
 	return Action{PutPolicy: &rest}

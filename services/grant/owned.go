@@ -57,6 +57,9 @@ func (e *edit) dependents(u *catalog.User) (all []string) {
 			}
 		}
 	}
+	for _, p := range e.snap.Policies(func(p *catalog.Policy) bool { return slices.Contains(p.Roles, u.ID) }) {
+		all = append(all, "target of policy "+p.Name+" on table "+expr.QuoteIdent(p.Table.Name))
+	}
 	for _, x := range catalog.Extensions.All(e.snap) {
 		if x.Owner == u.Name {
 			all = append(all, "owner of extension "+x.Name)

@@ -30,18 +30,19 @@ func (j *Judge) goes(o catalog.Object, f func() bool) bool {
 func (j *Judge) collectionGoes(c *catalog.Collection) bool {
 	return c != nil && j.goes(c.Object(), func() bool {
 		// What is temporary goes with its session, whichever role that was when it made it.
-		return j.MayDrop(c.Owner, c.Schema, "", "") == nil || c.Schema == j.by.Temp || c.View != nil && j.viewGoes(c)
+		return j.MayDrop(c.Owner, c.Schema, "", "") == nil || c.Schema == j.by.Temp || c.View != nil && (j.queryGoes(c.View) || j.loses(c, (*usertype.Use).Whole))
 	})
 }
 
-func (j *Judge) viewGoes(c *catalog.Collection) bool {
-	for _, s := range c.View.Sources {
+// queryGoes tells whether a stored query needs a collection, a column or a function that goes.
+func (j *Judge) queryGoes(v *catalog.View) bool {
+	for _, s := range v.Sources {
 		if of := j.snap.Collection(s.ID); j.collectionGoes(of) || of != nil && j.columnGoes(of, s.Columns...) {
 			return true
 		}
 	}
-	words := strings.FieldsFunc(c.View.Query, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-	return slices.ContainsFunc(words, j.functionGoes) || j.loses(c, (*usertype.Use).Whole)
+	words := strings.FieldsFunc(v.Query, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	return slices.ContainsFunc(words, j.functionGoes)
 }
 
 func (j *Judge) typeGoes(id catalog.ID) bool {
@@ -137,6 +138,10 @@ func (j *Judge) follows(c *catalog.Collection, a *catalog.Action) bool {
 		k := c.CheckNamed(a.DropCheck)
 		// One that is not there is harmless: the check of a domain is added by the change before.
 		return k == nil || j.checkGoes(c, k) || j.validates(c, k)
+	case a.DropPolicy != 0:
+		return slices.ContainsFunc(c.Policies, func(p catalog.Policy) bool {
+			return p.ID == a.DropPolicy && slices.ContainsFunc(p.Conditions(), j.queryGoes)
+		}) || j.loses(c, func(u *usertype.Use) bool { return u.Policy != nil && u.Policy.ID == a.DropPolicy })
 	case a.AddCheck != nil:
 		return j.validates(c, a.AddCheck)
 	}

@@ -64,7 +64,7 @@ func (l *loader) run(ctx context.Context) error {
 		return err
 	}
 	// Users come last, and with the mark: one of them is who restores, and his password changes.
-	end := slices.Concat(l.m.Objects, l.m.inheritance())
+	end := slices.Concat(l.m.Objects, l.m.inheritance(), l.policies())
 	err := l.make(ctx, l.server, append(end, backup.Object{Setting: &catalog.PutSetting{Name: backup.RestoreSetting}})...)
 	if takenOver(err) { // or it was done, and the answer lost
 		there, failed := l.server.catalog(ctx)
@@ -223,8 +223,28 @@ func sourcesFirst(tables []*Table) (all []*catalog.Collection) {
 	return all
 }
 
-// collection makes a collection, with the names of those that it needs and that are there.
+// policies returns the objects that give tables theirs. Until then row security hides all rows.
+func (l *loader) policies() (all []backup.Object) {
+	for _, t := range l.m.Tables {
+		if c := t.Collection; len(c.Policies) > 0 {
+			o := backup.Object{Collection: &catalog.Collection{Schema: c.Schema, Name: c.Name, Policies: c.Policies}, Secure: true}
+			_ = l.withNames(&o) // which fails at expressions only
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// collection makes a collection.
 func (l *loader) collection(ctx context.Context, o backup.Object) error {
+	if err := l.withNames(&o); err != nil {
+		return err
+	}
+	return l.make(ctx, l.server, o)
+}
+
+// withNames gives a collection the names of those that it needs and that are there.
+func (l *loader) withNames(o *backup.Object) error {
 	o.Names = map[catalog.ID]backup.Name{}
 	_, err := backup.Relocate(o.Collection, func(id catalog.ID) (catalog.ID, error) {
 		if name, ok := l.names[id]; ok {
@@ -232,10 +252,7 @@ func (l *loader) collection(ctx context.Context, o backup.Object) error {
 		}
 		return id, nil
 	})
-	if err != nil {
-		return err
-	}
-	return l.make(ctx, l.server, o)
+	return err
 }
 
 // complete gives tables with all their rows what they were created without.

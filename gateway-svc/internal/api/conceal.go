@@ -34,11 +34,12 @@ func (x *execution) concealed(err error) error {
 	return &told
 }
 
-// mayRead tells whether the current user may read some columns of a table; without, all of it.
+// mayRead tells whether the current user may read some columns of a table, without any all of
+// them, in every row.
 func (x *execution) mayRead(c *catalog.Collection, columns ...uint32) bool {
 	n := on(c, catalog.SelectRight)
 	n.Columns = columns
-	return x.require(n) == nil
+	return x.require(n) == nil && !x.boundBy(c)
 }
 
 // partOfRow shows the values of a row that the user may read, or has given himself.
@@ -49,7 +50,7 @@ func (x *execution) partOfRow(c *catalog.Collection, row []string) string {
 			names, texts = append(names, row[i]), append(texts, row[i+1])
 		}
 	}
-	if names == nil {
+	if names == nil || x.boundBy(c) {
 		return ""
 	}
 	return "Failing row contains (" + strings.Join(names, ", ") + ") = (" + strings.Join(texts, ", ") + ")."

@@ -51,7 +51,7 @@ func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error
 		} else if err != nil {
 			return nil, err
 		}
-		return st.Plan(p), nil
+		return st.Plan(p)
 	}
 	p, err := plan()
 	if err != nil {

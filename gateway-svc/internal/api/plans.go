@@ -74,7 +74,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 	}
 	var err error
 	switch {
-	case !known || past || !e.Valid(v.snap) || v.x.outgrown(ctx, e) || v.held(ctx, e.Plan) != nil:
+	case !known || past || !e.Valid(v.snap) || !v.samePolicies(e.Plan) || v.x.outgrown(ctx, e) || v.held(ctx, e.Plan) != nil:
 		e = nil
 	case params == nil:
 		return e.Plan, nil
@@ -82,8 +82,10 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 		if params, err = v.x.bind(e.Plan, params); err != nil {
 			return nil, err
 		}
-		if p := e.For(params); p != nil {
+		if p := e.For(params); p != nil && v.samePolicies(p) {
 			return p, nil
+		} else if p != nil {
+			e = nil
 		}
 	}
 	if stmt == nil {
@@ -148,6 +150,7 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 		c := &planner.Context{
 			Snapshot: v.snap, Rights: v.x.rights(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
 			Alone: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
+			NoRowSecurity: v.noRowSecurity(),
 		}
 		c.SessionUser, c.Setting = v.SessionUser(), v.get
 		c.Env = func() *value.Env {

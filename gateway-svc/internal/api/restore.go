@@ -33,7 +33,7 @@ func (x *execution) restoreCatalog(ctx context.Context) error {
 			continue
 		}
 		if o.Collection != nil {
-			if err := x.restoreCollection(ctx, &o); err != nil {
+			if err := x.restoreCollection(ctx, &o, roles); err != nil {
 				return err
 			}
 			continue

@@ -13,7 +13,7 @@ import (
 
 // restoreCollection creates a collection of a backup, or completes it. What is there
 // already stays as it is, so that both can be repeated.
-func (x *execution) restoreCollection(ctx context.Context, o *backup.Object) error {
+func (x *execution) restoreCollection(ctx context.Context, o *backup.Object, roles restoredRoles) error {
 	c, err := backup.Relocate(o.Collection, func(id catalog.ID) (catalog.ID, error) {
 		name, ok := o.Names[id]
 		if !ok {
@@ -27,6 +27,9 @@ func (x *execution) restoreCollection(ctx context.Context, o *backup.Object) err
 	})
 	if err != nil {
 		return err
+	}
+	if o.Secure {
+		return x.restorePolicies(ctx, c, roles)
 	}
 	if o.Complete {
 		return x.completeCollection(ctx, c)
@@ -114,6 +117,23 @@ func (x *execution) completeForeignKeys(ctx context.Context, c *catalog.Collecti
 		}
 		add := &catalog.AlterCollection{ID: now.ID, Version: now.Version, Actions: []catalog.Action{{AddForeignKey: k}}}
 		if err := x.apply(ctx, &catalog.Change{AlterCollection: add}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restorePolicies adds those of c that are not there.
+func (x *execution) restorePolicies(ctx context.Context, c *catalog.Collection, roles restoredRoles) error {
+	for _, p := range c.Policies {
+		now, err := x.restored(ctx, backup.NameOf(c))
+		for i := 0; err == nil && i < len(p.Roles); i++ {
+			p.Roles[i], err = roles.of(p.Roles[i])
+		}
+		if p.ID = 0; err == nil && now.PolicyNamed(p.Name) == nil {
+			err = x.apply(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: now.ID, Actions: []catalog.Action{{PutPolicy: &p}}}})
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -183,6 +183,9 @@ func (v *sessionView) SetSetting(name, val string, local bool) error {
 // assign changes a setting, nil is its default; in a block it is noted.
 func (v *sessionView) assign(name string, val *string, local bool) {
 	b := v.x.block
+	if _, known := v.settings().Get(name); !known && val != nil && strings.Contains(name, ".") {
+		v.put(name, new("")) // as in PostgreSQL, a custom setting stays known when its value has ended
+	}
 	if local && b == nil {
 		return // it would end with the statement
 	}

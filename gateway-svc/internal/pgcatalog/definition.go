@@ -96,6 +96,9 @@ func (o *Objects) comment(of string, oid uint32, column int) string {
 	if t := o.snap.Type(catalog.ID(oid)); t != nil && (of == "" || of == "pg_type") {
 		return t.Comment
 	}
+	if of == "pg_policy" {
+		return o.policyComment(oid)
+	}
 	r, ok := o.relation(oid)
 	if of == "pg_constraint" || of == "" && !ok {
 		if x := o.lists().keys[oid]; x != nil {

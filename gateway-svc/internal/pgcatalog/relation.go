@@ -64,6 +64,7 @@ func classes(m *maker) error {
 			r["relam"], r["relreplident"] = heapOID, "d"
 			r["relnatts"] = int(c.NextColumn) - 1
 			r["reltype"], r["relacl"] = c.RowTypeID(), m.objects().aclOf(guardedRelation(c))
+			r["relrowsecurity"], r["relforcerowsecurity"] = c.RowSecurity, c.ForceRowSecurity
 			r["relchecks"] = len(checksOf(c))
 			if m.v.Sizes != nil {
 				r["reltuples"] = int(m.v.Sizes.Rows(c.ID))
@@ -333,6 +334,11 @@ func descriptions(m *maker) error {
 				return err
 			}
 			if err := put(constraintOID, x.constraint, 0, x.constraintComment); err != nil {
+				return err
+			}
+		}
+		for i := range c.Policies {
+			if err := put(policyOID, c.Policies[i].ID, 0, c.Policies[i].Comment); err != nil {
 				return err
 			}
 		}

@@ -123,7 +123,7 @@ func tables(m *maker) error {
 		}
 		err := m.emit(cols{
 			"schemaname": c.Schema, "tablename": c.Name, "tableowner": m.ownerName(c.Owner),
-			"hasindexes": !c.HiddenKey || len(c.Indexes) > 0, "hasrules": false, "hastriggers": false, "rowsecurity": false,
+			"hasindexes": !c.HiddenKey || len(c.Indexes) > 0, "hasrules": false, "hastriggers": false, "rowsecurity": c.RowSecurity,
 		})
 		if err != nil {
 			return err
@@ -157,6 +157,9 @@ func dependencies(m *maker) error {
 			return err
 		}
 		if err := m.ruleDependencies(c); err != nil {
+			return err
+		}
+		if err := m.policyDependencies(c); err != nil {
 			return err
 		}
 		if c.Engine == catalog.Sequence {

@@ -41,6 +41,8 @@ func liveSources() map[string]source {
 		"pg_locks":                 lockRows,
 		"pg_matviews":              materializedViews,
 		"pg_namespace":             namespaces,
+		"pg_policies":              policyViews,
+		"pg_policy":                policies,
 		"pg_prepared_statements":   preparedStatements,
 		"pg_rewrite":               rules,
 		"pg_roles":                 roles,

@@ -226,7 +226,7 @@ func typeDependencies(m *maker) error {
 			add(constraintOID, u.Check.ID, 0, u.Of, "n")
 		case u.Index != nil:
 			add(classOID, u.Index.ID, 0, u.Of, "n")
-		case u.Column == nil: // the view's rule has it
+		case u.Column == nil: // the view's rule has it, or the policy
 		case u.Type != nil && u.Whole():
 			add(typeClassOID, u.Type.ID, 0, u.Of, "n")
 		case u.Default:

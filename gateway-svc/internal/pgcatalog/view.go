@@ -8,6 +8,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/expr"
 	"nodedb.internal/services/value"
 )
 
@@ -35,11 +36,15 @@ func (o *Objects) viewDefinition(oid uint32) (string, bool) {
 	if c == nil || c.View == nil {
 		return "", false
 	}
-	text, err := viewdef.Text(o.snap, c, func(k value.Kind, id catalog.ID) bool {
-		visible, _ := o.Visible(k, uint32(id))
-		return visible
-	})
+	text, err := viewdef.Text(o.snap, c, visibleTo(o))
 	return " " + text + ";", err == nil
+}
+
+func visibleTo(session expr.Catalog) viewdef.Visible {
+	return func(k value.Kind, id catalog.ID) bool {
+		visible, _ := session.Visible(k, uint32(id))
+		return visible
+	}
 }
 
 // Writable reports whether a column of a relation can be written. 0 stands for any, and -1 for

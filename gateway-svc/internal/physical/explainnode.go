@@ -13,13 +13,15 @@ import (
 
 // Explain yields the description of a plan; with Analyze after running it.
 type Explain struct {
-	Plan     *Prepared
-	Analyze  bool
-	Costs    bool // estimates are shown
-	Timing   bool // with Analyze: the times of nodes
-	Summary  bool // with Analyze: the time of the whole
-	JSON     bool
-	JSONType value.Type
+	Plan    *Prepared
+	Analyze bool
+	Costs   bool // estimates are shown
+	// Uncounted: what the nodes have done is not shown.
+	Uncounted bool
+	Timing    bool // with Analyze: the times of nodes
+	Summary   bool // with Analyze: the time of the whole
+	JSON      bool
+	JSONType  value.Type
 }
 
 // Types is one column: lines of text, or one JSON document.
@@ -37,6 +39,9 @@ func (n *Explain) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 		if e.actuals, err = n.run(ctx, x); err != nil {
 			return nil, err
 		}
+	}
+	if n.Uncounted {
+		e.actuals = nil
 	}
 	took, summary := millis(time.Since(begin)), n.Analyze && n.Summary
 	root := e.plan()

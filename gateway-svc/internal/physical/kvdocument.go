@@ -18,13 +18,18 @@ type KVLocked struct {
 	Coll *catalog.Collection
 }
 
-// Open locks the key, by a put whose conditions never hold.
+// Open locks the key.
 func (n *KVLocked) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	key := keyOf(n.Coll, x.C.Params[:len(n.Coll.PrimaryKey)])
-	if _, err := x.Remote.Write(ctx, &Request{Op: &plan.KVPut{Table: tableOf(n.Coll), Key: key, NX: true, XX: true}}, nil); err != nil {
+	if err := x.lockEntry(ctx, n.Coll, keyOf(n.Coll, x.C.Params[:len(n.Coll.PrimaryKey)])); err != nil {
 		return nil, err
 	}
 	return x.Open(ctx, n.Node)
+}
+
+// lockEntry locks a key, by a put whose conditions never hold.
+func (x *Execution) lockEntry(ctx context.Context, c *catalog.Collection, key plan.Key) error {
+	_, err := x.Remote.Write(ctx, &Request{Op: &plan.KVPut{Table: tableOf(c), Key: key, NX: true, XX: true}}, nil)
+	return err
 }
 
 // KVList reads a key-value collection in the order of its keys: Columns, and their ETag if

@@ -37,8 +37,9 @@ type Prepared struct {
 	Modes map[catalog.ID]lock.Mode
 	// Names tells what names of the statement led to, in the order of looking:
 	// where ID is 0 the name led nowhere. A plan is stale when that changes.
-	Names []NameRef
-	Shape Shape
+	Names    []NameRef
+	Shape    Shape
+	Security Security
 	// ReadAt is the timestamp that the plan was made for: it uses no index that is
 	// younger. 0: any that is not older than the plan.
 	ReadAt uint64

@@ -236,8 +236,8 @@ func bindSource(c *expr.Ctx, src *plan.Source) error {
 	return err
 }
 
-// Bind replaces outer references, stable functions and long parameters in e by
-// their values, so that e can be evaluated elsewhere.
+// Bind replaces outer references, stable functions, long parameters and Constant subqueries in e
+// by their values, so that e can be evaluated elsewhere.
 func Bind(c *expr.Ctx, e expr.Expr) (expr.Expr, error) {
 	e, err := expr.Rewrite(e, func(x expr.Expr) (expr.Expr, error) {
 		switch x := x.(type) {
@@ -248,13 +248,32 @@ func Bind(c *expr.Ctx, e expr.Expr) (expr.Expr, error) {
 			if x.Index >= 0 && x.Index < len(c.Params) && c.Params[x.Index].Size() > longParam {
 				return &expr.Const{Value: c.Params[x.Index], Typ: x.Typ}, nil
 			}
+		case *expr.Subquery:
+			return valueOf(c, x)
 		}
 		return x, nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return expr.FoldStable(c, e)
+	if e, err = expr.FoldStable(c, e); err != nil {
+		return nil, err
+	}
+	return e, unknownSetting(c, e)
+}
+
+// unknownSetting returns the error of a current_setting that was not folded. Other calls that fail
+// are left to fail where they are evaluated, but no shard knows the session.
+func unknownSetting(c *expr.Ctx, e expr.Expr) (err error) {
+	expr.Walk(e, func(x expr.Expr) bool {
+		if call, ok := x.(*expr.Call); ok && len(call.Args) > 0 && err == nil {
+			if _, named := call.Args[0].(*expr.Const); named && expr.Lookup(call.Func).Name == "current_setting" {
+				_, err = valueOf(c, call)
+			}
+		}
+		return err == nil
+	})
+	return err
 }
 
 // KVRead reads one row of a key-value collection.
@@ -280,25 +299,29 @@ func (r *KVRead) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 	b := new(value.Batch)
 	b.Reset(r.Out)
 	for _, k := range keys {
-		op, err := x.Remote.Read(ctx, &Request{Op: &plan.KVGet{Table: tableOf(r.Coll), Key: k}})
-		if err != nil {
-			return nil, err
-		}
-		err = exec.Drain(ctx, op, func(in *value.Batch) error {
-			for i := range in.N {
-				row, err := decodeKV(r.Coll, r.Columns, k.Key, in.Cols[0].At(i).Str())
-				if err != nil {
-					return err
-				}
-				b.AppendRow(row)
-			}
-			return nil
-		})
-		if err != nil {
+		if err := x.readEntry(ctx, r.Coll, k, r.Columns, b); err != nil {
 			return nil, err
 		}
 	}
 	return (&exec.Batches{List: []*value.Batch{b}}), nil
+}
+
+// readEntry adds some columns of a key's entry to b, if there is one.
+func (x *Execution) readEntry(ctx context.Context, c *catalog.Collection, k plan.Key, columns []uint32, b *value.Batch) error {
+	op, err := x.Remote.Read(ctx, &Request{Op: &plan.KVGet{Table: tableOf(c), Key: k}})
+	if err != nil {
+		return err
+	}
+	return exec.Drain(ctx, op, func(in *value.Batch) error {
+		for i := range in.N {
+			row, err := decodeKV(c, columns, k.Key, in.Cols[0].At(i).Str())
+			if err != nil {
+				return err
+			}
+			b.AppendRow(row)
+		}
+		return nil
+	})
 }
 
 func tableOf(c *catalog.Collection) plan.Table { return plan.Table{ID: c.ID, Version: c.Version} }

@@ -18,7 +18,9 @@ type RowMaker struct {
 	Types   []value.Type // of Columns
 	IDs     []uint32     // of Columns
 	Checks  []Check
-	keyAt   []int // positions of the primary key's columns
+	// Policy sees Columns, and fails at a row that row policies refuse; nil: none do.
+	Policy *exec.Compiled
+	keyAt  []int // positions of the primary key's columns
 }
 
 // RowColumn says where a column's value comes from: column Input of the input,
@@ -106,6 +108,11 @@ func (m *RowMaker) values(x *Execution, in, rows *value.Batch) error {
 
 func (m *RowMaker) check(x *Execution, rows *value.Batch) error {
 	for r := range rows.N {
+		if m.Policy != nil {
+			if _, err := m.Policy.Eval(x.C, rows, r); err != nil {
+				return err
+			}
+		}
 		for i := range m.Columns {
 			if m.Columns[i].NotNull && rows.Cols[i].IsNull(r) {
 				e := dberr.New(dberr.NotNullViolation, "null value in column \"%s\" of relation \"%s\" violates not-null constraint", m.Columns[i].Column.Name, m.Coll.Name).

@@ -24,6 +24,9 @@ type (
 		KeyArbiter bool
 		Dynamic    bool // Conflict holds what depends on the execution
 		Overwrite  bool // UPSERT
+		// Replaced and Replacing are like Maker.Policy for an entry of a key-value collection that
+		// is there, and for the one that takes its place.
+		Replaced, Replacing *exec.Compiled
 		// Returning tells that the written rows are yielded, all columns of Maker.
 		Returning bool
 		Out       []value.Type
@@ -46,6 +49,10 @@ type (
 		Dynamic   bool
 		Returning *plan.Returning
 		Out       []value.Type
+		// Shown, over the columns of Entries, tells which entries of a key-value collection policies
+		// let go; nil: all.
+		Shown   *exec.Compiled
+		Entries *RowMaker
 	}
 
 	// Rewrite writes rows anew that its input has read and locked: UPDATE where
@@ -311,6 +318,9 @@ func (w *inserter) kv(ctx context.Context, in exec.Operator) error {
 			vals := rows.Row(nil, i)
 			op := &plan.KVPut{Table: tableOf(m.Coll), Key: plan.Key{VShard: keys[i].VShard, Key: keys[i].Key},
 				Value: encodeKV(m.Coll, m.IDs, vals), NX: !w.n.Overwrite, TTL: m.Coll.TTL * 1000}
+			if err := w.n.mayReplace(ctx, w.x, op.Key, &rows, i); err != nil {
+				return err
+			}
 			n, err := w.x.Remote.Write(ctx, &Request{Op: op}, nil)
 			if err != nil {
 				return err
@@ -445,12 +455,7 @@ func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error
 			return err
 		}
 		if n.Coll.Engine == catalog.KeyValue {
-			for _, k := range keys {
-				if err := x.write(ctx, &Request{Op: &plan.KVDelete{Table: tableOf(n.Coll), Key: k}}, false, out); err != nil {
-					return err
-				}
-			}
-			return nil
+			return n.entries(ctx, x, keys)
 		}
 		src := n.Source
 		if n.Dynamic || x.long {
@@ -466,6 +471,23 @@ func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error
 		}
 		return x.write(ctx, req, n.Returning != nil, out)
 	}}, nil
+}
+
+// entries removes those of a key-value collection.
+func (n *BulkDelete) entries(ctx context.Context, x *Execution, keys []plan.Key) (err error) {
+	for _, k := range keys {
+		shown := true
+		if n.Shown != nil {
+			shown, err = x.judgeEntry(ctx, n.Entries, k, n.Shown)
+		}
+		if shown && err == nil {
+			err = x.write(ctx, &Request{Op: &plan.KVDelete{Table: tableOf(n.Coll), Key: k}}, false, nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Open makes the operator.

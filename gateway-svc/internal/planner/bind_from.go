@@ -120,6 +120,9 @@ func (b *binder) table(s *scope, t *sql.Table) (rel, *scopeItem, error) {
 		b.depend(c)
 		sr := b.scan(c)
 		r, cols, sr.use = sr, sr.out, u
+		if err := b.restrictRead(sr, catalog.SelectRight); err != nil {
+			return nil, nil, err
+		}
 	default:
 		return nil, nil, b.missing(&t.Name)
 	}

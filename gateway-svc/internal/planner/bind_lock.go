@@ -102,6 +102,7 @@ func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) error {
 		for u := r.use; u != nil && u != b.within; u = u.within {
 			b.need(u, catalog.UpdateRight)
 		}
+		return b.restrictRead(r, catalog.UpdateRight)
 	case *filterRel:
 		return b.lockScans(r.in, ids, l)
 	case *joinRel:

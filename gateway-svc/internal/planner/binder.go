@@ -66,6 +66,10 @@ type binder struct {
 	as      string
 	within  *use
 	inViews int
+	// security becomes Prepared.Security.
+	security      physical.Security
+	inPolicies    []catalog.ID // the tables whose policies are being bound
+	policyChanges []policyChange
 	// modes become Prepared.Modes.
 	modes map[catalog.ID]lock.Mode
 }

@@ -51,11 +51,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	for _, rc := range append(append([]relCol(nil), existing...), excluded...) {
 		cols = append(cols, rc.id)
 	}
-	name := ins.stmt.Alias.Name
-	if name == "" {
-		name = ins.stmt.Table.Name
-	}
-	ti, ei := itemOf(name, c.Schema, existing), itemOf("excluded", "", excluded)
+	ti, ei := itemOf(insertedAs(ins.stmt), c.Schema, existing), itemOf("excluded", "", excluded)
 	if c.Schemaless {
 		if i := indexCol(ti, "doc"); i >= 0 {
 			ti.doc, ei.doc = &ti.cols[i], &ei.cols[i]

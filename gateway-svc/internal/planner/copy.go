@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"cmp"
+
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
@@ -45,6 +47,9 @@ func (b *binder) planCopy(p *physical.Prepared, q *sql.Copy) error {
 	}
 	if !q.From {
 		return b.copyOut(p, q, c)
+	}
+	if t, err := b.securedTarget(c); t != nil || err != nil {
+		return cmp.Or(err, error(b.unsupported(-1, "COPY FROM not supported with row-level security").WithHint("Use INSERT statements instead.")))
 	}
 	b.lockTable(c, lock.RowExclusive)
 	cols, err := b.copyColumns(c, q.Columns)

@@ -54,6 +54,7 @@ func (b *binder) memo() *memo {
 
 // pathCost estimates a scan that goes by a path.
 func (lo *lowerer) pathCost(r *scanRel, p *path) (e estimate) {
+	r = r.whole()
 	for _, c := range r.out {
 		lo.b.memo().origins[c.id] = origin{r.coll, c.attr}
 	}

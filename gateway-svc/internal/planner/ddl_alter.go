@@ -148,6 +148,8 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 			return nil, nil
 		}
 		return nil, b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", a.Name, c.Name)
+	case sql.EnableRowSecurity, sql.DisableRowSecurity, sql.ForceRowSecurity, sql.NoForceRowSecurity:
+		return one(rowSecurityAction(a.Kind))
 	case sql.AlterConstraint:
 		return b.alterConstraint(c, a.Constraint)
 	case sql.OwnerTo:
@@ -241,6 +243,7 @@ func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *ca
 		b.ownedBy(gone, c.ID, col.ID)
 		b.dropDefaults(p, gone)
 		b.dropViewsOf(p, c, col)
+		cascades(p, b.losePolicies(nil, func(p *catalog.Policy) bool { return p.Uses(c.ID, col.ID) }))
 		b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
 	}
 	return append(out, catalog.Action{DropColumn: col.ID})

@@ -33,6 +33,8 @@ func (b *binder) planComment(p *physical.Prepared, q *sql.Comment) error {
 		} else if kind := lowerWords(string(q.Type)); kind != c.Kind() && (kind != "collection" || c.Kind() != "table") {
 			return b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a %s", c.Name, kind)
 		}
+	case "POLICY":
+		return b.commentOnPolicy(p, q)
 	case "INDEX":
 		c, ix, pk, err := b.namedIndex(&q.Name)
 		if err != nil {

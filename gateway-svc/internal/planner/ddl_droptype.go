@@ -191,6 +191,8 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 		}
 		switch {
 		case slices.Contains(d.views, u.Table.ID):
+		case u.Policy != nil:
+			b.losePolicies(nil, func(p *catalog.Policy) bool { return p.ID == u.Policy.ID })
 		case u.Type != nil && u.Check != nil:
 			dropDomainCheck(rest[u.Type.ID], u.Check.Name)
 		case u.Type != nil:
@@ -216,6 +218,10 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 			p.Changes = append(p.Changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: u.Table.ID, Actions: actions}})
 		}
 	}
+	cascades(p, b.losePolicies(nil, func(p *catalog.Policy) bool {
+		return slices.ContainsFunc(d.views, func(id catalog.ID) bool { return p.Uses(id, 0) }) ||
+			slices.ContainsFunc(d.parts, func(u usertype.Use) bool { return columns[u.Column] && p.Uses(u.Table.ID, u.Column.ID) })
+	}))
 	keys := &physical.Prepared{} // those that lead to the columns go first
 	b.dropForeigns(keys, func(r catalog.Reference) bool {
 		return slices.ContainsFunc(r.Key.To, func(id uint32) bool { return columns[b.Snapshot.Collection(r.Key.Parent).Column(id)] })

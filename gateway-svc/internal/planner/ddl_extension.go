@@ -103,6 +103,11 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 			b.dropExpressions(p, c, calls)
 		}
 	}
+	for _, what := range b.losePolicies(dropped, func(p *catalog.Policy) bool {
+		return viewdef.Calls(p.Using, names)+viewdef.Calls(p.Check, names) != ""
+	}) {
+		lost, why = append(lost, what), append(why, what+" depends on a function of the extension")
+	}
 	if len(why) > 0 && !cascade {
 		return b.stillNeeded("extension", names, why)
 	}

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -49,6 +50,9 @@ func (b *binder) keyAgain(c *catalog.Collection, k *sql.Constraint) (actions []c
 
 // copyEntries plans COPY TO of a key-value collection, which no query can scan.
 func (b *binder) copyEntries(p *physical.Prepared, c *catalog.Collection, cols []*catalog.Column) error {
+	if t, err := b.secured(c, b.as); t != nil || err != nil {
+		return cmp.Or(err, physical.NotListed(c))
+	}
 	n := &physical.KVList{Coll: c}
 	for _, col := range cols {
 		n.Columns, n.Out = append(n.Columns, col.ID), append(n.Out, col.Type)

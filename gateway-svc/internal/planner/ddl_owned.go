@@ -38,6 +38,7 @@ func (b *binder) planDropOwned(p *physical.Prepared, q *sql.DropOwned) error {
 	for _, name := range o.schemas {
 		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Schemas.Drop(name))})
 	}
+	b.leavePolicies(roles, o.collections)
 	p.Changes = append(p.Changes, disown)
 	if o.rewriting {
 		return catalog.ErrRewriting

@@ -257,6 +257,10 @@ func (b *binder) dropViews(p *physical.Prepared, gone map[catalog.ID]bool, first
 	for _, c := range first {
 		ids, lost = append(ids, c.ID), append(lost, c.Kind()+" "+b.shownName(c.Schema, c.Name))
 	}
-	cascades(p, lost)
+	cascades(p, append(lost, b.losePolicies(gone, func(p *catalog.Policy) bool {
+		return slices.ContainsFunc(p.Conditions(), func(v *catalog.View) bool {
+			return slices.ContainsFunc(v.Sources, func(s catalog.ViewSource) bool { return gone[s.ID] })
+		})
+	})...))
 	return ids
 }

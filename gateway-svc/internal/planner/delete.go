@@ -16,13 +16,16 @@ func (b *binder) planDelete(p *physical.Prepared, q *sql.Delete) error {
 	}
 	p.Command, p.Counted = "DELETE", true
 	b.needToWrite(w.coll, catalog.DeleteRight, nil)
+	if err := b.secureWrite(w, catalog.DeleteRight, nil, q.Returning); err != nil {
+		return err
+	}
 	lo := &lowerer{b: b, p: p}
 	m, err := b.maker(w.coll, nil)
 	if err != nil {
 		return err
 	}
 	if w.coll.Engine == catalog.KeyValue {
-		return b.deleteKV(p, lo, w, q.Returning)
+		return b.deleteKV(p, lo, w, m, q.Returning)
 	}
 	if w.solo && w.in == rel(w.scan) {
 		l, err := lo.scan(w.scan, nil)
@@ -81,10 +84,12 @@ func (b *binder) planDelete(p *physical.Prepared, q *sql.Delete) error {
 }
 
 // deleteKV plans the removal of keys from a key-value collection.
-func (b *binder) deleteKV(p *physical.Prepared, lo *lowerer, w *written, returning []sql.Target) error {
+func (b *binder) deleteKV(p *physical.Prepared, lo *lowerer, w *written, m *physical.RowMaker, returning []sql.Target) error {
 	if !w.solo || w.in != rel(w.scan) || returning != nil {
 		return b.unsupported(-1, "this form of DELETE is not supported on key-value collections")
 	}
+	shown := conjunction(w.scan.policy)
+	w.scan.policy = nil
 	a, by, err := lo.choose(w.scan)
 	if err != nil {
 		return err
@@ -92,12 +97,17 @@ func (b *binder) deleteKV(p *physical.Prepared, lo *lowerer, w *written, returni
 	if a.Kind != physical.ByKey || len(by.exact()) != len(w.scan.conds) {
 		return b.unsupported(-1, "rows of key-value collection \"%s\" can be deleted by key only", w.coll.Name)
 	}
-	p.Root = &physical.BulkDelete{Coll: w.coll, Access: a}
+	n := &physical.BulkDelete{Coll: w.coll, Access: a}
+	p.Root = n
 	p.Shape = physical.Shape{Writes: physical.Many}
 	if len(a.Parts) == 1 && len(a.Parts[0].Vals) == 1 && a.Parts[0].Array == nil {
 		p.Shape.Writes = physical.One
 	}
-	return nil
+	if shown != nil {
+		p.Shape, n.Entries, b.security.AtGateway = entryShape, m, true
+		n.Shown, err = lo.overRows(m, shown, w.scan.out)
+	}
+	return err
 }
 
 // planTruncate plans TRUNCATE: new collections take the names of the old ones, or,

@@ -57,7 +57,8 @@ func (b *binder) planExplain(p *physical.Prepared, q *sql.Explain) error {
 	if inner.Root == nil {
 		return b.unsupported(-1, "this statement cannot be explained")
 	}
-	n.Plan = inner
+	// Statistics are of all rows, and so are the counts below a policy.
+	n.Plan, n.Costs, n.Uncounted = inner, n.Costs && !b.security.Binding, b.security.AtGateway
 	p.Command = "EXPLAIN"
 	p.Root, p.Guards = n, inner.Guards
 	p.Columns = []rpcclient.Column{{Name: "QUERY PLAN", Type: t}}

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"cmp"
+
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
@@ -65,16 +67,15 @@ func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
 	if c.Engine == catalog.KeyValue && p.Shape.Writes != physical.One || len(n.Arbiters) > 0 {
 		p.Shape.Writes = physical.Many
 	}
-	if returning == nil {
-		return nil
+	if err := lo.secureInsert(n, ins, s.ctes); err != nil || returning == nil {
+		return err
 	}
 	n.Out = maker.Types
-	name := q.Alias.Name
-	if name == "" {
-		name = q.Table.Name
-	}
-	return b.returning(p, returning, c, maker, name, s.ctes, nil, lo)
+	return b.returning(p, returning, c, maker, insertedAs(q), s.ctes, nil, lo)
 }
+
+// insertedAs is the name by which a statement knows its table.
+func insertedAs(q *sql.Insert) string { return cmp.Or(q.Alias.Name, q.Table.Name) }
 
 // insertWrites tells how many requests the rows take: a short list takes one.
 func (b *binder) insertWrites(ins *insertion) physical.Count {

@@ -120,7 +120,7 @@ func (b *binder) byKey(j *joinRel, s *scanRel) bool {
 // LIMIT 1 FOR UPDATE SKIP LOCKED. A row that changed meanwhile keeps its place in the
 // order. It returns what to project from, and whether that is in order.
 func (b *binder) lockJoined(s *scope, q *sql.Select, r rel, targets []target, order []orderItem) (rel, bool) {
-	if _, alone := r.(*scanRel); alone && q.Limit == nil && (!s.part || len(order) == 0) {
+	if scan, alone := r.(*scanRel); alone && !scan.gatewayHides() && q.Limit == nil && (!s.part || len(order) == 0) {
 		return r, false // its rows are locked where they are read
 	}
 	keys, _ := sortKeys(targets, order)
@@ -245,12 +245,12 @@ func sortKeys(targets []target, order []orderItem) ([]expr.SortKey, bool) {
 
 // lockRows lowers a lockRel.
 func (lo *lowerer) lockRows(r *lockRel, need colset) (low, error) {
-	s := r.scan
+	s := r.scan.whole()
 	if lo.never(s.conds) {
 		return lo.closed(r.in, need)
 	}
-	conds, _ := judged(nil, r.in, s)
-	now := lo.b.rejoined(r.in, s)
+	conds, _ := judged(nil, r.in, r.scan)
+	now := lo.b.rejoined(r.in, r.scan)
 	if r.on != nil {
 		conds, now = []expr.Expr{r.on}, nil
 	}
@@ -287,7 +287,11 @@ func (lo *lowerer) lockRows(r *lockRel, need colset) (low, error) {
 	if err != nil {
 		return low{}, err
 	}
-	conds = append(conds, fresh.open.above...)
+	if above := fresh.open.above; r.scan.gatewayHides() {
+		conds = behind(append(above, conds...), len(above))
+	} else {
+		conds = append(conds, above...)
+	}
 	fresh.open.above = nil
 	if fresh, err = lo.close(fresh, own); err != nil {
 		return low{}, err

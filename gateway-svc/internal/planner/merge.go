@@ -16,10 +16,11 @@ import (
 // merging is a MERGE while it is planned.
 type merging struct {
 	*written
-	source *scope // what WHEN NOT MATCHED sees
-	join   *joinRel
-	on     expr.Expr
-	cols   []relCol // of target and source
+	source  *scope // what WHEN NOT MATCHED sees
+	join    *joinRel
+	on      expr.Expr
+	cols    []relCol // of target and source
+	secured *secured
 }
 
 // planMerge plans MERGE. The source is joined with the target, partners are locked, and each row
@@ -54,6 +55,9 @@ func (b *binder) planMerge(p *physical.Prepared, q *sql.Merge) error {
 			continue
 		}
 		own, err := b.infix("=", chosen.column(), whenNumber(i), -1)
+		if err == nil {
+			own, err = b.secureMerge(m, when.Action, own)
+		}
 		if err != nil {
 			return err
 		}
@@ -92,6 +96,12 @@ func (b *binder) mergeJoin(q *sql.Merge) (*merging, error) {
 		return nil, b.unsupported(-1, "MERGE into key-value collections is not supported; use UPSERT")
 	}
 	m := &merging{written: w, source: &scope{clause: clauseFrom, ctes: w.s.ctes, unseen: []*scopeItem{w.item}}}
+	if m.secured, err = b.securedTarget(w.coll); err == nil {
+		err = b.restrict(w.scan, m.secured, catalog.SelectRight)
+	}
+	if err != nil {
+		return nil, err
+	}
 	source, err := b.from(m.source, []sql.TableExpr{q.Source})
 	if err != nil {
 		return nil, err
@@ -184,6 +194,9 @@ func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *sql.MergeWh
 	}
 	b.needToInsert(ins)
 	maker, err := b.maker(m.coll, ins.input)
+	if err == nil {
+		err = lo.checkNew(m.secured, maker, false)
+	}
 	if err != nil {
 		return err
 	}

@@ -125,7 +125,7 @@ func (lo *lowerer) firstGroups(r *groupRel, g goal) rel {
 // indexes lead there; else its input.
 func (lo *lowerer) extremes(r *groupRel, need colset) rel {
 	scan, ok := r.in.(*scanRel)
-	if !ok || !scan.free() || len(r.by) > 0 || len(r.calls) == 0 || slices.ContainsFunc(scan.conds, gatewaysOwn) {
+	if !ok || !scan.free() || len(r.by) > 0 || len(r.calls) == 0 || slices.ContainsFunc(scan.whole().conds, gatewaysOwn) {
 		return r.in
 	}
 	cols := those(scan, need)

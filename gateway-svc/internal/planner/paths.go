@@ -62,6 +62,7 @@ func (p *path) exact() map[int]bool {
 
 // bestPath returns the cheapest way to a scan's rows.
 func (lo *lowerer) bestPath(r *scanRel) *path {
+	r = r.whole()
 	all := lo.paths(r)
 	if len(all) == 1 {
 		return all[0] // whatever the statistics say

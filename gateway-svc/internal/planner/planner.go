@@ -56,6 +56,8 @@ type Context struct {
 	// LookupKeys is 0 where cost decides about lookup joins, and negative for none. Otherwise
 	// they are used wherever possible, and give way to a hash join after so many keys.
 	LookupKeys int
+	// NoRowSecurity: a statement fails where policies would bind it.
+	NoRowSecurity bool
 	// Estimates: the plan gets them, as one within EXPLAIN always does.
 	Estimates bool
 }
@@ -139,6 +141,12 @@ func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
 		return b.planAlterSchema(p, s)
 	case *sql.CreateExtension:
 		return b.planCreateExtension(p, s)
+	case *sql.CreatePolicy:
+		return b.planCreatePolicy(p, s)
+	case *sql.AlterPolicy:
+		return b.planAlterPolicy(p, s)
+	case *sql.DropPolicy:
+		return b.planDropPolicy(p, s)
 	case *sql.Merge:
 		return b.planMerge(p, s)
 	}
@@ -154,7 +162,8 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 	}
 	p.Params, p.Tables, p.Names, p.NoParams, p.ReadAt = b.params, b.tables, b.names, b.noParams, b.ReadAt
 	p.ShowsKept, p.Modes = b.showsKept, b.modes
-	p.Once = b.callsOnce
+	p.Once, p.Security = b.callsOnce, b.security
+	b.changePolicies(p)
 	if p.Root != nil { // a definition only names what it will read
 		p.Needs, p.Identities = b.needs, b.identities
 		if !p.Shape.Parts { // what one part gives, the rows of another may have had

@@ -96,7 +96,7 @@ func (lo *lowerer) never(conds []expr.Expr) bool {
 
 // scan opens a read of a collection.
 func (lo *lowerer) scan(r *scanRel, need colset) (low, error) {
-	if r.coll.Engine == catalog.KeyValue {
+	if r = r.whole(); r.coll.Engine == catalog.KeyValue {
 		return lo.kvScan(r, need)
 	}
 	if lo.never(r.conds) {
@@ -140,37 +140,23 @@ func (lo *lowerer) scanBy(r *scanRel, need colset, a physical.Access, p *path) (
 	done := p.exact()
 	o := &openRead{scan: r, path: p, read: &physical.Read{Coll: r.coll, Access: a}}
 	var rest []expr.Expr
-	used := need.clone()
+	used, policy := need.clone(), 0
 	for i, c := range r.conds {
 		if done[i] || lo.b.isProbe(c) {
 			continue
 		}
-		rest = append(rest, c)
+		if rest = append(rest, c); i < r.policyConds {
+			policy++
+		}
 		lo.b.uses(&used, c)
 	}
 	lo.sourceColumns(o, used)
 	src := &o.read.Source
 	src.Table = plan.Table{ID: r.coll.ID, Version: r.coll.Version}
 	src.Lock, src.LockWait = r.lock, r.wait
-	var filters []expr.Expr
-	for _, c := range rest {
-		if hasSubquery(c) {
-			o.above = append(o.above, c)
-			continue
-		}
-		x, err := lo.expr(c, o.cols)
-		if err != nil {
-			return low{}, err
-		}
-		ok, dynamic := pushable(x)
-		if !ok {
-			o.above = append(o.above, c)
-			continue
-		}
-		o.read.Dynamic = o.read.Dynamic || dynamic
-		filters = append(filters, x)
+	if err := lo.divide(o, rest, policy); err != nil {
+		return low{}, err
 	}
-	src.Filter = conjunction(filters)
 	for _, c := range r.out {
 		if i := o.cols.index(c.id); i >= 0 {
 			o.out = append(o.out, outCol{c.id, &expr.Column{Index: i, Typ: c.typ, Name: c.name}})
@@ -182,6 +168,30 @@ func (lo *lowerer) scanBy(r *scanRel, need colset, a physical.Access, p *path) (
 		}
 	}
 	return low{open: o}, nil
+}
+
+// divide gives conditions to the shards as far as they can evaluate them. The first are a policy's.
+func (lo *lowerer) divide(o *openRead, conds []expr.Expr, policy int) error {
+	var filters []expr.Expr
+	policyAbove := 0
+	for i, c := range conds {
+		if !hasSubquery(c) {
+			x, err := lo.expr(c, o.cols)
+			if err != nil {
+				return err
+			}
+			if ok, dynamic := pushable(x); ok && (i < policy || policyAbove == 0 || infallible(x)) {
+				o.read.Dynamic, filters = o.read.Dynamic || dynamic, append(filters, x)
+				continue
+			}
+		}
+		if o.above = append(o.above, c); i < policy {
+			policyAbove++
+			lo.b.security.AtGateway = true
+		}
+	}
+	o.read.Source.Filter, o.above = conjunction(behind(filters, policy-policyAbove)), behind(o.above, policyAbove)
+	return nil
 }
 
 // sourceColumns sets the columns that the read decodes, ascending by ID.
@@ -463,12 +473,14 @@ func (lo *lowerer) kvScan(r *scanRel, need colset) (low, error) {
 		lo.reads++ // a request for each key
 	}
 	n := &physical.KVRead{Coll: r.coll, Access: a}
-	used, done := need, p.exact()
+	used, done, policy := need, p.exact(), 0
 	var rest []expr.Expr
 	for i, c := range r.conds {
 		if !done[i] {
-			rest = append(rest, c)
-			used = lo.needed(used, c)
+			if rest, used = append(rest, c), lo.needed(used, c); i < r.policyConds {
+				policy++
+				lo.b.security.AtGateway = true
+			}
 		}
 	}
 	var cols layout
@@ -481,7 +493,7 @@ func (lo *lowerer) kvScan(r *scanRel, need colset) (low, error) {
 	}
 	out := low{node: n, cols: cols}
 	if len(rest) > 0 {
-		return lo.filtered(out, rest)
+		return lo.filtered(out, behind(rest, policy))
 	}
 	return out, nil
 }

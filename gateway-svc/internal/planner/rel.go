@@ -42,6 +42,10 @@ type (
 		use    *use  // nil for the table that is written
 		rowKey int   // ID of the hidden key's column, -1 if not read
 		want   *goal // nil: all rows in any order
+		// policy hides rows from conds, and from all above. Once it is among conds, as the first
+		// policyConds of them, nothing may be taken from these: see whole.
+		policy      []expr.Expr
+		policyConds int
 		// planned, here and below: it has come out of a block, and is lowered as it is.
 		planned bool
 	}

@@ -75,6 +75,7 @@ const (
 	clauseFunctionFrom
 	clauseExecute
 	clauseMergeWhen
+	clausePolicy
 )
 
 // in what PostgreSQL calls the places: "aggregate functions are not allowed in".
@@ -86,7 +87,7 @@ var clauseNames = [...]string{
 	clauseDefault: "DEFAULT expressions", clauseIndex: "index expressions",
 	clauseIndexPredicate: "index predicates", clauseGenerated: "column generation expressions",
 	clauseFilter: "FILTER", clauseFunctionFrom: "functions in FROM",
-	clauseExecute: "EXECUTE parameters", clauseMergeWhen: "MERGE WHEN conditions",
+	clauseExecute: "EXECUTE parameters", clauseMergeWhen: "MERGE WHEN conditions", clausePolicy: "policy expressions",
 }
 
 // scopeItem is an item of FROM.

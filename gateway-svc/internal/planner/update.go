@@ -19,8 +19,11 @@ type written struct {
 	s    *scope
 	in   rel // the scan, joined with FROM or USING, filtered
 	// solo: shards may find the rows by themselves. They would meet what other parts have written.
-	solo bool
-	held bool // the rows of in are locked
+	solo  bool
+	held  bool      // the rows of in are locked
+	where expr.Expr // may be nil
+	// check, over the columns of scan, fails at a new row that policies refuse; nil: none do.
+	check expr.Expr
 }
 
 // writeTarget binds the table that is written, what it is joined with, and WHERE.
@@ -83,6 +86,7 @@ func (b *binder) writeTarget(v verb, w *sql.With, t *sql.Table, from []sql.Table
 		if err != nil {
 			return nil, err
 		}
+		out.where = x
 		conds, err := b.barred(c, row, len(shown), x)
 		if err != nil {
 			return nil, err
@@ -109,6 +113,9 @@ func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
 	}
 	p.Command, p.Counted = "UPDATE", true
 	b.needToAssign(w.coll, q.Set)
+	if err := b.secureWrite(w, catalog.UpdateRight, set, q.Returning); err != nil {
+		return err
+	}
 	lo := &lowerer{b: b, p: p}
 	returning := b.through[w.coll].returned(q.Returning)
 	done, err := b.bulkUpdate(p, lo, w, set, returning)
@@ -120,7 +127,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
 
 // bulkUpdate plans an update that shards carry out alone; false if they cannot.
 func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []sql.Target) (bool, error) {
-	if !w.solo || w.in != rel(w.scan) {
+	if !w.solo || w.in != rel(w.scan) || w.check != nil && gatewaysOwn(w.check) {
 		return false, nil
 	}
 	for _, a := range set {
@@ -169,6 +176,14 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set [
 	}
 	if err := b.generatedSet(w.coll, n.Update.Source.Columns, values, &n.Update.Set); err != nil {
 		return false, err
+	}
+	if w.check != nil {
+		x, err := lo.expr(w.check, o.cols)
+		if err != nil {
+			return false, err
+		}
+		checkSet(n.Update.Set, n.Update.Source.Columns, x)
+		n.Dynamic = true
 	}
 	if n.Update.Checks, err = b.rowChecks(w.coll, n.Update.Source.Columns); err != nil {
 		return false, err
@@ -260,8 +275,8 @@ func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []as
 	}
 	p.Root = n
 	p.Shape = physical.Shape{Reads: count(lo.reads), Writes: physical.Many, Locks: true, Moves: true}
-	if returning == nil {
-		return nil
+	if m.Policy, err = lo.overRows(m, w.check, w.scan.out); err != nil || returning == nil {
+		return err
 	}
 	n.Out = append(append([]value.Type(nil), m.Types...), n.Extra...)
 	return b.returning(p, returning, w.coll, m, w.item.name, w.s.ctes, &from{items: w.s.items[1:], cols: extra}, lo)

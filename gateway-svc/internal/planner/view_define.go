@@ -27,14 +27,18 @@ type definition struct {
 	literals map[int]sql.Expr
 }
 
-// define binds a view's query, and returns what is stored of it, and its rows.
-func (b *binder) define(q *sql.Select) (*catalog.View, rel, error) {
+func (b *binder) beginDefinition() *definition {
 	d := &definition{
 		swaps: map[any]any{}, stars: map[sql.Expr][]sql.Expr{}, aliases: viewdef.Names{}, pinned: map[string]bool{},
 		fields: map[string]bool{}, whole: map[*expr.Column]bool{}, literals: map[int]sql.Expr{},
 	}
 	b.defining, d.view.Types = d, map[string]catalog.ID{}
-	s := &scope{parent: &scope{}}
+	return d
+}
+
+// define binds a view's query, and returns what is stored of it, and its rows.
+func (b *binder) define(q *sql.Select) (*catalog.View, rel, error) {
+	d, s := b.beginDefinition(), &scope{parent: &scope{}}
 	r, err := b.query(s, q, nil)
 	if err != nil {
 		return nil, nil, err

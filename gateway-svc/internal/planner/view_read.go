@@ -43,7 +43,11 @@ func (b *binder) inView(c *catalog.Collection, bind func(*sql.Select) error) err
 	err = bind(q)
 	b.as, b.inViews = as, b.inViews-1
 	b.Context, b.text, b.near, b.runes = outer, around, 0, 0
-	if e, ok := dberr.As(err); ok && e.Position != 0 { // no place in the client's text
+	return placeless(err) // no place in the client's text
+}
+
+func placeless(err error) error {
+	if e, ok := dberr.As(err); ok && e.Position != 0 {
 		bare := *e
 		bare.Position = 0
 		return &bare

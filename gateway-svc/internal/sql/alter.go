@@ -49,12 +49,14 @@ func (p *parser) alter() Stmt {
 			return s
 		}
 		return p.unsupported(at, "ALTER "+string(t))
+	case kwPolicy:
+		return p.alterPolicy(at)
 	case kwType, kwDomain:
 		return p.alterUserType(at)
 	case kwDefault:
 		return p.alterDefaults(at)
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwTrigger, kwRule, kwLanguage, kwProcedural, kwExtension,
-		kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPolicy, kwPublication,
+		kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPublication,
 		kwSubscription, kwStatistics, kwText, kwAccess, kwEvent, kwLarge, kwSystem:
 	default:
 		if p.acceptCollection() {
@@ -144,7 +146,9 @@ func (p *parser) alterAction(t ObjectType) AlterAction {
 		a.Kind, a.Options = ResetOptions, p.relOptions()
 	case kwEnable, kwDisable, kwForce, kwNo, kwCluster, kwInherit, kwAttach, kwDetach, kwReplica, kwOf, kwNot,
 		kwDepends, kwOptions:
-		p.alterOther(&a)
+		if !p.rowSecurity(&a) {
+			p.alterOther(&a)
+		}
 	default:
 		p.unexpected()
 	}
@@ -160,7 +164,6 @@ func (p *parser) alterOther(a *AlterAction) {
 	case p.k == kwCluster, p.k == kwWithout, p.k == kwCompression, p.k == kwReset, p.k == '(':
 		a.Kind = Tune
 	}
-	enable, rowSecurity := p.k == kwEnable, p.peek(1) == kwRow
 	for depth := 0; p.failed == nil; p.next() {
 		switch p.k {
 		case '(':
@@ -177,11 +180,6 @@ func (p *parser) alterOther(a *AlterAction) {
 		}
 	}
 	a.Text = p.text[start:max(int(start), p.prevEnd())]
-	if rowSecurity {
-		if a.Kind = DisableRowSecurity; enable {
-			a.Kind = EnableRowSecurity
-		}
-	}
 }
 
 // alterAdd reads ADD.

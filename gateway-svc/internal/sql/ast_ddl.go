@@ -305,7 +305,7 @@ const (
 	DropExpression     // Name, IfExists
 	SetStatistics      // Name, Expr
 	SetStorage         // Name, Text
-	EnableRowSecurity  // and what follows, with Text
+	EnableRowSecurity  //
 	DisableRowSecurity //
 	SetLogged          //
 	SetUnlogged        //
@@ -313,6 +313,8 @@ const (
 	Tune               // Text: CLUSTER ON, SET WITHOUT, a column's compression and options
 	SetTablespace      // Name
 	AlterConstraint    // Name, Constraint
+	ForceRowSecurity
+	NoForceRowSecurity
 )
 
 // AlterAction is one clause of ALTER TABLE.

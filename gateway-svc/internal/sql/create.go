@@ -71,8 +71,10 @@ func (p *parser) create() Stmt {
 		return p.installExtension(at)
 	case kwDomain:
 		return p.createDomain(at)
+	case kwPolicy:
+		return p.createPolicy(at)
 	case kwCast, kwOperator, kwConversion, kwDefault, kwCollation, kwDatabase, kwTablespace,
-		kwForeign, kwServer, kwPolicy, kwPublication, kwSubscription, kwStatistics, kwText, kwAccess, kwEvent:
+		kwForeign, kwServer, kwPublication, kwSubscription, kwStatistics, kwText, kwAccess, kwEvent:
 		return p.unsupported(at, "CREATE "+p.objectWords())
 	}
 	return p.createExtension(at)

@@ -23,6 +23,8 @@ func (p *parser) drop() Stmt {
 		p.next()
 		p.next()
 		s.Type = "FOREIGN TABLE"
+	case kwPolicy:
+		return p.dropPolicy(at)
 	case kwUser, kwRole, kwGroup:
 		if p.peek(1) == kwMapping {
 			return p.unsupported(at, "DROP USER MAPPING")
@@ -34,7 +36,7 @@ func (p *parser) drop() Stmt {
 	case kwOwned:
 		return p.dropOwned(at)
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwTrigger, kwRule, kwLanguage, kwProcedural, kwCast,
-		kwOperator, kwDatabase, kwTablespace, kwServer, kwPolicy, kwPublication, kwSubscription, kwText, kwAccess,
+		kwOperator, kwDatabase, kwTablespace, kwServer, kwPublication, kwSubscription, kwText, kwAccess,
 		kwEvent, kwTransform:
 		return p.unsupported(at, "DROP "+p.objectWords())
 	default:

@@ -62,9 +62,8 @@ func (b *beginning) definePolicy(n *catalog.Collection, p *catalog.Policy) error
 		len(p.Roles) == 0 || len(p.Roles) > maxPolicyRoles {
 		return dberr.New(dberr.InvalidObjectDefinition, "policy %q needs one command, and 1 to %d roles", p.Name, maxPolicyRoles)
 	}
-	roles := b.s.Catalog.Users()
 	for _, id := range p.Roles {
-		if id != catalog.Everybody && !slices.ContainsFunc(roles, func(u *catalog.User) bool { return u.ID == id }) {
+		if id != catalog.Everybody && b.s.Catalog.RoleByID(id) == nil {
 			return changed("a role of policy %q is gone", p.Name)
 		}
 	}

@@ -1,0 +1,236 @@
+package planner
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+)
+
+var policyCommands = map[string]catalog.Privileges{
+	"SELECT": catalog.SelectRight, "INSERT": catalog.InsertRight, "UPDATE": catalog.UpdateRight, "DELETE": catalog.DeleteRight,
+}
+
+// planCreatePolicy plans CREATE POLICY.
+func (b *binder) planCreatePolicy(p *physical.Prepared, q *sql.CreatePolicy) error {
+	p.Command = "CREATE POLICY"
+	policy := &catalog.Policy{Name: q.Name, Command: policyCommands[q.Command], Restrictive: q.Restrictive, Roles: []catalog.ID{catalog.Everybody}}
+	if err := b.fitsCommand(policy, &q.PolicyClauses); err != nil {
+		return err
+	}
+	c, err := b.policyTable(&q.Table)
+	if err != nil {
+		return err
+	}
+	return b.putPolicy(p, c, policy, &q.PolicyClauses)
+}
+
+// planAlterPolicy plans ALTER POLICY.
+func (b *binder) planAlterPolicy(p *physical.Prepared, q *sql.AlterPolicy) error {
+	p.Command = "ALTER POLICY"
+	c, policy, err := b.namedPolicy(&q.Table, q.Name)
+	if err != nil {
+		return err
+	}
+	if err := b.fitsCommand(policy, &q.PolicyClauses); err != nil {
+		return err
+	}
+	if q.RenameTo != "" {
+		if policy.Name = q.RenameTo; c.PolicyNamed(q.RenameTo) != nil {
+			return b.errorf(-1, dberr.DuplicateObject, "policy \"%s\" for table \"%s\" already exists", q.RenameTo, c.Name)
+		}
+	}
+	return b.putPolicy(p, c, policy, &q.PolicyClauses)
+}
+
+// planDropPolicy plans DROP POLICY.
+func (b *binder) planDropPolicy(p *physical.Prepared, q *sql.DropPolicy) error {
+	p.Command = "DROP POLICY"
+	c, err := b.altered(p, &q.Table, q.IfExists)
+	if c == nil || err != nil {
+		return err
+	}
+	switch policy := c.PolicyNamed(q.Name); {
+	case policy != nil:
+		b.alter(p, c, []catalog.Action{{DropPolicy: policy.ID}})
+	case q.IfExists:
+		notice(p, dberr.SuccessfulCompletion, "policy \"%s\" for relation \"%s\" does not exist, skipping", q.Name, c.Name)
+	default:
+		return b.noPolicy(c, q.Name)
+	}
+	return nil
+}
+
+// commentOnPolicy plans COMMENT ON POLICY.
+func (b *binder) commentOnPolicy(p *physical.Prepared, q *sql.Comment) error {
+	c, policy, err := b.namedPolicy(&q.Name, q.Sub)
+	if err != nil {
+		return err
+	}
+	policy.Comment = q.Text
+	return b.putPolicy(p, c, policy, &sql.PolicyClauses{})
+}
+
+// policyTable finds the table of a policy that is made or changed. Conditions are bound for its owner only.
+func (b *binder) policyTable(n *sql.Name) (*catalog.Collection, error) {
+	c, err := b.ownObject(n)
+	if err == nil && c.Kind() != "table" {
+		return nil, isA(c, "TABLE")
+	}
+	return c, err
+}
+
+// namedPolicy returns a copy of a policy, and its table.
+func (b *binder) namedPolicy(table *sql.Name, name string) (*catalog.Collection, *catalog.Policy, error) {
+	c, err := b.policyTable(table)
+	if err != nil {
+		return nil, nil, err
+	}
+	if policy := c.PolicyNamed(name); policy != nil {
+		return c, new(*policy), nil
+	}
+	return nil, nil, b.noPolicy(c, name)
+}
+
+func (b *binder) noPolicy(c *catalog.Collection, name string) error {
+	return b.errorf(-1, dberr.UndefinedObject, "policy \"%s\" for table \"%s\" does not exist", name, c.Name)
+}
+
+// fitsCommand refuses a condition about rows that the policy's command does not have.
+func (b *binder) fitsCommand(policy *catalog.Policy, q *sql.PolicyClauses) error {
+	switch {
+	case q.Check != nil && (policy.Command == catalog.SelectRight || policy.Command == catalog.DeleteRight):
+		return b.errorf(-1, dberr.SyntaxError, "WITH CHECK cannot be applied to SELECT or DELETE")
+	case q.Using != nil && policy.Command == catalog.InsertRight:
+		return b.errorf(-1, dberr.SyntaxError, "only WITH CHECK expression allowed for INSERT")
+	}
+	return nil
+}
+
+// putPolicy stores a policy with the clauses that are given.
+func (b *binder) putPolicy(p *physical.Prepared, c *catalog.Collection, policy *catalog.Policy, q *sql.PolicyClauses) (err error) {
+	if q.Roles != nil {
+		policy.Roles, err = b.policyRoles(p, q.Roles)
+	}
+	if q.Using != nil && err == nil {
+		policy.Using, err = b.defineCondition(c, q.Using)
+	}
+	if q.Check != nil && err == nil {
+		policy.Check, err = b.defineCondition(c, q.Check)
+	}
+	b.alter(p, c, []catalog.Action{{PutPolicy: policy}})
+	return placeless(err)
+}
+
+func (b *binder) policyRoles(p *physical.Prepared, names []string) (ids []catalog.ID, _ error) {
+	for _, name := range names {
+		if name == "public" {
+			if len(names) > 1 {
+				warning(p, dberr.InvalidParameterValue, "ignoring specified roles other than PUBLIC")
+			}
+			return []catalog.ID{catalog.Everybody}, nil
+		}
+		name, err := b.role(name)
+		if err != nil {
+			return nil, err
+		}
+		if id := b.Snapshot.User(name).ID; !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, nil
+}
+
+// defineCondition returns what is stored of USING or WITH CHECK.
+func (b *binder) defineCondition(c *catalog.Collection, cond sql.Expr) (*catalog.View, error) {
+	own := &binder{Context: b.Context, text: b.text}
+	own.beginDefinition() // nothing is read: no policy applies, and views stay whole
+	table := &sql.Table{Name: sql.Name{At: -1, Schema: c.Schema, Name: c.Name}}
+	s := &scope{parent: &scope{}, clause: clausePolicy}
+	if _, err := own.from(s, []sql.TableExpr{table}); err != nil {
+		return nil, err
+	}
+	if _, err := own.condition(s, cond, "POLICY"); err != nil { // for the words of errors
+		return nil, err
+	}
+	own = &binder{Context: b.Context, text: b.text}
+	v, _, err := own.define(&sql.Select{From: []sql.TableExpr{table}, Where: cond})
+	if err != nil {
+		return nil, err
+	}
+	if b.usesTemp(v) && !catalog.IsTemp(c.Schema) {
+		return nil, b.unsupported(-1, "policies of permanent tables must not use temporary tables or views")
+	}
+	for _, s := range v.Sources {
+		b.depend(b.Snapshot.Collection(s.ID))
+	}
+	// Nothing is stored that cannot be read again.
+	own = &binder{Context: b.Context}
+	err = own.inView(viewdef.OfPolicy(c, v), func(q *sql.Select) error {
+		_, _, err := own.define(q)
+		return err
+	})
+	if code := dberr.CodeOf(err); err != nil && code != dberr.StatementTooComplex && code != dberr.SchemaChanged {
+		return nil, b.unsupported(-1, "this condition is not supported in a policy").WithDetail("Its stored form fails: %v.", err)
+	}
+	return v, err
+}
+
+// rowSecurityAction plans ENABLE ROW LEVEL SECURITY and its like.
+func rowSecurityAction(kind sql.AlterKind) catalog.Action {
+	if kind == sql.EnableRowSecurity || kind == sql.DisableRowSecurity {
+		return catalog.Action{SetRowSecurity: new(kind == sql.EnableRowSecurity)}
+	}
+	return catalog.Action{ForceRowSecurity: new(kind == sql.ForceRowSecurity)}
+}
+
+// policyChange is what becomes of a policy since something that it names is dropped.
+type policyChange struct {
+	catalog.TablePolicy
+	action catalog.Action
+}
+
+func (b *binder) changesPolicy(p catalog.TablePolicy) bool {
+	return slices.ContainsFunc(b.policyChanges, func(c policyChange) bool { return c.ID == p.ID })
+}
+
+// losePolicies has the statement drop the policies of which goes is true, and returns what they
+// are called, but for those that it drops already and those of tables that are gone.
+func (b *binder) losePolicies(gone map[catalog.ID]bool, goes func(*catalog.Policy) bool) (lost []string) {
+	for _, p := range b.Snapshot.Policies(goes) {
+		if !gone[p.Table.ID] && !b.changesPolicy(p) {
+			b.policyChanges = append(b.policyChanges, policyChange{p, catalog.Action{DropPolicy: p.ID}})
+			lost = append(lost, "policy "+p.Name+" on table "+b.shownName(p.Table.Schema, p.Table.Name))
+		}
+	}
+	return lost
+}
+
+// leavePolicies takes roles out of the policies that stay.
+func (b *binder) leavePolicies(roles []string, gone []catalog.ID) {
+	named := func(id catalog.ID) bool {
+		u := b.Snapshot.RoleByID(id)
+		return u != nil && slices.Contains(roles, u.Name)
+	}
+	for _, p := range b.Snapshot.Policies(func(p *catalog.Policy) bool { return slices.ContainsFunc(p.Roles, named) }) {
+		if !slices.Contains(gone, p.Table.ID) && !b.changesPolicy(p) {
+			b.policyChanges = append(b.policyChanges, policyChange{p, p.Without(named)})
+		}
+	}
+}
+
+// changePolicies puts policyChanges before the other changes, which then find later versions of the tables.
+func (b *binder) changePolicies(p *physical.Prepared) {
+	for _, c := range b.policyChanges {
+		for _, later := range p.Changes {
+			if x := later.AlterCollection; x != nil && x.ID == c.Table.ID {
+				x.Version = 0
+			}
+		}
+		first := &catalog.AlterCollection{ID: c.Table.ID, Version: c.Table.Version, Actions: []catalog.Action{c.action}}
+		p.Changes = slices.Insert(p.Changes, 0, &catalog.Change{AlterCollection: first})
+	}
+}

@@ -1,0 +1,214 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/security"
+	"nodedb.internal/services/value"
+)
+
+// A scan yields no row that its policy hides, so nothing above it has to know of policies. Its other
+// conditions may find rows by keys, which computes nothing of any row; as filters they come behind
+// the policy, unless they cannot fail.
+
+// secured is a table whose policies bind the role that uses it. nil is one whose policies do not.
+type secured struct {
+	table    *catalog.Collection
+	as       string            // see plan.Need.As
+	policies []*catalog.Policy // those about the role
+}
+
+// secured tells whether and how the policies of a table bind a role.
+func (b *binder) secured(c *catalog.Collection, as string) (*secured, error) {
+	if !c.RowSecurity || b.defining != nil {
+		return nil, nil
+	}
+	b.security.Rights = b.Rights
+	role := b.Rights.Role(cmp.Or(as, b.User))
+	all, binding := b.Rights.Policies(role, c)
+	if !binding {
+		return nil, nil
+	}
+	if b.NoRowSecurity {
+		e := b.errorf(-1, dberr.InsufficientPrivilege, "query would be affected by row-level security policy for table \"%s\"", c.Name)
+		if b.Rights.Owns(role, c.Owner) {
+			e = e.WithHint("To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.")
+		}
+		return nil, e
+	}
+	b.security.Binding = true
+	t := &secured{table: c, as: as}
+	for i := range all {
+		if security.AppliesTo(&all[i], role) {
+			t.policies = append(t.policies, &all[i])
+		}
+	}
+	return t, nil
+}
+
+// clauseOf picks the condition of a policy; nil if it has none.
+type clauseOf func(*catalog.Policy) *catalog.View
+
+func using(p *catalog.Policy) *catalog.View     { return p.Using }
+func withCheck(p *catalog.Policy) *catalog.View { return cmp.Or(p.Check, p.Using) }
+
+// policyCond is the condition of a restrictive policy, or, without a name, that of all permissive ones.
+type policyCond struct {
+	name string
+	x    expr.Expr
+}
+
+// policyConds returns what the policies for a command ask of a row, which has the table's columns.
+func (b *binder) policyConds(t *secured, command catalog.Privileges, clause clauseOf, row []relCol) ([]policyCond, error) {
+	conds := make([]policyCond, 1)
+	var permissive []expr.Expr
+	for _, p := range t.policies {
+		if p.Command != 0 && p.Command != command || clause(p) == nil {
+			continue
+		}
+		switch x, err := b.policyExpr(t, clause(p), row); {
+		case err != nil:
+			return nil, err
+		case p.Restrictive:
+			conds = append(conds, policyCond{p.Name, x})
+		default:
+			permissive = append(permissive, x)
+		}
+	}
+	switch len(permissive) {
+	case 0:
+		return []policyCond{{x: falseConst}}, nil
+	case 1:
+		conds[0].x = permissive[0]
+	default:
+		conds[0].x = &expr.Or{Args: permissive}
+	}
+	return conds, nil
+}
+
+var falseConst = &expr.Const{Value: value.NewBool(false), Typ: boolType}
+
+// policyExpr binds a stored condition over a row. It takes no privilege to name the row's columns;
+// subqueries are read by the role that the policy binds.
+func (b *binder) policyExpr(t *secured, cond *catalog.View, row []relCol) (x expr.Expr, err error) {
+	if len(cond.Sources) > 1 {
+		if slices.Contains(b.inPolicies, t.table.ID) {
+			return nil, b.errorf(-1, dberr.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", t.table.Name)
+		}
+		b.inPolicies = append(b.inPolicies, t.table.ID)
+		defer func() { b.inPolicies = b.inPolicies[:len(b.inPolicies)-1] }()
+	}
+	err = b.inView(viewdef.OfPolicy(t.table, cond), func(q *sql.Select) error {
+		b.as = t.as
+		it := rowItem(t.table, t.table.Name, row)
+		if err := b.alias(it, &q.From[0].(*sql.Table).Alias, it.name); err != nil {
+			return err
+		}
+		x, err = b.condition(&scope{items: []*scopeItem{it}, clause: clausePolicy}, q.Where, "POLICY")
+		return err
+	})
+	return x, err
+}
+
+// rowItem returns the item by which a row of a table is named.
+func rowItem(c *catalog.Collection, name string, row []relCol) *scopeItem {
+	it := itemOf(name, c.Schema, row)
+	if i := indexCol(it, "doc"); c.Schemaless && i >= 0 {
+		it.doc = &it.cols[i]
+	}
+	return it
+}
+
+// restrict leaves a scan the rows that the policies for some commands show.
+func (b *binder) restrict(r *scanRel, t *secured, commands ...catalog.Privileges) error {
+	for i := 0; t != nil && i < len(commands); i++ {
+		if i > 0 && !slices.ContainsFunc(t.policies, func(p *catalog.Policy) bool { return p.Command != 0 }) {
+			break // the same for all
+		}
+		conds, err := b.policyConds(t, commands[i], using, r.out)
+		if err != nil {
+			return err
+		}
+		for _, c := range conds {
+			for _, x := range conjuncts(nil, c.x) {
+				if !containsExpr(r.policy, x) {
+					r.policy = append(r.policy, x)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// restrictRead is restrict for a table in FROM.
+func (b *binder) restrictRead(r *scanRel, command catalog.Privileges) error {
+	if !r.coll.RowSecurity {
+		return nil
+	}
+	t, err := b.secured(r.coll, r.use.as)
+	return cmp.Or(err, b.restrict(r, t, command))
+}
+
+// whole returns the scan with its policy as the first conditions.
+func (r *scanRel) whole() *scanRel {
+	if len(r.policy) == 0 {
+		return r
+	}
+	s := *r
+	s.conds, s.policy, s.policyConds = slices.Concat(r.policy, r.conds), nil, len(r.policy)
+	return &s
+}
+
+// gatewayHides reports whether shards cannot tell by themselves which rows the policy shows.
+func (r *scanRel) gatewayHides() bool { return slices.ContainsFunc(r.policy, gatewaysOwn) }
+
+// behind returns conditions of which the first n are a policy's, so that no error of the others
+// tells of a row that those hide.
+func behind(conds []expr.Expr, n int) []expr.Expr {
+	if n == 0 {
+		return conds
+	}
+	var safe, risky []expr.Expr
+	for _, x := range conds[n:] {
+		if infallible(x) {
+			safe = append(safe, x)
+		} else {
+			risky = append(risky, x)
+		}
+	}
+	if risky == nil {
+		return append(safe, conds[:n]...)
+	}
+	return append(safe, onlyIf(conjunction(conds[:n]), conjunction(risky), falseConst))
+}
+
+// onlyIf is x where cond is true, and otherwise elsewhere, where x is not evaluated.
+func onlyIf(cond, x, otherwise expr.Expr) expr.Expr {
+	return &expr.Case{Whens: []expr.When{{Cond: cond, Then: x}}, Else: otherwise, Typ: x.Type()}
+}
+
+// infallible reports whether x only compares plain values that are there. Even a part without
+// columns tells of a row, if it fails where the row has made it evaluated.
+func infallible(x expr.Expr) bool {
+	ok := true
+	expr.Walk(x, func(x expr.Expr) bool {
+		switch x := x.(type) {
+		case *expr.Column, *expr.OuterRef, *expr.Const, *expr.Param, *expr.And, *expr.Or, *expr.Not, *expr.IsNull, *expr.IsBool, *expr.In:
+		case *expr.Call:
+			ok = ok && expr.Comparison(x.Func) != expr.NoCompare
+		case *expr.Cast:
+			ok = ok && widens(x)
+		default:
+			ok = false
+		}
+		ok = ok && x.Type().Kind != value.Record && x.Type().Kind != value.Array // whose parts may lack an order
+		return ok
+	})
+	return ok
+}

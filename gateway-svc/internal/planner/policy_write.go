@@ -1,0 +1,278 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/exec"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
+)
+
+// securedTarget is secured for the table that is written.
+func (b *binder) securedTarget(c *catalog.Collection) (*secured, error) {
+	if t := b.through[c]; t != nil {
+		return b.secured(c, t.uses[len(t.views)].as)
+	}
+	return b.secured(c, b.as)
+}
+
+// commands returns those whose policies apply to a write: who reads the rows is bound as SELECT is, too.
+func commands(write catalog.Privileges, reads bool) []catalog.Privileges {
+	if reads {
+		return []catalog.Privileges{write, catalog.SelectRight}
+	}
+	return []catalog.Privileges{write}
+}
+
+// violation has PostgreSQL's words for a row that fails a policy, with a place for its name.
+type violation string
+
+const (
+	newRow      violation = "new row violates row-level security policy%s"
+	conflictRow violation = "new row violates row-level security policy%s (USING expression)"
+	targetRow   violation = "target row violates row-level security policy%s (USING expression)"
+)
+
+// demand returns the condition that is true if a row meets the policies for some commands, and else fails.
+func (b *binder) demand(t *secured, v violation, row []relCol, commands ...catalog.Privileges) (expr.Expr, error) {
+	var all []expr.Expr
+	for _, command := range commands {
+		clause := using
+		if v == newRow && command != catalog.SelectRight {
+			clause = withCheck
+		}
+		conds, err := b.policyConds(t, command, clause, row)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range conds {
+			if c.name != "" {
+				c.name = ` "` + c.name + `"`
+			}
+			all = append(all, expr.Demand(c.x, fmt.Sprintf(string(v), c.name)+` for table "`+t.table.Name+`"`))
+		}
+	}
+	return conjunction(all), nil
+}
+
+// returnsRow reports whether a RETURNING over s names a column of row.
+func (b *binder) returnsRow(s scope, list []sql.Target, row []relCol) (bool, error) {
+	s.clause = clauseReturning
+	targets, err := b.targets(&s, list)
+	var own colset
+	own.addCols(row)
+	return slices.ContainsFunc(targets, func(t target) bool { return b.touches(t.x, own) }), err
+}
+
+// secureWrite applies the policies to UPDATE or DELETE, once all but its RETURNING is bound.
+func (b *binder) secureWrite(w *written, command catalog.Privileges, set []assignment, returning []sql.Target) error {
+	t, err := b.securedTarget(w.coll)
+	if t == nil {
+		return err
+	}
+	reads, err := b.returnsRow(*w.s, returning, w.scan.out)
+	if err != nil {
+		return err
+	}
+	own := colsOf(w.scan)
+	reads = reads || w.where != nil && b.touches(w.where, own) || slices.ContainsFunc(set, func(a assignment) bool { return b.touches(a.x, own) })
+	if err := b.restrict(w.scan, t, commands(command, reads)...); err != nil || command == catalog.DeleteRight {
+		return err
+	}
+	w.check, err = b.demand(t, newRow, w.scan.out, commands(command, reads)...)
+	return err
+}
+
+// secureMerge has a WHEN of MERGE fail at a row that it may not change, where own tells that it is its turn.
+func (b *binder) secureMerge(m *merging, action sql.MergeAction, own expr.Expr) (_ expr.Expr, err error) {
+	command := catalog.DeleteRight
+	switch {
+	case m.secured == nil || action == sql.MergeInsert:
+		return own, nil
+	case action == sql.MergeUpdate:
+		command = catalog.UpdateRight
+		if m.check, err = b.demand(m.secured, newRow, m.scan.out, command, catalog.SelectRight); err != nil {
+			return nil, err
+		}
+	}
+	allowed, err := b.demand(m.secured, targetRow, m.scan.out, command)
+	if err != nil {
+		return nil, err
+	}
+	return onlyIf(own, allowed, falseConst), nil
+}
+
+// madeAs returns where a maker's rows have the columns of row.
+func madeAs(m *physical.RowMaker, row []relCol) layout {
+	cols := make(layout, len(m.IDs))
+	for i, attr := range m.IDs {
+		cols[i] = -1
+		if at := slices.IndexFunc(row, func(c relCol) bool { return c.attr == attr }); at >= 0 {
+			cols[i] = row[at].id
+		}
+	}
+	return cols
+}
+
+// overRows compiles a condition on row, which may be nil, for the rows of a maker.
+func (lo *lowerer) overRows(m *physical.RowMaker, x expr.Expr, row []relCol) (*exec.Compiled, error) {
+	if x == nil {
+		return nil, nil
+	}
+	if hasSubquery(x) {
+		lo.p.Shape = partsShape // whose reads do not see what the statement writes
+	}
+	c, _, err := lo.compiled(x, madeAs(m, row))
+	return c, err
+}
+
+// checkNew has a maker refuse the rows that may not be inserted.
+func (lo *lowerer) checkNew(t *secured, m *physical.RowMaker, reads bool) error {
+	if t == nil {
+		return nil
+	}
+	row := lo.b.scan(t.table).out
+	x, err := lo.b.demand(t, newRow, row, commands(catalog.InsertRight, reads)...)
+	if err == nil {
+		m.Policy, err = lo.overRows(m, x, row)
+	}
+	return err
+}
+
+// secureInsert applies the policies to INSERT or UPSERT, whose plan has its shape.
+func (lo *lowerer) secureInsert(n *physical.Insert, ins *insertion, ctes *cteScope) error {
+	b, q := lo.b, ins.stmt
+	t, err := b.securedTarget(ins.coll)
+	if t == nil {
+		return err
+	}
+	row := b.scan(t.table).out
+	it := rowItem(t.table, insertedAs(q), row)
+	if _, err := b.seenThrough(ins.coll, it); err != nil {
+		return err
+	}
+	reads, err := b.returnsRow(scope{items: []*scopeItem{it}, ctes: ctes}, q.Returning, row)
+	if err != nil {
+		return err
+	}
+	reads = reads || q.OnConflict != nil && (len(q.OnConflict.Columns) > 0 || q.OnConflict.Constraint != "")
+	if err := lo.checkNew(t, n.Maker, reads); err != nil {
+		return err
+	}
+	if n.Overwrite && t.table.Engine == catalog.Document {
+		overwriteByConflict(n)
+	}
+	if !(n.Overwrite && t.table.Engine == catalog.KeyValue) && (n.Conflict == nil || len(n.Conflict.Set) == 0) {
+		return nil
+	}
+	old, err := b.demand(t, conflictRow, row, commands(catalog.UpdateRight, reads)...)
+	if err != nil {
+		return err
+	}
+	changed, err := b.demand(t, newRow, row, commands(catalog.UpdateRight, reads)...)
+	if err != nil {
+		return err
+	}
+	if n.Conflict != nil {
+		return lo.secureConflict(n, old, changed, madeAs(n.Maker, row))
+	}
+	lo.p.Shape = entryShape
+	if n.Replaced, err = lo.overRows(n.Maker, old, row); err == nil {
+		n.Replacing, err = lo.overRows(n.Maker, changed, row)
+	}
+	return err
+}
+
+// entryShape is that of a write which first locks and reads entries of a key-value collection.
+var entryShape = physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true}
+
+// overwriteByConflict makes UPSERT an ON CONFLICT DO UPDATE, which sees the row that is there. It
+// stays where no row can be changed: all columns are the key, or that is hidden.
+func overwriteByConflict(n *physical.Insert) {
+	m := n.Maker
+	k := &plan.Conflict{Columns: m.IDs}
+	for i, id := range m.IDs {
+		if !m.Coll.IsKey(id) {
+			k.Set = append(k.Set, plan.Assign{Column: id, Value: &expr.Column{Index: len(m.IDs) + i, Typ: m.Types[i]}})
+		}
+	}
+	if len(k.Set) > 0 && !m.Coll.HiddenKey {
+		n.Overwrite, n.Conflict, n.KeyArbiter = false, k, true
+	}
+}
+
+// secureConflict has shards judge the row that is there before anything is computed of it, and
+// then what it becomes.
+func (lo *lowerer) secureConflict(n *physical.Insert, old, changed expr.Expr, cols layout) (err error) {
+	k := n.Conflict
+	if old, err = lo.forShards(old, cols); err != nil {
+		return err
+	}
+	if changed, err = lo.forShards(changed, cols); err != nil {
+		return err
+	}
+	if k.Where != nil {
+		old = onlyIf(old, k.Where, falseConst)
+	}
+	k.Where, n.Dynamic = old, true
+	checkSet(k.Set, k.Columns, changed)
+	return nil
+}
+
+// forShards lowers a condition of ON CONFLICT. Its subqueries become values when it is bound.
+func (lo *lowerer) forShards(x expr.Expr, cols layout) (expr.Expr, error) {
+	if hasSubquery(x) {
+		lo.p.Shape = partsShape
+	}
+	x, err := lo.expr(x, cols)
+	if err != nil {
+		return nil, err
+	}
+	x, _ = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) { return lo.asArray(x), nil })
+	bound, _ := expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
+		if physical.Constant(x) {
+			return &expr.Param{Typ: x.Type()}, nil
+		}
+		return x, nil
+	})
+	if ok, _ := pushable(bound); !ok {
+		return nil, lo.b.unsupported(-1, "ON CONFLICT DO UPDATE and UPSERT are not supported with this row-level security policy").
+			WithDetail("It has a correlated subquery, or a function that shards do not evaluate.").WithHint("Use MERGE.")
+	}
+	return x, nil
+}
+
+// asArray turns x IN (query), which is lowered, into x = ANY (ARRAY(query)) where the query is
+// the same for all rows.
+func (lo *lowerer) asArray(x expr.Expr) expr.Expr {
+	q, ok := x.(*expr.Subquery)
+	if !ok || q.Correlated || len(q.Left) != 1 {
+		return x
+	}
+	elem := lo.p.Subplans[q.ID].Root.Types()[0]
+	if elem.Elem != 0 {
+		return x
+	}
+	x = &expr.Quantified{X: q.Left[0], Op: q.Ops[0], All: q.Kind == expr.InAll, Array: &expr.Subquery{ID: q.ID, Kind: expr.ArrayOfQ, Typ: elem.ArrayType()}}
+	if q.Negate {
+		return &expr.Not{X: x}
+	}
+	return x
+}
+
+// checkSet has shards evaluate check over what set makes of a row, whose columns are ids.
+func checkSet(set []plan.Assign, ids []uint32, check expr.Expr) {
+	check = replace(check, func(at int) expr.Expr {
+		if i := slices.IndexFunc(set, func(a plan.Assign) bool { return a.Column == ids[at] }); i >= 0 {
+			return set[i].Value
+		}
+		return nil
+	})
+	if len(set) > 0 {
+		set[0].Value = onlyIf(check, set[0].Value, &expr.Const{Typ: set[0].Value.Type()})
+	}
+}

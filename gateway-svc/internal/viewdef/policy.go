@@ -1,0 +1,44 @@
+package viewdef
+
+import (
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/catalog"
+)
+
+// OfPolicy returns a condition of one of a table's policies as a view, which has no columns.
+func OfPolicy(table *catalog.Collection, cond *catalog.View) *catalog.Collection {
+	return &catalog.Collection{Schema: table.Schema, Name: table.Name, Engine: catalog.Viewed, View: cond}
+}
+
+// Condition returns one of a policy as CREATE POLICY takes it. The table's columns have its name
+// before them only if there are subqueries.
+func Condition(snap *catalog.Snapshot, table *catalog.Collection, cond *catalog.View, visible Visible) (string, error) {
+	text, err := Text(snap, OfPolicy(table, cond), visible)
+	if err != nil {
+		return "", err
+	}
+	q, err := Parse(text)
+	if err != nil {
+		return "", err
+	}
+	queries := 0
+	sql.FormatQuery(q, func(node any) any {
+		if _, ok := node.(*sql.Select); ok {
+			queries++
+		}
+		return node
+	})
+	if queries > 1 {
+		return sql.Format(q.Where), nil
+	}
+	text = sql.FormatQuery(&sql.Select{Where: q.Where}, func(node any) any {
+		if c, ok := node.(*sql.ColumnRef); ok && len(c.Parts) == 2 && !c.Star {
+			return &sql.ColumnRef{Parts: c.Parts[1:]}
+		}
+		return node
+	})
+	_, text, _ = strings.Cut(text, "WHERE ")
+	return text, nil
+}

@@ -1,0 +1,33 @@
+package schema
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"nodedb.internal/services/catalog"
+)
+
+// A gateway that has not heard of such a change must be refused by the shards before it is complete.
+func TestWhatHidesRowsRaisesTheFloor(t *testing.T) {
+	s, c, _ := fixture(t)
+	policy := catalog.Policy{Name: "p", Roles: []catalog.ID{catalog.Everybody}}
+	for i, action := range []func() catalog.Action{
+		func() catalog.Action { return catalog.Action{SetRowSecurity: new(true)} },
+		func() catalog.Action { return catalog.Action{ForceRowSecurity: new(true)} },
+		func() catalog.Action { return catalog.Action{PutPolicy: &policy} },
+		func() catalog.Action { return catalog.Action{DropPolicy: c.Policies[0].ID} },
+		func() catalog.Action { return catalog.Action{SetOwner: "pg_monitor"} },
+	} {
+		started, err := Begin(s, alter(c, action()), time.Unix(1, 0))
+		if err != nil || len(started.Jobs) != 1 {
+			t.Fatalf("action %d: got %+v, %v, want a job", i, started, err)
+		}
+		steps, err := Steps(s.After(started.Records).Jobs[started.Jobs[0]])
+		if err != nil || !slices.ContainsFunc(steps, func(st Step) bool { return st.Complete && slices.Contains(st.Floor, c.ID) }) {
+			t.Errorf("action %d: got %+v, %v, want a floor", i, steps, err)
+		}
+		s = finish(t, s, alter(c, action()))
+		c = s.Catalog.Collection(c.ID)
+	}
+}
