@@ -15,6 +15,13 @@ CREATE TYPE ge AS ENUM ('x');
 CREATE TYPE gc AS (x int);
 CREATE DOMAIN gd AS int;
 RESET ROLE;
+CREATE VIEW public.g_acls AS
+  SELECT relname::text AS name, relowner::regrole::text AS owner, relacl::text AS acl FROM pg_class
+    WHERE relnamespace = 'g'::regnamespace AND relkind IN ('r', 'v', 'S')
+  UNION ALL SELECT relname || '.' || attname, '', attacl::text FROM pg_attribute JOIN pg_class c ON c.oid = attrelid
+    WHERE relnamespace = 'g'::regnamespace AND attacl IS NOT NULL AND NOT attisdropped
+  UNION ALL SELECT typname, typowner::regrole::text, typacl::text FROM pg_type WHERE typname IN ('ge', 'gd', 'gnew')
+  UNION ALL SELECT nspname, nspowner::regrole::text, nspacl::text FROM pg_namespace WHERE nspname IN ('g', 'g2');
 
 GRANT SELECT ON nothing TO g_a;
 GRANT SELECT ON gt TO g_nobody;
@@ -47,6 +54,7 @@ REVOKE USAGE ON DOMAIN gd FROM PUBLIC;
 GRANT SELECT, UPDATE ON gt TO g_a WITH GRANT OPTION GRANTED BY current_user;
 GRANT INSERT (a, b), REFERENCES (id) ON gt TO g_a, GROUP g_b;
 GRANT ALL (b) ON gt TO g_c;
+SELECT * FROM public.g_acls ORDER BY 1;
 
 -- Passing on.
 SET ROLE g_a;
@@ -68,11 +76,13 @@ GRANT SELECT ON gt TO g_heir;
 SET ROLE g_heir;
 GRANT SELECT ON gv TO g_b;
 RESET ROLE;
+SELECT * FROM public.g_acls ORDER BY 1;
 DROP ROLE g_b;
 DROP ROLE g_own;
 REVOKE SELECT ON gt FROM g_a;
 REVOKE GRANT OPTION FOR SELECT ON gt FROM g_a CASCADE;
 REVOKE ALL ON gt FROM g_c;
+SELECT * FROM public.g_acls ORDER BY 1;
 
 -- ACLs stay with their objects, go with them, and follow their owners.
 GRANT SELECT ON ALL TABLES IN SCHEMA g TO g_b;
@@ -80,6 +90,7 @@ GRANT ALL ON ALL SEQUENCES IN SCHEMA g TO g_b;
 GRANT ALL ON ALL FUNCTIONS IN SCHEMA g TO g_b;
 TRUNCATE gt;
 ALTER TABLE gt ALTER b TYPE int USING length(b);
+SELECT * FROM public.g_acls ORDER BY 1;
 ALTER TABLE gt DROP COLUMN b, OWNER TO g_b;
 ALTER TABLE gt ADD COLUMN b text;
 ALTER TYPE ge OWNER TO g_b;
@@ -89,14 +100,18 @@ ALTER SEQUENCE gt_id_seq OWNER TO g_b;
 ALTER SEQUENCE gt_id_seq OWNER TO g_a;
 ALTER SCHEMA g OWNER TO g_a;
 ALTER VIEW gv OWNER TO session_user;
+SELECT * FROM public.g_acls ORDER BY 1;
 BEGIN;
 REVOKE ALL ON gt FROM g_a CASCADE;
 SAVEPOINT s;
 ALTER TABLE gt OWNER TO g_c;
 DROP TABLE first;
+SELECT * FROM public.g_acls ORDER BY 1;
 ROLLBACK TO s;
+SELECT * FROM public.g_acls ORDER BY 1;
 ROLLBACK;
 ALTER ROLE g_b RENAME TO g_bee;
+SELECT * FROM public.g_acls ORDER BY 1;
 ALTER ROLE g_bee RENAME TO g_b;
 
 -- Default privileges.
@@ -122,8 +137,10 @@ REASSIGN OWNED BY g_a TO g_b;
 DROP OWNED BY g_b;
 ALTER DATABASE nodedb OWNER TO g_a;
 RESET ROLE;
+SELECT * FROM public.g_acls ORDER BY 1;
 DROP ROLE g_heir;
 DROP SCHEMA g2;
+SELECT defaclrole::regrole::text, defaclnamespace::regnamespace::text, defaclobjtype, defaclacl::text FROM pg_default_acl ORDER BY 1, 2, 3;
 DROP ROLE g_heir;
 
 -- The end of roles.
@@ -136,6 +153,8 @@ RESET ROLE;
 REASSIGN OWNED BY g_own, g_b TO g_c;
 DROP ROLE g_own;
 ALTER DATABASE nodedb OWNER TO nodedb;
+SELECT * FROM public.g_acls ORDER BY 1;
+DROP VIEW public.g_acls;
 DROP OWNED BY g_a;
 DROP OWNED BY g_c;
 DROP OWNED BY g_c CASCADE;

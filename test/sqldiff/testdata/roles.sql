@@ -21,6 +21,8 @@ ALTER ROLE r_ann;
 ALTER USER r_ann VALID UNTIL 'infinity' CONNECTION LIMIT -1 PASSWORD NULL;
 ALTER GROUP r_team ADD USER r_ann, r_repl;
 ALTER GROUP r_team DROP USER r_repl, r_boss;
+SELECT rolname, rolsuper, rolinherit, rolcreaterole, rolcanlogin, rolreplication, rolconnlimit, rolvaliduntil
+  FROM pg_roles WHERE rolname IN ('r_ann', 'r_boss', 'r_team', 'r_super', 'r_repl') ORDER BY 1;
 COMMENT ON ROLE r_team IS 'all of us';
 SELECT shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = 'r_team';
 COMMENT ON ROLE r_nobody IS 'x';
@@ -34,6 +36,8 @@ ALTER ROLE r_ann SET app.tenant = 'a';
 ALTER ROLE r_ann IN DATABASE elsewhere SET app.tenant = 'a';
 ALTER ROLE r_ann SET timezone FROM CURRENT;
 ALTER ROLE r_ann RESET app.tenant;
+ALTER ROLE r_ann RESET timezone;
+SELECT rolconfig FROM pg_roles WHERE rolname = 'r_ann';
 ALTER ROLE r_ann RESET ALL;
 
 -- Memberships.
@@ -110,6 +114,9 @@ REVOKE ADMIN OPTION FOR r_group FROM r_newer;
 REVOKE r_group FROM r_repl;
 RESET SESSION AUTHORIZATION;
 SELECT current_user, session_user, current_setting('is_superuser');
+
+SELECT roleid::regrole::text, member::regrole::text, grantor::regrole::text, admin_option FROM pg_auth_members
+  WHERE member::regrole::text IN ('r_ann', 'r_boss', 'r_team', 'r_repl', 'r_newer') ORDER BY 1, 2;
 
 -- In blocks.
 BEGIN;
