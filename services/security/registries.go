@@ -41,7 +41,7 @@ type Registries struct {
 func NewRegistries() *Registries {
 	rs := &Registries{}
 	rs.Roles = register(rs, "roles", loadRoles, func(r *Rights) *map[string]*Role { return &r.roles }).
-		of(catalog.Users, catalog.Memberships)
+		of(catalog.Users, catalog.Memberships, catalog.Settings) // which name the owner of the database
 	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Rights) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
 		of(catalog.ACLs)
 	rs.Policies = register(rs, "policies", loadPolicies, func(r *Rights) *map[catalog.ID]*Policies { return &r.policies }).

@@ -19,7 +19,8 @@ import (
 // its schema.
 type Visible func(k value.Kind, id catalog.ID) bool
 
-// Text returns the query of a view. If visible is nil all names are qualified.
+// Text returns the query of a view. If visible is nil it is for the planner: all names are qualified,
+// and constants of type regclass are OIDs, which take no right on a schema.
 func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (string, error) {
 	q, err := Parse(c.View.Query)
 	if err != nil {
@@ -143,8 +144,12 @@ func (r *renaming) swap(node any) any {
 		return r.typeName(n)
 	case *sql.Param:
 		if n.Number >= 1 && n.Number <= len(r.view.Sources) {
-			name := r.nameOf(r.snap.Collection(r.view.Sources[n.Number-1].ID))
-			text := &sql.Literal{Kind: sql.StringLiteral, Text: Qualified(name.Schema, name.Name)}
+			id := r.view.Sources[n.Number-1].ID
+			text := &sql.Literal{Kind: sql.StringLiteral, Text: id.Key()}
+			if r.visible != nil {
+				name := r.nameOf(r.snap.Collection(id))
+				text.Text = Qualified(name.Schema, name.Name)
+			}
 			return &sql.Cast{X: text, Type: &sql.TypeName{Name: "regclass"}}
 		}
 	case *sql.Select:

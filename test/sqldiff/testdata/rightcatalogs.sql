@@ -174,6 +174,19 @@ SELECT * FROM c.secrets;
 RESET ROLE;
 SELECT count(*) > 0 FROM c.secrets;
 
+-- The names in a view were looked up when it was made.
+CREATE VIEW c.named AS SELECT 'c_shut.inside'::regclass::text;
+GRANT SELECT ON c.named TO c_read;
+SET ROLE c_read;
+SELECT * FROM c.named;
+RESET ROLE;
+
+-- Who gets the database is pg_database_owner at once.
+ALTER DATABASE nodedb OWNER TO c_none;
+SELECT datdba::regrole::text, pg_has_role('c_none', 'pg_database_owner', 'usage') FROM pg_database WHERE datname = current_database();
+ALTER DATABASE nodedb OWNER TO CURRENT_USER;
+SELECT pg_has_role('c_none', 'pg_database_owner', 'usage');
+
 RESET search_path;
 DROP VIEW c_seen;
 SET client_min_messages = warning;
