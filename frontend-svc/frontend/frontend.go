@@ -52,6 +52,7 @@ func (f *Frontend) Build(env *process.Env) error {
 		return err
 	})
 	sessions := session.NewRegistry(env.Node(), f.catalog)
+	sessions.JudgeBy(env.Registries())
 	for _, d := range f.cfg.doors() {
 		d.cfg.Session.Registry = sessions
 	}

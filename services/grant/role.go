@@ -187,9 +187,6 @@ func (e *edit) commentOnRole(x *catalog.CommentOnRole) error {
 	return nil
 }
 
-// SlowSetting is the one setting of sessions that only superusers change.
-const SlowSetting = "log_min_duration_statement"
-
 func (e *edit) setForRole(x *catalog.SetForRole) error {
 	u, err := e.altered(x.Name)
 	switch {
@@ -200,13 +197,13 @@ func (e *edit) setForRole(x *catalog.SetForRole) error {
 		return denied("must be superuser to alter superusers")
 	case !e.me.CreateRole && u.ID != e.me.ID:
 		return denied("permission denied")
-	case x.Setting == SlowSetting:
+	case !MaySet(e.me, x.Setting):
 		return denied("permission denied to set parameter \"%s\"", x.Setting)
 	}
 	u.Settings = slices.Clone(u.Settings)
 	meant := func(s string) bool {
 		name, _, _ := strings.Cut(s, "=")
-		return name == x.Setting || x.Setting == "" && (e.me.Superuser || name != SlowSetting)
+		return name == x.Setting || x.Setting == "" && MaySet(e.me, name)
 	}
 	switch i := slices.IndexFunc(u.Settings, meant); {
 	case x.Value == nil:

@@ -55,6 +55,11 @@ func (r *Rights) meets(snap *catalog.Snapshot, role *Role, n *plan.Need) bool {
 	return false
 }
 
+// Concerns tells whether a role owns a relation, or has any privilege on it or one of its columns.
+func (r *Rights) Concerns(snap *catalog.Snapshot, role *Role, c *catalog.Collection) bool {
+	return r.Owns(role, c.Owner) || r.meets(snap, role, &plan.Need{Table: plan.Table{ID: c.ID}, Privileges: ^catalog.Privileges(0), AnyColumn: true})
+}
+
 // OnColumn returns what was granted to a role on a column itself.
 func (r *Rights) OnColumn(role *Role, c *catalog.Collection, column uint32) catalog.Privileges {
 	o := c.Object()

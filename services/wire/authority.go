@@ -13,6 +13,10 @@ type Authority struct {
 	// User runs the statement, which has these Needs. Those of a superuser himself are left out.
 	User  string
 	Needs []plan.Need
+	// Login is who has logged in, if that is another role: a member of User, unless the gateway has
+	// Lent him that for the statement.
+	Login string
+	Lent  bool
 	// Catalog is the version by which the gateway has found them met, with the changes of Draft.
 	Catalog uint64
 	Draft   catalog.DraftID

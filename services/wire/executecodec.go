@@ -37,6 +37,8 @@ type executeRequestForm struct {
 	Draft         []byte
 	Upkeep        bool
 	Job           bool
+	Login         string
+	Lent          bool
 }
 
 // Append appends the request's form.
@@ -50,6 +52,7 @@ func (r *ExecuteRequest) Append(dst []byte) []byte {
 		Request: r.Request, Trace: packID(r.Trace), LockTimeoutMS: r.LockTimeoutMS,
 		Together: pack(r.Together, appendReadPart), Waiter: r.Session, Unchanged: r.Unchanged,
 		User: r.By.User, Needs: pack(r.By.Needs, appendNeed), Catalog: r.By.Catalog, Draft: packID(r.By.Draft), Upkeep: r.By.Upkeep, Job: r.By.Job,
+		Login: r.By.Login, Lent: r.By.Lent,
 	}
 	if r.Prepare != nil {
 		f.Prepare = AppendOp(nil, r.Prepare)
@@ -73,7 +76,10 @@ func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
 		Idempotency: Idempotency{Session: f.id(w.Session), Sequence: w.Sequence},
 		Request:     w.Request, Trace: f.id(w.Trace), LockTimeoutMS: w.LockTimeoutMS,
 		Together: f.readParts(w.Together), Session: w.Waiter, Unchanged: w.Unchanged,
-		By: Authority{User: w.User, Needs: f.needList(w.Needs), Catalog: w.Catalog, Draft: f.id(w.Draft), Upkeep: w.Upkeep, Job: w.Job},
+		By: Authority{
+			User: w.User, Needs: f.needList(w.Needs), Login: w.Login, Lent: w.Lent,
+			Catalog: w.Catalog, Draft: f.id(w.Draft), Upkeep: w.Upkeep, Job: w.Job,
+		},
 	}
 	if len(w.Prepare) > 0 {
 		p, err := DecodeOp(plan.KindPrepare, w.Prepare)

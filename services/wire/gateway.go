@@ -104,7 +104,14 @@ type GatewayRequest struct {
 	Tend  lock.Verb
 	// Expected is what the sender will count on if it gets no answer: see Result.Unexpected.
 	Expected Effect
+	// Own: the statement is the frontend's, about OwnSchema. It runs as the first superuser, in the
+	// transaction of the client.
+	Own bool
 }
+
+// OwnSchema is where frontends keep the answers to requests with an idempotency key. Only
+// superusers may give a schema that name.
+const OwnSchema = "nodedb_http"
 
 // DescribeRequest asks what a statement takes and yields.
 type DescribeRequest struct {

@@ -21,6 +21,7 @@ type gatewayForm struct {
 	Tend       uint8
 	Arguments  string
 	Expected   uint8
+	Own        bool
 }
 
 func (f *fields) key(w *gatewayForm) Idempotency {
@@ -50,7 +51,7 @@ func (r *GatewayRequest) Append(dst []byte) []byte {
 		Params: packValues(r.Params), Arguments: r.Arguments, Implicit: r.Implicit, Prepared: packPrepared(r.Prepared),
 		Data: packFormats(r.Formats), Key: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
 		Catalog: r.Catalog, SessionID: packKept(r.Kept), Locks: PackClaims(r.Locks), Tend: uint8(r.Tend), Operation: packOperation(r.Operation),
-		Expected: uint8(r.Expected),
+		Expected: uint8(r.Expected), Own: r.Own,
 	})
 }
 
@@ -63,7 +64,7 @@ func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
 	r := &GatewayRequest{
 		Session: f.session(w.Session), SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes),
 		Params: f.values(w.Params), Arguments: w.Arguments, Implicit: w.Implicit, Prepared: f.prepared(w.Prepared),
-		Formats: unpackFormats(w.Data), Idempotency: f.key(w), Catalog: w.Catalog,
+		Formats: unpackFormats(w.Data), Idempotency: f.key(w), Catalog: w.Catalog, Own: w.Own,
 		Kept: f.kept(w.SessionID), Locks: f.claims(w.Locks), Tend: lock.Verb(w.Tend), Operation: f.operation(w.Operation),
 		Expected: Effect(w.Expected),
 	}

@@ -97,7 +97,7 @@ func samples() []sample {
 			{Shard: 1, Epoch: 1 << 40, Last: 511}, {Shard: 7, Epoch: 2, First: 512, Last: 1023, Statement: 3},
 		}}},
 		{"execute-request-authority", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, By: Authority{
-			User: "ada", Catalog: 12, Draft: [16]byte{3}, Upkeep: true, Job: true, Needs: []plan.Need{
+			User: "ada", Login: "eve", Lent: true, Catalog: 12, Draft: [16]byte{3}, Upkeep: true, Job: true, Needs: []plan.Need{
 				{As: "bob", Privileges: 2, Table: table, Columns: []uint32{1, 300}, AnyColumn: true}, {Privileges: 256, Schema: "app"}, {Privileges: 128, Function: 65},
 			},
 		}}},
@@ -165,6 +165,7 @@ func samples() []sample {
 			Verb: Put, Schema: "public", Collection: "users", Key: []string{"ada", ""}, Document: "{}",
 			IfMatch: []string{"*"}, IfAbsent: true, Cursor: "YQA", Limit: 7,
 		}}},
+		{"gateway-request-own", &GatewayRequest{Session: session, SQL: "SELECT 1", Own: true}},
 		{"gateway-request-arguments", &GatewayRequest{Session: session, SQL: "SELECT $1", Arguments: "[1]"}},
 		{"gateway-request-kept", &GatewayRequest{Session: session, SQL: "TABLE pg_cursors", Kept: &Kept{
 			Statements: []KeptStatement{{Name: "p", Text: "SELECT $1", Params: []uint32{23}, FromSQL: true, Since: 1 << 50, Runs: 3}, {}},

@@ -156,3 +156,6 @@ func Expel(ctx context.Context, sessions *session.Registry, f *catalog.Follower)
 	}
 	return nil
 }
+
+// Rights returns who may do what, at least as new as a snapshot.
+func (l *Logins) Rights(snap *catalog.Snapshot) *security.Rights { return l.registries.For(snap) }

@@ -143,3 +143,11 @@ func (d *documents) Rows(b *value.Batch, from, to int) error {
 	}
 	return nil
 }
+
+// AsFrontend has the statements and operations of do be the frontend's own: see GatewayRequest.Own.
+// They must have no text of the client's.
+func (s *Session) AsFrontend(do func() error) error {
+	s.own = true
+	defer func() { s.own = false }()
+	return do()
+}

@@ -18,6 +18,7 @@ import (
 type Registry struct {
 	node    string
 	catalog *catalog.Follower
+	rights  *security.Registries
 	post    post
 	untidy  chan struct{} // a temporary schema may have lost its session
 
@@ -30,7 +31,7 @@ var _ rpcclient.Frontend = (*Registry)(nil)
 
 // NewRegistry returns the Registry of the frontend on that node.
 func NewRegistry(node string, f *catalog.Follower) *Registry {
-	r := &Registry{node: node, catalog: f, untidy: make(chan struct{}, 1), byPID: map[int32]*backend{}, last: 1000}
+	r := &Registry{node: node, catalog: f, rights: security.NewRegistries(), untidy: make(chan struct{}, 1), byPID: map[int32]*backend{}, last: 1000}
 	r.post.init()
 	return r
 }
@@ -87,7 +88,11 @@ func (r *Registry) Review() {
 
 var errTerminated = dberr.New(dberr.AdminShutdown, "terminating connection due to administrator command")
 
-// Interrupt cancels what a session runs, or ends it: for its own user, and for superusers.
+// JudgeBy gives it the registries of its process, before it is used.
+func (r *Registry) JudgeBy(rs *security.Registries) { r.rights = rs }
+
+// Interrupt cancels what a session runs, or ends it, for who has the rights of its user or of
+// pg_signal_backend.
 func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool, error) {
 	r.mu.Lock()
 	b := r.byPID[req.PID]
@@ -95,7 +100,7 @@ func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool,
 	if b == nil {
 		return false, nil
 	}
-	if err := r.allow(req, b.client.User); err != nil {
+	if err := r.allow(req, &b.client); err != nil {
 		return true, err
 	}
 	switch {
@@ -113,26 +118,17 @@ func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool,
 }
 
 // allow refuses who may not interrupt the sessions of a user.
-func (r *Registry) allow(req *wire.Interruption, owner string) error {
-	snap := r.catalog.Current()
-	roles := security.HierarchyOf(snap)
-	role := func(name string) *security.Role {
-		if u := snap.User(name); u != nil {
-			return roles.Role(u.ID)
-		}
-		return nil
-	}
-	asker, other := role(req.User), role(owner)
+func (r *Registry) allow(req *wire.Interruption, c *Client) error {
+	rights := r.rights.For(r.catalog.Current().Committed())
+	who, owner := rights.Role(req.User), rights.Known(c.User, catalog.ID(c.UserID))
 	verb, done, what := "cancel", "canceled", "query"
 	if req.Terminate {
 		verb, done, what = "terminate", "terminated", "process"
 	}
 	switch {
-	case req.User == owner || asker != nil && asker.Superuser:
-		return nil
-	case other != nil && other.Superuser:
+	case owner != nil && owner.Superuser && (who == nil || !who.Superuser):
 		return dberr.New(dberr.InsufficientPrivilege, "must be a superuser to %s superuser %s", verb, what)
-	case asker.Inherits(catalog.SignalBackend) || other != nil && asker.Inherits(other.ID):
+	case who.Inherits(catalog.SignalBackend) || owner != nil && who.Inherits(owner.ID):
 		return nil
 	}
 	return dberr.New(dberr.InsufficientPrivilege, "must be a member of the role whose %s is being %s or member of pg_signal_backend", what, done)

@@ -118,6 +118,7 @@ func shift(err error, chars int) error {
 
 // run executes a statement in this goroutine. A failed statement is an error.
 func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Output) (*rpcclient.Result, error) {
+	req.Own = s.own
 	if s.atomic && endsTransaction(req.SQL) {
 		return nil, errNotAtomic(req.SQL)
 	}

@@ -115,6 +115,7 @@ type Session struct {
 	limits  Limits
 	backend *backend
 	locks   locking // gw is this
+	own     bool    // see AsFrontend
 	// info is what gateways see. It is replaced and never changed: statements
 	// that run hold it.
 	info     *rpcclient.Session

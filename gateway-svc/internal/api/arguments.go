@@ -15,7 +15,7 @@ func (x *execution) readArguments(ctx context.Context) error {
 		return nil
 	}
 	req := *x.req // the frontend's stays as it is
-	d, err := x.g.describe(ctx, x.s, &rpcclient.DescribeRequest{Session: req.Session, SQL: req.SQL, ParamTypes: req.ParamTypes})
+	d, err := x.g.describe(ctx, x.s, &rpcclient.DescribeRequest{Session: req.Session, SQL: req.SQL, ParamTypes: req.ParamTypes}, req.Own)
 	if err != nil {
 		return err
 	}

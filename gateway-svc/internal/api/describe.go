@@ -31,19 +31,20 @@ func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) 
 	defer g.leave(ctx, s)
 	ctx, end := s.run(ctx)
 	defer end()
-	d, err := g.describe(ctx, s, req)
+	d, err := g.describe(ctx, s, req, false)
 	if err != nil {
 		return nil, canceled(ctx, err)
 	}
 	return d, nil
 }
 
-func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.DescribeRequest) (*rpcclient.Description, error) {
+// describe is Describe for a session that has entered. own is GatewayRequest.Own.
+func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.DescribeRequest, own bool) (*rpcclient.Description, error) {
 	if err := g.catalogAt(ctx, req.Catalog); err != nil {
 		return nil, err
 	}
 	x := &execution{g: g, s: s, text: req.SQL, res: &rpcclient.Result{}, req: &rpcclient.GatewayRequest{
-		Session: req.Session, SQL: req.SQL, ParamTypes: req.ParamTypes, Prepared: req.Prepared,
+		Session: req.Session, SQL: req.SQL, ParamTypes: req.ParamTypes, Prepared: req.Prepared, Own: own,
 	}}
 	x.view.init(x)
 	if req.Session.Failed {

@@ -62,7 +62,7 @@ func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
 	case *sql.Analyze:
 		return x.analyze(ctx, "ANALYZE", s.Tables)
 	case *sql.Checkpoint:
-		return x.tagged("CHECKPOINT")
+		return x.checkpoint()
 	case *sql.LockTable:
 		return x.lockTables(ctx, s)
 	case *sql.AlterSequence:

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
 )
@@ -78,6 +79,9 @@ func (x *execution) showObjects(ctx context.Context, s *sql.ShowObjects) error {
 			return err
 		}
 	case "SHARDS":
+		if !x.has(catalog.Monitor) {
+			return dberr.New(dberr.InsufficientPrivilege, "must be superuser or have privileges of pg_monitor to look at the cluster")
+		}
 		for _, d := range snap.Shards() {
 			t.add(strconv.Itoa(int(d.ID)), strconv.Itoa(int(d.First)), strconv.Itoa(int(d.Last)),
 				strconv.FormatUint(d.Epoch, 10), strings.Join(d.Replicas, ", "))

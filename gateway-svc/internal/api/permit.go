@@ -1,11 +1,15 @@
 package api
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/grant"
 	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/security"
@@ -20,6 +24,9 @@ func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
 		return wire.Authority{}, security.Refusal(snap, n)
 	}
 	by := wire.Authority{User: nameOf(role), Catalog: max(rights.Version(), snap.Schema)}
+	if by.User != x.req.Session.User {
+		by.Login, by.Lent = nameOf(x.loginRole(rights)), x.view.as != ""
+	}
 	if role == nil || !role.Superuser || slices.ContainsFunc(needs, func(n plan.Need) bool { return n.As != "" }) {
 		by.Needs = needs
 	}
@@ -33,7 +40,9 @@ func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
 // outlives grants, so that is asked each time.
 func (x *execution) permit(p *physical.Prepared) (err error) {
 	x.plan = p
-	x.by, err = x.authorize(p.Needs)
+	if x.by, err = x.authorize(p.Needs); x.by.User == "" && p.Root != nil {
+		return cmp.Or(x.somebody(nil), err)
+	}
 	return err
 }
 
@@ -43,6 +52,28 @@ func (x *execution) require(n plan.Need) error {
 		return security.Refusal(x.view.snap, &n)
 	}
 	return nil
+}
+
+// has tells whether the current user has the rights of a predefined role. Users of versions without
+// rights could do what those allow that are asked for here.
+func (x *execution) has(predefined catalog.ID) bool {
+	role := x.role()
+	return role.Inherits(predefined) || role.Inherits(catalog.OwnAllObjects)
+}
+
+// maySet refuses the settings that are for superusers.
+func (x *execution) maySet(name string) error {
+	if name = strings.ToLower(name); !grant.MaySet(x.role(), name) {
+		return dberr.New(dberr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
+	}
+	return nil
+}
+
+func (x *execution) checkpoint() error {
+	if !x.has(catalog.Checkpoint) {
+		return dberr.New(dberr.InsufficientPrivilege, "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT")
+	}
+	return x.tagged("CHECKPOINT")
 }
 
 // on is the need for one of some privileges on all of a relation; without any, to own it.
@@ -82,12 +113,10 @@ func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen 
 
 // mayKnow refuses to describe a relation to who has nothing to do with it.
 func (x *execution) mayKnow(c *catalog.Collection) error {
-	if x.rights().Owns(x.role(), c.Owner) {
-		return nil
+	if !x.rights().Concerns(x.view.snap, x.role(), c) {
+		return security.Refusal(x.view.snap, new(on(c, catalog.SelectRight)))
 	}
-	n := on(c, ^catalog.Privileges(0))
-	n.AnyColumn = true
-	return x.require(n)
+	return nil
 }
 
 // known returns the collections that SHOW lists.

@@ -52,6 +52,9 @@ func (x *execution) unset(name string, local bool) error {
 		_, err := settings.Check(name, "", "")
 		return err
 	}
+	if err := x.maySet(name); err != nil {
+		return err
+	}
 	x.view.assign(name, nil, local)
 	return nil
 }

@@ -22,7 +22,7 @@ type sessionView struct {
 	current map[string]string // of the session; copied before it is changed
 	changed map[string]bool   // names that go into the result
 	path    []string
-	// as is the current user while that is not the session's: see asOwner.
+	// as is the current user while that is not the session's: see asOwner, and GatewayRequest.Own.
 	as  string
 	env *value.Env
 	// rewrite: a change of a column's type has turned out to need a copy of the rows.
@@ -45,6 +45,12 @@ func (v *sessionView) init(x *execution) {
 	v.x = x
 	v.see(x.g.deps.Catalog.Current())
 	v.current = x.req.Session.Settings
+	if !x.req.Own {
+		return
+	}
+	if first := v.snap.RoleByID(catalog.FirstUser); first != nil {
+		v.as = first.Name
+	}
 }
 
 func (v *sessionView) settings() settings.View {
@@ -167,10 +173,8 @@ func (v *sessionView) SetSetting(name, val string, local bool) error {
 	if isIdentity(name) {
 		return v.x.become(strings.ToLower(name), &val, local)
 	}
-	if strings.EqualFold(name, slowSetting) {
-		if err := v.x.superuser(`set parameter "` + slowSetting + `"`); err != nil {
-			return err
-		}
+	if err := v.x.maySet(name); err != nil {
+		return err
 	}
 	canonical, err := settings.Check(name, v.get(strings.ToLower(name)), val)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/wire"
 )
 
 // role returns the user that a statement means.
@@ -40,10 +41,13 @@ func (b *binder) planCreateSchema(p *physical.Prepared, q *sql.CreateSchema) err
 }
 
 func (b *binder) freeSchemaName(name string) error {
-	switch {
+	switch me := b.Snapshot.User(b.User); {
 	case strings.HasPrefix(name, "pg_"):
 		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
 			WithDetail("The prefix \"pg_\" is reserved for system schemas.")
+	case name == wire.OwnSchema && (me == nil || !me.Superuser):
+		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
+			WithDetail("The server keeps answers to HTTP requests there.")
 	case b.hasSchema(name):
 		return b.errorf(-1, dberr.DuplicateSchema, "schema \"%s\" already exists", name)
 	}

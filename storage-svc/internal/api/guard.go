@@ -35,7 +35,7 @@ const catalogPatience = 2 * time.Second
 
 func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
 	by, op := &req.By, req.Op
-	if b, ok := op.(*plan.Bundle); ok && len(b.Ops) > 0 {
+	if b, ok := op.(*plan.Bundle); ok && !by.Job && len(b.Ops) > 0 {
 		return g.admitBundle(ctx, by, b)
 	}
 	switch a := op.About(); {
@@ -83,6 +83,15 @@ func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About)
 	snap := all.SeenBy(by.Draft)
 	rights := g.Registries.For(snap)
 	role := rights.Role(by.User)
+	login := role
+	if by.Login != "" {
+		if login = rights.Role(by.Login); role != nil && !by.Lent && !login.MemberOf(role.ID) {
+			return dberr.New(dberr.InsufficientPrivilege, "permission denied: the session cannot be role \"%s\" any more", by.User)
+		}
+	}
+	if err := rights.DeniedUser(login); err != nil && !by.Upkeep {
+		return err
+	}
 	unmet := rights.Unmet(snap, role, by.Needs)
 	if unmet == nil {
 		if a.Open || by.Upkeep && a.Needs != 0 || role != nil && role.Superuser ||

@@ -21,6 +21,7 @@ func TestTokensAndKeysOutliveTheProcess(t *testing.T) {
 	s := start(t, dir)
 	s.sql("CREATE USER ada PASSWORD 'one'")
 	s.sql("CREATE COLLECTION c")
+	s.sql("GRANT SELECT, INSERT ON c TO ada")
 	bearer := "Authorization: Bearer " + s.want(200, "POST login", ada).field("token")
 	first := s.want(201, "POST collections/c", "{}", bearer, "Idempotency-Key: k")
 	s.want(201, "POST collections/c", "{}", "Idempotency-Key: k") // another user's key is another

@@ -14,19 +14,24 @@ import (
 	"nodedb.internal/frontend-svc/internal/session"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/wire"
 )
 
 // The answer to a request with an Idempotency-Key is a row that commits with what the request
 // does. The row is inserted first, so that a second request waits for the first one's outcome.
+// The table is the first superuser's: its users have no right on it.
 const (
-	answersSchema = "nodedb_http"
+	answersSchema = wire.OwnSchema
 	answersTable  = "answers"
 	answers       = answersSchema + "." + answersTable
 
 	createSchema = "CREATE SCHEMA IF NOT EXISTS " + answersSchema
 	createTable  = "CREATE TABLE IF NOT EXISTS " + answers + ` (key text PRIMARY KEY, request text NOT NULL,
 		made timestamptz NOT NULL DEFAULT now(), status int, header jsonb, body text)`
-	claimKey = "INSERT INTO " + answers + " (key, request) VALUES ($1, $2) ON CONFLICT DO NOTHING"
+	// Those of a version without rights are the user's who came first.
+	takeSchema = "ALTER SCHEMA " + answersSchema + " OWNER TO CURRENT_USER"
+	takeTable  = "ALTER TABLE " + answers + " OWNER TO CURRENT_USER"
+	claimKey   = "INSERT INTO " + answers + " (key, request) VALUES ($1, $2) ON CONFLICT DO NOTHING"
 	// Keys are hashes, so the rows behind one are a fair sample: of each eight, at most about one
 	// is kept for too long.
 	sweepEvery = 64
@@ -82,22 +87,24 @@ func (c *call) once(f func() error) error {
 	key := digest(nil, c.user.Name, c.idempotencyKey())
 	// With the key, which is not kept, so that who reads the row cannot guess a password in the body.
 	request := digest(body, c.idempotencyKey(), c.r.Method, c.r.URL.RequestURI(), c.r.Header["If-Match"], c.r.Header["If-None-Match"])
-	if err := c.tendAnswers(key); err != nil {
+	own := c.session().AsFrontend
+	if err := own(func() error { return c.tendAnswers(key) }); err != nil {
 		return err
 	}
 	row := &rpcclient.Operation{Schema: answersSchema, Collection: answersTable, Key: []string{key}}
 	return c.session().Atomically(c.ctx, func() error {
 		var claim tagged
-		if err := c.sess.Query(c.ctx, claimKey, fmt.Sprintf("[%q,%q]", key, request), &claim); err != nil {
+		err := own(func() error { return c.sess.Query(c.ctx, claimKey, fmt.Sprintf("[%q,%q]", key, request), &claim) })
+		if err != nil {
 			return err
 		}
 		if claim.tag != "INSERT 0 1" {
-			return c.replay(row, request)
+			return own(func() error { return c.replay(row, request) })
 		}
 		if err := f(); err != nil {
 			return err
 		}
-		return c.keep(row, request)
+		return own(func() error { return c.keep(row, request) })
 	})
 }
 
@@ -110,12 +117,17 @@ func digest(body []byte, texts ...any) string {
 
 // tendAnswers makes the table if there is none, and now and then removes old rows.
 func (c *call) tendAnswers(key string) error {
-	if c.s.door.Catalog().Lookup(answersSchema, answersTable) == nil {
-		for _, sql := range []string{createSchema, createTable} {
-			err := c.session().Script(c.ctx, sql, session.Discard{})
-			if err != nil && !errors.Is(err, dberr.DuplicateSchema) && !errors.Is(err, dberr.DuplicateTable) {
-				return err
-			}
+	var todo []string
+	snap := c.s.door.Catalog()
+	if table := snap.Lookup(answersSchema, answersTable); table == nil {
+		todo = []string{createSchema, createTable}
+	} else if owner := snap.User(table.Owner); owner != nil && !owner.Superuser {
+		todo = []string{takeSchema, takeTable}
+	}
+	for _, sql := range todo {
+		err := c.session().Script(c.ctx, sql, session.Discard{})
+		if err != nil && !errors.Is(err, dberr.DuplicateSchema) && !errors.Is(err, dberr.DuplicateTable) {
+			return err
 		}
 	}
 	if c.s.keyed.Add(1)%sweepEvery == 1 {

@@ -103,8 +103,12 @@ func (c *call) listCollections() error {
 	var last collection
 	last.Schema, last.Name, _ = strings.Cut(string(text), "\x00")
 	all := []collection{}
-	for _, coll := range c.s.door.Catalog().Collections() {
-		if about := collectionOf(coll); about.Kind != "" && !catalog.IsTemp(coll.Schema) && about.compare(last) > 0 {
+	snap := c.s.door.Catalog().Committed()
+	rights := c.s.door.Logins.Rights(snap)
+	role := rights.Known(c.user.Name, c.user.ID)
+	for _, coll := range snap.Collections() {
+		about := collectionOf(coll)
+		if about.Kind != "" && !catalog.IsTemp(coll.Schema) && about.compare(last) > 0 && rights.Concerns(snap, role, coll) {
 			all = append(all, about)
 		}
 	}

@@ -1,0 +1,278 @@
+package rights
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"nodedb.internal/services/plan"
+	"nodedb.internal/test/e2e/doors"
+)
+
+// who is the least that somebody must be to get in.
+type who int
+
+const (
+	anybody   who = iota
+	granted       // has all privileges on the objects
+	unlimited     // as well, and no policy that holds him back
+	owner
+	superuser
+	nobody // it is not supported
+)
+
+// The columns of the matrix. Rows with the word "secret" are for those above granted.
+var columns = []struct {
+	user string
+	is   who
+}{{"m_owner", owner}, {"m_granted", unlimited}, {"m_policy", granted}, {"m_stranger", anybody}}
+
+// denied has all privileges, and is on the deny list.
+const denied = "m_denied"
+
+const matrixObjects = `
+	CREATE SCHEMA m AUTHORIZATION m_owner;
+	GRANT USAGE ON SCHEMA m TO PUBLIC;
+	SET ROLE m_owner;
+	SET search_path = m;
+	CREATE TABLE t (id int PRIMARY KEY, v text);
+	CREATE COLLECTION docs;
+	CREATE COLLECTION kv TYPE KEY_VALUE (key text PRIMARY KEY, v text);
+	CREATE COLLECTION plain_kv TYPE KEY_VALUE (key text PRIMARY KEY, v text);
+	CREATE TABLE plain (id int PRIMARY KEY);
+	CREATE SEQUENCE s;
+	CREATE TYPE e AS ENUM ('a');
+	INSERT INTO t VALUES (1, 'open'), (2, 'secret');
+	INSERT INTO docs [{id: '1', v: 'open'}, {id: '2', v: 'secret'}];
+	INSERT INTO kv VALUES ('1', 'open'), ('2', 'secret');
+	CREATE VIEW invoked WITH (security_invoker) AS SELECT * FROM t;
+	CREATE VIEW shown AS SELECT id FROM t;
+	CREATE MATERIALIZED VIEW kept AS SELECT id FROM t;
+	GRANT ALL ON ALL TABLES IN SCHEMA m TO m_granted, m_policy, m_denied;
+	GRANT ALL ON s TO m_granted, m_policy, m_denied;`
+
+var matrixOnce sync.Once
+
+// matrix returns the server with the users and objects of the matrix, which tests leave as they are.
+func matrix(t *testing.T) *server {
+	s := shared(t)
+	matrixOnce.Do(func() {
+		admin := s.admin(t)
+		admin.must(t, "CREATE ROLE m_group; CREATE USER "+denied+" PASSWORD '"+password+"'")
+		for _, c := range columns {
+			admin.must(t, "CREATE USER "+c.user+" PASSWORD '"+password+"'")
+		}
+		admin.must(t, matrixObjects)
+		for _, table := range []string{"t", "docs", "kv"} {
+			admin.must(t, fmt.Sprintf(`ALTER TABLE %s ENABLE ROW LEVEL SECURITY;
+				CREATE POLICY p ON %[1]s USING (current_user <> 'm_policy' OR v = 'open')`, table))
+		}
+		admin.must(t, "RESET ROLE; DENY USER "+denied)
+	})
+	return s
+}
+
+// statements are the rows of the matrix, by the names of their kinds in package sql. Each runs in a
+// block that is rolled back, unless it begins with "!".
+var statements = map[string]map[string]who{
+	"Select": {
+		"SELECT 1": anybody, "TABLE m.t": granted, "SELECT count(*) FROM m.t": granted, "SELECT t FROM m.t FOR UPDATE": granted,
+		"SELECT v FROM m.docs": granted, "SELECT v FROM m.kv WHERE key = '2'": granted, "TABLE m.invoked": granted,
+		"TABLE m.shown": granted, "TABLE m.kept": granted, "!SELECT * FROM m.t AS OF SYSTEM TIME '-1 ms'": granted,
+		"TABLE m.s": granted, "SELECT nextval('m.' || 's')": granted, "SELECT setval('m.s', 1)": granted,
+		"WITH gone AS (DELETE FROM m.t RETURNING v) TABLE gone": granted, "SELECT * INTO m.made FROM m.t": owner,
+	},
+	"Insert": {
+		"INSERT INTO m.t VALUES (3, 'open')": granted, "INSERT INTO m.t VALUES (3, 'other')": unlimited,
+		"INSERT INTO m.docs {id: '3', v: 'open'}": granted, "INSERT INTO m.kv VALUES ('3', 'open')": granted,
+		"UPSERT INTO m.t VALUES (1, 'open')": granted, "UPSERT INTO m.t VALUES (2, 'open')": unlimited,
+		"UPSERT INTO m.kv VALUES ('2', 'open')":                                                 unlimited,
+		"INSERT INTO m.t VALUES (2, 'open') ON CONFLICT (id) DO UPDATE SET v = t.v RETURNING v": unlimited,
+	},
+	"Update":   {"UPDATE m.t SET v = v RETURNING v": granted, "UPDATE m.t SET id = id + 10": granted, "UPDATE m.invoked SET v = v RETURNING v": granted},
+	"Delete":   {"DELETE FROM m.t RETURNING v": granted, "DELETE FROM m.kv WHERE key = '1'": granted},
+	"Merge":    {"MERGE INTO m.t USING (SELECT 1 AS id) s ON t.id = s.id WHEN MATCHED THEN DELETE": granted},
+	"Truncate": {"TRUNCATE m.t": granted, "!TRUNCATE m.plain": granted},
+	"Copy":     {"COPY m.t TO STDOUT": granted, "COPY (TABLE m.t) TO STDOUT": granted, "COPY m.t TO '/dev/null'": nobody},
+	"Explain":  {"EXPLAIN TABLE m.t": granted, "EXPLAIN ANALYZE DELETE FROM m.t": granted},
+
+	"Prepare":       {"PREPARE p AS TABLE m.t": anybody},
+	"Execute":       {"PREPARE p AS TABLE m.t; EXECUTE p": granted},
+	"Deallocate":    {"DEALLOCATE ALL": anybody},
+	"DeclareCursor": {"DECLARE c CURSOR FOR TABLE m.t": granted},
+	"Fetch":         {"DECLARE c CURSOR FOR TABLE m.t; FETCH ALL c": granted},
+	"CloseCursor":   {"CLOSE ALL": anybody},
+	"LockTable":     {"LOCK m.t": granted, "LOCK m.shown IN ACCESS SHARE MODE": granted},
+
+	"Transaction":    {"SAVEPOINT a": anybody},
+	"SetTransaction": {"SET TRANSACTION READ ONLY": anybody},
+	"SetConstraints": {"SET CONSTRAINTS ALL DEFERRED": anybody},
+	"SetVar":         {"SET work_mem = '8MB'": anybody, "SET log_min_duration_statement = 0": superuser, "SET ROLE m_owner": owner, "SET SESSION AUTHORIZATION nodedb": superuser},
+	"Reset":          {"RESET work_mem": anybody, "RESET log_min_duration_statement": superuser},
+	"Discard":        {"DISCARD PLANS": anybody},
+	"Listen":         {"LISTEN news": anybody},
+	"Unlisten":       {"UNLISTEN *": anybody},
+	"Notify":         {"NOTIFY news": anybody},
+	"Show":           {"SHOW work_mem": anybody},
+	"ShowObjects": {
+		"SHOW COLLECTIONS": anybody, "SHOW INDEXES ON m.t": granted, "SHOW SHARDS": superuser,
+		"SHOW API KEYS": superuser, "SHOW DENIED": superuser, "SHOW LOGIN RULES": superuser,
+	},
+	"Describe":    {"DESCRIBE m.t": granted},
+	"Analyze":     {"ANALYZE m.t": anybody}, // which passes over the tables of others
+	"Vacuum":      {"!VACUUM m.t": anybody},
+	"Checkpoint":  {"CHECKPOINT": superuser},
+	"Backup":      {"!BACKUP CATALOG": superuser, "!BACKUP ROWS": superuser, "!RESTORE CATALOG": superuser, "!RESTORE ROWS": superuser},
+	"Do":          {"DO ''": nobody},
+	"Call":        {"CALL p()": nobody},
+	"Unsupported": {"CLUSTER m.t": nobody},
+
+	"CreateTable":     {"CREATE TABLE m.made (id int)": owner, "CREATE TABLE public.made (id int)": superuser},
+	"CreateTableAs":   {"CREATE TEMP TABLE made AS TABLE m.t; TABLE made": granted, "CREATE MATERIALIZED VIEW m.made AS SELECT 1": owner},
+	"CreateView":      {"CREATE VIEW m.made AS SELECT 1": owner, "CREATE TEMP VIEW made AS TABLE m.t; TABLE made": granted},
+	"CreateIndex":     {"CREATE INDEX ON m.plain (id)": owner},
+	"CreateSequence":  {"CREATE SEQUENCE m.made": owner},
+	"AlterSequence":   {"ALTER SEQUENCE m.s RESTART": owner},
+	"CreateSchema":    {"CREATE SCHEMA made": superuser},
+	"AlterSchema":     {"ALTER SCHEMA m OWNER TO nodedb": superuser},
+	"CreateEnum":      {"CREATE TYPE m.made AS ENUM ()": owner},
+	"CreateComposite": {"CREATE TYPE m.made AS (n int)": owner},
+	"CreateDomain":    {"CREATE DOMAIN m.made AS int": owner},
+	"AlterType":       {"ALTER TYPE m.e ADD VALUE 'b'": owner},
+	"CreateExtension": {"CREATE EXTENSION pgcrypto": superuser},
+	"AlterTable":      {"ALTER TABLE m.plain ADD n int": owner},
+	"Rename":          {"ALTER TABLE m.plain RENAME TO made": owner},
+	"Comment":         {"COMMENT ON TABLE m.t IS 'mine'": owner},
+	"Refresh":         {"REFRESH MATERIALIZED VIEW m.kept": owner},
+	"Drop":            {"DROP TABLE m.plain": owner},
+
+	"CreateKey":       {"CREATE API KEY made ROLE m_owner": superuser},
+	"DropKey":         {"DROP API KEY made": superuser},
+	"Deny":            {"DENY ADDRESS '192.0.2.1'": superuser},
+	"CreateLoginRule": {"CREATE LOGIN RULE 1 USING password, key": superuser},
+	"DropLoginRule":   {"DROP LOGIN RULE 1": superuser},
+
+	"AlterDefaults":  {"ALTER DEFAULT PRIVILEGES FOR ROLE m_owner GRANT SELECT ON TABLES TO m_group": owner},
+	"AlterDatabase":  {"ALTER DATABASE nodedb OWNER TO m_owner": superuser},
+	"ReassignOwned":  {"REASSIGN OWNED BY m_group TO m_owner": superuser},
+	"DropOwned":      {"DROP OWNED BY m_group": superuser},
+	"CreatePolicy":   {"CREATE POLICY made ON m.t USING (true)": owner},
+	"AlterPolicy":    {"ALTER POLICY p ON m.t USING (true)": owner},
+	"DropPolicy":     {"DROP POLICY p ON m.t": owner},
+	"Audit":          {"AUDIT NONE": superuser},
+	"ShowAudit":      {"SHOW AUDIT LOG": superuser},
+	"ShowQuarantine": {"SHOW QUARANTINE": superuser},
+	"CheckCatalog":   {"!CHECK CATALOG": superuser},
+
+	"CreateRole": {"CREATE ROLE made": superuser},
+	"AlterRole":  {"ALTER ROLE m_group LOGIN": superuser},
+	"DropRole":   {"DROP ROLE m_group": superuser},
+	"GrantRole":  {"GRANT m_group TO m_stranger": superuser},
+	"Grant":      {"GRANT SELECT ON m.t TO m_group": granted}, // who lacks the option is warned, and grants nothing
+}
+
+// declared returns what a pattern finds in the source files of a package.
+func declared(t *testing.T, dir, pattern string) (names []string) {
+	files, _ := filepath.Glob(filepath.Join("../../..", dir, "*.go"))
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
+			names = append(names, string(m[1]))
+		}
+	}
+	if len(names) == 0 {
+		t.Fatalf("%s has nothing like %s", dir, pattern)
+	}
+	return names
+}
+
+func TestMatrixIsComplete(t *testing.T) {
+	for _, kind := range declared(t, "gateway-svc/internal/sql", `func \(\*(\w+)\) stmt\(\)`) {
+		if len(statements[kind]) == 0 {
+			t.Errorf("statement %s has no row", kind)
+		}
+	}
+	for _, kind := range declared(t, "services/plan", `func \(\*(\w+)\) Kind\(\)`) {
+		if !slices.ContainsFunc(operations(plan.Table{}), func(o operation) bool { return fmt.Sprintf("%T", o.op) == "*plan."+kind }) {
+			t.Errorf("operation %s has no row", kind)
+		}
+	}
+	for _, door := range declared(t, "frontend-svc/frontend", `\{(\w+)\.Protocol, &`) {
+		if !slices.Contains(doors.Names(), strings.Replace(door, "web", "http", 1)) {
+			t.Errorf("door %s is not in package doors", door)
+		}
+	}
+	for _, verb := range verbs() {
+		if !slices.ContainsFunc(requests, func(r request) bool { return r.verb == verb }) {
+			t.Errorf("verb %s has no row", verb)
+		}
+	}
+}
+
+// judge compares what somebody was told with what he may.
+func judge(t *testing.T, what string, is, must who, state, told string) {
+	t.Helper()
+	want := ""
+	if must == nobody {
+		want = "0A000"
+	} else if is < must {
+		want = "42501"
+	}
+	if state != want || is < unlimited && strings.Contains(told, "secret") {
+		t.Errorf("%s: got %s %s, want %q", what, state, told, want)
+	}
+}
+
+func TestStatements(t *testing.T) {
+	s := matrix(t)
+	for _, door := range doors.Names() {
+		if _, err := doors.Dial(bounded(t), door, s.addr, denied, password); doors.State(err) != "28000" {
+			t.Errorf("%s at %s: %v", denied, door, err)
+		}
+		for _, column := range columns {
+			c := s.at(t, door, column.user)
+			if got := c.must(t, "SELECT count(*) FROM pg_class WHERE relname = 'kept'"); got != "[[1]]" {
+				t.Fatalf("the matrix has no objects: %s", got)
+			}
+			for _, rows := range statements {
+				for text, must := range rows {
+					if lacks(door, text) && column.is >= must {
+						must = nobody
+					}
+					state, told := c.try(t, text)
+					judge(t, fmt.Sprintf("%s at %s: %s", column.user, door, text), column.is, must, state, told)
+				}
+			}
+		}
+	}
+}
+
+// lacks tells what a protocol has no messages for.
+func lacks(door, text string) bool {
+	return door != "pgwire" && strings.Contains(text, "STDOUT") || door == "http" && strings.HasPrefix(text, "LISTEN")
+}
+
+// try runs a row of statements.
+func (c session) try(t *testing.T, text string) (state, told string) {
+	text, alone := strings.CutPrefix(text, "!")
+	if !alone {
+		text = "BEGIN; " + text
+	}
+	rows, err := c.Query(bounded(t), text)
+	c.must(t, "ROLLBACK; DEALLOCATE ALL")
+	switch state = doors.State(err); {
+	case state == "" && err != nil:
+		t.Fatalf("%s: %v", text, err)
+	case state == "25001" && strings.Contains(err.Error(), "left a transaction open"): // HTTP has run all of it
+		state = ""
+	}
+	return state, fmt.Sprint(rows, err)
+}

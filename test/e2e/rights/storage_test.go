@@ -1,0 +1,136 @@
+package rights
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"testing"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/wire"
+)
+
+// operation is a row of the matrix for what storage is asked: by a statement that has a privilege,
+// by gateways in their own name, or by membership alone.
+type operation struct {
+	op        plan.Op
+	privilege catalog.Privileges
+	jobs      bool
+}
+
+func operations(t plan.Table) (all []operation) {
+	source, write := plan.Source{Table: t}, plan.Write{Table: t}
+	for privilege, ops := range map[catalog.Privileges][]plan.Op{
+		catalog.SelectRight: {
+			&plan.PointGet{Source: source}, &plan.Scan{Source: source}, &plan.RangeScan{Source: source}, &plan.IndexLookup{Source: source},
+			&plan.Expand{Source: source}, &plan.Owners{Table: t}, &plan.KVGet{Table: t}, &plan.KVScan{Table: t},
+		},
+		catalog.InsertRight: {
+			&plan.PointInsert{Write: write}, &plan.PointUpsert{Write: write}, &plan.BatchInsert{Write: write}, &plan.Claim{Table: t},
+			&plan.KVPut{Table: t}, &plan.Bundle{Ops: []plan.Op{&plan.BatchInsert{Write: write}, &plan.Claim{Table: t}}},
+		},
+		catalog.UpdateRight: {
+			&plan.PointUpdate{Update: plan.Update{Source: source}}, &plan.BulkUpdate{Update: plan.Update{Source: source}},
+			&plan.Scan{Source: plan.Source{Table: t, Lock: plan.ForShare}},
+		},
+		catalog.DeleteRight:   {&plan.PointDelete{Source: source}, &plan.BulkDelete{Source: source}, &plan.KVDelete{Table: t}},
+		catalog.TruncateRight: {&plan.Truncate{Table: t}},
+		0: {
+			&plan.Statistics{Table: t}, &plan.Size{}, &plan.Locking{},
+			&plan.DrawValues{Table: t}, &plan.ReadSequence{Table: t}, &plan.SetSequence{Table: t}, &plan.ReturnValues{Table: t},
+			&plan.Prepare{}, &plan.Decide{}, &plan.Resolve{}, &plan.Commit{}, &plan.Inquire{}, &plan.Settle{}, &plan.Renew{}, &plan.Release{},
+		},
+	} {
+		for _, op := range ops {
+			all = append(all, operation{op: op, privilege: privilege})
+		}
+	}
+	for _, op := range []plan.Op{
+		&plan.BackfillIndex{Table: t}, &plan.BackfillKeys{Table: t}, &plan.DropIndex{}, &plan.DropKeys{}, &plan.Floor{}, &plan.Cancel{},
+	} {
+		all = append(all, operation{op: op, jobs: true})
+	}
+	return all
+}
+
+// admits tells whether storage lets a request in. It is for a shard that is not there, so that
+// nothing comes of it.
+func (s *server) admits(ctx context.Context, t *testing.T, op plan.Op, by wire.Authority) bool {
+	req := &wire.ExecuteRequest{Shard: math.MaxUint32, Op: op, By: by}
+	_, err := s.env.Directory().Storage(s.env.Node()).Execute(ctx, req, nil)
+	code := dberr.CodeOf(err)
+	if code != dberr.NoLeader && code != dberr.InsufficientPrivilege && code != dberr.InvalidAuthorization {
+		t.Errorf("%T by %+v: %v", op, by, err)
+	}
+	return code == dberr.NoLeader
+}
+
+func (s *server) table(schema, name string) plan.Table {
+	c := s.env.Catalog().Current().Lookup(schema, name)
+	return plan.Table{ID: c.ID, Version: c.Version}
+}
+
+// The test is a gateway that has checked nothing.
+func TestOperations(t *testing.T) {
+	s := matrix(t)
+	table, gateway := s.table("m", "t"), rpcclient.WithoutJobs(bounded(t))
+	for _, o := range operations(table) {
+		expect := func(who string, ctx context.Context, by wire.Authority, want bool) {
+			if got := s.admits(ctx, t, o.op, by); got != want {
+				t.Errorf("%T of %s: admitted is %v", o.op, who, got)
+			}
+		}
+		open := o.privilege == 0 && !o.jobs
+		expect("nobody", gateway, wire.Authority{}, open)
+		expect("nobody's upkeep", gateway, wire.Authority{Upkeep: true}, open)
+		expect("a gateway that says it is a job", gateway, wire.Authority{Job: true}, false)
+		expect("membership", bounded(t), wire.Authority{Job: true}, true)
+		expect("a superuser", gateway, wire.Authority{User: "nodedb"}, !o.jobs)
+		if o.privilege == 0 {
+			continue
+		}
+		needs := []plan.Need{{Table: table, Privileges: o.privilege}}
+		for _, c := range columns {
+			expect(c.user, gateway, wire.Authority{User: c.user, Needs: needs}, c.is >= granted)
+			expect(c.user+" without needs", gateway, wire.Authority{User: c.user}, false)
+		}
+		for who, by := range map[string]wire.Authority{
+			"a denied user":           {User: denied, Needs: needs},
+			"a role that is not":      {User: "m_nobody", Needs: needs},
+			"no member of his role":   {User: "m_granted", Login: "m_stranger", Needs: needs},
+			"another privilege":       {User: "m_granted", Needs: []plan.Need{{Table: table, Privileges: catalog.TriggerRight}}},
+			"another table":           {User: "m_granted", Needs: []plan.Need{{Table: s.table("m", "plain"), Privileges: o.privilege}}},
+			"a view that is not open": {User: "m_stranger", Needs: []plan.Need{{Table: s.table("m", "shown"), Privileges: o.privilege}, {As: "m_owner", Table: table, Privileges: o.privilege}}},
+		} {
+			expect(who, gateway, by, false)
+		}
+	}
+}
+
+func TestStorageGoesByTheNewerCatalog(t *testing.T) {
+	s, ctx := shared(t), bounded(t)
+	admin := s.admin(t)
+	admin.must(t, "CREATE ROLE lagging; CREATE TABLE lagged (a int, b int); GRANT SELECT (a) ON lagged TO lagging")
+	table := s.table("public", "lagged")
+	reads := func(version uint64, columns ...uint32) bool {
+		needs := []plan.Need{{Table: table, Privileges: catalog.SelectRight, Columns: columns}}
+		return s.admits(ctx, t, &plan.Scan{Source: plan.Source{Table: table}}, wire.Authority{User: "lagging", Needs: needs, Catalog: version})
+	}
+	old := s.env.Catalog().Current().Version
+	if got := fmt.Sprint(reads(old, 1), reads(old, 1, 2)); got != "true false" {
+		t.Errorf("of one column, and of both: %s", got)
+	}
+	admin.must(t, "REVOKE ALL ON lagged FROM lagging")
+	if reads(old, 1) {
+		t.Error("a gateway that has not heard of REVOKE gets in")
+	}
+	// The gateway has heard of the grant first.
+	ahead, admitted := s.env.Catalog().Current().Version+1, make(chan bool)
+	go func() { admitted <- reads(ahead, 1) }()
+	if admin.must(t, "GRANT SELECT ON lagged TO lagging"); !<-admitted {
+		t.Error("what a fresh grant allows is refused")
+	}
+}
