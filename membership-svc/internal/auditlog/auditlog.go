@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/membership-svc/internal/schema"
 	"nodedb.internal/services/audit"
 	"nodedb.internal/services/catalog"
 )
@@ -45,12 +44,10 @@ func keeps(s *metagroup.State) uint64 {
 	return audit.DefaultKeep
 }
 
-// Began returns the records that a change begins with, and those of its entry.
-func Began(s *metagroup.State, now time.Time, c *catalog.Change, st *schema.Started) []metagroup.Record {
-	if len(st.Records) == 0 {
-		return nil
-	}
-	e := audit.Event{Actions: actions(s.Catalog, st.Course(s)), Jobs: st.Undoable()}
+// Began returns the records of a change's entry: of one that will put course in the catalog, unless its
+// jobs are undone.
+func Began(s *metagroup.State, now time.Time, c *catalog.Change, course []metagroup.Record, jobs []uint64) []metagroup.Record {
+	e := audit.Event{Actions: actions(s.Catalog, course), Jobs: jobs}
 	if d := c.Drafted; d != nil {
 		e.Statement = d.Text
 		if d.By != nil {
@@ -60,7 +57,7 @@ func Began(s *metagroup.State, now time.Time, c *catalog.Change, st *schema.Star
 			e.Txn, e.Step = d.Draft.ID.Key(), d.Number
 		}
 	}
-	return slices.Concat(st.Records, Append(s, now, e))
+	return Append(s, now, e)
 }
 
 // JobEnded returns the records which say that a job is past the point of no return, or is undone.

@@ -211,7 +211,10 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			for _, id := range started.Jobs {
 				runs = append(runs, e.run(id))
 			}
-			return auditlog.Began(s, e.deps.Now(), c, started), nil
+			if len(started.Records) == 0 {
+				return nil, nil
+			}
+			return append(started.Records, auditlog.Began(s, e.deps.Now(), c, started.Course(s), started.Undoable())...), nil
 		})
 		if draft, held := catalog.HeldBy(err); held && c.Drafted == nil {
 			if _, err := e.settled(ctx, draft); err != nil {

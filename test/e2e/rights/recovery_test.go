@@ -12,7 +12,7 @@ func TestRecoveryCheck(t *testing.T) {
 	s := own(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER ada PASSWORD '"+password+"'; CREATE TABLE t (a int); CREATE TABLE open (a int); GRANT SELECT ON open TO ada")
-	admin.must(t, "CREATE API KEY ci ROLE ada; DENY KEY ci")
+	admin.must(t, "ALTER TABLE open ENABLE ROW LEVEL SECURITY; CREATE API KEY ci ROLE ada; DENY KEY ci")
 	ada := s.at(t, "pgwire", "ada")
 	finds := func(want ...string) {
 		t.Helper()
@@ -42,16 +42,16 @@ func TestRecoveryCheck(t *testing.T) {
 	finds("record "+forged.Place()+" the leader does not have it repaired", "record "+lost.Place()+" it was missing repaired", "registry permissions")
 	admin.must(t, "CREATE TABLE later (a int)") // it is still followed
 
-	// Each registry loses all but the superuser.
+	// Registries lose their entries.
 	bare := catalog.Edit(nil).PutUser(sound.User("nodedb")).Snapshot(1)
-	finds()
+	finds() // and they are current
 	for _, install := range []func(*catalog.Snapshot){
-		rs.Permissions.ClearAndInstallFrom, rs.Keys.ClearAndInstallFrom, rs.Denied.ClearAndInstallFrom,
+		rs.Permissions.ClearAndInstallFrom, rs.Policies.ClearAndInstallFrom, rs.Keys.ClearAndInstallFrom, rs.Denied.ClearAndInstallFrom,
 		rs.Credentials.ClearAndInstallFrom,
 	} {
 		install(bare)
 	}
-	finds("registry permissions", "registry API keys: ci", "registry deny list", "registry credentials: ada")
+	finds("registry permissions", "registry policies", "registry API keys: ci", "registry deny list", "registry credentials: ada")
 	if got := admin.must(t, "SHOW QUARANTINE"); got != "[]" {
 		t.Errorf("the quarantine has %s", got)
 	}
