@@ -18,18 +18,26 @@ const (
 )
 
 // guesses says how long the answer to a login has to wait. It counts failures by address, by user
-// and by the pair of both, in tables of a fixed size, where those whose hashes meet share a count.
+// and by the pair of both, in tables of a fixed size. Addresses and users whose hashes meet share a
+// count. Pairs never do, or guesses under many names would have everybody refused.
 //
 // A pair that has logged in before waits for its own failures only. Any other waits for those of its
 // address and its user too, and its attempts take turns, so that many at once gain nothing.
 type guesses struct {
 	seed maphash.Seed
 
-	mu                      sync.Mutex
-	addresses, users, pairs [guessSlots]failures
-	turns                   [guessSlots]time.Duration // of pairs: when the last that waits is answered
-	known                   [guessSlots]uint64        // hashes of pairs
-	since                   time.Time                 // of all times
+	mu               sync.Mutex
+	addresses, users [guessSlots]failures
+	pairs            [guessSlots]pair   // each the last that has failed there
+	known            [guessSlots]uint64 // hashes of pairs
+	since            time.Time          // of all times
+}
+
+// pair is a user at an address.
+type pair struct {
+	hash uint64
+	failures
+	turn time.Duration // when the last attempt that waits is answered
 }
 
 // failures is a count that falls with time, kept as the time at which it is 0.
@@ -61,13 +69,16 @@ func (g *guesses) note(from netip.Prefix, name string, right bool, at time.Time)
 	now := at.Sub(g.since)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	address, user, pair := &g.addresses[a%guessSlots], &g.users[u%guessSlots], &g.pairs[p%guessSlots]
-	delay = pair.delay(now)
-	if turn := &g.turns[p%guessSlots]; g.known[p%guessSlots] != p {
-		if delay += max(*turn-now, 0); delay > maxQueue {
+	address, user, both := &g.addresses[a%guessSlots], &g.users[u%guessSlots], g.pairs[p%guessSlots]
+	if both.hash != p {
+		both = pair{hash: p}
+	}
+	delay = both.delay(now)
+	if g.known[p%guessSlots] != p {
+		if delay += max(both.turn-now, 0); delay > maxQueue {
 			return delay, false
 		}
-		*turn = now + delay
+		both.turn = now + delay
 		delay = max(delay, address.delay(now), user.delay(now))
 	}
 	if right {
@@ -75,7 +86,8 @@ func (g *guesses) note(from netip.Prefix, name string, right bool, at time.Time)
 	} else {
 		address.add(now)
 		user.add(now)
-		pair.add(now)
+		both.add(now)
+		g.pairs[p%guessSlots] = both
 	}
 	return delay, true
 }

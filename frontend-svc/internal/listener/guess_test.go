@@ -2,6 +2,7 @@ package listener
 
 import (
 	"net/netip"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -51,4 +52,20 @@ func TestGuessingIsSlowedAndTheUserIsNot(t *testing.T) {
 
 	now = now.Add(maxFailures * forgetEvery)
 	want("much later", thief, "ada", false, 0)
+}
+
+func TestGuessesUnderManyNamesLockNobodyOut(t *testing.T) {
+	g := new(guesses)
+	g.init()
+	home, cafe, thief := netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.2/32"), netip.MustParsePrefix("192.0.2.3/32")
+	g.note(home, "ada", true, g.since)
+	for name := range 50 * guessSlots {
+		g.note(thief, strconv.Itoa(name), false, g.since)
+	}
+	if delay, ok := g.note(home, "ada", true, g.since); delay != 0 || !ok {
+		t.Errorf("at home: got %v, %v", delay, ok)
+	}
+	if delay, ok := g.note(cafe, "ada", true, g.since); delay > maxDelay || !ok {
+		t.Errorf("at a new place: got %v, %v", delay, ok)
+	}
 }

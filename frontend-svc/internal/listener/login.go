@@ -2,6 +2,7 @@ package listener
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -114,16 +115,23 @@ func (c *Conn) ClientKey(ctx context.Context, user, secret string) (*security.Lo
 }
 
 // Resume is Login by what a door has given out after ClientKey: proves says whether that is good for an
-// account. Otherwise the error is invalid.
-func (c *Conn) Resume(user string, proves func(*security.Account) bool, invalid error) (*security.Login, error) {
-	cl, err := c.claim(user)
+// account. Otherwise the error is invalid. Whoever guesses a password can make such a proof of his
+// guess, so it meets the same rules, waits and is logged as the password would.
+func (c *Conn) Resume(ctx context.Context, user string, proves func(*security.Account) bool, invalid error) (*security.Login, error) {
+	cl, err := c.Claim(user)
 	if err != nil {
 		return nil, err
 	}
-	if cl.login.Role == nil || !proves(&cl.login.Account) || cl.tooOld() {
+	if !cl.Challenges() {
+		return nil, cl.otherMethod(cl.login.Method)
+	}
+	a := &cl.login.Account
+	right := a.Role != nil && proves(a) && (c.proven == a.SCRAM || !c.Door.Logins.passwords.empty(a.SCRAM, cl.rights.Verifier(a)))
+	login, err := cl.conclude(ctx, right)
+	if errors.Is(err, dberr.InvalidPassword) {
 		return nil, invalid
 	}
-	return cl.admit()
+	return login, err
 }
 
 // CommonName returns whom the client's certificate names; empty if it has none.

@@ -76,7 +76,7 @@ func (s *server) whoAt(t *testing.T, door, user, secret string) string {
 }
 
 // answerOfHTTP has the fields that these tests look at.
-type answerOfHTTP struct{ User, Token, SQLState string }
+type answerOfHTTP struct{ User, Token, SQLState, Detail string }
 
 // ask sends a GET, or a POST if there is a body. header is names and values in turn.
 func (s *server) ask(t *testing.T, over *tls.Config, path, body string, header ...string) (a answerOfHTTP) {
@@ -349,5 +349,29 @@ func TestWrongPasswordsAreLoggedAndSlowed(t *testing.T) {
 	}
 	if strings.Count(log, "a login has failed") != failed || !strings.Contains(log, "user=nobody remote=127.0.0.1") || strings.Contains(log, "a guess") {
 		t.Errorf("want %d failures, without their passwords:\n%s", failed, log)
+	}
+}
+
+// Salt and iterations are no secret, so a guess of a password is enough to make the token for it.
+func TestATokenIsNoWayAroundRulesAndSlowing(t *testing.T) {
+	t.Parallel()
+	s := private(t, t.TempDir())
+	admin := s.admin(t)
+	admin.must(t, "CREATE USER ada PASSWORD 'a guess'")
+	wrong := s.token(t, "ada", "a guess")
+	admin.must(t, "ALTER USER ada PASSWORD 'sesame'")
+	right := s.token(t, "ada", password)
+	s.bearerIs(t, wrong, "28000")
+	s.bearerIs(t, right, "ada")
+	if log := s.logged(t); strings.Count(log, `a login has failed" `) != 1 || !strings.Contains(log, "user=ada remote=") {
+		t.Errorf("want one failure of ada:\n%s", log)
+	}
+
+	admin.must(t, "CREATE LOGIN RULE 1 FOR nodedb USING PASSWORD")
+	answer := func(token string) answerOfHTTP {
+		return s.ask(t, nil, "/v1/session", "", "Authorization", "Bearer "+token)
+	}
+	if a, b := answer(wrong), answer(right); a != b || a.SQLState != "28000" {
+		t.Errorf("who has no rule learns which guess is right: %+v, %+v", a, b)
 	}
 }

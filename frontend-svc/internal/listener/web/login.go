@@ -39,7 +39,7 @@ func (c *call) resume(text string) (*security.Login, error) {
 	if !ok {
 		return nil, errToken
 	}
-	return c.conn.Resume(t.user(), t.proves, errToken)
+	return c.conn.Resume(c.ctx, t.user(), t.proves, errToken)
 }
 
 // cookieName has the port in it: browsers keep the cookies of all servers of a host together.

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"time"
+	"unicode/utf8"
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/security"
@@ -40,7 +41,8 @@ func readToken(text string, now time.Time) (t token, ok bool) {
 		return t, false
 	}
 	t = token{b[:sha256.Size], b[sha256.Size:]}
-	return t, now.Unix() < int64(binary.BigEndian.Uint64(t.claim))
+	// The name may be logged, so it must not be a piece of some other secret.
+	return t, now.Unix() < int64(binary.BigEndian.Uint64(t.claim)) && utf8.Valid(t.claim[8:])
 }
 
 // user returns whose it claims to be.
