@@ -100,6 +100,11 @@ func (x *execution) relocate(ctx context.Context, o *backup.Object, roles restor
 		*o.Record = catalog.Memberships.Put(v)
 	case *catalog.APIKey:
 		err = roles.all(&v.Role)
+		if old := catalog.APIKeys.Get(x.view.snap, v.Name); err == nil && old != nil && old.SCRAM != v.SCRAM {
+			err = x.apply(ctx, &catalog.Change{Record: new(catalog.APIKeys.Drop(v.Name))}) // replaced, as a password is
+		}
+	case *catalog.RuleList:
+		v.Version = x.view.snap.Rules().Version + 1 // they replace those that the cluster has
 	case *catalog.Denial:
 		err = roles.all(&v.Role)
 		if *o.Record = catalog.Denials.Put(v); x.among(v.Denied) { // it would end the restore

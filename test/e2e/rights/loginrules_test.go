@@ -192,6 +192,7 @@ func TestABackupHasWhoMayLogIn(t *testing.T) {
 	}
 	restorer := to.admin(t)
 	restorer.must(t, "CREATE USER early") // so that roles get other IDs
+	restorer.must(t, "CREATE API KEY hers ROLE early; CREATE LOGIN RULE 7 USING PASSWORD")
 	for range 2 {
 		restorer.must(t, "RESTORE CATALOG", "["+strings.Join(objects, ",")+"]")
 	}
