@@ -132,7 +132,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 		"nodedb cluster token create --for":      "nodedb-join-2.storage.nodedb.",
 		"ClusterService/CreateToken":             `"token": "nodedb-join-1.nodedb.`,
 		"ClusterService/ListTokens":              `"expires": "`,
-		"nodedb cluster token list":              "EXPIRES\n",
+		"nodedb cluster token list":              "USES\n",
 		"nodedb cluster token revoke":            "is revoked",
 		"ClusterService/RevokeToken":             "{}",
 	}
