@@ -77,9 +77,12 @@ func existing(s *catalog.Snapshot) things {
 	return t
 }
 
-// What is built in has an ID below FirstID, and no record.
-func (t things) role(id catalog.ID) bool      { return id < catalog.FirstID || t.roles[id] }
-func (t things) object(o catalog.Object) bool { return o.ID < catalog.FirstID || t.objects[o] }
+// What is built in has no record, and an ID below FirstID; but functions are numbered apart.
+func (t things) role(id catalog.ID) bool { return id < catalog.FirstID || t.roles[id] }
+
+func (t things) object(o catalog.Object) bool {
+	return o.ID < catalog.FirstID || o.Kind == catalog.FunctionObject || t.objects[o]
+}
 
 // judge says what a record refers to that is not there, "" if all is; and what is to stay in its place.
 // That must allow nobody more than the record did. So what forbids something stays whatever it names.
