@@ -8,18 +8,19 @@ import (
 )
 
 // Narrows tells whether somebody may have less access by one catalog than by an earlier one. Of
-// a kind of records that it does not know, any change may do that.
+// a kind of records that it does not know, any change may do that. So may a new membership, by which
+// restrictive policies and login rules come to apply.
 func Narrows(before, after *catalog.Snapshot) bool {
 	return slices.ContainsFunc(catalog.Changes(before, after), func(r catalog.Record) bool {
 		old := before.Now(&r).Value
 		switch r.Kind {
 		case catalog.Previous.Name(), catalog.Extensions.Name():
 			return false
-		case catalog.Users.Name(), catalog.Memberships.Name():
+		case catalog.Users.Name():
 			return old != nil
 		case catalog.Collections.Name():
 			return differ(old, r.Value, func(c *catalog.Collection) any {
-				return []any{c.Owner, c.Audit, c.RowSecurity, c.ForceRowSecurity, c.Policies}
+				return []any{c.Owner, c.Schema, c.View, c.Audit, c.RowSecurity, c.ForceRowSecurity, c.Policies}
 			})
 		case catalog.Schemas.Name():
 			return differ(old, r.Value, func(s *catalog.Schema) any { return s.Owner })

@@ -41,7 +41,7 @@ type Registries struct {
 func NewRegistries() *Registries {
 	rs := &Registries{}
 	rs.Roles = register(rs, "roles", loadRoles, func(r *Rights) *map[string]*Role { return &r.roles }).
-		of(catalog.Users, catalog.Memberships, catalog.Settings) // which name the owner of the database
+		of(catalog.Users, catalog.Memberships)
 	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Rights) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
 		of(catalog.ACLs)
 	rs.Policies = register(rs, "policies", loadPolicies, func(r *Rights) *map[catalog.ID]*Policies { return &r.policies }).
@@ -82,8 +82,9 @@ func (rs *Registries) For(snap *catalog.Snapshot) *Rights {
 func (rs *Registries) load(old *Rights, store *catalog.Snapshot) *Rights {
 	r := *old
 	r.from = store
+	anew := old.from == nil || old.from.DatabaseOwner() != store.DatabaseOwner() // a setting, which makes a membership
 	for _, one := range rs.all {
-		if old.from == nil || one.concerns(old.from, store) {
+		if anew || one.concerns(old.from, store) {
 			one.fill(&r, store)
 		}
 	}

@@ -129,6 +129,9 @@ func TestWhatNarrows(t *testing.T) {
 		"a first ACL":      {catalog.ACLs.Put(&catalog.ACL{Object: catalog.Database}), true},
 		"another owner":    {table(func(c *catalog.Collection) { c.Owner = "x" }), true},
 		"a policy":         {table(func(c *catalog.Collection) { c.Policies = []catalog.Policy{{Restrictive: true}} }), true},
+		"a membership":     {catalog.Memberships.Put(&catalog.Membership{Member: catalog.FirstID, Role: catalog.Checkpoint}), true},
+		"another schema":   {table(func(c *catalog.Collection) { c.Schema = "x" }), true},
+		"another view":     {table(func(c *catalog.Collection) { c.View = &catalog.View{} }), true},
 		"some other thing": {catalog.Record{Kind: "unheard of", Key: "x", Value: new(int)}, true},
 	} {
 		if got := Narrows(store, catalog.Edit(store).Put(x.Record).Snapshot(2)); got != x.want {
