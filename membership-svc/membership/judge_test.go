@@ -73,3 +73,24 @@ func TestTheLeaderJudgesChangesItself(t *testing.T) {
 		}
 	}
 }
+
+// A change that has waited for DROP ROLE comes again as it was planned.
+func TestARoleThatIsGoneIsGivenNothing(t *testing.T) {
+	m, stop := run(t, t.TempDir(), membership.Config{Password: "x"})
+	defer stop()
+	version, err := m.Change(t.Context(), create("t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	snap := snapshot(t, m, version)
+	by := &catalog.Client{User: snap.RoleByID(catalog.FirstUser).Name}
+	for what, c := range map[string]*catalog.Change{
+		"a table":      {AlterCollection: &catalog.AlterCollection{ID: snap.Collections()[0].ID, Actions: []catalog.Action{{SetOwner: "gone"}}}},
+		"a schema":     {AlterSchema: &catalog.AlterSchema{Name: catalog.PublicSchema, Owner: "gone"}},
+		"a new schema": {CreateSchema: &catalog.CreateSchema{Schema: catalog.Schema{Name: "s", Owner: "gone"}}},
+	} {
+		if _, err := m.Change(t.Context(), &catalog.Change{Drafted: &catalog.Drafted{By: by, Change: c}}); !errors.Is(err, dberr.UndefinedObject) {
+			t.Errorf("%s: got %v", what, err)
+		}
+	}
+}

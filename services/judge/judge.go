@@ -32,7 +32,7 @@ func Trusting(snap *catalog.Snapshot) *Judge {
 func (j *Judge) Change(c *catalog.Change) error {
 	switch {
 	case j.superuser():
-		return nil
+		return j.heirsExist(c)
 	case c.CreateCollection != nil:
 		return j.createCollection(&c.CreateCollection.Collection)
 	case c.DropCollections != nil:
@@ -64,6 +64,34 @@ func (j *Judge) Change(c *catalog.Change) error {
 		return j.record(c.Record)
 	}
 	return errSuperuser
+}
+
+// heirsExist refuses to give something to a role that has gone since the change was planned: whoever
+// got its name next would be the owner. For all but superusers "as" sees to that.
+func (j *Judge) heirsExist(c *catalog.Change) error {
+	var heirs []string
+	switch {
+	case c.AlterCollection != nil:
+		for i := range c.AlterCollection.Actions {
+			heirs = append(heirs, c.AlterCollection.Actions[i].SetOwner)
+		}
+	case c.CreateSchema != nil:
+		heirs = append(heirs, c.CreateSchema.Schema.Owner)
+	case c.AlterSchema != nil:
+		heirs = append(heirs, c.AlterSchema.Owner)
+	case c.Record != nil:
+		if t, ok := c.Record.Value.(*catalog.Type); ok {
+			if old := catalog.Types.Get(j.snap, c.Record.Key); old != nil && old.Owner != t.Owner {
+				heirs = append(heirs, t.Owner)
+			}
+		}
+	}
+	for _, name := range heirs {
+		if name != "" && j.snap.User(name) == nil {
+			return dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", name)
+		}
+	}
+	return nil
 }
 
 // record judges a record that is put or dropped as a whole.

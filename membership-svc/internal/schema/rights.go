@@ -53,10 +53,11 @@ func withACLs(s *metagroup.State, records []metagroup.Record) []metagroup.Record
 }
 
 // ownersStay refuses owners that a draft has dropped or renamed, so that the change waits for that.
-// Others need not exist: a restore brings them last.
+// The change itself may give a role that name. Others need not exist: a restore brings them last.
 func (b *beginning) ownersStay() error {
 	check := func(owner string) error {
-		if b.s.Catalog.User(owner) == nil && b.s.Catalog.Committed().User(owner) != nil {
+		named := func(r catalog.Record) bool { return r.Kind == catalog.Users.Name() && r.Key == owner && r.Value != nil }
+		if b.s.Catalog.User(owner) == nil && b.s.Catalog.Committed().User(owner) != nil && !slices.ContainsFunc(b.Records, named) {
 			return dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", owner)
 		}
 		return nil
