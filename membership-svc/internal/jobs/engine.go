@@ -222,6 +222,11 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			}
 			continue
 		}
+		if err == nil && len(started.Records) == 0 { // a deposed leader may not know of the GRANT that is to be revoked
+			if err = e.deps.Group.Confirm(ctx); err == nil && e.deps.Group.State().Catalog.Schema != state.Catalog.Schema {
+				continue
+			}
+		}
 		var busy *schema.BusyError
 		if !errors.As(err, &busy) {
 			break
