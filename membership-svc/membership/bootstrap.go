@@ -38,7 +38,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 		records, err := register(st, s.self(st.Catalog.Node(s.node)))
 		if heirs = nil; err == nil && lacksRights(st) {
 			var more []metagroup.Record
-			more, heirs = inherit(st)
+			more, heirs = inherit(st, s.now())
 			return append(records, more...), nil
 		}
 		if err != nil || st.Cluster != nil {

@@ -3,8 +3,11 @@ package membership
 import (
 	"slices"
 	"strings"
+	"time"
 
+	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
+	"nodedb.internal/services/audit"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/grant"
 )
@@ -13,7 +16,7 @@ import (
 func lacksRights(st *metagroup.State) bool { return st.Cluster != nil && !st.Cluster.Rights }
 
 // inherit returns the records by which such a cluster comes to have rights, and the users who keep theirs.
-func inherit(st *metagroup.State) (records []metagroup.Record, heirs []string) {
+func inherit(st *metagroup.State, now time.Time) (records []metagroup.Record, heirs []string) {
 	users := st.Catalog.Users()
 	for _, u := range st.Catalog.Committed().Users() { // a transaction may be about to drop them
 		if st.Catalog.User(u.Name) == nil {
@@ -29,6 +32,13 @@ func inherit(st *metagroup.State) (records []metagroup.Record, heirs []string) {
 			first.ID = catalog.FirstUser
 			records = append(records, catalog.Users.Put(&first))
 		}
+	}
+	if len(heirs) > 0 {
+		var e audit.Event
+		for _, name := range heirs {
+			e.Actions = append(e.Actions, "create membership of "+name+" in "+catalog.OwnAllObjectsName)
+		}
+		records = append(records, auditlog.Append(st, now, e)...)
 	}
 	cluster := *st.Cluster
 	cluster.Rights = true

@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/audit"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/rpcclient"
 )
@@ -101,17 +102,30 @@ func (x *execution) auditedTables(tables []plan.Table, writes bool) (names []str
 	return names
 }
 
-// auditing has a statement over audited tables do its work once its entry is durable.
-func (x *execution) auditing(ctx context.Context, command string, tables []string, writes bool, do func() error) error {
+// logged is what the audit log has of the plan that a statement runs, if that writes.
+type logged struct {
+	trail    *trail
+	step     int
+	cascades []catalog.ID
+}
+
+// logUse makes the entry durable without which a statement does not use some tables, if there are
+// any. logEnd must follow one that writes.
+func (x *execution) logUse(ctx context.Context, command string, tables []string, writes bool) error {
+	if tables == nil {
+		return nil
+	}
 	by := x.client()
 	e := audit.Event{User: by.User, SessionUser: by.SessionUser, Address: by.Address, Statement: x.audited(), Reads: !writes}
 	for _, name := range tables {
 		e.Actions = append(e.Actions, strings.ToLower(command)+" "+name)
 	}
-	var t *trail
+	l := x.logged
 	if writes {
-		t, e.Step = x.nextStep()
-		e.Txn = t.id
+		if l.trail == nil {
+			l.trail, l.step = x.nextStep()
+		}
+		e.Txn, e.Step = l.trail.id, l.step
 	}
 	if err := x.g.deps.Steward.Audit(ctx, e); err != nil {
 		if ctx.Err() != nil {
@@ -119,14 +133,38 @@ func (x *execution) auditing(ctx context.Context, command string, tables []strin
 		}
 		return dberr.Wrap(err, dberr.CannotConnectNow, "the statement was not run, since the audit log cannot be written")
 	}
-	err := do()
+	x.logged = l
+	return nil
+}
+
+// logEnd tells the log that the plan has ended with err, which it returns.
+func (x *execution) logEnd(ctx context.Context, err error) error {
+	l := x.logged
+	x.logged = logged{}
 	switch {
+	case l.trail == nil:
 	case x.block == nil && !x.refused:
-		t.finish(ctx, err)
+		l.trail.finish(ctx, err)
 	case x.block != nil && err != nil:
-		err = cmp.Or(t.end(ctx, e.Step-1, audit.RolledBack), err) // no other try may commit in its name
+		err = cmp.Or(l.trail.end(ctx, l.step-1, audit.RolledBack), err) // no other try may commit in its name
 	}
 	return err
+}
+
+// keyTables gives a statement the tables that foreign keys lead to, which its plan does not name.
+type keyTables struct{ x *execution }
+
+// UseTable locks a table, and logs that rows of it are about to be deleted or changed along.
+func (k keyTables) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
+	x := k.x
+	if err := x.UseTable(ctx, id, m); err != nil || m != lock.RowExclusive || slices.Contains(x.logged.cascades, id) {
+		return err
+	}
+	tables := x.auditedTables([]plan.Table{{ID: id}}, true)
+	if tables != nil {
+		x.logged.cascades = append(x.logged.cascades, id)
+	}
+	return x.logUse(ctx, "cascade to", tables, true)
 }
 
 // trail is a transaction that has entries about rows in the audit log. Methods of nil do nothing.

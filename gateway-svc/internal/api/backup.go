@@ -254,10 +254,8 @@ func (x *execution) backupRows(ctx context.Context) error {
 	if c == nil && p.Collection != 0 {
 		return errAltered
 	}
-	if tables := x.auditedTables([]plan.Table{{ID: p.Collection}}, false); tables != nil {
-		if err := x.auditing(ctx, "back up", tables, false, func() error { return nil }); err != nil {
-			return err
-		}
+	if err := x.logUse(ctx, "back up", x.auditedTables([]plan.Table{{ID: p.Collection}}, false), false); err != nil {
+		return err
 	}
 	st := txn.Statement{
 		By:       wire.Authority{User: x.view.User(), Catalog: x.rights().Version()},

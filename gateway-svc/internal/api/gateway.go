@@ -136,6 +136,8 @@ type execution struct {
 	// plan is the one that it has come to, by is what that runs with at storage.
 	plan *physical.Prepared
 	by   wire.Authority
+	// logged is what the audit log has of that plan.
+	logged logged
 	// input yields the rows of COPY FROM.
 	input physical.Input
 	// raised are the notifications of the statement, until it ends.

@@ -187,10 +187,10 @@ func (x *execution) once(ctx context.Context, p *physical.Prepared, params []val
 		return err
 	}
 	writes := p.Shape.Writes != physical.None
-	if tables := x.auditedTables(p.Tables, writes); tables != nil {
-		return x.auditing(ctx, p.Command, tables, writes, func() error { return x.bound(ctx, p, params, nil) })
+	if err := x.logUse(ctx, p.Command, x.auditedTables(p.Tables, writes), writes); err != nil {
+		return err
 	}
-	return x.bound(ctx, p, params, nil)
+	return x.logEnd(ctx, x.bound(ctx, p, params, nil))
 }
 
 // bound runs a plan with parameters that fit it. s is the outcome of the statement
@@ -199,7 +199,7 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	c := x.context(ctx, params)
 	st := txn.Statement{
 		Snapshot: x.view.snap, Shape: p.Shape, By: x.by, TimeZone: x.view.zone(), Now: micros(c.TxnTime),
-		LockTimeout: x.view.duration("lock_timeout"), Key: x.key(), Settled: s, Session: x.req.Session.ID.Short(), Tables: x,
+		LockTimeout: x.view.duration("lock_timeout"), Key: x.key(), Settled: s, Session: x.req.Session.ID.Short(), Tables: keyTables{x},
 		Ahead: x.mayRunAhead() && p.Shape.Writes == physical.None && !p.Shape.Locks,
 	}
 	if p.AsOf != nil {
