@@ -192,3 +192,35 @@ func TestKeptAnswers(t *testing.T) {
 		t.Errorf("got %s", told)
 	}
 }
+
+// In data of a version without rights the table is of the user who came first.
+func TestOnlyPlainAnswersAreTakenOver(t *testing.T) {
+	t.Parallel()
+	s := private(t, t.TempDir())
+	admin := s.admin(t)
+	admin.must(t, "CREATE USER first PASSWORD '"+password+"'; CREATE TABLE secrets (n int)")
+	first := s.at(t, "pgwire", "first")
+	const owner = "SELECT relowner::regrole::text FROM pg_class WHERE relname = 'answers'"
+	send := func() string {
+		header := loggedIn("first")
+		header.Set("Idempotency-Key", "k")
+		state, _ := s.http(t, header, "POST", "query", `{"sql": "SELECT"}`)
+		return state
+	}
+	for change, want := range map[string]string{
+		"SELECT": "[[nodedb]]",
+		"DROP TABLE answers; CREATE VIEW answers AS TABLE public.secrets": "55000[[first]]",
+		"GRANT SELECT ON answers TO PUBLIC":                               "55000[[first]]",
+		"GRANT SELECT (body) ON answers TO PUBLIC":                        "55000[[first]]",
+		"ALTER TABLE answers ADD who text DEFAULT current_user":           "55000[[first]]",
+		"ALTER TABLE answers ADD CHECK (key <> '')":                       "55000[[first]]",
+	} {
+		admin.must(t, "DROP SCHEMA IF EXISTS nodedb_http CASCADE")
+		send()
+		admin.must(t, "ALTER SCHEMA nodedb_http OWNER TO first; ALTER TABLE nodedb_http.answers OWNER TO first")
+		first.must(t, "SET search_path = nodedb_http; "+change)
+		if got := send() + admin.must(t, owner); got != want {
+			t.Errorf("after %s: got %s, want %s", change, got, want)
+		}
+	}
+}

@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/wire"
@@ -28,10 +30,11 @@ const (
 	createSchema = "CREATE SCHEMA IF NOT EXISTS " + answersSchema
 	createTable  = "CREATE TABLE IF NOT EXISTS " + answers + ` (key text PRIMARY KEY, request text NOT NULL,
 		made timestamptz NOT NULL DEFAULT now(), status int, header jsonb, body text)`
-	// Those of a version without rights are the user's who came first.
-	takeSchema = "ALTER SCHEMA " + answersSchema + " OWNER TO CURRENT_USER"
-	takeTable  = "ALTER TABLE " + answers + " OWNER TO CURRENT_USER"
-	claimKey   = "INSERT INTO " + answers + " (key, request) VALUES ($1, $2) ON CONFLICT DO NOTHING"
+	// Those of a version without rights are the user's who came first. The first statement fails
+	// on a view, should he have put one there a moment ago.
+	takeOver = "ALTER TABLE " + answers + " DISABLE ROW LEVEL SECURITY; ALTER TABLE " + answers + " OWNER TO CURRENT_USER; " +
+		"ALTER SCHEMA " + answersSchema + " OWNER TO CURRENT_USER"
+	claimKey = "INSERT INTO " + answers + " (key, request) VALUES ($1, $2) ON CONFLICT DO NOTHING"
 	// Keys are hashes, so the rows behind one are a fair sample: of each eight, at most about one
 	// is kept for too long.
 	sweepEvery = 64
@@ -122,7 +125,11 @@ func (c *call) tendAnswers(key string) error {
 	if table := snap.Lookup(answersSchema, answersTable); table == nil {
 		todo = []string{createSchema, createTable}
 	} else if owner := snap.User(table.Owner); owner != nil && !owner.Superuser {
-		todo = []string{takeSchema, takeTable}
+		if !untouched(snap, table) {
+			return dberr.New(dberr.ObjectNotInPrerequisiteState, "role \"%s\" has changed %s, where answers are kept", owner.Name, answers).
+				WithHint("Have a superuser run DROP SCHEMA %s CASCADE.", answersSchema)
+		}
+		todo = []string{takeOver}
 	}
 	for _, sql := range todo {
 		err := c.session().Script(c.ctx, sql, session.Discard{})
@@ -136,6 +143,20 @@ func (c *call) tendAnswers(key string) error {
 		}
 	}
 	return nil
+}
+
+// untouched tells whether a superuser can take the table over: it has no query or expression that
+// would then run with his rights, and no grant that would show others the answers.
+func untouched(snap *catalog.Snapshot, t *catalog.Collection) bool {
+	granted := func(column uint32) bool {
+		o := t.Object()
+		o.Column = column
+		return catalog.ACLs.Get(snap, o.Key()) != nil
+	}
+	return t.View == nil && len(t.Checks)+len(t.Indexes)+len(t.ForeignKeys) == 0 && !t.Referenced && !granted(0) &&
+		!slices.ContainsFunc(t.Columns, func(c catalog.Column) bool {
+			return granted(c.ID) || c.Domain != 0 || c.Generated != nil || c.Default != nil && c.Default.SQL != "now()"
+		})
 }
 
 func (c *call) keep(row *rpcclient.Operation, request string) error {
