@@ -75,6 +75,10 @@ func (x *execution) createKey(ctx context.Context, s *sql.CreateKey) error {
 	if err != nil {
 		return err
 	}
+	if user := security.KeyUser + s.Name; x.view.snap.User(user) != nil {
+		return dberr.New(dberr.DuplicateObject, "role \"%s\" has the name by which the key would log in", user).
+			WithHint("Give the key another name.")
+	}
 	k := &catalog.APIKey{Name: s.Name, Role: role.ID, Created: micros(clock.Now())}
 	if s.Expires != nil {
 		if k.Expires, err = x.expiry(*s.Expires, k.Created); err != nil {

@@ -171,6 +171,7 @@ func TestAPIKeys(t *testing.T) {
 	admin.must(t, "SET log_min_duration_statement = 0; CREATE ROLE loader LOGIN; CREATE USER ada PASSWORD 'unsaid'")
 	key := admin.newKey(t, "CREATE API KEY my_ci ROLE loader EXPIRES '90d'")
 	admin.fails(t, "42710", "CREATE API KEY my_ci ROLE loader")
+	admin.fails(t, "42710", `CREATE ROLE "key.other"; CREATE API KEY other ROLE loader`)
 	admin.fails(t, "42704", "CREATE API KEY other ROLE nobody")
 	admin.fails(t, "22023", `CREATE API KEY "a b" ROLE loader`)
 	admin.fails(t, "22023", "CREATE API KEY other ROLE loader EXPIRES '2001-01-01'")
