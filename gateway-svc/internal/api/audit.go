@@ -152,11 +152,13 @@ func (x *execution) logEnd(ctx context.Context, err error) error {
 }
 
 // keyTables gives a statement the tables that foreign keys lead to, which its plan does not name.
-type keyTables struct{ x *execution }
+type keyTables struct{ *execution }
 
 // UseTable locks a table, and logs that rows of it are about to be deleted or changed along.
 func (k keyTables) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
-	x := k.x
+	x := k.execution
+	defer func(as string) { x.view.as = as }(x.view.as)
+	x.view.as = "" // the log names who runs the statement, not the owner for whom an action runs
 	if err := x.UseTable(ctx, id, m); err != nil || m != lock.RowExclusive || slices.Contains(x.logged.cascades, id) {
 		return err
 	}

@@ -101,6 +101,9 @@ func isIdentity(name string) bool {
 
 // become runs SET ROLE or SET SESSION AUTHORIZATION; without a user, their RESET.
 func (x *execution) become(setting string, user *string, local bool) error {
+	if x.view.as != "" {
+		return dberr.New(dberr.InsufficientPrivilege, "cannot set parameter \"%s\" within security-restricted operation", setting)
+	}
 	if user != nil && (setting != roleSetting || *user != noRole) {
 		rights := x.rights()
 		switch role, login := rights.Role(*user), x.loginRole(rights); {

@@ -70,7 +70,7 @@ func (x *execution) refreshBy(ctx context.Context, view *catalog.Collection, ste
 		}
 		var err error
 		if step == planner.Fill {
-			err = x.asOwner(view, do)
+			err = x.asGuest(view, do)
 		} else {
 			err = do()
 		}

@@ -15,7 +15,7 @@ func (v *sessionView) NamedPath() []string {
 		if name == planner.TempAlias {
 			name = v.tempName()
 		}
-		if !slices.Contains(path, name) && (!catalog.IsTemp(name) || name == v.tempName()) && v.mayUse(name) {
+		if !slices.Contains(path, name) && !v.foreign(name) && v.mayUse(name) {
 			path = append(path, name)
 		}
 	})
@@ -67,15 +67,20 @@ func (v *sessionView) searched(qualifier string) []string {
 		return v.SearchPath()
 	case qualifier == planner.TempAlias:
 		qualifier = v.tempName()
-	case catalog.IsTemp(qualifier) && qualifier != v.tempName():
+	case v.foreign(qualifier):
 		return nil
 	}
 	return []string{qualifier}
 }
 
+// foreign tells the temporary schema of another session.
+func (v *sessionView) foreign(schema string) bool {
+	return catalog.IsTemp(schema) && schema != v.tempName()
+}
+
 // collections returns those in use, without the temporary ones of other sessions.
 func (v *sessionView) collections() []*catalog.Collection {
-	return slices.DeleteFunc(v.snap.Collections(), func(c *catalog.Collection) bool { return v.searched(c.Schema) == nil })
+	return slices.DeleteFunc(v.snap.Collections(), func(c *catalog.Collection) bool { return v.foreign(c.Schema) })
 }
 
 // TempSchema returns the name of the session's temporary schema, empty while there is none.

@@ -124,17 +124,23 @@ func (x *execution) known() []*catalog.Collection {
 	return slices.DeleteFunc(x.view.collections(), func(c *catalog.Collection) bool { return x.mayKnow(c) != nil })
 }
 
-// asOwner has do run with the owner of a relation for the current user. What it sets ends with it:
-// the session is not his. The statement is in a block.
-func (x *execution) asOwner(c *catalog.Collection, do func() error) error {
+// AsOwner has do run with the owner of a relation for the current user, if he meets some needs.
+func (x *execution) AsOwner(c *catalog.Collection, needs []plan.Need, do func() error) error {
+	v, before := &x.view, x.view.as
+	v.as, v.path = viewdef.Owner(v.snap, c), nil
+	defer func() { v.as, v.path = before, nil }()
+	if n := x.rights().Unmet(v.snap, x.role(), needs); n != nil {
+		return security.Refusal(v.snap, n)
+	}
+	return do()
+}
+
+// asGuest is AsOwner in a block, where what do sets ends with it: the session is not the owner's.
+func (x *execution) asGuest(c *catalog.Collection, do func() error) error {
 	b := x.block
 	b.mu.Lock()
 	changes := len(b.changes)
 	b.mu.Unlock()
-	x.view.as, x.view.path = viewdef.Owner(x.view.snap, c), nil
-	defer func() {
-		x.view.as, x.view.path = "", nil
-		x.view.undo(b, changes)
-	}()
-	return do()
+	defer x.view.undo(b, changes)
+	return x.AsOwner(c, nil, do)
 }

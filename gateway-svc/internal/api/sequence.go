@@ -32,6 +32,15 @@ func (s sequenceFuncs) find(oid uint32) (*catalog.Collection, error) {
 	return c, s.x.view.snap.Held(c.ID, true)
 }
 
+// reachable is find for who changes a sequence: an OID must not lead where no name does.
+func (s sequenceFuncs) reachable(oid uint32) (*catalog.Collection, error) {
+	c, err := s.find(oid)
+	if err == nil && s.x.view.foreign(c.Schema) {
+		return nil, dberr.New(dberr.FeatureNotSupported, "cannot access temporary tables of other sessions")
+	}
+	return c, err
+}
+
 // usable finds a sequence on which the current user has one of some privileges.
 func (s sequenceFuncs) usable(oid uint32, privileges catalog.Privileges) (*catalog.Collection, error) {
 	c, err := s.find(oid)
@@ -52,7 +61,7 @@ func (s sequenceFuncs) writable(function string) error {
 
 // Next returns the next value of a sequence.
 func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
-	c, err := s.find(oid)
+	c, err := s.reachable(oid)
 	if err == nil && (s.x.plan == nil || !slices.Contains(s.x.plan.Identities, c.ID)) {
 		err = s.x.require(on(c, toDraw))
 	}
@@ -145,7 +154,7 @@ func (s sequenceFuncs) Last() (int64, error) {
 
 // Set is setval().
 func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool) error {
-	c, err := s.find(oid)
+	c, err := s.reachable(oid)
 	if err != nil {
 		return err
 	}
@@ -171,7 +180,7 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 
 // Standing returns the value that anybody has drawn last.
 func (s sequenceFuncs) Standing(ctx context.Context, oid uint32) (int64, bool, error) {
-	if _, err := s.usable(oid, toLook); err != nil {
+	if c, err := s.usable(oid, toLook); err != nil || s.x.view.foreign(c.Schema) {
 		return 0, false, err
 	}
 	return s.Read(ctx, oid)

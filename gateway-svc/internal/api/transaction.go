@@ -165,6 +165,7 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	if t := b.ongoing(); t != nil { // first: no announcement is to wait, no lease to grow old
 		t.WaitAtMost(x.view.duration("lock_timeout"))
 		if err := t.Ready(ctx); err != nil {
+			err = x.concealed(err) // from the role that the block has set, while it is that
 			return errors.Join(err, x.rollback(ctx, b))
 		}
 	}
@@ -193,6 +194,7 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 		defer x.settleDraft(ctx, t)
 		t.Under(x.key(), 0)
 		if err := t.Commit(ctx); err != nil {
+			err = x.concealed(err)
 			x.view.restore(b, false)
 			return err
 		}

@@ -22,7 +22,7 @@ type sessionView struct {
 	current map[string]string // of the session; copied before it is changed
 	changed map[string]bool   // names that go into the result
 	path    []string
-	// as is the current user while that is not the session's: see asOwner, and GatewayRequest.Own.
+	// as is the current user while that is not the session's: see AsOwner, and GatewayRequest.Own.
 	as  string
 	env *value.Env
 	// rewrite: a change of a column's type has turned out to need a copy of the rows.

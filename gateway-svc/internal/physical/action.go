@@ -13,6 +13,8 @@ import (
 type Action struct {
 	// InPlace is the update as shards carry it out, but for its filter; nil: they cannot.
 	InPlace *plan.Update
+	// Needs are those of the children's owner: the functions of their defaults and checks.
+	Needs []plan.Need
 
 	// Source reads and locks the input of Rewrite, with the old values. The foreign key's columns
 	// are at Key in it, and those at At get Set.

@@ -3,6 +3,7 @@ package physical
 import (
 	"context"
 	"io"
+	"slices"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
@@ -374,10 +375,21 @@ func bindConflict(c *expr.Ctx, t *plan.Conflict) (*plan.Conflict, error) {
 		}
 		out.Set[i] = a
 	}
-	if t.Where != nil {
+	if out.Checks, err = BindChecks(c, t.Checks); err == nil && t.Where != nil {
 		out.Where, err = Bind(c, t.Where)
 	}
 	return &out, err
+}
+
+// BindChecks is Bind for the checks of a row, which may ask what only the session knows.
+func BindChecks(c *expr.Ctx, checks []plan.RowCheck) (bound []plan.RowCheck, err error) {
+	bound = slices.Clone(checks)
+	for i := 0; i < len(bound) && err == nil; i++ {
+		if k := &bound[i]; k.Expr != nil {
+			k.Expr, err = Bind(c, k.Expr)
+		}
+	}
+	return bound, err
 }
 
 // target completes what a bulk write is directed at.
@@ -431,20 +443,20 @@ func (x *Execution) write(ctx context.Context, req *Request, returning bool, out
 	return err
 }
 
-func bindUpdate(c *expr.Ctx, u *plan.Update) error {
+func bindUpdate(c *expr.Ctx, u *plan.Update) (err error) {
 	if err := bindSource(c, &u.Source); err != nil {
 		return err
 	}
 	set := make([]plan.Assign, len(u.Set))
 	for i, a := range u.Set {
-		var err error
 		if a.Value, err = Bind(c, a.Value); err != nil {
 			return err
 		}
 		set[i] = a
 	}
 	u.Set = set
-	return nil
+	u.Checks, err = BindChecks(c, u.Checks)
+	return err
 }
 
 // Open makes the operator.

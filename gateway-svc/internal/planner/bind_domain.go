@@ -74,6 +74,7 @@ func (b *binder) rules(t *catalog.Type, budget *int) (rules []expr.Rule, err err
 		if err != nil {
 			return nil, err
 		}
+		b.needCalls(r.Cond)
 		rules = append(rules, r)
 	}
 	return rules, nil

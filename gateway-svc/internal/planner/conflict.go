@@ -115,6 +115,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 		return err
 	}
 	k.Checks, err = b.rowChecks(c, m.IDs)
+	n.Dynamic = n.Dynamic || slices.ContainsFunc(k.Checks, isDynamic)
 	return err
 }
 
@@ -249,4 +250,12 @@ func (b *binder) rowChecks(c *catalog.Collection, ids []uint32) ([]plan.RowCheck
 		out = append(out, plan.RowCheck{Name: c.Checks[i].Name, Expr: expr.MapColumns(e, func(id int) int { return pos[id] })})
 	}
 	return out, nil
+}
+
+// isDynamic reports whether parts of a check must be replaced by values for each execution.
+func isDynamic(k plan.RowCheck) (dynamic bool) {
+	if k.Expr != nil {
+		_, dynamic = pushable(k.Expr)
+	}
+	return dynamic
 }

@@ -106,6 +106,56 @@ func (b *binder) needCalls(e expr.Expr) {
 	})
 }
 
+// mayEvaluate refuses changes that apply a function to a table's rows which the user may not execute.
+func (b *binder) mayEvaluate(changes []*catalog.Change) error {
+	if len(changes) == 0 || b.Rights == nil {
+		return nil
+	}
+	calls := &binder{}
+	for _, c := range changes {
+		for _, bound := range evaluatedBy(c) {
+			e, _, err := expr.Decode(bound)
+			if err != nil {
+				return err
+			}
+			calls.needCalls(e)
+		}
+	}
+	if n := b.Rights.Unmet(b.Snapshot, b.Rights.Role(b.User), calls.needs); n != nil {
+		return security.Refusal(b.Snapshot, n)
+	}
+	return nil
+}
+
+// evaluatedBy returns the encoded expressions that a change evaluates for the rows that are there.
+func evaluatedBy(c *catalog.Change) (all [][]byte) {
+	add := func(e *catalog.Expr, f *catalog.Fill) {
+		if e != nil {
+			all = append(all, e.Bound)
+		}
+		if f != nil {
+			all = append(all, f.Bound)
+		}
+	}
+	if x := c.CreateIndex; x != nil {
+		add(x.Index.Where, nil)
+		for _, p := range x.Index.Parts {
+			add(p.Expr, nil)
+		}
+	}
+	for i := 0; c.AlterCollection != nil && i < len(c.AlterCollection.Actions); i++ {
+		switch a := &c.AlterCollection.Actions[i]; {
+		case a.AddColumn != nil:
+			add(a.AddColumn.Generated, a.AddColumn.Fill)
+		case a.SetType != nil:
+			add(nil, a.SetType.Using)
+		case a.AddCheck != nil:
+			add(&a.AddCheck.Expr, nil)
+		}
+	}
+	return all
+}
+
 // needToWrite notes a privilege on columns of the table that is written, as the statement knows
 // them, and on what they are in each view on the way.
 func (b *binder) needToWrite(c *catalog.Collection, privilege catalog.Privileges, columns []*catalog.Column) {

@@ -164,6 +164,9 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 	p.ShowsKept, p.Modes = b.showsKept, b.modes
 	p.Once, p.Security = b.callsOnce, b.security
 	b.changePolicies(p)
+	if err := b.mayEvaluate(p.Changes); err != nil {
+		return nil, err
+	}
 	if p.Root != nil { // a definition only names what it will read
 		p.Needs, p.Identities = b.needs, b.identities
 		if !p.Shape.Parts { // what one part gives, the rows of another may have had

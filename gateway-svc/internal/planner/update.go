@@ -188,6 +188,7 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set [
 	if n.Update.Checks, err = b.rowChecks(w.coll, n.Update.Source.Columns); err != nil {
 		return false, err
 	}
+	n.Dynamic = n.Dynamic || slices.ContainsFunc(n.Update.Checks, isDynamic)
 	p.Root = n
 	p.Shape = physical.Shape{Writes: physical.One}
 	lo.reads = 0

@@ -70,7 +70,7 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.update(ctx, l, a, next)
+	return s.x.asOwner(l.Child, a.Needs, func() error { return s.update(ctx, l, a, next) })
 }
 
 // converts reports whether a column of the children has another type than that of the parents.
@@ -106,6 +106,10 @@ func (l loss) changed() (keys [][]byte, next map[string][]value.Value, err error
 func (s *settlement) update(ctx context.Context, l loss, a *physical.Action, next map[string][]value.Value) error {
 	x := s.x
 	if a.InPlace != nil && len(next) <= 1 {
+		var err error
+		if a.InPlace.Checks, err = physical.BindChecks(x.s.C, a.InPlace.Checks); err != nil {
+			return err
+		}
 		update := func(src plan.Source, access plan.Access) plan.Op {
 			op := &plan.BulkUpdate{Update: *a.InPlace, Access: access}
 			op.Source = src

@@ -8,10 +8,21 @@ import (
 	"nodedb.internal/services/plan"
 )
 
-// Tables locks tables for a statement. Those that it names are locked before it begins; which others
-// its foreign keys lead to shows as it runs.
+// Tables is asked about the tables that a statement's foreign keys lead to, which shows as it runs.
+// Those that it names are locked before it begins.
 type Tables interface {
 	UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error
+	// AsOwner has do run with the table's owner for the current user, if he meets the needs.
+	AsOwner(c *catalog.Collection, needs []plan.Need, do func() error) error
+}
+
+// asOwner has do evaluate what a table's owner has written, who must not borrow the rights of the
+// statement's user.
+func (x *Stmt) asOwner(c *catalog.Collection, needs []plan.Need, do func() error) error {
+	if x.s.Tables == nil {
+		return do()
+	}
+	return x.s.Tables.AsOwner(c, needs, do)
 }
 
 // use locks a table that a foreign key leads to.

@@ -37,7 +37,7 @@ func TestSequels(t *testing.T) {
 
 	t.Run("rows that foreign keys change are audited", func(t *testing.T) {
 		admin.must(t, `CREATE TABLE p (a int PRIMARY KEY); CREATE TABLE c (a int PRIMARY KEY REFERENCES p ON DELETE CASCADE ON UPDATE CASCADE);
-			CREATE TABLE g (a int REFERENCES c ON DELETE SET NULL ON UPDATE CASCADE)`)
+			CREATE TABLE g (a int REFERENCES c ON DELETE SET NULL ON UPDATE CASCADE); CREATE ROLE keeps_g; ALTER TABLE g OWNER TO keeps_g`)
 		admin.must(t, "INSERT INTO p VALUES (1), (2); INSERT INTO c TABLE p; INSERT INTO g TABLE p")
 		admin.must(t, "AUDIT WRITES ON g")
 		admin.must(t, "DELETE FROM p WHERE a = 1")
