@@ -10,7 +10,7 @@ func loadPermissions(store *catalog.Snapshot) map[catalog.Object]*catalog.ACL {
 	return acls
 }
 
-// ownerID returns the ID of an owner as descriptors name him. Who is unknown owns nothing.
+// ownerID returns the ID of an owner as descriptors name him. One who is unknown is the first superuser.
 func (r *Rights) ownerID(owner string) catalog.ID {
 	if o := r.roles[owner]; o != nil {
 		return o.ID

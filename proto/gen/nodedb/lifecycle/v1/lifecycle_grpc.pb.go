@@ -32,7 +32,7 @@ const (
 // LifecycleService tells how far a process has come. It is there before anything
 // else is.
 type LifecycleServiceClient interface {
-	// Get returns all phases and gates as they are now. It needs no authentication.
+	// Get returns all phases and gates as they are now.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
 	// Drain begins an orderly shutdown, as SIGTERM does, and returns at once.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
@@ -73,7 +73,7 @@ func (c *lifecycleServiceClient) Drain(ctx context.Context, in *DrainRequest, op
 // LifecycleService tells how far a process has come. It is there before anything
 // else is.
 type LifecycleServiceServer interface {
-	// Get returns all phases and gates as they are now. It needs no authentication.
+	// Get returns all phases and gates as they are now.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
 	// Drain begins an orderly shutdown, as SIGTERM does, and returns at once.
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
