@@ -31,8 +31,8 @@ type Login struct {
 // MethodNames are what SQL calls the methods, by their bits.
 var MethodNames = [...]string{"password", "key", "certificate", "jwt"}
 
-// Names returns those of some methods.
-func Names(m catalog.Methods) (names []string) {
+// NamesOfMethods returns what SQL calls some methods.
+func NamesOfMethods(m catalog.Methods) (names []string) {
 	for bit, name := range MethodNames {
 		if m&(1<<bit) != 0 {
 			names = append(names, name)
@@ -76,7 +76,7 @@ func (r *Rights) Allows(user string, o Origin, by catalog.Methods) error {
 	methods, err := r.Methods(user, o)
 	if err == nil && methods&by == 0 {
 		err = o.refusal("pg_hba.conf rejects connection", user).
-			WithDetail("The user logs in by %s.", strings.Join(Names(methods), " or "))
+			WithDetail("The user logs in by %s.", strings.Join(NamesOfMethods(methods), " or "))
 	}
 	return err
 }

@@ -223,7 +223,7 @@ func (cl *Claim) conclude(ctx context.Context, right bool) (*security.Login, err
 // fail logs why a proof is none, and returns what the client is told, when that is due.
 func (cl *Claim) fail(ctx context.Context, why string) error {
 	l, c := &cl.login, cl.c
-	method, user := security.Names(l.Method)[0], strings.ToValidUTF8(l.Name[:min(len(l.Name), 63)], "")
+	method, user := security.NamesOfMethods(l.Method)[0], strings.ToValidUTF8(l.Name[:min(len(l.Name), 63)], "")
 	c.Door.Logins.failures.WithLabelValues(method).Inc()
 	c.Door.Logger.Warn("a login has failed", "user", user, "remote", c.Remote, "method", method, "why", why)
 	if err := cl.wait(ctx, false); err != nil {

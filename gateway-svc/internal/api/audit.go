@@ -20,11 +20,8 @@ import (
 
 // setAudit runs AUDIT.
 func (x *execution) setAudit(ctx context.Context, s *sql.Audit) error {
-	if err := x.superuser("change what is audited"); err != nil {
+	if err := cmp.Or(x.superuser("change what is audited"), x.writable("AUDIT")); err != nil {
 		return err
-	}
-	if x.view.options().readOnly {
-		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute AUDIT in a read-only transaction")
 	}
 	level := catalog.AuditLevel(s.Level)
 	if s.Level == "none" {

@@ -23,10 +23,7 @@ func (g *Gateway) denied(s *rpcclient.Session) error {
 
 // mayChangeLogins refuses a command that says who may log in.
 func (x *execution) mayChangeLogins(command string) error {
-	if x.view.options().readOnly {
-		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute %s in a read-only transaction", command)
-	}
-	return x.superuser("execute " + command)
+	return cmp.Or(x.writable(command), x.superuser("execute "+command))
 }
 
 // changeLogins puts or drops a record, and ends the command.
@@ -199,7 +196,7 @@ func (x *execution) createLoginRule(ctx context.Context, s *sql.CreateLoginRule)
 	if taken {
 		return dberr.New(dberr.DuplicateObject, "login rule %d already exists", s.Number)
 	}
-	for _, name := range slices.Concat(s.Users, s.Groups) {
+	for _, name := range slices.Concat(rule.Users, rule.Groups) {
 		if x.view.snap.User(name) == nil {
 			x.warn(dberr.Warning, "role \""+name+"\" does not exist")
 		}
@@ -209,6 +206,9 @@ func (x *execution) createLoginRule(ctx context.Context, s *sql.CreateLoginRule)
 
 func loginRule(s *sql.CreateLoginRule) (catalog.LoginRule, error) {
 	rule := catalog.LoginRule{Number: s.Number, Users: s.Users, Groups: s.Groups, TLS: s.TLS}
+	if slices.Contains(s.Users, catalog.EverybodyName) || slices.Contains(s.Groups, catalog.EverybodyName) {
+		rule.Users, rule.Groups = nil, nil
+	}
 	for _, text := range s.From {
 		network, err := security.ParseNetwork(text)
 		if err != nil {

@@ -67,7 +67,7 @@ func listRules(t *table, snap *catalog.Snapshot) {
 		} else if r.TLS != nil {
 			tls = "without"
 		}
-		t.add(strconv.Itoa(int(r.Number)), list(who, "all"), list(from, "all"), tls, list(security.Names(r.Methods), "reject"))
+		t.add(strconv.Itoa(int(r.Number)), list(who, "all"), list(from, "all"), tls, list(security.NamesOfMethods(r.Methods), "reject"))
 	}
 }
 

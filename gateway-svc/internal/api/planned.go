@@ -382,8 +382,13 @@ func (x *execution) allowed(p *physical.Prepared) error {
 	if p.Root != nil && (p.ReadOnly || p.Shape.Writes == physical.None && !p.Shape.Locks) {
 		return nil
 	}
+	return x.writable(p.Command)
+}
+
+// writable refuses a command, or a function, if the transaction is read-only.
+func (x *execution) writable(command string) error {
 	if x.view.options().readOnly {
-		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute %s in a read-only transaction", p.Command)
+		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute %s in a read-only transaction", command)
 	}
 	return nil
 }

@@ -52,13 +52,6 @@ func (s sequenceFuncs) usable(oid uint32, privileges catalog.Privileges) (*catal
 
 const toDraw, toLook = catalog.UsageRight | catalog.UpdateRight, catalog.UsageRight | catalog.SelectRight
 
-func (s sequenceFuncs) writable(function string) error {
-	if s.x.view.options().readOnly {
-		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute %s in a read-only transaction", function)
-	}
-	return nil
-}
-
 // Next returns the next value of a sequence.
 func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 	c, err := s.reachable(oid)
@@ -68,7 +61,7 @@ func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := s.writable("nextval()"); err != nil {
+	if err := s.x.writable("nextval()"); err != nil {
 		return 0, err
 	}
 	var own sequence.Range
@@ -162,7 +155,7 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 	if err != nil {
 		return err
 	}
-	if err := s.writable("setval()"); err != nil {
+	if err := s.x.writable("setval()"); err != nil {
 		return err
 	}
 	if v < c.Sequence.Min || v > c.Sequence.Max {

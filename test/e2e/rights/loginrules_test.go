@@ -166,6 +166,13 @@ func TestLoginRules(t *testing.T) {
 	s.logsIn(t, "ada", password, "28000 pg_hba.conf rejects")
 	s.logsIn(t, "key.hers", key, "ada")
 
+	for _, everybody := range []string{"public", "ghost, GROUP public"} {
+		admin.fails(t, "55000", "CREATE LOGIN RULE 5 FOR "+everybody+" REJECT")
+		admin.must(t, "CREATE LOGIN RULE 5 FOR "+everybody+" USING PASSWORD")
+		s.logsIn(t, "bob", password, "bob")
+		admin.must(t, "DROP LOGIN RULE 5")
+	}
+
 	// The superuser locks himself out of a server without TLS.
 	admin.must(t, "CREATE LOGIN RULE 25 FOR nodedb WITHOUT TLS REJECT")
 	s.logsIn(t, embedded.User, password, "28000")
