@@ -13,6 +13,8 @@ type Need struct {
 	// Privileges on all these Columns will do, too; with AnyColumn, on one of the table's.
 	Columns   []uint32
 	AnyColumn bool
+	// Policies is a digest of those of the table by which the plan binds the role; 0: it is not bound.
+	Policies uint64
 
 	Schema   string
 	Function catalog.ID

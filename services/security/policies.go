@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/plan"
 )
 
 // Policies are those of one version of a table that has row security.
@@ -49,4 +50,34 @@ func (r *Rights) Policies(role *Role, c *catalog.Collection) (all []catalog.Poli
 // AppliesTo tells whether a policy is about a role.
 func AppliesTo(p *catalog.Policy, role *Role) bool {
 	return slices.ContainsFunc(p.Roles, role.Inherits)
+}
+
+// Choice returns a digest of the policies of a table that bind a role, for plan.Need.Policies.
+func (r *Rights) Choice(role *Role, c *catalog.Collection) uint64 {
+	all, binding := r.Policies(role, c)
+	if !binding {
+		return 0
+	}
+	digest := uint64(14695981039346656037) // FNV-1a, by IDs instead of bytes
+	for i := range all {
+		if AppliesTo(&all[i], role) {
+			digest = (digest ^ uint64(all[i].ID)) * 1099511628211
+		}
+	}
+	return max(digest, 1)
+}
+
+// Mischosen returns the first of a statement's needs whose plan has other policies than bind a
+// role that runs it, or the owner of its view; nil if there is none. It allocates nothing.
+func (r *Rights) Mischosen(snap *catalog.Snapshot, role *Role, needs []plan.Need) *plan.Need {
+	for i := range needs {
+		n, as := &needs[i], role
+		if n.As != "" {
+			as = r.Role(n.As)
+		}
+		if c := snap.Collection(n.Table.ID); c != nil && r.Choice(as, c) != n.Policies {
+			return n
+		}
+	}
+	return nil
 }

@@ -27,7 +27,7 @@ type Authority struct {
 }
 
 func appendNeed(dst []byte, n plan.Need) []byte {
-	for _, u := range [...]uint64{uint64(n.Privileges), uint64(n.Table.ID), uint64(n.Table.Version), uint64(n.Function)} {
+	for _, u := range [...]uint64{uint64(n.Privileges), uint64(n.Table.ID), uint64(n.Table.Version), uint64(n.Function), n.Policies} {
 		dst = binary.AppendUvarint(dst, u)
 	}
 	dst = appendList(dst, n.Columns, func(dst []byte, id uint32) []byte { return binary.AppendUvarint(dst, uint64(id)) })
@@ -36,11 +36,11 @@ func appendNeed(dst []byte, n plan.Need) []byte {
 
 func (f *fields) needList(p []byte) []plan.Need {
 	number := func(r *reader) uint32 { return uint32(r.upTo(math.MaxUint32)) }
-	needs, err := unpack(p, 8, func(r *reader) plan.Need {
+	needs, err := unpack(p, 9, func(r *reader) plan.Need {
 		return plan.Need{
 			Privileges: catalog.Privileges(r.upTo(math.MaxUint16)),
 			Table:      plan.Table{ID: catalog.ID(number(r)), Version: number(r)}, Function: catalog.ID(number(r)),
-			Columns: list(r, 1, number), AnyColumn: r.bool(), As: r.string(), Schema: r.string(),
+			Policies: r.upTo(math.MaxUint64), Columns: list(r, 1, number), AnyColumn: r.bool(), As: r.string(), Schema: r.string(),
 		}
 	})
 	return field(f, needs, err)

@@ -98,7 +98,7 @@ func samples() []sample {
 		}}},
 		{"execute-request-authority", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, By: Authority{
 			User: "ada", Login: "eve", Lent: true, Catalog: 12, Draft: [16]byte{3}, Upkeep: true, Job: true, Needs: []plan.Need{
-				{As: "bob", Privileges: 2, Table: table, Columns: []uint32{1, 300}, AnyColumn: true}, {Privileges: 256, Schema: "app"}, {Privileges: 128, Function: 65},
+				{As: "bob", Privileges: 2, Table: table, Columns: []uint32{1, 300}, AnyColumn: true, Policies: 1<<63 | 5}, {Privileges: 256, Schema: "app"}, {Privileges: 128, Function: 65},
 			},
 		}}},
 		{"op-point-insert", request(&plan.PointInsert{Write: write})},

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -45,6 +46,9 @@ func (b *binder) need(u *use, privilege catalog.Privileges, columns ...uint32) {
 	}
 	n := b.noted(plan.Need{As: u.as, Privileges: privilege, Table: plan.Table{ID: u.of.ID, Version: u.of.Version}})
 	n.AnyColumn = privilege&(catalog.SelectRight|catalog.InsertRight|catalog.UpdateRight) != 0
+	if u.of.RowSecurity && b.Rights != nil {
+		n.Policies, b.security.Rights = b.Rights.Choice(b.Rights.Role(cmp.Or(u.as, b.User)), u.of), b.Rights
+	}
 	for _, id := range columns {
 		if !slices.Contains(n.Columns, id) {
 			n.Columns = append(n.Columns, id)

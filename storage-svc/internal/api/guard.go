@@ -15,8 +15,8 @@ import (
 )
 
 // Guarded is the API as other services reach it. It does not rely on a gateway's judgment, which may
-// rest on an old catalog: it checks the needs of the statement again, and that one of them serves
-// the operation.
+// rest on an old catalog: it checks the needs of the statement again, that one of them serves
+// the operation, and that the plan has the row policies which apply.
 type Guarded struct {
 	*API
 	Registries *security.Registries
@@ -93,18 +93,22 @@ func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About)
 		return err
 	}
 	unmet := rights.Unmet(snap, role, by.Needs)
-	if unmet == nil {
-		if a.Open || by.Upkeep && a.Needs != 0 || role != nil && role.Superuser ||
-			slices.ContainsFunc(by.Needs, func(n plan.Need) bool { return n.Serves(a) }) {
-			return nil
-		}
+	switch {
+	case unmet != nil:
+	case a.Open || by.Upkeep && a.Needs != 0:
+		return nil
+	case (role == nil || !role.Superuser) && !slices.ContainsFunc(by.Needs, func(n plan.Need) bool { return n.Serves(a) }):
 		unmet = &plan.Need{Table: a.Table, Privileges: catalog.SelectRight}
+	case rights.Mischosen(snap, role, by.Needs) == nil:
+		return nil
 	}
-	c := snap.Collection(unmet.Table.ID)
 	switch {
 	case by.Draft != (catalog.DraftID{}) && snap.Viewer() == "":
 		return catalog.ErrGivenUp
-	case !a.Open && unmet.Table.ID != 0 && (c == nil || c.Version > unmet.Table.Version): // its grants may have gone with it
+	case unmet == nil:
+		return dberr.New(dberr.SchemaChanged, "could not serialize access: other row-level security policies apply now")
+	}
+	if c := snap.Collection(unmet.Table.ID); !a.Open && unmet.Table.ID != 0 && (c == nil || c.Version > unmet.Table.Version) { // its grants may have gone with it
 		return dberr.New(dberr.SchemaChanged, "could not serialize access: a table was altered or dropped")
 	}
 	return security.Refusal(snap, unmet)

@@ -1,15 +1,18 @@
 package rights
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 	"nodedb.internal/services/wire"
 )
 
@@ -73,6 +76,16 @@ func (s *server) table(schema, name string) plan.Table {
 	return plan.Table{ID: c.ID, Version: c.Version}
 }
 
+// chosen returns needs with the policies that apply now if a user runs their statement.
+func (s *server) chosen(user string, needs ...plan.Need) []plan.Need {
+	snap := s.env.Catalog().Current()
+	rights, needs := security.NewRegistries().For(snap), slices.Clone(needs)
+	for i, n := range needs {
+		needs[i].Policies = rights.Choice(rights.Role(cmp.Or(n.As, user)), snap.Collection(n.Table.ID))
+	}
+	return needs
+}
+
 // The test is a gateway that has checked nothing.
 func TestOperations(t *testing.T) {
 	s := matrix(t)
@@ -94,7 +107,7 @@ func TestOperations(t *testing.T) {
 		}
 		needs := []plan.Need{{Table: table, Privileges: o.privilege}}
 		for _, c := range columns {
-			expect(c.user, gateway, wire.Authority{User: c.user, Needs: needs}, c.is >= granted)
+			expect(c.user, gateway, wire.Authority{User: c.user, Needs: s.chosen(c.user, needs...)}, c.is >= granted)
 			expect(c.user+" without needs", gateway, wire.Authority{User: c.user}, false)
 		}
 		for who, by := range map[string]wire.Authority{
@@ -105,6 +118,7 @@ func TestOperations(t *testing.T) {
 			"another table":           {User: "m_granted", Needs: []plan.Need{{Table: s.table("m", "plain"), Privileges: o.privilege}}},
 			"a view that is not open": {User: "m_stranger", Needs: []plan.Need{{Table: s.table("m", "shown"), Privileges: o.privilege}, {As: "m_owner", Table: table, Privileges: o.privilege}}},
 		} {
+			by.Needs = s.chosen(by.User, by.Needs...)
 			expect(who, gateway, by, false)
 		}
 	}
@@ -132,5 +146,61 @@ func TestStorageGoesByTheNewerCatalog(t *testing.T) {
 	go func() { admitted <- reads(ahead, 1) }()
 	if admin.must(t, "GRANT SELECT ON lagged TO lagging"); !<-admitted {
 		t.Error("what a fresh grant allows is refused")
+	}
+}
+
+// The test is a gateway that has not heard of a change which leaves the role its privileges.
+func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
+	s, ctx := shared(t), bounded(t)
+	admin := s.admin(t)
+	admin.must(t, `CREATE ROLE c_staff; CREATE ROLE c_temps; CREATE ROLE c_heir; CREATE ROLE c_other; CREATE ROLE c_viewer BYPASSRLS;
+		CREATE ROLE c_user BYPASSRLS IN ROLE c_staff; CREATE TABLE chosen (a int); GRANT SELECT ON chosen TO PUBLIC`)
+	admin.must(t, `ALTER TABLE chosen ENABLE ROW LEVEL SECURITY; CREATE POLICY wide ON chosen TO c_staff USING (true);
+		CREATE POLICY narrow ON chosen AS RESTRICTIVE TO c_temps USING (a = 1); ALTER TABLE chosen OWNER TO c_heir`)
+	planned := func(user, as string) wire.Authority {
+		need := plan.Need{As: as, Table: s.table("public", "chosen"), Privileges: catalog.SelectRight}
+		return wire.Authority{User: user, Needs: s.chosen(user, need), Catalog: s.env.Catalog().Current().Version}
+	}
+	answer := func(by wire.Authority) dberr.Code { // NoLeader if it is admitted
+		req := &wire.ExecuteRequest{Shard: math.MaxUint32, Op: &plan.Scan{Source: plan.Source{Table: by.Needs[0].Table}}, By: by}
+		_, err := s.env.Directory().Storage(s.env.Node()).Execute(ctx, req, nil)
+		return dberr.CodeOf(err)
+	}
+	for _, c := range []struct {
+		user, as, change string
+		want             dberr.Code
+	}{
+		{"c_user", "", "ALTER ROLE c_user NOBYPASSRLS", dberr.SchemaChanged},
+		{"c_user", "", "GRANT c_other TO c_user", dberr.NoLeader},
+		{"c_user", "", "GRANT c_temps TO c_user", dberr.SchemaChanged},
+		{"c_user", "", "REVOKE c_staff FROM c_user", dberr.SchemaChanged},
+		{"c_heir", "", "REASSIGN OWNED BY c_heir TO c_other", dberr.SchemaChanged},
+		{"c_user", "", "REVOKE c_other FROM c_user", dberr.SchemaChanged}, // who owns the table by now
+		{"c_user", "", "ALTER ROLE c_user SUPERUSER", dberr.SchemaChanged},
+		{"c_user", "", "ALTER ROLE c_user NOSUPERUSER", dberr.SchemaChanged},
+		{"nodedb", "c_viewer", "ALTER ROLE c_viewer NOBYPASSRLS", dberr.SchemaChanged},
+	} {
+		old := planned(c.user, c.as)
+		admin.must(t, c.change)
+		if got, anew := answer(old), answer(planned(c.user, c.as)); got != c.want || anew != dberr.NoLeader {
+			t.Errorf("%s: the old plan gets %v, want %v; a new one gets %v", c.change, got, c.want, anew)
+		}
+	}
+	if s.admits(ctx, t, &plan.Scan{Source: plan.Source{Table: s.table("public", "chosen")}}, wire.Authority{User: "c_user"}) {
+		t.Error("a former superuser gets in without needs")
+	}
+
+	by, snap := planned("c_user", ""), s.env.Catalog().Current()
+	rights := security.NewRegistries().For(snap)
+	if n := testing.AllocsPerRun(1000, func() { rights.Mischosen(snap, rights.Role(by.User), by.Needs) }); n != 0 {
+		t.Errorf("the check takes %v allocations", n)
+	}
+
+	// The gateway has heard of the change first.
+	by.Needs[0].Policies, by.Catalog = 0, by.Catalog+1
+	got := make(chan dberr.Code)
+	go func() { got <- answer(by) }()
+	if admin.must(t, "ALTER ROLE c_user BYPASSRLS"); <-got != dberr.NoLeader {
+		t.Error("a plan by a fresh BYPASSRLS is refused")
 	}
 }
