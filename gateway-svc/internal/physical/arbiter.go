@@ -1,7 +1,9 @@
 package physical
 
 import (
+	"bytes"
 	"context"
+	"slices"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
@@ -13,12 +15,14 @@ import (
 
 // arbitrated inserts rows whose ON CONFLICT is about unique indexes. Row by row, it
 // claims the keys first. If all were free the row is inserted; if one was not, its owner
-// is what the row conflicts with.
+// is what the row conflicts with. Rows go this way, too, if the gateway has to judge their
+// conflicts by policies.
 type arbitrated struct {
 	*inserter
 	arbiters []*index.Index
 	row      index.Row
 	wrote    map[string]bool // owners that the statement has written
+	judge    *conflictJudge  // nil: shards judge
 }
 
 func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
@@ -30,6 +34,12 @@ func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 			return err
 		}
 		a.arbiters = append(a.arbiters, x)
+	}
+	if w.n.Replaced != nil {
+		var err error
+		if a.judge, err = newConflictJudge(w); err != nil {
+			return err
+		}
 	}
 	var rows value.Batch
 	return exec.Drain(ctx, in, func(b *value.Batch) error {
@@ -60,22 +70,8 @@ func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 // gone, or has another key by the time that its row is locked, is none.
 func (a *arbitrated) insert(ctx context.Context, r *plan.Row, vals []value.Value) error {
 	for ctx.Err() == nil {
-		claimed, owner, by, err := a.claim(ctx, r, vals)
-		if err != nil {
-			return err
-		}
-		if owner == nil {
-			n, err := a.write(ctx, r, a.n.Conflict == nil || !a.n.KeyArbiter, 0)
-			switch {
-			case err != nil:
-				return err
-			case n > 0:
-				a.wrote[string(plan.OwnerOf(r.VShard, r.Key))] = true
-				return nil
-			}
-			return a.release(ctx, claimed) // the primary key is taken
-		}
-		if err := a.release(ctx, claimed); err != nil {
+		owner, by, err := a.add(ctx, r, vals)
+		if err != nil || owner == nil {
 			return err
 		}
 		if a.wrote[string(owner)] {
@@ -86,7 +82,17 @@ func (a *arbitrated) insert(ctx context.Context, r *plan.Row, vals []value.Value
 				WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 		}
 		there := owner.Row()
-		n, err := a.write(ctx, &plan.Row{VShard: there.VShard, Key: there.Key, Tuple: r.Tuple}, false, by)
+		if a.judge != nil {
+			switch judged, err := a.judged(ctx, plan.Key{VShard: there.VShard, Key: there.Key}, by, vals); {
+			case err != nil:
+				return err
+			case !judged:
+				continue
+			}
+		}
+		c := *a.conflict
+		c.Arbiter = by
+		n, err := a.write(ctx, &plan.Row{VShard: there.VShard, Key: there.Key, Tuple: r.Tuple}, &c)
 		if err != nil {
 			return err
 		}
@@ -98,6 +104,55 @@ func (a *arbitrated) insert(ctx context.Context, r *plan.Row, vals []value.Value
 		}
 	}
 	return ctx.Err()
+}
+
+// add inserts a row whose keys are free. Else it returns the row that it conflicts with, if there is
+// more to do, and the index; 0 for the primary key.
+func (a *arbitrated) add(ctx context.Context, r *plan.Row, vals []value.Value) (plan.Owner, catalog.ID, error) {
+	claimed, owner, by, err := a.claim(ctx, r, vals)
+	if err != nil {
+		return nil, 0, err
+	}
+	if owner == nil {
+		var taken *plan.Conflict // nil: the row fails where its primary key is taken
+		if a.n.KeyArbiter {
+			taken = &plan.Conflict{}
+		}
+		switch n, err := a.write(ctx, r, taken); {
+		case err != nil:
+			return nil, 0, err
+		case n > 0:
+			a.wrote[string(plan.OwnerOf(r.VShard, r.Key))] = true
+			return nil, 0, nil
+		case a.judge != nil:
+			owner = plan.OwnerOf(r.VShard, r.Key)
+		}
+	}
+	return owner, by, a.release(ctx, claimed)
+}
+
+// judged locks the row that a proposed one conflicts with by an index, and fails unless the
+// policies allow its change. It is false if the two conflict no more.
+func (a *arbitrated) judged(ctx context.Context, there plan.Key, by catalog.ID, proposed []value.Value) (bool, error) {
+	old, err := a.judge.lock(ctx, there)
+	if err != nil || old == nil {
+		return false, err
+	}
+	if i := slices.Index(a.n.Arbiters, by); i >= 0 {
+		var keys [2][]byte
+		for k, vals := range [...][]value.Value{old, proposed} {
+			a.row.Set(vals, there.VShard, there.Key)
+			_, key, has, err := a.arbiters[i].Claim(a.x.C, &a.row)
+			if err != nil || !has {
+				return false, err
+			}
+			keys[k] = key
+		}
+		if !bytes.Equal(keys[0], keys[1]) {
+			return false, nil
+		}
+	}
+	return true, a.judge.allow(old, proposed)
 }
 
 // claim claims a row's keys in the arbiters. It ends at the first that another row has,
@@ -140,18 +195,9 @@ func (a *arbitrated) release(ctx context.Context, keys plan.OwnedKeys) error {
 	return err
 }
 
-// write sends one row: a new one, which fails, if plain, where its primary key is taken;
-// or one that conflicts by an index with the row of its key.
-func (a *arbitrated) write(ctx context.Context, r *plan.Row, plain bool, by catalog.ID) (int64, error) {
-	op := &plan.PointInsert{Write: plan.Write{Table: tableOf(a.n.Maker.Coll), Rows: []plan.Row{*r}}}
-	switch {
-	case by != 0:
-		c := *a.conflict
-		c.Arbiter = by
-		op.Conflict = &c
-	case !plain:
-		op.Conflict = &plan.Conflict{}
-	}
+// write sends one row: a new one, or one that conflicts with the row of its key.
+func (a *arbitrated) write(ctx context.Context, r *plan.Row, c *plan.Conflict) (int64, error) {
+	op := &plan.PointInsert{Write: plan.Write{Table: tableOf(a.n.Maker.Coll), Rows: []plan.Row{*r}, Conflict: c}}
 	var sink func(*value.Batch) error
 	if a.n.Returning {
 		op.Returning = a.n.Maker.AllColumns()

@@ -25,8 +25,8 @@ type (
 		KeyArbiter bool
 		Dynamic    bool // Conflict holds what depends on the execution
 		Overwrite  bool // UPSERT
-		// Replaced and Replacing are like Maker.Policy for an entry of a key-value collection that
-		// is there, and for the one that takes its place.
+		// Replaced and Replacing are like Maker.Policy for a row that is there, and for the one that
+		// takes its place; nil where shards judge them, by Conflict.
 		Replaced, Replacing *exec.Compiled
 		// Returning tells that the written rows are yielded, all columns of Maker.
 		Returning bool
@@ -169,7 +169,7 @@ func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 		if n.Maker.Coll.Engine == catalog.KeyValue {
 			return w.kv(ctx, in)
 		}
-		if len(n.Arbiters) > 0 {
+		if len(n.Arbiters) > 0 || n.Replaced != nil {
 			return w.arbitrate(ctx, in)
 		}
 		return w.run(ctx, in)

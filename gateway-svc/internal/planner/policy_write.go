@@ -205,33 +205,38 @@ func overwriteByConflict(n *physical.Insert) {
 	}
 }
 
-// secureConflict has shards judge the row that is there before anything is computed of it, and
-// then what it becomes.
+// secureConflict has the row that is there judged before anything is computed of it, and then what
+// it becomes: by shards if they can, else by the gateway.
 func (lo *lowerer) secureConflict(n *physical.Insert, old, changed expr.Expr, cols layout) (err error) {
-	k := n.Conflict
-	if old, err = lo.forShards(old, cols); err != nil {
+	if hasSubquery(old) || hasSubquery(changed) {
+		lo.p.Shape = partsShape
+	}
+	if old, err = lo.expr(old, cols); err != nil {
 		return err
 	}
-	if changed, err = lo.forShards(changed, cols); err != nil {
+	if changed, err = lo.expr(changed, cols); err != nil {
+		return err
+	}
+	k, where, check := n.Conflict, lo.forShards(old), lo.forShards(changed)
+	if where == nil || check == nil {
+		lo.p.Shape = partsShape
+		n.Replaced, n.Replacing = new(exec.Compiled), new(exec.Compiled)
+		if *n.Replaced, err = exec.Compile(old); err == nil {
+			*n.Replacing, err = exec.Compile(changed)
+		}
 		return err
 	}
 	if k.Where != nil {
-		old = onlyIf(old, k.Where, falseConst)
+		where = onlyIf(where, k.Where, falseConst)
 	}
-	k.Where, n.Dynamic = old, true
-	checkSet(k.Set, k.Columns, changed)
+	k.Where, n.Dynamic = where, true
+	checkSet(k.Set, k.Columns, check)
 	return nil
 }
 
-// forShards lowers a condition of ON CONFLICT. Its subqueries become values when it is bound.
-func (lo *lowerer) forShards(x expr.Expr, cols layout) (expr.Expr, error) {
-	if hasSubquery(x) {
-		lo.p.Shape = partsShape
-	}
-	x, err := lo.expr(x, cols)
-	if err != nil {
-		return nil, err
-	}
+// forShards returns a lowered condition of ON CONFLICT as shards get it, with subqueries that become
+// values when it is bound; nil if they cannot evaluate it.
+func (lo *lowerer) forShards(x expr.Expr) expr.Expr {
 	x, _ = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) { return lo.asArray(x), nil })
 	bound, _ := expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		if physical.Constant(x) {
@@ -240,10 +245,9 @@ func (lo *lowerer) forShards(x expr.Expr, cols layout) (expr.Expr, error) {
 		return x, nil
 	})
 	if ok, _ := pushable(bound); !ok {
-		return nil, lo.b.unsupported(-1, "ON CONFLICT DO UPDATE and UPSERT are not supported with this row-level security policy").
-			WithDetail("It has a correlated subquery, or a function that shards do not evaluate.").WithHint("Use MERGE.")
+		return nil
 	}
-	return x, nil
+	return x
 }
 
 // asArray turns x IN (query), which is lowered, into x = ANY (ARRAY(query)) where the query is

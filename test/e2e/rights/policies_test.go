@@ -76,13 +76,63 @@ func TestNothingIsComputedOfHiddenRows(t *testing.T) {
 		user.sees(t, "[]", "SELECT id FROM t WHERE v = 'secret' AND n = 1 / length('')")
 		user.sees(t, "[]", "DELETE FROM t WHERE v::int = 7")
 		_, err := user.Query(bounded(t), "INSERT INTO t VALUES (2, 1) ON CONFLICT (id) DO UPDATE SET n = t.v::int WHERE t.v::int > 0")
-		if want := map[bool]string{false: "42501", true: "0A000"}[name == "correlated"]; doors.State(err) != want {
-			t.Errorf("%s: a conflict with a hidden row: got %v, want %s", name, err, want)
+		if doors.State(err) != "42501" {
+			t.Errorf("%s: a conflict with a hidden row: got %v, want 42501", name, err)
 		}
 		// Nor are hidden rows locked.
 		user.must(t, "BEGIN; SELECT FROM t FOR UPDATE; UPDATE t SET n = 1")
 		admin.sees(t, "[[2] [3]]", "SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED")
 		user.must(t, "ROLLBACK")
+	}
+}
+
+func TestUpsertUnderEveryPolicy(t *testing.T) {
+	for name, condition := range conditions {
+		admin, user := tenants(t, "upsert_"+name, condition)
+		user.must(t, "UPSERT INTO t VALUES (1, 1, 'one', 5), (4, 1, 'four', 6)")
+		user.fails(t, "42501", "UPSERT INTO t VALUES (5, 1, 'five', 7), (2, 1, 'mine', 7)")
+		admin.sees(t, "[[1 5] [2 0] [3 0] [4 6]]", "SELECT id, n FROM t ORDER BY id")
+	}
+}
+
+// The row that a conflict has waited for is judged as it is then: hidden, gone, or with another key.
+func TestConflictsThatWereWaitedFor(t *testing.T) {
+	admin, user := tenants(t, "conflicts", conditions["correlated"])
+	watcher := shared(t).admin(t)
+	const byKey, byIndex = "(1, 1, 'new', 7) ON CONFLICT (id)", "(5, 1, '1', 7) ON CONFLICT (v)"
+	for _, c := range []struct{ meanwhile, insert, want string }{
+		{"UPDATE t SET tenant = 2 WHERE id = 1", byKey, "42501"},
+		{"UPDATE t SET tenant = 2 WHERE id = 1", byIndex, "42501"},
+		{"INSERT INTO t VALUES (5, 2)", "(5, 1) ON CONFLICT (id)", "42501"},
+		{"INSERT INTO t VALUES (5, 1, '5', 20)", "(5, 1) ON CONFLICT (id)", "[[5 21]]"},
+		{"UPDATE t SET n = 30 WHERE id = 1", byIndex, "[[1 31]]"},
+		{"DELETE FROM t WHERE id = 1", byKey, "[[1 7]]"},
+		{"UPDATE t SET tenant = 2, v = 'other' WHERE id = 1", byIndex, "[[5 7]]"},
+	} {
+		admin.must(t, "DELETE FROM t; INSERT INTO t VALUES (1, 1, '1', 1)")
+		admin.must(t, "BEGIN; SELECT FROM t FOR UPDATE")
+		if strings.HasPrefix(c.meanwhile, "INSERT") { // else nothing holds the user up
+			admin.must(t, c.meanwhile)
+			c.meanwhile = "SELECT"
+		}
+		done := make(chan string, 1)
+		go func() {
+			rows, err := user.Query(bounded(t), "INSERT INTO t VALUES "+c.insert+" DO UPDATE SET n = t.n + 1 RETURNING id, n")
+			if err != nil {
+				done <- doors.State(err)
+			} else {
+				done <- fmt.Sprint(rows)
+			}
+		}()
+		for seen := 0; seen < 10 && len(done) == 0; { // which tells no wait from work
+			if watcher.must(t, "SELECT 1 FROM pg_stat_activity WHERE state = 'active' AND usename = 'conflicts'") != "[]" {
+				seen++
+			}
+		}
+		admin.must(t, c.meanwhile+"; COMMIT")
+		if got := <-done; got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
 	}
 }
 
@@ -227,12 +277,17 @@ func TestOperationsOnEveryEngine(t *testing.T) {
 	type doc = map[string]string
 	mine, theirs := doc{"who": "engines"}, doc{"who": "other"}
 	for name, definition := range map[string]string{
-		"strict": "TABLE strict (id text PRIMARY KEY, who text)",
-		"loose":  "COLLECTION loose",
-		"kv":     "COLLECTION kv TYPE KEY_VALUE (id text PRIMARY KEY, who text)",
+		"strict":        "TABLE strict (id text PRIMARY KEY, who text)",
+		"strict_joined": "TABLE strict_joined (id text PRIMARY KEY, who text)",
+		"loose_joined":  "COLLECTION loose_joined",
+		"loose":         "COLLECTION loose",
+		"kv":            "COLLECTION kv TYPE KEY_VALUE (id text PRIMARY KEY, who text)",
 	} {
 		admin.must(t, fmt.Sprintf(`CREATE %s; GRANT ALL ON %s TO engines; ALTER TABLE %[2]s ENABLE ROW LEVEL SECURITY;
 			CREATE POLICY p ON %[2]s USING (who = current_user)`, definition, name))
+		if strings.HasSuffix(name, "_joined") { // which the gateway evaluates
+			admin.must(t, fmt.Sprintf(`ALTER POLICY p ON %s USING (EXISTS (SELECT FROM members m WHERE m.who::text = %[1]s.who))`, name))
+		}
 		admin.must(t, "INSERT INTO "+name+" (id, who) VALUES ('a', 'engines'), ('b', 'other')")
 		var hidden, unknown doc
 		etag, err := root.Get(ctx, name, "b", &hidden)
