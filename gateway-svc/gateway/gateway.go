@@ -89,7 +89,7 @@ func (g *Gateway) Build(env *process.Env) error {
 		office.Stop()
 		return nil
 	})
-	held := locks.New(coordinator.Router(), env.Clustered())
+	held := locks.New(coordinator.Router(), env.Node(), env.Clustered())
 	server := api.New(g.cfg.API, api.Deps{
 		Catalog: g.catalog, Registries: env.Registries(), Members: members, Coordinator: coordinator, Plans: plans, Stats: figures,
 		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Secrets: env.Secrets, Office: office,
@@ -127,9 +127,8 @@ func (g *Gateway) Build(env *process.Env) error {
 		}, process.StopIn(lifecycle.DrainingControlPlane))
 	}
 	if env.Clustered() {
-		env.Go(lifecycle.RegistryWarmup, "locked tables", func(ctx context.Context) error {
-			return held.Watch(ctx, env.Node())
-		}, process.StopIn(lifecycle.DrainingControlPlane))
+		env.Go(lifecycle.RegistryWarmup, "locked tables", held.Watch, process.StopIn(lifecycle.DrainingControlPlane))
+		env.Go(lifecycle.RegistryWarmup, "former locks", held.Inherit, process.StopIn(lifecycle.DrainingControlPlane))
 		env.Go(lifecycle.RegistryWarmup, "abandoned sessions", server.Sweep, process.StopIn(lifecycle.DrainingControlPlane))
 		// Other gateways take what this one refuses.
 		env.Leave("open transactions", server.Leave)

@@ -84,7 +84,7 @@ type Key struct {
 
 // Claim is a lock that a session has or wants.
 type Claim struct {
-	ID      uint64 // random
+	ID      uint64 // its owner makes it up
 	Key     Key
 	Mode    Mode
 	Session uint64 // see wire.SessionID.Short

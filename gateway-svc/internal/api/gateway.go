@@ -105,7 +105,7 @@ func New(cfg Config, deps Deps) *Gateway {
 		deps.Registries = security.NewRegistries()
 	}
 	if deps.Locks == nil {
-		deps.Locks = locks.New(deps.Coordinator.Router(), false)
+		deps.Locks = locks.New(deps.Coordinator.Router(), "", false)
 	}
 	g := &Gateway{cfg: cfg, deps: deps, log: deps.Logger}
 	g.open.init(cfg.OpenSessions)

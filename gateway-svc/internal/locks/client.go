@@ -8,6 +8,7 @@ package locks
 import (
 	"context"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -26,6 +27,7 @@ type Client struct {
 	router *router.Router
 	// alone: there is no other process, so nobody else announces anything.
 	alone    bool
+	node     string
 	imposing sync.Mutex // held while the keeper is told of implicit claims
 
 	mu      sync.Mutex // guards all below, and all Holders
@@ -33,6 +35,7 @@ type Client struct {
 	leases  map[uint64]*lease
 	wanted  map[lock.Key][]lock.Claim // by LOCK TABLE
 	watch   watch
+	number  uint32 // in the ID of the last claim of a transaction
 	// unreleased are claims whose release has failed. Each new leader would keep them for a lease.
 	unreleased []uint64
 }
@@ -45,10 +48,11 @@ type lease struct {
 	renewed time.Time // when the last request was sent that found it
 }
 
-// New returns a Client. In a cluster Watch has to run.
-func New(r *router.Router, clustered bool) *Client {
+// New returns the Client of a node. In a cluster Watch and Inherit have to run.
+func New(r *router.Router, node string, clustered bool) *Client {
 	return &Client{
-		router: r, alone: !clustered, leases: map[uint64]*lease{}, wanted: map[lock.Key][]lock.Claim{},
+		router: r, alone: !clustered, node: node, number: rand.Uint32(),
+		leases: map[uint64]*lease{}, wanted: map[lock.Key][]lock.Claim{},
 		watch: watch{ever: map[lock.Key]bool{}, tried: make(chan struct{})},
 	}
 }

@@ -2,7 +2,6 @@ package locks
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,12 +13,13 @@ import (
 
 // Holder has locks that end together: those of a transaction. The zero Holder has none.
 type Holder struct {
-	holds  []hold
-	first  [1]hold // so that most statements allocate nothing
-	at     int     // in Client.holders
-	taken  Mark
-	ended  bool
-	leased atomic.Bool // the keeper has heard of one of them
+	holds   []hold
+	first   [1]hold // so that most statements allocate nothing
+	at      int     // in Client.holders
+	taken   Mark
+	ended   bool
+	lasting bool        // they are a session's, and outlive this gateway
+	leased  atomic.Bool // the keeper has heard of one of them
 }
 
 // Mark is a moment in the life of a Holder; 0 is its beginning.
@@ -84,7 +84,7 @@ func (c *Client) add(h *Holder, claim *lock.Claim) *hold {
 
 // enlist makes a hold one that the keeper can be told of. Caller holds c.mu.
 func (c *Client) enlist(h *Holder, x *hold) {
-	x.ID, x.Volatile = rand.Uint64(), c.alone
+	x.ID, x.Volatile = c.newID(h), c.alone
 	x.lease = &lease{id: x.ID}
 	c.leases[x.ID] = x.lease
 	h.leased.Store(true)

@@ -20,7 +20,7 @@ type Session struct {
 
 // Session begins a statement of a session that has claims. End must follow.
 func (c *Client) Session(claims []lock.Claim) *Session {
-	return &Session{c: c, claims: slices.Clone(claims), changed: map[uint64]lock.Claim{}}
+	return &Session{c: c, claims: slices.Clone(claims), changed: map[uint64]lock.Claim{}, taken: Holder{lasting: true}}
 }
 
 func (s *Session) find(k lock.Key, m lock.Mode) int {

@@ -69,8 +69,8 @@ func (c *Client) withdraw(claim *lock.Claim) {
 
 // Watch heeds what the keeper announces, until ctx ends. A node that is started again takes over its
 // claim, so that nobody waits for the former process.
-func (c *Client) Watch(ctx context.Context, node string) error {
-	self := []lock.Claim{{ID: rpcclient.WatchID(node), Key: lock.Key{Space: lock.Gateway}}}
+func (c *Client) Watch(ctx context.Context) error {
+	self := []lock.Claim{{ID: rpcclient.WatchID(c.node), Key: lock.Key{Space: lock.Gateway}}}
 	op := &plan.Locking{Verb: lock.Watch, Claims: self}
 	for ctx.Err() == nil {
 		heeded, err := c.look(ctx, op)
