@@ -73,8 +73,8 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, w chil
 		if err == nil {
 			parts, err = s.withRows(ctx, parts, src, access)
 		}
-		if err == nil {
-			err = s.x.partsInTurn(ctx, parts, s.ts, w.params, w.sink)
+		if err == nil && len(parts) > 0 {
+			_, err = s.x.writeParts(ctx, parts, s.ts, w.params, w.sink, true)
 		}
 		if err != nil {
 			return err
@@ -83,8 +83,8 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, w chil
 	return nil
 }
 
-// withRows leaves out the parts whose shards have none of the rows. Locks are waited for at one shard
-// after the other; this takes none, and asks all at once.
+// withRows leaves out the parts whose shards have none of the rows, so that the transaction
+// does not depend on their leaders. It takes no locks.
 func (s *settlement) withRows(ctx context.Context, parts []router.Part, src plan.Source, a plan.Access) ([]router.Part, error) {
 	if len(parts) < 2 {
 		return parts, nil

@@ -207,12 +207,8 @@ func (x *Stmt) inTurn(ctx context.Context, op plan.Op, sink func(*value.Batch) e
 	if err != nil {
 		return err
 	}
-	return x.partsInTurn(ctx, parts, 0, nil, sink)
-}
-
-func (x *Stmt) partsInTurn(ctx context.Context, parts []router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) error {
 	for i := range parts {
-		if _, err := x.writePart(ctx, &parts[i], ts, params, x.heed(sink)); err != nil {
+		if _, err := x.writePart(ctx, &parts[i], 0, nil, x.heed(sink)); err != nil {
 			return err
 		}
 	}

@@ -144,14 +144,21 @@ func TestCosts(t *testing.T) {
 	}
 }
 
-// A parent's children are looked for in one round, however many shards there are, and a shard
-// without any takes no part in the commit.
+// A parent's children are looked for in one round, however many shards there are, and deleted in
+// another. A shard without any takes no part in the commit.
 func TestCostOfAParent(t *testing.T) {
 	k := startKeyed(t)
 	parent := k.id("users", 1)
 	k.want("", "INSERT INTO users VALUES (%d, NULL)", parent)
 	everywhere := strings.Repeat("Scan ", len(k.snap.Shards()))
 	k.rounds(fmt.Sprintf("BEGIN; DELETE FROM users WHERE id = %d; COMMIT", parent), "PointDelete", everywhere, "Commit")
+
+	k.want("", "CREATE TABLE heirs (id bigint PRIMARY KEY, parent bigint REFERENCES users ON DELETE CASCADE)")
+	parent = k.id("users", 1)
+	k.want("", "INSERT INTO users VALUES (%d, NULL)", parent)
+	k.want("", "INSERT INTO heirs SELECT i, %d FROM generate_series(1, 100) i", parent)
+	k.rounds(fmt.Sprintf("BEGIN; DELETE FROM users WHERE id = %d", parent),
+		"PointDelete", everywhere, strings.ReplaceAll(everywhere, "Scan", "BulkDelete"), everywhere)
 }
 
 // A sequence writes one entry for 32 values, or for more where they are used fast.
