@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"testing"
 
@@ -88,6 +89,9 @@ func (s *server) chosen(user string, needs ...plan.Need) []plan.Need {
 
 // The test is a gateway that has checked nothing.
 func TestOperations(t *testing.T) {
+	if os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
+		t.Skip("the operations are too empty to be encoded, and only their context says who sends them")
+	}
 	s := matrix(t)
 	table, gateway := s.table("m", "t"), rpcclient.WithoutJobs(bounded(t))
 	for _, o := range operations(table) {
