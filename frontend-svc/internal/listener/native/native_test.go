@@ -83,6 +83,12 @@ var (
 func exchange(t *testing.T, d *listener.Door, in []byte) string {
 	nc := &recorded{in: bytes.NewReader(in)}
 	serve(d.NewConn(nc))
+	if len(in) > 0 && in[0] < d.Protocol.Lowest { // a client of PostgreSQL is sent away in its own tongue
+		if !strings.Contains(nc.out.String(), "this port is for native clients") {
+			t.Fatalf("who has the wrong port is told %q", &nc.out)
+		}
+		return ""
+	}
 	var lines strings.Builder
 	for nc.out.Len() > 0 {
 		op, size := protocol.Header(nc.out.Next(protocol.HeaderSize))
@@ -118,6 +124,7 @@ func TestConversations(t *testing.T) {
 // FuzzRequests: whatever a client sends, before or after it has logged in, the connection ends
 // without a panic, and what was answered is frames.
 func FuzzRequests(f *testing.F) {
+	f.Add([]byte("\x000"))
 	f.Add(frame(protocol.Status, ""))
 	f.Add(frame(protocol.Hello, `{"version":1,"user":"user","scram":"n,,n=,r=abc"}`))
 	f.Add(frame(protocol.Query, `{"sql":"VALUES ($1)","params":[1.5]}`))
