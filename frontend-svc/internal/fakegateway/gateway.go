@@ -189,8 +189,9 @@ func valueColumns(s string, ps []value.Type) []rpcclient.Column {
 		t := value.Of(value.Int4)
 		switch {
 		case strings.HasPrefix(p, "$"):
-			n, _ := strconv.Atoi(p[1:])
-			t = ps[n-1]
+			if n, _ := strconv.Atoi(p[1:]); n >= 1 && n <= len(ps) { // else running it fails
+				t = ps[n-1]
+			}
 		case strings.HasPrefix(p, "'"), p == "NULL":
 			t = value.Of(value.Text)
 		}

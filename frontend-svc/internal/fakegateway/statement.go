@@ -159,6 +159,9 @@ func (g *Gateway) values(req *rpcclient.GatewayRequest, rest string, sink rpccli
 		switch {
 		case strings.HasPrefix(s, "$"):
 			n, _ := strconv.Atoi(s[1:])
+			if n < 1 || n > len(req.Params) {
+				return dberr.New(dberr.SyntaxError, "there is no parameter %s", s)
+			}
 			row[i] = req.Params[n-1]
 		case s == "NULL":
 		case strings.HasPrefix(s, "'"):
