@@ -113,13 +113,18 @@ func (s *settlement) childless(ctx context.Context, l link, keys [][]byte, viola
 	src := plan.SourceOf(l.Child, l.Key.Columns)
 	src.Lock, src.Limit = plan.ForKeyShare, 1
 	var found error
-	err := s.children(ctx, l, keys, childWork{src: src, op: readOf, sink: func(b *value.Batch) error {
+	look := childWork{src: src, op: readOf, sink: func(b *value.Batch) error {
 		if b.N > 0 && found == nil {
 			found = violation(l.parent, b.Row(nil, 0))
 		}
 		return nil
-	}})
-	return cmp.Or(err, found)
+	}}
+	for some := range slices.Chunk(keys, childKeys) { // the first child ends the search
+		if err := s.children(ctx, l, some, look); err != nil || found != nil {
+			return cmp.Or(err, found)
+		}
+	}
+	return nil
 }
 
 func readOf(src plan.Source, a plan.Access) plan.Op {
