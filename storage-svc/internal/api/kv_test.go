@@ -85,6 +85,7 @@ func TestExpiredKeysAreRemoved(t *testing.T) {
 		}
 	}
 	stored := func(k string) bool {
+		n.getKV(k, when(second)) // a write is answered before it is applied; a read waits for that
 		key := cacheKey(k)
 		d := n.catalog.Current().ShardOf(key.VShard)
 		view := mvcc.NewView(n.state.DB, mvcc.Newest)
