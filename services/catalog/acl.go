@@ -98,7 +98,7 @@ func (o Object) Key() string { return string(o.Kind) + " " + o.ID.Key() + " " + 
 // Object names the collection in ACLs. That stays the same when another one replaces it.
 func (c *Collection) Object() Object {
 	o := Object{Kind: TableObject, ID: c.ID}
-	if c.Engine == Sequence {
+	if c.IsSequence() {
 		o.Kind = SequenceObject
 	}
 	if c.Origin != 0 {

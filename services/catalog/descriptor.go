@@ -12,16 +12,6 @@ type ID uint32
 // FirstID is the first ID of a user object, as in PostgreSQL.
 const FirstID ID = 16384
 
-// Engine says how a collection keeps its rows.
-type Engine string
-
-const (
-	Document Engine = "document"
-	KeyValue Engine = "key_value"
-	Sequence Engine = "sequence" // one value, no columns
-	Viewed   Engine = "view"     // no rows of its own
-)
-
 // VShards is the number of virtual shards that rows hash to.
 const VShards = 1024
 
@@ -77,7 +67,7 @@ type Collection struct {
 	Checks      []Check  `json:"checks,omitempty"`
 	Comment     string   `json:"comment,omitempty"`
 	OnCommit    OnCommit `json:"on_commit,omitempty"`
-	// TTL in seconds after the last write, key-value collections only; 0 is none.
+	// TTL in seconds after the last write, where the engine has Expiry; 0 is none.
 	TTL         int64        `json:"ttl,omitempty"`
 	ForeignKeys []ForeignKey `json:"foreign_keys,omitempty"`
 	// Referenced: foreign keys lead here, so that writers tell which keys go.
@@ -109,10 +99,6 @@ type ColumnRef struct {
 	Collection ID     `json:"collection"`
 	Column     uint32 `json:"column"`
 }
-
-// Versioned tells whether the collection keeps older versions, which reads at a
-// timestamp see.
-func (c *Collection) Versioned() bool { return c.Engine == Document }
 
 // RowID is the column ID of the hidden key: an int8 that embeds its vshard in
 // the low 10 bits.

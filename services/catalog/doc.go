@@ -10,6 +10,11 @@
 // into the metadata group's log and file, and into backups. What may be asked of it is a rule
 // in membership-svc/internal/schema.
 //
+// An engine of rows is a line in the table of engines (engine.go): its Traits, and its words in
+// statements, messages and dumps. Code that depends on the engine asks for the trait that is its
+// reason, never for the name, which test/rules holds. Sequences and views are not in that table
+// and have no traits: IsSequence, IsView and HasRows tell them.
+//
 // Descriptors are kept and sent as JSON: they are small, rare, and read by
 // people. Every document carries the version of its format. A follower gets a whole
 // snapshot, and then the records that change (see Sender).

@@ -7,8 +7,7 @@ import (
 
 const (
 	schemalessMark = "nodedb_schemaless"
-	keyValueMark   = "nodedb_key_value"
-	ttlMark        = keyValueMark + "_ttl_" // and seconds
+	ttlMark        = "_ttl_" // between an engine's mark and seconds
 )
 
 // Mark is how a collection that is no plain table tells tools for PostgreSQL what it is: as the
@@ -18,24 +17,25 @@ func (c *Collection) Mark() string {
 	switch {
 	case c.Schemaless:
 		return schemalessMark
-	case c.Engine != KeyValue:
-		return ""
-	case c.TTL > 0:
-		return ttlMark + strconv.FormatInt(c.TTL, 10)
+	case c.TTL > 0 && c.Engine.Has(Expiry):
+		return c.Engine.row().mark + ttlMark + strconv.FormatInt(c.TTL, 10)
 	}
-	return keyValueMark
+	return c.Engine.row().mark
 }
 
 // SetMark makes a table that is being defined what a Mark says; it is false for other names.
 func (c *Collection) SetMark(name string) bool {
-	digits, timed := strings.CutPrefix(name, ttlMark)
-	switch ttl, err := strconv.ParseUint(digits, 10, 40); {
-	case name == schemalessMark:
+	if name == schemalessMark {
 		c.Schemaless = true
-	case name == keyValueMark || timed && err == nil:
-		c.Engine, c.TTL = KeyValue, int64(ttl)
-	default:
-		return false
+		return true
 	}
-	return true
+	mark, digits, timed := strings.Cut(name, ttlMark)
+	ttl, err := strconv.ParseUint(digits, 10, 40)
+	for _, r := range engines {
+		if r.mark != "" && r.mark == mark && (!timed || err == nil && r.engine.Has(Expiry)) {
+			c.Engine, c.TTL = r.engine, int64(ttl)
+			return true
+		}
+	}
+	return false
 }

@@ -76,7 +76,7 @@ func (s *Snapshot) seenBy(id DraftID) *Snapshot {
 
 // readsAs tells whether shards answer by one descriptor the reads that were planned with another.
 func readsAs(now, was *Collection) bool {
-	return now != nil && now.Life == InUse && now.Engine == Document && now.Name == was.Name && now.Schema == was.Schema &&
+	return now != nil && now.Life == InUse && now.Versioned() && now.Name == was.Name && now.Schema == was.Schema &&
 		reflect.DeepEqual(now.Columns, was.Columns) && now.securedAs(was) &&
 		!slices.ContainsFunc(was.Indexes, func(x Index) bool { return now.Index(x.ID) == nil || now.Index(x.ID).State != x.State })
 }

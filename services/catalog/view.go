@@ -45,9 +45,9 @@ type SetView struct {
 // Kind is what messages call the collection.
 func (c *Collection) Kind() string {
 	switch {
-	case c.Engine == Sequence:
+	case c.IsSequence():
 		return "sequence"
-	case c.Engine == Viewed:
+	case c.IsView():
 		return "view"
 	case c.View != nil:
 		return "materialized view"

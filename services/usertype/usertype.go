@@ -64,7 +64,7 @@ func Columns(s *catalog.Snapshot, id catalog.ID) (all []Column) {
 	uses, within := All(s), map[catalog.ID]bool{id: false}
 	for todo := []catalog.ID{id}; len(todo) > 0; todo = todo[1:] {
 		for _, u := range uses {
-			if u.Of != todo[0] || u.Column == nil || u.Default || u.Table.Engine == catalog.Viewed {
+			if u.Of != todo[0] || u.Column == nil || u.Default || u.Table.IsView() {
 				continue
 			}
 			declared, _ := catalog.ElemOID(u.Column.TypeOID())

@@ -174,10 +174,10 @@ func (b *saver) begin(ctx context.Context) error {
 		switch {
 		case o.Time != 0:
 			b.m.Time = o.Time
-		case o.Collection != nil && o.Collection.Engine == catalog.Sequence:
+		case o.Collection != nil && o.Collection.IsSequence():
 			b.m.Sequences = append(b.m.Sequences, o)
 		case o.Collection != nil:
-			b.m.Tables = append(b.m.Tables, &Table{Collection: o.Collection, Done: o.Collection.Engine == catalog.Viewed})
+			b.m.Tables = append(b.m.Tables, &Table{Collection: o.Collection, Done: o.Collection.IsView()})
 		case underWay(o):
 			return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster has a part of a backup only").
 				WithHint("Run `nodedb restore` to its end first.")
@@ -216,10 +216,10 @@ func (b *saver) tables(ctx context.Context) error {
 	return nil
 }
 
-// advance lets sequences stand behind the keys of key-value collections, which keep no
+// advance lets sequences stand behind the keys of collections that keep no
 // versions: some were drawn after the backup's time.
 func (b *saver) advance(ctx context.Context) error {
-	if !slices.ContainsFunc(b.m.Tables, func(t *Table) bool { return t.Collection.Engine == catalog.KeyValue }) {
+	if !slices.ContainsFunc(b.m.Tables, func(t *Table) bool { return t.Collection.Engine.Lacks(catalog.Versions) }) {
 		return nil
 	}
 	objects, err := b.server.catalog(ctx)

@@ -31,7 +31,7 @@ func (x *execution) alterSequence(ctx context.Context, s *sql.AlterSequence) err
 	if err := x.judge().Owns(c); err != nil {
 		return err
 	}
-	if c.Engine != catalog.Sequence {
+	if !c.IsSequence() {
 		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
 	}
 	change, at, err := sequence.Read(s.Options, false)

@@ -36,7 +36,7 @@ func (x *execution) setAudit(ctx context.Context, s *sql.Audit) error {
 		if err != nil {
 			return err
 		}
-		if t.Engine == catalog.Sequence {
+		if t.IsSequence() {
 			return dberr.New(dberr.WrongObjectType, "\"%s\" is not a table", t.Name)
 		}
 		c = &catalog.Change{AuditTable: &catalog.AuditTable{Collection: t.ID, Level: level}}
@@ -92,7 +92,7 @@ func (x *execution) auditedTables(tables []plan.Table, writes bool) (names []str
 	all, _ := x.view.snap.Setting(audit.DataSetting)
 	for _, t := range tables {
 		c := x.view.snap.Collection(t.ID)
-		if c != nil && c.Engine != catalog.Sequence && (c.Audit.Covers(writes) || catalog.AuditLevel(all).Covers(writes)) {
+		if c != nil && !c.IsSequence() && (c.Audit.Covers(writes) || catalog.AuditLevel(all).Covers(writes)) {
 			names = append(names, c.Kind()+" "+c.Schema+"."+c.Name)
 		}
 	}

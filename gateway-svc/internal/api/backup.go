@@ -201,7 +201,7 @@ func (x *execution) standing(ctx context.Context) (map[catalog.ID]sequence.State
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(sequencesAtOnce)
 	for _, c := range x.view.snap.Collections() {
-		if c.Engine != catalog.Sequence || catalog.IsTemp(c.Schema) {
+		if !c.IsSequence() || catalog.IsTemp(c.Schema) {
 			continue
 		}
 		g.Go(func() error {
@@ -261,8 +261,8 @@ func (x *execution) backupRows(ctx context.Context) error {
 		By:       wire.Authority{User: x.view.User(), Catalog: x.rights().Version()},
 		Snapshot: x.view.snap, Shape: physical.Shape{Reads: physical.Many}, Now: micros(clock.Now()), AsOf: p.Time,
 	}
-	if c != nil && c.Engine == catalog.KeyValue {
-		st.AsOf = 0 // it keeps no versions
+	if c != nil && c.Engine.Lacks(catalog.Versions) {
+		st.AsOf = 0
 	}
 	remote, err := x.g.deps.Coordinator.Auto().Statement(ctx, st)
 	if err != nil {
@@ -287,7 +287,7 @@ var errAltered = dberr.New(dberr.ObjectNotInPrerequisiteState, "a table was alte
 func (x *execution) sendRows(ctx context.Context, remote *txn.Stmt, c *catalog.Collection, after []byte) error {
 	l := newLayout(c)
 	var op plan.Op = &plan.KVScan{Table: plan.Table{ID: c.ID, Version: c.Version}, After: after}
-	if c.Engine != catalog.KeyValue {
+	if !c.Engine.Has(catalog.Entries) {
 		span := plan.Span{}
 		if len(after) > 0 {
 			span.Lower = append(slices.Clone(after), 0)
@@ -340,7 +340,7 @@ type layout struct {
 
 func newLayout(c *catalog.Collection) *layout {
 	l := &layout{c: c}
-	if c.Engine == catalog.KeyValue {
+	if c.Engine.Has(catalog.Entries) {
 		l.ids = []uint32{backup.KeyColumn, backup.ValueColumn, backup.ExpiryColumn}
 		l.types = []value.Type{value.Of(value.Bytea), value.Of(value.Bytea), value.Of(value.Int8)}
 		l.key = []int{0}
@@ -360,7 +360,7 @@ func newLayout(c *catalog.Collection) *layout {
 
 // keyOf returns the encoded key of a row.
 func (l *layout) keyOf(vals []value.Value) []byte {
-	if l.c.Engine == catalog.KeyValue {
+	if l.c.Engine.Has(catalog.Entries) {
 		return []byte(vals[0].Str())
 	}
 	key := make([]value.Value, len(l.key))

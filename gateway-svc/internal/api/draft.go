@@ -25,7 +25,7 @@ func (x *execution) lockAltered(ctx context.Context, p *physical.Prepared) (err 
 	x.txn() // by which it is known in deadlocks
 	known := x.g.deps.Catalog.Current().Committed()
 	p.EachAltered(x.view.snap, func(id catalog.ID, m lock.Mode) {
-		if c := known.Collection(id); err == nil && c != nil && c.Engine != catalog.Viewed && !catalog.IsTemp(c.Schema) {
+		if c := known.Collection(id); err == nil && c != nil && !c.IsView() && !catalog.IsTemp(c.Schema) {
 			err = x.lockTable(ctx, c, m, false)
 		}
 	})

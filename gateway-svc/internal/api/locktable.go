@@ -104,7 +104,7 @@ func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock
 	if err == error(locks.ErrTaken) {
 		return dberr.New(dberr.LockNotAvailable, "could not obtain lock on relation \"%s\"", c.Name)
 	}
-	for i := 0; err == nil && c.Engine == catalog.Viewed && i < len(c.View.Sources); i++ {
+	for i := 0; err == nil && c.IsView() && i < len(c.View.Sources); i++ {
 		s := &c.View.Sources[i]
 		if source := x.view.snap.Collection(s.ID); source != nil && s.Alias != "" && lockable(source) {
 			err = x.lockTable(ctx, source, m, nowait)

@@ -101,8 +101,8 @@ func (x *execution) showObjects(ctx context.Context, s *sql.ShowObjects) error {
 // engineName is how CREATE COLLECTION calls what a collection is.
 func engineName(c *catalog.Collection) string {
 	switch {
-	case c.Engine == catalog.KeyValue:
-		return "key_value"
+	case c.Engine.Word() != "":
+		return c.Engine.Word()
 	case c.Schemaless:
 		return "document"
 	}
@@ -159,7 +159,7 @@ func (x *execution) describeTable(ctx context.Context, s *sql.Describe) error {
 		return err
 	}
 	t := newTable(describeColumns...)
-	if c.Engine == catalog.Sequence {
+	if c.IsSequence() {
 		for _, col := range physical.SequenceColumns {
 			t.add(col.Name, value.FormatType(col.Type), "no", "", "")
 		}

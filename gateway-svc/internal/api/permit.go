@@ -102,7 +102,7 @@ func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen 
 	}
 	seen[key] = true
 	err := x.require(n)
-	for i := 0; err == nil && c.Engine == catalog.Viewed && i < len(c.View.Sources); i++ {
+	for i := 0; err == nil && c.IsView() && i < len(c.View.Sources); i++ {
 		s := &c.View.Sources[i]
 		if source := x.view.snap.Collection(s.ID); source != nil && s.Alias != "" && lockable(source) {
 			err = x.mayLock(source, m, viewdef.RunsAs(x.view.snap, c), seen)

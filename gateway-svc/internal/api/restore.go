@@ -160,7 +160,7 @@ func (x *execution) eachWrite(c *catalog.Collection, rows []byte, write func(pla
 		if key.VShard, err = l.vshardOf(vals, key.Key); err != nil {
 			return err
 		}
-		if c.Engine == catalog.KeyValue {
+		if c.Engine.Has(catalog.Entries) {
 			op := &plan.KVPut{Table: table, Key: key, Value: []byte(vals[1].Str())}
 			if !vals[2].IsNull() {
 				if op.TTL = (vals[2].Int() - now) / 1000; op.TTL <= 0 {
@@ -200,7 +200,7 @@ func (x *execution) eachWrite(c *catalog.Collection, rows []byte, write func(pla
 func (l *layout) vshardOf(vals []value.Value, key []byte) (uint16, error) {
 	of := make([]value.Value, len(l.c.PrimaryKey))
 	for i, id := range l.c.PrimaryKey {
-		if l.c.Engine != catalog.KeyValue {
+		if !l.c.Engine.Has(catalog.Entries) {
 			of[i] = vals[l.key[i]]
 			continue
 		}

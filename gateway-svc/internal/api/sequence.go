@@ -26,7 +26,7 @@ func (s sequenceFuncs) find(oid uint32) (*catalog.Collection, error) {
 	switch {
 	case c == nil || c.Life != catalog.InUse:
 		return nil, dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", oid)
-	case c.Engine != catalog.Sequence:
+	case !c.IsSequence():
 		return nil, dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
 	}
 	return c, s.x.view.snap.Held(c.ID, true)

@@ -26,7 +26,7 @@ type consulted struct {
 
 // table answers the planner with what is there: planning waits for nothing.
 func (c *consulted) table(coll *catalog.Collection) *stats.Table {
-	if c.cache == nil || coll.Engine == catalog.Sequence || coll.Engine == catalog.Viewed {
+	if c.cache == nil || !coll.HasRows() {
 		return nil
 	}
 	if i := slices.IndexFunc(c.basis, func(b statcache.Basis) bool { return b.ID == coll.ID }); i >= 0 {
@@ -107,7 +107,7 @@ func (x *execution) analyze(ctx context.Context, tag string, names []sql.VacuumT
 		return err
 	}
 	for _, c := range tables {
-		if x.g.deps.Stats == nil || c.Engine == catalog.Sequence || c.Engine == catalog.Viewed {
+		if x.g.deps.Stats == nil || !c.HasRows() {
 			continue
 		}
 		missing := x.g.deps.Stats.Analyze(ctx, c.ID)
@@ -130,7 +130,7 @@ func (x *execution) owned(ctx context.Context, command string, names []sql.Vacuu
 		if x.rights().Owns(x.role(), c.Owner) {
 			return false
 		}
-		if len(names) > 0 || c.Engine != catalog.Sequence && c.Engine != catalog.Viewed {
+		if len(names) > 0 || c.HasRows() {
 			x.warn(dberr.Warning, fmt.Sprintf("skipping \"%s\" --- only table or database owner can %s it", c.Name, strings.ToLower(command)))
 		}
 		return true

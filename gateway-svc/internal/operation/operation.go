@@ -44,7 +44,7 @@ type Statement struct {
 
 // New returns the statement that carries out op on c.
 func New(op *rpcclient.Operation, c *catalog.Collection) (*Statement, error) {
-	if c.HiddenKey || len(c.PrimaryKey) == 0 || c.Engine != catalog.Document && c.Engine != catalog.KeyValue {
+	if c.HiddenKey || len(c.PrimaryKey) == 0 || !c.Engine.Has(catalog.Updates) && !c.Engine.Has(catalog.Entries) {
 		return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "\"%s\" has no primary key", c.Name).WithHint("Use SQL.")
 	}
 	s := &Statement{op: op, coll: c, key: op.Key, limit: cmp.Or(op.Limit, defaultLimit)}
@@ -170,4 +170,4 @@ func (s *Statement) Plan(p *physical.Prepared) (*physical.Prepared, error) {
 	return p, nil
 }
 
-func (s *Statement) keyValue() bool { return s.coll.Engine == catalog.KeyValue }
+func (s *Statement) keyValue() bool { return s.coll.Engine.Has(catalog.Entries) }

@@ -127,7 +127,7 @@ func (m *maker) sequences(column string) []*catalog.Collection {
 }
 
 func ofEngine(all []*catalog.Collection, sequence bool) []*catalog.Collection {
-	return slices.DeleteFunc(slices.Clone(all), func(c *catalog.Collection) bool { return (c.Engine == catalog.Sequence) != sequence })
+	return slices.DeleteFunc(slices.Clone(all), func(c *catalog.Collection) bool { return c.IsSequence() != sequence })
 }
 
 // relations are the tables and sequences in use whose OID the query may want: in the

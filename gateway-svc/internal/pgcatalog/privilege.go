@@ -211,7 +211,7 @@ func (o *Objects) relationAsked(q fn.Question) (parts []guarded, _ error) {
 	switch {
 	case err != nil || !found:
 		return nil, err
-	case q.What == "sequence" && (r.table == nil || r.table.Engine != catalog.Sequence):
+	case q.What == "sequence" && (r.table == nil || !r.table.IsSequence()):
 		return nil, notSequence(r)
 	}
 	g, columns := o.guardedParts(oid, r)
@@ -244,7 +244,7 @@ func (o *Objects) guardedParts(oid uint32, r relationName) (guarded, map[uint32]
 			columns[uint32(i+1)] = p.name
 		}
 		return guarded{Object: catalog.Object{Kind: catalog.TableObject, ID: r.index.id}, owner: r.table.Owner}, columns
-	case r.table.Engine == catalog.Sequence:
+	case r.table.IsSequence():
 		for i, c := range physical.SequenceColumns {
 			columns[uint32(i+1)] = c.Name
 		}

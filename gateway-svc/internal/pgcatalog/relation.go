@@ -53,7 +53,7 @@ func classes(m *maker) error {
 	}
 	for _, c := range m.relations(column) {
 		owner, schema := ownerOID(snap, c.Owner), namespaceOID(snap, c.Schema)
-		if c.Engine == catalog.Sequence {
+		if c.IsSequence() {
 			if err := m.sequenceClass(c, schema, owner); err != nil {
 				return err
 			}
@@ -140,7 +140,7 @@ func attributes(m *maker) error {
 		column = ""
 	}
 	for _, c := range m.relations(column) {
-		if c.Engine == catalog.Sequence {
+		if c.IsSequence() {
 			if err := m.columns(c.ID, physical.SequenceColumns); err != nil {
 				return err
 			}

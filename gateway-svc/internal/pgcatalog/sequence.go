@@ -177,7 +177,7 @@ func (o *Objects) SerialSequence(table uint32, column string) (string, error) {
 		return "", nil
 	}
 	col := c.ColumnNamed(column)
-	if c.Engine == catalog.Sequence && slices.ContainsFunc(physical.SequenceColumns, func(k physical.VirtualColumn) bool { return k.Name == column }) {
+	if c.IsSequence() && slices.ContainsFunc(physical.SequenceColumns, func(k physical.VirtualColumn) bool { return k.Name == column }) {
 		return "", nil
 	}
 	if col == nil {
@@ -196,7 +196,7 @@ func (o *Objects) SequenceOptions(oid uint32) (*sequence.Options, error) {
 	switch r, ok := o.relation(oid); {
 	case !ok:
 		return nil, dberr.New(dberr.UndefinedTable, "there is no sequence %d", oid)
-	case r.table == nil || r.table.Engine != catalog.Sequence:
+	case r.table == nil || !r.table.IsSequence():
 		return nil, notSequence(r)
 	case !o.may(guardedRelation(r.table), anyRight):
 		return nil, denied("sequence", r.name)

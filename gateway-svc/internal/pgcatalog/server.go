@@ -162,7 +162,7 @@ func dependencies(m *maker) error {
 		if err := m.policyDependencies(c); err != nil {
 			return err
 		}
-		if c.Engine == catalog.Sequence {
+		if c.IsSequence() {
 			if err := m.ownership(c); err != nil {
 				return err
 			}

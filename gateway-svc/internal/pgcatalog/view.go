@@ -23,7 +23,7 @@ func (m *maker) ofKind(column string, kinds ...string) []*catalog.Collection {
 // viewClass turns the row of a table in pg_class into a view's.
 func viewClass(r cols, c *catalog.Collection) {
 	r["relkind"], r["relhasrules"], r["relispopulated"] = "m", true, !c.View.Unpopulated
-	if c.Engine == catalog.Viewed {
+	if c.IsView() {
 		r["relkind"], r["relam"], r["relfilenode"], r["relreplident"], r["reltuples"] = "v", 0, 0, "n", -1
 	}
 	if len(c.View.Options) > 0 {

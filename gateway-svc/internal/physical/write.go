@@ -166,7 +166,7 @@ func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 	}
 	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
 		w := &inserter{n: n, x: x, conflict: conflict, out: out}
-		if n.Maker.Coll.Engine == catalog.KeyValue {
+		if n.Maker.Coll.Engine.Has(catalog.Entries) {
 			return w.kv(ctx, in)
 		}
 		if len(n.Arbiters) > 0 || n.Replaced != nil {
@@ -466,7 +466,7 @@ func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error
 		if err != nil || none {
 			return err
 		}
-		if n.Coll.Engine == catalog.KeyValue {
+		if n.Coll.Engine.Has(catalog.Entries) {
 			return n.entries(ctx, x, keys)
 		}
 		src := n.Source

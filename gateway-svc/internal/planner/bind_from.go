@@ -99,7 +99,7 @@ func (b *binder) table(s *scope, t *sql.Table) (rel, *scopeItem, error) {
 	}
 	u := b.use(c)
 	b.need(u, catalog.SelectRight)
-	if c != nil && c.Engine == catalog.Sequence {
+	if c != nil && c.IsSequence() {
 		b.depend(c)
 		c, v = nil, sequenceTable{c}
 	}

@@ -79,7 +79,7 @@ func isBlock(r rel) bool {
 }
 
 // free reports whether a scan may be read with other conditions than its own.
-func (r *scanRel) free() bool { return r.lock == plan.NoLock && r.coll.Engine == catalog.Document }
+func (r *scanRel) free() bool { return r.lock == plan.NoLock && r.coll.Engine.Has(catalog.Scans) }
 
 func (lo *lowerer) block(r rel) *block {
 	k := &block{lo: lo, dissolve: true, defined: map[int]expr.Expr{}}

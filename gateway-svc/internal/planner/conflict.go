@@ -31,8 +31,8 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	if oc.DoNothing {
 		return nil
 	}
-	if c.Engine == catalog.KeyValue {
-		return b.unsupported(oc.Pos(), "ON CONFLICT DO UPDATE is not supported on key-value collections; use UPSERT")
+	if c.Engine.Lacks(catalog.Updates) {
+		return b.unsupported(oc.Pos(), "ON CONFLICT DO UPDATE is not supported on %s collections; use UPSERT", c.Engine.Noun())
 	}
 	// Both rows have all columns: the existing one's first, then EXCLUDED's.
 	m := n.Maker

@@ -95,7 +95,7 @@ func (b *binder) copyOut(p *physical.Prepared, q *sql.Copy, c *catalog.Collectio
 		if err := b.copyForced(c, q); err != nil {
 			return err
 		}
-		if c.Engine == catalog.KeyValue {
+		if c.Engine.Has(catalog.Entries) {
 			return b.copyEntries(p, c, cols)
 		}
 		for _, col := range cols {

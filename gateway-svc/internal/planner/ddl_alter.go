@@ -118,7 +118,7 @@ func (b *binder) alter(p *physical.Prepared, c *catalog.Collection, actions []ca
 
 func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql.AlterAction, next *uint32) ([]catalog.Action, error) {
 	one := func(x catalog.Action) ([]catalog.Action, error) { return []catalog.Action{x}, nil }
-	if c.Engine == catalog.Sequence && a.Kind != sql.OwnerTo {
+	if c.IsSequence() && a.Kind != sql.OwnerTo {
 		return nil, b.errorf(-1, dberr.WrongObjectType, "this ALTER action cannot be performed on relation \"%s\"", c.Name).
 			WithDetail("This operation is not supported for sequences.")
 	}

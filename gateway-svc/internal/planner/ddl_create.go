@@ -131,7 +131,7 @@ func (b *binder) engine(c *creation) error {
 	if !q.Collection {
 		return nil
 	}
-	switch q.Engine {
+	switch q.Type {
 	case "", "DOCUMENT":
 		if !q.HasElements {
 			return b.schemaless(c)
@@ -140,20 +140,25 @@ func (b *binder) engine(c *creation) error {
 		if !q.HasElements {
 			return b.errorf(q.Pos(), dberr.InvalidTableDefinition, "a strict collection needs columns")
 		}
-	case "KEY_VALUE":
-		c.coll.Engine = catalog.KeyValue
-		if !q.HasElements {
-			c.coll.Columns = []catalog.Column{
-				{ID: 1, Name: "key", Type: textType, NotNull: true, State: catalog.Public},
-				{ID: 2, Name: "value", Type: value.Of(value.Bytea), State: catalog.Public},
-			}
-			c.coll.NextColumn = 3
-			c.coll.PrimaryKey = []uint32{1}
-		}
 	default:
-		return b.unsupported(q.Pos(), "collections of type %s are not supported", q.Engine)
+		e, ok := catalog.EngineOf(q.Type)
+		if !ok {
+			return b.unsupported(q.Pos(), "collections of type %s are not supported", q.Type)
+		}
+		if c.coll.Engine = e; e.Has(catalog.Entries) && !q.HasElements {
+			plainEntries(c.coll)
+		}
 	}
 	return nil
+}
+
+// plainEntries gives a key-value collection the columns that it has unless others are declared.
+func plainEntries(c *catalog.Collection) {
+	c.Columns = []catalog.Column{
+		{ID: 1, Name: "key", Type: textType, NotNull: true, State: catalog.Public},
+		{ID: 2, Name: "value", Type: value.Of(value.Bytea), State: catalog.Public},
+	}
+	c.NextColumn, c.PrimaryKey = 3, []uint32{1}
 }
 
 // schemaless gives the collection its key and the column for all other fields.
@@ -276,8 +281,8 @@ func (b *binder) storable(column string, t value.Type, columnAt, typeAt int) err
 func (b *binder) key(c *creation) error {
 	coll := c.coll
 	if len(coll.PrimaryKey) == 0 {
-		if coll.Engine == catalog.KeyValue {
-			return b.errorf(c.stmt.Pos(), dberr.InvalidTableDefinition, "key-value collection \"%s\" needs a primary key", coll.Name)
+		if coll.Engine.Has(catalog.Entries) {
+			return b.errorf(c.stmt.Pos(), dberr.InvalidTableDefinition, "%s collection \"%s\" needs a primary key", coll.Engine.Noun(), coll.Name)
 		}
 		coll.HiddenKey, coll.PrimaryKey = true, []uint32{catalog.RowID}
 	} else {
@@ -313,7 +318,7 @@ func (b *binder) tableOptions(c *creation) error {
 	for i := range c.stmt.With {
 		o := &c.stmt.With[i]
 		switch {
-		case o.Name == "ttl" && c.coll.Engine == catalog.KeyValue:
+		case o.Name == "ttl" && c.coll.Engine.Has(catalog.Expiry):
 			secs, err := b.duration(o)
 			if err != nil {
 				return err

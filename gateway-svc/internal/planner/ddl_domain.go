@@ -119,7 +119,7 @@ func (b *binder) validateDomain(p *physical.Prepared, t *catalog.Type, k *catalo
 	t.Validating = &[]catalog.ColumnRef{}
 	for _, c := range usertype.Columns(b.Snapshot, t.ID) {
 		switch {
-		case c.Within || c.Table.Engine != catalog.Document:
+		case c.Within || !c.Table.Engine.Has(catalog.Scans):
 			return b.unsupported(-1, "cannot alter type \"%s\" because column \"%s.%s\" uses it", t.Name, c.Table.Name, c.Column.Name)
 		case c.Table.Life != catalog.InUse:
 			return catalog.ErrRewriting

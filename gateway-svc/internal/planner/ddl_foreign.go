@@ -27,7 +27,7 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 	switch {
 	case r.Match == "PARTIAL":
 		return fk, b.unsupported(r.Pos(), "MATCH PARTIAL not yet implemented")
-	case c.Engine != catalog.Document || c.Schemaless:
+	case !c.Engine.Has(catalog.Constraints) || c.Schemaless:
 		return fk, b.unsupported(k.Pos(), "FOREIGN KEY constraints are not supported on collection \"%s\"", c.Name)
 	}
 	if fk.Name == "" {
@@ -45,7 +45,7 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 			parent = c // with what the statement has added
 		}
 	}
-	if parent.Engine != catalog.Document || parent.View != nil || parent.Schemaless {
+	if !parent.Engine.Has(catalog.Constraints) || parent.View != nil || parent.Schemaless {
 		return fk, b.errorf(-1, dberr.WrongObjectType, "referenced relation \"%s\" is not a table", parent.Name)
 	}
 	if err := b.lastsAsLong(c, parent); err != nil {

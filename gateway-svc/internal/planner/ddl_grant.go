@@ -143,7 +143,7 @@ func (b *binder) grantedRelation(n *sql.Name, kind catalog.ObjectKind) (none cat
 		}
 		return none, err
 	}
-	if kind == catalog.SequenceObject && c.Engine != catalog.Sequence {
+	if kind == catalog.SequenceObject && !c.IsSequence() {
 		return none, b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
 	}
 	return c.Object(), nil

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -28,11 +29,11 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error
 	if _, err := index.Of(q.Using); err != nil {
 		return err
 	}
-	if c.Engine == catalog.Viewed {
+	if c.IsView() {
 		return notFor(c, "cannot create index on relation \"%s\"")
 	}
-	if c.Engine != catalog.Document {
-		return b.errorf(-1, dberr.WrongObjectType, "key-value collection \"%s\" cannot have indexes", c.Name)
+	if !c.Engine.Has(catalog.Indexes) { // a sequence gets here too, and has no noun
+		return b.errorf(-1, dberr.WrongObjectType, "%s collection \"%s\" cannot have indexes", cmp.Or(c.Engine.Noun(), "key-value"), c.Name)
 	}
 	if q.Name != "" && b.relationExists(c.Schema, q.Name) {
 		if !q.IfNotExists {

@@ -64,7 +64,7 @@ func (b *binder) likes(c *creation) error {
 		if l.of, err = b.model(&l.Table); err != nil {
 			return err
 		}
-		if l.of.Engine == catalog.Sequence {
+		if l.of.IsSequence() {
 			return b.errorf(l.Table.Pos(), dberr.WrongObjectType, "relation \"%s\" is invalid in LIKE clause", l.of.Name).
 				WithDetail("This operation is not supported for sequences.")
 		}

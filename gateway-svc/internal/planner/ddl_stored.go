@@ -178,7 +178,7 @@ func (b *binder) relationsNamed(x expr.Expr) (expr.Expr, error) {
 		if err != nil {
 			return nil, b.at(err, b.literalOffset(k, -1))
 		}
-		if r := b.Snapshot.Collection(catalog.ID(v.Int())); r != nil && r.Engine != catalog.Sequence {
+		if r := b.Snapshot.Collection(catalog.ID(v.Int())); r != nil && !r.IsSequence() {
 			return x, nil
 		}
 		return &expr.Const{Value: v, Typ: c.To}, nil

@@ -52,7 +52,7 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	switch {
 	case !cast || b.Rewrite:
 		err = b.rewriting(p, c, set, using)
-	case text(col.Type) && text(t) && col.Generated == nil && c.Engine == catalog.Document:
+	case text(col.Type) && text(t) && col.Generated == nil && c.Engine.Has(catalog.Scans):
 		set.Fits, err = b.fits(col, t, how)
 	}
 	actions := []catalog.Action{{SetType: set}}

@@ -14,7 +14,7 @@ func (b *binder) uniqueConstraint(c *catalog.Collection, k *sql.Constraint, take
 	ix := catalog.Index{Name: k.Name, Unique: true, NullsNotDistinct: k.NullsNotDistinct, Constraint: true}
 	ix.Deferrable, ix.Deferred = k.Deferrable, k.InitiallyDeferred
 	switch {
-	case c.Engine != catalog.Document || c.Schemaless:
+	case !c.Engine.Has(catalog.Constraints) || c.Schemaless:
 		return ix, b.unsupported(k.Pos(), "UNIQUE constraints are not supported on collection \"%s\"", c.Name)
 	case k.UsingIndex != "" || len(k.Include) > 0:
 		return ix, b.unsupported(k.Pos(), "this form of UNIQUE is not supported")

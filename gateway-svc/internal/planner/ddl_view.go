@@ -71,7 +71,7 @@ func (b *binder) defineView(c *catalog.Collection, q *sql.Select, names []string
 	}
 	cols := r.cols()
 	switch {
-	case len(names) > len(cols) && c.Engine == catalog.Viewed:
+	case len(names) > len(cols) && c.IsView():
 		return b.errorf(-1, dberr.SyntaxError, "CREATE VIEW specifies more column names than columns")
 	case len(names) > len(cols):
 		return b.errorf(-1, dberr.SyntaxError, "too many column names were specified")
@@ -193,7 +193,7 @@ func setViewOptions(v *catalog.View, list []sql.Option, reset bool) error {
 // alterView plans a clause of ALTER on c, the statement's own copy of a view. It is false for
 // those that are planned as a table's.
 func (b *binder) alterView(c *catalog.Collection, a *sql.AlterAction) (_ []catalog.Action, done bool, err error) {
-	plain := c.Engine == catalog.Viewed
+	plain := c.IsView()
 	switch options := a.Kind == sql.SetOptions || a.Kind == sql.ResetOptions; {
 	case plain && options:
 		v := *c.View

@@ -24,7 +24,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *sql.Delete) error {
 	if err != nil {
 		return err
 	}
-	if w.coll.Engine == catalog.KeyValue {
+	if w.coll.Engine.Has(catalog.Entries) {
 		return b.deleteKV(p, lo, w, m, q.Returning)
 	}
 	if w.solo && w.in == rel(w.scan) {

@@ -64,7 +64,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
 	}
 	p.Command, p.Counted, p.Root = "INSERT", true, n
 	p.Shape = physical.Shape{Reads: count(lo.reads), Writes: b.insertWrites(ins), Locks: b.lockedReads}
-	if c.Engine == catalog.KeyValue && p.Shape.Writes != physical.One || len(n.Arbiters) > 0 {
+	if c.Engine.Has(catalog.Entries) && p.Shape.Writes != physical.One || len(n.Arbiters) > 0 {
 		p.Shape.Writes = physical.Many
 	}
 	if err := lo.secureInsert(n, ins, s.ctes); err != nil || returning == nil {
@@ -88,7 +88,7 @@ func (b *binder) insertWrites(ins *insertion) physical.Count {
 		case oneRel:
 			return physical.One
 		case *valuesRel:
-			if len(x.rows) <= 100 && (ins.coll.Engine != catalog.KeyValue || len(x.rows) == 1) {
+			if len(x.rows) <= 100 && (!ins.coll.Engine.Has(catalog.Entries) || len(x.rows) == 1) {
 				return physical.One
 			}
 		}

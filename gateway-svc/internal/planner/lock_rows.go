@@ -83,7 +83,7 @@ func reads(r rel, s *scanRel) bool {
 // lock wraps r, which is made of s, so that the rows of s are locked that r
 // yields; false if it cannot be.
 func (b *binder) lock(r rel, s *scanRel, mode plan.LockMode, wait plan.LockWait) (*lockRel, bool) {
-	if _, ok := judged(nil, r, s); !ok || s.coll.Engine == catalog.KeyValue {
+	if _, ok := judged(nil, r, s); !ok || s.coll.Engine.Lacks(catalog.Updates) {
 		return nil, false
 	}
 	if s.coll.HiddenKey && s.rowKey < 0 {

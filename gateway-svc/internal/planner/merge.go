@@ -92,8 +92,8 @@ func (b *binder) mergeJoin(q *sql.Merge) (*merging, error) {
 	if err != nil {
 		return nil, err
 	}
-	if w.coll.Engine == catalog.KeyValue {
-		return nil, b.unsupported(-1, "MERGE into key-value collections is not supported; use UPSERT")
+	if w.coll.Engine.Lacks(catalog.Updates) {
+		return nil, b.unsupported(-1, "MERGE into %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
 	}
 	m := &merging{written: w, source: &scope{clause: clauseFrom, ctes: w.s.ctes, unseen: []*scopeItem{w.item}}}
 	if m.secured, err = b.securedTarget(w.coll); err == nil {

@@ -163,10 +163,10 @@ func (lo *lowerer) secureInsert(n *physical.Insert, ins *insertion, ctes *cteSco
 	if err := lo.checkNew(t, n.Maker, reads); err != nil {
 		return err
 	}
-	if n.Overwrite && t.table.Engine == catalog.Document {
+	if n.Overwrite && t.table.Engine.Has(catalog.Updates) {
 		overwriteByConflict(n)
 	}
-	if !(n.Overwrite && t.table.Engine == catalog.KeyValue) && (n.Conflict == nil || len(n.Conflict.Set) == 0) {
+	if !(n.Overwrite && t.table.Engine.Has(catalog.Entries)) && (n.Conflict == nil || len(n.Conflict.Set) == 0) {
 		return nil
 	}
 	old, err := b.demand(t, conflictRow, row, commands(catalog.UpdateRight, reads)...)

@@ -96,7 +96,7 @@ func (lo *lowerer) never(conds []expr.Expr) bool {
 
 // scan opens a read of a collection.
 func (lo *lowerer) scan(r *scanRel, need colset) (low, error) {
-	if r = r.whole(); r.coll.Engine == catalog.KeyValue {
+	if r = r.whole(); r.coll.Engine.Has(catalog.Entries) {
 		return lo.kvScan(r, need)
 	}
 	if lo.never(r.conds) {

@@ -37,7 +37,7 @@ func (b *binder) writeTarget(v verb, w *sql.With, t *sql.Table, from []sql.Table
 	if err := b.with(s, w); err != nil {
 		return nil, err
 	}
-	out := &written{coll: c, s: s, solo: len(from) == 0 && (b.parts == nil || c.Engine == catalog.KeyValue)}
+	out := &written{coll: c, s: s, solo: len(from) == 0 && (b.parts == nil || c.Engine.Has(catalog.Entries))}
 	out.scan = b.scan(c)
 	out.item = itemOf(t.Name.Name, c.Schema, out.scan.out)
 	out.item.table = t.Name.Name
@@ -103,8 +103,8 @@ func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
 	if err != nil {
 		return err
 	}
-	if w.coll.Engine == catalog.KeyValue {
-		return b.unsupported(-1, "UPDATE of key-value collections is not supported; use UPSERT")
+	if w.coll.Engine.Lacks(catalog.Updates) {
+		return b.unsupported(-1, "UPDATE of %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
 	}
 	w.s.clause = clauseUpdate
 	set, err := b.assignments(w.s, w.coll, q.Set, w.item)

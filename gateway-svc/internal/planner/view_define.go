@@ -163,7 +163,7 @@ func (b *binder) defineItem(s *scope, t sql.TableExpr, items []*scopeItem) error
 		}
 		d.pin(n.Alias.Columns[:len(t.Alias.Columns)])
 		d.view.Sources = append(d.view.Sources, catalog.ViewSource{ID: c.ID, Alias: n.Alias.Name, Unnamed: t.Alias.Name == ""})
-		if d.read = append(d.read, nil); c.Engine != catalog.Sequence {
+		if d.read = append(d.read, nil); !c.IsSequence() {
 			d.read[len(d.read)-1] = it.cols
 		}
 	case *sql.SubqueryTable:

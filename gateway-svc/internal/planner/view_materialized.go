@@ -58,9 +58,9 @@ func Refreshable(c *catalog.Collection, q *sql.Refresh) error {
 		return x.Enforced() && x.Where == nil && !slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return p.Expr != nil })
 	}
 	switch {
-	case c.View == nil && c.Engine != catalog.Sequence:
+	case c.View == nil && !c.IsSequence():
 		return dberr.New(dberr.FeatureNotSupported, "\"%s\" is not a materialized view", c.Name)
-	case c.Engine != catalog.Document:
+	case !c.Engine.Has(catalog.Updates):
 		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a table or materialized view", c.Name)
 	case !q.Concurrently:
 	case c.View.Unpopulated:

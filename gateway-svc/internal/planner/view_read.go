@@ -95,7 +95,7 @@ func (b *binder) readView(u *use) (rel, []relCol, error) {
 	case c.View.Unpopulated:
 		return nil, nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", c.Name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
-	case c.Engine != catalog.Viewed:
+	case !c.IsView():
 		r := b.scan(c)
 		return r, r.out, nil
 	}

@@ -61,7 +61,7 @@ func (b *binder) fixedBy(s *scope, q *sql.Select) string {
 	case len(s.sets.calls) > 0:
 		why = "that return set-returning functions"
 	case len(s.items) == 1 && len(sources) > 0 && sources[0].Alias == labelOf(s.items[0]):
-		if c := b.Snapshot.Collection(sources[0].ID); c.Engine == catalog.Viewed || c.Kind() == "table" {
+		if c := b.Snapshot.Collection(sources[0].ID); c.IsView() || c.Kind() == "table" {
 			return ""
 		}
 	}
@@ -75,11 +75,11 @@ func (b *binder) writtenTo(n *sql.Name, v verb) (*catalog.Collection, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Engine != catalog.Viewed {
+	if !c.IsView() {
 		return c, b.changeable(c)
 	}
 	t, cascaded := &through{verb: v, uses: []*use{b.use(c)}}, false
-	for c.Engine == catalog.Viewed {
+	for c.IsView() {
 		why := c.View.Fixed
 		if why == "" && v != deleting && cmp.Or(c.View.Base...) == 0 {
 			why = noColumnsToWrite

@@ -23,7 +23,7 @@ func (c Change) Owner(find func(*sql.Name) (*catalog.Collection, error)) (*catal
 	if err != nil {
 		return nil, err
 	}
-	if t.Engine == catalog.Sequence {
+	if t.IsSequence() {
 		return nil, dberr.New(dberr.WrongObjectType, "sequence cannot be owned by relation \"%s\"", t.Name).
 			WithDetail("This operation is not supported for sequences.")
 	}

@@ -16,9 +16,9 @@ type CreateTable struct {
 	IfNotExists bool
 	Persistence Persistence
 	Collection  bool
-	// Engine is the words after TYPE: "", "DOCUMENT", "DOCUMENT STRICT",
+	// Type is the words after TYPE: "", "DOCUMENT", "DOCUMENT STRICT",
 	// "KEY_VALUE", in upper case. HasElements tells `()` from nothing.
-	Engine      string
+	Type        string
 	HasElements bool
 	Columns     []ColumnDef
 	Constraints []Constraint

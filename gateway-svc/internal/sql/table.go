@@ -13,7 +13,7 @@ func (p *parser) createTable(at At, persistence Persistence, collection bool) St
 	s.IfNotExists = p.ifNotExists()
 	s.Name = p.name()
 	if collection && p.accept(kwType) {
-		s.Engine = p.engine()
+		s.Type = p.engine()
 	}
 	switch {
 	case !collection && p.accept2(kwPartition, kwOf):

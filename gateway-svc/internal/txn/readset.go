@@ -50,8 +50,8 @@ func (x *Stmt) note(r *physical.Request) error {
 		return nil
 	}
 	a := r.Op.About()
-	if a.Engine == catalog.KeyValue && a.Class == plan.Reads {
-		return dberr.New(dberr.FeatureNotSupported, "a SERIALIZABLE transaction cannot read a key-value collection").
+	if a.Class == plan.Reads && a.Engine.Lacks(catalog.Versions) {
+		return dberr.New(dberr.FeatureNotSupported, "a SERIALIZABLE transaction cannot read a %s collection", a.Engine.Noun()).
 			WithDetail("Such collections keep no versions.")
 	}
 	x.t.mu.Lock()

@@ -12,7 +12,7 @@ import (
 // leave their rows. The statement has locked the table, so that no more of them come.
 func (x *Stmt) seesAll(ctx context.Context, table plan.Table) error {
 	c := x.s.Snapshot.Collection(table.ID)
-	if x.t.Snapshot() == 0 || c.Engine != catalog.Document || catalog.IsTemp(c.Schema) {
+	if x.t.Snapshot() == 0 || !c.Versioned() || catalog.IsTemp(c.Schema) {
 		return nil
 	}
 	_, err := x.t.validate(ctx, []pastRead{{op: &plan.Scan{Source: plan.Source{Table: table}}}})

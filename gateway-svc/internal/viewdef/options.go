@@ -21,7 +21,7 @@ func Option(v *catalog.View, name string) string {
 // Writable reports whether a column of a table or view can be written; column 0: whether rows
 // can be deleted.
 func Writable(snap *catalog.Snapshot, c *catalog.Collection, column uint32) bool {
-	for c != nil && c.Engine == catalog.Viewed && c.View.Fixed == "" {
+	for c != nil && c.IsView() && c.View.Fixed == "" {
 		if column != 0 {
 			if column = c.View.Base[column-1]; column == 0 {
 				return false

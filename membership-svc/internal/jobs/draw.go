@@ -45,7 +45,7 @@ func (d *drawer) draw(ctx context.Context, id catalog.ID) (r sequence.Range, err
 	switch {
 	case c == nil || c.Life == catalog.Dropping:
 		return r, dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", id)
-	case c.Engine != catalog.Sequence:
+	case !c.IsSequence():
 		return r, dberr.New(dberr.WrongObjectType, "%q is not a sequence", c.Name)
 	case sh == nil:
 		return r, dberr.New(dberr.NoLeader, "there is no shard map yet")

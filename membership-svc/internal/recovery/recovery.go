@@ -140,7 +140,7 @@ func (r *Report) collection(s *metagroup.State, c *catalog.Collection, ids map[c
 		columns = append(columns, col.ID)
 	}
 	has := func(id uint32) bool { return id == catalog.RowID && c.HiddenKey || slices.Contains(columns, id) }
-	if len(c.PrimaryKey) == 0 && c.Engine != catalog.Sequence {
+	if len(c.PrimaryKey) == 0 && !c.IsSequence() {
 		r.fatal("%s has no key", who)
 	}
 	for _, id := range c.PrimaryKey {

@@ -229,7 +229,7 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 func (b *beginning) prepareAddColumn(n *catalog.Collection, a *catalog.Action) error {
 	col := *a.AddColumn
 	a.AddColumn = &col
-	if n.Engine != catalog.Document {
+	if !n.Engine.Has(catalog.Reshapes) {
 		return dberr.New(dberr.FeatureNotSupported, "columns cannot be added to %q: its engine is %s", n.Name, n.Engine)
 	}
 	if err := freeColumnName(n, col.Name); err != nil {

@@ -21,7 +21,7 @@ func (b *beginning) prepareType(n *catalog.Collection, a *catalog.Action) error 
 		return err
 	}
 	switch {
-	case x.Using != nil && n.Engine != catalog.Document:
+	case x.Using != nil && !n.Engine.Has(catalog.Reshapes):
 		return dberr.New(dberr.FeatureNotSupported, "values of %q cannot be rewritten: its engine is %s", n.Name, n.Engine)
 	case x.Using != nil:
 		x.Fits, col.Generated = nil, x.Generated

@@ -28,16 +28,15 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 		return err
 	}
 	c.ID, c.Origin, c.Life, c.Closed = b.id(), 0, catalog.InUse, false
-	switch c.Engine {
-	case catalog.Document, catalog.KeyValue, catalog.Viewed:
-	case catalog.Sequence:
+	if !c.Engine.Known() {
+		return dberr.New(dberr.InvalidParameterValue, "unknown engine %q", c.Engine)
+	}
+	if c.IsSequence() {
 		if err := b.defineSequence(c); err != nil {
 			return err
 		}
 		b.put(catalog.Collections.Put(c))
 		return nil
-	default:
-		return dberr.New(dberr.InvalidParameterValue, "unknown engine %q", c.Engine)
 	}
 	if err := defineColumns(c); err != nil {
 		return err
@@ -184,7 +183,7 @@ func (b *beginning) defineKey(c *catalog.Collection) error {
 // defineIndex checks an index that is to be added to c, names it if it has no
 // name, and gives it an ID.
 func (b *beginning) defineIndex(c *catalog.Collection, ix *catalog.Index) error {
-	if c.Engine != catalog.Document {
+	if !c.Engine.Has(catalog.Indexes) {
 		return dberr.New(dberr.FeatureNotSupported, "collection %q cannot have indexes: its engine is %s", c.Name, c.Engine)
 	}
 	if len(ix.Parts) == 0 {

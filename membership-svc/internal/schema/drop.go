@@ -23,7 +23,7 @@ func (b *beginning) dropCollections(x *catalog.DropCollections) error {
 			return err
 		}
 		what := "table "
-		if c.Engine == catalog.Sequence {
+		if c.IsSequence() {
 			what = "sequence "
 		}
 		if err := b.unused(what+expr.QuoteIdent(c.Name), append(owned(b.s, id, 0), id), all, 0); err != nil {
@@ -34,7 +34,7 @@ func (b *beginning) dropCollections(x *catalog.DropCollections) error {
 		return err
 	}
 	return b.each(all, func(c *catalog.Collection, id []catalog.ID) error {
-		if c.Engine == catalog.Viewed { // no shard knows of it
+		if c.IsView() { // no shard knows of it
 			b.put(catalog.Collections.Drop(c.ID.Key()))
 			return nil
 		}

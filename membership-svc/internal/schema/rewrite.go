@@ -58,7 +58,7 @@ func (b *beginning) addPrimaryKey(old, target *catalog.Collection, key *catalog.
 	switch {
 	case !target.HiddenKey:
 		return dberr.New(dberr.InvalidTableDefinition, "multiple primary keys for table %q are not allowed", target.Name)
-	case target.Engine != catalog.Document || target.Schemaless:
+	case !target.Engine.Has(catalog.Reshapes) || target.Schemaless:
 		return dberr.New(dberr.FeatureNotSupported, "a primary key cannot be added to collection %q", target.Name)
 	case len(key.Columns) == 0:
 		return dberr.New(dberr.InvalidTableDefinition, "primary key of table %q has no columns", target.Name)
@@ -81,7 +81,7 @@ func (b *beginning) dropPrimaryKey(n *catalog.Collection) error {
 	switch {
 	case n.HiddenKey:
 		return dberr.New(dberr.UndefinedObject, "table %q has no primary key", n.Name)
-	case n.Engine != catalog.Document || n.Schemaless || len(n.PartitionBy) > 0:
+	case !n.Engine.Has(catalog.Reshapes) || n.Schemaless || len(n.PartitionBy) > 0:
 		return dberr.New(dberr.FeatureNotSupported, "the primary key of collection %q cannot be dropped", n.Name)
 	}
 	what := "constraint " + n.PrimaryKeyName + " on table " + n.Name

@@ -110,7 +110,7 @@ func (b *beginning) unused(what string, ids, dropped []catalog.ID, column uint32
 	var uses []string
 	for _, id := range ids {
 		c := b.s.Catalog.Collection(id)
-		if c == nil || c.Engine != catalog.Sequence {
+		if c == nil || !c.IsSequence() {
 			continue
 		}
 		for _, t := range b.s.Catalog.AllCollections() {
@@ -180,7 +180,7 @@ func (b *beginning) prepareIdentity(n *catalog.Collection, a *catalog.Action) er
 
 // prepareOptions checks ALTER SEQUENCE.
 func (b *beginning) prepareOptions(n *catalog.Collection, a *catalog.Action) error {
-	if n.Engine != catalog.Sequence {
+	if !n.IsSequence() {
 		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", n.Name)
 	}
 	if a.SetOptions != nil {

@@ -209,7 +209,7 @@ func (b *beginning) besideTypes() error {
 		case t == nil || catalog.IsRowType(t.ID):
 		case t.Form == catalog.Composite:
 			return dberr.New(dberr.DuplicateTable, "relation \"%s\" already exists", c.Name)
-		case c.Engine != catalog.Sequence:
+		case !c.IsSequence():
 			return errTypeExists(c.Name).WithHint("A relation has an associated type of the same name, " +
 				"so you must use a name that doesn't conflict with any existing type.")
 		}

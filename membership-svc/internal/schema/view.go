@@ -16,7 +16,7 @@ const maxViewQuery = 256 << 10
 func (b *beginning) checkView(c *catalog.Collection) error {
 	v := c.View
 	switch {
-	case v == nil && c.Engine != catalog.Viewed:
+	case v == nil && !c.IsView():
 		return nil
 	case v == nil || v.Fixed == "" && (len(v.Sources) == 0 || len(v.Base) != len(c.Columns)):
 		return dberr.New(dberr.InvalidObjectDefinition, "view %q has no query that fits it", c.Name)

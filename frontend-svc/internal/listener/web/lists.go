@@ -78,10 +78,8 @@ func collectionOf(c *catalog.Collection) collection {
 	case catalog.IsTemp(c.Schema) || c.Schema == answersSchema:
 	case c.Schemaless:
 		about.Kind = "document"
-	case c.Engine == catalog.Document:
-		about.Kind = "table"
-	case c.Engine == catalog.KeyValue:
-		about.Kind = "key_value"
+	case c.HasRows() && c.Engine.Known():
+		about.Kind = cmp.Or(c.Engine.Word(), "table")
 	}
 	for _, id := range c.PrimaryKey {
 		if column := c.Column(id); column != nil {
