@@ -286,15 +286,7 @@ var errAltered = dberr.New(dberr.ObjectNotInPrerequisiteState, "a table was alte
 // sendRows merges what the shards have, in the order of keys.
 func (x *execution) sendRows(ctx context.Context, remote *txn.Stmt, c *catalog.Collection, after []byte) error {
 	l := newLayout(c)
-	var op plan.Op = &plan.KVScan{Table: plan.Table{ID: c.ID, Version: c.Version}, After: after}
-	if !c.Engine.Has(catalog.Entries) {
-		span := plan.Span{}
-		if len(after) > 0 {
-			span.Lower = append(slices.Clone(after), 0)
-		}
-		op = &plan.RangeScan{Source: plan.Source{Table: plan.Table{ID: c.ID, Version: c.Version}, Columns: l.ids, Types: l.types}, Span: span}
-	}
-	streams, err := remote.ReadEach(ctx, &physical.Request{Op: op})
+	streams, err := remote.ReadEach(ctx, &physical.Request{Op: l.scan(after)})
 	if err != nil {
 		return err
 	}
@@ -328,44 +320,4 @@ func (x *execution) sendRows(ctx context.Context, remote *txn.Stmt, c *catalog.C
 		}
 	}
 	return nil
-}
-
-// layout is the columns of a collection's rows in a backup.
-type layout struct {
-	c     *catalog.Collection
-	ids   []uint32 // ascending
-	types []value.Type
-	key   []int // where the columns of the key are among them
-}
-
-func newLayout(c *catalog.Collection) *layout {
-	l := &layout{c: c}
-	if c.Engine.Has(catalog.Entries) {
-		l.ids = []uint32{backup.KeyColumn, backup.ValueColumn, backup.ExpiryColumn}
-		l.types = []value.Type{value.Of(value.Bytea), value.Of(value.Bytea), value.Of(value.Int8)}
-		l.key = []int{0}
-		return l
-	}
-	if c.HiddenKey {
-		l.ids, l.types = []uint32{catalog.RowID}, []value.Type{value.Of(value.Int8)}
-	}
-	for _, col := range c.Columns {
-		l.ids, l.types = append(l.ids, col.ID), append(l.types, col.Type)
-	}
-	for _, id := range c.PrimaryKey {
-		l.key = append(l.key, slices.Index(l.ids, id))
-	}
-	return l
-}
-
-// keyOf returns the encoded key of a row.
-func (l *layout) keyOf(vals []value.Value) []byte {
-	if l.c.Engine.Has(catalog.Entries) {
-		return []byte(vals[0].Str())
-	}
-	key := make([]value.Value, len(l.key))
-	for i, at := range l.key {
-		key[i] = vals[at]
-	}
-	return l.c.AppendKey(nil, key)
 }

@@ -142,7 +142,6 @@ func (x *execution) restoreRows(ctx context.Context) error {
 // eachWrite makes of rows the operations that write them, each for one shard.
 func (x *execution) eachWrite(c *catalog.Collection, rows []byte, write func(plan.Op)) error {
 	l := newLayout(c)
-	table := plan.Table{ID: c.ID, Version: c.Version}
 	gathered := map[uint32]*plan.BatchInsert{}
 	size := map[uint32]int{}
 	now := micros(clock.Now())
@@ -160,14 +159,10 @@ func (x *execution) eachWrite(c *catalog.Collection, rows []byte, write func(pla
 		if key.VShard, err = l.vshardOf(vals, key.Key); err != nil {
 			return err
 		}
-		if c.Engine.Has(catalog.Entries) {
-			op := &plan.KVPut{Table: table, Key: key, Value: []byte(vals[1].Str())}
-			if !vals[2].IsNull() {
-				if op.TTL = (vals[2].Int() - now) / 1000; op.TTL <= 0 {
-					continue // it has expired
-				}
+		if l.entries {
+			if op := l.putEntry(key, vals, now); op != nil {
+				write(op)
 			}
-			write(op)
 			continue
 		}
 		ids := l.ids
@@ -180,7 +175,7 @@ func (x *execution) eachWrite(c *catalog.Collection, rows []byte, write func(pla
 		}
 		op := gathered[d.ID]
 		if op == nil {
-			op = &plan.BatchInsert{Write: plan.Write{Table: table, Overwrite: true}}
+			op = &plan.BatchInsert{Write: plan.Write{Table: l.table, Overwrite: true}}
 			gathered[d.ID] = op
 		}
 		op.Rows = append(op.Rows, plan.Row{VShard: key.VShard, Key: key.Key, Tuple: value.AppendTuple(nil, ids, vals)})
@@ -194,20 +189,4 @@ func (x *execution) eachWrite(c *catalog.Collection, rows []byte, write func(pla
 		write(op)
 	}
 	return nil
-}
-
-// vshardOf returns where a row belongs.
-func (l *layout) vshardOf(vals []value.Value, key []byte) (uint16, error) {
-	of := make([]value.Value, len(l.c.PrimaryKey))
-	for i, id := range l.c.PrimaryKey {
-		if !l.c.Engine.Has(catalog.Entries) {
-			of[i] = vals[l.key[i]]
-			continue
-		}
-		var err error
-		if of[i], key, err = value.DecodeKey(l.c.KeyType(id), key, false, false); err != nil {
-			return 0, err
-		}
-	}
-	return l.c.VShardOf(of), nil
 }

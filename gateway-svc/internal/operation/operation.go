@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 
-	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr/json"
@@ -146,28 +145,3 @@ func (s *Statement) keyPart(i int, t value.Type, env *value.Env) (value.Value, e
 	}
 	return v, err
 }
-
-// Plan adds to the plan of SQL what SQL cannot say of key-value collections.
-func (s *Statement) Plan(p *physical.Prepared) (*physical.Prepared, error) {
-	switch {
-	case s.locks:
-		q := *p
-		q.Root = &physical.KVLocked{Node: p.Root, Coll: s.coll}
-		q.Shape = physical.Shape{Reads: max(physical.One, p.Shape.Reads), Writes: physical.Many, Locks: true, Parts: p.Shape.Parts}
-		return &q, nil
-	case s.keyValue() && s.op.Verb == rpcclient.List:
-		if p.Security.Binding {
-			return nil, physical.NotListed(s.coll)
-		}
-		q, list := *p, &physical.KVList{Coll: s.coll, Out: p.Root.Types()}
-		for _, c := range s.columns {
-			list.Columns = append(list.Columns, c.ID)
-		}
-		q.Root, q.Shape = list, physical.Shape{Reads: physical.Many}
-		q.Params, q.NoParams, q.Guards = p.Params[:len(s.key)], nil, nil
-		return &q, nil
-	}
-	return p, nil
-}
-
-func (s *Statement) keyValue() bool { return s.coll.Engine.Has(catalog.Entries) }

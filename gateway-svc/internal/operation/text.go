@@ -102,13 +102,10 @@ func (w *writer) page() string {
 }
 
 func (w *writer) delete() string {
-	if !w.keyValue() || len(w.args) == 0 {
-		return "DELETE FROM " + w.table + w.where
+	if w.keyValue() && len(w.args) > 0 {
+		return w.deleteEntry()
 	}
-	w.locks = true
-	names, params := w.keyed()
-	params[0] = "(SELECT " + names[0] + " FROM " + w.table + w.where + ")"
-	return "DELETE FROM " + w.table + equal(names, params)
+	return "DELETE FROM " + w.table + w.where
 }
 
 // drawsKey tells whether new rows cannot be given their key.
@@ -207,7 +204,7 @@ func (w *writer) insert(values []string) string {
 	case w.op.Verb == rpcclient.Insert:
 	case w.op.IfAbsent:
 		conflict = " ON CONFLICT (" + list(names) + ") DO NOTHING"
-	case set != nil && !w.keyValue() && slices.ContainsFunc(w.columns, computed): // an identity stays
+	case set != nil && w.coll.Engine.Has(catalog.Updates) && slices.ContainsFunc(w.columns, computed): // an identity stays
 		conflict = " ON CONFLICT (" + list(names) + ") DO UPDATE SET " + list(set)
 	default:
 		verb = "UPSERT"
@@ -232,18 +229,4 @@ func (w *writer) update(values []string) string {
 		return w.get()
 	}
 	return "UPDATE " + w.table + " SET " + list(set) + w.where + " RETURNING " + w.row
-}
-
-// replace is update for a key-value collection.
-func (w *writer) replace(values []string) string {
-	w.locks = true
-	var names, from []string
-	for i, c := range w.columns {
-		if values[i] != "" {
-			names, from = append(names, w.names[i]), append(from, values[i])
-		} else if w.coll.IsKey(c.ID) || w.op.Verb == rpcclient.Patch && !computed(c) {
-			names, from = append(names, w.names[i]), append(from, w.names[i])
-		}
-	}
-	return fmt.Sprintf("UPSERT INTO %s (%s) SELECT %s FROM %[1]s%[4]s RETURNING %s", w.table, list(names), list(from), w.where, w.row)
 }

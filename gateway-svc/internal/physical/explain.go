@@ -222,11 +222,6 @@ func (j *LoopJoin) Explain(e *Explainer) *ExplainNode {
 }
 
 // Explain describes the node.
-func (r *KVRead) Explain(*Explainer) *ExplainNode {
-	return (&ExplainNode{Name: "key-value get"}).Add("on", r.Coll.Name).Add("key", r.Access.text())
-}
-
-// Explain describes the node.
 func (r *Read) Explain(e *Explainer) *ExplainNode {
 	name := [...]string{AllRows: "scan", ByKey: "point get", ByKeyRange: "range scan", ByIndex: "index lookup"}[r.Access.Kind]
 	if r.Access.Reverse {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
@@ -38,32 +36,6 @@ func valueOf(c *expr.Ctx, x expr.Expr) (expr.Expr, error) {
 	}
 	v, err := f.Eval(c, nil, 0)
 	return &expr.Const{Value: v.Clone(), Typ: x.Type()}, err
-}
-
-// judgeEntry locks the key of a key-value collection, and tells whether it has an entry for which
-// cond, over the columns of m, is true.
-func (x *Execution) judgeEntry(ctx context.Context, m *RowMaker, key plan.Key, cond *exec.Compiled) (bool, error) {
-	if err := x.lockEntry(ctx, m.Coll, key); err != nil {
-		return false, err
-	}
-	entry := value.NewBatch(m.Types, 1)
-	if err := x.readEntry(ctx, m.Coll, key, m.IDs, entry); err != nil || entry.N == 0 {
-		return false, err
-	}
-	v, err := cond.Eval(x.C, entry, 0)
-	return v.IsTrue(), err
-}
-
-// mayReplace fails if row i of rows would replace an entry against the policies.
-func (n *Insert) mayReplace(ctx context.Context, x *Execution, key plan.Key, rows *value.Batch, i int) error {
-	if n.Replaced == nil {
-		return nil
-	}
-	there, err := x.judgeEntry(ctx, n.Maker, key, n.Replaced)
-	if there && err == nil {
-		_, err = n.Replacing.Eval(x.C, rows, i)
-	}
-	return err
 }
 
 // conflictJudge applies policies that shards cannot evaluate to ON CONFLICT DO UPDATE. It works out
@@ -147,10 +119,4 @@ func (j *conflictJudge) demand(policy *exec.Compiled, row []value.Value) error {
 	j.one.AppendRow(row)
 	_, err := policy.Eval(j.x.C, j.one, 0)
 	return err
-}
-
-// NotListed refuses to list a key-value collection for who is bound by its policies.
-func NotListed(c *catalog.Collection) error {
-	return dberr.New(dberr.FeatureNotSupported, "key-value collection \"%s\" cannot be listed under row-level security", c.Name).
-		WithHint("Read its entries by their keys.")
 }

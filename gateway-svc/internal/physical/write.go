@@ -303,44 +303,6 @@ func (w *inserter) place(err error) error {
 	return err
 }
 
-// kv puts rows into a key-value collection.
-func (w *inserter) kv(ctx context.Context, in exec.Operator) error {
-	m := w.n.Maker
-	var rows value.Batch
-	return exec.Drain(ctx, in, func(b *value.Batch) error {
-		if err := m.values(w.x, b, &rows); err != nil {
-			return err
-		}
-		keys, err := m.encode(w.x, &rows, nil, nil)
-		if err != nil {
-			return err
-		}
-		for i := range keys {
-			vals := rows.Row(nil, i)
-			op := &plan.KVPut{Table: tableOf(m.Coll), Key: plan.Key{VShard: keys[i].VShard, Key: keys[i].Key},
-				Value: encodeKV(m.Coll, m.IDs, vals), NX: !w.n.Overwrite, TTL: m.Coll.TTL * 1000}
-			if err := w.n.mayReplace(ctx, w.x, op.Key, &rows, i); err != nil {
-				return err
-			}
-			n, err := w.x.Remote.Write(ctx, &Request{Op: op}, nil)
-			if err != nil {
-				return err
-			}
-			if n == 0 && w.conflict == nil {
-				return w.x.place(i, m.duplicate(w.x, vals))
-			}
-			w.x.affected += n
-			if n > 0 && w.n.Returning {
-				one := new(value.Batch)
-				one.Reset(m.Types)
-				one.AppendRow(vals)
-				*w.out = append(*w.out, one)
-			}
-		}
-		return nil
-	})
-}
-
 func (m *RowMaker) duplicate(x *Execution, vals []value.Value) *dberr.Error {
 	var names, texts string
 	for i, at := range m.keyAt {
@@ -483,23 +445,6 @@ func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error
 		}
 		return x.write(ctx, req, n.Returning != nil, out)
 	}}, nil
-}
-
-// entries removes those of a key-value collection.
-func (n *BulkDelete) entries(ctx context.Context, x *Execution, keys []plan.Key) (err error) {
-	for _, k := range keys {
-		shown := true
-		if n.Shown != nil {
-			shown, err = x.judgeEntry(ctx, n.Entries, k, n.Shown)
-		}
-		if shown && err == nil {
-			err = x.write(ctx, &Request{Op: &plan.KVDelete{Table: tableOf(n.Coll), Key: k}}, false, nil)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Open makes the operator.

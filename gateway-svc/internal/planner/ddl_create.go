@@ -152,15 +152,6 @@ func (b *binder) engine(c *creation) error {
 	return nil
 }
 
-// plainEntries gives a key-value collection the columns that it has unless others are declared.
-func plainEntries(c *catalog.Collection) {
-	c.Columns = []catalog.Column{
-		{ID: 1, Name: "key", Type: textType, NotNull: true, State: catalog.Public},
-		{ID: 2, Name: "value", Type: value.Of(value.Bytea), State: catalog.Public},
-	}
-	c.NextColumn, c.PrimaryKey = 3, []uint32{1}
-}
-
 // schemaless gives the collection its key and the column for all other fields.
 func (b *binder) schemaless(c *creation) error {
 	id, err := b.function("gen_random_uuid", nil, -1)

@@ -1,15 +1,12 @@
 package planner
 
 import (
-	"cmp"
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/expr"
-	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/value"
 )
 
@@ -46,26 +43,4 @@ func (b *binder) keyAgain(c *catalog.Collection, k *sql.Constraint) (actions []c
 		actions = []catalog.Action{{RenameIndex: &catalog.Rename{ID: uint32(c.PrimaryKeyID), To: k.Name}}}
 	}
 	return actions, true
-}
-
-// copyEntries plans COPY TO of a key-value collection, which no query can scan.
-func (b *binder) copyEntries(p *physical.Prepared, c *catalog.Collection, cols []*catalog.Column) error {
-	if t, err := b.secured(c, b.as); t != nil || err != nil {
-		return cmp.Or(err, physical.NotListed(c))
-	}
-	n := &physical.KVList{Coll: c}
-	for _, col := range cols {
-		n.Columns, n.Out = append(n.Columns, col.ID), append(n.Out, col.Type)
-		p.Columns = append(p.Columns, rpcclient.Column{Name: col.Name, Type: col.Type})
-	}
-	if !slices.IsSorted(n.Columns) {
-		return b.unsupported(-1, "columns of key-value collection \"%s\" are copied in their own order only", c.Name)
-	}
-	if c.TTL > 0 {
-		warning(p, dberr.Warning, "entries of \"%s\" are copied without the time at which they expire", c.Name)
-	}
-	b.depend(c)
-	b.need(b.use(c), catalog.SelectRight, n.Columns...)
-	p.Command, p.Counted, p.ReadOnly, p.Root, p.Shape.Reads = "COPY", true, true, n, physical.Many
-	return nil
 }

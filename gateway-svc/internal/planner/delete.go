@@ -83,33 +83,6 @@ func (b *binder) planDelete(p *physical.Prepared, q *sql.Delete) error {
 	return b.returning(p, q.Returning, w.coll, m, w.item.name, w.s.ctes, &from{items: w.s.items[1:], cols: extra}, lo)
 }
 
-// deleteKV plans the removal of keys from a key-value collection.
-func (b *binder) deleteKV(p *physical.Prepared, lo *lowerer, w *written, m *physical.RowMaker, returning []sql.Target) error {
-	if !w.solo || w.in != rel(w.scan) || returning != nil {
-		return b.unsupported(-1, "this form of DELETE is not supported on key-value collections")
-	}
-	shown := conjunction(w.scan.policy)
-	w.scan.policy = nil
-	a, by, err := lo.choose(w.scan)
-	if err != nil {
-		return err
-	}
-	if a.Kind != physical.ByKey || len(by.exact()) != len(w.scan.conds) {
-		return b.unsupported(-1, "rows of key-value collection \"%s\" can be deleted by key only", w.coll.Name)
-	}
-	n := &physical.BulkDelete{Coll: w.coll, Access: a}
-	p.Root = n
-	p.Shape = physical.Shape{Writes: physical.Many}
-	if len(a.Parts) == 1 && len(a.Parts[0].Vals) == 1 && a.Parts[0].Array == nil {
-		p.Shape.Writes = physical.One
-	}
-	if shown != nil {
-		p.Shape, n.Entries, b.security.AtGateway = entryShape, m, true
-		n.Shown, err = lo.overRows(m, shown, w.scan.out)
-	}
-	return err
-}
-
 // planTruncate plans TRUNCATE: new collections take the names of the old ones, or,
 // in a transaction that may be rolled back, the rows are deleted.
 func (b *binder) planTruncate(p *physical.Prepared, q *sql.Truncate) error {

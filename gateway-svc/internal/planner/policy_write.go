@@ -187,9 +187,6 @@ func (lo *lowerer) secureInsert(n *physical.Insert, ins *insertion, ctes *cteSco
 	return err
 }
 
-// entryShape is that of a write which first locks and reads entries of a key-value collection.
-var entryShape = physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true}
-
 // overwriteByConflict makes UPSERT an ON CONFLICT DO UPDATE, which sees the row that is there. It
 // stays where no row can be changed: all columns are the key, or that is hidden.
 func overwriteByConflict(n *physical.Insert) {
