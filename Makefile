@@ -11,7 +11,7 @@ help: ## show this list
 run: ## start NodeDB on 127.0.0.1:6432, data in ./nodedb-data
 	go run ./cmd/nodedb start
 
-test: ## all tests; needs nothing but Go
+test: ## all tests, of the long ones a sample; needs nothing but Go
 	@.ci/peers
 	.ci/test -timeout 10m
 
@@ -32,8 +32,7 @@ fuzz: ## run every fuzzer for FUZZTIME (60s)
 	.ci/fuzz $(FUZZTIME)
 
 soak: ## the long versions of the randomised tests
-	NODEDB_TEST_SOAK=1 NODEDB_TEST_CRASHES=10000 NODEDB_TEST_KILLS=200 NODEDB_TEST_MODEL_SEEDS=20000 \
-		go test -timeout 4h work
+	NODEDB_TEST_SOAK=1 go test -timeout 4h work
 
 ci: ## what CI runs
 	.ci/run

@@ -19,6 +19,7 @@ import (
 	"nodedb.internal/services/raftlog"
 	"nodedb.internal/services/raftnet"
 	"nodedb.internal/services/testkit"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/memnet"
 	"nodedb.internal/services/wire"
 )
@@ -548,7 +549,7 @@ func TestStartingClusterIsLedSoon(t *testing.T) {
 // where that are a thousand groups on one disk.
 func TestAThousandLeadsAreHandedOver(t *testing.T) {
 	groups := 1000
-	if testing.Short() {
+	if testing.Short() || length.Sample() {
 		groups = 50
 	}
 	synctest.Test(t, func(t *testing.T) {

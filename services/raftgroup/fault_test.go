@@ -14,6 +14,7 @@ import (
 
 	"nodedb.internal/services/clock"
 	"nodedb.internal/services/testkit"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/memnet"
 	"nodedb.internal/services/wire"
 )
@@ -494,7 +495,7 @@ func TestLongEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 1, func(s *sim) {
 			s.segment = 32 << 20
-			if testing.Short() { // which makes the longest entries shorter
+			if testing.Short() || length.Sample() { // which makes the longest entries shorter
 				s.segment = 8 << 20
 			}
 		}, "n1", "n2", "n3")

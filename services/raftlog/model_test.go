@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"nodedb.internal/services/testkit"
+	"nodedb.internal/services/testkit/length"
 )
 
 var (
@@ -406,26 +406,21 @@ func seedCount() (enough, most int) {
 	switch {
 	case *seeds > 0:
 		return *seeds, *seeds
-	case os.Getenv("NODEDB_TEST_SOAK") != "":
+	case length.Soak():
 		return 2000, 2000
-	case testing.Short():
+	case testing.Short(), length.Sample():
 		return 30, 200
 	}
 	return 200, 200
 }
 
 // sparse is the mean distance of the samples that a test takes where all take long:
-// every usually, and short with -short. Soaks take all, and so does CI without -short.
+// every in a sample, and short with -short. Soaks take all, and so does CI without -short.
 func sparse(every, short int) int {
-	switch {
-	case os.Getenv("NODEDB_TEST_SOAK") != "":
-		return 1
-	case testing.Short():
-		return short
-	case os.Getenv("NODEDB_TEST_REQUIRE") != "":
-		return 1
+	if testing.Short() {
+		return length.Of(short, short, 1)
 	}
-	return every
+	return length.Of(every, 1, 1)
 }
 
 func TestModelSurvivesCrashes(t *testing.T) {
@@ -458,7 +453,7 @@ func TestModelSurvivesCrashes(t *testing.T) {
 // The first operations of a log's life, each of them once the last one before
 // the power fails: creation, rotation, truncation and recycling among them.
 func TestCrashAtEachOperation(t *testing.T) {
-	rng, step := rand.New(rand.NewPCG(7, 8)), sparse(1, 5)
+	rng, step := rand.New(rand.NewPCG(7, 8)), sparse(3, 5)
 	for n := int64(1); ; n += 1 + rng.Int64N(int64(2*step-1)) {
 		tr := newTrial(uint64(n))
 		tr.at = n

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // Clocks that are minutes apart change nothing but what clients are told of the time:
@@ -21,10 +22,7 @@ func TestClocksApart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	rounds := 8
-	if os.Getenv("NODEDB_TEST_SOAK") != "" {
-		rounds = 100
-	}
+	rounds := length.Of(4, 8, 100)
 	const apart = 7 * time.Minute
 	clocks := map[string]time.Duration{}
 	for _, role := range []string{Membership, Storage, Gateway} {
@@ -81,7 +79,7 @@ func TestClocksApart(t *testing.T) {
 		t.Fatalf("the gateways' clocks are off by %v: the test does not test", times)
 	}
 	work()
-	for range 3 { // each member may lead, and each process the shards
+	for range length.Of(1, 3, 3) { // each member may lead, and each process the shards
 		m, s := c.MemberLeader(), c.ShardLeader()
 		m.Kill()
 		work()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/testkit/peer"
 )
 
 // continued is where a command goes on in the next line.
@@ -38,29 +39,13 @@ func documented(t *testing.T, heading string) []string {
 	return commands
 }
 
-// grpcurl returns the program: the one of the path, or that of .ci/tools.
+// grpcurl returns the program: the one that .ci/peers has built, or that of the path.
 func grpcurl(t *testing.T) string {
 	t.Helper()
-	if path, err := exec.LookPath("grpcurl"); err == nil {
+	if path, err := exec.LookPath(filepath.Join("..", "..", "bin", "grpcurl")); err == nil {
 		return path
 	}
-	path, err := filepath.Abs(filepath.Join("..", "..", "bin", "grpcurl"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(path); err == nil {
-		return path
-	}
-	cmd := exec.Command("go", "build", "-o", path, "github.com/fullstorydev/grpcurl/cmd/grpcurl")
-	cmd.Dir = filepath.Join("..", "..", ".ci", "tools")
-	cmd.Env = append(os.Environ(), "GOWORK=off")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		if os.Getenv("NODEDB_TEST_REQUIRE") == "all" {
-			t.Fatalf("grpcurl cannot be built: %v\n%s", err, out)
-		}
-		t.Skipf("grpcurl is missing and cannot be built: %v", err)
-	}
-	return path
+	return peer.Find(t, "grpcurl")
 }
 
 // tokenID is the ID of a join token on the page.

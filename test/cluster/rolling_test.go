@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // The clients of a rolling restart, half of which read.
@@ -202,8 +203,8 @@ type restart struct {
 }
 
 // restartAll restarts all processes but the frontends, one after the other, as often
-// as rounds says, evenly over length.
-func restartAll(ctx context.Context, c *Cluster, rounds int, length time.Duration) (done []restart) {
+// as rounds says, evenly over span.
+func restartAll(ctx context.Context, c *Cluster, rounds int, span time.Duration) (done []restart) {
 	ps := slices.Concat(c.Of(Storage), c.Of(Gateway), c.Of(Membership))
 	begin, n := time.Now(), rounds*len(ps)
 	for i := range n {
@@ -213,22 +214,19 @@ func restartAll(ctx context.Context, c *Cluster, rounds int, length time.Duratio
 		ps[i%len(ps)].Start()
 		r.ready = time.Now()
 		done = append(done, r)
-		work(ctx, time.Until(begin.Add(length*time.Duration(i+1)/time.Duration(n))))
+		work(ctx, time.Until(begin.Add(span*time.Duration(i+1)/time.Duration(n))))
 	}
 	return done
 }
 
-// Processes that are stopped in order and started again, one after the other, three
-// times over, fail no statement and no short transaction, and no client loses its
-// connection. The test logs how long steps take meanwhile, and judges no times.
+// Processes that are stopped in order and started again, one after the other, fail no
+// statement and no short transaction, and no client loses its connection.
+// The test logs how long steps take meanwhile, and judges no times.
 func TestRollingRestartFailsNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	length := 30 * time.Second
-	if os.Getenv("NODEDB_TEST_SOAK") != "" {
-		length = 5 * time.Minute
-	}
+	rounds, span := length.Of(1, 3, 3), length.Of(5*time.Second, 30*time.Second, 5*time.Minute)
 	c := Start(t, Config{Members: 3, Gateways: 2, Shards: 8})
 	ctx := t.Context()
 	var all []*roller
@@ -253,12 +251,12 @@ func TestRollingRestartFailsNothing(t *testing.T) {
 	full := float64(len(drive(ctx, t, all, 0, func() { work(ctx, measure) }))) / measure.Seconds()
 	half := time.Duration(rollers / (full / 2) * float64(time.Second))
 	t.Logf("full load: %.0f steps a second; one each %v and client is half of that", full, half.Round(time.Microsecond))
-	t.Logf("steady: %s", figures(drive(ctx, t, all, half, func() { work(ctx, length/5) })))
+	t.Logf("steady: %s", figures(drive(ctx, t, all, half, func() { work(ctx, span/5) })))
 	if t.Failed() {
 		t.Fatal("failures although nothing was restarted")
 	}
 	var done []restart
-	steps := drive(ctx, t, all, half, func() { done = restartAll(ctx, c, 3, length) })
+	steps := drive(ctx, t, all, half, func() { done = restartAll(ctx, c, rounds, span) })
 	for _, r := range done {
 		meanwhile := slices.DeleteFunc(slices.Clone(steps), func(s timed) bool {
 			return s.begin.After(r.ready) || s.begin.Add(s.took).Before(r.begin)

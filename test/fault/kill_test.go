@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/test/seed"
 )
 
@@ -37,14 +36,7 @@ type ledger struct {
 // change the schema, the database has everything that was acknowledged, nothing
 // half, indexes that agree with their tables, and sequences that go on.
 func TestKill(t *testing.T) {
-	rounds := 5
-	if s := os.Getenv("NODEDB_TEST_KILLS"); s != "" {
-		n, err := strconv.Atoi(s)
-		if err != nil {
-			t.Fatal(err)
-		}
-		rounds = n
-	}
+	rounds := length.Setting(t, "NODEDB_TEST_KILLS", length.Of(2, 5, 200))
 	random := seed.Of(t, 0)
 	dir, addr := t.TempDir(), freeAddr(t)
 	s := serve(t, dir, addr)

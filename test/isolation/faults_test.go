@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/test/cluster"
+	"nodedb.internal/test/seed"
 )
 
 // fault is something that happens to a process of a cluster, and its end.
@@ -64,12 +66,8 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 	if os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
 		t.Skip("processes encode their messages in any case")
 	}
-	rounds := 1
-	if os.Getenv("NODEDB_TEST_SOAK") != "" {
-		rounds = 10
-	}
-	rounds = setting(t, "NODEDB_TEST_FAULTS", rounds)
-	d := time.Duration(setting(t, "NODEDB_TEST_FAULT_SECONDS", 2)) * time.Second
+	rounds := length.Setting(t, "NODEDB_TEST_FAULTS", length.Of(1, 1, 10))
+	d := time.Duration(length.Setting(t, "NODEDB_TEST_FAULT_SECONDS", 2)) * time.Second
 	c := cluster.Start(t, cfg)
 	h := &history{dsn: c.DSN(), works: workloads()}
 	stacks := sync.OnceFunc(c.LogStacks)
@@ -83,14 +81,19 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	done := make(chan struct{})
+	random := seed.Of(t, 1)
 	go func() {
 		defer close(done)
-		h.run(ctx, uint64(setting(t, "NODEDB_TEST_SEED", 1)))
+		h.run(ctx, random)
 	}()
 	for range rounds {
-		for _, target := range targets {
+		for i, target := range targets {
 			c.Split()
-			for _, f := range faults {
+			some := faults
+			if length.Sample() {
+				some = faults[i%len(faults):][:1]
+			}
+			for _, f := range some {
 				p := target.find(c)
 				before, _ := h.figures.measured()
 				h.figures.measure()

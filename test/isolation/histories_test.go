@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/test/cluster"
 	"nodedb.internal/test/seed"
 )
@@ -17,6 +18,11 @@ func workloads() []workload {
 	}
 }
 
+// duration is how long the clients of a history work.
+func duration(t *testing.T) time.Duration {
+	return time.Duration(length.Setting(t, "NODEDB_TEST_SECONDS", length.Of(3, 6, 6))) * time.Second
+}
+
 // Clients of a running server see what docs/transactions.md promises.
 func TestHistories(t *testing.T) {
 	db := cluster.Open(t, embedded.Config{Shards: 4})
@@ -24,7 +30,7 @@ func TestHistories(t *testing.T) {
 	if err := h.setup(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(setting(t, "NODEDB_TEST_SECONDS", 6))*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), duration(t))
 	defer cancel()
 	h.run(ctx, seed.Of(t, 1))
 	for name, err := range h.check(t.Context()) {
@@ -62,7 +68,8 @@ func TestCheckersFindFlaws(t *testing.T) {
 // A server that is killed and started again keeps what it acknowledged, and its
 // clients see nothing that may not be.
 func TestHistoriesUnderKills(t *testing.T) {
-	kills, seconds := setting(t, "NODEDB_TEST_KILLS", 3), setting(t, "NODEDB_TEST_SECONDS", 6)
+	kills := length.Setting(t, "NODEDB_TEST_KILLS", length.Of(2, 3, 200))
+	between := duration(t) / time.Duration(kills+1)
 	dir, addr := t.TempDir(), freeAddr(t)
 	s := serve(t, dir, addr)
 	defer func() { s.kill() }()
@@ -78,11 +85,11 @@ func TestHistoriesUnderKills(t *testing.T) {
 		h.run(ctx, seed.Of(t, 1))
 	}()
 	for range kills {
-		work(t, time.Duration(seconds)*time.Second/time.Duration(kills+1))
+		work(t, between)
 		s.kill()
 		s = serve(t, dir, addr)
 	}
-	work(t, time.Duration(seconds)*time.Second/time.Duration(kills+1))
+	work(t, between)
 	cancel()
 	<-done
 	for name, err := range h.check(t.Context()) {

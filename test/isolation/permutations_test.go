@@ -5,49 +5,39 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 	"nodedb.internal/test/cluster"
 	"nodedb.internal/test/seed"
 )
-
-// setting returns a number from the environment.
-func setting(t testing.TB, name string, otherwise int) int {
-	t.Helper()
-	s := os.Getenv(name)
-	if s == "" {
-		return otherwise
-	}
-	n, err := strconv.Atoi(s)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
-}
 
 var serial atomic.Int64
 
 // Statements of two and three sessions, in many orders, answer as PostgreSQL's:
 // the same rows, the same waits, the same errors.
 func TestPermutations(t *testing.T) {
-	pg := peer.StartPostgres(t, "fsync=off", "deadlock_timeout=10ms", "max_connections=200", "autovacuum=off").DSN()
-	nodedb := cluster.Open(t, embedded.Config{Shards: 4}).DSN()
+	pg := newPool(t, peer.StartPostgres(t, "fsync=off", "deadlock_timeout=10ms", "max_connections=200", "autovacuum=off").DSN())
+	nodedb := newPool(t, cluster.Open(t, embedded.Config{Shards: 4}).DSN())
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no scripts", err)
 	}
-	most := setting(t, "NODEDB_TEST_PERMUTATIONS", 8)
+	most := length.Setting(t, "NODEDB_TEST_PERMUTATIONS", length.Of(2, 8, 8))
 	var played, parted atomic.Int64
-	t.Cleanup(func() {
+	var all sync.WaitGroup
+	turns := make(chan struct{}, 4) // scripts mostly wait, so more run than there may be cores
+	defer func() {
+		all.Wait()
 		t.Logf("%d orders were played; %d parted: another victim of a deadlock, another order of waiters", played.Load(), parted.Load())
-	})
+	}()
 	for _, file := range files {
 		scripts, err := parseFile(file)
 		if err != nil {
@@ -56,10 +46,13 @@ func TestPermutations(t *testing.T) {
 		for _, sc := range scripts {
 			for _, placement := range sc.keys {
 				name := strings.TrimSuffix(filepath.Base(file), ".txt") + "/" + sc.name + "/" + placement
-				t.Run(strings.ReplaceAll(name, " ", "_"), func(t *testing.T) {
-					t.Parallel()
-					rng := rand.New(rand.NewPCG(seed.Of(t, 1), 0))
-					permute(t, pg, nodedb, sc, placement, rng, most, &played, &parted)
+				turns <- struct{}{}
+				all.Go(func() {
+					defer func() { <-turns }()
+					t.Run(strings.ReplaceAll(name, " ", "_"), func(t *testing.T) {
+						rng := rand.New(rand.NewPCG(seed.Of(t, 1), 0))
+						permute(t, pg, nodedb, sc, placement, rng, most, &played, &parted)
+					})
 				})
 			}
 		}
@@ -134,21 +127,9 @@ func waitsFor(c *conn) waiting {
 }
 
 // permute runs one script.
-func permute(t *testing.T, pg, nodedb string, sc *script, placement string, rng *rand.Rand, most int, played, parted *atomic.Int64) {
+func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *rand.Rand, most int, played, parted *atomic.Int64) {
 	ctx := t.Context()
-	open := func(dsn string) []*conn {
-		var out []*conn
-		for range len(sc.sessions) + 1 { // the last one sets up and looks
-			c, err := dial(ctx, dsn)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { c.c.Close(context.Background()) })
-			out = append(out, c)
-		}
-		return out
-	}
-	want, got := open(pg), open(nodedb)
+	want, got := pg.take(t, len(sc.sessions)+1), nodedb.take(t, len(sc.sessions)+1) // the last one sets up and looks
 	wantSetup, gotSetup := want[len(want)-1], got[len(got)-1]
 	want, got = want[:len(want)-1], got[:len(got)-1]
 	id := serial.Add(1)

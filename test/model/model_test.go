@@ -1,29 +1,17 @@
 package model
 
 import (
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/test/seed"
 )
 
-// seeds is how many runs are made: 2000, or NODEDB_TEST_MODEL_SEEDS, and many
-// more in a soak.
+// seeds is how many runs are made.
 func seeds(t testing.TB) uint64 {
-	if s := os.Getenv("NODEDB_TEST_MODEL_SEEDS"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatalf("NODEDB_TEST_MODEL_SEEDS: %v", err)
-		}
-		return n
-	}
-	if os.Getenv("NODEDB_TEST_SOAK") != "" {
-		return 200_000
-	}
-	return 2000
+	return uint64(length.Setting(t, "NODEDB_TEST_MODEL_SEEDS", length.Of(400, 2000, 20_000)))
 }
 
 // The protocol keeps its promises under every seed.

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/test/cluster"
 )
 
 var fence = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
@@ -76,9 +77,11 @@ func checkCommand(t *testing.T, line string) {
 			t.Errorf("%s: %s", line, out)
 		}
 	case strings.HasPrefix(command, "go run ./cmd/nodedb ") && len(f) >= 4:
-		cmd := exec.Command("go", "run", "./cmd/nodedb", f[3], "--help")
-		cmd.Dir = root(t)
-		if out, err := cmd.CombinedOutput(); err != nil {
+		nodedb, err := cluster.Binary()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if out, err := exec.Command(nodedb, f[3], "--help").CombinedOutput(); err != nil {
 			t.Errorf("%s: %s", line, out)
 		}
 	case strings.HasPrefix(command, "docker compose ") || f[0] == "psql" || f[0] == "echo":

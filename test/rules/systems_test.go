@@ -1,7 +1,11 @@
 package rules
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"os"
+	"strings"
 	"testing"
 
 	loader "golang.org/x/tools/go/packages"
@@ -12,7 +16,7 @@ import (
 func TestOtherSystemsCompile(t *testing.T) {
 	for _, system := range []string{"darwin", "freebsd"} {
 		ps, err := loader.Load(&loader.Config{
-			Dir: root(t),
+			Dir: root(t), ParseFile: parseOurs(root(t)),
 			Env: append(os.Environ(), "GOOS="+system, "CGO_ENABLED=0"),
 			Mode: loader.NeedName | loader.NeedFiles | loader.NeedCompiledGoFiles | loader.NeedImports |
 				loader.NeedDeps | loader.NeedTypes | loader.NeedSyntax | loader.NeedTypesSizes,
@@ -20,10 +24,28 @@ func TestOtherSystemsCompile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, p := range ps {
+		for p := range loader.Postorder(ps) {
 			for _, err := range p.Errors {
-				t.Errorf("%s: %v", system, err)
+				if strings.HasPrefix(p.PkgPath, prefix) {
+					t.Errorf("%s: %v", system, err)
+				}
 			}
 		}
+	}
+}
+
+// parseOurs leaves out the bodies of functions that do not lie under dir.
+func parseOurs(dir string) func(*token.FileSet, string, []byte) (*ast.File, error) {
+	return func(files *token.FileSet, name string, text []byte) (*ast.File, error) {
+		f, err := parser.ParseFile(files, name, text, parser.SkipObjectResolution)
+		if err != nil || strings.HasPrefix(name, dir+string(os.PathSeparator)) {
+			return f, err
+		}
+		for _, d := range f.Decls {
+			if fn, ok := d.(*ast.FuncDecl); ok {
+				fn.Body = nil
+			}
+		}
+		return f, nil
 	}
 }

@@ -1,13 +1,12 @@
 package sqldiff
 
 import (
-	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/test/seed"
 )
 
@@ -47,7 +46,7 @@ func TestGenerated(t *testing.T) {
 // A subject is a kind of random query.
 type subject struct {
 	name  string
-	count uint64
+	count int // in CI
 	query func(*Generator) *Node
 }
 
@@ -56,17 +55,7 @@ func (sub subject) seeds(t *testing.T) (first, count uint64) {
 	if !set {
 		first = 1
 	}
-	if s := os.Getenv("NODEDB_TEST_COUNT"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatalf("NODEDB_TEST_COUNT: %v", err)
-		}
-		return first, n
-	}
-	if os.Getenv("NODEDB_TEST_SOAK") != "" {
-		return first, sub.count * 100
-	}
-	return first, sub.count
+	return first, uint64(length.Setting(t, "NODEDB_TEST_COUNT", length.Of(sub.count/3, sub.count, sub.count*100)))
 }
 
 // maxDifferences ends the hunt in a subject.

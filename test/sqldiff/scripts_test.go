@@ -4,12 +4,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // maxFailures is how many differences of a script are printed.
 const maxFailures = 200
 
-// TestScripts runs every script in every mode.
+// TestScripts runs every script in every mode; a sample has one mode of each.
 func TestScripts(t *testing.T) {
 	postgres, nodedb := servers(t)
 	excuses, err := ReadExcuses("testdata/excuses.txt")
@@ -22,10 +24,14 @@ func TestScripts(t *testing.T) {
 	}
 	var total Report
 	all := true
-	for _, path := range paths {
+	for i, path := range paths {
 		for m := range Mode(numModes) {
 			name := strings.TrimSuffix(filepath.Base(path), ".sql") + "/" + m.String()
 			ran := false
+			if length.Sample() && m != Mode(i%numModes) {
+				all = false
+				continue
+			}
 			t.Run(name, func(t *testing.T) {
 				ran = true
 				total.Add(runScript(t, postgres, nodedb, path, m, excuses))
@@ -35,7 +41,7 @@ func TestScripts(t *testing.T) {
 	}
 	t.Log(total)
 	if !all {
-		return // -run chose some scripts: the others may need the excuses
+		return // what did not run may need the excuses
 	}
 	for _, e := range excuses {
 		if e.Used == 0 {

@@ -5,17 +5,17 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"nodedb.internal/services/swim"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/wire"
 )
 
 // soak is whether the long versions run.
-var soak = os.Getenv("NODEDB_TEST_SOAK") != ""
+var soak = length.Soak()
 
 func world(t *testing.T, cfg Config) *World {
 	t.Helper()

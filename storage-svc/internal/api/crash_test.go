@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +16,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/testkit"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/value"
 	"nodedb.internal/storage-svc/internal/shard"
 )
@@ -447,14 +446,7 @@ func (p *crashPoint) verify(t *testing.T, hs []*history, o *oracle) (err error) 
 
 // crashes is how many crash points to try.
 func crashes(t *testing.T) int {
-	if s := os.Getenv("NODEDB_TEST_CRASHES"); s != "" {
-		n, err := strconv.Atoi(s)
-		if err != nil {
-			t.Fatalf("NODEDB_TEST_CRASHES: %v", err)
-		}
-		return n
-	}
-	return 60
+	return length.Setting(t, "NODEDB_TEST_CRASHES", length.Of(60, 60, 10_000))
 }
 
 func TestCrash(t *testing.T) {

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +16,7 @@ import (
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/shard"
@@ -308,16 +307,9 @@ func (cl *client) sum() (sum int64, err error) {
 	return sum, nil
 }
 
-// rounds is how many faults a replica test makes.
+// rounds is how many faults a replica test makes: a sample has one of each kind.
 func rounds(t *testing.T) int {
-	if s := os.Getenv("NODEDB_TEST_REPLICA_ROUNDS"); s != "" {
-		n, err := strconv.Atoi(s)
-		if err != nil {
-			t.Fatalf("NODEDB_TEST_REPLICA_ROUNDS: %v", err)
-		}
-		return n
-	}
-	return 10
+	return length.Setting(t, "NODEDB_TEST_REPLICA_ROUNDS", length.Of(5, 10, 10))
 }
 
 func TestReplicasUnderFaults(t *testing.T) {

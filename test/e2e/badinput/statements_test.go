@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // list joins n texts made by f.
@@ -202,7 +204,7 @@ func TestStatementsWithoutMeasure(t *testing.T) {
 			}
 			limit := "0" // who need not be stopped may take longer on a busy machine
 			if q.want == "" && !q.ok || strings.Contains(q.want, "57014") {
-				limit = "5s"
+				limit = length.Of("1s", "5s", "5s")
 			}
 			if err := exec("SET statement_timeout = '" + limit + "'"); err != nil {
 				t.Fatal(err)

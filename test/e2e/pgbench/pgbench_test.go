@@ -15,6 +15,7 @@ import (
 
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 	"nodedb.internal/test/cluster"
 )
@@ -26,8 +27,8 @@ const clients = 10
 func TestPgbench(t *testing.T) {
 	program := peer.Find(t, "pgbench")
 	db := cluster.Open(t, embedded.Config{Shards: 4})
-	transactions := 100 // of each client
-	if db.Embedded() == nil && os.Getenv("NODEDB_TEST_SOAK") == "" {
+	transactions := length.Of(20, 100, 100) // of each client
+	if db.Embedded() == nil && !length.Soak() {
 		transactions = 20 // all want the same row, and take turns over the network
 	}
 	// Runs that a change of leaders has ended succeed all the same where accept says so.
