@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -29,11 +28,11 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error
 	if _, err := index.Of(q.Using); err != nil {
 		return err
 	}
-	if c.IsView() {
+	if !c.HasRows() {
 		return notFor(c, "cannot create index on relation \"%s\"")
 	}
-	if !c.Engine.Has(catalog.Indexes) { // a sequence gets here too, and has no noun
-		return b.errorf(-1, dberr.WrongObjectType, "%s collection \"%s\" cannot have indexes", cmp.Or(c.Engine.Noun(), "key-value"), c.Name)
+	if !c.Engine.Has(catalog.Indexes) {
+		return b.errorf(-1, dberr.WrongObjectType, "%s collection \"%s\" cannot have indexes", c.Engine.Noun(), c.Name)
 	}
 	if q.Name != "" && b.relationExists(c.Schema, q.Name) {
 		if !q.IfNotExists {
