@@ -27,7 +27,7 @@ import (
 	"nodedb.internal/services/tso"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/api"
-	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/host"
 	"nodedb.internal/storage-svc/internal/shard"
 	"nodedb.internal/storage-svc/internal/state"
@@ -213,7 +213,7 @@ func (s *Service) openShards(ctx context.Context) error {
 	h := host.New(host.Config{
 		Node: s.node, Catalog: s.catalog, API: s.api, Log: wal, State: store, Logger: s.log,
 		Shard: shard.Options{
-			Network: s.network, Oracle: s.oracle, Peers: s.api, Catalog: s.catalog, Tables: &document.Tables{}, Detector: s.detector,
+			Network: s.network, Oracle: s.oracle, Peers: s.api, Catalog: s.catalog, Tables: &engines.Tables{}, Detector: s.detector,
 			Surveys: shard.NewTurn(),
 			Memory:  s.memory,
 			Space:   func() error { return diskFull(wal) },

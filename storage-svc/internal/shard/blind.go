@@ -39,9 +39,9 @@ func (st *statement) blind() (blind bool) {
 // onlyCounts tells whether a statement has written all rows that it names, and says no more than
 // that: it has asked nothing of their values.
 func (st *statement) onlyCounts() bool {
-	a, w := &st.about, st.w
+	a, r := &st.about, st.result
 	switch {
-	case st.bundle != nil || a.Scans || w.Rows != nil || len(w.Claims) > 0 || w.Affected != int64(w.Targets()):
+	case st.bundle != nil || a.Scans || r.Rows != nil || len(r.Claims) > 0 || r.Affected != int64(st.w.Targets()):
 		return false
 	case a.Update != nil:
 		return a.Source.Filter == nil && !slices.ContainsFunc(a.Update.Checks, func(c plan.RowCheck) bool { return c.Expr != nil })

@@ -36,12 +36,12 @@ func (st *statement) foreseen() error {
 	if st.bundle == nil {
 		return nil
 	}
-	w := st.w
-	if len(w.Claims) > int(st.bundle.Keys) || st.about.Class == plan.Locks && w.Affected < int64(w.Targets()) {
+	r := st.result
+	if len(r.Claims) > int(st.bundle.Keys) || st.about.Class == plan.Locks && r.Affected < int64(st.w.Targets()) {
 		return errSpreads
 	}
-	if w.Claims, w.Rows = nil, nil; st.about.Write == nil {
-		w.Affected = 0
+	if r.Claims, r.Rows = nil, nil; st.about.Write == nil {
+		r.Affected = 0
 	}
 	return nil
 }

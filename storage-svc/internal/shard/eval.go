@@ -13,7 +13,7 @@ import (
 // now is the monotonic clock.
 func now() time.Time { return clock.Now() }
 
-// eval is the document.Tx of one statement. Without a transaction its writes are
+// eval is the engine.Tx of one statement. Without a transaction its writes are
 // collected in it, with one they go to the overlay. It is used under Shard.mu
 // only, and anew for each time that the mutex is taken.
 type eval struct {

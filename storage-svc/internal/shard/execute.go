@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -36,7 +36,7 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 			return nil, err
 		}
 		lower, upper := mvcc.CollectionSpan(s.id, op.Table.ID)
-		switch t.Desc.Life {
+		switch t.Desc().Life {
 		case catalog.Dropping:
 			return s.purge(ctx, req, lower, upper, plan.Table{})
 		case catalog.Building:
@@ -49,10 +49,6 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		}
 		lower, upper := mvcc.IndexSpan(s.id, op.Collection, op.Index, nil, nil)
 		return s.purge(ctx, req, lower, upper, plan.Table{})
-	case *plan.KVGet:
-		return s.kvGet(ctx, req, op, sink)
-	case *plan.KVScan:
-		return s.kvScan(ctx, req, op, sink)
 	case *plan.Owners:
 		return s.owners(ctx, req, op, sink)
 	case *plan.DropKeys:
@@ -97,8 +93,11 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	case *plan.Floor:
 		return s.raiseFloor(ctx, req, op)
 	}
-	switch req.Op.About().Class {
+	switch a := req.Op.About(); a.Class {
 	case plan.Reads:
+		if engine.Own(&a) {
+			return s.query(ctx, req, &a, sink)
+		}
 		return s.read(ctx, req, sink)
 	case plan.Locks, plan.Writes, plan.Removes:
 		return s.write(ctx, req, sink)
@@ -229,7 +228,7 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 	var vshards []uint16
 	var own []mvcc.Version
 	more, size := false, 0
-	err = document.Walk(ctx, view, sc.span, s.id, op.Table.ID, func(prefix []byte, v mvcc.Version) (bool, error) {
+	err = engine.Walk(ctx, view, sc.span, s.id, op.Table.ID, func(prefix []byte, v mvcc.Version) (bool, error) {
 		if int64(len(prefixes)) == most {
 			more = true
 			return false, nil
@@ -251,13 +250,12 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 		return nil, err
 	}
 	c := s.env(ctx, req)
-	w, err := document.NewWriter(t, op, s.id, c, req.Now)
+	w, err := t.Writer(op, s.id, c, req.Now)
 	if err != nil {
 		return nil, err
 	}
-	w.SetRows(prefixes, vshards)
-	w.Own = own
-	st := &statement{s: s, req: req, table: op.Table, w: w, versioned: true}
+	w.(engine.RowWriter).SetRows(prefixes, vshards, own)
+	st := &statement{s: s, req: req, table: op.Table, w: w, result: w.Result(), versioned: true}
 	reply, err := st.autocommit(ctx)
 	if isBlocked(err) {
 		reply, err = s.backfillEach(ctx, req, t, op, prefixes, vshards)
@@ -281,16 +279,16 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 
 // backfillEach adds entries row by row, where some row is locked: waiting for it
 // while holding others could end in a deadlock.
-func (s *Shard) backfillEach(ctx context.Context, req *wire.ExecuteRequest, t *document.Table, op *plan.BackfillIndex,
+func (s *Shard) backfillEach(ctx context.Context, req *wire.ExecuteRequest, t engine.Table, op *plan.BackfillIndex,
 	prefixes [][]byte, vshards []uint16) (reply *wire.ExecuteReply, err error) {
 	c := s.env(ctx, req)
 	for i := range prefixes {
-		w, err := document.NewWriter(t, op, s.id, c, req.Now)
+		w, err := t.Writer(op, s.id, c, req.Now)
 		if err != nil {
 			return nil, err
 		}
-		w.SetRows(prefixes[i:i+1], vshards[i:i+1])
-		st := &statement{s: s, req: req, table: op.Table, w: w, versioned: true}
+		w.(engine.RowWriter).SetRows(prefixes[i:i+1], vshards[i:i+1], nil)
+		st := &statement{s: s, req: req, table: op.Table, w: w, result: w.Result(), versioned: true}
 		if reply, err = st.autocommit(ctx); isBlocked(err) {
 			reply, err = st.run(ctx)
 		}

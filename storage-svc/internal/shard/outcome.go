@@ -9,7 +9,6 @@ import (
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -101,14 +100,11 @@ func errSettled() error {
 
 // remember adds the outcome of a keyed statement to the entry that carries it
 // out. Caller holds s.mu.
-func (s *Shard) remember(ent *entry, k wire.Idempotency, reply *wire.ExecuteReply, rows *document.Rows) {
+func (s *Shard) remember(ent *entry, k wire.Idempotency, reply *wire.ExecuteReply, rows *value.Batch) {
 	if !k.Given() {
 		return
 	}
-	o := saved{sequence: k.Sequence, affected: reply.Affected}
-	if rows != nil {
-		o.rows = rows.Batch
-	}
+	o := saved{sequence: k.Sequence, affected: reply.Affected, rows: rows}
 	s.setOutcome(ent, k.Session, &o)
 }
 

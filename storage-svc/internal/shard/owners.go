@@ -16,7 +16,7 @@ func (s *Shard) owners(ctx context.Context, req *wire.ExecuteRequest, op *plan.O
 	if err != nil {
 		return nil, err
 	}
-	x := t.Desc.Index(op.Index)
+	x := t.Desc().Index(op.Index)
 	if x == nil || !x.Unique {
 		return nil, dberr.New(dberr.SchemaChanged, "unique index %d is gone", op.Index)
 	}

@@ -17,7 +17,7 @@ import (
 	"nodedb.internal/services/tso"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -63,7 +63,7 @@ func only(t *testing.T) (*Shard, *ticker) {
 	c.pass(24 * time.Hour)
 	s, err := Open(d.ID, Options{
 		Node: "n1", Epoch: d.Epoch, First: d.First, DB: db, Log: log.Group(uint64(d.ID)), Oracle: c, Peers: nobody{},
-		Catalog: follower, Tables: &document.Tables{}, Detector: NewDetector(), Logger: quiet, Metrics: NewMetrics(nil),
+		Catalog: follower, Tables: &engines.Tables{}, Detector: NewDetector(), Logger: quiet, Metrics: NewMetrics(nil),
 		Fatal: fatal, Config: DefaultConfig(),
 	})
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -30,14 +30,15 @@ func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*v
 	if req.Session == 0 && req.Op.Kind() == plan.KindRangeScan { // of a job, which names its draft if it has one
 		c.Types = s.opts.Catalog.Current().SeenBy(catalog.DraftID(req.Txn.ID))
 	}
-	r, err := document.NewReader(t, req.Op, c, req.Now)
+	r, err := t.Reader(req.Op, c, req.Now)
 	if err != nil {
 		return nil, err
 	}
+	small := 0
 	if len(req.Together) > 0 {
-		r.Small = wire.SmallRows
+		small = wire.SmallRows
 	}
-	seen := make([]document.Shard, max(1, len(together)))
+	seen := make([]engine.Shard, max(1, len(together)))
 	defer func() {
 		for i := range seen {
 			if v := seen[i].View; v != nil {
@@ -50,7 +51,7 @@ func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*v
 	} else {
 		sc := scopeOf(req.Op, s.id)
 		sc.query = true
-		seen[0] = document.Shard{ID: s.id, Span: sc.span, Last: catalog.VShards - 1}
+		seen[0] = engine.Shard{ID: s.id, Span: sc.span, Last: catalog.VShards - 1}
 		seen[0].View, err = s.view(ctx, req, table, sc)
 	}
 	if err != nil {
@@ -58,7 +59,12 @@ func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*v
 	}
 	memory := s.opts.Memory.Budget(s.cfg.WorkMem)
 	defer memory.Close()
-	if err := r.Run(ctx, seen, memory, sink); err != nil {
+	rows, err := r.Open(seen, small, memory)
+	defer func() { err = errors.Join(err, r.Close()) }()
+	if err != nil {
+		return nil, err
+	}
+	if err := exec.Drain(ctx, rows, sink); err != nil {
 		return nil, err
 	}
 	return s.reply(), nil
@@ -71,8 +77,8 @@ func (s *Shard) reply() *wire.ExecuteReply {
 // scope is what a read will look at, to judge which intents concern it.
 type scope struct {
 	coll catalog.ID
-	span document.Span // of a scan
-	keys [][]byte      // prefixes, of a read by key
+	span engine.Span // of a scan
+	keys [][]byte    // prefixes, of a read by key
 	// confirmed tells that a quorum has confirmed the lead since the read's timestamp was issued.
 	confirmed bool
 	query     bool // rows are read, and nothing rests on them but the answer
@@ -84,7 +90,7 @@ func scopeOf(op plan.Op, shard uint32) scope {
 	a := op.About()
 	switch {
 	case a.Scans:
-		return scope{coll: a.Table.ID, span: document.SpanOf(&a, shard)}
+		return scope{coll: a.Table.ID, span: engine.SpanOf(&a, shard)}
 	case a.Keys != nil:
 		return keyScope(a.Table.ID, a.Keys, shard)
 	}
@@ -436,69 +442,4 @@ func (s *Shard) checkIssued(ctx context.Context, ts uint64) error {
 			WithDetail("The timestamp %d was not issued yet; the newest is %d.", ts, fresh)
 	}
 	return nil
-}
-
-// kvGet reads one key.
-func (s *Shard) kvGet(ctx context.Context, req *wire.ExecuteRequest, op *plan.KVGet, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	t, err := s.table(ctx, op.Table)
-	if err != nil {
-		return nil, err
-	}
-	if err := t.Keeps(catalog.KeyValue); err != nil {
-		return nil, err
-	}
-	view, err := s.view(ctx, req, op.Table, keyScope(op.Table.ID, []plan.Key{op.Key}, s.id))
-	if err != nil {
-		return nil, err
-	}
-	v, err := view.Get(mvcc.AppendRow(nil, s.id, op.Table.ID, op.Key.Key))
-	if err == nil && v.Live(req.Now) && sink != nil {
-		b := value.NewBatch([]value.Type{value.Of(value.Bytea)}, 1)
-		b.AppendRow([]value.Value{value.NewString(value.Bytea, string(v.Payload()))})
-		err = sink(b)
-	}
-	return s.reply(), errors.Join(err, view.Close())
-}
-
-// kvScan reads keys in their order.
-func (s *Shard) kvScan(ctx context.Context, req *wire.ExecuteRequest, op *plan.KVScan, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
-	t, err := s.table(ctx, op.Table)
-	if err != nil {
-		return nil, err
-	}
-	if err := t.Keeps(catalog.KeyValue); err != nil {
-		return nil, err
-	}
-	sc := scopeOf(op, s.id)
-	view, err := s.view(ctx, req, op.Table, sc)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, view.Close()) }()
-	types := []value.Type{value.Of(value.Bytea), value.Of(value.Bytea), value.Of(value.Int8)}
-	b, bytes := value.NewBatch(types, 0), 0
-	err = document.Walk(ctx, view, sc.span, s.id, op.Table.ID, func(prefix []byte, v mvcc.Version) (bool, error) {
-		if !v.Live(req.Now) {
-			return true, nil
-		}
-		row := []value.Value{value.NewString(value.Bytea, string(mvcc.UserKey(prefix))), value.NewString(value.Bytea, string(v.Payload())), {}}
-		if e := v.Expiry(); e != 0 {
-			row[2] = value.NewInt(value.Int8, e)
-		}
-		b.AppendRow(row)
-		if bytes += len(prefix) + len(v.Value); b.N < exec.BatchRows && bytes < exec.BatchBytes {
-			return true, nil
-		}
-		err := sink(b)
-		b.Reset(types)
-		bytes = 0
-		return err == nil, err
-	})
-	if err == nil && b.N > 0 {
-		err = sink(b)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return s.reply(), nil
 }

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"nodedb.internal/services/catalog"
@@ -10,7 +9,6 @@ import (
 	"nodedb.internal/services/sequence"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
 )
 
 // leasesOf returns who may use what was drawn of a sequence. Caller holds s.mu.
@@ -52,44 +50,20 @@ func (s *Shard) setSequence(ctx context.Context, req *wire.ExecuteRequest, op *p
 }
 
 // readSequence returns where a sequence stands.
-func (s *Shard) readSequence(ctx context.Context, req *wire.ExecuteRequest, op *plan.ReadSequence, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
-	t, err := s.table(ctx, op.Table)
+func (s *Shard) readSequence(ctx context.Context, req *wire.ExecuteRequest, op *plan.ReadSequence, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	a := op.About()
+	q, err := s.newQuery(ctx, req, &a)
 	if err != nil {
-		return nil, err
-	}
-	if err := t.Keeps(catalog.Sequence); err != nil {
 		return nil, err
 	}
 	run := s.running()
 	s.grant(op.Table.ID, op.Gateway)
-	key := t.SequenceKey(s.id)
-	view, err := s.view(ctx, req, op.Table, scope{coll: op.Table.ID, keys: [][]byte{key}})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, view.Close()) }()
-	v, err := view.Get(key)
-	if err != nil {
-		return nil, err
-	}
-	state, err := document.SequenceState(v)
-	if err != nil {
-		return nil, err
-	}
-	if op.Gateway != "" { // only who leads knows of leases
-		if err := s.confirm(ctx, run); err != nil {
-			return nil, err
+	return s.runQuery(ctx, req, &a, q, func(b *value.Batch) error {
+		if op.Gateway != "" { // only who leads knows of leases
+			if err := s.confirm(ctx, run); err != nil {
+				return err
+			}
 		}
-	}
-	last := state.Last
-	if state.Stamp == 0 {
-		last = t.Desc.Sequence.Start
-	}
-	int8 := value.Of(value.Int8)
-	b := value.NewBatch([]value.Type{int8, value.Of(value.Bool), int8, int8}, 1)
-	b.AppendRow([]value.Value{
-		value.NewInt(value.Int8, last), value.NewBool(state.Called),
-		value.NewInt(value.Int8, int64(state.Epoch)), value.NewInt(value.Int8, int64(state.Stamp)),
+		return sink(b)
 	})
-	return s.reply(), sink(b)
 }

@@ -19,7 +19,8 @@ import (
 	"nodedb.internal/services/tso"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine"
+	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )
@@ -65,7 +66,7 @@ type Options struct {
 	Oracle   Oracle
 	Peers    Peers
 	Catalog  Catalog
-	Tables   *document.Tables
+	Tables   *engines.Tables
 	Detector *Detector
 	Surveys  Turn         // nil: tables are surveyed by ANALYZE only
 	Memory   *exec.Pool   // that reads keep rows in; nil is unlimited
@@ -490,7 +491,7 @@ func (s *Shard) assign(fresh uint64) (ts uint64, ok bool) {
 
 // table returns the descriptor that a plan was made with, made ready. It waits
 // for the catalog if the plan is newer.
-func (s *Shard) table(ctx context.Context, p plan.Table) (*document.Table, error) {
+func (s *Shard) table(ctx context.Context, p plan.Table) (engine.Table, error) {
 	snap := s.opts.Catalog.Current()
 	for {
 		if d := snap.At(p.ID, p.Version); d != nil {

@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/stats"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine"
 )
 
 // Statistics are made when somebody asks, and kept in the leader's memory: nothing is written,
@@ -83,7 +83,7 @@ func (s *Shard) glance(ctx context.Context, op *plan.Statistics, f *figures) err
 		return nil
 	}
 	changes := f.changes.Load()
-	sum, err := s.summarize(ctx, op, document.Glance)
+	sum, err := s.summarize(ctx, op, engine.Glance)
 	if err != nil {
 		return err
 	}
@@ -101,11 +101,11 @@ func (s *Shard) survey(ctx context.Context, op *plan.Statistics, f *figures) err
 	stamp, changes := f.stamp, f.changes.Load()
 	f.mu.Unlock()
 	// Later glances are held against this one, which errs as they do.
-	glanced, err := s.summarize(ctx, op, document.Glance)
+	glanced, err := s.summarize(ctx, op, engine.Glance)
 	if err != nil {
 		return err
 	}
-	sum, err := s.summarize(ctx, op, document.Survey)
+	sum, err := s.summarize(ctx, op, engine.Survey)
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (s *Shard) surveyQueued(t plan.Table, f *figures) {
 }
 
 // summarize looks at the newest rows.
-func (s *Shard) summarize(ctx context.Context, op *plan.Statistics, d document.Depth) (*stats.Summary, error) {
+func (s *Shard) summarize(ctx context.Context, op *plan.Statistics, d engine.Depth) (*stats.Summary, error) {
 	t, err := s.table(ctx, op.Table)
 	if err != nil {
 		return nil, err
@@ -165,6 +165,6 @@ func (s *Shard) summarize(ctx context.Context, op *plan.Statistics, d document.D
 	if err != nil {
 		return nil, err
 	}
-	sum, err := document.Summarize(ctx, t, view, s.id, d)
+	sum, err := t.Summarize(ctx, view, s.id, d)
 	return sum, errors.Join(err, view.Close())
 }

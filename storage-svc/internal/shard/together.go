@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -25,7 +25,7 @@ func ReadTogether(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest
 
 // views is view for each of the shards that are read together. The caller closes those in
 // seen, also after an error.
-func views(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen []document.Shard) (err error) {
+func views(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen []engine.Shard) (err error) {
 	if err := confirmAll(ctx, shards, req.ReadTS); err != nil {
 		return err
 	}
@@ -38,14 +38,14 @@ func views(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen 
 		}
 		sc := scope{coll: a.Table.ID, confirmed: true, query: true}
 		if a.Scans {
-			sc.span = document.SpanOf(&a, s.id)
+			sc.span = engine.SpanOf(&a, s.id)
 		}
 		for _, k := range a.Keys {
 			if p.First <= k.VShard && k.VShard <= p.Last {
 				sc.keys = append(sc.keys, mvcc.AppendRow(nil, s.id, sc.coll, k.Key))
 			}
 		}
-		seen[i] = document.Shard{ID: s.id, Span: sc.span, First: p.First, Last: p.Last}
+		seen[i] = engine.Shard{ID: s.id, Span: sc.span, First: p.First, Last: p.Last}
 		if seen[i].View, err = s.view(ctx, &one, a.Table, sc); err != nil {
 			return err
 		}

@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -58,7 +58,7 @@ type txn struct {
 	busy    int  // statements under way
 	lost    bool // the run ended, or the transaction was dropped
 	dep     uint64
-	rows    *document.Rows // what the statement under way returns
+	rows    *value.Batch // what the statement under way returns
 	// affected is how many rows are remembered as the answer of its commit.
 	affected int64
 	// keyShares is how many KEY SHARE locks it has taken.

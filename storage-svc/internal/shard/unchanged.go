@@ -8,7 +8,7 @@ import (
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -52,16 +52,16 @@ func (s *Shard) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prepa
 	if err != nil {
 		return nil, err
 	}
-	r, err := document.NewReader(t, req.Op, s.env(ctx, req), req.Now)
+	r, err := t.Reader(req.Op, s.env(ctx, req), req.Now)
 	if err != nil {
 		return nil, err
 	}
 	var undecided []doubt
-	var seen [2]document.Shard
+	var seen [2]engine.Shard
 	sc := scopeOf(req.Op, s.id)
 	sc.doubts = &undecided
 	for i, ts := range [...]uint64{req.Txn.Snapshot, req.ReadTS} {
-		seen[i] = document.Shard{ID: s.id, Span: sc.span}
+		seen[i] = engine.Shard{ID: s.id, Span: sc.span}
 		if seen[i].View, err = s.view(ctx, &wire.ExecuteRequest{Shard: req.Shard, Epoch: req.Epoch, ReadTS: ts}, table, sc); err != nil {
 			return nil, err
 		}

@@ -12,7 +12,9 @@ import (
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine"
+	"nodedb.internal/storage-svc/internal/engine/engines"
+	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -49,16 +51,19 @@ func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan
 	if err != nil {
 		return nil, err
 	}
-	if _, claims := op.(*plan.Claim); t.Desc.Closed && about.Class != plan.Locks && about.Class != plan.Maintains && !claims {
-		return nil, dberr.New(dberr.SchemaChanged, "a constraint of table %q is being added", t.Desc.Name)
+	if _, claims := op.(*plan.Claim); t.Desc().Closed && about.Class != plan.Locks && about.Class != plan.Maintains && !claims {
+		return nil, dberr.New(dberr.SchemaChanged, "a constraint of table %q is being added", t.Desc().Name)
+	}
+	if err := engines.Check(&about, t.Desc()); err != nil {
+		return nil, err
 	}
 	c := s.env(ctx, req)
 	c.Types = s.opts.Catalog.Current().SeenBy(catalog.DraftID(req.Txn.ID)) // checks may look at labels
-	w, err := document.NewWriter(t, op, s.id, c, req.Now)
+	w, err := t.Writer(op, s.id, c, req.Now)
 	if err != nil {
 		return nil, err
 	}
-	return &statement{s: s, req: req, op: op, about: about, table: about.Table, w: w, versioned: t.Desc.Versioned()}, nil
+	return &statement{s: s, req: req, op: op, about: about, table: about.Table, w: w, result: w.Result(), versioned: t.Desc().Versioned()}, nil
 }
 
 // space refuses writes while the disk is full; deletes make room.
@@ -78,7 +83,8 @@ type statement struct {
 	next      *statement   // in the bundle
 	about     plan.About
 	table     plan.Table
-	w         *document.Writer
+	w         engine.Writer
+	result    *engine.Result // of w
 	versioned bool
 	during    state.Run // the run that it was evaluated in
 	tx        *txn
@@ -105,18 +111,18 @@ func (st *statement) answer(ctx context.Context, reply *wire.ExecuteReply, err e
 // tell passes on RETURNING's rows, and the keys that have changed. Who has given up on the rows
 // meanwhile hears that the statement stands, if it is a transaction's: its locks are wanted.
 func (st *statement) tell(ctx context.Context, sink func(*value.Batch) error) error {
-	if rows := st.w.Rows; rows != nil && rows.Batch.N > 0 && sink != nil {
-		if err := sink(rows.Batch); err != nil && (ctx.Err() == nil || st.tx == nil || st.tx.implicit) {
+	if rows := st.result.Rows; rows != nil && rows.N > 0 && sink != nil {
+		if err := sink(rows); err != nil && (ctx.Err() == nil || st.tx == nil || st.tx.implicit) {
 			return err
 		}
 	}
-	if len(st.w.Claims) == 0 {
+	if len(st.result.Claims) == 0 {
 		return nil
 	}
 	if sink == nil {
 		return errSpreads
 	}
-	for _, b := range []*value.Batch{value.NewBatch(nil, 0), st.w.ClaimRows()} {
+	for _, b := range []*value.Batch{value.NewBatch(nil, 0), st.result.ClaimRows()} {
 		if err := sink(b); err != nil {
 			return err
 		}
@@ -205,10 +211,10 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 			return nil, nil, false, false, err
 		}
 	}
-	if len(st.w.Claims) > 0 {
+	if len(st.result.Claims) > 0 {
 		return nil, nil, false, false, errSpreads
 	}
-	reply = &wire.ExecuteReply{Affected: st.w.Affected}
+	reply = &wire.ExecuteReply{Affected: st.result.Affected}
 	if len(e.writes) == 0 {
 		// A read, then: later writes come after it.
 		s.maxRead = max(s.maxRead, fresh)
@@ -225,7 +231,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 		s.stamp(ent, ts)
 	}
 	reply.CommitTS = ts
-	s.remember(ent, st.req.Idempotency, reply, st.w.Rows)
+	s.remember(ent, st.req.Idempotency, reply, st.result.Rows)
 	cmd = newCommand()
 	cmd.durable = true
 	s.submit(ent, cmd)
@@ -275,17 +281,17 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		}
 	}
 	switch {
-	case implicit && len(st.w.Claims) > 0:
+	case implicit && len(st.result.Claims) > 0:
 		return nil, errSpreads
 	case implicit:
-		st.tx.affected = st.w.Affected
+		st.tx.affected = st.result.Affected
 		reply, err = s.commit(ctx, st.tx, st.req)
 	case st.req.Prepare != nil:
 		if _, err = st.finish(); err == nil {
 			reply, err = s.prepare(ctx, st.req, st.req.Prepare)
 		}
 	default:
-		if !st.holds() || st.w.Missed && st.about.Class == plan.Locks {
+		if !st.holds() || st.result.Missed && st.about.Class == plan.Locks {
 			// COMMIT will not come here, or, if the row was a parent, not come at all: that it
 			// was not there has to be so.
 			if err = s.confirm(ctx, st.during); err != nil {
@@ -300,7 +306,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 	if err != nil {
 		return nil, err
 	}
-	reply.Affected = st.w.Affected
+	reply.Affected = st.result.Affected
 	if len(reply.Marks) == 0 {
 		reply.VShards = st.vshards()
 	} else {
@@ -349,7 +355,7 @@ func (st *statement) enter(implicit bool) error {
 	tx.busy++
 	st.during = s.run
 	tx.undo = tx.undo[:0]
-	tx.rows = st.w.Rows
+	tx.rows = st.result.Rows
 	return nil
 }
 
@@ -414,12 +420,15 @@ func (st *statement) keyed(ctx context.Context) error {
 	})
 }
 
+// names tells whether the operation names existing rows, by their keys.
+func (st *statement) names() bool { return len(st.about.Keys) > 0 }
+
 // look finds out which of the rows that the operation names are there for the
 // statement: at the transaction's snapshot, or, before the first wait, in the
 // newest state. Others are neither waited for nor locked, whatever becomes of
 // them meanwhile.
 func (st *statement) look(ctx context.Context) (err error) {
-	if st.looked || !st.w.Names() {
+	if st.looked || !st.names() {
 		return nil
 	}
 	req := *st.req
@@ -429,9 +438,15 @@ func (st *statement) look(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, view.Close()) }()
+	w := st.w.(engine.RowWriter)
 	st.there = make([]bool, st.w.Targets())
 	for i := range st.there {
-		if st.there[i], err = st.w.Sees(view, i); err != nil {
+		prefix := mvcc.AppendRow(nil, st.s.id, st.table.ID, st.about.Keys[i].Key)
+		v, err := view.Get(prefix)
+		if err != nil {
+			return err
+		}
+		if st.there[i], err = w.Matches(prefix, v); err != nil {
 			return err
 		}
 	}
@@ -470,7 +485,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 				if !errors.As(err, &b) {
 					return nil, err
 				}
-				if look = st.w.Names() && !st.looked; look {
+				if look = st.names() && !st.looked; look {
 					return nil, nil
 				}
 				if skip, err := st.unwilling(); skip || err != nil {
@@ -596,19 +611,20 @@ func (st *statement) scanned(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, view.Close()) }()
-	walk, err := document.NewWalker(st.table.ID, document.Shard{ID: s.id, View: view, Span: document.SpanOf(&st.about, s.id)})
+	walk, err := engine.NewWalker(st.table.ID, engine.Shard{ID: s.id, View: view, Span: engine.SpanOf(&st.about, s.id)})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, walk.Close()) }()
+	w := st.w.(engine.RowWriter)
 	var keys [][]byte
 	var vshards []uint16
 	flush := func() error {
 		err := st.targets(ctx, len(keys), func(e *eval, i int) error {
-			if most > 0 && st.w.Affected >= most {
+			if most > 0 && st.result.Affected >= most {
 				return nil
 			}
-			return st.w.Row(e, keys[i], vshards[i])
+			return w.Row(e, keys[i], vshards[i])
 		})
 		keys, vshards = keys[:0:0], vshards[:0]
 		return err
@@ -617,7 +633,7 @@ func (st *statement) scanned(ctx context.Context) (err error) {
 	if most > 0 {
 		batch = min(most, chunk)
 	}
-	for most == 0 || st.w.Affected < most {
+	for most == 0 || st.result.Affected < most {
 		prefix, v, ok, err := walk.Next(ctx)
 		if err != nil {
 			return err
@@ -625,18 +641,18 @@ func (st *statement) scanned(ctx context.Context) (err error) {
 		if !ok {
 			break
 		}
-		if ok, err = st.w.Matches(prefix, v); err != nil {
+		if ok, err = w.Matches(prefix, v); err != nil {
 			return err
 		} else if !ok {
 			continue
 		}
 		keys, vshards = append(keys, bytes.Clone(prefix)), append(vshards, v.VShard())
 		// A row counts for Top once it is locked.
-		if top, before := st.about.Top, st.w.Affected; top > 0 || int64(len(keys)) == batch {
+		if top, before := st.about.Top, st.result.Affected; top > 0 || int64(len(keys)) == batch {
 			if err := flush(); err != nil {
 				return err
 			}
-			if st.w.Affected > before {
+			if st.result.Affected > before {
 				walk.Count(top)
 			}
 			batch = min(4*batch, chunk)

@@ -33,7 +33,7 @@ func BenchmarkUpdate(b *testing.B) {
 			clear(m.wrote)
 			set := []plan.Assign{{Column: 2, Value: call("+", column(1, int8Type), constant(1))}}
 			op := &plan.PointUpdate{Update: plan.Update{Source: itemSource(nil), Set: set}, Keys: []plan.Key{{VShard: 1, Key: itemKey(1)}}}
-			w, err := NewWriter(table, op, 1, &expr.Ctx{}, 0)
+			w, err := table.Writer(op, 1, &expr.Ctx{}, 0)
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/index"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -17,8 +18,8 @@ const maxClaims = 64 << 20
 
 // owned notes how a change of a row, which w.before and w.after hold, changes whose the
 // keys of a unique index are.
-func (w *Writer) owned(x *index.Index, before, after bool, pk []byte, vshard uint16) error {
-	if !x.Desc.Unique || w.table.Desc.Life != catalog.InUse {
+func (w *writer) owned(x *index.Index, before, after bool, pk []byte, vshard uint16) error {
+	if !x.Desc.Unique || w.table.desc.Life != catalog.InUse {
 		return nil // what is being built is claimed when it is there
 	}
 	var from, to plan.OwnedKey
@@ -54,8 +55,8 @@ func (w *Writer) owned(x *index.Index, before, after bool, pk []byte, vshard uin
 }
 
 // report notes a key that the gateway has to see to.
-func (w *Writer) report(k plan.OwnedKey) error {
-	w.Claims = append(w.Claims, k)
+func (w *writer) report(k plan.OwnedKey) error {
+	w.result.Claims = append(w.result.Claims, k)
 	if w.claimed += len(k.Key) + len(k.From) + len(k.To) + 32; w.claimed > maxClaims {
 		return dberr.New(dberr.ProgramLimitExceeded, "the statement changes more than %d MB of keys", maxClaims>>20).
 			WithHint("Change fewer rows at once.")
@@ -64,7 +65,7 @@ func (w *Writer) report(k plan.OwnedKey) error {
 }
 
 // claim makes a key the row's that k says, if it is free.
-func (w *Writer) claim(tx Tx, op *plan.Claim, k *plan.OwnedKey) error {
+func (w *writer) claim(tx engine.Tx, op *plan.Claim, k *plan.OwnedKey) error {
 	x := w.table.index(k.Index)
 	if x == nil || !x.Desc.Unique {
 		return dberr.New(dberr.SchemaChanged, "unique index %d is gone", k.Index)
@@ -113,7 +114,7 @@ func (w *Writer) claim(tx Tx, op *plan.Claim, k *plan.OwnedKey) error {
 
 // backfillKey claims a key that an old row had at op.At, or answers that the row has to be
 // read again.
-func (w *Writer) backfillKey(tx Tx, op *plan.BackfillKeys, k *plan.OwnedKey) error {
+func (w *writer) backfillKey(tx engine.Tx, op *plan.BackfillKeys, k *plan.OwnedKey) error {
 	x := w.table.index(k.Index)
 	if x == nil || !x.Desc.Claimed() {
 		return dberr.New(dberr.SchemaChanged, "unique index %d is gone", k.Index)
@@ -141,16 +142,16 @@ func (w *Writer) backfillKey(tx Tx, op *plan.BackfillKeys, k *plan.OwnedKey) err
 }
 
 // answer adds a row of one value to what the operation returns.
-func (w *Writer) answer(v value.Value) {
-	if w.Rows == nil {
-		w.Rows = &Rows{Batch: value.NewBatch([]value.Type{value.Of(value.Bytea)}, 0)}
+func (w *writer) answer(v value.Value) {
+	if w.result.Rows == nil {
+		w.result.Rows = value.NewBatch([]value.Type{value.Of(value.Bytea)}, 0)
 	}
-	w.Rows.Batch.AppendRow([]value.Value{v})
+	w.result.Rows.AppendRow([]value.Value{v})
 }
 
 // taken is the error for a key that another row has.
-func (w *Writer) taken(x *index.Index, key []byte) error {
-	d := w.table.Desc
+func (w *writer) taken(x *index.Index, key []byte) error {
+	d := w.table.desc
 	var names, texts []string
 	for _, p := range x.Desc.Parts {
 		v, rest, err := value.DecodeKey(p.Type, key, false, false)
@@ -174,22 +175,9 @@ func (w *Writer) taken(x *index.Index, key []byte) error {
 		On(d.Schema, d.Name).WithConstraint(x.Desc.Name)
 }
 
-// claimTypes are those of the batches that tell a gateway which keys a write changes.
-var claimTypes = []value.Type{int8, int8, value.Of(value.Bytea), value.Of(value.Bytea), value.Of(value.Bytea)}
-
-// ClaimRows returns the keys that the operation changes, as rows (see plan.ReadClaims).
-func (w *Writer) ClaimRows() *value.Batch {
-	b := value.NewBatch(claimTypes, len(w.Claims))
-	text := func(p []byte) value.Value { return value.NewString(value.Bytea, string(p)) }
-	for _, k := range w.Claims {
-		b.AppendRow([]value.Value{number(int64(k.Index)), number(int64(k.VShard)), text(k.Key), text(k.From), text(k.To)})
-	}
-	return b
-}
-
 // conflicts tells whether the row v is there and has the key in a unique index that the
 // proposed row r has.
-func (w *Writer) conflicts(id catalog.ID, r *plan.Row, v mvcc.Version) (bool, error) {
+func (w *writer) conflicts(id catalog.ID, r *plan.Row, v mvcc.Version) (bool, error) {
 	x := w.table.index(id)
 	if x == nil {
 		return false, dberr.New(dberr.SchemaChanged, "unique index %d is gone", id)

@@ -5,12 +5,13 @@ import (
 	"context"
 
 	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
 // Differs returns the prefix of a row that the read finds in one of two views of a shard, and that
 // has another version in the other one; nil if there is none. Limits do not count.
-func (r *Reader) Differs(ctx context.Context, seen [2]Shard) (row []byte, err error) {
+func (r *reader) Differs(ctx context.Context, seen [2]engine.Shard) (row []byte, err error) {
 	for i := 0; i < len(seen) && row == nil && err == nil; i++ {
 		err = r.each(ctx, &seen[i], func(prefix []byte, v mvcc.Version) (bool, error) {
 			// What is not newer than the first view is in it, too.
@@ -27,13 +28,13 @@ func (r *Reader) Differs(ctx context.Context, seen [2]Shard) (row []byte, err er
 	return row, err
 }
 
-// each is Walk over the rows that the read looks at.
-func (r *Reader) each(ctx context.Context, s *Shard, f func(prefix []byte, v mvcc.Version) (bool, error)) error {
+// each is engine.Walk over the rows that the read looks at.
+func (r *reader) each(ctx context.Context, s *engine.Shard, f func(prefix []byte, v mvcc.Version) (bool, error)) error {
 	if r.about.Scans {
-		return Walk(ctx, s.View, s.Span, s.ID, r.table.Desc.ID, f)
+		return engine.Walk(ctx, s.View, s.Span, s.ID, r.table.desc.ID, f)
 	}
 	for _, k := range r.about.Keys {
-		r.key = mvcc.AppendRow(r.key[:0], s.ID, r.table.Desc.ID, k.Key)
+		r.key = mvcc.AppendRow(r.key[:0], s.ID, r.table.desc.ID, k.Key)
 		v, err := s.View.Get(r.key)
 		if err != nil {
 			return err
@@ -49,7 +50,7 @@ func (r *Reader) each(ctx context.Context, s *Shard, f func(prefix []byte, v mvc
 }
 
 // mayPass tells whether a row passes the filter, or would make the read fail.
-func (r *Reader) mayPass(prefix []byte, v mvcc.Version) bool {
+func (r *reader) mayPass(prefix []byte, v mvcc.Version) bool {
 	if r.src.Filter == nil {
 		return true
 	}

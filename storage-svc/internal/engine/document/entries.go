@@ -7,12 +7,13 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/index"
 	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
 // put writes the row tuple and its entries in place of old, which is nil where
 // there was none. vals are the new values if the caller has them.
-func (w *Writer) put(tx Tx, prefix, pk []byte, vshard uint16, old *mvcc.Version, tuple []byte, vals []value.Value) error {
+func (w *writer) put(tx engine.Tx, prefix, pk []byte, vshard uint16, old *mvcc.Version, tuple []byte, vals []value.Value) error {
 	t := w.table
 	if len(t.indexes) > 0 || t.reports() {
 		var err error
@@ -37,25 +38,25 @@ func (w *Writer) put(tx Tx, prefix, pk []byte, vshard uint16, old *mvcc.Version,
 		}
 	}
 	tx.Put(prefix, mvcc.AppendValue(make([]byte, 0, 3+len(tuple)), vshard, tuple))
-	if w.Rows != nil {
+	if w.returns != nil {
 		return w.returning(prefix, vshard, tuple)
 	}
 	return nil
 }
 
-func (w *Writer) returning(prefix []byte, vshard uint16, tuple []byte) error {
-	row, err := w.Rows.layout.row(w.vals, prefix, mvcc.Version{Value: mvcc.AppendValue(nil, vshard, tuple)})
+func (w *writer) returning(prefix []byte, vshard uint16, tuple []byte) error {
+	row, err := w.returns.layout.row(w.vals, prefix, mvcc.Version{Value: mvcc.AppendValue(nil, vshard, tuple)})
 	if err != nil {
 		return err
 	}
 	w.vals = row
-	w.fill(w.Rows.layout, row)
-	return w.Rows.add(w.ctx, &w.batch)
+	w.fill(w.returns.layout, row)
+	return w.returns.add(w.ctx, &w.batch)
 }
 
 // remove deletes the row v and its entries.
-func (w *Writer) remove(tx Tx, prefix, pk []byte, vshard uint16, v mvcc.Version) error {
-	if w.Rows != nil {
+func (w *writer) remove(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.Version) error {
+	if w.returns != nil {
 		if err := w.returning(prefix, vshard, v.Payload()); err != nil {
 			return err
 		}
@@ -75,7 +76,7 @@ func (w *Writer) remove(tx Tx, prefix, pk []byte, vshard uint16, v mvcc.Version)
 
 // entries moves the index entries of a row from its old values to its new ones;
 // either is nil where there is no row.
-func (w *Writer) entries(tx Tx, pk []byte, vshard uint16, before, after []value.Value) error {
+func (w *writer) entries(tx engine.Tx, pk []byte, vshard uint16, before, after []value.Value) error {
 	if before != nil {
 		w.before.Set(before, vshard, pk)
 	}
@@ -121,6 +122,6 @@ func (w *Writer) entries(tx Tx, pk []byte, vshard uint16, before, after []value.
 }
 
 // header begins the key of an entry.
-func (w *Writer) header(x *index.Index) []byte {
-	return mvcc.AppendHeader(make([]byte, 0, 64), w.shard, w.table.Desc.ID, x.Desc.ID)
+func (w *writer) header(x *index.Index) []byte {
+	return mvcc.AppendHeader(make([]byte, 0, 64), w.shard, w.table.desc.ID, x.Desc.ID)
 }

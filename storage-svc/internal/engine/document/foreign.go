@@ -10,7 +10,7 @@ import (
 
 // reports tells whether who writes rows of the table says which keys change.
 func (t *Table) reports() bool {
-	return t.Desc.Life == catalog.InUse && (t.Desc.Referenced || len(t.Desc.ForeignKeys) > 0)
+	return t.desc.Life == catalog.InUse && (t.desc.Referenced || len(t.desc.ForeignKeys) > 0)
 }
 
 // referable is a unique index that foreign keys may refer to.
@@ -44,8 +44,8 @@ func (t *Table) key(columns []uint32, row []value.Value) (key []byte, nulls int)
 
 // refers notes the parents that a changed row has by foreign keys, and the keys that it loses, to
 // which others may refer. The gateway looks at both when the statement is through.
-func (w *Writer) refers(before, after []value.Value, pk []byte, vshard uint16) error {
-	d := w.table.Desc
+func (w *writer) refers(before, after []value.Value, pk []byte, vshard uint16) error {
+	d := w.table.desc
 	if d.Referenced && before != nil {
 		if err := w.loses(before, after, pk, vshard); err != nil {
 			return err
@@ -72,7 +72,7 @@ func (w *Writer) refers(before, after []value.Value, pk []byte, vshard uint16) e
 }
 
 // loses notes the keys that a row has no more, as plan.ReadClaims describes them.
-func (w *Writer) loses(before, after []value.Value, pk []byte, vshard uint16) error {
+func (w *writer) loses(before, after []value.Value, pk []byte, vshard uint16) error {
 	t := w.table
 	for _, k := range t.keys {
 		if !k.index.Referenced || after != nil && !t.differ(k.columns, before, after) {
@@ -95,8 +95,8 @@ func (w *Writer) loses(before, after []value.Value, pk []byte, vshard uint16) er
 			return err
 		}
 	}
-	if after != nil || t.Desc.HiddenKey {
+	if after != nil || t.desc.HiddenKey {
 		return nil
 	}
-	return w.report(plan.OwnedKey{Index: t.Desc.PrimaryKeyID, VShard: vshard, Key: slices.Clone(pk)})
+	return w.report(plan.OwnedKey{Index: t.desc.PrimaryKeyID, VShard: vshard, Key: slices.Clone(pk)})
 }

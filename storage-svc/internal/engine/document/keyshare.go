@@ -5,6 +5,7 @@ import (
 
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -15,16 +16,16 @@ import (
 const manyParents = 1 << 15
 
 // allKeys names that lock: a row without a key.
-func (w *Writer) allKeys() []byte { return mvcc.AppendRow(nil, w.shard, w.table.Desc.ID, nil) }
+func (w *writer) allKeys() []byte { return mvcc.AppendRow(nil, w.shard, w.table.desc.ID, nil) }
 
 // lockRow takes the lock that the operation needs on a row.
-func (w *Writer) lockRow(tx Tx, prefix []byte, mode plan.LockMode) error {
+func (w *writer) lockRow(tx engine.Tx, prefix []byte, mode plan.LockMode) error {
 	switch {
 	case w.lock == plan.NoLock && w.update == nil: // deletes
 		if err := w.mayLoseKeys(tx); err != nil {
 			return err
 		}
-	case mode == plan.ForKeyShare && w.table.Desc.Referenced && w.Names() && tx.KeyShares() >= manyParents:
+	case mode == plan.ForKeyShare && w.table.desc.Referenced && len(w.keys) > 0 && tx.KeyShares() >= manyParents:
 		if err := tx.Lock(w.allKeys(), mode); err != nil {
 			return err
 		}
@@ -34,7 +35,7 @@ func (w *Writer) lockRow(tx Tx, prefix []byte, mode plan.LockMode) error {
 }
 
 // pass waits for a lock and does not keep it.
-func pass(tx Tx, prefix []byte, mode plan.LockMode) error {
+func pass(tx engine.Tx, prefix []byte, mode plan.LockMode) error {
 	if err := tx.Lock(prefix, mode); err != nil {
 		return err
 	}
@@ -43,15 +44,15 @@ func pass(tx Tx, prefix []byte, mode plan.LockMode) error {
 }
 
 // mayLoseKeys waits for those who have locked all keys of the table.
-func (w *Writer) mayLoseKeys(tx Tx) error {
-	if !w.table.Desc.Referenced {
+func (w *writer) mayLoseKeys(tx engine.Tx) error {
+	if !w.table.desc.Referenced {
 		return nil
 	}
 	return pass(tx, w.allKeys(), plan.ForUpdate)
 }
 
 // lockKeys waits for the children of a row, if an update changes one of its keys.
-func (w *Writer) lockKeys(tx Tx, prefix []byte, before, after []value.Value) error {
+func (w *writer) lockKeys(tx engine.Tx, prefix []byte, before, after []value.Value) error {
 	if w.table.sameKeys(before, after) {
 		return nil
 	}
@@ -67,7 +68,7 @@ func (t *Table) sameKeys(a, b []value.Value) bool {
 }
 
 // saw keeps the version by which a row was found to be locked with KEY SHARE.
-func (w *Writer) saw(prefix []byte, v mvcc.Version) {
+func (w *writer) saw(prefix []byte, v mvcc.Version) {
 	if w.seen == nil {
 		w.seen = map[string][]byte{}
 	}
@@ -76,7 +77,7 @@ func (w *Writer) saw(prefix []byte, v mvcc.Version) {
 
 // asSeen returns the version of a locked row that the statement is about. At REPEATABLE READ a
 // row that has changed since the snapshot fails it, unless only its keys are locked and they have not.
-func (w *Writer) asSeen(tx Tx, prefix []byte, v mvcc.Version) (_ mvcc.Version, err error) {
+func (w *writer) asSeen(tx engine.Tx, prefix []byte, v mvcc.Version) (_ mvcc.Version, err error) {
 	seen := mvcc.Version{Value: w.seen[string(prefix)]}
 	delete(w.seen, string(prefix))
 	if s := tx.Snapshot(); s == 0 || v.TS <= s || v.Own {

@@ -2,7 +2,6 @@ package document
 
 import (
 	"context"
-	"errors"
 	"io"
 
 	"nodedb.internal/services/dberr"
@@ -10,14 +9,12 @@ import (
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Reader runs one read operation. Rows come from Run.
-type Reader struct {
-	// Small is how many rows it looks at before it fails with Spreads; 0: any number.
-	Small int
-
+// reader runs one read operation.
+type reader struct {
 	table  *Table
 	about  plan.About // the operation
 	src    *plan.Source
@@ -27,12 +24,13 @@ type Reader struct {
 	filter exec.Compiled
 	limit  limit
 
-	shards []Shard
-	walk   *Walker    // of a scan
-	keys   []plan.Key // yet to be read
-	looked int        // rows
-	batch  int        // rows to look at for the next batch
-	err    error      // what comes behind the rows so far; io.EOF at the end
+	shards []engine.Shard
+	small  int            // how many rows it looks at before it fails with Spreads; 0: any number
+	walk   *engine.Walker // of a scan
+	keys   []plan.Key     // yet to be read
+	looked int            // rows
+	batch  int            // rows to look at for the next batch
+	err    error          // what comes behind the rows so far; io.EOF at the end
 
 	key    []byte
 	vals   []value.Value
@@ -45,8 +43,8 @@ const firstBatch = 32
 
 var errLarge = dberr.New(dberr.Spreads, "the read is not small: each shard has to be asked by itself")
 
-// NewReader prepares op over t.
-func NewReader(t *Table, op plan.Op, c *expr.Ctx, now int64) (*Reader, error) {
+// Reader prepares a read of rows.
+func (t *Table) Reader(op plan.Op, c *expr.Ctx, now int64) (engine.Reader, error) {
 	a := op.About()
 	src := a.Source
 	if a.Class != plan.Reads || src == nil {
@@ -61,7 +59,7 @@ func NewReader(t *Table, op plan.Op, c *expr.Ctx, now int64) (*Reader, error) {
 			return nil, err
 		}
 	}
-	r := &Reader{table: t, about: a, src: src, ctx: c, now: now, layout: l, keys: a.Keys}
+	r := &reader{table: t, about: a, src: src, ctx: c, now: now, layout: l, keys: a.Keys}
 	if src.Filter != nil {
 		if r.filter, err = compile(src.Filter); err != nil {
 			return nil, err
@@ -71,27 +69,30 @@ func NewReader(t *Table, op plan.Op, c *expr.Ctx, now int64) (*Reader, error) {
 	return r, err
 }
 
-// Run reads shards as if they were one, and hands batches of rows to sink.
-func (r *Reader) Run(ctx context.Context, shards []Shard, budget *exec.Budget, sink func(*value.Batch) error) (err error) {
-	r.shards, r.batch = shards, exec.BatchRows
-	if r.Small == 0 && (r.about.Access.Index != 0 || r.src.Limit > 0 && r.src.Filter != nil) {
+// Open returns the rows of shards as if they were one.
+func (r *reader) Open(shards []engine.Shard, small int, budget *exec.Budget) (_ exec.Operator, err error) {
+	r.shards, r.small, r.batch = shards, small, exec.BatchRows
+	if r.small == 0 && (r.about.Access.Index != 0 || r.src.Limit > 0 && r.src.Filter != nil) {
 		r.batch = firstBatch
 	}
 	if r.about.Scans {
-		if r.walk, err = NewWalker(r.table.Desc.ID, shards...); err != nil {
-			return err
+		if r.walk, err = engine.NewWalker(r.table.desc.ID, shards...); err != nil {
+			return nil, err
 		}
-		defer func() { err = errors.Join(err, r.walk.Close()) }()
 	}
-	root, err := r.pipeline(budget)
-	if err != nil {
-		return err
+	return r.pipeline(budget)
+}
+
+// Close ends the scan, if there is one.
+func (r *reader) Close() error {
+	if r.walk == nil {
+		return nil
 	}
-	return exec.Drain(ctx, root, sink)
+	return r.walk.Close()
 }
 
 // pipeline puts order, projection and aggregates over the rows.
-func (r *Reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
+func (r *reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
 	var op exec.Operator = exec.SourceFunc(r.fill)
 	src := r.src
 	if src.Aggregate != nil {
@@ -120,7 +121,7 @@ func (r *Reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
 
 // fill is the source: the next rows that pass the filter, within the limits. Those before one
 // that fails come first.
-func (r *Reader) fill(ctx context.Context, b *value.Batch) error {
+func (r *reader) fill(ctx context.Context, b *value.Batch) error {
 	for r.err == nil {
 		r.err = r.gather(ctx, b)
 		r.batch = min(4*r.batch, exec.BatchRows)
@@ -140,7 +141,7 @@ func (r *Reader) fill(ctx context.Context, b *value.Batch) error {
 
 // gather fills b with the next rows, and notes which have passed. Each is judged as it comes,
 // so that none is read that no limit needs.
-func (r *Reader) gather(ctx context.Context, b *value.Batch) error {
+func (r *reader) gather(ctx context.Context, b *value.Batch) error {
 	b.Reset(r.layout.all)
 	r.passed = r.passed[:0]
 	for bytes := 0; b.N < r.batch && bytes < exec.BatchBytes; {
@@ -151,7 +152,7 @@ func (r *Reader) gather(ctx context.Context, b *value.Batch) error {
 		if !ok {
 			return io.EOF
 		}
-		if r.looked++; r.Small > 0 && r.looked > r.Small {
+		if r.looked++; r.small > 0 && r.looked > r.small {
 			return errLarge
 		}
 		if !v.Live(r.now) {
@@ -170,7 +171,7 @@ func (r *Reader) gather(ctx context.Context, b *value.Batch) error {
 }
 
 // judge lets the last row of b pass, or not. io.EOF says that no more rows are needed.
-func (r *Reader) judge(b *value.Batch) error {
+func (r *reader) judge(b *value.Batch) error {
 	if r.filter.Eval != nil {
 		if v, err := r.filter.Eval(r.ctx, b, b.N-1); err != nil || !v.IsTrue() {
 			return err
@@ -189,7 +190,7 @@ func (r *Reader) judge(b *value.Batch) error {
 	return err
 }
 
-func (r *Reader) next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bool, err error) {
+func (r *reader) next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bool, err error) {
 	if r.walk != nil {
 		return r.walk.Next(ctx)
 	}
@@ -198,7 +199,7 @@ func (r *Reader) next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bo
 		r.keys = r.keys[1:]
 		for i := range r.shards {
 			if s := &r.shards[i]; s.First <= k.VShard && k.VShard <= s.Last {
-				r.key = mvcc.AppendRow(r.key[:0], s.ID, r.table.Desc.ID, k.Key)
+				r.key = mvcc.AppendRow(r.key[:0], s.ID, r.table.desc.ID, k.Key)
 				v, err = s.View.Get(r.key)
 				return r.key, v, true, err
 			}

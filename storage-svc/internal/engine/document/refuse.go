@@ -9,9 +9,9 @@ import (
 )
 
 func notNull(t *Table, column int, vals []value.Value) error {
-	name := t.Desc.Columns[column].Name
-	e := dberr.New(dberr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", name, t.Desc.Name).
-		WithRow(t.shown(vals)).On(t.Desc.Schema, t.Desc.Name)
+	name := t.desc.Columns[column].Name
+	e := dberr.New(dberr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", name, t.desc.Name).
+		WithRow(t.shown(vals)).On(t.desc.Schema, t.desc.Name)
 	e.Column = name
 	return e
 }
@@ -23,14 +23,14 @@ func (t *Table) shown(vals []value.Value) (row []string) {
 		if !v.IsNull() {
 			text = value.TextOf(v, nil)
 		}
-		row = append(row, t.Desc.Columns[i].Name, text)
+		row = append(row, t.desc.Columns[i].Name, text)
 	}
 	return row
 }
 
 // duplicate is the error of an insert whose key is taken.
-func (w *Writer) duplicate(r *plan.Row) error {
-	d := w.table.Desc
+func (w *writer) duplicate(r *plan.Row) error {
+	d := w.table.desc
 	vals, err := w.table.decode(nil, r.Tuple)
 	if err != nil {
 		return err

@@ -38,10 +38,10 @@ func (t *Table) newLayout(ids []uint32, types []value.Type) (*layout, error) {
 		}
 		p := t.position(id)
 		if p < 0 {
-			return nil, dberr.New(dberr.SchemaChanged, "collection %q has no column %d any more", t.Desc.Name, id)
+			return nil, dberr.New(dberr.SchemaChanged, "collection %q has no column %d any more", t.desc.Name, id)
 		}
 		if l.types[i].Kind != t.types[p].Kind {
-			return nil, dberr.New(dberr.SchemaChanged, "column %q has another type now", t.Desc.Columns[p].Name)
+			return nil, dberr.New(dberr.SchemaChanged, "column %q has another type now", t.desc.Columns[p].Name)
 		}
 		l.missing = append(l.missing, t.missing[p])
 	}
@@ -133,9 +133,9 @@ func compileAll(es []expr.Expr) ([]exec.Compiled, error) {
 	return cs, nil
 }
 
-// Rows collects what RETURNING yields.
-type Rows struct {
-	Batch  *value.Batch
+// projector collects what RETURNING yields.
+type projector struct {
+	batch  *value.Batch
 	layout *layout
 	exprs  []exec.Compiled
 	row    []value.Value
@@ -144,16 +144,16 @@ type Rows struct {
 // maxReturned bounds what a statement may return of one shard.
 const maxReturned = 64 << 20
 
-func newRows(l *layout, project []expr.Expr) (*Rows, error) {
+func newProjector(l *layout, project []expr.Expr) (*projector, error) {
 	cs, err := compileAll(project)
 	if err != nil {
 		return nil, err
 	}
-	return &Rows{Batch: value.NewBatch(exec.Types(cs), 0), layout: l, exprs: cs}, nil
+	return &projector{batch: value.NewBatch(exec.Types(cs), 0), layout: l, exprs: cs}, nil
 }
 
 // add evaluates the projection over the only row of b.
-func (r *Rows) add(c *expr.Ctx, b *value.Batch) error {
+func (r *projector) add(c *expr.Ctx, b *value.Batch) error {
 	r.row = r.row[:0]
 	for i := range r.exprs {
 		v, err := r.exprs[i].Eval(c, b, 0)
@@ -162,8 +162,8 @@ func (r *Rows) add(c *expr.Ctx, b *value.Batch) error {
 		}
 		r.row = append(r.row, v)
 	}
-	r.Batch.AppendRow(r.row)
-	if r.Batch.N%16 == 0 && r.Batch.Bytes() > maxReturned {
+	r.batch.AppendRow(r.row)
+	if r.batch.N%16 == 0 && r.batch.Bytes() > maxReturned {
 		return dberr.New(dberr.ProgramLimitExceeded, "the statement returns more than %d MB", maxReturned>>20).
 			WithHint("Write in smaller portions, or without RETURNING.")
 	}

@@ -11,22 +11,23 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/stats"
 	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Depth says how closely Summarize looks.
-type Depth struct {
+// effort is what a depth comes to.
+type effort struct {
 	width   int // ranges that are followed at a time
 	stretch int // rows that are read of each
 	sample  int // rows that common values and bounds come of
 }
 
-var (
-	// Glance reads all of 500 rows, and some 250 more each time that they double.
-	Glance = Depth{width: 16, stretch: 16, sample: 256}
-	// Survey reads all of 250,000 rows, and some 130,000 more each time that they double.
-	Survey = Depth{width: 512, stretch: 256, sample: 2048}
-)
+var efforts = [...]effort{
+	// All of 500 rows are read, and some 250 more each time that they double.
+	engine.Glance: {width: 16, stretch: 16, sample: 256},
+	// All of 250,000 rows are read, and some 130,000 more each time that they double.
+	engine.Survey: {width: 512, stretch: 256, sample: 2048},
+}
 
 const (
 	firstStretch = 512       // rows: small tables are counted, however their keys lie
@@ -46,14 +47,15 @@ type keyRange struct {
 // key and its last. Where that makes too many ranges, one of two neighbours goes on for both:
 // Knuth's estimate of a tree (1975, "Estimating the efficiency of backtrack programs") along many
 // paths. Sizes of files would not do: they know nothing of rows in memory, and count old versions.
-func Summarize(ctx context.Context, t *Table, view *mvcc.View, shard uint32, d Depth) (*stats.Summary, error) {
+func (t *Table) Summarize(ctx context.Context, view *mvcc.View, shard uint32, depth engine.Depth) (*stats.Summary, error) {
+	d := efforts[depth]
 	r := rand.New(rand.NewPCG(uint64(shard), 0))
 	s := &surveyor{table: t, view: view}
-	if t.Desc.Engine == catalog.KeyValue { // its values need not be tuples
-		s.table = &Table{Desc: &catalog.Collection{}}
+	if t.opaque != nil {
+		s.table = &Table{desc: &catalog.Collection{}}
 	}
-	s.into = stats.NewCollector(s.table.Desc, d.sample, r)
-	lower, upper := mvcc.IndexSpan(shard, t.Desc.ID, 0, nil, nil)
+	s.into = stats.NewCollector(s.table.desc, d.sample, r)
+	lower, upper := mvcc.IndexSpan(shard, t.desc.ID, 0, nil, nil)
 	ranges, rows := []keyRange{{lower, upper, 1}}, firstStretch
 	for range maxRounds {
 		var halves []keyRange

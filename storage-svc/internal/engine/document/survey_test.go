@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/stats"
 	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -24,7 +25,7 @@ func intKey(parts ...int) (key []byte) {
 
 // filled returns rows that are not on disk yet: their numbers, and 50 values by turns.
 func filled(t testing.TB, key func(int) []byte) (*Table, *mvcc.View) {
-	table, err := NewTable(&catalog.Collection{ID: 9, Columns: []catalog.Column{{ID: 1, Type: int8Type}, {ID: 2, Type: int8Type}}})
+	table, err := NewTable(&catalog.Collection{ID: 9, Columns: []catalog.Column{{ID: 1, Type: int8Type}, {ID: 2, Type: int8Type}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,12 +55,12 @@ func TestSummarize(t *testing.T) {
 		"text":        func(i int) []byte { return fmt.Appendf(nil, "user%d", i) },
 	} {
 		table, view := filled(t, key)
-		for d, factor := range map[Depth]float64{Glance: 2, Survey: 1.1} {
-			sum, err := Summarize(t.Context(), table, view, 1, d)
+		for d, factor := range map[engine.Depth]float64{engine.Glance: 2, engine.Survey: 1.1} {
+			sum, err := table.Summarize(t.Context(), view, 1, d)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if sum.Whole() != (d == Survey) || d == Survey && sum.Rows != surveyed {
+			if sum.Whole() != (d == engine.Survey) || d == engine.Survey && sum.Rows != surveyed {
 				t.Errorf("%s, %v: %v rows, all read: %v", name, d, sum.Rows, sum.Whole())
 			}
 			got := stats.Merge([]*stats.Summary{sum}, 1)
@@ -77,11 +78,11 @@ func TestSummarize(t *testing.T) {
 
 func BenchmarkSummarize(b *testing.B) {
 	table, view := filled(b, func(i int) []byte { return intKey(i) })
-	for name, d := range map[string]Depth{"glance": Glance, "survey": Survey} {
+	for name, d := range map[string]engine.Depth{"glance": engine.Glance, "survey": engine.Survey} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := Summarize(b.Context(), table, view, 1, d); err != nil {
+				if _, err := table.Summarize(b.Context(), view, 1, d); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -1,38 +1,33 @@
-// Package document evaluates the operations on document collections and tables, and
-// those on key-value collections and sequences: which versions of rows and index
-// entries a write produces, which keys of unique indexes and foreign keys it changes,
-// and which rows a read yields.
-//
-// It knows neither replication nor transactions: reads go through a mvcc.View,
-// writes through a Tx, whose owner decides when a lock is waited for, at which
-// timestamp versions become visible and how they are made durable.
 package document
 
 import (
 	"fmt"
-	"sync"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/index"
+	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
 )
 
 // Table is a descriptor made ready: which columns rows have, and how their index
 // entries come about. It is immutable.
 type Table struct {
-	Desc    *catalog.Collection
+	desc    *catalog.Collection
 	ids     []uint32 // of all columns, ascending
 	types   []value.Type
 	missing []value.Value // what absent columns are
 	nulls   []uint32      // columns whose NULLs are written down: those with a Missing value
 	indexes []*index.Index
 	keys    []referable
+	opaque  error // see NewTable
 }
 
-// NewTable compiles a descriptor.
-func NewTable(c *catalog.Collection) (*Table, error) {
-	t := &Table{Desc: c}
+// NewTable compiles a descriptor. An engine whose values need not be tuples gives opaque: the error of
+// meeting such a value as a row, which is no damage then. Its statistics know no columns.
+func NewTable(c *catalog.Collection, opaque error) (*Table, error) {
+	t := &Table{desc: c, opaque: opaque}
 	for i := range c.Columns {
 		col := &c.Columns[i]
 		t.ids = append(t.ids, col.ID)
@@ -61,6 +56,14 @@ func NewTable(c *catalog.Collection) (*Table, error) {
 	return t, nil
 }
 
+// Desc returns the descriptor.
+func (t *Table) Desc() *catalog.Collection { return t.desc }
+
+// Query refuses: all reads of this engine are of rows.
+func (t *Table) Query(op plan.Op, _ uint32, _ int64) (engine.Query, error) {
+	return nil, dberr.New(dberr.Internal, "operation %T is no query", op)
+}
+
 // position returns where a column stands in ids, -1 if it is not there.
 func (t *Table) position(id uint32) int {
 	for i, have := range t.ids {
@@ -77,6 +80,14 @@ func (t *Table) decode(dst []value.Value, tuple []byte) ([]value.Value, error) {
 	return dst, t.unreadable(value.DecodeTuple(tuple, t.ids, t.types, dst))
 }
 
+// unreadable returns the error of decoding a row.
+func (t *Table) unreadable(err error) error {
+	if err != nil && t.opaque != nil {
+		return t.opaque
+	}
+	return err
+}
+
 // encode makes the tuple of a row.
 func (t *Table) encode(vals []value.Value) []byte {
 	if len(t.nulls) == 0 {
@@ -87,7 +98,7 @@ func (t *Table) encode(vals []value.Value) []byte {
 
 // inUse refuses to find rows by an index that does not have all of them.
 func (t *Table) inUse(id catalog.ID) error {
-	if x := t.Desc.Index(id); x == nil || x.State != catalog.Public {
+	if x := t.desc.Index(id); x == nil || x.State != catalog.Public {
 		return dberr.New(dberr.SchemaChanged, "index %d is not in use", id)
 	}
 	return nil
@@ -101,41 +112,4 @@ func (t *Table) index(id catalog.ID) *index.Index {
 		}
 	}
 	return nil
-}
-
-// Tables keeps the Tables of the descriptors in use. It is safe for concurrent
-// use.
-type Tables struct {
-	mu sync.Mutex
-	m  map[tableKey]*Table
-}
-
-type tableKey struct {
-	id      catalog.ID
-	version uint32
-}
-
-// maxTables bounds the cache; a full one starts anew.
-const maxTables = 4096
-
-// Of returns the Table of a descriptor.
-func (ts *Tables) Of(c *catalog.Collection) (*Table, error) {
-	k := tableKey{c.ID, c.Version}
-	ts.mu.Lock()
-	t := ts.m[k]
-	ts.mu.Unlock()
-	if t != nil && t.Desc == c {
-		return t, nil
-	}
-	t, err := NewTable(c)
-	if err != nil {
-		return nil, fmt.Errorf("collection %q: %w", c.Name, err)
-	}
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	if ts.m == nil || len(ts.m) >= maxTables {
-		ts.m = map[tableKey]*Table{}
-	}
-	ts.m[k] = t
-	return t, nil
 }

@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/index"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -42,18 +43,18 @@ func (m *memory) Put(prefix, val []byte) {
 }
 
 // run evaluates op as one statement.
-func (m *memory) run(t *Table, op plan.Op, now int64) (*Writer, error) {
+func (m *memory) run(t *Table, op plan.Op, now int64) (*engine.Result, error) {
 	clear(m.wrote)
-	w, err := NewWriter(t, op, 1, &expr.Ctx{}, now)
+	w, err := t.Writer(op, 1, &expr.Ctx{}, now)
 	if err != nil {
 		return nil, err
 	}
 	for i := range w.Targets() {
 		if err := w.Do(m, i); err != nil {
-			return w, err
+			return w.Result(), err
 		}
 	}
-	return w, nil
+	return w.Result(), nil
 }
 
 var (
@@ -110,7 +111,7 @@ func newItems(t testing.TB, change ...func(*catalog.Collection)) *Table {
 	for _, f := range change {
 		f(c)
 	}
-	table, err := NewTable(c)
+	table, err := NewTable(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -262,7 +263,7 @@ func TestAddedColumns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := w.Rows.Batch
+		b := w.Rows
 		if b.N != 2 || b.Cols[0].At(0).IsNull() || b.Cols[0].At(0).Int() != 7 || !b.Cols[0].At(1).IsNull() {
 			t.Fatalf("the added column is %v and %v, want 7 and NULL", b.Cols[0].At(0), b.Cols[0].At(1))
 		}

@@ -1,4 +1,4 @@
-package document
+package kv
 
 import (
 	"math"
@@ -6,13 +6,39 @@ import (
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
+// memory is as much of a Tx as keys need, over a map; every lock is free.
+type memory struct {
+	engine.Tx
+	vals map[string][]byte
+}
+
+func (m *memory) Lock([]byte, plan.LockMode) error { return nil }
+func (m *memory) Put(prefix, val []byte)           { m.vals[string(prefix)] = val }
+
+func (m *memory) Get(prefix []byte) (mvcc.Version, error) {
+	return mvcc.Version{Value: m.vals[string(prefix)]}, nil
+}
+
+// run evaluates op as one statement.
+func (m *memory) run(t engine.Table, op plan.Op, now int64) (*engine.Result, error) {
+	w, err := t.Writer(op, 1, nil, now)
+	if err != nil {
+		return nil, err
+	}
+	return w.Result(), w.Do(m, 0)
+}
+
 // Keys come and go by NX, XX, time and deletion.
 func TestKeyValues(t *testing.T) {
-	table := newItems(t, func(c *catalog.Collection) { c.Engine, c.Indexes = catalog.KeyValue, nil })
-	m := newMemory()
+	table, err := Engine{}.Open(&catalog.Collection{ID: 100, Engine: catalog.KeyValue})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &memory{vals: map[string][]byte{}}
 	k := plan.Key{VShard: 3, Key: []byte("k")}
 	now := int64(1_000_000)
 	put := func(val string, ttl int64, nx, xx bool) int64 {

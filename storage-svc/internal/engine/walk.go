@@ -1,4 +1,4 @@
-package document
+package engine
 
 import (
 	"bytes"
@@ -55,14 +55,6 @@ func (sp *Span) check() error {
 		end = p.Upper
 	}
 	return nil
-}
-
-// Shard is what a read sees of one shard.
-type Shard struct {
-	ID          uint32
-	View        *mvcc.View
-	Span        Span   // of a scan
-	First, Last uint16 // of a read by key: the vshards that are looked for here
 }
 
 // Walk calls f for every row of a span until f returns false; prefix and version

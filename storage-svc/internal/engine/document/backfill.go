@@ -1,0 +1,47 @@
+package document
+
+import (
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/storage-svc/internal/engine"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// backfill adds the entry of an old row to an index that is being built. Rows
+// that are written meanwhile add theirs themselves.
+func (w *writer) backfill(tx engine.Tx, op *plan.BackfillIndex, prefix []byte) error {
+	// Not while somebody is about to write the row: his timestamp may lie below
+	// ours, and his tombstone for an old entry with it.
+	if err := tx.Lock(prefix, plan.ForShare); err != nil {
+		return err
+	}
+	v, err := tx.Get(prefix)
+	if err != nil || !v.Exists() {
+		return err
+	}
+	return w.backfillRow(tx, op, prefix, v)
+}
+
+func (w *writer) backfillRow(tx engine.Tx, op *plan.BackfillIndex, prefix []byte, v mvcc.Version) (err error) {
+	t := w.table
+	if w.old, err = t.decode(w.old, v.Payload()); err != nil {
+		return err
+	}
+	x := t.index(op.Index)
+	if x == nil {
+		return dberr.New(dberr.SchemaChanged, "index %d is gone", op.Index)
+	}
+	w.after.Set(w.old, v.VShard(), mvcc.UserKey(prefix))
+	key, val, err := x.Entry(w.header(x), w.ctx, &w.after)
+	if err != nil || key == nil {
+		return err
+	}
+	have, err := tx.Get(key)
+	if err != nil {
+		return err
+	}
+	if !have.Exists() {
+		tx.Put(key, mvcc.AppendValue(nil, v.VShard(), val))
+	}
+	return nil
+}

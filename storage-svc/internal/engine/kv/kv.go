@@ -1,0 +1,53 @@
+// Package kv is the engine of key-value collections. A key has one value, without older versions, and
+// may have a time of expiry. SQL sees the keys whose values are tuples as rows.
+package kv
+
+import (
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/storage-svc/internal/engine"
+	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// Engine keeps values by their keys.
+type Engine struct{}
+
+func (Engine) Name() catalog.Engine { return catalog.KeyValue }
+func (Engine) Noun() string         { return "a key-value collection" }
+
+// Open makes a collection ready.
+func (Engine) Open(c *catalog.Collection) (engine.Table, error) {
+	rows, err := document.NewTable(c, errEntries)
+	if err != nil {
+		return nil, err
+	}
+	return &table{rows}, nil
+}
+
+// errEntries is what SQL gets of a value that is no tuple.
+var errEntries error = dberr.New(dberr.FeatureNotSupported, "this is not supported on a key-value collection that has entries").
+	WithHint("TRUNCATE empties it outside of blocks and scripts.")
+
+// table adds the operations on keys to those about rows.
+type table struct{ *document.Table }
+
+func (t *table) Writer(op plan.Op, shard uint32, c *expr.Ctx, now int64) (engine.Writer, error) {
+	switch op.(type) {
+	case *plan.KVPut, *plan.KVDelete:
+		return &writer{op: op, coll: t.Desc().ID, shard: shard, now: now}, nil
+	}
+	return t.Table.Writer(op, shard, c, now)
+}
+
+func (t *table) Query(op plan.Op, shard uint32, now int64) (engine.Query, error) {
+	switch op := op.(type) {
+	case *plan.KVGet:
+		return &get{key: [1][]byte{mvcc.AppendRow(nil, shard, t.Desc().ID, op.Key.Key)}, now: now}, nil
+	case *plan.KVScan:
+		return &scan{coll: t.Desc().ID, now: now}, nil
+	}
+	return t.Table.Query(op, shard, now)
+}

@@ -1,0 +1,79 @@
+package sequence
+
+import (
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/sequence"
+	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/engine"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// writer evaluates an operation that moves a sequence.
+type writer struct {
+	result engine.Result
+	table  *table
+	op     plan.Op
+	shard  uint32
+}
+
+func (w *writer) Targets() int           { return 1 }
+func (w *writer) Result() *engine.Result { return &w.result }
+
+func (w *writer) Do(tx engine.Tx, _ int) error {
+	switch op := w.op.(type) {
+	case *plan.DrawValues:
+		return w.draw(tx, op)
+	case *plan.SetSequence:
+		return w.set(tx, op)
+	case *plan.ReturnValues:
+		return w.giveBack(tx, op)
+	}
+	return dberr.New(dberr.Internal, "operation %T is no write", w.op)
+}
+
+// move replaces a sequence's state by what change makes of it.
+func (w *writer) move(tx engine.Tx, change func(s sequence.State) sequence.State) error {
+	prefix := w.table.key(w.shard)
+	if err := tx.Lock(prefix, plan.ForUpdate); err != nil {
+		return err
+	}
+	v, err := tx.Get(prefix)
+	if err != nil {
+		return err
+	}
+	s, err := stateOf(v)
+	if err != nil {
+		return err
+	}
+	next := change(s)
+	if next == s {
+		tx.Unlock(prefix, false)
+		return nil
+	}
+	tx.Put(prefix, mvcc.AppendValue(nil, plan.SequenceVShard(w.table.Desc().ID), next.Append(nil)))
+	w.result.Affected++
+	return nil
+}
+
+func (w *writer) draw(tx engine.Tx, op *plan.DrawValues) error {
+	return w.move(tx, func(s sequence.State) sequence.State {
+		s, r := s.Draw(w.table.Desc().Sequence, op.Count)
+		w.result.Rows = value.NewBatch([]value.Type{int8, int8, int8, int8, int8}, 1)
+		w.result.Rows.AppendRow([]value.Value{number(r.First), number(r.Step), number(r.Count), number(int64(r.Epoch)), number(int64(r.Stamp))})
+		return s
+	})
+}
+
+func (w *writer) set(tx engine.Tx, op *plan.SetSequence) error {
+	return w.move(tx, func(s sequence.State) sequence.State {
+		if op.Keep {
+			return s.Alter(w.table.Desc().Sequence)
+		}
+		return s.Set(op.Last, op.Called)
+	})
+}
+
+func (w *writer) giveBack(tx engine.Tx, op *plan.ReturnValues) error {
+	return w.move(tx, func(s sequence.State) sequence.State { return s.GiveBack(op.Rest) })
+}

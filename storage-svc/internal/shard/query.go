@@ -1,0 +1,60 @@
+package shard
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/engine"
+	"nodedb.internal/storage-svc/internal/engine/engines"
+)
+
+// query runs a read that is an engine's own.
+func (s *Shard) query(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	q, err := s.newQuery(ctx, req, a)
+	if err != nil {
+		return nil, err
+	}
+	return s.runQuery(ctx, req, a, q, sink)
+}
+
+// newQuery has the engine prepare the request's operation, which says a of itself.
+func (s *Shard) newQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About) (engine.Query, error) {
+	t, err := s.table(ctx, a.Table)
+	if err != nil {
+		return nil, err
+	}
+	if err := engines.Check(a, t.Desc()); err != nil {
+		return nil, err
+	}
+	return t.Query(req.Op, s.id, req.Now)
+}
+
+// runQuery fixes the view that q needs, and hands its batches to sink.
+func (s *Shard) runQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, q engine.Query, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
+	sc := scope{coll: a.Table.ID, keys: q.Keys()}
+	if sc.keys == nil {
+		sc.span = engine.SpanOf(a, s.id)
+	}
+	view, err := s.view(ctx, req, a.Table, sc)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, q.Close(), view.Close()) }()
+	for seen := (engine.Shard{ID: s.id, View: view, Span: sc.span, Last: catalog.VShards - 1}); ; {
+		b, err := q.Next(ctx, seen)
+		switch {
+		case err != nil:
+			return nil, err
+		case b == nil:
+			return s.reply(), nil
+		case sink != nil:
+			if err := sink(b); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
