@@ -3,8 +3,6 @@ package shard
 import (
 	"context"
 	"errors"
-	"slices"
-	"sync"
 	"time"
 
 	"nodedb.internal/services/catalog"
@@ -161,94 +159,6 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 	return reply, cmd, nil
 }
 
-// end turns the intents of p into versions at commit, or removes them (0).
-// Caller holds s.mu.
-func (s *Shard) end(ent *entry, p *prepared, commit uint64) {
-	if p.ending != 0 {
-		return
-	}
-	p.outcome, p.commit = wire.Aborted, 0
-	if commit != 0 {
-		p.outcome, p.commit = wire.Committed, commit
-		// Learned before anybody that the locks release is evaluated.
-		s.stamp(ent, commit)
-		for _, w := range p.writes {
-			if w.val != nil {
-				s.set(ent, w.prefix, w.val, commit, w.versioned)
-			}
-		}
-		s.commitArea(ent, p.tx, commit)
-	} else if a := p.tx.area; a != nil {
-		p.tx.area = nil
-		s.early = slices.DeleteFunc(s.early, func(b *area) bool { return a == b })
-		s.wipe(ent, a.number)
-	}
-	for _, vs := range p.vshards {
-		s.setQuiet(ent, markKey(s.id, vs, p.id), nil)
-	}
-	s.endPrepared(p, ent)
-}
-
-// endLazily is end for an entry that nobody is to wait for, readers neither. Caller holds s.mu.
-func (s *Shard) endLazily(ent *entry, p *prepared, commit uint64) {
-	p.told = p.tx.area == nil && !slices.ContainsFunc(p.writes, func(w intent) bool { return w.val != nil && !w.versioned })
-	awaited := ent.minTS
-	if s.end(ent, p, commit); p.told {
-		ent.minTS = awaited
-	}
-	s.linger(ent)
-}
-
-// resolve carries out outcomes that were decided elsewhere.
-func (s *Shard) resolve(ctx context.Context, req *wire.ExecuteRequest, op *plan.Resolve) (*wire.ExecuteReply, error) {
-	cmd, err := s.tryResolve(req, op)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.waitFor(ctx, cmd, true); err != nil {
-		return nil, err
-	}
-	return s.reply(), nil
-}
-
-func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
-		return nil, err
-	}
-	var cmd *command
-	for _, o := range op.Outcomes {
-		if tx := s.txns[o.Txn]; tx != nil && o.Commit == 0 {
-			tx.lost = true
-			s.drop(tx)
-		}
-		p := s.prepared[o.Txn]
-		if p == nil || p.ending != 0 && op.Lazy {
-			continue
-		}
-		if p.ending != 0 {
-			if c := s.settled(p.ending); c != nil {
-				cmd = c
-			}
-			continue
-		}
-		ent, err := s.open()
-		if err != nil {
-			s.kick() // what was submitted nobody waits for
-			return nil, err
-		}
-		if op.Lazy {
-			s.endLazily(ent, p, o.Commit)
-			continue
-		}
-		s.end(ent, p, o.Commit)
-		cmd = newCommand()
-		s.submit(ent, cmd)
-	}
-	return cmd, nil
-}
-
 // inquire answers how a transaction that is anchored here stands.
 func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, error) {
 	if req.Txn.ID != (plan.TxnID{}) {
@@ -306,81 +216,14 @@ func (s *Shard) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire.Ex
 	return reply, nil, nil, nil
 }
 
-// ask learns the outcomes of transactions, all at the same time, and returns the
-// latest commit timestamp among them. With wait it returns when all are decided.
-func (s *Shard) ask(ctx context.Context, ps []*prepared, wait bool) (latest uint64, err error) {
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, p := range ps {
-		wg.Go(func() {
-			commit, e := s.learn(ctx, p, wait)
-			mu.Lock()
-			defer mu.Unlock()
-			latest = max(latest, commit)
-			err = errors.Join(err, e)
-		})
-	}
-	wg.Wait()
-	return latest, err
-}
-
-// learn asks for the outcome of p, and carries it out here if it is decided.
-func (s *Shard) learn(ctx context.Context, p *prepared, wait bool) (commit uint64, err error) {
-	s.mu.Lock()
-	o, commit := p.outcome, p.commit
-	s.mu.Unlock()
-	if o == wire.NoOutcome {
-		if o, commit, err = s.opts.Peers.Inquire(ctx, p.anchor, p.id, wait); err != nil {
-			return 0, elsewhere(err, "nobody says how a transaction ended")
-		}
-		if o != wire.Committed && o != wire.Aborted {
-			return 0, nil
+// abandon aborts transactions. It takes a limited time, since an oracle that does
+// not answer must not keep the janitor from others: what is left comes again.
+func (s *Shard) abandon(ctx context.Context, ds []*plan.Decide) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, d := range ds {
+		if _, err := s.decide(ctx, s.internal(), d); err != nil {
+			s.log.Debug("cannot abort an abandoned transaction", "shard", s.id, "error", err)
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.prepared[p.id] != p || p.ending != 0 || !s.ready {
-		return commit, nil
-	}
-	ent, err := s.open()
-	if err != nil {
-		return 0, err
-	}
-	s.endLazily(ent, p, commit)
-	return commit, nil
-}
-
-// chase sees to it that the transaction that holds a lock is decided, if it is
-// prepared: its gateway may be gone.
-func (s *Shard) chase(key string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := s.locks.m[key]
-	if l == nil {
-		return
-	}
-	for _, h := range l.holders {
-		if p := s.prepared[h.tx.id]; p != nil {
-			s.pursue(p)
-		}
-	}
-}
-
-// pursue asks for p's outcome until it is known. Caller holds s.mu.
-func (s *Shard) pursue(p *prepared) {
-	if p.asking || p.ending != 0 {
-		return
-	}
-	p.asking = true
-	s.tasks.Go(func() {
-		ctx, cancel := context.WithTimeout(s.ctx, 30*time.Second)
-		defer cancel()
-		_, err := s.learn(ctx, p, true)
-		if err != nil && s.ctx.Err() == nil {
-			s.log.Debug("cannot learn how a transaction ended", "shard", s.id, "anchor", p.anchor, "error", err)
-		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		p.asking = false // the janitor tries again
-	})
 }

@@ -192,19 +192,3 @@ func errDeadlock() error {
 	return dberr.New(dberr.DeadlockDetected, "deadlock detected").
 		WithDetail("The transaction waited for a row lock in a cycle with others, and is the youngest of them.")
 }
-
-// refuse takes a victim out of its queue.
-func (s *Shard) refuse(w *waiter) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if w.claim != nil {
-		if s.ready {
-			s.keeper.refuse(w)
-		}
-		return
-	}
-	w.over = true
-	if s.locks.leave(w) {
-		w.granted <- errDeadlock()
-	}
-}

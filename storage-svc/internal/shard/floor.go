@@ -3,12 +3,9 @@ package shard
 import (
 	"context"
 	"encoding/binary"
-	"errors"
-	"slices"
 	"time"
 
 	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/mvcc"
@@ -122,39 +119,36 @@ func (s *Shard) setFloor(ent *entry, id catalog.ID, version uint32) {
 	s.floors[id] = version
 }
 
-// concerns tells whether a transaction may have written to a collection, or locked rows of it: a
-// copy that replaces it has none of these locks. What lies in an area that a former leader made is
-// not known. Caller holds Shard.mu.
-func (p *prepared) concerns(id catalog.ID) bool {
-	if a := p.tx.area; a != nil && (a.colls[id] || len(a.colls) == 0) {
-		return true
+// checkFloor refuses plans that are older than the collection's floor. Caller
+// holds s.mu.
+func (s *Shard) checkFloor(id catalog.ID, version uint32) error {
+	if version < s.floors[id] {
+		return s.errAltered(id)
 	}
-	return slices.ContainsFunc(p.writes, func(w intent) bool { return mvcc.CollectionOf(w.prefix) == id })
+	return nil
 }
 
-// awaitEnd waits until transactions that were prepared in a run are decided, and what
-// became of them is applied. Their anchors abort those that were abandoned.
-func (s *Shard) awaitEnd(ctx context.Context, run state.Run, ps []*prepared) error {
-	for len(ps) > 0 {
-		_, asked := s.ask(ctx, ps, true)
-		s.mu.Lock()
-		if !s.ready || s.run != run {
-			defer s.mu.Unlock()
-			return s.errNotLeader()
-		}
-		ended := uint64(0)
-		ps = slices.DeleteFunc(ps, func(p *prepared) bool {
-			ended = max(ended, p.ending)
-			return p.ending != 0
-		})
-		cmd := s.settled(ended)
-		s.mu.Unlock()
-		if err := s.waitFor(ctx, cmd, false); err != nil && ctx.Err() == nil {
+// validate refuses a transaction that has written below a schema floor. That
+// every row which it judged is as it was needs no look: it holds the locks, which
+// die together with the overlay and not before (docs/decisions/005). Caller holds
+// s.mu.
+func (s *Shard) validate(tx *txn) error {
+	for id, v := range tx.tables {
+		if err := s.checkFloor(id, v); err != nil {
 			return err
-		}
-		if err := errors.Join(asked, ctx.Err()); err != nil {
-			return dberr.Wrap(err, dberr.ObjectInUse, "transactions that were prepared before the schema change have not ended yet")
 		}
 	}
 	return nil
+}
+
+// spare lets a transaction that changes a collection itself pass the floor of that change: the job
+// sees to the rows that it has written. One that an earlier floor has ended stays so.
+func (s *Shard) spare(id plan.TxnID, op *plan.Floor) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if tx := s.txns[id]; tx != nil {
+		if v, ok := tx.tables[op.Collection]; ok && v >= s.floors[op.Collection] {
+			tx.tables[op.Collection] = max(v, op.Version)
+		}
+	}
 }

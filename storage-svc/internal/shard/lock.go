@@ -1,14 +1,10 @@
 package shard
 
 import (
-	"context"
 	"errors"
 	"slices"
-	"time"
 
-	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
-	"nodedb.internal/services/transport/capacity"
 )
 
 // lockTable holds the row locks of a shard. All of it is guarded by Shard.mu.
@@ -332,43 +328,6 @@ func (t *lockTable) fail(err error) {
 		l.queue, l.holders = nil, nil
 	}
 	t.m = map[string]*rowLock{}
-}
-
-// await waits until the lock is granted. Without the grant it has left the queue.
-func (s *Shard) await(ctx context.Context, w *waiter, timeout time.Duration) error {
-	var expired <-chan time.Time
-	if timeout > 0 {
-		timer := time.NewTimer(timeout)
-		defer timer.Stop()
-		expired = timer.C
-	}
-	long := time.NewTimer(capacity.Briefly)
-	defer long.Stop()
-	var err error
-	for err == nil {
-		select {
-		case err := <-w.granted:
-			return err
-		case <-long.C:
-			err = capacity.GiveBack(ctx)
-		case <-expired:
-			err = dberr.New(dberr.LockNotAvailable, "canceling statement due to lock timeout")
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
-	}
-	s.mu.Lock()
-	left := s.locks.leave(w)
-	s.mu.Unlock()
-	if left {
-		return err
-	}
-	// Granted at the last moment: as good as granted in time, unless the request
-	// is over.
-	if granted := <-w.granted; granted != nil || ctx.Err() == nil {
-		return granted
-	}
-	return err
 }
 
 // restore puts in the lock that tx has by having written out the row, and returns it if the

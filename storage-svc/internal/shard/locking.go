@@ -153,15 +153,6 @@ func (k *keeper) await(ctx context.Context, event <-chan struct{}, most time.Dur
 	return err
 }
 
-// expireClaims lets time pass for the keeper.
-func (s *Shard) expireClaims(passed time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ready {
-		s.keeper.expire(passed)
-	}
-}
-
 // loadClaims reads those that were granted.
 func (s *Shard) loadClaims() (all []lock.Claim, err error) {
 	err = s.eachSystem(mvcc.SysLock, func(key, val []byte) error {

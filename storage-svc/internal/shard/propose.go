@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )
@@ -78,27 +77,6 @@ func (s *Shard) apart(op func(dst []byte) []byte) *entry {
 	s.queued += int64(len(e.data) - entryHeaderLen)
 	s.queue = append(s.queue, e)
 	return e
-}
-
-// Queued returns the bytes of writes that wait to be proposed.
-func (s *Shard) Queued() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.queued
-}
-
-// Proposed returns how many entries are on their way through the log.
-func (s *Shard) Proposed() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return int64(len(s.flying))
-}
-
-// Transactions returns how many transactions are open.
-func (s *Shard) Transactions() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return int64(len(s.txns))
 }
 
 // setQuiet adds a write of a system key that nobody looks for among what is
@@ -292,72 +270,43 @@ func (e *entry) header() header {
 	return header{run: e.run, number: e.number, epoch: e.epoch, maxTS: e.maxTS}
 }
 
-// answered learns from raft how a part of an entry fared. An entry is applied if all of
-// its parts are: the first that fails decides. What is left to do here are entries that
-// failed, and those whose run ended while they were in flight: the others are answered
-// by complete.
-func (s *Shard) answered(e *entry, resp any, err error) {
+// proposeApart carries out an operation that rests on what was read in a run.
+func (s *Shard) proposeApart(ctx context.Context, run state.Run, op func([]byte) []byte) error {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e.parts == 0 {
-		return // decided
+	if !s.ready || s.run != run {
+		defer s.mu.Unlock()
+		return s.errNotLeader()
 	}
-	if e.parts--; err == nil && resp == wasApplied && e.parts > 0 {
-		return
-	}
-	e.parts = 0
-	defer s.inFlight.Done()
-	if err != nil && s.run == e.run && !e.orphan {
-		s.metrics.runsEnded.Inc()
-		s.log.Warn("proposal failed; the run ends", "shard", s.id, "term", e.run.Term, "error", err)
-		s.endRun()
-		if s.ready {
-			s.ready = false
-			s.relead()
+	cmd := newCommand()
+	s.submit(s.apart(op), cmd)
+	s.mu.Unlock()
+	return s.waitFor(ctx, cmd, true)
+}
+
+// removeSystem deletes keys of the shard's own.
+func (s *Shard) removeSystem(ctx context.Context, keys [][]byte) error {
+	cmd := newCommand()
+	err := func() error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if !s.ready {
+			return s.errNotLeader()
 		}
+		ent, err := s.open()
+		if err != nil {
+			return err
+		}
+		for _, k := range keys {
+			s.setSystem(ent, k, nil)
+		}
+		s.submit(ent, cmd)
+		return nil
+	}()
+	if err != nil {
+		return err
 	}
-	if e.orphan {
-		s.answerOrphan(e, resp, err)
+	if err := s.waitFor(ctx, cmd, true); err != nil {
+		return dberr.Wrap(err, dberr.CodeOf(err), "remove old outcomes")
 	}
-}
-
-// endRun gives up what is pending: queued entries were never sent, those in
-// flight are answered when their fate is known. Locks and overlays rest on what
-// was pending, so they go too. Caller holds s.mu.
-func (s *Shard) endRun() {
-	for _, e := range s.flying {
-		e.orphan = true
-		s.orphans = append(s.orphans, e)
-	}
-	lost := s.errNotLeader()
-	for _, e := range s.queue {
-		e.fail(lost)
-	}
-	s.flying, s.queue, s.queued = nil, nil, 0
-	s.pending.Clear()
-	s.intents.Clear()
-	s.prepared = map[plan.TxnID]*prepared{}
-	s.byNumber = map[uint64]*prepared{}
-	s.intentCount.Store(0)
-	for _, a := range s.committed {
-		close(a.removed) // who waits looks again
-	}
-	s.early, s.committed, s.garbage = nil, nil, nil
-	s.locks.fail(lost)
-	s.keeper.close()
-	s.keeper = newKeeper(s, nil)
-	for _, tx := range s.txns {
-		tx.lost = true
-	}
-	s.txns = map[plan.TxnID]*txn{}
-	s.drained()
-	s.records.fail()
-}
-
-// fail answers everything that waits for e.
-func (e *entry) fail(err error) {
-	for _, c := range e.cmds {
-		c.done <- err
-	}
-	e.cmds = nil
+	return nil
 }

@@ -1,9 +1,13 @@
 package shard
 
 import (
+	"context"
 	"encoding/binary"
+	"time"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/tso"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -29,4 +33,68 @@ func (s *Shard) oldRecords(limit uint64) (rs []record, err error) {
 		return nil
 	})
 	return rs, err
+}
+
+// forget removes records that are older than RecordsFor. A committed
+// transaction's record goes only after its participants have been told.
+func (s *Shard) forget(ctx context.Context) error {
+	s.mu.Lock()
+	ready := s.ready
+	s.mu.Unlock()
+	if !ready {
+		return nil
+	}
+	wait, cancel := context.WithTimeout(ctx, time.Second)
+	fresh, err := s.fetch(wait)
+	cancel()
+	if err != nil {
+		return err
+	}
+	age := uint64(s.cfg.RecordsFor.Microseconds()) * tso.Step
+	if fresh <= age {
+		return nil
+	}
+	limit := fresh - age
+	records, err := s.oldRecords(limit)
+	if err != nil {
+		return err
+	}
+	var old [][]byte
+	silent := map[uint16]bool{} // vshards whose shards do not answer
+	for _, r := range records {
+		if s.tell(ctx, r.tell, silent) {
+			old = append(old, r.key)
+		}
+	}
+	const portion = 1000
+	for len(old) > 0 {
+		n := min(portion, len(old))
+		if err := s.removeSystem(ctx, old[:n]); err != nil {
+			return err
+		}
+		old = old[n:]
+	}
+	return nil
+}
+
+// tell tells participants an outcome. It reports whether all have heard it.
+func (s *Shard) tell(ctx context.Context, os []plan.Outcome, silent map[uint16]bool) bool {
+	for _, o := range os {
+		if silent[o.Marks[0]] {
+			return false
+		}
+		ask, cancel := context.WithTimeout(ctx, time.Second)
+		err := s.opts.Peers.Resolve(ask, o)
+		cancel()
+		if err != nil {
+			silent[o.Marks[0]] = true
+			return false
+		}
+	}
+	return true
+}
+
+// drafted tells whether the catalog waits for the outcome of a transaction.
+func (s *Shard) drafted(id plan.TxnID) bool {
+	return catalog.Drafts.Get(s.opts.Catalog.Current(), catalog.DraftID(id).Key()) != nil
 }

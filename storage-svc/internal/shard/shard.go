@@ -9,104 +9,17 @@ import (
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
 	"nodedb.internal/services/expr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/raftgroup"
-	"nodedb.internal/services/raftlog"
-	"nodedb.internal/services/raftnet"
 	"nodedb.internal/services/sequence"
 	"nodedb.internal/services/tso"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/engine"
-	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )
-
-// Oracle hands out fresh timestamps: above everything that was issued before the
-// call.
-type Oracle interface {
-	Fetch(ctx context.Context) (uint64, error)
-}
-
-// Peers asks other shards how a transaction ended.
-type Peers interface {
-	// Inquire asks the shard of the anchor. With wait it returns when the
-	// transaction is decided, or at the end of ctx.
-	Inquire(ctx context.Context, anchor uint16, id plan.TxnID, wait bool) (wire.Outcome, uint64, error)
-	// Resolve tells the shard of the first mark an outcome.
-	Resolve(ctx context.Context, o plan.Outcome) error
-}
-
-// Catalog gives the descriptors.
-type Catalog interface {
-	// Current returns the newest snapshot that is known here.
-	Current() *catalog.Snapshot
-	// Newer waits for a snapshot that is newer than version.
-	Newer(ctx context.Context, version uint64) (*catalog.Snapshot, error)
-}
-
-// Options are what a shard needs of its process.
-type Options struct {
-	Node  string
-	Epoch uint64 // of the shard map, for a shard without state
-	// Voters are the first members of a shard without state; empty is this node
-	// alone. With Join the shard waits for a leader to add it.
-	Voters []string
-	Join   bool
-	// Founded: the state came out of a split, and the log begins behind it.
-	Founded bool
-	// Network reaches the other replicas; nil where there are none.
-	Network  *raftnet.Network
-	First    uint16 // its first vshard
-	DB       *state.Store
-	Log      *raftlog.Group
-	Oracle   Oracle
-	Peers    Peers
-	Catalog  Catalog
-	Tables   *engines.Tables
-	Detector *Detector
-	Surveys  Turn         // nil: tables are surveyed by ANALYZE only
-	Memory   *exec.Pool   // that reads keep rows in; nil is unlimited
-	Space    func() error // nil, or a DiskFull error while writes must be refused
-	Logger   *slog.Logger
-	Metrics  *Metrics
-	Fatal    func(error) // called when the process must end
-	// Lives tells whether a node is not taken for gone. It must not wait; nil knows of none.
-	Lives func(node string) bool
-	// Led is told of a lead that begins. It must not wait; nil is nobody.
-	Led    func(shard uint32, term uint64)
-	Config Config
-}
-
-// Config tunes a shard.
-type Config struct {
-	SnapshotBytes  int64         // size of the log at which it is cut
-	TrailingBytes  int64         // of it that stay for slow replicas; 0: raftgroup's default
-	RenewWithin    time.Duration // a transaction not renewed for this long loses its overlay and locks
-	RecoverAfter   time.Duration // a transaction asked about and not renewed for this long is aborted
-	RecordsFor     time.Duration // how long outcomes stay
-	FloorAfter     time.Duration // how long a schema change waits for transactions that are older
-	MaxTransaction int64         // bytes of one transaction in one shard
-	WriteOutAt     int64         // bytes of an overlay from which on it is written out
-	WorkMem        int64         // bytes that one read may keep
-}
-
-// DefaultConfig returns the defaults, which are the protocol's.
-func DefaultConfig() Config {
-	return Config{
-		SnapshotBytes:  64 << 20,
-		RenewWithin:    5 * time.Second,
-		RecoverAfter:   3 * time.Second,
-		RecordsFor:     15 * time.Minute,
-		FloorAfter:     5 * time.Second,
-		MaxTransaction: 1 << 30,
-		WriteOutAt:     1 << 20,
-		WorkMem:        64 << 20,
-	}
-}
 
 // Shard is one replica of a shard. It is safe for concurrent use.
 type Shard struct {
@@ -281,184 +194,9 @@ func (s *Shard) WaitLed(ctx context.Context) error {
 	return s.waitLead(ctx, func() bool { return s.ready || s.ended || s.leader != "" && s.leader != s.opts.Node })
 }
 
-// waitLead waits until what is known of the lead fits.
-func (s *Shard) waitLead(ctx context.Context, fits func() bool) error {
-	for {
-		s.mu.Lock()
-		fit, changed := fits(), s.leads
-		s.mu.Unlock()
-		if fit {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-s.closing.Done():
-			return dberr.New(dberr.NoLeader, "the replica of shard %d is closed", s.id)
-		case <-s.opts.Log.Log().Failed():
-			return dberr.New(dberr.NoLeader, "the log of shard %d has failed", s.id)
-		}
-	}
-}
-
-// leadChanged tells those who wait for the lead. Caller holds s.mu.
-func (s *Shard) leadChanged() {
-	close(s.leads)
-	s.leads = make(chan struct{})
-}
-
 func (s *Shard) fatal(err error) {
 	s.log.Error("shard failed", "shard", s.id, "error", err)
 	s.opts.Fatal(err)
-}
-
-// errNotLeader tells a client whom to ask. Caller holds s.mu.
-func (s *Shard) errNotLeader() error {
-	if s.leader == "" || s.leader == s.opts.Node {
-		return dberr.New(dberr.NoLeader, "shard %d has no leader at the moment", s.id)
-	}
-	e := dberr.New(dberr.NotLeader, "shard %d is led by %s", s.id, s.leader)
-	e.Leader, e.LeaderTerm = s.leader, s.term
-	return e
-}
-
-// leadership follows Raft's. It is called in order, by one goroutine.
-func (s *Shard) leadership(l raftgroup.Leadership) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.leader = l.Leader
-	defer s.leadChanged()
-	if s.ready && (!l.Leading || l.Term != s.term) {
-		s.ready = false
-		s.term = l.Term
-		s.endRun()
-	}
-	s.term = l.Term
-	if l.Leading && !s.ready {
-		s.relead()
-	}
-}
-
-// relead sets up leadership again, in the background. Caller holds s.mu.
-func (s *Shard) relead() {
-	term := s.term
-	s.tasks.Go(func() {
-		for s.ctx.Err() == nil {
-			if err := s.lead(term); err != nil {
-				s.log.Warn("cannot lead yet", "shard", s.id, "term", term, "error", err)
-				select {
-				case <-time.After(100 * time.Millisecond):
-					continue
-				case <-s.ctx.Done():
-					return
-				}
-			}
-			return
-		}
-	})
-}
-
-// lead begins a run: with an entry of its own, so that every replica learns that
-// nothing of the runs before can come any more. When it is applied, so is every
-// entry of the term before it, and what the former run proposed is applied or
-// dropped; timestamps start at a fresh one.
-func (s *Shard) lead(term uint64) error {
-	if leading, now := s.group.Leadership(); !leading || now != term {
-		return nil // another call will come, or has
-	}
-	ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)
-	defer cancel()
-	run, err := s.begins(ctx, term)
-	if err != nil || run == (state.Run{}) {
-		return err
-	}
-	ts, err := s.opts.Oracle.Fetch(ctx)
-	if err != nil {
-		return err
-	}
-	loaded, err := s.load()
-	if err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ready || s.term != term || s.run != run || s.ctx.Err() != nil {
-		return nil // another call was faster, and what was loaded may be old
-	}
-	s.issued = max(s.issued, ts)
-	s.maxRead = max(s.maxRead, ts)
-	s.adopt(loaded)
-	s.ready, s.since, s.leases = true, now(), map[catalog.ID]*sequence.Leases{}
-	s.sweep()
-	s.leadChanged()
-	if s.opts.Led != nil {
-		s.opts.Led(s.id, term)
-	}
-	s.log.Debug("leads", "shard", s.id, "term", term, "run", s.run.ID, "prepared", len(s.prepared))
-	return nil
-}
-
-// begins puts the first entry of a new run into the log, behind those of the runs
-// before, and waits until it is applied. It returns no run if another call was
-// faster.
-func (s *Shard) begins(ctx context.Context, term uint64) (state.Run, error) {
-	s.proposing.Lock()
-	s.mu.Lock()
-	if s.ready || s.term != term {
-		s.mu.Unlock()
-		s.proposing.Unlock()
-		return state.Run{}, nil
-	}
-	if s.run.Term == term {
-		s.run.ID++
-	} else {
-		s.run = state.Run{Term: term, ID: 1}
-	}
-	s.number = 1
-	run := s.run
-	h := header{run: run, number: 1, epoch: s.epoch}
-	s.mu.Unlock()
-	f := s.group.Propose(h.append(nil))
-	s.proposing.Unlock()
-	resp, _, err := f.Wait(ctx)
-	if err == nil && resp != wasApplied {
-		err = dberr.New(dberr.NoLeader, "the first entry of run %d in term %d was dropped", run.ID, term)
-	}
-	return run, err
-}
-
-// check refuses a request that this replica cannot evaluate. Caller holds s.mu.
-func (s *Shard) check(req *wire.ExecuteRequest) error {
-	if req.Epoch < s.epoch || s.ready && req.Epoch > s.epoch {
-		return dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", s.id, s.epoch, req.Epoch)
-	}
-	if !s.ready {
-		return s.errNotLeader()
-	}
-	return nil
-}
-
-// running returns the run that goes on, to be compared after an evaluation.
-func (s *Shard) running() state.Run {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.run
-}
-
-// confirm asks a quorum whether what was judged in a run holds: whether this replica
-// led then, and so knew the newest state. It may have lost the lead and won it back
-// since; then it says that it does not know.
-func (s *Shard) confirm(ctx context.Context, run state.Run) error {
-	if err := s.group.Confirm(ctx); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.ready || s.run != run {
-		return s.errNotLeader()
-	}
-	return nil
 }
 
 // fetch returns a timestamp whose fetch was sent after the call.
@@ -514,15 +252,6 @@ func (s *Shard) table(ctx context.Context, p plan.Table) (engine.Table, error) {
 	}
 }
 
-// checkFloor refuses plans that are older than the collection's floor. Caller
-// holds s.mu.
-func (s *Shard) checkFloor(id catalog.ID, version uint32) error {
-	if version < s.floors[id] {
-		return s.errAltered(id)
-	}
-	return nil
-}
-
 // errAltered tells of a schema change that a plan is older than.
 func (s *Shard) errAltered(id catalog.ID) error {
 	if d := s.opts.Catalog.Current().Collection(id); d != nil {
@@ -540,4 +269,8 @@ func (s *Shard) env(ctx context.Context, req *wire.ExecuteRequest) *expr.Ctx {
 		}
 	}
 	return c
+}
+
+func (s *Shard) reply() *wire.ExecuteReply {
+	return &wire.ExecuteReply{Applied: s.appliedIndex.Load(), Term: s.appliedTerm.Load()}
 }

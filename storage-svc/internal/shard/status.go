@@ -55,3 +55,24 @@ func (s *Shard) AwaitLeader(ctx context.Context, err error) error {
 	e.Leader, e.LeaderTerm = s.opts.Node, s.term
 	return e
 }
+
+// Queued returns the bytes of writes that wait to be proposed.
+func (s *Shard) Queued() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queued
+}
+
+// Proposed returns how many entries are on their way through the log.
+func (s *Shard) Proposed() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int64(len(s.flying))
+}
+
+// Transactions returns how many transactions are open.
+func (s *Shard) Transactions() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int64(len(s.txns))
+}

@@ -1,0 +1,174 @@
+package shard
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/lock"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// loaded is what a new leader reads from the state.
+type loaded struct {
+	prepared map[plan.TxnID]*prepared
+	floors   map[catalog.ID]uint32
+	horizon  uint64
+	areas    map[uint32]*area
+	open     []uint32 // areas without their overlay
+	outcomes map[[16]byte]lastOutcome
+	claims   []lock.Claim
+}
+
+// load reads marks, floors, horizon and the last outcomes of sessions.
+func (s *Shard) load() (*loaded, error) {
+	l := &loaded{
+		prepared: map[plan.TxnID]*prepared{}, floors: map[catalog.ID]uint32{}, outcomes: map[[16]byte]lastOutcome{},
+		areas: map[uint32]*area{},
+	}
+	err := s.eachSystem(mvcc.SysArea, func(key, val []byte) error {
+		if len(key) != 4 {
+			return dberr.New(dberr.DataCorrupted, "area has the key %x", key)
+		}
+		number := binary.BigEndian.Uint32(key)
+		state, id, commit, limits, err := decodeArea(val)
+		if err != nil {
+			return err
+		}
+		if state == areaOpen {
+			l.open = append(l.open, number)
+			return nil
+		}
+		l.areas[number] = &area{number: number, id: id, commit: commit, limits: limits, removed: make(chan struct{})}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.eachSystem(mvcc.SysMark, func(key, val []byte) error {
+		if len(key) != 18 {
+			return dberr.New(dberr.DataCorrupted, "mark has the key %x", key)
+		}
+		id := plan.TxnID(key[2:])
+		anchor, minCommit, ws, err := decodeMark(val)
+		if err != nil {
+			return err
+		}
+		p := l.prepared[id]
+		if p == nil {
+			p = &prepared{id: id, anchor: anchor, since: now(), applied: true}
+			l.prepared[id] = p
+		}
+		p.minCommit = max(p.minCommit, minCommit)
+		p.vshards = append(p.vshards, binary.BigEndian.Uint16(key))
+		p.writes = append(p.writes, ws...)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.eachSystem(mvcc.SysFloor, func(key, val []byte) error {
+		if len(key) != 4 || len(val) != 4 {
+			return dberr.New(dberr.DataCorrupted, "schema floor has an unknown form")
+		}
+		l.floors[catalog.ID(binary.BigEndian.Uint32(key))] = binary.BigEndian.Uint32(val)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.eachSystem(mvcc.SysHorizon, func(key, val []byte) error {
+		if len(val) != 8 {
+			return dberr.New(dberr.DataCorrupted, "version horizon has an unknown form")
+		}
+		l.horizon = binary.BigEndian.Uint64(val)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if l.claims, err = s.loadClaims(); err != nil {
+		return nil, err
+	}
+	t := now()
+	err = s.eachSystem(mvcc.SysOutcome, func(key, val []byte) error {
+		if len(key) != 16 {
+			return dberr.New(dberr.DataCorrupted, "remembered outcome has the key %x", key)
+		}
+		o, err := decodeOutcome(val)
+		if err != nil {
+			return err
+		}
+		l.outcomes[[16]byte(key)] = lastOutcome{sequence: o.sequence, aborted: o.aborted, used: t}
+		return nil
+	})
+	return l, err
+}
+
+// eachSystem calls f for every key of a kind, header stripped. The slices are
+// f's to keep.
+func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) error {
+	lower := mvcc.AppendSystem(nil, s.id, kind)
+	it, err := s.db.NewIter(&pebble.IterOptions{
+		LowerBound: mvcc.AppendBare(nil, lower), UpperBound: mvcc.AppendBare(nil, mvcc.AppendSystem(nil, s.id, kind+1)),
+	})
+	if err != nil {
+		return err
+	}
+	defer it.Close()
+	for ok := it.First(); ok; ok = it.Next() {
+		val, err := it.ValueAndErr()
+		if err != nil {
+			return err
+		}
+		k := it.Key()
+		k = append([]byte(nil), k[:len(k)-1]...) // the bare key's last byte
+		if err := f(mvcc.UserKey(k), append([]byte(nil), val...)); err != nil {
+			return err
+		}
+	}
+	return it.Error()
+}
+
+// adopt takes over what was loaded. Caller holds s.mu.
+func (s *Shard) adopt(l *loaded) {
+	s.floors, s.horizon, s.outcomes = l.floors, l.horizon, l.outcomes
+	s.keeper.close()
+	s.keeper = newKeeper(s, l.claims)
+	for _, p := range l.prepared {
+		s.serial++
+		p.number = s.serial
+		p.tx = &txn{shard: s, id: p.id}
+		for _, w := range p.writes {
+			if w.lock != plan.NoLock { // as before: so they do not conflict
+				s.locks.acquire(p.tx, w.prefix, w.lock)
+			}
+		}
+		s.addPrepared(p)
+		p.outcome = wire.NoOutcome
+	}
+	s.garbage = slices.Clone(l.open)
+	for _, n := range slices.Sorted(maps.Keys(l.areas)) {
+		a := l.areas[n]
+		s.areas = max(s.areas, n)
+		if a.commit != 0 {
+			s.committed = append(s.committed, a)
+			s.intentCount.Add(1)
+			s.move(a)
+		} else if p := s.prepared[a.id]; p != nil {
+			a.tx, p.tx.area = p.tx, a
+			s.early = append(s.early, a)
+		} else {
+			s.garbage = append(s.garbage, n) // cannot be
+		}
+	}
+	for _, n := range s.garbage {
+		s.areas = max(s.areas, n)
+	}
+}

@@ -1,0 +1,203 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// intent is one undecided write, or, without a value, a lock alone.
+type intent struct {
+	prefix    []byte
+	val       []byte
+	versioned bool
+	lock      plan.LockMode // that is held on it; entries of indexes have none
+}
+
+// prepared is a transaction that this shard has promised to commit or to abort
+// as its anchor says. Guarded by Shard.mu.
+type prepared struct {
+	id        plan.TxnID
+	anchor    uint16
+	minCommit uint64
+	number    uint64 // of its intents in Shard.intents
+	writes    []intent
+	vshards   []uint16
+	tx        *txn // owner of the locks
+	applied   bool
+	since     time.Time
+
+	outcome wire.Outcome // Committed or Aborted once known here
+	commit  uint64
+	ending  uint64 // entry that ends it, 0 while undecided here
+	asking  bool
+	// told: its outcome is durable elsewhere and all its writes are versions in memory, so that
+	// a read at a timestamp can take them from here.
+	told bool
+}
+
+// concerns tells whether a transaction may have written to a collection, or locked rows of it: a
+// copy that replaces it has none of these locks. What lies in an area that a former leader made is
+// not known. Caller holds Shard.mu.
+func (p *prepared) concerns(id catalog.ID) bool {
+	if a := p.tx.area; a != nil && (a.colls[id] || len(a.colls) == 0) {
+		return true
+	}
+	return slices.ContainsFunc(p.writes, func(w intent) bool { return mvcc.CollectionOf(w.prefix) == id })
+}
+
+// vshards returns the vshards that tx wrote to, in order; where it only locked
+// rows, the first of the shard. Caller holds Shard.mu.
+func (tx *txn) vshards() []uint16 {
+	if len(tx.touched) == 0 && len(tx.locks) > 0 {
+		tx.touch(tx.shard.opts.First)
+	}
+	return slices.Sorted(maps.Keys(tx.touched))
+}
+
+// prepare makes what this shard has of a transaction durable as intents.
+func (s *Shard) prepare(ctx context.Context, req *wire.ExecuteRequest, op *plan.Prepare) (*wire.ExecuteReply, error) {
+	if s.group.Sole() { // else the participants are far apart
+		s.opts.Log.Expect()
+	}
+	for {
+		fresh, err := s.fetch(ctx)
+		if err != nil {
+			return nil, err
+		}
+		reply, cmd, again, err := s.tryPrepare(req, op, fresh)
+		if again {
+			continue
+		}
+		if waitErr := s.waitFor(ctx, cmd, true); waitErr != nil {
+			return nil, waitErr
+		}
+		if err == nil {
+			reply.Applied, reply.Term = s.appliedIndex.Load(), s.appliedTerm.Load()
+		}
+		return reply, err
+	}
+}
+
+func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uint64) (reply *wire.ExecuteReply, cmd *command, again bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.check(req); err != nil {
+		return nil, nil, false, err
+	}
+	if p := s.prepared[op.Txn]; p != nil { // asked again
+		if !p.applied {
+			cmd = s.settled(s.number)
+		}
+		return &wire.ExecuteReply{MinCommit: p.minCommit, Marks: p.vshards}, cmd, false, nil
+	}
+	tx := s.txns[op.Txn]
+	running := 0 // beside this request
+	if req.Prepare != nil {
+		running = 1 // it is the statement itself
+	}
+	if tx == nil || tx.lost || tx.statements != op.Statements || tx.busy > running {
+		return nil, nil, false, errNotWhole()
+	}
+	minCommit, ok := s.assign(fresh)
+	if !ok {
+		return nil, nil, true, nil
+	}
+	e := eval{s: s}
+	defer func() { err = errors.Join(err, e.close()) }()
+	if err := s.validate(tx); err != nil {
+		return nil, s.settled(e.dep), false, err
+	}
+	ent, err := s.open()
+	if err != nil {
+		return nil, nil, false, err
+	}
+	if a := tx.area; a != nil {
+		s.writeOut(tx, ent)
+		s.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaPrepared, a.id, 0, a.limits))
+	}
+	s.serial++
+	p := &prepared{
+		id: tx.id, anchor: op.Anchor, minCommit: minCommit, number: s.serial,
+		writes: tx.writes(), vshards: tx.vshards(), tx: tx, since: now(),
+	}
+	modes := tx.modes()
+	for i := range p.writes {
+		w := &p.writes[i]
+		w.lock = modes[string(w.prefix)]
+	}
+	for _, l := range tx.locks { // what was locked and not written
+		prefix := []byte(l.key)
+		if wrote, err := e.wrote(tx, prefix); err != nil {
+			return nil, nil, false, err
+		} else if !wrote {
+			p.writes = append(p.writes, intent{prefix: prefix, lock: modes[l.key]})
+		}
+	}
+	byVShard := map[uint16][]intent{}
+	for _, w := range p.writes {
+		v := home(w, p.vshards)
+		byVShard[v] = append(byVShard[v], w)
+	}
+	for _, vs := range p.vshards {
+		s.setQuiet(ent, markKey(s.id, vs, p.id), appendMark(nil, p.anchor, minCommit, byVShard[vs]))
+	}
+	delete(s.txns, tx.id)
+	s.drained()
+	s.addPrepared(p)
+	ent.then = append(ent.then, func() { p.applied = true })
+	cmd = newCommand()
+	s.submit(ent, cmd)
+	return &wire.ExecuteReply{MinCommit: minCommit, Marks: p.vshards}, cmd, false, nil
+}
+
+// home returns the vshard whose mark holds an intent: the row's, or the first
+// where nothing was written.
+func home(w intent, vshards []uint16) uint16 {
+	if w.val == nil {
+		return vshards[0]
+	}
+	return mvcc.Version{Value: w.val}.VShard()
+}
+
+// addPrepared makes a prepared transaction known: its locks stay, its intents
+// are there for readers. Caller holds s.mu.
+func (s *Shard) addPrepared(p *prepared) {
+	s.prepares.Add(1)
+	s.prepared[p.id] = p
+	s.byNumber[p.number] = p
+	for _, w := range p.writes {
+		if w.val != nil {
+			s.intents.Put(w.prefix, mvcc.Version{Value: w.val, Number: p.number})
+		}
+	}
+	s.intentCount.Add(1)
+}
+
+// endPrepared forgets a prepared transaction whose outcome is on its way into
+// the log, and hands its locks on. Its intents stay for readers until the
+// entry is applied. Caller holds s.mu.
+func (s *Shard) endPrepared(p *prepared, ent *entry) {
+	s.locks.release(p.tx)
+	p.ending = ent.number
+	ent.then = append(ent.then, func() {
+		if s.prepared[p.id] != p {
+			return
+		}
+		delete(s.prepared, p.id)
+		delete(s.byNumber, p.number)
+		for _, w := range p.writes {
+			if w.val != nil {
+				s.intents.DeleteNumber(w.prefix, p.number)
+			}
+		}
+		s.intentCount.Add(-1)
+	})
+}

@@ -1,0 +1,282 @@
+package shard
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/state"
+)
+
+// splitting is what a replica does while its shard is being split.
+type splitting struct {
+	progress
+	shard uint32
+	db    *state.Store
+	key   []byte
+}
+
+// loadSplit returns what the state says, nil if the shard is not being split. It makes the
+// new shards where they are missing; after the cut they are only if the state was received.
+func loadSplit(ctx context.Context, db *state.Store, shard uint32, received bool) (*splitting, error) {
+	p, err := progressOf(db, shard)
+	if err != nil || p == nil || p.cut && !received {
+		return nil, err
+	}
+	if p.Lower == shard || p.Upper == shard {
+		return nil, nil // the mark of the shard that this one came out of
+	}
+	x := &splitting{progress: *p, shard: shard, db: db}
+	if there, err := x.there(); err != nil {
+		return nil, err
+	} else if !there {
+		if err := x.make(ctx); err != nil {
+			return nil, fmt.Errorf("split the received state of shard %d: %w", shard, err)
+		}
+	}
+	if p.cut {
+		return nil, nil
+	}
+	return x, nil
+}
+
+// there tells whether this replica has the new shards; after the cut, or had them.
+func (x *splitting) there() (bool, error) {
+	if !x.cut {
+		own, err := progressOf(x.db, x.Lower)
+		return own != nil, err
+	}
+	lower, err := x.db.Applied(x.Lower)
+	if err != nil {
+		return false, err
+	}
+	upper, err := x.db.Applied(x.Upper)
+	return lower != state.Applied{} || upper != state.Applied{}, err
+}
+
+// make gives the new shards what the shard has, durably. What says that they are there is
+// written last.
+func (x *splitting) make(ctx context.Context) error {
+	b := x.db.NewBatch()
+	defer b.Close()
+	if err := x.drop(b); err != nil {
+		return err
+	}
+	next, end := mvcc.ShardSpan(x.shard)
+	for last := false; !last; {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		var upper []byte
+		var err error
+		if upper, last, err = mvcc.Portion(x.db, next, end, copyPortion); err != nil {
+			return err
+		}
+		if err := errors.Join(x.copy(b, next, upper), x.db.Apply(b, pebble.NoSync)); err != nil {
+			return err
+		}
+		b.Reset()
+		next = upper
+	}
+	a, err := x.db.Applied(x.shard)
+	if err != nil {
+		return err
+	}
+	if x.cut {
+		err = x.found(b, a.Epoch, a.MaxTS)
+	} else {
+		err = x.mark(b, x.append(nil), x.Lower, x.Upper)
+	}
+	return errors.Join(err, x.db.Apply(b, pebble.NoSync), x.db.Flush())
+}
+
+// mark notes how far the split is, for some of the three shards.
+func (x *splitting) mark(b *pebble.Batch, val []byte, shards ...uint32) error {
+	for _, id := range shards {
+		if err := b.Set(mvcc.AppendBare(nil, splitKey(id)), val, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// found gives the new shards their first position.
+func (x *splitting) found(b *pebble.Batch, epoch, maxTS uint64) error {
+	first := state.Founding(epoch, maxTS).Append(nil)
+	for _, id := range [...]uint32{x.Lower, x.Upper} {
+		if err := b.Delete(mvcc.AppendBare(nil, splitKey(id)), nil); err != nil {
+			return err
+		}
+		if err := b.Set(mvcc.AppendBare(nil, mvcc.AppendSystem(nil, id, mvcc.SysApplied)), first, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// beginSplit makes the new shards, empty.
+func (f *fsm) beginSplit(b *pebble.Batch, val []byte) error {
+	p, err := decodeProgress(val)
+	if err != nil {
+		return err
+	}
+	if err := f.flush(b); err != nil {
+		return err
+	}
+	if err := f.split.drop(b); err != nil { // it was to become two others
+		return err
+	}
+	f.split = &splitting{progress: *p, shard: f.s.id, db: f.s.db}
+	if err := f.split.drop(b); err != nil {
+		return err
+	}
+	return f.split.mark(b, val, f.s.id, p.Lower, p.Upper)
+}
+
+// drop removes what the new shards have.
+func (x *splitting) drop(b *pebble.Batch) error {
+	if x == nil {
+		return nil
+	}
+	for _, id := range [...]uint32{x.Lower, x.Upper} {
+		lower, upper := mvcc.ShardSpan(id)
+		if err := b.DeleteRange(lower, upper, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// follow adds to b what its writes to the shard are in the new ones.
+func (x *splitting) follow(b *pebble.Batch) error {
+	more := x.db.NewBatch()
+	defer more.Close()
+	for r := b.Reader(); ; {
+		kind, key, val, ok, err := r.Next()
+		if err != nil {
+			return err
+		}
+		if !ok {
+			return b.Apply(more, nil)
+		}
+		if !mvcc.OfShard(key, x.shard) {
+			continue
+		}
+		switch kind {
+		case pebble.InternalKeyKindSet:
+			err = x.give(more, key, val)
+		case pebble.InternalKeyKindDelete:
+			err = x.each(key, nil, func(id uint32) error { return more.Delete(x.moved(key, id), nil) })
+		case pebble.InternalKeyKindRangeDelete:
+			err = x.each(key, nil, func(id uint32) error {
+				return more.DeleteRange(x.moved(key, id), mvcc.AppendMoved(nil, val, id), nil)
+			})
+		default:
+			err = dberr.New(dberr.Internal, "a batch has an operation of kind %v", kind)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (x *splitting) moved(key []byte, shard uint32) []byte {
+	x.key = mvcc.AppendMoved(x.key[:0], key, shard)
+	return x.key
+}
+
+// give adds a key of the shard to those of the new ones that it belongs to.
+func (x *splitting) give(b *pebble.Batch, key, val []byte) error {
+	return x.each(key, val, func(id uint32) error { return b.Set(x.moved(key, id), val, nil) })
+}
+
+// each calls f for the new shards that a key belongs to: by its vshard, or, where it
+// has none or is removed, both. What belongs to undecided transactions, and to this
+// replica, stays: there is none of the former at the cut.
+func (x *splitting) each(key, val []byte, f func(shard uint32) error) error {
+	vshard, both := uint16(0), val == nil
+	if mvcc.CollectionOf(key) != 0 {
+		if val != nil {
+			if err := mvcc.CheckValue(val); err != nil {
+				return err
+			}
+			vshard = mvcc.Version{Value: val}.VShard()
+		}
+	} else {
+		switch mvcc.System(mvcc.IndexOf(key)) {
+		case mvcc.SysFloor, mvcc.SysOutcome, mvcc.SysHorizon:
+			both = true
+		case mvcc.SysLock: // of vshard 0
+		case mvcc.SysRecord:
+			vshard, both = binary.BigEndian.Uint16(mvcc.UserKey(key)), false
+		default:
+			return nil
+		}
+	}
+	if both || vshard < x.At {
+		if err := f(x.Lower); err != nil {
+			return err
+		}
+	}
+	if both || vshard >= x.At {
+		return f(x.Upper)
+	}
+	return nil
+}
+
+// copyOut copies a part of the shard, which is all that its entry does.
+func (f *fsm) copyOut(b *pebble.Batch, lower, upper []byte) error {
+	if f.split == nil {
+		return dberr.New(dberr.DataCorrupted, "the log copies a part of a shard that is not being split")
+	}
+	if err := f.flush(b); err != nil {
+		return err
+	}
+	if err := f.split.copy(b, lower, upper); err != nil {
+		return err
+	}
+	f.split.next = slices.Clone(upper)
+	return f.split.mark(b, f.split.append(nil), f.s.id)
+}
+
+func (x *splitting) copy(b *pebble.Batch, lower, upper []byte) error {
+	it, err := x.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	if err != nil {
+		return err
+	}
+	defer it.Close()
+	for ok := it.First(); ok; ok = it.Next() {
+		val, err := it.ValueAndErr()
+		if err != nil {
+			return err
+		}
+		if err := x.give(b, it.Key(), val); err != nil {
+			return err
+		}
+	}
+	return it.Error()
+}
+
+// cut lets the new shards begin. maxTS is of the entry.
+func (f *fsm) cut(b *pebble.Batch, maxTS uint64) error {
+	x := f.split
+	if x == nil {
+		return dberr.New(dberr.DataCorrupted, "the log ends a split that was not begun")
+	}
+	if err := f.flush(b); err != nil {
+		return err
+	}
+	f.split = nil
+	f.applied.Epoch++
+	if err := x.found(b, f.applied.Epoch, max(f.applied.MaxTS, maxTS)); err != nil {
+		return err
+	}
+	x.cut, x.next = true, nil
+	return x.mark(b, x.append(nil), f.s.id)
+}

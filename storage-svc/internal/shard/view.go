@@ -1,0 +1,299 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// view returns what a read at the request's timestamp sees: leadership is
+// confirmed, what is in flight at or below the timestamp is applied, and
+// transactions that may have committed at or below it are asked for.
+func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.Table, sc scope) (*mvcc.View, error) {
+	ts := req.ReadTS
+	if ts == 0 {
+		ts = req.Txn.Snapshot
+	}
+	if ts != 0 {
+		if err := s.checkIssued(ctx, ts); err != nil {
+			return nil, err
+		}
+	}
+	if s.follows(req, ts) {
+		return s.followed(ctx, req, table)
+	}
+	own, err := s.own(req)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.waitFor(ctx, own.rests, false); err != nil {
+		return nil, err
+	}
+	if !sc.confirmed {
+		if err := s.group.Confirm(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.waitFor(ctx, s.unapplied(), false); err != nil {
+		return nil, err
+	}
+	for {
+		view, asked, wait, err := s.pin(req, table, ts, own, &sc)
+		switch {
+		case err != nil:
+			return nil, err
+		case wait != nil:
+			if err := s.waitFor(ctx, wait, false); err != nil {
+				return nil, err
+			}
+		case len(asked) == 0:
+			return view, nil
+		case ts != 0:
+			if _, err := s.ask(ctx, asked, true); err != nil {
+				return nil, err
+			}
+		default:
+			// The view was fixed before anybody was asked: who is undecided now was
+			// not committed then. Who is committed makes this a read at a timestamp:
+			// what he followed may have come after the view.
+			latest, err := s.ask(ctx, asked, false)
+			if err != nil || latest == 0 {
+				return view, errors.Join(err, closeIf(err, view))
+			}
+			if err := view.Close(); err != nil {
+				return nil, err
+			}
+			s.mu.Lock()
+			ts = max(latest, s.maxRead)
+			s.mu.Unlock()
+			// The timestamp may be younger than the confirmation above.
+			if err := s.group.Confirm(ctx); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// closeIf closes the view that an error makes useless.
+func closeIf(err error, view *mvcc.View) error {
+	if err == nil {
+		return nil
+	}
+	return view.Close()
+}
+
+// own is what a read sees of its transaction's writes.
+type own struct {
+	layers []*mvcc.Layer // the latest first
+	areas  []mvcc.Area   // at most one
+	rests  *command      // done when what they were made of is applied; nil: it is
+}
+
+// own returns what the request's transaction has written up to the request's
+// statement, as it is now: layers are not changed once they are sealed, and the
+// area is read as the view is pinned.
+func (s *Shard) own(req *wire.ExecuteRequest) (o own, err error) {
+	if req.Txn.ID == (plan.TxnID{}) {
+		return o, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.check(req); err != nil {
+		return o, err
+	}
+	tx := s.txns[req.Txn.ID]
+	switch {
+	case tx == nil && req.Txn.Statement == 0:
+		return o, nil
+	case tx == nil || tx.statements < req.Txn.Statement:
+		return o, errNotWhole()
+	}
+	tx.renewed, o.rests = now(), s.settled(tx.dep)
+	if req.Txn.Statement < tx.statements {
+		o.layers = append(o.layers, tx.overlayAt(req.Txn.Statement))
+		if n := len(tx.sealed); n > 0 { // what these replaced is in the area alone
+			o.rests = s.settled(max(tx.dep, tx.sealed[n-1].entry))
+		}
+	} else {
+		o.layers = append(o.layers, tx.overlay)
+		for i := len(tx.sealed) - 1; i >= 0; i-- {
+			o.layers = append(o.layers, tx.sealed[i].layer)
+		}
+	}
+	// There may be no area yet, and one by the time that the view is pinned: then
+	// all that it sees of it is in the layers.
+	if a := tx.area; a != nil {
+		o.areas = append(o.areas, a.read(s.id, mvcc.Sequence(a.rollbacks, req.Txn.Statement)))
+	}
+	return o, nil
+}
+
+// pin fixes a view at ts, 0 for the newest. At a timestamp it may return instead
+// a command to wait for first, or the transactions to ask for; at the newest the
+// transactions come beside the view.
+func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own own, sc *scope) (*mvcc.View, []*prepared, *command, error) {
+	at := ts
+	if ts == 0 {
+		at = mvcc.Newest
+	}
+	if ts == 0 && s.intentCount.Load() == 0 {
+		n := s.prepares.Load()
+		view := mvcc.NewView(s.db, at, own.layers...).Over(own.areas...)
+		if err := view.Pin(); err != nil {
+			return nil, nil, nil, err
+		}
+		same := func() bool { return s.prepares.Load() == n && s.intentCount.Load() == 0 }
+		if same() {
+			s.mu.Lock()
+			err := s.check(req)
+			if err == nil {
+				err = s.checkFloor(table.ID, table.Version)
+			}
+			// A leader that took over meanwhile has prepared transactions since then.
+			still := same()
+			s.mu.Unlock()
+			if err != nil {
+				return nil, nil, nil, errors.Join(err, view.Close())
+			}
+			if still {
+				return view, nil, nil, nil
+			}
+		}
+		if err := view.Close(); err != nil {
+			return nil, nil, nil, err
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.check(req); err != nil {
+		return nil, nil, nil, err
+	}
+	if err := s.checkFloor(table.ID, table.Version); err != nil {
+		return nil, nil, nil, err
+	}
+	if ts != 0 {
+		if ts < s.horizon {
+			return nil, nil, nil, dberr.New(dberr.SnapshotTooOld, "versions of that time have been removed")
+		}
+		// First the mark that makes later writes come after, then what is in flight.
+		s.maxRead = max(s.maxRead, ts)
+		if c := s.inFlightBelow(ts, sc.coll); c != nil {
+			return nil, nil, c, nil
+		}
+	}
+	seen, err := s.captured(ts, sc)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	ending, asked := seen.ending, seen.ask
+	if ending != 0 {
+		if c := s.settled(ending); c != nil {
+			return nil, nil, c, nil
+		}
+	}
+	if sc.doubts != nil {
+		sc.note(asked)
+		asked = nil
+	}
+	if ts != 0 && len(asked) > 0 {
+		return nil, asked, nil, nil
+	}
+	view := mvcc.NewView(s.db, at, append(slices.Clip(own.layers), seen.layer)...).Over(own.areas...).Over(seen.areas...)
+	return view, asked, nil, view.Pin()
+}
+
+// captured is what a read finds of transactions that are prepared, or committed and
+// not all versions yet.
+type captured struct {
+	layer  *mvcc.Layer // writes of committed ones
+	areas  []mvcc.Area // the same of large ones
+	ask    []*prepared // whose outcome has to be known first
+	ending uint64      // the entry to wait for that ends some
+}
+
+// captured returns what a read finds at ts, 0 for the newest. Caller holds s.mu.
+func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
+	for _, a := range s.committed {
+		if ts != 0 && ts < a.commit || len(a.colls) > 0 && !a.colls[sc.coll] {
+			continue
+		}
+		c.ending = max(c.ending, a.entry)
+		c.areas = append(c.areas, a.read(s.id, mvcc.Everything))
+	}
+	if len(s.prepared) == 0 || len(s.early) == 0 && !s.intents.Touches(sc.coll) {
+		return c, nil
+	}
+	for _, p := range s.prepared {
+		if ts != 0 && ts < p.minCommit {
+			continue
+		}
+		if p.told && ts != 0 && !sc.query && p.concerns(sc.coll) {
+			c.ending = max(c.ending, p.ending)
+			continue
+		}
+		if a := p.tx.area; a != nil {
+			hit, err := s.concerns(a, sc)
+			if err != nil {
+				return c, err
+			}
+			if hit {
+				c.ask = append(c.ask, p)
+				continue
+			}
+		}
+		for i := range p.writes {
+			w := &p.writes[i]
+			if w.val == nil || !sc.covers(w.prefix) {
+				continue
+			}
+			if p.ending != 0 && (!p.told || ts == 0) {
+				c.ending = max(c.ending, p.ending)
+				break
+			}
+			if ts == 0 || p.outcome == wire.NoOutcome {
+				c.ask = append(c.ask, p)
+				break
+			}
+			if p.outcome == wire.Committed && p.commit <= ts {
+				if c.layer == nil {
+					c.layer = &mvcc.Layer{}
+				}
+				v := mvcc.Version{TS: p.commit, Value: w.val}
+				if !w.versioned {
+					v.TS = unversionedT
+				}
+				if other, _ := c.layer.Get(w.prefix); other.TS <= v.TS {
+					c.layer.Put(w.prefix, v)
+				}
+			}
+		}
+	}
+	return c, nil
+}
+
+// checkIssued refuses a read at a timestamp that nobody can have been given.
+func (s *Shard) checkIssued(ctx context.Context, ts uint64) error {
+	s.mu.Lock()
+	known := s.issued
+	s.mu.Unlock()
+	if ts < known+4096 {
+		return nil
+	}
+	fresh, err := s.fetch(ctx)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.issued = max(s.issued, fresh)
+	s.mu.Unlock()
+	if ts > fresh {
+		return dberr.New(dberr.InvalidParameterValue, "cannot read at a time in the future").
+			WithDetail("The timestamp %d was not issued yet; the newest is %d.", ts, fresh)
+	}
+	return nil
+}
