@@ -56,7 +56,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 		}
 		return &wire.ExecuteReply{Outcome: o, CommitTS: ts}, s.settled(e.dep), false, false, err
 	}
-	ts, ok := s.assign(fresh)
+	ts, ok := s.stamps.assign(fresh)
 	if !ok {
 		return nil, nil, false, true, nil
 	}
@@ -75,7 +75,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 	}
 	writes := tx.writes()
 	if tx.area == nil && len(writes) == 0 && len(others) == 0 {
-		s.maxRead = max(s.maxRead, fresh)
+		s.stamps.use(fresh)
 		dep := max(e.dep, tx.dep)
 		s.drop(tx)
 		return reply, s.settled(dep), false, false, nil

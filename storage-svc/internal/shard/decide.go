@@ -85,7 +85,7 @@ func (s *Shard) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outcome,
 
 // setRecord adds a transaction's outcome to an entry. Caller holds s.mu.
 func (s *Shard) setRecord(ent *entry, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
-	s.setSystem(ent, recordKey(s.id, anchor, id), appendRecord(nil, commit, max(commit, s.maxRead, s.issued), participants))
+	s.setSystem(ent, recordKey(s.id, anchor, id), appendRecord(nil, commit, max(commit, s.stamps.maxRead, s.stamps.issued), participants))
 	ent.then = append(ent.then, func() { s.records.decided(id) })
 }
 
@@ -117,7 +117,7 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 	if err := s.check(req); err != nil {
 		return nil, nil, err
 	}
-	s.issued = max(s.issued, fresh)
+	s.stamps.learn(fresh)
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
 	o, ts, err := s.recordOver(&e, op.Txn, op.Anchor)

@@ -113,8 +113,8 @@ func (s *Shard) lead(term uint64) error {
 	if s.ready || s.term != term || s.run != run || s.ctx.Err() != nil {
 		return nil // another call was faster, and what was loaded may be old
 	}
-	s.issued = max(s.issued, ts)
-	s.maxRead = max(s.maxRead, ts)
+	s.stamps.learn(ts)
+	s.stamps.use(ts)
 	s.adopt(loaded)
 	s.ready, s.since, s.leases = true, now(), map[catalog.ID]*sequence.Leases{}
 	s.sweep()

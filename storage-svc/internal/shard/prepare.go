@@ -106,7 +106,7 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 	if tx == nil || tx.lost || tx.statements != op.Statements || tx.busy > running {
 		return nil, nil, false, errNotWhole()
 	}
-	minCommit, ok := s.assign(fresh)
+	minCommit, ok := s.stamps.assign(fresh)
 	if !ok {
 		return nil, nil, true, nil
 	}

@@ -134,7 +134,7 @@ func (s *Shard) stamp(e *entry, ts uint64) {
 		e.minTS = ts
 	}
 	e.maxTS = max(e.maxTS, ts)
-	s.maxRead = max(s.maxRead, ts)
+	s.stamps.use(ts)
 }
 
 // submit makes c wait for e. waitFor sends it. Caller holds s.mu.

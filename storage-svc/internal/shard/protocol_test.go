@@ -169,8 +169,8 @@ func TestAFailedCheckIsARead(t *testing.T) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now := c.last.Load(); s.maxRead < now {
-		t.Fatalf("maxRead is %d after a check at %d", s.maxRead, now)
+	if now := c.last.Load(); s.stamps.maxRead < now {
+		t.Fatalf("maxRead is %d after a check at %d", s.stamps.maxRead, now)
 	}
 }
 
@@ -266,7 +266,7 @@ func TestLeadersOfOthersAreNotNamed(t *testing.T) {
 	write := s.internal()
 	write.Op = insertion(2)
 	s.mu.Lock()
-	s.issued = ts
+	s.stamps.issued = ts
 	s.opts.Peers, s.opts.Oracle = led{}, led{}
 	s.mu.Unlock()
 	for what, req := range map[string]*wire.ExecuteRequest{"a read of what is undecided": read, "a write": write} {

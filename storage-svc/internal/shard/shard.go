@@ -13,7 +13,6 @@ import (
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/raftgroup"
 	"nodedb.internal/services/sequence"
-	"nodedb.internal/services/tso"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/engine"
@@ -74,11 +73,7 @@ type Shard struct {
 	drainBegan time.Time
 	run        state.Run
 	number     uint64 // of the last entry of the run
-	// maxRead is at or above every timestamp that was assigned, learned, or
-	// served a read at.
-	maxRead uint64
-	issued  uint64 // the highest timestamp known to be issued
-	horizon uint64 // no read below it
+	horizon    uint64 // no read below it
 
 	queue   []*entry // evaluated, not proposed; the last one takes commands
 	flying  []*entry // proposed, not applied
@@ -106,6 +101,7 @@ type Shard struct {
 	records   recordBook
 	floors    map[catalog.ID]uint32
 	outcomes  map[[16]byte]lastOutcome // by session
+	stamps    timestamps
 }
 
 // Open starts the replica. It leads once Raft elects it.
@@ -197,34 +193,6 @@ func (s *Shard) WaitLed(ctx context.Context) error {
 func (s *Shard) fatal(err error) {
 	s.log.Error("shard failed", "shard", s.id, "error", err)
 	s.opts.Fatal(err)
-}
-
-// fetch returns a timestamp whose fetch was sent after the call.
-func (s *Shard) fetch(ctx context.Context) (uint64, error) {
-	ts, err := s.opts.Oracle.Fetch(ctx)
-	if err != nil {
-		return 0, elsewhere(err, "no timestamp comes")
-	}
-	return ts, nil
-}
-
-// elsewhere is an error of the oracle, or of another shard, as it goes to who asked this
-// one: who leads there, or that nobody does, would be taken for news of this shard.
-func elsewhere(err error, what string) error {
-	switch dberr.CodeOf(err) {
-	case dberr.NotLeader, dberr.NoLeader, dberr.ShardMoved, dberr.Draining, dberr.CannotConnectNow:
-		return dberr.Wrap(err, dberr.Busy, "%s now", what)
-	}
-	return err
-}
-
-// assign returns the next timestamp to give to a write, given a fresh one; ok is
-// false if the oracle's next one might lie below it, and a fresher one must be
-// fetched. Caller holds s.mu.
-func (s *Shard) assign(fresh uint64) (ts uint64, ok bool) {
-	s.issued = max(s.issued, fresh)
-	ts = max(fresh, s.maxRead+1)
-	return ts, ts < s.issued+tso.Step
 }
 
 // table returns the descriptor that a plan was made with, made ready. It waits

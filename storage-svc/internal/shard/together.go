@@ -73,8 +73,8 @@ func confirmAll(ctx context.Context, shards []*Shard, ts uint64) error {
 	var issued uint64 // what the first one knows holds for all
 	for _, s := range shards {
 		s.mu.Lock()
-		issued = max(issued, s.issued)
-		s.issued = issued
+		s.stamps.learn(issued)
+		issued = s.stamps.issued
 		s.mu.Unlock()
 	}
 	return nil

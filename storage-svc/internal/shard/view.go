@@ -69,7 +69,7 @@ func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.T
 				return nil, err
 			}
 			s.mu.Lock()
-			ts = max(latest, s.maxRead)
+			ts = max(latest, s.stamps.maxRead)
 			s.mu.Unlock()
 			// The timestamp may be younger than the confirmation above.
 			if err := s.group.Confirm(ctx); err != nil {
@@ -181,7 +181,7 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 			return nil, nil, nil, dberr.New(dberr.SnapshotTooOld, "versions of that time have been removed")
 		}
 		// First the mark that makes later writes come after, then what is in flight.
-		s.maxRead = max(s.maxRead, ts)
+		s.stamps.use(ts)
 		if c := s.inFlightBelow(ts, sc.coll); c != nil {
 			return nil, nil, c, nil
 		}
@@ -279,7 +279,7 @@ func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
 // checkIssued refuses a read at a timestamp that nobody can have been given.
 func (s *Shard) checkIssued(ctx context.Context, ts uint64) error {
 	s.mu.Lock()
-	known := s.issued
+	known := s.stamps.issued
 	s.mu.Unlock()
 	if ts < known+4096 {
 		return nil
@@ -289,7 +289,7 @@ func (s *Shard) checkIssued(ctx context.Context, ts uint64) error {
 		return err
 	}
 	s.mu.Lock()
-	s.issued = max(s.issued, fresh)
+	s.stamps.learn(fresh)
 	s.mu.Unlock()
 	if ts > fresh {
 		return dberr.New(dberr.InvalidParameterValue, "cannot read at a time in the future").

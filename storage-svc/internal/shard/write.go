@@ -189,18 +189,18 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	var ts uint64
 	if st.versioned {
 		var ok bool
-		if ts, ok = s.assign(fresh); !ok {
+		if ts, ok = s.stamps.assign(fresh); !ok {
 			return nil, nil, false, true, nil
 		}
 	}
-	s.issued = max(s.issued, fresh)
+	s.stamps.learn(fresh)
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
 	for part := st; part != nil; part = part.next {
 		for i := range part.w.Targets() {
 			if err := part.w.Do(&e, i); err != nil {
 				// A failed check is a read as well.
-				s.maxRead = max(s.maxRead, fresh)
+				s.stamps.use(fresh)
 				return nil, s.settled(e.dep), false, false, err
 			}
 		}
@@ -214,7 +214,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	reply = &wire.ExecuteReply{Affected: st.result.Affected}
 	if len(e.writes) == 0 {
 		// A read, then: later writes come after it.
-		s.maxRead = max(s.maxRead, fresh)
+		s.stamps.use(fresh)
 		return reply, s.settled(e.dep), false, false, nil
 	}
 	ent, err := s.open()
