@@ -11,7 +11,8 @@ import (
 // its parts are: the first that fails decides. What is left to do here are entries that
 // failed, and those whose run ended while they were in flight: the others are answered
 // by complete.
-func (s *Shard) answered(e *entry, resp any, err error) {
+func (pr *proposer) answered(e *entry, resp any, err error) {
+	s := pr.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e.parts == 0 {
@@ -21,7 +22,7 @@ func (s *Shard) answered(e *entry, resp any, err error) {
 		return
 	}
 	e.parts = 0
-	defer s.inFlight.Done()
+	defer pr.inFlight.Done()
 	if err != nil && s.run == e.run && !e.orphan {
 		s.metrics.runsEnded.Inc()
 		s.log.Warn("proposal failed; the run ends", "shard", s.id, "term", e.run.Term, "error", err)
@@ -32,17 +33,18 @@ func (s *Shard) answered(e *entry, resp any, err error) {
 		}
 	}
 	if e.orphan {
-		s.answerOrphan(e, resp, err)
+		s.orphans.answer(e, resp, err)
 	}
 }
 
-func (s *Shard) committedFirst(entries []*raft.Log) (answered bool) {
+func (pr *proposer) committedFirst(entries []*raft.Log) (answered bool) {
+	s := pr.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.flying) == 0 {
+	if len(pr.flying) == 0 {
 		return false
 	}
-	e := s.flying[0]
+	e := pr.flying[0]
 	for _, l := range entries {
 		if l.Type != raft.LogCommand {
 			continue
@@ -51,7 +53,7 @@ func (s *Shard) committedFirst(entries []*raft.Log) (answered bool) {
 		if err != nil || h.split || h.run != s.run || h.run.Term != l.Term || h.number != e.number || h.epoch != s.epoch {
 			continue
 		}
-		s.committedIndex.Store(l.Index)
+		pr.committedIndex.Store(l.Index)
 		rest := e.cmds[:0]
 		for _, c := range e.cmds {
 			if c.durable {
@@ -70,18 +72,19 @@ func (s *Shard) committedFirst(entries []*raft.Log) (answered bool) {
 
 // complete answers the commands of applied entries. An entry of our run that was
 // dropped ends the run.
-func (s *Shard) complete(done []completion, a state.Applied) {
+func (pr *proposer) complete(done []completion, a state.Applied) {
+	s := pr.s
 	s.standing.end()
-	s.appliedIndex.Store(a.Index)
-	s.appliedTerm.Store(a.Term)
+	pr.appliedIndex.Store(a.Index)
+	pr.appliedTerm.Store(a.Term)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a.Epoch != 0 {
 		s.epoch = a.Epoch
 	}
 	for _, d := range done {
-		s.settleOrphans(d)
-		if d.run != s.run || len(s.flying) == 0 || s.flying[0].number != d.number {
+		s.orphans.settle(d)
+		if d.run != s.run || len(pr.flying) == 0 || pr.flying[0].number != d.number {
 			continue
 		}
 		if !d.ok {
@@ -93,10 +96,10 @@ func (s *Shard) complete(done []completion, a state.Applied) {
 			}
 			return
 		}
-		e := s.flying[0]
-		s.flying = s.flying[1:]
+		e := pr.flying[0]
+		pr.flying = pr.flying[1:]
 		for _, k := range e.keys {
-			s.pending.DeleteNumber(k, e.number)
+			pr.pending.DeleteNumber(k, e.number)
 		}
 		for _, f := range e.then {
 			f()
@@ -107,41 +110,41 @@ func (s *Shard) complete(done []completion, a state.Applied) {
 			c.done <- nil
 		}
 	}
-	if len(s.queue) > 0 {
-		s.kick()
+	if len(pr.queue) > 0 {
+		pr.kick()
 	}
 }
 
 // unapplied returns a command that is done when every write that was answered is
 // applied, as a read of the newest needs it; nil if it is.
-func (s *Shard) unapplied() *command {
-	if s.committedIndex.Load() <= s.appliedIndex.Load() {
+func (pr *proposer) unapplied() *command {
+	if pr.committedIndex.Load() <= pr.appliedIndex.Load() {
 		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.flying) == 0 {
+	pr.s.mu.Lock()
+	defer pr.s.mu.Unlock()
+	if len(pr.flying) == 0 {
 		return nil
 	}
-	return s.settled(s.flying[0].number)
+	return pr.settled(pr.flying[0].number)
 }
 
 // inFlightBelow returns a command that is done when the writes of a collection
 // that may have got timestamps at or below ts are applied; nil if there are
-// none. Caller holds s.mu.
-func (s *Shard) inFlightBelow(ts uint64, coll catalog.ID) *command {
-	if !s.pending.Touches(coll) {
+// none. Caller holds Shard.mu.
+func (pr *proposer) inFlightBelow(ts uint64, coll catalog.ID) *command {
+	if !pr.pending.Touches(coll) {
 		return nil
 	}
 	number := uint64(0)
-	for _, es := range [2][]*entry{s.flying, s.queue} {
+	for _, es := range [2][]*entry{pr.flying, pr.queue} {
 		for _, e := range es {
 			if e.minTS != 0 && e.minTS <= ts {
 				number = e.number
 			}
 		}
 	}
-	return s.settled(number)
+	return pr.settled(number)
 }
 
 // fail answers everything that waits for e.
@@ -150,4 +153,15 @@ func (e *entry) fail(err error) {
 		c.done <- err
 	}
 	e.cmds = nil
+}
+
+// endRun gives up what is pending: queued entries were never sent, those in flight are answered when
+// their fate is known. Caller holds Shard.mu.
+func (pr *proposer) endRun(lost error) {
+	pr.s.orphans.take(pr.flying)
+	for _, e := range pr.queue {
+		e.fail(lost)
+	}
+	pr.flying, pr.queue, pr.queued = nil, nil, 0
+	pr.pending.Clear()
 }

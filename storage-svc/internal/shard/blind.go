@@ -25,7 +25,7 @@ func (st *statement) blind() (blind bool) {
 	e := eval{s: s}
 	defer func() { blind = e.close() == nil && blind }()
 	for _, u := range tx.undo {
-		pending, ok := s.pending.Get(u.prefix)
+		pending, ok := s.proposer.pending.Get(u.prefix)
 		if !ok || mvcc.IndexOf(u.prefix) != 0 {
 			continue
 		}

@@ -17,7 +17,7 @@ func (s *Shard) waits(t *testing.T, txn wire.Txn, op plan.Op) bool {
 	waiting := func() (n int) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		for _, e := range s.queue {
+		for _, e := range s.proposer.queue {
 			n += len(e.cmds)
 		}
 		return n
@@ -73,8 +73,8 @@ func TestWhoWaitsForPendingWrites(t *testing.T) {
 			}
 			s.alter()
 			s.rowsAt(t, clock.last.Load()) // it is applied then
-			s.proposing.Lock()
-			defer s.proposing.Unlock()
+			s.proposer.proposing.Lock()
+			defer s.proposer.proposing.Unlock()
 			s.waits(t, wire.Txn{}, c.pending)
 			txn := wire.Txn{ID: plan.TxnID{1}, Statement: 1}
 			if got := s.waits(t, txn, c.op); got != c.waits {
@@ -93,7 +93,7 @@ func TestALazyResolveReachesTheLog(t *testing.T) {
 	id := s.prepareRow(t, 1)
 	commit, _ := clock.Fetch(t.Context())
 	s.alter()
-	s.proposing.Lock()
+	s.proposer.proposing.Lock()
 	if s.waits(t, wire.Txn{}, &plan.Resolve{Outcomes: []plan.Outcome{{Txn: id, Commit: commit}}, Lazy: true}) {
 		t.Error("it waits for its entry")
 	}
@@ -103,12 +103,12 @@ func TestALazyResolveReachesTheLog(t *testing.T) {
 		t.Errorf("queries find %d rows before the commit and %d at it, want 0 and 1", before, then)
 	}
 	s.mu.Lock()
-	if s.settled(s.number-1) != nil {
+	if s.proposer.settled(s.proposer.number-1) != nil {
 		t.Error("who rests on an applied entry waits for a later one")
 	}
-	applied := s.settled(s.number)
+	applied := s.proposer.settled(s.proposer.number)
 	s.mu.Unlock()
-	s.proposing.Unlock()
+	s.proposer.proposing.Unlock()
 	if err := <-applied.done; err != nil || s.rowsAt(t, commit) != 1 {
 		t.Errorf("the row is not there: %v", err)
 	}

@@ -33,20 +33,20 @@ func (s *Shard) RaiseHorizon(ctx context.Context, ts uint64) (uint64, error) {
 		if ts <= s.horizon {
 			return nil, s.horizon, nil
 		}
-		ent, err := s.open()
+		ent, err := s.proposer.open()
 		if err != nil {
 			return nil, 0, err
 		}
-		s.setSystem(ent, mvcc.AppendSystem(nil, s.id, mvcc.SysHorizon), binary.BigEndian.AppendUint64(nil, ts))
+		s.proposer.setSystem(ent, mvcc.AppendSystem(nil, s.id, mvcc.SysHorizon), binary.BigEndian.AppendUint64(nil, ts))
 		s.horizon = ts
 		cmd := newCommand()
-		s.submit(ent, cmd)
+		s.proposer.submit(ent, cmd)
 		return cmd, ts, nil
 	}()
 	if err != nil {
 		return 0, err
 	}
-	return horizon, s.waitFor(ctx, cmd, false)
+	return horizon, s.proposer.waitFor(ctx, cmd, false)
 }
 
 // appliedHorizon returns the horizon in the state, 0 without one.
@@ -91,7 +91,7 @@ func (s *Shard) expire(ctx context.Context, prefixes [][]byte, by int64) error {
 	if err != nil {
 		return err
 	}
-	return s.waitFor(ctx, cmd, false)
+	return s.proposer.waitFor(ctx, cmd, false)
 }
 
 func (s *Shard) tryExpire(prefixes [][]byte, by int64) (cmd *command, err error) {
@@ -115,17 +115,17 @@ func (s *Shard) tryExpire(prefixes [][]byte, by int64) (cmd *command, err error)
 			continue
 		}
 		if ent == nil {
-			if ent, err = s.open(); err != nil {
+			if ent, err = s.proposer.open(); err != nil {
 				return nil, err
 			}
 		}
-		s.set(ent, p, mvcc.AppendTombstone(nil, v.VShard()), unversionedT, false)
+		s.proposer.set(ent, p, mvcc.AppendTombstone(nil, v.VShard()), unversionedT, false)
 	}
 	if ent == nil {
 		return nil, nil
 	}
 	cmd = newCommand()
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return cmd, nil
 }
 

@@ -24,14 +24,14 @@ func (s *Shard) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (
 		if again {
 			continue
 		}
-		if waitErr := s.waitFor(ctx, cmd, wrote); waitErr != nil {
+		if waitErr := s.proposer.waitFor(ctx, cmd, wrote); waitErr != nil {
 			return nil, waitErr
 		}
 		if err == nil && !wrote {
 			err = s.confirm(ctx, run)
 		}
 		if err == nil {
-			reply.Applied, reply.Term = max(s.appliedIndex.Load(), s.committedIndex.Load()), s.appliedTerm.Load()
+			reply.Applied, reply.Term = max(s.proposer.appliedIndex.Load(), s.proposer.committedIndex.Load()), s.proposer.appliedTerm.Load()
 		}
 		return reply, err
 	}
@@ -54,7 +54,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 		if err == nil && o == wire.NoOutcome {
 			err = errNotWhole()
 		}
-		return &wire.ExecuteReply{Outcome: o, CommitTS: ts}, s.settled(e.dep), false, false, err
+		return &wire.ExecuteReply{Outcome: o, CommitTS: ts}, s.proposer.settled(e.dep), false, false, err
 	}
 	ts, ok := s.stamps.assign(fresh)
 	if !ok {
@@ -66,7 +66,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 	}
 	if err := s.validate(tx); err != nil {
 		s.drop(tx)
-		return nil, s.settled(e.dep), false, false, err
+		return nil, s.proposer.settled(e.dep), false, false, err
 	}
 	reply = &wire.ExecuteReply{Outcome: wire.Committed}
 	var others []uint16
@@ -78,9 +78,9 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 		s.stamps.use(fresh)
 		dep := max(e.dep, tx.dep)
 		s.drop(tx)
-		return reply, s.settled(dep), false, false, nil
+		return reply, s.proposer.settled(dep), false, false, nil
 	}
-	ent, err := s.open()
+	ent, err := s.proposer.open()
 	if err != nil {
 		return nil, nil, false, false, err
 	}
@@ -91,9 +91,9 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 		writes = tx.writes() // what keeps no versions
 	}
 	for _, w := range writes {
-		s.set(ent, w.prefix, w.val, ts, w.versioned)
+		s.proposer.set(ent, w.prefix, w.val, ts, w.versioned)
 	}
-	s.stamp(ent, ts)
+	s.proposer.stamp(ent, ts)
 	reply.CommitTS, reply.Affected = ts, tx.affected
 	if !tx.implicit {
 		s.setRecord(ent, tx.id, tx.anchor, ts, others)
@@ -107,7 +107,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 	s.drop(tx)
 	cmd = newCommand()
 	cmd.durable = !large
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return reply, cmd, true, false, nil
 }
 
@@ -127,7 +127,7 @@ func (s *Shard) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan
 		return nil, errNotWhole()
 	}
 	if done != nil {
-		return done, s.waitFor(ctx, cmd, true) // the record may be pending still
+		return done, s.proposer.waitFor(ctx, cmd, true) // the record may be pending still
 	}
 	reply, err := s.commit(ctx, tx, req)
 	switch dberr.CodeOf(err) {
@@ -158,7 +158,7 @@ func (s *Shard) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn, *wi
 	if o != wire.NoOutcome {
 		r := s.reply()
 		r.Outcome, r.CommitTS = o, ts
-		return nil, r, s.settled(e.dep), nil
+		return nil, r, s.proposer.settled(e.dep), nil
 	}
 	tx := s.txns[op.Txn]
 	if tx == nil || tx.statements != op.Statements || tx.busy > 0 {

@@ -85,7 +85,7 @@ func (s *Shard) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outcome,
 
 // setRecord adds a transaction's outcome to an entry. Caller holds s.mu.
 func (s *Shard) setRecord(ent *entry, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
-	s.setSystem(ent, recordKey(s.id, anchor, id), appendRecord(nil, commit, max(commit, s.stamps.maxRead, s.stamps.issued), participants))
+	s.proposer.setSystem(ent, recordKey(s.id, anchor, id), appendRecord(nil, commit, max(commit, s.stamps.maxRead, s.stamps.issued), participants))
 	ent.then = append(ent.then, func() { s.records.decided(id) })
 }
 
@@ -102,11 +102,11 @@ func (s *Shard) decide(ctx context.Context, req *wire.ExecuteRequest, op *plan.D
 		}
 	}
 	reply, cmd, err := s.tryDecide(req, op, fresh)
-	if waitErr := s.waitFor(ctx, cmd, true); waitErr != nil {
+	if waitErr := s.proposer.waitFor(ctx, cmd, true); waitErr != nil {
 		return nil, waitErr
 	}
 	if err == nil {
-		reply.Applied, reply.Term = s.appliedIndex.Load(), s.appliedTerm.Load()
+		reply.Applied, reply.Term = s.proposer.appliedIndex.Load(), s.proposer.appliedTerm.Load()
 	}
 	return reply, err
 }
@@ -125,7 +125,7 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 		return nil, nil, err
 	}
 	if o != wire.NoOutcome {
-		return &wire.ExecuteReply{Outcome: o, CommitTS: ts}, s.settled(e.dep), nil
+		return &wire.ExecuteReply{Outcome: o, CommitTS: ts}, s.proposer.settled(e.dep), nil
 	}
 	commit := op.Commit
 	reply = &wire.ExecuteReply{Outcome: wire.Committed, CommitTS: commit}
@@ -136,14 +136,14 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 	if p != nil && commit != 0 && commit < p.minCommit {
 		return nil, nil, dberr.New(dberr.Internal, "commit timestamp %d lies below %d, which a participant promised", commit, p.minCommit)
 	}
-	ent, err := s.open()
+	ent, err := s.proposer.open()
 	if err != nil {
 		return nil, nil, err
 	}
 	if commit == 0 {
 		reply.Outcome, reply.CommitTS = wire.Aborted, 0
 	} else {
-		s.stamp(ent, commit)
+		s.proposer.stamp(ent, commit)
 		reply.Affected = op.Affected
 		s.remember(ent, req.Idempotency, reply, nil)
 	}
@@ -155,7 +155,7 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 		s.drop(tx)
 	}
 	cmd = newCommand()
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return reply, cmd, nil
 }
 
@@ -170,14 +170,14 @@ func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 		if err != nil {
 			return nil, err
 		}
-		if err := s.waitFor(ctx, cmd, false); err != nil {
+		if err := s.proposer.waitFor(ctx, cmd, false); err != nil {
 			return nil, err
 		}
 		if decided == nil {
 			if err := s.confirm(ctx, run); err != nil {
 				return nil, err
 			}
-			reply.Applied, reply.Term = s.appliedIndex.Load(), s.appliedTerm.Load()
+			reply.Applied, reply.Term = s.proposer.appliedIndex.Load(), s.proposer.appliedTerm.Load()
 			return reply, nil
 		}
 		if op.Anchor == catalog.DraftAnchor { // a draft takes as long as its client does
@@ -204,7 +204,7 @@ func (s *Shard) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire.Ex
 	}
 	reply := &wire.ExecuteReply{Outcome: o, CommitTS: ts}
 	if o != wire.NoOutcome {
-		return reply, s.settled(e.dep), nil, nil
+		return reply, s.proposer.settled(e.dep), nil, nil
 	}
 	if _, ok := s.records.asked[op.Txn]; !ok {
 		s.records.asked[op.Txn] = inquiry{op.Anchor, now()}

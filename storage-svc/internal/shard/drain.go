@@ -79,9 +79,9 @@ func (s *Shard) empty(ctx context.Context, patience time.Duration) error {
 	}
 	// The last of them may be on its way into the log, without its overlay.
 	s.mu.Lock()
-	last := s.settled(s.number)
+	last := s.proposer.allSettled()
 	s.mu.Unlock()
-	if err := s.waitFor(ctx, last, false); err != nil && ctx.Err() != nil {
+	if err := s.proposer.waitFor(ctx, last, false); err != nil && ctx.Err() != nil {
 		return err
 	}
 	return nil

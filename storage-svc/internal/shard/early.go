@@ -63,7 +63,7 @@ func (s *Shard) writeOut(tx *txn, ent *entry) {
 		a = &area{number: s.areas, id: tx.id, tx: tx, colls: map[catalog.ID]bool{}, removed: make(chan struct{})}
 		tx.area = a
 		s.early = append(s.early, a)
-		s.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaOpen, a.id, 0, nil))
+		s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaOpen, a.id, 0, nil))
 	}
 	first := map[string]uint32{} // the oldest statement that wrote a prefix, where there are several
 	key := a.read(s.id, 0)
@@ -75,11 +75,11 @@ func (s *Shard) writeOut(tx *txn, ent *entry) {
 			}
 		}
 		before := len(ent.data)
-		s.key = key.AppendWrite(s.key[:0], prefix, v.TS)
+		s.proposer.key = key.AppendWrite(s.proposer.key[:0], prefix, v.TS)
 		s.val = mvcc.AppendEarly(s.val[:0], uint8(mode), v.Value)
-		ent.data = appendSet(ent.data, s.key, s.val)
-		s.queued += int64(len(ent.data) - before)
-		a.bytes += int64(len(s.key) + len(s.val))
+		ent.data = appendSet(ent.data, s.proposer.key, s.val)
+		s.proposer.grown(ent, before)
+		a.bytes += int64(len(s.proposer.key) + len(s.val))
 		a.latest = max(a.latest, mvcc.Statement(v.TS))
 		a.colls[mvcc.CollectionOf(prefix)] = true
 	}
@@ -149,15 +149,15 @@ func (s *Shard) spill(tx *txn, c plan.Class) (wait *command, err error) {
 		if err := s.space(c); err != nil {
 			return nil, err
 		}
-		ent, err := s.open()
+		ent, err := s.proposer.open()
 		if err != nil {
 			return nil, err
 		}
 		s.writeOut(tx, ent)
-		s.kick()
+		s.proposer.kick()
 	}
 	if len(tx.sealed) > maxSealed {
-		wait = s.settled(tx.sealed[len(tx.sealed)-1-maxSealed].entry)
+		wait = s.proposer.settled(tx.sealed[len(tx.sealed)-1-maxSealed].entry)
 	}
 	total := tx.size()
 	if tx.area != nil {
@@ -186,7 +186,7 @@ func (s *Shard) quiesce(tx *txn) {
 		s.mu.Lock()
 		var c *command
 		if n := len(tx.sealed); n > 0 && !tx.lost {
-			c = s.settled(tx.sealed[n-1].entry)
+			c = s.proposer.settled(tx.sealed[n-1].entry)
 		}
 		s.mu.Unlock()
 		if c == nil || <-c.done != nil {
@@ -210,12 +210,11 @@ func (s *Shard) commitArea(ent *entry, tx *txn, commit uint64) {
 			if tx.flat[mvcc.CollectionOf(prefix)] {
 				return
 			}
-			s.pending.Put(prefix, mvcc.Version{TS: commit, Value: v.Value, Number: ent.number})
-			ent.keys = append(ent.keys, prefix)
+			s.proposer.cover(ent, prefix, mvcc.Version{TS: commit, Value: v.Value, Number: ent.number})
 		})
 	}
 	a.commit, a.entry, a.tx, tx.area = commit, ent.number, nil, nil
-	s.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaCommitted, a.id, commit, a.limits))
+	s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaCommitted, a.id, commit, a.limits))
 	s.prepares.Add(1)
 	s.intentCount.Add(1)
 	s.committed = append(s.committed, a)
@@ -249,13 +248,13 @@ func (s *Shard) sweep() {
 		return
 	}
 	for len(s.garbage) > 0 {
-		ent, err := s.open()
+		ent, err := s.proposer.open()
 		if err != nil {
 			return
 		}
 		s.wipe(ent, s.garbage[0])
 		s.garbage = s.garbage[1:]
-		s.kick()
+		s.proposer.kick()
 	}
 }
 
@@ -263,10 +262,8 @@ func (s *Shard) sweep() {
 func (s *Shard) wipe(ent *entry, number uint32) {
 	a := mvcc.Area{Shard: s.id, Number: number}
 	lower, upper := a.Bounds()
-	before := len(ent.data)
-	ent.data = appendDeleteRange(ent.data, lower, upper)
-	s.queued += int64(len(ent.data) - before)
-	s.setQuiet(ent, areaKey(s.id, number), nil)
+	s.proposer.deleteRange(ent, lower, upper)
+	s.proposer.setQuiet(ent, areaKey(s.id, number), nil)
 }
 
 // move turns a committed area into versions, in the background. Caller holds s.mu.
@@ -300,7 +297,7 @@ func (s *Shard) moveAll(a *area) error {
 		if err != nil {
 			return err
 		}
-		if err := s.waitFor(s.ctx, cmd, true); err != nil || last {
+		if err := s.proposer.waitFor(s.ctx, cmd, true); err != nil || last {
 			return err
 		}
 		a.resume = upper
@@ -315,9 +312,9 @@ func (s *Shard) movePart(a *area, from *mvcc.Area, upper []byte, last bool) (*co
 	if !s.ready || !slices.Contains(s.committed, a) {
 		return nil, s.errNotLeader()
 	}
-	ent := s.apart(func(dst []byte) []byte { return appendMove(dst, a.resume, upper, from.Number, a.commit, a.limits) })
+	ent := s.proposer.apart(func(dst []byte) []byte { return appendMove(dst, a.resume, upper, from.Number, a.commit, a.limits) })
 	if last {
-		s.setQuiet(ent, areaKey(s.id, a.number), nil)
+		s.proposer.setQuiet(ent, areaKey(s.id, a.number), nil)
 		ent.then = append(ent.then, func() {
 			s.committed = slices.DeleteFunc(s.committed, func(b *area) bool { return a == b })
 			s.intentCount.Add(-1)
@@ -325,7 +322,7 @@ func (s *Shard) movePart(a *area, from *mvcc.Area, upper []byte, last bool) (*co
 		})
 	}
 	cmd := newCommand()
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return cmd, nil
 }
 
@@ -339,10 +336,10 @@ func (s *Shard) AwaitAreas(ctx context.Context) error {
 			removed = s.committed[0].removed
 		}
 		s.sweep()
-		c := s.settled(s.number)
+		c := s.proposer.allSettled()
 		s.mu.Unlock()
 		if removed == nil {
-			return s.waitFor(ctx, c, false)
+			return s.proposer.waitFor(ctx, c, false)
 		}
 		select {
 		case <-removed:

@@ -33,13 +33,13 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	insert(1)
 	s.mu.Lock()
 	s.cfg.WriteOutAt = 1 << 20
-	c := s.settled(s.number)
+	c := s.proposer.settled(s.proposer.number)
 	s.mu.Unlock()
-	if err := s.waitFor(ctx, c, false); err != nil {
+	if err := s.proposer.waitFor(ctx, c, false); err != nil {
 		t.Fatal(err)
 	}
 	insert(2)
-	s.proposing.Lock() // nothing goes into the log
+	s.proposer.proposing.Lock() // nothing goes into the log
 	committed := make(chan error, 1)
 	go func() {
 		_, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.internal().Epoch,
@@ -50,10 +50,10 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	waits := func() int { // commands of the entry that commits
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if len(s.committed) == 0 || len(s.queue) == 0 {
+		if len(s.committed) == 0 || len(s.proposer.queue) == 0 {
 			return 0
 		}
-		return len(s.queue[len(s.queue)-1].cmds)
+		return len(s.proposer.queue[len(s.proposer.queue)-1].cmds)
 	}
 	await := func(n int) {
 		for waits() < n && len(rows) == 0 && ctx.Err() == nil {
@@ -74,8 +74,8 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 		rows <- n
 	}()
 	await(2) // the read waits for the entry as well
-	s.proposing.Unlock()
-	s.kick()
+	s.proposer.proposing.Unlock()
+	s.proposer.kick()
 	if err := <-committed; err != nil {
 		t.Fatal(err)
 	}

@@ -116,7 +116,7 @@ func (e *eval) Get(prefix []byte) (mvcc.Version, error) {
 
 // newest looks at pending writes, then at the store.
 func (e *eval) newest(prefix []byte) (mvcc.Version, error) {
-	if v, ok := e.s.pending.Get(prefix); ok {
+	if v, ok := e.s.proposer.pending.Get(prefix); ok {
 		e.dep = max(e.dep, v.Number)
 		return v, nil
 	}

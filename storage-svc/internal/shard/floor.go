@@ -29,7 +29,7 @@ func (s *Shard) raiseFloor(ctx context.Context, req *wire.ExecuteRequest, op *pl
 	if err != nil {
 		return nil, err
 	}
-	if err := s.waitFor(ctx, cmd, true); err != nil {
+	if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
 	if err := s.awaitEnd(ctx, run, before); err != nil {
@@ -82,16 +82,16 @@ func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Ru
 		}
 	}
 	if s.floors[op.Collection] >= op.Version {
-		return s.run, s.settled(s.number), before, nil
+		return s.run, s.proposer.allSettled(), before, nil
 	}
-	ent, err := s.open()
+	ent, err := s.proposer.open()
 	if err != nil {
 		return run, nil, nil, err
 	}
 	s.setFloor(ent, op.Collection, op.Version)
 	s.unlockOlder(op.Collection)
 	cmd = newCommand()
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return s.run, cmd, before, nil
 }
 
@@ -115,7 +115,7 @@ func (s *Shard) unlockOlder(id catalog.ID) {
 // setFloor makes a version the floor of a collection with ent. Caller holds s.mu.
 func (s *Shard) setFloor(ent *entry, id catalog.ID, version uint32) {
 	key := binary.BigEndian.AppendUint32(mvcc.AppendSystem(nil, s.id, mvcc.SysFloor), uint32(id))
-	s.setSystem(ent, key, binary.BigEndian.AppendUint32(nil, version))
+	s.proposer.setSystem(ent, key, binary.BigEndian.AppendUint32(nil, version))
 	s.floors[id] = version
 }
 

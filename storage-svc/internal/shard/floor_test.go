@@ -245,12 +245,12 @@ func TestAFloorOfAnotherCollectionDoesNotWait(t *testing.T) {
 func TestAFloorComesAfterWhatIsInFlight(t *testing.T) {
 	s, c := only(t)
 	s.alter()
-	s.proposing.Lock() // nothing goes into the log
+	s.proposer.proposing.Lock() // nothing goes into the log
 	written := make(chan error, 1)
 	queued := func() (n int) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		for _, e := range s.queue {
+		for _, e := range s.proposer.queue {
 			n += len(e.cmds)
 		}
 		return n
@@ -268,8 +268,8 @@ func TestAFloorComesAfterWhatIsInFlight(t *testing.T) {
 	for queued() < 3 {
 		runtime.Gosched()
 	}
-	s.proposing.Unlock()
-	s.kick()
+	s.proposer.proposing.Unlock()
+	s.proposer.kick()
 	for _, r := range raised {
 		if err := <-r; err != nil {
 			t.Fatal(err)

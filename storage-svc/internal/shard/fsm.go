@@ -94,14 +94,14 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		}
 	}
 	if f.applied.Index == before.Index {
-		f.s.complete(f.done, f.applied)
+		f.s.proposer.complete(f.done, f.applied)
 		return f.resp[:len(entries)]
 	}
 	if err := f.write(b); err != nil {
 		f.s.fatal(fmt.Errorf("apply entries to shard %d: %w", f.s.id, err))
 		return f.resp[:len(entries)]
 	}
-	f.s.complete(f.done, f.applied)
+	f.s.proposer.complete(f.done, f.applied)
 	return f.resp[:len(entries)]
 }
 
@@ -218,7 +218,7 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 // now. That concerns the first entry in flight: all before it is applied, so that
 // nothing can keep it from being applied too.
 func (f *fsm) Committed(entries []*raft.Log) {
-	if f.s.committedFirst(entries) {
+	if f.s.proposer.committedFirst(entries) {
 		runtime.Gosched() // who was answered goes on first
 	}
 }
@@ -229,7 +229,7 @@ func (f *fsm) Persisted(ctx context.Context) (index, term uint64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	if d.Index < f.s.appliedIndex.Load() {
+	if d.Index < f.s.proposer.appliedIndex.Load() {
 		if err := f.s.db.Flush(); err != nil {
 			return 0, 0, fmt.Errorf("flush state: %w", err)
 		}

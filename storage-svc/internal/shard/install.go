@@ -87,8 +87,8 @@ func (f *fsm) restored(a state.Applied) (err error) {
 // a former leader had in memory was of its term, and has gone with it. A new
 // term reads marks, floors and horizon from the state.
 func (s *Shard) installed(a state.Applied) {
-	s.appliedIndex.Store(a.Index)
-	s.appliedTerm.Store(a.Term)
+	s.proposer.appliedIndex.Store(a.Index)
+	s.proposer.appliedTerm.Store(a.Term)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a.Epoch != 0 {
@@ -96,7 +96,7 @@ func (s *Shard) installed(a state.Applied) {
 	}
 	s.ready = false
 	s.endRun()
-	s.settleInstalled(a)
+	s.orphans.settleInstalled(a)
 	s.metrics.installed.Inc()
 	s.log.Info("has received its state from another replica", "shard", s.id, "index", a.Index)
 }

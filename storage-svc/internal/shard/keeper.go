@@ -103,13 +103,13 @@ func (k *keeper) store(c *claim, val []byte) {
 		return
 	}
 	s := k.s
-	ent, err := s.open()
+	ent, err := s.proposer.open()
 	if err != nil { // too much waits, but these few bytes cannot be refused
-		ent = s.apart(func(dst []byte) []byte { return dst })
+		ent = s.proposer.apart(func(dst []byte) []byte { return dst })
 	}
-	s.setQuiet(ent, binary.BigEndian.AppendUint64(mvcc.AppendSystem(nil, s.id, mvcc.SysLock), c.ID), val)
+	s.proposer.setQuiet(ent, binary.BigEndian.AppendUint64(mvcc.AppendSystem(nil, s.id, mvcc.SysLock), c.ID), val)
 	k.entry = ent.number
-	s.linger(ent)
+	s.proposer.linger(ent)
 }
 
 func (k *keeper) decide(c *claim) {

@@ -130,11 +130,11 @@ func (s *Shard) lead(term uint64) error {
 // before, and waits until it is applied. It returns no run if another call was
 // faster.
 func (s *Shard) begins(ctx context.Context, term uint64) (state.Run, error) {
-	s.proposing.Lock()
+	s.proposer.proposing.Lock()
 	s.mu.Lock()
 	if s.ready || s.term != term {
 		s.mu.Unlock()
-		s.proposing.Unlock()
+		s.proposer.proposing.Unlock()
 		return state.Run{}, nil
 	}
 	if s.run.Term == term {
@@ -142,12 +142,12 @@ func (s *Shard) begins(ctx context.Context, term uint64) (state.Run, error) {
 	} else {
 		s.run = state.Run{Term: term, ID: 1}
 	}
-	s.number = 1
+	s.proposer.number = 1
 	run := s.run
 	h := header{run: run, number: 1, epoch: s.epoch}
 	s.mu.Unlock()
 	f := s.group.Propose(h.append(nil))
-	s.proposing.Unlock()
+	s.proposer.proposing.Unlock()
 	resp, _, err := f.Wait(ctx)
 	if err == nil && resp != wasApplied {
 		err = dberr.New(dberr.NoLeader, "the first entry of run %d in term %d was dropped", run.ID, term)
@@ -159,16 +159,8 @@ func (s *Shard) begins(ctx context.Context, term uint64) (state.Run, error) {
 // flight are answered when their fate is known. Locks and overlays rest on what
 // was pending, so they go too. Caller holds s.mu.
 func (s *Shard) endRun() {
-	for _, e := range s.flying {
-		e.orphan = true
-		s.orphans = append(s.orphans, e)
-	}
 	lost := s.errNotLeader()
-	for _, e := range s.queue {
-		e.fail(lost)
-	}
-	s.flying, s.queue, s.queued = nil, nil, 0
-	s.pending.Clear()
+	s.proposer.endRun(lost)
 	s.intents.Clear()
 	s.prepared = map[plan.TxnID]*prepared{}
 	s.byNumber = map[uint64]*prepared{}

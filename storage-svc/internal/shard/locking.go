@@ -23,12 +23,12 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	s.mu.Lock()
 	run := s.run
 	answer, err := s.keep(ctx, req, op)
-	stored := s.settled(s.keeper.entry)
+	stored := s.proposer.settled(s.keeper.entry)
 	s.mu.Unlock()
 	if err != nil && dberr.CodeOf(err) != dberr.LockNotAvailable {
 		return nil, err
 	}
-	if err := s.waitFor(ctx, stored, false); err != nil {
+	if err := s.proposer.waitFor(ctx, stored, false); err != nil {
 		return nil, err
 	}
 	if err := s.confirm(ctx, run); err != nil {

@@ -17,52 +17,66 @@ const orphanFor = time.Second
 // it will be committed; the log does: entries of a run come in order, and none
 // comes after one of a later run, which every new leader begins at once. So it is
 // answered when its fate is known, not when its run ends: a write that a full disk has
-// refused would look like one whose outcome is unknown. Guarded by Shard.mu.
+// refused would look like one whose outcome is unknown.
 
-// answerOrphan answers an orphan if raft knows how it ended, and sees to it that
-// it does not wait for ever otherwise. Caller holds s.mu.
-func (s *Shard) answerOrphan(e *entry, resp any, err error) {
-	i := slices.Index(s.orphans, e)
+// orphanage keeps the orphans that are not answered yet. Guarded by Shard.mu.
+type orphanage struct {
+	s       *Shard
+	entries []*entry
+}
+
+// take makes orphans of entries in flight. Caller holds Shard.mu.
+func (o *orphanage) take(flying []*entry) {
+	for _, e := range flying {
+		e.orphan = true
+		o.entries = append(o.entries, e)
+	}
+}
+
+// answer answers an orphan if raft knows how it ended, and sees to it that
+// it does not wait for ever otherwise. Caller holds Shard.mu.
+func (o *orphanage) answer(e *entry, resp any, err error) {
+	i := slices.Index(o.entries, e)
 	switch {
 	case i < 0:
 		return // the log was faster
 	case err == nil && resp == wasApplied:
 		e.fail(nil)
 	case err == nil:
-		e.fail(s.errNotLeader()) // dropped
+		e.fail(o.s.errNotLeader()) // dropped
 	case dberr.CodeOf(err).Safety() == dberr.Safe:
 		e.fail(err)
-	case s.closing.Err() != nil || len(e.cmds) == 0:
+	case o.s.closing.Err() != nil || len(e.cmds) == 0:
 		e.fail(unknownFate(err))
 	default:
 		e.cause = err
-		time.AfterFunc(orphanFor, func() { s.expireOrphan(e) })
+		time.AfterFunc(orphanFor, func() { o.expire(e) })
 		return
 	}
-	s.orphans = slices.Delete(s.orphans, i, i+1)
+	o.entries = slices.Delete(o.entries, i, i+1)
 }
 
-func (s *Shard) expireOrphan(e *entry) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if i := slices.Index(s.orphans, e); i >= 0 {
-		s.orphans = slices.Delete(s.orphans, i, i+1)
+func (o *orphanage) expire(e *entry) {
+	o.s.mu.Lock()
+	defer o.s.mu.Unlock()
+	if i := slices.Index(o.entries, e); i >= 0 {
+		o.entries = slices.Delete(o.entries, i, i+1)
 		e.fail(unknownFate(e.cause))
 	}
 }
 
-// settleOrphans answers those whose fate an applied entry decides. Caller holds
-// s.mu.
-func (s *Shard) settleOrphans(d completion) {
-	if len(s.orphans) == 0 || !d.ok {
+// settle answers those whose fate an applied entry decides. Caller holds
+// Shard.mu.
+func (o *orphanage) settle(d completion) {
+	if len(o.entries) == 0 || !d.ok {
 		return
 	}
-	s.orphans = slices.DeleteFunc(s.orphans, func(e *entry) bool {
+	o.entries = slices.DeleteFunc(o.entries, func(e *entry) bool {
 		switch {
 		case e.run == d.run && e.number == d.number:
 			e.fail(nil)
 		case d.run.After(e.run):
-			e.fail(s.errNotLeader()) // passed over: it will never be applied
+			e.fail(o.s.errNotLeader()) // passed over: it will never be applied
 		default:
 			return false
 		}
@@ -71,9 +85,9 @@ func (s *Shard) settleOrphans(d completion) {
 }
 
 // settleInstalled answers orphans by a state that was received, which does not
-// tell of runs before its last one. Caller holds s.mu.
-func (s *Shard) settleInstalled(a state.Applied) {
-	s.orphans = slices.DeleteFunc(s.orphans, func(e *entry) bool {
+// tell of runs before its last one. Caller holds Shard.mu.
+func (o *orphanage) settleInstalled(a state.Applied) {
+	o.entries = slices.DeleteFunc(o.entries, func(e *entry) bool {
 		switch {
 		case e.run == a.Run && e.number <= a.Number:
 			e.fail(nil)
@@ -86,12 +100,12 @@ func (s *Shard) settleInstalled(a state.Applied) {
 	})
 }
 
-// dropOrphans gives up at the shard's end. Caller holds s.mu.
-func (s *Shard) dropOrphans() {
-	for _, e := range s.orphans {
+// drop gives up at the shard's end. Caller holds Shard.mu.
+func (o *orphanage) drop() {
+	for _, e := range o.entries {
 		e.fail(unknownFate(e.cause))
 	}
-	s.orphans = nil
+	o.entries = nil
 }
 
 func unknownFate(cause error) error {

@@ -115,7 +115,7 @@ func (s *Shard) setOutcome(ent *entry, session [16]byte, o *saved) {
 	var buf [32]byte
 	before := len(ent.data)
 	ent.data = appendOutcome(ent.data, session, o.append(buf[:0]))
-	s.queued += int64(len(ent.data) - before)
+	s.proposer.grown(ent, before)
 }
 
 // settle answers how a keyed statement ended here. If it did not, it never will:
@@ -125,7 +125,7 @@ func (s *Shard) settle(ctx context.Context, req *wire.ExecuteRequest, op *plan.S
 	if err != nil {
 		return nil, err
 	}
-	if err := s.waitFor(ctx, cmd, true); err != nil {
+	if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
 	reply := s.reply()
@@ -168,17 +168,17 @@ func (s *Shard) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended bool
 	case ok && last.sequence > op.Last:
 		return false, nil, errSettled() // whoever asks has been answered
 	case ok && last.sequence >= op.First && !last.aborted:
-		return true, s.settled(last.entry), nil
+		return true, s.proposer.settled(last.entry), nil
 	case ok && last.sequence == op.Last:
-		return false, s.settled(last.entry), nil
+		return false, s.proposer.settled(last.entry), nil
 	}
-	ent, err := s.open()
+	ent, err := s.proposer.open()
 	if err != nil {
 		return false, nil, err
 	}
 	s.setOutcome(ent, op.Session, &saved{sequence: op.Last, aborted: true})
 	cmd = newCommand()
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return false, cmd, nil
 }
 
@@ -190,7 +190,7 @@ func (s *Shard) forgetSessions(ctx context.Context, t time.Time) error {
 		if cmd == nil || err != nil {
 			return err
 		}
-		if err := s.waitFor(ctx, cmd, true); err != nil {
+		if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
 			return err
 		}
 	}
@@ -211,11 +211,11 @@ func (s *Shard) tryForgetSessions(t time.Time) (*command, error) {
 		}
 		if ent == nil {
 			var err error
-			if ent, err = s.open(); err != nil {
+			if ent, err = s.proposer.open(); err != nil {
 				return nil, err
 			}
 		}
-		s.setQuiet(ent, outcomeKey(s.id, session), nil)
+		s.proposer.setQuiet(ent, outcomeKey(s.id, session), nil)
 		delete(s.outcomes, session)
 		if n++; n == portion {
 			break
@@ -225,14 +225,14 @@ func (s *Shard) tryForgetSessions(t time.Time) (*command, error) {
 		return nil, nil
 	}
 	cmd := newCommand()
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return cmd, nil
 }
 
 // system reads a key of the shard's own, pending writes included; nil if there is
 // none.
 func (e *eval) system(key []byte) ([]byte, error) {
-	if v, ok := e.s.pending.Get(key); ok {
+	if v, ok := e.s.proposer.pending.Get(key); ok {
 		e.dep = max(e.dep, v.Number)
 		if !v.Exists() {
 			return nil, nil

@@ -76,11 +76,11 @@ func (s *Shard) prepare(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 		if again {
 			continue
 		}
-		if waitErr := s.waitFor(ctx, cmd, true); waitErr != nil {
+		if waitErr := s.proposer.waitFor(ctx, cmd, true); waitErr != nil {
 			return nil, waitErr
 		}
 		if err == nil {
-			reply.Applied, reply.Term = s.appliedIndex.Load(), s.appliedTerm.Load()
+			reply.Applied, reply.Term = s.proposer.appliedIndex.Load(), s.proposer.appliedTerm.Load()
 		}
 		return reply, err
 	}
@@ -94,7 +94,7 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 	}
 	if p := s.prepared[op.Txn]; p != nil { // asked again
 		if !p.applied {
-			cmd = s.settled(s.number)
+			cmd = s.proposer.allSettled()
 		}
 		return &wire.ExecuteReply{MinCommit: p.minCommit, Marks: p.vshards}, cmd, false, nil
 	}
@@ -113,15 +113,15 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
 	if err := s.validate(tx); err != nil {
-		return nil, s.settled(e.dep), false, err
+		return nil, s.proposer.settled(e.dep), false, err
 	}
-	ent, err := s.open()
+	ent, err := s.proposer.open()
 	if err != nil {
 		return nil, nil, false, err
 	}
 	if a := tx.area; a != nil {
 		s.writeOut(tx, ent)
-		s.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaPrepared, a.id, 0, a.limits))
+		s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaPrepared, a.id, 0, a.limits))
 	}
 	s.serial++
 	p := &prepared{
@@ -147,14 +147,14 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 		byVShard[v] = append(byVShard[v], w)
 	}
 	for _, vs := range p.vshards {
-		s.setQuiet(ent, markKey(s.id, vs, p.id), appendMark(nil, p.anchor, minCommit, byVShard[vs]))
+		s.proposer.setQuiet(ent, markKey(s.id, vs, p.id), appendMark(nil, p.anchor, minCommit, byVShard[vs]))
 	}
 	delete(s.txns, tx.id)
 	s.drained()
 	s.addPrepared(p)
 	ent.then = append(ent.then, func() { p.applied = true })
 	cmd = newCommand()
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return &wire.ExecuteReply{MinCommit: minCommit, Marks: p.vshards}, cmd, false, nil
 }
 

@@ -2,6 +2,8 @@ package shard
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"nodedb.internal/services/dberr"
@@ -17,6 +19,35 @@ const (
 	unversionedT = 0         // timestamp of what keeps no versions
 )
 
+// proposer takes what commands write, collects it in entries, and sees these through the log until
+// their commands are answered.
+type proposer struct {
+	s *Shard
+
+	appliedIndex atomic.Uint64
+	appliedTerm  atomic.Uint64
+	// committedIndex is that of the last entry that was answered before it was applied.
+	committedIndex atomic.Uint64
+	wake           chan struct{}
+	inFlight       sync.WaitGroup
+
+	// proposing is held from when an entry leaves the queue until raft has it: a
+	// barrier under it comes after every entry of the runs before. It is taken before Shard.mu.
+	proposing sync.Mutex
+
+	// Shard.mu guards all below.
+	number  uint64     // of the last entry of the run
+	queue   []*entry   // evaluated, not proposed; the last one takes commands
+	flying  []*entry   // proposed, not applied
+	queued  int64      // bytes of queue
+	pending mvcc.Layer // what queue and flying write
+	key     []byte
+	// lastLen is how long the last entry was: the next gets as much memory at once.
+	lastLen int
+	// lingering kicks the proposer for an entry that nobody waits for.
+	lingering *time.Timer
+}
+
 // entry collects the writes of commands, from their evaluation until it is
 // applied. Guarded by Shard.mu until it is proposed.
 type entry struct {
@@ -30,7 +61,7 @@ type entry struct {
 	cmds     []*command
 	then     []func() // run under Shard.mu once applied
 	closed   bool     // it takes no commands
-	lingers  bool     // see Shard.linger
+	lingers  bool     // see proposer.linger
 	answered int      // commands, before it is applied
 	parts    int      // that raft has not answered
 	orphan   bool     // its run ended while it was in flight
@@ -51,99 +82,114 @@ type write struct {
 	val    []byte // encoded; of a system key the raw value, nil deletes it
 }
 
-// open returns the entry that takes the next command. Caller holds s.mu.
-func (s *Shard) open() (*entry, error) {
-	if n := len(s.queue); n > 0 {
-		e := s.queue[n-1]
+// open returns the entry that takes the next command. Caller holds Shard.mu.
+func (pr *proposer) open() (*entry, error) {
+	s := pr.s
+	if n := len(pr.queue); n > 0 {
+		e := pr.queue[n-1]
 		if !e.closed && len(e.cmds) < maxCommands && len(e.data) < softEntry {
 			return e, nil
 		}
 	}
-	if s.queued > maxQueued {
+	if pr.queued > maxQueued {
 		s.metrics.Full.Add(1)
-		return nil, dberr.New(dberr.Overloaded, "shard %d has %d MB of writes waiting", s.id, s.queued>>20)
+		return nil, dberr.New(dberr.Overloaded, "shard %d has %d MB of writes waiting", s.id, pr.queued>>20)
 	}
-	s.number++
-	e := &entry{run: s.run, number: s.number, data: make([]byte, entryHeaderLen, max(256, s.lastLen))}
-	s.queue = append(s.queue, e)
+	pr.number++
+	e := &entry{run: s.run, number: pr.number, data: make([]byte, entryHeaderLen, max(256, pr.lastLen))}
+	pr.queue = append(pr.queue, e)
 	return e, nil
 }
 
 // apart returns an entry that begins with an operation which needs to be its first,
-// and takes no commands of others. Caller holds s.mu.
-func (s *Shard) apart(op func(dst []byte) []byte) *entry {
-	s.number++
-	e := &entry{run: s.run, number: s.number, data: op(make([]byte, entryHeaderLen, 256)), closed: true}
-	s.queued += int64(len(e.data) - entryHeaderLen)
-	s.queue = append(s.queue, e)
+// and takes no commands of others. Caller holds Shard.mu.
+func (pr *proposer) apart(op func(dst []byte) []byte) *entry {
+	pr.number++
+	e := &entry{run: pr.s.run, number: pr.number, data: op(make([]byte, entryHeaderLen, 256)), closed: true}
+	pr.queued += int64(len(e.data) - entryHeaderLen)
+	pr.queue = append(pr.queue, e)
 	return e
 }
 
 // setQuiet adds a write of a system key that nobody looks for among what is
-// pending. Caller holds s.mu.
-func (s *Shard) setQuiet(e *entry, prefix, val []byte) {
-	s.key = mvcc.AppendBare(s.key[:0], prefix)
+// pending. Caller holds Shard.mu.
+func (pr *proposer) setQuiet(e *entry, prefix, val []byte) {
+	pr.key = mvcc.AppendBare(pr.key[:0], prefix)
 	before := len(e.data)
 	if val == nil {
-		e.data = appendDelete(e.data, s.key)
+		e.data = appendDelete(e.data, pr.key)
 	} else {
-		e.data = appendSet(e.data, s.key, val)
+		e.data = appendSet(e.data, pr.key, val)
 	}
-	s.queued += int64(len(e.data) - before)
+	pr.grown(e, before)
 }
 
 // set adds a versioned or unversioned write of a collection to e. ts is the
-// commit timestamp. Caller holds s.mu.
-func (s *Shard) set(e *entry, prefix, val []byte, ts uint64, versioned bool) {
+// commit timestamp. Caller holds Shard.mu.
+func (pr *proposer) set(e *entry, prefix, val []byte, ts uint64, versioned bool) {
 	v := mvcc.Version{TS: ts, Value: val, Number: e.number}
 	if !versioned {
 		v.TS = unversionedT
 	}
-	s.key = mvcc.AppendVersion(s.key[:0], prefix, v.TS)
+	pr.key = mvcc.AppendVersion(pr.key[:0], prefix, v.TS)
 	before := len(e.data)
 	if !versioned && !v.Exists() {
-		e.data = appendDelete(e.data, s.key)
+		e.data = appendDelete(e.data, pr.key)
 	} else {
-		e.data = appendSet(e.data, s.key, val)
+		e.data = appendSet(e.data, pr.key, val)
 	}
-	s.queued += int64(len(e.data) - before)
-	s.pending.Put(prefix, v)
-	e.keys = append(e.keys, prefix)
+	pr.grown(e, before)
+	pr.cover(e, prefix, v)
 }
 
-// setSystem adds a write of a system key to e; nil deletes. Caller holds s.mu.
-func (s *Shard) setSystem(e *entry, prefix, val []byte) {
-	s.key = mvcc.AppendBare(s.key[:0], prefix)
+// setSystem adds a write of a system key to e; nil deletes. Caller holds Shard.mu.
+func (pr *proposer) setSystem(e *entry, prefix, val []byte) {
+	pr.key = mvcc.AppendBare(pr.key[:0], prefix)
 	v := mvcc.Version{Number: e.number}
 	before := len(e.data)
 	if val == nil {
-		e.data = appendDelete(e.data, s.key)
+		e.data = appendDelete(e.data, pr.key)
 		v.Value = mvcc.AppendTombstone(nil, 0)
 	} else {
-		e.data = appendSet(e.data, s.key, val)
+		e.data = appendSet(e.data, pr.key, val)
 		v.Value = mvcc.AppendValue(make([]byte, 0, 3+len(val)), 0, val)
 	}
-	s.queued += int64(len(e.data) - before)
-	s.pending.Put(prefix, v)
+	pr.grown(e, before)
+	pr.cover(e, prefix, v)
+}
+
+// deleteRange adds the removal of the keys from lower up to upper to e. Caller holds Shard.mu.
+func (pr *proposer) deleteRange(e *entry, lower, upper []byte) {
+	before := len(e.data)
+	e.data = appendDeleteRange(e.data, lower, upper)
+	pr.grown(e, before)
+}
+
+// cover has v found at prefix until e, which makes it so, is applied. Caller holds Shard.mu.
+func (pr *proposer) cover(e *entry, prefix []byte, v mvcc.Version) {
+	pr.pending.Put(prefix, v)
 	e.keys = append(e.keys, prefix)
 }
 
-// stamp notes that e gives the timestamp ts. Caller holds s.mu.
-func (s *Shard) stamp(e *entry, ts uint64) {
+// grown counts what was added to the data of e since it had a length. Caller holds Shard.mu.
+func (pr *proposer) grown(e *entry, before int) { pr.queued += int64(len(e.data) - before) }
+
+// stamp notes that e gives the timestamp ts. Caller holds Shard.mu.
+func (pr *proposer) stamp(e *entry, ts uint64) {
 	if e.minTS == 0 || ts < e.minTS {
 		e.minTS = ts
 	}
 	e.maxTS = max(e.maxTS, ts)
-	s.stamps.use(ts)
+	pr.s.stamps.use(ts)
 }
 
-// submit makes c wait for e. waitFor sends it. Caller holds s.mu.
-func (s *Shard) submit(e *entry, c *command) { e.cmds = append(e.cmds, c) }
+// submit makes c wait for e. waitFor sends it. Caller holds Shard.mu.
+func (pr *proposer) submit(e *entry, c *command) { e.cmds = append(e.cmds, c) }
 
 // kick wakes the proposer.
-func (s *Shard) kick() {
+func (pr *proposer) kick() {
 	select {
-	case s.wake <- struct{}{}:
+	case pr.wake <- struct{}{}:
 	default:
 	}
 }
@@ -151,31 +197,31 @@ func (s *Shard) kick() {
 // lingerFor is how long an entry that nobody waits for waits for commands to share its sync.
 const lingerFor = 10 * time.Millisecond
 
-// linger has e proposed soon, unless somebody waits for it before. Caller holds s.mu.
-func (s *Shard) linger(e *entry) {
+// linger has e proposed soon, unless somebody waits for it before. Caller holds Shard.mu.
+func (pr *proposer) linger(e *entry) {
 	switch {
 	case e.lingers:
-	case len(s.queue) > 1: // those before it are full
-		s.kick()
-	case s.lingering == nil:
-		s.lingering = time.AfterFunc(lingerFor, s.kick)
+	case len(pr.queue) > 1: // those before it are full
+		pr.kick()
+	case pr.lingering == nil:
+		pr.lingering = time.AfterFunc(lingerFor, pr.kick)
 	default:
-		s.lingering.Reset(lingerFor)
+		pr.lingering.Reset(lingerFor)
 	}
 	e.lingers = true
 }
 
 // settled returns a command that is done when the pending entry number is
-// applied; nil if it is already. Caller holds s.mu.
-func (s *Shard) settled(number uint64) *command {
-	for _, es := range [...][]*entry{s.flying, s.queue} {
+// applied; nil if it is already. Caller holds Shard.mu.
+func (pr *proposer) settled(number uint64) *command {
+	for _, es := range [...][]*entry{pr.flying, pr.queue} {
 		for _, e := range es {
 			if e.number > number {
 				return nil
 			}
 			if e.number == number {
 				c := newCommand()
-				s.submit(e, c)
+				pr.submit(e, c)
 				return c
 			}
 		}
@@ -183,13 +229,16 @@ func (s *Shard) settled(number uint64) *command {
 	return nil
 }
 
+// allSettled is settled for all entries so far. Caller holds Shard.mu.
+func (pr *proposer) allSettled() *command { return pr.settled(pr.number) }
+
 // waitFor sends what was submitted, and waits for a command. An end of ctx leaves the outcome unknown if the
 // command wrote.
-func (s *Shard) waitFor(ctx context.Context, c *command, wrote bool) error {
+func (pr *proposer) waitFor(ctx context.Context, c *command, wrote bool) error {
 	if c == nil {
 		return nil
 	}
-	s.send()
+	pr.send()
 	select {
 	case err := <-c.done:
 		return err
@@ -204,40 +253,40 @@ func (s *Shard) waitFor(ctx context.Context, c *command, wrote bool) error {
 
 // propose is the proposer: it sends entries in order, a few at a time, that nobody has
 // sent who waits for them.
-func (s *Shard) propose(ctx context.Context) {
+func (pr *proposer) propose(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.wake:
+		case <-pr.wake:
 		}
-		s.proposing.Lock()
-		s.proposeAll()
-		s.proposing.Unlock()
+		pr.proposing.Lock()
+		pr.proposeAll()
+		pr.proposing.Unlock()
 	}
 }
 
 // send proposes what was submitted in the caller's goroutine, unless another one
 // proposes already.
-func (s *Shard) send() {
-	if !s.proposing.TryLock() {
-		s.kick()
+func (pr *proposer) send() {
+	if !pr.proposing.TryLock() {
+		pr.kick()
 		return
 	}
-	s.proposeAll()
-	s.proposing.Unlock()
+	pr.proposeAll()
+	pr.proposing.Unlock()
 }
 
 // proposeAll hands entries of the queue to raft, as far as they may go. Caller holds
-// s.proposing.
-func (s *Shard) proposeAll() {
-	for e := s.takeEntry(); e != nil; e = s.takeEntry() {
-		parts := e.header().proposals(e.data, s.opts.Log.Log().MaxEntry())
+// s.proposer.proposing.
+func (pr *proposer) proposeAll() {
+	for e := pr.takeEntry(); e != nil; e = pr.takeEntry() {
+		parts := e.header().proposals(e.data, pr.s.opts.Log.Log().MaxEntry())
 		e.parts = len(parts)
 		for _, data := range parts {
-			err := s.group.ProposeThen(data, func(resp any, err error) { s.answered(e, resp, err) })
+			err := pr.s.group.ProposeThen(data, func(resp any, err error) { pr.answered(e, resp, err) })
 			if err != nil {
-				go s.answered(e, nil, err) // not from here, where s.proposing is held
+				go pr.answered(e, nil, err) // not from here, where pr.proposing is held
 				break
 			}
 		}
@@ -245,23 +294,24 @@ func (s *Shard) proposeAll() {
 }
 
 // takeEntry moves the first entry of the queue into flight.
-func (s *Shard) takeEntry() *entry {
+func (pr *proposer) takeEntry() *entry {
+	s := pr.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.queue) == 0 || len(s.flying) >= maxInFlight {
+	if len(pr.queue) == 0 || len(pr.flying) >= maxInFlight {
 		return nil
 	}
-	e := s.queue[0]
-	if n := len(s.flying); n > 0 && len(s.queue) == 1 && !e.closed && len(e.cmds) < len(s.flying[n-1].cmds) {
+	e := pr.queue[0]
+	if n := len(pr.flying); n > 0 && len(pr.queue) == 1 && !e.closed && len(e.cmds) < len(pr.flying[n-1].cmds) {
 		return nil // more will come: entries beside each other are as large as the load allows
 	}
-	s.queue[0] = nil
-	s.queue = s.queue[1:]
-	s.queued -= int64(len(e.data) - entryHeaderLen)
-	s.flying = append(s.flying, e)
-	s.inFlight.Add(1)
+	pr.queue[0] = nil
+	pr.queue = pr.queue[1:]
+	pr.queued -= int64(len(e.data) - entryHeaderLen)
+	pr.flying = append(pr.flying, e)
+	pr.inFlight.Add(1)
 	e.epoch = s.epoch
-	s.lastLen = min(len(e.data), softEntry)
+	pr.lastLen = min(len(e.data), softEntry)
 	e.header().append(e.data[:0])
 	return e
 }
@@ -271,20 +321,22 @@ func (e *entry) header() header {
 }
 
 // proposeApart carries out an operation that rests on what was read in a run.
-func (s *Shard) proposeApart(ctx context.Context, run state.Run, op func([]byte) []byte) error {
+func (pr *proposer) proposeApart(ctx context.Context, run state.Run, op func([]byte) []byte) error {
+	s := pr.s
 	s.mu.Lock()
 	if !s.ready || s.run != run {
 		defer s.mu.Unlock()
 		return s.errNotLeader()
 	}
 	cmd := newCommand()
-	s.submit(s.apart(op), cmd)
+	pr.submit(pr.apart(op), cmd)
 	s.mu.Unlock()
-	return s.waitFor(ctx, cmd, true)
+	return pr.waitFor(ctx, cmd, true)
 }
 
 // removeSystem deletes keys of the shard's own.
-func (s *Shard) removeSystem(ctx context.Context, keys [][]byte) error {
+func (pr *proposer) removeSystem(ctx context.Context, keys [][]byte) error {
+	s := pr.s
 	cmd := newCommand()
 	err := func() error {
 		s.mu.Lock()
@@ -292,20 +344,20 @@ func (s *Shard) removeSystem(ctx context.Context, keys [][]byte) error {
 		if !s.ready {
 			return s.errNotLeader()
 		}
-		ent, err := s.open()
+		ent, err := pr.open()
 		if err != nil {
 			return err
 		}
 		for _, k := range keys {
-			s.setSystem(ent, k, nil)
+			pr.setSystem(ent, k, nil)
 		}
-		s.submit(ent, cmd)
+		pr.submit(ent, cmd)
 		return nil
 	}()
 	if err != nil {
 		return err
 	}
-	if err := s.waitFor(ctx, cmd, true); err != nil {
+	if err := pr.waitFor(ctx, cmd, true); err != nil {
 		return dberr.Wrap(err, dberr.CodeOf(err), "remove old outcomes")
 	}
 	return nil

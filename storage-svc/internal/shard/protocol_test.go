@@ -222,11 +222,11 @@ func TestCommitOfABusyShardIsRepeated(t *testing.T) {
 	}
 	commit := func(waiting int64) error {
 		s.mu.Lock()
-		s.queued += waiting
+		s.proposer.queued += waiting
 		s.mu.Unlock()
 		defer func() {
 			s.mu.Lock()
-			s.queued -= waiting
+			s.proposer.queued -= waiting
 			s.mu.Unlock()
 		}()
 		_, err := s.commitOp(t.Context(), s.internal(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})

@@ -68,7 +68,7 @@ func (s *Shard) purge(ctx context.Context, req *wire.ExecuteRequest, lower, uppe
 	if err != nil {
 		return nil, err
 	}
-	if err := s.waitFor(ctx, cmd, true); err != nil {
+	if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
 	return s.reply(), nil
@@ -86,24 +86,22 @@ func (s *Shard) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, building
 			return nil, nil, err
 		}
 		if s.floors[building.ID] == building.Version {
-			return s.settled(s.number), nil, nil
+			return s.proposer.allSettled(), nil, nil
 		}
 	}
 	// What a large transaction has written would come back as versions.
 	if removed := s.moving(mvcc.CollectionOf(lower)); removed != nil {
 		return nil, removed, nil
 	}
-	ent, err := s.open()
+	ent, err := s.proposer.open()
 	if err != nil {
 		return nil, nil, err
 	}
 	if building.ID != 0 {
 		s.setFloor(ent, building.ID, building.Version)
 	}
-	before := len(ent.data)
-	ent.data = appendDeleteRange(ent.data, mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
-	s.queued += int64(len(ent.data) - before)
+	s.proposer.deleteRange(ent, mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
 	cmd := newCommand()
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return cmd, nil, nil
 }

@@ -23,10 +23,10 @@ func (s *Shard) end(ent *entry, p *prepared, commit uint64) {
 	if commit != 0 {
 		p.outcome, p.commit = wire.Committed, commit
 		// Learned before anybody that the locks release is evaluated.
-		s.stamp(ent, commit)
+		s.proposer.stamp(ent, commit)
 		for _, w := range p.writes {
 			if w.val != nil {
-				s.set(ent, w.prefix, w.val, commit, w.versioned)
+				s.proposer.set(ent, w.prefix, w.val, commit, w.versioned)
 			}
 		}
 		s.commitArea(ent, p.tx, commit)
@@ -36,7 +36,7 @@ func (s *Shard) end(ent *entry, p *prepared, commit uint64) {
 		s.wipe(ent, a.number)
 	}
 	for _, vs := range p.vshards {
-		s.setQuiet(ent, markKey(s.id, vs, p.id), nil)
+		s.proposer.setQuiet(ent, markKey(s.id, vs, p.id), nil)
 	}
 	s.endPrepared(p, ent)
 }
@@ -48,7 +48,7 @@ func (s *Shard) endLazily(ent *entry, p *prepared, commit uint64) {
 	if s.end(ent, p, commit); p.told {
 		ent.minTS = awaited
 	}
-	s.linger(ent)
+	s.proposer.linger(ent)
 }
 
 // resolve carries out outcomes that were decided elsewhere.
@@ -57,7 +57,7 @@ func (s *Shard) resolve(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	if err != nil {
 		return nil, err
 	}
-	if err := s.waitFor(ctx, cmd, true); err != nil {
+	if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
 	return s.reply(), nil
@@ -80,14 +80,14 @@ func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command
 			continue
 		}
 		if p.ending != 0 {
-			if c := s.settled(p.ending); c != nil {
+			if c := s.proposer.settled(p.ending); c != nil {
 				cmd = c
 			}
 			continue
 		}
-		ent, err := s.open()
+		ent, err := s.proposer.open()
 		if err != nil {
-			s.kick() // what was submitted nobody waits for
+			s.proposer.kick() // what was submitted nobody waits for
 			return nil, err
 		}
 		if op.Lazy {
@@ -96,7 +96,7 @@ func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command
 		}
 		s.end(ent, p, o.Commit)
 		cmd = newCommand()
-		s.submit(ent, cmd)
+		s.proposer.submit(ent, cmd)
 	}
 	return cmd, nil
 }
@@ -137,7 +137,7 @@ func (s *Shard) learn(ctx context.Context, p *prepared, wait bool) (commit uint6
 	if s.prepared[p.id] != p || p.ending != 0 || !s.ready {
 		return commit, nil
 	}
-	ent, err := s.open()
+	ent, err := s.proposer.open()
 	if err != nil {
 		return 0, err
 	}
@@ -210,9 +210,9 @@ func (s *Shard) awaitEnd(ctx context.Context, run state.Run, ps []*prepared) err
 			ended = max(ended, p.ending)
 			return p.ending != 0
 		})
-		cmd := s.settled(ended)
+		cmd := s.proposer.settled(ended)
 		s.mu.Unlock()
-		if err := s.waitFor(ctx, cmd, false); err != nil && ctx.Err() == nil {
+		if err := s.proposer.waitFor(ctx, cmd, false); err != nil && ctx.Err() == nil {
 			return err
 		}
 		if err := errors.Join(asked, ctx.Err()); err != nil {

@@ -69,7 +69,7 @@ func (s *Shard) forget(ctx context.Context) error {
 	const portion = 1000
 	for len(old) > 0 {
 		n := min(portion, len(old))
-		if err := s.removeSystem(ctx, old[:n]); err != nil {
+		if err := s.proposer.removeSystem(ctx, old[:n]); err != nil {
 			return err
 		}
 		old = old[n:]

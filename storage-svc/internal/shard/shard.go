@@ -28,19 +28,13 @@ type Shard struct {
 	db   *state.Store
 	log  *slog.Logger
 
-	group        *raftgroup.Group
-	metrics      *Metrics
-	appliedIndex atomic.Uint64
-	appliedTerm  atomic.Uint64
-	// committedIndex is that of the last entry that was answered before it was applied.
-	committedIndex atomic.Uint64
-	wake           chan struct{}
-	inFlight       sync.WaitGroup
-	ctx            context.Context
-	stop           context.CancelFunc
-	closing        context.Context // ends when Close begins
-	close          context.CancelFunc
-	tasks          sync.WaitGroup
+	group   *raftgroup.Group
+	metrics *Metrics
+	ctx     context.Context
+	stop    context.CancelFunc
+	closing context.Context // ends when Close begins
+	close   context.CancelFunc
+	tasks   sync.WaitGroup
 
 	// prepares counts Prepares ever evaluated, intentCount the prepared
 	// transactions: a read that finds none before and after it fixed its view
@@ -50,40 +44,26 @@ type Shard struct {
 	standing    standing
 	figures     figureBook
 
-	// proposing is held from when an entry leaves the queue until raft has it: a
-	// barrier under it comes after every entry of the runs before.
-	proposing sync.Mutex
-	splits    sync.Mutex // held by the Split under way
+	splits sync.Mutex // held by the Split under way
 
-	mu    sync.Mutex // guards all below
-	epoch uint64
-	// lastLen is how long the last entry was: the next gets as much memory at once.
-	lastLen int
-	ready   bool                            // leading, and set up
-	since   time.Time                       // of ready
-	leases  map[catalog.ID]*sequence.Leases // by sequence
-	term    uint64
-	leader  string
-	ended   bool          // this replica led it when it was split
-	leads   chan struct{} // closed, and replaced, when ready or leader changes
-	left    chan struct{} // closed when a transaction is open no more; nil: nobody waits for that
-	drains  int           // hand-overs of the lead, and splits, that are under way
-	drain   chan struct{} // not nil during them; closed when no transaction is open
+	mu     sync.Mutex // guards all below
+	epoch  uint64
+	ready  bool                            // leading, and set up
+	since  time.Time                       // of ready
+	leases map[catalog.ID]*sequence.Leases // by sequence
+	term   uint64
+	leader string
+	ended  bool          // this replica led it when it was split
+	leads  chan struct{} // closed, and replaced, when ready or leader changes
+	left   chan struct{} // closed when a transaction is open no more; nil: nobody waits for that
+	drains int           // hand-overs of the lead, and splits, that are under way
+	drain  chan struct{} // not nil during them; closed when no transaction is open
 	// drainBegan is when drain was made.
 	drainBegan time.Time
 	run        state.Run
-	number     uint64 // of the last entry of the run
 	horizon    uint64 // no read below it
 
-	queue   []*entry // evaluated, not proposed; the last one takes commands
-	flying  []*entry // proposed, not applied
-	orphans []*entry // in flight when their run ended, not answered yet
-	queued  int64    // bytes of queue
-	pending mvcc.Layer
-	key     []byte
-	val     []byte
-	// lingering kicks the proposer for an entry that nobody waits for.
-	lingering *time.Timer
+	val []byte
 
 	locks    lockTable
 	keeper   *keeper
@@ -102,13 +82,14 @@ type Shard struct {
 	floors    map[catalog.ID]uint32
 	outcomes  map[[16]byte]lastOutcome // by session
 	stamps    timestamps
+	proposer  proposer
+	orphans   orphanage
 }
 
 // Open starts the replica. It leads once Raft elects it.
 func Open(id uint32, o Options) (*Shard, error) {
 	s := &Shard{
 		id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics,
-		wake:     make(chan struct{}, 1),
 		leads:    make(chan struct{}),
 		txns:     map[plan.TxnID]*txn{},
 		prepared: map[plan.TxnID]*prepared{},
@@ -119,6 +100,8 @@ func Open(id uint32, o Options) (*Shard, error) {
 		locks:    lockTable{m: map[string]*rowLock{}, detector: o.Detector},
 	}
 	s.records.init()
+	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
+	s.orphans = orphanage{s: s}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())
@@ -129,8 +112,8 @@ func Open(id uint32, o Options) (*Shard, error) {
 	if s.epoch = a.Epoch; s.epoch == 0 {
 		s.epoch = o.Epoch // until the first entry is applied
 	}
-	s.appliedIndex.Store(a.Index)
-	s.appliedTerm.Store(a.Term)
+	s.proposer.appliedIndex.Store(a.Index)
+	s.proposer.appliedTerm.Store(a.Term)
 	split, err := loadSplit(s.ctx, o.DB, id, false)
 	if err != nil {
 		return nil, err
@@ -148,7 +131,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 		s.close()
 		return nil, err
 	}
-	s.tasks.Go(func() { s.propose(s.ctx) })
+	s.tasks.Go(func() { s.proposer.propose(s.ctx) })
 	s.tasks.Go(func() { s.janitor(s.ctx) })
 	s.tasks.Go(func() { s.expireOutcomes(s.ctx) })
 	cancel := s.group.Subscribe(s.leadership)
@@ -166,10 +149,10 @@ func (s *Shard) Close(ctx context.Context) error {
 	s.stop()
 	s.mu.Lock()
 	s.endRun()
-	s.dropOrphans()
+	s.orphans.drop()
 	s.mu.Unlock()
 	s.tasks.Wait() // the proposer first, which adds to inFlight
-	s.inFlight.Wait()
+	s.proposer.inFlight.Wait()
 	return err
 }
 
@@ -240,5 +223,5 @@ func (s *Shard) env(ctx context.Context, req *wire.ExecuteRequest) *expr.Ctx {
 }
 
 func (s *Shard) reply() *wire.ExecuteReply {
-	return &wire.ExecuteReply{Applied: s.appliedIndex.Load(), Term: s.appliedTerm.Load()}
+	return &wire.ExecuteReply{Applied: s.proposer.appliedIndex.Load(), Term: s.proposer.appliedTerm.Load()}
 }

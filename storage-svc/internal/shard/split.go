@@ -112,7 +112,7 @@ func (s *Shard) Split(ctx context.Context, sp catalog.Split) error {
 				return err
 			}
 		}
-		if err := s.proposeApart(ctx, run, op); err != nil {
+		if err := s.proposer.proposeApart(ctx, run, op); err != nil {
 			return err
 		}
 	}
@@ -174,21 +174,21 @@ func (s *Shard) tryCut() (cmd *command, undecided []*prepared, err error) {
 		tx.lost = true
 		s.drop(tx)
 	}
-	ent := s.apart(func(dst []byte) []byte { return appendSplit(dst, opCut, splitKey(s.id), nil) })
+	ent := s.proposer.apart(func(dst []byte) []byte { return appendSplit(dst, opCut, splitKey(s.id), nil) })
 	ent.then = append(ent.then, func() {
 		s.ended = true
 		s.endRun()
 		s.leadChanged()
 	})
 	cmd = newCommand()
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	s.ready = false // nothing may come behind it
 	return cmd, nil, nil
 }
 
 // awaitCut waits for the cut. Where it was not made, the shard goes on.
 func (s *Shard) awaitCut(ctx context.Context, cmd *command) error {
-	s.send()
+	s.proposer.send()
 	done := make(chan error, 1)
 	s.tasks.Go(func() {
 		err := <-cmd.done

@@ -60,14 +60,14 @@ func (s *Shard) AwaitLeader(ctx context.Context, err error) error {
 func (s *Shard) Queued() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.queued
+	return s.proposer.queued
 }
 
 // Proposed returns how many entries are on their way through the log.
 func (s *Shard) Proposed() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return int64(len(s.flying))
+	return int64(len(s.proposer.flying))
 }
 
 // Transactions returns how many transactions are open.

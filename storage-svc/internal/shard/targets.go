@@ -131,7 +131,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 			}
 		}
 		if full != nil {
-			if err := s.waitFor(ctx, full, false); err != nil {
+			if err := s.proposer.waitFor(ctx, full, false); err != nil {
 				if ctx.Err() != nil {
 					return err
 				}

@@ -31,7 +31,7 @@ func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.T
 	if err != nil {
 		return nil, err
 	}
-	if err := s.waitFor(ctx, own.rests, false); err != nil {
+	if err := s.proposer.waitFor(ctx, own.rests, false); err != nil {
 		return nil, err
 	}
 	if !sc.confirmed {
@@ -39,7 +39,7 @@ func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.T
 			return nil, err
 		}
 	}
-	if err := s.waitFor(ctx, s.unapplied(), false); err != nil {
+	if err := s.proposer.waitFor(ctx, s.proposer.unapplied(), false); err != nil {
 		return nil, err
 	}
 	for {
@@ -48,7 +48,7 @@ func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.T
 		case err != nil:
 			return nil, err
 		case wait != nil:
-			if err := s.waitFor(ctx, wait, false); err != nil {
+			if err := s.proposer.waitFor(ctx, wait, false); err != nil {
 				return nil, err
 			}
 		case len(asked) == 0:
@@ -113,11 +113,11 @@ func (s *Shard) own(req *wire.ExecuteRequest) (o own, err error) {
 	case tx == nil || tx.statements < req.Txn.Statement:
 		return o, errNotWhole()
 	}
-	tx.renewed, o.rests = now(), s.settled(tx.dep)
+	tx.renewed, o.rests = now(), s.proposer.settled(tx.dep)
 	if req.Txn.Statement < tx.statements {
 		o.layers = append(o.layers, tx.overlayAt(req.Txn.Statement))
 		if n := len(tx.sealed); n > 0 { // what these replaced is in the area alone
-			o.rests = s.settled(max(tx.dep, tx.sealed[n-1].entry))
+			o.rests = s.proposer.settled(max(tx.dep, tx.sealed[n-1].entry))
 		}
 	} else {
 		o.layers = append(o.layers, tx.overlay)
@@ -182,7 +182,7 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 		}
 		// First the mark that makes later writes come after, then what is in flight.
 		s.stamps.use(ts)
-		if c := s.inFlightBelow(ts, sc.coll); c != nil {
+		if c := s.proposer.inFlightBelow(ts, sc.coll); c != nil {
 			return nil, nil, c, nil
 		}
 	}
@@ -192,7 +192,7 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 	}
 	ending, asked := seen.ending, seen.ask
 	if ending != 0 {
-		if c := s.settled(ending); c != nil {
+		if c := s.proposer.settled(ending); c != nil {
 			return nil, nil, c, nil
 		}
 	}

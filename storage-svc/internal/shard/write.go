@@ -150,7 +150,7 @@ func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error)
 		if isBlocked(err) {
 			return nil, err
 		}
-		if waitErr := s.waitFor(ctx, cmd, wrote); waitErr != nil {
+		if waitErr := s.proposer.waitFor(ctx, cmd, wrote); waitErr != nil {
 			return nil, waitErr
 		}
 		if !wrote && judged(err) {
@@ -159,7 +159,7 @@ func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error)
 			}
 		}
 		if err == nil {
-			reply.Applied, reply.Term = max(s.appliedIndex.Load(), s.committedIndex.Load()), s.appliedTerm.Load()
+			reply.Applied, reply.Term = max(s.proposer.appliedIndex.Load(), s.proposer.committedIndex.Load()), s.proposer.appliedTerm.Load()
 		}
 		return reply, err
 	}
@@ -201,7 +201,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 			if err := part.w.Do(&e, i); err != nil {
 				// A failed check is a read as well.
 				s.stamps.use(fresh)
-				return nil, s.settled(e.dep), false, false, err
+				return nil, s.proposer.settled(e.dep), false, false, err
 			}
 		}
 		if err := part.foreseen(); err != nil {
@@ -215,23 +215,23 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	if len(e.writes) == 0 {
 		// A read, then: later writes come after it.
 		s.stamps.use(fresh)
-		return reply, s.settled(e.dep), false, false, nil
+		return reply, s.proposer.settled(e.dep), false, false, nil
 	}
-	ent, err := s.open()
+	ent, err := s.proposer.open()
 	if err != nil {
 		return nil, nil, false, false, err
 	}
 	for i := range e.writes {
-		s.set(ent, e.writes[i].prefix, e.writes[i].val, ts, st.versioned)
+		s.proposer.set(ent, e.writes[i].prefix, e.writes[i].val, ts, st.versioned)
 	}
 	if st.versioned {
-		s.stamp(ent, ts)
+		s.proposer.stamp(ent, ts)
 	}
 	reply.CommitTS = ts
 	s.remember(ent, st.req.Idempotency, reply, st.result.Rows)
 	cmd = newCommand()
 	cmd.durable = true
-	s.submit(ent, cmd)
+	s.proposer.submit(ent, cmd)
 	return reply, cmd, true, false, nil
 }
 
@@ -297,7 +297,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		}
 		var dep *command
 		if dep, err = st.finish(); err == nil {
-			reply, err = s.reply(), s.waitFor(ctx, dep, false)
+			reply, err = s.reply(), s.proposer.waitFor(ctx, dep, false)
 		}
 	}
 	if err != nil {
@@ -375,7 +375,7 @@ func (st *statement) finish() (*command, error) {
 	if st.tx.dep == 0 || st.blind() {
 		return nil, nil
 	}
-	return s.settled(st.tx.dep), nil
+	return s.proposer.settled(st.tx.dep), nil
 }
 
 // stands returns the error that a statement ended with, once what it rests on is
@@ -391,9 +391,9 @@ func (st *statement) stands(ctx context.Context, err error) error {
 		defer s.mu.Unlock()
 		return s.lostTxn(st)
 	}
-	dep, run := s.settled(st.tx.dep), s.run
+	dep, run := s.proposer.settled(st.tx.dep), s.run
 	s.mu.Unlock()
-	if waitErr := s.waitFor(ctx, dep, false); waitErr != nil {
+	if waitErr := s.proposer.waitFor(ctx, dep, false); waitErr != nil {
 		return waitErr
 	}
 	if confirmErr := s.confirm(ctx, run); confirmErr != nil {
