@@ -23,14 +23,10 @@ func (pr *proposer) answered(e *entry, resp any, err error) {
 	}
 	e.parts = 0
 	defer pr.inFlight.Done()
-	if err != nil && s.run == e.run && !e.orphan {
+	if err != nil && s.lead.run == e.run && !e.orphan {
 		s.metrics.runsEnded.Inc()
 		s.log.Warn("proposal failed; the run ends", "shard", s.id, "term", e.run.Term, "error", err)
-		s.endRun()
-		if s.ready {
-			s.ready = false
-			s.relead()
-		}
+		s.lead.restart()
 	}
 	if e.orphan {
 		s.orphans.answer(e, resp, err)
@@ -50,7 +46,7 @@ func (pr *proposer) committedFirst(entries []*raft.Log) (answered bool) {
 			continue
 		}
 		h, _, err := decodeHeader(l.Data)
-		if err != nil || h.split || h.run != s.run || h.run.Term != l.Term || h.number != e.number || h.epoch != s.epoch {
+		if err != nil || h.split || h.run != s.lead.run || h.run.Term != l.Term || h.number != e.number || h.epoch != s.lead.epoch {
 			continue
 		}
 		pr.committedIndex.Store(l.Index)
@@ -80,20 +76,16 @@ func (pr *proposer) complete(done []completion, a state.Applied) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a.Epoch != 0 {
-		s.epoch = a.Epoch
+		s.lead.epoch = a.Epoch
 	}
 	for _, d := range done {
 		s.orphans.settle(d)
-		if d.run != s.run || len(pr.flying) == 0 || pr.flying[0].number != d.number {
+		if d.run != s.lead.run || len(pr.flying) == 0 || pr.flying[0].number != d.number {
 			continue
 		}
 		if !d.ok {
 			s.metrics.runsEnded.Inc()
-			s.endRun()
-			if s.ready {
-				s.ready = false
-				s.relead()
-			}
+			s.lead.restart()
 			return
 		}
 		e := pr.flying[0]

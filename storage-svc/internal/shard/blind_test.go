@@ -22,7 +22,7 @@ func (s *Shard) waits(t *testing.T, txn wire.Txn, op plan.Op) bool {
 		}
 		return n
 	}
-	req, before, done := s.internal(), waiting(), make(chan error, 1)
+	req, before, done := s.lead.internal(), waiting(), make(chan error, 1)
 	req.Txn, req.Op = txn, op
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
@@ -66,7 +66,7 @@ func TestWhoWaitsForPendingWrites(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, clock := only(t)
-			req := s.internal()
+			req := s.lead.internal()
 			req.Op = insertion(c.there)
 			if _, err := s.Execute(t.Context(), req, nil); err != nil {
 				t.Fatal(err)

@@ -20,7 +20,7 @@ func (s *Shard) RaiseHorizon(ctx context.Context, ts uint64) (uint64, error) {
 	cmd, horizon, err := func() (*command, uint64, error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if !s.ready {
+		if !s.lead.ready {
 			h, err := s.appliedHorizon()
 			return nil, h, err
 		}
@@ -97,7 +97,7 @@ func (s *Shard) expire(ctx context.Context, prefixes [][]byte, by int64) error {
 func (s *Shard) tryExpire(prefixes [][]byte, by int64) (cmd *command, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready {
+	if !s.lead.ready {
 		return nil, nil
 	}
 	e := eval{s: s}

@@ -19,7 +19,7 @@ func (s *Shard) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (
 		if err != nil {
 			return nil, err
 		}
-		run := s.running()
+		run := s.lead.running()
 		reply, cmd, wrote, again, err := s.tryCommit(tx, req, fresh)
 		if again {
 			continue
@@ -28,7 +28,7 @@ func (s *Shard) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (
 			return nil, waitErr
 		}
 		if err == nil && !wrote {
-			err = s.confirm(ctx, run)
+			err = s.lead.confirm(ctx, run)
 		}
 		if err == nil {
 			reply.Applied, reply.Term = max(s.proposer.appliedIndex.Load(), s.proposer.committedIndex.Load()), s.proposer.appliedTerm.Load()
@@ -40,14 +40,14 @@ func (s *Shard) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (
 func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (reply *wire.ExecuteReply, cmd *command, wrote, again bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, nil, false, false, err
 	}
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
 	if tx.lost || s.txns[tx.id] != tx {
 		if tx.implicit {
-			return nil, nil, false, false, s.errNotLeader()
+			return nil, nil, false, false, s.lead.errNotLeader()
 		}
 		// A Commit that was sent twice may have been carried out meanwhile.
 		o, ts, err := s.recordOver(&e, tx.id, tx.anchor)
@@ -113,7 +113,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 
 // commitOp carries out plan.Commit.
 func (s *Shard) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan.Commit) (*wire.ExecuteReply, error) {
-	run := s.running()
+	run := s.lead.running()
 	tx, done, cmd, err := s.findCommit(req, op)
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (s *Shard) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan
 	if tx == nil && done == nil {
 		// A later leader may have carried it out: that there is nothing here says that
 		// it is lost only as long as this replica leads.
-		if err := s.confirm(ctx, run); err != nil {
+		if err := s.lead.confirm(ctx, run); err != nil {
 			return nil, err
 		}
 		return nil, errNotWhole()
@@ -147,7 +147,7 @@ func (s *Shard) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan
 func (s *Shard) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn, *wire.ExecuteReply, *command, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, nil, nil, err
 	}
 	e := eval{s: s}

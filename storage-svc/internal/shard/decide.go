@@ -114,7 +114,7 @@ func (s *Shard) decide(ctx context.Context, req *wire.ExecuteRequest, op *plan.D
 func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint64) (reply *wire.ExecuteReply, cmd *command, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, nil, err
 	}
 	s.stamps.learn(fresh)
@@ -165,7 +165,7 @@ func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 		return nil, s.standBehind(ctx, req, op.Txn)
 	}
 	for {
-		run := s.running()
+		run := s.lead.running()
 		reply, cmd, decided, err := s.tryInquire(req, op)
 		if err != nil {
 			return nil, err
@@ -174,7 +174,7 @@ func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 			return nil, err
 		}
 		if decided == nil {
-			if err := s.confirm(ctx, run); err != nil {
+			if err := s.lead.confirm(ctx, run); err != nil {
 				return nil, err
 			}
 			reply.Applied, reply.Term = s.proposer.appliedIndex.Load(), s.proposer.appliedTerm.Load()
@@ -194,7 +194,7 @@ func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 func (s *Shard) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, *command, <-chan struct{}, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, nil, nil, err
 	}
 	e := eval{s: s}
@@ -222,7 +222,7 @@ func (s *Shard) abandon(ctx context.Context, ds []*plan.Decide) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for _, d := range ds {
-		if _, err := s.decide(ctx, s.internal(), d); err != nil {
+		if _, err := s.decide(ctx, s.lead.internal(), d); err != nil {
 			s.log.Debug("cannot abort an abandoned transaction", "shard", s.id, "error", err)
 		}
 	}

@@ -244,7 +244,7 @@ func (s *Shard) removeArea(tx *txn) {
 // sweep removes areas that belong to nobody. Where it cannot, the janitor tries
 // again. Caller holds s.mu.
 func (s *Shard) sweep() {
-	if !s.ready {
+	if !s.lead.ready {
 		return
 	}
 	for len(s.garbage) > 0 {
@@ -309,8 +309,8 @@ func (s *Shard) moveAll(a *area) error {
 func (s *Shard) movePart(a *area, from *mvcc.Area, upper []byte, last bool) (*command, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready || !slices.Contains(s.committed, a) {
-		return nil, s.errNotLeader()
+	if !s.lead.ready || !slices.Contains(s.committed, a) {
+		return nil, s.lead.errNotLeader()
 	}
 	ent := s.proposer.apart(func(dst []byte) []byte { return appendMove(dst, a.resume, upper, from.Number, a.commit, a.limits) })
 	if last {

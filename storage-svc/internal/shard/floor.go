@@ -73,7 +73,7 @@ func (s *Shard) awaitOlder(ctx context.Context, op *plan.Floor) error {
 func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Run, cmd *command, before []*prepared, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return run, nil, nil, err
 	}
 	for _, p := range s.prepared {
@@ -82,7 +82,7 @@ func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Ru
 		}
 	}
 	if s.floors[op.Collection] >= op.Version {
-		return s.run, s.proposer.allSettled(), before, nil
+		return s.lead.run, s.proposer.allSettled(), before, nil
 	}
 	ent, err := s.proposer.open()
 	if err != nil {
@@ -92,7 +92,7 @@ func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Ru
 	s.unlockOlder(op.Collection)
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
-	return s.run, cmd, before, nil
+	return s.lead.run, cmd, before, nil
 }
 
 // unlockOlder has transactions let go of their locks that a floor of the collection keeps

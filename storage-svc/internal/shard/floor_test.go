@@ -74,10 +74,10 @@ func (s *Shard) prepareRow(t *testing.T, id int64) plan.TxnID {
 	t.Helper()
 	op := insertion(id)
 	txn := wire.Txn{ID: plan.TxnID{byte(id)}, Born: 1, Statement: 1, Anchor: op.Rows[0].VShard}
-	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.internal().Epoch, Txn: txn, Op: op}, nil); err != nil {
+	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Txn: txn, Op: op}, nil); err != nil {
 		t.Fatal(err)
 	}
-	req := s.internal()
+	req := s.lead.internal()
 	req.Op = &plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1}
 	if _, err := s.Execute(t.Context(), req, nil); err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func (s *Shard) prepareRow(t *testing.T, id int64) plan.TxnID {
 
 // floor raises the floor of a collection in the background.
 func (s *Shard) floor(ctx context.Context, id catalog.ID) <-chan error {
-	req := s.internal()
+	req := s.lead.internal()
 	req.Op = &plan.Floor{Collection: id, Version: 2}
 	done := make(chan error, 1)
 	go func() {
@@ -100,7 +100,7 @@ func (s *Shard) floor(ctx context.Context, id catalog.ID) <-chan error {
 // rowsAt counts the rows at a timestamp.
 func (s *Shard) rowsAt(t *testing.T, ts uint64) (n int) {
 	t.Helper()
-	req := s.internal()
+	req := s.lead.internal()
 	req.ReadTS = ts
 	req.Op = &plan.Scan{Source: plan.Source{Table: plan.Table{ID: 20000, Version: 2}, Columns: []uint32{1}, Types: []value.Type{value.Of(value.Int8)}}}
 	if _, err := s.Execute(t.Context(), req, func(b *value.Batch) error { n += b.N; return nil }); err != nil {
@@ -158,7 +158,7 @@ func TestAFloorWaitsForPreparedLocks(t *testing.T) {
 		}},
 		{Op: &plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1}},
 	} {
-		req.Shard, req.Epoch = s.id, s.internal().Epoch
+		req.Shard, req.Epoch = s.id, s.lead.internal().Epoch
 		if _, err := s.Execute(t.Context(), req, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -204,9 +204,9 @@ func TestAFloorThatIsRepeatedWaitsAgain(t *testing.T) {
 
 			raised = raise(t.Context())
 			s.mu.Lock()
-			s.ready = false
-			s.endRun()
-			s.relead()
+			s.lead.ready = false
+			s.lead.endRun()
+			s.lead.relead()
 			s.mu.Unlock()
 			j.answer(wire.Pending, 0)
 			if err := <-raised; dberr.CodeOf(err).Safety() != dberr.Safe {
@@ -255,7 +255,7 @@ func TestAFloorComesAfterWhatIsInFlight(t *testing.T) {
 		}
 		return n
 	}
-	req := s.internal()
+	req := s.lead.internal()
 	req.Op = insertion(1)
 	go func() {
 		_, err := s.Execute(t.Context(), req, nil)
@@ -305,7 +305,7 @@ func testOlder(t *testing.T, patience time.Duration) {
 		op.Table.Version = version
 		txn.Statement++
 		txn.Anchor = op.Rows[0].VShard
-		if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.internal().Epoch, Txn: txn, Op: op}, nil); err != nil {
+		if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Txn: txn, Op: op}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -320,7 +320,7 @@ func testOlder(t *testing.T, patience time.Duration) {
 	if err := <-s.floor(ctx, 20000); (err == nil) != (patience == 0) {
 		t.Fatalf("the floor below an open transaction: got %v", err)
 	}
-	req := s.internal()
+	req := s.lead.internal()
 	req.Op = &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 2}
 	_, err := s.Execute(t.Context(), req, nil)
 	if patience == 0 {

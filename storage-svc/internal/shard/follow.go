@@ -93,7 +93,7 @@ func (s *Shard) follows(req *wire.ExecuteRequest, ts uint64) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.ready && !s.ended && s.leader != "" && s.leader != s.opts.Node
+	return !s.lead.ready && !s.lead.ended && s.lead.leader != "" && s.lead.leader != s.opts.Node
 }
 
 // followed returns the newest view at a follower. An error that names the leader says
@@ -107,7 +107,7 @@ func (s *Shard) followed(ctx context.Context, req *wire.ExecuteRequest, table pl
 		s.standing.refused.Store(time.Now().UnixNano())
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return nil, s.errNotLeader()
+		return nil, s.lead.errNotLeader()
 	}
 	view := mvcc.NewView(s.db, mvcc.Newest)
 	if err := view.Pin(); err != nil {
@@ -117,10 +117,10 @@ func (s *Shard) followed(ctx context.Context, req *wire.ExecuteRequest, table pl
 	defer s.mu.Unlock()
 	var err error
 	switch {
-	case req.Epoch != s.epoch:
-		err = dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", s.id, s.epoch, req.Epoch)
+	case req.Epoch != s.lead.epoch:
+		err = dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", s.id, s.lead.epoch, req.Epoch)
 	case s.standing.changes.Load() != n:
-		err = s.errNotLeader()
+		err = s.lead.errNotLeader()
 	default:
 		err = s.checkFloor(table.ID, table.Version)
 	}

@@ -64,7 +64,7 @@ func (f *fsm) Restore(r io.Reader) error {
 		}
 		return err
 	}
-	f.s.installed(a)
+	f.s.lead.installed(a)
 	return nil
 }
 
@@ -86,16 +86,17 @@ func (f *fsm) restored(a state.Applied) (err error) {
 // installed begins anew after a state was received. A leader receives none; what
 // a former leader had in memory was of its term, and has gone with it. A new
 // term reads marks, floors and horizon from the state.
-func (s *Shard) installed(a state.Applied) {
+func (ld *lead) installed(a state.Applied) {
+	s := ld.s
 	s.proposer.appliedIndex.Store(a.Index)
 	s.proposer.appliedTerm.Store(a.Term)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a.Epoch != 0 {
-		s.epoch = a.Epoch
+		ld.epoch = a.Epoch
 	}
-	s.ready = false
-	s.endRun()
+	ld.ready = false
+	ld.endRun()
 	s.orphans.settleInstalled(a)
 	s.metrics.installed.Inc()
 	s.log.Info("has received its state from another replica", "shard", s.id, "index", a.Index)

@@ -46,7 +46,7 @@ func (s *Shard) expireOutcomes(ctx context.Context) {
 func (s *Shard) tidy(t time.Time) []*plan.Decide {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready {
+	if !s.lead.ready {
 		return nil
 	}
 	for _, tx := range s.txns {
@@ -87,7 +87,7 @@ func (s *Shard) tidy(t time.Time) []*plan.Decide {
 func (s *Shard) expireClaims(passed time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ready {
+	if s.lead.ready {
 		s.keeper.expire(passed)
 	}
 }

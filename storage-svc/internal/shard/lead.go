@@ -13,11 +13,25 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// waitLead waits until what is known of the lead fits.
-func (s *Shard) waitLead(ctx context.Context, fits func() bool) error {
+// lead is who leads the shard, and, where this replica does, in which run. All that a leader has in
+// memory alone begins with a run (adopt) and ends with it (endRun). Guarded by Shard.mu.
+type lead struct {
+	s      *Shard
+	epoch  uint64
+	term   uint64
+	leader string
+	run    state.Run
+	ready  bool          // leading, and set up
+	ended  bool          // this replica led it when it was split
+	news   chan struct{} // closed, and replaced, when ready or leader changes
+}
+
+// wait waits until what is known of the lead fits.
+func (ld *lead) wait(ctx context.Context, fits func() bool) error {
+	s := ld.s
 	for {
 		s.mu.Lock()
-		fit, changed := fits(), s.leads
+		fit, changed := fits(), ld.news
 		s.mu.Unlock()
 		if fit {
 			return nil
@@ -34,45 +48,47 @@ func (s *Shard) waitLead(ctx context.Context, fits func() bool) error {
 	}
 }
 
-// leadChanged tells those who wait for the lead. Caller holds s.mu.
-func (s *Shard) leadChanged() {
-	close(s.leads)
-	s.leads = make(chan struct{})
+// changed tells those who wait for the lead. Caller holds Shard.mu.
+func (ld *lead) changed() {
+	close(ld.news)
+	ld.news = make(chan struct{})
 }
 
-// errNotLeader tells a client whom to ask. Caller holds s.mu.
-func (s *Shard) errNotLeader() error {
-	if s.leader == "" || s.leader == s.opts.Node {
+// errNotLeader tells a client whom to ask. Caller holds Shard.mu.
+func (ld *lead) errNotLeader() error {
+	s := ld.s
+	if ld.leader == "" || ld.leader == s.opts.Node {
 		return dberr.New(dberr.NoLeader, "shard %d has no leader at the moment", s.id)
 	}
-	e := dberr.New(dberr.NotLeader, "shard %d is led by %s", s.id, s.leader)
-	e.Leader, e.LeaderTerm = s.leader, s.term
+	e := dberr.New(dberr.NotLeader, "shard %d is led by %s", s.id, ld.leader)
+	e.Leader, e.LeaderTerm = ld.leader, ld.term
 	return e
 }
 
 // leadership follows Raft's. It is called in order, by one goroutine.
-func (s *Shard) leadership(l raftgroup.Leadership) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.leader = l.Leader
-	defer s.leadChanged()
-	if s.ready && (!l.Leading || l.Term != s.term) {
-		s.ready = false
-		s.term = l.Term
-		s.endRun()
+func (ld *lead) leadership(l raftgroup.Leadership) {
+	ld.s.mu.Lock()
+	defer ld.s.mu.Unlock()
+	ld.leader = l.Leader
+	defer ld.changed()
+	if ld.ready && (!l.Leading || l.Term != ld.term) {
+		ld.ready = false
+		ld.term = l.Term
+		ld.endRun()
 	}
-	s.term = l.Term
-	if l.Leading && !s.ready {
-		s.relead()
+	ld.term = l.Term
+	if l.Leading && !ld.ready {
+		ld.relead()
 	}
 }
 
-// relead sets up leadership again, in the background. Caller holds s.mu.
-func (s *Shard) relead() {
-	term := s.term
+// relead sets up leadership again, in the background. Caller holds Shard.mu.
+func (ld *lead) relead() {
+	s := ld.s
+	term := ld.term
 	s.tasks.Go(func() {
 		for s.ctx.Err() == nil {
-			if err := s.lead(term); err != nil {
+			if err := ld.lead(term); err != nil {
 				s.log.Warn("cannot lead yet", "shard", s.id, "term", term, "error", err)
 				select {
 				case <-time.After(100 * time.Millisecond):
@@ -90,13 +106,14 @@ func (s *Shard) relead() {
 // nothing of the runs before can come any more. When it is applied, so is every
 // entry of the term before it, and what the former run proposed is applied or
 // dropped; timestamps start at a fresh one.
-func (s *Shard) lead(term uint64) error {
+func (ld *lead) lead(term uint64) error {
+	s := ld.s
 	if leading, now := s.group.Leadership(); !leading || now != term {
 		return nil // another call will come, or has
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)
 	defer cancel()
-	run, err := s.begins(ctx, term)
+	run, err := ld.begins(ctx, term)
 	if err != nil || run == (state.Run{}) {
 		return err
 	}
@@ -104,47 +121,48 @@ func (s *Shard) lead(term uint64) error {
 	if err != nil {
 		return err
 	}
-	loaded, err := s.load()
+	loaded, err := ld.load()
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ready || s.term != term || s.run != run || s.ctx.Err() != nil {
+	if ld.ready || ld.term != term || ld.run != run || s.ctx.Err() != nil {
 		return nil // another call was faster, and what was loaded may be old
 	}
 	s.stamps.learn(ts)
 	s.stamps.use(ts)
-	s.adopt(loaded)
-	s.ready, s.since, s.leases = true, now(), map[catalog.ID]*sequence.Leases{}
+	ld.adopt(loaded)
+	ld.ready, s.since, s.leases = true, now(), map[catalog.ID]*sequence.Leases{}
 	s.sweep()
-	s.leadChanged()
+	ld.changed()
 	if s.opts.Led != nil {
 		s.opts.Led(s.id, term)
 	}
-	s.log.Debug("leads", "shard", s.id, "term", term, "run", s.run.ID, "prepared", len(s.prepared))
+	s.log.Debug("leads", "shard", s.id, "term", term, "run", ld.run.ID, "prepared", len(s.prepared))
 	return nil
 }
 
 // begins puts the first entry of a new run into the log, behind those of the runs
 // before, and waits until it is applied. It returns no run if another call was
 // faster.
-func (s *Shard) begins(ctx context.Context, term uint64) (state.Run, error) {
+func (ld *lead) begins(ctx context.Context, term uint64) (state.Run, error) {
+	s := ld.s
 	s.proposer.proposing.Lock()
 	s.mu.Lock()
-	if s.ready || s.term != term {
+	if ld.ready || ld.term != term {
 		s.mu.Unlock()
 		s.proposer.proposing.Unlock()
 		return state.Run{}, nil
 	}
-	if s.run.Term == term {
-		s.run.ID++
+	if ld.run.Term == term {
+		ld.run.ID++
 	} else {
-		s.run = state.Run{Term: term, ID: 1}
+		ld.run = state.Run{Term: term, ID: 1}
 	}
 	s.proposer.number = 1
-	run := s.run
-	h := header{run: run, number: 1, epoch: s.epoch}
+	run := ld.run
+	h := header{run: run, number: 1, epoch: ld.epoch}
 	s.mu.Unlock()
 	f := s.group.Propose(h.append(nil))
 	s.proposer.proposing.Unlock()
@@ -155,11 +173,11 @@ func (s *Shard) begins(ctx context.Context, term uint64) (state.Run, error) {
 	return run, err
 }
 
-// endRun gives up what is pending: queued entries were never sent, those in
-// flight are answered when their fate is known. Locks and overlays rest on what
-// was pending, so they go too. Caller holds s.mu.
-func (s *Shard) endRun() {
-	lost := s.errNotLeader()
+// endRun gives up what is pending. Locks and overlays rest on that, so they go
+// too. Caller holds Shard.mu.
+func (ld *lead) endRun() {
+	s := ld.s
+	lost := ld.errNotLeader()
 	s.proposer.endRun(lost)
 	s.intents.Clear()
 	s.prepared = map[plan.TxnID]*prepared{}
@@ -180,42 +198,54 @@ func (s *Shard) endRun() {
 	s.records.fail()
 }
 
-// check refuses a request that this replica cannot evaluate. Caller holds s.mu.
-func (s *Shard) check(req *wire.ExecuteRequest) error {
-	if req.Epoch < s.epoch || s.ready && req.Epoch > s.epoch {
-		return dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", s.id, s.epoch, req.Epoch)
+// restart ends a run whose entry has failed, and begins the next if this replica served. Caller holds
+// Shard.mu.
+func (ld *lead) restart() {
+	ld.endRun()
+	if ld.ready {
+		ld.ready = false
+		ld.relead()
 	}
-	if !s.ready {
-		return s.errNotLeader()
+}
+
+// check refuses a request that this replica cannot evaluate. Caller holds Shard.mu.
+func (ld *lead) check(req *wire.ExecuteRequest) error {
+	if req.Epoch < ld.epoch || ld.ready && req.Epoch > ld.epoch {
+		return dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", ld.s.id, ld.epoch, req.Epoch)
+	}
+	if !ld.ready {
+		return ld.errNotLeader()
 	}
 	return nil
 }
 
 // running returns the run that goes on, to be compared after an evaluation.
-func (s *Shard) running() state.Run {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.run
+func (ld *lead) running() state.Run {
+	ld.s.mu.Lock()
+	defer ld.s.mu.Unlock()
+	return ld.run
 }
 
 // confirm asks a quorum whether what was judged in a run holds: whether this replica
 // led then, and so knew the newest state. It may have lost the lead and won it back
 // since; then it says that it does not know.
-func (s *Shard) confirm(ctx context.Context, run state.Run) error {
+func (ld *lead) confirm(ctx context.Context, run state.Run) error {
+	s := ld.s
 	if err := s.group.Confirm(ctx); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready || s.run != run {
-		return s.errNotLeader()
+	if !ld.ready || ld.run != run {
+		return ld.errNotLeader()
 	}
 	return nil
 }
 
 // internal is a request of the shard's own.
-func (s *Shard) internal() *wire.ExecuteRequest {
+func (ld *lead) internal() *wire.ExecuteRequest {
+	s := ld.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &wire.ExecuteRequest{Shard: s.id, Epoch: s.epoch}
+	return &wire.ExecuteRequest{Shard: s.id, Epoch: ld.epoch}
 }

@@ -27,7 +27,8 @@ type loaded struct {
 }
 
 // load reads marks, floors, horizon and the last outcomes of sessions.
-func (s *Shard) load() (*loaded, error) {
+func (ld *lead) load() (*loaded, error) {
+	s := ld.s
 	l := &loaded{
 		prepared: map[plan.TxnID]*prepared{}, floors: map[catalog.ID]uint32{}, outcomes: map[[16]byte]lastOutcome{},
 		areas: map[uint32]*area{},
@@ -136,8 +137,9 @@ func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) erro
 	return it.Error()
 }
 
-// adopt takes over what was loaded. Caller holds s.mu.
-func (s *Shard) adopt(l *loaded) {
+// adopt takes over what was loaded. Caller holds Shard.mu.
+func (ld *lead) adopt(l *loaded) {
+	s := ld.s
 	s.floors, s.horizon, s.outcomes = l.floors, l.horizon, l.outcomes
 	s.keeper.close()
 	s.keeper = newKeeper(s, l.claims)

@@ -21,7 +21,7 @@ const claimsInRow = 1024
 // and the lead is confirmed.
 func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
-	run := s.run
+	run := s.lead.run
 	answer, err := s.keep(ctx, req, op)
 	stored := s.proposer.settled(s.keeper.entry)
 	s.mu.Unlock()
@@ -31,7 +31,7 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	if err := s.proposer.waitFor(ctx, stored, false); err != nil {
 		return nil, err
 	}
-	if err := s.confirm(ctx, run); err != nil {
+	if err := s.lead.confirm(ctx, run); err != nil {
 		return nil, err
 	}
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 
 // keep does what the keeper is asked for. Caller holds s.mu, which is let go during waits.
 func (s *Shard) keep(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Claim, err error) {
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, err
 	}
 	switch k := s.keeper; op.Verb {
@@ -124,7 +124,7 @@ func (k *keeper) watch(ctx context.Context, op *plan.Locking) (answer []lock.Cla
 	return answer, nil
 }
 
-func (k *keeper) leads() bool { return k.s.ready && k.s.keeper == k }
+func (k *keeper) leads() bool { return k.s.lead.ready && k.s.keeper == k }
 
 // await lets go of Shard.mu until an event, or for some time. Who waits for other sessions gives
 // its capacity back.
@@ -148,7 +148,7 @@ func (k *keeper) await(ctx context.Context, event <-chan struct{}, most time.Dur
 	}
 	k.s.mu.Lock()
 	if !k.leads() {
-		return k.s.errNotLeader()
+		return k.s.lead.errNotLeader()
 	}
 	return err
 }

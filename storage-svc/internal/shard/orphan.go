@@ -43,7 +43,7 @@ func (o *orphanage) answer(e *entry, resp any, err error) {
 	case err == nil && resp == wasApplied:
 		e.fail(nil)
 	case err == nil:
-		e.fail(o.s.errNotLeader()) // dropped
+		e.fail(o.s.lead.errNotLeader()) // dropped
 	case dberr.CodeOf(err).Safety() == dberr.Safe:
 		e.fail(err)
 	case o.s.closing.Err() != nil || len(e.cmds) == 0:
@@ -76,7 +76,7 @@ func (o *orphanage) settle(d completion) {
 		case e.run == d.run && e.number == d.number:
 			e.fail(nil)
 		case d.run.After(e.run):
-			e.fail(o.s.errNotLeader()) // passed over: it will never be applied
+			e.fail(o.s.lead.errNotLeader()) // passed over: it will never be applied
 		default:
 			return false
 		}

@@ -161,7 +161,7 @@ func (s *Shard) settle(ctx context.Context, req *wire.ExecuteRequest, op *plan.S
 func (s *Shard) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended bool, cmd *command, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return false, nil, err
 	}
 	switch last, ok := s.outcomes[op.Session]; {
@@ -199,7 +199,7 @@ func (s *Shard) forgetSessions(ctx context.Context, t time.Time) error {
 func (s *Shard) tryForgetSessions(t time.Time) (*command, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready {
+	if !s.lead.ready {
 		return nil, nil
 	}
 	var ent *entry

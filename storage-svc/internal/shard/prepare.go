@@ -89,7 +89,7 @@ func (s *Shard) prepare(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uint64) (reply *wire.ExecuteReply, cmd *command, again bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, nil, false, err
 	}
 	if p := s.prepared[op.Txn]; p != nil { // asked again

@@ -96,7 +96,7 @@ func (pr *proposer) open() (*entry, error) {
 		return nil, dberr.New(dberr.Overloaded, "shard %d has %d MB of writes waiting", s.id, pr.queued>>20)
 	}
 	pr.number++
-	e := &entry{run: s.run, number: pr.number, data: make([]byte, entryHeaderLen, max(256, pr.lastLen))}
+	e := &entry{run: s.lead.run, number: pr.number, data: make([]byte, entryHeaderLen, max(256, pr.lastLen))}
 	pr.queue = append(pr.queue, e)
 	return e, nil
 }
@@ -105,7 +105,7 @@ func (pr *proposer) open() (*entry, error) {
 // and takes no commands of others. Caller holds Shard.mu.
 func (pr *proposer) apart(op func(dst []byte) []byte) *entry {
 	pr.number++
-	e := &entry{run: pr.s.run, number: pr.number, data: op(make([]byte, entryHeaderLen, 256)), closed: true}
+	e := &entry{run: pr.s.lead.run, number: pr.number, data: op(make([]byte, entryHeaderLen, 256)), closed: true}
 	pr.queued += int64(len(e.data) - entryHeaderLen)
 	pr.queue = append(pr.queue, e)
 	return e
@@ -310,7 +310,7 @@ func (pr *proposer) takeEntry() *entry {
 	pr.queued -= int64(len(e.data) - entryHeaderLen)
 	pr.flying = append(pr.flying, e)
 	pr.inFlight.Add(1)
-	e.epoch = s.epoch
+	e.epoch = s.lead.epoch
 	pr.lastLen = min(len(e.data), softEntry)
 	e.header().append(e.data[:0])
 	return e
@@ -324,9 +324,9 @@ func (e *entry) header() header {
 func (pr *proposer) proposeApart(ctx context.Context, run state.Run, op func([]byte) []byte) error {
 	s := pr.s
 	s.mu.Lock()
-	if !s.ready || s.run != run {
+	if !s.lead.ready || s.lead.run != run {
 		defer s.mu.Unlock()
-		return s.errNotLeader()
+		return s.lead.errNotLeader()
 	}
 	cmd := newCommand()
 	pr.submit(pr.apart(op), cmd)
@@ -341,8 +341,8 @@ func (pr *proposer) removeSystem(ctx context.Context, keys [][]byte) error {
 	err := func() error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if !s.ready {
-			return s.errNotLeader()
+		if !s.lead.ready {
+			return s.lead.errNotLeader()
 		}
 		ent, err := pr.open()
 		if err != nil {

@@ -78,7 +78,7 @@ func (s *Shard) purge(ctx context.Context, req *wire.ExecuteRequest, lower, uppe
 func (s *Shard) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, building plan.Table) (*command, <-chan struct{}, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, nil, err
 	}
 	if building.ID != 0 {

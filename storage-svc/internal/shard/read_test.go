@@ -25,12 +25,12 @@ func locking(f string) bool {
 func TestAReadBesideALeaderThatTakesOver(t *testing.T) {
 	s, _ := only(t)
 	s.prepareRow(t, 1)
-	req := s.internal()
+	req := s.lead.internal()
 	req.Op = &plan.Scan{Source: plan.Source{Table: plan.Table{ID: 20000, Version: 1}, Columns: []uint32{1}, Types: []value.Type{value.Of(value.Int8)}}}
 	s.mu.Lock()
-	s.ready = false
-	s.endRun()
-	loaded, err := s.load()
+	s.lead.ready = false
+	s.lead.endRun()
+	loaded, err := s.lead.load()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,8 +48,8 @@ func TestAReadBesideALeaderThatTakesOver(t *testing.T) {
 	for !locking("(*Shard).pin") { // its view is fixed then
 		runtime.Gosched()
 	}
-	s.adopt(loaded)
-	s.ready = true
+	s.lead.adopt(loaded)
+	s.lead.ready = true
 	s.mu.Unlock()
 	if n := <-asked; n != 1 {
 		t.Errorf("the read asks for %d transactions, want 1", n)

@@ -66,7 +66,7 @@ func (s *Shard) resolve(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, err
 	}
 	var cmd *command
@@ -134,7 +134,7 @@ func (s *Shard) learn(ctx context.Context, p *prepared, wait bool) (commit uint6
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.prepared[p.id] != p || p.ending != 0 || !s.ready {
+	if s.prepared[p.id] != p || p.ending != 0 || !s.lead.ready {
 		return commit, nil
 	}
 	ent, err := s.proposer.open()
@@ -201,9 +201,9 @@ func (s *Shard) awaitEnd(ctx context.Context, run state.Run, ps []*prepared) err
 	for len(ps) > 0 {
 		_, asked := s.ask(ctx, ps, true)
 		s.mu.Lock()
-		if !s.ready || s.run != run {
+		if !s.lead.ready || s.lead.run != run {
 			defer s.mu.Unlock()
-			return s.errNotLeader()
+			return s.lead.errNotLeader()
 		}
 		ended := uint64(0)
 		ps = slices.DeleteFunc(ps, func(p *prepared) bool {

@@ -39,7 +39,7 @@ func (s *Shard) oldRecords(limit uint64) (rs []record, err error) {
 // transaction's record goes only after its participants have been told.
 func (s *Shard) forget(ctx context.Context) error {
 	s.mu.Lock()
-	ready := s.ready
+	ready := s.lead.ready
 	s.mu.Unlock()
 	if !ready {
 		return nil

@@ -56,11 +56,11 @@ func (s *Shard) readSequence(ctx context.Context, req *wire.ExecuteRequest, op *
 	if err != nil {
 		return nil, err
 	}
-	run := s.running()
+	run := s.lead.running()
 	s.grant(op.Table.ID, op.Gateway)
 	return s.runQuery(ctx, req, &a, q, func(b *value.Batch) error {
 		if op.Gateway != "" { // only who leads knows of leases
-			if err := s.confirm(ctx, run); err != nil {
+			if err := s.lead.confirm(ctx, run); err != nil {
 				return err
 			}
 		}

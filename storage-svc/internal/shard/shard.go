@@ -46,21 +46,14 @@ type Shard struct {
 
 	splits sync.Mutex // held by the Split under way
 
-	mu     sync.Mutex // guards all below
-	epoch  uint64
-	ready  bool                            // leading, and set up
+	mu     sync.Mutex                      // guards all below
 	since  time.Time                       // of ready
 	leases map[catalog.ID]*sequence.Leases // by sequence
-	term   uint64
-	leader string
-	ended  bool          // this replica led it when it was split
-	leads  chan struct{} // closed, and replaced, when ready or leader changes
-	left   chan struct{} // closed when a transaction is open no more; nil: nobody waits for that
-	drains int           // hand-overs of the lead, and splits, that are under way
-	drain  chan struct{} // not nil during them; closed when no transaction is open
+	left   chan struct{}                   // closed when a transaction is open no more; nil: nobody waits for that
+	drains int                             // hand-overs of the lead, and splits, that are under way
+	drain  chan struct{}                   // not nil during them; closed when no transaction is open
 	// drainBegan is when drain was made.
 	drainBegan time.Time
-	run        state.Run
 	horizon    uint64 // no read below it
 
 	val []byte
@@ -84,13 +77,13 @@ type Shard struct {
 	stamps    timestamps
 	proposer  proposer
 	orphans   orphanage
+	lead      lead
 }
 
 // Open starts the replica. It leads once Raft elects it.
 func Open(id uint32, o Options) (*Shard, error) {
 	s := &Shard{
 		id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics,
-		leads:    make(chan struct{}),
 		txns:     map[plan.TxnID]*txn{},
 		prepared: map[plan.TxnID]*prepared{},
 		byNumber: map[uint64]*prepared{},
@@ -102,6 +95,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.records.init()
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
 	s.orphans = orphanage{s: s}
+	s.lead = lead{s: s, news: make(chan struct{})}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())
@@ -109,8 +103,8 @@ func Open(id uint32, o Options) (*Shard, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.epoch = a.Epoch; s.epoch == 0 {
-		s.epoch = o.Epoch // until the first entry is applied
+	if s.lead.epoch = a.Epoch; s.lead.epoch == 0 {
+		s.lead.epoch = o.Epoch // until the first entry is applied
 	}
 	s.proposer.appliedIndex.Store(a.Index)
 	s.proposer.appliedTerm.Store(a.Term)
@@ -134,7 +128,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.tasks.Go(func() { s.proposer.propose(s.ctx) })
 	s.tasks.Go(func() { s.janitor(s.ctx) })
 	s.tasks.Go(func() { s.expireOutcomes(s.ctx) })
-	cancel := s.group.Subscribe(s.leadership)
+	cancel := s.group.Subscribe(s.lead.leadership)
 	context.AfterFunc(s.ctx, cancel)
 	return s, nil
 }
@@ -143,12 +137,12 @@ func Open(id uint32, o Options) (*Shard, error) {
 func (s *Shard) Close(ctx context.Context) error {
 	s.close()
 	s.mu.Lock()
-	s.ready = false
+	s.lead.ready = false
 	s.mu.Unlock()
 	err := s.group.Shutdown(ctx)
 	s.stop()
 	s.mu.Lock()
-	s.endRun()
+	s.lead.endRun()
 	s.orphans.drop()
 	s.mu.Unlock()
 	s.tasks.Wait() // the proposer first, which adds to inFlight
@@ -164,13 +158,15 @@ func (s *Shard) Group() *raftgroup.Group { return s.group }
 
 // WaitReady waits until this replica leads and serves.
 func (s *Shard) WaitReady(ctx context.Context) error {
-	return s.waitLead(ctx, func() bool { return s.ready })
+	return s.lead.wait(ctx, func() bool { return s.lead.ready })
 }
 
 // WaitLed waits until this replica leads and serves, or follows somebody, or the shard
 // was split.
 func (s *Shard) WaitLed(ctx context.Context) error {
-	return s.waitLead(ctx, func() bool { return s.ready || s.ended || s.leader != "" && s.leader != s.opts.Node })
+	return s.lead.wait(ctx, func() bool {
+		return s.lead.ready || s.lead.ended || s.lead.leader != "" && s.lead.leader != s.opts.Node
+	})
 }
 
 func (s *Shard) fatal(err error) {

@@ -12,7 +12,7 @@ import (
 // size answers with the bytes of an index, of a table's rows, or of all.
 func (s *Shard) size(ctx context.Context, req *wire.ExecuteRequest, op *plan.Size, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
-	err := s.check(req)
+	err := s.lead.check(req)
 	s.mu.Unlock()
 	if err != nil {
 		return nil, err

@@ -88,7 +88,7 @@ func (s *Shard) Split(ctx context.Context, sp catalog.Split) error {
 		return appendSplit(dst, opSplit, splitKey(s.id), begun.append(nil))
 	}
 	for {
-		run := s.running()
+		run := s.lead.running()
 		p, err := progressOf(s.db, s.id)
 		if err != nil {
 			return err
@@ -155,8 +155,8 @@ func (s *Shard) cutOver(ctx context.Context) error {
 func (s *Shard) tryCut() (cmd *command, undecided []*prepared, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready {
-		return nil, nil, s.errNotLeader()
+	if !s.lead.ready {
+		return nil, nil, s.lead.errNotLeader()
 	}
 	for _, tx := range s.txns {
 		if !tx.implicit { // its time is over
@@ -176,13 +176,13 @@ func (s *Shard) tryCut() (cmd *command, undecided []*prepared, err error) {
 	}
 	ent := s.proposer.apart(func(dst []byte) []byte { return appendSplit(dst, opCut, splitKey(s.id), nil) })
 	ent.then = append(ent.then, func() {
-		s.ended = true
-		s.endRun()
-		s.leadChanged()
+		s.lead.ended = true
+		s.lead.endRun()
+		s.lead.changed()
 	})
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
-	s.ready = false // nothing may come behind it
+	s.lead.ready = false // nothing may come behind it
 	return cmd, nil, nil
 }
 
@@ -194,8 +194,8 @@ func (s *Shard) awaitCut(ctx context.Context, cmd *command) error {
 		err := <-cmd.done
 		if err != nil {
 			s.mu.Lock()
-			if !s.ready {
-				s.relead()
+			if !s.lead.ready {
+				s.lead.relead()
 			}
 			s.mu.Unlock()
 		}

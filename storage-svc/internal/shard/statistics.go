@@ -42,7 +42,7 @@ func (t Turn) take(ctx context.Context, work func()) {
 // statistics answers with the figures of a table.
 func (s *Shard) statistics(ctx context.Context, req *wire.ExecuteRequest, op *plan.Statistics, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
-	term, err := s.term, s.check(req)
+	term, err := s.lead.term, s.lead.check(req)
 	s.mu.Unlock()
 	if err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (f *figures) keep(sum *stats.Summary, t plan.Table, changes int64) {
 func (s *Shard) surveyLater(t plan.Table, f *figures) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready || s.opts.Surveys == nil {
+	if !s.lead.ready || s.opts.Surveys == nil {
 		return false
 	}
 	s.tasks.Go(func() { s.opts.Surveys.take(s.closing, func() { s.surveyQueued(t, f) }) })
@@ -161,7 +161,7 @@ func (s *Shard) summarize(ctx context.Context, op *plan.Statistics, d engine.Dep
 	if err != nil {
 		return nil, err
 	}
-	view, err := s.view(ctx, s.internal(), op.Table, scopeOf(op, s.id))
+	view, err := s.view(ctx, s.lead.internal(), op.Table, scopeOf(op, s.id))
 	if err != nil {
 		return nil, err
 	}

@@ -13,8 +13,8 @@ func (s *Shard) Status() *wire.ShardStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := &wire.ShardStatus{
-		Shard: s.id, Node: s.opts.Node, Leading: s.ready && leader.Leading, Leader: leader.Leader, Term: leader.Term,
-		Applied: s.group.AppliedIndex(), Commit: s.group.CommitIndex(), Epoch: s.epoch,
+		Shard: s.id, Node: s.opts.Node, Leading: s.lead.ready && leader.Leading, Leader: leader.Leader, Term: leader.Term,
+		Applied: s.group.AppliedIndex(), Commit: s.group.CommitIndex(), Epoch: s.lead.epoch,
 		Copied: s.group.Copied(),
 	}
 	for _, m := range s.group.Members() {
@@ -30,10 +30,10 @@ func (s *Shard) Leading() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.leader == s.opts.Node {
+	if s.lead.leader == s.opts.Node {
 		return dberr.New(dberr.NoLeader, "shard %d has no leader at the moment", s.id)
 	}
-	return s.errNotLeader()
+	return s.lead.errNotLeader()
 }
 
 // AwaitLeader waits until a shard without a leader has one, or ctx ends, and returns
@@ -41,18 +41,18 @@ func (s *Shard) Leading() error {
 // returned where this replica leads, and yet could not answer.
 func (s *Shard) AwaitLeader(ctx context.Context, err error) error {
 	s.mu.Lock()
-	leads := s.ready
+	leads := s.lead.ready
 	s.mu.Unlock()
 	if leads || s.WaitLed(ctx) != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.ready {
-		return s.errNotLeader()
+	if !s.lead.ready {
+		return s.lead.errNotLeader()
 	}
 	e := dberr.New(dberr.NotLeader, "shard %d is led here by now", s.id)
-	e.Leader, e.LeaderTerm = s.opts.Node, s.term
+	e.Leader, e.LeaderTerm = s.opts.Node, s.lead.term
 	return e
 }
 

@@ -80,7 +80,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 			defer s.mu.Unlock()
 			e := eval{s: s, tx: st.tx, waited: waited}
 			defer func() { err = errors.Join(err, e.close()) }()
-			if st.tx.lost || !s.ready {
+			if st.tx.lost || !s.lead.ready {
 				return nil, s.lostTxn(st)
 			}
 			for stop := min(next+chunk, n); next < stop; next++ {

@@ -264,7 +264,7 @@ func (s *Shard) release(req *wire.ExecuteRequest, op *plan.Release) (*wire.Execu
 func (s *Shard) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (reply *wire.ExecuteReply, busy *txn, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, nil, err
 	}
 	tx := s.txns[op.Txn]
@@ -293,7 +293,7 @@ func (s *Shard) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (reply *w
 func (s *Shard) renew(req *wire.ExecuteRequest, op *plan.Renew) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, err
 	}
 	t := now()

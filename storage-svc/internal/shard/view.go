@@ -103,7 +103,7 @@ func (s *Shard) own(req *wire.ExecuteRequest) (o own, err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return o, err
 	}
 	tx := s.txns[req.Txn.ID]
@@ -150,7 +150,7 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 		same := func() bool { return s.prepares.Load() == n && s.intentCount.Load() == 0 }
 		if same() {
 			s.mu.Lock()
-			err := s.check(req)
+			err := s.lead.check(req)
 			if err == nil {
 				err = s.checkFloor(table.ID, table.Version)
 			}
@@ -170,7 +170,7 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		return nil, nil, nil, err
 	}
 	if err := s.checkFloor(table.ID, table.Version); err != nil {

@@ -53,7 +53,7 @@ func (s *Shard) standBehind(ctx context.Context, req *wire.ExecuteRequest, other
 	first, second := &txn{shard: s, id: other}, &txn{shard: s, id: req.Txn.ID, born: req.Txn.Born, session: req.Session}
 	key := "behind " + string(other[:]) + string(second.id[:])
 	s.mu.Lock()
-	if err := s.check(req); err != nil {
+	if err := s.lead.check(req); err != nil {
 		s.mu.Unlock()
 		return err
 	}
@@ -72,7 +72,7 @@ func (s *Shard) refuse(w *waiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w.claim != nil {
-		if s.ready {
+		if s.lead.ready {
 			s.keeper.refuse(w)
 		}
 		return

@@ -154,7 +154,7 @@ func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error)
 			return nil, waitErr
 		}
 		if !wrote && judged(err) {
-			if confirmErr := s.confirm(ctx, st.during); confirmErr != nil {
+			if confirmErr := s.lead.confirm(ctx, st.during); confirmErr != nil {
 				return nil, confirmErr
 			}
 		}
@@ -176,10 +176,10 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	s := st.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(st.req); err != nil {
+	if err := s.lead.check(st.req); err != nil {
 		return nil, nil, false, false, err
 	}
-	st.during = s.run
+	st.during = s.lead.run
 	if err := st.checkFloors(); err != nil {
 		return nil, nil, false, false, err
 	}
@@ -291,7 +291,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		if !st.holds() || st.result.Missed && st.about.Class == plan.Locks {
 			// COMMIT will not come here, or, if the row was a parent, not come at all: that it
 			// was not there has to be so.
-			if err = s.confirm(ctx, st.during); err != nil {
+			if err = s.lead.confirm(ctx, st.during); err != nil {
 				return nil, err
 			}
 		}
@@ -326,7 +326,7 @@ func (st *statement) enter(implicit bool) error {
 	s := st.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(st.req); err != nil {
+	if err := s.lead.check(st.req); err != nil {
 		return err
 	}
 	if err := st.checkFloors(); err != nil {
@@ -350,7 +350,7 @@ func (st *statement) enter(implicit bool) error {
 	}
 	tx.current = tx.statements + 1
 	tx.busy++
-	st.during = s.run
+	st.during = s.lead.run
 	tx.undo = tx.undo[:0]
 	tx.rows = st.result.Rows
 	return nil
@@ -391,12 +391,12 @@ func (st *statement) stands(ctx context.Context, err error) error {
 		defer s.mu.Unlock()
 		return s.lostTxn(st)
 	}
-	dep, run := s.proposer.settled(st.tx.dep), s.run
+	dep, run := s.proposer.settled(st.tx.dep), s.lead.run
 	s.mu.Unlock()
 	if waitErr := s.proposer.waitFor(ctx, dep, false); waitErr != nil {
 		return waitErr
 	}
-	if confirmErr := s.confirm(ctx, run); confirmErr != nil {
+	if confirmErr := s.lead.confirm(ctx, run); confirmErr != nil {
 		return confirmErr
 	}
 	return err
@@ -406,7 +406,7 @@ func (st *statement) stands(ctx context.Context, err error) error {
 // this shard. Caller holds s.mu.
 func (s *Shard) lostTxn(st *statement) error {
 	if st.tx.implicit {
-		return s.errNotLeader() // nothing was proposed
+		return s.lead.errNotLeader() // nothing was proposed
 	}
 	return errNotWhole()
 }
