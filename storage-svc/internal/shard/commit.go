@@ -13,14 +13,15 @@ import (
 // the request's own leaves a record: a repeated COMMIT finds its outcome there, and so do
 // other shards. These have prepared before the request came, so that a timestamp which is
 // fetched now lies above what they promised.
-func (s *Shard) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (*wire.ExecuteReply, error) {
+func (ot *openTxns) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (*wire.ExecuteReply, error) {
+	s := ot.s
 	for {
 		fresh, err := s.fetch(ctx)
 		if err != nil {
 			return nil, err
 		}
 		run := s.lead.running()
-		reply, cmd, wrote, again, err := s.tryCommit(tx, req, fresh)
+		reply, cmd, wrote, again, err := ot.tryCommit(tx, req, fresh)
 		if again {
 			continue
 		}
@@ -37,7 +38,8 @@ func (s *Shard) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (
 	}
 }
 
-func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (reply *wire.ExecuteReply, cmd *command, wrote, again bool, err error) {
+func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (reply *wire.ExecuteReply, cmd *command, wrote, again bool, err error) {
+	s := ot.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.lead.check(req); err != nil {
@@ -45,7 +47,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 	}
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
-	if tx.lost || s.txns[tx.id] != tx {
+	if tx.lost || ot.byID[tx.id] != tx {
 		if tx.implicit {
 			return nil, nil, false, false, s.lead.errNotLeader()
 		}
@@ -61,11 +63,11 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 		return nil, nil, false, true, nil
 	}
 	if err := s.admit(req.Idempotency); err != nil {
-		s.drop(tx)
+		ot.drop(tx)
 		return nil, nil, false, false, err
 	}
 	if err := s.validate(tx); err != nil {
-		s.drop(tx)
+		ot.drop(tx)
 		return nil, s.proposer.settled(e.dep), false, false, err
 	}
 	reply = &wire.ExecuteReply{Outcome: wire.Committed}
@@ -77,7 +79,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 	if tx.area == nil && len(writes) == 0 && len(others) == 0 {
 		s.stamps.use(fresh)
 		dep := max(e.dep, tx.dep)
-		s.drop(tx)
+		ot.drop(tx)
 		return reply, s.proposer.settled(dep), false, false, nil
 	}
 	ent, err := s.proposer.open()
@@ -104,7 +106,7 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 	}
 	s.remember(ent, req.Idempotency, reply, rows)
 	// Who waits for a lock goes on now, over what is pending.
-	s.drop(tx)
+	ot.drop(tx)
 	cmd = newCommand()
 	cmd.durable = !large
 	s.proposer.submit(ent, cmd)
@@ -112,9 +114,10 @@ func (s *Shard) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (repl
 }
 
 // commitOp carries out plan.Commit.
-func (s *Shard) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan.Commit) (*wire.ExecuteReply, error) {
+func (ot *openTxns) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan.Commit) (*wire.ExecuteReply, error) {
+	s := ot.s
 	run := s.lead.running()
-	tx, done, cmd, err := s.findCommit(req, op)
+	tx, done, cmd, err := ot.findCommit(req, op)
 	if err != nil {
 		return nil, err
 	}
@@ -129,14 +132,14 @@ func (s *Shard) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan
 	if done != nil {
 		return done, s.proposer.waitFor(ctx, cmd, true) // the record may be pending still
 	}
-	reply, err := s.commit(ctx, tx, req)
+	reply, err := ot.commit(ctx, tx, req)
 	switch dberr.CodeOf(err) {
 	case dberr.StatementCompletionUnknown, dberr.Overloaded: // it may be asked for again
 		return reply, err
 	}
 	if err != nil {
 		s.mu.Lock()
-		s.drop(tx)
+		ot.drop(tx)
 		s.mu.Unlock()
 	}
 	return reply, err
@@ -144,7 +147,8 @@ func (s *Shard) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan
 
 // findCommit returns the transaction to commit, or how it ended already, or neither
 // if it is not whole.
-func (s *Shard) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn, *wire.ExecuteReply, *command, error) {
+func (ot *openTxns) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn, *wire.ExecuteReply, *command, error) {
+	s := ot.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.lead.check(req); err != nil {
@@ -160,7 +164,7 @@ func (s *Shard) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn, *wi
 		r.Outcome, r.CommitTS = o, ts
 		return nil, r, s.proposer.settled(e.dep), nil
 	}
-	tx := s.txns[op.Txn]
+	tx := ot.byID[op.Txn]
 	if tx == nil || tx.statements != op.Statements || tx.busy > 0 {
 		return nil, nil, nil, nil
 	}

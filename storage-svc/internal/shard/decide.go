@@ -150,9 +150,8 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 	s.setRecord(ent, op.Txn, op.Anchor, commit, op.Participants)
 	if p != nil {
 		s.end(ent, p, commit)
-	} else if tx := s.txns[op.Txn]; tx != nil {
-		tx.lost = true
-		s.drop(tx)
+	} else if tx := s.txns.byID[op.Txn]; tx != nil {
+		s.txns.lose(tx)
 	}
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
@@ -162,7 +161,7 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 // inquire answers how a transaction that is anchored here stands.
 func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, error) {
 	if req.Txn.ID != (plan.TxnID{}) {
-		return nil, s.standBehind(ctx, req, op.Txn)
+		return nil, s.txns.standBehind(ctx, req, op.Txn)
 	}
 	for {
 		run := s.lead.running()

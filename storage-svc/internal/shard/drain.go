@@ -17,6 +17,15 @@ const (
 	successorTime = time.Second
 )
 
+// drain keeps new transactions away while the lead is handed over or the shard is split. Guarded by
+// Shard.mu.
+type drain struct {
+	s       *Shard
+	users   int           // hand-overs of the lead, and splits, that are under way
+	emptied chan struct{} // not nil during them; closed when no transaction is open
+	began   time.Time     // when emptied was made
+}
+
 // HandOver hands the lead of the shard to the replica whose log is the longest,
 // because the process stops: this replica takes no transactions any more. It waits
 // until somebody leads, as this replica's vote may be needed, and returns at once
@@ -26,7 +35,7 @@ func (s *Shard) HandOver(ctx context.Context, patience time.Duration) error {
 	if leading, _ := s.group.Leadership(); !leading || s.group.Sole() {
 		return nil
 	}
-	if err := s.empty(ctx, patience); err != nil {
+	if err := s.drain.empty(ctx, patience); err != nil {
 		return err
 	}
 	for {
@@ -51,23 +60,24 @@ func (s *Shard) Transfer(ctx context.Context, node string, patience time.Duratio
 	if _, err := s.group.Successor(ctx, node); err != nil {
 		return err
 	}
-	defer s.endDrain()
-	if err := s.empty(ctx, patience); err != nil {
+	defer s.drain.end()
+	if err := s.drain.empty(ctx, patience); err != nil {
 		return err
 	}
 	return s.group.Transfer(ctx, node)
 }
 
 // empty waits until no transaction is open: those that were begun by now have until
-// patience to end, younger ones are sent to wait until endDrain.
+// patience to end, younger ones are sent to wait until end.
 // Autocommit goes on throughout.
-func (s *Shard) empty(ctx context.Context, patience time.Duration) error {
+func (d *drain) empty(ctx context.Context, patience time.Duration) error {
+	s := d.s
 	s.mu.Lock()
-	if s.drains++; s.drain == nil {
-		s.drain, s.drainBegan = make(chan struct{}), now()
+	if d.users++; d.emptied == nil {
+		d.emptied, d.began = make(chan struct{}), now()
 	}
-	ended := s.drain
-	s.drained()
+	ended := d.emptied
+	s.txns.drained()
 	s.mu.Unlock()
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
@@ -87,12 +97,12 @@ func (s *Shard) empty(ctx context.Context, patience time.Duration) error {
 	return nil
 }
 
-// endDrain takes transactions again, after empty.
-func (s *Shard) endDrain() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.drains--; s.drains == 0 {
-		s.drain = nil
+// end takes transactions again, after empty.
+func (d *drain) end() {
+	d.s.mu.Lock()
+	defer d.s.mu.Unlock()
+	if d.users--; d.users == 0 {
+		d.emptied = nil
 	}
 }
 
@@ -100,44 +110,39 @@ func (s *Shard) endDrain() {
 func (s *Shard) Draining() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.drain != nil
+	return s.drain.emptied != nil
 }
 
 // turnsAway tells whether a transaction that has nothing here has to wait for the
 // next leader. One that was begun before all shards of the process began to drain
 // may be open in another of them, which waits for it: were it to wait for this one,
 // the two could wait for each other's transactions until patience ends. Caller holds
-// s.mu.
-func (s *Shard) turnsAway(born int64) bool {
-	if s.drain == nil {
+// Shard.mu.
+func (d *drain) turnsAway(born int64) bool {
+	if d.emptied == nil {
 		return false
 	}
 	select {
-	case <-s.drain:
+	case <-d.emptied:
 		return true
 	default:
-		return born >= s.drainBegan.UnixMicro()
+		return born >= d.began.UnixMicro()
 	}
 }
 
-// drained tells who waits for it that a transaction is open no more, or none is. Caller
-// holds s.mu.
-func (s *Shard) drained() {
-	if s.left != nil {
-		close(s.left)
-		s.left = nil
-	}
-	if s.drain == nil {
+// check ends the wait of empty if no transaction is open. Caller holds Shard.mu.
+func (d *drain) check() {
+	if d.emptied == nil {
 		return
 	}
-	for _, tx := range s.txns {
+	for _, tx := range d.s.txns.byID {
 		if !tx.implicit {
 			return
 		}
 	}
 	select {
-	case <-s.drain:
+	case <-d.emptied:
 	default:
-		close(s.drain)
+		close(d.emptied)
 	}
 }

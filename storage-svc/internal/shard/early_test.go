@@ -98,13 +98,13 @@ func TestAreaOfARunThatIsOver(t *testing.T) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	tx := s.txns[txn.ID]
+	tx := s.txns.byID[txn.ID]
 	if tx.area == nil {
 		t.Fatal("nothing was written out")
 	}
 	s.lead.ready = false
 	s.lead.endRun()
-	s.drop(tx)
+	s.txns.drop(tx)
 	if len(s.garbage) > 0 {
 		t.Errorf("areas %v are to be removed", s.garbage)
 	}

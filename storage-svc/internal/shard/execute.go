@@ -75,7 +75,7 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	case *plan.Prepare:
 		return s.prepare(ctx, req, op)
 	case *plan.Commit:
-		return s.commitOp(ctx, req, op)
+		return s.txns.commitOp(ctx, req, op)
 	case *plan.Decide:
 		return s.decide(ctx, req, op)
 	case *plan.Resolve:
@@ -87,9 +87,9 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	case *plan.Locking:
 		return s.locking(ctx, req, op, sink)
 	case *plan.Renew:
-		return s.renew(req, op)
+		return s.txns.renew(req, op)
 	case *plan.Release:
-		return s.release(req, op)
+		return s.txns.release(req, op)
 	case *plan.Floor:
 		return s.raiseFloor(ctx, req, op)
 	}

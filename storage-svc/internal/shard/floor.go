@@ -45,12 +45,9 @@ func (s *Shard) awaitOlder(ctx context.Context, op *plan.Floor) error {
 	defer patience.Stop()
 	for {
 		s.mu.Lock()
-		if s.left == nil {
-			s.left = make(chan struct{})
-		}
-		left := s.left
+		left := s.txns.nextLeft()
 		older := false
-		for _, tx := range s.txns {
+		for _, tx := range s.txns.byID {
 			v, ok := tx.tables[op.Collection]
 			older = older || ok && v < op.Version && v >= s.floors[op.Collection]
 		}
@@ -99,13 +96,12 @@ func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Ru
 // from committing: the schema change may need the locks, while their clients wait for it.
 // Caller holds s.mu.
 func (s *Shard) unlockOlder(id catalog.ID) {
-	for _, tx := range s.txns {
+	for _, tx := range s.txns.byID {
 		v, ok := tx.tables[id]
 		switch {
 		case !ok || v >= s.floors[id] || tx.implicit || s.prepared[tx.id] != nil:
 		case tx.busy > 0 || tx.area != nil: // more locks than the table knows
-			tx.lost = true
-			s.drop(tx)
+			s.txns.lose(tx)
 		default: // it stays, to be told of the table
 			s.locks.release(tx)
 		}
@@ -146,7 +142,7 @@ func (s *Shard) validate(tx *txn) error {
 func (s *Shard) spare(id plan.TxnID, op *plan.Floor) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if tx := s.txns[id]; tx != nil {
+	if tx := s.txns.byID[id]; tx != nil {
 		if v, ok := tx.tables[op.Collection]; ok && v >= s.floors[op.Collection] {
 			tx.tables[op.Collection] = max(v, op.Version)
 		}

@@ -49,12 +49,7 @@ func (s *Shard) tidy(t time.Time) []*plan.Decide {
 	if !s.lead.ready {
 		return nil
 	}
-	for _, tx := range s.txns {
-		if tx.busy == 0 && !tx.implicit && t.Sub(tx.renewed) > s.cfg.RenewWithin {
-			tx.lost = true
-			s.drop(tx)
-		}
-	}
+	s.txns.tidy(t)
 	s.sweep()
 	for _, a := range s.committed {
 		s.move(a)

@@ -190,11 +190,7 @@ func (ld *lead) endRun() {
 	s.locks.fail(lost)
 	s.keeper.close()
 	s.keeper = newKeeper(s, nil)
-	for _, tx := range s.txns {
-		tx.lost = true
-	}
-	s.txns = map[plan.TxnID]*txn{}
-	s.drained()
+	s.txns.endRun()
 	s.records.fail()
 }
 

@@ -98,7 +98,7 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 		}
 		return &wire.ExecuteReply{MinCommit: p.minCommit, Marks: p.vshards}, cmd, false, nil
 	}
-	tx := s.txns[op.Txn]
+	tx := s.txns.byID[op.Txn]
 	running := 0 // beside this request
 	if req.Prepare != nil {
 		running = 1 // it is the statement itself
@@ -149,8 +149,7 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 	for _, vs := range p.vshards {
 		s.proposer.setQuiet(ent, markKey(s.id, vs, p.id), appendMark(nil, p.anchor, minCommit, byVShard[vs]))
 	}
-	delete(s.txns, tx.id)
-	s.drained()
+	s.txns.leave(tx)
 	s.addPrepared(p)
 	ent.then = append(ent.then, func() { p.applied = true })
 	cmd = newCommand()

@@ -136,16 +136,16 @@ func TestCommitTwiceAtOnce(t *testing.T) {
 	if _, err := s.Execute(ctx, req, nil); err != nil {
 		t.Fatal(err)
 	}
-	tx, _, _, err := s.findCommit(s.lead.internal(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
+	tx, _, _, err := s.txns.findCommit(s.lead.internal(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, err := s.commit(ctx, tx, s.lead.internal())
+	first, err := s.txns.commit(ctx, tx, s.lead.internal())
 	if err != nil {
 		t.Fatal(err)
 	}
 	fresh, _ := c.Fetch(ctx)
-	second, _, wrote, _, err := s.tryCommit(tx, s.lead.internal(), fresh)
+	second, _, wrote, _, err := s.txns.tryCommit(tx, s.lead.internal(), fresh)
 	if err != nil || wrote || second.Outcome != wire.Committed || second.CommitTS != first.CommitTS {
 		t.Fatalf("the second Commit: %+v, wrote %v, %v; the first was at %d", second, wrote, err, first.CommitTS)
 	}
@@ -229,7 +229,7 @@ func TestCommitOfABusyShardIsRepeated(t *testing.T) {
 			s.proposer.queued -= waiting
 			s.mu.Unlock()
 		}()
-		_, err := s.commitOp(t.Context(), s.lead.internal(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
+		_, err := s.txns.commitOp(t.Context(), s.lead.internal(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
 		return err
 	}
 	if err := commit(2 * maxQueued); dberr.CodeOf(err) != dberr.Overloaded {

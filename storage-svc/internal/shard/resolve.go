@@ -71,9 +71,8 @@ func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command
 	}
 	var cmd *command
 	for _, o := range op.Outcomes {
-		if tx := s.txns[o.Txn]; tx != nil && o.Commit == 0 {
-			tx.lost = true
-			s.drop(tx)
+		if tx := s.txns.byID[o.Txn]; tx != nil && o.Commit == 0 {
+			s.txns.lose(tx)
 		}
 		p := s.prepared[o.Txn]
 		if p == nil || p.ending != 0 && op.Lazy {

@@ -46,21 +46,15 @@ type Shard struct {
 
 	splits sync.Mutex // held by the Split under way
 
-	mu     sync.Mutex                      // guards all below
-	since  time.Time                       // of ready
-	leases map[catalog.ID]*sequence.Leases // by sequence
-	left   chan struct{}                   // closed when a transaction is open no more; nil: nobody waits for that
-	drains int                             // hand-overs of the lead, and splits, that are under way
-	drain  chan struct{}                   // not nil during them; closed when no transaction is open
-	// drainBegan is when drain was made.
-	drainBegan time.Time
-	horizon    uint64 // no read below it
+	mu      sync.Mutex                      // guards all below
+	since   time.Time                       // of ready
+	leases  map[catalog.ID]*sequence.Leases // by sequence
+	horizon uint64                          // no read below it
 
 	val []byte
 
 	locks    lockTable
 	keeper   *keeper
-	txns     map[plan.TxnID]*txn
 	intents  mvcc.Layer // Version.Number is prepared.number
 	prepared map[plan.TxnID]*prepared
 	byNumber map[uint64]*prepared
@@ -78,13 +72,14 @@ type Shard struct {
 	proposer  proposer
 	orphans   orphanage
 	lead      lead
+	txns      openTxns
+	drain     drain
 }
 
 // Open starts the replica. It leads once Raft elects it.
 func Open(id uint32, o Options) (*Shard, error) {
 	s := &Shard{
 		id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics,
-		txns:     map[plan.TxnID]*txn{},
 		prepared: map[plan.TxnID]*prepared{},
 		byNumber: map[uint64]*prepared{},
 		floors:   map[catalog.ID]uint32{},
@@ -96,6 +91,8 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
 	s.orphans = orphanage{s: s}
 	s.lead = lead{s: s, news: make(chan struct{})}
+	s.txns = openTxns{s: s, byID: map[plan.TxnID]*txn{}}
+	s.drain = drain{s: s}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())

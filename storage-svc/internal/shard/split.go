@@ -129,8 +129,8 @@ func appendSplit(dst []byte, kind byte, key, val []byte) []byte {
 // younger ones wait for the new shards; what is undecided then is awaited. Autocommit
 // goes on until the cut, and after it at the new shards.
 func (s *Shard) cutOver(ctx context.Context) error {
-	defer s.endDrain()
-	if err := s.empty(ctx, Patience); err != nil {
+	defer s.drain.end()
+	if err := s.drain.empty(ctx, Patience); err != nil {
 		return err
 	}
 	for {
@@ -158,10 +158,9 @@ func (s *Shard) tryCut() (cmd *command, undecided []*prepared, err error) {
 	if !s.lead.ready {
 		return nil, nil, s.lead.errNotLeader()
 	}
-	for _, tx := range s.txns {
+	for _, tx := range s.txns.byID {
 		if !tx.implicit { // its time is over
-			tx.lost = true
-			s.drop(tx)
+			s.txns.lose(tx)
 		}
 	}
 	for _, p := range s.prepared {
@@ -170,9 +169,8 @@ func (s *Shard) tryCut() (cmd *command, undecided []*prepared, err error) {
 	if len(undecided)+len(s.committed) > 0 {
 		return nil, undecided, nil
 	}
-	for _, tx := range s.txns { // nothing of it is proposed: it begins anew at a new shard
-		tx.lost = true
-		s.drop(tx)
+	for _, tx := range s.txns.byID { // nothing of it is proposed: it begins anew at a new shard
+		s.txns.lose(tx)
 	}
 	ent := s.proposer.apart(func(dst []byte) []byte { return appendSplit(dst, opCut, splitKey(s.id), nil) })
 	ent.then = append(ent.then, func() {

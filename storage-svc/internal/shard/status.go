@@ -74,5 +74,5 @@ func (s *Shard) Proposed() int64 {
 func (s *Shard) Transactions() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return int64(len(s.txns))
+	return int64(len(s.txns.byID))
 }

@@ -81,7 +81,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 			e := eval{s: s, tx: st.tx, waited: waited}
 			defer func() { err = errors.Join(err, e.close()) }()
 			if st.tx.lost || !s.lead.ready {
-				return nil, s.lostTxn(st)
+				return nil, st.lostTxn()
 			}
 			for stop := min(next+chunk, n); next < stop; next++ {
 				err := do(&e, next)
@@ -137,14 +137,14 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 				}
 				s.mu.Lock()
 				defer s.mu.Unlock()
-				return s.lostTxn(st)
+				return st.lostTxn()
 			}
 		}
 		if w != nil {
 			s.metrics.lockWaits.Inc()
 			s.chase(b.key)
 			s.metrics.Waiting.Add(1)
-			err := s.await(ctx, w, time.Duration(st.req.LockTimeoutMS)*time.Millisecond)
+			err := s.txns.await(ctx, w, time.Duration(st.req.LockTimeoutMS)*time.Millisecond)
 			s.metrics.Waiting.Add(-1)
 			if err != nil {
 				return err

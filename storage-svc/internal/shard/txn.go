@@ -1,16 +1,13 @@
 package shard
 
 import (
-	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -197,111 +194,4 @@ func (tx *txn) writes() []intent {
 		ws = append(ws, intent{prefix: p, val: v.Value, versioned: !tx.flat[mvcc.CollectionOf(p)]})
 	}
 	return ws
-}
-
-// begin finds or makes the transaction of a request. Caller holds s.mu.
-func (s *Shard) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error) {
-	id := req.Txn.ID
-	if tx := s.txns[id]; tx != nil {
-		if !implicit && req.Txn.Statement != tx.statements+1 {
-			return nil, errNotWhole()
-		}
-		if tx.busy > 0 {
-			return nil, dberr.New(dberr.ActiveTransaction, "another statement of the transaction is running")
-		}
-		tx.renewed = now()
-		return tx, nil
-	}
-	if !implicit && s.turnsAway(req.Txn.Born) {
-		return nil, dberr.New(dberr.Draining, "shard %d is about to change its leader", s.id)
-	}
-	if s.prepared[id] != nil {
-		return nil, dberr.New(dberr.SerializationFailure, "the transaction is being committed already")
-	}
-	if !implicit && req.Txn.Statement > 1 {
-		return nil, errNotWhole()
-	}
-	// Only the anchor's shard can have a record, and to find none costs as much as a row.
-	if d := s.opts.Catalog.Current().ShardOf(req.Txn.Anchor); !implicit && (d == nil || d.ID == s.id) {
-		if o, _, err := s.record(id, req.Txn.Anchor); err != nil {
-			return nil, err
-		} else if o != wire.NoOutcome { // a statement that comes after the end
-			return nil, dberr.New(dberr.SerializationFailure, "the transaction was ended already")
-		}
-	}
-	tx := &txn{
-		shard: s, id: id, anchor: req.Txn.Anchor, born: req.Txn.Born, snapshot: req.Txn.Snapshot, implicit: implicit,
-		tables: map[catalog.ID]uint32{}, flat: map[catalog.ID]bool{}, renewed: now(),
-		touched: map[uint16]struct{}{}, overlay: &mvcc.Layer{}, session: req.Session,
-	}
-	s.txns[id] = tx
-	return tx, nil
-}
-
-// drop forgets a transaction that is not prepared. Caller holds s.mu.
-func (s *Shard) drop(tx *txn) {
-	if s.txns[tx.id] == tx {
-		delete(s.txns, tx.id)
-		s.drained()
-	}
-	s.removeArea(tx)
-	s.locks.release(tx)
-}
-
-// release forgets a transaction, or its statements from a number on.
-func (s *Shard) release(req *wire.ExecuteRequest, op *plan.Release) (*wire.ExecuteReply, error) {
-	for {
-		reply, busy, err := s.tryRelease(req, op)
-		if busy == nil {
-			return reply, err
-		}
-		s.quiesce(busy)
-	}
-}
-
-// tryRelease is release; busy is a transaction whose writes are on their way into
-// its area, so that it cannot go back now.
-func (s *Shard) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (reply *wire.ExecuteReply, busy *txn, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
-		return nil, nil, err
-	}
-	tx := s.txns[op.Txn]
-	switch {
-	case tx == nil:
-	case op.From <= 1:
-		tx.lost = true // a statement under way must not go on
-		s.drop(tx)
-	case tx.busy > 0:
-		return nil, nil, dberr.New(dberr.ActiveTransaction, "another statement of the transaction is running")
-	case op.From > tx.statements:
-	case len(tx.sealed) > 0:
-		return nil, tx, nil
-	default:
-		e := eval{s: s}
-		if err := errors.Join(tx.takeBack(&e, op.From), e.close()); err != nil {
-			tx.lost = true // nobody knows what is left of it
-			s.drop(tx)
-			return nil, nil, err
-		}
-	}
-	return s.reply(), nil, nil
-}
-
-// renew keeps transactions alive.
-func (s *Shard) renew(req *wire.ExecuteRequest, op *plan.Renew) (*wire.ExecuteReply, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.lead.check(req); err != nil {
-		return nil, err
-	}
-	t := now()
-	for _, id := range op.Txns {
-		if tx := s.txns[id]; tx != nil {
-			tx.renewed = t
-		}
-		s.records.renew(id, t)
-	}
-	return s.reply(), nil
 }

@@ -106,7 +106,7 @@ func (s *Shard) own(req *wire.ExecuteRequest) (o own, err error) {
 	if err := s.lead.check(req); err != nil {
 		return o, err
 	}
-	tx := s.txns[req.Txn.ID]
+	tx := s.txns.byID[req.Txn.ID]
 	switch {
 	case tx == nil && req.Txn.Statement == 0:
 		return o, nil

@@ -11,7 +11,8 @@ import (
 )
 
 // await waits until the lock is granted. Without the grant it has left the queue.
-func (s *Shard) await(ctx context.Context, w *waiter, timeout time.Duration) error {
+func (ot *openTxns) await(ctx context.Context, w *waiter, timeout time.Duration) error {
+	s := ot.s
 	var expired <-chan time.Time
 	if timeout > 0 {
 		timer := time.NewTimer(timeout)
@@ -49,7 +50,8 @@ func (s *Shard) await(ctx context.Context, w *waiter, timeout time.Duration) err
 
 // standBehind lets the detector know that the request's transaction waits for another one, until ctx
 // ends or it has to give way. Both are stood in for: neither need have anything at this shard.
-func (s *Shard) standBehind(ctx context.Context, req *wire.ExecuteRequest, other plan.TxnID) error {
+func (ot *openTxns) standBehind(ctx context.Context, req *wire.ExecuteRequest, other plan.TxnID) error {
+	s := ot.s
 	first, second := &txn{shard: s, id: other}, &txn{shard: s, id: req.Txn.ID, born: req.Txn.Born, session: req.Session}
 	key := "behind " + string(other[:]) + string(second.id[:])
 	s.mu.Lock()
@@ -60,7 +62,7 @@ func (s *Shard) standBehind(ctx context.Context, req *wire.ExecuteRequest, other
 	s.locks.acquire(first, []byte(key), plan.ForKeyShare)
 	w := s.locks.enqueue(second, &blocked{key, plan.ForUpdate})
 	s.mu.Unlock()
-	err := s.await(ctx, w, 0)
+	err := ot.await(ctx, w, 0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.locks.release(first)

@@ -98,7 +98,7 @@ func (st *statement) answer(ctx context.Context, reply *wire.ExecuteReply, err e
 	}
 	if err := st.tell(ctx, sink); err != nil {
 		if st.tx != nil && !st.tx.implicit {
-			_, _ = st.s.release(st.req, &plan.Release{Txn: st.tx.id, From: st.req.Txn.Statement}) // else COMMIT fails
+			_, _ = st.s.txns.release(st.req, &plan.Release{Txn: st.tx.id, From: st.req.Txn.Statement}) // else COMMIT fails
 		}
 		return nil, err
 	}
@@ -263,7 +263,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		}
 		// A transaction that was dropped meanwhile may have got a lock since.
 		if st.tx.lost || failed && (implicit || st.req.Prepare != nil && s.prepared[st.tx.id] == nil) {
-			s.drop(st.tx)
+			s.txns.drop(st.tx)
 		}
 		st.tx.undo = nil
 	}()
@@ -282,7 +282,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		return nil, errSpreads
 	case implicit:
 		st.tx.affected = st.result.Affected
-		reply, err = s.commit(ctx, st.tx, st.req)
+		reply, err = s.txns.commit(ctx, st.tx, st.req)
 	case st.req.Prepare != nil:
 		if _, err = st.finish(); err == nil {
 			reply, err = s.prepare(ctx, st.req, st.req.Prepare)
@@ -332,7 +332,7 @@ func (st *statement) enter(implicit bool) error {
 	if err := st.checkFloors(); err != nil {
 		return err
 	}
-	tx, err := s.begin(st.req, implicit)
+	tx, err := s.txns.begin(st.req, implicit)
 	if err != nil {
 		return err
 	}
@@ -369,7 +369,7 @@ func (st *statement) finish() (*command, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if st.tx.lost {
-		return nil, s.lostTxn(st)
+		return nil, st.lostTxn()
 	}
 	st.tx.statements = st.tx.current
 	if st.tx.dep == 0 || st.blind() {
@@ -389,7 +389,7 @@ func (st *statement) stands(ctx context.Context, err error) error {
 	s.mu.Lock()
 	if st.tx.lost {
 		defer s.mu.Unlock()
-		return s.lostTxn(st)
+		return st.lostTxn()
 	}
 	dep, run := s.proposer.settled(st.tx.dep), s.lead.run
 	s.mu.Unlock()
@@ -400,15 +400,6 @@ func (st *statement) stands(ctx context.Context, err error) error {
 		return confirmErr
 	}
 	return err
-}
-
-// lostTxn is the error of a statement whose transaction has lost what it had at
-// this shard. Caller holds s.mu.
-func (s *Shard) lostTxn(st *statement) error {
-	if st.tx.implicit {
-		return s.lead.errNotLeader() // nothing was proposed
-	}
-	return errNotWhole()
 }
 
 // vshards returns the vshards that the transaction wrote to, or locked rows of,
@@ -423,4 +414,13 @@ func (st *statement) vshards() []uint16 {
 	fresh := tx.fresh
 	tx.fresh = nil
 	return fresh
+}
+
+// lostTxn is the error of a statement whose transaction has lost what it had at
+// this shard. Caller holds Shard.mu.
+func (st *statement) lostTxn() error {
+	if st.tx.implicit {
+		return st.s.lead.errNotLeader() // nothing was proposed
+	}
+	return errNotWhole()
 }

@@ -1,0 +1,175 @@
+package shard
+
+import (
+	"errors"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// openTxns are the transactions that have something at this shard and are not prepared: it begins
+// them, lets them wait for row locks, and commits or forgets them. Guarded by Shard.mu.
+type openTxns struct {
+	s    *Shard
+	byID map[plan.TxnID]*txn
+	left chan struct{} // closed when a transaction is open no more; nil: nobody waits for that
+}
+
+// begin finds or makes the transaction of a request. Caller holds Shard.mu.
+func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error) {
+	s := ot.s
+	id := req.Txn.ID
+	if tx := ot.byID[id]; tx != nil {
+		if !implicit && req.Txn.Statement != tx.statements+1 {
+			return nil, errNotWhole()
+		}
+		if tx.busy > 0 {
+			return nil, dberr.New(dberr.ActiveTransaction, "another statement of the transaction is running")
+		}
+		tx.renewed = now()
+		return tx, nil
+	}
+	if !implicit && s.drain.turnsAway(req.Txn.Born) {
+		return nil, dberr.New(dberr.Draining, "shard %d is about to change its leader", s.id)
+	}
+	if s.prepared[id] != nil {
+		return nil, dberr.New(dberr.SerializationFailure, "the transaction is being committed already")
+	}
+	if !implicit && req.Txn.Statement > 1 {
+		return nil, errNotWhole()
+	}
+	// Only the anchor's shard can have a record, and to find none costs as much as a row.
+	if d := s.opts.Catalog.Current().ShardOf(req.Txn.Anchor); !implicit && (d == nil || d.ID == s.id) {
+		if o, _, err := s.record(id, req.Txn.Anchor); err != nil {
+			return nil, err
+		} else if o != wire.NoOutcome { // a statement that comes after the end
+			return nil, dberr.New(dberr.SerializationFailure, "the transaction was ended already")
+		}
+	}
+	tx := &txn{
+		shard: s, id: id, anchor: req.Txn.Anchor, born: req.Txn.Born, snapshot: req.Txn.Snapshot, implicit: implicit,
+		tables: map[catalog.ID]uint32{}, flat: map[catalog.ID]bool{}, renewed: now(),
+		touched: map[uint16]struct{}{}, overlay: &mvcc.Layer{}, session: req.Session,
+	}
+	ot.byID[id] = tx
+	return tx, nil
+}
+
+// drop forgets a transaction that is not prepared. Caller holds Shard.mu.
+func (ot *openTxns) drop(tx *txn) {
+	if ot.byID[tx.id] == tx {
+		ot.leave(tx)
+	}
+	ot.s.removeArea(tx)
+	ot.s.locks.release(tx)
+}
+
+// lose drops a transaction so that no statement of it goes on. Caller holds Shard.mu.
+func (ot *openTxns) lose(tx *txn) {
+	tx.lost = true
+	ot.drop(tx)
+}
+
+// leave takes a transaction off the open ones. Caller holds Shard.mu.
+func (ot *openTxns) leave(tx *txn) {
+	delete(ot.byID, tx.id)
+	ot.drained()
+}
+
+// release forgets a transaction, or its statements from a number on.
+func (ot *openTxns) release(req *wire.ExecuteRequest, op *plan.Release) (*wire.ExecuteReply, error) {
+	for {
+		reply, busy, err := ot.tryRelease(req, op)
+		if busy == nil {
+			return reply, err
+		}
+		ot.s.quiesce(busy)
+	}
+}
+
+// tryRelease is release; busy is a transaction whose writes are on their way into
+// its area, so that it cannot go back now.
+func (ot *openTxns) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (reply *wire.ExecuteReply, busy *txn, err error) {
+	s := ot.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.lead.check(req); err != nil {
+		return nil, nil, err
+	}
+	tx := ot.byID[op.Txn]
+	switch {
+	case tx == nil:
+	case op.From <= 1:
+		ot.lose(tx)
+	case tx.busy > 0:
+		return nil, nil, dberr.New(dberr.ActiveTransaction, "another statement of the transaction is running")
+	case op.From > tx.statements:
+	case len(tx.sealed) > 0:
+		return nil, tx, nil
+	default:
+		e := eval{s: s}
+		if err := errors.Join(tx.takeBack(&e, op.From), e.close()); err != nil {
+			ot.lose(tx) // nobody knows what is left of it
+			return nil, nil, err
+		}
+	}
+	return s.reply(), nil, nil
+}
+
+// renew keeps transactions alive.
+func (ot *openTxns) renew(req *wire.ExecuteRequest, op *plan.Renew) (*wire.ExecuteReply, error) {
+	s := ot.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.lead.check(req); err != nil {
+		return nil, err
+	}
+	t := now()
+	for _, id := range op.Txns {
+		if tx := ot.byID[id]; tx != nil {
+			tx.renewed = t
+		}
+		s.records.renew(id, t)
+	}
+	return s.reply(), nil
+}
+
+// endRun loses all transactions, whose locks and areas have gone with the run. Caller holds Shard.mu.
+func (ot *openTxns) endRun() {
+	for _, tx := range ot.byID {
+		tx.lost = true
+	}
+	ot.byID = map[plan.TxnID]*txn{}
+	ot.drained()
+}
+
+// tidy drops the transactions that nobody has renewed. Caller holds Shard.mu.
+func (ot *openTxns) tidy(t time.Time) {
+	for _, tx := range ot.byID {
+		if tx.busy == 0 && !tx.implicit && t.Sub(tx.renewed) > ot.s.cfg.RenewWithin {
+			ot.lose(tx)
+		}
+	}
+}
+
+// nextLeft returns what is closed when the next transaction is open no more. Caller holds Shard.mu.
+func (ot *openTxns) nextLeft() <-chan struct{} {
+	if ot.left == nil {
+		ot.left = make(chan struct{})
+	}
+	return ot.left
+}
+
+// drained tells who waits for it that a transaction is open no more, or none is. Caller
+// holds Shard.mu.
+func (ot *openTxns) drained() {
+	if ot.left != nil {
+		close(ot.left)
+		ot.left = nil
+	}
+	ot.s.drain.check()
+}
