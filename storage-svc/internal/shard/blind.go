@@ -19,7 +19,7 @@ const blindWrites = 16
 // pending. Caller holds Shard.mu.
 func (st *statement) blind() (blind bool) {
 	s, tx := st.s, st.tx
-	if !st.onlyCounts() || tx.area != nil || len(s.committed) > 0 || len(tx.undo) > blindWrites {
+	if !st.onlyCounts() || tx.area != nil || len(s.areas.committed) > 0 || len(tx.undo) > blindWrites {
 		return false
 	}
 	e := eval{s: s}

@@ -27,7 +27,7 @@ func (s *Shard) RaiseHorizon(ctx context.Context, ts uint64) (uint64, error) {
 		for _, p := range s.prepared { // its versions will come at or above minCommit
 			ts = min(ts, p.minCommit-1)
 		}
-		for _, a := range s.committed { // they are no versions yet
+		for _, a := range s.areas.committed { // they are no versions yet
 			ts = min(ts, a.commit-1)
 		}
 		if ts <= s.horizon {

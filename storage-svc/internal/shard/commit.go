@@ -88,8 +88,8 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	}
 	large := tx.area != nil
 	if large {
-		s.writeOut(tx, ent)
-		s.commitArea(ent, tx, ts)
+		s.areas.writeOut(tx, ent)
+		s.areas.commitArea(ent, tx, ts)
 		writes = tx.writes() // what keeps no versions
 	}
 	for _, w := range writes {

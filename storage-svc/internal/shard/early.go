@@ -1,7 +1,7 @@
 package shard
 
 import (
-	"context"
+	"maps"
 	"slices"
 
 	"nodedb.internal/services/catalog"
@@ -9,6 +9,19 @@ import (
 	"nodedb.internal/services/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
+
+// earlyAreas are the areas of a run: it writes overlays out into them, and makes versions of them or
+// removes them. Guarded by Shard.mu.
+type earlyAreas struct {
+	s *Shard
+	// early are the areas of undecided transactions, committed those that are not
+	// versions yet, garbage the numbers of those that belong to nobody.
+	early     []*area
+	committed []*area
+	garbage   []uint32
+	highest   uint32 // number in use
+	key, val  []byte // while a write is encoded
+}
 
 // sealed is a part of an overlay that is being written out.
 type sealed struct {
@@ -55,14 +68,15 @@ func (tx *txn) memory(prefix []byte) (mvcc.Version, bool) {
 
 // writeOut adds all of the overlay that keeps versions to an entry, and makes room
 // for more. What earlier statements wrote goes with it, so that they can be gone
-// back to. Caller holds s.mu.
-func (s *Shard) writeOut(tx *txn, ent *entry) {
+// back to. Caller holds Shard.mu.
+func (ea *earlyAreas) writeOut(tx *txn, ent *entry) {
+	s := ea.s
 	a := tx.area
 	if a == nil {
-		s.areas++
-		a = &area{number: s.areas, id: tx.id, tx: tx, colls: map[catalog.ID]bool{}, removed: make(chan struct{})}
+		ea.highest++
+		a = &area{number: ea.highest, id: tx.id, tx: tx, colls: map[catalog.ID]bool{}, removed: make(chan struct{})}
 		tx.area = a
-		s.early = append(s.early, a)
+		ea.early = append(ea.early, a)
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaOpen, a.id, 0, nil))
 	}
 	first := map[string]uint32{} // the oldest statement that wrote a prefix, where there are several
@@ -75,11 +89,11 @@ func (s *Shard) writeOut(tx *txn, ent *entry) {
 			}
 		}
 		before := len(ent.data)
-		s.proposer.key = key.AppendWrite(s.proposer.key[:0], prefix, v.TS)
-		s.val = mvcc.AppendEarly(s.val[:0], uint8(mode), v.Value)
-		ent.data = appendSet(ent.data, s.proposer.key, s.val)
+		ea.key = key.AppendWrite(ea.key[:0], prefix, v.TS)
+		ea.val = mvcc.AppendEarly(ea.val[:0], uint8(mode), v.Value)
+		ent.data = appendSet(ent.data, ea.key, ea.val)
 		s.proposer.grown(ent, before)
-		a.bytes += int64(len(s.proposer.key) + len(s.val))
+		a.bytes += int64(len(ea.key) + len(ea.val))
 		a.latest = max(a.latest, mvcc.Statement(v.TS))
 		a.colls[mvcc.CollectionOf(prefix)] = true
 	}
@@ -143,8 +157,9 @@ func (t *lockTable) shed(tx *txn, layer *mvcc.Layer, first map[string]uint32) {
 }
 
 // spill writes the overlay out if it is large, and returns what to wait for so that
-// not too much of it is on its way. Caller holds s.mu.
-func (s *Shard) spill(tx *txn, c plan.Class) (wait *command, err error) {
+// not too much of it is on its way. Caller holds Shard.mu.
+func (ea *earlyAreas) spill(tx *txn, c plan.Class) (wait *command, err error) {
+	s := ea.s
 	if int64(tx.overlay.Bytes()) > s.cfg.WriteOutAt && tx.versions() {
 		if err := s.space(c); err != nil {
 			return nil, err
@@ -153,7 +168,7 @@ func (s *Shard) spill(tx *txn, c plan.Class) (wait *command, err error) {
 		if err != nil {
 			return nil, err
 		}
-		s.writeOut(tx, ent)
+		ea.writeOut(tx, ent)
 		s.proposer.kick()
 	}
 	if len(tx.sealed) > maxSealed {
@@ -181,7 +196,8 @@ func (tx *txn) versions() bool {
 
 // quiesce waits until nothing of tx is on its way into its area: what is in memory
 // beside it cannot be taken back. It ends when the entries do.
-func (s *Shard) quiesce(tx *txn) {
+func (ea *earlyAreas) quiesce(tx *txn) {
+	s := ea.s
 	for {
 		s.mu.Lock()
 		var c *command
@@ -196,13 +212,14 @@ func (s *Shard) quiesce(tx *txn) {
 }
 
 // commitArea makes the area of tx count as versions at commit, with the entry that
-// decides it. Caller holds s.mu.
-func (s *Shard) commitArea(ent *entry, tx *txn, commit uint64) {
+// decides it. Caller holds Shard.mu.
+func (ea *earlyAreas) commitArea(ent *entry, tx *txn, commit uint64) {
+	s := ea.s
 	a := tx.area
 	if a == nil {
 		return
 	}
-	s.early = slices.DeleteFunc(s.early, func(b *area) bool { return a == b })
+	ea.early = slices.DeleteFunc(ea.early, func(b *area) bool { return a == b })
 	// What is not applied yet is looked for among what is pending.
 	for _, part := range tx.sealed {
 		part.layer.Each(func(p string, v mvcc.Version) {
@@ -217,161 +234,91 @@ func (s *Shard) commitArea(ent *entry, tx *txn, commit uint64) {
 	s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaCommitted, a.id, commit, a.limits))
 	s.prepares.Add(1)
 	s.intentCount.Add(1)
-	s.committed = append(s.committed, a)
+	ea.committed = append(ea.committed, a)
 	ent.then = append(ent.then, func() {
 		a.entry = 0
-		s.move(a)
+		ea.move(a)
 	})
 }
 
-// removeArea removes what tx has written out: it is aborted, or cannot commit any
-// more. Caller holds s.mu.
-func (s *Shard) removeArea(tx *txn) {
+// abortArea removes the area of a prepared transaction, with the entry that ends it. Caller holds Shard.mu.
+func (ea *earlyAreas) abortArea(ent *entry, tx *txn) {
 	a := tx.area
 	if a == nil {
 		return
 	}
 	tx.area = nil
-	at := slices.Index(s.early, a)
+	ea.early = slices.DeleteFunc(ea.early, func(b *area) bool { return a == b })
+	ea.wipe(ent, a.number)
+}
+
+// removeArea removes what tx has written out: it is aborted, or cannot commit any
+// more. Caller holds Shard.mu.
+func (ea *earlyAreas) removeArea(tx *txn) {
+	a := tx.area
+	if a == nil {
+		return
+	}
+	tx.area = nil
+	at := slices.Index(ea.early, a)
 	if at < 0 {
 		return // of a run that is over: the number may be another transaction's by now
 	}
-	s.early = slices.Delete(s.early, at, at+1)
-	s.garbage = append(s.garbage, a.number)
-	s.sweep()
+	ea.early = slices.Delete(ea.early, at, at+1)
+	ea.garbage = append(ea.garbage, a.number)
+	ea.sweep()
 }
 
 // sweep removes areas that belong to nobody. Where it cannot, the janitor tries
-// again. Caller holds s.mu.
-func (s *Shard) sweep() {
+// again. Caller holds Shard.mu.
+func (ea *earlyAreas) sweep() {
+	s := ea.s
 	if !s.lead.ready {
 		return
 	}
-	for len(s.garbage) > 0 {
+	for len(ea.garbage) > 0 {
 		ent, err := s.proposer.open()
 		if err != nil {
 			return
 		}
-		s.wipe(ent, s.garbage[0])
-		s.garbage = s.garbage[1:]
+		ea.wipe(ent, ea.garbage[0])
+		ea.garbage = ea.garbage[1:]
 		s.proposer.kick()
 	}
 }
 
-// wipe adds the removal of an area to an entry. Caller holds s.mu.
-func (s *Shard) wipe(ent *entry, number uint32) {
+// wipe adds the removal of an area to an entry. Caller holds Shard.mu.
+func (ea *earlyAreas) wipe(ent *entry, number uint32) {
+	s := ea.s
 	a := mvcc.Area{Shard: s.id, Number: number}
 	lower, upper := a.Bounds()
 	s.proposer.deleteRange(ent, lower, upper)
 	s.proposer.setQuiet(ent, areaKey(s.id, number), nil)
 }
 
-// move turns a committed area into versions, in the background. Caller holds s.mu.
-func (s *Shard) move(a *area) {
-	if a.moving || a.entry != 0 {
-		return
-	}
-	a.moving = true
-	s.tasks.Go(func() {
-		err := s.moveAll(a)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		a.moving = false // the janitor tries again
-		if err != nil && s.ctx.Err() == nil {
-			s.log.Debug("cannot move what a large transaction wrote", "shard", s.id, "error", err)
-		}
-	})
-}
-
-func (s *Shard) moveAll(a *area) error {
-	from := a.read(s.id, mvcc.Everything)
-	if a.resume == nil {
-		a.resume, _ = from.Bounds()
-	}
-	for {
-		upper, last, err := from.Portion(s.db, a.resume, movePortion)
-		if err != nil {
-			return err
-		}
-		cmd, err := s.movePart(a, &from, upper, last)
-		if err != nil {
-			return err
-		}
-		if err := s.proposer.waitFor(s.ctx, cmd, true); err != nil || last {
-			return err
-		}
-		a.resume = upper
-	}
-}
-
-// movePart proposes that a part of an area becomes versions. Where the area is not
-// ours any more, another leader sees to it.
-func (s *Shard) movePart(a *area, from *mvcc.Area, upper []byte, last bool) (*command, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.lead.ready || !slices.Contains(s.committed, a) {
-		return nil, s.lead.errNotLeader()
-	}
-	ent := s.proposer.apart(func(dst []byte) []byte { return appendMove(dst, a.resume, upper, from.Number, a.commit, a.limits) })
-	if last {
-		s.proposer.setQuiet(ent, areaKey(s.id, a.number), nil)
-		ent.then = append(ent.then, func() {
-			s.committed = slices.DeleteFunc(s.committed, func(b *area) bool { return a == b })
-			s.intentCount.Add(-1)
-			close(a.removed)
-		})
-	}
-	cmd := newCommand()
-	s.proposer.submit(ent, cmd)
-	return cmd, nil
-}
-
-// AwaitAreas waits until everything that was written out early by transactions which
-// have ended is a version, or gone.
-func (s *Shard) AwaitAreas(ctx context.Context) error {
-	for {
-		s.mu.Lock()
-		var removed <-chan struct{}
-		if len(s.committed) > 0 {
-			removed = s.committed[0].removed
-		}
-		s.sweep()
-		c := s.proposer.allSettled()
-		s.mu.Unlock()
-		if removed == nil {
-			return s.proposer.waitFor(ctx, c, false)
-		}
-		select {
-		case <-removed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
 // over returns the committed areas as layers of a view of the newest state, and the
 // entry that has to be applied before that is so, 0 if there is none. Caller holds
-// s.mu.
-func (s *Shard) over() (areas []mvcc.Area, entry uint64) {
-	for _, a := range s.committed {
-		areas = append(areas, a.read(s.id, mvcc.Everything))
+// Shard.mu.
+func (ea *earlyAreas) over() (areas []mvcc.Area, entry uint64) {
+	for _, a := range ea.committed {
+		areas = append(areas, a.read(ea.s.id, mvcc.Everything))
 		entry = max(entry, a.entry)
 	}
 	return areas, entry
 }
 
 // concerns tells whether an area may have something that a read looks at. Caller
-// holds s.mu.
-func (s *Shard) concerns(a *area, sc *scope) (bool, error) {
+// holds Shard.mu.
+func (ea *earlyAreas) concerns(a *area, sc *scope) (bool, error) {
 	if !a.colls[sc.coll] && len(a.colls) > 0 {
 		return false, nil
 	}
 	if sc.keys == nil {
 		return true, nil
 	}
-	view := mvcc.NewView(s.db, mvcc.Newest)
+	view := mvcc.NewView(ea.s.db, mvcc.Newest)
 	defer view.Close()
-	all := a.read(s.id, mvcc.Everything)
+	all := a.read(ea.s.id, mvcc.Everything)
 	for _, k := range sc.keys {
 		if _, ok, err := view.Early(&all, k, false); err != nil || ok {
 			return ok, err
@@ -380,13 +327,40 @@ func (s *Shard) concerns(a *area, sc *scope) (bool, error) {
 	return false, nil
 }
 
-// moving returns what is closed when a committed area that may have something of a
-// collection is gone; nil if there is none. Caller holds s.mu.
-func (s *Shard) moving(coll catalog.ID) <-chan struct{} {
-	for _, a := range s.committed {
-		if a.colls[coll] || len(a.colls) == 0 {
-			return a.removed
+// endRun forgets all areas: the next run reads them from the state. Caller holds Shard.mu.
+func (ea *earlyAreas) endRun() {
+	for _, a := range ea.committed {
+		close(a.removed) // who waits looks again
+	}
+	ea.early, ea.committed, ea.garbage = nil, nil, nil
+}
+
+// adopt takes over the areas that were loaded, after the prepared transactions. Caller holds Shard.mu.
+func (ea *earlyAreas) adopt(l *loaded) {
+	ea.garbage = slices.Clone(l.open)
+	for _, n := range slices.Sorted(maps.Keys(l.areas)) {
+		a := l.areas[n]
+		ea.highest = max(ea.highest, n)
+		if a.commit != 0 {
+			ea.committed = append(ea.committed, a)
+			ea.s.intentCount.Add(1)
+			ea.move(a)
+		} else if p := ea.s.prepared[a.id]; p != nil {
+			a.tx, p.tx.area = p.tx, a
+			ea.early = append(ea.early, a)
+		} else {
+			ea.garbage = append(ea.garbage, n) // cannot be
 		}
 	}
-	return nil
+	for _, n := range ea.garbage {
+		ea.highest = max(ea.highest, n)
+	}
+}
+
+// tidy takes up what could not be removed or moved before. Caller holds Shard.mu.
+func (ea *earlyAreas) tidy() {
+	ea.sweep()
+	for _, a := range ea.committed {
+		ea.move(a)
+	}
 }

@@ -50,7 +50,7 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	waits := func() int { // commands of the entry that commits
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if len(s.committed) == 0 || len(s.proposer.queue) == 0 {
+		if len(s.areas.committed) == 0 || len(s.proposer.queue) == 0 {
 			return 0
 		}
 		return len(s.proposer.queue[len(s.proposer.queue)-1].cmds)
@@ -105,7 +105,7 @@ func TestAreaOfARunThatIsOver(t *testing.T) {
 	s.lead.ready = false
 	s.lead.endRun()
 	s.txns.drop(tx)
-	if len(s.garbage) > 0 {
-		t.Errorf("areas %v are to be removed", s.garbage)
+	if len(s.areas.garbage) > 0 {
+		t.Errorf("areas %v are to be removed", s.areas.garbage)
 	}
 }

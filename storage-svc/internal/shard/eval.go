@@ -41,7 +41,7 @@ const manyWrites = 8
 
 // Lock takes the row's lock for the transaction, or sees that it is free.
 func (e *eval) Lock(prefix []byte, mode plan.LockMode) error {
-	if len(e.s.early) > 0 {
+	if len(e.s.areas.early) > 0 {
 		if err := e.locate(prefix); err != nil {
 			return err
 		}
@@ -127,8 +127,8 @@ func (e *eval) newest(prefix []byte) (mvcc.Version, error) {
 func (e *eval) store() *mvcc.View {
 	if e.view == nil {
 		e.view = mvcc.NewView(e.s.db, mvcc.Newest)
-		if len(e.s.committed) > 0 {
-			areas, entry := e.s.over()
+		if len(e.s.areas.committed) > 0 {
+			areas, entry := e.s.areas.over()
 			e.view.Over(areas...)
 			e.dep = max(e.dep, entry)
 		}
@@ -167,7 +167,7 @@ func (e *eval) wrote(tx *txn, prefix []byte) (bool, error) {
 // knows the row says nothing: the writer may have locked it again, more weakly, and a new leader
 // has only the locks of marks.
 func (e *eval) locate(prefix []byte) error {
-	for _, a := range e.s.early {
+	for _, a := range e.s.areas.early {
 		if a.tx == e.tx {
 			continue
 		}

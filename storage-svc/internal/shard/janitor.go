@@ -50,10 +50,7 @@ func (s *Shard) tidy(t time.Time) []*plan.Decide {
 		return nil
 	}
 	s.txns.tidy(t)
-	s.sweep()
-	for _, a := range s.committed {
-		s.move(a)
-	}
+	s.areas.tidy()
 	for _, p := range s.prepared {
 		if t.Sub(p.since) > time.Second {
 			s.pursue(p)

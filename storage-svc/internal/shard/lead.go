@@ -134,7 +134,7 @@ func (ld *lead) lead(term uint64) error {
 	s.stamps.use(ts)
 	ld.adopt(loaded)
 	ld.ready, s.since, s.leases = true, now(), map[catalog.ID]*sequence.Leases{}
-	s.sweep()
+	s.areas.sweep()
 	ld.changed()
 	if s.opts.Led != nil {
 		s.opts.Led(s.id, term)
@@ -183,10 +183,7 @@ func (ld *lead) endRun() {
 	s.prepared = map[plan.TxnID]*prepared{}
 	s.byNumber = map[uint64]*prepared{}
 	s.intentCount.Store(0)
-	for _, a := range s.committed {
-		close(a.removed) // who waits looks again
-	}
-	s.early, s.committed, s.garbage = nil, nil, nil
+	s.areas.endRun()
 	s.locks.fail(lost)
 	s.keeper.close()
 	s.keeper = newKeeper(s, nil)

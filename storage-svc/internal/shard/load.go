@@ -2,8 +2,6 @@ package shard
 
 import (
 	"encoding/binary"
-	"maps"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -155,22 +153,5 @@ func (ld *lead) adopt(l *loaded) {
 		s.addPrepared(p)
 		p.outcome = wire.NoOutcome
 	}
-	s.garbage = slices.Clone(l.open)
-	for _, n := range slices.Sorted(maps.Keys(l.areas)) {
-		a := l.areas[n]
-		s.areas = max(s.areas, n)
-		if a.commit != 0 {
-			s.committed = append(s.committed, a)
-			s.intentCount.Add(1)
-			s.move(a)
-		} else if p := s.prepared[a.id]; p != nil {
-			a.tx, p.tx.area = p.tx, a
-			s.early = append(s.early, a)
-		} else {
-			s.garbage = append(s.garbage, n) // cannot be
-		}
-	}
-	for _, n := range s.garbage {
-		s.areas = max(s.areas, n)
-	}
+	s.areas.adopt(l)
 }

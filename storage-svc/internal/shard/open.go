@@ -64,7 +64,7 @@ func (ot *openTxns) drop(tx *txn) {
 	if ot.byID[tx.id] == tx {
 		ot.leave(tx)
 	}
-	ot.s.removeArea(tx)
+	ot.s.areas.removeArea(tx)
 	ot.s.locks.release(tx)
 }
 
@@ -87,7 +87,7 @@ func (ot *openTxns) release(req *wire.ExecuteRequest, op *plan.Release) (*wire.E
 		if busy == nil {
 			return reply, err
 		}
-		ot.s.quiesce(busy)
+		ot.s.areas.quiesce(busy)
 	}
 }
 

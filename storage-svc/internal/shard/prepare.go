@@ -120,7 +120,7 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 		return nil, nil, false, err
 	}
 	if a := tx.area; a != nil {
-		s.writeOut(tx, ent)
+		s.areas.writeOut(tx, ent)
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaPrepared, a.id, 0, a.limits))
 	}
 	s.serial++

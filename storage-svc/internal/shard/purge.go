@@ -90,7 +90,7 @@ func (s *Shard) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, building
 		}
 	}
 	// What a large transaction has written would come back as versions.
-	if removed := s.moving(mvcc.CollectionOf(lower)); removed != nil {
+	if removed := s.areas.moving(mvcc.CollectionOf(lower)); removed != nil {
 		return nil, removed, nil
 	}
 	ent, err := s.proposer.open()

@@ -29,11 +29,9 @@ func (s *Shard) end(ent *entry, p *prepared, commit uint64) {
 				s.proposer.set(ent, w.prefix, w.val, commit, w.versioned)
 			}
 		}
-		s.commitArea(ent, p.tx, commit)
-	} else if a := p.tx.area; a != nil {
-		p.tx.area = nil
-		s.early = slices.DeleteFunc(s.early, func(b *area) bool { return a == b })
-		s.wipe(ent, a.number)
+		s.areas.commitArea(ent, p.tx, commit)
+	} else {
+		s.areas.abortArea(ent, p.tx)
 	}
 	for _, vs := range p.vshards {
 		s.proposer.setQuiet(ent, markKey(s.id, vs, p.id), nil)

@@ -51,29 +51,22 @@ type Shard struct {
 	leases  map[catalog.ID]*sequence.Leases // by sequence
 	horizon uint64                          // no read below it
 
-	val []byte
-
 	locks    lockTable
 	keeper   *keeper
 	intents  mvcc.Layer // Version.Number is prepared.number
 	prepared map[plan.TxnID]*prepared
 	byNumber map[uint64]*prepared
 	serial   uint64
-	// early are the areas of undecided transactions, committed those that are not
-	// versions yet, garbage the numbers of those that belong to nobody.
-	early     []*area
-	committed []*area
-	garbage   []uint32
-	areas     uint32 // the highest number in use
-	records   recordBook
-	floors    map[catalog.ID]uint32
-	outcomes  map[[16]byte]lastOutcome // by session
-	stamps    timestamps
-	proposer  proposer
-	orphans   orphanage
-	lead      lead
-	txns      openTxns
-	drain     drain
+	records  recordBook
+	floors   map[catalog.ID]uint32
+	outcomes map[[16]byte]lastOutcome // by session
+	stamps   timestamps
+	proposer proposer
+	orphans  orphanage
+	lead     lead
+	txns     openTxns
+	drain    drain
+	areas    earlyAreas
 }
 
 // Open starts the replica. It leads once Raft elects it.
@@ -93,6 +86,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.lead = lead{s: s, news: make(chan struct{})}
 	s.txns = openTxns{s: s, byID: map[plan.TxnID]*txn{}}
 	s.drain = drain{s: s}
+	s.areas = earlyAreas{s: s}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())

@@ -166,7 +166,7 @@ func (s *Shard) tryCut() (cmd *command, undecided []*prepared, err error) {
 	for _, p := range s.prepared {
 		undecided = append(undecided, p)
 	}
-	if len(undecided)+len(s.committed) > 0 {
+	if len(undecided)+len(s.areas.committed) > 0 {
 		return nil, undecided, nil
 	}
 	for _, tx := range s.txns.byID { // nothing of it is proposed: it begins anew at a new shard

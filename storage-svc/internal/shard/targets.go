@@ -111,7 +111,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 				}
 				return s.locks.enqueue(st.tx, b), nil
 			}
-			full, err = s.spill(st.tx, st.about.Class)
+			full, err = s.areas.spill(st.tx, st.about.Class)
 			return nil, err
 		}()
 		if err != nil {

@@ -218,14 +218,14 @@ type captured struct {
 
 // captured returns what a read finds at ts, 0 for the newest. Caller holds s.mu.
 func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
-	for _, a := range s.committed {
+	for _, a := range s.areas.committed {
 		if ts != 0 && ts < a.commit || len(a.colls) > 0 && !a.colls[sc.coll] {
 			continue
 		}
 		c.ending = max(c.ending, a.entry)
 		c.areas = append(c.areas, a.read(s.id, mvcc.Everything))
 	}
-	if len(s.prepared) == 0 || len(s.early) == 0 && !s.intents.Touches(sc.coll) {
+	if len(s.prepared) == 0 || len(s.areas.early) == 0 && !s.intents.Touches(sc.coll) {
 		return c, nil
 	}
 	for _, p := range s.prepared {
@@ -237,7 +237,7 @@ func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
 			continue
 		}
 		if a := p.tx.area; a != nil {
-			hit, err := s.concerns(a, sc)
+			hit, err := s.areas.concerns(a, sc)
 			if err != nil {
 				return c, err
 			}

@@ -252,7 +252,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 	ended := false // a panic counts as a failure
 	defer func() {
 		if !implicit && (err != nil || !ended) {
-			s.quiesce(st.tx)
+			s.areas.quiesce(st.tx)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()

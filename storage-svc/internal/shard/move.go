@@ -1,0 +1,109 @@
+package shard
+
+import (
+	"context"
+	"slices"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// move turns a committed area into versions, in the background. Caller holds Shard.mu.
+func (ea *earlyAreas) move(a *area) {
+	s := ea.s
+	if a.moving || a.entry != 0 {
+		return
+	}
+	a.moving = true
+	s.tasks.Go(func() {
+		err := ea.moveAll(a)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		a.moving = false // the janitor tries again
+		if err != nil && s.ctx.Err() == nil {
+			s.log.Debug("cannot move what a large transaction wrote", "shard", s.id, "error", err)
+		}
+	})
+}
+
+func (ea *earlyAreas) moveAll(a *area) error {
+	s := ea.s
+	from := a.read(s.id, mvcc.Everything)
+	if a.resume == nil {
+		a.resume, _ = from.Bounds()
+	}
+	for {
+		upper, last, err := from.Portion(s.db, a.resume, movePortion)
+		if err != nil {
+			return err
+		}
+		cmd, err := ea.movePart(a, &from, upper, last)
+		if err != nil {
+			return err
+		}
+		if err := s.proposer.waitFor(s.ctx, cmd, true); err != nil || last {
+			return err
+		}
+		a.resume = upper
+	}
+}
+
+// movePart proposes that a part of an area becomes versions. Where the area is not
+// ours any more, another leader sees to it.
+func (ea *earlyAreas) movePart(a *area, from *mvcc.Area, upper []byte, last bool) (*command, error) {
+	s := ea.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.lead.ready || !slices.Contains(ea.committed, a) {
+		return nil, s.lead.errNotLeader()
+	}
+	ent := s.proposer.apart(func(dst []byte) []byte { return appendMove(dst, a.resume, upper, from.Number, a.commit, a.limits) })
+	if last {
+		s.proposer.setQuiet(ent, areaKey(s.id, a.number), nil)
+		ent.then = append(ent.then, func() {
+			ea.committed = slices.DeleteFunc(ea.committed, func(b *area) bool { return a == b })
+			s.intentCount.Add(-1)
+			close(a.removed)
+		})
+	}
+	cmd := newCommand()
+	s.proposer.submit(ent, cmd)
+	return cmd, nil
+}
+
+// moving returns what is closed when a committed area that may have something of a
+// collection is gone; nil if there is none. Caller holds Shard.mu.
+func (ea *earlyAreas) moving(coll catalog.ID) <-chan struct{} {
+	for _, a := range ea.committed {
+		if a.colls[coll] || len(a.colls) == 0 {
+			return a.removed
+		}
+	}
+	return nil
+}
+
+// AwaitAreas waits until everything that was written out early by transactions which
+// have ended is a version, or gone.
+func (s *Shard) AwaitAreas(ctx context.Context) error { return s.areas.await(ctx) }
+
+func (ea *earlyAreas) await(ctx context.Context) error {
+	s := ea.s
+	for {
+		s.mu.Lock()
+		var removed <-chan struct{}
+		if len(ea.committed) > 0 {
+			removed = ea.committed[0].removed
+		}
+		ea.sweep()
+		c := s.proposer.allSettled()
+		s.mu.Unlock()
+		if removed == nil {
+			return s.proposer.waitFor(ctx, c, false)
+		}
+		select {
+		case <-removed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
