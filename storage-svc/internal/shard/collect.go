@@ -24,7 +24,7 @@ func (s *Shard) RaiseHorizon(ctx context.Context, ts uint64) (uint64, error) {
 			h, err := s.appliedHorizon()
 			return nil, h, err
 		}
-		for _, p := range s.prepared { // its versions will come at or above minCommit
+		for _, p := range s.prepared.byID { // its versions will come at or above minCommit
 			ts = min(ts, p.minCommit-1)
 		}
 		for _, a := range s.areas.committed { // they are no versions yet

@@ -132,7 +132,7 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 	if commit != 0 && s.admit(req.Idempotency) != nil {
 		commit = 0 // somebody has been told that the statement is not carried out
 	}
-	p := s.prepared[op.Txn]
+	p := s.prepared.byID[op.Txn]
 	if p != nil && commit != 0 && commit < p.minCommit {
 		return nil, nil, dberr.New(dberr.Internal, "commit timestamp %d lies below %d, which a participant promised", commit, p.minCommit)
 	}
@@ -149,7 +149,7 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 	}
 	s.setRecord(ent, op.Txn, op.Anchor, commit, op.Participants)
 	if p != nil {
-		s.end(ent, p, commit)
+		s.prepared.end(ent, p, commit)
 	} else if tx := s.txns.byID[op.Txn]; tx != nil {
 		s.txns.lose(tx)
 	}

@@ -232,8 +232,8 @@ func (ea *earlyAreas) commitArea(ent *entry, tx *txn, commit uint64) {
 	}
 	a.commit, a.entry, a.tx, tx.area = commit, ent.number, nil, nil
 	s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaCommitted, a.id, commit, a.limits))
-	s.prepares.Add(1)
-	s.intentCount.Add(1)
+	s.prepared.prepares.Add(1)
+	s.prepared.intentCount.Add(1)
 	ea.committed = append(ea.committed, a)
 	ent.then = append(ent.then, func() {
 		a.entry = 0
@@ -343,9 +343,9 @@ func (ea *earlyAreas) adopt(l *loaded) {
 		ea.highest = max(ea.highest, n)
 		if a.commit != 0 {
 			ea.committed = append(ea.committed, a)
-			ea.s.intentCount.Add(1)
+			ea.s.prepared.intentCount.Add(1)
 			ea.move(a)
-		} else if p := ea.s.prepared[a.id]; p != nil {
+		} else if p := ea.s.prepared.byID[a.id]; p != nil {
 			a.tx, p.tx.area = p.tx, a
 			ea.early = append(ea.early, a)
 		} else {

@@ -74,7 +74,7 @@ func (e *eval) Settled(prefix []byte) (mvcc.Version, bool, error) {
 	if l := e.s.locks.m[string(prefix)]; l != nil {
 		for _, h := range l.holders {
 			wrote, err := e.wrote(h.tx, prefix)
-			if err != nil || wrote || e.s.prepared[h.tx.id] != nil {
+			if err != nil || wrote || e.s.prepared.byID[h.tx.id] != nil {
 				return mvcc.Version{}, false, err
 			}
 		}
@@ -93,7 +93,7 @@ func (e *eval) Committed(prefix []byte) (mvcc.Version, bool, error) {
 	}
 	if l := e.s.locks.m[string(prefix)]; l != nil {
 		for _, h := range l.holders {
-			if e.s.prepared[h.tx.id] != nil {
+			if e.s.prepared.byID[h.tx.id] != nil {
 				return mvcc.Version{}, false, nil
 			}
 		}

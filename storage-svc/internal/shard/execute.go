@@ -73,13 +73,13 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	case *plan.BackfillIndex:
 		return s.backfill(ctx, req, op, sink)
 	case *plan.Prepare:
-		return s.prepare(ctx, req, op)
+		return s.prepared.prepare(ctx, req, op)
 	case *plan.Commit:
 		return s.txns.commitOp(ctx, req, op)
 	case *plan.Decide:
 		return s.decide(ctx, req, op)
 	case *plan.Resolve:
-		return s.resolve(ctx, req, op)
+		return s.prepared.resolve(ctx, req, op)
 	case *plan.Inquire:
 		return s.inquire(ctx, req, op)
 	case *plan.Settle:

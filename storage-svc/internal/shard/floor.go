@@ -32,7 +32,7 @@ func (s *Shard) raiseFloor(ctx context.Context, req *wire.ExecuteRequest, op *pl
 	if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
-	if err := s.awaitEnd(ctx, run, before); err != nil {
+	if err := s.prepared.awaitEnd(ctx, run, before); err != nil {
 		return nil, err
 	}
 	return s.reply(), nil
@@ -73,7 +73,7 @@ func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Ru
 	if err := s.lead.check(req); err != nil {
 		return run, nil, nil, err
 	}
-	for _, p := range s.prepared {
+	for _, p := range s.prepared.byID {
 		if p.ending == 0 && p.concerns(op.Collection) {
 			before = append(before, p)
 		}
@@ -99,7 +99,7 @@ func (s *Shard) unlockOlder(id catalog.ID) {
 	for _, tx := range s.txns.byID {
 		v, ok := tx.tables[id]
 		switch {
-		case !ok || v >= s.floors[id] || tx.implicit || s.prepared[tx.id] != nil:
+		case !ok || v >= s.floors[id] || tx.implicit || s.prepared.byID[tx.id] != nil:
 		case tx.busy > 0 || tx.area != nil: // more locks than the table knows
 			s.txns.lose(tx)
 		default: // it stays, to be told of the table

@@ -51,11 +51,7 @@ func (s *Shard) tidy(t time.Time) []*plan.Decide {
 	}
 	s.txns.tidy(t)
 	s.areas.tidy()
-	for _, p := range s.prepared {
-		if t.Sub(p.since) > time.Second {
-			s.pursue(p)
-		}
-	}
+	s.prepared.tidy(t)
 	var aborts []*plan.Decide
 	for id, q := range s.records.asked {
 		last := q.since

@@ -6,7 +6,6 @@ import (
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
 	"nodedb.internal/services/raftgroup"
 	"nodedb.internal/services/sequence"
 	"nodedb.internal/services/wire"
@@ -139,7 +138,7 @@ func (ld *lead) lead(term uint64) error {
 	if s.opts.Led != nil {
 		s.opts.Led(s.id, term)
 	}
-	s.log.Debug("leads", "shard", s.id, "term", term, "run", ld.run.ID, "prepared", len(s.prepared))
+	s.log.Debug("leads", "shard", s.id, "term", term, "run", ld.run.ID, "prepared", len(s.prepared.byID))
 	return nil
 }
 
@@ -179,10 +178,7 @@ func (ld *lead) endRun() {
 	s := ld.s
 	lost := ld.errNotLeader()
 	s.proposer.endRun(lost)
-	s.intents.Clear()
-	s.prepared = map[plan.TxnID]*prepared{}
-	s.byNumber = map[uint64]*prepared{}
-	s.intentCount.Store(0)
+	s.prepared.endRun()
 	s.areas.endRun()
 	s.locks.fail(lost)
 	s.keeper.close()

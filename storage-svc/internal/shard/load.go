@@ -9,7 +9,6 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -141,17 +140,6 @@ func (ld *lead) adopt(l *loaded) {
 	s.floors, s.horizon, s.outcomes = l.floors, l.horizon, l.outcomes
 	s.keeper.close()
 	s.keeper = newKeeper(s, l.claims)
-	for _, p := range l.prepared {
-		s.serial++
-		p.number = s.serial
-		p.tx = &txn{shard: s, id: p.id}
-		for _, w := range p.writes {
-			if w.lock != plan.NoLock { // as before: so they do not conflict
-				s.locks.acquire(p.tx, w.prefix, w.lock)
-			}
-		}
-		s.addPrepared(p)
-		p.outcome = wire.NoOutcome
-	}
+	s.prepared.adopt(l)
 	s.areas.adopt(l)
 }

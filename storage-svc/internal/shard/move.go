@@ -62,7 +62,7 @@ func (ea *earlyAreas) movePart(a *area, from *mvcc.Area, upper []byte, last bool
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), nil)
 		ent.then = append(ent.then, func() {
 			ea.committed = slices.DeleteFunc(ea.committed, func(b *area) bool { return a == b })
-			s.intentCount.Add(-1)
+			s.prepared.intentCount.Add(-1)
 			close(a.removed)
 		})
 	}

@@ -36,7 +36,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 	if !implicit && s.drain.turnsAway(req.Txn.Born) {
 		return nil, dberr.New(dberr.Draining, "shard %d is about to change its leader", s.id)
 	}
-	if s.prepared[id] != nil {
+	if s.prepared.byID[id] != nil {
 		return nil, dberr.New(dberr.SerializationFailure, "the transaction is being committed already")
 	}
 	if !implicit && req.Txn.Statement > 1 {

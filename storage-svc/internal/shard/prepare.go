@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"nodedb.internal/services/catalog"
@@ -12,6 +13,21 @@ import (
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
+
+// preparedTxns are the transactions that this shard has prepared, with their intents: it prepares
+// them, learns how they ended, and carries that out.
+type preparedTxns struct {
+	s *Shard
+	// prepares counts Prepares ever evaluated, intentCount the prepared transactions, both with the
+	// committed areas: a read that finds none before and after it fixed its view needs no mutex.
+	prepares    atomic.Uint64
+	intentCount atomic.Int64
+
+	// Shard.mu guards all below.
+	byID    map[plan.TxnID]*prepared
+	intents mvcc.Layer // Version.Number is prepared.number
+	serial  uint64     // the last such number
+}
 
 // intent is one undecided write, or, without a value, a lock alone.
 type intent struct {
@@ -27,7 +43,7 @@ type prepared struct {
 	id        plan.TxnID
 	anchor    uint16
 	minCommit uint64
-	number    uint64 // of its intents in Shard.intents
+	number    uint64 // of its intents in preparedTxns.intents
 	writes    []intent
 	vshards   []uint16
 	tx        *txn // owner of the locks
@@ -63,7 +79,8 @@ func (tx *txn) vshards() []uint16 {
 }
 
 // prepare makes what this shard has of a transaction durable as intents.
-func (s *Shard) prepare(ctx context.Context, req *wire.ExecuteRequest, op *plan.Prepare) (*wire.ExecuteReply, error) {
+func (pt *preparedTxns) prepare(ctx context.Context, req *wire.ExecuteRequest, op *plan.Prepare) (*wire.ExecuteReply, error) {
+	s := pt.s
 	if s.group.Sole() { // else the participants are far apart
 		s.opts.Log.Expect()
 	}
@@ -72,7 +89,7 @@ func (s *Shard) prepare(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 		if err != nil {
 			return nil, err
 		}
-		reply, cmd, again, err := s.tryPrepare(req, op, fresh)
+		reply, cmd, again, err := pt.tryPrepare(req, op, fresh)
 		if again {
 			continue
 		}
@@ -86,13 +103,14 @@ func (s *Shard) prepare(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	}
 }
 
-func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uint64) (reply *wire.ExecuteReply, cmd *command, again bool, err error) {
+func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uint64) (reply *wire.ExecuteReply, cmd *command, again bool, err error) {
+	s := pt.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.lead.check(req); err != nil {
 		return nil, nil, false, err
 	}
-	if p := s.prepared[op.Txn]; p != nil { // asked again
+	if p := pt.byID[op.Txn]; p != nil { // asked again
 		if !p.applied {
 			cmd = s.proposer.allSettled()
 		}
@@ -123,9 +141,9 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 		s.areas.writeOut(tx, ent)
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaPrepared, a.id, 0, a.limits))
 	}
-	s.serial++
+	pt.serial++
 	p := &prepared{
-		id: tx.id, anchor: op.Anchor, minCommit: minCommit, number: s.serial,
+		id: tx.id, anchor: op.Anchor, minCommit: minCommit, number: pt.serial,
 		writes: tx.writes(), vshards: tx.vshards(), tx: tx, since: now(),
 	}
 	modes := tx.modes()
@@ -150,7 +168,7 @@ func (s *Shard) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, fresh uin
 		s.proposer.setQuiet(ent, markKey(s.id, vs, p.id), appendMark(nil, p.anchor, minCommit, byVShard[vs]))
 	}
 	s.txns.leave(tx)
-	s.addPrepared(p)
+	pt.add(p)
 	ent.then = append(ent.then, func() { p.applied = true })
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
@@ -166,37 +184,58 @@ func home(w intent, vshards []uint16) uint16 {
 	return mvcc.Version{Value: w.val}.VShard()
 }
 
-// addPrepared makes a prepared transaction known: its locks stay, its intents
-// are there for readers. Caller holds s.mu.
-func (s *Shard) addPrepared(p *prepared) {
-	s.prepares.Add(1)
-	s.prepared[p.id] = p
-	s.byNumber[p.number] = p
+// add makes a prepared transaction known: its locks stay, its intents
+// are there for readers. Caller holds Shard.mu.
+func (pt *preparedTxns) add(p *prepared) {
+	pt.prepares.Add(1)
+	pt.byID[p.id] = p
 	for _, w := range p.writes {
 		if w.val != nil {
-			s.intents.Put(w.prefix, mvcc.Version{Value: w.val, Number: p.number})
+			pt.intents.Put(w.prefix, mvcc.Version{Value: w.val, Number: p.number})
 		}
 	}
-	s.intentCount.Add(1)
+	pt.intentCount.Add(1)
 }
 
-// endPrepared forgets a prepared transaction whose outcome is on its way into
+// forget forgets a prepared transaction whose outcome is on its way into
 // the log, and hands its locks on. Its intents stay for readers until the
-// entry is applied. Caller holds s.mu.
-func (s *Shard) endPrepared(p *prepared, ent *entry) {
-	s.locks.release(p.tx)
+// entry is applied. Caller holds Shard.mu.
+func (pt *preparedTxns) forget(p *prepared, ent *entry) {
+	pt.s.locks.release(p.tx)
 	p.ending = ent.number
 	ent.then = append(ent.then, func() {
-		if s.prepared[p.id] != p {
+		if pt.byID[p.id] != p {
 			return
 		}
-		delete(s.prepared, p.id)
-		delete(s.byNumber, p.number)
+		delete(pt.byID, p.id)
 		for _, w := range p.writes {
 			if w.val != nil {
-				s.intents.DeleteNumber(w.prefix, p.number)
+				pt.intents.DeleteNumber(w.prefix, p.number)
 			}
 		}
-		s.intentCount.Add(-1)
+		pt.intentCount.Add(-1)
 	})
+}
+
+// endRun forgets all: the next run reads their marks. Caller holds Shard.mu.
+func (pt *preparedTxns) endRun() {
+	pt.intents.Clear()
+	pt.byID = map[plan.TxnID]*prepared{}
+	pt.intentCount.Store(0)
+}
+
+// adopt takes over the transactions that were loaded, with their locks. Caller holds Shard.mu.
+func (pt *preparedTxns) adopt(l *loaded) {
+	for _, p := range l.prepared {
+		pt.serial++
+		p.number = pt.serial
+		p.tx = &txn{shard: pt.s, id: p.id}
+		for _, w := range p.writes {
+			if w.lock != plan.NoLock { // as before: so they do not conflict
+				pt.s.locks.acquire(p.tx, w.prefix, w.lock)
+			}
+		}
+		pt.add(p)
+		p.outcome = wire.NoOutcome
+	}
 }

@@ -14,8 +14,9 @@ import (
 )
 
 // end turns the intents of p into versions at commit, or removes them (0).
-// Caller holds s.mu.
-func (s *Shard) end(ent *entry, p *prepared, commit uint64) {
+// Caller holds Shard.mu.
+func (pt *preparedTxns) end(ent *entry, p *prepared, commit uint64) {
+	s := pt.s
 	if p.ending != 0 {
 		return
 	}
@@ -36,32 +37,33 @@ func (s *Shard) end(ent *entry, p *prepared, commit uint64) {
 	for _, vs := range p.vshards {
 		s.proposer.setQuiet(ent, markKey(s.id, vs, p.id), nil)
 	}
-	s.endPrepared(p, ent)
+	pt.forget(p, ent)
 }
 
-// endLazily is end for an entry that nobody is to wait for, readers neither. Caller holds s.mu.
-func (s *Shard) endLazily(ent *entry, p *prepared, commit uint64) {
+// endLazily is end for an entry that nobody is to wait for, readers neither. Caller holds Shard.mu.
+func (pt *preparedTxns) endLazily(ent *entry, p *prepared, commit uint64) {
 	p.told = p.tx.area == nil && !slices.ContainsFunc(p.writes, func(w intent) bool { return w.val != nil && !w.versioned })
 	awaited := ent.minTS
-	if s.end(ent, p, commit); p.told {
+	if pt.end(ent, p, commit); p.told {
 		ent.minTS = awaited
 	}
-	s.proposer.linger(ent)
+	pt.s.proposer.linger(ent)
 }
 
 // resolve carries out outcomes that were decided elsewhere.
-func (s *Shard) resolve(ctx context.Context, req *wire.ExecuteRequest, op *plan.Resolve) (*wire.ExecuteReply, error) {
-	cmd, err := s.tryResolve(req, op)
+func (pt *preparedTxns) resolve(ctx context.Context, req *wire.ExecuteRequest, op *plan.Resolve) (*wire.ExecuteReply, error) {
+	cmd, err := pt.tryResolve(req, op)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
+	if err := pt.s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
-	return s.reply(), nil
+	return pt.s.reply(), nil
 }
 
-func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command, error) {
+func (pt *preparedTxns) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command, error) {
+	s := pt.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.lead.check(req); err != nil {
@@ -72,7 +74,7 @@ func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command
 		if tx := s.txns.byID[o.Txn]; tx != nil && o.Commit == 0 {
 			s.txns.lose(tx)
 		}
-		p := s.prepared[o.Txn]
+		p := pt.byID[o.Txn]
 		if p == nil || p.ending != 0 && op.Lazy {
 			continue
 		}
@@ -88,10 +90,10 @@ func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command
 			return nil, err
 		}
 		if op.Lazy {
-			s.endLazily(ent, p, o.Commit)
+			pt.endLazily(ent, p, o.Commit)
 			continue
 		}
-		s.end(ent, p, o.Commit)
+		pt.end(ent, p, o.Commit)
 		cmd = newCommand()
 		s.proposer.submit(ent, cmd)
 	}
@@ -100,12 +102,12 @@ func (s *Shard) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (*command
 
 // ask learns the outcomes of transactions, all at the same time, and returns the
 // latest commit timestamp among them. With wait it returns when all are decided.
-func (s *Shard) ask(ctx context.Context, ps []*prepared, wait bool) (latest uint64, err error) {
+func (pt *preparedTxns) ask(ctx context.Context, ps []*prepared, wait bool) (latest uint64, err error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, p := range ps {
 		wg.Go(func() {
-			commit, e := s.learn(ctx, p, wait)
+			commit, e := pt.learn(ctx, p, wait)
 			mu.Lock()
 			defer mu.Unlock()
 			latest = max(latest, commit)
@@ -117,7 +119,8 @@ func (s *Shard) ask(ctx context.Context, ps []*prepared, wait bool) (latest uint
 }
 
 // learn asks for the outcome of p, and carries it out here if it is decided.
-func (s *Shard) learn(ctx context.Context, p *prepared, wait bool) (commit uint64, err error) {
+func (pt *preparedTxns) learn(ctx context.Context, p *prepared, wait bool) (commit uint64, err error) {
+	s := pt.s
 	s.mu.Lock()
 	o, commit := p.outcome, p.commit
 	s.mu.Unlock()
@@ -131,20 +134,21 @@ func (s *Shard) learn(ctx context.Context, p *prepared, wait bool) (commit uint6
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.prepared[p.id] != p || p.ending != 0 || !s.lead.ready {
+	if pt.byID[p.id] != p || p.ending != 0 || !s.lead.ready {
 		return commit, nil
 	}
 	ent, err := s.proposer.open()
 	if err != nil {
 		return 0, err
 	}
-	s.endLazily(ent, p, commit)
+	pt.endLazily(ent, p, commit)
 	return commit, nil
 }
 
 // chase sees to it that the transaction that holds a lock is decided, if it is
 // prepared: its gateway may be gone.
-func (s *Shard) chase(key string) {
+func (pt *preparedTxns) chase(key string) {
+	s := pt.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.locks.m[key]
@@ -152,14 +156,15 @@ func (s *Shard) chase(key string) {
 		return
 	}
 	for _, h := range l.holders {
-		if p := s.prepared[h.tx.id]; p != nil {
-			s.pursue(p)
+		if p := pt.byID[h.tx.id]; p != nil {
+			pt.pursue(p)
 		}
 	}
 }
 
-// pursue asks for p's outcome until it is known. Caller holds s.mu.
-func (s *Shard) pursue(p *prepared) {
+// pursue asks for p's outcome until it is known. Caller holds Shard.mu.
+func (pt *preparedTxns) pursue(p *prepared) {
+	s := pt.s
 	if p.asking || p.ending != 0 {
 		return
 	}
@@ -167,7 +172,7 @@ func (s *Shard) pursue(p *prepared) {
 	s.tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, 30*time.Second)
 		defer cancel()
-		_, err := s.learn(ctx, p, true)
+		_, err := pt.learn(ctx, p, true)
 		if err != nil && s.ctx.Err() == nil {
 			s.log.Debug("cannot learn how a transaction ended", "shard", s.id, "anchor", p.anchor, "error", err)
 		}
@@ -178,14 +183,14 @@ func (s *Shard) pursue(p *prepared) {
 }
 
 // undecided returns the prepared transactions that hold a lock and were not asked
-// for. Caller holds s.mu.
-func (s *Shard) undecided(key string, asked map[*prepared]bool) (ps []*prepared) {
-	l := s.locks.m[key]
+// for. Caller holds Shard.mu.
+func (pt *preparedTxns) undecided(key string, asked map[*prepared]bool) (ps []*prepared) {
+	l := pt.s.locks.m[key]
 	if l == nil {
 		return nil
 	}
 	for _, h := range l.holders {
-		if p := s.prepared[h.tx.id]; p != nil && p.ending == 0 && !asked[p] {
+		if p := pt.byID[h.tx.id]; p != nil && p.ending == 0 && !asked[p] {
 			ps = append(ps, p)
 		}
 	}
@@ -194,9 +199,10 @@ func (s *Shard) undecided(key string, asked map[*prepared]bool) (ps []*prepared)
 
 // awaitEnd waits until transactions that were prepared in a run are decided, and what
 // became of them is applied. Their anchors abort those that were abandoned.
-func (s *Shard) awaitEnd(ctx context.Context, run state.Run, ps []*prepared) error {
+func (pt *preparedTxns) awaitEnd(ctx context.Context, run state.Run, ps []*prepared) error {
+	s := pt.s
 	for len(ps) > 0 {
-		_, asked := s.ask(ctx, ps, true)
+		_, asked := pt.ask(ctx, ps, true)
 		s.mu.Lock()
 		if !s.lead.ready || s.lead.run != run {
 			defer s.mu.Unlock()
@@ -217,4 +223,13 @@ func (s *Shard) awaitEnd(ctx context.Context, run state.Run, ps []*prepared) err
 		}
 	}
 	return nil
+}
+
+// tidy goes after those whose outcome nobody has told. Caller holds Shard.mu.
+func (pt *preparedTxns) tidy(t time.Time) {
+	for _, p := range pt.byID {
+		if t.Sub(p.since) > time.Second {
+			pt.pursue(p)
+		}
+	}
 }

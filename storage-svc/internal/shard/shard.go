@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"nodedb.internal/services/catalog"
@@ -16,7 +15,6 @@ import (
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/engine"
-	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -36,13 +34,8 @@ type Shard struct {
 	close   context.CancelFunc
 	tasks   sync.WaitGroup
 
-	// prepares counts Prepares ever evaluated, intentCount the prepared
-	// transactions: a read that finds none before and after it fixed its view
-	// needs no mutex.
-	prepares    atomic.Uint64
-	intentCount atomic.Int64
-	standing    standing
-	figures     figureBook
+	standing standing
+	figures  figureBook
 
 	splits sync.Mutex // held by the Split under way
 
@@ -53,10 +46,6 @@ type Shard struct {
 
 	locks    lockTable
 	keeper   *keeper
-	intents  mvcc.Layer // Version.Number is prepared.number
-	prepared map[plan.TxnID]*prepared
-	byNumber map[uint64]*prepared
-	serial   uint64
 	records  recordBook
 	floors   map[catalog.ID]uint32
 	outcomes map[[16]byte]lastOutcome // by session
@@ -67,14 +56,13 @@ type Shard struct {
 	txns     openTxns
 	drain    drain
 	areas    earlyAreas
+	prepared preparedTxns
 }
 
 // Open starts the replica. It leads once Raft elects it.
 func Open(id uint32, o Options) (*Shard, error) {
 	s := &Shard{
 		id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics,
-		prepared: map[plan.TxnID]*prepared{},
-		byNumber: map[uint64]*prepared{},
 		floors:   map[catalog.ID]uint32{},
 		leases:   map[catalog.ID]*sequence.Leases{},
 		outcomes: map[[16]byte]lastOutcome{},
@@ -87,6 +75,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.txns = openTxns{s: s, byID: map[plan.TxnID]*txn{}}
 	s.drain = drain{s: s}
 	s.areas = earlyAreas{s: s}
+	s.prepared = preparedTxns{s: s, byID: map[plan.TxnID]*prepared{}}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())

@@ -141,7 +141,7 @@ func (s *Shard) cutOver(ctx context.Context) error {
 		if cmd != nil {
 			return s.awaitCut(ctx, cmd)
 		}
-		if _, err := s.ask(ctx, undecided, true); err != nil {
+		if _, err := s.prepared.ask(ctx, undecided, true); err != nil {
 			return err
 		}
 		if err := s.AwaitAreas(ctx); err != nil {
@@ -163,7 +163,7 @@ func (s *Shard) tryCut() (cmd *command, undecided []*prepared, err error) {
 			s.txns.lose(tx)
 		}
 	}
-	for _, p := range s.prepared {
+	for _, p := range s.prepared.byID {
 		undecided = append(undecided, p)
 	}
 	if len(undecided)+len(s.areas.committed) > 0 {

@@ -97,7 +97,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 				}
 				if skip, err := st.unwilling(); skip || err != nil {
 					// Who has committed has the lock no more, though the news may be on its way.
-					if ask = s.undecided(b.key, asked); len(ask) > 0 {
+					if ask = s.prepared.undecided(b.key, asked); len(ask) > 0 {
 						return nil, nil
 					}
 					if err != nil {
@@ -121,7 +121,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 			asked[p] = true
 		}
 		if len(ask) > 0 {
-			if _, err := s.ask(ctx, ask, false); err != nil {
+			if _, err := s.prepared.ask(ctx, ask, false); err != nil {
 				return err
 			}
 		}
@@ -142,7 +142,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 		}
 		if w != nil {
 			s.metrics.lockWaits.Inc()
-			s.chase(b.key)
+			s.prepared.chase(b.key)
 			s.metrics.Waiting.Add(1)
 			err := s.txns.await(ctx, w, time.Duration(st.req.LockTimeoutMS)*time.Millisecond)
 			s.metrics.Waiting.Add(-1)

@@ -27,11 +27,11 @@ func (s *Shard) unchanged(ctx context.Context, req *wire.ExecuteRequest) (*wire.
 		if p == nil {
 			return s.reply(), nil
 		}
-		if _, err := s.learn(ctx, p, bytes.Compare(req.Txn.ID[:], p.id[:]) < 0); err != nil {
+		if _, err := s.prepared.learn(ctx, p, bytes.Compare(req.Txn.ID[:], p.id[:]) < 0); err != nil {
 			return nil, err
 		}
 		s.mu.Lock()
-		undecided := p.ending == 0 && s.prepared[p.id] == p
+		undecided := p.ending == 0 && s.prepared.byID[p.id] == p
 		s.mu.Unlock()
 		if undecided {
 			return nil, errReadChanged()

@@ -54,14 +54,14 @@ func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.T
 		case len(asked) == 0:
 			return view, nil
 		case ts != 0:
-			if _, err := s.ask(ctx, asked, true); err != nil {
+			if _, err := s.prepared.ask(ctx, asked, true); err != nil {
 				return nil, err
 			}
 		default:
 			// The view was fixed before anybody was asked: who is undecided now was
 			// not committed then. Who is committed makes this a read at a timestamp:
 			// what he followed may have come after the view.
-			latest, err := s.ask(ctx, asked, false)
+			latest, err := s.prepared.ask(ctx, asked, false)
 			if err != nil || latest == 0 {
 				return view, errors.Join(err, closeIf(err, view))
 			}
@@ -141,13 +141,13 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 	if ts == 0 {
 		at = mvcc.Newest
 	}
-	if ts == 0 && s.intentCount.Load() == 0 {
-		n := s.prepares.Load()
+	if ts == 0 && s.prepared.intentCount.Load() == 0 {
+		n := s.prepared.prepares.Load()
 		view := mvcc.NewView(s.db, at, own.layers...).Over(own.areas...)
 		if err := view.Pin(); err != nil {
 			return nil, nil, nil, err
 		}
-		same := func() bool { return s.prepares.Load() == n && s.intentCount.Load() == 0 }
+		same := func() bool { return s.prepared.prepares.Load() == n && s.prepared.intentCount.Load() == 0 }
 		if same() {
 			s.mu.Lock()
 			err := s.lead.check(req)
@@ -225,10 +225,10 @@ func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
 		c.ending = max(c.ending, a.entry)
 		c.areas = append(c.areas, a.read(s.id, mvcc.Everything))
 	}
-	if len(s.prepared) == 0 || len(s.areas.early) == 0 && !s.intents.Touches(sc.coll) {
+	if len(s.prepared.byID) == 0 || len(s.areas.early) == 0 && !s.prepared.intents.Touches(sc.coll) {
 		return c, nil
 	}
-	for _, p := range s.prepared {
+	for _, p := range s.prepared.byID {
 		if ts != 0 && ts < p.minCommit {
 			continue
 		}

@@ -262,7 +262,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 			st.tx.rollback()
 		}
 		// A transaction that was dropped meanwhile may have got a lock since.
-		if st.tx.lost || failed && (implicit || st.req.Prepare != nil && s.prepared[st.tx.id] == nil) {
+		if st.tx.lost || failed && (implicit || st.req.Prepare != nil && s.prepared.byID[st.tx.id] == nil) {
 			s.txns.drop(st.tx)
 		}
 		st.tx.undo = nil
@@ -285,7 +285,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		reply, err = s.txns.commit(ctx, st.tx, st.req)
 	case st.req.Prepare != nil:
 		if _, err = st.finish(); err == nil {
-			reply, err = s.prepare(ctx, st.req, st.req.Prepare)
+			reply, err = s.prepared.prepare(ctx, st.req, st.req.Prepare)
 		}
 	default:
 		if !st.holds() || st.result.Missed && st.about.Class == plan.Locks {
