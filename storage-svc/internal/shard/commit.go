@@ -52,7 +52,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 			return nil, nil, false, false, s.lead.errNotLeader()
 		}
 		// A Commit that was sent twice may have been carried out meanwhile.
-		o, ts, err := s.recordOver(&e, tx.id, tx.anchor)
+		o, ts, err := s.records.recordOver(&e, tx.id, tx.anchor)
 		if err == nil && o == wire.NoOutcome {
 			err = errNotWhole()
 		}
@@ -98,7 +98,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	s.proposer.stamp(ent, ts)
 	reply.CommitTS, reply.Affected = ts, tx.affected
 	if !tx.implicit {
-		s.setRecord(ent, tx.id, tx.anchor, ts, others)
+		s.records.set(ent, tx.id, tx.anchor, ts, others)
 	}
 	rows := tx.rows
 	if tx.statements > 1 || len(others) > 0 { // they are one request's, and may not be all that the client got
@@ -155,7 +155,7 @@ func (ot *openTxns) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn,
 		return nil, nil, nil, err
 	}
 	e := eval{s: s}
-	o, ts, err := s.recordOver(&e, op.Txn, op.Anchor)
+	o, ts, err := s.records.recordOver(&e, op.Txn, op.Anchor)
 	if err = errors.Join(err, e.close()); err != nil {
 		return nil, nil, nil, err
 	}

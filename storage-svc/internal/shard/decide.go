@@ -12,6 +12,13 @@ import (
 	"nodedb.internal/services/wire"
 )
 
+// records decides the transactions that are anchored at this shard, answers who asks about them, and
+// removes their records once they are old. The records are in the state; Shard.mu guards book.
+type records struct {
+	s    *Shard
+	book recordBook
+}
+
 // recordBook is what an anchor knows of transactions beside their records: who
 // waits for a decision, and who was asked about. Guarded by Shard.mu.
 type recordBook struct {
@@ -60,16 +67,16 @@ func (b *recordBook) decided(id plan.TxnID) {
 func (b *recordBook) renew(id plan.TxnID, t time.Time) { b.renewed[id] = t }
 
 // record returns the outcome of a transaction anchored here, pending records
-// included. Caller holds s.mu.
-func (s *Shard) record(id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
-	e := eval{s: s}
-	o, ts, err := s.recordOver(&e, id, anchor)
+// included. Caller holds Shard.mu.
+func (rc *records) record(id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
+	e := eval{s: rc.s}
+	o, ts, err := rc.recordOver(&e, id, anchor)
 	return o, ts, errors.Join(err, e.close())
 }
 
 // recordOver is record, noting in e what it rests on.
-func (s *Shard) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
-	b, err := e.system(recordKey(s.id, anchor, id))
+func (rc *records) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
+	b, err := e.system(recordKey(rc.s.id, anchor, id))
 	if err != nil || b == nil {
 		return wire.NoOutcome, 0, err
 	}
@@ -83,15 +90,17 @@ func (s *Shard) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outcome,
 	return wire.Committed, commit, nil
 }
 
-// setRecord adds a transaction's outcome to an entry. Caller holds s.mu.
-func (s *Shard) setRecord(ent *entry, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
+// set adds a transaction's outcome to an entry. Caller holds Shard.mu.
+func (rc *records) set(ent *entry, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
+	s := rc.s
 	s.proposer.setSystem(ent, recordKey(s.id, anchor, id), appendRecord(nil, commit, max(commit, s.stamps.maxRead, s.stamps.issued), participants))
-	ent.then = append(ent.then, func() { s.records.decided(id) })
+	ent.then = append(ent.then, func() { rc.book.decided(id) })
 }
 
 // decide records the outcome of a transaction that is anchored here. The first
 // outcome wins.
-func (s *Shard) decide(ctx context.Context, req *wire.ExecuteRequest, op *plan.Decide) (*wire.ExecuteReply, error) {
+func (rc *records) decide(ctx context.Context, req *wire.ExecuteRequest, op *plan.Decide) (*wire.ExecuteReply, error) {
+	s := rc.s
 	var fresh uint64
 	if op.Commit == 0 {
 		// An abort brings no timestamp. Without a fresh one its record would be as
@@ -101,7 +110,7 @@ func (s *Shard) decide(ctx context.Context, req *wire.ExecuteRequest, op *plan.D
 			return nil, err
 		}
 	}
-	reply, cmd, err := s.tryDecide(req, op, fresh)
+	reply, cmd, err := rc.tryDecide(req, op, fresh)
 	if waitErr := s.proposer.waitFor(ctx, cmd, true); waitErr != nil {
 		return nil, waitErr
 	}
@@ -111,7 +120,8 @@ func (s *Shard) decide(ctx context.Context, req *wire.ExecuteRequest, op *plan.D
 	return reply, err
 }
 
-func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint64) (reply *wire.ExecuteReply, cmd *command, err error) {
+func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint64) (reply *wire.ExecuteReply, cmd *command, err error) {
+	s := rc.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.lead.check(req); err != nil {
@@ -120,7 +130,7 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 	s.stamps.learn(fresh)
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
-	o, ts, err := s.recordOver(&e, op.Txn, op.Anchor)
+	o, ts, err := rc.recordOver(&e, op.Txn, op.Anchor)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -147,7 +157,7 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 		reply.Affected = op.Affected
 		s.remember(ent, req.Idempotency, reply, nil)
 	}
-	s.setRecord(ent, op.Txn, op.Anchor, commit, op.Participants)
+	rc.set(ent, op.Txn, op.Anchor, commit, op.Participants)
 	if p != nil {
 		s.prepared.end(ent, p, commit)
 	} else if tx := s.txns.byID[op.Txn]; tx != nil {
@@ -159,13 +169,14 @@ func (s *Shard) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh uint6
 }
 
 // inquire answers how a transaction that is anchored here stands.
-func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, error) {
+func (rc *records) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, error) {
+	s := rc.s
 	if req.Txn.ID != (plan.TxnID{}) {
 		return nil, s.txns.standBehind(ctx, req, op.Txn)
 	}
 	for {
 		run := s.lead.running()
-		reply, cmd, decided, err := s.tryInquire(req, op)
+		reply, cmd, decided, err := rc.tryInquire(req, op)
 		if err != nil {
 			return nil, err
 		}
@@ -190,14 +201,15 @@ func (s *Shard) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	}
 }
 
-func (s *Shard) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, *command, <-chan struct{}, error) {
+func (rc *records) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, *command, <-chan struct{}, error) {
+	s := rc.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.lead.check(req); err != nil {
 		return nil, nil, nil, err
 	}
 	e := eval{s: s}
-	o, ts, err := s.recordOver(&e, op.Txn, op.Anchor)
+	o, ts, err := rc.recordOver(&e, op.Txn, op.Anchor)
 	if err = errors.Join(err, e.close()); err != nil {
 		return nil, nil, nil, err
 	}
@@ -205,23 +217,46 @@ func (s *Shard) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire.Ex
 	if o != wire.NoOutcome {
 		return reply, s.proposer.settled(e.dep), nil, nil
 	}
-	if _, ok := s.records.asked[op.Txn]; !ok {
-		s.records.asked[op.Txn] = inquiry{op.Anchor, now()}
+	if _, ok := rc.book.asked[op.Txn]; !ok {
+		rc.book.asked[op.Txn] = inquiry{op.Anchor, now()}
 	}
 	if op.Wait {
-		return nil, nil, s.records.wait(op.Txn), nil
+		return nil, nil, rc.book.wait(op.Txn), nil
 	}
 	reply.Outcome = wire.Pending
 	return reply, nil, nil, nil
 }
 
+// tidy returns the aborts of transactions that were asked about and not renewed. Caller holds Shard.mu.
+func (rc *records) tidy(t time.Time) []*plan.Decide {
+	s := rc.s
+	var aborts []*plan.Decide
+	for id, q := range rc.book.asked {
+		last := q.since
+		if r, ok := rc.book.renewed[id]; ok && r.After(last) {
+			last = r
+		}
+		if t.Sub(last) > s.cfg.RecoverAfter {
+			s.metrics.recovered.Inc()
+			aborts = append(aborts, &plan.Decide{Txn: id, Anchor: q.anchor})
+		}
+	}
+	for id, r := range rc.book.renewed {
+		if t.Sub(r) > 2*s.cfg.RenewWithin {
+			delete(rc.book.renewed, id)
+		}
+	}
+	return aborts
+}
+
 // abandon aborts transactions. It takes a limited time, since an oracle that does
 // not answer must not keep the janitor from others: what is left comes again.
-func (s *Shard) abandon(ctx context.Context, ds []*plan.Decide) {
+func (rc *records) abandon(ctx context.Context, ds []*plan.Decide) {
+	s := rc.s
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for _, d := range ds {
-		if _, err := s.decide(ctx, s.lead.internal(), d); err != nil {
+		if _, err := rc.decide(ctx, s.lead.internal(), d); err != nil {
 			s.log.Debug("cannot abort an abandoned transaction", "shard", s.id, "error", err)
 		}
 	}

@@ -77,11 +77,11 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	case *plan.Commit:
 		return s.txns.commitOp(ctx, req, op)
 	case *plan.Decide:
-		return s.decide(ctx, req, op)
+		return s.records.decide(ctx, req, op)
 	case *plan.Resolve:
 		return s.prepared.resolve(ctx, req, op)
 	case *plan.Inquire:
-		return s.inquire(ctx, req, op)
+		return s.records.inquire(ctx, req, op)
 	case *plan.Settle:
 		return s.settle(ctx, req, op, sink)
 	case *plan.Locking:

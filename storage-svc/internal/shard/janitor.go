@@ -21,7 +21,7 @@ func (s *Shard) janitor(ctx context.Context) {
 		}
 		s.expireClaims(every)
 		if ds := s.tidy(now()); len(ds) > 0 {
-			s.abandon(ctx, ds)
+			s.records.abandon(ctx, ds)
 		}
 	}
 }
@@ -35,7 +35,7 @@ func (s *Shard) expireOutcomes(ctx context.Context) {
 			return
 		case <-time.After(s.cfg.RecordsFor / 10):
 		}
-		if err := errors.Join(s.forget(ctx), s.forgetSessions(ctx, now())); err != nil && ctx.Err() == nil {
+		if err := errors.Join(s.records.forget(ctx), s.forgetSessions(ctx, now())); err != nil && ctx.Err() == nil {
 			s.log.Debug("cannot forget old outcomes", "shard", s.id, "error", err)
 		}
 	}
@@ -52,23 +52,7 @@ func (s *Shard) tidy(t time.Time) []*plan.Decide {
 	s.txns.tidy(t)
 	s.areas.tidy()
 	s.prepared.tidy(t)
-	var aborts []*plan.Decide
-	for id, q := range s.records.asked {
-		last := q.since
-		if r, ok := s.records.renewed[id]; ok && r.After(last) {
-			last = r
-		}
-		if t.Sub(last) > s.cfg.RecoverAfter {
-			s.metrics.recovered.Inc()
-			aborts = append(aborts, &plan.Decide{Txn: id, Anchor: q.anchor})
-		}
-	}
-	for id, r := range s.records.renewed {
-		if t.Sub(r) > 2*s.cfg.RenewWithin {
-			delete(s.records.renewed, id)
-		}
-	}
-	return aborts
+	return s.records.tidy(t)
 }
 
 // expireClaims lets time pass for the keeper.

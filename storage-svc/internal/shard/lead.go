@@ -184,7 +184,7 @@ func (ld *lead) endRun() {
 	s.keeper.close()
 	s.keeper = newKeeper(s, nil)
 	s.txns.endRun()
-	s.records.fail()
+	s.records.book.fail()
 }
 
 // restart ends a run whose entry has failed, and begins the next if this replica served. Caller holds

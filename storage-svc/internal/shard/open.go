@@ -44,7 +44,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 	}
 	// Only the anchor's shard can have a record, and to find none costs as much as a row.
 	if d := s.opts.Catalog.Current().ShardOf(req.Txn.Anchor); !implicit && (d == nil || d.ID == s.id) {
-		if o, _, err := s.record(id, req.Txn.Anchor); err != nil {
+		if o, _, err := s.records.record(id, req.Txn.Anchor); err != nil {
 			return nil, err
 		} else if o != wire.NoOutcome { // a statement that comes after the end
 			return nil, dberr.New(dberr.SerializationFailure, "the transaction was ended already")
@@ -133,7 +133,7 @@ func (ot *openTxns) renew(req *wire.ExecuteRequest, op *plan.Renew) (*wire.Execu
 		if tx := ot.byID[id]; tx != nil {
 			tx.renewed = t
 		}
-		s.records.renew(id, t)
+		s.records.book.renew(id, t)
 	}
 	return s.reply(), nil
 }

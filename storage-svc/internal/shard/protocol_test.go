@@ -100,14 +100,14 @@ func TestAnAbortIsAsYoungAsItIs(t *testing.T) {
 	ctx := context.Background()
 	c.pass(time.Hour)
 	id := plan.TxnID{1}
-	if _, err := s.decide(ctx, s.lead.internal(), &plan.Decide{Txn: id}); err != nil {
+	if _, err := s.records.decide(ctx, s.lead.internal(), &plan.Decide{Txn: id}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.forget(ctx); err != nil {
+	if err := s.records.forget(ctx); err != nil {
 		t.Fatal(err)
 	}
 	late, _ := c.Fetch(ctx)
-	reply, err := s.decide(ctx, s.lead.internal(), &plan.Decide{Txn: id, Commit: late})
+	reply, err := s.records.decide(ctx, s.lead.internal(), &plan.Decide{Txn: id, Commit: late})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,11 +115,11 @@ func TestAnAbortIsAsYoungAsItIs(t *testing.T) {
 		t.Fatalf("an aborted transaction is %v after a late Decide", reply.Outcome)
 	}
 	c.pass(16 * time.Minute)
-	if err := s.forget(ctx); err != nil {
+	if err := s.records.forget(ctx); err != nil {
 		t.Fatal(err)
 	}
 	s.mu.Lock()
-	o, _, err := s.record(id, 0)
+	o, _, err := s.records.record(id, 0)
 	s.mu.Unlock()
 	if err != nil || o != wire.NoOutcome {
 		t.Fatalf("the record is still there after 16 minutes: %v, %v", o, err)
@@ -195,18 +195,18 @@ func TestOneSilentParticipantKeepsOneRecord(t *testing.T) {
 	told, untold := plan.TxnID{1}, plan.TxnID{2}
 	for id, participant := range map[plan.TxnID]uint16{told: 8, untold: 7} {
 		commit, _ := c.Fetch(ctx)
-		if _, err := s.decide(ctx, s.lead.internal(), &plan.Decide{Txn: id, Commit: commit, Participants: []uint16{participant}}); err != nil {
+		if _, err := s.records.decide(ctx, s.lead.internal(), &plan.Decide{Txn: id, Commit: commit, Participants: []uint16{participant}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	c.pass(16 * time.Minute)
-	if err := s.forget(ctx); err != nil {
+	if err := s.records.forget(ctx); err != nil {
 		t.Fatal(err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, want := range map[plan.TxnID]wire.Outcome{told: wire.NoOutcome, untold: wire.Committed} {
-		if o, _, err := s.record(id, 0); err != nil || o != want {
+		if o, _, err := s.records.record(id, 0); err != nil || o != want {
 			t.Errorf("the record of %x is %v, want %v: %v", id[:1], o, want, err)
 		}
 	}

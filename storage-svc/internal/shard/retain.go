@@ -17,15 +17,15 @@ type record struct {
 	tell []plan.Outcome // what its participants must be told first
 }
 
-// oldRecords lists records from below limit.
-func (s *Shard) oldRecords(limit uint64) (rs []record, err error) {
-	err = s.eachSystem(mvcc.SysRecord, func(key, val []byte) error {
+// old lists records from below limit.
+func (rc *records) old(limit uint64) (rs []record, err error) {
+	err = rc.s.eachSystem(mvcc.SysRecord, func(key, val []byte) error {
 		commit, at, participants, err := decodeRecord(val)
-		if err != nil || at >= limit || s.drafted(plan.TxnID(key[2:])) {
+		if err != nil || at >= limit || rc.drafted(plan.TxnID(key[2:])) {
 			return err
 		}
 		anchor, id := binary.BigEndian.Uint16(key), plan.TxnID(key[2:])
-		r := record{key: recordKey(s.id, anchor, id)}
+		r := record{key: recordKey(rc.s.id, anchor, id)}
 		for _, p := range participants {
 			r.tell = append(r.tell, plan.Outcome{Txn: id, Anchor: anchor, Commit: commit, Marks: []uint16{p}})
 		}
@@ -37,7 +37,8 @@ func (s *Shard) oldRecords(limit uint64) (rs []record, err error) {
 
 // forget removes records that are older than RecordsFor. A committed
 // transaction's record goes only after its participants have been told.
-func (s *Shard) forget(ctx context.Context) error {
+func (rc *records) forget(ctx context.Context) error {
+	s := rc.s
 	s.mu.Lock()
 	ready := s.lead.ready
 	s.mu.Unlock()
@@ -55,14 +56,14 @@ func (s *Shard) forget(ctx context.Context) error {
 		return nil
 	}
 	limit := fresh - age
-	records, err := s.oldRecords(limit)
+	aged, err := rc.old(limit)
 	if err != nil {
 		return err
 	}
 	var old [][]byte
 	silent := map[uint16]bool{} // vshards whose shards do not answer
-	for _, r := range records {
-		if s.tell(ctx, r.tell, silent) {
+	for _, r := range aged {
+		if rc.tell(ctx, r.tell, silent) {
 			old = append(old, r.key)
 		}
 	}
@@ -78,13 +79,13 @@ func (s *Shard) forget(ctx context.Context) error {
 }
 
 // tell tells participants an outcome. It reports whether all have heard it.
-func (s *Shard) tell(ctx context.Context, os []plan.Outcome, silent map[uint16]bool) bool {
+func (rc *records) tell(ctx context.Context, os []plan.Outcome, silent map[uint16]bool) bool {
 	for _, o := range os {
 		if silent[o.Marks[0]] {
 			return false
 		}
 		ask, cancel := context.WithTimeout(ctx, time.Second)
-		err := s.opts.Peers.Resolve(ask, o)
+		err := rc.s.opts.Peers.Resolve(ask, o)
 		cancel()
 		if err != nil {
 			silent[o.Marks[0]] = true
@@ -95,6 +96,6 @@ func (s *Shard) tell(ctx context.Context, os []plan.Outcome, silent map[uint16]b
 }
 
 // drafted tells whether the catalog waits for the outcome of a transaction.
-func (s *Shard) drafted(id plan.TxnID) bool {
-	return catalog.Drafts.Get(s.opts.Catalog.Current(), catalog.DraftID(id).Key()) != nil
+func (rc *records) drafted(id plan.TxnID) bool {
+	return catalog.Drafts.Get(rc.s.opts.Catalog.Current(), catalog.DraftID(id).Key()) != nil
 }

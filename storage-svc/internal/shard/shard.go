@@ -46,7 +46,6 @@ type Shard struct {
 
 	locks    lockTable
 	keeper   *keeper
-	records  recordBook
 	floors   map[catalog.ID]uint32
 	outcomes map[[16]byte]lastOutcome // by session
 	stamps   timestamps
@@ -57,6 +56,7 @@ type Shard struct {
 	drain    drain
 	areas    earlyAreas
 	prepared preparedTxns
+	records  records
 }
 
 // Open starts the replica. It leads once Raft elects it.
@@ -68,7 +68,6 @@ func Open(id uint32, o Options) (*Shard, error) {
 		outcomes: map[[16]byte]lastOutcome{},
 		locks:    lockTable{m: map[string]*rowLock{}, detector: o.Detector},
 	}
-	s.records.init()
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
 	s.orphans = orphanage{s: s}
 	s.lead = lead{s: s, news: make(chan struct{})}
@@ -76,6 +75,8 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.drain = drain{s: s}
 	s.areas = earlyAreas{s: s}
 	s.prepared = preparedTxns{s: s, byID: map[plan.TxnID]*prepared{}}
+	s.records = records{s: s}
+	s.records.book.init()
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())
