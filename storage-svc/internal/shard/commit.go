@@ -62,7 +62,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	if !ok {
 		return nil, nil, false, true, nil
 	}
-	if err := s.admit(req.Idempotency); err != nil {
+	if err := s.outcomes.admit(req.Idempotency); err != nil {
 		ot.drop(tx)
 		return nil, nil, false, false, err
 	}
@@ -104,7 +104,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	if tx.statements > 1 || len(others) > 0 { // they are one request's, and may not be all that the client got
 		rows = nil
 	}
-	s.remember(ent, req.Idempotency, reply, rows)
+	s.outcomes.remember(ent, req.Idempotency, reply, rows)
 	// Who waits for a lock goes on now, over what is pending.
 	ot.drop(tx)
 	cmd = newCommand()

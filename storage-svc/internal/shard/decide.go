@@ -139,7 +139,7 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 	}
 	commit := op.Commit
 	reply = &wire.ExecuteReply{Outcome: wire.Committed, CommitTS: commit}
-	if commit != 0 && s.admit(req.Idempotency) != nil {
+	if commit != 0 && s.outcomes.admit(req.Idempotency) != nil {
 		commit = 0 // somebody has been told that the statement is not carried out
 	}
 	p := s.prepared.byID[op.Txn]
@@ -155,7 +155,7 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 	} else {
 		s.proposer.stamp(ent, commit)
 		reply.Affected = op.Affected
-		s.remember(ent, req.Idempotency, reply, nil)
+		s.outcomes.remember(ent, req.Idempotency, reply, nil)
 	}
 	rc.set(ent, op.Txn, op.Anchor, commit, op.Participants)
 	if p != nil {

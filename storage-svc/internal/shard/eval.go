@@ -274,3 +274,16 @@ func errNotWhole() error {
 	return dberr.New(dberr.SerializationFailure, "could not serialize access: the shard no longer has all of the transaction").
 		WithDetail("Its leader changed, or the transaction was not heard of for too long.")
 }
+
+// system reads a key of the shard's own, pending writes included; nil if there is
+// none.
+func (e *eval) system(key []byte) ([]byte, error) {
+	if v, ok := e.s.proposer.pending.Get(key); ok {
+		e.dep = max(e.dep, v.Number)
+		if !v.Exists() {
+			return nil, nil
+		}
+		return v.Payload(), nil
+	}
+	return mvcc.GetSystem(e.s.db, key)
+}

@@ -83,7 +83,7 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	case *plan.Inquire:
 		return s.records.inquire(ctx, req, op)
 	case *plan.Settle:
-		return s.settle(ctx, req, op, sink)
+		return s.outcomes.settle(ctx, req, op, sink)
 	case *plan.Locking:
 		return s.locking(ctx, req, op, sink)
 	case *plan.Renew:

@@ -35,7 +35,7 @@ func (s *Shard) expireOutcomes(ctx context.Context) {
 			return
 		case <-time.After(s.cfg.RecordsFor / 10):
 		}
-		if err := errors.Join(s.records.forget(ctx), s.forgetSessions(ctx, now())); err != nil && ctx.Err() == nil {
+		if err := errors.Join(s.records.forget(ctx), s.outcomes.forgetSessions(ctx, now())); err != nil && ctx.Err() == nil {
 			s.log.Debug("cannot forget old outcomes", "shard", s.id, "error", err)
 		}
 	}

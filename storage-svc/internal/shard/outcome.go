@@ -34,6 +34,12 @@ type lastOutcome struct {
 	used     time.Time
 }
 
+// outcomes has how the last keyed statement of each session ended. Guarded by Shard.mu.
+type outcomes struct {
+	s    *Shard
+	last map[[16]byte]lastOutcome // by session
+}
+
 // saved is an outcome as it is stored.
 type saved struct {
 	sequence uint64
@@ -86,9 +92,9 @@ func decodeOutcome(b []byte) (*saved, error) {
 }
 
 // admit refuses an evaluation whose statement was settled, here, before it came.
-// Caller holds s.mu, and goes on to remember under the same hold.
-func (s *Shard) admit(k wire.Idempotency) error {
-	if !k.Given() || s.outcomes[k.Session].sequence < k.Sequence {
+// Caller holds Shard.mu, and goes on to remember under the same hold.
+func (oc *outcomes) admit(k wire.Idempotency) error {
+	if !k.Given() || oc.last[k.Session].sequence < k.Sequence {
 		return nil
 	}
 	return errSettled()
@@ -99,29 +105,30 @@ func errSettled() error {
 }
 
 // remember adds the outcome of a keyed statement to the entry that carries it
-// out. Caller holds s.mu.
-func (s *Shard) remember(ent *entry, k wire.Idempotency, reply *wire.ExecuteReply, rows *value.Batch) {
+// out. Caller holds Shard.mu.
+func (oc *outcomes) remember(ent *entry, k wire.Idempotency, reply *wire.ExecuteReply, rows *value.Batch) {
 	if !k.Given() {
 		return
 	}
 	o := saved{sequence: k.Sequence, affected: reply.Affected, rows: rows}
-	s.setOutcome(ent, k.Session, &o)
+	oc.set(ent, k.Session, &o)
 }
 
-func (s *Shard) setOutcome(ent *entry, session [16]byte, o *saved) {
-	s.outcomes[session] = lastOutcome{
+func (oc *outcomes) set(ent *entry, session [16]byte, o *saved) {
+	oc.last[session] = lastOutcome{
 		sequence: o.sequence, aborted: o.aborted, entry: ent.number, used: now(),
 	}
 	var buf [32]byte
 	before := len(ent.data)
 	ent.data = appendOutcome(ent.data, session, o.append(buf[:0]))
-	s.proposer.grown(ent, before)
+	oc.s.proposer.grown(ent, before)
 }
 
 // settle answers how a keyed statement ended here. If it did not, it never will:
 // that is replicated before the answer.
-func (s *Shard) settle(ctx context.Context, req *wire.ExecuteRequest, op *plan.Settle, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	ended, cmd, err := s.trySettle(req, op)
+func (oc *outcomes) settle(ctx context.Context, req *wire.ExecuteRequest, op *plan.Settle, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	s := oc.s
+	ended, cmd, err := oc.trySettle(req, op)
 	if err != nil {
 		return nil, err
 	}
@@ -158,13 +165,14 @@ func (s *Shard) settle(ctx context.Context, req *wire.ExecuteRequest, op *plan.S
 
 // trySettle reports whether the statement was carried out, once the command is
 // done.
-func (s *Shard) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended bool, cmd *command, err error) {
+func (oc *outcomes) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended bool, cmd *command, err error) {
+	s := oc.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.lead.check(req); err != nil {
 		return false, nil, err
 	}
-	switch last, ok := s.outcomes[op.Session]; {
+	switch last, ok := oc.last[op.Session]; {
 	case ok && last.sequence > op.Last:
 		return false, nil, errSettled() // whoever asks has been answered
 	case ok && last.sequence >= op.First && !last.aborted:
@@ -176,7 +184,7 @@ func (s *Shard) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended bool
 	if err != nil {
 		return false, nil, err
 	}
-	s.setOutcome(ent, op.Session, &saved{sequence: op.Last, aborted: true})
+	oc.set(ent, op.Session, &saved{sequence: op.Last, aborted: true})
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
 	return false, cmd, nil
@@ -184,19 +192,20 @@ func (s *Shard) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended bool
 
 // forgetSessions removes the outcomes of sessions that were not heard of for
 // RecordsFor.
-func (s *Shard) forgetSessions(ctx context.Context, t time.Time) error {
+func (oc *outcomes) forgetSessions(ctx context.Context, t time.Time) error {
 	for {
-		cmd, err := s.tryForgetSessions(t)
+		cmd, err := oc.tryForgetSessions(t)
 		if cmd == nil || err != nil {
 			return err
 		}
-		if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
+		if err := oc.s.proposer.waitFor(ctx, cmd, true); err != nil {
 			return err
 		}
 	}
 }
 
-func (s *Shard) tryForgetSessions(t time.Time) (*command, error) {
+func (oc *outcomes) tryForgetSessions(t time.Time) (*command, error) {
+	s := oc.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.lead.ready {
@@ -205,7 +214,7 @@ func (s *Shard) tryForgetSessions(t time.Time) (*command, error) {
 	var ent *entry
 	const portion = 1000
 	n := 0
-	for session, o := range s.outcomes {
+	for session, o := range oc.last {
 		if t.Sub(o.used) <= s.cfg.RecordsFor {
 			continue
 		}
@@ -216,7 +225,7 @@ func (s *Shard) tryForgetSessions(t time.Time) (*command, error) {
 			}
 		}
 		s.proposer.setQuiet(ent, outcomeKey(s.id, session), nil)
-		delete(s.outcomes, session)
+		delete(oc.last, session)
 		if n++; n == portion {
 			break
 		}
@@ -227,17 +236,4 @@ func (s *Shard) tryForgetSessions(t time.Time) (*command, error) {
 	cmd := newCommand()
 	s.proposer.submit(ent, cmd)
 	return cmd, nil
-}
-
-// system reads a key of the shard's own, pending writes included; nil if there is
-// none.
-func (e *eval) system(key []byte) ([]byte, error) {
-	if v, ok := e.s.proposer.pending.Get(key); ok {
-		e.dep = max(e.dep, v.Number)
-		if !v.Exists() {
-			return nil, nil
-		}
-		return v.Payload(), nil
-	}
-	return mvcc.GetSystem(e.s.db, key)
 }

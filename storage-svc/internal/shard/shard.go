@@ -47,7 +47,6 @@ type Shard struct {
 	locks    lockTable
 	keeper   *keeper
 	floors   map[catalog.ID]uint32
-	outcomes map[[16]byte]lastOutcome // by session
 	stamps   timestamps
 	proposer proposer
 	orphans  orphanage
@@ -57,16 +56,16 @@ type Shard struct {
 	areas    earlyAreas
 	prepared preparedTxns
 	records  records
+	outcomes outcomes
 }
 
 // Open starts the replica. It leads once Raft elects it.
 func Open(id uint32, o Options) (*Shard, error) {
 	s := &Shard{
 		id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics,
-		floors:   map[catalog.ID]uint32{},
-		leases:   map[catalog.ID]*sequence.Leases{},
-		outcomes: map[[16]byte]lastOutcome{},
-		locks:    lockTable{m: map[string]*rowLock{}, detector: o.Detector},
+		floors: map[catalog.ID]uint32{},
+		leases: map[catalog.ID]*sequence.Leases{},
+		locks:  lockTable{m: map[string]*rowLock{}, detector: o.Detector},
 	}
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
 	s.orphans = orphanage{s: s}
@@ -77,6 +76,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.prepared = preparedTxns{s: s, byID: map[plan.TxnID]*prepared{}}
 	s.records = records{s: s}
 	s.records.book.init()
+	s.outcomes = outcomes{s: s, last: map[[16]byte]lastOutcome{}}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())

@@ -183,7 +183,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	if err := st.checkFloors(); err != nil {
 		return nil, nil, false, false, err
 	}
-	if err := s.admit(st.req.Idempotency); err != nil {
+	if err := s.outcomes.admit(st.req.Idempotency); err != nil {
 		return nil, nil, false, false, err
 	}
 	var ts uint64
@@ -228,7 +228,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 		s.proposer.stamp(ent, ts)
 	}
 	reply.CommitTS = ts
-	s.remember(ent, st.req.Idempotency, reply, st.result.Rows)
+	s.outcomes.remember(ent, st.req.Idempotency, reply, st.result.Rows)
 	cmd = newCommand()
 	cmd.durable = true
 	s.proposer.submit(ent, cmd)
