@@ -66,7 +66,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 		ot.drop(tx)
 		return nil, nil, false, false, err
 	}
-	if err := s.validate(tx); err != nil {
+	if err := s.floors.validate(tx); err != nil {
 		ot.drop(tx)
 		return nil, s.proposer.settled(e.dep), false, false, err
 	}

@@ -91,7 +91,7 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	case *plan.Release:
 		return s.txns.release(req, op)
 	case *plan.Floor:
-		return s.raiseFloor(ctx, req, op)
+		return s.floors.raise(ctx, req, op)
 	}
 	switch a := req.Op.About(); a.Class {
 	case plan.Reads:

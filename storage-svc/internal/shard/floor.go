@@ -12,7 +12,14 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// raiseFloor makes plans below a version of a collection impossible, from the
+// floors has the oldest version of each collection that plans may be made with. A follower keeps them
+// too, for its reads. Guarded by Shard.mu.
+type floors struct {
+	s  *Shard
+	of map[catalog.ID]uint32
+}
+
+// raise makes plans below a version of a collection impossible, from the
 // evaluation on that follows it in the log. What was prepared before may still commit,
 // at a timestamp that nobody knows yet. So the answer waits until all of it is decided
 // and applied: a read at a timestamp that is fetched then sees every row that was
@@ -20,12 +27,13 @@ import (
 //
 // A floor that is raised already waits as well: who asks again, maybe another leader,
 // has not been told that it is there.
-func (s *Shard) raiseFloor(ctx context.Context, req *wire.ExecuteRequest, op *plan.Floor) (*wire.ExecuteReply, error) {
-	s.spare(req.Txn.ID, op)
-	if err := s.awaitOlder(ctx, op); err != nil {
+func (fl *floors) raise(ctx context.Context, req *wire.ExecuteRequest, op *plan.Floor) (*wire.ExecuteReply, error) {
+	s := fl.s
+	fl.spare(req.Txn.ID, op)
+	if err := fl.awaitOlder(ctx, op); err != nil {
 		return nil, err
 	}
-	run, cmd, before, err := s.tryFloor(req, op)
+	run, cmd, before, err := fl.tryRaise(req, op)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +48,8 @@ func (s *Shard) raiseFloor(ctx context.Context, req *wire.ExecuteRequest, op *pl
 
 // awaitOlder waits until no open transaction is left that a floor would end, or
 // Config.FloorAfter is over.
-func (s *Shard) awaitOlder(ctx context.Context, op *plan.Floor) error {
+func (fl *floors) awaitOlder(ctx context.Context, op *plan.Floor) error {
+	s := fl.s
 	patience := time.NewTimer(s.cfg.FloorAfter)
 	defer patience.Stop()
 	for {
@@ -49,7 +58,7 @@ func (s *Shard) awaitOlder(ctx context.Context, op *plan.Floor) error {
 		older := false
 		for _, tx := range s.txns.byID {
 			v, ok := tx.tables[op.Collection]
-			older = older || ok && v < op.Version && v >= s.floors[op.Collection]
+			older = older || ok && v < op.Version && v >= fl.of[op.Collection]
 		}
 		s.mu.Unlock()
 		if !older {
@@ -65,9 +74,10 @@ func (s *Shard) awaitOlder(ctx context.Context, op *plan.Floor) error {
 	}
 }
 
-// tryFloor queues the floor, unless it is there, and returns the run in which it is, what
+// tryRaise queues the floor, unless it is there, and returns the run in which it is, what
 // to wait for, and the undecided transactions that may have written to the collection.
-func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Run, cmd *command, before []*prepared, err error) {
+func (fl *floors) tryRaise(req *wire.ExecuteRequest, op *plan.Floor) (run state.Run, cmd *command, before []*prepared, err error) {
+	s := fl.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.lead.check(req); err != nil {
@@ -78,15 +88,15 @@ func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Ru
 			before = append(before, p)
 		}
 	}
-	if s.floors[op.Collection] >= op.Version {
+	if fl.of[op.Collection] >= op.Version {
 		return s.lead.run, s.proposer.allSettled(), before, nil
 	}
 	ent, err := s.proposer.open()
 	if err != nil {
 		return run, nil, nil, err
 	}
-	s.setFloor(ent, op.Collection, op.Version)
-	s.unlockOlder(op.Collection)
+	fl.set(ent, op.Collection, op.Version)
+	fl.unlockOlder(op.Collection)
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
 	return s.lead.run, cmd, before, nil
@@ -94,12 +104,13 @@ func (s *Shard) tryFloor(req *wire.ExecuteRequest, op *plan.Floor) (run state.Ru
 
 // unlockOlder has transactions let go of their locks that a floor of the collection keeps
 // from committing: the schema change may need the locks, while their clients wait for it.
-// Caller holds s.mu.
-func (s *Shard) unlockOlder(id catalog.ID) {
+// Caller holds Shard.mu.
+func (fl *floors) unlockOlder(id catalog.ID) {
+	s := fl.s
 	for _, tx := range s.txns.byID {
 		v, ok := tx.tables[id]
 		switch {
-		case !ok || v >= s.floors[id] || tx.implicit || s.prepared.byID[tx.id] != nil:
+		case !ok || v >= fl.of[id] || tx.implicit || s.prepared.byID[tx.id] != nil:
 		case tx.busy > 0 || tx.area != nil: // more locks than the table knows
 			s.txns.lose(tx)
 		default: // it stays, to be told of the table
@@ -108,18 +119,18 @@ func (s *Shard) unlockOlder(id catalog.ID) {
 	}
 }
 
-// setFloor makes a version the floor of a collection with ent. Caller holds s.mu.
-func (s *Shard) setFloor(ent *entry, id catalog.ID, version uint32) {
-	key := binary.BigEndian.AppendUint32(mvcc.AppendSystem(nil, s.id, mvcc.SysFloor), uint32(id))
-	s.proposer.setSystem(ent, key, binary.BigEndian.AppendUint32(nil, version))
-	s.floors[id] = version
+// set makes a version the floor of a collection with ent. Caller holds Shard.mu.
+func (fl *floors) set(ent *entry, id catalog.ID, version uint32) {
+	key := binary.BigEndian.AppendUint32(mvcc.AppendSystem(nil, fl.s.id, mvcc.SysFloor), uint32(id))
+	fl.s.proposer.setSystem(ent, key, binary.BigEndian.AppendUint32(nil, version))
+	fl.of[id] = version
 }
 
-// checkFloor refuses plans that are older than the collection's floor. Caller
-// holds s.mu.
-func (s *Shard) checkFloor(id catalog.ID, version uint32) error {
-	if version < s.floors[id] {
-		return s.errAltered(id)
+// check refuses plans that are older than the collection's floor. Caller
+// holds Shard.mu.
+func (fl *floors) check(id catalog.ID, version uint32) error {
+	if version < fl.of[id] {
+		return fl.s.errAltered(id)
 	}
 	return nil
 }
@@ -127,10 +138,10 @@ func (s *Shard) checkFloor(id catalog.ID, version uint32) error {
 // validate refuses a transaction that has written below a schema floor. That
 // every row which it judged is as it was needs no look: it holds the locks, which
 // die together with the overlay and not before (docs/decisions/005). Caller holds
-// s.mu.
-func (s *Shard) validate(tx *txn) error {
+// Shard.mu.
+func (fl *floors) validate(tx *txn) error {
 	for id, v := range tx.tables {
-		if err := s.checkFloor(id, v); err != nil {
+		if err := fl.check(id, v); err != nil {
 			return err
 		}
 	}
@@ -139,11 +150,12 @@ func (s *Shard) validate(tx *txn) error {
 
 // spare lets a transaction that changes a collection itself pass the floor of that change: the job
 // sees to the rows that it has written. One that an earlier floor has ended stays so.
-func (s *Shard) spare(id plan.TxnID, op *plan.Floor) {
+func (fl *floors) spare(id plan.TxnID, op *plan.Floor) {
+	s := fl.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if tx := s.txns.byID[id]; tx != nil {
-		if v, ok := tx.tables[op.Collection]; ok && v >= s.floors[op.Collection] {
+		if v, ok := tx.tables[op.Collection]; ok && v >= fl.of[op.Collection] {
 			tx.tables[op.Collection] = max(v, op.Version)
 		}
 	}

@@ -62,7 +62,7 @@ func (s *Shard) note(kind mvcc.System, key, val []byte, set bool) {
 		s.standing.begin()
 		id := catalog.ID(binary.BigEndian.Uint32(key))
 		s.mu.Lock()
-		s.floors[id] = max(s.floors[id], binary.BigEndian.Uint32(val))
+		s.floors.of[id] = max(s.floors.of[id], binary.BigEndian.Uint32(val))
 		s.mu.Unlock()
 	}
 }
@@ -122,7 +122,7 @@ func (s *Shard) followed(ctx context.Context, req *wire.ExecuteRequest, table pl
 	case s.standing.changes.Load() != n:
 		err = s.lead.errNotLeader()
 	default:
-		err = s.checkFloor(table.ID, table.Version)
+		err = s.floors.check(table.ID, table.Version)
 	}
 	if err != nil {
 		return nil, errors.Join(err, view.Close())

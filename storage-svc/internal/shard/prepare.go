@@ -130,7 +130,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	}
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
-	if err := s.validate(tx); err != nil {
+	if err := s.floors.validate(tx); err != nil {
 		return nil, s.proposer.settled(e.dep), false, err
 	}
 	ent, err := s.proposer.open()

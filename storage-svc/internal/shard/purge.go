@@ -82,10 +82,10 @@ func (s *Shard) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, building
 		return nil, nil, err
 	}
 	if building.ID != 0 {
-		if err := s.checkFloor(building.ID, building.Version); err != nil {
+		if err := s.floors.check(building.ID, building.Version); err != nil {
 			return nil, nil, err
 		}
-		if s.floors[building.ID] == building.Version {
+		if s.floors.of[building.ID] == building.Version {
 			return s.proposer.allSettled(), nil, nil
 		}
 	}
@@ -98,7 +98,7 @@ func (s *Shard) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, building
 		return nil, nil, err
 	}
 	if building.ID != 0 {
-		s.setFloor(ent, building.ID, building.Version)
+		s.floors.set(ent, building.ID, building.Version)
 	}
 	s.proposer.deleteRange(ent, mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
 	cmd := newCommand()

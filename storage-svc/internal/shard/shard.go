@@ -46,7 +46,6 @@ type Shard struct {
 
 	locks    lockTable
 	keeper   *keeper
-	floors   map[catalog.ID]uint32
 	stamps   timestamps
 	proposer proposer
 	orphans  orphanage
@@ -57,13 +56,13 @@ type Shard struct {
 	prepared preparedTxns
 	records  records
 	outcomes outcomes
+	floors   floors
 }
 
 // Open starts the replica. It leads once Raft elects it.
 func Open(id uint32, o Options) (*Shard, error) {
 	s := &Shard{
 		id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics,
-		floors: map[catalog.ID]uint32{},
 		leases: map[catalog.ID]*sequence.Leases{},
 		locks:  lockTable{m: map[string]*rowLock{}, detector: o.Detector},
 	}
@@ -77,6 +76,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.records = records{s: s}
 	s.records.book.init()
 	s.outcomes = outcomes{s: s, last: map[[16]byte]lastOutcome{}}
+	s.floors = floors{s: s, of: map[catalog.ID]uint32{}}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())

@@ -152,7 +152,7 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 			s.mu.Lock()
 			err := s.lead.check(req)
 			if err == nil {
-				err = s.checkFloor(table.ID, table.Version)
+				err = s.floors.check(table.ID, table.Version)
 			}
 			// A leader that took over meanwhile has prepared transactions since then.
 			still := same()
@@ -173,7 +173,7 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 	if err := s.lead.check(req); err != nil {
 		return nil, nil, nil, err
 	}
-	if err := s.checkFloor(table.ID, table.Version); err != nil {
+	if err := s.floors.check(table.ID, table.Version); err != nil {
 		return nil, nil, nil, err
 	}
 	if ts != 0 {

@@ -316,7 +316,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 // checkFloors refuses a statement that is older than one of its tables. Caller holds Shard.mu.
 func (st *statement) checkFloors() (err error) {
 	for ; st != nil && err == nil; st = st.next {
-		err = st.s.checkFloor(st.table.ID, st.table.Version)
+		err = st.s.floors.check(st.table.ID, st.table.Version)
 	}
 	return err
 }
@@ -336,7 +336,7 @@ func (st *statement) enter(implicit bool) error {
 	if err != nil {
 		return err
 	}
-	if err := s.validate(tx); err != nil { // it has no locks any more
+	if err := s.floors.validate(tx); err != nil { // it has no locks any more
 		return err
 	}
 	for part := st; part != nil; part = part.next {
