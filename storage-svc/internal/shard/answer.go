@@ -70,7 +70,7 @@ func (pr *proposer) committedFirst(entries []*raft.Log) (answered bool) {
 // dropped ends the run.
 func (pr *proposer) complete(done []completion, a state.Applied) {
 	s := pr.s
-	s.standing.end()
+	s.reads.standing.end()
 	pr.appliedIndex.Store(a.Index)
 	pr.appliedTerm.Store(a.Term)
 	s.mu.Lock()

@@ -24,7 +24,7 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 		return nil, err
 	}
 	sc := scopeOf(op, s.id)
-	view, err := s.view(ctx, req, op.Table, sc)
+	view, err := s.reads.view(ctx, req, op.Table, sc)
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		lower, upper := mvcc.IndexSpan(s.id, op.Collection, op.Index, nil, nil)
 		return s.purge(ctx, req, lower, upper, plan.Table{})
 	case *plan.Owners:
-		return s.owners(ctx, req, op, sink)
+		return s.reads.owners(ctx, req, op, sink)
 	case *plan.DropKeys:
 		if err := s.unclaimed(op.Keys); err != nil {
 			return nil, err
@@ -96,9 +96,9 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	switch a := req.Op.About(); a.Class {
 	case plan.Reads:
 		if engine.Own(&a) {
-			return s.query(ctx, req, &a, sink)
+			return s.reads.query(ctx, req, &a, sink)
 		}
-		return s.read(ctx, req, sink)
+		return s.reads.read(ctx, req, sink)
 	case plan.Locks, plan.Writes, plan.Removes:
 		return s.write(ctx, req, sink)
 	}

@@ -49,17 +49,18 @@ func (st *standing) end() {
 
 // note follows a write of a key of the shard's own, without its header; set is false where
 // it is deleted.
-func (s *Shard) note(kind mvcc.System, key, val []byte, set bool) {
+func (rd *reads) note(kind mvcc.System, key, val []byte, set bool) {
+	s := rd.s
 	switch kind {
 	case mvcc.SysMark, mvcc.SysArea: // whose keys differ in length
-		s.standing.begin()
+		rd.standing.begin()
 		if set {
-			s.standing.open[string(key)] = struct{}{}
+			rd.standing.open[string(key)] = struct{}{}
 		} else {
-			delete(s.standing.open, string(key))
+			delete(rd.standing.open, string(key))
 		}
 	case mvcc.SysFloor:
-		s.standing.begin()
+		rd.standing.begin()
 		id := catalog.ID(binary.BigEndian.Uint32(key))
 		s.mu.Lock()
 		s.floors.of[id] = max(s.floors.of[id], binary.BigEndian.Uint32(val))
@@ -68,13 +69,13 @@ func (s *Shard) note(kind mvcc.System, key, val []byte, set bool) {
 }
 
 // stand reads the standing from the state, as a replica begins or has received it.
-func (s *Shard) stand() error {
-	s.standing.begin()
-	defer s.standing.end()
-	s.standing.open = map[string]struct{}{}
+func (rd *reads) stand() error {
+	rd.standing.begin()
+	defer rd.standing.end()
+	rd.standing.open = map[string]struct{}{}
 	for _, kind := range [...]mvcc.System{mvcc.SysMark, mvcc.SysArea, mvcc.SysFloor} {
-		err := s.eachSystem(kind, func(key, val []byte) error {
-			s.note(kind, key, val, true)
+		err := rd.s.eachSystem(kind, func(key, val []byte) error {
+			rd.note(kind, key, val, true)
 			return nil
 		})
 		if err != nil {
@@ -86,9 +87,10 @@ func (s *Shard) stand() error {
 
 // follows tells whether a follower may serve a read: one of the newest, outside of
 // transactions.
-func (s *Shard) follows(req *wire.ExecuteRequest, ts uint64) bool {
+func (rd *reads) follows(req *wire.ExecuteRequest, ts uint64) bool {
+	s := rd.s
 	if ts != 0 || req.Txn.ID != (plan.TxnID{}) ||
-		s.standing.count.Load() > 0 && time.Now().UnixNano() < s.standing.refused.Load()+int64(askAgain) {
+		rd.standing.count.Load() > 0 && time.Now().UnixNano() < rd.standing.refused.Load()+int64(askAgain) {
 		return false
 	}
 	s.mu.Lock()
@@ -98,13 +100,14 @@ func (s *Shard) follows(req *wire.ExecuteRequest, ts uint64) bool {
 
 // followed returns the newest view at a follower. An error that names the leader says
 // that it has to be asked.
-func (s *Shard) followed(ctx context.Context, req *wire.ExecuteRequest, table plan.Table) (*mvcc.View, error) {
+func (rd *reads) followed(ctx context.Context, req *wire.ExecuteRequest, table plan.Table) (*mvcc.View, error) {
+	s := rd.s
 	if err := s.group.Follow(ctx); err != nil {
 		return nil, err
 	}
-	n := s.standing.changes.Load()
-	if n%2 == 1 || s.standing.count.Load() > 0 {
-		s.standing.refused.Store(time.Now().UnixNano())
+	n := rd.standing.changes.Load()
+	if n%2 == 1 || rd.standing.count.Load() > 0 {
+		rd.standing.refused.Store(time.Now().UnixNano())
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return nil, s.lead.errNotLeader()
@@ -119,7 +122,7 @@ func (s *Shard) followed(ctx context.Context, req *wire.ExecuteRequest, table pl
 	switch {
 	case req.Epoch != s.lead.epoch:
 		err = dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", s.id, s.lead.epoch, req.Epoch)
-	case s.standing.changes.Load() != n:
+	case rd.standing.changes.Load() != n:
 		err = s.lead.errNotLeader()
 	default:
 		err = s.floors.check(table.ID, table.Version)

@@ -185,7 +185,7 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 			return false, dberr.New(dberr.DataCorrupted, "entry writes the key %x of another shard", key)
 		}
 		if mvcc.CollectionOf(key) == 0 && (kind == opSet || kind == opDelete) {
-			f.s.note(mvcc.System(mvcc.IndexOf(key)), mvcc.UserKey(key[:len(key)-1]), val, kind == opSet)
+			f.s.reads.note(mvcc.System(mvcc.IndexOf(key)), mvcc.UserKey(key[:len(key)-1]), val, kind == opSet)
 		}
 		switch kind {
 		case opSet:

@@ -53,7 +53,7 @@ func (f *fsm) Verify(r io.Reader, size int64, index, term uint64) error {
 // Restore replaces the shard's state by that of another replica, and, if the shard is
 // being split or was, makes the new ones of it. After a crash raft calls it again.
 func (f *fsm) Restore(r io.Reader) error {
-	f.s.standing.begin()
+	f.s.reads.standing.begin()
 	a, err := f.s.db.Import(f.s.ctx, f.s.id, r)
 	if err != nil {
 		return fmt.Errorf("install the state of shard %d: %w", f.s.id, err)
@@ -80,7 +80,7 @@ func (f *fsm) restored(a state.Applied) (err error) {
 		return err
 	}
 	f.applied, f.parts = a, parts{}
-	return f.s.stand()
+	return f.s.reads.stand()
 }
 
 // installed begins anew after a state was received. A leader receives none; what

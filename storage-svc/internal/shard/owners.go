@@ -11,7 +11,8 @@ import (
 )
 
 // owners reads claims, as read does rows.
-func (s *Shard) owners(ctx context.Context, req *wire.ExecuteRequest, op *plan.Owners, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
+func (rd *reads) owners(ctx context.Context, req *wire.ExecuteRequest, op *plan.Owners, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
+	s := rd.s
 	t, err := s.table(ctx, op.Table)
 	if err != nil {
 		return nil, err
@@ -21,7 +22,7 @@ func (s *Shard) owners(ctx context.Context, req *wire.ExecuteRequest, op *plan.O
 		return nil, dberr.New(dberr.SchemaChanged, "unique index %d is gone", op.Index)
 	}
 	sc := keyScope(x.Keys, op.Keys, s.id)
-	view, err := s.view(ctx, req, op.Table, sc)
+	view, err := rd.view(ctx, req, op.Table, sc)
 	if err != nil {
 		return nil, err
 	}

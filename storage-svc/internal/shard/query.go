@@ -13,33 +13,34 @@ import (
 )
 
 // query runs a read that is an engine's own.
-func (s *Shard) query(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	q, err := s.newQuery(ctx, req, a)
+func (rd *reads) query(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	q, err := rd.newQuery(ctx, req, a)
 	if err != nil {
 		return nil, err
 	}
-	return s.runQuery(ctx, req, a, q, sink)
+	return rd.runQuery(ctx, req, a, q, sink)
 }
 
 // newQuery has the engine prepare the request's operation, which says a of itself.
-func (s *Shard) newQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About) (engine.Query, error) {
-	t, err := s.table(ctx, a.Table)
+func (rd *reads) newQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About) (engine.Query, error) {
+	t, err := rd.s.table(ctx, a.Table)
 	if err != nil {
 		return nil, err
 	}
 	if err := engines.Check(a, t.Desc()); err != nil {
 		return nil, err
 	}
-	return t.Query(req.Op, s.id, req.Now)
+	return t.Query(req.Op, rd.s.id, req.Now)
 }
 
 // runQuery fixes the view that q needs, and hands its batches to sink.
-func (s *Shard) runQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, q engine.Query, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
+func (rd *reads) runQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, q engine.Query, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
+	s := rd.s
 	sc := scope{coll: a.Table.ID, keys: q.Keys()}
 	if sc.keys == nil {
 		sc.span = engine.SpanOf(a, s.id)
 	}
-	view, err := s.view(ctx, req, a.Table, sc)
+	view, err := rd.view(ctx, req, a.Table, sc)
 	if err != nil {
 		return nil, err
 	}

@@ -14,10 +14,18 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
+// reads fixes what a read sees, at the leader or at a follower, and has engines run it. It takes
+// Shard.mu to look at other parts; standing says itself who may use it.
+type reads struct {
+	s        *Shard
+	standing standing
+}
+
 // read runs a read that takes no locks, at s or at those of req.Together if they are several.
-func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error, together ...*Shard) (reply *wire.ExecuteReply, err error) {
+func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error, together ...*Shard) (reply *wire.ExecuteReply, err error) {
+	s := rd.s
 	if req.Unchanged {
-		return s.unchanged(ctx, req)
+		return rd.unchanged(ctx, req)
 	}
 	table := req.Op.About().Table
 	t, err := s.table(ctx, table)
@@ -50,7 +58,7 @@ func (s *Shard) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*v
 		sc := scopeOf(req.Op, s.id)
 		sc.query = true
 		seen[0] = engine.Shard{ID: s.id, Span: sc.span, Last: catalog.VShards - 1}
-		seen[0].View, err = s.view(ctx, req, table, sc)
+		seen[0].View, err = rd.view(ctx, req, table, sc)
 	}
 	if err != nil {
 		return nil, err

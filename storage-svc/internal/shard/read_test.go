@@ -37,7 +37,7 @@ func TestAReadBesideALeaderThatTakesOver(t *testing.T) {
 	asked := make(chan int, 1)
 	go func() {
 		sc := scopeOf(req.Op, s.id)
-		view, ps, _, err := s.pin(req, req.Op.About().Table, 0, own{}, &sc)
+		view, ps, _, err := s.reads.pin(req, req.Op.About().Table, 0, own{}, &sc)
 		if err != nil {
 			t.Error(err)
 		} else if err := view.Close(); err != nil {
@@ -45,7 +45,7 @@ func TestAReadBesideALeaderThatTakesOver(t *testing.T) {
 		}
 		asked <- len(ps)
 	}()
-	for !locking("(*Shard).pin") { // its view is fixed then
+	for !locking("(*reads).pin") { // its view is fixed then
 		runtime.Gosched()
 	}
 	s.lead.adopt(loaded)

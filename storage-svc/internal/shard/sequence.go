@@ -52,13 +52,13 @@ func (s *Shard) setSequence(ctx context.Context, req *wire.ExecuteRequest, op *p
 // readSequence returns where a sequence stands.
 func (s *Shard) readSequence(ctx context.Context, req *wire.ExecuteRequest, op *plan.ReadSequence, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	a := op.About()
-	q, err := s.newQuery(ctx, req, &a)
+	q, err := s.reads.newQuery(ctx, req, &a)
 	if err != nil {
 		return nil, err
 	}
 	run := s.lead.running()
 	s.grant(op.Table.ID, op.Gateway)
-	return s.runQuery(ctx, req, &a, q, func(b *value.Batch) error {
+	return s.reads.runQuery(ctx, req, &a, q, func(b *value.Batch) error {
 		if op.Gateway != "" { // only who leads knows of leases
 			if err := s.lead.confirm(ctx, run); err != nil {
 				return err

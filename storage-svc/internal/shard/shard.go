@@ -34,8 +34,7 @@ type Shard struct {
 	close   context.CancelFunc
 	tasks   sync.WaitGroup
 
-	standing standing
-	figures  figureBook
+	figures figureBook
 
 	splits sync.Mutex // held by the Split under way
 
@@ -57,6 +56,7 @@ type Shard struct {
 	records  records
 	outcomes outcomes
 	floors   floors
+	reads    reads
 }
 
 // Open starts the replica. It leads once Raft elects it.
@@ -77,6 +77,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.records.book.init()
 	s.outcomes = outcomes{s: s, last: map[[16]byte]lastOutcome{}}
 	s.floors = floors{s: s, of: map[catalog.ID]uint32{}}
+	s.reads = reads{s: s}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())
@@ -93,7 +94,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.stand(); err != nil {
+	if err := s.reads.stand(); err != nil {
 		return nil, err
 	}
 	s.group, err = raftgroup.Start(raftgroup.Config{

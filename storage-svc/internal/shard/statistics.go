@@ -161,7 +161,7 @@ func (s *Shard) summarize(ctx context.Context, op *plan.Statistics, d engine.Dep
 	if err != nil {
 		return nil, err
 	}
-	view, err := s.view(ctx, s.lead.internal(), op.Table, scopeOf(op, s.id))
+	view, err := s.reads.view(ctx, s.lead.internal(), op.Table, scopeOf(op, s.id))
 	if err != nil {
 		return nil, err
 	}

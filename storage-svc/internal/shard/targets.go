@@ -43,7 +43,7 @@ func (st *statement) look(ctx context.Context) (err error) {
 	}
 	req := *st.req
 	req.Txn.Statement = st.tx.statements
-	view, err := st.s.view(ctx, &req, st.table, scopeOf(st.op, st.s.id))
+	view, err := st.s.reads.view(ctx, &req, st.table, scopeOf(st.op, st.s.id))
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (st *statement) scanned(ctx context.Context) (err error) {
 	most := src.Limit
 	req := *st.req
 	req.Txn.Statement = st.tx.statements
-	view, err := s.view(ctx, &req, st.table, scopeOf(st.req.Op, s.id))
+	view, err := s.reads.view(ctx, &req, st.table, scopeOf(st.req.Op, s.id))
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func ReadTogether(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest
 	}
 	ctx, cancel := within(ctx, req)
 	defer cancel()
-	return shards[0].read(ctx, req, sink, shards...)
+	return shards[0].reads.read(ctx, req, sink, shards...)
 }
 
 // views is view for each of the shards that are read together. The caller closes those in
@@ -46,7 +46,7 @@ func views(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen 
 			}
 		}
 		seen[i] = engine.Shard{ID: s.id, Span: sc.span, First: p.First, Last: p.Last}
-		if seen[i].View, err = s.view(ctx, &one, a.Table, sc); err != nil {
+		if seen[i].View, err = s.reads.view(ctx, &one, a.Table, sc); err != nil {
 			return err
 		}
 	}
@@ -65,7 +65,7 @@ func confirmAll(ctx context.Context, shards []*Shard, ts uint64) error {
 			wg.Go(func() { errs[i] = s.group.Confirm(ctx) })
 		}
 	}
-	errs[len(shards)] = shards[0].checkIssued(ctx, ts)
+	errs[len(shards)] = shards[0].reads.checkIssued(ctx, ts)
 	wg.Wait()
 	if err := cmp.Or(errs...); err != nil {
 		return err

@@ -18,9 +18,10 @@ import (
 //
 // Of two that are prepared, and have each written what the other has read, the older one waits and
 // the younger one fails.
-func (s *Shard) unchanged(ctx context.Context, req *wire.ExecuteRequest) (*wire.ExecuteReply, error) {
+func (rd *reads) unchanged(ctx context.Context, req *wire.ExecuteRequest) (*wire.ExecuteReply, error) {
+	s := rd.s
 	for {
-		p, err := s.compare(ctx, req)
+		p, err := rd.compare(ctx, req)
 		if err != nil {
 			return nil, err
 		}
@@ -46,7 +47,8 @@ func errReadChanged() error {
 }
 
 // compare is unchanged as far as transactions are decided. It returns one whose outcome matters.
-func (s *Shard) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prepared, err error) {
+func (rd *reads) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prepared, err error) {
+	s := rd.s
 	table := req.Op.About().Table
 	t, err := s.table(ctx, table)
 	if err != nil {
@@ -62,7 +64,7 @@ func (s *Shard) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prepa
 	sc.doubts = &undecided
 	for i, ts := range [...]uint64{req.Txn.Snapshot, req.ReadTS} {
 		seen[i] = engine.Shard{ID: s.id, Span: sc.span}
-		if seen[i].View, err = s.view(ctx, &wire.ExecuteRequest{Shard: req.Shard, Epoch: req.Epoch, ReadTS: ts}, table, sc); err != nil {
+		if seen[i].View, err = rd.view(ctx, &wire.ExecuteRequest{Shard: req.Shard, Epoch: req.Epoch, ReadTS: ts}, table, sc); err != nil {
 			return nil, err
 		}
 		defer func() { err = errors.Join(err, seen[i].View.Close()) }()

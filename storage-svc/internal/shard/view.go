@@ -14,20 +14,21 @@ import (
 // view returns what a read at the request's timestamp sees: leadership is
 // confirmed, what is in flight at or below the timestamp is applied, and
 // transactions that may have committed at or below it are asked for.
-func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.Table, sc scope) (*mvcc.View, error) {
+func (rd *reads) view(ctx context.Context, req *wire.ExecuteRequest, table plan.Table, sc scope) (*mvcc.View, error) {
+	s := rd.s
 	ts := req.ReadTS
 	if ts == 0 {
 		ts = req.Txn.Snapshot
 	}
 	if ts != 0 {
-		if err := s.checkIssued(ctx, ts); err != nil {
+		if err := rd.checkIssued(ctx, ts); err != nil {
 			return nil, err
 		}
 	}
-	if s.follows(req, ts) {
-		return s.followed(ctx, req, table)
+	if rd.follows(req, ts) {
+		return rd.followed(ctx, req, table)
 	}
-	own, err := s.own(req)
+	own, err := rd.own(req)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +44,7 @@ func (s *Shard) view(ctx context.Context, req *wire.ExecuteRequest, table plan.T
 		return nil, err
 	}
 	for {
-		view, asked, wait, err := s.pin(req, table, ts, own, &sc)
+		view, asked, wait, err := rd.pin(req, table, ts, own, &sc)
 		switch {
 		case err != nil:
 			return nil, err
@@ -97,7 +98,8 @@ type own struct {
 // own returns what the request's transaction has written up to the request's
 // statement, as it is now: layers are not changed once they are sealed, and the
 // area is read as the view is pinned.
-func (s *Shard) own(req *wire.ExecuteRequest) (o own, err error) {
+func (rd *reads) own(req *wire.ExecuteRequest) (o own, err error) {
+	s := rd.s
 	if req.Txn.ID == (plan.TxnID{}) {
 		return o, nil
 	}
@@ -136,7 +138,8 @@ func (s *Shard) own(req *wire.ExecuteRequest) (o own, err error) {
 // pin fixes a view at ts, 0 for the newest. At a timestamp it may return instead
 // a command to wait for first, or the transactions to ask for; at the newest the
 // transactions come beside the view.
-func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own own, sc *scope) (*mvcc.View, []*prepared, *command, error) {
+func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own own, sc *scope) (*mvcc.View, []*prepared, *command, error) {
+	s := rd.s
 	at := ts
 	if ts == 0 {
 		at = mvcc.Newest
@@ -186,7 +189,7 @@ func (s *Shard) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own o
 			return nil, nil, c, nil
 		}
 	}
-	seen, err := s.captured(ts, sc)
+	seen, err := rd.captured(ts, sc)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -216,8 +219,9 @@ type captured struct {
 	ending uint64      // the entry to wait for that ends some
 }
 
-// captured returns what a read finds at ts, 0 for the newest. Caller holds s.mu.
-func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
+// captured returns what a read finds at ts, 0 for the newest. Caller holds Shard.mu.
+func (rd *reads) captured(ts uint64, sc *scope) (c captured, err error) {
+	s := rd.s
 	for _, a := range s.areas.committed {
 		if ts != 0 && ts < a.commit || len(a.colls) > 0 && !a.colls[sc.coll] {
 			continue
@@ -277,7 +281,8 @@ func (s *Shard) captured(ts uint64, sc *scope) (c captured, err error) {
 }
 
 // checkIssued refuses a read at a timestamp that nobody can have been given.
-func (s *Shard) checkIssued(ctx context.Context, ts uint64) error {
+func (rd *reads) checkIssued(ctx context.Context, ts uint64) error {
+	s := rd.s
 	s.mu.Lock()
 	known := s.stamps.issued
 	s.mu.Unlock()
