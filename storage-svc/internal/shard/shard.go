@@ -36,8 +36,6 @@ type Shard struct {
 
 	figures figureBook
 
-	splits sync.Mutex // held by the Split under way
-
 	mu      sync.Mutex                      // guards all below
 	since   time.Time                       // of ready
 	leases  map[catalog.ID]*sequence.Leases // by sequence
@@ -57,6 +55,7 @@ type Shard struct {
 	outcomes outcomes
 	floors   floors
 	reads    reads
+	splitter splitter
 }
 
 // Open starts the replica. It leads once Raft elects it.
@@ -78,6 +77,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.outcomes = outcomes{s: s, last: map[[16]byte]lastOutcome{}}
 	s.floors = floors{s: s, of: map[catalog.ID]uint32{}}
 	s.reads = reads{s: s}
+	s.splitter = splitter{s: s}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+	"sync"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
@@ -76,11 +77,21 @@ const copyPortion = 512 << 10
 // Split splits the shard as sp says. Where ctx ends before, another call goes on from
 // there, at whatever replica leads then. It returns nil once the new shards have
 // taken over, which the shard's epoch shows too.
-func (s *Shard) Split(ctx context.Context, sp catalog.Split) error {
-	if !s.splits.TryLock() {
+func (s *Shard) Split(ctx context.Context, sp catalog.Split) error { return s.splitter.split(ctx, sp) }
+
+// splitter is the leader's side of a split: it proposes the entries, which splitting carries out at
+// every replica. How far it has come is in the state alone.
+type splitter struct {
+	s    *Shard
+	busy sync.Mutex // held by the split under way; taken before Shard.mu
+}
+
+func (x *splitter) split(ctx context.Context, sp catalog.Split) error {
+	s := x.s
+	if !x.busy.TryLock() {
 		return dberr.New(dberr.ObjectInUse, "shard %d is being split", s.id)
 	}
-	defer s.splits.Unlock()
+	defer x.busy.Unlock()
 	first := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, s.id, mvcc.SysFloor))
 	_, end := mvcc.ShardSpan(s.id)
 	begin := func(dst []byte) []byte {
@@ -105,7 +116,7 @@ func (s *Shard) Split(ctx context.Context, sp catalog.Split) error {
 			}
 			op = func(dst []byte) []byte { return appendSplit(dst, opCopy, p.next, upper) }
 		default:
-			return s.cutOver(ctx)
+			return x.cutOver(ctx)
 		}
 		if s.opts.Space != nil {
 			if err := s.opts.Space(); err != nil {
@@ -128,23 +139,24 @@ func appendSplit(dst []byte, kind byte, key, val []byte) []byte {
 // cutOver ends the shard. Transactions that are open have Patience to end, while
 // younger ones wait for the new shards; what is undecided then is awaited. Autocommit
 // goes on until the cut, and after it at the new shards.
-func (s *Shard) cutOver(ctx context.Context) error {
+func (x *splitter) cutOver(ctx context.Context) error {
+	s := x.s
 	defer s.drain.end()
 	if err := s.drain.empty(ctx, Patience); err != nil {
 		return err
 	}
 	for {
-		cmd, undecided, err := s.tryCut()
+		cmd, undecided, err := x.tryCut()
 		if err != nil {
 			return err
 		}
 		if cmd != nil {
-			return s.awaitCut(ctx, cmd)
+			return x.awaitCut(ctx, cmd)
 		}
 		if _, err := s.prepared.ask(ctx, undecided, true); err != nil {
 			return err
 		}
-		if err := s.AwaitAreas(ctx); err != nil {
+		if err := s.areas.await(ctx); err != nil {
 			return err
 		}
 	}
@@ -152,7 +164,8 @@ func (s *Shard) cutOver(ctx context.Context) error {
 
 // tryCut proposes the cut, unless there are transactions that have to be decided or
 // moved before.
-func (s *Shard) tryCut() (cmd *command, undecided []*prepared, err error) {
+func (x *splitter) tryCut() (cmd *command, undecided []*prepared, err error) {
+	s := x.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.lead.ready {
@@ -185,7 +198,8 @@ func (s *Shard) tryCut() (cmd *command, undecided []*prepared, err error) {
 }
 
 // awaitCut waits for the cut. Where it was not made, the shard goes on.
-func (s *Shard) awaitCut(ctx context.Context, cmd *command) error {
+func (x *splitter) awaitCut(ctx context.Context, cmd *command) error {
+	s := x.s
 	s.proposer.send()
 	done := make(chan error, 1)
 	s.tasks.Go(func() {
