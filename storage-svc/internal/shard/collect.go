@@ -13,15 +13,27 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
+// cleaner removes what nobody reads any more: old versions, expired keys, and the spans of what was
+// dropped. Guarded by Shard.mu.
+type cleaner struct {
+	s       *Shard
+	horizon uint64 // no read below it
+}
+
 // RaiseHorizon makes versions that only reads below ts need removable: the
 // horizon goes through the log, so that no replica serves below it. It returns
 // the horizon in force; of a follower, the one that it has applied.
 func (s *Shard) RaiseHorizon(ctx context.Context, ts uint64) (uint64, error) {
+	return s.cleaner.raiseHorizon(ctx, ts)
+}
+
+func (cl *cleaner) raiseHorizon(ctx context.Context, ts uint64) (uint64, error) {
+	s := cl.s
 	cmd, horizon, err := func() (*command, uint64, error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if !s.lead.ready {
-			h, err := s.appliedHorizon()
+			h, err := cl.appliedHorizon()
 			return nil, h, err
 		}
 		for _, p := range s.prepared.byID { // its versions will come at or above minCommit
@@ -30,15 +42,15 @@ func (s *Shard) RaiseHorizon(ctx context.Context, ts uint64) (uint64, error) {
 		for _, a := range s.areas.committed { // they are no versions yet
 			ts = min(ts, a.commit-1)
 		}
-		if ts <= s.horizon {
-			return nil, s.horizon, nil
+		if ts <= cl.horizon {
+			return nil, cl.horizon, nil
 		}
 		ent, err := s.proposer.open()
 		if err != nil {
 			return nil, 0, err
 		}
 		s.proposer.setSystem(ent, mvcc.AppendSystem(nil, s.id, mvcc.SysHorizon), binary.BigEndian.AppendUint64(nil, ts))
-		s.horizon = ts
+		cl.horizon = ts
 		cmd := newCommand()
 		s.proposer.submit(ent, cmd)
 		return cmd, ts, nil
@@ -50,8 +62,8 @@ func (s *Shard) RaiseHorizon(ctx context.Context, ts uint64) (uint64, error) {
 }
 
 // appliedHorizon returns the horizon in the state, 0 without one.
-func (s *Shard) appliedHorizon() (uint64, error) {
-	b, err := mvcc.GetSystem(s.db, mvcc.AppendSystem(nil, s.id, mvcc.SysHorizon))
+func (cl *cleaner) appliedHorizon() (uint64, error) {
+	b, err := mvcc.GetSystem(cl.s.db, mvcc.AppendSystem(nil, cl.s.id, mvcc.SysHorizon))
 	if err != nil || b == nil {
 		return 0, err
 	}
@@ -66,12 +78,16 @@ func (s *Shard) appliedHorizon() (uint64, error) {
 // need not be durable, nor the same on every replica. What keeps no versions and
 // expired before the horizon goes through the log, as a write may bring it back.
 func (s *Shard) Collect(ctx context.Context, horizon uint64) error {
-	lower, upper := mvcc.ShardSpan(s.id)
-	c := collector{s: s, horizon: horizon, next: lower, upper: upper}
+	return s.cleaner.collect(ctx, horizon)
+}
+
+func (cl *cleaner) collect(ctx context.Context, horizon uint64) error {
+	lower, upper := mvcc.ShardSpan(cl.s.id)
+	c := collector{s: cl.s, horizon: horizon, next: lower, upper: upper}
 	for ctx.Err() == nil {
 		done, err := c.portion()
 		if err == nil {
-			err = s.expire(ctx, c.expired, c.expiredBy())
+			err = cl.expire(ctx, c.expired, c.expiredBy())
 		}
 		if err != nil || done {
 			return err
@@ -83,18 +99,19 @@ func (s *Shard) Collect(ctx context.Context, horizon uint64) error {
 
 // expire deletes the keys that have expired by then, as far as they still are
 // what they were and nobody has them locked.
-func (s *Shard) expire(ctx context.Context, prefixes [][]byte, by int64) error {
+func (cl *cleaner) expire(ctx context.Context, prefixes [][]byte, by int64) error {
 	if len(prefixes) == 0 {
 		return nil
 	}
-	cmd, err := s.tryExpire(prefixes, by)
+	cmd, err := cl.tryExpire(prefixes, by)
 	if err != nil {
 		return err
 	}
-	return s.proposer.waitFor(ctx, cmd, false)
+	return cl.s.proposer.waitFor(ctx, cmd, false)
 }
 
-func (s *Shard) tryExpire(prefixes [][]byte, by int64) (cmd *command, err error) {
+func (cl *cleaner) tryExpire(prefixes [][]byte, by int64) (cmd *command, err error) {
+	s := cl.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.lead.ready {

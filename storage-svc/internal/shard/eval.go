@@ -244,7 +244,7 @@ func (e *eval) Snapshot() uint64 {
 }
 
 // Horizon returns the shard's.
-func (e *eval) Horizon() uint64 { return e.s.horizon }
+func (e *eval) Horizon() uint64 { return e.s.cleaner.horizon }
 
 // KeyShares returns how many KEY SHARE locks the transaction has taken.
 func (e *eval) KeyShares() int {

@@ -38,25 +38,25 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		lower, upper := mvcc.CollectionSpan(s.id, op.Table.ID)
 		switch t.Desc().Life {
 		case catalog.Dropping:
-			return s.purge(ctx, req, lower, upper, plan.Table{})
+			return s.cleaner.purge(ctx, req, lower, upper, plan.Table{})
 		case catalog.Building:
-			return s.purge(ctx, req, lower, upper, op.Table)
+			return s.cleaner.purge(ctx, req, lower, upper, op.Table)
 		}
 		return s.write(ctx, req, sink)
 	case *plan.DropIndex:
-		if err := s.unused(ctx, op.Collection, op.Index); err != nil {
+		if err := s.cleaner.unused(ctx, op.Collection, op.Index); err != nil {
 			return nil, err
 		}
 		lower, upper := mvcc.IndexSpan(s.id, op.Collection, op.Index, nil, nil)
-		return s.purge(ctx, req, lower, upper, plan.Table{})
+		return s.cleaner.purge(ctx, req, lower, upper, plan.Table{})
 	case *plan.Owners:
 		return s.reads.owners(ctx, req, op, sink)
 	case *plan.DropKeys:
-		if err := s.unclaimed(op.Keys); err != nil {
+		if err := s.cleaner.unclaimed(op.Keys); err != nil {
 			return nil, err
 		}
 		lower, upper := mvcc.CollectionSpan(s.id, op.Keys)
-		return s.purge(ctx, req, lower, upper, plan.Table{})
+		return s.cleaner.purge(ctx, req, lower, upper, plan.Table{})
 	case *plan.DrawValues:
 		s.grant(op.Table.ID, op.Gateway)
 		return s.write(ctx, req, sink)

@@ -137,7 +137,7 @@ func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) erro
 // adopt takes over what was loaded. Caller holds Shard.mu.
 func (ld *lead) adopt(l *loaded) {
 	s := ld.s
-	s.floors.of, s.horizon, s.outcomes.last = l.floors, l.horizon, l.outcomes
+	s.floors.of, s.cleaner.horizon, s.outcomes.last = l.floors, l.horizon, l.outcomes
 	s.keeper.close()
 	s.keeper = newKeeper(s, l.claims)
 	s.prepared.adopt(l)

@@ -13,13 +13,13 @@ import (
 
 // unused refuses to purge what is no index, or one that is read. It waits a
 // little for the catalog, which may be behind.
-func (s *Shard) unused(ctx context.Context, coll, index catalog.ID) error {
+func (cl *cleaner) unused(ctx context.Context, coll, index catalog.ID) error {
 	if coll == 0 || index == 0 || index+1 == 0 {
 		return dberr.New(dberr.Internal, "%d of collection %d is no index", index, coll)
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	for snap := s.opts.Catalog.Current(); ; {
+	for snap := cl.s.opts.Catalog.Current(); ; {
 		d := snap.Collection(coll)
 		if d == nil {
 			return nil
@@ -29,15 +29,15 @@ func (s *Shard) unused(ctx context.Context, coll, index catalog.ID) error {
 			return nil
 		}
 		var err error
-		if snap, err = s.opts.Catalog.Newer(ctx, snap.Version); err != nil {
+		if snap, err = cl.s.opts.Catalog.Newer(ctx, snap.Version); err != nil {
 			return dberr.New(dberr.ObjectInUse, "index %q is in use", x.Name)
 		}
 	}
 }
 
 // unclaimed refuses to remove claims that an index still uses.
-func (s *Shard) unclaimed(keys catalog.ID) error {
-	for _, c := range s.opts.Catalog.Current().AllCollections() {
+func (cl *cleaner) unclaimed(keys catalog.ID) error {
+	for _, c := range cl.s.opts.Catalog.Current().AllCollections() {
 		if c.ID == keys {
 			return dberr.New(dberr.Internal, "%d is no index's keys", keys)
 		}
@@ -55,27 +55,28 @@ func (s *Shard) unclaimed(keys catalog.ID) error {
 // entry makes its version the floor, so that nothing comes after it that was written
 // by a version before. Each version purges once: a request that is late, or repeated,
 // must not remove what was written since.
-func (s *Shard) purge(ctx context.Context, req *wire.ExecuteRequest, lower, upper []byte, building plan.Table) (*wire.ExecuteReply, error) {
-	cmd, removed, err := s.tryPurge(req, lower, upper, building)
+func (cl *cleaner) purge(ctx context.Context, req *wire.ExecuteRequest, lower, upper []byte, building plan.Table) (*wire.ExecuteReply, error) {
+	cmd, removed, err := cl.tryPurge(req, lower, upper, building)
 	for removed != nil {
 		select {
 		case <-removed:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		cmd, removed, err = s.tryPurge(req, lower, upper, building)
+		cmd, removed, err = cl.tryPurge(req, lower, upper, building)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := s.proposer.waitFor(ctx, cmd, true); err != nil {
+	if err := cl.s.proposer.waitFor(ctx, cmd, true); err != nil {
 		return nil, err
 	}
-	return s.reply(), nil
+	return cl.s.reply(), nil
 }
 
 // tryPurge queues the removal, or returns what is closed once it can be tried again.
-func (s *Shard) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, building plan.Table) (*command, <-chan struct{}, error) {
+func (cl *cleaner) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, building plan.Table) (*command, <-chan struct{}, error) {
+	s := cl.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.lead.check(req); err != nil {

@@ -36,10 +36,9 @@ type Shard struct {
 
 	figures figureBook
 
-	mu      sync.Mutex                      // guards all below
-	since   time.Time                       // of ready
-	leases  map[catalog.ID]*sequence.Leases // by sequence
-	horizon uint64                          // no read below it
+	mu     sync.Mutex                      // guards all below
+	since  time.Time                       // of ready
+	leases map[catalog.ID]*sequence.Leases // by sequence
 
 	locks    lockTable
 	keeper   *keeper
@@ -56,6 +55,7 @@ type Shard struct {
 	floors   floors
 	reads    reads
 	splitter splitter
+	cleaner  cleaner
 }
 
 // Open starts the replica. It leads once Raft elects it.
@@ -78,6 +78,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.floors = floors{s: s, of: map[catalog.ID]uint32{}}
 	s.reads = reads{s: s}
 	s.splitter = splitter{s: s}
+	s.cleaner = cleaner{s: s}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())

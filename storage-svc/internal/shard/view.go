@@ -180,7 +180,7 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 		return nil, nil, nil, err
 	}
 	if ts != 0 {
-		if ts < s.horizon {
+		if ts < s.cleaner.horizon {
 			return nil, nil, nil, dberr.New(dberr.SnapshotTooOld, "versions of that time have been removed")
 		}
 		// First the mark that makes later writes come after, then what is in flight.
