@@ -58,12 +58,12 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		lower, upper := mvcc.CollectionSpan(s.id, op.Keys)
 		return s.cleaner.purge(ctx, req, lower, upper, plan.Table{})
 	case *plan.DrawValues:
-		s.grant(op.Table.ID, op.Gateway)
+		s.leases.grant(op.Table.ID, op.Gateway)
 		return s.write(ctx, req, sink)
 	case *plan.ReadSequence:
-		return s.readSequence(ctx, req, op, sink)
+		return s.leases.readSequence(ctx, req, op, sink)
 	case *plan.SetSequence:
-		return s.setSequence(ctx, req, op, sink)
+		return s.leases.setSequence(ctx, req, op, sink)
 	case *plan.Size:
 		return s.size(ctx, req, op, sink)
 	case *plan.Statistics:

@@ -4,10 +4,8 @@ import (
 	"context"
 	"time"
 
-	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/raftgroup"
-	"nodedb.internal/services/sequence"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/state"
 )
@@ -132,7 +130,8 @@ func (ld *lead) lead(term uint64) error {
 	s.stamps.learn(ts)
 	s.stamps.use(ts)
 	ld.adopt(loaded)
-	ld.ready, s.since, s.leases = true, now(), map[catalog.ID]*sequence.Leases{}
+	ld.ready = true
+	s.leases.beginRun()
 	s.areas.sweep()
 	ld.changed()
 	if s.opts.Led != nil {

@@ -36,9 +36,7 @@ type Shard struct {
 
 	figures figureBook
 
-	mu     sync.Mutex                      // guards all below
-	since  time.Time                       // of ready
-	leases map[catalog.ID]*sequence.Leases // by sequence
+	mu sync.Mutex // guards all below
 
 	locks    lockTable
 	keeper   *keeper
@@ -56,14 +54,14 @@ type Shard struct {
 	reads    reads
 	splitter splitter
 	cleaner  cleaner
+	leases   leases
 }
 
 // Open starts the replica. It leads once Raft elects it.
 func Open(id uint32, o Options) (*Shard, error) {
 	s := &Shard{
 		id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics,
-		leases: map[catalog.ID]*sequence.Leases{},
-		locks:  lockTable{m: map[string]*rowLock{}, detector: o.Detector},
+		locks: lockTable{m: map[string]*rowLock{}, detector: o.Detector},
 	}
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
 	s.orphans = orphanage{s: s}
@@ -79,6 +77,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.reads = reads{s: s}
 	s.splitter = splitter{s: s}
 	s.cleaner = cleaner{s: s}
+	s.leases = leases{s: s, bySequence: map[catalog.ID]*sequence.Leases{}}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())
