@@ -67,7 +67,7 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	case *plan.Size:
 		return s.size(ctx, req, op, sink)
 	case *plan.Statistics:
-		return s.statistics(ctx, req, op, sink)
+		return s.statistics.answer(ctx, req, op, sink)
 	case *plan.BackfillKeys:
 		return s.write(ctx, req, sink)
 	case *plan.BackfillIndex:

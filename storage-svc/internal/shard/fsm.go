@@ -116,7 +116,7 @@ func (f *fsm) write(b *pebble.Batch) error {
 	if err := b.Set(f.key, f.applied.Append(nil), nil); err != nil {
 		return err
 	}
-	f.s.figures.count(b)
+	f.s.statistics.figures.count(b)
 	return f.s.db.Apply(b, pebble.NoSync)
 }
 

@@ -34,27 +34,26 @@ type Shard struct {
 	close   context.CancelFunc
 	tasks   sync.WaitGroup
 
-	figures figureBook
-
 	mu sync.Mutex // guards all below
 
-	locks    lockTable
-	keeper   *keeper
-	stamps   timestamps
-	proposer proposer
-	orphans  orphanage
-	lead     lead
-	txns     openTxns
-	drain    drain
-	areas    earlyAreas
-	prepared preparedTxns
-	records  records
-	outcomes outcomes
-	floors   floors
-	reads    reads
-	splitter splitter
-	cleaner  cleaner
-	leases   leases
+	locks      lockTable
+	keeper     *keeper
+	stamps     timestamps
+	proposer   proposer
+	orphans    orphanage
+	lead       lead
+	txns       openTxns
+	drain      drain
+	areas      earlyAreas
+	prepared   preparedTxns
+	records    records
+	outcomes   outcomes
+	floors     floors
+	reads      reads
+	splitter   splitter
+	cleaner    cleaner
+	leases     leases
+	statistics statistics
 }
 
 // Open starts the replica. It leads once Raft elects it.
@@ -78,6 +77,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.splitter = splitter{s: s}
 	s.cleaner = cleaner{s: s}
 	s.leases = leases{s: s, bySequence: map[catalog.ID]*sequence.Leases{}}
+	s.statistics = statistics{s: s}
 	s.keeper = newKeeper(s, nil)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())

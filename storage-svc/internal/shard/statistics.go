@@ -39,19 +39,26 @@ func (t Turn) take(ctx context.Context, work func()) {
 	<-t
 }
 
-// statistics answers with the figures of a table.
-func (s *Shard) statistics(ctx context.Context, req *wire.ExecuteRequest, op *plan.Statistics, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+// statistics makes the figures of tables and answers with them. They have locks of their own.
+type statistics struct {
+	s       *Shard
+	figures figureBook
+}
+
+// answer answers with the figures of a table.
+func (st *statistics) answer(ctx context.Context, req *wire.ExecuteRequest, op *plan.Statistics, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	s := st.s
 	s.mu.Lock()
 	term, err := s.lead.term, s.lead.check(req)
 	s.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	f := s.figures.of(op.Table.ID, term, req.Epoch, s.opts.Catalog.Current())
+	f := st.figures.of(op.Table.ID, term, req.Epoch, s.opts.Catalog.Current())
 	if op.Effort == plan.Analyze {
-		err = s.survey(ctx, op, f)
+		err = st.survey(ctx, op, f)
 	} else {
-		err = s.glance(ctx, op, f)
+		err = st.glance(ctx, op, f)
 	}
 	if err != nil {
 		return nil, err
@@ -62,7 +69,7 @@ func (s *Shard) statistics(ctx context.Context, req *wire.ExecuteRequest, op *pl
 		row[2] = value.NewString(value.Bytea, f.summary)
 	}
 	if !f.queued && f.due(op.Table.Version) {
-		f.queued = s.surveyLater(op.Table, f)
+		f.queued = st.surveyLater(op.Table, f)
 	}
 	f.mu.Unlock()
 	if sink != nil {
@@ -76,14 +83,14 @@ func (s *Shard) statistics(ctx context.Context, req *wire.ExecuteRequest, op *pl
 }
 
 // glance sees to it that the figures have about the right number of rows.
-func (s *Shard) glance(ctx context.Context, op *plan.Statistics, f *figures) error {
+func (st *statistics) glance(ctx context.Context, op *plan.Statistics, f *figures) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if op.Effort == plan.AsKept && !f.farOff() {
 		return nil
 	}
 	changes := f.changes.Load()
-	sum, err := s.summarize(ctx, op, engine.Glance)
+	sum, err := st.summarize(ctx, op, engine.Glance)
 	if err != nil {
 		return err
 	}
@@ -96,16 +103,16 @@ func (s *Shard) glance(ctx context.Context, op *plan.Statistics, f *figures) err
 }
 
 // survey makes the figures anew. Meanwhile the old ones are served.
-func (s *Shard) survey(ctx context.Context, op *plan.Statistics, f *figures) error {
+func (st *statistics) survey(ctx context.Context, op *plan.Statistics, f *figures) error {
 	f.mu.Lock()
 	stamp, changes := f.stamp, f.changes.Load()
 	f.mu.Unlock()
 	// Later glances are held against this one, which errs as they do.
-	glanced, err := s.summarize(ctx, op, engine.Glance)
+	glanced, err := st.summarize(ctx, op, engine.Glance)
 	if err != nil {
 		return err
 	}
-	sum, err := s.summarize(ctx, op, engine.Survey)
+	sum, err := st.summarize(ctx, op, engine.Survey)
 	if err != nil {
 		return err
 	}
@@ -129,24 +136,26 @@ func (f *figures) keep(sum *stats.Summary, t plan.Table, changes int64) {
 }
 
 // surveyLater reports whether a survey will come.
-func (s *Shard) surveyLater(t plan.Table, f *figures) bool {
+func (st *statistics) surveyLater(t plan.Table, f *figures) bool {
+	s := st.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.lead.ready || s.opts.Surveys == nil {
 		return false
 	}
-	s.tasks.Go(func() { s.opts.Surveys.take(s.closing, func() { s.surveyQueued(t, f) }) })
+	s.tasks.Go(func() { s.opts.Surveys.take(s.closing, func() { st.surveyQueued(t, f) }) })
 	return true
 }
 
-func (s *Shard) surveyQueued(t plan.Table, f *figures) {
+func (st *statistics) surveyQueued(t plan.Table, f *figures) {
+	s := st.s
 	f.mu.Lock()
 	due := f.due(t.Version)
 	f.mu.Unlock()
 	if due && s.opts.Catalog.Current().At(t.ID, t.Version) != nil {
 		ctx, cancel := context.WithTimeout(s.closing, time.Minute)
 		defer cancel()
-		if err := s.survey(ctx, &plan.Statistics{Table: t}, f); err != nil {
+		if err := st.survey(ctx, &plan.Statistics{Table: t}, f); err != nil {
 			s.log.Debug("cannot survey a table", "shard", s.id, "table", t.ID, "error", err)
 		}
 	}
@@ -156,7 +165,8 @@ func (s *Shard) surveyQueued(t plan.Table, f *figures) {
 }
 
 // summarize looks at the newest rows.
-func (s *Shard) summarize(ctx context.Context, op *plan.Statistics, d engine.Depth) (*stats.Summary, error) {
+func (st *statistics) summarize(ctx context.Context, op *plan.Statistics, d engine.Depth) (*stats.Summary, error) {
+	s := st.s
 	t, err := s.table(ctx, op.Table)
 	if err != nil {
 		return nil, err
