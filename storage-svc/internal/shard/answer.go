@@ -66,18 +66,21 @@ func (pr *proposer) committedFirst(entries []*raft.Log) (answered bool) {
 	return answered
 }
 
+// reached notes how far the state has come.
+func (pr *proposer) reached(a state.Applied) {
+	pr.appliedIndex.Store(a.Index)
+	pr.appliedTerm.Store(a.Term)
+}
+
 // complete answers the commands of applied entries. An entry of our run that was
 // dropped ends the run.
 func (pr *proposer) complete(done []completion, a state.Applied) {
 	s := pr.s
 	s.reads.standing.end()
-	pr.appliedIndex.Store(a.Index)
-	pr.appliedTerm.Store(a.Term)
+	pr.reached(a)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a.Epoch != 0 {
-		s.lead.epoch = a.Epoch
-	}
+	s.lead.reached(a)
 	for _, d := range done {
 		s.orphans.settle(d)
 		if d.run != s.lead.run || len(pr.flying) == 0 || pr.flying[0].number != d.number {

@@ -68,7 +68,7 @@ func (s *Shard) Transfer(ctx context.Context, node string, patience time.Duratio
 }
 
 // empty waits until no transaction is open: those that were begun by now have until
-// patience to end, younger ones are sent to wait until end.
+// patience to end, younger ones are sent to wait until drain.end.
 // Autocommit goes on throughout.
 func (d *drain) empty(ctx context.Context, patience time.Duration) error {
 	s := d.s

@@ -126,6 +126,13 @@ func (fl *floors) set(ent *entry, id catalog.ID, version uint32) {
 	fl.of[id] = version
 }
 
+// applied follows a floor that is in the state.
+func (fl *floors) applied(id catalog.ID, version uint32) {
+	fl.s.mu.Lock()
+	defer fl.s.mu.Unlock()
+	fl.of[id] = max(fl.of[id], version)
+}
+
 // check refuses plans that are older than the collection's floor. Caller
 // holds Shard.mu.
 func (fl *floors) check(id catalog.ID, version uint32) error {

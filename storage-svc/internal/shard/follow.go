@@ -50,7 +50,6 @@ func (st *standing) end() {
 // note follows a write of a key of the shard's own, without its header; set is false where
 // it is deleted.
 func (rd *reads) note(kind mvcc.System, key, val []byte, set bool) {
-	s := rd.s
 	switch kind {
 	case mvcc.SysMark, mvcc.SysArea: // whose keys differ in length
 		rd.standing.begin()
@@ -61,10 +60,7 @@ func (rd *reads) note(kind mvcc.System, key, val []byte, set bool) {
 		}
 	case mvcc.SysFloor:
 		rd.standing.begin()
-		id := catalog.ID(binary.BigEndian.Uint32(key))
-		s.mu.Lock()
-		s.floors.of[id] = max(s.floors.of[id], binary.BigEndian.Uint32(val))
-		s.mu.Unlock()
+		rd.s.floors.applied(catalog.ID(binary.BigEndian.Uint32(key)), binary.BigEndian.Uint32(val))
 	}
 }
 

@@ -88,13 +88,10 @@ func (f *fsm) restored(a state.Applied) (err error) {
 // term reads marks, floors and horizon from the state.
 func (ld *lead) installed(a state.Applied) {
 	s := ld.s
-	s.proposer.appliedIndex.Store(a.Index)
-	s.proposer.appliedTerm.Store(a.Term)
+	s.proposer.reached(a)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a.Epoch != 0 {
-		ld.epoch = a.Epoch
-	}
+	ld.reached(a)
 	ld.ready = false
 	ld.endRun()
 	s.orphans.settleInstalled(a)

@@ -196,6 +196,13 @@ func (ld *lead) restart() {
 	}
 }
 
+// reached takes the epoch of the state, once that has one. Caller holds Shard.mu.
+func (ld *lead) reached(a state.Applied) {
+	if a.Epoch != 0 {
+		ld.epoch = a.Epoch
+	}
+}
+
 // check refuses a request that this replica cannot evaluate. Caller holds Shard.mu.
 func (ld *lead) check(req *wire.ExecuteRequest) error {
 	if req.Epoch < ld.epoch || ld.ready && req.Epoch > ld.epoch {

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/lock"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -91,7 +92,7 @@ func (ld *lead) load() (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.claims, err = s.loadClaims(); err != nil {
+	if l.claims, err = ld.loadClaims(); err != nil {
 		return nil, err
 	}
 	t := now()
@@ -142,4 +143,17 @@ func (ld *lead) adopt(l *loaded) {
 	s.keeper = newKeeper(s, l.claims)
 	s.prepared.adopt(l)
 	s.areas.adopt(l)
+}
+
+// loadClaims reads the keeper's claims that were granted.
+func (ld *lead) loadClaims() (all []lock.Claim, err error) {
+	err = ld.s.eachSystem(mvcc.SysLock, func(key, val []byte) error {
+		claims, err := wire.UnpackClaims(val)
+		if err != nil {
+			return dberr.Wrap(err, dberr.DataCorrupted, "lock %x has an unknown form", key)
+		}
+		all = append(all, claims...)
+		return nil
+	})
+	return all, err
 }

@@ -11,7 +11,6 @@ import (
 	"nodedb.internal/services/transport/capacity"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
 // claimsInRow is how many claims travel together.
@@ -22,7 +21,7 @@ const claimsInRow = 1024
 func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
 	run := s.lead.run
-	answer, err := s.keep(ctx, req, op)
+	answer, err := s.keeper.keep(ctx, req, op)
 	stored := s.proposer.settled(s.keeper.entry)
 	s.mu.Unlock()
 	if err != nil && dberr.CodeOf(err) != dberr.LockNotAvailable {
@@ -47,12 +46,12 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	return s.reply(), nil
 }
 
-// keep does what the keeper is asked for. Caller holds s.mu, which is let go during waits.
-func (s *Shard) keep(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Claim, err error) {
-	if err := s.lead.check(req); err != nil {
+// keep does what the keeper is asked for. Caller holds Shard.mu, which is let go during waits.
+func (k *keeper) keep(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Claim, err error) {
+	if err := k.s.lead.check(req); err != nil {
 		return nil, err
 	}
-	switch k := s.keeper; op.Verb {
+	switch op.Verb {
 	case lock.Acquire, lock.Try:
 		return k.acquire(ctx, op)
 	case lock.Watch:
@@ -151,17 +150,4 @@ func (k *keeper) await(ctx context.Context, event <-chan struct{}, most time.Dur
 		return k.s.lead.errNotLeader()
 	}
 	return err
-}
-
-// loadClaims reads those that were granted.
-func (s *Shard) loadClaims() (all []lock.Claim, err error) {
-	err = s.eachSystem(mvcc.SysLock, func(key, val []byte) error {
-		claims, err := wire.UnpackClaims(val)
-		if err != nil {
-			return dberr.Wrap(err, dberr.DataCorrupted, "lock %x has an unknown form", key)
-		}
-		all = append(all, claims...)
-		return nil
-	})
-	return all, err
 }

@@ -278,7 +278,7 @@ func (pr *proposer) send() {
 }
 
 // proposeAll hands entries of the queue to raft, as far as they may go. Caller holds
-// s.proposer.proposing.
+// pr.proposing.
 func (pr *proposer) proposeAll() {
 	for e := pr.takeEntry(); e != nil; e = pr.takeEntry() {
 		parts := e.header().proposals(e.data, pr.s.opts.Log.Log().MaxEntry())

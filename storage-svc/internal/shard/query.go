@@ -34,7 +34,8 @@ func (rd *reads) newQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan
 }
 
 // runQuery fixes the view that q needs, and hands its batches to sink.
-func (rd *reads) runQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, q engine.Query, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
+func (rd *reads) runQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, q engine.Query,
+	sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
 	s := rd.s
 	sc := scope{coll: a.Table.ID, keys: q.Keys()}
 	if sc.keys == nil {

@@ -15,7 +15,7 @@ import (
 // leader's memory alone: a run reckons with leases that were granted before it. Guarded by Shard.mu.
 type leases struct {
 	s          *Shard
-	since      time.Time // the run is ready
+	since      time.Time // when the run became ready
 	bySequence map[catalog.ID]*sequence.Leases
 }
 

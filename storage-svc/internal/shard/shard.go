@@ -18,7 +18,8 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// Shard is one replica of a shard. It is safe for concurrent use.
+// Shard is one replica of a shard: its parts, their lifecycle, and the dispatch of operations to them.
+// It is safe for concurrent use.
 type Shard struct {
 	id   uint32
 	opts Options
@@ -34,39 +35,39 @@ type Shard struct {
 	close   context.CancelFunc
 	tasks   sync.WaitGroup
 
-	mu sync.Mutex // guards all below
+	// mu is the one mutex under which writes are evaluated (docs/decisions/003). It guards the fields
+	// of all parts, but for those of which a part says otherwise.
+	mu sync.Mutex
 
-	locks      lockTable
-	keeper     *keeper
+	lead       lead
 	stamps     timestamps
 	proposer   proposer
 	orphans    orphanage
-	lead       lead
 	txns       openTxns
-	drain      drain
+	locks      lockTable
+	keeper     *keeper // a new one for each run
 	areas      earlyAreas
 	prepared   preparedTxns
 	records    records
 	outcomes   outcomes
 	floors     floors
 	reads      reads
-	splitter   splitter
-	cleaner    cleaner
 	leases     leases
 	statistics statistics
+	drain      drain
+	splitter   splitter
+	cleaner    cleaner
 }
 
-// Open starts the replica. It leads once Raft elects it.
-func Open(id uint32, o Options) (*Shard, error) {
-	s := &Shard{
-		id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics,
-		locks: lockTable{m: map[string]*rowLock{}, detector: o.Detector},
-	}
+// newShard connects the parts.
+func newShard(id uint32, o Options) *Shard {
+	s := &Shard{id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics}
+	s.lead = lead{s: s, news: make(chan struct{})}
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
 	s.orphans = orphanage{s: s}
-	s.lead = lead{s: s, news: make(chan struct{})}
 	s.txns = openTxns{s: s, byID: map[plan.TxnID]*txn{}}
-	s.drain = drain{s: s}
+	s.locks = lockTable{m: map[string]*rowLock{}, detector: o.Detector}
+	s.keeper = newKeeper(s, nil)
 	s.areas = earlyAreas{s: s}
 	s.prepared = preparedTxns{s: s, byID: map[plan.TxnID]*prepared{}}
 	s.records = records{s: s}
@@ -74,11 +75,17 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.outcomes = outcomes{s: s, last: map[[16]byte]lastOutcome{}}
 	s.floors = floors{s: s, of: map[catalog.ID]uint32{}}
 	s.reads = reads{s: s}
-	s.splitter = splitter{s: s}
-	s.cleaner = cleaner{s: s}
 	s.leases = leases{s: s, bySequence: map[catalog.ID]*sequence.Leases{}}
 	s.statistics = statistics{s: s}
-	s.keeper = newKeeper(s, nil)
+	s.drain = drain{s: s}
+	s.splitter = splitter{s: s}
+	s.cleaner = cleaner{s: s}
+	return s
+}
+
+// Open starts the replica. It leads once Raft elects it.
+func Open(id uint32, o Options) (*Shard, error) {
+	s := newShard(id, o)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.closing, s.close = context.WithCancel(context.Background())
 	a, err := o.DB.Applied(id)
@@ -88,8 +95,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	if s.lead.epoch = a.Epoch; s.lead.epoch == 0 {
 		s.lead.epoch = o.Epoch // until the first entry is applied
 	}
-	s.proposer.appliedIndex.Store(a.Index)
-	s.proposer.appliedTerm.Store(a.Term)
+	s.proposer.reached(a)
 	split, err := loadSplit(s.ctx, o.DB, id, false)
 	if err != nil {
 		return nil, err

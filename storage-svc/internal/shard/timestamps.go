@@ -24,7 +24,7 @@ func (t *timestamps) use(ts uint64) { t.maxRead = max(t.maxRead, ts) }
 
 // assign returns the next timestamp to give to a write, given a fresh one; ok is
 // false if the oracle's next one might lie below it, and a fresher one must be
-// fetched. Caller holds Shard.mu.
+// fetched.
 func (t *timestamps) assign(fresh uint64) (ts uint64, ok bool) {
 	t.learn(fresh)
 	ts = max(fresh, t.maxRead+1)
