@@ -39,7 +39,7 @@ type scan struct {
 	coll  catalog.ID
 	now   int64
 	walk  *engine.Walker // nil before the first batch
-	batch *value.Batch
+	batch value.Batch
 	done  bool
 }
 
@@ -52,9 +52,8 @@ func (c *scan) Next(ctx context.Context, s engine.Shard) (_ *value.Batch, err er
 		if c.walk, err = engine.NewWalker(c.coll, s); err != nil {
 			return nil, err
 		}
-		c.batch = value.NewBatch(scanTypes, 0)
 	}
-	b := c.batch
+	b := &c.batch
 	b.Reset(scanTypes)
 	for bytes := 0; !c.done && b.N < exec.BatchRows && bytes < exec.BatchBytes; {
 		prefix, v, ok, err := c.walk.Next(ctx)
