@@ -27,7 +27,7 @@ func (s *shard) preparedInOrder() []*prepared {
 	return ps
 }
 
-// commit is Shard.commit and tryCommit: everything in one entry.
+// commit is openTxns.commit and tryCommit: everything in one entry.
 func (s *shard) commit(p *proc, tx *txn, epoch uint64, others []int, k key, id int) (*reply, error) {
 	for {
 		fresh, err := s.fetch(p)
@@ -107,7 +107,7 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 	return r, cmd, true, false, nil
 }
 
-// commitOp is Shard.commitOp and findCommit.
+// commitOp is openTxns.commitOp and findCommit.
 func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, others []int, k key) (*reply, error) {
 	if err := s.check(epoch); err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, others []int
 	return r, err
 }
 
-// prepare is Shard.prepare and tryPrepare.
+// prepare is preparedTxns.prepare and tryPrepare.
 func (s *shard) prepare(p *proc, epoch uint64, id, anchor, statements int) (*reply, error) {
 	for {
 		fresh, err := s.fetch(p)
@@ -207,7 +207,7 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 	return &reply{minCommit: minCommit}, cmd, false, nil
 }
 
-// setRecord is Shard.setRecord.
+// setRecord is records.set.
 func (s *shard) setRecord(e *entry, id int, commit uint64, participants []int) {
 	at := max(commit, s.maxRead, s.issued)
 	s.set(e, recordKey(id), 0, &record{commit: commit, at: at, participants: participants})
@@ -221,7 +221,7 @@ func (s *shard) setRecord(e *entry, id int, commit uint64, participants []int) {
 	})
 }
 
-// decide is Shard.decide and tryDecide of an abort. The first outcome wins. It fetches a
+// decide is records.decide and tryDecide of an abort. The first outcome wins. It fetches a
 // timestamp, so that its record is as young as it is.
 func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 	fresh, err := s.fetch(p)
@@ -254,7 +254,7 @@ func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 	return r, nil
 }
 
-// end is Shard.end and endPrepared.
+// end is preparedTxns.end and endPrepared.
 func (s *shard) end(e *entry, pr *prepared, commit uint64) {
 	if pr.ending != 0 {
 		return
@@ -288,7 +288,7 @@ func (s *shard) end(e *entry, pr *prepared, commit uint64) {
 	})
 }
 
-// resolve is Shard.resolve and tryResolve for one outcome.
+// resolve is preparedTxns.resolve and tryResolve for one outcome.
 func (s *shard) resolve(p *proc, epoch uint64, id int, commit uint64) error {
 	if err := s.check(epoch); err != nil {
 		return err
@@ -311,7 +311,7 @@ func (s *shard) resolve(p *proc, epoch uint64, id int, commit uint64) error {
 	return p.waitFor(cmd, true)
 }
 
-// inquire is Shard.inquire and tryInquire.
+// inquire is records.inquire and tryInquire.
 func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error) {
 	for {
 		if err := s.check(epoch); err != nil {
@@ -346,7 +346,7 @@ func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error
 	}
 }
 
-// learn is Shard.learn: it asks for the outcome of pr, and carries it out.
+// learn is preparedTxns.learn: it asks for the outcome of pr, and carries it out.
 func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err error) {
 	known, commit := pr.known, pr.commit
 	if !known {
@@ -373,7 +373,7 @@ func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err erro
 	return commit, nil
 }
 
-// pursue is Shard.pursue.
+// pursue is preparedTxns.pursue.
 func (s *shard) pursue(pr *prepared) {
 	if pr.asking || pr.ending != 0 || s.m.broken == NeverRecovered {
 		return

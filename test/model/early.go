@@ -84,7 +84,7 @@ func (s *state) applyArea(m *Model, g *group, number int, val any, first bool) {
 	}
 }
 
-// quiet is Shard.setQuiet for what concerns an area.
+// quiet is proposer.setQuiet for what concerns an area.
 func (e *entry) quiet(number int, val any) {
 	e.writes = append(e.writes, write{key: areaKeyOf(number), val: val})
 }
@@ -98,7 +98,7 @@ func (s *shard) own(tx *txn, key string) ([]int, bool) {
 	return val, ok
 }
 
-// ownAll is Shard.own: all that tx has written.
+// ownAll is reads.own: all that tx has written.
 func (s *shard) ownAll(tx *txn) map[string][]int {
 	if tx.area == nil {
 		return tx.overlay
@@ -118,7 +118,7 @@ func (s *state) writesOf(number int) map[string][]int {
 	return nil
 }
 
-// writeOut is Shard.writeOut: what is written out stays in memory until it is
+// writeOut is earlyAreas.writeOut: what is written out stays in memory until it is
 // applied, and so do its locks.
 func (s *shard) writeOut(e *entry, tx *txn) {
 	if tx.area == nil {
@@ -142,7 +142,7 @@ func (s *shard) writeOut(e *entry, tx *txn) {
 	}
 }
 
-// commitArea is Shard.commitArea.
+// commitArea is earlyAreas.commitArea.
 func (s *shard) commitArea(e *entry, tx *txn, commit uint64) {
 	a := tx.area
 	if a == nil {
@@ -163,7 +163,7 @@ func (s *shard) commitArea(e *entry, tx *txn, commit uint64) {
 	})
 }
 
-// removeArea is Shard.removeArea with sweep.
+// removeArea is earlyAreas.removeArea with sweep.
 func (s *shard) removeArea(e *entry, tx *txn) {
 	a := tx.area
 	if a == nil {
@@ -174,7 +174,7 @@ func (s *shard) removeArea(e *entry, tx *txn) {
 	s.wipe(e, a.number)
 }
 
-// wipe is Shard.wipe, in an entry of its own if e is nil.
+// wipe is earlyAreas.wipe, in an entry of its own if e is nil.
 func (s *shard) wipe(e *entry, number int) {
 	if s.m.broken == EarlyLeftBehind || !s.ready && e == nil {
 		return
@@ -189,7 +189,7 @@ func (s *shard) wipe(e *entry, number int) {
 	}
 }
 
-// move is Shard.move: a key at a time becomes a version.
+// move is earlyAreas.move: a key at a time becomes a version.
 func (s *shard) move(a *area) {
 	if a.moving || a.entry != 0 {
 		return

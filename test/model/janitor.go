@@ -62,7 +62,7 @@ func (s *shard) tidy() {
 	}
 }
 
-// renew is Shard.renew.
+// renew is openTxns.renew.
 func (s *shard) renew(epoch uint64, ids []int) error {
 	if err := s.check(epoch); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (s *shard) renew(epoch uint64, ids []int) error {
 	return nil
 }
 
-// forget is Shard.forget and forgetSessions: a record goes after its participants were told.
+// forget is records.forget and forgetSessions: a record goes after its participants were told.
 func (s *shard) forget(p *proc) {
 	if !s.ready {
 		return

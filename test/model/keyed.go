@@ -40,7 +40,7 @@ type lastOutcome struct {
 // settledBefore is what admit looks at.
 func (s *shard) settledBefore(k key) bool { return k.seq != 0 && s.outcomes[k.lane].seq >= k.seq }
 
-// admit is Shard.admit.
+// admit is outcomes.admit.
 func (s *shard) admit(k key) error {
 	switch s.m.broken {
 	case KeyNotChecked, KeyOutsideLatch:
@@ -52,7 +52,7 @@ func (s *shard) admit(k key) error {
 	return nil
 }
 
-// remember is Shard.remember.
+// remember is outcomes.remember.
 func (s *shard) remember(e *entry, k key, commit uint64, id int) {
 	if k.seq == 0 || s.m.broken == OutcomeNotRemembered {
 		return
@@ -65,7 +65,7 @@ func (s *shard) setOutcome(e *entry, lane int, o outcome) {
 	s.set(e, outcomeKey(lane), 0, &o)
 }
 
-// settle is Shard.settle and trySettle.
+// settle is outcomes.settle and trySettle.
 func (s *shard) settle(p *proc, epoch uint64, lane, first, last int) (*reply, error) {
 	if err := s.check(epoch); err != nil {
 		return nil, err

@@ -2,7 +2,7 @@ package model
 
 import "slices"
 
-// read is Shard.read with Shard.view: the values of keys at ts, 0 for the newest,
+// read is reads.read with reads.view: the values of keys at ts, 0 for the newest,
 // over what transaction id has written here.
 func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int) (map[string][]int, error) {
 	if ts != 0 && s.m.broken != ReadsTheFuture {
@@ -74,7 +74,7 @@ func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int
 	}
 }
 
-// pin is Shard.pin.
+// pin is reads.pin.
 func (s *shard) pin(p *proc, epoch, ts uint64, keys []string, own map[string][]int) (view map[string][]int, asked []*prepared, wait *signal, err error) {
 	if err := s.check(epoch); err != nil {
 		return nil, nil, nil, err
@@ -133,7 +133,7 @@ func (s *shard) pin(p *proc, epoch, ts uint64, keys []string, own map[string][]i
 	return view, asked, nil, nil
 }
 
-// inFlightBelow is Shard.inFlightBelow.
+// inFlightBelow is proposer.inFlightBelow.
 func (s *shard) inFlightBelow(ts uint64) *signal {
 	number := uint64(0)
 	for _, es := range [2][]*entry{s.flying, s.queue} {
@@ -146,7 +146,7 @@ func (s *shard) inFlightBelow(ts uint64) *signal {
 	return s.settled(number)
 }
 
-// captured is Shard.captured.
+// captured is reads.captured.
 func (s *shard) captured(ts uint64, keys []string) (committed map[string]version, ask []*prepared, ending uint64) {
 	if ts == 0 && s.m.broken == NewestOverlooksIntents {
 		return nil, nil, 0
@@ -194,7 +194,7 @@ func (s *shard) captured(ts uint64, keys []string) (committed map[string]version
 	return committed, ask, ending
 }
 
-// ask is Shard.ask.
+// ask is preparedTxns.ask.
 func (s *shard) ask(p *proc, ps []*prepared, wait bool) (latest uint64, err error) {
 	done := make([]*signal, len(ps))
 	for i, pr := range ps {
@@ -219,7 +219,7 @@ func (s *shard) ask(p *proc, ps []*prepared, wait bool) (latest uint64, err erro
 	return latest, err
 }
 
-// checkIssued is Shard.checkIssued.
+// checkIssued is reads.checkIssued.
 func (s *shard) checkIssued(p *proc, ts uint64) error {
 	if ts < s.issued+s.m.step {
 		return nil

@@ -69,7 +69,7 @@ func (s *shard) clear() {
 	}
 }
 
-// leadership is Shard.leadership.
+// leadership is lead.leadership.
 func (s *shard) leadership(leads bool, term uint64) {
 	if s.ready && (!leads || term != s.term) {
 		s.ready = false
@@ -81,7 +81,7 @@ func (s *shard) leadership(leads bool, term uint64) {
 	}
 }
 
-// relead is Shard.relead.
+// relead is lead.relead.
 func (s *shard) relead() {
 	term := s.term
 	s.m.spawn(s.r.host, 1<<60, func(p *proc) {
@@ -91,7 +91,7 @@ func (s *shard) relead() {
 	})
 }
 
-// lead is Shard.lead.
+// lead is lead.lead.
 func (s *shard) lead(p *proc, term uint64) error {
 	if leads, now := s.r.leadership(); !leads || now != term {
 		return nil
@@ -120,7 +120,7 @@ func (s *shard) lead(p *proc, term uint64) error {
 	return nil
 }
 
-// begins is Shard.begins.
+// begins is lead.begins.
 func (s *shard) begins(p *proc, term uint64) (run, error) {
 	if s.ready || s.term != term {
 		return run{}, nil
@@ -191,7 +191,7 @@ func (s *shard) fetch(p *proc) (uint64, error) {
 	return ts, err
 }
 
-// check is Shard.check.
+// check is lead.check.
 func (s *shard) check(epoch uint64) error {
 	if !s.ready {
 		return errNotLeader
@@ -202,7 +202,7 @@ func (s *shard) check(epoch uint64) error {
 	return nil
 }
 
-// assign is Shard.assign.
+// assign is timestamps.assign.
 func (s *shard) assign(fresh uint64) (uint64, bool) {
 	s.issued = max(s.issued, fresh)
 	if s.m.broken == AssignBelowMaxRead {
@@ -212,7 +212,7 @@ func (s *shard) assign(fresh uint64) (uint64, bool) {
 	return ts, ts < s.issued+s.m.step || s.m.broken == AssignAboveIssued
 }
 
-// open is Shard.open. Entries are small, so that a run has many.
+// open is proposer.open. Entries are small, so that a run has many.
 func (s *shard) open() *entry {
 	if n := len(s.queue); n > 0 && len(s.queue[n-1].cmds) < 3 {
 		return s.queue[n-1]
@@ -223,7 +223,7 @@ func (s *shard) open() *entry {
 	return e
 }
 
-// set is Shard.set and Shard.setSystem.
+// set is proposer.set and proposer.setSystem.
 func (s *shard) set(e *entry, key string, ts uint64, val any) {
 	w := write{key, ts, val}
 	e.writes = append(e.writes, w)
@@ -231,7 +231,7 @@ func (s *shard) set(e *entry, key string, ts uint64, val any) {
 	s.pending[key] = pendingWrite{w, e.number}
 }
 
-// stamp is Shard.stamp.
+// stamp is proposer.stamp.
 func (s *shard) stamp(e *entry, ts uint64) {
 	if e.minTS == 0 || ts < e.minTS {
 		e.minTS = ts
@@ -239,7 +239,7 @@ func (s *shard) stamp(e *entry, ts uint64) {
 	s.maxRead = max(s.maxRead, ts)
 }
 
-// submit is Shard.submit.
+// submit is proposer.submit.
 func (s *shard) submit(e *entry, c *signal) {
 	if s.m.broken == AnswerBeforeApply {
 		c.fire(nil, nil)
@@ -248,7 +248,7 @@ func (s *shard) submit(e *entry, c *signal) {
 	s.kick()
 }
 
-// kick starts the proposer, which is Shard.propose.
+// kick starts the proposer, which is proposer.propose.
 func (s *shard) kick() {
 	if s.proposing {
 		return
@@ -285,7 +285,7 @@ func (s *shard) propose(e *entry) {
 	})
 }
 
-// settled is Shard.settled.
+// settled is proposer.settled.
 func (s *shard) settled(number uint64) *signal {
 	if number == 0 || s.m.broken == AnswerBeforeApply {
 		return nil
@@ -305,7 +305,7 @@ func (s *shard) settled(number uint64) *signal {
 	return nil
 }
 
-// waitFor is Shard.waitFor.
+// waitFor is proposer.waitFor.
 func (p *proc) waitFor(c *signal, wrote bool) error {
 	if c == nil {
 		return nil
@@ -317,7 +317,7 @@ func (p *proc) waitFor(c *signal, wrote bool) error {
 	return err
 }
 
-// endRun is Shard.endRun. err is what a proposal failed by.
+// endRun is lead.endRun. err is what a proposal failed by.
 func (s *shard) endRun(err error) {
 	s.m.trace("shard %d: replica %d ends run %v: %v", s.r.g.id, s.r.i, s.run, err)
 	for _, e := range s.flying {
@@ -360,7 +360,7 @@ func (e *entry) fail(err error) {
 	e.cmds = nil
 }
 
-// complete is Shard.complete.
+// complete is proposer.complete.
 func (s *shard) complete(done []completion) {
 	s.epoch = s.r.st.epoch
 	for _, d := range done {

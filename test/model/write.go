@@ -213,7 +213,7 @@ func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 	return r, p.waitFor(s.settled(tx.dep), false)
 }
 
-// begin is Shard.begin.
+// begin is openTxns.begin.
 func (s *shard) begin(st *stmt) (*txn, error) {
 	if tx := s.txns[st.txn]; tx != nil {
 		if st.number != tx.statements+1 {
@@ -300,7 +300,7 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 	return r, nil
 }
 
-// drop is Shard.drop.
+// drop is openTxns.drop.
 func (s *shard) drop(tx *txn) {
 	if s.txns[tx.id] == tx {
 		delete(s.txns, tx.id)
@@ -309,7 +309,7 @@ func (s *shard) drop(tx *txn) {
 	s.locks.release(tx)
 }
 
-// release is Shard.release.
+// release is openTxns.release.
 func (s *shard) release(id int) {
 	if tx := s.txns[id]; tx != nil {
 		tx.lost = true
