@@ -53,6 +53,9 @@ func (c *scan) Next(ctx context.Context, s engine.Shard) (_ *value.Batch, err er
 			return nil, err
 		}
 	}
+	if c.done {
+		return nil, nil
+	}
 	b := &c.batch
 	b.Reset(scanTypes)
 	for bytes := 0; !c.done && b.N < exec.BatchRows && bytes < exec.BatchBytes; {
