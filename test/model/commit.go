@@ -254,7 +254,7 @@ func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 	return r, nil
 }
 
-// end is preparedTxns.end and endPrepared.
+// end is preparedTxns.end.
 func (s *shard) end(e *entry, pr *prepared, commit uint64) {
 	if pr.ending != 0 {
 		return

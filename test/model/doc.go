@@ -12,7 +12,7 @@
 // does where that hurts most: direct.go.
 //
 // The model restates the rules of the real code rather than importing it, with
-// the same names, so that both can be read side by side:
+// its names as far as one type allows, so that both can be read side by side:
 //
 //	oracle.go    membership-svc/internal/oracle (fetch, lead, take, raise) and
 //	             services/tso.Client
