@@ -48,6 +48,7 @@ func (c *Cluster) askOne(of []*Process, f func(ctx context.Context, m *rpcclient
 		if time.Now().After(deadline) {
 			c.t.Fatalf("no membership process answers: %v", err)
 		}
+		time.Sleep(20 * time.Millisecond) // no event tells, and each try is a handshake
 	}
 }
 
