@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -96,6 +97,13 @@ func TestSessionsOutliveTheirGateway(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
+	t.Run("paused", func(t *testing.T) { outlive(t, (*Process).Pause, (*Process).Resume) })
+	t.Run("cut off", func(t *testing.T) {
+		outlive(t, func(p *Process) { p.c.Isolate(p) }, func(p *Process) { p.c.Heal() })
+	})
+}
+
+func outlive(t *testing.T, strike, heal func(gateway *Process)) {
 	c := Start(t, Config{Gateways: 2})
 	ctx := t.Context()
 	frontend := c.Of(Frontend)[0]
@@ -103,12 +111,19 @@ func TestSessionsOutliveTheirGateway(t *testing.T) {
 	if _, err := observer.Exec(ctx, "CREATE TABLE t (id int PRIMARY KEY)"); err != nil {
 		t.Fatal(err)
 	}
-	left := map[string][]string{
-		"nothing":            {"SELECT 1"},
-		"a block":            {"BEGIN", "INSERT INTO t VALUES (%d)"},
-		"a failed block":     {"BEGIN", "INSERT INTO t VALUES (%d)", "SELECT 1/0"},
-		"a cursor":           {"BEGIN", "INSERT INTO t VALUES (%d)", "DECLARE c CURSOR FOR SELECT * FROM t", "FETCH 1 FROM c"},
-		"prepared statement": {"PREPARE p AS SELECT 1", "BEGIN", "INSERT INTO t VALUES (%d)", "EXECUTE p"},
+	left := map[string][]string{} // every combination
+	for block, b := range map[string][2][]string{
+		"no block":       {},
+		"a block":        {{"BEGIN", "INSERT INTO t VALUES (%d)"}},
+		"a failed block": {{"BEGIN", "INSERT INTO t VALUES (%d)"}, {"SELECT 1/0"}},
+	} {
+		for cursor, c := range map[string][]string{
+			"": nil, ", a cursor": {"DECLARE c CURSOR WITH HOLD FOR SELECT * FROM t", "FETCH 1 FROM c"},
+		} {
+			for prepared, p := range map[string][]string{"": nil, ", a prepared statement": {"PREPARE p AS SELECT 1", "EXECUTE p"}} {
+				left[block+cursor+prepared] = slices.Concat([]string{"SELECT 1"}, b[0], c, p, b[1])
+			}
+		}
 	}
 	type client struct {
 		*pgx.Conn
@@ -123,13 +138,15 @@ func TestSessionsOutliveTheirGateway(t *testing.T) {
 				if strings.Contains(sql, "%d") {
 					sql = fmt.Sprintf(sql, k.next)
 				}
-				k.Exec(ctx, sql) // one is to fail
+				if _, err := k.Exec(ctx, sql); (err != nil) != (sql == "SELECT 1/0") {
+					t.Fatalf("%s: %s: %v", name, sql, err)
+				}
 			}
 			clients = append(clients, k)
 		}
 	}
 	gateway := c.Of(Gateway)[0]
-	gateway.Pause()
+	strike(gateway)
 	for _, k := range clients {
 		_, err := k.Exec(ctx, "SELECT * FROM t WHERE id = 0")
 		t.Logf("%s: %v", k.left, err)
@@ -137,7 +154,7 @@ func TestSessionsOutliveTheirGateway(t *testing.T) {
 			t.Errorf("%s: ROLLBACK: %v", k.left, err)
 		}
 	}
-	gateway.Resume()
+	heal(gateway)
 	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // in which it is chosen again
 		for _, k := range clients {
 			k.next++
