@@ -211,7 +211,7 @@ func TestNothingIsLostUnderFaults(t *testing.T) {
 		if testing.Short() && c.nodes == spared {
 			continue
 		}
-		for _, seed := range seeds(c.seeds, 100, 1) {
+		for seed := range seeds(t, c.seeds, 100, 1) {
 			t.Run(fmt.Sprintf("%d processes, seed %d", c.nodes, seed), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { trial(t, seed, c.nodes) })
 			})

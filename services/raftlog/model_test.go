@@ -17,12 +17,10 @@ import (
 
 	"nodedb.internal/services/testkit"
 	"nodedb.internal/services/testkit/length"
+	"nodedb.internal/services/testkit/seed"
 )
 
-var (
-	seeds    = flag.Int("seeds", 0, "how many seeds the model test runs; 0 is the default")
-	seedFlag = flag.Uint64("seed", 0, "the only seed that the model test runs")
-)
+var seeds = flag.Int("seeds", 0, "how many seeds the model test runs; 0 is the default")
 
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.NewTextHandler(io.Discard, nil)))
@@ -424,28 +422,23 @@ func sparse(every, short int) int {
 }
 
 func TestModelSurvivesCrashes(t *testing.T) {
-	if *seedFlag != 0 {
-		if err := runSeed(*seedFlag, nil); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
 	var seen coverage
 	enough, most := seedCount()
-	for n := 1; n <= enough || n <= most && !seen.everywhere(); n++ {
-		seed := uint64(n)
-		tr := newTrial(seed)
-		if err := tr.run(seed); err != nil {
-			t.Error(err)
+	for s := range seed.Each(t, seed.First(most)...) {
+		tr := newTrial(s)
+		if err := tr.run(s); err != nil {
+			t.Fatal(err)
 		}
 		seen.torn += tr.seen.torn
 		seen.recycled += tr.seen.recycled
 		seen.rewritten += tr.seen.rewritten
 		seen.segments += tr.seen.segments
-		seen.crashes += tr.seen.crashes
+		if seen.crashes += tr.seen.crashes; s >= uint64(enough) && seen.everywhere() {
+			break
+		}
 	}
 	t.Logf("%+v", seen)
-	if !seen.everywhere() {
+	if _, one := seed.Given(t); !one && !seen.everywhere() {
 		t.Errorf("the trials did not go everywhere: %+v", seen)
 	}
 }

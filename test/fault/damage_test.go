@@ -15,8 +15,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/test/cluster"
-	"nodedb.internal/test/seed"
 )
 
 // segments lists the log's segment files with their sizes.

@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"nodedb.internal/services/testkit/length"
-	"nodedb.internal/test/seed"
+	"nodedb.internal/services/testkit/seed"
 )
 
 const (

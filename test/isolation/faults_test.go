@@ -9,8 +9,8 @@ import (
 
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/testkit/length"
+	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/test/cluster"
-	"nodedb.internal/test/seed"
 )
 
 // fault is something that happens to a process of a cluster, and its end.
@@ -67,7 +67,8 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 		t.Skip("processes encode their messages in any case")
 	}
 	rounds := length.Setting(t, "NODEDB_TEST_FAULTS", length.Of(1, 1, 10))
-	d := time.Duration(length.Setting(t, "NODEDB_TEST_FAULT_SECONDS", 2)) * time.Second
+	// A soak's faults outlast the leases of sessions and transactions.
+	d := time.Duration(length.Setting(t, "NODEDB_TEST_FAULT_SECONDS", length.Of(2, 2, 12))) * time.Second
 	c := cluster.Start(t, cfg)
 	h := &history{dsn: c.DSN(), works: workloads()}
 	stacks := sync.OnceFunc(c.LogStacks)
@@ -90,8 +91,8 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 		for i, target := range targets {
 			c.Split()
 			some := faults
-			if length.Sample() {
-				some = faults[i%len(faults):][:1]
+			if length.Sample() { // one each; the gateway's is a pause, after which it has its old blocks
+				some = faults[(i+1)%len(faults):][:1]
 			}
 			for _, f := range some {
 				p := target.find(c)

@@ -7,8 +7,8 @@ import (
 
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/testkit/length"
+	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/test/cluster"
-	"nodedb.internal/test/seed"
 )
 
 func workloads() []workload {
@@ -20,7 +20,7 @@ func workloads() []workload {
 
 // duration is how long the clients of a history work.
 func duration(t *testing.T) time.Duration {
-	return time.Duration(length.Setting(t, "NODEDB_TEST_SECONDS", length.Of(3, 6, 6))) * time.Second
+	return time.Duration(length.Setting(t, "NODEDB_TEST_SECONDS", length.Of(6, 6, 300))) * time.Second
 }
 
 // Clients of a running server see what docs/transactions.md promises.
@@ -68,7 +68,7 @@ func TestCheckersFindFlaws(t *testing.T) {
 // A server that is killed and started again keeps what it acknowledged, and its
 // clients see nothing that may not be.
 func TestHistoriesUnderKills(t *testing.T) {
-	kills := length.Setting(t, "NODEDB_TEST_KILLS", length.Of(2, 3, 200))
+	kills := length.Setting(t, "NODEDB_TEST_KILLS", length.Of(3, 3, 200))
 	between := duration(t) / time.Duration(kills+1)
 	dir, addr := t.TempDir(), freeAddr(t)
 	s := serve(t, dir, addr)

@@ -15,8 +15,8 @@ import (
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
+	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/test/cluster"
-	"nodedb.internal/test/seed"
 )
 
 var serial atomic.Int64
@@ -30,7 +30,7 @@ func TestPermutations(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal("no scripts", err)
 	}
-	most := length.Setting(t, "NODEDB_TEST_PERMUTATIONS", length.Of(2, 8, 8))
+	most := length.Setting(t, "NODEDB_TEST_PERMUTATIONS", length.Of(2, 8, 200))
 	var played, parted atomic.Int64
 	var all sync.WaitGroup
 	turns := make(chan struct{}, 4) // scripts mostly wait, so more run than there may be cores

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"nodedb.internal/services/testkit/length"
-	"nodedb.internal/test/seed"
+	"nodedb.internal/services/testkit/seed"
 )
 
 // seeds is how many runs are made.

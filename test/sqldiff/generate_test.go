@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"nodedb.internal/services/testkit/length"
-	"nodedb.internal/test/seed"
+	"nodedb.internal/services/testkit/seed"
 )
 
 // TestGenerated runs random queries on both servers. NODEDB_TEST_SEED chooses
@@ -55,7 +55,7 @@ func (sub subject) seeds(t *testing.T) (first, count uint64) {
 	if !set {
 		first = 1
 	}
-	return first, uint64(length.Setting(t, "NODEDB_TEST_COUNT", length.Of(sub.count/3, sub.count, sub.count*100)))
+	return first, uint64(length.Setting(t, "NODEDB_TEST_COUNT", length.Of(max(sub.count/3, 100), sub.count, sub.count*100)))
 }
 
 // maxDifferences ends the hunt in a subject.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/test/seed"
+	"nodedb.internal/services/testkit/seed"
 )
 
 // perTables is how many seeds in a row share their tables.

@@ -1,6 +1,7 @@
 package sqldiff
 
 import (
+	"flag"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -24,15 +25,15 @@ func TestScripts(t *testing.T) {
 	}
 	var total Report
 	all := true
+	sample := length.Sample() && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") // what is named runs
 	for i, path := range paths {
 		for m := range Mode(numModes) {
 			name := strings.TrimSuffix(filepath.Base(path), ".sql") + "/" + m.String()
 			ran := false
-			if length.Sample() && m != Mode(i%numModes) {
-				all = false
-				continue
-			}
 			t.Run(name, func(t *testing.T) {
+				if sample && m != Mode(i%numModes) {
+					t.Skip("not in the sample")
+				}
 				ran = true
 				total.Add(runScript(t, postgres, nodedb, path, m, excuses))
 			})

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"nodedb.internal/services/testkit/seed"
 )
 
 // epochWidth is how far the values are apart that two setvals of a history begin with, so
@@ -54,11 +56,8 @@ func (h *history) check(t *testing.T) {
 // ranges back, while messages are late or lost: no value comes twice, and a setval that
 // was answered holds everywhere.
 func TestHistories(t *testing.T) {
-	for seed := range uint64(60) {
-		synctest.Test(t, func(t *testing.T) { runHistory(t, seed) })
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
+	for s := range seed.Each(t, seed.First(60)...) {
+		synctest.Test(t, func(t *testing.T) { runHistory(t, s) })
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/testkit"
 	"nodedb.internal/services/testkit/length"
+	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/services/value"
 	"nodedb.internal/storage-svc/internal/shard"
 )
@@ -455,8 +456,8 @@ func TestCrash(t *testing.T) {
 		together = 4 // crash points at a time: a node that starts mostly waits
 	)
 	left := crashes(t)
-	for seed := uint64(1); left > 0; seed++ {
-		points, hs, o := crashRun(t, seed, 1500, min(perRun, left), nil)
+	for s := range seed.Each(t, seed.First(left)...) {
+		points, hs, o := crashRun(t, s, 1500, min(perRun, left), nil)
 		if len(points) == 0 {
 			t.Fatal("no crash point was reached")
 		}
@@ -475,7 +476,9 @@ func TestCrash(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-		left -= len(points)
+		if left -= len(points); left <= 0 {
+			break
+		}
 	}
 	if rewritten.Load() == 0 || recycled.Load() == 0 {
 		t.Errorf("no log entry was rewritten (%d bytes), or no segment recycled (%d)", rewritten.Load(), recycled.Load())

@@ -15,6 +15,8 @@ import (
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/testkit/length"
+	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/shard"
@@ -304,19 +306,19 @@ func (p *player) again() error {
 // without: themselves, also after going back to savepoints and failed statements,
 // others, and a node that is started again. In the end nothing of them is left.
 func TestEarlyWritesAgreeWithModel(t *testing.T) {
-	seeds := uint64(6)
+	seeds := length.Of(6, 6, 200)
 	if testing.Short() {
 		seeds = 2
 	}
-	for seed := range seeds {
-		p := &player{node: start(t, vfs.NewMem(), &oracle{}, early), rng: rand.New(rand.NewPCG(seed, 3)), rows: map[int64]int64{}}
+	for s := range seed.Each(t, seed.First(seeds)...) {
+		p := &player{node: start(t, vfs.NewMem(), &oracle{}, early), rng: rand.New(rand.NewPCG(s, 3)), rows: map[int64]int64{}}
 		for i := range 30 {
 			if err := p.play(); err != nil {
-				t.Fatalf("seed %d, transaction %d: %v", seed, i, err)
+				t.Fatalf("transaction %d: %v", i, err)
 			}
 		}
 		if left := p.leftover(); len(left) > 0 {
-			t.Errorf("seed %d: left behind: %v", seed, left)
+			t.Errorf("left behind: %v", left)
 		}
 		if t.Failed() {
 			return

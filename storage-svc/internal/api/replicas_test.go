@@ -309,7 +309,7 @@ func (cl *client) sum() (sum int64, err error) {
 
 // rounds is how many faults a replica test makes: a sample has one of each kind.
 func rounds(t *testing.T) int {
-	return length.Setting(t, "NODEDB_TEST_REPLICA_ROUNDS", length.Of(5, 10, 10))
+	return length.Setting(t, "NODEDB_TEST_REPLICA_ROUNDS", length.Of(5, 10, 50))
 }
 
 func TestReplicasUnderFaults(t *testing.T) {

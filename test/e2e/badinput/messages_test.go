@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/test/seed"
+	"nodedb.internal/services/testkit/seed"
 )
 
 // Bytes that are no protocol at all.

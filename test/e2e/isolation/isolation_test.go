@@ -24,7 +24,7 @@ import (
 
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/testkit/peer"
-	"nodedb.internal/test/seed"
+	"nodedb.internal/services/testkit/seed"
 )
 
 var seeds = flag.Int("seeds", 12, "interleavings for each level")

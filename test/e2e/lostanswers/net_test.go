@@ -16,8 +16,8 @@ import (
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/process"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/services/wire"
-	"nodedb.internal/test/seed"
 )
 
 // net is what lies between the services of a process.

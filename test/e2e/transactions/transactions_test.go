@@ -15,8 +15,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/test/cluster"
-	"nodedb.internal/test/seed"
 )
 
 func start(t *testing.T) *cluster.Database { return cluster.Open(t, embedded.Config{}) }

@@ -4,6 +4,7 @@ package seed
 
 import (
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -33,6 +34,37 @@ func Of(t testing.TB, otherwise uint64) uint64 {
 		}
 	})
 	return seed
+}
+
+// Each yields the seeds of a test's trials, or only the one of NODEDB_TEST_SEED. It ends with
+// the first that fails, and says how to repeat that.
+func Each(t testing.TB, seeds ...uint64) iter.Seq[uint64] {
+	t.Helper()
+	if seed, set := Given(t); set {
+		seeds = []uint64{seed}
+	}
+	return func(yield func(uint64) bool) {
+		var last uint64
+		defer func() { // also after t.Fatal
+			if t.Failed() {
+				t.Log(Repeat(t, last))
+			}
+		}()
+		for _, last = range seeds {
+			if !yield(last) || t.Failed() {
+				return
+			}
+		}
+	}
+}
+
+// First returns the seeds from 1 to n.
+func First(n int) []uint64 {
+	seeds := make([]uint64, n)
+	for i := range seeds {
+		seeds[i] = uint64(i + 1)
+	}
+	return seeds
 }
 
 // Given returns the seed that NODEDB_TEST_SEED asks for, if it does.
