@@ -73,6 +73,10 @@ func (c *Client) Watch(ctx context.Context) error {
 	self := []lock.Claim{{ID: rpcclient.WatchID(c.node), Key: lock.Key{Space: lock.Gateway}}}
 	op := &plan.Locking{Verb: lock.Watch, Claims: self}
 	for ctx.Err() == nil {
+		if c.router.Snapshot().ShardOf(0) == nil { // a keeper that is yet to come is not out of reach
+			time.Sleep(pause)
+			continue
+		}
 		heeded, err := c.look(ctx, op)
 		op = &plan.Locking{Verb: lock.Watch, Claims: self}
 		if err != nil {

@@ -1,0 +1,50 @@
+package locks
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/lock"
+	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+)
+
+// slowKeeper answers after a while.
+type slowKeeper struct{ rpcclient.Directory }
+
+func (k slowKeeper) Storage(string) rpcclient.Storage { return k }
+
+func (slowKeeper) Execute(context.Context, *wire.ExecuteRequest, func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	time.Sleep(lock.RenewEvery)
+	return &wire.ExecuteReply{}, nil
+}
+
+// A LOCK TABLE overlooks the statements of a gateway that the keeper does not know.
+func TestAGatewayOfANewClusterUsesNoTableBeforeTheKeeperKnowsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		follower := new(catalog.Follower)
+		c := New(router.New(slowKeeper{}, follower), "g1", true)
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan error)
+		go func() { done <- c.Watch(ctx) }()
+		uses := func() bool {
+			synctest.Wait()
+			return c.Quick(new(Holder), &lock.Claim{Key: lock.Key{Space: lock.Table, Number: 1}, Mode: lock.AccessShare, Implicit: true})
+		}
+		time.Sleep(time.Minute)
+		_ = follower.Put(catalog.Build())
+		if time.Sleep(lock.RenewEvery / 2); uses() {
+			t.Error("a table is used before the keeper has answered")
+		}
+		if time.Sleep(lock.RenewEvery); !uses() {
+			t.Error("no table is used after the keeper has answered")
+		}
+		stop()
+		<-done
+	})
+}
