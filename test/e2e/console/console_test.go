@@ -110,6 +110,7 @@ func (v visit) statements() {
 	v.see(".plan details details", "<u>y</u>")
 	v.look("plan")
 	v.run("SELECT placed, sum(total) FROM orders GROUP BY 1")
+	v.see("h2", "31 rows")
 	v.use("button", "Chart")
 	v.see("circle", "2026-01-31")
 	v.look("line")
@@ -137,6 +138,7 @@ func (v visit) collections() {
 	v.use("a", "carts")
 	v.see("td", "apples")
 	v.use("a", "orders")
+	v.see("footer", "Page 1, 50 documents") // until then the buttons are those of carts
 	v.use("button", "Next")
 	v.see("footer", "Page 2")
 	v.press("Enter")
