@@ -16,7 +16,7 @@ require (
 	github.com/tinylib/msgp v1.6.4
 	github.com/xdg-go/scram v1.4.0
 	go.uber.org/goleak v1.3.0
-	golang.org/x/sys v0.48.0
+	golang.org/x/sys v0.50.0
 )
 
 require (

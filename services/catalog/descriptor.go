@@ -70,6 +70,11 @@ type Collection struct {
 	// TTL in seconds after the last write, where the engine has Expiry; 0 is none.
 	TTL         int64        `json:"ttl,omitempty"`
 	ForeignKeys []ForeignKey `json:"foreign_keys,omitempty"`
+	// Where the engine has Objects: Spread keys lie in all shards, Seed is what keyspace.Hash begins with,
+	// and Events are those that are published (keyspace.ParseEvents).
+	Spread bool   `json:"spread,omitempty"`
+	Seed   uint64 `json:"seed,omitempty"`
+	Events string `json:"events,omitempty"`
 	// Referenced: foreign keys lead here, so that writers tell which keys go.
 	Referenced bool `json:"referenced,omitempty"`
 	// Audit says which statements over its rows are logged.

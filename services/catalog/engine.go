@@ -9,6 +9,7 @@ type Engine string
 const (
 	Document Engine = "document"
 	KeyValue Engine = "key_value"
+	Keyspace Engine = "keyspace"
 	Sequence Engine = "sequence" // one value, no columns
 	Viewed   Engine = "view"     // no rows of its own
 )
@@ -34,6 +35,9 @@ const (
 	Entries
 	// Expiry: rows may have a time to live.
 	Expiry
+	// Objects: a row is a key of Redis's clients with what it holds. Only the operations of
+	// plan/keyspace.go reach it.
+	Objects
 )
 
 type engineRow struct {
@@ -48,6 +52,7 @@ type engineRow struct {
 var engines = [...]engineRow{
 	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes, noun: "document"},
 	{engine: KeyValue, traits: Entries | Expiry, word: "key_value", noun: "key-value", mark: "nodedb_key_value"},
+	{engine: Keyspace, traits: Objects, word: "keyspace", noun: "keyspace", mark: "nodedb_keyspace"},
 }
 
 // noEngine is the row of what is not among engines.

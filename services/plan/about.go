@@ -33,10 +33,14 @@ type About struct {
 	// Beside these only operations that end transactions, or ask for them, are for gateways.
 	Needs catalog.Privileges
 	Open  bool
+	// NeedsAll are privileges of which he must have each.
+	NeedsAll catalog.Privileges
 	// Engine is the only one that knows the operation; empty: any that has rows.
 	Engine catalog.Engine
 	// Few: it returns so few rows that they need no stream.
 	Few bool
+	// AtLeader: no follower can serve it, even if it only reads.
+	AtLeader bool
 
 	// Source is how it finds and judges rows; nil: otherwise.
 	Source *Source

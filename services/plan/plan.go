@@ -46,6 +46,14 @@ const (
 	KindKVDelete Kind = 34
 	KindKVScan   Kind = 35
 
+	KindKeyspaceRun   Kind = 36
+	KindKeyspaceAwait Kind = 37
+	KindKeyspaceGet   Kind = 38
+	KindKeyspaceScan  Kind = 39
+	KindKeyspaceLend  Kind = 40
+	KindKeyspaceStore Kind = 41
+	KindFeed          Kind = 42
+
 	KindDrawValues   Kind = 48
 	KindReadSequence Kind = 49
 	KindSetSequence  Kind = 50

@@ -14,6 +14,7 @@ import (
 var callers = map[wire.Method][]pki.Role{
 	wire.StorageExecute:  {pki.Gateway, pki.Storage, pki.Membership},
 	wire.StorageReserved: {pki.Gateway, pki.Storage, pki.Membership},
+	wire.StorageKeyspace: {pki.Gateway, pki.Storage},
 	wire.StorageShard:    {pki.Storage, pki.Membership},
 	wire.StorageWaits:    {pki.Storage},
 
@@ -38,6 +39,7 @@ var callers = map[wire.Method][]pki.Role{
 	wire.GatewayClose:    {pki.Frontend},
 	wire.GatewayCancel:   {pki.Frontend},
 	wire.GatewayKeep:     {pki.Frontend},
+	wire.GatewayKeyspace: {pki.Frontend},
 	wire.GatewayLeads:    {pki.Storage},
 
 	wire.FrontendSessions:    {pki.Gateway},

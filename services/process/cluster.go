@@ -580,7 +580,7 @@ func (c *cluster) serve(ctx context.Context, peer transport.Peer, m wire.Method,
 		return rpcclient.AnswerJSON(body, part, func(struct{}) ([]rpcclient.Repair, error) { return c.p.checker.onDemand(ctx), nil })
 	case m.OfSession():
 		ctx = rpcclient.Remote(ctx)
-	case (m == wire.StorageExecute || m == wire.StorageReserved) && !pki.Role(peer.Role).Hosts(pki.Membership):
+	case m.Executes() && !pki.Role(peer.Role).Hosts(pki.Membership):
 		ctx = rpcclient.WithoutJobs(ctx)
 	}
 	return c.p.loop.Server().Serve(ctx, m, body, part)

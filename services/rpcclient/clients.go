@@ -65,6 +65,10 @@ func (s storageClient) Waits(ctx context.Context, w *wire.LockWaits) (wire.LockV
 // executeMethod returns the method of a request: what keeps or ends transactions
 // has capacity of its own.
 func executeMethod(req *wire.ExecuteRequest) wire.Method {
+	switch req.Op.Kind() {
+	case plan.KindKeyspaceRun, plan.KindKeyspaceAwait, plan.KindKeyspaceStore, plan.KindFeed:
+		return wire.StorageKeyspace
+	}
 	if req.Op.About().Class == plan.Ends {
 		return wire.StorageReserved
 	}

@@ -27,8 +27,10 @@ const partBytes = 256 << 10
 // error ends the call.
 func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	switch m {
-	case wire.StorageExecute, wire.StorageReserved:
+	case wire.StorageExecute, wire.StorageReserved, wire.StorageKeyspace:
 		return s.storage(ctx, m, body, part)
+	case wire.GatewayKeyspace:
+		return s.keyspace(ctx, body, part)
 	case wire.StorageShard, wire.StorageWaits:
 		return s.replicas(ctx, m, body)
 	case wire.MembershipWatch, wire.MembershipChange, wire.MembershipTimestamps, wire.MembershipHorizon:

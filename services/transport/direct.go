@@ -145,3 +145,11 @@ func (c directGateway) Cancel(ctx context.Context, session rpcclient.SessionID) 
 	}
 	return g.Cancel(ctx, session)
 }
+
+func (c directGateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
+	g, err := resolve(&c.l.gateway, "gateway")
+	if err != nil {
+		return nil, err
+	}
+	return g.Keyspace(ctx, req)
+}

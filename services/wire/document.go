@@ -212,10 +212,7 @@ func packWrite(op *plan.Write) writeForm {
 	f := writeForm{
 		Table: uint32(op.Table.ID), Version: op.Table.Version, Overwrite: op.Overwrite,
 		Returning: packReturning(op.Returning),
-		Rows: pack(op.Rows, func(dst []byte, r plan.Row) []byte {
-			dst = binary.AppendUvarint(dst, uint64(r.VShard))
-			return appendBytes(appendBytes(dst, r.Key), r.Tuple)
-		}),
+		Rows:      pack(op.Rows, appendRow),
 	}
 	if op.Conflict != nil {
 		f.Conflict = appendConflict(nil, op.Conflict)
@@ -229,9 +226,7 @@ func (w *writeForm) write() (plan.Write, error) {
 		Table:     plan.Table{ID: catalog.ID(w.Table), Version: w.Version},
 		Overwrite: w.Overwrite, Returning: f.returning(w.Returning),
 	}
-	rows, err := unpack(w.Rows, 3, func(r *reader) plan.Row {
-		return plan.Row{VShard: r.vshard(), Key: r.bytes(), Tuple: r.bytes()}
-	})
+	rows, err := unpack(w.Rows, 3, (*reader).row)
 	op.Rows = field(&f, rows, err)
 	if len(w.Conflict) > 0 {
 		c, err := decodeConflict(w.Conflict)

@@ -96,6 +96,8 @@ type ExecuteReply struct {
 	Term uint64
 	// VShards that a write statement of a transaction was the first to touch.
 	VShards []uint16
+	// Data is the end of an answer that is bytes, at most AnswerPiece: see plan.KeyspaceRun.
+	Data []byte
 }
 
 // Outcome is how a transaction stands.

@@ -123,13 +123,14 @@ type executeReplyForm struct {
 	Applied   uint64
 	Term      uint64
 	VShards   []byte
+	Data      []byte
 }
 
 // Append appends the reply's form.
 func (r *ExecuteReply) Append(dst []byte) []byte {
 	return marshal(dst, &executeReplyForm{
 		Affected: r.Affected, CommitTS: r.CommitTS, Outcome: uint8(r.Outcome), MinCommit: r.MinCommit,
-		Marks: packUint16s(r.Marks), Applied: r.Applied, Term: r.Term, VShards: packUint16s(r.VShards),
+		Marks: packUint16s(r.Marks), Applied: r.Applied, Term: r.Term, VShards: packUint16s(r.VShards), Data: r.Data,
 	})
 }
 
@@ -142,7 +143,7 @@ func DecodeExecuteReply(b []byte) (*ExecuteReply, error) {
 	var f fields
 	r := &ExecuteReply{
 		Affected: w.Affected, CommitTS: w.CommitTS, Outcome: Outcome(w.Outcome), MinCommit: w.MinCommit,
-		Marks: f.uint16s(w.Marks), Applied: w.Applied, Term: w.Term, VShards: f.uint16s(w.VShards),
+		Marks: f.uint16s(w.Marks), Applied: w.Applied, Term: w.Term, VShards: f.uint16s(w.VShards), Data: w.Data,
 	}
 	if f.err == nil && r.Outcome > UnknownOutcome {
 		return nil, malformed("unknown outcome %d", r.Outcome)

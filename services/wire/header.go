@@ -70,6 +70,8 @@ const (
 	StorageReserved Method = 2
 	StorageShard    Method = 3 // ShardRequest
 	StorageWaits    Method = 4 // LockWaits
+	// StorageKeyspace is StorageExecute of what brings values of a keyspace, which may be long.
+	StorageKeyspace Method = 5
 
 	MembershipWatch      Method = 16
 	MembershipChange     Method = 17
@@ -93,6 +95,7 @@ const (
 	GatewayCancel   Method = 37
 	GatewayLeads    Method = 38 // Leads
 	GatewayKeep     Method = 39 // SessionIDs; the answer is empty
+	GatewayKeyspace Method = 40 // KeyspaceRequest; the answer is bytes, in parts if they are many
 
 	RaftSend       Method = 48 // RaftAppend
 	RaftSendChunk  Method = 49 // RaftChunk
@@ -145,10 +148,15 @@ func (m Method) Class() Class {
 // OfSession tells whether a request is a session's, which a gateway keeps for it.
 func (m Method) OfSession() bool { return m >= GatewayDescribe && m <= GatewayEnd }
 
+// Executes tells whether a request is an ExecuteRequest.
+func (m Method) Executes() bool {
+	return m == StorageExecute || m == StorageReserved || m == StorageKeyspace
+}
+
 // MaxRequest is the longest body of a request.
 func (m Method) MaxRequest() int {
 	switch m {
-	case GatewayDescribe, GatewayExecute, GatewayCopyData, FrontendPost:
+	case GatewayDescribe, GatewayExecute, GatewayCopyData, FrontendPost, GatewayKeyspace, StorageKeyspace:
 		return MaxStatement
 	}
 	return MaxMessage

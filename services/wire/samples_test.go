@@ -134,6 +134,17 @@ func samples() []sample {
 		{"op-read-sequence", request(&plan.ReadSequence{Table: table, Gateway: "gateway-1"})},
 		{"op-set-sequence", request(&plan.SetSequence{Table: table, Gateway: "gateway-1", Last: -1 << 40, Called: true, Keep: true})},
 		{"op-return-values", request(&plan.ReturnValues{Table: table, Rest: sequence.Rest{Stamp: 1 << 40, Last: 7, Called: true}})},
+		{"op-keyspace-run", request(&plan.KeyspaceRun{Table: table, Batch: []byte("b"), Rights: 3, Writes: true, Alone: true, First: 1, Last: 2})},
+		{"op-keyspace-await", request(&plan.KeyspaceAwait{Table: table, Command: []byte("c"), Since: 7, Wait: 9, First: 1, Last: 2})},
+		{"op-keyspace-get", request(&plan.KeyspaceGet{Table: table, Keys: keys})},
+		{"op-keyspace-scan", request(&plan.KeyspaceScan{Table: table, After: []byte("k"), Bare: true})},
+		{"op-keyspace-lend", request(&plan.KeyspaceLend{Table: table, Keys: keys})},
+		{"op-keyspace-store", request(&plan.KeyspaceStore{Table: table, Rows: plan.Rows{{VShard: 1, Key: []byte("k"), Tuple: []byte("d")}}})},
+		{"op-feed", request(&plan.Feed{Verb: plan.FeedTake, ID: 5, Data: []byte("d"), Taken: 6, Wait: 7})},
+		{"keyspace-request", &KeyspaceRequest{
+			Op: &plan.KeyspaceRun{Table: table, Batch: []byte("b")}, User: "ada", Catalog: 4, Idempotency: Idempotency{[16]byte{1}, 2},
+		}},
+		{"execute-reply-data", &ExecuteReply{Data: []byte("answer")}},
 		{"op-kv-scan", request(&plan.KVScan{Table: table, After: []byte("k")})},
 		{"op-prepare", request(&plan.Prepare{Txn: txn, Anchor: 6, Statements: 2})},
 		{"op-decide", request(&plan.Decide{Txn: txn, Anchor: 6, Commit: 1 << 53, Participants: []uint16{6, 700}, Affected: 2})},
@@ -314,6 +325,8 @@ func decode(like any, b []byte) (any, error) {
 		return e, err
 	case *GatewayRequest:
 		return DecodeGatewayRequest(b)
+	case *KeyspaceRequest:
+		return DecodeKeyspaceRequest(b)
 	case *DescribeRequest:
 		return DecodeDescribeRequest(b)
 	case *CopyDataRequest:

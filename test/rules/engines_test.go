@@ -16,10 +16,11 @@ import (
 var knowEngines = []string{
 	"services/catalog/engine.go",
 	"services/plan/kv.go",
+	"services/plan/keyspace.go",
 	"storage-svc/internal/engine/",
 }
 
-// TestOnlyItsOwnCodeKnowsAnEngine looks for catalog.KeyValue, and for comparisons of engines. What
+// TestOnlyItsOwnCodeKnowsAnEngine looks for names of engines, and for comparisons of engines. What
 // has to be decided by the engine of a collection is asked of its traits.
 func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 	tree, found := os.DirFS(root(t)), false
@@ -62,7 +63,7 @@ func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 	}
 }
 
-// tellsEngines reports whether a node of package in names KeyValue, or compares an engine. The
+// tellsEngines reports whether a node of package in names KeyValue or Keyspace, or compares an engine. The
 // other names are needed to make tables, views and sequences, and "" is the name of none.
 func tellsEngines(in string, n ast.Node) bool {
 	engine := func(x ast.Expr) bool {
@@ -81,7 +82,7 @@ func tellsEngines(in string, n ast.Node) bool {
 	case *ast.CaseClause:
 		return slices.ContainsFunc(n.List, engine)
 	}
-	return ofCatalog(in, n) == "KeyValue"
+	return ofCatalog(in, n) == "KeyValue" || ofCatalog(in, n) == "Keyspace"
 }
 
 // ofCatalog returns the name in package catalog that a node of package in stands for, if any.

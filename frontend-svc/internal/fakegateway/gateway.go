@@ -351,3 +351,8 @@ func split(sql string) []rpcclient.StatementSpan {
 	}
 	return spans
 }
+
+// Keyspace says that there is none.
+func (g *Gateway) Keyspace(context.Context, *rpcclient.KeyspaceRequest) ([]byte, error) {
+	return nil, dberr.New(dberr.FeatureNotSupported, "this gateway has no keyspaces")
+}

@@ -92,7 +92,7 @@ func (r *Router) near(d *catalog.Shard) string {
 // newest tells whether any replica may serve a request: one that reads the newest state
 // and belongs to no transaction.
 func newest(req *wire.ExecuteRequest) bool {
-	return req.ReadTS == 0 && req.Txn.ID == (plan.TxnID{}) && req.Txn.Snapshot == 0 && reads(req.Op)
+	return req.ReadTS == 0 && req.Txn.ID == (plan.TxnID{}) && req.Txn.Snapshot == 0 && reads(req.Op) && !req.Op.About().AtLeader
 }
 
 // Send sends req to the leader of the shard that owns vshard, and again, until

@@ -71,6 +71,13 @@ const (
 	SysLock    System = 16 // claim(8): a lock on a table or an advisory lock, in the shard of vshard 0
 )
 
+// A keyspace has these two indexes, which no other collection has. What is written to them reaches the
+// store late (see package behind).
+const (
+	Heads    catalog.ID = math.MaxUint32 - 2
+	Elements catalog.ID = math.MaxUint32 - 1
+)
+
 // ShardSpan returns the bounds, as keys, of everything that a shard keeps.
 func ShardSpan(shard uint32) (lower, upper []byte) {
 	lower = binary.BigEndian.AppendUint32(nil, shard)

@@ -1,0 +1,71 @@
+package rpcclient
+
+import (
+	"context"
+	"encoding/binary"
+	"math/rand/v2"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+)
+
+// KeyspaceRequest is what Gateway.Keyspace is asked.
+type KeyspaceRequest = wire.KeyspaceRequest
+
+func (g gatewayClient) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer []byte, err error) {
+	last, err := g.conn.Call(ctx, wire.GatewayKeyspace, req.Append(nil), func(piece []byte) error {
+		answer = append(answer, piece...)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return append(answer, last...), nil
+}
+
+// keyspace answers with bytes as they are: what one frame does not take goes ahead in parts.
+func (s *Server) keyspace(ctx context.Context, body []byte, part func([]byte) error) ([]byte, error) {
+	if s.Gateway == nil {
+		return nil, notHere("gateway")
+	}
+	req, err := wire.DecodeKeyspaceRequest(body)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := s.Gateway.Keyspace(ctx, req)
+	for ; err == nil && len(answer) > wire.AnswerPiece; answer = answer[wire.AnswerPiece:] {
+		if part == nil {
+			return nil, dberr.New(dberr.ProtocolViolation, "nobody takes the answer")
+		}
+		err = part(answer[:wire.AnswerPiece])
+	}
+	return answer, err
+}
+
+// Keyspace asks any gateway, and another one if that goes away. A batch that writes gets a key, by which
+// the next one finds out what became of it.
+func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer []byte, err error) {
+	r := *req
+	r.Catalog = max(r.Catalog, g.catalog.Load())
+	keyed := req.Op.About().Class == plan.Writes
+	if keyed {
+		r.Idempotency = g.lanes.Take()
+	}
+	var anybody Session
+	binary.BigEndian.PutUint64(anybody.ID[:], rand.Uint64())
+	err = g.call(ctx, &anybody, func(ctx context.Context, gw Gateway, a *attempt) error {
+		a.repeat = true
+		if answer, err = gw.Keyspace(ctx, &r); keyed && dberr.CodeOf(err) == dberr.ConnectionFailure {
+			r.Idempotency = r.Idempotency.Try()
+		}
+		return a.settle(nil, err)
+	})
+	if err != nil && keyed && (r.Idempotency.Tried() || ctx.Err() != nil) {
+		err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "nobody says what became of the command")
+	}
+	if keyed && settled(nil, err) {
+		g.lanes.Free(r.Idempotency)
+	}
+	return answer, err
+}
