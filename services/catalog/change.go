@@ -102,6 +102,9 @@ type Action struct {
 	SetRowSecurity   *bool   `json:"set_row_security,omitempty"`
 	ForceRowSecurity *bool   `json:"force_row_security,omitempty"`
 
+	// Of keyspaces:
+	SetEvents *string `json:"set_events,omitempty"`
+
 	// Of sequences:
 	SetOptions *sequence.Options `json:"set_options,omitempty"`
 	SetOwnedBy *ColumnRef        `json:"set_owned_by,omitempty"` // zero: of nobody

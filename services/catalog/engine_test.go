@@ -25,6 +25,13 @@ func TestAMarkGivesBackWhatItWasMadeOf(t *testing.T) {
 		"nodedb_key_value":        true,
 		"nodedb_key_value_ttl_60": true,
 
+		"nodedb_keyspace":                   true,
+		"nodedb_keyspace_spread":            true,
+		"nodedb_keyspace_events_AKE":        true,
+		"nodedb_keyspace_spread_events_g$K": true,
+		"nodedb_keyspace_ttl_60":            false,
+		"nodedb_key_value_spread":           false,
+
 		"":                                   false,
 		"_ttl_60":                            false,
 		"nodedb_schemaless_ttl_60":           false,

@@ -8,6 +8,8 @@ import (
 const (
 	schemalessMark = "nodedb_schemaless"
 	ttlMark        = "_ttl_" // between an engine's mark and seconds
+	spreadMark     = "_spread"
+	eventsMark     = "_events_" // before their letters
 )
 
 // Mark is how a collection that is no plain table tells tools for PostgreSQL what it is: as the
@@ -20,7 +22,14 @@ func (c *Collection) Mark() string {
 	case c.TTL > 0 && c.Engine.Has(Expiry):
 		return c.Engine.row().mark + ttlMark + strconv.FormatInt(c.TTL, 10)
 	}
-	return c.Engine.row().mark
+	mark := c.Engine.row().mark
+	if c.Spread {
+		mark += spreadMark
+	}
+	if c.Events != "" {
+		mark += eventsMark + c.Events
+	}
+	return mark
 }
 
 // SetMark makes a table that is being defined what a Mark says; it is false for other names.
@@ -31,7 +40,13 @@ func (c *Collection) SetMark(name string) bool {
 	}
 	mark, digits, timed := strings.Cut(name, ttlMark)
 	ttl, err := strconv.ParseUint(digits, 10, 40)
+	whole, events, _ := strings.Cut(name, eventsMark)
+	whole, spread := strings.CutSuffix(whole, spreadMark)
 	for _, r := range engines {
+		if r.engine.Has(Objects) && r.mark == whole {
+			c.Engine, c.Spread, c.Events = r.engine, spread, events
+			return true
+		}
 		if r.mark != "" && r.mark == mark && (!timed || err == nil && r.engine.Has(Expiry)) {
 			c.Engine, c.TTL = r.engine, int64(ttl)
 			return true

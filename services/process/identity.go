@@ -34,7 +34,7 @@ const (
 	identityFile = "identity"
 	// identityVersion stands for the whole directory: a start reads and writes it before all
 	// else. A release raises it if older ones would misread anything that it keeps there.
-	identityVersion = 4
+	identityVersion = 5
 	maxIdentity     = 4096
 )
 

@@ -39,6 +39,9 @@ func (x *execution) setAudit(ctx context.Context, s *sql.Audit) error {
 		if t.IsSequence() {
 			return dberr.New(dberr.WrongObjectType, "\"%s\" is not a table", t.Name)
 		}
+		if err := t.RefuseForObjects("an audit level"); err != nil && level != catalog.AuditNone {
+			return err
+		}
 		c = &catalog.Change{AuditTable: &catalog.AuditTable{Collection: t.ID, Level: level}}
 	}
 	if err := x.apply(ctx, c); err != nil {

@@ -82,6 +82,11 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 
 // alterClause plans one clause, and makes c what that leaves of the table. behind are changes of their own.
 func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *sql.AlterAction, next *uint32) (actions []catalog.Action, behind []*catalog.Change, err error) {
+	if c.Engine.Has(catalog.Objects) {
+		if actions, done, err := b.alterKeyspace(c, a); done {
+			return actions, nil, err
+		}
+	}
 	if a.Kind == sql.AddConstraint && a.Constraint.UsingIndex != "" {
 		return b.usingIndex(p, c, a.Constraint)
 	}

@@ -148,6 +148,9 @@ func (b *binder) engine(c *creation) error {
 		if c.coll.Engine = e; e.Has(catalog.Entries) && !q.HasElements {
 			plainEntries(c.coll)
 		}
+		if e.Has(catalog.Objects) {
+			return b.defineKeyspace(c)
+		}
 	}
 	return nil
 }
@@ -315,6 +318,12 @@ func (b *binder) tableOptions(c *creation) error {
 				return err
 			}
 			c.coll.TTL = secs
+		case o.Name == eventsOption && c.coll.Engine.Has(catalog.Objects):
+			events, err := b.events(o)
+			if err != nil {
+				return err
+			}
+			c.coll.Events = events
 		case o.Name == "fillfactor" || strings.HasPrefix(o.Name, "autovacuum_") || o.Name == "parallel_workers" || o.Name == "toast_tuple_target" || o.Name == "oids" || o.Namespace == "toast":
 		default:
 			return b.errorf(-1, dberr.InvalidParameterValue, "unrecognized parameter \"%s\"", o.Name)

@@ -45,6 +45,9 @@ func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func
 			parent = c // with what the statement has added
 		}
 	}
+	if err := parent.RefuseForObjects("foreign keys that lead to it"); err != nil {
+		return fk, err
+	}
 	if !parent.Engine.Has(catalog.Constraints) || parent.View != nil || parent.Schemaless {
 		return fk, b.errorf(-1, dberr.WrongObjectType, "referenced relation \"%s\" is not a table", parent.Name)
 	}

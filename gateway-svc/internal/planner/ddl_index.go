@@ -31,6 +31,9 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error
 	if !c.HasRows() {
 		return notFor(c, "cannot create index on relation \"%s\"")
 	}
+	if err := c.RefuseForObjects("indexes"); err != nil {
+		return err
+	}
 	if !c.Engine.Has(catalog.Indexes) {
 		return b.errorf(-1, dberr.WrongObjectType, "%s collection \"%s\" cannot have indexes", c.Engine.Noun(), c.Name)
 	}

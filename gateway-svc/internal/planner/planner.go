@@ -164,6 +164,9 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 	p.ShowsKept, p.Modes = b.showsKept, b.modes
 	p.Once, p.Security = b.callsOnce, b.security
 	b.changePolicies(p)
+	if err := b.keyspacesStay(p.Changes); err != nil {
+		return nil, err
+	}
 	if err := b.mayEvaluate(p.Changes); err != nil {
 		return nil, err
 	}

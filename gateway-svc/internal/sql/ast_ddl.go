@@ -17,8 +17,9 @@ type CreateTable struct {
 	Persistence Persistence
 	Collection  bool
 	// Type is the words after TYPE: "", "DOCUMENT", "DOCUMENT STRICT",
-	// "KEY_VALUE", in upper case. HasElements tells `()` from nothing.
+	// "KEY_VALUE", "KEYSPACE", in upper case. HasElements tells `()` from nothing.
 	Type        string
+	Spread      bool // of a keyspace
 	HasElements bool
 	Columns     []ColumnDef
 	Constraints []Constraint

@@ -14,6 +14,7 @@ func (p *parser) createTable(at At, persistence Persistence, collection bool) St
 	s.Name = p.name()
 	if collection && p.accept(kwType) {
 		s.Type = p.engine()
+		s.Spread = s.Type == "KEYSPACE" && p.acceptWord("spread")
 	}
 	switch {
 	case !collection && p.accept2(kwPartition, kwOf):
@@ -78,6 +79,8 @@ func (p *parser) engine() string {
 		return "DOCUMENT"
 	case p.acceptWord("key_value"), p.acceptWord("kv"):
 		return "KEY_VALUE"
+	case p.acceptWord("keyspace"):
+		return "KEYSPACE"
 	}
 	p.unexpected()
 	return ""

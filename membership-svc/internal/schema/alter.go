@@ -91,6 +91,9 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 	if err := one("an action of ALTER", a); err != nil {
 		return err
 	}
+	if err := prepareKeyspace(n, a); err != nil {
+		return err
+	}
 	if err := b.prepareView(n, a); err != nil {
 		return err
 	}
@@ -355,6 +358,8 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 		n.RowSecurity = *a.SetRowSecurity
 	case a.ForceRowSecurity != nil:
 		n.ForceRowSecurity = *a.ForceRowSecurity
+	case a.SetEvents != nil:
+		n.Events = *a.SetEvents
 	case a.SetOptions != nil:
 		n.Sequence = a.SetOptions
 	case a.SetOwnedBy != nil:

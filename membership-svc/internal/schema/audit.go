@@ -15,6 +15,9 @@ func (b *beginning) auditTable(x *catalog.AuditTable) error {
 		return dberr.Wrap(err, dberr.InvalidParameterValue, "invalid audit level %q", x.Level)
 	}
 	c, err := b.current(x.Collection)
+	if err == nil && x.Level != catalog.AuditNone {
+		err = c.RefuseForObjects("an audit level")
+	}
 	if err == nil {
 		b.put(catalog.Collections.Put(next(c, func(n *catalog.Collection) { n.Audit = x.Level })))
 	}

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -24,6 +25,9 @@ func (b *beginning) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKe
 		if p, err = b.current(k.Parent); err != nil {
 			return err
 		}
+	}
+	if err := cmp.Or(c.RefuseForObjects("foreign keys"), p.RefuseForObjects("foreign keys that lead to it")); err != nil {
+		return err
 	}
 	k.Index = 0
 	for i := range p.Indexes {

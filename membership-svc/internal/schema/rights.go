@@ -82,8 +82,14 @@ func (b *beginning) ownersStay() error {
 // The rules of what a restore puts: its roles are there.
 
 func (b *beginning) putMembership(m *catalog.Membership) error { return b.roles(nil, m.Member, m.Role) }
-func (b *beginning) putACL(a *catalog.ACL) error               { return b.roles(a.Grants) }
 func (b *beginning) putDefaultACL(d *catalog.DefaultACL) error { return b.roles(d.Grants, d.Role) }
+
+func (b *beginning) putACL(a *catalog.ACL) error {
+	if c := b.s.Catalog.Collection(a.Object.ID); c != nil && a.Object.Column != 0 && c.Engine.Has(catalog.Objects) {
+		return c.RefuseForObjects("column privileges")
+	}
+	return b.roles(a.Grants)
+}
 
 func (b *beginning) roles(grants []catalog.Grant, ids ...catalog.ID) error {
 	for _, g := range grants {
