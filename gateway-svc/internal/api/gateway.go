@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/gateway-svc/internal/keyspace"
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -86,6 +87,9 @@ type Gateway struct {
 	fleeting atomic.Pointer[fleeting]
 
 	tallies tally.Book
+
+	keyspaces *keyspace.Runner
+	visitors  visitors
 }
 
 var (
@@ -109,6 +113,8 @@ func New(cfg Config, deps Deps) *Gateway {
 	}
 	g := &Gateway{cfg: cfg, deps: deps, log: deps.Logger}
 	g.open.init(cfg.OpenSessions)
+	g.keyspaces = keyspace.New(deps.Coordinator, deps.Catalog, deps.Registries)
+	g.visitors.init()
 	return g
 }
 
@@ -281,10 +287,6 @@ func (g *Gateway) Sweep(ctx context.Context) error {
 		wg.Wait()
 	}
 }
-
-// Leave refuses sessions that have nothing here, and waits until all others are
-// through, or ctx ends.
-func (g *Gateway) Leave(ctx context.Context) error { return g.open.leaveAll(ctx) }
 
 // close completes the result: the error as the client is to see it, and how the
 // transaction stands.

@@ -97,6 +97,12 @@ func New(d Deps) *Coordinator {
 // Router returns the Coordinator's router.
 func (c *Coordinator) Router() *router.Router { return c.router }
 
+// Lanes returns those of writes that come without a key.
+func (c *Coordinator) Lanes() *lane.Lanes { return c.lanes }
+
+// Near tells that all shards are in this process, so that no answer is lost.
+func (c *Coordinator) Near() bool { return c.near }
+
 // Oldest returns the lowest timestamp that is still read at here, 0 if there is
 // none. It goes to the oracle with each fetch, so that the versions stay.
 func (c *Coordinator) Oldest() uint64 {

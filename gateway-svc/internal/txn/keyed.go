@@ -36,7 +36,8 @@ func (x *Stmt) alone(ctx context.Context, p *router.Part, params []value.Value, 
 		req.Idempotency = *key
 		reply, err := x.t.c.router.Send(ctx, p, req, rows.all())
 		if err != nil && uncertain(err) {
-			if reply, err = x.t.c.settled(ctx, p, *key, rows.rest); err != nil {
+			op := &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence}
+			if reply, err = x.t.c.SettleAt(ctx, p, op, rows.rest); err != nil {
 				return 0, err
 			}
 			if reply.Outcome != wire.Committed {
@@ -73,11 +74,12 @@ func uncertain(err error) bool {
 	return e.Code.Safety() == dberr.Unknown
 }
 
-// settled asks the shard of p how the statement of k ended.
-func (c *Coordinator) settled(ctx context.Context, p *router.Part, k wire.Idempotency, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
+// SettleAt asks the shard of p how a statement ended. rows returns what takes the rows of one answer.
+// An error is StatementCompletionUnknown.
+func (c *Coordinator) SettleAt(ctx context.Context, p *router.Part, op *plan.Settle, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	ctx, cancel := beyond(ctx, settleGrace)
 	defer cancel()
-	ask := router.Part{Shard: p.Shard, VShard: p.VShard, Op: &plan.Settle{Session: k.Session, First: k.First(), Last: k.Sequence}}
+	ask := router.Part{Shard: p.Shard, VShard: p.VShard, Op: op}
 	reply, err := c.settle(ctx, &ask, wire.Idempotency{}, rows)
 	if err != nil {
 		c.outcome["unknown"].Inc()

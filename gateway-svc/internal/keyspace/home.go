@@ -1,0 +1,98 @@
+package keyspace
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+)
+
+// home carries out a batch of a keyspace that is not spread.
+func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency) ([]byte, error) {
+	if op.Writes && key.Tried() {
+		if answer, err := a.triedBefore(ctx, op, key); answer != nil || err != nil {
+			return answer, err
+		}
+	}
+	for attempt, waited := 0, 0; ; {
+		d, err := shardOf(a.snap, keyspace.Home)
+		if err != nil {
+			return nil, err
+		}
+		answer, err := a.run(ctx, d, *op, &key)
+		switch {
+		case err != nil:
+			if err = a.renew(ctx, err, attempt); err != nil {
+				return nil, err
+			}
+			attempt++
+			continue
+		case !op.Alone || !locked(answer):
+			return setAside(answer), nil
+		}
+		if answer, err = a.homeUnit(ctx, op.Batch, &key); !errors.Is(err, error(errSweeps)) {
+			return answer, err
+		}
+		// Only the shard knows all keys, so that such a unit waits until no lock is in its way.
+		if waited++; waited > contests {
+			return nil, dberr.New(dberr.LockNotAvailable, "transactions keep keys of the keyspace locked")
+		}
+		if err = pause(ctx, waited); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// homeUnit carries out the unit of a batch that is Alone as a transaction.
+func (a *access) homeUnit(ctx context.Context, batch []byte, key *wire.Idempotency) ([]byte, error) {
+	t, rest, err := keyspace.NextTurn(batch)
+	if err != nil || len(rest) > 0 {
+		return nil, keyspace.ErrMalformed
+	}
+	o, err := a.transact(ctx, t, key)
+	if err != nil {
+		return nil, err
+	}
+	return o.Append(nil), nil
+}
+
+// triedBefore returns the answer of a batch that another gateway has had carried out; nil if it has not,
+// and never will.
+func (a *access) triedBefore(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency) ([]byte, error) {
+	d, err := shardOf(a.snap, keyspace.Home)
+	if err != nil {
+		return nil, unknown(err)
+	}
+	p := &router.Part{Shard: *d, VShard: keyspace.Home}
+	answer, err := a.settle(ctx, p, &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence - 1})
+	if op.Alone && locked(answer) {
+		return nil, dberr.New(dberr.StatementCompletionUnknown, "the command's transaction may still be under way at another gateway")
+	}
+	return setAside(answer), err
+}
+
+// locked tells whether the answer to a batch that is Alone asks for a transaction.
+func locked(answer []byte) bool {
+	o, _, err := keyspace.NextOutcome(answer)
+	return err == nil && o.Stop == keyspace.Locks && o.Done == 0
+}
+
+// setAside has the turns of an answer that need a transaction come again Alone, so that the others
+// need not wait for it.
+func setAside(answer []byte) []byte {
+	for at := answer; len(at) > 0; {
+		o, rest, err := keyspace.NextOutcome(at)
+		if err != nil {
+			break // who reads it finds that, too
+		}
+		if o.Stop == keyspace.Locks {
+			at[0] = byte(keyspace.Alone)
+		}
+		at = rest
+	}
+	return answer
+}

@@ -1,0 +1,176 @@
+package keyspace
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// loan is the keys that shards have lent to a transaction, as commands see them.
+type loan struct {
+	command.Scratch
+	ctx  context.Context
+	a    *access
+	stmt *txn.Stmt
+
+	met   [][]byte       // keys that the unit has not declared
+	lent  int            // bytes, with keyWeight for each key
+	sizes map[string]int // of the objects that have changed, in memory
+	grown int            // their sum
+	err   error
+}
+
+const (
+	// keyWeight is what a key counts for beside its bytes, so that their number has a bound, too.
+	keyWeight = 64
+	// maxGrown bounds the memory of the objects that a unit has changed: they take more than their dumps.
+	maxGrown = 8 * keyspace.MaxValue
+)
+
+var (
+	errTooLarge = command.Undone(fmt.Sprintf("ERR the keys are locked or lie in several shards, and have more than %d MiB, so nothing "+
+		"was done: give keys that are used together the same {tag}", keyspace.MaxValue>>20))
+	errSweeps = dberr.New(dberr.FeatureNotSupported, "KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB and PUBSUB are not supported within "+
+		"MULTI or a script of a spread keyspace; nothing was done")
+	errRow = dberr.New(dberr.ProtocolViolation, "malformed message: a key that was lent")
+)
+
+func newLoan(ctx context.Context, a *access) *loan {
+	l := &loan{ctx: ctx, a: a, sizes: map[string]int{}}
+	l.Scratch = command.Scratch{Keyspace: a.keyspace, Fetch: l.fetch, Keys: map[string]*command.Fetched{}}
+	return l
+}
+
+// lendAll locks keys one shard after the other, in an order that is the same for all units: so those
+// that name their keys do not deadlock. The unit's time is when it has them all.
+func (l *loan) lendAll(names [][]byte) error {
+	keys := make(plan.Keys, 0, len(names))
+	for _, name := range names {
+		if len(name) <= keyspace.MaxKey { // else its command refuses it
+			keys = append(keys, plan.Key{VShard: l.a.vshard(name), Key: name})
+		}
+	}
+	slices.SortFunc(keys, func(a, b plan.Key) int { return cmp.Or(cmp.Compare(a.VShard, b.VShard), bytes.Compare(a.Key, b.Key)) })
+	keys = slices.CompactFunc(keys, func(a, b plan.Key) bool { return bytes.Equal(a.Key, b.Key) })
+	parts, err := router.Split(l.a.snap, &plan.KeyspaceLend{Table: l.a.table, Keys: keys}, nil)
+	for i := 0; err == nil && i < len(parts); i++ {
+		var now int64
+		now, err = l.lend(parts[i].Op)
+		l.Time = max(l.Time, now)
+	}
+	return err
+}
+
+// fetch is Scratch.Fetch.
+func (l *loan) fetch(key []byte) (*object.Object, int64, error) {
+	if len(key) > keyspace.MaxKey || l.err != nil { // SORT makes such names
+		return nil, 0, nil
+	}
+	key = bytes.Clone(key)
+	l.met = append(l.met, key)
+	if _, err := l.lend(&plan.KeyspaceLend{Table: l.a.table, Keys: plan.Keys{{VShard: l.a.vshard(key), Key: key}}}); err != nil {
+		return nil, 0, err
+	}
+	f := l.Keys[string(key)]
+	if f == nil {
+		return nil, 0, errRow
+	}
+	return f.Object, f.Mark, nil
+}
+
+// lend has one shard lend keys, and returns its time.
+func (l *loan) lend(op plan.Op) (now int64, err error) {
+	var refused error
+	_, err = l.stmt.Write(l.ctx, &physical.Request{Op: op}, func(b *value.Batch) error {
+		if len(b.Cols) < 5 {
+			refused = errRow
+		}
+		for i := 0; i < b.N && refused == nil; i++ {
+			refused = l.take(b.Cols[0].At(i).Str(), b.Cols[1].At(i).Str(), b.Cols[2].At(i).Int(), b.Cols[3].At(i).Int())
+			now = b.Cols[4].At(i).Int()
+		}
+		return refused
+	})
+	return now, cmp.Or(refused, err)
+}
+
+// take adds a piece of a key's dump.
+func (l *loan) take(key, piece string, number, mark int64) error {
+	if l.lent += keyWeight + len(key) + len(piece); l.lent > keyspace.MaxValue {
+		return errTooLarge
+	}
+	if number > 0 {
+		if f := l.Keys[key]; f != nil && f.Object != nil {
+			return f.Object.Extend([]byte(piece))
+		}
+		return errRow
+	}
+	f := &command.Fetched{Mark: mark}
+	if l.Keys[strings.Clone(key)] = f; piece == "" {
+		return nil
+	}
+	o, err := object.Decode([]byte(piece))
+	f.Object = &o
+	return err
+}
+
+// Err implements command.DB.
+func (l *loan) Err() error { return cmp.Or(l.Scratch.Err(), l.err) }
+
+// Changed implements command.DB.
+func (l *loan) Changed(key []byte) {
+	l.Scratch.Changed(key)
+	l.weigh(key, l.Keys[string(key)].Object)
+}
+
+// Put implements command.DB.
+func (l *loan) Put(key []byte, o object.Object) *object.Object {
+	l.weigh(key, &o)
+	return l.Scratch.Put(key, o)
+}
+
+// Publish implements command.DB.
+func (l *loan) Publish(m keyspace.Message) int {
+	l.Scratch.Publish(m)
+	l.limit()
+	return 0
+}
+
+// weigh notes how large an object has become.
+func (l *loan) weigh(key []byte, o *object.Object) {
+	size := 0
+	if o != nil && o.Items != nil {
+		size = o.Items.Size()
+	} else if o != nil {
+		size = len(o.Bytes)
+	}
+	l.grown += size - l.sizes[string(key)]
+	l.sizes[string(key)] = size
+	l.limit()
+}
+
+func (l *loan) limit() {
+	if l.grown > maxGrown || len(l.Messages) > keyspace.MaxValue {
+		l.err = errTooLarge
+	}
+}
+
+// What concerns keys that nobody has named, or clients, is known to shards alone.
+
+func (l *loan) Scan(uint32, int, func([]byte, object.Kind)) uint32 { l.err = errSweeps; return 0 }
+func (l *loan) Census() (keys, expiring int64)                     { l.err = errSweeps; return 0, 0 }
+func (l *loan) Flush()                                             { l.err = errSweeps }
+func (l *loan) Subscriptions(func(keyspace.Subscription) bool)     { l.err = errSweeps }

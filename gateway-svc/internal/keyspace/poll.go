@@ -1,0 +1,92 @@
+package keyspace
+
+import (
+	"cmp"
+	"context"
+
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+)
+
+// feed passes an operation on to the shard that keeps the feeds.
+func (r *Runner) feed(ctx context.Context, op *plan.Feed) (answer []byte, err error) {
+	d, err := shardOf(r.catalog.Current(), keyspace.Home)
+	if err != nil {
+		return nil, err
+	}
+	p := &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}
+	if op.Verb != plan.FeedPublish {
+		answer, _, err = r.ask(ctx, p, &wire.Authority{})
+	} else if answer, _, err = r.exchange(ctx, p, &wire.ExecuteRequest{}); err != nil && uncertain(err) {
+		err = unknown(err)
+	}
+	return answer, err
+}
+
+// await answers with one byte once a command that has blocked is worth another try, or with none.
+func (a *access) await(ctx context.Context, op *plan.KeyspaceAwait) ([]byte, error) {
+	vshards := []uint16{keyspace.Home}
+	if a.keyspace.Spread {
+		w, err := command.NewWaiting(op.Command)
+		if err != nil || len(w.Keys) == 0 {
+			return nil, keyspace.ErrMalformed
+		}
+		vshards = vshards[:0]
+		for _, key := range w.Keys {
+			vshards = append(vshards, a.vshard(key))
+		}
+	}
+	for attempt := 0; ; attempt++ {
+		parts, err := router.Split(a.snap, op, vshards)
+		if err != nil {
+			return nil, err
+		}
+		ready, err := a.awaitAny(ctx, parts, op)
+		switch {
+		case ready:
+			return []byte{1}, nil
+		case err == nil:
+			return nil, nil
+		}
+		if err = a.renew(ctx, err, attempt); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// awaitAny returns with the first shard that has something or fails, or else with the last.
+func (a *access) awaitAny(ctx context.Context, parts []router.Part, op *plan.KeyspaceAwait) (ready bool, err error) {
+	if len(parts) == 1 {
+		return a.awaitAt(ctx, &parts[0].Shard, *op)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		ready bool
+		err   error
+	}
+	results := make(chan result, len(parts))
+	for i := range parts {
+		go func() {
+			ready, err := a.awaitAt(ctx, &parts[i].Shard, *op)
+			results <- result{ready, err}
+		}()
+	}
+	for range parts {
+		r := <-results
+		if ready, err = ready || r.ready, cmp.Or(err, r.err); ready || err != nil {
+			cancel()
+		}
+	}
+	return ready, err
+}
+
+func (a *access) awaitAt(ctx context.Context, d *catalog.Shard, op plan.KeyspaceAwait) (bool, error) {
+	op.Table, op.First, op.Last = a.table, d.First, d.Last
+	_, affected, err := a.ask(ctx, &router.Part{Shard: *d, VShard: d.First, Op: &op}, &a.by)
+	return affected == 1, err
+}

@@ -1,0 +1,116 @@
+package keyspace
+
+import (
+	"context"
+
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+	"nodedb.internal/services/wire"
+)
+
+// pieces takes the part of an answer that comes as rows.
+type pieces struct{ bytes []byte }
+
+func (p *pieces) take(b *value.Batch) error {
+	for i := 0; i < b.N && len(b.Cols) > 0; i++ {
+		p.bytes = append(p.bytes, b.Cols[0].At(i).Str()...)
+	}
+	return nil
+}
+
+// exchange sends an operation whose answer is bytes, and returns them with the reply's Affected.
+func (r *Runner) exchange(ctx context.Context, p *router.Part, req *wire.ExecuteRequest) ([]byte, int64, error) {
+	var ahead pieces
+	reply, err := r.txns.Router().Send(ctx, p, req, ahead.take)
+	switch {
+	case err != nil && ahead.bytes != nil:
+		return nil, 0, dberr.Wrap(err, dberr.ConnectionFailure, "the answer of shard %d broke off", p.Shard.ID)
+	case err != nil:
+		return nil, 0, err
+	case ahead.bytes == nil:
+		return reply.Data, reply.Affected, nil
+	}
+	return append(ahead.bytes, reply.Data...), reply.Affected, nil
+}
+
+func lost(err error) bool { return err != nil && dberr.CodeOf(err).Safety() == dberr.Unknown }
+
+// ask is exchange for what may be repeated. No error of it is of unknown outcome: a frontend would take
+// ConnectionFailure for the end of this gateway.
+func (r *Runner) ask(ctx context.Context, p *router.Part, by *wire.Authority) ([]byte, int64, error) {
+	for attempt := 0; ; attempt++ {
+		answer, affected, err := r.exchange(ctx, p, &wire.ExecuteRequest{By: *by})
+		if !lost(err) {
+			return answer, affected, err
+		}
+		if attempt >= attempts || pause(ctx, attempt) != nil {
+			return nil, 0, dberr.Wrap(err, dberr.SerializationFailure, "shard %d did not answer", p.Shard.ID)
+		}
+	}
+}
+
+// run sends a batch to a shard, so that it is carried out once at most. The key may be none; it is left
+// at an evaluation that nothing has used.
+func (a *access) run(ctx context.Context, d *catalog.Shard, op plan.KeyspaceRun, key *wire.Idempotency) ([]byte, error) {
+	op.Table, op.Rights, op.First, op.Last = a.table, a.rights, d.First, d.Last
+	p := &router.Part{Shard: *d, VShard: d.First, Op: &op}
+	if !op.Writes {
+		answer, _, err := a.ask(ctx, p, &a.by)
+		return answer, err
+	}
+	if !key.Given() && !a.txns.Near() {
+		own := a.txns.Lanes().Take()
+		defer func() { a.txns.Lanes().Free(own) }()
+		key = &own
+	}
+	for attempt := 0; ; attempt++ {
+		used := *key
+		answer, _, err := a.exchange(ctx, p, &wire.ExecuteRequest{By: a.by, Idempotency: used})
+		if err != nil && !uncertain(err) {
+			return nil, err
+		}
+		if used.Given() {
+			*key = used.Evaluation()
+		}
+		switch {
+		case err == nil:
+			return answer, nil
+		case !used.Given():
+			return nil, unknown(err)
+		}
+		answer, failed := a.settle(ctx, p, &plan.Settle{Session: used.Session, First: used.Sequence, Last: used.Sequence})
+		switch {
+		case answer != nil || failed != nil:
+			return answer, failed
+		case !lost(err):
+			return nil, err
+		case attempt >= attempts || ctx.Err() != nil:
+			return nil, dberr.Wrap(err, dberr.SerializationFailure, "shard %d did not answer, and has done nothing", d.ID)
+		}
+	}
+}
+
+// uncertain tells whether a write that failed with err may have been, or may yet be, carried out.
+func uncertain(err error) bool {
+	e, ok := dberr.As(err)
+	return !ok || e.Code == dberr.Internal || e.Code == dberr.QueryCanceled || e.Code == dberr.StatementTimeout || lost(err)
+}
+
+// settle returns the answer of a batch that was carried out; nil if it was not, and never will be.
+func (r *Runner) settle(ctx context.Context, p *router.Part, op *plan.Settle) ([]byte, error) {
+	var remembered pieces
+	reply, err := r.txns.SettleAt(ctx, p, op, func() func(*value.Batch) error {
+		remembered.bytes = nil
+		return remembered.take
+	})
+	switch {
+	case err != nil || reply.Outcome != wire.Committed:
+		return nil, err
+	case remembered.bytes == nil:
+		return nil, dberr.New(dberr.StatementCompletionUnknown, "the command was carried out, but its reply is lost")
+	}
+	return remembered.bytes, nil
+}

@@ -1,0 +1,172 @@
+package keyspace
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/resp"
+	"nodedb.internal/services/wire"
+)
+
+// contests is how often a unit gives way to other transactions before its client hears of them.
+const contests = 300
+
+// transact carries out the first unit of a turn as a transaction. The key may be none; it is left at an
+// evaluation that nothing has used.
+func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempotency) (keyspace.Outcome, error) {
+	keys, n, err := declared(t)
+	if err != nil {
+		return keyspace.Outcome{}, err
+	}
+	unit, named := keyspace.Turn{Flags: t.Flags, Commands: t.Commands[:n]}, len(keys)
+	for attempt, contest := 0, 0; ; {
+		l := newLoan(ctx, a)
+		o, err := l.carryOut(unit, keys, key)
+		var undone command.Undone
+		if errors.As(err, &undone) {
+			o, err = keyspace.Outcome{Done: n, Replies: errorReply(string(undone))}, nil
+		}
+		switch code := dberr.CodeOf(err); {
+		case err == nil:
+			if o.Stop == keyspace.Finished && n < len(t.Commands) {
+				o.Stop = keyspace.Again
+			}
+			return o, nil
+		case (code == dberr.DeadlockDetected || code == dberr.SerializationFailure) && contest < contests:
+			contest++
+			err = cmp.Or(pause(ctx, contest), a.judge())
+		default:
+			err = a.renew(ctx, err, attempt)
+			attempt++
+		}
+		if err != nil {
+			return keyspace.Outcome{}, err
+		}
+		// Those that it has come upon are locked in their order the next time.
+		keys = append(keys[:named], l.met...)
+	}
+}
+
+// declared returns the keys that the first unit of a turn names, and how many bytes of the turn it has.
+func declared(t keyspace.Turn) (keys [][]byte, n int, err error) {
+	var args [][]byte
+	for rest := t.Commands; len(rest) > 0 && (n == 0 || t.Flags&keyspace.Atomic != 0); n = len(t.Commands) - len(rest) {
+		if args, rest, err = keyspace.NextCommand(rest, args[:0]); err != nil {
+			return nil, 0, err
+		}
+		if s := command.Lookup(args[0]); s != nil && s.Fits(len(args)) {
+			keys = s.AppendKeys(keys, args)
+		}
+	}
+	return keys, n, nil
+}
+
+func errorReply(text string) []byte {
+	var w resp.Writer
+	w.Error(text)
+	return w.Buf
+}
+
+// carryOut is one attempt at a unit.
+func (l *loan) carryOut(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency) (o keyspace.Outcome, err error) {
+	s := txn.Statement{Snapshot: l.a.snap, By: l.a.by, Shape: physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true}}
+	if key.Given() {
+		s.Key, *key = new(*key), key.Evaluation()
+	}
+	if l.stmt, err = l.a.txns.Auto().Statement(l.ctx, s); err != nil {
+		return o, err
+	}
+	wrote := false
+	if o, err = l.evaluate(unit, keys); err == nil {
+		wrote, err = l.store()
+	}
+	// One that has only read commits as well: that shows that it has had all its locks to the end.
+	switch err = l.stmt.Finish(l.ctx, 0, err); {
+	case lost(err) && !wrote:
+		return o, dberr.Wrap(err, dberr.SerializationFailure, "a shard did not answer")
+	case err == nil && len(l.Messages) > 0:
+		l.a.publish(l.ctx, l.Messages)
+	}
+	return o, err
+}
+
+// evaluate locks the keys that are known, and runs the unit.
+func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, err error) {
+	if err = l.lendAll(keys); err == nil && l.Time == 0 {
+		l.Time, err = l.a.now(l.ctx)
+	}
+	if err != nil {
+		return o, err
+	}
+	c := command.Call{DB: l, Rights: l.a.rights}
+	if o.Done, err = c.Unit(unit); errors.Is(err, command.ErrBlocked) {
+		return keyspace.Outcome{Stop: keyspace.Blocked, Retry: c.Retry, Timeout: c.Timeout}, nil
+	}
+	o.Replies = c.Buf
+	return o, err
+}
+
+// store writes the keys that have changed, and tells whether there are any.
+func (l *loan) store() (bool, error) {
+	if l.a.rights&(catalog.UpdateRight|catalog.DeleteRight) == 0 {
+		return false, nil // keys have expired at most, which their shards will see to
+	}
+	var rows plan.Rows
+	size := 0
+	for key, f := range l.Keys {
+		if !f.Changed {
+			continue
+		}
+		row := plan.Row{Key: []byte(key)}
+		if row.VShard = l.a.vshard(row.Key); f.Object != nil {
+			row.Tuple = f.Object.Append(nil)
+		}
+		if size += len(row.Key) + len(row.Tuple); size > keyspace.MaxValue {
+			return false, errTooLarge
+		}
+		rows = append(rows, row)
+	}
+	slices.SortFunc(rows, func(a, b plan.Row) int { return cmp.Or(cmp.Compare(a.VShard, b.VShard), bytes.Compare(a.Key, b.Key)) })
+	_, err := l.stmt.Write(l.ctx, &physical.Request{Op: &plan.KeyspaceStore{Table: l.a.table, Rows: rows}}, nil)
+	return len(rows) > 0, err
+}
+
+// publishPatience is how long the messages of a transaction that stands wait for a leader.
+const publishPatience = 2 * time.Second
+
+// publish passes messages on, at most once. Where it fails the feeds are gone, and their clients know.
+func (r *Runner) publish(ctx context.Context, messages []byte) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), publishPatience)
+	defer cancel()
+	_, _ = r.feed(ctx, &plan.Feed{Verb: plan.FeedPublish, Data: messages})
+}
+
+var askTime = keyspace.Turn{Commands: keyspace.AppendCommand(nil, "time")}.Append(nil)
+
+// now reads a shard's clock, in milliseconds since 1970, for a unit that has locked nothing yet.
+func (a *access) now(ctx context.Context) (int64, error) {
+	d, err := shardOf(a.snap, keyspace.Home)
+	if err != nil {
+		return 0, err
+	}
+	answer, err := a.run(ctx, d, plan.KeyspaceRun{Batch: askTime}, nil)
+	if err != nil {
+		return 0, err
+	}
+	o, _, _ := keyspace.NextOutcome(answer)
+	if parts := elements(o.Replies); len(parts) == 2 {
+		return number(parts[0])*1000 + number(parts[1])/1000, nil
+	}
+	return 0, keyspace.ErrMalformed
+}
