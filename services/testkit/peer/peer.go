@@ -1,5 +1,5 @@
 // Package peer finds the programs that tests compare with: psql, PostgreSQL,
-// pgbench. A test whose peer is missing skips with one line that says so; under
+// pgbench, Redis. A test whose peer is missing skips with one line that says so; under
 // NODEDB_TEST_REQUIRE=all it fails. It also gives servers of tests their ports.
 package peer
 

@@ -69,21 +69,22 @@ func StartPostgres(t testing.TB, settings ...string) *Postgres {
 		args = append(args, "-c", s)
 	}
 	server := command("postgres", args...)
-	start(t, server)
+	start(t, server, "ready to accept connections", syscall.SIGQUIT)
 	if out, err := command("createdb", "-h", "127.0.0.1", "-p", port, "-U", "nodedb", "nodedb").CombinedOutput(); err != nil {
 		t.Fatalf("createdb: %v\n%s", err, out)
 	}
 	return &Postgres{Addr: "127.0.0.1:" + port, User: "nodedb", Database: "nodedb"}
 }
 
-// start starts a server, and waits until it says that it accepts connections. It ends with
-// the test.
-func start(t testing.TB, server *exec.Cmd) {
+// start starts a server, and waits until it says the words by which it accepts connections. It
+// gets a signal when the test ends.
+func start(t testing.TB, server *exec.Cmd, words string, end os.Signal) {
 	t.Helper()
 	log, err := server.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
+	server.Stdout = server.Stderr
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +96,7 @@ func start(t testing.TB, server *exec.Cmd) {
 		lines := bufio.NewScanner(log)
 		for lines.Scan() {
 			fmt.Fprintln(&said, lines.Text())
-			if strings.Contains(lines.Text(), "ready to accept connections") {
+			if strings.Contains(lines.Text(), words) {
 				ready <- true
 				io.Copy(io.Discard, log)
 				return
@@ -104,12 +105,12 @@ func start(t testing.TB, server *exec.Cmd) {
 		ready <- false
 	}()
 	t.Cleanup(func() {
-		server.Process.Signal(syscall.SIGQUIT)
+		server.Process.Signal(end)
 		<-read
 		server.Wait()
 	})
 	if !<-ready {
-		t.Fatalf("PostgreSQL has ended:\n%s", said.String())
+		t.Fatalf("%s has ended:\n%s", server.Path, said.String())
 	}
 }
 
