@@ -1,0 +1,286 @@
+package redisdiff
+
+import (
+	"embed"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+//go:embed templates/*.txt
+var files embed.FS
+
+const common = "common"
+
+// phrase appends arguments.
+type phrase func(d *drawing, args []string) []string
+
+// drawing is the state of a run's random choices.
+type drawing struct {
+	*rand.Rand
+	rules        map[string]phrase
+	bound        map[string][]string // by <=name>, in this line
+	ttls, serial int
+}
+
+type template struct {
+	group, place string
+	weight       int
+	grows        bool
+	commands     []phrase
+}
+
+type grammar struct {
+	rules     map[string]phrase
+	templates []*template
+}
+
+var load = sync.OnceValue(func() *grammar {
+	g := &grammar{rules: map[string]phrase{
+		"ttl": func(d *drawing, args []string) []string {
+			d.ttls++ // 7919 and 100003 are prime, so that none comes twice
+			return append(args, strconv.Itoa((100+d.ttls*7919%100003)*1000))
+		},
+		"serial": func(d *drawing, args []string) []string {
+			d.serial++
+			return append(args, strconv.Itoa(d.serial))
+		},
+	}}
+	entries, _ := files.ReadDir("templates")
+	for _, e := range entries {
+		text, _ := files.ReadFile("templates/" + e.Name())
+		for i, line := range strings.Split(string(text), "\n") {
+			if line != "" && line[0] != '#' {
+				g.add(strings.TrimSuffix(e.Name(), ".txt"), &parser{line, fmt.Sprintf("%s:%d", e.Name(), i+1)})
+			}
+		}
+	}
+	return g
+})
+
+// Groups returns the names of the groups of templates.
+func Groups() (names []string) {
+	for _, t := range load().templates {
+		if t.group != common {
+			names = append(names, t.group)
+		}
+	}
+	return slices.Compact(names)
+}
+
+// Commands returns the names of the commands that templates have, in lower case.
+func Commands() map[string]bool {
+	names, d := map[string]bool{}, newDrawing(1)
+	for _, t := range load().templates {
+		for range 50 {
+			for _, c := range t.draw(d).commands {
+				names[c.name()] = true
+			}
+		}
+	}
+	return names
+}
+
+// Samples returns n commands of each template, none of them spoilt.
+func Samples(n int) (commands [][]string) {
+	d := newDrawing(1)
+	for _, t := range load().templates {
+		for i := 0; i < n && !t.grows; i++ {
+			for _, c := range t.draw(d).commands {
+				commands = append(commands, c.args)
+			}
+		}
+	}
+	return commands
+}
+
+func newDrawing(seed uint64) *drawing {
+	return &drawing{Rand: rand.New(rand.NewPCG(seed, 0)), rules: load().rules, bound: map[string][]string{}}
+}
+
+func (t *template) draw(d *drawing) step {
+	clear(d.bound)
+	s := step{from: t}
+	for _, p := range t.commands {
+		c := command{args: p(d, nil)}
+		if strings.ContainsAny(c.args[0][:1], "~%?") {
+			c.mark, c.args[0] = c.args[0][0], c.args[0][1:]
+		}
+		s.commands = append(s.commands, c)
+	}
+	return s
+}
+
+var (
+	ruleHead     = regexp.MustCompile(`^<([\w-]+)> += `)
+	templateHead = regexp.MustCompile(`^(\d+|grow): `)
+	times        = regexp.MustCompile(`^\*(\d+)`)
+)
+
+func (g *grammar) add(group string, p *parser) {
+	if name, ok := p.match(ruleHead); ok {
+		if g.rules[name] != nil {
+			p.fail("the rule is there already")
+		}
+		g.rules[name] = p.choice("")
+		return
+	}
+	t := &template{group: group, place: p.place, weight: 1}
+	if head, ok := p.match(templateHead); head == "grow" {
+		t.grows = true
+	} else if ok {
+		t.weight, _ = strconv.Atoi(head)
+	}
+	for more := true; more; more = p.take(";") {
+		if n, ok := p.match(times); ok {
+			count, _ := strconv.Atoi(n)
+			t.commands = slices.Repeat(t.commands, count)
+			break
+		}
+		t.commands = append(t.commands, p.sequence())
+	}
+	if p.rest != "" {
+		p.fail("the line should end")
+	}
+	g.templates = append(g.templates, t)
+}
+
+// parser reads a line. It panics at a mistake, since templates are part of the program.
+type parser struct{ rest, place string }
+
+func (p *parser) fail(why string) { panic(fmt.Sprintf("%s: %s, at %q", p.place, why, p.rest)) }
+
+func (p *parser) take(prefix string) (ok bool) {
+	p.rest, ok = strings.CutPrefix(p.rest, prefix)
+	return ok
+}
+
+func (p *parser) match(r *regexp.Regexp) (string, bool) {
+	m := r.FindStringSubmatch(p.rest)
+	if m == nil {
+		return "", false
+	}
+	p.rest = p.rest[len(m[0]):]
+	return m[1], true
+}
+
+func (p *parser) choice(end string) phrase {
+	var all []phrase
+	for more := true; more; more = p.take("|") {
+		all = append(all, p.sequence())
+	}
+	if !p.take(end) || end == "" && p.rest != "" {
+		p.fail("brackets do not match")
+	}
+	return func(d *drawing, args []string) []string { return all[d.IntN(len(all))](d, args) }
+}
+
+func (p *parser) sequence() phrase {
+	var words [][]phrase
+	for p.rest = strings.TrimLeft(p.rest, " "); !p.at("|;)]}"); p.rest = strings.TrimLeft(p.rest, " ") {
+		var parts []phrase
+		for !p.at(" |;)]}") {
+			parts = append(parts, p.part())
+		}
+		words = append(words, parts)
+	}
+	return func(d *drawing, args []string) []string {
+		for _, parts := range words {
+			at := len(args)
+			for _, part := range parts {
+				args = part(d, args)
+			}
+			if len(parts) > 1 {
+				args = append(args[:at], strings.Join(args[at:], ""))
+			}
+		}
+		return args
+	}
+}
+
+// at tells whether the line ends, or one of some characters comes next.
+func (p *parser) at(chars string) bool { return p.rest == "" || strings.Contains(chars, p.rest[:1]) }
+
+func (p *parser) part() phrase {
+	switch {
+	case p.take("("):
+		return p.choice(")")
+	case p.take("["):
+		inner := p.choice("]")
+		return func(d *drawing, args []string) []string {
+			if d.IntN(2) == 0 {
+				return args
+			}
+			return inner(d, args)
+		}
+	case p.take("{"):
+		return p.repetition()
+	case p.take("#"):
+		inner := p.part()
+		return func(d *drawing, args []string) []string {
+			some := inner(d, nil)
+			return append(append(args, strconv.Itoa(len(some))), some...)
+		}
+	case p.take("<"):
+		var name string
+		name, p.rest, _ = strings.Cut(p.rest, ">")
+		return p.reference(name)
+	}
+	word, err := strconv.QuotedPrefix(p.rest)
+	if err == nil {
+		p.rest = p.rest[len(word):]
+		word, _ = strconv.Unquote(word)
+	} else if end := strings.IndexAny(p.rest+" ", " <[](){}|;#\"`"); end > 0 {
+		word, p.rest = p.rest[:end], p.rest[end:]
+	} else {
+		p.fail("a quote does not end")
+	}
+	return func(_ *drawing, args []string) []string { return append(args, word) }
+}
+
+func (p *parser) repetition() phrase {
+	inner, least, most := p.choice("}"), 1, 4
+	if n, ok := p.match(times); ok {
+		most, _ = strconv.Atoi(n)
+		least = most / 2
+	}
+	return func(d *drawing, args []string) []string {
+		for range least + d.IntN(most-least+1) {
+			args = inner(d, args)
+		}
+		return args
+	}
+}
+
+func (p *parser) reference(name string) phrase {
+	var from, to int
+	if _, err := fmt.Sscanf(name, "%d..%d", &from, &to); err == nil {
+		return func(d *drawing, args []string) []string { return append(args, strconv.Itoa(from+d.IntN(to-from+1))) }
+	}
+	if _, err := fmt.Sscanf(name, "bytes %d", &to); err == nil {
+		return func(d *drawing, args []string) []string {
+			b := make([]byte, to-d.IntN(to/2+1))
+			for i := range b {
+				b[i] = byte(1 + d.IntN(255)) // SORT ALPHA would stop at a zero
+			}
+			return append(args, string(b))
+		}
+	}
+	name, once := strings.CutPrefix(name, "=")
+	return func(d *drawing, args []string) []string {
+		rule := d.rules[name]
+		switch {
+		case rule == nil:
+			p.fail("there is no rule " + name)
+		case !once:
+			return rule(d, args)
+		case d.bound[name] == nil:
+			d.bound[name] = rule(d, nil)
+		}
+		return append(args, d.bound[name]...)
+	}
+}

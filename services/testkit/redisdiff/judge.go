@@ -1,0 +1,231 @@
+package redisdiff
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// leeway is by how many milliseconds the two sides may differ about when a command came.
+const leeway = 200_000
+
+// farFuture, in milliseconds, is later than any <ttl> leads: times from then on were given as they are.
+const farFuture = 4e12
+
+// agree tells whether two replies to a command say the same.
+func agree(c command, want, got reply) bool {
+	switch {
+	case want.raw == got.raw:
+		return true
+	case want.kind != got.kind:
+		return false
+	case c.mark == '?':
+		return true
+	case want.kind == '-' || len(want.items) != len(got.items):
+		return false
+	case c.mark == '~':
+		return sameGroups(want.items, got.items, 1)
+	case c.mark == '%':
+		return alike(want, got, func(w, g reply) bool { return near(w.text, g.text, 1e-6) })
+	}
+	switch c.name() {
+	case "smembers", "sinter", "sunion", "sdiff", "keys", "hkeys", "hvals":
+		return sameGroups(want.items, got.items, 1)
+	case "hgetall":
+		return sameGroups(want.items, got.items, 2)
+	case "ttl":
+		return want.text[0] != '-' && near(want.text, got.text, leeway/1000)
+	case "pttl":
+		return want.text[0] != '-' && near(want.text, got.text, leeway)
+	case "expiretime":
+		return near(want.text, "0", farFuture/1000) && near(want.text, got.text, leeway/1000) && want.text[0] != '-'
+	case "pexpiretime":
+		return near(want.text, "0", farFuture) && near(want.text, got.text, leeway) && want.text[0] != '-'
+	case "time":
+		return near(want.items[0].text, got.items[0].text, leeway/1000)
+	case "xadd":
+		w, _, _ := strings.Cut(want.text, "-")
+		g, _, _ := strings.Cut(got.text, "-")
+		return slices.Contains(c.args, "*") && near(w, "0", farFuture) && near(w, g, leeway)
+	case "xpending":
+		return len(c.args) > 3 && slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return samePending(w, g, 2) })
+	case "xinfo":
+		return sameInfo("", want, got)
+	}
+	return false
+}
+
+func near(a, b string, by float64) bool {
+	x, errX := strconv.ParseFloat(a, 64)
+	y, errY := strconv.ParseFloat(b, 64)
+	return errX == nil && errY == nil && math.Abs(x-y) <= by
+}
+
+// alike compares the shapes of replies, and leaves to same what differs within them.
+func alike(want, got reply, same func(w, g reply) bool) bool {
+	switch {
+	case want.raw == got.raw:
+		return true
+	case want.kind != got.kind:
+		return false
+	case len(want.items)+len(got.items) == 0:
+		return same(want, got)
+	}
+	return slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return alike(w, g, same) })
+}
+
+// groups joins each n replies, and sorts them.
+func groups(items []reply, n int) (all []string) {
+	for group := range slices.Chunk(items, n) {
+		joined := ""
+		for _, r := range group {
+			joined += r.raw
+		}
+		all = append(all, joined)
+	}
+	slices.Sort(all)
+	return all
+}
+
+func sameGroups(want, got []reply, n int) bool { return slices.Equal(groups(want, n), groups(got, n)) }
+
+// samePending compares entries that await their XACK, which have a time at a place.
+func samePending(want, got reply, at int) bool {
+	if len(want.items) <= at || len(want.items) != len(got.items) {
+		return false
+	}
+	for i, w := range want.items {
+		if g := got.items[i]; w.raw != g.raw && (i != at || !near(w.text, g.text, leeway)) {
+			return false
+		}
+	}
+	return true
+}
+
+// sameInfo compares the values of a field of XINFO.
+func sameInfo(field string, want, got reply) bool {
+	switch {
+	case want.raw == got.raw:
+		return true
+	case want.kind != got.kind || len(want.items) != len(got.items):
+		return false
+	case strings.HasPrefix(field, "radix-tree-"):
+		return true
+	case field == "idle" || field == "seen-time":
+		return near(want.text, got.text, leeway)
+	case field == "pending" && want.kind == '*':
+		return slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return samePending(w, g, len(w.items)-2) })
+	}
+	name := ""
+	for i, w := range want.items {
+		if !sameInfo(name, w, got.items[i]) {
+			return false
+		}
+		name = w.text
+	}
+	return len(want.items) > 0
+}
+
+// inquiry judges replies by further commands, so that its command is the last of a pipeline.
+type inquiry func(p *pair, c command, want, got reply) bool
+
+var inquiries = map[string]inquiry{
+	"spop":        (*pair).popped,
+	"srandmember": (*pair).chosen,
+	"hrandfield":  (*pair).chosen,
+	"zrandmember": (*pair).chosen,
+	"randomkey":   (*pair).chosen,
+	"scan":        (*pair).scanned,
+	"sscan":       (*pair).scanned,
+	"hscan":       (*pair).scanned,
+	"zscan":       (*pair).scanned,
+}
+
+// leaves returns the strings and numbers of a reply.
+func leaves(r reply) (all []reply) {
+	if !strings.Contains("*%~", string(r.kind)) {
+		return []reply{r}
+	}
+	for _, item := range r.items {
+		all = append(all, leaves(item)...)
+	}
+	return all
+}
+
+func texts(replies []reply) (all []string) {
+	for _, r := range replies {
+		all = append(all, r.text)
+	}
+	return all
+}
+
+func sameShape(want, got reply) bool { return alike(want, got, func(_, _ reply) bool { return true }) }
+
+// popped has the target lose the members that Redis has chosen, in place of its own.
+func (p *pair) popped(c command, want, got reply) bool {
+	if !sameShape(want, got) {
+		return false
+	}
+	theirs, ours := leaves(want), leaves(got)
+	if sameGroups(theirs, ours, 1) {
+		return true
+	}
+	defer p.events()
+	n := strconv.Itoa(len(ours))
+	return p.one(p.target, append([]string{"SADD", c.args[1]}, texts(ours)...)...).text == n &&
+		p.one(p.target, append([]string{"SREM", c.args[1]}, texts(theirs)...)...).text == n
+}
+
+// chosen tells whether Redis might have chosen what the target has.
+func (p *pair) chosen(c command, want, got reply) bool {
+	all, width := []string{"KEYS", "*"}, 1
+	switch with := len(c.args) == 4; {
+	case c.name() == "srandmember":
+		all = []string{"SMEMBERS", c.args[1]}
+	case c.name() == "hrandfield" && with:
+		all, width = []string{"HGETALL", c.args[1]}, 2
+	case c.name() == "hrandfield":
+		all = []string{"HKEYS", c.args[1]}
+	case c.name() == "zrandmember" && with:
+		all, width = []string{"ZRANGE", c.args[1], "0", "-1", "WITHSCORES"}, 2
+	case c.name() == "zrandmember":
+		all = []string{"ZRANGE", c.args[1], "0", "-1"}
+	}
+	there, ours := groups(leaves(p.one(p.redis, all...)), width), groups(leaves(got), width)
+	for i, choice := range ours {
+		if _, ok := slices.BinarySearch(there, choice); !ok || i > 0 && choice == ours[i-1] && !strings.HasPrefix(c.args[2], "-") {
+			return false
+		}
+	}
+	return sameShape(want, got)
+}
+
+// scanned follows both cursors to their ends.
+func (p *pair) scanned(c command, want, got reply) bool {
+	cursor, width := 2, 2
+	switch c.name() {
+	case "scan":
+		cursor, width = 1, 1
+	case "sscan":
+		width = 1
+	}
+	follow := func(side Target, r reply) (found []string, ok bool) {
+		args := slices.Clone(c.args)
+		for range 100_000 {
+			if len(r.items) != 2 || r.items[0].kind != '$' || r.items[1].kind != '*' {
+				break
+			}
+			found = append(found, groups(r.items[1].items, width)...)
+			if args[cursor] = r.items[0].text; args[cursor] == "0" {
+				slices.Sort(found)
+				return slices.Compact(found), true
+			}
+			r = p.one(side, args...)
+		}
+		return nil, false
+	}
+	theirs, _ := follow(p.redis, want)
+	ours, ok := follow(p.target, got)
+	return ok && (c.args[cursor] != "0" || slices.Equal(theirs, ours))
+}
