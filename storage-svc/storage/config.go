@@ -20,6 +20,7 @@ type Config struct {
 	MaxTxn        config.Size   // what one transaction may write in one shard
 	WorkMem       config.Size   // what one read may keep in one shard
 	WriteOutAt    config.Size   // of one transaction in one shard, waits in memory
+	WriteBehind   bool          // keys of keyspaces reach the state late
 }
 
 // writeOutAt is the environment variable by which tests make transactions write
@@ -37,6 +38,7 @@ func DefaultConfig() Config {
 	}
 	return Config{
 		WriteOutAt:    early,
+		WriteBehind:   c.WriteBehind,
 		CacheBytes:    256 << 20,
 		SnapshotBytes: config.Size(c.SnapshotBytes),
 		CollectEvery:  30 * time.Second,
@@ -55,6 +57,7 @@ func (c *Config) Configure(set *config.Set) {
 	set.Duration(&c.CollectEvery, "collect-every", "how often old row versions are looked for")
 	set.Size(&c.MaxTxn, "max-transaction", "how much one transaction may write in one shard")
 	set.Size(&c.WorkMem, "storage-work-mem", "memory that one read may keep in one shard")
+	set.Bool(&c.WriteBehind, "kv-write-behind", "collect the writes of keyspaces in memory before they are stored; the log has them either way")
 	set.Check(c.Validate)
 }
 
@@ -62,7 +65,7 @@ func (c *Config) Configure(set *config.Set) {
 func (c *Config) shards() shard.Config {
 	s := shard.DefaultConfig()
 	s.SnapshotBytes, s.MaxTransaction, s.WorkMem = int64(c.SnapshotBytes), int64(c.MaxTxn), int64(c.WorkMem)
-	s.WriteOutAt = int64(c.WriteOutAt)
+	s.WriteOutAt, s.WriteBehind = int64(c.WriteOutAt), c.WriteBehind
 	return s
 }
 

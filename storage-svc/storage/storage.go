@@ -27,6 +27,7 @@ import (
 	"nodedb.internal/services/tso"
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/api"
+	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/host"
 	"nodedb.internal/storage-svc/internal/shard"
@@ -215,6 +216,7 @@ func (s *Service) openShards(ctx context.Context) error {
 		Shard: shard.Options{
 			Network: s.network, Oracle: s.oracle, Peers: s.api, Catalog: s.catalog, Tables: &engines.Tables{}, Detector: s.detector,
 			Surveys: shard.NewTurn(),
+			Behind:  behind.NewBudget(behind.DefaultBytes),
 			Memory:  s.memory,
 			Space:   func() error { return diskFull(wal) },
 			Logger:  s.log, Metrics: s.metrics, Fatal: s.fatal, Lives: s.lives, Led: led, Config: s.cfg.shards(),

@@ -68,6 +68,7 @@ const (
 	SysArea    System = 7  // area(4): whose it is, and how that transaction stands
 	SysEarly   System = 8  // area(4) ...: a write of an undecided transaction, see Area
 	SysSplit   System = 9  // no key: how far the shard's split has come
+	SysBehind  System = 10 // no key: from which entry on keys of keyspaces may be missing
 	SysLock    System = 16 // claim(8): a lock on a table or an advisory lock, in the shard of vshard 0
 )
 
@@ -77,6 +78,14 @@ const (
 	Heads    catalog.ID = math.MaxUint32 - 2
 	Elements catalog.ID = math.MaxUint32 - 1
 )
+
+// KeyspaceBounds returns the bounds, as keys, of these two indexes of a collection.
+func KeyspaceBounds(shard uint32, coll catalog.ID) (lower, upper []byte) {
+	const n = headerLen + 1
+	b := append(AppendHeader(make([]byte, 0, 2*n), shard, coll, Heads), 0)
+	b = append(AppendHeader(b, shard, coll, Elements+1), 0)
+	return b[:n:n], b[n:]
+}
 
 // ShardSpan returns the bounds, as keys, of everything that a shard keeps.
 func ShardSpan(shard uint32) (lower, upper []byte) {

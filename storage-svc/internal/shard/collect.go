@@ -10,6 +10,7 @@ import (
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/tso"
+	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -162,6 +163,16 @@ const (
 	portionDeletes = 2_000
 )
 
+// pastKeyspaces moves an iterator that stands somewhere over the keys of keyspaces, which have no versions
+// and expire by themselves.
+func (c *collector) pastKeyspaces(it *pebble.Iterator, ok bool) bool {
+	for ok && behind.Takes(it.Key()) {
+		_, upper := mvcc.KeyspaceBounds(c.s.id, mvcc.CollectionOf(it.Key()))
+		ok = it.SeekGE(upper)
+	}
+	return ok
+}
+
 func (c *collector) portion() (done bool, err error) {
 	it, err := c.s.db.NewIter(&pebble.IterOptions{LowerBound: c.next, UpperBound: c.upper})
 	if err != nil {
@@ -173,8 +184,8 @@ func (c *collector) portion() (done bool, err error) {
 	var prefix []byte
 	kept := false // the newest version at or below the horizon was seen
 	deleted := 0
-	ok := it.First()
-	for n := 0; ok; ok = it.Next() {
+	ok := c.pastKeyspaces(it, it.First())
+	for n := 0; ok; ok = c.pastKeyspaces(it, it.Next()) {
 		k := it.Key()
 		p, ts, versioned := mvcc.Parse(k)
 		if !versioned || mvcc.CollectionOf(p) == 0 {

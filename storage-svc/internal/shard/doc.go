@@ -17,7 +17,7 @@
 //	timestamps    what was issued, and read at                   timestamps.go
 //	proposer      entries, from evaluation to answer             propose.go answer.go entry.go
 //	orphanage     entries that have outlived their run           orphan.go
-//	fsm           applies entries, at every replica              fsm.go
+//	fsm           applies entries, at every replica              fsm.go behind.go
 //	statement     a write on its way; eval is its engine.Tx      write.go targets.go eval.go
 //	openTxns      overlays, waits for locks, commits             open.go txn.go wait.go commit.go
 //	lockTable     row locks and their queues; Detector           lock.go detector.go board.go

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
@@ -20,6 +21,8 @@ type fsm struct {
 	applied state.Applied // what the state holds
 	split   *splitting    // nil: the shard is not being split
 	parts   parts
+	// caughtUp: the store has just got keys from the log, and raft has not asked yet where it stands.
+	caughtUp atomic.Bool
 	// outcome of each entry of a batch, for complete.
 	done []completion
 	key  []byte
@@ -31,15 +34,16 @@ type fsm struct {
 type parts struct {
 	run    state.Run
 	number uint64
+	first  uint64 // the index of part 0
 	next   uint32
 	ops    []byte
 }
 
 // add takes a part; whole tells that it was the last one. A part that is not the
 // next begins nothing: its entry is never applied.
-func (p *parts) add(h header, ops []byte) (ok, whole bool) {
+func (p *parts) add(h header, ops []byte, index uint64) (ok, whole bool) {
 	if h.part == 0 {
-		*p = parts{run: h.run, number: h.number}
+		*p = parts{run: h.run, number: h.number, first: index}
 	}
 	if p.run != h.run || p.number != h.number || p.next != h.part {
 		*p = parts{}
@@ -117,7 +121,11 @@ func (f *fsm) write(b *pebble.Batch) error {
 		return err
 	}
 	f.s.statistics.figures.count(b)
-	return f.s.db.Apply(b, pebble.NoSync)
+	if err := f.s.db.Apply(b, pebble.NoSync); err != nil {
+		return err
+	}
+	f.s.behind.Settle()
+	return nil
 }
 
 // move makes versions of a part of an area. It is the first operation of its entry.
@@ -134,7 +142,7 @@ func (f *fsm) move(b *pebble.Batch, lower, val []byte) error {
 
 // flush writes what b has, which is of entries before, so that it can be read.
 func (f *fsm) flush(b *pebble.Batch) error {
-	if b.Empty() {
+	if b.Empty() && !f.s.behind.Open() {
 		return nil
 	}
 	if err := f.write(b); err != nil {
@@ -147,6 +155,11 @@ func (f *fsm) flush(b *pebble.Batch) error {
 // apply adds an entry's writes to b; ok is false for one that is dropped. A part
 // waits for the last one of its entry.
 func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
+	if f.s.behind.Crowded() {
+		if err := f.flush(b); err != nil {
+			return false, err
+		}
+	}
 	h, ops, err := decodeHeader(e.Data)
 	if err != nil {
 		return false, err
@@ -160,15 +173,16 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 		f.done = append(f.done, completion{h.run, h.number, false})
 		return false, nil
 	}
+	first := e.Index
 	if h.split {
-		ok, whole := f.parts.add(h, ops)
+		ok, whole := f.parts.add(h, ops, e.Index)
 		if !ok {
 			f.done = append(f.done, completion{h.run, h.number, false})
 		}
 		if !whole {
 			return ok, nil
 		}
-		ops = f.parts.ops
+		first, ops = f.parts.first, f.parts.ops
 	}
 	f.parts = parts{}
 	for len(ops) > 0 {
@@ -176,34 +190,7 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if kind == opOutcome {
-			kind = opSet
-			f.key = mvcc.AppendBare(f.key[:0], outcomeKey(f.s.id, [16]byte(key)))
-			key = f.key
-		}
-		if !mvcc.OfShard(key, f.s.id) {
-			return false, dberr.New(dberr.DataCorrupted, "entry writes the key %x of another shard", key)
-		}
-		if mvcc.CollectionOf(key) == 0 && (kind == opSet || kind == opDelete) {
-			f.s.reads.note(mvcc.System(mvcc.IndexOf(key)), mvcc.UserKey(key[:len(key)-1]), val, kind == opSet)
-		}
-		switch kind {
-		case opSet:
-			err = b.Set(key, val, nil)
-		case opDelete:
-			err = b.Delete(key, nil)
-		case opDeleteRange:
-			err = b.DeleteRange(key, val, nil)
-		case opMove:
-			err = f.move(b, key, val)
-		case opSplit:
-			err = f.beginSplit(b, val)
-		case opCopy:
-			err = f.copyOut(b, key, val)
-		case opCut:
-			err = f.cut(b, h.maxTS)
-		}
-		if err != nil {
+		if err := f.op(b, h, first, kind, key, val); err != nil {
 			return false, err
 		}
 		ops = rest
@@ -212,6 +199,41 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 	f.applied.MaxTS = max(f.applied.MaxTS, h.maxTS)
 	f.done = append(f.done, completion{h.run, h.number, true})
 	return true, nil
+}
+
+// op adds an op to b, or leaves it to the buffer. Its entry begins at the index first.
+func (f *fsm) op(b *pebble.Batch, h header, first uint64, kind byte, key, val []byte) error {
+	if kind == opOutcome {
+		kind = opSet
+		f.key = mvcc.AppendBare(f.key[:0], outcomeKey(f.s.id, [16]byte(key)))
+		key = f.key
+	}
+	if !mvcc.OfShard(key, f.s.id) {
+		return dberr.New(dberr.DataCorrupted, "entry writes the key %x of another shard", key)
+	}
+	if all, err := f.postpone(first, kind, key, val); all || err != nil {
+		return err
+	}
+	if mvcc.CollectionOf(key) == 0 && (kind == opSet || kind == opDelete) {
+		f.s.reads.note(mvcc.System(mvcc.IndexOf(key)), mvcc.UserKey(key[:len(key)-1]), val, kind == opSet)
+	}
+	switch kind {
+	case opSet:
+		return b.Set(key, val, nil)
+	case opDelete:
+		return b.Delete(key, nil)
+	case opDeleteRange:
+		return b.DeleteRange(key, val, nil)
+	case opMove:
+		return f.move(b, key, val)
+	case opSplit:
+		return f.beginSplit(b, val)
+	case opCopy:
+		return f.copyOut(b, key, val)
+	case opCut:
+		return f.cut(b, h.maxTS)
+	}
+	return nil
 }
 
 // Committed implements raftgroup.Committer: writes that ask for no more are answered
@@ -223,8 +245,15 @@ func (f *fsm) Committed(entries []*raft.Log) {
 	}
 }
 
-// Persisted flushes the state and returns how far it is durable.
+// Persisted writes what is behind, flushes the state and returns how far it is durable.
 func (f *fsm) Persisted(ctx context.Context) (index, term uint64, err error) {
+	if f.caughtUp.Swap(false) {
+		// At the start raft cuts no log by the answer, and a flush would wait where the disk is full.
+		return f.applied.Index, f.applied.Term, nil
+	}
+	if err := f.s.writeBehind(ctx); err != nil {
+		return 0, 0, err
+	}
 	d, err := f.s.db.Durable(f.s.id)
 	if err != nil {
 		return 0, 0, err

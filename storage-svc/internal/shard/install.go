@@ -24,7 +24,7 @@ func (f *fsm) Stream(ctx context.Context, after uint64) (raftgroup.State, error)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(f.s.closing, cancel)()
-	x, err := f.s.db.Export(ctx, f.s.id)
+	x, err := f.s.db.Export(ctx, f.s.id, f.s.behind.Still)
 	if err != nil {
 		return raftgroup.State{}, err
 	}
@@ -53,6 +53,10 @@ func (f *fsm) Verify(r io.Reader, size int64, index, term uint64) error {
 // Restore replaces the shard's state by that of another replica, and, if the shard is
 // being split or was, makes the new ones of it. After a crash raft calls it again.
 func (f *fsm) Restore(r io.Reader) error {
+	// No key may follow the copy into the store, and none be lost if that is refused.
+	if err := f.s.writeBehind(f.s.ctx); err != nil {
+		return err
+	}
 	f.s.reads.standing.begin()
 	a, err := f.s.db.Import(f.s.ctx, f.s.id, r)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/services/raftlog"
 	"nodedb.internal/services/raftnet"
 	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/state"
 )
@@ -64,6 +65,8 @@ type Options struct {
 	Logger   *slog.Logger
 	Metrics  *Metrics
 	Fatal    func(error) // called when the process must end
+	// Behind is the memory for keys that are written behind; nil: the shard shares none.
+	Behind *behind.Budget
 	// Lives tells whether a node is not taken for gone. It must not wait; nil knows of none.
 	Lives func(node string) bool
 	// Led is told of a lead that begins. It must not wait; nil is nobody.
@@ -82,6 +85,7 @@ type Config struct {
 	MaxTransaction int64         // bytes of one transaction in one shard
 	WriteOutAt     int64         // bytes of an overlay from which on it is written out
 	WorkMem        int64         // bytes that one read may keep
+	WriteBehind    bool          // keys of keyspaces reach the store late
 }
 
 // DefaultConfig returns the defaults, which are the protocol's.
@@ -95,5 +99,6 @@ func DefaultConfig() Config {
 		MaxTransaction: 1 << 30,
 		WriteOutAt:     1 << 20,
 		WorkMem:        64 << 20,
+		WriteBehind:    false,
 	}
 }

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"nodedb.internal/services/sequence"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/state"
 )
@@ -28,6 +30,7 @@ type Shard struct {
 	log  *slog.Logger
 
 	group   *raftgroup.Group
+	behind  *behind.Buffer
 	metrics *Metrics
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -62,6 +65,7 @@ type Shard struct {
 // newShard connects the parts.
 func newShard(id uint32, o Options) *Shard {
 	s := &Shard{id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics}
+	s.behind = behind.New(o.DB, id, o.Behind, s.fatal)
 	s.lead = lead{s: s, news: make(chan struct{})}
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
 	s.orphans = orphanage{s: s}
@@ -103,8 +107,14 @@ func Open(id uint32, o Options) (*Shard, error) {
 	if err := s.reads.stand(); err != nil {
 		return nil, err
 	}
+	caughtUp, err := s.catchUp(a)
+	if err != nil {
+		return nil, err
+	}
+	machine := &fsm{s: s, applied: a, split: split}
+	machine.caughtUp.Store(caughtUp)
 	s.group, err = raftgroup.Start(raftgroup.Config{
-		ID: uint64(id), Node: o.Node, Log: o.Log, FSM: &fsm{s: s, applied: a, split: split}, Logger: o.Logger,
+		ID: uint64(id), Node: o.Node, Log: o.Log, FSM: machine, Logger: o.Logger,
 		SnapshotBytes: s.cfg.SnapshotBytes, TrailingBytes: s.cfg.TrailingBytes, Network: o.Network,
 		Voters: o.Voters, Join: o.Join, Founded: o.Founded,
 	})
@@ -135,7 +145,7 @@ func (s *Shard) Close(ctx context.Context) error {
 	s.mu.Unlock()
 	s.tasks.Wait() // the proposer first, which adds to inFlight
 	s.proposer.inFlight.Wait()
-	return err
+	return errors.Join(err, s.behind.Close(ctx))
 }
 
 // ID returns the shard's number.

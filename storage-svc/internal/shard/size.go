@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
@@ -18,9 +19,18 @@ func (s *Shard) size(ctx context.Context, req *wire.ExecuteRequest, op *plan.Siz
 		return nil, err
 	}
 	lower, upper := mvcc.ShardSpan(s.id)
-	if op.Collection != 0 {
+	switch d := s.opts.Catalog.Current().Collection(op.Collection); {
+	case op.Collection == 0:
+		err = s.writeBehind(ctx)
+	case d != nil && d.Engine == catalog.Keyspace && op.Index == 0:
+		lower, upper = mvcc.KeyspaceBounds(s.id, op.Collection)
+		err = s.writeBehind(ctx)
+	default:
 		lower, upper = mvcc.IndexSpan(s.id, op.Collection, op.Index, nil, nil)
 		lower, upper = mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper)
+	}
+	if err != nil {
+		return nil, err
 	}
 	n, err := s.db.Size(ctx, lower, upper)
 	if err == nil && sink != nil {

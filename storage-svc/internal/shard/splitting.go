@@ -129,6 +129,9 @@ func (f *fsm) beginSplit(b *pebble.Batch, val []byte) error {
 	if err := f.flush(b); err != nil {
 		return err
 	}
+	if err := f.s.writeBehind(context.Background()); err != nil { // parts are copied from the store
+		return err
+	}
 	if err := f.split.drop(b); err != nil { // it was to become two others
 		return err
 	}

@@ -37,8 +37,9 @@ type Export struct {
 func (s *Store) Exporting() int64 { return s.exporting.Load() }
 
 // Export copies the state of a shard into a file. It waits while another shard
-// is being copied.
-func (s *Store) Export(ctx context.Context, shard uint32) (*Export, error) {
+// is being copied. still calls look at a moment at which the shard has no Behind;
+// nil is for one that never has.
+func (s *Store) Export(ctx context.Context, shard uint32, still func(ctx context.Context, look func() error) error) (*Export, error) {
 	s.exporting.Add(1)
 	select {
 	case s.exports <- struct{}{}:
@@ -50,7 +51,20 @@ func (s *Store) Export(ctx context.Context, shard uint32) (*Export, error) {
 		<-s.exports
 		s.exporting.Add(-1)
 	}
-	a, size, path, err := s.spool(ctx, shard)
+	var it *pebble.Iterator
+	look := func() (err error) {
+		lower, upper := mvcc.ShardSpan(shard)
+		it, err = s.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+		return err
+	}
+	if still == nil {
+		still = func(context.Context, func() error) error { return look() }
+	}
+	if err := still(ctx, look); err != nil {
+		release()
+		return nil, fmt.Errorf("fix the state of shard %d: %w", shard, err)
+	}
+	a, size, path, err := s.spool(ctx, shard, it)
 	if err != nil {
 		release()
 		return nil, fmt.Errorf("copy the state of shard %d: %w", shard, err)
@@ -70,9 +84,10 @@ func (s *Store) Export(ctx context.Context, shard uint32) (*Export, error) {
 	return &Export{Applied: a, Size: size, ReadCloser: x}, nil
 }
 
-// spool writes blocks and trailer of a copy. One iterator sees the whole shard at
-// one moment.
-func (s *Store) spool(ctx context.Context, shard uint32) (a Applied, size int64, path string, err error) {
+// spool writes blocks and trailer of a copy. The iterator, which it closes, sees the
+// whole shard at one moment.
+func (s *Store) spool(ctx context.Context, shard uint32, it *pebble.Iterator) (a Applied, size int64, path string, err error) {
+	defer func() { err = errors.Join(err, it.Close()) }()
 	if err := s.fs.MkdirAll(s.spoolDir, 0o755); err != nil {
 		return a, 0, "", err
 	}
@@ -87,12 +102,6 @@ func (s *Store) spool(ctx context.Context, shard uint32) (a Applied, size int64,
 			err = errors.Join(err, s.fs.Remove(path))
 		}
 	}()
-	lower, upper := mvcc.ShardSpan(shard)
-	it, err := s.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
-	if err != nil {
-		return a, 0, "", err
-	}
-	defer func() { err = errors.Join(err, it.Close()) }()
 	applied := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, shard, mvcc.SysApplied))
 	out := &spaced{s: s, f: f}
 	w := snapshot.NewWriter(out)

@@ -81,7 +81,7 @@ func equal(a, b map[string]string) bool {
 
 func export(t testing.TB, s *Store, shard uint32) []byte {
 	t.Helper()
-	x, err := s.Export(context.Background(), shard)
+	x, err := s.Export(context.Background(), shard, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,7 +260,7 @@ func TestCopiesNeedRoom(t *testing.T) {
 	if _, err := s.Import(context.Background(), 2, bytes.NewReader(b)); dberr.CodeOf(err) != dberr.DiskFull {
 		t.Errorf("import: got %v, want %v", err, dberr.DiskFull)
 	}
-	if _, err := s.Export(context.Background(), 2); dberr.CodeOf(err) != dberr.DiskFull {
+	if _, err := s.Export(context.Background(), 2, nil); dberr.CodeOf(err) != dberr.DiskFull {
 		t.Errorf("export: got %v, want %v", err, dberr.DiskFull)
 	}
 	disk.SetUsage(nil)
@@ -271,13 +271,13 @@ func TestOneCopyAtATime(t *testing.T) {
 	s := openStore(t, vfs.NewMem())
 	defer s.Close()
 	put(t, s, 2, 0, 100, "val", 50)
-	first, err := s.Export(context.Background(), 2)
+	first, err := s.Export(context.Background(), 2, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(fmt.Errorf("enough"))
-	if _, err := s.Export(ctx, 2); err == nil {
+	if _, err := s.Export(ctx, 2, nil); err == nil {
 		t.Error("a second copy beside the first: got no error")
 	}
 	if err := first.Close(); err != nil {

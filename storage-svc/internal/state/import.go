@@ -34,6 +34,7 @@ func Verify(r io.Reader, shard uint32, size int64) (Applied, error) {
 // position that it claims.
 func receive(d *snapshot.Reader, shard uint32, put func(key, val []byte) error) (a Applied, err error) {
 	applied := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, shard, mvcc.SysApplied))
+	behind := behindKey(shard)
 	for {
 		key, val, err := d.Next()
 		if err == io.EOF {
@@ -46,6 +47,9 @@ func receive(d *snapshot.Reader, shard uint32, put func(key, val []byte) error) 
 			if a, err = DecodeApplied(val); err != nil {
 				return a, err
 			}
+		}
+		if string(key) == string(behind) {
+			return a, dberr.New(dberr.DataCorrupted, "the snapshot lacks keys that its sender had yet to write")
 		}
 		if err := put(key, val); err != nil {
 			return a, err

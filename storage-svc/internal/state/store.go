@@ -4,7 +4,8 @@
 // What is applied is durable once Pebble has flushed it. The applied position of
 // a shard lies in the same batch as the writes that it counts, so that after a
 // crash the log is replayed from exactly there; the log may only be cut below
-// what Durable reports. A Store is safe for concurrent use.
+// what Durable reports. Keys of keyspaces may come later: see Behind.
+// A Store is safe for concurrent use.
 package state
 
 import (
@@ -151,31 +152,46 @@ func (s *Store) Abandon() error {
 // Applied returns the position that a shard has applied; the zero Applied if it
 // has nothing.
 func (s *Store) Applied(shard uint32) (Applied, error) {
-	return appliedIn(s.DB, shard, false)
+	a, _, err := positionsIn(s.DB, shard, false)
+	return a, err
 }
 
-// Durable returns the position of a shard that survives a crash.
+// Durable returns the position of a shard that survives a crash without the help of the log.
 func (s *Store) Durable(shard uint32) (Applied, error) {
-	return appliedIn(s.DB, shard, true)
+	a, b, err := positionsIn(s.DB, shard, true)
+	if b != nil && b.Before.Index < a.Index {
+		a = b.Before
+	}
+	return a, err
 }
 
-func appliedIn(db *pebble.DB, shard uint32, durable bool) (a Applied, err error) {
-	key := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, shard, mvcc.SysApplied))
-	it, err := db.NewIter(&pebble.IterOptions{
-		LowerBound: key, UpperBound: append(bytes.Clone(key), 0), OnlyReadGuaranteedDurable: durable,
-	})
+// positionsIn reads both positions of a shard at one moment.
+func positionsIn(db *pebble.DB, shard uint32, durable bool) (a Applied, b *Behind, err error) {
+	applied, behind := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, shard, mvcc.SysApplied)), behindKey(shard)
+	it, err := db.NewIter(&pebble.IterOptions{OnlyReadGuaranteedDurable: durable})
 	if err != nil {
-		return a, fmt.Errorf("read applied position of shard %d: %w", shard, err)
+		return a, nil, fmt.Errorf("read applied position of shard %d: %w", shard, err)
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	if !it.First() {
-		return a, it.Error()
+	read := func(key []byte) (val []byte, found bool, err error) {
+		it.SetBounds(key, append(bytes.Clone(key), 0))
+		if !it.First() {
+			return nil, false, it.Error()
+		}
+		val, err = it.ValueAndErr()
+		return val, err == nil, err
 	}
-	val, err := it.ValueAndErr()
+	val, found, err := read(applied)
+	if found {
+		a, err = DecodeApplied(val)
+	}
 	if err != nil {
-		return a, err
+		return a, nil, err
 	}
-	return DecodeApplied(val)
+	if val, found, err = read(behind); found {
+		b, err = decodeBehind(val)
+	}
+	return a, b, err
 }
 
 // Shards lists the shards that have state.

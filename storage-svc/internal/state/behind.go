@@ -1,0 +1,46 @@
+package state
+
+import (
+	"encoding/binary"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// Behind says from which entry on the store may lack what a shard has applied to keyspaces (see package
+// behind). It is stored at mvcc.SysBehind, as first(8) and the position, and only while that is so.
+type Behind struct {
+	First  uint64  // the index of that entry, or of its first part
+	Before Applied // the position before it
+}
+
+func behindKey(shard uint32) []byte {
+	return mvcc.AppendBare(nil, mvcc.AppendSystem(nil, shard, mvcc.SysBehind))
+}
+
+func decodeBehind(val []byte) (*Behind, error) {
+	if len(val) < 8 {
+		return nil, dberr.New(dberr.DataCorrupted, "the position of keys that are written behind has the unknown form %x", val)
+	}
+	a, err := DecodeApplied(val[8:])
+	if err != nil {
+		return nil, err
+	}
+	return &Behind{First: binary.BigEndian.Uint64(val), Before: a}, nil
+}
+
+// Behind returns that of a shard, nil if the store has all that was applied.
+func (s *Store) Behind(shard uint32) (*Behind, error) {
+	_, b, err := positionsIn(s.DB, shard, false)
+	return b, err
+}
+
+// SetBehind stores that of a shard.
+func (s *Store) SetBehind(shard uint32, b Behind) error {
+	return s.Set(behindKey(shard), b.Before.Append(binary.BigEndian.AppendUint64(nil, b.First)), pebble.NoSync)
+}
+
+// ClearBehind says that the store has all that a shard has applied.
+func (s *Store) ClearBehind(shard uint32) error { return s.Delete(behindKey(shard), pebble.NoSync) }
