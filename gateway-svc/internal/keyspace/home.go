@@ -39,7 +39,7 @@ func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempo
 		}
 		// Only the shard knows all keys, so that such a unit waits until no lock is in its way.
 		if waited++; waited > contests {
-			return nil, dberr.New(dberr.LockNotAvailable, "transactions keep keys of the keyspace locked")
+			return nil, errKeptLocked
 		}
 		if err = pause(ctx, waited); err != nil {
 			return nil, err

@@ -1,6 +1,31 @@
 package keyspace
 
-import "nodedb.internal/services/resp"
+import (
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/resp"
+)
+
+// unknownPrefix begins the error reply to a command that may have been carried out.
+const unknownPrefix = "UNKNOWN"
+
+func errorReply(text string) []byte {
+	var w resp.Writer
+	w.Error(text)
+	return w.Buf
+}
+
+// failure returns the reply to a command that has failed with err.
+func failure(err error) []byte {
+	e := dberr.From(err)
+	prefix := e.Code.Info().RESP
+	switch {
+	case lost(e):
+		prefix = unknownPrefix
+	case prefix == "MOVED": // clients would look for an address in it
+		prefix = "TRYAGAIN"
+	}
+	return errorReply(prefix + " " + e.Message)
+}
 
 // elements returns the replies within an array; none if it is something else.
 func elements(reply []byte) (all [][]byte) {

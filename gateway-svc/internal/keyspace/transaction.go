@@ -15,12 +15,13 @@ import (
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/keyspace/command"
 	"nodedb.internal/services/plan"
-	"nodedb.internal/services/resp"
 	"nodedb.internal/services/wire"
 )
 
 // contests is how often a unit gives way to other transactions before its client hears of them.
 const contests = 300
+
+var errKeptLocked = dberr.New(dberr.LockNotAvailable, "transactions keep keys of the keyspace locked")
 
 // transact carries out the first unit of a turn as a transaction. The key may be none; it is left at an
 // evaluation that nothing has used.
@@ -70,12 +71,6 @@ func declared(t keyspace.Turn) (keys [][]byte, n int, err error) {
 		}
 	}
 	return keys, n, nil
-}
-
-func errorReply(text string) []byte {
-	var w resp.Writer
-	w.Error(text)
-	return w.Buf
 }
 
 // carryOut is one attempt at a unit.

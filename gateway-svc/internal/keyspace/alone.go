@@ -1,0 +1,137 @@
+package keyspace
+
+import (
+	"context"
+	"slices"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/wire"
+)
+
+// alone carries out the next unit of a turn of a spread keyspace, which may wait for what it needs.
+func (b *batch) alone(ctx context.Context, t *turn) {
+	if t.outcome.Stop == keyspace.Finished {
+		return
+	}
+	var r route
+	unit := t.rest()
+	if err := r.find(&b.access, unit); err != nil {
+		b.answer(t, len(t.Commands), failure(err))
+		return
+	}
+	unit.Commands = unit.Commands[:r.size]
+	switch o, err := b.follow(ctx, &r, unit); {
+	case err != nil:
+		b.answer(t, t.outcome.Done+len(unit.Commands), failure(err))
+	case o.Stop == keyspace.Finished:
+		b.answer(t, t.outcome.Done+len(unit.Commands), o.Replies)
+	default:
+		t.halt(&o)
+	}
+}
+
+// follow takes a unit along its route, and along a new one if a shard was split.
+func (b *batch) follow(ctx context.Context, r *route, unit keyspace.Turn) (o keyspace.Outcome, err error) {
+	switch r.way {
+	case echoed:
+		return keyspace.Outcome{Replies: r.args[1]}, nil
+	case byShard:
+		return keyspace.Outcome{Replies: b.byShard(ctx, r.cut(&b.access), unit.Flags)}, nil
+	case keyByKey:
+		return b.keyByKey(ctx, r, unit)
+	case allShards:
+		return keyspace.Outcome{Replies: b.merge(r, b.sweep(ctx, r, unit, 0, catalog.VShards-1))}, nil
+	case transaction:
+		return b.transact(ctx, unit, new(wire.Idempotency))
+	}
+	switch o, err = b.runAlone(ctx, r, r.shard, unit); {
+	case err == nil && o.Stop == keyspace.Locks:
+		return b.transact(ctx, unit, new(wire.Idempotency))
+	case err == nil:
+		return o, nil
+	}
+	if err = b.renew(ctx, err, b.attempt); err == nil {
+		err = r.find(&b.access, unit)
+	}
+	if b.attempt++; err != nil {
+		return o, err
+	}
+	return b.follow(ctx, r, unit)
+}
+
+func (b *batch) runAlone(ctx context.Context, r *route, d *catalog.Shard, unit keyspace.Turn) (keyspace.Outcome, error) {
+	op := plan.KeyspaceRun{Batch: unit.Append(nil), Writes: b.writes && r.does&command.Writes != 0, Alone: true}
+	answer, err := b.run(ctx, d, op, new(wire.Idempotency))
+	if err != nil {
+		return keyspace.Outcome{}, err
+	}
+	o, _, err := keyspace.NextOutcome(answer)
+	if err != nil {
+		return o, unknown(err)
+	}
+	return o, nil
+}
+
+func (b *batch) byShard(ctx context.Context, c *cut, flags keyspace.Flags) []byte {
+	replies := make([][]byte, len(c.commands))
+	each(len(replies), func(i int) {
+		p := piece{command: c.commands[i]}
+		b.fork().fill(ctx, flags, []*piece{&p})
+		replies[i] = p.reply
+	})
+	return c.merge(replies)
+}
+
+// keyByKey pops from the first key that has something. A key that gets something after it was asked
+// is missed, as if that had come a moment later.
+func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Turn) (o keyspace.Outcome, err error) {
+	var one route
+	for _, key := range r.keys {
+		try := keyspace.Turn{Flags: unit.Flags, Commands: r.withKey(key)}
+		if err = one.find(&b.access, try); err == nil {
+			o, err = b.follow(ctx, &one, try)
+		}
+		if err != nil || o.Stop != keyspace.Blocked {
+			return o, err
+		}
+	}
+	o.Retry = unit.Commands
+	return o, nil
+}
+
+// sweep has all shards between two vshards carry out a unit, and returns their replies.
+func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Turn, first, last uint16) [][]byte {
+	shards := slices.DeleteFunc(slices.Clone(b.snap.Shards()), func(d catalog.Shard) bool { return d.First < first || d.Last > last })
+	if len(shards) == 0 {
+		return [][]byte{failure(dberr.New(dberr.NoLeader, "no shard owns vshard %d", first))}
+	}
+	replies := make([][][]byte, len(shards))
+	each(len(shards), func(i int) { replies[i] = b.fork().sweepAt(ctx, r, unit, &shards[i]) })
+	return slices.Concat(replies...)
+}
+
+// sweepAt returns the reply of a shard, or those of the shards that it was split into.
+func (b *batch) sweepAt(ctx context.Context, r *route, unit keyspace.Turn, d *catalog.Shard) [][]byte {
+	for waited := range contests {
+		o, err := b.runAlone(ctx, r, d, unit)
+		switch {
+		case err != nil:
+			if err = b.renew(ctx, err, b.attempt); err == nil {
+				b.attempt++
+				return b.sweep(ctx, r, unit, d.First, d.Last)
+			}
+		case o.Stop == keyspace.Finished:
+			return [][]byte{o.Replies}
+		default:
+			err = pause(ctx, waited)
+		}
+		if err != nil {
+			return [][]byte{failure(err)}
+		}
+	}
+	return [][]byte{failure(errKeptLocked)}
+}

@@ -1,0 +1,133 @@
+package keyspace
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/resp"
+)
+
+// refusal returns the reply to a command that shards have shared, if that is an error; else nil.
+func refusal(replies [][]byte, writes bool) []byte {
+	var first []byte
+	size, some := 0, false // some: a shard has done its part, or may have
+	for _, reply := range replies {
+		failed := len(reply) > 0 && reply[0] == '-'
+		if failed && first == nil {
+			first = reply
+		}
+		size, some = size+len(reply), some || !failed || bytes.HasPrefix(reply, []byte("-"+unknownPrefix))
+	}
+	switch {
+	case first != nil && writes && some:
+		return errorReply(unknownPrefix + " the command may have been carried out in part: " + string(text(first)))
+	case first == nil && size > keyspace.MaxReply:
+		return errorReply(fmt.Sprintf("ERR the reply would be longer than %d MiB: ask for less", keyspace.MaxReply>>20))
+	}
+	return first
+}
+
+// merge makes one reply of those to c.commands.
+func (c *cut) merge(replies [][]byte) []byte {
+	if reply := refusal(replies, c.writes); reply != nil {
+		return reply
+	}
+	var w resp.Writer
+	if c.places == nil {
+		w.Int(sum(replies))
+		return w.Buf
+	}
+	values := make([][][]byte, len(replies))
+	for i, reply := range replies {
+		values[i] = elements(reply)
+	}
+	w.Array(len(c.places))
+	for _, i := range c.places {
+		if len(values[i]) == 0 {
+			return failure(keyspace.ErrMalformed)
+		}
+		w.Buf, values[i] = append(w.Buf, values[i][0]...), values[i][1:]
+	}
+	return w.Buf
+}
+
+func sum(replies [][]byte) (n int64) {
+	for _, reply := range replies {
+		n += number(reply)
+	}
+	return n
+}
+
+// merge makes one reply of those that all shards have given to a sweep.
+func (b *batch) merge(r *route, replies [][]byte) []byte {
+	if reply := refusal(replies, r.does&command.Writes != 0); reply != nil {
+		return reply
+	}
+	var w resp.Writer
+	switch r.name {
+	case "flushdb", "flushall":
+		return replies[0]
+	case "dbsize":
+		w.Int(sum(replies))
+	case keyspace.Census:
+		w.Array(2)
+		w.Int(sum(column(replies, 0)))
+		w.Int(sum(column(replies, 1)))
+	case "randomkey":
+		rand.Shuffle(len(replies), func(i, j int) { replies[i], replies[j] = replies[j], replies[i] })
+		return replies[max(0, slices.IndexFunc(replies, func(reply []byte) bool {
+			t, _, _ := resp.Next(reply)
+			return t.Kind != '_'
+		}))]
+	case "keys":
+		join(&w, replies, func([]byte) bool { return true })
+	case "scan":
+		b.mergeScans(&w, replies)
+	default:
+		w.Error("ERR " + strings.ToUpper(r.name) + " is not supported in a spread keyspace")
+	}
+	return w.Buf
+}
+
+// mergeScans goes as far as the shard that has come least far. What others have found behind that they
+// find again the next time.
+func (b *batch) mergeScans(w *resp.Writer, replies [][]byte) {
+	next := int64(0)
+	for _, cursor := range column(replies, 0) {
+		if n := number(cursor); n != 0 && (next == 0 || n < next) {
+			next = n
+		}
+	}
+	w.Array(2)
+	w.String(strconv.FormatInt(next, 10))
+	join(w, column(replies, 1), func(key []byte) bool { return next == 0 || int64(keyspace.Hash(b.keyspace, key)) < next })
+}
+
+// column returns one element of each of some arrays.
+func column(arrays [][]byte, i int) (replies [][]byte) {
+	for _, array := range arrays {
+		if all := elements(array); i < len(all) {
+			replies = append(replies, all[i])
+		}
+	}
+	return replies
+}
+
+// join writes one array with those strings of several that are wanted.
+func join(w *resp.Writer, arrays [][]byte, wanted func(s []byte) bool) {
+	at, n := len(w.Buf), 0
+	for _, array := range arrays {
+		for _, reply := range elements(array) {
+			if wanted(text(reply)) {
+				w.Buf, n = append(w.Buf, reply...), n+1
+			}
+		}
+	}
+	w.ArrayAt(at, n)
+}

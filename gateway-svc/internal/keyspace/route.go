@@ -1,0 +1,136 @@
+package keyspace
+
+import (
+	"slices"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+)
+
+// way is how a unit of a spread keyspace is carried out.
+type way uint8
+
+const (
+	oneShard    way = iota
+	echoed          // it has brought its reply along
+	byShard         // each shard gets the command with its keys, and the replies are merged
+	keyByKey        // a pop that blocks: the first key that has something answers
+	allShards       // a sweep
+	transaction     // it is atomic, and its keys lie in several shards
+)
+
+// route says where the first unit of a turn goes. One route serves any number, one after the other.
+type route struct {
+	way   way
+	size  int // of the unit, in bytes
+	does  command.Effect
+	shard *catalog.Shard // of oneShard
+	// roams: it may come upon keys that it does not name.
+	roams bool
+
+	// Of its last command. name is empty if that is none, or has too few or too many arguments.
+	name       string
+	args, keys [][]byte
+}
+
+// find looks at the first unit of a turn.
+func (r *route) find(a *access, t keyspace.Turn) (err error) {
+	*r = route{args: r.args, keys: r.keys}
+	atomic, several := t.Flags&keyspace.Atomic != 0, false
+	for rest := t.Commands; len(rest) > 0 && (atomic || r.size == 0); r.size = len(t.Commands) - len(rest) {
+		if rest, err = r.next(rest); err != nil {
+			return err
+		}
+		for _, key := range r.keys {
+			several = r.meet(a, a.vshard(key)) || several
+		}
+		if r.name == "pubsub" {
+			several = r.meet(a, keyspace.Home) || several
+		}
+	}
+	sweeps := r.does&command.Sweeps != 0
+	switch {
+	case atomic && (several || sweeps):
+		r.way = transaction
+	case sweeps:
+		r.way = allShards
+	case several:
+		r.way = r.overShards()
+	case !atomic && r.name == keyspace.Echo:
+		r.way = echoed
+	case r.shard == nil:
+		r.shard, err = shardOf(a.snap, keyspace.Home)
+	}
+	return err
+}
+
+// next reads a command.
+func (r *route) next(commands []byte) (rest []byte, err error) {
+	if r.args, rest, err = keyspace.NextCommand(commands, r.args[:0]); err != nil {
+		return nil, err
+	}
+	r.name, r.keys = "", r.keys[:0]
+	if s := command.Lookup(r.args[0]); s != nil && s.Fits(len(r.args)) {
+		r.name, r.keys, r.does = s.Name, s.AppendKeys(r.keys, r.args), r.does|s.Does
+		r.roams = r.roams || s.Group == "scripting" || s.Does&command.Scripted != 0 || s.Name == "sort" || s.Name == "sort_ro"
+	}
+	return rest, nil
+}
+
+// meet notes that the unit needs a vshard, and tells whether that is another shard's than the first.
+func (r *route) meet(a *access, vshard uint16) bool {
+	if r.shard == nil {
+		r.shard = a.snap.ShardOf(vshard)
+	}
+	return r.shard != nil && (vshard < r.shard.First || vshard > r.shard.Last)
+}
+
+// overShards returns the way of a command whose keys lie in several shards.
+func (r *route) overShards() way {
+	if slices.ContainsFunc(r.keys, func(key []byte) bool { return len(key) > keyspace.MaxKey }) {
+		return transaction // which refuses it before anything is done
+	}
+	switch r.name {
+	case "mget", "del", "unlink", "exists", "touch":
+		return byShard
+	case "blpop", "brpop", "bzpopmin", "bzpopmax", "blmpop", "bzmpop":
+		return keyByKey
+	}
+	return transaction
+}
+
+// withKey returns a command that goes keyByKey, with one of its keys.
+func (r *route) withKey(key []byte) []byte {
+	if r.name == "blmpop" || r.name == "bzmpop" { // timeout, number of keys, keys, options
+		return keyspace.AppendCommand(nil, append([][]byte{r.args[0], r.args[1], []byte("1"), key}, r.args[3+len(r.keys):]...)...)
+	}
+	return keyspace.AppendCommand(nil, r.args[0], key, r.args[len(r.args)-1])
+}
+
+// cut is a command that goes byShard.
+type cut struct {
+	shards   []*catalog.Shard
+	commands [][]byte // for each of them
+	places   []int    // of MGET: which of them has each key
+	writes   bool
+}
+
+func (r *route) cut(a *access) *cut {
+	c := &cut{writes: r.does&command.Writes != 0}
+	var args [][][]byte
+	for _, key := range r.keys {
+		d := a.snap.ShardOf(a.vshard(key))
+		i := slices.Index(c.shards, d)
+		if i < 0 {
+			i, c.shards, args = len(args), append(c.shards, d), append(args, [][]byte{r.args[0]})
+		}
+		if args[i] = append(args[i], key); r.name == "mget" {
+			c.places = append(c.places, i)
+		}
+	}
+	for _, some := range args {
+		c.commands = append(c.commands, keyspace.AppendCommand(nil, some...))
+	}
+	return c
+}
