@@ -99,12 +99,10 @@ func (c *Call) scanned(at, n int, cursor uint64) {
 // randomCount reads the count of HRANDFIELD, ZRANDMEMBER and SRANDMEMBER, which is argument 2, and tells
 // whether the word follows that asks for pairs.
 func (c *Call) randomCount(word string) (count int64, pairs, ok bool) {
-	if count, ok = c.integer(2); !ok {
+	if count, ok = c.negatable(2); !ok {
 		return 0, false, false
 	}
 	switch pairs = len(c.Args) > 3; {
-	case count == math.MinInt64:
-		c.Error("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
 	case len(c.Args) > 4 || pairs && !Is(c.Args[3], word):
 		c.Error(errSyntax)
 	case pairs && max(count, -count) > math.MaxInt64/2:

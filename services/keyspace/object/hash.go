@@ -1,0 +1,95 @@
+package object
+
+import "unsafe"
+
+func init() { makers[KindHash] = func() Items { return new(Hash) } }
+
+// Hash is fields with values, at the places of a Dict. An element is a field and its value.
+type Hash struct {
+	followed
+	fields Dict[string]
+	values int // their bytes
+}
+
+var _ Items = (*Hash)(nil)
+
+func (h *Hash) Kind() Kind    { return KindHash }
+func (h *Hash) Empty() bool   { return h.Len() == 0 }
+func (h *Hash) Elements() int { return h.Len() }
+func (h *Hash) Size() int     { return int(unsafe.Sizeof(*h)) + h.fields.Size() + h.values }
+
+// Len counts the fields. A nil Hash has none.
+func (h *Hash) Len() int {
+	if h == nil {
+		return 0
+	}
+	return h.fields.Len()
+}
+
+// Each implements Items.
+func (h *Hash) Each(yield func(name, value []byte) bool) {
+	var buf []byte
+	for i := range h.Len() {
+		field, value := h.At(i)
+		buf = append(append(buf[:0], field...), value...)
+		if !yield(buf[:len(field):len(field)], buf[len(field):]) {
+			return
+		}
+	}
+}
+
+// Add implements Items.
+func (h *Hash) Add(name, value []byte) error {
+	i, added := h.fields.Put(name)
+	if !added {
+		return ErrDamaged
+	}
+	h.set(i, name, value)
+	return nil
+}
+
+// At returns what is at a place.
+func (h *Hash) At(i int) (field, value string) { return h.fields.Name(i), *h.fields.Value(i) }
+
+// Get returns the value of a field. A nil Hash has none.
+func (h *Hash) Get(field []byte) (value string, found bool) {
+	if h != nil {
+		if i := h.fields.Find(field); i >= 0 {
+			return *h.fields.Value(i), true
+		}
+	}
+	return "", false
+}
+
+// Set gives a field a value, and tells whether it is a new one.
+func (h *Hash) Set(field, value []byte) (added bool) {
+	i, added := h.fields.Put(field)
+	h.set(i, field, value)
+	return added
+}
+
+func (h *Hash) set(i int, field, value []byte) {
+	old := h.fields.Value(i)
+	h.values += len(value) - len(*old)
+	if *old = string(value); h.journal != nil {
+		h.journal.Set(field, value)
+	}
+}
+
+// Delete removes a field, and tells whether it was there.
+func (h *Hash) Delete(field []byte) bool {
+	i := h.fields.Find(field)
+	if i < 0 {
+		return false
+	}
+	h.values -= len(*h.fields.Value(i))
+	if h.fields.Remove(i); h.journal != nil {
+		h.journal.Delete(field)
+	}
+	return true
+}
+
+// Scan is Dict.Scan.
+func (h *Hash) Scan(cursor uint64, count int, visit func(i int)) uint64 {
+	return h.fields.Scan(cursor, count, visit)
+}

@@ -1,0 +1,334 @@
+package object
+
+import (
+	"encoding/binary"
+	"iter"
+	"slices"
+	"unsafe"
+)
+
+func init() { makers[KindList] = func() Items { return new(List) } }
+
+// List is values in a row, at the places 0 to Len()-1.
+//
+// An element's name is its position, eight bytes big-endian. Positions rise with the places and have gaps,
+// so that a change leaves the names of other elements alone: see list_position.go.
+type List struct {
+	followed
+	// No chunk is empty, and none is long: no change moves much.
+	first, last *listChunk
+	length      int
+	size        int     // of chunks and values
+	name        [8]byte // for the journal
+}
+
+type listChunk struct {
+	prev, next *listChunk
+	entries    []listEntry
+}
+
+type listEntry struct {
+	position uint64
+	value    string
+}
+
+// End is an end of a list.
+type End bool
+
+// The ends.
+const (
+	Left  End = false
+	Right End = true
+)
+
+const listChunkLength = 128
+
+var _ Items = (*List)(nil)
+
+func (l *List) Kind() Kind    { return KindList }
+func (l *List) Empty() bool   { return l.length == 0 }
+func (l *List) Elements() int { return l.length }
+func (l *List) Size() int     { return int(unsafe.Sizeof(*l)) + l.size }
+
+// Len counts the values. A nil List has none.
+func (l *List) Len() int {
+	if l == nil {
+		return 0
+	}
+	return l.length
+}
+
+// Each implements Items.
+func (l *List) Each(yield func(name, value []byte) bool) {
+	var buf []byte
+	for _, e := range l.walk(0, Left) {
+		buf = append(binary.BigEndian.AppendUint64(buf[:0], e.position), e.value...)
+		if !yield(buf[:8:8], buf[8:]) {
+			return
+		}
+	}
+}
+
+// Add implements Items.
+func (l *List) Add(name, value []byte) error {
+	if len(name) != 8 {
+		return ErrDamaged
+	}
+	position := binary.BigEndian.Uint64(name)
+	if !isPosition(position) || l.length > 0 && position <= l.entry(l.length-1).position {
+		return ErrDamaged
+	}
+	l.insert(l.length, position, value)
+	return nil
+}
+
+// At returns the value at a place. It takes a step for each chunk between that and the nearer end.
+func (l *List) At(i int) string { return l.entry(i).value }
+
+// Values yields places and their values, away from an end, of which it skips some. The list must not
+// change meanwhile.
+func (l *List) Values(from End, skip int) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		start := skip
+		if from == Right {
+			start = l.length - 1 - skip
+		}
+		for i, e := range l.walk(start, from) {
+			if !yield(i, e.value) {
+				return
+			}
+		}
+	}
+}
+
+// Set replaces the value at a place.
+func (l *List) Set(i int, value []byte) {
+	e := l.entry(i)
+	l.size += len(value) - len(e.value)
+	e.value = string(value)
+	l.tellSet(e.position, value)
+}
+
+// Push adds a value at an end.
+func (l *List) Push(at End, value []byte) {
+	if at == Left {
+		l.Insert(0, value)
+	} else {
+		l.Insert(l.length, value)
+	}
+}
+
+// Insert adds a value before a place, which may be Len().
+func (l *List) Insert(i int, value []byte) { l.insert(i, l.positionBefore(i), value) }
+
+// Trim removes n values at an end, of which there are as many.
+func (l *List) Trim(at End, n int) {
+	for n > 0 {
+		c := l.end(at)
+		some := min(n, len(c.entries))
+		from := 0
+		if at == Right {
+			from = len(c.entries) - some
+		}
+		for _, e := range c.entries[from : from+some] {
+			l.forget(e)
+		}
+		c.entries = slices.Delete(c.entries, from, from+some)
+		l.tidy(c)
+		n -= some
+	}
+}
+
+// Remove removes values that are this one, at most limit from an end on, and tells how many.
+func (l *List) Remove(value []byte, from End, limit int) (n int) {
+	var thinned []*listChunk
+	for c := l.end(from); c != nil && n < limit; c = c.away(from) {
+		before := n
+		for k := range c.entries {
+			if from == Right {
+				k = len(c.entries) - 1 - k
+			}
+			if e := &c.entries[k]; n < limit && e.value == string(value) {
+				l.forget(*e)
+				e.position = noPosition
+				n++
+			}
+		}
+		if n > before {
+			c.entries = slices.DeleteFunc(c.entries, func(e listEntry) bool { return e.position == noPosition })
+			thinned = append(thinned, c)
+		}
+	}
+	for _, c := range thinned {
+		if c.entries != nil { // else a neighbour has taken it in
+			l.tidy(c)
+		}
+	}
+	return n
+}
+
+func (l *List) end(at End) *listChunk {
+	if at == Left {
+		return l.first
+	}
+	return l.last
+}
+
+// away returns the neighbour that is further from an end.
+func (c *listChunk) away(from End) *listChunk {
+	if from == Left {
+		return c.next
+	}
+	return c.prev
+}
+
+// find returns the chunk of a place, and the place within it. Len() is behind the last entry.
+func (l *List) find(i int) (*listChunk, int) {
+	if i < l.length/2 {
+		c := l.first
+		for ; i >= len(c.entries); c = c.next {
+			i -= len(c.entries)
+		}
+		return c, i
+	}
+	c := l.last
+	for i -= l.length - len(c.entries); i < 0; i += len(c.entries) {
+		c = c.prev
+	}
+	return c, i
+}
+
+func (l *List) entry(i int) *listEntry {
+	c, k := l.find(i)
+	return &c.entries[k]
+}
+
+// walk yields the entries from a place on, away from an end.
+func (l *List) walk(i int, from End) iter.Seq2[int, *listEntry] {
+	return func(yield func(int, *listEntry) bool) {
+		if i < 0 || i >= l.length {
+			return
+		}
+		step := 1
+		if from == Right {
+			step = -1
+		}
+		for c, k := l.find(i); yield(i, &c.entries[k]); i += step {
+			if k += step; k >= 0 && k < len(c.entries) {
+				continue
+			}
+			if c, k = c.away(from), 0; c == nil {
+				return
+			} else if from == Right {
+				k = len(c.entries) - 1
+			}
+		}
+	}
+}
+
+func (l *List) insert(i int, position uint64, value []byte) {
+	if l.first == nil {
+		l.link(nil, nil)
+	}
+	c, k := l.find(i)
+	if len(c.entries) >= listChunkLength {
+		c, k = l.makeRoom(c, k)
+	}
+	l.fill(c, slices.Insert(c.entries, k, listEntry{position, string(value)}))
+	l.length++
+	l.size += len(value)
+	l.tellSet(position, value)
+}
+
+// makeRoom returns where to insert instead of at a place of a full chunk. Pushes leave chunks full.
+func (l *List) makeRoom(c *listChunk, k int) (*listChunk, int) {
+	const half = listChunkLength / 2
+	switch {
+	case k == 0 && c.prev == nil:
+		return l.link(nil, c), 0
+	case k == len(c.entries):
+		return l.link(c, c.next), 0
+	}
+	upper := l.link(c, c.next)
+	l.fill(upper, slices.Clone(c.entries[half:]))
+	if c.entries = slices.Delete(c.entries, half, len(c.entries)); k > half {
+		return upper, k - half
+	}
+	return c, k
+}
+
+// tidy gives back the memory of a chunk that has lost entries.
+func (l *List) tidy(c *listChunk) {
+	small := func(other *listChunk) bool {
+		return other != nil && len(other.entries)+len(c.entries) <= listChunkLength/2
+	}
+	switch {
+	case len(c.entries) == 0:
+		l.unlink(c)
+	case small(c.prev):
+		l.merge(c.prev)
+	case small(c.next):
+		l.merge(c)
+	case cap(c.entries) > 8 && len(c.entries) < cap(c.entries)/4:
+		l.fill(c, slices.Clone(c.entries))
+	}
+}
+
+// merge has a chunk take the next one in.
+func (l *List) merge(c *listChunk) {
+	l.fill(c, append(c.entries, c.next.entries...))
+	l.unlink(c.next)
+}
+
+// fill gives a chunk entries that may lie in other memory.
+func (l *List) fill(c *listChunk, entries []listEntry) {
+	l.size += (cap(entries) - cap(c.entries)) * int(unsafe.Sizeof(listEntry{}))
+	c.entries = entries
+}
+
+// link makes a chunk between two neighbours, of which nil is an end.
+func (l *List) link(prev, next *listChunk) *listChunk {
+	c := new(listChunk)
+	l.join(prev, c)
+	l.join(c, next)
+	l.size += int(unsafe.Sizeof(*c))
+	return c
+}
+
+func (l *List) unlink(c *listChunk) {
+	l.fill(c, nil)
+	l.join(c.prev, c.next)
+	l.size -= int(unsafe.Sizeof(*c))
+}
+
+func (l *List) join(prev, next *listChunk) {
+	if prev == nil {
+		l.first = next
+	} else {
+		prev.next = next
+	}
+	if next == nil {
+		l.last = prev
+	} else {
+		next.prev = prev
+	}
+}
+
+// forget precedes the removal of an entry from its chunk.
+func (l *List) forget(e listEntry) {
+	l.length--
+	l.size -= len(e.value)
+	l.tellDelete(e.position)
+}
+
+func (l *List) tellSet(position uint64, value []byte) {
+	if l.journal != nil {
+		l.journal.Set(binary.BigEndian.AppendUint64(l.name[:0], position), value)
+	}
+}
+
+func (l *List) tellDelete(position uint64) {
+	if l.journal != nil {
+		l.journal.Delete(binary.BigEndian.AppendUint64(l.name[:0], position))
+	}
+}

@@ -1,0 +1,76 @@
+package object
+
+import "math"
+
+// A list begins in the middle of all positions, and grows by listGap at its ends: a queue arrives at the last
+// one after 2^47 pushes, and is moved back then. Between two elements a new one takes the middle. Where there is
+// none, neighbours are spread out: the more of them, the wider, so that an insertion moves O(log n) on average
+// (Bender et al., Two Simplified Algorithms for Maintaining Order in a List, 2002).
+const (
+	listGap = 1 << 16
+	// All positions lie between these two.
+	noPosition, pastPositions uint64 = 0, math.MaxUint64
+)
+
+func isPosition(p uint64) bool { return p != noPosition && p != pastPositions }
+
+// positionBefore returns a free position for an element that is inserted before a place.
+func (l *List) positionBefore(i int) uint64 {
+	for reach, wanted := 0, 1.0; ; reach, wanted = max(1, 2*reach), min(wanted*1.4+1, listGap/2) {
+		from, to := max(i-reach, 0), min(i+reach, l.length)
+		below, above := l.bounds(from, to)
+		gap := (above - below) / uint64(to-from+2)
+		if gap < uint64(wanted) {
+			continue
+		}
+		// An open end is not used up, but left to later pushes.
+		if from == 0 || to == l.length {
+			gap = min(gap, listGap)
+		}
+		if span := gap * uint64(to-from+2); from == 0 && to == l.length {
+			below = (pastPositions - span) / 2
+		} else if from == 0 {
+			below = above - span
+		}
+		if from < to {
+			l.spread(from, to, i, below, gap)
+		}
+		return below + gap*uint64(i-from+1)
+	}
+}
+
+// bounds returns the positions around the places from one up to, and without, another.
+func (l *List) bounds(from, to int) (below, above uint64) {
+	below, above = noPosition, pastPositions
+	if from > 0 {
+		below = l.entry(from - 1).position
+	}
+	if to < l.length {
+		above = l.entry(to).position
+	}
+	return below, above
+}
+
+// spread gives those places even gaps behind a position, and leaves one free before the place hole.
+func (l *List) spread(from, to, hole int, position, gap uint64) {
+	// All old names go first: one of them may be the new name of a neighbour.
+	for i, e := range l.walk(from, Left) {
+		if i == to {
+			break
+		}
+		l.tellDelete(e.position)
+	}
+	var value []byte
+	for i, e := range l.walk(from, Left) {
+		if i == to {
+			break
+		}
+		if position += gap; i == hole {
+			position += gap
+		}
+		if e.position = position; l.journal != nil {
+			value = append(value[:0], e.value...)
+			l.tellSet(position, value)
+		}
+	}
+}
