@@ -1,0 +1,59 @@
+package redis
+
+import (
+	"testing"
+
+	"nodedb.internal/services/testkit/length"
+	"nodedb.internal/services/testkit/redisdiff"
+)
+
+// rounds are few: package command is compared at length, and here it is what lies around it.
+func rounds() int {
+	if onCluster {
+		return length.Of(2, 2, 200)
+	}
+	return length.Of(4, 6, 500)
+}
+
+func TestRandomCommands(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	c := s.dial(t, "")
+	if _, err := c.Do(false, [][]string{{"CONFIG", "SET", "notify-keyspace-events", redisdiff.EventClasses}}); err != nil {
+		t.Fatal(err)
+	}
+	events, err := s.dial(t, "").Events(c.Do)
+	if err != nil {
+		t.Fatal(err)
+	}
+	redisdiff.Run(t, redisdiff.Config{Target: c.Do, Events: events, Rounds: rounds(), Transactions: true})
+}
+
+func TestRandomCommandsOverShards(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.sql(t, "CREATE COLLECTION wide TYPE KEYSPACE SPREAD")
+	redisdiff.Run(t, redisdiff.Config{Target: s.dial(t, "wide").Do, Rounds: rounds(), Transactions: true})
+}
+
+// Little stays in memory, and nothing over a restart: what is compared was read back from disk.
+func TestRandomCommandsFromDisk(t *testing.T) {
+	if onCluster || onRedis {
+		t.Skip("it restarts a node of this process")
+	}
+	t.Parallel()
+	s := start(t, "--kv-memory", "1MiB")
+	c := s.dial(t, "")
+	redisdiff.Run(t, redisdiff.Config{
+		Target: func(v3 bool, commands [][]string) ([]byte, error) { return c.Do(v3, commands) },
+		Rounds: rounds(), Transactions: true,
+		Pause: func(round, phase int) {
+			if phase == 1+round%2 { // objects are large, and are changed afterwards or have been
+				c.Close()
+				s.stop(t)
+				s.launch(t)
+				c = s.dial(t, "")
+			}
+		},
+	})
+}

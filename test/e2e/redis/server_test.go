@@ -1,0 +1,124 @@
+package redis
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/embedded"
+	"nodedb.internal/services/config"
+	"nodedb.internal/services/process"
+	"nodedb.internal/services/testkit/peer"
+	"nodedb.internal/services/testkit/redisdiff"
+	"nodedb.internal/test/cluster"
+)
+
+const (
+	user     = embedded.User
+	password = cluster.Password
+	patience = 2 * time.Minute
+)
+
+var (
+	onRedis   = os.Getenv("NODEDB_TEST_REDIS") == "redis"
+	onCluster = os.Getenv("NODEDB_TEST_CLUSTER") != ""
+)
+
+// server is a database with the door for Redis's clients.
+type server struct {
+	addr, dsn string
+
+	// Of one in this process:
+	dir     string
+	flags   []string
+	process *process.Process
+}
+
+// start starts a database with four shards that ends with the test: in this process, or as
+// NODEDB_TEST_CLUSTER says. Flags are those of storage.
+func start(t *testing.T, flags ...string) *server {
+	t.Helper()
+	if onRedis {
+		return &server{addr: peer.Redis(t, "--hz", "100", "--requirepass", password, "--user", user, "on", ">"+password, "~*", "&*", "+@all")}
+	}
+	s := &server{addr: fmt.Sprintf("127.0.0.1:%d", peer.Port(t))}
+	door := []string{"--resp-addr", s.addr}
+	if onCluster {
+		s.dsn = cluster.Start(t, cluster.Config{Gateways: 2, Args: map[string][]string{cluster.Frontend: door, cluster.Storage: flags}}).DSN()
+		return s
+	}
+	s.dir, s.flags = t.TempDir(), append(door, flags...)
+	s.launch(t)
+	t.Cleanup(func() { s.stop(t) })
+	return s
+}
+
+func (s *server) launch(t *testing.T) {
+	t.Helper()
+	services, set := embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password}), config.NewSet("test")
+	for _, service := range services.All {
+		if c, ok := service.(interface{ Configure(*config.Set) }); ok {
+			c.Configure(set)
+		}
+	}
+	err := set.Flags().Parse(s.flags)
+	if err == nil {
+		s.process, err = process.Start(process.Options{Name: "nodedb", DataDir: s.dir}, services.All...)
+	}
+	if err == nil {
+		err = s.process.Ready(bounded(t))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.dsn = embedded.DSN(services.Frontend.PGAddr().String(), password)
+}
+
+func (s *server) stop(t *testing.T) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if err := s.process.Stop(ctx); err != nil {
+		t.Error(err)
+	}
+}
+
+// dial logs in as the first user, and selects a keyspace; "" is db0.
+func (s *server) dial(t *testing.T, keyspace string) *redisdiff.Conn {
+	t.Helper()
+	c, err := redisdiff.Dial(s.addr, []string{"AUTH", user, password}, []string{"SELECT", cmp.Or(keyspace, "0")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// sql carries out statements that have to go well.
+func (s *server) sql(t *testing.T, statements string) []*pgconn.Result {
+	t.Helper()
+	if onRedis {
+		t.Skip("Redis has no SQL")
+	}
+	ctx := bounded(t)
+	c, err := pgconn.Connect(ctx, s.dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(ctx)
+	results, err := c.Exec(ctx, statements).ReadAll()
+	if err != nil {
+		t.Fatalf("%s: %v", statements, err)
+	}
+	return results
+}
+
+func bounded(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
