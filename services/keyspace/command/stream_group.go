@@ -1,0 +1,496 @@
+package command
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/object"
+)
+
+// Consuming alters a stream, and needs no room: a full disk must not keep a queue from being worked off.
+func init() {
+	register("stream", []Spec{
+		{Name: "xgroup", Arity: -2, Does: Alters | Signals, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xgroup,
+			Summary: "Creates, moves and removes the groups of a stream, and their consumers."},
+		{Name: "xack", Arity: -4, Does: Alters, Keys: oneKey, Run: xack, Summary: "Ends that entries are pending in a group."},
+		{Name: "xpending", Arity: -3, Does: Reads, Keys: oneKey, Run: xpending, Summary: "Tells which entries were delivered and not acknowledged."},
+		{Name: "xclaim", Arity: -6, Does: Reads | Alters, Keys: oneKey, Run: xclaim, Summary: "Gives pending entries to another consumer."},
+		{Name: "xautoclaim", Arity: -6, Does: Reads | Alters, Keys: oneKey, Run: xautoclaim,
+			Summary: "Gives a consumer the entries that have been pending for long."},
+	})
+}
+
+func noKeyOrGroup(key, group []byte) string {
+	return fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s'", key, group)
+}
+
+func noGroup(key, group []byte) string {
+	return fmt.Sprintf("NOGROUP No such consumer group '%s' for key name '%s'", group, key)
+}
+
+// groupName tells whether a group or a consumer may have a name.
+func (c *Call) groupName(name []byte) bool {
+	if len(name) > object.MaxGroupName {
+		c.Error(fmt.Sprintf("ERR the name of a group or a consumer may have at most %d bytes", object.MaxGroupName))
+	}
+	return len(name) <= object.MaxGroupName
+}
+
+// streamGroup returns the stream and the group of arguments 1 and 2.
+func (c *Call) streamGroup() (s *object.Stream, g *object.Group, ok bool) {
+	if s, ok = items[*object.Stream](c, c.Args[1]); s != nil {
+		g = s.Group(c.Args[2])
+	}
+	if ok && g == nil {
+		c.Error(noKeyOrGroup(c.Args[1], c.Args[2]))
+	}
+	return s, g, g != nil
+}
+
+// seeConsumer returns a consumer, which may be new. DB.Changed must follow.
+func (c *Call) seeConsumer(key []byte, g *object.Group, name []byte) *object.Consumer {
+	consumer, created := g.See(name, c.DB.Now())
+	if created {
+		c.DB.Notify(keyspace.StreamEvents, "xgroup-createconsumer", key)
+	}
+	return consumer
+}
+
+// streamSubcommand returns argument 1 in lower case, if it is one of those whose arities are given, and fits.
+func (c *Call) streamSubcommand(arities map[string]int) (sub string, ok bool) {
+	sub = strings.ToLower(string(c.Args[1]))
+	switch s := (Spec{Arity: arities[sub]}); {
+	case s.Arity == 0:
+		c.Error(UnknownSubcommand(c.Args))
+	case !s.Fits(len(c.Args)):
+		c.Error(WrongArity(c.spec.Name + "|" + sub))
+	default:
+		return sub, true
+	}
+	return sub, false
+}
+
+func (c *Call) streamSubcommandSyntax() {
+	c.Error(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.", c.Args[1], strings.ToUpper(c.spec.Name)))
+}
+
+var xgroupArities = map[string]int{"create": -5, "setid": -5, "destroy": 4, "createconsumer": 5, "delconsumer": 5, "help": 2}
+
+func xgroup(c *Call) {
+	sub, ok := c.streamSubcommand(xgroupArities)
+	if !ok {
+		return
+	}
+	if sub == "help" {
+		c.Array(1)
+		c.Status("XGROUP CREATE key group id|$ [MKSTREAM] [ENTRIESREAD n] | SETID key group id|$ [ENTRIESREAD n] | DESTROY key group" +
+			" | CREATECONSUMER key group consumer | DELCONSUMER key group consumer")
+		return
+	}
+	key := c.Args[2]
+	read, makes, ok := xgroupOptions(c, sub)
+	if !ok {
+		return
+	}
+	s, ok := items[*object.Stream](c, key)
+	var g *object.Group
+	if s != nil {
+		g = s.Group(c.Args[3])
+	}
+	switch {
+	case !ok:
+	case s == nil && !makes:
+		c.Error("ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.")
+	case sub == "create":
+		xgroupCreate(c, s, read)
+	case g == nil && sub == "destroy":
+		c.Int(0)
+	case g == nil:
+		c.Error(noGroup(key, c.Args[3]))
+	case sub == "setid":
+		xgroupSetID(c, s, g, read)
+	case sub == "createconsumer":
+		xgroupCreateConsumer(c, g)
+	case !c.mayAlso(Removes, key):
+	case sub == "delconsumer":
+		xgroupDeleteConsumer(c, s, g)
+	default:
+		g.Destroy()
+		c.changed(key, s, keyspace.StreamEvents, "xgroup-destroy")
+		c.Int(1)
+	}
+}
+
+func xgroupOptions(c *Call, sub string) (read int64, makes, ok bool) {
+	read, ok = object.UnknownRead, true
+	for i := 5; ok && i < len(c.Args); i++ {
+		switch {
+		case sub == "create" && Is(c.Args[i], "mkstream"):
+			makes = true
+		case Is(c.Args[i], "entriesread") && i+1 < len(c.Args):
+			i++
+			if read, ok = c.integer(i); ok && read < object.UnknownRead {
+				c.Error("ERR value for ENTRIESREAD must be positive or -1")
+				ok = false
+			}
+		default:
+			c.streamSubcommandSyntax()
+			ok = false
+		}
+	}
+	return read, makes, ok
+}
+
+// xgroupCreate makes the stream too, if that is nil.
+func xgroupCreate(c *Call, s *object.Stream, read int64) {
+	key, name := c.Args[2], c.Args[3]
+	if len(c.Args) > 8 {
+		c.streamSubcommandSyntax()
+		return
+	}
+	last, ok := object.StreamID{}, true
+	if !Is(c.Args[4], "$") {
+		last, ok = c.streamID(c.Args[4], 0)
+	} else if s != nil {
+		last = s.Head().Last
+	}
+	switch {
+	case !ok:
+	case s != nil && s.Group(name) != nil:
+		c.Error("BUSYGROUP Consumer Group name already exists")
+	case c.groupName(name) && c.mayAlso(Grows, key):
+		if s == nil {
+			s = create[*object.Stream](c, key, object.KindStream)
+		}
+		s.CreateGroup(name, last, read)
+		c.changed(key, s, keyspace.StreamEvents, "xgroup-create")
+		c.OK()
+	}
+}
+
+func xgroupSetID(c *Call, s *object.Stream, g *object.Group, read int64) {
+	if len(c.Args) > 7 {
+		c.streamSubcommandSyntax()
+		return
+	}
+	last, ok := s.Head().Last, true
+	if !Is(c.Args[4], "$") {
+		last, ok = c.streamPlace(c.Args[4], 0)
+	}
+	if ok {
+		g.Move(last, read)
+		c.changed(c.Args[2], s, keyspace.StreamEvents, "xgroup-setid")
+		c.OK()
+	}
+}
+
+func xgroupCreateConsumer(c *Call, g *object.Group) {
+	if key, name := c.Args[2], c.Args[4]; g.Consumer(name) != nil {
+		c.Int(0)
+	} else if c.groupName(name) {
+		c.seeConsumer(key, g, name)
+		c.DB.Changed(key)
+		c.Int(1)
+	}
+}
+
+func xgroupDeleteConsumer(c *Call, s *object.Stream, g *object.Group) {
+	consumer := g.Consumer(c.Args[4])
+	if consumer == nil {
+		c.Int(0)
+		return
+	}
+	c.Count(consumer.Len())
+	g.RemoveConsumer(consumer)
+	c.changed(c.Args[2], s, keyspace.StreamEvents, "xgroup-delconsumer")
+}
+
+func xack(c *Call) {
+	s, ok := items[*object.Stream](c, c.Args[1])
+	var g *object.Group
+	if s != nil {
+		g = s.Group(c.Args[2])
+	}
+	if ok && g == nil {
+		c.Int(0)
+	}
+	if g == nil || !c.streamIDs(c.Args[3:]) {
+		return
+	}
+	before := g.Len()
+	for _, arg := range c.Args[3:] {
+		id, _ := parseStreamID(arg, 0)
+		if p, _ := g.Find(id); p != nil {
+			g.Acknowledge(p)
+		}
+	}
+	if g.Len() < before {
+		c.DB.Changed(c.Args[1])
+	}
+	c.Count(before - g.Len())
+}
+
+func xpending(c *Call) {
+	rest, minIdle, ok := c.Args[3:], int64(0), true
+	if len(rest) == 0 {
+		xpendingSummary(c)
+		return
+	}
+	if len(rest) >= 3 && len(rest) <= 6 && Is(rest[0], "idle") {
+		if minIdle, ok = c.integer(4); !ok {
+			return
+		}
+		rest = rest[2:]
+	}
+	if len(rest) < 3 || len(rest) > 6 {
+		c.Error(errSyntax)
+		return
+	}
+	count, ok := c.integer(len(c.Args) - len(rest) + 2)
+	if !ok {
+		return
+	}
+	first, last, ok := c.streamInterval(rest[0], rest[1])
+	if !ok {
+		return
+	}
+	switch _, g, ok := c.streamGroup(); {
+	case !ok:
+	case len(rest) == 3:
+		c.replyPending(&g.PendingList, first, last, count, minIdle)
+	case g.Consumer(rest[3]) == nil:
+		c.Array(0)
+	default:
+		c.replyPending(&g.Consumer(rest[3]).PendingList, first, last, count, minIdle)
+	}
+}
+
+// idle returns the milliseconds since a time, which another leader's clock may have told.
+func (c *Call) idle(since int64) int64 { return max(c.DB.Now()-since, 0) }
+
+func (c *Call) replyPending(list *object.PendingList, first, last object.StreamID, count, minIdle int64) {
+	at, n := len(c.Buf), 0
+	for p := range list.From(first) {
+		if int64(n) >= count || last.Less(p.ID) {
+			break
+		}
+		if idle := c.idle(p.Delivered); idle >= minIdle {
+			c.Array(4)
+			c.replyID(p.ID)
+			c.String(p.Consumer.Name)
+			c.Int(idle)
+			c.Int(p.Deliveries)
+			n++
+		}
+	}
+	c.ArrayAt(at, n)
+}
+
+func xpendingSummary(c *Call) {
+	_, g, ok := c.streamGroup()
+	if !ok {
+		return
+	}
+	c.Array(4)
+	if c.Count(g.Len()); g.Len() == 0 {
+		c.Null()
+		c.Null()
+		c.NullArray()
+		return
+	}
+	c.replyID(g.At(0).ID)
+	c.replyID(g.At(g.Len() - 1).ID)
+	at, n := len(c.Buf), 0
+	for consumer := range g.Consumers {
+		if consumer.Len() > 0 {
+			c.Array(2)
+			c.String(consumer.Name)
+			c.String(strconv.Itoa(consumer.Len()))
+			n++
+		}
+	}
+	c.ArrayAt(at, n)
+}
+
+// claim is an XCLAIM or XAUTOCLAIM under way.
+type claim struct {
+	stream   *object.Stream
+	group    *object.Group
+	consumer *object.Consumer // nil until it has got something
+
+	minIdle, delivered int64
+	deliveries         int64 // negative: one more
+	justID, force      bool
+
+	taken   int
+	dropped []object.StreamID // were pending, and the stream has lost them
+}
+
+// claimNumber returns argument i, of which Redis's error says what it is.
+func (c *Call) claimNumber(i int, what string) (n int64, ok bool) {
+	if n, ok = parseInt(c.Args[i]); !ok {
+		c.Error("ERR Invalid " + what + " argument for " + strings.ToUpper(c.spec.Name))
+	}
+	return n, ok
+}
+
+// take writes the entry of an ID if the consumer gets it.
+func (cl *claim) take(c *Call, id object.StreamID) {
+	p, _ := cl.group.Find(id)
+	e, _, found := cl.stream.Find(id)
+	deliveries := int64(1)
+	switch {
+	case !found && p != nil:
+		cl.group.Acknowledge(p)
+		cl.dropped = append(cl.dropped, id)
+		return
+	case !found, p == nil && !cl.force, p != nil && c.idle(p.Delivered) < cl.minIdle:
+		return
+	case p != nil:
+		deliveries = p.Deliveries
+	}
+	if cl.consumer == nil {
+		cl.consumer = c.seeConsumer(c.Args[1], cl.group, c.Args[3])
+	}
+	if cl.deliveries >= 0 {
+		deliveries = cl.deliveries
+	} else if !cl.justID {
+		deliveries++
+	}
+	cl.group.Deliver(object.Pending{ID: id, Consumer: cl.consumer, Delivered: cl.delivered, Deliveries: deliveries})
+	if cl.taken++; cl.justID {
+		c.replyID(id)
+	} else {
+		c.replyEntry(e)
+	}
+}
+
+// options reads those of XCLAIM, from argument i on, and returns its LASTID.
+func (cl *claim) options(c *Call, i int) (last object.StreamID, ok bool) {
+	now := c.DB.Now()
+	for ok = true; ok && i < len(c.Args); i++ {
+		switch word, more := c.Args[i], i+1 < len(c.Args); {
+		case Is(word, "force"):
+			cl.force = true
+		case Is(word, "justid"):
+			cl.justID = true
+		case more && Is(word, "idle"):
+			i++
+			cl.delivered, ok = c.claimNumber(i, "IDLE option")
+			cl.delivered = now - cl.delivered
+		case more && Is(word, "time"):
+			i++
+			cl.delivered, ok = c.claimNumber(i, "TIME option")
+		case more && Is(word, "retrycount"):
+			i++
+			cl.deliveries, ok = c.claimNumber(i, "RETRYCOUNT option")
+		case more && Is(word, "lastid"):
+			i++
+			last, ok = c.streamID(c.Args[i], 0)
+		default:
+			c.Error("ERR Unrecognized XCLAIM option '" + string(word) + "'")
+			ok = false
+		}
+	}
+	if cl.delivered < 0 || cl.delivered > now {
+		cl.delivered = now
+	}
+	return last, ok
+}
+
+func xclaim(c *Call) {
+	cl, ok := claim{delivered: c.DB.Now(), deliveries: -1}, false
+	if cl.stream, cl.group, ok = c.streamGroup(); !ok {
+		return
+	}
+	if cl.minIdle, ok = c.claimNumber(4, "min-idle-time"); !ok {
+		return
+	}
+	var ids []object.StreamID
+	for _, arg := range c.Args[5:] {
+		id, ok := parseStreamID(arg, 0)
+		if !ok {
+			break
+		}
+		ids = append(ids, id)
+	}
+	last, ok := cl.options(c, 5+len(ids))
+	if !ok || !c.groupName(c.Args[3]) {
+		return
+	}
+	moves := cl.group.Last.Less(last)
+	if moves {
+		cl.group.Move(last, cl.group.Read)
+	}
+	at := len(c.Buf)
+	for _, id := range ids {
+		cl.take(c, id)
+	}
+	if c.ArrayAt(at, cl.taken); moves || cl.taken+len(cl.dropped) > 0 {
+		c.DB.Changed(c.Args[1])
+	}
+}
+
+// autoOptions reads those of XAUTOCLAIM.
+func (cl *claim) autoOptions(c *Call) (start object.StreamID, count int64, ok bool) {
+	if cl.minIdle, ok = c.claimNumber(4, "min-idle-time"); ok {
+		start, ok = c.streamStart(c.Args[5])
+	}
+	count = 100
+	for i := 6; ok && i < len(c.Args); i++ {
+		switch {
+		case Is(c.Args[i], "justid"):
+			cl.justID = true
+		case Is(c.Args[i], "count") && i+1 < len(c.Args):
+			i++
+			if count, _ = parseInt(c.Args[i]); count < 1 || count > math.MaxInt64/16 {
+				c.Error("ERR COUNT must be > 0")
+				ok = false
+			}
+		default:
+			c.Error(errSyntax)
+			ok = false
+		}
+	}
+	return start, count, ok
+}
+
+func xautoclaim(c *Call) {
+	const attempts = 10 // for each entry that is asked for
+	cl := claim{delivered: c.DB.Now(), deliveries: -1}
+	start, count, ok := cl.autoOptions(c)
+	if !ok {
+		return
+	}
+	if cl.stream, cl.group, ok = c.streamGroup(); !ok || !c.groupName(c.Args[3]) {
+		return
+	}
+	// The cursor stands first in the reply and is known last.
+	at := len(c.Buf)
+	_, rank := cl.group.Find(start)
+	next := func() int { return rank - len(cl.dropped) }
+	for left := attempts * count; left > 0 && int64(cl.taken+len(cl.dropped)) < count && next() < cl.group.Len(); left-- {
+		cl.take(c, cl.group.At(next()).ID)
+		rank++
+	}
+	var cursor object.StreamID
+	if next() < cl.group.Len() {
+		cursor = cl.group.At(next()).ID
+	}
+	if cl.taken+len(cl.dropped) > 0 {
+		c.DB.Changed(c.Args[1])
+	}
+	entries := string(c.Buf[at:])
+	c.Buf = c.Buf[:at]
+	c.Array(3)
+	c.replyID(cursor)
+	c.Array(cl.taken)
+	c.Buf = append(c.Buf, entries...)
+	c.Array(len(cl.dropped))
+	for _, id := range cl.dropped {
+		c.replyID(id)
+	}
+}

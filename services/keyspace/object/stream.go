@@ -1,0 +1,336 @@
+package object
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"iter"
+	"math"
+	"strconv"
+)
+
+func init() { makers[KindStream] = func() Items { return new(Stream) } }
+
+// Stream is entries in the order of their IDs, and the groups that consume them. Its elements are
+//
+//	'a'                              last ID, greatest deleted ID, added(8); left out while all are 0
+//	'e' ID                           {uvarint(length) field uvarint(length) value}...
+//	'g' group                        last ID, read(8)
+//	'h' length(2) group consumer     seen(8)
+//	'p' length(2) group ID           delivered(8) deliveries(8) consumer
+//
+// An ID is milliseconds(8) sequence(8); numbers are big-endian. An element rests only on those of lesser letters.
+type Stream struct {
+	followed
+	head    StreamHead
+	entries tree[StreamEntry]
+	groups  tree[*Group]
+
+	grouped int    // elements of the groups
+	size    int    // of entries and groups
+	scratch []byte // of an element for the journal
+}
+
+// The first byte of an element's name.
+const (
+	headElement     = 'a'
+	entryElement    = 'e'
+	groupElement    = 'g'
+	consumerElement = 'h'
+	pendingElement  = 'p'
+)
+
+// Bytes of memory, beside those of names and fields.
+const (
+	streamSize      = 288
+	streamEntrySize = 64
+	groupSize       = 192
+	consumerSize    = 112
+	pendingSize     = 72
+)
+
+// StreamID names an entry.
+type StreamID struct{ MS, Seq uint64 }
+
+// MaxStreamID is the greatest.
+var MaxStreamID = StreamID{math.MaxUint64, math.MaxUint64}
+
+const idLen = 16
+
+// Compare returns -1, 0 or 1 as id is less than other, the same, or greater.
+func (id StreamID) Compare(other StreamID) int {
+	if id.MS != other.MS {
+		return cmp.Compare(id.MS, other.MS)
+	}
+	return cmp.Compare(id.Seq, other.Seq)
+}
+
+// Less tells whether id comes before other.
+func (id StreamID) Less(other StreamID) bool { return id.Compare(other) < 0 }
+
+// IsZero tells that it is 0-0, which no entry has.
+func (id StreamID) IsZero() bool { return id == StreamID{} }
+
+// Next returns the ID that follows; that of MaxStreamID is 0-0.
+func (id StreamID) Next() StreamID {
+	if id.Seq++; id.Seq == 0 {
+		id.MS++
+	}
+	return id
+}
+
+// Previous undoes Next.
+func (id StreamID) Previous() StreamID {
+	if id.Seq--; id.Seq == math.MaxUint64 {
+		id.MS--
+	}
+	return id
+}
+
+// AppendText appends the ID as clients see it.
+func (id StreamID) AppendText(dst []byte) []byte {
+	return strconv.AppendUint(append(strconv.AppendUint(dst, id.MS, 10), '-'), id.Seq, 10)
+}
+
+func (id StreamID) append(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.MS), id.Seq)
+}
+
+func readID(b []byte) StreamID {
+	return StreamID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
+}
+
+// StreamHead is what a stream remembers of entries that may be gone.
+type StreamHead struct {
+	Last       StreamID // no entry has a greater one
+	MaxDeleted StreamID
+	Added      int64
+}
+
+// StreamEntry is an entry of a stream.
+type StreamEntry struct {
+	ID     StreamID
+	fields []byte
+}
+
+// Fields yields fields and values in turn.
+func (e StreamEntry) Fields(yield func([]byte) bool) {
+	for rest := e.fields; len(rest) > 0; {
+		n, w := binary.Uvarint(rest)
+		if !yield(rest[w : w+int(n)]) {
+			return
+		}
+		rest = rest[w+int(n):]
+	}
+}
+
+// Len counts fields and values; it is 0 for bytes that are none.
+func (e StreamEntry) Len() (count int) {
+	for rest := e.fields; len(rest) > 0; count++ {
+		n, w := binary.Uvarint(rest)
+		if w <= 0 || n > uint64(len(rest)-w) {
+			return 0
+		}
+		rest = rest[w+int(n):]
+	}
+	return count
+}
+
+func (s *Stream) Kind() Kind  { return KindStream }
+func (s *Stream) Empty() bool { return false }
+func (s *Stream) Size() int   { return streamSize + s.size + cap(s.scratch) }
+
+func (s *Stream) Elements() int {
+	if s.head == (StreamHead{}) {
+		return s.entries.len + s.grouped
+	}
+	return 1 + s.entries.len + s.grouped
+}
+
+// Len counts the entries.
+func (s *Stream) Len() int { return s.entries.len }
+
+// Head returns what SetHead and Append have left.
+func (s *Stream) Head() StreamHead { return s.head }
+
+// SetHead must not be given a last ID that is less than an entry's.
+func (s *Stream) SetHead(h StreamHead) {
+	switch old := s.head; {
+	case h == old:
+	case h == StreamHead{}:
+		s.head = h
+		s.tellDelete(&s.head)
+	default:
+		s.head = h
+		s.tellSet(&s.head)
+	}
+}
+
+// Append adds an entry whose ID is greater than the last. Fields and values take turns.
+func (s *Stream) Append(id StreamID, fields [][]byte) {
+	b := s.scratch[:0]
+	for i := 0; i < len(fields); i += 2 {
+		b = AppendElement(b, fields[i], fields[i+1])
+	}
+	e := StreamEntry{id, bytes.Clone(b)}
+	s.keep(b)
+	s.SetHead(StreamHead{id, s.head.MaxDeleted, s.head.Added + 1})
+	s.push(e)
+}
+
+func (s *Stream) push(e StreamEntry) {
+	s.entries.insert(s.entries.len, e)
+	s.size += streamEntrySize + len(e.fields)
+	if s.journal != nil {
+		s.scratch = e.appendName(s.scratch[:0])
+		s.journal.Set(s.scratch, e.fields)
+	}
+}
+
+// Remove removes the entry of a rank.
+func (s *Stream) Remove(rank int) {
+	e := s.entries.remove(rank)
+	s.size -= streamEntrySize + len(e.fields)
+	if s.journal != nil {
+		s.scratch = e.appendName(s.scratch[:0])
+		s.journal.Delete(s.scratch)
+	}
+}
+
+// Find returns the entry of an ID, and the rank that it has or would have.
+func (s *Stream) Find(id StreamID) (e StreamEntry, rank int, found bool) {
+	return s.entries.find(func(e StreamEntry) int { return e.ID.Compare(id) })
+}
+
+// After returns the rank of the first entry that has a greater ID.
+func (s *Stream) After(id StreamID) int {
+	return s.entries.search(func(e StreamEntry) bool { return id.Less(e.ID) })
+}
+
+// At returns the entry of a rank.
+func (s *Stream) At(rank int) StreamEntry { return s.entries.at(rank) }
+
+// First returns the ID of the first entry; 0-0 if there is none.
+func (s *Stream) First() StreamID {
+	if s.Len() == 0 {
+		return StreamID{}
+	}
+	return s.At(0).ID
+}
+
+// Range yields the entries from a rank up to another, which is left out. None may be added or removed meanwhile.
+func (s *Stream) Range(from, to int, reverse bool) iter.Seq[StreamEntry] {
+	return func(yield func(StreamEntry) bool) { s.entries.walk(from, to, reverse, yield) }
+}
+
+func (e StreamEntry) appendName(dst []byte) []byte { return e.ID.append(append(dst, entryElement)) }
+
+// streamPart is what has an element, but for entries, whose value is at hand.
+type streamPart interface {
+	appendName(dst []byte) []byte
+	appendValue(dst []byte) []byte
+}
+
+func (h *StreamHead) appendName(dst []byte) []byte { return append(dst, headElement) }
+
+func (h *StreamHead) appendValue(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(h.MaxDeleted.append(h.Last.append(dst)), uint64(h.Added))
+}
+
+// keep makes b the scratch, unless that would hold on to much.
+func (s *Stream) keep(b []byte) {
+	if cap(b) <= 1<<10 {
+		s.scratch = b
+	}
+}
+
+func (s *Stream) tellSet(p streamPart) {
+	if s.journal != nil {
+		name := p.appendName(s.scratch[:0])
+		b := p.appendValue(name)
+		s.journal.Set(b[:len(name):len(name)], b[len(name):])
+		s.keep(b)
+	}
+}
+
+func (s *Stream) tellDelete(p streamPart) {
+	if s.journal != nil {
+		name := p.appendName(s.scratch[:0])
+		s.journal.Delete(name)
+		s.keep(name)
+	}
+}
+
+func (s *Stream) Each(yield func(name, value []byte) bool) {
+	var name, value []byte
+	part := func(p streamPart) bool {
+		name, value = p.appendName(name[:0]), p.appendValue(value[:0])
+		return yield(name, value)
+	}
+	if s.head != (StreamHead{}) && !part(&s.head) {
+		return
+	}
+	for e := range s.entries.all {
+		if name = e.appendName(name[:0]); !yield(name, e.fields) {
+			return
+		}
+	}
+	for g := range s.groups.all {
+		if !part(g) {
+			return
+		}
+		for c := range g.consumers.all {
+			if !part(c) {
+				return
+			}
+		}
+		for p := range g.pending.all {
+			if !part(p) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Stream) Add(name, value []byte) error {
+	var ok bool
+	switch {
+	case len(name) == 0:
+	case name[0] == headElement:
+		ok = len(name) == 1 && s.addHead(value)
+	case name[0] == entryElement:
+		ok = s.addEntry(name[1:], value)
+	case name[0] == groupElement:
+		ok = s.addGroup(name[1:], value)
+	case name[0] == consumerElement:
+		g, rest := s.cutGroup(name[1:])
+		ok = g != nil && g.addConsumer(rest, value)
+	case name[0] == pendingElement:
+		g, rest := s.cutGroup(name[1:])
+		ok = g != nil && g.addPending(rest, value)
+	}
+	if !ok {
+		return ErrDamaged
+	}
+	return nil
+}
+
+func (s *Stream) addHead(value []byte) bool {
+	if len(value) != 2*idLen+8 || s.head != (StreamHead{}) {
+		return false
+	}
+	s.SetHead(StreamHead{readID(value), readID(value[idLen:]), int64(binary.BigEndian.Uint64(value[2*idLen:]))})
+	return s.head != StreamHead{}
+}
+
+func (s *Stream) addEntry(id, fields []byte) bool {
+	if len(id) != idLen {
+		return false
+	}
+	e := StreamEntry{readID(id), bytes.Clone(fields)}
+	if n := e.Len(); n == 0 || n%2 != 0 || e.ID.IsZero() || s.head.Last.Less(e.ID) || s.Len() > 0 && !s.At(s.Len()-1).ID.Less(e.ID) {
+		return false
+	}
+	s.push(e)
+	return true
+}

@@ -1,0 +1,296 @@
+package object
+
+import (
+	"encoding/binary"
+	"iter"
+	"strings"
+)
+
+// MaxGroupName bounds the names of groups and consumers, in bytes: each pending entry's element has both.
+const MaxGroupName = 1 << 10
+
+// UnknownRead is Group.Read where that cannot be told.
+const UnknownRead = -1
+
+// Group shares the entries of a stream among consumers. Its fields, and those of Consumer and Pending,
+// are changed by its methods only.
+type Group struct {
+	Name string
+	Last StreamID // of the last entry that was delivered
+	Read int64    // how many entries were ever added up to that one
+
+	PendingList
+	stream    *Stream
+	consumers tree[*Consumer]
+}
+
+// Consumer is a member of a Group.
+type Consumer struct {
+	Name string
+	Seen int64 // in milliseconds since 1970
+
+	PendingList
+	group *Group
+}
+
+// Pending is an entry that was delivered and is not acknowledged. The stream may have lost it since.
+type Pending struct {
+	ID         StreamID
+	Consumer   *Consumer
+	Delivered  int64 // in milliseconds since 1970
+	Deliveries int64
+}
+
+// PendingList is the pending entries of a group or a consumer, in the order of their IDs.
+type PendingList struct{ pending tree[*Pending] }
+
+// Len counts the pending entries.
+func (l *PendingList) Len() int { return l.pending.len }
+
+// At returns the pending entry of a rank.
+func (l *PendingList) At(rank int) *Pending { return l.pending.at(rank) }
+
+// Find returns the pending entry of an ID or nil, and the rank that it has or would have.
+func (l *PendingList) Find(id StreamID) (*Pending, int) {
+	p, rank, _ := l.pending.find(func(p *Pending) int { return p.ID.Compare(id) })
+	return p, rank
+}
+
+// From yields the pending entries whose ID is not less. None may join or leave the list meanwhile.
+func (l *PendingList) From(id StreamID) iter.Seq[*Pending] {
+	return func(yield func(*Pending) bool) {
+		_, rank := l.Find(id)
+		l.pending.walk(rank, l.Len(), false, yield)
+	}
+}
+
+func (l *PendingList) insert(p *Pending) {
+	_, rank := l.Find(p.ID)
+	l.pending.insert(rank, p)
+}
+
+func (l *PendingList) remove(p *Pending) {
+	_, rank := l.Find(p.ID)
+	l.pending.remove(rank)
+}
+
+// count notes that so many elements of groups, of a size each, have come or gone.
+func (s *Stream) count(n, size int) { s.grouped, s.size = s.grouped+n, s.size+n*size }
+
+func (s *Stream) findGroup(name string) (*Group, int) {
+	g, rank, _ := s.groups.find(func(g *Group) int { return strings.Compare(g.Name, name) })
+	return g, rank
+}
+
+// Group returns the group of a name; nil if there is none.
+func (s *Stream) Group(name []byte) *Group {
+	g, _ := s.findGroup(string(name))
+	return g
+}
+
+// Groups yields the groups in the order of their names.
+func (s *Stream) Groups(yield func(*Group) bool) { s.groups.all(yield) }
+
+// GroupCount counts the groups.
+func (s *Stream) GroupCount() int { return s.groups.len }
+
+// CreateGroup adds a group; nil if there is one of that name.
+func (s *Stream) CreateGroup(name []byte, last StreamID, read int64) *Group {
+	g := &Group{Name: string(name), stream: s}
+	other, rank := s.findGroup(g.Name)
+	if other != nil {
+		return nil
+	}
+	s.groups.insert(rank, g)
+	s.count(1, groupSize+len(name))
+	g.Move(last, read)
+	return g
+}
+
+// Destroy removes the group from its stream.
+func (g *Group) Destroy() {
+	for g.consumers.len > 0 {
+		g.RemoveConsumer(g.consumers.at(0))
+	}
+	_, rank := g.stream.findGroup(g.Name)
+	g.stream.groups.remove(rank)
+	g.stream.count(-1, groupSize+len(g.Name))
+	g.stream.tellDelete(g)
+}
+
+// Move sets Last and Read.
+func (g *Group) Move(last StreamID, read int64) {
+	g.Last, g.Read = last, max(read, UnknownRead)
+	g.stream.tellSet(g)
+}
+
+func (g *Group) findConsumer(name string) (*Consumer, int) {
+	c, rank, _ := g.consumers.find(func(c *Consumer) int { return strings.Compare(c.Name, name) })
+	return c, rank
+}
+
+// Consumer returns the consumer of a name; nil if there is none.
+func (g *Group) Consumer(name []byte) *Consumer {
+	c, _ := g.findConsumer(string(name))
+	return c
+}
+
+// Consumers yields the consumers in the order of their names.
+func (g *Group) Consumers(yield func(*Consumer) bool) { g.consumers.all(yield) }
+
+// ConsumerCount counts the consumers.
+func (g *Group) ConsumerCount() int { return g.consumers.len }
+
+// See notes that a consumer has shown itself, which is created if need be.
+func (g *Group) See(name []byte, now int64) (c *Consumer, created bool) {
+	c, rank := g.findConsumer(string(name))
+	if created = c == nil; created {
+		c = &Consumer{Name: string(name), group: g}
+		g.consumers.insert(rank, c)
+		g.stream.count(1, consumerSize+len(name))
+	}
+	c.Seen = now
+	g.stream.tellSet(c)
+	return c, created
+}
+
+// RemoveConsumer removes a consumer with its pending entries.
+func (g *Group) RemoveConsumer(c *Consumer) {
+	for c.Len() > 0 {
+		g.Acknowledge(c.At(0))
+	}
+	_, rank := g.findConsumer(c.Name)
+	g.consumers.remove(rank)
+	g.stream.count(-1, consumerSize+len(c.Name))
+	g.stream.tellDelete(c)
+}
+
+// Deliver makes an entry pending as to says, whether it was or not.
+func (g *Group) Deliver(to Pending) {
+	p, rank := g.Find(to.ID)
+	switch {
+	case p == nil:
+		p = &Pending{ID: to.ID}
+		g.pending.insert(rank, p)
+		to.Consumer.insert(p)
+		g.stream.count(1, pendingSize)
+	case p.Consumer != to.Consumer:
+		p.Consumer.remove(p)
+		to.Consumer.insert(p)
+	}
+	*p = to
+	g.stream.tellSet(p)
+}
+
+// Acknowledge ends that an entry is pending.
+func (g *Group) Acknowledge(p *Pending) {
+	g.remove(p)
+	p.Consumer.remove(p)
+	g.stream.count(-1, pendingSize)
+	g.stream.tellDelete(p)
+}
+
+func (g *Group) appendName(dst []byte) []byte { return append(append(dst, groupElement), g.Name...) }
+
+func (g *Group) appendValue(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(g.Last.append(dst), uint64(g.Read))
+}
+
+// appendPrefix begins the name of an element that belongs to the group.
+func (g *Group) appendPrefix(dst []byte, letter byte) []byte {
+	return append(binary.BigEndian.AppendUint16(append(dst, letter), uint16(len(g.Name))), g.Name...)
+}
+
+// cutGroup reads what appendPrefix has put behind the letter; nil if that is no group.
+func (s *Stream) cutGroup(b []byte) (g *Group, rest []byte) {
+	if len(b) < 2 || int(binary.BigEndian.Uint16(b)) > len(b)-2 {
+		return nil, nil
+	}
+	end := 2 + int(binary.BigEndian.Uint16(b))
+	return s.Group(b[2:end]), b[end:]
+}
+
+func (c *Consumer) appendName(dst []byte) []byte {
+	return append(c.group.appendPrefix(dst, consumerElement), c.Name...)
+}
+
+func (c *Consumer) appendValue(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(dst, uint64(c.Seen))
+}
+
+func (p *Pending) appendName(dst []byte) []byte {
+	return p.ID.append(p.Consumer.group.appendPrefix(dst, pendingElement))
+}
+
+func (p *Pending) appendValue(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, uint64(p.Delivered)), uint64(p.Deliveries))
+	return append(dst, p.Consumer.Name...)
+}
+
+func (s *Stream) addGroup(name, value []byte) bool {
+	if len(name) > MaxGroupName || len(value) != idLen+8 {
+		return false
+	}
+	read := int64(binary.BigEndian.Uint64(value[idLen:]))
+	return read >= UnknownRead && s.CreateGroup(name, readID(value), read) != nil
+}
+
+func (g *Group) addConsumer(name, value []byte) bool {
+	if len(name) > MaxGroupName || len(value) != 8 || g.Consumer(name) != nil {
+		return false
+	}
+	g.See(name, int64(binary.BigEndian.Uint64(value)))
+	return true
+}
+
+func (g *Group) addPending(id, value []byte) bool {
+	if len(id) != idLen || len(value) < 16 {
+		return false
+	}
+	p := Pending{readID(id), g.Consumer(value[16:]), int64(binary.BigEndian.Uint64(value)), int64(binary.BigEndian.Uint64(value[8:]))}
+	if other, _ := g.Find(p.ID); other != nil || p.Consumer == nil {
+		return false
+	}
+	g.Deliver(p)
+	return true
+}
+
+// ReadAt returns how many entries were ever added up to an ID, or UnknownRead: that can be told at the
+// stream's ends only.
+func (s *Stream) ReadAt(id StreamID) int64 {
+	h, first := s.head, s.First()
+	switch {
+	case h.Added == 0:
+		return 0
+	case id == h.Last, s.Len() == 0 && id.Less(h.Last):
+		return h.Added
+	case h.Last.Less(id), first.Less(id), s.holeFrom(first):
+		return UnknownRead
+	case id == first:
+		return h.Added - int64(s.Len()) + 1
+	}
+	return h.Added - int64(s.Len())
+}
+
+// holeFrom tells whether an entry may have been deleted from among those that there are, at an ID or behind it.
+func (s *Stream) holeFrom(id StreamID) bool {
+	hole := s.head.MaxDeleted
+	return s.Len() > 0 && !hole.Less(id) && !hole.Less(s.First())
+}
+
+// ReadNext returns what Read becomes when the entry of an ID is the next that is delivered.
+func (s *Stream) ReadNext(read int64, id StreamID) int64 {
+	if read != UnknownRead && !s.holeFrom(id) {
+		return read + 1
+	}
+	return s.ReadAt(id)
+}
+
+// Lag returns how many entries the group is behind, if that can be told.
+func (g *Group) Lag() (lag int64, known bool) {
+	s, read := g.stream, g.Read
+	if s.head.Added == 0 || read == UnknownRead || s.holeFrom(g.Last) {
+		read = s.ReadAt(g.Last)
+	}
+	return s.head.Added - read, read != UnknownRead
+}

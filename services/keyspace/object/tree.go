@@ -1,0 +1,186 @@
+package object
+
+import "slices"
+
+// fanout is the most items of a node. One that has less than a quarter of it joins a neighbour.
+const fanout = 64
+
+// tree is a sequence in which reaching, inserting and removing the item of a rank take O(log n): a B+ tree
+// that counts. Its users keep it in order. The zero tree is empty.
+type tree[T any] struct {
+	root treeNode[T]
+	len  int
+}
+
+// treeNode is a leaf, or has for each of its branches the first item that lies below that.
+type treeNode[T any] struct {
+	items    []T
+	branches []treeBranch[T]
+}
+
+type treeBranch[T any] struct {
+	*treeNode[T]
+	len int
+}
+
+// search returns the rank of the first item that has reached something, as all behind it must have.
+func (t *tree[T]) search(reached func(T) bool) (rank int) {
+	for n := &t.root; ; {
+		i, end := 0, len(n.items)
+		for i < end {
+			if mid := (i + end) / 2; reached(n.items[mid]) {
+				end = mid
+			} else {
+				i = mid + 1
+			}
+		}
+		if n.branches == nil || i == 0 {
+			return rank + i
+		}
+		for _, b := range n.branches[:i-1] {
+			rank += b.len
+		}
+		n = n.branches[i-1].treeNode
+	}
+}
+
+// find returns the item that compares as 0, and the rank that it has or would have.
+func (t *tree[T]) find(compare func(T) int) (item T, rank int, found bool) {
+	if rank = t.search(func(x T) bool { return compare(x) >= 0 }); rank < t.len {
+		if x := t.at(rank); compare(x) == 0 {
+			return x, rank, true
+		}
+	}
+	return item, rank, false
+}
+
+func (t *tree[T]) at(rank int) T {
+	n := &t.root
+	for n.branches != nil {
+		var i int
+		i, rank = n.branch(rank)
+		n = n.branches[i].treeNode
+	}
+	return n.items[rank]
+}
+
+// branch returns in which branch a rank lies, and where in that.
+func (n *treeNode[T]) branch(rank int) (i, within int) {
+	for ; i < len(n.branches)-1 && rank >= n.branches[i].len; i++ {
+		rank -= n.branches[i].len
+	}
+	return i, rank
+}
+
+func (t *tree[T]) insert(rank int, item T) {
+	t.len++
+	if t.root.insert(rank, item); len(t.root.items) > fanout {
+		below := t.root
+		t.root = treeNode[T]{[]T{below.items[0]}, []treeBranch[T]{{&below, t.len}}}
+		t.root.split(0)
+	}
+}
+
+func (n *treeNode[T]) insert(rank int, item T) {
+	if n.branches == nil {
+		n.items = slices.Insert(n.items, rank, item)
+		return
+	}
+	i, rank := n.branch(rank)
+	b := &n.branches[i]
+	b.insert(rank, item)
+	b.len++
+	n.items[i] = b.items[0]
+	n.split(i)
+}
+
+// split halves branch i if it has too many items. Both halves are copies, without room to spare: where
+// items are only appended, none would be used.
+func (n *treeNode[T]) split(i int) {
+	left := &n.branches[i]
+	if len(left.items) <= fanout {
+		return
+	}
+	half := len(left.items) / 2
+	right := treeBranch[T]{&treeNode[T]{items: slices.Clone(left.items[half:])}, len(left.items) - half}
+	left.items = slices.Clone(left.items[:half])
+	if left.branches != nil {
+		right.branches, left.branches, right.len = slices.Clone(left.branches[half:]), slices.Clone(left.branches[:half]), 0
+		for _, b := range right.branches {
+			right.len += b.len
+		}
+	}
+	left.len -= right.len
+	n.items, n.branches = slices.Insert(n.items, i+1, right.items[0]), slices.Insert(n.branches, i+1, right)
+}
+
+func (t *tree[T]) remove(rank int) T {
+	t.len--
+	item := t.root.remove(rank)
+	if len(t.root.branches) == 1 {
+		t.root = *t.root.branches[0].treeNode
+	}
+	return item
+}
+
+func (n *treeNode[T]) remove(rank int) (item T) {
+	if n.branches == nil {
+		item = n.items[rank]
+		n.items = slices.Delete(n.items, rank, rank+1)
+		return item
+	}
+	i, rank := n.branch(rank)
+	b := &n.branches[i]
+	item = b.remove(rank)
+	b.len--
+	if n.items[i] = b.items[0]; len(b.items) < fanout/4 {
+		n.join(max(i-1, 0))
+	}
+	return item
+}
+
+// join makes one branch of i and the next, or two of equal size.
+func (n *treeNode[T]) join(i int) {
+	left, right := &n.branches[i], n.branches[i+1]
+	left.items, left.branches = append(left.items, right.items...), append(left.branches, right.branches...)
+	left.len += right.len
+	n.items, n.branches = slices.Delete(n.items, i+1, i+2), slices.Delete(n.branches, i+1, i+2)
+	n.split(i)
+}
+
+// walk yields the items of the ranks from one up to another, which is left out. yield must not change the tree.
+func (t *tree[T]) walk(from, to int, reverse bool, yield func(T) bool) {
+	t.root.walk(from, to, t.len, reverse, yield)
+}
+
+func (t *tree[T]) all(yield func(T) bool) { t.walk(0, t.len, false, yield) }
+
+// walk is given how many items lie below n. The ranks may lie outside of these.
+func (n *treeNode[T]) walk(from, to, below int, reverse bool, yield func(T) bool) bool {
+	if n.branches == nil {
+		from, to = max(from, 0), min(to, below)
+		for i := from; i < to; i++ {
+			at := i
+			if reverse {
+				at = from + to - 1 - i
+			}
+			if !yield(n.items[at]) {
+				return false
+			}
+		}
+		return true
+	}
+	passed := 0
+	for i, b := range n.branches {
+		first := passed
+		if reverse {
+			b = n.branches[len(n.branches)-1-i]
+			first = below - passed - b.len
+		}
+		if first < to && first+b.len > from && !b.walk(from-first, to-first, b.len, reverse, yield) {
+			return false
+		}
+		passed += b.len
+	}
+	return true
+}

@@ -1,0 +1,134 @@
+package object
+
+import (
+	"encoding/binary"
+	"iter"
+	"math"
+	"unsafe"
+)
+
+func init() { makers[KindZSet] = func() Items { return new(ZSet) } }
+
+// ZSet is members in the order of their scores, and of their bytes where those are equal. A member is the
+// name of an element whose value is the score: IEEE 754, 8 bytes, big-endian, never NaN or -0.
+type ZSet struct {
+	followed
+	scores Dict[float64]
+	order  tree[Scored]
+	value  [8]byte // for the journal
+}
+
+// Scored is a member of a ZSet.
+type Scored struct {
+	Member string
+	Score  float64
+}
+
+// Bytes returns the member, which must not be changed.
+func (s Scored) Bytes() []byte { return memberBytes(s.Member) }
+
+// scoredSize is the bytes of memory that a member has in the tree, whose nodes are not full.
+const scoredSize = 40
+
+func (z *ZSet) Kind() Kind    { return KindZSet }
+func (z *ZSet) Empty() bool   { return z.Len() == 0 }
+func (z *ZSet) Elements() int { return z.Len() }
+func (z *ZSet) Size() int     { return int(unsafe.Sizeof(*z)) + z.scores.Size() + scoredSize*z.Len() }
+
+// Len counts the members.
+func (z *ZSet) Len() int { return z.order.len }
+
+// Score returns that of a member.
+func (z *ZSet) Score(member []byte) (score float64, found bool) {
+	if i := z.scores.Find(member); i >= 0 {
+		return *z.scores.Value(i), true
+	}
+	return 0, false
+}
+
+// Rank returns how many members come before one.
+func (z *ZSet) Rank(member []byte) (rank int, found bool) {
+	if i := z.scores.Find(member); i >= 0 {
+		return z.rank(z.scored(i)), true
+	}
+	return 0, false
+}
+
+func (z *ZSet) scored(place int) Scored { return Scored{z.scores.Name(place), *z.scores.Value(place)} }
+
+func (z *ZSet) rank(s Scored) int {
+	return z.order.search(func(x Scored) bool { return x.Score > s.Score || x.Score == s.Score && x.Member >= s.Member })
+}
+
+// Search returns the rank of the first member that has reached something, as all behind it should have.
+func (z *ZSet) Search(reached func(Scored) bool) int { return z.order.search(reached) }
+
+// At returns the member of a rank.
+func (z *ZSet) At(rank int) Scored { return z.order.at(rank) }
+
+// Range yields the members from a rank up to another, which is left out. The set must not change meanwhile.
+func (z *ZSet) Range(from, to int, reverse bool) iter.Seq[Scored] {
+	return func(yield func(Scored) bool) { z.order.walk(from, to, reverse, yield) }
+}
+
+// Set gives a member, which may be new, a score that is a number.
+func (z *ZSet) Set(member []byte, score float64) {
+	if score == 0 {
+		score = 0 // not -0
+	}
+	i, added := z.scores.Put(member)
+	s := z.scored(i)
+	if !added {
+		if s.Score == score {
+			return
+		}
+		z.order.remove(z.rank(s))
+	}
+	s.Score, *z.scores.Value(i) = score, score
+	z.order.insert(z.rank(s), s)
+	if z.journal != nil {
+		z.journal.Set(member, binary.BigEndian.AppendUint64(z.value[:0], math.Float64bits(score)))
+	}
+}
+
+// Remove removes the member of a rank, and returns it.
+func (z *ZSet) Remove(rank int) Scored {
+	s := z.order.remove(rank)
+	z.scores.Remove(z.scores.Find(s.Bytes()))
+	if z.journal != nil {
+		z.journal.Delete(s.Bytes())
+	}
+	return s
+}
+
+// Scan is Dict.Scan. Few members come in their order.
+func (z *ZSet) Scan(cursor uint64, count int, visit func(Scored)) uint64 {
+	if z.Len() > SmallDict {
+		return z.scores.Scan(cursor, count, func(i int) { visit(z.scored(i)) })
+	}
+	for s := range z.order.all {
+		visit(s)
+	}
+	return 0
+}
+
+func (z *ZSet) Each(yield func(name, value []byte) bool) {
+	value := make([]byte, 0, 8)
+	for s := range z.order.all {
+		if !yield(s.Bytes(), binary.BigEndian.AppendUint64(value, math.Float64bits(s.Score))) {
+			return
+		}
+	}
+}
+
+func (z *ZSet) Add(name, value []byte) error {
+	if len(value) != 8 || z.scores.Find(name) >= 0 {
+		return ErrDamaged
+	}
+	score := math.Float64frombits(binary.BigEndian.Uint64(value))
+	if math.IsNaN(score) || score == 0 && math.Signbit(score) {
+		return ErrDamaged
+	}
+	z.Set(name, score)
+	return nil
+}
