@@ -78,6 +78,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	oracle := tso.NewClient(members, func() uint64 { return coordinator.Oldest() })
 	coordinator = txn.New(txn.Deps{
 		Near:      !env.Clustered(),
+		Lossless:  env.Lossless(),
 		Directory: env.Directory(), Catalog: g.catalog, Oracle: oracle, Logger: env.Logger(), Metrics: env.Metrics(),
 	})
 	numbers := api.Sequences{Storage: &api.SequenceStorage{Router: coordinator.Router(), Catalog: g.catalog, Gateway: env.Node()}}

@@ -186,6 +186,9 @@ func (e *Env) follow(from lifecycle.Phase) {
 // Clustered tells whether the process is one of several.
 func (e *Env) Clustered() bool { return e.p.cluster != nil }
 
+// Lossless tells whether all that the process asks of a service reaches it, and is answered.
+func (e *Env) Lossless() bool { return !e.Clustered() && e.p.opts.Intercept == nil }
+
 // Joins tells whether the process was told whom to join.
 func (e *Env) Joins() bool { return e.p.cluster != nil && len(e.p.cluster.cfg.Join) > 0 }
 

@@ -61,7 +61,7 @@ func (a *access) run(ctx context.Context, d *catalog.Shard, op plan.KeyspaceRun,
 		answer, _, err := a.ask(ctx, p, &a.by)
 		return answer, err
 	}
-	if !key.Given() && !a.txns.Near() {
+	if !key.Given() && !a.txns.Lossless() {
 		own := a.txns.Lanes().Take()
 		defer func() { a.txns.Lanes().Free(own) }()
 		key = &own

@@ -42,6 +42,8 @@ type Deps struct {
 	Metrics   prometheus.Registerer // nil: none
 	// Near tells that all shards are in this process.
 	Near bool
+	// Lossless tells that no answer of a shard is ever lost.
+	Lossless bool
 }
 
 // Coordinator coordinates the transactions of a gateway.
@@ -51,6 +53,7 @@ type Coordinator struct {
 	oracle   Oracle
 	log      *slog.Logger
 	near     bool
+	lossless bool
 	resolver *resolver
 	renewals sync.WaitGroup
 	lanes    *lane.Lanes  // of statements that come without a key
@@ -67,7 +70,7 @@ type Coordinator struct {
 func New(d Deps) *Coordinator {
 	c := &Coordinator{
 		router:  router.New(d.Directory, d.Catalog),
-		catalog: d.Catalog, oracle: d.Oracle, log: d.Logger, near: d.Near, lanes: lane.New(),
+		catalog: d.Catalog, oracle: d.Oracle, log: d.Logger, near: d.Near, lossless: d.Lossless, lanes: lane.New(),
 		open: map[plan.TxnID]*Txn{}, renewing: map[uint32]bool{}, reading: map[any]uint64{}, outcome: map[string]prometheus.Counter{},
 	}
 	if c.log == nil {
@@ -100,8 +103,8 @@ func (c *Coordinator) Router() *router.Router { return c.router }
 // Lanes returns those of writes that come without a key.
 func (c *Coordinator) Lanes() *lane.Lanes { return c.lanes }
 
-// Near tells that all shards are in this process, so that no answer is lost.
-func (c *Coordinator) Near() bool { return c.near }
+// Lossless: see Deps.
+func (c *Coordinator) Lossless() bool { return c.lossless }
 
 // Oldest returns the lowest timestamp that is still read at here, 0 if there is
 // none. It goes to the oracle with each fetch, so that the versions stay.

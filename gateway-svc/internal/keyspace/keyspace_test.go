@@ -1,0 +1,324 @@
+package keyspace
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/lane"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/testkit/seed"
+	"nodedb.internal/services/wire"
+)
+
+// turnOf makes a turn of commands with words; one that begins with MULTI is atomic.
+func turnOf(lines ...string) (t keyspace.Turn) {
+	for _, line := range lines {
+		if line == "MULTI" {
+			t.Flags |= keyspace.Atomic
+		} else {
+			t.Commands = keyspace.AppendCommand(t.Commands, strings.Split(line, " ")...)
+		}
+	}
+	return t
+}
+
+func (s *shards) request(alone bool, turns ...keyspace.Turn) *wire.KeyspaceRequest {
+	op := &plan.KeyspaceRun{Table: plan.Table{ID: s.keyspace.ID}, Writes: true, Alone: alone}
+	for _, t := range turns {
+		op.Batch = t.Append(op.Batch)
+	}
+	return &wire.KeyspaceRequest{Op: op, User: owner}
+}
+
+// door carries out turns as a door does, and returns the replies of each. A command that blocks times out.
+func (s *shards) door(t *testing.T, turns ...keyspace.Turn) []string {
+	t.Helper()
+	turns, replies := slices.Clone(turns), make([]string, len(turns))
+	send := func(alone bool, turns ...keyspace.Turn) []byte {
+		answer, err := s.runner.Do(t.Context(), s.request(alone, turns...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return answer
+	}
+	for slices.ContainsFunc(turns, func(t keyspace.Turn) bool { return len(t.Commands) > 0 }) {
+		answer := send(false, turns...)
+		for i := range turns {
+			var o keyspace.Outcome
+			for o, answer, _ = keyspace.NextOutcome(answer); ; {
+				replies[i], turns[i].Commands = replies[i]+string(o.Replies), turns[i].Commands[o.Done:]
+				_, n, _ := declared(turns[i])
+				if o.Stop == keyspace.Blocked {
+					replies[i], turns[i].Commands = replies[i]+"blocked\r\n", turns[i].Commands[n:]
+				}
+				if o.Stop != keyspace.Alone {
+					break
+				}
+				o, _, _ = keyspace.NextOutcome(send(true, keyspace.Turn{Flags: turns[i].Flags, Commands: turns[i].Commands[:n]}))
+			}
+			if o.Stop == keyspace.Locks {
+				t.Fatal("a door sees Locks")
+			}
+			if len(turns[i].Commands) == 0 {
+				turns[i].Flags = 0
+			}
+		}
+	}
+	return replies
+}
+
+func (s *shards) say(t *testing.T, lines ...string) string {
+	t.Helper()
+	return s.door(t, turnOf(lines...))[0]
+}
+
+// apart returns keys that each lie in another shard.
+func (s *shards) apart() (keys []string) {
+	for _, d := range s.catalog.Current().Shards() {
+		for i := 0; ; i++ {
+			if v := keyspace.VShard(s.keyspace, []byte("k"+strconv.Itoa(i))); d.First <= v && v <= d.Last {
+				keys = append(keys, "k"+strconv.Itoa(i))
+				break
+			}
+		}
+	}
+	return keys
+}
+
+// In templates S stands for the key of a string, L for that of a list, N for a number.
+var templates = []string{
+	"INCR S", "INCR S", "INCR S", "GET S", "GET S", "SET S N", "GETDEL S", "MGET S S S S", "DEL S S L", "EXISTS S S L S",
+	"MSET S N S N", "RENAME S S", "PING", "NONE S", "GET", keyspace.Echo + " +echo\r\n", "RPUSH L N", "RPUSH L N N", "LPOP L",
+	"LMOVE L L LEFT RIGHT", "BLPOP L L L 1", "BLMPOP 1 2 L L RIGHT COUNT 2", "BLMOVE L L RIGHT LEFT 1", "SORT L BY G GET G",
+}
+
+func randomTurn(rng *rand.Rand, client int) keyspace.Turn {
+	var lines []string
+	if rng.IntN(6) == 0 {
+		lines = append(lines, "MULTI")
+	}
+	for range 1 + rng.IntN(12) {
+		words := strings.Split(templates[rng.IntN(len(templates))], " ")
+		for i, w := range words {
+			switch w {
+			case "S", "L":
+				words[i] = fmt.Sprintf("%s%d:%d", w, client, rng.IntN(5))
+			case "G":
+				words[i] = fmt.Sprintf("S%d:*", client)
+			case "N":
+				words[i] = strconv.Itoa(rng.IntN(5))
+			}
+		}
+		lines = append(lines, strings.Join(words, " "))
+	}
+	return turnOf(lines...)
+}
+
+// plainly carries out a turn where all keys are at hand.
+func plainly(db *command.Scratch, t keyspace.Turn) string {
+	c := command.Call{DB: db, Rights: commandRights}
+	for len(t.Commands) > 0 {
+		n, err := c.Unit(t)
+		if t.Commands = t.Commands[n:]; err != nil {
+			c.Buf = append(c.Buf, "blocked\r\n"...)
+		}
+	}
+	return string(c.Buf)
+}
+
+// Shards stop early, are split and lose answers: each client gets the replies of its commands in their order.
+func TestAsIfAllKeysWereInOnePlace(t *testing.T) {
+	for n := range seed.Each(t, seed.First(12)...) {
+		synctest.Test(t, func(t *testing.T) {
+			s, rng := newShards(t, n, n%4 != 0), rand.New(rand.NewPCG(n, 2))
+			s.stops, s.losses = int(n%3)*10, 3
+			s.refuse = func(req *wire.ExecuteRequest) error {
+				// Transactions are not torn here: these shards would commit what is left of one.
+				if op, ok := req.Op.(*plan.KeyspaceRun); ok && s.stops == 0 && !op.Alone && s.chance(2) {
+					s.split(req.Shard)
+				}
+				return nil
+			}
+			model := &command.Scratch{Keyspace: s.keyspace, Time: clock}
+			for range 40 {
+				turns := []keyspace.Turn{randomTurn(rng, 0), randomTurn(rng, 1), randomTurn(rng, 2)}[:1+rng.IntN(3)]
+				for i, got := range s.door(t, turns...) {
+					if want := plainly(model, turns[i]); got != want {
+						t.Fatalf("%q:\n got %q\nwant %q", turns[i].Commands, got, want)
+					}
+				}
+			}
+			if got, want := s.say(t, "DBSIZE"), plainly(model, turnOf("DBSIZE")); got != want {
+				t.Errorf("DBSIZE: got %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+func TestSweeps(t *testing.T) {
+	s := newShards(t, 1, true)
+	var sets, want []string
+	for i := range 60 {
+		sets, want = append(sets, fmt.Sprintf("SET k%d v", i)), append(want, fmt.Sprint("k", i))
+	}
+	s.say(t, append(sets, "EXPIRE k1 100")...)
+	slices.Sort(want)
+	same := func(name string, replies [][]byte) {
+		var got []string
+		for _, r := range replies {
+			got = append(got, string(text(r)))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
+	same("KEYS", elements([]byte(s.say(t, "KEYS *"))))
+	s.refuse = func(req *wire.ExecuteRequest) error {
+		if s.chance(10) {
+			s.split(req.Shard)
+		}
+		return nil
+	}
+	var scanned [][]byte
+	for cursor, more := "0", true; more; more = cursor != "0" {
+		step := elements([]byte(s.say(t, "SCAN "+cursor+" COUNT 2")))
+		cursor, scanned = string(text(step[0])), append(scanned, elements(step[1])...)
+	}
+	same("SCAN", scanned)
+	for _, c := range []struct{ commands, want string }{
+		{keyspace.Census, "*2\r\n:60\r\n:1\r\n"},
+		{"SCAN x", "-ERR invalid cursor\r\n"},
+		{"MULTI,DEL k1,DBSIZE", string(failure(errSweeps))},
+		{"DBSIZE,FLUSHDB,RANDOMKEY,SET k v,RANDOMKEY", ":60\r\n+OK\r\n$-1\r\n+OK\r\n$1\r\nk\r\n"},
+	} {
+		if got := s.say(t, strings.Split(c.commands, ",")...); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.commands, got, c.want)
+		}
+	}
+}
+
+// A worker that is woken finds what was written before its job.
+func TestSignalsWaitForWhatCameBefore(t *testing.T) {
+	s := newShards(t, 1, true)
+	keys := s.apart()
+	s.stops = 30
+	for i := range 50 {
+		data := strconv.Itoa(i)
+		s.refuse = func(req *wire.ExecuteRequest) error {
+			if op, ok := req.Op.(*plan.KeyspaceRun); ok && bytes.Contains(op.Batch, []byte("RPUSH")) && !bytes.HasSuffix(s.dumps[keys[1]], []byte(data)) {
+				t.Errorf("job %d is pushed before its data is there", i)
+			}
+			return nil
+		}
+		s.say(t, "GET "+keys[0], "SET "+keys[1]+" "+data, "RPUSH "+keys[0]+" job")
+	}
+}
+
+func TestAShardFailsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShards(t, 1, true)
+		keys, broken := s.apart(), s.catalog.Current().Shards()[1].ID
+		for _, c := range []struct {
+			err  error
+			want string
+		}{
+			{dberr.New(dberr.DiskFull, "full"), ":1 -OOM -OOM :2 -UNKNOWN"},
+			{dberr.New(dberr.DataCorrupted, "bad"), ":1 -ERR -ERR :2 -UNKNOWN"},
+			{dberr.New(dberr.StatementTimeout, "nor is it settled"), ":1 -UNKNOWN -TRYAGAIN :2 -UNKNOWN"},
+		} {
+			s.refuse = func(req *wire.ExecuteRequest) error {
+				if req.Shard == broken {
+					return c.err
+				}
+				return nil
+			}
+			var got []string
+			for line := range strings.Lines(s.say(t, "INCR "+keys[0], "INCR "+keys[1], "GET "+keys[1], "INCR "+keys[0], "DEL "+keys[0]+" "+keys[1])) {
+				got = append(got, strings.Fields(line)[0])
+			}
+			if strings.Join(got, " ") != c.want {
+				t.Errorf("%v: got %v, want %s", c.err, got, c.want)
+			}
+		}
+	})
+}
+
+func TestAnotherGatewayIsAsked(t *testing.T) {
+	for name, c := range map[string]struct {
+		spread, locked, reached bool
+		want                    string
+	}{
+		"carried out":          {reached: true, want: ":1\r\n"},
+		"never came":           {want: ":1\r\n"},
+		"as a transaction":     {locked: true, reached: true, want: "statement_completion_unknown"},
+		"of a spread keyspace": {spread: true, reached: true, want: "statement_completion_unknown"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newShards(t, 1, c.spread)
+			if c.locked {
+				s.stops = 100
+			}
+			first := s.request(c.locked, turnOf("INCR k"))
+			if first.Idempotency = lane.New().Take(); c.reached {
+				_, _ = s.runner.Do(t.Context(), first)
+			}
+			again := *first
+			again.Idempotency = first.Idempotency.Try()
+			answer, err := s.runner.Do(t.Context(), &again)
+			o, _, _ := keyspace.NextOutcome(answer)
+			if err != nil {
+				o.Replies = []byte(dberr.CodeOf(err).String())
+			}
+			if !c.reached {
+				_, _ = s.runner.Do(t.Context(), first)
+			}
+			if got, now := string(o.Replies), s.say(t, "GET k"); got != c.want || now != "$1\r\n1\r\n" {
+				t.Errorf("got %q, want %q; the counter is %q", got, c.want, now)
+			}
+		})
+	}
+}
+
+func TestRights(t *testing.T) {
+	s := newShards(t, 1, true)
+	keys := s.apart()
+	s.change(func(b *catalog.Builder) {
+		b.PutUser(&catalog.User{ID: catalog.FirstID + 2, Name: "reader"}).PutUser(&catalog.User{ID: catalog.FirstID + 3, Name: "stranger"})
+		b.Put(catalog.ACLs.Put(&catalog.ACL{Object: s.keyspace.Object(), Grants: []catalog.Grant{{Grantee: catalog.FirstID + 2, Privileges: catalog.SelectRight}}}))
+	})
+	s.refuse = func(req *wire.ExecuteRequest) error {
+		if by := req.By; req.Op.About().Needs != 0 && (by.User != "reader" || len(by.Needs) != 1 || by.Needs[0].Privileges != catalog.SelectRight) {
+			t.Errorf("storage is asked by %+v", by)
+		}
+		return nil
+	}
+	for _, c := range []struct{ user, command, want string }{
+		{"reader", "GET " + keys[0], "$-1"},
+		{"reader", "SET " + keys[0] + " v", "-NOPERM"},
+		{"reader", "MSET " + keys[0] + " v " + keys[1] + " v", "-NOPERM"},
+		{"reader", "DEL " + keys[0] + " " + keys[1], "-NOPERM"},
+		{"stranger", "PING", "insufficient_privilege"},
+		{"nobody", "PING", "invalid_authorization"},
+	} {
+		req := s.request(true, turnOf(c.command))
+		req.User = c.user
+		answer, err := s.runner.Do(t.Context(), req)
+		o, _, _ := keyspace.NextOutcome(answer)
+		if err != nil {
+			o.Replies = []byte(dberr.CodeOf(err).String())
+		}
+		if !bytes.HasPrefix(o.Replies, []byte(c.want)) {
+			t.Errorf("%s, %s: got %q, want %s", c.user, c.command, o.Replies, c.want)
+		}
+	}
+}
