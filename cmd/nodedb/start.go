@@ -71,17 +71,23 @@ func startCommand() *cobra.Command {
 // banner says how to connect.
 func banner(door func(protocol string) net.Addr, dir, metrics string) {
 	host, port, _ := net.SplitHostPort(door("pgwire").String())
-	psql := fmt.Sprintf("psql -h %s -p %s -U %s %s", host, port, embedded.User, embedded.Database)
-	file := filepath.Join(dir, "password")
-	if _, err := os.Stat(file); err == nil {
-		psql = fmt.Sprintf("PGPASSWORD=$(cat %s) %s", shellWord(file), psql)
+	password := func(variable string) string {
+		file := filepath.Join(dir, "password")
+		if _, err := os.Stat(file); err != nil {
+			return ""
+		}
+		return fmt.Sprintf("%s=$(cat %s) ", variable, shellWord(file))
 	}
-	fmt.Printf("NodeDB is ready.\n  %s\n", psql)
+	fmt.Printf("NodeDB is ready.\n  %spsql -h %s -p %s -U %s %s\n", password("PGPASSWORD"), host, port, embedded.User, embedded.Database)
 	if addr := door("http"); addr != nil {
 		fmt.Printf("  http://%s/ (console), /v1/query, /v1/ws\n", addr)
 	}
 	if addr := door("native"); addr != nil {
 		fmt.Printf("  nodedb://%s@%s\n", embedded.User, addr)
+	}
+	if addr := door("resp"); addr != nil {
+		host, port, _ := net.SplitHostPort(addr.String())
+		fmt.Printf("  %sredis-cli -h %s -p %s\n", password("REDISCLI_AUTH"), host, port)
 	}
 	if metrics != "" {
 		fmt.Printf("  http://%s/readyz, /metrics\n", metrics)

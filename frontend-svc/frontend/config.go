@@ -5,6 +5,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/issuer"
 	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/listener/resp"
 	"nodedb.internal/frontend-svc/internal/listener/web"
 	"nodedb.internal/services/config"
 )
@@ -14,6 +15,7 @@ type Config struct {
 	PG     listener.Config
 	Native listener.Config
 	HTTP   web.Config
+	RESP   resp.Config
 	Login  listener.LoginConfig
 	// TLS offers encryption. CertFile and KeyFile name the certificate; without
 	// them the frontend makes one of its own at its first start.
@@ -23,7 +25,7 @@ type Config struct {
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
-	c := Config{HTTP: web.DefaultConfig(), TLS: true}
+	c := Config{HTTP: web.DefaultConfig(), RESP: resp.DefaultConfig(), TLS: true}
 	c.PG = listener.DefaultConfig()
 	c.PG.Addr = "127.0.0.1:6432"
 	c.Native = listener.DefaultConfig()
@@ -47,6 +49,9 @@ func (c *Config) Validate() error {
 			return err
 		}
 	}
+	if err := c.RESP.Validate(); err != nil {
+		return err
+	}
 	return c.Login.JWT.Validate()
 }
 
@@ -57,6 +62,7 @@ func (f *Frontend) Configure(set *config.Set) {
 		d.cfg.Configure(d.Protocol, set)
 	}
 	c.HTTP.Configure(set)
+	c.RESP.Configure(set)
 	c.Login.Configure(set)
 	set.Bool(&c.TLS, "pg-tls", "offer encryption, to the clients of all protocols")
 	set.String(&c.CertFile, "pg-tls-cert", "file with the certificate, PEM; empty: make one")

@@ -14,6 +14,7 @@ import (
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/listener/native"
 	"nodedb.internal/frontend-svc/internal/listener/pgwire"
+	"nodedb.internal/frontend-svc/internal/listener/resp"
 	"nodedb.internal/frontend-svc/internal/listener/web"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/lifecycle"
@@ -39,6 +40,9 @@ func (c *Config) doors() []door {
 		{web.Protocol, &c.HTTP.Config, func(env *process.Env, o listener.Options) (*listener.Door, error) {
 			return web.New(c.HTTP, o, web.Deps{Overview: env.Overview, Console: console.Handler()})
 		}},
+		{resp.Protocol, &c.RESP.Config, func(env *process.Env, o listener.Options) (*listener.Door, error) {
+			return resp.New(c.RESP, o, env.Catalog())
+		}},
 	}
 }
 
@@ -59,8 +63,8 @@ func (c *Config) addrs(d door, clustered bool) []string {
 	return []string{"127.0.0.1:" + strconv.Itoa(d.Port), free}
 }
 
-// Addr returns the address of the door whose protocol has that name: "pgwire", "native" or
-// "http". It is nil before Boot has passed, and for a door that is off.
+// Addr returns the address of the door whose protocol has that name: "pgwire", "native",
+// "http" or "resp". It is nil before Boot has passed, and for a door that is off.
 func (f *Frontend) Addr(name string) net.Addr {
 	if d := f.door(name); d != nil {
 		return d.Addr()

@@ -3,6 +3,7 @@ package frontend
 import (
 	"context"
 
+	"nodedb.internal/services/plan"
 	"nodedb.internal/services/process"
 	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/security"
@@ -28,4 +29,14 @@ func (l leased) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink
 		return nil, err
 	}
 	return l.Gateway.Execute(ctx, req, sink)
+}
+
+// Keyspace carries out commands of Redis's clients, or fetches messages for them.
+func (l leased) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
+	if feed, ok := req.Op.(*plan.Feed); !ok || feed.Verb != plan.FeedClose {
+		if err := l.lease.Check(); err != nil {
+			return nil, err
+		}
+	}
+	return l.Gateway.Keyspace(ctx, req)
 }

@@ -78,6 +78,8 @@ type Door struct {
 	enabled atomic.Bool
 	leaving context.Context // ends when the door begins to drain
 	leave   context.CancelFunc
+	cutting context.Context // ends when it cuts those who have not left
+	cut     context.CancelFunc
 	left    chan struct{} // closed by allLeft: it drains, and active is 0
 	allLeft func()
 	large   atomic.Int64 // memory of long messages
@@ -101,6 +103,7 @@ func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Door, error) {
 	}
 	d := &Door{Options: o, Protocol: p, Config: cfg, Metrics: newMetrics(p, o.Metrics), serve: serve, conns: map[*Conn]struct{}{}}
 	d.leaving, d.leave = context.WithCancel(context.Background())
+	d.cutting, d.cut = context.WithCancel(context.Background())
 	d.left = make(chan struct{})
 	d.allLeft = sync.OnceFunc(func() { close(d.left) })
 	d.Config.Session.Counts = &d.held
@@ -177,6 +180,7 @@ func (d *Door) Serve(ctx, hard context.Context) error {
 	defer stop()
 	err := d.accept(ctx)
 	d.Drain(hard)
+	d.cut()
 	d.each(func(c *Conn) {
 		c.Cut()
 		c.raw.Close()

@@ -8,6 +8,9 @@ import (
 // Draining is closed when connections are to end between transactions.
 func (d *Door) Draining() <-chan struct{} { return d.leaving.Done() }
 
+// Context is that of what runs for several clients at once. It ends when all of them are cut.
+func (d *Door) Context() context.Context { return d.cutting }
+
 func (d *Door) draining() bool { return d.leaving.Err() != nil }
 
 // Leave admits no clients any more, and ends connections between transactions. It returns
@@ -33,6 +36,7 @@ func (d *Door) Drain(ctx context.Context) {
 	if d.Sessions() == 0 {
 		return
 	}
+	d.cut()
 	d.each((*Conn).Cut)
 	select {
 	case <-d.left:

@@ -72,6 +72,28 @@ func (c *Conn) Receive(w Wait) (byte, []byte, error) {
 	}
 }
 
+// ReceiveBytes is Receive for a protocol that cuts its messages itself: it reads at least one
+// byte into b. Before Started, w.Until has to end the wait.
+func (c *Conn) ReceiveBytes(b []byte, w Wait) (int, error) {
+	defer c.resume()
+	for {
+		if err := c.wait(w); err != nil {
+			return 0, err
+		}
+		switch n, err := c.Read(b); {
+		case n > 0:
+			return n, nil
+		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
+			return 0, ErrQuiet
+		case !w.Until.IsZero() && !time.Now().Before(w.Until):
+			return 0, w.Late
+		}
+	}
+}
+
+// HungUp reports whether the client has closed its side, as far as the system tells.
+func (c *Conn) HungUp() bool { return hungUp(c.raw) }
+
 // wait notes that the connection waits for its client, unless it is not to.
 func (c *Conn) wait(w Wait) error {
 	c.mu.Lock()

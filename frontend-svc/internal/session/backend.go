@@ -60,6 +60,20 @@ func (s *Session) Ended() error {
 	return nil
 }
 
+// Work shows what the client has asked for that is no SQL, until Rest. It fails once the session has ended.
+func (s *Session) Work(what string) error { return s.work(what) }
+
+// Rest shows that the session waits for its client.
+func (s *Session) Rest() { s.rest() }
+
+// Activity returns what others see of the session. Any goroutine may ask.
+func (s *Session) Activity() wire.Activity { return s.backend.activity() }
+
+// Name sets application_name without asking a gateway.
+func (s *Session) Name(application string) {
+	s.applySettings(map[string]string{"application_name": cut(application, 63)}, nil)
+}
+
 // work shows that the session runs a statement, until rest.
 func (s *Session) work(sql string) error {
 	s.backend.review()

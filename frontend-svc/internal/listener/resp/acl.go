@@ -1,0 +1,112 @@
+package resp
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/security"
+)
+
+// userNamed returns the role's name for one that a client gives.
+func (c *conn) userNamed(arg []byte) string {
+	if string(arg) == "default" {
+		return c.door.defaultUser
+	}
+	return shown(arg)
+}
+
+func (c *conn) whoAmI([][]byte) {
+	if c.look(&c.db); c.db.role != nil {
+		c.w.String(c.db.role.Name)
+	} else {
+		c.w.String(c.user.Name)
+	}
+}
+
+// users returns the roles that can log in and that the user sees: all for a superuser, else those whose
+// rights he has.
+func (c *conn) users() (all []*security.Role) {
+	c.look(&c.db)
+	rights := c.door.Logins.Rights(c.db.snap)
+	for _, u := range c.db.snap.Users() {
+		if role := rights.Role(u.Name); role != nil && !role.NoLogin && c.db.role.Inherits(role.ID) {
+			all = append(all, role)
+		}
+	}
+	slices.SortFunc(all, func(a, b *security.Role) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// rules says in the words of ACL whether a role may log in, and which commands it has in the keyspace.
+func (c *conn) rules(role *security.Role) (state, commands string) {
+	rights := c.door.Logins.Rights(c.db.snap)
+	if state = "on"; rights.DeniedUser(role) != nil {
+		state = "off"
+	}
+	var has catalog.Privileges
+	if role.Superuser {
+		has = ^has
+	} else if c.db.line != nil {
+		has = privileges(rights, c.db.snap, role, c.db.space)
+	}
+	lacks := commandNames(func(s *command.Spec) bool { return s.Does.Needs()&^has != 0 })
+	return state, strings.Join(append([]string{"+@all"}, lacks...), " -")
+}
+
+func (c *conn) aclUsers([][]byte) {
+	var names []string
+	for _, role := range c.users() {
+		names = append(names, role.Name)
+	}
+	c.list(names...)
+}
+
+func (c *conn) aclList([][]byte) {
+	var lines []string
+	for _, role := range c.users() {
+		state, commands := c.rules(role)
+		lines = append(lines, "user "+role.Name+" "+state+" ~* &* "+commands)
+	}
+	c.list(lines...)
+}
+
+func (c *conn) aclGetUser(args [][]byte) {
+	all := c.users()
+	i := slices.IndexFunc(all, func(r *security.Role) bool { return r.Name == c.userNamed(args[2]) })
+	if i < 0 {
+		c.w.Null()
+		return
+	}
+	state, commands := c.rules(all[i])
+	c.w.Map(6)
+	c.w.String("flags")
+	c.w.Set(1)
+	c.strings(state, "passwords")
+	c.w.Array(0) // only verifiers are kept
+	c.strings("commands", commands, "keys", "~*", "channels", "&*", "selectors")
+	c.w.Array(0)
+}
+
+func (c *conn) aclCat(args [][]byte) {
+	if len(args) == 2 {
+		all := map[string]bool{}
+		for _, s := range described() {
+			for _, category := range categoriesOf(s) {
+				all[category] = true
+			}
+		}
+		c.list(chosenWords(all)...)
+		return
+	}
+	category := strings.ToLower(shown(args[2]))
+	switch names := commandNames(func(s *command.Spec) bool { return slices.Contains(categoriesOf(s), category) }); {
+	case len(args) > 3:
+		c.w.Error(command.WrongArity("acl|cat"))
+	case len(names) == 0:
+		c.w.Error("ERR Unknown category '" + shown(args[2]) + "'")
+	default:
+		c.list(names...)
+	}
+}

@@ -1,0 +1,125 @@
+package resp
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/services/clock"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/rpcclient"
+)
+
+const (
+	// awaitTime is how long a shard is asked to hold a request.
+	awaitTime = 2 * time.Second
+	// maxAwaits leaves half of the calls that a connection between processes has to others. Further clients
+	// try again every pollTime, as do those whose request has failed.
+	maxAwaits = 512
+	pollTime  = 200 * time.Millisecond
+)
+
+// block answers a command that has found nothing to take: once it has, or when its time is up.
+func (c *conn) block(o keyspace.Outcome) {
+	c.door.blocked.Add(1)
+	defer c.door.blocked.Add(-1)
+	since, until := clock.Now().UnixMicro(), time.Time{}
+	if o.Timeout > 0 {
+		until = time.Now().Add(o.Timeout)
+	}
+	for o.Stop == keyspace.Blocked {
+		retry := bytes.Clone(o.Retry) // not to keep the answers of others
+		if !c.await(&plan.KeyspaceAwait{Table: c.db.table(), Command: retry, Since: since, Wait: awaitTime}, until) {
+			if c.over == nil {
+				c.w.NullArray()
+			}
+			return
+		}
+		_, o = c.advance(&c.db, keyspace.Turn{Flags: c.flags(), Commands: retry}, writes(retry))
+	}
+}
+
+// writes tells that of the first of some commands.
+func writes(commands []byte) bool {
+	args, _, err := keyspace.NextCommand(commands, nil)
+	if err != nil {
+		return true
+	}
+	spec := command.Lookup(args[0])
+	return spec == nil || spec.Does&command.Writes != 0
+}
+
+// await is true when another try is due, and false when the time is up or the connection is over.
+// A goroutine asks the shard, while this one reads: so it notices at once that the client hangs up.
+func (c *conn) await(op *plan.KeyspaceAwait, until time.Time) bool {
+	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	defer cancel()
+	req := &rpcclient.KeyspaceRequest{Op: op, User: c.db.role.Name, Catalog: c.db.snap.Version}
+	go func() {
+		c.Guard(func() error { c.door.await(ctx, req); return nil })
+		cancel()
+		c.Interrupt()
+	}()
+	for ctx.Err() == nil {
+		c.deliver()
+		if c.flush(); c.over != nil {
+			return false
+		}
+		switch err := c.watch(ctx, until); err {
+		case nil, listener.ErrInterrupted:
+		case context.DeadlineExceeded:
+			return false
+		default:
+			c.end(err)
+		}
+	}
+	if c.Context().Err() != nil || c.HungUp() {
+		c.end(c.Lost())
+	}
+	return c.over == nil && (until.IsZero() || time.Now().Before(until))
+}
+
+// watch waits for the client, or for ctx. What comes goes behind what is in the buffer, which stays where it
+// is: the arguments of the next command may lie there.
+func (c *conn) watch(ctx context.Context, until time.Time) error {
+	if room := c.in.buf[c.in.w:]; len(room) > 0 {
+		n, err := c.ReceiveBytes(room, listener.Wait{Idle: true, Until: until, Late: context.DeadlineExceeded})
+		c.in.w += n
+		return err
+	}
+	var late <-chan time.Time
+	if !until.IsZero() {
+		late = time.After(time.Until(until))
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-late:
+		return context.DeadlineExceeded
+	case <-c.door.Draining():
+		return listener.ErrShutdown
+	}
+}
+
+// await returns when a command is worth another try. That tells the client if something is wrong.
+func (d *door) await(ctx context.Context, req *rpcclient.KeyspaceRequest) {
+	poll := time.NewTimer(pollTime)
+	defer poll.Stop()
+	select {
+	case d.awaits <- struct{}{}:
+		defer func() { <-d.awaits }()
+	case <-poll.C:
+		return
+	case <-ctx.Done():
+		return
+	}
+	if _, err := d.Gateway.Keyspace(ctx, req); err != nil {
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,283 @@
+package resp
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/clock"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/resp"
+	"nodedb.internal/services/wire"
+)
+
+// maxName bounds what CLIENT sets.
+const maxName = 1 << 10
+
+// client is what others see of a connection.
+type client struct {
+	s                      *session.Session
+	user                   catalog.ID
+	addr, local            string
+	name, library, version string
+	opened                 time.Time
+	db                     place
+	topics                 [topicKinds]int
+	protocol               int64
+}
+
+// show follows a change of what others see.
+func (c *conn) show() {
+	v := client{
+		s: c.s, user: c.user.ID, addr: c.Remote, local: c.LocalAddr().String(), opened: c.opened, db: c.db.place,
+		name: c.about.name, library: c.about.library, version: c.about.version, protocol: c.protocol(),
+	}
+	for kind, names := range c.sub.topics {
+		v.topics[kind] = len(names)
+	}
+	c.door.mu.Lock()
+	defer c.door.mu.Unlock()
+	c.door.clients[c] = v
+}
+
+// kind is what TYPE filters by.
+func (v *client) kind() string {
+	if v.topics != [topicKinds]int{} {
+		return "pubsub"
+	}
+	return "normal"
+}
+
+func (v *client) String() string {
+	a, flags := v.s.Activity(), "N"
+	if v.kind() == "pubsub" {
+		flags = "P"
+	}
+	word := strings.NewReplacer(" ", "_", "\n", "_", "\r", "_").Replace
+	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d cmd=%s user=%s resp=%d lib-name=%s lib-ver=%s\n",
+		a.PID, v.addr, v.local, v.name, time.Since(v.opened)/time.Second, (clock.Now().UnixMicro()-a.Changed)/1e6, flags, v.db.number,
+		v.topics[keyspace.Channel], v.topics[keyspace.Pattern], v.topics[keyspace.ShardChannel],
+		word(cmp.Or(a.Query, "NULL")), word(a.User), v.protocol, v.library, v.version)
+}
+
+// visible returns the clients whose activity the user may see in SQL too, by their IDs.
+func (c *conn) visible() []client {
+	c.look(&c.db)
+	c.door.mu.Lock()
+	all := slices.Collect(maps.Values(c.door.clients))
+	c.door.mu.Unlock()
+	if role := c.db.role; !role.Inherits(catalog.ReadAllStats) {
+		all = slices.DeleteFunc(all, func(v client) bool { return !role.Inherits(v.user) })
+	}
+	slices.SortFunc(all, func(a, b client) int { return cmp.Compare(a.s.PID(), b.s.PID()) })
+	return all
+}
+
+func (c *conn) superuser() bool {
+	c.look(&c.db)
+	return c.db.role != nil && c.db.role.Superuser
+}
+
+func plain(name []byte) bool {
+	return len(name) <= maxName && !bytes.ContainsFunc(name, func(r rune) bool { return r < '!' || r > '~' })
+}
+
+func (c *conn) rename(name []byte) (refusal string) {
+	if !plain(name) {
+		return "ERR Client names cannot contain spaces, newlines or special characters."
+	}
+	c.about.name = string(name)
+	c.s.Name(c.about.name)
+	c.show()
+	return ""
+}
+
+func (c *conn) setName(args [][]byte) {
+	if refusal := c.rename(args[2]); refusal != "" {
+		c.w.Error(refusal)
+		return
+	}
+	c.w.OK()
+}
+
+func (c *conn) getName([][]byte) {
+	if c.about.name == "" {
+		c.w.Null()
+		return
+	}
+	c.w.String(c.about.name)
+}
+
+func (c *conn) setInfo(args [][]byte) {
+	field := &c.about.library
+	switch {
+	case command.Is(args[2], "lib-ver"):
+		field = &c.about.version
+	case !command.Is(args[2], "lib-name"):
+		c.w.Error("ERR Unrecognized option '" + shown(args[2]) + "'")
+		return
+	}
+	if !plain(args[3]) {
+		c.w.Error("ERR " + shown(args[2]) + " cannot contain spaces, newlines or special characters.")
+		return
+	}
+	*field = string(args[3])
+	c.show()
+	c.w.OK()
+}
+
+func (c *conn) onOrOff(args [][]byte) {
+	if !command.Is(args[2], "on") && !command.Is(args[2], "off") {
+		c.w.Error(errSyntax)
+		return
+	}
+	c.w.OK()
+}
+
+func (c *conn) clientInfo([][]byte) {
+	c.door.mu.Lock()
+	v := c.door.clients[c]
+	c.door.mu.Unlock()
+	c.w.Verbatim("txt", v.String())
+}
+
+func (c *conn) clientList(args [][]byte) {
+	all, refusal := c.visible(), ""
+	switch {
+	case len(args) == 2:
+	case len(args) == 4 && command.Is(args[2], "type"):
+		all, refusal = c.filter(all, args[2], args[3])
+	case len(args) > 3 && command.Is(args[2], "id"):
+		ids := map[int64]bool{}
+		for _, arg := range args[3:] {
+			id, ok := resp.ParseInt(arg)
+			if ids[id] = true; !ok {
+				refusal = "ERR Invalid client ID"
+			}
+		}
+		all = slices.DeleteFunc(all, func(v client) bool { return !ids[int64(v.s.PID())] })
+	default:
+		refusal = errSyntax
+	}
+	if refusal != "" {
+		c.w.Error(refusal)
+		return
+	}
+	var text strings.Builder
+	for _, v := range all {
+		text.WriteString(v.String())
+	}
+	c.w.Verbatim("txt", text.String())
+}
+
+// filter leaves the clients of which something is so, or returns the error reply.
+func (c *conn) filter(all []client, by, arg []byte) (_ []client, refusal string) {
+	var of func(v client) string
+	want := string(arg)
+	switch string(appendLower(nil, by)) {
+	case "id":
+		if id, ok := resp.ParseInt(arg); !ok || id < 1 {
+			return nil, "ERR client-id should be greater than 0"
+		}
+		of = func(v client) string { return strconv.Itoa(int(v.s.PID())) }
+	case "addr":
+		of = func(v client) string { return v.addr }
+	case "laddr":
+		of = func(v client) string { return v.local }
+	case "user":
+		want, of = c.userNamed(arg), func(v client) string { return v.s.Activity().User }
+	case "type":
+		if want = strings.ToLower(want); !slices.Contains([]string{"normal", "pubsub", "master", "replica", "slave"}, want) {
+			return nil, "ERR Unknown client type '" + shown(arg) + "'"
+		}
+		of = func(v client) string { return v.kind() }
+	default:
+		return nil, errSyntax
+	}
+	return slices.DeleteFunc(all, func(v client) bool { return of(v) != want }), ""
+}
+
+// victims returns the clients that the filters of CLIENT KILL leave, or the error reply.
+func (c *conn) victims(filters [][]byte) (all []client, refusal string) {
+	if len(filters)%2 != 0 || len(filters) > 32 {
+		return nil, errSyntax
+	}
+	all, skipMe := c.visible(), true
+	for f := range slices.Chunk(filters, 2) {
+		if command.Is(f[0], "skipme") && (command.Is(f[1], "yes") || command.Is(f[1], "no")) {
+			skipMe = command.Is(f[1], "yes")
+		} else if all, refusal = c.filter(all, f[0], f[1]); refusal != "" {
+			return nil, refusal
+		}
+	}
+	return slices.DeleteFunc(all, func(v client) bool { return skipMe && v.s == c.s }), ""
+}
+
+// clientKill ends sessions as pg_terminate_backend does, by the same rights.
+func (c *conn) clientKill(args [][]byte) {
+	filters, old := args[2:], len(args) == 3
+	if old {
+		filters = [][]byte{[]byte("addr"), args[2], []byte("skipme"), []byte("no")}
+	}
+	all, refusal := c.victims(filters)
+	for _, v := range all {
+		if v.s == c.s {
+			c.end(listener.ErrQuiet)
+			continue
+		}
+		kill := &wire.Interruption{PID: v.s.PID(), User: c.db.role.Name, Terminate: true}
+		if _, err := c.door.Config.Session.Registry.Interrupt(c.Context(), kill); err != nil {
+			refusal = c.failure(err)
+		}
+	}
+	switch {
+	case refusal != "":
+		c.w.Error(refusal)
+	case !old:
+		c.w.Count(len(all))
+	case len(all) == 0:
+		c.w.Error("ERR No such client")
+	default:
+		c.w.OK()
+	}
+}
+
+func (c *conn) clientReply(args [][]byte) {
+	switch off := c.muted && c.skips == 0; {
+	case command.Is(args[2], "on"):
+		c.unmute()
+		c.w.OK()
+	case command.Is(args[2], "off"):
+		c.flush()
+		c.muted, c.skips = true, 0
+	case !command.Is(args[2], "skip"):
+		c.w.Error(errSyntax)
+	case !off:
+		c.flush()
+		c.muted, c.skips = true, 2 // this command, and the next
+	}
+}
+
+// skipped follows a command while CLIENT REPLY SKIP counts.
+func (c *conn) skipped() {
+	if c.skips--; c.skips == 0 {
+		c.settle()
+		c.unmute()
+	}
+}
+
+func (c *conn) unmute() {
+	if c.muted {
+		c.flush()
+	}
+	c.muted, c.skips = false, 0
+}

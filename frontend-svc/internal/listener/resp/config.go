@@ -1,0 +1,120 @@
+package resp
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace"
+)
+
+const eventsSetting = "notify-keyspace-events"
+
+// settings returns those of Redis's that something can be said of.
+func (c *conn) settings() map[string]string {
+	t := &c.db
+	if first := numbered(0); !c.look(t) && c.look(&first) { // which it would take over
+		t = &first
+	}
+	var events keyspace.Events
+	if t.line != nil {
+		events, _ = keyspace.ParseEvents(t.space.Events)
+	}
+	idle, _ := c.s.IdleTimeout()
+	return map[string]string{
+		"save": "", "appendonly": "yes", "appendfsync": "always", "maxmemory": "0", "maxmemory-policy": "noeviction",
+		"cluster-enabled": "no", "slowlog-log-slower-than": "-1", "slowlog-max-len": "0",
+		"databases": strconv.Itoa(keyspace.Databases), "maxclients": strconv.Itoa(c.door.Config.MaxConnections),
+		"proto-max-bulk-len": strconv.Itoa(c.in.max), "timeout": strconv.Itoa(int(idle.Seconds())), "port": c.port(),
+		eventsSetting: events.String(),
+	}
+}
+
+func (c *conn) configGet(args [][]byte) {
+	all, found := c.settings(), map[string]bool{}
+	for _, pattern := range args[2:] {
+		pattern := strings.ToLower(shown(pattern))
+		for name := range all {
+			if keyspace.Match(pattern, name) {
+				found[name] = true
+			}
+		}
+	}
+	c.w.Map(len(found))
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		c.strings(name, all[name])
+	}
+}
+
+// configSet changes the events, and agrees to other settings as they are.
+func (c *conn) configSet(args [][]byte) {
+	if len(args)%2 != 0 {
+		c.w.Error(errSyntax)
+		return
+	}
+	all := c.settings()
+	var events *keyspace.Events
+	for pair := range slices.Chunk(args[2:], 2) {
+		name := strings.ToLower(shown(pair[0]))
+		failed := "ERR CONFIG SET failed (possibly related to argument '" + name + "') - "
+		switch is, known := all[name]; {
+		case !known:
+			c.w.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + shown(pair[0]) + "'")
+			return
+		case name == eventsSetting:
+			e, ok := keyspace.ParseEvents(string(pair[1]))
+			if events = &e; !ok {
+				c.w.Error(failed + "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+				return
+			}
+		case !strings.EqualFold(is, string(pair[1])):
+			c.w.Error(failed + "can't set immutable config")
+			return
+		}
+	}
+	if events != nil {
+		if err := c.setEvents(*events); err != nil {
+			c.w.Error(c.failure(err))
+			return
+		}
+	}
+	c.w.OK()
+}
+
+// setEvents changes the numbered databases and the selected keyspace, all or none. Database 0 is created,
+// since those that come later take its events over.
+func (c *conn) setEvents(events keyspace.Events) error {
+	if first := numbered(0); events != 0 {
+		if err := c.open(&first); err != nil {
+			return err
+		}
+	}
+	all := c.databases()
+	if c.db.number < 0 && c.look(&c.db) {
+		all = append(all, &c.db)
+	}
+	all = slices.DeleteFunc(all, func(t *target) bool { return tells(t.space, events) })
+	if len(all) == 0 {
+		return nil
+	}
+	var sql []string
+	for _, t := range all {
+		sql = append(sql, t.setEvents(events))
+	}
+	if err := c.script(strings.Join(sql, ";")); err != nil {
+		return err
+	}
+	before := all[0].space
+	c.door.awaitCatalog(c.Context(), patience, func(s *catalog.Snapshot) bool {
+		now := s.Collection(before.ID)
+		return now == nil || now.Version > before.Version
+	})
+	return nil
+}
+
+func tells(space *catalog.Collection, events keyspace.Events) bool {
+	has, _ := keyspace.ParseEvents(space.Events)
+	return has == events
+}

@@ -1,0 +1,270 @@
+package resp
+
+import (
+	"context"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/resp"
+	"nodedb.internal/services/security"
+)
+
+// conn is one client's connection.
+type conn struct {
+	*listener.Conn
+	door  *door
+	in    reader
+	w     resp.Writer // replies that are yet to be written
+	spool *spool
+	// over is what the connection ends with; no command is begun once it is set.
+	over error
+
+	// Both are nil until the client has logged in, for which it has time until loginBy.
+	s       *session.Session
+	user    *security.Role // as it was then
+	loginBy time.Time
+
+	db target // what SELECT has chosen
+	// turn has the commands for shards that are yet to be sent, of which some write; last is the name of
+	// the last one.
+	turn   []byte
+	writes bool
+	last   string
+	ticket ticket
+
+	txn transaction
+	sub subscriber
+	// about is what CLIENT has set.
+	about struct {
+		name, library, version string
+	}
+	opened time.Time
+	// held: w is not the client's, but what the door asks for itself. muted: it is thrown away; skips
+	// counts the commands until that ends, if it does.
+	held, muted bool
+	skips       int
+}
+
+func (d *door) serve(lc *listener.Conn) {
+	d.connections.Add(1)
+	c := &conn{Conn: lc, door: d, spool: newSpool(lc.Conn, &d.spools), db: numbered(0), opened: time.Now()}
+	lc.Conn = c.spool
+	c.in = reader{max: int(d.Config.MaxMessage), reserve: d.Reserve}
+	c.loginBy = c.opened.Add(d.Config.StartTimeout)
+	c.ticket.wake = make(chan bool, 1)
+	c.Run(c.start, func() error { return c.loop(false) }, c.farewell)
+	c.logOut()
+	c.in.resize(0)
+}
+
+// start leads a client from its first byte to its session.
+func (c *conn) start() error {
+	if err := c.Sniff(); err != nil {
+		return err
+	}
+	if c.CommonName() != "" && c.Admit() == nil {
+		if err := c.logIn("", ""); err != nil { // it may have a password as well
+			c.door.Logger.Debug("a certificate is no login", "remote", c.Remote, "err", err)
+		}
+	}
+	return c.loop(true)
+}
+
+// loop serves the client's commands until it goes, or has to; at its start, until it has a session.
+func (c *conn) loop(starting bool) error {
+	count := uint64(0)
+	defer func() { c.door.commands.Add(count) }()
+	for c.over == nil {
+		if starting && c.s != nil {
+			return nil
+		}
+		args, err := c.in.next()
+		if args != nil {
+			count++
+			c.dispatch(args)
+			continue
+		}
+		c.settle()
+		c.door.commands.Add(count)
+		if count = 0; err == nil {
+			err = c.receive()
+		}
+		c.end(err)
+	}
+	if c.flush(); c.over == listener.ErrQuiet { // it may have closed only its own side
+		c.spool.await(c.Context(), 0)
+	}
+	return c.over
+}
+
+// end notes why the connection ends, unless that is nil; the first reason counts.
+func (c *conn) end(why error) {
+	if c.over == nil {
+		c.over = why
+	}
+}
+
+// receive writes the replies, and waits for more of the client's bytes or for a message to it.
+func (c *conn) receive() error {
+	c.deliver()
+	if c.flush(); c.over != nil {
+		return c.over
+	}
+	wait := listener.Wait{Until: c.loginBy, Late: listener.ErrQuiet}
+	if c.s != nil {
+		c.s.Rest()
+		wait = listener.Wait{Idle: !c.txn.open}
+		if timeout, late := c.s.IdleTimeout(); timeout > 0 && c.sub.total == 0 {
+			wait.Until, wait.Late = time.Now().Add(timeout), late
+		}
+	}
+	room, err := c.in.room()
+	if err != nil {
+		return err
+	}
+	n, err := c.ReceiveBytes(room, wait)
+	if c.in.w += n; err == listener.ErrInterrupted {
+		return nil
+	}
+	return err
+}
+
+// dispatch puts a command into the turn, or answers it.
+func (c *conn) dispatch(args [][]byte) {
+	spec := command.Lookup(args[0])
+	if spec != nil && spec.Does&command.Internal != 0 {
+		spec = nil
+	}
+	// None of the door's own has a key in a fixed place.
+	if spec != nil && spec.Keys.First > 0 && spec.Fits(len(args)) && c.s != nil && !c.txn.open && !c.restricted() {
+		c.add(spec, args)
+	} else {
+		c.examine(spec, args)
+	}
+	if c.skips > 0 {
+		c.skipped()
+	}
+	if len(c.w.Buf) >= keptBuffer {
+		c.flush()
+	}
+}
+
+// examine is dispatch for all that is not the usual.
+func (c *conn) examine(spec *command.Spec, args [][]byte) {
+	o, refusal := find(spec, args)
+	if o == nil && (command.Is(args[0], "post") || command.Is(args[0], "host:")) {
+		c.door.Logger.Info("a request of HTTP at the port for Redis clients: a web page may have sent it", "remote", c.Remote)
+		c.w.Buf, c.turn = nil, nil
+		c.end(listener.ErrQuiet)
+		return
+	}
+	if refusal == "" {
+		refusal = c.refusal(o, spec)
+	}
+	switch {
+	case refusal != "":
+		c.settle()
+		c.refuse(o, refusal)
+	case c.txn.open && (o == nil || o.is&steering == 0):
+		c.enqueue(o, spec, args)
+	case o == nil || o.run == nil:
+		if spec, refusal = c.translate(o, spec, args); refusal == "" {
+			c.add(spec, args)
+		} else {
+			c.settle()
+			c.w.Error(refusal)
+		}
+	default:
+		if c.settle(); c.work(o.name) {
+			o.run(c, args)
+		}
+	}
+}
+
+// refusal returns why a command cannot be had in the state of the connection, if so.
+func (c *conn) refusal(o *own, spec *command.Spec) string {
+	if o == nil {
+		o = &own{name: spec.Name}
+	}
+	if c.s == nil && o.name != "quit" {
+		if err := c.Admit(); err != nil {
+			return c.turnAway(err)
+		}
+		if o.is&public == 0 {
+			return "NOAUTH Authentication required."
+		}
+	}
+	if c.restricted() && o.is&listening == 0 {
+		return "ERR Can't execute '" + o.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+	}
+	return ""
+}
+
+// work shows others what the client has asked for, and is false if it is to have nothing any more.
+func (c *conn) work(name string) bool {
+	if c.s != nil {
+		c.end(c.s.Work(name))
+	}
+	return c.over == nil
+}
+
+// emit appends replies; long ones are written as they are.
+func (c *conn) emit(replies []byte) {
+	if len(c.w.Buf)+len(replies) < keptBuffer || c.held {
+		c.w.Buf = append(c.w.Buf, replies...)
+		return
+	}
+	c.flush()
+	c.write(replies)
+}
+
+func (c *conn) flush() {
+	if c.held {
+		return
+	}
+	c.write(c.w.Buf)
+	c.w.Buf = emptied(c.w.Buf)
+}
+
+// write waits only while the client has left too much untaken, and so keeps it from sending more.
+func (c *conn) write(b []byte) {
+	if len(b) == 0 || c.muted {
+		return
+	}
+	if _, err := c.Write(b); err != nil || !c.spool.await(c.Context(), c.door.spools.limit/2) {
+		c.end(c.Lost())
+	}
+}
+
+// emptied returns a buffer for use again, unless it is too large to be kept.
+func emptied(b []byte) []byte {
+	if cap(b) > 2*keptBuffer {
+		return nil
+	}
+	return b[:0]
+}
+
+// farewell sends the error that ends the connection. As in Redis, who is merely sent away hears
+// nothing: clients would take it for a reply, where a closed socket has them connect again.
+func (c *conn) farewell(err error) error {
+	if code := dberr.CodeOf(err); code != dberr.AdminShutdown && code != dberr.IdleSessionTimeout {
+		c.w.Error(tell(err))
+	}
+	c.held, c.muted = false, false
+	c.flush()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	c.spool.await(ctx, 0)
+	return ctx.Err()
+}
+
+func (c *conn) flags() keyspace.Flags {
+	if c.w.V3 {
+		return keyspace.V3
+	}
+	return 0
+}

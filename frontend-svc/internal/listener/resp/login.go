@@ -1,0 +1,184 @@
+package resp
+
+import (
+	"context"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/issuer"
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/resp"
+	"nodedb.internal/services/security"
+)
+
+// redisVersion is the one whose replies these are. Clients choose their commands by it.
+const redisVersion = "7.0.15"
+
+// logIn gives the client a session, in place of the one that it has. That stays if it fails.
+func (c *conn) logIn(user, secret string) error {
+	if user == "default" {
+		// Keys and tokens say whose they are, and clients send this name where they were given none.
+		if _, key := security.KeyName(secret); key || issuer.IsToken(secret) {
+			user = ""
+		} else {
+			user = c.door.defaultUser
+		}
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), c.door.Config.StartTimeout)
+	defer cancel()
+	login, err := c.Login(ctx, user, secret)
+	if err == nil {
+		err = c.Register(login)
+	}
+	if err != nil {
+		return err
+	}
+	if c.s != nil {
+		c.CloseSession(c.s)
+	}
+	c.s, c.user, c.in.known, c.db.snap = c.NewSession(), login.Role, true, nil
+	if c.Started(); c.about.name != "" {
+		c.s.Name(c.about.name)
+	}
+	c.show()
+	return nil
+}
+
+// logOut ends all that the client has, but its connection.
+func (c *conn) logOut() {
+	c.discardAll()
+	if c.s == nil {
+		return
+	}
+	c.door.mu.Lock()
+	delete(c.door.clients, c)
+	c.door.mu.Unlock()
+	c.CloseSession(c.s)
+	c.Logout()
+	c.leaveTopics()
+	c.s, c.user, c.in.known = nil, nil, false
+}
+
+func (c *conn) auth(args [][]byte) {
+	user := "default"
+	switch {
+	case len(args) > 3:
+		c.w.Error(errSyntax)
+		return
+	case len(args) == 3 && len(args[1]) > 0:
+		user = string(args[1])
+	}
+	if err := c.logIn(user, string(args[len(args)-1])); err != nil {
+		c.w.Error(c.turnAway(err))
+		return
+	}
+	c.w.OK()
+}
+
+func (c *conn) hello(args [][]byte) {
+	version, refusal := c.greet(args[1:])
+	if refusal != "" {
+		c.w.Error(refusal)
+		return
+	}
+	c.w.V3 = version == 3
+	c.show()
+	c.w.Map(7)
+	c.strings("server", "redis", "version", redisVersion, "proto")
+	c.w.Int(version)
+	c.w.String("id")
+	c.w.Int(int64(c.PID))
+	c.strings("mode", "standalone", "role", "master", "modules")
+	c.w.Array(0)
+}
+
+// greet does what the arguments of HELLO say, and returns the version of the protocol or the error reply.
+func (c *conn) greet(args [][]byte) (version int64, refusal string) {
+	if version = c.protocol(); len(args) > 0 {
+		var ok bool
+		if version, ok = resp.ParseInt(args[0]); !ok {
+			return 0, "ERR Protocol version is not an integer or out of range"
+		} else if version != 2 && version != 3 {
+			return 0, "NOPROTO unsupported protocol version"
+		}
+		args = args[1:]
+	}
+	var auth, name [][]byte
+	for len(args) > 0 {
+		switch {
+		case command.Is(args[0], "auth") && len(args) >= 3:
+			auth, args = args[1:3], args[3:]
+		case command.Is(args[0], "setname") && len(args) >= 2:
+			name, args = args[1:2], args[2:]
+		default:
+			return 0, "ERR Syntax error in HELLO option '" + shown(args[0]) + "'"
+		}
+	}
+	if auth != nil {
+		if err := c.logIn(string(auth[0]), string(auth[1])); err != nil {
+			return 0, c.turnAway(err)
+		}
+	}
+	switch {
+	case c.s == nil:
+		return 0, "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> " +
+			"option can be used to authenticate the client and select the RESP protocol version at the same time"
+	case name != nil:
+		refusal = c.rename(name[0])
+	}
+	return version, refusal
+}
+
+func (c *conn) protocol() int64 {
+	if c.w.V3 {
+		return 3
+	}
+	return 2
+}
+
+// reset makes the connection a new one, which has to log in.
+func (c *conn) reset([][]byte) {
+	if c.s != nil {
+		c.loginBy = time.Now().Add(c.door.Config.StartTimeout)
+	}
+	c.logOut()
+	c.unmute()
+	c.db, c.w.V3, c.about.name = numbered(0), false, ""
+	if c.CommonName() != "" {
+		_ = c.logIn("", "") // as at its start
+	}
+	c.w.Status("RESET")
+}
+
+func (c *conn) quit([][]byte) {
+	c.w.OK()
+	c.end(listener.ErrQuiet)
+}
+
+func (c *conn) ping(args [][]byte) {
+	switch {
+	case len(args) > 2:
+		c.w.Error(command.WrongArity("ping"))
+	case c.restricted():
+		c.w.Array(2)
+		c.w.String("pong")
+		c.w.Bulk(append(args, nil)[1])
+	case len(args) == 2:
+		c.w.Bulk(args[1])
+	default:
+		c.w.Status("PONG")
+	}
+}
+
+// strings writes each as a reply.
+func (c *conn) strings(all ...string) {
+	for _, s := range all {
+		c.w.String(s)
+	}
+}
+
+// list writes them as an array.
+func (c *conn) list(all ...string) {
+	c.w.Array(len(all))
+	c.strings(all...)
+}

@@ -1,0 +1,213 @@
+package resp
+
+import (
+	"fmt"
+	"slices"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/resp"
+)
+
+// transaction is what WATCH and MULTI have gathered for EXEC.
+type transaction struct {
+	open    bool
+	refused bool   // a command was, since MULTI
+	queued  []byte // commands, as the client has sent them
+
+	watches []byte // keyspace.Unchanged for each key
+	watched place
+	in      catalog.ID // what had that name
+	unsure  bool       // a WATCH has failed, so that its keys count as changed
+
+	reserved int // of the door's memory
+}
+
+const errAbort = "EXECABORT Transaction discarded because of: "
+
+// refuse answers a command that is not even begun. Within MULTI that is the end of the transaction.
+func (c *conn) refuse(o *own, reply string) {
+	switch {
+	case o != nil && o.name == "exec":
+		c.discardAll()
+		if reply[:4] == "ERR " {
+			reply = reply[4:]
+		}
+		reply = errAbort + reply
+	case c.txn.open:
+		c.txn.refused, c.txn.queued = true, nil
+	}
+	c.w.Error(reply)
+}
+
+// hold accounts for a transaction of that size, or returns the error reply.
+func (c *conn) hold(size int) (refusal string) {
+	if size > c.in.max {
+		return fmt.Sprintf("ERR the commands and watched keys of a transaction may have at most %d bytes", c.in.max)
+	}
+	if more := size - keptBuffer - c.txn.reserved; more > 0 {
+		if !c.door.Reserve(more) {
+			return c.failure(errNoMemory)
+		}
+		c.txn.reserved += more
+	}
+	return ""
+}
+
+func (c *conn) discardAll() {
+	c.door.Reserve(-c.txn.reserved)
+	c.txn = transaction{queued: emptied(c.txn.queued), watches: emptied(c.txn.watches)}
+}
+
+func (c *conn) multi([][]byte) {
+	if c.txn.open {
+		c.w.Error("ERR MULTI calls can not be nested")
+		return
+	}
+	c.txn.open = true
+	c.w.OK()
+}
+
+func (c *conn) discard([][]byte) {
+	if !c.txn.open {
+		c.w.Error("ERR DISCARD without MULTI")
+		return
+	}
+	c.discardAll()
+	c.w.OK()
+}
+
+// enqueue takes a command between MULTI and EXEC.
+func (c *conn) enqueue(o *own, spec *command.Spec, args [][]byte) {
+	refusal := ""
+	switch {
+	case o == nil:
+		if c.look(&c.db) && spec.Does.Needs()&^c.db.rights != 0 {
+			refusal = command.Forbidden(spec.Name)
+		}
+	case o.name == "flushall" && c.db.number >= 0 && !slices.ContainsFunc(c.databases(), func(t *target) bool { return t.place != c.db.place }):
+		args[0] = []byte("flushdb")
+	case o.name == "select":
+		if t, _ := c.chosen(args[1]); t.place != c.db.place {
+			refusal = "ERR SELECT of another database within MULTI is not supported"
+		}
+	case o.is&solitary != 0:
+		refusal = "ERR '" + o.name + "' within MULTI is not supported"
+	}
+	if refusal == "" && !c.txn.refused {
+		c.txn.queued = keyspace.AppendCommand(c.txn.queued, args...)
+		refusal = c.hold(len(c.txn.watches) + len(c.txn.queued))
+	}
+	if refusal != "" {
+		c.refuse(o, refusal)
+		return
+	}
+	c.w.Status("QUEUED")
+}
+
+func (c *conn) exec([][]byte) {
+	if !c.txn.open {
+		c.w.Error("ERR EXEC without MULTI")
+		return
+	}
+	defer c.discardAll()
+	switch watches := len(c.txn.watches) > 0; {
+	case c.txn.refused:
+		c.w.Error("EXECABORT Transaction discarded because of previous errors.")
+	case watches && c.txn.watched != c.db.place:
+		c.w.Error(errAbort + "keys that are watched in another database are not supported")
+	case c.txn.unsure, watches && (!c.look(&c.db) || c.db.space.ID != c.txn.in):
+		c.w.NullArray()
+	case !watches && len(c.txn.queued) == 0:
+		c.w.Array(0)
+	default:
+		commands, writes, refusal := c.prepare(append(c.turn, c.txn.watches...))
+		if refusal != "" {
+			c.w.Error(errAbort + refusal)
+			return
+		}
+		c.advance(&c.db, keyspace.Turn{Flags: c.flags() | keyspace.Atomic, Commands: commands}, writes)
+		c.turn = emptied(commands)
+	}
+}
+
+// prepare appends the queued commands as a shard takes them. The door's own are carried out now, and their
+// replies travel in their places.
+func (c *conn) prepare(commands []byte) (_ []byte, writes bool, refusal string) {
+	var args [][]byte
+	for rest := c.txn.queued; len(rest) > 0 && refusal == ""; refusal = c.hold(len(commands)) {
+		args, rest, _ = keyspace.NextCommand(rest, args[:0]) // which enqueue has made
+		spec := command.Lookup(args[0])
+		o, _ := find(spec, args)
+		at := len(c.w.Buf)
+		if o != nil && o.run != nil {
+			c.held = true
+			o.run(c, args)
+			c.held = false
+		} else if spec, failed := c.translate(o, spec, args); failed != "" {
+			c.w.Error(failed)
+		} else {
+			commands, writes = keyspace.AppendCommand(commands, args...), writes || spec.Does&command.Writes != 0
+			continue
+		}
+		commands = keyspace.AppendCommand(commands, []byte(keyspace.Echo), c.w.Buf[at:])
+		c.w.Buf = c.w.Buf[:at]
+	}
+	return commands, writes, refusal
+}
+
+func (c *conn) watchKeys(args [][]byte) {
+	switch {
+	case c.txn.open:
+		c.w.Error("ERR WATCH inside MULTI is not allowed")
+	case len(c.txn.watches) > 0 && c.txn.watched != c.db.place:
+		c.txn.unsure = true
+		c.w.Error("ERR WATCH in more than one database is not supported")
+	default:
+		if refusal := c.mark(args[1:]); refusal != "" {
+			c.txn.unsure = true
+			c.w.Error(refusal)
+			return
+		}
+		c.w.OK()
+	}
+}
+
+// mark notes how keys are now, or returns the error reply.
+func (c *conn) mark(keys [][]byte) (refusal string) {
+	var commands []byte
+	size := len(c.txn.watches)
+	for _, key := range keys {
+		commands = keyspace.AppendCommand(commands, []byte(keyspace.Mark), key)
+		size += len(key) + 48
+		if refusal := c.hold(size); refusal != "" {
+			return refusal
+		}
+	}
+	replies := c.ask(&c.db, commands, false)
+	for _, key := range keys {
+		mark, rest, err := resp.Next(replies)
+		switch {
+		case err != nil:
+			return tell(keyspace.ErrMalformed)
+		case string(mark.Text) == command.Forbidden(keyspace.Mark):
+			return command.Forbidden("watch")
+		case mark.Kind != ':':
+			return string(mark.Text)
+		case c.db.space == nil: // dropped meanwhile
+			return tell(c.db.missing())
+		case len(c.txn.watches) == 0:
+			c.txn.watched, c.txn.in = c.db.place, c.db.space.ID
+		}
+		c.txn.watches, replies = keyspace.AppendCommand(c.txn.watches, []byte(keyspace.Unchanged), key, mark.Text), rest
+	}
+	return ""
+}
+
+func (c *conn) unwatch([][]byte) {
+	if !c.txn.open { // else EXEC carries it out, and has taken the keys
+		c.discardAll()
+	}
+	c.w.OK()
+}

@@ -1,0 +1,209 @@
+package resp
+
+import (
+	"strings"
+
+	"nodedb.internal/services/keyspace/command"
+)
+
+// own is a command that the door answers itself, or a subcommand of one.
+type own struct {
+	name  string // in lower case; "client|list"
+	arity int    // as that of a command.Spec
+	is    trait
+	// run writes the replies. A command with subcommands has one only for when it comes without; one with
+	// neither goes to a shard after translate.
+	run     func(c *conn, args [][]byte)
+	summary string
+
+	group string
+	subs  []*own
+}
+
+type trait uint8
+
+const (
+	public    trait = 1 << iota // may come before the login
+	listening                   // may come from a subscriber in RESP2
+	steering                    // is not queued within MULTI
+	solitary                    // is refused within MULTI
+)
+
+var owns = map[string]*own{}
+
+// The table is filled here, since COMMAND is in it and reads it.
+func init() {
+	for group, table := range map[string][]own{
+		"connection": connectionCommands, "transactions": transactionCommands, "pubsub": pubsubCommands,
+		"scripting": scriptCommands, "server": serverCommands(),
+	} {
+		for i := range table {
+			o := &table[i]
+			o.group, owns[o.name] = group, o
+			if parent, _, ok := strings.Cut(o.name, "|"); ok {
+				owns[parent].subs = append(owns[parent].subs, o)
+			}
+		}
+	}
+}
+
+func row(name string, arity int, is trait, run func(*conn, [][]byte), summary string) own {
+	return own{name: name, arity: arity, is: is, run: run, summary: summary}
+}
+
+var connectionCommands = []own{
+	row("auth", -2, public|solitary, (*conn).auth, "Logs in with a password, an API key or a JWT."),
+	row("hello", -1, public|solitary, (*conn).hello, "Chooses the protocol, and may log in."),
+	row("reset", 1, public|listening|steering, (*conn).reset, "Makes the connection a new one."),
+	row("quit", -1, public|listening|steering, (*conn).quit, "Closes the connection."),
+	row("ping", -1, listening, (*conn).ping, "Answers PONG, or with its argument."),
+	row("echo", 2, 0, func(c *conn, args [][]byte) { c.w.Bulk(args[1]) }, "Answers with its argument."),
+	row("select", 2, 0, (*conn).selectDB, "Chooses a database by its number, or any keyspace by its name."),
+	row("client", -2, 0, nil, "Tells of connections, and changes them."),
+	row("client|id", 2, 0, func(c *conn, _ [][]byte) { c.w.Int(int64(c.PID)) }, "Returns the process ID of the session."),
+	row("client|setname", 3, 0, (*conn).setName, "Names the connection."),
+	row("client|getname", 2, 0, (*conn).getName, "Returns the name of the connection."),
+	row("client|setinfo", 4, 0, (*conn).setInfo, "Says which library the client uses."),
+	row("client|info", 2, 0, (*conn).clientInfo, "Describes the connection."),
+	row("client|list", -2, 0, (*conn).clientList, "Describes the connections of this frontend."),
+	row("client|kill", -3, solitary, (*conn).clientKill, "Closes connections of this frontend."),
+	row("client|no-evict", 3, 0, (*conn).onOrOff, "Changes nothing."),
+	row("client|reply", 3, solitary, (*conn).clientReply, "Turns replies off or on."),
+}
+
+var transactionCommands = []own{
+	row("multi", 1, steering, (*conn).multi, "Begins a transaction."),
+	row("exec", 1, steering, (*conn).exec, "Carries out the commands since MULTI as one."),
+	row("discard", 1, steering, (*conn).discard, "Forgets the commands since MULTI."),
+	row("watch", -2, steering, (*conn).watchKeys, "Has the next EXEC do nothing if one of these keys changes."),
+	row("unwatch", 1, 0, (*conn).unwatch, "Forgets the keys of WATCH."),
+}
+
+var pubsubCommands = []own{
+	row("subscribe", -2, listening|solitary, (*conn).subscribe, "Listens to channels."),
+	row("psubscribe", -2, listening|solitary, (*conn).subscribe, "Listens to the channels that fit patterns."),
+	row("ssubscribe", -2, listening|solitary, (*conn).subscribe, "Listens to channels of SPUBLISH."),
+	row("unsubscribe", -1, listening|solitary, (*conn).unsubscribe, "Ends SUBSCRIBE."),
+	row("punsubscribe", -1, listening|solitary, (*conn).unsubscribe, "Ends PSUBSCRIBE."),
+	row("sunsubscribe", -1, listening|solitary, (*conn).unsubscribe, "Ends SSUBSCRIBE."),
+}
+
+var scriptCommands = []own{
+	row("evalsha", -3, 0, nil, "Runs the script that has a digest."),
+	row("evalsha_ro", -3, 0, nil, "Runs the script that has a digest, and lets it only read."),
+	row("script", -2, 0, nil, "Manages the scripts that this frontend knows."),
+	row("script|load", 3, 0, (*conn).scriptLoad, "Keeps a script, and returns its digest."),
+	row("script|exists", -3, 0, (*conn).scriptExists, "Tells which digests are known."),
+	row("script|flush", -2, 0, (*conn).scriptFlush, "Forgets all scripts."),
+	row("script|kill", 2, 0, func(c *conn, _ [][]byte) { c.w.Error("NOTBUSY No scripts in execution right now.") },
+		"Does nothing: a script that runs too long is undone."),
+}
+
+func serverCommands() []own {
+	ok := func(c *conn, _ [][]byte) { c.w.OK() }
+	return []own{
+		row("flushall", -1, solitary, (*conn).flushAll, "Removes the keys of all numbered databases."),
+		row("info", -1, 0, (*conn).info, "Describes the server."),
+		row("role", 1, 0, (*conn).role, "Says that writes are taken here."),
+		row("wait", 3, 0, (*conn).wait, "Returns how many more replicas have what was acknowledged."),
+		row("save", 1, 0, ok, "Does nothing: what was acknowledged is on disk."),
+		row("bgsave", -1, 0, ok, "Does nothing: what was acknowledged is on disk."),
+		row("lastsave", 1, 0, (*conn).lastSave, "Returns the time: what was acknowledged is on disk."),
+		row("slowlog", -2, 0, nil, "Is empty: no such log is kept."),
+		row("slowlog|get", -2, 0, func(c *conn, _ [][]byte) { c.w.Array(0) }, "Returns no entries."),
+		row("slowlog|len", 2, 0, func(c *conn, _ [][]byte) { c.w.Int(0) }, "Returns 0."),
+		row("slowlog|reset", 2, 0, ok, "Does nothing."),
+		row("config", -2, 0, nil, "Reads and changes settings."),
+		row("config|get", -3, 0, (*conn).configGet, "Returns the settings that fit patterns."),
+		row("config|set", -4, solitary, (*conn).configSet, "Sets notify-keyspace-events."),
+		row("command", -1, 0, (*conn).commandInfo, "Describes commands."),
+		row("command|count", 2, 0, func(c *conn, _ [][]byte) { c.w.Count(len(described())) }, "Counts the commands."),
+		row("command|list", -2, 0, (*conn).commandList, "Names the commands."),
+		row("command|info", -2, 0, (*conn).commandInfo, "Returns arity, flags and keys of commands."),
+		row("command|docs", -2, 0, (*conn).commandDocs, "Says what commands do."),
+		row("command|getkeys", -3, 0, (*conn).commandKeys, "Returns the keys among the arguments of a command."),
+		row("acl", -2, 0, nil, "Shows roles and their privileges."),
+		row("acl|whoami", 2, 0, (*conn).whoAmI, "Returns the user's name."),
+		row("acl|users", 2, 0, (*conn).aclUsers, "Names the users."),
+		row("acl|list", 2, 0, (*conn).aclList, "Says what each user may do in this keyspace."),
+		row("acl|getuser", 3, 0, (*conn).aclGetUser, "Says what a user may do in this keyspace."),
+		row("acl|cat", -2, 0, (*conn).aclCat, "Names the categories, or the commands of one."),
+	}
+}
+
+// absent has Redis's commands that there are not, with what to do instead.
+var absent = map[string]string{}
+
+func init() {
+	for advice, names := range map[string]string{
+		"every frontend serves all keys; connect as to a single server":     "cluster readonly readwrite asking sentinel",
+		"NodeDB replicates by itself; `nodedb import redis` copies a Redis": "replicaof slaveof sync psync replconf failover migrate",
+		"use EVAL and EVALSHA":                                                 "function fcall fcall_ro",
+		"see pg_stat_activity and the metrics":                                 "monitor latency memory acl|log config|resetstat",
+		"stop the process with SIGTERM":                                        "shutdown",
+		"in SQL, use CREATE ROLE name LOGIN PASSWORD '...', ALTER ROLE, GRANT": "acl|setuser acl|load acl|save",
+		"in SQL, use DROP ROLE":                                                "acl|deluser",
+		"in SQL, use CREATE API KEY":                                           "acl|genpass",
+		"turn the client's cache off":                                          "client|tracking client|caching client|trackinginfo client|getredir",
+		"use `nodedb backup`, or `nodedb import redis`":                        "dump restore",
+		"": "module debug swapdb move lolwut bgrewriteaof pfdebug pfselftest config|rewrite script|debug acl|dryrun " +
+			"client|pause client|unpause client|unblock command|getkeysandflags",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			absent[name] = strings.TrimSuffix("ERR "+strings.ToUpper(strings.ReplaceAll(name, "|", " "))+" is not supported: "+advice, ": ")
+		}
+	}
+	absent["cluster"] = "ERR This instance has cluster support disabled" // by which clients tell
+}
+
+// appendLower appends a name in lower case, as far as any command has one.
+func appendLower(dst, name []byte) []byte {
+	for _, c := range name[:min(len(name), 24)] {
+		switch {
+		case c-'A' < 26:
+			c += 'a' - 'A'
+		case c == '|': // a subcommand is no command
+			c = '?'
+		}
+		dst = append(dst, c)
+	}
+	return dst
+}
+
+// find returns the door's own command that args are, or nil if they are spec. The error reply is for what is
+// neither, or has the wrong number of arguments.
+func find(spec *command.Spec, args [][]byte) (o *own, refusal string) {
+	var buf [64]byte
+	name := appendLower(buf[:0], args[0])
+	if o = owns[string(name)]; o != nil && o.subs != nil && len(args) > 1 {
+		if command.Is(args[1], "help") {
+			return &own{name: o.name + "|help", run: o.help}, ""
+		}
+		name, spec = appendLower(append(name, '|'), args[1]), nil
+		if o = owns[string(name)]; o == nil && absent[string(name)] == "" {
+			return nil, command.UnknownSubcommand(args)
+		}
+	}
+	switch {
+	case o != nil && !o.fits(len(args)):
+		return o, command.WrongArity(o.name)
+	case o != nil:
+		return o, ""
+	case spec != nil && !spec.Fits(len(args)):
+		return nil, command.WrongArity(spec.Name)
+	case spec != nil:
+		return nil, ""
+	case absent[string(name)] != "":
+		return nil, absent[string(name)]
+	}
+	return nil, command.Unknown(args)
+}
+
+func (o *own) fits(n int) bool { return n == o.arity || o.arity < 0 && n >= -o.arity }
+
+func (o *own) help(c *conn, _ [][]byte) {
+	c.w.Array(len(o.subs))
+	for _, sub := range o.subs {
+		c.w.Status(strings.ToUpper(strings.Replace(sub.name, "|", " ", 1)) + ": " + sub.summary)
+	}
+}

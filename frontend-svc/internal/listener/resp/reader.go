@@ -1,0 +1,226 @@
+package resp
+
+import (
+	"bytes"
+	"encoding/hex"
+	"strings"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/resp"
+)
+
+const (
+	firstBuffer = 4 << 10
+	// keptBuffer is what a connection's buffers may have for good, and without being counted.
+	keptBuffer = 64 << 10
+	// pipelineBuffer is how far the buffer grows for a client that fills it with each read: longer turns
+	// wait for fewer syncs.
+	pipelineBuffer = 512 << 10
+
+	maxLine = 64 << 10 // an inline command, or a length
+	maxArgs = 1 << 20
+	// Of a client that has not logged in, as in Redis.
+	strangerArgs, strangerBulk = 10, 16 << 10
+)
+
+// reader cuts a client's bytes into commands. Its memory grows with the bytes that have come, not
+// with the lengths that they claim.
+type reader struct {
+	buf  []byte
+	r, w int // buf[r:w] was read and not used
+	// max is the length of the longest command; known, that the client has logged in.
+	max   int
+	known bool
+	// reserve accounts for memory beyond keptBuffer; false is too much.
+	reserve func(n int) bool
+
+	args [][]byte
+	// Of a command that is not whole: so many bytes were found good, and so many arguments are missing.
+	checked, missing int
+}
+
+func protocolError(format string, args ...any) error {
+	return dberr.New(dberr.ProtocolViolation, "Protocol error: "+format, args...)
+}
+
+// next returns the next command; nil if it has not come in full. It is good until next or room is called.
+func (r *reader) next() (args [][]byte, err error) {
+	for r.r < r.w {
+		b, n := r.buf[r.r:r.w], 0
+		if r.args = r.args[:0]; b[0] == '*' {
+			n, err = r.multibulk(b)
+		} else {
+			n, err = r.inline(b)
+		}
+		if n == 0 {
+			break
+		}
+		if r.r += n; len(r.args) > 0 {
+			return r.args, nil
+		}
+	}
+	if cap(r.args) > 256 {
+		r.args = nil
+	}
+	return nil, err
+}
+
+// multibulk reads the command at the beginning of b, and returns its length, or 0.
+func (r *reader) multibulk(b []byte) (int, error) {
+	if r.missing > 0 { // what was checked is not read again for each piece that comes
+		if err := r.bulks(b, false); err != nil || r.missing > 0 {
+			return 0, err
+		}
+	}
+	count, n, ok := length(b)
+	switch {
+	case n == 0 && len(b) > maxLine:
+		return 0, protocolError("too big mbulk count string")
+	case n == 0:
+		return 0, nil
+	case !ok || count > maxArgs:
+		return 0, protocolError("invalid multibulk length")
+	case count > strangerArgs && !r.known:
+		return 0, protocolError("unauthenticated multibulk length")
+	}
+	r.checked, r.missing = n, int(max(count, 0))
+	if err := r.bulks(b, true); err != nil || r.missing > 0 {
+		return 0, err
+	}
+	return r.checked, nil
+}
+
+// bulks goes over the missing arguments that are there in full.
+func (r *reader) bulks(b []byte, keep bool) error {
+	for ; r.missing > 0; r.missing-- {
+		rest := b[r.checked:]
+		size, n, ok := length(rest)
+		switch {
+		case n == 0 && len(rest) > maxLine:
+			return protocolError("too big bulk count string")
+		case n == 0:
+			return nil
+		case rest[0] != '$':
+			return protocolError("expected '$', got '%s'", rest[:1])
+		case !ok || size < 0 || size > 512<<20:
+			return protocolError("invalid bulk length")
+		case size > strangerBulk && !r.known:
+			return protocolError("unauthenticated bulk length")
+		case r.checked+n+int(size)+2 > r.max:
+			return protocolError("invalid bulk length: a command may have at most %d bytes", r.max)
+		case n+int(size)+2 > len(rest):
+			return nil
+		}
+		end := n + int(size)
+		if r.checked += end + 2; keep {
+			r.args = append(r.args, rest[n:end:end])
+		}
+	}
+	return nil
+}
+
+// length reads a line with a number behind its first byte. n is how long it is; 0 if it is not whole.
+func length(b []byte) (number int64, n int, ok bool) {
+	if len(b) >= 4 && b[0] != '\r' && b[1]-'1' < 9 { // most have one digit or two
+		if b[2] == '\r' {
+			return int64(b[1] - '0'), 4, true
+		}
+		if len(b) >= 5 && b[2]-'0' < 10 && b[3] == '\r' {
+			return int64(b[1]-'0')*10 + int64(b[2]-'0'), 5, true
+		}
+	}
+	end := bytes.IndexByte(b[:min(len(b), maxLine-1)], '\r')
+	if end < 0 || end+2 > len(b) {
+		return 0, 0, false
+	}
+	number, ok = resp.ParseInt(b[min(1, end):end])
+	return number, end + 2, ok
+}
+
+const blanks = " \t\r\n\v\f"
+
+// inline is multibulk for a command as people type it. Quotes are taken out where it lies.
+func (r *reader) inline(b []byte) (int, error) {
+	end := bytes.IndexByte(b[:min(len(b), maxLine)], '\n')
+	switch {
+	case end < 0 && len(b) >= maxLine:
+		return 0, protocolError("too big inline request")
+	case end < 0:
+		return 0, nil
+	}
+	for line := bytes.TrimLeft(b[:end], blanks); len(line) > 0; line = bytes.TrimLeft(line, blanks) {
+		arg, rest, ok := word(line)
+		if !ok {
+			return 0, protocolError("unbalanced quotes in request")
+		}
+		r.args, line = append(r.args, arg), rest
+	}
+	return end + 1, nil
+}
+
+// word takes the first argument off a line. A quote may begin within it, and ends it.
+func word(line []byte) (arg, rest []byte, ok bool) {
+	i := bytes.IndexAny(line, " \t\r\"'")
+	if i < 0 {
+		return line, nil, true
+	}
+	arg, quote := line[:i], line[i]
+	if quote != '"' && quote != '\'' {
+		return arg, line[i:], true
+	}
+	for rest = line[i+1:]; len(rest) > 0 && rest[0] != quote; {
+		c, n := unescape(rest, quote)
+		arg, rest = append(arg, c), rest[n:]
+	}
+	if len(rest) == 0 || len(rest) > 1 && strings.IndexByte(blanks, rest[1]) < 0 {
+		return nil, nil, false
+	}
+	return arg, rest[1:], true
+}
+
+// unescape returns the byte for which the first n of a quoted text stand.
+func unescape(b []byte, quote byte) (c byte, n int) {
+	if b[0] != '\\' || len(b) == 1 || quote == '\'' && b[1] != '\'' {
+		return b[0], 1
+	}
+	var one [1]byte
+	if len(b) >= 4 && b[1] == 'x' {
+		if _, err := hex.Decode(one[:], b[2:4]); err == nil {
+			return one[0], 4
+		}
+	}
+	if i := strings.IndexByte("nrtba", b[1]); i >= 0 {
+		return "\n\r\t\b\a"[i], 2
+	}
+	return b[1], 2
+}
+
+var errNoMemory = dberr.New(dberr.OutOfMemory, "the memory for long commands is used up").
+	WithHint("Send the data in smaller pieces, or again later.")
+
+// room returns where the next bytes go, after next has found no command; who reads adds to w.
+func (r *reader) room() ([]byte, error) {
+	size, left := len(r.buf), r.w-r.r
+	switch filled := r.w == size; {
+	case filled && left == size:
+		if !r.resize(min(max(2*size, firstBuffer), r.max+2*maxLine)) {
+			return nil, errNoMemory
+		}
+	case filled && size < pipelineBuffer && r.known && r.resize(2*size):
+	case size > keptBuffer && left < keptBuffer && (!filled || size > pipelineBuffer):
+		r.resize(keptBuffer)
+	case r.r > 0:
+		r.r, r.w = 0, copy(r.buf, r.buf[r.r:r.w])
+	}
+	return r.buf[r.w:], nil
+}
+
+func (r *reader) resize(size int) bool {
+	if !r.reserve(max(size, keptBuffer) - max(len(r.buf), keptBuffer)) {
+		return false
+	}
+	buf := make([]byte, size)
+	r.r, r.w = 0, copy(buf, r.buf[r.r:r.w])
+	r.buf, r.args = buf, nil
+	return true
+}

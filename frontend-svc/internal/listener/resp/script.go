@@ -1,0 +1,135 @@
+package resp
+
+import (
+	"crypto/sha1"
+	"encoding/hex"
+	"sync"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/keyspace/script"
+)
+
+const (
+	// scriptMemory bounds the scripts of SCRIPT LOAD, and as much those of EVAL.
+	scriptMemory   = 32 << 20
+	scriptOverhead = 512 // bytes that each counts beside its own
+)
+
+type digest [sha1.Size]byte
+
+// scripts are those that a door knows by their digests. Clients that make up a new one for each EVAL do not
+// push out those that were loaded.
+type scripts struct {
+	mu           sync.RWMutex
+	loaded, seen shelf
+}
+
+// shelf forgets the oldest.
+type shelf struct {
+	bodies  map[digest][]byte
+	digests map[string]digest // spares EVAL the SHA-1
+	order   []digest
+	bytes   int
+}
+
+func (s *shelf) put(d digest, body []byte) {
+	if s.bodies == nil {
+		s.bodies, s.digests = map[digest][]byte{}, map[string]digest{}
+	}
+	if _, ok := s.bodies[d]; ok {
+		return
+	}
+	for s.bytes += 2*len(body) + scriptOverhead; s.bytes > scriptMemory && len(s.order) > 0; s.order = s.order[1:] {
+		old := s.bodies[s.order[0]]
+		s.bytes -= 2*len(old) + scriptOverhead
+		delete(s.bodies, s.order[0])
+		delete(s.digests, string(old))
+	}
+	s.bodies[d], s.digests[string(body)], s.order = append([]byte{}, body...), d, append(s.order, d)
+}
+
+// get returns the script of a digest in hex; nil if there is none. It must not be changed.
+func (s *scripts) get(text []byte) []byte {
+	var d digest
+	if len(text) != 2*len(d) {
+		return nil
+	}
+	if _, err := hex.Decode(d[:], text); err != nil {
+		return nil
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if body := s.loaded.bodies[d]; body != nil {
+		return body
+	}
+	return s.seen.bodies[d]
+}
+
+// keep puts a script on a shelf, or returns the error reply if it is none.
+func (s *scripts) keep(on *shelf, body []byte) (d digest, refusal string) {
+	s.mu.RLock()
+	d, known := on.digests[string(body)]
+	s.mu.RUnlock()
+	if known {
+		return d, ""
+	}
+	if err := script.Check(body); err != nil {
+		return d, err.Error()
+	}
+	d = sha1.Sum(body)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	on.put(d, body)
+	return d, ""
+}
+
+var evalNames = map[string][]byte{"evalsha": []byte("eval"), "evalsha_ro": []byte("eval_ro")}
+
+// translate makes args a command that shards know, and returns its spec or the error reply.
+func (c *conn) translate(o *own, spec *command.Spec, args [][]byte) (_ *command.Spec, refusal string) {
+	s := &c.door.scripts
+	if o == nil {
+		if spec.Name == "eval" || spec.Name == "eval_ro" {
+			s.keep(&s.seen, args[1]) // the shard tells what is wrong with it
+		}
+		return spec, ""
+	}
+	body := s.get(args[1])
+	if spec = command.Lookup(evalNames[o.name]); body == nil || spec == nil {
+		return nil, "NOSCRIPT No matching script. Please use EVAL."
+	}
+	args[0], args[1] = evalNames[o.name], body
+	return spec, ""
+}
+
+func (c *conn) scriptLoad(args [][]byte) {
+	if d, refusal := c.door.scripts.keep(&c.door.scripts.loaded, args[2]); refusal != "" {
+		c.w.Error(refusal)
+	} else {
+		c.w.String(hex.EncodeToString(d[:]))
+	}
+}
+
+func (c *conn) scriptExists(args [][]byte) {
+	c.w.Array(len(args[2:]))
+	for _, text := range args[2:] {
+		c.w.Flag(c.door.scripts.get(text) != nil)
+	}
+}
+
+// scriptFlush is for those who may flush the keyspace.
+func (c *conn) scriptFlush(args [][]byte) {
+	switch c.look(&c.db); {
+	case len(args) > 3 || len(args) == 3 && !command.Is(args[2], "sync") && !command.Is(args[2], "async"):
+		c.w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
+	case c.db.rights&catalog.TruncateRight == 0 && !c.superuser():
+		c.w.Error(command.Forbidden("script|flush"))
+	default:
+		s := &c.door.scripts
+		s.mu.Lock()
+		s.loaded, s.seen = shelf{}, shelf{}
+		s.mu.Unlock()
+		c.w.OK()
+	}
+}

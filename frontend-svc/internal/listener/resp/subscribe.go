@@ -1,0 +1,200 @@
+package resp
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace"
+)
+
+// maxLag is how many bytes of messages a client may have yet to take.
+const maxLag = 32 << 20
+
+// subscriber is what a client listens to, and what has come for it.
+type subscriber struct {
+	topics [topicKinds]map[string]bool
+	total  int
+
+	bytes atomic.Int64 // of inbox; changed under mu
+	mu    sync.Mutex
+	inbox []letter // guarded by mu
+}
+
+// letter is a message, and why a client gets it; of a channel only the kind is set.
+type letter struct {
+	*keyspace.Message
+	by keyspace.Topic
+}
+
+// prefixes begin the names of commands and replies.
+var prefixes = [topicKinds]string{keyspace.Channel: "", keyspace.Pattern: "p", keyspace.ShardChannel: "s"}
+
+// kindOf returns the kind of topics that a command is about. Its name has verb at its end.
+func kindOf(name []byte, verb string) keyspace.TopicKind {
+	return keyspace.TopicKind(slices.Index(prefixes[:], string(appendLower(nil, name[:len(name)-len(verb)]))))
+}
+
+// restricted tells that replies could not be told from messages.
+func (c *conn) restricted() bool { return c.sub.total > 0 && !c.w.V3 }
+
+func (c *conn) subscribe(args [][]byte) {
+	kind, longest := kindOf(args[0], "subscribe"), keyspace.MaxKey
+	if kind == keyspace.Pattern {
+		longest = maxPattern
+	}
+	fresh := map[string]bool{}
+	for _, name := range args[1:] {
+		if len(name) > longest {
+			c.w.Error(fmt.Sprintf("ERR a channel may have at most %d bytes, and a pattern %d", keyspace.MaxKey, maxPattern))
+			return
+		}
+		if !c.sub.topics[kind][string(name)] {
+			fresh[string(name)] = true
+		}
+	}
+	if err := c.door.hub.add(c, kind, slices.Collect(maps.Keys(fresh))); err != nil {
+		c.w.Error(c.failure(err))
+		return
+	}
+	if err := c.door.hub.tell(); err != nil || c.Context().Err() != nil {
+		if err != nil {
+			c.w.Error(c.failure(ofBatch(err, false, false)))
+		}
+		c.door.hub.remove(c, kind, slices.Collect(maps.Keys(fresh)))
+		_ = c.door.hub.tell() // whose error is the subscribers'
+		c.end(c.Lost())
+		return
+	}
+	if c.sub.topics[kind] == nil {
+		c.sub.topics[kind] = map[string]bool{}
+	}
+	for _, name := range args[1:] {
+		c.sub.topics[kind][string(name)] = true
+		c.confirm(kind, "subscribe", name)
+	}
+	c.show()
+}
+
+func (c *conn) unsubscribe(args [][]byte) {
+	kind := kindOf(args[0], "unsubscribe")
+	var names []string
+	for _, name := range args[1:] {
+		names = append(names, string(name))
+	}
+	if len(args) == 1 {
+		names = slices.Sorted(maps.Keys(c.sub.topics[kind]))
+	}
+	c.door.hub.remove(c, kind, names)
+	_ = c.door.hub.tell() // whose error is the subscribers'
+	c.deliver()           // no message comes behind the last confirmation
+	for _, name := range names {
+		delete(c.sub.topics[kind], name)
+		c.confirm(kind, "unsubscribe", []byte(name))
+	}
+	if len(names) == 0 {
+		c.confirm(kind, "unsubscribe", nil)
+	}
+	c.show()
+}
+
+// confirm says how many topics the client has now. Those of SSUBSCRIBE are counted apart.
+func (c *conn) confirm(kind keyspace.TopicKind, verb string, name []byte) {
+	t := &c.sub.topics
+	c.sub.total = len(t[keyspace.Channel]) + len(t[keyspace.Pattern]) + len(t[keyspace.ShardChannel])
+	c.w.Push(3)
+	if c.w.String(prefixes[kind] + verb); name == nil {
+		c.w.Null()
+	} else {
+		c.w.Bulk(name)
+	}
+	if sharded := len(t[keyspace.ShardChannel]); kind == keyspace.ShardChannel {
+		c.w.Count(sharded)
+	} else {
+		c.w.Count(c.sub.total - sharded)
+	}
+}
+
+// leaveTopics ends all subscriptions without a word.
+func (c *conn) leaveTopics() {
+	if c.sub.total == 0 {
+		return
+	}
+	for kind, names := range c.sub.topics {
+		c.door.hub.remove(c, keyspace.TopicKind(kind), slices.Collect(maps.Keys(names)))
+	}
+	_ = c.door.hub.tell() // whose error is the subscribers'
+	c.sub.take()
+	c.sub.topics, c.sub.total = [topicKinds]map[string]bool{}, 0
+}
+
+// post is called by the hub, and never waits.
+func (c *conn) post(l letter) {
+	s := &c.sub
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case c.Context().Err() != nil:
+	case s.bytes.Load()+c.spool.bytes.Load() > maxLag:
+		c.door.Logger.Info("a subscriber is cut off: it does not take its messages", "remote", c.Remote)
+		c.Cut()
+	default:
+		s.bytes.Add(int64(len(l.Channel) + len(l.Payload) + len(l.by.Name) + topicOverhead))
+		if s.inbox = append(s.inbox, l); len(s.inbox) == 1 {
+			c.Interrupt()
+		}
+	}
+}
+
+func (s *subscriber) take() (inbox []letter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	inbox, s.inbox = s.inbox, nil
+	s.bytes.Store(0)
+	return inbox
+}
+
+var messageNames = [topicKinds]string{keyspace.Channel: "message", keyspace.Pattern: "pmessage", keyspace.ShardChannel: "smessage"}
+
+// deliver appends the messages that have come, of the keyspaces that the user may read now.
+func (c *conn) deliver() {
+	if c.sub.bytes.Load() == 0 {
+		return
+	}
+	inbox := c.sub.take()
+	if c.door.Lease.Check() != nil {
+		c.end(listener.ErrShutdown)
+	}
+	var from catalog.ID
+	hears := false
+	for _, l := range inbox {
+		if l.Keyspace != from {
+			from, hears = l.Keyspace, c.hears(l.Keyspace)
+		}
+		if !hears || c.over != nil {
+			continue
+		}
+		if l.by.Kind == keyspace.Pattern {
+			c.w.Push(4)
+			c.strings(messageNames[l.by.Kind], l.by.Name)
+		} else {
+			c.w.Push(3)
+			c.w.String(messageNames[l.by.Kind])
+		}
+		c.w.Bulk(l.Channel)
+		if c.w.Bulk(l.Payload); len(c.w.Buf) >= keptBuffer {
+			c.flush()
+		}
+	}
+}
+
+func (c *conn) hears(id catalog.ID) bool {
+	c.look(&c.db)
+	snap, role := c.db.snap, c.db.role
+	space := snap.Collection(id)
+	return role != nil && space != nil && privileges(c.door.Logins.Rights(snap), snap, role, space)&catalog.SelectRight != 0
+}

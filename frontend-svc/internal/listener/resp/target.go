@@ -1,0 +1,213 @@
+package resp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/resp"
+	"nodedb.internal/services/security"
+)
+
+// place names a keyspace.
+type place struct {
+	schema, name string
+	number       int // -1: it is no numbered database
+}
+
+// target is a keyspace as one user finds it in one snapshot of the catalog.
+type target struct {
+	place
+	snap   *catalog.Snapshot // nil: it is yet to be looked up
+	role   *security.Role    // nil: the user is gone
+	space  *catalog.Collection
+	rights catalog.Privileges
+	line   *line // nil unless there is such a keyspace, and such a user
+}
+
+func numbered(n int) target { return target{place: place{keyspace.Schema, keyspace.Name(n), n}} }
+
+func (t *target) table() plan.Table { return plan.Table{ID: t.space.ID, Version: t.space.Version} }
+
+// sql returns the name as statements have it.
+func (p place) sql() string {
+	if p.number >= 0 {
+		return p.schema + "." + p.name
+	}
+	quote := func(s string) string { return `"` + strings.ReplaceAll(s, `"`, `""`) + `"` }
+	return quote(p.schema) + "." + quote(p.name)
+}
+
+// look brings a target up to date, and tells whether there is such a keyspace.
+func (c *conn) look(t *target) bool {
+	snap := c.door.Catalog()
+	if snap == t.snap {
+		return t.line != nil
+	}
+	rights := c.door.Logins.Rights(snap)
+	*t = target{place: t.place, snap: snap, role: rights.Known(c.user.Name, c.user.ID), space: snap.Lookup(t.schema, t.name)}
+	if t.role == nil || t.space == nil || !t.space.Engine.Has(catalog.Objects) {
+		return false
+	}
+	t.rights, t.line = privileges(rights, snap, t.role, t.space), c.door.line(lineKey{t.role.ID, t.space.ID})
+	return true
+}
+
+// privileges returns what a role may do with a keyspace.
+func privileges(r *security.Rights, snap *catalog.Snapshot, role *security.Role, space *catalog.Collection) catalog.Privileges {
+	if !r.MayUse(snap, role, space.Schema) {
+		return 0
+	}
+	return r.Privileges(role, space.Object(), space.Owner)
+}
+
+// open is look for who needs the keyspace: a numbered database is created.
+func (c *conn) open(t *target) error {
+	if c.look(t) {
+		return nil
+	}
+	if t.role != nil && t.space == nil && t.number >= 0 {
+		if err := c.create(t); !c.look(t) && err != nil {
+			return err
+		}
+	}
+	return t.missing()
+}
+
+// missing returns why look has failed, if it has.
+func (t *target) missing() error {
+	switch {
+	case t.line != nil:
+		return nil
+	case t.role == nil:
+		return listener.ErrShutdown
+	case t.space != nil:
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is a %s, not a keyspace", t.sql(), t.space.Kind()).
+			WithHint("Rename it in SQL, or SELECT another database.")
+	}
+	return dberr.New(dberr.UndefinedTable, "keyspace %s does not exist", t.sql()).
+		WithHint("In SQL: CREATE COLLECTION %s TYPE KEYSPACE.", t.sql())
+}
+
+// create makes a numbered database, as the client's user. It tells the events that database 0 does.
+func (c *conn) create(t *target) error {
+	select {
+	case c.door.creating[t.number] <- struct{}{}:
+		defer func() { <-c.door.creating[t.number] }()
+	case <-c.Context().Done():
+		return c.Context().Err()
+	}
+	if c.look(t); t.space != nil {
+		return nil
+	}
+	create := "CREATE COLLECTION IF NOT EXISTS " + t.sql() + " TYPE KEYSPACE"
+	sql := create
+	if first := numbered(0); c.look(&first) && first.space.Events != "" {
+		events, _ := keyspace.ParseEvents(first.space.Events)
+		sql += ";" + t.setEvents(events)
+	}
+	err := c.script(sql)
+	if errors.Is(err, dberr.InsufficientPrivilege) {
+		return dberr.New(dberr.InsufficientPrivilege, "database %d does not exist, and this user may not create it", t.number).
+			WithHint("As a superuser, in SQL: %s; GRANT ALL ON %s TO %s.", create, t.sql(), t.role.Name)
+	}
+	// Another frontend may have been creating it at the same time.
+	wait := patience
+	if err != nil {
+		wait = pollTime
+	}
+	c.door.awaitCatalog(c.Context(), wait, func(s *catalog.Snapshot) bool { return s.Lookup(t.schema, t.name) != nil })
+	if err != nil {
+		err = ofBatch(err, false, false) // the command itself was not begun
+	}
+	return err
+}
+
+func (p place) setEvents(e keyspace.Events) string {
+	return fmt.Sprintf("ALTER COLLECTION %s SET (events = '%s')", p.sql(), e)
+}
+
+// script runs statements in the client's session.
+func (c *conn) script(sql string) error {
+	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	defer cancel()
+	return c.s.Script(ctx, sql, session.Discard{})
+}
+
+// databases returns the numbered ones that exist.
+func (c *conn) databases() (all []*target) {
+	for n := range keyspace.Databases {
+		if t := numbered(n); c.look(&t) {
+			all = append(all, &t)
+		}
+	}
+	return all
+}
+
+// chosen returns what an argument of SELECT stands for, or the error reply.
+func (c *conn) chosen(arg []byte) (t target, refusal string) {
+	if n, ok := resp.ParseInt(arg); ok {
+		if n < 0 || n >= keyspace.Databases {
+			return t, "ERR DB index is out of range"
+		}
+		return numbered(int(n)), ""
+	}
+	schema, name, ok := strings.Cut(shown(arg), ".")
+	if !ok {
+		schema, name = keyspace.Schema, schema
+	}
+	t.place = place{schema, name, -1}
+	if n, ok := keyspace.Number(&catalog.Collection{Schema: schema, Name: name}); ok {
+		return numbered(n), ""
+	}
+	switch c.look(&t); {
+	case catalog.IsTemp(schema), t.space == nil && !strings.ContainsAny(name, "_abcdefghijklmnopqrstuvwxyz"):
+		return t, errNotInteger
+	case !c.door.Logins.Rights(t.snap).MayUse(t.snap, t.role, schema):
+		return t, "NOPERM permission denied for schema " + schema
+	case t.line == nil:
+		return t, tell(t.missing())
+	}
+	return t, ""
+}
+
+func (c *conn) selectDB(args [][]byte) {
+	t, refusal := c.chosen(args[1])
+	if refusal != "" {
+		c.w.Error(refusal)
+		return
+	}
+	c.db = t
+	c.show()
+	c.w.OK()
+}
+
+// flushAll is FLUSHDB of each numbered database, if the user may flush all of them.
+func (c *conn) flushAll(args [][]byte) {
+	if len(args) > 2 || len(args) == 2 && !command.Is(args[1], "sync") && !command.Is(args[1], "async") {
+		c.w.Error(errSyntax)
+		return
+	}
+	all := c.databases()
+	for _, t := range all {
+		if t.rights&catalog.TruncateRight == 0 {
+			c.w.Error(command.Forbidden("flushall"))
+			return
+		}
+	}
+	for _, t := range all {
+		if reply := c.ask(t, keyspace.AppendCommand(nil, "flushdb"), true); string(reply) != "+OK\r\n" {
+			c.emit(reply)
+			return
+		}
+	}
+	c.w.OK()
+}

@@ -1,0 +1,125 @@
+package resp
+
+import (
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+)
+
+// add appends a command to the turn.
+func (c *conn) add(spec *command.Spec, args [][]byte) {
+	before := len(c.turn)
+	c.turn = keyspace.AppendCommand(c.turn, args...)
+	if len(c.turn) > batchBytes && before > 0 {
+		c.turn = c.turn[:before]
+		c.settle()
+		c.turn = keyspace.AppendCommand(c.turn, args...)
+	}
+	c.writes, c.last = c.writes || spec.Does&command.Writes != 0, spec.Name
+}
+
+// settle has the turn carried out, and appends its replies.
+func (c *conn) settle() {
+	if len(c.turn) > 0 && c.work(c.last) {
+		for t := (keyspace.Turn{Flags: c.flags(), Commands: c.turn}); len(t.Commands) > 0 && c.over == nil; {
+			var o keyspace.Outcome
+			if t.Commands, o = c.advance(&c.db, t, c.writes); o.Stop == keyspace.Blocked {
+				t.Commands = t.Commands[len(firstUnit(t)):]
+				c.block(o)
+			}
+		}
+	}
+	c.turn, c.writes = emptied(c.turn), false
+}
+
+// ask returns the replies, in RESP2, to commands of the door that do not block.
+func (c *conn) ask(to *target, commands []byte, writes bool) []byte {
+	w, held := c.w, c.held
+	c.w.Buf, c.held = nil, true
+	c.advance(to, keyspace.Turn{Commands: commands}, writes)
+	replies := c.w.Buf
+	c.w, c.held = w, held
+	return replies
+}
+
+// advance carries out a turn and appends its replies, up to a command that has blocked. It returns the rest
+// from that on, and the outcome that says so.
+func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, blocked keyspace.Outcome) {
+	var stalled time.Time // since when nothing was done
+	for alone := false; len(t.Commands) > 0 && c.over == nil; {
+		sent := t
+		if alone {
+			sent.Commands = firstUnit(t)
+		}
+		o, err := c.attempt(to, sent, writes, alone)
+		changed := err != nil && (dberr.CodeOf(err) == dberr.SchemaChanged || dberr.CodeOf(err) == dberr.UndefinedTable && to.space != nil)
+		switch {
+		case err == nil && (o.Done > 0 || o.Stop == keyspace.Blocked), err != nil && !changed:
+			stalled = time.Time{}
+		case stalled.IsZero():
+			stalled, err = time.Now(), nil
+		case time.Since(stalled) > patience:
+			err = errStalled
+		case changed:
+			c.door.awaitCatalog(c.Context(), 50*time.Millisecond, func(s *catalog.Snapshot) bool { return s != to.snap })
+			err = nil
+		}
+		if err != nil {
+			c.failAll(sent, err)
+			o = keyspace.Outcome{Done: len(sent.Commands)}
+		}
+		c.emit(o.Replies)
+		if t.Commands = t.Commands[o.Done:]; o.Stop == keyspace.Blocked {
+			return t.Commands, o
+		}
+		alone = o.Stop == keyspace.Alone || o.Stop == keyspace.Locks
+	}
+	return nil, blocked
+}
+
+var errStalled = dberr.New(dberr.Busy, "the command could not be begun within %v", patience)
+
+// attempt sends a turn once.
+func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspace.Outcome, error) {
+	if err := c.open(to); err != nil {
+		return keyspace.Outcome{}, err
+	}
+	k := &c.ticket
+	k.Turn, k.ctx, k.to, k.writes, k.alone = t, c.Context(), to, writes, alone
+	if alone {
+		c.door.sendAlone(k)
+	} else {
+		c.door.share(k)
+	}
+	o, err := k.outcome, k.err
+	if *k = (ticket{wake: k.wake}); err != nil {
+		return keyspace.Outcome{}, err
+	}
+	return o, nil
+}
+
+// failAll answers each unit of a turn with an error.
+func (c *conn) failAll(t keyspace.Turn, err error) {
+	if c.Context().Err() != nil {
+		c.end(c.Lost())
+		return
+	}
+	for reply := c.failure(err); len(t.Commands) > 0; t.Commands = t.Commands[len(firstUnit(t)):] {
+		if c.w.Error(reply); len(c.w.Buf) >= keptBuffer {
+			c.flush()
+		}
+	}
+}
+
+// firstUnit returns the commands that the first reply of a turn is for.
+func firstUnit(t keyspace.Turn) []byte {
+	if t.Flags&keyspace.Atomic != 0 {
+		return t.Commands
+	}
+	var args [8][]byte
+	_, rest, _ := keyspace.NextCommand(t.Commands, args[:0]) // which the door has made
+	return t.Commands[:len(t.Commands)-len(rest)]
+}
