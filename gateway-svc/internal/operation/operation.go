@@ -43,6 +43,10 @@ type Statement struct {
 
 // New returns the statement that carries out op on c.
 func New(op *rpcclient.Operation, c *catalog.Collection) (*Statement, error) {
+	if c.Engine.Has(catalog.Objects) {
+		return nil, dberr.New(dberr.FeatureNotSupported, "operations on documents are not supported on keyspace \"%s\"", c.Name).
+			WithHint("Use SQL, or a client for Redis.")
+	}
 	if c.HiddenKey || len(c.PrimaryKey) == 0 || !c.Engine.Has(catalog.Updates) && !c.Engine.Has(catalog.Entries) {
 		return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "\"%s\" has no primary key", c.Name).WithHint("Use SQL.")
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/keyrow"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/index"
@@ -83,6 +84,10 @@ type Bound struct {
 // keyOf encodes a primary key. Where the partition key is all of it, its encoding
 // serves for both.
 func keyOf(c *catalog.Collection, vals []value.Value) plan.Key {
+	if c.Engine.Has(catalog.Objects) {
+		key, _ := keyrow.Key(c, vals[0].Str()) // it is that of a row which was read
+		return key
+	}
 	return keyIn(make([]byte, 0, keyRoom), c, vals)
 }
 

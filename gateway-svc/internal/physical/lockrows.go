@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/exec"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
@@ -19,8 +20,9 @@ type LockRows struct {
 	// A row whose key is NULL (of an outer join) is passed on.
 	Key, RowsKey []int
 	KeyTypes     []value.Type
-	// Rows reads and locks rows by key.
+	// Rows reads and locks rows by key; of a keyspace Keys does instead.
 	Rows *Read
+	Keys *KeyspaceRead
 	// From are columns of Rows, To the columns of the input in whose place they go.
 	From, To []int
 	// Joined are columns that left joins have added; beside a row that has changed they are Rejoin.
@@ -45,20 +47,31 @@ func (n *LockRows) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	if err != nil {
 		return nil, err
 	}
-	return &rowLocker{n: n, x: x, in: in}, nil
+	if n.Keys != nil {
+		return &rowLocker{n: n, x: x, in: in, coll: n.Keys.Coll, rows: n.Keys}, nil
+	}
+	return &rowLocker{n: n, x: x, in: in, coll: n.Rows.Coll, rows: n.Rows}, nil
 }
 
 // Explain describes the node.
 func (n *LockRows) Explain(e *Explainer) *ExplainNode {
 	x := (&ExplainNode{Name: "lock rows", Inputs: e.nodes(n.Input)}).Add("of", n.On)
+	if n.Keys != nil {
+		return x.Add("lock", lockText(plan.ForUpdate))
+	}
 	x.Add("lock", lockText(n.Rows.Source.Lock))
 	return x.Add("filter", textOf(n.Rows.Source.Filter))
 }
 
 type rowLocker struct {
-	n  *LockRows
-	x  *Execution
-	in exec.Operator
+	n    *LockRows
+	x    *Execution
+	in   exec.Operator
+	coll *catalog.Collection
+	rows interface {
+		Types() []value.Type
+		openKeys(context.Context, *Execution, []plan.Key) (exec.Operator, error)
+	}
 	// found are rows of the input, from next on not locked yet.
 	found value.Batch
 	next  int
@@ -156,7 +169,7 @@ rows:
 				continue rows
 			}
 		}
-		key := keyOf(l.n.Rows.Coll, vals)
+		key := keyOf(l.coll, vals)
 		keys = append(keys, key)
 		at = append(at, key.Key)
 	}
@@ -165,12 +178,12 @@ rows:
 
 // read locks the rows of some keys and returns them, and where each is.
 func (l *rowLocker) read(ctx context.Context, keys []plan.Key) (*value.Batch, map[string]int, error) {
-	rows := value.NewBatch(l.n.Rows.Types(), len(keys))
+	rows := value.NewBatch(l.rows.Types(), len(keys))
 	where := make(map[string]int, len(keys))
 	if len(keys) == 0 {
 		return rows, where, nil
 	}
-	op, err := l.n.Rows.openKeys(ctx, l.x, keys)
+	op, err := l.rows.openKeys(ctx, l.x, keys)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -180,7 +193,7 @@ func (l *rowLocker) read(ctx context.Context, keys []plan.Key) (*value.Batch, ma
 			for k, c := range l.n.RowsKey {
 				vals[k] = b.Cols[c].At(i)
 			}
-			where[string(keyOf(l.n.Rows.Coll, vals).Key)] = rows.N + i
+			where[string(keyOf(l.coll, vals).Key)] = rows.N + i
 		}
 		rows.AppendRange(b, 0, b.N)
 		return nil

@@ -75,6 +75,9 @@ type rewritten struct {
 // run reads all of the input before it writes, so that it does not meet its own
 // rows.
 func (n *Rewrite) run(ctx context.Context, x *Execution, in exec.Operator, out *[]*value.Batch) error {
+	if n.Maker.Coll.Engine.Has(catalog.Objects) {
+		return n.keyspace(ctx, x, in, out)
+	}
 	kr := x.keyReader(n.Maker.Coll, len(n.KeyTypes))
 	var w rewritten
 	err := exec.Drain(ctx, in, func(b *value.Batch) error { return n.take(x, kr, b, &w, out) })
@@ -191,6 +194,9 @@ func (n *DeleteKeys) Open(ctx context.Context, x *Execution) (exec.Operator, err
 		})
 		if err = cmp.Or(err, kr.err); err != nil || len(keys) == 0 {
 			return err
+		}
+		if n.Coll.Engine.Has(catalog.Objects) {
+			return x.removeKeys(ctx, n.Coll, keys)
 		}
 		op := &plan.PointDelete{Source: plan.Source{Table: tableOf(n.Coll)}, Keys: sortKeys(keys)}
 		return x.write(ctx, &Request{Op: op}, false, out)

@@ -67,6 +67,8 @@ type (
 		Returning bool // yields Maker's columns, then the extra ones
 		Extra     []value.Type
 		Out       []value.Type
+		// OnlyExpiry: keys of a keyspace keep what they hold, whatever the input says of that.
+		OnlyExpiry bool
 	}
 
 	// DeleteKeys removes the rows whose keys its input yields first. It yields the
@@ -168,6 +170,9 @@ func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 		w := &inserter{n: n, x: x, conflict: conflict, out: out}
 		if n.Maker.Coll.Engine.Has(catalog.Entries) {
 			return w.kv(ctx, in)
+		}
+		if n.Maker.Coll.Engine.Has(catalog.Objects) {
+			return w.keyspace(ctx, in)
 		}
 		if len(n.Arbiters) > 0 || n.Replaced != nil {
 			return w.arbitrate(ctx, in)

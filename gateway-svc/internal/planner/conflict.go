@@ -31,7 +31,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	if oc.DoNothing {
 		return nil
 	}
-	if c.Engine.Lacks(catalog.Updates) {
+	if !changeable(c) {
 		return b.unsupported(oc.Pos(), "ON CONFLICT DO UPDATE is not supported on %s collections; use UPSERT", c.Engine.Noun())
 	}
 	// Both rows have all columns: the existing one's first, then EXCLUDED's.

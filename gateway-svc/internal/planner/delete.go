@@ -113,6 +113,11 @@ func (b *binder) planTruncate(p *physical.Prepared, q *sql.Truncate) error {
 		p.Changes = []*catalog.Change{{EmptyCollections: empty}}
 		return nil
 	}
+	for _, c := range n.Colls {
+		if c.Engine.Has(catalog.Objects) {
+			return b.unsupported(-1, "keyspace \"%s\" cannot be truncated within a transaction", c.Name).WithHint("Use DELETE.")
+		}
+	}
 	b.needToTruncate(n.Colls)
 	p.Root = n
 	p.Shape.Writes = count(len(n.Colls))

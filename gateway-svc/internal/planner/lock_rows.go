@@ -83,7 +83,7 @@ func reads(r rel, s *scanRel) bool {
 // lock wraps r, which is made of s, so that the rows of s are locked that r
 // yields; false if it cannot be.
 func (b *binder) lock(r rel, s *scanRel, mode plan.LockMode, wait plan.LockWait) (*lockRel, bool) {
-	if _, ok := judged(nil, r, s); !ok || s.coll.Engine.Lacks(catalog.Updates) {
+	if _, ok := judged(nil, r, s); !ok || !changeable(s.coll) {
 		return nil, false
 	}
 	if s.coll.HiddenKey && s.rowKey < 0 {
@@ -91,6 +91,11 @@ func (b *binder) lock(r rel, s *scanRel, mode plan.LockMode, wait plan.LockWait)
 	}
 	b.partners(r, s)
 	return &lockRel{in: r, scan: s, mode: mode, wait: wait}, true
+}
+
+// changeable tells whether rows of c can be locked, and others put in their place.
+func changeable(c *catalog.Collection) bool {
+	return !c.Engine.Lacks(catalog.Updates) || c.Engine.Has(catalog.Objects)
 }
 
 // partners makes semijoins around s yield the row that they have found, unless
@@ -281,27 +286,15 @@ func (lo *lowerer) lockRows(r *lockRel, need colset) (low, error) {
 			own.add(c.id)
 		}
 	}
-	locked := *s
-	locked.lock, locked.wait = r.mode, r.wait
-	fresh, err := lo.scanBy(&locked, own, physical.Access{}, &path{})
+	fresh, conds, err := lo.lockedAnew(n, r, own, conds)
 	if err != nil {
 		return low{}, err
 	}
-	if above := fresh.open.above; r.scan.gatewayHides() {
-		conds = behind(append(above, conds...), len(above))
-	} else {
-		conds = append(conds, above...)
-	}
-	fresh.open.above = nil
-	if fresh, err = lo.close(fresh, own); err != nil {
-		return low{}, err
-	}
-	n.Rows = fresh.node.(*physical.Read)
 	for _, c := range key {
 		n.Key = append(n.Key, in.cols.index(c.id))
-		n.RowsKey = append(n.RowsKey, fresh.cols.index(c.id))
+		n.RowsKey = append(n.RowsKey, fresh.index(c.id))
 	}
-	for i, id := range fresh.cols {
+	for i, id := range fresh {
 		n.From, n.To = append(n.From, i), append(n.To, in.cols.index(id))
 	}
 	for i, id := range in.cols {
@@ -314,6 +307,34 @@ func (lo *lowerer) lockRows(r *lockRel, need colset) (low, error) {
 	lo.reads += 2
 	n.Judge, _, err = lo.compiled(conjunction(conds), in.cols)
 	return low{node: n, cols: in.cols}, err
+}
+
+// lockedAnew gives n what reads and locks the columns own. It returns them, and conds with what that
+// leaves to judge.
+func (lo *lowerer) lockedAnew(n *physical.LockRows, r *lockRel, own colset, conds []expr.Expr) (cols layout, _ []expr.Expr, _ error) {
+	s := r.scan.whole()
+	if s.coll.Engine.Has(catalog.Objects) {
+		n.Keys, cols = keyspaceRead(s, own)
+		n.Keys.Lock = true
+		return cols, slices.Concat(s.conds, conds), lo.b.waitsForKeys(s.coll, r.wait)
+	}
+	locked := *s
+	locked.lock, locked.wait = r.mode, r.wait
+	fresh, err := lo.scanBy(&locked, own, physical.Access{}, &path{})
+	if err != nil {
+		return nil, nil, err
+	}
+	if above := fresh.open.above; r.scan.gatewayHides() {
+		conds = behind(append(above, conds...), len(above))
+	} else {
+		conds = append(conds, above...)
+	}
+	fresh.open.above = nil
+	if fresh, err = lo.close(fresh, own); err != nil {
+		return nil, nil, err
+	}
+	n.Rows = fresh.node.(*physical.Read)
+	return fresh.cols, conds, nil
 }
 
 // key are the columns of the scan's primary key.

@@ -3,7 +3,9 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/expr"
+	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 )
 
@@ -63,7 +65,7 @@ func (b *binder) rereadable(r rel, size *int) bool {
 	below, ok := inputs(r), true
 	switch r := r.(type) {
 	case *scanRel:
-		ok = r.free()
+		ok = r.free() || r.lock == plan.NoLock && r.coll.Engine.Has(catalog.Objects)
 	case *lockRel, *limitRel: // a limit may leave other rows each time
 		ok = false
 	case *distinctRel:

@@ -89,6 +89,9 @@ func (lo *lowerer) paths(r *scanRel) (all []*path) {
 			}
 		}
 	}
+	if r.coll.Engine.Has(catalog.Objects) { // its keys lie in no order that SQL knows
+		return append(all, &path{})
+	}
 	var partition []keyColumn
 	for _, id := range r.coll.Partition() {
 		partition = append(partition, lo.columnOf(r, id))

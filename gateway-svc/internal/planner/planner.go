@@ -193,6 +193,11 @@ func (b *binder) planSelect(p *physical.Prepared, q *sql.Select) error {
 		return err
 	}
 	if q.AsOf != nil {
+		for _, t := range b.tables {
+			if c := b.Snapshot.Collection(t.ID); c != nil && c.Engine.Has(catalog.Objects) {
+				return b.unsupported(q.AsOf.Pos(), "AS OF SYSTEM TIME is not supported on keyspace \"%s\": it keeps no versions", c.Name)
+			}
+		}
 		if p.AsOf, err = b.asOf(q.AsOf); err != nil {
 			return err
 		}

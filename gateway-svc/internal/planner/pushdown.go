@@ -99,6 +99,9 @@ func (lo *lowerer) scan(r *scanRel, need colset) (low, error) {
 	if r = r.whole(); r.coll.Engine.Has(catalog.Entries) {
 		return lo.kvScan(r, need)
 	}
+	if r.coll.Engine.Has(catalog.Objects) {
+		return lo.keyspaceScan(r, need)
+	}
 	if lo.never(r.conds) {
 		n := &physical.Values{Out: typesOf(r.out)}
 		var cols layout

@@ -103,7 +103,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
 	if err != nil {
 		return err
 	}
-	if w.coll.Engine.Lacks(catalog.Updates) {
+	if !changeable(w.coll) {
 		return b.unsupported(-1, "UPDATE of %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
 	}
 	w.s.clause = clauseUpdate
@@ -127,7 +127,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
 
 // bulkUpdate plans an update that shards carry out alone; false if they cannot.
 func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []sql.Target) (bool, error) {
-	if !w.solo || w.in != rel(w.scan) || w.check != nil && gatewaysOwn(w.check) {
+	if !w.solo || w.coll.Engine.Has(catalog.Objects) || w.in != rel(w.scan) || w.check != nil && gatewaysOwn(w.check) {
 		return false, nil
 	}
 	for _, a := range set {
@@ -228,6 +228,10 @@ func (b *binder) locked(lo *lowerer, w *written, mode plan.LockMode) (rel, error
 // rewrite plans an update whose new rows the gateway computes: it reads and
 // locks the rows, and puts new ones in their place.
 func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []sql.Target) error {
+	onlyExpiry, err := b.keyspaceUpdate(w, set)
+	if err != nil {
+		return err
+	}
 	key := w.scan.key()
 	var extra []relCol // what RETURNING may name of FROM
 	if returning != nil {
@@ -254,6 +258,9 @@ func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []as
 	for i := range w.scan.out {
 		c := w.scan.out[i]
 		var x expr.Expr = c.column()
+		if onlyExpiry && w.check == nil && c.attr != catalog.KeyColumn { // they need not be read
+			x = &expr.Const{Typ: c.typ}
+		}
 		for _, a := range set {
 			if a.col.ID == c.attr {
 				x = a.x
@@ -265,7 +272,7 @@ func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []as
 	for _, c := range extra {
 		add(c, c.column())
 	}
-	n := &physical.Rewrite{KeyTypes: typesOf(key), Returning: returning != nil, Extra: typesOf(extra)}
+	n := &physical.Rewrite{KeyTypes: typesOf(key), Returning: returning != nil, Extra: typesOf(extra), OnlyExpiry: onlyExpiry}
 	m, err := b.maker(w.coll, input)
 	if err != nil {
 		return err
@@ -275,7 +282,7 @@ func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []as
 		return err
 	}
 	p.Root = n
-	p.Shape = physical.Shape{Reads: count(lo.reads), Writes: physical.Many, Locks: true, Moves: true}
+	p.Shape = physical.Shape{Reads: count(lo.reads), Writes: physical.Many, Locks: true, Moves: !w.coll.Engine.Has(catalog.Objects)}
 	if m.Policy, err = lo.overRows(m, w.check, w.scan.out); err != nil || returning == nil {
 		return err
 	}

@@ -1,0 +1,153 @@
+package keyrow
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/value"
+)
+
+// writer makes the column items.
+type writer struct{ value.JSONBuilder }
+
+// shownItems returns the column items for a dump that is no string's.
+func shownItems(dump []byte) (value.Value, error) {
+	o, err := object.Decode(dump)
+	if err != nil {
+		return value.Value{}, err
+	}
+	var w writer
+	switch items := o.Items.(type) {
+	case *object.Stream:
+		w.stream(items)
+		return w.Done()
+	case *object.List:
+		w.BeginArray()
+		for _, v := range items.Values(object.Left, 0) {
+			w.Str(Text(v))
+		}
+	case *object.Set:
+		members := make([]string, items.Len())
+		for i := range members {
+			members[i] = string(items.At(i))
+		}
+		slices.Sort(members) // so that equal sets are equal
+		w.BeginArray()
+		for _, m := range members {
+			w.Str(Text(m))
+		}
+	case *object.Hash:
+		w.BeginObject()
+		for i := range items.Len() {
+			field, v := items.At(i)
+			w.Key(Text(field))
+			w.Str(Text(v))
+		}
+	case *object.ZSet:
+		w.BeginObject()
+		for m := range items.Range(0, items.Len(), false) {
+			w.Key(Text(m.Member))
+			w.score(m.Score)
+		}
+	}
+	w.End()
+	return w.Done()
+}
+
+func (w *writer) score(f float64) {
+	switch {
+	case math.IsInf(f, 1):
+		w.Str("inf")
+	case math.IsInf(f, -1):
+		w.Str("-inf")
+	default:
+		n, _ := value.ParseNumeric(strconv.FormatFloat(f, 'g', -1, 64)) // numerics reach further
+		w.Number(n)
+	}
+}
+
+// reader takes the column items apart. After an error, which it keeps, it returns what does no harm.
+type reader struct {
+	size int // of the bytes that it has returned
+	err  error
+}
+
+func (r *reader) fail(format string, args ...any) {
+	if r.err == nil {
+		r.err = invalid(format, args...)
+	}
+}
+
+// readItems returns what the column items says.
+func readItems(kind object.Kind, n value.Node) (object.Items, error) {
+	var r reader
+	made, what := object.New(kind), "\"items\" of a "+kind.String()
+	each := func(of value.NodeKind, f func(i int)) {
+		n = r.container(n, of, what)
+		for i := 0; r.err == nil && i < n.Len(); i++ {
+			f(i)
+		}
+	}
+	switch items := made.(type) {
+	case *object.Stream:
+		r.stream(items, n)
+	case *object.List:
+		each(value.NodeArray, func(i int) { items.Push(object.Right, r.item(n.Elem(i))) })
+	case *object.Set:
+		each(value.NodeArray, func(i int) { items.Insert(r.item(n.Elem(i))) })
+	case *object.Hash:
+		each(value.NodeObject, func(i int) { items.Set(r.bytes(n.Key(i)), r.item(n.Val(i))) })
+	case *object.ZSet:
+		each(value.NodeObject, func(i int) { items.Set(r.bytes(n.Key(i)), r.score(n.Val(i))) })
+	}
+	if r.err == nil && made.Empty() {
+		return nil, invalid("a %s cannot be empty", kind).WithHint("Delete its key instead.")
+	}
+	return made, r.err
+}
+
+// container returns n, which has to be an array or an object.
+func (r *reader) container(n value.Node, kind value.NodeKind, what string) value.Node {
+	if n.Kind() == kind {
+		return n
+	}
+	r.fail("%s must be an %s", what, map[value.NodeKind]string{value.NodeArray: "array", value.NodeObject: "object"}[kind])
+	return value.EmptyJSONObject()
+}
+
+func (r *reader) bytes(text string) []byte {
+	b, err := Bytes(text)
+	if r.size += len(b) + 1; r.size > keyspace.MaxValue {
+		err = errTooLarge
+	}
+	if r.err = cmp.Or(r.err, err); r.err != nil {
+		return nil
+	}
+	return []byte(b)
+}
+
+// item returns the bytes of a string, or the text of a number or a boolean.
+func (r *reader) item(n value.Node) []byte {
+	if r.err != nil {
+		return nil
+	}
+	text, ok := n.Text()
+	if !ok || n.IsContainer() {
+		r.fail("an item must be a string, a number or a boolean")
+	}
+	return r.bytes(text)
+}
+
+func (r *reader) score(n value.Node) float64 {
+	text, _ := n.Text()
+	f, err := strconv.ParseFloat(text, 64)
+	if err != nil || math.IsNaN(f) {
+		r.fail("\"%.64s\" is no score", text)
+		return 0
+	}
+	return f
+}

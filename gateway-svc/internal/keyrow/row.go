@@ -1,0 +1,141 @@
+package keyrow
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// Where the columns are in a whole row.
+const (
+	KeyAt = iota
+	kindAt
+	valueAt
+	itemsAt
+	ExpiresAt
+)
+
+// Key returns the key that a text names.
+func Key(c *catalog.Collection, text string) (plan.Key, error) {
+	name, err := Bytes(text)
+	if len(name) > keyspace.MaxKey {
+		err = dberr.New(dberr.ProgramLimitExceeded, "a key may have at most %d bytes", keyspace.MaxKey)
+	}
+	key := []byte(name)
+	return plan.Key{VShard: keyspace.VShard(c, key), Key: key}, err
+}
+
+// Whole tells whether columns need more of a dump than its head.
+func Whole(columns []uint32) bool {
+	return slices.Contains(columns, catalog.ValueColumn) || slices.Contains(columns, catalog.ItemsColumn)
+}
+
+// Append appends some columns of a key's row.
+func Append(row []value.Value, columns []uint32, key string, dump []byte) ([]value.Value, error) {
+	kind, expires, rest, err := object.Head(dump)
+	for i := 0; err == nil && i < len(columns); i++ {
+		var v value.Value
+		switch id := columns[i]; {
+		case id == catalog.KeyColumn:
+			v = value.NewText(Text(key))
+		case id == catalog.KindColumn:
+			v = value.NewText(kind.String())
+		case id == catalog.ValueColumn && kind == object.KindString:
+			v = value.NewString(value.Bytea, string(rest))
+		case id == catalog.ItemsColumn && kind != object.KindString:
+			v, err = shownItems(dump)
+		case id == catalog.ExpiresColumn && expires != 0:
+			v = shownTime(expires)
+		}
+		row = append(row, v)
+	}
+	return row, err
+}
+
+// Dump returns the dump of a whole row.
+func Dump(row []value.Value) ([]byte, error) {
+	kind, err := kindOf(row)
+	if err != nil {
+		return nil, err
+	}
+	o := object.Object{Expires: expiry(row[ExpiresAt])}
+	if kind == object.KindString {
+		o.Bytes = []byte(row[valueAt].Str())
+	} else if o.Items, err = readItems(kind, value.JSONRoot(row[itemsAt])); err != nil {
+		return nil, err
+	}
+	return bounded(o.Append(nil))
+}
+
+// Expiring returns a dump with another value of the column expires.
+func Expiring(dump []byte, expires value.Value) ([]byte, error) {
+	kind, _, rest, err := object.Head(dump)
+	if err != nil {
+		return nil, err
+	}
+	return bounded(append(binary.AppendVarint([]byte{byte(kind)}, expiry(expires)), rest...))
+}
+
+var errTooLarge error = dberr.New(dberr.ProgramLimitExceeded, "SQL writes no key that holds more than %d MiB", keyspace.MaxValue>>20)
+
+func bounded(dump []byte) ([]byte, error) {
+	if len(dump) > keyspace.MaxValue+maxHead {
+		return nil, errTooLarge
+	}
+	return dump, nil
+}
+
+// kindOf returns the kind of a row that has what goes with it.
+func kindOf(row []value.Value) (object.Kind, error) {
+	kind := object.KindString
+	for !row[kindAt].IsNull() && kind.String() != row[kindAt].Str() {
+		if kind++; kind > object.KindStream {
+			return 0, invalid("there is no kind \"%.64s\"", row[kindAt].Str()).WithHint("Kinds are string, list, hash, set, zset and stream.")
+		}
+	}
+	switch hasValue, hasItems := !row[valueAt].IsNull(), !row[itemsAt].IsNull(); {
+	case row[kindAt].IsNull() && hasItems:
+		return 0, invalid("a key with items needs a kind")
+	case kind == object.KindString && (!hasValue || hasItems):
+		return 0, invalid("a string has a value, and no items")
+	case kind != object.KindString && (hasValue || !hasItems):
+		return 0, invalid("a %s has items, and no value", kind)
+	}
+	return kind, nil
+}
+
+func invalid(format string, args ...any) *dberr.Error {
+	return dberr.New(dberr.InvalidParameterValue, format, args...)
+}
+
+const (
+	// epoch is where timestamps begin, in milliseconds since 1970.
+	epoch = 946_684_800_000
+	// endOfTime is the year 294277, in milliseconds since the epoch: no timestamp is that late.
+	endOfTime = 9_223_371_331_200_000
+)
+
+func shownTime(expires int64) value.Value {
+	if expires-epoch >= endOfTime {
+		return value.NewInt(value.Timestamptz, value.TimestampInfinity)
+	}
+	return value.NewInt(value.Timestamptz, (expires-epoch)*1000)
+}
+
+// expiry returns an object's Expires. Times before 1970 are as past as its first millisecond.
+func expiry(v value.Value) int64 {
+	switch {
+	case v.IsNull():
+		return 0
+	case v.Int() == value.TimestampInfinity:
+		return math.MaxInt64
+	}
+	return max(v.Int()/1000+epoch, 1)
+}
