@@ -14,6 +14,10 @@
 // the hidden key. That of a key-value collection has the columns KeyColumn, ValueColumn
 // and ExpiryColumn. Rows, and the descriptors in Objects, are in the formats in which
 // NodeDB stores them, so that each version reads what older ones wrote.
+//
+// A Row of a keyspace is a piece of a key's dump, with the columns KeyColumn, PieceColumn and
+// BeforeColumn. All but a key's last one come without a key: who does not get that one drops
+// the others, since the key may change until he asks again. They are restored in their order.
 package backup
 
 import (
@@ -95,6 +99,13 @@ const (
 	KeyColumn    = 1
 	ValueColumn  = 2
 	ExpiryColumn = 3
+)
+
+// The columns of rows of keyspaces beside KeyColumn: bytes, and the object.Extent of the key's pieces
+// before this one, NULL if it is the only one.
+const (
+	PieceColumn  = 2
+	BeforeColumn = 3
 )
 
 // MaxRows is how many bytes of rows RESTORE ROWS takes at once. One row may be longer.

@@ -40,7 +40,8 @@ const (
 	Unchanged = "nodedb.unchanged"
 	// Echo REPLY answers with these bytes: what a door has answered itself, in its place among others.
 	Echo = "nodedb.echo"
-	// Restore KEY PIECE [MORE] makes the key what the first piece of a dump says, or adds a further one.
+	// Restore KEY PIECE [BEFORE] makes the key what a dump of one piece says. Each piece of a longer one comes
+	// with the object.Extent of those before it, and does nothing if the key has it already.
 	Restore = "nodedb.restore"
 	// Census answers with an array of two integers: the keys, and those of them that expire.
 	Census = "nodedb.census"

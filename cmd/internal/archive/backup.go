@@ -244,12 +244,16 @@ func (b *saver) advance(ctx context.Context) error {
 func (b *saver) table(ctx context.Context, t *Table) error {
 	c := cutter{average: b.average}
 	b.now.Table = t.Collection.Name
-	end := func(key []byte) error {
+	var open []Chunk // count once their last key is whole: a backup cannot go on within one
+	end := func(key []byte, within bool) error {
 		k, written, err := c.take(ctx, b.store, b.z)
 		if err != nil {
 			return err
 		}
-		t.Chunks, t.After = append(t.Chunks, k), append(t.After[:0], key...)
+		k.Open = within
+		if open = append(open, k); !within {
+			t.Chunks, t.After, open = append(t.Chunks, open...), append(t.After[:0], key...), nil
+		}
 		b.now.Rows, b.now.Bytes, b.now.Written = b.now.Rows+k.Rows, b.now.Bytes+k.Bytes, b.now.Written+written
 		b.report(b.now)
 		if time.Since(b.saved) < b.every {
@@ -259,13 +263,13 @@ func (b *saver) table(ctx context.Context, t *Table) error {
 	}
 	part := backup.Part{Collection: t.Collection.ID, Version: t.Collection.Version, Time: b.m.Time, After: append([]byte(nil), t.After...)}
 	err := b.server.rows(ctx, part, func(key, row []byte) error {
-		if c.add(key, row) {
-			return end(key)
+		if c.add(key, row) || key != nil && open != nil {
+			return end(key, key == nil)
 		}
 		return nil
 	})
 	if err == nil && c.rows > 0 {
-		err = end(nil)
+		err = end(nil, false)
 	}
 	t.Done = err == nil
 	return err

@@ -34,7 +34,7 @@ type cutter struct {
 	rows    int64
 }
 
-// add adds a row, and tells whether the chunk ends with it.
+// add adds a row, and tells whether the chunk ends with it. The key is nil if further rows have more of it.
 func (c *cutter) add(key, row []byte) bool {
 	c.buf = backup.AppendRow(c.buf, row)
 	c.rows++
@@ -44,7 +44,7 @@ func (c *cutter) add(key, row []byte) bool {
 	case len(c.buf) >= c.average*4:
 		return true
 	}
-	return xxhash.Sum64(key) < math.MaxUint64/uint64(c.average)*uint64(min(len(row)+1, c.average))
+	return key != nil && xxhash.Sum64(key) < math.MaxUint64/uint64(c.average)*uint64(min(len(row)+1, c.average))
 }
 
 // take stores the chunk if nobody has, and returns it and how many bytes were written. A file

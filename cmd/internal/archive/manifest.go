@@ -48,6 +48,8 @@ type Chunk struct {
 	Hash  string `json:"hash"`
 	Rows  int64  `json:"rows"`
 	Bytes int64  `json:"bytes"` // before compression
+	// Open: it ends within a key of a keyspace, so that the next one is restored behind it.
+	Open bool `json:"open,omitempty"`
 }
 
 const (

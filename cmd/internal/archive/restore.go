@@ -294,9 +294,14 @@ func (l *loader) chunks(ctx context.Context) error {
 		idle[i] <- l.server.Another()
 	}
 	n, first := 0, l.first
+	var turn int // a key that lies in several chunks is one restorer's, who takes them in their order
 	for _, t := range l.m.Tables {
 		for i := range t.Chunks {
 			at := n
+			if i == 0 || !t.Chunks[i-1].Open {
+				turn = at % restorers
+			}
+			mine := idle[turn]
 			if n++; at < first {
 				l.add(t, &t.Chunks[i])
 				continue
@@ -310,12 +315,12 @@ func (l *loader) chunks(ctx context.Context) error {
 			}
 			var s *Server
 			select {
-			case s = <-idle[at%restorers]:
+			case s = <-mine:
 			case <-ctx.Done():
 				continue
 			}
 			g.Go(func() error {
-				defer func() { idle[at%restorers] <- s }()
+				defer func() { mine <- s }()
 				if err := l.chunk(ctx, z, s, t, &t.Chunks[i]); err != nil {
 					return fmt.Errorf("restore table %s: %w", t.Collection.Name, err)
 				}

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -154,8 +155,18 @@ func (s *Server) rows(ctx context.Context, p backup.Part, f func(key, row []byte
 	for {
 		n, before := 0, 0
 		moved := func() bool { m := n > before; before = n; return m }
-		err := s.ask(ctx, "BACKUP ROWS", func() ([][]byte, error) { return encode(&p)() }, moved, func(r [][]byte) error {
-			n++
+		var pieces [][]byte // of a key of a keyspace, whose last one is yet to come
+		err := s.ask(ctx, "BACKUP ROWS", func() ([][]byte, error) { pieces = nil; return encode(&p)() }, moved, func(r [][]byte) error {
+			if r[0] == nil {
+				pieces = append(pieces, bytes.Clone(r[1]))
+				return nil
+			}
+			for ; len(pieces) > 0; pieces = pieces[1:] {
+				if err := f(nil, pieces[0]); err != nil {
+					return err
+				}
+			}
+			n, pieces = n+1, nil
 			p.After = append(p.After[:0], r[0]...)
 			return f(r[0], r[1])
 		})

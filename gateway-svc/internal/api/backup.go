@@ -285,6 +285,9 @@ var errAltered = dberr.New(dberr.ObjectNotInPrerequisiteState, "a table was alte
 
 // sendRows merges what the shards have, in the order of keys.
 func (x *execution) sendRows(ctx context.Context, remote *txn.Stmt, c *catalog.Collection, after []byte) error {
+	if c.Engine.Has(catalog.Objects) {
+		return x.sendKeys(ctx, remote, c, after)
+	}
 	l := newLayout(c)
 	streams, err := remote.ReadEach(ctx, &physical.Request{Op: l.scan(after)})
 	if err != nil {

@@ -116,6 +116,9 @@ func (x *execution) restoreRows(ctx context.Context) error {
 	if c == nil {
 		return dberr.New(dberr.UndefinedTable, "relation \"%s.%s\" does not exist", to.Schema, to.Name)
 	}
+	if c.Engine.Has(catalog.Objects) {
+		return x.restoreKeys(ctx, c, []byte(x.req.Params[1].Str()))
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(restoreWrites)
 	by := wire.Authority{User: x.view.User(), Catalog: x.rights().Version()}

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"errors"
+
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/keyspace/object"
 )
@@ -17,18 +19,37 @@ func init() {
 
 func restore(c *Call) {
 	key, piece := c.Args[1], c.Args[2]
-	if len(c.Args) == 3 {
-		o, err := object.Decode(piece)
-		if err != nil || o.Items != nil && o.Items.Empty() {
-			c.Error("ERR " + object.ErrDamaged.Error())
+	var o *object.Object
+	var before int64
+	if len(c.Args) > 3 {
+		var ok bool
+		if before, ok = c.integer(3); !ok {
 			return
 		}
-		c.DB.Put(key, o)
-	} else if o := c.DB.Get(key); o != nil { // else it has expired meanwhile
+		o = c.DB.Get(key)
+	}
+	_, expires, _, err := object.Head(piece)
+	switch {
+	case err != nil:
+	case o == nil && before == 0:
+		var first object.Object
+		if first, err = object.Decode(piece); err == nil && first.Items != nil && first.Items.Empty() {
+			err = object.ErrDamaged
+		} else if err == nil {
+			c.DB.Put(key, first)
+		}
+	case o == nil && expires != 0 && expires < c.DB.Now():
+	case o == nil || o.Extent() < before:
+		err = errors.New("the key lacks pieces that come before this one")
+	case o.Extent() == before:
 		err := o.Extend(piece)
 		if c.DB.Changed(key); err != nil {
 			c.Undo("ERR " + err.Error())
 		}
+	}
+	if err != nil {
+		c.Error("ERR " + err.Error())
+		return
 	}
 	c.OK()
 }
