@@ -21,6 +21,7 @@ type stream struct {
 	in, out         []byte // of the call under way
 	read, written   int
 	failed, refused syscall.Errno
+	hasty           bool // the write is an Offer
 	tryRead         func(fd uintptr) bool
 	tryWrite        func(fd uintptr) bool
 }
@@ -44,8 +45,10 @@ func Stream(nc net.Conn) net.Conn {
 	s.tryWrite = func(fd uintptr) bool {
 		rest := s.out[s.written:]
 		n, err := call(syscall.SYS_WRITE, fd, unsafe.Pointer(unsafe.SliceData(rest)), len(rest))
-		s.written, s.refused = s.written+n, err
-		return err != syscall.EAGAIN && (err != 0 || s.written == len(s.out))
+		if s.written, s.refused = s.written+n, err; err == syscall.EAGAIN {
+			s.refused = 0
+		}
+		return s.hasty || s.refused != 0 || s.written == len(s.out)
 	}
 	return s
 }
@@ -81,4 +84,17 @@ func (s *stream) Write(b []byte) (int, error) {
 		err = &net.OpError{Op: "write", Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: os.NewSyscallError("write", s.refused)}
 	}
 	return s.written, err
+}
+
+// Offer writes as much of b as the socket takes without waiting.
+func (s *stream) Offer(b []byte) (n int, err error) {
+	s.hasty = true
+	for end := 0; n == end && n < len(b) && err == nil; {
+		var m int
+		end = min(len(b), n+longest)
+		m, err = s.Write(b[n:end])
+		n += m
+	}
+	s.hasty = false
+	return n, err
 }
