@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"strconv"
@@ -23,12 +24,18 @@ func init() {
 	})
 }
 
+// upToZero is what Redis's errors show of an argument.
+func upToZero(arg []byte) []byte {
+	arg, _, _ = bytes.Cut(arg, []byte{0})
+	return arg
+}
+
 func noKeyOrGroup(key, group []byte) string {
-	return fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s'", key, group)
+	return fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s'", upToZero(key), upToZero(group))
 }
 
 func noGroup(key, group []byte) string {
-	return fmt.Sprintf("NOGROUP No such consumer group '%s' for key name '%s'", group, key)
+	return fmt.Sprintf("NOGROUP No such consumer group '%s' for key name '%s'", upToZero(group), upToZero(key))
 }
 
 // groupName tells whether a group or a consumer may have a name.
@@ -391,7 +398,7 @@ func (cl *claim) options(c *Call, i int) (last object.StreamID, ok bool) {
 			i++
 			last, ok = c.streamID(c.Args[i], 0)
 		default:
-			c.Error("ERR Unrecognized XCLAIM option '" + string(word) + "'")
+			c.Error("ERR Unrecognized XCLAIM option '" + string(upToZero(word)) + "'")
 			ok = false
 		}
 	}

@@ -8,10 +8,7 @@ import (
 )
 
 func init() {
-	keys := KeySpec{More: func(args [][]byte) [][]byte {
-		r, _ := parseStreamRead(args)
-		return r.keys
-	}}
+	keys := KeySpec{More: streamReadKeys}
 	register("stream", []Spec{
 		{Name: "xread", Arity: -4, Does: Reads | Blocks, Keys: keys, Run: xread, Ready: xreadReady,
 			Summary: "Returns the entries of streams that lie behind IDs, and may wait for some."},
@@ -22,6 +19,23 @@ func init() {
 
 // allReaders is what Spec.Ready says where a reply takes nothing from others.
 const allReaders = 1 << 30
+
+// streamReadKeys passes over options as parseStreamRead does, whatever their values are.
+func streamReadKeys(args [][]byte) [][]byte {
+	for i := 1; i < len(args); i++ {
+		switch word, rest := args[i], args[i+1:]; {
+		case Is(word, "block"), Is(word, "count"):
+			i++
+		case Is(word, "group"):
+			i += 2
+		case Is(word, "streams") && len(rest)%2 == 0:
+			return rest[:len(rest)/2]
+		case !Is(word, "noack"):
+			return nil
+		}
+	}
+	return nil
+}
 
 // streamRead is the arguments of XREAD or XREADGROUP.
 type streamRead struct {

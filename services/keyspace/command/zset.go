@@ -111,7 +111,7 @@ func (o zaddOptions) add(c *Call, scores []float64, first, step int) {
 		}
 		refused := !found && o.xx || found && (o.nx || o.gt && score <= old || o.lt && score >= old)
 		if !refused && (!found || score != old) {
-			z.Set(member, score)
+			z.Set(member, keptScore(score, z.Len()))
 			changes++
 		}
 		if o.incr {
@@ -129,6 +129,14 @@ func (o zaddOptions) add(c *Call, scores []float64, first, step int) {
 	default:
 		c.Count(z.Len() - before)
 	}
+}
+
+// keptScore is what a score becomes among n members: Redis's form for up to 128 has no -0.
+func keptScore(score float64, n int) float64 {
+	if score == 0 && n <= 128 {
+		return 0
+	}
+	return score
 }
 
 func (c *Call) replyScore(score float64, found bool) {

@@ -34,7 +34,7 @@ const (
 
 // maxZSetSteps bounds how many members one command visits and looks up. Weights make each mention of a key
 // count, so that a short command could ask for hours of work.
-const maxZSetSteps = 1 << 27
+const maxZSetSteps = 1 << 26
 
 // zsetOperand is a sorted set, or a set, whose members have the score 1. One of the two is empty.
 type zsetOperand struct {
@@ -238,9 +238,15 @@ func (op zsetOperation) reply(c *Call) {
 }
 
 func (op zsetOperation) store(c *Call) {
-	if z, _ := op.result(c, 2); z != nil {
-		c.storeMembers(c.Args[1], z, keyspace.ZSetEvents, c.spec.Name)
+	z, _ := op.result(c, 2)
+	if z == nil {
+		return
 	}
+	for rank := z.Search(func(s object.Scored) bool { return s.Score >= 0 }); rank < z.Len() && z.At(rank).Score == 0; rank++ {
+		s := z.Remove(rank)
+		z.Set(s.Bytes(), keptScore(s.Score, z.Len()+1))
+	}
+	c.storeMembers(c.Args[1], z, keyspace.ZSetEvents, c.spec.Name)
 }
 
 func zintercard(c *Call) {

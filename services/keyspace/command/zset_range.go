@@ -242,7 +242,7 @@ func zrangestore(c *Call) {
 	}
 	result := new(object.ZSet)
 	for s := range z.Range(from, to, false) {
-		result.Set(s.Bytes(), s.Score)
+		result.Set(s.Bytes(), keptScore(s.Score, to-from))
 	}
 	c.storeMembers(c.Args[1], result, keyspace.ZSetEvents, "zrangestore")
 }

@@ -10,7 +10,7 @@ import (
 func init() { makers[KindZSet] = func() Items { return new(ZSet) } }
 
 // ZSet is members in the order of their scores, and of their bytes where those are equal. A member is the
-// name of an element whose value is the score: IEEE 754, 8 bytes, big-endian, never NaN or -0.
+// name of an element whose value is the score: IEEE 754, 8 bytes, big-endian, never NaN.
 type ZSet struct {
 	followed
 	scores Dict[float64]
@@ -73,9 +73,6 @@ func (z *ZSet) Range(from, to int, reverse bool) iter.Seq[Scored] {
 
 // Set gives a member, which may be new, a score that is a number.
 func (z *ZSet) Set(member []byte, score float64) {
-	if score == 0 {
-		score = 0 // not -0
-	}
 	i, added := z.scores.Put(member)
 	s := z.scored(i)
 	if !added {
@@ -126,7 +123,7 @@ func (z *ZSet) Add(name, value []byte) error {
 		return ErrDamaged
 	}
 	score := math.Float64frombits(binary.BigEndian.Uint64(value))
-	if math.IsNaN(score) || score == 0 && math.Signbit(score) {
+	if math.IsNaN(score) {
 		return ErrDamaged
 	}
 	z.Set(name, score)
