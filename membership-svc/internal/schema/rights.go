@@ -85,8 +85,12 @@ func (b *beginning) putMembership(m *catalog.Membership) error { return b.roles(
 func (b *beginning) putDefaultACL(d *catalog.DefaultACL) error { return b.roles(d.Grants, d.Role) }
 
 func (b *beginning) putACL(a *catalog.ACL) error {
-	if c := b.s.Catalog.Collection(a.Object.ID); c != nil && a.Object.Column != 0 && c.Engine.Has(catalog.Objects) {
-		return c.RefuseForObjects("column privileges")
+	if a.Object.Column != 0 {
+		for _, c := range b.s.Catalog.Collections() {
+			if c.Object().ID == a.Object.ID && c.Engine.Has(catalog.Objects) {
+				return c.RefuseForObjects("column privileges")
+			}
+		}
 	}
 	return b.roles(a.Grants)
 }

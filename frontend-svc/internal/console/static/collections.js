@@ -40,10 +40,12 @@ function browser(c, signal) {
   const failed = error => fill(content, problem(error));
   select('SELECT pg_size_pretty(pg_total_relation_size($1::text::regclass)) AS size', {params: [qualified(c)], signal})
     .then(([row]) => fill(size, row.size), () => {}); // the rows tell what is wrong
-  if (!c.key?.length) {
-    query(`SELECT * FROM ${qualified(c)} LIMIT ${pageSize}`, {signal}).then(({results: [r]}) => fill(content,
+  const keyspace = c.kind === 'keyspace'; // what its keys hold may be huge
+  if (keyspace || !c.key?.length) {
+    query(`SELECT ${keyspace ? 'key, kind, expires' : '*'} FROM ${qualified(c)} LIMIT ${pageSize}`, {signal}).then(({results: [r]}) => fill(content,
       table('Rows', r.columns, r.rows),
-      h('footer.muted', `Up to ${pageSize} rows. Without a primary key they are changed by SQL.`)), failed);
+      h('footer.muted', keyspace ? `Up to ${pageSize} keys. They are read and changed by SQL, or by a client for Redis.` :
+        `Up to ${pageSize} rows. Without a primary key they are changed by SQL.`)), failed);
     return card(title(c), size, content);
   }
 

@@ -286,7 +286,7 @@ components:
       properties:
         schema: {type: string}
         name: {type: string}
-        kind: {enum: [table, document, key_value]}
+        kind: {enum: [table, document, key_value, keyspace]}
         key: *strings
     Problem:
       type: object
