@@ -1,0 +1,98 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"nodedb.internal/services/keyspace/script"
+)
+
+func init() {
+	keys := KeySpec{More: counted(2)}
+	register("scripting", []Spec{
+		{Name: "eval", Arity: -3, Does: Scripted | Signals, Keys: keys, Run: eval, Summary: "Runs a Lua script as one unit."},
+		{Name: "eval_ro", Arity: -3, Does: Reads, Keys: keys, Run: eval, Summary: "Runs a Lua script that only reads."},
+	})
+}
+
+// maxScriptWrites bounds the bytes of a script's writing commands, which are kept until it has ended.
+const maxScriptWrites = 256 << 20
+
+var errScriptWrites = fmt.Sprintf("ERR the script writes more than %d MiB, so it was ended and nothing was done", maxScriptWrites>>20)
+
+func eval(c *Call) {
+	n, ok := c.integer(2)
+	switch {
+	case !ok:
+		return
+	case n > int64(len(c.Args)-3):
+		c.Error("ERR Number of keys can't be greater than number of args")
+		return
+	case n < 0:
+		c.Error("ERR Number of keys can't be negative")
+		return
+	}
+	p, err := script.Compile(c.Args[1])
+	if err != nil {
+		c.Error(err.Error())
+		return
+	}
+	readOnly := c.spec.Does&Scripted == 0
+	if readOnly && p.Declared && !p.NoWrites {
+		c.Error("ERR Can not execute a script with write flag using *_ro command.")
+		return
+	}
+	s := scripted{call: c, readOnly: readOnly || p.NoWrites}
+	if err := p.Run(&c.Writer, s.do, c.Args[3:3+n], c.Args[3+n:]); err != nil && !errors.Is(err, script.ErrStopped) {
+		c.Undo(err.Error())
+	}
+}
+
+// scripted carries out the commands of a script.
+type scripted struct {
+	call     *Call
+	readOnly bool
+	written  int
+}
+
+func (s *scripted) do(args [][]byte) bool {
+	c := s.call
+	switch spec := Lookup(args[0]); {
+	case spec == nil || spec.Does&Internal != 0:
+		c.Error(unknownToScripts(args[0]))
+	case !spec.Fits(len(args)):
+		c.Error("ERR Wrong number of args calling Redis command from script")
+	case spec.Group == "scripting":
+		c.Error(errNotScripted)
+	case spec.Does&Writes == 0:
+		c.Nested(args)
+	case s.readOnly:
+		c.Error("ERR Write commands are not allowed from read-only scripts.")
+	default:
+		for _, a := range args {
+			s.written += len(a) + 16
+		}
+		if s.written > maxScriptWrites {
+			c.Undo(errScriptWrites)
+		} else {
+			c.Nested(args)
+		}
+	}
+	return !c.Stopped()
+}
+
+const errNotScripted = "ERR This Redis command is not allowed from script"
+
+// unknownToScripts returns the error reply for a command that no table has: it may be the door's.
+func unknownToScripts(command []byte) string {
+	switch name := strings.ToLower(string(command[:min(len(command), 32)])); name {
+	case "auth", "hello", "quit", "reset", "client", "config", "acl", "debug", "monitor", "save", "bgsave", "shutdown", "wait",
+		"multi", "exec", "discard", "watch", "unwatch", "script", "evalsha", "evalsha_ro", "function", "fcall", "fcall_ro",
+		"subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe":
+		return errNotScripted
+	case "select", "info", "command", "flushall", "swapdb", "move":
+		return "ERR '" + name + "' is not supported in scripts"
+	}
+	return "ERR Unknown Redis command called from script"
+}

@@ -1,0 +1,369 @@
+package script
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/yuin/gopher-lua/ast"
+	"github.com/yuin/gopher-lua/parse"
+)
+
+const (
+	maxSource = 8 << 20
+	maxTokens = 128 << 10 // the parser may take half a KiB for each
+	maxLocals = 200       // of a function, at one time
+	maxCells  = 60        // variables of other functions that one uses
+	nodeSize  = 128       // about the bytes of a compiled expression or statement
+)
+
+// chunk is what was compiled at once.
+type chunk struct{ size int }
+
+// proto is the code of a function. It does not change, and is shared by all who run its script.
+type proto struct {
+	chunk    *chunk
+	params   []*variable
+	variadic bool
+	slots    int
+	// height is about how many of Go's frames a call needs.
+	height int
+	// captures say where a new closure finds its cells.
+	captures []capture
+	body     stmt
+}
+
+// variable is a local one. Its slot has a *cell if it is captured, which is known only behind its scope.
+type variable struct {
+	name     string
+	slot     int
+	captured bool
+}
+
+// capture is a variable of an outer function: a local one of the next, or else one of that's cells.
+type capture struct {
+	*variable
+	cell int // -1: local
+}
+
+// stmt runs a statement. The stack ends with the frame's slots before it, and has behind them afterwards
+// only what is returned, or the function and the arguments of a tail call.
+type stmt func(*machine) flow
+
+type flow uint8
+
+const (
+	goesOn flow = iota
+	breaks
+	returns
+	tailCalls
+)
+
+// compiler compiles one function. It panics with a *parse.Error.
+type compiler struct {
+	*proto
+	outer   *compiler
+	visible []*variable
+	around  int // variables of outer functions
+	loops   int
+	// nesting counts the nodes above the present one; floor those above the function.
+	nesting, floor int
+}
+
+func compile(source []byte, name string) (f *function, err error) {
+	defer func() {
+		r := recover()
+		if e, ok := r.(*parse.Error); ok {
+			err = syntaxError(e, source, name)
+		} else if r != nil {
+			panic(r)
+		}
+	}()
+	if len(source) > maxSource || len(source) > maxTokens && countTokens(source) > maxTokens {
+		return nil, fmt.Errorf("%s: a script may have at most %d MiB and %d tokens", name, maxSource>>20, maxTokens)
+	}
+	stmts, err := parse.Parse(bytes.NewReader(source), name)
+	if e, ok := errors.AsType[*parse.Error](err); ok {
+		return nil, syntaxError(e, source, name)
+	} else if err != nil {
+		return nil, err
+	}
+	c := &compiler{proto: &proto{chunk: &chunk{size: 1024 + 2*len(source)}, variadic: true}}
+	c.body = c.block(stmts)
+	return &function{proto: c.proto}, nil
+}
+
+func countTokens(source []byte) (n int) {
+	scanner, lexer := parse.NewScanner(bytes.NewReader(source), ""), new(parse.Lexer)
+	for ; n <= maxTokens; n++ {
+		if t, err := scanner.Scan(lexer); err != nil || t.Type == parse.EOF {
+			break
+		}
+	}
+	return n
+}
+
+func syntaxError(e *parse.Error, source []byte, name string) error {
+	line, near, text := e.Pos.Line, e.Token, e.Message
+	if line == parse.EOF {
+		line, near = 1+bytes.Count(source, []byte{'\n'}), "<eof>"
+	}
+	if text == "syntax error" {
+		text = "unexpected symbol"
+	}
+	if near != "" {
+		text += " near '" + near[:min(len(near), 80)] + "'"
+	}
+	return fmt.Errorf("%s:%d: %s", name, line, text)
+}
+
+func refuse(at ast.PositionHolder, text string) {
+	panic(&parse.Error{Pos: ast.Position{Line: at.Line()}, Message: text})
+}
+
+// descend begins a node, and ascend ends it.
+func (c *compiler) descend(at ast.PositionHolder) {
+	if c.nesting++; c.nesting > maxNesting {
+		refuse(at, "chunk has too many syntax levels")
+	}
+	c.height = max(c.height, 2*(c.nesting-c.floor)+2)
+	c.chunk.size += nodeSize
+}
+
+func (c *compiler) ascend() { c.nesting-- }
+
+func (c *compiler) declare(at ast.PositionHolder, names ...string) []*variable {
+	first := len(c.visible)
+	if first+len(names) > maxLocals || c.around > 4*maxLocals {
+		refuse(at, fmt.Sprintf("function has more than %d local variables", maxLocals))
+	}
+	for _, name := range names {
+		c.visible = append(c.visible, &variable{name: name, slot: len(c.visible)})
+	}
+	c.slots = max(c.slots, len(c.visible))
+	c.chunk.size += len(names) * nodeSize
+	return slices.Clone(c.visible[first:])
+}
+
+// leave ends the scope of all variables but the first n.
+func (c *compiler) leave(n int) { c.visible = c.visible[:n] }
+
+// resolve finds a variable; it is nil for a global one.
+func (c *compiler) resolve(e *ast.IdentExpr) capture {
+	for _, v := range slices.Backward(c.visible) {
+		if v.name == e.Value {
+			return capture{v, -1}
+		}
+	}
+	if i := slices.IndexFunc(c.captures, func(v capture) bool { return v.name == e.Value }); i >= 0 {
+		return capture{c.captures[i].variable, i}
+	}
+	if c.outer == nil {
+		return capture{}
+	}
+	from := c.outer.resolve(e)
+	if from.variable == nil {
+		return from
+	}
+	if len(c.captures) == maxCells {
+		refuse(e, fmt.Sprintf("function has more than %d upvalues", maxCells))
+	}
+	from.captured, c.captures = true, append(c.captures, from)
+	return capture{from.variable, len(c.captures) - 1}
+}
+
+// declare begins the life of a variable: closures that have an earlier one keep that.
+func (m *machine) declare(v *variable, x value) {
+	if v.captured {
+		m.charge(cellSize)
+		x = &cell{x}
+	}
+	m.stack[m.base+v.slot] = x
+}
+
+// declareAll gives variables the values from at on, and takes those off the stack.
+func (m *machine) declareAll(vars []*variable, at int) {
+	m.resize(at + len(vars))
+	for i, v := range vars {
+		m.declare(v, m.stack[at+i])
+	}
+	m.stack = m.stack[:at]
+}
+
+func (c *compiler) block(stmts []ast.Stmt) stmt {
+	defer c.leave(len(c.visible))
+	return c.sequence(stmts)
+}
+
+// sequence is a block whose scope goes on.
+func (c *compiler) sequence(stmts []ast.Stmt) stmt {
+	all := make([]stmt, len(stmts))
+	for i, s := range stmts {
+		all[i] = c.stmt(s)
+	}
+	return func(m *machine) flow {
+		m.pause(1 + len(all))
+		for _, s := range all {
+			if how := s(m); how != goesOn {
+				return how
+			}
+		}
+		return goesOn
+	}
+}
+
+func (c *compiler) stmt(s ast.Stmt) stmt {
+	c.descend(s)
+	defer c.ascend()
+	switch s := s.(type) {
+	case *ast.LocalAssignStmt:
+		return c.local(s)
+	case *ast.AssignStmt:
+		return c.assign(s.Lhs, s.Rhs)
+	case *ast.FuncDefStmt:
+		return c.definition(s)
+	case *ast.FuncCallStmt:
+		call := c.expr(s.Expr)
+		return func(m *machine) flow { call(m); return goesOn }
+	case *ast.DoBlockStmt:
+		return c.block(s.Stmts)
+	case *ast.IfStmt:
+		return c.choice(s)
+	case *ast.WhileStmt:
+		return c.while(s)
+	case *ast.RepeatStmt:
+		return c.repeat(s)
+	case *ast.NumberForStmt:
+		return c.count(s)
+	case *ast.GenericForStmt:
+		return c.iterate(s)
+	case *ast.ReturnStmt:
+		return c.exit(s)
+	case *ast.BreakStmt:
+		if c.loops == 0 {
+			refuse(s, "no loop to break")
+		}
+		return func(*machine) flow { return breaks }
+	}
+	refuse(s, "Lua 5.1 has neither goto nor labels")
+	return nil
+}
+
+func (c *compiler) local(s *ast.LocalAssignStmt) stmt {
+	// Only "local function", which sees its own name, is given a last line by the parser.
+	if s.LastLine() != 0 {
+		v := c.declare(s, s.Names...)[0]
+		f := c.expr(s.Exprs[0])
+		return func(m *machine) flow {
+			m.declare(v, nil)
+			m.setLocal(v, f(m))
+			return goesOn
+		}
+	}
+	if len(s.Names) == 1 && len(s.Exprs) == 1 {
+		e := c.expr(s.Exprs[0])
+		v := c.declare(s, s.Names...)[0]
+		return func(m *machine) flow { m.declare(v, e(m)); return goesOn }
+	}
+	values := c.list(s.Exprs)
+	vars := c.declare(s, s.Names...)
+	return func(m *machine) flow {
+		at := len(m.stack)
+		values(m)
+		m.declareAll(vars, at)
+		return goesOn
+	}
+}
+
+func (m *machine) setLocal(v *variable, x value) {
+	if v.captured {
+		m.stack[m.base+v.slot].(*cell).v = x
+	} else {
+		m.stack[m.base+v.slot] = x
+	}
+}
+
+// target is what is assigned to. Unless it is a variable, it has a table and a key, which store is given.
+type target struct {
+	table, key expr
+	store      func(m *machine, table, key, v value)
+}
+
+func (c *compiler) target(e ast.Expr) target {
+	if e, ok := e.(*ast.AttrGetExpr); ok {
+		s := c.site(e, e.Object)
+		return target{c.expr(e.Object), c.expr(e.Key), func(m *machine, t, key, v value) { m.setIndex(t, key, v, s) }}
+	}
+	c.chunk.size += nodeSize
+	switch v, line := c.resolve(e.(*ast.IdentExpr)), e.Line(); {
+	case v.variable == nil:
+		return target{store: func(m *machine, _, _, _ value) { m.failAt(line, errReadOnly) }}
+	case v.cell < 0:
+		return target{store: func(m *machine, _, _, x value) { m.setLocal(v.variable, x) }}
+	default:
+		return target{store: func(m *machine, _, _, x value) { m.cells[v.cell].v = x }}
+	}
+}
+
+func (c *compiler) assign(left, right []ast.Expr) stmt {
+	if len(left) > maxLocals {
+		refuse(left[0], fmt.Sprintf("more than %d variables in assignment", maxLocals))
+	}
+	targets := make([]target, len(left))
+	for i, e := range left {
+		targets[i] = c.target(e)
+	}
+	if len(left) == 1 && len(right) == 1 && targets[0].table == nil {
+		store, e := targets[0].store, c.expr(right[0])
+		return func(m *machine) flow { store(m, nil, nil, e(m)); return goesOn }
+	}
+	values := c.list(right)
+	return func(m *machine) flow {
+		at := len(m.stack)
+		for _, t := range targets {
+			if t.table == nil {
+				m.stack = append(m.stack, nil, nil)
+			} else {
+				m.push(t.table(m))
+				m.push(t.key(m))
+			}
+		}
+		first := len(m.stack)
+		values(m)
+		m.resize(first + len(targets))
+		for i, t := range slices.Backward(targets) {
+			t.store(m, m.stack[at+2*i], m.stack[at+2*i+1], m.stack[first+i])
+		}
+		m.stack = m.stack[:at]
+		return goesOn
+	}
+}
+
+func (c *compiler) definition(s *ast.FuncDefStmt) stmt {
+	name := s.Name.Func
+	if name == nil {
+		name = &ast.AttrGetExpr{Object: s.Name.Receiver, Key: &ast.StringExpr{Value: s.Name.Method}}
+		name.SetLine(s.Line())
+		s.Func.ParList.Names = slices.Insert(s.Func.ParList.Names, 0, "self")
+	}
+	return c.assign([]ast.Expr{name}, []ast.Expr{s.Func})
+}
+
+func (c *compiler) exit(s *ast.ReturnStmt) stmt {
+	if len(s.Exprs) == 1 {
+		if e, ok := s.Exprs[0].(*ast.FuncCallExpr); ok && !e.AdjustRet {
+			prepare, s := c.callee(e)
+			return func(m *machine) flow {
+				at := len(m.stack)
+				if prepare(m); m.callable(at, s).proto != nil {
+					return tailCalls
+				}
+				m.call(at, s)
+				return returns
+			}
+		}
+	}
+	values := c.list(s.Exprs)
+	return func(m *machine) flow { values(m); return returns }
+}

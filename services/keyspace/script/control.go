@@ -1,0 +1,123 @@
+package script
+
+import "github.com/yuin/gopher-lua/ast"
+
+// choice compiles if with all its elseifs, which the parser nests.
+func (c *compiler) choice(s *ast.IfStmt) stmt {
+	var conditions []expr
+	var branches []stmt
+	rest := []ast.Stmt{s}
+	for len(rest) == 1 {
+		s, ok := rest[0].(*ast.IfStmt)
+		if !ok {
+			break
+		}
+		conditions, branches, rest = append(conditions, c.expr(s.Condition)), append(branches, c.block(s.Then)), s.Else
+	}
+	otherwise := c.block(rest)
+	return func(m *machine) flow {
+		for i, condition := range conditions {
+			if truthy(condition(m)) {
+				return branches[i](m)
+			}
+		}
+		return otherwise(m)
+	}
+}
+
+// loop compiles the body of one; its caller ends the scope.
+func (c *compiler) loop(stmts []ast.Stmt) stmt {
+	c.loops++
+	body := c.sequence(stmts)
+	c.loops--
+	return body
+}
+
+// behindLoop returns how it goes on behind a loop whose body has not.
+func behindLoop(how flow) flow {
+	if how == breaks {
+		return goesOn
+	}
+	return how
+}
+
+func (c *compiler) while(s *ast.WhileStmt) stmt {
+	defer c.leave(len(c.visible))
+	condition, body := c.expr(s.Condition), c.loop(s.Stmts)
+	return func(m *machine) flow {
+		for truthy(condition(m)) {
+			if how := body(m); how != goesOn {
+				return behindLoop(how)
+			}
+		}
+		return goesOn
+	}
+}
+
+func (c *compiler) repeat(s *ast.RepeatStmt) stmt {
+	defer c.leave(len(c.visible))
+	body, condition := c.loop(s.Stmts), c.expr(s.Condition)
+	return func(m *machine) flow {
+		for {
+			if how := body(m); how != goesOn || truthy(condition(m)) {
+				return behindLoop(how)
+			}
+		}
+	}
+}
+
+// count compiles the for with numbers.
+func (c *compiler) count(s *ast.NumberForStmt) stmt {
+	defer c.leave(len(c.visible))
+	line := s.Line()
+	bound := func(e ast.Expr, what string) func(*machine) float64 {
+		if e == nil {
+			return func(*machine) float64 { return 1 }
+		}
+		x := c.expr(e)
+		return func(m *machine) float64 {
+			f, ok := m.asNumber(x(m))
+			if !ok {
+				m.failAt(line, "'for' "+what+" must be a number")
+			}
+			return f
+		}
+	}
+	from, to, by := bound(s.Init, "initial value"), bound(s.Limit, "limit"), bound(s.Step, "step")
+	v := c.declare(s, s.Name)[0]
+	body := c.loop(s.Stmts)
+	return func(m *machine) flow {
+		for i, limit, step := from(m), to(m), by(m); step > 0 && i <= limit || step <= 0 && i >= limit; i += step {
+			m.declare(v, number(i))
+			if how := body(m); how != goesOn {
+				return behindLoop(how)
+			}
+		}
+		return goesOn
+	}
+}
+
+// iterate compiles the for with in.
+func (c *compiler) iterate(s *ast.GenericForStmt) stmt {
+	defer c.leave(len(c.visible))
+	values, where := c.list(s.Exprs), c.site(s)
+	state := c.declare(s, "(function)", "(state)", "(control)")
+	vars := c.declare(s, s.Names...)
+	body := c.loop(s.Stmts)
+	return func(m *machine) flow {
+		at, first := len(m.stack), m.base+state[0].slot
+		values(m)
+		for m.declareAll(state, at); ; {
+			m.stack = append(m.stack, m.stack[first:first+3]...)
+			if m.call(at, where); len(m.stack) == at || m.stack[at] == nil {
+				m.stack = m.stack[:at]
+				return goesOn
+			}
+			m.stack[first+2] = m.stack[at]
+			m.declareAll(vars, at)
+			if how := body(m); how != goesOn {
+				return behindLoop(how)
+			}
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package script
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// call is one of a library's function, which pushes its results. Arguments are counted from 0.
+type call struct {
+	*machine
+	self *function
+	args []value
+}
+
+// fields are those of a library: values, or func(call).
+type fields = map[string]any
+
+// globals and stringMeta do not change after init.
+var globals, stringMeta *table
+
+func init() {
+	text := library(stringLibrary())
+	stringMeta = library(fields{"__index": text})
+	all := baseLibrary()
+	maps.Copy(all, fields{
+		"string": text, "table": library(tableLibrary()), "math": library(mathLibrary()),
+		"redis": library(redisLibrary()), "cjson": library(jsonLibrary()), "cmsgpack": library(msgpackLibrary()),
+		"bit": library(bitLibrary()), "struct": library(structLibrary()),
+	})
+	globals = library(all)
+	globals.set("_G", globals)
+	globals.meta = library(fields{"__index": func(c call) { c.push(c.global(c.text(1), c.caller(1))) }})
+}
+
+func library(all fields) *table {
+	t := &table{frozen: true}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		v := all[name]
+		if f, ok := v.(func(call)); ok {
+			v = &function{name: name, native: f}
+		}
+		t.set(name, v)
+	}
+	return t
+}
+
+// caller returns the line that has called the library's function at level 1, the function with that line
+// at level 2, and so on; 0 if there is none.
+func (c call) caller(level int) int {
+	if level < 1 || level > len(c.callers) {
+		return 0
+	}
+	return c.callers[len(c.callers)-level]
+}
+
+func (c call) arg(i int) value {
+	if i < len(c.args) {
+		return c.args[i]
+	}
+	return nil
+}
+
+// check raises an error about an argument unless ok.
+func (c call) check(ok bool, i int, why string) {
+	if !ok {
+		c.fail("bad argument #%d to '%s' (%s)", i+1, c.self.name, why)
+	}
+}
+
+func (c call) expect(ok bool, i int, kind string) {
+	if ok {
+		return
+	}
+	got := "no value"
+	if i < len(c.args) {
+		got = typeName(c.args[i])
+	}
+	c.check(false, i, fmt.Sprintf("%s expected, got %s", kind, got))
+}
+
+func (c call) any(i int) value {
+	c.check(i < len(c.args), i, "value expected")
+	return c.args[i]
+}
+
+// text returns a string, and counts the work of reading it once.
+func (c call) text(i int) string {
+	s := c.peek(i)
+	c.spend(len(s) >> 4)
+	return s
+}
+
+// peek is text for who looks at a part only.
+func (c call) peek(i int) string {
+	s, ok := asString(c.arg(i))
+	c.expect(ok, i, "string")
+	return s
+}
+
+func (c call) number(i int) float64 {
+	f, ok := c.asNumber(c.arg(i))
+	c.expect(ok, i, "number")
+	return f
+}
+
+// integer returns one that is small enough to calculate with.
+func (c call) integer(i int) int { return int(max(-1<<53, min(truncate(c.number(i)), 1<<53))) }
+
+func (c call) integerOr(i, otherwise int) int {
+	if c.arg(i) == nil {
+		return otherwise
+	}
+	return c.integer(i)
+}
+
+func (c call) table(i int) *table {
+	t, ok := c.arg(i).(*table)
+	c.expect(ok, i, "table")
+	return t
+}
+
+// pushAll pushes several results.
+func (c call) pushAll(all ...value) { c.stack = append(c.stack, all...) }
+
+// part returns a copy of a part of a string, which would keep all of that alive, uncounted.
+func (m *machine) part(s string) value {
+	m.charge(len(s))
+	return strings.Clone(s)
+}
+
+func (m *machine) newString(b []byte) value {
+	m.grow(0, len(b))
+	return string(b)
+}
+
+func (m *machine) strings(all [][]byte) *table {
+	t := m.newTable(len(all))
+	for _, s := range all {
+		t.array = append(t.array, m.newString(s))
+	}
+	return t
+}

@@ -1,0 +1,185 @@
+package script
+
+import (
+	"math"
+	"strings"
+)
+
+// structLibrary is Roberto Ierusalimschy's (inf.puc-rio.br/~roberto/struct), on a little-endian machine
+// of 64 bits.
+func structLibrary() fields {
+	return fields{"pack": structPack, "unpack": structUnpack, "size": structSize}
+}
+
+// layout reads a format.
+type layout struct {
+	call
+	rest      string
+	bigEndian bool
+	alignment int
+	// Of the present field: its letter, its bytes, and those before it that align it.
+	letter        byte
+	size, padding int
+}
+
+func newLayout(c call) *layout { return &layout{call: c, rest: untilZero(c.text(0)), alignment: 1} }
+
+func (l *layout) digits(otherwise int) (n int) {
+	if l.rest == "" || !isDigit(l.rest[0]) {
+		return otherwise
+	}
+	for ; l.rest != "" && isDigit(l.rest[0]); l.rest = l.rest[1:] {
+		if n = 10*n + int(l.rest[0]-'0'); n > math.MaxInt32 {
+			l.fail("integral size overflow")
+		}
+	}
+	return n
+}
+
+// field goes to the next one, which follows so many bytes.
+func (l *layout) field(offset int) bool {
+	for l.rest != "" {
+		l.spend(4)
+		switch l.letter, l.rest = l.rest[0], l.rest[1:]; l.letter {
+		case 'b', 'B', 'x':
+			l.size = 1
+		case 'h', 'H':
+			l.size = 2
+		case 'f':
+			l.size = 4
+		case 'l', 'L', 'T', 'd':
+			l.size = 8
+		case 's':
+			l.size = 0
+		case 'c':
+			l.size = l.digits(1)
+		case 'i', 'I':
+			if l.size = l.digits(4); l.size > 32 {
+				l.fail("integral size %d is larger than limit of 32", l.size)
+			}
+		default:
+			l.control()
+			continue
+		}
+		if l.padding = 0; l.size > 0 && l.letter != 'c' {
+			l.padding = -offset & (min(l.size, l.alignment) - 1)
+		}
+		return true
+	}
+	return false
+}
+
+func (l *layout) control() {
+	switch l.letter {
+	case ' ':
+	case '<', '>':
+		l.bigEndian = l.letter == '>'
+	case '!':
+		if l.alignment = l.digits(8); l.alignment == 0 || l.alignment&(l.alignment-1) != 0 {
+			l.fail("alignment %d is not a power of 2", l.alignment)
+		}
+	default:
+		l.check(false, 0, "invalid format option '"+string(l.letter)+"'")
+	}
+}
+
+// shift returns the place of byte i of the present field in a number, in bits.
+func (l *layout) shift(i int) int {
+	if l.bigEndian {
+		i = l.size - 1 - i
+	}
+	return 8 * i
+}
+
+func structPack(c call) {
+	var buf []byte
+	for l, i := newLayout(c), 1; l.field(len(buf)); i++ {
+		c.grow(len(buf), l.padding+8)
+		buf = append(buf, make([]byte, l.padding)...)
+		var n uint64
+		switch l.letter {
+		case 'x':
+			i--
+		case 's':
+			buf = append(c.add(buf, c.text(i)), 0)
+			continue
+		case 'c':
+			s := c.text(i)
+			if c.check(len(s) >= l.size, i+1, "string too short"); l.size > 0 {
+				s = s[:l.size]
+			}
+			buf = c.add(buf, s)
+			continue
+		case 'f':
+			n = uint64(math.Float32bits(float32(c.number(i))))
+		case 'd':
+			n = math.Float64bits(c.number(i))
+		default:
+			n = unsigned(c.number(i))
+		}
+		for b := range l.size {
+			buf = append(buf, byte(n>>l.shift(b)))
+		}
+	}
+	c.push(string(buf))
+}
+
+func structUnpack(c call) {
+	l, data, at, first := newLayout(c), c.peek(1), c.integerOr(2, 1)-1, len(c.stack)
+	c.check(at >= 0, 2, "offset must be 1 or greater")
+	for ; l.field(at); at += l.size {
+		if len(c.stack)-first >= maxResults {
+			c.fail("stack overflow (too many results)")
+		}
+		if l.letter == 'c' && l.size == 0 { // the value before is its length
+			length, ok := c.asNumber(c.result(max(first, len(c.stack)-1)))
+			if !ok {
+				c.fail("format 'c0' needs a previous size")
+			}
+			l.size = int(min(unsigned(length), math.MaxInt32))
+		}
+		at += l.padding
+		c.check(at+l.size <= len(data), 1, "data string too short")
+		switch l.letter {
+		case 'x':
+		case 'c':
+			c.push(c.part(data[at : at+l.size]))
+		case 's':
+			s, _, found := strings.Cut(data[at:], "\x00")
+			if l.size = len(s) + 1; !found {
+				c.spend(len(s))
+				c.fail("unfinished string in data")
+			}
+			c.push(c.part(s))
+		default:
+			c.push(l.read(data[at:]))
+		}
+	}
+	c.push(integer(at + 1))
+}
+
+// read returns the present field, which is a number.
+func (l *layout) read(data string) float64 {
+	var n uint64
+	for b := range l.size {
+		n |= uint64(data[b]) << l.shift(b)
+	}
+	switch unused := max(64-8*l.size, 0); l.letter {
+	case 'f':
+		return float64(math.Float32frombits(uint32(n)))
+	case 'd':
+		return math.Float64frombits(n)
+	case 'b', 'h', 'i', 'l':
+		return float64(int64(n<<unused) >> unused)
+	}
+	return float64(n)
+}
+
+func structSize(c call) {
+	size := 0
+	for l := newLayout(c); l.field(size); size += l.padding + l.size {
+		c.check(l.letter != 's', 0, "option 's' has no fixed size")
+		c.check(l.letter != 'c' || l.size > 0, 0, "option 'c0' has no fixed size")
+	}
+	c.push(integer(size))
+}
