@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"strconv"
@@ -58,7 +59,13 @@ func Unknown(args [][]byte) string {
 
 // UnknownSubcommand returns the error reply for a second argument that is no part of a command.
 func UnknownSubcommand(args [][]byte) string {
-	return fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.", args[1][:min(len(args[1]), 128)], strings.ToUpper(string(args[0])))
+	return fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.", upToZero(args[1][:min(len(args[1]), 128)]), strings.ToUpper(string(args[0])))
+}
+
+// upToZero is what Redis's errors show of an argument.
+func upToZero(arg []byte) []byte {
+	arg, _, _ = bytes.Cut(arg, []byte{0})
+	return arg
 }
 
 // WrongArity returns the error reply for too few or too many arguments. A subcommand is "xgroup|create".
@@ -156,6 +163,9 @@ func (c *Call) Block(timeout time.Duration, retry [][]byte) bool {
 func items[T object.Items](c *Call, key []byte) (t T, ok bool) {
 	o := c.DB.Get(key)
 	if o == nil {
+		if c.spec.Does&(Writes|Blocks) == 0 { // one that blocks would miss it again and again
+			c.DB.Notify(keyspace.MissEvents, "keymiss", key)
+		}
 		return t, true
 	}
 	if t, ok = o.Items.(T); !ok {
