@@ -25,10 +25,10 @@ func init() {
 		{Name: "keys", Arity: 2, Does: Reads | Sweeps, Run: matchKeys, Summary: "Returns all keys that fit a pattern."},
 		{Name: "randomkey", Arity: 1, Does: Reads | Sweeps, Run: randomKey, Summary: "Returns any key."},
 		{Name: "object", Arity: -2, Does: Reads, Keys: keyOfSubcommand, Run: tellObject, Summary: "Tells how Redis would keep a value."},
-		{Name: "move", Arity: 3, Run: unsupported, Summary: "Is not supported."},
-		{Name: "dump", Arity: 2, Run: unsupported, Summary: "Is not supported."},
-		{Name: "restore", Arity: -4, Run: unsupported, Summary: "Is not supported."},
-		{Name: "migrate", Arity: -6, Run: unsupported, Summary: "Is not supported."},
+		{Name: "move", Arity: 3, Keys: oneKey, Run: unsupported, Summary: "Is not supported."},
+		{Name: "dump", Arity: 2, Keys: oneKey, Run: unsupported, Summary: "Is not supported."},
+		{Name: "restore", Arity: -4, Keys: oneKey, Run: unsupported, Summary: "Is not supported."},
+		{Name: "migrate", Arity: -6, Keys: KeySpec{First: 3, Last: 3, Step: 1}, Run: unsupported, Summary: "Is not supported."},
 	})
 	register("server", []Spec{
 		{Name: "dbsize", Arity: 1, Does: Reads | Sweeps, Run: dbsize, Summary: "Counts the keys."},

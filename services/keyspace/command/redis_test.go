@@ -69,6 +69,11 @@ var notCompared = map[string]string{
 	"publish":  "a Scratch has no subscribers",
 	"spublish": "a Scratch has no subscribers",
 	"pubsub":   "a Scratch has no subscribers",
+	"move":     "not supported",
+	"swapdb":   "not supported",
+	"dump":     "not supported",
+	"restore":  "not supported",
+	"migrate":  "not supported",
 }
 
 func TestEveryCommandIsCompared(t *testing.T) {

@@ -75,7 +75,7 @@ func scanItems[T object.Items](c *Call) (t T, s Scan, ok bool) {
 	if !ok {
 		return t, s, false
 	}
-	if c.DB.Get(c.Args[1]) == nil {
+	if c.read(c.Args[1]) == nil {
 		c.scanned(len(c.Buf), 0, 0)
 		return t, s, false
 	}

@@ -147,6 +147,14 @@ func (c *Call) sortElements(o *object.Object) (elements []sortElement, ok bool) 
 		for _, v := range items.Values(object.Left, 0) {
 			elements = append(elements, sortElement{value: v})
 		}
+	case *object.Set:
+		for member := range items.Each {
+			elements = append(elements, sortElement{value: string(member)})
+		}
+	case *object.ZSet:
+		for s := range items.Range(0, items.Len(), false) {
+			elements = append(elements, sortElement{value: s.Member})
+		}
 	default:
 		c.Error(errWrongType)
 		return nil, false

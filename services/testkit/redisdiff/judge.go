@@ -34,6 +34,10 @@ func agree(c command, want, got reply) bool {
 		return sameGroups(want.items, got.items, 1)
 	case "hgetall":
 		return sameGroups(want.items, got.items, 2)
+	case "get":
+		// Redis's PFCOUNT notes its result in bytes 8 to 15 of a HyperLogLog.
+		w, g := want.text, got.text
+		return len(w) >= 16 && len(g) >= 16 && w[:4] == "HYLL" && w[:8] == g[:8] && w[16:] == g[16:]
 	case "ttl":
 		return want.text[0] != '-' && near(want.text, got.text, leeway/1000)
 	case "pttl":
