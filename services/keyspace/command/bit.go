@@ -103,14 +103,20 @@ func bitcount(c *Call) {
 	case len(c.Args) == 3 || len(c.Args) > 5:
 		c.Error(errSyntax)
 	default:
-		if first, last, ok := c.twoIntegers(2); ok && last < first && first < 0 {
-			c.Int(0)
-		} else if !ok {
-			return
-		} else if unit, ok := c.bitUnit(4); ok {
-			from, to := bitSpan(b, first, last, unit)
-			c.Count(countBits(b, from, to))
-		}
+		c.countSomeBits(b)
+	}
+}
+
+func (c *Call) countSomeBits(b []byte) {
+	first, last, ok := c.twoIntegers(2)
+	if !ok {
+		return
+	}
+	if last < first && first < 0 {
+		c.Int(0)
+	} else if unit, ok := c.bitUnit(4); ok {
+		from, to := bitSpan(b, first, last, unit)
+		c.Count(countBits(b, from, to))
 	}
 }
 

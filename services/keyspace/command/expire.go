@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"math"
 
 	"nodedb.internal/services/keyspace"
@@ -106,7 +107,8 @@ func (c *Call) expireOptions() (o expireOptions, ok bool) {
 		case Is(word, "lt"):
 			o.lt = true
 		default:
-			c.Error("ERR Unsupported option " + string(word))
+			word, _, _ = bytes.Cut(word, []byte{0})
+			c.Error("ERR Unsupported option " + string(bytes.TrimRight(word, "\r\n")))
 			return o, false
 		}
 	}

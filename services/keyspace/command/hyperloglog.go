@@ -49,8 +49,14 @@ func pfadd(c *Call) {
 		s = bytes.Clone(s)
 	}
 	changed := o == nil
+	var done sketchRegisters // a sparse one is read anew for each value
 	for _, value := range c.Args[2:] {
-		raised, whole := s.raise(sketchRegister(value))
+		i, least := sketchRegister(value)
+		if done[i] >= least {
+			continue
+		}
+		done[i] = least
+		raised, whole := s.raise(i, least)
 		if !whole {
 			c.Error(errDamagedSketch)
 			return
@@ -83,7 +89,7 @@ func (c *Call) unite(r *sketchRegisters) (dense, ok bool) {
 	return dense, true
 }
 
-// pfcount does not note the count in the string, as Redis does: a read would become a write.
+// pfcount leaves the string alone, in which Redis notes the count: a read would become a write.
 func pfcount(c *Call) {
 	if o := c.DB.Get(c.Args[1]); o != nil && len(c.Args) == 2 {
 		if n, noted := sketch(o.Bytes).notedCount(); noted {

@@ -200,15 +200,6 @@ func ltrim(c *Call) {
 	}
 }
 
-// atLeast returns argument i. Whatever is wrong with that has the one reply.
-func (c *Call) atLeast(i int, least int64, reply string) (n int64, ok bool) {
-	if n, ok = parseInt(c.Args[i]); !ok || n < least {
-		c.Error(reply)
-		return 0, false
-	}
-	return n, true
-}
-
 // lposOptions has 0 for no bound, and a count of -1 if there is none.
 type lposOptions struct{ rank, count, maxlen int64 }
 
@@ -223,9 +214,9 @@ func (c *Call) lposOptions() (o lposOptions, ok bool) {
 				return o, false
 			}
 		case more && Is(word, "count"):
-			o.count, ok = c.atLeast(i+1, 0, "ERR COUNT can't be negative")
+			o.count, ok = c.notBelow(i+1, 0, "ERR COUNT can't be negative")
 		case more && Is(word, "maxlen"):
-			o.maxlen, ok = c.atLeast(i+1, 0, "ERR MAXLEN can't be negative")
+			o.maxlen, ok = c.notBelow(i+1, 0, "ERR MAXLEN can't be negative")
 		default:
 			c.Error(errSyntax)
 			return o, false

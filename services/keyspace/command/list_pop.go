@@ -73,7 +73,7 @@ func popList(at object.End) func(*Call) {
 			c.Error(WrongArity(c.spec.Name))
 			return
 		} else if len(c.Args) == 3 {
-			if count, ok = c.atLeast(2, 0, errPositive); !ok {
+			if count, ok = c.notBelow(2, 0, errPositive); !ok {
 				return
 			}
 		}
@@ -137,7 +137,7 @@ type lmpopOptions struct {
 
 // lmpopOptions reads them from the number of keys on.
 func (c *Call) lmpopOptions(at int) (o lmpopOptions, ok bool) {
-	n, ok := c.atLeast(at, 1, "ERR numkeys should be greater than 0")
+	n, ok := c.notBelow(at, 1, "ERR numkeys should be greater than 0")
 	if !ok {
 		return o, false
 	}
@@ -153,7 +153,7 @@ func (c *Call) lmpopOptions(at int) (o lmpopOptions, ok bool) {
 			c.Error(errSyntax)
 			return o, false
 		}
-		o.count, ok = c.atLeast(i+1, 1, "ERR count should be greater than 0")
+		o.count, ok = c.notBelow(i+1, 1, "ERR count should be greater than 0")
 	}
 	return o, ok
 }
