@@ -43,6 +43,17 @@ func (c *caller) send(args ...string) string {
 
 func (c *caller) say(line string) string { return c.send(strings.Fields(line)...) }
 
+// roomy notes whether it was asked for room.
+type roomy struct {
+	command.DB
+	asked bool
+}
+
+func (r *roomy) Room([]byte) error {
+	r.asked = true
+	return nil
+}
+
 // A shard stores what it is told has changed, and a door repeats what is said not to write.
 func TestChangesAreDeclared(t *testing.T) {
 	c, commands, dumps := newCaller(), redisdiff.Samples(12), map[string][]byte{}
@@ -52,6 +63,8 @@ func TestChangesAreDeclared(t *testing.T) {
 		if s == nil || s.Does&command.Scripted != 0 {
 			continue
 		}
+		db := &roomy{DB: &c.db}
+		c.DB = db
 		c.send(args...)
 		for key, f := range c.db.Keys {
 			var dump []byte
@@ -65,8 +78,8 @@ func TestChangesAreDeclared(t *testing.T) {
 				t.Fatalf("%q changes %q, and does not tell", args, key)
 			case f.Changed && s.Does&command.Writes == 0:
 				t.Fatalf("%q changes %q, and is said to read", args, key)
-			case dump != nil && dumps[key] == nil && s.Does&command.Grows == 0:
-				t.Fatalf("%q makes %q, and is not said to grow", args, key)
+			case dump != nil && dumps[key] == nil && !db.asked:
+				t.Fatalf("%q makes %q, and does not ask for room", args, key)
 			}
 			if f.Changed = false; dump == nil || f.Object.Expires != 0 && f.Object.Expires < c.db.Time {
 				delete(c.db.Keys, key)
