@@ -8,9 +8,14 @@ import (
 	"nodedb.internal/services/telemetry"
 )
 
-// queryShare is the part of a process's memory that its queries may keep unless a
+// MemoryShare is the part of a process's memory that its queries may keep, and its keyspaces, unless a
 // setting says otherwise. The rest is for caches, transactions and the collector.
-const queryShare = 4
+func MemoryShare() int64 {
+	if total, err := memory(); err == nil {
+		return int64(total / 4)
+	}
+	return 1 << 30
+}
 
 // memory returns the bytes that the process may use: its control group's limit, or
 // what the machine has.
@@ -20,10 +25,7 @@ var memory = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 // memory that there is.
 func newQueryMemory(limit int64, metrics prometheus.Registerer) *exec.Pool {
 	if limit == 0 {
-		limit = 1 << 30
-		if total, err := memory(); err == nil {
-			limit = int64(total / queryShare)
-		}
+		limit = MemoryShare()
 	}
 	p := exec.NewPool(limit)
 	telemetry.Queue(metrics, "query_bytes", p.Used, &p.Refused)

@@ -39,27 +39,40 @@ func (g *Group) Follow(ctx context.Context) error {
 // Confirm returns nil if this member led the group at some moment after the
 // call, and all that was committed when the call began is applied: what the
 // state machine holds then may be read as the newest.
-//
-// A sole voter need ask nobody. Of several a quorum must say that it is in this
-// member's term still; see package raftnet.
 func (g *Group) Confirm(ctx context.Context) error {
-	leading, term := g.Leadership()
-	if !leading {
-		return g.notProposed(raft.ErrNotLeader)
-	}
-	commit := g.raft.CommitIndex()
-	if !g.sole() {
-		switch confirmed, _, err := g.trans.Confirm(ctx); {
-		case err != nil && ctx.Err() != nil:
-			return context.Cause(ctx) // nothing was proposed: no outcome is unknown
-		case err != nil:
-			return g.notProposed(err)
-		case confirmed != term:
-			return g.notProposed(raft.ErrNotLeader)
-		}
-		if again, now := g.Leadership(); !again || now != term {
-			return g.notProposed(raft.ErrNotLeader)
-		}
+	commit, err := g.confirm(ctx)
+	if err != nil {
+		return err
 	}
 	return g.machine.await(ctx, commit, g.cfg.Log, g.raft.CommitIndex)
+}
+
+// Leads is Confirm for who knows what was committed, and need not wait for the state machine.
+func (g *Group) Leads(ctx context.Context) error {
+	_, err := g.confirm(ctx)
+	return err
+}
+
+// confirm returns what was committed when the call began. A sole voter need ask nobody. Of several a
+// quorum must say that it is in this member's term still; see package raftnet.
+func (g *Group) confirm(ctx context.Context) (commit uint64, err error) {
+	leading, term := g.Leadership()
+	if !leading {
+		return 0, g.notProposed(raft.ErrNotLeader)
+	}
+	if commit = g.raft.CommitIndex(); g.sole() {
+		return commit, nil
+	}
+	switch confirmed, _, err := g.trans.Confirm(ctx); {
+	case err != nil && ctx.Err() != nil:
+		return 0, context.Cause(ctx) // nothing was proposed: no outcome is unknown
+	case err != nil:
+		return 0, g.notProposed(err)
+	case confirmed != term:
+		return 0, g.notProposed(raft.ErrNotLeader)
+	}
+	if again, now := g.Leadership(); !again || now != term {
+		return 0, g.notProposed(raft.ErrNotLeader)
+	}
+	return commit, nil
 }

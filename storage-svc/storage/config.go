@@ -12,6 +12,7 @@ import (
 // Config tunes a storage process.
 type Config struct {
 	CacheBytes    config.Size   // of blocks of the state
+	KeyMemory     config.Size   // of keyspaces; 0: a quarter of what there is
 	SegmentBytes  config.Size   // of the log; 0 chooses by the size of the disk
 	ReserveBytes  config.Size   // free disk space below which writes are refused
 	SnapshotBytes config.Size   // of a shard's log, at which it is cut
@@ -51,6 +52,7 @@ func DefaultConfig() Config {
 // Configure registers the settings.
 func (c *Config) Configure(set *config.Set) {
 	set.Size(&c.CacheBytes, "storage-cache", "memory for blocks of stored data")
+	set.Size(&c.KeyMemory, "kv-memory", "memory for the keys of Redis's clients; the others are read from disk. 0: a quarter of what there is")
 	set.Size(&c.SegmentBytes, "log-segment", "size of a log segment; 0 chooses by the size of the disk")
 	set.Size(&c.ReserveBytes, "disk-reserve", "free disk space below which writes are refused; 0: the least of 2 GiB and a tenth of the disk")
 	set.Size(&c.SnapshotBytes, "log-per-shard", "size of a shard's log at which it is cut")
@@ -74,6 +76,8 @@ func (c *Config) Validate() error {
 	switch {
 	case c.CacheBytes < 1<<20:
 		return errors.New("storage-cache must be at least 1MiB")
+	case c.KeyMemory != 0 && c.KeyMemory < 16<<10:
+		return errors.New("kv-memory must be at least 16KiB")
 	case c.SnapshotBytes < 64<<10:
 		return errors.New("log-per-shard must be at least 64KiB")
 	case c.CollectEvery < time.Second:

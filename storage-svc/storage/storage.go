@@ -3,6 +3,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ import (
 	"nodedb.internal/storage-svc/internal/api"
 	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine/engines"
+	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/host"
 	"nodedb.internal/storage-svc/internal/shard"
 	"nodedb.internal/storage-svc/internal/state"
@@ -63,6 +65,7 @@ type Service struct {
 	detector *shard.Detector
 	network  *raftnet.Network // nil in a process alone
 	memory   *exec.Pool
+	keys     *keyspace.Memory
 	lives    func(node string) bool // nil in a process alone
 	marker   host.Marker
 	leads    *host.Announcer // nil in a process alone
@@ -95,6 +98,8 @@ func (s *Service) Build(env *process.Env) error {
 	}
 	s.node, s.dir, s.log, s.fatal = env.Node(), filepath.Join(env.DataDir(), Directory), env.Logger(), env.Fatal
 	s.network, s.memory = env.Raft(), env.QueryMemory()
+	s.keys = keyspace.NewMemory(cmp.Or(int64(s.cfg.KeyMemory), process.MemoryShare()))
+	telemetry.Queue(env.Metrics(), "storage_key_bytes", s.keys.Used, nil)
 	if d := env.Liveness(); d != nil {
 		s.lives = func(node string) bool {
 			seems := d.State(node)
@@ -217,9 +222,9 @@ func (s *Service) openShards(ctx context.Context) error {
 			Network: s.network, Oracle: s.oracle, Peers: s.api, Catalog: s.catalog, Tables: &engines.Tables{}, Detector: s.detector,
 			Surveys: shard.NewTurn(),
 			Behind:  behind.NewBudget(behind.DefaultBytes),
-			Memory:  s.memory,
-			Space:   func() error { return diskFull(wal) },
-			Logger:  s.log, Metrics: s.metrics, Fatal: s.fatal, Lives: s.lives, Led: led, Config: s.cfg.shards(),
+			Memory:  s.memory, KeyMemory: s.keys,
+			Space:  func() error { return diskFull(wal) },
+			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, Lives: s.lives, Led: led, Config: s.cfg.shards(),
 		},
 	})
 	if err := h.Open(ctx); err != nil {

@@ -23,6 +23,8 @@ type Call struct {
 	// Args begin with the name. They are good until the command ends, and must not be changed.
 	Args [][]byte
 
+	// Took tells that a command has removed what it replied with.
+	Took bool
 	// Of a command that has blocked: see keyspace.Outcome.
 	Retry   []byte
 	Timeout time.Duration

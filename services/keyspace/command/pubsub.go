@@ -16,6 +16,10 @@ func init() {
 }
 
 func publish(c *Call) {
+	if len(c.Args[1]) > keyspace.MaxKey {
+		c.Error("ERR the name of the channel is too long")
+		return
+	}
 	c.Count(c.DB.Publish(keyspace.Message{Sharded: c.spec.Name == "spublish", Channel: c.Args[1], Payload: c.Args[2]}))
 }
 

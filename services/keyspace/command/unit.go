@@ -47,6 +47,14 @@ func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
 	return n, err
 }
 
+// Release lets go of the commands, their replies and the DB.
+func (c *Call) Release() {
+	if cap(c.args) > 1024 || cap(c.keys) > 1024 || cap(c.Retry) > 1024 {
+		c.args, c.keys, c.Retry = nil, nil, nil
+	}
+	c.Buf, c.DB, c.Args = nil, nil, nil
+}
+
 // next makes the first of some commands the call's.
 func (c *Call) next(commands []byte) (rest []byte, err error) {
 	if c.args, rest, err = keyspace.NextCommand(commands, c.args[:0]); err != nil {
@@ -125,6 +133,7 @@ func (c *Call) run() {
 			return
 		}
 	}
+	c.Took = c.Took || s.Does&(Reads|Removes) == Reads|Removes
 	s.Run(c)
 }
 

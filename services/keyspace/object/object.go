@@ -101,8 +101,11 @@ func (o *Object) Append(dst []byte) []byte {
 	return appendElements(dst, o.Items)
 }
 
-func (o *Object) appendHead(dst []byte) []byte {
-	return binary.AppendVarint(append(dst, byte(o.Kind())), o.Expires)
+func (o *Object) appendHead(dst []byte) []byte { return AppendHead(dst, o.Kind(), o.Expires) }
+
+// AppendHead appends what a piece begins with.
+func AppendHead(dst []byte, k Kind, expires int64) []byte {
+	return binary.AppendVarint(append(dst, byte(k)), expires)
 }
 
 func appendElements(dst []byte, items Items) []byte {

@@ -105,6 +105,7 @@ func (a *API) Queues(r prometheus.Registerer, m *shard.Metrics) {
 	telemetry.Queue(r, "storage_proposals", sum((*shard.Shard).Proposed), nil)
 	telemetry.Queue(r, "storage_write_bytes", sum((*shard.Shard).Queued), &m.Full)
 	telemetry.Queue(r, "storage_transactions", sum((*shard.Shard).Transactions), nil)
+	telemetry.Queue(r, "storage_key_waits", m.Parked.Load, nil)
 	telemetry.Queue(r, "storage_lock_waits", m.Waiting.Load, nil)
 }
 

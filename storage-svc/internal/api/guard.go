@@ -95,6 +95,8 @@ func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About)
 	unmet := rights.Unmet(snap, role, by.Needs)
 	switch {
 	case unmet != nil:
+	case (role == nil || !role.Superuser) && a.NeedsAll&^named(by.Needs, a.Table) != 0:
+		unmet = &plan.Need{Table: a.Table, Privileges: a.NeedsAll}
 	case a.Open || by.Upkeep && a.Needs != 0:
 		return nil
 	case (role == nil || !role.Superuser) && !slices.ContainsFunc(by.Needs, func(n plan.Need) bool { return n.Serves(a) }):
@@ -112,4 +114,14 @@ func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About)
 		return dberr.New(dberr.SchemaChanged, "could not serialize access: a table was altered or dropped")
 	}
 	return security.Refusal(snap, unmet)
+}
+
+// named returns the privileges on all of a table that are each a need by itself.
+func named(needs []plan.Need, t plan.Table) (all catalog.Privileges) {
+	for _, n := range needs {
+		if n.Table.ID == t.ID && n.As == "" && n.Columns == nil && !n.AnyColumn && n.Privileges&(n.Privileges-1) == 0 {
+			all |= n.Privileges
+		}
+	}
+	return all
 }

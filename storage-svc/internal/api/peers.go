@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/wire"
 )
@@ -40,9 +41,14 @@ func (a *API) Resolve(ctx context.Context, o plan.Outcome) error {
 	return err
 }
 
-// ask sends op, which may be repeated, to the leader of the shard that owns a
-// vshard: to the one that was last heard of, then to the replicas in turn, until
-// one has answered or ctx ends.
+// Publish hands messages to the leader that has the feeds.
+func (a *API) Publish(ctx context.Context, messages []byte) error {
+	_, err := a.ask(ctx, keyspace.Home, &plan.Feed{Verb: plan.FeedPublish, Data: messages})
+	return err
+}
+
+// ask sends op to the leader of the shard that owns a vshard: to the one that was last heard of, then
+// to the replicas in turn, until one has answered or ctx ends. All but messages may come twice.
 func (a *API) ask(ctx context.Context, vshard uint16, op plan.Op) (*wire.ExecuteReply, error) {
 	for attempt := 0; ; attempt++ {
 		d := a.catalog.Current().ShardOf(vshard)
@@ -56,7 +62,7 @@ func (a *API) ask(ctx context.Context, vshard uint16, op plan.Op) (*wire.Execute
 			return reply, nil
 		}
 		hinted := a.leaders.refused(d.ID, node, err)
-		if ctx.Err() != nil || a.ctx.Err() != nil || !repeats(err) {
+		if ctx.Err() != nil || a.ctx.Err() != nil || !repeats(err) || op.Kind() == plan.KindFeed && dberr.CodeOf(err).Safety() != dberr.Safe {
 			return nil, err
 		}
 		if hinted && attempt < 2*len(d.Replicas) {

@@ -72,6 +72,8 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		return s.write(ctx, req, sink)
 	case *plan.BackfillIndex:
 		return s.backfill(ctx, req, op, sink)
+	case *plan.KeyspaceRun, *plan.KeyspaceAwait, *plan.KeyspaceGet, *plan.KeyspaceScan, *plan.KeyspaceLend, *plan.KeyspaceStore, *plan.Feed:
+		return s.keyspaces.execute(ctx, req, sink)
 	case *plan.Prepare:
 		return s.prepared.prepare(ctx, req, op)
 	case *plan.Commit:

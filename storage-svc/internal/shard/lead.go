@@ -114,11 +114,11 @@ func (ld *lead) lead(term uint64) error {
 	if err != nil || run == (state.Run{}) {
 		return err
 	}
-	ts, err := s.opts.Oracle.Fetch(ctx)
+	loaded, err := ld.load()
 	if err != nil {
 		return err
 	}
-	loaded, err := ld.load()
+	ts, err := s.opts.Oracle.Fetch(ctx)
 	if err != nil {
 		return err
 	}
@@ -132,6 +132,7 @@ func (ld *lead) lead(term uint64) error {
 	ld.adopt(loaded)
 	ld.ready = true
 	s.leases.beginRun()
+	s.keyspaces.clock.set(ts, true)
 	s.areas.sweep()
 	ld.changed()
 	if s.opts.Led != nil {
@@ -177,6 +178,7 @@ func (ld *lead) endRun() {
 	s := ld.s
 	lost := ld.errNotLeader()
 	s.proposer.endRun(lost)
+	s.keyspaces.endRun()
 	s.prepared.endRun()
 	s.areas.endRun()
 	s.locks.fail(lost)

@@ -9,13 +9,14 @@ import (
 // Metrics are what the shards of a process count.
 type Metrics struct {
 	Waiting atomic.Int64  // for row locks
+	Parked  atomic.Int64  // requests that wait for keys or messages
 	Full    atomic.Uint64 // how often too many writes were waiting
 
 	entries, commands, runsEnded, lockWaits, recovered, collected, sent, installed prometheus.Counter
 }
 
-// Waiting returns how many requests wait for row locks, of all shards of the process.
-func (s *Shard) Waiting() int64 { return s.metrics.Waiting.Load() }
+// Waiting returns how many requests wait for others, of all shards of the process.
+func (s *Shard) Waiting() int64 { return s.metrics.Waiting.Load() + s.metrics.Parked.Load() }
 
 // NewMetrics registers the counters; reg may be nil.
 func NewMetrics(reg prometheus.Registerer) *Metrics {

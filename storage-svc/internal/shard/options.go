@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine/engines"
+	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -22,13 +23,15 @@ type Oracle interface {
 	Fetch(ctx context.Context) (uint64, error)
 }
 
-// Peers asks other shards how a transaction ended.
+// Peers asks other shards.
 type Peers interface {
 	// Inquire asks the shard of the anchor. With wait it returns when the
 	// transaction is decided, or at the end of ctx.
 	Inquire(ctx context.Context, anchor uint16, id plan.TxnID, wait bool) (wire.Outcome, uint64, error)
 	// Resolve tells the shard of the first mark an outcome.
 	Resolve(ctx context.Context, o plan.Outcome) error
+	// Publish hands messages to the shard of keyspace.Home, at most once.
+	Publish(ctx context.Context, messages []byte) error
 }
 
 // Catalog gives the descriptors.
@@ -50,21 +53,22 @@ type Options struct {
 	// Founded: the state came out of a split, and the log begins behind it.
 	Founded bool
 	// Network reaches the other replicas; nil where there are none.
-	Network  *raftnet.Network
-	First    uint16 // its first vshard
-	DB       *state.Store
-	Log      *raftlog.Group
-	Oracle   Oracle
-	Peers    Peers
-	Catalog  Catalog
-	Tables   *engines.Tables
-	Detector *Detector
-	Surveys  Turn         // nil: tables are surveyed by ANALYZE only
-	Memory   *exec.Pool   // that reads keep rows in; nil is unlimited
-	Space    func() error // nil, or a DiskFull error while writes must be refused
-	Logger   *slog.Logger
-	Metrics  *Metrics
-	Fatal    func(error) // called when the process must end
+	Network   *raftnet.Network
+	First     uint16 // its first vshard
+	DB        *state.Store
+	Log       *raftlog.Group
+	Oracle    Oracle
+	Peers     Peers
+	Catalog   Catalog
+	Tables    *engines.Tables
+	Detector  *Detector
+	KeyMemory *keyspace.Memory // nil: the shard has a GiB of its own
+	Surveys   Turn             // nil: tables are surveyed by ANALYZE only
+	Memory    *exec.Pool       // that reads keep rows in; nil is unlimited
+	Space     func() error     // nil, or a DiskFull error while writes must be refused
+	Logger    *slog.Logger
+	Metrics   *Metrics
+	Fatal     func(error) // called when the process must end
 	// Behind is the memory for keys that are written behind; nil: the shard shares none.
 	Behind *behind.Budget
 	// Lives tells whether a node is not taken for gone. It must not wait; nil knows of none.

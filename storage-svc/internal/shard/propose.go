@@ -42,7 +42,7 @@ type proposer struct {
 	queued  int64      // bytes of queue
 	pending mvcc.Layer // what queue and flying write
 	key     []byte
-	// lastLen is how long the last entry was: the next gets as much memory at once.
+	// lastLen is about how long the longest of the last entries was: the next gets as much memory at once.
 	lastLen int
 	// lingering kicks the proposer for an entry that nobody waits for.
 	lingering *time.Timer
@@ -91,14 +91,22 @@ func (pr *proposer) open() (*entry, error) {
 			return e, nil
 		}
 	}
-	if pr.queued > maxQueued {
-		s.metrics.Full.Add(1)
-		return nil, dberr.New(dberr.Overloaded, "shard %d has %d MB of writes waiting", s.id, pr.queued>>20)
+	if err := pr.room(); err != nil {
+		return nil, err
 	}
 	pr.number++
 	e := &entry{run: s.lead.run, number: pr.number, data: make([]byte, entryHeaderLen, max(256, pr.lastLen))}
 	pr.queue = append(pr.queue, e)
 	return e, nil
+}
+
+// room refuses writers while too much waits. Caller holds Shard.mu.
+func (pr *proposer) room() error {
+	if pr.queued > maxQueued {
+		pr.s.metrics.Full.Add(1)
+		return dberr.New(dberr.Overloaded, "shard %d has %d MB of writes waiting", pr.s.id, pr.queued>>20)
+	}
+	return nil
 }
 
 // apart returns an entry that begins with an operation which needs to be its first,
@@ -311,7 +319,7 @@ func (pr *proposer) takeEntry() *entry {
 	pr.flying = append(pr.flying, e)
 	pr.inFlight.Add(1)
 	e.epoch = s.lead.epoch
-	pr.lastLen = min(len(e.data), softEntry)
+	pr.lastLen = min(max(len(e.data), pr.lastLen-pr.lastLen/8), softEntry)
 	e.header().append(e.data[:0])
 	return e
 }

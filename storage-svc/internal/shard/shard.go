@@ -17,6 +17,7 @@ import (
 	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine"
+	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -60,6 +61,7 @@ type Shard struct {
 	drain      drain
 	splitter   splitter
 	cleaner    cleaner
+	keyspaces  keyspaces
 }
 
 // newShard connects the parts.
@@ -84,6 +86,10 @@ func newShard(id uint32, o Options) *Shard {
 	s.drain = drain{s: s}
 	s.splitter = splitter{s: s}
 	s.cleaner = cleaner{s: s}
+	s.keyspaces.s = s
+	if o.KeyMemory == nil {
+		s.opts.KeyMemory = keyspace.NewMemory(1 << 30)
+	}
 	return s
 }
 

@@ -4,6 +4,7 @@ package engines
 import (
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/engine/kv"
 	"nodedb.internal/storage-svc/internal/engine/sequence"
 )
@@ -12,5 +13,6 @@ import (
 var all = []engine.Engine{
 	document.Engine{},
 	kv.Engine{},
+	keyspace.Engine{},
 	sequence.Engine{},
 }

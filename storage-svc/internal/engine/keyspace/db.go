@@ -1,0 +1,124 @@
+package keyspace
+
+import (
+	"fmt"
+
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/keyspace/object"
+)
+
+var _ command.DB = (*table)(nil)
+
+func (t *table) Err() error { return t.st.err }
+
+func (t *table) Now() int64 {
+	if t.st.now == 0 {
+		t.st.now = t.st.host.Now()
+	}
+	return t.st.now
+}
+
+func (t *table) Expect(key []byte) {
+	if s := t.find(key); s != nil && s.is(huge) && !t.st.patient {
+		t.fail(t.loadAside(s))
+	}
+}
+
+func (t *table) Get(key []byte) *object.Object { return t.object(t.find(key)) }
+
+// object returns what a slot has, with its elements.
+func (t *table) object(s *slot) *object.Object {
+	if s == nil || !s.is(there) {
+		return nil
+	}
+	if s.is(cold) {
+		if err := t.warm(s); err != nil {
+			t.fail(err)
+			return nil
+		}
+	}
+	return &s.Object
+}
+
+// Changed does not ask find, which gives nothing once the unit has failed: the change has to be undone then.
+func (t *table) Changed(key []byte) {
+	s := t.last
+	if s == nil || s.key != string(key) {
+		s = t.slots.get(keyspace.Hash(t.desc, key), key)
+	}
+	if s != nil && s.is(there) && !s.is(cold|lent) {
+		t.touch(s)
+	}
+}
+
+func (t *table) Put(key []byte, o object.Object) *object.Object {
+	s := t.find(key)
+	if t.st.err != nil {
+		return &object.Object{Bytes: append([]byte(nil), o.Bytes...), Items: o.Items, Expires: o.Expires}
+	}
+	if s == nil {
+		s = t.add(keyspace.Hash(t.desc, key), key)
+	}
+	if !s.is(there) {
+		t.Notify(keyspace.NewKeyEvents, "new", key)
+	}
+	t.dropElements(s)
+	room := s.Bytes[:0]
+	if n := len(o.Bytes); n > cap(room) || n < cap(room)/2 {
+		room = nil
+	}
+	s.Bytes, s.Items, s.Expires = append(room, o.Bytes...), o.Items, o.Expires
+	s.flags = s.flags&^(cold|huge) | there
+	t.touch(s)
+	return &s.Object
+}
+
+func (t *table) Delete(key []byte) bool {
+	s := t.find(key)
+	if s == nil || !s.is(there) {
+		return false
+	}
+	t.remove(s)
+	return true
+}
+
+func (t *table) Room(key []byte) error {
+	if !t.st.spacious {
+		if err := t.st.host.Space(); err != nil {
+			return err
+		}
+		t.st.spacious = true
+	}
+	if s, most := t.find(key), t.st.memory.largest(); s != nil && s.Items != nil && int64(s.Items.Size()) > most {
+		return fmt.Errorf("the %s has reached %d MiB, which is what one key may have: raise --kv-memory", s.Kind(), most>>20)
+	}
+	return nil
+}
+
+func (t *table) Mark(key []byte) int64 {
+	if s := t.find(key); s != nil {
+		return s.version
+	}
+	return t.versionOf(keyspace.Hash(t.desc, key))
+}
+
+func (t *table) Notify(class keyspace.Events, event string, key []byte) {
+	if t.events&class != 0 {
+		t.events.Tell(t.desc, class, event, key, t.Publish)
+	}
+}
+
+func (t *table) Publish(m keyspace.Message) int {
+	st := t.st
+	clients, wanted := st.hub.audience(m)
+	if before := len(st.messages); wanted && st.err == nil {
+		m.Keyspace = t.desc.ID
+		st.messages = m.Append(st.messages)
+		st.changes++
+		t.spend(int64(len(st.messages) - before))
+	}
+	return clients
+}
+
+func (t *table) Subscriptions(yield func(keyspace.Subscription) bool) { t.st.hub.subscriptions(yield) }

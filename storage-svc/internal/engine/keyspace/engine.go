@@ -1,0 +1,112 @@
+package keyspace
+
+import (
+	"context"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/expr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/stats"
+	"nodedb.internal/storage-svc/internal/engine"
+	"nodedb.internal/storage-svc/internal/engine/document"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// Engine evaluates what transactions do to keyspaces: they lock heads, and write them as they write rows.
+// All else is the Store's.
+type Engine struct{}
+
+func (Engine) Name() catalog.Engine { return catalog.Keyspace }
+func (Engine) Noun() string         { return "a keyspace" }
+
+// Open makes a keyspace ready.
+func (Engine) Open(c *catalog.Collection) (engine.Table, error) {
+	rows, err := document.NewTable(c, nil)
+	return collection{rows}, err
+}
+
+// collection has no rows.
+type collection struct{ rows *document.Table }
+
+func (c collection) Desc() *catalog.Collection { return c.rows.Desc() }
+
+func (c collection) refuse() error {
+	return dberr.New(dberr.FeatureNotSupported, "this is not supported on keyspace %q", c.Desc().Name)
+}
+
+func (c collection) Reader(plan.Op, *expr.Ctx, int64) (engine.Reader, error) { return nil, c.refuse() }
+func (c collection) Query(plan.Op, uint32, int64) (engine.Query, error)      { return nil, c.refuse() }
+
+func (c collection) Summarize(ctx context.Context, view *mvcc.View, shard uint32, d engine.Depth) (*stats.Summary, error) {
+	return c.rows.Summarize(ctx, view, shard, d)
+}
+
+func (c collection) Writer(op plan.Op, shard uint32, _ *expr.Ctx, _ int64) (engine.Writer, error) {
+	w, at := new(writer), layout{shard, c.Desc()}
+	switch op := op.(type) {
+	case *plan.KeyspaceLend:
+		for _, k := range op.Keys {
+			if err := at.check(k); err != nil {
+				return nil, err
+			}
+			w.heads = append(w.heads, at.head(nil, k.Key))
+		}
+	case *plan.KeyspaceStore:
+		for _, r := range op.Rows {
+			if err := at.check(plan.Key{VShard: r.VShard, Key: r.Key}); err != nil {
+				return nil, err
+			}
+			val, err := stored(r)
+			if err != nil {
+				return nil, err
+			}
+			w.heads, w.values = append(w.heads, at.head(nil, r.Key)), append(w.values, val)
+		}
+	default:
+		return nil, c.refuse()
+	}
+	return w, nil
+}
+
+// check refuses a key that nobody would find again.
+func (l layout) check(k plan.Key) error {
+	switch {
+	case len(k.Key) > keyspace.MaxKey:
+		return dberr.New(dberr.ProgramLimitExceeded, "a key of keyspace %q may have at most %d bytes", l.desc.Name, keyspace.MaxKey)
+	case k.VShard != keyspace.VShard(l.desc, k.Key):
+		return keyspace.ErrMalformed
+	}
+	return nil
+}
+
+// stored returns the value of a head that a transaction writes.
+func stored(r plan.Row) ([]byte, error) {
+	if len(r.Tuple) == 0 {
+		return mvcc.AppendTombstone(nil, r.VShard), nil
+	}
+	if o, err := object.Decode(r.Tuple); err != nil || o.Items != nil && o.Items.Empty() {
+		return nil, keyspace.ErrMalformed
+	}
+	return mvcc.AppendValue(nil, r.VShard, r.Tuple), nil
+}
+
+// writer locks heads, and writes them if it has values.
+type writer struct {
+	result        engine.Result
+	heads, values [][]byte
+}
+
+func (w *writer) Targets() int           { return len(w.heads) }
+func (w *writer) Result() *engine.Result { return &w.result }
+
+func (w *writer) Do(tx engine.Tx, i int) error {
+	if err := tx.Lock(w.heads[i], plan.ForUpdate); err != nil || w.values == nil {
+		return err
+	}
+	tx.Put(w.heads[i], w.values[i])
+	w.result.Affected++
+	return nil
+}

@@ -1,0 +1,267 @@
+package keyspace
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/plan"
+)
+
+const (
+	feedLife  = 10 * time.Second
+	feedBytes = 64 << 20 // of messages that wait; a feed with more is given up
+	takeBytes = 1 << 20  // beyond which an answer takes no further message
+	maxFeeds  = 4096
+	// topicBytes bounds the names that the clients of one frontend have subscribed to.
+	topicBytes = 256 << 20
+)
+
+// hub hands messages to the feeds of frontends, if its shard is that of keyspace.Home; else it sends them
+// there. It keeps nothing beyond the run.
+type hub struct {
+	home bool
+	more chan struct{} // outbox has messages
+
+	mu     sync.Mutex // guards all below. It is taken under the shard's mutex, and under Store.mu.
+	feeds  map[uint64]*feed
+	outbox []byte
+	closed bool
+}
+
+// feed is what a frontend has subscribed to, and has not got yet.
+type feed struct {
+	topics   [keyspace.ShardChannel + 1]map[string]int // clients
+	bytes    int                                       // of topics
+	messages []byte
+	taken    uint64 // bytes before messages
+	heard    time.Time
+	news     chan struct{} // closed when there are messages, or it has ended; nil: nobody waits
+}
+
+func (h *hub) init(home bool) {
+	h.home, h.more, h.feeds = home, make(chan struct{}, 1), map[uint64]*feed{}
+}
+
+func (f *feed) audience(m keyspace.Message) int {
+	if m.Sharded {
+		return f.topics[keyspace.ShardChannel][string(m.Channel)]
+	}
+	n := f.topics[keyspace.Channel][string(m.Channel)]
+	for pattern, clients := range f.topics[keyspace.Pattern] {
+		if keyspace.Match(pattern, m.Channel) {
+			n += clients
+		}
+	}
+	return n
+}
+
+// audience counts who has subscribed to a message, as far as that is known here, and tells whether it is
+// worth sending.
+func (h *hub) audience(m keyspace.Message) (clients int, wanted bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, f := range h.feeds {
+		clients += f.audience(m)
+	}
+	return clients, clients > 0 || !h.home
+}
+
+func (h *hub) subscriptions(yield func(keyspace.Subscription) bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, f := range h.feeds {
+		for kind, topics := range f.topics {
+			for name, clients := range topics {
+				if !yield(keyspace.Subscription{Topic: keyspace.Topic{Kind: keyspace.TopicKind(kind), Name: name}, Clients: clients}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// send hands out messages, up to the first that is none.
+func (h *hub) send(messages []byte) {
+	if len(messages) == 0 {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.home {
+		if len(h.outbox) < feedBytes {
+			h.outbox = append(h.outbox, messages...)
+		}
+		select {
+		case h.more <- struct{}{}:
+		default:
+		}
+		return
+	}
+	for {
+		m, rest, err := keyspace.NextMessage(messages)
+		if err != nil {
+			return
+		}
+		for id, f := range h.feeds {
+			if f.audience(m) == 0 {
+				continue
+			}
+			if f.tell(); len(f.messages) > feedBytes {
+				delete(h.feeds, id)
+			}
+			f.messages = append(f.messages, messages[:len(messages)-len(rest)]...)
+		}
+		messages = rest
+	}
+}
+
+func (f *feed) tell() {
+	if f.news != nil {
+		close(f.news)
+		f.news = nil
+	}
+}
+
+// some returns the first messages, about takeBytes of them.
+func some(messages []byte) []byte {
+	rest := messages
+	for len(rest) > 0 && len(messages)-len(rest) < takeBytes {
+		_, rest, _ = keyspace.NextMessage(rest)
+	}
+	n := len(messages) - len(rest)
+	return messages[:n:n]
+}
+
+// forward sends the outbox home until ctx ends, each message at most once.
+func (h *hub) forward(ctx context.Context, host Host) {
+	for {
+		h.mu.Lock()
+		next := some(h.outbox)
+		if h.outbox = h.outbox[len(next):]; len(h.outbox) == 0 {
+			h.outbox = nil
+		}
+		h.mu.Unlock()
+		if len(next) > 0 {
+			soon, cancel := context.WithTimeout(ctx, feedLife)
+			_ = host.Forward(soon, next) // who has subscribed loses his feed with the leader that cannot be reached
+			cancel()
+			continue
+		}
+		select {
+		case <-h.more:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// expire ends the feeds of frontends that have gone.
+func (h *hub) expire(now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for id, f := range h.feeds {
+		if now.Sub(f.heard) > feedLife {
+			h.end(id)
+		}
+	}
+}
+
+func (h *hub) end(id uint64) {
+	if f := h.feeds[id]; f != nil {
+		f.tell()
+		delete(h.feeds, id)
+	}
+}
+
+func (h *hub) close() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.closed = true
+	for id := range h.feeds {
+		h.end(id)
+	}
+}
+
+var errNoFeed error = dberr.New(dberr.UndefinedObject, "messages may have been missed")
+
+// Feed carries out a plan.Feed.
+func (st *Store) Feed(ctx context.Context, op *plan.Feed) ([]byte, error) {
+	h := &st.hub
+	switch {
+	case !h.home:
+		return nil, keyspace.ErrMalformed
+	case op.Verb == plan.FeedPublish:
+		h.send(op.Data)
+		return nil, nil
+	}
+	messages, news, err := h.serve(op)
+	if news == nil {
+		return messages, err
+	}
+	if _, err := park(ctx, news, min(op.Wait, feedLife/2)); err != nil {
+		return nil, err
+	}
+	messages, _, err = h.serve(op)
+	return messages, err
+}
+
+// serve does what can be done at once. Who takes and finds nothing gets something to wait for.
+func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f := h.feeds[op.ID]
+	switch {
+	case h.closed:
+		return nil, nil, ErrEnded
+	case op.Verb == plan.FeedClose:
+		h.end(op.ID)
+		return nil, nil, nil
+	case f != nil:
+	case op.Verb != plan.FeedOpen:
+		return nil, nil, errNoFeed
+	case len(h.feeds) >= maxFeeds:
+		return nil, nil, dberr.New(dberr.TooManyConnections, "%d frontends have subscribers", maxFeeds)
+	default:
+		f = &feed{topics: [...]map[string]int{{}, {}, {}}}
+		h.feeds[op.ID] = f
+	}
+	if f.heard = time.Now(); op.Verb != plan.FeedTake {
+		return nil, nil, f.subscribe(op.Data)
+	}
+	got := op.Taken - f.taken
+	if op.Taken < f.taken || got > uint64(len(f.messages)) {
+		return nil, nil, errNoFeed
+	}
+	if f.messages, f.taken = f.messages[got:], op.Taken; len(f.messages) > 0 {
+		return some(f.messages), nil, nil
+	}
+	if f.messages = nil; f.news == nil {
+		f.news = make(chan struct{})
+	}
+	return nil, f.news, nil
+}
+
+func (f *feed) subscribe(data []byte) (err error) {
+	for len(data) > 0 {
+		var s keyspace.Subscription
+		if s, data, err = keyspace.NextSubscription(data); err != nil {
+			return err
+		}
+		topics, size := f.topics[s.Kind], len(s.Name)+64
+		if topics[s.Name] > 0 {
+			delete(topics, s.Name)
+			f.bytes -= size
+		}
+		if s.Clients == 0 {
+			continue
+		}
+		if f.bytes+size > topicBytes {
+			return dberr.New(dberr.ProgramLimitExceeded, "the clients of this frontend have subscribed to too much")
+		}
+		topics[s.Name], f.bytes = s.Clients, f.bytes+size
+	}
+	return nil
+}

@@ -1,0 +1,174 @@
+package keyspace
+
+import (
+	"context"
+
+	"github.com/cespare/xxhash/v2"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// A transaction writes heads as it writes rows, past the table. So before it reads a key, which it has
+// locked, the key is made a head without elements, and its slot says that it is lent. Who finds such a slot
+// asks whether the lock is still held, and then reads the head again.
+
+// Lend returns the rows of keys that a transaction has locked. own has what it has written.
+func (st *Store) Lend(ctx context.Context, c *catalog.Collection, keys plan.Keys, own Own, propose Propose) ([]*value.Batch, error) {
+	var out rows
+	err := st.readKeys(ctx, c, keys, propose, func(t *table, key []byte) {
+		s := t.lookup(key)
+		if s == nil && st.err == nil {
+			s = t.add(keyspace.Hash(c, key), key)
+		}
+		if s == nil {
+			return
+		}
+		digest := uint64(0)
+		defer func() {
+			if st.err == nil || !s.is(huge) { // else it is being loaded, and the transaction has not read it yet
+				t.lend(s, digest)
+			}
+		}()
+		if s.is(lent) {
+			if _, err := t.recall(s, true); err != nil {
+				t.fail(err)
+				return
+			}
+			t.takeBack(s)
+		}
+		t.Expect(key)
+		o := t.object(t.see(s))
+		if st.err != nil {
+			return
+		}
+		if !out.addOwn(t, own, key, s.version, false, true) {
+			out.add(t, key, o, s.version, false)
+		}
+		digest = t.pack(s)
+	})
+	return out.batches, err
+}
+
+// pack has all of a key in its head, whose digest it returns.
+func (t *table) pack(s *slot) uint64 {
+	st := t.st
+	if s.is(large) {
+		t.dropElements(s)
+		t.touch(s)
+	}
+	if s.is(dirty) {
+		t.writeHead(s)
+		s.flags &^= dirty
+	}
+	if st.val = st.val[:0]; s.is(there) {
+		st.val = s.Append(st.val)
+	}
+	return digestOf(st.val)
+}
+
+// Lent refuses to store keys that are not lent.
+func (st *Store) Lent(ctx context.Context, c *catalog.Collection, rows plan.Rows) error {
+	return st.step(ctx, c, st.host.Upkeep, func(t *table) error {
+		for _, r := range rows {
+			if s := t.slots.get(keyspace.Hash(c, r.Key), r.Key); s == nil || !s.is(lent) {
+				return dberr.New(dberr.SerializationFailure, "could not serialize access: keys of keyspace %q are the transaction's no more", c.Name)
+			}
+		}
+		return nil
+	})
+}
+
+// digestOf tells dumps apart; it is never 0.
+func digestOf(dump []byte) uint64 { return xxhash.Sum64(dump) | 1 }
+
+// lend forgets what a slot has. Unless that has the same digest when it is recalled, the key has changed.
+func (t *table) lend(s *slot, digest uint64) {
+	if s.Items != nil {
+		s.Items.Follow(nil)
+	}
+	s.clear()
+	s.flags, s.due, t.lent[s] = s.flags|lent|novel, 0, digest
+	t.weigh(s)
+	t.st.hurry()
+}
+
+// recall reads the head of a key that is lent, and takes it back, unless its lock is held. Then it only
+// reads if it is asked to peek.
+func (t *table) recall(s *slot, peek bool) (held bool, err error) {
+	st, prefix := t.st, t.head(nil, []byte(s.key))
+	held, pending := st.host.Lock(prefix)
+	if held && !peek {
+		return true, nil
+	}
+	if pending || st.inFlight(s.version) {
+		if err := st.host.Settle(st.request); err != nil {
+			return held, err
+		}
+	}
+	val, err := st.host.Applied(mvcc.AppendVersion(nil, prefix, 0))
+	var dump []byte
+	if s.clear(); err == nil && val != nil {
+		if err = t.fill(s, val); err == nil {
+			dump = mvcc.Version{Value: val}.Payload()
+		}
+	}
+	if err != nil {
+		return held, err
+	}
+	if digest := digestOf(dump); digest != t.lent[s] {
+		st.version++
+		s.version, t.lent[s] = st.version, digest
+	}
+	t.unwritten = t.unwritten || s.is(cold)
+	t.recount(s)
+	if t.weigh(s); !held {
+		t.takeBack(s)
+	}
+	return held, nil
+}
+
+func (t *table) takeBack(s *slot) {
+	s.flags &^= lent
+	delete(t.lent, s)
+	t.file(s)
+	if t.lines[s.key] != nil {
+		t.recheck[s.key] = struct{}{}
+	}
+}
+
+// recallAll gives all slots that are lent what is committed.
+func (t *table) recallAll() error {
+	if len(t.lent) == 0 || t.st.recalled {
+		return nil
+	}
+	if err := t.st.host.AwaitPrepared(t.st.request, t.desc.ID, false); err != nil {
+		return err
+	}
+	for s := range t.lent {
+		if _, err := t.recall(s, true); err != nil {
+			return err
+		}
+	}
+	t.st.recalled = true
+	return nil
+}
+
+// recallPortion is how many keys one step asks about.
+const recallPortion = 1000
+
+// recallSome takes back keys whose transactions have ended, and tells whether there may be more.
+func (t *table) recallSome() (more bool) {
+	asked, before := 0, len(t.lent)
+	for s := range t.lent {
+		_, _ = t.recall(s, false) // one that cannot be read is left to who asks for it
+		if asked++; asked == recallPortion {
+			return len(t.lent) < before
+		}
+	}
+	return false
+}

@@ -1,0 +1,169 @@
+package keyspace
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// hugeElements is how many elements take about a millisecond to load.
+const hugeElements = 4096
+
+// load makes a slot of a key's head; nil if it has none.
+func (t *table) load(hash uint32, key []byte) *slot {
+	val, err := t.st.host.Applied(mvcc.AppendVersion(nil, t.head(nil, key), 0))
+	if val == nil && err == nil {
+		return nil
+	}
+	s := &slot{key: string(key), hash: hash, version: t.versionOf(hash)}
+	if err == nil {
+		err = t.fill(s, val)
+	}
+	if err != nil {
+		t.fail(err)
+		return nil
+	}
+	s.flags |= s.census() // it was counted before
+	t.slots.add(s)
+	t.spend(t.weigh(s))
+	return s
+}
+
+// fill gives an empty slot what its head says.
+func (l layout) fill(s *slot, val []byte) error {
+	h, err := decodeHead(val)
+	if err == nil && h.dump != nil {
+		s.Object, err = object.Decode(h.dump)
+		s.Bytes = bytes.Clone(s.Bytes)
+	}
+	if err != nil {
+		return l.damaged(s.key, err)
+	}
+	if s.flags |= there; h.dump == nil {
+		s.kind, s.Expires = h.kind, h.expires
+		if s.flags |= large | cold; h.elements > hugeElements {
+			s.flags |= huge
+		}
+	}
+	return nil
+}
+
+func (l layout) damaged(key string, err error) error {
+	return dberr.Wrap(err, dberr.CodeOf(err), "key %q of keyspace %q cannot be read", key, l.desc.Name)
+}
+
+// written makes iterators see all keys that have no slot, and the elements of those that are cold.
+func (t *table) written() error {
+	if !t.unwritten {
+		return nil
+	}
+	err := t.st.host.WriteBehind(t.st.request)
+	t.unwritten = err != nil
+	return err
+}
+
+// warm loads the elements of a slot that is cold.
+func (t *table) warm(s *slot) error {
+	if err := t.written(); err != nil {
+		return err
+	}
+	items, err := t.readElements(t.ctx, t.st.host, s.key, s.kind)
+	if err == nil {
+		t.warmed(s, items)
+	}
+	return err
+}
+
+func (t *table) warmed(s *slot, items object.Items) {
+	items.Follow(t.journal(s))
+	s.Items, s.flags = items, s.flags&^(cold|huge)|used
+	t.weigh(s)
+}
+
+// notYet stops a unit until something has happened.
+type notYet chan struct{}
+
+func (notYet) Error() string { return "the command has to wait" }
+
+func (w notYet) await(ctx context.Context) error {
+	select {
+	case <-w:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// loadAside is warm while others go on. Should it fail, who has waited tries by himself.
+func (t *table) loadAside(s *slot) notYet {
+	if done := t.loading[s]; done != nil {
+		return done
+	}
+	st, done := t.st, make(chan struct{})
+	t.loading[s] = done
+	at, kind, version := t.layout, s.kind, s.version
+	st.tasks.Go(func() {
+		defer close(done)
+		var items object.Items
+		err := st.host.WriteBehind(t.ctx)
+		if err == nil {
+			items, err = at.readElements(t.ctx, st.host, s.key, kind)
+		}
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		delete(t.loading, s)
+		if err == nil && s.is(cold) && s.version == version && t.slots.get(s.hash, []byte(s.key)) == s {
+			t.warmed(s, items)
+		}
+	})
+	return done
+}
+
+func (l layout) readElements(ctx context.Context, host Host, key string, kind object.Kind) (object.Items, error) {
+	prefix, items := l.elements(key), object.New(kind)
+	it, err := host.Iterate(bounds(prefix))
+	if err != nil {
+		return nil, err
+	}
+	err = each(it, func(at, val []byte) (bool, error) {
+		if err := mvcc.CheckValue(val); err != nil {
+			return false, err
+		}
+		return ctx.Err() == nil, items.Add(at[len(prefix):], mvcc.Version{Value: val}.Payload())
+	})
+	switch {
+	case ctx.Err() != nil:
+		return nil, ErrEnded
+	case err == nil && items.Empty():
+		err = object.ErrDamaged
+	}
+	if err != nil {
+		return nil, l.damaged(key, err)
+	}
+	return items, nil
+}
+
+// each calls f with the prefixes and values of an iterator as long as that asks for more, and closes it.
+func each(it *pebble.Iterator, f func(prefix, val []byte) (more bool, err error)) (err error) {
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for more := it.First(); more; more = more && it.Next() {
+		val, err := it.ValueAndErr()
+		if err != nil {
+			return err
+		}
+		prefix, _, ok := mvcc.Parse(it.Key())
+		if !ok {
+			return object.ErrDamaged
+		}
+		if more, err = f(prefix, val); err != nil {
+			return err
+		}
+	}
+	return nil
+}

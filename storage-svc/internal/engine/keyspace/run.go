@@ -1,0 +1,145 @@
+package keyspace
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/plan"
+)
+
+const (
+	// A turn stops once it has so many bytes of replies; a batch once it has, or has loaded and written, so many.
+	turnReplies  = 256 << 10
+	batchReplies = 4 << 20
+	batchVolume  = 16 << 20
+
+	// An answer is remembered up to a length, which is greater if it has elements that are nowhere else.
+	rememberedBytes = 16 << 10
+	rememberedTaken = 3 << 20
+)
+
+// Run carries out a batch, and returns its answer.
+func (st *Store) Run(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceRun, propose Propose) ([]byte, error) {
+	b := batch{op: op}
+	for {
+		err := st.step(ctx, c, propose, b.run)
+		if err == nil {
+			return b.answer, nil
+		}
+		switch e := err.(type) {
+		case *cut:
+			b.cut, err = e, nil
+		case notYet:
+			b.patient, err = true, e.await(ctx)
+		default:
+			if err == errLocks { // of a transaction that is about to end, perhaps
+				b.asked, err = true, st.host.AwaitPrepared(ctx, c.ID, false)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// batch is a plan.KeyspaceRun under way.
+type batch struct {
+	op     *plan.KeyspaceRun
+	answer []byte
+	cut    *cut
+	// Of one that is Alone: it has waited for a load, and for transactions.
+	patient, asked bool
+}
+
+// cut is a unit that has failed when it had changed something. The whole step is undone then, and taken
+// again up to that unit, which spares all others a log of what they do.
+type cut struct {
+	turn, at, length int
+	err              error
+}
+
+func (c *cut) Error() string { return c.err.Error() }
+
+func (b *batch) run(t *table) error {
+	st := t.st
+	st.first, st.last, st.patient = b.op.First, b.op.Last, b.patient
+	c := &st.call
+	c.DB, c.Rights, c.Took, c.Buf = t, b.op.Rights, false, make([]byte, 0, st.lastLen+st.lastLen/4+32)
+	defer c.Release()
+	for i, rest := 0, b.op.Batch; len(rest) > 0; i++ {
+		var turn keyspace.Turn
+		var err error
+		if turn, rest, err = keyspace.NextTurn(rest); err != nil {
+			return err
+		}
+		at := len(c.Buf)
+		c.Buf = append(c.Buf, make([]byte, keyspace.OutcomeHead)...)
+		o, err := b.turn(t, i, turn)
+		if err != nil {
+			return err
+		}
+		c.Buf = o.Close(c.Buf, at)
+	}
+	b.answer, st.lastLen = c.Buf, min(len(c.Buf), 64<<10)
+	if len(c.Buf) <= rememberedBytes || c.Took && len(c.Buf) <= rememberedTaken {
+		st.answer = c.Buf
+	}
+	return nil
+}
+
+// turn carries out the batch's turn i, as far as it can be.
+func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, err error) {
+	st := t.st
+	c, commands := &st.call, turn.Commands
+	for begin := len(c.Buf); o.Stop == keyspace.Finished && o.Done < len(commands); {
+		var n int
+		switch {
+		case b.cut != nil && i == b.cut.turn && o.Done == b.cut.at:
+			n, err = b.cut.length, b.cut.err
+		case b.cut != nil && (i > b.cut.turn || i == b.cut.turn && o.Done > b.cut.at),
+			len(c.Buf)-begin > turnReplies || len(c.Buf) > batchReplies || st.volume > batchVolume:
+			o.Stop = keyspace.Again
+			continue
+		default:
+			changes := st.changes
+			st.now, st.err, turn.Commands = 0, nil, commands[o.Done:]
+			if n, err = c.Unit(turn); err == nil {
+				o.Done += n
+				continue
+			}
+			if err != command.ErrBlocked && st.changes != changes {
+				return o, &cut{i, o.Done, n, err}
+			}
+		}
+		if err = b.stop(c, &o, n, err); err != nil {
+			return o, err
+		}
+	}
+	return o, nil
+}
+
+// stop answers a unit of n bytes that has failed, unless its error is the batch's.
+func (b *batch) stop(c *command.Call, o *keyspace.Outcome, n int, err error) error {
+	var undone command.Undone
+	_, waits := err.(notYet)
+	switch {
+	case err == command.ErrBlocked:
+		o.Stop, o.Retry, o.Timeout = keyspace.Blocked, c.Retry, c.Timeout
+	case errors.As(err, &undone):
+		c.Error(string(undone))
+		o.Done += n
+	case b.op.Alone && (waits || err == errLocks && !b.asked):
+		b.cut = nil
+		return err
+	case waits:
+		o.Stop = keyspace.Alone
+	case err == errLocks:
+		o.Stop = keyspace.Locks
+	default:
+		return err
+	}
+	return nil
+}

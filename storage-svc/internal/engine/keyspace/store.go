@@ -1,0 +1,233 @@
+package keyspace
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace/command"
+)
+
+// Host is the shard of a Store, during one run. What waits fails once that is over.
+type Host interface {
+	// Now is the shard's clock, in milliseconds since 1970.
+	Now() int64
+	// Keyspaces returns those that may have keys here.
+	Keyspaces() []*catalog.Collection
+	// Space is an error while the disk is full.
+	Space() error
+
+	// Applied returns the value of a key, which is the caller's; nil if there is none.
+	Applied(key []byte) ([]byte, error)
+	// Iterate sees at least what was applied before the last WriteBehind.
+	Iterate(lower, upper []byte) (*pebble.Iterator, error)
+	WriteBehind(ctx context.Context) error
+	// Settle waits until all entries so far are applied.
+	Settle(ctx context.Context) error
+
+	// Set, Delete and DeleteRange collect the writes of the next Proposal, unless Discard comes before.
+	Set(key, val []byte)
+	Delete(key []byte)
+	DeleteRange(lower, upper []byte)
+	Discard()
+	// Upkeep is the Propose of what nobody has asked for.
+	Upkeep(Proposal) error
+
+	// Lock tells whether a transaction has locked a prefix, or has written it with an entry that is not
+	// applied yet. Locks returns those of a keyspace that are locked.
+	Lock(prefix []byte) (held, pending bool)
+	Locks(id catalog.ID) [][]byte
+	// AwaitPrepared waits until the transactions are decided, and applied, that have prepared keys of a
+	// keyspace. With abort the open ones that have used it are ended before.
+	AwaitPrepared(ctx context.Context, id catalog.ID, abort bool) error
+
+	// Forward sends messages to the shard of keyspace.Home.
+	Forward(ctx context.Context, messages []byte) error
+}
+
+// Proposal is what a step asks of the log.
+type Proposal struct {
+	// Applied is nil unless it needs an entry. Then it is to be called once that is applied.
+	Applied func()
+	// Publishes: Applied hands out messages, and the answer is to come after them.
+	Publishes bool
+	// Rests: the answer tells of entries that are not applied yet, and waits until they are durable.
+	Rests bool
+	// Answer, unless nil, is worth remembering for who does not get it.
+	Answer []byte
+}
+
+// Propose puts the writes that Host has collected into an entry, behind those of all steps before. After
+// an error they never will be.
+type Propose func(Proposal) error
+
+// Store has the keyspaces of a shard in memory while one run of its leader lasts. It is safe for
+// concurrent use, and takes one step at a time: a batch, a portion of a scan or of its own work. The
+// shard's own mutex is taken within a step, never around one, so that a long step holds up no table of SQL.
+type Store struct {
+	shard  uint32
+	host   Host
+	memory *Memory
+	ctx    context.Context // ends with the run
+	tasks  sync.WaitGroup
+	hub    hub
+	wake   chan struct{} // see Tend
+	// applied is the version up to which changes are applied.
+	applied atomic.Int64
+
+	mu     sync.Mutex // guards all below, and the tables
+	tables map[catalog.ID]*table
+	// version counts changes. It begins anywhere, so that marks of other runs are none of this one.
+	version  int64
+	proposed int64 // version at the last entry
+
+	stepping
+	call     command.Call
+	key, val []byte // memory of what is written
+	lastLen  int    // of an answer
+}
+
+// stepping is what belongs to the step under way.
+type stepping struct {
+	request  context.Context
+	dirty    []*slot
+	messages []byte
+	wrote    bool  // something that is no dirty slot
+	spacious bool  // the disk was not full
+	recalled bool  // see table.recallAll
+	flushed  bool  // its table
+	rests    int64 // the newest version that it has seen
+	volume   int64 // bytes that it has loaded or written
+	changes  int   // counts what a unit that fails would have to undo
+	answer   []byte
+
+	// Of the unit under way.
+	now int64 // 0 until it is asked for
+	err error
+
+	first, last uint16 // the shard's vshards
+	patient     bool   // huge objects are loaded within the step
+}
+
+// NewStore returns the store of a run, which ends with ctx. Tend must follow.
+func NewStore(ctx context.Context, shard uint32, home bool, host Host, memory *Memory) *Store {
+	st := &Store{
+		shard: shard, host: host, memory: memory, ctx: ctx, wake: make(chan struct{}, 1),
+		tables: map[catalog.ID]*table{}, version: rand.Int64N(1 << 62),
+	}
+	st.hub.init(home)
+	st.proposed = st.version
+	st.applied.Store(st.version)
+	return st
+}
+
+// ErrEnded is what a Store answers once its run is over.
+var ErrEnded = errors.New("the run has ended")
+
+// step has f work on a keyspace, and proposes what it has changed. After an error it has changed nothing.
+func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propose, f func(*table) error) error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.ctx.Err() != nil {
+		return ErrEnded
+	}
+	st.stepping = stepping{request: ctx, dirty: st.dirty[:0], last: catalog.VShards - 1}
+	t, err := st.table(c)
+	if err != nil {
+		return err
+	}
+	ended := false
+	defer func() {
+		if !ended { // by a panic: nobody knows what its objects are like
+			st.host.Discard()
+			t.drop()
+		}
+	}()
+	if err = f(t); err == nil {
+		err = t.propose(propose)
+	}
+	if err != nil {
+		t.undo()
+	}
+	st.trim()
+	ended = true
+	return err
+}
+
+// table returns that of a keyspace, which it opens if need be.
+func (st *Store) table(c *catalog.Collection) (*table, error) {
+	t := st.tables[c.ID]
+	if t == nil {
+		return st.open(c)
+	}
+	if c.Version > t.desc.Version {
+		t.describe(c)
+	}
+	return t, nil
+}
+
+// propose ends a step that stands.
+func (t *table) propose(propose Propose) error {
+	st := t.st
+	t.signalDirty()
+	for _, s := range st.dirty {
+		if s.is(dirty) {
+			t.write(s)
+		}
+	}
+	p := Proposal{Rests: st.inFlight(st.rests), Publishes: len(st.messages) > 0, Answer: st.answer}
+	if version, messages := st.version, st.messages; len(st.dirty) > 0 || st.wrote || p.Publishes {
+		p.Applied = func() {
+			st.applied.Store(version)
+			st.hub.send(messages)
+		}
+	}
+	if err := propose(p); err != nil {
+		return err
+	}
+	if p.Applied != nil {
+		st.proposed = st.version
+	}
+	for _, s := range st.dirty {
+		s.flags &^= dirty
+		t.file(s)
+	}
+	clear(st.dirty)
+	return nil
+}
+
+// inFlight tells whether the change of a version is in an entry that is not applied yet.
+func (st *Store) inFlight(version int64) bool { return min(version, st.proposed) > st.applied.Load() }
+
+// undo takes back all that the step has done, by forgetting what it has changed: the store has that as it was.
+func (t *table) undo() {
+	st := t.st
+	st.host.Discard()
+	if st.flushed {
+		t.drop()
+	} else {
+		for _, s := range st.dirty {
+			s.flags &^= dirty
+			t.lend(s, 0)
+		}
+	}
+	clear(st.dirty)
+	st.dirty, st.messages, st.wrote, st.flushed, st.volume = st.dirty[:0], nil, false, false, 0
+}
+
+// keepBuffer is how much memory stays for the next step.
+const keepBuffer = 1 << 20
+
+// trim gives back memory at the end of a step.
+func (st *Store) trim() {
+	if cap(st.key) > keepBuffer || cap(st.val) > keepBuffer || cap(st.dirty) > keepBuffer/8 {
+		st.key, st.val, st.dirty = nil, nil, nil
+	}
+	st.request, st.answer, st.messages = nil, nil, nil
+	st.evict(st.memory.limit())
+}

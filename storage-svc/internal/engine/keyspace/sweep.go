@@ -1,0 +1,145 @@
+package keyspace
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/keyspace/object"
+)
+
+// listed is a key that is there, or was until it expired.
+type listed struct {
+	hash    uint32
+	key     string
+	kind    object.Kind
+	expires int64
+}
+
+func (a listed) compare(b listed) int {
+	return cmp.Or(cmp.Compare(a.hash, b.hash), strings.Compare(a.key, b.key))
+}
+
+// maxListed bounds what is looked at for one call of list.
+const maxListed = 1 << 14
+
+// list returns the keys whose hashes lie from one on and before end, about count of them, in no order.
+// Keys that are lent must have been recalled.
+func (t *table) list(from uint32, count int) (keys []listed, end uint64, err error) {
+	t.st.rests = t.st.version
+	count, end = min(max(count, 1), maxListed), hashes
+	if !t.whole {
+		if keys, end, err = t.listStored(from, count); err != nil {
+			return nil, 0, err
+		}
+	}
+	var near []*slot
+	at := uint64(from)
+	for seen := 0; at < end && seen < count; {
+		near, at = t.slots.neighbours(near[:0], uint32(at))
+		for _, s := range near {
+			if s.is(there) {
+				keys, seen = append(keys, listed{s.hash, s.key, s.kindOf(), s.Expires}), seen+1
+			}
+		}
+	}
+	end = min(end, at)
+	return slices.DeleteFunc(keys, func(k listed) bool { return uint64(k.hash) >= end }), end, nil
+}
+
+// listStored is list for the keys that have no slot.
+func (t *table) listStored(from uint32, count int) (keys []listed, end uint64, err error) {
+	if err := t.written(); err != nil {
+		return nil, 0, err
+	}
+	it, err := t.st.host.Iterate(t.heads(from))
+	if err != nil {
+		return nil, 0, err
+	}
+	end, last := hashes, from
+	err = each(it, func(prefix, val []byte) (bool, error) {
+		hash, key, err := keyOf(prefix)
+		if count--; err != nil || count < 0 && hash != last {
+			end = uint64(hash)
+			return false, err
+		}
+		if last = hash; t.slots.get(hash, key) != nil {
+			return true, nil
+		}
+		h, err := decodeHead(val)
+		keys = append(keys, listed{hash, string(key), h.kind, h.expires})
+		return true, err
+	})
+	return keys, end, err
+}
+
+// expired tells whether a key that was listed has, and removes it then.
+func (t *table) expired(k listed) bool {
+	if k.expires == 0 || k.expires >= t.Now() {
+		return false
+	}
+	t.see(t.lookup([]byte(k.key)))
+	return true
+}
+
+func (t *table) Scan(cursor uint32, count int, visit func(key []byte, k object.Kind)) uint32 {
+	if err := t.recallAll(); err != nil {
+		t.fail(err)
+	}
+	var key []byte
+	at := uint64(cursor)
+	for count = max(count, 1); count > 0 && at < hashes && t.st.err == nil; count -= maxListed {
+		keys, end, err := t.list(uint32(at), count)
+		if at = end; err != nil {
+			t.fail(err)
+		}
+		for _, k := range keys {
+			if !t.expired(k) {
+				key = append(key[:0], k.key...)
+				visit(key, k.kind)
+			}
+		}
+	}
+	if t.st.err != nil {
+		return 0
+	}
+	return uint32(at)
+}
+
+func (t *table) Census() (keys, expiring int64) {
+	switch {
+	case t.counted:
+	case t.walk.err != nil:
+		t.fail(t.walk.err)
+	default:
+		t.fail(t.walk.done)
+	}
+	if err := t.recallAll(); err != nil {
+		t.fail(err)
+	}
+	t.st.rests = t.st.version
+	return t.keys, t.expiring
+}
+
+// Flush ends the transactions that have keys: what they would write rests on what is gone.
+func (t *table) Flush() {
+	st := t.st
+	if len(t.lent) > 0 && st.err == nil {
+		st.err = st.host.AwaitPrepared(st.request, t.desc.ID, true)
+	}
+	if st.err != nil {
+		return
+	}
+	st.changes++
+	if t.whole && t.keys == 0 && len(t.lent) == 0 { // tests flush all the time, and ranges slow down the store
+		st.rests = st.version
+		return
+	}
+	clear(st.dirty)
+	st.dirty, st.wrote, st.flushed = st.dirty[:0], true, true
+	st.host.Discard()
+	st.host.DeleteRange(t.all())
+	t.empty()
+	t.whole, t.warming, t.counted = true, false, true
+	t.wakeAll()
+}

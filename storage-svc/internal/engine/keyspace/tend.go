@@ -1,0 +1,89 @@
+package keyspace
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/clock"
+)
+
+const (
+	// The store looks after itself so often, and sooner while keys are lent, or clients were woken.
+	tendEvery = 500 * time.Millisecond
+	tendSoon  = 25 * time.Millisecond
+)
+
+// hurry has the next round of Tend come soon.
+func (st *Store) hurry() {
+	select {
+	case st.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Tend does what nobody asks for until the run ends, and then gives up all that the store has.
+func (st *Store) Tend() {
+	defer st.close()
+	if !st.hub.home {
+		st.tasks.Go(func() { st.hub.forward(st.ctx, st.host) })
+	}
+	for st.ctx.Err() == nil {
+		keyspaces := st.host.Keyspaces()
+		st.dropOthers(keyspaces)
+		for _, c := range keyspaces {
+			st.tend(c)
+		}
+		st.hub.expire(time.Now())
+		select {
+		case <-st.ctx.Done():
+		case <-time.After(clock.Until(tendEvery)):
+		case <-st.wake:
+			time.Sleep(tendSoon)
+		}
+	}
+}
+
+// tendPortions is how many steps a keyspace gets before it is the turn of the next.
+const tendPortions = 64
+
+func (st *Store) tend(c *catalog.Collection) {
+	for range tendPortions {
+		var more bool
+		err := st.step(st.ctx, c, st.host.Upkeep, func(t *table) (err error) {
+			evicts, recalls := st.evict(st.memory.easy()), t.recallSome()
+			for _, key := range slices.Collect(maps.Keys(t.recheck)) {
+				delete(t.recheck, key)
+				t.signal(key)
+			}
+			if len(t.lent) > 0 {
+				st.hurry()
+			}
+			more, err = t.expire()
+			more = more || evicts || recalls
+			return err
+		})
+		if err != nil || !more || st.host.Settle(st.ctx) != nil {
+			return
+		}
+	}
+	st.hurry()
+}
+
+// dropOthers gives up the tables of keyspaces that are no more.
+func (st *Store) dropOthers(keyspaces []*catalog.Collection) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	for id, t := range st.tables {
+		if !slices.ContainsFunc(keyspaces, func(c *catalog.Collection) bool { return c.ID == id }) {
+			t.drop()
+		}
+	}
+}
+
+func (st *Store) close() {
+	st.dropOthers(nil)
+	st.hub.close()
+	st.tasks.Wait()
+}

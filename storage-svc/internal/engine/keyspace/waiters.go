@@ -1,0 +1,165 @@
+package keyspace
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/transport/capacity"
+)
+
+// waiter is a client whose command has blocked. He is given nothing, only told to try again: so nothing is
+// lost with a client that has gone, and a wake-up need not be durable.
+type waiter struct {
+	command *command.Waiting
+	keys    []string // in this shard
+	since   int64
+	woken   chan struct{}
+}
+
+// line has those who wait for a key, the first to have begun first.
+type line []*waiter
+
+// Await carries out a plan.KeyspaceAwait.
+func (st *Store) Await(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceAwait) (ready bool, err error) {
+	cmd, err := command.NewWaiting(op.Command)
+	if err != nil {
+		return false, err
+	}
+	w := &waiter{command: cmd, since: op.Since, woken: make(chan struct{})}
+	for _, key := range cmd.Keys {
+		if v := keyspace.VShard(c, key); v >= op.First && v <= op.Last {
+			w.keys = append(w.keys, string(key))
+		}
+	}
+	slices.Sort(w.keys)
+	w.keys = slices.Compact(w.keys)
+	var in *table
+	err = st.step(ctx, c, st.host.Upkeep, func(t *table) error {
+		if !slices.ContainsFunc(w.keys, func(key string) bool { return t.ready(w, key) > 0 }) {
+			in = t
+			t.enter(w)
+		}
+		return nil
+	})
+	if in == nil {
+		return true, err
+	}
+	defer func() {
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		in.leave(w)
+	}()
+	if err != nil {
+		return false, err
+	}
+	return park(ctx, w.woken, op.Wait)
+}
+
+// park waits for an event, or for some time. If that is not brief its request takes no capacity any more.
+func park(ctx context.Context, event <-chan struct{}, most time.Duration) (happened bool, err error) {
+	timer := time.NewTimer(min(most, capacity.Briefly))
+	defer timer.Stop()
+	for brief := most > capacity.Briefly; ; brief = false {
+		select {
+		case <-event:
+			return true, nil
+		case <-ctx.Done():
+			return false, ctx.Err()
+		case <-timer.C:
+		}
+		if !brief {
+			return false, nil
+		}
+		if err := capacity.GiveBack(ctx); err != nil {
+			return false, err
+		}
+		timer.Reset(most - capacity.Briefly)
+	}
+}
+
+// ready tells how many like w would get something of a key.
+func (t *table) ready(w *waiter, key string) (n int) {
+	st := t.st
+	st.err = nil
+	if t.Expect([]byte(key)); st.err == nil {
+		n = w.command.Ready(t, []byte(key))
+	}
+	if st.err != nil && st.err != errLocks {
+		n = 1 // his try will tell
+	}
+	st.err = nil
+	return n
+}
+
+func (t *table) enter(w *waiter) {
+	for _, key := range w.keys {
+		l := t.lines[key]
+		if l == nil {
+			l = new(line)
+			t.lines[key] = l
+		}
+		at, _ := slices.BinarySearchFunc(*l, w.since+1, func(o *waiter, since int64) int { return cmp.Compare(o.since, since) })
+		*l = slices.Insert(*l, at, w)
+	}
+}
+
+func (t *table) leave(w *waiter) {
+	for _, key := range w.keys {
+		l := t.lines[key]
+		if l == nil {
+			continue
+		}
+		if *l = slices.DeleteFunc(*l, func(o *waiter) bool { return o == w }); len(*l) == 0 {
+			delete(t.lines, key)
+		}
+	}
+	w.keys = nil
+}
+
+func (t *table) wake(w *waiter) {
+	t.leave(w)
+	close(w.woken)
+}
+
+// signal wakes as many as a key has something for. Those behind them are looked at again a moment later,
+// since who was woken may not come.
+func (t *table) signal(key string) {
+	l := t.lines[key]
+	if l == nil {
+		return
+	}
+	var woken []*waiter
+	for _, w := range *l {
+		if t.ready(w, key) > len(woken) {
+			woken = append(woken, w)
+		}
+	}
+	for _, w := range woken {
+		t.wake(w)
+	}
+	if len(woken) > 0 && t.lines[key] != nil {
+		t.recheck[key] = struct{}{}
+		t.st.hurry()
+	}
+}
+
+// signalDirty signals the keys that the step has changed.
+func (t *table) signalDirty() {
+	for i := 0; i < len(t.st.dirty) && len(t.lines) > 0; i++ {
+		t.signal(t.st.dirty[i].key)
+	}
+}
+
+func (t *table) wakeAll() {
+	for _, l := range t.lines {
+		for len(*l) > 0 {
+			t.wake((*l)[0])
+		}
+	}
+}

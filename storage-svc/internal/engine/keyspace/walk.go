@@ -1,0 +1,168 @@
+package keyspace
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// walk goes through the heads of a keyspace as they were at one moment, while commands go on. It fills the
+// wheel. The first one of a table also counts its keys, and brings them into memory as far as there is room.
+type walk struct {
+	first  bool
+	cancel context.CancelFunc
+	done   notYet
+	err    error
+}
+
+// open makes the table of a keyspace.
+func (st *Store) open(c *catalog.Collection) (*table, error) {
+	locked := st.host.Locks(c.ID) // before the moment: what commits later is among them
+	t := &table{st: st, layout: layout{shard: st.shard}, warming: true, lines: map[string]*line{}, recheck: map[string]struct{}{}}
+	t.describe(c)
+	it, err := t.moment()
+	if err != nil {
+		return nil, err
+	}
+	t.ctx, t.cancel = context.WithCancel(st.ctx)
+	t.empty()
+	for _, prefix := range locked {
+		if err := t.guard(it, prefix); err != nil {
+			t.drop()
+			return nil, errors.Join(err, it.Close())
+		}
+	}
+	st.tables[c.ID] = t
+	t.beginWalk(it, true)
+	return t, nil
+}
+
+// moment returns an iterator over the heads that all steps so far have left.
+func (t *table) moment() (*pebble.Iterator, error) {
+	st := t.st
+	if err := st.host.Settle(st.request); err != nil {
+		return nil, err
+	}
+	if err := st.host.WriteBehind(st.request); err != nil {
+		return nil, err
+	}
+	return st.host.Iterate(t.heads(0))
+}
+
+// guard gives a key that is locked a slot, which counts as the first walk will count it.
+func (t *table) guard(it *pebble.Iterator, prefix []byte) error {
+	hash, key, err := keyOf(prefix)
+	if err != nil {
+		return err
+	}
+	s := t.add(hash, key)
+	if at := mvcc.AppendVersion(nil, prefix, 0); it.SeekGE(at) && bytes.Equal(it.Key(), at) {
+		val, err := it.ValueAndErr()
+		if err == nil {
+			err = t.fill(s, val)
+		}
+		if err != nil {
+			return err
+		}
+		s.flags |= s.census()
+	}
+	t.lend(s, 0)
+	return it.Error()
+}
+
+const (
+	walkKeys  = 512 // of a portion
+	walkBytes = 1 << 20
+)
+
+func (t *table) beginWalk(it *pebble.Iterator, first bool) {
+	ctx, cancel := context.WithCancel(t.ctx)
+	w, at := &walk{first: first, cancel: cancel, done: make(notYet)}, t.layout
+	t.walk = w
+	t.st.tasks.Go(func() {
+		defer cancel()
+		defer close(w.done)
+		var found []*slot
+		var keys, expiring int64
+		size, warming := 0, first
+		err := each(it, func(prefix, val []byte) (more bool, _ error) {
+			s, err := at.glance(prefix, val, warming)
+			if err != nil {
+				return false, err
+			}
+			if keys++; s != nil {
+				found, size, expiring = append(found, s), size+len(val), expiring+min(s.Expires, 1)
+			}
+			if keys%walkKeys == 0 || size >= walkBytes {
+				warming = t.takeFound(ctx, found)
+				found, size = found[:0], 0
+			}
+			return ctx.Err() == nil, nil
+		})
+		t.takeFound(ctx, found)
+		t.endWalk(w, keys, expiring, err)
+	})
+}
+
+// glance returns a slot for a head. Unless all is wanted it has the key and its expiry, and is nil without one.
+// A key that cannot be read is left to who asks for it.
+func (l layout) glance(prefix, val []byte, all bool) (*slot, error) {
+	hash, key, err := keyOf(prefix)
+	if err != nil {
+		return nil, err
+	}
+	if all {
+		s := &slot{key: string(key), hash: hash}
+		if l.fill(s, val) != nil {
+			s.clear()
+		}
+		return s, nil
+	}
+	if h, err := decodeHead(val); err == nil && h.expires != 0 {
+		s := &slot{key: string(key), hash: hash}
+		s.Expires = h.expires
+		return s, nil
+	}
+	return nil, nil
+}
+
+// takeFound takes what a walk has found, and tells whether it still wants all.
+func (t *table) takeFound(ctx context.Context, found []*slot) bool {
+	t.st.mu.Lock()
+	defer t.st.mu.Unlock()
+	if ctx.Err() != nil {
+		return false
+	}
+	for _, s := range found {
+		if s.Expires != 0 {
+			t.schedule(s)
+		}
+		t.warming = t.warming && s.is(there) && t.st.memory.used.Load() < t.st.memory.easy()
+		if t.warming && t.slots.get(s.hash, []byte(s.key)) == nil {
+			s.version, s.flags = t.versionOf(s.hash), s.flags|s.census()
+			t.slots.add(s)
+			t.weigh(s)
+		}
+	}
+	return t.warming
+}
+
+func (t *table) endWalk(w *walk, keys, expiring int64, err error) {
+	t.st.mu.Lock()
+	defer t.st.mu.Unlock()
+	switch {
+	case t.walk != w || t.ctx.Err() != nil: // flushed, or dropped
+	case err != nil: // it stays, for who asks for the census
+		w.err, t.warming = err, false
+	case w.first:
+		t.keys, t.expiring, t.counted = t.keys+keys, t.expiring+expiring, true
+		t.whole, t.warming, t.walk = t.warming, false, nil
+	default:
+		t.walk = nil
+	}
+}

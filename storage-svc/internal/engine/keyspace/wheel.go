@@ -1,0 +1,103 @@
+package keyspace
+
+import (
+	"maps"
+	"math"
+	"slices"
+)
+
+// wheel has the keys that expire, each at least once at a second that is not behind its expiry's. A key
+// may have changed since. Where they are too many it has only those before a horizon, at which a walk
+// fills it again: an index of expiries in the store would double the writes of a cache.
+type wheel struct {
+	due     map[uint32][]string
+	next    uint32 // the first second that may have keys
+	horizon uint32
+	bytes   int64
+}
+
+const never = math.MaxUint32
+
+func newWheel(now int64) wheel {
+	return wheel{due: map[uint32][]string{}, next: uint32(now / 1000), horizon: never}
+}
+
+func wheelBytes(key string) int64 { return int64(len(key)) + 2*grain }
+
+// schedule has the wheel come by a key that expires.
+func (t *table) schedule(s *slot) {
+	w := &t.wheel
+	second := max(w.next, uint32(min(s.Expires/1000+1, never)))
+	if second >= w.horizon || s.due != 0 && s.due <= second {
+		return
+	}
+	s.due, w.due[second] = second, append(w.due[second], s.key)
+	t.growWheel(wheelBytes(s.key))
+	if most := t.st.memory.limit() / 8; w.bytes > most {
+		t.cutWheel(most / 4 * 3)
+	}
+}
+
+func (t *table) growWheel(bytes int64) {
+	t.wheel.bytes += bytes
+	t.account(bytes)
+}
+
+// cutWheel brings the horizon nearer. Of the first second it keeps what it has.
+func (t *table) cutWheel(bytes int64) {
+	w := &t.wheel
+	for i, second := range slices.Backward(slices.Sorted(maps.Keys(w.due))) {
+		if w.horizon = min(w.horizon, second); i == 0 {
+			return
+		}
+		for _, key := range w.due[second] {
+			t.growWheel(-wheelBytes(key))
+		}
+		if delete(w.due, second); w.bytes <= bytes {
+			return
+		}
+	}
+}
+
+// expirePortion is how many keys one step looks at.
+const expirePortion = 1000
+
+// expire removes keys that have expired, and tells whether there are more.
+func (t *table) expire() (more bool, err error) {
+	st, w := t.st, &t.wheel
+	now := uint32(t.Now() / 1000)
+	if len(w.due) == 0 {
+		w.next = max(w.next, now)
+	}
+	for n := 0; w.next <= now; n++ {
+		second := w.next
+		keys := w.due[second]
+		if len(keys) == 0 {
+			delete(w.due, second)
+			w.next++
+			continue
+		}
+		if n >= expirePortion || st.volume > batchVolume {
+			return true, nil
+		}
+		key := keys[len(keys)-1]
+		w.due[second] = keys[:len(keys)-1]
+		t.growWheel(-wheelBytes(key))
+		// One that is lent is filed when it is back, one that cannot be read is left to who asks for it.
+		s := t.see(t.lookup([]byte(key)))
+		if st.err = nil; s != nil && s.due <= second {
+			if s.due = 0; s.is(there) && !s.is(lent) && s.Expires != 0 {
+				t.schedule(s)
+			}
+		}
+	}
+	if w.horizon > now || t.walk != nil || len(st.dirty) > 0 {
+		return false, nil
+	}
+	it, err := t.moment()
+	if err == nil {
+		w.horizon = never
+		t.beginWalk(it, false)
+	}
+	return false, err
+}
