@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"nodedb.internal/services/keyspace/script"
@@ -63,12 +64,14 @@ func (s *scripted) do(args [][]byte) bool {
 		c.Error(unknownToScripts(args[0]))
 	case !spec.Fits(len(args)):
 		c.Error("ERR Wrong number of args calling Redis command from script")
-	case spec.Group == "scripting":
+	case spec.Group == "scripting" || spec.Does&Blocks != 0 && slices.Contains(blockingNotScripted, spec.Name):
 		c.Error(errNotScripted)
+	case s.readOnly && spec.Does&Writes != 0:
+		c.Error("ERR Write commands are not allowed from read-only scripts.")
+	case spec.Does&Blocks != 0 && spec.Group == "stream" && asksToBlock(args):
+		c.Error("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
 	case spec.Does&Writes == 0:
 		c.Nested(args)
-	case s.readOnly:
-		c.Error("ERR Write commands are not allowed from read-only scripts.")
 	default:
 		for _, a := range args {
 			s.written += len(a) + 16
@@ -81,6 +84,14 @@ func (s *scripted) do(args [][]byte) bool {
 	}
 	return !c.Stopped()
 }
+
+func asksToBlock(xread [][]byte) bool {
+	r, _ := parseStreamRead(xread)
+	return r.blocks
+}
+
+// blockingNotScripted are those that Redis 7.0 refuses; the others answer at once.
+var blockingNotScripted = []string{"blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax"}
 
 const errNotScripted = "ERR This Redis command is not allowed from script"
 

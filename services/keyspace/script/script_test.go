@@ -50,6 +50,7 @@ func TestTimeIsBounded(t *testing.T) {
 		"return (('a'):rep(99)):find(('a*'):rep(99) .. 'b')",
 		"return (('('):rep(1e6)):find('%b()')",
 		"return (('a'):rep(1e6)):gsub('.-b', '')",
+		"return (('a'):rep(1e7)):find(('a'):rep(1e6) .. 'b', 1, true)",
 		"table.sort({1, 2}, function() while true do end end)",
 		"table.insert({}, -1e15, 1)",
 		"local t = {} for i = 1, 15 do t = {t, t, t, t, t, t, t, t} end return cmsgpack.pack(t)",

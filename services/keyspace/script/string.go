@@ -212,11 +212,9 @@ func find(c call, places bool) {
 	s, pattern := c.peek(0), c.text(1)
 	from := min(max(position(c.integerOr(2, 1), s)-1, 0), len(s))
 	if places && (truthy(c.arg(3)) || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
-		if i := strings.Index(s[from:], pattern); i >= 0 {
-			c.spend(i)
-			c.pushAll(integer(from+i+1), integer(from+i+len(pattern)))
+		if i := c.search(s, pattern, from); i >= 0 {
+			c.pushAll(integer(i+1), integer(i+len(pattern)))
 		} else {
-			c.spend(len(s) - from)
 			c.push(nil)
 		}
 		return
@@ -237,6 +235,22 @@ func find(c call, places bool) {
 		}
 	}
 	c.push(nil)
+}
+
+// search is strings.Index from a place on, in steps that are counted: for long strings that may take
+// the product of their lengths.
+func (m *machine) search(s, wanted string, from int) int {
+	for head := wanted[:min(len(wanted), 32)]; ; from++ {
+		i := strings.Index(s[from:], head)
+		if i < 0 {
+			m.spend(len(s) - from)
+			return -1
+		}
+		m.spend(1 + i + len(wanted)>>4)
+		if from += i; strings.HasPrefix(s[from:], wanted) {
+			return from
+		}
+	}
 }
 
 func gmatch(c call) {
