@@ -5,6 +5,7 @@
 //	nodedb password    the password that the first start made up
 //	nodedb backup      all data as it is at one moment, to a directory or a bucket
 //	nodedb restore     a backup into an empty cluster
+//	nodedb import      the keys of a running Redis
 //	nodedb cluster     what a cluster is doing, and how it is operated
 //	nodedb audit       whether the audit log is as it was written
 //	nodedb certs       certificates with which processes trust each other
@@ -62,7 +63,7 @@ func root() *cobra.Command {
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &process.UsageError{Cause: err} })
 	cmd.CompletionOptions.HiddenDefaultCmd = true
 	cmd.AddGroup(&cobra.Group{ID: "services", Title: "Processes of a cluster:"})
-	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), clusterCommand(), auditCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())
+	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), importCommand(), clusterCommand(), auditCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())
 	cmd.AddCommand(serviceCommands()...)
 	refuseStrangers(cmd)
 	cmd.PersistentPreRun = func(cmd *cobra.Command, _ []string) { warnOfVariables(cmd.ErrOrStderr(), cmd.Root(), os.Environ()) }

@@ -244,6 +244,8 @@ func TestMistakesEndWithAUsageCode(t *testing.T) {
 		{[]string{"cluster", "ndes"}, 2, `"ndes" is no command of nodedb cluster (did you mean "nodes"?)`},
 		{[]string{"cluster", "member", "bogus", "m1"}, 2, "`nodedb cluster member --help`"},
 		{[]string{"log", "bogus"}, 2, "is no command of nodedb log"},
+		{[]string{"import", "redis://:secret@db"}, 2, "want `nodedb import redis ADDRESS`"},
+		{[]string{"import", "redis", "http://db"}, 2, "want HOST:PORT"},
 		{[]string{"backup"}, 2, "want one place for backups: a directory"},
 		{[]string{"backup", ""}, 2, "want one place"},
 		{[]string{"backup", "lst", empty}, 2, "want one place"},
@@ -263,7 +265,7 @@ func TestMistakesEndWithAUsageCode(t *testing.T) {
 	if out, _, code := run(t, "version"); code != 0 || !strings.HasPrefix(out, "NodeDB ") {
 		t.Errorf("version: %q, exit code %d", out, code)
 	}
-	for _, sub := range [][]string{{"start"}, {"sql"}, {"password"}, {"log", "check"}, {"backup"}, {"backup", "list"}, {"backup", "check"}, {"restore"}} {
+	for _, sub := range [][]string{{"start"}, {"sql"}, {"password"}, {"log", "check"}, {"backup"}, {"backup", "list"}, {"backup", "check"}, {"restore"}, {"import", "redis"}} {
 		if out, _, code := run(t, append(sub, "--help")...); code != 0 || !strings.Contains(out, "Examples:") {
 			t.Errorf("%v --help: exit code %d, %q", sub, code, out)
 		} else if m := twoWords.FindString(out); m != "" {

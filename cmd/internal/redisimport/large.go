@@ -1,0 +1,205 @@
+package redisimport
+
+import (
+	"crypto/rand"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/services/keyspace"
+)
+
+// kind says by which commands a type of keys is copied.
+type kind struct {
+	length, add, scan string
+	// whole reads all of it; the key comes behind the first word.
+	whole command
+	// width is how many strings an element is.
+	width int
+}
+
+var kinds = map[string]kind{
+	"string": {length: "STRLEN", add: "SET", whole: command{"GET"}},
+	"list":   {length: "LLEN", add: "RPUSH", whole: command{"LRANGE", "0", "-1"}, width: 1},
+	"set":    {length: "SCARD", add: "SADD", scan: "SSCAN", whole: command{"SMEMBERS"}, width: 1},
+	"hash":   {length: "HLEN", add: "HSET", scan: "HSCAN", whole: command{"HGETALL"}, width: 2},
+	"zset":   {length: "ZCARD", add: "ZADD", scan: "ZSCAN", whole: command{"ZRANGE", "0", "-1", "WITHSCORES"}, width: 2},
+	"stream": {length: "XLEN", add: "XADD"},
+}
+
+// elements returns those that were read as the arguments of add.
+func (k kind) elements(r reply) []string {
+	all := r.texts()
+	for i := 0; k.add == "ZADD" && i+1 < len(all); i += 2 {
+		all[i], all[i+1] = all[i+1], all[i]
+	}
+	return all
+}
+
+// draft is the temporary key in which a large one is put together.
+type draft struct {
+	*importer
+	of   *key
+	name string
+	// queue has what is yet to be sent.
+	queue  []command
+	queued int // bytes
+	exists bool
+}
+
+// draftLife is how many milliseconds a draft outlives its last piece.
+const draftLife = "600000"
+
+// draftName returns a new key that lies in the shard of another, where there is such a name.
+func draftName(of string) string {
+	suffix := ":nodedb-import:" + rand.Text()
+	tag := of
+	if _, behind, ok := strings.Cut(of, "{"); ok && strings.IndexByte(behind, '}') > 0 {
+		tag, _, _ = strings.Cut(behind, "}")
+	}
+	if name := "{" + tag + "}" + suffix; len(name) <= keyspace.MaxKey {
+		return name
+	}
+	return suffix
+}
+
+func (im *importer) copyLarge(k *key) (err error) {
+	d := &draft{importer: im, of: k, name: draftName(k.name)}
+	switch k.kind.add {
+	case "SET":
+		err = d.copyString()
+	case "RPUSH":
+		err = d.copyList()
+	case "XADD":
+		err = d.copyStream()
+	default:
+		err = d.copyByScan()
+	}
+	if err == nil {
+		err = d.finish()
+	}
+	if errors.As(err, new(refusal)) {
+		if _, err := im.send([]command{{"DEL", d.name}}); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// count returns how many elements are read at once.
+func (d *draft) count() int64 {
+	return max(1, min(pieceItems, pieceBytes*d.of.length/max(d.of.bytes, 1)))
+}
+
+// write queues commands, of which the first one that is ever sent makes the key.
+func (d *draft) write(commands ...command) error {
+	for _, args := range commands {
+		bytes := size(args) + 8*len(args)
+		if bytes+2*len(d.name)+128 > keyspace.MaxValue {
+			return errTooLarge
+		}
+		if d.queued+bytes > pieceBytes || len(d.queue) == pieceItems {
+			if err := d.flush(); err != nil {
+				return err
+			}
+		}
+		d.queue, d.queued = append(d.queue, args), d.queued+bytes
+	}
+	return nil
+}
+
+func (d *draft) flush() error {
+	if len(d.queue) == 0 {
+		return nil
+	}
+	replies, err := d.send(slices.Concat([]command{{"MULTI"}, {"EXISTS", d.name}}, d.queue, []command{{"PEXPIRE", d.name, draftLife}, {"EXEC"}}))
+	if err == nil {
+		err = firstError(replies)
+	}
+	if err == nil && d.exists && replies[len(replies)-1].at(0).n == 0 {
+		err = refusal("its unfinished copy has expired, or was removed")
+	}
+	d.queue, d.queued, d.exists = nil, 0, true
+	d.Progress(d.database, d.Counts)
+	return err
+}
+
+// finish gives the draft the name and the lifetime of its key.
+func (d *draft) finish() error {
+	if err := d.flush(); err != nil {
+		return err
+	}
+	ttl, err := d.from.ask("PTTL", d.of.name)
+	if err != nil {
+		return err
+	} else if ttl.n == noKey || !d.exists {
+		return errVanished
+	}
+	expiry := command{"PERSIST", d.name}
+	if ttl.n != noTTL {
+		expiry = command{"PEXPIRE", d.name, lifetime(ttl.n)}
+	}
+	replies, err := d.send([]command{{"MULTI"}, expiry, {"RENAME", d.name, d.of.name}, {"EXEC"}})
+	if err != nil {
+		return err
+	}
+	return firstError(replies)
+}
+
+func (d *draft) copyString() error {
+	r, err := d.from.ask("GET", d.of.name)
+	if err != nil || r.kind == '_' {
+		return err
+	}
+	// Each APPEND may write all of the string again.
+	first := min(len(r.text), keyspace.MaxValue-pieceBytes)
+	if err = d.write(command{"SET", d.name, r.text[:first]}); err != nil || first == len(r.text) {
+		return err
+	}
+	return d.write(command{"APPEND", d.name, r.text[first:]})
+}
+
+// add writes elements, in commands of a piece's size.
+func (d *draft) add(r reply) error {
+	args, bytes := command{d.of.kind.add, d.name}, 0
+	for element := range slices.Chunk(d.of.kind.elements(r), d.of.kind.width) {
+		if bytes += size(element); bytes > pieceBytes && len(args) > 2 {
+			if err := d.write(args); err != nil {
+				return err
+			}
+			args, bytes = command{d.of.kind.add, d.name}, size(element)
+		}
+		args = append(args, element...)
+	}
+	if len(args) == 2 {
+		return nil
+	}
+	return d.write(args)
+}
+
+// copyList reads no further than the list was long, so that it ends however fast that grows.
+func (d *draft) copyList() error {
+	for from := int64(0); from < d.of.length; from += d.count() {
+		r, err := d.from.ask("LRANGE", d.of.name, strconv.FormatInt(from, 10), strconv.FormatInt(from+d.count()-1, 10))
+		if err == nil {
+			err = d.add(r)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *draft) copyByScan() error {
+	for cursor := "0"; ; {
+		r, err := d.from.ask(d.of.kind.scan, d.of.name, cursor, "COUNT", strconv.FormatInt(d.count(), 10))
+		if err == nil {
+			err = d.add(r.at(1))
+		}
+		if cursor = r.at(0).text; err != nil || cursor == "0" {
+			return err
+		}
+	}
+}

@@ -1,0 +1,236 @@
+package redisimport
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/resp"
+)
+
+// Server says where one is, and who asks it.
+type Server struct {
+	Addr           string // host:port
+	TLS            bool
+	User, Password string
+	// Database is the path of its URL; empty if there is none.
+	Database string
+}
+
+// String has no password.
+func (s Server) String() string { return s.Addr }
+
+// errAddress does not repeat the address, in which a password may be anywhere.
+var errAddress = errors.New("want HOST:PORT, or redis://USER:PASSWORD@HOST:PORT/DATABASE (rediss:// for TLS) " +
+	"with special characters written as %XX")
+
+// ParseServer reads host:port, or a redis:// or rediss:// URL.
+func ParseServer(address string, usualPort int) (Server, error) {
+	if !strings.Contains(address, "://") {
+		address = "redis://" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Hostname() == "" ||
+		strings.ContainsAny(address, "?#") || strings.Contains(u.Path, "@") {
+		return Server{}, errAddress
+	}
+	s := Server{Addr: u.Host, TLS: u.Scheme == "rediss", User: u.User.Username(), Database: strings.TrimPrefix(u.Path, "/")}
+	if u.Port() == "" {
+		s.Addr = net.JoinHostPort(u.Hostname(), strconv.Itoa(usualPort))
+	}
+	var hasPassword bool
+	if s.Password, hasPassword = u.User.Password(); !hasPassword { // as redis-cli reads it
+		s.User, s.Password = "", s.User
+	}
+	return s, nil
+}
+
+// patience ends the wait for a server that neither takes nor sends anything.
+const patience = 2 * time.Minute
+
+// conn speaks RESP2.
+type conn struct {
+	server Server
+	socket net.Conn
+	in     *bufio.Reader
+	stop   func() bool
+}
+
+type command = []string
+
+// reply is a string, an integer, an array, or with text an error.
+type reply struct {
+	kind  byte // as in resp.Token
+	text  string
+	n     int64
+	items []reply
+}
+
+// refusal is an error reply, or another reason that concerns one key only.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+var errTooLarge = refusal(fmt.Sprintf("it has a value of more than %d MiB", keyspace.MaxValue>>20))
+
+// err returns the first error in a reply.
+func (r reply) err() error {
+	if r.kind == '-' {
+		return refusal(r.text)
+	}
+	return firstError(r.items)
+}
+
+func firstError(replies []reply) error {
+	for _, r := range replies {
+		if err := r.err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// at returns an item of an array; a null if there is none.
+func (r reply) at(i int) reply {
+	if i < len(r.items) {
+		return r.items[i]
+	}
+	return reply{kind: '_'}
+}
+
+// field returns what follows a name in an array of names and values.
+func (r reply) field(name string) reply {
+	for i := 0; i < len(r.items); i += 2 {
+		if r.items[i].text == name {
+			return r.at(i + 1)
+		}
+	}
+	return reply{kind: '_'}
+}
+
+func (r reply) texts() []string {
+	all := make([]string, len(r.items))
+	for i, item := range r.items {
+		all[i] = item.text
+	}
+	return all
+}
+
+// dial connects and logs in. The connection ends with ctx.
+func dial(ctx context.Context, s Server) (*conn, error) {
+	dialer := &net.Dialer{Timeout: 10 * time.Second}
+	connect := dialer.DialContext
+	if s.TLS {
+		connect = (&tls.Dialer{NetDialer: dialer}).DialContext
+	}
+	socket, err := connect(ctx, "tcp", s.Addr)
+	if err != nil {
+		return nil, fmt.Errorf("connect to %s: %w", s, err)
+	}
+	c := &conn{s, socket, bufio.NewReaderSize(socket, 64<<10), context.AfterFunc(ctx, func() { socket.Close() })}
+	hello := command{"PING"}
+	if s.User != "" {
+		hello = command{"AUTH", s.User, s.Password}
+	} else if s.Password != "" {
+		hello = command{"AUTH", s.Password}
+	}
+	if _, err := c.ask(hello...); err != nil {
+		c.close()
+		text := err.Error()
+		if s.Password != "" { // a server that does not know AUTH repeats its arguments
+			text, _, _ = strings.Cut(text, ", with args")
+		}
+		return nil, fmt.Errorf("log in at %s: %s", s, text)
+	}
+	return c, nil
+}
+
+func (c *conn) close() {
+	c.stop()
+	c.socket.Close()
+}
+
+// ask returns the reply to one command, and an error reply as a refusal.
+func (c *conn) ask(args ...string) (reply, error) {
+	replies, err := c.pipeline([]command{args})
+	if err != nil {
+		return reply{}, err
+	}
+	return replies[0], replies[0].err()
+}
+
+// pipeline returns a reply for each command. After an error the connection is of no use.
+func (c *conn) pipeline(commands []command) ([]reply, error) {
+	var w resp.Writer
+	for _, args := range commands {
+		w.Array(len(args))
+		for _, a := range args {
+			w.String(a)
+		}
+	}
+	c.socket.SetDeadline(time.Now().Add(patience))
+	written := make(chan error, 1)
+	go func() { // a server may stop reading until its replies are taken
+		_, err := c.socket.Write(w.Buf)
+		written <- err
+	}()
+	replies := make([]reply, len(commands))
+	var err error
+	for i := 0; i < len(replies) && err == nil; i++ {
+		c.socket.SetDeadline(time.Now().Add(patience))
+		replies[i], err = c.read(0)
+	}
+	if err != nil {
+		c.socket.Close()
+		<-written
+	} else if err = <-written; err == nil {
+		return replies, nil
+	}
+	return nil, fmt.Errorf("talk to %s: %w", c.server, err)
+}
+
+var errNotRESP = errors.New("its answer is not in Redis's protocol")
+
+// read returns a string that no keyspace could hold as an error reply.
+func (c *conn) read(depth int) (r reply, err error) {
+	line, err := c.in.ReadSlice('\n')
+	if err != nil {
+		return r, err
+	} else if len(line) < 3 || depth > 8 {
+		return r, errNotRESP
+	}
+	r = reply{kind: line[0], text: string(line[1 : len(line)-2])}
+	n, ok := resp.ParseInt(r.text)
+	switch {
+	case r.kind == '+' || r.kind == '-':
+	case !ok || !strings.ContainsRune(":$*", rune(r.kind)):
+		err = errNotRESP
+	case r.kind == ':':
+		r.n = n
+	case n < 0:
+		r = reply{kind: '_'}
+	case r.kind == '*':
+		for ; n > 0 && err == nil; n-- {
+			var item reply
+			item, err = c.read(depth + 1)
+			r.items = append(r.items, item)
+		}
+	case n > keyspace.MaxValue:
+		r = reply{kind: '-', text: string(errTooLarge)}
+		_, err = io.CopyN(io.Discard, c.in, n+2)
+	default:
+		b := make([]byte, n+2)
+		_, err = io.ReadFull(c.in, b)
+		r.text = string(b[:n])
+	}
+	return r, err
+}

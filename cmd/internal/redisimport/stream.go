@@ -1,0 +1,134 @@
+package redisimport
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// entryID is that of an entry of a stream.
+type entryID struct{ time, sequence uint64 }
+
+func parseID(s string) (id entryID) {
+	time, sequence, _ := strings.Cut(s, "-")
+	id.time, _ = strconv.ParseUint(time, 10, 64)
+	id.sequence, _ = strconv.ParseUint(sequence, 10, 64)
+	return id
+}
+
+func (id entryID) String() string { return fmt.Sprintf("%d-%d", id.time, id.sequence) }
+
+func (id entryID) compare(other entryID) int {
+	return cmp.Or(cmp.Compare(id.time, other.time), cmp.Compare(id.sequence, other.sequence))
+}
+
+// next returns the one behind it, which is 0-0 for the last of all.
+func (id entryID) next() entryID {
+	if id.sequence == math.MaxUint64 {
+		return entryID{time: id.time + 1}
+	}
+	return entryID{id.time, id.sequence + 1}
+}
+
+// copyStream reads the groups first, so that they name no entry behind the last that is copied.
+func (d *draft) copyStream() error {
+	groups, pending, err := d.readGroups()
+	if err != nil {
+		return err
+	}
+	info, err := d.from.ask("XINFO", "STREAM", d.of.name)
+	if err != nil {
+		return err
+	}
+	last := info.field("last-generated-id").text
+	if err := d.write(command{"XGROUP", "CREATE", d.name, "-", "0", "MKSTREAM"}, command{"XGROUP", "DESTROY", d.name, "-"}); err != nil {
+		return err
+	}
+	removals, err := d.copyEntries(last, pending)
+	if err != nil {
+		return err
+	}
+	setID := command{"XSETID", d.name, last}
+	if added := info.field("entries-added"); added.kind == ':' { // since Redis 7
+		setID = append(setID, "ENTRIESADDED", added.text, "MAXDELETEDID", info.field("max-deleted-entry-id").text)
+	}
+	return d.write(slices.Concat(groups, removals, []command{setID})...)
+}
+
+// readGroups returns the commands that make the groups, and the IDs that are pending in any, in order.
+func (d *draft) readGroups() (commands []command, pending []entryID, err error) {
+	groups, err := d.from.ask("XINFO", "GROUPS", d.of.name)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, g := range groups.items {
+		name := g.field("name").text
+		create := command{"XGROUP", "CREATE", d.name, name, g.field("last-delivered-id").text}
+		if read := g.field("entries-read"); read.kind == ':' {
+			create = append(create, "ENTRIESREAD", read.text)
+		}
+		commands = append(commands, create)
+		consumers, err := d.from.ask("XINFO", "CONSUMERS", d.of.name, name)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, c := range consumers.items {
+			commands = append(commands, command{"XGROUP", "CREATECONSUMER", d.name, name, c.field("name").text})
+		}
+		for from := (entryID{}); ; {
+			page, err := d.from.ask("XPENDING", d.of.name, name, from.String(), "+", strconv.Itoa(pieceItems))
+			if err != nil {
+				return nil, nil, err
+			}
+			for _, p := range page.items { // ID, consumer, idle time, deliveries
+				id := parseID(p.at(0).text)
+				pending, from = append(pending, id), id.next()
+				commands = append(commands, command{"XCLAIM", d.name, name, p.at(1).text, "0", p.at(0).text,
+					"IDLE", p.at(2).text, "RETRYCOUNT", p.at(3).text, "FORCE", "JUSTID"})
+			}
+			if len(page.items) < pieceItems || from == (entryID{}) {
+				break
+			}
+		}
+	}
+	slices.SortFunc(pending, entryID.compare)
+	return commands, slices.Compact(pending), nil
+}
+
+// copyEntries copies those up to last. Only entries that exist can be claimed, so those that are pending
+// but removed get a stand-in; it returns the commands that remove these.
+func (d *draft) copyEntries(last string, pending []entryID) (removals []command, err error) {
+	copied := 0
+	standIn := func() error {
+		id := pending[0].String()
+		if pending = pending[1:]; copied > 0 { // the others are trimmed, which leaves no trace
+			removals = append(removals, command{"XDEL", d.name, id})
+		}
+		return d.write(command{"XADD", d.name, id, "", ""})
+	}
+	for from, more := (entryID{}), true; more; {
+		page, err := d.from.ask("XRANGE", d.of.name, from.String(), last, "COUNT", strconv.FormatInt(d.count(), 10))
+		for i := 0; i < len(page.items) && err == nil; i++ {
+			id := parseID(page.items[i].at(0).text)
+			for err == nil && len(pending) > 0 && pending[0].compare(id) < 0 {
+				err = standIn()
+			}
+			if len(pending) > 0 && pending[0] == id {
+				pending = pending[1:]
+			}
+			err = cmp.Or(err, d.write(append(command{"XADD", d.name, id.String()}, page.items[i].at(1).texts()...)))
+			from, copied = id.next(), copied+1
+		}
+		if err != nil {
+			return nil, err
+		}
+		more = len(page.items) > 0 && from != entryID{}
+	}
+	for len(pending) > 0 && err == nil {
+		err = standIn()
+	}
+	return append(removals, command{"XTRIM", d.name, "MAXLEN", strconv.Itoa(copied)}), err
+}

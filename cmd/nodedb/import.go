@@ -1,0 +1,112 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"nodedb.internal/cmd/internal/redisimport"
+	"nodedb.internal/cmd/internal/shell"
+	"nodedb.internal/services/process"
+)
+
+func importCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "import", Short: "Copy the data of another database",
+		// A stray word is not repeated: it may be an address with a password.
+		Args: usage(func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return errors.New("want `nodedb import redis ADDRESS`")
+			}
+			return nil
+		}),
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(importRedisCommand())
+	return cmd
+}
+
+func importRedisCommand() *cobra.Command {
+	var to, dir string
+	var database uint
+	cmd := &cobra.Command{
+		Use:   "redis ADDRESS",
+		Short: "Copy the keys of a running Redis, with their times to live",
+		Long: "Copy the keys of a running Redis, with their times to live. Keys that NodeDB has already are\n" +
+			"replaced, so it can be run again. Exit code 1 if any could not be copied; those are named.\n\n" +
+			"An address is HOST:PORT, or redis://USER:PASSWORD@HOST:PORT/DATABASE; rediss:// is TLS.\n" +
+			"Without a password in it, Redis's is taken from REDISCLI_AUTH, and NodeDB is asked as user\n" +
+			"nodedb with the password that `nodedb sql` would take.",
+		Example: "  nodedb import redis 127.0.0.1:6379\n" +
+			"  nodedb import redis rediss://reader:secret@cache.example --db 2 --to redis://app:secret@db.example/sessions",
+		Args: usage(cobra.ExactArgs(1)),
+	}
+	cmd.Flags().StringVar(&to, "to", "127.0.0.1:6381", "`ADDRESS` of NodeDB's door for Redis's clients")
+	cmd.Flags().UintVar(&database, "db", 0, "the `NUMBER` of the one database to copy (default: all)")
+	cmd.Flags().StringVar(&dir, "data", dataDir(), "data directory in which NodeDB's password is")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		cfg, err := importConfig(args[0], to, dir)
+		if err != nil {
+			return &process.UsageError{Cause: err}
+		}
+		if cmd.Flags().Changed("db") {
+			cfg.From.Database = strconv.FormatUint(uint64(database), 10)
+		}
+		return importRedis(cmd, cfg)
+	}
+	return cmd
+}
+
+func importConfig(from, to, dir string) (cfg redisimport.Config, err error) {
+	if cfg.From, err = redisimport.ParseServer(from, 6379); err != nil {
+		return cfg, fmt.Errorf("the address of Redis: %w", err)
+	}
+	if cfg.To, err = redisimport.ParseServer(to, 6381); err != nil {
+		return cfg, fmt.Errorf("--to: %w", err)
+	}
+	cfg.From.Password = cmp.Or(cfg.From.Password, os.Getenv("REDISCLI_AUTH"))
+	if cfg.To.Password == "" {
+		cfg.To.Password = password(dir)
+	}
+	return cfg, nil
+}
+
+func importRedis(cmd *cobra.Command, cfg redisimport.Config) error {
+	ctx, stop := interruptible(cmd)
+	defer stop()
+	cfg.Progress = importProgress(cmd.ErrOrStderr())
+	cfg.Failed = func(database, key string, why error) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "not copied: key %.200q of database %s: %s\n", key, shell.Line(database), shell.Line(why.Error()))
+	}
+	counts, err := redisimport.Run(ctx, cfg)
+	switch {
+	case ctx.Err() != nil:
+		return &advised{errors.New("interrupted"), "Run the same command again: it replaces what it has copied."}
+	case err != nil:
+		return foreign{err}
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "Copied %d keys of %d databases, %s; %d were gone before they were read.\n",
+		counts.Keys, counts.Databases, size(counts.Bytes), counts.Vanished)
+	if counts.Failed > 0 {
+		return fmt.Errorf("%d keys could not be copied", counts.Failed)
+	}
+	return nil
+}
+
+// importProgress prints how far it is, now and then.
+func importProgress(out io.Writer) func(string, redisimport.Counts) {
+	const every = 5 * time.Second
+	last := time.Now()
+	return func(database string, so redisimport.Counts) {
+		if time.Since(last) >= every {
+			last = time.Now()
+			fmt.Fprintf(out, "%d keys, %s; database %s\n", so.Keys, size(so.Bytes), shell.Line(database))
+		}
+	}
+}
