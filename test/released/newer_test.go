@@ -11,7 +11,7 @@ import (
 
 // A version refuses directories and backups by numbers in them that are higher than its own.
 func TestOlderVersionsAreToldOfNewerData(t *testing.T) {
-	const older = "testdata/fafca88" // the last one that would misread what this one writes
+	const older = "testdata/e725bfd" // the last one that would misread what this one writes
 	numbers := func(file string) (n struct{ Version, Catalog int }) {
 		t.Helper()
 		_, object, _ := strings.Cut(read(t, file), "{")

@@ -1,0 +1,12 @@
+select count(*) from person;
+select * from no_key order by a;
+select id, author, body from note;
+select secret from note;
+insert into note values (7, 'ada');
+select * from authors order by 1;
+select * from counted;
+select value from visits where key = 'k';
+insert into visits values ('l', 'again');
+delete from visits where key = 'k';
+select policyname, roles, qual from pg_policies;
+select pg_has_role('ada', 'staff', 'member'), pg_has_role('reader', 'pg_own_all_objects', 'member') as owns_all;
