@@ -141,13 +141,16 @@ func (c call) directive(s string) (d directive, rest string) {
 	return d, rest[1:]
 }
 
+var withoutSigns = strings.NewReplacer("+", "", " ", "")
+
 func (d directive) format(c call, i int) string {
 	switch d.verb {
 	case 'd', 'i':
 		return d.print('d', truncate(c.number(i)))
-	case 'u':
-		return d.print('d', unsigned(c.number(i)))
-	case 'o', 'x', 'X':
+	case 'u', 'o', 'x', 'X':
+		if d.flags = withoutSigns.Replace(d.flags); d.verb == 'u' {
+			d.verb = 'd'
+		}
 		return d.print(d.verb, unsigned(c.number(i)))
 	case 'c':
 		return untilZero(d.pad(string([]byte{byte(c.integer(i))})))
