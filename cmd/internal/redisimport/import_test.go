@@ -1,6 +1,7 @@
 package redisimport
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"nodedb.internal/embedded"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/testkit/peer"
 )
@@ -142,6 +144,16 @@ func importTwice(t *testing.T, to Server) {
 func TestIntoRedis(t *testing.T) {
 	t.Parallel()
 	importTwice(t, Server{Addr: peer.Redis(t)})
+}
+
+func TestIntoNodeDB(t *testing.T) {
+	t.Parallel()
+	db, err := embedded.Start(embedded.Config{Dir: t.TempDir(), Password: "sesame"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Stop(context.Background()) })
+	importTwice(t, Server{Addr: db.Addr("resp"), Password: "sesame"})
 }
 
 func TestWhatIsTooLargeIsNamed(t *testing.T) {
