@@ -1,0 +1,73 @@
+package redis
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"nodedb.internal/services/testkit/peer"
+)
+
+// Where Debian has them: other interpreters on PATH do not see its packages.
+const (
+	python   = "/usr/bin/python3"
+	packages = "/usr/lib/python3/dist-packages/"
+	ruby     = "/usr/bin/ruby"
+	gems     = "/usr/share/rubygems-integration/*/specifications/"
+)
+
+func TestRedisPy(t *testing.T) {
+	need(t, packages+"redis")
+	runProgram(t, "redis-py", python, "main.py")
+}
+
+func TestCelery(t *testing.T) {
+	onlyOnce(t)
+	need(t, packages+"redis", packages+"celery")
+	runProgram(t, "celery", python, "main.py")
+}
+
+func TestSidekiq(t *testing.T) {
+	onlyOnce(t)
+	need(t, ruby, gems+"sidekiq-[0-9]*")
+	runProgram(t, "sidekiq", ruby, "main.rb")
+}
+
+// onlyOnce keeps what is slow out of the further passes of CI.
+func onlyOnce(t *testing.T) {
+	if onCluster || os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
+		t.Skip("it runs where neither NODEDB_TEST_CLUSTER nor NODEDB_TEST_TRANSPORT is set")
+	}
+}
+
+// need ends the test unless each pattern matches a file.
+func need(t *testing.T, patterns ...string) {
+	t.Helper()
+	for _, p := range patterns {
+		if found, err := filepath.Glob(p); err != nil || len(found) == 0 {
+			peer.Missing(t, p)
+		}
+	}
+}
+
+// url names db1, so that clients have to select it.
+func (s *server) url() string { return fmt.Sprintf("redis://%s:%s@%s/1", user, password, s.addr) }
+
+// runProgram runs a program in a copy of its folder, with REDIS_URL for a database of its own.
+func runProgram(t *testing.T, folder, program string, args ...string) {
+	t.Parallel()
+	s := start(t)
+	c := exec.CommandContext(bounded(t), program, args...)
+	c.Dir, c.WaitDelay = t.TempDir(), time.Second
+	if err := os.CopyFS(c.Dir, os.DirFS(filepath.Join("testdata", folder))); err != nil {
+		t.Fatal(err)
+	}
+	c.Env = []string{"HOME=" + c.Dir, "PATH=/usr/bin", "LC_ALL=C.UTF-8", "REDIS_URL=" + s.url()}
+	if out, err := c.CombinedOutput(); err != nil || !strings.HasSuffix(string(out), "all is well\n") {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
