@@ -38,7 +38,7 @@ func documentedMetrics(t *testing.T) metrics {
 		t.Fatal(err)
 	}
 	page = regexp.MustCompile(`(?m)^\|.*DOOR_.*\n`).ReplaceAllFunc(page, func(row []byte) (rows []byte) {
-		for name, prefix := range map[string]string{"pgwire": "pg", "native": "native", "http": "http"} {
+		for name, prefix := range map[string]string{"pgwire": "pg", "native": "native", "http": "http", "resp": "resp"} {
 			rows = append(rows, strings.NewReplacer("nodedb_DOOR", "nodedb_"+name, "DOOR", prefix).Replace(string(row))...)
 		}
 		return rows

@@ -3,7 +3,7 @@
 //
 // A Door accepts connections and gives each a goroutine, in which the protocol leads its
 // Conn through these steps: Admit when the client has said what it wants, Claim and a proof, or
-// Login, then Register, NewSession, Started, and Receive until one side ends.
+// Login, then Register, NewSession, Started, and Receive or ReceiveBytes until one side ends.
 // NewHTTP puts net/http behind a door. Tell is the one table of how errors are told.
 //
 // # Logins

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coder/websocket"
+	"github.com/redis/go-redis/v9"
 
 	"nodedb.internal/client"
 )
@@ -54,4 +55,8 @@ func (p *project) doors() {
 	_, err = db.Query(ctx, "NOTIFY c, 'native'")
 	check("NOTIFY", err)
 	hear(`"payload":"native"`)
+
+	keys := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6381", Password: p.password, ReadTimeout: patience})
+	defer keys.Close()
+	check("a client of Redis", keys.Set(ctx, "k", "v", 0).Err())
 }

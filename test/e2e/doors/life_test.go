@@ -49,6 +49,7 @@ func (s *server) refuses(t *testing.T, want string, phase fmt.Stringer) *protoco
 			return time.Since(began) < 50*time.Millisecond
 		})
 	}
+	s.loading(t)
 	got, err := client.Status(bounded(t), s.addr("native"))
 	if err != nil || got.State != want || got.Phase != phase.String() {
 		t.Fatalf("got status %+v, %v, want %s in %v", got, err, want, phase)

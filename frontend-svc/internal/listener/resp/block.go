@@ -32,24 +32,28 @@ func (c *conn) block(o keyspace.Outcome) {
 	}
 	for o.Stop == keyspace.Blocked {
 		retry := bytes.Clone(o.Retry) // not to keep the answers of others
-		if !c.await(&plan.KeyspaceAwait{Table: c.db.table(), Command: retry, Since: since, Wait: awaitTime}, until) {
+		spec := specOf(retry)
+		if spec == nil {
+			c.w.Error(c.failure(keyspace.ErrMalformed))
+			return
+		}
+		if !c.work(spec.Name) || !c.await(&plan.KeyspaceAwait{Table: c.db.table(), Command: retry, Since: since, Wait: awaitTime}, until) {
 			if c.over == nil {
 				c.w.NullArray()
 			}
 			return
 		}
-		_, o = c.advance(&c.db, keyspace.Turn{Flags: c.flags(), Commands: retry}, writes(retry))
+		_, o = c.advance(&c.db, keyspace.Turn{Flags: c.flags(), Commands: retry}, spec.Does&command.Writes != 0)
 	}
 }
 
-// writes tells that of the first of some commands.
-func writes(commands []byte) bool {
+// specOf returns that of the first of some commands; nil if it has none.
+func specOf(commands []byte) *command.Spec {
 	args, _, err := keyspace.NextCommand(commands, nil)
 	if err != nil {
-		return true
+		return nil
 	}
-	spec := command.Lookup(args[0])
-	return spec == nil || spec.Does&command.Writes != 0
+	return command.Lookup(args[0])
 }
 
 // await is true when another try is due, and false when the time is up or the connection is over.

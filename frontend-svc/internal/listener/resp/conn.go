@@ -95,7 +95,7 @@ func (c *conn) loop(starting bool) error {
 		}
 		c.end(err)
 	}
-	if c.flush(); c.over == listener.ErrQuiet { // it may have closed only its own side
+	if c.flush(); c.over == listener.ErrQuiet && c.s != nil { // it may have closed only its own side
 		c.spool.await(c.Context(), 0)
 	}
 	return c.over
@@ -235,7 +235,14 @@ func (c *conn) write(b []byte) {
 	if len(b) == 0 || c.muted {
 		return
 	}
-	if _, err := c.Write(b); err != nil || !c.spool.await(c.Context(), c.door.spools.limit/2) {
+	_, err := c.Write(b)
+	ctx, most := c.Context(), c.door.spools.limit/2
+	if c.s == nil && c.spool.bytes.Load() > 0 { // strangers have no share in the spools
+		late, cancel := context.WithDeadline(ctx, c.loginBy)
+		defer cancel()
+		ctx, most = late, 0
+	}
+	if err != nil || !c.spool.await(ctx, most) {
 		c.end(c.Lost())
 	}
 }

@@ -74,6 +74,11 @@ func (c *conn) open(t *target) error {
 	if c.look(t) {
 		return nil
 	}
+	if t.snap.Rewriting(t.schema, t.name) != nil {
+		if c.door.awaitCatalog(c.Context(), patience, func(s *catalog.Snapshot) bool { return s.Rewriting(t.schema, t.name) == nil }); c.look(t) {
+			return nil
+		}
+	}
 	if t.role != nil && t.space == nil && t.number >= 0 {
 		if err := c.create(t); !c.look(t) && err != nil {
 			return err

@@ -1,0 +1,260 @@
+package resp
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/plan"
+)
+
+// Each case is a new connection, which sends its lines in one piece.
+func TestConversations(t *testing.T) {
+	s, id := start(t), regexp.MustCompile(`id :\d+`)
+	datadriven.RunTest(t, "testdata/conversations", func(t *testing.T, d *datadriven.TestData) string {
+		p := s.stranger(t)
+		if d.Cmd != "stranger" {
+			p.want("AUTH "+d.Cmd+" pencil", "+OK")
+		}
+		p.send(d.Input + ";QUIT")
+		var replies []string
+		for reply := p.next(); reply != "closed" && reply != "silent"; reply = p.next() {
+			replies = append(replies, id.ReplaceAllString(reply, "id :ID"))
+		}
+		return strings.TrimSuffix(strings.Join(replies, "\n"), "+OK")
+	})
+}
+
+func TestEveryCodeHasAReply(t *testing.T) {
+	word := regexp.MustCompile(`^(ERR|NOAUTH|WRONGPASS|NOPERM|WRONGTYPE|OOM|LOADING|TRYAGAIN|CLUSTERDOWN|UNKNOWN|READONLY) \S`)
+	for _, code := range dberr.Codes() {
+		reply := tell(dberr.New(code, "it failed"))
+		if !word.MatchString(reply) || strings.HasPrefix(reply, "UNKNOWN") != (code.Safety() == dberr.Unknown) {
+			t.Errorf("%v is %q", code, reply)
+		}
+	}
+}
+
+func TestTurnsThatWaitAreOneBatch(t *testing.T) {
+	s := start(t)
+	arrived, pass := make(chan int, 100), make(chan struct{})
+	s.intercept(func(op *plan.KeyspaceRun) ([]byte, error) {
+		if op.Writes {
+			turns := 0
+			for rest := op.Batch; len(rest) > 0; turns++ {
+				_, rest, _ = keyspace.NextTurn(rest)
+			}
+			arrived <- turns
+			<-pass
+		}
+		return nil, nil
+	})
+	var peers []*peer
+	for i := range places + 10 {
+		peers = append(peers, s.connect(t))
+		if peers[i].send(fmt.Sprintf("SET k%d %[1]d;GET k%[1]d", i)); i < places {
+			<-arrived
+		}
+	}
+	q := &s.door.line(lineKey{10, 30001}).writes
+	await(t, "ten wait", func() bool {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return len(q.waiting) == 10
+	})
+	killer := s.connect(t)
+	killer.want("GET k0", "$-1") // reads do not wait for them
+	// The first that waits is sent away: it leaves out its own turn, and sends those of the others.
+	q.mu.Lock()
+	var gone *peer
+	for i, p := range peers {
+		if strings.HasSuffix(string(q.waiting[0].Commands), fmt.Sprintf("k%d", i)) {
+			gone = p
+		}
+	}
+	q.mu.Unlock()
+	killer.want("CLIENT KILL "+gone.LocalAddr().String(), "+OK")
+	pass <- struct{}{}
+	if turns := <-arrived; turns != 9 {
+		t.Errorf("the next batch has %d turns, want 9", turns)
+	}
+	close(pass)
+	for i, p := range peers {
+		if p == gone {
+			p.want("", "closed")
+			killer.want(fmt.Sprint("EXISTS k", i), ":0")
+		} else {
+			p.want("", "+OK", fmt.Sprintf("$%d %d", len(fmt.Sprint(i)), i))
+		}
+	}
+}
+
+func TestWhatStopsATurn(t *testing.T) {
+	s := start(t)
+	p := s.connect(t)
+	type step struct {
+		stop keyspace.Stop
+		err  error
+	}
+	for _, c := range []struct {
+		name, commands string
+		steps          []step
+		sent           string
+		replies        []string
+	}{
+		{"again", "INCR a;INCR a", []step{{stop: keyspace.Again}}, "2 2", []string{":1", ":2"}},
+		{"alone", "INCR b;INCR b;INCR b", []step{{stop: keyspace.Alone}}, "3 1! 2", []string{":1", ":2", ":3"}},
+		{"alone, and fails", "INCR c;INCR c", []step{{stop: keyspace.Alone}, {err: dberr.New(dberr.LockNotAvailable, "locked")}},
+			"2 1! 1", []string{"-TRYAGAIN locked", ":1"}},
+		{"a transaction is one unit", "MULTI;INCR d;INCR d;EXEC", []step{{stop: keyspace.Alone}},
+			"2 2!", []string{"+OK", "+QUEUED", "+QUEUED", "*2 :1 :2"}},
+		{"another version of the keyspace", "INCR e", []step{{err: dberr.New(dberr.SchemaChanged, "old")}, {err: dberr.New(dberr.SchemaChanged, "old")}},
+			"1 1 1", []string{":1"}},
+		{"a lost write is not sent again", "GET f;INCR f", []step{{err: dberr.Wrap(dberr.SchemaChanged, dberr.StatementCompletionUnknown, "lost")}},
+			"2", []string{"-UNKNOWN", "-UNKNOWN"}},
+		{"a lost read may be", "GET f", []step{{err: dberr.New(dberr.ConnectionFailure, "lost")}}, "1", []string{"-TRYAGAIN"}},
+		{"an answer that is none", "INCR f", []step{{stop: keyspace.Finished}}, "1", []string{"-UNKNOWN"}},
+		{"no other address", "GET f", []step{{err: dberr.New(dberr.NotLeader, "not here")}}, "1", []string{"-TRYAGAIN"}},
+	} {
+		sent := make(chan string, 10)
+		s.intercept(func(op *plan.KeyspaceRun) ([]byte, error) {
+			turn, _, _ := keyspace.NextTurn(op.Batch)
+			n := 0
+			for rest := turn.Commands; len(rest) > 0; n++ {
+				_, rest, _ = keyspace.NextCommand(rest, nil)
+			}
+			sent <- fmt.Sprint(n, map[bool]string{true: "!"}[op.Alone])
+			if i := len(sent) - 1; i < len(c.steps) {
+				return keyspace.Outcome{Stop: c.steps[i].stop}.Append(nil), c.steps[i].err
+			}
+			return nil, nil
+		})
+		p.want(c.commands, c.replies...)
+		var all []string
+		for len(sent) > 0 {
+			all = append(all, <-sent)
+		}
+		if got := strings.Join(all, " "); got != c.sent {
+			t.Errorf("%s: batches of %q commands, want %q", c.name, got, c.sent)
+		}
+	}
+}
+
+func TestBlocking(t *testing.T) {
+	s := start(t)
+	p, other := s.connect(t), s.connect(t)
+	blocked := func(n int64) {
+		await(t, fmt.Sprint(n, " are blocked"), func() bool { return s.door.blocked.Load() == n })
+	}
+	p.want("BLPOP q 0.01;PING", "*-1", "+PONG")
+	// Replies before it are written, and what comes meanwhile has its turn afterwards.
+	p.want("INCR n;BLPOP q 0;ECHO behind", ":1")
+	p.send("INCR n")
+	other.want("RPUSH q job", ":1")
+	p.want("", "*2 $1 q $3 job", "$6 behind", ":2")
+
+	p.send("BLPOP q 0")
+	blocked(1)
+	p.Close()
+	blocked(0)
+	other.want("RPUSH q kept;LLEN q", ":1", ":1")
+
+	other.send("BLPOP none 0")
+	blocked(1)
+	s.door.Leave(context.Background())
+	other.want("", "closed")
+}
+
+func TestOneCreatesADatabase(t *testing.T) {
+	s := start(t)
+	var peers []*peer
+	for range 20 {
+		peers = append(peers, s.connect(t))
+	}
+	before := s.catalog.Current().Version
+	for _, p := range peers {
+		p.send("SELECT 5;INCR n")
+	}
+	for _, p := range peers {
+		p.want("", "+OK", ":")
+	}
+	if peers[0].want("GET n", "$2 20"); s.catalog.Current().Version != before+1 {
+		t.Error("it was created more than once")
+	}
+}
+
+func TestSubscribersThatMayMissSomethingAreCutOff(t *testing.T) {
+	s := start(t)
+	slow, quick, plain := s.connect(t), s.connect(t), s.connect(t)
+	slow.want("SUBSCRIBE news", "*3")
+	quick.want("PSUBSCRIBE n*", "*3")
+	h := &s.door.hub
+	h.mu.Lock()
+	f := h.feed
+	h.mu.Unlock()
+	m := keyspace.Message{Keyspace: 30001, Channel: []byte("news"), Payload: make([]byte, 256<<10)}
+	for i := 0; s.door.Sessions() == 3 && i < 4*maxLag/len(m.Payload); i++ {
+		h.pass(f, m)
+		quick.want("", "*4 $8 pmessage $2 n* $4 news")
+	}
+	await(t, "the slow one is gone", func() bool { return s.door.Sessions() == 2 })
+	close(s.lost)
+	quick.want("", "closed")
+	plain.want("PING", "+PONG")
+}
+
+func TestScriptsOfEvalLeaveLoadedOnesAlone(t *testing.T) {
+	var s scripts
+	loaded, _ := s.keep(&s.loaded, []byte("return 0"))
+	first, _ := s.keep(&s.seen, []byte("return 1"))
+	var last digest
+	for i := range scriptMemory>>20 + 1 {
+		last = digest{byte(i)}
+		s.seen.put(last, fmt.Appendf(make([]byte, 512<<10), "%d", i))
+	}
+	has := func(d digest) bool { return s.get(fmt.Appendf(nil, "%X", d)) != nil }
+	if !has(loaded) || has(first) || !has(last) || s.seen.bytes > scriptMemory {
+		t.Errorf("loaded %v, first %v, last %v, in %d bytes", has(loaded), has(first), has(last), s.seen.bytes)
+	}
+}
+
+// BenchmarkTurn is the door's share of 50 clients' GETs: the gateway has its answer at hand.
+func BenchmarkTurn(b *testing.B) {
+	for _, depth := range []int{1, 16} {
+		b.Run(fmt.Sprint("pipeline=", depth), func(b *testing.B) {
+			s := start(b)
+			turn, replies := []byte(strings.Repeat(string(multibulk("GET", "key:000000012345")), depth)), strings.Repeat("$-1\r\n", depth)
+			done := depth * len(keyspace.AppendCommand(nil, "GET", "key:000000012345"))
+			answer := []byte(strings.Repeat(string(keyspace.Outcome{Done: done, Replies: []byte(replies)}.Append(nil)), 100))
+			s.intercept(func(*plan.KeyspaceRun) ([]byte, error) { return answer, nil })
+			var left atomic.Int64
+			left.Store(int64(b.N))
+			ended := make(chan struct{})
+			var peers []*peer
+			for range 50 {
+				peers = append(peers, s.connect(b))
+			}
+			b.ReportAllocs()
+			b.ResetTimer()
+			for _, p := range peers {
+				go func() {
+					for buf := make([]byte, len(replies)); left.Add(-1) >= 0; {
+						p.Write(turn)
+						p.Read(buf)
+					}
+					ended <- struct{}{}
+				}()
+			}
+			for range peers {
+				<-ended
+			}
+		})
+	}
+}

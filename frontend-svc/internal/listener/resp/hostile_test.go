@@ -1,0 +1,206 @@
+package resp
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/resp"
+)
+
+func TestWhatIsNoCommand(t *testing.T) {
+	s := start(t, func(c *Config) { c.MaxMessage = 1 << 20 })
+	long := strings.Repeat("1", maxLine+1)
+	for _, c := range []struct {
+		known    bool
+		in, want string
+	}{
+		{true, "*x\r\n", "invalid multibulk length"},
+		{true, "*2147483647\r\n", "invalid multibulk length"},
+		{true, "*1\r\n*1\r\n*1\r\n", "expected '$', got '*'"},
+		{true, "*1\r\n$-1\r\n", "invalid bulk length"},
+		{true, "*1\r\n$01\r\n", "invalid bulk length"},
+		{true, "*1\r\n$9223372036854775807\r\n", "invalid bulk length"},
+		{true, "*1\r\n$1048576\r\n", "invalid bulk length: a command may have at most 1048576 bytes"},
+		{true, "*" + long, "too big mbulk count string"},
+		{true, "*1\r\n$" + long, "too big bulk count string"},
+		{true, long, "too big inline request"},
+		{true, "GET \"a\r\n", "unbalanced quotes in request"},
+		{true, "GET 'a'b\r\n", "unbalanced quotes in request"},
+		{false, "*11\r\n", "unauthenticated multibulk length"},
+		{false, "*1\r\n$16385\r\n", "unauthenticated bulk length"},
+	} {
+		p := s.stranger(t)
+		if c.known {
+			p.want("AUTH pencil", "+OK")
+		}
+		io.WriteString(p, "HELLO 9\r\n"+c.in)
+		p.want("", "-NOPROTO", "-ERR Protocol error: "+c.want, "closed")
+		p.Close()
+	}
+}
+
+func TestMemoryGrowsWithWhatHasCome(t *testing.T) {
+	s := start(t, func(c *Config) { c.MaxMessage, c.LargeMemory = 1<<20, 2<<20 })
+	set := multibulk("SET", "k", strings.Repeat("v", 1000<<10))
+	for range 50 {
+		s.connect(t).Write(set[:100])
+	}
+	p := s.connect(t)
+	p.Write(set)
+	p.want("STRLEN k", "+OK", ":1024000")
+	p.want("MULTI", "+OK")
+	p.Write(slices.Concat(set, set))
+	p.want("EXEC", "+QUEUED", "-ERR the commands and watched keys of a transaction may have at most", "-EXECABORT")
+
+	await(t, "its memory is back", func() bool { return s.door.Reserve(2 << 20) })
+	defer s.door.Reserve(-2 << 20)
+	go p.Write(set)
+	p.want("", "-OOM the memory for long commands is used up")
+	s.connect(t).want("STRLEN k", ":1024000")
+}
+
+func TestAWholePipelineIsWrittenBeforeAnythingIsRead(t *testing.T) {
+	s := start(t)
+	p, echo := s.connect(t), multibulk("ECHO", strings.Repeat("e", 10_000))
+	const n = 3000 // far more than sockets hold
+	if _, err := p.Write(bytes.Repeat(echo, n)); err != nil {
+		t.Fatal(err)
+	}
+	p.Conn.(*net.TCPConn).CloseWrite()
+	if got, err := io.Copy(io.Discard, p); got != n*10_010 || err != nil {
+		t.Errorf("got %d bytes, %v", got, err)
+	}
+}
+
+// flood sends without ever reading, and closes a channel when the door has hung up.
+func flood(p *peer, command string) <-chan struct{} {
+	over := make(chan struct{})
+	go func() {
+		defer close(over)
+		for many := []byte(strings.Repeat(command+"\r\n", 1000)); ; {
+			if _, err := p.Write(many); err != nil {
+				return
+			}
+		}
+	}()
+	return over
+}
+
+func TestClientsThatNeverRead(t *testing.T) {
+	const limit = 8 << 20
+	s := start(t, func(c *Config) { c.ReplyMemory = limit })
+	p := s.connect(t)
+	p.want("SET k "+strings.Repeat("v", 10_000), "+OK")
+	flood(s.stranger(t), "GET k")
+	first := flood(s.connect(t), "GET k")
+	await(t, "it has its share", func() bool { return s.door.spools.bytes.Load() > limit/2 })
+	for range 4 {
+		flood(s.connect(t), "GET k")
+	}
+	<-first
+	for range 100 {
+		p.want("STRLEN k", ":10000")
+		if n := s.door.spools.bytes.Load(); n > 2*limit {
+			t.Fatalf("%d bytes wait", n)
+		}
+	}
+	if s.door.spools.dropped.Load() == 0 {
+		t.Error("nobody was dropped")
+	}
+}
+
+func TestWriteTimeoutEndsWhoNeverReads(t *testing.T) {
+	s := start(t, func(c *Config) { c.ReplyMemory, c.WriteTimeout = 1<<20, 20*time.Millisecond })
+	flood(s.connect(t), "COMMAND")
+	await(t, "it is gone", func() bool { return s.door.Sessions() == 0 })
+}
+
+// commands returns what a reader makes of bytes that come so many at a time.
+func commands(in []byte, step int) string {
+	r := reader{max: 1 << 20, known: true, reserve: func(int) bool { return true }}
+	for out := []byte(nil); ; {
+		switch args, err := r.next(); {
+		case args != nil:
+			out = fmt.Appendf(out, "%q", args)
+		case err != nil, len(in) == 0:
+			return fmt.Sprintf("%s %v", out, err)
+		default:
+			room, _ := r.room()
+			n := copy(room, in[:min(step, len(in))])
+			r.w, in = r.w+n, in[n:]
+		}
+	}
+}
+
+func TestInlineQuotes(t *testing.T) {
+	got := commands([]byte("\r\n  a\tb\"c d\" '' \"\\x41\\xZ\\n\\\"\" 'e\\'\\n'\n*0\r\n*-1\r\n"), 100)
+	if want := `["a" "bc d" "" "AxZ\n\"" "e'\\n"] <nil>`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// recorded is a client that has sent all that it will.
+type recorded struct {
+	net.Conn
+	in  io.Reader
+	out bytes.Buffer
+}
+
+func (r *recorded) Read(b []byte) (int, error)     { return r.in.Read(b) }
+func (r *recorded) Offer(b []byte) (int, error)    { return r.out.Write(b) }
+func (*recorded) Close() error                     { return nil }
+func (*recorded) SetDeadline(time.Time) error      { return nil }
+func (*recorded) SetReadDeadline(time.Time) error  { return nil }
+func (*recorded) SetWriteDeadline(time.Time) error { return nil }
+func (*recorded) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
+func (*recorded) LocalAddr() net.Addr              { return &net.TCPAddr{} }
+
+// FuzzCommands checks that it does not matter in which pieces bytes come, and that the door answers its own
+// commands with whole replies and without a panic.
+func FuzzCommands(f *testing.F) {
+	for _, in := range []string{
+		"*2\r\n$4\r\nECHO\r\n$12\r\nhello, world\r\n", "HELLO 3 SETNAME 'a'\nSUBSCRIBE \"\\x00\" b\nPUNSUBSCRIBE\nRESET\n",
+		"WATCH k\nMULTI\nCLIENT LIST ID 1\nINFO\nEVALSHA 0 0\nFLUSHALL\nEXEC\n", "COMMAND GETKEYS GET k\nACL CAT read\nCONFIG GET *\nSELECT a.b\n",
+		"CLIENT REPLY SKIP\nCLIENT KILL TYPE pubsub SKIPME no\nCONFIG SET save ''\nSCRIPT EXISTS 0\nWAIT 1 0\n",
+	} {
+		f.Add([]byte(in))
+	}
+	cfg := DefaultConfig()
+	cfg.MaxConnections = 1 << 30 // without seats nothing is given back
+	s := newServer(f, cfg)
+	s.intercept(func(*plan.KeyspaceRun) ([]byte, error) { return nil, dberr.New(dberr.Busy, "not now") })
+	f.Fuzz(func(t *testing.T, in []byte) {
+		if whole, bytewise := commands(in, len(in)), commands(in, 1); whole != bytewise {
+			t.Fatalf("at once %s, byte by byte %s", whole, bytewise)
+		}
+		if bytes.Contains(bytes.ToLower(in), []byte("auth")) { // wrong passwords take their time
+			t.Skip()
+		}
+		client := &recorded{in: bytes.NewReader(append([]byte("AUTH pencil\n"), in...))}
+		s.door.serve(s.door.NewConn(client))
+		for rest := client.out.Bytes(); len(rest) > 0; {
+			reply, behind, err := resp.Cut(rest)
+			if rest = behind; err != nil || bytes.HasPrefix(reply, []byte("-ERR internal error")) {
+				t.Fatalf("%v in %q", err, client.out.Bytes())
+			}
+		}
+	})
+}
+
+// The door's own commands have to pass dispatch, which takes any with a key in a fixed place for a shard's.
+func TestNoOwnCommandIsTakenForAShards(t *testing.T) {
+	for name := range owns {
+		if spec := command.Lookup([]byte(name)); spec != nil && spec.Keys.First > 0 {
+			t.Error(name)
+		}
+	}
+}

@@ -1,0 +1,240 @@
+package resp
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"nodedb.internal/frontend-svc/internal/fakegateway"
+	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/resp"
+	"nodedb.internal/services/rpcclient"
+)
+
+const (
+	// pencil is the verifier of that password, from RFC 7677.
+	pencil = "SCRAM-SHA-256$4096:W22ZaJ0SNY7soEsUEjb6gQ==$" +
+		"WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=:wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU="
+	// aMinute is for what takes a moment, on a machine that is busy.
+	aMinute = time.Minute
+)
+
+// server is a door, and a gateway that has keyspaces in memory and no subscriptions.
+type server struct {
+	*fakegateway.Gateway
+	door    *door
+	catalog catalog.Follower
+	lost    chan struct{} // ends the feed
+
+	mu     sync.Mutex
+	spaces map[catalog.ID]*command.Scratch
+	call   command.Call
+	// before, unless nil, sees each batch first; what it returns is the answer, unless both are nil.
+	before func(*plan.KeyspaceRun) ([]byte, error)
+}
+
+// newServer returns one without a socket. It has the superuser nodedb and the user ada, who may do nothing;
+// db0, and the keyspace jobs.
+func newServer(t testing.TB, cfg Config) *server {
+	s := &server{Gateway: fakegateway.New(), spaces: map[catalog.ID]*command.Scratch{}, lost: make(chan struct{})}
+	s.Quiet = true
+	s.catalog.Put(catalog.Edit(nil).PutUser(&catalog.User{ID: 10, Name: "nodedb", Superuser: true, SCRAM: pencil}).
+		PutUser(&catalog.User{ID: 20000, Name: "ada", SCRAM: pencil}).Snapshot(1))
+	s.create("db0")
+	s.create("jobs")
+	cfg.Session.Registry = session.NewRegistry("", &s.catalog)
+	var err error
+	if s.door, err = newDoor(cfg, listener.Options{Gateway: s, Catalog: s.catalog.Current}, &s.catalog); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func start(t testing.TB, change ...func(*Config)) *server {
+	cfg := DefaultConfig()
+	cfg.StartTimeout = aMinute
+	for _, f := range change {
+		f(&cfg)
+	}
+	s := newServer(t, cfg)
+	if err := s.door.Listen("127.0.0.1:0"); err != nil {
+		t.Fatal(err)
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() { s.door.Serve(t.Context(), t.Context()) })
+	t.Cleanup(func() {
+		wg.Wait()
+		await(t, "the spools are empty", func() bool { return s.door.spools.bytes.Load() == 0 })
+		if all := int(cfg.LargeMemory); !s.door.Reserve(all) || s.door.Reserve(1) || len(s.door.clients) > 0 || s.door.hub.size() != 0 {
+			t.Error("connections that have ended still count")
+		}
+	})
+	return s
+}
+
+func (s *server) create(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	snap := s.catalog.Current()
+	c := &catalog.Collection{ID: catalog.ID(30000 + snap.Version), Version: 1, Schema: "public", Name: name, Owner: "nodedb", Engine: catalog.Keyspace}
+	s.spaces[c.ID] = &command.Scratch{Keyspace: c, Time: 1}
+	s.catalog.Put(catalog.Edit(snap).PutCollection(c).Snapshot(snap.Version + 1))
+}
+
+func (s *server) Execute(_ context.Context, req *rpcclient.GatewayRequest, _ rpcclient.Sink) (*rpcclient.Result, error) {
+	name, ok := strings.CutPrefix(req.SQL, "CREATE COLLECTION IF NOT EXISTS public.")
+	if !ok || req.Session.User != "nodedb" {
+		return nil, dberr.New(dberr.InsufficientPrivilege, "permission denied")
+	}
+	s.create(strings.Fields(name)[0])
+	return &rpcclient.Result{}, nil
+}
+
+func (s *server) intercept(f func(*plan.KeyspaceRun) ([]byte, error)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.before = f
+}
+
+func (s *server) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
+	switch op := req.Op.(type) {
+	case *plan.KeyspaceRun:
+		s.mu.Lock()
+		before := s.before
+		s.mu.Unlock()
+		if before != nil {
+			if answer, err := before(op); answer != nil || err != nil {
+				return answer, err
+			}
+		}
+		return s.run(op), nil
+	case *plan.Feed:
+		if op.Verb != plan.FeedTake {
+			return nil, nil
+		}
+		select {
+		case <-s.lost:
+		case <-ctx.Done():
+		}
+		return nil, dberr.New(dberr.UndefinedObject, "no such feed")
+	}
+	return nil, errors.New("nobody waits here") // so that the door tries again in a while
+}
+
+func (s *server) run(op *plan.KeyspaceRun) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := &s.call
+	c.Buf, c.DB, c.Rights = make([]byte, 0, 512), s.spaces[op.Table.ID], ^catalog.Privileges(0)
+	for rest := op.Batch; len(rest) > 0; {
+		var t keyspace.Turn
+		t, rest, _ = keyspace.NextTurn(rest)
+		at, o := len(c.Buf), keyspace.Outcome{}
+		for c.Buf = append(c.Buf, make([]byte, keyspace.OutcomeHead)...); o.Done < len(t.Commands) && o.Stop == keyspace.Finished; {
+			switch n, err := c.Unit(keyspace.Turn{Flags: t.Flags, Commands: t.Commands[o.Done:]}); {
+			case err == command.ErrBlocked:
+				o.Stop, o.Retry, o.Timeout = keyspace.Blocked, c.Retry, c.Timeout
+			case o.Done+n < len(t.Commands) && len(c.Buf) > 1<<20:
+				o.Stop, o.Done = keyspace.Again, o.Done+n
+			default:
+				o.Done += n
+			}
+		}
+		c.Buf = o.Close(c.Buf, at)
+	}
+	return c.Buf
+}
+
+// await asks until something holds that no event tells of.
+func await(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	for began, tick := time.Now(), time.Tick(time.Millisecond); !holds(); <-tick {
+		if time.Since(began) > aMinute {
+			t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+// peer is a client.
+type peer struct {
+	net.Conn
+	t      testing.TB
+	unread []byte
+}
+
+func (s *server) stranger(t testing.TB) *peer {
+	nc, err := net.Dial("tcp", s.door.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { nc.Close() })
+	nc.SetDeadline(time.Now().Add(aMinute))
+	return &peer{Conn: nc, t: t}
+}
+
+func (s *server) connect(t testing.TB) *peer {
+	p := s.stranger(t)
+	p.want("AUTH pencil", "+OK")
+	return p
+}
+
+// send writes inline commands, which semicolons part.
+func (p *peer) send(commands string) {
+	p.t.Helper()
+	if _, err := io.WriteString(p, strings.ReplaceAll(commands, ";", "\r\n")+"\r\n"); err != nil {
+		p.t.Error(err)
+	}
+}
+
+// next returns a reply in one line, or "closed".
+func (p *peer) next() string {
+	for {
+		reply, rest, err := resp.Cut(p.unread)
+		if err == nil {
+			p.unread = rest
+			return string(bytes.ReplaceAll(bytes.TrimSpace(reply), []byte("\r\n"), []byte(" ")))
+		}
+		var buf [32 << 10]byte
+		n, err := p.Read(buf[:])
+		if p.unread = append(p.unread, buf[:n]...); n == 0 {
+			if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
+				return "silent"
+			}
+			return "closed"
+		}
+	}
+}
+
+// want sends commands, if there are any, and checks how the next replies begin.
+func (p *peer) want(commands string, replies ...string) {
+	p.t.Helper()
+	if commands != "" {
+		p.send(commands)
+	}
+	for _, want := range replies {
+		if got := p.next(); !strings.HasPrefix(got, want) {
+			p.t.Errorf("%s: got %.200q, want %q", commands, got, want)
+		}
+	}
+}
+
+func multibulk(args ...string) []byte {
+	var w resp.Writer
+	w.Array(len(args))
+	for _, a := range args {
+		w.String(a)
+	}
+	return w.Buf
+}

@@ -1,0 +1,114 @@
+package doors
+
+import (
+	"crypto/tls"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"nodedb.internal/services/process"
+	"nodedb.internal/services/testkit/redisdiff"
+)
+
+// The door for Redis's clients has no SQL, and so tests of its own. Its commands are test/e2e/redis's.
+
+func (s *server) redis(t *testing.T) *redisdiff.Conn {
+	t.Helper()
+	c, err := redisdiff.Dial(s.addr("resp"), []string{"AUTH", password})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// reply returns that to a command in one line, or the error.
+func reply(c *redisdiff.Conn, args ...string) string {
+	b, err := c.Do(false, [][]string{args})
+	if err != nil {
+		return "closed: " + err.Error()
+	}
+	return strings.Join(strings.Fields(string(b)), " ")
+}
+
+// loading checks that the door says "not now".
+func (s *server) loading(t *testing.T) {
+	t.Helper()
+	if _, err := redisdiff.Dial(s.addr("resp"), []string{"AUTH", password}); err == nil || !strings.Contains(err.Error(), "-LOADING") {
+		t.Errorf("a client of Redis: got %v, want LOADING", err)
+	}
+}
+
+func TestRESPSessions(t *testing.T) {
+	t.Parallel()
+	s := start(t, setup{flags: []string{"--resp-max-connections=2", "--resp-reserved-connections=0"}})
+	admin, ctx := s.connect(t, doors[0]), bounded(t)
+	encrypted := redis.NewClient(&redis.Options{
+		Addr: s.addr("resp"), Password: password, ClientName: "worker", ReadTimeout: patience, DialTimeout: patience, PoolSize: 1, MaxRetries: -1,
+		TLSConfig: &tls.Config{InsecureSkipVerify: true},
+	})
+	defer encrypted.Close()
+	if err := encrypted.Set(ctx, "k", "v", 0).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if all, err := encrypted.Command(ctx).Result(); err != nil || !all["get"].ReadOnly {
+		t.Errorf("COMMAND: %v", err)
+	}
+	plain := s.redis(t)
+	if _, err := redisdiff.Dial(s.addr("resp"), []string{"PING"}); err == nil || !strings.Contains(err.Error(), "max number of clients") {
+		t.Errorf("one too many: %v", err)
+	}
+
+	id, popped := encrypted.ClientID(ctx).Val(), make(chan error)
+	go func() { popped <- encrypted.BLPop(ctx, 0, "jobs").Err() }()
+	await(t, "it waits", func() bool { return admin.running(t, "blpop") })
+	if got := admin.must(t, "SELECT pid, usename FROM pg_stat_activity WHERE application_name = 'worker'"); got != fmt.Sprintf("[[%d nodedb]]", id) {
+		t.Errorf("client %d is %s", id, got)
+	}
+	if got := reply(plain, "CLIENT", "LIST", "ID", fmt.Sprint(id)); !strings.Contains(got, "name=worker") || !strings.Contains(got, "cmd=blpop") {
+		t.Errorf("CLIENT LIST: %s", got)
+	}
+	admin.must(t, "SELECT pg_terminate_backend($1)", id)
+	if err := <-popped; err == nil {
+		t.Error("it has popped something")
+	}
+	s.awaitQueue(t, "resp_sessions", 1)
+	s.awaitQueue(t, "resp_blocked_clients", 0)
+}
+
+// What is stored after a stop is what was acknowledged, no more and no less.
+func TestRESPDrainLosesNoAnswer(t *testing.T) {
+	t.Parallel()
+	with := setup{Options: process.Options{DataDir: t.TempDir()}, flags: []string{"--resp-drain-timeout=2m"}}
+	s := start(t, with)
+	holder, subscriber := s.redis(t), s.redis(t)
+	reply(holder, "MULTI")
+	reply(subscriber, "SUBSCRIBE", "news")
+	var acknowledged atomic.Int64
+	var writers sync.WaitGroup
+	for range 8 {
+		c := s.redis(t)
+		writers.Go(func() {
+			for strings.HasPrefix(reply(c, "INCR", "n"), ":") {
+				acknowledged.Add(1)
+			}
+		})
+	}
+	await(t, "they write", func() bool { return acknowledged.Load() > 50 })
+	s.Shutdown()
+	writers.Wait()
+	if got := reply(holder, "SET", "late", "1") + reply(holder, "EXEC"); got != "+QUEUED*1 +OK" {
+		t.Errorf("an open MULTI: %s", got)
+	}
+	if err := s.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	n := fmt.Sprint(acknowledged.Load())
+	if got, want := reply(start(t, with).redis(t), "MGET", "n", "late"), fmt.Sprintf("*2 $%d %s $1 1", len(n), n); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
