@@ -32,7 +32,7 @@ func TestPartsOfAnEntry(t *testing.T) {
 			if got.run != h.run || got.number != h.number || got.maxTS != h.maxTS {
 				t.Fatalf("part %d says %+v", i, got)
 			}
-			ok, whole = p.add(got, piece)
+			ok, whole = p.add(got, piece, 0)
 		}
 		return ok, whole
 	}

@@ -103,6 +103,6 @@ func DefaultConfig() Config {
 		MaxTransaction: 1 << 30,
 		WriteOutAt:     1 << 20,
 		WorkMem:        64 << 20,
-		WriteBehind:    false,
+		WriteBehind:    true,
 	}
 }
