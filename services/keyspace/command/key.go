@@ -24,7 +24,7 @@ func init() {
 		{Name: "scan", Arity: -2, Does: Reads | Sweeps, Run: scanKeys, Summary: "Returns some keys, and where to go on."},
 		{Name: "keys", Arity: 2, Does: Reads | Sweeps, Run: matchKeys, Summary: "Returns all keys that fit a pattern."},
 		{Name: "randomkey", Arity: 1, Does: Reads | Sweeps, Run: randomKey, Summary: "Returns any key."},
-		{Name: "object", Arity: -2, Does: Reads, Keys: keyOfSubcommand, Run: tellObject, Summary: "Tells how Redis would keep a value."},
+		{Name: "object", Arity: -2, Subcommands: objectArities, Does: Reads, Keys: keyOfSubcommand, Run: tellObject, Summary: "Tells how Redis would keep a value."},
 		{Name: "move", Arity: 3, Keys: oneKey, Run: unsupported, Summary: "Is not supported."},
 		{Name: "dump", Arity: 2, Keys: oneKey, Run: unsupported, Summary: "Is not supported."},
 		{Name: "restore", Arity: -4, Keys: oneKey, Run: unsupported, Summary: "Is not supported."},
@@ -33,7 +33,7 @@ func init() {
 	register("server", []Spec{
 		{Name: "dbsize", Arity: 1, Does: Reads | Sweeps, Run: dbsize, Summary: "Counts the keys."},
 		{Name: "flushdb", Arity: -1, Does: Flushes | Sweeps, Run: flushdb, Summary: "Removes all keys of the keyspace."},
-		{Name: "memory", Arity: -2, Does: Reads, Keys: keyOfSubcommand, Run: tellMemory, Summary: "Tells how much memory a key takes."},
+		{Name: "memory", Arity: -2, Subcommands: memoryArities, Does: Reads, Keys: keyOfSubcommand, Run: tellMemory, Summary: "Tells how much memory a key takes."},
 		{Name: "swapdb", Arity: 3, Run: unsupported, Summary: "Is not supported."},
 	})
 }

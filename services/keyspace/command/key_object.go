@@ -11,20 +11,10 @@ var keyOfSubcommand = KeySpec{First: 2, Last: 2, Step: 1}
 const errNoFrequency = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
 	"Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
 
+var objectArities = map[string]int{"encoding": 3, "refcount": 3, "idletime": 3, "freq": 3, "help": 2}
+
 func tellObject(c *Call) {
-	sub, arity := strings.ToLower(string(c.Args[1])), 3
-	switch sub {
-	case "encoding", "refcount", "idletime", "freq":
-	case "help":
-		arity = 2
-	default:
-		c.Error(UnknownSubcommand(c.Args))
-		return
-	}
-	if len(c.Args) != arity {
-		c.Error(WrongArity("object|" + sub))
-		return
-	}
+	sub := strings.ToLower(string(c.Args[1]))
 	if sub == "help" {
 		c.Array(1)
 		c.Status("OBJECT ENCODING key | REFCOUNT key | IDLETIME key | FREQ key")
@@ -81,19 +71,17 @@ func fewAndAll(items object.Items, most int, fits func(name, value []byte) bool)
 	return true
 }
 
+var memoryArities = map[string]int{"usage": -3, "stats": 2, "doctor": 2, "purge": 2, "malloc-stats": 2, "help": 2}
+
 func tellMemory(c *Call) {
-	switch sub := strings.ToLower(string(c.Args[1])); {
-	case sub == "usage" && len(c.Args) > 2:
+	switch sub := strings.ToLower(string(c.Args[1])); sub {
+	case "usage":
 		memoryUsage(c)
-	case sub == "help" && len(c.Args) == 2:
+	case "help":
 		c.Array(1)
 		c.Status("MEMORY USAGE key [SAMPLES count]")
-	case sub == "usage", sub == "help":
-		c.Error(WrongArity("memory|" + sub))
-	case sub == "stats", sub == "doctor", sub == "purge", sub == "malloc-stats":
-		c.Error("ERR MEMORY " + strings.ToUpper(sub) + " is not supported")
 	default:
-		c.Error(UnknownSubcommand(c.Args))
+		c.Error("ERR MEMORY " + strings.ToUpper(sub) + " is not supported")
 	}
 }
 

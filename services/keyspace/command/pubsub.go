@@ -11,7 +11,7 @@ func init() {
 	register("pubsub", []Spec{
 		{Name: "publish", Arity: 3, Does: Publishes | Signals, Run: publish, Summary: "Sends a message to those who have subscribed to a channel."},
 		{Name: "spublish", Arity: 3, Does: Publishes | Signals, Run: publish, Summary: "Sends a message to those who have subscribed by SSUBSCRIBE."},
-		{Name: "pubsub", Arity: -2, Does: Reads, Run: pubsub, Summary: "Tells who has subscribed to what."},
+		{Name: "pubsub", Arity: -2, Subcommands: pubsubArities, Does: Reads, Run: pubsub, Summary: "Tells who has subscribed to what."},
 	})
 }
 
@@ -22,6 +22,8 @@ func publish(c *Call) {
 	}
 	c.Count(c.DB.Publish(keyspace.Message{Sharded: c.spec.Name == "spublish", Channel: c.Args[1], Payload: c.Args[2]}))
 }
+
+var pubsubArities = map[string]int{"channels": -2, "shardchannels": -2, "numsub": -2, "shardnumsub": -2, "numpat": 2, "help": 2}
 
 func pubsub(c *Call) {
 	sub, kind := strings.ToLower(string(c.Args[1])), keyspace.Channel
@@ -53,16 +55,10 @@ func pubsub(c *Call) {
 			c.Count(clients[string(name)])
 		}
 	case "numpat":
-		if len(c.Args) > 2 {
-			c.Error(WrongArity("pubsub|numpat"))
-			return
-		}
 		c.Count(len(c.subscribers(keyspace.Pattern)))
 	case "help":
 		c.Array(1)
 		c.Status("PUBSUB CHANNELS [pattern] | NUMSUB [channel ...] | NUMPAT | SHARDCHANNELS [pattern] | SHARDNUMSUB [channel ...]")
-	default:
-		c.Error(UnknownSubcommand(c.Args))
 	}
 }
 

@@ -18,8 +18,10 @@ type Spec struct {
 	Name string // in lower case
 	// Arity counts the arguments, the name included; -n is n or more.
 	Arity int
-	Does  Effect
-	Keys  KeySpec
+	// Subcommands, unless nil, has the Arity for each word that argument 1 may be, in lower case.
+	Subcommands map[string]int
+	Does        Effect
+	Keys        KeySpec
 	// Run writes one reply, or calls Call.Block with success.
 	Run func(*Call)
 	// Ready, of a command that Blocks, tells how many such commands would have a reply now because of
@@ -108,6 +110,27 @@ func counted(at int) func([][]byte) [][]byte {
 
 // Fits tells whether a command may have so many arguments.
 func (s *Spec) Fits(n int) bool { return n == s.Arity || s.Arity < 0 && n >= -s.Arity }
+
+// Mistake returns the error reply for arguments that are too few or too many, or name no subcommand; "" for
+// others. Within MULTI such a command is not queued.
+func (s *Spec) Mistake(args [][]byte) string {
+	if !s.Fits(len(args)) {
+		return WrongArity(s.Name)
+	}
+	if s.Subcommands == nil {
+		return ""
+	}
+	for word, arity := range s.Subcommands {
+		switch sub := (Spec{Arity: arity}); {
+		case !Is(args[1], word):
+		case sub.Fits(len(args)):
+			return ""
+		default:
+			return WrongArity(s.Name + "|" + word)
+		}
+	}
+	return UnknownSubcommand(args)
+}
 
 // AppendKeys appends the keys among arguments that fit.
 func (s *Spec) AppendKeys(keys, args [][]byte) [][]byte {

@@ -12,7 +12,7 @@ import (
 // Consuming alters a stream, and needs no room: a full disk must not keep a queue from being worked off.
 func init() {
 	register("stream", []Spec{
-		{Name: "xgroup", Arity: -2, Does: Alters | Signals, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xgroup,
+		{Name: "xgroup", Arity: -2, Subcommands: xgroupArities, Does: Alters | Signals, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xgroup,
 			Summary: "Creates, moves and removes the groups of a stream, and their consumers."},
 		{Name: "xack", Arity: -4, Does: Alters, Keys: oneKey, Run: xack, Summary: "Ends that entries are pending in a group."},
 		{Name: "xpending", Arity: -3, Does: Reads, Keys: oneKey, Run: xpending, Summary: "Tells which entries were delivered and not acknowledged."},
@@ -55,20 +55,6 @@ func (c *Call) seeConsumer(key []byte, g *object.Group, name []byte) *object.Con
 	return consumer
 }
 
-// streamSubcommand returns argument 1 in lower case, if it is one of those whose arities are given, and fits.
-func (c *Call) streamSubcommand(arities map[string]int) (sub string, ok bool) {
-	sub = strings.ToLower(string(c.Args[1]))
-	switch s := (Spec{Arity: arities[sub]}); {
-	case s.Arity == 0:
-		c.Error(UnknownSubcommand(c.Args))
-	case !s.Fits(len(c.Args)):
-		c.Error(WrongArity(c.spec.Name + "|" + sub))
-	default:
-		return sub, true
-	}
-	return sub, false
-}
-
 func (c *Call) streamSubcommandSyntax() {
 	c.Error(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.", c.Args[1], strings.ToUpper(c.spec.Name)))
 }
@@ -76,10 +62,7 @@ func (c *Call) streamSubcommandSyntax() {
 var xgroupArities = map[string]int{"create": -5, "setid": -5, "destroy": 4, "createconsumer": 5, "delconsumer": 5, "help": 2}
 
 func xgroup(c *Call) {
-	sub, ok := c.streamSubcommand(xgroupArities)
-	if !ok {
-		return
-	}
+	sub := strings.ToLower(string(c.Args[1]))
 	if sub == "help" {
 		c.Array(1)
 		c.Status("XGROUP CREATE key group id|$ [MKSTREAM] [ENTRIESREAD n] | SETID key group id|$ [ENTRIESREAD n] | DESTROY key group" +

@@ -1,10 +1,14 @@
 package command
 
-import "nodedb.internal/services/keyspace/object"
+import (
+	"strings"
+
+	"nodedb.internal/services/keyspace/object"
+)
 
 func init() {
 	register("stream", []Spec{
-		{Name: "xinfo", Arity: -2, Does: Reads, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xinfo,
+		{Name: "xinfo", Arity: -2, Subcommands: xinfoArities, Does: Reads, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xinfo,
 			Summary: "Describes a stream, its groups, or the consumers of one."},
 	})
 }
@@ -12,10 +16,7 @@ func init() {
 var xinfoArities = map[string]int{"stream": -3, "groups": 3, "consumers": 4, "help": 2}
 
 func xinfo(c *Call) {
-	sub, ok := c.streamSubcommand(xinfoArities)
-	if !ok {
-		return
-	}
+	sub := strings.ToLower(string(c.Args[1]))
 	if sub == "help" {
 		c.Array(1)
 		c.Status("XINFO STREAM key [FULL [COUNT n]] | GROUPS key | CONSUMERS key group")

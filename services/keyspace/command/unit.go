@@ -113,8 +113,8 @@ func (c *Call) run() {
 	case s == nil:
 		c.Error(Unknown(c.Args))
 		return
-	case !s.Fits(len(c.Args)):
-		c.Error(WrongArity(s.Name))
+	case s.Mistake(c.Args) != "":
+		c.Error(s.Mistake(c.Args))
 		return
 	case s.Does.Needs()&^c.Rights != 0:
 		c.Error(Forbidden(s.Name))

@@ -28,6 +28,7 @@
 // Before the name of a command, ~ says that its reply has no order, % that its numbers are rounded, and ?
 // that only the kind of its reply counts, and not its events.
 //
-// A line of one command is sometimes spoilt: an argument is dropped, doubled or added. Commands must
-// neither block for long nor let a key expire in the near future.
+// A line of one command is sometimes spoilt: an argument is dropped, doubled or added. Where that could
+// leave its reply open, any second command prevents it. Commands must neither block for long nor let a
+// key expire in the near future.
 package redisdiff

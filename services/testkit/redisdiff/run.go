@@ -25,10 +25,10 @@ type Config struct {
 	// Rounds each begin with FLUSHDB, and have three phases of some hundred commands: one with small objects, one
 	// in which they grow, and one more. Every other round is in RESP3.
 	Rounds int
-	// Without names commands that are not sent.
-	Without []string
 	// Transactions has commands sent within MULTI and EXEC too, and after WATCH.
 	Transactions bool
+	// Unqueued names commands, in lower case, that are not sent within MULTI.
+	Unqueued []string
 	// Events, unless nil, returns the keyspace events of db0 since it was last called: channel, space, message.
 	Events func() ([]string, error)
 	// Pause, unless nil, is called after each phase, before contents are compared.
@@ -118,9 +118,10 @@ func (r *run) next(grow bool) step {
 	}
 	var s step
 	say := func(args ...string) { s.commands = append(s.commands, command{args: args}) }
+	unqueued := func(c command) bool { return slices.Contains(r.Unqueued, c.name()) }
 	some := func(n int) {
 		for range n {
-			if inner := r.draw(false); !inner.inquires() && !inner.vague() {
+			if inner := r.draw(false); !inner.inquires() && !inner.vague() && !slices.ContainsFunc(inner.commands, unqueued) {
 				s.commands = append(s.commands, inner.commands...)
 			}
 		}
@@ -143,9 +144,6 @@ func (r *run) draw(grow bool) step {
 			continue
 		}
 		s := t.draw(r.drawing)
-		if slices.ContainsFunc(s.commands, func(c command) bool { return slices.Contains(r.Without, c.name()) }) {
-			continue
-		}
 		if c := &s.commands[0]; len(s.commands) == 1 && !grow && c.mark != '?' {
 			c.args = r.spoil(c.args)
 		}

@@ -33,7 +33,10 @@ func TestRandomCommandsOverShards(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	s.sql(t, "CREATE COLLECTION wide TYPE KEYSPACE SPREAD")
-	redisdiff.Run(t, redisdiff.Config{Target: s.dial(t, "wide").Do, Rounds: rounds(), Transactions: true})
+	redisdiff.Run(t, redisdiff.Config{
+		Target: s.dial(t, "wide").Do, Rounds: rounds(),
+		Transactions: true, Unqueued: []string{"keys", "dbsize", "flushdb"},
+	})
 }
 
 // Little stays in memory, and nothing over a restart: what is compared was read back from disk.
@@ -42,7 +45,7 @@ func TestRandomCommandsFromDisk(t *testing.T) {
 		t.Skip("it restarts a node of this process")
 	}
 	t.Parallel()
-	s := start(t, "--kv-memory", "1MiB")
+	s := start(t, "--kv-memory", "16KiB")
 	c := s.dial(t, "")
 	redisdiff.Run(t, redisdiff.Config{
 		Target: func(v3 bool, commands [][]string) ([]byte, error) { return c.Do(v3, commands) },

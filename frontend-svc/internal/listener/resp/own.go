@@ -189,10 +189,8 @@ func find(spec *command.Spec, args [][]byte) (o *own, refusal string) {
 		return o, command.WrongArity(o.name)
 	case o != nil:
 		return o, ""
-	case spec != nil && !spec.Fits(len(args)):
-		return nil, command.WrongArity(spec.Name)
 	case spec != nil:
-		return nil, ""
+		return nil, spec.Mistake(args)
 	case absent[string(name)] != "":
 		return nil, absent[string(name)]
 	}
