@@ -73,7 +73,9 @@ func (t *table) expire() (more bool, err error) {
 		second := w.next
 		keys := w.due[second]
 		if len(keys) == 0 {
-			delete(w.due, second)
+			if delete(w.due, second); second == now { // it takes what a walk finds overdue
+				break
+			}
 			w.next++
 			continue
 		}

@@ -1,0 +1,237 @@
+package keyspace
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/state"
+)
+
+// stage is a Host whose test says when entries are applied, and what time it is. It writes behind as late
+// as it may.
+type stage struct {
+	t      *testing.T
+	desc   *catalog.Collection
+	memory *Memory
+	store  *Store
+	stop   context.CancelFunc
+	clock  atomic.Int64
+	rests  bool // of the last proposal
+
+	mu      sync.Mutex
+	db      *state.Store
+	behind  *pebble.Batch
+	step    *pebble.Batch
+	entries []func()
+	locks   map[string]bool
+	pending map[string]int
+	full    error
+}
+
+func newStage(t *testing.T, memory int64) *stage {
+	db, err := state.Open("state", state.Options{FS: vfs.NewMem(), CacheBytes: 1 << 20, MemTable: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	h := &stage{
+		t: t, db: db, behind: db.NewIndexedBatch(), step: db.NewBatch(), memory: NewMemory(memory), locks: map[string]bool{}, pending: map[string]int{},
+		desc: &catalog.Collection{ID: 20000, Version: 1, Schema: "public", Name: "db0", Engine: catalog.Keyspace, Seed: 7},
+	}
+	h.clock.Store(1_800_000_000_000)
+	h.begin()
+	t.Cleanup(func() {
+		if h.end(); h.memory.Used() != 0 {
+			t.Errorf("%d bytes are accounted for a store that is closed", h.memory.Used())
+		}
+		must(t, db.Close())
+	})
+	return h
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (h *stage) begin() {
+	var ctx context.Context
+	ctx, h.stop = context.WithCancel(context.Background())
+	h.store = NewStore(ctx, 1, true, h, h.memory)
+}
+
+func (h *stage) end() {
+	h.stop()
+	h.store.close()
+	h.apply(-1)
+}
+
+// apply applies so many entries; -1: all.
+func (h *stage) apply(n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for ; n != 0 && len(h.entries) > 0; n-- {
+		h.entries[0]()
+		h.entries = h.entries[1:]
+	}
+}
+
+func (h *stage) Now() int64                            { return h.clock.Load() }
+func (h *stage) Keyspaces() []*catalog.Collection      { return []*catalog.Collection{h.desc} }
+func (h *stage) Space() error                          { return h.full }
+func (h *stage) Set(key, val []byte)                   { _ = h.step.Set(key, val, nil) }
+func (h *stage) Delete(key []byte)                     { _ = h.step.Delete(key, nil) }
+func (h *stage) DeleteRange(lower, upper []byte)       { _ = h.step.DeleteRange(lower, upper, nil) }
+func (h *stage) Discard()                              { h.step.Reset() }
+func (h *stage) Forward(context.Context, []byte) error { return nil }
+
+func (h *stage) Settle(context.Context) error {
+	h.apply(-1)
+	return nil
+}
+
+func (h *stage) Applied(key []byte) ([]byte, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	val, closer, err := h.behind.Get(key)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return bytes.Clone(val), closer.Close()
+}
+
+func (h *stage) Iterate(lower, upper []byte) (*pebble.Iterator, error) {
+	return h.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+}
+
+func (h *stage) WriteBehind(context.Context) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	b := h.behind
+	h.behind = h.db.NewIndexedBatch()
+	return b.Commit(pebble.NoSync)
+}
+
+func (h *stage) Upkeep(p Proposal) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.rests = p.Rests; p.Applied != nil {
+		b := h.step
+		h.step, h.entries = h.db.NewBatch(), append(h.entries, func() {
+			_ = h.behind.Apply(b, nil)
+			p.Applied()
+		})
+	} else if !h.step.Empty() {
+		h.t.Error("a step has written, and asks for no entry")
+	}
+	return nil
+}
+
+func (h *stage) Lock(prefix []byte) (held, pending bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.locks[string(prefix)], h.pending[string(prefix)] > 0
+}
+
+func (h *stage) Locks(catalog.ID) (all [][]byte) {
+	for prefix := range h.locks {
+		all = append(all, []byte(prefix))
+	}
+	return all
+}
+
+func (h *stage) AwaitPrepared(_ context.Context, _ catalog.ID, abort bool) error {
+	if abort {
+		clear(h.locks)
+	}
+	return nil
+}
+
+func (h *stage) head(key string) []byte { return layout{1, h.desc}.head(nil, []byte(key)) }
+
+// commit ends a transaction that has a key. A dump that is nil leaves it as it is.
+func (h *stage) commit(key string, dump []byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	prefix := h.head(key)
+	if delete(h.locks, string(prefix)); dump == nil {
+		return
+	}
+	h.pending[string(prefix)]++
+	h.entries = append(h.entries, func() {
+		h.pending[string(prefix)]--
+		if at := mvcc.AppendVersion(nil, prefix, 0); len(dump) == 0 {
+			_ = h.behind.Delete(at, nil)
+		} else {
+			_ = h.behind.Set(at, mvcc.AppendValue(nil, 0, dump), nil)
+		}
+	})
+}
+
+// turn makes one of commands, whose arguments have spaces between them.
+func turn(flags keyspace.Flags, commands ...string) keyspace.Turn {
+	t := keyspace.Turn{Flags: flags}
+	for _, c := range commands {
+		t.Commands = keyspace.AppendCommand(t.Commands, strings.Split(c, " ")...)
+	}
+	return t
+}
+
+const allRights = ^catalog.Privileges(0)
+
+// run sends a batch once.
+func (h *stage) run(alone bool, turns ...keyspace.Turn) (outcomes []keyspace.Outcome) {
+	h.t.Helper()
+	op := &plan.KeyspaceRun{Rights: allRights, Alone: alone, Last: catalog.VShards - 1}
+	for _, t := range turns {
+		op.Batch = t.Append(op.Batch)
+	}
+	answer, err := h.store.Run(h.t.Context(), h.desc, op, h.Upkeep)
+	for err == nil && len(answer) > 0 {
+		var o keyspace.Outcome
+		o, answer, err = keyspace.NextOutcome(answer)
+		outcomes = append(outcomes, o)
+	}
+	must(h.t, err)
+	return outcomes
+}
+
+// do returns the reply to a command, without the ends of its lines.
+func (h *stage) do(format string, args ...any) string {
+	h.t.Helper()
+	o := h.run(true, turn(0, fmt.Sprintf(format, args...)))[0]
+	return strings.TrimSpace(strings.ReplaceAll(string(o.Replies), "\r\n", " "))
+}
+
+func (h *stage) expect(command, want string) {
+	h.t.Helper()
+	if got := h.do("%s", command); got != want {
+		h.t.Errorf("%s: got %q, want %q", command, got, want)
+	}
+}
+
+// stored counts the keys of an index.
+func (h *stage) stored(index catalog.ID) (n int) {
+	h.apply(-1)
+	must(h.t, h.WriteBehind(h.t.Context()))
+	lower, upper := mvcc.IndexSpan(1, h.desc.ID, index, nil, nil)
+	it, err := h.Iterate(mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
+	must(h.t, err)
+	must(h.t, each(it, func(_, _ []byte) (bool, error) { n++; return true, nil }))
+	return n
+}

@@ -1,0 +1,300 @@
+package keyspace
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/testkit/length"
+	"nodedb.internal/services/testkit/seed"
+	"nodedb.internal/services/value"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// trial does the same to a store and to a map, while entries are applied late, slots leave, leaders change,
+// units are undone and transactions borrow keys.
+type trial struct {
+	*stage
+	rand  *rand.Rand
+	model *command.Scratch
+	held  map[string]bool // by transactions
+	marks map[string][2]int64
+}
+
+func TestAStoreIsAMap(t *testing.T) {
+	for s := range seed.Each(t, seed.First(length.Of(4, 12, 2000))...) {
+		t.Run(fmt.Sprint(s), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(s, 0))
+			h := newStage(t, [...]int64{16 << 10, 64 << 10, 1 << 30}[r.IntN(3)])
+			x := &trial{h, r, &command.Scratch{Keyspace: h.desc, Time: h.Now()}, map[string]bool{}, map[string][2]int64{}}
+			for i := 0; i < 600 && !t.Failed(); i++ {
+				x.act()
+			}
+			x.finish()
+		})
+	}
+}
+
+func (x *trial) act() {
+	switch n := x.rand.IntN(100); {
+	case n < 55:
+		x.batch()
+	case n < 65:
+		x.apply(x.rand.IntN(4))
+	case n < 70:
+		x.model.Time = x.clock.Add(x.rand.Int64N(1500))
+	case n < 75:
+		x.store.tend(x.desc)
+	case n < 77:
+		x.end()
+		x.begin()
+	case n < 84:
+		x.transact()
+	case n < 89:
+		x.undone()
+	case n < 95:
+		x.watch()
+	case n < 99 || len(x.held) > 0:
+		x.sweep()
+	default:
+		x.expect("flushdb", "+OK")
+		x.model.Flush()
+	}
+}
+
+// key returns one that no transaction has.
+func (x *trial) key() string {
+	for {
+		if k := fmt.Sprint("k", x.rand.IntN(40), [...]string{"", "\xff"}[x.rand.IntN(2)]); !x.held[k] {
+			return k
+		}
+	}
+}
+
+func (x *trial) command() string {
+	k, n := x.key(), x.rand.IntN(300)
+	many := func(format string) (s string) {
+		for i := range [...]int{1, 2, 100, 150, 1100}[x.rand.IntN(5)] {
+			s += fmt.Sprintf(format, n+i)
+		}
+		return s
+	}
+	switch x.rand.IntN(16) {
+	case 0, 1:
+		return fmt.Sprint("set ", k, " ", strings.Repeat("v", n))
+	case 2:
+		return fmt.Sprint("set ", k, " v px ", 1+10*n)
+	case 3:
+		return fmt.Sprint("pexpire ", k, " ", 1+10*n)
+	case 4:
+		return "del " + k
+	case 5, 6:
+		return "rpush " + k + many(" e%d")
+	case 7:
+		return fmt.Sprint("lpop ", k, " ", n)
+	case 8:
+		return "zadd " + k + many(" %[1]d m%[1]d")
+	case 9:
+		return fmt.Sprint("zpopmin ", k, " ", n)
+	case 10:
+		return "rename " + k + " " + x.key()
+	case 11:
+		return "lmove " + k + " " + x.key() + " left right"
+	case 12:
+		return "append " + k + " x"
+	}
+	return [...]string{"get ", "llen ", "zcard ", "pttl ", "type "}[x.rand.IntN(5)] + k
+}
+
+func (x *trial) batch() {
+	var turns []keyspace.Turn
+	for range 1 + x.rand.IntN(3) {
+		turns = append(turns, turn(keyspace.Flags(x.rand.IntN(4)), x.command(), x.command(), x.command()))
+	}
+	for i, o := range x.run(false, turns...) {
+		x.compare(turns[i], o)
+	}
+}
+
+// compare has the model do as much of a turn as the store has.
+func (x *trial) compare(t keyspace.Turn, o keyspace.Outcome) {
+	c := command.Call{DB: x.model, Rights: allRights}
+	for t.Commands = t.Commands[:o.Done]; len(t.Commands) > 0; {
+		n, err := c.Unit(t)
+		must(x.t, err)
+		t.Commands = t.Commands[n:]
+	}
+	if string(c.Buf) != string(o.Replies) || o.Stop == keyspace.Locks {
+		x.t.Fatalf("got %.300q and stop %d, want %.300q", o.Replies, o.Stop, c.Buf)
+	}
+}
+
+// undone has a unit fail late, behind one that stands.
+func (x *trial) undone() {
+	k := x.key()
+	first := turn(0, x.command(), x.command())
+	const cutOff = "\x01\x00\x05" // a piece of a list
+	failing := []string{x.command(), x.command(), "del " + k, "rpush " + k + " e", keyspace.Restore + " " + k + " " + cutOff + " 1"}
+	if len(x.held) == 0 && x.rand.IntN(5) == 0 {
+		failing[1] = "flushdb"
+	}
+	o := x.run(false, first, turn(keyspace.Atomic, failing...))
+	if x.compare(first, o[0]); o[1].Done > 0 && o[1].Replies[0] != '-' {
+		x.t.Fatalf("a unit that is undone answers %q", o[1].Replies)
+	}
+}
+
+func (x *trial) dump(key string) []byte {
+	if o := x.model.Get([]byte(key)); o != nil {
+		return o.Append(nil)
+	}
+	return nil
+}
+
+// same compares rows with the model.
+func (x *trial) same(batches []*value.Batch) (keys []string) {
+	for _, b := range batches {
+		for i := range b.N {
+			key, piece := b.Cols[0].At(i).Str(), b.Cols[1].At(i)
+			got := ""
+			if keys = append(keys, key); !piece.IsNull() {
+				got = piece.Str()
+			}
+			if want := x.dump(key); x.show(got) != x.show(string(want)) {
+				x.t.Fatalf("key %q is %.100q, want %.100q", key, got, want)
+			}
+		}
+	}
+	return keys
+}
+
+// show returns what a dump has, in whatever order.
+func (x *trial) show(dump string) string {
+	o, err := object.Decode([]byte(dump))
+	if err != nil || o.Items == nil {
+		return dump
+	}
+	var all []string
+	for name, value := range o.Items.Each {
+		all = append(all, string(name)+"="+string(value))
+	}
+	slices.Sort(all)
+	return fmt.Sprint(o.Kind(), o.Expires, all)
+}
+
+func (x *trial) transact() {
+	if len(x.held) < 3 && x.rand.IntN(2) == 0 {
+		k := x.key()
+		x.held[k], x.locks[string(x.head(k))] = true, true
+		rows, err := x.store.Lend(x.t.Context(), x.desc, plan.Keys{{Key: []byte(k)}}, nil, x.Upkeep)
+		must(x.t, err)
+		x.same(rows)
+		if o := x.run(false, turn(0, "get "+k))[0]; o.Stop != keyspace.Locks {
+			x.t.Fatalf("a key that is locked answers %q", o.Replies)
+		}
+		return
+	}
+	for _, k := range slices.Sorted(maps.Keys(x.held)) {
+		switch delete(x.held, k); x.rand.IntN(3) {
+		case 0:
+			x.commit(k, nil)
+		case 1:
+			x.commit(k, []byte{})
+			x.model.Delete([]byte(k))
+		default:
+			o := object.Object{Bytes: fmt.Append(nil, x.rand.Int()), Expires: x.rand.Int64N(2) * (x.Now() + 900)}
+			x.commit(k, o.Append(nil))
+			x.model.Put([]byte(k), o)
+		}
+	}
+}
+
+// watch sees that a key which has changed has another mark.
+func (x *trial) watch() {
+	for _, k := range slices.Sorted(maps.Keys(x.marks))[:min(3, len(x.marks))] {
+		if was := x.marks[k]; !x.held[k] && was[1] != x.model.Mark([]byte(k)) && x.do("%s %s", keyspace.Mark, k) == fmt.Sprint(":", was[0]) {
+			x.t.Fatalf("key %q has changed, and its mark has not", k)
+		}
+		delete(x.marks, k)
+	}
+	for range 3 {
+		var mark int64
+		k := x.key()
+		_, err := fmt.Sscanf(x.do("%s %s", keyspace.Mark, k), ":%d", &mark)
+		must(x.t, err)
+		x.marks[k] = [2]int64{mark, x.model.Mark([]byte(k))}
+	}
+}
+
+func (x *trial) sweep() {
+	var want, scanned, read []string
+	x.model.Scan(0, 0, func(key []byte, _ object.Kind) { want = append(want, string(key)) })
+	for cursor := "0"; ; {
+		words := strings.Split(x.do("scan %s count %d", cursor, 1+x.rand.IntN(20)), " ")
+		for i := 5; i < len(words); i += 2 {
+			scanned = append(scanned, words[i])
+		}
+		if cursor = words[2]; cursor == "0" {
+			break
+		}
+	}
+	for sc := x.store.Scan(x.desc, &plan.KeyspaceScan{}, nil); !sc.Done(); {
+		rows, err := sc.Next(x.t.Context(), x.Upkeep)
+		must(x.t, err)
+		read = append(read, x.same(rows)...)
+	}
+	if !slices.Equal(read, want) || !slices.Equal(slices.Sorted(slices.Values(scanned)), slices.Sorted(slices.Values(want))) {
+		x.t.Fatalf("SCAN finds %q and a read %q, want %q", scanned, read, want)
+	}
+	if len(x.held) == 0 { // else one may have expired, and count
+		keys, expiring := x.model.Census()
+		x.expect(keyspace.Census, fmt.Sprintf("*2 :%d :%d", keys, expiring))
+	}
+}
+
+// finish lets everything expire that nobody asks for, and sees that nothing is left behind.
+func (x *trial) finish() {
+	for k := range x.held {
+		x.commit(k, nil)
+	}
+	clear(x.held)
+	x.model.Time = x.clock.Add(10_000)
+	x.tendAll()
+	keys, _ := x.model.Census()
+	if heads := x.stored(mvcc.Heads); heads != int(keys) {
+		x.t.Errorf("%d heads are stored, want %d", heads, keys)
+	}
+	x.sweep()
+	for key := range x.model.Keys {
+		x.do("del %s", key)
+	}
+	if heads, elements := x.stored(mvcc.Heads), x.stored(mvcc.Elements); heads+elements > 0 {
+		x.t.Errorf("%d heads and %d elements are left of no key", heads, elements)
+	}
+}
+
+// tendAll tends the keyspace until the wheel has nothing more to do.
+func (h *stage) tendAll() {
+	for {
+		h.store.tend(h.desc)
+		h.store.mu.Lock()
+		t := h.store.tables[h.desc.ID]
+		w, done := t.walk, t.wheel.horizon > uint32(h.Now()/1000) && len(t.wheel.due[t.wheel.next]) == 0
+		h.store.mu.Unlock()
+		if w != nil {
+			<-w.done
+		} else if done {
+			if h.store.tend(h.desc); len(h.store.wake) == 0 {
+				return
+			}
+			<-h.store.wake
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package keyspace
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+func TestAnAnswerRestsOnWhatItHasSeen(t *testing.T) {
+	h := newStage(t, 1<<20)
+	h.do("mset a 1 b 1 c 1")
+	h.apply(-1)
+	h.do("set a 2")
+	h.do("del b")
+	for command, rests := range map[string]bool{"get a": true, "get b": true, "get c": false, "get d": false, "scan 0": true} {
+		if h.do("%s", command); h.rests != rests {
+			t.Errorf("%s waits for entries in flight: %v, want %v", command, h.rests, rests)
+		}
+	}
+}
+
+func TestMoreKeysExpireThanTheWheelHolds(t *testing.T) {
+	h := newStage(t, 64<<10)
+	for i := range 3000 {
+		h.do("set k%d v px %d", i, 1000+i%3*60_000)
+		if h.apply(-1); h.memory.Used() > h.memory.limit()+4<<10 {
+			t.Fatalf("%d bytes are in use, want at most %d", h.memory.Used(), h.memory.limit())
+		}
+	}
+	for left := 3000; left >= 0; left -= 1000 {
+		if h.tendAll(); h.stored(mvcc.Heads) != left {
+			t.Errorf("%d keys are stored, want %d", h.stored(mvcc.Heads), left)
+		}
+		h.clock.Add(60_000)
+	}
+}
+
+func TestOthersGoOnWhileAHugeObjectIsLoaded(t *testing.T) {
+	h := newStage(t, 1<<30)
+	h.do("rpush l%s", strings.Repeat(" e", 2*hugeElements))
+	h.end()
+	h.begin()
+	o := h.run(false, turn(0, "set a 1", "lpop l", "set a 2"), turn(0, "get a"))
+	if o[0].Stop != keyspace.Alone || string(o[0].Replies) != "+OK\r\n" || string(o[1].Replies) != "$1\r\n1\r\n" {
+		t.Errorf("got %+v, want the first turn to stop at the list", o)
+	}
+	h.expect("lpop l", "$1 e")
+}
+
+func TestOnlyWhatGrowsIsRefusedOnAFullDisk(t *testing.T) {
+	h := newStage(t, 1<<20)
+	h.do("rpush l a b")
+	h.full = errors.New("the disk is full")
+	h.expect("rpush l c", "-OOM the disk is full")
+	h.expect("lpop l", "$1 a")
+	h.expect("del l", ":1")
+}
+
+func TestWaitersAreWokenInLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newStage(t, 1<<20)
+		woken := make(chan int64, 3)
+		for _, since := range []int64{3, 1, 2} {
+			go func() {
+				op := &plan.KeyspaceAwait{Command: turn(0, "blpop other l 0").Commands, Since: since, Wait: time.Minute, Last: catalog.VShards - 1}
+				if ready, err := h.store.Await(t.Context(), h.desc, op); ready && err == nil {
+					woken <- since
+				}
+			}()
+		}
+		expect := func(why string, want int64) {
+			t.Helper()
+			if synctest.Wait(); len(woken) != 1 || <-woken != want {
+				t.Fatalf("%s: not just waiter %d was woken", why, want)
+			}
+		}
+		synctest.Wait()
+		h.do("rpush l a")
+		expect("one element", 1)
+		h.store.tend(h.desc)
+		expect("the first has not come", 2)
+		h.do("lpop l")
+		h.store.tend(h.desc)
+		if synctest.Wait(); len(woken) > 0 {
+			t.Fatal("somebody is woken for nothing")
+		}
+		h.do("rpush other a")
+		expect("his other key", 3)
+	})
+}
+
+func TestAFeedHasWhatIsAppliedUntilItIsTaken(t *testing.T) {
+	h := newStage(t, 1<<20)
+	feed := func(op plan.Feed) ([]byte, error) { return h.store.Feed(t.Context(), &op) }
+	topic := keyspace.Subscription{Topic: keyspace.Topic{Kind: keyspace.Pattern, Name: "n*"}, Clients: 2}
+	_, err := feed(plan.Feed{Verb: plan.FeedOpen})
+	must(t, err)
+	_, err = feed(plan.Feed{Verb: plan.FeedSubscribe, Data: topic.Append(nil)})
+	must(t, err)
+	h.expect("publish news hello", ":2")
+	h.expect("publish other hello", ":0")
+	want := string(keyspace.Message{Keyspace: h.desc.ID, Channel: []byte("news"), Payload: []byte("hello")}.Append(nil))
+	for _, c := range []struct {
+		why   string
+		taken int
+		want  string
+	}{{"not applied", 0, ""}, {"applied", 0, want}, {"its answer was lost", 0, want}, {"taken", len(want), ""}} {
+		if got, err := feed(plan.Feed{Verb: plan.FeedTake, Taken: uint64(c.taken)}); string(got) != c.want || err != nil {
+			t.Errorf("%s: got %q, %v; want %q", c.why, got, err, c.want)
+		}
+		h.apply(-1)
+	}
+	h.store.hub.expire(time.Now().Add(2 * feedLife))
+	if _, err := feed(plan.Feed{Verb: plan.FeedTake}); dberr.CodeOf(err) != dberr.UndefinedObject {
+		t.Errorf("a feed that nobody has asked for answers %v", err)
+	}
+}
