@@ -198,7 +198,7 @@ func TestSweeps(t *testing.T) {
 	for _, c := range []struct{ commands, want string }{
 		{keyspace.Census, "*2\r\n:60\r\n:1\r\n"},
 		{"SCAN x", "-ERR invalid cursor\r\n"},
-		{"MULTI,DEL k1,DBSIZE", string(failure(errSweeps))},
+		{"MULTI,DEL k1,DBSIZE", "-ERR DBSIZE is not supported within MULTI or a script of a spread keyspace, so nothing was done\r\n"},
 		{"DBSIZE,FLUSHDB,RANDOMKEY,SET k v,RANDOMKEY", ":60\r\n+OK\r\n$-1\r\n+OK\r\n$1\r\nk\r\n"},
 	} {
 		if got := s.say(t, strings.Split(c.commands, ",")...); got != c.want {

@@ -43,8 +43,7 @@ const (
 var (
 	errTooLarge = command.Undone(fmt.Sprintf("ERR the keys are locked or lie in several shards, and have more than %d MiB, so nothing "+
 		"was done: give keys that are used together the same {tag}", keyspace.MaxValue>>20))
-	errSweeps = dberr.New(dberr.FeatureNotSupported, "KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB and PUBSUB are not supported within "+
-		"MULTI or a script of a spread keyspace; nothing was done")
+	errSweeps = dberr.New(dberr.FeatureNotSupported, "a transaction knows only the keys that it has locked")
 	errRow = dberr.New(dberr.ProtocolViolation, "malformed message: a key that was lent")
 )
 

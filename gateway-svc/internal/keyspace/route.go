@@ -45,15 +45,11 @@ func (r *route) find(a *access, t keyspace.Turn) (err error) {
 		for _, key := range r.keys {
 			several = r.meet(a, a.vshard(key)) || several
 		}
-		if r.name == "pubsub" {
-			several = r.meet(a, keyspace.Home) || several
-		}
 	}
-	sweeps := r.does&command.Sweeps != 0
 	switch {
-	case atomic && (several || sweeps):
+	case atomic && several:
 		r.way = transaction
-	case sweeps:
+	case !atomic && r.does&command.Sweeps != 0:
 		r.way = allShards
 	case several:
 		r.way = r.overShards()
@@ -73,7 +69,7 @@ func (r *route) next(commands []byte) (rest []byte, err error) {
 	r.name, r.keys = "", r.keys[:0]
 	if s := command.Lookup(r.args[0]); s != nil && s.Fits(len(r.args)) {
 		r.name, r.keys, r.does = s.Name, s.AppendKeys(r.keys, r.args), r.does|s.Does
-		r.roams = r.roams || s.Group == "scripting" || s.Does&command.Scripted != 0 || s.Name == "sort" || s.Name == "sort_ro"
+		r.roams = r.roams || s.Group == "scripting" || s.Name == "sort" || s.Name == "sort_ro"
 	}
 	return rest, nil
 }

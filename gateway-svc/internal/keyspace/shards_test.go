@@ -191,7 +191,7 @@ func (s *shards) unit(op *plan.KeyspaceRun, t keyspace.Turn, o *keyspace.Outcome
 		}
 		return nil, 0, nil
 	}
-	c := command.Call{DB: db, Rights: op.Rights}
+	c := command.Call{DB: db, Rights: op.Rights, Spread: s.keyspace.Spread}
 	n, err := c.Unit(t)
 	switch err {
 	case nil:

@@ -104,7 +104,7 @@ func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, 
 	if err != nil {
 		return o, err
 	}
-	c := command.Call{DB: l, Rights: l.a.rights}
+	c := command.Call{DB: l, Rights: l.a.rights, Spread: l.Keyspace.Spread}
 	if o.Done, err = c.Unit(unit); errors.Is(err, command.ErrBlocked) {
 		return keyspace.Outcome{Stop: keyspace.Blocked, Retry: c.Retry, Timeout: c.Timeout}, nil
 	}

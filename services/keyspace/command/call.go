@@ -20,6 +20,8 @@ type Call struct {
 	DB DB
 	// Rights are the user's privileges on the keyspace.
 	Rights catalog.Privileges
+	// Spread tells that the keyspace is, so that DB has some of its keys only.
+	Spread bool
 	// Args begin with the name. They are good until the command ends, and must not be changed.
 	Args [][]byte
 

@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"nodedb.internal/services/keyspace"
 )
@@ -118,6 +119,9 @@ func (c *Call) run() {
 		return
 	case s.Does.Needs()&^c.Rights != 0:
 		c.Error(Forbidden(s.Name))
+		return
+	case c.Spread && c.atOnce && (s.Does&Sweeps != 0 || s.Name == "pubsub"): // only a gateway asks all shards
+		c.Undo("ERR " + strings.ToUpper(s.Name) + " is not supported within MULTI or a script of a spread keyspace, so nothing was done")
 		return
 	}
 	for _, key := range c.keys {

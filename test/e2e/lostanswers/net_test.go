@@ -69,7 +69,7 @@ func lost() error { return dberr.New(dberr.ConnectionFailure, "the connection br
 // Call loses what goes to storage.
 func (c conn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	n := c.n
-	if m != wire.StorageExecute && m != wire.StorageReserved {
+	if !m.Executes() {
 		return c.next.Call(ctx, m, body, part)
 	}
 	req, err := wire.DecodeExecuteRequest(body)
@@ -87,7 +87,7 @@ func (c conn) Call(ctx context.Context, m wire.Method, body []byte, part func([]
 	case n.chance(4):
 		n.requests.Add(1)
 		return nil, lost()
-	case n.chance(4):
+	case n.chance(4) && req.Op.Kind() != plan.KindKeyspaceLend: // behind its Release it would lock for seconds
 		n.tardy.Add(1)
 		wait := n.delay()
 		n.late.Go(func() {

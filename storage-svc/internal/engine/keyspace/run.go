@@ -68,6 +68,7 @@ func (b *batch) run(t *table) error {
 	st.first, st.last, st.patient = b.op.First, b.op.Last, b.patient
 	c := &st.call
 	c.DB, c.Rights, c.Took, c.Buf = t, b.op.Rights, false, make([]byte, 0, st.lastLen+st.lastLen/4+32)
+	c.Spread = t.desc.Spread
 	defer c.Release()
 	for i, rest := 0, b.op.Batch; len(rest) > 0; i++ {
 		var turn keyspace.Turn
