@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -98,6 +99,11 @@ func (l *loan) carryOut(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency
 
 // evaluate locks the keys that are known, and runs the unit.
 func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, err error) {
+	defer func() { // else its locks would be renewed for ever
+		if v := recover(); v != nil {
+			err = dberr.New(dberr.Internal, "panic: %v", v).WithDetail("%s", debug.Stack())
+		}
+	}()
 	if err = l.lendAll(keys); err == nil && l.Time == 0 {
 		l.Time, err = l.a.now(l.ctx)
 	}

@@ -158,7 +158,9 @@ func spreadWatch(t *testing.T, s *server, c *redisdiff.Conn) {
 			gist(other, change)
 			wantGist(t, c, "OK QUEUED QUEUED nil", exec...)
 		}
-		wantGist(t, c, fmt.Sprintf("OK OK QUEUED QUEUED %d %[1]d", i+1), append([]string{watch}, exec...)...)
+		wantGist(t, c, "OK", watch)
+		gist(other, "MULTI", "MGET "+strings.Join(keys, " "), "EXEC") // which locks them, and changes none
+		wantGist(t, c, fmt.Sprintf("OK QUEUED QUEUED %d %[1]d", i+1), exec...)
 	}
 }
 
@@ -243,10 +245,10 @@ func spreadLocked(t *testing.T, s *server, c *redisdiff.Conn) {
 	}
 }
 
-// Shards are split, and gateways stop and die, under clients that count and transfer.
+// Shards are split and lose their leader, and gateways stop and die, under clients that count and transfer.
 func TestSpreadWhileTheClusterChanges(t *testing.T) {
-	if testing.Short() || onRedis {
-		t.Skip("starts a cluster")
+	if length.Sample() || onRedis {
+		t.Skip("starts a cluster: set NODEDB_TEST_LONG")
 	}
 	t.Parallel()
 	s := &server{addr: fmt.Sprintf("127.0.0.1:%d", peer.Port(t))}
@@ -279,7 +281,11 @@ func TestSpreadWhileTheClusterChanges(t *testing.T) {
 	}
 	gateways := c.Of(cluster.Gateway)
 	for _, change := range []func(){
-		func() { c.Split(); c.AwaitShards(func(d rpcclient.ShardStatus) bool { return d.Leader != "" && len(d.SplitInto) == 0 }) },
+		func() {
+			c.Split()
+			c.AwaitShards(func(d rpcclient.ShardStatus) bool { return d.Leader != "" && len(d.SplitInto) == 0 })
+		},
+		func() { p := c.ShardLeader(); p.Kill(); p.Start(); p.AwaitReady() },
 		func() { gateways[0].Stop(); gateways[0].Start(); gateways[0].AwaitReady() },
 		func() { killed.Store(true); gateways[1].Kill() },
 	} {
