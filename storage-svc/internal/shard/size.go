@@ -22,7 +22,7 @@ func (s *Shard) size(ctx context.Context, req *wire.ExecuteRequest, op *plan.Siz
 	switch d := s.opts.Catalog.Current().Collection(op.Collection); {
 	case op.Collection == 0:
 		err = s.writeBehind(ctx)
-	case d != nil && d.Engine == catalog.Keyspace && op.Index == 0:
+	case d != nil && d.Engine.Has(catalog.Objects) && op.Index == 0:
 		lower, upper = mvcc.KeyspaceBounds(s.id, op.Collection)
 		err = s.writeBehind(ctx)
 	default:
