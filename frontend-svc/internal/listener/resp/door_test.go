@@ -59,7 +59,7 @@ func TestTurnsThatWaitAreOneBatch(t *testing.T) {
 	var peers []*peer
 	for i := range places + 10 {
 		peers = append(peers, s.connect(t))
-		if peers[i].send(fmt.Sprintf("SET k%d %[1]d;GET k%[1]d", i)); i < places {
+		if peers[i].send(fmt.Sprintf("SET k%d %[1]d;GET k%[1]d", i)); i < places { // each finds a place, and has it alone
 			<-arrived
 		}
 	}

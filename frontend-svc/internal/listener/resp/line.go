@@ -2,8 +2,10 @@ package resp
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/keyspace"
@@ -43,8 +45,10 @@ func (d *door) line(key lineKey) *line {
 // queue has no goroutine. A client that finds a free place sends a batch, with the turns that wait;
 // afterwards it gives the place to the first that has come meanwhile.
 type queue struct {
-	mu      sync.Mutex
-	taken   int // places
+	lonely atomic.Uint32 // batches of one turn since the last one of more
+
+	mu      sync.Mutex // guards taken and waiting
+	taken   int        // places
 	waiting []*ticket
 }
 
@@ -79,6 +83,9 @@ func (d *door) share(t *ticket) {
 	if !q.enter(t) && !<-t.wake {
 		return
 	}
+	if q.crowded() {
+		runtime.Gosched()
+	}
 	b := batches.Get().(*batch)
 	b.tickets = q.gather(append(b.tickets, t))
 	defer func() { // also after a panic, which costs only this connection
@@ -110,6 +117,13 @@ func (q *queue) enter(t *ticket) bool {
 	return false
 }
 
+// crowded tells whether to let other clients come first, so that they join the batch. A read in the same
+// process waits for nothing, and would never have company otherwise. A client that has none seldom pays for this.
+func (q *queue) crowded() bool {
+	n := q.lonely.Add(1)
+	return n <= 8 || n%32 == 0
+}
+
 // gather adds to a batch of one turn those that wait and fit.
 func (q *queue) gather(tickets []*ticket) []*ticket {
 	q.mu.Lock()
@@ -121,7 +135,10 @@ func (q *queue) gather(tickets []*ticket) []*ticket {
 		}
 		tickets = append(tickets, t)
 	}
-	q.waiting = slices.Delete(q.waiting, 0, len(tickets)-1)
+	if len(tickets) > 1 {
+		q.waiting = slices.Delete(q.waiting, 0, len(tickets)-1)
+		q.lonely.Store(0)
+	}
 	return tickets
 }
 

@@ -121,7 +121,7 @@ func serverCommands() []own {
 		row("command|list", -2, 0, (*conn).commandList, "Names the commands."),
 		row("command|info", -2, 0, (*conn).commandInfo, "Returns arity, flags and keys of commands."),
 		row("command|docs", -2, 0, (*conn).commandDocs, "Says what commands do."),
-		row("command|getkeys", -3, 0, (*conn).commandKeys, "Returns the keys among the arguments of a command."),
+		row("command|getkeys", -4, 0, (*conn).commandKeys, "Returns the keys among the arguments of a command."),
 		row("acl", -2, 0, nil, "Shows roles and their privileges."),
 		row("acl|whoami", 2, 0, (*conn).whoAmI, "Returns the user's name."),
 		row("acl|users", 2, 0, (*conn).aclUsers, "Names the users."),
@@ -137,16 +137,15 @@ var absent = map[string]string{}
 func init() {
 	for advice, names := range map[string]string{
 		"every frontend serves all keys; connect as to a single server":     "cluster readonly readwrite asking sentinel",
-		"NodeDB replicates by itself; `nodedb import redis` copies a Redis": "replicaof slaveof sync psync replconf failover migrate",
+		"NodeDB replicates by itself; `nodedb import redis` copies a Redis": "replicaof slaveof sync psync replconf failover",
 		"use EVAL and EVALSHA":                                                 "function fcall fcall_ro",
-		"see pg_stat_activity and the metrics":                                 "monitor latency memory acl|log config|resetstat",
+		"see pg_stat_activity and the metrics":                                 "monitor latency acl|log config|resetstat",
 		"stop the process with SIGTERM":                                        "shutdown",
 		"in SQL, use CREATE ROLE name LOGIN PASSWORD '...', ALTER ROLE, GRANT": "acl|setuser acl|load acl|save",
 		"in SQL, use DROP ROLE":                                                "acl|deluser",
 		"in SQL, use CREATE API KEY":                                           "acl|genpass",
 		"turn the client's cache off":                                          "client|tracking client|caching client|trackinginfo client|getredir",
-		"use `nodedb backup`, or `nodedb import redis`":                        "dump restore",
-		"": "module debug swapdb move lolwut bgrewriteaof pfdebug pfselftest config|rewrite script|debug acl|dryrun " +
+		"": "module debug lolwut bgrewriteaof pfdebug pfselftest config|rewrite script|debug acl|dryrun " +
 			"client|pause client|unpause client|unblock command|getkeysandflags",
 	} {
 		for name := range strings.FieldsSeq(names) {

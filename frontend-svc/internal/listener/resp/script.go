@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/keyspace/command"
 	"nodedb.internal/services/keyspace/script"
+	"nodedb.internal/services/resp"
 )
 
 const (
@@ -97,10 +98,24 @@ func (c *conn) translate(o *own, spec *command.Spec, args [][]byte) (_ *command.
 	}
 	body := s.get(args[1])
 	if spec = command.Lookup(evalNames[o.name]); body == nil || spec == nil {
-		return nil, "NOSCRIPT No matching script. Please use EVAL."
+		return nil, noScript(args)
 	}
 	args[0], args[1] = evalNames[o.name], body
 	return spec, ""
+}
+
+// noScript returns the reply to an EVALSHA whose script is not known. What EVAL would refuse comes first.
+func noScript(args [][]byte) string {
+	switch keys, ok := resp.ParseInt(args[2]); {
+	case len(args[1]) != 2*sha1.Size:
+	case !ok:
+		return errNotInteger
+	case keys > int64(len(args)-3):
+		return "ERR Number of keys can't be greater than number of args"
+	case keys < 0:
+		return "ERR Number of keys can't be negative"
+	}
+	return "NOSCRIPT No matching script. Please use EVAL."
 }
 
 func (c *conn) scriptLoad(args [][]byte) {
