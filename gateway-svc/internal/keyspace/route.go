@@ -90,8 +90,12 @@ func (r *route) overShards() way {
 	switch r.name {
 	case "mget", "del", "unlink", "exists", "touch":
 		return byShard
-	case "blpop", "brpop", "bzpopmin", "bzpopmax", "blmpop", "bzmpop":
+	case "blpop", "brpop", "bzpopmin", "bzpopmax":
 		return keyByKey
+	case "blmpop", "bzmpop":
+		if len(r.args) > 3+len(r.keys) { // else it lacks its side, and would have too few arguments with one key
+			return keyByKey
+		}
 	}
 	return transaction
 }

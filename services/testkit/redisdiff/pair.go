@@ -31,7 +31,12 @@ type step struct {
 	from     *template // nil: of several, or of none
 }
 
-func (s step) inquires() bool { return inquiries[s.commands[len(s.commands)-1].name()] != nil }
+// inquires tells that further commands may have to follow it, so that it ends its pipeline.
+func (s step) inquires() bool {
+	return s.watches() || inquiries[s.commands[len(s.commands)-1].name()] != nil
+}
+
+func (s step) watches() bool { return s.commands[0].name() == "watch" }
 
 // vague tells that its events may differ.
 func (s step) vague() bool {
@@ -51,6 +56,7 @@ type pair struct {
 	redis, target             Target
 	redisEvents, targetEvents func() ([]string, error)
 	v3                        bool
+	passed, needless          int   // EXECs after WATCH that Redis has carried out, and those of them that the target has not
 	err                       error // the first of either side, which ends the run
 }
 
@@ -109,6 +115,9 @@ func (p *pair) pipeline(steps []step) *difference {
 		}
 	}
 	want, got := p.ask(p.redis, all...), p.ask(p.target, all...)
+	if steps[len(steps)-1].watches() {
+		p.retry(all, want, got)
+	}
 	wantEvents, gotEvents := p.events()
 	for i, s := range steps {
 		if d := p.judge(s.commands, want, got); d != nil {
@@ -121,6 +130,23 @@ func (p *pair) pipeline(steps []step) *difference {
 		return &difference{len(steps) - 1, "events", last.commands[len(last.commands)-1], strings.Join(wantEvents, ", "), strings.Join(gotEvents, ", ")}
 	}
 	return nil
+}
+
+// retry does what clients do when the EXEC at the end of some commands has failed: they must expect that,
+// also where nothing has changed. Run sees to it that this is rare.
+func (p *pair) retry(commands [][]string, want, got []reply) {
+	last := len(commands) - 1
+	if want[last].kind != '*' {
+		return
+	}
+	if p.passed++; got[last].kind == '_' {
+		multi := last
+		for commands[multi][0] != "MULTI" {
+			multi--
+		}
+		p.needless++
+		copy(got[multi:], p.ask(p.target, commands[multi:]...))
+	}
 }
 
 func (p *pair) judge(commands []command, want, got []reply) *difference {

@@ -64,6 +64,9 @@ func Run(t testing.TB, cfg Config) {
 			return
 		}
 	}
+	if r.needless > 4+r.passed/10 {
+		t.Errorf("%d of %d transactions have failed though Redis saw no change of their watched keys", r.needless, r.passed)
+	}
 }
 
 func connect(t testing.TB, cfg Config) *pair {
@@ -146,6 +149,10 @@ func (r *run) draw(grow bool) step {
 		s := t.draw(r.drawing)
 		if c := &s.commands[0]; len(s.commands) == 1 && !grow && c.mark != '?' {
 			c.args = r.spoil(c.args)
+		}
+		if slices.ContainsFunc(s.commands, func(c command) bool { return strings.HasPrefix(c.name(), "sort") }) {
+			// After a number out of range Redis's SORT refuses all numbers, until another command has read one.
+			s.commands = slices.Insert(s.commands, 0, command{args: []string{"ZADD", "none", "XX", "1", "a"}})
 		}
 		return s
 	}
