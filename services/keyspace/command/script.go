@@ -18,7 +18,7 @@ func init() {
 }
 
 // maxScriptWrites bounds the bytes of a script's writing commands, which are kept until it has ended.
-const maxScriptWrites = 256 << 20
+const maxScriptWrites = 128 << 20
 
 var errScriptWrites = fmt.Sprintf("ERR the script writes more than %d MiB, so it was ended and nothing was done", maxScriptWrites>>20)
 
