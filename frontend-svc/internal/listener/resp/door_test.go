@@ -96,6 +96,35 @@ func TestTurnsThatWaitAreOneBatch(t *testing.T) {
 	}
 }
 
+func TestLongRepliesHoldUpNoOthers(t *testing.T) {
+	s := start(t)
+	p := s.connect(t)
+	p.Write(multibulk("SET", "long", strings.Repeat("v", batchBytes)))
+	p.want("", "+OK")
+	var greedy []*peer
+	for range places + 1 {
+		g := s.connect(t)
+		g.want("GET long", "$1048576")
+		greedy = append(greedy, g)
+	}
+	arrived, pass := make(chan struct{}, len(greedy)), make(chan struct{})
+	defer close(pass)
+	s.intercept(func(op *plan.KeyspaceRun) ([]byte, error) {
+		if strings.Contains(string(op.Batch), "long") {
+			arrived <- struct{}{}
+			<-pass
+		}
+		return nil, nil
+	})
+	for _, g := range greedy {
+		g.send("GET long")
+	}
+	for range places {
+		<-arrived
+	}
+	p.want("GET short", "$-1")
+}
+
 func TestWhatStopsATurn(t *testing.T) {
 	s := start(t)
 	p := s.connect(t)

@@ -24,8 +24,8 @@ const (
 type lineKey struct{ user, keyspace catalog.ID }
 
 // line is where the turns of one user and keyspace meet. Those that only read have batches of their own,
-// which wait for no disk.
-type line struct{ reads, writes queue }
+// which wait for no disk. Bulky ones go one by one: a shard puts off all that is behind a long reply.
+type line struct{ reads, writes, bulky queue }
 
 // line returns that of a user and a keyspace. Who keeps one that was forgotten merely has less company.
 func (d *door) line(key lineKey) *line {
@@ -58,6 +58,7 @@ type ticket struct {
 	ctx           context.Context // the client's
 	to            *target
 	writes, alone bool
+	bulky         bool // its client's last replies were long
 
 	wake    chan bool // true: it has a place; false: it has what follows
 	outcome keyspace.Outcome
@@ -77,7 +78,9 @@ var batches = sync.Pool{New: func() any { return new(batch) }}
 // share has a turn carried out together with others.
 func (d *door) share(t *ticket) {
 	q := &t.to.line.reads
-	if t.writes {
+	if t.bulky {
+		q = &t.to.line.bulky
+	} else if t.writes {
 		q = &t.to.line.writes
 	}
 	if !q.enter(t) && !<-t.wake {
@@ -130,7 +133,7 @@ func (q *queue) gather(tickets []*ticket) []*ticket {
 	defer q.mu.Unlock()
 	size := len(tickets[0].Commands)
 	for _, t := range q.waiting {
-		if size += len(t.Commands); size > batchBytes {
+		if size += len(t.Commands); size > batchBytes || t.bulky {
 			break
 		}
 		tickets = append(tickets, t)

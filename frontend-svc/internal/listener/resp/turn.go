@@ -95,7 +95,7 @@ func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspac
 		c.door.share(k)
 	}
 	o, err := k.outcome, k.err
-	if *k = (ticket{wake: k.wake}); err != nil {
+	if *k = (ticket{wake: k.wake, bulky: len(o.Replies) > batchBytes}); err != nil {
 		return keyspace.Outcome{}, err
 	}
 	return o, nil
