@@ -118,6 +118,45 @@ func (c *Cluster) Split() {
 	})
 }
 
+// Home returns the shard of vshard 0, where keyspaces are, once it has a leader and is neither split nor moved.
+func (c *Cluster) Home() (home rpcclient.ShardStatus) {
+	c.t.Helper()
+	c.AwaitShards(func(s rpcclient.ShardStatus) bool {
+		if s.First != 0 {
+			return true
+		}
+		home = s
+		return s.Leader != "" && s.Learner == "" && s.Leaving == "" && len(s.SplitInto) == 0
+	})
+	return home
+}
+
+// SplitShard begins to split a shard in the middle, as soon as it can be.
+func (c *Cluster) SplitShard(shard uint32) {
+	c.t.Helper()
+	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+		shards, err := m.Shards(ctx)
+		if slices.ContainsFunc(shards, func(s rpcclient.ShardStatus) bool { return s.ID == shard && len(s.SplitInto) == 0 }) {
+			_, _, err = m.SplitShard(ctx, shard, 0)
+		}
+		return err
+	})
+}
+
+// MoveReplica begins to move a replica of a shard, as soon as it can be.
+func (c *Cluster) MoveReplica(shard uint32, from, to string) {
+	c.t.Helper()
+	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+		shards, err := m.Shards(ctx)
+		if slices.ContainsFunc(shards, func(s rpcclient.ShardStatus) bool {
+			return s.ID == shard && s.Learner != to && !slices.Contains(s.Replicas, to)
+		}) {
+			err = m.MoveReplica(ctx, shard, from, to)
+		}
+		return err
+	})
+}
+
 // ShardLeader returns the storage process that leads most shards.
 func (c *Cluster) ShardLeader() *Process {
 	c.t.Helper()

@@ -132,7 +132,7 @@ func (c *Cluster) process(role, name string) *Process {
 		control: peer.Port(c.t), transport: peer.Port(c.t), metrics: peer.Port(c.t),
 	}
 	if role == Frontend || role == Node {
-		p.sql = peer.Port(c.t)
+		p.sql, p.resp = peer.Port(c.t), peer.Port(c.t)
 	}
 	if (role == Storage || role == Node) && c.cfg.Disk > 0 {
 		p.mountDisk(c.cfg.Disk)
@@ -286,7 +286,7 @@ func (c *Cluster) args(p *Process) []string {
 			"--initial-storage-nodes", fmt.Sprint(c.cfg.Storage), "--initial-shards", fmt.Sprint(c.cfg.Shards))
 	}
 	if p.sql != 0 {
-		args = append(args, "--pg-addr", p.SQL())
+		args = append(args, "--pg-addr", p.SQL(), "--resp-addr", p.Redis())
 	}
 	return append(args, c.cfg.Args[p.Role]...)
 }

@@ -17,6 +17,7 @@ type Process struct {
 
 	c                                *Cluster
 	control, transport, metrics, sql int      // ports
+	resp                             int      // the port for Redis's clients
 	proxy                            *proxy   // nil: there are none
 	disk                             bool     // Dir is a disk of its own
 	line                             []string // its command line, where its role does not say it
@@ -61,6 +62,9 @@ func (p *Process) PID() int { return p.current().cmd.Process.Pid }
 
 // SQL is the address for PostgreSQL clients.
 func (p *Process) SQL() string { return fmt.Sprintf("127.0.0.1:%d", p.sql) }
+
+// Redis is the address for Redis's clients.
+func (p *Process) Redis() string { return fmt.Sprintf("127.0.0.1:%d", p.resp) }
 
 func (p *Process) launch() {
 	p.c.t.Helper()
