@@ -11,7 +11,7 @@ import (
 const etcdName = "etcd, three members"
 
 // loadTime is how long one side of a round of a cluster's load is measured.
-var loadTime = flag.Duration("load", time.Second, "how long each side of a round of cluster/ and nodes/ loads")
+var loadTime = flag.Duration("load", time.Second, "how long each side of a round of cluster/, nodes/ and redis loads")
 
 // beside is a cluster beside etcd, on one disk.
 type beside struct {
@@ -78,23 +78,28 @@ func compareStores(op operation, n int, ours, reference **store) func(string) (R
 				return Run{}, err
 			}
 		}
-		var all [2][]loadFigures
-		return Run{
-			Round: func() (float64, float64, error) {
-				us, err := (*ours).load(op, n, *loadTime)
-				if err != nil {
-					return 0, 0, err
-				}
-				them, err := (*reference).load(op, n, *loadTime)
-				all[0], all[1] = append(all[0], us), append(all[1], them)
-				return us.rate, them.rate, err
-			},
-			CPU: func() (c CPU) {
-				c.Client, c.Server = medianCPU(all[0])
-				c.ReferenceClient, c.ReferenceServer = medianCPU(all[1])
-				return c
-			},
-		}, nil
+		return alternate(func(i int) (loadFigures, error) { return [...]*store{*ours, *reference}[i].load(op, n, *loadTime) }), nil
+	}
+}
+
+// alternate is a run whose rounds load side 0, which is ours, and then side 1.
+func alternate(side func(i int) (loadFigures, error)) Run {
+	var all [2][]loadFigures
+	return Run{
+		Round: func() (float64, float64, error) {
+			us, err := side(0)
+			if err != nil {
+				return 0, 0, err
+			}
+			them, err := side(1)
+			all[0], all[1] = append(all[0], us), append(all[1], them)
+			return us.rate, them.rate, err
+		},
+		CPU: func() (c CPU) {
+			c.Client, c.Server = medianCPU(all[0])
+			c.ReferenceClient, c.ReferenceServer = medianCPU(all[1])
+			return c
+		},
 	}
 }
 

@@ -1,0 +1,242 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"flag"
+	"fmt"
+	"net"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"nodedb.internal/services/resp"
+	"nodedb.internal/services/testkit/peer"
+	"nodedb.internal/services/testkit/redisdiff"
+)
+
+const (
+	redisName    = "Redis, appendfsync always"
+	redisClients = 50
+	redisValue   = 64 // bytes
+)
+
+var redisKeys = flag.Int("redis-keys", 100_000, "keys of redis/ and redis-replicas/")
+
+// keyServer is who answers Redis's clients: NodeDB, or Redis.
+type keyServer struct {
+	addr, password string
+	pids           []int
+}
+
+// redisPair is NodeDB's binary and Redis, both durable, on one disk.
+type redisPair struct {
+	fixture
+	sides [2]*keyServer // ours, and the reference
+}
+
+// redisLoad is a command as redis-benchmark takes it.
+type redisLoad struct {
+	command []string
+	// before prepares for n of them, if that is needed.
+	before func(s *keyServer, n int) error
+	// The bounds without a pipeline and with one.
+	single, piped float64
+}
+
+func init() {
+	const key, random = "key:__rand_int__", "__rand_int__"
+	value := strings.Repeat("x", redisValue)
+	empty := func(s *keyServer, _ int) error { return s.do("DEL", "list") }
+	filled := func(s *keyServer, n int) error {
+		// redis-benchmark ends the pipelines that it has begun.
+		return cmp.Or(empty(s, n), s.push("list", value, n+16*redisClients))
+	}
+	p := &redisPair{}
+	p.start = p.open
+	for name, l := range map[string]redisLoad{
+		"get":   {command: []string{"GET", key}, single: 0.5, piped: 1},
+		"set":   {command: []string{"SET", key, value}, single: 0.5, piped: 0.7},
+		"incr":  {command: []string{"INCR", "counter:" + random}},
+		"lpush": {command: []string{"LPUSH", "list", value}, before: empty},
+		"rpop":  {command: []string{"RPOP", "list"}, before: filled},
+		"hset":  {command: []string{"HSET", "hash", random, value}},
+		"zadd":  {command: []string{"ZADD", "zset", random, random}},
+		"eval": {command: []string{
+			"EVAL", "if redis.call('GET', KEYS[1]) then return redis.call('SET', KEYS[1], ARGV[1]) end", "1", key, value,
+		}},
+	} {
+		for pipeline, bound := range map[int]float64{1: l.single, 16: l.piped} {
+			register(Benchmark{
+				Name: fmt.Sprintf("redis/%s-pipeline-%d", name, pipeline), Unit: "op/s", Reference: redisName,
+				AtLeast: bound, With: &p.fixture, Start: p.run(l, pipeline),
+			})
+		}
+	}
+}
+
+func (p *redisPair) open(o *owner) (err error) {
+	if _, err := exec.LookPath("redis-benchmark"); err != nil {
+		return skipped("redis-benchmark is missing (Debian: redis-tools)")
+	}
+	if p.sides[1], err = startRedis(o); err != nil {
+		return err
+	}
+	addr := fmt.Sprint("127.0.0.1:", peer.Port(o))
+	s, err := startNodeDB(o.TempDir(), "--resp-addr", addr)
+	if err != nil {
+		return err
+	}
+	o.Cleanup(s.stop)
+	p.sides[0] = &keyServer{addr: addr, password: "bench", pids: []int{s.pid}}
+	return p.fill()
+}
+
+func (p *redisPair) fill() error {
+	return cmp.Or(p.sides[0].fill(*redisKeys, redisValue), p.sides[1].fill(*redisKeys, redisValue))
+}
+
+// run compares the rates that redis-benchmark reaches. It goes by a number of requests, so
+// each run says how many the next one needs to take its time.
+func (p *redisPair) run(l redisLoad, pipeline int) func(string) (Run, error) {
+	return func(string) (Run, error) {
+		least := 2 * redisClients * pipeline
+		requests := [2]int{least, least}
+		side := func(i int) (loadFigures, error) {
+			f, err := p.sides[i].benchmark(l, pipeline, requests[i])
+			requests[i] = max(least, int(f.rate*loadTime.Seconds()))
+			return f, err
+		}
+		for _, i := range []int{0, 1, 0, 1} {
+			if _, err := side(i); err != nil {
+				return Run{}, err
+			}
+		}
+		return alternate(side), nil
+	}
+}
+
+// startRedis starts a Redis that has synced a write when it answers.
+func startRedis(o *owner, args ...string) (*keyServer, error) {
+	if _, err := exec.LookPath("redis-server"); err != nil {
+		return nil, skipped("redis-server is missing (Debian: redis-server)")
+	}
+	s := &keyServer{addr: peer.Redis(o, append(args, "--appendonly", "yes", "--appendfsync", "always")...)}
+	info, err := s.ask("INFO", "server")
+	if err != nil {
+		return nil, err
+	}
+	_, info, _ = strings.Cut(info, "process_id:")
+	s.pids = make([]int, 1)
+	_, err = fmt.Sscan(info, &s.pids[0])
+	return s, err
+}
+
+// benchmark has redis-benchmark send n requests.
+func (s *keyServer) benchmark(l redisLoad, pipeline, n int) (f loadFigures, err error) {
+	if l.before != nil {
+		if err := l.before(s, n); err != nil {
+			return f, err
+		}
+	}
+	host, port, _ := net.SplitHostPort(s.addr)
+	cmd := exec.Command("redis-benchmark", "-h", host, "-p", port, "--csv", "-c", strconv.Itoa(redisClients),
+		"-r", strconv.Itoa(*redisKeys), "-P", strconv.Itoa(pipeline), "-n", strconv.Itoa(n))
+	if s.password != "" {
+		cmd.Args = append(cmd.Args, "-a", s.password)
+	}
+	cmd.Args = append(cmd.Args, l.command...)
+	before, err := cpuOfAll(s.pids)
+	if err != nil {
+		return f, err
+	}
+	out, err := cmd.CombinedOutput()
+	fields := strings.Split(string(out[bytes.LastIndexByte(bytes.TrimSpace(out), '\n')+1:]), `","`)
+	if err == nil && len(fields) > 1 {
+		f.rate, err = strconv.ParseFloat(fields[1], 64)
+	}
+	if err != nil || f.rate == 0 {
+		return f, fmt.Errorf("redis-benchmark printed no rate (%v):\n%s", err, out)
+	}
+	after, err := cpuOfAll(s.pids)
+	us := func(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 / float64(n) }
+	f.client, f.server = us(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()), us(after-before)
+	return f, err
+}
+
+func (s *keyServer) dial() (*redisdiff.Conn, error) {
+	if s.password == "" {
+		return redisdiff.Dial(s.addr)
+	}
+	return redisdiff.Dial(s.addr, []string{"AUTH", s.password})
+}
+
+// send sends a pipeline and returns the text of the last reply. An error reply is an error.
+func send(c *redisdiff.Conn, commands ...[]string) (string, error) {
+	rest, err := c.Do(false, commands)
+	var t resp.Token
+	for err == nil && len(rest) > 0 {
+		if t, rest, err = resp.Next(rest); t.Kind == '-' {
+			err = fmt.Errorf("%s: %s", commands[0][0], t.Text)
+		}
+	}
+	return string(t.Text), err
+}
+
+// ask sends one command over a connection of its own.
+func (s *keyServer) ask(args ...string) (string, error) {
+	c, err := s.dial()
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	return send(c, args)
+}
+
+// do is ask for a command whose reply says nothing.
+func (s *keyServer) do(args ...string) error {
+	_, err := s.ask(args...)
+	return err
+}
+
+// bulk sends a command for every 1,000 of n items: first, and what item adds for each.
+func (s *keyServer) bulk(n int, first []string, item func(args []string, i int) []string) error {
+	c, err := s.dial()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var args []string
+	for from := 0; from < n && err == nil; from += 1000 {
+		args = append(args[:0], first...)
+		for i := from; i < min(from+1000, n); i++ {
+			args = item(args, i)
+		}
+		_, err = send(c, args)
+	}
+	return err
+}
+
+// redisKey names the i-th key as redis-benchmark does.
+func redisKey(i int) string { return fmt.Sprintf("key:%012d", i) }
+
+// valueOf is the value that fill gives the i-th key. It is as hard to compress as digits are.
+func valueOf(i, size int) string {
+	b := make([]byte, 0, size+16)
+	for x := uint64(i); len(b) < size; {
+		x = x*6364136223846793005 + 1442695040888963407
+		b = strconv.AppendUint(b, x, 16)
+	}
+	return string(b[:size])
+}
+
+// fill sets the first n keys.
+func (s *keyServer) fill(n, size int) error {
+	return s.bulk(n, []string{"MSET"}, func(args []string, i int) []string { return append(args, redisKey(i), valueOf(i, size)) })
+}
+
+// push adds n elements to a list.
+func (s *keyServer) push(list, value string, n int) error {
+	return s.bulk(n, []string{"LPUSH", list}, func(args []string, _ int) []string { return append(args, value) })
+}

@@ -1,0 +1,192 @@
+package main
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"nodedb.internal/services/testkit/peer"
+)
+
+var (
+	largeKeys   = flag.Int("large-keys", 10_000_000, "keys of redis-large/")
+	largeList   = flag.Int("large-list", 1_000_000, "elements of the list of redis-large/")
+	largeMemory = flag.Int("large-memory", 1024, "--kv-memory of redis-large/, in MiB")
+)
+
+const largeValue = 100 // bytes
+
+// large is one process with more keys than it has memory for.
+type large struct {
+	fixture
+	keyServer
+	dir, metrics string
+	process      *server
+	empty        float64 // resident MB before it had keys
+}
+
+func init() {
+	l := &large{}
+	l.start = l.open
+	// The numbers keep the order: memory is measured before the first restart.
+	for i, b := range []struct {
+		name, unit, reference string
+		atMost                float64
+		round                 func() (ours, reference float64, err error)
+	}{
+		{"key-bytes", "MB", "half of --kv-memory", 1, l.keyBytes},
+		{"resident", "MB", "the empty process", 0, l.resident},
+		{"get-after-kill", "ms", "1000 ms", 0, l.afterEnd(syscall.SIGKILL, l.get)},
+		{"get-after-stop", "ms", "1000 ms", 0, l.afterEnd(syscall.SIGTERM, l.get)},
+		{"dbsize-after-kill", "ms", "1000 ms", 0, l.afterEnd(syscall.SIGKILL, l.count)},
+		{"wait-list-pushed", "ms", "100 ms", 0, l.longestWait(l.deleteList, l.pushList)},
+		{"wait-list-loaded", "ms", "100 ms", 0, l.longestWait(l.coldList, l.loadList)},
+		{"wait-list-popped", "ms", "100 ms", 0, l.longestWait(l.newList, l.popList)},
+		{"wait-list-deleted", "ms", "100 ms", 0, l.longestWait(l.newList, l.deleteList)},
+	} {
+		register(Benchmark{
+			Name: fmt.Sprintf("redis-large/%d-%s", i+1, b.name), Unit: b.unit, Reference: b.reference, AtMost: b.atMost,
+			With: &l.fixture, Start: func(string) (Run, error) { return Run{Round: b.round}, nil },
+		})
+	}
+}
+
+func (l *large) open(o *owner) (err error) {
+	addr := func() string { return fmt.Sprint("127.0.0.1:", peer.Port(o)) }
+	l.dir, l.addr, l.metrics, l.password = o.TempDir(), addr(), addr(), "bench"
+	if err := l.launch(); err != nil {
+		return err
+	}
+	o.Cleanup(func() { l.process.stop() })
+	if l.empty, _, err = residentMB(l.process.pid); err != nil {
+		return err
+	}
+	return l.fill(*largeKeys, largeValue)
+}
+
+func (l *large) launch() error {
+	s, err := startNodeDB(l.dir, "--resp-addr", l.addr, "--metrics", l.metrics, "--kv-memory", fmt.Sprint(*largeMemory, "MiB"))
+	if err == nil {
+		l.process = s
+	}
+	return err
+}
+
+// signal ends the process, and waits for that.
+func (l *large) signal(s syscall.Signal) error {
+	if s != syscall.SIGTERM { // which stop sends
+		if err := syscall.Kill(l.process.pid, s); err != nil {
+			return err
+		}
+	}
+	l.process.stop()
+	return nil
+}
+
+func (l *large) keyBytes() (mb, limit float64, err error) {
+	r, err := http.Get("http://" + l.metrics + "/metrics")
+	if err != nil {
+		return 0, 0, err
+	}
+	defer r.Body.Close()
+	page, err := io.ReadAll(r.Body)
+	if err != nil {
+		return 0, 0, err
+	}
+	_, rest, _ := strings.Cut(string(page), `nodedb_queue_length{queue="storage_key_bytes"} `)
+	if _, err := fmt.Sscan(rest, &mb); err != nil {
+		return 0, 0, fmt.Errorf("read storage_key_bytes: %w", err)
+	}
+	return mb / 1e6, float64(*largeMemory<<20) / 2e6, nil
+}
+
+func (l *large) resident() (mb, empty float64, err error) {
+	mb, _, err = residentMB(l.process.pid)
+	return mb, l.empty, err
+}
+
+// expect sends a command, whose reply is known.
+func (l *large) expect(want string, args ...string) error {
+	got, err := l.ask(args...)
+	if err == nil && got != want {
+		return fmt.Errorf("%s: got %q, want %q", args, got, want)
+	}
+	return err
+}
+
+func (l *large) get() error {
+	i := rand.IntN(*largeKeys)
+	return l.expect(valueOf(i, largeValue), "GET", redisKey(i))
+}
+
+func (l *large) count() error { return l.expect(strconv.Itoa(*largeKeys), "DBSIZE") }
+
+// afterEnd measures the time from the start of the process until f is answered. The one before
+// has ended by a signal, just when it had written a twentieth of the keys again.
+func (l *large) afterEnd(s syscall.Signal, f func() error) func() (float64, float64, error) {
+	return func() (float64, float64, error) {
+		if err := cmp.Or(l.fill(*largeKeys/20, largeValue), l.signal(s)); err != nil {
+			return 0, 0, err
+		}
+		began := time.Now()
+		err := cmp.Or(l.launch(), f())
+		return float64(time.Since(began).Microseconds()) / 1e3, 1000, err
+	}
+}
+
+const listElement = "sixteen bytes..."
+
+func (l *large) deleteList() error { return l.do("DEL", "list") }
+func (l *large) pushList() error   { return l.push("list", listElement, *largeList) }
+func (l *large) loadList() error {
+	return l.expect(listElement, "LINDEX", "list", strconv.Itoa(*largeList/2))
+}
+func (l *large) newList() error { return cmp.Or(l.deleteList(), l.pushList()) }
+
+// coldList leaves a list on disk. DBSIZE waits for the walk over the keys, which is not what is measured.
+func (l *large) coldList() error {
+	return cmp.Or(l.newList(), l.signal(syscall.SIGTERM), l.launch(), l.do("DBSIZE"))
+}
+
+// popList takes half of the list, 1,000 elements at a time.
+func (l *large) popList() error {
+	return l.bulk(*largeList/2, []string{"RPOP", "list", "1000"}, func(args []string, _ int) []string { return args })
+}
+
+// longestWait measures the longest GET of a client, one after the other, while another one does f.
+func (l *large) longestWait(before, f func() error) func() (float64, float64, error) {
+	return func() (float64, float64, error) {
+		if err := before(); err != nil {
+			return 0, 0, err
+		}
+		c, err := l.dial()
+		if err != nil {
+			return 0, 0, err
+		}
+		defer c.Close()
+		get := []string{"GET", redisKey(0)}
+		_, err = send(c, get) // now it is in memory
+		var over atomic.Bool
+		done := make(chan error, 1)
+		go func() {
+			done <- f()
+			over.Store(true)
+		}()
+		var longest time.Duration
+		for last := false; !last && err == nil; {
+			last = over.Load()
+			began := time.Now()
+			_, err = send(c, get)
+			longest = max(longest, time.Since(began))
+		}
+		return float64(longest.Microseconds()) / 1e3, 100, cmp.Or(<-done, err)
+	}
+}
