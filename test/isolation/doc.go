@@ -14,5 +14,5 @@
 // Histories: clients work on a database for some time, and checkers judge what
 // they were answered: once on a server that runs, once on one that is killed and
 // started again under them. NODEDB_TEST_SECONDS sets for how long. Each checker is
-// shown to find a planted error.
+// shown to find a planted error. Those of Redis's clients are package keyspaces.
 package isolation

@@ -1,0 +1,83 @@
+package keyspaces
+
+import (
+	"context"
+	"fmt"
+)
+
+const accounts, tellers = 8, 2
+
+// bank is accounts in several shards, which begin at 0. Transfers keep their sum, and each counts itself.
+type bank struct {
+	transfers [tellers]tally
+}
+
+// tally counts writes by their outcome.
+type tally [done + 1]int64
+
+// judge tells whether n of the writes can have been done.
+func (t tally) judge(n int64) error {
+	if n < t[done] || n > t[done]+t[unknown] {
+		return fmt.Errorf("%d transfers were done; %d were acknowledged, and %d are unknown", n, t[done], t[unknown])
+	}
+	return nil
+}
+
+func balanced(amounts []int64) error {
+	sum := int64(0)
+	for _, a := range amounts {
+		sum += a
+	}
+	if sum != 0 {
+		return fmt.Errorf("the accounts have %v, which is %d in all", amounts, sum)
+	}
+	return nil
+}
+
+func account(i int) string { return fmt.Sprint("account:", i) }
+func teller(i int) string  { return fmt.Sprint("teller:", i) }
+
+func (*bank) setup(*client) error { return nil }
+
+func (b *bank) clients() []piece {
+	pieces := []piece{func(_ context.Context, c *client) error { return audit(c) }}
+	for i := range tellers {
+		pieces = append(pieces, func(_ context.Context, c *client) error {
+			amount := 1 + c.rng.IntN(100)
+			r := c.exec(command("DECRBY", account(c.rng.IntN(accounts)), amount),
+				command("INCRBY", account(c.rng.IntN(accounts)), amount), command("INCR", teller(i)))
+			if r.null {
+				return fmt.Errorf("an EXEC without WATCH was answered with null")
+			}
+			b.transfers[i][outcomeOf(r.err)]++
+			return r.err
+		})
+	}
+	return pieces
+}
+
+// audit reads all accounts at once. That takes MULTI: a bare MGET asks each shard on its own.
+func audit(c *client) error {
+	all := []string{"MGET"}
+	for i := range accounts {
+		all = append(all, account(i))
+	}
+	r := c.exec(all)
+	if r.err != nil {
+		return r.err
+	}
+	return balanced(r.items[0].numbers())
+}
+
+func (b *bank) check(c *client) error {
+	for i, t := range b.transfers {
+		r := c.do("GET", teller(i))
+		if r.err != nil {
+			return r.err
+		}
+		if err := t.judge(r.number()); err != nil {
+			return err
+		}
+	}
+	return audit(c)
+}

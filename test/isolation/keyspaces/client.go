@@ -1,0 +1,167 @@
+package keyspaces
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"time"
+
+	"nodedb.internal/services/resp"
+	"nodedb.internal/services/testkit/redisdiff"
+)
+
+// What may become of a command that is not acknowledged.
+var (
+	errRefused = errors.New("not done")
+	errUnknown = errors.New("perhaps done")
+)
+
+// outcome is what a client knows of a write.
+type outcome byte
+
+const (
+	refused outcome = iota // or never sent
+	unknown
+	done
+)
+
+func outcomeOf(err error) outcome {
+	switch {
+	case err == nil:
+		return done
+	case errors.Is(err, errRefused):
+		return refused
+	}
+	return unknown
+}
+
+// reply is one with those that are in it.
+type reply struct {
+	null  bool
+	text  string
+	items []reply
+	err   error // also of one of the items
+}
+
+// number is the reply as one; 0 if it is null.
+func (r reply) number() int64 {
+	n, _ := resp.ParseInt([]byte(r.text))
+	return n
+}
+
+func (r reply) numbers() (ns []int64) {
+	for _, item := range r.items {
+		ns = append(ns, item.number())
+	}
+	return ns
+}
+
+// client has one connection at a time, and goes to the next door when that breaks.
+type client struct {
+	h       *History
+	space   string
+	door    int
+	rng     *rand.Rand
+	insists bool // send tries again what was not done
+	conn    *redisdiff.Conn
+}
+
+func (c *client) close() {
+	if c.conn != nil {
+		c.conn.Close()
+		c.conn = nil
+	}
+}
+
+func (c *client) connect() (err error) {
+	if c.conn == nil {
+		c.door++
+		c.conn, err = redisdiff.Dial(c.h.addrs[c.door%len(c.h.addrs)], command("AUTH", c.h.password), command("SELECT", c.space))
+		if err != nil {
+			return fmt.Errorf("%w: %v", errRefused, err)
+		}
+	}
+	return nil
+}
+
+func command(args ...any) (words []string) {
+	for _, a := range args {
+		words = append(words, fmt.Sprint(a))
+	}
+	return words
+}
+
+// do sends one command.
+func (c *client) do(args ...any) reply { return c.send(command(args...)) }
+
+// exec sends commands between MULTI and EXEC, and returns the reply to that.
+func (c *client) exec(commands ...[]string) reply {
+	return c.send(append(append([][]string{{"MULTI"}}, commands...), []string{"EXEC"})...)
+}
+
+// send returns the reply to the last of some commands.
+func (c *client) send(commands ...[]string) reply {
+	for deadline := time.Now().Add(patience); ; time.Sleep(breath) {
+		r := c.pipeline(commands...)[len(commands)-1]
+		if !c.insists || !errors.Is(r.err, errRefused) || time.Now().After(deadline) {
+			return r
+		}
+	}
+}
+
+// pipeline sends commands at once, and returns a reply for each.
+func (c *client) pipeline(commands ...[]string) []reply {
+	var raw []byte
+	err := c.connect()
+	if err == nil {
+		if raw, err = c.conn.Do(false, commands); err != nil {
+			err = c.broken(err)
+		}
+	}
+	replies := make([]reply, len(commands))
+	for i := range replies {
+		if len(raw) == 0 {
+			replies[i].err = err
+		} else {
+			replies[i], raw = c.parse(raw)
+		}
+	}
+	return replies
+}
+
+// broken gives up a connection, and returns what that means for its commands.
+func (c *client) broken(err error) error {
+	c.close()
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return fmt.Errorf("no answer: %w", err)
+	}
+	c.h.note("the connection broke")
+	return fmt.Errorf("%w: %v", errUnknown, err)
+}
+
+// parse takes the first of whole replies.
+func (c *client) parse(b []byte) (r reply, rest []byte) {
+	t, rest, err := resp.Next(b)
+	r = reply{null: t.Kind == '_', text: string(t.Text), err: err}
+	for i := int64(0); t.Nests() && i < t.N; i++ {
+		var item reply
+		if item, rest = c.parse(rest); item.err != nil {
+			r.err = fmt.Errorf("an error among replies: %s", item.text)
+		}
+		r.items = append(r.items, item)
+	}
+	if t.Kind == '-' {
+		c.h.note(r.text)
+		switch word, _, _ := strings.Cut(r.text, " "); word {
+		case "UNKNOWN":
+			r.err = fmt.Errorf("%w: %s", errUnknown, r.text)
+		case "WRONGTYPE", "NOGROUP": // no fault explains them
+			r.err = errors.New(r.text)
+		default:
+			r.err = fmt.Errorf("%w: %s", errRefused, r.text)
+		}
+	}
+	return r, rest
+}

@@ -1,0 +1,122 @@
+package keyspaces
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// messages are numbers that one client publishes, one after the other, and others hear.
+type messages struct {
+	published []outcome    // of message 1, 2, ...
+	begun     atomic.Int64 // the number of the last one that was sent
+	last      atomic.Int64 // of the one that ends subscriptions; 0 until that is known
+
+	mu   sync.Mutex
+	subs []*subscription // guarded by mu
+}
+
+// subscription is the life of one connection.
+type subscription struct {
+	after int64 // messages with higher numbers were sent when it had been confirmed
+	heard []int64
+	deaf  bool // it stayed open, and heard nothing more
+	ended chan struct{}
+}
+
+// judge tells whether messages were heard once and in order, with none missing before the last.
+func (s *subscription) judge(published []outcome) error {
+	if s.deaf {
+		return fmt.Errorf("a subscriber hears nothing after %d messages, and is not cut off", len(s.heard))
+	}
+	heard, latest := map[int64]bool{}, int64(0)
+	for _, n := range s.heard {
+		switch {
+		case n < 1 || n > int64(len(published)) || published[n-1] == refused:
+			return fmt.Errorf("message %d was heard, though it was refused", n)
+		case heard[n]:
+			return fmt.Errorf("message %d was heard twice", n)
+		case n < latest && published[n-1] == done:
+			return fmt.Errorf("message %d was heard after %d", n, latest)
+		}
+		heard[n], latest = true, max(latest, n)
+	}
+	for n := s.after + 1; n < latest; n++ {
+		if published[n-1] == done && !heard[n] {
+			return fmt.Errorf("message %d was missed by who heard %d, and had subscribed before %d", n, latest, s.after+1)
+		}
+	}
+	return nil
+}
+
+func (*messages) setup(*client) error { return nil }
+
+func (m *messages) clients() []piece {
+	return []piece{func(_ context.Context, c *client) error { return m.publish(c) }, m.subscribe, m.subscribe}
+}
+
+func (m *messages) publish(c *client) error {
+	err := c.do("PUBLISH", "numbers", m.begun.Add(1)).err
+	m.published = append(m.published, outcomeOf(err))
+	return err
+}
+
+// subscribe listens until it is cut off. When the work ends its connection goes on, for check.
+func (m *messages) subscribe(ctx context.Context, c *client) error {
+	if err := c.do("SUBSCRIBE", "numbers").err; err != nil {
+		c.close()
+		return err
+	}
+	s, conn := &subscription{after: m.begun.Load(), ended: make(chan struct{})}, c.conn
+	c.conn = nil
+	m.mu.Lock()
+	m.subs = append(m.subs, s)
+	m.mu.Unlock()
+	go func() {
+		defer close(s.ended)
+		defer conn.Close()
+		for {
+			raw, err := conn.Next()
+			if err != nil {
+				s.deaf = errors.Is(err, os.ErrDeadlineExceeded)
+				return
+			}
+			if r, _ := c.parse(raw); len(r.items) == 3 {
+				n := r.items[2].number()
+				if s.heard = append(s.heard, n); n == m.last.Load() {
+					return
+				}
+			}
+		}
+	}()
+	select {
+	case <-s.ended:
+		c.h.note("a subscriber was cut off")
+		time.Sleep(breath)
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+func (m *messages) check(c *client) error {
+	m.last.Store(m.begun.Load() + 1)
+	if err := m.publish(c); err != nil {
+		return err
+	}
+	heard := 0
+	for _, s := range m.subs {
+		<-s.ended
+		if err := s.judge(m.published); err != nil {
+			return err
+		}
+		heard += len(s.heard)
+	}
+	if heard == 0 {
+		return errors.New("nothing was heard")
+	}
+	return nil
+}

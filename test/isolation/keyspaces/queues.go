@@ -1,0 +1,235 @@
+package keyspaces
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	consumers = 2
+	burst     = 160 // more elements than a small object has
+)
+
+// queue is jobs, numbered from 1, that one client adds and others take.
+type queue struct {
+	way way
+	ledger
+}
+
+// way is how a queue is kept.
+type way interface {
+	setup(c *client) error
+	add(job int64) []string
+	// take takes a few jobs, or waits a moment for some.
+	take(c *client, l *ledger, consumer int) error
+	// rest returns the jobs that nobody has finished.
+	rest(c *client) ([]int64, error)
+}
+
+// ledger is what the clients of a queue know.
+type ledger struct {
+	mu      sync.Mutex // guards all
+	added   []outcome  // of job 1, 2, ...
+	taken   [consumers][]int64
+	perhaps []int64 // jobs that may have been taken
+	unnamed int     // as many more may have been
+}
+
+// took notes what became of the try to finish a job; 0 if it is not known which.
+func (l *ledger) took(consumer int, job int64, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch o := outcomeOf(err); {
+	case o == done:
+		l.taken[consumer] = append(l.taken[consumer], job)
+	case o == unknown && job == 0:
+		l.unnamed++
+	case o == unknown:
+		l.perhaps = append(l.perhaps, job)
+	}
+}
+
+// judge tells whether each job that was acknowledged was taken once and in its turn, or is among the rest.
+func (l *ledger) judge(rest []int64) error {
+	found := map[int64]bool{}
+	for _, job := range slices.Concat(append(l.taken[:], rest)...) {
+		if job < 1 || job > int64(len(l.added)) || l.added[job-1] == refused {
+			return fmt.Errorf("job %d is there, though it was refused", job)
+		}
+		if found[job] {
+			return fmt.Errorf("job %d is there twice", job)
+		}
+		found[job] = true
+	}
+	for _, jobs := range l.taken {
+		if !slices.IsSorted(slices.DeleteFunc(slices.Clone(jobs), func(job int64) bool { return l.added[job-1] != done })) {
+			return fmt.Errorf("jobs were taken out of turn: %v", jobs)
+		}
+	}
+	var lost []int64
+	for i, o := range l.added {
+		if job := int64(i + 1); o == done && !found[job] && !slices.Contains(l.perhaps, job) {
+			lost = append(lost, job)
+		}
+	}
+	if len(lost) > l.unnamed {
+		return fmt.Errorf("jobs %v are lost, of which %d may have been taken", lost, l.unnamed)
+	}
+	return nil
+}
+
+func (q *queue) setup(c *client) error { return q.way.setup(c) }
+
+func (q *queue) clients() []piece {
+	pieces := []piece{q.produce}
+	for i := range consumers {
+		pieces = append(pieces, func(_ context.Context, c *client) error { return q.way.take(c, &q.ledger, i) })
+	}
+	return pieces
+}
+
+// produce adds single jobs, which the consumers have to wait for, and now and then a backlog.
+func (q *queue) produce(_ context.Context, c *client) (err error) {
+	q.mu.Lock()
+	first, n := len(q.added)+1, 1
+	backlog := len(q.added)
+	for _, jobs := range q.taken {
+		backlog -= len(jobs)
+	}
+	q.mu.Unlock()
+	if first == 1 || backlog < burst/4 && c.rng.IntN(40) == 0 {
+		n = burst
+	} else if backlog > 2*burst {
+		time.Sleep(breath)
+	}
+	var commands [][]string
+	for i := range n {
+		commands = append(commands, q.way.add(int64(first+i)))
+	}
+	replies := c.pipeline(commands...)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, r := range replies {
+		q.added, err = append(q.added, outcomeOf(r.err)), cmp.Or(err, r.err)
+	}
+	return err
+}
+
+func (q *queue) check(c *client) error {
+	rest, err := q.way.rest(c)
+	if err != nil {
+		return err
+	}
+	return q.judge(rest)
+}
+
+func elements(c *client, lists ...string) (jobs []int64, err error) {
+	for _, list := range lists {
+		r := c.do("LRANGE", list, 0, -1)
+		jobs, err = append(jobs, r.numbers()...), cmp.Or(err, r.err)
+	}
+	return jobs, err
+}
+
+// popped is a list from which jobs are popped.
+type popped struct{}
+
+func (popped) setup(*client) error             { return nil }
+func (popped) add(job int64) []string          { return command("LPUSH", "popped", job) }
+func (popped) rest(c *client) ([]int64, error) { return elements(c, "popped") }
+
+func (popped) take(c *client, l *ledger, consumer int) error {
+	r := c.do("BRPOP", "popped", 0.2)
+	if r.err != nil {
+		l.took(consumer, 0, r.err)
+	} else if !r.null {
+		l.took(consumer, r.items[1].number(), nil)
+	}
+	return r.err
+}
+
+// moved is a list from which jobs go to another one until they are finished: none can be lost with an answer.
+type moved struct{}
+
+func (moved) setup(*client) error             { return nil }
+func (moved) add(job int64) []string          { return command("LPUSH", "waiting", job) }
+func (moved) rest(c *client) ([]int64, error) { return elements(c, "waiting", "active") }
+
+func (moved) take(c *client, l *ledger, consumer int) error {
+	job := c.do("BLMOVE", "waiting", "active", "RIGHT", "LEFT", 0.2)
+	if job.err != nil || job.null {
+		return job.err
+	}
+	r := c.do("LREM", "active", 0, job.text)
+	if r.err == nil && r.number() != 1 {
+		return fmt.Errorf("job %s was moved, and is there %s times", job.text, r.text)
+	}
+	l.took(consumer, job.number(), r.err)
+	return r.err
+}
+
+// streamed is a stream with a group.
+type streamed struct {
+	finished [consumers][]string // entries that are yet to be deleted
+}
+
+func (*streamed) setup(c *client) error {
+	return c.do("XGROUP", "CREATE", "stream", "group", 0, "MKSTREAM").err
+}
+
+func (*streamed) add(job int64) []string { return command("XADD", "stream", "*", "job", job) }
+
+// entries returns the IDs and the jobs of a reply to XREADGROUP.
+func entries(r reply) (ids []string, jobs []int64) {
+	for _, stream := range r.items {
+		for _, e := range stream.items[1].items {
+			job := int64(0) // of a pending entry that was deleted
+			if fields := e.items[1].items; len(fields) > 0 {
+				job = fields[1].number()
+			}
+			ids, jobs = append(ids, e.items[0].text), append(jobs, job)
+		}
+	}
+	return ids, jobs
+}
+
+func (s *streamed) take(c *client, l *ledger, consumer int) error {
+	read := c.do("XREADGROUP", "GROUP", "group", consumer, "COUNT", 3, "BLOCK", 200, "STREAMS", "stream", ">")
+	if read.err != nil {
+		return read.err
+	}
+	ids, jobs := entries(read)
+	finished := &s.finished[consumer]
+	for i, id := range ids {
+		r := c.do("XACK", "stream", "group", id)
+		if r.err == nil && r.number() != 1 {
+			return fmt.Errorf("job %d was delivered as %s, and is not pending", jobs[i], id)
+		}
+		if l.took(consumer, jobs[i], r.err); r.err == nil {
+			*finished = append(*finished, id)
+		}
+	}
+	if len(*finished) < 100 { // they stay for a while, so that they could be delivered again
+		return nil
+	}
+	old := (*finished)[:50]
+	*finished = (*finished)[50:]
+	return c.send(append([]string{"XDEL", "stream"}, old...)).err
+}
+
+func (*streamed) rest(c *client) (rest []int64, err error) {
+	read := func(consumer any, from string) {
+		r := c.do("XREADGROUP", "GROUP", "group", consumer, "STREAMS", "stream", from)
+		_, jobs := entries(r)
+		rest, err = append(rest, jobs...), cmp.Or(err, r.err)
+	}
+	for i := range consumers {
+		read(i, "0")
+	}
+	read("last", ">")
+	return rest, err
+}

@@ -1,0 +1,146 @@
+package keyspaces
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+// registers are keys that are read, set, counted up, taken, and compared and set: each is linearizable.
+type registers struct {
+	next atomic.Int64 // counts operations
+
+	mu  sync.Mutex
+	ops map[string][]porcupine.Operation // by key; guarded by mu
+}
+
+// access is an operation with what came of it. The value 0 is that there is no key.
+type access struct {
+	kind     byte // 'g'et, 's'et, 'i'ncr, get and 'd'elete, 'c'ompare and set
+	old, new int64
+	unknown  bool
+	got      int64 // of compare and set: 1 if it was equal
+}
+
+var registerModel = porcupine.Model{
+	Init: func() any { return int64(0) },
+	Step: func(state, input, _ any) (bool, any) {
+		v, a := state.(int64), input.(access)
+		want := v
+		switch a.kind {
+		case 's':
+			return true, a.new
+		case 'i':
+			v++
+			want = v
+		case 'd':
+			v = 0
+		case 'c':
+			if want = 0; v == a.old {
+				want, v = 1, a.new
+			}
+		}
+		return a.unknown || a.got == want, v
+	},
+}
+
+const compareAndSet = `if (redis.call('GET', KEYS[1]) or '0') ~= ARGV[1] then return 0 end
+redis.call('SET', KEYS[1], ARGV[2])
+return 1`
+
+var epoch = time.Now()
+
+func (r *registers) setup(*client) error {
+	r.ops = map[string][]porcupine.Operation{}
+	return nil
+}
+
+func (r *registers) clients() []piece { return []piece{r.piece, r.piece, r.piece} }
+
+func (r *registers) piece(_ context.Context, c *client) error {
+	n := r.next.Add(1)
+	// Keys change now and then: the search for an order takes memory by the square of a history.
+	key, value := fmt.Sprintf("register:%d:%d", n/10_000, c.rng.IntN(4)), n*1000
+	switch c.rng.IntN(8) {
+	case 0:
+		return r.do(c, key, access{kind: 's', new: value}, "SET", key, value).err
+	case 1:
+		return r.do(c, key, access{kind: 'i'}, "INCR", key).err
+	case 2:
+		return r.do(c, key, access{kind: 'd'}, "GETDEL", key).err
+	case 3:
+		old := r.get(c, key).number()
+		return r.do(c, key, access{kind: 'c', old: old, new: value}, "EVAL", compareAndSet, 1, key, old, value).err
+	case 4:
+		return r.watched(c, key, value)
+	}
+	return r.get(c, key).err
+}
+
+func (r *registers) get(c *client, key string) reply {
+	return r.do(c, key, access{kind: 'g'}, "GET", key)
+}
+
+func (r *registers) do(c *client, key string, a access, args ...any) reply {
+	call := time.Since(epoch)
+	got := c.do(args...)
+	a.got = got.number()
+	r.note(key, a, call, got.err)
+	return got
+}
+
+// watched compares and sets by WATCH. An EXEC that fails says nothing: it may without need.
+func (r *registers) watched(c *client, key string, value int64) error {
+	if err := c.do("WATCH", key).err; err != nil {
+		c.close() // or its next EXEC would fail
+		return err
+	}
+	old := r.get(c, key)
+	if old.err != nil {
+		c.close()
+		return old.err
+	}
+	call := time.Since(epoch)
+	got := c.exec(command("SET", key, value))
+	if !got.null {
+		r.note(key, access{kind: 'c', old: old.number(), new: value, got: 1}, call, got.err)
+	}
+	return got.err
+}
+
+func (r *registers) note(key string, a access, call time.Duration, err error) {
+	end := time.Since(epoch)
+	switch o := outcomeOf(err); {
+	case o == refused, o == unknown && a.kind == 'g':
+		return
+	case o == unknown:
+		a.unknown, end = true, math.MaxInt64
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ops[key] = append(r.ops[key], porcupine.Operation{Input: a, Call: int64(call), Return: int64(end)})
+}
+
+func (r *registers) check(c *client) error {
+	for key := range r.ops {
+		if err := r.get(c, key).err; err != nil {
+			return err
+		}
+		if err := linearizable(r.ops[key]); err != nil {
+			return fmt.Errorf("%s: %w", key, err)
+		}
+	}
+	return nil
+}
+
+func linearizable(ops []porcupine.Operation) error {
+	if verdict := porcupine.CheckOperationsTimeout(registerModel, ops, patience); verdict != porcupine.Ok {
+		return fmt.Errorf("no order of %d operations was found: %s", len(ops), verdict)
+	}
+	return nil
+}
