@@ -151,11 +151,16 @@ func (s *Service) Build(env *process.Env) error {
 	env.Go(lifecycle.ShardReplay, "old versions", s.collect, process.StopIn(lifecycle.DrainingControlPlane))
 
 	env.Leave("shards", s.leave)
+	closed := make(chan struct{})
 	env.Drain(lifecycle.DrainingDataPlane, "shards", func(ctx context.Context) error {
+		defer close(closed)
 		defer s.detector.Close()
 		return s.api.Close(ctx)
 	})
-	env.Drain(lifecycle.PersistingWatermarks, "state", func(context.Context) error { return s.closeState() })
+	env.Drain(lifecycle.PersistingWatermarks, "state", func(context.Context) error {
+		<-closed // shards that have outstayed their time still use it
+		return s.closeState()
+	})
 	env.Drain(lifecycle.WALFsync, "log", func(context.Context) error { return s.closeLog() })
 	return nil
 }

@@ -141,7 +141,7 @@ func (t *lockTable) shed(tx *txn, layer *mvcc.Layer, first map[string]uint32) {
 			return false
 		}
 		v, ok := layer.Get([]byte(l.key))
-		if !ok {
+		if !ok || tx.flat[mvcc.CollectionOf([]byte(l.key))] { // which stays in memory
 			return false
 		}
 		wrote, ok := first[l.key]

@@ -75,6 +75,10 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		f.resp = make([]any, len(entries))
 	}
 	clear(f.resp[:len(entries)])
+	if !f.s.db.Use() { // raft has not stopped in time; the next start applies them
+		return f.resp[:len(entries)]
+	}
+	defer f.s.db.Done()
 	f.done = f.done[:0]
 	b := f.s.db.NewBatch()
 	defer b.Close()
@@ -251,6 +255,10 @@ func (f *fsm) Persisted(ctx context.Context) (index, term uint64, err error) {
 		// At the start raft cuts no log by the answer, and a flush would wait where the disk is full.
 		return f.applied.Index, f.applied.Term, nil
 	}
+	if !f.s.db.Use() {
+		return 0, 0, dberr.New(dberr.Draining, "the state of shard %d is closed", f.s.id)
+	}
+	defer f.s.db.Done()
 	if err := f.s.writeBehind(ctx); err != nil {
 		return 0, 0, err
 	}

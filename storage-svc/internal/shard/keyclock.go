@@ -33,11 +33,11 @@ func (c *keyClock) now() int64 {
 // baseOfDay returns the base by which it would show the time of day.
 func baseOfDay() int64 { return clock.Now().UnixNano() - int64(time.Since(processStart)) }
 
-// set sets it by a fresh timestamp; unless anew, only forward.
-func (c *keyClock) set(fresh uint64, anew bool) {
+// set sets it by a timestamp that was asked for at a time of day; unless anew, only forward.
+func (c *keyClock) set(asked time.Time, fresh uint64, anew bool) {
 	day := baseOfDay()
 	base := day
-	if behind := clock.Now().Sub(tso.Time(fresh)); behind > clockSlack {
+	if behind := asked.Sub(tso.Time(fresh)); behind > clockSlack {
 		base -= int64(behind)
 	}
 	if !anew {
@@ -54,9 +54,10 @@ func (c *keyClock) check(ctx context.Context, s *Shard) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
+	asked := clock.Now()
 	fresh, err := s.fetch(ctx)
 	if err == nil {
-		c.set(fresh, false)
+		c.set(asked, fresh, false)
 	}
 	return err
 }

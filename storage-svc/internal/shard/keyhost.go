@@ -118,23 +118,34 @@ func (h *keyHost) Locks(id catalog.ID) (prefixes [][]byte) {
 	return prefixes
 }
 
-func (h *keyHost) AwaitPrepared(ctx context.Context, id catalog.ID, abort bool) error {
+// undecided returns the transactions that have prepared keys of a keyspace. Caller holds Shard.mu.
+func (h *keyHost) undecided(id catalog.ID) (ps []*prepared) {
+	for _, p := range h.s.prepared.byID {
+		if p.ending == 0 && p.concerns(id) {
+			ps = append(ps, p)
+		}
+	}
+	return ps
+}
+
+func (h *keyHost) Undecided(id catalog.ID, abort bool) bool {
 	s := h.s
-	var undecided []*prepared
 	s.mu.Lock()
-	err := h.leads()
-	if err == nil && abort {
+	defer s.mu.Unlock()
+	if abort && h.leads() == nil {
 		for _, tx := range s.txns.byID {
 			if _, uses := tx.tables[id]; uses {
 				s.txns.lose(tx)
 			}
 		}
 	}
-	for _, p := range s.prepared.byID {
-		if p.concerns(id) {
-			undecided = append(undecided, p)
-		}
-	}
+	return len(h.undecided(id)) > 0
+}
+
+func (h *keyHost) AwaitPrepared(ctx context.Context, id catalog.ID) error {
+	s := h.s
+	s.mu.Lock()
+	undecided, err := h.undecided(id), h.leads()
 	s.mu.Unlock()
 	if err != nil {
 		return err

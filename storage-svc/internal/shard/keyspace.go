@@ -74,6 +74,7 @@ type keyRequest struct {
 	keyed bool     // its outcome is remembered
 	cmd   *command // what its answer waits for
 	wrote bool
+	locks [][]byte // that its transaction must have
 }
 
 // begin refuses a request that this replica cannot evaluate.
@@ -106,7 +107,7 @@ func (ks *keyspaces) begin(ctx context.Context, req *wire.ExecuteRequest) (*keyR
 	return r, nil
 }
 
-// admit checks lead, floor and key. Caller holds Shard.mu.
+// admit checks lead, key, locks and floor. Caller holds Shard.mu.
 func (r *keyRequest) admit(s *Shard) error {
 	if err := s.lead.check(r.req); err != nil {
 		return err
@@ -116,12 +117,17 @@ func (r *keyRequest) admit(s *Shard) error {
 			return err
 		}
 	}
+	for _, prefix := range r.locks { // else another transaction may have committed since the store looked
+		if tx := s.txns.byID[r.req.Txn.ID]; tx == nil || !s.locks.holds(tx, string(prefix)) {
+			return errNotWhole()
+		}
+	}
 	return s.floors.check(r.table.ID, r.table.Version)
 }
 
 // propose is the keyspace.Propose of the request.
 func (r *keyRequest) propose(p keyspace.Proposal) error {
-	if p.Applied == nil && !p.Rests {
+	if p.Applied == nil && !p.Rests && r.locks == nil {
 		return nil
 	}
 	s := r.s
@@ -134,6 +140,9 @@ func (r *keyRequest) propose(p keyspace.Proposal) error {
 		return err
 	}
 	if p.Applied == nil {
+		if !p.Rests {
+			return nil
+		}
 		if c := s.proposer.settled(r.entry); c != nil {
 			r.cmd, c.durable = c, true
 		}
@@ -207,7 +216,11 @@ func (ks *keyspaces) execute(ctx context.Context, req *wire.ExecuteRequest, sink
 	case *plan.KeyspaceRun:
 		r.keyed = op.Writes
 		answer, err := r.store.Run(ctx, r.desc, op, r.propose)
-		return r.answer(answer, r.stands(ctx, err), sink)
+		publishes := r.cmd != nil && !r.cmd.durable
+		if err = r.stands(ctx, err); publishes {
+			r.store.Deliver()
+		}
+		return r.answer(answer, err, sink)
 	case *plan.KeyspaceAwait:
 		return r.await(ctx, op)
 	case *plan.Feed:
@@ -229,7 +242,12 @@ func (ks *keyspaces) execute(ctx context.Context, req *wire.ExecuteRequest, sink
 	if op, ok := req.Op.(*plan.KeyspaceLend); ok {
 		return r.lend(ctx, op, sink)
 	}
-	if err := r.store.Lent(ctx, r.desc, req.Op.(*plan.KeyspaceStore).Rows); err != nil {
+	var keys plan.Keys
+	for _, row := range req.Op.(*plan.KeyspaceStore).Rows {
+		keys = append(keys, plan.Key{Key: row.Key})
+	}
+	r.locks = keyspace.Heads(ks.s.id, r.desc, keys)
+	if err := r.store.Storing(ctx, r.desc, keys, r.propose); err != nil {
 		return nil, r.failed(err)
 	}
 	return ks.s.write(ctx, req, sink)
@@ -301,7 +319,8 @@ func (r *keyRequest) scan(ctx context.Context, op *plan.KeyspaceScan, sink func(
 	if err != nil {
 		return nil, err
 	}
-	for sc := r.store.Scan(r.desc, op, own); err == nil && !sc.Done(); {
+	sc, err := r.store.Scan(ctx, r.desc, op, own)
+	for err == nil && !sc.Done() {
 		batches, failed := sc.Next(ctx, r.propose)
 		if err = r.rows(ctx, batches, failed, sink); err == nil {
 			err = ctx.Err()
@@ -320,7 +339,7 @@ func (r *keyRequest) lend(ctx context.Context, op *plan.KeyspaceLend, sink func(
 		return nil, err
 	}
 	own, err := r.own(ctx)
-	if err == nil {
+	if r.locks = keyspace.Heads(r.s.id, r.desc, op.Keys); err == nil {
 		batches, failed := r.store.Lend(ctx, r.desc, op.Keys, own, r.propose)
 		err = r.rows(ctx, batches, failed, sink)
 	}

@@ -118,6 +118,7 @@ func (ld *lead) lead(term uint64) error {
 	if err != nil {
 		return err
 	}
+	asked := now()
 	ts, err := s.opts.Oracle.Fetch(ctx)
 	if err != nil {
 		return err
@@ -132,7 +133,7 @@ func (ld *lead) lead(term uint64) error {
 	ld.adopt(loaded)
 	ld.ready = true
 	s.leases.beginRun()
-	s.keyspaces.clock.set(ts, true)
+	s.keyspaces.clock.set(asked, ts, true)
 	s.areas.sweep()
 	ld.changed()
 	if s.opts.Led != nil {

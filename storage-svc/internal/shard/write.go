@@ -41,7 +41,7 @@ func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan
 		return s.bundled(ctx, req, b)
 	}
 	about := op.About()
-	if err := s.space(about.Class); err != nil {
+	if err := s.space(about.Class); err != nil && op.Kind() != plan.KindKeyspaceLend { // which deletes begin with
 		return nil, err
 	}
 	t, err := s.table(ctx, about.Table)

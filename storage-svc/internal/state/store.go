@@ -56,6 +56,9 @@ type Store struct {
 	// exporting counts it and those who wait for its place.
 	exporting atomic.Int64
 	imports   sync.Mutex // held by the one that is being received
+
+	using  sync.RWMutex // see Use; guards closed
+	closed bool
 }
 
 // Open opens or creates the store in dir.
@@ -134,8 +137,23 @@ func Open(dir string, o Options) (*Store, error) {
 	}, nil
 }
 
+// Use keeps the store open until Done, for who may outlive his shard. It is false once the store is closed.
+func (s *Store) Use() bool {
+	if s.using.RLock(); s.closed {
+		s.using.RUnlock()
+		return false
+	}
+	return true
+}
+
+// Done follows a Use that was true.
+func (s *Store) Done() { s.using.RUnlock() }
+
 // Close flushes, so that the next start has nothing to replay, and closes.
 func (s *Store) Close() error {
+	s.using.Lock()
+	s.closed = true
+	s.using.Unlock()
 	err := s.Flush()
 	err = errors.Join(err, s.DB.Close())
 	s.cache.Unref()

@@ -116,7 +116,7 @@ func (t *table) Publish(m keyspace.Message) int {
 		m.Keyspace = t.desc.ID
 		st.messages = m.Append(st.messages)
 		st.changes++
-		t.spend(int64(len(st.messages) - before))
+		t.spendWriting(int64(len(st.messages) - before))
 	}
 	return clients
 }

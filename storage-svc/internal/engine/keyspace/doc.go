@@ -18,7 +18,7 @@
 // Each key has a head in index mvcc.Heads, at hash(4) key. A small object is its dump there (package
 // object). A large one is
 //
-//	0xff uvarint(elements) kind(1) varint(expiry)
+//	0xff uvarint(bytes of memory) kind(1) varint(expiry)
 //
 // and has each element in index mvcc.Elements, at length(4) key name.
 package keyspace

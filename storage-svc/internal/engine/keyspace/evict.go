@@ -4,8 +4,9 @@ import "sync/atomic"
 
 // Memory is what the keyspaces of a process may have of it. It is safe for concurrent use.
 type Memory struct {
-	bytes int64
-	used  atomic.Int64
+	bytes  int64
+	used   atomic.Int64
+	wheels atomic.Int64 // the part of it that no eviction gives back
 }
 
 // NewMemory returns a budget of so many bytes.
@@ -22,6 +23,9 @@ func (m *Memory) easy() int64 { return m.limit() / 10 * 9 }
 
 // largest is what one object may have.
 func (m *Memory) largest() int64 { return max(m.limit()/2, 16<<20) }
+
+// entry is what one step may write.
+func (m *Memory) entry() int64 { return min(max(m.bytes/8, 128<<20), 512<<20) }
 
 // evictBuckets is how many buckets of a table one step looks at, at most.
 const evictBuckets = 1 << 13

@@ -32,14 +32,16 @@ type stage struct {
 	clock  atomic.Int64
 	rests  bool // of the last proposal
 
-	mu      sync.Mutex
-	db      *state.Store
-	behind  *pebble.Batch
-	step    *pebble.Batch
-	entries []func()
-	locks   map[string]bool
-	pending map[string]int
-	full    error
+	mu        sync.Mutex
+	db        *state.Store
+	behind    *pebble.Batch
+	step      *pebble.Batch
+	entries   []func()
+	locks     map[string]bool
+	pending   map[string]int
+	full      error
+	undecided bool
+	tick      int64 // by which the clock goes on whenever it is read
 }
 
 func newStage(t *testing.T, memory int64) *stage {
@@ -89,7 +91,7 @@ func (h *stage) apply(n int) {
 	}
 }
 
-func (h *stage) Now() int64                            { return h.clock.Load() }
+func (h *stage) Now() int64                            { return h.clock.Add(h.tick) }
 func (h *stage) Keyspaces() []*catalog.Collection      { return []*catalog.Collection{h.desc} }
 func (h *stage) Space() error                          { return h.full }
 func (h *stage) Set(key, val []byte)                   { _ = h.step.Set(key, val, nil) }
@@ -155,10 +157,10 @@ func (h *stage) Locks(catalog.ID) (all [][]byte) {
 	return all
 }
 
-func (h *stage) AwaitPrepared(_ context.Context, _ catalog.ID, abort bool) error {
-	if abort {
-		clear(h.locks)
-	}
+func (h *stage) Undecided(catalog.ID, bool) bool { return h.undecided }
+
+func (h *stage) AwaitPrepared(context.Context, catalog.ID) error {
+	h.undecided = false
 	return nil
 }
 

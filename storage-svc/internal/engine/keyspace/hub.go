@@ -25,9 +25,11 @@ type hub struct {
 	home bool
 	more chan struct{} // outbox has messages
 
-	mu     sync.Mutex // guards all below. It is taken under the shard's mutex, and under Store.mu.
-	feeds  map[uint64]*feed
+	out    sync.Mutex // guards outbox; it is taken under the shard's mutex, and under mu
 	outbox []byte
+
+	mu     sync.Mutex // guards all below; it is taken under Store.mu
+	feeds  map[uint64]*feed
 	closed bool
 }
 
@@ -83,23 +85,46 @@ func (h *hub) subscriptions(yield func(keyspace.Subscription) bool) {
 	}
 }
 
-// send hands out messages, up to the first that is none.
-func (h *hub) send(messages []byte) {
+// post takes messages that stand. It is called as their entry is applied, and so waits for nobody.
+func (h *hub) post(messages []byte) {
 	if len(messages) == 0 {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !h.home {
-		if len(h.outbox) < feedBytes {
-			h.outbox = append(h.outbox, messages...)
-		}
-		select {
-		case h.more <- struct{}{}:
-		default:
-		}
-		return
+	h.out.Lock()
+	defer h.out.Unlock()
+	if h.home || len(h.outbox) < feedBytes { // at home who publishes waits for deliver
+		h.outbox = append(h.outbox, messages...)
 	}
+	select {
+	case h.more <- struct{}{}:
+	default:
+	}
+}
+
+// posted takes the first messages out of the outbox.
+func (h *hub) posted() []byte {
+	h.out.Lock()
+	defer h.out.Unlock()
+	next := some(h.outbox)
+	if h.outbox = h.outbox[len(next):]; len(h.outbox) == 0 {
+		h.outbox = nil
+	}
+	return next
+}
+
+// Deliver returns once the feeds have what was published in this shard by entries that are applied.
+func (st *Store) Deliver() {
+	if h := &st.hub; h.home {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		for next := h.posted(); len(next) > 0; next = h.posted() {
+			h.send(next)
+		}
+	}
+}
+
+// send hands out messages, up to the first that is none. Caller holds h.mu.
+func (h *hub) send(messages []byte) {
 	for {
 		m, rest, err := keyspace.NextMessage(messages)
 		if err != nil {
@@ -135,25 +160,22 @@ func some(messages []byte) []byte {
 	return messages[:n:n]
 }
 
-// forward sends the outbox home until ctx ends, each message at most once.
-func (h *hub) forward(ctx context.Context, host Host) {
+// carry empties the outbox until the run ends. Messages go home at most once.
+func (st *Store) carry() {
 	for {
-		h.mu.Lock()
-		next := some(h.outbox)
-		if h.outbox = h.outbox[len(next):]; len(h.outbox) == 0 {
-			h.outbox = nil
+		select {
+		case <-st.hub.more:
+		case <-st.ctx.Done():
+			return
 		}
-		h.mu.Unlock()
-		if len(next) > 0 {
-			soon, cancel := context.WithTimeout(ctx, feedLife)
-			_ = host.Forward(soon, next) // who has subscribed loses his feed with the leader that cannot be reached
-			cancel()
+		if st.hub.home {
+			st.Deliver()
 			continue
 		}
-		select {
-		case <-h.more:
-		case <-ctx.Done():
-			return
+		for next := st.hub.posted(); len(next) > 0; next = st.hub.posted() {
+			soon, cancel := context.WithTimeout(st.ctx, feedLife)
+			_ = st.host.Forward(soon, next) // who has subscribed loses his feed with the leader that cannot be reached
+			cancel()
 		}
 	}
 }
@@ -194,6 +216,8 @@ func (st *Store) Feed(ctx context.Context, op *plan.Feed) ([]byte, error) {
 	case !h.home:
 		return nil, keyspace.ErrMalformed
 	case op.Verb == plan.FeedPublish:
+		h.mu.Lock()
+		defer h.mu.Unlock()
 		h.send(op.Data)
 		return nil, nil
 	}

@@ -73,8 +73,7 @@ type head struct {
 	kind    object.Kind
 	expires int64
 	dump    []byte // of a small object
-	// elements counts those of a large one.
-	elements uint64
+	size    uint64 // of a large one, in memory
 }
 
 func decodeHead(val []byte) (h head, err error) {
@@ -84,7 +83,7 @@ func decodeHead(val []byte) (h head, err error) {
 	payload := mvcc.Version{Value: val}.Payload()
 	if len(payload) > 0 && payload[0] == largeMark {
 		var n int
-		if h.elements, n = binary.Uvarint(payload[1:]); n <= 0 {
+		if h.size, n = binary.Uvarint(payload[1:]); n <= 0 {
 			return h, object.ErrDamaged
 		}
 		payload = payload[1+n:]
@@ -99,13 +98,14 @@ func decodeHead(val []byte) (h head, err error) {
 
 // journal writes the changes of a large object's elements.
 type journal struct {
+	t      *table
 	st     *Store
 	prefix []byte
 	vshard uint16
 }
 
 func (t *table) journal(s *slot) *journal {
-	return &journal{t.st, t.elements(s.key), keyspace.VShard(t.desc, []byte(s.key))}
+	return &journal{t, t.st, t.elements(s.key), keyspace.VShard(t.desc, []byte(s.key))}
 }
 
 func (j *journal) key(name []byte) []byte {
@@ -116,12 +116,12 @@ func (j *journal) key(name []byte) []byte {
 func (j *journal) Set(name, value []byte) {
 	j.st.val = mvcc.AppendValue(j.st.val[:0], j.vshard, value)
 	j.st.host.Set(j.key(name), j.st.val)
-	j.st.volume += int64(len(j.st.key) + len(value))
+	j.t.spendWriting(int64(len(j.st.key) + len(value)))
 }
 
 func (j *journal) Delete(name []byte) {
 	j.st.host.Delete(j.key(name))
-	j.st.volume += int64(len(j.st.key))
+	j.t.spendWriting(int64(len(j.st.key)))
 }
 
 // fewElements is how many are deleted one by one: a range costs every later read of the store something.
@@ -168,7 +168,7 @@ func (t *table) writeHead(s *slot) {
 		return
 	}
 	if st.val = mvcc.AppendValue(st.val[:0], vshard, nil); s.is(large) {
-		st.val = binary.AppendUvarint(append(st.val, largeMark), uint64(s.Items.Elements()))
+		st.val = binary.AppendUvarint(append(st.val, largeMark), uint64(s.Items.Size()))
 		st.val = object.AppendHead(st.val, s.Kind(), s.Expires)
 	} else {
 		st.val = s.Append(st.val)

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"context"
+	"errors"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -46,9 +47,11 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, keys plan.Keys
 		if st.err != nil {
 			return
 		}
-		if !out.addOwn(t, own, key, s.version, false, true) {
-			out.add(t, key, o, s.version, false)
+		if out.addOwn(t, own, key, s.version, false, true) {
+			t.pack(s)
+			return
 		}
+		out.add(t, key, o, s.version, false)
 		digest = t.pack(s)
 	})
 	return out.batches, err
@@ -71,13 +74,15 @@ func (t *table) pack(s *slot) uint64 {
 	return digestOf(st.val)
 }
 
-// Lent refuses to store keys that are not lent.
-func (st *Store) Lent(ctx context.Context, c *catalog.Collection, rows plan.Rows) error {
-	return st.step(ctx, c, st.host.Upkeep, func(t *table) error {
-		for _, r := range rows {
-			if s := t.slots.get(keyspace.Hash(c, r.Key), r.Key); s == nil || !s.is(lent) {
+// Storing comes before a transaction writes keys, which must be lent. They count as changed, whatever it writes.
+func (st *Store) Storing(ctx context.Context, c *catalog.Collection, keys plan.Keys, propose Propose) error {
+	return st.step(ctx, c, propose, func(t *table) error {
+		for _, k := range keys {
+			s := t.slots.get(keyspace.Hash(c, k.Key), k.Key)
+			if s == nil || !s.is(lent) {
 				return dberr.New(dberr.SerializationFailure, "could not serialize access: keys of keyspace %q are the transaction's no more", c.Name)
 			}
+			t.lent[s] = 0
 		}
 		return nil
 	})
@@ -120,13 +125,13 @@ func (t *table) recall(s *slot, peek bool) (held bool, err error) {
 	if err != nil {
 		return held, err
 	}
-	if digest := digestOf(dump); digest != t.lent[s] {
+	if digestOf(dump) != t.lent[s] {
 		st.version++
-		s.version, t.lent[s] = st.version, digest
+		s.version = st.version
 	}
 	t.unwritten = t.unwritten || s.is(cold)
 	t.recount(s)
-	if t.weigh(s); !held {
+	if t.spend(t.weigh(s)); !held {
 		t.takeBack(s)
 	}
 	return held, nil
@@ -141,21 +146,15 @@ func (t *table) takeBack(s *slot) {
 	}
 }
 
-// recallAll gives all slots that are lent what is committed.
-func (t *table) recallAll() error {
-	if len(t.lent) == 0 || t.st.recalled {
-		return nil
+// errUndecided stops a unit about all keys until the transactions are decided that have prepared some.
+var errUndecided = errors.New("the command has to wait for transactions")
+
+// decided fails where a transaction whose client may have heard of its commit has yet to be resolved.
+func (t *table) decided() bool {
+	if st := t.st; len(t.lent) > 0 && !st.awaited && st.host.Undecided(t.desc.ID, false) {
+		t.fail(errUndecided)
 	}
-	if err := t.st.host.AwaitPrepared(t.st.request, t.desc.ID, false); err != nil {
-		return err
-	}
-	for s := range t.lent {
-		if _, err := t.recall(s, true); err != nil {
-			return err
-		}
-	}
-	t.st.recalled = true
-	return nil
+	return t.st.err == nil
 }
 
 // recallPortion is how many keys one step asks about.

@@ -12,8 +12,12 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// hugeElements is how many elements take about a millisecond to load.
-const hugeElements = 4096
+const (
+	// hugeBytes is about what takes a millisecond to load.
+	hugeBytes = 256 << 10
+	// loadsAside is how many such objects a store loads at once.
+	loadsAside = 2
+)
 
 // load makes a slot of a key's head; nil if it has none.
 func (t *table) load(hash uint32, key []byte) *slot {
@@ -47,7 +51,7 @@ func (l layout) fill(s *slot, val []byte) error {
 	}
 	if s.flags |= there; h.dump == nil {
 		s.kind, s.Expires = h.kind, h.expires
-		if s.flags |= large | cold; h.elements > hugeElements {
+		if s.flags |= large | cold; h.size > hugeBytes {
 			s.flags |= huge
 		}
 	}
@@ -75,15 +79,15 @@ func (t *table) warm(s *slot) error {
 	}
 	items, err := t.readElements(t.ctx, t.st.host, s.key, s.kind)
 	if err == nil {
-		t.warmed(s, items)
+		t.spend(t.warmed(s, items))
 	}
 	return err
 }
 
-func (t *table) warmed(s *slot, items object.Items) {
+func (t *table) warmed(s *slot, items object.Items) (grown int64) {
 	items.Follow(t.journal(s))
 	s.Items, s.flags = items, s.flags&^(cold|huge)|used
-	t.weigh(s)
+	return t.weigh(s)
 }
 
 // notYet stops a unit until something has happened.
@@ -110,6 +114,8 @@ func (t *table) loadAside(s *slot) notYet {
 	at, kind, version := t.layout, s.kind, s.version
 	st.tasks.Go(func() {
 		defer close(done)
+		st.loads <- struct{}{}
+		defer func() { <-st.loads }()
 		var items object.Items
 		err := st.host.WriteBehind(t.ctx)
 		if err == nil {

@@ -245,7 +245,8 @@ func (x *trial) sweep() {
 			break
 		}
 	}
-	for sc := x.store.Scan(x.desc, &plan.KeyspaceScan{}, nil); !sc.Done(); {
+	sc, err := x.store.Scan(x.t.Context(), x.desc, &plan.KeyspaceScan{}, nil)
+	for must(x.t, err); !sc.Done(); {
 		rows, err := sc.Next(x.t.Context(), x.Upkeep)
 		must(x.t, err)
 		read = append(read, x.same(rows)...)

@@ -138,7 +138,7 @@ func typed(err error) error {
 
 // Get carries out a plan.KeyspaceGet.
 func (st *Store) Get(ctx context.Context, c *catalog.Collection, keys plan.Keys, own Own, propose Propose) ([]*value.Batch, error) {
-	if err := st.host.AwaitPrepared(ctx, c.ID, false); err != nil {
+	if err := st.host.AwaitPrepared(ctx, c.ID); err != nil {
 		return nil, err
 	}
 	var out rows
@@ -171,7 +171,7 @@ type Scan struct {
 }
 
 // Scan begins a scan.
-func (st *Store) Scan(c *catalog.Collection, op *plan.KeyspaceScan, own Own) *Scan {
+func (st *Store) Scan(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceScan, own Own) (*Scan, error) {
 	sc := &Scan{st: st, desc: c, bare: op.Bare, own: own}
 	if op.After != nil {
 		sc.after = &listed{hash: keyspace.Hash(c, op.After), key: string(op.After)}
@@ -186,7 +186,7 @@ func (st *Store) Scan(c *catalog.Collection, op *plan.KeyspaceScan, own Own) *Sc
 		})
 	}
 	slices.SortFunc(sc.mine, listed.compare)
-	return sc
+	return sc, st.host.AwaitPrepared(ctx, c.ID)
 }
 
 // Done tells that all keys were read.
@@ -210,9 +210,6 @@ func (sc *Scan) Next(ctx context.Context, propose Propose) ([]*value.Batch, erro
 }
 
 func (sc *Scan) portion(t *table, out *rows) error {
-	if err := t.recallAll(); err != nil {
-		return err
-	}
 	keys, end, err := t.list(uint32(sc.from), scanKeys)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -15,6 +16,8 @@ const (
 	turnReplies  = 256 << 10
 	batchReplies = 4 << 20
 	batchVolume  = 16 << 20
+	// batchMillis is after how long it begins no further unit.
+	batchMillis = 20
 
 	// An answer is remembered up to a length, which is greater if it has elements that are nowhere else.
 	rememberedBytes = 16 << 10
@@ -35,8 +38,8 @@ func (st *Store) Run(ctx context.Context, c *catalog.Collection, op *plan.Keyspa
 		case notYet:
 			b.patient, err = true, e.await(ctx)
 		default:
-			if err == errLocks { // of a transaction that is about to end, perhaps
-				b.asked, err = true, st.host.AwaitPrepared(ctx, c.ID, false)
+			if err == errUndecided || err == errLocks { // of a transaction that is about to end, perhaps
+				b.asked, err = true, st.host.AwaitPrepared(ctx, c.ID)
 			}
 		}
 		if err != nil {
@@ -50,6 +53,7 @@ type batch struct {
 	op     *plan.KeyspaceRun
 	answer []byte
 	cut    *cut
+	began  int64 // its step, by the shard's clock
 	// Of one that is Alone: it has waited for a load, and for transactions.
 	patient, asked bool
 }
@@ -65,7 +69,8 @@ func (c *cut) Error() string { return c.err.Error() }
 
 func (b *batch) run(t *table) error {
 	st := t.st
-	st.first, st.last, st.patient = b.op.First, b.op.Last, b.patient
+	st.first, st.last, st.patient, st.awaited = b.op.First, b.op.Last, b.patient, b.asked
+	b.began = 0
 	c := &st.call
 	c.DB, c.Rights, c.Took, c.Buf = t, b.op.Rights, false, make([]byte, 0, st.lastLen+st.lastLen/4+32)
 	c.Spread = t.desc.Spread
@@ -97,16 +102,18 @@ func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, e
 	c, commands := &st.call, turn.Commands
 	for begin := len(c.Buf); o.Stop == keyspace.Finished && o.Done < len(commands); {
 		var n int
+		st.now = st.host.Now()
+		b.began = cmp.Or(b.began, st.now)
 		switch {
 		case b.cut != nil && i == b.cut.turn && o.Done == b.cut.at:
 			n, err = b.cut.length, b.cut.err
 		case b.cut != nil && (i > b.cut.turn || i == b.cut.turn && o.Done > b.cut.at),
-			len(c.Buf)-begin > turnReplies || len(c.Buf) > batchReplies || st.volume > batchVolume:
+			len(c.Buf)-begin > turnReplies || len(c.Buf) > batchReplies || st.volume > batchVolume || b.cut == nil && st.now-b.began > batchMillis:
 			o.Stop = keyspace.Again
 			continue
 		default:
 			changes := st.changes
-			st.now, st.err, turn.Commands = 0, nil, commands[o.Done:]
+			st.err, turn.Commands = nil, commands[o.Done:]
 			if n, err = c.Unit(turn); err == nil {
 				o.Done += n
 				continue
@@ -126,7 +133,7 @@ func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, e
 func (b *batch) stop(c *command.Call, o *keyspace.Outcome, n int, err error) error {
 	var undone command.Undone
 	_, waits := err.(notYet)
-	switch {
+	switch waits = waits || err == errUndecided; {
 	case err == command.ErrBlocked:
 		o.Stop, o.Retry, o.Timeout = keyspace.Blocked, c.Retry, c.Timeout
 	case errors.As(err, &undone):

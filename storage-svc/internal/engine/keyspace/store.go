@@ -42,9 +42,10 @@ type Host interface {
 	// applied yet. Locks returns those of a keyspace that are locked.
 	Lock(prefix []byte) (held, pending bool)
 	Locks(id catalog.ID) [][]byte
-	// AwaitPrepared waits until the transactions are decided, and applied, that have prepared keys of a
-	// keyspace. With abort the open ones that have used it are ended before.
-	AwaitPrepared(ctx context.Context, id catalog.ID, abort bool) error
+	// Undecided tells whether a transaction has prepared keys of a keyspace. With abort the open ones that
+	// have used it are ended. AwaitPrepared waits until those that have so far are decided.
+	Undecided(id catalog.ID, abort bool) bool
+	AwaitPrepared(ctx context.Context, id catalog.ID) error
 
 	// Forward sends messages to the shard of keyspace.Home.
 	Forward(ctx context.Context, messages []byte) error
@@ -54,7 +55,7 @@ type Host interface {
 type Proposal struct {
 	// Applied is nil unless it needs an entry. Then it is to be called once that is applied.
 	Applied func()
-	// Publishes: Applied hands out messages, and the answer is to come after them.
+	// Publishes: it has messages, and the answer is to come after Applied and Store.Deliver.
 	Publishes bool
 	// Rests: the answer tells of entries that are not applied yet, and waits until they are durable.
 	Rests bool
@@ -76,6 +77,7 @@ type Store struct {
 	ctx    context.Context // ends with the run
 	tasks  sync.WaitGroup
 	hub    hub
+	loads  chan struct{} // has those of table.loadAside that are under way
 	wake   chan struct{} // see Tend
 	// applied is the version up to which changes are applied.
 	applied atomic.Int64
@@ -99,10 +101,11 @@ type stepping struct {
 	messages []byte
 	wrote    bool  // something that is no dirty slot
 	spacious bool  // the disk was not full
-	recalled bool  // see table.recallAll
+	awaited  bool  // its request has waited for the transactions that were prepared when it came
 	flushed  bool  // its table
 	rests    int64 // the newest version that it has seen
 	volume   int64 // bytes that it has loaded or written
+	writing  int64 // those that it has written
 	changes  int   // counts what a unit that fails would have to undo
 	answer   []byte
 
@@ -117,7 +120,7 @@ type stepping struct {
 // NewStore returns the store of a run, which ends with ctx. Tend must follow.
 func NewStore(ctx context.Context, shard uint32, home bool, host Host, memory *Memory) *Store {
 	st := &Store{
-		shard: shard, host: host, memory: memory, ctx: ctx, wake: make(chan struct{}, 1),
+		shard: shard, host: host, memory: memory, ctx: ctx, wake: make(chan struct{}, 1), loads: make(chan struct{}, loadsAside),
 		tables: map[catalog.ID]*table{}, version: rand.Int64N(1 << 62),
 	}
 	st.hub.init(home)
@@ -184,7 +187,7 @@ func (t *table) propose(propose Propose) error {
 	if version, messages := st.version, st.messages; len(st.dirty) > 0 || st.wrote || p.Publishes {
 		p.Applied = func() {
 			st.applied.Store(version)
-			st.hub.send(messages)
+			st.hub.post(messages)
 		}
 	}
 	if err := propose(p); err != nil {
@@ -217,7 +220,7 @@ func (t *table) undo() {
 		}
 	}
 	clear(st.dirty)
-	st.dirty, st.messages, st.wrote, st.flushed, st.volume = st.dirty[:0], nil, false, false, 0
+	st.dirty, st.messages, st.wrote, st.flushed = st.dirty[:0], nil, false, false
 }
 
 // keepBuffer is how much memory stays for the next step.

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -45,7 +46,7 @@ func TestMoreKeysExpireThanTheWheelHolds(t *testing.T) {
 
 func TestOthersGoOnWhileAHugeObjectIsLoaded(t *testing.T) {
 	h := newStage(t, 1<<30)
-	h.do("rpush l%s", strings.Repeat(" e", 2*hugeElements))
+	h.do("rpush l%s", strings.Repeat(" e", hugeBytes/8))
 	h.end()
 	h.begin()
 	o := h.run(false, turn(0, "set a 1", "lpop l", "set a 2"), turn(0, "get a"))
@@ -117,9 +118,98 @@ func TestAFeedHasWhatIsAppliedUntilItIsTaken(t *testing.T) {
 			t.Errorf("%s: got %q, %v; want %q", c.why, got, err, c.want)
 		}
 		h.apply(-1)
+		h.store.Deliver()
 	}
 	h.store.hub.expire(time.Now().Add(2 * feedLife))
 	if _, err := feed(plan.Feed{Verb: plan.FeedTake}); dberr.CodeOf(err) != dberr.UndefinedObject {
 		t.Errorf("a feed that nobody has asked for answers %v", err)
+	}
+}
+
+func TestAUnitThatWritesTooMuchIsUndone(t *testing.T) {
+	h := newStage(t, 1<<20)
+	commands := []string{"set a 1"}
+	for _, key := range "bcdefgh" {
+		commands = append(commands, "setrange "+string(key)+" 25000000 x")
+	}
+	if o := h.run(false, turn(keyspace.Atomic, commands...))[0]; !strings.HasPrefix(string(o.Replies), "-OOM") {
+		t.Errorf("got %q, want -OOM", o.Replies)
+	}
+	h.expect("dbsize", ":0")
+}
+
+func TestALendWithoutItsLockChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newStage(t, 1<<20)
+		for range 200 {
+			h.do("xadd s * f v")
+		}
+		op := &plan.KeyspaceAwait{Command: turn(0, "xread block 0 streams s 99999999999999-0").Commands, Wait: time.Minute, Last: catalog.VShards - 1}
+		go h.store.Await(t.Context(), h.desc, op)
+		synctest.Wait()
+		lost := errors.New("the lock has gone")
+		if _, err := h.store.Lend(t.Context(), h.desc, plan.Keys{{Key: []byte("s")}}, nil, func(Proposal) error { return lost }); err != lost {
+			t.Fatal(err)
+		}
+		h.do("xadd s * f v")
+		h.end()
+		h.begin()
+		h.expect("xlen s", ":201")
+	})
+}
+
+func TestWatchSeesATransactionThatWritesTheSame(t *testing.T) {
+	h, keys := newStage(t, 1<<20), plan.Keys{{Key: []byte("a")}}
+	h.do("set a 1")
+	for _, writes := range []bool{false, true} {
+		before := h.do("%s a", keyspace.Mark)
+		h.locks[string(h.head("a"))] = true
+		rows, err := h.store.Lend(t.Context(), h.desc, keys, nil, h.Upkeep)
+		must(t, err)
+		var dump []byte
+		if writes {
+			dump = []byte(rows[0].Cols[1].At(0).Str())
+			must(t, h.store.Storing(t.Context(), h.desc, keys, h.Upkeep))
+		}
+		h.commit("a", dump)
+		if changed := h.do("%s a", keyspace.Mark) != before; changed != writes {
+			t.Errorf("the transaction writes: %v; the mark has changed: %v", writes, changed)
+		}
+	}
+}
+
+func TestWhoSweepsWaitsForTransactionsByHimself(t *testing.T) {
+	h := newStage(t, 1<<20)
+	h.expect("dbsize", ":0")
+	h.locks[string(h.head("a"))] = true
+	_, err := h.store.Lend(t.Context(), h.desc, plan.Keys{{Key: []byte("a")}}, nil, h.Upkeep)
+	must(t, err)
+	for _, command := range []string{"keys *", "dbsize", "flushdb"} {
+		h.undecided = true
+		if o := h.run(false, turn(0, command), turn(0, "set b 1")); o[0].Stop != keyspace.Alone || o[1].Stop != keyspace.Finished {
+			t.Errorf("%s: got %+v, want it to leave the batch", command, o)
+		}
+		if reply := h.do("%s", command); h.undecided || reply == "" {
+			t.Errorf("%s has not waited, or answers %q", command, reply)
+		}
+	}
+}
+
+func TestABatchEndsWhenItHasTakenLongOrLoadedMuch(t *testing.T) {
+	h := newStage(t, 1<<20)
+	var reads []string
+	for i := range 120 {
+		h.do("rpush l%d%s", i, strings.Repeat(" "+strings.Repeat("e", 2000), 100))
+		reads = append(reads, fmt.Sprint("llen l", i))
+	}
+	h.end()
+	h.begin()
+	if o := h.run(false, turn(0, reads...))[0]; o.Stop != keyspace.Again {
+		t.Errorf("24 MB are loaded by one batch")
+	}
+	h.store.tasks.Wait()
+	h.tick = batchMillis + 1
+	if o := h.run(false, turn(0, "ping", "ping"))[0]; o.Stop != keyspace.Again || o.Done == 0 {
+		t.Errorf("got %+v, want one slow command to be the batch's last", o)
 	}
 }

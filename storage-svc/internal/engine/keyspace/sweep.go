@@ -24,7 +24,7 @@ func (a listed) compare(b listed) int {
 const maxListed = 1 << 14
 
 // list returns the keys whose hashes lie from one on and before end, about count of them, in no order.
-// Keys that are lent must have been recalled.
+// Of keys that are lent it has what is committed.
 func (t *table) list(from uint32, count int) (keys []listed, end uint64, err error) {
 	t.st.rests = t.st.version
 	count, end = min(max(count, 1), maxListed), hashes
@@ -38,6 +38,11 @@ func (t *table) list(from uint32, count int) (keys []listed, end uint64, err err
 	for seen := 0; at < end && seen < count; {
 		near, at = t.slots.neighbours(near[:0], uint32(at))
 		for _, s := range near {
+			if s.is(lent) {
+				if _, err := t.recall(s, true); err != nil {
+					return nil, 0, err
+				}
+			}
 			if s.is(there) {
 				keys, seen = append(keys, listed{s.hash, s.key, s.kindOf(), s.Expires}), seen+1
 			}
@@ -83,8 +88,8 @@ func (t *table) expired(k listed) bool {
 }
 
 func (t *table) Scan(cursor uint32, count int, visit func(key []byte, k object.Kind)) uint32 {
-	if err := t.recallAll(); err != nil {
-		t.fail(err)
+	if !t.decided() {
+		return 0
 	}
 	var key []byte
 	at := uint64(cursor)
@@ -114,8 +119,13 @@ func (t *table) Census() (keys, expiring int64) {
 	default:
 		t.fail(t.walk.done)
 	}
-	if err := t.recallAll(); err != nil {
-		t.fail(err)
+	if !t.decided() {
+		return 0, 0
+	}
+	for s := range t.lent {
+		if _, err := t.recall(s, true); err != nil {
+			t.fail(err)
+		}
 	}
 	t.st.rests = t.st.version
 	return t.keys, t.expiring
@@ -124,8 +134,8 @@ func (t *table) Census() (keys, expiring int64) {
 // Flush ends the transactions that have keys: what they would write rests on what is gone.
 func (t *table) Flush() {
 	st := t.st
-	if len(t.lent) > 0 && st.err == nil {
-		st.err = st.host.AwaitPrepared(st.request, t.desc.ID, true)
+	if len(t.lent) > 0 && st.err == nil && st.host.Undecided(t.desc.ID, true) {
+		t.fail(errUndecided)
 	}
 	if st.err != nil {
 		return

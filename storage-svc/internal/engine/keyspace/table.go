@@ -55,6 +55,7 @@ func (t *table) empty() {
 	if t.walk != nil {
 		t.walk.cancel()
 	}
+	t.growWheel(-t.wheel.bytes)
 	t.account(-t.bytes)
 	st.version++
 	t.slots, t.last, t.traces, t.walk, t.floor = slots{}, nil, nil, nil, st.version
@@ -210,7 +211,7 @@ func (t *table) touch(s *slot) {
 		}
 	}
 	s.flags |= dirty | novel | used
-	t.spend(grown)
+	t.spendWriting(grown)
 }
 
 var errVolume = command.Undone("OOM the command needs more memory than the shard has for keys, so nothing was done: raise --kv-memory")
@@ -221,6 +222,15 @@ func (t *table) spend(bytes int64) {
 	if st.volume += max(bytes, 0); st.volume > max(st.memory.limit(), keyspace.MaxReply) {
 		t.fail(errVolume)
 	}
+}
+
+// spendWriting is spend for what goes into the entry, and is copied several times on its way through the log.
+func (t *table) spendWriting(bytes int64) {
+	st := t.st
+	if st.writing += max(bytes, 0); st.writing > st.memory.entry() {
+		t.fail(errVolume)
+	}
+	t.spend(bytes)
 }
 
 // file notes what is to become of a slot that has changed.

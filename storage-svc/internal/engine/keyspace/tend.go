@@ -26,9 +26,7 @@ func (st *Store) hurry() {
 // Tend does what nobody asks for until the run ends, and then gives up all that the store has.
 func (st *Store) Tend() {
 	defer st.close()
-	if !st.hub.home {
-		st.tasks.Go(func() { st.hub.forward(st.ctx, st.host) })
-	}
+	st.tasks.Go(st.carry)
 	for st.ctx.Err() == nil {
 		keyspaces := st.host.Keyspaces()
 		st.dropOthers(keyspaces)

@@ -152,7 +152,9 @@ func (t *table) signal(key string) {
 // signalDirty signals the keys that the step has changed.
 func (t *table) signalDirty() {
 	for i := 0; i < len(t.st.dirty) && len(t.lines) > 0; i++ {
-		t.signal(t.st.dirty[i].key)
+		if s := t.st.dirty[i]; !s.is(lent) { // it is signalled when it is back
+			t.signal(s.key)
+		}
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"nodedb.internal/services/keyspace"
 )
 
 // wheel has the keys that expire, each at least once at a second that is not behind its expiry's. A key
@@ -33,13 +35,14 @@ func (t *table) schedule(s *slot) {
 	}
 	s.due, w.due[second] = second, append(w.due[second], s.key)
 	t.growWheel(wheelBytes(s.key))
-	if most := t.st.memory.limit() / 8; w.bytes > most {
-		t.cutWheel(most / 4 * 3)
+	if m := t.st.memory; w.bytes > m.limit()/8 || w.bytes > m.limit()/256 && m.wheels.Load() > m.limit()/4 {
+		t.cutWheel(w.bytes / 4 * 3)
 	}
 }
 
 func (t *table) growWheel(bytes int64) {
 	t.wheel.bytes += bytes
+	t.st.memory.wheels.Add(bytes)
 	t.account(bytes)
 }
 
@@ -52,6 +55,9 @@ func (t *table) cutWheel(bytes int64) {
 		}
 		for _, key := range w.due[second] {
 			t.growWheel(-wheelBytes(key))
+			if s := t.slots.get(keyspace.Hash(t.desc, []byte(key)), []byte(key)); s != nil && s.due == second {
+				s.due = 0
+			}
 		}
 		if delete(w.due, second); w.bytes <= bytes {
 			return
