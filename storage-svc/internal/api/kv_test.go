@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/tso"
 	"nodedb.internal/services/value"
@@ -179,5 +180,28 @@ func TestKeysAreScanned(t *testing.T) {
 	}
 	if len(of) < 4 || !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// What keeps no versions stays in memory when a transaction writes out, and so does its lock.
+func TestAKeyStaysLockedWhenRowsAreWrittenOut(t *testing.T) {
+	n := start(t, vfs.NewMem(), &oracle{}, early)
+	defer n.stop()
+	n.catalog.Put(catalog.Edit(n.catalog.Current()).PutCollection(cache()).Snapshot(3))
+	k := cacheKey("k")
+	txn := wire.Txn{ID: plan.TxnID{1}, Anchor: k.VShard, Statement: 1}
+	n.putKV("k", "mine", 0, in(txn))
+	for id := int64(0); txn.Statement < 4; id++ {
+		if r, snap := row(id, 0, "x"), n.catalog.Current(); snap.ShardOf(r.VShard) == snap.ShardOf(k.VShard) {
+			txn.Statement++
+			if _, _, err := n.do(r.VShard, &plan.PointInsert{Write: plan.Write{Table: table, Rows: []plan.Row{r}}}, in(txn)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	n.leftover() // waits for what is written out
+	_, _, err := n.do(k.VShard, &plan.KVPut{Table: cacheTable, Key: k}, func(r *wire.ExecuteRequest) { r.LockTimeoutMS = 1 })
+	if dberr.CodeOf(err) != dberr.LockNotAvailable {
+		t.Errorf("another one who writes the key gets %v, want it to be locked", err)
 	}
 }

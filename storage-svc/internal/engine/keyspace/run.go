@@ -71,8 +71,11 @@ func (b *batch) run(t *table) error {
 	st := t.st
 	st.first, st.last, st.patient, st.awaited = b.op.First, b.op.Last, b.patient, b.asked
 	b.began = 0
-	c := &st.call
-	c.DB, c.Rights, c.Took, c.Buf = t, b.op.Rights, false, make([]byte, 0, st.lastLen+st.lastLen/4+32)
+	c, ratio := &st.call, &st.ratios[0]
+	if b.op.Writes {
+		ratio = &st.ratios[1]
+	}
+	c.DB, c.Rights, c.Took, c.Buf = t, b.op.Rights, false, make([]byte, 0, min(int(*ratio*float64(len(b.op.Batch))), 64<<10)+32)
 	c.Spread = t.desc.Spread
 	defer c.Release()
 	for i, rest := 0, b.op.Batch; len(rest) > 0; i++ {
@@ -89,7 +92,7 @@ func (b *batch) run(t *table) error {
 		}
 		c.Buf = o.Close(c.Buf, at)
 	}
-	b.answer, st.lastLen = c.Buf, min(len(c.Buf), 64<<10)
+	b.answer, *ratio = c.Buf, max(float64(len(c.Buf))/float64(len(b.op.Batch)+1), *ratio*0.9)
 	if len(c.Buf) <= rememberedBytes || c.Took && len(c.Buf) <= rememberedTaken {
 		st.answer = c.Buf
 	}
@@ -100,7 +103,7 @@ func (b *batch) run(t *table) error {
 func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, err error) {
 	st := t.st
 	c, commands := &st.call, turn.Commands
-	for begin := len(c.Buf); o.Stop == keyspace.Finished && o.Done < len(commands); {
+	for begin, fetched := len(c.Buf), 0; o.Stop == keyspace.Finished && o.Done < len(commands); {
 		var n int
 		st.now = st.host.Now()
 		b.began = cmp.Or(b.began, st.now)
@@ -112,6 +115,9 @@ func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, e
 			o.Stop = keyspace.Again
 			continue
 		default:
+			if o.Done >= fetched {
+				fetched = o.Done + t.prefetch(commands[o.Done:])
+			}
 			changes := st.changes
 			st.err, turn.Commands = nil, commands[o.Done:]
 			if n, err = c.Unit(turn); err == nil {

@@ -91,7 +91,9 @@ type Store struct {
 	stepping
 	call     command.Call
 	key, val []byte // memory of what is written
-	lastLen  int    // of an answer
+	// ratios are about how much longer answers are than their batches, of those that read and that write.
+	ratios  [2]float64
+	fetched byte // see slots.fetch
 }
 
 // stepping is what belongs to the step under way.
