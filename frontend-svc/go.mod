@@ -4,6 +4,7 @@ go 1.26.0
 
 require (
 	github.com/philhofer/fwd v1.2.0 // indirect
+	github.com/yuin/gopher-lua v1.1.2 // indirect
 	nodedb.internal/proto v0.0.0 // indirect
 )
 

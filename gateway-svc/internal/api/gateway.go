@@ -212,7 +212,7 @@ func (g *Gateway) rollback(ctx context.Context, left remains) {
 	}
 }
 
-// Took is the time that all statements have taken together.
+// Took is the time that all statements and batches have taken together.
 func (g *Gateway) Took() time.Duration { return time.Duration(g.took.Load()) }
 
 // catalogPatience is how long a gateway may lag behind what its clients know of the catalog.

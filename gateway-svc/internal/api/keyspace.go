@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
@@ -29,6 +30,9 @@ func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) 
 	do := g.keyspaces.Do
 	if remote && polls(req.Op) {
 		do = g.poll
+	}
+	if req.Op.Kind() == plan.KindKeyspaceRun {
+		defer func(begin time.Time) { g.took.Add(int64(time.Since(begin))) }(time.Now())
 	}
 	answer, err := do(ctx, req)
 	if err != nil {

@@ -2,8 +2,6 @@ package object
 
 import "unsafe"
 
-func init() { makers[KindHash] = func() Items { return new(Hash) } }
-
 // Hash is fields with values, at the places of a Dict. An element is a field and its value.
 type Hash struct {
 	followed

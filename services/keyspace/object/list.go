@@ -7,8 +7,6 @@ import (
 	"unsafe"
 )
 
-func init() { makers[KindList] = func() Items { return new(List) } }
-
 // List is values in a row, at the places 0 to Len()-1.
 //
 // An element's name is its position, eight bytes big-endian. Positions rise with the places and have gaps,

@@ -84,13 +84,20 @@ var ErrDamaged error = dberr.New(dberr.DataCorrupted, "the value of a key has an
 
 // New returns Items of a kind, without elements; nil for a string.
 func New(k Kind) Items {
-	if k < kinds && makers[k] != nil {
-		return makers[k]()
+	switch k {
+	case KindList:
+		return new(List)
+	case KindHash:
+		return new(Hash)
+	case KindSet:
+		return new(Set)
+	case KindZSet:
+		return new(ZSet)
+	case KindStream:
+		return new(Stream)
 	}
 	return nil
 }
-
-var makers [kinds]func() Items
 
 // Append appends the object's dump, in one piece.
 func (o *Object) Append(dst []byte) []byte {

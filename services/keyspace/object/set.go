@@ -8,8 +8,6 @@ import (
 	"nodedb.internal/services/resp"
 )
 
-func init() { makers[KindSet] = func() Items { return new(Set) } }
-
 // Set is members without an order, at the places 0 to Len()-1. Each is the name of an element without a
 // value. Members that are returned must not be changed.
 type Set struct {

@@ -9,8 +9,6 @@ import (
 	"strconv"
 )
 
-func init() { makers[KindStream] = func() Items { return new(Stream) } }
-
 // Stream is entries in the order of their IDs, and the groups that consume them. Its elements are
 //
 //	'a'                              last ID, greatest deleted ID, added(8); left out while all are 0

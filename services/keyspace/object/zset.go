@@ -7,8 +7,6 @@ import (
 	"unsafe"
 )
 
-func init() { makers[KindZSet] = func() Items { return new(ZSet) } }
-
 // ZSet is members in the order of their scores, and of their bytes where those are equal. A member is the
 // name of an element whose value is the score: IEEE 754, 8 bytes, big-endian, never NaN.
 type ZSet struct {
