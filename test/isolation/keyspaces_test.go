@@ -31,6 +31,8 @@ func TestHistoriesUnderFaultsOfKeyspaces(t *testing.T) {
 	}
 	c := cluster.Start(t, cluster.Config{
 		Storage: 4, Gateways: 2, Frontends: 2, Shards: 2, Args: map[string][]string{cluster.Storage: keyspaces.Tight},
+		// Keys would expire early if a leader went by these.
+		Clocks: map[string]time.Duration{"storage-2": 3 * time.Second, "storage-4": 3 * time.Second},
 	})
 	h := keyspaceHistory(t, c)
 	random := seed.Of(t, 0)

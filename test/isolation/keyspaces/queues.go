@@ -98,7 +98,9 @@ func (q *queue) produce(_ context.Context, c *client) (err error) {
 	first, n := len(q.added)+1, 1
 	backlog := len(q.added)
 	for _, jobs := range q.taken {
-		backlog -= len(jobs)
+		if len(jobs) > 0 {
+			backlog = min(backlog, len(q.added)-int(jobs[len(jobs)-1]))
+		}
 	}
 	q.mu.Unlock()
 	if first == 1 || backlog < burst/4 && c.rng.IntN(40) == 0 {
