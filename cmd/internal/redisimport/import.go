@@ -85,6 +85,9 @@ func (im *importer) databases() (all []string, err error) {
 	}
 	for line := range strings.Lines(info.text) {
 		if name, _, ok := strings.Cut(line, ":"); ok && strings.HasPrefix(name, "db") {
+			if _, err := strconv.ParseUint(name[2:], 10, 31); err != nil { // NodeDB would take it for the name of any keyspace
+				return nil, fmt.Errorf("%s has a database %.100q, which is no number", im.From, name[2:])
+			}
 			all = append(all, name[2:])
 		}
 	}

@@ -63,6 +63,7 @@ type conn struct {
 	socket net.Conn
 	in     *bufio.Reader
 	stop   func() bool
+	room   int64 // bytes that the replies of the pipeline may yet take
 }
 
 type command = []string
@@ -136,7 +137,7 @@ func dial(ctx context.Context, s Server) (*conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", s, err)
 	}
-	c := &conn{s, socket, bufio.NewReaderSize(socket, 64<<10), context.AfterFunc(ctx, func() { socket.Close() })}
+	c := &conn{server: s, socket: socket, in: bufio.NewReaderSize(socket, 64<<10), stop: context.AfterFunc(ctx, func() { socket.Close() })}
 	hello := command{"PING"}
 	if s.User != "" {
 		hello = command{"AUTH", s.User, s.Password}
@@ -184,6 +185,7 @@ func (c *conn) pipeline(commands []command) ([]reply, error) {
 		written <- err
 	}()
 	replies := make([]reply, len(commands))
+	c.room = maxReplies
 	var err error
 	for i := 0; i < len(replies) && err == nil; i++ {
 		c.socket.SetDeadline(time.Now().Add(patience))
@@ -198,7 +200,16 @@ func (c *conn) pipeline(commands []command) ([]reply, error) {
 	return nil, fmt.Errorf("talk to %s: %w", c.server, err)
 }
 
-var errNotRESP = errors.New("its answer is not in Redis's protocol")
+// maxReplies bounds the memory of those to one pipeline, which asks for far less. Each counts replySize beside its text.
+const (
+	maxReplies = 1 << 30
+	replySize  = 256
+)
+
+var (
+	errNotRESP = errors.New("its answer is not in Redis's protocol")
+	errEndless = fmt.Errorf("its answer takes more than %d MiB", maxReplies>>20)
+)
 
 // read returns a string that no keyspace could hold as an error reply.
 func (c *conn) read(depth int) (r reply, err error) {
@@ -207,6 +218,8 @@ func (c *conn) read(depth int) (r reply, err error) {
 		return r, err
 	} else if len(line) < 3 || depth > 8 {
 		return r, errNotRESP
+	} else if c.room -= replySize + int64(len(line)); c.room < 0 {
+		return r, errEndless
 	}
 	r = reply{kind: line[0], text: string(line[1 : len(line)-2])}
 	n, ok := resp.ParseInt(r.text)
@@ -228,6 +241,7 @@ func (c *conn) read(depth int) (r reply, err error) {
 		r = reply{kind: '-', text: string(errTooLarge)}
 		_, err = io.CopyN(io.Discard, c.in, n+2)
 	default:
+		c.room -= n
 		b := make([]byte, n+2)
 		_, err = io.ReadFull(c.in, b)
 		r.text = string(b[:n])
