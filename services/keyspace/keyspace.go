@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
-
 	"nodedb.internal/services/catalog"
 )
 
@@ -52,11 +50,4 @@ func VShard(c *catalog.Collection, key []byte) uint16 {
 		}
 	}
 	return catalog.VShard(c.ID, key)
-}
-
-// Hash orders the keys of a keyspace, in all its shards and for ever: it is SCAN's cursor.
-func Hash(c *catalog.Collection, key []byte) uint32 {
-	// Who does not know the seed cannot choose keys that are neighbours.
-	h := (xxhash.Sum64(key) ^ c.Seed) * 0x9e3779b97f4a7c15
-	return uint32(((h ^ h>>29) * (c.Seed | 1) * 0xbf58476d1ce4e5b9) >> 32)
 }
