@@ -37,6 +37,7 @@ func TestWhatIsNoCommand(t *testing.T) {
 		{true, "GET 'a'b\r\n", "unbalanced quotes in request"},
 		{false, "*11\r\n", "unauthenticated multibulk length"},
 		{false, "*1\r\n$16385\r\n", "unauthenticated bulk length"},
+		{false, string(multibulk(slices.Repeat([]string{long[:strangerBulk]}, 5)...)[:keptBuffer]), "unauthenticated command length"},
 	} {
 		p := s.stranger(t)
 		if c.known {

@@ -202,6 +202,8 @@ var errNoMemory = dberr.New(dberr.OutOfMemory, "the memory for long commands is 
 func (r *reader) room() ([]byte, error) {
 	size, left := len(r.buf), r.w-r.r
 	switch filled := r.w == size; {
+	case filled && left == size && size >= keptBuffer && !r.known: // strangers have no share in what is reserved
+		return nil, protocolError("unauthenticated command length")
 	case filled && left == size:
 		if !r.resize(min(max(2*size, firstBuffer), r.max+2*maxLine)) {
 			return nil, errNoMemory
