@@ -1,31 +1,48 @@
 package keyspace
 
+import "math"
+
 // Match tells whether s fits a pattern of KEYS and PSUBSCRIBE: *, ?, [a-z], [^abc] and \ before any of
-// these. It takes at most as many steps as the product of the two lengths.
+// these. It may take as many steps as the product of the two lengths, so both have to be short.
 func Match[P, S string | []byte](pattern P, s S) bool {
+	fits, _ := MatchWithin(pattern, s, math.MaxInt)
+	return fits
+}
+
+// Concerns tells whether a message is for those who have subscribed to a pattern. Each message is compared
+// with all patterns, so that one which takes long is given up: then it may be, but that is not sure.
+func Concerns(pattern string, channel []byte) (may, sure bool) {
+	most := 8<<10 + 2*len(channel)
+	fits, steps := MatchWithin(pattern, channel, most)
+	return fits || steps > most, steps <= most
+}
+
+// MatchWithin is Match that counts its steps, and says nothing if they are more than most.
+func MatchWithin[P, S string | []byte](pattern P, s S, most int) (fits bool, steps int) {
 	p, i := 0, 0
 	star, resume := -1, 0 // behind the last *, and where in s the rest was tried
-	for i < len(s) {
+	for i < len(s) && steps <= most {
 		if p < len(pattern) && pattern[p] == '*' {
-			if p++; p == len(pattern) {
-				return true
+			if p, steps = p+1, steps+1; p == len(pattern) {
+				return true, steps
 			}
 			star, resume = p, i
 			continue
 		}
-		if next, ok := matchOne(pattern, p, s[i]); ok {
+		next, ok := matchOne(pattern, p, s[i])
+		if steps += max(next-p, 1); ok {
 			p, i = next, i+1
 		} else if star >= 0 {
 			resume++
 			p, i = star, resume
 		} else {
-			return false
+			return false, steps
 		}
 	}
 	for p < len(pattern) && pattern[p] == '*' {
-		p++
+		p, steps = p+1, steps+1
 	}
-	return p == len(pattern)
+	return p == len(pattern) && i == len(s), steps
 }
 
 // matchOne compares c with what stands at p, and returns where that ends.

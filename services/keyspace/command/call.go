@@ -35,6 +35,9 @@ type Call struct {
 	args, keys [][]byte // memory of Args; the keys among them
 	atOnce     bool     // within EXEC or a script
 	stopped    error
+	pace       pace
+	patience   time.Duration // in place of unitTime, unless 0
+	waiting    *Waiting      // of Spec.Ready
 }
 
 // Redis's words.

@@ -206,7 +206,7 @@ func hscan(c *Call) {
 	}
 	at, n := len(c.Buf), 0
 	next := h.Scan(s.Cursor, s.Count, func(i int) {
-		if field, _ := h.At(i); matches(&s, field) {
+		if field, _ := h.At(i); matches(c, &s, field) {
 			c.tellField(h, i, true, true)
 			n += 2
 		}

@@ -162,7 +162,7 @@ func scanKeys(c *Call) {
 // tellKeys writes the keys that one step of a scan finds.
 func (c *Call) tellKeys(s *Scan) (n int, next uint64) {
 	next = uint64(c.DB.Scan(uint32(s.Cursor), s.Count, func(key []byte, k object.Kind) {
-		if (s.Type == nil || Is(s.Type, k.String())) && matches(s, key) {
+		if (s.Type == nil || Is(s.Type, k.String())) && matches(c, s, key) {
 			c.Bulk(key)
 			n++
 		}

@@ -38,7 +38,7 @@ func pubsub(c *Call) {
 		}
 		var names []string
 		for name := range c.subscribers(kind) {
-			if len(c.Args) == 2 || keyspace.Match(c.Args[2], name) {
+			if len(c.Args) == 2 || match(c, c.Args[2], name) {
 				names = append(names, name)
 			}
 		}

@@ -20,9 +20,9 @@ type Scan struct {
 }
 
 // matches tells whether a name is among those that a scan asks for.
-func matches[S string | []byte](s *Scan, name S) bool {
+func matches[S string | []byte](c *Call, s *Scan, name S) bool {
 	// To Redis a name without bytes fits no stars but a single one.
-	return s.Pattern == nil || keyspace.Match(s.Pattern, name) && (len(name) > 0 || len(s.Pattern) <= 1)
+	return s.Pattern == nil || match(c, s.Pattern, name) && (len(name) > 0 || len(s.Pattern) <= 1)
 }
 
 // cursor returns argument i, which is read as by C's strtoul.
@@ -134,7 +134,7 @@ func (c *Call) sample(n int, count int64, pairs bool, write func(i int)) {
 	if count > 0 && count < int64(n) {
 		moved = make(map[int]int, size)
 	}
-	for k := 0; k < int(size) && !c.Full(); k++ {
+	for k := 0; k < int(size) && !c.Full() && c.spend(16); k++ {
 		i := k
 		if count < 0 {
 			i = rand.IntN(n)

@@ -45,7 +45,7 @@ func eval(c *Call) {
 		return
 	}
 	s := scripted{call: c, readOnly: readOnly || p.NoWrites}
-	if err := p.Run(&c.Writer, s.do, c.Args[3:3+n], c.Args[3+n:]); err != nil && !errors.Is(err, script.ErrStopped) {
+	if err := p.Run(&c.Writer, s.do, c.Args[3:3+n], c.Args[3+n:], c.pace.elapsed()); err != nil && !errors.Is(err, script.ErrStopped) {
 		c.Undo(err.Error())
 	}
 }

@@ -214,7 +214,7 @@ func sscan(c *Call) {
 	}
 	at, n := len(c.Buf), 0
 	cursor := s.Scan(scan.Cursor, scan.Count, func(member []byte) {
-		if matches(&scan, member) {
+		if matches(c, &scan, member) {
 			c.Bulk(member)
 			n++
 		}

@@ -115,7 +115,7 @@ func (s *sorting) spend(c *Call, bytes int) bool {
 	if s.work += sortStep + bytes; s.work > maxSortWork {
 		c.stopped = errLongSort
 	}
-	return !c.Stopped()
+	return c.spend(sortStep+bytes) && !c.Stopped()
 }
 
 // lookup returns the value that a pattern has for an element.

@@ -126,8 +126,8 @@ func xclaim(c *Call) {
 		cl.group.Move(last, cl.group.Read)
 	}
 	at := len(c.Buf)
-	for _, id := range ids {
-		cl.take(c, id)
+	for i := 0; i < len(ids) && !c.Full() && c.InTime(); i++ { // one entry may be named any number of times
+		cl.take(c, ids[i])
 	}
 	if c.ArrayAt(at, cl.taken); moves || cl.taken+len(cl.dropped) > 0 {
 		c.DB.Changed(c.Args[1])

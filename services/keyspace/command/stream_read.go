@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bytes"
 	"slices"
 
 	"nodedb.internal/services/keyspace/object"
@@ -158,7 +157,7 @@ func xread(c *Call) {
 	}
 	at, served := len(c.Buf), 0
 	for i, s := range sources {
-		if !c.Full() && (s.history() || s.unread() > 0) {
+		if !c.Full() && (s.history() || s.unread() > 0) && (served == 0 || c.InTime()) {
 			r.serve(c, r.keys[i], s)
 			served++
 		}
@@ -234,17 +233,38 @@ func (r *streamRead) redeliver(c *Call, s streamSource, to *object.Consumer) {
 	}
 }
 
+// awaitedStreams is the arguments of a read that waits. They are read once, since Ready is asked for each key.
+type awaitedStreams struct {
+	streamRead
+	after map[string]object.StreamID // the least of each key, unless it is a group's
+}
+
+func (w *Waiting) awaitedStreams() *awaitedStreams {
+	if w.streams != nil {
+		return w.streams
+	}
+	r := &awaitedStreams{after: map[string]object.StreamID{}}
+	r.streamRead, _ = parseStreamRead(w.args)
+	for i := 0; i < len(r.keys) && !r.grouped; i++ {
+		id, _ := parseStreamID(r.ids[i], 0)
+		if other, named := r.after[string(r.keys[i])]; !named || id.Less(other) {
+			r.after[string(r.keys[i])] = id
+		}
+	}
+	w.streams = r
+	return r
+}
+
 func xreadReady(c *Call, key []byte) (ready int) {
-	r, _ := parseStreamRead(c.Args)
+	r := c.waiting.awaitedStreams()
 	var s streamSource
 	if o := c.DB.Get(key); o != nil {
 		s.stream, _ = o.Items.(*object.Stream)
 	}
 	if !r.grouped {
-		for i := range r.keys {
-			if s.after, _ = parseStreamID(r.ids[i], 0); bytes.Equal(r.keys[i], key) && s.unread() > 0 {
-				return allReaders
-			}
+		var named bool
+		if s.after, named = r.after[string(key)]; named && s.unread() > 0 {
+			return allReaders
 		}
 		return 0
 	}

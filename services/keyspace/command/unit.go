@@ -26,7 +26,7 @@ var errLongReply = Undone(fmt.Sprintf("ERR the reply would be longer than %d MiB
 func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
 	before := len(c.Buf)
 	c.V3, c.Limit, c.atOnce, c.stopped = t.Flags&keyspace.V3 != 0, before+keyspace.MaxReply, false, nil
-	if t.Flags&keyspace.Atomic != 0 {
+	if c.pace = (pace{}); t.Flags&keyspace.Atomic != 0 {
 		n, err = len(t.Commands), c.atomic(t.Commands)
 	} else if rest, e := c.next(t.Commands); e != nil {
 		err = e
@@ -101,7 +101,7 @@ func (c *Call) atomic(commands []byte) (err error) {
 		return nil
 	}
 	c.atOnce = true
-	for c.Array(count); len(commands) > 0 && !c.Stopped(); c.run() {
+	for c.Array(count); len(commands) > 0 && !c.Stopped() && c.InTime(); c.run() {
 		commands, _ = c.next(commands)
 	}
 	return nil
@@ -160,9 +160,10 @@ func (c *Call) Stopped() bool { return c.stopped != nil || c.DB.Err() != nil || 
 
 // Waiting is a command that has blocked.
 type Waiting struct {
-	spec *Spec
-	args [][]byte
-	Keys [][]byte
+	spec    *Spec
+	args    [][]byte
+	Keys    [][]byte
+	streams *awaitedStreams // nil until xreadReady has read the arguments
 }
 
 // NewWaiting reads an Outcome's Retry, within which the result lies.
@@ -175,10 +176,10 @@ func NewWaiting(command []byte) (*Waiting, error) {
 	if s == nil || s.Ready == nil || !s.Fits(len(args)) {
 		return nil, keyspace.ErrMalformed
 	}
-	return &Waiting{s, args, s.AppendKeys(nil, args)}, nil
+	return &Waiting{spec: s, args: args, Keys: s.AppendKeys(nil, args)}, nil
 }
 
 // Ready tells how many commands like w would have a reply now because of one of its keys.
 func (w *Waiting) Ready(db DB, key []byte) int {
-	return w.spec.Ready(&Call{DB: db, Args: w.args, spec: w.spec}, key)
+	return w.spec.Ready(&Call{DB: db, Args: w.args, spec: w.spec, waiting: w}, key)
 }

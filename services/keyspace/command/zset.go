@@ -227,7 +227,7 @@ func zscan(c *Call) {
 	}
 	at, n := len(c.Buf), 0
 	cursor := z.Scan(scan.Cursor, scan.Count, func(s object.Scored) {
-		if matches(&scan, s.Member) {
+		if matches(c, &scan, s.Member) {
 			var buf [32]byte
 			c.String(s.Member)
 			c.Bulk(resp.AppendDouble(buf[:0], s.Score))

@@ -67,6 +67,7 @@ func (o zsetOperand) each(yield func(member []byte, score float64) bool) {
 
 // zsetAlgebra is the arguments of a command of this file.
 type zsetAlgebra struct {
+	call       *Call
 	operands   []zsetOperand
 	min, max   bool // else scores are summed
 	withScores bool
@@ -76,6 +77,7 @@ type zsetAlgebra struct {
 
 // arguments reads those from at on, which counts the keys.
 func (op zsetOperation) arguments(c *Call, at int) (a zsetAlgebra, ok bool) {
+	a.call = c
 	n, ok := c.integer(at)
 	switch {
 	case !ok:
@@ -155,9 +157,9 @@ func (a *zsetAlgebra) aggregate(sofar, score float64) float64 {
 }
 
 // step tells whether there may be another.
-func (a *zsetAlgebra) step() bool {
+func (a *zsetAlgebra) step(member []byte) bool {
 	a.steps++
-	return a.steps <= maxZSetSteps
+	return a.steps <= maxZSetSteps && a.call.spend(16+len(member)/16)
 }
 
 // finished tells that no step was refused.
@@ -165,14 +167,14 @@ func (a *zsetAlgebra) finished(c *Call) bool {
 	if a.steps > maxZSetSteps {
 		c.Error(fmt.Sprintf("ERR the command would look at more than %d members: name fewer keys", maxZSetSteps))
 	}
-	return a.steps <= maxZSetSteps
+	return a.steps <= maxZSetSteps && !c.Stopped()
 }
 
 func (a *zsetAlgebra) union(yield func([]byte, float64) bool) {
 	var scores object.Dict[float64]
 	for _, o := range a.operands {
 		for member, score := range o.each {
-			if !a.step() {
+			if !a.step(member) {
 				return
 			}
 			score = orZero(float64(score * o.weight))
@@ -195,7 +197,7 @@ members:
 		for _, o := range a.operands[1:] {
 			other, found := o.score(member)
 			switch {
-			case !a.step():
+			case !a.step(member):
 				return
 			case found != shared:
 				continue members

@@ -11,7 +11,7 @@ import (
 
 // limits are those at which a script is ended and undone.
 type limits struct {
-	time time.Duration
+	time, spent time.Duration
 	// memory bounds the bytes that it can reach; garbage may take as much again. A string may have half.
 	memory int
 }
@@ -82,7 +82,7 @@ const tank = 2048
 
 func (m *machine) begin(w *resp.Writer, do Do, l limits) {
 	m.w, m.do, m.limits, m.json = w, do, l, usualJSON
-	m.began, m.fuel, m.due = time.Now(), tank, l.memory/2
+	m.began, m.fuel, m.due = time.Now().Add(-l.spent), tank, l.memory/2
 }
 
 // reset forgets all but some empty memory.

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 
 	"nodedb.internal/services/resp"
 )
@@ -30,8 +31,18 @@ type Program struct {
 	main *function
 }
 
+// Long scripts are checked one at a time: parsing takes hundreds of times their length in memory, and any
+// number of clients may send one. Those that are run come one at a time anyway, and must not wait for these.
+const longScript = 8 << 10
+
+var checking sync.Mutex
+
 // Check compiles a script. The text of its error is the error reply.
 func Check(body []byte) error {
+	if len(body) > longScript {
+		checking.Lock()
+		defer checking.Unlock()
+	}
 	_, err := Compile(body)
 	return err
 }
@@ -132,9 +143,11 @@ var machines = sync.Pool{New: func() any { return new(machine) }}
 
 // Run runs the script and writes its reply, which may tell of its own error. Where Run returns an error,
 // what it wrote is not whole, and what the script did is to be undone: that is ErrStopped, or the reply
-// that tells which limit it has passed.
-func (p *Program) Run(w *resp.Writer, do Do, keys, argv [][]byte) error {
-	return p.run(w, do, keys, argv, usualLimits)
+// that tells which limit it has passed. Of its time so much is spent, by what came before it in an EXEC.
+func (p *Program) Run(w *resp.Writer, do Do, keys, argv [][]byte, spent time.Duration) error {
+	l := usualLimits
+	l.spent = spent
+	return p.run(w, do, keys, argv, l)
 }
 
 func (p *Program) run(w *resp.Writer, do Do, keys, argv [][]byte, l limits) (err error) {

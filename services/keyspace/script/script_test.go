@@ -158,7 +158,7 @@ func BenchmarkSmallScript(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		p, err := Compile(body)
-		if w.Buf = w.Buf[:0]; err != nil || p.Run(&w, func([][]byte) bool { w.Int(1); return true }, keys, argv) != nil {
+		if w.Buf = w.Buf[:0]; err != nil || p.Run(&w, func([][]byte) bool { w.Int(1); return true }, keys, argv, 0) != nil {
 			b.Fatal(err)
 		}
 	}

@@ -239,6 +239,20 @@ func TestSubscribersThatMayMissSomethingAreCutOff(t *testing.T) {
 	plain.want("PING", "+PONG")
 }
 
+func TestAPatternThatTakesLongCostsItsSubscriber(t *testing.T) {
+	s := start(t)
+	costly, plain := s.connect(t), s.connect(t)
+	costly.want("PSUBSCRIBE *["+strings.Repeat("b", 1000)+"]", "*3")
+	plain.want("PSUBSCRIBE *[0-9a-z]", "*3")
+	h := &s.door.hub
+	h.mu.Lock()
+	f := h.feed
+	h.mu.Unlock()
+	h.pass(f, keyspace.Message{Keyspace: 30001, Channel: []byte(strings.Repeat("a", 100))})
+	plain.want("", "*4 $8 pmessage")
+	costly.want("", "closed")
+}
+
 func TestScriptsOfEvalLeaveLoadedOnesAlone(t *testing.T) {
 	var s scripts
 	loaded, _ := s.keep(&s.loaded, []byte("return 0"))

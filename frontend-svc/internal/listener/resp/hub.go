@@ -232,7 +232,11 @@ func (h *hub) pass(f *feed, m keyspace.Message) {
 		return
 	}
 	for pattern, clients := range h.topics[keyspace.Pattern] {
-		if keyspace.Match(pattern, m.Channel) {
+		if may, sure := keyspace.Concerns(pattern, m.Channel); !sure {
+			for c := range clients {
+				c.Cut()
+			}
+		} else if may {
 			for c := range clients {
 				c.post(letter{Message: &m, by: keyspace.Topic{Kind: keyspace.Pattern, Name: pattern}})
 			}

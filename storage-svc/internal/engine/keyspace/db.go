@@ -111,6 +111,9 @@ func (t *table) Notify(class keyspace.Events, event string, key []byte) {
 
 func (t *table) Publish(m keyspace.Message) int {
 	st := t.st
+	if c := &st.call; c.DB != nil && !c.InTime() { // a command may have a million events, each for all patterns
+		return 0
+	}
 	clients, wanted := st.hub.audience(m)
 	if before := len(st.messages); wanted && st.err == nil {
 		m.Keyspace = t.desc.ID

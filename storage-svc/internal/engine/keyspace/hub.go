@@ -53,7 +53,7 @@ func (f *feed) audience(m keyspace.Message) int {
 	}
 	n := f.topics[keyspace.Channel][string(m.Channel)]
 	for pattern, clients := range f.topics[keyspace.Pattern] {
-		if keyspace.Match(pattern, m.Channel) {
+		if may, _ := keyspace.Concerns(pattern, m.Channel); may {
 			n += clients
 		}
 	}
