@@ -57,8 +57,9 @@ func (v *client) kind() string {
 	return "normal"
 }
 
-// unmeasured are the fields of a client's line without which redis-py cannot read it.
-const unmeasured = "multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0"
+// unmeasured are fields of a client's line that mean nothing here. It has all of Redis's in their order:
+// redis-py needs their names, and node-redis goes by their places.
+const unmeasured = "multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r"
 
 func (v *client) String() string {
 	a, flags := v.s.Activity(), "N"
@@ -66,7 +67,8 @@ func (v *client) String() string {
 		flags = "P"
 	}
 	word := strings.NewReplacer(" ", "_", "\n", "_", "\r", "_").Replace
-	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+unmeasured+" cmd=%s user=%s resp=%d lib-name=%s lib-ver=%s\n",
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+unmeasured+
+		" cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
 		a.PID, v.addr, v.local, v.name, time.Since(v.opened)/time.Second, (clock.Now().UnixMicro()-a.Changed)/1e6, flags, v.db.number,
 		v.topics[keyspace.Channel], v.topics[keyspace.Pattern], v.topics[keyspace.ShardChannel],
 		word(cmp.Or(a.Query, "NULL")), word(a.User), v.protocol, v.library, v.version)

@@ -35,6 +35,7 @@ type conn struct {
 	writes bool
 	last   string
 	ticket ticket
+	hurry  context.Context // unless nil, turns are given up with it
 
 	txn transaction
 	sub subscriber

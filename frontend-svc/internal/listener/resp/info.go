@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"os"
@@ -40,11 +41,20 @@ var sections = []struct {
 	{"Keyspace", (*conn).keyspaceInfo},
 }
 
+// countTime is how long INFO waits for the numbers of keys, unless it asks for them by name. Libraries send it
+// before they use a connection, and a new leader serves keys long before it has counted them.
+const countTime = time.Second
+
 func (c *conn) info(args [][]byte) {
 	asked := func(name string) bool {
 		return slices.ContainsFunc(args[1:], func(arg []byte) bool { return command.Is(arg, name) })
 	}
 	all := len(args) == 1 || asked("default") || asked("all") || asked("everything")
+	if !asked("keyspace") {
+		var cancel context.CancelFunc
+		c.hurry, cancel = context.WithTimeout(c.Context(), countTime)
+		defer func() { cancel(); c.hurry = nil }()
+	}
 	var parts []string
 	for _, s := range sections {
 		if !all && !asked(strings.ToLower(s.name)) {

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"time"
 
 	"nodedb.internal/services/catalog"
@@ -88,7 +89,7 @@ func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspac
 		return keyspace.Outcome{}, err
 	}
 	k := &c.ticket
-	k.Turn, k.ctx, k.to, k.writes, k.alone = t, c.Context(), to, writes, alone
+	k.Turn, k.ctx, k.to, k.writes, k.alone = t, cmp.Or(c.hurry, c.Context()), to, writes, alone
 	if alone {
 		c.door.sendAlone(k)
 	} else {
