@@ -45,7 +45,12 @@ func importRedisCommand() *cobra.Command {
 			"nodedb with the password that `nodedb sql` would take.",
 		Example: "  nodedb import redis 127.0.0.1:6379\n" +
 			"  nodedb import redis rediss://reader:secret@cache.example --db 2 --to redis://app:secret@db.example/sessions",
-		Args: usage(cobra.ExactArgs(1)),
+		Args: usage(func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return errors.New("want one ADDRESS, that of Redis; NodeDB's comes after --to")
+			}
+			return nil
+		}),
 	}
 	cmd.Flags().StringVar(&to, "to", "127.0.0.1:6381", "`ADDRESS` of NodeDB's door for Redis's clients")
 	cmd.Flags().UintVar(&database, "db", 0, "the `NUMBER` of the one database to copy (default: all)")

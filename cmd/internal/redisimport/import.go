@@ -52,6 +52,10 @@ type importer struct {
 
 // Run copies. Keys that could not be copied are no error, but counted.
 func Run(ctx context.Context, cfg Config) (_ Counts, err error) {
+	if from, to := cfg.From, cfg.To; from.Addr == to.Addr && (to.Database == "" || to.Database == from.Database) {
+		// Each key would be replaced by an older self, and lose what was written meanwhile.
+		return Counts{}, fmt.Errorf("%s would be copied onto itself: name the Redis, and NodeDB with --to", from)
+	}
 	im := &importer{Config: cfg}
 	if im.from, err = dial(ctx, cfg.From); err != nil {
 		return Counts{}, err

@@ -195,6 +195,14 @@ func TestKeysThatChangeMeanwhile(t *testing.T) {
 	}
 }
 
+func TestNothingIsCopiedOntoItself(t *testing.T) {
+	t.Parallel()
+	s := Server{Addr: peer.Redis(t)}
+	if _, err := Run(t.Context(), Config{From: s, To: s}); err == nil || !strings.Contains(err.Error(), "onto itself") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}
+
 func TestAddresses(t *testing.T) {
 	for address, want := range map[string]Server{
 		"db":                      {Addr: "db:6379"},
