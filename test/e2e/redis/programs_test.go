@@ -37,6 +37,12 @@ func TestSidekiq(t *testing.T) {
 	runProgram(t, "sidekiq", ruby, "main.rb")
 }
 
+func TestRailsCache(t *testing.T) {
+	onlyOnce(t)
+	need(t, ruby, gems+"activesupport-[0-9]*", gems+"redis-[0-9]*")
+	runProgram(t, "rails", ruby, "main.rb")
+}
+
 // onlyOnce keeps what is slow out of the further passes of CI.
 func onlyOnce(t *testing.T) {
 	if onCluster || os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
