@@ -80,6 +80,7 @@ func compile(source []byte, name string) (f *function, err error) {
 			panic(r)
 		}
 	}()
+	source = plainComments(source)
 	if len(source) > maxSource || len(source) > maxTokens && countTokens(source) > maxTokens {
 		return nil, fmt.Errorf("%s: a script may have at most %d MiB and %d tokens", name, maxSource>>20, maxTokens)
 	}

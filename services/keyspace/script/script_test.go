@@ -117,6 +117,14 @@ func TestDepthIsBounded(t *testing.T) {
 	expectAll(t, l, "unknown error", "error({})")
 }
 
+func TestLineCommentsThatLookLong(t *testing.T) {
+	expectAll(t, small, ":1\r\n",
+		"--[=== it's a title ===]\nreturn 1 --[=",
+		"--[==[ ' ]] \n ]==] --[=\r\nreturn 1",
+	)
+	expectAll(t, small, "--[=a", `return '--[=a'`, `return "\"--[=a"`, "return [=[]]--[=a]=]")
+}
+
 func TestSettingsEndWithTheirScript(t *testing.T) {
 	expectAll(t, small, "0.33\r", "redis.setresp(3) cjson.encode_number_precision(2) return cjson.encode(1/3)")
 	expectAll(t, small, "0.33333333333333\r\n$-1", "return {cjson.encode(1/3), false}")
