@@ -277,7 +277,7 @@ func (c *Cluster) args(p *Process) []string {
 	}
 	args := []string{
 		command, "--node", p.Name, "--data", p.Dir, "--certs", c.certs,
-		"--control", p.Control(), "--metrics", fmt.Sprintf("127.0.0.1:%d", p.metrics), "--advertise", "127.0.0.1",
+		"--control", p.Control(), "--metrics", p.Metrics(), "--advertise", "127.0.0.1",
 		"--transport", fmt.Sprintf("127.0.0.1:%d", p.transport), "--advertise-transport", p.Transport(),
 		"--join", strings.Join(join, ","), "--hosts", strings.Join(hosts, ","),
 	}

@@ -66,6 +66,9 @@ func (p *Process) SQL() string { return fmt.Sprintf("127.0.0.1:%d", p.sql) }
 // Redis is the address for Redis's clients.
 func (p *Process) Redis() string { return fmt.Sprintf("127.0.0.1:%d", p.resp) }
 
+// Metrics is the address of its health, metrics and pprof.
+func (p *Process) Metrics() string { return fmt.Sprintf("127.0.0.1:%d", p.metrics) }
+
 func (p *Process) launch() {
 	p.c.t.Helper()
 	env := append([]string{"NODEDB_PASSWORD=" + Password, "NODEDB_LOG_LEVEL=info"}, p.c.cfg.Env...)

@@ -49,7 +49,7 @@ func TestRESPSessions(t *testing.T) {
 	admin, ctx := s.connect(t, doors[0]), bounded(t)
 	encrypted := redis.NewClient(&redis.Options{
 		Addr: s.addr("resp"), Password: password, ClientName: "worker", ReadTimeout: patience, DialTimeout: patience, PoolSize: 1, MaxRetries: -1,
-		TLSConfig: &tls.Config{InsecureSkipVerify: true},
+		TLSConfig: &tls.Config{InsecureSkipVerify: true}, ContextTimeoutEnabled: true,
 	})
 	defer encrypted.Close()
 	if err := encrypted.Set(ctx, "k", "v", 0).Err(); err != nil {

@@ -10,12 +10,22 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/redis/go-redis/v9"
 
 	"nodedb.internal/embedded"
 )
+
+// patience ends the wait for what has hung.
+const patience = 2 * time.Minute
+
+func bounded(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
 
 // node is a database with both doors.
 type node struct{ *embedded.DB }
@@ -38,7 +48,7 @@ type session struct {
 
 func (n node) sql(t *testing.T) session {
 	t.Helper()
-	conn, err := pgconn.Connect(t.Context(), n.DSN()+"?timezone=UTC")
+	conn, err := pgconn.Connect(bounded(t), n.DSN()+"?timezone=UTC")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +58,7 @@ func (n node) sql(t *testing.T) session {
 
 // ask returns the rows of the last statement, its tag if it describes none, or the SQLSTATE of an error.
 func (s session) ask(text string) (answer string, failed *pgconn.PgError) {
-	results, err := s.conn.Exec(s.t.Context(), text).ReadAll()
+	results, err := s.conn.Exec(bounded(s.t), text).ReadAll()
 	if errors.As(err, &failed) {
 		return failed.Code, failed
 	} else if err != nil {
@@ -96,7 +106,8 @@ type client struct {
 func (n node) redis(t *testing.T, keyspace string) client {
 	t.Helper()
 	pool := redis.NewClient(&redis.Options{
-		Addr: n.Addr("resp"), Username: n.User(), Password: n.Password(), Protocol: 2, ReadTimeout: -1, MaxRetries: -1,
+		Addr: n.Addr("resp"), Username: n.User(), Password: n.Password(), Protocol: 2, MaxRetries: -1,
+		ReadTimeout: patience,
 	})
 	t.Cleanup(func() { pool.Close() })
 	c := client{t, pool.Conn()}
@@ -136,7 +147,7 @@ func (c client) want(command, want string) {
 // null is what ask returns for a reply that is none.
 const null = "redis: nil"
 
-// later runs f meanwhile, and returns what waits for its result.
+// later runs f meanwhile, and returns what waits for its result. f ends by the deadline of its session or client.
 func later(f func() string) func() string {
 	result := make(chan string, 1)
 	go func() { result <- f() }()
@@ -149,7 +160,7 @@ var lockWaits = regexp.MustCompile(`(?m)^\w*lock_waits_total.*`)
 func (n node) behindALock(t *testing.T, f func() string) func() string {
 	t.Helper()
 	waits := func() string {
-		r, err := http.Get("http://" + n.MetricsAddr() + "/metrics")
+		r, err := (&http.Client{Timeout: patience}).Get("http://" + n.MetricsAddr() + "/metrics")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -159,11 +170,15 @@ func (n node) behindALock(t *testing.T, f func() string) func() string {
 	}
 	before, ended := waits(), make(chan struct{})
 	result := later(func() string { defer close(ended); return f() })
-	for waits() == before {
+	for late, tick := time.After(patience), time.Tick(5*time.Millisecond); waits() == before; {
 		select {
 		case <-ended:
-			t.Fatalf("got %s without a wait", result())
-		default:
+			if waits() == before {
+				t.Fatalf("got %s without a wait", result())
+			}
+		case <-late:
+			t.Fatal("nothing waits for a lock")
+		case <-tick:
 		}
 	}
 	return result

@@ -69,7 +69,7 @@ func TestAsynq(t *testing.T) {
 		t.Fatal(err)
 	}
 	await("[endless:1 flaky:1 later:0 plain:0 soon:0 unique:0]", inspector.ListCompletedTasks)
-	if q, err := inspector.GetQueueInfo("default"); err != nil || q.Processed != 9 || q.Failed != 3 || q.MemoryUsage == 0 {
+	if q, err := inspector.GetQueueInfo("default"); err != nil || q.ProcessedTotal != 9 || q.FailedTotal != 3 || q.MemoryUsage == 0 {
 		t.Errorf("the queue is %+v, %v", q, err)
 	}
 	if servers, err := inspector.Servers(); err != nil || len(servers) != 1 {

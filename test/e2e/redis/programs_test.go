@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -69,6 +70,9 @@ func runProgram(t *testing.T, folder, program string, args ...string) {
 	s := start(t)
 	c := exec.CommandContext(bounded(t), program, args...)
 	c.Dir, c.WaitDelay = t.TempDir(), time.Second
+	// Its workers end with it.
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
 	if err := os.CopyFS(c.Dir, os.DirFS(filepath.Join("testdata", folder))); err != nil {
 		t.Fatal(err)
 	}

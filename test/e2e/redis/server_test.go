@@ -4,7 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
+	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -32,6 +36,7 @@ var (
 // server is a database with the door for Redis's clients.
 type server struct {
 	addr, dsn string
+	metrics   []string // addresses
 
 	// Of one in this process:
 	dir     string
@@ -49,7 +54,11 @@ func start(t *testing.T, flags ...string) *server {
 	s := &server{addr: fmt.Sprintf("127.0.0.1:%d", peer.Port(t))}
 	door := []string{"--resp-addr", s.addr}
 	if onCluster {
-		s.dsn = cluster.Start(t, cluster.Config{Gateways: 2, Args: map[string][]string{cluster.Frontend: door, cluster.Storage: flags}}).DSN()
+		c := cluster.Start(t, cluster.Config{Gateways: 2, Args: map[string][]string{cluster.Frontend: door, cluster.Storage: flags}})
+		s.dsn = c.DSN()
+		for _, p := range c.All() {
+			s.metrics = append(s.metrics, p.Metrics())
+		}
 		return s
 	}
 	s.dir, s.flags = t.TempDir(), append(door, flags...)
@@ -68,7 +77,7 @@ func (s *server) launch(t *testing.T) {
 	}
 	err := set.Flags().Parse(s.flags)
 	if err == nil {
-		s.process, err = process.Start(process.Options{Name: "nodedb", DataDir: s.dir}, services.All...)
+		s.process, err = process.Start(process.Options{Name: "nodedb", DataDir: s.dir, Metrics: "127.0.0.1:0"}, services.All...)
 	}
 	if err == nil {
 		err = s.process.Ready(bounded(t))
@@ -77,6 +86,7 @@ func (s *server) launch(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.dsn = embedded.DSN(services.Frontend.PGAddr().String(), password)
+	s.metrics = []string{s.process.MetricsAddr()}
 }
 
 func (s *server) stop(t *testing.T) {
@@ -115,6 +125,34 @@ func (s *server) sql(t *testing.T, statements string) []*pgconn.Result {
 		t.Fatalf("%s: %v", statements, err)
 	}
 	return results
+}
+
+var lockWaits = regexp.MustCompile(`(?m)^nodedb_shard_lock_waits_total.*`)
+
+// behindALock calls begin, and returns once something more has waited for a lock.
+func (s *server) behindALock(t *testing.T, begin func()) {
+	t.Helper()
+	client := http.Client{Timeout: patience}
+	waits := func() (lines []string) {
+		for _, addr := range s.metrics {
+			r, err := client.Get("http://" + addr + "/metrics")
+			if err != nil {
+				t.Fatal(err)
+			}
+			text, _ := io.ReadAll(r.Body)
+			r.Body.Close()
+			lines = append(lines, lockWaits.FindAllString(string(text), -1)...)
+		}
+		return lines
+	}
+	before := waits()
+	begin()
+	for began, tick := time.Now(), time.Tick(5*time.Millisecond); slices.Equal(waits(), before); <-tick {
+		if time.Since(began) > patience {
+			t.Error("nothing waits for a lock")
+			return
+		}
+	}
 }
 
 func bounded(t *testing.T) context.Context {

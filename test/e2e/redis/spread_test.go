@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -133,12 +134,14 @@ func spreadTransfers(t *testing.T, s *server, c *redisdiff.Conn) {
 			for i := range length.Of(20, 40, 2000) {
 				if word := transfer(c, rng); strings.Contains(word, " ") {
 					t.Error(word)
+					return
 				}
 				if i%10 != 0 {
 					continue
 				}
 				if err := audit(c); err != nil {
 					t.Error(err)
+					return
 				}
 			}
 		})
@@ -235,10 +238,9 @@ func spreadLocked(t *testing.T, s *server, c *redisdiff.Conn) {
 			t.Fatal(err)
 		}
 		var wg sync.WaitGroup
-		wg.Go(func() {
-			wantGist(t, c, "11 1 1 1 1 11", slices.Concat([]string{"INCR held"}, numbered("INCR free#", 4), []string{"GET held"})...)
-		})
-		if _, err := session.Exec(ctx, "SELECT pg_sleep(0.05); COMMIT").ReadAll(); err != nil {
+		commands := slices.Concat([]string{"INCR held"}, numbered("INCR free#", 4), []string{"GET held"})
+		s.behindALock(t, func() { wg.Go(func() { wantGist(t, c, "11 1 1 1 1 11", commands...) }) })
+		if _, err := session.Exec(ctx, "COMMIT").ReadAll(); err != nil {
 			t.Error(err)
 		}
 		wg.Wait()
@@ -261,13 +263,17 @@ func TestSpreadWhileTheClusterChanges(t *testing.T) {
 	defer wg.Wait()
 	defer over.Store(true)
 	progress := make(chan struct{})
+	working, stop := context.WithCancel(t.Context()) // until a client has failed
+	defer stop()
 	for who, name := range []string{"", "wide", "wide"} {
 		conn, rng := s.dial(t, name), rand.New(rand.NewPCG(seed.Of(t, 1), uint64(who)))
 		wg.Go(func() {
+			defer stop()
 			counts := counts{mayBeUnknown: func() bool { return killed.Load() && name != "" }}
 			for !over.Load() {
 				if err := counts.step(conn, who); err != nil {
 					t.Errorf("client %d: %v", who, err)
+					return
 				}
 				if name != "" {
 					transfer(conn, rng)
@@ -291,7 +297,11 @@ func TestSpreadWhileTheClusterChanges(t *testing.T) {
 	} {
 		change()
 		for range 20 {
-			<-progress
+			select {
+			case <-progress:
+			case <-working.Done():
+				return
+			}
 		}
 	}
 	over.Store(true)

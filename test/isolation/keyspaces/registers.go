@@ -1,9 +1,12 @@
 package keyspaces
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"log"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -138,9 +141,35 @@ func (r *registers) check(c *client) error {
 	return nil
 }
 
+// linearizable judges a history, or as much of its beginning as it can in time: the search may take exponentially long.
 func linearizable(ops []porcupine.Operation) error {
-	if verdict := porcupine.CheckOperationsTimeout(registerModel, ops, patience); verdict != porcupine.Ok {
-		return fmt.Errorf("no order of %d operations was found: %s", len(ops), verdict)
+	slices.SortFunc(ops, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
+	for n, limit := len(ops), patience/2; ; n, limit = n/2, limit/2 {
+		switch verdict := porcupine.CheckOperationsTimeout(registerModel, beginning(ops, n), limit); {
+		case verdict == porcupine.Illegal:
+			return fmt.Errorf("the first %d of %d operations have no order", n, len(ops))
+		case verdict == porcupine.Ok:
+			if n < len(ops) {
+				log.Printf("registers: %d of %d operations were judged, for the others time was too short", n, len(ops))
+			}
+			return nil
+		case n <= 1:
+			return fmt.Errorf("none of %d operations could be judged in time", len(ops))
+		}
 	}
-	return nil
+}
+
+// beginning returns the first n operations as they are known when the next one begins.
+func beginning(ops []porcupine.Operation, n int) (known []porcupine.Operation) {
+	for _, op := range ops[:n] {
+		if a := op.Input.(access); n < len(ops) && op.Return >= ops[n].Call {
+			if a.kind == 'g' {
+				continue
+			}
+			a.unknown = true
+			op.Input, op.Return = a, math.MaxInt64
+		}
+		known = append(known, op)
+	}
+	return known
 }

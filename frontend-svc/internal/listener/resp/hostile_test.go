@@ -107,7 +107,7 @@ func TestClientsThatNeverRead(t *testing.T) {
 	for range 4 {
 		flood(s.connect(t), "GET k")
 	}
-	<-first
+	receive(t, first)
 	for range 100 {
 		p.want("STRLEN k", ":10000")
 		if n := s.door.spools.bytes.Load(); n > 2*limit {

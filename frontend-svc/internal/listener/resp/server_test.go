@@ -167,6 +167,17 @@ func await(t testing.TB, what string, holds func() bool) {
 	}
 }
 
+// receive fails the test if nothing comes.
+func receive[T any](t testing.TB, from <-chan T) (v T) {
+	t.Helper()
+	select {
+	case v = <-from:
+	case <-time.After(aMinute):
+		t.Fatal("nothing has come")
+	}
+	return v
+}
+
 // peer is a client.
 type peer struct {
 	net.Conn

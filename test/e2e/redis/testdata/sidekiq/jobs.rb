@@ -1,5 +1,7 @@
 require "sidekiq"
 
+# A slow machine is no failure, and a broken connection is one.
+Sidekiq.redis = {network_timeout: 60, pool_timeout: 60, reconnect_attempts: 0}
 Sidekiq.options[:poll_interval_average] = 0.05
 if Sidekiq.server?
   # Chance would add seconds to the first look at the schedule, and to each retry.
