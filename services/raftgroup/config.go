@@ -19,10 +19,10 @@ type FSM interface {
 	// that was applied before are skipped (any answer will do). It must not
 	// fail: an error that it cannot answer with is the end of the process.
 	ApplyBatch(entries []*raft.Log) []any
-	// Persisted makes durable what is applied, at least up to the last entry
-	// that ApplyBatch returned for, and returns the index and term up to which
-	// the state is now known to be durable, as read back from durable storage.
-	// Start calls it too, to learn where the state stands; 0, 0 is empty.
+	// Persisted makes durable what is applied, at least up to the last entry that ApplyBatch returned for,
+	// and returns the index and term up to which the state is now durable, as read back from durable storage.
+	// Start calls it too, to learn where the state stands; 0, 0 is empty. Start cuts no log by the answer, so
+	// a state that has just caught up from the log may answer that one call with what is applied but not durable.
 	Persisted(ctx context.Context) (index, term uint64, err error)
 	// Restore replaces the state by one that another replica sent: all of it or, if
 	// it fails, nothing. If the process crashes meanwhile, or just after, Start calls it
