@@ -31,8 +31,8 @@ type Gateway interface {
 	// Cancel stops what the session is running now.
 	Cancel(ctx context.Context, session SessionID) error
 	// Keyspace carries out an operation of Redis's clients, which belongs to no session. The answer is
-	// the caller's: that of a plan.KeyspaceRun or plan.Feed; of a plan.KeyspaceAwait a byte if it is worth
-	// another try. After an error whose Safety is not Unknown nothing of a batch was done.
+	// the caller's: that of a plan.KeyspaceRun or plan.Feed; a plan.KeyspaceAwait has none.
+	// After an error whose Safety is not Unknown nothing of a batch was done.
 	Keyspace(ctx context.Context, req *KeyspaceRequest) ([]byte, error)
 }
 

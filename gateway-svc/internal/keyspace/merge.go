@@ -22,11 +22,11 @@ func refusal(replies [][]byte, writes bool) []byte {
 		if failed && first == nil {
 			first = reply
 		}
-		size, some = size+len(reply), some || !failed || bytes.HasPrefix(reply, []byte("-"+unknownPrefix))
+		size, some = size+len(reply), some || !failed || bytes.HasPrefix(reply, []byte("-"+resp.Unknown))
 	}
 	switch {
 	case first != nil && writes && some:
-		return errorReply(unknownPrefix + " the command may have been carried out in part: " + string(text(first)))
+		return errorReply(resp.Unknown + " the command may have been carried out in part: " + string(text(first)))
 	case first == nil && size > keyspace.MaxReply:
 		return errorReply(fmt.Sprintf("ERR the reply would be longer than %d MiB: ask for less", keyspace.MaxReply>>20))
 	}

@@ -1,12 +1,6 @@
 package keyspace
 
-import (
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/resp"
-)
-
-// unknownPrefix begins the error reply to a command that may have been carried out.
-const unknownPrefix = "UNKNOWN"
+import "nodedb.internal/services/resp"
 
 func errorReply(text string) []byte {
 	var w resp.Writer
@@ -15,17 +9,7 @@ func errorReply(text string) []byte {
 }
 
 // failure returns the reply to a command that has failed with err.
-func failure(err error) []byte {
-	e := dberr.From(err)
-	prefix := e.Code.Info().RESP
-	switch {
-	case lost(e):
-		prefix = unknownPrefix
-	case prefix == "MOVED": // clients would look for an address in it
-		prefix = "TRYAGAIN"
-	}
-	return errorReply(prefix + " " + e.Message)
-}
+func failure(err error) []byte { return errorReply(resp.Failure(err)) }
 
 // elements returns the replies within an array; none if it is something else.
 func elements(reply []byte) (all [][]byte) {

@@ -54,7 +54,7 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 		if err := a.judge(); err != nil {
 			return nil, err
 		}
-		return a.await(ctx, op)
+		return nil, a.await(ctx, op)
 	case *plan.Feed:
 		return r.feed(ctx, op)
 	}

@@ -27,13 +27,13 @@ func (r *Runner) feed(ctx context.Context, op *plan.Feed) (answer []byte, err er
 	return answer, err
 }
 
-// await answers with one byte once a command that has blocked is worth another try, or with none.
-func (a *access) await(ctx context.Context, op *plan.KeyspaceAwait) ([]byte, error) {
+// await returns once a command that has blocked is worth another try, or op.Wait has passed.
+func (a *access) await(ctx context.Context, op *plan.KeyspaceAwait) error {
 	vshards := []uint16{keyspace.Home}
 	if a.keyspace.Spread {
 		w, err := command.NewWaiting(op.Command)
 		if err != nil || len(w.Keys) == 0 {
-			return nil, keyspace.ErrMalformed
+			return keyspace.ErrMalformed
 		}
 		vshards = vshards[:0]
 		for _, key := range w.Keys {
@@ -43,17 +43,14 @@ func (a *access) await(ctx context.Context, op *plan.KeyspaceAwait) ([]byte, err
 	for attempt := 0; ; attempt++ {
 		parts, err := router.Split(a.snap, op, vshards)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		ready, err := a.awaitAny(ctx, parts, op)
-		switch {
-		case ready:
-			return []byte{1}, nil
-		case err == nil:
-			return nil, nil
+		if ready || err == nil {
+			return nil
 		}
 		if err = a.renew(ctx, err, attempt); err != nil {
-			return nil, err
+			return err
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"nodedb.internal/services/keyspace/script"
+	"nodedb.internal/services/resp"
 )
 
 func init() {
@@ -22,16 +23,24 @@ const maxScriptWrites = 128 << 20
 
 var errScriptWrites = fmt.Sprintf("ERR the script writes more than %d MiB, so it was ended and nothing was done", maxScriptWrites>>20)
 
-func eval(c *Call) {
-	n, ok := c.integer(2)
-	switch {
+// EvalKeys returns how many of the arguments of an EVAL are keys, or the error reply.
+func EvalKeys(args [][]byte) (n int64, refusal string) {
+	switch n, ok := resp.ParseInt(args[2]); {
 	case !ok:
-		return
-	case n > int64(len(c.Args)-3):
-		c.Error("ERR Number of keys can't be greater than number of args")
-		return
+		return 0, errNotInteger
+	case n > int64(len(args)-3):
+		return 0, "ERR Number of keys can't be greater than number of args"
 	case n < 0:
-		c.Error("ERR Number of keys can't be negative")
+		return 0, "ERR Number of keys can't be negative"
+	default:
+		return n, ""
+	}
+}
+
+func eval(c *Call) {
+	n, refusal := EvalKeys(c.Args)
+	if refusal != "" {
+		c.Error(refusal)
 		return
 	}
 	p, err := script.Compile(c.Args[1])

@@ -108,7 +108,8 @@ func (c *conn) watch(ctx context.Context, until time.Time) error {
 	}
 }
 
-// await returns when a command is worth another try. That tells the client if something is wrong.
+// await returns when a command is worth another try, or after awaitTime. The try tells the client if something
+// is wrong: its rights were revoked, or its group is gone.
 func (d *door) await(ctx context.Context, req *rpcclient.KeyspaceRequest) {
 	poll := time.NewTimer(pollTime)
 	defer poll.Stop()

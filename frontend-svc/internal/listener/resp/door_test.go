@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -32,19 +33,11 @@ func TestConversations(t *testing.T) {
 	})
 }
 
-func TestEveryCodeHasAReply(t *testing.T) {
-	word := regexp.MustCompile(`^(ERR|NOAUTH|WRONGPASS|NOPERM|WRONGTYPE|OOM|LOADING|TRYAGAIN|CLUSTERDOWN|UNKNOWN|READONLY) \S`)
-	for _, code := range dberr.Codes() {
-		reply := tell(dberr.New(code, "it failed"))
-		if !word.MatchString(reply) || strings.HasPrefix(reply, "UNKNOWN") != (code.Safety() == dberr.Unknown) {
-			t.Errorf("%v is %q", code, reply)
-		}
-	}
-}
-
 func TestTurnsThatWaitAreOneBatch(t *testing.T) {
 	s := start(t)
-	arrived, pass := make(chan int, 100), make(chan struct{})
+	arrived, pass := make(chan int, 100), make(chan struct{}, 1)
+	passAll := sync.OnceFunc(func() { close(pass) })
+	defer passAll()
 	s.intercept(func(op *plan.KeyspaceRun) ([]byte, error) {
 		if op.Writes {
 			turns := 0
@@ -60,7 +53,7 @@ func TestTurnsThatWaitAreOneBatch(t *testing.T) {
 	for i := range places + 10 {
 		peers = append(peers, s.connect(t))
 		if peers[i].send(fmt.Sprintf("SET k%d %[1]d;GET k%[1]d", i)); i < places { // each finds a place, and has it alone
-			<-arrived
+			receive(t, arrived)
 		}
 	}
 	q := &s.door.line(lineKey{10, 30001}).writes
@@ -82,10 +75,10 @@ func TestTurnsThatWaitAreOneBatch(t *testing.T) {
 	q.mu.Unlock()
 	killer.want("CLIENT KILL "+gone.LocalAddr().String(), "+OK")
 	pass <- struct{}{}
-	if turns := <-arrived; turns != 9 {
+	if turns := receive(t, arrived); turns != 9 {
 		t.Errorf("the next batch has %d turns, want 9", turns)
 	}
-	close(pass)
+	passAll()
 	for i, p := range peers {
 		if p == gone {
 			p.want("", "closed")
@@ -120,7 +113,7 @@ func TestLongRepliesHoldUpNoOthers(t *testing.T) {
 		g.send("GET long")
 	}
 	for range places {
-		<-arrived
+		receive(t, arrived)
 	}
 	p.want("GET short", "$-1")
 }

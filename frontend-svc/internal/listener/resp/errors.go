@@ -2,10 +2,10 @@ package resp
 
 import (
 	"errors"
-	"strings"
 
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/resp"
 )
 
 // Redis's words.
@@ -16,23 +16,15 @@ const (
 	errMaxClients = "ERR max number of clients reached"
 )
 
-// tell returns the error reply for err. It is never MOVED, which listener.Tell has replaced.
+// tell returns the error reply for err, in Redis's words where it has some.
 func tell(err error) string {
-	t := listener.Tell(err)
 	switch {
-	case t.Code == dberr.InvalidPassword:
+	case dberr.CodeOf(err) == dberr.InvalidPassword:
 		return errWrongPass
 	case err == error(listener.ErrTooMany):
 		return errMaxClients
-	case t.Safety == dberr.Unknown: // no client sends that again by itself
-		t.RESP = "UNKNOWN"
-	case t.RESP == "OK":
-		t.RESP = "ERR"
 	}
-	if t.Hint == "" || t.Code == dberr.ProtocolViolation {
-		return t.RESP + " " + t.Message
-	}
-	return t.RESP + " " + strings.TrimSuffix(t.Message, ".") + ". " + t.Hint
+	return resp.Failure(err)
 }
 
 // failure counts an error that the client is sent, and returns its reply.

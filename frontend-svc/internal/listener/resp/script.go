@@ -8,7 +8,6 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/keyspace/command"
 	"nodedb.internal/services/keyspace/script"
-	"nodedb.internal/services/resp"
 )
 
 const (
@@ -106,14 +105,8 @@ func (c *conn) translate(o *own, spec *command.Spec, args [][]byte) (_ *command.
 
 // noScript returns the reply to an EVALSHA whose script is not known. What EVAL would refuse comes first.
 func noScript(args [][]byte) string {
-	switch keys, ok := resp.ParseInt(args[2]); {
-	case len(args[1]) != 2*sha1.Size:
-	case !ok:
-		return errNotInteger
-	case keys > int64(len(args)-3):
-		return "ERR Number of keys can't be greater than number of args"
-	case keys < 0:
-		return "ERR Number of keys can't be negative"
+	if _, refusal := command.EvalKeys(args); refusal != "" && len(args[1]) == 2*sha1.Size {
+		return refusal
 	}
 	return "NOSCRIPT No matching script. Please use EVAL."
 }
