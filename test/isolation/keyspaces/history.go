@@ -82,8 +82,17 @@ func (h *History) client(w *work, seed uint64) *client {
 
 // each calls f for every workload, with a client that tries again what was not done.
 func (h *History) each(f func(workload, *client) error) error {
-	var all []error
+	// Messages come first: subscribers give up after a minute of silence, and other checks may take longer.
+	var first, others []*work
 	for _, w := range h.works {
+		if _, is := w.workload.(*messages); is {
+			first = append(first, w)
+		} else {
+			others = append(others, w)
+		}
+	}
+	var all []error
+	for _, w := range slices.Concat(first, others) {
 		c := h.client(w, 0)
 		c.insists = true
 		if err := f(w.workload, c); err != nil {
