@@ -12,12 +12,14 @@ import (
 type Writer struct {
 	Buf []byte
 	V3  bool
-	// Limit, unless 0, is the length of Buf from which on strings are left out.
+	// Limit, unless 0, is the length of Buf from which on strings are left out. It is -1 once one was.
 	Limit int
+	// Left counts the bytes of those.
+	Left int
 }
 
 // Full tells that Limit was reached: what was written is not whole.
-func (w *Writer) Full() bool { return w.Limit > 0 && len(w.Buf) >= w.Limit }
+func (w *Writer) Full() bool { return w.Limit != 0 && len(w.Buf) >= w.Limit }
 
 // OK writes the status that most commands answer with.
 func (w *Writer) OK() { w.Buf = append(w.Buf, "+OK\r\n"...) }
@@ -75,9 +77,11 @@ func (w *Writer) Bool(b bool) {
 }
 
 func bulk[S string | []byte](w *Writer, s S) {
-	if !w.Full() {
-		w.Buf = append(append(appendHead(w.Buf, '$', int64(len(s))), s...), '\r', '\n')
+	if w.Limit != 0 && len(w.Buf)+len(s) >= w.Limit {
+		w.Limit, w.Left = -1, w.Left+len(s)+16
+		return
 	}
+	w.Buf = append(append(appendHead(w.Buf, '$', int64(len(s))), s...), '\r', '\n')
 }
 
 // Bulk writes a string of any bytes.

@@ -25,6 +25,8 @@ type Call struct {
 	// Args begin with the name. They are good until the command ends, and must not be changed.
 	Args [][]byte
 
+	// Brief, unless 0, is the length of a reply at which a unit ends with ErrNotBrief.
+	Brief int
 	// Took tells that a command has removed what it replied with.
 	Took bool
 	// Of a command that has blocked: see keyspace.Outcome.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -18,14 +19,18 @@ func (u Undone) Error() string { return string(u) }
 // What it has done stands.
 var ErrBlocked = errors.New("the command waits for a key")
 
+// ErrNotBrief is the error of a unit whose reply is longer than Call.Brief. All that it did is to be undone.
+var ErrNotBrief = errors.New("the reply is long")
+
 var errLongReply = Undone(fmt.Sprintf("ERR the reply would be longer than %d MiB, so nothing was done: ask for less", keyspace.MaxReply>>20))
 
 // Unit carries out the first unit of a turn, appends its reply to c.Buf, and returns how many bytes of
-// the turn's commands it has. With an error there is no reply: that is ErrBlocked, Undone, DB.Err, or
-// keyspace.ErrMalformed.
+// the turn's commands it has. With an error there is no reply: that is ErrBlocked, ErrNotBrief, Undone,
+// DB.Err, or keyspace.ErrMalformed.
 func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
 	before := len(c.Buf)
-	c.V3, c.Limit, c.atOnce, c.stopped = t.Flags&keyspace.V3 != 0, before+keyspace.MaxReply, false, nil
+	c.V3, c.atOnce, c.stopped = t.Flags&keyspace.V3 != 0, false, nil
+	c.Limit, c.Left = before+cmp.Or(c.Brief, keyspace.MaxReply), 0
 	if c.pace = (pace{}); t.Flags&keyspace.Atomic != 0 {
 		n, err = len(t.Commands), c.atomic(t.Commands)
 	} else if rest, e := c.next(t.Commands); e != nil {
@@ -39,12 +44,14 @@ func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
 		err = c.DB.Err()
 	case c.stopped != nil:
 		err = c.stopped
+	case c.Full() && c.Brief > 0 && c.Left < 2*keyspace.MaxReply:
+		err = ErrNotBrief
 	case c.Full():
 		err = errLongReply
 	default:
 		return n, nil
 	}
-	c.Buf = c.Buf[:before]
+	c.Buf, c.Limit = c.Buf[:before], 0
 	return n, err
 }
 

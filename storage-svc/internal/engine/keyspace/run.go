@@ -27,25 +27,49 @@ const (
 // Run carries out a batch, and returns its answer.
 func (st *Store) Run(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceRun, propose Propose) ([]byte, error) {
 	b := batch{op: op}
+	defer func() {
+		if b.long {
+			<-st.long
+		}
+	}()
 	for {
 		err := st.step(ctx, c, propose, b.run)
 		if err == nil {
 			return b.answer, nil
 		}
-		switch e := err.(type) {
-		case *cut:
-			b.cut, err = e, nil
-		case notYet:
-			b.patient, err = true, e.await(ctx)
-		default:
-			if err == errUndecided || err == errLocks { // of a transaction that is about to end, perhaps
-				b.asked, err = true, st.host.AwaitPrepared(ctx, c.ID)
-			}
-		}
-		if err != nil {
+		if err := b.await(ctx, st, c, err); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// await readies another step after one that has failed, unless that is the batch's error.
+func (b *batch) await(ctx context.Context, st *Store, c *catalog.Collection, err error) error {
+	switch e := err.(type) {
+	case *cut:
+		b.cut = e
+		return nil
+	case notYet:
+		b.patient = true
+		return e.await(ctx)
+	}
+	switch err {
+	case errUndecided, errLocks: // of a transaction that is about to end, perhaps
+		b.asked = true
+		return st.host.AwaitPrepared(ctx, c.ID)
+	case command.ErrNotBrief:
+		select {
+		case st.long <- struct{}{}:
+			b.long, b.room = true, make([]byte, min(b.expected, keyspace.MaxReply))
+			for i := 0; i < len(b.room); i += 4 << 10 { // fresh memory is slow, and others need not wait for it
+				b.room[i] = 0
+			}
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return err
 }
 
 // batch is a plan.KeyspaceRun under way.
@@ -54,8 +78,11 @@ type batch struct {
 	answer []byte
 	cut    *cut
 	began  int64 // its step, by the shard's clock
-	// Of one that is Alone: it has waited for a load, and for transactions.
-	patient, asked bool
+	// room is for a long reply, of which so many bytes are expected.
+	room     []byte
+	expected int
+	// Of one that is Alone: it has waited for a load, for transactions, and for Store.long, which it has.
+	patient, asked, long bool
 }
 
 // cut is a unit that has failed when it had changed something. The whole step is undone then, and taken
@@ -76,7 +103,9 @@ func (b *batch) run(t *table) error {
 		ratio = &st.ratios[1]
 	}
 	c.DB, c.Rights, c.Took, c.Buf = t, b.op.Rights, false, make([]byte, 0, min(int(*ratio*float64(len(b.op.Batch))), 64<<10)+32)
-	c.Spread = t.desc.Spread
+	if c.Spread, c.Brief = t.desc.Spread, batchReplies; b.long {
+		c.Brief, c.Buf = 0, b.room[:0]
+	}
 	defer c.Release()
 	for i, rest := 0, b.op.Batch; len(rest) > 0; i++ {
 		var turn keyspace.Turn
@@ -139,14 +168,14 @@ func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, e
 func (b *batch) stop(c *command.Call, o *keyspace.Outcome, n int, err error) error {
 	var undone command.Undone
 	_, waits := err.(notYet)
-	switch waits = waits || err == errUndecided; {
+	switch waits = waits || err == errUndecided || err == command.ErrNotBrief; {
 	case err == command.ErrBlocked:
 		o.Stop, o.Retry, o.Timeout = keyspace.Blocked, c.Retry, c.Timeout
 	case errors.As(err, &undone):
 		c.Error(string(undone))
 		o.Done += n
 	case b.op.Alone && (waits || err == errLocks && !b.asked):
-		b.cut = nil
+		b.cut, b.expected = nil, batchReplies+c.Left
 		return err
 	case waits:
 		o.Stop = keyspace.Alone

@@ -78,7 +78,9 @@ type Store struct {
 	tasks  sync.WaitGroup
 	hub    hub
 	loads  chan struct{} // has those of table.loadAside that are under way
-	wake   chan struct{} // see Tend
+	// long has the unit that may have a long reply: such wait for each other, and all others for one of them.
+	long chan struct{}
+	wake chan struct{} // see Tend
 	// applied is the version up to which changes are applied.
 	applied atomic.Int64
 
@@ -122,7 +124,8 @@ type stepping struct {
 // NewStore returns the store of a run, which ends with ctx. Tend must follow.
 func NewStore(ctx context.Context, shard uint32, home bool, host Host, memory *Memory) *Store {
 	st := &Store{
-		shard: shard, host: host, memory: memory, ctx: ctx, wake: make(chan struct{}, 1), loads: make(chan struct{}, loadsAside),
+		shard: shard, host: host, memory: memory, ctx: ctx, wake: make(chan struct{}, 1),
+		long: make(chan struct{}, 1), loads: make(chan struct{}, loadsAside),
 		tables: map[catalog.ID]*table{}, version: rand.Int64N(1 << 62),
 	}
 	st.hub.init(home)

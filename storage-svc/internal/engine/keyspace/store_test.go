@@ -213,3 +213,22 @@ func TestABatchEndsWhenItHasTakenLongOrLoadedMuch(t *testing.T) {
 		t.Errorf("got %+v, want one slow command to be the batch's last", o)
 	}
 }
+
+func TestLongRepliesAreMadeOneByOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newStage(t, 1<<30)
+		h.do("setrange a %d x", batchReplies)
+		if o := h.run(false, turn(0, "getdel a"), turn(0, "set b 1")); o[0].Stop != keyspace.Alone || o[0].Done != 0 {
+			t.Errorf("got stop %d, want a long reply to leave the batch", o[0].Stop)
+		}
+		h.store.long <- struct{}{}
+		length := make(chan int, 1)
+		go func() { length <- len(h.do("getdel a")) }()
+		synctest.Wait()
+		h.expect("exists a", ":1")
+		if <-h.store.long; <-length < batchReplies {
+			t.Error("the reply is not whole")
+		}
+		h.expect("exists a", ":0")
+	})
+}
