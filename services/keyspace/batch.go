@@ -138,6 +138,21 @@ func (o Outcome) Close(dst []byte, at int) []byte {
 	return dst
 }
 
+// Regather is how long a shared batch that writes looks for a gateway or a leader. Then it is PutOff, so that
+// its door can leave out the clients that have gone meanwhile.
+const Regather = time.Second
+
+// PutOff returns the answer to a batch that was not begun, and is to be sent again.
+func PutOff(batch []byte) (answer []byte, err error) {
+	for len(batch) > 0 {
+		if _, batch, err = NextTurn(batch); err != nil {
+			return nil, err
+		}
+		answer = Outcome{Stop: Again}.Append(answer)
+	}
+	return answer, nil
+}
+
 // NextOutcome takes the first outcome off an answer.
 func NextOutcome(b []byte) (o Outcome, rest []byte, err error) {
 	if len(b) < OutcomeHead || Stop(b[0]) > Locks || int64(binary.BigEndian.Uint32(b[5:])) > int64(len(b)-OutcomeHead) {

@@ -76,6 +76,10 @@ type Feed struct {
 	// Taken counts the bytes of messages that the frontend has got so far.
 	Taken uint64
 	Wait  time.Duration
+	// Number counts the FeedSubscribes of a feed, from 1: one that comes late does nothing.
+	Number uint64
+	// Age is how long ago messages were lost.
+	Age time.Duration
 }
 
 // FeedVerb says what is asked of a feed. Never renumber.
@@ -90,8 +94,11 @@ const (
 	FeedTake
 	// FeedClose ends it.
 	FeedClose
-	// FeedPublish gives the keyspace.Messages in Data to all feeds that want them; it has no ID.
+	// FeedPublish gives the keyspace.Messages in Data to all feeds that want them; it has no ID. The key
+	// of its request, if that has one, is remembered before.
 	FeedPublish
+	// FeedMissed ends all feeds that have the Age, or more; it has no ID.
+	FeedMissed
 )
 
 func (*KeyspaceRun) Kind() Kind   { return KindKeyspaceRun }

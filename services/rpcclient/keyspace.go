@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/binary"
 	"math/rand/v2"
+	"time"
 
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/wire"
 )
@@ -34,11 +36,18 @@ func (s *Server) keyspace(ctx context.Context, body []byte, part func([]byte) er
 		return nil, err
 	}
 	answer, err := s.Gateway.Keyspace(ctx, req)
+	if err != nil {
+		return nil, err
+	}
 	for ; err == nil && len(answer) > wire.AnswerPiece; answer = answer[wire.AnswerPiece:] {
 		if part == nil {
-			return nil, dberr.New(dberr.ProtocolViolation, "nobody takes the answer")
+			err = dberr.New(dberr.ProtocolViolation, "nobody takes the answer")
+		} else {
+			err = part(answer[:wire.AnswerPiece])
 		}
-		err = part(answer[:wire.AnswerPiece])
+	}
+	if err != nil && req.Op.About().Class == plan.Writes { // err itself may say that nothing was done
+		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the answer broke off")
 	}
 	return answer, err
 }
@@ -54,13 +63,22 @@ func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer [
 	}
 	var anybody Session
 	binary.BigEndian.PutUint64(anybody.ID[:], rand.Uint64())
-	err = g.call(ctx, &anybody, func(ctx context.Context, gw Gateway, a *attempt) error {
+	run, _ := req.Op.(*plan.KeyspaceRun)
+	began, shared, putOff := time.Now(), keyed && run != nil && !run.Alone, false
+	more := func() bool {
+		putOff = shared && !r.Idempotency.Tried() && time.Since(began) > keyspace.Regather
+		return !putOff && time.Since(began) < gatewaySearch
+	}
+	err = g.search(ctx, &anybody, more, func(ctx context.Context, gw Gateway, a *attempt) error {
 		a.repeat = true
 		if answer, err = gw.Keyspace(ctx, &r); keyed && dberr.CodeOf(err) == dberr.ConnectionFailure {
 			r.Idempotency = r.Idempotency.Try()
 		}
 		return a.settle(nil, err)
 	})
+	if putOff {
+		answer, err = keyspace.PutOff(run.Batch)
+	}
 	if err != nil && keyed && (r.Idempotency.Tried() || ctx.Err() != nil) {
 		err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "nobody says what became of the command")
 	}

@@ -93,13 +93,16 @@ var keyspaceOps = map[plan.Kind]opForm{
 		return op, r.end()
 	}),
 	plan.KindFeed: in(func(op *plan.Feed) feedForm {
-		return feedForm{uint8(op.Verb), op.ID, op.Data, op.Taken, int64(op.Wait)}
+		return feedForm{uint8(op.Verb), op.ID, op.Data, op.Taken, int64(op.Wait), op.Number, int64(op.Age)}
 	},
 		func(w *feedForm) (*plan.Feed, error) {
-			if plan.FeedVerb(w.Verb) > plan.FeedPublish {
+			if plan.FeedVerb(w.Verb) > plan.FeedMissed {
 				return nil, malformed("a feed is asked for %d", w.Verb)
 			}
-			return &plan.Feed{Verb: plan.FeedVerb(w.Verb), ID: w.ID, Data: w.Data, Taken: w.Taken, Wait: time.Duration(w.Wait)}, checkWait(w.Wait)
+			return &plan.Feed{
+				Verb: plan.FeedVerb(w.Verb), ID: w.ID, Data: w.Data, Taken: w.Taken, Wait: time.Duration(w.Wait),
+				Number: w.Number, Age: time.Duration(w.Age),
+			}, checkWait(w.Wait)
 		}),
 }
 
@@ -123,11 +126,13 @@ type awaitForm struct {
 }
 
 type feedForm struct {
-	Verb  uint8
-	ID    uint64
-	Data  []byte
-	Taken uint64
-	Wait  int64
+	Verb   uint8
+	ID     uint64
+	Data   []byte
+	Taken  uint64
+	Wait   int64
+	Number uint64
+	Age    int64
 }
 
 // itemsForm is the form of the operations of transactions.
