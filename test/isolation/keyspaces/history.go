@@ -72,6 +72,7 @@ func New(password string, addrs ...string) (*History, error) {
 		{name: "bank", space: spread, workload: &bank{}},
 		{name: "objects", space: plain, workload: &objects{}},
 		{name: "messages", space: plain, workload: &messages{}},
+		{name: "spread messages", space: spread, workload: &messages{}},
 	}}
 	return h, h.each(workload.setup)
 }

@@ -22,10 +22,11 @@ type messages struct {
 
 // subscription is the life of one connection.
 type subscription struct {
-	after int64 // messages with higher numbers were sent when it had been confirmed
-	heard []int64
-	deaf  bool // it stayed open, and heard nothing more
-	ended chan struct{}
+	after   int64 // messages with higher numbers were sent when it had been confirmed
+	heard   []int64
+	relayed bool // messages come by other shards, and may be late or lost
+	deaf    bool // it stayed open, and heard nothing more
+	ended   chan struct{}
 }
 
 // judge tells whether messages were heard once and in order, with none missing before the last.
@@ -40,12 +41,12 @@ func (s *subscription) judge(published []outcome) error {
 			return fmt.Errorf("message %d was heard, though it was refused", n)
 		case heard[n]:
 			return fmt.Errorf("message %d was heard twice", n)
-		case n < latest && published[n-1] == done:
+		case n < latest && published[n-1] == done && !s.relayed:
 			return fmt.Errorf("message %d was heard after %d", n, latest)
 		}
 		heard[n], latest = true, max(latest, n)
 	}
-	for n := s.after + 1; n < latest; n++ {
+	for n := s.after + 1; n < latest && !s.relayed; n++ {
 		if published[n-1] == done && !heard[n] {
 			return fmt.Errorf("message %d was missed by who heard %d, and had subscribed before %d", n, latest, s.after+1)
 		}
@@ -60,18 +61,23 @@ func (m *messages) clients() []piece {
 }
 
 func (m *messages) publish(c *client) error {
-	err := c.do("PUBLISH", "numbers", m.begun.Add(1)).err
+	var err error
+	if publish := command("PUBLISH", c.space, m.begun.Add(1)); c.space == spread { // from any shard
+		err = c.exec(command("INCR", fmt.Sprint("published:", c.rng.IntN(8))), publish).err
+	} else {
+		err = c.send(publish).err
+	}
 	m.published = append(m.published, outcomeOf(err))
 	return err
 }
 
 // subscribe listens until it is cut off. When the work ends its connection goes on, for check.
 func (m *messages) subscribe(ctx context.Context, c *client) error {
-	if err := c.do("SUBSCRIBE", "numbers").err; err != nil {
+	if err := c.do("SUBSCRIBE", c.space).err; err != nil {
 		c.close()
 		return err
 	}
-	s, conn := &subscription{after: m.begun.Load(), ended: make(chan struct{})}, c.conn
+	s, conn := &subscription{after: m.begun.Load(), relayed: c.space == spread, ended: make(chan struct{})}, c.conn
 	c.conn = nil
 	m.mu.Lock()
 	m.subs = append(m.subs, s)
