@@ -7,8 +7,8 @@ import (
 )
 
 // KeyspaceRun carries out a batch of commands (see package keyspace) outside of transactions, in one
-// entry. Its answer is what the batches that it returns have, a bytea each, and then the reply's Data.
-// What is remembered of it is one such row, or none if the answer is long.
+// entry. Its answer is the reply's Data.
+// What is remembered of it is a row of one bytea, or none if the answer is long.
 type KeyspaceRun struct {
 	Table Table
 	Batch []byte

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
@@ -35,15 +36,26 @@ func (s storageClient) Execute(ctx context.Context, req *wire.ExecuteRequest, si
 		}
 		return sink(batch)
 	}
-	b, err := s.conn.Call(ctx, executeMethod(req), req.Append(nil), take)
-	if err != nil {
+	var ahead pieces
+	m := executeMethod(req)
+	if m == wire.StorageKeyspace { // which has no rows
+		take = ahead.take
+	}
+	b, err := s.conn.Call(ctx, m, req.Append(nil), take)
+	if err != nil && ahead != nil {
+		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the answer of shard %d broke off", req.Shard)
+	} else if err != nil {
 		return nil, err
 	}
 	b, refused, err := takeTail(b, take)
 	if err = cmp.Or(err, refused); err != nil {
 		return nil, err
 	}
-	return wire.DecodeExecuteReply(b)
+	reply, err := wire.DecodeExecuteReply(b)
+	if err == nil && ahead != nil {
+		reply.Data = ahead.join(reply.Data)
+	}
+	return reply, err
 }
 
 func (s storageClient) Shard(ctx context.Context, req *wire.ShardRequest) (*wire.ShardStatus, error) {

@@ -1,6 +1,7 @@
 package rpcclient
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"math/rand/v2"
@@ -15,18 +16,41 @@ import (
 // KeyspaceRequest is what Gateway.Keyspace is asked.
 type KeyspaceRequest = wire.KeyspaceRequest
 
-func (g gatewayClient) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer []byte, err error) {
-	last, err := g.conn.Call(ctx, wire.GatewayKeyspace, req.Append(nil), func(piece []byte) error {
-		answer = append(answer, piece...)
-		return nil
-	})
+func (g gatewayClient) Keyspace(ctx context.Context, req *KeyspaceRequest) ([]byte, error) {
+	var ahead pieces
+	last, err := g.conn.Call(ctx, wire.GatewayKeyspace, req.Append(nil), ahead.take)
 	if err != nil {
 		return nil, err
 	}
-	return append(answer, last...), nil
+	return ahead.join(last), nil
 }
 
-// keyspace answers with bytes as they are: what one frame does not take goes ahead in parts.
+// pieces are the parts of an answer that is bytes.
+type pieces [][]byte
+
+func (p *pieces) take(piece []byte) error {
+	*p = append(*p, bytes.Clone(piece))
+	return nil
+}
+
+func (p pieces) join(last []byte) []byte { return bytes.Join(append(p, last), nil) }
+
+// sendAhead sends as parts what one frame does not take of the answer to op, and returns the rest.
+func sendAhead(op plan.Op, answer []byte, part func([]byte) error) (rest []byte, err error) {
+	for ; err == nil && len(answer) > wire.AnswerPiece; answer = answer[wire.AnswerPiece:] {
+		if part == nil {
+			err = dberr.New(dberr.ProtocolViolation, "nobody takes the answer")
+		} else {
+			err = part(answer[:wire.AnswerPiece])
+		}
+	}
+	if err != nil && op.About().Class == plan.Writes { // err itself may say that nothing was done
+		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the answer broke off")
+	}
+	return answer, err
+}
+
+// keyspace answers with bytes as they are.
 func (s *Server) keyspace(ctx context.Context, body []byte, part func([]byte) error) ([]byte, error) {
 	if s.Gateway == nil {
 		return nil, notHere("gateway")
@@ -39,17 +63,7 @@ func (s *Server) keyspace(ctx context.Context, body []byte, part func([]byte) er
 	if err != nil {
 		return nil, err
 	}
-	for ; err == nil && len(answer) > wire.AnswerPiece; answer = answer[wire.AnswerPiece:] {
-		if part == nil {
-			err = dberr.New(dberr.ProtocolViolation, "nobody takes the answer")
-		} else {
-			err = part(answer[:wire.AnswerPiece])
-		}
-	}
-	if err != nil && req.Op.About().Class == plan.Writes { // err itself may say that nothing was done
-		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the answer broke off")
-	}
-	return answer, err
+	return sendAhead(req.Op, answer, part)
 }
 
 // Keyspace asks any gateway, and another one if that goes away. A batch that writes gets a key, by which

@@ -78,6 +78,11 @@ func (s *Server) storage(ctx context.Context, m wire.Method, body []byte, part f
 	if err != nil {
 		return nil, err
 	}
+	if len(reply.Data) > wire.AnswerPiece {
+		if reply.Data, err = sendAhead(req.Op, reply.Data, part); err != nil {
+			return nil, err
+		}
+	}
 	return t.answer(reply.Append(nil)), nil
 }
 

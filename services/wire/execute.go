@@ -96,7 +96,7 @@ type ExecuteReply struct {
 	Term uint64
 	// VShards that a write statement of a transaction was the first to touch.
 	VShards []uint16
-	// Data is the end of an answer that is bytes, at most AnswerPiece: see plan.KeyspaceRun.
+	// Data is an answer that is bytes. In a message it has at most AnswerPiece; the rest goes ahead in parts.
 	Data []byte
 }
 

@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/wire"
 )
 
-// pieces takes the part of an answer that comes as rows.
+// pieces takes an answer that was remembered, which comes as rows.
 type pieces struct{ bytes []byte }
 
 func (p *pieces) take(b *value.Batch) error {
@@ -23,17 +23,11 @@ func (p *pieces) take(b *value.Batch) error {
 
 // exchange sends an operation whose answer is bytes, and returns them with the reply's Affected.
 func (r *Runner) exchange(ctx context.Context, p *router.Part, req *wire.ExecuteRequest) ([]byte, int64, error) {
-	var ahead pieces
-	reply, err := r.txns.Router().Send(ctx, p, req, ahead.take)
-	switch {
-	case err != nil && ahead.bytes != nil:
-		return nil, 0, dberr.Wrap(err, dberr.ConnectionFailure, "the answer of shard %d broke off", p.Shard.ID)
-	case err != nil:
+	reply, err := r.txns.Router().Send(ctx, p, req, nil)
+	if err != nil {
 		return nil, 0, err
-	case ahead.bytes == nil:
-		return reply.Data, reply.Affected, nil
 	}
-	return append(ahead.bytes, reply.Data...), reply.Affected, nil
+	return reply.Data, reply.Affected, nil
 }
 
 func lost(err error) bool { return err != nil && dberr.CodeOf(err).Safety() == dberr.Unknown }

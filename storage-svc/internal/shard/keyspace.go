@@ -220,7 +220,7 @@ func (ks *keyspaces) execute(ctx context.Context, req *wire.ExecuteRequest, sink
 		if err = r.stands(ctx, err); publishes {
 			r.store.Deliver()
 		}
-		return r.answer(answer, err, sink)
+		return r.answer(answer, err)
 	case *plan.KeyspaceAwait:
 		return r.await(ctx, op)
 	case *plan.Feed:
@@ -228,9 +228,9 @@ func (ks *keyspaces) execute(ctx context.Context, req *wire.ExecuteRequest, sink
 		defer ks.s.metrics.Parked.Add(-1)
 		messages, err := r.store.Feed(ctx, op)
 		if err == nil && (len(messages) > 0 || op.Verb == plan.FeedPublish) {
-			return r.answer(messages, nil, sink)
+			return r.answer(messages, nil)
 		}
-		return r.answer(nil, r.stands(ctx, err), sink)
+		return r.answer(nil, r.stands(ctx, err))
 	case *plan.KeyspaceGet:
 		return r.get(ctx, op, sink)
 	case *plan.KeyspaceScan:
@@ -253,18 +253,10 @@ func (ks *keyspaces) execute(ctx context.Context, req *wire.ExecuteRequest, sink
 	return ks.s.write(ctx, req, sink)
 }
 
-// answer returns bytes; what a reply does not take goes ahead of it.
-func (r *keyRequest) answer(data []byte, err error, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+// answer returns bytes, unless there is an error.
+func (r *keyRequest) answer(data []byte, err error) (*wire.ExecuteReply, error) {
 	if err != nil {
 		return nil, err
-	}
-	for ; len(data) > wire.AnswerPiece && sink != nil; data = data[wire.AnswerPiece:] {
-		if err := sink(bytesRow(data[:wire.AnswerPiece])); err != nil {
-			if r.keyed {
-				err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "the commands were carried out, but their answer is lost")
-			}
-			return nil, err
-		}
 	}
 	reply := r.s.reply()
 	reply.Data = data
@@ -311,7 +303,7 @@ func (r *keyRequest) get(ctx context.Context, op *plan.KeyspaceGet, sink func(*v
 		return nil, err
 	}
 	batches, err := r.store.Get(ctx, r.desc, op.Keys, own, r.propose)
-	return r.answer(nil, r.rows(ctx, batches, err, sink), nil)
+	return r.answer(nil, r.rows(ctx, batches, err, sink))
 }
 
 func (r *keyRequest) scan(ctx context.Context, op *plan.KeyspaceScan, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
@@ -326,7 +318,7 @@ func (r *keyRequest) scan(ctx context.Context, op *plan.KeyspaceScan, sink func(
 			err = ctx.Err()
 		}
 	}
-	return r.answer(nil, err, nil)
+	return r.answer(nil, err)
 }
 
 // lend is a statement that locks keys, and then reads them. Where that fails it is taken back.
