@@ -44,7 +44,7 @@ var (
 	errTooLarge = command.Undone(fmt.Sprintf("ERR the keys are locked or lie in several shards, and have more than %d MiB, so nothing "+
 		"was done: give keys that are used together the same {tag}", keyspace.MaxValue>>20))
 	errSweeps = dberr.New(dberr.FeatureNotSupported, "a transaction knows only the keys that it has locked")
-	errRow = dberr.New(dberr.ProtocolViolation, "malformed message: a key that was lent")
+	errRow    = dberr.New(dberr.ProtocolViolation, "malformed message: a key that was lent")
 )
 
 func newLoan(ctx context.Context, a *access) *loan {

@@ -55,6 +55,11 @@ func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
 	return n, err
 }
 
+// Quick tells that the last unit was one command on one string.
+func (c *Call) Quick() bool {
+	return !c.atOnce && c.spec != nil && c.spec.Group == "string" && len(c.keys) == 1
+}
+
 // Release lets go of the commands, their replies and the DB.
 func (c *Call) Release() {
 	if cap(c.args) > 1024 || cap(c.keys) > 1024 || cap(c.Retry) > 1024 {

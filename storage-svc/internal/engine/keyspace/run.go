@@ -18,6 +18,8 @@ const (
 	batchVolume  = 16 << 20
 	// batchMillis is after how long it begins no further unit.
 	batchMillis = 20
+	// quickUnits is how many that take no time share a look at the clock, which costs a tenth of a GET.
+	quickUnits = 32
 
 	// An answer is remembered up to a length, which is greater if it has elements that are nowhere else.
 	rememberedBytes = 16 << 10
@@ -78,6 +80,7 @@ type batch struct {
 	answer []byte
 	cut    *cut
 	began  int64 // its step, by the shard's clock
+	units  int
 	// room is for a long reply, of which so many bytes are expected.
 	room     []byte
 	expected int
@@ -134,8 +137,10 @@ func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, e
 	c, commands := &st.call, turn.Commands
 	for begin, fetched := len(c.Buf), 0; o.Stop == keyspace.Finished && o.Done < len(commands); {
 		var n int
-		st.now = st.host.Now()
-		b.began = cmp.Or(b.began, st.now)
+		if b.units++; b.began == 0 || !c.Quick() || b.units%quickUnits == 0 {
+			st.now = st.host.Now()
+			b.began = cmp.Or(b.began, st.now)
+		}
 		switch {
 		case b.cut != nil && i == b.cut.turn && o.Done == b.cut.at:
 			n, err = b.cut.length, b.cut.err
