@@ -122,6 +122,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	// Transactions are renewed until the last client is gone.
 	env.Go(lifecycle.RegistryWarmup, "transactions", coordinator.Run, process.StopIn(lifecycle.DrainingControlPlane))
 	env.Go(lifecycle.RegistryWarmup, "locks", held.Run, process.StopIn(lifecycle.DrainingControlPlane))
+	env.Go(lifecycle.RegistryWarmup, "lost messages", server.Warn, process.StopIn(lifecycle.DrainingControlPlane))
 	if members := env.Liveness(); members != nil {
 		env.Go(lifecycle.RegistryWarmup, "routes", func(ctx context.Context) error {
 			return coordinator.Router().Follow(ctx, &members.Tracker)

@@ -205,6 +205,9 @@ func (s *Session) Reports() []Report { return s.settings.takeReports() }
 // Setting returns a setting of the session.
 func (s *Session) Setting(name string) string { return s.settings.get(name) }
 
+// ReadOnly tells that default_transaction_read_only is on.
+func (s *Session) ReadOnly() bool { return s.settings.readOnly }
+
 // IdleTimeout returns how long the client may be silent now, and the error that
 // it gets afterwards; 0 is for ever.
 func (s *Session) IdleTimeout() (time.Duration, *dberr.Error) {

@@ -74,6 +74,7 @@ type settings struct {
 	idleInTransaction time.Duration
 	idleSession       time.Duration
 	minMessages       int
+	readOnly          bool
 }
 
 // unchanged are settings as they begin. A request by HTTP is a session: it makes none of this.
@@ -155,6 +156,7 @@ func (t *settings) derive() {
 	t.statementTimeout = duration(t.get("statement_timeout"))
 	t.idleInTransaction = duration(t.get("idle_in_transaction_session_timeout"))
 	t.idleSession = duration(t.get("idle_session_timeout"))
+	t.readOnly = t.get("default_transaction_read_only") == "on"
 	t.minMessages = severityRank(t.get("client_min_messages"))
 }
 

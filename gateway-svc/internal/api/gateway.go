@@ -113,7 +113,7 @@ func New(cfg Config, deps Deps) *Gateway {
 	}
 	g := &Gateway{cfg: cfg, deps: deps, log: deps.Logger}
 	g.open.init(cfg.OpenSessions)
-	g.keyspaces = keyspace.New(deps.Coordinator, deps.Catalog, deps.Registries)
+	g.keyspaces = keyspace.New(deps.Coordinator, deps.Catalog, deps.Registries, deps.Memory)
 	g.visitors.init()
 	return g
 }

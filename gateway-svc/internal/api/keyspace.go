@@ -39,6 +39,9 @@ func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) 
 	return answer, nil
 }
 
+// Warn has the subscribers cut off whose messages were lost here, until ctx ends.
+func (g *Gateway) Warn(ctx context.Context) error { return g.keyspaces.Run(ctx) }
+
 // polls tells which operations wait at a shard until there is something for them.
 func polls(op plan.Op) bool {
 	f, ok := op.(*plan.Feed)

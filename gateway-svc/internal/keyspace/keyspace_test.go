@@ -9,9 +9,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/exec"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/keyspace/command"
 	"nodedb.internal/services/lane"
@@ -320,5 +322,62 @@ func TestRights(t *testing.T) {
 		if !bytes.HasPrefix(o.Replies, []byte(c.want)) {
 			t.Errorf("%s, %s: got %q, want %s", c.user, c.command, o.Replies, c.want)
 		}
+	}
+}
+
+func TestMessagesOfATransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, verbs, fails := newShards(t, 1, false), []plan.FeedVerb{}, 0
+		s.stops = 100
+		s.refuse = func(req *wire.ExecuteRequest) error {
+			if op, ok := req.Op.(*plan.Feed); ok {
+				if verbs, fails = append(verbs, op.Verb), fails-1; fails >= 0 {
+					return errBroke
+				}
+			}
+			return nil
+		}
+		req := s.request(true, turnOf("MULTI", "GET k", "PUBLISH c m"))
+		req.Idempotency = lane.New().Take()
+		for range 2 { // the first answer is lost
+			_, _ = s.runner.Do(t.Context(), req)
+			req.Idempotency = req.Idempotency.Try()
+		}
+		fails = 2
+		_, _ = s.runner.Do(t.Context(), s.request(true, turnOf("MULTI", "GET k", "PUBLISH c m")))
+		time.Sleep(time.Second)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if want := []plan.FeedVerb{plan.FeedPublish, plan.FeedPublish, plan.FeedMissed, plan.FeedMissed}; !slices.Equal(verbs, want) {
+			t.Errorf("got verbs %v, want %v", verbs, want)
+		}
+	})
+}
+
+func TestASharedBatchWithoutALeaderIsPutOff(t *testing.T) {
+	for _, spread := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s, began := newShards(t, 1, spread), time.Now()
+			s.refuse = func(*wire.ExecuteRequest) error {
+				if time.Since(began) > 2*keyspace.Regather {
+					return nil
+				}
+				return dberr.New(dberr.NoLeader, "none")
+			}
+			answer, err := s.runner.Do(t.Context(), s.request(false, turnOf("BRPOP q 0")))
+			if o, _, _ := keyspace.NextOutcome(answer); o.Stop != keyspace.Again || o.Done != 0 {
+				t.Errorf("spread %v: got %+v, %v", spread, o, err)
+			}
+		})
+	}
+}
+
+func TestTransactionsShareTheMemoryOfQueries(t *testing.T) {
+	s := newShards(t, 1, true)
+	keys := s.apart()
+	s.runner.memory = exec.NewPool(1 << 20)
+	s.say(t, "SETRANGE "+keys[0]+" 3000000 x")
+	if got := s.say(t, "RENAME "+keys[0]+" "+keys[1]); !strings.HasPrefix(got, "-OOM") || s.runner.memory.Used() != 0 {
+		t.Errorf("got %q, and %d bytes stay in use", got, s.runner.memory.Used())
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/exec"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/keyspace/command"
 	"nodedb.internal/services/keyspace/object"
@@ -26,11 +28,12 @@ type loan struct {
 	a    *access
 	stmt *txn.Stmt
 
-	met   [][]byte       // keys that the unit has not declared
-	lent  int            // bytes, with keyWeight for each key
-	sizes map[string]int // of the objects that have changed, in memory
-	grown int            // their sum
-	err   error
+	met    [][]byte       // keys that the unit has not declared
+	lent   int            // bytes, with keyWeight for each key
+	sizes  map[string]int // of the objects that have changed, in memory
+	grown  int            // their sum
+	memory *exec.Budget   // has lent, grown and the messages
+	err    error
 }
 
 const (
@@ -43,12 +46,13 @@ const (
 var (
 	errTooLarge = command.Undone(fmt.Sprintf("ERR the keys are locked or lie in several shards, and have more than %d MiB, so nothing "+
 		"was done: give keys that are used together the same {tag}", keyspace.MaxValue>>20))
-	errSweeps = dberr.New(dberr.FeatureNotSupported, "a transaction knows only the keys that it has locked")
-	errRow    = dberr.New(dberr.ProtocolViolation, "malformed message: a key that was lent")
+	errNoMemory = command.Undone("OOM the keys are locked or lie in several shards, and --query-memory is used up, so nothing was done")
+	errSweeps   = dberr.New(dberr.FeatureNotSupported, "a transaction knows only the keys that it has locked")
+	errRow      = dberr.New(dberr.ProtocolViolation, "malformed message: a key that was lent")
 )
 
 func newLoan(ctx context.Context, a *access) *loan {
-	l := &loan{ctx: ctx, a: a, sizes: map[string]int{}}
+	l := &loan{ctx: ctx, a: a, sizes: map[string]int{}, memory: a.memory.Budget(math.MaxInt64)}
 	l.Scratch = command.Scratch{Keyspace: a.keyspace, Fetch: l.fetch, Keys: map[string]*command.Fetched{}}
 	return l
 }
@@ -111,6 +115,9 @@ func (l *loan) take(key, piece string, number, mark int64) error {
 	if l.lent += keyWeight + len(key) + len(piece); l.lent > keyspace.MaxValue {
 		return errTooLarge
 	}
+	if err := l.charge(); err != nil {
+		return err
+	}
 	if number > 0 {
 		if f := l.Keys[key]; f != nil && f.Object != nil {
 			return f.Object.Extend([]byte(piece))
@@ -164,7 +171,17 @@ func (l *loan) weigh(key []byte, o *object.Object) {
 func (l *loan) limit() {
 	if l.grown > maxGrown || len(l.Messages) > keyspace.MaxValue {
 		l.err = errTooLarge
+	} else if l.err == nil {
+		l.err = l.charge()
 	}
+}
+
+// charge takes what the unit has by now from the memory of the gateway's queries.
+func (l *loan) charge() error {
+	if l.memory.Use(l.lent+l.grown+len(l.Messages)-int(l.memory.Used()), "keys") != nil {
+		return errNoMemory
+	}
+	return nil
 }
 
 // What concerns keys that nobody has named, or clients, is known to shards alone.

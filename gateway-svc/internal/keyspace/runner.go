@@ -16,6 +16,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/exec"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/security"
@@ -27,11 +28,13 @@ type Runner struct {
 	txns       *txn.Coordinator
 	catalog    *catalog.Follower
 	registries *security.Registries
+	memory     *exec.Pool
+	missed     chan struct{} // messages were lost, and Run has yet to say so
 }
 
-// New returns a Runner.
-func New(c *txn.Coordinator, f *catalog.Follower, r *security.Registries) *Runner {
-	return &Runner{c, f, r}
+// New returns a Runner, whose transactions take their memory from a pool.
+func New(c *txn.Coordinator, f *catalog.Follower, r *security.Registries, memory *exec.Pool) *Runner {
+	return &Runner{c, f, r, memory, make(chan struct{}, 1)}
 }
 
 // Do carries out a request, which it does not change. The answer is the caller's.
@@ -39,6 +42,9 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 	switch op := req.Op.(type) {
 	case *plan.KeyspaceRun:
 		a := access{Runner: r, user: req.User, table: op.Table}
+		if op.Writes && !op.Alone {
+			a.until = time.Now().Add(keyspace.Regather)
+		}
 		err := a.judge()
 		switch {
 		case op.Writes && req.Idempotency.Tried() && (err != nil || a.keyspace.Spread):
@@ -74,6 +80,8 @@ type access struct {
 	*Runner
 	user  string
 	table plan.Table
+	// until, unless zero, is when a batch that writes and has found no leader is put off.
+	until time.Time
 
 	snap     *catalog.Snapshot
 	keyspace *catalog.Collection

@@ -2,10 +2,12 @@ package keyspace
 
 import (
 	"context"
+	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/value"
 	"nodedb.internal/services/wire"
@@ -22,8 +24,8 @@ func (p *pieces) take(b *value.Batch) error {
 }
 
 // exchange sends an operation whose answer is bytes, and returns them with the reply's Affected.
-func (r *Runner) exchange(ctx context.Context, p *router.Part, req *wire.ExecuteRequest) ([]byte, int64, error) {
-	reply, err := r.txns.Router().Send(ctx, p, req, nil)
+func (r *Runner) exchange(ctx context.Context, until time.Time, p *router.Part, req *wire.ExecuteRequest) ([]byte, int64, error) {
+	reply, err := r.txns.Router().SendUntil(ctx, until, p, req, nil)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -36,7 +38,7 @@ func lost(err error) bool { return err != nil && dberr.CodeOf(err).Safety() == d
 // ConnectionFailure for the end of this gateway.
 func (r *Runner) ask(ctx context.Context, p *router.Part, by *wire.Authority) ([]byte, int64, error) {
 	for attempt := 0; ; attempt++ {
-		answer, affected, err := r.exchange(ctx, p, &wire.ExecuteRequest{By: *by})
+		answer, affected, err := r.exchange(ctx, time.Time{}, p, &wire.ExecuteRequest{By: *by})
 		if !lost(err) {
 			return answer, affected, err
 		}
@@ -62,7 +64,10 @@ func (a *access) run(ctx context.Context, d *catalog.Shard, op plan.KeyspaceRun,
 	}
 	for attempt := 0; ; attempt++ {
 		used := *key
-		answer, _, err := a.exchange(ctx, p, &wire.ExecuteRequest{By: a.by, Idempotency: used})
+		answer, _, err := a.exchange(ctx, a.until, p, &wire.ExecuteRequest{By: a.by, Idempotency: used})
+		if !a.until.IsZero() && router.Patience(err) && !outdated(err) {
+			return keyspace.PutOff(op.Batch)
+		}
 		if err != nil && !uncertain(err) {
 			return nil, err
 		}

@@ -61,7 +61,8 @@ func newShards(t *testing.T, seed uint64, spread bool) *shards {
 	var running sync.WaitGroup
 	running.Go(func() { _ = c.Run(t.Context()) })
 	t.Cleanup(running.Wait)
-	s.runner = New(c, &s.catalog, security.NewRegistries())
+	s.runner = New(c, &s.catalog, security.NewRegistries(), nil)
+	running.Go(func() { _ = s.runner.Run(t.Context()) })
 	return s
 }
 
@@ -117,6 +118,8 @@ func (s *shards) Execute(_ context.Context, req *wire.ExecuteRequest, sink func(
 		if s.chance(s.losses) {
 			return nil, errBroke
 		}
+	case *plan.Feed:
+		s.outcomes[req.Idempotency.Session] = remembered{sequence: req.Idempotency.Sequence, done: true}
 	case *plan.Settle:
 		last := s.outcomes[op.Session]
 		if !last.done || last.sequence < op.First {
@@ -136,7 +139,9 @@ func (s *shards) Execute(_ context.Context, req *wire.ExecuteRequest, sink func(
 		for _, r := range s.stored[op.Txn] {
 			s.dumps[string(r.Key)] = r.Tuple
 		}
-		s.outcomes[req.Idempotency.Session] = remembered{sequence: req.Idempotency.Sequence, done: true}
+		if len(s.stored[op.Txn]) > 0 {
+			s.outcomes[req.Idempotency.Session] = remembered{sequence: req.Idempotency.Sequence, done: true}
+		}
 	}
 	return reply, nil
 }

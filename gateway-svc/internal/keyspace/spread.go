@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
@@ -115,7 +116,7 @@ func (b *batch) together(ctx context.Context, turns []*turn) {
 		before := b.attempt
 		b.round(ctx, turns)
 		waits := slices.ContainsFunc(turns, func(t *turn) bool { return !t.goesOn() })
-		if waits && b.attempt == before || b.replied.Load() >= enough || ctx.Err() != nil {
+		if waits && b.attempt == before || b.replied.Load() >= enough || ctx.Err() != nil || !b.until.IsZero() && time.Now().After(b.until) {
 			return
 		}
 	}
@@ -322,6 +323,7 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece) {
 		all.Commands = append(all.Commands, p.command...)
 	}
 	t := newTurn(all)
+	b.until = time.Time{}
 	var err error
 	for idle := 0; len(t.replies) < len(gaps) && err == nil; {
 		before := len(t.replies)

@@ -35,6 +35,7 @@ func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempo
 	for attempt, contest := 0, 0; ; {
 		l := newLoan(ctx, a)
 		o, err := l.carryOut(unit, keys, key)
+		l.memory.Close()
 		var undone command.Undone
 		if errors.As(err, &undone) {
 			o, err = keyspace.Outcome{Done: n, Replies: errorReply(string(undone))}, nil
@@ -91,8 +92,13 @@ func (l *loan) carryOut(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency
 	switch err = l.stmt.Finish(l.ctx, 0, err); {
 	case lost(err) && !wrote:
 		return o, dberr.Wrap(err, dberr.SerializationFailure, "a shard did not answer")
-	case err == nil && len(l.Messages) > 0:
-		l.a.publish(l.ctx, l.Messages)
+	case len(l.Messages) == 0:
+	case lost(err): // it may stand
+		l.a.miss()
+	case err == nil && wrote:
+		err = l.a.publish(l.ctx, l.Messages, new(wire.Idempotency))
+	case err == nil: // its commit has left no outcome
+		err = l.a.publish(l.ctx, l.Messages, key)
 	}
 	return o, err
 }
@@ -146,11 +152,48 @@ func (l *loan) store() (bool, error) {
 // publishPatience is how long the messages of a transaction that stands wait for a leader.
 const publishPatience = 2 * time.Second
 
-// publish passes messages on, at most once. Where it fails the feeds are gone, and their clients know.
-func (r *Runner) publish(ctx context.Context, messages []byte) {
+// publish passes messages on, at most once; where that fails, Run has the subscribers cut off. The key may be
+// none; it is left at an evaluation that nothing has used.
+func (r *Runner) publish(ctx context.Context, messages []byte, key *wire.Idempotency) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), publishPatience)
 	defer cancel()
-	_, _ = r.feed(ctx, &plan.Feed{Verb: plan.FeedPublish, Data: messages})
+	used := *key
+	if used.Given() {
+		*key = used.Evaluation()
+	}
+	err := r.tellHome(ctx, &plan.Feed{Verb: plan.FeedPublish, Data: messages}, used)
+	if err != nil && dberr.CodeOf(err) == dberr.TooOld { // another gateway has taken the unit over
+		return err
+	}
+	if err != nil {
+		r.miss()
+	}
+	return nil
+}
+
+func (r *Runner) miss() {
+	select {
+	case r.missed <- struct{}{}:
+	default:
+	}
+}
+
+// Run has all feeds ended whenever messages were lost here, until ctx ends.
+func (r *Runner) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-r.missed:
+		case <-ctx.Done():
+			return nil
+		}
+		for attempt, at := 0, time.Now(); ctx.Err() == nil; attempt++ {
+			soon, cancel := context.WithTimeout(ctx, publishPatience)
+			err := r.tellHome(soon, &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(at)}, wire.Idempotency{})
+			if cancel(); err == nil || pause(ctx, attempt) != nil {
+				break
+			}
+		}
+	}
 }
 
 var askTime = keyspace.Turn{Commands: keyspace.AppendCommand(nil, "time")}.Append(nil)

@@ -3,6 +3,7 @@ package keyspace
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/catalog"
@@ -14,17 +15,28 @@ import (
 
 // feed passes an operation on to the shard that keeps the feeds.
 func (r *Runner) feed(ctx context.Context, op *plan.Feed) (answer []byte, err error) {
+	if op.Verb == plan.FeedPublish {
+		return nil, r.tellHome(ctx, op, wire.Idempotency{})
+	}
 	d, err := shardOf(r.catalog.Current(), keyspace.Home)
 	if err != nil {
 		return nil, err
 	}
-	p := &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}
-	if op.Verb != plan.FeedPublish {
-		answer, _, err = r.ask(ctx, p, &wire.Authority{})
-	} else if answer, _, err = r.exchange(ctx, p, &wire.ExecuteRequest{}); err != nil && uncertain(err) {
-		err = unknown(err)
-	}
+	answer, _, err = r.ask(ctx, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.Authority{})
 	return answer, err
+}
+
+// tellHome has that shard carry out an operation at most once.
+func (r *Runner) tellHome(ctx context.Context, op *plan.Feed, key wire.Idempotency) error {
+	d, err := shardOf(r.catalog.Current(), keyspace.Home)
+	if err != nil {
+		return err
+	}
+	_, _, err = r.exchange(ctx, time.Time{}, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.ExecuteRequest{Idempotency: key})
+	if err != nil && uncertain(err) {
+		return unknown(err)
+	}
+	return err
 }
 
 // await returns once a command that has blocked is worth another try, or op.Wait has passed.

@@ -100,6 +100,11 @@ func newest(req *wire.ExecuteRequest) bool {
 // may help; a read also where its answer was lost. Once rows have come nothing is
 // sent again.
 func (r *Router) Send(ctx context.Context, p *Part, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	return r.SendUntil(ctx, time.Time{}, p, req, sink)
+}
+
+// SendUntil is Send that does not ask again after a time, unless that is zero. Unlike a deadline it ends no request.
+func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	streamed := false
 	pass := sink
 	if sink != nil {
@@ -113,7 +118,7 @@ func (r *Router) Send(ctx context.Context, p *Part, req *wire.ExecuteRequest, si
 		req.Op = p.Op
 		reply, err := r.Try(ctx, d, req, pass)
 		lost := reads(p.Op) && dberr.CodeOf(err).Safety() == dberr.Unknown
-		if err == nil || streamed || !Patience(err) && !lost {
+		if err == nil || streamed || !Patience(err) && !lost || !until.IsZero() && time.Now().After(until) {
 			return reply, err
 		}
 		jitter := time.Duration(rand.Int64N(int64(wait))) + wait/2

@@ -47,11 +47,22 @@ func (a *API) Publish(ctx context.Context, messages []byte) error {
 	return err
 }
 
+// Missed has the leader that has the feeds end those from before a time.
+func (a *API) Missed(ctx context.Context, until time.Time) error {
+	_, err := a.askAnew(ctx, keyspace.Home, func() plan.Op { return &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(until)} })
+	return err
+}
+
 // ask sends op to the leader of the shard that owns a vshard: to the one that was last heard of, then
 // to the replicas in turn, until one has answered or ctx ends. All but messages may come twice.
 func (a *API) ask(ctx context.Context, vshard uint16, op plan.Op) (*wire.ExecuteReply, error) {
+	return a.askAnew(ctx, vshard, func() plan.Op { return op })
+}
+
+// askAnew is ask for an operation that is made for each attempt.
+func (a *API) askAnew(ctx context.Context, vshard uint16, next func() plan.Op) (*wire.ExecuteReply, error) {
 	for attempt := 0; ; attempt++ {
-		d := a.catalog.Current().ShardOf(vshard)
+		d, op := a.catalog.Current().ShardOf(vshard), next()
 		if d == nil || len(d.Replicas) == 0 {
 			return nil, dberr.New(dberr.NoLeader, "no replica owns vshard %d", vshard)
 		}

@@ -2,6 +2,7 @@ package behind
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -208,13 +209,22 @@ func (b *Buffer) Still(ctx context.Context, look func() error) error {
 }
 
 // Close writes what is left, up to the end of ctx; the rest is repeated from the log at the next start.
-// No map is written once it has returned.
+// Once it has returned the store gets nothing but, after an error, the one write in which it is stalled.
 func (b *Buffer) Close(ctx context.Context) error {
 	err := b.Write(ctx)
 	b.mu.Lock()
 	b.closed.Store(true)
 	b.mu.Unlock()
-	b.writer.Wait()
+	written := make(chan struct{})
+	go func() {
+		b.writer.Wait()
+		close(written)
+	}()
+	select {
+	case <-written:
+	case <-ctx.Done():
+		err = cmp.Or(err, ctx.Err())
+	}
 	b.budget.leave(b)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -347,6 +357,9 @@ func (b *Buffer) store(t *table) error {
 		}
 		batch.Reset()
 	}
+	if b.closed.Load() {
+		return errClosed
+	}
 	return b.db.Apply(batch, pebble.NoSync)
 }
 
@@ -357,6 +370,9 @@ func (b *Buffer) retire(t *table) (err error) {
 	b.mu.Lock()
 	next := b.filling
 	b.mu.Unlock()
+	if b.closed.Load() { // Behind may be the next replica's by now
+		return errClosed
+	}
 	if next != nil {
 		err = b.db.SetBehind(b.shard, next.from)
 	} else {
@@ -367,6 +383,9 @@ func (b *Buffer) retire(t *table) (err error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.err != nil { // which has given its memory back
+		return errClosed
+	}
 	b.frozen = nil
 	b.written++
 	b.budget.used.Add(-t.size)

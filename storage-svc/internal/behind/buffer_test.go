@@ -218,6 +218,26 @@ func TestEntriesWaitForAFullDisk(t *testing.T) {
 	})
 }
 
+func TestCloseDoesNotWaitForAStalledStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, budget := testkit.NewDisk(1), NewBudget(DefaultBytes)
+		b := New(store(t, disk.FS()), 1, budget, func(err error) { t.Error(err) })
+		disk.Fault(testkit.FailAt(testkit.Write, ".sst", 1, true, syscall.ENOSPC))
+		for n := range 400 {
+			must(t, b.entry(n, 16<<10))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := b.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want that the time is up", err)
+		}
+		disk.Fault(nil)
+		if b.writer.Wait(); budget.Used() != 0 {
+			t.Errorf("a closed buffer has %d bytes", budget.Used())
+		}
+	})
+}
+
 // BenchmarkSet writes 100,000 keys of 64 bytes over and over, 256 an entry.
 func BenchmarkSet(b *testing.B) {
 	keys, val := make([][]byte, 100_000), make([]byte, 64)

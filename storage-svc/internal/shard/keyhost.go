@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -158,4 +159,8 @@ func (h *keyHost) AwaitPrepared(ctx context.Context, id catalog.ID) error {
 
 func (h *keyHost) Forward(ctx context.Context, messages []byte) error {
 	return h.s.opts.Peers.Publish(ctx, messages)
+}
+
+func (h *keyHost) Missed(ctx context.Context, until time.Time) error {
+	return h.s.opts.Peers.Missed(ctx, until)
 }

@@ -1,8 +1,11 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"time"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
@@ -22,11 +25,25 @@ type keyspaces struct {
 	// known are those that may have keys here, by the catalog of a version.
 	known   []*catalog.Collection
 	version uint64
+	ended   time.Time // the last run here that had a store; at first when the replica was opened
+}
+
+// beginRun has those cut off for whom the run before may have had messages. Caller holds Shard.mu.
+func (ks *keyspaces) beginRun() {
+	if ks.s.opts.First == 0 || !slices.ContainsFunc(ks.list(), func(c *catalog.Collection) bool { return c.Spread }) {
+		return
+	}
+	until := ks.ended
+	if ks.s.opts.Network != nil { // that run may have been anywhere
+		until = time.Now()
+	}
+	ks.ensure().store.Lost(until)
 }
 
 // endRun gives up the store. Caller holds Shard.mu.
 func (ks *keyspaces) endRun() {
 	if ks.host != nil {
+		ks.ended = time.Now()
 		ks.host.stop()
 		ks.host = nil
 	}
@@ -217,8 +234,8 @@ func (ks *keyspaces) execute(ctx context.Context, req *wire.ExecuteRequest, sink
 		r.keyed = op.Writes
 		answer, err := r.store.Run(ctx, r.desc, op, r.propose)
 		publishes := r.cmd != nil && !r.cmd.durable
-		if err = r.stands(ctx, err); publishes {
-			r.store.Deliver()
+		if err = r.stands(ctx, err); publishes && err == nil {
+			r.store.Deliver(ctx)
 		}
 		return r.answer(answer, err)
 	case *plan.KeyspaceAwait:
@@ -226,6 +243,11 @@ func (ks *keyspaces) execute(ctx context.Context, req *wire.ExecuteRequest, sink
 	case *plan.Feed:
 		ks.s.metrics.Parked.Add(1)
 		defer ks.s.metrics.Parked.Add(-1)
+		if op.Verb == plan.FeedPublish {
+			if err := r.mayPublish(ctx); err != nil {
+				return nil, err
+			}
+		}
 		messages, err := r.store.Feed(ctx, op)
 		if err == nil && (len(messages) > 0 || op.Verb == plan.FeedPublish) {
 			return r.answer(messages, nil)
@@ -251,6 +273,35 @@ func (ks *keyspaces) execute(ctx context.Context, req *wire.ExecuteRequest, sink
 		return nil, r.failed(err)
 	}
 	return ks.s.write(ctx, req, sink)
+}
+
+// mayPublish returns once the lead is confirmed, since a leader that is deposed has not all feeds; and once
+// the request's key is remembered, so that nobody carries its unit out again.
+func (r *keyRequest) mayPublish(ctx context.Context) error {
+	if r.keyed = r.req.Idempotency.Given(); r.keyed {
+		if err := r.remember(); err != nil {
+			return err
+		}
+	}
+	return r.stands(ctx, nil)
+}
+
+// remember proposes the request's outcome alone.
+func (r *keyRequest) remember() error {
+	s := r.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := cmp.Or(r.leads(), r.admit(s)); err != nil {
+		return err
+	}
+	ent, err := s.proposer.open()
+	if err != nil {
+		return err
+	}
+	s.outcomes.remember(ent, r.req.Idempotency, &wire.ExecuteReply{}, nil)
+	r.cmd, r.wrote = newCommand(), true
+	s.proposer.submit(ent, r.cmd)
+	return nil
 }
 
 // answer returns bytes, unless there is an error.

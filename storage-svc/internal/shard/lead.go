@@ -134,6 +134,7 @@ func (ld *lead) lead(term uint64) error {
 	ld.ready = true
 	s.leases.beginRun()
 	s.keyspaces.clock.set(asked, ts, true)
+	s.keyspaces.beginRun()
 	s.areas.sweep()
 	ld.changed()
 	if s.opts.Led != nil {

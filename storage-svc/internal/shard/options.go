@@ -32,6 +32,8 @@ type Peers interface {
 	Resolve(ctx context.Context, o plan.Outcome) error
 	// Publish hands messages to the shard of keyspace.Home, at most once.
 	Publish(ctx context.Context, messages []byte) error
+	// Missed has that shard end the feeds that are from before a time.
+	Missed(ctx context.Context, until time.Time) error
 }
 
 // Catalog gives the descriptors.

@@ -86,7 +86,7 @@ func newShard(id uint32, o Options) *Shard {
 	s.drain = drain{s: s}
 	s.splitter = splitter{s: s}
 	s.cleaner = cleaner{s: s}
-	s.keyspaces.s = s
+	s.keyspaces.s, s.keyspaces.ended = s, time.Now()
 	if o.KeyMemory == nil {
 		s.opts.KeyMemory = keyspace.NewMemory(1 << 30)
 	}

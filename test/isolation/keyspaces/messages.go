@@ -24,7 +24,7 @@ type messages struct {
 type subscription struct {
 	after   int64 // messages with higher numbers were sent when it had been confirmed
 	heard   []int64
-	relayed bool // messages come by other shards, and may be late or lost
+	relayed bool // messages come by other shards, and under faults may be late, or lost, before the cut-off
 	deaf    bool // it stayed open, and heard nothing more
 	ended   chan struct{}
 }

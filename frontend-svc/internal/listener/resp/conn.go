@@ -141,7 +141,7 @@ func (c *conn) dispatch(args [][]byte) {
 		spec = nil
 	}
 	// None of the door's own has a key in a fixed place.
-	if spec != nil && spec.Keys.First > 0 && spec.Fits(len(args)) && c.s != nil && !c.txn.open && !c.restricted() {
+	if spec != nil && spec.Keys.First > 0 && spec.Fits(len(args)) && c.s != nil && !c.txn.open && !c.restricted() && !c.s.ReadOnly() {
 		c.add(spec, args)
 	} else {
 		c.examine(spec, args)
@@ -201,6 +201,10 @@ func (c *conn) refusal(o *own, spec *command.Spec) string {
 	}
 	if c.restricted() && o.is&listening == 0 {
 		return "ERR Can't execute '" + o.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+	}
+	changes := o.name == "flushall" || o.name == "evalsha" || spec != nil && spec.Does&command.Writes&^command.Publishes != 0
+	if changes && c.s != nil && c.s.ReadOnly() {
+		return "READONLY You can't write: default_transaction_read_only is on for this user."
 	}
 	return ""
 }

@@ -8,9 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/plan"
@@ -244,6 +246,41 @@ func TestAPatternThatTakesLongCostsItsSubscriber(t *testing.T) {
 	h.pass(f, keyspace.Message{Keyspace: 30001, Channel: []byte(strings.Repeat("a", 100))})
 	plain.want("", "*4 $8 pmessage")
 	costly.want("", "closed")
+}
+
+func TestAMessageOfAKeyspaceThatIsNotKnownCutsOff(t *testing.T) {
+	s := start(t)
+	p, h := s.connect(t), &s.door.hub
+	p.want("SUBSCRIBE news", "*3")
+	h.mu.Lock()
+	f := h.feed
+	h.mu.Unlock()
+	h.pass(f, keyspace.Message{Keyspace: 40000, Channel: []byte("news")})
+	p.want("", "closed")
+}
+
+func TestNothingIsPoppedForWhoHasLeftWhileThereWasNoLeader(t *testing.T) {
+	s := start(t)
+	p, other := s.connect(t), s.connect(t)
+	other.want("RPUSH q job", ":1")
+	s.intercept(func(op *plan.KeyspaceRun) ([]byte, error) { return keyspace.PutOff(op.Batch) })
+	p.send("BRPOP q 0")
+	p.Close()
+	began := time.Now()
+	await(t, "it is gone", func() bool { return s.door.Sessions() == 1 })
+	if s.intercept(nil); time.Since(began) >= patience {
+		t.Error("it was sent again to the end")
+	}
+	other.want("LLEN q", ":1")
+}
+
+func TestAUserWhoOnlyReads(t *testing.T) {
+	s := start(t)
+	snap := s.catalog.Current()
+	user := &catalog.User{ID: 20001, Name: "bob", Superuser: true, SCRAM: pencil, Settings: []string{"default_transaction_read_only=on"}}
+	s.catalog.Put(catalog.Edit(snap).PutUser(user).Snapshot(snap.Version + 1))
+	s.stranger(t).want("AUTH bob pencil;SET a 1;GET a;FLUSHALL;EVAL return 0;EVALSHA x 0;PUBLISH c m;MULTI;DEL a;EXEC",
+		"+OK", "-READONLY", "$-1", "-READONLY", "-READONLY", "-READONLY", ":0", "+OK", "-READONLY", "-EXECABORT")
 }
 
 func TestScriptsOfEvalLeaveLoadedOnesAlone(t *testing.T) {

@@ -46,6 +46,7 @@ const topicKinds = keyspace.ShardChannel + 1
 type feed struct {
 	id   uint64
 	stop context.CancelFunc
+	told uint64 // see plan.Feed.Number; guarded by hub.telling
 }
 
 func (h *hub) size() int64 {
@@ -138,7 +139,8 @@ func (h *hub) tell() (err error) {
 		}
 	}
 	for ; err == nil && len(data) > 0; data = data[1:] {
-		_, err = h.ask(h.door.bounded(), plan.Feed{Verb: plan.FeedSubscribe, ID: f.id, Data: data[0]})
+		f.told++
+		_, err = h.ask(h.door.bounded(), plan.Feed{Verb: plan.FeedSubscribe, ID: f.id, Number: f.told, Data: data[0]})
 	}
 	if err != nil {
 		h.lose(f, err)

@@ -196,5 +196,8 @@ func (c *conn) hears(id catalog.ID) bool {
 	c.look(&c.db)
 	snap, role := c.db.snap, c.db.role
 	space := snap.Collection(id)
+	if space == nil { // nobody can say whether the client misses something
+		c.end(listener.ErrShutdown)
+	}
 	return role != nil && space != nil && privileges(c.door.Logins.Rights(snap), snap, role, space)&catalog.SelectRight != 0
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/keyspace"
@@ -68,6 +69,9 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 			c.door.awaitCatalog(c.Context(), 50*time.Millisecond, func(s *catalog.Snapshot) bool { return s != to.snap })
 			err = nil
 		}
+		if !stalled.IsZero() && o.Stop == keyspace.Again && blocks(t) && c.HungUp() { // nothing is taken for who has left meanwhile
+			c.end(listener.ErrQuiet)
+		}
 		if err != nil {
 			c.failAll(sent, err)
 			o = keyspace.Outcome{Done: len(sent.Commands)}
@@ -79,6 +83,16 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		alone = o.Stop == keyspace.Alone || o.Stop == keyspace.Locks
 	}
 	return nil, blocked
+}
+
+// blocks tells whether a turn has a command that may wait.
+func blocks(t keyspace.Turn) bool {
+	for ; t.Flags&keyspace.Atomic == 0 && len(t.Commands) > 0; t.Commands = t.Commands[len(firstUnit(t)):] {
+		if s := specOf(t.Commands); s != nil && s.Does&command.Blocks != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 var errStalled = dberr.New(dberr.Busy, "the command could not be begun within %v", patience)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -237,3 +238,5 @@ func (h *stage) stored(index catalog.ID) (n int) {
 	must(h.t, each(it, func(_, _ []byte) (bool, error) { n++; return true, nil }))
 	return n
 }
+
+func (h *stage) Missed(context.Context, time.Time) error { return nil }

@@ -25,8 +25,13 @@ type hub struct {
 	home bool
 	more chan struct{} // outbox has messages
 
-	out    sync.Mutex // guards outbox; it is taken under the shard's mutex, and under mu
+	out    sync.Mutex // guards what follows it; it is taken under the shard's mutex, and under mu
 	outbox []byte
+	lost   time.Time // when messages were last, unless home has heard of it
+	// carried is closed when the messages that are in the outbox now have gone home; nil: nobody waits for
+	// that. Nobody does while home is away.
+	carried chan struct{}
+	away    bool
 
 	mu     sync.Mutex // guards all below; it is taken under Store.mu
 	feeds  map[uint64]*feed
@@ -35,12 +40,13 @@ type hub struct {
 
 // feed is what a frontend has subscribed to, and has not got yet.
 type feed struct {
-	topics   [keyspace.ShardChannel + 1]map[string]int // clients
-	bytes    int                                       // of topics
-	messages []byte
-	taken    uint64 // bytes before messages
-	heard    time.Time
-	news     chan struct{} // closed when there are messages, or it has ended; nil: nobody waits
+	topics        [keyspace.ShardChannel + 1]map[string]int // clients
+	bytes         int                                       // of topics
+	messages      []byte
+	taken         uint64 // bytes before messages
+	opened, heard time.Time
+	number        uint64        // of the last subscriptions
+	news          chan struct{} // closed when there are messages, or it has ended; nil: nobody waits
 }
 
 func (h *hub) init(home bool) {
@@ -94,7 +100,13 @@ func (h *hub) post(messages []byte) {
 	defer h.out.Unlock()
 	if h.home || len(h.outbox) < feedBytes { // at home who publishes waits for deliver
 		h.outbox = append(h.outbox, messages...)
+	} else {
+		h.lost = time.Now()
 	}
+	h.stir()
+}
+
+func (h *hub) stir() {
 	select {
 	case h.more <- struct{}{}:
 	default:
@@ -112,13 +124,29 @@ func (h *hub) posted() []byte {
 	return next
 }
 
-// Deliver returns once the feeds have what was published in this shard by entries that are applied.
-func (st *Store) Deliver() {
-	if h := &st.hub; h.home {
+// Deliver returns once the feeds have what was published in this shard by entries that are applied, or
+// will be ended for it: what a client publishes next, elsewhere, must not overtake it.
+func (st *Store) Deliver(ctx context.Context) {
+	h := &st.hub
+	if h.home {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		for next := h.posted(); len(next) > 0; next = h.posted() {
 			h.send(next)
+		}
+		return
+	}
+	h.out.Lock()
+	if h.carried == nil {
+		h.carried = make(chan struct{})
+	}
+	carried, away := h.carried, h.away
+	h.out.Unlock()
+	if h.stir(); !away {
+		select {
+		case <-carried:
+		case <-ctx.Done():
+		case <-st.ctx.Done():
 		}
 	}
 }
@@ -169,15 +197,61 @@ func (st *Store) carry() {
 			return
 		}
 		if st.hub.home {
-			st.Deliver()
+			st.Deliver(st.ctx)
 			continue
 		}
-		for next := st.hub.posted(); len(next) > 0; next = st.hub.posted() {
-			soon, cancel := context.WithTimeout(st.ctx, feedLife)
-			_ = st.host.Forward(soon, next) // who has subscribed loses his feed with the leader that cannot be reached
-			cancel()
+		for st.ctx.Err() == nil && st.forward() {
 		}
 	}
+}
+
+// Lost has the feeds ended that are from before a time: messages for them may have been lost until then.
+func (st *Store) Lost(until time.Time) {
+	h := &st.hub
+	h.out.Lock()
+	defer h.out.Unlock()
+	if until.After(h.lost) {
+		h.lost = until
+	}
+	h.stir()
+}
+
+// forward tells home of a loss, and sends it all messages so far. It is false if there is neither.
+func (st *Store) forward() bool {
+	h := &st.hub
+	h.out.Lock()
+	lost, messages, carried := h.lost, h.outbox, h.carried
+	h.lost, h.outbox, h.carried = time.Time{}, nil, nil
+	h.out.Unlock()
+	if carried != nil {
+		defer close(carried)
+	}
+	if lost.IsZero() && len(messages) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(st.ctx, feedLife)
+	defer cancel()
+	var err error
+	if !lost.IsZero() {
+		err = st.host.Missed(ctx, lost)
+	}
+	for len(messages) > 0 && err == nil {
+		next := some(messages)
+		if err = st.host.Forward(ctx, next); err == nil {
+			messages = messages[len(next):]
+		}
+	}
+	h.out.Lock()
+	h.away = err != nil
+	h.out.Unlock()
+	if err != nil {
+		if len(messages) > 0 {
+			lost = time.Now()
+		}
+		st.Lost(lost)
+		_, _ = park(ctx, nil, tendSoon)
+	}
+	return true
 }
 
 // expire ends the feeds of frontends that have gone.
@@ -243,17 +317,24 @@ func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err err
 	case op.Verb == plan.FeedClose:
 		h.end(op.ID)
 		return nil, nil, nil
+	case op.Verb == plan.FeedMissed:
+		for id, f := range h.feeds {
+			if time.Since(f.opened) >= op.Age {
+				h.end(id)
+			}
+		}
+		return nil, nil, nil
 	case f != nil:
 	case op.Verb != plan.FeedOpen:
 		return nil, nil, errNoFeed
 	case len(h.feeds) >= maxFeeds:
 		return nil, nil, dberr.New(dberr.TooManyConnections, "%d frontends have subscribers", maxFeeds)
 	default:
-		f = &feed{topics: [...]map[string]int{{}, {}, {}}}
+		f = &feed{topics: [...]map[string]int{{}, {}, {}}, opened: time.Now()}
 		h.feeds[op.ID] = f
 	}
 	if f.heard = time.Now(); op.Verb != plan.FeedTake {
-		return nil, nil, f.subscribe(op.Data)
+		return nil, nil, f.subscribe(op.Number, op.Data)
 	}
 	got := op.Taken - f.taken
 	if op.Taken < f.taken || got > uint64(len(f.messages)) {
@@ -268,7 +349,11 @@ func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err err
 	return nil, f.news, nil
 }
 
-func (f *feed) subscribe(data []byte) (err error) {
+func (f *feed) subscribe(number uint64, data []byte) (err error) {
+	if number < f.number { // its sender has given it up, and sent it again
+		return nil
+	}
+	f.number = number
 	for len(data) > 0 {
 		var s keyspace.Subscription
 		if s, data, err = keyspace.NextSubscription(data); err != nil {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -49,6 +50,8 @@ type Host interface {
 
 	// Forward sends messages to the shard of keyspace.Home.
 	Forward(ctx context.Context, messages []byte) error
+	// Missed tells that shard that messages were lost until a time.
+	Missed(ctx context.Context, until time.Time) error
 }
 
 // Proposal is what a step asks of the log.

@@ -118,7 +118,7 @@ func TestAFeedHasWhatIsAppliedUntilItIsTaken(t *testing.T) {
 			t.Errorf("%s: got %q, %v; want %q", c.why, got, err, c.want)
 		}
 		h.apply(-1)
-		h.store.Deliver()
+		h.store.Deliver(t.Context())
 	}
 	h.store.hub.expire(time.Now().Add(2 * feedLife))
 	if _, err := feed(plan.Feed{Verb: plan.FeedTake}); dberr.CodeOf(err) != dberr.UndefinedObject {

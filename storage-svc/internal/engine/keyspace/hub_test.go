@@ -1,0 +1,96 @@
+package keyspace
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/plan"
+)
+
+// astray is a Host that loses all messages, and the first word of that.
+type astray struct {
+	Host
+	home  *Store
+	asked int
+}
+
+func (a *astray) Forward(context.Context, []byte) error { return errors.New("lost") }
+
+func (a *astray) Missed(ctx context.Context, until time.Time) error {
+	if a.asked++; a.asked == 1 {
+		return errors.New("lost")
+	}
+	_, err := a.home.Feed(ctx, &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(until)})
+	return err
+}
+
+func TestFeedsFromBeforeALossEnd(t *testing.T) {
+	for _, overflows := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			home := NewStore(t.Context(), 1, true, nil, nil)
+			other := NewStore(t.Context(), 2, false, &astray{home: home}, nil)
+			ask := func(verb plan.FeedVerb, id uint64) error {
+				_, err := home.Feed(t.Context(), &plan.Feed{Verb: verb, ID: id})
+				return err
+			}
+			must(t, ask(plan.FeedOpen, 1))
+			if overflows {
+				other.hub.outbox = make([]byte, feedBytes)
+			}
+			if other.hub.post(keyspace.Message{}.Append(nil)); overflows {
+				other.hub.outbox = nil
+			}
+			go other.carry()
+			time.Sleep(time.Millisecond)
+			must(t, ask(plan.FeedOpen, 2))
+			time.Sleep(time.Second)
+			if older, younger := ask(plan.FeedSubscribe, 1), ask(plan.FeedSubscribe, 2); older != errNoFeed || younger != nil {
+				t.Errorf("the older feed answers %v, the younger %v", older, younger)
+			}
+		})
+	}
+}
+
+func TestLateSubscriptionsUndoNothing(t *testing.T) {
+	st, topic := NewStore(t.Context(), 1, true, nil, nil), keyspace.Topic{Name: "news"}
+	for _, op := range []plan.Feed{
+		{Verb: plan.FeedOpen},
+		{Verb: plan.FeedSubscribe, Number: 2, Data: keyspace.Subscription{Topic: topic, Clients: 1}.Append(nil)},
+		{Verb: plan.FeedSubscribe, Number: 1, Data: keyspace.Subscription{Topic: topic}.Append(nil)},
+	} {
+		_, err := st.Feed(t.Context(), &op)
+		must(t, err)
+	}
+	if clients, _ := st.hub.audience(keyspace.Message{Channel: []byte("news")}); clients != 1 {
+		t.Errorf("%d clients, want 1", clients)
+	}
+}
+
+// slow is a Host whose messages take a second to get home.
+type slow struct {
+	Host
+	got chan []byte
+}
+
+func (s slow) Forward(_ context.Context, messages []byte) error {
+	time.Sleep(time.Second)
+	s.got <- messages
+	return nil
+}
+
+func TestWhoPublishesWaitsUntilHomeHasIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		host := slow{got: make(chan []byte, 1)}
+		st := NewStore(t.Context(), 2, false, host, nil)
+		go st.carry()
+		st.hub.post(keyspace.Message{}.Append(nil))
+		synctest.Wait() // it is on its way
+		if st.Deliver(t.Context()); len(host.got) == 0 {
+			t.Error("the client's next message may overtake this one")
+		}
+	})
+}

@@ -1,0 +1,56 @@
+package shard
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/lane"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/testkit"
+	"nodedb.internal/services/wire"
+	"nodedb.internal/storage-svc/internal/engine/keyspace"
+)
+
+type warned struct {
+	nobody
+	until chan time.Time
+}
+
+func (w warned) Missed(_ context.Context, until time.Time) error {
+	w.until <- until
+	return nil
+}
+
+func TestANewRunSaysThatMessagesMayBeLost(t *testing.T) {
+	w := warned{until: make(chan time.Time, 10)}
+	openSite(t, testkit.NewDisk(1), 1, nil, func(o *Options) {
+		f, c := &catalog.Follower{}, &catalog.Collection{ID: 20000, Version: 1, Name: "k", Engine: catalog.Keyspace, Spread: true}
+		f.Put(catalog.Edit(catalog.Build(c)).SetShards(catalog.EvenShards(2, "n1")).Snapshot(2))
+		o.First, o.Catalog, o.Peers, o.KeyMemory = catalog.VShards/2, f, w, keyspace.NewMemory(1<<20)
+	})
+	opened := time.Now()
+	select {
+	case until := <-w.until:
+		if until.After(opened) {
+			t.Error("those are cut off who have subscribed since the start")
+		}
+	case <-patiently(t).Done():
+		t.Fatal("nobody is told")
+	}
+}
+
+func TestTheKeyOfMessagesIsRemembered(t *testing.T) {
+	s, _ := only(t)
+	req := s.lead.internal()
+	key := lane.New().Take()
+	req.Op, req.Idempotency = &plan.Feed{Verb: plan.FeedPublish}, key
+	_, err := s.Execute(t.Context(), req, nil)
+	must(t, err)
+	req = s.lead.internal()
+	req.Op = &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence}
+	if reply, err := s.Execute(t.Context(), req, nil); err != nil || reply.Outcome != wire.Committed {
+		t.Errorf("got %+v, %v; want that it was carried out", reply, err)
+	}
+}
