@@ -165,14 +165,16 @@ func (b *Buffer) Get(key []byte) ([]byte, error) {
 	if touched {
 		return val, nil
 	}
-	val, closer, err := b.db.Get(key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, nil
-	}
+	// Pebble's Get does not ask the filters of the last level, and many keys that are asked for are new.
+	it, err := b.db.NewIter(&pebble.IterOptions{UseL6Filters: true})
 	if err != nil {
 		return nil, err
 	}
-	return bytes.Clone(val), closer.Close()
+	if it.SeekPrefixGE(key) && bytes.Equal(it.Key(), key) {
+		val, err = it.ValueAndErr()
+		val = bytes.Clone(val)
+	}
+	return val, errors.Join(err, it.Close())
 }
 
 // Write returns once the store has all that the buffer had when it was called. It may have any part of

@@ -19,11 +19,14 @@ const (
 	loadsAside = 2
 )
 
-// load makes a slot of a key's head; nil if it has none.
+// load makes a slot of a key's head; a trace if it has none, since a command asks several times.
 func (t *table) load(hash uint32, key []byte) *slot {
 	val, err := t.st.host.Applied(mvcc.AppendVersion(nil, t.head(nil, key), 0))
 	if val == nil && err == nil {
-		return nil
+		s := t.add(hash, key)
+		t.spend(t.weigh(s))
+		t.file(s)
+		return s
 	}
 	s := &slot{key: string(key), hash: hash, version: t.versionOf(hash)}
 	if err == nil {
