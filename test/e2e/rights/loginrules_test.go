@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -78,7 +79,7 @@ func (a *authority) flags(t *testing.T) []string {
 	}
 }
 
-// overTLS tells at how many of the three ports a user gets in with a JWT, or with certificates.
+// overTLS tells at how many of the four ports a user gets in with a JWT, or with certificates.
 func (s *server) overTLS(t *testing.T, user, token string, certs ...tls.Certificate) (in int) {
 	over := &tls.Config{InsecureSkipVerify: true, Certificates: certs}
 	cfg, _ := pgconn.ParseConfig(embedded.DSN(s.addr("pgwire"), token))
@@ -97,6 +98,17 @@ func (s *server) overTLS(t *testing.T, user, token string, certs ...tls.Certific
 	}
 	if s.ask(t, over, "/v1/session", "", header...).User == user {
 		in++
+	}
+	if c, err := tls.Dial("tcp", s.addr("resp"), over); err == nil {
+		if token != "" {
+			fmt.Fprintf(c, "AUTH %s %s\r\n", user, token)
+		}
+		fmt.Fprint(c, "ACL WHOAMI\r\nQUIT\r\n")
+		c.SetDeadline(time.Now().Add(time.Minute))
+		if replies, _ := io.ReadAll(c); strings.Contains(string(replies), "\r\n"+user+"\r\n") {
+			in++
+		}
+		c.Close()
 	}
 	return in
 }
@@ -119,11 +131,11 @@ func TestCertificatesAndJWTs(t *testing.T) {
 	admin.must(t, `CREATE LOGIN RULE 1 FOR nodedb USING PASSWORD;
 		CREATE LOGIN RULE 2 FOR app USING CERTIFICATE; CREATE LOGIN RULE 3 WITH TLS USING JWT`)
 
-	want("a certificate", s.overTLS(t, "app", "", app), 3)
+	want("a certificate", s.overTLS(t, "app", "", app), 4)
 	want("none", s.overTLS(t, "app", ""), 0)
 	want("another's", s.overTLS(t, "app", "", trusted.certify(t, "ada")), 0)
 	want("of another authority", s.overTLS(t, "app", "", stranger.certify(t, "app")), 0)
-	want("a JWT", s.overTLS(t, "ada", ada), 3)
+	want("a JWT", s.overTLS(t, "ada", ada), 4)
 	want("of another issuer", s.overTLS(t, "ada", stranger.jwt("ada")), 0)
 	want("another's", s.overTLS(t, "ada", trusted.jwt("app")), 0)
 	want("against the rule", s.overTLS(t, "nodedb", trusted.jwt("nodedb")), 0)
