@@ -194,6 +194,9 @@ func declared(t *testing.T, dir, pattern string) (names []string) {
 	return names
 }
 
+// withoutSQL are the doors that take no statements, with their matrices.
+var withoutSQL = map[string]func(*testing.T){"resp": TestMatrixOfKeyspaces}
+
 func TestMatrixIsComplete(t *testing.T) {
 	for _, kind := range declared(t, "gateway-svc/internal/sql", `func \(\*(\w+)\) stmt\(\)`) {
 		if len(statements[kind]) == 0 {
@@ -206,8 +209,8 @@ func TestMatrixIsComplete(t *testing.T) {
 		}
 	}
 	for _, door := range declared(t, "frontend-svc/frontend", `\{(\w+)\.Protocol, &`) {
-		if !slices.Contains(doors.Names(), strings.Replace(door, "web", "http", 1)) {
-			t.Errorf("door %s is not in package doors", door)
+		if withoutSQL[door] == nil && !slices.Contains(doors.Names(), strings.Replace(door, "web", "http", 1)) {
+			t.Errorf("door %s is not in package doors, and has no matrix of its own", door)
 		}
 	}
 	for _, verb := range verbs() {

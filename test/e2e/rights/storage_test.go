@@ -31,6 +31,7 @@ func operations(t plan.Table) (all []operation) {
 		catalog.SelectRight: {
 			&plan.PointGet{Source: source}, &plan.Scan{Source: source}, &plan.RangeScan{Source: source}, &plan.IndexLookup{Source: source},
 			&plan.Expand{Source: source}, &plan.Owners{Table: t}, &plan.KVGet{Table: t}, &plan.KVScan{Table: t},
+			&plan.KeyspaceRun{Table: t, Rights: catalog.SelectRight}, &plan.KeyspaceAwait{Table: t}, &plan.KeyspaceGet{Table: t}, &plan.KeyspaceScan{Table: t},
 		},
 		catalog.InsertRight: {
 			&plan.PointInsert{Write: write}, &plan.PointUpsert{Write: write}, &plan.BatchInsert{Write: write}, &plan.Claim{Table: t},
@@ -39,11 +40,12 @@ func operations(t plan.Table) (all []operation) {
 		catalog.UpdateRight: {
 			&plan.PointUpdate{Update: plan.Update{Source: source}}, &plan.BulkUpdate{Update: plan.Update{Source: source}},
 			&plan.Scan{Source: plan.Source{Table: t, Lock: plan.ForShare}},
+			&plan.KeyspaceLend{Table: t}, &plan.KeyspaceStore{Table: t},
 		},
 		catalog.DeleteRight:   {&plan.PointDelete{Source: source}, &plan.BulkDelete{Source: source}, &plan.KVDelete{Table: t}},
 		catalog.TruncateRight: {&plan.Truncate{Table: t}},
 		0: {
-			&plan.Statistics{Table: t}, &plan.Size{}, &plan.Locking{},
+			&plan.Statistics{Table: t}, &plan.Size{}, &plan.Locking{}, &plan.Feed{},
 			&plan.DrawValues{Table: t}, &plan.ReadSequence{Table: t}, &plan.SetSequence{Table: t}, &plan.ReturnValues{Table: t},
 			&plan.Prepare{}, &plan.Decide{}, &plan.Resolve{}, &plan.Commit{}, &plan.Inquire{}, &plan.Settle{}, &plan.Renew{}, &plan.Release{},
 		},
@@ -206,5 +208,18 @@ func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 	go func() { got <- answer(by) }()
 	if admin.must(t, "ALTER ROLE c_user BYPASSRLS"); <-got != dberr.NoLeader {
 		t.Error("a plan by a fresh BYPASSRLS is refused")
+	}
+}
+
+// A batch says what its commands may do, and storage believes that no further than the needs go.
+func TestABatchHasNoMoreRightsThanItsNeeds(t *testing.T) {
+	s := matrix(t)
+	table := s.table("m", "plain")
+	op := &plan.KeyspaceRun{Table: table, Rights: catalog.SelectRight | catalog.DeleteRight}
+	reads, deletes := plan.Need{Table: table, Privileges: catalog.SelectRight}, plan.Need{Table: table, Privileges: catalog.DeleteRight}
+	for _, needs := range [][]plan.Need{{reads}, {{Table: table, Privileges: op.Rights}}, {reads, deletes}} {
+		if got := s.admits(rpcclient.WithoutJobs(bounded(t)), t, op, wire.Authority{User: "m_granted", Needs: needs}); got != (len(needs) == 2) {
+			t.Errorf("with %+v admitted is %v", needs, got)
+		}
 	}
 }
