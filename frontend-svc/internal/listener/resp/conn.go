@@ -64,9 +64,11 @@ func (d *door) serve(lc *listener.Conn) {
 
 // start leads a client from its first byte to its session.
 func (c *conn) start() error {
+	c.spool.direct = true
 	if err := c.Sniff(); err != nil {
 		return err
 	}
+	c.spool.direct = false
 	if c.CommonName() != "" && c.Admit() == nil {
 		if err := c.logIn("", ""); err != nil { // it may have a password as well
 			c.door.Logger.Debug("a certificate is no login", "remote", c.Remote, "err", err)

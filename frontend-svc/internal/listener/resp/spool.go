@@ -34,6 +34,9 @@ type spool struct {
 	bytes atomic.Int64              // changed under mu
 	since atomic.Int64              // when the last chunk was begun, in nanoseconds
 
+	// direct: Write waits, as those expect who send a client away and close its socket.
+	direct bool
+
 	mu     sync.Mutex // guards what follows
 	chunks [][]byte
 	busy   bool // the goroutine runs
@@ -53,6 +56,9 @@ func (s *spool) SetWriteDeadline(time.Time) error { return nil }
 
 // Write takes all of b, unless the connection has failed.
 func (s *spool) Write(b []byte) (int, error) {
+	if s.direct {
+		return s.Conn.Write(b)
+	}
 	kept, err := s.put(b)
 	if err != nil {
 		return 0, err

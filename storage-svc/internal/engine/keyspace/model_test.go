@@ -29,7 +29,11 @@ type trial struct {
 }
 
 func TestAStoreIsAMap(t *testing.T) {
-	for s := range seed.Each(t, seed.First(length.Of(4, 12, 2000))...) {
+	seeds := length.Of(4, 12, 2000)
+	if testing.Short() {
+		seeds = 3
+	}
+	for s := range seed.Each(t, seed.First(seeds)...) {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(s, 0))
 			h := newStage(t, [...]int64{16 << 10, 64 << 10, 1 << 30}[r.IntN(3)])
