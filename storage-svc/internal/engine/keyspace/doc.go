@@ -3,12 +3,13 @@
 // puts the bytes that have changed into the log. Followers only store these.
 //
 //	Store    a shard's keyspaces during one run; one step at a time   store.go run.go tend.go
-//	table    one keyspace: slots by key, and the DB of commands       table.go slots.go db.go sweep.go
+//	table    one keyspace: slots by key, and the DB of commands       table.go slots.go db.go sweep.go prefetch.go
 //	         what is read from the store, and written to it           layout.go load.go walk.go
 //	         what leaves memory, and what expires                     evict.go wheel.go
 //	         keys of transactions; reads of SQL and backups           lend.go read.go
 //	         clients that wait for keys                               waiters.go
 //	hub      feeds of frontends, and their subscriptions              hub.go
+//	Engine   how transactions lock and write heads                    engine.go
 //
 // What always holds: a slot stays in its table until its last change is applied, so a key without a slot is
 // as the store has it. While a table is whole, such a key is not there at all.

@@ -99,29 +99,28 @@ func decodeHead(val []byte) (h head, err error) {
 // journal writes the changes of a large object's elements.
 type journal struct {
 	t      *table
-	st     *Store
 	prefix []byte
 	vshard uint16
 }
 
 func (t *table) journal(s *slot) *journal {
-	return &journal{t, t.st, t.elements(s.key), keyspace.VShard(t.desc, []byte(s.key))}
+	return &journal{t, t.elements(s.key), keyspace.VShard(t.desc, []byte(s.key))}
 }
 
 func (j *journal) key(name []byte) []byte {
-	j.st.key = mvcc.AppendVersion(append(append(j.st.key[:0], j.prefix...), name...), nil, 0)
-	return j.st.key
+	j.t.st.key = mvcc.AppendVersion(append(append(j.t.st.key[:0], j.prefix...), name...), nil, 0)
+	return j.t.st.key
 }
 
 func (j *journal) Set(name, value []byte) {
-	j.st.val = mvcc.AppendValue(j.st.val[:0], j.vshard, value)
-	j.st.host.Set(j.key(name), j.st.val)
-	j.t.spendWriting(int64(len(j.st.key) + len(value)))
+	j.t.st.val = mvcc.AppendValue(j.t.st.val[:0], j.vshard, value)
+	j.t.st.host.Set(j.key(name), j.t.st.val)
+	j.t.spendWriting(int64(len(j.t.st.key) + len(value)))
 }
 
 func (j *journal) Delete(name []byte) {
-	j.st.host.Delete(j.key(name))
-	j.t.spendWriting(int64(len(j.st.key)))
+	j.t.st.host.Delete(j.key(name))
+	j.t.spendWriting(int64(len(j.t.st.key)))
 }
 
 // fewElements is how many are deleted one by one: a range costs every later read of the store something.
