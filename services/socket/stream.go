@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // longest is what a call may copy while the runtime does not know of it.
@@ -38,13 +40,14 @@ func Stream(nc net.Conn) net.Conn {
 		return nc
 	}
 	s := &stream{TCPConn: tcp, raw: raw}
+	// read(2) and write(2) would go through the layer of files first.
 	s.tryRead = func(fd uintptr) bool {
-		s.read, s.failed = call(syscall.SYS_READ, fd, unsafe.Pointer(unsafe.SliceData(s.in)), len(s.in))
+		s.read, s.failed = call(unix.SYS_RECVFROM, fd, unsafe.Pointer(unsafe.SliceData(s.in)), len(s.in))
 		return s.failed != syscall.EAGAIN
 	}
 	s.tryWrite = func(fd uintptr) bool {
 		rest := s.out[s.written:]
-		n, err := call(syscall.SYS_WRITE, fd, unsafe.Pointer(unsafe.SliceData(rest)), len(rest))
+		n, err := call(unix.SYS_SENDTO, fd, unsafe.Pointer(unsafe.SliceData(rest)), len(rest))
 		if s.written, s.refused = s.written+n, err; err == syscall.EAGAIN {
 			s.refused = 0
 		}

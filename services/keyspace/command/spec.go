@@ -6,7 +6,6 @@
 package command
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -149,34 +148,41 @@ func (s *Spec) AppendKeys(keys, args [][]byte) [][]byte {
 	return keys
 }
 
-var specs = map[string]*Spec{}
+// specs has the commands by bucket. Door and shard look each one up, and a map took a twentieth of a GET.
+var specs [1024][]*Spec
+
+// bucket is the same for a name in whatever case, and for few others.
+func bucket(name []byte) int {
+	n := len(name)
+	return (n + 13*int(name[0]|0x20) + 61*int(name[n/2]|0x20) + 199*int(name[n-1]|0x20)) % len(specs)
+}
 
 // register is called by the init of each file: scripts look commands up, so that no variable could
 // have all tables.
 func register(group string, table []Spec) {
 	for i := range table {
-		table[i].Group = group
-		specs[table[i].Name] = &table[i]
+		s := &table[i]
+		b := &specs[bucket([]byte(s.Name))]
+		s.Group, *b = group, append(*b, s)
 	}
 }
 
 // Lookup returns the command of a name, in whatever case; nil if there is none.
 func Lookup(name []byte) *Spec {
-	var lower [24]byte
-	if len(name) > len(lower) {
+	if len(name) == 0 {
 		return nil
 	}
-	for i, c := range name {
-		if c-'A' < 26 {
-			c += 'a' - 'A'
+	for _, s := range specs[bucket(name)] {
+		if Is(name, s.Name) {
+			return s
 		}
-		lower[i] = c
 	}
-	return specs[string(lower[:len(name)])]
+	return nil
 }
 
 // All returns the commands that clients may name, by name.
 func All() []*Spec {
-	all := slices.SortedFunc(maps.Values(specs), func(a, b *Spec) int { return strings.Compare(a.Name, b.Name) })
-	return slices.DeleteFunc(all, func(s *Spec) bool { return s.Does&Internal != 0 })
+	all := slices.DeleteFunc(slices.Concat(specs[:]...), func(s *Spec) bool { return s.Does&Internal != 0 })
+	slices.SortFunc(all, func(a, b *Spec) int { return strings.Compare(a.Name, b.Name) })
+	return all
 }

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/listener"
@@ -124,6 +125,10 @@ func (c *conn) receive() error {
 		if timeout, late := c.s.IdleTimeout(); timeout > 0 && c.sub.total == 0 {
 			wait.Until, wait.Late = time.Now().Add(timeout), late
 		}
+	}
+	if c.ticket.company { // a read at once would find nothing; when the others have been answered it often does
+		c.ticket.company = false
+		runtime.Gosched()
 	}
 	room, err := c.in.room()
 	if err != nil {

@@ -59,6 +59,7 @@ type ticket struct {
 	to            *target
 	writes, alone bool
 	bulky         bool // its client's last replies were long
+	company       bool // its client's last batch had others
 
 	wake    chan bool // true: it has a place; false: it has what follows
 	outcome keyspace.Outcome
@@ -91,9 +92,11 @@ func (d *door) share(t *ticket) {
 	}
 	b := batches.Get().(*batch)
 	b.tickets = q.gather(append(b.tickets, t))
+	t.company = len(b.tickets) > 1
 	defer func() { // also after a panic, which costs only this connection
 		q.leave()
 		for _, other := range b.tickets[1:] {
+			other.company = true
 			other.wake <- false
 		}
 		b.release()

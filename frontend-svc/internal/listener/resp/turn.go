@@ -110,7 +110,7 @@ func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspac
 		c.door.share(k)
 	}
 	o, err := k.outcome, k.err
-	if *k = (ticket{wake: k.wake, bulky: len(o.Replies) > batchBytes}); err != nil {
+	if *k = (ticket{wake: k.wake, bulky: len(o.Replies) > batchBytes, company: k.company}); err != nil {
 		return keyspace.Outcome{}, err
 	}
 	return o, nil
