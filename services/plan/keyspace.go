@@ -58,6 +58,9 @@ type KeyspaceScan struct {
 type KeyspaceLend struct {
 	Table Table
 	Keys  Keys
+	// Limit, unless 0, is how many bytes of keys and dumps are of use. The key that would go beyond it is left
+	// as it is, with dberr.ProgramLimitExceeded.
+	Limit int64
 }
 
 // KeyspaceStore writes keys that were lent to its transaction. A Tuple is a dump in one piece; an empty
@@ -143,5 +146,5 @@ func (o *KeyspaceLend) Items() Items  { return &o.Keys }
 func (o *KeyspaceStore) Items() Items { return &o.Rows }
 
 func (o *KeyspaceGet) Only(is []int) Op   { return &KeyspaceGet{o.Table, pick(o.Keys, is)} }
-func (o *KeyspaceLend) Only(is []int) Op  { return &KeyspaceLend{o.Table, pick(o.Keys, is)} }
+func (o *KeyspaceLend) Only(is []int) Op  { return &KeyspaceLend{o.Table, pick(o.Keys, is), o.Limit} }
 func (o *KeyspaceStore) Only(is []int) Op { return &KeyspaceStore{o.Table, pick(o.Rows, is)} }

@@ -75,11 +75,12 @@ var keyspaceOps = map[plan.Kind]opForm{
 			keys, err := unpack(w.Items, 2, (*reader).key)
 			return &plan.KeyspaceGet{Table: w.table(), Keys: keys}, err
 		}),
-	plan.KindKeyspaceLend: in(func(op *plan.KeyspaceLend) itemsForm { return packItems(op.Table, packKeys(op.Keys)) },
-		func(w *itemsForm) (*plan.KeyspaceLend, error) {
-			keys, err := unpack(w.Items, 2, (*reader).key)
-			return &plan.KeyspaceLend{Table: w.table(), Keys: keys}, err
-		}),
+	plan.KindKeyspaceLend: in(func(op *plan.KeyspaceLend) lendForm {
+		return lendForm{uint32(op.Table.ID), op.Table.Version, packKeys(op.Keys), op.Limit}
+	}, func(w *lendForm) (*plan.KeyspaceLend, error) {
+		keys, err := unpack(w.Keys, 2, (*reader).key)
+		return &plan.KeyspaceLend{Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Keys: keys, Limit: w.Limit}, err
+	}),
 	plan.KindKeyspaceStore: in(func(op *plan.KeyspaceStore) itemsForm { return packItems(op.Table, pack(op.Rows, appendRow)) },
 		func(w *itemsForm) (*plan.KeyspaceStore, error) {
 			rows, err := unpack(w.Items, 3, (*reader).row)
@@ -123,6 +124,13 @@ type awaitForm struct {
 	Since       int64
 	Wait        int64
 	First, Last uint16
+}
+
+type lendForm struct {
+	Table   uint32
+	Version uint32
+	Keys    []byte
+	Limit   int64
 }
 
 type feedForm struct {

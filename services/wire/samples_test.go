@@ -139,6 +139,7 @@ func samples() []sample {
 		{"op-keyspace-get", request(&plan.KeyspaceGet{Table: table, Keys: keys})},
 		{"op-keyspace-scan", request(&plan.KeyspaceScan{Table: table, After: []byte("k"), Bare: true})},
 		{"op-keyspace-lend", request(&plan.KeyspaceLend{Table: table, Keys: keys})},
+		{"op-keyspace-lend-limit", request(&plan.KeyspaceLend{Table: table, Keys: keys, Limit: 30 << 20})},
 		{"op-keyspace-store", request(&plan.KeyspaceStore{Table: table, Rows: plan.Rows{{VShard: 1, Key: []byte("k"), Tuple: []byte("d")}}})},
 		{"op-feed", request(&plan.Feed{Verb: plan.FeedTake, ID: 5, Data: []byte("d"), Taken: 6, Wait: 7, Number: 8, Age: 9})},
 		{"keyspace-request", &KeyspaceRequest{
