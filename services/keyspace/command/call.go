@@ -168,7 +168,8 @@ func (c *Call) Block(timeout time.Duration, retry [][]byte) bool {
 	return !c.atOnce
 }
 
-// items returns the items of a key; nil if there is none.
+// items returns the items of a key; nil if there is none. A command that Grows and Removes nothing is going
+// to add to them; one that does both asks mayGrow of its target, unless it replaces that.
 func items[T object.Items](c *Call, key []byte) (t T, ok bool) {
 	o := c.DB.Get(key)
 	if o == nil {
@@ -179,6 +180,9 @@ func items[T object.Items](c *Call, key []byte) (t T, ok bool) {
 	}
 	if t, ok = o.Items.(T); !ok {
 		c.Error(errWrongType)
+	} else if c.spec.Does&(Grows|Removes) == Grows && !c.mayGrow(o) {
+		var none T
+		return none, false
 	}
 	return t, ok
 }

@@ -26,8 +26,10 @@ type DB interface {
 	Put(key []byte, o object.Object) *object.Object
 	// Delete removes the key, and tells whether it was there. Its Items may be Put elsewhere afterwards.
 	Delete(key []byte) bool
-	// Room is an error if the key must not grow: the disk is full, or its object is too large.
-	Room(key []byte) error
+	// Space is an error while the disk is full.
+	Space() error
+	// Largest is the Items.Size beyond which an object stops growing.
+	Largest() int64
 	// Mark returns a number that is another one once the key has changed.
 	Mark(key []byte) int64
 

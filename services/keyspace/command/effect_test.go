@@ -43,15 +43,20 @@ func (c *caller) send(args ...string) string {
 
 func (c *caller) say(line string) string { return c.send(strings.Fields(line)...) }
 
-// roomy notes whether it was asked for room.
+// roomy notes whether it was asked for room on the disk, and in a key.
 type roomy struct {
 	command.DB
-	asked bool
+	asked, measured bool
 }
 
-func (r *roomy) Room([]byte) error {
+func (r *roomy) Space() error {
 	r.asked = true
 	return nil
+}
+
+func (r *roomy) Largest() int64 {
+	r.measured = true
+	return r.DB.Largest()
 }
 
 // A shard stores what it is told has changed, and a door repeats what is said not to write.
@@ -65,7 +70,18 @@ func TestChangesAreDeclared(t *testing.T) {
 		}
 		db := &roomy{DB: &c.db}
 		c.DB = db
+		elements := map[object.Items]int{}
+		for _, f := range c.db.Keys {
+			if f.Object != nil && f.Object.Items != nil {
+				elements[f.Object.Items] = f.Object.Items.Elements()
+			}
+		}
 		c.send(args...)
+		for items, before := range elements {
+			if items.Elements() > before && s.Does&command.Grows != 0 && !db.measured {
+				t.Fatalf("%q adds to a key, and does not ask for its limit", args)
+			}
+		}
 		for key, f := range c.db.Keys {
 			var dump []byte
 			if f.Object != nil {
@@ -117,7 +133,7 @@ func TestOptionsNeedRights(t *testing.T) {
 
 type fullDisk struct{ command.DB }
 
-func (fullDisk) Room([]byte) error { return errors.New("the disk is full") }
+func (fullDisk) Space() error { return errors.New("the disk is full") }
 
 func TestAFullDiskCanBeEmptied(t *testing.T) {
 	c := newCaller("MSET s v t v", "RPUSH l 1 2 3 4 5 6 7", "HSET h f v")

@@ -26,7 +26,9 @@ func restore(c *Call) {
 		if before, ok = c.integer(3); !ok {
 			return
 		}
-		o = c.DB.Get(key)
+		if o = c.DB.Get(key); !c.mayGrow(o) {
+			return
+		}
 	}
 	_, expires, _, err := object.Head(piece)
 	switch {

@@ -212,7 +212,7 @@ func (c *Call) moveValue(from, to object.End) {
 		return
 	}
 	target, ok := items[*object.List](c, c.Args[2])
-	if !ok {
+	if !ok || target != source && !c.mayGrow(c.DB.Get(c.Args[2])) {
 		return
 	}
 	value := valueAt(source, from)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"nodedb.internal/services/catalog"
@@ -37,7 +38,8 @@ var _ DB = (*Scratch)(nil)
 func (s *Scratch) Err() error            { return s.err }
 func (s *Scratch) Now() int64            { return s.Time }
 func (s *Scratch) Expect(key []byte)     { s.key(key) }
-func (s *Scratch) Room([]byte) error     { return nil }
+func (s *Scratch) Space() error          { return nil }
+func (s *Scratch) Largest() int64        { return math.MaxInt64 }
 func (s *Scratch) Mark(key []byte) int64 { return s.key(key).Mark }
 
 func (s *Scratch) Get(key []byte) *object.Object { return s.key(key).Object }

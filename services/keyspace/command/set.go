@@ -112,7 +112,7 @@ func smove(c *Call) {
 		return
 	}
 	to, ok := c.setOf(c.Args[2])
-	if !ok {
+	if !ok || to != from && !c.mayGrow(c.DB.Get(c.Args[2])) {
 		return
 	}
 	c.Flag(from.Has(c.Args[3]))

@@ -36,7 +36,7 @@ type Effect uint16
 const (
 	// Reads: its reply, or what it writes, tells of values. SELECT.
 	Reads Effect = 1 << iota
-	// Grows: it makes keys or elements. INSERT and UPDATE; it is refused while there is no room.
+	// Grows: it makes keys or elements. INSERT and UPDATE; it is refused while the disk is full.
 	Grows
 	// Alters: it changes what is there, and needs no room for that. UPDATE.
 	Alters

@@ -32,16 +32,7 @@ const (
 
 // mayAlso tells whether the command may have further effects on a key, which only some of its forms have.
 func (c *Call) mayAlso(e Effect, key []byte) bool {
-	if !c.may(e.Needs()) {
-		return false
-	}
-	if e&Grows != 0 {
-		if err := c.DB.Room(key); err != nil {
-			c.Error("OOM " + err.Error())
-			return false
-		}
-	}
-	return true
+	return c.may(e.Needs()) && (e&Grows == 0 || c.hasSpace() && c.mayGrow(c.DB.Get(key)))
 }
 
 // parseIDPart reads half an ID, as leniently as C's strtoull.
@@ -307,6 +298,9 @@ func xadd(c *Call) {
 		return
 	}
 	key := c.Args[1]
+	if o := c.DB.Get(key); c.atLimit(o) && o.Kind() == object.KindStream {
+		t.trim(c, o.Items.(*object.Stream)) // else one that only XADD trims would stay full
+	}
 	s, ok := items[*object.Stream](c, key)
 	switch {
 	case !ok:

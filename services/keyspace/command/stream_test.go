@@ -30,7 +30,7 @@ func newDesk(commands ...string) *desk {
 	return d
 }
 
-func (d *desk) Room([]byte) error {
+func (d *desk) Space() error {
 	if d.full {
 		return errors.New("the disk is full")
 	}

@@ -141,13 +141,10 @@ func (c *Call) run() {
 			c.Error(errLongKey)
 			return
 		}
-		if s.Does&Grows == 0 {
-			continue
-		}
-		if err := c.DB.Room(key); err != nil {
-			c.Error("OOM " + err.Error())
-			return
-		}
+	}
+	onlyReads := s.Keys.More != nil && len(c.keys) == 1 // SORT and its like, without STORE
+	if s.Does&Grows != 0 && !onlyReads && !c.hasSpace() {
+		return
 	}
 	c.Took = c.Took || s.Does&(Reads|Removes) == Reads|Removes
 	s.Run(c)

@@ -1,8 +1,6 @@
 package keyspace
 
 import (
-	"fmt"
-
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/keyspace/command"
 	"nodedb.internal/services/keyspace/object"
@@ -83,18 +81,17 @@ func (t *table) Delete(key []byte) bool {
 	return true
 }
 
-func (t *table) Room(key []byte) error {
+func (t *table) Space() error {
 	if !t.st.spacious {
 		if err := t.st.host.Space(); err != nil {
 			return err
 		}
 		t.st.spacious = true
 	}
-	if s, most := t.find(key), t.st.memory.largest(); s != nil && s.Items != nil && int64(s.Items.Size()) > most {
-		return fmt.Errorf("the %s has reached %d MiB, which is what one key may have: raise --kv-memory", s.Kind(), most>>20)
-	}
 	return nil
 }
+
+func (t *table) Largest() int64 { return t.st.memory.largest }
 
 func (t *table) Mark(key []byte) int64 {
 	if s := t.find(key); s != nil {

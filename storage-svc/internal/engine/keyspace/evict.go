@@ -4,13 +4,14 @@ import "sync/atomic"
 
 // Memory is what the keyspaces of a process may have of it. It is safe for concurrent use.
 type Memory struct {
-	bytes  int64
-	used   atomic.Int64
-	wheels atomic.Int64 // the part of it that no eviction gives back
+	bytes   int64
+	largest int64 // what one object may have
+	used    atomic.Int64
+	wheels  atomic.Int64 // the part of it that no eviction gives back
 }
 
 // NewMemory returns a budget of so many bytes.
-func NewMemory(bytes int64) *Memory { return &Memory{bytes: bytes} }
+func NewMemory(bytes int64) *Memory { return &Memory{bytes: bytes, largest: max(bytes/4, 16<<20)} }
 
 // Used returns the bytes of the keys and objects in memory.
 func (m *Memory) Used() int64 { return m.used.Load() }
@@ -20,9 +21,6 @@ func (m *Memory) limit() int64 { return m.bytes / 2 }
 
 // easy is up to where nobody gives anything back. Beyond it idle shards do, so that busy ones find room.
 func (m *Memory) easy() int64 { return m.limit() / 10 * 9 }
-
-// largest is what one object may have.
-func (m *Memory) largest() int64 { return max(m.limit()/2, 16<<20) }
 
 // entry is what one step may write.
 func (m *Memory) entry() int64 { return min(max(m.bytes/8, 128<<20), 512<<20) }

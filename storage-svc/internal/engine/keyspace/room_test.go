@@ -1,0 +1,83 @@
+package keyspace
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+// fill sends a command with one number after the other, until its key has reached its limit.
+func (h *stage) fill(format string) {
+	h.t.Helper()
+	for i := 1; i < 1000; i++ {
+		if reply := h.do(format, i); strings.HasPrefix(reply, "-OOM") {
+			return
+		} else if reply[0] == '-' {
+			h.t.Fatalf("%s: %s", format, reply)
+		}
+	}
+	h.t.Fatalf("%s is never refused", format)
+}
+
+// begins is expect for the beginning of the replies to some commands.
+func (h *stage) begins(want string, commands ...string) {
+	h.t.Helper()
+	for _, command := range commands {
+		if got := h.do("%s", command); !strings.HasPrefix(got, want) {
+			h.t.Errorf("%s: got %.100q, want %q", command, got, want)
+		}
+	}
+}
+
+// narrowStage has objects stop growing at 16 KiB.
+func narrowStage(t *testing.T) *stage {
+	h := newStage(t, 1<<20)
+	h.memory.largest = 16 << 10
+	return h
+}
+
+var padding = strings.Repeat("p", 200)
+
+func TestOnlyWhatGrowsIsRefusedOfAFullKey(t *testing.T) {
+	h := narrowStage(t)
+	h.fill("rpush l %d" + padding)
+	h.fill("sadd s %d" + padding)
+	h.fill("zadd z 1 %d" + padding)
+	h.fill("hset h f%d " + padding)
+	h.do("rpush few a")
+	h.do("sadd some a")
+	h.begins("-OOM the list has reached", "lpush l a", "linsert l before a b", "rpoplpush few l", "blmove few l left left 0")
+	h.begins("-OOM the set has reached", "smove some s a")
+	h.begins("-OOM the zset has reached", "zincrby z 1 a", "geoadd z 1 1 a")
+	h.begins("-OOM the hash has reached", "hsetnx h a b", "hincrby h a 1")
+	h.begins(":1", "llen few", "scard some", "zrangestore top z 0 0", "copy l twin", "smove s some 1"+padding)
+	h.begins("*", "sort l alpha", "georadius z 1 1 1 m")
+	h.begins("$", "rpoplpush l l")
+	for _, command := range []string{"lpop l", "rpoplpush l few", "brpoplpush l few 0", "lmove l few left left", "blmove l few left left 0"} {
+		h.fill("rpush l %d" + padding)
+		h.begins("$", command)
+	}
+	h.begins("+OK", "rename z old", "set h x")
+
+	// Nor does a key grow that has to be read first.
+	h.fill("rpush l %d" + padding)
+	h.memory.largest /= 2
+	h.end()
+	h.begin()
+	h.begins("-OOM the list has reached", "rpush l a")
+}
+
+func TestAFullStreamIsTrimmedByWhoAdds(t *testing.T) {
+	h := narrowStage(t)
+	h.fill("xadd x %d f " + padding)
+	h.begins("-OOM the stream has reached", "xadd x minid 1 1000 f v", "xgroup create x g 0")
+	h.expect("xadd x minid 10 1000 f v", "$6 1000-0")
+}
+
+func TestWhatStoresNothingNeedsNoDisk(t *testing.T) {
+	h := newStage(t, 1<<20)
+	h.do("geoadd z 1 1 a")
+	h.full = errors.New("the disk is full")
+	h.begins("*1 $1 a", "sort z alpha", "georadius z 1 1 1 km", "georadiusbymember z a 1 km")
+	h.begins("-OOM the disk is full", "sort z alpha store l", "georadius z 1 1 1 km store y", "zunionstore y 1 z")
+}
