@@ -118,7 +118,7 @@ func xclaim(c *Call) {
 		ids = append(ids, id)
 	}
 	last, ok := cl.options(c, 5+len(ids))
-	if !ok || !c.groupName(c.Args[3]) {
+	if !ok || !c.mayConsume(cl.stream, cl.group, c.Args[3]) {
 		return
 	}
 	moves := cl.group.Last.Less(last)
@@ -165,7 +165,7 @@ func xautoclaim(c *Call) {
 	if !ok {
 		return
 	}
-	if cl.stream, cl.group, ok = c.streamGroup(); !ok || !c.groupName(c.Args[3]) {
+	if cl.stream, cl.group, ok = c.streamGroup(); !ok || !c.mayConsume(cl.stream, cl.group, c.Args[3]) {
 		return
 	}
 	// The cursor stands first in the reply and is known last.

@@ -10,6 +10,7 @@ import (
 )
 
 // Consuming alters a stream, and needs no room: a full disk must not keep a queue from being worked off.
+// See mayConsume.
 func init() {
 	register("stream", []Spec{
 		{Name: "xgroup", Arity: -2, Subcommands: xgroupArities, Does: Alters | Signals, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xgroup,
@@ -44,6 +45,17 @@ func (c *Call) streamGroup() (s *object.Stream, g *object.Group, ok bool) {
 		c.Error(noKeyOrGroup(c.Args[1], c.Args[2]))
 	}
 	return s, g, g != nil
+}
+
+// mayConsume tells whether a group has a consumer, or may get it. A new worker must be able to work off a
+// stream that has no room, so the consumers of that may have a quarter of its limit.
+func (c *Call) mayConsume(s *object.Stream, g *object.Group, name []byte) bool {
+	most := c.DB.Largest()
+	if int64(s.ConsumersSize()) > most/4 && g.Consumer(name) == nil && (int64(s.Size()) > most || c.DB.Space() != nil) {
+		c.Error("OOM the stream or the disk is full, and there is no room for more consumers: remove some with XGROUP DELCONSUMER")
+		return false
+	}
+	return c.groupName(name)
 }
 
 // seeConsumer returns a consumer, which may be new. DB.Changed must follow.
@@ -92,7 +104,7 @@ func xgroup(c *Call) {
 	case sub == "setid":
 		xgroupSetID(c, s, g, read)
 	case sub == "createconsumer":
-		xgroupCreateConsumer(c, g)
+		xgroupCreateConsumer(c, s, g)
 	case !c.mayAlso(Removes, key):
 	case sub == "delconsumer":
 		xgroupDeleteConsumer(c, s, g)
@@ -166,10 +178,10 @@ func xgroupSetID(c *Call, s *object.Stream, g *object.Group, read int64) {
 	}
 }
 
-func xgroupCreateConsumer(c *Call, g *object.Group) {
+func xgroupCreateConsumer(c *Call, s *object.Stream, g *object.Group) {
 	if key, name := c.Args[2], c.Args[4]; g.Consumer(name) != nil {
 		c.Int(0)
-	} else if c.groupName(name) {
+	} else if c.mayConsume(s, g, name) {
 		c.seeConsumer(key, g, name)
 		c.DB.Changed(key)
 		c.Int(1)

@@ -152,8 +152,10 @@ func xread(c *Call) {
 		}
 		sources = append(sources, s)
 	}
-	if !c.groupName(r.consumer) {
-		return
+	for _, s := range sources {
+		if r.grouped && !c.mayConsume(s.stream, s.group, r.consumer) {
+			return
+		}
 	}
 	at, served := len(c.Buf), 0
 	for i, s := range sources {

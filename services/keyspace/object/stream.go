@@ -26,6 +26,7 @@ type Stream struct {
 
 	grouped int    // elements of the groups
 	size    int    // of entries and groups
+	members int    // the part of it that consumers have
 	scratch []byte // of an element for the journal
 }
 

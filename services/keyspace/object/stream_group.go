@@ -94,6 +94,9 @@ func (s *Stream) Groups(yield func(*Group) bool) { s.groups.all(yield) }
 // GroupCount counts the groups.
 func (s *Stream) GroupCount() int { return s.groups.len }
 
+// ConsumersSize is the part of Size that the consumers of all groups have, without their pending entries.
+func (s *Stream) ConsumersSize() int { return s.members }
+
 // CreateGroup adds a group; nil if there is one of that name.
 func (s *Stream) CreateGroup(name []byte, last StreamID, read int64) *Group {
 	g := &Group{Name: string(name), stream: s}
@@ -148,6 +151,7 @@ func (g *Group) See(name []byte, now int64) (c *Consumer, created bool) {
 		c = &Consumer{Name: string(name), group: g}
 		g.consumers.insert(rank, c)
 		g.stream.count(1, consumerSize+len(name))
+		g.stream.members += consumerSize + len(name)
 	}
 	c.Seen = now
 	g.stream.tellSet(c)
@@ -162,6 +166,7 @@ func (g *Group) RemoveConsumer(c *Consumer) {
 	_, rank := g.findConsumer(c.Name)
 	g.consumers.remove(rank)
 	g.stream.count(-1, consumerSize+len(c.Name))
+	g.stream.members -= consumerSize + len(c.Name)
 	g.stream.tellDelete(c)
 }
 

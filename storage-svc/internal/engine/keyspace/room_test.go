@@ -81,3 +81,31 @@ func TestWhatStoresNothingNeedsNoDisk(t *testing.T) {
 	h.begins("*1 $1 a", "sort z alpha", "georadius z 1 1 1 km", "georadiusbymember z a 1 km")
 	h.begins("-OOM the disk is full", "sort z alpha store l", "georadius z 1 1 1 km store y", "zunionstore y 1 z")
 }
+
+func TestConsumersHaveALimitBeyondThatOfTheirStream(t *testing.T) {
+	for _, format := range []string{
+		"xgroup createconsumer x g c%d",
+		"xreadgroup group g c%d streams x 0",
+		"xclaim x g c%d 0 1",
+		"xautoclaim x g c%d 0 0 count 1",
+	} {
+		for _, full := range []error{nil, errors.New("the disk is full")} {
+			h := narrowStage(t)
+			h.do("xgroup create x g 0 mkstream")
+			if full == nil {
+				h.fill("xadd x %d f " + padding)
+			}
+			h.do("xadd x 1 f v")
+			h.do("xadd x 2 f v")
+			h.full = full
+			h.begins("*1 *2 $1 x *1 *2 $3 1-0", "xreadgroup group g new count 1 streams x >")
+			h.fill(format)
+			if most := 2 * h.memory.largest; full != nil && h.memory.Used() > most/4 || h.memory.Used() > most {
+				t.Errorf("%s: the stream has grown to %d bytes", format, h.memory.Used())
+			}
+			h.begins("*", "xreadgroup group g new count 1 streams x >", "xclaim x g new 0 1", "xautoclaim x g new 0 0")
+			h.begins(":", "xgroup delconsumer x g new", "xgroup delconsumer x g c1")
+			h.begins("*", "xreadgroup group g next streams x 0")
+		}
+	}
+}
