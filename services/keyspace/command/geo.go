@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -332,13 +331,16 @@ func (q *geoQuery) check(c *Call, storing string) bool {
 }
 
 // search returns the places within the area, with distances in the query's unit.
-func (q *geoQuery) search() (found []geoMatch) {
+func (q *geoQuery) search(c *Call) (found []geoMatch) {
 	rank := func(score float64) int {
 		return q.places.Search(func(s object.Scored) bool { return s.Score >= score })
 	}
 	for _, cell := range q.cells() {
 		from, to := cell.scores()
 		for s := range q.places.Range(rank(from), rank(to), false) {
+			if !c.spend(32) {
+				return nil
+			}
 			if distance, within := q.has(geoPointOf(s.Score)); within {
 				if found = append(found, geoMatch{s, distance / q.unit}); q.any && int64(len(found)) == q.count {
 					return found
@@ -350,12 +352,12 @@ func (q *geoQuery) search() (found []geoMatch) {
 }
 
 func (q *geoQuery) answer(c *Call, event string) {
-	found := q.search()
+	found := q.search(c)
 	if q.order == 0 && q.count > 0 && !q.any {
 		q.order = 1
 	}
 	if q.order != 0 {
-		slices.SortStableFunc(found, func(a, b geoMatch) int { return q.order * cmp.Compare(a.distance, b.distance) })
+		sortPaced(c, found, func(geoMatch) int { return 0 }, func(a, b geoMatch) int { return q.order * cmp.Compare(a.distance, b.distance) })
 	}
 	if found = found[:atMost(len(found), q.count)]; q.target == 0 {
 		c.Array(len(found))
@@ -366,6 +368,9 @@ func (q *geoQuery) answer(c *Call, event string) {
 	}
 	result := new(object.ZSet)
 	for _, m := range found {
+		if !c.handle(len(m.Member)) {
+			return
+		}
 		if q.storeDist {
 			m.Score = m.distance
 		}

@@ -133,7 +133,9 @@ func copyKey(c *Call) {
 	twin := object.Object{Bytes: o.Bytes, Items: object.New(o.Kind()), Expires: o.Expires}
 	if o.Items != nil {
 		for name, value := range o.Items.Each {
-			if err := twin.Items.Add(name, value); err != nil {
+			if !c.handle(len(name) + len(value)) {
+				return
+			} else if err := twin.Items.Add(name, value); err != nil {
 				c.Undo("ERR " + err.Error())
 				return
 			}

@@ -3,13 +3,14 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"nodedb.internal/services/keyspace"
 )
 
-// A unit holds up its shard. So what can take longer than its arguments and its objects are large counts its
-// work, and is undone when its time is up.
+// A unit holds up its shard. So what sorts, makes an object of others, or can take longer than its arguments and
+// its objects are large counts its work from its first loop on, and is undone when its time is up.
 const (
 	unitTime = 5 * time.Second
 	// stride is how many steps, of some nanoseconds, lie between two looks at the clock. Most units take none.
@@ -52,6 +53,19 @@ func (c *Call) spend(steps int) bool {
 		return c.InTime()
 	}
 	return c.stopped == nil
+}
+
+// handle is spend for an element of a length that is looked up, compared or copied.
+func (c *Call) handle(length int) bool { return c.spend(16 + length/16) }
+
+// sortPaced is a stable sort that gives up once the unit is ended. length tells what comparing an element reads.
+func sortPaced[E any](c *Call, all []E, length func(E) int, compare func(a, b E) int) {
+	slices.SortStableFunc(all, func(a, b E) int {
+		if !c.handle(length(a)) {
+			return 0 // nothing is moved any more
+		}
+		return compare(a, b)
+	})
 }
 
 // match is keyspace.Match for names and patterns of any length. None fits once the unit is ended.

@@ -29,6 +29,15 @@ func TestWhatTakesLongIsEnded(t *testing.T) {
 		c.send("SADD", "s", name)
 		c.send("ZADD", "z", "1", name)
 	}
+	for i, number := range numbered("", 10_000) {
+		c.send("RPUSH", "numbers", number)
+		c.send("SADD", "many", number)
+		c.send("GEOADD", "places", strconv.Itoa(i%7), "1", number)
+	}
+	for i := range 1500 { // so few that only sorting them counts
+		c.send("RPUSH", "few", strconv.Itoa(i*7919%1500))
+		c.send("GEOADD", "near", "2."+strconv.Itoa(i*7919%1500), "1."+strconv.Itoa(i), strconv.Itoa(i))
+	}
 	pattern := "*[" + strings.Repeat("b", 1000) + "]"
 	c.SetPatience(time.Nanosecond)
 	for _, line := range []string{
@@ -40,6 +49,16 @@ func TestWhatTakesLongIsEnded(t *testing.T) {
 		"ZUNION 1000" + strings.Repeat(" z", 1000),
 		"ZINTERCARD 1000" + strings.Repeat(" s", 1000),
 		"SORT s ALPHA" + strings.Repeat(" GET *", 1000),
+		"SORT few LIMIT 0 1",
+		"SORT few ALPHA LIMIT 0 1",
+		"SORT numbers BY nothing LIMIT 0 1",
+		"GEOSEARCH near FROMLONLAT 2.5 1.5 BYRADIUS 900 km COUNT 1",
+		"GEOSEARCH places FROMLONLAT 3 1 BYRADIUS 900 km",
+		"ZRANGESTORE to places 0 -1",
+		"SUNIONSTORE to many s",
+		"SINTERCARD 2 many many",
+		"SDIFF many many",
+		"COPY many to",
 		"SRANDMEMBER s -100000",
 		"XREAD STREAMS" + strings.Repeat(" x", 1000) + strings.Repeat(" 0", 1000),
 		"XCLAIM x g c 0" + strings.Repeat(" 1-1", 1000) + " FORCE",

@@ -237,14 +237,14 @@ func (c *Call) setsOf(keys [][]byte) (sets []*object.Set, ok bool) {
 	return sets, true
 }
 
-// setAlgebra yields the members of a result, some perhaps more than once.
-type setAlgebra func(sets []*object.Set) iter.Seq[[]byte]
+// setAlgebra yields the members of a result, some perhaps more than once. It stops once the unit is ended.
+type setAlgebra func(c *Call, sets []*object.Set) iter.Seq[[]byte]
 
-func setUnion(sets []*object.Set) iter.Seq[[]byte] {
+func setUnion(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for _, s := range sets {
 			for member := range s.Each {
-				if !yield(member) {
+				if !c.handle(len(member)) || !yield(member) {
 					return
 				}
 			}
@@ -253,18 +253,19 @@ func setUnion(sets []*object.Set) iter.Seq[[]byte] {
 }
 
 // setInter yields no member twice.
-func setInter(sets []*object.Set) iter.Seq[[]byte] {
+func setInter(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 	slices.SortStableFunc(sets, func(a, b *object.Set) int { return a.Len() - b.Len() })
 	return func(yield func([]byte) bool) {
 		for member := range sets[0].Each {
-			if !slices.ContainsFunc(sets[1:], func(s *object.Set) bool { return !s.Has(member) }) && !yield(member) {
+			lacks := func(s *object.Set) bool { return !c.handle(len(member)) || !s.Has(member) }
+			if !c.handle(len(member)) || !slices.ContainsFunc(sets[1:], lacks) && !yield(member) {
 				return
 			}
 		}
 	}
 }
 
-func setDiff(sets []*object.Set) iter.Seq[[]byte] {
+func setDiff(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 	// Those that are smaller than the first are joined, lest each of its members be looked up in many.
 	small, others := new(object.Set), []*object.Set(nil)
 	for _, s := range sets[1:] {
@@ -273,13 +274,17 @@ func setDiff(sets []*object.Set) iter.Seq[[]byte] {
 			continue
 		}
 		for member := range s.Each {
+			if !c.handle(len(member)) {
+				break
+			}
 			small.Insert(member)
 		}
 	}
 	others = append(others, small)
 	return func(yield func([]byte) bool) {
 		for member := range sets[0].Each {
-			if !slices.ContainsFunc(others, func(s *object.Set) bool { return s.Has(member) }) && !yield(member) {
+			has := func(s *object.Set) bool { return !c.handle(len(member)) || s.Has(member) }
+			if !c.handle(len(member)) || !slices.ContainsFunc(others, has) && !yield(member) {
 				return
 			}
 		}
@@ -293,8 +298,11 @@ func (c *Call) combineSets(keys [][]byte, algebra setAlgebra) *object.Set {
 		return nil
 	}
 	result := new(object.Set)
-	for member := range algebra(sets) {
+	for member := range algebra(c, sets) {
 		result.Insert(member)
+	}
+	if c.Stopped() {
+		return nil
 	}
 	return result
 }
@@ -340,7 +348,7 @@ func sintercard(c *Call) {
 	if !ok {
 		return
 	}
-	for range setInter(sets) {
+	for range setInter(c, sets) {
 		if n++; n == limit {
 			break
 		}

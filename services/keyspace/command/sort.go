@@ -142,18 +142,28 @@ func (c *Call) sortElements(o *object.Object) (elements []sortElement, ok bool) 
 	if o == nil {
 		return nil, true
 	}
+	add := func(value string) bool {
+		elements = append(elements, sortElement{value: value})
+		return c.handle(len(value))
+	}
 	switch items := o.Items.(type) {
 	case *object.List:
 		for _, v := range items.Values(object.Left, 0) {
-			elements = append(elements, sortElement{value: v})
+			if !add(v) {
+				return nil, false
+			}
 		}
 	case *object.Set:
 		for member := range items.Each {
-			elements = append(elements, sortElement{value: string(member)})
+			if !add(string(member)) {
+				return nil, false
+			}
 		}
 	case *object.ZSet:
 		for s := range items.Range(0, items.Len(), false) {
-			elements = append(elements, sortElement{value: s.Member})
+			if !add(s.Member) {
+				return nil, false
+			}
 		}
 	default:
 		c.Error(errWrongType)
@@ -202,12 +212,14 @@ func (s *sorting) compare(a, b sortElement) int {
 func (s *sorting) order(c *Call, elements []sortElement) (part []sortElement, ok bool) {
 	if !s.unsorted {
 		for i := range elements {
-			if !s.weigh(c, &elements[i]) {
+			if !c.handle(len(elements[i].value)) {
+				return nil, false
+			} else if !s.weigh(c, &elements[i]) {
 				c.Error("ERR One or more scores can't be converted into double")
 				return nil, false
 			}
 		}
-		slices.SortStableFunc(elements, s.compare)
+		sortPaced(c, elements, func(e sortElement) int { return max(len(e.value), len(e.text)) }, s.compare)
 	} else if s.descending {
 		slices.Reverse(elements)
 	}

@@ -159,7 +159,7 @@ func (a *zsetAlgebra) aggregate(sofar, score float64) float64 {
 // step tells whether there may be another.
 func (a *zsetAlgebra) step(member []byte) bool {
 	a.steps++
-	return a.steps <= maxZSetSteps && a.call.spend(16+len(member)/16)
+	return a.steps <= maxZSetSteps && a.call.handle(len(member))
 }
 
 // finished tells that no step was refused.
@@ -220,7 +220,7 @@ func (op zsetOperation) result(c *Call, at int) (z *object.ZSet, withScores bool
 	z = new(object.ZSet)
 	add := func(member []byte, score float64) bool {
 		z.Set(member, score)
-		return true
+		return c.handle(len(member))
 	}
 	if op == zsetUnion {
 		a.union(add)
@@ -246,6 +246,9 @@ func (op zsetOperation) store(c *Call) {
 	}
 	for rank := z.Search(func(s object.Scored) bool { return s.Score >= 0 }); rank < z.Len() && z.At(rank).Score == 0; rank++ {
 		s := z.Remove(rank)
+		if !c.handle(len(s.Member)) {
+			return
+		}
 		z.Set(s.Bytes(), keptScore(s.Score, z.Len()+1))
 	}
 	c.storeMembers(c.Args[1], z, keyspace.ZSetEvents, c.spec.Name)

@@ -242,6 +242,9 @@ func zrangestore(c *Call) {
 	}
 	result := new(object.ZSet)
 	for s := range z.Range(from, to, false) {
+		if !c.handle(len(s.Member)) {
+			return
+		}
 		result.Set(s.Bytes(), keptScore(s.Score, to-from))
 	}
 	c.storeMembers(c.Args[1], result, keyspace.ZSetEvents, "zrangestore")
