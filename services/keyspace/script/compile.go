@@ -26,7 +26,11 @@ type proto struct {
 	chunk    *chunk
 	params   []*variable
 	variadic bool
-	slots    int
+	// arg follows the parameters of a variadic function. It has the further arguments as a table, unless the
+	// function spreads them with "...".
+	arg     *variable
+	spreads bool
+	slots   int
 	// height is about how many of Go's frames a call needs.
 	height int
 	// captures say where a new closure finds its cells.

@@ -139,6 +139,7 @@ func (c *compiler) several(e ast.Expr) pusher {
 	if !c.variadic {
 		refuse(e, "cannot use '...' outside a vararg function near '...'")
 	}
+	c.spreads = true
 	return func(m *machine) {
 		m.spend(m.varargs)
 		m.stack = append(m.stack, m.stack[m.base-m.varargs:m.base]...)
@@ -337,7 +338,9 @@ func (c *compiler) constructor(e *ast.TableExpr) expr {
 func (c *compiler) closure(e *ast.FunctionExpr) expr {
 	p := &proto{chunk: c.chunk, variadic: e.ParList.HasVargs, height: 2}
 	inner := &compiler{proto: p, outer: c, nesting: c.nesting, floor: c.nesting, around: c.around + len(c.visible)}
-	p.params = inner.declare(e, e.ParList.Names...)
+	if p.params = inner.declare(e, e.ParList.Names...); p.variadic {
+		p.arg = inner.declare(e, "arg")[0]
+	}
 	p.body = inner.block(e.Stmts)
 	c.chunk.size += nodeSize + len(p.captures)*cellSize
 	return func(m *machine) value {

@@ -328,6 +328,14 @@ func (m *machine) enter(f *function, at int) {
 			m.declare(v, m.stack[m.base+v.slot])
 		}
 	}
+	if p.arg != nil && p.spreads {
+		m.declare(p.arg, nil)
+	} else if p.arg != nil {
+		t := m.newTable(m.varargs)
+		t.array = append(t.array, m.stack[m.base-m.varargs:m.base]...)
+		m.charge(t.set("n", integer(m.varargs)))
+		m.declare(p.arg, t)
+	}
 }
 
 // apply calls a function, and returns its first result.
