@@ -12,6 +12,8 @@ type call struct {
 	*machine
 	self *function
 	args []value
+	// method tells that the first argument stood before a colon, and is not counted in errors.
+	method bool
 }
 
 // fields are those of a library: values, or func(call).
@@ -64,8 +66,14 @@ func (c call) arg(i int) value {
 
 // check raises an error about an argument unless ok.
 func (c call) check(ok bool, i int, why string) {
-	if !ok {
+	switch {
+	case ok:
+	case !c.method:
 		c.fail("bad argument #%d to '%s' (%s)", i+1, c.self.name, why)
+	case i == 0:
+		c.fail("calling '%s' on bad self (%s)", c.self.name, why)
+	default:
+		c.fail("bad argument #%d to '%s' (%s)", i, c.self.name, why)
 	}
 }
 

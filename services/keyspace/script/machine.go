@@ -276,7 +276,7 @@ func (m *machine) call(at int, s *site) {
 			m.failAt(s.line, "stack overflow")
 		}
 		if f.native != nil {
-			m.callNative(f, at)
+			m.callNative(f, at, s)
 			break
 		}
 		if m.depth = depth + f.proto.height; m.depth > maxDepth {
@@ -303,13 +303,13 @@ func (m *machine) callable(at int, s *site) *function {
 	return f
 }
 
-func (m *machine) callNative(f *function, at int) {
+func (m *machine) callNative(f *function, at int, s *site) {
 	if m.natives++; m.natives > maxNatives {
 		m.failAt(0, "C stack overflow")
 	}
 	top := len(m.stack)
 	m.spend(top - at)
-	f.native(call{m, f, m.stack[at+1 : top : top]})
+	f.native(call{m, f, m.stack[at+1 : top : top], s.operands[0].kind == "method"})
 	m.stack = append(m.stack[:at], m.stack[top:]...)
 	m.natives--
 }

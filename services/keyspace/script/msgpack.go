@@ -6,7 +6,7 @@ import "math"
 // its binary and extension types.
 func msgpackLibrary() fields {
 	return fields{
-		"_NAME": "cmsgpack", "pack": packAll,
+		"_NAME": "cmsgpack", "_VERSION": "lua-cmsgpack 0.4.0", "pack": packAll,
 		"unpack":       func(c call) { unpackSome(c, 0, 0) },
 		"unpack_one":   func(c call) { unpackSome(c, 1, c.integerOr(1, 0)) },
 		"unpack_limit": func(c call) { unpackSome(c, c.integer(1), c.integerOr(2, 0)) },

@@ -1,7 +1,5 @@
 package script
 
-import "sort"
-
 func tableLibrary() fields {
 	return fields{
 		"concat": tableConcat, "insert": tableInsert, "remove": tableRemove, "sort": tableSort, "maxn": tableMaxN,
@@ -76,14 +74,87 @@ func tableSort(c call) {
 	items := append(sorted.array, t.array[:n]...)
 	sorted.array = items
 	c.push(sorted)
-	sort.Slice(items, func(i, j int) bool {
-		if c.spend(2); before == nil {
-			return c.less(items[i], items[j], false, 0)
-		}
-		return truthy(c.apply(0, before, items[i], items[j]))
-	})
+	sorter{c, items, before}.sort(0, n-1)
 	copy(t.array, items)
 	c.stack = c.stack[:len(c.stack)-1]
+}
+
+// sorter is the quicksort of Lua 5.1 (Sedgewick, Algorithms in Modula-3), so that items that are equal end up
+// where they do in Redis.
+type sorter struct {
+	call
+	items  []value
+	before value // a function, or nil
+}
+
+// at is nil beside the items, where a function that is no order leads.
+func (s sorter) at(i int) value {
+	if i < 0 || i >= len(s.items) {
+		return nil
+	}
+	return s.items[i]
+}
+
+func (s sorter) precedes(i, j int) bool {
+	if s.spend(2); s.before == nil {
+		return s.less(s.at(i), s.at(j), false, 0)
+	}
+	return truthy(s.apply(0, s.before, s.at(i), s.at(j)))
+}
+
+func (s sorter) swap(i, j int) { s.items[i], s.items[j] = s.items[j], s.items[i] }
+
+// sort orders the items from low to high, both included.
+func (s sorter) sort(low, high int) {
+	for low < high {
+		if s.precedes(high, low) {
+			s.swap(low, high)
+		}
+		if high-low == 1 {
+			return
+		}
+		middle := (low + high) / 2
+		if s.precedes(middle, low) {
+			s.swap(middle, low)
+		} else if s.precedes(high, middle) {
+			s.swap(middle, high)
+		}
+		if high-low == 2 {
+			return
+		}
+		s.swap(middle, high-1)
+		if i := s.partition(low, high); i-low < high-i {
+			s.sort(low, i-1)
+			low = i + 1
+		} else {
+			s.sort(i+1, high)
+			high = i - 1
+		}
+	}
+}
+
+// partition puts the last item but one in its place, and returns that.
+func (s sorter) partition(low, high int) int {
+	const errOrder = "invalid order function for sorting"
+	pivot := high - 1
+	for i, j := low, pivot; ; s.swap(i, j) {
+		for i++; s.precedes(i, pivot); i++ {
+			if i > high {
+				s.fail(errOrder)
+			}
+		}
+		for j--; s.precedes(pivot, j); j-- {
+			if j < low {
+				s.fail(errOrder)
+			}
+		}
+		if j < i && i >= len(s.items) {
+			s.fail(errOrder)
+		} else if j < i {
+			s.swap(pivot, i)
+			return i
+		}
+	}
 }
 
 func tableMaxN(c call) {
