@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/command"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/wire"
 )
@@ -16,6 +17,9 @@ func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempo
 	if op.Writes && key.Tried() {
 		if answer, err := a.triedBefore(ctx, op, key); answer != nil || err != nil {
 			return answer, err
+		}
+		if !op.Alone && blocks(op.Batch) { // nobody knows how long ago it was gathered
+			return keyspace.PutOff(op.Batch)
 		}
 	}
 	for attempt, waited := 0, 0; ; {
@@ -45,6 +49,18 @@ func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempo
 			return nil, err
 		}
 	}
+}
+
+// blocks tells whether a batch has a command that may wait.
+func blocks(batch []byte) bool {
+	var r route
+	for len(batch) > 0 {
+		var t keyspace.Turn
+		for t, batch, _ = keyspace.NextTurn(batch); len(t.Commands) > 0; { // the shard refuses what is malformed
+			t.Commands, _ = r.next(t.Commands)
+		}
+	}
+	return r.does&command.Blocks != 0
 }
 
 // homeUnit carries out the unit of a batch that is Alone as a transaction.

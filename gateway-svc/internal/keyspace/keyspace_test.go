@@ -372,6 +372,44 @@ func TestASharedBatchWithoutALeaderIsPutOff(t *testing.T) {
 	}
 }
 
+// Its clients may have left while nobody could say what had become of it.
+func TestASharedBatchThatWasNotDoneLongAgoIsPutOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		spread, tried bool
+		outage        time.Duration
+	}{
+		"the leader dies":      {outage: 2 * keyspace.Regather},
+		"of a spread keyspace": {spread: true, outage: 2 * keyspace.Regather},
+		"gateway and leader":   {tried: true, outage: 2 * keyspace.Regather},
+		"the gateway dies":     {tried: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newShards(t, 1, c.spread)
+			s.say(t, "RPUSH q job")
+			began, sent := time.Now(), c.tried
+			s.refuse = func(*wire.ExecuteRequest) error {
+				switch {
+				case !sent:
+					sent = true
+					return errBroke
+				case time.Since(began) < c.outage:
+					return errLeaderless
+				}
+				return nil
+			}
+			req := s.request(false, turnOf("BRPOP q 0"))
+			if c.tried {
+				req.Idempotency = lane.New().Take().Try()
+			}
+			answer, err := s.runner.Do(t.Context(), req)
+			o, _, _ := keyspace.NextOutcome(answer)
+			if left := s.say(t, "LLEN q"); o.Stop == keyspace.Finished || o.Done != 0 || left != ":1\r\n" {
+				t.Errorf("%s: got %+v, %v, and %q are left", name, o, err, left)
+			}
+		})
+	}
+}
+
 func TestTransactionsShareTheMemoryOfQueries(t *testing.T) {
 	s := newShards(t, 1, true)
 	keys := s.apart()

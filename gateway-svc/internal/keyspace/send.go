@@ -63,6 +63,9 @@ func (a *access) run(ctx context.Context, d *catalog.Shard, op plan.KeyspaceRun,
 		key = &own
 	}
 	for attempt := 0; ; attempt++ {
+		if a.overdue() { // after a long wait for the outcome of the last attempt, or for the catalog
+			return keyspace.PutOff(op.Batch)
+		}
 		used := *key
 		answer, _, err := a.exchange(ctx, a.until, p, &wire.ExecuteRequest{By: a.by, Idempotency: used})
 		if !a.until.IsZero() && router.Patience(err) && !outdated(err) {
@@ -91,6 +94,8 @@ func (a *access) run(ctx context.Context, d *catalog.Shard, op plan.KeyspaceRun,
 		}
 	}
 }
+
+func (a *access) overdue() bool { return !a.until.IsZero() && time.Now().After(a.until) }
 
 // uncertain tells whether a write that failed with err may have been, or may yet be, carried out.
 func uncertain(err error) bool {

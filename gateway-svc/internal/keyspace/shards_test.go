@@ -88,7 +88,10 @@ func (s *shards) Storage(string) rpcclient.Storage { return s }
 
 func (s *shards) chance(percent int) bool { return s.rng.IntN(100) < percent }
 
-var errBroke = dberr.New(dberr.ConnectionFailure, "the connection broke")
+var (
+	errBroke      = dberr.New(dberr.ConnectionFailure, "the connection broke")
+	errLeaderless = dberr.New(dberr.NoLeader, "none")
+)
 
 func (s *shards) Execute(_ context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()

@@ -116,7 +116,7 @@ func (b *batch) together(ctx context.Context, turns []*turn) {
 		before := b.attempt
 		b.round(ctx, turns)
 		waits := slices.ContainsFunc(turns, func(t *turn) bool { return !t.goesOn() })
-		if waits && b.attempt == before || b.replied.Load() >= enough || ctx.Err() != nil || !b.until.IsZero() && time.Now().After(b.until) {
+		if waits && b.attempt == before || b.replied.Load() >= enough || ctx.Err() != nil || b.overdue() {
 			return
 		}
 	}
