@@ -139,7 +139,8 @@ func (o Outcome) Close(dst []byte, at int) []byte {
 }
 
 // Regather is how long a shared batch that writes looks for a gateway or a leader. Then it is PutOff, so that
-// its door can leave out the clients that have gone meanwhile.
+// its door can leave out the clients that have gone meanwhile. A shard of a spread keyspace has as long
+// for any batch; then its clients are told to come Alone.
 const Regather = time.Second
 
 // PutOff returns the answer to a batch that was not begun, and is to be sent again.

@@ -3,6 +3,7 @@ package keyspace
 import (
 	"context"
 	"slices"
+	"time"
 
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
@@ -40,7 +41,7 @@ func (b *batch) follow(ctx context.Context, r *route, unit keyspace.Turn) (o key
 	case echoed:
 		return keyspace.Outcome{Replies: r.args[1]}, nil
 	case byShard:
-		return keyspace.Outcome{Replies: b.byShard(ctx, r.cut(&b.access), unit.Flags)}, nil
+		return b.byShard(ctx, r.cut(&b.access), unit.Flags), nil
 	case keyByKey:
 		return b.keyByKey(ctx, r, unit)
 	case allShards:
@@ -48,7 +49,9 @@ func (b *batch) follow(ctx context.Context, r *route, unit keyspace.Turn) (o key
 	case transaction:
 		return b.transact(ctx, unit, new(wire.Idempotency))
 	}
-	switch o, err = b.runAlone(ctx, r, r.shard, unit); {
+	switch o, err = b.runAlone(ctx, regather(), r, r.shard, unit); {
+	case err == errPutOff: // its door knows whether the client is still there, and that nothing was done
+		return keyspace.Outcome{Stop: keyspace.Alone}, nil
 	case err == nil && o.Stop == keyspace.Locks:
 		return b.transact(ctx, unit, new(wire.Idempotency))
 	case err == nil:
@@ -63,9 +66,9 @@ func (b *batch) follow(ctx context.Context, r *route, unit keyspace.Turn) (o key
 	return b.follow(ctx, r, unit)
 }
 
-func (b *batch) runAlone(ctx context.Context, r *route, d *catalog.Shard, unit keyspace.Turn) (keyspace.Outcome, error) {
+func (b *batch) runAlone(ctx context.Context, until time.Time, r *route, d *catalog.Shard, unit keyspace.Turn) (keyspace.Outcome, error) {
 	op := plan.KeyspaceRun{Batch: unit.Append(nil), Writes: b.writes && r.does&command.Writes != 0, Alone: true}
-	answer, err := b.run(ctx, d, op, new(wire.Idempotency))
+	answer, err := b.run(ctx, until, d, op, new(wire.Idempotency))
 	if err != nil {
 		return keyspace.Outcome{}, err
 	}
@@ -76,14 +79,19 @@ func (b *batch) runAlone(ctx context.Context, r *route, d *catalog.Shard, unit k
 	return o, nil
 }
 
-func (b *batch) byShard(ctx context.Context, c *cut, flags keyspace.Flags) []byte {
-	replies := make([][]byte, len(c.commands))
-	each(len(replies), func(i int) {
-		p := piece{command: c.commands[i]}
-		b.fork().fill(ctx, flags, []*piece{&p})
-		replies[i] = p.reply
+func (b *batch) byShard(ctx context.Context, c *cut, flags keyspace.Flags) keyspace.Outcome {
+	pieces, replies := make([]piece, len(c.commands)), make([][]byte, len(c.commands))
+	each(len(pieces), func(i int) {
+		pieces[i].command = c.commands[i]
+		b.fork().fill(ctx, flags, []*piece{&pieces[i]}, c.writes)
+		replies[i] = pieces[i].reply
 	})
-	return c.merge(replies)
+	for _, p := range pieces {
+		if p.stop != nil {
+			return *p.stop
+		}
+	}
+	return keyspace.Outcome{Replies: c.merge(replies)}
 }
 
 // keyByKey pops from the first key that has something. A key that gets something after it was asked
@@ -117,7 +125,7 @@ func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Turn, first, 
 // sweepAt returns the reply of a shard, or those of the shards that it was split into.
 func (b *batch) sweepAt(ctx context.Context, r *route, unit keyspace.Turn, d *catalog.Shard) [][]byte {
 	for waited := range contests {
-		o, err := b.runAlone(ctx, r, d, unit)
+		o, err := b.runAlone(ctx, time.Time{}, r, d, unit)
 		switch {
 		case err != nil:
 			if err = b.renew(ctx, err, b.attempt); err == nil {

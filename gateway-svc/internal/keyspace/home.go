@@ -3,6 +3,7 @@ package keyspace
 import (
 	"context"
 	"errors"
+	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/dberr"
@@ -14,6 +15,10 @@ import (
 
 // home carries out a batch of a keyspace that is not spread.
 func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency) ([]byte, error) {
+	var until time.Time
+	if op.Writes && !op.Alone {
+		until = regather()
+	}
 	if op.Writes && key.Tried() {
 		if answer, err := a.triedBefore(ctx, op, key); answer != nil || err != nil {
 			return answer, err
@@ -27,8 +32,10 @@ func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempo
 		if err != nil {
 			return nil, err
 		}
-		answer, err := a.run(ctx, d, *op, &key)
+		answer, err := a.run(ctx, until, d, *op, &key)
 		switch {
+		case err == errPutOff:
+			return keyspace.PutOff(op.Batch)
 		case err != nil:
 			if err = a.renew(ctx, err, attempt); err != nil {
 				return nil, err

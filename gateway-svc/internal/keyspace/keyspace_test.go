@@ -244,15 +244,85 @@ func TestAShardFailsAlone(t *testing.T) {
 				}
 				return nil
 			}
-			var got []string
-			for line := range strings.Lines(s.say(t, "INCR "+keys[0], "INCR "+keys[1], "GET "+keys[1], "INCR "+keys[0], "DEL "+keys[0]+" "+keys[1])) {
-				got = append(got, strings.Fields(line)[0])
-			}
-			if strings.Join(got, " ") != c.want {
+			got := firstWords(s.say(t, "INCR "+keys[0], "INCR "+keys[1], "GET "+keys[1], "INCR "+keys[0], "DEL "+keys[0]+" "+keys[1]))
+			if got != c.want {
 				t.Errorf("%v: got %v, want %s", c.err, got, c.want)
 			}
 		}
 	})
+}
+
+// leaderless has a shard refuse all for some time. With dying it loses the first request.
+func (s *shards) leaderless(shard int, outage time.Duration, dying bool) {
+	id, began := s.catalog.Current().Shards()[shard].ID, time.Now()
+	s.refuse = func(req *wire.ExecuteRequest) error {
+		switch {
+		case req.Shard != id || time.Since(began) >= outage:
+			return nil
+		case dying:
+			dying = false
+			return errBroke
+		}
+		return errLeaderless
+	}
+}
+
+// firstWords returns how each line of some replies begins.
+func firstWords(replies string) string {
+	var words []string
+	for line := range strings.Lines(replies) {
+		words = append(words, strings.Fields(line)[0])
+	}
+	return strings.Join(words, " ")
+}
+
+// H stands for a key of a shard that is well, and D for one of a shard without a leader.
+func TestAShardWithoutALeaderHoldsUpNoOthers(t *testing.T) {
+	for _, c := range []struct {
+		commands     string
+		dying        bool
+		first, later string // the replies in the batch that finds it out, and in the next
+		elected      string // all, where a leader comes soon
+	}{
+		{commands: "EXISTS D", elected: ":0"},
+		{commands: "EXISTS H D", elected: ":0"},
+		{commands: "INCR D", elected: ":1"},
+		{commands: "INCR H,EXISTS D", first: ":1", later: ":2", elected: ":1 :0"},
+		{commands: "INCR D,INCR H", first: "-CLUSTERDOWN :1", elected: ":1 :1"},
+		{commands: "INCR D", dying: true, first: "-UNKNOWN", elected: ":1"},
+	} {
+		t.Run(c.commands, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newShards(t, 1, true)
+				keys := s.apart()
+				turn := turnOf(strings.Split(strings.NewReplacer(" H", " "+keys[0], " D", " "+keys[1]).Replace(c.commands), ",")...)
+				s.leaderless(1, time.Minute, c.dying)
+				for i, want := range []string{c.first, c.later} {
+					req, began := s.request(false, turn, turnOf("PING")), time.Now()
+					req.Op.(*plan.KeyspaceRun).Writes = strings.Contains(c.commands, "INCR")
+					answer, err := s.runner.Do(t.Context(), req)
+					o, rest, _ := keyspace.NextOutcome(answer)
+					other, _, _ := keyspace.NextOutcome(rest)
+					if got := firstWords(string(o.Replies)); got != want || o.Done == 0 && o.Stop != keyspace.Alone || other.Done == 0 {
+						t.Errorf("batch %d: got %q, stop %d, %v; want %q", i, got, o.Stop, err, want)
+					}
+					if took := time.Since(began); took > 10*time.Second || i > 0 && took > 0 {
+						t.Errorf("batch %d has taken %v", i, took)
+					}
+				}
+				s.leaderless(1, 0, false)
+				s.say(t, "DEL "+keys[0], "DEL "+keys[1])
+				s.leaderless(1, 4*time.Second, c.dying)
+				if got := firstWords(s.door(t, turn)[0]); got != c.elected {
+					t.Errorf("with an election: got %q, want %q", got, c.elected)
+				}
+				answer, _ := s.runner.Do(t.Context(), s.request(false, turn))
+				if o, _, _ := keyspace.NextOutcome(answer); o.Stop != keyspace.Finished {
+					t.Errorf("after the election: got stop %d", o.Stop)
+				}
+			})
+		})
+	}
 }
 
 func TestAnotherGatewayIsAsked(t *testing.T) {
@@ -355,7 +425,7 @@ func TestMessagesOfATransaction(t *testing.T) {
 }
 
 func TestASharedBatchWithoutALeaderIsPutOff(t *testing.T) {
-	for _, spread := range []bool{false, true} {
+	for spread, want := range map[bool]keyspace.Stop{false: keyspace.Again, true: keyspace.Alone} {
 		synctest.Test(t, func(t *testing.T) {
 			s, began := newShards(t, 1, spread), time.Now()
 			s.refuse = func(*wire.ExecuteRequest) error {
@@ -365,7 +435,7 @@ func TestASharedBatchWithoutALeaderIsPutOff(t *testing.T) {
 				return dberr.New(dberr.NoLeader, "none")
 			}
 			answer, err := s.runner.Do(t.Context(), s.request(false, turnOf("BRPOP q 0")))
-			if o, _, _ := keyspace.NextOutcome(answer); o.Stop != keyspace.Again || o.Done != 0 {
+			if o, _, _ := keyspace.NextOutcome(answer); o.Stop != want || o.Done != 0 {
 				t.Errorf("spread %v: got %+v, %v", spread, o, err)
 			}
 		})

@@ -30,11 +30,12 @@ type Runner struct {
 	registries *security.Registries
 	memory     *exec.Pool
 	missed     chan struct{} // messages were lost, and Run has yet to say so
+	leaderless leaderless
 }
 
 // New returns a Runner, whose transactions take their memory from a pool.
 func New(c *txn.Coordinator, f *catalog.Follower, r *security.Registries, memory *exec.Pool) *Runner {
-	return &Runner{c, f, r, memory, make(chan struct{}, 1)}
+	return &Runner{txns: c, catalog: f, registries: r, memory: memory, missed: make(chan struct{}, 1)}
 }
 
 // Do carries out a request, which it does not change. The answer is the caller's.
@@ -42,9 +43,6 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 	switch op := req.Op.(type) {
 	case *plan.KeyspaceRun:
 		a := access{Runner: r, user: req.User, table: op.Table}
-		if op.Writes && !op.Alone {
-			a.until = time.Now().Add(keyspace.Regather)
-		}
 		err := a.judge()
 		switch {
 		case op.Writes && req.Idempotency.Tried() && (err != nil || a.keyspace.Spread):
@@ -80,8 +78,8 @@ type access struct {
 	*Runner
 	user  string
 	table plan.Table
-	// until, unless zero, is when a batch that writes and has found no leader is put off.
-	until time.Time
+	// shared: clients of other shards wait for what is asked.
+	shared bool
 
 	snap     *catalog.Snapshot
 	keyspace *catalog.Collection

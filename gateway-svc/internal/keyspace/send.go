@@ -36,9 +36,12 @@ func lost(err error) bool { return err != nil && dberr.CodeOf(err).Safety() == d
 
 // ask is exchange for what may be repeated. No error of it is of unknown outcome: a frontend would take
 // ConnectionFailure for the end of this gateway.
-func (r *Runner) ask(ctx context.Context, p *router.Part, by *wire.Authority) ([]byte, int64, error) {
+func (r *Runner) ask(ctx context.Context, until time.Time, p *router.Part, by *wire.Authority) ([]byte, int64, error) {
 	for attempt := 0; ; attempt++ {
-		answer, affected, err := r.exchange(ctx, time.Time{}, p, &wire.ExecuteRequest{By: *by})
+		answer, affected, err := r.exchange(ctx, until, p, &wire.ExecuteRequest{By: *by})
+		if putsOff(until, err) || lost(err) && passed(until) {
+			return nil, 0, errPutOff
+		}
 		if !lost(err) {
 			return answer, affected, err
 		}
@@ -49,12 +52,13 @@ func (r *Runner) ask(ctx context.Context, p *router.Part, by *wire.Authority) ([
 }
 
 // run sends a batch to a shard, so that it is carried out once at most. The key may be none; it is left
-// at an evaluation that nothing has used.
-func (a *access) run(ctx context.Context, d *catalog.Shard, op plan.KeyspaceRun, key *wire.Idempotency) ([]byte, error) {
+// at an evaluation that nothing has used. After until, unless that is zero, it is not sent again: errPutOff.
+func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op plan.KeyspaceRun, key *wire.Idempotency) (_ []byte, err error) {
+	defer func() { a.leaderless.note(d, err) }()
 	op.Table, op.Rights, op.First, op.Last = a.table, a.rights, d.First, d.Last
 	p := &router.Part{Shard: *d, VShard: d.First, Op: &op}
 	if !op.Writes {
-		answer, _, err := a.ask(ctx, p, &a.by)
+		answer, _, err := a.ask(ctx, until, p, &a.by)
 		return answer, err
 	}
 	if !key.Given() && !a.txns.Lossless() {
@@ -63,13 +67,13 @@ func (a *access) run(ctx context.Context, d *catalog.Shard, op plan.KeyspaceRun,
 		key = &own
 	}
 	for attempt := 0; ; attempt++ {
-		if a.overdue() { // after a long wait for the outcome of the last attempt, or for the catalog
-			return keyspace.PutOff(op.Batch)
+		if passed(until) { // after a long wait for the outcome of the last attempt, or for the catalog
+			return nil, errPutOff
 		}
 		used := *key
-		answer, _, err := a.exchange(ctx, a.until, p, &wire.ExecuteRequest{By: a.by, Idempotency: used})
-		if !a.until.IsZero() && router.Patience(err) && !outdated(err) {
-			return keyspace.PutOff(op.Batch)
+		answer, _, err := a.exchange(ctx, until, p, &wire.ExecuteRequest{By: a.by, Idempotency: used})
+		if putsOff(until, err) {
+			return nil, errPutOff
 		}
 		if err != nil && !uncertain(err) {
 			return nil, err
@@ -95,7 +99,15 @@ func (a *access) run(ctx context.Context, d *catalog.Shard, op plan.KeyspaceRun,
 	}
 }
 
-func (a *access) overdue() bool { return !a.until.IsZero() && time.Now().After(a.until) }
+// regather returns when a batch that is sent now is put off.
+func regather() time.Time { return time.Now().Add(keyspace.Regather) }
+
+func passed(until time.Time) bool { return !until.IsZero() && time.Now().After(until) }
+
+// putsOff tells whether an exchange has ended only because its time was up.
+func putsOff(until time.Time, err error) bool {
+	return !until.IsZero() && err != nil && router.Patience(err) && !outdated(err)
+}
 
 // uncertain tells whether a write that failed with err may have been, or may yet be, carried out.
 func uncertain(err error) bool {
@@ -104,9 +116,14 @@ func uncertain(err error) bool {
 }
 
 // settle returns the answer of a batch that was carried out; nil if it was not, and never will be.
-func (r *Runner) settle(ctx context.Context, p *router.Part, op *plan.Settle) ([]byte, error) {
+func (a *access) settle(ctx context.Context, p *router.Part, op *plan.Settle) ([]byte, error) {
+	if a.shared {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, election)
+		defer cancel()
+	}
 	var remembered pieces
-	reply, err := r.txns.SettleAt(ctx, p, op, func() func(*value.Batch) error {
+	reply, err := a.txns.SettleAt(ctx, p, op, func() func(*value.Batch) error {
 		remembered.bytes = nil
 		return remembered.take
 	})

@@ -67,7 +67,7 @@ func (a *access) spread(ctx context.Context, op *plan.KeyspaceRun) ([]byte, erro
 		turns, rest = append(turns, newTurn(t)), more
 	}
 	b := &batch{access: *a, writes: op.Writes, replied: new(atomic.Int64)}
-	switch {
+	switch b.shared = !op.Alone; {
 	case op.Alone && len(turns) != 1:
 		return nil, keyspace.ErrMalformed
 	case op.Alone:
@@ -112,11 +112,12 @@ func (b *batch) answer(t *turn, end int, reply []byte) {
 
 // together carries out the turns of a shared batch, for as long as no client is kept waiting by that.
 func (b *batch) together(ctx context.Context, turns []*turn) {
+	until := regather()
 	for range rounds {
 		before := b.attempt
 		b.round(ctx, turns)
 		waits := slices.ContainsFunc(turns, func(t *turn) bool { return !t.goesOn() })
-		if waits && b.attempt == before || b.replied.Load() >= enough || ctx.Err() != nil || b.overdue() {
+		if waits && b.attempt == before || b.replied.Load() >= enough || ctx.Err() != nil || passed(until) {
 			return
 		}
 	}
@@ -146,7 +147,7 @@ func (b *batch) round(ctx context.Context, turns []*turn) {
 	var filling sync.WaitGroup
 	for _, t := range turns {
 		if gaps := t.gaps(); len(gaps) > 0 {
-			filling.Go(func() { b.fork().fill(ctx, t.Flags, gaps) })
+			filling.Go(func() { b.fork().fill(ctx, t.Flags, gaps, true) })
 		}
 	}
 	filling.Wait()
@@ -184,14 +185,17 @@ func (b *batch) plan(t *turn, r *route) {
 			return
 		}
 		p := piece{shard: r.shard, command: rest.Commands[:r.size], end: end + r.size, writes: r.does&command.Writes != 0}
-		switch r.way {
-		case echoed:
+		if r.way == byShard {
+			p.cut = r.cut(&b.access)
+		}
+		switch {
+		case r.way == echoed:
 			p.reply = append([]byte{}, r.args[1]...)
 			t.pieces = append(t.pieces, p)
-		case oneShard:
+		case r.way == oneShard && !b.leaderless.has(r.shard):
 			t.pieces, only, scattered, roaming = append(t.pieces, p), r.shard, !inLine, roaming || r.roams
-		case byShard:
-			p.cut, scattered = r.cut(&b.access), true
+		case r.way == byShard && !slices.ContainsFunc(p.cut.shards, b.leaderless.has):
+			scattered = true
 			for i, d := range p.cut.shards {
 				p.shard, p.command = d, p.cut.commands[i]
 				t.pieces = append(t.pieces, p)
@@ -239,7 +243,13 @@ func (b *batch) send(ctx context.Context, s *share) error {
 		}
 		op.Batch = keyspace.Turn{Flags: s.flags[i], Commands: commands}.Append(op.Batch)
 	}
-	answer, err := b.run(ctx, s.shard, op, new(wire.Idempotency))
+	answer, err := b.run(ctx, regather(), s.shard, op, new(wire.Idempotency))
+	if err == errPutOff {
+		for _, pieces := range s.turns {
+			pieces[0].stop = &keyspace.Outcome{Stop: keyspace.Alone}
+		}
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -316,17 +326,17 @@ func (t *turn) gaps() (gaps []*piece) {
 	return gaps
 }
 
-// fill carries out pieces, whatever they have to wait for. Each is a command, and none Blocks.
-func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece) {
+// fill carries out pieces, whatever they have to wait for. Each is a command, and none Blocks. Unless they
+// are owed a reply, because something was written, one that is put off gets its stop and is the last.
+func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, owed bool) {
 	all := keyspace.Turn{Flags: flags}
 	for _, p := range gaps {
 		all.Commands = append(all.Commands, p.command...)
 	}
 	t := newTurn(all)
-	b.until = time.Time{}
 	var err error
-	for idle := 0; len(t.replies) < len(gaps) && err == nil; {
-		before := len(t.replies)
+	for idle, since := 0, time.Now(); len(t.replies) < len(gaps) && err == nil; {
+		before, putOff := len(t.replies), false
 		switch {
 		case b.replied.Load() > keyspace.MaxReply:
 			err = dberr.New(dberr.ProgramLimitExceeded, "the replies of the pipeline are too long; this command was not carried out")
@@ -334,12 +344,19 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece) {
 			b.round(ctx, []*turn{t})
 		default:
 			b.alone(ctx, t)
+			putOff = t.outcome.Stop == keyspace.Alone
 		}
-		if idle++; len(t.replies) > before {
-			idle = 0
-		} else if idle > contests {
+		switch idle++; {
+		case len(t.replies) > before:
+			idle, since = 0, time.Now()
+		case putOff && !owed:
+			gaps[before].stop = &keyspace.Outcome{Stop: t.outcome.Stop}
+			gaps = gaps[:before]
+		case putOff && (b.shared && time.Since(since) > election || ctx.Err() != nil):
+			err = errPutOff
+		case idle > contests:
 			err = dberr.New(dberr.Busy, "a shard keeps putting the command off")
-		} else if idle > 1 && err == nil {
+		case idle > 1 && err == nil && !putOff:
 			err = pause(ctx, idle)
 		}
 	}

@@ -204,7 +204,7 @@ func (a *access) now(ctx context.Context) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	answer, err := a.run(ctx, d, plan.KeyspaceRun{Batch: askTime}, nil)
+	answer, err := a.run(ctx, time.Time{}, d, plan.KeyspaceRun{Batch: askTime}, nil)
 	if err != nil {
 		return 0, err
 	}

@@ -22,7 +22,7 @@ func (r *Runner) feed(ctx context.Context, op *plan.Feed) (answer []byte, err er
 	if err != nil {
 		return nil, err
 	}
-	answer, _, err = r.ask(ctx, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.Authority{})
+	answer, _, err = r.ask(ctx, time.Time{}, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.Authority{})
 	return answer, err
 }
 
@@ -96,6 +96,6 @@ func (a *access) awaitAny(ctx context.Context, parts []router.Part, op *plan.Key
 
 func (a *access) awaitAt(ctx context.Context, d *catalog.Shard, op plan.KeyspaceAwait) (bool, error) {
 	op.Table, op.First, op.Last = a.table, d.First, d.Last
-	_, affected, err := a.ask(ctx, &router.Part{Shard: *d, VShard: d.First, Op: &op}, &a.by)
+	_, affected, err := a.ask(ctx, time.Time{}, &router.Part{Shard: *d, VShard: d.First, Op: &op}, &a.by)
 	return affected == 1, err
 }

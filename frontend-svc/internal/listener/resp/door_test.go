@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"sync"
@@ -271,6 +272,21 @@ func TestNothingIsPoppedForWhoHasLeftWhileThereWasNoLeader(t *testing.T) {
 	if s.intercept(nil); time.Since(began) >= patience {
 		t.Error("it was sent again to the end")
 	}
+	other.want("LLEN q", ":1")
+}
+
+func TestWhoHasLeftWhileThereWasNoLeaderDoesNotComeAlone(t *testing.T) {
+	s := start(t)
+	p, other := s.connect(t), s.connect(t)
+	other.want("RPUSH q job", ":1")
+	s.intercept(func(*plan.KeyspaceRun) ([]byte, error) {
+		s.intercept(nil)
+		p.Close()
+		<-time.After(pollTime) // the search for a leader
+		return keyspace.Outcome{Stop: keyspace.Alone}.Append(nil), nil
+	})
+	io.WriteString(p, "BRPOP q 0\r\n")
+	await(t, "it is gone", func() bool { return s.door.Sessions() == 1 })
 	other.want("LLEN q", ":1")
 }
 

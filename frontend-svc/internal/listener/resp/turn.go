@@ -51,6 +51,10 @@ func (c *conn) ask(to *target, commands []byte, writes bool) []byte {
 // from that on, and the outcome that says so.
 func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, blocked keyspace.Outcome) {
 	var stalled time.Time // since when nothing was done
+	var began time.Time   // of a turn that may take something
+	if writes {
+		began = time.Now()
+	}
 	for alone := false; len(t.Commands) > 0 && c.over == nil; {
 		sent := t
 		if alone {
@@ -64,13 +68,10 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		case stalled.IsZero():
 			stalled, err = time.Now(), nil
 		case time.Since(stalled) > patience:
-			err = errStalled
+			sent, err = t, errStalled // each of the others might take as long
 		case changed:
 			c.door.awaitCatalog(c.Context(), 50*time.Millisecond, func(s *catalog.Snapshot) bool { return s != to.snap })
 			err = nil
-		}
-		if !stalled.IsZero() && o.Stop == keyspace.Again && blocks(t) && c.HungUp() { // nothing is taken for who has left meanwhile
-			c.end(listener.ErrQuiet)
 		}
 		if err != nil {
 			c.failAll(sent, err)
@@ -79,6 +80,11 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		c.emit(o.Replies)
 		if t.Commands = t.Commands[o.Done:]; o.Stop == keyspace.Blocked {
 			return t.Commands, o
+		}
+		// Nothing is taken for who has left meanwhile.
+		late := !stalled.IsZero() && o.Stop == keyspace.Again || writes && len(t.Commands) > 0 && time.Since(began) > pollTime
+		if late && c.HungUp() && blocks(t) {
+			c.end(listener.ErrQuiet)
 		}
 		alone = o.Stop == keyspace.Alone || o.Stop == keyspace.Locks
 	}
