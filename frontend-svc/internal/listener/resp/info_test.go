@@ -36,3 +36,13 @@ func TestAClientHasRedisFieldsInTheirOrder(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestInfoDoesNotWaitForALeader(t *testing.T) {
+	s := start(t)
+	p, began := s.connect(t), time.Now()
+	s.stuck.Store(true)
+	p.send("INFO")
+	if got := p.next(); !strings.Contains(got, "loading:0") || time.Since(began) >= patience/2 {
+		t.Errorf("after %v INFO says %q", time.Since(began), got)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -43,6 +44,8 @@ type server struct {
 	call   command.Call
 	// before, unless nil, sees each batch first; what it returns is the answer, unless both are nil.
 	before func(*plan.KeyspaceRun) ([]byte, error)
+	// stuck: batches wait until they are given up.
+	stuck atomic.Bool
 }
 
 // newServer returns one without a socket. It has the superuser nodedb and the user ada, who may do nothing;
@@ -118,6 +121,10 @@ func (s *server) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) (
 			if answer, err := before(op); answer != nil || err != nil {
 				return answer, err
 			}
+		}
+		if s.stuck.Load() {
+			<-ctx.Done()
+			return nil, ctx.Err()
 		}
 		return s.run(op), nil
 	case *plan.Feed:

@@ -56,6 +56,7 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		began = time.Now()
 	}
 	for alone := false; len(t.Commands) > 0 && c.over == nil; {
+		alone = alone || c.hurry != nil // a shared batch is not given up for one client
 		sent := t
 		if alone {
 			sent.Commands = firstUnit(t)
