@@ -385,12 +385,11 @@ func (b *Buffer) retire(t *table) (err error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.err != nil { // which has given its memory back
-		return errClosed
-	}
-	b.frozen = nil
+	b.frozen = nil // also after a failure: Begin takes a frozen map to mean that the store has a Behind
 	b.written++
-	b.budget.used.Add(-t.size)
+	if b.err == nil { // else fail has given its memory back
+		b.budget.used.Add(-t.size)
+	}
 	t.release()
 	b.advance()
 	return nil

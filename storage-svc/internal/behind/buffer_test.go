@@ -238,6 +238,24 @@ func TestCloseDoesNotWaitForAStalledStore(t *testing.T) {
 	})
 }
 
+// Close may give up while Behind is being removed. The keys of an entry that comes then stay in memory.
+func TestAnEntryBehindALateWriteIsRepeated(t *testing.T) {
+	db, budget := store(t, vfs.NewMem()), NewBudget(DefaultBytes)
+	b := New(db, 1, budget, func(err error) { t.Error(err) })
+	must(t, b.entry(1, 10))
+	b.marking.Lock()
+	b.mu.Lock()
+	b.demand()
+	b.fail(errClosed) // all of Close that the writer notices once it is within the store
+	b.mu.Unlock()
+	b.marking.Unlock()
+	b.writer.Wait()
+	must(t, b.entry(2, 10))
+	if from, err := db.Behind(1); err != nil || from == nil || from.First != 2 || budget.Used() != 0 {
+		t.Errorf("the store lacks %+v, the maps have %d bytes: %v; want entry 2, and none", from, budget.Used(), err)
+	}
+}
+
 // BenchmarkSet writes 100,000 keys of 64 bytes over and over, 256 an entry.
 func BenchmarkSet(b *testing.B) {
 	keys, val := make([][]byte, 100_000), make([]byte, 64)
