@@ -2,7 +2,7 @@
 // objects in memory, as far as there is room, carries out commands on them (services/keyspace/command), and
 // puts the bytes that have changed into the log. Followers only store these.
 //
-//	Store    a shard's keyspaces during one run; one step at a time   store.go run.go tend.go
+//	Store    a shard's keyspaces during one run; one step at a time   store.go run.go tend.go stall.go
 //	table    one keyspace: slots by key, and the DB of commands       table.go slots.go db.go sweep.go prefetch.go
 //	         what is read from the store, and written to it           layout.go load.go walk.go
 //	         what leaves memory, and what expires                     evict.go wheel.go

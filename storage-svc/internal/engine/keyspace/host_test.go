@@ -32,6 +32,9 @@ type stage struct {
 	stop   context.CancelFunc
 	clock  atomic.Int64
 	rests  bool // of the last proposal
+	// Unless nil, disk comes before Settle and WriteBehind, and looking before Lock.
+	disk    func(context.Context) error
+	looking func()
 
 	mu        sync.Mutex
 	db        *state.Store
@@ -101,7 +104,17 @@ func (h *stage) DeleteRange(lower, upper []byte)       { _ = h.step.DeleteRange(
 func (h *stage) Discard()                              { h.step.Reset() }
 func (h *stage) Forward(context.Context, []byte) error { return nil }
 
-func (h *stage) Settle(context.Context) error {
+func (h *stage) awaitDisk(ctx context.Context) error {
+	if h.disk == nil {
+		return nil
+	}
+	return h.disk(ctx)
+}
+
+func (h *stage) Settle(ctx context.Context) error {
+	if err := h.awaitDisk(ctx); err != nil {
+		return err
+	}
 	h.apply(-1)
 	return nil
 }
@@ -122,7 +135,10 @@ func (h *stage) Iterate(lower, upper []byte) (*pebble.Iterator, error) {
 	return h.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 }
 
-func (h *stage) WriteBehind(context.Context) error {
+func (h *stage) WriteBehind(ctx context.Context) error {
+	if err := h.awaitDisk(ctx); err != nil {
+		return err
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	b := h.behind
@@ -146,6 +162,9 @@ func (h *stage) Upkeep(p Proposal) error {
 }
 
 func (h *stage) Lock(prefix []byte) (held, pending bool) {
+	if h.looking != nil {
+		h.looking()
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.locks[string(prefix)], h.pending[string(prefix)] > 0
@@ -166,6 +185,15 @@ func (h *stage) AwaitPrepared(context.Context, catalog.ID) error {
 }
 
 func (h *stage) head(key string) []byte { return layout{1, h.desc}.head(nil, []byte(key)) }
+
+// lend gives keys to a transaction.
+func (h *stage) lend(keys ...string) {
+	for _, key := range keys {
+		h.locks[string(h.head(key))] = true
+		_, err := h.store.Lend(h.t.Context(), h.desc, plan.Keys{{Key: []byte(key)}}, nil, h.Upkeep)
+		must(h.t, err)
+	}
+}
 
 // commit ends a transaction that has a key. A dump that is nil leaves it as it is.
 func (h *stage) commit(key string, dump []byte) {

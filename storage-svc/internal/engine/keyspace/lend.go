@@ -31,7 +31,7 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, keys plan.Keys
 		}
 		digest := uint64(0)
 		defer func() {
-			if st.err == nil || !s.is(huge) { // else it is being loaded, and the transaction has not read it yet
+			if _, waits := st.err.(notYet); !waits { // else the transaction has not read it yet
 				t.lend(s, digest)
 			}
 		}()
@@ -111,7 +111,7 @@ func (t *table) recall(s *slot, peek bool) (held bool, err error) {
 		return true, nil
 	}
 	if pending || st.inFlight(s.version) {
-		if err := st.host.Settle(st.request); err != nil {
+		if err := st.settle(); err != nil {
 			return held, err
 		}
 	}

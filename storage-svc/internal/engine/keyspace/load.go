@@ -70,7 +70,7 @@ func (t *table) written() error {
 	if !t.unwritten {
 		return nil
 	}
-	err := t.st.host.WriteBehind(t.st.request)
+	err := t.st.writeBehind()
 	t.unwritten = err != nil
 	return err
 }

@@ -146,6 +146,7 @@ func (st *Store) Get(ctx context.Context, c *catalog.Collection, keys plan.Keys,
 		if s := t.lookup(key); s != nil && s.is(lent) {
 			if _, err := t.recall(s, true); err != nil {
 				t.fail(err)
+				return
 			}
 		}
 		if !out.addOwn(t, own, key, 0, false, false) {
@@ -211,7 +212,9 @@ func (sc *Scan) Next(ctx context.Context, propose Propose) ([]*value.Batch, erro
 
 func (sc *Scan) portion(t *table, out *rows) error {
 	keys, end, err := t.list(uint32(sc.from), scanKeys)
-	if err != nil {
+	if errors.As(err, &sc.wait) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	for len(sc.mine) > 0 && uint64(sc.mine[0].hash) < sc.from {

@@ -93,6 +93,8 @@ type Store struct {
 	version  int64
 	proposed int64 // version at the last entry
 
+	settling, writingBehind patience
+
 	stepping
 	call     command.Call
 	key, val []byte // memory of what is written
@@ -144,11 +146,7 @@ var ErrEnded = errors.New("the run has ended")
 func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propose, f func(*table) error) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if st.ctx.Err() != nil {
-		return ErrEnded
-	}
-	st.stepping = stepping{request: ctx, dirty: st.dirty[:0], last: catalog.VShards - 1}
-	t, err := st.table(c)
+	t, err := st.begin(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -168,6 +166,24 @@ func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propos
 	st.trim()
 	ended = true
 	return err
+}
+
+// begin begins a step. Caller holds st.mu, which is let go while the table cannot be opened yet.
+func (st *Store) begin(ctx context.Context, c *catalog.Collection) (*table, error) {
+	for st.ctx.Err() == nil {
+		st.stepping = stepping{request: ctx, dirty: st.dirty[:0], last: catalog.VShards - 1}
+		t, err := st.table(c)
+		wait, waits := err.(notYet)
+		if !waits {
+			return t, err
+		}
+		st.mu.Unlock()
+		err = wait.await(ctx)
+		if st.mu.Lock(); err != nil {
+			return nil, err
+		}
+	}
+	return nil, ErrEnded
 }
 
 // table returns that of a keyspace, which it opens if need be.

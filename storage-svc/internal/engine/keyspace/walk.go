@@ -45,10 +45,10 @@ func (st *Store) open(c *catalog.Collection) (*table, error) {
 // moment returns an iterator over the heads that all steps so far have left.
 func (t *table) moment() (*pebble.Iterator, error) {
 	st := t.st
-	if err := st.host.Settle(st.request); err != nil {
+	if err := st.settle(); err != nil {
 		return nil, err
 	}
-	if err := st.host.WriteBehind(st.request); err != nil {
+	if err := st.writeBehind(); err != nil {
 		return nil, err
 	}
 	return st.host.Iterate(t.heads(0))

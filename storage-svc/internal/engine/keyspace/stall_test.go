@@ -1,0 +1,143 @@
+package keyspace
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
+)
+
+// crowded returns a stage from whose memory keys have left, among them the list l. Those named e expire.
+func crowded(t *testing.T) *stage {
+	h := newStage(t, 64<<10)
+	h.do("rpush l%s", strings.Repeat(" e", 200))
+	for i := range 1000 {
+		h.do("set e%d v px %d", i, 1000+i)
+		h.apply(-1)
+	}
+	return h
+}
+
+func (h *stage) rows(batches []*value.Batch, err error) (n int) {
+	must(h.t, err)
+	for _, b := range batches {
+		n += b.N
+	}
+	return n
+}
+
+func TestOthersGoOnWhileTheDiskIsStalled(t *testing.T) {
+	list := plan.Keys{{Key: []byte("l")}}
+	for name, waits := range map[string]func(*stage) (got, want any){
+		"keys":           func(h *stage) (_, _ any) { return h.do("keys l"), "*1 $1 l" },
+		"a large object": func(h *stage) (_, _ any) { return h.do("llen l"), ":200" },
+		"a unit that has written": func(h *stage) (_, _ any) {
+			return string(h.run(true, turn(keyspace.Atomic, "incr n", "llen l"))[0].Replies), "*2\r\n:1\r\n:200\r\n"
+		},
+		"a key that comes back": func(h *stage) (_, _ any) {
+			h.lend("k")
+			h.commit("k", []byte{})
+			return h.do("exists k"), ":0"
+		},
+		"a read of SQL": func(h *stage) (_, _ any) {
+			return h.rows(h.store.Get(h.t.Context(), h.desc, list, nil, h.Upkeep)), 1
+		},
+		"a transaction": func(h *stage) (_, _ any) {
+			h.locks[string(h.head("l"))] = true
+			return h.rows(h.store.Lend(h.t.Context(), h.desc, list, nil, h.Upkeep)), 1
+		},
+		"a scan of SQL": func(h *stage) (_, _ any) {
+			sc, err := h.store.Scan(h.t.Context(), h.desc, &plan.KeyspaceScan{}, nil)
+			n := 0
+			for must(h.t, err); !sc.Done(); {
+				n += h.rows(sc.Next(h.t.Context(), h.Upkeep))
+			}
+			return n, 1002
+		},
+		"another keyspace": func(h *stage) (_, _ any) {
+			other := *h.desc
+			other.ID++
+			return h.rows(h.store.Get(h.t.Context(), &other, list, nil, h.Upkeep)), 0
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h, done := crowded(t), make(chan struct{})
+				h.do("set hot 1")
+				lift := h.stall()
+				go func() {
+					defer close(done)
+					if got, want := waits(h); got != want {
+						t.Errorf("got %#v, want %#v", got, want)
+					}
+				}()
+				h.expectAnswers()
+				select {
+				case <-done:
+					t.Error("it has not waited")
+				default:
+				}
+				lift()
+				<-done
+			})
+		})
+	}
+}
+
+func TestOthersGoOnWhileTheWheelWaitsForTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := crowded(t)
+		h.do("set hot 1")
+		h.clock.Add(10_000)
+		h.store.mu.Lock()
+		tb := h.store.tables[h.desc.ID]
+		tb.growWheel(-tb.wheel.bytes)
+		clear(tb.wheel.due) // it has come to its horizon
+		h.store.mu.Unlock()
+		lift := h.stall()
+		go h.store.tend(h.desc)
+		h.expectAnswers()
+		lift()
+		h.tendAll()
+		h.expect("dbsize", ":2")
+	})
+}
+
+// stall has all that needs the disk wait.
+func (h *stage) stall() (lift func()) {
+	lifted := make(chan struct{})
+	h.disk = func(ctx context.Context) error { return notYet(lifted).await(ctx) }
+	return func() { close(lifted) }
+}
+
+// expectAnswers sees that a key in memory is read, once who waits has done so for a while.
+func (h *stage) expectAnswers() {
+	h.t.Helper()
+	if time.Sleep(time.Second); !h.store.mu.TryLock() {
+		h.t.Error("all others are held up")
+		return
+	}
+	h.store.mu.Unlock()
+	h.expect("get hot", "$1 1")
+}
+
+// Under steady writes there is always as much to be written.
+func TestWhoNeedsASlowDiskGetsHisTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := crowded(t)
+		h.disk = func(ctx context.Context) error {
+			select {
+			case <-time.After(time.Second):
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		h.expect("keys l", "*1 $1 l")
+	})
+}
