@@ -105,6 +105,9 @@ func (t *table) lend(s *slot, digest uint64) {
 // recall reads the head of a key that is lent, and takes it back, unless its lock is held. Then it only
 // reads if it is asked to peek.
 func (t *table) recall(s *slot, peek bool) (held bool, err error) {
+	if t.st.peeked {
+		return true, nil
+	}
 	st, prefix := t.st, t.head(nil, []byte(s.key))
 	held, pending := st.host.Lock(prefix)
 	if held && !peek {

@@ -153,7 +153,7 @@ func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, e
 				fetched = o.Done + t.prefetch(commands[o.Done:])
 			}
 			changes := st.changes
-			st.err, turn.Commands = nil, commands[o.Done:]
+			st.err, st.peeked, turn.Commands = nil, false, commands[o.Done:]
 			if n, err = c.Unit(turn); err == nil {
 				o.Done += n
 				continue

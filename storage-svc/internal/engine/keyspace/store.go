@@ -119,8 +119,9 @@ type stepping struct {
 	answer   []byte
 
 	// Of the unit under way.
-	now int64 // 0 until it is asked for
-	err error
+	now    int64 // 0 until it is asked for
+	err    error
+	peeked bool // see table.peekAll
 
 	first, last uint16 // the shard's vshards
 	patient     bool   // huge objects are loaded within the step

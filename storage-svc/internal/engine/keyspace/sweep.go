@@ -88,7 +88,7 @@ func (t *table) expired(k listed) bool {
 }
 
 func (t *table) Scan(cursor uint32, count int, visit func(key []byte, k object.Kind)) uint32 {
-	if !t.decided() {
+	if !t.decided() || cursor == 0 && !t.peekAll() { // KEYS begins there
 		return 0
 	}
 	var key []byte
@@ -119,16 +119,31 @@ func (t *table) Census() (keys, expiring int64) {
 	default:
 		t.fail(t.walk.done)
 	}
-	if !t.decided() {
+	if !t.decided() || !t.peekAll() {
 		return 0, 0
-	}
-	for s := range t.lent {
-		if _, err := t.recall(s, true); err != nil {
-			t.fail(err)
-		}
 	}
 	t.st.rests = t.st.version
 	return t.keys, t.expiring
+}
+
+// peekAll reads the keys that are lent as they were at one moment, and has them stay so for the rest of the
+// unit. A commit needs no step, and may fall between two of them: so they are read until none has changed.
+// That ends, since no transaction gets a key meanwhile.
+func (t *table) peekAll() bool {
+	for again := false; !t.st.peeked; again = true {
+		same := again
+		for s := range t.lent {
+			was, kind, expires := s.is(there), s.kindOf(), s.Expires
+			held, err := t.recall(s, true)
+			if err != nil {
+				t.fail(err)
+				return false
+			}
+			same = same && held && was == s.is(there) && kind == s.kindOf() && expires == s.Expires
+		}
+		t.st.peeked = same
+	}
+	return true
 }
 
 // Flush ends the transactions that have keys: what they would write rests on what is gone.
