@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -238,26 +237,7 @@ func (s *Service) openShards(ctx context.Context) error {
 	s.mu.Lock()
 	s.host = h
 	s.mu.Unlock()
-	patience, cancel := context.WithTimeout(ctx, settleTimeout)
-	defer cancel()
-	for _, sh := range s.api.Shards() {
-		if sh.Group().Sole() {
-			if err := sh.WaitReady(ctx); err != nil {
-				return fmt.Errorf("shard %d: %w", sh.ID(), err)
-			}
-			continue
-		}
-		if host.WasSplit(s.catalog.Current(), sh.ID()) {
-			continue
-		}
-		if err := sh.WaitLed(patience); err != nil {
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			s.log.Warn("a shard has no leader yet", "shard", sh.ID())
-		}
-	}
-	return nil
+	return h.AwaitLeaders(ctx, settleTimeout)
 }
 
 // settleTimeout is how long a start waits for leaders of shards.

@@ -78,6 +78,31 @@ func (h *Host) Open(ctx context.Context) error {
 	return nil
 }
 
+// AwaitLeaders follows the first Open. It waits until the shards that are here alone are ready, and for some
+// time until the others have leaders.
+func (h *Host) AwaitLeaders(ctx context.Context, most time.Duration) error {
+	patience, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	for _, s := range h.cfg.API.Shards() {
+		if s.Group().Sole() {
+			if err := s.WaitReady(ctx); err != nil {
+				return fmt.Errorf("shard %d: %w", s.ID(), err)
+			}
+			continue
+		}
+		if !slices.ContainsFunc(h.cfg.Catalog.Current().Shards(), func(d catalog.Shard) bool { return d.ID == s.ID() && h.placed(&d) }) {
+			continue // it was split, or is elsewhere: perhaps no leader speaks to this replica any more
+		}
+		if err := s.WaitLed(patience); err != nil {
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			h.cfg.Logger.Warn("a shard has no leader yet", "shard", s.ID())
+		}
+	}
+	return nil
+}
+
 // placed tells whether the catalog has a replica of the shard here.
 func (h *Host) placed(d *catalog.Shard) bool { return d.On(h.cfg.Node) || d.Learner == h.cfg.Node }
 

@@ -320,6 +320,29 @@ func TestReplicaThatWasMovedMeanwhile(t *testing.T) {
 	w.await("n3 removes its replica", func() bool { return n3.shard(1) == nil })
 }
 
+// No leader speaks to a learner that was removed while its node was down.
+func TestAStartDoesNotWaitForAReplicaThatIsElsewhere(t *testing.T) {
+	w := newWorld(t, "n1")
+	n1, n2 := w.start("n1", vfs.NewMem()), w.start("n2", vfs.NewMem())
+	w.lead(n1, 1)
+	w.place(func(d *catalog.Shard) { d.Learner = "n2" })
+	w.await("n2 opens a replica", func() bool { return n2.shard(1) != nil })
+	n1.must(t, wire.ShardAddLearner, "n2")
+	w.write(n1, 0, 1)
+	w.await("n2 catches up", func() bool { return n2.caughtUp(n1) })
+	n2.close()
+	n1.must(t, wire.ShardRemove, "n2")
+	w.place(func(d *catalog.Shard) { d.Learner = "" })
+	n1.close() // so that the replica stays
+	n2 = w.start("n2", n2.fs)
+	defer n2.close()
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := n2.host.AwaitLeaders(ended, time.Hour); err != nil || n2.shard(1) == nil {
+		t.Errorf("got %v, want a replica for which nobody waits", err)
+	}
+}
+
 // A process that ended while it removed a replica has dropped its log, but not its state:
 // the next one does. States that a split has made, or is making, have no log yet.
 func TestStatesWithoutALogAreRemoved(t *testing.T) {
