@@ -102,12 +102,14 @@ func (c *Conn) Admit() error {
 // Register gives a client that has proven who it is a place, unless it has one, until its
 // connection ends. The login counts against its role's CONNECTION LIMIT until then, or Logout.
 func (c *Conn) Register(login *security.Login) error {
-	if err := c.Door.Logins.count(login.Role); err != nil {
-		return err
+	if had := c.counted.Load(); had == nil || had.ID != login.Role.ID { // who logs in again is still one
+		if err := c.Door.Logins.count(login.Role); err != nil {
+			return err
+		}
+		c.Logout()
+		c.counted.Store(login.Role)
 	}
-	c.Logout()
 	c.login = login
-	c.counted.Store(login.Role)
 	return c.place(login.Role)
 }
 

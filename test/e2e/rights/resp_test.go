@@ -121,3 +121,15 @@ func TestKeysAtTheDoorForRedis(t *testing.T) {
 	admin.must(t, "DROP API KEY cache")
 	c.want("PING", "closed")
 }
+
+// Clients send AUTH and then HELLO with AUTH, and pools log in again to renew a token.
+func TestWhoLogsInAgainIsOneConnection(t *testing.T) {
+	s := shared(t)
+	s.admin(t).must(t, "CREATE USER again PASSWORD '"+password+"' CONNECTION LIMIT 1")
+	c := s.redis(t, as("again"))
+	c.want("AUTH again "+password, "+OK")
+	c.want("HELLO 2 AUTH again "+password, "standalone")
+	s.redis(t).want("AUTH again "+password, "too many connections")
+	c.want("AUTH "+password, "+OK")
+	s.redis(t).want("AUTH again "+password, "+OK")
+}
