@@ -56,11 +56,11 @@ var ofSession = regexp.MustCompile(`(?m)^(BEGIN|SET|PREPARE|DECLARE|LISTEN|CREAT
 func TestSameAnswers(t *testing.T) {
 	t.Parallel()
 	var own, lasting []*conn
-	for _, d := range doors {
+	for _, d := range sqlDoors {
 		s := start(t, setup{})
 		c := s.connect(t, d)
 		if own = append(own, c); !d.keeps {
-			c = s.connect(t, doors[len(doors)-1])
+			c = s.connect(t, sqlDoors[len(sqlDoors)-1])
 		}
 		lasting = append(lasting, c)
 	}
@@ -68,7 +68,7 @@ func TestSameAnswers(t *testing.T) {
 		want := conns[0].outcome(t, text, params...)
 		for i, c := range conns[1:] {
 			if got := c.outcome(t, text, params...); got != want {
-				t.Errorf("%s %v\n%s: %s\n%s: %s", text, params, doors[i+1].name, got, doors[0].name, want)
+				t.Errorf("%s %v\n%s: %s\n%s: %s", text, params, sqlDoors[i+1].name, got, sqlDoors[0].name, want)
 			}
 		}
 	}

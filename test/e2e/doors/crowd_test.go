@@ -32,17 +32,21 @@ func TestVanishedClient(t *testing.T) {
 	t.Parallel()
 	s := start(t, setup{})
 	other := s.connect(t, doors[0])
-	other.must(t, "CREATE TABLE t (door text PRIMARY KEY)")
+	other.must(t, "CREATE TABLE t (door text PRIMARY KEY); "+Prepare)
 	for _, d := range doors {
 		network := newRelay(t, s.addr(d.port))
-		sleep := "SELECT pg_sleep(3600) AS " + d.name
-		aside(t, connect(t, d, network.addr), "INSERT INTO t VALUES ('"+d.name+"'); "+sleep)
+		sleep := d.says.sleep + " AS " + d.name
+		text := "INSERT INTO t VALUES ('" + d.name + "'); " + sleep
+		if d.says == inRESP { // it can hold no key meanwhile
+			text, sleep = d.says.sleep, "blpop"
+		}
+		aside(t, connect(t, d, network.addr), text)
 		await(t, d.name+" sleeps", func() bool {
 			return other.must(t, "SELECT FROM pg_stat_activity WHERE strpos(query, $1) > 0", sleep) != "[]"
 		})
 		network.cut()
 	}
-	for _, d := range doors {
+	for _, d := range sqlDoors {
 		other.must(t, "INSERT INTO t VALUES ($1)", d.name) // the key is free again
 	}
 	other.close()
@@ -62,10 +66,10 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		network := newRelay(t, s.addr(d.port))
 		slow := connect(t, d, network.addr)
 		network.stall.Store(true)
-		aside(t, slow, "SELECT repeat('x', 10000) FROM generate_series(1, 1200)")
+		aside(t, slow, d.says.long)
 		<-network.stalled
 		other := s.connect(t, d)
-		other.must(t, "SELECT 1")
+		other.must(t, d.says.read)
 		other.close()
 	}
 	for _, d := range doors {
@@ -87,8 +91,8 @@ func TestThousandConnections(t *testing.T) {
 			nc.Write([]byte("G")[:i%2])
 		}
 		s.awaitQueue(t, d.prefix+"_connections_starting", 600)
-		before.must(t, "SELECT 1")
-		s.connect(t, d).must(t, "SELECT 1")
+		before.must(t, d.says.read)
+		s.connect(t, d).must(t, d.says.read)
 	})
 }
 

@@ -29,32 +29,64 @@ type door struct {
 	port, prefix string // the frontend's name for its listener, and that of its settings
 	// keeps: a connection has one session, from statement to statement.
 	keeps bool
+	says  *tongue
 	logIn func(ctx context.Context, addr, user, password string) (*conn, error)
 }
 
-var doors = []door{
-	{"pgwire", "pgwire", "pg", true, dialPG},
-	{"native", "native", "native", true, dialNative},
-	{"http", "http", "http", false, dialHTTP},
-	{"websocket", "http", "http", true, dialWebSocket},
+// tongue has what a test may ask at any door.
+type tongue struct {
+	who   string // the user of the session
+	read  string // goes to a gateway
+	long  string // has an answer of 12 MB
+	sleep string // runs until somebody ends it
 }
 
+var (
+	inSQL  = &tongue{"SELECT session_user", "SELECT 1", "SELECT repeat('x', 10000) FROM generate_series(1, 1200)", "SELECT pg_sleep(3600)"}
+	inRESP = &tongue{"ACL WHOAMI", "GET nothing", "EVAL return(string.rep('x',12000000)) 0", "BLPOP nothing 0"}
+)
+
+const (
+	// Prepare is for a superuser: it lets all users Read and Sleep.
+	Prepare = "CREATE COLLECTION IF NOT EXISTS db0 TYPE KEYSPACE; GRANT ALL ON db0 TO PUBLIC"
+	// Sleepers counts the clients that Sleep.
+	Sleepers = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query IN ('SELECT pg_sleep(3600)', 'blpop')"
+)
+
+var doors = []door{
+	{"pgwire", "pgwire", "pg", true, inSQL, dialPG},
+	{"native", "native", "native", true, inSQL, dialNative},
+	{"http", "http", "http", false, inSQL, dialHTTP},
+	{"websocket", "http", "http", true, inSQL, dialWebSocket},
+	{"resp", "resp", "resp", true, inRESP, dialRESP},
+}
+
+var sqlDoors = slices.DeleteFunc(slices.Clone(doors), func(d door) bool { return d.says != inSQL })
+
 // Names returns those of all doors.
-func Names() (names []string) {
-	for _, d := range doors {
+func Names() []string { return namesOf(doors) }
+
+// WithSQL returns the names of the doors that take statements.
+func WithSQL() []string { return namesOf(sqlDoors) }
+
+func namesOf(some []door) (names []string) {
+	for _, d := range some {
 		names = append(names, d.name)
 	}
 	return names
 }
 
 // Client has logged in at a door.
-type Client struct{ c *conn }
+type Client struct {
+	c  *conn
+	at door
+}
 
 // Dial logs in at the door of that name. addr tells where a listener of the frontend is.
 func Dial(ctx context.Context, name string, addr func(port string) string, user, password string) (Client, error) {
 	d := doors[slices.Index(Names(), name)]
 	c, err := d.logIn(ctx, addr(d.port), user, password)
-	return Client{c}, err
+	return Client{c, d}, err
 }
 
 // Query runs a script, and returns the rows of its last statement as text, or nil.
@@ -62,6 +94,34 @@ func (c Client) Query(ctx context.Context, text string, params ...any) ([][]any,
 	a, err := c.c.query(ctx, text, params...)
 	return a.Rows, err
 }
+
+// Who returns the user of the session.
+func (c Client) Who(ctx context.Context) (string, error) {
+	rows, err := c.Query(ctx, c.at.says.who)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprint(rows[0][0]), nil
+}
+
+// Read asks for something that takes a gateway.
+func (c Client) Read(ctx context.Context) error {
+	_, err := c.Query(ctx, c.at.says.read)
+	return err
+}
+
+// Sleep returns once it is ended.
+func (c Client) Sleep(ctx context.Context) error {
+	_, err := c.Query(ctx, c.at.says.sleep)
+	// A blocking command is tried again and again, and a gateway may know before the door that its user has to go.
+	for tick := time.Tick(5 * time.Millisecond); c.at.says == inRESP && state(err) == "28000"; <-tick {
+		_, err = c.Query(ctx, c.at.says.sleep)
+	}
+	return err
+}
+
+// Keeps tells whether the client has one session, from request to request.
+func (c Client) Keeps() bool { return c.at.keeps }
 
 // Close hangs up.
 func (c Client) Close() { c.c.close() }

@@ -49,7 +49,6 @@ func (s *server) refuses(t *testing.T, want string, phase fmt.Stringer) *protoco
 			return time.Since(began) < 50*time.Millisecond
 		})
 	}
-	s.loading(t)
 	got, err := client.Status(bounded(t), s.addr("native"))
 	if err != nil || got.State != want || got.Phase != phase.String() {
 		t.Fatalf("got status %+v, %v, want %s in %v", got, err, want, phase)
@@ -81,7 +80,7 @@ func TestEveryPhase(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, d := range doors {
-		s.connect(t, d).must(t, "SELECT 1")
+		s.connect(t, d).must(t, d.says.read)
 		if _, err := d.dial(bounded(t), s.addr(d.port), "wrong"); state(err) != "28P01" {
 			t.Errorf("%s with a wrong password: %v", d.name, err)
 		}
@@ -116,7 +115,7 @@ type deposed struct {
 }
 
 func (d deposed) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
-	if m == wire.StorageExecute && d.times.Add(-1) >= 0 {
+	if (m == wire.StorageExecute || m == wire.StorageKeyspace) && d.times.Add(-1) >= 0 {
 		return nil, dberr.New(dberr.NotLeader, "another one leads")
 	}
 	return d.Conn.Call(ctx, m, body, part)
@@ -126,12 +125,14 @@ func TestNotLeaderIsNeverShown(t *testing.T) {
 	t.Parallel()
 	var times atomic.Int64
 	s := start(t, setup{Options: process.Options{Intercept: func(c rpcclient.Conn) rpcclient.Conn { return deposed{c, &times} }}})
-	s.connect(t, doors[0]).must(t, "CREATE TABLE t (door text PRIMARY KEY, n int)")
+	s.connect(t, doors[0]).must(t, "CREATE TABLE t (door text PRIMARY KEY, n int); "+Prepare)
+	texts := map[*tongue][]string{
+		inSQL:  {"INSERT INTO t VALUES ($1, 1) RETURNING n + 1", "UPDATE t SET n = n + 1 WHERE door = $1 RETURNING n", "SELECT n FROM t WHERE door = $1"},
+		inRESP: {"RPUSH l first", "EVAL return(redis.call('LLEN','l')) 0", "EXISTS l l"},
+	}
 	for _, d := range doors {
 		c := s.connect(t, d)
-		for _, text := range []string{
-			"INSERT INTO t VALUES ($1, 1) RETURNING n + 1", "UPDATE t SET n = n + 1 WHERE door = $1 RETURNING n", "SELECT n FROM t WHERE door = $1",
-		} {
+		for _, text := range texts[d.says] {
 			times.Store(4)
 			if got := c.must(t, text, d.name); got != "[[2]]" || times.Load() >= 0 {
 				t.Errorf("%s: %s: got %s, with %d refusals left", d.name, text, got, times.Load())
@@ -143,29 +144,41 @@ func TestNotLeaderIsNeverShown(t *testing.T) {
 // What is stored after a stop is what was acknowledged, no more and no less: of clients that
 // write as fast as they can, of an open transaction, and of a statement that waits for it.
 func TestDrainLosesNoAnswer(t *testing.T) {
+	// Only wait and write are in the tongue of the door.
+	stories := map[*tongue]struct{ create, hold, wait, waiting, write, count string }{
+		inSQL: {
+			"CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)", "BEGIN; UPDATE t SET n = n + 1 WHERE id = 0",
+			"UPDATE t SET n = n + 10 WHERE id = 0", "UPDATE", "INSERT INTO t VALUES ($1, 0)", "SELECT count(*) - 1, sum(n) FROM t",
+		},
+		inRESP: {
+			Prepare, "BEGIN; INSERT INTO db0 (key, value) VALUES ('0', '1')",
+			"INCRBY 0 10", "incrby", "INCR", "SELECT count(*) - 1, sum(encode(value, 'escape')::int) FILTER (WHERE key = '0') FROM db0",
+		},
+	}
 	forEach(t, func(t *testing.T, d door) {
 		with := setup{Options: process.Options{DataDir: t.TempDir()}}
 		with.flags = []string{"--pg-drain-timeout=2m", "--" + d.prefix + "-drain-timeout=2m"}
 		s, ctx := start(t, with), bounded(t)
 		watcher, waiter, holder := s.connect(t, doors[0]), s.connect(t, d), s.connect(t, doors[0])
-		if d.keeps {
+		if d.keeps && d.says == inSQL {
 			holder = s.connect(t, d)
 		}
-		holder.must(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)")
-		holder.must(t, "BEGIN; UPDATE t SET n = n + 1 WHERE id = 0")
+		story := stories[d.says]
+		holder.must(t, story.create)
+		holder.must(t, story.hold)
 		waited := make(chan error, 1)
 		go func() {
-			_, err := waiter.query(ctx, "UPDATE t SET n = n + 10 WHERE id = 0")
+			_, err := waiter.query(ctx, story.wait)
 			waited <- err
 		}()
-		await(t, "it waits", func() bool { return watcher.running(t, "UPDATE") })
+		await(t, "it waits", func() bool { return watcher.running(t, story.waiting) })
 		var ids, acknowledged atomic.Int64
 		var writers sync.WaitGroup
 		for range 4 {
 			c := s.connect(t, d)
 			writers.Go(func() {
 				for {
-					if _, err := c.query(ctx, "INSERT INTO t VALUES ($1, 0)", ids.Add(1)); err != nil {
+					if _, err := c.query(ctx, story.write, ids.Add(1)); err != nil {
 						return
 					}
 					acknowledged.Add(1)
@@ -182,7 +195,7 @@ func TestDrainLosesNoAnswer(t *testing.T) {
 		if err := errors.Join(err, s.Wait()); err != nil {
 			t.Fatal(err)
 		}
-		got := start(t, with).connect(t, d).must(t, "SELECT count(*) - 1, sum(n) FROM t")
+		got := start(t, with).connect(t, doors[0]).must(t, story.count)
 		if want := fmt.Sprintf("[[%d 11]]", acknowledged.Load()); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

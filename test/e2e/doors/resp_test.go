@@ -3,9 +3,8 @@ package doors
 import (
 	"crypto/tls"
 	"fmt"
+	"io"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -14,7 +13,7 @@ import (
 	"nodedb.internal/services/testkit/redisdiff"
 )
 
-// The door for Redis's clients has no SQL, and so tests of its own. Its commands are test/e2e/redis's.
+// What only the door for Redis's clients has. Its commands are test/e2e/redis's.
 
 func (s *server) redis(t *testing.T) *redisdiff.Conn {
 	t.Helper()
@@ -33,14 +32,6 @@ func reply(c *redisdiff.Conn, args ...string) string {
 		return "closed: " + err.Error()
 	}
 	return strings.Join(strings.Fields(string(b)), " ")
-}
-
-// loading checks that the door says "not now".
-func (s *server) loading(t *testing.T) {
-	t.Helper()
-	if _, err := redisdiff.Dial(s.addr("resp"), []string{"AUTH", password}); err == nil || !strings.Contains(err.Error(), "-LOADING") {
-		t.Errorf("a client of Redis: got %v, want LOADING", err)
-	}
 }
 
 func TestRESPSessions(t *testing.T) {
@@ -80,35 +71,30 @@ func TestRESPSessions(t *testing.T) {
 	s.awaitQueue(t, "resp_blocked_clients", 0)
 }
 
-// What is stored after a stop is what was acknowledged, no more and no less.
-func TestRESPDrainLosesNoAnswer(t *testing.T) {
+// A stop waits for an open MULTI, but neither for who has subscribed nor for who is blocked.
+func TestRESPDrain(t *testing.T) {
 	t.Parallel()
 	with := setup{Options: process.Options{DataDir: t.TempDir()}, flags: []string{"--resp-drain-timeout=2m"}}
 	s := start(t, with)
-	holder, subscriber := s.redis(t), s.redis(t)
+	holder, subscriber, blocked, popped := s.redis(t), s.redis(t), s.redis(t), make(chan string)
 	reply(holder, "MULTI")
 	reply(subscriber, "SUBSCRIBE", "news")
-	var acknowledged atomic.Int64
-	var writers sync.WaitGroup
-	for range 8 {
-		c := s.redis(t)
-		writers.Go(func() {
-			for strings.HasPrefix(reply(c, "INCR", "n"), ":") {
-				acknowledged.Add(1)
-			}
-		})
-	}
-	await(t, "they write", func() bool { return acknowledged.Load() > 50 })
+	go func() { popped <- reply(blocked, "BLPOP", "jobs", "0") }()
+	s.awaitQueue(t, "resp_blocked_clients", 1)
 	s.Shutdown()
-	writers.Wait()
+	if _, err := subscriber.Next(); err != io.EOF {
+		t.Errorf("a subscriber: %v", err)
+	}
+	if got := <-popped; got != "closed: EOF" {
+		t.Errorf("who is blocked: %s", got)
+	}
 	if got := reply(holder, "SET", "late", "1") + reply(holder, "EXEC"); got != "+QUEUED*1 +OK" {
 		t.Errorf("an open MULTI: %s", got)
 	}
 	if err := s.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	n := fmt.Sprint(acknowledged.Load())
-	if got, want := reply(start(t, with).redis(t), "MGET", "n", "late"), fmt.Sprintf("*2 $%d %s $1 1", len(n), n); got != want {
-		t.Errorf("got %s, want %s", got, want)
+	if got := reply(start(t, with).redis(t), "GET", "late"); got != "$1 1" {
+		t.Errorf("what it has written: %s", got)
 	}
 }

@@ -66,7 +66,6 @@ func launch(t *testing.T, with setup) *server {
 	for _, d := range doors {
 		with.flags = append(with.flags, fmt.Sprintf("--%s-start-timeout=%v", d.prefix, patience))
 	}
-	with.flags = append(with.flags, fmt.Sprint("--resp-start-timeout=", patience))
 	err := set.Flags().Parse(with.flags)
 	if err != nil {
 		t.Fatal(err)

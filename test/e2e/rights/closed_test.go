@@ -15,7 +15,7 @@ func TestPlansObeyRevoke(t *testing.T) {
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER newcomer PASSWORD '"+password+"'; CREATE TABLE older (id int PRIMARY KEY)")
 	admin.must(t, "CREATE SCHEMA shut; CREATE TABLE shut.t (id int); GRANT SELECT ON shut.t TO newcomer")
-	for _, door := range doors.Names() {
+	for _, door := range doors.WithSQL() {
 		const qualified = "SELECT FROM shut.t WHERE id = $1"
 		const text = "SELECT id FROM older WHERE id = $1"
 		c := s.at(t, door, "newcomer")

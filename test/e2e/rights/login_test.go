@@ -72,7 +72,11 @@ func (s *server) whoAt(t *testing.T, door, user, secret string) string {
 		return strings.Replace(err.Error(), " at 0:", "", 1)
 	}
 	defer c.Close()
-	return strings.Trim(session{c}.must(t, "SELECT session_user"), "[]")
+	who, err := c.Who(bounded(t))
+	if err != nil {
+		t.Fatalf("%s at %s: %v", user, door, err)
+	}
+	return who
 }
 
 // answerOfHTTP has the fields that these tests look at.
@@ -123,7 +127,7 @@ func (c session) newKey(t *testing.T, text string) string {
 // endsSessions has a user run a statement at each door, and wait at another connection, while end is done.
 func (s *server) endsSessions(t *testing.T, admin session, user, secret string, end func()) {
 	t.Helper()
-	const long = "SELECT pg_sleep(600)"
+	admin.must(t, doors.Prepare)
 	dial := func(door string) doors.Client {
 		c, err := doors.Dial(bounded(t), door, s.addr, user, secret)
 		if err != nil {
@@ -132,15 +136,15 @@ func (s *server) endsSessions(t *testing.T, admin session, user, secret string, 
 		t.Cleanup(c.Close)
 		return c
 	}
-	idle, ended := dial("pgwire"), make(chan error, len(doors.Names()))
+	idle, ended := map[string]doors.Client{}, make(chan error, len(doors.Names()))
 	for _, door := range doors.Names() {
 		c := dial(door)
-		go func() {
-			_, err := c.Query(bounded(t), long)
-			ended <- err
-		}()
+		if c.Keeps() {
+			idle[door] = dial(door)
+		}
+		go func() { ended <- fmt.Errorf("at %s: %w", door, c.Sleep(bounded(t))) }()
 	}
-	for tick := time.Tick(5 * time.Millisecond); admin.must(t, "SELECT count(*) FROM pg_stat_activity WHERE query = $1", long) != fmt.Sprintf("[[%d]]", cap(ended)); <-tick {
+	for tick := time.Tick(5 * time.Millisecond); admin.must(t, doors.Sleepers) != fmt.Sprintf("[[%d]]", cap(ended)); <-tick {
 		if len(ended) > 0 {
 			t.Fatalf("too early: %v", <-ended)
 		}
@@ -151,8 +155,10 @@ func (s *server) endsSessions(t *testing.T, admin session, user, secret string, 
 			t.Errorf("a running statement of %s: got %v", user, err)
 		}
 	}
-	if _, err := idle.Query(bounded(t), "SELECT"); err == nil {
-		t.Errorf("an idle session of %s goes on", user)
+	for door, c := range idle {
+		if c.Read(bounded(t)) == nil {
+			t.Errorf("an idle session of %s at %s goes on", user, door)
+		}
 	}
 }
 
@@ -162,6 +168,23 @@ func (s *server) logged(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return string(b)
+}
+
+// metric returns the value of one that has to be there.
+func (s *server) metric(t *testing.T, name string) string {
+	t.Helper()
+	resp, err := http.Get("http://" + s.MetricsAddr() + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	all, _ := io.ReadAll(resp.Body)
+	_, rest, found := strings.Cut(string(all), "\n"+name+" ")
+	if !found {
+		t.Fatalf("there is no %s:\n%s", name, all)
+	}
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
 }
 
 func TestAPIKeys(t *testing.T) {
@@ -227,18 +250,28 @@ func TestAKeyExpiresUnderItsSession(t *testing.T) {
 	t.Parallel()
 	s := shared(t)
 	admin := s.admin(t)
-	admin.must(t, "CREATE USER short_lived")
+	admin.must(t, "CREATE USER short_lived; "+doors.Prepare)
+	at := []string{"native", "resp"}
+lives:
 	for life := 1; ; life *= 4 { // longer on a machine that is too busy to log in in time
 		key := admin.newKey(t, fmt.Sprintf("CREATE API KEY brief%d ROLE short_lived EXPIRES '%ds'", life, life))
-		user := fmt.Sprint("key.brief", life)
-		c, err := doors.Dial(bounded(t), "native", s.addr, user, key)
-		if doors.State(err) == "28000" && life < 60 {
-			continue
-		} else if err != nil {
-			t.Fatal(err)
+		user, ended := fmt.Sprint("key.brief", life), make(chan error, len(at))
+		for _, door := range at {
+			c, err := doors.Dial(bounded(t), door, s.addr, user, key)
+			if doors.State(err) == "28000" && life < 60 {
+				continue lives
+			} else if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			ctx := bounded(t)
+			go func() { ended <- fmt.Errorf("at %s: %w", door, c.Sleep(ctx)) }()
 		}
-		defer c.Close()
-		session{c}.fails(t, "57P01", "SELECT pg_sleep(600)")
+		for range at {
+			if err := <-ended; doors.State(err) != "57P01" {
+				t.Errorf("got %v, want 57P01", err)
+			}
+		}
 		s.logsIn(t, user, key, fmt.Sprintf(`28000 API key "brief%d" has expired`, life))
 		return
 	}
@@ -321,6 +354,9 @@ func TestCredentials(t *testing.T) {
 	}
 	s.at(t, "websocket", "one")
 	s.logsIn(t, "one", password, "53300")
+	admin.must(t, "ALTER USER one CONNECTION LIMIT 2")
+	s.at(t, "resp", "one")
+	s.logsIn(t, "one", password, "53300")
 
 	for _, text := range []string{"ALTER USER nodedb PASSWORD NULL", "ALTER USER nodedb VALID UNTIL '2001-01-01'"} {
 		admin.fails(t, "55000", text)
@@ -334,20 +370,21 @@ func TestWrongPasswordsAreLoggedAndSlowed(t *testing.T) {
 	b64, stored := base64.StdEncoding.EncodeToString, sha256.Sum256(clientKey)
 	s.admin(t).must(t, fmt.Sprintf("CREATE USER bare PASSWORD 'SCRAM-SHA-256$4096:%s$%s:%s'", b64([]byte("salt")), b64(stored[:]), b64(serverKey)))
 	s.logsIn(t, "bare", "", `28P01 password authentication failed for user "bare"`)
-	s.logsIn(t, "nobody", "a guess", `28P01 password authentication failed for user "nobody"`)
+	failed := len(doors.Names())
+	for _, door := range doors.Names() {
+		// The first few cost nothing, and on a busy machine some are forgotten meanwhile.
+		for before := s.metric(t, "nodedb_login_slowed_total"); s.metric(t, "nodedb_login_slowed_total") == before; failed++ {
+			if got := s.whoAt(t, door, "nobody", "a guess"); got != `28P01 password authentication failed for user "nobody"` || failed > 30 {
+				t.Fatalf("guess %d, at %s, was not slowed: %s", failed, door, got)
+			}
+		}
+	}
 	s.logsIn(t, embedded.User, password, embedded.User)
 
-	resp, err := http.Get("http://" + s.MetricsAddr() + "/metrics")
-	if err != nil {
-		t.Fatal(err)
+	if got := s.metric(t, `nodedb_login_failures_total{method="password"}`); got != fmt.Sprint(failed) {
+		t.Errorf("%s failures are counted, want %d", got, failed)
 	}
-	defer resp.Body.Close()
-	metrics, _ := io.ReadAll(resp.Body)
-	failed, log := 2*len(doors.Names()), s.logged(t)
-	if !strings.Contains(string(metrics), fmt.Sprintf(`nodedb_login_failures_total{method="password"} %d`, failed)) ||
-		strings.Contains(string(metrics), "nodedb_login_slowed_total 0") {
-		t.Errorf("want %d failures, of which some were slowed:\n%s", failed, metrics)
-	}
+	log := s.logged(t)
 	if strings.Count(log, "a login has failed") != failed || !strings.Contains(log, "user=nobody remote=127.0.0.1") || strings.Contains(log, "a guess") {
 		t.Errorf("want %d failures, without their passwords:\n%s", failed, log)
 	}

@@ -209,8 +209,10 @@ func TestMatrixIsComplete(t *testing.T) {
 		}
 	}
 	for _, door := range declared(t, "frontend-svc/frontend", `\{(\w+)\.Protocol, &`) {
-		if withoutSQL[door] == nil && !slices.Contains(doors.Names(), strings.Replace(door, "web", "http", 1)) {
-			t.Errorf("door %s is not in package doors, and has no matrix of its own", door)
+		if door = strings.Replace(door, "web", "http", 1); !slices.Contains(doors.Names(), door) {
+			t.Errorf("door %s is not in package doors", door)
+		} else if !slices.Contains(doors.WithSQL(), door) && withoutSQL[door] == nil {
+			t.Errorf("door %s takes no statements, and has no matrix of its own", door)
 		}
 	}
 	for _, verb := range verbs() {
@@ -240,6 +242,8 @@ func TestStatements(t *testing.T) {
 		if _, err := doors.Dial(bounded(t), door, s.addr, denied, password); doors.State(err) != "28000" {
 			t.Errorf("%s at %s: %v", denied, door, err)
 		}
+	}
+	for _, door := range doors.WithSQL() {
 		for _, column := range columns {
 			c := s.at(t, door, column.user)
 			if got := c.must(t, "SELECT count(*) FROM pg_class WHERE relname = 'kept'"); got != "[[1]]" {

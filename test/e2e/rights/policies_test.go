@@ -319,7 +319,7 @@ func TestOperationsOnEveryEngine(t *testing.T) {
 		}
 		const all = " WHERE id IN ('a', 'b', 'c', 'd') ORDER BY id"
 		admin.sees(t, "[[b] [c]]", "SELECT id FROM "+name+all)
-		for _, door := range doors.Names() {
+		for _, door := range doors.WithSQL() {
 			shared(t).at(t, door, "engines").sees(t, "[[c]]", "SELECT id FROM "+name+all)
 		}
 		page, err := user.Do(ctx, client.Operation{Op: protocol.List, Collection: name})

@@ -14,7 +14,7 @@ func TestSessionsBeginWithTheSettingsOfTheirRole(t *testing.T) {
 	s.admin(t).must(t, `CREATE ROLE set_team; CREATE USER set_ada PASSWORD 'sesame' IN ROLE set_team;
 		ALTER ROLE set_ada SET work_mem = '7MB'; ALTER ROLE set_ada SET role = set_team`)
 	const ask, want = `SELECT current_setting('work_mem') || ' ' || current_user || ' ' || session_user`, "[[7MB set_team set_ada]]"
-	for _, door := range doors.Names() {
+	for _, door := range doors.WithSQL() {
 		if got := s.at(t, door, "set_ada").must(t, ask); got != want {
 			t.Errorf("%s: got %s, want %s", door, got, want)
 		}

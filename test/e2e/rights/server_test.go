@@ -72,7 +72,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// addr returns where the frontend listens: "pgwire", "native" or "http".
+// addr returns where the frontend listens: "pgwire", "native", "http" or "resp".
 func (s *server) addr(port string) string { return s.services.Frontend.Addr(port).String() }
 
 // session is a user at a door.
