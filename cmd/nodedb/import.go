@@ -104,12 +104,14 @@ func importRedis(cmd *cobra.Command, cfg redisimport.Config) error {
 	return nil
 }
 
+// importProgressEvery is the least time between two lines of importProgress.
+var importProgressEvery = 5 * time.Second
+
 // importProgress prints how far it is, now and then.
 func importProgress(out io.Writer) func(string, redisimport.Counts) {
-	const every = 5 * time.Second
 	last := time.Now()
 	return func(database string, so redisimport.Counts) {
-		if time.Since(last) >= every {
+		if time.Since(last) >= importProgressEvery {
 			last = time.Now()
 			fmt.Fprintf(out, "%d keys, %s; database %s\n", so.Keys, size(so.Bytes), shell.Line(database))
 		}

@@ -16,6 +16,7 @@ import (
 // TestMain lets the test binary be nodedb.
 func TestMain(m *testing.M) {
 	if os.Getenv("NODEDB_TEST_MAIN") != "" {
+		importProgressEvery = 0
 		main()
 		return
 	}
