@@ -38,6 +38,8 @@ const (
 	// Objects: a row is a key of Redis's clients with what it holds. Only the operations of
 	// plan/keyspace.go reach it.
 	Objects
+	// Figures: shards count and sample rows, for the planner's statistics.
+	Figures
 )
 
 type engineRow struct {
@@ -50,8 +52,8 @@ type engineRow struct {
 
 // engines are those that keep rows. Sequences and views are other kinds of relations.
 var engines = [...]engineRow{
-	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes, noun: "document"},
-	{engine: KeyValue, traits: Entries | Expiry, word: "key_value", noun: "key-value", mark: "nodedb_key_value"},
+	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | Figures, noun: "document"},
+	{engine: KeyValue, traits: Entries | Expiry | Figures, word: "key_value", noun: "key-value", mark: "nodedb_key_value"},
 	{engine: Keyspace, traits: Objects, word: "keyspace", noun: "keyspace", mark: "nodedb_keyspace"},
 }
 

@@ -27,6 +27,15 @@ func ObjectColumns() []Column {
 	}
 }
 
+// NeedObjects is the error for asking of the collection what only those have whose engine has Objects.
+// It is nil for these.
+func (c *Collection) NeedObjects() error {
+	if c.Engine.Has(Objects) {
+		return nil
+	}
+	return dberr.New(dberr.WrongObjectType, "\"%s\" is not a keyspace", c.Name)
+}
+
 // RefuseForObjects is the error for what the collection cannot have because its engine has Objects:
 // commands of Redis's clients would not heed it. It is nil for other collections.
 func (c *Collection) RefuseForObjects(what string) error {
@@ -49,7 +58,7 @@ func (c *Collection) CheckObjects() error {
 	switch {
 	case !c.Engine.Has(Objects):
 		if c.Spread || c.Seed != 0 || c.Events != "" {
-			return dberr.New(dberr.WrongObjectType, "\"%s\" is not a keyspace", c.Name)
+			return c.NeedObjects()
 		}
 	case IsTemp(c.Schema):
 		return dberr.New(dberr.FeatureNotSupported, "temporary keyspaces are not supported")
@@ -72,9 +81,9 @@ func (c *Collection) CheckObjects() error {
 // CheckObjectsAction is CheckObjects for an action of ALTER.
 func (c *Collection) CheckObjectsAction(a *Action) error {
 	switch {
-	case a.SetEvents != nil && !c.Engine.Has(Objects):
-		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a keyspace", c.Name)
-	case a.SetEvents != nil, a.RenameTo != "", a.SetOwner != "", a.RenameIndex != nil:
+	case a.SetEvents != nil:
+		return c.NeedObjects()
+	case a.RenameTo != "", a.SetOwner != "", a.RenameIndex != nil:
 		return nil
 	case a.PutPolicy != nil, a.SetRowSecurity != nil, a.ForceRowSecurity != nil:
 		return c.RefuseForObjects("row-level security")

@@ -26,7 +26,7 @@ type consulted struct {
 
 // table answers the planner with what is there: planning waits for nothing.
 func (c *consulted) table(coll *catalog.Collection) *stats.Table {
-	if c.cache == nil || !coll.HasRows() || coll.Engine.Has(catalog.Objects) {
+	if c.cache == nil || !coll.HasRows() || coll.Engine.Lacks(catalog.Figures) {
 		return nil
 	}
 	if i := slices.IndexFunc(c.basis, func(b statcache.Basis) bool { return b.ID == coll.ID }); i >= 0 {

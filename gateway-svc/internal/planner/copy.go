@@ -74,7 +74,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *sql.Copy) error {
 	}
 	p.Command, p.Counted = "COPY", true
 	p.Root = &physical.Insert{Input: src, Maker: m}
-	p.Shape.Writes, p.Shape.Locks = physical.Many, c.Engine.Has(catalog.Objects)
+	p.Shape.Writes, p.Shape.Locks = physical.Many, locksToInsert(c)
 	return nil
 }
 

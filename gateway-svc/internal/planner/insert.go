@@ -67,7 +67,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
 	if c.Engine.Has(catalog.Entries) && p.Shape.Writes != physical.One || len(n.Arbiters) > 0 {
 		p.Shape.Writes = physical.Many
 	}
-	if c.Engine.Has(catalog.Objects) {
+	if locksToInsert(c) {
 		p.Shape.Writes, p.Shape.Locks = physical.Many, true
 	}
 	if err := lo.secureInsert(n, ins, s.ctes); err != nil || returning == nil {

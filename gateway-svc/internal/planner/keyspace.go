@@ -56,6 +56,9 @@ func (b *binder) waitsForKeys(c *catalog.Collection, wait plan.LockWait) error {
 	return nil
 }
 
+// locksToInsert tells whether the key of a new row of c is locked and read before it is written.
+func locksToInsert(c *catalog.Collection) bool { return c.Engine.Has(catalog.Objects) }
+
 // keyspaceUpdate judges what an UPDATE sets, if it is one of a keyspace.
 func (b *binder) keyspaceUpdate(w *written, set []assignment) (onlyExpiry bool, _ error) {
 	if !w.coll.Engine.Has(catalog.Objects) {

@@ -127,7 +127,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
 
 // bulkUpdate plans an update that shards carry out alone; false if they cannot.
 func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []sql.Target) (bool, error) {
-	if !w.solo || w.coll.Engine.Has(catalog.Objects) || w.in != rel(w.scan) || w.check != nil && gatewaysOwn(w.check) {
+	if !w.solo || w.coll.Engine.Lacks(catalog.Updates) || w.in != rel(w.scan) || w.check != nil && gatewaysOwn(w.check) {
 		return false, nil
 	}
 	for _, a := range set {

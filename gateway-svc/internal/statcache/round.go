@@ -88,7 +88,7 @@ func (c *Cache) run(ctx context.Context, t *table, r *round) (missing int) {
 	defer ready()
 	snap := c.shards.Snapshot()
 	shards, coll := snap.Shards(), snap.Collection(r.id)
-	if coll == nil || coll.Engine.Has(catalog.Objects) { // shards keep no figures of a keyspace
+	if coll == nil || coll.Engine.Lacks(catalog.Figures) {
 		shards = nil
 	}
 	answers, asking := make(chan answer), make(chan struct{}, maxAsking)

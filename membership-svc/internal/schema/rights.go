@@ -87,8 +87,11 @@ func (b *beginning) putDefaultACL(d *catalog.DefaultACL) error { return b.roles(
 func (b *beginning) putACL(a *catalog.ACL) error {
 	if a.Object.Column != 0 {
 		for _, c := range b.s.Catalog.Collections() {
-			if c.Object().ID == a.Object.ID && c.Engine.Has(catalog.Objects) {
-				return c.RefuseForObjects("column privileges")
+			if c.Object().ID != a.Object.ID {
+				continue
+			}
+			if err := c.RefuseForObjects("column privileges"); err != nil {
+				return err
 			}
 		}
 	}
