@@ -7,6 +7,8 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
+	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +19,61 @@ var knowEngines = []string{
 	"services/catalog/engine.go",
 	"services/plan/kv.go",
 	"services/plan/keyspace.go",
-	"storage-svc/internal/engine/",
+	enginesAt,
+}
+
+// enginesAt is the folder of the engines' packages, and of the list of them.
+const enginesAt = "storage-svc/internal/engine/"
+
+// importEngine says which files may import an engine's package, beside tests and the list in engines/.
+// All others have package engine's interfaces.
+var importEngine = map[string][]string{
+	// It evaluates what is about rows for the other engines, too.
+	"document": {enginesAt + "*/*.go"},
+	// Its objects live at the leader, in memory that the process shares out: decision 060.
+	"keyspace": {
+		"storage-svc/internal/shard/key*.go", "storage-svc/internal/shard/options.go", "storage-svc/internal/shard/shard.go",
+		"storage-svc/storage/storage.go",
+	},
+}
+
+func TestWhoImportsAnEngine(t *testing.T) {
+	used := map[string]bool{}
+	for _, p := range packages(t) {
+		dir := strings.TrimPrefix(p.ImportPath, prefix)
+		if dir == enginesAt+"engines" || module(p.ImportPath) != "storage-svc" { // to other modules they are internal
+			continue
+		}
+		for _, name := range p.GoFiles {
+			f, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, name), nil, parser.ImportsOnly)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, imported := range f.Imports {
+				below, ok := strings.CutPrefix(strings.Trim(imported.Path.Value, `"`), prefix+enginesAt)
+				engine, _, _ := strings.Cut(below, "/")
+				if !ok || engine == "engines" || strings.HasPrefix(dir+"/", enginesAt+engine+"/") {
+					continue
+				}
+				at := slices.IndexFunc(importEngine[engine], func(pattern string) bool {
+					ok, _ := path.Match(pattern, dir+"/"+name)
+					return ok
+				})
+				if at < 0 {
+					t.Errorf("%s/%s imports engine %s, which only %v may", dir, name, engine, importEngine[engine])
+					continue
+				}
+				used[engine+importEngine[engine][at]] = true
+			}
+		}
+	}
+	for engine, patterns := range importEngine {
+		for _, pattern := range patterns {
+			if !used[engine+pattern] {
+				t.Errorf("%s does not import engine %s: take it from the list", pattern, engine)
+			}
+		}
+	}
 }
 
 // TestOnlyItsOwnCodeKnowsAnEngine looks for names of engines, and for comparisons of engines. What
