@@ -94,6 +94,9 @@ func TestWhoHearsMessages(t *testing.T) {
 			t.Errorf("got %q, %v, want %s", got, err, want)
 		}
 	}
+	// Nor is he cut off for a pattern that takes too long over a channel of which he may not know.
+	hearer.want("PSUBSCRIBE a*["+strings.Repeat("z", 900)+"]", "psubscribe")
+	root.ask("SELECT heard.closed;PUBLISH " + strings.Repeat("a", 100) + " secret")
 	root.ask("SELECT heard.closed;PUBLISH c secret;SELECT heard.open;PUBLISH c first")
 	hears("first")
 	admin.must(t, "REVOKE SELECT ON heard.open FROM hearer; GRANT SELECT ON heard.closed TO hearer")

@@ -113,6 +113,7 @@ func newDoor(cfg Config, o listener.Options, f *catalog.Follower) (_ *door, err 
 		lines: map[lineKey]*line{}, clients: map[*conn]client{},
 	}
 	d.spools.limit, d.spools.timeout, d.hub.door = int64(cfg.ReplyMemory), cfg.WriteTimeout, d
+	d.hub.roles = map[catalog.ID]*audience{}
 	for i := range d.creating {
 		d.creating[i] = make(chan struct{}, 1)
 	}

@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/security"
 )
 
 // Limits of the subscriptions of a door. Each message is compared with each pattern.
@@ -35,13 +36,45 @@ type hub struct {
 	telling sync.Mutex // held while the leader is told; comes before mu
 
 	mu     sync.Mutex // guards what follows
-	topics [topicKinds]map[string]map[*conn]struct{}
+	topics [topicKinds]topics
 	bytes  int
+	roles  map[catalog.ID]*audience    // those that have subscriptions
 	untold map[keyspace.Topic]struct{} // those whose number of clients the leader does not have
 	feed   *feed                       // nil: none
 }
 
 const topicKinds = keyspace.ShardChannel + 1
+
+// topics has the clients of each name.
+type topics map[string]map[*conn]struct{}
+
+func (t *topics) put(name string, c *conn) {
+	if *t == nil {
+		*t = topics{}
+	}
+	if (*t)[name] == nil {
+		(*t)[name] = map[*conn]struct{}{}
+	}
+	(*t)[name][c] = struct{}{}
+}
+
+func (t *topics) drop(name string, c *conn) {
+	if delete((*t)[name], c); len((*t)[name]) == 0 {
+		delete(*t, name)
+	}
+}
+
+// audience is what the clients of one role have subscribed to.
+type audience struct {
+	user     *security.Role
+	bytes    int
+	patterns topics
+
+	// The last answer of hears, and what it was about.
+	may      bool
+	snap     *catalog.Snapshot
+	keyspace catalog.ID
+}
 
 type feed struct {
 	id   uint64
@@ -69,17 +102,57 @@ func (h *hub) add(c *conn, kind keyspace.TopicKind, names []string) error {
 		h.refused.Add(1)
 		return errTopics
 	}
-	if h.bytes = size; h.topics[kind] == nil {
-		h.topics[kind] = map[string]map[*conn]struct{}{}
-	}
 	for _, name := range names {
-		if h.topics[kind][name] == nil {
-			h.topics[kind][name] = map[*conn]struct{}{}
-		}
-		h.topics[kind][name][c] = struct{}{}
+		h.join(c, kind, name)
 		h.changed(kind, name)
 	}
 	return nil
+}
+
+// join enters a subscription as one of the client's user. Caller holds h.mu.
+func (h *hub) join(c *conn, kind keyspace.TopicKind, name string) {
+	a := h.roles[c.user.ID]
+	if a == nil {
+		a = &audience{user: c.user}
+		h.roles[c.user.ID] = a
+	}
+	if h.topics[kind].put(name, c); kind == keyspace.Pattern {
+		a.patterns.put(name, c)
+	}
+	size := len(name) + topicOverhead
+	c.sub.among, a.bytes, h.bytes = a, a.bytes+size, h.bytes+size
+}
+
+// leave takes a subscription out of an audience, and is false if there is none. Caller holds h.mu.
+func (h *hub) leave(c *conn, a *audience, kind keyspace.TopicKind, name string) bool {
+	if _, ok := h.topics[kind][name][c]; !ok {
+		return false
+	}
+	if h.topics[kind].drop(name, c); kind == keyspace.Pattern {
+		a.patterns.drop(name, c)
+	}
+	size := len(name) + topicOverhead
+	if a.bytes, h.bytes = a.bytes-size, h.bytes-size; a.bytes == 0 {
+		delete(h.roles, a.user.ID)
+	}
+	return true
+}
+
+// move follows a login: the client's subscriptions are its new user's.
+func (h *hub) move(c *conn) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	from := c.sub.among
+	if from.user.ID == c.user.ID {
+		return
+	}
+	for kind, names := range c.sub.topics {
+		for name := range names {
+			if h.leave(c, from, keyspace.TopicKind(kind), name) {
+				h.join(c, keyspace.TopicKind(kind), name)
+			}
+		}
+	}
 }
 
 // remove ends subscriptions, as far as the client has them. tell must follow.
@@ -87,15 +160,9 @@ func (h *hub) remove(c *conn, kind keyspace.TopicKind, names []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, name := range names {
-		clients := h.topics[kind][name]
-		if _, ok := clients[c]; !ok {
-			continue
+		if h.leave(c, c.sub.among, kind, name) {
+			h.changed(kind, name)
 		}
-		if delete(clients, c); len(clients) == 0 {
-			delete(h.topics[kind], name)
-		}
-		h.bytes -= len(name) + topicOverhead
-		h.changed(kind, name)
 	}
 }
 
@@ -184,6 +251,7 @@ func (h *hub) lose(f *feed, why error) {
 		}
 		h.topics[kind] = nil
 	}
+	clear(h.roles)
 	h.feed, h.untold, h.bytes = nil, nil, 0
 	h.mu.Unlock()
 	h.door.Logger.Info("subscribers are cut off: they may have missed messages", "err", why)
@@ -215,9 +283,11 @@ func (h *hub) take(ctx context.Context, f *feed) {
 	}
 }
 
-// pass gives a message to its subscribers, who share one copy of it.
+// pass gives a message to its subscribers, who share one copy of it. To those who may not hear it nothing
+// happens at all: being cut off for it would tell them of its channel.
 func (h *hub) pass(f *feed, m keyspace.Message) {
 	m.Channel, m.Payload = bytes.Clone(m.Channel), bytes.Clone(m.Payload)
+	snap := h.door.Catalog()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.feed != f {
@@ -228,20 +298,42 @@ func (h *hub) pass(f *feed, m keyspace.Message) {
 		kind = keyspace.ShardChannel
 	}
 	for c := range h.topics[kind][string(m.Channel)] {
-		c.post(letter{Message: &m, by: keyspace.Topic{Kind: kind}})
+		if h.hears(c.sub.among, snap, m.Keyspace) {
+			c.post(letter{Message: &m, by: keyspace.Topic{Kind: kind}})
+		}
 	}
-	if m.Sharded {
+	if m.Sharded || len(h.topics[keyspace.Pattern]) == 0 {
 		return
 	}
-	for pattern, clients := range h.topics[keyspace.Pattern] {
+	for _, a := range h.roles {
+		if len(a.patterns) > 0 && h.hears(a, snap, m.Keyspace) {
+			a.compare(&m)
+		}
+	}
+}
+
+// compare gives a message to the clients whose patterns it fits. Caller holds hub.mu.
+func (a *audience) compare(m *keyspace.Message) {
+	for pattern, clients := range a.patterns {
 		if may, sure := keyspace.Concerns(pattern, m.Channel); !sure {
 			for c := range clients {
 				c.Cut()
 			}
 		} else if may {
 			for c := range clients {
-				c.post(letter{Message: &m, by: keyspace.Topic{Kind: keyspace.Pattern, Name: pattern}})
+				c.post(letter{Message: m, by: keyspace.Topic{Kind: keyspace.Pattern, Name: pattern}})
 			}
 		}
 	}
+}
+
+// hears is false if a role is known not to hear the messages of a keyspace. Caller holds h.mu.
+func (h *hub) hears(a *audience, snap *catalog.Snapshot, id catalog.ID) bool {
+	if a.snap != snap || a.keyspace != id {
+		rights, space := h.door.Logins.Rights(snap), snap.Collection(id)
+		role := rights.Known(a.user.Name, a.user.ID)
+		a.snap, a.keyspace = snap, id
+		a.may = space == nil || role != nil && privileges(rights, snap, role, space)&catalog.SelectRight != 0
+	}
+	return a.may
 }

@@ -37,6 +37,9 @@ func (c *conn) logIn(user, secret string) error {
 		c.CloseSession(c.s)
 	}
 	c.s, c.user, c.in.known, c.db.snap = c.NewSession(), login.Role, true, nil
+	if c.sub.total > 0 {
+		c.door.hub.move(c)
+	}
 	if c.Started(); c.about.name != "" {
 		c.s.Name(c.about.name)
 	}

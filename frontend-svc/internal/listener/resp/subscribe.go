@@ -19,6 +19,7 @@ const maxLag = 32 << 20
 type subscriber struct {
 	topics [topicKinds]map[string]bool
 	total  int
+	among  *audience // while it has topics; guarded by hub.mu
 
 	bytes atomic.Int64 // of inbox; changed under mu
 	mu    sync.Mutex
