@@ -9,11 +9,19 @@ func Match[P, S string | []byte](pattern P, s S) bool {
 	return fits
 }
 
+// Effort counts the steps that patterns have taken over one channel, beyond two each for each of its bytes.
+type Effort int
+
 // Concerns tells whether a message is for those who have subscribed to a pattern. Each message is compared
-// with all patterns, so that one which takes long is given up: then it may be, but that is not sure.
-func Concerns(pattern string, channel []byte) (may, sure bool) {
+// with all patterns, so that one which takes long is given up, and so are the rest once all together have:
+// then it may be, but that is not sure.
+func (e *Effort) Concerns(pattern string, channel []byte) (may, sure bool) {
+	if *e > 1<<20 {
+		return true, false
+	}
 	most := 8<<10 + 2*len(channel)
 	fits, steps := MatchWithin(pattern, channel, most)
+	*e += Effort(max(steps-2*len(channel), 0))
 	return fits || steps > most, steps <= most
 }
 

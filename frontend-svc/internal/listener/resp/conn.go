@@ -7,6 +7,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/keyspace/command"
@@ -28,6 +29,9 @@ type conn struct {
 	s       *session.Session
 	user    *security.Role // as it was then
 	loginBy time.Time
+	// reserved is all that it has of the door's memory, out of the share of payer.
+	reserved int
+	payer    catalog.ID
 
 	db target // what SELECT has chosen
 	// turn has the commands for shards that are yet to be sent, of which some write; last is the name of
@@ -55,7 +59,7 @@ func (d *door) serve(lc *listener.Conn) {
 	d.connections.Add(1)
 	c := &conn{Conn: lc, door: d, spool: newSpool(lc.Conn, &d.spools), db: numbered(0), opened: time.Now()}
 	lc.Conn = c.spool
-	c.in = reader{max: int(d.Config.MaxMessage), reserve: d.Reserve}
+	c.in = reader{max: int(d.Config.MaxMessage), reserve: c.reserve}
 	c.loginBy = c.opened.Add(d.Config.StartTimeout)
 	c.ticket.wake = make(chan bool, 1)
 	c.Run(c.start, func() error { return c.loop(false) }, c.farewell)

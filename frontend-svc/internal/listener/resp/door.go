@@ -12,9 +12,9 @@
 //
 // # Memory
 //
-// Long commands, and what MULTI and WATCH keep, count in the door's memory for long messages. Replies
-// that a socket does not take wait in a spool, so that a client may write a whole pipeline before it
-// reads (spool.go). Scripts and subscriptions have limits of their own.
+// Long commands, and what MULTI and WATCH keep, count in the door's memory for long messages, of
+// which a role has a share (share.go). Replies that a socket does not take wait in a spool, so that a client
+// may write a whole pipeline before it reads (spool.go). Scripts and subscriptions have limits of their own.
 package resp
 
 import (
@@ -49,7 +49,7 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	c := Config{Config: listener.DefaultConfig(), DefaultUser: "nodedb", ReplyMemory: 512 << 20}
-	c.MaxConnections, c.MaxMessage = 10_000, keyspace.MaxValue
+	c.MaxConnections, c.MaxMessage, c.LargeMemory = 10_000, keyspace.MaxValue, 320<<20
 	return c
 }
 
@@ -81,6 +81,7 @@ type door struct {
 	opened      time.Time
 
 	spools   spools
+	shares   shares
 	scripts  scripts
 	hub      hub
 	awaits   chan struct{}                     // a place for each client that waits at a shard
@@ -114,6 +115,8 @@ func newDoor(cfg Config, o listener.Options, f *catalog.Follower) (_ *door, err 
 	}
 	d.spools.limit, d.spools.timeout, d.hub.door = int64(cfg.ReplyMemory), cfg.WriteTimeout, d
 	d.hub.roles = map[catalog.ID]*audience{}
+	// The longest MULTI, beside the buffer through which it has come, fits any share.
+	d.shares.most, d.shares.held = max(share(int(cfg.LargeMemory)), 3*int(cfg.MaxMessage)), map[catalog.ID]int{}
 	for i := range d.creating {
 		d.creating[i] = make(chan struct{}, 1)
 	}

@@ -205,3 +205,31 @@ func TestNoOwnCommandIsTakenForAShards(t *testing.T) {
 		}
 	}
 }
+
+func TestARoleLeavesMemoryToOthers(t *testing.T) {
+	s := start(t, func(c *Config) { c.MaxMessage, c.LargeMemory = 256<<10, 2<<20 })
+	echo, set := "ECHO "+strings.Repeat("e", 30<<10), multibulk("SET", "k", strings.Repeat("v", 200<<10))
+	var greedy []*peer
+	for reply := ""; !strings.HasPrefix(reply, "-OOM"); {
+		p := s.as(t, "ada")
+		greedy = append(greedy, p)
+		p.want("MULTI", "+OK")
+		for i := 0; i < 8 && !strings.HasPrefix(reply, "-OOM"); i++ {
+			p.send(echo)
+			reply = p.next()
+		}
+	}
+	p := s.as(t, "ada")
+	go p.Write(set[:len(set)-1])
+	p.want("", "-OOM")
+	p = s.connect(t)
+	p.Write(set)
+	p.want("", "+OK")
+
+	for _, p := range greedy {
+		p.want("RESET", "+RESET")
+	}
+	p = s.as(t, "ada")
+	p.Write(set)
+	p.want("AUTH pencil", "+OK", "+OK")
+}

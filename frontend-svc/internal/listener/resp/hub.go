@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"sync"
@@ -16,16 +17,17 @@ import (
 	"nodedb.internal/services/security"
 )
 
-// Limits of the subscriptions of a door. Each message is compared with each pattern.
+// Limits of the subscriptions of a door, of which a role has its share. Each message is compared with each pattern.
 const (
-	maxTopicBytes = 16 << 20
+	maxTopicBytes = 20 << 20
 	topicOverhead = 64 // bytes that a subscription counts beside its name
-	maxPatterns   = 4096
+	maxPatterns   = 5120
 	maxPattern    = 1 << 10 // bytes
 )
 
 var errTopics = dberr.New(dberr.ConfigurationLimitExceeded,
-	"too many subscriptions: a frontend has at most %d patterns, and %d MiB of names", maxPatterns, maxTopicBytes>>20)
+	"too many subscriptions: a frontend has at most %d patterns and %d MiB of names, and a user there %d and %d",
+	maxPatterns, maxTopicBytes>>20, share(maxPatterns), share(maxTopicBytes)>>20)
 
 // hub has the subscriptions of a door, and while there are any a feed at the leader of keyspace.Home.
 // When that is lost all subscribers are cut off: only so do they learn that they may have missed something.
@@ -64,6 +66,17 @@ func (t *topics) drop(name string, c *conn) {
 	}
 }
 
+// with returns how many there would be with those names.
+func (t *topics) with(names []string) int {
+	n := len(*t)
+	for _, name := range names {
+		if (*t)[name] == nil {
+			n++
+		}
+	}
+	return n
+}
+
 // audience is what the clients of one role have subscribed to.
 type audience struct {
 	user     *security.Role
@@ -92,13 +105,13 @@ func (h *hub) size() int64 {
 func (h *hub) add(c *conn, kind keyspace.TopicKind, names []string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	size, topics := h.bytes, len(h.topics[kind])
+	a := cmp.Or(h.roles[c.user.ID], new(audience))
+	size := 0
 	for _, name := range names {
-		if size += len(name) + topicOverhead; h.topics[kind][name] == nil {
-			topics++
-		}
+		size += len(name) + topicOverhead
 	}
-	if size > maxTopicBytes || kind == keyspace.Pattern && topics > maxPatterns {
+	if h.bytes+size > maxTopicBytes || a.bytes+size > share(maxTopicBytes) ||
+		kind == keyspace.Pattern && (h.topics[kind].with(names) > maxPatterns || a.patterns.with(names) > share(maxPatterns)) {
 		h.refused.Add(1)
 		return errTopics
 	}
@@ -314,8 +327,9 @@ func (h *hub) pass(f *feed, m keyspace.Message) {
 
 // compare gives a message to the clients whose patterns it fits. Caller holds hub.mu.
 func (a *audience) compare(m *keyspace.Message) {
+	var effort keyspace.Effort
 	for pattern, clients := range a.patterns {
-		if may, sure := keyspace.Concerns(pattern, m.Channel); !sure {
+		if may, sure := effort.Concerns(pattern, m.Channel); !sure {
 			for c := range clients {
 				c.Cut()
 			}

@@ -1,10 +1,12 @@
 package resp
 
 import (
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
 
+	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/plan"
 )
@@ -59,4 +61,50 @@ func TestNobodyIsCutOffForWhatHeMayNotHear(t *testing.T) {
 	busy.want("AUTH nodedb pencil", "+OK") // its subscriptions are that user's now
 	s.publish("news", 1)
 	busy.want("", ">3 $7 message", ">4 $8 pmessage")
+}
+
+// names returns a command with so many arguments, each a number behind a prefix.
+func names(command, prefix string, n int) []byte {
+	args := []string{command}
+	for i := range n {
+		args = append(args, fmt.Sprintf("%s%04d", prefix, i))
+	}
+	return multibulk(args...)
+}
+
+func TestARoleLeavesSubscriptionsToOthers(t *testing.T) {
+	long := strings.Repeat("c", keyspace.MaxKey-topicOverhead-4)
+	for _, c := range []struct {
+		command, prefix string
+		most            int
+	}{{"PSUBSCRIBE", "p", 4096}, {"SUBSCRIBE", long, 256}} {
+		s := start(t)
+		greedy, more := s.as(t, "ada"), s.as(t, "ada")
+		greedy.Write(names(c.command, c.prefix, c.most))
+		for range c.most {
+			greedy.want("", ">3")
+		}
+		more.want(c.command+" more", "-ERR too many subscriptions")
+		s.connect(t).want(c.command+" other", "*3")
+		greedy.want("RESET", "+RESET")
+		more.want(c.command+" more", ">3")
+	}
+}
+
+func TestThePatternsOfARoleShareTheirSteps(t *testing.T) {
+	s := start(t)
+	snap := s.catalog.Current()
+	s.catalog.Put(catalog.Edit(snap).PutUser(&catalog.User{ID: 20001, Name: "bob", Superuser: true, SCRAM: pencil}).Snapshot(snap.Version + 1))
+	costly, deaf, plain := s.as(t, "bob"), s.as(t, "ada"), s.connect(t)
+	for _, p := range []*peer{costly, deaf} {
+		p.Write(names("PSUBSCRIBE", "*["+strings.Repeat("z", 70)+"]", 200)) // each is within its own limit
+		for range 200 {
+			p.want("", ">3")
+		}
+	}
+	plain.want("PSUBSCRIBE *[a-z]", "*3")
+	s.publish(strings.Repeat("a", 100), 1)
+	plain.want("", "*4 $8 pmessage")
+	deaf.want("PING", "+PONG")
+	costly.want("PING", "closed")
 }

@@ -58,8 +58,9 @@ func (f *feed) audience(m keyspace.Message) int {
 		return f.topics[keyspace.ShardChannel][string(m.Channel)]
 	}
 	n := f.topics[keyspace.Channel][string(m.Channel)]
+	var effort keyspace.Effort
 	for pattern, clients := range f.topics[keyspace.Pattern] {
-		if may, _ := keyspace.Concerns(pattern, m.Channel); may {
+		if may, _ := effort.Concerns(pattern, m.Channel); may {
 			n += clients
 		}
 	}
