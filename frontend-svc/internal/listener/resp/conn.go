@@ -39,6 +39,7 @@ type conn struct {
 	turn   []byte
 	writes bool
 	last   string
+	bodies int // bytes of scripts in turn that the client has not sent
 	ticket ticket
 	hurry  context.Context // unless nil, turns are given up with it
 
@@ -65,6 +66,7 @@ func (d *door) serve(lc *listener.Conn) {
 	c.Run(c.start, func() error { return c.loop(false) }, c.farewell)
 	c.logOut()
 	c.in.resize(0)
+	c.holdBodies(0)
 }
 
 // start leads a client from its first byte to its session.
@@ -184,11 +186,13 @@ func (c *conn) examine(spec *command.Spec, args [][]byte) {
 	case c.txn.open && (o == nil || o.is&steering == 0):
 		c.enqueue(o, spec, args)
 	case o == nil || o.run == nil:
-		if spec, refusal = c.translate(o, spec, args); refusal == "" {
-			c.add(spec, args)
-		} else {
+		if spec, refusal = c.translate(o, spec, args); refusal != "" {
 			c.settle()
 			c.w.Error(refusal)
+		} else if o != nil {
+			c.addScript(spec, args)
+		} else {
+			c.add(spec, args)
 		}
 	default:
 		if c.settle(); c.work(o.name) {

@@ -233,3 +233,21 @@ func TestARoleLeavesMemoryToOthers(t *testing.T) {
 	p.Write(set)
 	p.want("AUTH pencil", "+OK", "+OK")
 }
+
+func TestTheScriptOfADigestCountsAsALongCommand(t *testing.T) {
+	s := start(t, func(c *Config) { c.MaxMessage, c.LargeMemory = 1<<20, 1<<20 })
+	load := func(size int) string {
+		d, _ := s.door.scripts.keep(&s.door.scripts.loaded, []byte("return 1 --"+strings.Repeat("x", size)))
+		return fmt.Sprintf("EVALSHA %x 0", d)
+	}
+	long, short := load(1<<20-100), load(40<<10)
+	first, p := s.connect(t), s.connect(t)
+	release := s.detain(first, long)
+	p.want("INCR n;"+long+";INCR n", ":1", "-OOM", ":2")
+	p.want("MULTI;"+long+";EXEC", "+OK", "+QUEUED", "-EXECABORT Transaction discarded because of: OOM")
+	p.want(strings.Repeat(short+";", 5), ":1", ":1", ":1", ":1", ":1") // in shorter turns
+	release()
+	first.want("", ":1")
+	p.want(long+";"+long, ":1", ":1")
+	p.want(long+";POST /", "closed")
+}

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"crypto/sha1"
+	"encoding/binary"
 	"encoding/hex"
 	"sync"
 
@@ -101,6 +102,30 @@ func (c *conn) translate(o *own, spec *command.Spec, args [][]byte) (_ *command.
 	}
 	args[0], args[1] = evalNames[o.name], body
 	return spec, ""
+}
+
+// addScript is add for what was an EVALSHA. Its script counts as if the client had sent it.
+func (c *conn) addScript(spec *command.Spec, args [][]byte) {
+	size := len(c.turn) + binary.MaxVarintLen32
+	for _, arg := range args {
+		size += binary.MaxVarintLen32 + len(arg)
+	}
+	if size > batchBytes || !c.holdBodies(c.bodies+len(args[1])) { // add must not begin another turn
+		if c.settle(); !c.holdBodies(len(args[1])) {
+			c.w.Error(c.failure(errNoMemory))
+			return
+		}
+	}
+	c.add(spec, args)
+}
+
+// holdBodies accounts for so many bytes of scripts in the turn; false is too much.
+func (c *conn) holdBodies(n int) bool {
+	if !c.reserve(max(n, keptBuffer) - max(c.bodies, keptBuffer)) {
+		return false
+	}
+	c.bodies = n
+	return true
 }
 
 // noScript returns the reply to an EVALSHA whose script is not known. What EVAL would refuse comes first.

@@ -35,6 +35,9 @@ func (c *conn) settle() {
 		}
 	}
 	c.turn, c.writes = emptied(c.turn), false
+	if c.bodies > 0 {
+		c.holdBodies(0)
+	}
 }
 
 // ask returns the replies, in RESP2, to commands of the door that do not block.
