@@ -23,6 +23,9 @@ import (
 // maxName bounds what CLIENT sets.
 const maxName = 1 << 10
 
+// lineBytes is about how long a client's line is without that.
+const lineBytes = 384
+
 // client is what others see of a connection.
 type client struct {
 	s                      *session.Session
@@ -177,11 +180,24 @@ func (c *conn) clientList(args [][]byte) {
 		c.w.Error(refusal)
 		return
 	}
+	size := 0
+	for _, v := range all {
+		size += lineBytes + len(v.name) + len(v.library) + len(v.version)
+	}
+	more := 2 * max(size-keptBuffer, 0) // the text, and the reply
+	if !c.reserve(more) {
+		c.w.Error(c.failure(errNoMemory))
+		return
+	}
+	defer c.reserve(-more)
 	var text strings.Builder
+	text.Grow(size)
 	for _, v := range all {
 		text.WriteString(v.String())
 	}
-	c.w.Verbatim("txt", text.String())
+	if c.w.Verbatim("txt", text.String()); more > 0 {
+		c.flush()
+	}
 }
 
 // filter leaves the clients of which something is so, or returns the error reply.

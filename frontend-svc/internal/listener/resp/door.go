@@ -114,7 +114,7 @@ func newDoor(cfg Config, o listener.Options, f *catalog.Follower) (_ *door, err 
 		lines: map[lineKey]*line{}, clients: map[*conn]client{},
 	}
 	d.spools.limit, d.spools.timeout, d.hub.door = int64(cfg.ReplyMemory), cfg.WriteTimeout, d
-	d.hub.roles = map[catalog.ID]*audience{}
+	d.hub.roles, d.hub.mail.limit = map[catalog.ID]*audience{}, max(int64(cfg.ReplyMemory), 2*maxLag)
 	// The longest MULTI, beside the buffer through which it has come, fits any share.
 	d.shares.most, d.shares.held = max(share(int(cfg.LargeMemory)), 3*int(cfg.MaxMessage)), map[catalog.ID]int{}
 	for i := range d.creating {

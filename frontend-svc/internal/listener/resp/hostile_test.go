@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -250,4 +251,40 @@ func TestTheScriptOfADigestCountsAsALongCommand(t *testing.T) {
 	first.want("", ":1")
 	p.want(long+";"+long, ":1", ":1")
 	p.want(long+";POST /", "closed")
+}
+
+func TestALongListOfClientsCounts(t *testing.T) {
+	s := start(t)
+	name := strings.Repeat("n", maxName)
+	for range 25 {
+		s.connect(t).want("CLIENT SETNAME "+name+";CLIENT SETINFO lib-name "+name+";CLIENT SETINFO lib-ver "+name, "+OK", "+OK", "+OK")
+	}
+	p, all := s.connect(t), int(s.door.Config.LargeMemory)
+	p.want("CLIENT LIST;PING", "$", "+PONG")
+	await(t, "its memory is back", func() bool { return s.door.Reserve(all) })
+	defer s.door.Reserve(-all)
+	p.want("CLIENT LIST;CLIENT LIST TYPE pubsub", "-OOM", "$0")
+}
+
+// stuck is a socket that takes nothing.
+type stuck struct {
+	net.Conn
+	closing func()
+}
+
+func (s stuck) Close() error {
+	s.closing()
+	return s.Conn.Close()
+}
+
+func TestRoomIsMadeWhileALongReplyIsSpooled(t *testing.T) {
+	all, most := &spools{limit: 8 << 20}, int64(0)
+	for range 2 {
+		nc, _ := net.Pipe()
+		defer nc.Close()
+		newSpool(stuck{nc, sync.OnceFunc(func() { most = all.bytes.Load() })}, all).Write(make([]byte, 7<<20))
+	}
+	if all.dropped.Load() != 1 || most > 2<<20 {
+		t.Errorf("%d were dropped, when the other had %d bytes", all.dropped.Load(), most)
+	}
 }

@@ -34,6 +34,7 @@ var errTopics = dberr.New(dberr.ConfigurationLimitExceeded,
 type hub struct {
 	door    *door
 	refused atomic.Uint64
+	mail    mail
 
 	telling sync.Mutex // held while the leader is told; comes before mu
 
@@ -300,7 +301,8 @@ func (h *hub) take(ctx context.Context, f *feed) {
 // happens at all: being cut off for it would tell them of its channel.
 func (h *hub) pass(f *feed, m keyspace.Message) {
 	m.Channel, m.Payload = bytes.Clone(m.Channel), bytes.Clone(m.Payload)
-	snap := h.door.Catalog()
+	p, snap := &parcel{Message: m, number: h.mail.numbers.Add(1)}, h.door.Catalog()
+	defer h.door.trimMail()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.feed != f {
@@ -312,7 +314,7 @@ func (h *hub) pass(f *feed, m keyspace.Message) {
 	}
 	for c := range h.topics[kind][string(m.Channel)] {
 		if h.hears(c.sub.among, snap, m.Keyspace) {
-			c.post(letter{Message: &m, by: keyspace.Topic{Kind: kind}})
+			c.post(letter{parcel: p, by: keyspace.Topic{Kind: kind}})
 		}
 	}
 	if m.Sharded || len(h.topics[keyspace.Pattern]) == 0 {
@@ -320,13 +322,13 @@ func (h *hub) pass(f *feed, m keyspace.Message) {
 	}
 	for _, a := range h.roles {
 		if len(a.patterns) > 0 && h.hears(a, snap, m.Keyspace) {
-			a.compare(&m)
+			a.compare(p)
 		}
 	}
 }
 
 // compare gives a message to the clients whose patterns it fits. Caller holds hub.mu.
-func (a *audience) compare(m *keyspace.Message) {
+func (a *audience) compare(m *parcel) {
 	var effort keyspace.Effort
 	for pattern, clients := range a.patterns {
 		if may, sure := effort.Concerns(pattern, m.Channel); !sure {
@@ -335,7 +337,7 @@ func (a *audience) compare(m *keyspace.Message) {
 			}
 		} else if may {
 			for c := range clients {
-				c.post(letter{Message: m, by: keyspace.Topic{Kind: keyspace.Pattern, Name: pattern}})
+				c.post(letter{parcel: m, by: keyspace.Topic{Kind: keyspace.Pattern, Name: pattern}})
 			}
 		}
 	}

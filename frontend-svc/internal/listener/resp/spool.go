@@ -59,11 +59,13 @@ func (s *spool) Write(b []byte) (int, error) {
 	if s.direct {
 		return s.Conn.Write(b)
 	}
-	kept, err := s.put(b)
-	if err != nil {
-		return 0, err
-	}
-	for kept && s.all.bytes.Load() > s.all.limit && s.all.dropOther(s) {
+	for piece := range slices.Chunk(b, 4*chunk) { // room is made as it is taken
+		kept, err := s.put(piece)
+		if err != nil {
+			return 0, err
+		}
+		for kept && s.all.bytes.Load() > s.all.limit && s.all.dropOther(s) {
+		}
 	}
 	return len(b), nil
 }

@@ -4,32 +4,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/keyspace"
 )
 
-// maxLag is how many bytes of messages a client may have yet to take.
-const maxLag = 32 << 20
-
 // subscriber is what a client listens to, and what has come for it.
 type subscriber struct {
 	topics [topicKinds]map[string]bool
 	total  int
 	among  *audience // while it has topics; guarded by hub.mu
-
-	bytes atomic.Int64 // of inbox; changed under mu
-	mu    sync.Mutex
-	inbox []letter // guarded by mu
-}
-
-// letter is a message, and why a client gets it; of a channel only the kind is set.
-type letter struct {
-	*keyspace.Message
-	by keyspace.Topic
+	inbox  inbox
 }
 
 // prefixes begin the names of commands and replies.
@@ -122,74 +108,57 @@ func (c *conn) confirm(kind keyspace.TopicKind, verb string, name []byte) {
 
 // leaveTopics ends all subscriptions without a word.
 func (c *conn) leaveTopics() {
-	if c.sub.total == 0 {
-		return
-	}
 	for kind, names := range c.sub.topics {
 		c.door.hub.remove(c, keyspace.TopicKind(kind), slices.Collect(maps.Keys(names)))
 	}
-	_ = c.door.hub.tell() // whose error is the subscribers'
-	c.sub.take()
-	c.sub.topics, c.sub.total = [topicKinds]map[string]bool{}, 0
-}
-
-// post is called by the hub, and never waits.
-func (c *conn) post(l letter) {
-	s := &c.sub
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case c.Context().Err() != nil:
-	case s.bytes.Load()+c.spool.bytes.Load() > maxLag:
-		c.door.Logger.Info("a subscriber is cut off: it does not take its messages", "remote", c.Remote)
-		c.Cut()
-	default:
-		s.bytes.Add(int64(len(l.Channel) + len(l.Payload) + len(l.by.Name) + topicOverhead))
-		if s.inbox = append(s.inbox, l); len(s.inbox) == 1 {
-			c.Interrupt()
-		}
+	if c.sub.inbox.close(&c.door.hub.mail, true); c.sub.total > 0 {
+		_ = c.door.hub.tell() // whose error is the subscribers'
 	}
-}
-
-func (s *subscriber) take() (inbox []letter) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	inbox, s.inbox = s.inbox, nil
-	s.bytes.Store(0)
-	return inbox
+	c.sub.topics, c.sub.total = [topicKinds]map[string]bool{}, 0
 }
 
 var messageNames = [topicKinds]string{keyspace.Channel: "message", keyspace.Pattern: "pmessage", keyspace.ShardChannel: "smessage"}
 
 // deliver appends the messages that have come, of the keyspaces that the user may read now.
 func (c *conn) deliver() {
-	if c.sub.bytes.Load() == 0 {
+	in := &c.sub.inbox
+	if in.bytes.Load() == 0 {
 		return
 	}
-	inbox := c.sub.take()
 	if c.door.Lease.Check() != nil {
 		c.end(listener.ErrShutdown)
 	}
 	var from catalog.ID
 	hears := false
-	for _, l := range inbox {
+	for n, _ := in.state(); n > 0; n-- {
+		l, ok := in.open()
+		if !ok {
+			break
+		}
 		if l.Keyspace != from {
 			from, hears = l.Keyspace, c.hears(l.Keyspace)
 		}
-		if !hears || c.over != nil {
-			continue
+		if hears && c.over == nil {
+			c.message(l)
 		}
-		if l.by.Kind == keyspace.Pattern {
-			c.w.Push(4)
-			c.strings(messageNames[l.by.Kind], l.by.Name)
-		} else {
-			c.w.Push(3)
-			c.w.String(messageNames[l.by.Kind])
-		}
-		c.w.Bulk(l.Channel)
-		if c.w.Bulk(l.Payload); len(c.w.Buf) >= keptBuffer {
-			c.flush()
-		}
+		in.close(&c.door.hub.mail, false)
+	}
+	if in.bytes.Load() > 0 { // they have come meanwhile, behind others
+		c.Interrupt()
+	}
+}
+
+func (c *conn) message(l letter) {
+	if l.by.Kind == keyspace.Pattern {
+		c.w.Push(4)
+		c.strings(messageNames[l.by.Kind], l.by.Name)
+	} else {
+		c.w.Push(3)
+		c.w.String(messageNames[l.by.Kind])
+	}
+	c.w.Bulk(l.Channel)
+	if c.payload(l.Payload); len(c.w.Buf) >= keptBuffer {
+		c.flush()
 	}
 }
 

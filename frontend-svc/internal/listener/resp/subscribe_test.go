@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -107,4 +108,50 @@ func TestThePatternsOfARoleShareTheirSteps(t *testing.T) {
 	plain.want("", "*4 $8 pmessage")
 	deaf.want("PING", "+PONG")
 	costly.want("PING", "closed")
+}
+
+func TestSubscribersShareALongMessage(t *testing.T) {
+	const size = 12 << 20 // more than a socket holds
+	s := start(t, func(c *Config) { c.ReplyMemory = 4 << 20 })
+	var peers []*peer
+	for range 4 {
+		peers = append(peers, s.connect(t))
+		peers[len(peers)-1].want("SUBSCRIBE news", "*3")
+	}
+	s.publish("news", size)
+	s.publish("news", 1)
+	await(t, "their sockets are full", func() bool {
+		s.door.spools.mu.Lock()
+		defer s.door.spools.mu.Unlock()
+		return len(s.door.spools.writing) == len(peers) || s.door.spools.dropped.Load() > 0
+	})
+	for _, p := range peers {
+		head := fmt.Sprintf("*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$%d\r\n", size)
+		if got, _ := io.ReadAll(io.LimitReader(p, int64(len(head)))); string(got) != head {
+			t.Fatalf("it begins with %q", got)
+		}
+		if n, err := io.CopyN(io.Discard, p, size+2); err != nil {
+			t.Fatalf("got %d bytes, %v", n, err)
+		}
+		p.want("", "*3 $7 message $4 news $1 ")
+	}
+}
+
+func TestWhoHasTheOldestMessageMakesRoom(t *testing.T) {
+	s := start(t)
+	s.door.hub.mail.limit = 1 << 20
+	older, younger := s.as(t, "nodedb"), s.as(t, "nodedb")
+	older.want("SUBSCRIBE a both", ">3", ">3")
+	younger.want("SUBSCRIBE b both", ">3", ">3")
+	releaseOlder, releaseYounger := s.detain(older, "GET k"), s.detain(younger, "GET k")
+	s.publish("a", 300<<10)
+	s.publish("both", 400<<10)
+	if n := s.door.hub.mail.bytes.Load(); n>>10 != 700 {
+		t.Errorf("%d bytes wait, want each message once", n)
+	}
+	s.publish("b", 500<<10)
+	releaseOlder()
+	releaseYounger()
+	younger.want("", "_", ">3 $7 message $4 both", ">3 $7 message $1 b")
+	older.want("", "_", "closed")
 }
