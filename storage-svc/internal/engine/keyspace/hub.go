@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -12,18 +13,21 @@ import (
 
 const (
 	feedLife  = 10 * time.Second
-	feedBytes = 64 << 20 // of messages that wait; a feed with more is given up
+	feedBytes = 64 << 20 // of messages that wait; while a feed has more, further ones stay in the outbox
 	takeBytes = 1 << 20  // beyond which an answer takes no further message
 	maxFeeds  = 4096
 	// topicBytes bounds the names that the clients of one frontend have subscribed to.
 	topicBytes = 256 << 20
+	// feedPatience is how long a feed that is full may take nothing, before it is given up.
+	feedPatience = time.Second
 )
 
 // hub hands messages to the feeds of frontends, if its shard is that of keyspace.Home; else it sends them
 // there. It keeps nothing beyond the run.
 type hub struct {
-	home bool
-	more chan struct{} // outbox has messages
+	home      bool
+	feedBytes int
+	more      chan struct{} // outbox has messages
 
 	out    sync.Mutex // guards what follows it; it is taken under the shard's mutex, and under mu
 	outbox []byte
@@ -36,6 +40,8 @@ type hub struct {
 	mu     sync.Mutex // guards all below; it is taken under Store.mu
 	feeds  map[uint64]*feed
 	closed bool
+	behind time.Time     // since when the outbox has waited for feeds, without having been empty
+	room   chan struct{} // closed when a feed has less, or has ended; nil: nobody waits
 }
 
 // feed is what a frontend has subscribed to, and has not got yet.
@@ -45,12 +51,13 @@ type feed struct {
 	messages      []byte
 	taken         uint64 // bytes before messages
 	opened, heard time.Time
+	full          time.Time     // since when it has kept messages waiting, and taken nothing
 	number        uint64        // of the last subscriptions
 	news          chan struct{} // closed when there are messages, or it has ended; nil: nobody waits
 }
 
 func (h *hub) init(home bool) {
-	h.home, h.more, h.feeds = home, make(chan struct{}, 1), map[uint64]*feed{}
+	h.home, h.feedBytes, h.more, h.feeds = home, feedBytes, make(chan struct{}, 1), map[uint64]*feed{}
 }
 
 func (f *feed) audience(m keyspace.Message) int {
@@ -130,10 +137,10 @@ func (h *hub) posted() []byte {
 func (st *Store) Deliver(ctx context.Context) {
 	h := &st.hub
 	if h.home {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		for next := h.posted(); len(next) > 0; next = h.posted() {
-			h.send(next)
+		for room := h.handOut(); room != nil; room = h.handOut() {
+			if _, err := park(ctx, room, feedPatience/4); err != nil {
+				break // carry goes on
+			}
 		}
 		return
 	}
@@ -152,6 +159,65 @@ func (st *Store) Deliver(ctx context.Context) {
 	}
 }
 
+// handOut empties the outbox into the feeds, or returns what to wait for while one is full.
+func (h *hub) handOut() (room chan struct{}) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for h.pending() {
+		if h.crowded() {
+			if h.room == nil {
+				h.room = make(chan struct{})
+			}
+			return h.room
+		}
+		h.send(h.posted())
+	}
+	h.behind = time.Time{}
+	return nil
+}
+
+func (h *hub) pending() bool {
+	h.out.Lock()
+	defer h.out.Unlock()
+	return len(h.outbox) > 0
+}
+
+// crowded tells whether a feed is full, and ends those that have been waited for long enough. Caller holds h.mu.
+func (h *hub) crowded() (full bool) {
+	for id, f := range h.feeds {
+		if len(f.messages) <= h.feedBytes {
+			continue
+		}
+		now := time.Now()
+		f.full, h.behind = cmp.Or(f.full, now), cmp.Or(h.behind, now)
+		if now.Sub(f.full) >= feedPatience || now.Sub(h.behind) >= feedLife {
+			h.end(id)
+		} else {
+			full = true
+		}
+	}
+	return full
+}
+
+// eased wakes who waits for room. Caller holds h.mu.
+func (h *hub) eased() {
+	if h.room != nil {
+		close(h.room)
+		h.room = nil
+	}
+}
+
+// whole returns messages up to the first that is none.
+func whole(messages []byte) []byte {
+	for rest := messages; ; {
+		_, behind, err := keyspace.NextMessage(rest)
+		if err != nil {
+			return messages[:len(messages)-len(rest)]
+		}
+		rest = behind
+	}
+}
+
 // send hands out messages, up to the first that is none. Caller holds h.mu.
 func (h *hub) send(messages []byte) {
 	for {
@@ -159,13 +225,11 @@ func (h *hub) send(messages []byte) {
 		if err != nil {
 			return
 		}
-		for id, f := range h.feeds {
+		for _, f := range h.feeds {
 			if f.audience(m) == 0 {
 				continue
 			}
-			if f.tell(); len(f.messages) > feedBytes {
-				delete(h.feeds, id)
-			}
+			f.tell()
 			f.messages = append(f.messages, messages[:len(messages)-len(rest)]...)
 		}
 		messages = rest
@@ -269,6 +333,7 @@ func (h *hub) expire(now time.Time) {
 func (h *hub) end(id uint64) {
 	if f := h.feeds[id]; f != nil {
 		f.tell()
+		h.eased()
 		delete(h.feeds, id)
 	}
 }
@@ -291,9 +356,11 @@ func (st *Store) Feed(ctx context.Context, op *plan.Feed) ([]byte, error) {
 	case !h.home:
 		return nil, keyspace.ErrMalformed
 	case op.Verb == plan.FeedPublish:
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.send(op.Data)
+		// The outbox keeps their order, and their sender must not take a long wait for a loss.
+		soon, cancel := context.WithTimeout(ctx, feedPatience)
+		defer cancel()
+		h.post(whole(op.Data))
+		st.Deliver(soon)
 		return nil, nil
 	}
 	messages, news, err := h.serve(op)
@@ -340,6 +407,10 @@ func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err err
 	got := op.Taken - f.taken
 	if op.Taken < f.taken || got > uint64(len(f.messages)) {
 		return nil, nil, errNoFeed
+	}
+	if got > 0 {
+		f.full = time.Time{}
+		h.eased()
 	}
 	if f.messages, f.taken = f.messages[got:], op.Taken; len(f.messages) > 0 {
 		return some(f.messages), nil, nil

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"testing"
@@ -93,4 +94,39 @@ func TestWhoPublishesWaitsUntilHomeHasIt(t *testing.T) {
 			t.Error("the client's next message may overtake this one")
 		}
 	})
+}
+
+// A frontend that keeps asking gets all of a burst, and one that has gone holds it up only for a moment.
+func TestABurstWaitsForTheFeeds(t *testing.T) {
+	for _, forwarded := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			st := NewStore(t.Context(), 1, true, nil, nil)
+			st.hub.feedBytes = 2 << 20
+			go st.carry()
+			const asks, gone = 1, 2
+			for _, id := range []uint64{asks, gone} {
+				_, err := st.Feed(t.Context(), &plan.Feed{Verb: plan.FeedOpen, ID: id, Data: keyspace.Subscription{Clients: 1}.Append(nil)})
+				must(t, err)
+			}
+			var burst, got []byte
+			for i := range 8 {
+				burst = keyspace.Message{Payload: bytes.Repeat([]byte{byte(i)}, 1<<20)}.Append(burst)
+			}
+			if forwarded {
+				go st.Feed(t.Context(), &plan.Feed{Verb: plan.FeedPublish, Data: burst})
+			} else {
+				st.hub.post(burst)
+				go st.Deliver(t.Context())
+			}
+			for len(got) < len(burst) {
+				time.Sleep(300 * time.Millisecond)
+				next, err := st.Feed(t.Context(), &plan.Feed{Verb: plan.FeedTake, ID: asks, Taken: uint64(len(got)), Wait: time.Second})
+				must(t, err)
+				got = append(got, next...)
+			}
+			if _, err := st.Feed(t.Context(), &plan.Feed{Verb: plan.FeedTake, ID: gone}); err != errNoFeed || !bytes.Equal(got, burst) {
+				t.Errorf("the one has got all: %v; the other is answered %v", bytes.Equal(got, burst), err)
+			}
+		})
+	}
 }
