@@ -3,6 +3,7 @@ package listener
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	"net/netip"
 	"runtime/debug"
@@ -142,6 +143,10 @@ func (c *Conn) farewell(err error, tell func(error) error) {
 	}
 	c.Conn.SetWriteDeadline(time.Now().Add(time.Second))
 	c.patience = 0
+	if c.Door.draining() && underWay(c.raw) {
+		c.seeOut(err, tell)
+		return
+	}
 	if tell(err) != nil || !c.unread(err) {
 		return
 	}
@@ -156,6 +161,21 @@ func (c *Conn) farewell(err error, tell func(error) error) {
 				break
 			}
 		}
+	}
+}
+
+// seeOut is farewell for a client in the middle of a pipeline, whose replies a reset would destroy. What it
+// sends is thrown away meanwhile: it may not read before it has written all.
+func (c *Conn) seeOut(err error, tell func(error) error) {
+	c.raw.SetReadDeadline(time.Now().Add(2 * time.Second))
+	gone := make(chan struct{})
+	go func() {
+		defer close(gone)
+		io.Copy(io.Discard, c.raw)
+	}()
+	if t, ok := c.raw.(interface{ CloseWrite() error }); tell(err) == nil && ok {
+		t.CloseWrite()
+		<-gone
 	}
 }
 

@@ -27,3 +27,19 @@ func hungUp(nc net.Conn) bool {
 	})
 	return gone || err != nil
 }
+
+// underWay reports whether the socket has bytes that were not read, or not sent.
+func underWay(nc net.Conn) (some bool) {
+	sc, ok := nc.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	if raw, err := sc.SyscallConn(); err == nil {
+		raw.Control(func(fd uintptr) {
+			unread, _ := unix.IoctlGetUint32(int(fd), unix.SIOCINQ)
+			unsent, _ := unix.IoctlGetUint32(int(fd), unix.SIOCOUTQNSD)
+			some = unread > 0 || unsent > 0
+		})
+	}
+	return some
+}

@@ -347,3 +347,20 @@ func BenchmarkTurn(b *testing.B) {
 		})
 	}
 }
+
+func TestADoorThatStopsAnswersWhatItHasDone(t *testing.T) {
+	s := start(t)
+	p, other := s.connect(t), s.connect(t)
+	const size = 1 << 20 // most of which is still in the door's socket when that is closed
+	p.Write(multibulk("SET", "k", strings.Repeat("v", size)))
+	p.want("", "+OK")
+	release := s.detain(p, "GET k;INCR n")
+	p.send("INCR n") // which is never read
+	go s.door.Leave(t.Context())
+	other.want("", "closed")
+	release()
+	replies, err := io.ReadAll(p)
+	if len(replies) < size || !strings.HasSuffix(string(replies), "v\r\n:1\r\n") || err != nil {
+		t.Errorf("got %d bytes and %v, want both replies and the end", len(replies), err)
+	}
+}
