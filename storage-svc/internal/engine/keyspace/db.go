@@ -63,11 +63,11 @@ func (t *table) Put(key []byte, o object.Object) *object.Object {
 	}
 	t.dropElements(s)
 	room := s.Bytes[:0]
-	if n := len(o.Bytes); n > cap(room) || n < cap(room)/2 {
+	if n := len(o.Bytes); n > cap(room) || n < cap(room)/2 || s.is(packed) { // a dump may be being decoded
 		room = nil
 	}
 	s.Bytes, s.Items, s.Expires = append(room, o.Bytes...), o.Items, o.Expires
-	s.flags = s.flags&^(cold|huge) | there
+	s.flags = s.flags&^(packed|metered|cold|huge) | there
 	t.touch(s)
 	return &s.Object
 }

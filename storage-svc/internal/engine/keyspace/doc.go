@@ -21,5 +21,6 @@
 //
 //	0xff uvarint(bytes of memory) kind(1) varint(expiry)
 //
-// and has each element in index mvcc.Elements, at length(4) key name.
+// and has each element in index mvcc.Elements, at length(4) key name. Transactions write dumps of any size;
+// such an object is packed until a command changes it.
 package keyspace

@@ -6,12 +6,15 @@ import "sync/atomic"
 type Memory struct {
 	bytes   int64
 	largest int64 // what one object may have
+	least   int64 // of entry
 	used    atomic.Int64
 	wheels  atomic.Int64 // the part of it that no eviction gives back
 }
 
 // NewMemory returns a budget of so many bytes.
-func NewMemory(bytes int64) *Memory { return &Memory{bytes: bytes, largest: max(bytes/4, 16<<20)} }
+func NewMemory(bytes int64) *Memory {
+	return &Memory{bytes: bytes, largest: max(bytes/4, 16<<20), least: 128 << 20}
+}
 
 // Used returns the bytes of the keys and objects in memory.
 func (m *Memory) Used() int64 { return m.used.Load() }
@@ -23,7 +26,10 @@ func (m *Memory) limit() int64 { return m.bytes / 2 }
 func (m *Memory) easy() int64 { return m.limit() / 10 * 9 }
 
 // entry is what one step may write.
-func (m *Memory) entry() int64 { return min(max(m.bytes/8, 128<<20), 512<<20) }
+func (m *Memory) entry() int64 { return min(max(m.bytes/8, m.least), 512<<20) }
+
+// volume is what one step may load and write.
+func (m *Memory) volume() int64 { return max(m.limit(), 2*m.least) }
 
 // evictBuckets is how many buckets of a table one step looks at, at most.
 const evictBuckets = 1 << 13

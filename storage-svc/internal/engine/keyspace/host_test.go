@@ -32,6 +32,7 @@ type stage struct {
 	stop   context.CancelFunc
 	clock  atomic.Int64
 	rests  bool // of the last proposal
+	given  int  // bytes, to Set and Delete
 	// Unless nil, disk comes before Settle and WriteBehind, and looking before Lock.
 	disk    func(context.Context) error
 	looking func()
@@ -98,11 +99,19 @@ func (h *stage) apply(n int) {
 func (h *stage) Now() int64                            { return h.clock.Add(h.tick) }
 func (h *stage) Keyspaces() []*catalog.Collection      { return []*catalog.Collection{h.desc} }
 func (h *stage) Space() error                          { return h.full }
-func (h *stage) Set(key, val []byte)                   { _ = h.step.Set(key, val, nil) }
-func (h *stage) Delete(key []byte)                     { _ = h.step.Delete(key, nil) }
 func (h *stage) DeleteRange(lower, upper []byte)       { _ = h.step.DeleteRange(lower, upper, nil) }
 func (h *stage) Discard()                              { h.step.Reset() }
 func (h *stage) Forward(context.Context, []byte) error { return nil }
+
+func (h *stage) Set(key, val []byte) {
+	h.given += len(key) + len(val)
+	_ = h.step.Set(key, val, nil)
+}
+
+func (h *stage) Delete(key []byte) {
+	h.given += len(key)
+	_ = h.step.Delete(key, nil)
+}
 
 func (h *stage) awaitDisk(ctx context.Context) error {
 	if h.disk == nil {

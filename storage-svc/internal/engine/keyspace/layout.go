@@ -96,7 +96,23 @@ func decodeHead(val []byte) (h head, err error) {
 	return h, err
 }
 
-// journal writes the changes of a large object's elements.
+// bulky tells whether an object is to be stored as elements.
+func bulky(items object.Items) bool {
+	return items != nil && (items.Elements() > smallElements || items.Size() > smallBytes)
+}
+
+// measure returns the bytes of the names and values of elements, with some more for each. It stops beyond most.
+func measure(items object.Items, each int, most int64) (n int64) {
+	for name, value := range items.Each {
+		if n += int64(each + len(name) + len(value)); n > most {
+			break
+		}
+	}
+	return n
+}
+
+// journal writes the changes of a large object's elements. Once the step has written too much it only
+// counts: the unit is undone then, but its command goes on to its end.
 type journal struct {
 	t      *table
 	prefix []byte
@@ -107,26 +123,43 @@ func (t *table) journal(s *slot) *journal {
 	return &journal{t, t.elements(s.key), keyspace.VShard(t.desc, []byte(s.key))}
 }
 
+func (j *journal) Set(name, value []byte) {
+	if j.t.spendWriting(int64(len(j.prefix) + len(name) + len(value))) {
+		j.set(name, value)
+	}
+}
+
+func (j *journal) Delete(name []byte) {
+	if j.t.spendWriting(int64(len(j.prefix) + len(name))) {
+		j.t.st.host.Delete(j.key(name))
+	}
+}
+
 func (j *journal) key(name []byte) []byte {
 	j.t.st.key = mvcc.AppendVersion(append(append(j.t.st.key[:0], j.prefix...), name...), nil, 0)
 	return j.t.st.key
 }
 
-func (j *journal) Set(name, value []byte) {
+func (j *journal) set(name, value []byte) {
 	j.t.st.val = mvcc.AppendValue(j.t.st.val[:0], j.vshard, value)
 	j.t.st.host.Set(j.key(name), j.t.st.val)
-	j.t.spendWriting(int64(len(j.t.st.key) + len(value)))
 }
 
-func (j *journal) Delete(name []byte) {
-	j.t.st.host.Delete(j.key(name))
-	j.t.spendWriting(int64(len(j.t.st.key)))
+// meter counts what a bulky object gains that is not large yet: its elements are written when the step ends,
+// and no unit can fail any more. Each of them repeats the key.
+type meter struct {
+	t   *table
+	key int
 }
+
+func (m meter) Set(name, value []byte) { m.t.spendWriting(int64(m.key + len(name) + len(value))) }
+func (m meter) Delete([]byte)          {}
 
 // fewElements is how many are deleted one by one: a range costs every later read of the store something.
 const fewElements = 1024
 
-// dropElements removes those of an object that is large no more.
+// dropElements removes those of an object that is large no more. It does so whatever the step has written,
+// since the removal of a key that has expired is never undone.
 func (t *table) dropElements(s *slot) {
 	if !s.is(large) {
 		return
@@ -135,27 +168,54 @@ func (t *table) dropElements(s *slot) {
 	if s.Items != nil {
 		s.Items.Follow(nil)
 	}
-	if s.Items == nil || s.Items.Elements() > fewElements {
-		t.st.host.DeleteRange(bounds(t.elements(s.key)))
+	st := t.st
+	if s.Items == nil || s.Items.Elements() > fewElements || s.repeated()+int64(s.Items.Size()) > st.memory.entry()/32 {
+		st.host.DeleteRange(bounds(t.elements(s.key)))
 		return
 	}
 	j := t.journal(s)
 	for name := range s.Items.Each {
-		j.Delete(name)
+		st.host.Delete(j.key(name))
+		t.spendWriting(int64(len(st.key)))
 	}
 }
 
-// write adds a slot that has changed to the entry.
+// repeated returns the bytes that its key takes in the elements of an object.
+func (s *slot) repeated() int64 { return int64(s.Items.Elements()) * int64(len(s.key)) }
+
+// staysPacked tells that no step could write the elements of an object that a transaction has left in its head.
+func (t *table) staysPacked(s *slot) bool {
+	return s.is(packed) && s.Items != nil && s.repeated() > t.st.memory.entry()
+}
+
+// write adds a slot that has changed to the entry. No unit has paid for the elements of one that is packed:
+// they are written if the step has room left.
 func (t *table) write(s *slot) {
-	if s.Items != nil && !s.is(large) && (s.Items.Elements() > smallElements || s.Items.Size() > smallBytes) {
-		j := t.journal(s)
-		for name, value := range s.Items.Each {
-			j.Set(name, value)
+	switch st := t.st; {
+	case s.is(large):
+	case !bulky(s.Items):
+		if s.is(packed | metered) {
+			s.Items.Follow(nil)
+			s.flags &^= packed | metered
 		}
-		s.Items.Follow(j)
-		s.flags |= large
+	case !s.is(packed):
+		t.unpack(s)
+	case st.writing <= st.memory.entry() && !t.staysPacked(s):
+		st.writing += t.unpack(s)
 	}
 	t.writeHead(s)
+}
+
+// unpack makes an object large, and returns the bytes of its elements.
+func (t *table) unpack(s *slot) (n int64) {
+	j := t.journal(s)
+	for name, value := range s.Items.Each {
+		j.set(name, value)
+		n += int64(len(t.st.key) + len(t.st.val))
+	}
+	s.Items.Follow(j)
+	s.flags = s.flags&^(packed|metered) | large
+	return n
 }
 
 func (t *table) writeHead(s *slot) {

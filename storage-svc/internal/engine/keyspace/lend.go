@@ -31,7 +31,7 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, keys plan.Keys
 		}
 		digest := uint64(0)
 		defer func() {
-			if _, waits := st.err.(notYet); !waits { // else the transaction has not read it yet
+			if _, waits := st.err.(notYet); st.err == nil || !waits && !s.is(large) { // else the transaction has not read it
 				t.lend(s, digest)
 			}
 		}()
@@ -42,7 +42,9 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, keys plan.Keys
 			}
 			t.takeBack(s)
 		}
-		t.Expect(key)
+		if !s.is(packed) { // the transaction may have read that, and then nobody else may get at it meanwhile
+			t.Expect(key)
+		}
 		o := t.object(t.see(s))
 		if st.err != nil {
 			return
@@ -62,6 +64,7 @@ func (t *table) pack(s *slot) uint64 {
 	st := t.st
 	if s.is(large) {
 		t.dropElements(s)
+		s.flags |= packed
 		t.touch(s)
 	}
 	if s.is(dirty) {

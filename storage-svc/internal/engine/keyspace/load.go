@@ -45,18 +45,25 @@ func (t *table) load(hash uint32, key []byte) *slot {
 // fill gives an empty slot what its head says.
 func (l layout) fill(s *slot, val []byte) error {
 	h, err := decodeHead(val)
-	if err == nil && h.dump != nil {
+	brief := h.dump != nil && (h.kind == object.KindString || len(h.dump) <= smallBytes)
+	if err == nil && brief {
 		s.Object, err = object.Decode(h.dump)
 		s.Bytes = bytes.Clone(s.Bytes)
 	}
 	if err != nil {
 		return l.damaged(s.key, err)
 	}
-	if s.flags |= there; h.dump == nil {
-		s.kind, s.Expires = h.kind, h.expires
-		if s.flags |= large | cold; h.size > hugeBytes {
-			s.flags |= huge
-		}
+	if s.flags |= there; brief && !bulky(s.Items) {
+		return nil
+	}
+	s.Object, s.kind = object.Object{Bytes: bytes.Clone(h.dump), Expires: h.expires}, h.kind
+	if s.flags |= cold; h.dump == nil {
+		s.flags |= large
+	} else {
+		s.flags |= packed
+	}
+	if h.size > hugeBytes || len(h.dump) > hugeBytes {
+		s.flags |= huge
 	}
 	return nil
 }
@@ -77,6 +84,13 @@ func (t *table) written() error {
 
 // warm loads the elements of a slot that is cold.
 func (t *table) warm(s *slot) error {
+	if s.is(packed) {
+		items, err := t.decodeElements(s.key, s.Bytes)
+		if err == nil { // whatever memory it takes, it can be read
+			t.spend(min(t.warmed(s, items), t.st.memory.volume()/2))
+		}
+		return err
+	}
 	if err := t.written(); err != nil {
 		return err
 	}
@@ -88,8 +102,12 @@ func (t *table) warm(s *slot) error {
 }
 
 func (t *table) warmed(s *slot, items object.Items) (grown int64) {
-	items.Follow(t.journal(s))
-	s.Items, s.flags = items, s.flags&^(cold|huge)|used
+	if s.is(packed) {
+		items.Follow(meter{t, len(s.key)})
+	} else {
+		items.Follow(t.journal(s))
+	}
+	s.Bytes, s.Items, s.flags = nil, items, s.flags&^(cold|huge)|used
 	return t.weigh(s)
 }
 
@@ -114,14 +132,16 @@ func (t *table) loadAside(s *slot) notYet {
 	}
 	st, done := t.st, make(chan struct{})
 	t.loading[s] = done
-	at, kind, version := t.layout, s.kind, s.version
+	at, kind, dump, version := t.layout, s.kind, s.Bytes, s.version
 	st.tasks.Go(func() {
 		defer close(done)
 		st.loads <- struct{}{}
 		defer func() { <-st.loads }()
 		var items object.Items
-		err := st.host.WriteBehind(t.ctx)
-		if err == nil {
+		var err error
+		if dump != nil {
+			items, err = at.decodeElements(s.key, dump)
+		} else if err = st.host.WriteBehind(t.ctx); err == nil {
 			items, err = at.readElements(t.ctx, st.host, s.key, kind)
 		}
 		st.mu.Lock()
@@ -132,6 +152,14 @@ func (t *table) loadAside(s *slot) notYet {
 		}
 	})
 	return done
+}
+
+func (l layout) decodeElements(key string, dump []byte) (object.Items, error) {
+	o, err := object.Decode(dump)
+	if err != nil {
+		return nil, l.damaged(key, err)
+	}
+	return o.Items, nil
 }
 
 func (l layout) readElements(ctx context.Context, host Host, key string, kind object.Kind) (object.Items, error) {

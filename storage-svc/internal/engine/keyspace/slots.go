@@ -25,14 +25,16 @@ type slot struct {
 type flags uint16
 
 const (
-	there flags = 1 << iota
-	large       // it is stored as elements
-	cold        // large, and its elements are not loaded
-	huge        // cold, and nobody else is to wait while they are
-	lent        // the store may have something else: see table.recall
-	dirty       // changed by the step under way
-	novel       // changed since it was read, so that the store may have it late
-	used        // since eviction last came by
+	there   flags = 1 << iota
+	large         // it is stored as elements
+	packed        // bulky, but a transaction has left all of it in its head
+	metered       // bulky since the step under way, which has paid for its elements
+	cold          // its elements are not loaded: it is large, or packed and has its dump in Bytes
+	huge          // cold, and nobody else is to wait while they are
+	lent          // the store may have something else: see table.recall
+	dirty         // changed by the step under way
+	novel         // changed since it was read, so that the store may have it late
+	used          // since eviction last came by
 	// What it adds to the table's census.
 	counted
 	countedExpiring

@@ -3,6 +3,7 @@ package keyspace
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/keyspace/object"
 	"nodedb.internal/services/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
@@ -136,6 +138,161 @@ func TestAUnitThatWritesTooMuchIsUndone(t *testing.T) {
 		t.Errorf("got %q, want -OOM", o.Replies)
 	}
 	h.expect("dbsize", ":0")
+}
+
+// narrowStage is one whose steps may write a megabyte.
+func narrowStage(t *testing.T) *stage {
+	h := newStage(t, 1<<20)
+	h.memory.least = 1 << 20
+	return h
+}
+
+// longKey has 256 elements in a megabyte.
+var longKey = strings.Repeat("k", 4<<10)
+
+func numbered(format string, n int) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, format, i)
+	}
+	return b.String()
+}
+
+func TestWhatElementsRepeatCountsAsWritten(t *testing.T) {
+	push := func(key string, n int) string { return "rpush " + key + strings.Repeat(" a", n) }
+	entries := slices.Repeat([]string{"xadd s * f v"}, 4000)
+	group, read := "xgroup create s g 0", "xreadgroup group g "+longKey[:1000]+" streams s >"
+	for name, c := range map[string]struct{ before, unit []string }{
+		"a new list":                    {nil, []string{push(longKey, 4000)}},
+		"a small list":                  {[]string{push(longKey, 1)}, []string{push(longKey, 4000)}},
+		"a large list":                  {[]string{push(longKey, 200)}, []string{push(longKey, 4000)}},
+		"a list, bit by bit":            {nil, slices.Repeat([]string{push(longKey, 100)}, 40)},
+		"several lists":                 {nil, []string{push(longKey+"a", 200), push(longKey+"b", 200)}},
+		"a list that is renamed":        {[]string{push("l", 4000)}, []string{"rename l " + longKey}},
+		"a list that is trimmed":        {slices.Repeat([]string{push(longKey, 200)}, 4), []string{"ltrim " + longKey + " 0 0"}},
+		"pending entries":               {append(entries, group), []string{read}},
+		"those of a stream that is new": {nil, append(entries, group, read)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := narrowStage(t)
+			for _, command := range c.before {
+				h.do("%s", command)
+			}
+			was := h.do("dbsize") + h.do("llen %s", longKey)
+			h.given = 0
+			if o := h.run(true, turn(keyspace.Atomic, c.unit...))[0]; !strings.HasPrefix(string(o.Replies), "-OOM") {
+				t.Errorf("got %.40q, want -OOM", o.Replies)
+			}
+			if most := int(h.memory.entry()) * 5 / 4; h.given > most {
+				t.Errorf("%d bytes were written, want at most %d", h.given, most)
+			}
+			if is := h.do("dbsize") + h.do("llen %s", longKey); is != was {
+				t.Errorf("keys and elements are %s, and were %s", is, was)
+			}
+		})
+	}
+}
+
+func TestWhatFitsIsWrittenWhole(t *testing.T) {
+	h := narrowStage(t)
+	h.expect("rpush l"+strings.Repeat(" "+longKey, 200), ":200")
+	h.expect("rpush "+longKey+strings.Repeat(" a", 240), ":240")
+	if n := h.stored(mvcc.Elements); n != 440 {
+		t.Errorf("%d elements are stored, want 440", n)
+	}
+}
+
+func TestAKeyWithLongElementsCanBeRemoved(t *testing.T) {
+	for _, how := range []string{"del %s", "pexpire %s 1"} {
+		h := narrowStage(t)
+		for range 4 {
+			h.do("rpush %s%s", longKey, strings.Repeat(" a", 200))
+		}
+		h.expect(fmt.Sprintf(how, longKey), ":1")
+		h.clock.Add(2)
+		if h.expect("exists "+longKey, ":0"); h.stored(mvcc.Elements) > 0 {
+			t.Errorf("%s leaves elements", how)
+		}
+	}
+}
+
+// storeSet has a transaction write a set of the numbers below n.
+func (h *stage) storeSet(key string, n int) {
+	h.t.Helper()
+	set := new(object.Set)
+	for i := range n {
+		set.Insert(fmt.Append(nil, i))
+	}
+	h.locks[string(h.head(key))] = true
+	_, err := h.store.Lend(h.t.Context(), h.desc, plan.Keys{{Key: []byte(key)}}, nil, h.Upkeep)
+	must(h.t, err)
+	h.commit(key, (&object.Object{Items: set}).Append(nil))
+}
+
+func TestWhatATransactionHasWrittenCanBeChanged(t *testing.T) {
+	for name, c := range map[string]struct {
+		key             string
+		members, stored int
+	}{
+		"more memory than a step may have": {"s", 70_000, 69_999},
+		"a long name":                      {longKey, 1000, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := narrowStage(t)
+			h.storeSet(c.key, c.members)
+			h.expect("srem "+c.key+" 0 1", ":2")
+			h.expect("expire "+c.key+" 100", ":1")
+			h.expect("sadd "+c.key+" 1", ":1")
+			if n := h.stored(mvcc.Elements); n != c.stored {
+				t.Errorf("%d elements are stored, want %d", n, c.stored)
+			}
+			h.end()
+			h.begin()
+			h.expect("scard "+c.key, fmt.Sprint(":", c.members-1))
+			h.expect("ttl "+c.key, ":100")
+			h.expect("del "+c.key, ":1")
+		})
+	}
+}
+
+func TestAStepUnpacksAsMuchAsItMayWrite(t *testing.T) {
+	h := narrowStage(t)
+	var unit []string
+	for i := range 10 {
+		h.storeSet(fmt.Sprint(longKey, i), 200)
+		unit = append(unit, fmt.Sprint("srem ", longKey, i, " 0"))
+	}
+	h.given = 0
+	if o := h.run(true, turn(keyspace.Atomic, unit...))[0]; strings.Count(string(o.Replies), ":1") != 10 || h.given > 2<<20 {
+		t.Errorf("got %q, and %d bytes were written", o.Replies, h.given)
+	}
+	for i := range 10 {
+		h.expect(fmt.Sprint("srem ", longKey, i, " 0 1"), ":1")
+	}
+	if n := h.stored(mvcc.Elements); n != 10*198 {
+		t.Errorf("%d elements are stored, want all", n)
+	}
+}
+
+func TestWhatStaysPackedStopsGrowing(t *testing.T) {
+	h := narrowStage(t)
+	h.storeSet(longKey, 1000)
+	for i, want := range []string{":1", ":1", ":1", "-OOM"} {
+		if got := h.do("sadd %s %d%s", longKey, i, strings.Repeat("m", 300<<10)); !strings.HasPrefix(got, want) {
+			t.Errorf("member %d: got %q, want %s", i, got, want)
+		}
+	}
+	h.expect("srem "+longKey+numbered(" %d", 900), ":900")
+	h.expect("sadd "+longKey+" m", ":1")
+}
+
+func TestOthersGoOnWhileAHugeHeadIsDecoded(t *testing.T) {
+	h := newStage(t, 1<<30)
+	h.storeSet("s", hugeBytes/6)
+	if o := h.run(false, turn(0, "srem s 0"), turn(0, "set a 1")); o[0].Stop != keyspace.Alone || o[1].Stop != keyspace.Finished {
+		t.Errorf("got %+v, want the first turn to stop at the set", o)
+	}
+	h.expect("srem s 0", ":1")
 }
 
 func TestALendWithoutItsLockChangesNothing(t *testing.T) {

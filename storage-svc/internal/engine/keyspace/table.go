@@ -193,7 +193,7 @@ func (t *table) remove(s *slot) {
 
 func (s *slot) clear() {
 	s.Object = object.Object{}
-	s.flags &^= there | large | cold | huge
+	s.flags &^= there | large | packed | metered | cold | huge
 }
 
 // touch follows each change of a slot.
@@ -204,14 +204,29 @@ func (t *table) touch(s *slot) {
 	s.version = st.version
 	t.recount(s)
 	grown := t.weigh(s)
+	if t.staysPacked(s) && measure(s.Items, 2, st.memory.entry()) > st.memory.entry() {
+		t.fail(errVolume)
+	}
+	if s.is(dirty) && s.is(packed|metered) { // its meter has the rest
+		t.spend(grown)
+		return
+	}
+	size := int64(s.size) * grain
 	if !s.is(dirty) {
 		st.dirty = append(st.dirty, s)
-		if !s.is(large) { // all of it is written
-			grown = int64(s.size) * grain
+		if s.is(packed) { // however large it is, it can be changed
+			grown = min(size, st.memory.entry()/2)
+		} else if !s.is(large) { // all of it is written
+			grown = size
 		}
 	}
 	s.flags |= dirty | novel | used
 	t.spendWriting(grown)
+	if !s.is(large|packed) && bulky(s.Items) {
+		t.spendWriting(measure(s.Items, len(s.key), st.memory.entry()) - size)
+		s.Items.Follow(meter{t, len(s.key)})
+		s.flags |= metered
+	}
 }
 
 var errVolume = command.Undone("OOM the command needs more memory than the shard has for keys, so nothing was done: raise --kv-memory")
@@ -219,18 +234,20 @@ var errVolume = command.Undone("OOM the command needs more memory than the shard
 // spend counts memory that cannot be given back before the step ends.
 func (t *table) spend(bytes int64) {
 	st := t.st
-	if st.volume += max(bytes, 0); st.volume > max(st.memory.limit(), keyspace.MaxReply) {
+	if st.volume += max(bytes, 0); st.volume > st.memory.volume() {
 		t.fail(errVolume)
 	}
 }
 
 // spendWriting is spend for what goes into the entry, and is copied several times on its way through the log.
-func (t *table) spendWriting(bytes int64) {
+// It tells whether the entry has room for that.
+func (t *table) spendWriting(bytes int64) bool {
 	st := t.st
 	if st.writing += max(bytes, 0); st.writing > st.memory.entry() {
 		t.fail(errVolume)
 	}
 	t.spend(bytes)
+	return st.writing <= st.memory.entry()
 }
 
 // file notes what is to become of a slot that has changed.
