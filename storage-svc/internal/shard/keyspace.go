@@ -353,8 +353,13 @@ func (r *keyRequest) get(ctx context.Context, op *plan.KeyspaceGet, sink func(*v
 	if err != nil {
 		return nil, err
 	}
-	batches, err := r.store.Get(ctx, r.desc, op.Keys, own, r.propose)
-	return r.answer(nil, r.rows(ctx, batches, err, sink))
+	err = r.store.Get(ctx, r.desc, op.Keys, own, r.propose, func(batches []*value.Batch) error {
+		return cmp.Or(r.rows(ctx, batches, nil, sink), ctx.Err())
+	})
+	if err != nil {
+		err = r.stands(ctx, err)
+	}
+	return r.answer(nil, err)
 }
 
 func (r *keyRequest) scan(ctx context.Context, op *plan.KeyspaceScan, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
@@ -383,12 +388,27 @@ func (r *keyRequest) lend(ctx context.Context, op *plan.KeyspaceLend, sink func(
 	}
 	own, err := r.own(ctx)
 	if r.locks = keyspace.Heads(r.s.id, r.desc, op.Keys); err == nil {
-		batches, failed := r.store.Lend(ctx, r.desc, op.Keys, own, r.propose)
-		err = r.rows(ctx, batches, failed, sink)
+		err = r.lendRows(ctx, op, own, sink)
 	}
 	if err != nil {
 		_, _ = r.s.txns.release(r.req, &plan.Release{Txn: r.req.Txn.ID, From: r.req.Txn.Statement}) // else COMMIT fails
 		return nil, err
 	}
 	return reply, nil
+}
+
+func (r *keyRequest) lendRows(ctx context.Context, op *plan.KeyspaceLend, own keyspace.Own, sink func(*value.Batch) error) error {
+	begun := false
+	err := r.store.Lend(ctx, r.desc, op, own, r.propose, func(batches []*value.Batch) error {
+		begun = begun || len(batches) > 0
+		return r.rows(ctx, batches, nil, sink)
+	})
+	if err == nil {
+		return nil
+	}
+	err = r.stands(ctx, err)
+	if code := dberr.CodeOf(err); begun && (code == dberr.Busy || code == dberr.Overloaded) { // who asks again gets rows twice
+		return dberr.Wrap(err, dberr.SerializationFailure, "shard %d has lent only some of the keys", r.s.id)
+	}
+	return err
 }

@@ -18,6 +18,7 @@ import (
 	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )
@@ -277,3 +278,22 @@ func (h *stage) stored(index catalog.ID) (n int) {
 }
 
 func (h *stage) Missed(context.Context, time.Time) error { return nil }
+
+func named(names ...string) (keys plan.Keys) {
+	for _, name := range names {
+		keys = append(keys, plan.Key{Key: []byte(name)})
+	}
+	return keys
+}
+
+// lend has a transaction lock keys and read them.
+func (h *stage) lend(limit int64, names ...string) (rows []*value.Batch, err error) {
+	for _, name := range names {
+		h.locks[string(h.head(name))] = true
+	}
+	err = h.store.Lend(h.t.Context(), h.desc, &plan.KeyspaceLend{Keys: named(names...), Limit: limit}, nil, h.Upkeep, func(some []*value.Batch) error {
+		rows = append(rows, some...)
+		return nil
+	})
+	return rows, err
+}

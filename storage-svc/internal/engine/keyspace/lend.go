@@ -10,7 +10,6 @@ import (
 	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -18,10 +17,9 @@ import (
 // locked, the key is made a head without elements, and its slot says that it is lent. Who finds such a slot
 // asks whether the lock is still held, and then reads the head again.
 
-// Lend returns the rows of keys that a transaction has locked. own has what it has written.
-func (st *Store) Lend(ctx context.Context, c *catalog.Collection, keys plan.Keys, own Own, propose Propose) ([]*value.Batch, error) {
-	var out rows
-	err := st.readKeys(ctx, c, keys, propose, func(t *table, key []byte) {
+// Lend yields the rows of keys that a transaction has locked. own has what it has written.
+func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceLend, own Own, propose Propose, yield Yield) error {
+	return st.readKeys(ctx, c, op.Keys, propose, yield, func(t *table, key []byte, out *rows) {
 		s := t.lookup(key)
 		if s == nil && st.err == nil {
 			s = t.add(keyspace.Hash(c, key), key)
@@ -56,7 +54,6 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, keys plan.Keys
 		out.add(t, key, o, s.version, false)
 		digest = t.pack(s)
 	})
-	return out.batches, err
 }
 
 // pack has all of a key in its head, whose digest it returns.

@@ -196,8 +196,8 @@ func (x *trial) show(dump string) string {
 func (x *trial) transact() {
 	if len(x.held) < 3 && x.rand.IntN(2) == 0 {
 		k := x.key()
-		x.held[k], x.locks[string(x.head(k))] = true, true
-		rows, err := x.store.Lend(x.t.Context(), x.desc, plan.Keys{{Key: []byte(k)}}, nil, x.Upkeep)
+		x.held[k] = true
+		rows, err := x.lend(0, k)
 		must(x.t, err)
 		x.same(rows)
 		if o := x.run(false, turn(0, "get "+k))[0]; o.Stop != keyspace.Locks {

@@ -99,17 +99,21 @@ func (r *rows) addCommitted(t *table, key []byte, marked bool) {
 	}
 }
 
+// Yield takes the rows of a step, perhaps none, before the next one begins.
+type Yield func([]*value.Batch) error
+
 // readKeys calls read for each key, in as few steps as others can bear. A key for which it fails with notYet
 // it gets again.
-func (st *Store) readKeys(ctx context.Context, c *catalog.Collection, keys plan.Keys, propose Propose, read func(*table, []byte)) error {
+func (st *Store) readKeys(ctx context.Context, c *catalog.Collection, keys plan.Keys, propose Propose, yield Yield, read func(*table, []byte, *rows)) error {
 	var wait notYet
 	for len(keys) > 0 {
+		var out rows
 		patient := wait != nil
 		wait = nil
 		err := st.step(ctx, c, propose, func(t *table) error {
 			st.patient = patient
-			for n := 0; len(keys) > 0 && n < scanKeys && st.volume < batchVolume; n++ {
-				if read(t, keys[0].Key); errors.As(st.err, &wait) {
+			for n := 0; len(keys) > 0 && n < scanKeys && st.volume < batchVolume && out.bytes < pieceBytes; n++ {
+				if read(t, keys[0].Key, &out); errors.As(st.err, &wait) {
 					return nil
 				} else if st.err != nil {
 					return typed(st.err)
@@ -118,6 +122,9 @@ func (st *Store) readKeys(ctx context.Context, c *catalog.Collection, keys plan.
 			}
 			return nil
 		})
+		if err == nil {
+			err = yield(out.batches)
+		}
 		if err == nil && wait != nil {
 			err = wait.await(ctx)
 		}
@@ -136,13 +143,12 @@ func typed(err error) error {
 	return err
 }
 
-// Get carries out a plan.KeyspaceGet.
-func (st *Store) Get(ctx context.Context, c *catalog.Collection, keys plan.Keys, own Own, propose Propose) ([]*value.Batch, error) {
+// Get carries out a plan.KeyspaceGet. Each key is as it is when it is read.
+func (st *Store) Get(ctx context.Context, c *catalog.Collection, keys plan.Keys, own Own, propose Propose, yield Yield) error {
 	if err := st.host.AwaitPrepared(ctx, c.ID); err != nil {
-		return nil, err
+		return err
 	}
-	var out rows
-	err := st.readKeys(ctx, c, keys, propose, func(t *table, key []byte) {
+	return st.readKeys(ctx, c, keys, propose, yield, func(t *table, key []byte, out *rows) {
 		if s := t.lookup(key); s != nil && s.is(lent) {
 			if _, err := t.recall(s, true); err != nil {
 				t.fail(err)
@@ -153,7 +159,6 @@ func (st *Store) Get(ctx context.Context, c *catalog.Collection, keys plan.Keys,
 			out.addCommitted(t, key, true)
 		}
 	})
-	return out.batches, err
 }
 
 // scanKeys is how many keys a step reads.

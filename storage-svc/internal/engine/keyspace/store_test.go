@@ -14,6 +14,7 @@ import (
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/keyspace/object"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -223,8 +224,7 @@ func (h *stage) storeSet(key string, n int) {
 	for i := range n {
 		set.Insert(fmt.Append(nil, i))
 	}
-	h.locks[string(h.head(key))] = true
-	_, err := h.store.Lend(h.t.Context(), h.desc, plan.Keys{{Key: []byte(key)}}, nil, h.Upkeep)
+	_, err := h.lend(0, key)
 	must(h.t, err)
 	h.commit(key, (&object.Object{Items: set}).Append(nil))
 }
@@ -295,6 +295,38 @@ func TestOthersGoOnWhileAHugeHeadIsDecoded(t *testing.T) {
 	h.expect("srem s 0", ":1")
 }
 
+func TestKeysAreReadAsTheirRowsAreTaken(t *testing.T) {
+	h, keys := newStage(t, 1<<30), named("a", "b", "c", "d", "e")
+	for _, k := range keys {
+		h.do("setrange %s %d x", k.Key, pieceBytes/2)
+	}
+	for name, read := range map[string]func(Yield) error{
+		"get": func(y Yield) error { return h.store.Get(t.Context(), h.desc, keys, nil, h.Upkeep, y) },
+		"lend": func(y Yield) error {
+			return h.store.Lend(t.Context(), h.desc, &plan.KeyspaceLend{Keys: keys}, nil, h.Upkeep, y)
+		},
+	} {
+		for _, refusal := range []error{nil, errors.New("too much")} {
+			var steps []int
+			err := read(func(batches []*value.Batch) error {
+				n := 0
+				for _, b := range batches {
+					n += b.N
+				}
+				steps = append(steps, n)
+				return refusal
+			})
+			want := []int{2, 2, 1}
+			if refusal != nil {
+				want = want[:1]
+			}
+			if err != refusal || !slices.Equal(steps, want) {
+				t.Errorf("%s: got rows %v and %v, want %v and %v", name, steps, err, want, refusal)
+			}
+		}
+	}
+}
+
 func TestALendWithoutItsLockChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newStage(t, 1<<20)
@@ -305,7 +337,7 @@ func TestALendWithoutItsLockChangesNothing(t *testing.T) {
 		go h.store.Await(t.Context(), h.desc, op)
 		synctest.Wait()
 		lost := errors.New("the lock has gone")
-		if _, err := h.store.Lend(t.Context(), h.desc, plan.Keys{{Key: []byte("s")}}, nil, func(Proposal) error { return lost }); err != lost {
+		if err := h.store.Lend(t.Context(), h.desc, &plan.KeyspaceLend{Keys: named("s")}, nil, func(Proposal) error { return lost }, nil); err != lost {
 			t.Fatal(err)
 		}
 		h.do("xadd s * f v")
@@ -320,8 +352,7 @@ func TestWatchSeesATransactionThatWritesTheSame(t *testing.T) {
 	h.do("set a 1")
 	for _, writes := range []bool{false, true} {
 		before := h.do("%s a", keyspace.Mark)
-		h.locks[string(h.head("a"))] = true
-		rows, err := h.store.Lend(t.Context(), h.desc, keys, nil, h.Upkeep)
+		rows, err := h.lend(0, "a")
 		must(t, err)
 		var dump []byte
 		if writes {
@@ -338,8 +369,7 @@ func TestWatchSeesATransactionThatWritesTheSame(t *testing.T) {
 func TestWhoSweepsWaitsForTransactionsByHimself(t *testing.T) {
 	h := newStage(t, 1<<20)
 	h.expect("dbsize", ":0")
-	h.locks[string(h.head("a"))] = true
-	_, err := h.store.Lend(t.Context(), h.desc, plan.Keys{{Key: []byte("a")}}, nil, h.Upkeep)
+	_, err := h.lend(0, "a")
 	must(t, err)
 	for _, command := range []string{"keys *", "dbsize", "flushdb"} {
 		h.undecided = true
