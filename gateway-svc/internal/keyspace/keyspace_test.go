@@ -489,3 +489,13 @@ func TestTransactionsShareTheMemoryOfQueries(t *testing.T) {
 		t.Errorf("got %q, and %d bytes stay in use", got, s.runner.memory.Used())
 	}
 }
+
+func TestAShardLendsNoMoreThanIsOfUse(t *testing.T) {
+	s := newShards(t, 1, true)
+	keys := s.apart()
+	dump := make([]byte, keyspace.MaxValue/2+1) // of a string
+	s.dumps[keys[0]], s.dumps[keys[1]] = dump, dump
+	if got := s.say(t, "RENAME "+keys[0]+" "+keys[1]); !strings.Contains(got, string(errTooLarge)) || s.lent != len(dump) {
+		t.Errorf("got %q, and %d bytes were lent", got, s.lent)
+	}
+}

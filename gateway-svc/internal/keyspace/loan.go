@@ -71,7 +71,7 @@ func (l *loan) lendAll(names [][]byte) error {
 	parts, err := router.Split(l.a.snap, &plan.KeyspaceLend{Table: l.a.table, Keys: keys}, nil)
 	for i := 0; err == nil && i < len(parts); i++ {
 		var now int64
-		now, err = l.lend(parts[i].Op)
+		now, err = l.lend(parts[i].Op.(*plan.KeyspaceLend))
 		l.Time = max(l.Time, now)
 	}
 	return err
@@ -95,8 +95,9 @@ func (l *loan) fetch(key []byte) (*object.Object, int64, error) {
 }
 
 // lend has one shard lend keys, and returns its time.
-func (l *loan) lend(op plan.Op) (now int64, err error) {
+func (l *loan) lend(op *plan.KeyspaceLend) (now int64, err error) {
 	var refused error
+	op.Limit = int64(max(keyspace.MaxValue-l.lent, 1))
 	_, err = l.stmt.Write(l.ctx, &physical.Request{Op: op}, func(b *value.Batch) error {
 		if len(b.Cols) < 5 {
 			refused = errRow
@@ -107,6 +108,9 @@ func (l *loan) lend(op plan.Op) (now int64, err error) {
 		}
 		return refused
 	})
+	if dberr.CodeOf(err) == dberr.ProgramLimitExceeded {
+		err = errTooLarge
+	}
 	return now, cmp.Or(refused, err)
 }
 

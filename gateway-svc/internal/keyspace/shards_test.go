@@ -33,6 +33,7 @@ type shards struct {
 	stops, losses int
 	refuse        func(*wire.ExecuteRequest) error // nil: nothing
 	dumps         map[string][]byte
+	lent          int // bytes of dumps
 	stored        map[plan.TxnID]plan.Rows
 	outcomes      map[[16]byte]remembered
 }
@@ -132,6 +133,10 @@ func (s *shards) Execute(_ context.Context, req *wire.ExecuteRequest, sink func(
 		}
 	case *plan.KeyspaceLend:
 		for _, k := range op.Keys {
+			if op.Limit > 0 && int64(len(s.dumps[string(k.Key)])) > op.Limit {
+				return nil, dberr.New(dberr.ProgramLimitExceeded, "too much")
+			}
+			s.lent += len(s.dumps[string(k.Key)])
 			if err := sink(row(blob(k.Key), blob(s.dumps[string(k.Key)]), int8s(0), int8s(0), int8s(clock))); err != nil {
 				return nil, err
 			}

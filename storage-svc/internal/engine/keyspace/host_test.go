@@ -199,8 +199,7 @@ func (h *stage) head(key string) []byte { return layout{1, h.desc}.head(nil, []b
 // lend gives keys to a transaction.
 func (h *stage) lend(keys ...string) {
 	for _, key := range keys {
-		h.locks[string(h.head(key))] = true
-		_, err := h.store.Lend(h.t.Context(), h.desc, plan.Keys{{Key: []byte(key)}}, nil, h.Upkeep)
+		_, err := h.borrow(0, key)
 		must(h.t, err)
 	}
 }
@@ -286,14 +285,23 @@ func named(names ...string) (keys plan.Keys) {
 	return keys
 }
 
-// lend has a transaction lock keys and read them.
-func (h *stage) lend(limit int64, names ...string) (rows []*value.Batch, err error) {
+// borrow has a transaction lock keys and read them.
+func (h *stage) borrow(limit int64, names ...string) (rows []*value.Batch, err error) {
 	for _, name := range names {
 		h.locks[string(h.head(name))] = true
 	}
-	err = h.store.Lend(h.t.Context(), h.desc, &plan.KeyspaceLend{Keys: named(names...), Limit: limit}, nil, h.Upkeep, func(some []*value.Batch) error {
-		rows = append(rows, some...)
-		return nil
-	})
+	err = h.store.Lend(h.t.Context(), h.desc, &plan.KeyspaceLend{Keys: named(names...), Limit: limit}, nil, h.Upkeep, into(&rows))
 	return rows, err
+}
+
+func (h *stage) get(c *catalog.Collection, keys plan.Keys) (rows []*value.Batch, err error) {
+	err = h.store.Get(h.t.Context(), c, keys, nil, h.Upkeep, into(&rows))
+	return rows, err
+}
+
+func into(rows *[]*value.Batch) Yield {
+	return func(some []*value.Batch) error {
+		*rows = append(*rows, some...)
+		return nil
+	}
 }

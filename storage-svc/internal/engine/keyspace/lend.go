@@ -1,8 +1,10 @@
 package keyspace
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -19,6 +21,7 @@ import (
 
 // Lend yields the rows of keys that a transaction has locked. own has what it has written.
 func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceLend, own Own, propose Propose, yield Yield) error {
+	left := cmp.Or(op.Limit, math.MaxInt64)
 	return st.readKeys(ctx, c, op.Keys, propose, yield, func(t *table, key []byte, out *rows) {
 		s := t.lookup(key)
 		if s == nil && st.err == nil {
@@ -43,8 +46,16 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.Keysp
 		if !s.is(packed) { // the transaction may have read that, and then nobody else may get at it meanwhile
 			t.Expect(key)
 		}
-		o := t.object(t.see(s))
-		if st.err != nil {
+		if t.see(s) == nil {
+			return
+		}
+		size, err := t.lendable(s, left)
+		if err != nil {
+			t.fail(err)
+			return
+		}
+		o := t.object(s)
+		if left -= size; st.err != nil {
 			return
 		}
 		if out.addOwn(t, own, key, s.version, false, true) {
@@ -54,6 +65,32 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.Keysp
 		out.add(t, key, o, s.version, false)
 		digest = t.pack(s)
 	})
+}
+
+// lendable returns about the bytes of a key and its dump, but never more. It refuses one that has more than
+// are left, or that cannot be packed.
+func (t *table) lendable(s *slot, left int64) (size int64, _ error) {
+	st := t.st
+	if s.is(large) && t.object(s) == nil {
+		return 0, st.err
+	}
+	if size = int64(len(s.key) + len(s.Bytes)); s.Items != nil {
+		size += measure(s.Items, 2, min(left, st.memory.entry()))
+	}
+	switch most := st.memory.entry(); {
+	case size > left:
+		return 0, dberr.New(dberr.ProgramLimitExceeded, "the keys of keyspace %q have more bytes than the transaction takes", t.desc.Name)
+	case !s.is(large):
+	case max(size, int64(s.Items.Size())) > most:
+		return 0, dberr.New(dberr.ProgramLimitExceeded, "key %.100q of keyspace %q has more than the %d MiB that a transaction can lock", s.key, t.desc.Name, most>>20).
+			WithHint("Use the commands of Redis for it, such as DEL.")
+	case size > pieceBytes: // less is written even on a full disk, since a DELETE begins so
+		if err := st.host.Space(); err != nil {
+			return 0, dberr.Wrap(err, dberr.CodeOf(err), "key %.100q of keyspace %q cannot be locked", s.key, t.desc.Name).
+				WithHint("The command DEL of Redis needs no room.")
+		}
+	}
+	return size, nil
 }
 
 // pack has all of a key in its head, whose digest it returns.

@@ -197,7 +197,7 @@ func (x *trial) transact() {
 	if len(x.held) < 3 && x.rand.IntN(2) == 0 {
 		k := x.key()
 		x.held[k] = true
-		rows, err := x.lend(0, k)
+		rows, err := x.borrow(0, k)
 		must(x.t, err)
 		x.same(rows)
 		if o := x.run(false, turn(0, "get "+k))[0]; o.Stop != keyspace.Locks {

@@ -45,11 +45,10 @@ func TestOthersGoOnWhileTheDiskIsStalled(t *testing.T) {
 			return h.do("exists k"), ":0"
 		},
 		"a read of SQL": func(h *stage) (_, _ any) {
-			return h.rows(h.store.Get(h.t.Context(), h.desc, list, nil, h.Upkeep)), 1
+			return h.rows(h.get(h.desc, list)), 1
 		},
 		"a transaction": func(h *stage) (_, _ any) {
-			h.locks[string(h.head("l"))] = true
-			return h.rows(h.store.Lend(h.t.Context(), h.desc, list, nil, h.Upkeep)), 1
+			return h.rows(h.borrow(0, "l")), 1
 		},
 		"a scan of SQL": func(h *stage) (_, _ any) {
 			sc, err := h.store.Scan(h.t.Context(), h.desc, &plan.KeyspaceScan{}, nil)
@@ -62,7 +61,7 @@ func TestOthersGoOnWhileTheDiskIsStalled(t *testing.T) {
 		"another keyspace": func(h *stage) (_, _ any) {
 			other := *h.desc
 			other.ID++
-			return h.rows(h.store.Get(h.t.Context(), &other, list, nil, h.Upkeep)), 0
+			return h.rows(h.get(&other, list)), 0
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

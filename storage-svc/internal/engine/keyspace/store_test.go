@@ -141,8 +141,8 @@ func TestAUnitThatWritesTooMuchIsUndone(t *testing.T) {
 	h.expect("dbsize", ":0")
 }
 
-// narrowStage is one whose steps may write a megabyte.
-func narrowStage(t *testing.T) *stage {
+// tightStage is one whose steps may write a megabyte.
+func tightStage(t *testing.T) *stage {
 	h := newStage(t, 1<<20)
 	h.memory.least = 1 << 20
 	return h
@@ -175,7 +175,7 @@ func TestWhatElementsRepeatCountsAsWritten(t *testing.T) {
 		"those of a stream that is new": {nil, append(entries, group, read)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := narrowStage(t)
+			h := tightStage(t)
 			for _, command := range c.before {
 				h.do("%s", command)
 			}
@@ -195,7 +195,7 @@ func TestWhatElementsRepeatCountsAsWritten(t *testing.T) {
 }
 
 func TestWhatFitsIsWrittenWhole(t *testing.T) {
-	h := narrowStage(t)
+	h := tightStage(t)
 	h.expect("rpush l"+strings.Repeat(" "+longKey, 200), ":200")
 	h.expect("rpush "+longKey+strings.Repeat(" a", 240), ":240")
 	if n := h.stored(mvcc.Elements); n != 440 {
@@ -205,7 +205,7 @@ func TestWhatFitsIsWrittenWhole(t *testing.T) {
 
 func TestAKeyWithLongElementsCanBeRemoved(t *testing.T) {
 	for _, how := range []string{"del %s", "pexpire %s 1"} {
-		h := narrowStage(t)
+		h := tightStage(t)
 		for range 4 {
 			h.do("rpush %s%s", longKey, strings.Repeat(" a", 200))
 		}
@@ -224,7 +224,7 @@ func (h *stage) storeSet(key string, n int) {
 	for i := range n {
 		set.Insert(fmt.Append(nil, i))
 	}
-	_, err := h.lend(0, key)
+	_, err := h.borrow(0, key)
 	must(h.t, err)
 	h.commit(key, (&object.Object{Items: set}).Append(nil))
 }
@@ -238,7 +238,7 @@ func TestWhatATransactionHasWrittenCanBeChanged(t *testing.T) {
 		"a long name":                      {longKey, 1000, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := narrowStage(t)
+			h := tightStage(t)
 			h.storeSet(c.key, c.members)
 			h.expect("srem "+c.key+" 0 1", ":2")
 			h.expect("expire "+c.key+" 100", ":1")
@@ -256,7 +256,7 @@ func TestWhatATransactionHasWrittenCanBeChanged(t *testing.T) {
 }
 
 func TestAStepUnpacksAsMuchAsItMayWrite(t *testing.T) {
-	h := narrowStage(t)
+	h := tightStage(t)
 	var unit []string
 	for i := range 10 {
 		h.storeSet(fmt.Sprint(longKey, i), 200)
@@ -275,7 +275,7 @@ func TestAStepUnpacksAsMuchAsItMayWrite(t *testing.T) {
 }
 
 func TestWhatStaysPackedStopsGrowing(t *testing.T) {
-	h := narrowStage(t)
+	h := tightStage(t)
 	h.storeSet(longKey, 1000)
 	for i, want := range []string{":1", ":1", ":1", "-OOM"} {
 		if got := h.do("sadd %s %d%s", longKey, i, strings.Repeat("m", 300<<10)); !strings.HasPrefix(got, want) {
@@ -327,6 +327,51 @@ func TestKeysAreReadAsTheirRowsAreTaken(t *testing.T) {
 	}
 }
 
+func TestAKeyThatIsNotLentStaysAsItIs(t *testing.T) {
+	full := dberr.New(dberr.DiskFull, "the disk is full")
+	for name, c := range map[string]struct {
+		limit, entry int64
+		full         error
+		want         dberr.Code
+	}{
+		"beyond the limit":            {limit: 1 << 20, entry: 8 << 20, want: dberr.ProgramLimitExceeded},
+		"beyond it with those before": {limit: 2 << 20, entry: 8 << 20, want: dberr.ProgramLimitExceeded},
+		"more than an entry":          {entry: 1 << 20, want: dberr.ProgramLimitExceeded},
+		"on a full disk":              {entry: 8 << 20, full: full, want: dberr.DiskFull},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newStage(t, 8<<20)
+			h.do("setrange a %d x", min(c.limit/2, pieceBytes))
+			h.do("rpush l%s", strings.Repeat(" "+longKey, 300))
+			h.memory.least, h.full, h.given = c.entry, c.full, 0
+			if _, err := h.borrow(c.limit, "a", "l"); dberr.CodeOf(err) != c.want {
+				t.Errorf("got %v, want %v", err, c.want)
+			}
+			h.commit("a", nil)
+			h.commit("l", nil)
+			if o := h.run(false, turn(0, "lpop l"))[0]; o.Stop != keyspace.Finished || h.given > 100 {
+				t.Errorf("got stop %d, and %d bytes were written; want the list in memory, and a pop alone", o.Stop, h.given)
+			}
+			h.memory.least, h.full = 8<<20, nil
+			_, err := h.borrow(3<<20, "a", "l")
+			must(t, err)
+		})
+	}
+}
+
+func TestAKeyThatIsLentAgainIsNobodyElses(t *testing.T) {
+	h := newStage(t, 1<<30)
+	h.storeSet("s", hugeBytes/6)
+	for _, limit := range []int64{0, 0, 1} {
+		if _, err := h.borrow(limit, "s"); (err != nil) != (limit > 0) {
+			t.Errorf("with a limit of %d: %v", limit, err)
+		}
+		if o := h.run(false, turn(0, "srem s 0"))[0]; o.Stop != keyspace.Locks {
+			t.Errorf("got %+v, want it to meet the lock", o)
+		}
+	}
+}
+
 func TestALendWithoutItsLockChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newStage(t, 1<<20)
@@ -352,7 +397,7 @@ func TestWatchSeesATransactionThatWritesTheSame(t *testing.T) {
 	h.do("set a 1")
 	for _, writes := range []bool{false, true} {
 		before := h.do("%s a", keyspace.Mark)
-		rows, err := h.lend(0, "a")
+		rows, err := h.borrow(0, "a")
 		must(t, err)
 		var dump []byte
 		if writes {
@@ -369,7 +414,7 @@ func TestWatchSeesATransactionThatWritesTheSame(t *testing.T) {
 func TestWhoSweepsWaitsForTransactionsByHimself(t *testing.T) {
 	h := newStage(t, 1<<20)
 	h.expect("dbsize", ":0")
-	_, err := h.lend(0, "a")
+	_, err := h.borrow(0, "a")
 	must(t, err)
 	for _, command := range []string{"keys *", "dbsize", "flushdb"} {
 		h.undecided = true
