@@ -109,6 +109,7 @@ func TestOthersGoOnWhileTheWheelWaitsForTheDisk(t *testing.T) {
 
 // stall has all that needs the disk wait.
 func (h *stage) stall() (lift func()) {
+	h.store.tasks.Wait() // time would stand still while the walk waits for the mutex
 	lifted := make(chan struct{})
 	h.disk = func(ctx context.Context) error { return notYet(lifted).await(ctx) }
 	return func() { close(lifted) }
