@@ -30,7 +30,12 @@ const (
 	// Atomic is EXEC: all commands are one unit with one reply, and none blocks. Otherwise each is a unit.
 	// Those that are named Unchanged come first.
 	Atomic
+	// Permit allows a reply that is longer than Brief to a unit that is Alone. A door has few to give.
+	Permit
 )
+
+// Brief is the length of a reply from which on it needs a Permit.
+const Brief = 4 << 20
 
 // Commands of doors and gateways, which clients cannot name.
 const (
@@ -74,6 +79,8 @@ const (
 	// Locks: its first unit needs keys that are locked, or are another shard's. A gateway carries it out as
 	// a transaction; doors do not see this.
 	Locks
+	// Long: its first unit has a long reply, and is to be sent as after Alone, with a Permit.
+	Long
 )
 
 // ErrMalformed refuses a batch, an answer or messages that are none.
@@ -156,7 +163,7 @@ func PutOff(batch []byte) (answer []byte, err error) {
 
 // NextOutcome takes the first outcome off an answer.
 func NextOutcome(b []byte) (o Outcome, rest []byte, err error) {
-	if len(b) < OutcomeHead || Stop(b[0]) > Locks || int64(binary.BigEndian.Uint32(b[5:])) > int64(len(b)-OutcomeHead) {
+	if len(b) < OutcomeHead || Stop(b[0]) > Long || int64(binary.BigEndian.Uint32(b[5:])) > int64(len(b)-OutcomeHead) {
 		return o, nil, ErrMalformed
 	}
 	end := OutcomeHead + int(binary.BigEndian.Uint32(b[5:]))

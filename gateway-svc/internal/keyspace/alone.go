@@ -45,7 +45,11 @@ func (b *batch) follow(ctx context.Context, r *route, unit keyspace.Turn) (o key
 	case keyByKey:
 		return b.keyByKey(ctx, r, unit)
 	case allShards:
-		return keyspace.Outcome{Replies: b.merge(r, b.sweep(ctx, r, unit, 0, catalog.VShards-1))}, nil
+		replies := b.sweep(ctx, r, unit, 0, catalog.VShards-1)
+		if slices.ContainsFunc(replies, func(reply []byte) bool { return reply == nil }) {
+			return keyspace.Outcome{Stop: keyspace.Long}, nil
+		}
+		return keyspace.Outcome{Replies: b.merge(r, replies)}, nil
 	case transaction:
 		return b.transact(ctx, unit, new(wire.Idempotency))
 	}
@@ -79,19 +83,32 @@ func (b *batch) runAlone(ctx context.Context, until time.Time, r *route, d *cata
 	return o, nil
 }
 
+// askEach has n shards do their parts of a unit, of whose replies f returns the length. Those that may be
+// long they make one after the other, and none once there is too much.
+func (b *batch) askEach(flags keyspace.Flags, n int, f func(i int) int) {
+	if flags&keyspace.Permit == 0 {
+		each(n, func(i int) { f(i) })
+		return
+	}
+	for i, size := 0, 0; i < n && size <= b.maxReply; i++ {
+		size += f(i)
+	}
+}
+
 func (b *batch) byShard(ctx context.Context, c *cut, flags keyspace.Flags) keyspace.Outcome {
 	pieces, replies := make([]piece, len(c.commands)), make([][]byte, len(c.commands))
-	each(len(pieces), func(i int) {
+	b.askEach(flags, len(pieces), func(i int) int {
 		pieces[i].command = c.commands[i]
-		b.fork().fill(ctx, flags, []*piece{&pieces[i]}, c.writes)
+		b.replied.Add(-b.fork().fill(ctx, flags, []*piece{&pieces[i]}, c.writes))
 		replies[i] = pieces[i].reply
+		return len(replies[i])
 	})
 	for _, p := range pieces {
 		if p.stop != nil {
 			return *p.stop
 		}
 	}
-	return keyspace.Outcome{Replies: c.merge(replies)}
+	return keyspace.Outcome{Replies: b.mergeCut(c, replies)}
 }
 
 // keyByKey pops from the first key that has something. A key that gets something after it was asked
@@ -111,14 +128,21 @@ func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Turn) (o k
 	return o, nil
 }
 
-// sweep has all shards between two vshards carry out a unit, and returns their replies.
+// sweep has all shards between two vshards carry out a unit, and returns their replies: nil for one
+// that needs a Permit.
 func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Turn, first, last uint16) [][]byte {
 	shards := slices.DeleteFunc(slices.Clone(b.snap.Shards()), func(d catalog.Shard) bool { return d.First < first || d.Last > last })
 	if len(shards) == 0 {
 		return [][]byte{failure(dberr.New(dberr.NoLeader, "no shard owns vshard %d", first))}
 	}
 	replies := make([][][]byte, len(shards))
-	each(len(shards), func(i int) { replies[i] = b.fork().sweepAt(ctx, r, unit, &shards[i]) })
+	b.askEach(unit.Flags, len(shards), func(i int) (size int) {
+		replies[i] = b.fork().sweepAt(ctx, r, unit, &shards[i])
+		for _, reply := range replies[i] {
+			size += len(reply)
+		}
+		return size
+	})
 	return slices.Concat(replies...)
 }
 
@@ -134,6 +158,8 @@ func (b *batch) sweepAt(ctx context.Context, r *route, unit keyspace.Turn, d *ca
 			}
 		case o.Stop == keyspace.Finished:
 			return [][]byte{o.Replies}
+		case o.Stop == keyspace.Long:
+			return [][]byte{nil}
 		default:
 			err = pause(ctx, waited)
 		}

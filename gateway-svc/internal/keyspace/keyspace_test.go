@@ -63,10 +63,14 @@ func (s *shards) door(t *testing.T, turns ...keyspace.Turn) []string {
 				if o.Stop == keyspace.Blocked {
 					replies[i], turns[i].Commands = replies[i]+"blocked\r\n", turns[i].Commands[n:]
 				}
-				if o.Stop != keyspace.Alone {
+				unit := keyspace.Turn{Flags: turns[i].Flags}
+				if o.Stop == keyspace.Long {
+					unit.Flags |= keyspace.Permit
+				} else if o.Stop != keyspace.Alone {
 					break
 				}
-				o, _, _ = keyspace.NextOutcome(send(true, keyspace.Turn{Flags: turns[i].Flags, Commands: turns[i].Commands[:n]}))
+				unit.Commands = turns[i].Commands[:n]
+				o, _, _ = keyspace.NextOutcome(send(true, unit))
 			}
 			if o.Stop == keyspace.Locks {
 				t.Fatal("a door sees Locks")
@@ -143,7 +147,9 @@ func TestAsIfAllKeysWereInOnePlace(t *testing.T) {
 	for n := range seed.Each(t, seed.First(12)...) {
 		synctest.Test(t, func(t *testing.T) {
 			s, rng := newShards(t, n, n%4 != 0), rand.New(rand.NewPCG(n, 2))
-			s.stops, s.losses = int(n%3)*10, 3
+			if s.stops, s.losses = int(n%3)*10, 3; n%2 == 0 {
+				s.runner.brief = 12
+			}
 			s.refuse = func(req *wire.ExecuteRequest) error {
 				// Transactions are not torn here: these shards would commit what is left of one.
 				if op, ok := req.Op.(*plan.KeyspaceRun); ok && s.stops == 0 && !op.Alone && s.chance(2) {
@@ -477,6 +483,51 @@ func TestASharedBatchThatWasNotDoneLongAgoIsPutOff(t *testing.T) {
 				t.Errorf("%s: got %+v, %v, and %q are left", name, o, err, left)
 			}
 		})
+	}
+}
+
+// longValues gives each shard a key, of which the name and the value are each too long for a brief reply.
+func (s *shards) longValues(t *testing.T) (keys []string) {
+	for _, tag := range s.apart() {
+		keys = append(keys, "{"+tag+"}"+strings.Repeat("k", 1000))
+		s.say(t, "SETRANGE "+keys[len(keys)-1]+" 999 v")
+	}
+	s.runner.brief = 500
+	return keys
+}
+
+func TestLongRepliesNeedAPermit(t *testing.T) {
+	s := newShards(t, 1, true)
+	keys := s.longValues(t)
+	for _, lines := range [][]string{
+		{"GET " + keys[0]}, {"MGET " + keys[0] + " " + keys[1]}, {"KEYS *"}, {"MULTI", "GETDEL " + keys[0], "GET " + keys[1]},
+	} {
+		answer, err := s.runner.Do(t.Context(), s.request(true, turnOf(lines...)))
+		if o, _, _ := keyspace.NextOutcome(answer); o.Stop != keyspace.Long || o.Done != 0 || s.say(t, "STRLEN "+keys[0]) != ":1000\r\n" {
+			t.Errorf("%.4s: got stop %d behind %d bytes, %v", lines[0], o.Stop, o.Done, err)
+		}
+		if got := s.say(t, lines...); len(got) < 1000 {
+			t.Errorf("%.4s: with a permit got %q", lines[0], got)
+		}
+	}
+}
+
+func TestShardsAreNotAskedBeyondTheLongestReply(t *testing.T) {
+	s := newShards(t, 1, true)
+	keys := s.longValues(t)
+	s.runner.maxReply = 1500
+	for _, line := range []string{"MGET " + strings.Join(keys, " "), "KEYS *"} {
+		s.replied = 0
+		if got := s.say(t, line); !strings.HasPrefix(got, "-ERR the reply would be longer") || s.replied > 2*s.runner.maxReply {
+			t.Errorf("%.4s: got %.40q, for which shards have made %d bytes", line, got, s.replied)
+		}
+	}
+	// What lies before a write cannot be left for later.
+	s.replied = 0
+	gap := turnOf("GET "+keys[0], "SET "+s.apart()[1]+" v")
+	answer, err := s.runner.Do(t.Context(), s.request(false, slices.Repeat([]keyspace.Turn{gap}, 10)...))
+	if err != nil || len(answer) < 1000 || s.replied > 2*s.runner.maxReply {
+		t.Errorf("gaps: got %d bytes, %v, for which shards have made %d", len(answer), err, s.replied)
 	}
 }
 

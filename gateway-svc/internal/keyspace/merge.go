@@ -14,7 +14,7 @@ import (
 )
 
 // refusal returns the reply to a command that shards have shared, if that is an error; else nil.
-func refusal(replies [][]byte, writes bool) []byte {
+func (r *Runner) refusal(replies [][]byte, writes bool) []byte {
 	var first []byte
 	size, some := 0, false // some: a shard has done its part, or may have
 	for _, reply := range replies {
@@ -27,15 +27,15 @@ func refusal(replies [][]byte, writes bool) []byte {
 	switch {
 	case first != nil && writes && some:
 		return errorReply(resp.Unknown + " the command may have been carried out in part: " + string(text(first)))
-	case first == nil && size > keyspace.MaxReply:
-		return errorReply(fmt.Sprintf("ERR the reply would be longer than %d MiB: ask for less", keyspace.MaxReply>>20))
+	case first == nil && size > r.maxReply:
+		return errorReply(fmt.Sprintf("ERR the reply would be longer than %d MiB: ask for less", r.maxReply>>20))
 	}
 	return first
 }
 
-// merge makes one reply of those to c.commands.
-func (c *cut) merge(replies [][]byte) []byte {
-	if reply := refusal(replies, c.writes); reply != nil {
+// mergeCut makes one reply of those to c.commands.
+func (r *Runner) mergeCut(c *cut, replies [][]byte) []byte {
+	if reply := r.refusal(replies, c.writes); reply != nil {
 		return reply
 	}
 	var w resp.Writer
@@ -66,7 +66,7 @@ func sum(replies [][]byte) (n int64) {
 
 // merge makes one reply of those that all shards have given to a sweep.
 func (b *batch) merge(r *route, replies [][]byte) []byte {
-	if reply := refusal(replies, r.does&command.Writes != 0); reply != nil {
+	if reply := b.refusal(replies, r.does&command.Writes != 0); reply != nil {
 		return reply
 	}
 	var w resp.Writer

@@ -31,11 +31,16 @@ type Runner struct {
 	memory     *exec.Pool
 	missed     chan struct{} // messages were lost, and Run has yet to say so
 	leaderless leaderless
+
+	brief, maxReply int // keyspace.Brief and keyspace.MaxReply
 }
 
 // New returns a Runner, whose transactions take their memory from a pool.
 func New(c *txn.Coordinator, f *catalog.Follower, r *security.Registries, memory *exec.Pool) *Runner {
-	return &Runner{txns: c, catalog: f, registries: r, memory: memory, missed: make(chan struct{}, 1)}
+	return &Runner{
+		txns: c, catalog: f, registries: r, memory: memory, missed: make(chan struct{}, 1),
+		brief: keyspace.Brief, maxReply: keyspace.MaxReply,
+	}
 }
 
 // Do carries out a request, which it does not change. The answer is the caller's.

@@ -32,6 +32,7 @@ type shards struct {
 	// How many of 100 units stop their turn, and how many of 100 batches or their answers are lost.
 	stops, losses int
 	refuse        func(*wire.ExecuteRequest) error // nil: nothing
+	replied       int                              // bytes
 	dumps         map[string][]byte
 	lent          int // bytes of dumps
 	stored        map[plan.TxnID]plan.Rows
@@ -205,12 +206,21 @@ func (s *shards) unit(op *plan.KeyspaceRun, t keyspace.Turn, o *keyspace.Outcome
 		return nil, 0, nil
 	}
 	c := command.Call{DB: db, Rights: op.Rights, Spread: s.keyspace.Spread}
+	if (t.Flags&keyspace.Permit == 0 || !op.Alone) && !slices.Equal(op.Batch, askTime) {
+		c.Brief = s.runner.brief
+	}
 	n, err := c.Unit(t)
+	s.replied += len(c.Buf)
 	switch err {
 	case nil:
 		o.Done, o.Replies = o.Done+n, append(o.Replies, c.Buf...)
 	case command.ErrBlocked:
 		o.Stop, o.Retry, o.Timeout = keyspace.Blocked, c.Retry, c.Timeout
+	case command.ErrNotBrief:
+		if o.Stop = keyspace.Long; t.Flags&keyspace.Permit != 0 {
+			o.Stop = keyspace.Alone
+		}
+		return
 	default:
 		o.Stop = keyspace.Locks
 		return

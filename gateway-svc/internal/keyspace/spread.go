@@ -26,6 +26,7 @@ type batch struct {
 	access
 	writes  bool          // see plan.KeyspaceRun
 	replied *atomic.Int64 // bytes, in all turns
+	long    *sync.Mutex   // held while a gap gets a long reply
 	attempt int           // rounds that have met another catalog
 }
 
@@ -66,7 +67,7 @@ func (a *access) spread(ctx context.Context, op *plan.KeyspaceRun) ([]byte, erro
 		}
 		turns, rest = append(turns, newTurn(t)), more
 	}
-	b := &batch{access: *a, writes: op.Writes, replied: new(atomic.Int64)}
+	b := &batch{access: *a, writes: op.Writes, replied: new(atomic.Int64), long: new(sync.Mutex)}
 	switch b.shared = !op.Alone; {
 	case op.Alone && len(turns) != 1:
 		return nil, keyspace.ErrMalformed
@@ -145,12 +146,14 @@ func (b *batch) round(ctx context.Context, turns []*turn) {
 	each(len(shares), func(i int) { shares[i].err = b.send(ctx, shares[i]) })
 	b.explain(ctx, shares)
 	var filling sync.WaitGroup
+	var filled atomic.Int64
 	for _, t := range turns {
 		if gaps := t.gaps(); len(gaps) > 0 {
-			filling.Go(func() { b.fork().fill(ctx, t.Flags, gaps, true) })
+			filling.Go(func() { filled.Add(b.fork().fill(ctx, t.Flags, gaps, true)) })
 		}
 	}
 	filling.Wait()
+	b.replied.Add(-filled.Load()) // they are counted with their units
 	for _, t := range turns {
 		b.conclude(t)
 	}
@@ -327,8 +330,9 @@ func (t *turn) gaps() (gaps []*piece) {
 }
 
 // fill carries out pieces, whatever they have to wait for. Each is a command, and none Blocks. Unless they
-// are owed a reply, because something was written, one that is put off gets its stop and is the last.
-func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, owed bool) {
+// are owed a reply, because something was written, one that is put off or long gets its stop and is the
+// last. It returns what it has added to b.replied.
+func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, owed bool) (added int64) {
 	all := keyspace.Turn{Flags: flags}
 	for _, p := range gaps {
 		all.Commands = append(all.Commands, p.command...)
@@ -338,8 +342,13 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, o
 	for idle, since := 0, time.Now(); len(t.replies) < len(gaps) && err == nil; {
 		before, putOff := len(t.replies), false
 		switch {
-		case b.replied.Load() > keyspace.MaxReply:
-			err = dberr.New(dberr.ProgramLimitExceeded, "the replies of the pipeline are too long; this command was not carried out")
+		case b.replied.Load() > int64(b.maxReply):
+			err = errLongPipeline
+		case t.outcome.Stop == keyspace.Long && !owed:
+			gaps[before].stop, gaps = &keyspace.Outcome{Stop: keyspace.Long}, gaps[:before]
+			continue
+		case t.outcome.Stop == keyspace.Long:
+			b.permit(ctx, t)
 		case t.goesOn():
 			b.round(ctx, []*turn{t})
 		default:
@@ -350,8 +359,7 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, o
 		case len(t.replies) > before:
 			idle, since = 0, time.Now()
 		case putOff && !owed:
-			gaps[before].stop = &keyspace.Outcome{Stop: t.outcome.Stop}
-			gaps = gaps[:before]
+			gaps[before].stop, gaps = &keyspace.Outcome{Stop: keyspace.Alone}, gaps[:before]
 		case putOff && (b.shared && time.Since(since) > election || ctx.Err() != nil):
 			err = errPutOff
 		case idle > contests:
@@ -366,7 +374,22 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, o
 			continue
 		}
 		p.reply = t.replies[i]
-		b.replied.Add(-int64(len(p.reply))) // it is counted with its unit
+		added += int64(len(p.reply))
+	}
+	return added
+}
+
+var errLongPipeline = dberr.New(dberr.ProgramLimitExceeded, "the replies of the pipeline are too long; this command was not carried out")
+
+// permit carries out the next unit of a turn, which has a long reply and cannot go back to its door for
+// a Permit, unless the batch has too much by then.
+func (b *batch) permit(ctx context.Context, t *turn) {
+	b.long.Lock()
+	defer b.long.Unlock()
+	if flags := t.Flags; b.replied.Load() <= int64(b.maxReply) {
+		t.Flags |= keyspace.Permit
+		b.alone(ctx, t)
+		t.Flags = flags
 	}
 }
 
@@ -387,7 +410,7 @@ func (b *batch) conclude(t *turn) {
 			for i := range unit {
 				replies[i] = unit[i].reply
 			}
-			reply = c.merge(replies)
+			reply = b.mergeCut(c, replies)
 		}
 		b.answer(t, unit[0].end, reply)
 		rest = rest[len(unit):]

@@ -46,6 +46,8 @@ func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempo
 				o.Stop = keyspace.Again
 			}
 			return o, nil
+		case errors.Is(err, command.ErrNotBrief):
+			return keyspace.Outcome{Stop: keyspace.Long}, nil
 		case (code == dberr.DeadlockDetected || code == dberr.SerializationFailure) && contest < contests:
 			contest++
 			err = cmp.Or(pause(ctx, contest), a.judge())
@@ -117,6 +119,9 @@ func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, 
 		return o, err
 	}
 	c := command.Call{DB: l, Rights: l.a.rights, Spread: l.Keyspace.Spread}
+	if unit.Flags&keyspace.Permit == 0 {
+		c.Brief = l.a.brief
+	}
 	if o.Done, err = c.Unit(unit); errors.Is(err, command.ErrBlocked) {
 		return keyspace.Outcome{Stop: keyspace.Blocked, Retry: c.Retry, Timeout: c.Timeout}, nil
 	}

@@ -42,6 +42,7 @@ type conn struct {
 	bodies int // bytes of scripts in turn that the client has not sent
 	ticket ticket
 	hurry  context.Context // unless nil, turns are given up with it
+	permit bool            // it has one of the door's
 
 	txn transaction
 	sub subscriber
@@ -256,6 +257,7 @@ func (c *conn) write(b []byte) {
 		return
 	}
 	_, err := c.Write(b)
+	c.returnPermit()
 	ctx, most := c.Context(), c.door.spools.limit/2
 	if c.s == nil && c.spool.bytes.Load() > 0 { // strangers have no share in the spools
 		late, cancel := context.WithDeadline(ctx, c.loginBy)

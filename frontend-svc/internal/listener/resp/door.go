@@ -15,6 +15,7 @@
 // Long commands, and what MULTI and WATCH keep, count in the door's memory for long messages, of
 // which a role has a share (share.go). Replies that a socket does not take wait in a spool, so that a client
 // may write a whole pipeline before it reads (spool.go). Scripts and subscriptions have limits of their own.
+// Long replies need one of a few permits until they are in a spool (turn.go).
 package resp
 
 import (
@@ -85,6 +86,7 @@ type door struct {
 	scripts  scripts
 	hub      hub
 	awaits   chan struct{}                     // a place for each client that waits at a shard
+	permits  chan struct{}                     // a place for each long reply that is on its way to a spool
 	creating [keyspace.Databases]chan struct{} // held by who creates that database
 	shared   atomic.Pointer[period]
 
@@ -111,7 +113,7 @@ func newDoor(cfg Config, o listener.Options, f *catalog.Follower) (_ *door, err 
 	}
 	d := &door{
 		defaultUser: cfg.DefaultUser, follower: f, opened: time.Now(), awaits: make(chan struct{}, maxAwaits),
-		lines: map[lineKey]*line{}, clients: map[*conn]client{},
+		permits: make(chan struct{}, permits), lines: map[lineKey]*line{}, clients: map[*conn]client{},
 	}
 	d.spools.limit, d.spools.timeout, d.hub.door = int64(cfg.ReplyMemory), cfg.WriteTimeout, d
 	d.hub.roles, d.hub.mail.limit = map[catalog.ID]*audience{}, max(int64(cfg.ReplyMemory), 2*maxLag)

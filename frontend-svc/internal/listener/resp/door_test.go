@@ -121,6 +121,59 @@ func TestLongRepliesHoldUpNoOthers(t *testing.T) {
 	p.want("GET short", "$-1")
 }
 
+// permitted has every batch without a permit answered with Long, and calls f for the others.
+func (s *server) permitted(f func()) {
+	s.intercept(func(op *plan.KeyspaceRun) (answer []byte, _ error) {
+		for rest := op.Batch; len(rest) > 0; {
+			var turn keyspace.Turn
+			if turn, rest, _ = keyspace.NextTurn(rest); op.Alone && turn.Flags&keyspace.Permit != 0 {
+				f()
+			} else {
+				answer = keyspace.Outcome{Stop: keyspace.Long}.Append(answer)
+			}
+		}
+		return answer, nil
+	})
+}
+
+func TestFewLongRepliesAreUnderWay(t *testing.T) {
+	s := start(t)
+	var peers []*peer
+	for range 4 * permits {
+		peers = append(peers, s.connect(t))
+	}
+	arrived, pass := make(chan struct{}, len(peers)), make(chan struct{})
+	s.permitted(func() {
+		arrived <- struct{}{}
+		<-pass
+	})
+	for _, p := range peers {
+		p.send("GET k")
+	}
+	for range permits {
+		receive(t, arrived)
+	}
+	if len(s.door.permits) != permits || len(arrived) > 0 {
+		t.Errorf("%d permits are out, and %d more replies are under way", len(s.door.permits), len(arrived))
+	}
+	close(pass)
+	for _, p := range peers {
+		p.want("", "$-1")
+	}
+}
+
+func TestWhoWaitsHasNoPermit(t *testing.T) {
+	s := start(t, func(c *Config) { c.ReplyMemory = 1 << 20 })
+	deaf, blocked := s.connect(t), s.connect(t)
+	deaf.want("SETRANGE k 16000000 v", ":16000001")
+	s.permitted(func() {})
+	deaf.send("GET k")
+	blocked.send("BLPOP q 0")
+	await(t, "both wait without one", func() bool {
+		return s.door.spools.bytes.Load() > 1<<20 && s.door.blocked.Load() == 1 && len(s.door.permits) == 0
+	})
+}
+
 func TestWhatStopsATurn(t *testing.T) {
 	s := start(t)
 	p := s.connect(t)

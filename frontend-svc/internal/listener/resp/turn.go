@@ -58,11 +58,15 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 	if writes {
 		began = time.Now()
 	}
-	for alone := false; len(t.Commands) > 0 && c.over == nil; {
+	defer c.returnPermit()
+	for alone, long := false, false; len(t.Commands) > 0 && c.over == nil; {
 		alone = alone || c.hurry != nil // a shared batch is not given up for one client
 		sent := t
 		if alone {
 			sent.Commands = firstUnit(t)
+		}
+		if long {
+			sent.Flags |= keyspace.Permit
 		}
 		o, err := c.attempt(to, sent, writes, alone)
 		changed := err != nil && (dberr.CodeOf(err) == dberr.SchemaChanged || dberr.CodeOf(err) == dberr.UndefinedTable && to.space != nil)
@@ -81,7 +85,10 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 			c.failAll(sent, err)
 			o = keyspace.Outcome{Done: len(sent.Commands)}
 		}
-		c.emit(o.Replies)
+		replies := o.Replies
+		o.Replies = nil // not to keep them while the client is waited for
+		c.emit(replies)
+		c.returnPermit()
 		if t.Commands = t.Commands[o.Done:]; o.Stop == keyspace.Blocked {
 			return t.Commands, o
 		}
@@ -90,7 +97,8 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		if late && c.HungUp() && blocks(t) {
 			c.end(listener.ErrQuiet)
 		}
-		alone = o.Stop == keyspace.Alone || o.Stop == keyspace.Locks
+		long = o.Stop == keyspace.Long
+		alone = long || o.Stop == keyspace.Alone || o.Stop == keyspace.Locks
 	}
 	return nil, blocked
 }
@@ -112,6 +120,11 @@ func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspac
 	if err := c.open(to); err != nil {
 		return keyspace.Outcome{}, err
 	}
+	if t.Flags&keyspace.Permit != 0 {
+		if err := c.takePermit(); err != nil {
+			return keyspace.Outcome{}, err
+		}
+	}
 	k := &c.ticket
 	k.Turn, k.ctx, k.to, k.writes, k.alone = t, cmp.Or(c.hurry, c.Context()), to, writes, alone
 	if alone {
@@ -124,6 +137,34 @@ func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspac
 		return keyspace.Outcome{}, err
 	}
 	return o, nil
+}
+
+// permits is how many long replies are under way at most. Shards, gateways and the door each hold them whole.
+const permits = 2
+
+var errNoPermit = dberr.New(dberr.Busy, "the reply is long, and those of others have come first for %v", patience)
+
+// takePermit waits for one. The next write gives it back, before that waits for the client.
+func (c *conn) takePermit() error {
+	if c.flush(); c.over != nil {
+		return c.over
+	}
+	select {
+	case c.door.permits <- struct{}{}:
+		c.permit = true
+		return nil
+	case <-time.After(patience):
+		return errNoPermit
+	case <-c.Context().Done():
+		return c.Context().Err()
+	}
+}
+
+func (c *conn) returnPermit() {
+	if c.permit {
+		c.permit = false
+		<-c.door.permits
+	}
 }
 
 // failAll answers each unit of a turn with an error.

@@ -254,7 +254,7 @@ func (h *stage) run(alone bool, turns ...keyspace.Turn) (outcomes []keyspace.Out
 // do returns the reply to a command, without the ends of its lines.
 func (h *stage) do(format string, args ...any) string {
 	h.t.Helper()
-	o := h.run(true, turn(0, fmt.Sprintf(format, args...)))[0]
+	o := h.run(true, turn(keyspace.Permit, fmt.Sprintf(format, args...)))[0]
 	return strings.TrimSpace(strings.ReplaceAll(string(o.Replies), "\r\n", " "))
 }
 

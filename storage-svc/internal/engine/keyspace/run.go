@@ -106,7 +106,7 @@ func (b *batch) run(t *table) error {
 		ratio = &st.ratios[1]
 	}
 	c.DB, c.Rights, c.Took, c.Buf = t, b.op.Rights, false, make([]byte, 0, min(int(*ratio*float64(len(b.op.Batch))), 64<<10)+32)
-	if c.Spread, c.Brief = t.desc.Spread, batchReplies; b.long {
+	if c.Spread, c.Brief = t.desc.Spread, keyspace.Brief; b.long {
 		c.Brief, c.Buf = 0, b.room[:0]
 	}
 	defer c.Release()
@@ -162,7 +162,7 @@ func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, e
 				return o, &cut{i, o.Done, n, err}
 			}
 		}
-		if err = b.stop(c, &o, n, err); err != nil {
+		if err = b.stop(c, &o, turn.Flags, n, err); err != nil {
 			return o, err
 		}
 	}
@@ -170,7 +170,7 @@ func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, e
 }
 
 // stop answers a unit of n bytes that has failed, unless its error is the batch's.
-func (b *batch) stop(c *command.Call, o *keyspace.Outcome, n int, err error) error {
+func (b *batch) stop(c *command.Call, o *keyspace.Outcome, flags keyspace.Flags, n int, err error) error {
 	var undone command.Undone
 	_, waits := err.(notYet)
 	switch waits = waits || err == errUndecided || err == command.ErrNotBrief; {
@@ -179,8 +179,10 @@ func (b *batch) stop(c *command.Call, o *keyspace.Outcome, n int, err error) err
 	case errors.As(err, &undone):
 		c.Error(string(undone))
 		o.Done += n
+	case err == command.ErrNotBrief && flags&keyspace.Permit == 0:
+		o.Stop = keyspace.Long
 	case b.op.Alone && (waits || err == errLocks && !b.asked):
-		b.cut, b.expected = nil, batchReplies+c.Left
+		b.cut, b.expected = nil, keyspace.Brief+c.Left
 		return err
 	case waits:
 		o.Stop = keyspace.Alone

@@ -450,8 +450,11 @@ func TestLongRepliesAreMadeOneByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newStage(t, 1<<30)
 		h.do("setrange a %d x", batchReplies)
-		if o := h.run(false, turn(0, "getdel a"), turn(0, "set b 1")); o[0].Stop != keyspace.Alone || o[0].Done != 0 {
+		if o := h.run(false, turn(0, "getdel a"), turn(0, "set b 1")); o[0].Stop != keyspace.Long || o[0].Done != 0 {
 			t.Errorf("got stop %d, want a long reply to leave the batch", o[0].Stop)
+		}
+		if o := h.run(true, turn(0, "getdel a")); o[0].Stop != keyspace.Long || o[0].Done != 0 {
+			t.Errorf("got stop %d, want a long reply to need a permit", o[0].Stop)
 		}
 		h.store.long <- struct{}{}
 		length := make(chan int, 1)
