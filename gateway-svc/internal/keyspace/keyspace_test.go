@@ -539,6 +539,23 @@ func TestTransactionsShareTheMemoryOfQueries(t *testing.T) {
 	if got := s.say(t, "RENAME "+keys[0]+" "+keys[1]); !strings.HasPrefix(got, "-OOM") || s.runner.memory.Used() != 0 {
 		t.Errorf("got %q, and %d bytes stay in use", got, s.runner.memory.Used())
 	}
+	s.say(t, "DEL "+keys[0], "SETRANGE "+keys[0]+" 500000 x")
+	eval := func(body string) keyspace.Turn {
+		return keyspace.Turn{Commands: keyspace.AppendCommand(nil, "EVAL", body, "2", keys[0], keys[1])}
+	}
+	for name, c := range map[string]struct {
+		turn keyspace.Turn
+		want string
+	}{
+		"a modest script":   {eval("return #string.rep('x', 2e5)"), ":200000"},
+		"a script's values": {eval("return pcall(string.rep, 'x', 4e6)"), "-OOM"},
+		"a script's calls":  {eval("local function f(n) return n > 0 and 1 + f(n - 1) or 0 end return f(15000)"), "-OOM"},
+		"replies":           {turnOf("MULTI", "SET "+keys[1]+" v", "MGET"+strings.Repeat(" "+keys[0], 6)), "-OOM"},
+	} {
+		if got := s.door(t, c.turn)[0]; !strings.HasPrefix(got, c.want) || s.runner.memory.Used() != 0 {
+			t.Errorf("%s: got %.60q, and %d bytes stay in use", name, got, s.runner.memory.Used())
+		}
+	}
 }
 
 func TestAShardLendsNoMoreThanIsOfUse(t *testing.T) {

@@ -28,12 +28,13 @@ type loan struct {
 	a    *access
 	stmt *txn.Stmt
 
-	met    [][]byte       // keys that the unit has not declared
-	lent   int            // bytes, with keyWeight for each key
-	sizes  map[string]int // of the objects that have changed, in memory
-	grown  int            // their sum
-	memory *exec.Budget   // has lent, grown and the messages
-	err    error
+	met     [][]byte       // keys that the unit has not declared
+	lent    int            // bytes, with keyWeight for each key
+	sizes   map[string]int // of the objects that have changed, in memory
+	grown   int            // their sum
+	memory  *exec.Budget   // has lent, grown, working and the messages
+	working int            // bytes of a script and of the reply
+	err     error
 }
 
 const (
@@ -180,9 +181,16 @@ func (l *loan) limit() {
 	}
 }
 
+// afford notes what a script and the reply have come to, and tells whether the unit may go on.
+func (l *loan) afford(bytes int) bool {
+	l.working = bytes
+	l.limit()
+	return l.err == nil
+}
+
 // charge takes what the unit has by now from the memory of the gateway's queries.
 func (l *loan) charge() error {
-	if l.memory.Use(l.lent+l.grown+len(l.Messages)-int(l.memory.Used()), "keys") != nil {
+	if l.memory.Use(l.lent+l.grown+l.working+len(l.Messages)-int(l.memory.Used()), "keys") != nil {
 		return errNoMemory
 	}
 	return nil

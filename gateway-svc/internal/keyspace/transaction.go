@@ -119,13 +119,16 @@ func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, 
 		return o, err
 	}
 	c := command.Call{DB: l, Rights: l.a.rights, Spread: l.Keyspace.Spread}
+	c.Afford = func(script int) bool { return l.afford(script + len(c.Buf)) }
 	if unit.Flags&keyspace.Permit == 0 {
 		c.Brief = l.a.brief
 	}
 	if o.Done, err = c.Unit(unit); errors.Is(err, command.ErrBlocked) {
 		return keyspace.Outcome{Stop: keyspace.Blocked, Retry: c.Retry, Timeout: c.Timeout}, nil
 	}
-	o.Replies = c.Buf
+	if o.Replies = c.Buf; err == nil && !c.Afford(0) {
+		err = l.err
+	}
 	return o, err
 }
 

@@ -27,6 +27,8 @@ type Call struct {
 
 	// Brief, unless 0, is the length of a reply at which a unit ends with ErrNotBrief.
 	Brief int
+	// Afford, unless nil, is the script.Afford of scripts. Where it is false, DB.Err has to say why.
+	Afford func(bytes int) bool
 	// Took tells that a command has removed what it replied with.
 	Took bool
 	// Of a command that has blocked: see keyspace.Outcome.

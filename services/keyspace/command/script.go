@@ -43,6 +43,12 @@ func eval(c *Call) {
 		c.Error(refusal)
 		return
 	}
+	if c.Afford != nil { // any number of these run at once, and must not all be parsed at once
+		if err := script.Check(c.Args[1]); err != nil {
+			c.Error(err.Error())
+			return
+		}
+	}
 	p, err := script.Compile(c.Args[1])
 	if err != nil {
 		c.Error(err.Error())
@@ -54,7 +60,7 @@ func eval(c *Call) {
 		return
 	}
 	s := scripted{call: c, readOnly: readOnly || p.NoWrites}
-	if err := p.Run(&c.Writer, s.do, c.Args[3:3+n], c.Args[3+n:], c.pace.elapsed()); err != nil && !errors.Is(err, script.ErrStopped) {
+	if err := p.Run(&c.Writer, s.do, c.Afford, c.Args[3:3+n], c.Args[3+n:], c.pace.elapsed()); err != nil && !errors.Is(err, script.ErrStopped) {
 		c.Undo(err.Error())
 	}
 }

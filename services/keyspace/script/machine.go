@@ -14,6 +14,7 @@ type limits struct {
 	time, spent time.Duration
 	// memory bounds the bytes that it can reach; garbage may take as much again. A string may have half.
 	memory int
+	afford Afford
 }
 
 var usualLimits = limits{time: 5 * time.Second, memory: 128 << 20}
@@ -34,6 +35,7 @@ const (
 	entrySize    = 128
 	functionSize = 80
 	cellSize     = 40
+	frameSize    = 200
 )
 
 // machine runs one script at a time.
@@ -117,6 +119,9 @@ func (m *machine) spend(steps int) {
 func (m *machine) refuel() {
 	if m.fuel = tank; time.Since(m.began) > m.time {
 		m.end(fmt.Errorf("ERR the script has run for more than %v, so it was ended and nothing was done", m.time))
+	}
+	if m.afford != nil && !m.afford(m.used+len(m.stack)*slotSize+m.depth*frameSize) {
+		m.end(ErrStopped)
 	}
 }
 

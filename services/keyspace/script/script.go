@@ -136,7 +136,10 @@ func (p *Program) shebang(body []byte) ([]byte, error) {
 // none of the arguments. False ends the script at once.
 type Do func(args [][]byte) bool
 
-// ErrStopped tells that Do has ended the script.
+// Afford is told now and then, and before each large piece, how many bytes a script takes. False ends it at once.
+type Afford func(bytes int) bool
+
+// ErrStopped tells that Do or Afford has ended the script.
 var ErrStopped = errors.New("the script was stopped")
 
 var machines = sync.Pool{New: func() any { return new(machine) }}
@@ -144,9 +147,10 @@ var machines = sync.Pool{New: func() any { return new(machine) }}
 // Run runs the script and writes its reply, which may tell of its own error. Where Run returns an error,
 // what it wrote is not whole, and what the script did is to be undone: that is ErrStopped, or the reply
 // that tells which limit it has passed. Of its time so much is spent, by what came before it in an EXEC.
-func (p *Program) Run(w *resp.Writer, do Do, keys, argv [][]byte, spent time.Duration) error {
+// afford may be nil.
+func (p *Program) Run(w *resp.Writer, do Do, afford Afford, keys, argv [][]byte, spent time.Duration) error {
 	l := usualLimits
-	l.spent = spent
+	l.spent, l.afford = spent, afford
 	return p.run(w, do, keys, argv, l)
 }
 

@@ -166,7 +166,7 @@ func BenchmarkSmallScript(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		p, err := Compile(body)
-		if w.Buf = w.Buf[:0]; err != nil || p.Run(&w, func([][]byte) bool { w.Int(1); return true }, keys, argv, 0) != nil {
+		if w.Buf = w.Buf[:0]; err != nil || p.Run(&w, func([][]byte) bool { w.Int(1); return true }, nil, keys, argv, 0) != nil {
 			b.Fatal(err)
 		}
 	}
