@@ -106,7 +106,7 @@ func (h *hub) post(messages []byte) {
 	}
 	h.out.Lock()
 	defer h.out.Unlock()
-	if h.home || len(h.outbox) < feedBytes { // at home who publishes waits for deliver
+	if h.home || len(h.outbox) < h.feedBytes { // at home who publishes waits for deliver
 		h.outbox = append(h.outbox, messages...)
 	} else {
 		h.lost = time.Now()

@@ -130,3 +130,36 @@ func TestABurstWaitsForTheFeeds(t *testing.T) {
 		})
 	}
 }
+
+// distant is a Host whose messages take a second to get to its home.
+type distant struct{ astray }
+
+func (d *distant) Forward(ctx context.Context, messages []byte) error {
+	time.Sleep(time.Second)
+	_, err := d.home.Feed(ctx, &plan.Feed{Verb: plan.FeedPublish, Data: messages})
+	return err
+}
+
+func TestNoMessageFollowsOneThatTheOutboxHasDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		home := NewStore(t.Context(), 1, true, nil, nil)
+		other := NewStore(t.Context(), 2, false, &distant{astray{home: home}}, nil)
+		other.hub.feedBytes = 1
+		go other.carry()
+		_, err := home.Feed(t.Context(), &plan.Feed{Verb: plan.FeedOpen, Data: keyspace.Subscription{Clients: 1}.Append(nil)})
+		must(t, err)
+		go func() {
+			for i := range byte(20) { // the first is on its way, the second waits, and the third is dropped
+				other.hub.post(keyspace.Message{Payload: []byte{i}}.Append(nil))
+				park(t.Context(), nil, 300*time.Millisecond)
+			}
+		}()
+		var got, next []byte
+		for began := time.Now(); err == nil && time.Since(began) < feedLife; got = append(got, next...) {
+			next, err = home.Feed(t.Context(), &plan.Feed{Verb: plan.FeedTake, Taken: uint64(len(got)), Wait: time.Second})
+		}
+		if first := (keyspace.Message{Payload: []byte{0}}).Append(nil); err != errNoFeed || !bytes.HasPrefix(first, got) {
+			t.Errorf("got %q, and then %v", got, err)
+		}
+	})
+}
