@@ -279,7 +279,7 @@ func TestSubscribersThatMayMissSomethingAreCutOff(t *testing.T) {
 	h.mu.Unlock()
 	m := keyspace.Message{Keyspace: 30001, Channel: []byte("news"), Payload: make([]byte, 256<<10)}
 	for i := 0; s.door.Sessions() == 3 && i < 4*maxLag/len(m.Payload); i++ {
-		h.pass(f, m)
+		h.pass(f, h.view(), m)
 		quick.want("", "*4 $8 pmessage $2 n* $4 news")
 	}
 	await(t, "the slow one is gone", func() bool { return s.door.Sessions() == 2 })
@@ -297,7 +297,7 @@ func TestAPatternThatTakesLongCostsItsSubscriber(t *testing.T) {
 	h.mu.Lock()
 	f := h.feed
 	h.mu.Unlock()
-	h.pass(f, keyspace.Message{Keyspace: 30001, Channel: []byte(strings.Repeat("a", 100))})
+	h.pass(f, h.view(), keyspace.Message{Keyspace: 30001, Channel: []byte(strings.Repeat("a", 100))})
 	plain.want("", "*4 $8 pmessage")
 	costly.want("", "closed")
 }
@@ -309,7 +309,7 @@ func TestAMessageOfAKeyspaceThatIsNotKnownCutsOff(t *testing.T) {
 	h.mu.Lock()
 	f := h.feed
 	h.mu.Unlock()
-	h.pass(f, keyspace.Message{Keyspace: 40000, Channel: []byte("news")})
+	h.pass(f, h.view(), keyspace.Message{Keyspace: 40000, Channel: []byte("news")})
 	p.want("", "closed")
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -216,7 +217,7 @@ func (h *hub) tell() (err error) {
 		return nil
 	case taking != nil:
 		if _, err = h.ask(h.door.bounded(), plan.Feed{Verb: plan.FeedOpen, ID: f.id}); err == nil {
-			go h.take(taking, f)
+			go h.take(taking, f, &past{now: h.view(), dropped: map[catalog.ID]view{}})
 		}
 	}
 	for ; err == nil && len(data) > 0; data = data[1:] {
@@ -273,22 +274,24 @@ func (h *hub) lose(f *feed, why error) {
 }
 
 // take passes messages on for as long as the feed lasts.
-func (h *hub) take(ctx context.Context, f *feed) {
+func (h *hub) take(ctx context.Context, f *feed, p *past) {
 	var known catalog.ID // the keyspace of the last message
 	for taken := uint64(0); ; {
 		bounded, cancel := context.WithTimeout(ctx, patience)
 		data, err := h.ask(bounded, plan.Feed{Verb: plan.FeedTake, ID: f.id, Taken: taken, Wait: awaitTime})
 		cancel()
+		p.follow(h)
 		for taken += uint64(len(data)); err == nil && len(data) > 0; {
 			var m keyspace.Message
 			if m, data, err = keyspace.NextMessage(data); err != nil {
 				break
 			}
-			if m.Keyspace != known && h.door.Catalog().Collection(m.Keyspace) == nil { // it may be new
+			if m.Keyspace != known && p.of(m.Keyspace).snap.Collection(m.Keyspace) == nil { // it may be new
 				h.door.awaitCatalog(ctx, time.Second, func(s *catalog.Snapshot) bool { return s.Collection(m.Keyspace) != nil })
 			}
 			known = m.Keyspace
-			h.pass(f, m)
+			p.follow(h)
+			h.pass(f, p.of(m.Keyspace), m)
 		}
 		if err != nil {
 			h.lose(f, err)
@@ -299,9 +302,9 @@ func (h *hub) take(ctx context.Context, f *feed) {
 
 // pass gives a message to its subscribers, who share one copy of it. To those who may not hear it nothing
 // happens at all: being cut off for it would tell them of its channel.
-func (h *hub) pass(f *feed, m keyspace.Message) {
+func (h *hub) pass(f *feed, v view, m keyspace.Message) {
 	m.Channel, m.Payload = bytes.Clone(m.Channel), bytes.Clone(m.Payload)
-	p, snap := &parcel{Message: m, number: h.mail.numbers.Add(1)}, h.door.Catalog()
+	p := &parcel{Message: m, number: h.mail.numbers.Add(1)}
 	defer h.door.trimMail()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -313,7 +316,7 @@ func (h *hub) pass(f *feed, m keyspace.Message) {
 		kind = keyspace.ShardChannel
 	}
 	for c := range h.topics[kind][string(m.Channel)] {
-		if h.hears(c.sub.among, snap, m.Keyspace) {
+		if c.sub.among.hears(v, m.Keyspace) {
 			c.post(letter{parcel: p, by: keyspace.Topic{Kind: kind}})
 		}
 	}
@@ -321,7 +324,7 @@ func (h *hub) pass(f *feed, m keyspace.Message) {
 		return
 	}
 	for _, a := range h.roles {
-		if len(a.patterns) > 0 && h.hears(a, snap, m.Keyspace) {
+		if len(a.patterns) > 0 && a.hears(v, m.Keyspace) {
 			a.compare(p)
 		}
 	}
@@ -343,13 +346,53 @@ func (a *audience) compare(m *parcel) {
 	}
 }
 
-// hears is false if a role is known not to hear the messages of a keyspace. Caller holds h.mu.
-func (h *hub) hears(a *audience, snap *catalog.Snapshot, id catalog.ID) bool {
-	if a.snap != snap || a.keyspace != id {
-		rights, space := h.door.Logins.Rights(snap), snap.Collection(id)
-		role := rights.Known(a.user.Name, a.user.ID)
-		a.snap, a.keyspace = snap, id
-		a.may = space == nil || role != nil && privileges(rights, snap, role, space)&catalog.SelectRight != 0
+// hears is false if a role is known not to hear the messages of a keyspace. Caller holds hub.mu.
+func (a *audience) hears(v view, id catalog.ID) bool {
+	if a.snap != v.snap || a.keyspace != id {
+		role, space := v.rights.Known(a.user.Name, a.user.ID), v.snap.Collection(id)
+		a.snap, a.keyspace = v.snap, id
+		a.may = space == nil || role != nil && privileges(v.rights, v.snap, role, space)&catalog.SelectRight != 0
 	}
 	return a.may
+}
+
+// view is the catalog at some time.
+type view struct {
+	snap   *catalog.Snapshot
+	rights *security.Rights
+	ended  time.Time // when a later one was seen
+}
+
+func (h *hub) view() view {
+	snap := h.door.Catalog()
+	return view{snap: snap, rights: h.door.Logins.Rights(snap)}
+}
+
+// past has the last view of each keyspace whose messages may outlive it.
+type past struct {
+	now     view
+	dropped map[catalog.ID]view
+}
+
+// follow brings it up to date.
+func (p *past) follow(h *hub) {
+	if h.door.Catalog() == p.now.snap {
+		return
+	}
+	before := p.now
+	p.now, before.ended = h.view(), time.Now()
+	maps.DeleteFunc(p.dropped, func(_ catalog.ID, v view) bool { return before.ended.Sub(v.ended) > patience })
+	for _, c := range before.snap.AllCollections() {
+		if c.Engine.Has(catalog.Objects) && p.now.snap.Collection(c.ID) == nil {
+			p.dropped[c.ID] = before
+		}
+	}
+}
+
+// of returns the view that says who hears the messages of a keyspace.
+func (p *past) of(id catalog.ID) view {
+	if v, ok := p.dropped[id]; ok && p.now.snap.Collection(id) == nil {
+		return v
+	}
+	return p.now
 }

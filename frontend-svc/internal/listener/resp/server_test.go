@@ -38,6 +38,7 @@ type server struct {
 	door    *door
 	catalog catalog.Follower
 	lost    chan struct{} // ends the feed
+	fed     chan []byte   // messages for it
 
 	mu     sync.Mutex
 	spaces map[catalog.ID]*command.Scratch
@@ -51,7 +52,7 @@ type server struct {
 // newServer returns one without a socket. It has the superuser nodedb and the user ada, who may do nothing;
 // db0, and the keyspace jobs.
 func newServer(t testing.TB, cfg Config) *server {
-	s := &server{Gateway: fakegateway.New(), spaces: map[catalog.ID]*command.Scratch{}, lost: make(chan struct{})}
+	s := &server{Gateway: fakegateway.New(), spaces: map[catalog.ID]*command.Scratch{}, lost: make(chan struct{}), fed: make(chan []byte)}
 	s.Quiet = true
 	s.catalog.Put(catalog.Edit(nil).PutUser(&catalog.User{ID: 10, Name: "nodedb", Superuser: true, SCRAM: pencil}).
 		PutUser(&catalog.User{ID: 20000, Name: "ada", SCRAM: pencil}).Snapshot(1))
@@ -133,6 +134,8 @@ func (s *server) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) (
 			return nil, nil
 		}
 		select {
+		case messages := <-s.fed:
+			return messages, nil
 		case <-s.lost:
 		case <-ctx.Done():
 		}

@@ -18,7 +18,7 @@ func (s *server) publish(channel string, payload int) {
 	h.mu.Lock()
 	f := h.feed
 	h.mu.Unlock()
-	h.pass(f, keyspace.Message{Keyspace: 30001, Channel: []byte(channel), Payload: make([]byte, payload)})
+	h.pass(f, h.view(), keyspace.Message{Keyspace: 30001, Channel: []byte(channel), Payload: make([]byte, payload)})
 }
 
 // as returns a client in RESP3.
@@ -154,4 +154,18 @@ func TestWhoHasTheOldestMessageMakesRoom(t *testing.T) {
 	releaseYounger()
 	younger.want("", "_", ">3 $7 message $4 both", ">3 $7 message $1 b")
 	older.want("", "_", "closed")
+}
+
+func TestAKeyspaceThatWasDroppedCutsOffOnlyItsReaders(t *testing.T) {
+	s := start(t)
+	reader, deaf := s.as(t, "nodedb"), s.as(t, "ada")
+	reader.want("SUBSCRIBE news", ">3")
+	deaf.want("SUBSCRIBE news;PSUBSCRIBE n*", ">3", ">3")
+	snap := s.catalog.Current()
+	jobs := snap.Lookup("public", "jobs").ID
+	s.catalog.Put(catalog.Edit(snap).DropCollection(jobs).Snapshot(snap.Version + 1))
+	s.fed <- keyspace.Message{Keyspace: jobs, Channel: []byte("news")}.Append(nil)
+	s.fed <- nil // the first has been passed on
+	reader.want("", "closed")
+	deaf.want("PING", "+PONG")
 }
