@@ -128,6 +128,14 @@ func (c *conn) deliver() {
 	if c.door.Lease.Check() != nil {
 		c.end(listener.ErrShutdown)
 	}
+	if c.muted { // which only replies are
+		c.flush()
+		c.muted = false
+		defer func() {
+			c.flush()
+			c.muted = true
+		}()
+	}
 	var from catalog.ID
 	hears := false
 	for n, _ := in.state(); n > 0; n-- {

@@ -169,3 +169,16 @@ func TestAKeyspaceThatWasDroppedCutsOffOnlyItsReaders(t *testing.T) {
 	reader.want("", "closed")
 	deaf.want("PING", "+PONG")
 }
+
+func TestMessagesAreNoReplies(t *testing.T) {
+	s := start(t)
+	for _, mode := range []string{"OFF", "SKIP"} {
+		p := s.as(t, "nodedb")
+		p.want("SUBSCRIBE news", ">3")
+		release := s.detain(p, "GET k;CLIENT REPLY "+mode)
+		s.publish("news", 1)
+		release()
+		p.want("", "_")
+		p.want("ECHO unheard;CLIENT REPLY ON", ">3 $7 message", "+OK")
+	}
+}
