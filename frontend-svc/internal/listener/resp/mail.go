@@ -158,7 +158,7 @@ func (c *conn) payload(b []byte) {
 		c.write(b[:min(len(b), chunk)])
 	}
 	if len(b) > 0 {
-		c.over = listener.ErrQuiet // an error would be taken for the rest of it
+		c.over, c.muted, c.skips = listener.ErrQuiet, true, 0 // an error or a reply would be taken for the rest of it
 		return
 	}
 	c.w.Buf = append(c.w.Buf, "\r\n"...)

@@ -182,3 +182,15 @@ func TestMessagesAreNoReplies(t *testing.T) {
 		p.want("ECHO unheard;CLIENT REPLY ON", ">3 $7 message", "+OK")
 	}
 }
+
+func TestNothingFollowsHalfAMessage(t *testing.T) {
+	d, client := newServer(t, DefaultConfig()).door, &recorded{}
+	c := &conn{Conn: d.NewConn(client), door: d, spool: newSpool(client, &d.spools)}
+	c.Conn.Conn = c.spool
+	c.Cut()
+	c.payload(make([]byte, keptBuffer))
+	c.confirm(keyspace.Channel, "unsubscribe", nil)
+	if c.flush(); client.out.String() != fmt.Sprintf("$%d\r\n", keptBuffer) {
+		t.Errorf("got %.200q", client.out.String())
+	}
+}
