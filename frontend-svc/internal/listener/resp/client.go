@@ -184,20 +184,14 @@ func (c *conn) clientList(args [][]byte) {
 	for _, v := range all {
 		size += lineBytes + len(v.name) + len(v.library) + len(v.version)
 	}
-	more := 2 * max(size-keptBuffer, 0) // the text, and the reply
-	if !c.reserve(more) {
-		c.w.Error(c.failure(errNoMemory))
-		return
-	}
-	defer c.reserve(-more)
-	var text strings.Builder
-	text.Grow(size)
-	for _, v := range all {
-		text.WriteString(v.String())
-	}
-	if c.w.Verbatim("txt", text.String()); more > 0 {
-		c.flush()
-	}
+	c.lengthy(2*(size-keptBuffer), func() { // the text, and the reply
+		var text strings.Builder
+		text.Grow(size)
+		for _, v := range all {
+			text.WriteString(v.String())
+		}
+		c.w.Verbatim("txt", text.String())
+	})
 }
 
 // filter leaves the clients of which something is so, or returns the error reply.

@@ -97,10 +97,24 @@ func categoriesOf(s *command.Spec) []string {
 
 func (c *conn) commandInfo(args [][]byte) {
 	specs := named(args[min(2, len(args)):])
-	c.w.Array(len(specs))
+	c.lengthy(excess(specs), func() {
+		c.w.Array(len(specs))
+		for _, s := range specs {
+			c.describe(s)
+		}
+	})
+}
+
+// excess returns about how much more memory it takes to describe some commands than to describe all.
+func excess(specs []*command.Spec) int {
+	const each = 256 // bytes
+	n := len(specs)
 	for _, s := range specs {
-		c.describe(s)
+		if s != nil && owns[s.Name] != nil {
+			n += len(owns[s.Name].subs)
+		}
 	}
+	return (n - len(described()) - len(owns)) * each
 }
 
 func (c *conn) describe(s *command.Spec) {
@@ -132,7 +146,8 @@ func (c *conn) describe(s *command.Spec) {
 }
 
 func (c *conn) commandDocs(args [][]byte) {
-	c.document(slices.DeleteFunc(named(args[2:]), func(s *command.Spec) bool { return s == nil }))
+	specs := slices.DeleteFunc(named(args[2:]), func(s *command.Spec) bool { return s == nil })
+	c.lengthy(excess(specs), func() { c.document(specs) })
 }
 
 func (c *conn) document(specs []*command.Spec) {

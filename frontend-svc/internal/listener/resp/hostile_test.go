@@ -266,6 +266,17 @@ func TestALongListOfClientsCounts(t *testing.T) {
 	p.want("CLIENT LIST;CLIENT LIST TYPE pubsub", "-OOM", "$0")
 }
 
+func TestManyDescriptionsCount(t *testing.T) {
+	s := start(t)
+	p, all, many := s.connect(t), int(s.door.Config.LargeMemory), strings.Repeat(" client", 200)
+	p.want("COMMAND INFO"+many+";COMMAND DOCS"+many+";PING", "*200", "*400", "+PONG")
+	await(t, "its memory is back", func() bool { return s.door.Reserve(all) })
+	defer s.door.Reserve(-all)
+	p.want("COMMAND INFO"+many+";COMMAND DOCS"+many, "-OOM", "-OOM")
+	p.want("MULTI;COMMAND INFO"+many+";EXEC", "+OK", "+QUEUED", "*1 -OOM")
+	p.want("COMMAND;COMMAND DOCS", "*", "*")
+}
+
 // stuck is a socket that takes nothing.
 type stuck struct {
 	net.Conn

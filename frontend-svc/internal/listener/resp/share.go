@@ -46,6 +46,18 @@ func (c *conn) reserve(n int) bool {
 	return true
 }
 
+// lengthy has a reply made that takes so many bytes more than a client may have uncounted, or refuses it.
+func (c *conn) lengthy(more int, reply func()) {
+	if more = max(more, 0); !c.reserve(more) {
+		c.w.Error(c.failure(errNoMemory))
+		return
+	}
+	defer c.reserve(-more)
+	if reply(); more > 0 {
+		c.flush()
+	}
+}
+
 // charge follows a login: what the client holds is its new user's.
 func (c *conn) charge() {
 	if c.reserved > 0 {
