@@ -32,6 +32,8 @@ type conn struct {
 	// reserved is all that it has of the door's memory, out of the share of payer.
 	reserved int
 	payer    catalog.ID
+	// silent is how long the next byte of a long command has been waited for.
+	silent time.Duration
 
 	db target // what SELECT has chosen
 	// turn has the commands for shards that are yet to be sent, of which some write; last is the name of
@@ -141,11 +143,30 @@ func (c *conn) receive() error {
 	if err != nil {
 		return err
 	}
-	n, err := c.ReceiveBytes(room, wait)
+	n, err := c.read(room, wait)
 	if c.in.w += n; err == listener.ErrInterrupted {
 		return nil
 	}
 	return err
+}
+
+var errSilent = protocolError("the rest of a long command has not come")
+
+// read is ReceiveBytes, but not for ever within a long command, which holds memory that others need.
+func (c *conn) read(room []byte, wait listener.Wait) (int, error) {
+	timeout := c.door.Config.WriteTimeout
+	if c.in.w-c.in.r < keptBuffer || timeout == 0 {
+		return c.ReceiveBytes(room, wait)
+	}
+	began := time.Now()
+	if until := began.Add(timeout - c.silent); wait.Until.IsZero() || until.Before(wait.Until) {
+		wait.Until, wait.Late = until, errSilent
+	}
+	n, err := c.ReceiveBytes(room, wait)
+	if c.silent += time.Since(began); n > 0 {
+		c.silent = 0
+	}
+	return n, err
 }
 
 // dispatch puts a command into the turn, or answers it.

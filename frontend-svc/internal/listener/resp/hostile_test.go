@@ -126,6 +126,24 @@ func TestWriteTimeoutEndsWhoNeverReads(t *testing.T) {
 	await(t, "it is gone", func() bool { return s.door.Sessions() == 0 })
 }
 
+func TestWriteTimeoutEndsWhoStopsWithinALongCommand(t *testing.T) {
+	s := start(t, func(c *Config) { c.WriteTimeout = 100 * time.Millisecond })
+	set := multibulk("SET", "k", strings.Repeat("v", 2*keptBuffer))
+	short, silent, subscriber := s.connect(t), s.connect(t), s.as(t, "nodedb")
+	subscriber.want("SUBSCRIBE news", ">3")
+	short.Write(set[:10])
+	silent.Write(set[:len(set)-1])
+	subscriber.Write(set[:len(set)-1])
+	go io.Copy(io.Discard, subscriber)
+	await(t, "both are gone", func() bool {
+		s.publish("news", 1) // what it is sent does not count
+		return s.door.Sessions() == 1
+	})
+	silent.want("", "-ERR Protocol error: the rest of a long command has not come", "closed")
+	short.Write(multibulk("SET", "k", "v")[10:])
+	short.want("", "+OK")
+}
+
 // commands returns what a reader makes of bytes that come so many at a time.
 func commands(in []byte, step int) string {
 	r := reader{max: 1 << 20, known: true, reserve: func(int) bool { return true }}
