@@ -44,16 +44,17 @@ func init() {
 	}{
 		{"key-bytes", "MB", "half of --kv-memory", 1, l.keyBytes},
 		{"resident", "MB", "the empty process", 0, l.resident},
-		{"get-after-kill", "ms", "1000 ms", 0, l.afterEnd(syscall.SIGKILL, l.get)},
-		{"get-after-stop", "ms", "1000 ms", 0, l.afterEnd(syscall.SIGTERM, l.get)},
-		{"dbsize-after-kill", "ms", "1000 ms", 0, l.afterEnd(syscall.SIGKILL, l.count)},
-		{"wait-list-pushed", "ms", "100 ms", 0, l.longestWait(l.deleteList, l.pushList)},
-		{"wait-list-loaded", "ms", "100 ms", 0, l.longestWait(l.coldList, l.loadList)},
-		{"wait-list-popped", "ms", "100 ms", 0, l.longestWait(l.newList, l.popList)},
-		{"wait-list-deleted", "ms", "100 ms", 0, l.longestWait(l.newList, l.deleteList)},
+		{"get-after-kill", "ms", "1000 ms", 30, l.afterEnd(syscall.SIGKILL, l.get)},
+		{"get-after-stop", "ms", "1000 ms", 30, l.afterEnd(syscall.SIGTERM, l.get)},
+		{"dbsize-after-kill", "ms", "1000 ms", 30, l.afterEnd(syscall.SIGKILL, l.count)},
+		{"wait-list-pushed", "ms", "100 ms", 1, l.longestWait(l.deleteList, l.pushList)},
+		{"wait-list-loaded", "ms", "100 ms", 1, l.longestWait(l.coldList, l.loadList)},
+		{"wait-list-read", "ms", "100 ms", 1, l.longestWait(l.newList, l.readList)},
+		{"wait-list-popped", "ms", "100 ms", 1, l.longestWait(l.newList, l.popList)},
+		{"wait-list-deleted", "ms", "100 ms", 1, l.longestWait(l.newList, l.deleteList)},
 	} {
 		register(Benchmark{
-			Name: fmt.Sprintf("redis-large/%d-%s", i+1, b.name), Unit: b.unit, Reference: b.reference, AtMost: b.atMost,
+			Name: fmt.Sprintf("redis-large/%02d-%s", i+1, b.name), Unit: b.unit, Reference: b.reference, AtMost: b.atMost,
 			With: &l.fixture, Start: func(string) (Run, error) { return Run{Round: b.round}, nil },
 		})
 	}
@@ -149,7 +150,8 @@ func (l *large) pushList() error   { return l.push("list", listElement, *largeLi
 func (l *large) loadList() error {
 	return l.expect(listElement, "LINDEX", "list", strconv.Itoa(*largeList/2))
 }
-func (l *large) newList() error { return cmp.Or(l.deleteList(), l.pushList()) }
+func (l *large) readList() error { return l.expect(listElement, "LRANGE", "list", "0", "-1") }
+func (l *large) newList() error  { return cmp.Or(l.deleteList(), l.pushList()) }
 
 // coldList leaves a list on disk. DBSIZE waits for the walk over the keys, which is not what is measured.
 func (l *large) coldList() error {
