@@ -4,6 +4,7 @@
 // A release adds a directory testdata/VERSION, which the tests find by themselves:
 //
 //	make.sql      what was run on an empty database
+//	make.redis    what redis-cli was given after that, if anything
 //	check.sql     questions, one a line: statements, or \d TABLE
 //	backups.tgz   a directory of backups, of which the newest is restored
 //	cluster.tgz   the directories of a cluster, as package cluster lays them out: three

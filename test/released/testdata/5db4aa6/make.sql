@@ -1,0 +1,12 @@
+create role reader login password 'reader';
+grant create on schema public to reader;
+create table person (id int primary key, name text not null);
+insert into person select i, 'p' || i from generate_series(1, 100) i;
+create table no_key (a int, b text);
+insert into no_key values (1, 'one'), (777, 'nobody');
+alter table person owner to reader;
+alter table no_key owner to reader;
+create collection db0 type keyspace;
+create collection sessions type keyspace spread;
+grant select on db0, sessions to reader;
+insert into db0 (key, value) values ('by sql', 'v');
