@@ -30,11 +30,11 @@ const (
 	// Atomic is EXEC: all commands are one unit with one reply, and none blocks. Otherwise each is a unit.
 	// Those that are named Unchanged come first.
 	Atomic
-	// Permit allows a reply that is longer than Brief to a unit that is Alone. A door has few to give.
+	// Permit allows a long reply to a unit that is Alone. A door has few to give.
 	Permit
 )
 
-// Brief is the length of a reply from which on it needs a Permit.
+// Brief is the length of a reply from which on it needs a Permit. Of a unit that is Alone a shard asks for one earlier.
 const Brief = 4 << 20
 
 // Commands of doors and gateways, which clients cannot name.

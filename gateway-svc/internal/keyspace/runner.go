@@ -112,11 +112,11 @@ func (a *access) judge() error {
 	}
 	table := plan.Table{ID: c.ID, Version: c.Version}
 	has := rights.Privileges(role, c.Object(), c.Owner) & commandRights
-	switch {
-	case has == 0:
+	if has == 0 {
 		return security.Refusal(snap, &plan.Need{Table: table, Privileges: commandRights})
-	case !c.Engine.Has(catalog.Objects):
-		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a keyspace", c.Name)
+	}
+	if err := c.NeedObjects(); err != nil {
+		return err
 	}
 	a.snap, a.keyspace, a.table, a.rights = snap, c, table, has
 	if a.by = (wire.Authority{User: role.Name, Catalog: max(rights.Version(), snap.Schema)}); !role.Superuser {

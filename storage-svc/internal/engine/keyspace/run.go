@@ -135,6 +135,9 @@ func (b *batch) run(t *table) error {
 func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, err error) {
 	st := t.st
 	c, commands := &st.call, turn.Commands
+	if b.op.Alone && turn.Flags&keyspace.Permit == 0 { // few batches are shared, but every client may come alone
+		c.Brief = turnReplies
+	}
 	for begin, fetched := len(c.Buf), 0; o.Stop == keyspace.Finished && o.Done < len(commands); {
 		var n int
 		if b.units++; b.began == 0 || !c.Quick() || b.units%quickUnits == 0 {

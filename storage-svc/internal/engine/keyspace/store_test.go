@@ -456,6 +456,10 @@ func TestLongRepliesAreMadeOneByOne(t *testing.T) {
 		if o := h.run(true, turn(0, "getdel a")); o[0].Stop != keyspace.Long || o[0].Done != 0 {
 			t.Errorf("got stop %d, want a long reply to need a permit", o[0].Stop)
 		}
+		medium := fmt.Sprint("getrange a 0 ", turnReplies)
+		if shared, alone := h.run(false, turn(0, medium)), h.run(true, turn(0, medium)); shared[0].Stop != keyspace.Finished || alone[0].Stop != keyspace.Long {
+			t.Errorf("got stops %d and %d, want a shorter reply to need a permit only alone", shared[0].Stop, alone[0].Stop)
+		}
 		h.store.long <- struct{}{}
 		length := make(chan int, 1)
 		go func() { length <- len(h.do("getdel a")) }()
