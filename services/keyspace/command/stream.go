@@ -299,7 +299,10 @@ func xadd(c *Call) {
 	}
 	key := c.Args[1]
 	if o := c.DB.Get(key); c.atLimit(o) && o.Kind() == object.KindStream {
-		t.trim(c, o.Items.(*object.Stream)) // else one that only XADD trims would stay full
+		s := o.Items.(*object.Stream)
+		if _, ok := wanted.behind(s.Head().Last); ok && s.Head().Last != object.MaxStreamID {
+			t.trim(c, s) // else one that only XADD trims would stay full
+		}
 	}
 	s, ok := items[*object.Stream](c, key)
 	switch {

@@ -71,6 +71,9 @@ func TestAFullStreamIsTrimmedByWhoAdds(t *testing.T) {
 	h := narrowStage(t)
 	h.fill("xadd x %d f " + padding)
 	h.begins("-OOM the stream has reached", "xadd x minid 1 1000 f v", "xgroup create x g 0")
+	length := h.do("xlen x")
+	h.begins("-OOM", "xadd x maxlen 1 1 f v") // its ID is taken
+	h.expect("xlen x", length)
 	h.expect("xadd x minid 10 1000 f v", "$6 1000-0")
 }
 
