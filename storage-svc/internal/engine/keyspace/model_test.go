@@ -1,6 +1,8 @@
 package keyspace
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -8,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"nodedb.internal/services/dberr"
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/keyspace/command"
 	"nodedb.internal/services/keyspace/object"
@@ -19,7 +22,7 @@ import (
 )
 
 // trial does the same to a store and to a map, while entries are applied late, slots leave, leaders change,
-// units are undone and transactions borrow keys.
+// units are undone, steps run out of room or patience, and transactions borrow keys.
 type trial struct {
 	*stage
 	rand  *rand.Rand
@@ -38,6 +41,7 @@ func TestAStoreIsAMap(t *testing.T) {
 			r := rand.New(rand.NewPCG(s, 0))
 			h := newStage(t, [...]int64{16 << 10, 64 << 10, 1 << 30}[r.IntN(3)])
 			x := &trial{h, r, &command.Scratch{Keyspace: h.desc, Time: h.Now()}, map[string]bool{}, map[string][2]int64{}}
+			h.disk = stalling(rand.New(rand.NewPCG(s, 1)))
 			for i := 0; i < 600 && !t.Failed(); i++ {
 				x.act()
 			}
@@ -46,16 +50,40 @@ func TestAStoreIsAMap(t *testing.T) {
 	}
 }
 
+// stalling is a disk for which some steps wait in vain.
+func stalling(r *rand.Rand) func(context.Context) error {
+	over := make(notYet)
+	close(over)
+	return func(ctx context.Context) error {
+		if _, inStep := ctx.Deadline(); inStep && r.IntN(8) == 0 {
+			return over
+		}
+		return nil
+	}
+}
+
+// tightly has f take steps that may write little, unless there is plenty of memory.
+func (x *trial) tightly(f func()) {
+	least := x.memory.least
+	x.memory.least = 4 << 10 << x.rand.IntN(6)
+	f()
+	x.memory.least = least
+}
+
 func (x *trial) act() {
 	switch n := x.rand.IntN(100); {
-	case n < 55:
+	case n < 30:
 		x.batch()
+	case n < 50:
+		x.tightly(x.batch)
+	case n < 55:
+		x.tightly(x.transact)
 	case n < 65:
 		x.apply(x.rand.IntN(4))
 	case n < 70:
 		x.model.Time = x.clock.Add(x.rand.Int64N(1500))
 	case n < 75:
-		x.store.tend(x.desc)
+		x.tightly(func() { x.store.tend(x.desc) })
 	case n < 77:
 		x.end()
 		x.begin()
@@ -76,7 +104,7 @@ func (x *trial) act() {
 // key returns one that no transaction has.
 func (x *trial) key() string {
 	for {
-		if k := fmt.Sprint("k", x.rand.IntN(40), [...]string{"", "\xff"}[x.rand.IntN(2)]); !x.held[k] {
+		if k := fmt.Sprint("k", x.rand.IntN(12), [...]string{"", "\xff", longKey[:100]}[x.rand.IntN(3)]); !x.held[k] {
 			return k
 		}
 	}
@@ -90,7 +118,7 @@ func (x *trial) command() string {
 		}
 		return s
 	}
-	switch x.rand.IntN(16) {
+	switch x.rand.IntN(21) {
 	case 0, 1:
 		return fmt.Sprint("set ", k, " ", strings.Repeat("v", n))
 	case 2:
@@ -113,6 +141,16 @@ func (x *trial) command() string {
 		return "lmove " + k + " " + x.key() + " left right"
 	case 12:
 		return "append " + k + " x"
+	case 13:
+		return fmt.Sprint("ltrim ", k, " ", n%3, " ", n%2-1)
+	case 14:
+		return fmt.Sprint("zremrangebyrank ", k, " ", n%2, " -1")
+	case 15:
+		return "copy " + k + " " + x.key() + " replace"
+	case 16:
+		return "zunionstore " + k + " 2 " + k + " " + x.key()
+	case 17:
+		return "keys " + k
 	}
 	return [...]string{"get ", "llen ", "zcard ", "pttl ", "type "}[x.rand.IntN(5)] + k
 }
@@ -122,15 +160,22 @@ func (x *trial) batch() {
 	for range 1 + x.rand.IntN(3) {
 		turns = append(turns, turn(keyspace.Flags(x.rand.IntN(4)), x.command(), x.command(), x.command()))
 	}
-	for i, o := range x.run(false, turns...) {
+	for i, o := range x.run(len(turns) == 1, turns...) {
 		x.compare(turns[i], o)
 	}
 }
 
-// compare has the model do as much of a turn as the store has.
+// compare has the model do as much of a turn as the store has, but for the units that had no room.
 func (x *trial) compare(t keyspace.Turn, o keyspace.Outcome) {
 	c := command.Call{DB: x.model, Rights: allRights}
 	for t.Commands = t.Commands[:o.Done]; len(t.Commands) > 0; {
+		if bytes.HasPrefix(o.Replies[min(len(c.Buf), len(o.Replies)):], []byte("-"+errVolume)) {
+			c.Error(string(errVolume))
+			if _, t.Commands, _ = keyspace.NextCommand(t.Commands, nil); t.Flags&keyspace.Atomic != 0 {
+				break
+			}
+			continue
+		}
 		n, err := c.Unit(t)
 		must(x.t, err)
 		t.Commands = t.Commands[n:]
@@ -195,29 +240,61 @@ func (x *trial) show(dump string) string {
 
 func (x *trial) transact() {
 	if len(x.held) < 3 && x.rand.IntN(2) == 0 {
-		k := x.key()
-		x.held[k] = true
-		rows, err := x.borrow(0, k)
+		var keys []string
+		for range 1 + x.rand.IntN(4) {
+			k := x.key()
+			keys, x.held[k] = append(keys, k), true
+		}
+		rows, err := x.borrow(0, keys...)
+		if code := dberr.CodeOf(err); code == dberr.ProgramLimitExceeded || code == dberr.OutOfMemory {
+			for _, k := range keys {
+				delete(x.held, k)
+				x.commit(k, nil)
+			}
+			return
+		}
 		must(x.t, err)
-		x.same(rows)
-		if o := x.run(false, turn(0, "get "+k))[0]; o.Stop != keyspace.Locks {
+		if lent := x.same(rows); !slices.Equal(lent, keys) {
+			x.t.Fatalf("%q are lent, want %q", lent, keys)
+		}
+		if o := x.run(false, turn(0, "get "+keys[0]))[0]; o.Stop != keyspace.Locks {
 			x.t.Fatalf("a key that is locked answers %q", o.Replies)
 		}
 		return
 	}
 	for _, k := range slices.Sorted(maps.Keys(x.held)) {
-		switch delete(x.held, k); x.rand.IntN(3) {
+		switch delete(x.held, k); x.rand.IntN(6) {
 		case 0:
 			x.commit(k, nil)
 		case 1:
 			x.commit(k, []byte{})
 			x.model.Delete([]byte(k))
 		default:
-			o := object.Object{Bytes: fmt.Append(nil, x.rand.Int()), Expires: x.rand.Int64N(2) * (x.Now() + 900)}
+			o := x.object()
+			o.Expires = x.rand.Int64N(2) * (x.Now() + 900)
 			x.commit(k, o.Append(nil))
 			x.model.Put([]byte(k), o)
 		}
 	}
+}
+
+// object returns what a transaction writes: a string, or what is packed then, and perhaps huge.
+func (x *trial) object() object.Object {
+	var fill string
+	switch n := x.rand.IntN(12); {
+	case n < 3:
+		return object.Object{Bytes: fmt.Append(nil, x.rand.Int())}
+	case n < 7:
+		fill = "rpush k" + numbered(" e%d", 130<<x.rand.IntN(3))
+	case n < 11:
+		fill = "zadd k" + numbered(" %[1]d m%[1]d", 130<<x.rand.IntN(3))
+	default:
+		fill = "rpush k e " + strings.Repeat("e", hugeBytes)
+	}
+	c := command.Call{DB: &command.Scratch{Keyspace: x.desc}, Rights: allRights}
+	_, err := c.Unit(turn(0, fill))
+	must(x.t, err)
+	return *c.DB.Get([]byte("k"))
 }
 
 // watch sees that a key which has changed has another mark.
@@ -239,7 +316,15 @@ func (x *trial) watch() {
 
 func (x *trial) sweep() {
 	var want, scanned, read []string
-	x.model.Scan(0, 0, func(key []byte, _ object.Kind) { want = append(want, string(key)) })
+	strs := 0
+	x.model.Scan(0, 0, func(key []byte, k object.Kind) {
+		if want = append(want, string(key)); k == object.KindString {
+			strs++
+		}
+	})
+	if got := x.do("scan 0 count 1000 type string"); strings.Split(got, " ")[3] != fmt.Sprint("*", strs) {
+		x.t.Fatalf("SCAN finds the strings %q, want %d", got, strs)
+	}
 	for cursor := "0"; ; {
 		words := strings.Split(x.do("scan %s count %d", cursor, 1+x.rand.IntN(20)), " ")
 		for i := 5; i < len(words); i += 2 {
@@ -254,6 +339,10 @@ func (x *trial) sweep() {
 		rows, err := sc.Next(x.t.Context(), x.Upkeep)
 		must(x.t, err)
 		read = append(read, x.same(rows)...)
+	}
+	rows, err := x.get(x.desc, named(want...))
+	if must(x.t, err); !slices.Equal(x.same(rows), want) {
+		x.t.Fatalf("%q are got, want %q", x.same(rows), want)
 	}
 	if !slices.Equal(read, want) || !slices.Equal(slices.Sorted(slices.Values(scanned)), slices.Sorted(slices.Values(want))) {
 		x.t.Fatalf("SCAN finds %q and a read %q, want %q", scanned, read, want)
