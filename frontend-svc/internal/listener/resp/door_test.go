@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"regexp"
 	"strings"
 	"sync"
@@ -341,6 +342,42 @@ func TestWhoHasLeftWhileThereWasNoLeaderDoesNotComeAlone(t *testing.T) {
 	io.WriteString(p, "BRPOP q 0\r\n")
 	await(t, "it is gone", func() bool { return s.door.Sessions() == 1 })
 	other.want("LLEN q", ":1")
+}
+
+func TestWhoHasLeftWhileWaitingForAPermitTakesNothing(t *testing.T) {
+	s := start(t)
+	p, other := s.connect(t), s.connect(t)
+	other.want("RPUSH q job", ":1")
+	for range permits {
+		s.door.permits <- struct{}{}
+	}
+	refused := make(chan struct{})
+	s.intercept(func(*plan.KeyspaceRun) ([]byte, error) {
+		s.intercept(nil)
+		close(refused)
+		return keyspace.Outcome{Stop: keyspace.Long}.Append(nil), nil
+	})
+	p.send("BRPOP q 0")
+	receive(t, refused)
+	<-time.After(pollTime) // the long replies of others
+	p.Close()
+	<-s.door.permits
+	await(t, "it is gone", func() bool { return s.door.Sessions() == 1 })
+	other.want("LLEN q", ":1")
+}
+
+func TestWhoHasClosedItsSideHasTheCommandsBeforeAPop(t *testing.T) {
+	s := start(t)
+	p, other := s.connect(t), s.connect(t)
+	other.want("RPUSH q job", ":1")
+	s.intercept(func(*plan.KeyspaceRun) ([]byte, error) {
+		s.intercept(nil)
+		p.Conn.(*net.TCPConn).CloseWrite()
+		return keyspace.Outcome{Stop: keyspace.Again}.Append(nil), nil
+	})
+	io.WriteString(p, "SET a 1\r\nBRPOP q 0\r\nSET b 1\r\n")
+	p.want("", "+OK", "closed")
+	other.want("EXISTS a b;LLEN q", ":1", ":1")
 }
 
 func TestAUserWhoOnlyReads(t *testing.T) {

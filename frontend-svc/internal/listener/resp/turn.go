@@ -59,16 +59,33 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		began = time.Now()
 	}
 	defer c.returnPermit()
-	for alone, long := false, false; len(t.Commands) > 0 && c.over == nil; {
-		alone = alone || c.hurry != nil // a shared batch is not given up for one client
-		sent := t
+	for stop := keyspace.Finished; len(t.Commands) > 0 && c.over == nil; {
+		var o keyspace.Outcome
+		var err error
+		if stop == keyspace.Long {
+			err = c.takePermit()
+		}
+		// Nothing is taken for who has left meanwhile. It may have closed only its own side.
+		late := !stalled.IsZero() && stop == keyspace.Again || writes && time.Since(began) > pollTime
+		if late && c.HungUp() {
+			if before := beforeTaking(t); len(before) < len(t.Commands) {
+				defer c.end(listener.ErrQuiet)
+				if t.Commands = before; len(before) == 0 {
+					break
+				}
+			}
+		}
+		// A shared batch is not given up for one client.
+		sent, alone := t, stop != keyspace.Finished && stop != keyspace.Again || c.hurry != nil
 		if alone {
 			sent.Commands = firstUnit(t)
 		}
-		if long {
+		if c.permit {
 			sent.Flags |= keyspace.Permit
 		}
-		o, err := c.attempt(to, sent, writes, alone)
+		if err == nil {
+			o, err = c.attempt(to, sent, writes, alone)
+		}
 		changed := err != nil && (dberr.CodeOf(err) == dberr.SchemaChanged || dberr.CodeOf(err) == dberr.UndefinedTable && to.space != nil)
 		switch {
 		case err == nil && (o.Done > 0 || o.Stop == keyspace.Blocked), err != nil && !changed:
@@ -89,28 +106,21 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		o.Replies = nil // not to keep them while the client is waited for
 		c.emit(replies)
 		c.returnPermit()
-		if t.Commands = t.Commands[o.Done:]; o.Stop == keyspace.Blocked {
+		if t.Commands, stop = t.Commands[o.Done:], o.Stop; stop == keyspace.Blocked {
 			return t.Commands, o
 		}
-		// Nothing is taken for who has left meanwhile.
-		late := !stalled.IsZero() && o.Stop == keyspace.Again || writes && len(t.Commands) > 0 && time.Since(began) > pollTime
-		if late && c.HungUp() && blocks(t) {
-			c.end(listener.ErrQuiet)
-		}
-		long = o.Stop == keyspace.Long
-		alone = long || o.Stop == keyspace.Alone || o.Stop == keyspace.Locks
 	}
 	return nil, blocked
 }
 
-// blocks tells whether a turn has a command that may wait.
-func blocks(t keyspace.Turn) bool {
-	for ; t.Flags&keyspace.Atomic == 0 && len(t.Commands) > 0; t.Commands = t.Commands[len(firstUnit(t)):] {
-		if s := specOf(t.Commands); s != nil && s.Does&command.Blocks != 0 {
-			return true
+// beforeTaking returns the commands of a turn up to the first that may wait for something, and takes it.
+func beforeTaking(t keyspace.Turn) []byte {
+	for rest := t; t.Flags&keyspace.Atomic == 0 && len(rest.Commands) > 0; rest.Commands = rest.Commands[len(firstUnit(rest)):] {
+		if s := specOf(rest.Commands); s != nil && s.Does&command.Blocks != 0 && s.Does&command.Writes != 0 {
+			return t.Commands[:len(t.Commands)-len(rest.Commands)]
 		}
 	}
-	return false
+	return t.Commands
 }
 
 var errStalled = dberr.New(dberr.Busy, "the command could not be begun within %v", patience)
@@ -119,11 +129,6 @@ var errStalled = dberr.New(dberr.Busy, "the command could not be begun within %v
 func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspace.Outcome, error) {
 	if err := c.open(to); err != nil {
 		return keyspace.Outcome{}, err
-	}
-	if t.Flags&keyspace.Permit != 0 {
-		if err := c.takePermit(); err != nil {
-			return keyspace.Outcome{}, err
-		}
 	}
 	k := &c.ticket
 	k.Turn, k.ctx, k.to, k.writes, k.alone = t, cmp.Or(c.hurry, c.Context()), to, writes, alone
