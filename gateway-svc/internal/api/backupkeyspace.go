@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -19,8 +20,8 @@ import (
 	"nodedb.internal/services/keyspace"
 	"nodedb.internal/services/keyspace/object"
 	"nodedb.internal/services/plan"
+	"nodedb.internal/services/resp"
 	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
 )
 
 var (
@@ -153,24 +154,29 @@ func (x *execution) restoreKeys(ctx context.Context, c *catalog.Collection, rows
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(restoreWrites)
-	req := wire.KeyspaceRequest{User: x.view.User(), Catalog: x.view.snap.Version}
+	user := x.view.User()
 	for _, some := range commands {
-		g.Go(func() error { return x.g.restorePieces(ctx, req, c, some) })
+		g.Go(func() error { return x.g.restorePieces(ctx, user, c, some) })
 	}
 	x.res.Tag = "RESTORE"
 	return g.Wait()
 }
 
+// restoreCodes are those of the error replies that are no fault of the backup.
+var restoreCodes = map[string]dberr.Code{
+	"OOM": dberr.DiskFull, "CLUSTERDOWN": dberr.NoLeader, "TRYAGAIN": dberr.Busy, resp.Unknown: dberr.StatementCompletionUnknown,
+}
+
 // restorePieces carries out commands, as a door would, each of which has to succeed.
-func (g *Gateway) restorePieces(ctx context.Context, req wire.KeyspaceRequest, c *catalog.Collection, commands []byte) error {
+func (g *Gateway) restorePieces(ctx context.Context, user string, c *catalog.Collection, commands []byte) error {
 	for alone := false; len(commands) > 0 && ctx.Err() == nil; {
 		turn := keyspace.Turn{Commands: commands}
 		if alone {
 			_, rest, _ := keyspace.NextCommand(commands, nil) // they were made here
 			turn.Commands = commands[:len(commands)-len(rest)]
 		}
-		req.Op = &plan.KeyspaceRun{Table: plan.Table{ID: c.ID, Version: c.Version}, Batch: turn.Append(nil), Writes: true, Alone: alone}
-		answer, err := g.keyspaces.Do(ctx, &req)
+		op := &plan.KeyspaceRun{Table: plan.Table{ID: c.ID, Version: c.Version}, Batch: turn.Append(nil), Writes: true, Alone: alone}
+		answer, err := g.keyspaces.Restore(ctx, user, op)
 		if err != nil {
 			return err
 		}
@@ -180,7 +186,8 @@ func (g *Gateway) restorePieces(ctx context.Context, req wire.KeyspaceRequest, c
 		}
 		for reply := range strings.Lines(string(o.Replies)) {
 			if why, failed := strings.CutPrefix(strings.TrimSpace(reply), "-"); failed {
-				code := map[bool]dberr.Code{true: dberr.DiskFull, false: dberr.DataCorrupted}[strings.HasPrefix(why, "OOM")]
+				word, _, _ := strings.Cut(why, " ")
+				code := cmp.Or(restoreCodes[word], dberr.DataCorrupted)
 				return dberr.New(code, "a key of keyspace \"%s\" cannot be restored: %s", c.Name, why)
 			}
 		}

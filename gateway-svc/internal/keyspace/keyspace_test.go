@@ -331,6 +331,18 @@ func TestAShardWithoutALeaderHoldsUpNoOthers(t *testing.T) {
 	}
 }
 
+func TestARestoreOutlastsALongElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShards(t, 1, true)
+		req := s.request(false, turnOf("INCR "+s.apart()[1]))
+		s.leaderless(1, 2*election, true)
+		answer, err := s.runner.Restore(t.Context(), req.User, req.Op.(*plan.KeyspaceRun))
+		if o, _, _ := keyspace.NextOutcome(answer); err != nil || bytes.HasPrefix(o.Replies, []byte("-")) {
+			t.Errorf("got %q, %v", o.Replies, err)
+		}
+	})
+}
+
 func TestAnotherGatewayIsAsked(t *testing.T) {
 	for name, c := range map[string]struct {
 		spread, locked, reached bool

@@ -48,16 +48,7 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 	switch op := req.Op.(type) {
 	case *plan.KeyspaceRun:
 		a := access{Runner: r, user: req.User, table: op.Table}
-		err := a.judge()
-		switch {
-		case op.Writes && req.Idempotency.Tried() && (err != nil || a.keyspace.Spread):
-			return nil, unknown(err)
-		case err != nil:
-			return nil, err
-		case a.keyspace.Spread:
-			return a.spread(ctx, op)
-		}
-		return a.home(ctx, op, req.Idempotency)
+		return a.carry(ctx, op, req.Idempotency, !op.Alone)
 	case *plan.KeyspaceAwait:
 		a := access{Runner: r, user: req.User, table: op.Table}
 		if err := a.judge(); err != nil {
@@ -68,6 +59,25 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 		return r.feed(ctx, op)
 	}
 	return nil, dberr.New(dberr.ProtocolViolation, "operation %d is none that a frontend asks of a keyspace", req.Op.Kind())
+}
+
+// Restore is Do for a batch that nobody else waits for: it waits for a leader for as long as a statement would.
+func (r *Runner) Restore(ctx context.Context, user string, op *plan.KeyspaceRun) ([]byte, error) {
+	a := access{Runner: r, user: user, table: op.Table}
+	return a.carry(ctx, op, wire.Idempotency{}, false)
+}
+
+func (a *access) carry(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency, shared bool) ([]byte, error) {
+	switch err := a.judge(); {
+	case op.Writes && key.Tried() && (err != nil || a.keyspace.Spread):
+		return nil, unknown(err)
+	case err != nil:
+		return nil, err
+	case a.keyspace.Spread:
+		a.shared = shared
+		return a.spread(ctx, op)
+	}
+	return a.home(ctx, op, key)
 }
 
 // unknown is the error of a write that may have been carried out. The cause may be nil.

@@ -68,7 +68,7 @@ func (a *access) spread(ctx context.Context, op *plan.KeyspaceRun) ([]byte, erro
 		turns, rest = append(turns, newTurn(t)), more
 	}
 	b := &batch{access: *a, writes: op.Writes, replied: new(atomic.Int64), long: new(sync.Mutex)}
-	switch b.shared = !op.Alone; {
+	switch {
 	case op.Alone && len(turns) != 1:
 		return nil, keyspace.ErrMalformed
 	case op.Alone:
