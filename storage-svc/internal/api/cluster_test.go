@@ -418,7 +418,25 @@ func (c *cluster) await(what string, so func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(5 * time.Minute); !so(); <-time.After(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			c.t.Fatalf("it does not come about that %s", what)
+			c.t.Fatalf("it does not come about that %s; the first shard:\n%s", what, c.state(c.shards[0].ID))
+		}
+	}
+}
+
+// truncate leaves nothing of what the leader has so far in the log of any replica that runs: the lead may
+// change under load, and who comes back is to be sent the state all the same.
+func (c *cluster) truncate(id uint32, leader string) {
+	c.t.Helper()
+	last, _ := c.node(leader).log.Group(uint64(id)).LastIndex()
+	for _, name := range c.names {
+		if s := c.shard(id, name); s != nil {
+			c.await(name+" has truncated its log", func() bool {
+				if err := s.Group().Snapshot(c.t.Context()); err != nil {
+					c.t.Fatal(err)
+				}
+				first, _ := c.node(name).log.Group(uint64(id)).FirstIndex()
+				return first == 0 || first >= last
+			})
 		}
 	}
 }

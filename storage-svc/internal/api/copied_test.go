@@ -31,9 +31,7 @@ func TestAReplicaTellsWhatItHasTaken(t *testing.T) {
 	for id := range int64(10) {
 		write(id)
 	}
-	if err := c.shard(1, "n1").Group().Snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c.truncate(1, "n1")
 	write(10)
 	c.start("n2")
 	for end := time.Now().Add(time.Minute); c.shard(1, "n2").Status().Copied < 10*20_000; time.Sleep(10 * time.Millisecond) { // no event tells

@@ -75,9 +75,7 @@ func testSplit(t *testing.T, sent []string, leader, away string) {
 		c.crash(name)
 		c.elect(1, leads)
 		fill(2)
-		if err := c.shard(1, leads).Group().Snapshot(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		c.truncate(1, leads)
 		c.start(name)
 		c.await(name+" is sent the state", func() bool {
 			fill(1) // at rest the leader looks after it seldom
@@ -101,9 +99,7 @@ func testSplit(t *testing.T, sent []string, leader, away string) {
 		c.elect(1, leader) // it may lose the lead for a moment
 	}
 	if away != "" {
-		if err := c.shard(1, leader).Group().Snapshot(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		c.truncate(1, leader)
 		c.start(away)
 		c.await(away+" is sent the state", func() bool {
 			_ = c.shard(1, leader).Group().Barrier(t.Context()) // at rest the leader looks after it seldom
