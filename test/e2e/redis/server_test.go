@@ -17,6 +17,7 @@ import (
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/config"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpcclient"
 	"nodedb.internal/services/testkit/peer"
 	"nodedb.internal/services/testkit/redisdiff"
 	"nodedb.internal/test/cluster"
@@ -55,6 +56,8 @@ func start(t *testing.T, flags ...string) *server {
 	door := []string{"--resp-addr", s.addr}
 	if onCluster {
 		c := cluster.Start(t, cluster.Config{Gateways: 2, Args: map[string][]string{cluster.Frontend: door, cluster.Storage: flags}})
+		// A lead that moves to where it belongs fails an EXEC, and cuts off subscribers.
+		c.AwaitShards(func(s rpcclient.ShardStatus) bool { return s.Leader == s.Replicas[0] })
 		s.dsn = c.DSN()
 		for _, p := range c.All() {
 			s.metrics = append(s.metrics, p.Metrics())
