@@ -167,7 +167,7 @@ func (w *world) lead(n *node, id uint32) {
 			defer cancel()
 			_, _ = n.net.Handle(ctx, "test", wire.RaftTimeoutNow, wire.AppendNumber(nil, uint64(id)), nil)
 		}
-		return n.leads(id)
+		return n.leads(id) && n.shard(id).Status().Leading
 	})
 }
 
