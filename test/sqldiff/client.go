@@ -59,6 +59,9 @@ func (c *Client) connect(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
+	if err := pc.SyncConn(ctx); err != nil { // after a slow write pgx reads in the background
+		return fmt.Errorf("connect: %w", err)
+	}
 	h, err := pc.Hijack()
 	if err != nil {
 		return err

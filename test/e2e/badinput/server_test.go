@@ -168,7 +168,11 @@ func (s *server) tryConnect() (*pgx.Conn, error) {
 // raw opens a session and hands out its socket: messages are the test's.
 func (s *server) raw() net.Conn {
 	s.t.Helper()
-	h, err := s.connect().PgConn().Hijack()
+	pc := s.connect().PgConn()
+	if err := pc.SyncConn(s.t.Context()); err != nil { // after a slow write pgx reads in the background
+		s.t.Fatal(err)
+	}
+	h, err := pc.Hijack()
 	if err != nil {
 		s.t.Fatal(err)
 	}
