@@ -97,10 +97,9 @@ func (g *Group) start() error {
 		g.net = raftnet.New(raftnet.Config{Node: g.cfg.Node, Logger: g.cfg.Logger})
 		net = g.net
 	}
-	if g.trans, err = net.Group(g.cfg.ID); err != nil {
+	if g.trans, err = net.Group(g.cfg.ID, g.store.room); err != nil {
 		return err
 	}
-	g.trans.Room(g.store.room)
 	g.entries = newEntries(g.cfg.Log, g.store, g.cfg.Node)
 	g.entries.stored = g.trans.Stored
 	if c, ok := g.cfg.FSM.(Committer); ok {

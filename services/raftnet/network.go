@@ -108,8 +108,8 @@ func (n *Network) Close() {
 }
 
 // Group returns the transport of a group, which one member of this process may
-// have at a time.
-func (n *Network) Group(id uint64) (*Transport, error) {
+// have at a time. room, unless nil, refuses snapshots that are too large.
+func (n *Network) Group(id uint64, room func(size int64) error) (*Transport, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
@@ -118,7 +118,7 @@ func (n *Network) Group(id uint64) (*Transport, error) {
 	if n.groups[id] != nil {
 		return nil, dberr.New(dberr.ObjectInUse, "raft group %d runs here already", id)
 	}
-	t := newTransport(n, id)
+	t := newTransport(n, id, room)
 	n.groups[id] = t
 	return t, nil
 }

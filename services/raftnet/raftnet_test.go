@@ -38,10 +38,10 @@ func newPair(t *testing.T) *pair {
 	p.wires.Serve("a", p.a.Handle)
 	p.wires.Serve("b", p.b.Handle)
 	var err error
-	if p.ta, err = p.a.Group(1); err != nil {
+	if p.ta, err = p.a.Group(1, nil); err != nil {
 		t.Fatal(err)
 	}
-	if p.tb, err = p.b.Group(1); err != nil {
+	if p.tb, err = p.b.Group(1, nil); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -245,7 +245,7 @@ func TestPipelineGoesOnAtAnotherProcess(t *testing.T) {
 			p.b.Close()
 			p.b = New(Config{Node: "b", Peers: p.wires.From("b")})
 			p.wires.Serve("b", p.b.Handle)
-			if p.tb, err = p.b.Group(1); err != nil {
+			if p.tb, err = p.b.Group(1, nil); err != nil {
 				t.Fatal(err)
 			}
 			go f.run(p.tb)
@@ -457,11 +457,11 @@ func TestHeartbeatsTravelTogether(t *testing.T) {
 		const groups = 50
 		ts := []*Transport{p.ta}
 		for id := uint64(2); id <= groups; id++ {
-			ta, err := p.a.Group(id)
+			ta, err := p.a.Group(id, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			tb, err := p.b.Group(id)
+			tb, err := p.b.Group(id, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -495,7 +495,7 @@ func TestHeartbeatsTravelTogether(t *testing.T) {
 func TestStorageHasNoSayInTheMetadata(t *testing.T) {
 	p := newPair(t)
 	defer p.close()
-	if _, err := p.a.Group(Metadata); err != nil {
+	if _, err := p.a.Group(Metadata, nil); err != nil {
 		t.Fatal(err)
 	}
 	for m, body := range map[wire.Method][]byte{
@@ -531,7 +531,7 @@ func TestRubbishIsRefused(t *testing.T) {
 	if _, err := p.a.Handle(t.Context(), "x", wire.StorageExecute, nil, nil); !errors.Is(err, dberr.ProtocolViolation) {
 		t.Errorf("another method: got %v", err)
 	}
-	if _, err := p.a.Group(1); !errors.Is(err, dberr.ObjectInUse) {
+	if _, err := p.a.Group(1, nil); !errors.Is(err, dberr.ObjectInUse) {
 		t.Errorf("a second member: got %v", err)
 	}
 	if _, err := New(Config{Node: "z"}).call(context.Background(), time.Second, "a", wire.RaftConfirm, nil); !errors.Is(err, dberr.CannotConnectNow) {
@@ -541,7 +541,7 @@ func TestRubbishIsRefused(t *testing.T) {
 
 func FuzzHandle(f *testing.F) {
 	n := New(Config{Node: "a"})
-	t, err := n.Group(1)
+	t, err := n.Group(1, nil)
 	if err != nil {
 		f.Fatal(err)
 	}

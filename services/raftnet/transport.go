@@ -75,8 +75,8 @@ var (
 	_ raft.WithPreVote = (*Transport)(nil)
 )
 
-func newTransport(n *Network, id uint64) *Transport {
-	t := &Transport{net: n, id: id, rpcs: make(chan raft.RPC, 16), progress: map[string]Progress{}}
+func newTransport(n *Network, id uint64, room func(int64) error) *Transport {
+	t := &Transport{net: n, id: id, room: room, rpcs: make(chan raft.RPC, 16), progress: map[string]Progress{}}
 	t.ctx, t.cancel = context.WithCancel(n.ctx)
 	t.inward.by = map[string]*stream{}
 	return t
@@ -88,9 +88,6 @@ func (t *Transport) Attach(m Member) {
 	t.member.Store(&m)
 	t.net.detector.start()
 }
-
-// Room sets what refuses snapshots that are too large; before raft runs.
-func (t *Transport) Room(f func(size int64) error) { t.room = f }
 
 // Changed tells that the group has another leader, or none.
 func (t *Transport) Changed() {
