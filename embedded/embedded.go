@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/frontend-svc/frontend"
 	"nodedb.internal/gateway-svc/gateway"
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/config"
 	"nodedb.internal/services/process"
 	"nodedb.internal/storage-svc/storage"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/base/lifecycle"
 	"nodedb.internal/services/process"
 )
 

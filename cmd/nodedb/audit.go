@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
-	"nodedb.internal/services/audit"
+	"nodedb.internal/services/auth/audit"
 	"nodedb.internal/services/process"
 )
 

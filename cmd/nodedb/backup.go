@@ -15,7 +15,7 @@ import (
 
 	"nodedb.internal/cmd/internal/archive"
 	"nodedb.internal/cmd/internal/shell"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"nodedb.internal/services/pki"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpc/pki"
 )
 
 func certsCommand() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // check runs the recovery check, and fails if that leaves something to the operator.

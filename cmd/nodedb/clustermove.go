@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // progressEvery is how often a command asks how far what it began has come.

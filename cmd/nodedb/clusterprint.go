@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nodedb.internal/cmd/internal/shell"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // print writes v as JSON, or what table writes, in columns.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"text/tabwriter"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Addresses and errors are what other processes say: they forge no rows, and do not talk to

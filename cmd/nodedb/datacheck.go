@@ -12,10 +12,10 @@ import (
 	"syscall"
 
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftlog"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/raftlog"
+	"nodedb.internal/services/rpc/pki"
 	"nodedb.internal/storage-svc/storage"
 )
 

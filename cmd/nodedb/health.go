@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/telemetry"
 )
 
 func healthCommand() *cobra.Command {

@@ -13,9 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/spf13/cobra"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftlog"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/raftlog"
 )
 
 func logCommand() *cobra.Command {

@@ -25,7 +25,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/config"
 	"nodedb.internal/services/process"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/rpc/pki"
 )
 
 var shellBlock = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")

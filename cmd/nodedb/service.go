@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/frontend-svc/frontend"
 	"nodedb.internal/gateway-svc/gateway"
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/pki"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpc/pki"
 	"nodedb.internal/storage-svc/storage"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/pki"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpc/pki"
 )
 
 func startCommand() *cobra.Command {

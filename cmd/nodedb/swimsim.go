@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nodedb.internal/services/cluster/swim/sim"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/swim/sim"
 )
 
 func swimSimCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/swim/sim"
+	"nodedb.internal/services/cluster/swim/sim"
 )
 
 func TestSwimSim(t *testing.T) {

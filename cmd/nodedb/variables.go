@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"nodedb.internal/cmd/internal/shell"
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/config"
 )
 
 // prefix is what the environment variables of settings begin with.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"nodedb.internal/services/product"
+	"nodedb.internal/services/base/product"
 )
 
 func versionCommand() *cobra.Command {

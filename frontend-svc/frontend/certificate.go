@@ -17,7 +17,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"nodedb.internal/services/atomicfile"
+	"nodedb.internal/services/base/atomicfile"
 )
 
 // lifetime of a certificate that the frontend makes. Clients cannot check it

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/listener/resp"
 	"nodedb.internal/frontend-svc/internal/listener/web"
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/config"
 )
 
 // Config are the settings of a frontend.

@@ -16,9 +16,9 @@ import (
 	"nodedb.internal/frontend-svc/internal/listener/pgwire"
 	"nodedb.internal/frontend-svc/internal/listener/resp"
 	"nodedb.internal/frontend-svc/internal/listener/web"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/base/lifecycle"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // door is a protocol that the frontend speaks.

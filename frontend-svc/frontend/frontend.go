@@ -12,10 +12,10 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/telemetry"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Frontend is the service.

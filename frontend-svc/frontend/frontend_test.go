@@ -20,12 +20,12 @@ import (
 	"go.uber.org/goleak"
 
 	"nodedb.internal/frontend-svc/internal/fakegateway"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/config"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/lifecycle"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/testkit/peer"
 )
 

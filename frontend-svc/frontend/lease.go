@@ -3,10 +3,10 @@ package frontend
 import (
 	"context"
 
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/plan"
 )
 
 // gatewayOf returns what the process's sessions send their statements to.

@@ -16,13 +16,13 @@ import (
 	"nodedb.internal/gateway-svc/internal/sequence"
 	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/gateway-svc/internal/txn"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/config"
-	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/base/tso"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/telemetry"
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Config has the service's settings.

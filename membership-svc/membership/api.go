@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/internal/schema"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // lostAfter is for how long a member may know no leader before it sends those who watch

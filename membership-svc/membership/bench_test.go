@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func start(b *testing.B) (*membership.Service, func()) {

@@ -12,9 +12,9 @@ import (
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/placement"
 	"nodedb.internal/membership-svc/internal/schema"
-	"nodedb.internal/services/atomicfile"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/atomicfile"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // bootstrap makes the cluster, once: its name, the shard map, the first user. This

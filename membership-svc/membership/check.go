@@ -13,9 +13,9 @@ import (
 
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/recovery"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpc/pki"
 )
 
 // Check reads what the service keeps in a data directory beside its log, and changes

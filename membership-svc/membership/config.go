@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Config is the settings of the service. Zero fields have defaults. They

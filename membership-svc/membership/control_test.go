@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // admin shows the admin's certificate.

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lifecycle"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // controls are connections to the control interfaces of other processes, by

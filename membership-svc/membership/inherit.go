@@ -7,9 +7,9 @@ import (
 
 	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/grant"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // lacksRights tells a cluster that was made by a version in which every user could do everything.

@@ -7,7 +7,7 @@ import (
 
 	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func TestTheRightsOfEarlierUsersAreGivenOnceAndAudited(t *testing.T) {

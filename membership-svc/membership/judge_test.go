@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // The leader takes a gateway's word for who asks, and for nothing else.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/liveness"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/liveness"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // leaves reports whether a process that stops in order is gone for good: gateways

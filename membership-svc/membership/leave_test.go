@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // A process is silent from when it was heard last, also where nobody looked when it was

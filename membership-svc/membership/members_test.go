@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftnet"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/raftnet"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/testkit/memnet"
 )
 

@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/cluster/raftnet"
+	"nodedb.internal/services/cluster/swim/detector"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/raftnet"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/swim/detector"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Peers is what the service needs of a process that is one of several. The zero

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/raftgroup"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftgroup"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // leadership is who leads the metadata group, as something to wait on.

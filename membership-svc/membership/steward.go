@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/recovery"
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 var _ rpcclient.Steward = (*Service)(nil)

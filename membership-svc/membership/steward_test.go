@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/catalog"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func TestTheCheckQuarantinesOrStopsTheStart(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 const (

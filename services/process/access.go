@@ -3,10 +3,10 @@ package process
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // callers says which roles may call a method of another process. A method that is

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/raftnet"
-	"nodedb.internal/services/transport"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftnet"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/transport"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // A process of all services calls, and is called, as each of them would.

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lifecycle"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // ownCerts is the directory of the process's own key and certificate in the data

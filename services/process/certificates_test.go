@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/rpc/pki"
 )
 
 func initCerts(t *testing.T) string {

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 func TestACatalogThatCannotBeTrustedEndsTheProcess(t *testing.T) {

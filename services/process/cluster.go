@@ -18,19 +18,19 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/config"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lifecycle"
-	"nodedb.internal/services/liveness"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/raftnet"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/swim"
-	"nodedb.internal/services/swim/detector"
-	"nodedb.internal/services/telemetry"
-	"nodedb.internal/services/transport"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/cluster/liveness"
+	"nodedb.internal/services/cluster/raftnet"
+	"nodedb.internal/services/cluster/swim"
+	"nodedb.internal/services/cluster/swim/detector"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Cluster says how a process that is one of several finds the others, and proves

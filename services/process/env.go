@@ -12,14 +12,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/lifecycle"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/raftnet"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/security"
-	"nodedb.internal/services/swim/detector"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/cluster/raftnet"
+	"nodedb.internal/services/cluster/swim/detector"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/exec"
 )
 
 // Env is what a process offers to one of its services.

@@ -3,7 +3,7 @@ package process
 import (
 	"errors"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // The exit codes of every binary.

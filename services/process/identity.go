@@ -10,9 +10,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"nodedb.internal/services/atomicfile"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/base/atomicfile"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/pki"
 )
 
 // Identity is who a process is, from one start to the next. It is kept in the

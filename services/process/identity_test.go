@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/pki"
 )
 
 func TestIdentityLastsAndItsEpochRises(t *testing.T) {

@@ -17,10 +17,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/config"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/telemetry"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/rpc/pki"
 )
 
 // Settings are the settings that every process has.

@@ -4,8 +4,8 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/telemetry"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/sql/exec"
 )
 
 // MemoryShare is the part of a process's memory that its queries may keep, and its keyspaces, unless a

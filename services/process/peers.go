@@ -1,9 +1,9 @@
 package process
 
 import (
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Peers returns the processes that run the service of a role, as far as the catalog knows;

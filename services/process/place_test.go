@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/rpc/pki"
 )
 
 func TestAContainerKnowsItsNumber(t *testing.T) {

@@ -13,16 +13,16 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"nodedb.internal/services/api"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/lifecycle"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/security"
-	"nodedb.internal/services/telemetry"
-	"nodedb.internal/services/transport"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/process/control"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/exec"
 )
 
 // Options say how a process runs. The zero value of each field is its default.
@@ -70,7 +70,7 @@ type Process struct {
 	registry *prometheus.Registry
 	http     *telemetry.Server
 	scrape   *telemetry.Server
-	control  *api.Server
+	control  *control.Server
 	seq      *lifecycle.Sequencer
 	bus      *lifecycle.Bus
 	loop     *transport.Loopback
@@ -120,7 +120,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	if err := p.boot(); err != nil {
 		return nil, err
 	}
-	p.control = api.New(api.Config{Addr: opts.Control, Keys: p.Keys(), Admit: p.admit, Gate: opts.Gate}, api.Probes{
+	p.control = control.New(control.Config{Addr: opts.Control, Keys: p.Keys(), Admit: p.admit, Gate: opts.Gate}, control.Probes{
 		Startup: p.seq.Snapshot, Draining: p.bus.Draining, Services: names, Drain: p.Shutdown, Troubles: p.sayTroubles,
 	})
 	telemetry.Queue(p.registry, "control_calls", p.control.Calls, nil)

@@ -17,9 +17,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"nodedb.internal/services/config"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/lifecycle"
 )
 
 // TestMain lets the test binary play a service: see TestSignals.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"nodedb.internal/services/clock"
+	"nodedb.internal/services/base/clock"
 )
 
 const (

@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lifecycle"
-	"nodedb.internal/services/liveness"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/security"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/cluster/liveness"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
 )
 
 const (

@@ -1,6 +1,6 @@
 package process
 
-import "nodedb.internal/services/config"
+import "nodedb.internal/services/base/config"
 
 // Service is a part that a process is made of.
 type Service interface {

@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/config"
 	"nodedb.internal/storage-svc/internal/shard"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/base/lifecycle"
 )
 
 // A start that ends early closes the log before it is opened: nobody would close it again.

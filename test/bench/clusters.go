@@ -11,11 +11,11 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"google.golang.org/grpc/credentials"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/transport"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/test/cluster"
 )
 

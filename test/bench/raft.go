@@ -14,11 +14,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"nodedb.internal/services/raftgroup"
-	"nodedb.internal/services/raftlog"
-	"nodedb.internal/services/raftnet"
+	"nodedb.internal/services/cluster/raftgroup"
+	"nodedb.internal/services/cluster/raftlog"
+	"nodedb.internal/services/cluster/raftnet"
+	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/testkit/memnet"
-	"nodedb.internal/services/wire"
 )
 
 const rawName = "raw 4 KiB fdatasync"

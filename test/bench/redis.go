@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/redis/resp"
 	"nodedb.internal/services/testkit/peer"
 	"nodedb.internal/services/testkit/redisdiff"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/redis/resp"
 	"nodedb.internal/test/cluster"
 )
 

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"nodedb.internal/services/liveness"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/swim"
+	"nodedb.internal/services/cluster/liveness"
+	"nodedb.internal/services/cluster/swim"
+	"nodedb.internal/services/rpc/pki"
 )
 
 const (

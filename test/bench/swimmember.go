@@ -18,12 +18,12 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/liveness"
-	"nodedb.internal/services/swim"
-	"nodedb.internal/services/swim/detector"
-	"nodedb.internal/services/transport"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/liveness"
+	"nodedb.internal/services/cluster/swim"
+	"nodedb.internal/services/cluster/swim/detector"
+	"nodedb.internal/services/rpc/transport"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // The two kinds of members.

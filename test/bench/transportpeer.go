@@ -22,10 +22,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/transport"
-	"nodedb.internal/services/transport/mux"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/transport"
+	"nodedb.internal/services/rpc/transport/mux"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // serveEnv has this program be the server of a transport benchmark: its value is

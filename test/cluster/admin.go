@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // ask calls f with the control interface of one membership process after the

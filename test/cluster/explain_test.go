@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // awaitFindings waits until the cluster explains itself by these findings: severity,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/testkit/peer"
 )
 

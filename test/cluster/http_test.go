@@ -10,7 +10,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // Tokens, idempotency keys, notifications, API keys and denials are those of the cluster, not of a frontend.

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // awaitNode waits until the list of processes says of one what is wanted; "" is not

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // awaitSeen waits until the failure detectors of processes of membership have what is

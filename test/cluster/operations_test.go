@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/testkit/peer"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // Shards that were made while there was one storage process gain replicas when

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"syscall"
 
-	"nodedb.internal/services/clock"
+	"nodedb.internal/services/base/clock"
 )
 
 // Process is one process of a cluster.

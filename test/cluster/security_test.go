@@ -21,9 +21,9 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // health asks a process how it is, with the given TLS.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // splitShard splits a shard, and waits until the new ones are led.

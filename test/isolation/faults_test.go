@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/test/cluster"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/testkit/peer"
 	"nodedb.internal/test/cluster"
 )

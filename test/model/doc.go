@@ -15,9 +15,9 @@
 // its names as far as one type allows, so that both can be read side by side:
 //
 //	oracle.go    membership-svc/internal/oracle (fetch, lead, take, raise) and
-//	             services/tso.Client
+//	             services/base/tso.Client
 //	raft.go      hashicorp/raft: votes, entries, commit by quorum, what is on disk
-//	raftgroup.go services/raftgroup: Propose, Confirm, Leadership, Transfer,
+//	raftgroup.go services/cluster/raftgroup: Propose, Confirm, Leadership, Transfer,
 //	             Snapshot, the states that are sent and installed
 //	state.go     storage-svc/internal/shard: header.follows, fsm.apply, Collect
 //	shard.go     leadership, lead, begins, adopt, assign, open, set, stamp, settled,

@@ -10,9 +10,9 @@ import (
 
 	"nodedb.internal/embedded"
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/process"
+	"nodedb.internal/services/rpc/pki"
 	"nodedb.internal/storage-svc/storage"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // A version refuses directories and backups by numbers in them that are higher than its own.

@@ -16,9 +16,9 @@ import (
 
 // knowEngines are the files, and the folders, that may tell engines by their names.
 var knowEngines = []string{
-	"services/catalog/engine.go",
-	"services/plan/kv.go",
-	"services/plan/keyspace.go",
+	"services/schema/catalog/engine.go",
+	"services/schema/plan/kv.go",
+	"services/schema/plan/keyspace.go",
 	enginesAt,
 }
 

@@ -90,17 +90,17 @@ var reserved = []struct {
 	library string
 	users   []string // patterns of path.Match, behind the prefix
 }{
-	{"github.com/quic-go/quic-go", []string{"services/transport"}},
-	{"github.com/hashicorp/raft", []string{"services/raftgroup", "services/raftnet", "services/raftlog", "membership-svc/internal/metagroup", "storage-svc/internal/shard", "test/bench"}},
-	{"github.com/hashicorp/go-msgpack", []string{"services/wire"}},
+	{"github.com/quic-go/quic-go", []string{"services/rpc/transport"}},
+	{"github.com/hashicorp/raft", []string{"services/cluster/raftgroup", "services/cluster/raftnet", "services/cluster/raftlog", "membership-svc/internal/metagroup", "storage-svc/internal/shard", "test/bench"}},
+	{"github.com/hashicorp/go-msgpack", []string{"services/rpc/wire"}},
 	{"github.com/tinylib/msgp", []string{"client/protocol", "frontend-svc/internal/listener/native"}},
 	{"github.com/vmihailenco/msgpack", nil},
 	{"github.com/cockroachdb/pebble", []string{
-		"services/raftlog", "services/raftgroup", "services/testkit", "storage-svc/internal/*", "storage-svc/internal/engine/*", "storage-svc/storage", "cmd/nodedb", "test/*", "test/*/*",
+		"services/cluster/raftlog", "services/cluster/raftgroup", "services/testkit", "storage-svc/internal/*", "storage-svc/internal/engine/*", "storage-svc/storage", "cmd/nodedb", "test/*", "test/*/*",
 	}},
 	{"go.etcd.io/bbolt", []string{"membership-svc/internal/metagroup"}},
 	{"github.com/spf13/cobra", []string{"services/process", "cmd/nodedb"}},
-	{"nodedb.internal/proto/gen", []string{"services/api", "services/rpcclient", "*/internal/api"}},
+	{"nodedb.internal/proto/gen", []string{"services/process/control", "services/rpc/rpcclient", "*/internal/api"}},
 }
 
 func TestDependenciesPointOneWay(t *testing.T) {

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/index"
+	"nodedb.internal/services/schema/index"
 )
 
 // TestOnlyItsFolderKnowsAnIndexKind looks for the names of access methods in strings
 // and imports. What has to be decided by the kind of an index is asked of package index.
 func TestOnlyItsFolderKnowsAnIndexKind(t *testing.T) {
-	const folder = prefix + "services/index"
+	const folder = prefix + "services/schema/index"
 	var names []string
 	for _, k := range index.Kinds {
 		names = append(names, k.Names()[0])

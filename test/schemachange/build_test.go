@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/plan"
 )
 
 // claimsFit checks that of the keys up to n no two rows of t have one, that those which a row

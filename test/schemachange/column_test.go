@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/plan"
 )
 
 // Old rows count in the order of their keys, over all shards and more than are read at once. Who

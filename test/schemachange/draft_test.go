@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/plan"
 )
 
 func (s session) fails(code, sql string) {

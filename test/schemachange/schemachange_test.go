@@ -11,14 +11,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"nodedb.internal/membership-svc/membership"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/storage"
 )
 

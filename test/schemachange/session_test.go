@@ -10,10 +10,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/plan"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 )
 
 // database is all services in one process, with a say in when shards get their requests.

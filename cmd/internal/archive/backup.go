@@ -11,10 +11,10 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/tso"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Progress is how far a backup or a restore has come.

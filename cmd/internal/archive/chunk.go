@@ -12,8 +12,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/zstd"
 
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/backup"
 )
 
 // chunkBytes is how long chunks are on average: at least a quarter of it, at most four

@@ -1,6 +1,6 @@
 // Package archive keeps backups in a directory or a bucket, checks and restores them. It is
 // what `nodedb backup` and `nodedb restore` do; the rows come from a gateway, by the
-// statements of package services/backup.
+// statements of package services/schema/backup.
 //
 // A store has any number of backups, which share what they have in common:
 //

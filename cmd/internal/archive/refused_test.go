@@ -3,9 +3,9 @@ package archive
 import (
 	"testing"
 
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // A manifest may have been written by anybody: what no cluster can have is refused.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/backup"
+	"nodedb.internal/services/schema/backup"
 )
 
 // testdata has backups that released versions have made, each named by its version.

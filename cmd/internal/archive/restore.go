@@ -13,11 +13,11 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
 
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/grant"
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/tso"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // restorers is how many chunks are written at a time.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Server is the cluster that is backed up, or restored into. It asks again, over a new

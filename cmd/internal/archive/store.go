@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/atomicfile"
+	"nodedb.internal/services/base/atomicfile"
 )
 
 // Store keeps files by names with slashes. What Put has returned for stays; a file is

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/redis/keyspace"
 )
 
 // Config says what is copied. Without From.Database it is all databases, and without To.Database each

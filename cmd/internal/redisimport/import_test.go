@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/testkit/peer"
 )
 

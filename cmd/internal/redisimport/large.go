@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/redis/keyspace"
 )
 
 // kind says by which commands a type of keys is copied.

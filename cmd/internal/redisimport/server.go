@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/resp"
 )
 
 // Server says where one is, and who asks it.

@@ -30,9 +30,9 @@ import (
 	"strings"
 	"sync"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 // Gateway is the fake. It is safe for concurrent use.

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 func (g *Gateway) statement(ctx context.Context, st *state, req *rpcclient.GatewayRequest, word, rest string,

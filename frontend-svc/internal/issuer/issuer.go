@@ -18,8 +18,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/config"
 )
 
 const (

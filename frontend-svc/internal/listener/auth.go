@@ -5,8 +5,8 @@ import (
 
 	"github.com/xdg-go/scram"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
 )
 
 // ErrMalformed answers what is no message of SCRAM.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/config"
 )
 
 // Addresses that are none.

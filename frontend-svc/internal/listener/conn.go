@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Conn is one client's connection. Its goroutine owns it; others may call Context, Cut

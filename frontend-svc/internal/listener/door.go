@@ -15,10 +15,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/security"
-	"nodedb.internal/services/socket"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/socket"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Protocol names what is spoken at a door.

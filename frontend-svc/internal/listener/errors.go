@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Why a client is refused, or its connection ends.

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Every code can be told in the tongue of every door.

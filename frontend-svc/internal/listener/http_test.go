@@ -12,8 +12,8 @@ import (
 	"github.com/xdg-go/scram"
 	"go.uber.org/goleak"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/issuer"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 var errGuessing = dberr.New(dberr.TooManyConnections, "too many logins of this user have failed from this address").

@@ -14,11 +14,11 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/issuer"
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/config"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // LoginConfig is what the catalog does not say about logins.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/telemetry"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/telemetry"
 )
 
 // Metrics count what clients do. Statements are counted by the first word of

@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"sync"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
 )
 
 const (

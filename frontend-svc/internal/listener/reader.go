@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 const (

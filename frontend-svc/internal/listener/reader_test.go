@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 func raw(typ byte, claim uint32, body string) []byte {

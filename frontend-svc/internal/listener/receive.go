@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // maxStart is the longest message before Started, as in PostgreSQL.

@@ -4,8 +4,8 @@ import (
 	"net"
 	"net/netip"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
 )
 
 // starting counts connections that have not proven who they are. Caller holds d.mu.

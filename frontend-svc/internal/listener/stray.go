@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // sendAway ends a connection whose first byte is another protocol's: the client has the wrong

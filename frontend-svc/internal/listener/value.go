@@ -1,8 +1,8 @@
 package listener
 
 import (
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/sql/value"
 )
 
 // TypeName returns the name of a column's type, as SQL spells it, without modifiers.

@@ -1,9 +1,9 @@
 package session
 
 import (
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 // Discard is an Output that keeps nothing and refuses COPY. Others embed it.

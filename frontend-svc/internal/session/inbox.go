@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // Notification is what a session has sent to a channel.

@@ -1,6 +1,6 @@
 package session
 
-import "nodedb.internal/services/rpcclient"
+import "nodedb.internal/services/rpc/rpcclient"
 
 // kept describes the session's prepared statements and portals to the gateway. The
 // unnamed statement is not shown, as in PostgreSQL.

@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // A gateway that has slept commits after those who were ended for it have come back.

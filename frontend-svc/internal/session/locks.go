@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/lock"
 )
 
 // locking is the gateway of one session, and has its advisory locks: it adds them to each

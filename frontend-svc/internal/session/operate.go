@@ -4,10 +4,10 @@ import (
 	"context"
 	"strings"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/sqlword"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/sqlword"
+	"nodedb.internal/services/sql/value"
 )
 
 // What a batch may have, and yield.

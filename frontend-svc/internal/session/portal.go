@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 var errNotQuery = dberr.New(dberr.FeatureNotSupported, "only queries can be read in parts")

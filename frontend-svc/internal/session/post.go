@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // Bounds of notifications, in bytes.

@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func TestWhatBecomesOfAnnouncements(t *testing.T) {

@@ -3,7 +3,7 @@ package session
 import (
 	"context"
 
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/value"
 )
 
 // Refuse is Fail for protocols without Sync.

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/sqlword"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/sqlword"
+	"nodedb.internal/services/sql/value"
 )
 
 // sink passes a statement's rows from the gateway on to the client. It keeps the

@@ -1,6 +1,6 @@
 package session
 
-import "nodedb.internal/services/sqlword"
+import "nodedb.internal/services/sql/sqlword"
 
 // savepoint is where ROLLBACK TO leads: the portals that were opened later end.
 type savepoint struct {

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/value"
 )
 
 // Output takes what a statement yields, in the order in which the client is to

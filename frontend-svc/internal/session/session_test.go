@@ -13,10 +13,10 @@ import (
 	"go.uber.org/goleak"
 
 	"nodedb.internal/frontend-svc/internal/fakegateway"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/value/timetext"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/sql/value/timetext"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/value"
 )
 
 // ServerVersion is what clients parse to learn what they may ask: PostgreSQL's

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // Statement is a prepared statement: of the protocol's Parse, or of PREPARE.

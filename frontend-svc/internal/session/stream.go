@@ -6,9 +6,9 @@ import (
 	"runtime/debug"
 	"sync"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 // stream runs a statement in its own goroutine and keeps its rows until the

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	functions "nodedb.internal/services/expr/session"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	functions "nodedb.internal/services/sql/expr/session"
 )
 
 var (

@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/locks"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr/fn"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/lock"
 )
 
 var _ fn.Locks = (*sessionView)(nil)

@@ -14,13 +14,13 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/plancache"
 	"nodedb.internal/gateway-svc/internal/txn"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/grant"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/tso"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/tso"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // cluster is a cluster without storage: its catalog is changed by what a test

@@ -3,10 +3,10 @@ package api
 import (
 	"context"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr/json"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/expr/json"
+	"nodedb.internal/services/sql/value"
 )
 
 // readArguments makes Params of the request's Arguments.

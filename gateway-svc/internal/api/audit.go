@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
 )
 
 // setAudit runs AUDIT.

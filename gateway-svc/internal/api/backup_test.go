@@ -5,12 +5,12 @@ import (
 	"strconv"
 	"testing"
 
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/tso"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/tso"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // What a backup reads is not removed: the oracle hears of its time. Only superusers back

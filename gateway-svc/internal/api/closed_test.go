@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // A query that its client closes while a shard falls silent does not fail the block: COMMIT

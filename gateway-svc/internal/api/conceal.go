@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // concealed returns an error whose detail has no values that the current user may not read.

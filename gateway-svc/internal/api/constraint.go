@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // setConstraints runs SET CONSTRAINTS.

@@ -5,9 +5,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 )
 
 // A COPY that is canceled as it commits is not called undone if it was committed.

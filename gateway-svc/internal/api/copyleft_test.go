@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/transport/capacity"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport/capacity"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // A session that is dropped with a COPY keeps no other waiting, however long the shard takes

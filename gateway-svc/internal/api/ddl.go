@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // changeAll runs a plan that changes the catalog, all of it or nothing.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // plannable reports whether a statement is planned, rather than answered by the

@@ -7,9 +7,9 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/txn"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/lock"
 )
 
 // afterTime is how long a statement goes on with what must not be left half done, even if its

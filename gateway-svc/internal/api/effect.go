@@ -5,7 +5,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // errUnexpected ends a statement, before it has done anything, that its frontend would repeat or

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // The settings that say who a session is. What they name is judged anew for each statement: a session

@@ -3,8 +3,8 @@ package api
 import (
 	"cmp"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/judge"
+	"nodedb.internal/services/auth/authorize"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // client returns who asks for the statement's changes of the catalog.
@@ -17,7 +17,9 @@ func (x *execution) client() *catalog.Client {
 	}
 }
 
-func (x *execution) judge() *judge.Judge { return judge.New(x.view.snap, x.rights(), *x.client()) }
+func (x *execution) judge() *authorize.Judge {
+	return authorize.New(x.view.snap, x.rights(), *x.client())
+}
 
 // mayChange refuses changes that membership would refuse, before anybody has to wait for them.
 func (x *execution) mayChange(changes []*catalog.Change) error {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/transport/capacity"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport/capacity"
+	"nodedb.internal/services/schema/plan"
 )
 
 // Keyspace implements rpcclient.Gateway.

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // Its error, which is no result, has the frontend ask another gateway.

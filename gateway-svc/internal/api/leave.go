@@ -5,7 +5,7 @@ import (
 	"context"
 	"sync"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Leave refuses sessions that have nothing here, and requests without a session. It waits until all

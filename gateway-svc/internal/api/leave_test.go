@@ -4,8 +4,8 @@ import (
 	"context"
 	"testing"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // A gateway that leaves finishes what is open and takes nothing else.

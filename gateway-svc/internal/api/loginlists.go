@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/security"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // loginLists are what SHOW tells superusers about who may log in.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // A block whose gateway is gone takes along the settings that were made in it, as a

@@ -3,8 +3,8 @@ package api
 import (
 	"testing"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // A gateway that is asked to go on with a block that another one had says that

@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lock"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/lock"
 )
 
 // materialize runs CREATE MATERIALIZED VIEW: the view and its rows come together.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/telemetry"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // Metrics counts what the Gateway does.

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/copyformat"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // names puts the names of objects, and labels, in the place of their numbers: frontends do not

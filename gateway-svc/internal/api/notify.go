@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/txn"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // maxChannels is how many a session may listen to: their names come with each of its statements.

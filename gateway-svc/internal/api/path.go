@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/planner"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // NamedPath returns the schemas that search_path names, whether they exist or not, without those

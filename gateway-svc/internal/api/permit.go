@@ -7,13 +7,13 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/viewdef"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/grant"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/security"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
 )
 
 // authorize refuses unless the current user meets some needs, and returns what storage is to

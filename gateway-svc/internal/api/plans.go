@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/statcache"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
 )
 
 // key names the plan of a text in this session.

@@ -2,7 +2,7 @@ package api
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // RowSecurityActive tells whether the policies of a table bind the current user.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/grant"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // withNames readies the objects of a backup for a cluster that has other IDs: users come before all

@@ -5,11 +5,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // Statements that name a table which is being copied wait for the copy, as for

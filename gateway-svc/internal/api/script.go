@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // refuseRoutine refuses a script for a statement of it that is about functions, procedures or

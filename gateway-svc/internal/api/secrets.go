@@ -3,8 +3,8 @@ package api
 import (
 	"context"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // withSecrets returns all records of the statement's catalog, for a superuser. Those that have

@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/sequence"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
 )
 
 // sequenceFuncs answers nextval() and its kin for one statement. What the session has of

@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"nodedb.internal/gateway-svc/internal/sequence"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
-	state "nodedb.internal/services/sequence"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	state "nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/value"
 )
 
 // A statement that has called setval() is not run again by itself, whatever its shards say:

@@ -6,12 +6,12 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/gateway-svc/internal/sequence"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	state "nodedb.internal/services/sequence"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	state "nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/value"
 )
 
 // Sequences is a gateway's way to sequences: the values that it has drawn, and the shards

@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/grant"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 var grantColumns = []string{"type", "schema", "name", "column", "grantee", "privileges", "grantable", "grantor"}

@@ -9,9 +9,9 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
 	"nodedb.internal/gateway-svc/internal/router"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 var _ expr.Sizes = (*sessionView)(nil)

@@ -11,10 +11,10 @@ import (
 	"nodedb.internal/gateway-svc/internal/plancache"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/statcache"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/stats"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/stats"
 )
 
 // consulted is the figures that the planner has asked for.

@@ -8,11 +8,11 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/statcache"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/stats"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/stats"
+	"nodedb.internal/services/sql/value"
 )
 
 // counted are shards that know how many rows each of them has.

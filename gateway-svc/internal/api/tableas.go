@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // tableAs runs CREATE TABLE AS and SELECT INTO: the table and its rows come together.

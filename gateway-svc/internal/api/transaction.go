@@ -6,10 +6,10 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/txn"
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // transaction runs BEGIN, COMMIT and their kin.

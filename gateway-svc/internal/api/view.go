@@ -6,12 +6,12 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/settings"
 	"nodedb.internal/gateway-svc/internal/txn"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // sessionView is the session as one statement sees it, and the settings that the

@@ -4,8 +4,8 @@ import (
 	"context"
 	"testing"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // A client's session left a block at a gateway that it took for dead, and comes back. The

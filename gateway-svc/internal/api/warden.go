@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/schema/catalog"
 )
 
 var _ pgcatalog.Warden = (*sessionView)(nil)

@@ -3,8 +3,8 @@ package api
 import (
 	"errors"
 
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 // table is a small result of texts that is made in memory.

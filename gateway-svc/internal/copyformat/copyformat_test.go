@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/value"
 )
 
 func options(t *testing.T, set ...string) Options {

@@ -3,8 +3,8 @@ package copyformat
 import (
 	"strings"
 
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/charset"
 )
 
 // Format is one of the formats.

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/charset"
 )
 
 // Field is one column of a row. Its bytes are good until the next call.

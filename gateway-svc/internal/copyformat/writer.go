@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/value"
 )
 
 // Writer writes rows.

@@ -5,7 +5,7 @@ package invalidator
 import (
 	"context"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Cache is what plans are dropped from: *plancache.Cache.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strconv"
 
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/object"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/sql/value"
 )
 
 // writer makes the column items.

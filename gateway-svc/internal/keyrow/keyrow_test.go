@@ -3,8 +3,8 @@ package keyrow
 import (
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 func TestBytesHaveOneText(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"io"
 	"strings"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/keyspace/object"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // Piece is a row that a shard returns for a read of a keyspace: see plan.KeyspaceGet.

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/keyspace/object"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/sql/value"
 )
 
 func (w *writer) id(field string, id object.StreamID) {

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // alone carries out the next unit of a turn of a spread keyspace, which may wait for what it needs.

@@ -11,15 +11,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/lane"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/rpc/idempotency"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/testkit/seed"
-	"nodedb.internal/services/wire"
 )
 
 // turnOf makes a turn of commands with words; one that begins with MULTI is atomic.
@@ -359,7 +359,7 @@ func TestAnotherGatewayIsAsked(t *testing.T) {
 				s.stops = 100
 			}
 			first := s.request(c.locked, turnOf("INCR k"))
-			if first.Idempotency = lane.New().Take(); c.reached {
+			if first.Idempotency = idempotency.New().Take(); c.reached {
 				_, _ = s.runner.Do(t.Context(), first)
 			}
 			again := *first
@@ -426,7 +426,7 @@ func TestMessagesOfATransaction(t *testing.T) {
 			return nil
 		}
 		req := s.request(true, turnOf("MULTI", "GET k", "PUBLISH c m"))
-		req.Idempotency = lane.New().Take()
+		req.Idempotency = idempotency.New().Take()
 		for range 2 { // the first answer is lost
 			_, _ = s.runner.Do(t.Context(), req)
 			req.Idempotency = req.Idempotency.Try()
@@ -487,7 +487,7 @@ func TestASharedBatchThatWasNotDoneLongAgoIsPutOff(t *testing.T) {
 			}
 			req := s.request(false, turnOf("BRPOP q 0"))
 			if c.tried {
-				req.Idempotency = lane.New().Take().Try()
+				req.Idempotency = idempotency.New().Take().Try()
 			}
 			answer, err := s.runner.Do(t.Context(), req)
 			o, _, _ := keyspace.NextOutcome(answer)

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // election is how long a shared batch of a spread keyspace waits for a leader where it cannot be put off:

@@ -12,13 +12,13 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/gateway-svc/internal/txn"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/keyspace/object"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // loan is the keys that shards have lent to a transaction, as commands see them.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/resp"
 )
 
 // refusal returns the reply to a command that shards have shared, if that is an error; else nil.

@@ -1,6 +1,6 @@
 package keyspace
 
-import "nodedb.internal/services/resp"
+import "nodedb.internal/services/redis/resp"
 
 func errorReply(text string) []byte {
 	var w resp.Writer

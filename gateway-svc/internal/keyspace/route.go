@@ -3,9 +3,9 @@ package keyspace
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // way is how a unit of a spread keyspace is carried out.

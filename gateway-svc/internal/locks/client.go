@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
+	"nodedb.internal/services/sql/value"
 )
 
 // Client has the locks of a gateway.

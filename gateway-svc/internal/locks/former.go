@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
 )
 
 // newID returns the ID of a claim of h. That of a transaction begins with the stamp of its node.

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
+	"nodedb.internal/services/sql/value"
 )
 
 // youngKeeper grants everything, and never leads long enough for a lease to end.

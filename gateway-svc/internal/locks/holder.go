@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
 )
 
 // Holder has locks that end together: those of a transaction. The zero Holder has none.

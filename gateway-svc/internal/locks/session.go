@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"nodedb.internal/services/lock"
+	"nodedb.internal/services/sql/lock"
 )
 
 // Session has the advisory locks of a session during one statement, and belongs to its goroutine.

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
 )
 
 // watch is how well a gateway knows which tables others want.

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // frontend notes what it is sent, from a time on.

@@ -1,8 +1,8 @@
 package notify
 
 import (
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // MaxBytes bounds the notifications of a transaction.

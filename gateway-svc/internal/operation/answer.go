@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 // pageBytes is from how many bytes of documents on a page ends.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func (s *Statement) keyValue() bool { return s.coll.Engine.Has(catalog.Entries) }

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strconv"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr/json"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr/json"
+	"nodedb.internal/services/sql/value"
 )
 
 // The rows of a page.

@@ -1,8 +1,8 @@
 package pgcatalog
 
 import (
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // collations are those of pg_collation that a definition may name. All of them compare bytes.

@@ -3,9 +3,9 @@ package pgcatalog
 import (
 	"strings"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // Definition returns the text of an object as the function fn shows it, false if

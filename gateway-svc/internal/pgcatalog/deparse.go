@@ -4,9 +4,9 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // deparse renders a stored expression as PostgreSQL's ruleutils do, which clients

@@ -1,8 +1,8 @@
 package pgcatalog
 
 import (
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 func hasDefined(e expr.Expr) (has bool) {

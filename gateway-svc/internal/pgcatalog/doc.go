@@ -7,7 +7,7 @@
 //
 //   - data/rows.txt has what is the same in every database: types, casts and the
 //     functions that they name, by PostgreSQL's OIDs; the kinds of indexes have such
-//     rows of their access methods and operator classes (services/index);
+//     rows of their access methods and operator classes (services/schema/index);
 //   - what the program knows (functions, operators, the tables themselves) is
 //     computed once, when it is first asked for;
 //   - what the catalog's snapshot has is made anew by each query.

@@ -1,8 +1,8 @@
 package pgcatalog
 
 import (
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr/extension"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr/extension"
 )
 
 func extensions(m *maker) error {

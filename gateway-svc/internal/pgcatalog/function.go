@@ -1,8 +1,8 @@
 package pgcatalog
 
 import (
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // internalLanguage is the OID of the language of built-in functions.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // Warden is an expr.Session that knows who may do what. Any other session is nobody.

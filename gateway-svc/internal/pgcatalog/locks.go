@@ -3,8 +3,8 @@ package pgcatalog
 import (
 	"strconv"
 
-	"nodedb.internal/services/expr/fn"
-	"nodedb.internal/services/lock"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/lock"
 )
 
 // lockRows are the advisory locks of the cluster, and the locks on tables that a LOCK TABLE has to

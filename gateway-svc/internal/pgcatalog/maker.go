@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // maker makes the rows of a table: set fills columns, emit hands the row over

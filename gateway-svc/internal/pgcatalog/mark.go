@@ -3,8 +3,8 @@ package pgcatalog
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
 )
 
 // checksOf are a table's checks in pg_constraint: its own, and its Mark, which has its OID.

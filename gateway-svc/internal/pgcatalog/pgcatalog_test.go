@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/expr/fn"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/security"
-	"nodedb.internal/services/sequence"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/value"
 )
 
 // session is an expr.Session for tests.

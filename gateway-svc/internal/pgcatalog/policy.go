@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/viewdef"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
 )
 
 // policyOID is pg_policy's.

@@ -3,7 +3,7 @@ package pgcatalog
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // remark is the comment on something that lies in no schema.

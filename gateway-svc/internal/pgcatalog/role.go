@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/settings"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/grant"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // RoleName names a role; empty if there is none.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/index"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/index"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // constants has PostgreSQL 15's rows for what is the same in every database. A

@@ -5,12 +5,12 @@ import (
 	"strconv"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/expr/fn"
-	"nodedb.internal/services/sequence"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/value"
 )
 
 // nextval is PostgreSQL's OID of the function.

@@ -4,9 +4,9 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/settings"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // utf8 is pg_database.encoding of UTF-8.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/value/calendar"
+	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/sql/value/calendar"
 )
 
 // preparedStatements are the session's. Every execution has the plan that is the

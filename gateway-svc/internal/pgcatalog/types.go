@@ -1,6 +1,6 @@
 package pgcatalog
 
-import "nodedb.internal/services/value"
+import "nodedb.internal/services/sql/value"
 
 // stored is how PostgreSQL lays out a type.
 type stored struct {

@@ -1,8 +1,8 @@
 package pgcatalog
 
 import (
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // describeDeclared is describeType for a column that may have a user's type.

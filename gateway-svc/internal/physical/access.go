@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/keyrow"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/index"
-	"nodedb.internal/services/index/kind"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index"
+	"nodedb.internal/services/schema/index/kind"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // AccessKind says how a read or bulk write finds its rows.

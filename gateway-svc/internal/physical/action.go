@@ -3,9 +3,9 @@ package physical
 import (
 	"context"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // Action is the update by which a foreign key changes the rows whose parent went, or got

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // Estimate is what the planner expects of one run of a node, its inputs included.

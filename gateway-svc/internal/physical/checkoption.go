@@ -3,9 +3,9 @@ package physical
 import (
 	"context"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // CheckOption passes on the rows that its input has written, and fails at one that a view would

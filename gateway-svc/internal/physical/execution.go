@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // longParam is the size from which a parameter does not go to every shard

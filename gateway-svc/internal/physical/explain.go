@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 )
 
 // ExplainNode is a line of EXPLAIN with what is below it.

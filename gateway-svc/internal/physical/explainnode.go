@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // Explain yields the description of a plan; with Analyze after running it.

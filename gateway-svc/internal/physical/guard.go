@@ -1,8 +1,8 @@
 package physical
 
 import (
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
 )
 
 // Guard is something that a plan assumes about the values of its parameters.

@@ -6,11 +6,11 @@ import (
 	"io"
 
 	"nodedb.internal/gateway-svc/internal/keyrow"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // KeyspaceRead reads keys of a keyspace as rows: those that Access names, or all.

@@ -3,13 +3,13 @@ package physical
 import (
 	"context"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/expr/json"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/json"
+	"nodedb.internal/services/sql/value"
 )
 
 // What a key-value collection keeps for a key: the bytes of its only other

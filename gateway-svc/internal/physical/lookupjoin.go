@@ -5,9 +5,9 @@ import (
 	"io"
 	"strconv"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // LookupJoin is a hash join that reads, for each batch of left rows, only the right rows with

@@ -3,9 +3,9 @@ package physical
 import (
 	"context"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 // Parts runs a statement that consists of several writes: those of its WITH, or the actions of

@@ -4,8 +4,8 @@ import (
 	"context"
 	"io"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 )
 
 type (

@@ -3,7 +3,7 @@ package physical
 import (
 	"context"
 
-	"nodedb.internal/services/exec"
+	"nodedb.internal/services/sql/exec"
 )
 
 // Refresh empties or fills a materialized view, which its statement has locked.

@@ -3,8 +3,8 @@ package physical
 import (
 	"slices"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // inOrder puts the rows that shards have returned into the order in which they were sent:

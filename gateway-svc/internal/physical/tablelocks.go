@@ -3,8 +3,8 @@ package physical
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lock"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/lock"
 )
 
 // EachLock calls f with the tables that the statement locks by using them, in PostgreSQL's modes.

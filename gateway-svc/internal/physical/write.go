@@ -5,12 +5,12 @@ import (
 	"io"
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 type (

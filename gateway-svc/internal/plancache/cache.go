@@ -13,7 +13,7 @@ import (
 	"hash/maphash"
 	"sync"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Key names a plan.

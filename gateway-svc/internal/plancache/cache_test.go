@@ -6,8 +6,8 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/invalidator"
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 func coll(id catalog.ID, version uint32, name string) *catalog.Collection {

@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 )
 
 // Action plans what SET NULL, SET DEFAULT or ON UPDATE CASCADE do to some columns of a foreign key.

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // groupBy binds the items of a plain GROUP BY.

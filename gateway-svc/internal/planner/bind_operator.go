@@ -4,9 +4,9 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 func (b *binder) unary(s *scope, e *sql.Unary) (expr.Expr, error) {

@@ -2,8 +2,8 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr"
 )
 
 // target is a column of a SELECT list.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/expr"
 )
 
 // What things cost, in microseconds.

@@ -5,11 +5,11 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // notice adds a NOTICE that the statement shows when it runs.

@@ -7,10 +7,10 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/viewdef"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/expr/extension"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/extension"
 )
 
 // plpgsql is the extension that every PostgreSQL has: schemas that were dumped there ask for it

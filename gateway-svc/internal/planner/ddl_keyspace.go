@@ -2,9 +2,9 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // eventsOption is Redis's notify-keyspace-events among the options of a keyspace.

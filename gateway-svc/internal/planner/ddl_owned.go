@@ -5,8 +5,8 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/grant"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // planDropOwned plans DROP OWNED: the roles lose their privileges, and their objects are dropped.

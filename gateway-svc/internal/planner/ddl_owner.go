@@ -3,17 +3,17 @@ package planner
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/judge"
+	"nodedb.internal/services/auth/authorize"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // judge is asked about what a statement names, where PostgreSQL asks: before much else can be
 // wrong with it, and even if nothing is to be done. The plan's changes are judged when it runs.
-func (b *binder) judge() *judge.Judge {
+func (b *binder) judge() *authorize.Judge {
 	if b.Rights == nil || b.Tidying {
-		return judge.Trusting(b.Snapshot)
+		return authorize.Trusting(b.Snapshot)
 	}
-	return judge.New(b.Snapshot, b.Rights, catalog.Client{User: b.User, Database: b.Database, Temp: b.Temp.Name})
+	return authorize.New(b.Snapshot, b.Rights, catalog.Client{User: b.User, Database: b.Database, Temp: b.Temp.Name})
 }
 
 // ownObject is object for a statement that only the owner may give.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // The passes in which PostgreSQL carries out the clauses of one ALTER TABLE, however they are written.

@@ -5,8 +5,8 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // planRename plans ALTER ... RENAME.

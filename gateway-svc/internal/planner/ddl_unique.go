@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // uniqueConstraint makes the index of a UNIQUE constraint.

@@ -6,8 +6,8 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // usingIndex plans ADD CONSTRAINT ... USING INDEX. A plain UNIQUE constraint adopts the index as it is;

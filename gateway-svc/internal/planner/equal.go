@@ -3,8 +3,8 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 )
 
 // equated returns the sides of a condition l = r whose values hash alike.

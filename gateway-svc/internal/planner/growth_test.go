@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Planning ends for statements in which something doubles with each level.

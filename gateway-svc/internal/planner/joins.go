@@ -6,8 +6,8 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/joinorder"
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 )
 
 // weigh gives the conditions between items their shares, and the items their conditions.

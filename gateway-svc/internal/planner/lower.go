@@ -2,10 +2,10 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // lowerer turns rels into nodes: it gives columns positions, chooses how rows

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 )
 
 func (lo *lowerer) group(r *groupRel, need colset) (low, error) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 )
 
 // equality is a condition of a join that equates the two sides.

@@ -2,8 +2,8 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 )
 
 func (lo *lowerer) values(r *valuesRel) (low, error) {

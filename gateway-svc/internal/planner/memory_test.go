@@ -9,12 +9,12 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // memory is a Remote over maps: what storage does with each operation, without

@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/expr"
 )
 
 // narrow returns r with more conditions, as far down as they may go. r stays as it is.

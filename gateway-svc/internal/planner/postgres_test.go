@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/testkit/peer"
 )
 

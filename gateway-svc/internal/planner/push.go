@@ -1,8 +1,8 @@
 package planner
 
 import (
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 )
 
 // uses collects the columns that e names, those that its subqueries name

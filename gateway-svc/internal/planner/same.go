@@ -1,8 +1,8 @@
 package planner
 
 import (
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // sameExpr reports whether two bound expressions are the same but for their

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/value"
 )
 
 // A statement that makes one read needs no timestamp.

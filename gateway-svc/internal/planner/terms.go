@@ -3,8 +3,8 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // term is a condition that can find rows by a key: Of is a column of the scan,

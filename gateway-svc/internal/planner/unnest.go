@@ -3,9 +3,9 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // semiJoin returns the join, without its left side, that a condition [NOT] EXISTS (query) or

@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/expr"
 )
 
 // inputs returns the rels that r reads.

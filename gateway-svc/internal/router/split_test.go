@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // four is a map of four shards of 256 vshards.

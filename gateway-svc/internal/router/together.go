@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/sql/value"
 )
 
 // Group is parts of a read whose shards one node leads, as far as is known.

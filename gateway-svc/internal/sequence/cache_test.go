@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/sequence"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/sequence"
 )
 
 // next is nextval for n rows.

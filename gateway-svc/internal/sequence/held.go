@@ -3,7 +3,7 @@ package sequence
 import (
 	"time"
 
-	"nodedb.internal/services/sequence"
+	"nodedb.internal/services/sql/sequence"
 )
 
 const (

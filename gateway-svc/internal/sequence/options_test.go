@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/services/testkit/peer"
-	"nodedb.internal/services/value"
 )
 
 // model is a sequence as this package says it is.

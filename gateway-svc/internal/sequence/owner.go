@@ -2,8 +2,8 @@ package sequence
 
 import (
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Owner returns the column that OWNED BY names, as find knows its table: the zero

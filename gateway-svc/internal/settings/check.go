@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/value/timetext"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/sql/value/timetext"
 )
 
 func invalid(p *Param, v string) error {

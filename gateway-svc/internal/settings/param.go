@@ -4,7 +4,7 @@ import (
 	"sort"
 	"strings"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Param is one parameter.

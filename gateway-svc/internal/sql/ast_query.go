@@ -1,6 +1,6 @@
 package sql
 
-import "nodedb.internal/services/expr"
+import "nodedb.internal/services/sql/expr"
 
 // SetOp combines two queries.
 type SetOp uint8

@@ -108,7 +108,7 @@ type ShowObjects struct {
 	For  string // SHOW GRANTS FOR
 }
 
-// Backup is BACKUP or RESTORE, of CATALOG or of ROWS: see package services/backup.
+// Backup is BACKUP or RESTORE, of CATALOG or of ROWS: see package services/schema/backup.
 type Backup struct {
 	At
 	Restore, Rows bool

@@ -4,7 +4,7 @@ import (
 	"math"
 	"strings"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Precedences, from PostgreSQL's grammar; higher binds tighter.

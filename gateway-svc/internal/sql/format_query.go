@@ -3,7 +3,7 @@ package sql
 import (
 	"strings"
 
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/sql/expr"
 )
 
 // query writes a query.

@@ -1,8 +1,8 @@
 package sql
 
 import (
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr"
 )
 
 // frame reads a window's frame.

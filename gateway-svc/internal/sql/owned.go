@@ -1,6 +1,6 @@
 package sql
 
-import "nodedb.internal/services/dberr"
+import "nodedb.internal/services/base/dberr"
 
 // AlterDefaults is ALTER DEFAULT PRIVILEGES; Grant has no Names.
 type AlterDefaults struct {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // MaxDepth is how deep statements and expressions may nest, chains of binary

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Messages and positions are PostgreSQL 15's; TestAgainstPostgres checks more of

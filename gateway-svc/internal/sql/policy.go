@@ -1,6 +1,6 @@
 package sql
 
-import "nodedb.internal/services/dberr"
+import "nodedb.internal/services/base/dberr"
 
 // CreatePolicy is CREATE POLICY.
 type CreatePolicy struct {

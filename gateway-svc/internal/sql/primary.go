@@ -1,6 +1,6 @@
 package sql
 
-import "nodedb.internal/services/dberr"
+import "nodedb.internal/services/base/dberr"
 
 // primary reads a c_expr.
 func (p *parser) primary() Expr {

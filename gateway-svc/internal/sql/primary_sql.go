@@ -1,6 +1,6 @@
 package sql
 
-import "nodedb.internal/services/dberr"
+import "nodedb.internal/services/base/dberr"
 
 // sqlFunction reads a function with a syntax of its own, whose keyword is the
 // current token and followed by a parenthesis. Not ok: it is none, nothing was

@@ -1,6 +1,6 @@
 package sql
 
-import "nodedb.internal/services/dberr"
+import "nodedb.internal/services/base/dberr"
 
 // startsQuery reports whether the current token begins a query other than a
 // parenthesis.

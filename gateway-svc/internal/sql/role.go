@@ -1,6 +1,6 @@
 package sql
 
-import "nodedb.internal/services/dberr"
+import "nodedb.internal/services/base/dberr"
 
 // createRole reads CREATE USER|ROLE|GROUP behind that word.
 func (p *parser) createRole(at At, kind string) Stmt {

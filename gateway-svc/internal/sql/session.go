@@ -3,7 +3,7 @@ package sql
 import (
 	"strings"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // transaction reads BEGIN, COMMIT and their kin.

@@ -3,7 +3,7 @@ package sql
 import (
 	"strings"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // createTable reads CREATE TABLE or CREATE COLLECTION from that word on.

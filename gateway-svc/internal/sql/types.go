@@ -3,7 +3,7 @@ package sql
 import (
 	"strings"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // typeName reads a Typename, arrays included.

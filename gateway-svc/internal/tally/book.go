@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
 )
 
 func TestBooksAddUp(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"context"
 	"slices"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // claims are the keys that a statement's writes have changed, of unique indexes and

@@ -20,12 +20,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"nodedb.internal/gateway-svc/internal/router"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lane"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/telemetry"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/rpc/idempotency"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // Oracle hands out fresh timestamps: *tso.Client.
@@ -56,8 +56,8 @@ type Coordinator struct {
 	lossless bool
 	resolver *resolver
 	renewals sync.WaitGroup
-	lanes    *lane.Lanes  // of statements that come without a key
-	ahead    atomic.Int64 // bytes of rows that shards have sent and nobody has taken
+	lanes    *idempotency.Lanes // of statements that come without a key
+	ahead    atomic.Int64       // bytes of rows that shards have sent and nobody has taken
 
 	mu       sync.Mutex
 	open     map[plan.TxnID]*Txn // that have written or locked something
@@ -70,7 +70,7 @@ type Coordinator struct {
 func New(d Deps) *Coordinator {
 	c := &Coordinator{
 		router:  router.New(d.Directory, d.Catalog),
-		catalog: d.Catalog, oracle: d.Oracle, log: d.Logger, near: d.Near, lossless: d.Lossless, lanes: lane.New(),
+		catalog: d.Catalog, oracle: d.Oracle, log: d.Logger, near: d.Near, lossless: d.Lossless, lanes: idempotency.New(),
 		open: map[plan.TxnID]*Txn{}, renewing: map[uint32]bool{}, reading: map[any]uint64{}, outcome: map[string]prometheus.Counter{},
 	}
 	if c.log == nil {
@@ -101,7 +101,7 @@ func New(d Deps) *Coordinator {
 func (c *Coordinator) Router() *router.Router { return c.router }
 
 // Lanes returns those of writes that come without a key.
-func (c *Coordinator) Lanes() *lane.Lanes { return c.lanes }
+func (c *Coordinator) Lanes() *idempotency.Lanes { return c.lanes }
 
 // Lossless: see Deps.
 func (c *Coordinator) Lossless() bool { return c.lossless }

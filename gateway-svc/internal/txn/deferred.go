@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // deferred is a key of a parent that a deferred foreign key is about: at the end of the

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // DraftID names the transaction's changes of the catalog; t may be nil.

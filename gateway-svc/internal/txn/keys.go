@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // SettleKeys sees to the keys that a statement has changed, until nothing is left to do:

@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 )
 
 // Mark is a savepoint: how many statements each shard had seen, and what was deferred.

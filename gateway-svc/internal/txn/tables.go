@@ -3,9 +3,9 @@ package txn
 import (
 	"context"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
 )
 
 // Tables is asked about the tables that a statement's foreign keys lead to, which shows as it runs.

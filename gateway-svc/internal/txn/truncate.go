@@ -3,9 +3,9 @@ package txn
 import (
 	"context"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // seesAll fails if others have written to a table since the transaction's snapshot: emptying it would

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // Level is an isolation level.

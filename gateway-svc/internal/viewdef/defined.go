@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/expr/extension"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/expr/extension"
+	"nodedb.internal/services/sql/value"
 )
 
 // constant names the calls that stand for values in a stored query. There is no such function.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // Option returns the value of a view's option in lower case, empty if it is not set.

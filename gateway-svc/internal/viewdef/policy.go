@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // OfPolicy returns a condition of one of a table's policies as a view, which has no columns.

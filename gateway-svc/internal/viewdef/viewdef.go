@@ -10,9 +10,9 @@ import (
 	"strconv"
 
 	"nodedb.internal/gateway-svc/internal/sql"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
 )
 
 // Visible reports whether a relation (value.Regclass) or a type (value.Regtype) is found without

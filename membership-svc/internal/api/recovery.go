@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 
 	membershipv1 "nodedb.internal/proto/gen/nodedb/membership/v1"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // RegisterRecovery adds the recovery check to a gRPC server.

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	membershipv1 "nodedb.internal/proto/gen/nodedb/membership/v1"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Cluster is the membership service. What needs the leader of the metadata group

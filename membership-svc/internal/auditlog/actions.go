@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // actions says what records do to a catalog, by the names of things: values may be secrets.

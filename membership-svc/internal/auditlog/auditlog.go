@@ -1,7 +1,7 @@
 // Package auditlog makes the records by which the metadata group's audit log grows, and reads it.
 //
 // Its functions are pure. Their records go into the entry of the change that they tell of, so that
-// the two are durable together. Package services/audit has the form of entries.
+// the two are durable together. Package services/auth/audit has the form of entries.
 package auditlog
 
 import (
@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // maxTrimmed is how many old entries go with a new one.

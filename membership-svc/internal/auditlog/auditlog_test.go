@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func logOf(entries int, keep string) *metagroup.State {

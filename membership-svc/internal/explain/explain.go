@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Facts are what is known of a cluster.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)

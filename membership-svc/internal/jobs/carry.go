@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/dberr"
 )
 
 // givenUp is why work stops that its caller does not want any more: it canceled it, ran

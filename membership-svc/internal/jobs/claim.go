@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"nodedb.internal/membership-svc/internal/schema"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/index"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // claimKeys claims the keys that the old rows of a table have in a unique index, while

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // sleeper is a member that has slept through an election: it learns of that when it asks the others.

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/sequence"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/value"
 )
 
 // drawer answers nextval() for a job. It draws from the shards as a gateway does, and never sets

@@ -10,12 +10,12 @@ import (
 	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/judge"
-	"nodedb.internal/services/lane"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/authorize"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/idempotency"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Deps is what an Engine works with.
@@ -37,7 +37,7 @@ type Deps struct {
 type Engine struct {
 	deps  Deps
 	wake  chan struct{}
-	lanes *lane.Lanes // of inserts
+	lanes *idempotency.Lanes // of inserts
 
 	mu   sync.Mutex // guards runs
 	runs map[uint64]*run
@@ -63,7 +63,7 @@ type run struct {
 
 // New returns an Engine; Run makes it work.
 func New(deps Deps) *Engine {
-	return &Engine{deps: deps, lanes: lane.New(), wake: make(chan struct{}, 1), runs: map[uint64]*run{}}
+	return &Engine{deps: deps, lanes: idempotency.New(), wake: make(chan struct{}, 1), runs: map[uint64]*run{}}
 }
 
 // Lanes returns how many inserts of copied rows are under way.
@@ -256,7 +256,7 @@ func (e *Engine) judge(s *catalog.Snapshot, d *catalog.Drafted) error {
 		return nil
 	}
 	s = s.SeenBy(d.Draft.ID)
-	return judge.New(s, e.deps.Registries.For(s), *d.By).Change(d.Change)
+	return authorize.New(s, e.deps.Registries.For(s), *d.By).Change(d.Change)
 }
 
 // ended returns when a job is no more.

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"nodedb.internal/membership-svc/internal/schema"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // checkReferences looks, at one timestamp, for rows whose parent is not there. Those who

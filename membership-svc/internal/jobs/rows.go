@@ -3,9 +3,9 @@ package jobs
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // wholeRows is the rows of a table with all that they have: the hidden key, if there is one,

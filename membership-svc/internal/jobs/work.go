@@ -6,11 +6,11 @@ import (
 
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // work does one piece of a step's work. A collection that is gone needs none.

@@ -3,8 +3,8 @@ package metagroup
 import (
 	"encoding/json"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // MaxEntry is the size of the largest entry in bytes.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/raftgroup"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftgroup"
 )
 
 var (

@@ -12,8 +12,8 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // On a full disk entries are applied, but not called durable; the file stays whole, and catches up.

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/raftgroup"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftgroup"
 )
 
 // Agreement is what Group needs of a Raft group; *raftgroup.Group has it by

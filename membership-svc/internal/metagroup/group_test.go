@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/raftgroup"
-	"nodedb.internal/services/raftlog"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftgroup"
+	"nodedb.internal/services/cluster/raftlog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // member is a real group of one member over real files.

@@ -1,8 +1,8 @@
 package metagroup
 
 import (
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Job is a change of the schema that takes several steps. It is kept in the

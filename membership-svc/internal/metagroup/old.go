@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // This file reads the first format: of entries, images, and the file. There each kind of

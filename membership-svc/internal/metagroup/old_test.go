@@ -11,7 +11,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // testdata/format1 was written by the first format: a log of entries, the file that they

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // The group's own kinds of records: services do not see them.

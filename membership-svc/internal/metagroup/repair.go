@@ -10,8 +10,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"nodedb.internal/services/atomicfile"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/atomicfile"
+	"nodedb.internal/services/base/dberr"
 )
 
 // errMemory is the cause of a difference where the file has what was written to it.

@@ -14,9 +14,9 @@ import (
 	hraft "github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // aboutAccess returns a record of each kind that registries are made of, and of the audit log. Those of

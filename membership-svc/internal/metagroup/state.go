@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // State is all that the group knows, at one revision. It is immutable.

@@ -20,8 +20,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/tso"
 )
 
 // Window is how far the bound is moved ahead: what a restart may skip.

@@ -12,8 +12,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/tso"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/base/tso"
 )
 
 // Lease is how long a reader's report of its oldest timestamp holds.

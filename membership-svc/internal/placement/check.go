@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // CheckDecommission reports why a node must not be emptied: nil if it may.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // intake is a cluster in which copies take time, and some nodes get no further with theirs.

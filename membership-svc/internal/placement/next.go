@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 const (

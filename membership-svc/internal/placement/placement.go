@@ -3,7 +3,7 @@ package placement
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Goal is what the cluster was asked for at its first start.

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func nodes(n int) []*catalog.Node {

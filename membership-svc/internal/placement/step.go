@@ -3,7 +3,7 @@ package placement
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Step is one step of one shard's move.

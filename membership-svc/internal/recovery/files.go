@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/atomicfile"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/raftlog"
+	"nodedb.internal/services/base/atomicfile"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftlog"
 )
 
 // MarkerSuffix is what the names of markers end with. Those of all services of a process

@@ -8,9 +8,9 @@ import (
 
 	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // maxQuarantined is how many records, and about how many bytes of them, one entry sets aside.

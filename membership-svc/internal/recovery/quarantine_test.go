@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func TestWhatDanglesIsQuarantinedAndOpensNothing(t *testing.T) {

@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // alterCollection checks the actions by carrying them out on a copy, one after

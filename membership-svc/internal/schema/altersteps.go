@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // alterSteps orders what the actions of one ALTER need:

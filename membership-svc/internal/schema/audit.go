@@ -5,9 +5,9 @@ import (
 	"strconv"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/audit"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func (b *beginning) auditTable(x *catalog.AuditTable) error {

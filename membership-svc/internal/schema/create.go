@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/index"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index"
+	"nodedb.internal/services/sql/value"
 )
 
 // Limits, as in PostgreSQL.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // A draft goes back, or ends, in one step: nobody but its transaction has written by the versions

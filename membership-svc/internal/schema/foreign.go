@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // A foreign key is obeyed by two tables: who writes to one has to know it as well as who

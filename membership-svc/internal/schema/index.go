@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func (b *beginning) createIndex(x *catalog.CreateIndex) error {

@@ -4,9 +4,9 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // defineKeyspace judges a new collection for what keyspaces have, and gives one of these its seed.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func keyspaceOf(name string, edit func(*catalog.Collection)) *catalog.Change {

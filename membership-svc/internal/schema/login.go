@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // How many there may be. The parts of a rule are its names and networks.

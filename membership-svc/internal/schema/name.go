@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // maxName is the size of the longest identifier, in bytes.

@@ -3,8 +3,8 @@ package schema
 import (
 	"cmp"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // inSchema refuses a schema that nothing can be put into.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // A gateway that has not heard of such a change must be refused by the shards before it is complete.

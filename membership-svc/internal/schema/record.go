@@ -1,8 +1,8 @@
 package schema
 
 import (
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // rules has what is checked, and assigned, before a record of a kind is put or dropped as

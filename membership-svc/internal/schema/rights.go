@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/grant"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // rights carries out a statement about roles or privileges.

@@ -2,8 +2,8 @@ package schema
 
 import (
 	"nodedb.internal/membership-svc/internal/metagroup"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Step is one step of a job. It is done when its floors are in every shard's log

@@ -4,9 +4,9 @@ import (
 	"reflect"
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/usertype"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/usertype"
 )
 
 // maxNesting is how deep types may lie within each other: values of arrays of them nest twice as deep.

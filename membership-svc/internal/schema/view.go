@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
 )
 
 // maxViewQuery is the size of the longest query of a view, in bytes.

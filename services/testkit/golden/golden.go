@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Run reads rows of a file in testdata: answers of PostgreSQL 15, one case a

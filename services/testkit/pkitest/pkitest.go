@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/rpc/pki"
 )
 
 // Authority returns an authority that signs for processes of one test.

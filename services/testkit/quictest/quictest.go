@@ -7,9 +7,9 @@ import (
 	"errors"
 	"testing"
 
-	"nodedb.internal/services/pki"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/transport"
 	"nodedb.internal/services/testkit/pkitest"
-	"nodedb.internal/services/transport"
 )
 
 // Credentials returns those of a storage process that the authority has signed.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/redis/resp"
 )
 
 // patience ends the wait for a server that has hung.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/shard"
 )
 

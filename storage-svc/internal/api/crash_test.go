@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/services/testkit"
 	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/seed"
-	"nodedb.internal/services/value"
 	"nodedb.internal/storage-svc/internal/shard"
 )
 

@@ -13,11 +13,11 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/seed"
-	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/shard"
 )

@@ -14,11 +14,11 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/services/testkit/length"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/shard"
 )
 

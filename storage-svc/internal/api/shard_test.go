@@ -11,11 +11,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lane"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/idempotency"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
@@ -373,7 +373,7 @@ func BenchmarkPointUpdate(b *testing.B) {
 }
 
 func benchmarkPointUpdate(b *testing.B, keyed bool) {
-	lanes := lane.New()
+	lanes := idempotency.New()
 	n := start(b, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
 	for id := range int64(1000) {

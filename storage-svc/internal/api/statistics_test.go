@@ -3,9 +3,9 @@ package api
 import (
 	"testing"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/stats"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/schema/stats"
 )
 
 func TestShardsKeepTheirStatistics(t *testing.T) {

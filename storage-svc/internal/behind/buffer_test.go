@@ -16,7 +16,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/testkit"
 	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/storage-svc/internal/mvcc"

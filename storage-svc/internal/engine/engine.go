@@ -16,10 +16,10 @@ package engine
 import (
 	"context"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/stats"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/schema/stats"
+	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

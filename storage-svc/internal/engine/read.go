@@ -3,8 +3,8 @@ package engine
 import (
 	"context"
 
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

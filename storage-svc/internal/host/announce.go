@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // Announcer tells gateways which shards are led here, once they are. It is safe for

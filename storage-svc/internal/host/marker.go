@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"nodedb.internal/services/atomicfile"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/pki"
-	"nodedb.internal/services/raftlog"
+	"nodedb.internal/services/base/atomicfile"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftlog"
+	"nodedb.internal/services/rpc/pki"
 	"nodedb.internal/storage-svc/internal/state"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/storage-svc/internal/shard"
 )
 

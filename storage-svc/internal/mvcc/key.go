@@ -41,7 +41,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Layer is a set of versions in memory, at most one a prefix, that lies over

@@ -3,7 +3,7 @@ package mvcc
 import (
 	"encoding/binary"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Version is what a view sees at a prefix.

@@ -3,7 +3,7 @@ package shard
 import (
 	"github.com/hashicorp/raft"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/storage-svc/internal/state"
 )
 

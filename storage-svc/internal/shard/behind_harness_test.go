@@ -17,9 +17,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/raftlog"
-	"nodedb.internal/services/raftnet"
+	"nodedb.internal/services/cluster/raftlog"
+	"nodedb.internal/services/cluster/raftnet"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/testkit"
 	"nodedb.internal/services/testkit/memnet"
 	"nodedb.internal/storage-svc/internal/behind"

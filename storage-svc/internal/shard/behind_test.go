@@ -12,8 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/testkit"
 	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/memnet"

@@ -3,7 +3,7 @@ package shard
 import (
 	"slices"
 
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

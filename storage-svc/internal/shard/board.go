@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 )
 
 // Deadlocks over several processes. A process finds cycles among the waits in its

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 )
 
 func TestBoardFindsDeadlocksOverProcesses(t *testing.T) {

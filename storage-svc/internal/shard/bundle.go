@@ -3,8 +3,8 @@ package shard
 import (
 	"context"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 )
 
 // bundled makes the statement of a plan.Bundle: that of its first operation, with the others

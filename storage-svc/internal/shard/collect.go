@@ -8,8 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/tso"
 	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )

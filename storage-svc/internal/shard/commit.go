@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 )
 
 // commit commits what a transaction has at this shard, in one entry. A transaction of

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/plan"
 )
 
 // Detector finds deadlocks among the transactions that wait in the shards of one

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/plan"
 )
 
 // state names how a wait stands.

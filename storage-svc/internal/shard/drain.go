@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // A large transaction whose commit is evaluated and not applied is seen by nobody,

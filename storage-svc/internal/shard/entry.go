@@ -3,7 +3,7 @@ package shard
 import (
 	"encoding/binary"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )

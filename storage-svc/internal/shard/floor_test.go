@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // judge is the anchor of all transactions, which decides when the test does.

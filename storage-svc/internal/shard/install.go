@@ -8,8 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/raftgroup"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftgroup"
 	"nodedb.internal/storage-svc/internal/state"
 )
 

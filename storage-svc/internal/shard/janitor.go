@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/schema/plan"
 )
 
 // janitor looks after what others forgot: transactions whose gateway is gone, and

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

@@ -3,10 +3,10 @@ package shard
 import (
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lock"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
 )
 
 func TestLockTableWaitsForASilentGatewayWhileItLives(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/tso"
 )
 
 // keyClock is the time by which keys expire. A leader sets it as it begins, and from there it follows the

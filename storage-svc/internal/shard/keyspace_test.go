@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/lane"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/rpc/idempotency"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/testkit"
-	"nodedb.internal/services/wire"
 	"nodedb.internal/storage-svc/internal/engine/keyspace"
 )
 
@@ -44,7 +44,7 @@ func TestANewRunSaysThatMessagesMayBeLost(t *testing.T) {
 func TestTheKeyOfMessagesIsRemembered(t *testing.T) {
 	s, _ := only(t)
 	req := s.lead.internal()
-	key := lane.New().Take()
+	key := idempotency.New().Take()
 	req.Op, req.Idempotency = &plan.Feed{Verb: plan.FeedPublish}, key
 	_, err := s.Execute(t.Context(), req, nil)
 	must(t, err)

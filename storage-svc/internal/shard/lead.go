@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/raftgroup"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/cluster/raftgroup"
+	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/storage-svc/internal/state"
 )
 

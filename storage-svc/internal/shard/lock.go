@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/plan"
 )
 
 // lockTable holds the row locks of a shard. All of it is guarded by Shard.mu.

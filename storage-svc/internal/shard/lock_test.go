@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/plan"
 )
 
 func newLocks() *lockTable {

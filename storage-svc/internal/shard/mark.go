@@ -3,8 +3,8 @@ package shard
 import (
 	"encoding/binary"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

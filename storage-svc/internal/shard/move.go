@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/storage-svc/internal/state"
 )
 

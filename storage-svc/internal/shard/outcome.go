@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // locking tells whether a goroutine that runs f waits for a mutex.

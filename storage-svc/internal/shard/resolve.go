@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/state"
 )
 

@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/base/tso"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

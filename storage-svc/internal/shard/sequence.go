@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/sequence"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/value"
 )
 
 // leases knows which gateways may still use what they have drawn of sequences. It is in the

@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/stats"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/schema/stats"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
 )
 

@@ -3,8 +3,8 @@ package shard
 import (
 	"context"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // Status is how this replica stands. Of the others it knows only who they are.

@@ -3,8 +3,8 @@ package shard
 import (
 	"context"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/tso"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/tso"
 )
 
 // timestamps is what a shard knows of time: enough to give a write a timestamp above all reads that

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )

@@ -3,7 +3,7 @@ package state
 import (
 	"encoding/binary"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Run names an unbroken sequence of entries that one leader evaluated: entry n

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // patience is how long a full disk is left alone before Pebble tries again.

@@ -18,7 +18,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"google.golang.org/grpc/credentials"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/testkit/peer"
 )
 

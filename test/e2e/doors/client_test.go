@@ -16,7 +16,7 @@ import (
 
 	"nodedb.internal/client"
 	"nodedb.internal/client/protocol"
-	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/base/lifecycle"
 	"nodedb.internal/services/process"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/sql/value"
 )
 
 // unseen takes rows that nobody looks at.

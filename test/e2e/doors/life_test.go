@@ -13,11 +13,11 @@ import (
 
 	"nodedb.internal/client"
 	"nodedb.internal/client/protocol"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lifecycle"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/lifecycle"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // gate keeps a phase from passing.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/redis/resp"
 	"nodedb.internal/services/testkit/redisdiff"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/config"
 	"nodedb.internal/services/process"
 )
 

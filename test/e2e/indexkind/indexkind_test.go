@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/index"
+	"nodedb.internal/services/schema/index"
 )
 
 func TestAnotherKindOfIndex(t *testing.T) {

@@ -3,11 +3,11 @@ package indexkind
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/index/kind"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index/kind"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // reverse keeps texts with their last byte first, behind a mark that its option

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 )
 
 // name says what a request asks for.

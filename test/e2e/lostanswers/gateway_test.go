@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/lane"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/idempotency"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/sql/value"
 )
 
 // rows is what a frontend gets to see.
@@ -33,12 +33,12 @@ func (r *rows) Batch(b *value.Batch) error {
 type frontend struct {
 	t     *testing.T
 	g     rpcclient.Gateway
-	lanes *lane.Lanes
+	lanes *idempotency.Lanes
 	s     *rpcclient.Session
 }
 
 func newFrontend(t *testing.T, n *net, session byte) *frontend {
-	return &frontend{t, rpcclient.NewGateway(*n.conn.Load()), lane.New(), &rpcclient.Session{
+	return &frontend{t, rpcclient.NewGateway(*n.conn.Load()), idempotency.New(), &rpcclient.Session{
 		ID: rpcclient.SessionID{session}, User: "nodedb", Database: "nodedb",
 	}}
 }

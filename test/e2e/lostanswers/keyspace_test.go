@@ -6,12 +6,12 @@ import (
 	"sync"
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // keyspace creates one.

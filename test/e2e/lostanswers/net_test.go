@@ -12,12 +12,12 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/testkit/seed"
-	"nodedb.internal/services/wire"
 )
 
 // net is what lies between the services of a process.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
 )
 
 // A statement that notifies commits at its end, when it has announced, and not with its write.

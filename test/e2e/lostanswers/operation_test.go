@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // Run twice, each of these would fail or find nothing.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
 )
 
 // A row that a transaction has inserted does not vouch for the one that it saw under that key.

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 	"nodedb.internal/test/cluster"

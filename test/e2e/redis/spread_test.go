@@ -14,8 +14,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"nodedb.internal/services/resp"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/redis/resp"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 	"nodedb.internal/services/testkit/redisdiff"

@@ -21,11 +21,11 @@ import (
 
 	"nodedb.internal/client"
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/config"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/test/e2e/doors"
 )
 

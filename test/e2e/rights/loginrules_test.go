@@ -21,8 +21,8 @@ import (
 
 	"nodedb.internal/client"
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/backup"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // authority signs certificates and JWTs.

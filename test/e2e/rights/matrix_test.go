@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/test/e2e/doors"
 )
 
@@ -203,7 +203,7 @@ func TestMatrixIsComplete(t *testing.T) {
 			t.Errorf("statement %s has no row", kind)
 		}
 	}
-	for _, kind := range declared(t, "services/plan", `func \(\*(\w+)\) Kind\(\)`) {
+	for _, kind := range declared(t, "services/schema/plan", `func \(\*(\w+)\) Kind\(\)`) {
 		if !slices.ContainsFunc(operations(plan.Table{}), func(o operation) bool { return fmt.Sprintf("%T", o.op) == "*plan."+kind }) {
 			t.Errorf("operation %s has no row", kind)
 		}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func TestRecoveryCheck(t *testing.T) {

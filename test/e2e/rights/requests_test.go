@@ -13,7 +13,7 @@ import (
 
 	"nodedb.internal/client"
 	"nodedb.internal/client/protocol"
-	"nodedb.internal/services/wire"
+	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/test/e2e/doors"
 )
 

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/gateway-svc/gateway"
 	"nodedb.internal/membership-svc/membership"
 	"nodedb.internal/services/process"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/storage"
 )
 

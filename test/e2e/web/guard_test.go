@@ -9,7 +9,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
 )
 
 func TestFailedRequestsSayWhatStays(t *testing.T) {

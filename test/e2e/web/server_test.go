@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"nodedb.internal/embedded"
-	"nodedb.internal/services/config"
+	"nodedb.internal/services/base/config"
 	"nodedb.internal/services/process"
 )
 

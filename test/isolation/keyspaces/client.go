@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/redis/resp"
 	"nodedb.internal/services/testkit/redisdiff"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"nodedb.internal/client/protocol"
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 var verbs = map[protocol.Op]rpcclient.Verb{

@@ -5,7 +5,7 @@ import (
 
 	"nodedb.internal/client/protocol"
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // refuse makes err the answer to the request, and the end of an open transaction.

@@ -21,9 +21,9 @@ import (
 	"nodedb.internal/client/protocol"
 	"nodedb.internal/frontend-svc/internal/fakegateway"
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // recorded is a client that has sent all that it will.

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"nodedb.internal/client/protocol"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 // dispatch does what c.req asks for.

@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/client/protocol"
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
 )
 
 // start leads a client from its first byte to its session.

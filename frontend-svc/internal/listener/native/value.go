@@ -8,8 +8,8 @@ import (
 	"github.com/tinylib/msgp/msgp"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/expr/json"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/expr/json"
+	"nodedb.internal/services/sql/value"
 )
 
 // appendValue appends v as what the encoding has for it, or else as its text.

@@ -6,9 +6,9 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 )
 
 const (

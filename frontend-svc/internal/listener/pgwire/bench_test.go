@@ -11,9 +11,9 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/value"
 )
 
 // loopConn feeds the same bytes again and again, and drops what is written: a

@@ -7,7 +7,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // conn is one client's connection. Its goroutine owns everything but what mu guards.

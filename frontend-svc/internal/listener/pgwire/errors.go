@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // severity returns FATAL or ERROR.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 // fields reads the parts of a message in place. After a part that is not there

@@ -11,7 +11,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/fakegateway"
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // FuzzMessages: whatever a client sends after its start, the loop ends, and what

@@ -2,9 +2,9 @@ package pgwire
 
 import (
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/value"
 )
 
 // param reads a parameter that is not NULL.

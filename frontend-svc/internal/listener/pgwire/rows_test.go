@@ -3,10 +3,10 @@ package pgwire
 import (
 	"testing"
 
-	"nodedb.internal/services/charset"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/value"
 )
 
 // The usual types are encoded without allocating, in both formats.

@@ -19,7 +19,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/fakegateway"
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

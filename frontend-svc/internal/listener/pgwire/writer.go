@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"nodedb.internal/services/charset"
+	"nodedb.internal/services/sql/charset"
 )
 
 const (

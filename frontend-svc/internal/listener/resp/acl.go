@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // userNamed returns the role's name for one that a client gives.

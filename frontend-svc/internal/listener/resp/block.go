@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/plan"
 )
 
 const (

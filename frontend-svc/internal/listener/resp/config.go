@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/catalog"
 )
 
 const eventsSetting = "notify-keyspace-events"

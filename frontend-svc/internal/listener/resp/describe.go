@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
 )
 
 // described returns all commands by name, the door's own in the form of the others.

@@ -29,10 +29,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/config"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/telemetry"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Protocol is Redis's.

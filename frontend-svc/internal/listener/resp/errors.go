@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/resp"
 )
 
 // Redis's words.

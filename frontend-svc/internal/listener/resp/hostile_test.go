@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/resp"
+	"nodedb.internal/services/schema/plan"
 )
 
 func TestWhatIsNoCommand(t *testing.T) {

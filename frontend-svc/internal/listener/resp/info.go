@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/product"
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/product"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/resp"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // sections are those of INFO. Each returns names and their values. All but the last are about this process.

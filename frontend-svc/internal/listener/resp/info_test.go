@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/plan"
 )
 
 func TestInfoDoesNotWaitUntilKeysAreCounted(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 const (

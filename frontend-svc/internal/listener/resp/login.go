@@ -6,9 +6,9 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/issuer"
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/resp"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/resp"
 )
 
 // redisVersion is the one whose replies these are. Clients choose their commands by it.

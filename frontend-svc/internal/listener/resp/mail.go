@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/redis/keyspace"
 )
 
 const (

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/resp"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // transaction is what WATCH and MULTI have gathered for EXEC.

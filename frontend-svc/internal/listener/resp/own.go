@@ -3,7 +3,7 @@ package resp
 import (
 	"strings"
 
-	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/redis/keyspace/command"
 )
 
 // own is a command that the door answers itself, or a subcommand of one.

@@ -5,8 +5,8 @@ import (
 	"encoding/hex"
 	"strings"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/resp"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/resp"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"encoding/hex"
 	"sync"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/keyspace/script"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/keyspace/script"
+	"nodedb.internal/services/schema/catalog"
 )
 
 const (

@@ -3,7 +3,7 @@ package resp
 import (
 	"sync"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // shares has how much of the memory for long messages each role's clients hold.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // subscriber is what a client listens to, and what has come for it.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // publish has the door pass on a message of db0.

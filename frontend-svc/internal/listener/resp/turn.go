@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // add appends a command to the turn.

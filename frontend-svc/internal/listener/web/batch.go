@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 type batch struct {

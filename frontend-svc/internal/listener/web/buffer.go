@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
 )
 
 // small is what a buffer may hold without asking the door.

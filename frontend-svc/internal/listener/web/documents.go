@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 const collectionsPath = "/v1/collections/"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // Values of headers, which all answers share.

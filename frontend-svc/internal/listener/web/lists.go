@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
 )
 
 const maxPage = 1000

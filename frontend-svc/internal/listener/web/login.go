@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/issuer"
-	"nodedb.internal/services/clock"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
 )
 
 var errNoLogin = dberr.New(dberr.InvalidAuthorization, "the request does not say whose it is").

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // described returns an object within the description.

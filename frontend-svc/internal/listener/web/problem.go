@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 // problem is an error in the form of RFC 9457.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"nodedb.internal/services/dberr"
+	"nodedb.internal/services/base/dberr"
 )
 
 func TestEveryCodeIsAProblem(t *testing.T) {

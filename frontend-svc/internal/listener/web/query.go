@@ -7,9 +7,9 @@ import (
 	"net/http"
 
 	"nodedb.internal/frontend-svc/internal/session"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
 )
 
 type statement struct {

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"nodedb.internal/frontend-svc/internal/listener"
-	"nodedb.internal/services/config"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/rpcclient"
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // Protocol names the door.

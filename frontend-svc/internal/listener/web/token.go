@@ -9,8 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
 )
 
 var errToken = dberr.New(dberr.InvalidAuthorization, "the token is not valid, or not any more").WithHint("Log in again.")

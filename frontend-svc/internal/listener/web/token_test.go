@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/security"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/schema/catalog"
 )
 
 func TestTokensEnd(t *testing.T) {

@@ -3,9 +3,9 @@ package document
 import (
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
 )
 
 // sink is a Tx that forgets what is written.

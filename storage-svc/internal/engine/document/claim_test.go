@@ -3,8 +3,8 @@ package document
 import (
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // Below the horizon, that a key has no claim says nothing: the tombstone may be gone.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )

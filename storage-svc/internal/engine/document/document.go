@@ -4,7 +4,7 @@
 package document
 
 import (
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/storage-svc/internal/engine"
 )
 

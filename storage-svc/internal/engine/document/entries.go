@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"fmt"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/index"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )

@@ -3,9 +3,9 @@ package document
 import (
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // reports tells whether who writes rows of the table says which keys change.

@@ -1,10 +1,10 @@
 package document
 
 import (
-	"nodedb.internal/services/exec"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // limit tells when a read has met all the rows that its Source.Limit needs.

@@ -3,9 +3,9 @@ package document
 import (
 	"strings"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 func notNull(t *Table, column int, vals []value.Value) error {

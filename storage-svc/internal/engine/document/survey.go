@@ -8,9 +8,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/stats"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/stats"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )

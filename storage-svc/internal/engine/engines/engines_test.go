@@ -9,15 +9,15 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // declared returns the constants of type catalog.Engine. It reads the source, so that no second list
 // has to be kept.
 func declared(t *testing.T) (names []catalog.Engine) {
-	files, err := filepath.Glob("../../../../services/catalog/*.go")
+	files, err := filepath.Glob("../../../../services/schema/catalog/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,9 +1,9 @@
 package keyspace
 
 import (
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/keyspace/object"
 )
 
 var _ command.DB = (*table)(nil)

@@ -1,5 +1,5 @@
 // Package keyspace is the engine of the collections that Redis's clients use. A shard's leader has their
-// objects in memory, as far as there is room, carries out commands on them (services/keyspace/command), and
+// objects in memory, as far as there is room, carries out commands on them (services/redis/keyspace/command), and
 // puts the bytes that have changed into the log. Followers only store these.
 //
 //	Store    a shard's keyspaces during one run; one step at a time   store.go run.go tend.go stall.go

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/plan"
 )
 
 const (

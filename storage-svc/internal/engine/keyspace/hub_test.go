@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/plan"
 )
 
 // astray is a Host that loses all messages, and the first word of that.

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace/object"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/keyspace/object"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/seed"
-	"nodedb.internal/services/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

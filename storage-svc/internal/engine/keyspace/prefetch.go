@@ -3,7 +3,7 @@ package keyspace
 import (
 	"encoding/binary"
 
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/redis/keyspace"
 )
 
 // prefetched is how many commands are looked at ahead.

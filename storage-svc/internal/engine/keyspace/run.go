@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 const (

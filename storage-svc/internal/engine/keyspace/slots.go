@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"unsafe"
 
-	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/redis/keyspace/object"
 )
 
 // slot is what a table knows of a key. One that is not there is the trace of a key, or a guard of one

@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
 )
 
 // crowded returns a stage from whose memory keys have left, among them the list l. Those named e expire.

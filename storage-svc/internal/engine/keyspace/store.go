@@ -10,8 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace/command"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Host is the shard of a Store, during one run. What waits fails once that is over.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/redis/keyspace/object"
 )
 
 // listed is a key that is there, or was until it expired.

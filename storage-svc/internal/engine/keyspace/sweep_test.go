@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/object"
 )
 
 // A transaction removes a and makes b. It commits just before the store's nth look at a lock, and the next

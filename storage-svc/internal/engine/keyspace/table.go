@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/keyspace/object"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // table is a keyspace in memory. Guarded by Store.mu.

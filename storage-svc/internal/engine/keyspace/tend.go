@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/clock"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/schema/catalog"
 )
 
 const (

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/keyspace"
-	"nodedb.internal/services/keyspace/command"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/transport/capacity"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/command"
+	"nodedb.internal/services/rpc/transport/capacity"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 )
 
 // waiter is a client whose command has blocked. He is given nothing, only told to try again: so nothing is

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"nodedb.internal/services/catalog"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"nodedb.internal/services/keyspace"
+	"nodedb.internal/services/redis/keyspace"
 )
 
 // wheel has the keys that expire, each at least once at a second that is not behind its expiry's. A key

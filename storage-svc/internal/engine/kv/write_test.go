@@ -4,8 +4,8 @@ import (
 	"math"
 	"testing"
 
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/plan"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )

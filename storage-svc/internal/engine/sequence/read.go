@@ -3,7 +3,7 @@ package sequence
 import (
 	"context"
 
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
 )
 

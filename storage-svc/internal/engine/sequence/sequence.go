@@ -1,14 +1,14 @@
-// Package sequence is the engine of sequences: collections of one value, a state as services/sequence
+// Package sequence is the engine of sequences: collections of one value, a state as services/sql/sequence
 // encodes it. Who may still use what was drawn only the shard's leader knows.
 package sequence
 
 import (
-	"nodedb.internal/services/catalog"
-	"nodedb.internal/services/dberr"
-	"nodedb.internal/services/expr"
-	"nodedb.internal/services/plan"
-	"nodedb.internal/services/sequence"
-	"nodedb.internal/services/value"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/engine/document"
 	"nodedb.internal/storage-svc/internal/mvcc"

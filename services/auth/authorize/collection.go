@@ -1,0 +1,187 @@
+package authorize
+
+import (
+	"cmp"
+	"slices"
+
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+)
+
+// with judges by a collection's descriptor.
+func (j *Judge) with(id catalog.ID, f func(*catalog.Collection) error) error {
+	if c := j.snap.Collection(id); c != nil {
+		return f(c)
+	}
+	return errGone
+}
+
+func (j *Judge) each(ids []catalog.ID, f func(*catalog.Collection) error) error {
+	for _, id := range ids {
+		if err := j.with(id, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Owns refuses who may not alter a collection.
+func (j *Judge) Owns(c *catalog.Collection) error { return j.MustOwn(c.Owner, c.Kind(), c.Name) }
+
+// Needs refuses who has none of some privileges on a collection.
+func (j *Judge) Needs(some catalog.Privileges, c *catalog.Collection) error {
+	if j.has(some, c.Object(), c.Owner) {
+		return nil
+	}
+	return denied("permission denied for %s %s", c.Kind(), c.Name)
+}
+
+// MayIndex refuses who may create no index of a collection.
+func (j *Judge) MayIndex(c *catalog.Collection) error {
+	return cmp.Or(j.Owns(c), j.MayCreateIn(c.Schema))
+}
+
+// MayTruncate refuses who may not empty a table, and with restart have its sequences begin anew.
+func (j *Judge) MayTruncate(c *catalog.Collection, restart bool) error {
+	if err := j.Needs(catalog.TruncateRight, c); err != nil || !restart {
+		return err
+	}
+	for _, s := range j.snap.Collections() {
+		if s.OwnedBy != nil && s.OwnedBy.Collection == c.ID {
+			return j.Owns(s) // all have the table's owner
+		}
+	}
+	return nil
+}
+
+func (j *Judge) createCollection(c *catalog.Collection) error {
+	owner, err := j.as(c.Owner)
+	if err != nil {
+		return err
+	}
+	err = cmp.Or(owner.MayCreateIn(c.Schema), owner.mayUse(c.Columns...))
+	for i := range c.ForeignKeys {
+		if c.ForeignKeys[i].Parent != 0 { // else the table itself
+			err = cmp.Or(err, owner.mayRefer(&c.ForeignKeys[i]))
+		}
+	}
+	return err
+}
+
+// mayRefer wants REFERENCES on the parent of a foreign key, or on each of the columns that it names.
+func (j *Judge) mayRefer(k *catalog.ForeignKey) error {
+	return j.with(k.Parent, func(parent *catalog.Collection) error {
+		lacks := func(column uint32) bool {
+			o := parent.Object()
+			o.Column = column
+			return !j.has(catalog.ReferencesRight, o, parent.Owner)
+		}
+		if columns := k.ParentColumns(parent); len(columns) > 0 && !slices.ContainsFunc(columns, lacks) {
+			return nil
+		}
+		return j.Needs(catalog.ReferencesRight, parent)
+	})
+}
+
+func (j *Judge) dropCollection(c *catalog.Collection) error {
+	if j.collectionGoes(c) {
+		return nil
+	}
+	return j.Owns(c)
+}
+
+func (j *Judge) dropIndexes(ids []catalog.ID) error {
+	all := j.snap.AllCollections()
+	for _, id := range ids {
+		at := slices.IndexFunc(all, func(c *catalog.Collection) bool { return c.Index(id) != nil })
+		if at < 0 {
+			return errGone
+		}
+		if c, x := all[at], all[at].Index(id); !j.indexGoes(c, x) {
+			return j.MustOwn(c.Owner, "index", x.Name)
+		}
+	}
+	return nil
+}
+
+func (j *Judge) alterCollection(c *catalog.Collection, actions []catalog.Action) error {
+	others := j.Owns(c)
+	if len(actions) == 0 {
+		return others
+	}
+	for i := range actions {
+		if others != nil && !j.follows(c, &actions[i]) {
+			return others
+		}
+		if err := j.action(c, &actions[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// action judges what an action takes beside owning the collection.
+func (j *Judge) action(c *catalog.Collection, a *catalog.Action) error {
+	switch {
+	case a.SetOwner != "" && a.SetOwner != c.Owner:
+		return j.giveTo(a.SetOwner, c.Schema)
+	case a.RenameTo != "", a.AddPrimaryKey != nil, a.SetIdentity != nil && a.SetIdentity.New != nil:
+		return j.MayCreateIn(c.Schema)
+	case a.AddColumn != nil:
+		return j.addColumn(c, a.AddColumn)
+	case a.SetType != nil:
+		return cmp.Or(j.mayUse(catalog.Column{Type: a.SetType.Type, Domain: a.SetType.Domain}), j.mayFill(a.SetType.Using))
+	case a.AddForeignKey != nil:
+		return j.mayRefer(a.AddForeignKey)
+	case a.SetView != nil:
+		return j.mayUse(a.SetView.Added...)
+	}
+	return nil
+}
+
+func (j *Judge) addColumn(c *catalog.Collection, col *catalog.Column) error {
+	err := cmp.Or(j.mayUse(*col), j.mayFill(col.Fill))
+	switch {
+	case col.New != nil:
+		return cmp.Or(err, j.MayCreateIn(c.Schema))
+	case col.Sequence != 0:
+		return cmp.Or(err, j.mayDraw(col.Sequence))
+	}
+	return err
+}
+
+// mayFill judges an expression that a job evaluates, which has no rights of its own and nobody to
+// ask. Of all that takes a privilege a job can do nextval() only.
+func (j *Judge) mayFill(f *catalog.Fill) error {
+	if f == nil {
+		return nil
+	}
+	e, _, err := expr.Decode(f.Bound)
+	if err != nil {
+		return err
+	}
+	expr.Walk(e, func(x expr.Expr) bool {
+		if call, ok := x.(*expr.Call); ok && called(call) == "nextval" {
+			switch named, ok := call.Args[0].(*expr.Const); {
+			case !ok:
+				err = denied("must be superuser to fill a column from a sequence that is not named by a constant")
+			case !named.Value.IsNull():
+				err = cmp.Or(err, j.mayDraw(catalog.ID(named.Value.Int())))
+			}
+		}
+		return true
+	})
+	return err
+}
+
+func (j *Judge) mayDraw(id catalog.ID) error {
+	return j.with(id, func(s *catalog.Collection) error { return j.Needs(catalog.UsageRight|catalog.UpdateRight, s) })
+}
+
+// called returns the name of a call's function.
+func called(c *expr.Call) string {
+	if f := expr.Lookup(c.Func); f != nil {
+		return f.Name
+	}
+	return ""
+}

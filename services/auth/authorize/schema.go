@@ -1,0 +1,125 @@
+package authorize
+
+import (
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr/extension"
+)
+
+func (j *Judge) onDatabase(p catalog.Privileges) bool {
+	return j.has(p, catalog.Database, j.snap.DatabaseOwner())
+}
+
+// MayCreateIn refuses who may put nothing into a schema.
+func (j *Judge) MayCreateIn(schema string) error {
+	switch s := j.snap.SchemaNamed(schema); {
+	case j.superuser():
+	case catalog.IsTemp(schema) && schema == j.by.Temp:
+		if !j.onDatabase(catalog.TemporaryRight) {
+			return denied("permission denied to create temporary tables in database \"%s\"", j.by.Database)
+		}
+	case s == nil:
+		return dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", schema)
+	case !j.has(catalog.CreateRight, s.Object(), s.Owner):
+		return denied("permission denied for schema %s", schema)
+	}
+	return nil
+}
+
+// MayCreateSchema refuses who may make no schema for that owner.
+func (j *Judge) MayCreateSchema(owner string) error {
+	if !j.onDatabase(catalog.CreateRight) {
+		return j.errDatabase()
+	}
+	_, err := j.as(owner)
+	return err
+}
+
+func (j *Judge) errDatabase() error {
+	return denied("permission denied for database %s", j.by.Database)
+}
+
+func (j *Judge) createSchema(s *catalog.Schema) error {
+	switch {
+	case !catalog.IsTemp(s.Name):
+		return j.MayCreateSchema(s.Owner)
+	case s.Name != j.by.Temp || s.Owner != "":
+		return errSuperuser
+	}
+	return j.MayCreateIn(s.Name)
+}
+
+func (j *Judge) alterSchema(x *catalog.AlterSchema) error {
+	s := j.snap.SchemaNamed(x.Name)
+	if s == nil {
+		return errGone
+	}
+	if err := j.MustOwn(s.Owner, "schema", s.Name); err != nil {
+		return err
+	}
+	given := x.Owner != "" && x.Owner != s.Owner
+	if given {
+		if _, err := j.as(x.Owner); err != nil {
+			return err
+		}
+	}
+	switch {
+	case catalog.IsTemp(x.RenameTo):
+		return errSuperuser
+	case (given || x.RenameTo != "") && !j.onDatabase(catalog.CreateRight):
+		return j.errDatabase()
+	}
+	return nil
+}
+
+// MayDropSchema refuses who may not drop a schema, and with it all that is in it.
+func (j *Judge) MayDropSchema(name string) error {
+	switch s := j.snap.SchemaNamed(name); {
+	case s == nil:
+		return errGone
+	case j.by.User == "" && j.by.SessionUser == "" && catalog.IsTemp(name):
+		return nil
+	default:
+		return j.MustOwn(s.Owner, "schema", name)
+	}
+}
+
+// MayDrop refuses who owns neither an object nor its schema.
+func (j *Judge) MayDrop(owner, schema, kind, name string) error {
+	if j.MayDropSchema(schema) == nil {
+		return nil
+	}
+	return j.MustOwn(owner, kind, name)
+}
+
+func (j *Judge) putExtension(e *catalog.Extension) error {
+	if old := catalog.Extensions.Get(j.snap, e.Name); old != nil {
+		if e.Owner != old.Owner || e.Schema != old.Schema {
+			return errSuperuser
+		}
+		return j.MustOwn(old.Owner, "extension", e.Name)
+	}
+	refused := denied("permission denied to create extension \"%s\"", e.Name)
+	switch known := extension.Named(e.Name); {
+	case known == nil || !known.Trusted:
+		return refused.WithHint("Must be superuser to create this extension.")
+	case !j.onDatabase(catalog.CreateRight):
+		return refused.WithHint("Must have CREATE privilege on current database to create this extension.")
+	}
+	_, err := j.as(e.Owner)
+	return err
+}
+
+func (j *Judge) dropExtension(e *catalog.Extension) error {
+	if e == nil {
+		return errGone
+	}
+	return j.MayDrop(e.Owner, e.Schema, "extension", e.Name)
+}
+
+func (j *Judge) putSetting(name string) error {
+	if name == catalog.DatabaseComment {
+		return j.MustOwn(j.snap.DatabaseOwner(), "database", j.by.Database)
+	}
+	return denied("permission denied to set parameter \"%s\"", name)
+}

@@ -1,0 +1,87 @@
+package grant
+
+import (
+	"cmp"
+	"slices"
+
+	"nodedb.internal/services/schema/catalog"
+)
+
+// Along returns what else changes when records make one catalog of another: new objects get their
+// default privileges, a new owner takes the old one's place in ACLs, and these go with their objects
+// and columns. What is among the records already is left out.
+func Along(before, after *catalog.Snapshot, records []catalog.Record) (more []catalog.Record) {
+	was, now := touched(before, records), touched(after, records)
+	for o, t := range now {
+		if was[o] != nil {
+			continue
+		}
+		if acl := firstACL(after, t); acl != nil {
+			more = append(more, catalog.ACLs.Put(acl))
+		}
+	}
+	for o, t := range was {
+		more = append(more, follow(before, after, t, now[o])...)
+	}
+	there := map[string]bool{}
+	for i := 0; i < len(records) && more != nil; i++ {
+		there[records[i].Place()] = true
+	}
+	slices.SortFunc(more, func(a, b catalog.Record) int { return cmp.Compare(a.Place(), b.Place()) })
+	return slices.DeleteFunc(more, func(r catalog.Record) bool { return there[r.Place()] })
+}
+
+// follow returns what changes with a thing that was there; now is nil if it is gone.
+func follow(before, after *catalog.Snapshot, was, now *Thing) (more []catalog.Record) {
+	for _, part := range was.Parts() {
+		switch acl := catalog.ACLs.Get(after, part.Key()); {
+		case acl == nil:
+		case now == nil || part.Column != 0 && now.Collection.Column(part.Column) == nil:
+			more = append(more, catalog.ACLs.Drop(part.Key()))
+		case before.OwnerID(was.Owner) != after.OwnerID(now.Owner):
+			grants := withOwner(acl.Grants, before.OwnerID(was.Owner), after.OwnerID(now.Owner))
+			more = append(more, catalog.ACLs.Put(&catalog.ACL{Object: part, Grants: grants}))
+		}
+	}
+	if now == nil && was.Kind == catalog.SchemaObject {
+		for _, d := range catalog.DefaultACLs.All(after) {
+			if d.Schema == was.ID {
+				more = append(more, catalog.DefaultACLs.Drop(d.Key()))
+			}
+		}
+	}
+	return more
+}
+
+// touched returns the things that a catalog has in the places of some records.
+func touched(s *catalog.Snapshot, records []catalog.Record) map[catalog.Object]*Thing {
+	all := map[catalog.Object]*Thing{}
+	for i := range records {
+		if t := thingAt(s, &records[i]); t != nil {
+			all[t.Object] = t
+		}
+	}
+	return all
+}
+
+func thingAt(s *catalog.Snapshot, r *catalog.Record) *Thing {
+	switch r.Kind {
+	case catalog.Collections.Name():
+		if c := catalog.Collections.Get(s, r.Key); live(c) {
+			return ofCollection(c)
+		}
+	case catalog.Types.Name():
+		if t := catalog.Types.Get(s, r.Key); t != nil {
+			return ofType(t)
+		}
+	case catalog.Schemas.Name():
+		if n := s.SchemaNamed(r.Key); n != nil {
+			return ofSchema(n)
+		}
+	case catalog.Settings.Name():
+		if r.Key == catalog.DatabaseOwnerSetting {
+			return ofDatabase(s)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package grant
+
+import (
+	"fmt"
+	"slices"
+
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// Outcome is what comes of a statement.
+type Outcome struct {
+	// Records do not yet have what follows Along with them.
+	Records []catalog.Record
+	Notices []Notice
+}
+
+// Notice is something that the client is told. All but those of SuccessfulCompletion are warnings.
+type Notice struct {
+	Code    dberr.Code
+	Message string
+}
+
+// maxNotices is how many a statement has at most.
+const maxNotices = 1000
+
+// Apply carries out a statement over a catalog. newID gives the ID of a new role.
+func Apply(over *catalog.Snapshot, c *catalog.RightsChange, newID func() catalog.ID) (*Outcome, error) {
+	e := &edit{snap: over, session: c.Session, database: c.Database}
+	u := over.User(c.As)
+	if u == nil {
+		return nil, denied("permission denied: role \"%s\" does not exist", c.As)
+	}
+	e.me = e.hierarchy().Role(u.ID)
+	if err := e.run(c, newID); err != nil {
+		return nil, err
+	}
+	if err := keepsSuperuser(over, e.snap); err != nil {
+		return nil, err
+	}
+	records := slices.DeleteFunc(catalog.Changes(over, e.snap), func(r catalog.Record) bool { return r.Kind == catalog.Previous.Name() })
+	return &Outcome{Records: records, Notices: e.notices}, nil
+}
+
+func (e *edit) run(c *catalog.RightsChange, newID func() catalog.ID) error {
+	switch {
+	case c.CreateRole != nil:
+		return e.createRole(c.CreateRole, newID)
+	case c.AlterRole != nil:
+		return e.alterRole(c.AlterRole)
+	case c.RenameRole != nil:
+		return e.renameRole(c.RenameRole)
+	case c.CommentOnRole != nil:
+		return e.commentOnRole(c.CommentOnRole)
+	case c.SetForRole != nil:
+		return e.setForRole(c.SetForRole)
+	case c.GrantRoles != nil:
+		return e.grantRoles(c.GrantRoles)
+	case c.Grant != nil:
+		return e.grant(c.Grant)
+	case c.Defaults != nil:
+		return e.alterDefaults(c.Defaults)
+	case c.Reassign != nil:
+		return e.reassign(c.Reassign)
+	case c.Disown != nil:
+		return e.disown(c.Disown)
+	case c.DatabaseOwner != "":
+		return e.giveDatabase(c.DatabaseOwner)
+	}
+	return e.dropRoles(c.DropRoles)
+}
+
+// keepsSuperuser refuses to go from a catalog with a superuser who can log in to one without.
+func keepsSuperuser(before, after *catalog.Snapshot) error {
+	is := func(u *catalog.User) bool { return u.Superuser && !u.NoLogin }
+	was := before.Users()
+	if i := slices.IndexFunc(was, is); i >= 0 && !slices.ContainsFunc(after.Users(), is) {
+		return dberr.New(dberr.ObjectInUse, "role \"%s\" is the last superuser that can log in", was[i].Name).WithHint("Create another one first.")
+	}
+	return nil
+}
+
+// edit is a statement under way.
+type edit struct {
+	snap     *catalog.Snapshot // with what it has done so far
+	me       *security.Role    // the current user, as the statement found him
+	session  string
+	database string
+	notices  []Notice
+	roles    *security.Hierarchy // of snap; nil: not known yet
+}
+
+func (e *edit) put(records ...catalog.Record) {
+	b := catalog.Edit(e.snap)
+	for _, r := range records {
+		if b.Put(r); r.Kind == catalog.Users.Name() || r.Kind == catalog.Memberships.Name() {
+			e.roles = nil
+		}
+	}
+	e.snap = b.Snapshot(e.snap.Version)
+}
+
+func (e *edit) hierarchy() *security.Hierarchy {
+	if e.roles == nil {
+		e.roles = security.HierarchyOf(e.snap)
+	}
+	return e.roles
+}
+
+func (e *edit) tell(code dberr.Code, format string, args ...any) {
+	if len(e.notices) < maxNotices {
+		e.notices = append(e.notices, Notice{code, fmt.Sprintf(format, args...)})
+	}
+}
+
+func (e *edit) user(name string) (*catalog.User, error) {
+	if u := e.snap.User(name); u != nil {
+		return u, nil
+	}
+	return nil, dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", name)
+}
+
+func (e *edit) users(names []string) (all []*catalog.User, _ error) {
+	for _, name := range names {
+		u, err := e.user(name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, u)
+	}
+	return all, nil
+}
+
+func denied(format string, args ...any) error {
+	return dberr.New(dberr.InsufficientPrivilege, format, args...)
+}
+
+func invalid(format string, args ...any) error {
+	return dberr.New(dberr.InvalidGrantOperation, format, args...)
+}

@@ -1,0 +1,105 @@
+package grant
+
+import (
+	"slices"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+func (e *edit) alterDefaults(x *catalog.AlterDefaults) error {
+	grantees, err := e.grantees(x.Grantees)
+	if err != nil {
+		return err
+	}
+	privileges, _ := x.Kind.Privileges()
+	if !x.All {
+		privileges &= x.Privileges
+	}
+	for _, name := range x.Roles {
+		role, err := e.user(name)
+		if err != nil {
+			return err
+		}
+		if !e.me.MemberOf(role.ID) {
+			return denied("must be member of role \"%s\"", name)
+		}
+		schemas, err := e.schemasOf(x)
+		if err != nil {
+			return err
+		}
+		for _, schema := range schemas {
+			d := catalog.DefaultACL{Role: role.ID, Schema: schema, Kind: x.Kind}
+			if err := e.changeDefaults(d, &x.Granting, grantees, privileges); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// schemasOf returns where default privileges are to hold; 0 is everywhere.
+func (e *edit) schemasOf(x *catalog.AlterDefaults) (ids []catalog.ID, _ error) {
+	for _, name := range x.Schemas {
+		switch s := e.snap.SchemaNamed(name); {
+		case s == nil:
+			return nil, dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", name)
+		case x.Kind == catalog.SchemaObject:
+			return nil, invalid("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
+		default:
+			ids = append(ids, s.ID)
+		}
+	}
+	if ids == nil {
+		ids = []catalog.ID{0}
+	}
+	return ids, nil
+}
+
+// changeDefaults changes the default privileges that have d's key. Those that say nothing new are not kept.
+func (e *edit) changeDefaults(d catalog.DefaultACL, x *catalog.Granting, grantees []catalog.ID, privileges catalog.Privileges) error {
+	l := e.list(defaults(e.snap, d), d.Role)
+	if err := l.change(x, grantees, d.Role, privileges); err != nil {
+		return err
+	}
+	if d.Grants = sorted(l.grants); slices.Equal(d.Grants, sorted(builtIn(d))) {
+		e.put(catalog.DefaultACLs.Drop(d.Key()))
+	} else {
+		e.put(catalog.DefaultACLs.Put(&d))
+	}
+	return nil
+}
+
+// defaults returns the grants that hold under d's key.
+func defaults(s *catalog.Snapshot, d catalog.DefaultACL) []catalog.Grant {
+	if set := catalog.DefaultACLs.Get(s, d.Key()); set != nil {
+		return set.Grants
+	}
+	return builtIn(d)
+}
+
+func builtIn(d catalog.DefaultACL) []catalog.Grant {
+	if d.Schema != 0 {
+		return nil
+	}
+	return catalog.Object{Kind: d.Kind}.FirstGrants(d.Role)
+}
+
+// firstACL returns what default privileges give to a new thing; nil: nothing special.
+func firstACL(s *catalog.Snapshot, t *Thing) *catalog.ACL {
+	owner := s.User(t.Owner)
+	if owner == nil {
+		return nil
+	}
+	d := catalog.DefaultACL{Role: owner.ID, Kind: t.Kind}
+	l := list{grants: slices.Clone(defaults(s, d))}
+	if in := s.SchemaNamed(t.Schema); in != nil {
+		for _, g := range defaults(s, catalog.DefaultACL{Role: owner.ID, Schema: in.ID, Kind: t.Kind}) {
+			l.add(g)
+		}
+	}
+	if grants := sorted(l.grants); !slices.Equal(grants, sorted(builtIn(d))) {
+		return &catalog.ACL{Object: t.Object, Grants: grants}
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package grant
+
+import (
+	"cmp"
+	"slices"
+
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+)
+
+// Thing is an object with what the catalog says of it.
+type Thing struct {
+	catalog.Object
+	Schema, Name, Owner string
+	// Collection is that of a table or a sequence.
+	Collection *catalog.Collection
+}
+
+// live tells whether a collection is the one that its Object means.
+func live(c *catalog.Collection) bool {
+	return c != nil && (c.Life == catalog.InUse || c.Life == catalog.Rewriting)
+}
+
+func ofCollection(c *catalog.Collection) *Thing {
+	return &Thing{Object: c.Object(), Schema: c.Schema, Name: c.Name, Owner: c.Owner, Collection: c}
+}
+
+func ofType(t *catalog.Type) *Thing {
+	return &Thing{Object: t.Object(), Schema: t.Schema, Name: t.Name, Owner: t.Owner}
+}
+
+func ofSchema(s *catalog.Schema) *Thing {
+	return &Thing{Object: s.Object(), Name: s.Name, Owner: s.Owner}
+}
+
+func ofDatabase(s *catalog.Snapshot) *Thing {
+	return &Thing{Object: catalog.Database, Owner: s.DatabaseOwner()}
+}
+
+// Things returns all objects in the order of their IDs; of functions only those that have an ACL.
+// The database has no name.
+func Things(s *catalog.Snapshot) []*Thing {
+	all := []*Thing{ofDatabase(s)}
+	for _, n := range s.Schemas() {
+		all = append(all, ofSchema(n))
+	}
+	for _, c := range s.AllCollections() {
+		if live(c) {
+			all = append(all, ofCollection(c))
+		}
+	}
+	for _, t := range catalog.Types.All(s) {
+		all = append(all, ofType(t))
+	}
+	for _, a := range catalog.ACLs.All(s) {
+		if f := function(a.Object); f != nil {
+			all = append(all, f)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *Thing) int { return cmp.Compare(a.ID, b.ID) })
+	return all
+}
+
+func (e *edit) things() []*Thing {
+	all := Things(e.snap)
+	all[slices.IndexFunc(all, func(t *Thing) bool { return t.Object == catalog.Database })].Name = e.database
+	return all
+}
+
+// function returns the built-in function that an object is, nil if it is none.
+func function(o catalog.Object) *Thing {
+	if o.Kind != catalog.FunctionObject {
+		return nil
+	}
+	for _, f := range expr.Functions() {
+		if catalog.ID(f.ID) == o.ID {
+			return &Thing{Object: o, Name: f.Name}
+		}
+	}
+	return nil
+}
+
+// Parts returns the object and its columns.
+func (t *Thing) Parts() []catalog.Object {
+	parts := []catalog.Object{t.Object}
+	for i := 0; t.Collection != nil && i < len(t.Collection.Columns); i++ {
+		parts = append(parts, t.column(t.Collection.Columns[i].ID))
+	}
+	return parts
+}
+
+func (t *Thing) column(id uint32) catalog.Object {
+	return catalog.Object{Kind: t.Kind, ID: t.ID, Column: id}
+}
+
+// describe names one of Parts as the details of errors do.
+func (t *Thing) describe(part catalog.Object) string {
+	kind, name := string(t.Kind), expr.QuoteIdent(t.Name)
+	if t.Collection != nil {
+		kind = t.Collection.Kind()
+	}
+	if t.Schema != "" && t.Schema != catalog.PublicSchema {
+		name = expr.QuoteIdent(t.Schema) + "." + name
+	}
+	if part.Column != 0 {
+		return "column " + t.Collection.Column(part.Column).Name + " of " + kind + " " + name
+	}
+	return kind + " " + name
+}

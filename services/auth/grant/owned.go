@@ -1,0 +1,218 @@
+package grant
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+)
+
+// required tells a role that the system needs: the first superuser owns what nobody has made.
+func required(u *catalog.User) bool { return u.ID == catalog.FirstUser || u.Predefined() }
+
+// maxDependents is how many an error names.
+const maxDependents = 100
+
+// dropRole removes a role on which nothing depends, with what goes with it.
+func (e *edit) dropRole(u *catalog.User) error {
+	if required(u) {
+		return dberr.New(dberr.DependentObjectsStillExist, "cannot drop role %s because it is required by the database system", u.Name)
+	}
+	if all := e.dependents(u); len(all) > 0 {
+		if more := len(all) - maxDependents; more > 0 {
+			all = append(all[:maxDependents], fmt.Sprintf("and %d other objects", more))
+		}
+		return dberr.New(dberr.DependentObjectsStillExist, "role \"%s\" cannot be dropped because some objects depend on it", u.Name).
+			WithDetail("%s", strings.Join(all, "\n"))
+	}
+	for _, m := range catalog.Memberships.All(e.snap) {
+		if m.Member == u.ID || m.Role == u.ID {
+			e.put(catalog.Memberships.Drop(m.Key()))
+		} else if n := *m; m.Grantor == u.ID {
+			n.Grantor = catalog.FirstUser
+			e.put(catalog.Memberships.Put(&n))
+		}
+	}
+	e.put(catalog.Users.Drop(u.Name))
+	return nil
+}
+
+// dependents has a line for everything that keeps a role from being dropped.
+func (e *edit) dependents(u *catalog.User) (all []string) {
+	schemas := map[catalog.ID]string{}
+	for _, t := range e.things() {
+		if t.Kind == catalog.SchemaObject {
+			schemas[t.ID] = " in schema " + expr.QuoteIdent(t.Name)
+		}
+		if t.Owner == u.Name {
+			all = append(all, "owner of "+t.describe(t.Object))
+			continue
+		}
+		for _, part := range t.Parts() {
+			if acl := catalog.ACLs.Get(e.snap, part.Key()); acl != nil && mentions(acl.Grants, u.ID) {
+				all = append(all, "privileges for "+t.describe(part))
+			}
+		}
+	}
+	for _, p := range e.snap.Policies(func(p *catalog.Policy) bool { return slices.Contains(p.Roles, u.ID) }) {
+		all = append(all, "target of policy "+p.Name+" on table "+expr.QuoteIdent(p.Table.Name))
+	}
+	for _, x := range catalog.Extensions.All(e.snap) {
+		if x.Owner == u.Name {
+			all = append(all, "owner of extension "+x.Name)
+		}
+	}
+	for _, d := range catalog.DefaultACLs.All(e.snap) {
+		how, kind := "privileges for", string(d.Kind)
+		if d.Role == u.ID {
+			how = "owner of"
+		}
+		if d.Kind == catalog.TableObject {
+			kind = "relation"
+		}
+		if role := e.hierarchy().Role(d.Role); role != nil && (d.Role == u.ID || mentions(d.Grants, u.ID)) {
+			all = append(all, fmt.Sprintf("%s default privileges on new %ss belonging to role %s%s", how, kind, role.Name, schemas[d.Schema]))
+		}
+	}
+	return all
+}
+
+// owners returns the roles of REASSIGN OWNED or DROP OWNED, if the current user has their rights.
+func (e *edit) owners(names []string, verb string) ([]*catalog.User, error) {
+	all, err := e.users(names)
+	if slices.ContainsFunc(all, func(u *catalog.User) bool { return !e.me.Inherits(u.ID) }) {
+		return nil, denied("permission denied to %s objects", verb)
+	}
+	return all, err
+}
+
+func (e *edit) reassign(x *catalog.ReassignOwned) error {
+	from, err := e.owners(x.From, "reassign")
+	if err != nil {
+		return err
+	}
+	if _, err := e.owners([]string{x.To}, "reassign"); err != nil {
+		return err
+	}
+	for _, u := range from {
+		if required(u) {
+			return dberr.New(dberr.DependentObjectsStillExist,
+				"cannot reassign ownership of objects owned by role %s because they are required by the database system", u.Name)
+		}
+		if u.Name == x.To {
+			continue
+		}
+		if err := e.mayReassign(u); err != nil {
+			return err
+		}
+	}
+	for _, u := range slices.DeleteFunc(from, func(u *catalog.User) bool { return u.Name == x.To }) {
+		e.handOver(u.Name, x.To)
+	}
+	return nil
+}
+
+// mayReassign asks for what it takes beside the rights of both roles: to be able to create a database
+// or a schema that changes hands.
+func (e *edit) mayReassign(from *catalog.User) error {
+	owner := e.snap.DatabaseOwner()
+	if owner == from.Name && !e.me.CreateDB && !e.me.Superuser {
+		return errNoCreateDB
+	}
+	has, _ := e.me.Granted(e.snap.Grants(catalog.Database, owner))
+	if (has|e.me.OnAll(catalog.DatabaseObject))&catalog.CreateRight == 0 &&
+		slices.ContainsFunc(e.snap.Schemas(), func(s *catalog.Schema) bool { return s.Owner == from.Name }) {
+		return denied("permission denied for database %s", e.database)
+	}
+	return nil
+}
+
+// handOver has all that names one owner name another.
+func (e *edit) handOver(from, to string) {
+	var records []catalog.Record
+	for _, c := range e.snap.AllCollections() {
+		if n := *c; c.Owner == from && live(c) {
+			n.Owner, n.Version = to, c.Version+1
+			records = append(records, catalog.Collections.Put(&n))
+		}
+	}
+	for _, t := range catalog.Types.All(e.snap) {
+		if n := *t; t.Owner == from {
+			n.Owner, n.Version = to, t.Version+1
+			records = append(records, catalog.Types.Put(&n))
+		}
+	}
+	for _, s := range e.snap.Schemas() {
+		if n := *s; s.Owner == from {
+			n.Owner = to
+			records = append(records, catalog.Schemas.Put(&n))
+		}
+	}
+	for _, x := range catalog.Extensions.All(e.snap) {
+		if n := *x; x.Owner == from {
+			n.Owner = to
+			records = append(records, catalog.Extensions.Put(&n))
+		}
+	}
+	if e.snap.DatabaseOwner() == from {
+		records = append(records, catalog.Settings.Put(&catalog.Setting{Name: catalog.DatabaseOwnerSetting, Value: to}))
+	}
+	e.put(records...)
+}
+
+var errNoCreateDB = denied("permission denied to change owner of database")
+
+func (e *edit) giveDatabase(to string) error {
+	u, err := e.user(to)
+	switch old := e.snap.OwnerID(e.snap.DatabaseOwner()); {
+	case err != nil || u.ID == old:
+		return err
+	case !e.me.Inherits(old):
+		return denied("must be owner of database %s", e.database)
+	case !e.me.MemberOf(u.ID):
+		return denied("must be member of role \"%s\"", to)
+	case !e.me.CreateDB && !e.me.Superuser:
+		return errNoCreateDB
+	}
+	e.put(catalog.Settings.Put(&catalog.Setting{Name: catalog.DatabaseOwnerSetting, Value: to}))
+	return nil
+}
+
+// disown revokes what roles have on the objects of others, as far as the current user can, and
+// removes the default privileges that name them.
+func (e *edit) disown(names []string) error {
+	users, err := e.owners(names, "drop")
+	if err != nil {
+		return err
+	}
+	revoke := &catalog.GrantPrivileges{Granting: catalog.Granting{Revoke: true, All: true, Cascade: true}}
+	for _, u := range users {
+		if required(u) {
+			return dberr.New(dberr.DependentObjectsStillExist,
+				"cannot drop objects owned by role %s because they are required by the database system", u.Name)
+		}
+		for _, t := range e.things() {
+			named := func(part catalog.Object) bool { return mentions(e.snap.Grants(part, t.Owner), u.ID) }
+			if slices.Contains(names, t.Owner) || !slices.ContainsFunc(t.Parts(), named) {
+				continue
+			}
+			if err := e.grantOn(t, revoke, []catalog.ID{u.ID}); err != nil {
+				return err
+			}
+		}
+		for _, d := range catalog.DefaultACLs.All(e.snap) {
+			if d.Role == u.ID {
+				e.put(catalog.DefaultACLs.Drop(d.Key()))
+			} else if all, _ := d.Kind.Privileges(); mentions(d.Grants, u.ID) {
+				err = e.changeDefaults(*d, &revoke.Granting, []catalog.ID{u.ID}, all)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

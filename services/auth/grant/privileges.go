@@ -1,0 +1,141 @@
+package grant
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+func (e *edit) grantees(names []string) (ids []catalog.ID, _ error) {
+	for _, name := range names {
+		if name == catalog.EverybodyName {
+			ids = append(ids, catalog.Everybody)
+			continue
+		}
+		u, err := e.user(name)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, u.ID)
+	}
+	return ids, nil
+}
+
+func (e *edit) grant(x *catalog.GrantPrivileges) error {
+	grantees, err := e.grantees(x.Grantees)
+	if err != nil {
+		return err
+	}
+	known := map[catalog.Object]*Thing{}
+	for _, t := range e.things() {
+		known[t.Object] = t
+	}
+	for _, o := range x.Objects {
+		t := known[o]
+		if t == nil {
+			t = function(o)
+		}
+		if t == nil {
+			return dberr.New(dberr.SchemaChanged, "%s %d is gone", o.Kind, o.ID)
+		}
+		if err := e.grantOn(t, x, grantees); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// grantOn changes the ACLs of a thing and of its columns.
+func (e *edit) grantOn(t *Thing, x *catalog.GrantPrivileges, grantees []catalog.ID) error {
+	all, _ := t.Kind.Privileges()
+	whole := x.Privileges
+	switch alien := whole &^ all; {
+	case x.All:
+		whole = all
+	case alien == 0:
+	case t.Kind == catalog.SequenceObject:
+		e.tell(dberr.InvalidGrantOperation, "sequence \"%s\" only supports USAGE, SELECT, and UPDATE privileges", t.Name)
+		whole &= all
+	default:
+		return invalid("invalid privilege type %s for %s", alien.Names()[0], t.Kind)
+	}
+	g := &granting{edit: e, x: &x.Granting, grantees: grantees, of: t, above: e.snap.Grants(t.Object, t.Owner)}
+	if whole != 0 {
+		if err := g.on(t.Object, whole, x.All); err != nil {
+			return err
+		}
+	}
+	named := map[uint32]catalog.Privileges{}
+	for _, name := range slices.Sorted(maps.Keys(x.Columns)) {
+		if t.Collection == nil || t.Collection.ColumnNamed(name) == nil {
+			return dberr.New(dberr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", name, t.Name)
+		}
+		if err := t.Collection.RefuseForObjects("column privileges"); err != nil {
+			return err
+		}
+		named[t.Collection.ColumnNamed(name).ID] = x.Columns[name]
+	}
+	for _, part := range t.Parts()[1:] {
+		wanted := named[part.Column]
+		if x.Revoke && catalog.ACLs.Get(e.snap, part.Key()) != nil { // what is revoked on a table is so on its columns
+			wanted |= whole
+		}
+		if wanted &= catalog.ColumnRights; wanted == 0 {
+			continue
+		}
+		if err := g.on(part, wanted, wanted == catalog.ColumnRights); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// granting is GRANT or REVOKE on one thing.
+type granting struct {
+	*edit
+	x        *catalog.Granting
+	grantees []catalog.ID
+	of       *Thing
+	above    []catalog.Grant // on all of the thing, as the statement found them
+}
+
+// on changes one ACL, as far as the current user can. With all that is as good as asked for.
+func (g *granting) on(part catalog.Object, wanted catalog.Privileges, all bool) error {
+	owner, old := g.snap.OwnerID(g.of.Owner), g.snap.Grants(part, g.of.Owner)
+	known, _ := part.Kind.Privileges()
+	seen, what := old, fmt.Sprintf("\"%s\"", g.of.Name)
+	if part.Column != 0 {
+		known, seen = catalog.ColumnRights, slices.Concat(g.above, old)
+		what = fmt.Sprintf("column \"%s\" of relation %s", g.of.Collection.Column(part.Column).Name, what)
+	}
+	grantor, can := g.list(seen, owner).grantor(g.me, part.Kind, wanted)
+	switch has, _ := g.me.Granted(seen); {
+	case can != 0 || (has|g.me.OnAll(part.Kind))&known != 0:
+	case part.Column != 0:
+		return denied("permission denied for %s", what)
+	default:
+		return denied("permission denied for %s %s", part.Kind, g.of.Name)
+	}
+	code, done := dberr.PrivilegeNotGranted, "were granted"
+	if g.x.Revoke {
+		code, done = dberr.PrivilegeNotRevoked, "could be revoked"
+	}
+	if can == 0 {
+		g.tell(code, "no privileges %s for %s", done, what)
+	} else if can != wanted && !all {
+		g.tell(code, "not all privileges %s for %s", done, what)
+	}
+	l := g.list(old, owner)
+	if err := l.change(g.x, g.grantees, grantor, can); err != nil {
+		return err
+	}
+	if part.Column != 0 && len(l.grants) == 0 {
+		g.put(catalog.ACLs.Drop(part.Key()))
+	} else if !slices.Equal(l.grants, old) || catalog.ACLs.Get(g.snap, part.Key()) == nil {
+		g.put(catalog.ACLs.Put(&catalog.ACL{Object: part, Grants: l.grants}))
+	}
+	return nil
+}

@@ -1,0 +1,182 @@
+package security
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// Origin is how a client is connected.
+type Origin struct {
+	Addr     netip.Addr // see Address
+	TLS      bool
+	Database string
+	// Rescue lets superusers in by password, whatever rules, denied addresses and VALID UNTIL say.
+	Rescue bool
+}
+
+// Rescues tells whether that is so for a role.
+func (o Origin) Rescues(role *Role) bool { return o.Rescue && role != nil && role.Superuser }
+
+// Login is a client that has proven who it is, by the Account's Method.
+type Login struct {
+	Account
+	Origin
+}
+
+// MethodNames are what SQL calls the methods, by their bits.
+var MethodNames = [...]string{"password", "key", "certificate", "jwt"}
+
+// NamesOfMethods returns what SQL calls some methods.
+func NamesOfMethods(m catalog.Methods) (names []string) {
+	for bit, name := range MethodNames {
+		if m&(1<<bit) != 0 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Methods returns how a user may log in from there, or why he may not. The answer is the same
+// whether he exists or not, unless a rule is for a group of his.
+func (r *Rights) Methods(user string, o Origin) (catalog.Methods, error) {
+	methods, err := r.methods(user, o)
+	if o.Rescues(r.roles[user]) {
+		return methods | catalog.ByPassword, nil
+	}
+	return methods, err
+}
+
+func (r *Rights) methods(user string, o Origin) (catalog.Methods, error) {
+	if err := r.DeniedAddress(o.Addr); err != nil {
+		return 0, err
+	}
+	all := r.credentials[""]
+	if all != nil && len(all.Rules) == 0 {
+		return catalog.ByPassword | catalog.ByKey, nil
+	}
+	for i := 0; all != nil && i < len(all.Rules); i++ {
+		switch rule := &all.Rules[i]; {
+		case !r.fits(rule, user, o):
+		case rule.Methods == 0:
+			return 0, o.refusal("pg_hba.conf rejects connection", user)
+		default:
+			return rule.Methods, nil
+		}
+	}
+	return 0, o.refusal("no pg_hba.conf entry", user)
+}
+
+// Allows is an error unless a user may log in from there by that method.
+func (r *Rights) Allows(user string, o Origin, by catalog.Methods) error {
+	methods, err := r.Methods(user, o)
+	if err == nil && methods&by == 0 {
+		err = o.refusal("pg_hba.conf rejects connection", user).
+			WithDetail("The user logs in by %s.", strings.Join(NamesOfMethods(methods), " or "))
+	}
+	return err
+}
+
+func (o Origin) refusal(what, user string) *dberr.Error {
+	encryption := "no encryption"
+	if o.TLS {
+		encryption = "SSL encryption"
+	}
+	return refusal("%s for host \"%s\", user %.63q, database \"%s\", %s", what, o.Addr, user, o.Database, encryption).
+		WithHint("A superuser finds the rules by SHOW LOGIN RULES.")
+}
+
+func (r *Rights) fits(rule *catalog.LoginRule, user string, o Origin) bool {
+	if rule.TLS != nil && *rule.TLS != o.TLS ||
+		len(rule.From) > 0 && !slices.ContainsFunc(rule.From, func(p netip.Prefix) bool { return p.Contains(o.Addr) }) {
+		return false
+	}
+	if len(rule.Users)+len(rule.Groups) == 0 || slices.Contains(rule.Users, user) {
+		return true
+	}
+	role := r.roles[user]
+	return role != nil && slices.ContainsFunc(rule.Groups, func(name string) bool {
+		group := r.roles[name]
+		return group != nil && role.Reaches(group.ID)
+	})
+}
+
+// Admit is an error unless a client that has proven who it is may have a session.
+func (r *Rights) Admit(l *Login, now time.Time) error {
+	if err := r.Standing(l, now); err != nil {
+		return err
+	}
+	role := r.Known(l.Role.Name, l.Role.ID)
+	if err := r.Allows(role.Name, l.Origin, l.Method); err != nil {
+		return err
+	}
+	switch {
+	case role.NoLogin:
+		return refusal("role \"%s\" is not permitted to log in", role.Name)
+	case r.Privileges(role, catalog.Database, "")&catalog.ConnectRight == 0:
+		return dberr.New(dberr.InsufficientPrivilege, "permission denied for database \"%s\"", l.Database).
+			WithDetail("User does not have CONNECT privilege.")
+	}
+	return nil
+}
+
+// Standing is an error once the sessions of a login have to end. As in PostgreSQL they outlast a
+// change of the name, of the password, of NOLOGIN, of CONNECT and of the rules.
+func (r *Rights) Standing(l *Login, now time.Time) error {
+	role := r.Known(l.Role.Name, l.Role.ID)
+	if role == nil {
+		return refusal("role \"%s\" does not exist", l.Role.Name)
+	}
+	if l.Method == catalog.ByKey {
+		name := l.Name[len(KeyUser):]
+		switch k := r.keys[name]; {
+		case k == nil || k.SCRAM != l.SCRAM:
+			return refusal("API key \"%s\" does not exist", name)
+		case expired(k.Expires, now):
+			return refusal("API key \"%s\" has expired", name)
+		case r.denied[catalog.Denied{APIKey: name}] != nil:
+			return refusal("API key \"%s\" is denied access", name)
+		}
+	}
+	if err := r.DeniedUser(role); err != nil || l.Rescues(role) {
+		return err
+	}
+	return r.DeniedAddress(l.Addr)
+}
+
+// WayIn tells whether by this catalog some superuser can log in from somewhere with a password.
+// Other methods do not count: keys are not shown again, and the rest is up to frontends' settings.
+func WayIn(store *catalog.Snapshot, now time.Time) bool {
+	r := &Rights{roles: loadRoles(store), denied: loadDenied(store), credentials: loadCredentials(store)}
+	// Of the networks that rules name, their first hosts are tried.
+	from := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), netip.AddrFrom4([4]byte{192, 0, 2, 1})}
+	for _, rule := range store.Rules().Rules {
+		for _, p := range rule.From {
+			from = append(from, p.Addr(), p.Addr().Next())
+		}
+	}
+	for name, role := range r.roles {
+		a := r.Account(name)
+		if !role.Superuser || role.NoLogin || a.SCRAM == "" || a.Expired(now) || r.DeniedUser(role) != nil {
+			continue
+		}
+		if slices.ContainsFunc(from, func(addr netip.Addr) bool { return r.Open(name, addr, catalog.ByPassword) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// Open tells whether a user may log in from an address by one of these methods, with or without TLS.
+func (r *Rights) Open(user string, addr netip.Addr, by catalog.Methods) bool {
+	return r.Allows(user, Origin{Addr: addr, TLS: true}, by) == nil || r.Allows(user, Origin{Addr: addr}, by) == nil
+}
+
+// WithRules returns rights that say where users would get in by other rules, and no more.
+func (r *Rights) WithRules(rules []catalog.LoginRule) *Rights {
+	return &Rights{roles: r.roles, denied: r.denied, credentials: map[string]*Credential{"": {Rules: rules}}}
+}

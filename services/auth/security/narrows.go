@@ -1,0 +1,39 @@
+package security
+
+import (
+	"reflect"
+	"slices"
+
+	"nodedb.internal/services/schema/catalog"
+)
+
+// Narrows tells whether somebody may have less access by one catalog than by an earlier one. Of
+// a kind of records that it does not know, any change may do that. So may a new membership, by which
+// restrictive policies and login rules come to apply.
+func Narrows(before, after *catalog.Snapshot) bool {
+	return slices.ContainsFunc(catalog.Changes(before, after), func(r catalog.Record) bool {
+		old := before.Now(&r).Value
+		switch r.Kind {
+		case catalog.Previous.Name(), catalog.Extensions.Name():
+			return false
+		case catalog.Users.Name():
+			return old != nil
+		case catalog.Collections.Name():
+			return differ(old, r.Value, func(c *catalog.Collection) any {
+				return []any{c.Owner, c.Schema, c.View, c.Audit, c.RowSecurity, c.ForceRowSecurity, c.Policies}
+			})
+		case catalog.Schemas.Name():
+			return differ(old, r.Value, func(s *catalog.Schema) any { return s.Owner })
+		case catalog.Types.Name():
+			return differ(old, r.Value, func(t *catalog.Type) any { return t.Owner })
+		}
+		return !r.Places()
+	})
+}
+
+// differ tells whether something that stays has changed in the part that decides about access.
+func differ[V any](old, new any, part func(*V) any) bool {
+	a, was := old.(*V)
+	b, is := new.(*V)
+	return was && is && !reflect.DeepEqual(part(a), part(b))
+}

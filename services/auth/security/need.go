@@ -1,0 +1,97 @@
+package security
+
+import (
+	"slices"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
+)
+
+// Version returns that of the catalog which the rights were made of.
+func (r *Rights) Version() uint64 { return r.from.Schema }
+
+// Unmet returns the first of a statement's needs that is not met if a role runs it; nil if all
+// are. It allocates nothing.
+func (r *Rights) Unmet(snap *catalog.Snapshot, role *Role, needs []plan.Need) *plan.Need {
+	for i := range needs {
+		n, as := &needs[i], role
+		if n.As != "" && role != nil {
+			as = r.Role(n.As)
+		}
+		if !r.meets(snap, as, n) {
+			return n
+		}
+	}
+	return nil
+}
+
+func (r *Rights) meets(snap *catalog.Snapshot, role *Role, n *plan.Need) bool {
+	switch {
+	case role == nil || role.Superuser:
+		return role != nil
+	case n.Function != 0:
+		return r.Privileges(role, catalog.Object{Kind: catalog.FunctionObject, ID: n.Function}, "")&n.Privileges != 0
+	case n.Schema != "":
+		return r.MayUse(snap, role, n.Schema)
+	}
+	c := snap.Collection(n.Table.ID)
+	switch {
+	case c == nil:
+		return false
+	case n.Privileges == 0:
+		return r.Owns(role, c.Owner)
+	case r.Privileges(role, c.Object(), c.Owner)&n.Privileges != 0:
+		return true
+	case len(n.Columns) > 0:
+		return !slices.ContainsFunc(n.Columns, func(id uint32) bool { return r.OnColumn(role, c, id)&n.Privileges == 0 })
+	}
+	for i := 0; n.AnyColumn && i < len(c.Columns); i++ {
+		if r.OnColumn(role, c, c.Columns[i].ID)&n.Privileges != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Concerns tells whether a role owns a relation, or has any privilege on it or one of its columns.
+func (r *Rights) Concerns(snap *catalog.Snapshot, role *Role, c *catalog.Collection) bool {
+	return r.Owns(role, c.Owner) || r.meets(snap, role, &plan.Need{Table: plan.Table{ID: c.ID}, Privileges: ^catalog.Privileges(0), AnyColumn: true})
+}
+
+// OnColumn returns what was granted to a role on a column itself.
+func (r *Rights) OnColumn(role *Role, c *catalog.Collection, column uint32) catalog.Privileges {
+	o := c.Object()
+	o.Column = column
+	return r.Privileges(role, o, c.Owner)
+}
+
+// MayUse tells whether a role may look for names in a schema. Those of the system are open to all,
+// and a temporary one is reached by its session alone.
+func (r *Rights) MayUse(snap *catalog.Snapshot, role *Role, schema string) bool {
+	s := snap.SchemaNamed(schema)
+	return s == nil || catalog.IsTemp(schema) || r.Privileges(role, s.Object(), s.Owner)&catalog.UsageRight != 0
+}
+
+// Refusal is the error for a need that is not met.
+func Refusal(snap *catalog.Snapshot, n *plan.Need) *dberr.Error {
+	kind, name := "schema", n.Schema
+	if n.Function != 0 {
+		kind, name = "function", n.Function.Key()
+		if f := expr.Lookup(expr.FuncID(n.Function)); f != nil {
+			if name = f.Name; f.Kind == expr.KindAggregate {
+				kind = "aggregate"
+			}
+		}
+	} else if n.Schema == "" {
+		kind, name = "table", n.Table.ID.Key()
+		if c := snap.Collection(n.Table.ID); c != nil {
+			kind, name = c.Kind(), c.Name
+		}
+	}
+	if n.Privileges == 0 {
+		return dberr.New(dberr.InsufficientPrivilege, "must be owner of %s %s", kind, name)
+	}
+	return dberr.New(dberr.InsufficientPrivilege, "permission denied for %s %s", kind, name)
+}

@@ -1,0 +1,95 @@
+package security
+
+import "nodedb.internal/services/schema/catalog"
+
+func loadPermissions(store *catalog.Snapshot) map[catalog.Object]*catalog.ACL {
+	acls := map[catalog.Object]*catalog.ACL{}
+	for _, a := range catalog.ACLs.All(store) {
+		acls[a.Object] = &catalog.ACL{Object: a.Object, Grants: append([]catalog.Grant(nil), a.Grants...)}
+	}
+	return acls
+}
+
+// ownerID returns the ID of an owner as descriptors name him. One who is unknown is the first superuser.
+func (r *Rights) ownerID(owner string) catalog.ID {
+	if o := r.roles[owner]; o != nil {
+		return o.ID
+	}
+	return catalog.FirstUser
+}
+
+// Owns tells whether a role may do what only the owner of an object may.
+func (r *Rights) Owns(role *Role, owner string) bool {
+	return role.Inherits(r.ownerID(owner)) || role.Inherits(catalog.OwnAllObjects)
+}
+
+// Privileges returns those that a role has on an object. Of a column they are those that were
+// granted on it, without those on its table.
+func (r *Rights) Privileges(role *Role, o catalog.Object, owner string) catalog.Privileges {
+	if role == nil {
+		return 0
+	}
+	has := role.OnAll(o.Kind)
+	if role.Superuser {
+		return has
+	}
+	if acl := r.permissions[o]; acl != nil {
+		granted, _ := role.Granted(acl.Grants)
+		return has | granted
+	}
+	own, public := o.FirstPrivileges()
+	if role.Inherits(r.ownerOf(o, owner)) {
+		return has | own
+	}
+	return has | public
+}
+
+// Grantable returns the privileges on an object that a role may pass on.
+func (r *Rights) Grantable(role *Role, o catalog.Object, owner string) (grantable catalog.Privileges) {
+	if role.Inherits(r.ownerOf(o, owner)) || role.OwnsAll(o.Kind) {
+		grantable, _ = o.Kind.Privileges()
+	} else if acl := r.permissions[o]; acl != nil {
+		_, grantable = role.Granted(acl.Grants)
+	}
+	return grantable
+}
+
+func (r *Rights) ownerOf(o catalog.Object, owner string) catalog.ID {
+	if o.Kind == catalog.DatabaseObject {
+		return catalog.DatabaseOwner
+	}
+	return r.ownerID(owner)
+}
+
+// Granted returns what the role has by some grants, and what of that it may pass on.
+func (o *Role) Granted(grants []catalog.Grant) (has, grantable catalog.Privileges) {
+	for i := range grants {
+		if g := &grants[i]; (g.Privileges&^has != 0 || g.Grantable&^grantable != 0) && o.Inherits(g.Grantee) {
+			has, grantable = has|g.Privileges, grantable|g.Grantable
+		}
+	}
+	return has, grantable
+}
+
+// OwnsAll tells whether the role acts as the owner of every object of a kind.
+func (o *Role) OwnsAll(k catalog.ObjectKind) bool {
+	return o.Inherits(catalog.OwnAllObjects) && (o.Superuser || k != catalog.FunctionObject && k != catalog.DatabaseObject)
+}
+
+// OnAll returns the privileges that the role has on every object of a kind, whatever its ACL says.
+func (o *Role) OnAll(k catalog.ObjectKind) (has catalog.Privileges) {
+	all, _ := k.Privileges()
+	if o.OwnsAll(k) || k == catalog.DatabaseObject && o.Inherits(catalog.OwnAllObjects) {
+		return all
+	}
+	if o.Inherits(catalog.ReadAllData) {
+		has |= catalog.SelectRight
+	}
+	if o.Inherits(catalog.WriteAllData) {
+		has |= catalog.InsertRight | catalog.UpdateRight | catalog.DeleteRight
+	}
+	if has != 0 && k == catalog.SchemaObject {
+		return catalog.UsageRight
+	}
+	return has & all
+}

@@ -1,0 +1,186 @@
+package security
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"nodedb.internal/services/schema/catalog"
+)
+
+// Rights is what all registries have at one moment. It is immutable.
+type Rights struct {
+	from        *catalog.Snapshot
+	roles       map[string]*Role
+	permissions map[catalog.Object]*catalog.ACL
+	policies    map[catalog.ID]*Policies
+	keys        map[string]*Key
+	denied      map[catalog.Denied]*catalog.Denial
+	credentials map[string]*Credential
+}
+
+// Registries are those of one process. Their addresses never change, and they are safe for
+// concurrent use.
+type Registries struct {
+	Roles       *Registry[string, *Role]
+	Permissions *Registry[catalog.Object, *catalog.ACL]
+	Policies    *Registry[catalog.ID, *Policies]
+	Keys        *Registry[string, *Key]
+	Denied      *Registry[catalog.Denied, *catalog.Denial]
+	Credentials *Registry[string, *Credential]
+
+	all     []registry
+	mu      sync.Mutex // of those who replace now
+	now     atomic.Pointer[Rights]
+	drafted atomic.Pointer[Rights] // the last that a transaction with changes of its own has asked for
+}
+
+// NewRegistries returns empty ones, which allow nothing.
+func NewRegistries() *Registries {
+	rs := &Registries{}
+	rs.Roles = register(rs, "roles", loadRoles, func(r *Rights) *map[string]*Role { return &r.roles }).
+		of(catalog.Users, catalog.Memberships)
+	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Rights) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
+		of(catalog.ACLs)
+	rs.Policies = register(rs, "policies", loadPolicies, func(r *Rights) *map[catalog.ID]*Policies { return &r.policies }).
+		of(catalog.Collections)
+	rs.Keys = register(rs, "API keys", loadKeys, func(r *Rights) *map[string]*Key { return &r.keys }).
+		of(catalog.APIKeys, catalog.Users)
+	rs.Denied = register(rs, "deny list", loadDenied, func(r *Rights) *map[catalog.Denied]*catalog.Denial { return &r.denied }).
+		of(catalog.Denials)
+	rs.Credentials = register(rs, "credentials", loadCredentials, func(r *Rights) *map[string]*Credential { return &r.credentials }).
+		of(catalog.Users, catalog.LoginRules)
+	rs.now.Store(rs.load(new(Rights), new(catalog.Snapshot)))
+	return rs
+}
+
+// For returns the rights of somebody who works by a snapshot: the newest that are committed, never
+// older than the snapshot's; or, where it has a transaction's own changes, exactly its.
+func (rs *Registries) For(snap *catalog.Snapshot) *Rights {
+	if snap.Viewer() != "" {
+		r := rs.drafted.Load()
+		if r == nil || r.from != snap {
+			r = rs.load(rs.now.Load(), snap)
+			rs.drafted.Store(r)
+		}
+		return r
+	}
+	if r := rs.now.Load(); r.from.Schema >= snap.Schema {
+		return r
+	}
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if r := rs.now.Load(); r.from.Schema < snap.Schema {
+		rs.now.Store(rs.load(r, snap.Committed()))
+	}
+	return rs.now.Load()
+}
+
+// load returns the rights of a store. What is the same as in old they share with that.
+func (rs *Registries) load(old *Rights, store *catalog.Snapshot) *Rights {
+	r := *old
+	r.from = store
+	anew := old.from == nil || old.from.DatabaseOwner() != store.DatabaseOwner() // a setting, which makes a membership
+	for _, one := range rs.all {
+		if anew || one.concerns(old.from, store) {
+			one.fill(&r, store)
+		}
+	}
+	return &r
+}
+
+// Drift is an entry of a registry that was not what the catalog says.
+type Drift struct {
+	Registry, Key string
+	Problem       string
+}
+
+// Repair compares all registries with the newest catalog that there is, entry by entry, and installs
+// them anew. It returns what was wrong.
+func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	have, store := rs.now.Load(), newest().Committed()
+	if have.from.Schema < store.Schema {
+		have = rs.load(have, store)
+	} else if have.from.Schema > store.Schema { // a member's own state may be ahead of its process's
+		store = have.from
+	}
+	want := rs.load(new(Rights), store)
+	for _, one := range rs.all {
+		found = append(found, one.compare(have, want)...)
+	}
+	if len(found) == 0 { // what was made of these entries stays good
+		kept := *have
+		kept.from, want = store, &kept
+	}
+	rs.now.Store(want)
+	rs.drafted.Store(nil)
+	return found
+}
+
+// registry is a Registry of whatever type.
+type registry interface {
+	concerns(from, to *catalog.Snapshot) bool
+	fill(r *Rights, store *catalog.Snapshot)
+	compare(have, want *Rights) []Drift
+}
+
+// Registry is one part of Rights, made of the catalog. Its keys are no secrets, and its values
+// are equal by reflect.DeepEqual whenever they are made of equal records.
+type Registry[K comparable, V any] struct {
+	Name string
+
+	in      *Registries
+	kinds   []kind // of records that load reads; none: any
+	load    func(*catalog.Snapshot) map[K]V
+	entries func(*Rights) *map[K]V
+}
+
+type kind interface{ Name() string }
+
+func register[K comparable, V any](rs *Registries, name string, load func(*catalog.Snapshot) map[K]V, entries func(*Rights) *map[K]V) *Registry[K, V] {
+	g := &Registry[K, V]{Name: name, in: rs, load: load, entries: entries}
+	rs.all = append(rs.all, g)
+	return g
+}
+
+// of says which kinds of records the registry is made of: changes of others leave it as it is.
+func (g *Registry[K, V]) of(kinds ...kind) *Registry[K, V] {
+	g.kinds = kinds
+	return g
+}
+
+func (g *Registry[K, V]) concerns(from, to *catalog.Snapshot) bool {
+	return g.kinds == nil || slices.ContainsFunc(g.kinds, func(k kind) bool { return catalog.Changed(from, to, k.Name()) })
+}
+
+func (g *Registry[K, V]) fill(r *Rights, store *catalog.Snapshot) { *g.entries(r) = g.load(store) }
+
+func (g *Registry[K, V]) compare(have, want *Rights) (found []Drift) {
+	had, wanted := *g.entries(have), *g.entries(want)
+	for key, w := range wanted {
+		if h, ok := had[key]; !ok {
+			found = append(found, Drift{g.Name, fmt.Sprint(key), "it was missing"})
+		} else if !reflect.DeepEqual(h, w) {
+			found = append(found, Drift{g.Name, fmt.Sprint(key), "it differed from the catalog"})
+		}
+	}
+	for key := range had {
+		if _, ok := wanted[key]; !ok {
+			found = append(found, Drift{g.Name, fmt.Sprint(key), "it was not in the catalog"})
+		}
+	}
+	return found
+}
+
+// ClearAndInstallFrom replaces the content by what store has, at one stroke.
+func (g *Registry[K, V]) ClearAndInstallFrom(store *catalog.Snapshot) {
+	g.in.mu.Lock()
+	defer g.in.mu.Unlock()
+	r := *g.in.now.Load()
+	g.fill(&r, store.Committed())
+	g.in.now.Store(&r)
+}

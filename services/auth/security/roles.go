@@ -1,0 +1,114 @@
+package security
+
+import (
+	"slices"
+
+	"nodedb.internal/services/schema/catalog"
+)
+
+// Role is a role with all that it is a member of. The methods of nil, a role that does not exist, say no.
+type Role struct {
+	catalog.User
+	// Sorted, and each with the role itself.
+	inherits, memberOf []catalog.ID
+	// mayInherit has a bit for each of inherits, by its remainder: most grants are others'.
+	mayInherit [16]uint64
+}
+
+// Role returns a role by name, nil if there is none.
+func (r *Rights) Role(name string) *Role { return r.roles[name] }
+
+// Known returns the role that had a name and an ID at some time: it may have been renamed since,
+// and another one may have the name. ID 0 is whoever has that now.
+func (r *Rights) Known(name string, id catalog.ID) *Role {
+	if o := r.roles[name]; id == 0 || o != nil && o.ID == id {
+		return o
+	}
+	for _, o := range r.roles {
+		if o.ID == id {
+			return o
+		}
+	}
+	return nil
+}
+
+// Inherits tells whether the role has the rights of another without SET ROLE.
+func (o *Role) Inherits(id catalog.ID) bool {
+	return o != nil && (o.Superuser || id == catalog.Everybody || o.mayInherit[id/64%16]>>(id%64)&1 != 0 && contains(o.inherits, id))
+}
+
+// MemberOf tells whether the role may SET ROLE to another.
+func (o *Role) MemberOf(id catalog.ID) bool {
+	return o != nil && (o.Superuser || contains(o.memberOf, id))
+}
+
+// Inherited returns the role and those whose rights it has by membership. The slice is the role's own.
+func (o *Role) Inherited() []catalog.ID { return o.inherits }
+
+// Reaches is MemberOf by memberships alone, which a superuser needs too.
+func (o *Role) Reaches(id catalog.ID) bool { return o != nil && contains(o.memberOf, id) }
+
+func contains(sorted []catalog.ID, id catalog.ID) bool {
+	_, found := slices.BinarySearch(sorted, id)
+	return found
+}
+
+// Hierarchy has the roles of a catalog, and the memberships between them.
+type Hierarchy struct {
+	users map[catalog.ID]*catalog.User
+	above map[catalog.ID][]*catalog.User
+}
+
+// HierarchyOf returns that of a catalog.
+func HierarchyOf(store *catalog.Snapshot) *Hierarchy {
+	h := &Hierarchy{users: map[catalog.ID]*catalog.User{}, above: map[catalog.ID][]*catalog.User{}}
+	for _, u := range store.Roles() {
+		h.users[u.ID] = u
+	}
+	owner := &catalog.Membership{Member: store.OwnerID(store.DatabaseOwner()), Role: catalog.DatabaseOwner}
+	for _, m := range append(store.Memberships(), owner) {
+		if role := h.users[m.Role]; role != nil {
+			h.above[m.Member] = append(h.above[m.Member], role)
+		}
+	}
+	return h
+}
+
+// Role returns a role, nil if there is none.
+func (h *Hierarchy) Role(id catalog.ID) *Role {
+	u := h.users[id]
+	if u == nil {
+		return nil
+	}
+	o := &Role{User: *u}
+	o.inherits = h.reach(u, func(u *catalog.User) bool { return !u.NoInherit })
+	o.memberOf = h.reach(u, func(*catalog.User) bool { return true })
+	for _, id := range o.inherits {
+		o.mayInherit[id/64%16] |= 1 << (id % 64)
+	}
+	return o
+}
+
+// reach returns a role and those above it, as far as the way leads through roles that pass.
+func (h *Hierarchy) reach(from *catalog.User, passes func(*catalog.User) bool) []catalog.ID {
+	ids := []catalog.ID{from.ID}
+	for next := []*catalog.User{from}; len(next) > 0; next = next[1:] {
+		if !passes(next[0]) {
+			continue
+		}
+		for _, r := range h.above[next[0].ID] {
+			if i, found := slices.BinarySearch(ids, r.ID); !found {
+				ids, next = slices.Insert(ids, i, r.ID), append(next, r)
+			}
+		}
+	}
+	return ids
+}
+
+func loadRoles(store *catalog.Snapshot) map[string]*Role {
+	roles, h := map[string]*Role{}, HierarchyOf(store)
+	for _, u := range store.Roles() {
+		roles[u.Name] = h.Role(u.ID)
+	}
+	return roles
+}

@@ -1,0 +1,152 @@
+package telemetry
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"nodedb.internal/services/base/lifecycle"
+)
+
+// Probes are what the health endpoints report.
+type Probes struct {
+	Startup  func() lifecycle.Snapshot
+	Draining func() bool
+	Gatherer prometheus.Gatherer
+	// Gate says to whom.
+	Gate Gate
+}
+
+// Server serves health and metrics over HTTP, and profiles if it is told to.
+//
+//	/livez         200 while the process runs
+//	/startupz      200 while startup advances and afterwards, 503 once it failed
+//	/readyz        200 when every gate has fired; else, and while draining, 503
+//	               with the open gates
+//	/metrics       Prometheus
+//	/debug/pprof/  profiles, see Profiles
+type Server struct {
+	addr   string
+	probes Probes
+	mux    *http.ServeMux
+	server *http.Server
+
+	mu sync.Mutex // guards ln
+	ln net.Listener
+}
+
+// NewServer returns a Server for addr that does not listen yet.
+func NewServer(addr string, probes Probes) *Server {
+	s := &Server{addr: addr, probes: probes, mux: http.NewServeMux()}
+	s.mux.HandleFunc("GET /livez", s.livez)
+	s.mux.HandleFunc("GET /startupz", s.startupz)
+	s.mux.HandleFunc("GET /readyz", s.readyz)
+	s.mux.Handle("GET /metrics", promhttp.HandlerFor(probes.Gatherer, promhttp.HandlerOpts{}))
+	s.server = &http.Server{
+		Handler:           probes.Gate.guard(s.mux),
+		ReadHeaderTimeout: 5 * time.Second,
+		IdleTimeout:       time.Minute,
+		MaxHeaderBytes:    64 << 10,
+	}
+	return s
+}
+
+// Profiles adds those. They tell what the process has in memory, and cost it time: they
+// are for its own machine.
+func (s *Server) Profiles() {
+	s.mux.HandleFunc("/debug/pprof/", pprof.Index)
+	s.mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+	s.mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
+	s.mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
+	s.mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+}
+
+// Handle adds a handler; pattern as for http.ServeMux.
+func (s *Server) Handle(pattern string, h http.Handler) { s.mux.Handle(pattern, h) }
+
+// Listen opens the port.
+func (s *Server) Listen() error {
+	ln, err := net.Listen("tcp", s.addr)
+	if err != nil {
+		return fmt.Errorf("health and metrics: %w", err)
+	}
+	s.mu.Lock()
+	s.ln = ln
+	s.mu.Unlock()
+	return nil
+}
+
+// Addr returns the address that Listen opened; empty before.
+func (s *Server) Addr() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ln == nil {
+		return ""
+	}
+	return s.ln.Addr().String()
+}
+
+// Serve answers until ctx ends. Listen comes first.
+func (s *Server) Serve(ctx context.Context) error {
+	stop := context.AfterFunc(ctx, func() { s.server.Close() })
+	defer stop()
+	s.mu.Lock()
+	ln := s.ln
+	s.mu.Unlock()
+	if err := s.server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// Close closes the port and all connections.
+func (s *Server) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ln != nil {
+		s.ln.Close()
+	}
+	return s.server.Close()
+}
+
+func (s *Server) livez(w http.ResponseWriter, _ *http.Request) {
+	answer(w, true, map[string]any{"live": true})
+}
+
+func (s *Server) startupz(w http.ResponseWriter, _ *http.Request) {
+	snap := s.probes.Startup()
+	answer(w, snap.Error == "" || snap.Ready, snap)
+}
+
+// readiness is the body of /readyz.
+type readiness struct {
+	Ready     bool     `json:"ready"`
+	Draining  bool     `json:"draining,omitempty"`
+	Phase     string   `json:"phase"`
+	Error     string   `json:"error,omitempty"`
+	OpenGates []string `json:"open_gates"`
+}
+
+func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
+	snap := s.probes.Startup()
+	r := readiness{Draining: s.probes.Draining(), Phase: snap.Phase, Error: snap.Error, OpenGates: snap.OpenGates()}
+	r.Ready = snap.Ready && !r.Draining
+	answer(w, r.Ready, r)
+}
+
+func answer(w http.ResponseWriter, ok bool, body any) {
+	w.Header().Set("Content-Type", "application/json")
+	if !ok {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	json.NewEncoder(w).Encode(body)
+}

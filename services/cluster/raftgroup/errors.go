@@ -1,0 +1,64 @@
+package raftgroup
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hashicorp/raft"
+
+	"nodedb.internal/services/base/dberr"
+)
+
+// notProposed is the error of a proposal that never entered the log.
+func (g *Group) notProposed(cause error) error {
+	if err := g.failed(); err != nil {
+		return err
+	}
+	l := g.Leader()
+	if l.Leader == "" || l.Leader == g.cfg.Node {
+		return dberr.Wrap(cause, dberr.NoLeader, "group %d has no leader now", g.cfg.ID)
+	}
+	e := dberr.Wrap(cause, dberr.NotLeader, "group %d is led by %s", g.cfg.ID, l.Leader)
+	e.Leader, e.LeaderTerm = l.Leader, l.Term
+	return e
+}
+
+// failed returns the error of a log that accepts nothing any more.
+func (g *Group) failed() error {
+	if err := g.cfg.Log.Log().Err(); err != nil {
+		return dberr.Wrap(err, dberr.IOError, "the log of group %d has failed", g.cfg.ID)
+	}
+	return nil
+}
+
+// outcome translates raft's error for an entry that got index; index 0 means
+// that raft never appended it, whatever the error says: raft answers
+// ErrRaftShutdown both to what it never took and to what it had committed.
+func (g *Group) outcome(index uint64, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case index == 0:
+		return g.notProposed(err)
+	case errors.Is(err, dberr.DiskFull):
+		// The log refuses entries whole, before it writes any; raft hands on only what
+		// is stored.
+		return dberr.Wrap(err, dberr.DiskFull, "the disk is full: group %d has no room in its log", g.cfg.ID)
+	case g.failed() != nil:
+		return dberr.Wrap(err, dberr.IOError, "the log of group %d failed while it stored entry %d", g.cfg.ID, index)
+	}
+	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "group %d lost its leader while entry %d was in flight", g.cfg.ID, index)
+}
+
+// abandoned is the error of a proposal that raft will never answer.
+func (g *Group) abandoned() error {
+	if err := g.failed(); err != nil {
+		return err
+	}
+	return dberr.Wrap(raft.ErrRaftShutdown, dberr.StatementCompletionUnknown, "group %d stopped while a proposal was in flight", g.cfg.ID)
+}
+
+// waitError is the error of a wait that ctx ended; what was waited for goes on.
+func waitError(ctx context.Context, what string) error {
+	return dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "%s was not awaited to its end", what)
+}

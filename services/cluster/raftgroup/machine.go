@@ -1,0 +1,208 @@
+package raftgroup
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"nodedb.internal/services/base/dberr"
+)
+
+// position is a place in the log.
+type position struct{ index, term uint64 }
+
+// machine stands between raft and the FSM: it knows what was delivered, and
+// makes snapshots mean durability.
+type machine struct {
+	fsm     FSM
+	store   *snapshots
+	applied atomic.Uint64
+	// applyDone is called after each batch.
+	applyDone func()
+
+	mu        sync.Mutex
+	delivered position      // guarded by mu; of the last entry that the FSM has applied
+	moved     chan struct{} // guarded by mu; closed at the next entry, nil if nobody waits
+	// settled is at or above applied: what lies between never reaches an FSM.
+	settled atomic.Uint64
+	// configs are the configurations that were committed since the newest snapshot
+	// at the start, in order.
+	configs []configuration // guarded by mu
+}
+
+// configuration is a group's, as its entry says.
+type configuration struct {
+	index uint64
+	data  []byte // raft's encoding
+}
+
+var _ raft.BatchingFSM = (*machine)(nil)
+
+// ApplyBatch implements raft.BatchingFSM.
+func (m *machine) ApplyBatch(entries []*raft.Log) []any {
+	for _, e := range entries { // before the state shows them as applied
+		if e.Type == raft.LogConfiguration {
+			m.configure(configuration{e.Index, e.Data})
+		}
+	}
+	answers := m.fsm.ApplyBatch(entries)
+	if len(answers) != len(entries) {
+		panic(fmt.Sprintf("raftgroup: FSM gave %d answers to %d entries", len(answers), len(entries)))
+	}
+	last := entries[len(entries)-1]
+	m.deliver(position{last.Index, last.Term})
+	m.applyDone()
+	return answers
+}
+
+// Apply implements raft.FSM; raft prefers ApplyBatch.
+func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
+
+// configure notes a committed configuration.
+func (m *machine) configure(c configuration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if n := len(m.configs); n == 0 || m.configs[n-1].index < c.index {
+		m.configs = append(m.configs, c)
+	}
+}
+
+// configAt returns the configuration that is in force at an index, if it was
+// committed after the newest snapshot of the start.
+func (m *machine) configAt(index uint64) (c configuration, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i := len(m.configs) - 1; i >= 0; i-- {
+		if m.configs[i].index <= index {
+			return m.configs[i], true
+		}
+	}
+	return c, false
+}
+
+func (m *machine) deliver(p position) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p.index > m.delivered.index {
+		m.delivered = p
+	}
+	if p.index > m.applied.Load() {
+		m.applied.Store(p.index)
+	}
+	if m.moved != nil {
+		close(m.moved)
+		m.moved = nil
+	}
+}
+
+// reached returns up to which index everything is applied that reaches an FSM.
+func (m *machine) reached() uint64 { return max(m.applied.Load(), m.settled.Load()) }
+
+// await waits until everything up to index is applied that reaches an FSM. committed
+// tells how far the log is final: a follower's may end in what its leader does not have.
+func (m *machine) await(ctx context.Context, index uint64, log raft.LogStore, committed func() uint64) error {
+	for {
+		next := m.reached() + 1
+		if next > index {
+			return nil
+		}
+		m.mu.Lock()
+		if m.applied.Load() >= next {
+			m.mu.Unlock()
+			continue
+		}
+		if m.moved == nil {
+			m.moved = make(chan struct{})
+		}
+		moved := m.moved
+		m.mu.Unlock()
+		var l raft.Log
+		switch err := log.GetLog(next, &l); {
+		case next > committed():
+		case err == nil && l.Type != raft.LogCommand && l.Type != raft.LogConfiguration:
+			m.settle(next)
+			continue
+		case err == raft.ErrLogNotFound:
+			// Up to its snapshot a member has applied all that can be, unless it has
+			// just received it.
+			if s := m.store.newest(); s != nil && s.Index >= next && s.Spool == "" {
+				m.settle(s.Index)
+				continue
+			}
+		case err != nil:
+			return err
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (m *machine) settle(index uint64) {
+	for old := m.settled.Load(); old < index && !m.settled.CompareAndSwap(old, index); old = m.settled.Load() {
+	}
+}
+
+// Snapshot implements raft.FSM. It costs nothing: the work is in Persist, which
+// runs beside ApplyBatch.
+func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return &barrier{m: m, need: m.delivered}, nil
+}
+
+// Restore implements raft.FSM: the snapshot that was received is in the store.
+func (m *machine) Restore(rc io.ReadCloser) error {
+	if err := m.fsm.Restore(rc); err != nil {
+		return err
+	}
+	return m.restored(context.Background())
+}
+
+// restored learns where a restored state stands, as it is durable, and lets the copy of
+// it go that was kept for the case of a crash.
+func (m *machine) restored(ctx context.Context) error {
+	index, term, err := m.fsm.Persisted(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.store.release(position{index, term}); err != nil {
+		return err
+	}
+	m.deliver(position{index, term})
+	return nil
+}
+
+// barrier is a snapshot of which only the durability matters.
+type barrier struct {
+	m    *machine
+	need position
+}
+
+// Persist implements raft.FSMSnapshot: the state becomes durable at least to
+// where it stood when the snapshot was taken. raft's index may be higher; what
+// lies between never reaches an FSM.
+func (b *barrier) Persist(s raft.SnapshotSink) error {
+	own := s.(*sink)
+	index, term, err := b.m.fsm.Persisted(own.ctx())
+	if err != nil {
+		return err
+	}
+	if index < b.need.index {
+		return dberr.New(dberr.Internal, "the state is durable to index %d, but was applied to %d", index, b.need.index)
+	}
+	own.meta.FSMIndex, own.meta.FSMTerm = min(index, own.meta.Index), term
+	if index > own.meta.Index {
+		own.meta.FSMTerm = own.meta.Term
+	}
+	return nil
+}
+
+// Release implements raft.FSMSnapshot.
+func (b *barrier) Release() {}

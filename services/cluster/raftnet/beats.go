@@ -1,0 +1,311 @@
+package raftnet
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+)
+
+const (
+	// beatEvery is how often heartbeats and idle messages are sent, those of all groups
+	// at once: at most so long they wait.
+	beatEvery = 4 * time.Second
+	// quietAfter is how long a leader that has committed something waits for entries to
+	// follow, which tell how far, before it does so itself.
+	quietAfter = 100 * time.Millisecond
+	// idleTimeout is how long a group may take to answer an idle message.
+	idleTimeout = time.Second
+)
+
+// lane is what goes from this process to another on behalf of many groups.
+type lane struct {
+	net  *Network
+	peer string
+
+	mu     sync.Mutex
+	beats  []*beat             // guarded by mu: heartbeats that wait
+	idle   []*beat             // guarded by mu: idle messages that wait
+	due    time.Time           // guarded by mu: when the next flush comes; zero if none does
+	asks   map[uint64][]*round // guarded by mu: groups to ask about
+	asking bool                // guarded by mu: a goroutine asks
+	asked  time.Time           // guarded by mu: when the question under way was asked; zero if none is
+}
+
+// beat is one group's part of a RaftBeats.
+type beat struct {
+	wire.RaftBeat
+	done func(*wire.RaftAppended, error) // called once, must not block
+}
+
+// heartbeat sends a heartbeat with those of other groups. One that fails is repeated soon:
+// until the next one raft's lease would be over.
+func (t *Transport) heartbeat(peer string, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+	err := t.heartbeatWithin(beatEvery, peer, a, r)
+	if err != nil && t.ctx.Err() == nil && !t.net.detector.silences(peer) {
+		err = t.heartbeatWithin(quietAfter, peer, a, r)
+	}
+	return err
+}
+
+func (t *Transport) heartbeatWithin(every time.Duration, peer string, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+	type result struct {
+		m   *wire.RaftAppended
+		err error
+	}
+	done := make(chan result, 1)
+	b := &beat{RaftBeat: wire.RaftBeat{Group: t.id, Term: a.Term}, done: func(m *wire.RaftAppended, err error) { done <- result{m, err} }}
+	t.net.lane(peer).add(b, false, every)
+	select {
+	case x := <-done:
+		if x.err != nil {
+			return x.err
+		}
+		fill(r, x.m)
+		t.reached(peer, a.Term, 0)
+		return nil
+	case <-t.ctx.Done():
+		return t.gone()
+	}
+}
+
+// Announce is called when the leader has applied entries. Its followers hear how far is
+// committed with the next ones; if none follow soon they are told by themselves.
+func (t *Transport) Announce() {
+	m := t.Member()
+	if m == nil || t.announcing.Swap(true) {
+		return
+	}
+	index := m.Committed()
+	time.AfterFunc(quietAfter, func() {
+		t.announcing.Store(false)
+		term := m.CurrentTerm() // before it is asked whether it leads
+		switch {
+		case t.ctx.Err() != nil || !m.Leads():
+		case m.Committed() > index:
+			t.Announce()
+		default:
+			t.tell(term, index)
+		}
+	})
+}
+
+// tell tells the followers how far is committed. The entry there is of the leader's term,
+// as it is where the leader has committed any: others refuse, and hear it from raft later.
+func (t *Transport) tell(term, index uint64) {
+	m := t.Member()
+	for peer := range t.Progress(term) {
+		if !m.Has(peer) {
+			continue
+		}
+		t.net.lane(peer).add(&beat{
+			RaftBeat: wire.RaftBeat{Group: t.id, Term: term, PrevIndex: index, PrevTerm: term, Commit: index},
+			done:     func(*wire.RaftAppended, error) {},
+		}, true, quietAfter/2)
+	}
+}
+
+// add sends b at the next multiple of every, or with others before.
+func (l *lane) add(b *beat, idle bool, every time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if idle {
+		l.idle = append(l.idle, b)
+	} else {
+		l.beats = append(l.beats, b)
+	}
+	wait := clock.Until(every)
+	if at := time.Now().Add(wait); l.due.IsZero() || at.Before(l.due) {
+		l.due = at
+		time.AfterFunc(wait, l.flush)
+	}
+}
+
+func (l *lane) flush() {
+	l.mu.Lock()
+	beats, idle := l.beats, l.idle
+	l.beats, l.idle, l.due = nil, nil, time.Time{}
+	l.mu.Unlock()
+	l.sendAll(beats, false)
+	l.sendAll(idle, true)
+}
+
+func (l *lane) sendAll(bs []*beat, idle bool) {
+	for len(bs) > 0 {
+		n := min(len(bs), wire.MaxRaftGroups)
+		batch := bs[:n]
+		bs = bs[n:]
+		if !l.net.spawn(func() { l.send(batch, idle) }) {
+			fail(batch, dberr.New(dberr.Draining, "the network of %s is closed", l.net.cfg.Node))
+		}
+	}
+}
+
+func fail(bs []*beat, err error) {
+	for _, b := range bs {
+		b.done(nil, err)
+	}
+}
+
+func (l *lane) send(bs []*beat, idle bool) {
+	m := wire.RaftBeats{Idle: idle, Beats: make([]wire.RaftBeat, len(bs))}
+	for i, b := range bs {
+		m.Beats[i] = b.RaftBeat
+	}
+	timeout := beatTimeout
+	if idle {
+		timeout = appendTimeout
+	}
+	body, err := l.net.call(l.net.ctx, timeout, l.peer, wire.RaftHeartbeat, m.Append(nil))
+	var answers []wire.RaftAppended
+	if err == nil {
+		answers, err = wire.DecodeRaftAnswers(body)
+	}
+	if err == nil && len(answers) != len(bs) {
+		err = dberr.New(dberr.ProtocolViolation, "%d answers to %d beats", len(answers), len(bs))
+	}
+	if err != nil {
+		fail(bs, err)
+		return
+	}
+	for i, b := range bs {
+		if answers[i].Unknown {
+			b.done(nil, dberr.New(dberr.ShardMoved, "raft group %d does not answer at %s", b.Group, l.peer))
+			continue
+		}
+		b.done(&answers[i], nil)
+	}
+}
+
+// receiveBeats answers for each group. Heartbeats do not wait for raft's loop,
+// nor so for its disk; idle messages go through it.
+func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byte, error) {
+	m, err := wire.DecodeRaftBeats(body)
+	if err != nil {
+		return nil, err
+	}
+	answers := make([]wire.RaftAppended, len(m.Beats))
+	var wg sync.WaitGroup
+	for i, b := range m.Beats {
+		answers[i].Unknown = true
+		t, err := n.group(b.Group)
+		if err != nil {
+			continue
+		}
+		a := &wire.RaftAppend{Group: b.Group, Term: b.Term, PrevIndex: b.PrevIndex, PrevTerm: b.PrevTerm, Commit: b.Commit}
+		if !m.Idle {
+			if r := t.fast(peer, a); r != nil {
+				answers[i] = *r
+			}
+			continue
+		}
+		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, idleTimeout) // the others do not wait for a slow one
+			defer cancel()
+			if r, err := answered(t.deliver(ctx, raft.RPC{Command: request(peer, a)}, nil)); err == nil {
+				answers[i] = *r
+			}
+		})
+	}
+	wg.Wait()
+	return wire.AppendRaftAnswers(nil, answers), nil
+}
+
+// fast lets raft answer a heartbeat beside its loop.
+func (t *Transport) fast(peer string, a *wire.RaftAppend) *wire.RaftAppended {
+	f := t.beat.Load()
+	if f == nil || t.ctx.Err() != nil {
+		return nil
+	}
+	answer := make(chan raft.RPCResponse, 1)
+	(*f)(raft.RPC{Command: request(peer, a), RespChan: answer})
+	select {
+	case x := <-answer:
+		r, err := answered(x.Response, x.Error)
+		if err != nil {
+			return nil
+		}
+		return r
+	default:
+		return nil // raft has shut down
+	}
+}
+
+// ask asks the peer how it stands in the group, with all that is to be asked by then.
+func (l *lane) ask(group uint64, r *round) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.asks[group] = append(l.asks[group], r)
+	if !l.asking {
+		l.asking = l.net.spawn(l.askAll)
+		if !l.asking {
+			delete(l.asks, group)
+			go r.answer(wire.RaftStand{}, false)
+		}
+	}
+}
+
+// late tells that the peer owes an answer for longer than it may take.
+func (l *lane) late() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.asked.IsZero() && time.Since(l.asked) > patience
+}
+
+// askAll asks until there is nothing to ask: one call at a time, about all
+// groups.
+func (l *lane) askAll() {
+	for {
+		runtime.Gosched() // who is about to ask comes along
+		l.mu.Lock()
+		l.asked = time.Time{}
+		asks := l.asks
+		if len(asks) == 0 {
+			l.asking = false
+			l.mu.Unlock()
+			return
+		}
+		l.asks = map[uint64][]*round{}
+		l.asked = time.Now()
+		l.mu.Unlock()
+		l.askOnce(asks)
+	}
+}
+
+func (l *lane) askOnce(asks map[uint64][]*round) {
+	groups := make([]uint64, 0, len(asks))
+	for g, rs := range asks {
+		open := false
+		for _, r := range rs {
+			open = open || !r.over()
+		}
+		if open && len(groups) < wire.MaxRaftGroups {
+			groups = append(groups, g)
+		}
+	}
+	stands := map[uint64]wire.RaftStand{}
+	if len(groups) > 0 {
+		l.net.cfg.Metrics.asks.Inc()
+		body, err := l.net.call(l.net.ctx, confirmTimeout, l.peer, wire.RaftConfirm, wire.AppendRaftNumbers(nil, groups))
+		if err == nil {
+			var ss []wire.RaftStand
+			if ss, err = wire.DecodeRaftStands(body); err == nil && len(ss) == len(groups) {
+				for i, g := range groups {
+					stands[g] = ss[i]
+				}
+			}
+		}
+	}
+	for g, rs := range asks {
+		stand, ok := stands[g]
+		for _, r := range rs {
+			r.answer(stand, ok)
+		}
+	}
+}

@@ -1,0 +1,268 @@
+package raftnet
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+)
+
+const (
+	// maxFlying and maxFlyingBytes bound what one follower of one group has not
+	// answered. Few suffice: a follower stores one message after the other, and
+	// what waits here is joined by later entries. Many would take the connection's
+	// slots from those that they wait for.
+	maxFlying      = 4
+	maxFlyingBytes = 4 << 20
+)
+
+// pipelineID numbers pipelines so that a newer one is higher, over restarts too.
+var pipelineID = func() *atomic.Uint64 {
+	var n atomic.Uint64
+	n.Store(uint64(time.Now().UnixNano()))
+	return &n
+}()
+
+// pipeline sends entries without waiting for the answers to those before. What
+// follows when all are answered is another stream to the follower: it may have been
+// started anew meanwhile, and would wait for messages that it has never seen.
+type pipeline struct {
+	t      *Transport
+	peer   string
+	id     uint64 // of the stream; raft's replicating goroutine owns it
+	ctx    context.Context
+	cancel context.CancelFunc
+	order  chan *appending        // sent, in order
+	ready  chan raft.AppendFuture // answered, in order
+	freed  chan struct{}
+	next   uint64      // sequence; raft's replicating goroutine owns it
+	broken atomic.Bool // an answer is missing, or was no success
+
+	mu     sync.Mutex
+	flying int // guarded by mu
+	bytes  int // guarded by mu
+}
+
+// appending is an AppendFuture.
+type appending struct {
+	start time.Time
+	args  *raft.AppendEntriesRequest
+	resp  *raft.AppendEntriesResponse
+	done  chan struct{}
+	err   error // written before done is closed
+}
+
+var _ raft.AppendFuture = (*appending)(nil)
+
+// Error implements raft.Future.
+func (f *appending) Error() error { <-f.done; return f.err }
+
+// Start implements raft.AppendFuture.
+func (f *appending) Start() time.Time { return f.start }
+
+// Request implements raft.AppendFuture.
+func (f *appending) Request() *raft.AppendEntriesRequest { return f.args }
+
+// Response implements raft.AppendFuture.
+func (f *appending) Response() *raft.AppendEntriesResponse { return f.resp }
+
+// AppendEntriesPipeline implements raft.Transport.
+func (t *Transport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress) (raft.AppendPipeline, error) {
+	p := &pipeline{
+		t: t, peer: string(id),
+		order: make(chan *appending, 2*maxFlying), ready: make(chan raft.AppendFuture, 2*maxFlying), freed: make(chan struct{}, 1),
+	}
+	p.ctx, p.cancel = context.WithCancel(t.ctx)
+	if !t.net.spawn(p.deliver) {
+		p.cancel()
+		return nil, t.gone()
+	}
+	return p, nil
+}
+
+// AppendEntries implements raft.AppendPipeline.
+func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	f := &appending{start: time.Now(), args: a, resp: r, done: make(chan struct{})}
+	size := 0
+	for _, e := range a.Entries {
+		size += entrySize(e)
+	}
+	if size == 0 && p.idle() {
+		return f, p.idleBeat(f)
+	}
+	first, err := p.admit(size)
+	if err != nil {
+		return nil, err
+	}
+	if first {
+		p.id, p.next = pipelineID.Add(1), 0
+	}
+	pieces := cut(p.t.id, a)
+	for _, m := range pieces {
+		m.Stream, m.Sequence = p.id, p.next
+		p.next++
+	}
+	select {
+	case p.order <- f:
+	case <-p.ctx.Done():
+		p.free(size)
+		return nil, raft.ErrPipelineShutdown
+	}
+	if !p.t.net.spawn(func() { p.send(f, pieces, size) }) {
+		p.free(size)
+		return nil, raft.ErrPipelineShutdown
+	}
+	return f, nil
+}
+
+func (p *pipeline) idle() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.flying == 0
+}
+
+// idleBeat sends what has no entries with that of other groups, beside the
+// pipeline. Nothing is in flight that it could overtake.
+func (p *pipeline) idleBeat(f *appending) error {
+	if p.ctx.Err() != nil {
+		return raft.ErrPipelineShutdown
+	}
+	a := f.args
+	b := &beat{
+		RaftBeat: wire.RaftBeat{Group: p.t.id, Term: a.Term, PrevIndex: a.PrevLogEntry, PrevTerm: a.PrevLogTerm, Commit: min(a.LeaderCommitIndex, a.PrevLogEntry)},
+		done: func(m *wire.RaftAppended, err error) {
+			if err == nil {
+				fill(f.resp, m)
+				match := uint64(0)
+				if m.Success {
+					match = a.PrevLogEntry
+				}
+				p.t.reached(p.peer, a.Term, match)
+			}
+			f.err = err
+			close(f.done)
+			select {
+			case p.ready <- f:
+			default: // raft has stopped to listen
+			}
+		},
+	}
+	p.t.net.lane(p.peer).add(b, true, beatEvery)
+	return nil
+}
+
+// admit waits for room. first tells that all before are answered.
+func (p *pipeline) admit(size int) (first bool, err error) {
+	for {
+		p.mu.Lock()
+		if p.flying == 0 || p.flying < maxFlying && p.bytes+size <= maxFlyingBytes {
+			first = p.flying == 0
+			p.flying++
+			p.bytes += size
+			p.mu.Unlock()
+			p.t.net.cfg.Metrics.appends.Inc()
+			return first, nil
+		}
+		p.mu.Unlock()
+		select {
+		case <-p.freed:
+		case <-p.ctx.Done():
+			return false, raft.ErrPipelineShutdown
+		}
+	}
+}
+
+func (p *pipeline) free(size int) {
+	p.mu.Lock()
+	p.flying--
+	p.bytes -= size
+	p.mu.Unlock()
+	p.t.net.cfg.Metrics.appends.Dec()
+	select {
+	case p.freed <- struct{}{}:
+	default:
+	}
+}
+
+func (p *pipeline) send(f *appending, pieces []*wire.RaftAppend, size int) {
+	defer close(f.done)
+	defer p.free(size)
+	for _, m := range pieces {
+		answer, err := p.t.send(p.ctx, p.peer, m)
+		if err != nil || !answer.Success {
+			p.broken.Store(true)
+		}
+		if err != nil {
+			*f.resp = raft.AppendEntriesResponse{} // the pieces before do not count
+			f.err = dberr.Wrap(err, dberr.ConnectionFailure, "append to %s", p.peer)
+			return
+		}
+		fill(f.resp, answer)
+		if !answer.Success {
+			return
+		}
+	}
+}
+
+// deliver hands answers to raft in order. raft gives the pipeline up after the
+// first that is no success, and so do we.
+func (p *pipeline) deliver() {
+	for {
+		select {
+		case f := <-p.order:
+			select {
+			case <-f.done:
+			case <-p.ctx.Done():
+				return
+			}
+			select {
+			case p.ready <- f:
+			case <-p.ctx.Done():
+				return
+			}
+			if f.err != nil || !f.resp.Success {
+				p.cancel()
+				return
+			}
+		case <-p.ctx.Done():
+			return
+		}
+	}
+}
+
+// Consumer implements raft.AppendPipeline.
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
+
+// Close implements raft.AppendPipeline. Raft sends what a broken one has lost with the next
+// entries, or when its timer has it look: they are not to wait so long.
+func (p *pipeline) Close() error {
+	lost := p.broken.Load() || !p.idle()
+	p.cancel()
+	if lost {
+		p.t.resend()
+	}
+	return nil
+}
+
+// resendAfter is the pause before what broken pipelines lost is sent again. It takes an
+// entry in the log, and a follower may break one pipeline after the other.
+const resendAfter = 20 * time.Millisecond
+
+// resend has raft send what its followers lack, once for all that ask for it in a while.
+func (t *Transport) resend() {
+	m := t.Member()
+	if m == nil || t.resending.Swap(true) {
+		return
+	}
+	time.AfterFunc(resendAfter, func() {
+		t.resending.Store(false)
+		if t.ctx.Err() == nil {
+			t.net.spawn(m.Resend)
+		}
+	})
+}

@@ -1,0 +1,313 @@
+package raftnet
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// Member is the member of a group that a Transport belongs to. Its methods are
+// cheap and do not wait for raft's loop.
+type Member interface {
+	// CurrentTerm returns the member's term.
+	CurrentTerm() uint64
+	// Leads tells whether the member leads and has committed an entry of its term.
+	Leads() bool
+	// Committed returns how far the member knows the log as committed: as far as anybody was
+	// answered, at least.
+	Committed() uint64
+	// Following tells whether the member follows: it neither leads nor stands.
+	Following() bool
+	// Leader returns who leads as far as the member knows, or "".
+	Leader() string
+	// Voters returns the names of the voters in the latest configuration that the
+	// member has stored, committed or not. They are not changed.
+	Voters() []string
+	// Has tells whether a node has a replica, with a vote or not, as Voters knows it.
+	Has(node string) bool
+	// Resend has a leader send its followers what they lack. It returns soon.
+	Resend()
+	// LastContact returns when the member heard a leader last.
+	LastContact() time.Time
+	// Last returns where the member's log ends.
+	Last() (index, term uint64)
+}
+
+// Progress is how far a follower is, as its answers told.
+type Progress struct {
+	Term    uint64 // of the leadership in which it answered
+	Match   uint64 // the follower's log is the leader's up to here
+	Contact time.Time
+}
+
+// Transport is one group's part of a Network.
+type Transport struct {
+	net    *Network
+	id     uint64
+	ctx    context.Context
+	cancel context.CancelFunc
+	rpcs   chan raft.RPC
+	beat   atomic.Pointer[func(raft.RPC)]
+	member atomic.Pointer[Member]
+	inward streams
+	rounds rounds
+	ahead  atomic.Pointer[round] // whose index the log may not have reached; see Stored
+	since  atomic.Int64          // when it was attached, in Unix ns
+	room   func(size int64) error
+
+	resent time.Time // when a follower was found to lack entries; the detector owns it
+
+	announcing atomic.Bool // followers will be told how far is committed
+	resending  atomic.Bool // followers will be sent what they lack
+
+	mu       sync.Mutex
+	progress map[string]Progress // guarded by mu; by node
+}
+
+var (
+	_ raft.Transport   = (*Transport)(nil)
+	_ raft.WithPreVote = (*Transport)(nil)
+)
+
+func newTransport(n *Network, id uint64, room func(int64) error) *Transport {
+	t := &Transport{net: n, id: id, room: room, rpcs: make(chan raft.RPC, 16), progress: map[string]Progress{}}
+	t.ctx, t.cancel = context.WithCancel(n.ctx)
+	t.inward.by = map[string]*stream{}
+	return t
+}
+
+// Attach says whose transport it is, once raft runs.
+func (t *Transport) Attach(m Member) {
+	t.since.Store(time.Now().UnixNano())
+	t.member.Store(&m)
+	t.net.detector.start()
+}
+
+// Changed tells that the group has another leader, or none.
+func (t *Transport) Changed() {
+	if m := t.Member(); m != nil && m.Leader() == t.net.cfg.Node {
+		t.net.cfg.Metrics.elections.Inc()
+	}
+	t.net.detector.look()
+}
+
+// Member returns what Attach was given, or nil.
+func (t *Transport) Member() Member {
+	if m := t.member.Load(); m != nil {
+		return *m
+	}
+	return nil
+}
+
+// Interrupt ends the group's calls, those that are made later too, so that raft
+// does not wait for them when it shuts down.
+func (t *Transport) Interrupt() { t.cancel() }
+
+// Leave takes the group off the network.
+func (t *Transport) Leave() {
+	t.cancel()
+	t.net.mu.Lock()
+	defer t.net.mu.Unlock()
+	if t.net.groups[t.id] == t {
+		delete(t.net.groups, t.id)
+	}
+}
+
+// Progress returns how far the followers are in a term of this member's.
+func (t *Transport) Progress(term uint64) map[string]Progress {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	out := make(map[string]Progress, len(t.progress))
+	for node, p := range t.progress {
+		if p.Term == term {
+			out[node] = p
+		}
+	}
+	return out
+}
+
+// reached notes an answer of a follower in term; match is 0 where it told none.
+func (t *Transport) reached(peer string, term, match uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.progress[peer]
+	if p.Term != term {
+		p = Progress{Term: term}
+	}
+	p.Match, p.Contact = max(p.Match, match), time.Now()
+	t.progress[peer] = p
+}
+
+// Campaign makes this member stand for election at once, without a pre-vote and
+// although the others may hear a leader. It does nothing if raft is busy.
+func (t *Transport) Campaign() {
+	t.post(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
+}
+
+// stepDown makes this member a follower that knows no leader, in the next term.
+func (t *Transport) stepDown() {
+	own := t.net.cfg.Node
+	t.post(&raft.RequestVoteRequest{
+		//lint:ignore SA1019 raft itself still fills it beside the header
+		RPCHeader: from(own), Candidate: []byte(own), Term: t.Member().CurrentTerm() + 1, LeadershipTransfer: true,
+	})
+}
+
+// post hands a message to raft and does not wait for its answer; a busy raft gets none.
+func (t *Transport) post(cmd any) {
+	select {
+	case t.rpcs <- raft.RPC{Command: cmd, RespChan: make(chan raft.RPCResponse, 1)}:
+	default:
+	}
+}
+
+// Consumer implements raft.Transport.
+func (t *Transport) Consumer() <-chan raft.RPC { return t.rpcs }
+
+// LocalAddr implements raft.Transport: a process's address is its name.
+func (t *Transport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.net.cfg.Node) }
+
+// EncodePeer implements raft.Transport.
+func (t *Transport) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []byte { return []byte(addr) }
+
+// DecodePeer implements raft.Transport.
+func (t *Transport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
+
+// SetHeartbeatHandler implements raft.Transport.
+func (t *Transport) SetHeartbeatHandler(f func(raft.RPC)) { t.beat.Store(&f) }
+
+// RequestVote implements raft.Transport.
+func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
+	v, err := t.ask(id, wire.RaftAskVote, &wire.RaftVote{
+		Group: t.id, Term: a.Term, LastIndex: a.LastLogIndex, LastTerm: a.LastLogTerm, Handover: a.LeadershipTransfer,
+	})
+	if err == nil {
+		r.Term, r.Granted = v.Term, v.Granted
+	}
+	return err
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, a *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
+	v, err := t.ask(id, wire.RaftAskPreVote, &wire.RaftVote{Group: t.id, Term: a.Term, LastIndex: a.LastLogIndex, LastTerm: a.LastLogTerm})
+	if err == nil {
+		r.Term, r.Granted = v.Term, v.Granted
+	}
+	return err
+}
+
+func (t *Transport) ask(id raft.ServerID, m wire.Method, v *wire.RaftVote) (*wire.RaftVoted, error) {
+	b, err := t.net.call(t.ctx, voteTimeout, string(id), m, v.Append(nil))
+	if err != nil {
+		return nil, err
+	}
+	return wire.DecodeRaftVoted(b)
+}
+
+// TimeoutNow implements raft.Transport.
+func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
+	_, err := t.net.call(t.ctx, voteTimeout, string(id), wire.RaftTimeoutNow, wire.AppendNumber(nil, t.id))
+	return err
+}
+
+// from is the header of what a peer sent.
+func from(peer string) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(peer), Addr: []byte(peer)}
+}
+
+// deliver hands a message to raft and waits for its answer. posted is called
+// when raft has it.
+func (t *Transport) deliver(ctx context.Context, rpc raft.RPC, posted func()) (any, error) {
+	answer := make(chan raft.RPCResponse, 1)
+	rpc.RespChan = answer
+	select {
+	case t.rpcs <- rpc:
+	case <-t.ctx.Done():
+		return nil, t.gone()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if posted != nil {
+		posted()
+	}
+	select {
+	case a := <-answer:
+		return a.Response, a.Error
+	case <-t.ctx.Done():
+		return nil, t.gone()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+func (t *Transport) gone() error {
+	return dberr.New(dberr.Draining, "raft group %d is stopping at %s", t.id, t.net.cfg.Node)
+}
+
+func (n view) vote(ctx context.Context, peer string, pre bool, body []byte) ([]byte, error) {
+	v, err := wire.DecodeRaftVote(body)
+	if err != nil {
+		return nil, err
+	}
+	t, err := n.group(v.Group)
+	if err != nil {
+		return nil, err
+	}
+	var cmd any = &raft.RequestVoteRequest{
+		//lint:ignore SA1019 raft itself still fills it beside the header
+		RPCHeader: from(peer), Term: v.Term, Candidate: []byte(peer), LastLogIndex: v.LastIndex, LastLogTerm: v.LastTerm, LeadershipTransfer: v.Handover,
+	}
+	if pre {
+		cmd = &raft.RequestPreVoteRequest{RPCHeader: from(peer), Term: v.Term, LastLogIndex: v.LastIndex, LastLogTerm: v.LastTerm}
+	}
+	resp, err := t.deliver(ctx, raft.RPC{Command: cmd}, nil)
+	if err != nil {
+		return nil, err
+	}
+	var answer wire.RaftVoted
+	switch r := resp.(type) {
+	case *raft.RequestVoteResponse:
+		answer = wire.RaftVoted{Term: r.Term, Granted: r.Granted}
+	case *raft.RequestPreVoteResponse:
+		answer = wire.RaftVoted{Term: r.Term, Granted: r.Granted}
+	default:
+		return nil, dberr.New(dberr.Internal, "raft answered a vote with %T", resp)
+	}
+	return answer.Append(nil), nil
+}
+
+// lostTo tells whether this member stands in an election that a peer has won. Raft has who
+// stood by Campaign wait for the end of that one, which takes seconds: it accepts the leader's
+// entries meanwhile, and is deaf to being handed the lead.
+func (t *Transport) lostTo(peer string) bool {
+	m := t.Member()
+	if m == nil || m.Following() || m.Leader() != peer {
+		return false
+	}
+	_, term := m.Last()
+	return term == m.CurrentTerm()
+}
+
+func (n view) timeoutNow(ctx context.Context, peer string, body []byte) ([]byte, error) {
+	id, err := wire.DecodeNumber(body)
+	if err != nil {
+		return nil, err
+	}
+	t, err := n.group(id)
+	if err != nil {
+		return nil, err
+	}
+	if t.lostTo(peer) {
+		t.stepDown()
+	}
+	if _, err := t.deliver(ctx, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: from(peer)}}, nil); err != nil {
+		return nil, err
+	}
+	return wire.AppendEmpty(nil), nil
+}

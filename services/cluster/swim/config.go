@@ -1,0 +1,112 @@
+package swim
+
+import (
+	"fmt"
+	"time"
+
+	"nodedb.internal/services/base/config"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// Rules are the parts of the protocol that can be switched off.
+type Rules struct {
+	LHAProbe, LHASuspicion, Buddy bool // Lifeguard's
+	Pauses, Patience              bool // this package's
+}
+
+// AllRules is everything switched on.
+var AllRules = Rules{LHAProbe: true, LHASuspicion: true, Buddy: true, Pauses: true, Patience: true}
+
+// Config holds the tunables of a Core. All members should have the same.
+type Config struct {
+	Interval time.Duration // between two probes
+	Timeout  time.Duration // for the Ack to a ping, before helpers are asked
+	Helpers  int           // how many are asked
+
+	GossipInterval time.Duration
+	GossipFanout   int           // members that get news each GossipInterval
+	DeadGossip     time.Duration // how long the dead still get news
+	RetransmitMult int           // news is sent mult * ceil(log10(n+1)) times
+
+	SuspicionMult    int // the least timeout is mult * max(1, log10 n) * Interval
+	SuspicionMaxMult int // the longest timeout is that many times the least
+	MaxHealth        int // the worst health score
+
+	SyncInterval time.Duration // between two exchanges of everything, for up to 32 members; longer for more
+	RejoinMin    time.Duration // first wait until a dead member is tried again
+	RejoinMax    time.Duration // longest
+	Forget       time.Duration // after that, the dead who are not in the roster are forgotten
+
+	MaxDatagram int // bytes of a message, unless it is Sync or Synced
+	MaxMembers  int
+
+	Rules Rules
+}
+
+// DefaultConfig returns the settings that were chosen with package sim, see
+// docs/swim.md.
+func DefaultConfig() Config {
+	return Config{
+		Interval: time.Second, Timeout: 500 * time.Millisecond, Helpers: 3,
+		GossipInterval: 200 * time.Millisecond, GossipFanout: 3, DeadGossip: 30 * time.Second, RetransmitMult: 4,
+		SuspicionMult: 3, SuspicionMaxMult: 6, MaxHealth: 8,
+		SyncInterval: 30 * time.Second, RejoinMin: time.Second, RejoinMax: 8 * time.Second, Forget: 24 * time.Hour,
+		MaxDatagram: 1100, MaxMembers: 8192,
+		Rules: AllRules,
+	}
+}
+
+// minDatagram has room for one update of the longest names, and a target.
+const minDatagram = wire.SwimOverhead + 4*(wire.MaxSwimName+2) + wire.MaxSwimAddr + 2 + 1 + 2*9
+
+// Configure registers what operators may set.
+func (c *Config) Configure(set *config.Set) {
+	set.Duration(&c.Interval, "swim-interval", "time between two probes of whether other processes live; all processes should have the same settings of swim-")
+	set.Duration(&c.Timeout, "swim-timeout", "time for the answer to a probe, before others are asked to try")
+	set.Int(&c.Helpers, "swim-helpers", "how many others are asked")
+	set.Int(&c.SuspicionMult, "swim-suspicion", "how many intervals a suspect has at least to speak up before it is declared dead")
+	set.Duration(&c.GossipInterval, "swim-gossip-interval", "time between two rounds of news about processes")
+	set.Int(&c.GossipFanout, "swim-gossip-fanout", "how many processes get the news of a round")
+	set.Duration(&c.SyncInterval, "swim-sync-interval", "time between two exchanges of all that is known with another process")
+	set.Check(func() error { return c.Validate() })
+}
+
+// Validate returns what is wrong, by the names of settings where there are such.
+func (c Config) Validate() error {
+	for _, x := range []struct {
+		name       string
+		value      time.Duration
+		least, max time.Duration
+	}{
+		{"swim-interval", c.Interval, 10 * time.Millisecond, time.Hour},
+		{"swim-timeout", c.Timeout, time.Millisecond, c.Interval - time.Millisecond},
+		{"swim-gossip-interval", c.GossipInterval, time.Millisecond, time.Hour},
+		{"DeadGossip", c.DeadGossip, 0, 24 * time.Hour},
+		{"swim-sync-interval", c.SyncInterval, c.Interval, 24 * time.Hour},
+		{"RejoinMin", c.RejoinMin, time.Millisecond, c.RejoinMax},
+		{"RejoinMax", c.RejoinMax, time.Millisecond, time.Hour},
+		{"Forget", c.Forget, c.DeadGossip, 10 * 365 * 24 * time.Hour},
+	} {
+		if x.value < x.least || x.value > x.max {
+			return fmt.Errorf("%s: want %v to %v, got %v", x.name, x.least, x.max, x.value)
+		}
+	}
+	for _, x := range []struct {
+		name              string
+		value, least, max int
+	}{
+		{"swim-helpers", c.Helpers, 0, 16},
+		{"swim-gossip-fanout", c.GossipFanout, 0, 16},
+		{"RetransmitMult", c.RetransmitMult, 1, 16},
+		{"swim-suspicion", c.SuspicionMult, 1, 64},
+		{"SuspicionMaxMult", c.SuspicionMaxMult, 1, 64},
+		{"MaxHealth", c.MaxHealth, 0, 64},
+		{"MaxDatagram", c.MaxDatagram, minDatagram, 64 << 10},
+		{"MaxMembers", c.MaxMembers, 1, wire.MaxSwimUpdates - 1},
+	} {
+		if x.value < x.least || x.value > x.max {
+			return fmt.Errorf("%s: want %d to %d, got %d", x.name, x.least, x.max, x.value)
+		}
+	}
+	return nil
+}

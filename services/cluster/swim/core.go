@@ -1,0 +1,386 @@
+package swim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"nodedb.internal/services/rpc/wire"
+)
+
+// Event is a change of a member.
+type Event struct {
+	Contact     *wire.SwimContact
+	Incarnation wire.Incarnation
+	// From and To are the same if only the Contact changed. To is Unknown of those who
+	// are forgotten.
+	From, To State
+	By       string // who says so, of his own knowledge
+	// Confirmations tells how many others had agreed when a suspect was declared dead
+	// here; 0 if that came from elsewhere.
+	Confirmations int
+}
+
+// Input is what happened: Tick, Received, Roster, Drain or Leave.
+type Input interface{ input() }
+
+type (
+	// Tick says that the time has come that Next named.
+	Tick struct{}
+
+	// Received is a message. From is who the connection says sent it.
+	Received struct {
+		From    string
+		Message *wire.SwimMessage
+	}
+
+	// Roster replaces the list of those who should be members: the nodes of the
+	// catalog, the seeds.
+	Roster struct{ Members []string }
+
+	// Drain says whether this member is about to stop.
+	Drain struct{ Draining bool }
+
+	// Leave says that this member goes away for good in this life. The Core spreads
+	// it; Quiet tells when that is done.
+	Leave struct{}
+)
+
+func (Tick) input()     {}
+func (Received) input() {}
+func (Roster) input()   {}
+func (Drain) input()    {}
+func (Leave) input()    {}
+
+// Send is a message to send. Messages are immutable.
+type Send struct {
+	To      string
+	Message *wire.SwimMessage
+}
+
+// Output is what comes of a Step. Its memory is the Core's, until the next Step.
+type Output struct {
+	Send   []Send
+	Events []Event
+}
+
+// Stats counts what a Core did.
+type Stats struct {
+	Probes uint64 // that ended
+	Failed uint64 // of these, without any Ack
+}
+
+// Info is what a Core knows of a member.
+type Info struct {
+	Contact     *wire.SwimContact
+	State       State
+	Incarnation wire.Incarnation
+	// Since is when the state began, 0 of those who are Alive; By names who said so,
+	// and of a suspect those who confirmed it.
+	Since time.Duration
+	By    []string
+	// Confirmations tells how many others agreed with the first of By, as far as it came
+	// here before the member was declared dead.
+	Confirmations int
+}
+
+// member is what is known of another.
+type member struct {
+	contact *wire.SwimContact
+	inc     wire.Incarnation
+	trouble *trouble // nil while it is Alive
+	state   State
+}
+
+// trouble is what is known of a member that is not Alive.
+type trouble struct {
+	since time.Duration
+	by    []string
+	// agreed is how many others had confirmed the suspicion, of one who was declared
+	// dead here.
+	agreed int
+	// Of a suspect: the least and the longest timeout, and how many confirmations
+	// bring it from the one to the other.
+	least, most time.Duration
+	wanted      int
+}
+
+// Core is the state machine of one member. Times are since any moment that the
+// driver chooses.
+type Core struct {
+	cfg Config
+	rng *rand.Rand
+
+	self   *wire.SwimContact
+	inc    wire.Incarnation
+	left   bool
+	health int // Lifeguard's local health score, 0 is well
+
+	members []member
+	index   map[string]int32
+	living  int // members that are Alive or Suspect
+	order   []int32
+	at      int // the next of order to be probed
+
+	stats    Stats
+	sequence uint64
+	probe    probe
+	relays   []relay
+	queue    queue
+
+	suspects []suspicion
+	lost     []lost
+	isLost   map[string]bool
+	roster   map[string]bool
+
+	due     time.Duration // when Step should run again
+	resumed time.Duration // when a pause of this member's own ended last
+
+	nextGossip, nextSync, nextRejoin, nextMeet, nextDead time.Duration
+
+	out Output
+}
+
+// never is later than everything.
+const never = time.Duration(1<<63 - 1)
+
+// New returns a member that knows nobody. epoch is that of its boot, higher than
+// that of any earlier. Its first probe is due one interval after now.
+func New(cfg Config, self wire.SwimContact, epoch uint64, rng *rand.Rand, now time.Duration) (*Core, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	switch {
+	case self.Member == "" || len(self.Member) > wire.MaxSwimName || len(self.Role) > wire.MaxSwimName || len(self.Addr) > wire.MaxSwimAddr:
+		return nil, fmt.Errorf("swim: a member named %q with role %q at %q", self.Member, self.Role, self.Addr)
+	case epoch >= wire.MaxIncarnation:
+		return nil, fmt.Errorf("swim: epoch %d", epoch)
+	}
+	c := &Core{
+		cfg: cfg, rng: rng, self: &self, inc: wire.Incarnation{Epoch: epoch},
+		index: map[string]int32{}, isLost: map[string]bool{}, roster: map[string]bool{},
+		probe:   probe{end: now + cfg.Interval, done: true},
+		resumed: now - time.Hour, nextGossip: now, nextDead: never, nextRejoin: now,
+		nextSync: now + time.Duration(rng.Int64N(int64(cfg.SyncInterval))),
+	}
+	c.due = c.next()
+	return c, nil
+}
+
+// Step takes over what happened. What is due by the clock comes first: now must not
+// be before that of an earlier Step.
+func (c *Core) Step(now time.Duration, in Input) Output {
+	c.out.Send, c.out.Events = c.out.Send[:0], c.out.Events[:0]
+	c.resume(now)
+	c.tick(now)
+	switch in := in.(type) {
+	case Received:
+		c.receive(now, in.From, in.Message)
+	case Roster:
+		c.setRoster(now, in.Members)
+	case Drain:
+		if !c.left && c.self.Draining != in.Draining {
+			self := *c.self
+			self.Draining = in.Draining
+			c.self = &self
+			c.announce(c.inc)
+		}
+	case Leave:
+		if !c.left {
+			c.left = true
+			c.inc.Counter++
+			c.queue.put(c.about(Left))
+		}
+	}
+	c.due = max(now, c.next())
+	return c.out
+}
+
+// Next is when Step should be called with a Tick, unless something happens before.
+func (c *Core) Next() time.Duration { return c.due }
+
+// Quiet tells whether there is no news to spread, or nobody to tell it.
+func (c *Core) Quiet() bool { return c.queue.len() == 0 || c.living == 0 }
+
+// Self returns what the member says of itself.
+func (c *Core) Self() (*wire.SwimContact, wire.Incarnation) { return c.self, c.inc }
+
+// Health is the local health score: 0 is well, Config.MaxHealth the worst.
+func (c *Core) Health() int { return c.health }
+
+// Stats returns what the Core did so far.
+func (c *Core) Stats() Stats { return c.stats }
+
+// State returns how a member seems to be.
+func (c *Core) State(name string) State {
+	if m := c.find(name); m != nil {
+		return m.state
+	}
+	return Unknown
+}
+
+// Members returns all members but this one, in no order.
+func (c *Core) Members() []Info {
+	all := make([]Info, len(c.members))
+	for i, m := range c.members {
+		all[i] = Info{Contact: m.contact, State: m.state, Incarnation: m.inc}
+		if t := m.trouble; t != nil {
+			all[i].Since, all[i].By = t.since, append([]string(nil), t.by...)
+			all[i].Confirmations = t.agreed + len(t.by) - 1
+		}
+	}
+	return all
+}
+
+// Introduce makes the Core know a living member without a message, as if it had
+// been in the cluster for long: for simulations, which start with thousands.
+func (c *Core) Introduce(contact *wire.SwimContact, inc wire.Incarnation) {
+	if contact.Member != c.self.Member && c.find(contact.Member) == nil {
+		c.add(member{contact: contact, inc: inc, state: Alive})
+	}
+}
+
+// resume looks whether this member has just not run for a while. What others sent
+// meanwhile is still to be read: the probe under way gets its time again, once, and
+// the suspects get back the time that was lost. Neither lets a member that is always
+// late judge nobody.
+func (c *Core) resume(now time.Duration) {
+	late := now - c.due
+	if !c.cfg.Rules.Pauses || late <= c.cfg.Timeout/2 {
+		return
+	}
+	if p := &c.probe; !p.done && !p.resumed {
+		p.resumed = true
+		p.end = now + c.stretch(c.cfg.Interval)
+		if p.asked {
+			p.end -= c.stretch(c.cfg.Timeout)
+		} else {
+			p.ask = now + c.stretch(c.cfg.Timeout)
+		}
+	}
+	for _, s := range c.suspects {
+		s.trouble.since += late
+	}
+	if c.nextDead != never {
+		c.nextDead += late
+		if now-c.resumed > 10*c.cfg.Interval {
+			c.nextDead = max(c.nextDead, now+c.cfg.Timeout)
+		}
+	}
+	c.resumed = now
+}
+
+// tick does what is due.
+func (c *Core) tick(now time.Duration) {
+	c.tickProbe(now)
+	c.tickRelays(now)
+	if now >= c.nextDead {
+		c.tickSuspects(now)
+	}
+	if now >= c.nextSync {
+		c.sync(now)
+	}
+	if now >= c.nextRejoin && len(c.lost) > 0 {
+		c.rejoin(now)
+	}
+	if now >= c.nextGossip && c.queue.len() > 0 {
+		c.gossip(now)
+	}
+}
+
+// next is when something is due.
+func (c *Core) next() time.Duration {
+	t := min(c.probe.due(), c.nextDead, c.nextSync)
+	for i := range c.relays {
+		t = min(t, c.relays[i].due())
+	}
+	if c.queue.len() > 0 {
+		t = min(t, c.nextGossip)
+	}
+	if len(c.lost) > 0 {
+		t = min(t, c.nextRejoin)
+	}
+	return t
+}
+
+// find returns what is known of a member; nil if nothing is. It is valid until a
+// member is added.
+func (c *Core) find(name string) *member {
+	if i, ok := c.index[name]; ok {
+		return &c.members[i]
+	}
+	return nil
+}
+
+// add makes a member known, and puts it at a random place among those that are
+// still to be probed in this round.
+func (c *Core) add(m member) *member {
+	i := int32(len(c.members))
+	c.members = append(c.members, m)
+	c.index[m.contact.Member] = i
+	if lives(m.state) {
+		c.living++
+	}
+	c.order = append(c.order, i)
+	at := c.at + c.rng.IntN(len(c.order)-c.at)
+	c.order[at], c.order[i] = c.order[i], c.order[at]
+	return &c.members[i]
+}
+
+// lives tells whether a member in that state is probed.
+func lives(s State) bool { return s == Alive || s == Suspect }
+
+// size is how many members live, this one included.
+func (c *Core) size() int { return c.living + 1 }
+
+// pick appends up to n living members to dst, at random, whom the test ok allows.
+func (c *Core) pick(dst []string, n int, ok func(*member) bool) []string {
+	if len(c.members) == 0 {
+		return dst
+	}
+	n += len(dst)
+next:
+	for range 3*len(c.members) + 3*n {
+		if len(dst) == n {
+			break
+		}
+		m := &c.members[c.rng.IntN(len(c.members))]
+		if !ok(m) {
+			continue
+		}
+		for _, d := range dst {
+			if d == m.contact.Member {
+				continue next
+			}
+		}
+		dst = append(dst, m.contact.Member)
+	}
+	return dst
+}
+
+// send sends a message with as much news as has room. first goes before the rest.
+func (c *Core) send(to string, m *wire.SwimMessage, first ...wire.SwimUpdate) {
+	budget := c.cfg.MaxDatagram - wire.SwimOverhead - len(m.Target)
+	m.Updates = make([]wire.SwimUpdate, 0, len(first)+min(c.queue.len(), 8))
+	for _, u := range first {
+		if u.Size() > budget {
+			continue
+		}
+		m.Updates = append(m.Updates, u)
+		budget -= u.Size()
+	}
+	m.Updates = c.queue.fill(m.Updates, budget, c.retransmits())
+	if len(m.Updates) == 0 {
+		m.Updates = nil
+	}
+	c.out.Send = append(c.out.Send, Send{to, m})
+}
+
+// retransmits is how often a member sends a piece of news.
+func (c *Core) retransmits() int {
+	digits := 0 // ceil(log10(size+1))
+	for p := 1; p < c.size()+1; p *= 10 {
+		digits++
+	}
+	return c.cfg.RetransmitMult * digits
+}

@@ -1,0 +1,308 @@
+// Package detector runs a member of package swim in real time: over the datagrams
+// of the process's transport, and over its streams for what does not fit, or has no
+// connection yet.
+//
+// It is a liveness.Tracker: whoever subscribes is told in order of what happens to
+// members, at most one change a member waiting.
+//
+// A Detector is safe for concurrent use.
+package detector
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/cluster/liveness"
+	"nodedb.internal/services/cluster/swim"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport"
+	"nodedb.internal/services/rpc/wire"
+)
+
+const (
+	// inbox is how many messages wait while the member is busy; more are lost, as a
+	// network loses them.
+	inbox = 1024
+	// streams is how many messages are under way over streams; more are lost.
+	streams = 64
+)
+
+// Network is what a Detector needs of *transport.Endpoint.
+type Network interface {
+	Post(node string, b []byte) bool
+	Conn(node string) rpcclient.Conn
+}
+
+// Config says who a member is.
+type Config struct {
+	Swim    swim.Config
+	Contact wire.SwimContact
+	Epoch   uint64 // of this boot, durable already
+	Logger  *slog.Logger
+}
+
+// Detector is a member in real time.
+type Detector struct {
+	liveness.Tracker
+	cfg   Config
+	net   Network
+	start time.Time
+	in    chan any // swim.Input, or func(*swim.Core)
+	slots chan struct{}
+
+	// Run's alone.
+	core       *swim.Core
+	awaitQuiet []chan struct{}
+
+	posted, streamed, lost, received, malformed atomic.Uint64
+	bytesIn, bytesOut                           atomic.Uint64
+	health                                      atomic.Int64
+}
+
+// New returns a member that begins when Run does.
+func New(cfg Config, net Network) (*Detector, error) {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	d := &Detector{cfg: cfg, net: net, start: time.Now(), in: make(chan any, inbox), slots: make(chan struct{}, streams)}
+	rng := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	// Members that start together do not probe together.
+	phase := time.Duration(rng.Int64N(int64(max(cfg.Swim.Interval, 1))))
+	core, err := swim.New(cfg.Swim, cfg.Contact, cfg.Epoch, rng, -phase)
+	d.core = core
+	return d, err
+}
+
+// Datagram takes a datagram: it is for transport.Config.
+func (d *Detector) Datagram(p transport.Peer, b []byte) {
+	if err := d.take(p.Node, b); err != nil {
+		d.cfg.Logger.Debug("a datagram is dropped", "node", p.Node, "error", err)
+	}
+}
+
+// Serve answers wire.SwimSend.
+func (d *Detector) Serve(_ context.Context, p transport.Peer, body []byte) ([]byte, error) {
+	if err := d.take(p.Node, body); err != nil {
+		return nil, err
+	}
+	return wire.AppendEmpty(nil), nil
+}
+
+// take puts a message into the inbox. Who sent it stands in the certificate of the
+// connection.
+func (d *Detector) take(from string, b []byte) error {
+	d.received.Add(1)
+	d.bytesIn.Add(uint64(len(b)))
+	m, err := wire.DecodeSwimMessage(b)
+	if err != nil {
+		d.malformed.Add(1)
+		return err
+	}
+	select {
+	case d.in <- swim.Received{From: from, Message: m}:
+		return nil
+	default:
+		d.lost.Add(1)
+		return dberr.New(dberr.Busy, "%d messages wait", inbox)
+	}
+}
+
+// put hands the member an input that must not be lost; it fails once ctx ends.
+func (d *Detector) put(ctx context.Context, x any) error {
+	select {
+	case d.in <- x:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// Roster replaces the names of those who should be members.
+func (d *Detector) Roster(ctx context.Context, names []string) error {
+	return d.put(ctx, swim.Roster{Members: names})
+}
+
+// Drain says whether this process is about to stop.
+func (d *Detector) Drain(ctx context.Context, draining bool) error {
+	return d.put(ctx, swim.Drain{Draining: draining})
+}
+
+// Leave says goodbye, and waits until that is spread or ctx ends. Run goes on.
+func (d *Detector) Leave(ctx context.Context) error {
+	if err := d.put(ctx, swim.Leave{}); err != nil {
+		return err
+	}
+	quiet := make(chan struct{})
+	if err := d.put(ctx, func(*swim.Core) { d.awaitQuiet = append(d.awaitQuiet, quiet) }); err != nil {
+		return err
+	}
+	return wait(ctx, quiet)
+}
+
+func wait(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// View returns what this member knows of all, itself among them, in the order of
+// their names.
+func (d *Detector) View(ctx context.Context) (*rpcclient.View, error) {
+	var all []swim.Info
+	v := &rpcclient.View{Node: d.cfg.Contact.Member}
+	err := d.look(ctx, func(c *swim.Core) {
+		self, inc := c.Self()
+		all, v.Health = append(c.Members(), swim.Info{Contact: self, State: swim.Alive, Incarnation: inc}), c.Health()
+	})
+	if err != nil {
+		return nil, err // what look was given may run still
+	}
+	for _, m := range all {
+		v.Members = append(v.Members, rpcclient.Seen{
+			Node: m.Contact.Member, Role: m.Contact.Role, Liveness: rpcclient.Liveness(states[m.State].String()), Draining: m.Contact.Draining,
+			Epoch: m.Incarnation.Epoch, Counter: m.Incarnation.Counter, By: m.By, Confirmations: m.Confirmations,
+		})
+	}
+	slices.SortFunc(v.Members, func(a, b rpcclient.Seen) int { return strings.Compare(a.Node, b.Node) })
+	return v, nil
+}
+
+// look has Run call f, and waits for it.
+func (d *Detector) look(ctx context.Context, f func(*swim.Core)) error {
+	done := make(chan struct{})
+	if err := d.put(ctx, func(c *swim.Core) { f(c); close(done) }); err != nil {
+		return err
+	}
+	return wait(ctx, done)
+}
+
+// Run is the member's life, until ctx ends.
+func (d *Detector) Run(ctx context.Context) error {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	defer func() { // messages on streams end with ctx
+		for range streams {
+			d.slots <- struct{}{}
+		}
+	}()
+	for {
+		var in swim.Input = swim.Tick{}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-timer.C:
+		case x := <-d.in:
+			if f, ok := x.(func(*swim.Core)); ok {
+				f(d.core)
+			} else {
+				in = x.(swim.Input)
+			}
+		}
+		out := d.core.Step(time.Since(d.start), in)
+		d.health.Store(int64(d.core.Health()))
+		for _, e := range out.Events {
+			d.tell(e)
+		}
+		for _, s := range out.Send {
+			d.send(ctx, s)
+		}
+		if d.core.Quiet() {
+			for _, c := range d.awaitQuiet {
+				close(c)
+			}
+			d.awaitQuiet = nil
+		}
+		timer.Reset(max(d.core.Next()-time.Since(d.start), 0))
+	}
+}
+
+var states = map[swim.State]liveness.State{
+	swim.Alive: liveness.Alive, swim.Suspect: liveness.Suspect, swim.Dead: liveness.Dead, swim.Left: liveness.Left,
+}
+
+func (d *Detector) tell(e swim.Event) {
+	name := e.Contact.Member
+	d.cfg.Logger.Info("member", "node", name, "is", states[e.To].String(), "was", states[e.From].String(), "by", e.By,
+		"incarnation", fmt.Sprintf("%d.%d", e.Incarnation.Epoch, e.Incarnation.Counter), "confirmations", e.Confirmations, "draining", e.Contact.Draining)
+	if e.To == swim.Unknown {
+		d.Forget(name)
+		return
+	}
+	d.Tell(liveness.Event{
+		Member: name, Epoch: e.Incarnation.Epoch, Counter: e.Incarnation.Counter, To: states[e.To], By: e.By,
+		Confirmations: e.Confirmations, Draining: e.Contact.Draining,
+	})
+}
+
+// send sends a message: as a datagram if it can, else over a stream, for which a
+// connection is made. It does not wait.
+func (d *Detector) send(ctx context.Context, s swim.Send) {
+	b := s.Message.Append(nil)
+	d.bytesOut.Add(uint64(len(b)))
+	if len(b) <= d.cfg.Swim.MaxDatagram && d.net.Post(s.To, b) {
+		d.posted.Add(1)
+		return
+	}
+	select {
+	case d.slots <- struct{}{}:
+	default:
+		d.lost.Add(1)
+		return
+	}
+	d.streamed.Add(1)
+	go func() { // Run waits for its slot
+		defer func() { <-d.slots }()
+		ctx, cancel := context.WithTimeout(ctx, d.cfg.Swim.Interval)
+		defer cancel()
+		if _, err := d.net.Conn(s.To).Call(ctx, wire.SwimSend, b, nil); err != nil && !errors.Is(err, context.Canceled) {
+			d.cfg.Logger.Debug("a message is lost", "node", s.To, "error", err)
+		}
+	}()
+}
+
+var (
+	mMessages = prometheus.NewDesc("nodedb_swim_messages_total", "Messages of the failure detector, by the way they took.", []string{"way"}, nil)
+	mBytes    = prometheus.NewDesc("nodedb_swim_bytes_total", "Bytes of these messages, without what QUIC adds.", []string{"direction"}, nil)
+	mHealth   = prometheus.NewDesc("nodedb_swim_health", "The local health score: 0 is well.", nil, nil)
+)
+
+var _ prometheus.Collector = (*Detector)(nil)
+
+// Register registers the detector's metrics, and what waits in it.
+func (d *Detector) Register(r prometheus.Registerer) {
+	r.MustRegister(d)
+	telemetry.Queue(r, "swim_messages", func() int64 { return int64(len(d.in) + len(d.slots)) }, &d.lost)
+}
+
+// Describe is prometheus.Collector's.
+func (d *Detector) Describe(ch chan<- *prometheus.Desc) {
+	for _, m := range []*prometheus.Desc{mMessages, mBytes, mHealth} {
+		ch <- m
+	}
+}
+
+// Collect is prometheus.Collector's.
+func (d *Detector) Collect(ch chan<- prometheus.Metric) {
+	for way, n := range map[string]*atomic.Uint64{
+		"datagram": &d.posted, "stream": &d.streamed, "lost": &d.lost, "received": &d.received, "malformed": &d.malformed,
+	} {
+		ch <- prometheus.MustNewConstMetric(mMessages, prometheus.CounterValue, float64(n.Load()), way)
+	}
+	ch <- prometheus.MustNewConstMetric(mBytes, prometheus.CounterValue, float64(d.bytesIn.Load()), "in")
+	ch <- prometheus.MustNewConstMetric(mBytes, prometheus.CounterValue, float64(d.bytesOut.Load()), "out")
+	ch <- prometheus.MustNewConstMetric(mHealth, prometheus.GaugeValue, float64(d.health.Load()))
+}

@@ -1,0 +1,264 @@
+package swim
+
+import (
+	"math"
+	"math/bits"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/rpc/wire"
+)
+
+// learn takes over what another says. all says that it stands in a list of all
+// that the sender knows.
+func (c *Core) learn(now time.Duration, from string, u *wire.SwimUpdate, all bool) {
+	name := u.Contact.Member
+	if name == c.self.Member {
+		c.aboutSelf(u)
+		return
+	}
+	m := c.find(name)
+	if m == nil {
+		// Names alone make nobody known.
+		if (u.State == Alive || all) && len(c.members) < c.cfg.MaxMembers {
+			m = c.add(member{contact: u.Contact})
+			c.become(now, m, u, u.By)
+		}
+		return
+	}
+	by := u.By
+	said := *u
+	if said.State == Dead && all && lives(m.state) {
+		said.State, by = Suspect, from // it may be alive, where we come from
+		said.By = from
+	}
+	switch merge(m.state, m.inc, said.State, said.Incarnation) {
+	case take:
+		c.become(now, m, &said, by)
+		if said.State == Alive && from == name {
+			c.meet(now, name)
+		}
+	case confirm:
+		c.confirmed(now, m, by)
+	}
+}
+
+// aboutSelf refutes what others say of this member, and outbids what it said in an
+// earlier life.
+func (c *Core) aboutSelf(u *wire.SwimUpdate) {
+	order := u.Incarnation.Compare(c.inc)
+	if c.left || order < 0 || order == 0 && u.State == Alive && *u.Contact == *c.self {
+		return
+	}
+	above := u.Incarnation
+	switch u.State {
+	case Suspect, Dead:
+		c.feel(1)
+	case Left: // which is final for that epoch
+		above.Counter = wire.MaxIncarnation
+	}
+	c.announce(above)
+}
+
+// announce spreads what this member says of itself, with the incarnation after
+// above. After the last that there can be there is none: whoever claims it for
+// another has the cluster's trust, and breaks it.
+func (c *Core) announce(above wire.Incarnation) {
+	switch {
+	case above.Counter < wire.MaxIncarnation:
+		above.Counter++
+	case above.Epoch < wire.MaxIncarnation:
+		above = wire.Incarnation{Epoch: above.Epoch + 1}
+	}
+	c.inc = above
+	c.queue.put(c.about(Alive))
+}
+
+// about is what this member says of itself.
+func (c *Core) about(s State) wire.SwimUpdate {
+	return wire.SwimUpdate{Contact: c.self, State: s, Incarnation: c.inc}
+}
+
+// become makes an update what is known of a member, and spreads it.
+func (c *Core) become(now time.Duration, m *member, u *wire.SwimUpdate, by string) {
+	old := m.state
+	switch {
+	case lives(u.State) && !lives(old):
+		c.living++
+	case !lives(u.State) && lives(old):
+		c.living--
+	}
+	changed := old != u.State
+	if u.State == Alive && *m.contact != *u.Contact {
+		m.contact, changed = u.Contact, true
+	}
+	if by == "" {
+		by = u.Contact.Member
+	}
+	m.state, m.inc = u.State, u.Incarnation
+	confirmations := 0
+	switch u.State {
+	case Alive:
+		m.trouble = nil
+	case Suspect:
+		m.trouble = &trouble{since: now, by: []string{by}}
+		c.suspect(m)
+	default:
+		if m.trouble != nil && by == c.self.Member {
+			confirmations = len(m.trouble.by) - 1
+		}
+		m.trouble = &trouble{since: now, by: []string{by}, agreed: confirmations}
+		if u.State == Dead {
+			c.lose(now, m.contact.Member)
+		}
+	}
+	if changed {
+		c.out.Events = append(c.out.Events, Event{
+			Contact: m.contact, Incarnation: m.inc, From: old, To: m.state, By: by, Confirmations: confirmations,
+		})
+	}
+	c.queue.put(*u)
+}
+
+// suspicion is a suspect that may be declared dead; it is void once the member's
+// trouble is another.
+type suspicion struct {
+	name    string
+	trouble *trouble
+}
+
+// accuse suspects a member, of this member's own knowledge.
+func (c *Core) accuse(now time.Duration, name string) {
+	m := c.find(name)
+	if m == nil {
+		return
+	}
+	u := wire.SwimUpdate{Contact: &wire.SwimContact{Member: name}, State: Suspect, Incarnation: m.inc, By: c.self.Member}
+	switch merge(m.state, m.inc, Suspect, m.inc) {
+	case take:
+		c.become(now, m, &u, c.self.Member)
+	case confirm:
+		c.confirmed(now, m, c.self.Member)
+	}
+}
+
+// suspect starts a member's timeout.
+func (c *Core) suspect(m *member) {
+	t, n := m.trouble, float64(c.size())
+	t.least = time.Duration(float64(c.cfg.SuspicionMult) * max(1, math.Log10(n)) * float64(c.cfg.Interval))
+	t.most = t.least
+	if c.cfg.Rules.LHASuspicion {
+		t.most = t.least * time.Duration(c.cfg.SuspicionMaxMult)
+		t.wanted = max(c.cfg.SuspicionMult-2, 0)
+		if c.size()-2 < t.wanted {
+			t.wanted = 0
+		}
+	}
+	c.suspects = append(c.suspects, suspicion{m.contact.Member, t})
+	c.nextDead = min(c.nextDead, c.deadline(t))
+}
+
+// deadline is when a suspect is declared dead, as far as is known now.
+func (c *Core) deadline(t *trouble) time.Duration {
+	d := t.least
+	switch {
+	case t.wanted > 0:
+		d = timeout(t.least, t.most, len(t.by)-1, t.wanted)
+	case c.health > 0:
+		d = t.most // there is nobody to confirm it, and we are not well
+	}
+	if c.cfg.Rules.Patience && c.health > 0 && 2*c.health >= c.cfg.MaxHealth {
+		d = t.most
+	}
+	return t.since + d
+}
+
+// timeout is Lifeguard's, after c confirmations of k.
+func timeout(least, most time.Duration, c, k int) time.Duration {
+	return max(least, most-time.Duration(float64(most-least)*math.Log(float64(c+1))/math.Log(float64(k+1))))
+}
+
+// confirmed takes over that one more suspects a member, and passes that on as long
+// as it shortens the timeout.
+func (c *Core) confirmed(now time.Duration, m *member, by string) {
+	t := m.trouble
+	if by == "" || len(t.by) > t.wanted || slices.Contains(t.by, by) {
+		return
+	}
+	t.by = append(t.by, by)
+	c.nextDead = min(c.nextDead, max(now, c.deadline(t)))
+	u := verdictOn(m)
+	u.By = by
+	c.queue.put(u)
+}
+
+// tickSuspects declares those dead whose time is up.
+func (c *Core) tickSuspects(now time.Duration) {
+	c.nextDead = never
+	waiting := c.suspects
+	c.suspects = c.suspects[:0]
+	for _, s := range waiting {
+		m := c.find(s.name)
+		if m == nil || m.trouble != s.trouble {
+			continue
+		}
+		if t := c.deadline(s.trouble); now < t {
+			c.nextDead = min(c.nextDead, t)
+			c.suspects = append(c.suspects, s)
+			continue
+		}
+		c.become(now, m, &wire.SwimUpdate{
+			Contact: &wire.SwimContact{Member: s.name}, State: Dead, Incarnation: m.inc, By: c.self.Member,
+		}, c.self.Member)
+	}
+}
+
+// gossip sends news to some members.
+func (c *Core) gossip(now time.Duration) {
+	c.nextGossip = now + c.cfg.GossipInterval
+	var to [16]string
+	for _, name := range c.pick(to[:0], c.cfg.GossipFanout, func(m *member) bool {
+		return lives(m.state) || m.state == Dead && now-m.trouble.since < c.cfg.DeadGossip
+	}) {
+		if c.queue.len() == 0 {
+			return
+		}
+		c.send(name, &wire.SwimMessage{Kind: wire.SwimGossip})
+	}
+}
+
+// sync exchanges all that is known with a member.
+func (c *Core) sync(now time.Duration) {
+	every := c.cfg.SyncInterval
+	if n := c.size(); n > 32 {
+		every *= time.Duration(bits.Len(uint(n-1)) - 4) // ceil(log2 n - 5) + 1
+	}
+	c.nextSync = now + every
+	c.forget(now)
+	if c.left {
+		return
+	}
+	var to [1]string
+	for _, name := range c.pick(to[:0], 1, func(m *member) bool { return m.state == Alive }) {
+		c.out.Send = append(c.out.Send, Send{name, c.everything(wire.SwimSync)})
+	}
+}
+
+// everything is a message with all that is known.
+func (c *Core) everything(kind wire.SwimKind) *wire.SwimMessage {
+	m := &wire.SwimMessage{Kind: kind, Updates: make([]wire.SwimUpdate, 0, len(c.members)+1)}
+	state := Alive
+	if c.left {
+		state = Left
+	}
+	m.Updates = append(m.Updates, c.about(state))
+	for i := range c.members {
+		o := &c.members[i]
+		u := wire.SwimUpdate{Contact: o.contact, State: o.state, Incarnation: o.inc}
+		if o.trouble != nil && o.state != Left {
+			u.By = o.trouble.by[0]
+		}
+		m.Updates = append(m.Updates, u)
+	}
+	return m
+}

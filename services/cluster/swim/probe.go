@@ -1,0 +1,212 @@
+package swim
+
+import (
+	"slices"
+	"time"
+
+	"nodedb.internal/services/rpc/wire"
+)
+
+// maxRelays bounds the pings on behalf of others that are under way.
+const maxRelays = 1024
+
+// probe is the ping of this interval.
+type probe struct {
+	target   string
+	sequence uint64
+	ask, end time.Duration // when helpers are asked, when the next probe begins
+	asked    bool
+	resumed  bool // it got its time again, after a pause of this member's own
+	done     bool // answered, or there was nobody to ask
+	helpers  []string
+	nacked   []string // helpers that sent Nack
+}
+
+func (p *probe) due() time.Duration {
+	if p.done || p.asked {
+		return p.end
+	}
+	return p.ask
+}
+
+// relay is a ping on behalf of another member.
+type relay struct {
+	target, asker    string
+	sequence, theirs uint64
+	nack, end        time.Duration
+	nacked           bool
+}
+
+func (r *relay) due() time.Duration {
+	if r.nacked {
+		return r.end
+	}
+	return r.nack
+}
+
+// stretch is a duration as the local health has it.
+func (c *Core) stretch(d time.Duration) time.Duration { return d * time.Duration(c.health+1) }
+
+func (c *Core) tickProbe(now time.Duration) {
+	p := &c.probe
+	if !p.done && !p.asked && now >= p.ask && now < p.end {
+		p.asked = true
+		p.helpers = c.pick(p.helpers[:0], c.cfg.Helpers, func(m *member) bool {
+			return m.state == Alive && m.contact.Member != p.target
+		})
+		for _, h := range p.helpers {
+			c.send(h, &wire.SwimMessage{Kind: wire.SwimPingReq, Sequence: p.sequence, Target: p.target})
+		}
+	}
+	if now < p.end {
+		return
+	}
+	if p.target != "" {
+		c.stats.Probes++
+	}
+	if !p.done {
+		c.stats.Failed++
+		if n := len(p.helpers); c.nacks() && n > 0 {
+			c.feel(n - len(p.nacked))
+		} else {
+			c.feel(1)
+		}
+		c.accuse(now, p.target)
+	}
+	c.startProbe(now)
+}
+
+// nacks tells whether helpers send Nacks.
+func (c *Core) nacks() bool { return c.cfg.Rules.LHAProbe }
+
+// feel moves the local health score; more is worse.
+func (c *Core) feel(by int) {
+	if c.cfg.Rules.LHAProbe {
+		c.health = min(max(c.health+by, 0), c.cfg.MaxHealth)
+	}
+}
+
+func (c *Core) startProbe(now time.Duration) {
+	p := &c.probe
+	*p = probe{helpers: p.helpers[:0], nacked: p.nacked[:0], end: now + c.stretch(c.cfg.Interval), done: true}
+	if c.left {
+		return
+	}
+	for range len(c.order) {
+		if c.at == len(c.order) {
+			c.rng.Shuffle(len(c.order), func(i, j int) { c.order[i], c.order[j] = c.order[j], c.order[i] })
+			c.at = 0
+		}
+		m := &c.members[c.order[c.at]]
+		c.at++
+		if !lives(m.state) {
+			continue
+		}
+		c.sequence++
+		p.target, p.sequence, p.ask, p.done = m.contact.Member, c.sequence, now+c.stretch(c.cfg.Timeout), false
+		c.ping(m, p.sequence)
+		return
+	}
+}
+
+// ping sends a ping, which by the buddy rule tells a suspect what is said of it.
+func (c *Core) ping(m *member, sequence uint64) {
+	msg := &wire.SwimMessage{Kind: wire.SwimPing, Sequence: sequence}
+	if m.state == Dead || m.state == Suspect && c.cfg.Rules.Buddy {
+		c.send(m.contact.Member, msg, verdictOn(m))
+		return
+	}
+	c.send(m.contact.Member, msg)
+}
+
+// verdictOn is the update that says how a member seems to be, without its contact.
+func verdictOn(m *member) wire.SwimUpdate {
+	u := wire.SwimUpdate{Contact: &wire.SwimContact{Member: m.contact.Member}, State: m.state, Incarnation: m.inc}
+	if m.trouble != nil && len(m.trouble.by) > 0 {
+		u.By = m.trouble.by[0]
+	}
+	return u
+}
+
+func (c *Core) receive(now time.Duration, from string, m *wire.SwimMessage) {
+	if from == c.self.Member {
+		return
+	}
+	all := m.Kind == wire.SwimSync || m.Kind == wire.SwimSynced
+	outdated := false // the sender thinks worse of us than we have let know
+	for i := range m.Updates {
+		u := &m.Updates[i]
+		if u.Contact.Member == c.self.Member && u.State != Alive && u.Incarnation.Compare(c.inc) < 0 {
+			outdated = true
+		}
+		c.learn(now, from, u, all)
+	}
+	switch m.Kind {
+	case wire.SwimPing:
+		if outdated && !c.left {
+			c.answer(from, wire.SwimAck, m.Sequence, c.about(Alive))
+		} else {
+			c.answer(from, wire.SwimAck, m.Sequence)
+		}
+	case wire.SwimPingReq:
+		c.help(now, from, m)
+	case wire.SwimAck:
+		c.acked(from, m.Sequence)
+	case wire.SwimNack:
+		if p := &c.probe; !p.done && p.sequence == m.Sequence && slices.Contains(p.helpers, from) && !slices.Contains(p.nacked, from) {
+			p.nacked = append(p.nacked, from)
+		}
+	case wire.SwimSync:
+		c.out.Send = append(c.out.Send, Send{from, c.everything(wire.SwimSynced)})
+	}
+}
+
+// answer answers a ping or a request. Who is taken for dead is told so.
+func (c *Core) answer(to string, kind wire.SwimKind, sequence uint64, first ...wire.SwimUpdate) {
+	if m := c.find(to); m != nil && m.state == Dead {
+		first = append(first, verdictOn(m))
+	}
+	c.send(to, &wire.SwimMessage{Kind: kind, Sequence: sequence}, first...)
+}
+
+func (c *Core) help(now time.Duration, from string, m *wire.SwimMessage) {
+	if m.Target == c.self.Member {
+		c.answer(from, wire.SwimAck, m.Sequence)
+		return
+	}
+	target := c.find(m.Target)
+	if target == nil || len(c.relays) >= maxRelays {
+		return
+	}
+	c.sequence++
+	c.relays = append(c.relays, relay{
+		target: m.Target, asker: from, sequence: c.sequence, theirs: m.Sequence,
+		nack: now + c.cfg.Timeout*8/10, end: now + c.cfg.Interval, nacked: !c.nacks(),
+	})
+	c.ping(target, c.sequence)
+}
+
+func (c *Core) acked(from string, sequence uint64) {
+	if p := &c.probe; !p.done && p.sequence == sequence && (from == p.target || slices.Contains(p.helpers, from)) {
+		p.done = true
+		c.feel(-1)
+		return
+	}
+	for i := range c.relays {
+		if r := &c.relays[i]; r.sequence == sequence && r.target == from {
+			c.answer(r.asker, wire.SwimAck, r.theirs)
+			c.relays = slices.Delete(c.relays, i, i+1)
+			return
+		}
+	}
+}
+
+func (c *Core) tickRelays(now time.Duration) {
+	for i := range c.relays {
+		if r := &c.relays[i]; !r.nacked && now >= r.nack {
+			r.nacked = true
+			c.answer(r.asker, wire.SwimNack, r.theirs)
+		}
+	}
+	c.relays = slices.DeleteFunc(c.relays, func(r relay) bool { return now >= r.end })
+}

@@ -1,0 +1,108 @@
+package swim
+
+import (
+	"slices"
+	"time"
+
+	"nodedb.internal/services/rpc/wire"
+)
+
+// lost is a member that is dead, or of the roster and not known.
+type lost struct {
+	name string
+	next time.Duration // when it may be tried again
+	wait time.Duration // the backoff after that
+}
+
+// tries bounds how many of the lost are looked at in one interval.
+const tries = 64
+
+func (c *Core) lose(now time.Duration, name string) {
+	if !c.isLost[name] {
+		c.isLost[name] = true
+		c.lost = append(c.lost, lost{name: name, next: now + c.jitter(c.cfg.RejoinMin), wait: c.cfg.RejoinMin})
+	}
+}
+
+// jitter returns 75 to 125 % of d.
+func (c *Core) jitter(d time.Duration) time.Duration {
+	return d*3/4 + time.Duration(c.rng.Int64N(int64(d/2)+1))
+}
+
+func (c *Core) setRoster(now time.Duration, names []string) {
+	clear(c.roster)
+	for _, name := range names {
+		if name == c.self.Member || len(c.roster) == c.cfg.MaxMembers {
+			continue
+		}
+		c.roster[name] = true
+		if c.find(name) == nil && !c.isLost[name] {
+			c.isLost[name] = true
+			c.lost = append(c.lost, lost{name: name, next: now, wait: c.cfg.RejoinMin})
+		}
+	}
+}
+
+// rejoin tries one of the lost, or several while nobody is known.
+func (c *Core) rejoin(now time.Duration) {
+	c.nextRejoin = now + c.cfg.Interval
+	want := 1
+	if c.living == 0 {
+		want = max(1, c.cfg.Helpers)
+	}
+	for looked := 0; looked < tries && len(c.lost) > 0 && want > 0 && !c.left; looked++ {
+		// The first goes to the end, unless it is found.
+		l := c.lost[0]
+		c.lost = c.lost[1:]
+		m := c.find(l.name)
+		if m != nil && m.state != Dead || m == nil && !c.roster[l.name] {
+			delete(c.isLost, l.name)
+			continue
+		}
+		if now >= l.next {
+			want--
+			l.next = now + c.jitter(l.wait)
+			l.wait = min(2*l.wait, c.cfg.RejoinMax)
+			if m == nil {
+				c.out.Send = append(c.out.Send, Send{l.name, c.everything(wire.SwimSync)})
+			} else {
+				c.sequence++
+				c.ping(m, c.sequence)
+			}
+		}
+		c.lost = append(c.lost, l)
+	}
+}
+
+// meet exchanges all that is known with a member that was lost and speaks for
+// itself again, but with one an interval only: it may have been on the other side of
+// a partition.
+func (c *Core) meet(now time.Duration, name string) {
+	if c.isLost[name] && now >= c.nextMeet {
+		c.nextMeet = now + c.cfg.Interval
+		delete(c.isLost, name)
+		c.lost = slices.DeleteFunc(c.lost, func(l lost) bool { return l.name == name })
+		c.out.Send = append(c.out.Send, Send{name, c.everything(wire.SwimSync)})
+	}
+}
+
+// forget drops those who are gone for long, and are not to be members.
+func (c *Core) forget(now time.Duration) {
+	gone := func(m *member) bool {
+		return (m.state == Dead || m.state == Left) && now-m.trouble.since > c.cfg.Forget && !c.roster[m.contact.Member]
+	}
+	if !slices.ContainsFunc(c.members, func(m member) bool { return gone(&m) }) {
+		return
+	}
+	old := c.members
+	c.members = nil
+	clear(c.index)
+	c.order, c.at, c.living = c.order[:0], 0, 0
+	for i := range old {
+		if m := &old[i]; !gone(m) {
+			c.add(*m)
+		} else {
+			c.out.Events = append(c.out.Events, Event{Contact: m.contact, Incarnation: m.inc, From: m.state, To: Unknown, By: c.self.Member})
+		}
+	}
+}

@@ -1,0 +1,189 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/cluster/swim"
+)
+
+// Slow describes the Lifeguard experiment: some members are slow, again and again,
+// for two minutes, while one of the others crashes.
+type Slow struct {
+	Members int
+	Mode    Pause
+	Paused  []int           // how many members are slow
+	For     []time.Duration // how long a pause is
+	Between []time.Duration // how long they run between two
+	Seeds   int             // runs of each combination
+	Seed    uint64          // of the first
+}
+
+// PaperSlow is the experiment of the paper's table, with fewer combinations.
+func PaperSlow(mode Pause, seed uint64) Slow {
+	return Slow{
+		Members: 128, Mode: mode,
+		Paused:  []int{1, 4, 8, 16, 24, 32},
+		For:     []time.Duration{128 * time.Millisecond, 512 * time.Millisecond, 2048 * time.Millisecond, 8192 * time.Millisecond, 32768 * time.Millisecond},
+		Between: []time.Duration{time.Millisecond, 64 * time.Millisecond, 4096 * time.Millisecond, 16384 * time.Millisecond},
+		Seeds:   1, Seed: seed,
+	}
+}
+
+// Variant is a way to set package swim up.
+type Variant struct {
+	Name   string
+	Config swim.Config
+}
+
+// Variants are those that the Lifeguard paper compares, with its alpha of 5, and
+// this package's.
+func Variants() []Variant {
+	with := func(mult int, r swim.Rules) swim.Config {
+		c := swim.DefaultConfig()
+		c.SuspicionMult, c.Rules = mult, r
+		return c
+	}
+	lifeguard := swim.Rules{LHAProbe: true, LHASuspicion: true, Buddy: true}
+	plus := func(change func(*swim.Rules)) swim.Config {
+		r := lifeguard
+		change(&r)
+		return with(5, r)
+	}
+	return []Variant{
+		{"SWIM", with(5, swim.Rules{})},
+		{"LHA-Probe", with(5, swim.Rules{LHAProbe: true})},
+		{"LHA-Suspicion", with(5, swim.Rules{LHASuspicion: true})},
+		{"Buddy", with(5, swim.Rules{Buddy: true})},
+		{"Lifeguard", with(5, lifeguard)},
+		{"Lifeguard + Pauses", plus(func(r *swim.Rules) { r.Pauses = true })},
+		{"Lifeguard + Patience", plus(func(r *swim.Rules) { r.Patience = true })},
+		{"Lifeguard, alpha 3", with(3, lifeguard)},
+		{"NodeDB (all, alpha 3)", swim.DefaultConfig()},
+	}
+}
+
+// Tally is what the runs of a variant come to.
+type Tally struct {
+	Variant string
+	// FalsePositives are verdicts of Dead about members that were well; Healthy are
+	// those of them that came from members that were well too.
+	FalsePositives, Healthy int
+	Counts
+	// First and Full are medians: from the crash to the first verdict at a member that
+	// is well, and to the last. Missed counts runs in which some never noticed.
+	First, Full time.Duration
+	Missed      int
+	Runs        int
+}
+
+// Compare runs the experiment for each variant. done is told after each run; it may
+// be nil.
+func Compare(s Slow, variants []Variant, done func()) ([]Tally, error) {
+	var all []Tally
+	for _, v := range variants {
+		t := Tally{Variant: v.Name}
+		var first, full []time.Duration
+		seed := s.Seed
+		for _, paused := range s.Paused {
+			for _, length := range s.For {
+				for _, between := range s.Between {
+					for range s.Seeds {
+						r, err := s.run(v.Config, seed, paused, length, between)
+						if err != nil {
+							return nil, err
+						}
+						seed++
+						t.Runs++
+						t.FalsePositives += r.falsePositives
+						t.Healthy += r.healthy
+						t.Messages += r.counts.Messages
+						t.Bytes += r.counts.Bytes
+						first = append(first, r.first)
+						full = append(full, r.full)
+						if r.full == never {
+							t.Missed++
+						}
+						if done != nil {
+							done()
+						}
+					}
+				}
+			}
+		}
+		t.First, t.Full = median(first), median(full)
+		all = append(all, t)
+	}
+	return all, nil
+}
+
+func median(d []time.Duration) time.Duration {
+	slices.Sort(d)
+	return d[len(d)/2]
+}
+
+type slowRun struct {
+	falsePositives, healthy int
+	counts                  Counts
+	first, full             time.Duration
+}
+
+// The course of a run.
+const (
+	slowFrom  = 5 * time.Second
+	slowCrash = 65 * time.Second
+	slowTo    = 125 * time.Second
+	slowEnd   = 160 * time.Second
+)
+
+func (s Slow) run(c swim.Config, seed uint64, paused int, length, between time.Duration) (r slowRun, err error) {
+	w, err := New(Config{Swim: c, Members: s.Members, Seed: seed, LeastDelay: 200 * time.Microsecond, MostDelay: 2 * time.Millisecond})
+	if err != nil {
+		return r, err
+	}
+	rng := rand.New(rand.NewPCG(seed, 1<<63))
+	members := rng.Perm(s.Members)
+	slow := make([]bool, s.Members)
+	for _, m := range members[:paused] {
+		slow[m] = true
+		var pause, wake func()
+		pause = func() {
+			if w.now < slowTo {
+				w.Pause(m, s.Mode)
+				w.At(w.now+length, wake)
+			}
+		}
+		wake = func() {
+			w.Wake(m)
+			w.At(w.now+between, pause)
+		}
+		w.At(slowFrom, pause)
+	}
+	crashed := members[paused]
+	w.At(slowCrash, func() { w.Crash(crashed) })
+	r.first, r.full = never, never
+	noticed := 0
+	w.OnEvent = func(m int, e swim.Event) {
+		about := w.Number(e.Contact.Member)
+		if e.To != swim.Dead || slow[about] {
+			return
+		}
+		if about != crashed || w.now < slowCrash {
+			r.falsePositives++
+			if !slow[m] {
+				r.healthy++
+			}
+			return
+		}
+		if !slow[m] {
+			r.first = min(r.first, w.now-slowCrash)
+			if noticed++; noticed == s.Members-paused-1 {
+				r.full = w.now - slowCrash
+			}
+		}
+	}
+	w.Run(slowEnd)
+	r.counts = w.Total
+	return r, nil
+}

@@ -1,0 +1,213 @@
+package sim
+
+import (
+	"math"
+	"time"
+
+	"nodedb.internal/services/cluster/swim"
+)
+
+// lan is a network as in one machine room.
+func lan(c swim.Config, members int, seed uint64) Config {
+	return Config{Swim: c, Members: members, Seed: seed, LeastDelay: 200 * time.Microsecond, MostDelay: 2 * time.Millisecond}
+}
+
+// plain is SWIM without Lifeguard, so that intervals have one length.
+func plain() swim.Config {
+	c := swim.DefaultConfig()
+	c.Rules = swim.Rules{}
+	return c
+}
+
+// Share is how often something happened, and how often it should.
+type Share struct {
+	Loss     float64 // of messages
+	Probes   uint64
+	Failed   uint64
+	Expected float64 // the share that should fail
+}
+
+// Sigmas is by how many standard deviations the count is off.
+func (s Share) Sigmas() float64 {
+	n := float64(s.Probes)
+	return (float64(s.Failed) - n*s.Expected) / math.Sqrt(n*s.Expected*(1-s.Expected))
+}
+
+// ProbeLoss counts probes of living members that fail because messages are lost.
+// A ping and its Ack must both arrive, q^2, or one of the helpers' four messages,
+// q^4 each: with three helpers (1-q^2)(1-q^4)^3 of them fail.
+func ProbeLoss(c swim.Config, loss float64, probes uint64, seed uint64) (Share, error) {
+	c.SuspicionMult = 64 // nobody dies of it
+	cfg := lan(c, 32, seed)
+	cfg.Loss = loss
+	w, err := New(cfg)
+	if err != nil {
+		return Share{}, err
+	}
+	q := 1 - loss
+	s := Share{Loss: loss, Expected: (1 - math.Pow(q, 2)) * math.Pow(1-math.Pow(q, 4), 3)}
+	w.Run(time.Duration(probes/32+2) * c.Interval)
+	for _, n := range w.nodes {
+		s.Probes += n.core.Stats().Probes
+		s.Failed += n.core.Stats().Failed
+	}
+	return s, nil
+}
+
+// Latency is a mean over many trials.
+type Latency struct {
+	Members  int
+	Trials   int
+	Mean     float64
+	Error    float64 // standard error of the mean
+	Expected float64 // what the mean should be; 0 if no formula says it
+}
+
+func latency(members int, samples []float64) Latency {
+	l := Latency{Members: members, Trials: len(samples)}
+	for _, x := range samples {
+		l.Mean += x / float64(len(samples))
+	}
+	for _, x := range samples {
+		l.Error += (x - l.Mean) * (x - l.Mean)
+	}
+	l.Error = math.Sqrt(l.Error/float64(len(samples)-1)) / math.Sqrt(float64(len(samples)))
+	return l
+}
+
+// Detection measures how many intervals, which all members begin at the same
+// moments, pass from the crash of a member until another suspects it. crashes
+// members crash at once in each cluster. Expected is the sum over t of the chance
+// that none of n-1 members, each of which has 1 to n-1 others before it in its
+// round, gets there within t intervals: 1.58 for many.
+func Detection(members, clusters, crashes int, seed uint64) (Latency, error) {
+	var samples []float64
+	for i := range clusters {
+		cfg := lan(plain(), members, seed+uint64(i))
+		cfg.InStep = true
+		w, err := New(cfg)
+		if err != nil {
+			return Latency{}, err
+		}
+		interval := cfg.Swim.Interval
+		crash := 3 * interval // when probes begin
+		left := crashes
+		suspected := make([]bool, crashes)
+		w.At(crash-time.Microsecond, func() {
+			for m := range crashes {
+				w.Crash(m)
+			}
+		})
+		w.OnEvent = func(_ int, e swim.Event) {
+			if m := w.Number(e.Contact.Member); e.To == swim.Suspect && m < crashes && !suspected[m] {
+				suspected[m] = true
+				left--
+				samples = append(samples, math.Round(float64(w.now-crash)/float64(interval)))
+			}
+		}
+		w.RunUntil(crash+100*interval, interval/2, func() bool { return left == 0 })
+	}
+	l := latency(members, samples)
+	n := float64(members - 1)
+	for t := 0.0; t < n; t++ {
+		l.Expected += math.Pow(1-t/n, n-float64(crashes-1))
+	}
+	return l, nil
+}
+
+// Dissemination measures how many gossip intervals pass until all members know
+// something that one begins to tell.
+func Dissemination(members, trials int, seed uint64) (Latency, error) {
+	var samples []float64
+	cfg := lan(swim.DefaultConfig(), members, seed)
+	w, err := New(cfg)
+	if err != nil {
+		return Latency{}, err
+	}
+	w.Run(5 * time.Second)
+	for i := range trials {
+		start, told := w.now, 1
+		w.OnEvent = func(int, swim.Event) { told++ }
+		w.Step(i%members, swim.Drain{Draining: i/members%2 == 0})
+		w.RunUntil(start+time.Minute, cfg.Swim.GossipInterval/20, func() bool { return told == members })
+		samples = append(samples, float64(w.now-start)/float64(cfg.Swim.GossipInterval))
+		w.Run(start + 20*time.Second)
+	}
+	return latency(members, samples), nil
+}
+
+// Split cuts a cluster in two for a while. It returns how long it takes then until
+// all take each other for alive, and whether they ever do, within two minutes.
+func Split(members int, part float64, length time.Duration, seed uint64) (time.Duration, bool, error) {
+	w, err := New(lan(swim.DefaultConfig(), members, seed))
+	if err != nil {
+		return 0, false, err
+	}
+	roster := make([]string, members)
+	for i := range roster {
+		roster[i] = w.Name(i)
+	}
+	for i := range members {
+		w.Step(i, swim.Roster{Members: roster})
+	}
+	first := max(1, int(part*float64(members)))
+	w.Run(10 * time.Second)
+	w.Link = func(from, to int) float64 {
+		if (from < first) != (to < first) {
+			return 1
+		}
+		return 0
+	}
+	w.Run(w.now + length)
+	w.Link = nil
+	healed := w.now
+	ok := w.RunUntil(healed+2*time.Minute, 100*time.Millisecond, w.Whole)
+	return w.now - healed, ok, nil
+}
+
+// Whole tells whether all members that are up take each other for alive, and the
+// others not.
+func (w *World) Whole() bool {
+	for i, n := range w.nodes {
+		if !n.up {
+			continue
+		}
+		for j, o := range w.nodes {
+			if i != j && o.up != (n.core.State(o.contact.Member) == swim.Alive) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Quiet is what a cluster without failures sends, and says wrongly.
+type Quiet struct {
+	Members           int
+	Loss              float64
+	Messages, Bytes   float64 // of a member in a second
+	Suspected, Buried int     // events about the living
+}
+
+// Calm runs a cluster in which nothing happens but that messages are lost.
+func Calm(members int, loss float64, length time.Duration, seed uint64) (Quiet, error) {
+	cfg := lan(swim.DefaultConfig(), members, seed)
+	cfg.Loss = loss
+	w, err := New(cfg)
+	if err != nil {
+		return Quiet{}, err
+	}
+	q := Quiet{Members: members, Loss: loss}
+	w.OnEvent = func(_ int, e swim.Event) {
+		switch e.To {
+		case swim.Suspect:
+			q.Suspected++
+		case swim.Dead:
+			q.Buried++
+		}
+	}
+	w.Run(length)
+	per := float64(members) * length.Seconds()
+	q.Messages, q.Bytes = float64(w.Total.Messages)/per, float64(w.Total.Bytes)/per
+	return q, nil
+}

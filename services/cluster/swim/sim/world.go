@@ -1,0 +1,395 @@
+package sim
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"time"
+
+	"nodedb.internal/services/cluster/swim"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// Config is a World's.
+type Config struct {
+	Swim    swim.Config
+	Members int
+	Seed    uint64
+	Loss    float64 // of each message, 0 to 1; Sync and Synced go over streams, which lose nothing
+	// Each message takes LeastDelay to MostDelay, evenly distributed.
+	LeastDelay, MostDelay time.Duration
+	// InStep starts the interval of all members at the same moments.
+	InStep bool
+	// Strangers start without knowing anybody: see World.Introduce.
+	Strangers bool
+	Trace     io.Writer // a line for each message and event; nil is none
+}
+
+// Pause is how a member is paused.
+type Pause uint8
+
+const (
+	Running Pause = iota
+	Stopped       // the process does not run
+	Muted         // its messages wait
+)
+
+// Counts are what a World counted.
+type Counts struct {
+	Messages uint64 // sent, by kind or in all
+	Bytes    uint64 // of them, encoded, without what QUIC and UDP add
+}
+
+// World is a simulated cluster.
+type World struct {
+	cfg   Config
+	now   time.Duration
+	rng   *rand.Rand // the network's
+	seeds *rand.Rand // makes those of the members: of numbers in a row PCG makes similar orders
+	heap  heap
+	seq   uint64
+	nodes []*node
+	index map[string]int
+
+	// OnEvent, if set, is told each event of each member.
+	OnEvent func(member int, e swim.Event)
+	// OnSend, if set, is told each message when it is sent.
+	OnSend func(from, to int, m *wire.SwimMessage)
+	// Link, if set, says how many of the messages from one member to another are
+	// lost; 1 cuts the streams too.
+	Link func(from, to int) float64
+
+	Total  Counts
+	ByKind [wire.SwimSynced + 1]Counts
+}
+
+type node struct {
+	contact *wire.SwimContact
+	core    *swim.Core
+	epoch   uint64
+	up      bool
+	pause   Pause
+	armed   time.Duration // when a tick is in the heap
+	inbox   []letter
+	outbox  []letter
+}
+
+// letter is a message on its way.
+type letter struct {
+	from, to int
+	message  *wire.SwimMessage
+}
+
+const never = time.Duration(1<<63 - 1)
+
+// New makes a cluster at time 0 whose members know each other, unless they are
+// Strangers.
+func New(cfg Config) (*World, error) {
+	var key [32]byte
+	binary.LittleEndian.PutUint64(key[:], cfg.Seed)
+	w := &World{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), seeds: rand.New(rand.NewChaCha8(key)), index: make(map[string]int, cfg.Members)}
+	for i := range cfg.Members {
+		c := &wire.SwimContact{Member: fmt.Sprintf("m%04d", i), Role: "storage", Addr: fmt.Sprintf("10.0.%d.%d:7501", i/256, i%256)}
+		w.nodes = append(w.nodes, &node{contact: c})
+		w.index[c.Member] = i
+	}
+	for i := range w.nodes {
+		if err := w.boot(i); err != nil {
+			return nil, err
+		}
+	}
+	if !cfg.Strangers {
+		for _, n := range w.nodes {
+			for _, o := range w.nodes {
+				n.core.Introduce(o.contact, wire.Incarnation{Epoch: 1})
+			}
+		}
+	}
+	for i := range w.nodes {
+		w.arm(i)
+	}
+	return w, nil
+}
+
+// boot starts a member's next life.
+func (w *World) boot(i int) error {
+	n := w.nodes[i]
+	n.epoch++
+	phase := time.Duration(0)
+	rng := rand.New(rand.NewPCG(w.seeds.Uint64(), w.seeds.Uint64()))
+	if !w.cfg.InStep {
+		phase = time.Duration(rng.Int64N(int64(w.cfg.Swim.Interval)))
+	}
+	core, err := swim.New(w.cfg.Swim, *n.contact, n.epoch, rng, w.now-phase)
+	if err != nil {
+		return err
+	}
+	n.core, n.up, n.pause, n.armed = core, true, Running, never
+	n.inbox, n.outbox = nil, nil
+	return nil
+}
+
+// Now is the time.
+func (w *World) Now() time.Duration { return w.now }
+
+// Core returns a member's state machine, to look at.
+func (w *World) Core(i int) *swim.Core { return w.nodes[i].core }
+
+// Name returns a member's name; Number is the way back.
+func (w *World) Name(i int) string { return w.nodes[i].contact.Member }
+
+// Number returns which member has a name.
+func (w *World) Number(name string) int { return w.index[name] }
+
+// Up tells whether a member runs.
+func (w *World) Up(i int) bool { return w.nodes[i].up }
+
+// At has f run at a time.
+func (w *World) At(t time.Duration, f func()) { w.push(item{at: t, call: f}) }
+
+// Run goes on until a time.
+func (w *World) Run(until time.Duration) {
+	for len(w.heap) > 0 && w.heap[0].at <= until {
+		it := w.heap.pop()
+		w.now = it.at
+		switch {
+		case it.call != nil:
+			it.call()
+		case it.message != nil:
+			w.deliver(it.letter)
+		default:
+			w.tick(it.to, it.at)
+		}
+	}
+	w.now = until
+}
+
+// RunUntil runs until ok holds, which it asks each step of time, or until a time;
+// it tells whether ok held.
+func (w *World) RunUntil(until, step time.Duration, ok func() bool) bool {
+	for !ok() {
+		if w.now >= until {
+			return false
+		}
+		w.Run(min(until, w.now+step))
+	}
+	return true
+}
+
+// Step hands a member an input now, if it is up.
+func (w *World) Step(i int, in swim.Input) {
+	n := w.nodes[i]
+	if !n.up {
+		return
+	}
+	out := n.core.Step(w.now, in)
+	for _, e := range out.Events {
+		if w.cfg.Trace != nil {
+			fmt.Fprintf(w.cfg.Trace, "%d %s: %s %d to %d, %v by %s\n", w.now, n.contact.Member, e.Contact.Member, e.From, e.To, e.Incarnation, e.By)
+		}
+		if w.OnEvent != nil {
+			w.OnEvent(i, e)
+		}
+	}
+	for _, s := range out.Send {
+		to, known := w.index[s.To]
+		if !known {
+			continue
+		}
+		l := letter{i, to, s.Message}
+		if n.pause == Muted {
+			n.outbox = append(n.outbox, l)
+			continue
+		}
+		w.send(l)
+	}
+	w.arm(i)
+}
+
+// send puts a message on the network.
+func (w *World) send(l letter) {
+	size := uint64(wire.SwimOverhead + len(l.message.Target))
+	for i := range l.message.Updates {
+		size += uint64(l.message.Updates[i].Size())
+	}
+	for _, c := range []*Counts{&w.Total, &w.ByKind[l.message.Kind]} {
+		c.Messages++
+		c.Bytes += size
+	}
+	if w.cfg.Trace != nil {
+		fmt.Fprintf(w.cfg.Trace, "%d %s > %s: %v %d %s", w.now, w.Name(l.from), w.Name(l.to), l.message.Kind, l.message.Sequence, l.message.Target)
+		for _, u := range l.message.Updates {
+			fmt.Fprintf(w.cfg.Trace, " %s/%d/%d.%d/%s", u.Contact.Member, u.State, u.Incarnation.Epoch, u.Incarnation.Counter, u.By)
+		}
+		fmt.Fprintln(w.cfg.Trace)
+	}
+	if w.OnSend != nil {
+		w.OnSend(l.from, l.to, l.message)
+	}
+	loss := w.cfg.Loss
+	if w.Link != nil {
+		loss = max(loss, w.Link(l.from, l.to))
+	}
+	delay := w.cfg.LeastDelay
+	if d := w.cfg.MostDelay - w.cfg.LeastDelay; d > 0 {
+		delay += time.Duration(w.rng.Int64N(int64(d) + 1))
+	}
+	stream := l.message.Kind == wire.SwimSync || l.message.Kind == wire.SwimSynced
+	if lost := w.rng.Float64() < loss; lost && (!stream || loss >= 1) {
+		return
+	}
+	w.push(item{at: w.now + delay, letter: l})
+}
+
+func (w *World) deliver(l letter) {
+	n := w.nodes[l.to]
+	switch {
+	case !n.up:
+	case n.pause != Running:
+		n.inbox = append(n.inbox, l)
+	default:
+		w.Step(l.to, swim.Received{From: w.Name(l.from), Message: l.message})
+	}
+}
+
+// arm puts a member's next tick into the heap, unless an earlier one is there.
+func (w *World) arm(i int) {
+	n := w.nodes[i]
+	if t := n.core.Next(); n.up && n.pause != Stopped && t < n.armed {
+		n.armed = t
+		w.push(item{at: max(t, w.now), letter: letter{to: i}})
+	}
+}
+
+func (w *World) tick(i int, at time.Duration) {
+	n := w.nodes[i]
+	if at < n.armed || n.armed == never { // superseded
+		return
+	}
+	n.armed = never
+	if !n.up || n.pause == Stopped {
+		return
+	}
+	if n.core.Next() <= w.now {
+		w.Step(i, swim.Tick{})
+		return
+	}
+	w.arm(i)
+}
+
+// Crash ends a member without a word.
+func (w *World) Crash(i int) {
+	n := w.nodes[i]
+	n.up, n.inbox, n.outbox = false, nil, nil
+}
+
+// Start starts a member that has crashed or left, with its next epoch, knowing the
+// names of roster only.
+func (w *World) Start(i int, roster ...string) error {
+	if err := w.boot(i); err != nil {
+		return err
+	}
+	w.Step(i, swim.Roster{Members: roster})
+	return nil
+}
+
+// Readdress gives a member another address from its next start on.
+func (w *World) Readdress(i int, addr string) {
+	c := *w.nodes[i].contact
+	c.Addr = addr
+	w.nodes[i].contact = &c
+}
+
+// SetEpoch makes a member's next start that of a lower epoch than it had, as from
+// an old copy of its directory.
+func (w *World) SetEpoch(i int, next uint64) { w.nodes[i].epoch = next - 1 }
+
+// Pause pauses a member.
+func (w *World) Pause(i int, how Pause) { w.nodes[i].pause = how }
+
+// Wake has a paused member run again. Its timers come first, then what it sent,
+// then what it was sent.
+func (w *World) Wake(i int) {
+	n := w.nodes[i]
+	if !n.up || n.pause == Running {
+		return
+	}
+	stopped := n.pause == Stopped
+	n.pause = Running
+	out, in := n.outbox, n.inbox
+	n.outbox, n.inbox = nil, nil
+	if stopped {
+		n.armed = never
+		if n.core.Next() <= w.now {
+			w.Step(i, swim.Tick{})
+		}
+	}
+	for _, l := range out {
+		w.send(l)
+	}
+	for _, l := range in {
+		w.deliver(l)
+	}
+	w.arm(i)
+}
+
+// item is an entry of the event heap: a function, a message, or else the tick of
+// the member to.
+type item struct {
+	at  time.Duration
+	seq uint64
+	letter
+	call func()
+}
+
+func (w *World) push(it item) {
+	w.seq++
+	it.seq = w.seq
+	w.heap.push(it)
+}
+
+// heap is a binary heap, ordered by time and then by when it was pushed.
+type heap []item
+
+func (h heap) before(i, j int) bool {
+	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
+}
+
+func (h *heap) push(it item) {
+	*h = append(*h, it)
+	s := *h
+	for i := len(s) - 1; i > 0; {
+		p := (i - 1) / 2
+		if !s.before(i, p) {
+			break
+		}
+		s[i], s[p] = s[p], s[i]
+		i = p
+	}
+}
+
+func (h *heap) pop() item {
+	s := *h
+	top := s[0]
+	last := len(s) - 1
+	s[0] = s[last]
+	s[last] = item{}
+	s = s[:last]
+	for i := 0; ; {
+		c := 2*i + 1
+		if c >= last {
+			break
+		}
+		if c+1 < last && s.before(c+1, c) {
+			c++
+		}
+		if !s.before(c, i) {
+			break
+		}
+		s[i], s[c] = s[c], s[i]
+		i = c
+	}
+	*h = s
+	return top
+}

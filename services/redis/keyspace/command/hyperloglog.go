@@ -1,0 +1,126 @@
+package command
+
+import (
+	"bytes"
+
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/object"
+)
+
+func init() {
+	register("hyperloglog", []Spec{
+		{Name: "pfadd", Arity: -2, Does: Grows, Keys: oneKey, Run: pfadd, Summary: "Adds values to a HyperLogLog."},
+		{Name: "pfcount", Arity: -2, Does: Reads, Keys: allKeys, Run: pfcount, Summary: "Estimates how many different values HyperLogLogs have seen."},
+		{Name: "pfmerge", Arity: -2, Does: Reads | Grows, Keys: allKeys, Run: pfmerge, Summary: "Adds to a HyperLogLog what others have seen."},
+	})
+}
+
+const errDamagedSketch = "INVALIDOBJ Corrupted HLL object detected"
+
+// sketchOf returns the HyperLogLog that an object is, or nil.
+func (c *Call) sketchOf(o *object.Object) (s sketch, ok bool) {
+	if s, ok = c.stringOf(o); ok && o != nil && !s.valid() {
+		c.Error("WRONGTYPE Key is not a valid HyperLogLog string value.")
+		return nil, false
+	}
+	return s, ok
+}
+
+// putSketch follows the change of s, which was the object of a key, or new.
+func (c *Call) putSketch(key []byte, o *object.Object, s sketch) {
+	if s.forgetCount(); o == nil {
+		c.DB.Put(key, object.Object{Bytes: s})
+	} else {
+		o.Bytes = s
+		c.DB.Changed(key)
+	}
+	c.DB.Notify(keyspace.StringEvents, "pfadd", key)
+}
+
+func pfadd(c *Call) {
+	o := c.DB.Get(c.Args[1])
+	s, ok := c.sketchOf(o)
+	if !ok {
+		return
+	}
+	if o == nil {
+		s = newSketch()
+	} else if !s.dense() { // it may turn out to be damaged
+		s = bytes.Clone(s)
+	}
+	changed := o == nil
+	var done sketchRegisters // a sparse one is read anew for each value
+	for _, value := range c.Args[2:] {
+		i, least := sketchRegister(value)
+		if done[i] >= least {
+			continue
+		}
+		done[i] = least
+		raised, whole := s.raise(i, least)
+		if !whole {
+			c.Error(errDamagedSketch)
+			return
+		}
+		changed = changed || raised
+	}
+	if c.Flag(changed); changed {
+		c.putSketch(c.Args[1], o, s)
+	}
+}
+
+// unite raises r to the registers of all keys, and tells whether one of them is dense.
+func (c *Call) unite(r *sketchRegisters) (dense, ok bool) {
+	seen := map[*object.Object]bool{}
+	for _, key := range c.Args[1:] {
+		o := c.read(key)
+		if o == nil || seen[o] {
+			continue
+		}
+		s, ok := c.sketchOf(o)
+		if !ok {
+			return false, false
+		}
+		if !r.unite(s) {
+			c.Error(errDamagedSketch)
+			return false, false
+		}
+		seen[o], dense = true, dense || s.dense()
+	}
+	return dense, true
+}
+
+// pfcount leaves the string alone, in which Redis notes the count: a read would become a write.
+func pfcount(c *Call) {
+	if o := c.DB.Get(c.Args[1]); o != nil && len(c.Args) == 2 {
+		if n, noted := sketch(o.Bytes).notedCount(); noted {
+			c.Int(n)
+			return
+		}
+	}
+	var r sketchRegisters
+	if _, ok := c.unite(&r); ok {
+		c.Int(r.estimate())
+	}
+}
+
+func pfmerge(c *Call) {
+	var r sketchRegisters
+	dense, ok := c.unite(&r)
+	if !ok {
+		return
+	}
+	o, s := c.DB.Get(c.Args[1]), newSketch()
+	if o != nil {
+		s = o.Bytes
+	}
+	if dense && !s.dense() {
+		s.makeDense()
+	}
+	for i, value := range r {
+		if value > 0 {
+			s.raise(i, value)
+		}
+	}
+	c.putSketch(c.Args[1], o, s)
+	c.OK()
+}

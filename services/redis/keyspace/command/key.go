@@ -1,0 +1,220 @@
+package command
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"strings"
+
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/schema/catalog"
+)
+
+func init() {
+	const moves = Reads | Grows | Removes | Signals
+	register("generic", []Spec{
+		{Name: "del", Arity: -2, Does: Removes, Keys: allKeys, Run: del, Summary: "Removes keys."},
+		{Name: "unlink", Arity: -2, Does: Removes, Keys: allKeys, Run: del, Summary: "Is DEL."},
+		{Name: "exists", Arity: -2, Does: Reads, Keys: allKeys, Run: exists, Summary: "Counts which of some keys are there."},
+		{Name: "touch", Arity: -2, Does: Reads, Keys: allKeys, Run: exists, Summary: "Is EXISTS."},
+		{Name: "type", Arity: 2, Does: Reads, Keys: oneKey, Run: tellType, Summary: "Tells what kind of value a key has."},
+		{Name: "rename", Arity: 3, Does: moves, Keys: twoKeys, Run: rename, Summary: "Gives a key another name."},
+		{Name: "renamenx", Arity: 3, Does: moves, Keys: twoKeys, Run: rename, Summary: "Gives a key a name that no other has."},
+		{Name: "copy", Arity: -3, Does: Reads | Grows | Signals, Keys: twoKeys, Run: copyKey, Summary: "Gives a key the value of another."},
+		{Name: "scan", Arity: -2, Does: Reads | Sweeps, Run: scanKeys, Summary: "Returns some keys, and where to go on."},
+		{Name: "keys", Arity: 2, Does: Reads | Sweeps, Run: matchKeys, Summary: "Returns all keys that fit a pattern."},
+		{Name: "randomkey", Arity: 1, Does: Reads | Sweeps, Run: randomKey, Summary: "Returns any key."},
+		{Name: "object", Arity: -2, Subcommands: objectArities, Does: Reads, Keys: keyOfSubcommand, Run: tellObject, Summary: "Tells how Redis would keep a value."},
+		{Name: "move", Arity: 3, Keys: oneKey, Run: unsupported, Summary: "Is not supported."},
+		{Name: "dump", Arity: 2, Keys: oneKey, Run: unsupported, Summary: "Is not supported."},
+		{Name: "restore", Arity: -4, Keys: oneKey, Run: unsupported, Summary: "Is not supported."},
+		{Name: "migrate", Arity: -6, Keys: KeySpec{First: 3, Last: 3, Step: 1}, Run: unsupported, Summary: "Is not supported."},
+	})
+	register("server", []Spec{
+		{Name: "dbsize", Arity: 1, Does: Reads | Sweeps, Run: dbsize, Summary: "Counts the keys."},
+		{Name: "flushdb", Arity: -1, Does: Flushes | Sweeps, Run: flushdb, Summary: "Removes all keys of the keyspace."},
+		{Name: "memory", Arity: -2, Subcommands: memoryArities, Does: Reads, Keys: keyOfSubcommand, Run: tellMemory, Summary: "Tells how much memory a key takes."},
+		{Name: "swapdb", Arity: 3, Run: unsupported, Summary: "Is not supported."},
+	})
+}
+
+func unsupported(c *Call) { c.Error("ERR " + strings.ToUpper(c.spec.Name) + " is not supported") }
+
+// deleteKey removes a key, and tells of it.
+func (c *Call) deleteKey(key []byte) (was bool) {
+	if was = c.DB.Delete(key); was {
+		c.DB.Notify(keyspace.GenericEvents, "del", key)
+	}
+	return was
+}
+
+func del(c *Call) {
+	n := 0
+	for _, key := range c.Args[1:] {
+		if c.deleteKey(key) {
+			n++
+		}
+	}
+	c.Count(n)
+}
+
+func exists(c *Call) {
+	n := 0
+	for _, key := range c.Args[1:] {
+		if c.read(key) != nil {
+			n++
+		}
+	}
+	c.Count(n)
+}
+
+func tellType(c *Call) {
+	if o := c.read(c.Args[1]); o != nil {
+		c.Status(o.Kind().String())
+	} else {
+		c.Status("none")
+	}
+}
+
+func rename(c *Call) {
+	from, to, nx := c.Args[1], c.Args[2], c.spec.Name == "renamenx"
+	o := c.DB.Get(from)
+	if o == nil {
+		c.Error(errNoSuchKey)
+		return
+	}
+	moved := *o
+	moves := !bytes.Equal(from, to) && (!nx || c.DB.Get(to) == nil)
+	if moves {
+		c.DB.Delete(to)
+		// Items are never two keys', and Bytes may go with theirs.
+		if moved.Items != nil {
+			c.DB.Delete(from)
+		}
+		if c.DB.Put(to, moved); moved.Items == nil {
+			c.DB.Delete(from)
+		}
+		c.DB.Notify(keyspace.GenericEvents, "rename_from", from)
+		c.DB.Notify(keyspace.GenericEvents, "rename_to", to)
+	}
+	if nx {
+		c.Flag(moves)
+	} else {
+		c.OK()
+	}
+}
+
+func copyKey(c *Call) {
+	from, to, replace := c.Args[1], c.Args[2], false
+	for i := 3; i < len(c.Args); i++ {
+		switch {
+		case Is(c.Args[i], "replace"):
+			replace = true
+		case Is(c.Args[i], "db") && i+1 < len(c.Args):
+			c.Error("ERR COPY with DB is not supported")
+			return
+		default:
+			c.Error(errSyntax)
+			return
+		}
+	}
+	if replace && !c.may(catalog.DeleteRight) {
+		return
+	}
+	if bytes.Equal(from, to) {
+		c.Error("ERR source and destination objects are the same")
+		return
+	}
+	o := c.read(from)
+	if o == nil || !replace && c.DB.Get(to) != nil {
+		c.Int(0)
+		return
+	}
+	twin := object.Object{Bytes: o.Bytes, Items: object.New(o.Kind()), Expires: o.Expires}
+	if o.Items != nil {
+		for name, value := range o.Items.Each {
+			if !c.handle(len(name) + len(value)) {
+				return
+			} else if err := twin.Items.Add(name, value); err != nil {
+				c.Undo("ERR " + err.Error())
+				return
+			}
+		}
+	}
+	c.DB.Delete(to)
+	c.DB.Put(to, twin)
+	c.DB.Notify(keyspace.GenericEvents, "copy_to", to)
+	c.Int(1)
+}
+
+func scanKeys(c *Call) {
+	cursor, ok := c.cursor(1)
+	if !ok {
+		return
+	}
+	s, ok := c.scanOptions(cursor, 1)
+	if !ok {
+		return
+	}
+	at := len(c.Buf)
+	n, next := c.tellKeys(&s)
+	c.scanned(at, n, next)
+}
+
+// tellKeys writes the keys that one step of a scan finds.
+func (c *Call) tellKeys(s *Scan) (n int, next uint64) {
+	next = uint64(c.DB.Scan(uint32(s.Cursor), s.Count, func(key []byte, k object.Kind) {
+		if (s.Type == nil || Is(s.Type, k.String())) && matches(c, s, key) {
+			c.Bulk(key)
+			n++
+		}
+	}))
+	return n, next
+}
+
+func matchKeys(c *Call) {
+	s := Scan{Count: 1024, Pattern: append([]byte{}, c.Args[1]...)}
+	at, total := len(c.Buf), 0
+	for more := true; more && !c.Stopped(); more = s.Cursor != 0 {
+		var n int
+		n, s.Cursor = c.tellKeys(&s)
+		total += n
+	}
+	c.ArrayAt(at, total)
+}
+
+// randomKey takes one of the keys behind a random hash, or else of the first. Several are looked at, since
+// the gaps before them differ.
+func randomKey(c *Call) {
+	var chosen []byte
+	seen := 0
+	visit := func(key []byte, _ object.Kind) {
+		if seen++; rand.IntN(seen) == 0 {
+			chosen = append(chosen[:0], key...)
+		}
+	}
+	for _, cursor := range []uint32{rand.Uint32(), 0} {
+		for more := true; more && seen == 0 && !c.Stopped(); more = cursor != 0 {
+			cursor = c.DB.Scan(cursor, 16, visit)
+		}
+	}
+	if seen > 0 {
+		c.Bulk(chosen)
+	} else {
+		c.Null()
+	}
+}
+
+func dbsize(c *Call) {
+	keys, _ := c.DB.Census()
+	c.Int(keys)
+}
+
+func flushdb(c *Call) {
+	if len(c.Args) > 2 || len(c.Args) == 2 && !Is(c.Args[1], "sync") && !Is(c.Args[1], "async") {
+		c.Error(errSyntax)
+		return
+	}
+	c.DB.Flush()
+	c.OK()
+}

@@ -1,0 +1,150 @@
+package command
+
+import (
+	"bytes"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/object"
+)
+
+// Scan is what SCAN, HSCAN, SSCAN and ZSCAN ask for.
+type Scan struct {
+	Cursor uint64
+	Count  int
+	// Pattern and Type are nil where all will do.
+	Pattern, Type []byte
+}
+
+// matches tells whether a name is among those that a scan asks for.
+func matches[S string | []byte](c *Call, s *Scan, name S) bool {
+	// To Redis a name without bytes fits no stars but a single one.
+	return s.Pattern == nil || match(c, s.Pattern, name) && (len(name) > 0 || len(s.Pattern) <= 1)
+}
+
+// cursor returns argument i, which is read as by C's strtoul.
+func (c *Call) cursor(i int) (cursor uint64, ok bool) {
+	text, _, _ := bytes.Cut(c.Args[i], []byte{0})
+	digits, negative := bytes.CutPrefix(text, []byte("-"))
+	if !negative {
+		digits = bytes.TrimPrefix(digits, []byte("+"))
+	}
+	cursor, err := strconv.ParseUint(string(digits), 10, 64)
+	if err != nil && len(text) > 0 {
+		c.Error("ERR invalid cursor")
+		return 0, false
+	}
+	if negative {
+		cursor = -cursor
+	}
+	return cursor, true
+}
+
+// scanOptions reads what follows the cursor, which is argument at. Only SCAN, whose first it is, has TYPE.
+func (c *Call) scanOptions(cursor uint64, at int) (s Scan, ok bool) {
+	s = Scan{Cursor: cursor, Count: 10}
+	for i := at + 1; i < len(c.Args); i += 2 {
+		switch word, more := c.Args[i], i+1 < len(c.Args); {
+		case more && Is(word, "count"):
+			n, ok := c.integer(i + 1)
+			if !ok {
+				return s, false
+			}
+			if s.Count = int(min(n, math.MaxInt32)); n < 1 {
+				c.Error(errSyntax)
+				return s, false
+			}
+		case more && Is(word, "match"):
+			s.Pattern = append([]byte{}, c.Args[i+1]...)
+		case more && at == 1 && Is(word, "type"):
+			s.Type = append([]byte{}, c.Args[i+1]...)
+		default:
+			c.Error(errSyntax)
+			return s, false
+		}
+	}
+	return s, true
+}
+
+// scanItems begins HSCAN, SSCAN and ZSCAN. Unless ok the reply is written: an error, or that for no key.
+func scanItems[T object.Items](c *Call) (t T, s Scan, ok bool) {
+	cursor, ok := c.cursor(2)
+	if !ok {
+		return t, s, false
+	}
+	if c.read(c.Args[1]) == nil {
+		c.scanned(len(c.Buf), 0, 0)
+		return t, s, false
+	}
+	if t, ok = items[T](c, c.Args[1]); ok {
+		s, ok = c.scanOptions(cursor, 2)
+	}
+	return t, s, ok
+}
+
+// scanned makes a scan's reply of the n strings that were written since Buf had the length at.
+func (c *Call) scanned(at, n int, cursor uint64) {
+	var digits [20]byte
+	var head [64]byte
+	end := len(c.Buf)
+	c.Array(2)
+	c.Bulk(strconv.AppendUint(digits[:0], cursor, 10))
+	c.Array(n)
+	c.Buf = slices.Insert(c.Buf[:end], at, append(head[:0], c.Buf[end:]...)...)
+}
+
+// randomCount reads the count of HRANDFIELD, ZRANDMEMBER and SRANDMEMBER, which is argument 2, and tells
+// whether the word follows that asks for pairs.
+func (c *Call) randomCount(word string) (count int64, pairs, ok bool) {
+	if count, ok = c.negatable(2); !ok {
+		return 0, false, false
+	}
+	switch pairs = len(c.Args) > 3; {
+	case len(c.Args) > 4 || pairs && !Is(c.Args[3], word):
+		c.Error(errSyntax)
+	case pairs && max(count, -count) > math.MaxInt64/2:
+		c.Error("ERR value is out of range")
+	default:
+		return count, pairs, true
+	}
+	return 0, false, false
+}
+
+// sample writes the array that answers a randomCount, of places below n: different ones, or for a negative
+// count any. write writes one reply for a place, or two for pairs.
+func (c *Call) sample(n int, count int64, pairs bool, write func(i int)) {
+	const shortest = len("$0\r\n\r\n")
+	size := min(count, int64(n))
+	if count < 0 && n > 0 {
+		size = -count
+	}
+	if size = max(size, 0); size > int64(keyspace.MaxReply/shortest) {
+		c.stopped = errLongReply
+		return
+	}
+	if pairs && !c.V3 {
+		c.Array(2 * int(size))
+	} else {
+		c.Array(int(size))
+	}
+	var moved map[int]int // in a shuffle of all places: how far from each its content has come
+	if count > 0 && count < int64(n) {
+		moved = make(map[int]int, size)
+	}
+	for k := 0; k < int(size) && !c.Full() && c.spend(16); k++ {
+		i := k
+		if count < 0 {
+			i = rand.IntN(n)
+		} else if moved != nil {
+			j := k + rand.IntN(n-k)
+			i, moved[j] = j+moved[j], k+moved[k]-j
+		}
+		if pairs && c.V3 {
+			c.Array(2)
+		}
+		write(i)
+	}
+}

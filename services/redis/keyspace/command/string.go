@@ -1,0 +1,334 @@
+package command
+
+import (
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/schema/catalog"
+)
+
+func init() {
+	pairs := KeySpec{First: 1, Last: -1, Step: 2}
+	register("string", []Spec{
+		{Name: "get", Arity: 2, Does: Reads, Keys: oneKey, Run: func(c *Call) { c.tellString(c.read(c.Args[1])) }, Summary: "Returns a string."},
+		{Name: "set", Arity: -3, Does: Grows, Keys: oneKey, Run: setString, Summary: "Makes a key a string, whatever it was."},
+		{Name: "setex", Arity: 4, Does: Grows, Keys: oneKey, Run: setExpiring(inSeconds), Summary: "Sets a string for some seconds."},
+		{Name: "psetex", Arity: 4, Does: Grows, Keys: oneKey, Run: setExpiring(inMilliseconds), Summary: "Sets a string for some milliseconds."},
+		{Name: "setnx", Arity: 3, Does: Grows, Keys: oneKey, Run: msetnx, Summary: "Sets a string unless its key is there."},
+		{Name: "getset", Arity: 3, Does: Reads | Grows, Keys: oneKey, Run: getset, Summary: "Sets a string, and returns the one before."},
+		{Name: "getdel", Arity: 2, Does: Reads | Removes, Keys: oneKey, Run: getdel, Summary: "Removes a string, and returns it."},
+		{Name: "getex", Arity: -2, Does: Reads | Alters, Keys: oneKey, Run: getex, Summary: "Returns a string, and says when it expires."},
+		{Name: "mget", Arity: -2, Does: Reads, Keys: allKeys, Run: mget, Summary: "Returns several strings."},
+		{Name: "mset", Arity: -3, Does: Grows, Keys: pairs, Run: mset, Summary: "Sets several strings at once."},
+		{Name: "msetnx", Arity: -3, Does: Grows, Keys: pairs, Run: msetnx, Summary: "Sets several strings unless one of their keys is there."},
+		{Name: "append", Arity: 3, Does: Grows, Keys: oneKey, Run: appendString, Summary: "Adds bytes to the end of a string."},
+		{Name: "strlen", Arity: 2, Does: Reads, Keys: oneKey, Run: strlen, Summary: "Counts the bytes of a string."},
+		{Name: "getrange", Arity: 4, Does: Reads, Keys: oneKey, Run: getrange, Summary: "Returns a part of a string."},
+		{Name: "substr", Arity: 4, Does: Reads, Keys: oneKey, Run: getrange, Summary: "Is GETRANGE."},
+		{Name: "setrange", Arity: 4, Does: Grows, Keys: oneKey, Run: setrange, Summary: "Overwrites a part of a string."},
+		{Name: "incr", Arity: 2, Does: Reads | Grows, Keys: oneKey, Run: func(c *Call) { c.increment(1) }, Summary: "Adds 1 to an integer."},
+		{Name: "decr", Arity: 2, Does: Reads | Grows, Keys: oneKey, Run: func(c *Call) { c.increment(-1) }, Summary: "Takes 1 from an integer."},
+		{Name: "incrby", Arity: 3, Does: Reads | Grows, Keys: oneKey, Run: incrby, Summary: "Adds to an integer."},
+		{Name: "decrby", Arity: 3, Does: Reads | Grows, Keys: oneKey, Run: decrby, Summary: "Takes from an integer."},
+		{Name: "incrbyfloat", Arity: 3, Does: Reads | Grows, Keys: oneKey, Run: incrbyfloat, Summary: "Adds to a number that may have a fraction."},
+		{Name: "lcs", Arity: -3, Does: Reads, Keys: twoKeys, Run: lcs, Summary: "Finds the longest subsequence that two strings have in common."},
+	})
+}
+
+const errLongString = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+
+// read is DB.Get for who wants the value, and tells of a miss.
+func (c *Call) read(key []byte) *object.Object {
+	o := c.DB.Get(key)
+	if o == nil {
+		c.DB.Notify(keyspace.MissEvents, "keymiss", key)
+	}
+	return o
+}
+
+// stringOf returns the bytes of an object that is a string, or nil.
+func (c *Call) stringOf(o *object.Object) (b []byte, ok bool) {
+	switch {
+	case o == nil:
+		return nil, true
+	case o.Items != nil:
+		c.Error(errWrongType)
+		return nil, false
+	}
+	return o.Bytes, true
+}
+
+// tellString writes GET's reply.
+func (c *Call) tellString(o *object.Object) (ok bool) {
+	b, ok := c.stringOf(o)
+	if o == nil {
+		c.Null()
+	} else if ok {
+		c.Bulk(b)
+	}
+	return ok
+}
+
+// putString makes a key a string.
+func (c *Call) putString(key, value []byte, expires int64) {
+	c.DB.Put(key, object.Object{Bytes: value, Expires: expires})
+	c.DB.Notify(keyspace.StringEvents, "set", key)
+}
+
+// rewrite gives a key that has the string o, or nothing, other bytes. Its expiry stays.
+func (c *Call) rewrite(key []byte, o *object.Object, value []byte) {
+	if o == nil {
+		o = c.DB.Put(key, object.Object{})
+	}
+	o.Bytes = append(o.Bytes[:0], value...)
+	c.DB.Changed(key)
+}
+
+// lengthen returns the string o of a key, or a new one, with zeros up to a length. DB.Changed must follow.
+func (c *Call) lengthen(key []byte, o *object.Object, length int) *object.Object {
+	if o == nil {
+		o = c.DB.Put(key, object.Object{})
+	}
+	if more := length - len(o.Bytes); more > 0 {
+		o.Bytes = append(o.Bytes, make([]byte, more)...)
+	}
+	return o
+}
+
+// may tells whether the user has what an option needs beyond its command's Effect.
+func (c *Call) may(rights catalog.Privileges) (ok bool) {
+	if ok = rights&^c.Rights == 0; !ok {
+		c.Error(Forbidden(c.spec.Name))
+	}
+	return ok
+}
+
+// stringOptions are those of SET and GETEX.
+type stringOptions struct {
+	nx, xx, get bool
+	// otherwise is KEEPTTL or PERSIST: what is asked for instead of a time.
+	otherwise bool
+	time      int // the argument; 0: none
+	clock     clock
+}
+
+// stringOptions reads them from an argument on.
+func (c *Call) stringOptions(from int, set bool) (o stringOptions, ok bool) {
+	for i := from; i < len(c.Args); i++ {
+		word := c.Args[i]
+		switch clock, timed := clockOf(word); {
+		case timed && i+1 < len(c.Args) && !o.otherwise && (o.time == 0 || o.clock == clock):
+			i++
+			o.time, o.clock = i, clock
+		case set && Is(word, "nx") && !o.xx:
+			o.nx = true
+		case set && Is(word, "xx") && !o.nx:
+			o.xx = true
+		case set && Is(word, "get"):
+			o.get = true
+		case o.time == 0 && (set && Is(word, "keepttl") || !set && Is(word, "persist")):
+			o.otherwise = true
+		default:
+			c.Error(errSyntax)
+			return o, false
+		}
+	}
+	return o, true
+}
+
+func setString(c *Call) {
+	key := c.Args[1]
+	opt, ok := c.stringOptions(3, true)
+	var expires int64
+	if ok && opt.time != 0 {
+		expires, ok = c.expiry(opt.time, opt.clock, 1)
+	}
+	if !ok || opt.get && !(c.may(catalog.SelectRight) && c.tellString(c.read(key))) {
+		return
+	}
+	if opt.nx || opt.xx || opt.otherwise {
+		old := c.DB.Get(key)
+		if opt.nx && old != nil || opt.xx && old == nil {
+			if !opt.get {
+				c.Null()
+			}
+			return
+		}
+		if opt.otherwise && old != nil {
+			expires = old.Expires
+		}
+	}
+	if c.putString(key, c.Args[2], expires); opt.time != 0 {
+		c.DB.Notify(keyspace.GenericEvents, "expire", key)
+	}
+	if !opt.get {
+		c.OK()
+	}
+}
+
+func setExpiring(k clock) func(*Call) {
+	return func(c *Call) {
+		if expires, ok := c.expiry(2, k, 1); ok {
+			c.putString(c.Args[1], c.Args[3], expires)
+			c.DB.Notify(keyspace.GenericEvents, "expire", c.Args[1])
+			c.OK()
+		}
+	}
+}
+
+func getset(c *Call) {
+	if c.tellString(c.read(c.Args[1])) {
+		c.putString(c.Args[1], c.Args[2], 0)
+	}
+}
+
+func getdel(c *Call) {
+	if c.tellString(c.read(c.Args[1])) {
+		c.deleteKey(c.Args[1])
+	}
+}
+
+func getex(c *Call) {
+	key := c.Args[1]
+	opt, ok := c.stringOptions(2, false)
+	if !ok {
+		return
+	}
+	o := c.read(key)
+	if o == nil || o.Items != nil {
+		c.tellString(o)
+		return
+	}
+	if opt.time == 0 {
+		if c.Bulk(o.Bytes); opt.otherwise {
+			c.persist(key, o)
+		}
+	} else if expires, ok := c.expiry(opt.time, opt.clock, 1); ok {
+		c.Bulk(o.Bytes)
+		c.expireAt(key, o, expires)
+	}
+}
+
+func mget(c *Call) {
+	c.Array(len(c.Args) - 1)
+	for _, key := range c.Args[1:] {
+		if o := c.read(key); o != nil && o.Items == nil {
+			c.Bulk(o.Bytes)
+		} else {
+			c.Null()
+		}
+	}
+}
+
+// paired tells whether the arguments from one on are pairs.
+func (c *Call) paired(from int) (ok bool) {
+	if ok = len(c.Args[from:])%2 == 0; !ok {
+		c.Error(WrongArity(c.spec.Name))
+	}
+	return ok
+}
+
+func (c *Call) putStrings() {
+	for i := 1; i < len(c.Args); i += 2 {
+		c.putString(c.Args[i], c.Args[i+1], 0)
+	}
+}
+
+func mset(c *Call) {
+	if c.paired(1) {
+		c.putStrings()
+		c.OK()
+	}
+}
+
+func msetnx(c *Call) {
+	if !c.paired(1) {
+		return
+	}
+	for i := 1; i < len(c.Args); i += 2 {
+		if c.DB.Get(c.Args[i]) != nil {
+			c.Int(0)
+			return
+		}
+	}
+	c.putStrings()
+	c.Int(1)
+}
+
+func appendString(c *Call) {
+	o := c.DB.Get(c.Args[1])
+	if b, ok := c.stringOf(o); ok {
+		c.overwrite(o, int64(len(b)), c.Args[2], "append")
+	}
+}
+
+func setrange(c *Call) {
+	offset, ok := c.integer(2)
+	if !ok {
+		return
+	}
+	if offset < 0 {
+		c.Error("ERR offset is out of range")
+		return
+	}
+	o := c.DB.Get(c.Args[1])
+	if b, ok := c.stringOf(o); ok && len(c.Args[3]) == 0 {
+		c.Count(len(b))
+	} else if ok {
+		c.overwrite(o, offset, c.Args[3], "setrange")
+	}
+}
+
+// overwrite puts bytes into the string o of the first key, or into a new one, and replies with its length.
+func (c *Call) overwrite(o *object.Object, offset int64, b []byte, event string) {
+	if offset > int64(keyspace.MaxValue-len(b)) {
+		c.Error(errLongString)
+		return
+	}
+	key := c.Args[1]
+	o = c.lengthen(key, o, int(offset)+len(b))
+	copy(o.Bytes[offset:], b)
+	c.Count(len(o.Bytes))
+	c.DB.Changed(key)
+	c.DB.Notify(keyspace.StringEvents, event, key)
+}
+
+func strlen(c *Call) {
+	if b, ok := c.stringOf(c.read(c.Args[1])); ok {
+		c.Count(len(b))
+	}
+}
+
+// twoIntegers returns argument i and the next.
+func (c *Call) twoIntegers(i int) (a, b int64, ok bool) {
+	if a, ok = c.integer(i); ok {
+		b, ok = c.integer(i + 1)
+	}
+	return a, b, ok
+}
+
+// stringSpan returns the places of a string of n from first to last, which count from its end if they are
+// negative. What lies before the string means its first place.
+func stringSpan(first, last, n int64) (from, to int64) {
+	if first < 0 {
+		first = max(first+n, 0)
+	}
+	if last < 0 {
+		last = max(last+n, 0)
+	}
+	to = min(last, n-1) + 1
+	return min(first, to), to
+}
+
+func getrange(c *Call) {
+	first, last, ok := c.twoIntegers(2)
+	if !ok {
+		return
+	}
+	if b, ok := c.stringOf(c.read(c.Args[1])); ok {
+		from, to := stringSpan(first, last, int64(len(b)))
+		if last < first && first < 0 {
+			to = from
+		}
+		c.Bulk(b[from:to])
+	}
+}

@@ -1,0 +1,194 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"nodedb.internal/services/redis/keyspace"
+)
+
+// Undone is the error of a unit that has gone too far. All that it did is to be undone, and its client
+// gets this as an error reply.
+type Undone string
+
+func (u Undone) Error() string { return string(u) }
+
+// ErrBlocked is the error of a command that has found nothing to take: see Call.Retry and Call.Timeout.
+// What it has done stands.
+var ErrBlocked = errors.New("the command waits for a key")
+
+// ErrNotBrief is the error of a unit whose reply is longer than Call.Brief. All that it did is to be undone.
+var ErrNotBrief = errors.New("the reply is long")
+
+var errLongReply = Undone(fmt.Sprintf("ERR the reply would be longer than %d MiB, so nothing was done: ask for less", keyspace.MaxReply>>20))
+
+// Unit carries out the first unit of a turn, appends its reply to c.Buf, and returns how many bytes of
+// the turn's commands it has. With an error there is no reply: that is ErrBlocked, ErrNotBrief, Undone,
+// DB.Err, or keyspace.ErrMalformed.
+func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
+	before := len(c.Buf)
+	c.V3, c.atOnce, c.stopped = t.Flags&keyspace.V3 != 0, false, nil
+	c.Limit, c.Left = before+cmp.Or(c.Brief, keyspace.MaxReply), 0
+	if c.pace = (pace{}); t.Flags&keyspace.Atomic != 0 {
+		n, err = len(t.Commands), c.atomic(t.Commands)
+	} else if rest, e := c.next(t.Commands); e != nil {
+		err = e
+	} else if n = len(t.Commands) - len(rest); c.expect() {
+		c.run()
+	}
+	switch {
+	case err != nil:
+	case c.DB.Err() != nil:
+		err = c.DB.Err()
+	case c.stopped != nil:
+		err = c.stopped
+	case c.Full() && c.Brief > 0 && c.Left < 2*keyspace.MaxReply:
+		err = ErrNotBrief
+	case c.Full():
+		err = errLongReply
+	default:
+		return n, nil
+	}
+	c.Buf, c.Limit = c.Buf[:before], 0
+	return n, err
+}
+
+// Quick tells that the last unit was one command on one string.
+func (c *Call) Quick() bool {
+	return !c.atOnce && c.spec != nil && c.spec.Group == "string" && len(c.keys) == 1
+}
+
+// Release lets go of the commands, their replies and the DB.
+func (c *Call) Release() {
+	if cap(c.args) > 1024 || cap(c.keys) > 1024 || cap(c.Retry) > 1024 {
+		c.args, c.keys, c.Retry = nil, nil, nil
+	}
+	c.Buf, c.DB, c.Args = nil, nil, nil
+}
+
+// next makes the first of some commands the call's.
+func (c *Call) next(commands []byte) (rest []byte, err error) {
+	if c.args, rest, err = keyspace.NextCommand(commands, c.args[:0]); err != nil {
+		return nil, err
+	}
+	c.set(c.args)
+	return rest, nil
+}
+
+func (c *Call) set(args [][]byte) {
+	c.Args, c.spec, c.keys = args, Lookup(args[0]), c.keys[:0]
+	if c.spec != nil && c.spec.Fits(len(args)) {
+		c.keys = c.spec.AppendKeys(c.keys, args)
+	}
+}
+
+// expect names the command's keys to the DB, and tells whether it has them.
+func (c *Call) expect() bool {
+	for _, key := range c.keys {
+		if len(key) <= keyspace.MaxKey {
+			c.DB.Expect(key)
+		}
+	}
+	return c.DB.Err() == nil
+}
+
+// atomic carries out the commands between MULTI and EXEC.
+func (c *Call) atomic(commands []byte) (err error) {
+	count, changed := 0, false
+	for rest := commands; len(rest) > 0; {
+		if rest, err = c.next(rest); err != nil || !c.expect() {
+			return err
+		}
+		if count > 0 || string(c.Args[0]) != keyspace.Unchanged || len(c.Args) != 3 {
+			count++
+			continue
+		}
+		mark, _ := parseInt(c.Args[2])
+		commands, changed = rest, changed || c.DB.Mark(c.Args[1]) != mark
+	}
+	if changed {
+		c.NullArray()
+		return nil
+	}
+	c.atOnce = true
+	for c.Array(count); len(commands) > 0 && !c.Stopped() && c.InTime(); c.run() {
+		commands, _ = c.next(commands)
+	}
+	return nil
+}
+
+// run carries out the call's command, if it may be.
+func (c *Call) run() {
+	s := c.spec
+	switch {
+	case s == nil:
+		c.Error(Unknown(c.Args))
+		return
+	case s.Mistake(c.Args) != "":
+		c.Error(s.Mistake(c.Args))
+		return
+	case s.Does.Needs()&^c.Rights != 0:
+		c.Error(Forbidden(s.Name))
+		return
+	case c.Spread && c.atOnce && (s.Does&Sweeps != 0 || s.Name == "pubsub"): // only a gateway asks all shards
+		c.Undo("ERR " + strings.ToUpper(s.Name) + " is not supported within MULTI or a script of a spread keyspace, so nothing was done")
+		return
+	}
+	for _, key := range c.keys {
+		if len(key) > keyspace.MaxKey {
+			c.Error(errLongKey)
+			return
+		}
+	}
+	onlyReads := s.Keys.More != nil && len(c.keys) == 1 // SORT and its like, without STORE
+	if s.Does&Grows != 0 && !onlyReads && !c.hasSpace() {
+		return
+	}
+	c.Took = c.Took || s.Does&(Reads|Removes) == Reads|Removes
+	s.Run(c)
+}
+
+// Nested carries out a command of a script within the call, and appends its reply to c.Buf.
+func (c *Call) Nested(args [][]byte) {
+	outer, spec, atOnce := c.Args, c.spec, c.atOnce
+	c.set(args)
+	if c.atOnce = true; c.spec != nil && c.spec.Does&Internal != 0 {
+		c.spec = nil
+	}
+	c.run()
+	c.Args, c.spec, c.atOnce = outer, spec, atOnce
+}
+
+// Undo ends the unit with an error reply, and has all undone that it did.
+func (c *Call) Undo(reply string) { c.stopped = Undone(reply) }
+
+// Stopped tells that the unit will not stand, and need not go on.
+func (c *Call) Stopped() bool { return c.stopped != nil || c.DB.Err() != nil || c.Full() }
+
+// Waiting is a command that has blocked.
+type Waiting struct {
+	spec    *Spec
+	args    [][]byte
+	Keys    [][]byte
+	streams *awaitedStreams // nil until xreadReady has read the arguments
+}
+
+// NewWaiting reads an Outcome's Retry, within which the result lies.
+func NewWaiting(command []byte) (*Waiting, error) {
+	args, _, err := keyspace.NextCommand(command, nil)
+	if err != nil {
+		return nil, err
+	}
+	s := Lookup(args[0])
+	if s == nil || s.Ready == nil || !s.Fits(len(args)) {
+		return nil, keyspace.ErrMalformed
+	}
+	return &Waiting{spec: s, args: args, Keys: s.AppendKeys(nil, args)}, nil
+}
+
+// Ready tells how many commands like w would have a reply now because of one of its keys.
+func (w *Waiting) Ready(db DB, key []byte) int {
+	return w.spec.Ready(&Call{DB: db, Args: w.args, spec: w.spec, waiting: w}, key)
+}

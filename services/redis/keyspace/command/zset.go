@@ -1,0 +1,370 @@
+package command
+
+import (
+	"cmp"
+	"math"
+	"math/rand/v2"
+
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/services/redis/resp"
+)
+
+func init() {
+	register("sorted-set", []Spec{
+		{Name: "zadd", Arity: -4, Does: Grows | Signals, Keys: oneKey, Run: zadd, Summary: "Adds members to a sorted set, or sets their scores."},
+		{Name: "zincrby", Arity: 4, Does: Reads | Grows | Signals, Keys: oneKey, Run: zadd, Summary: "Adds to the score of a member."},
+		{Name: "zrem", Arity: -3, Does: Removes, Keys: oneKey, Run: zrem, Summary: "Removes members from a sorted set."},
+		{Name: "zcard", Arity: 2, Does: Reads, Keys: oneKey, Run: zcard, Summary: "Counts the members of a sorted set."},
+		{Name: "zscore", Arity: 3, Does: Reads, Keys: oneKey, Run: zscore, Summary: "Returns the score of a member."},
+		{Name: "zmscore", Arity: -3, Does: Reads, Keys: oneKey, Run: zscore, Summary: "Returns the scores of members."},
+		{Name: "zrank", Arity: 3, Does: Reads, Keys: oneKey, Run: zrank, Summary: "Counts the members that come before one."},
+		{Name: "zrevrank", Arity: 3, Does: Reads, Keys: oneKey, Run: zrank, Summary: "Counts the members that come behind one."},
+		{Name: "zrandmember", Arity: -2, Does: Reads, Keys: oneKey, Run: zrandmember, Summary: "Returns random members of a sorted set."},
+		{Name: "zscan", Arity: -3, Does: Reads, Keys: oneKey, Run: zscan, Summary: "Returns members and their scores, some at a time."},
+	})
+	const pops = Reads | Removes
+	beforeLast := KeySpec{First: 1, Last: -2, Step: 1}
+	register("sorted-set", []Spec{
+		{Name: "zpopmin", Arity: -2, Does: pops, Keys: oneKey, Run: zsetLow.pop, Summary: "Removes the members with the lowest scores, and returns them."},
+		{Name: "zpopmax", Arity: -2, Does: pops, Keys: oneKey, Run: zsetHigh.pop, Summary: "Removes the members with the highest scores, and returns them."},
+		{Name: "zmpop", Arity: -4, Does: pops, Keys: KeySpec{More: counted(1)}, Run: func(c *Call) { zmpop(c, 1) },
+			Summary: "Pops members of the first sorted set that has any."},
+		{Name: "bzpopmin", Arity: -3, Does: pops | Blocks, Keys: beforeLast, Run: zsetLow.await, Ready: zsetReady,
+			Summary: "Pops the member with the lowest score, and may wait for one."},
+		{Name: "bzpopmax", Arity: -3, Does: pops | Blocks, Keys: beforeLast, Run: zsetHigh.await, Ready: zsetReady,
+			Summary: "Pops the member with the highest score, and may wait for one."},
+		{Name: "bzmpop", Arity: -5, Does: pops | Blocks, Keys: KeySpec{More: counted(2)}, Run: func(c *Call) { zmpop(c, 2) }, Ready: zsetReady,
+			Summary: "Does what ZMPOP does, and may wait for a member."},
+	})
+}
+
+// noZSet stands for a key that is not there. It is never changed.
+var noZSet = new(object.ZSet)
+
+// zsetOf returns the sorted set of a key, or noZSet.
+func (c *Call) zsetOf(key []byte) (*object.ZSet, bool) {
+	z, ok := items[*object.ZSet](c, key)
+	return cmp.Or(z, noZSet), ok
+}
+
+// zaddOptions are those of ZADD, and of GEOADD, which has fewer.
+type zaddOptions struct{ nx, xx, gt, lt, ch, incr bool }
+
+// take tells whether an argument is an option that both have.
+func (o *zaddOptions) take(arg []byte) bool {
+	nx, xx, ch := Is(arg, "nx"), Is(arg, "xx"), Is(arg, "ch")
+	o.nx, o.xx, o.ch = o.nx || nx, o.xx || xx, o.ch || ch
+	return nx || xx || ch
+}
+
+func zadd(c *Call) {
+	o, first := zaddOptions{incr: c.spec.Name == "zincrby"}, 2
+	for ; first < len(c.Args); first++ {
+		gt, lt, incr := Is(c.Args[first], "gt"), Is(c.Args[first], "lt"), Is(c.Args[first], "incr")
+		if o.gt, o.lt, o.incr = o.gt || gt, o.lt || lt, o.incr || incr; !gt && !lt && !incr && !o.take(c.Args[first]) {
+			break
+		}
+	}
+	switch n := len(c.Args) - first; {
+	case n == 0 || n%2 != 0:
+		c.Error(errSyntax)
+	case o.nx && o.xx:
+		c.Error("ERR XX and NX options at the same time are not compatible")
+	case o.nx && (o.gt || o.lt) || o.gt && o.lt:
+		c.Error("ERR GT, LT, and/or NX options at the same time are not compatible")
+	case o.incr && n > 2:
+		c.Error("ERR INCR option supports a single increment-element pair")
+	case !o.incr || c.mayAlso(Reads, c.Args[1]):
+		scores := make([]float64, 0, 16)
+		for i := first; i < len(c.Args); i += 2 {
+			score, ok := c.float(i)
+			if !ok {
+				return
+			}
+			scores = append(scores, score)
+		}
+		o.add(c, scores, first+1, 2)
+	}
+}
+
+// add gives scores to the members that are argument first and every step-th behind it.
+func (o zaddOptions) add(c *Call, scores []float64, first, step int) {
+	key := c.Args[1]
+	z, ok := c.zsetOf(key)
+	if !ok {
+		return
+	}
+	if z == noZSet && !o.xx {
+		z = create[*object.ZSet](c, key, object.KindZSet)
+	}
+	before, changes, event := z.Len(), 0, "zadd"
+	for i, score := range scores {
+		member := c.Args[first+i*step]
+		old, found := z.Score(member)
+		if found && o.incr {
+			score += old
+		}
+		if math.IsNaN(score) && !o.nx {
+			c.Error("ERR resulting score is not a number (NaN)")
+			return
+		}
+		refused := !found && o.xx || found && (o.nx || o.gt && score <= old || o.lt && score >= old)
+		if !refused && (!found || score != old) {
+			z.Set(member, keptScore(score, z.Len()))
+			changes++
+		}
+		if o.incr {
+			event = "zincr"
+			c.replyScore(score, !refused)
+		}
+	}
+	if changes > 0 {
+		c.changed(key, z, keyspace.ZSetEvents, event)
+	}
+	switch {
+	case o.incr:
+	case o.ch:
+		c.Count(changes)
+	default:
+		c.Count(z.Len() - before)
+	}
+}
+
+// keptScore is what a score becomes among n members: Redis's form for up to 128 has no -0.
+func keptScore(score float64, n int) float64 {
+	if score == 0 && n <= 128 {
+		return 0
+	}
+	return score
+}
+
+func (c *Call) replyScore(score float64, found bool) {
+	if found {
+		c.Double(score)
+	} else {
+		c.Null()
+	}
+}
+
+func zrem(c *Call) {
+	z, ok := c.zsetOf(c.Args[1])
+	if !ok {
+		return
+	}
+	before := z.Len()
+	for _, member := range c.Args[2:] {
+		if rank, found := z.Rank(member); found {
+			z.Remove(rank)
+		}
+	}
+	if c.Count(before - z.Len()); z.Len() < before {
+		c.changed(c.Args[1], z, keyspace.ZSetEvents, "zrem")
+	}
+}
+
+func zcard(c *Call) {
+	if z, ok := c.zsetOf(c.Args[1]); ok {
+		c.Count(z.Len())
+	}
+}
+
+func zscore(c *Call) {
+	z, ok := c.zsetOf(c.Args[1])
+	if !ok {
+		return
+	}
+	if c.spec.Name == "zmscore" {
+		c.Array(len(c.Args) - 2)
+	}
+	for _, member := range c.Args[2:] {
+		c.replyScore(z.Score(member))
+	}
+}
+
+func zrank(c *Call) {
+	z, ok := c.zsetOf(c.Args[1])
+	if !ok {
+		return
+	}
+	switch rank, found := z.Rank(c.Args[2]); {
+	case !found:
+		c.Null()
+	case c.spec.Name == "zrevrank":
+		c.Count(z.Len() - 1 - rank)
+	default:
+		c.Count(rank)
+	}
+}
+
+func zrandmember(c *Call) {
+	count, withScores, ok := int64(0), false, true
+	if len(c.Args) > 2 {
+		if count, withScores, ok = c.randomCount("withscores"); !ok {
+			return
+		}
+	}
+	switch z, ok := c.zsetOf(c.Args[1]); {
+	case !ok:
+	case len(c.Args) > 2:
+		c.sample(z.Len(), count, withScores, func(i int) {
+			s := z.At(i)
+			if c.String(s.Member); withScores {
+				c.Double(s.Score)
+			}
+		})
+	case z == noZSet:
+		c.Null()
+	default:
+		c.String(z.At(rand.IntN(z.Len())).Member)
+	}
+}
+
+func zscan(c *Call) {
+	z, scan, ok := scanItems[*object.ZSet](c)
+	if !ok {
+		return
+	}
+	at, n := len(c.Buf), 0
+	cursor := z.Scan(scan.Cursor, scan.Count, func(s object.Scored) {
+		if matches(c, &scan, s.Member) {
+			var buf [32]byte
+			c.String(s.Member)
+			c.Bulk(resp.AppendDouble(buf[:0], s.Score))
+			n += 2
+		}
+	})
+	c.scanned(at, n, cursor)
+}
+
+// zsetEnd is where members are popped. It is the name of the event.
+type zsetEnd string
+
+const (
+	zsetLow  zsetEnd = "zpopmin"
+	zsetHigh zsetEnd = "zpopmax"
+)
+
+// take pops n members, and writes each with its score: as an array of the two, if nested.
+func (end zsetEnd) take(c *Call, key []byte, z *object.ZSet, n int, nested bool) {
+	for range n {
+		rank := 0
+		if end == zsetHigh {
+			rank = z.Len() - 1
+		}
+		if nested {
+			c.Array(2)
+		}
+		s := z.Remove(rank)
+		c.String(s.Member)
+		c.Double(s.Score)
+	}
+	if n > 0 {
+		c.changed(key, z, keyspace.ZSetEvents, string(end))
+	}
+}
+
+func (end zsetEnd) pop(c *Call) {
+	count, ok := int64(1), true
+	if len(c.Args) > 3 {
+		c.Error(errSyntax)
+		return
+	}
+	if len(c.Args) == 3 {
+		if count, ok = c.notBelow(2, 0, errPositive); !ok {
+			return
+		}
+	}
+	z, ok := c.zsetOf(c.Args[1])
+	if !ok {
+		return
+	}
+	n, nested := int(min(count, int64(z.Len()))), c.V3 && len(c.Args) == 3
+	if nested {
+		c.Array(n)
+	} else {
+		c.Array(2 * n)
+	}
+	end.take(c, c.Args[1], z, n, nested)
+}
+
+// firstZSet returns the first of some keys that is there, or noZSet.
+func (c *Call) firstZSet(keys [][]byte) (key []byte, z *object.ZSet, ok bool) {
+	for _, key = range keys {
+		if z, ok = c.zsetOf(key); !ok || z != noZSet {
+			break
+		}
+	}
+	return key, z, ok
+}
+
+func (end zsetEnd) await(c *Call) {
+	timeout, ok := c.seconds(len(c.Args) - 1)
+	if !ok {
+		return
+	}
+	switch key, z, ok := c.firstZSet(c.Args[1 : len(c.Args)-1]); {
+	case !ok:
+	case z != noZSet:
+		c.Array(3)
+		c.Bulk(key)
+		end.take(c, key, z, 1, false)
+	case !c.Block(timeout, c.Args):
+		c.NullArray()
+	}
+}
+
+// zmpopOptions reads the arguments from at on, which counts the keys.
+func zmpopOptions(c *Call, at int) (keys [][]byte, end zsetEnd, count int64, ok bool) {
+	n, ok := c.notBelow(at, 1, "ERR numkeys should be greater than 0")
+	if !ok {
+		return nil, "", 0, false
+	}
+	rest := c.Args[at+1:]
+	if n >= int64(len(rest)) || !Is(rest[n], "min") && !Is(rest[n], "max") {
+		c.Error(errSyntax)
+		return nil, "", 0, false
+	}
+	if end, count = zsetLow, 1; Is(rest[n], "max") {
+		end = zsetHigh
+	}
+	if keys, rest = rest[:n], rest[n+1:]; len(rest) >= 2 && Is(rest[0], "count") {
+		count, ok = c.notBelow(len(c.Args)-len(rest)+1, 1, "ERR count should be greater than 0")
+		rest = rest[2:]
+	}
+	if ok && len(rest) > 0 {
+		c.Error(errSyntax)
+		ok = false
+	}
+	return keys, end, count, ok
+}
+
+// zmpop is BZMPOP where the timeout stands before argument at.
+func zmpop(c *Call, at int) {
+	keys, end, count, ok := zmpopOptions(c, at)
+	timeout := milliseconds(0)
+	if ok && at > 1 {
+		timeout, ok = c.seconds(1)
+	}
+	if !ok {
+		return
+	}
+	switch key, z, ok := c.firstZSet(keys); {
+	case !ok:
+	case z != noZSet:
+		n := atMost(z.Len(), count)
+		c.Array(2)
+		c.Bulk(key)
+		c.Array(n)
+		end.take(c, key, z, n, true)
+	case at == 1 || !c.Block(timeout, c.Args):
+		c.NullArray()
+	}
+}
+
+func zsetReady(c *Call, key []byte) int {
+	if o := c.DB.Get(key); o != nil && o.Kind() == object.KindZSet {
+		return o.Items.Elements()
+	}
+	return 0
+}

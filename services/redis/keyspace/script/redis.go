@@ -1,0 +1,309 @@
+package script
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/redis/resp"
+)
+
+func redisLibrary() fields {
+	return fields{
+		"REDIS_VERSION": "7.0.15", "REDIS_VERSION_NUM": float64(0x07000f),
+		"LOG_DEBUG": 0.0, "LOG_VERBOSE": 1.0, "LOG_NOTICE": 2.0, "LOG_WARNING": 3.0,
+		"REPL_NONE": 0.0, "REPL_AOF": 1.0, "REPL_SLAVE": 2.0, "REPL_REPLICA": 2.0, "REPL_ALL": 3.0,
+		"call": redisCall, "error_reply": errorTable, "status_reply": statusTable, "sha1hex": redisSHA1,
+		"log": redisLog, "setresp": setResp, "set_repl": setRepl,
+		"pcall":              func(c call) { v, _ := c.command(); c.push(v) },
+		"replicate_commands": func(c call) { c.push(true) },
+		"breakpoint":         func(c call) { c.push(false) },
+		"debug":              func(call) {},
+		"acl_check_cmd":      func(c call) { c.refuse("redis.acl_check_cmd() is not supported") },
+	}
+}
+
+// refuse raises an error as commands do.
+func (c call) refuse(text string) { c.throw(c.record("err", "ERR "+text), 0) }
+
+func redisCall(c call) {
+	v, ok := c.command()
+	if !ok {
+		c.throw(v, 0)
+	}
+	c.push(v)
+}
+
+// command carries out the one that the arguments are, and returns its reply, and that it is no error.
+func (c call) command() (v value, ok bool) {
+	args, refusal := c.commandArgs()
+	if refusal != "" {
+		return c.record("err", refusal), false
+	}
+	w := c.w
+	at, v3 := len(w.Buf), w.V3
+	w.V3 = c.v3
+	goesOn := c.do(args)
+	if w.V3 = v3; !goesOn {
+		c.end(ErrStopped)
+	}
+	c.refuel() // a command takes any time
+	reply := w.Buf[at:]
+	v, _ = c.fromReply(reply)
+	w.Buf = w.Buf[:at]
+	return v, reply[0] != '-'
+}
+
+var errLongCommand = fmt.Sprintf("ERR a command may have at most %d MiB", keyspace.MaxValue>>20)
+
+func (c call) commandArgs() (args [][]byte, refusal string) {
+	if len(c.args) == 0 {
+		return nil, "ERR Please specify at least one argument for this redis lib call"
+	}
+	m := c.machine
+	m.args, m.buf = m.args[:0], m.buf[:0]
+	for _, v := range c.args {
+		at := len(m.buf)
+		switch v := v.(type) {
+		case string:
+			if at+len(v) > keyspace.MaxValue {
+				return nil, errLongCommand
+			}
+			m.buf = append(m.buf, v...)
+		case float64:
+			m.buf = appendNumber(m.buf, v, 17)
+		default:
+			return nil, "ERR Lua redis lib command arguments must be strings or integers"
+		}
+		m.args = append(m.args, m.buf[at:])
+	}
+	// The buffer may have moved, and commands may take a nil argument for none.
+	rest := append(m.buf, 0)
+	m.buf = rest
+	for i, a := range m.args {
+		m.args[i], rest = rest[:len(a):len(a)], rest[len(a):]
+	}
+	return m.args, ""
+}
+
+// fromReply converts the first reply of some, which commands nest a few levels at most.
+func (m *machine) fromReply(b []byte) (v value, rest []byte) {
+	t, rest, err := resp.Next(b)
+	if err != nil {
+		panic(err)
+	}
+	switch t.Kind {
+	case '$':
+		return m.newString(t.Text), rest
+	case ':':
+		return number(float64(t.N)), rest
+	case '+':
+		return m.record("ok", m.newString(t.Text)), rest
+	case '-', '!':
+		e := m.record("err", m.newString(t.Text))
+		e.set("ignore_error_stats_update", true)
+		return e, rest
+	case '#':
+		return string(t.Text) == "t", rest
+	case ',':
+		f, _ := strconv.ParseFloat(string(t.Text), 64)
+		return m.record("double", f), rest
+	case '(':
+		return m.record("big_number", m.newString(t.Text)), rest
+	case '=':
+		text := m.record("string", m.newString(t.Text[4:]))
+		text.set("format", string(t.Text[:3]))
+		return m.record("verbatim_string", text), rest
+	case '%', '~':
+		return m.fromUnordered(t, rest)
+	case '_':
+		if m.v3 {
+			return nil, rest
+		}
+		return false, rest
+	}
+	items := m.newTable(int(t.N))
+	for range t.N {
+		v, rest = m.fromReply(rest)
+		items.array = append(items.array, v)
+	}
+	return items, rest
+}
+
+func (m *machine) fromUnordered(t resp.Token, rest []byte) (value, []byte) {
+	all, kind := m.newTable(0), "set"
+	if t.Kind == '%' {
+		t.N, kind = t.N/2, "map"
+	}
+	for range t.N {
+		var key, v value = nil, true
+		if key, rest = m.fromReply(rest); t.Kind == '%' {
+			v, rest = m.fromReply(rest)
+		}
+		m.charge(all.set(key, v))
+	}
+	return m.record(kind, all), rest
+}
+
+// reply writes what a script has returned.
+func (m *machine) reply(v value, nesting int) {
+	w := m.w
+	if m.spend(4); w.Full() {
+		return
+	}
+	switch x := v.(type) {
+	case string:
+		m.touch(v)
+		w.String(x)
+	case float64:
+		w.Int(truncate(x))
+	case bool:
+		if m.v3 {
+			w.Bool(x)
+		} else if x {
+			w.Int(1)
+		} else {
+			w.Null()
+		}
+	case *table:
+		if nesting == maxNesting {
+			w.Error("ERR reached lua stack limit")
+		} else if len(x.entries) == 0 || !m.replyLine(x) && !m.replyUnordered(x, nesting) {
+			m.replyArray(x, nesting)
+		}
+	default:
+		w.Null()
+	}
+}
+
+func (m *machine) replyArray(t *table, nesting int) {
+	n := 0
+	for t.at(n+1) != nil {
+		n++
+	}
+	m.w.Array(n)
+	for i := range n {
+		m.reply(t.at(i+1), nesting+1)
+	}
+}
+
+var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
+
+// replyLine writes a table that stands for a reply without others in it, if it is one.
+func (m *machine) replyLine(t *table) bool {
+	w := m.w
+	if s, ok := t.get("err").(string); ok {
+		w.Error(strings.Trim(untilZero(s), "\r\n"))
+	} else if s, ok := t.get("ok").(string); ok {
+		w.Status(untilZero(s))
+	} else if f, ok := t.get("double").(float64); ok {
+		w.Double(f)
+	} else if s, ok := t.get("big_number").(string); ok && w.V3 {
+		w.Buf = append(append(append(w.Buf, '('), oneLine.Replace(s)...), '\r', '\n')
+	} else if ok {
+		w.String(oneLine.Replace(s))
+	} else if text, ok := t.get("verbatim_string").(*table); ok {
+		format, hasFormat := text.get("format").(string)
+		s, hasString := text.get("string").(string)
+		if !hasFormat || !hasString {
+			return false
+		}
+		w.Verbatim(oneLine.Replace(format[:min(len(format), 3)] + "   ")[:3], s)
+	} else {
+		return false
+	}
+	m.refuel()
+	return true
+}
+
+// replyUnordered writes a table that stands for a map or a set, if it is one.
+func (m *machine) replyUnordered(t *table, nesting int) bool {
+	all, isMap := t.get("map").(*table)
+	if !isMap {
+		if all, _ = t.get("set").(*table); all == nil {
+			return false
+		}
+	}
+	if n := m.count(all); isMap {
+		m.w.Map(n)
+	} else {
+		m.w.Set(n)
+	}
+	for key, v := range m.pairs(all) {
+		if m.reply(key, nesting+1); isMap {
+			m.reply(v, nesting+1)
+		}
+	}
+	return true
+}
+
+func (m *machine) count(t *table) (n int) {
+	for range m.pairs(t) {
+		n++
+	}
+	return n
+}
+
+const errReplyArgs = "ERR wrong number or type of arguments"
+
+func errorTable(c call) {
+	s, ok := c.arg(0).(string)
+	if !ok || len(c.args) != 1 {
+		s = errReplyArgs
+	}
+	if s = strings.TrimPrefix(untilZero(s), "-"); !strings.Contains(s, " ") {
+		s = "ERR " + s
+	}
+	c.push(c.record("err", c.part(strings.TrimRight(s, "\r\n"))))
+	c.touch(c.arg(0))
+}
+
+func statusTable(c call) {
+	if _, ok := c.arg(0).(string); ok && len(c.args) == 1 {
+		c.push(c.record("ok", c.args[0]))
+	} else {
+		c.push(c.record("err", errReplyArgs))
+	}
+}
+
+func redisSHA1(c call) {
+	if len(c.args) != 1 {
+		c.refuse("wrong number of arguments")
+	}
+	s, _ := asString(c.args[0])
+	c.spend(32 + len(s))
+	c.push(sha1hex([]byte(s)))
+}
+
+// redisLog writes nothing: the server's log is not its users'.
+func redisLog(c call) {
+	switch level, ok := c.asNumber(c.arg(0)); {
+	case len(c.args) < 2:
+		c.refuse("redis.log() requires two arguments or more.")
+	case !ok:
+		c.refuse("First argument must be a number (log level).")
+	case level <= -1 || level >= 4:
+		c.refuse("Invalid debug level.")
+	}
+}
+
+func setResp(c call) {
+	switch version, _ := c.asNumber(c.arg(0)); {
+	case len(c.args) != 1:
+		c.refuse("redis.setresp() requires one argument.")
+	case version != 2 && version != 3:
+		c.refuse("RESP version must be 2 or 3.")
+	default:
+		c.v3 = version == 3
+	}
+}
+
+// setRepl changes nothing: all that is written is on all replicas.
+func setRepl(c call) {
+	if flags, _ := c.asNumber(c.arg(0)); len(c.args) != 1 {
+		c.refuse("redis.set_repl() requires two arguments.")
+	} else if truncate(flags)&^3 != 0 {
+		c.refuse("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
+	}
+}

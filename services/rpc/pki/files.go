@@ -1,0 +1,493 @@
+package pki
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"nodedb.internal/services/base/atomicfile"
+)
+
+// The files in a cluster's directory of certificates.
+const (
+	AuthorityCertFile = "ca.crt"     // authorities, PEM: the first that fits ca.key signs, all are trusted
+	AuthorityKeyFile  = "ca.key"     // for membership processes only
+	TokenFile         = "join-token" // one a line
+	NamesFile         = "names"      // that every certificate of a process has, one a line
+	AdminCertFile     = "admin.crt"
+	AdminKeyFile      = "admin.key"
+)
+
+// The files in a process's own directory. The second holds the certificate and
+// then the authorities, so that a crash leaves all of them or none.
+const (
+	processKeyFile  = "process.key"
+	processCertFile = "process.crt"
+)
+
+// maxFile is the length of the longest file that is read, in bytes.
+const maxFile = 256 << 10
+
+const (
+	pemCert = "CERTIFICATE"
+	pemKey  = "PRIVATE KEY"
+)
+
+// EncodeCertificates returns certificates as PEM.
+func EncodeCertificates(certs ...*x509.Certificate) []byte {
+	var b []byte
+	for _, c := range certs {
+		b = append(b, pem.EncodeToMemory(&pem.Block{Type: pemCert, Bytes: c.Raw})...)
+	}
+	return b
+}
+
+// DecodeCertificates reads certificates from PEM; text between them is left out.
+func DecodeCertificates(b []byte) ([]*x509.Certificate, error) {
+	var certs []*x509.Certificate
+	for {
+		var block *pem.Block
+		if block, b = pem.Decode(b); block == nil {
+			break
+		}
+		if block.Type != pemCert {
+			return nil, fmt.Errorf("a %.40q where certificates are expected", block.Type)
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, err
+		}
+		certs = append(certs, c)
+	}
+	if len(certs) == 0 {
+		return nil, errors.New("no certificate in PEM form")
+	}
+	return certs, nil
+}
+
+// EncodeKey returns a private key as PEM (PKCS #8).
+func EncodeKey(key crypto.Signer) ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, err
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: der}), nil
+}
+
+// DecodeKey reads what EncodeKey returns.
+func DecodeKey(b []byte) (crypto.Signer, error) {
+	block, _ := pem.Decode(b)
+	if block == nil || block.Type != pemKey {
+		return nil, errors.New("no private key in PEM form (PKCS #8)")
+	}
+	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if err != nil {
+		return nil, err
+	}
+	s, ok := key.(crypto.Signer)
+	if !ok {
+		return nil, errors.New("a key that cannot sign")
+	}
+	if err := checkKey(s.Public()); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func readFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	if err == nil && len(b) > maxFile {
+		err = errors.New("too long")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return b, nil
+}
+
+// ReadCertificates reads a file of certificates, PEM.
+func ReadCertificates(path string) ([]*x509.Certificate, error) {
+	b, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	certs, err := DecodeCertificates(b)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return certs, nil
+}
+
+func readKey(path string) (crypto.Signer, error) {
+	b, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	key, err := DecodeKey(b)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return key, nil
+}
+
+// Load reads credentials from files: a certificate, its key, and the authorities
+// to trust.
+func Load(cert, key, authorities string) (*Credentials, error) {
+	leaf, err := ReadCertificates(cert)
+	if err != nil {
+		return nil, err
+	}
+	c := &Credentials{Leaf: leaf[0]}
+	if c.Key, err = readKey(key); err != nil {
+		return nil, err
+	}
+	if c.Authorities, err = ReadCertificates(authorities); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// LoadAdmin reads an admin's credentials from a cluster's directory of
+// certificates.
+func LoadAdmin(dir string) (*Credentials, error) {
+	return Load(filepath.Join(dir, AdminCertFile), filepath.Join(dir, AdminKeyFile), filepath.Join(dir, AuthorityCertFile))
+}
+
+// Own is a process's own directory of certificates.
+type Own struct{ Dir string }
+
+// Key returns the process's key, which the first call makes.
+func (o Own) Key() (crypto.Signer, error) {
+	path := filepath.Join(o.Dir, processKeyFile)
+	key, err := readKey(path)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return key, err
+	}
+	fresh, err := NewKey()
+	if err != nil {
+		return nil, err
+	}
+	b, err := EncodeKey(fresh)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := atomicfile.Write(path, b, 0o600); err != nil {
+		return nil, err
+	}
+	return fresh, atomicfile.SyncDir(filepath.Dir(o.Dir))
+}
+
+// Secret returns a secret of the process for one purpose, the same one as long as
+// it has its key (HKDF, RFC 5869).
+func (o Own) Secret(purpose string) (secret [32]byte, err error) {
+	key, err := o.Key()
+	if err != nil {
+		return secret, err
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return secret, err
+	}
+	b, err := hkdf.Key(sha256.New, der, nil, purpose, len(secret))
+	copy(secret[:], b)
+	return secret, err
+}
+
+// Load returns the process's credentials, nil if it has none yet.
+func (o Own) Load() (*Credentials, error) {
+	certs, err := ReadCertificates(filepath.Join(o.Dir, processCertFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	key, err := readKey(filepath.Join(o.Dir, processKeyFile))
+	if err != nil {
+		return nil, err
+	}
+	return &Credentials{Key: key, Leaf: certs[0], Authorities: certs[1:]}, nil
+}
+
+// Save stores a certificate for the process's key, and the authorities to trust.
+func (o Own) Save(c *Credentials) error {
+	b := EncodeCertificates(append([]*x509.Certificate{c.Leaf}, c.Authorities...)...)
+	return atomicfile.Write(filepath.Join(o.Dir, processCertFile), b, 0o600)
+}
+
+// Ensure returns credentials by the cluster's own authority for a process that
+// can read its key. Those of the last start are kept while they are good: of this
+// authority, with these names, not yet to be renewed.
+func (o Own) Ensure(f *Files, node string, role Role, names Names, now time.Time) (*Credentials, error) {
+	id := Identity{Cluster: f.Authority.Cluster(), Role: role, Node: node}
+	names = names.With(f.Names)
+	key, err := o.Key()
+	if err != nil {
+		return nil, err
+	}
+	c, err := o.Load()
+	if err != nil {
+		return nil, err
+	}
+	if c != nil {
+		was, err := IdentityOf(c.Leaf)
+		if err != nil {
+			return nil, err
+		}
+		if was != id {
+			return nil, fmt.Errorf("the certificate in %s is that of %v, this process is %v", o.Dir, was, id)
+		}
+		has := Names{DNS: c.Leaf.DNSNames, IPs: c.Leaf.IPAddresses}
+		if c.Leaf.CheckSignatureFrom(f.Authority.cert) == nil && now.Before(RenewAt(c.Leaf)) && len(has.With(names).Strings()) == len(has.Strings()) {
+			if !sameCertificates(c.Authorities, f.Trusted) {
+				c.Authorities = f.Trusted
+				return c, o.Save(c)
+			}
+			return c, nil
+		}
+	}
+	c = &Credentials{Key: key, Authorities: f.Trusted}
+	if c.Leaf, err = f.Authority.Issue(id, key.Public(), names, ProcessLifetime, now); err != nil {
+		return nil, err
+	}
+	return c, o.Save(c)
+}
+
+func sameCertificates(a, b []*x509.Certificate) bool {
+	return slices.EqualFunc(a, b, func(a, b *x509.Certificate) bool { return a.Equal(b) })
+}
+
+// Files is a cluster's directory of certificates, as a membership process uses
+// it.
+type Files struct {
+	Authority *Authority
+	// Trusted are all authorities, that of Authority first: who is told of them sees
+	// when another one signs.
+	Trusted []*x509.Certificate
+	Tokens  []Token
+	Names   Names
+}
+
+// LoadFiles reads a cluster's directory of certificates: all but the admin's.
+func LoadFiles(dir string) (*Files, error) {
+	key, err := readKey(filepath.Join(dir, AuthorityKeyFile))
+	if err != nil {
+		return nil, err
+	}
+	f := &Files{}
+	if f.Trusted, err = ReadCertificates(filepath.Join(dir, AuthorityCertFile)); err != nil {
+		return nil, err
+	}
+	if len(f.Trusted) > maxAuthorities {
+		return nil, fmt.Errorf("%s: more than %d authorities", filepath.Join(dir, AuthorityCertFile), maxAuthorities)
+	}
+	i := slices.IndexFunc(f.Trusted, func(c *x509.Certificate) bool { return KeyID(c.PublicKey) == KeyID(key.Public()) })
+	if i < 0 {
+		return nil, fmt.Errorf("%s: none of the authorities in %s has this key", filepath.Join(dir, AuthorityKeyFile), AuthorityCertFile)
+	}
+	if f.Authority, err = AuthorityOf(f.Trusted[i], key); err != nil {
+		return nil, err
+	}
+	f.Trusted = slices.Insert(slices.Delete(f.Trusted, i, i+1), 0, f.Authority.cert)
+	if f.Tokens, err = LoadTokens(filepath.Join(dir, TokenFile)); err != nil {
+		return nil, err
+	}
+	hosts, err := readLines(filepath.Join(dir, NamesFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if f.Names, err = ParseNames(hosts...); err != nil {
+		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, NamesFile), err)
+	}
+	return f, nil
+}
+
+// LoadTokens reads a file of tokens, one a line.
+func LoadTokens(path string) ([]Token, error) {
+	lines, err := readLines(path)
+	if err != nil {
+		return nil, err
+	}
+	var tokens []Token
+	for _, line := range lines {
+		t, err := ParseToken(line)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		tokens = append(tokens, t)
+	}
+	return tokens, nil
+}
+
+// readLines returns the lines of a file without empty ones and # comments.
+func readLines(path string) ([]string, error) {
+	b, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var lines []string
+	for line := range bytes.Lines(b) {
+		if s := strings.TrimSpace(string(line)); s != "" && s[0] != '#' {
+			lines = append(lines, s)
+		}
+	}
+	return lines, nil
+}
+
+// ErrExists means that a directory has certificates already.
+var ErrExists = errors.New("there are certificates already")
+
+// InitFiles makes a cluster's directory of certificates: an authority, a join
+// token, an admin's certificate. Every certificate of a process will have names
+// beside those of its owner. Where files are there already nothing is changed:
+// ErrExists.
+func InitFiles(dir, cluster string, names Names, now time.Time) error {
+	for _, name := range []string{AuthorityCertFile, AuthorityKeyFile, TokenFile, NamesFile, AdminCertFile, AdminKeyFile} {
+		if there, err := exists(filepath.Join(dir, name)); err != nil {
+			return err
+		} else if there {
+			return fmt.Errorf("%s in %s: %w", name, dir, ErrExists)
+		}
+	}
+	return writeFiles(dir, cluster, names, now)
+}
+
+// EnsureFiles does what InitFiles does, unless it was done before; what was begun
+// it finishes. It reports whether it wrote anything.
+func EnsureFiles(dir, cluster string, names Names, now time.Time) (bool, error) {
+	there, err := exists(filepath.Join(dir, AuthorityCertFile)) // written last
+	if there || err != nil {
+		return false, err
+	}
+	return true, writeFiles(dir, cluster, names, now)
+}
+
+func exists(path string) (bool, error) {
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// writeFiles keeps an authority's key that is there: it may have signed.
+func writeFiles(dir, cluster string, names Names, now time.Time) error {
+	if err := names.Validate(); err != nil {
+		return err
+	}
+	if err := validateCluster(cluster); err != nil {
+		return fmt.Errorf("cluster: %w", err)
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	caKey, err := readKey(filepath.Join(dir, AuthorityKeyFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		caKey, err = NewKey()
+	}
+	if err != nil {
+		return err
+	}
+	a, err := newAuthority(cluster, caKey, now)
+	if err != nil {
+		return err
+	}
+	caPEM, err := EncodeKey(caKey)
+	if err != nil {
+		return err
+	}
+	if err := writeAsOwner(dir, AuthorityKeyFile, caPEM, 0o600); err != nil {
+		return err
+	}
+	if _, err := issueAdmin(dir, a, "admin", now); err != nil {
+		return err
+	}
+	for _, f := range []struct {
+		name    string
+		content []byte
+		mode    os.FileMode
+	}{
+		{NamesFile, []byte(strings.Join(append(names.Strings(), ""), "\n")), 0o644},
+		{TokenFile, []byte(NewToken(a).Text() + "\n"), 0o600},
+		{AuthorityCertFile, EncodeCertificates(a.cert), 0o644},
+	} {
+		if err := writeAsOwner(dir, f.name, f.content, f.mode); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// IssueAdmin makes or renews the certificate of an admin in a cluster's directory
+// of certificates, and returns until when it is good.
+func IssueAdmin(dir, name string, now time.Time) (time.Time, error) {
+	if name+".crt" == AuthorityCertFile {
+		return time.Time{}, errors.New("an admin cannot be called ca")
+	}
+	f, err := LoadFiles(dir)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return issueAdmin(dir, f.Authority, name, now)
+}
+
+// issueAdmin keeps a key that is there.
+func issueAdmin(dir string, a *Authority, name string, now time.Time) (time.Time, error) {
+	key, err := readKey(filepath.Join(dir, name+".key"))
+	if errors.Is(err, fs.ErrNotExist) {
+		key, err = NewKey()
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	cert, err := a.Issue(Identity{a.Cluster(), Admin, name}, key.Public(), Names{}, AdminLifetime, now)
+	if err != nil {
+		return time.Time{}, err
+	}
+	b, err := EncodeKey(key)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if err := writeAsOwner(dir, name+".key", b, 0o600); err != nil {
+		return time.Time{}, err
+	}
+	return cert.NotAfter, writeAsOwner(dir, name+".crt", EncodeCertificates(cert), 0o644)
+}
+
+// writeAsOwner writes a file that belongs to the directory's owner, also where
+// root writes: a container, into a directory of the host.
+func writeAsOwner(dir, name string, content []byte, mode os.FileMode) error {
+	path := filepath.Join(dir, name)
+	if err := atomicfile.Write(path, content, mode); err != nil {
+		return err
+	}
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	if owner, ok := info.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
+		return os.Lchown(path, int(owner.Uid), int(owner.Gid))
+	}
+	return nil
+}

@@ -1,0 +1,175 @@
+package rpcclient
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/idempotency"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// Dialer gives connections to processes by node name. They may be kept: a call
+// finds the process wherever it is by then.
+type Dialer interface {
+	Conn(node string) Conn
+	// Connected tells whether there is a connection to the process now, and it is
+	// not silent.
+	Connected(node string) bool
+}
+
+// Cluster is the Directory of a process that is one of several. Services of the
+// own process are called, all others are reached through a Dialer.
+type Cluster struct {
+	node    string
+	own     Directory
+	hosts   map[catalog.Role]bool // services of the own process
+	dialer  Dialer
+	catalog *catalog.Follower
+	watch   Watch
+
+	members  *members
+	gateways *gateways
+
+	mu      sync.RWMutex // guards storage
+	storage map[string]Storage
+}
+
+var _ Directory = (*Cluster)(nil)
+
+// Watch follows the catalog of some member, as Membership.Watch does.
+type Watch func(ctx context.Context, f func(*catalog.Snapshot) error) error
+
+// NewCluster returns the Directory of the process named node, which hosts the
+// services of roles: these it finds in own. Who else there is, it reads in f. The catalog of a process
+// that is no member, or was removed, comes from watch. Who uses Gateway has to run
+// KeepSessions: gateways end sessions that are not named.
+func NewCluster(node string, roles []catalog.Role, own Directory, d Dialer, f *catalog.Follower, watch Watch) *Cluster {
+	c := &Cluster{
+		node: node, own: own, hosts: map[catalog.Role]bool{}, dialer: d, catalog: f, watch: watch,
+		storage: map[string]Storage{},
+	}
+	for _, r := range roles {
+		c.hosts[r] = true
+	}
+	c.members = &members{c: c}
+	c.gateways = &gateways{c: c, sessions: map[SessionID]*visit{}, load: map[string]int{}, lanes: idempotency.New()}
+	return c
+}
+
+// Lanes returns how many statements that must not be carried out twice are on
+// their way to gateways.
+func (c *Cluster) Lanes() int64 { return c.gateways.lanes.Taken() }
+
+// Membership returns a client that finds the metadata group's leader.
+func (c *Cluster) Membership() Membership { return c.members }
+
+// Connected tells whether a node can be reached now. Nodes to which no connection
+// is kept are reached when they are called.
+func (c *Cluster) Connected(node string) bool { return c.dialer.Connected(node) }
+
+// Here returns the own node if it has a storage service, or "".
+func (c *Cluster) Here() string {
+	if c.hosts[catalog.RoleStorage] {
+		return c.node
+	}
+	return ""
+}
+
+// Storage returns the storage process of that node.
+func (c *Cluster) Storage(node string) Storage {
+	if node == c.node && c.hosts[catalog.RoleStorage] {
+		return c.own.Storage(node)
+	}
+	c.mu.RLock()
+	s := c.storage[node]
+	c.mu.RUnlock()
+	if s != nil {
+		return s
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s = c.storage[node]; s == nil {
+		s = NewStorage(c.dialer.Conn(node))
+		c.storage[node] = s
+	}
+	return s
+}
+
+// Gateway returns a client that finds a gateway for each session.
+func (c *Cluster) Gateway() Gateway {
+	if c.hosts[catalog.RoleGateway] {
+		return c.own.Gateway()
+	}
+	return c.gateways
+}
+
+// KeepSessions tells gateways which sessions this frontend has, until ctx ends.
+func (c *Cluster) KeepSessions(ctx context.Context) error {
+	c.gateways.keep(ctx)
+	return nil
+}
+
+// announceFor is how long a gateway may take to hear who leads.
+const announceFor = time.Second
+
+// Announce tells the gateways that there are connections to which shards are led here.
+// Who misses it learns by asking.
+func (c *Cluster) Announce(ctx context.Context, l *wire.Leads) {
+	ctx, cancel := context.WithTimeout(ctx, announceFor)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, n := range c.catalog.Current().Nodes() {
+		switch {
+		case !n.Hosts(catalog.RoleGateway):
+		case n.Name == c.node:
+			if r, ok := c.own.Gateway().(Router); ok {
+				r.Learn(l)
+			}
+		case c.dialer.Connected(n.Name):
+			wg.Go(func() { _, _ = c.dialer.Conn(n.Name).Call(ctx, wire.GatewayLeads, l.Append(nil), nil) })
+		}
+	}
+	wg.Wait()
+}
+
+// spreadFor is how long a process may take to have the newest catalog.
+const spreadFor = time.Second
+
+// Spread waits until the processes that clients reach have the catalog of that version:
+// what a schema change has made is there, whichever of them is asked next. Who cannot be
+// reached or takes too long is left behind.
+func (c *Cluster) Spread(ctx context.Context, version uint64) {
+	ctx, cancel := context.WithTimeout(ctx, spreadFor)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, n := range c.catalog.Current().Nodes() {
+		if (n.Hosts(catalog.RoleGateway) || n.Hosts(catalog.RoleFrontend)) && n.Name != c.node && c.dialer.Connected(n.Name) {
+			wg.Go(func() { _, _ = c.dialer.Conn(n.Name).Call(ctx, wire.CatalogSeen, wire.AppendNumber(nil, version), nil) })
+		}
+	}
+	wg.Wait()
+}
+
+// nodes returns the names of the nodes of a role that take work.
+func (c *Cluster) nodes(r catalog.Role) []string {
+	var names []string
+	for _, n := range c.catalog.Current().Nodes() {
+		if n.Hosts(r) && n.State == catalog.Serving {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// unreached tells whether an error proves that a call did not get to the service
+// or was not begun there, so that another process may be asked.
+func unreached(err error) bool {
+	switch dberr.CodeOf(err) {
+	case dberr.CannotConnectNow, dberr.Draining, dberr.Busy, dberr.Overloaded:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,124 @@
+package rpcclient
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+
+	lifecyclev1 "nodedb.internal/proto/gen/nodedb/lifecycle/v1"
+	membershipv1 "nodedb.internal/proto/gen/nodedb/membership/v1"
+	"nodedb.internal/services/base/clock"
+)
+
+// Severity is how bad a finding is.
+type Severity string
+
+const (
+	// SeverityNotice: something goes on, or is worth knowing.
+	SeverityNotice Severity = "notice"
+	// SeverityWarning: nothing is lost yet.
+	SeverityWarning Severity = "warning"
+	// SeverityCritical: something is not served.
+	SeverityCritical Severity = "critical"
+)
+
+// Rank orders severities: the worse, the higher.
+func (s Severity) Rank() int { return int(s.wire()) }
+
+func (s Severity) wire() membershipv1.Severity {
+	switch s {
+	case SeverityNotice:
+		return membershipv1.Severity_SEVERITY_NOTICE
+	case SeverityWarning:
+		return membershipv1.Severity_SEVERITY_WARNING
+	case SeverityCritical:
+		return membershipv1.Severity_SEVERITY_CRITICAL
+	}
+	return membershipv1.Severity_SEVERITY_UNSPECIFIED
+}
+
+// Finding is one thing that is wrong with a cluster, or will be.
+type Finding struct {
+	Severity Severity `json:"severity"`
+	// Subject is what it is about: "node storage-1", "shard 3", "cluster".
+	Subject string `json:"subject"`
+	// Problem says what is wrong, Advice what to do about it.
+	Problem string `json:"problem"`
+	Advice  string `json:"advice"`
+}
+
+// FindingsToWire returns the form in which findings travel.
+func FindingsToWire(all []Finding) *membershipv1.ExplainResponse {
+	r := &membershipv1.ExplainResponse{}
+	for _, f := range all {
+		r.Findings = append(r.Findings, &membershipv1.Finding{Severity: f.Severity.wire(), Subject: f.Subject, Problem: f.Problem, Advice: f.Advice})
+	}
+	return r
+}
+
+// Explain returns what is wrong with the cluster, the worst first.
+func (c *Control) Explain(ctx context.Context) ([]Finding, error) {
+	r, err := c.cluster.Explain(ctx, &membershipv1.ExplainRequest{})
+	if err != nil {
+		return nil, FromStatus(err)
+	}
+	all := make([]Finding, 0, len(r.Findings))
+	for _, f := range r.Findings {
+		found := Finding{Severity: SeverityNotice, Subject: f.Subject, Problem: f.Problem, Advice: f.Advice}
+		for _, s := range []Severity{SeverityWarning, SeverityCritical} {
+			if s.wire() == f.Severity {
+				found.Severity = s
+			}
+		}
+		all = append(all, found)
+	}
+	return all, nil
+}
+
+// What a process that serves clients waits for before it is ready, as its Gates end.
+const (
+	AwaitsStorage = "enough storage processes for the shards"
+	AwaitsGateway = "a gateway"
+)
+
+// ProcessStatus is how a process says that it is.
+type ProcessStatus struct {
+	Phase           string
+	Ready, Draining bool
+	Error           string   // why startup failed
+	Gates           []string // that the phase waits for
+	Troubles        []string // what hinders it although it runs; a second line says what to do
+	// Offset is its clock less that of who asked, give or take Uncertain.
+	Offset, Uncertain time.Duration
+	// CertificateEnds is zero where it shows none.
+	CertificateEnds time.Time
+}
+
+// AskProcess asks the process at the other end of conn how it is.
+func AskProcess(ctx context.Context, conn grpc.ClientConnInterface) (*ProcessStatus, error) {
+	var p peer.Peer
+	asked := clock.Now()
+	r, err := lifecyclev1.NewLifecycleServiceClient(conn).Get(ctx, &lifecyclev1.GetRequest{}, grpc.Peer(&p))
+	if err != nil {
+		return nil, FromStatus(err)
+	}
+	took := clock.Now().Sub(asked)
+	s := &ProcessStatus{Phase: r.Phase, Ready: r.Ready, Draining: r.Draining, Error: r.Error, Troubles: r.Troubles, Uncertain: took / 2}
+	if r.TimeMicros != 0 {
+		s.Offset = time.UnixMicro(r.TimeMicros).Sub(asked.Add(took / 2))
+	}
+	for _, phase := range r.Phases {
+		for _, g := range phase.Gates {
+			if phase.Name == r.Phase && g.State == lifecyclev1.State_STATE_OPEN {
+				s.Gates = append(s.Gates, g.Name)
+			}
+		}
+	}
+	if info, ok := p.AuthInfo.(credentials.TLSInfo); ok && len(info.State.PeerCertificates) > 0 {
+		s.CertificateEnds = info.State.PeerCertificates[0].NotAfter
+	}
+	return s, nil
+}

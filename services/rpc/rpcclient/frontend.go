@@ -1,0 +1,131 @@
+package rpcclient
+
+import (
+	"context"
+	"slices"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// Frontend is what gateways ask of a process that has clients' sessions.
+type Frontend interface {
+	// Sessions returns all that it has.
+	Sessions(ctx context.Context) (wire.Activities, error)
+	// Interrupt cancels or ends a session, and tells whether it has one of that PID.
+	Interrupt(ctx context.Context, req *wire.Interruption) (found bool, err error)
+	// Post takes notifications for its sessions. It may be repeated.
+	Post(ctx context.Context, p *wire.Post) error
+}
+
+// Tallier is a Gateway that tells others what its statements have cost.
+type Tallier interface {
+	Tallies(ctx context.Context) (wire.Tallies, error)
+	ResetTallies(ctx context.Context, f *wire.TallyFilter) error
+}
+
+// NewFrontend returns the frontend at the other end of c.
+func NewFrontend(c Conn) Frontend { return frontendClient{c} }
+
+// NewTallier returns the gateway at the other end of c.
+func NewTallier(c Conn) Tallier { return tallierClient{c} }
+
+type frontendClient struct{ conn Conn }
+
+func (f frontendClient) Sessions(ctx context.Context) (wire.Activities, error) {
+	return takeList(ctx, f.conn, wire.FrontendSessions, wire.DecodeActivities)
+}
+
+func (f frontendClient) Interrupt(ctx context.Context, req *wire.Interruption) (bool, error) {
+	b, err := f.conn.Call(ctx, wire.FrontendInterrupt, req.Append(nil), nil)
+	if err != nil {
+		return false, err
+	}
+	n, err := wire.DecodeNumber(b)
+	return n > 0, err
+}
+
+func (f frontendClient) Post(ctx context.Context, p *wire.Post) error {
+	_, err := f.conn.Call(ctx, wire.FrontendPost, p.Append(nil), nil)
+	return err
+}
+
+type tallierClient struct{ conn Conn }
+
+func (t tallierClient) Tallies(ctx context.Context) (wire.Tallies, error) {
+	return takeList(ctx, t.conn, wire.GatewayTallies, wire.DecodeTallies)
+}
+
+func (t tallierClient) ResetTallies(ctx context.Context, f *wire.TallyFilter) error {
+	_, err := t.conn.Call(ctx, wire.GatewayResetTallies, f.Append(nil), nil)
+	return err
+}
+
+func (s *Server) frontend(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+	if s.Frontend == nil {
+		return nil, notHere("frontend")
+	}
+	switch m {
+	case wire.FrontendSessions:
+		return sendList(ctx, s.Frontend.Sessions, wire.Activities.Append, part)
+	case wire.FrontendInterrupt:
+		req, err := wire.DecodeInterruption(body)
+		if err != nil {
+			return nil, err
+		}
+		if found, err := s.Frontend.Interrupt(ctx, req); err != nil || !found {
+			return wire.AppendNumber(nil, 0), err
+		}
+		return wire.AppendNumber(nil, 1), nil
+	}
+	p, err := wire.DecodePost(body)
+	if err != nil {
+		return nil, err
+	}
+	return wire.AppendEmpty(nil), s.Frontend.Post(ctx, p)
+}
+
+func (s *Server) tallier(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+	t, ok := s.Gateway.(Tallier)
+	if !ok {
+		return nil, notHere("gateway")
+	}
+	if m == wire.GatewayTallies {
+		return sendList(ctx, t.Tallies, wire.Tallies.Append, part)
+	}
+	f, err := wire.DecodeTallyFilter(body)
+	if err != nil {
+		return nil, err
+	}
+	return wire.AppendEmpty(nil), t.ResetTallies(ctx, f)
+}
+
+// listPart is how many elements of a list travel together.
+const listPart = 512
+
+// sendList answers with a list, in parts.
+func sendList[L ~[]E, E any](ctx context.Context, list func(context.Context) (L, error), form func(L, []byte) []byte, part func([]byte) error) ([]byte, error) {
+	if part == nil {
+		return nil, dberr.New(dberr.ProtocolViolation, "nobody takes the list")
+	}
+	all, err := list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for some := range slices.Chunk(all, listPart) {
+		if err := part(form(some, nil)); err != nil {
+			return nil, err
+		}
+	}
+	return wire.AppendEmpty(nil), nil
+}
+
+// takeList asks for what sendList sends.
+func takeList[L ~[]E, E any](ctx context.Context, c Conn, m wire.Method, decode func([]byte) (L, error)) (all L, err error) {
+	_, err = c.Call(ctx, m, wire.AppendEmpty(nil), func(b []byte) error {
+		some, err := decode(b)
+		all = append(all, some...)
+		return err
+	})
+	return all, err
+}

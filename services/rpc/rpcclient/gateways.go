@@ -1,0 +1,440 @@
+package rpcclient
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/idempotency"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// gateways are all gateways as one. A session that has a transaction block or a
+// statement under way stays where that is; any other statement goes to the less
+// busy of two gateways, which are the same for a session as long as the gateways
+// are.
+type gateways struct {
+	c *Cluster
+
+	mu       sync.Mutex
+	sessions map[SessionID]*visit
+	visits   uint64         // guarded by mu: the number of the last one
+	load     map[string]int // calls under way, by node
+	lanes    *idempotency.Lanes
+	catalog  atomic.Uint64 // the newest version that any gateway has answered with
+	down     map[string]time.Time
+}
+
+var _ Gateway = (*gateways)(nil)
+
+// visit is a session's stay at a gateway, where it has something.
+type visit struct {
+	node   string
+	number uint64 // Session.Visit
+	uses   int    // calls under way
+	open   bool   // a block or a COPY is open there
+}
+
+// avoid is how long a gateway is not chosen after it could not be reached.
+const avoid = time.Second
+
+// Waits between the rounds in which no gateway could be reached.
+const (
+	gatewayWait    = 2 * time.Millisecond
+	gatewayMaxWait = 100 * time.Millisecond
+	gatewaySearch  = 30 * time.Second // where the caller has no deadline
+)
+
+// enter returns where a call of a session goes: to where the session has something, or to
+// a gateway that is chosen. Those in tried are chosen only if there is no other. leave must
+// follow.
+func (g *gateways) enter(id SessionID, tried []string) (*visit, error) {
+	nodes := g.c.nodes(catalog.RoleGateway)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	v := g.sessions[id]
+	if v == nil {
+		if len(nodes) == 0 {
+			return nil, dberr.New(dberr.CannotConnectNow, "no gateway is known")
+		}
+		g.visits++
+		v = &visit{node: g.choose(id, nodes, tried), number: g.visits}
+		g.sessions[id] = v
+	}
+	v.uses++
+	g.load[v.node]++
+	return v, nil
+}
+
+// seed makes the ranks of gateways differ between processes.
+var seed = maphash.MakeSeed()
+
+// choose returns the less busy of the two gateways that rank first for the
+// session. Caller holds g.mu.
+func (g *gateways) choose(id SessionID, nodes, tried []string) string {
+	now := time.Now()
+	var first, second candidate
+	for _, n := range nodes {
+		c := candidate{node: n, rank: rank(id, n)}
+		c.bad = slices.Contains(tried, n) || now.Before(g.down[n]) || !g.c.dialer.Connected(n)
+		switch {
+		case c.before(first):
+			first, second = c, first
+		case c.before(second):
+			second = c
+		}
+	}
+	if second.node != "" && !second.bad && g.load[second.node] < g.load[first.node] {
+		return second.node
+	}
+	return first.node
+}
+
+// candidate is a gateway that may be chosen; one that is bad is the last resort. One that
+// is gone stays in the catalog for a while, so that connections count, not the list.
+type candidate struct {
+	node string
+	bad  bool
+	rank uint64
+}
+
+func (c candidate) before(d candidate) bool {
+	switch {
+	case d.node == "":
+		return true
+	case c.bad != d.bad:
+		return d.bad
+	}
+	return c.rank > d.rank
+}
+
+// rank is a gateway's rank for a session.
+func rank(id SessionID, node string) uint64 {
+	var h maphash.Hash
+	h.SetSeed(seed)
+	h.Write(id[:])
+	h.WriteString(node)
+	return h.Sum64()
+}
+
+// leave ends a call. open says whether the session has something open there now.
+func (g *gateways) leave(id SessionID, v *visit, open bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.load[v.node]--; g.load[v.node] <= 0 {
+		delete(g.load, v.node)
+	}
+	v.open = open
+	if v.uses--; v.uses <= 0 && !v.open && g.sessions[id] == v {
+		delete(g.sessions, id)
+	}
+}
+
+// lost notes that a gateway cannot be reached, or does not take work. What the session had
+// there is over if gone, also if the gateway is heard again.
+func (g *gateways) lost(id SessionID, v *visit, gone bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.down == nil {
+		g.down = map[string]time.Time{}
+	}
+	now := time.Now()
+	for n, until := range g.down { // names of gateways that are gone come back never
+		if now.After(until) {
+			delete(g.down, n)
+		}
+	}
+	g.down[v.node] = now.Add(avoid)
+	if gone && g.sessions[id] == v {
+		delete(g.sessions, id)
+	}
+}
+
+// KeepEvery is how often a frontend names its sessions to the gateways that have something
+// of them.
+const KeepEvery = time.Second
+
+// keep names sessions to their gateways until ctx ends. What is not named any more, since
+// this process has died or took the gateway for dead, ends there.
+func (g *gateways) keep(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(clock.Until(KeepEvery)):
+		case <-ctx.Done():
+			return
+		}
+		at := map[string]wire.SessionIDs{}
+		g.mu.Lock()
+		for id, v := range g.sessions {
+			at[v.node] = append(at[v.node], id)
+		}
+		g.mu.Unlock()
+		call, cancel := context.WithTimeout(ctx, KeepEvery)
+		var wg sync.WaitGroup
+		for node, ids := range at {
+			wg.Go(func() {
+				for part := range slices.Chunk(ids, wire.MaxSessionIDs) {
+					_, _ = g.c.dialer.Conn(node).Call(call, wire.GatewayKeep, part.Append(nil), nil)
+				}
+			})
+		}
+		wg.Wait()
+		cancel()
+	}
+}
+
+func (g *gateways) at(node string) Gateway { return NewGateway(g.c.dialer.Conn(node)) }
+
+// attempt is one call at one gateway.
+type attempt struct {
+	// session is the caller's, with the number of its visit.
+	session *Session
+	// begun: a part of the answer has gone to the caller; nothing is repeated.
+	begun bool
+	// repeat: the call may be repeated elsewhere whatever became of it.
+	repeat bool
+	called bool // the gateway itself answered
+	open   bool // the session has something there afterwards
+}
+
+// call makes a call for a session: again, and elsewhere, where it surely was not
+// begun and the session has nothing open.
+func (g *gateways) call(ctx context.Context, s *Session, f func(ctx context.Context, gw Gateway, a *attempt) error) error {
+	if _, ok := ctx.Deadline(); !ok {
+		// A statement may take for ever, but the search for a gateway may not.
+		begin := time.Now()
+		return g.search(ctx, s, func() bool { return time.Since(begin) < gatewaySearch }, f)
+	}
+	return g.search(ctx, s, func() bool { return true }, f)
+}
+
+func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f func(context.Context, Gateway, *attempt) error) error {
+	open := s.Block != NoBlock
+	var tried []string
+	for wait := gatewayWait; ; wait = min(2*wait, gatewayMaxWait) {
+		v, err := g.enter(s.ID, tried)
+		if err == nil {
+			visiting := *s
+			visiting.Visit = v.number
+			a := attempt{session: &visiting, open: open}
+			err = f(ctx, g.at(v.node), &a)
+			if err == nil || a.called {
+				g.leave(s.ID, v, a.open)
+				return err
+			}
+			switch safe := unreached(err); {
+			case ctx.Err() != nil || a.begun:
+				g.leave(s.ID, v, open)
+				return err
+			case safe:
+				code := dberr.CodeOf(err)
+				// One that is stopping refuses only whom it has nothing of, or is about to end.
+				gone := code == dberr.CannotConnectNow || code == dberr.Draining
+				g.lost(s.ID, v, gone)
+				g.leave(s.ID, v, open && !gone)
+				if open && gone {
+					// The block is gone with its gateway: let another one say so.
+					open = false
+				}
+			case dberr.CodeOf(err) == dberr.ConnectionFailure:
+				g.lost(s.ID, v, true)
+				g.leave(s.ID, v, false)
+				if !a.repeat {
+					return err
+				}
+				open = false // let another gateway say what became of the block
+			default:
+				g.leave(s.ID, v, open)
+				return err
+			}
+			if !slices.Contains(tried, v.node) {
+				tried = append(tried, v.node)
+				if len(tried) < len(g.c.nodes(catalog.RoleGateway)) && !open {
+					continue // another one, at once
+				}
+			}
+			tried = tried[:0]
+		}
+		if !more() {
+			return err
+		}
+		select {
+		case <-time.After(wait/2 + time.Duration(rand.Int64N(int64(wait)))):
+		case <-ctx.Done():
+			return errors.Join(err, ctx.Err())
+		}
+	}
+}
+
+// learn notes the version of the catalog that a gateway has: whichever gateway is
+// asked next has to have it, too.
+func (g *gateways) learn(res *Result) {
+	for res != nil {
+		v := g.catalog.Load()
+		if res.Catalog <= v || g.catalog.CompareAndSwap(v, res.Catalog) {
+			return
+		}
+	}
+}
+
+// settled tells whether the outcome of a statement is known.
+func settled(res *Result, err error) bool {
+	if err == nil && res != nil {
+		err = res.Err
+	}
+	return err == nil || dberr.CodeOf(err).Safety() != dberr.Unknown
+}
+
+// Describe plans one statement without running it.
+func (g *gateways) Describe(ctx context.Context, req *DescribeRequest) (d *Description, err error) {
+	r := *req
+	err = g.call(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
+		a.repeat = true
+		r.Session, r.Catalog = a.session, g.catalog.Load()
+		d, err = gw.Describe(ctx, &r)
+		return a.settle(nil, err)
+	})
+	return d, err
+}
+
+// Execute runs one statement.
+func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) (*Result, error) {
+	res, err := g.execute(ctx, req, expected(req), sink)
+	if err == nil && res.Unexpected {
+		return g.execute(ctx, req, wire.AnyEffect, sink)
+	}
+	return res, err
+}
+
+// execute runs a statement if it has no more than that effect.
+func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire.Effect, sink Sink) (res *Result, err error) {
+	alone := req.Session.Block == NoBlock && !req.Implicit
+	// A key lets another gateway find out what became of it. The caller's request
+	// stays as it is.
+	r := *req
+	r.Expected = effect
+	keyed := effect == wire.KeyedEffect
+	if keyed {
+		r.Idempotency = g.lanes.Take()
+	}
+	err = g.call(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
+		r.Session, r.Catalog = a.session, g.catalog.Load()
+		res, err = gw.Execute(ctx, &r, &noted{sink, a})
+		g.learn(res)
+		if dberr.CodeOf(err) == dberr.ConnectionFailure {
+			a.repeat = keyed || alone && effect == wire.NoEffect
+			if keyed {
+				r.Idempotency = r.Idempotency.Try()
+			}
+		}
+		return a.settle(res, err)
+	})
+	if err != nil && r.Idempotency.Tried() {
+		err = dberr.Wrap(err, dberr.StatementCompletionUnknown,
+			"the gateway went away while it ran the statement, and no other could be asked what became of it")
+	}
+	if keyed && settled(res, err) {
+		g.lanes.Free(r.Idempotency)
+	}
+	return res, broken(err, effect == wire.NoEffect)
+}
+
+// CopyData feeds rows to a COPY where it has begun.
+func (g *gateways) CopyData(ctx context.Context, req *CopyDataRequest) (res *Result, err error) {
+	r := *req
+	last := req.Done || req.Fail != ""
+	err = g.call(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
+		a.begun = true
+		r.Session = a.session
+		res, err = gw.CopyData(ctx, &r)
+		if err == nil && !last && (res == nil || res.Err == nil) {
+			a.called, a.open = true, true // it goes on
+			return nil
+		}
+		return a.settle(res, err)
+	})
+	return res, broken(err, !req.Done || req.Session.Block != NoBlock)
+}
+
+// End ends the implicit transaction block of a session.
+func (g *gateways) End(ctx context.Context, session *Session, commit bool) (res *Result, err error) {
+	err = g.call(ctx, session, func(ctx context.Context, gw Gateway, a *attempt) error {
+		res, err = gw.End(ctx, a.session, commit)
+		return a.settle(res, err)
+	})
+	return res, broken(err, !commit)
+}
+
+// broken says what became of a statement whose gateway went away under it:
+// nothing, if it surely committed nothing.
+func broken(err error, nothing bool) error {
+	switch {
+	case dberr.CodeOf(err) != dberr.ConnectionFailure:
+		return err
+	case nothing:
+		return dberr.Wrap(err, dberr.SerializationFailure, "the gateway went away while it ran the statement; nothing was kept").
+			WithHint("Run the transaction again.")
+	}
+	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the gateway went away while it ran the statement")
+}
+
+// Close forgets the session where it has something.
+func (g *gateways) Close(ctx context.Context, id SessionID) error {
+	g.mu.Lock()
+	v := g.sessions[id]
+	delete(g.sessions, id)
+	g.mu.Unlock()
+	if v == nil {
+		return nil
+	}
+	return g.at(v.node).Close(ctx, id)
+}
+
+// Cancel stops what the session is running now.
+func (g *gateways) Cancel(ctx context.Context, id SessionID) error {
+	g.mu.Lock()
+	v := g.sessions[id]
+	g.mu.Unlock()
+	if v == nil {
+		return nil
+	}
+	return g.at(v.node).Cancel(ctx, id)
+}
+
+// settle notes what a call's end leaves open at its gateway.
+func (a *attempt) settle(res *Result, err error) error {
+	if err != nil {
+		return err
+	}
+	a.called = true
+	if res != nil {
+		a.open = res.TxnStatus != Idle && res.TxnStatus != 0 || res.CopyIn != nil
+	}
+	return nil
+}
+
+// noted is a Sink that notes that something went to the client.
+type noted struct {
+	Sink
+	a *attempt
+}
+
+// Columns notes and passes on.
+func (n *noted) Columns(cols []Column) error {
+	n.a.begun = true
+	return n.Sink.Columns(cols)
+}
+
+// CopyOut notes and passes on.
+func (n *noted) CopyOut(columns int, binary bool) error {
+	n.a.begun = true
+	return n.Sink.CopyOut(columns, binary)
+}

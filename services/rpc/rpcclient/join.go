@@ -1,0 +1,354 @@
+package rpcclient
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/credentials"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// Joiner makes a process known to its cluster, and gets its certificate.
+type Joiner struct {
+	// Addrs are control addresses of membership processes, host:port. They are
+	// asked one after the other.
+	Addrs []string
+	// Token is needed as long as the process has no certificate; see pki.Token.
+	Token string
+	Role  pki.Role
+	Node  string
+	Epoch uint64
+	// Control and Transport are where others reach the process, host:port.
+	Control, Transport string
+	// State is what the process says of itself; Serving leaves what is known.
+	State catalog.NodeState
+	// Names are those that the certificate is to name.
+	Names pki.Names
+	// Own keeps key and certificate; Keys gets them.
+	Own  pki.Own
+	Keys *pki.Keyring
+	// CheckIn is how often KeepCertificate asks for the cluster's authorities; 0 is
+	// an hour.
+	CheckIn time.Duration
+	// Log hears why it takes so long.
+	Log *slog.Logger
+	// Now is the clock; nil is the machine's.
+	Now func() time.Time
+}
+
+const (
+	// joinCall is the time for one membership process to answer.
+	joinCall = 10 * time.Second
+	// Rounds through the addresses follow each other after these times.
+	firstJoinWait = 100 * time.Millisecond
+	maxJoinWait   = 5 * time.Second
+)
+
+// Join tells the cluster that the process has started, and installs its
+// certificate: the one of the last start if that is still good, else a new one.
+// It goes on until a membership process has answered, or ctx ends. An error of
+// another kind is final: a wrong token, another cluster, a name that is taken.
+func (j *Joiner) Join(ctx context.Context) error {
+	key, err := j.Own.Key()
+	if err != nil {
+		return fmt.Errorf("the process's key: %w", err)
+	}
+	stored, err := j.Own.Load()
+	if err != nil {
+		return fmt.Errorf("the process's certificate: %w", err)
+	}
+	if j.Keys.Credentials() == nil && stored != nil {
+		if err := j.installStored(stored); err != nil {
+			return err
+		}
+	}
+	// One that is good for long enough is kept.
+	renew := j.renewAt().Before(j.now())
+	return j.rounds(ctx, key, renew)
+}
+
+// installStored installs the certificate of the last start unless it has ended.
+func (j *Joiner) installStored(c *pki.Credentials) error {
+	if !j.now().Before(c.Leaf.NotAfter) {
+		j.Log.Warn("the process's certificate has ended; a join token gets a new one", "ended", c.Leaf.NotAfter)
+		return nil
+	}
+	id, err := pki.IdentityOf(c.Leaf)
+	if err != nil {
+		return fmt.Errorf("the process's certificate: %w", err)
+	}
+	if id.Node != j.Node || id.Role != j.Role {
+		return fmt.Errorf("the certificate in %s is that of %v, this process is %s %s", j.Own.Dir, id, j.Role, j.Node)
+	}
+	if err := j.Keys.Install(c); err != nil {
+		return fmt.Errorf("the process's certificate: %w", err)
+	}
+	return nil
+}
+
+// rounds asks all addresses again and again.
+func (j *Joiner) rounds(ctx context.Context, key crypto.Signer, certificate bool) error {
+	if len(j.Addrs) == 0 {
+		return errors.New("no address of a membership process: name some with --join host:port")
+	}
+	for wait := firstJoinWait; ; wait = min(2*wait, maxJoinWait) {
+		err := j.round(ctx, key, certificate)
+		if err == nil || finalJoin(err) {
+			return err
+		}
+		if ctx.Err() == nil {
+			j.Log.Info("waiting for a membership process", "addresses", j.Addrs, "error", err)
+		}
+		if !sleep(ctx, wait/2+rand.N(wait)) {
+			return errors.Join(context.Cause(ctx), err)
+		}
+	}
+}
+
+// round asks all addresses, until one answers or has a reason that is final.
+func (j *Joiner) round(ctx context.Context, key crypto.Signer, certificate bool) error {
+	var errs []error
+	for _, addr := range j.Addrs {
+		err := j.ask(ctx, addr, key, certificate)
+		if err == nil {
+			return nil
+		}
+		err = fmt.Errorf("join the cluster at %s: %w", addr, err)
+		if finalJoin(err) {
+			return err
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// finalJoin tells that asking again, or somebody else, does not help.
+func finalJoin(err error) bool {
+	var cluster *pki.WrongClusterError
+	if errors.As(err, &cluster) {
+		return true
+	}
+	switch dberr.CodeOf(err) {
+	case dberr.InvalidAuthorization, dberr.InsufficientPrivilege, dberr.InvalidParameterValue, dberr.DuplicateObject,
+		dberr.ObjectNotInPrerequisiteState, dberr.FeatureNotSupported:
+		return true
+	default:
+		return false
+	}
+}
+
+// ask asks one membership process.
+func (j *Joiner) ask(ctx context.Context, addr string, key crypto.Signer, certificate bool) error {
+	ctx, cancel := context.WithTimeout(ctx, joinCall)
+	defer cancel()
+	req := JoinRequest{Node: catalog.Node{
+		Name: j.Node, Role: catalog.Role(j.Role), Epoch: j.Epoch, Control: j.Control, Transport: j.Transport, State: j.State,
+	}}
+	config, cluster, err := j.secure(&req)
+	if err != nil {
+		return err
+	}
+	if req.Token != "" || certificate {
+		req.Request, err = pki.NewRequest(pki.Identity{Cluster: cluster, Role: j.Role, Node: j.Node}, j.Names, key)
+		if err != nil {
+			return dberr.New(dberr.InvalidParameterValue, "%v", err)
+		}
+	}
+	refused := refusal{config: config}
+	conn, err := DialControl(addr, credentials.NewTLS(refused.watched()))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	reply, err := NewControl(conn).Join(ctx, req)
+	if err != nil {
+		if cause := refused.err(); cause != nil {
+			return cause
+		}
+		return err
+	}
+	if reply.Cluster != cluster {
+		return fmt.Errorf("the answer is of cluster %.70q, not %s", reply.Cluster, cluster)
+	}
+	if req.Request != nil {
+		return j.accept(reply, key, cluster)
+	}
+	// A membership process has its certificate from the authority's key.
+	if !j.Role.Hosts(pki.Membership) && !sameAuthorities(j.Keys.Credentials().Authorities, reply.Authorities) {
+		// A certificate by whoever signs now, and whom to trust, come together.
+		return j.ask(ctx, addr, key, true)
+	}
+	return nil
+}
+
+func sameAuthorities(have []*x509.Certificate, told [][]byte) bool {
+	return slices.EqualFunc(have, told, func(c *x509.Certificate, der []byte) bool { return bytes.Equal(c.Raw, der) })
+}
+
+// secure returns how to connect: with the certificate, or by the token, which
+// then goes into the request.
+func (j *Joiner) secure(req *JoinRequest) (*tls.Config, string, error) {
+	if id, ok := j.Keys.Identity(); ok {
+		return j.Keys.Client(pki.Expect{Roles: []pki.Role{pki.Membership}}, "h2"), id.Cluster, nil
+	}
+	if j.Token == "" {
+		return nil, "", dberr.New(dberr.InvalidAuthorization, "this process has no certificate yet, and no join token to get one").
+			WithHint("NODEDB_JOIN_TOKEN takes one, which an operator makes: nodedb cluster token create")
+	}
+	token, err := pki.ParseToken(j.Token)
+	if err != nil {
+		return nil, "", dberr.New(dberr.InvalidAuthorization, "%v", err)
+	}
+	req.Token = j.Token
+	return pki.JoinClient(token, j.Now, "h2"), token.Cluster, nil
+}
+
+// accept installs and keeps what a membership process has answered.
+func (j *Joiner) accept(reply *JoinReply, key crypto.Signer, cluster string) error {
+	c := &pki.Credentials{Key: key}
+	var err error
+	if c.Leaf, err = x509.ParseCertificate(reply.Certificate); err != nil {
+		return fmt.Errorf("the certificate in the answer: %w", err)
+	}
+	for _, der := range reply.Authorities {
+		a, err := x509.ParseCertificate(der)
+		if err != nil {
+			return fmt.Errorf("an authority in the answer: %w", err)
+		}
+		c.Authorities = append(c.Authorities, a)
+	}
+	id, err := pki.IdentityOf(c.Leaf)
+	if err != nil || id != (pki.Identity{Cluster: cluster, Role: j.Role, Node: j.Node}) {
+		return fmt.Errorf("the certificate in the answer is that of %v (%v), this process is %s %s", id, err, j.Role, j.Node)
+	}
+	// Before it is used: what others have seen must be there after a crash.
+	if err := j.Own.Save(c); err != nil {
+		return fmt.Errorf("keep the certificate: %w", err)
+	}
+	return j.Keys.Install(c)
+}
+
+func (j *Joiner) now() time.Time {
+	if j.Now != nil {
+		return j.Now()
+	}
+	return time.Now()
+}
+
+// renewAt is when two thirds of the certificate's time have passed.
+func (j *Joiner) renewAt() time.Time {
+	c := j.Keys.Credentials()
+	if c == nil {
+		return time.Time{}
+	}
+	return pki.RenewAt(c.Leaf)
+}
+
+// refusal remembers why a server was refused: gRPC keeps the text only.
+type refusal struct {
+	config *tls.Config
+	mu     sync.Mutex // guards cause
+	cause  error
+}
+
+// watched returns the configuration with an ear on its check.
+func (r *refusal) watched() *tls.Config {
+	c := r.config.Clone()
+	check := c.VerifyConnection
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		err := check(s)
+		if err != nil {
+			r.mu.Lock()
+			r.cause = err
+			r.mu.Unlock()
+		}
+		return err
+	}
+	return c
+}
+
+// err returns the reason, in words that say what to do, nil if there was none.
+func (r *refusal) err() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var unknown x509.UnknownAuthorityError
+	if errors.As(r.cause, &unknown) {
+		return dberr.Wrap(r.cause, dberr.InvalidAuthorization, "the server is not of the cluster that this process has its certificate from").
+			WithHint("If its authority was replaced meanwhile, remove process.crt from the process's directory of certificates, and give it a present token.")
+	}
+	return r.cause
+}
+
+// KeepCertificate renews the certificate when two thirds of its time have passed,
+// or when the cluster has other authorities than before, until ctx ends. Join
+// comes first.
+func (j *Joiner) KeepCertificate(ctx context.Context) error {
+	key, err := j.Own.Key()
+	if err != nil {
+		return fmt.Errorf("the process's key: %w", err)
+	}
+	every := j.CheckIn
+	if every == 0 {
+		every = defaultCheckIn
+	}
+	soonest := time.Duration(0)
+	for retry := firstRenewWait; ; soonest = min(minRenewWait, every) {
+		wait := max(min(j.renewAt().Sub(j.now()), every), soonest)
+		if retry > firstRenewWait { // the last attempt failed
+			wait = min(retry, every)
+		}
+		// Processes that started together do not all come at once.
+		if !sleep(ctx, wait+rand.N(wait/10+time.Second/10)) {
+			return nil
+		}
+		was := j.Keys.Credentials()
+		err := j.round(ctx, key, !j.now().Before(j.renewAt()))
+		switch now := j.Keys.Credentials(); {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil:
+			j.Log.Warn("the certificate cannot be renewed, nor the authorities be asked for", "until", was.Leaf.NotAfter, "error", err)
+			retry = min(2*retry, maxRenewWait)
+		default:
+			if now != was {
+				j.Log.Info("certificate renewed", "until", now.Leaf.NotAfter)
+			}
+			retry = firstRenewWait
+		}
+	}
+}
+
+const (
+	// defaultCheckIn is how often a process asks for the authorities.
+	defaultCheckIn = time.Hour
+	// minRenewWait is the time between two renewals, whatever the clocks say.
+	minRenewWait = time.Minute
+	// After a failure the next attempt comes after these times.
+	firstRenewWait = time.Second
+	maxRenewWait   = 10 * time.Minute
+)
+
+// sleep waits, and reports false when ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

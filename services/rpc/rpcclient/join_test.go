@@ -1,0 +1,468 @@
+package rpcclient_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+	"google.golang.org/grpc"
+
+	membershipv1 "nodedb.internal/proto/gen/nodedb/membership/v1"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/process/control"
+	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// member is a membership process as far as Join goes: names belong to keys.
+type member struct {
+	membershipv1.UnimplementedClusterServiceServer
+	token     pki.Token
+	admission *pki.Admission
+	keys      *pki.Keyring
+	addr      string
+
+	mu        sync.Mutex // guards all below
+	authority *pki.Authority
+	trusted   []*x509.Certificate
+	names     map[string]string
+	seen      []*membershipv1.JoinRequest
+	fails     int // calls that fail before one works
+}
+
+func (m *member) Join(ctx context.Context, r *membershipv1.JoinRequest) (*membershipv1.JoinResponse, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.fails--; m.fails >= 0 {
+		return nil, dberr.New(dberr.CannotConnectNow, "the metadata group has no leader")
+	}
+	request := r.CertificateRequest
+	if len(request) == 0 {
+		request = nil
+	}
+	g, err := m.admission.Admit(pki.Application{
+		Peer: control.PeerCertificate(ctx), Token: r.Token, Role: pki.Role(r.Role), Node: r.Node, Request: request,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if key := m.names[r.Node]; key != "" && key != g.Key {
+		return nil, dberr.New(dberr.DuplicateObject, "node %q exists and has another key", r.Node)
+	}
+	m.names[r.Node] = g.Key
+	m.seen = append(m.seen, r)
+	resp := &membershipv1.JoinResponse{Cluster: g.Identity.Cluster, Authorities: g.Authorities()}
+	resp.Certificate, err = g.Sign()
+	return resp, err
+}
+
+func (m *member) last() *membershipv1.JoinRequest {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.seen[len(m.seen)-1]
+}
+
+func (m *member) joins() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.seen)
+}
+
+// start runs a membership process of an authority.
+func start(t *testing.T, a *pki.Authority, trust ...*pki.Authority) *member {
+	t.Helper()
+	m := &member{token: pki.NewToken(a), names: map[string]string{}, keys: pki.NewKeyring(nil)}
+	m.change(t, a, append([]*pki.Authority{a}, trust...)...)
+	m.admission = &pki.Admission{
+		Authority: func() *pki.Authority { return m.authority },
+		Tokens:    func() []pki.Token { return []pki.Token{m.token} },
+		Trusted:   func() []*x509.Certificate { return m.trusted },
+	}
+	seq := lifecycle.NewSequencer(nil)
+	s := control.New(control.Config{Addr: "127.0.0.1:0", Keys: m.keys}, control.Probes{Startup: seq.Snapshot, Draining: func() bool { return false }})
+	s.Register(func(r grpc.ServiceRegistrar) { membershipv1.RegisterClusterServiceServer(r, m) })
+	if err := s.Listen(); err != nil {
+		t.Fatal(err)
+	}
+	m.addr = s.Addr()
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- s.Serve(ctx) }()
+	t.Cleanup(func() {
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	return m
+}
+
+// change replaces the authority that signs, and those that are trusted.
+func (m *member) change(t *testing.T, signer *pki.Authority, trusted ...*pki.Authority) {
+	t.Helper()
+	key, err := pki.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf, err := signer.Issue(pki.Identity{Cluster: signer.Cluster(), Role: pki.Membership, Node: "m1"}, key.Public(), pki.LocalNames(), time.Hour, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &pki.Credentials{Key: key, Leaf: leaf}
+	for _, a := range trusted {
+		c.Authorities = append(c.Authorities, a.Certificate())
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.authority, m.trusted = signer, c.Authorities
+	if err := m.keys.Install(c); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func authority(t *testing.T, cluster string) *pki.Authority {
+	t.Helper()
+	a, err := pki.NewAuthority(cluster, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+// lines is a log that a test can wait for.
+type lines struct {
+	mu    sync.Mutex // guards buf
+	buf   bytes.Buffer
+	wrote chan struct{}
+}
+
+func (l *lines) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.buf.Write(b)
+	select {
+	case l.wrote <- struct{}{}:
+	default:
+	}
+	return len(b), nil
+}
+
+// forget empties the log.
+func (l *lines) forget() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.buf.Reset()
+}
+
+// await returns when text was logged.
+func (l *lines) await(t *testing.T, text string) {
+	t.Helper()
+	deadline := time.After(30 * time.Second)
+	for {
+		l.mu.Lock()
+		all := l.buf.String()
+		l.mu.Unlock()
+		if strings.Contains(all, text) {
+			return
+		}
+		select {
+		case <-l.wrote:
+		case <-deadline:
+			t.Fatalf("%q is not logged:\n%s", text, all)
+		}
+	}
+}
+
+// joiner is a start of the process in dir.
+func joiner(dir, token string, addrs ...string) (*rpcclient.Joiner, *lines) {
+	log := &lines{wrote: make(chan struct{}, 1)}
+	return &rpcclient.Joiner{
+		Addrs: addrs, Token: token, Role: pki.Storage, Node: "s1", Epoch: 1, Control: "s1:7500", Transport: "s1:7501",
+		Names: pki.LocalNames(), Own: pki.Own{Dir: filepath.Join(dir, "certs")}, Keys: pki.NewKeyring(nil),
+		Log: slog.New(slog.NewTextHandler(log, nil)),
+	}, log
+}
+
+func bounded(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// The first start needs the token, later ones do without; each tells where the
+// process is now.
+func TestJoinAndRestart(t *testing.T) {
+	m := start(t, authority(t, "prod"))
+	dir := t.TempDir()
+	j, _ := joiner(dir, m.token.Text(), m.addr)
+	if err := j.Join(bounded(t)); err != nil {
+		t.Fatal(err)
+	}
+	if id, _ := j.Keys.Identity(); id != (pki.Identity{Cluster: "prod", Role: pki.Storage, Node: "s1"}) {
+		t.Errorf("identity %v", id)
+	}
+	if r := m.last(); r.Token == "" || r.Control != "s1:7500" || r.Transport != "s1:7501" || r.Epoch != 1 {
+		t.Errorf("told %v", r)
+	}
+	first := j.Keys.Credentials().Leaf
+
+	j, _ = joiner(dir, "", m.addr)
+	j.Epoch, j.Control = 2, "elsewhere:7500"
+	if err := j.Join(bounded(t)); err != nil {
+		t.Fatal(err)
+	}
+	if !j.Keys.Credentials().Leaf.Equal(first) {
+		t.Error("the second start has another certificate")
+	}
+	if r := m.last(); r.Token != "" || r.Control != "elsewhere:7500" || r.Epoch != 2 || len(r.CertificateRequest) != 0 {
+		t.Errorf("told %v", r)
+	}
+}
+
+// A process that dies before it has kept its certificate asks again, with the
+// same key; one whose directory was wiped is another process.
+func TestWhoseNameItIs(t *testing.T) {
+	m := start(t, authority(t, "prod"))
+	dir := t.TempDir()
+	j, _ := joiner(dir, m.token.Text(), m.addr)
+	j.Own.Dir = filepath.Join(dir, "certs")
+	if _, err := j.Own.Key(); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		j, _ := joiner(dir, m.token.Text(), m.addr)
+		key, err := j.Own.Key()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := j.Join(bounded(t)); err != nil {
+			t.Fatal(err)
+		}
+		// Lost: all but the key.
+		dir = t.TempDir()
+		if err := keep(filepath.Join(dir, "certs"), j.Own.Dir, "process.key"); err != nil {
+			t.Fatal(err)
+		}
+		again, _ := joiner(dir, "", m.addr)
+		if k, err := again.Own.Key(); err != nil || pki.KeyID(k.Public()) != pki.KeyID(key.Public()) {
+			t.Fatalf("another key: %v", err)
+		}
+	}
+	wiped, _ := joiner(t.TempDir(), m.token.Text(), m.addr)
+	if err := wiped.Join(bounded(t)); !errors.Is(err, dberr.DuplicateObject) {
+		t.Errorf("a wiped directory under its old name: %v", err)
+	}
+	wiped.Node = "s2"
+	if err := wiped.Join(bounded(t)); err != nil {
+		t.Errorf("a wiped directory under a new name: %v", err)
+	}
+}
+
+// Who will never be let in is told why, at once.
+func TestJoinThatIsRefused(t *testing.T) {
+	a := authority(t, "prod")
+	m := start(t, a)
+	other := start(t, authority(t, "prod"))
+	joined := t.TempDir()
+	j, _ := joiner(joined, m.token.Text(), m.addr)
+	if err := j.Join(bounded(t)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		name, dir, token string
+		change           func(*rpcclient.Joiner)
+		want             string
+	}{
+		{"wrong secret", "", pki.NewToken(a).Text(), nil, "wrong join token"},
+		{"wrong cluster", "", other.token.Text(), nil, "it is another cluster, or the token is out of date"},
+		{"no token", "", "", nil, "no join token"},
+		{"a token cut off", "", m.token.Text()[:20], nil, "not copied whole"},
+		{"another cluster's data", joined, "", func(j *rpcclient.Joiner) { j.Addrs = []string{other.addr} }, "not of the cluster that this process has its certificate from"},
+		{"another node's directory", joined, "", func(j *rpcclient.Joiner) { j.Node = "s2" }, "this process is storage s2"},
+		{"no address", "", m.token.Text(), func(j *rpcclient.Joiner) { j.Addrs = nil }, "--join"},
+		{"membership by a token", "", m.token.Text(), func(j *rpcclient.Joiner) { j.Role = pki.Membership }, "not by a token"},
+	} {
+		dir := c.dir
+		if dir == "" {
+			dir = t.TempDir()
+		}
+		j, _ := joiner(dir, c.token, m.addr)
+		if c.change != nil {
+			c.change(j)
+		}
+		err := j.Join(bounded(t))
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+		}
+		if c.token != "" && err != nil && strings.Contains(err.Error(), c.token) {
+			t.Errorf("%s: the error shows the token", c.name)
+		}
+	}
+}
+
+// Nobody there, and somebody who cannot answer yet, are asked again.
+func TestJoinWaitsForAMember(t *testing.T) {
+	m := start(t, authority(t, "prod"))
+	m.mu.Lock()
+	m.fails = 1
+	m.mu.Unlock()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	nobody := ln.Addr().String()
+	ln.Close()
+	j, log := joiner(t.TempDir(), m.token.Text(), nobody, m.addr)
+	if err := j.Join(bounded(t)); err != nil {
+		t.Fatal(err)
+	}
+	log.await(t, "no leader")
+
+	j, log = joiner(t.TempDir(), m.token.Text(), nobody)
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- j.Join(ctx) }()
+	log.await(t, "waiting for a membership process")
+	cancel()
+	if err := <-done; !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), nobody) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// A certificate is renewed by itself, with the same key, and the authorities are
+// those of the moment.
+func TestCertificateIsRenewed(t *testing.T) {
+	a, next := authority(t, "prod"), authority(t, "prod")
+	m := start(t, a, next)
+	dir := t.TempDir()
+	j, _ := joiner(dir, m.token.Text(), m.addr)
+	if err := j.Join(bounded(t)); err != nil {
+		t.Fatal(err)
+	}
+	old := j.Keys.Credentials()
+	// Two thirds of the time have passed for this process.
+	late := func() time.Time { return pki.RenewAt(old.Leaf).Add(time.Minute) }
+	j, log := joiner(dir, "", m.addr)
+	j.Now = late
+	// The server's own certificate is good for an hour, and not so late.
+	j.Keys = pki.NewKeyring(nil)
+	if err := j.Keys.Install(old); err != nil {
+		t.Fatal(err)
+	}
+	m.mu.Lock()
+	m.fails = 1
+	m.mu.Unlock()
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- j.KeepCertificate(ctx) }()
+	log.await(t, "cannot be renewed")
+	log.await(t, "certificate renewed")
+	cancel()
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+	fresh := j.Keys.Credentials()
+	if fresh.Leaf.Equal(old.Leaf) || pki.KeyID(fresh.Leaf.PublicKey) != pki.KeyID(old.Leaf.PublicKey) || len(fresh.Authorities) != 2 {
+		t.Errorf("renewed: other key or no second authority")
+	}
+	if r := m.last(); r.Token != "" {
+		t.Error("the token is needed for a renewal")
+	}
+	stored, err := j.Own.Load()
+	if err != nil || !slices.ContainsFunc(stored.Authorities, next.Certificate().Equal) {
+		t.Errorf("what was kept: %v", err)
+	}
+	if m.joins() < 2 {
+		t.Errorf("%d joins", m.joins())
+	}
+}
+
+// While one authority replaces another a process follows, without a restart.
+func TestAuthoritiesAreFollowed(t *testing.T) {
+	before, after := authority(t, "prod"), authority(t, "prod")
+	m := start(t, before)
+	j, log := joiner(t.TempDir(), m.token.Text(), m.addr)
+	if err := j.Join(bounded(t)); err != nil {
+		t.Fatal(err)
+	}
+	j.CheckIn = time.Millisecond
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- j.KeepCertificate(ctx) }()
+	follows := func(signer *pki.Authority, trusted ...*pki.Authority) {
+		t.Helper()
+		log.forget()
+		m.change(t, signer, trusted...)
+		log.await(t, "certificate renewed")
+		c := j.Keys.Credentials()
+		if err := c.Leaf.CheckSignatureFrom(signer.Certificate()); err != nil || len(c.Authorities) != len(trusted) {
+			t.Errorf("%d authorities, %v", len(c.Authorities), err)
+		}
+	}
+	follows(before, before, after)
+	follows(after, after, before)
+	follows(after, after)
+	cancel()
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+}
+
+// A certificate that has ended while the process was down is replaced by means of
+// the token.
+func TestCertificateThatHasEnded(t *testing.T) {
+	m := start(t, authority(t, "prod"))
+	dir := t.TempDir()
+	j, _ := joiner(dir, m.token.Text(), m.addr)
+	key, err := j.Own.Key()
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := pki.Identity{Cluster: "prod", Role: pki.Storage, Node: "s1"}
+	ended, err := m.authority.Issue(id, key.Public(), pki.Names{}, time.Minute, time.Now().Add(-time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := j.Own.Save(&pki.Credentials{Key: key, Leaf: ended, Authorities: []*x509.Certificate{m.authority.Certificate()}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := j.Join(bounded(t)); err != nil {
+		t.Fatal(err)
+	}
+	if !j.Keys.Credentials().Leaf.NotAfter.After(time.Now()) {
+		t.Error("no new certificate")
+	}
+	without, _ := joiner(dir, "", m.addr)
+	if err := without.Own.Save(&pki.Credentials{Key: key, Leaf: ended, Authorities: []*x509.Certificate{m.authority.Certificate()}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := without.Join(bounded(t)); err == nil || !strings.Contains(err.Error(), "no join token") {
+		t.Errorf("without a token: %v", err)
+	}
+}
+
+// keep makes a directory with a copy of one file.
+func keep(dir, from, name string) error {
+	b, err := os.ReadFile(filepath.Join(from, name))
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, name), b, 0o600)
+}

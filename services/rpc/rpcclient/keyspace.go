@@ -1,0 +1,103 @@
+package rpcclient
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"math/rand/v2"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/plan"
+)
+
+// KeyspaceRequest is what Gateway.Keyspace is asked.
+type KeyspaceRequest = wire.KeyspaceRequest
+
+func (g gatewayClient) Keyspace(ctx context.Context, req *KeyspaceRequest) ([]byte, error) {
+	var ahead pieces
+	last, err := g.conn.Call(ctx, wire.GatewayKeyspace, req.Append(nil), ahead.take)
+	if err != nil {
+		return nil, err
+	}
+	return ahead.join(last), nil
+}
+
+// pieces are the parts of an answer that is bytes.
+type pieces [][]byte
+
+func (p *pieces) take(piece []byte) error {
+	*p = append(*p, bytes.Clone(piece))
+	return nil
+}
+
+func (p pieces) join(last []byte) []byte { return bytes.Join(append(p, last), nil) }
+
+// sendAhead sends as parts what one frame does not take of the answer to op, and returns the rest.
+func sendAhead(op plan.Op, answer []byte, part func([]byte) error) (rest []byte, err error) {
+	for ; err == nil && len(answer) > wire.AnswerPiece; answer = answer[wire.AnswerPiece:] {
+		if part == nil {
+			err = dberr.New(dberr.ProtocolViolation, "nobody takes the answer")
+		} else {
+			err = part(answer[:wire.AnswerPiece])
+		}
+	}
+	if err != nil && op.About().Class == plan.Writes { // err itself may say that nothing was done
+		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the answer broke off")
+	}
+	return answer, err
+}
+
+// keyspace answers with bytes as they are.
+func (s *Server) keyspace(ctx context.Context, body []byte, part func([]byte) error) ([]byte, error) {
+	if s.Gateway == nil {
+		return nil, notHere("gateway")
+	}
+	req, err := wire.DecodeKeyspaceRequest(body)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := s.Gateway.Keyspace(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return sendAhead(req.Op, answer, part)
+}
+
+// Keyspace asks any gateway, and another one if that goes away. A batch that writes gets a key, by which
+// the next one finds out what became of it.
+func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer []byte, err error) {
+	r := *req
+	r.Catalog = max(r.Catalog, g.catalog.Load())
+	keyed := req.Op.About().Class == plan.Writes
+	if keyed {
+		r.Idempotency = g.lanes.Take()
+	}
+	var anybody Session
+	binary.BigEndian.PutUint64(anybody.ID[:], rand.Uint64())
+	run, _ := req.Op.(*plan.KeyspaceRun)
+	began, shared, putOff := time.Now(), keyed && run != nil && !run.Alone, false
+	more := func() bool {
+		putOff = shared && !r.Idempotency.Tried() && time.Since(began) > keyspace.Regather
+		return !putOff && time.Since(began) < gatewaySearch
+	}
+	err = g.search(ctx, &anybody, more, func(ctx context.Context, gw Gateway, a *attempt) error {
+		a.repeat = true
+		if answer, err = gw.Keyspace(ctx, &r); keyed && dberr.CodeOf(err) == dberr.ConnectionFailure {
+			r.Idempotency = r.Idempotency.Try()
+		}
+		return a.settle(nil, err)
+	})
+	if putOff {
+		answer, err = keyspace.PutOff(run.Batch)
+	}
+	if err != nil && keyed && (r.Idempotency.Tried() || ctx.Err() != nil) {
+		err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "nobody says what became of the command")
+	}
+	if keyed && settled(nil, err) {
+		g.lanes.Free(r.Idempotency)
+	}
+	return answer, err
+}

@@ -1,0 +1,170 @@
+package rpcclient
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// members is the metadata group as one service: its calls go to the leader, which
+// is looked for while the context lasts.
+type members struct {
+	c *Cluster
+
+	mu     sync.Mutex
+	leader string // who answered last; empty: not known
+}
+
+var (
+	_ Membership = (*members)(nil)
+	_ Horizon    = (*members)(nil)
+)
+
+// Timeouts of looking for the leader. A fetch that is not answered is begun again
+// elsewhere: the process may be stopped without its connections being closed. Each round
+// waits longer than the one before, for a leader that is slow.
+const (
+	memberPatience = 250 * time.Millisecond
+	memberTimeout  = time.Second
+	memberWait     = 5 * time.Millisecond
+	memberMaxWait  = 200 * time.Millisecond
+	memberSearch   = 30 * time.Second // where the caller has no deadline; what is found may take longer
+)
+
+// Watch follows the catalog: a member's own, or that of some member. A member that
+// was removed or is cut off refuses, and its process follows another one.
+func (m *members) Watch(ctx context.Context, f func(*catalog.Snapshot) error) error {
+	if m.c.hosts[catalog.RoleMembership] {
+		err := m.c.own.Membership().Watch(ctx, f)
+		if dberr.CodeOf(err) != dberr.CannotConnectNow {
+			return err
+		}
+	}
+	return m.c.watch(ctx, f)
+}
+
+// Change makes one change of the catalog. It is sent again only where it surely
+// was not begun; so who leads is found out before, by a call that may be repeated: a
+// member that has just died would leave the change's outcome open.
+func (m *members) Change(ctx context.Context, ch *catalog.Change) (version uint64, err error) {
+	switch _, err := m.Horizon(ctx); {
+	case dberr.CodeOf(err).Safety() == dberr.Unknown:
+		return 0, dberr.Wrap(err, dberr.CannotConnectNow, "no membership process answers; nothing was changed")
+	case err != nil:
+		return 0, err
+	}
+	err = m.search(ctx, 0, func(ctx context.Context, s Membership) error {
+		version, err = s.Change(ctx, ch)
+		return err
+	})
+	return version, err
+}
+
+// Timestamps fetches timestamps; those of an answer that was lost are skipped.
+func (m *members) Timestamps(ctx context.Context, n int, oldest uint64) (first uint64, err error) {
+	err = m.search(ctx, memberTimeout, func(ctx context.Context, s Membership) error {
+		first, err = s.Timestamps(ctx, n, oldest)
+		return err
+	})
+	return first, err
+}
+
+// Horizon asks the leader for the horizon.
+func (m *members) Horizon(ctx context.Context) (ts uint64, err error) {
+	err = m.search(ctx, memberTimeout, func(ctx context.Context, s Membership) error {
+		h, ok := s.(Horizon)
+		if !ok {
+			return nil
+		}
+		ts, err = h.Horizon(ctx)
+		return err
+	})
+	return ts, err
+}
+
+func (m *members) at(node string) Membership {
+	if node == m.c.node && m.c.hosts[catalog.RoleMembership] {
+		return m.c.own.Membership()
+	}
+	return NewMembership(m.c.dialer.Conn(node))
+}
+
+// candidates returns the members, the likely leader first and the rest in any
+// order.
+func (m *members) candidates() []string {
+	nodes := m.c.nodes(catalog.RoleMembership)
+	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if i := slices.Index(nodes, m.leader); i > 0 {
+		nodes[0], nodes[i] = nodes[i], nodes[0]
+	}
+	return nodes
+}
+
+func (m *members) learn(node string) {
+	m.mu.Lock()
+	m.leader = node
+	m.mu.Unlock()
+}
+
+// search calls f with one member after the other until one answers as the leader.
+// With a timeout, f may be repeated whatever became of it, and no attempt takes longer;
+// without, it is repeated only if it surely was not begun.
+func (m *members) search(ctx context.Context, timeout time.Duration, f func(context.Context, Membership) error) error {
+	begin := time.Now()
+	_, bounded := ctx.Deadline()
+	var last error = dberr.New(dberr.CannotConnectNow, "no membership process is known")
+	patience := min(memberPatience, timeout)
+	for wait := memberWait; ; wait = min(2*wait, memberMaxWait) {
+		hinted := false
+		nodes := m.candidates()
+		for i := 0; i < len(nodes); i++ {
+			node := nodes[i]
+			err := m.attempt(ctx, patience, node, f)
+			if err == nil {
+				m.learn(node)
+				return nil
+			}
+			if ctx.Err() != nil {
+				return err
+			}
+			e, _ := dberr.As(err)
+			switch code := dberr.CodeOf(err); {
+			case code == dberr.NotLeader && e != nil && e.Leader != "" && e.Leader != node && !hinted:
+				// Go where it points, once a round: two may point at each other.
+				hinted = true
+				m.learn(e.Leader)
+				nodes = append(nodes[:i+1:i+1], append([]string{e.Leader}, nodes[i+1:]...)...)
+			case code == dberr.NotLeader, code == dberr.NoLeader, unreached(err):
+			case timeout > 0 && code.Safety() != dberr.Final:
+			default:
+				return err
+			}
+			last = err
+		}
+		patience = min(2*patience, timeout)
+		if !bounded && time.Since(begin) >= memberSearch {
+			return last
+		}
+		select {
+		case <-time.After(wait/2 + time.Duration(rand.Int64N(int64(wait)))):
+		case <-ctx.Done():
+			return last
+		}
+	}
+}
+
+func (m *members) attempt(ctx context.Context, timeout time.Duration, node string, f func(context.Context, Membership) error) error {
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	return f(ctx, m.at(node))
+}

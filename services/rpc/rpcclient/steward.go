@@ -1,0 +1,188 @@
+package rpcclient
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// Steward is the leader of the metadata group as it looks after rights: that all processes have
+// them as they are, and who has changed them. Other members fail with NotLeader. Its calls are
+// rare, and travel as JSON.
+type Steward interface {
+	// Version returns that of the newest catalog, as it was at some moment after the call.
+	Version(ctx context.Context) (uint64, error)
+	// Digest is that of the newest catalog. In doubt the leader compares it with its file first.
+	Digest(ctx context.Context, doubt bool) (Digest, error)
+	// Confirm waits until all processes have the catalog of a version, and names those that have not.
+	Confirm(ctx context.Context, version uint64) ([]string, error)
+	// CheckAll runs the recovery check in all processes.
+	CheckAll(ctx context.Context) ([]Repair, error)
+	// Quarantine returns what the recovery check has taken out of the catalog, the oldest first.
+	Quarantine(ctx context.Context) ([]*Quarantined, error)
+	// AuditLog returns the newest entries, the newest first: until limit of them are no endings, or all
+	// for 0. If the newest one is missing, an entry with no more than its number stands for it.
+	AuditLog(ctx context.Context, limit int) ([]*audit.Entry, error)
+	// Audit adds an event about rows to the log, durably.
+	Audit(ctx context.Context, e audit.Event) error
+}
+
+// Digest has catalog.Snapshot.Digest of a version, with secrets and without.
+type Digest struct {
+	Version uint64 `json:"version"`
+	Whole   string `json:"whole"`
+	Public  string `json:"public"`
+}
+
+// Repair is something that the recovery check has found, and what it has done about it.
+type Repair struct {
+	Node    string `json:"node"`
+	Subject string `json:"subject"`
+	Problem string `json:"problem"`
+	Action  Action `json:"action"`
+}
+
+// Action is what the recovery check does about a finding.
+type Action string
+
+// The actions.
+const (
+	Repaired   Action = "repaired"
+	SetAside   Action = "quarantined"
+	LeftAsItIs Action = "left"
+	NotChecked Action = "not checked"
+)
+
+// Quarantined is a record as it was when it referred to something that is not there.
+type Quarantined struct {
+	Number  uint64          `json:"number"`
+	Time    time.Time       `json:"time"`
+	Subject string          `json:"subject"` // its kind and key
+	Problem string          `json:"problem"`
+	Value   json.RawMessage `json:"value"`
+}
+
+// NewSteward returns the Steward at the other end of c.
+func NewSteward(c Conn) Steward { return stewardClient{c} }
+
+type stewardClient struct{ conn Conn }
+
+func (s stewardClient) Version(ctx context.Context) (uint64, error) {
+	return CallJSON[uint64](ctx, s.conn, wire.MembershipVersion, nil)
+}
+
+func (s stewardClient) Digest(ctx context.Context, doubt bool) (Digest, error) {
+	return CallJSON[Digest](ctx, s.conn, wire.MembershipDigest, doubt)
+}
+
+func (s stewardClient) Confirm(ctx context.Context, version uint64) ([]string, error) {
+	return CallJSON[[]string](ctx, s.conn, wire.MembershipConfirm, version)
+}
+
+func (s stewardClient) CheckAll(ctx context.Context) ([]Repair, error) {
+	return CallJSON[[]Repair](ctx, s.conn, wire.MembershipCheck, nil)
+}
+
+func (s stewardClient) Quarantine(ctx context.Context) ([]*Quarantined, error) {
+	return CallJSON[[]*Quarantined](ctx, s.conn, wire.MembershipQuarantine, nil)
+}
+
+func (s stewardClient) AuditLog(ctx context.Context, limit int) ([]*audit.Entry, error) {
+	return CallJSON[[]*audit.Entry](ctx, s.conn, wire.MembershipAuditLog, limit)
+}
+
+func (s stewardClient) Audit(ctx context.Context, e audit.Event) error {
+	_, err := CallJSON[struct{}](ctx, s.conn, wire.MembershipAudit, e)
+	return err
+}
+
+// maxJSON bounds an answer: the audit log at its largest.
+const maxJSON = 4 * audit.MaxBytes
+
+// CallJSON makes a call that AnswerJSON answers.
+func CallJSON[Out any](ctx context.Context, c Conn, m wire.Method, in any) (out Out, err error) {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return out, err
+	}
+	var answer []byte
+	last, err := c.Call(ctx, m, body, func(p []byte) error {
+		answer = append(answer, p...)
+		return wire.CheckSize(answer, maxJSON)
+	})
+	if err != nil {
+		return out, err
+	}
+	if err := json.Unmarshal(append(answer, last...), &out); err != nil {
+		return out, dberr.Wrap(err, dberr.ProtocolViolation, "the answer to method %d cannot be read", m)
+	}
+	return out, nil
+}
+
+// AnswerJSON answers a call by f. What one message does not hold goes ahead in parts.
+func AnswerJSON[In, Out any](body []byte, part func([]byte) error, f func(In) (Out, error)) ([]byte, error) {
+	var in In
+	if err := json.Unmarshal(body, &in); err != nil || part == nil {
+		return nil, dberr.New(dberr.ProtocolViolation, "the request cannot be read, or nobody takes its answer")
+	}
+	out, err := f(in)
+	if err != nil {
+		return nil, err
+	}
+	b, err := json.Marshal(out)
+	for ; err == nil && len(b) > partBytes; b = b[partBytes:] {
+		err = part(slices.Clip(b[:partBytes]))
+	}
+	return b, err
+}
+
+func (s *Server) steward(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+	st, ok := s.Membership.(Steward)
+	if !ok {
+		return nil, notHere("membership")
+	}
+	switch m {
+	case wire.MembershipVersion:
+		return AnswerJSON(body, part, func(struct{}) (uint64, error) { return st.Version(ctx) })
+	case wire.MembershipDigest:
+		return AnswerJSON(body, part, func(doubt bool) (Digest, error) { return st.Digest(ctx, doubt) })
+	case wire.MembershipConfirm:
+		return AnswerJSON(body, part, func(version uint64) ([]string, error) { return st.Confirm(ctx, version) })
+	case wire.MembershipCheck:
+		return AnswerJSON(body, part, func(struct{}) ([]Repair, error) { return st.CheckAll(ctx) })
+	case wire.MembershipQuarantine:
+		return AnswerJSON(body, part, func(struct{}) ([]*Quarantined, error) { return st.Quarantine(ctx) })
+	case wire.MembershipAuditLog:
+		return AnswerJSON(body, part, func(limit int) ([]*audit.Entry, error) { return st.AuditLog(ctx, limit) })
+	}
+	return AnswerJSON(body, part, func(e audit.Event) (none struct{}, _ error) { return none, st.Audit(ctx, e) })
+}
+
+// Leader returns a connection to whoever leads the metadata group; own is the one to this process.
+func (c *Cluster) Leader(own Conn) Conn { return leaderConn{c.members, own} }
+
+type leaderConn struct {
+	m   *members
+	own Conn
+}
+
+// Call is sent again only where it surely was not begun, as a change of the catalog is.
+func (l leaderConn) Call(ctx context.Context, method wire.Method, body []byte, part func([]byte) error) (answer []byte, err error) {
+	if _, err := l.m.Horizon(ctx); err != nil {
+		return nil, dberr.Wrap(err, dberr.CannotConnectNow, "no leader of the metadata group answers")
+	}
+	err = l.m.search(ctx, 0, func(ctx context.Context, s Membership) error {
+		conn := l.own
+		if remote, ok := s.(membershipClient); ok {
+			conn = remote.conn
+		}
+		answer, err = conn.Call(ctx, method, body, part)
+		return err
+	})
+	return answer, err
+}

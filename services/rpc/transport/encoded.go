@@ -1,0 +1,152 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport/mux"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// encodedConn is a connection of the process to itself: each call is frames, as
+// on a network, and is served by a goroutine of its own under a context that
+// shares nothing with the caller's but its end.
+type encodedConn struct{ serve mux.Handler }
+
+var _ rpcclient.Conn = encodedConn{}
+
+// call is one call under way. frames go to the caller and credits back: a server
+// waits for the credit of a part before it makes the next.
+type call struct {
+	method  wire.Method
+	frames  chan []byte
+	credits chan []byte // empty, or a Cancel frame
+}
+
+// Call sends the request, passes the parts on and returns the answer. When ctx
+// ends, the server is told, and its answer is still awaited: what it did is known
+// then.
+func (c encodedConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+	if err := wire.CheckSize(body, m.MaxRequest()); err != nil {
+		return nil, err
+	}
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	x := &call{method: m, frames: make(chan []byte), credits: make(chan []byte, 1)}
+	serverCtx, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
+	if t, ok := ctx.Deadline(); ok { // it travels with the request, as over QUIC
+		var end context.CancelFunc
+		serverCtx, end = context.WithDeadline(serverCtx, t)
+		defer end()
+	}
+	stop := context.AfterFunc(ctx, func() {
+		f := x.frame(wire.Cancel, 0, rpcclient.AppendError(nil, context.Cause(ctx)))
+		cancel(rpcclient.DecodeError(f[wire.HeaderSize:]))
+	})
+	defer stop()
+	go c.run(serverCtx, x, x.frame(wire.Request, 0, body))
+	var partErr error
+	for f := range x.frames {
+		h, body, err := split(f)
+		switch {
+		case err != nil:
+			return nil, err
+		case h.Type == wire.Response && h.Flags&wire.FlagMore == 0:
+			return body, nil
+		case h.Type == wire.Failure && partErr != nil:
+			return nil, partErr
+		case h.Type == wire.Failure:
+			return nil, mux.Failed(ctx, body)
+		}
+		if partErr == nil && part != nil {
+			partErr = part(body)
+		}
+		if partErr != nil {
+			x.credits <- x.frame(wire.Cancel, 0, rpcclient.AppendError(nil, partErr))
+		} else {
+			x.credits <- nil
+		}
+	}
+	return nil, dberr.New(dberr.ConnectionFailure, "the call ended without an answer")
+}
+
+// run is the other end of Call.
+func (c encodedConn) run(ctx context.Context, x *call, request []byte) {
+	defer close(x.frames)
+	answer, err := c.answer(ctx, x, request)
+	if err == nil {
+		err = wire.CheckSize(answer, wire.MaxMessage)
+	}
+	if err != nil {
+		x.frames <- x.frame(wire.Failure, 0, rpcclient.AppendError(nil, err))
+		return
+	}
+	x.frames <- x.frame(wire.Response, 0, answer)
+}
+
+func (c encodedConn) answer(ctx context.Context, x *call, request []byte) (answer []byte, err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = dberr.New(dberr.Internal, "panic: %v", v).WithDetail("%s", debug.Stack())
+		}
+	}()
+	h, body, err := split(request)
+	if err != nil {
+		return nil, err
+	}
+	return c.serve(ctx, h.Method, body, func(p []byte) error {
+		x.frames <- x.frame(wire.Response, wire.FlagMore, p)
+		credit := <-x.credits
+		if credit == nil {
+			return nil
+		}
+		_, body, err := split(credit)
+		if err != nil {
+			return err
+		}
+		return rpcclient.DecodeError(body)
+	})
+}
+
+// Server returns what the process serves now.
+func (l *Loopback) Server() *rpcclient.Server {
+	s := new(rpcclient.Server)
+	if m := l.membership.Load(); m != nil {
+		s.Membership = *m
+	}
+	if st := l.storage.Load(); st != nil {
+		s.Storage = *st
+	}
+	if g := l.gateway.Load(); g != nil {
+		s.Gateway = *g
+	}
+	if f := l.frontend.Load(); f != nil {
+		s.Frontend = *f
+	}
+	return s
+}
+
+// frame returns header and body in memory of their own, so that neither end can
+// see the other's.
+func (x *call) frame(t wire.FrameType, flags uint8, body []byte) []byte {
+	h := wire.Header{Length: uint32(len(body)), Type: t, Flags: flags, Method: x.method}
+	f := make([]byte, 0, wire.HeaderSize+len(body))
+	return append(h.Append(f), body...)
+}
+
+// split checks a frame and returns its parts.
+func split(f []byte) (wire.Header, []byte, error) {
+	h, err := wire.DecodeHeader(f)
+	if err != nil {
+		return h, nil, err
+	}
+	if len(f) != wire.HeaderSize+int(h.Length) {
+		return h, nil, fmt.Errorf("frame of %d bytes announces %d", len(f)-wire.HeaderSize, h.Length)
+	}
+	return h, f[wire.HeaderSize:], nil
+}

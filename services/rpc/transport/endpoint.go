@@ -1,0 +1,328 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quic-go/quic-go"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/socket"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport/mux"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// ALPN names the protocol of connections between processes, with its version.
+const ALPN = "nodedb/9"
+
+// Peer is who is at the other end of a connection, by its certificate.
+type Peer struct {
+	Role, Node string
+	Epoch      uint64 // of its boot, as it says itself
+}
+
+// Handler answers a request of a peer. The rules are mux.Handler's.
+type Handler func(ctx context.Context, p Peer, m wire.Method, body []byte, part func([]byte) error) ([]byte, error)
+
+// Credentials give an Endpoint its certificates and tell who a peer is. They are
+// asked for each connection anew, so that certificates may be replaced.
+type Credentials struct {
+	Server, Client func() *tls.Config
+	// Identify reads a verified connection's certificate.
+	Identify func(tls.ConnectionState) (role, node string, err error)
+}
+
+// Config says what an Endpoint is. Node, Credentials and Resolve are required.
+type Config struct {
+	Addr        string // host:port to listen on; an empty host is every address, port 0 any
+	Node, Role  string // who this process is, as in its certificate
+	Epoch       uint64 // of its boot: a peer that sees a higher one drops what it had before
+	Credentials Credentials
+	// Resolve returns the address of a node, host:port, or "" if it has none yet.
+	Resolve func(node string) string
+	// ResetKey lets a restarted process tell its peers that their connections are
+	// gone. It must stay the same and be secret; zero makes one for this life.
+	ResetKey [32]byte
+	Logger   *slog.Logger // nil is silence
+	// Datagram takes what others Post; nil: nothing can be posted either way. It is
+	// called by one goroutine a connection, and what it is given is its own.
+	Datagram func(from Peer, b []byte)
+
+	MaxRequests  int           // ordinary requests that run at once, of all peers; 0 is 4096
+	DialTimeout  time.Duration // 0 is 1 s
+	Grace        time.Duration // see mux.Config; 0 is 2 s
+	BeatInterval time.Duration // 0 is 100 ms
+	// Beats tells with processes of which role beats are always exchanged; nil: all. With
+	// others they are while a request waits for its answer, and only then is silence one.
+	Beats func(role string) bool
+	// After Suspect of silence a peer gets no new ordinary requests (0 is 500 ms),
+	// after GiveUp its connection is closed (0 is 0.7 s): the outcome of what it was
+	// asked is unknown then. Where it is no storage process nobody else can do its work
+	// without asking what became of it: it has twice as long.
+	Suspect, GiveUp time.Duration
+
+	NoYield bool // see mux.Config
+}
+
+func (c Config) withDefaults() Config {
+	or := func(d *time.Duration, def time.Duration) {
+		if *d == 0 {
+			*d = def
+		}
+	}
+	or(&c.DialTimeout, time.Second)
+	or(&c.Grace, 2*time.Second)
+	or(&c.BeatInterval, 100*time.Millisecond)
+	or(&c.Suspect, 500*time.Millisecond)
+	or(&c.GiveUp, 700*time.Millisecond)
+	if c.MaxRequests == 0 {
+		c.MaxRequests = 4096
+	}
+	if c.Beats == nil {
+		c.Beats = func(string) bool { return true }
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	return c
+}
+
+// Endpoint is a process's end of all its connections to others: one UDP socket,
+// over which it is dialed and dials. It is safe for concurrent use.
+type Endpoint struct {
+	cfg      Config
+	udp      *net.UDPConn
+	quic     *quic.Transport
+	listener *quic.Listener
+	handler  atomic.Pointer[Handler]
+	gate     *mux.Gate
+	stats    mux.Stats
+	counters counters
+	draining atomic.Bool
+	places   chan struct{} // taken by those who are not through with the greeting
+	self     selfConn
+
+	ctx    context.Context // ends when the endpoint closes
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu     sync.Mutex // guards the fields below
+	closed bool
+	peers  map[string]*peer
+	kept   map[string]bool
+	subs   map[*Pulses]struct{}
+}
+
+// errClosing ends sessions when the endpoint closes.
+var errClosing = errors.New("the endpoint is closing")
+
+// Listen opens the socket. Requests are refused until Handle is called.
+func Listen(cfg Config) (*Endpoint, error) {
+	cfg = cfg.withDefaults()
+	addr, err := net.ResolveUDPAddr("udp", cfg.Addr)
+	if err != nil {
+		return nil, err
+	}
+	udp, err := net.ListenUDP("udp", addr)
+	if err != nil {
+		return nil, err
+	}
+	key := quic.StatelessResetKey(cfg.ResetKey)
+	if cfg.ResetKey == [32]byte{} {
+		key = randomKey()
+	}
+	e := &Endpoint{
+		cfg: cfg, udp: udp, gate: mux.NewGate(cfg.MaxRequests),
+		quic:   &quic.Transport{Conn: socket.Packets(udp), StatelessResetKey: &key},
+		places: make(chan struct{}, 64),
+		peers:  map[string]*peer{}, kept: map[string]bool{}, subs: map[*Pulses]struct{}{},
+	}
+	e.self.e = e
+	e.ctx, e.cancel = context.WithCancel(context.Background())
+	e.listener, err = e.quic.Listen(e.serverTLS(), e.quicConfig())
+	if err != nil {
+		e.quic.Close()
+		udp.Close()
+		return nil, err
+	}
+	e.wg.Go(e.accept)
+	e.wg.Go(e.beat)
+	return e, nil
+}
+
+// Addr is where the endpoint listens.
+func (e *Endpoint) Addr() *net.UDPAddr { return e.udp.LocalAddr().(*net.UDPAddr) }
+
+// Handle has h answer requests from now on.
+func (e *Endpoint) Handle(h Handler) { e.handler.Store(&h) }
+
+func (e *Endpoint) serve(ctx context.Context, p Peer, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+	h := e.handler.Load()
+	if h == nil {
+		return nil, dberr.New(dberr.CannotConnectNow, "node %s is starting", e.cfg.Node)
+	}
+	return (*h)(ctx, p, m, body, part)
+}
+
+// Conn returns the connection to a node. It may be kept for the life of the
+// process: each call uses the connection that there is, or dials. Calls to the
+// process itself do not touch the network.
+func (e *Endpoint) Conn(node string) rpcclient.Conn {
+	if node == e.cfg.Node {
+		return &e.self
+	}
+	return &nodeConn{e, node}
+}
+
+// Keep replaces the set of nodes to which the endpoint keeps a connection, so that
+// their silence is noticed. Others are connected while they are used.
+func (e *Endpoint) Keep(nodes []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	clear(e.kept)
+	for _, n := range nodes {
+		if n != e.cfg.Node {
+			e.kept[n] = true
+		}
+	}
+}
+
+// Drain has peers send no more ordinary requests, refuses those that come all the
+// same with dberr.Draining, and waits until none run or ctx ends. The process's
+// own requests, and what is reserved or raft's, go on.
+func (e *Endpoint) Drain(ctx context.Context) error {
+	e.draining.Store(true)
+	for _, p := range e.allPeers() {
+		for _, l := range p.alive() {
+			l.session.Drain()
+		}
+	}
+	if err := e.gate.Idle(ctx); err != nil {
+		return dberr.Wrap(err, dberr.AdminShutdown, "%d requests are still running", e.gate.Running())
+	}
+	return nil
+}
+
+// partingTime is how long Close lets peers take what was answered and sent.
+const partingTime = 300 * time.Millisecond
+
+// Close ends all connections and frees the socket. Answers that are on their way
+// arrive before, at peers that take them within partingTime. Handlers that still run
+// are canceled and awaited until ctx ends.
+func (e *Endpoint) Close(ctx context.Context) error {
+	e.mu.Lock()
+	was := e.closed
+	e.closed = true
+	e.mu.Unlock()
+	if was {
+		return nil
+	}
+	err := e.listener.Close()
+	e.part(ctx)
+	e.cancel()
+	for _, p := range e.allPeers() {
+		for _, l := range p.alive() {
+			l.session.Close(errClosing)
+		}
+	}
+	ended := make(chan struct{})
+	go func() { e.wg.Wait(); close(ended) }()
+	select {
+	case <-ended:
+	case <-ctx.Done():
+		err = dberr.Wrap(context.Cause(ctx), dberr.AdminShutdown, "%d requests did not end", e.stats.Served.Load())
+	}
+	return errors.Join(err, e.quic.Close(), e.udp.Close())
+}
+
+// part says GoAway on all connections, and waits until they have ended: a peer that
+// has all its answers ends its own.
+func (e *Endpoint) part(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, partingTime)
+	defer cancel()
+	var all []*link
+	for _, p := range e.allPeers() {
+		all = append(all, p.alive()...)
+	}
+	for _, l := range all {
+		l.session.GoAway()
+	}
+	for _, l := range all {
+		select {
+		case <-l.session.Done():
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// spawn runs f in a goroutine that Close awaits, unless it is too late.
+func (e *Endpoint) spawn(f func()) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.closed {
+		return false
+	}
+	e.wg.Go(f)
+	return true
+}
+
+// peer returns the state of a node.
+func (e *Endpoint) peer(node string) *peer {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	p := e.peers[node]
+	if p == nil {
+		p = newPeer(e, node)
+		e.peers[node] = p
+	}
+	return p
+}
+
+func (e *Endpoint) allPeers() []*peer {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	all := make([]*peer, 0, len(e.peers))
+	for _, p := range e.peers {
+		all = append(all, p)
+	}
+	return all
+}
+
+// nodeConn is the connection to a node, whichever it is when a call is made.
+type nodeConn struct {
+	e    *Endpoint
+	node string
+}
+
+var _ rpcclient.Conn = (*nodeConn)(nil)
+
+// attempts is how often a call may find that its connection went away before
+// anything was sent.
+const attempts = 4
+
+// Call is rpcclient.Conn's. When there is no connection, and none can be made, the
+// error is CannotConnectNow: nothing was done.
+func (c *nodeConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+	p := c.e.peer(c.node)
+	if connected, silent := p.state(); connected && silent >= c.e.cfg.Suspect && m.Class() == wire.Ordinary {
+		return nil, dberr.New(dberr.CannotConnectNow, "node %s has been silent for %v", c.node, silent.Round(time.Millisecond))
+	}
+	for n := 0; ; n++ {
+		s, err := p.session(ctx)
+		if err != nil {
+			return nil, err
+		}
+		answer, err := s.Call(ctx, m, body, part)
+		if err == nil || n == attempts || !errors.Is(err, mux.ErrNotSent) {
+			return answer, err
+		}
+	}
+}

@@ -1,0 +1,304 @@
+package transport
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/quic-go/quic-go"
+
+	"nodedb.internal/services/rpc/transport/mux"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// The streams of a connection, in the order in which the dialer opens them.
+// Greetings on the last show the acceptor all four.
+const (
+	smallStream = iota
+	bulkStream
+	snapshotStream
+	controlStream
+	streams
+)
+
+// urgency says which stream goes first when several have something to send.
+var urgency = [streams]int8{smallStream: 1, bulkStream: 4, snapshotStream: 6, controlStream: 0}
+
+// acceptTimeout is how long a dialer may take for its greeting.
+const acceptTimeout = 5 * time.Second
+
+// maxGreeting bounds the first frame of the control stream.
+const maxGreeting = 1 << 10
+
+func (e *Endpoint) quicConfig() *quic.Config {
+	return &quic.Config{
+		EnableDatagrams:            e.cfg.Datagram != nil,
+		HandshakeIdleTimeout:       5 * time.Second,
+		MaxIdleTimeout:             15 * time.Second,
+		KeepAlivePeriod:            5 * time.Second,
+		MaxStreamReceiveWindow:     2 << 20,
+		MaxConnectionReceiveWindow: 8 << 20,
+		MaxIncomingStreams:         streams,
+		MaxIncomingUniStreams:      -1,
+	}
+}
+
+func randomKey() (k quic.StatelessResetKey) {
+	rand.Read(k[:]) // never fails
+	return k
+}
+
+func (e *Endpoint) serverTLS() *tls.Config {
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13,
+		NextProtos: []string{ALPN},
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			c := e.cfg.Credentials.Server()
+			if c.GetConfigForClient != nil { // crypto/tls asks once only
+				inner, err := c.GetConfigForClient(hello)
+				if err != nil {
+					return nil, err
+				}
+				if inner != nil {
+					c = inner
+				}
+			}
+			return strict(c), nil
+		},
+	}
+}
+
+// strict returns c with what the protocol demands of it.
+func strict(c *tls.Config) *tls.Config {
+	c = c.Clone()
+	c.MinVersion = tls.VersionTLS13
+	c.NextProtos = []string{ALPN}
+	return c
+}
+
+// link is one connection to a peer.
+type link struct {
+	peer    Peer
+	conn    *quic.Conn
+	control *quic.Stream
+	session *mux.Session
+	posted  chan []byte // datagrams that wait to be sent; nil if one end takes none
+	packets uint64      // that had come at the last look; Endpoint.beat owns it
+}
+
+// stream lets a session write to QUIC.
+type stream struct{ *quic.Stream }
+
+// TryWrite is mux.Stream's.
+func (s stream) TryWrite(p []byte) (bool, error) {
+	err := s.TryWriteAll(p)
+	if errors.Is(err, quic.ErrWouldBlock) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// accept takes connections until the endpoint closes.
+func (e *Endpoint) accept() {
+	for {
+		conn, err := e.listener.Accept(e.ctx)
+		if err != nil {
+			return
+		}
+		select {
+		case e.places <- struct{}{}:
+		default:
+			e.counters.crowded.Add(1)
+			conn.CloseWithError(codeRefused, "too many connections are being opened")
+			continue
+		}
+		e.wg.Go(func() {
+			defer func() { <-e.places }()
+			ctx, cancel := context.WithTimeout(e.ctx, acceptTimeout)
+			defer cancel()
+			if err := e.accepted(ctx, conn); err != nil {
+				e.counters.refused.Add(1)
+				e.cfg.Logger.Warn("connection refused", "from", conn.RemoteAddr(), "error", err)
+				conn.CloseWithError(codeRefused, short(err))
+			}
+		})
+	}
+}
+
+// The codes with which connections are closed. They are for people: peers treat
+// all alike.
+const (
+	codeClosing quic.ApplicationErrorCode = 0
+	codeRefused quic.ApplicationErrorCode = 1
+	codeBroken  quic.ApplicationErrorCode = 2
+)
+
+func short(err error) string { return fmt.Sprintf("%.200s", err.Error()) }
+
+func (e *Endpoint) accepted(ctx context.Context, conn *quic.Conn) error {
+	role, node, err := e.cfg.Credentials.Identify(conn.ConnectionState().TLS)
+	if err != nil {
+		return err
+	}
+	if node == e.cfg.Node {
+		return fmt.Errorf("node %s calls itself", node)
+	}
+	var all [streams]*quic.Stream
+	for i := range all {
+		if all[i], err = conn.AcceptStream(ctx); err != nil {
+			return err
+		}
+	}
+	return e.greet(ctx, conn, Peer{Role: role, Node: node}, all, false)
+}
+
+// errOtherVersion is why a node is not called that speaks another version of the protocol.
+var errOtherVersion = errors.New("another version of NodeDB runs there; all processes of a cluster need the same one")
+
+// noCommonProtocol is how QUIC passes on TLS's alert 120, no_application_protocol.
+const noCommonProtocol quic.TransportErrorCode = 0x100 + 120
+
+// dial connects to a node.
+func (e *Endpoint) dial(ctx context.Context, node string) error {
+	host := e.cfg.Resolve(node)
+	if host == "" {
+		return fmt.Errorf("node %s has no address", node)
+	}
+	addr, err := resolveUDP(ctx, host)
+	if err != nil {
+		return err
+	}
+	conn, err := e.quic.Dial(ctx, addr, strict(e.cfg.Credentials.Client()), e.quicConfig())
+	if refused := (*quic.TransportError)(nil); errors.As(err, &refused) && refused.ErrorCode == noCommonProtocol {
+		err = errOtherVersion
+	}
+	if err != nil {
+		return fmt.Errorf("dial %s at %s: %w", node, host, err)
+	}
+	if err := e.dialed(ctx, conn, node); err != nil {
+		conn.CloseWithError(codeRefused, short(err))
+		return fmt.Errorf("dial %s at %s: %w", node, host, err)
+	}
+	return nil
+}
+
+func (e *Endpoint) dialed(ctx context.Context, conn *quic.Conn, node string) error {
+	role, found, err := e.cfg.Credentials.Identify(conn.ConnectionState().TLS)
+	if err != nil {
+		return err
+	}
+	if found != node {
+		return fmt.Errorf("node %s answers", found)
+	}
+	var all [streams]*quic.Stream
+	for i := range all {
+		if all[i], err = conn.OpenStreamSync(ctx); err != nil {
+			return err
+		}
+	}
+	return e.greet(ctx, conn, Peer{Role: role, Node: node}, all, true)
+}
+
+// greet exchanges greetings and makes the connection one of the peer's links. The
+// dialer greets first: one that is refused gets no greeting, and sends nothing.
+func (e *Endpoint) greet(ctx context.Context, conn *quic.Conn, peer Peer, all [streams]*quic.Stream, dialer bool) error {
+	control := all[controlStream]
+	if t, ok := ctx.Deadline(); ok {
+		control.SetDeadline(t)
+	}
+	for i, s := range all {
+		s.SetPriority(urgency[i], true)
+	}
+	say := func() error {
+		body := (&wire.Greeting{Epoch: e.cfg.Epoch}).Append(nil)
+		_, err := control.Write(append(wire.Header{Length: uint32(len(body)), Type: wire.Hello}.Append(nil), body...))
+		return err
+	}
+	if dialer {
+		if err := say(); err != nil {
+			return err
+		}
+	}
+	r := bufio.NewReaderSize(control, maxGreeting)
+	greeting, err := readGreeting(r)
+	if err != nil {
+		return fmt.Errorf("greeting: %w", err)
+	}
+	peer.Epoch = greeting.Epoch
+	if !dialer {
+		if err := e.peer(peer.Node).welcome(peer.Epoch); err != nil {
+			return err
+		}
+		if err := say(); err != nil {
+			return err
+		}
+	}
+	control.SetDeadline(time.Time{})
+	l := &link{peer: peer, conn: conn, control: control}
+	if s := conn.ConnectionState().SupportsDatagrams; s.Local && s.Remote {
+		l.posted = make(chan []byte, maxPosted)
+	}
+	return e.peer(peer.Node).add(l, func() {
+		l.session = mux.New(
+			mux.Streams{Small: stream{all[smallStream]}, Bulk: stream{all[bulkStream]}, Snapshot: stream{all[snapshotStream]}},
+			mux.Config{
+				Handler: func(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+					return e.serve(ctx, peer, m, body, part)
+				},
+				Gate: e.gate, Stats: &e.stats, Draining: e.draining.Load, Grace: e.cfg.Grace, NoYield: e.cfg.NoYield,
+				Closed: func(err error) { l.close(err) },
+			})
+		e.wg.Go(func() { e.listenTo(l, r) })
+		e.wg.Go(func() { e.attend(l) })
+		if l.posted != nil {
+			e.wg.Go(l.post)
+			e.wg.Go(func() { l.receive(e.cfg.Datagram) })
+		}
+		if e.draining.Load() {
+			l.session.Drain()
+		}
+	})
+}
+
+func readGreeting(r *bufio.Reader) (*wire.Greeting, error) {
+	var head [wire.HeaderSize]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return nil, err
+	}
+	h, err := wire.DecodeHeader(head[:])
+	if err != nil {
+		return nil, err
+	}
+	if h.Type != wire.Hello || h.Length > maxGreeting {
+		return nil, fmt.Errorf("a frame of type %d and %d bytes", h.Type, h.Length)
+	}
+	body := make([]byte, h.Length)
+	if _, err := io.ReadFull(r, body); err != nil {
+		return nil, err
+	}
+	return wire.DecodeGreeting(body)
+}
+
+// close ends the connection under a session. QUIC drops what it has not sent by then: who
+// wants its answers to arrive says GoAway first, and waits for the other end's.
+func (l *link) close(err error) {
+	code := codeClosing
+	if errors.Is(err, errBroken) {
+		code = codeBroken
+	}
+	l.conn.CloseWithError(code, short(err))
+}
+
+// attend waits for the end of a link and clears up behind it.
+func (e *Endpoint) attend(l *link) {
+	<-l.session.Done()
+	e.peer(l.peer.Node).remove(l)
+	e.counters.closed(l.conn.ConnectionStats())
+	e.cfg.Logger.Info("connection ended", "node", l.peer.Node, "error", l.session.Err())
+	l.session.Wait()
+}

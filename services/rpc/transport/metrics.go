@@ -1,0 +1,129 @@
+package transport
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/quic-go/quic-go"
+
+	"nodedb.internal/services/base/telemetry"
+)
+
+// counters are an Endpoint's own; a mux.Stats has those of its sessions.
+type counters struct {
+	dials, dialsFailed, refused, silences atomic.Uint64
+	crowded                               atomic.Uint64 // connections for whose greeting there was no place
+
+	mu                                sync.Mutex // guards the packets of connections that ended
+	packetsIn, packetsOut, packetLost uint64
+	packetBytesIn, packetBytesOut     uint64
+}
+
+func (c *counters) closed(s quic.ConnectionStats) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.packetsIn += s.PacketsReceived
+	c.packetsOut += s.PacketsSent
+	c.packetLost += s.PacketsLost
+	c.packetBytesIn += s.BytesReceived
+	c.packetBytesOut += s.BytesSent
+}
+
+type metric struct {
+	desc  *prometheus.Desc
+	kind  prometheus.ValueType
+	label []string
+}
+
+func gauge(name, help string) metric {
+	return metric{prometheus.NewDesc("nodedb_transport_"+name, help, nil, nil), prometheus.GaugeValue, nil}
+}
+
+func counter(name, help string, labels ...string) metric {
+	return metric{prometheus.NewDesc("nodedb_transport_"+name, help, labels, nil), prometheus.CounterValue, labels}
+}
+
+var (
+	mConnections = gauge("connections", "Connections to other processes.")
+	mInFlight    = gauge("requests_in_flight", "Requests of this process that are not answered.")
+	mFrames      = counter("frames_total", "Frames.", "direction")
+	mBytes       = counter("bytes_total", "Bytes of frames.", "direction")
+	mWrites      = counter("writes_total", "Writes that the frames took.")
+	mPackets     = counter("packets_total", "QUIC packets.", "direction")
+	mPacketBytes = counter("packet_bytes_total", "Bytes of QUIC packets, without the headers of UDP and IP.", "direction")
+	mLost        = counter("packets_lost_total", "QUIC packets that were lost.")
+	mDials       = counter("dials_total", "Attempts to connect.")
+	mDialsFailed = counter("dials_failed_total", "Attempts to connect that failed.")
+	mRefused     = counter("refused_total", "Connections of others that were refused.")
+	mSilences    = counter("silences_total", "Times that a subscriber was told of a node's silence.")
+
+	allMetrics = []metric{mConnections, mInFlight, mFrames, mBytes, mWrites, mPackets, mPacketBytes, mLost, mDials, mDialsFailed, mRefused, mSilences}
+)
+
+var _ prometheus.Collector = (*Endpoint)(nil)
+
+// Register registers the endpoint's metrics, and what waits in it.
+func (e *Endpoint) Register(r prometheus.Registerer) {
+	r.MustRegister(e)
+	telemetry.Queue(r, "transport_requests", e.stats.Served.Load, &e.stats.Busy)
+	telemetry.Queue(r, "transport_sent_bytes", e.stats.Queued.Load, nil)
+	telemetry.Queue(r, "transport_received_bytes", e.stats.Buffered.Load, nil)
+	telemetry.Queue(r, "transport_senders", e.stats.Senders.Load, nil)
+	telemetry.Queue(r, "transport_greetings", func() int64 { return int64(len(e.places)) }, &e.counters.crowded)
+	telemetry.Queue(r, "transport_silences", func() (n int64) {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		for s := range e.subs {
+			s.mu.Lock()
+			n += int64(len(s.order))
+			s.mu.Unlock()
+		}
+		return n
+	}, nil)
+}
+
+// Describe is prometheus.Collector's.
+func (e *Endpoint) Describe(ch chan<- *prometheus.Desc) {
+	for _, m := range allMetrics {
+		ch <- m.desc
+	}
+}
+
+// Collect is prometheus.Collector's.
+func (e *Endpoint) Collect(ch chan<- prometheus.Metric) {
+	c := &e.counters
+	c.mu.Lock()
+	in, out, lost := c.packetsIn, c.packetsOut, c.packetLost
+	bytesIn, bytesOut := c.packetBytesIn, c.packetBytesOut
+	c.mu.Unlock()
+	links, inFlight := 0, 0
+	for _, p := range e.allPeers() {
+		for _, l := range p.alive() {
+			links++
+			inFlight += l.session.InFlight()
+			s := l.conn.ConnectionStats()
+			in, out, lost = in+s.PacketsReceived, out+s.PacketsSent, lost+s.PacketsLost
+			bytesIn, bytesOut = bytesIn+s.BytesReceived, bytesOut+s.BytesSent
+		}
+	}
+	send := func(m metric, v float64, labels ...string) {
+		ch <- prometheus.MustNewConstMetric(m.desc, m.kind, v, labels...)
+	}
+	send(mConnections, float64(links))
+	send(mInFlight, float64(inFlight))
+	send(mFrames, float64(e.stats.FramesIn.Load()), "in")
+	send(mFrames, float64(e.stats.FramesOut.Load()), "out")
+	send(mBytes, float64(e.stats.BytesIn.Load()), "in")
+	send(mBytes, float64(e.stats.BytesOut.Load()), "out")
+	send(mWrites, float64(e.stats.Writes.Load()))
+	send(mPackets, float64(in), "in")
+	send(mPackets, float64(out), "out")
+	send(mPacketBytes, float64(bytesIn), "in")
+	send(mPacketBytes, float64(bytesOut), "out")
+	send(mLost, float64(lost))
+	send(mDials, float64(c.dials.Load()))
+	send(mDialsFailed, float64(c.dialsFailed.Load()))
+	send(mRefused, float64(c.refused.Load()))
+	send(mSilences, float64(c.silences.Load()))
+}

@@ -1,0 +1,117 @@
+package mux
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"nodedb.internal/services/rpc/transport/capacity"
+)
+
+// requestContext is the context of a request that runs here. A fast handler never
+// asks it for its channel, and then neither channel nor timer are made.
+type requestContext struct {
+	deadline time.Time // zero is none
+	session  *Session  // nil before the request runs
+	request  *request
+
+	mu    sync.Mutex // guards the fields below
+	err   error
+	done  chan struct{}
+	timer *time.Timer
+	after map[*func()]struct{} // what to call when it ends
+}
+
+var (
+	_ context.Context = (*requestContext)(nil)
+	_ capacity.Holder = (*requestContext)(nil)
+)
+
+// Deadline is context.Context's.
+func (c *requestContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
+
+// Value is context.Context's; values do not travel. The capacity is this end's.
+func (c *requestContext) Value(key any) any {
+	if key == (capacity.Key{}) {
+		return c
+	}
+	return nil
+}
+
+// Err is context.Context's. What the caller gave as its reason is found in it.
+func (c *requestContext) Err() error {
+	c.mu.Lock()
+	err := c.err
+	c.mu.Unlock()
+	if err == nil && !c.deadline.IsZero() && !time.Now().Before(c.deadline) {
+		c.cancel(context.DeadlineExceeded)
+		return c.Err()
+	}
+	return err
+}
+
+// Done is context.Context's.
+func (c *requestContext) Done() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.done == nil {
+		c.done = make(chan struct{})
+		if c.err != nil {
+			close(c.done)
+		}
+		c.arm()
+	}
+	return c.done
+}
+
+// AfterFunc lets package context watch c without a goroutine.
+func (c *requestContext) AfterFunc(f func()) (stop func() bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err != nil {
+		go f()
+		return func() bool { return false }
+	}
+	if c.after == nil {
+		c.after = map[*func()]struct{}{}
+	}
+	key := &f
+	c.after[key] = struct{}{}
+	c.arm()
+	return func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		_, waits := c.after[key]
+		delete(c.after, key)
+		return waits
+	}
+}
+
+// arm starts the timer of the deadline; mu is held.
+func (c *requestContext) arm() {
+	if c.timer == nil && c.err == nil && !c.deadline.IsZero() {
+		c.timer = time.AfterFunc(time.Until(c.deadline), func() { c.cancel(context.DeadlineExceeded) })
+	}
+}
+
+// cancel ends the context; the first reason stays.
+func (c *requestContext) cancel(why error) {
+	c.mu.Lock()
+	if c.err != nil {
+		c.mu.Unlock()
+		return
+	}
+	c.err = why
+	if c.done != nil {
+		close(c.done)
+	}
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+	after := c.after
+	c.after = nil
+	c.mu.Unlock()
+	for f := range after {
+		go (*f)()
+	}
+}

@@ -1,0 +1,387 @@
+package mux
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"runtime/debug"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport/capacity"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// request is a slot of the serving end. Its fields are guarded by servedMu.
+type request struct {
+	class    wire.Class
+	state    state
+	id       uint64
+	method   wire.Method
+	via      *writer // the stream that a request in part comes over
+	partial  []byte
+	dropping bool // the rest of the message is not kept: the answer is Busy
+	waits    bool // takes no capacity
+	ctx      *requestContext
+	credit   chan error
+}
+
+type state uint8
+
+const (
+	vacant  state = iota // its request, if any, needs only to be answered
+	partial              // it has come in part
+	running
+)
+
+// job is a request for a worker. Jobs are used again: what a handler may keep, its
+// body and its context, is not in it.
+type job struct {
+	s        *Session
+	r        *request
+	h        wire.Header
+	body     []byte
+	ctx      *requestContext
+	credit   chan error
+	bulk     bool // came over that stream: so does the answer
+	ordinary bool
+	waited   bool               // the capacity was given back
+	part     func([]byte) error // sendPart, bound once
+}
+
+// incoming is what a short request takes: its context, and room for its body.
+type incoming struct {
+	ctx  requestContext
+	body [shortBody]byte
+}
+
+// shortBody is the longest body for which a request takes no memory of its own.
+const shortBody = 256
+
+// request takes a frame of a request.
+func (s *Session) request(f *frames, h wire.Header, w *writer) error {
+	class := h.Method.Class()
+	s.servedMu.Lock()
+	r := s.requests.at(h.Request & slotMask)
+	if class != r.class {
+		s.servedMu.Unlock()
+		return violation("a request of class %d in a slot of class %d", class, r.class)
+	}
+	first := r.state == vacant
+	if !first && (r.state == running || r.id != h.Request || r.method != h.Method || r.via != w) {
+		s.servedMu.Unlock()
+		return violation("a request in a slot that is taken")
+	}
+	r.state, r.id, r.method, r.via = partial, h.Request, h.Method, w
+	body, dropping := r.partial, r.dropping
+	r.partial = nil
+	s.servedMu.Unlock()
+	if dropping {
+		if err := f.skip(h); err != nil || h.Flags&wire.FlagChunk != 0 {
+			return err
+		}
+		s.vacateRequest(r)
+		return s.refuse(h, w, busy("incomplete requests"))
+	}
+	had := len(body)
+	var ctx *requestContext
+	if had == 0 && h.Length <= shortBody {
+		in := new(incoming)
+		ctx, body = &in.ctx, in.body[:0]
+	} else {
+		ctx = new(requestContext)
+	}
+	body, err := f.body(body, h)
+	if err != nil {
+		return err
+	}
+	if limit := h.Method.MaxRequest(); len(body) > limit+4 {
+		return violation("a request of more than %d bytes", limit)
+	}
+	if h.Flags&wire.FlagChunk != 0 {
+		s.keepRequest(r, body, int(h.Length))
+		return nil
+	}
+	if had > 0 {
+		s.servedMu.Lock()
+		s.bufServe -= had
+		s.servedMu.Unlock()
+		s.cfg.Stats.Buffered.Add(-int64(had))
+	}
+	return s.start(r, h, ctx, body, w)
+}
+
+// keepRequest stores a request that is not complete yet, unless there are too many.
+func (s *Session) keepRequest(r *request, body []byte, more int) {
+	s.servedMu.Lock()
+	defer s.servedMu.Unlock()
+	s.cfg.Stats.Buffered.Add(int64(more))
+	if s.bufServe += more; s.bufServe <= BufferLimit {
+		r.partial = body
+		return
+	}
+	s.bufServe -= len(body)
+	s.cfg.Stats.Buffered.Add(-int64(len(body)))
+	r.dropping = true
+}
+
+// vacateRequest ends what r has, and tells whether its capacity was given back.
+func (s *Session) vacateRequest(r *request) (waited bool) {
+	s.servedMu.Lock()
+	defer s.servedMu.Unlock()
+	waited = r.waits
+	r.state, r.dropping, r.waits, r.ctx, r.credit = vacant, false, false, nil, nil
+	return waited
+}
+
+// start has a worker run a complete request, or refuses it.
+func (s *Session) start(r *request, h wire.Header, ctx *requestContext, body []byte, w *writer) error {
+	if h.Flags&wire.FlagDeadline != 0 {
+		if len(body) < 4 {
+			return violation("a deadline of %d bytes", len(body))
+		}
+		ctx.deadline = time.Now().Add(time.Duration(binary.LittleEndian.Uint32(body)) * time.Millisecond)
+		body = body[4:]
+	}
+	j, err := s.admit(r, ctx)
+	if err != nil {
+		s.vacateRequest(r)
+		return s.refuse(h, w, err)
+	}
+	j.h, j.body, j.bulk = h, body, w == s.bulk
+	select {
+	case s.work <- j:
+	default:
+		s.wg.Add(1)
+		go s.worker(j)
+	}
+	return nil
+}
+
+// admit takes capacity for a request. Its goroutine outlives its slot while the
+// answer waits for room; a peer that does not read ends at twice the slots.
+func (s *Session) admit(r *request, ctx *requestContext) (*job, error) {
+	ordinary := r.class == wire.Ordinary
+	if ordinary && s.cfg.Draining != nil && s.cfg.Draining() {
+		return nil, dberr.New(dberr.Draining, "the process is about to stop")
+	}
+	if ordinary && !s.cfg.Gate.enter() {
+		return nil, busy("requests")
+	}
+	s.servedMu.Lock()
+	defer s.servedMu.Unlock()
+	count := s.running[r.class]
+	if ordinary {
+		count -= s.waiting
+	}
+	if s.stopped || count >= 2*slots[r.class] {
+		if ordinary {
+			s.cfg.Gate.leave()
+		}
+		return nil, busy("requests")
+	}
+	s.running[r.class]++
+	s.cfg.Stats.Served.Add(1)
+	ctx.session, ctx.request = s, r
+	r.state, r.ctx, r.credit = running, ctx, nil
+	j := s.takeJob()
+	j.r, j.ctx, j.ordinary = r, ctx, ordinary
+	return j, nil
+}
+
+// takeJob returns a job that is not in use; servedMu is held.
+func (s *Session) takeJob() *job {
+	if n := len(s.jobs); n > 0 {
+		j := s.jobs[n-1]
+		s.jobs = s.jobs[:n-1]
+		return j
+	}
+	j := &job{s: s}
+	j.part = j.sendPart
+	return j
+}
+
+// finish gives back what admit took.
+func (s *Session) finish(j *job) {
+	if j.ordinary {
+		s.cfg.Gate.leave()
+	}
+	if j.waited {
+		s.cfg.Gate.waiting.Add(-1)
+	}
+	s.cfg.Stats.Served.Add(-1)
+	s.servedMu.Lock()
+	defer s.servedMu.Unlock()
+	s.running[j.r.class]--
+	if j.waited {
+		s.waiting--
+	}
+	*j = job{s: s, part: j.part}
+	if len(s.jobs) < spareJobs {
+		s.jobs = append(s.jobs, j)
+	}
+}
+
+// refuse answers from the reader, which must not wait.
+func (s *Session) refuse(h wire.Header, w *writer, why error) error {
+	if errors.Is(why, dberr.Busy) {
+		s.cfg.Stats.Busy.Add(1)
+	}
+	return w.force(wire.Header{Type: wire.Failure, Method: h.Method, Request: h.Request}, clip(rpcclient.AppendError(nil, why), why))
+}
+
+// worker runs a request and then stays for others, if few wait already.
+func (s *Session) worker(j *job) {
+	defer s.wg.Done()
+	for {
+		s.serve(j)
+		if s.idle.Add(1) > idleWorkers {
+			s.idle.Add(-1)
+			return
+		}
+		select {
+		case j = <-s.work:
+			s.idle.Add(-1)
+		case <-s.dead:
+			s.idle.Add(-1)
+			return
+		}
+	}
+}
+
+// serve runs a request and sends its answer.
+func (s *Session) serve(j *job) {
+	defer s.finish(j)
+	body, err := s.run(j)
+	if err == nil {
+		err = wire.CheckSize(body, wire.MaxMessage)
+	}
+	j.ctx.cancel(context.Canceled)
+	j.waited = s.vacateRequest(j.r)
+	h := wire.Header{Type: wire.Response, Method: j.h.Method, Request: j.h.Request}
+	if err != nil {
+		h.Type = wire.Failure
+		body = rpcclient.AppendError(nil, err)
+	}
+	// An error means that the session is dead: nobody waits.
+	_ = s.send(j, h, body)
+}
+
+// run calls the handler; a panic stays here.
+func (s *Session) run(j *job) (body []byte, err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = dberr.New(dberr.Internal, "panic: %v", v).WithDetail("%s", debug.Stack())
+		}
+	}()
+	return s.cfg.Handler(j.ctx, j.h.Method, j.body, j.part)
+}
+
+// send sends a message of the answer. Once one went over bulk the rest does too.
+func (s *Session) send(j *job, h wire.Header, body []byte) error {
+	w := s.route(j.r.class, len(body))
+	if j.bulk && w == s.small {
+		w = s.bulk
+	}
+	j.bulk = w == s.bulk
+	_, err := message(context.Background(), w, h, nil, body)
+	return err
+}
+
+// sendPart sends a part and returns what the caller said to it.
+func (j *job) sendPart(p []byte) error {
+	s := j.s
+	if err := wire.CheckSize(p, wire.MaxPart); err != nil {
+		return err
+	}
+	if j.credit == nil {
+		j.credit = make(chan error, 1)
+		s.servedMu.Lock()
+		j.r.credit = j.credit
+		s.servedMu.Unlock()
+	}
+	if err := j.ctx.Err(); err != nil {
+		return err
+	}
+	h := wire.Header{Type: wire.Response, Flags: wire.FlagMore, Method: j.h.Method, Request: j.h.Request}
+	if err := s.send(j, h, p); err != nil {
+		return dberr.Wrap(err, dberr.ConnectionFailure, "the caller's connection ended")
+	}
+	long := time.NewTimer(capacity.Briefly)
+	defer long.Stop()
+	for {
+		select {
+		case err := <-j.credit:
+			return err
+		case <-j.ctx.Done():
+			return j.ctx.Err()
+		case <-long.C: // a client that fetches now and then keeps nobody out
+			if err := j.ctx.GiveBack(); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// control takes a Credit or a Cancel. What it is about may have ended: then it
+// says nothing.
+func (s *Session) control(f *frames, h wire.Header, w *writer) error {
+	body, err := f.body(nil, h)
+	if err != nil {
+		return err
+	}
+	s.servedMu.Lock()
+	r := s.requests.at(h.Request & slotMask)
+	if r.id != h.Request || r.state == vacant {
+		s.servedMu.Unlock()
+		return nil
+	}
+	ctx, credit, st := r.ctx, r.credit, r.state
+	s.servedMu.Unlock()
+	switch {
+	case h.Type == wire.Credit || h.Flags&wire.FlagMore != 0:
+		var refused error
+		if h.Type == wire.Cancel {
+			refused = rpcclient.DecodeError(body)
+		}
+		select {
+		case credit <- refused: // nil where nothing was sent yet
+		default:
+		}
+	case st == running:
+		ctx.cancel(rpcclient.DecodeError(body))
+	case r.via != w:
+		return violation("a request is canceled on another stream than its own")
+	default: // the rest will not come
+		s.forget(r)
+		return s.refuse(h, w, rpcclient.DecodeError(body))
+	}
+	return nil
+}
+
+// forget drops a request that has come in part.
+func (s *Session) forget(r *request) {
+	s.servedMu.Lock()
+	defer s.servedMu.Unlock()
+	s.bufServe -= len(r.partial)
+	s.cfg.Stats.Buffered.Add(-int64(len(r.partial)))
+	r.state, r.partial, r.dropping = vacant, nil, false
+}
+
+// cancelAll ends the requests that run: nobody waits for them.
+func (s *Session) cancelAll() {
+	why := dberr.Wrap(context.Canceled, dberr.QueryCanceled, "the caller's connection ended")
+	var all []*requestContext
+	s.servedMu.Lock()
+	s.stopped = true
+	for r := range s.requests.all {
+		if r.ctx != nil {
+			all = append(all, r.ctx)
+		}
+	}
+	s.servedMu.Unlock()
+	for _, ctx := range all {
+		ctx.cancel(why)
+	}
+}

@@ -1,0 +1,323 @@
+package mux
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// Handler answers a request. The parts of a streamed answer go to part, whose
+// error ends the call; part must not be used after Handler returned. body is the
+// handler's own.
+type Handler func(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error)
+
+// Gate bounds the ordinary requests that run in a process at once.
+type Gate struct {
+	limit   int64
+	n       atomic.Int64
+	waiting atomic.Int64                  // those of n that do not count: they have given back their capacity
+	idle    atomic.Pointer[chan struct{}] // closed when none runs; nil: nobody waits for that
+}
+
+// NewGate returns a Gate for limit requests.
+func NewGate(limit int) *Gate { return &Gate{limit: int64(limit)} }
+
+func (g *Gate) enter() bool {
+	if g.n.Add(1)-g.waiting.Load() <= g.limit {
+		return true
+	}
+	g.leave()
+	return false
+}
+
+func (g *Gate) leave() {
+	if g.n.Add(-1) == 0 {
+		if idle := g.idle.Swap(nil); idle != nil {
+			close(*idle)
+		}
+	}
+}
+
+// Idle waits until no ordinary request runs, or ctx ends.
+func (g *Gate) Idle(ctx context.Context) error {
+	for {
+		idle := g.idle.Load()
+		if idle == nil {
+			fresh := make(chan struct{})
+			if idle = &fresh; !g.idle.CompareAndSwap(nil, idle) {
+				continue
+			}
+		}
+		if g.n.Load() == 0 {
+			return nil
+		}
+		select {
+		case <-*idle:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// Running returns how many ordinary requests run.
+func (g *Gate) Running() int { return int(g.n.Load()) }
+
+// Config says how a Session behaves. Handler, Gate and Stats are required.
+type Config struct {
+	Handler Handler
+	Gate    *Gate
+	Stats   *Stats
+	// Draining tells whether ordinary requests are refused; nil is never.
+	Draining func() bool
+	// Grace is how long the answer of a request is awaited whose caller gave up.
+	Grace time.Duration
+	// Closed is called once when the session ends: it closes the streams. It must
+	// not wait for the session.
+	Closed func(error)
+	// NoYield turns off the yield before a flush, for measurements.
+	NoYield bool
+}
+
+const (
+	// BufferLimit is how much incomplete messages of one session may take
+	// together, in each direction.
+	BufferLimit = 128 << 20
+	// bulkPending bounds the queue of a stream that carries chunks.
+	bulkPending = 128 << 10
+	// idleWorkers is how many goroutines a session keeps for the next requests.
+	idleWorkers = 64
+	// spareJobs is how many jobs a session keeps.
+	spareJobs = 256
+	// maxWaiting is how many ordinary requests of a session may wait for others: a
+	// gateway has 10,000 sessions.
+	maxWaiting = 15 << 10
+)
+
+// slots is how many requests of each class may be in flight, but for those that wait.
+var slots = [wire.Classes]int{wire.Ordinary: 1024, wire.Reserved: 128, wire.Raft: 256, wire.Snapshot: 4}
+
+// slotOf maps a slot to its class. Behind these are maxWaiting more, which are ordinary.
+var slotOf = func() (all []wire.Class) {
+	for class, n := range slots {
+		for range n {
+			all = append(all, wire.Class(class))
+		}
+	}
+	return all
+}()
+
+var (
+	errClosed = errors.New("the session is closed")
+	// ErrNotSent is in the errors of calls of which nothing was sent: another
+	// session may take them.
+	ErrNotSent = errors.New("nothing was sent")
+)
+
+// Session is one end of a connection. It is safe for concurrent use.
+type Session struct {
+	cfg                   Config
+	small, bulk, snapshot *writer
+	streams               Streams
+	wg                    sync.WaitGroup
+
+	once sync.Once
+	dead chan struct{}
+	err  error // why it is dead; set before dead is closed
+
+	// As the caller.
+	callsMu  sync.Mutex // guards calls and their fields, and free
+	calls    table[call]
+	free     [wire.Classes][]*call       // the last used first, which is in the cache
+	taken    [wire.Classes]chan struct{} // has an element for each request that does not wait
+	more     int                         // slots behind those of slotOf that were ever used
+	inFlight atomic.Int64
+	bufIn    int // bytes of incomplete answers; callsMu
+
+	// As the server.
+	servedMu sync.Mutex // guards requests and their fields, and those below
+	requests table[request]
+	bufServe int
+	stopped  bool              // nothing more is started
+	running  [wire.Classes]int // goroutines of handlers, answers included
+	waiting  int               // those of the ordinary ones that wait
+	jobs     []*job            // not in use
+	work     chan *job
+	idle     atomic.Int32
+
+	away
+}
+
+// New starts a session over the streams of a connection.
+func New(streams Streams, cfg Config) *Session {
+	s := &Session{cfg: cfg, streams: streams, dead: make(chan struct{}), work: make(chan *job)}
+	s.gone = make(chan struct{})
+	s.small = newWriter(streams.Small, cfg.Stats, maxPending, !cfg.NoYield, s.dead)
+	s.bulk = newWriter(streams.Bulk, cfg.Stats, bulkPending, !cfg.NoYield, s.dead)
+	s.snapshot = newWriter(streams.Snapshot, cfg.Stats, bulkPending, !cfg.NoYield, s.dead)
+	s.calls.first = make([]call, len(slotOf))
+	s.requests.first = make([]request, len(slotOf))
+	for class, n := range slots {
+		s.free[class] = make([]*call, 0, n)
+		s.taken[class] = make(chan struct{}, n)
+	}
+	for i, class := range slotOf {
+		c := &s.calls.first[i]
+		c.id, c.class = uint64(i), class
+		s.free[class] = append(s.free[class], c)
+		s.requests.first[i].class = class
+	}
+	for _, w := range []*writer{s.small, s.bulk, s.snapshot} {
+		s.wg.Go(func() {
+			if err := w.run(); err != nil {
+				s.Close(err)
+			}
+		})
+		s.wg.Go(func() { s.Close(s.read(w)) })
+	}
+	return s
+}
+
+// Close ends the session; err says why. Calls in flight fail, requests are
+// canceled. It does not wait.
+func (s *Session) Close(err error) {
+	s.once.Do(func() {
+		if err == nil {
+			err = errClosed
+		}
+		s.err = err
+		close(s.dead)
+		s.cfg.Closed(err)
+		s.cancelAll()
+	})
+}
+
+// Wait returns when all goroutines of a closed session have ended; handlers that
+// ignore their context keep it. It is called once.
+func (s *Session) Wait() {
+	s.wg.Wait()
+	s.cfg.Stats.Buffered.Add(-int64(s.bufIn + s.bufServe))
+}
+
+// Done is closed when the session ends.
+func (s *Session) Done() <-chan struct{} { return s.dead }
+
+// Err returns why the session ended; it is nil before.
+func (s *Session) Err() error {
+	select {
+	case <-s.dead:
+		return s.err
+	default:
+		return nil
+	}
+}
+
+// InFlight returns how many requests of this end are not answered.
+func (s *Session) InFlight() int { return int(s.inFlight.Load()) }
+
+// Running returns how many requests of the other end run.
+func (s *Session) Running() int {
+	s.servedMu.Lock()
+	defer s.servedMu.Unlock()
+	n := 0
+	for _, r := range s.running {
+		n += r
+	}
+	return n
+}
+
+// Stalled returns for how long the peer has let a write wait.
+func (s *Session) Stalled() time.Duration {
+	return max(s.small.stalled(), s.bulk.stalled(), s.snapshot.stalled())
+}
+
+// route returns the stream for a message of that class and length.
+func (s *Session) route(class wire.Class, length int) *writer {
+	switch {
+	case class == wire.Snapshot:
+		return s.snapshot
+	case length > wire.MaxChunk:
+		return s.bulk
+	}
+	return s.small
+}
+
+// message sends a body, in chunks if it is large. began tells whether anything was
+// sent: an error before leaves no trace.
+func message(ctx context.Context, w *writer, h wire.Header, prefix, body []byte) (began bool, err error) {
+	if len(body) > wire.MaxChunk {
+		if err := w.turn(ctx); err != nil {
+			return false, err
+		}
+		defer func() { <-w.turns }()
+	}
+	for len(body) > wire.MaxChunk {
+		c := h
+		c.Flags |= wire.FlagChunk
+		if err := w.send(ctx, c, prefix, body[:wire.MaxChunk]); err != nil {
+			return began, err
+		}
+		began, prefix, body = true, nil, body[wire.MaxChunk:]
+	}
+	err = w.send(ctx, h, prefix, body)
+	return began || err == nil, err
+}
+
+// turn waits until one more message may be under way in chunks.
+func (w *writer) turn(ctx context.Context) error {
+	w.stats.Senders.Add(1)
+	defer w.stats.Senders.Add(-1)
+	select {
+	case w.turns <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-w.dead:
+		return errClosed
+	}
+}
+
+// read reads one stream until it ends or the peer breaks the protocol.
+func (s *Session) read(w *writer) error {
+	f := newFrames(w.stream, s.cfg.Stats)
+	for {
+		h, err := f.header()
+		if err != nil {
+			return err
+		}
+		if slot := h.Request & slotMask; h.Type != wire.GoAway && slot >= allSlots {
+			return violation("slot %d of %d", slot, allSlots)
+		}
+		switch h.Type {
+		case wire.Request:
+			err = s.request(f, h, w)
+		case wire.Response, wire.Failure:
+			err = s.answer(f, h, w)
+		case wire.Credit, wire.Cancel:
+			err = s.control(f, h, w)
+		case wire.Waits:
+			err = s.waits(f, h)
+		case wire.GoAway:
+			if err = f.skip(h); err == nil {
+				s.goneAway(h)
+			}
+		default:
+			err = violation("a frame of type %d here", h.Type)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// slotMask covers the bits of a request's name that are its slot.
+const slotMask = 1<<16 - 1
+
+// busy is the answer to those who are over a limit.
+func busy(what string) error {
+	return dberr.New(dberr.Busy, "the server is at its limit of %s", what)
+}

@@ -1,0 +1,108 @@
+package mux
+
+import (
+	"bufio"
+	"io"
+	"sync/atomic"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// Stream is one byte stream of a connection. Its owner closes it, upon which
+// reads and writes return.
+type Stream interface {
+	io.Reader
+	io.Writer
+	// TryWrite writes all of p if that needs no waiting, else nothing.
+	TryWrite(p []byte) (bool, error)
+}
+
+// Streams are those of one connection.
+type Streams struct {
+	Small, Bulk, Snapshot Stream
+}
+
+// Stats counts what sessions did; sessions may share one.
+type Stats struct {
+	FramesIn, FramesOut atomic.Uint64
+	BytesIn, BytesOut   atomic.Uint64
+	Writes              atomic.Uint64 // how many writes the frames took
+	Busy                atomic.Uint64 // requests that were refused
+	Queued              atomic.Int64  // bytes that wait to be written
+	Buffered            atomic.Int64  // bytes of messages that are not complete
+	Served              atomic.Int64  // requests that run here
+	Senders             atomic.Int64  // messages that wait for room or for their turn
+}
+
+// maxBody is the longest body of one frame: a chunk behind a deadline.
+const maxBody = wire.MaxChunk + 4
+
+// frames reads frames off a stream.
+type frames struct {
+	r     *bufio.Reader
+	stats *Stats
+}
+
+func newFrames(r io.Reader, stats *Stats) *frames {
+	return &frames{bufio.NewReaderSize(r, 64<<10), stats}
+}
+
+// header returns the next frame's header; its body follows.
+func (f *frames) header() (wire.Header, error) {
+	b, err := f.r.Peek(wire.HeaderSize)
+	if err != nil {
+		if len(b) > 0 && err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+		return wire.Header{}, err
+	}
+	h, err := wire.DecodeHeader(b)
+	if err != nil {
+		return h, err
+	}
+	if h.Length > maxBody {
+		return h, violation("frame of %d bytes, more than %d", h.Length, maxBody)
+	}
+	f.stats.FramesIn.Add(1)
+	f.stats.BytesIn.Add(uint64(wire.HeaderSize + h.Length))
+	_, err = f.r.Discard(wire.HeaderSize)
+	return h, err
+}
+
+// body appends the body of h to dst.
+func (f *frames) body(dst []byte, h wire.Header) ([]byte, error) {
+	from := len(dst)
+	if need := from + int(h.Length); cap(dst) < need {
+		grown := make([]byte, from, grow(from, need))
+		copy(grown, dst)
+		dst = grown
+	}
+	dst = dst[:from+int(h.Length)]
+	if _, err := io.ReadFull(f.r, dst[from:]); err != nil {
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+		return dst[:from], err
+	}
+	return dst, nil
+}
+
+// grow returns the capacity for a message that has n bytes and needs some more: it
+// doubles, since nobody's word is taken for how long the message will be.
+func grow(n, need int) int {
+	if n == 0 {
+		return need
+	}
+	return max(need, 2*n)
+}
+
+// skip drops the body of h.
+func (f *frames) skip(h wire.Header) error {
+	_, err := f.r.Discard(int(h.Length))
+	return err
+}
+
+func violation(format string, args ...any) error {
+	return dberr.New(dberr.ProtocolViolation, format, args...)
+}

@@ -1,0 +1,291 @@
+package mux
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"nodedb.internal/services/rpc/wire"
+)
+
+const (
+	// maxPending is how many bytes may wait for a stream.
+	maxPending = 1 << 20
+	// maxForced is how many may wait where the writer must not wait for room. Only
+	// a peer that sends and does not read comes near it.
+	maxForced = 4 << 20
+	// maxTurns is how many messages in chunks may be under way at once: what they
+	// take at the other end is bounded by it.
+	maxTurns = 16
+	// maxBatch is the most that is written at once.
+	maxBatch = 64 << 10
+	// yieldBelow is how little must be pending for a flush to be put off once.
+	yieldBelow = 1200
+	// tryBelow is the largest write that a caller does itself. QUIC splits what
+	// TryWrite queued by copying the rest, so large writes go the other way.
+	tryBelow = 4 << 10
+)
+
+// writer sends frames in batches. The first caller to find it idle flushes: it
+// yields once, so that others can append to the same batch, and writes unlocked.
+// Without the yield nothing is batched, since a write to QUIC returns as soon as
+// the bytes are copied. What a caller cannot write without waiting, and what came
+// meanwhile, is left to the writer's own goroutine.
+type writer struct {
+	stream Stream
+	stats  *Stats
+	yield  bool
+	limit  int
+	dead   <-chan struct{}
+	kick   chan struct{} // has room for one: run has work
+	turns  chan struct{} // has room for the messages that may be under way in chunks
+	began  atomic.Int64  // when the write under way began, since epoch; 0 is none
+
+	mu       sync.Mutex // guards the fields below
+	pending  []byte
+	spare    []byte // memory of the last batch
+	handed   []byte // a batch that run has to write first
+	flushing bool
+	granted  int // bytes promised to waiters that have not appended yet
+	waiters  []*waiter
+	err      error
+}
+
+// waiter waits for room, first come first served.
+type waiter struct {
+	need  int
+	ready chan struct{}
+	ok    bool
+}
+
+func newWriter(s Stream, stats *Stats, limit int, yield bool, dead <-chan struct{}) *writer {
+	return &writer{stream: s, stats: stats, yield: yield, limit: limit, dead: dead, kick: make(chan struct{}, 1), turns: make(chan struct{}, maxTurns)}
+}
+
+// send queues one frame and sees to it that it is written. It waits for room until
+// ctx ends; an error means that nothing of the frame was or will be written.
+// prefix is the first part of the body.
+func (w *writer) send(ctx context.Context, h wire.Header, prefix, body []byte) error {
+	need := wire.HeaderSize + len(prefix) + len(body)
+	w.mu.Lock()
+	if w.err == nil && (len(w.waiters) > 0 || !w.fits(need)) {
+		if err := w.waitLocked(ctx, need); err != nil {
+			return err
+		}
+	}
+	return w.append(h, prefix, body)
+}
+
+// force queues one frame whether there is room or not. It never waits; an error
+// means that the peer takes nothing and the session has to end.
+func (w *writer) force(h wire.Header, body []byte) error {
+	w.mu.Lock()
+	if w.err == nil && len(w.pending) > maxForced {
+		w.mu.Unlock()
+		return violation("%d bytes of answers were not read", maxForced)
+	}
+	return w.append(h, nil, body)
+}
+
+// fits tells whether need bytes have room. A frame that is larger than the limit
+// fits an empty queue.
+func (w *writer) fits(need int) bool {
+	return len(w.pending)+w.granted == 0 || len(w.pending)+w.granted+need <= w.limit
+}
+
+// waitLocked waits for room. It returns with mu held unless it fails.
+func (w *writer) waitLocked(ctx context.Context, need int) error {
+	x := &waiter{need: need, ready: make(chan struct{})}
+	w.waiters = append(w.waiters, x)
+	w.stats.Senders.Add(1)
+	defer w.stats.Senders.Add(-1)
+	w.mu.Unlock()
+	var err error
+	select {
+	case <-x.ready:
+	case <-ctx.Done():
+		err = context.Cause(ctx)
+	case <-w.dead:
+		err = errClosed
+	}
+	w.mu.Lock()
+	if x.ok {
+		w.granted -= need
+	} else {
+		w.waiters = slices.DeleteFunc(w.waiters, func(o *waiter) bool { return o == x })
+	}
+	if err != nil {
+		w.grant()
+		w.mu.Unlock()
+	}
+	return err
+}
+
+// grant lets waiters go on as far as there is room.
+func (w *writer) grant() {
+	for len(w.waiters) > 0 && w.fits(w.waiters[0].need) {
+		x := w.waiters[0]
+		w.waiters = w.waiters[1:]
+		w.granted += x.need
+		x.ok = true
+		close(x.ready)
+	}
+}
+
+// append queues the frame, unlocks mu, and flushes if nobody does.
+func (w *writer) append(h wire.Header, prefix, body []byte) error {
+	if w.err != nil {
+		defer w.mu.Unlock()
+		return w.err
+	}
+	if w.pending == nil {
+		w.pending, w.spare = w.spare, nil
+	}
+	before := len(w.pending)
+	h.Length = uint32(len(prefix) + len(body))
+	w.pending = h.Append(w.pending)
+	w.pending = append(w.pending, prefix...)
+	w.pending = append(w.pending, body...)
+	w.stats.Queued.Add(int64(len(w.pending) - before))
+	first, small := !w.flushing, len(w.pending) < yieldBelow
+	w.flushing = true
+	w.mu.Unlock()
+	w.stats.FramesOut.Add(1)
+	if first {
+		w.flush(small)
+	}
+	return nil
+}
+
+// flush writes the batch, or has run do so; run also meets the error if there is
+// one.
+func (w *writer) flush(small bool) {
+	if w.yield && small {
+		runtime.Gosched()
+	}
+	w.mu.Lock()
+	batch := w.swap()
+	w.mu.Unlock()
+	if len(batch) <= tryBelow {
+		if ok, err := w.stream.TryWrite(batch); ok && err == nil {
+			w.wrote(len(batch))
+			if w.idle(batch) {
+				return
+			}
+			batch = nil
+		}
+	}
+	w.mu.Lock()
+	w.handed = batch
+	w.mu.Unlock()
+	w.kick <- struct{}{}
+}
+
+// swap takes what is pending; mu is held.
+func (w *writer) swap() []byte {
+	batch := w.pending
+	w.pending = nil
+	w.grant()
+	return batch
+}
+
+// idle ends the flush if nothing is pending. batch, which was written, becomes
+// memory again.
+func (w *writer) idle(batch []byte) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case batch == nil || cap(batch) > 4*maxBatch:
+	case w.pending == nil:
+		w.pending = batch[:0]
+	case w.spare == nil:
+		w.spare = batch[:0]
+	}
+	if len(w.pending) > 0 {
+		return false
+	}
+	w.flushing = false
+	return true
+}
+
+func (w *writer) wrote(n int) {
+	w.stats.Queued.Add(-int64(n))
+	w.stats.BytesOut.Add(uint64(n))
+	w.stats.Writes.Add(1)
+}
+
+// run writes what callers leave, until the session ends. It returns the error of a
+// write that failed.
+func (w *writer) run() error {
+	for {
+		select {
+		case <-w.kick:
+		case <-w.dead:
+			w.fail(errClosed)
+			return nil
+		}
+		w.mu.Lock()
+		batch := w.handed
+		w.handed = nil
+		w.mu.Unlock()
+		for {
+			if err := w.write(batch); err != nil {
+				w.fail(err)
+				return err
+			}
+			if w.idle(batch) {
+				break
+			}
+			w.mu.Lock()
+			small := len(w.pending) < yieldBelow
+			w.mu.Unlock()
+			if w.yield && small {
+				runtime.Gosched()
+			}
+			w.mu.Lock()
+			batch = w.swap()
+			w.mu.Unlock()
+		}
+	}
+}
+
+func (w *writer) write(batch []byte) error {
+	for len(batch) > 0 {
+		n := min(len(batch), maxBatch)
+		w.began.Store(int64(time.Since(epoch)))
+		_, err := w.stream.Write(batch[:n])
+		w.began.Store(0)
+		if err != nil {
+			w.stats.Queued.Add(-int64(len(batch)))
+			return err
+		}
+		w.wrote(n)
+		batch = batch[n:]
+	}
+	return nil
+}
+
+// fail makes every later send fail.
+func (w *writer) fail(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err == nil {
+		w.err = err
+	}
+	w.stats.Queued.Add(-int64(len(w.pending)))
+	w.pending = nil
+}
+
+// epoch is what times are counted from.
+var epoch = time.Now()
+
+// stalled returns for how long the write under way has made no progress.
+func (w *writer) stalled() time.Duration {
+	if t := w.began.Load(); t != 0 {
+		return time.Since(epoch) - time.Duration(t)
+	}
+	return 0
+}

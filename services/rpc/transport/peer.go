@@ -1,0 +1,237 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/transport/mux"
+)
+
+// peer is what an Endpoint knows of another node.
+//
+// Both ends may dial at once. Then there are two links, and the one of the two
+// processes whose name is the lesser settles it: it says GoAway on all but the
+// newest, upon which the others end when their requests are answered. The other
+// process uses its newest until it hears so; nothing is lost either way. A link
+// of an older boot than the newest is dead.
+type peer struct {
+	e    *Endpoint
+	node string
+
+	mu      sync.Mutex // guards the fields below
+	links   []*link    // oldest first
+	epoch   uint64     // of the newest boot seen
+	changed chan struct{}
+	dialing bool
+	// failed is why there is no link: of the last dial, or of the last link; nil before
+	// the first. While it is set nobody waits for a dial.
+	failed  error
+	retry   time.Time // when the next may be made
+	backoff time.Duration
+	heard   time.Time             // the last beat; zero is never
+	resumed time.Time             // when this process ran again after a pause of its own
+	told    map[*Pulses]time.Time // who was told of the silence, when
+}
+
+const (
+	minBackoff = 25 * time.Millisecond
+	maxBackoff = time.Second
+)
+
+// errStopping is why no link of a node that says goodbye is used.
+var errStopping = errors.New("the process there is about to stop")
+
+func newPeer(e *Endpoint, node string) *peer {
+	return &peer{e: e, node: node, changed: make(chan struct{}), told: map[*Pulses]time.Time{}}
+}
+
+// session returns the newest session that takes calls, or dials. Who calls a node
+// that was there, or could not be reached, hears at once that it is away: others may
+// do instead, and what is tried again finds it when it is back.
+func (p *peer) session(ctx context.Context) (*mux.Session, error) {
+	for {
+		p.mu.Lock()
+		if s := p.current(); s != nil {
+			p.mu.Unlock()
+			return s, nil
+		}
+		err := p.failed
+		if n := len(p.links); n > 0 && p.links[n-1].session.Stopping() {
+			err = errStopping
+		}
+		if !p.dialing {
+			err = errors.Join(err, p.startDial())
+		}
+		if err != nil {
+			p.mu.Unlock()
+			return nil, dberr.Wrap(err, dberr.CannotConnectNow, "node %s cannot be reached", p.node)
+		}
+		changed := p.changed
+		p.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, mux.GivenUp(ctx)
+		}
+	}
+}
+
+// current returns the newest session that takes calls; mu is held.
+func (p *peer) current() *mux.Session {
+	if l := p.newest(); l != nil {
+		return l.session
+	}
+	return nil
+}
+
+// newest returns the newest link that takes calls; mu is held.
+func (p *peer) newest() *link {
+	for _, l := range slices.Backward(p.links) {
+		if l.session.Err() == nil && !l.session.Leaving() {
+			return l
+		}
+	}
+	return nil
+}
+
+// startDial dials, unless the last attempt failed a moment ago; mu is held.
+func (p *peer) startDial() error {
+	if time.Now().Before(p.retry) {
+		return nil // failed is set
+	}
+	p.dialing = p.e.spawn(func() {
+		ctx, cancel := context.WithTimeout(p.e.ctx, p.e.cfg.DialTimeout)
+		defer cancel()
+		err := p.e.dial(ctx, p.node)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.dialing = false
+		level := slog.LevelDebug
+		if errors.Is(err, errOtherVersion) && !errors.Is(p.failed, errOtherVersion) {
+			level = slog.LevelWarn // once: it stays so until somebody replaces a program
+		}
+		p.failed = err
+		if err == nil {
+			p.backoff = 0
+		} else {
+			p.e.counters.dialsFailed.Add(1)
+			p.e.cfg.Logger.Log(p.e.ctx, level, "dial failed", "node", p.node, "error", err)
+			p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
+			p.retry = time.Now().Add(p.backoff)
+		}
+		p.signal()
+	})
+	if !p.dialing {
+		return errClosing
+	}
+	p.e.counters.dials.Add(1)
+	return nil
+}
+
+// signal wakes who waits for a change; mu is held.
+func (p *peer) signal() {
+	close(p.changed)
+	p.changed = make(chan struct{})
+}
+
+// welcome refuses a boot that another has followed.
+func (p *peer) welcome(epoch uint64) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.check(epoch)
+}
+
+// check is welcome with mu held.
+func (p *peer) check(epoch uint64) error {
+	if epoch < p.epoch {
+		return fmt.Errorf("boot %d of %s, after %d was seen", epoch, p.node, p.epoch)
+	}
+	if p.e.ctx.Err() != nil {
+		return errClosing
+	}
+	return nil
+}
+
+// add makes l a link; start makes its session.
+func (p *peer) add(l *link, start func()) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.check(l.peer.Epoch); err != nil {
+		return err
+	}
+	old := slices.Clone(p.links)
+	restarted := l.peer.Epoch > p.epoch
+	p.epoch = l.peer.Epoch
+	start()
+	p.links = append(p.links, l)
+	p.heard = time.Now()
+	p.failed, p.retry, p.backoff = nil, time.Time{}, 0
+	for _, o := range old {
+		switch {
+		case restarted:
+			p.e.wg.Go(func() { o.session.Close(fmt.Errorf("node %s was restarted", p.node)) })
+		case p.e.cfg.Node < p.node:
+			o.session.GoAway()
+		}
+	}
+	p.e.cfg.Logger.Info("connected", "node", p.node, "role", l.peer.Role, "epoch", l.peer.Epoch, "address", l.conn.RemoteAddr())
+	p.signal()
+	return nil
+}
+
+func (p *peer) remove(l *link) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.links = slices.DeleteFunc(p.links, func(o *link) bool { return o == l })
+	if len(p.links) == 0 {
+		p.failed = l.session.Err()
+	}
+	p.signal()
+}
+
+// alive returns the links.
+func (p *peer) alive() []*link {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.links)
+}
+
+// state tells whether there is a session that takes calls, and for how long the
+// node has been silent.
+func (p *peer) state() (connected bool, silent time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.current() != nil, p.silent(time.Now())
+}
+
+// resolveUDP finds the address of host:port; IPv4 goes first, which every socket
+// of ours can reach unless it is bound to an IPv6 address.
+func resolveUDP(ctx context.Context, hostport string) (*net.UDPAddr, error) {
+	host, port, err := net.SplitHostPort(hostport)
+	if err != nil {
+		return nil, err
+	}
+	n, err := net.DefaultResolver.LookupPort(ctx, "udp", port)
+	if err != nil {
+		return nil, err
+	}
+	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	if len(ips) == 0 {
+		return nil, fmt.Errorf("%s has no address", host)
+	}
+	ip := ips[0]
+	if i := slices.IndexFunc(ips, func(a net.IPAddr) bool { return a.IP.To4() != nil }); i >= 0 {
+		ip = ips[i]
+	}
+	return &net.UDPAddr{IP: ip.IP, Zone: ip.Zone, Port: n}, nil
+}

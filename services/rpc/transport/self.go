@@ -1,0 +1,19 @@
+package transport
+
+import (
+	"context"
+
+	"nodedb.internal/services/rpc/wire"
+)
+
+// selfConn is an Endpoint's connection to its own process: frames, as to any other,
+// without a network.
+type selfConn struct{ e *Endpoint }
+
+// Call is rpcclient.Conn's.
+func (c *selfConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+	self := Peer{Node: c.e.cfg.Node, Epoch: c.e.cfg.Epoch, Role: c.e.cfg.Role}
+	return encodedConn{serve: func(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+		return c.e.serve(ctx, self, m, body, part)
+	}}.Call(ctx, m, body, part)
+}

@@ -1,0 +1,37 @@
+package wire
+
+import "nodedb.internal/services/schema/plan"
+
+// bundleForm has each operation as its kind, one byte, and its body.
+type bundleForm struct {
+	Ops  []byte
+	Keys uint32
+}
+
+// The form is made of those of other operations: it cannot be in their table from the start.
+func init() {
+	ops[plan.KindBundle] = in(func(op *plan.Bundle) bundleForm {
+		return bundleForm{Ops: pack(op.Ops, appendBundled), Keys: op.Keys}
+	}, func(w *bundleForm) (*plan.Bundle, error) {
+		r := reader{b: w.Ops}
+		if n := r.uvarint(); n == 0 || n > plan.MaxBundle {
+			return nil, malformed("a bundle of %d operations", n)
+		}
+		all, err := unpackForms(w.Ops, decodeBundled)
+		return &plan.Bundle{Ops: all, Keys: w.Keys}, err
+	})
+}
+
+func appendBundled(dst []byte, op plan.Op) []byte {
+	return appendBytes(dst, AppendOp([]byte{byte(op.Kind())}, op))
+}
+
+func decodeBundled(b []byte) (plan.Op, error) {
+	if len(b) > 0 {
+		switch k := plan.Kind(b[0]); k {
+		case plan.KindPointInsert, plan.KindBatchInsert, plan.KindClaim, plan.KindPointGet:
+			return DecodeOp(k, b[1:])
+		}
+	}
+	return nil, malformed("a bundle has an operation that is no part of an insert")
+}

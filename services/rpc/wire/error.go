@@ -1,0 +1,66 @@
+package wire
+
+import "nodedb.internal/services/base/dberr"
+
+// Signal marks errors that a program compares by identity rather than by code.
+type Signal uint8
+
+// The signals. Never renumber.
+const (
+	NoSignal Signal = 0
+	Enough   Signal = 1 // the receiver of rows wants no more
+	Canceled Signal = 2 // context.Canceled
+	Deadline Signal = 3 // context.DeadlineExceeded
+)
+
+type errorForm struct {
+	Signal     uint8
+	Code       string // by name: see dberr.Parse
+	SQLState   string
+	Message    string
+	Detail     string
+	Hint       string
+	Position   int64
+	Schema     string
+	Table      string
+	Column     string
+	Type       string
+	Constraint string
+	Leader     string
+	LeaderTerm uint64
+	Context    string
+	Row        []byte
+}
+
+// AppendError appends the form of an error. What wrapped it and what it wraps
+// stays behind: only the text of its causes travels, within the message of an
+// error that has no code of its own.
+func AppendError(dst []byte, e *dberr.Error, s Signal) []byte {
+	return marshal(dst, &errorForm{
+		Signal: uint8(s), Code: e.Code.String(), SQLState: e.Code.SQLState(),
+		Message: e.Message, Detail: e.Detail, Hint: e.Hint, Position: int64(e.Position),
+		Schema: e.Schema, Table: e.Table, Column: e.Column, Type: e.Type, Constraint: e.Constraint,
+		Leader: e.Leader, LeaderTerm: e.LeaderTerm, Context: e.Context, Row: packStrings(e.Row),
+	})
+}
+
+// DecodeError reads what AppendError wrote. The last result is not nil where b
+// holds no error.
+func DecodeError(b []byte) (*dberr.Error, Signal, error) {
+	var w errorForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, NoSignal, err
+	}
+	if w.Position < 0 || w.Position > 1<<31-1 {
+		return nil, NoSignal, malformed("position %d", w.Position)
+	}
+	row, err := unpackStrings(w.Row)
+	if err != nil {
+		return nil, NoSignal, err
+	}
+	return &dberr.Error{
+		Code: dberr.Parse(w.Code), Message: w.Message, Detail: w.Detail, Hint: w.Hint, Position: int(w.Position),
+		Schema: w.Schema, Table: w.Table, Column: w.Column, Type: w.Type, Constraint: w.Constraint,
+		Leader: w.Leader, LeaderTerm: w.LeaderTerm, Context: w.Context, Row: row,
+	}, Signal(w.Signal), nil
+}

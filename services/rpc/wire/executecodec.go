@@ -1,0 +1,152 @@
+package wire
+
+import (
+	"encoding/binary"
+	"math"
+
+	"nodedb.internal/services/schema/plan"
+)
+
+type executeRequestForm struct {
+	Shard         uint32
+	Epoch         uint64
+	Kind          uint8
+	Op            []byte
+	Params        []byte
+	TimeZone      string
+	Now           int64
+	Txn           []byte
+	Anchor        uint16
+	Statement     uint32
+	Snapshot      uint64
+	Born          int64
+	ReadTS        uint64
+	TimeoutMS     int64
+	Prepare       []byte
+	Session       []byte
+	Sequence      uint64
+	Request       uint64
+	Trace         []byte
+	LockTimeoutMS int64
+	Together      []byte
+	Waiter        uint64
+	Unchanged     bool
+	User          string
+	Needs         []byte
+	Catalog       uint64
+	Draft         []byte
+	Upkeep        bool
+	Job           bool
+	Login         string
+	Lent          bool
+}
+
+// Append appends the request's form.
+func (r *ExecuteRequest) Append(dst []byte) []byte {
+	f := executeRequestForm{
+		Shard: r.Shard, Epoch: r.Epoch, Kind: uint8(r.Op.Kind()), Op: AppendOp(nil, r.Op),
+		Params: packValues(r.Params), TimeZone: r.TimeZone, Now: r.Now,
+		Txn: packID(r.Txn.ID), Anchor: r.Txn.Anchor, Statement: r.Txn.Statement, Snapshot: r.Txn.Snapshot, Born: r.Txn.Born,
+		ReadTS: r.ReadTS, TimeoutMS: r.TimeoutMS,
+		Session: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
+		Request: r.Request, Trace: packID(r.Trace), LockTimeoutMS: r.LockTimeoutMS,
+		Together: pack(r.Together, appendReadPart), Waiter: r.Session, Unchanged: r.Unchanged,
+		User: r.By.User, Needs: pack(r.By.Needs, appendNeed), Catalog: r.By.Catalog, Draft: packID(r.By.Draft), Upkeep: r.By.Upkeep, Job: r.By.Job,
+		Login: r.By.Login, Lent: r.By.Lent,
+	}
+	if r.Prepare != nil {
+		f.Prepare = AppendOp(nil, r.Prepare)
+	}
+	return marshal(dst, &f)
+}
+
+// DecodeExecuteRequest reads what Append wrote.
+func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
+	var w executeRequestForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	var f fields
+	op, err := DecodeOp(plan.Kind(w.Kind), w.Op)
+	field(&f, op, err)
+	r := &ExecuteRequest{
+		Shard: w.Shard, Epoch: w.Epoch, Op: op, Params: f.values(w.Params), TimeZone: w.TimeZone, Now: w.Now,
+		Txn:    Txn{ID: f.id(w.Txn), Anchor: w.Anchor, Statement: w.Statement, Snapshot: w.Snapshot, Born: w.Born},
+		ReadTS: w.ReadTS, TimeoutMS: w.TimeoutMS,
+		Idempotency: Idempotency{Session: f.id(w.Session), Sequence: w.Sequence},
+		Request:     w.Request, Trace: f.id(w.Trace), LockTimeoutMS: w.LockTimeoutMS,
+		Together: f.readParts(w.Together), Session: w.Waiter, Unchanged: w.Unchanged,
+		By: Authority{
+			User: w.User, Needs: f.needList(w.Needs), Login: w.Login, Lent: w.Lent,
+			Catalog: w.Catalog, Draft: f.id(w.Draft), Upkeep: w.Upkeep, Job: w.Job,
+		},
+	}
+	if len(w.Prepare) > 0 {
+		p, err := DecodeOp(plan.KindPrepare, w.Prepare)
+		r.Prepare, _ = field(&f, p, err).(*plan.Prepare)
+	}
+	switch {
+	case f.err != nil:
+		return nil, f.err
+	case w.TimeoutMS < 0 || w.TimeoutMS > MaxTimeoutMS || w.LockTimeoutMS < 0:
+		return nil, malformed("a timeout of %d ms", w.TimeoutMS)
+	}
+	return r, nil
+}
+
+func appendReadPart(dst []byte, p ReadPart) []byte {
+	for _, n := range [...]uint64{uint64(p.Shard), p.Epoch, uint64(p.First), uint64(p.Last), uint64(p.Statement)} {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+func (f *fields) readParts(p []byte) []ReadPart {
+	parts, err := unpack(p, 5, func(r *reader) ReadPart {
+		return ReadPart{
+			Shard: uint32(r.upTo(math.MaxUint32)), Epoch: r.upTo(math.MaxUint64),
+			First: r.vshard(), Last: r.vshard(), Statement: uint32(r.upTo(math.MaxUint32)),
+		}
+	})
+	if len(parts) > MaxTogether {
+		err = malformed("a read of %d shards", len(parts))
+	}
+	return field(f, parts, err)
+}
+
+type executeReplyForm struct {
+	Affected  int64
+	CommitTS  uint64
+	Outcome   uint8
+	MinCommit uint64
+	Marks     []byte
+	Applied   uint64
+	Term      uint64
+	VShards   []byte
+	Data      []byte
+}
+
+// Append appends the reply's form.
+func (r *ExecuteReply) Append(dst []byte) []byte {
+	return marshal(dst, &executeReplyForm{
+		Affected: r.Affected, CommitTS: r.CommitTS, Outcome: uint8(r.Outcome), MinCommit: r.MinCommit,
+		Marks: packUint16s(r.Marks), Applied: r.Applied, Term: r.Term, VShards: packUint16s(r.VShards), Data: r.Data,
+	})
+}
+
+// DecodeExecuteReply reads what Append wrote.
+func DecodeExecuteReply(b []byte) (*ExecuteReply, error) {
+	var w executeReplyForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	var f fields
+	r := &ExecuteReply{
+		Affected: w.Affected, CommitTS: w.CommitTS, Outcome: Outcome(w.Outcome), MinCommit: w.MinCommit,
+		Marks: f.uint16s(w.Marks), Applied: w.Applied, Term: w.Term, VShards: f.uint16s(w.VShards), Data: w.Data,
+	}
+	if f.err == nil && r.Outcome > UnknownOutcome {
+		return nil, malformed("unknown outcome %d", r.Outcome)
+	}
+	return r, f.err
+}

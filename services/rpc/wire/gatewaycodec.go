@@ -1,0 +1,188 @@
+package wire
+
+import "nodedb.internal/services/sql/lock"
+
+// gatewayForm is the form of GatewayRequest, DescribeRequest and
+// CopyDataRequest, and of the requests that name a session only.
+type gatewayForm struct {
+	Session    []byte
+	SQL        string // of CopyDataRequest: Fail
+	ParamTypes []byte
+	Params     []byte
+	Implicit   bool // of End: commit; of CopyDataRequest: Done
+	Prepared   []byte
+	Data       []byte // of GatewayRequest: Formats, a byte each
+	SessionID  []byte // of GatewayRequest: Kept
+	Key        []byte // of Idempotency: the session
+	Sequence   uint64
+	Catalog    uint64
+	Operation  []byte
+	Locks      []byte
+	Tend       uint8
+	Arguments  string
+	Expected   uint8
+	Own        bool
+}
+
+func (f *fields) key(w *gatewayForm) Idempotency {
+	return Idempotency{Session: f.id(w.Key), Sequence: w.Sequence}
+}
+
+func packFormats(formats []int16) []byte {
+	var b []byte
+	for _, f := range formats {
+		b = append(b, byte(f))
+	}
+	return b
+}
+
+func unpackFormats(b []byte) []int16 {
+	var formats []int16
+	for _, f := range b {
+		formats = append(formats, int16(f))
+	}
+	return formats
+}
+
+// Append appends the request's form.
+func (r *GatewayRequest) Append(dst []byte) []byte {
+	return marshal(dst, &gatewayForm{
+		Session: packSession(r.Session), SQL: r.SQL, ParamTypes: packUint32s(r.ParamTypes),
+		Params: packValues(r.Params), Arguments: r.Arguments, Implicit: r.Implicit, Prepared: packPrepared(r.Prepared),
+		Data: packFormats(r.Formats), Key: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
+		Catalog: r.Catalog, SessionID: packKept(r.Kept), Locks: PackClaims(r.Locks), Tend: uint8(r.Tend), Operation: packOperation(r.Operation),
+		Expected: uint8(r.Expected), Own: r.Own,
+	})
+}
+
+// DecodeGatewayRequest reads what Append wrote.
+func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
+	w, f, err := decodeGateway(b)
+	if err != nil {
+		return nil, err
+	}
+	r := &GatewayRequest{
+		Session: f.session(w.Session), SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes),
+		Params: f.values(w.Params), Arguments: w.Arguments, Implicit: w.Implicit, Prepared: f.prepared(w.Prepared),
+		Formats: unpackFormats(w.Data), Idempotency: f.key(w), Catalog: w.Catalog, Own: w.Own,
+		Kept: f.kept(w.SessionID), Locks: f.claims(w.Locks), Tend: lock.Verb(w.Tend), Operation: f.operation(w.Operation),
+		Expected: Effect(w.Expected),
+	}
+	return r, f.needs(r.Session)
+}
+
+// Append appends the request's form.
+func (r *DescribeRequest) Append(dst []byte) []byte {
+	return marshal(dst, &gatewayForm{
+		Session: packSession(r.Session), SQL: r.SQL, ParamTypes: packUint32s(r.ParamTypes), Prepared: packPrepared(r.Prepared),
+		Catalog: r.Catalog,
+	})
+}
+
+// DecodeDescribeRequest reads what Append wrote.
+func DecodeDescribeRequest(b []byte) (*DescribeRequest, error) {
+	w, f, err := decodeGateway(b)
+	if err != nil {
+		return nil, err
+	}
+	r := &DescribeRequest{
+		Session: f.session(w.Session), SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes), Prepared: f.prepared(w.Prepared),
+		Catalog: w.Catalog,
+	}
+	return r, f.needs(r.Session)
+}
+
+// Append appends the request's form.
+func (r *CopyDataRequest) Append(dst []byte) []byte {
+	return marshal(dst, &gatewayForm{Session: packSession(r.Session), Data: r.Data, Implicit: r.Done, SQL: r.Fail})
+}
+
+// DecodeCopyDataRequest reads what Append wrote.
+func DecodeCopyDataRequest(b []byte) (*CopyDataRequest, error) {
+	w, f, err := decodeGateway(b)
+	if err != nil {
+		return nil, err
+	}
+	r := &CopyDataRequest{Session: f.session(w.Session), Data: w.Data, Done: w.Implicit, Fail: w.SQL}
+	return r, f.needs(r.Session)
+}
+
+// EndRequest asks a gateway to end the implicit transaction block of a session.
+type EndRequest struct {
+	Session *Session
+	Commit  bool
+}
+
+// Append appends the request's form.
+func (r *EndRequest) Append(dst []byte) []byte {
+	return marshal(dst, &gatewayForm{Session: packSession(r.Session), Implicit: r.Commit})
+}
+
+// DecodeEndRequest reads what Append wrote.
+func DecodeEndRequest(b []byte) (*EndRequest, error) {
+	w, f, err := decodeGateway(b)
+	if err != nil {
+		return nil, err
+	}
+	r := &EndRequest{Session: f.session(w.Session), Commit: w.Implicit}
+	return r, f.needs(r.Session)
+}
+
+// Append appends the form of a request that names a session only: to close it,
+// or to cancel what it runs.
+func (id SessionID) Append(dst []byte) []byte {
+	return marshal(dst, &gatewayForm{SessionID: id[:]})
+}
+
+// DecodeSessionID reads what Append wrote.
+func DecodeSessionID(b []byte) (SessionID, error) {
+	w, f, err := decodeGateway(b)
+	if err != nil {
+		return SessionID{}, err
+	}
+	id := SessionID(f.id(w.SessionID))
+	return id, f.err
+}
+
+// SessionIDs names sessions that have something at a gateway.
+type SessionIDs []SessionID
+
+// MaxSessionIDs is how many one message may name.
+const MaxSessionIDs = 8192
+
+type sessionIDsForm struct{ IDs []byte }
+
+// Append appends the message's form.
+func (m SessionIDs) Append(dst []byte) []byte {
+	return marshal(dst, &sessionIDsForm{pack(m, func(dst []byte, id SessionID) []byte { return appendBytes(dst, id[:]) })})
+}
+
+// DecodeSessionIDs reads what Append wrote.
+func DecodeSessionIDs(b []byte) (SessionIDs, error) {
+	var w sessionIDsForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	var f fields
+	ids, err := unpack(w.IDs, 1+len(SessionID{}), func(r *reader) SessionID { return f.id(r.bytes()) })
+	if err == nil {
+		err = f.err
+	}
+	if err == nil && len(ids) > MaxSessionIDs {
+		err = malformed("%d sessions", len(ids))
+	}
+	return ids, err
+}
+
+func decodeGateway(b []byte) (*gatewayForm, *fields, error) {
+	w := new(gatewayForm)
+	return w, new(fields), unmarshal(b, w)
+}
+
+// needs reports the first error, or that a request lacks its session.
+func (f *fields) needs(s *Session) error {
+	if f.err == nil && s == nil {
+		return malformed("a request without its session")
+	}
+	return f.err
+}

@@ -1,0 +1,229 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"nodedb.internal/services/base/dberr"
+)
+
+// HeaderSize is the size of a frame's header: little endian, u32 length of the
+// body, u8 type, u8 flags, u16 method, u64 request.
+const HeaderSize = 16
+
+const (
+	// MaxMessage is the longest body of a request, reply or error.
+	MaxMessage = 4 << 20
+	// MaxRow is the largest row, its key included: it travels within a message.
+	MaxRow = MaxMessage - 64<<10
+	// MaxStatement is the longest body of a request to a gateway: the text of a
+	// statement and its parameters.
+	MaxStatement = 32 << 20
+	// MaxPart is the longest body of a part of a stream: one batch of rows, one
+	// snapshot of the catalog. Senders split batches long before; only a single
+	// row comes near it.
+	MaxPart = 64 << 20
+	// MaxChunk is the longest body of one frame on a network: longer bodies travel
+	// in chunks, so that frames of other requests get between them.
+	MaxChunk = 16 << 10
+)
+
+// FrameType says what a frame is.
+type FrameType uint8
+
+// The frame types. Never renumber.
+const (
+	Request  FrameType = 1
+	Response FrameType = 2 // with FlagMore: a part of the answer, more follow
+	Failure  FrameType = 3 // the answer is an error
+	Cancel   FrameType = 4 // the caller wants no answer any more; the body is an error: why
+	GoAway   FrameType = 5 // the sender takes no more requests on this connection
+	Credit   FrameType = 6 // the caller took a part; the next may be sent
+	Hello    FrameType = 7 // the first frame of the control stream
+	Beat     FrameType = 8 // the sender lives
+	Waits    FrameType = 9 // the request waits for others, and takes no capacity from now on
+)
+
+// The flags of a frame.
+const (
+	// FlagMore marks a part of a stream. On a Cancel it says that a part was
+	// refused, and the request goes on; on a GoAway, that requests of the sender
+	// are still under way.
+	FlagMore uint8 = 1
+	// FlagChunk says that the body goes on in the next frame of the same request.
+	FlagChunk uint8 = 2
+	// FlagDeadline says that a request's body begins with the milliseconds that are
+	// left for it, as a little-endian u32.
+	FlagDeadline uint8 = 4
+	// FlagDrain says that the sender of a GoAway is about to stop: it takes no
+	// ordinary requests, on any connection.
+	FlagDrain uint8 = 8
+)
+
+// Method names what a request asks for. Never renumber.
+type Method uint16
+
+// The methods.
+const (
+	StorageExecute Method = 1
+	// StorageReserved is StorageExecute of what keeps or ends transactions: Prepare,
+	// Commit, Decide, Resolve, Renew, Release.
+	StorageReserved Method = 2
+	StorageShard    Method = 3 // ShardRequest
+	StorageWaits    Method = 4 // LockWaits
+	// StorageKeyspace is StorageExecute of what brings values of a keyspace, which may be long.
+	StorageKeyspace Method = 5
+
+	MembershipWatch      Method = 16
+	MembershipChange     Method = 17
+	MembershipTimestamps Method = 18
+	MembershipHorizon    Method = 19
+
+	// Those of rpcclient.Steward.
+	MembershipVersion    Method = 24
+	MembershipDigest     Method = 25
+	MembershipConfirm    Method = 26
+	MembershipCheck      Method = 27
+	MembershipQuarantine Method = 28
+	MembershipAuditLog   Method = 29
+	MembershipAudit      Method = 30
+
+	GatewayDescribe Method = 32
+	GatewayExecute  Method = 33
+	GatewayCopyData Method = 34
+	GatewayEnd      Method = 35
+	GatewayClose    Method = 36
+	GatewayCancel   Method = 37
+	GatewayLeads    Method = 38 // Leads
+	GatewayKeep     Method = 39 // SessionIDs; the answer is empty
+	GatewayKeyspace Method = 40 // KeyspaceRequest; the answer is bytes, in parts if they are many
+
+	RaftSend       Method = 48 // RaftAppend
+	RaftSendChunk  Method = 49 // RaftChunk
+	RaftAskVote    Method = 50 // RaftVote
+	RaftAskPreVote Method = 51 // RaftVote
+	RaftTimeoutNow Method = 52 // AppendNumber: the group
+	RaftHeartbeat  Method = 53 // RaftBeats
+	RaftConfirm    Method = 54 // AppendRaftNumbers: the groups
+	RaftOffer      Method = 55 // RaftInstall
+	RaftFetch      Method = 56 // AppendRaftNumbers: the group and the offer; the answer streams
+	RaftReport     Method = 57 // RaftOrphans
+
+	SwimSend     Method = 64 // SwimMessage; the answer is empty
+	CatalogSeen  Method = 65 // AppendNumber: a version; answered when the process has it
+	ProcessCheck Method = 70 // the recovery check; the answer is rpcclient.Repairs as JSON
+
+	FrontendSessions    Method = 80 // empty; the answer streams Activities
+	FrontendInterrupt   Method = 81 // Interruption; the answer is a number: 1 if the session is there
+	FrontendPost        Method = 82 // Post; the answer is empty
+	GatewayTallies      Method = 83 // empty; the answer streams Tallies
+	GatewayResetTallies Method = 84 // TallyFilter; the answer is empty
+)
+
+// Class says which capacity of a connection a request uses.
+type Class uint8
+
+// The classes.
+const (
+	Ordinary Class = iota
+	Reserved       // what must get through while the rest is at its limit
+	Raft           // replication
+	Snapshot       // long streams of state
+	Classes        // how many there are
+)
+
+// Class returns the class of requests of that method.
+func (m Method) Class() Class {
+	switch m {
+	case StorageReserved, StorageShard, RaftAskVote, RaftAskPreVote, RaftTimeoutNow, RaftHeartbeat, RaftConfirm, SwimSend,
+		GatewayLeads, GatewayKeep, GatewayClose, GatewayCancel, CatalogSeen, MembershipVersion, FrontendPost:
+		return Reserved
+	case RaftSend, RaftSendChunk, RaftOffer, RaftReport:
+		return Raft
+	case RaftFetch:
+		return Snapshot
+	}
+	return Ordinary
+}
+
+// OfSession tells whether a request is a session's, which a gateway keeps for it.
+func (m Method) OfSession() bool { return m >= GatewayDescribe && m <= GatewayEnd }
+
+// Executes tells whether a request is an ExecuteRequest.
+func (m Method) Executes() bool {
+	return m == StorageExecute || m == StorageReserved || m == StorageKeyspace
+}
+
+// MaxRequest is the longest body of a request.
+func (m Method) MaxRequest() int {
+	switch m {
+	case GatewayDescribe, GatewayExecute, GatewayCopyData, FrontendPost, GatewayKeyspace, StorageKeyspace:
+		return MaxStatement
+	}
+	return MaxMessage
+}
+
+// Header starts a frame.
+type Header struct {
+	Length  uint32
+	Type    FrameType
+	Flags   uint8
+	Method  Method
+	Request uint64
+}
+
+// Append appends the header's form.
+func (h Header) Append(dst []byte) []byte {
+	dst = binary.LittleEndian.AppendUint32(dst, h.Length)
+	dst = append(dst, byte(h.Type), h.Flags)
+	dst = binary.LittleEndian.AppendUint16(dst, uint16(h.Method))
+	return binary.LittleEndian.AppendUint64(dst, h.Request)
+}
+
+// DecodeHeader reads a header and checks the length that it claims, so that the
+// body may be read.
+func DecodeHeader(b []byte) (Header, error) {
+	if len(b) < HeaderSize {
+		return Header{}, malformed("frame header of %d bytes", len(b))
+	}
+	h := Header{
+		Length:  binary.LittleEndian.Uint32(b),
+		Type:    FrameType(b[4]),
+		Flags:   b[5],
+		Method:  Method(binary.LittleEndian.Uint16(b[6:])),
+		Request: binary.LittleEndian.Uint64(b[8:]),
+	}
+	limit := uint32(MaxMessage)
+	switch {
+	case h.Type == Response && h.Flags&FlagMore != 0:
+		limit = MaxPart
+	case h.Type == Request:
+		limit = uint32(h.Method.MaxRequest())
+	}
+	if h.Type < Request || h.Type > Waits {
+		return Header{}, malformed("frame of unknown type %d", h.Type)
+	}
+	if h.Length > limit {
+		return Header{}, malformed("frame of %d bytes, more than %d", h.Length, limit)
+	}
+	return h, nil
+}
+
+// CheckSize refuses a body that no frame of its kind may carry.
+func CheckSize(body []byte, limit int) error {
+	if len(body) > limit {
+		return dberr.New(dberr.ProgramLimitExceeded, "message of %d bytes exceeds the limit of %d", len(body), limit)
+	}
+	return nil
+}
+
+// CheckRow refuses a row that is larger than MaxRow.
+func CheckRow(key, tuple []byte) error {
+	if n := len(key) + len(tuple); n > MaxRow {
+		return dberr.New(dberr.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", n, MaxRow)
+	}
+	return nil
+}
+
+func malformed(format string, args ...any) error {
+	return dberr.New(dberr.ProtocolViolation, "malformed message: "+format, args...)
+}

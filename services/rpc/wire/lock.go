@@ -1,0 +1,68 @@
+package wire
+
+import (
+	"encoding/binary"
+	"time"
+
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
+)
+
+// Short names the session where locks are kept and waited for.
+func (id SessionID) Short() uint64 {
+	return binary.BigEndian.Uint64(id[:8]) ^ binary.BigEndian.Uint64(id[8:])
+}
+
+// lockOps are the forms of operations on locks.
+var lockOps = map[plan.Kind]opForm{
+	plan.KindLocking: in(func(op *plan.Locking) lockingForm {
+		return lockingForm{uint8(op.Verb), PackClaims(op.Claims), pack(op.IDs, binary.AppendUvarint), int64(op.Wait), packID(op.Txn), op.Born}
+	}, func(w *lockingForm) (*plan.Locking, error) {
+		var f fields
+		ids, err := unpack(w.IDs, 1, (*reader).uvarint)
+		op := &plan.Locking{
+			Verb: lock.Verb(w.Verb), Claims: f.claims(w.Claims), IDs: field(&f, ids, err),
+			Wait: time.Duration(w.Wait), Txn: f.id(w.Txn), Born: w.Born,
+		}
+		one := op.Verb == lock.Acquire || op.Verb == lock.Try || op.Verb == lock.Watch
+		if f.err == nil && (op.Verb < lock.Acquire || op.Verb > lock.List || one && len(op.Claims) != 1) {
+			return nil, malformed("verb %d with %d claims", op.Verb, len(op.Claims))
+		}
+		return op, f.err
+	}),
+}
+
+type lockingForm struct {
+	Verb   uint8
+	Claims []byte
+	IDs    []byte
+	Wait   int64
+	Txn    []byte
+	Born   int64
+}
+
+// PackClaims returns the form in which claims travel and are stored.
+func PackClaims(claims []lock.Claim) []byte {
+	return pack(claims, func(dst []byte, c lock.Claim) []byte {
+		for _, n := range [...]uint64{c.ID, uint64(c.Key.Space), c.Key.Number, uint64(c.Mode), c.Session, uint64(uint32(c.PID)), c.Count} {
+			dst = binary.AppendUvarint(dst, n)
+		}
+		return binary.AppendVarint(appendBool(appendBool(dst, c.Implicit), c.Volatile), c.Waits)
+	})
+}
+
+// UnpackClaims reads what PackClaims wrote.
+func UnpackClaims(p []byte) ([]lock.Claim, error) {
+	return unpack(p, 10, func(r *reader) lock.Claim {
+		return lock.Claim{
+			ID: r.uvarint(), Key: lock.Key{Space: lock.Space(r.upTo(uint64(lock.Gateway))), Number: r.uvarint()},
+			Mode: lock.Mode(r.upTo(uint64(lock.AccessExclusive))), Session: r.uvarint(), PID: int32(r.upTo(1<<32 - 1)),
+			Count: r.uvarint(), Implicit: r.bool(), Volatile: r.bool(), Waits: r.varint(),
+		}
+	})
+}
+
+func (f *fields) claims(p []byte) []lock.Claim {
+	claims, err := UnpackClaims(p)
+	return field(f, claims, err)
+}

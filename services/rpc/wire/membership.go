@@ -1,0 +1,86 @@
+package wire
+
+import (
+	"encoding/json"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// Changes and snapshots of the catalog travel as the JSON of package catalog:
+// they are rare, and people read them in logs.
+
+// AppendChange appends the form of a catalog change.
+func AppendChange(dst []byte, c *catalog.Change) ([]byte, error) {
+	b, err := json.Marshal(c)
+	if err != nil {
+		return dst, dberr.Wrap(err, dberr.Internal, "encode catalog change")
+	}
+	return marshal(dst, &changeRequestForm{Format: catalog.Format, JSON: b}), nil
+}
+
+type changeRequestForm struct {
+	Format int64
+	JSON   []byte
+}
+
+// DecodeChange reads what AppendChange wrote; a newer format is refused.
+func DecodeChange(b []byte) (*catalog.Change, error) {
+	var w changeRequestForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	if w.Format > catalog.Format {
+		return nil, dberr.New(dberr.FeatureNotSupported, "catalog change of format %d; this version knows %d and older", w.Format, catalog.Format)
+	}
+	c := new(catalog.Change)
+	if err := json.Unmarshal(w.JSON, c); err != nil {
+		return nil, dberr.Wrap(err, dberr.ProtocolViolation, "malformed catalog change")
+	}
+	return c, nil
+}
+
+// TimestampsRequest asks the oracle for N timestamps.
+type TimestampsRequest struct {
+	N      int
+	Oldest uint64
+}
+
+// MaxTimestamps is the most that one request may ask for.
+const MaxTimestamps = 1 << 20
+
+type numbersForm struct {
+	N int64
+	U uint64
+}
+
+// Append appends the request's form.
+func (r *TimestampsRequest) Append(dst []byte) []byte {
+	return marshal(dst, &numbersForm{N: int64(r.N), U: r.Oldest})
+}
+
+// DecodeTimestampsRequest reads what Append wrote.
+func DecodeTimestampsRequest(b []byte) (*TimestampsRequest, error) {
+	var w numbersForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	if w.N < 1 || w.N > MaxTimestamps {
+		return nil, malformed("%d timestamps asked for", w.N)
+	}
+	return &TimestampsRequest{N: int(w.N), Oldest: w.U}, nil
+}
+
+// AppendNumber appends the form of an answer that is one number: a timestamp, or
+// a version of the catalog.
+func AppendNumber(dst []byte, u uint64) []byte { return marshal(dst, &numbersForm{U: u}) }
+
+// DecodeNumber reads what AppendNumber wrote.
+func DecodeNumber(b []byte) (uint64, error) {
+	var w numbersForm
+	err := unmarshal(b, &w)
+	return w.U, err
+}
+
+// AppendEmpty appends the form of a message that says nothing.
+func AppendEmpty(dst []byte) []byte { return marshal(dst, &numbersForm{}) }

@@ -1,0 +1,119 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"nodedb.internal/services/schema/plan"
+)
+
+// txnOps are the forms of operations on transactions.
+var txnOps = map[plan.Kind]opForm{
+	plan.KindPrepare: in(func(op *plan.Prepare) txnForm {
+		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Statements: op.Statements}
+	}, func(w *txnForm) (*plan.Prepare, error) {
+		id, err := w.id()
+		return &plan.Prepare{Txn: id, Anchor: w.Anchor, Statements: w.Statements}, err
+	}),
+	plan.KindDecide: in(func(op *plan.Decide) txnForm {
+		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Commit: op.Commit, Participants: packUint16s(op.Participants), Affected: op.Affected}
+	}, func(w *txnForm) (*plan.Decide, error) {
+		var f fields
+		return &plan.Decide{Txn: f.id(w.Txn), Anchor: w.Anchor, Commit: w.Commit, Participants: f.uint16s(w.Participants), Affected: w.Affected}, f.err
+	}),
+	plan.KindCommit: in(func(op *plan.Commit) txnForm {
+		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Statements: op.Statements, Affected: op.Affected, Participants: packUint16s(op.Participants)}
+	}, func(w *txnForm) (*plan.Commit, error) {
+		var f fields
+		return &plan.Commit{Txn: f.id(w.Txn), Anchor: w.Anchor, Statements: w.Statements, Affected: w.Affected, Participants: f.uint16s(w.Participants)}, f.err
+	}),
+	plan.KindInquire: in(func(op *plan.Inquire) txnForm {
+		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Wait: op.Wait}
+	}, func(w *txnForm) (*plan.Inquire, error) {
+		id, err := w.id()
+		return &plan.Inquire{Txn: id, Anchor: w.Anchor, Wait: w.Wait}, err
+	}),
+	plan.KindRelease: in(func(op *plan.Release) txnForm {
+		return txnForm{Txn: packID(op.Txn), Statements: op.From}
+	}, func(w *txnForm) (*plan.Release, error) {
+		id, err := w.id()
+		return &plan.Release{Txn: id, From: w.Statements}, err
+	}),
+	plan.KindCancel: in(func(op *plan.Cancel) txnForm { return txnForm{Commit: op.Request} },
+		func(w *txnForm) (*plan.Cancel, error) { return &plan.Cancel{Request: w.Commit}, nil }),
+	plan.KindResolve: in(func(op *plan.Resolve) listForm {
+		return listForm{Outcomes: pack(op.Outcomes, appendOutcome), Lazy: op.Lazy}
+	},
+		func(w *listForm) (*plan.Resolve, error) {
+			os, err := unpack(w.Outcomes, 19, (*reader).outcome)
+			return &plan.Resolve{Outcomes: os, Lazy: w.Lazy}, err
+		}),
+	plan.KindRenew: in(func(op *plan.Renew) listForm { return listForm{Txns: pack(op.Txns, appendTxnID)} },
+		func(w *listForm) (*plan.Renew, error) {
+			ids, err := unpack(w.Txns, 16, (*reader).txnID)
+			return &plan.Renew{Txns: ids}, err
+		}),
+	plan.KindSettle: in(func(op *plan.Settle) settleForm {
+		return settleForm{Session: packID(op.Session), First: op.First, Last: op.Last}
+	}, func(w *settleForm) (*plan.Settle, error) {
+		var f fields
+		op := &plan.Settle{Session: f.id(w.Session), First: w.First, Last: w.Last}
+		if f.err == nil && (w.First == 0 || w.Last < w.First) {
+			return nil, malformed("evaluations %d to %d", w.First, w.Last)
+		}
+		return op, f.err
+	}),
+}
+
+// txnForm is the form of Prepare, Decide, Commit, Inquire, Release and Cancel.
+type txnForm struct {
+	Txn          []byte
+	Anchor       uint16
+	Statements   uint32 // of Release: From
+	Commit       uint64 // of Cancel: Request
+	Participants []byte
+	Wait         bool
+	Affected     int64
+}
+
+func (w *txnForm) id() (plan.TxnID, error) {
+	var f fields
+	id := plan.TxnID(f.id(w.Txn))
+	return id, f.err
+}
+
+// listForm is the form of Resolve and Renew.
+type listForm struct {
+	Outcomes []byte
+	Txns     []byte
+	Lazy     bool
+}
+
+func appendTxnID(dst []byte, id plan.TxnID) []byte { return append(dst, id[:]...) }
+
+func (r *reader) txnID() (id plan.TxnID) {
+	if len(r.b) < len(id) {
+		r.fail("transaction ID cut short")
+		return id
+	}
+	copy(id[:], r.b)
+	r.b = r.b[len(id):]
+	return id
+}
+
+func appendOutcome(dst []byte, o plan.Outcome) []byte {
+	dst = binary.AppendUvarint(appendTxnID(dst, o.Txn), uint64(o.Anchor))
+	dst = binary.AppendUvarint(dst, o.Commit)
+	return appendList(dst, o.Marks, func(dst []byte, m uint16) []byte { return binary.AppendUvarint(dst, uint64(m)) })
+}
+
+func (r *reader) outcome() plan.Outcome {
+	return plan.Outcome{
+		Txn: r.txnID(), Anchor: uint16(r.upTo(1<<16 - 1)), Commit: r.uvarint(),
+		Marks: list(r, 1, func(r *reader) uint16 { return uint16(r.upTo(1<<16 - 1)) }),
+	}
+}
+
+type settleForm struct {
+	Session     []byte
+	First, Last uint64
+}

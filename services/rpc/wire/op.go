@@ -1,0 +1,58 @@
+package wire
+
+import (
+	"fmt"
+
+	"nodedb.internal/services/schema/plan"
+)
+
+// opForm is how one kind of operation travels.
+type opForm struct {
+	append func(dst []byte, op plan.Op) []byte
+	decode func(b []byte) (plan.Op, error)
+}
+
+// ops has the form of every operation, by its kind. Each file of operations has a
+// table of its own.
+var ops = func() (all [256]opForm) {
+	for _, table := range []map[plan.Kind]opForm{documentOps, kvOps, keyspaceOps, sequenceOps, txnOps, lockOps} {
+		for k, f := range table {
+			all[k] = f
+		}
+	}
+	return all
+}()
+
+// in makes an operation travel as the struct F, which pack fills and unpack reads.
+func in[F any, O plan.Op](pack func(O) F, unpack func(*F) (O, error)) opForm {
+	return opForm{
+		append: func(dst []byte, op plan.Op) []byte {
+			f := pack(op.(O))
+			return marshal(dst, &f)
+		},
+		decode: func(b []byte) (plan.Op, error) {
+			var f F
+			if err := unmarshal(b, &f); err != nil {
+				return nil, err
+			}
+			return unpack(&f)
+		},
+	}
+}
+
+// AppendOp appends the body of an operation; its Kind travels beside it.
+func AppendOp(dst []byte, op plan.Op) []byte {
+	f := ops[op.Kind()]
+	if f.append == nil {
+		panic(fmt.Sprintf("wire: %T has no form", op)) // the set is closed; a test goes through it
+	}
+	return f.append(dst, op)
+}
+
+// DecodeOp reads the body of an operation of kind k.
+func DecodeOp(k plan.Kind, b []byte) (plan.Op, error) {
+	if f := ops[k]; f.decode != nil {
+		return f.decode(b)
+	}
+	return nil, malformed("operation of unknown kind %d", k)
+}

@@ -1,0 +1,276 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"nodedb.internal/services/sql/value"
+)
+
+type descriptionForm struct {
+	Params        []byte
+	Columns       []byte
+	HasColumns    bool // an empty list of columns yields rows, nil does not
+	Empty         bool
+	NeedsPrepared string
+	Cursor        string
+}
+
+// Append appends the description's form.
+func (d *Description) Append(dst []byte) []byte {
+	return marshal(dst, &descriptionForm{
+		Params: packTypes(d.Params), Columns: packColumns(d.Columns), HasColumns: d.Columns != nil,
+		Empty: d.Empty, NeedsPrepared: d.NeedsPrepared, Cursor: d.Cursor,
+	})
+}
+
+// DecodeDescription reads what Append wrote.
+func DecodeDescription(b []byte) (*Description, error) {
+	var w descriptionForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	var f fields
+	d := &Description{
+		Params: f.types(w.Params), Columns: f.columns(w.Columns),
+		Empty: w.Empty, NeedsPrepared: w.NeedsPrepared, Cursor: w.Cursor,
+	}
+	if w.HasColumns && d.Columns == nil {
+		d.Columns = []Column{}
+	}
+	return d, f.err
+}
+
+func packColumns(cs []Column) []byte {
+	return pack(cs, func(dst []byte, c Column) []byte {
+		dst = value.AppendType(appendString(dst, c.Name), c.Type)
+		return binary.AppendVarint(binary.AppendUvarint(dst, uint64(c.TableOID)), int64(c.Attr))
+	})
+}
+
+func (f *fields) columns(p []byte) []Column {
+	cs, err := unpack(p, 7, func(r *reader) Column {
+		return Column{Name: r.string(), Type: r.typ(), TableOID: uint32(r.upTo(1<<32 - 1)), Attr: int16(r.varint())}
+	})
+	return field(f, cs, err)
+}
+
+type resultForm struct {
+	Tag           string
+	Empty         bool
+	Err           []byte
+	TxnStatus     uint8
+	ImplicitOpen  bool
+	Notices       []byte
+	Settings      []byte
+	Unset         []byte
+	Changes       []byte
+	Statements    []byte
+	CopyIn        []byte
+	Session       []byte
+	NeedsPrepared string
+	Catalog       uint64
+	NeedsKept     bool
+	Drew          bool
+	Drawn         []byte
+	Locks         []byte
+	Unexpected    bool
+}
+
+// Append appends the result's form. encodeErr appends the form of Result.Err:
+// see AppendError.
+func (r *Result) Append(dst []byte, encodeErr func([]byte, error) []byte) []byte {
+	f := resultForm{
+		Tag: r.Tag, Empty: r.Empty, TxnStatus: uint8(r.TxnStatus), ImplicitOpen: r.ImplicitOpen,
+		Notices:  pack(r.Notices, func(dst []byte, n Notice) []byte { return appendBytes(dst, appendNotice(nil, &n)) }),
+		Settings: packSettings(r.Settings), Unset: packStrings(r.Unset), Changes: packChanges(r.Changes),
+		Statements: pack(r.Statements, func(dst []byte, s StatementSpan) []byte {
+			return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.Start)), uint64(s.End))
+		}),
+		Session:       pack(r.Session, func(dst []byte, a SessionAction) []byte { return appendBytes(dst, appendAction(nil, &a)) }),
+		NeedsPrepared: r.NeedsPrepared, Catalog: r.Catalog, NeedsKept: r.NeedsKept, Drew: r.Drew, Drawn: packDrawn(r.Drawn),
+		Locks: PackClaims(r.Locks), Unexpected: r.Unexpected,
+	}
+	if r.Err != nil {
+		f.Err = encodeErr(nil, r.Err)
+	}
+	if r.CopyIn != nil {
+		f.CopyIn = appendBool(binary.AppendUvarint(nil, uint64(r.CopyIn.Columns)), r.CopyIn.Binary)
+	}
+	return marshal(dst, &f)
+}
+
+// DecodeResult reads what Append wrote.
+func DecodeResult(b []byte, decodeErr func([]byte) error) (*Result, error) {
+	var w resultForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	var f fields
+	r := &Result{
+		Tag: w.Tag, Empty: w.Empty, TxnStatus: TxnStatus(w.TxnStatus), ImplicitOpen: w.ImplicitOpen,
+		Settings: f.settings(w.Settings), Unset: f.strings(w.Unset), Changes: f.changes(w.Changes), NeedsPrepared: w.NeedsPrepared, Catalog: w.Catalog,
+		NeedsKept: w.NeedsKept, Drew: w.Drew, Drawn: f.drawn(w.Drawn), Locks: f.claims(w.Locks), Unexpected: w.Unexpected,
+	}
+	notices, err := unpackForms(w.Notices, decodeNotice)
+	r.Notices = field(&f, notices, err)
+	spans, err := unpack(w.Statements, 2, func(r *reader) StatementSpan {
+		return StatementSpan{Start: int(r.upTo(1 << 31)), End: int(r.upTo(1 << 31))}
+	})
+	r.Statements = field(&f, spans, err)
+	actions, err := unpackForms(w.Session, decodeAction)
+	r.Session = field(&f, actions, err)
+	if len(w.Err) > 0 {
+		r.Err = decodeErr(w.Err)
+	}
+	if len(w.CopyIn) > 0 {
+		in := &reader{b: w.CopyIn}
+		c := &CopyIn{Columns: int(in.upTo(1 << 16)), Binary: in.bool()}
+		r.CopyIn = field(&f, c, in.end())
+	}
+	return r, f.err
+}
+
+type noticeForm struct {
+	Severity string
+	SQLState string
+	Message  string
+	Detail   string
+	Hint     string
+	Position int64
+}
+
+func appendNotice(dst []byte, n *Notice) []byte {
+	return marshal(dst, &noticeForm{
+		Severity: n.Severity, SQLState: n.SQLState, Message: n.Message, Detail: n.Detail, Hint: n.Hint, Position: int64(n.Position),
+	})
+}
+
+func decodeNotice(b []byte) (Notice, error) {
+	var w noticeForm
+	err := unmarshal(b, &w)
+	return Notice{
+		Severity: w.Severity, SQLState: w.SQLState, Message: w.Message, Detail: w.Detail, Hint: w.Hint, Position: int(w.Position),
+	}, err
+}
+
+type actionForm struct {
+	Prepare       []byte
+	Deallocate    string
+	DeallocateAll bool
+	Declare       []byte
+	Fetch         []byte
+	CloseCursor   string
+	CloseAll      bool
+}
+
+func appendAction(dst []byte, a *SessionAction) []byte {
+	f := actionForm{
+		Prepare: packPrepared(a.Prepare), Deallocate: a.Deallocate, DeallocateAll: a.DeallocateAll,
+		CloseCursor: a.CloseCursor, CloseAll: a.CloseAll,
+	}
+	if d := a.Declare; d != nil {
+		f.Declare = appendBool(appendString(appendString(nil, d.Name), d.SQL), d.Hold)
+	}
+	if c := a.Fetch; c != nil {
+		f.Fetch = appendBool(binary.AppendVarint(appendString(nil, c.Name), c.Count), c.Move)
+	}
+	return marshal(dst, &f)
+}
+
+func decodeAction(b []byte) (SessionAction, error) {
+	var w actionForm
+	if err := unmarshal(b, &w); err != nil {
+		return SessionAction{}, err
+	}
+	var f fields
+	a := SessionAction{
+		Prepare: f.prepared(w.Prepare), Deallocate: w.Deallocate, DeallocateAll: w.DeallocateAll,
+		CloseCursor: w.CloseCursor, CloseAll: w.CloseAll,
+	}
+	if len(w.Declare) > 0 {
+		r := &reader{b: w.Declare}
+		d := &Cursor{Name: r.string(), SQL: r.string(), Hold: r.bool()}
+		a.Declare = field(&f, d, r.end())
+	}
+	if len(w.Fetch) > 0 {
+		r := &reader{b: w.Fetch}
+		c := &Fetch{Name: r.string(), Count: r.varint(), Move: r.bool()}
+		a.Fetch = field(&f, c, r.end())
+	}
+	return a, f.err
+}
+
+// PartKind says what a part of a gateway's answer is: which method of the sink
+// it is for. Never renumber.
+type PartKind uint8
+
+// The parts.
+const (
+	PartColumns     PartKind = 1
+	PartBatch       PartKind = 2
+	PartCopyOut     PartKind = 3
+	PartCopyOutData PartKind = 4
+)
+
+// Part is one call of the sink.
+type Part struct {
+	Kind    PartKind
+	Columns []Column
+	Batch   *value.Batch
+	Copy    CopyIn
+	Data    []byte
+}
+
+// Append appends the part's form: its kind, and what belongs to it. Parts carry
+// rows, so they are no MessagePack arrays but packed bytes.
+func (p *Part) Append(dst []byte) []byte {
+	dst = append(dst, byte(p.Kind))
+	switch p.Kind {
+	case PartColumns:
+		return append(dst, packColumns(p.Columns)...)
+	case PartBatch:
+		return value.AppendBatch(dst, p.Batch)
+	case PartCopyOut:
+		return appendBool(binary.AppendUvarint(dst, uint64(p.Copy.Columns)), p.Copy.Binary)
+	default:
+		return append(dst, p.Data...)
+	}
+}
+
+// DecodePart reads what Append wrote; Data aliases b.
+func DecodePart(b []byte) (*Part, error) {
+	r := &reader{b: b}
+	p := &Part{Kind: PartKind(r.byte())}
+	switch p.Kind {
+	case PartColumns:
+		var f fields
+		p.Columns = f.columns(r.b)
+		if p.Columns == nil {
+			p.Columns = []Column{}
+		}
+		return p, f.err
+	case PartBatch:
+		batch, err := DecodeBatch(r.b)
+		p.Batch = batch
+		return p, err
+	case PartCopyOut:
+		p.Copy = CopyIn{Columns: int(r.upTo(1 << 16)), Binary: r.bool()}
+		return p, r.end()
+	case PartCopyOutData:
+		p.Data = r.b
+		return p, nil
+	}
+	return nil, malformed("part of unknown kind %d", p.Kind)
+}
+
+// DecodeBatch reads a batch that fills b.
+func DecodeBatch(b []byte) (*value.Batch, error) {
+	batch, rest, err := value.DecodeBatch(b)
+	if err != nil {
+		return nil, err
+	}
+	if len(rest) > 0 {
+		return nil, malformed("%d bytes behind a batch", len(rest))
+	}
+	return batch, nil
+}

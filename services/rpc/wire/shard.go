@@ -1,0 +1,273 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+)
+
+const (
+	// MaxShardReplicas is how many replicas a message may speak of.
+	MaxShardReplicas = 64
+	// MaxWaits is how many waits for row locks one message tells of.
+	MaxWaits = 4096
+	// MaxWaitTargets is for whom one of them waits at most.
+	MaxWaitTargets = 1024
+)
+
+// ShardAction is what a ShardRequest asks for. Never renumber.
+type ShardAction uint8
+
+// The actions. All but ShardLook need the shard's leader.
+const (
+	ShardLook       ShardAction = 1 // how this replica stands, whether or not it leads
+	ShardStatusOf   ShardAction = 2 // how all replicas stand
+	ShardAddLearner ShardAction = 3 // of Node, which has opened an empty replica
+	ShardPromote    ShardAction = 4 // of Node, which must have caught up
+	ShardRemove     ShardAction = 5 // of Node
+	ShardTransfer   ShardAction = 6 // leadership to Node, or where the log is longest
+	ShardSplit      ShardAction = 7 // by Split; what is not done in time goes on when asked again
+	shardActions    ShardAction = 8
+)
+
+// ShardRequest asks a replica of a shard to change who the replicas are, or how
+// they stand.
+type ShardRequest struct {
+	Shard  uint32
+	Action ShardAction
+	Node   string
+	Split  catalog.Split
+}
+
+type shardRequestForm struct {
+	Shard, Action    uint64
+	Node             string
+	At, Lower, Upper uint64
+}
+
+// Append appends the request's form.
+func (r *ShardRequest) Append(dst []byte) []byte {
+	return marshal(dst, &shardRequestForm{
+		uint64(r.Shard), uint64(r.Action), r.Node, uint64(r.Split.At), uint64(r.Split.Lower), uint64(r.Split.Upper),
+	})
+}
+
+// DecodeShardRequest reads what Append wrote.
+func DecodeShardRequest(b []byte) (*ShardRequest, error) {
+	var w shardRequestForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	if max(w.Shard, w.Lower, w.Upper) > 1<<32-1 || w.At >= catalog.VShards ||
+		w.Action == 0 || w.Action >= uint64(shardActions) || len(w.Node) > 255 {
+		return nil, malformed("request %d to shard %d", w.Action, w.Shard)
+	}
+	return &ShardRequest{
+		Shard: uint32(w.Shard), Action: ShardAction(w.Action), Node: w.Node,
+		Split: catalog.Split{At: uint16(w.At), Lower: uint32(w.Lower), Upper: uint32(w.Upper)},
+	}, nil
+}
+
+// ShardReplica is how a replica stands.
+type ShardReplica struct {
+	Node    string
+	Voter   bool
+	Reached bool // it has answered; else Applied is 0
+	Applied uint64
+}
+
+// ShardStatus is how a shard stands, as the replica on Node sees it.
+type ShardStatus struct {
+	Shard    uint32
+	Node     string
+	Leading  bool // and serving
+	Leader   string
+	Term     uint64
+	Applied  uint64 // of this replica
+	Commit   uint64 // as far as this replica knows
+	Epoch    uint64
+	Replicas []ShardReplica
+	Copied   uint64 // bytes that this replica has taken of a state that it gets
+}
+
+type shardStatusForm struct {
+	Shard                        uint64
+	Node                         string
+	Leading                      bool
+	Leader                       string
+	Term, Applied, Commit, Epoch uint64
+	Replicas                     []byte
+	Copied                       uint64
+}
+
+// Append appends the status's form.
+func (s *ShardStatus) Append(dst []byte) []byte {
+	return marshal(dst, &shardStatusForm{
+		uint64(s.Shard), s.Node, s.Leading, s.Leader, s.Term, s.Applied, s.Commit, s.Epoch,
+		pack(s.Replicas, func(dst []byte, r ShardReplica) []byte {
+			dst = appendString(dst, r.Node)
+			dst = append(dst, boolByte(r.Voter), boolByte(r.Reached))
+			return binary.AppendUvarint(dst, r.Applied)
+		}),
+		s.Copied,
+	})
+}
+
+func boolByte(b bool) byte {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// DecodeShardStatus reads what Append wrote.
+func DecodeShardStatus(b []byte) (*ShardStatus, error) {
+	var w shardStatusForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	replicas, err := unpack(w.Replicas, 4, func(r *reader) ShardReplica {
+		return ShardReplica{Node: r.string(), Voter: r.bool(), Reached: r.bool(), Applied: r.uvarint()}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if w.Shard > 1<<32-1 || len(replicas) > MaxShardReplicas {
+		return nil, malformed("status of shard %d with %d replicas", w.Shard, len(replicas))
+	}
+	return &ShardStatus{
+		Shard: uint32(w.Shard), Node: w.Node, Leading: w.Leading, Leader: w.Leader,
+		Term: w.Term, Applied: w.Applied, Commit: w.Commit, Epoch: w.Epoch, Replicas: replicas, Copied: w.Copied,
+	}, nil
+}
+
+// LockWait is a transaction's wait for a row lock.
+type LockWait struct {
+	Number uint64 // names the wait at its process
+	Txn    plan.TxnID
+	Born   int64
+	On     []LockTarget
+	// Session is that of the transaction; 0: none.
+	Session uint64
+}
+
+// LockTarget is for whom a wait is: who holds the lock, or only stands before in
+// its queue.
+type LockTarget struct {
+	Txn   plan.TxnID
+	Holds bool
+}
+
+// LockWaits tells all waits of a storage process, in place of those that it told
+// before.
+type LockWaits struct {
+	Node  string
+	Waits []LockWait
+}
+
+type lockWaitsForm struct {
+	Node     string
+	Waits    []byte
+	Sessions []byte // of each wait
+}
+
+// Append appends the message's form.
+func (m *LockWaits) Append(dst []byte) []byte {
+	return marshal(dst, &lockWaitsForm{m.Node, pack(m.Waits, func(dst []byte, w LockWait) []byte {
+		dst = binary.AppendUvarint(dst, w.Number)
+		dst = append(dst, w.Txn[:]...)
+		dst = binary.AppendVarint(dst, w.Born)
+		return appendList(dst, w.On, func(dst []byte, t LockTarget) []byte {
+			return append(append(dst, t.Txn[:]...), boolByte(t.Holds))
+		})
+	}), pack(m.Waits, func(dst []byte, w LockWait) []byte { return binary.AppendUvarint(dst, w.Session) })})
+}
+
+// DecodeLockWaits reads what Append wrote.
+func DecodeLockWaits(b []byte) (*LockWaits, error) {
+	var w lockWaitsForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	waits, err := unpack(w.Waits, 19, func(r *reader) LockWait {
+		return LockWait{Number: r.uvarint(), Txn: r.txnID(), Born: r.varint(), On: list(r, 17, func(r *reader) LockTarget {
+			return LockTarget{Txn: r.txnID(), Holds: r.bool()}
+		})}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(waits) > MaxWaits {
+		return nil, malformed("%d waits", len(waits))
+	}
+	sessions, err := unpack(w.Sessions, 1, (*reader).uvarint)
+	if err != nil {
+		return nil, err
+	}
+	for i := range waits {
+		if i < len(sessions) {
+			waits[i].Session = sessions[i]
+		}
+		if len(waits[i].On) > MaxWaitTargets {
+			return nil, malformed("a wait for %d transactions", len(waits[i].On))
+		}
+	}
+	return &LockWaits{Node: w.Node, Waits: waits}, nil
+}
+
+// LockVictims are the numbers of waits that must give way.
+type LockVictims []uint64
+
+type lockVictimsForm struct{ Numbers []byte }
+
+// Append appends the message's form.
+func (m LockVictims) Append(dst []byte) []byte {
+	return marshal(dst, &lockVictimsForm{pack(m, binary.AppendUvarint)})
+}
+
+// DecodeLockVictims reads what Append wrote.
+func DecodeLockVictims(b []byte) (LockVictims, error) {
+	var w lockVictimsForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	return unpack(w.Numbers, 1, (*reader).uvarint)
+}
+
+// Leads says which shards a storage process leads.
+type Leads struct {
+	Node   string
+	Shards []Lead
+}
+
+// Lead is the lead of a shard.
+type Lead struct {
+	Shard uint32
+	Term  uint64
+}
+
+type leadsForm struct {
+	Node   string
+	Shards []byte
+}
+
+// Append appends the message's form.
+func (m *Leads) Append(dst []byte) []byte {
+	return marshal(dst, &leadsForm{m.Node, pack(m.Shards, func(dst []byte, l Lead) []byte {
+		return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(l.Shard)), l.Term)
+	})})
+}
+
+// DecodeLeads reads what Append wrote.
+func DecodeLeads(b []byte) (*Leads, error) {
+	var w leadsForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	shards, err := unpack(w.Shards, 2, func(r *reader) Lead { return Lead{uint32(r.uvarint()), r.uvarint()} })
+	if err != nil {
+		return nil, err
+	}
+	return &Leads{Node: w.Node, Shards: shards}, nil
+}

@@ -1,0 +1,190 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+type sourceForm struct {
+	Table     uint32
+	Version   uint32
+	Columns   []byte
+	Types     []byte
+	Filter    []byte
+	Project   []byte
+	OrderBy   []byte
+	Limit     int64
+	Aggregate []byte
+	Lock      uint8
+	LockWait  uint8
+	// Projected tells an empty Project, which yields no column, from a nil one,
+	// which yields all.
+	Projected bool
+	Sorted    uint16
+}
+
+func appendSource(dst []byte, s *plan.Source) []byte {
+	f := sourceForm{
+		Table: uint32(s.Table.ID), Version: s.Table.Version,
+		Columns: packUint32s(s.Columns), Types: packTypes(s.Types),
+		Filter: packExpr(s.Filter), Project: packExprs(s.Project), OrderBy: packSortKeys(s.OrderBy),
+		Limit: s.Limit, Lock: uint8(s.Lock), LockWait: uint8(s.LockWait), Projected: s.Project != nil,
+		Sorted: uint16(s.Sorted),
+	}
+	if s.Aggregate != nil {
+		f.Aggregate = appendAggregate(nil, s.Aggregate)
+	}
+	return marshal(dst, &f)
+}
+
+func decodeSource(b []byte) (s plan.Source, err error) {
+	var w sourceForm
+	if err := unmarshal(b, &w); err != nil {
+		return s, err
+	}
+	var f fields
+	s = plan.Source{
+		Table:   plan.Table{ID: catalog.ID(w.Table), Version: w.Version},
+		Columns: f.uint32s(w.Columns), Types: f.types(w.Types),
+		Filter: f.expr(w.Filter), Project: f.exprs(w.Project), OrderBy: f.sortKeys(w.OrderBy),
+		Limit: w.Limit, Sorted: int(w.Sorted), Lock: plan.LockMode(w.Lock), LockWait: plan.LockWait(w.LockWait),
+	}
+	if w.Projected && s.Project == nil {
+		s.Project = []expr.Expr{}
+	}
+	if len(w.Aggregate) > 0 {
+		a, err := decodeAggregate(w.Aggregate)
+		s.Aggregate = field(&f, a, err)
+	}
+	switch {
+	case f.err != nil:
+		return s, f.err
+	case len(s.Columns) != len(s.Types):
+		return s, malformed("%d columns, %d types", len(s.Columns), len(s.Types))
+	case s.Limit < 0:
+		return s, malformed("limit %d", s.Limit)
+	case s.Lock > plan.ForUpdate, s.LockWait > plan.SkipLocked:
+		return s, malformed("unknown lock mode")
+	}
+	return s, nil
+}
+
+func (f *fields) source(b []byte) plan.Source {
+	s, err := decodeSource(b)
+	return field(f, s, err)
+}
+
+type aggregateForm struct {
+	GroupBy []byte
+	Calls   []byte
+}
+
+func appendAggregate(dst []byte, a *plan.Aggregate) []byte {
+	return marshal(dst, &aggregateForm{
+		GroupBy: packExprs(a.GroupBy),
+		Calls: pack(a.Calls, func(dst []byte, c expr.AggCall) []byte {
+			return appendBytes(dst, appendAggCall(nil, &c))
+		}),
+	})
+}
+
+func decodeAggregate(b []byte) (*plan.Aggregate, error) {
+	var w aggregateForm
+	if err := unmarshal(b, &w); err != nil {
+		return nil, err
+	}
+	var f fields
+	a := &plan.Aggregate{GroupBy: f.exprs(w.GroupBy)}
+	calls, err := unpackForms(w.Calls, decodeAggCall)
+	a.Calls = field(&f, calls, err)
+	return a, f.err
+}
+
+type aggCallForm struct {
+	Func     uint32
+	Args     []byte
+	Distinct bool
+	Filter   []byte
+	OrderBy  []byte
+	Typ      []byte
+}
+
+func appendAggCall(dst []byte, c *expr.AggCall) []byte {
+	return marshal(dst, &aggCallForm{
+		Func: uint32(c.Func), Args: packExprs(c.Args), Distinct: c.Distinct,
+		Filter: packExpr(c.Filter), OrderBy: packSortKeys(c.OrderBy), Typ: value.AppendType(nil, c.Typ),
+	})
+}
+
+func decodeAggCall(b []byte) (c expr.AggCall, err error) {
+	var w aggCallForm
+	if err := unmarshal(b, &w); err != nil {
+		return c, err
+	}
+	var f fields
+	c = expr.AggCall{
+		Func: expr.FuncID(w.Func), Args: f.exprs(w.Args), Distinct: w.Distinct,
+		Filter: f.expr(w.Filter), OrderBy: f.sortKeys(w.OrderBy), Typ: f.typ(w.Typ),
+	}
+	return c, f.err
+}
+
+func (f *fields) typ(p []byte) value.Type {
+	r := &reader{b: p}
+	t := r.typ()
+	return field(f, t, r.end())
+}
+
+func packSortKeys(ks []expr.SortKey) []byte {
+	return pack(ks, func(dst []byte, k expr.SortKey) []byte {
+		return appendExpr(appendBool(appendBool(dst, k.Desc), k.NullsFirst), k.X)
+	})
+}
+
+func (f *fields) sortKeys(p []byte) []expr.SortKey {
+	ks, err := unpack(p, 3, func(r *reader) expr.SortKey {
+		return expr.SortKey{Desc: r.bool(), NullsFirst: r.bool(), X: r.expr()}
+	})
+	for _, k := range ks {
+		if k.X == nil && err == nil {
+			err = malformed("a sort key without an expression")
+		}
+	}
+	return field(f, ks, err)
+}
+
+func appendSpan(dst []byte, s plan.Span) []byte {
+	return appendOptional(appendOptional(dst, s.Lower), s.Upper)
+}
+
+func (r *reader) span() plan.Span { return plan.Span{Lower: r.optional(), Upper: r.optional()} }
+
+func (f *fields) span(p []byte) plan.Span {
+	r := &reader{b: p}
+	s := r.span()
+	return field(f, s, r.end())
+}
+
+func (f *fields) spans(p []byte) []plan.Span {
+	ss, err := unpack(p, 2, (*reader).span)
+	return field(f, ss, err)
+}
+
+func appendKey(dst []byte, k plan.Key) []byte {
+	return appendBytes(binary.AppendUvarint(dst, uint64(k.VShard)), k.Key)
+}
+
+func (r *reader) key() plan.Key { return plan.Key{VShard: r.vshard(), Key: r.bytes()} }
+
+func (r *reader) vshard() uint16 { return uint16(r.upTo(catalog.VShards - 1)) }
+
+func packKeys(ks []plan.Key) []byte { return pack(ks, appendKey) }
+
+func (f *fields) keys(p []byte) []plan.Key {
+	ks, err := unpack(p, 2, (*reader).key)
+	return field(f, ks, err)
+}

@@ -1,0 +1,111 @@
+package catalog
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+// Label is a value of an enum.
+type Label struct {
+	ID   ID     `json:"id"` // the younger, the greater
+	Text string `json:"text"`
+	// Place is what rows and keys have of it, and never changes. Places ascend, and lie far apart so
+	// that labels can be added between others.
+	Place uint32  `json:"place"`
+	Order float32 `json:"order"` // pg_enum.enumsortorder
+}
+
+// MaxLabels is how many labels an enum may have.
+const MaxLabels = 10_000
+
+// NewLabels spreads the labels of a new enum over the middle half of all places.
+func NewLabels(texts []string) []Label {
+	labels := make([]Label, len(texts))
+	for i, text := range texts {
+		labels[i] = Label{Text: text, Place: 1<<30 + uint32(i)*(1<<31/uint32(len(texts))), Order: float32(i + 1)}
+	}
+	return labels
+}
+
+// LabelIndex returns where a label is among the enum's, -1 if it is none.
+func (t *Type) LabelIndex(text string) int {
+	return slices.IndexFunc(t.Labels, func(l Label) bool { return l.Text == text })
+}
+
+// AddLabel inserts a label before the one with index at. It leaves most room where the next one is
+// likely to come: at the ends, and towards the older neighbour.
+func (t *Type) AddLabel(at int, text string) error {
+	if len(t.Labels) == 0 {
+		t.Labels = NewLabels([]string{text})
+		return nil
+	}
+	var low, high Label
+	share, fromLow := uint32(512), at > 0
+	switch at {
+	case 0:
+		high = t.Labels[0]
+		low.Order = high.Order - 2
+	case len(t.Labels):
+		low = t.Labels[at-1]
+		high = Label{Place: math.MaxUint32, Order: low.Order + 2}
+	default:
+		low, high = t.Labels[at-1], t.Labels[at]
+		share, fromLow = 4, low.ID > high.ID
+	}
+	if high.Place-low.Place < 2 {
+		return dberr.New(dberr.ProgramLimitExceeded, "too many labels were added at this position of enum \"%s\"", t.Name).
+			WithHint("Create a type with all labels, and change the columns to it.")
+	}
+	step := max((high.Place-low.Place)/share, 1)
+	l := Label{Text: text, Place: high.Place - step, Order: (low.Order + high.Order) / 2}
+	if fromLow {
+		l.Place = low.Place + step
+	}
+	t.Labels = slices.Insert(t.Labels, at, l)
+	if l.Order == low.Order || l.Order == high.Order {
+		for i := range t.Labels {
+			t.Labels[i].Order = float32(i + 1)
+		}
+	}
+	return nil
+}
+
+func (s *Snapshot) labels(ref uint32) []Label {
+	if t := Types.Get(s, ID(ref).Key()); t != nil {
+		return t.Labels
+	}
+	return nil
+}
+
+// Label returns the text of an enum's value.
+func (s *Snapshot) Label(v value.Value) (string, bool) {
+	ref, place := value.EnumParts(v)
+	labels := s.labels(ref)
+	i, ok := slices.BinarySearchFunc(labels, place, func(l Label, place uint32) int { return cmp.Compare(l.Place, place) })
+	if !ok {
+		return "", false
+	}
+	return labels[i].Text, true
+}
+
+// Labelled returns the value of an enum that has a text.
+func (s *Snapshot) Labelled(ref uint32, text string) (value.Value, bool) {
+	for _, l := range s.labels(ref) {
+		if l.Text == text {
+			return value.NewEnum(ref, l.Place), true
+		}
+	}
+	return value.Value{}, false
+}
+
+// Labels returns all values of an enum, in order.
+func (s *Snapshot) Labels(ref uint32) (all []value.Value) {
+	for _, l := range s.labels(ref) {
+		all = append(all, value.NewEnum(ref, l.Place))
+	}
+	return all
+}

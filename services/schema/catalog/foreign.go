@@ -1,0 +1,188 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+// ForeignKey says that Columns, unless one is NULL, are a key of a row of Parent, in the
+// order of that key's columns.
+type ForeignKey struct {
+	ID      ID       `json:"id"`
+	Name    string   `json:"name"`
+	Columns []uint32 `json:"columns"`
+	Parent  ID       `json:"parent"`
+	// To are the parent's columns where they are those of a unique index, and not its
+	// primary key; Index is that index: assigned.
+	To    []uint32 `json:"to,omitempty"`
+	Index ID       `json:"index,omitempty"`
+	// Written are the positions in Columns in the order of the definition; none: the same.
+	Written  []int     `json:"written,omitempty"`
+	OnDelete RefAction `json:"on_delete,omitempty"`
+	OnUpdate RefAction `json:"on_update,omitempty"`
+	// SetColumns are those that ON DELETE SET NULL and SET DEFAULT set; none: all.
+	SetColumns []uint32 `json:"set_columns,omitempty"`
+	MatchFull  bool     `json:"match_full,omitempty"`
+	// Deferrable: a transaction may break it until it ends; Deferred: it may from its
+	// beginning on, without SET CONSTRAINTS.
+	Deferrable bool   `json:"deferrable,omitempty"`
+	Deferred   bool   `json:"deferred,omitempty"`
+	NotValid   bool   `json:"not_valid,omitempty"` // older rows were not looked at
+	Comment    string `json:"comment,omitempty"`
+}
+
+// RefAction is what becomes of rows whose parent goes, or changes its key.
+type RefAction string
+
+const (
+	RefNoAction   RefAction = ""
+	RefRestrict   RefAction = "restrict"
+	RefCascade    RefAction = "cascade"
+	RefSetNull    RefAction = "set_null"
+	RefSetDefault RefAction = "set_default"
+)
+
+// ParentColumns returns the columns that Columns refer to.
+func (k *ForeignKey) ParentColumns(parent *Collection) []uint32 {
+	if len(k.To) > 0 {
+		return k.To
+	}
+	return parent.PrimaryKey
+}
+
+// ParentKey returns the key of the row that values of Columns refer to; ok is false where
+// the parent's columns cannot have them.
+func (k *ForeignKey) ParentKey(parent *Collection, vals []value.Value) (key []value.Value, ok bool) {
+	return parent.AsKey(k.ParentColumns(parent), vals)
+}
+
+// ParentVShard returns where a parent's key is looked up: the vshard of its row, or, of a
+// unique index, that of its claim.
+func (k *ForeignKey) ParentVShard(parent *Collection, key []value.Value) uint16 {
+	if k.Index == 0 {
+		return parent.VShardOf(key)
+	}
+	var partition []byte
+	for _, id := range parent.Partition() {
+		at := slices.Index(k.To, id)
+		if at < 0 {
+			return VShard(parent.Index(k.Index).Keys, parent.AppendKey(nil, key))
+		}
+		partition = value.AppendKey(partition, key[at], false, false)
+	}
+	return VShard(parent.ID, partition)
+}
+
+// AsWritten puts what stands beside a foreign key's Columns in the order of its definition.
+func AsWritten[T any](k *ForeignKey, all []T) []T {
+	if len(k.Written) == 0 {
+		return all
+	}
+	out := make([]T, len(k.Written))
+	for i, at := range k.Written {
+		out[i] = all[at]
+	}
+	return out
+}
+
+// Referable returns the columns of a unique index to which foreign keys may refer; nil for
+// other indexes.
+func (x *Index) Referable() (columns []uint32) {
+	if !x.Unique || x.Deferrable || x.Where != nil {
+		return nil
+	}
+	for i := range x.Parts {
+		if x.Parts[i].Expr != nil {
+			return nil
+		}
+		columns = append(columns, x.Parts[i].Column)
+	}
+	return columns
+}
+
+// AsKey gives values of one end of a foreign key the types of the columns at its other end;
+// ok is false where these cannot have them.
+func (c *Collection) AsKey(columns []uint32, vals []value.Value) (key []value.Value, ok bool) {
+	key = slices.Clone(vals)
+	for i, id := range columns {
+		t := c.KeyType(id)
+		if vals[i].Kind() == t.Kind {
+			continue
+		}
+		switch t.Kind {
+		case value.Int2, value.Int4, value.Int8:
+			n := vals[i].Int()
+			if t.Kind == value.Int2 && n != int64(int16(n)) || t.Kind == value.Int4 && n != int64(int32(n)) {
+				return nil, false
+			}
+			key[i] = value.NewInt(t.Kind, n)
+		default: // text and varchar
+			key[i] = value.NewString(t.Kind, vals[i].Str())
+		}
+	}
+	return key, true
+}
+
+// DecodeKey reads what AppendKey made of the values of some columns.
+func (c *Collection) DecodeKey(columns []uint32, key []byte) (vals []value.Value, err error) {
+	vals = make([]value.Value, len(columns))
+	for i, id := range columns {
+		if vals[i], key, err = value.DecodeKey(c.KeyType(id), key, false, false); err != nil {
+			return nil, err
+		}
+	}
+	return vals, nil
+}
+
+// Referring returns the foreign keys that lead to a collection, with who has them: those
+// that are being rewritten, too.
+func (s *Snapshot) Referring(parent ID) (all []Reference) {
+	for _, c := range s.AllCollections() {
+		for i := range c.ForeignKeys {
+			if (c.Life == InUse || c.Life == Rewriting) && c.ForeignKeys[i].Parent == parent {
+				all = append(all, Reference{c, &c.ForeignKeys[i]})
+			}
+		}
+	}
+	return all
+}
+
+// Reference is a foreign key and its collection.
+type Reference struct {
+	Child *Collection
+	Key   *ForeignKey
+}
+
+// NoParent is the error of a row that refers to a key which is not there.
+func (r Reference) NoParent(parent *Collection, key []value.Value) error {
+	return r.badChild().WithDetail("Key %s is not present in table \"%s\".", r.keyText(r.Child, r.Key.Columns, key), parent.Name)
+}
+
+// MixedNulls is the error of a row that has a part of a key, against MATCH FULL.
+func (r Reference) MixedNulls() error {
+	return r.badChild().WithDetail("MATCH FULL does not allow mixing of null and nonnull key values.")
+}
+
+func (r Reference) badChild() *dberr.Error {
+	return dberr.New(dberr.ForeignKeyViolation, "insert or update on table \"%s\" violates foreign key constraint \"%s\"", r.Child.Name, r.Key.Name).
+		On(r.Child.Schema, r.Child.Name).WithConstraint(r.Key.Name)
+}
+
+// StillReferenced is the error of a parent that gives up a key to which a row refers.
+func (r Reference) StillReferenced(parent *Collection, key []value.Value) error {
+	return dberr.New(dberr.ForeignKeyViolation, "update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", parent.Name, r.Key.Name, r.Child.Name).
+		WithDetail("Key %s is still referenced from table \"%s\".", r.keyText(parent, r.Key.ParentColumns(parent), key), r.Child.Name).
+		On(r.Child.Schema, r.Child.Name).WithConstraint(r.Key.Name)
+}
+
+// keyText is a key as errors show it: (a, b)=(1, 2), with the names of columns of c.
+func (r Reference) keyText(c *Collection, columns []uint32, key []value.Value) string {
+	var names, texts []string
+	for i, id := range columns {
+		names, texts = append(names, c.Column(id).Name), append(texts, value.TextOf(key[i], nil))
+	}
+	return "(" + strings.Join(AsWritten(r.Key, names), ", ") + ")=(" + strings.Join(AsWritten(r.Key, texts), ", ") + ")"
+}

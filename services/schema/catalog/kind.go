@@ -1,0 +1,148 @@
+package catalog
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+
+	"nodedb.internal/services/base/dberr"
+)
+
+// The kinds of records: all that a catalog can have. Snapshots, what is sent and kept of
+// them, and the metadata group go over this table. A kind's name and its keys are for ever.
+var (
+	Collections = define(Kind[Collection]{name: "collection", key: (*Collection).key, id: func(c *Collection) ID { return c.ID }, enter: enterCollection, follow: keepPrevious})
+	// Previous are the descriptors before the current ones: a plan may have been made with them.
+	Previous = define(Kind[Collection]{name: "previous", key: (*Collection).key})
+	Users    = define(Kind[User]{name: "user", key: func(u *User) string { return u.Name }, id: func(u *User) ID { return u.ID }, public: (*User).public})
+	Types    = define(Kind[Type]{name: "type", key: func(t *Type) string { return t.ID.Key() }})
+	Settings = define(Kind[Setting]{name: "setting", key: func(s *Setting) string { return s.Name }, enter: enterSetting})
+	// ShardMap is one record, since shards make sense together only.
+	ShardMap = define(Kind[[]Shard]{name: "shards", key: func(*[]Shard) string { return "map" }, check: checkShards, enter: enterShards, placement: true})
+	Nodes    = define(Kind[Node]{name: "node", key: func(n *Node) string { return n.Name }, placement: true})
+)
+
+// Kind is a kind of records, whose values are *V.
+type Kind[V any] struct {
+	name string
+	key  func(*V) string // never empty for what may be in a catalog
+	// id returns the value's ID, of which there is only one among all kinds; nil: it has none.
+	id func(*V) ID
+	// check reports a value that contradicts itself; nil: there is none.
+	check func(*V) error
+	// enter keeps what else a snapshot knows by its records; old is nil for a new one, new for
+	// one that goes.
+	enter func(b *Builder, old, new *V)
+	// follow puts other records that a change of this one brings about.
+	follow func(b *Builder, old, new *V)
+	// public returns a copy without secrets, or the value itself; nil: the kind has none.
+	public func(*V) *V
+	// placement: statements mean the same whatever becomes of these records.
+	placement bool
+}
+
+// kind is a Kind of whatever type.
+type kind interface {
+	decode(key string, value []byte) (any, error)
+	entered(b *Builder, old, new any)
+	followed(b *Builder, old, new any)
+	idOf(value any) ID
+	places() bool
+	withheld(value any) any
+}
+
+var kinds = map[string]kind{} // by name
+
+func define[V any](k Kind[V]) *Kind[V] {
+	kinds[k.name] = &k
+	return &k
+}
+
+// KindNames returns the names of all kinds.
+func KindNames() []string { return slices.Sorted(maps.Keys(kinds)) }
+
+// NewKind returns a kind that catalogs do not know: for records that are kept beside them.
+func NewKind[V any](name string, key func(*V) string) *Kind[V] { return &Kind[V]{name: name, key: key} }
+
+// Name returns what records of the kind have as Kind.
+func (k *Kind[V]) Name() string { return k.name }
+
+// Put returns the record that has v, which must not change any more.
+func (k *Kind[V]) Put(v *V) Record { return Record{Kind: k.name, Key: k.key(v), Value: v} }
+
+// Drop returns the record by which nothing is under a key any more.
+func (k *Kind[V]) Drop(key string) Record { return Record{Kind: k.name, Key: key} }
+
+// Get returns what is under a key, nil if nothing is.
+func (k *Kind[V]) Get(s *Snapshot, key string) *V {
+	v, _ := s.tables[k.name].get(key).(*V)
+	return v
+}
+
+// All returns what there is of the kind, by key.
+func (k *Kind[V]) All(s *Snapshot) []*V {
+	all := k.unsorted(s)
+	slices.SortFunc(all, func(a, b *V) int { return cmp.Compare(k.key(a), k.key(b)) })
+	return all
+}
+
+func (k *Kind[V]) unsorted(s *Snapshot) []*V {
+	t := s.tables[k.name]
+	if t == nil {
+		return []*V{}
+	}
+	all := make([]*V, 0, t.len)
+	for _, p := range t.parts {
+		if p != nil {
+			for _, v := range *p {
+				all = append(all, v.(*V))
+			}
+		}
+	}
+	return all
+}
+
+// Decode reads the value of a record.
+func (k *Kind[V]) Decode(key string, value []byte) (*V, error) {
+	v := new(V)
+	if err := json.Unmarshal(value, v); err != nil {
+		return nil, dberr.Wrap(err, dberr.DataCorrupted, "catalog record %s %q cannot be read", k.name, key)
+	}
+	if own := k.key(v); own != key {
+		return nil, dberr.New(dberr.DataCorrupted, "catalog record %s %q has the value of %q", k.name, key, own)
+	}
+	if k.check != nil {
+		return v, k.check(v)
+	}
+	return v, nil
+}
+
+func (k *Kind[V]) decode(key string, value []byte) (any, error) { return k.Decode(key, value) }
+
+func (k *Kind[V]) entered(b *Builder, old, new any)  { call(k.enter, b, old, new) }
+func (k *Kind[V]) followed(b *Builder, old, new any) { call(k.follow, b, old, new) }
+
+func call[V any](f func(b *Builder, old, new *V), b *Builder, old, new any) {
+	if f != nil {
+		o, _ := old.(*V)
+		n, _ := new.(*V)
+		f(b, o, n)
+	}
+}
+
+func (k *Kind[V]) idOf(value any) ID {
+	if v, ok := value.(*V); ok && k.id != nil {
+		return k.id(v)
+	}
+	return 0
+}
+
+func (k *Kind[V]) places() bool { return k.placement }
+
+// Key returns the ID as the key of a record.
+func (id ID) Key() string {
+	var b [10]byte
+	return string(strconv.AppendUint(b[:0], uint64(id), 10))
+}

@@ -1,0 +1,118 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"sync"
+
+	"nodedb.internal/services/base/dberr"
+)
+
+// Snapshot is the catalog at one version. It is immutable.
+type Snapshot struct {
+	Version uint64
+	// Schema is the last version that changed more than shards and nodes: whoever has
+	// it answers statements as this one does.
+	Schema uint64
+	tables map[string]*table[string, any] // what Kinds have, by their names
+	// What follows from the records, kept by Kind.enter.
+	names    *table[[2]string, *Collection] // of those in use, by schema and name
+	shards   []Shard                        // by First
+	settings map[string]string
+	// See SeenBy.
+	sights *sync.Map
+	sight  sight
+}
+
+// Len returns how many records there are.
+func (s *Snapshot) Len() int {
+	n := 0
+	for _, t := range s.tables {
+		n += t.len
+	}
+	return n
+}
+
+// Collection returns the current descriptor, of a collection that is not in use
+// as well (see Life); nil if it is gone.
+func (s *Snapshot) Collection(id ID) *Collection { return Collections.Get(s, id.Key()) }
+
+// Previous returns the descriptor before the current one, nil if there is none.
+func (s *Snapshot) Previous(id ID) *Collection { return Previous.Get(s, id.Key()) }
+
+// At returns the descriptor of that version if it is the current one or its
+// predecessor, which are the two that a plan may have been made with.
+func (s *Snapshot) At(id ID, version uint32) *Collection {
+	if c := s.Collection(id); c != nil && c.Version == version {
+		return c
+	}
+	if c := s.Previous(id); c != nil && c.Version == version {
+		return c
+	}
+	return nil
+}
+
+// Lookup finds a collection in use by schema and name.
+func (s *Snapshot) Lookup(schema, name string) *Collection {
+	return s.names.get([2]string{schema, name})
+}
+
+// ErrRewriting tells who names a collection that is being replaced, or an index of
+// one, to wait for a later snapshot.
+var ErrRewriting = dberr.New(dberr.SchemaChanged, "the table is being rewritten")
+
+// Rewriting returns ErrRewriting if the collection of that name, or the one with
+// the index of that name, is being replaced: Lookup does not find it then.
+func (s *Snapshot) Rewriting(schema, name string) error {
+	for _, c := range Collections.unsorted(s) {
+		if c.Life == Rewriting && c.Schema == schema &&
+			(c.Name == name || slices.ContainsFunc(c.Indexes, func(ix Index) bool { return ix.Name == name })) {
+			return ErrRewriting
+		}
+	}
+	return nil
+}
+
+// Collections returns the descriptors in use by ID.
+func (s *Snapshot) Collections() []*Collection {
+	return slices.DeleteFunc(s.AllCollections(), func(c *Collection) bool { return c.Life != InUse })
+}
+
+// AllCollections returns all descriptors by ID, whatever their Life.
+func (s *Snapshot) AllCollections() []*Collection {
+	all := Collections.unsorted(s)
+	slices.SortFunc(all, func(a, b *Collection) int { return cmp.Compare(a.ID, b.ID) })
+	return all
+}
+
+// Users returns the roles that were created, by name.
+func (s *Snapshot) Users() []*User { return Users.All(s) }
+
+// Shards returns the shard map by vshard. The slice is the snapshot's own.
+func (s *Snapshot) Shards() []Shard { return s.shards }
+
+// ShardOf returns the shard that owns a vshard, nil while there is no map.
+func (s *Snapshot) ShardOf(vshard uint16) *Shard {
+	i := sort.Search(len(s.shards), func(i int) bool { return s.shards[i].Last >= vshard })
+	if i == len(s.shards) || s.shards[i].First > vshard {
+		return nil
+	}
+	return &s.shards[i]
+}
+
+// Node returns a process of the cluster by name, nil if none of that name is
+// registered.
+func (s *Snapshot) Node(name string) *Node { return Nodes.Get(s, name) }
+
+// Nodes returns the processes of the cluster by name.
+func (s *Snapshot) Nodes() []*Node { return Nodes.All(s) }
+
+// Settings returns all cluster settings. The map is the snapshot's own.
+func (s *Snapshot) Settings() map[string]string { return s.settings }
+
+// Setting returns a cluster setting.
+func (s *Snapshot) Setting(name string) (string, bool) {
+	v, ok := s.settings[name]
+	return v, ok
+}

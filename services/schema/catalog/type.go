@@ -1,0 +1,172 @@
+package catalog
+
+import (
+	"slices"
+
+	"nodedb.internal/services/sql/value"
+)
+
+// Form says what kind of type a user has defined.
+type Form string
+
+const (
+	Enum      Form = "enum"
+	Domain    Form = "domain"
+	Composite Form = "composite"
+)
+
+// Type describes a type that a user has defined, or the rows of a table.
+type Type struct {
+	// ID is its OID, which stored values have in them: a restored type keeps it. The next one is
+	// that of its arrays.
+	ID      ID     `json:"id"`
+	Version uint32 `json:"version"` // raised by every change
+	Schema  string `json:"schema"`
+	Name    string `json:"name"`
+	Owner   string `json:"owner"`
+	Comment string `json:"comment,omitempty"`
+	Form    Form   `json:"form"`
+
+	Labels []Label `json:"labels,omitempty"` // of an enum, in order
+	// Columns are the fields of a composite type. A domain has one, its value, with type, default
+	// and NOT NULL; Checks are over that.
+	Columns []Column `json:"columns,omitempty"`
+	Checks  []Check  `json:"checks,omitempty"`
+	// Validating are the columns that a new constraint of a domain will be held against: the change is
+	// SchemaChanged if there are others. Stored types have none.
+	Validating *[]ColumnRef `json:"validating,omitempty"`
+}
+
+// The OIDs of types have ranges of their own, and are made of IDs below MaxTyped.
+const (
+	MaxTyped     ID = 1 << 28
+	firstRowType ID = 1 << 29
+	firstType    ID = 1 << 30
+)
+
+// TypeID makes the ID of a type of a new one.
+func TypeID(id ID) ID { return firstType + 4*id }
+
+// Origin is what TypeID has made the type's ID of.
+func (t *Type) Origin() ID { return (t.ID - firstType) / 4 }
+
+// IsRowType reports whether an OID is that of a table's rows, or of arrays of them.
+func IsRowType(oid ID) bool { return firstRowType <= oid && oid < firstType }
+
+// ElemOID returns the OID of a user's type, given that or the one of its arrays.
+func ElemOID(oid ID) (elem ID, array bool) { return oid &^ 1, oid&1 != 0 }
+
+// Relation is the OID that a composite type has in pg_class, 0 for others.
+func (t *Type) Relation() ID {
+	switch {
+	case t.Form != Composite:
+		return 0
+	case IsRowType(t.ID):
+		return (t.ID - firstRowType) / 2
+	}
+	return t.ID + 2
+}
+
+// RowTypeID is the OID of the type of the collection's rows, 0 if there is none.
+func (c *Collection) RowTypeID() ID {
+	if c == nil || c.IsSequence() || c.ID >= MaxTyped {
+		return 0
+	}
+	return firstRowType + 2*c.ID
+}
+
+// RowType describes the rows of c, which may be nil; nil if they have no type.
+func (c *Collection) RowType() *Type {
+	if c.RowTypeID() == 0 {
+		return nil
+	}
+	return &Type{
+		ID: c.RowTypeID(), Schema: c.Schema, Name: c.Name, Owner: c.Owner, Form: Composite,
+		Columns: slices.DeleteFunc(slices.Clone(c.Columns), func(c Column) bool { return c.State != Public }),
+	}
+}
+
+// AsTable returns a table with the type's columns and checks, for what binds and shows those.
+func (t *Type) AsTable() *Collection {
+	return &Collection{ID: t.Relation(), Schema: t.Schema, Name: t.Name, Owner: t.Owner, HiddenKey: true, Columns: t.Columns, Checks: t.Checks}
+}
+
+// Column returns Type and Domain of a column of t, or of its arrays. It is false for arrays of a
+// domain over arrays.
+func (t *Type) Column(array bool) (c Column, ok bool) {
+	switch t.Form {
+	case Enum:
+		c.Type = value.Type{Kind: value.Enum, Ref: uint32(t.ID)}
+	case Composite:
+		c.Type = value.Type{Kind: value.Record, Ref: uint32(t.ID)}
+	case Domain:
+		c.Type, c.Domain = t.Columns[0].Type, t.ID
+	}
+	if array {
+		c.Type = c.Type.ArrayType().WithMod(c.Type.Typmod())
+		if c.Domain != 0 {
+			c.Domain++
+		}
+	}
+	return c, c.Type.Elem != value.Array
+}
+
+// TypeOID is the OID of the column's type as it was declared.
+func (c *Column) TypeOID() ID {
+	if c.Domain != 0 {
+		return c.Domain
+	}
+	return ID(c.Type.OID())
+}
+
+// Clone returns a copy whose slices may be changed.
+func (t *Type) Clone() *Type {
+	n := *t
+	n.Labels, n.Columns, n.Checks = slices.Clone(t.Labels), slices.Clone(t.Columns), slices.Clone(t.Checks)
+	return &n
+}
+
+// Type returns the user's type, or the row type, with an OID; nil if there is none.
+func (s *Snapshot) Type(oid ID) *Type {
+	if IsRowType(oid) && oid%2 == 0 {
+		return s.Collection((oid - firstRowType) / 2).RowType()
+	}
+	return Types.Get(s, oid.Key())
+}
+
+// TypeNamed finds a user's type or a row type, nil if there is none.
+func (s *Snapshot) TypeNamed(schema, name string) *Type {
+	for _, t := range Types.unsorted(s) {
+		if t.Name == name && t.Schema == schema {
+			return t
+		}
+	}
+	return s.Lookup(schema, name).RowType()
+}
+
+// TypesStamp is equal among snapshots between which no type has changed.
+func (s *Snapshot) TypesStamp() any { return s.tables[Types.name] }
+
+var _ value.Types = (*Snapshot)(nil)
+
+// TypeName returns the bare name of a type, empty if there is none.
+func (s *Snapshot) TypeName(ref uint32) string {
+	if t := s.Type(ID(ref)); t != nil {
+		return t.Name
+	}
+	return ""
+}
+
+// Fields returns those of a composite type.
+func (s *Snapshot) Fields(ref uint32) ([]value.Field, bool) {
+	t := s.Type(ID(ref))
+	if t == nil {
+		return nil, false
+	}
+	fields := make([]value.Field, len(t.Columns))
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		fields[i] = value.Field{Name: c.Name, Type: c.Type, OID: uint32(c.TypeOID())}
+	}
+	return fields, true
+}

@@ -1,0 +1,83 @@
+package catalog
+
+import (
+	"encoding/binary"
+
+	"github.com/cespare/xxhash/v2"
+
+	"nodedb.internal/services/sql/value"
+)
+
+// VShard returns the virtual shard of a row: xxhash64 over the collection's ID
+// (4 bytes, big-endian) and its encoded partition key, modulo VShards. Every
+// process must agree on it for ever: it says where rows are.
+func VShard(id ID, partitionKey []byte) uint16 {
+	var d xxhash.Digest
+	d.Reset()
+	var b [4]byte
+	binary.BigEndian.PutUint32(b[:], uint32(id))
+	d.Write(b[:])
+	d.Write(partitionKey)
+	return uint16(d.Sum64() % VShards)
+}
+
+// HiddenVShard returns the vshard that a hidden row ID embeds.
+func HiddenVShard(rowID int64) uint16 { return uint16(rowID & (VShards - 1)) }
+
+// EvenShards divides the vshards among n shards, 1 to VShards, with IDs from 1.
+// Every shard gets all of replicas.
+func EvenShards(n int, replicas ...string) []Shard {
+	n = min(max(n, 1), VShards)
+	shards := make([]Shard, n)
+	for i := range shards {
+		shards[i] = Shard{
+			ID:       uint32(i + 1),
+			First:    uint16(i * VShards / n),
+			Last:     uint16((i+1)*VShards/n - 1),
+			Epoch:    1,
+			Replicas: append([]string(nil), replicas...),
+		}
+	}
+	return shards
+}
+
+// AppendKey appends a row's encoded primary key, made of the values of
+// PrimaryKey's columns in order: each ascending, NULLs last.
+func (c *Collection) AppendKey(dst []byte, key []value.Value) []byte {
+	for _, v := range key {
+		dst = value.AppendKey(dst, v, false, false)
+	}
+	return dst
+}
+
+// VShardOf returns the vshard of the row whose primary key has these values, in
+// PrimaryKey's order: that of the hash of the partition columns, or the one that
+// a hidden row ID embeds.
+func (c *Collection) VShardOf(key []value.Value) uint16 {
+	if c.HiddenKey {
+		return HiddenVShard(key[0].Int())
+	}
+	var buf [64]byte
+	if len(c.PartitionBy) == 0 {
+		return VShard(c.ID, c.AppendKey(buf[:0], key))
+	}
+	enc := buf[:0]
+	for _, column := range c.PartitionBy {
+		for i, id := range c.PrimaryKey {
+			if id == column {
+				enc = value.AppendKey(enc, key[i], false, false)
+			}
+		}
+	}
+	return VShard(c.ID, enc)
+}
+
+// On reports whether a node has a replica of the shard.
+func (s *Shard) On(node string) bool {
+	for _, r := range s.Replicas {
+		if r == node {
+			return true
+		}
+	}
+	return false
+}

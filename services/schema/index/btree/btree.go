@@ -1,0 +1,154 @@
+// Package btree is the index that keeps rows in the order of its parts, as
+// PostgreSQL's btree does. It finds rows by the values of leading parts and a range
+// of the next one, and returns them in its order, forwards or backwards.
+//
+// An entry's key is the parts (value.AppendKey), followed by the row's place.
+package btree
+
+import (
+	"bytes"
+	_ "embed"
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index/kind"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
+)
+
+// Kind is the kind.
+type Kind struct{}
+
+var _ kind.Kind = Kind{}
+
+// names has hash too: what a hash index finds, this one finds.
+var names = []string{"btree", "hash"}
+
+// Names returns what the kind is called.
+func (Kind) Names() []string { return names }
+
+//go:embed pg_catalog.txt
+var rows string
+
+// Catalog has PostgreSQL 15's rows.
+func (Kind) Catalog() string { return rows }
+
+// classes are the operator classes that may be named. All of them are the one
+// order that the type has.
+var classes = []string{
+	"text_pattern_ops", "varchar_pattern_ops", "text_ops", "varchar_ops", "int4_ops", "int8_ops", "int2_ops", "numeric_ops",
+	"timestamp_ops", "timestamptz_ops", "date_ops", "uuid_ops", "bool_ops", "float8_ops", "jsonb_ops",
+}
+
+// Define refuses types without an order. Options are PostgreSQL's storage
+// parameters, which mean nothing here.
+func (Kind) Define(x *catalog.Index) error {
+	x.Options = nil
+	for i := range x.Parts {
+		p := &x.Parts[i]
+		if p.Class != "" && !slices.Contains(classes, p.Class) {
+			return dberr.New(dberr.FeatureNotSupported, "operator class \"%s\" is not supported", p.Class)
+		}
+		switch {
+		case !strings.HasSuffix(p.Class, "_pattern_ops"):
+			p.Class = "" // definitions do not name a default
+		case p.Type.Category() != 'S':
+			return dberr.New(dberr.DatatypeMismatch, "operator class \"%s\" does not accept data type %s", p.Class, value.FormatType(p.Type))
+		}
+		if !value.Orderable(p.Type) {
+			return dberr.New(dberr.UndefinedObject, "data type %s has no default operator class for access method \"btree\"", value.FormatType(p.Type)).
+				WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
+		}
+	}
+	return nil
+}
+
+// Match takes equalities with leading parts, then a range of the next.
+func (Kind) Match(x *catalog.Index, q *kind.Query) (kind.Access, bool) {
+	var a kind.Access
+	for a.Equal < len(x.Parts) && q.Conds[a.Equal].Equal {
+		a.Equal++
+	}
+	if a.Equal < len(x.Parts) {
+		a.Lower, a.Upper = q.Conds[a.Equal].Lower, q.Conds[a.Equal].Upper
+	}
+	if q.Order == nil {
+		return a, a.Equal > 0 || a.Lower || a.Upper
+	}
+	var ok bool
+	a.Reverse, ok = order(x.Parts, a.Equal, q.Order)
+	return a, ok
+}
+
+// order tells whether entries whose first parts are equal have the wanted order,
+// or its reverse.
+func order(parts []catalog.IndexPart, equal int, keys []kind.Order) (reverse, ok bool) {
+	for i, k := range keys {
+		if k.Part != equal+i {
+			return false, false
+		}
+		p := &parts[k.Part]
+		back := k.Desc != p.Desc
+		if i > 0 && back != reverse || !k.NotNull && (k.NullsFirst != p.NullsFirst) != back {
+			return false, false
+		}
+		reverse = back
+	}
+	return reverse, true
+}
+
+// Entry makes the key of the parts.
+func (Kind) Entry(dst []byte, x *catalog.Index, r *kind.Row) (key, val []byte) {
+	for i, v := range r.Parts {
+		dst = value.AppendKey(dst, v, x.Parts[i].Desc, x.Parts[i].NullsFirst)
+	}
+	return r.AppendPlace(dst), r.Key
+}
+
+// Span encodes the range as entries are encoded.
+func (Kind) Span(x *catalog.Index, r *kind.Range) (s plan.Span, none bool) {
+	var p []byte
+	for i, v := range r.Equal {
+		p = value.AppendKey(p, v, x.Parts[i].Desc, x.Parts[i].NullsFirst)
+	}
+	if r.Bounded {
+		return bounded(p, &x.Parts[len(r.Equal)], r.Lower, r.Upper)
+	}
+	if len(p) > 0 {
+		s = plan.Span{Lower: p, Upper: value.PrefixEnd(p)}
+	}
+	return s, false
+}
+
+// bounded returns the span of a range below the prefix p. NULLs lie outside.
+func bounded(p []byte, part *catalog.IndexPart, low, high kind.Bound) (s plan.Span, none bool) {
+	enc := func(v value.Value) []byte {
+		return value.AppendKey(slices.Clone(p), v, part.Desc, part.NullsFirst)
+	}
+	if part.Desc {
+		low, high = high, low
+	}
+	switch {
+	case !low.Value.IsNull() && low.Inclusive:
+		s.Lower = enc(low.Value)
+	case !low.Value.IsNull():
+		s.Lower = value.PrefixEnd(enc(low.Value))
+	case part.NullsFirst:
+		s.Lower = value.PrefixEnd(enc(value.Value{}))
+	default:
+		s.Lower = p
+	}
+	switch {
+	case !high.Value.IsNull() && high.Inclusive:
+		s.Upper = value.PrefixEnd(enc(high.Value))
+	case !high.Value.IsNull():
+		s.Upper = enc(high.Value)
+	case !part.NullsFirst:
+		s.Upper = enc(value.Value{})
+	case len(p) > 0:
+		s.Upper = value.PrefixEnd(p)
+	}
+	return s, len(s.Upper) > 0 && bytes.Compare(s.Lower, s.Upper) >= 0
+}

@@ -1,0 +1,227 @@
+// Package index knows the kinds of indexes, and computes what an index has of a
+// row: the values of its columns and expressions, and the entry that its kind makes
+// of them. Gateways and storage do so by the same code.
+//
+// A kind is a folder beside this file, whose type implements kind.Kind, and a line in
+// kinds.go. Nobody else names one.
+package index
+
+import (
+	"fmt"
+	"slices"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index/kind"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// Of returns the kind of an access method; an empty one is the default.
+func Of(method string) (kind.Kind, error) {
+	if method == "" {
+		return Kinds[0], nil
+	}
+	for _, k := range Kinds {
+		if slices.Contains(k.Names(), method) {
+			return k, nil
+		}
+	}
+	return nil, dberr.New(dberr.FeatureNotSupported, "access method \"%s\" is not supported", method)
+}
+
+// Define checks a new index, and leaves in it only what matters to its kind.
+func Define(x *catalog.Index) error {
+	k, err := Of(x.Method)
+	if err != nil {
+		return err
+	}
+	if x.Method == Kinds[0].Names()[0] {
+		x.Method = "" // as descriptors have it since before there were others
+	}
+	return k.Define(x)
+}
+
+// Primary returns the primary key as an index: rows are their own entries, in the
+// order of the default kind.
+func Primary(c *catalog.Collection) *catalog.Index {
+	x := &catalog.Index{ID: c.PrimaryKeyID, Name: c.PrimaryKeyName, State: catalog.Public, Comment: c.PrimaryKeyIndexComment}
+	for _, id := range c.PrimaryKey {
+		x.Parts = append(x.Parts, catalog.IndexPart{Column: id, Type: c.KeyType(id)})
+	}
+	return x
+}
+
+// Index is a descriptor made ready for the rows of its collection. It is immutable.
+type Index struct {
+	Desc  *catalog.Index
+	kind  kind.Kind
+	parts []part
+	where *exec.Compiled
+	// columns are the positions in a row by column ID, and types theirs, as stored
+	// expressions see them; nil if there are none.
+	columns []int
+	types   []value.Type
+	beside  bool // its keys lie in their rows' vshards
+}
+
+type part struct {
+	column int // position in the row; -1: expr
+	expr   exec.Compiled
+}
+
+// New compiles an index of c.
+func New(c *catalog.Collection, d *catalog.Index) (*Index, error) {
+	k, err := Of(d.Method)
+	if err != nil {
+		return nil, err
+	}
+	x := &Index{Desc: d, kind: k, parts: make([]part, len(d.Parts))}
+	stored := d.Where != nil
+	for i := range d.Parts {
+		p := &d.Parts[i]
+		x.parts[i].column = slices.IndexFunc(c.Columns, func(col catalog.Column) bool { return col.ID == p.Column })
+		switch {
+		case p.Column == 0:
+			stored = true
+			if x.parts[i].expr, err = compile(p.Expr); err != nil {
+				return nil, err
+			}
+		case x.parts[i].column < 0:
+			return nil, fmt.Errorf("there is no column %d", p.Column)
+		}
+	}
+	if d.Where != nil {
+		w, err := compile(d.Where)
+		if err != nil {
+			return nil, err
+		}
+		x.where = &w
+	}
+	if stored {
+		x.layOut(c)
+	}
+	x.beside = !c.HiddenKey
+	for _, id := range c.Partition() {
+		x.beside = x.beside && slices.ContainsFunc(d.Parts, func(p catalog.IndexPart) bool { return p.Column == id })
+	}
+	return x, nil
+}
+
+func compile(e *catalog.Expr) (exec.Compiled, error) {
+	x, _, err := expr.Decode(e.Bound)
+	if err != nil {
+		return exec.Compiled{}, err
+	}
+	return exec.Compile(x)
+}
+
+// layOut prepares rows for stored expressions, whose column index is the column's
+// ID.
+func (x *Index) layOut(c *catalog.Collection) {
+	last := uint32(0)
+	for i := range c.Columns {
+		last = max(last, c.Columns[i].ID)
+	}
+	x.columns, x.types = make([]int, last+1), make([]value.Type, last+1)
+	for i := range x.columns {
+		x.columns[i] = -1
+	}
+	x.types[catalog.RowID] = value.Of(value.Int8)
+	for i := range c.Columns {
+		x.columns[c.Columns[i].ID], x.types[c.Columns[i].ID] = i, c.Columns[i].Type
+	}
+}
+
+// Row is a row of a collection while its entries are made. One Row serves for many,
+// one after another; it belongs to one goroutine.
+type Row struct {
+	vals  []value.Value
+	entry kind.Row
+	byID  value.Batch // vals for stored expressions
+	laid  bool        // byID is made
+	one   []value.Value
+}
+
+// Set takes a row: the values of all columns in the collection's order, and where it
+// lies. They stay the caller's, and as they are while entries are made.
+func (r *Row) Set(vals []value.Value, vshard uint16, key []byte) {
+	r.vals, r.laid = vals, false
+	r.entry.VShard, r.entry.Key = vshard, key
+}
+
+// stored returns the row for the stored expressions of x.
+func (r *Row) stored(x *Index) *value.Batch {
+	if r.laid || x.columns == nil {
+		return &r.byID
+	}
+	r.one = r.one[:0]
+	for _, at := range x.columns {
+		v := value.Value{}
+		if at >= 0 {
+			v = r.vals[at]
+		}
+		r.one = append(r.one, v)
+	}
+	r.byID.Reset(x.types)
+	r.byID.AppendRow(r.one)
+	r.laid = true
+	return &r.byID
+}
+
+// Parts returns the values that the index has of a row, good until the next call;
+// ok is false if its predicate leaves the row out.
+func (x *Index) Parts(c *expr.Ctx, r *Row) (vals []value.Value, ok bool, err error) {
+	if x.where != nil {
+		v, err := x.where.Eval(c, r.stored(x), 0)
+		if err != nil || !v.IsTrue() {
+			return nil, false, err
+		}
+	}
+	vals = r.entry.Parts[:0]
+	for i := range x.parts {
+		p := &x.parts[i]
+		if p.column >= 0 {
+			vals = append(vals, r.vals[p.column])
+			continue
+		}
+		v, err := p.expr.Eval(c, r.stored(x), 0)
+		if err != nil {
+			return nil, false, err
+		}
+		vals = append(vals, v)
+	}
+	r.entry.Parts = vals
+	return vals, true, nil
+}
+
+// Entry appends the key of a row's entry to dst, which ends with the header of the
+// index, and returns what the entry holds. Without an entry the key is nil.
+func (x *Index) Entry(dst []byte, c *expr.Ctx, r *Row) (key, val []byte, err error) {
+	if _, ok, err := x.Parts(c, r); err != nil || !ok {
+		return nil, nil, err
+	}
+	key, val = x.kind.Entry(dst, x.Desc, &r.entry)
+	return key, val, nil
+}
+
+// Claim returns the key that a row has in a unique index, and where it is decided whose
+// that is; ok is false where the row has none: its predicate leaves it out, or a part is
+// NULL, of which there may be many.
+func (x *Index) Claim(c *expr.Ctx, r *Row) (vshard uint16, key []byte, ok bool, err error) {
+	vals, ok, err := x.Parts(c, r)
+	if err != nil || !ok {
+		return 0, nil, false, err
+	}
+	for _, v := range vals {
+		if v.IsNull() && !x.Desc.NullsNotDistinct {
+			return 0, nil, false, nil
+		}
+		key = value.AppendKey(key, v, false, false)
+	}
+	if x.beside {
+		return r.entry.VShard, key, true, nil
+	}
+	return catalog.VShard(x.Desc.Keys, key), key, true, nil
+}

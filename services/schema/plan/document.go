@@ -1,0 +1,247 @@
+package plan
+
+import (
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+)
+
+// PointGet reads rows by primary key. Keys are encoded primary keys (value
+// key codec), all of this shard; answers come in their order, missing ones left
+// out.
+type PointGet struct {
+	Source Source
+	Keys   Keys
+}
+
+// Key is an encoded primary key and the vshard that its partition key hashes to.
+type Key struct {
+	VShard uint16
+	Key    []byte
+}
+
+// Row is a row to write: its key, and the tuple (value.AppendTuple) of all its
+// columns that are not NULL, key columns included.
+type Row struct {
+	VShard uint16
+	Key    []byte
+	Tuple  []byte
+}
+
+// PointInsert adds one row; BatchInsert many. A row whose key exists is a
+// UniqueViolation unless Conflict says otherwise.
+type PointInsert struct{ Write }
+
+// PointUpsert writes one row whatever was there.
+type PointUpsert struct{ Write }
+
+// BatchInsert adds many rows of this shard.
+type BatchInsert struct{ Write }
+
+// Write is what inserts have in common.
+type Write struct {
+	Table    Table
+	Rows     Rows
+	Conflict *Conflict
+	// Overwrite replaces existing rows (UPSERT).
+	Overwrite bool
+	Returning *Returning
+}
+
+// Conflict is ON CONFLICT on the primary key: with no Set, DO NOTHING. With an Arbiter
+// the one row that is written names, by its key, the row that had its key in that index.
+// If it is gone, or has another, nothing is done and Affected is -1.
+// Expressions see the existing row's Columns, then the proposed row's (EXCLUDED)
+// Columns.
+type Conflict struct {
+	Columns []uint32
+	Set     []Assign
+	Where   expr.Expr
+	Checks  []RowCheck
+	Arbiter catalog.ID
+}
+
+// Assign sets a column that is not part of the key.
+type Assign struct {
+	Column uint32
+	Value  expr.Expr
+}
+
+// RowCheck must not be false for the new row; NotNull columns must not be NULL.
+// Expressions see the operation's Columns with the new row's values.
+type RowCheck struct {
+	Name    string
+	Expr    expr.Expr // nil: NotNull
+	NotNull uint32
+}
+
+// Returning projects written rows (deleted rows: as they were).
+type Returning struct {
+	Columns []uint32
+	Project []expr.Expr
+}
+
+// Scan reads all rows of the collection in this shard; RangeScan those whose
+// primary key lies in Span; IndexLookup those whose entries of the index lie in
+// Span, in index order.
+type (
+	Scan      struct{ Source Source }
+	RangeScan struct {
+		Source  Source
+		Span    Span
+		Reverse bool
+	}
+	IndexLookup struct {
+		Source  Source
+		Index   catalog.ID
+		Span    Span
+		Reverse bool
+	}
+)
+
+// Expand reads the rows of several spans of an index in its order, with Reverse all of
+// them backwards. Source applies to the whole.
+type Expand struct {
+	Source  Source
+	Index   catalog.ID // 0: primary key
+	Spans   []Span     // ascending, and not overlapping; none finds no row
+	Reverse bool
+	Top     int64 // rows at most of each span that pass the filter; 0 is all
+}
+
+// Update is what updates have in common: rows of Source that pass its filter get
+// Set, evaluated over Source.Columns.
+type Update struct {
+	Source    Source
+	Set       []Assign
+	Checks    []RowCheck
+	Returning *Returning
+}
+
+// PointUpdate updates rows by key; BulkUpdate those that the scan, range or
+// index span finds.
+type (
+	PointUpdate struct {
+		Update
+		Keys Keys
+	}
+	BulkUpdate struct {
+		Update
+		Access Access
+	}
+)
+
+// PointDelete deletes rows by key; BulkDelete those that Access finds and the
+// filter keeps.
+type (
+	PointDelete struct {
+		Source    Source
+		Keys      Keys
+		Returning *Returning
+	}
+	BulkDelete struct {
+		Source    Source
+		Access    Access
+		Returning *Returning
+	}
+)
+
+// Access says how a bulk write finds its rows: by an index's span, or by a span
+// of the primary key. The zero Access is all rows.
+type Access struct {
+	Index catalog.ID // 0: primary key
+	Span  Span
+	// Spans, unless empty, stand in place of Span. They ascend and do not overlap.
+	Spans []Span
+}
+
+// Truncate removes all rows of the collection in this shard, entries included. Of a
+// collection that is being built (catalog.Building) it does so once a version, which
+// becomes the floor.
+type Truncate struct{ Table Table }
+
+// BackfillIndex adds entries for old rows, from After on, at most Rows of them;
+// it returns one row: the key to go on after (bytea, NULL at the end) and how
+// many rows it saw (int8).
+type BackfillIndex struct {
+	Table Table
+	Index catalog.ID
+	After []byte
+	Rows  int64
+}
+
+// DropIndex removes all entries of an index in this shard.
+type DropIndex struct {
+	Collection catalog.ID
+	Index      catalog.ID
+}
+
+func (*PointGet) Kind() Kind      { return KindPointGet }
+func (*PointInsert) Kind() Kind   { return KindPointInsert }
+func (*PointUpsert) Kind() Kind   { return KindPointUpsert }
+func (*BatchInsert) Kind() Kind   { return KindBatchInsert }
+func (*Scan) Kind() Kind          { return KindScan }
+func (*RangeScan) Kind() Kind     { return KindRangeScan }
+func (*IndexLookup) Kind() Kind   { return KindIndexLookup }
+func (*Expand) Kind() Kind        { return KindExpand }
+func (*PointUpdate) Kind() Kind   { return KindPointUpdate }
+func (*BulkUpdate) Kind() Kind    { return KindBulkUpdate }
+func (*PointDelete) Kind() Kind   { return KindPointDelete }
+func (*BulkDelete) Kind() Kind    { return KindBulkDelete }
+func (*Truncate) Kind() Kind      { return KindTruncate }
+func (*BackfillIndex) Kind() Kind { return KindBackfillIndex }
+func (*DropIndex) Kind() Kind     { return KindDropIndex }
+
+func (o *PointGet) About() About {
+	a := o.Source.read().naming(o.Keys)
+	a.Few = len(o.Keys) <= 1024
+	return a
+}
+func (o *Scan) About() About { return o.Source.read().scanning(Access{}) }
+func (o *RangeScan) About() About {
+	a := o.Source.read().scanning(Access{Span: o.Span})
+	a.Reverse = o.Reverse
+	return a
+}
+func (o *IndexLookup) About() About {
+	a := o.Source.read().scanning(Access{Index: o.Index, Span: o.Span})
+	a.Reverse = o.Reverse
+	return a
+}
+func (o *Expand) About() About {
+	a := o.Source.read().scanning(Access{Index: o.Index, Spans: o.Spans})
+	if len(o.Spans) == 0 {
+		a.Access.Span = Span{Lower: []byte{0}, Upper: []byte{0}} // the zero Span is everything
+	}
+	a.Reverse, a.Top = o.Reverse, o.Top
+	return a
+}
+func (o *PointInsert) About() About { return o.Write.about() }
+func (o *PointUpsert) About() About { return o.Write.about() }
+func (o *BatchInsert) About() About { return o.Write.about() }
+func (o *PointUpdate) About() About { return o.Update.about().naming(o.Keys) }
+func (o *BulkUpdate) About() About  { return o.Update.about().scanning(o.Access) }
+func (o *PointDelete) About() About {
+	return About{Class: Removes, Table: o.Source.Table, Needs: toDelete, Source: &o.Source, Returning: o.Returning}.naming(o.Keys)
+}
+func (o *BulkDelete) About() About {
+	return About{Class: Removes, Table: o.Source.Table, Needs: toDelete, Source: &o.Source, Returning: o.Returning}.scanning(o.Access)
+}
+func (o *Truncate) About() About {
+	return About{Class: Removes, Table: o.Table, Needs: catalog.TruncateRight, Source: &Source{Table: o.Table}}.scanning(Access{})
+}
+func (o *BackfillIndex) About() About {
+	return About{Class: Maintains, Table: o.Table}.scanning(behind(o.After))
+}
+func (o *DropIndex) About() About { return About{Class: Maintains} }
+
+func (o *PointGet) Items() Items    { return &o.Keys }
+func (o *PointUpdate) Items() Items { return &o.Keys }
+func (o *PointDelete) Items() Items { return &o.Keys }
+func (w *Write) Items() Items       { return &w.Rows }
+
+func (o *PointGet) Only(is []int) Op    { c := *o; c.Keys = pick(o.Keys, is); return &c }
+func (o *PointUpdate) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
+func (o *PointDelete) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
+func (o *PointInsert) Only(is []int) Op { c := *o; c.Rows = pick(o.Rows, is); return &c }
+func (o *PointUpsert) Only(is []int) Op { c := *o; c.Rows = pick(o.Rows, is); return &c }
+func (o *BatchInsert) Only(is []int) Op { c := *o; c.Rows = pick(o.Rows, is); return &c }

@@ -1,0 +1,35 @@
+package plan
+
+import (
+	"slices"
+
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+)
+
+// Owners reads whose some keys of a unique index are, without a lock: a row of the key and
+// its Owner, both bytea, for each that is claimed.
+type Owners struct {
+	Table Table
+	Index catalog.ID
+	Keys  Keys
+}
+
+func (*Owners) Kind() Kind         { return KindOwners }
+func (o *Owners) About() About     { return About{Class: Reads, Table: o.Table, Needs: toRead} }
+func (o *Owners) Items() Items     { return &o.Keys }
+func (o *Owners) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
+
+// SourceOf returns what reads some columns of a table, and yields them in the order given.
+func SourceOf(c *catalog.Collection, columns []uint32) Source {
+	src := Source{Table: Table{ID: c.ID, Version: c.Version}}
+	src.Columns = slices.Compact(slices.Sorted(slices.Values(columns)))
+	for _, id := range src.Columns {
+		src.Types = append(src.Types, c.KeyType(id))
+	}
+	for _, id := range columns {
+		at := slices.Index(src.Columns, id)
+		src.Project = append(src.Project, &expr.Column{Index: at, Typ: src.Types[at]})
+	}
+	return src
+}

@@ -1,0 +1,64 @@
+package plan
+
+import "nodedb.internal/services/schema/catalog"
+
+// KVGet reads the value at a key: one row, one bytea; no row without one.
+type KVGet struct {
+	Table Table
+	Key   Key
+}
+
+// KVPut sets the value at a key. With NX only where there is none, with XX only
+// where there is one; TTL in milliseconds, 0 is for ever. Affected is 1 if it
+// was set.
+type KVPut struct {
+	Table  Table
+	Key    Key
+	Value  []byte
+	NX, XX bool
+	TTL    int64
+}
+
+// KVDelete removes a key. Affected is 1 if there was one.
+type KVDelete struct {
+	Table Table
+	Key   Key
+}
+
+// KVScan reads the keys of a shard in their order, from behind After on: rows of key,
+// value (bytea) and time of expiry (int8, microseconds since 2000; NULL: never).
+type KVScan struct {
+	Table Table
+	After []byte
+}
+
+func (*KVGet) Kind() Kind    { return KindKVGet }
+func (*KVPut) Kind() Kind    { return KindKVPut }
+func (*KVDelete) Kind() Kind { return KindKVDelete }
+func (*KVScan) Kind() Kind   { return KindKVScan }
+
+func (o *KVGet) About() About {
+	return About{Class: Reads, Table: o.Table, Needs: toRead, Engine: catalog.KeyValue, Few: true}
+}
+func (o *KVPut) About() About {
+	a := About{Class: Writes, Table: o.Table, Needs: toInsert, Engine: catalog.KeyValue}
+	if o.NX && o.XX { // it only locks the key
+		a.Needs = toWrite
+	}
+	return a
+}
+
+func (o *KVDelete) About() About {
+	return About{Class: Removes, Table: o.Table, Needs: toDelete, Engine: catalog.KeyValue}
+}
+func (o *KVScan) About() About {
+	return About{Class: Reads, Table: o.Table, Needs: toRead, Engine: catalog.KeyValue}.scanning(behind(o.After))
+}
+
+func (o *KVGet) Items() Items    { return &o.Key }
+func (o *KVPut) Items() Items    { return &o.Key }
+func (o *KVDelete) Items() Items { return &o.Key }
+
+func (o *KVGet) Only([]int) Op    { return o }
+func (o *KVPut) Only([]int) Op    { return o }
+func (o *KVDelete) Only([]int) Op { return o }

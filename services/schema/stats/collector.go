@@ -1,0 +1,154 @@
+package stats
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
+)
+
+const (
+	maxColumns  = 100 // of a table that have figures
+	maxPrefixes = 64
+	maxValue    = 64 // bytes that are kept of one
+)
+
+// Collector makes a Summary. It belongs to one goroutine.
+type Collector struct {
+	sum     Summary
+	places  []int   // in a row, of sum.columns
+	parts   [][]int // in sum.columns, of the columns of sum.prefixes
+	hashes  []uint64
+	stretch uint32
+	weight  float64
+
+	// Rows are drawn by priority (Duffield, Lund and Thorup 2007), which heeds their weights.
+	rand      *rand.Rand
+	size      int
+	drawn     []drawn
+	threshold float64 // the highest priority that was turned away
+}
+
+type drawn struct {
+	vals             []value.Value
+	weight, priority float64
+}
+
+// NewCollector returns a Collector for rows of a table. Common values and bounds come of size of them.
+func NewCollector(t *catalog.Collection, size int, r *rand.Rand) *Collector {
+	c := &Collector{rand: r, size: size}
+	for i := range t.Columns {
+		if col := &t.Columns[i]; value.Orderable(col.Type) && len(c.places) < maxColumns {
+			c.places, c.sum.columns = append(c.places, i), append(c.sum.columns, columnSummary{id: col.ID})
+		}
+	}
+	c.hashes = make([]uint64, len(c.places))
+	c.index(0, t.PrimaryKey)
+	for i := range t.Indexes {
+		var ids []uint32
+		for _, p := range t.Indexes[i].Parts {
+			ids = append(ids, p.Column)
+		}
+		c.index(t.Indexes[i].ID, ids)
+	}
+	return c
+}
+
+// index has the prefixes of an index counted, up to its first expression.
+func (c *Collector) index(index catalog.ID, ids []uint32) {
+	var parts []int
+	for _, id := range ids {
+		i := slices.IndexFunc(c.sum.columns, func(s columnSummary) bool { return s.id == id })
+		if i < 0 || len(c.parts) == maxPrefixes {
+			return
+		}
+		parts = append(parts, i)
+		c.parts = append(c.parts, parts)
+		c.sum.prefixes = append(c.sum.prefixes, prefixSummary{prefix: prefix{index, len(parts)}})
+	}
+}
+
+// Stretch begins rows that are neighbours, each of which stands for weight rows.
+func (c *Collector) Stretch(weight float64) {
+	c.stretch++
+	c.weight = weight
+}
+
+// Add takes a row of the stretch, with all columns of the table. It keeps none of its memory.
+func (c *Collector) Add(row []value.Value, bytes int) {
+	c.sum.seen++
+	c.sum.Rows += c.weight
+	c.sum.bytes += c.weight * float64(bytes)
+	for i, at := range c.places {
+		c.hashes[i] = value.Hash(0, row[at])
+		if col := &c.sum.columns[i]; row[at].IsNull() {
+			col.nulls += c.weight
+		} else {
+			col.sketch.add(c.hashes[i], c.stretch)
+		}
+	}
+	for i, parts := range c.parts {
+		h := c.hashes[parts[0]]
+		for _, p := range parts[1:] {
+			h = value.Hash(h, value.NewInt(value.Int8, int64(c.hashes[p])))
+		}
+		c.sum.prefixes[i].sketch.add(h, c.stretch)
+	}
+	priority := c.weight / (1 - c.rand.Float64())
+	if priority <= c.threshold {
+		return
+	}
+	vals := make([]value.Value, len(c.places))
+	for i, at := range c.places {
+		vals[i] = shorten(row[at]).Clone()
+	}
+	if c.drawn = append(c.drawn, drawn{vals, c.weight, priority}); len(c.drawn) == 2*c.size {
+		slices.SortFunc(c.drawn, func(a, b drawn) int { return cmp.Compare(b.priority, a.priority) })
+		c.drawn, c.threshold = c.drawn[:c.size], c.drawn[c.size].priority
+	}
+}
+
+// shorten returns of a long string its beginning, still longer than maxValue; of another long value NULL.
+func shorten(v value.Value) value.Value {
+	const cut = maxValue + 4 // a character more
+	switch s := v.Str(); {
+	case len(s) <= cut:
+		return v
+	case v.Kind() == value.Bytea:
+		return value.NewString(value.Bytea, s[:cut])
+	case family(v.Kind()) == value.Text:
+		return value.NewString(v.Kind(), strings.ToValidUTF8(s[:cut], ""))
+	}
+	return value.Value{}
+}
+
+// Summary ends the collecting.
+func (c *Collector) Summary() *Summary {
+	sum := c.sum
+	hits := uint32(1)
+	if c.threshold == 0 && sum.Whole() {
+		hits = sureHits // nothing is left to chance
+	}
+	var all float64
+	for _, d := range c.drawn {
+		all += max(d.weight, c.threshold)
+	}
+	points := make([]point, 0, len(c.drawn))
+	for i := range sum.columns {
+		points = points[:0]
+		for _, d := range c.drawn {
+			p := point{v: d.vals[i], rows: max(d.weight, c.threshold) * sum.Rows / all}
+			if len(p.v.Str()) <= maxValue {
+				p.hits = hits
+			}
+			if !p.v.IsNull() {
+				points = append(points, p)
+			}
+		}
+		sum.columns[i].points = condense(points, 2)
+	}
+	return &sum
+}

@@ -1,0 +1,112 @@
+package stats
+
+import (
+	"math"
+	"slices"
+
+	"nodedb.internal/services/sql/value"
+)
+
+// Column is the figures of a column. Shares are of all rows of the table.
+type Column struct {
+	Nulls    float64 // a share
+	Distinct float64 // a count, without NULL
+
+	steps []step  // ascending: common values, and bounds between which the others lie
+	other float64 // the share of a value that is not common
+	edge  float64 // the share that is taken to lie beyond the steps, at either end: keys grow
+}
+
+// step is a value that occurs.
+type step struct {
+	v            value.Value
+	below, equal float64 // shares; equal is 0 unless the value is common
+}
+
+// Equal returns the share of rows that have v, which is not NULL.
+func (c *Column) Equal(v value.Value) float64 {
+	if c.compares(v) {
+		if i, found := c.find(v); found && c.steps[i].equal > 0 {
+			return c.steps[i].equal
+		}
+	}
+	return c.other
+}
+
+// Below returns the share of rows that have less than v, which is not NULL.
+func (c *Column) Below(v value.Value) float64 {
+	all := 1 - c.Nulls
+	if !c.compares(v) {
+		return all / 2
+	}
+	var share float64
+	switch i, found := c.find(v); {
+	case found:
+		share = c.steps[i].below
+	case i == len(c.steps):
+		share = all
+	case i > 0:
+		low, high := &c.steps[i-1], &c.steps[i]
+		from := low.below + low.equal
+		share = from + (high.below-from)*between(low.v, v, high.v)
+	}
+	return c.edge*all + share*(1-2*c.edge)
+}
+
+func (c *Column) find(v value.Value) (int, bool) {
+	return slices.BinarySearchFunc(c.steps, v, func(s step, v value.Value) int { return value.Compare(s.v, v) })
+}
+
+// compares reports whether v has a place among the steps.
+func (c *Column) compares(v value.Value) bool {
+	return len(c.steps) > 0 && family(c.steps[0].v.Kind()) == family(v.Kind())
+}
+
+// family is the same for kinds of one representation.
+func family(k value.Kind) value.Kind {
+	switch k {
+	case value.Int2, value.Int4:
+		return value.Int8
+	case value.Float4:
+		return value.Float8
+	case value.Varchar, value.Bpchar, value.Name:
+		return value.Text
+	case value.Timestamptz:
+		return value.Timestamp
+	}
+	return k
+}
+
+// between tells how far v is on the way from low to high, from 0 to 1.
+func between(low, v, high value.Value) float64 {
+	a, b := low.Str(), high.Str()
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
+	}
+	from := position(low, same)
+	f := (position(v, same) - from) / (position(high, same) - from)
+	if math.IsNaN(f) {
+		return 0.5
+	}
+	return min(max(f, 0), 1)
+}
+
+// position puts a value on a line, a string without its first bytes; NaN if there is no such line.
+func position(v value.Value, skip int) float64 {
+	switch k := family(v.Kind()); {
+	case k == value.Float8:
+		return v.Float()
+	case k == value.Numeric:
+		return value.NumericToFloat(v)
+	case k.IsFixed():
+		return float64(v.Int())
+	case k == value.Text || k == value.Bytea || k == value.UUID:
+		s, f := v.Str(), 0.0
+		for i := min(len(s), skip+6) - 1; i >= skip; i-- {
+			f = (f + float64(s[i])) / 256
+		}
+		return f
+	}
+	return math.NaN()
+}

@@ -1,0 +1,34 @@
+package stats
+
+import "nodedb.internal/services/schema/catalog"
+
+// Table is the figures of a whole table.
+type Table struct {
+	Rows, Bytes float64
+
+	columns  map[uint32]*Column
+	prefixes map[prefix]float64 // how many distinct ones there are
+}
+
+// prefix names the first parts of an index.
+type prefix struct {
+	index catalog.ID
+	parts int
+}
+
+// Column returns the figures of a column; nil if there are none, or t is nil.
+func (t *Table) Column(id uint32) *Column {
+	if t == nil {
+		return nil
+	}
+	return t.columns[id]
+}
+
+// Distinct returns how many different values the first parts of an index have together;
+// 0 if that is unknown, or t is nil. Index 0 is the primary key.
+func (t *Table) Distinct(index catalog.ID, parts int) float64 {
+	if t == nil {
+		return 0
+	}
+	return t.prefixes[prefix{index, parts}]
+}

@@ -1,0 +1,164 @@
+package exec
+
+import (
+	"sort"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// frame is rows [from, to) of a partition without [gapFrom, gapTo), of which keep stays
+// if it is not negative.
+type frame struct{ from, gapFrom, keep, gapTo, to int }
+
+func (f *frame) len() int {
+	n := f.gapFrom - f.from + f.to - f.gapTo
+	if f.keep >= 0 {
+		n++
+	}
+	return n
+}
+
+// at returns the row that is the nth, from 0.
+func (f *frame) at(n int) int {
+	if n < f.gapFrom-f.from {
+		return f.from + n
+	}
+	n -= f.gapFrom - f.from
+	if f.keep >= 0 {
+		if n == 0 {
+			return f.keep
+		}
+		n--
+	}
+	return f.gapTo + n
+}
+
+// frames finds the frame of each row of the partition at hand.
+type frames struct {
+	w          *Window
+	c          *windowCall
+	start, end frameBound
+}
+
+// frameBound is one end of the frames.
+type frameBound struct {
+	*windowBound
+	offset int // in rows or groups, not beyond the partition
+	// Of RANGE: the sort keys, of which [from, to) are not NULL, and the edge of each row.
+	keys, edges value.Vec
+	from, to    int
+}
+
+func (w *Window) frames(c *windowCall) (*frames, error) {
+	f := &frames{w: w, c: c}
+	var err error
+	if f.start, err = w.bound(&c.start, "starting"); err == nil {
+		f.end, err = w.bound(&c.end, "ending")
+	}
+	return f, err
+}
+
+func (w *Window) bound(b *windowBound, which string) (frameBound, error) {
+	f := frameBound{windowBound: b}
+	if b.offset == nil {
+		return f, nil
+	}
+	v, err := b.offset.at(w.C, &w.rows, 0)
+	if err != nil {
+		return f, err
+	}
+	if v.IsNull() {
+		return f, dberr.New(dberr.NullValueNotAllowed, "frame %s offset must not be null", which)
+	}
+	if b.edge == nil {
+		if v.Int() < 0 {
+			return f, dberr.New(dberr.InvalidFrameSize, "frame %s offset must not be negative", which)
+		}
+		f.offset = int(min(v.Int(), int64(w.rows.N)))
+		return f, nil
+	}
+	if v, err = b.negative.at(w.C, &w.rows, 0); err != nil {
+		return f, err
+	}
+	if v.IsTrue() {
+		return f, dberr.New(dberr.InvalidFrameSize, "invalid preceding or following size in window function")
+	}
+	f.keys.Reset(b.key.Type)
+	f.edges.Reset(b.edge.Type)
+	for i := range w.rows.N {
+		k, err := b.key.at(w.C, &w.rows, i)
+		if err != nil {
+			return f, err
+		}
+		e, err := b.edge.at(w.C, &w.rows, i)
+		if err != nil {
+			return f, err
+		}
+		f.keys.Append(k)
+		f.edges.Append(e)
+	}
+	if err := w.keep(f.keys.Bytes() + f.edges.Bytes()); err != nil {
+		return f, err
+	}
+	// NULLs are together, at one end.
+	for f.to = w.rows.N; f.to > 0 && f.keys.IsNull(f.to-1); f.to-- {
+	}
+	for f.from < f.to && f.keys.IsNull(f.from) {
+		f.from++
+	}
+	return f, nil
+}
+
+// of returns the frame of row i.
+func (f *frames) of(i int) frame {
+	from, to := f.edge(&f.start, i, 0), f.edge(&f.end, i, 1)
+	to = max(from, to)
+	x := frame{from: from, gapFrom: to, keep: -1, gapTo: to, to: to}
+	var a, b int
+	switch f.c.Frame.Exclude {
+	case expr.ExcludeNone:
+		return x
+	case expr.ExcludeCurrentRow:
+		a, b = i, i+1
+	default:
+		a, b = int(f.w.groups[f.w.group[i]]), int(f.w.groups[f.w.group[i]+1])
+		if f.c.Frame.Exclude == expr.ExcludeTies && from <= i && i < to {
+			x.keep = i
+		}
+	}
+	x.gapFrom, x.gapTo = min(max(a, from), to), min(max(b, from), to)
+	return x
+}
+
+// edge returns where the frame of row i begins (after 0) or ends (after 1).
+func (f *frames) edge(b *frameBound, i, after int) int {
+	n, mode := f.w.rows.N, f.c.Frame.Mode
+	group := func(g int) int {
+		return int(f.w.groups[min(max(g+after, 0), len(f.w.groups)-1)])
+	}
+	move := b.offset
+	switch b.kind {
+	case expr.UnboundedPreceding:
+		return 0
+	case expr.UnboundedFollowing:
+		return n
+	case expr.OffsetPreceding:
+		move = -move
+	}
+	switch {
+	case mode == expr.FrameRows:
+		return min(max(i+move+after, 0), n)
+	case b.edge == nil || b.keys.IsNull(i):
+		return group(int(f.w.group[i]) + move)
+	}
+	e := b.edges.At(i)
+	return b.from + sort.Search(b.to-b.from, func(j int) bool {
+		c := value.Compare(b.keys.At(b.from+j), e)
+		if f.w.order[0].Desc {
+			c = -c
+		}
+		return c > 0 || after == 0 && c == 0
+	})
+}

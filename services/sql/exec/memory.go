@@ -1,0 +1,103 @@
+package exec
+
+import (
+	"sync/atomic"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+)
+
+// Pool is the memory that all executions of a process may keep together. A nil
+// Pool is unlimited. It is safe for concurrent use.
+type Pool struct {
+	limit int64
+	used  atomic.Int64
+
+	// Refused counts the executions that did not get what they needed.
+	Refused atomic.Uint64
+	// refused is when that was last; nil: never.
+	refused atomic.Pointer[time.Time]
+}
+
+// NewPool returns a Pool of limit bytes.
+func NewPool(limit int64) *Pool { return &Pool{limit: limit} }
+
+// Used returns the bytes that executions have taken.
+func (p *Pool) Used() int64 { return p.used.Load() }
+
+// Short returns an error while executions were refused within the last minute.
+func (p *Pool) Short() error {
+	at := p.refused.Load()
+	if at == nil || time.Since(*at) > time.Minute {
+		return nil
+	}
+	return dberr.New(dberr.OutOfMemory, "queries were refused within the last minute: all together may keep %d MB", p.limit>>20).
+		WithHint(moreMemory)
+}
+
+// moreMemory is what to do where the pool is used up.
+const moreMemory = "Try again when fewer large queries run, or give the process more with --query-memory."
+
+// Budget returns the memory of one execution, at most limit bytes of the pool.
+// It is to be closed.
+func (p *Pool) Budget(limit int64) *Budget { return &Budget{Limit: limit, pool: p} }
+
+// portion is what a Budget takes of its pool at once, so that small executions
+// do not meet at the counter.
+const portion = 1 << 20
+
+// Budget is the memory that one execution may keep in its operators. A nil
+// Budget is unlimited. It belongs to the goroutine of the execution.
+type Budget struct {
+	Limit int64 // bytes
+	used  int64
+	pool  *Pool
+	taken int64 // of the pool
+}
+
+// Use charges n bytes (negative gives back) on behalf of the operator named.
+func (m *Budget) Use(n int, operator string) error {
+	if m == nil {
+		return nil
+	}
+	m.used += int64(n)
+	if n <= 0 {
+		return nil
+	}
+	if m.used > m.Limit {
+		return dberr.New(dberr.OutOfMemory, "out of memory").
+			WithDetail("The query's %s needs more than the %d MB that a query may keep.", operator, m.Limit>>20).
+			WithHint("Read fewer rows, add an index that yields the wanted order, or raise \"work_mem\".")
+	}
+	// The first portion is free: most executions never keep that much.
+	for m.pool != nil && m.used > m.taken+portion {
+		if m.pool.used.Add(portion) > m.pool.limit {
+			m.pool.used.Add(-portion)
+			m.pool.Refused.Add(1)
+			now := time.Now()
+			m.pool.refused.Store(&now)
+			return dberr.New(dberr.OutOfMemory, "out of memory").
+				WithDetail("The query's %s needs more than is left of the %d MB that all queries of a process may keep.", operator, m.pool.limit>>20).
+				WithHint(moreMemory)
+		}
+		m.taken += portion
+	}
+	return nil
+}
+
+// Close gives everything back. The Budget may be used again.
+func (m *Budget) Close() {
+	if m == nil || m.taken == 0 {
+		return
+	}
+	m.pool.used.Add(-m.taken)
+	m.used, m.taken = 0, 0
+}
+
+// Used returns the bytes charged.
+func (m *Budget) Used() int64 {
+	if m == nil {
+		return 0
+	}
+	return m.used
+}

@@ -1,0 +1,127 @@
+package exec
+
+import (
+	"context"
+	"io"
+
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// Merge yields the rows of inputs that are each in the order of Keys in that
+// order. Equal rows come in the order of the inputs.
+type Merge struct {
+	Inputs []Operator
+	Keys   []Key
+	C      *expr.Ctx
+
+	heads []*mergeHead // a heap, smallest first
+	begun bool
+	types []value.Type
+}
+
+type mergeHead struct {
+	input    Operator
+	number   int
+	in, keys value.Batch
+	row      int
+	size     int // average bytes of a row of in
+}
+
+var _ Operator = (*Merge)(nil)
+
+// Next fills b with the next rows in order.
+func (m *Merge) Next(ctx context.Context, b *value.Batch) error {
+	if !m.begun {
+		if err := m.begin(ctx); err != nil {
+			return err
+		}
+	}
+	b.Reset(m.types)
+	if len(m.heads) == 0 {
+		return io.EOF
+	}
+	bytes := 0
+	for b.N < BatchRows && bytes < BatchBytes && len(m.heads) > 0 {
+		h := m.heads[0]
+		b.AppendRange(&h.in, h.row, h.row+1)
+		bytes += h.size
+		h.row++
+		if h.row == h.in.N {
+			ok, err := m.fill(ctx, h)
+			if err != nil {
+				return err
+			}
+			if !ok {
+				last := len(m.heads) - 1
+				m.heads[0] = m.heads[last]
+				m.heads = m.heads[:last]
+			}
+		}
+		m.down(0)
+	}
+	return nil
+}
+
+func (m *Merge) begin(ctx context.Context) error {
+	m.begun = true
+	for i, in := range m.Inputs {
+		h := &mergeHead{input: in, number: i}
+		ok, err := m.fill(ctx, h)
+		if err != nil {
+			return err
+		}
+		if ok {
+			m.types = typesOf(m.types, &h.in)
+			m.heads = append(m.heads, h)
+		}
+	}
+	for i := len(m.heads)/2 - 1; i >= 0; i-- {
+		m.down(i)
+	}
+	return nil
+}
+
+// fill reads the next batch of h that has rows; false at the end.
+func (m *Merge) fill(ctx context.Context, h *mergeHead) (bool, error) {
+	for {
+		err := h.input.Next(ctx, &h.in)
+		if err == io.EOF {
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		if h.in.N == 0 {
+			continue
+		}
+		h.row, h.size = 0, h.in.Bytes()/h.in.N
+		if err := evalKeys(m.C, m.Keys, keyTypes(m.Keys), &h.in, &h.keys); err != nil {
+			return false, err
+		}
+		return true, nil
+	}
+}
+
+func (m *Merge) less(i, j int) bool {
+	a, b := m.heads[i], m.heads[j]
+	c := compareKeys(m.Keys, &a.keys, a.row, &b.keys, b.row)
+	return c < 0 || c == 0 && a.number < b.number
+}
+
+func (m *Merge) down(i int) {
+	for {
+		c := 2*i + 1
+		if c >= len(m.heads) {
+			return
+		}
+		if c+1 < len(m.heads) && m.less(c+1, c) {
+			c++
+		}
+		if !m.less(c, i) {
+			return
+		}
+		m.heads[i], m.heads[c] = m.heads[c], m.heads[i]
+		i = c
+	}
+}

@@ -1,0 +1,270 @@
+package exec
+
+import (
+	"context"
+	"io"
+	"math"
+
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// Inner is the side of a NestedLoop that is read anew for each outer row.
+type Inner interface {
+	// Open returns the rows for row i of outer.
+	Open(ctx context.Context, outer *value.Batch, i int) (Operator, error)
+}
+
+// NestedLoop tries every row of the inner side for each row of Outer. On is the
+// condition over the columns of both sides, outer first; nil is true. With right
+// and full joins Inner must be a *Replay.
+type NestedLoop struct {
+	Outer                 Operator
+	Inner                 Inner
+	Kind                  JoinKind
+	On                    *Compiled
+	OuterTypes, InnerType []value.Type
+	C                     *expr.Ctx
+
+	out       joinOutput
+	left      value.Batch
+	leftRow   int
+	inner     Operator // open for leftRow; nil: not yet
+	right     value.Batch
+	rightRow  int
+	rightBase int // rows of the inner side before the batch at hand
+	hit       bool
+	outerDone bool
+	matched   []uint64
+	unmatched Operator
+	rest      value.Batch
+	restBase  int
+}
+
+var _ Operator = (*NestedLoop)(nil)
+
+// Next fills b with the next joined rows.
+func (j *NestedLoop) Next(ctx context.Context, b *value.Batch) error {
+	j.out.init(j.Kind, j.OuterTypes, j.InnerType)
+	for {
+		for !j.outerDone && j.leftRow >= j.left.N {
+			err := j.Outer.Next(ctx, &j.left)
+			if err == io.EOF {
+				j.outerDone = true
+				break
+			}
+			if err != nil {
+				return err
+			}
+			j.leftRow = 0
+		}
+		if j.outerDone {
+			return j.finish(ctx, b)
+		}
+		if err := j.step(ctx, b); err != nil {
+			return err
+		}
+		if b.N > 0 {
+			return nil
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+	}
+}
+
+// step joins the outer row at hand with the next batch of its inner rows, and
+// goes on to further outer rows while one batch of output is not full.
+func (j *NestedLoop) step(ctx context.Context, b *value.Batch) error {
+	o := &j.out
+	if j.inner == nil {
+		op, err := j.Inner.Open(ctx, &j.left, j.leftRow)
+		if err != nil {
+			return err
+		}
+		j.inner, j.hit = op, false
+		j.right.Truncate(0)
+		j.rightRow, j.rightBase = 0, 0
+	}
+	if j.rightRow >= j.right.N {
+		j.rightBase += j.right.N
+		j.rightRow = 0
+		err := j.inner.Next(ctx, &j.right)
+		if err == io.EOF {
+			o.begin(&j.left)
+			o.end(j.Kind, j.hit, int32(j.leftRow))
+			o.flush(b, &j.left, j.emptyRight())
+			j.closeRow()
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	o.begin(&j.left, &j.right)
+	for ; j.rightRow < j.right.N && !o.full(); j.rightRow++ {
+		ok := true
+		if j.On != nil {
+			var err error
+			if ok, err = o.test(j.C, j.On, &j.left, j.leftRow, &j.right, j.rightRow); err != nil {
+				return err
+			}
+		}
+		if !ok {
+			continue
+		}
+		j.hit = true
+		if j.Kind == RightJoin || j.Kind == FullJoin {
+			j.mark(j.rightBase + j.rightRow)
+		}
+		if o.leftOnly {
+			o.end(j.Kind, true, int32(j.leftRow))
+			o.flush(b, &j.left, j.emptyRight())
+			j.closeRow()
+			return nil
+		}
+		o.add(int32(j.leftRow), int32(j.rightRow))
+		if j.Kind == FirstJoin {
+			o.flush(b, &j.left, &j.right)
+			j.closeRow()
+			return nil
+		}
+	}
+	o.flush(b, &j.left, &j.right)
+	return nil
+}
+
+func (j *NestedLoop) closeRow() {
+	j.inner = nil
+	j.leftRow++
+}
+
+func (j *NestedLoop) emptyRight() *value.Batch {
+	if j.rest.Cols == nil {
+		j.rest.Reset(j.InnerType)
+	}
+	return &j.rest
+}
+
+func (j *NestedLoop) mark(r int) {
+	for len(j.matched) <= r>>6 {
+		j.matched = append(j.matched, 0)
+	}
+	j.matched[r>>6] |= 1 << (r & 63)
+}
+
+// finish yields the inner rows that found no partner.
+func (j *NestedLoop) finish(ctx context.Context, b *value.Batch) error {
+	if j.Kind != RightJoin && j.Kind != FullJoin {
+		b.Truncate(0)
+		return io.EOF
+	}
+	o := &j.out
+	if j.unmatched == nil {
+		op, err := j.Inner.Open(ctx, nil, 0)
+		if err != nil {
+			return err
+		}
+		j.unmatched = op
+	}
+	var none value.Batch
+	none.Reset(j.OuterTypes)
+	for {
+		if err := j.unmatched.Next(ctx, &j.right); err != nil {
+			b.Truncate(0)
+			return err
+		}
+		o.begin(&j.right)
+		for i := range j.right.N {
+			r := j.restBase + i
+			if w := r >> 6; w >= len(j.matched) || j.matched[w]&(1<<(r&63)) == 0 {
+				o.add(-1, int32(i))
+			}
+		}
+		j.restBase += j.right.N
+		if len(o.l) > 0 {
+			o.flush(b, &none, &j.right)
+			return nil
+		}
+	}
+}
+
+// Replay reads Input once and keeps its rows, for any number of readings. It is
+// the Inner of a NestedLoop whose inner side does not depend on the outer row,
+// and what a CTE that is used several times reads.
+type Replay struct {
+	Input  Operator
+	Memory *Budget
+
+	batches []*value.Batch
+	read    bool
+}
+
+var _ Inner = (*Replay)(nil)
+
+// Open returns a reading from the start.
+func (r *Replay) Open(ctx context.Context, _ *value.Batch, _ int) (Operator, error) {
+	if err := r.Load(ctx); err != nil {
+		return nil, err
+	}
+	return &replayed{r: r}, nil
+}
+
+// Load reads Input to its end, if that has not happened yet.
+func (r *Replay) Load(ctx context.Context) error { return r.load(ctx, math.MaxInt) }
+
+// Follow returns a reading from the start that reads Input only as far as it is read itself.
+func (r *Replay) Follow() Operator { return &replayed{r: r} }
+
+// load reads Input until n batches are kept, or to its end.
+func (r *Replay) load(ctx context.Context, n int) error {
+	for !r.read && len(r.batches) < n {
+		b := new(value.Batch)
+		err := r.Input.Next(ctx, b)
+		if err == io.EOF {
+			r.read = true
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if b.N == 0 {
+			continue
+		}
+		if err := r.Memory.Use(b.Bytes(), "materialization"); err != nil {
+			return err
+		}
+		r.batches = append(r.batches, b)
+	}
+	return nil
+}
+
+// Rows returns how many rows were read.
+func (r *Replay) Rows() int {
+	n := 0
+	for _, b := range r.batches {
+		n += b.N
+	}
+	return n
+}
+
+type replayed struct {
+	r  *Replay
+	at int
+}
+
+// Next fills b with a copy: consumers may take columns out of their batches.
+func (p *replayed) Next(ctx context.Context, b *value.Batch) error {
+	if err := p.r.load(ctx, p.at+1); err != nil {
+		return err
+	}
+	if p.at == len(p.r.batches) {
+		b.Truncate(0)
+		return io.EOF
+	}
+	src := p.r.batches[p.at]
+	p.at++
+	b.Reset(src.Types())
+	b.AppendRange(src, 0, src.N)
+	return nil
+}

@@ -1,0 +1,133 @@
+package exec
+
+import (
+	"context"
+
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// Projection is a compiled list of result columns. It is immutable.
+type Projection struct {
+	Exprs []Compiled
+	Types []value.Type
+	// takes tells which of the plain columns may be moved out of the input: the
+	// last use of each.
+	takes []bool
+}
+
+// NewProjection compiles the columns.
+func NewProjection(es []expr.Expr) (*Projection, error) {
+	cs, err := CompileAll(es)
+	if err != nil {
+		return nil, err
+	}
+	p := &Projection{Exprs: cs, Types: Types(cs), takes: make([]bool, len(cs))}
+	seen := map[int]bool{}
+	for i := range cs {
+		if c := cs[i].Column; c >= 0 && !seen[c] {
+			seen[c], p.takes[i] = true, true
+		}
+	}
+	return p, nil
+}
+
+// Project computes columns from each row.
+type Project struct {
+	Input Operator
+	*Projection
+	C *expr.Ctx
+
+	in  value.Batch
+	at  int   // first row of in that is not projected yet
+	err error // of that row
+}
+
+var _ Operator = (*Project)(nil)
+
+// Next fills b with the columns of the next rows. Those before one that fails come first.
+func (p *Project) Next(ctx context.Context, b *value.Batch) error {
+	if p.err != nil {
+		return p.err
+	}
+	if p.at >= p.in.N {
+		p.at = 0
+		if err := p.Input.Next(ctx, &p.in); err != nil {
+			p.in.Truncate(0)
+			b.Truncate(0)
+			return err
+		}
+	}
+	b.Reset(p.Types)
+	n := p.compute(b)
+	if n == 0 && p.err != nil {
+		return p.err
+	}
+	if n == p.in.N {
+		p.move(b)
+	} else {
+		for i := range p.Exprs {
+			if c := p.Exprs[i].Column; c >= 0 {
+				b.Cols[i].AppendRange(&p.in.Cols[c], p.at, p.at+n)
+			}
+		}
+		p.at += n
+	}
+	b.N = n
+	return nil
+}
+
+// compute evaluates the columns that are more than a column of the input, for as
+// many of the rows from p.at on as make a batch, and returns that number. p.err is the
+// error of the row behind them.
+func (p *Project) compute(b *value.Batch) int {
+	n, bytes := p.in.N-p.at, 0
+	failed := -1 // the row that p.err is of
+	for i := range p.Exprs {
+		e := &p.Exprs[i]
+		if e.Column >= 0 {
+			continue
+		}
+		col, fixed := &b.Cols[i], e.Type.Kind.IsFixed()
+		for k := range n {
+			v, err := e.Eval(p.C, &p.in, p.at+k)
+			if err != nil {
+				n, failed, p.err = k, k, err
+				break
+			}
+			col.Append(v)
+			if !fixed && bytes+col.Bytes() > BatchBytes {
+				n = k + 1
+				break
+			}
+		}
+		bytes += col.Bytes()
+	}
+	if failed != n {
+		p.err = nil // that row comes with the next batch
+	}
+	for i := range p.Exprs {
+		if p.Exprs[i].Column < 0 {
+			b.Cols[i].Truncate(n)
+		}
+	}
+	return n
+}
+
+// move takes the columns that are the input's, all rows of it.
+func (p *Project) move(b *value.Batch) {
+	for i := range p.Exprs {
+		if c := p.Exprs[i].Column; c >= 0 && !p.takes[i] {
+			b.Cols[i].AppendVec(&p.in.Cols[c])
+		}
+	}
+	// Only now: what comes before reads the columns that move.
+	for i := range p.Exprs {
+		if p.takes[i] {
+			c := p.Exprs[i].Column
+			b.Cols[i], p.in.Cols[c] = p.in.Cols[c], b.Cols[i]
+			b.Cols[i].Type = p.Types[i]
+		}
+	}
+	p.at = p.in.N
+}

@@ -1,0 +1,145 @@
+package exec
+
+import (
+	"context"
+
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// SetCall is a compiled call of a set-returning function. It is immutable.
+type SetCall struct {
+	Start expr.SetFunc
+	Types []value.Type // of the columns of a row
+}
+
+// CompileSet compiles a set-returning call.
+func CompileSet(call *expr.Call) (SetCall, error) {
+	f, err := expr.CompileSet(call)
+	if err != nil {
+		return SetCall{}, err
+	}
+	s := SetCall{Start: f}
+	for _, c := range expr.SetColumns(call) {
+		s.Types = append(s.Types, c.Type)
+	}
+	return s, nil
+}
+
+// ProjectSet runs set-returning calls for each input row, in lockstep: as many
+// rows come out as the longest of them yields, the shorter ones padded with
+// NULLs. Rows are the input's columns, then those of each call. With Ordinality
+// an int8 that counts the rows of each input row from 1 comes last.
+type ProjectSet struct {
+	Input      Operator
+	Calls      []SetCall
+	Ordinality bool
+	InputTypes []value.Type
+	C          *expr.Ctx
+
+	types []value.Type
+	in    value.Batch
+	row   int
+	open  []expr.Rows // of the row at hand; nil entries are at their end
+	begun bool
+	n     int64
+	vals  []value.Value
+	err   error // of the row behind those that were passed on
+}
+
+var _ Operator = (*ProjectSet)(nil)
+
+// Next fills b with the next rows. Those before one that fails come first.
+func (p *ProjectSet) Next(ctx context.Context, b *value.Batch) error {
+	if p.err != nil {
+		return p.err
+	}
+	if p.types == nil {
+		p.types = append(p.types, p.InputTypes...)
+		for i := range p.Calls {
+			p.types = append(p.types, p.Calls[i].Types...)
+		}
+		if p.Ordinality {
+			p.types = append(p.types, value.Of(value.Int8))
+		}
+		p.open = make([]expr.Rows, len(p.Calls))
+		p.vals = make([]value.Value, len(p.types))
+	}
+	b.Reset(p.types)
+	for b.N < BatchRows {
+		if p.row >= p.in.N {
+			if b.N > 0 {
+				return nil
+			}
+			if err := p.Input.Next(ctx, &p.in); err != nil {
+				return err
+			}
+			p.row, p.begun = 0, false
+			continue
+		}
+		more := false
+		if !p.begun {
+			p.err = p.begin()
+		}
+		if p.err == nil {
+			more, p.err = p.step()
+		}
+		if p.err != nil && b.N > 0 {
+			return nil
+		} else if p.err != nil {
+			return p.err
+		}
+		if !more {
+			p.row++
+			p.begun = false
+			continue
+		}
+		b.AppendRow(p.vals)
+		if b.Bytes() > BatchBytes {
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+func (p *ProjectSet) begin() error {
+	for i := range p.Calls {
+		rows, err := p.Calls[i].Start(p.C, &p.in, p.row)
+		if err != nil {
+			return err
+		}
+		p.open[i] = rows
+	}
+	for c := range p.InputTypes {
+		p.vals[c] = p.in.Cols[c].At(p.row)
+	}
+	p.begun, p.n = true, 0
+	return nil
+}
+
+// step puts the next row of the calls into vals; false if all are at their end.
+func (p *ProjectSet) step() (bool, error) {
+	any := false
+	at := len(p.InputTypes)
+	for i := range p.Calls {
+		dst := p.vals[at : at+len(p.Calls[i].Types)]
+		at += len(dst)
+		if p.open[i] != nil {
+			ok, err := p.open[i].Next(p.C, dst)
+			if err != nil {
+				return false, err
+			}
+			if ok {
+				any = true
+				continue
+			}
+			p.open[i] = nil
+		}
+		clear(dst)
+	}
+	p.n++
+	if p.Ordinality {
+		p.vals[at] = value.NewInt(value.Int8, p.n)
+	}
+	return any, nil
+}

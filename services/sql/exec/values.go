@@ -1,0 +1,39 @@
+package exec
+
+import (
+	"context"
+	"io"
+
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// Values yields rows of expressions that see no input row.
+type Values struct {
+	Rows  [][]Compiled
+	Types []value.Type
+	C     *expr.Ctx
+
+	at int
+}
+
+var _ Operator = (*Values)(nil)
+
+// Next fills b with the next rows.
+func (v *Values) Next(_ context.Context, b *value.Batch) error {
+	b.Reset(v.Types)
+	if v.at == len(v.Rows) {
+		return io.EOF
+	}
+	for ; v.at < len(v.Rows) && b.N < BatchRows; v.at++ {
+		for i := range b.Cols {
+			x, err := v.Rows[v.at][i].Eval(v.C, nil, 0)
+			if err != nil {
+				return err
+			}
+			b.Cols[i].Append(x)
+		}
+		b.N++
+	}
+	return nil
+}

@@ -1,0 +1,452 @@
+package exec
+
+import (
+	"context"
+	"io"
+	"sort"
+	"unsafe"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// Windowing is compiled calls over the same partitions in the same order. It is
+// immutable.
+type Windowing struct {
+	partition, order []Key
+	calls            []windowCall
+	partitionTypes   []value.Type
+	orderTypes       []value.Type
+	input, types     []value.Type // of the rows that come, and of those with the calls' results
+}
+
+type windowCall struct {
+	expr.WindowCall
+	name       string
+	aggregate  bool
+	args       []Compiled
+	filter     *Compiled
+	start, end windowBound
+	// goesOn tells that an aggregate's state may take more rows after its result was
+	// asked for, anyhow that the order of rows does not matter to it either.
+	goesOn, anyhow bool
+}
+
+type windowBound struct {
+	kind                        expr.BoundKind
+	offset, key, edge, negative *Compiled
+}
+
+// NewWindowing compiles calls over rows of the types of input.
+func NewWindowing(input []value.Type, partition []expr.Expr, order []expr.SortKey, calls []expr.WindowCall) (*Windowing, error) {
+	w := &Windowing{input: input, types: append([]value.Type(nil), input...)}
+	keys := make([]expr.SortKey, len(partition))
+	for i, x := range partition {
+		keys[i].X = x
+	}
+	var err error
+	if w.partition, err = CompileKeys(keys); err != nil {
+		return nil, err
+	}
+	if w.order, err = CompileKeys(order); err != nil {
+		return nil, err
+	}
+	w.partitionTypes, w.orderTypes = keyTypes(w.partition), keyTypes(w.order)
+	for i := range calls {
+		f := expr.Lookup(calls[i].Func)
+		c := windowCall{WindowCall: calls[i], name: f.Name, aggregate: f.Kind == expr.KindAggregate}
+		if c.args, err = CompileAll(c.Args); err != nil {
+			return nil, err
+		}
+		if c.aggregate && expr.Splittable(&c.AggCall) {
+			c.goesOn, c.anyhow = true, true
+			for _, a := range c.args {
+				c.anyhow = c.anyhow && a.Type.Kind != value.Float4 && a.Type.Kind != value.Float8
+			}
+		}
+		if err = compileSome(&c.filter, c.Filter); err != nil {
+			return nil, err
+		}
+		if c.start, err = compileBound(&c.Frame.Start); err != nil {
+			return nil, err
+		}
+		if c.end, err = compileBound(&c.Frame.End); err != nil {
+			return nil, err
+		}
+		w.calls = append(w.calls, c)
+		w.types = append(w.types, c.Typ)
+	}
+	return w, nil
+}
+
+func compileBound(b *expr.Bound) (out windowBound, err error) {
+	out.kind = b.Kind
+	for _, x := range []struct {
+		to **Compiled
+		x  expr.Expr
+	}{{&out.offset, b.Offset}, {&out.key, b.Key}, {&out.edge, b.Edge}, {&out.negative, b.Negative}} {
+		if err := compileSome(x.to, x.x); err != nil {
+			return out, err
+		}
+	}
+	return out, nil
+}
+
+// compileSome compiles x if there is one.
+func compileSome(to **Compiled, x expr.Expr) error {
+	if x == nil {
+		return nil
+	}
+	c, err := Compile(x)
+	*to = &c
+	return err
+}
+
+// Types returns the types of the rows that come out.
+func (w *Windowing) Types() []value.Type { return w.types }
+
+// Window adds the results of window functions to its input's rows, which come ordered
+// by partition and, within it, by the window's order. It keeps one partition.
+//
+// An aggregate whose frame moves at both ends, or which keeps all that it has seen
+// (array_agg), is computed anew for each frame.
+type Window struct {
+	Input Operator
+	*Windowing
+	C      *expr.Ctx
+	Memory *Budget
+
+	in, inKeys value.Batch // what was read and belongs to the next partitions, and its partition keys
+	row        int
+	ended      bool
+
+	rows, first value.Batch // the partition at hand, and its keys
+	at          int         // of what is yielded
+	charged     int
+	groups      []int32 // where each group of peers begins, and the end
+	group       []int32 // of each row
+}
+
+var _ Operator = (*Window)(nil)
+
+// Next fills b with the next rows.
+func (w *Window) Next(ctx context.Context, b *value.Batch) error {
+	if w.at == w.rows.N {
+		if err := w.read(ctx); err != nil {
+			b.Reset(w.types)
+			return err
+		}
+	}
+	b.Reset(w.types)
+	n := min(w.rows.N-w.at, batchRows(&w.rows))
+	b.AppendRange(&w.rows, w.at, w.at+n)
+	w.at += n
+	return nil
+}
+
+// read fetches the next partition and computes the calls; io.EOF if there is none.
+func (w *Window) read(ctx context.Context) error {
+	w.rows.Reset(w.input)
+	w.at = 0
+	if err := w.charge(); err != nil {
+		return err
+	}
+	for {
+		if w.row == w.in.N {
+			if w.ended {
+				break
+			}
+			err := w.Input.Next(ctx, &w.in)
+			w.row = 0
+			if err == io.EOF {
+				w.in.N, w.ended = 0, true
+				break
+			}
+			if err == nil {
+				err = evalKeys(w.C, w.partition, w.partitionTypes, &w.in, &w.inKeys)
+			}
+			if err != nil {
+				return err
+			}
+			continue
+		}
+		if w.rows.N == 0 {
+			w.first.Reset(w.partitionTypes)
+			w.first.AppendRange(&w.inKeys, w.row, w.row+1)
+		}
+		n := sort.Search(w.in.N-w.row, func(i int) bool { return compareKeys(w.partition, &w.first, 0, &w.inKeys, w.row+i) != 0 })
+		w.rows.AppendRange(&w.in, w.row, w.row+n)
+		w.row += n
+		if err := w.charge(); err != nil {
+			return err
+		}
+		if w.row < w.in.N {
+			break
+		}
+	}
+	if w.rows.N == 0 {
+		return io.EOF
+	}
+	return w.compute(ctx)
+}
+
+// charge settles what the partition takes.
+func (w *Window) charge() error { return w.keep(w.rows.Bytes() + 8*w.rows.N - w.charged) }
+
+// keep charges n bytes more, until the next charge.
+func (w *Window) keep(n int) error {
+	w.charged += n
+	return w.Memory.Use(n, "window")
+}
+
+// compute adds the calls' columns to the partition.
+func (w *Window) compute(ctx context.Context) error {
+	var order value.Batch
+	if err := evalKeys(w.C, w.order, w.orderTypes, &w.rows, &order); err != nil {
+		return err
+	}
+	w.groups, w.group = w.groups[:0], w.group[:0]
+	for i := range w.rows.N {
+		if i == 0 || compareKeys(w.order, &order, i-1, &order, i) != 0 {
+			w.groups = append(w.groups, int32(i))
+		}
+		w.group = append(w.group, int32(len(w.groups)-1))
+	}
+	w.groups = append(w.groups, int32(w.rows.N))
+	for i := range w.calls {
+		c := &w.calls[i]
+		if err := w.charge(); err != nil {
+			return err
+		}
+		if err := w.keep(order.Bytes()); err != nil {
+			return err
+		}
+		var out value.Vec
+		out.Reset(c.Typ)
+		of := w.number
+		if c.aggregate {
+			of = w.accumulate
+		}
+		if err := of(ctx, c, &out); err != nil {
+			return err
+		}
+		w.rows.Cols = append(w.rows.Cols, out)
+	}
+	return w.charge()
+}
+
+// number computes a window function.
+func (w *Window) number(_ context.Context, c *windowCall, out *value.Vec) error {
+	n := w.rows.N
+	int8 := func(x int32) value.Value { return value.NewInt(value.Int8, int64(x)) }
+	var fs *frames
+	switch c.name {
+	case "first_value", "last_value", "nth_value":
+		var err error
+		if fs, err = w.frames(c); err != nil {
+			return err
+		}
+	}
+	tiles, big, left := int64(0), 0, 0 // of ntile: rows of the larger ones, and how many these are
+	if c.name == "ntile" {
+		v, err := c.args[0].at(w.C, &w.rows, 0)
+		if err != nil {
+			return err
+		}
+		if !v.IsNull() {
+			if tiles = v.Int(); tiles <= 0 {
+				return dberr.New(dberr.InvalidArgumentForNtile, "argument of ntile must be greater than zero")
+			}
+			big, left = n/int(min(tiles, int64(n)))+1, n%int(min(tiles, int64(n)))
+		}
+	}
+	for i := range n {
+		g := w.group[i]
+		var v value.Value
+		var err error
+		switch c.name {
+		case "row_number":
+			v = int8(int32(i + 1))
+		case "rank":
+			v = int8(w.groups[g] + 1)
+		case "dense_rank":
+			v = int8(g + 1)
+		case "percent_rank":
+			v = value.NewFloat(value.Float8, float64(w.groups[g])/float64(max(n-1, 1)))
+		case "cume_dist":
+			v = value.NewFloat(value.Float8, float64(w.groups[g+1])/float64(n))
+		case "ntile":
+			if tiles == 0 {
+				v = value.Value{}
+			} else if i < big*left {
+				v = value.NewInt(value.Int4, int64(i/big+1))
+			} else {
+				v = value.NewInt(value.Int4, int64(left+(i-big*left)/(big-1)+1))
+			}
+		case "lag", "lead":
+			v, err = w.shifted(c, i)
+		default:
+			v, err = w.inFrame(c, fs, i)
+		}
+		if err != nil {
+			return err
+		}
+		out.Append(v)
+	}
+	return nil
+}
+
+// shifted is lag and lead: the value some rows away.
+func (w *Window) shifted(c *windowCall, i int) (value.Value, error) {
+	off := int64(1)
+	if len(c.args) > 1 {
+		v, err := c.args[1].at(w.C, &w.rows, i)
+		if err != nil || v.IsNull() {
+			return value.Value{}, err
+		}
+		off = v.Int()
+	}
+	if c.name == "lag" {
+		off = -off
+	}
+	if j := int64(i) + off; j >= 0 && j < int64(w.rows.N) {
+		return c.args[0].at(w.C, &w.rows, int(j))
+	}
+	if len(c.args) > 2 {
+		return c.args[2].at(w.C, &w.rows, i)
+	}
+	return value.Value{}, nil
+}
+
+// inFrame is first_value, last_value and nth_value.
+func (w *Window) inFrame(c *windowCall, fs *frames, i int) (value.Value, error) {
+	f := fs.of(i)
+	nth := int64(1)
+	switch c.name {
+	case "last_value":
+		nth = int64(f.len())
+	case "nth_value":
+		v, err := c.args[1].at(w.C, &w.rows, i)
+		if err != nil || v.IsNull() {
+			return value.Value{}, err
+		}
+		if nth = v.Int(); nth <= 0 {
+			return value.Value{}, dberr.New(dberr.InvalidArgumentForNthValue, "argument of nth_value must be greater than zero")
+		}
+	}
+	if nth < 1 || nth > int64(f.len()) {
+		return value.Value{}, nil
+	}
+	return c.args[0].at(w.C, &w.rows, f.at(int(nth)-1))
+}
+
+// accumulate computes an aggregate for the frame of each row.
+func (w *Window) accumulate(ctx context.Context, c *windowCall, out *value.Vec) error {
+	fs, err := w.frames(c)
+	if err != nil {
+		return err
+	}
+	a := accumulation{w: w, c: c}
+	if err := evalAll(w.C, c.args, Types(c.args), &w.rows, &a.args); err != nil {
+		return err
+	}
+	if err := w.keep(a.args.Bytes()); err != nil {
+		return err
+	}
+	// Frames that end with the partition grow towards its beginning.
+	if c.anyhow && c.end.kind == expr.UnboundedFollowing && c.start.kind != expr.UnboundedPreceding {
+		if err := w.keep(w.rows.N * int(unsafe.Sizeof(value.Value{}))); err != nil {
+			return err
+		}
+		results := make([]value.Value, w.rows.N)
+		for i := w.rows.N - 1; i >= 0; i-- {
+			if results[i], err = a.over(ctx, fs.of(i)); err != nil {
+				return err
+			}
+		}
+		for _, v := range results {
+			out.Append(v)
+		}
+		return nil
+	}
+	charged := 0
+	for i := range w.rows.N {
+		v, err := a.over(ctx, fs.of(i))
+		if err != nil {
+			return err
+		}
+		out.Append(v)
+		if d := out.Bytes() - charged; d > BatchBytes { // array_agg may yield much for each row
+			charged += d
+			if err := w.keep(d); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// accumulation is an aggregate on its way through the frames of a partition.
+type accumulation struct {
+	w      *Window
+	c      *windowCall
+	args   value.Batch
+	state  expr.Aggregate
+	last   frame
+	result value.Value
+	row    []value.Value
+}
+
+// over returns the aggregate over f.
+func (a *accumulation) over(ctx context.Context, f frame) (value.Value, error) {
+	var err error
+	whole := a.state != nil && f.gapFrom == f.gapTo && a.last.gapFrom == a.last.gapTo
+	switch {
+	case a.state != nil && f == a.last:
+		return a.result, nil
+	case whole && a.c.goesOn && f.from == a.last.from && f.to >= a.last.to:
+		err = a.add(ctx, a.last.to, f.to)
+	case whole && a.c.anyhow && f.to == a.last.to && f.from <= a.last.from:
+		err = a.add(ctx, f.from, a.last.from)
+	default:
+		if a.state, err = expr.NewAggregate(&a.c.AggCall); err != nil {
+			return value.Value{}, err
+		}
+		if err = a.add(ctx, f.from, f.gapFrom); err == nil && f.keep >= 0 {
+			err = a.add(ctx, f.keep, f.keep+1)
+		}
+		if err == nil {
+			err = a.add(ctx, f.gapTo, f.to)
+		}
+	}
+	if err != nil {
+		return value.Value{}, err
+	}
+	a.last = f
+	a.result, err = a.state.Final(a.w.C)
+	return a.result, err
+}
+
+// add takes in rows [from, to).
+func (a *accumulation) add(ctx context.Context, from, to int) error {
+	for i := from; i < to; i++ {
+		if i&0xfff == 0 && ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if a.c.filter != nil {
+			v, err := a.c.filter.at(a.w.C, &a.w.rows, i)
+			if err != nil {
+				return err
+			}
+			if !v.IsTrue() {
+				continue
+			}
+		}
+		a.row = a.args.Row(a.row[:0], i)
+		if err := a.state.Add(a.w.C, a.row); err != nil {
+			return err
+		}
+	}
+	return nil
+}

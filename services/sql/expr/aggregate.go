@@ -1,0 +1,92 @@
+package expr
+
+import (
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/value"
+)
+
+// NewAggregate returns the empty state of a call. DISTINCT and ORDER BY are part
+// of it.
+func NewAggregate(call *AggCall) (Aggregate, error) {
+	f := Lookup(call.Func)
+	if f == nil {
+		return nil, dberr.New(dberr.UndefinedFunction, "function with OID %d does not exist", call.Func)
+	}
+	start, ok := f.impl.(fn.Start)
+	if !ok {
+		return nil, dberr.New(dberr.WrongObjectType, "function %s is not an aggregate", f.Name)
+	}
+	if len(call.Args) == 0 && len(f.Args) > 0 && f.Direct < 0 {
+		return nil, dberr.New(dberr.Internal, "aggregate %s called without arguments", f.Name)
+	}
+	g := fn.Aggregation{Name: f.Name, Args: f.Args, Ret: call.Typ, Desc: len(call.OrderBy) > 0 && call.OrderBy[0].Desc}
+	if len(call.Args) > 0 {
+		if last, ok := call.Args[len(call.Args)-1].(*Const); ok {
+			g.Last = &last.Value
+		}
+	}
+	state := start(g)
+	if f.Direct < 0 && (call.Distinct || len(call.OrderBy) > 0) {
+		return newSorted(call, state), nil
+	}
+	return state, nil
+}
+
+// AggInputs returns what Add is given: the arguments, followed by the keys of
+// ORDER BY.
+func AggInputs(call *AggCall) []Expr {
+	in := append([]Expr(nil), call.Args...)
+	for _, k := range call.OrderBy {
+		in = append(in, k.X)
+	}
+	return in
+}
+
+// Splittable reports whether partial states merge to the whole result, so that
+// shards may aggregate their rows: count, sum, avg, min, max, the boolean and
+// bit aggregates, and the statistics, unless with DISTINCT or ORDER BY. Sums of
+// floats depend on the order of rows, split or not.
+func Splittable(call *AggCall) bool { return PartialTypes(call) != nil }
+
+// PartialTypes returns the types of AppendPartial's values, nil unless
+// Splittable.
+func PartialTypes(call *AggCall) []value.Type {
+	if call.Distinct || len(call.OrderBy) > 0 {
+		return nil
+	}
+	a, err := NewAggregate(call)
+	if err != nil {
+		return nil
+	}
+	if s, ok := a.(fn.Splittable); ok {
+		return s.PartialTypes()
+	}
+	return nil
+}
+
+// BuildAgg makes the AggCall of a resolved aggregate. For WITHIN GROUP the args
+// are the direct arguments followed by the sort expressions, of which orderBy
+// gives the directions.
+func (r *Resolution) BuildAgg(args []Expr, distinct bool, orderBy []SortKey, filter Expr, pos int) (*AggCall, error) {
+	e, err := r.Build(args, pos)
+	if err != nil {
+		return nil, err
+	}
+	c, ok := e.(*Call)
+	if !ok || r.Func.Kind != KindAggregate {
+		return nil, dberr.New(dberr.WrongObjectType, "not an aggregate").At(pos)
+	}
+	out := &AggCall{Func: c.Func, Args: c.Args, Distinct: distinct, Filter: filter, OrderBy: orderBy, Typ: c.Typ}
+	if n := r.Func.Direct; n >= 0 {
+		out.Args = c.Args[:n:n]
+		out.OrderBy = make([]SortKey, len(c.Args)-n)
+		for i := range out.OrderBy {
+			if i < len(orderBy) {
+				out.OrderBy[i] = orderBy[i]
+			}
+			out.OrderBy[i].X = c.Args[n+i]
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,48 @@
+package expr
+
+import (
+	"nodedb.internal/services/sql/expr/array"
+	"nodedb.internal/services/sql/expr/compare"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/expr/json"
+	"nodedb.internal/services/sql/expr/text"
+)
+
+// What functions are made of, by the names that callers of this package use.
+type (
+	FuncID     = fn.ID
+	Ctx        = fn.Ctx
+	Memory     = fn.Memory
+	Session    = fn.Session
+	Catalog    = fn.Catalog
+	Sequences  = fn.Sequences
+	Privileges = fn.Privileges
+	Rows       = fn.Rows
+	SetColumn  = fn.SetColumn
+	Aggregate  = fn.Aggregate
+	CompareOp  = compare.Op
+)
+
+// The comparisons that Comparison tells apart.
+const (
+	NoCompare = compare.NoCompare
+	EQ        = compare.EQ
+	NE        = compare.NE
+	LT        = compare.LT
+	LE        = compare.LE
+	GT        = compare.GT
+	GE        = compare.GE
+)
+
+// Functions that statements are rewritten to.
+const (
+	ArraySet    = array.ArraySet
+	JSONBAssign = json.JSONBAssign
+	NameChar    = text.NameChar
+)
+
+// QuoteIdent quotes an identifier where it needs quotes.
+func QuoteIdent(s string) string { return text.QuoteIdent(s) }
+
+// QuoteLiteral quotes a string as SQL does, with E where it has a backslash.
+func QuoteLiteral(s string) string { return text.QuoteLiteral(s) }

@@ -1,0 +1,198 @@
+package expr
+
+import (
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr/jsonpath"
+	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/sql/value/timetext"
+)
+
+// CastContext says how much a conversion may do unasked, weakest first.
+type CastContext uint8
+
+const (
+	Implicit CastContext = iota
+	Assignment
+	Explicit
+)
+
+// CanCast reports whether from converts to to in the context.
+func CanCast(from, to value.Type, ctx CastContext) bool {
+	from, to = from.Bare(), to.Bare()
+	if from == to || isUnknown(from) || to.Kind == value.Any {
+		return true
+	}
+	if isPolymorphic(to) {
+		_, err := unify([]value.Type{to}, []value.Type{from})
+		return err == nil
+	}
+	p, ok := castPath(from, to)
+	return ok && p.ctx <= ctx
+}
+
+// CommonType finds the type that UNION, CASE, VALUES, ARRAY, COALESCE, GREATEST
+// and IN give to inputs of these types (manual section 10.5); what names the
+// construct in the error.
+func CommonType(what string, ts []value.Type) (value.Type, error) {
+	if len(ts) == 0 {
+		return value.Of(value.Text), nil
+	}
+	same := true
+	for _, t := range ts[1:] {
+		same = same && t == ts[0]
+	}
+	if same && !isUnknown(ts[0]) {
+		return ts[0], nil
+	}
+	best := value.Of(value.Unknown)
+	for _, t := range ts {
+		t = t.Bare()
+		switch {
+		case isUnknown(t) || t == best:
+		case isUnknown(best):
+			best = t
+		case best.Category() != t.Category():
+			return value.Type{}, dberr.New(dberr.DatatypeMismatch, "%s types %s and %s cannot be matched",
+				what, value.FormatType(best), value.FormatType(t))
+		case !isPreferred(best) && CanCast(best, t, Implicit) && !CanCast(t, best, Implicit):
+			best = t
+		}
+	}
+	if isUnknown(best) {
+		return value.Of(value.Text), nil
+	}
+	return best, nil
+}
+
+// readsEnv reports whether the text form of t is read with an eye on the
+// session: its zone, its date order, its names, its clock.
+func readsEnv(t value.Type) bool {
+	k := t.Kind
+	if k == value.Array {
+		k = t.Elem
+	}
+	switch k {
+	case value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz, value.Interval, value.Record, value.Enum:
+		return true
+	}
+	return k.IsReg()
+}
+
+// Coerce converts e to a type, as far as the context allows: it returns e
+// itself, a relabelled constant, a parsed literal, or a Cast. Literals whose
+// reading depends on the session (dates, times) stay a Cast of the literal for
+// FoldStable.
+func Coerce(e Expr, to value.Type, ctx CastContext, pos int) (Expr, error) {
+	from := e.Type()
+	if from == to || to.Kind == value.Any {
+		return e, nil
+	}
+	explicit := ctx == Explicit
+	if isUnknown(from) {
+		switch x := e.(type) {
+		case *Const:
+			if x.Value.IsNull() {
+				return &Const{Typ: to}, nil
+			}
+			if isUnknown(to) {
+				return e, nil
+			}
+			if !readsEnv(to) {
+				v, err := readLiteral(x.Value.Str(), to, explicit)
+				if err != nil {
+					return nil, at(err, pos)
+				}
+				return &Const{Value: v, Typ: to}, nil
+			}
+			if v, ok := sameEverywhere(x.Value.Str(), to, explicit); ok {
+				return &Const{Value: v, Typ: to}, nil
+			}
+		case *Param:
+			return &Param{Index: x.Index, Typ: to}, nil
+		}
+		return &Cast{X: e, To: to, Explicit: explicit, Pos: pos}, nil
+	}
+	if a, ok := e.(*ArrayCtor); ok && to.Kind == value.Array && to.Elem != from.Elem {
+		if x, err := coerceElems(a, to, ctx, pos); err == nil {
+			return x, nil
+		}
+	}
+	if !CanCast(from, to, ctx) {
+		return nil, dberr.New(dberr.CannotCoerce, "cannot cast type %s to %s", value.FormatType(from.Bare()), value.FormatType(to.Bare())).At(pos)
+	}
+	if x, ok := e.(*Const); ok {
+		if x.Value.IsNull() {
+			return &Const{Typ: to}, nil
+		}
+		if p, ok := castPath(from.Bare(), to.Bare()); ok && !p.stable {
+			// An error waits until the constant is needed.
+			if v, err := castValue(&Ctx{}, x.Value, from, to, explicit); err == nil {
+				return &Const{Value: v, Typ: to}, nil
+			}
+		}
+	}
+	return &Cast{X: e, To: to, Explicit: explicit, Pos: pos}, nil
+}
+
+// settingsApart are sessions that read what depends on the session differently.
+var settingsApart = [...]value.Env{
+	{DateOrder: timetext.OrderMDY},
+	{DateOrder: timetext.OrderDMY, Zone: time.FixedZone("", 3601), IntervalStyle: timetext.IntervalSQLStandard},
+	{DateOrder: timetext.OrderYMD, Zone: time.FixedZone("", -3601)},
+}
+
+// sameEverywhere reads the literal of a date, time or interval that says the same
+// in every session: '2024-05-06', but not '5/6/2024' or 'now'.
+func sameEverywhere(s string, to value.Type, explicit bool) (out value.Value, ok bool) {
+	if to.Kind.IsReg() || to.Kind == value.Array || to.Kind == value.Record || to.Kind == value.Interval && to.Mod != 0 {
+		return null, false
+	}
+	for i := range settingsApart {
+		v, err := jsonpath.ParseText(to.Bare(), s, &settingsApart[i])
+		if err != nil || i > 0 && v != out {
+			return null, false
+		}
+		out = v
+	}
+	if to.Mod != 0 {
+		v, err := value.ApplyTypmod(out, to, explicit)
+		return v, err == nil
+	}
+	return out, true
+}
+
+// coerceElems casts the elements instead of the array, as PostgreSQL does for
+// ARRAY[...]::type[]: literals are read as what they become.
+func coerceElems(a *ArrayCtor, to value.Type, ctx CastContext, pos int) (Expr, error) {
+	elem := to.ElemType()
+	if a.Nested {
+		elem = to
+	}
+	out := &ArrayCtor{Elems: make([]Expr, len(a.Elems)), Nested: a.Nested, Typ: to}
+	for i, x := range a.Elems {
+		y, err := Coerce(x, elem, ctx, pos)
+		if err != nil {
+			return nil, err
+		}
+		out.Elems[i] = y
+	}
+	return out, nil
+}
+
+// at adds a position to an error that has none.
+func at(err error, pos int) error {
+	if e, ok := dberr.As(err); ok && pos > 0 {
+		return e.At(pos)
+	}
+	return err
+}
+
+func readLiteral(s string, to value.Type, explicit bool) (value.Value, error) {
+	v, err := jsonpath.ParseText(to.Bare(), s, nil)
+	if err != nil || to.Mod == 0 {
+		return v, err
+	}
+	return value.ApplyTypmod(v, to, explicit)
+}

@@ -1,0 +1,206 @@
+// Package compare has the comparisons of SQL: =, <>, <, <=, > and >= between values of
+// btree order, and that order.
+//
+// Whether a comparison may be made, and with which casts, package expr has resolved
+// before. How whole columns are compared without a call for each row is its work too.
+package compare
+
+import (
+	"math"
+	"strings"
+
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/sql/value/temporal"
+)
+
+// Op is what a comparison function asks.
+type Op uint8
+
+// What may be asked; NoCompare is of functions that do not compare.
+const (
+	NoCompare Op = iota
+	EQ
+	NE
+	LT
+	LE
+	GT
+	GE
+)
+
+// Holds reports whether an order satisfies op.
+func (op Op) Holds(order int) bool {
+	switch op {
+	case EQ:
+		return order == 0
+	case NE:
+		return order != 0
+	case LT:
+		return order < 0
+	case LE:
+		return order <= 0
+	case GT:
+		return order > 0
+	}
+	return order >= 0
+}
+
+// Swapped returns the operator for exchanged operands.
+func (op Op) Swapped() Op {
+	switch op {
+	case LT:
+		return GT
+	case LE:
+		return GE
+	case GT:
+		return LT
+	case GE:
+		return LE
+	}
+	return op
+}
+
+// Func is the implementation of a btree comparison: what is asked, and how
+// operands of the declared types compare.
+type Func struct {
+	Op Op
+	As class
+}
+
+// class says how two values compare.
+type class uint8
+
+const (
+	ByValue  class = iota // value.Compare: both of one representation
+	ByInt                 // the integers of fixed kinds, across widths
+	ByFloat               // float4 and float8, NaN last
+	ByString              // the bytes of the strings
+	ByBpchar              // the same without trailing blanks
+	ByMoment              // date with timestamp, timestamp with timestamptz (see Moment)
+)
+
+// Ordered is the comparison of values that value.Compare orders.
+func Ordered(op Op) Func { return Func{op, ByValue} }
+
+// order returns the comparison of class as; ByMoment depends on the session and
+// is compiled apart.
+func (as class) order() func(a, b value.Value) int {
+	switch as {
+	case ByInt:
+		return func(a, b value.Value) int { return Ints(a.Int(), b.Int()) }
+	case ByFloat:
+		return func(a, b value.Value) int { return compareFloat(a.Float(), b.Float()) }
+	case ByString:
+		return func(a, b value.Value) int { return strings.Compare(a.Str(), b.Str()) }
+	case ByBpchar:
+		return func(a, b value.Value) int { return strings.Compare(TrimBlanks(a.Str()), TrimBlanks(b.Str())) }
+	}
+	return value.Compare
+}
+
+// Test returns the comparison of two values that are not NULL.
+func (k Func) Test() func(a, b value.Value) bool {
+	switch k.As {
+	case ByInt:
+		switch k.Op {
+		case EQ:
+			return func(a, b value.Value) bool { return a.Int() == b.Int() }
+		case NE:
+			return func(a, b value.Value) bool { return a.Int() != b.Int() }
+		case LT:
+			return func(a, b value.Value) bool { return a.Int() < b.Int() }
+		case LE:
+			return func(a, b value.Value) bool { return a.Int() <= b.Int() }
+		case GT:
+			return func(a, b value.Value) bool { return a.Int() > b.Int() }
+		case GE:
+			return func(a, b value.Value) bool { return a.Int() >= b.Int() }
+		}
+	case ByString:
+		switch k.Op {
+		case EQ:
+			return func(a, b value.Value) bool { return a.Str() == b.Str() }
+		case NE:
+			return func(a, b value.Value) bool { return a.Str() != b.Str() }
+		}
+	}
+	order, op := k.As.order(), k.Op
+	return func(a, b value.Value) bool { return op.Holds(order(a, b)) }
+}
+
+// Moment compares a date, timestamp or timestamptz with another of these: the
+// first two as midnight and as wall clock in the session's zone. A date outside
+// of the other's range is beyond all of them.
+func (k Func) Moment(c *fn.Ctx, a, b value.Value) (value.Value, error) {
+	to := max(a.Kind(), b.Kind()) // Date < Timestamp < Timestamptz
+	x, y := a, b
+	beyond := 0
+	for i, p := range []*value.Value{&x, &y} {
+		if p.Kind() == to {
+			continue
+		}
+		v, err := temporal.ConvertDatetime(*p, to, c.Env)
+		if err != nil {
+			beyond = Ints(p.Int(), 0)
+			if i == 1 {
+				beyond = -beyond
+			}
+			break
+		}
+		*p = v
+	}
+	if beyond != 0 {
+		return value.NewBool(k.Op.Holds(beyond)), nil
+	}
+	return value.NewBool(k.Op.Holds(Ints(x.Int(), y.Int()))), nil
+}
+
+// Order returns the btree order of values of a type.
+func Order(t value.Type) func(a, b value.Value) int {
+	switch t.Kind {
+	case value.Float4, value.Float8:
+		return ByFloat.order()
+	case value.Bpchar:
+		return ByBpchar.order()
+	case value.Text, value.Varchar, value.Name, value.Bytea, value.UUID:
+		return ByString.order()
+	}
+	if t.Kind.IsFixed() {
+		return ByInt.order()
+	}
+	return value.Compare
+}
+
+// Ints is the order of integers.
+func Ints(a, b int64) int {
+	if a < b {
+		return -1
+	}
+	if a > b {
+		return 1
+	}
+	return 0
+}
+
+// compareFloat orders as PostgreSQL does: NaN equals NaN and is above all else.
+func compareFloat(a, b float64) int {
+	if a < b {
+		return -1
+	}
+	if a > b {
+		return 1
+	}
+	if a == b {
+		return 0
+	}
+	switch na, nb := math.IsNaN(a), math.IsNaN(b); {
+	case na && nb:
+		return 0
+	case na:
+		return 1
+	}
+	return -1
+}
+
+// TrimBlanks cuts the blanks that char(n) ends with.
+func TrimBlanks(s string) string { return strings.TrimRight(s, " ") }

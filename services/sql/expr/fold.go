@@ -1,0 +1,248 @@
+package expr
+
+import (
+	"slices"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+// Fold replaces the parts of e that are constant by their values: calls and
+// casts that are immutable. A part that fails stays as it is, so that the error
+// comes when, and if, it is evaluated.
+func Fold(e Expr) (Expr, error) { return fold(nil, e) }
+
+// FoldStable does what Fold does for one execution: parameters, stable functions
+// (now(), current_user) and casts that depend on the session become constants
+// too. What is sent to storage has been through it.
+func FoldStable(c *Ctx, e Expr) (Expr, error) { return fold(c, e) }
+
+func fold(c *Ctx, e Expr) (Expr, error) {
+	return Rewrite(e, func(x Expr) (Expr, error) {
+		if p, ok := x.(*Param); ok {
+			if c != nil && p.Index < len(c.Params) {
+				return &Const{Value: c.Params[p.Index], Typ: p.Typ}, nil
+			}
+			return x, nil
+		}
+		if y := simplify(x); y != x {
+			return y, nil
+		}
+		if !foldable(c, x) {
+			return x, nil
+		}
+		v, err := evalConst(c, x)
+		if err != nil {
+			return x, nil
+		}
+		return &Const{Value: v, Typ: x.Type()}, nil
+	})
+}
+
+// evalConst evaluates an expression without columns.
+func evalConst(c *Ctx, e Expr) (value.Value, error) {
+	f, err := Compile(e)
+	if err != nil {
+		return null, err
+	}
+	if c == nil {
+		c = &Ctx{Memory: planning{}}
+	}
+	v, err := f(c, nil, 0)
+	return v, err
+}
+
+// planning is the memory of what is evaluated before there is an execution: large
+// values wait for it, and for its limit.
+type planning struct{}
+
+func (planning) Use(n int, what string) error {
+	if n > 1<<20 {
+		return dberr.New(dberr.OutOfMemory, "%s is too large to be made while planning", what)
+	}
+	return nil
+}
+
+// foldable reports whether x, whose parts are constants, may be replaced by its
+// value: c nil, wherever and whenever; else for this execution.
+func foldable(c *Ctx, x Expr) bool {
+	switch x := x.(type) {
+	case *Const, *Column, *Param, *OuterRef, *Subquery, *And, *Or:
+		return false
+	case *Call:
+		if of, _ := GuardOf(x); of != nil {
+			_, constant := of.(*Const)
+			return constant && c != nil // what is stored goes on to name the domain
+		}
+		f := Lookup(x.Func)
+		if f == nil || f.RetSet || f.ID == guardedFunc || f.Kind != KindFunction || f.Volatility == Volatile || f.Volatility == Stable && c == nil {
+			return false
+		}
+	case *Cast:
+		if c == nil && castIsStable(x) {
+			return false
+		}
+	}
+	for _, p := range Children(nil, x) {
+		if _, ok := p.(*Const); !ok {
+			return false
+		}
+	}
+	return true
+}
+
+func castIsStable(x *Cast) bool {
+	from := x.X.Type()
+	if isUnknown(from) {
+		return readsEnv(x.To)
+	}
+	p, ok := castPath(from.Bare(), x.To.Bare())
+	return ok && p.stable
+}
+
+// simplify drops the decided arguments of AND and OR, the branches of CASE that
+// cannot be taken, and what follows a constant in COALESCE.
+func simplify(x Expr) Expr {
+	switch x := x.(type) {
+	case *And:
+		return simplifyLogic(x, x.Args, false)
+	case *Or:
+		return simplifyLogic(x, x.Args, true)
+	case *Case:
+		return simplifyCase(x)
+	case *Coalesce:
+		for i, a := range x.Args {
+			c, ok := a.(*Const)
+			if !ok {
+				return x
+			}
+			if !c.Value.IsNull() {
+				return c
+			}
+			if i == len(x.Args)-1 {
+				return &Const{Typ: x.Typ}
+			}
+		}
+	}
+	return x
+}
+
+func simplifyLogic(x Expr, args []Expr, decide bool) Expr {
+	var kept []Expr
+	changed := false
+	for _, a := range args {
+		if c, ok := a.(*Const); ok && !c.Value.IsNull() {
+			if c.Value.Bool() == decide {
+				if len(kept) == 0 {
+					return c
+				}
+				// What comes before may fail, but need not be asked.
+				return c
+			}
+			changed = true
+			continue
+		}
+		kept = append(kept, a)
+	}
+	if !changed {
+		return x
+	}
+	switch len(kept) {
+	case 0:
+		return &Const{Value: value.NewBool(!decide), Typ: value.Of(value.Bool)}
+	case 1:
+		return kept[0]
+	}
+	if decide {
+		return &Or{Args: kept}
+	}
+	return &And{Args: kept}
+}
+
+func simplifyCase(x *Case) Expr {
+	var whens []When
+	for i, w := range x.Whens {
+		c, ok := w.Cond.(*Const)
+		if !ok {
+			whens = append(whens, w)
+			continue
+		}
+		if c.Value.IsTrue() {
+			if len(whens) == 0 {
+				return w.Then
+			}
+			return &Case{Whens: whens, Else: w.Then, Typ: x.Typ}
+		}
+		if i == len(x.Whens)-1 && len(whens) == 0 {
+			if x.Else == nil {
+				return &Const{Typ: x.Typ}
+			}
+			return x.Else
+		}
+	}
+	if len(whens) == len(x.Whens) {
+		return x
+	}
+	if len(whens) == 0 {
+		if x.Else == nil {
+			return &Const{Typ: x.Typ}
+		}
+		return x.Else
+	}
+	return &Case{Whens: slices.Clip(whens), Else: x.Else, Typ: x.Typ}
+}
+
+// VolatilityOf returns the weakest promise among the functions of e. Parameters
+// count as immutable, subqueries and outer columns as stable.
+func VolatilityOf(e Expr) Volatility {
+	out := Immutable
+	weaken := func(v Volatility) {
+		if v == Volatile || v == Stable && out == Immutable {
+			out = v
+		}
+	}
+	Walk(e, func(x Expr) bool {
+		switch x := x.(type) {
+		case *Call:
+			if f := Lookup(x.Func); f != nil && !joinsFixedText(x) {
+				weaken(f.Volatility)
+			}
+		case *Cast:
+			if castIsStable(x) {
+				weaken(Stable)
+			}
+		case *Subquery, *OuterRef:
+			weaken(Stable)
+		}
+		return out != Volatile
+	})
+	return out
+}
+
+// The operator || of text and anything else, in both orders.
+const (
+	textAnyCatID FuncID = 2003
+	anyTextCatID FuncID = 2004
+)
+
+// joinsFixedText reports whether x is text || something whose text form depends on
+// nothing but its value: PostgreSQL inlines the function and sees only the cast.
+func joinsFixedText(x *Call) bool {
+	var t value.Type
+	switch x.Func {
+	case textAnyCatID:
+		t = x.Args[1].Type()
+	case anyTextCatID:
+		t = x.Args[0].Type()
+	default:
+		return false
+	}
+	if isFloat(t.Kind) {
+		return true // stored rows are written with all digits
+	}
+	p, ok := castPath(t.Bare(), value.Of(value.Text))
+	return ok && !p.stable
+}
+
+// IsVolatile reports whether e contains a volatile function.
+func IsVolatile(e Expr) bool { return VolatilityOf(e) == Volatile }

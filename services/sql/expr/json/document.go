@@ -1,0 +1,66 @@
+package json
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/value"
+)
+
+// FromNode reads a JSON value as one of a type, as jsonb_to_record reads a field.
+func FromNode(n value.Node, to value.Type, env *value.Env) (value.Value, error) {
+	if !n.Exists() {
+		return null, nil
+	}
+	return jsonTo(&fn.Ctx{Env: env}, newJSONDoc(n.Value()), to)
+}
+
+// ETag names the contents of a row. It depends on no setting, nor on NULLs at the end.
+func ETag(row []value.Value) value.Value {
+	ids := make([]uint32, len(row))
+	for i := range ids {
+		ids[i] = uint32(i + 1)
+	}
+	sum := sha256.Sum256(value.AppendTuple(make([]byte, 0, 256), ids, row))
+	return value.NewText(hex.EncodeToString(sum[:12]))
+}
+
+func rowETag(record value.Value) value.Value {
+	row := make([]value.Value, value.RecordLen(record))
+	for i := range row {
+		row[i] = value.RecordField(record, i)
+	}
+	return ETag(row)
+}
+
+// jsonbMergePatch applies a patch as RFC 7396 says.
+func jsonbMergePatch(target, patch value.Value) (value.Value, error) {
+	var b value.JSONBuilder
+	merge(&b, value.JSONRoot(target), value.JSONRoot(patch))
+	return b.Done()
+}
+
+func merge(b *value.JSONBuilder, target, patch value.Node) {
+	if patch.Kind() != value.NodeObject {
+		b.Node(patch)
+		return
+	}
+	if target.Kind() != value.NodeObject {
+		target = value.EmptyJSONObject()
+	}
+	b.BeginObject()
+	for i := range target.Len() {
+		if !patch.Field(target.Key(i)).Exists() {
+			b.Key(target.Key(i))
+			b.Node(target.Val(i))
+		}
+	}
+	for i := range patch.Len() {
+		if patch.Val(i).Kind() != value.NodeNull {
+			b.Key(patch.Key(i))
+			merge(b, target.Field(patch.Key(i)), patch.Val(i))
+		}
+	}
+	b.End()
+}

@@ -1,0 +1,72 @@
+package json
+
+import (
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/value"
+)
+
+// populateRecord is json_populate_record.
+func populateRecord(_ []value.Type, to value.Type) any {
+	return func(c *fn.Ctx, args []value.Value) (value.Value, error) {
+		if args[1].IsNull() {
+			return args[0], nil
+		}
+		return populate(c, args[0], newJSONDoc(args[1]), to)
+	}
+}
+
+// populateRecordset is json_populate_recordset.
+func populateRecordset(_ []value.Type, to value.Type) any {
+	return fn.Set(func(c *fn.Ctx, args []value.Value) (_ fn.Rows, err error) {
+		rows := &fn.Values{}
+		if args[1].IsNull() {
+			return rows, nil
+		}
+		d := newJSONDoc(args[1])
+		if d.kind() != value.NodeArray {
+			return nil, dberr.New(dberr.InvalidParameterValue, "cannot make rows of a JSON %s", d.typeName())
+		}
+		size := 0
+		d.each(func(_ string, x jsonDoc) bool {
+			var v value.Value
+			if v, err = populate(c, args[0], x, to); err == nil {
+				rows.Vals, size = append(rows.Vals, v), size+v.Size()
+				err = c.Long(size)
+			}
+			return err == nil
+		})
+		return rows, err
+	})
+}
+
+// populate makes a value of a composite type of an object; what that lacks is taken from base.
+func populate(c *fn.Ctx, base value.Value, d jsonDoc, to value.Type) (value.Value, error) {
+	switch {
+	case to.Kind != value.Record:
+		return null, dberr.New(dberr.DatatypeMismatch, "first argument of json_populate_record must be a row type")
+	case to.Ref == 0:
+		return null, dberr.New(dberr.FeatureNotSupported, "could not determine row type for result of json_populate_record").
+			WithHint("Cast the first argument to a composite type.")
+	case d.kind() != value.NodeObject:
+		return null, errNoObject(d)
+	}
+	fields, err := c.TextEnv().FieldsOf(to)
+	if err != nil {
+		return null, err
+	}
+	vals := make([]value.Value, len(fields))
+	for i, f := range fields {
+		vals[i] = value.RecordField(base, i)
+		switch x := d.field(f.Name); {
+		case x.kind() == value.NodeObject && f.Type.Kind == value.Record:
+			vals[i], err = populate(c, vals[i], x, f.Type)
+		case x.kind() != value.NodeAbsent:
+			vals[i], err = jsonTo(c, x, f.Type)
+		}
+		if err != nil {
+			return null, err
+		}
+	}
+	return value.NewComposite(fields, vals), nil
+}

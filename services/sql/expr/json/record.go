@@ -1,0 +1,127 @@
+package json
+
+import (
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/expr/jsonpath"
+	"nodedb.internal/services/sql/value"
+)
+
+// jsonRows yields a row for each object.
+type jsonRows struct {
+	cols []fn.SetColumn
+	docs []jsonDoc
+}
+
+func (r *jsonRows) Next(c *fn.Ctx, dst []value.Value) (bool, error) {
+	if len(r.docs) == 0 {
+		return false, nil
+	}
+	d := r.docs[0]
+	r.docs = r.docs[1:]
+	var err error
+	for i, col := range r.cols {
+		if dst[i], err = jsonTo(c, d.field(col.Name), col.Type); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// jsonToRecord is json_to_record. It and its kin get the columns that the statement
+// defines as a last argument: a row of NULLs with their names and types (see
+// fn.DefinedColumns).
+func jsonToRecord(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
+	r := &jsonRows{cols: fn.DefinedColumns(args[1]), docs: []jsonDoc{{}}}
+	if args[0].IsNull() {
+		return r, nil
+	}
+	if r.docs[0] = newJSONDoc(args[0]); r.docs[0].kind() != value.NodeObject {
+		return nil, errNoObject(r.docs[0])
+	}
+	return r, nil
+}
+
+func errNoObject(d jsonDoc) error {
+	return dberr.New(dberr.InvalidParameterValue, "cannot make a row of a JSON %s", d.typeName())
+}
+
+func jsonToRecordset(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
+	r := &jsonRows{cols: fn.DefinedColumns(args[1])}
+	if args[0].IsNull() {
+		return r, nil
+	}
+	d := newJSONDoc(args[0])
+	if d.kind() != value.NodeArray {
+		return nil, dberr.New(dberr.InvalidParameterValue, "cannot make rows of a JSON %s", d.typeName())
+	}
+	var err error
+	d.each(func(_ string, x jsonDoc) bool {
+		if x.kind() != value.NodeObject {
+			err = errNoObject(x)
+		}
+		r.docs = append(r.docs, x)
+		return err == nil
+	})
+	return r, err
+}
+
+// jsonTo reads a JSON value as one of a type: what is no array through its text
+// form.
+func jsonTo(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
+	switch kind := d.kind(); {
+	case kind == value.NodeNull || kind == value.NodeAbsent:
+		return null, nil
+	case to.Kind == value.Array && kind != value.NodeString:
+		return jsonToArray(c, d, to)
+	case to.Kind == value.Record && kind != value.NodeString:
+		return populate(c, null, d, to)
+	case to.Kind == value.JSONB && d.binary:
+		return d.value(), nil
+	case to.Kind == value.JSON || to.Kind == value.JSONB:
+		return jsonpath.ParseText(to, c.Text(d.value()), c.TextEnv())
+	}
+	v, err := jsonpath.ParseText(to.Bare(), d.asText().Str(), c.TextEnv())
+	if err != nil || to.Mod == 0 {
+		return v, err
+	}
+	return value.ApplyTypmod(v, to, false)
+}
+
+func jsonToArray(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
+	elem := to.ElemType()
+	var dims []value.Dim
+	var elems []value.Value
+	var add func(d jsonDoc, depth int) error
+	add = func(d jsonDoc, depth int) (err error) {
+		inner := depth < len(dims)
+		if d.kind() != value.NodeArray {
+			if inner {
+				return dberr.New(dberr.InvalidTextRepresentation, "expected JSON array")
+			}
+			v, err := jsonTo(c, d, elem)
+			elems = append(elems, v)
+			return err
+		}
+		n := int32(d.length())
+		switch {
+		case !inner && len(elems) > 0, inner && dims[depth].Len != n:
+			return dberr.New(dberr.InvalidTextRepresentation, "malformed JSON array").
+				WithDetail("Multidimensional arrays must have sub-arrays with matching dimensions.")
+		case !inner:
+			dims = append(dims, value.Dim{Len: n, Lower: 1})
+		}
+		d.each(func(_ string, x jsonDoc) bool {
+			err = add(x, depth+1)
+			return err == nil
+		})
+		return err
+	}
+	if d.kind() != value.NodeArray {
+		return null, dberr.New(dberr.InvalidTextRepresentation, "expected JSON array")
+	}
+	if err := add(d, 0); err != nil {
+		return null, err
+	}
+	return value.NewArrayDims(elem, elems, dims)
+}

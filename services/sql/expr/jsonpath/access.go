@@ -1,0 +1,282 @@
+package jsonpath
+
+import (
+	"strconv"
+	"strings"
+	"unicode"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+// access reads a primary and the accessors behind it.
+func (k *pathParser) access() (*pathStep, error) {
+	x, err := k.primary()
+	for err == nil {
+		k.blank()
+		rest := k.in[k.i:]
+		switch {
+		case strings.HasPrefix(rest, ".**"):
+			k.i += 3
+			x, err = k.levels(x)
+		case strings.HasPrefix(rest, "."):
+			k.i++
+			x, err = k.member(x)
+		case strings.HasPrefix(rest, "["):
+			k.i++
+			x, err = k.subscripts(x)
+		case strings.HasPrefix(rest, "?"):
+			k.i++
+			x, err = k.filter(x)
+		default:
+			return x, nil
+		}
+	}
+	return nil, err
+}
+
+func (k *pathParser) levels(x *pathStep) (*pathStep, error) {
+	s := &pathStep{op: pathAnyLevel, x: x, upto: -1}
+	if !k.take("{") {
+		return s, nil
+	}
+	level := func() (int, error) {
+		if k.take("last") {
+			return -1, nil
+		}
+		k.blank()
+		start := k.i
+		for k.i < len(k.in) && k.in[k.i] >= '0' && k.in[k.i] <= '9' {
+			k.i++
+		}
+		n, err := strconv.Atoi(k.in[start:k.i])
+		if err != nil {
+			return 0, k.syntax()
+		}
+		return n, nil
+	}
+	var err error
+	if s.from, err = level(); err != nil {
+		return nil, err
+	}
+	s.upto = s.from
+	if k.take("to") {
+		if s.upto, err = level(); err != nil {
+			return nil, err
+		}
+	}
+	if !k.take("}") {
+		return nil, k.syntax()
+	}
+	return s, nil
+}
+
+var pathMethods = map[string]bool{"type": true, "size": true, "double": true, "ceiling": true, "floor": true, "abs": true, "keyvalue": true, "datetime": true}
+
+func (k *pathParser) member(x *pathStep) (*pathStep, error) {
+	k.blank()
+	if k.i < len(k.in) && k.in[k.i] == '*' {
+		k.i++
+		return &pathStep{op: pathAnyKey, x: x}, nil
+	}
+	if k.i < len(k.in) && k.in[k.i] == '"' {
+		key, err := k.str()
+		return &pathStep{op: pathKey, name: key, x: x}, err
+	}
+	w := k.word()
+	if w == "" {
+		return nil, k.syntax()
+	}
+	k.i += len(w)
+	if pathMethods[w] && k.take("(") {
+		if w == "datetime" {
+			return nil, dberr.New(dberr.FeatureNotSupported, "jsonpath item method .datetime() is not supported")
+		}
+		if !k.take(")") {
+			return nil, k.syntax()
+		}
+		return &pathStep{op: pathMethod, name: w, x: x}, nil
+	}
+	return &pathStep{op: pathKey, name: w, x: x}, nil
+}
+
+func (k *pathParser) subscripts(x *pathStep) (*pathStep, error) {
+	if k.take("*") {
+		if !k.take("]") {
+			return nil, k.syntax()
+		}
+		return &pathStep{op: pathAnyElem, x: x}, nil
+	}
+	s := &pathStep{op: pathSubscript, x: x}
+	k.subs++
+	defer func() { k.subs-- }()
+	for {
+		var r pathRange
+		var err error
+		if r.from, err = k.sum(); err != nil {
+			return nil, err
+		}
+		if k.take("to") {
+			if r.to, err = k.sum(); err != nil {
+				return nil, err
+			}
+		}
+		s.subs = append(s.subs, r)
+		if k.take("]") {
+			return s, nil
+		}
+		if !k.take(",") {
+			return nil, k.syntax()
+		}
+	}
+}
+
+func (k *pathParser) filter(x *pathStep) (*pathStep, error) {
+	if !k.take("(") {
+		return nil, k.syntax()
+	}
+	k.inner++
+	defer func() { k.inner-- }()
+	y, err := k.or()
+	if err != nil {
+		return nil, err
+	}
+	if !y.predicate() || !k.take(")") {
+		return nil, k.syntax()
+	}
+	return &pathStep{op: pathFilter, x: x, y: y}, nil
+}
+
+func (k *pathParser) primary() (*pathStep, error) {
+	k.blank()
+	if k.i >= len(k.in) {
+		return nil, k.syntax()
+	}
+	switch c := k.in[k.i]; {
+	case c == '$':
+		k.i++
+		if k.i < len(k.in) && k.in[k.i] == '"' {
+			name, err := k.str()
+			return &pathStep{op: pathVar, name: name}, err
+		}
+		if k.i < len(k.in) && !isSpace(k.in[k.i]) {
+			if w := k.word(); w != "" {
+				k.i += len(w)
+				return &pathStep{op: pathVar, name: w}, nil
+			}
+		}
+		return &pathStep{op: pathRoot}, nil
+	case c == '@':
+		if k.inner == 0 {
+			return nil, dberr.New(dberr.SyntaxError, "@ is not allowed in root expressions")
+		}
+		k.i++
+		return &pathStep{op: pathCurrent}, nil
+	case c == '(':
+		return k.group()
+	case c == '"':
+		s, err := k.str()
+		return &pathStep{op: pathLiteral, lit: jsonString(s)}, err
+	case c >= '0' && c <= '9' || c == '.':
+		return k.numeral()
+	}
+	return k.keyword()
+}
+
+func (k *pathParser) group() (*pathStep, error) {
+	k.i++
+	x, err := k.or()
+	if err != nil {
+		return nil, err
+	}
+	if !k.take(")") {
+		return nil, k.syntax()
+	}
+	if x.predicate() && k.take("is") {
+		if !k.take("unknown") {
+			return nil, k.syntax()
+		}
+		return &pathStep{op: pathIsUnknown, x: x}, nil
+	}
+	return x, nil
+}
+
+func (k *pathParser) keyword() (*pathStep, error) {
+	switch w := k.word(); w {
+	case "true", "false", "null":
+		k.i += len(w)
+		v, err := value.ParseJSON(w)
+		return &pathStep{op: pathLiteral, lit: v}, err
+	case "last":
+		if k.subs == 0 {
+			return nil, dberr.New(dberr.SyntaxError, "LAST is allowed only in array subscripts")
+		}
+		k.i += len(w)
+		return &pathStep{op: pathLast}, nil
+	case "exists":
+		k.i += len(w)
+		if !k.take("(") {
+			return nil, k.syntax()
+		}
+		x, err := k.sum()
+		if err != nil {
+			return nil, err
+		}
+		if !k.take(")") {
+			return nil, k.syntax()
+		}
+		return &pathStep{op: pathExists, x: x}, nil
+	}
+	return nil, k.syntax()
+}
+
+func (k *pathParser) numeral() (*pathStep, error) {
+	start := k.i
+	digits := func() {
+		for k.i < len(k.in) && k.in[k.i] >= '0' && k.in[k.i] <= '9' {
+			k.i++
+		}
+	}
+	digits()
+	// A point belongs to the number unless it begins an accessor.
+	if k.i < len(k.in) && k.in[k.i] == '.' && (k.i+1 >= len(k.in) || k.in[k.i+1] != '*' && !unicode.IsLetter(rune(k.in[k.i+1]))) {
+		k.i++
+		digits()
+	}
+	if k.i < len(k.in) && (k.in[k.i] == 'e' || k.in[k.i] == 'E') {
+		k.i++
+		if k.i < len(k.in) && (k.in[k.i] == '+' || k.in[k.i] == '-') {
+			k.i++
+		}
+		digits()
+	}
+	n, err := value.ParseNumeric(k.in[start:k.i])
+	if err != nil {
+		return nil, k.syntax()
+	}
+	return &pathStep{op: pathLiteral, lit: jsonNumber(n)}, nil
+}
+
+// str reads a string in double quotes with the escapes of JSON, and \' \v \xHH.
+func (k *pathParser) str() (string, error) {
+	if k.i >= len(k.in) || k.in[k.i] != '"' {
+		return "", k.syntax()
+	}
+	start := k.i
+	for k.i++; k.i < len(k.in) && k.in[k.i] != '"'; k.i++ {
+		if k.in[k.i] == '\\' {
+			k.i++
+		}
+	}
+	if k.i >= len(k.in) {
+		return "", dberr.New(dberr.SyntaxError, "unterminated quoted string at end of jsonpath input")
+	}
+	k.i++
+	raw := k.in[start:k.i]
+	raw = strings.NewReplacer(`\\`, `\\`, `\'`, `'`, `\v`, `\u000b`, `\x`, `\u00`).Replace(raw)
+	v, err := value.ParseJSON(raw)
+	if err != nil {
+		return "", dberr.New(dberr.SyntaxError, "invalid escape sequence in jsonpath string %s", raw)
+	}
+	return value.JSONRoot(v).Str(), nil
+}

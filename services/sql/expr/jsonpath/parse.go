@@ -1,0 +1,389 @@
+package jsonpath
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr/regexp"
+	"nodedb.internal/services/sql/value"
+)
+
+// A SQL/JSON path (ISO/IEC 9075-2, manual section 9.16.2) is a tree of steps.
+// An accessor has in x what it is applied to.
+type pathStep struct {
+	op   pathOp
+	name string // key, variable, method, flags of like_regex
+	lit  value.Value
+	x, y *pathStep
+	subs []pathRange // [subscripts]
+	// Levels of .**{from to upto}; -1 is last.
+	from, upto int
+}
+
+// pathRange is one subscript; to is nil for a single one.
+type pathRange struct{ from, to *pathStep }
+
+type pathOp uint8
+
+const (
+	pathRoot pathOp = iota
+	pathCurrent
+	pathVar
+	pathLast
+	pathLiteral
+	pathKey
+	pathAnyKey
+	pathAnyElem
+	pathSubscript
+	pathAnyLevel
+	pathFilter
+	pathMethod
+	pathAdd
+	pathSub
+	pathMul
+	pathDiv
+	pathMod
+	pathPlus
+	pathMinus
+	// Predicates from here on.
+	pathAnd
+	pathOr
+	pathNot
+	pathEQ
+	pathNE
+	pathLT
+	pathLE
+	pathGT
+	pathGE
+	pathExists
+	pathIsUnknown
+	pathLike
+	pathStarts
+)
+
+func (s *pathStep) predicate() bool { return s.op >= pathAnd }
+
+// jsonPathExpr is a parsed path.
+type jsonPathExpr struct {
+	strict bool
+	root   *pathStep
+}
+
+// maxPathDepth bounds the nesting of paths.
+const maxPathDepth = 500
+
+type pathParser struct {
+	in    string
+	i     int
+	depth int
+	inner int // within filters, where @ is known
+	subs  int // within subscripts, where last is known
+}
+
+func parseJSONPath(s string) (p *jsonPathExpr, err error) {
+	k := &pathParser{in: s}
+	out := &jsonPathExpr{}
+	switch k.word() {
+	case "strict":
+		out.strict = true
+		k.take("strict")
+	case "lax":
+		k.take("lax")
+	}
+	if out.root, err = k.or(); err != nil {
+		return nil, err
+	}
+	k.blank()
+	if k.i < len(k.in) {
+		return nil, k.syntax()
+	}
+	return out, nil
+}
+
+func (k *pathParser) syntax() error {
+	k.blank()
+	if k.i >= len(k.in) {
+		if strings.TrimSpace(k.in) == "" {
+			return dberr.New(dberr.InvalidTextRepresentation, "invalid input syntax for type jsonpath: \"%s\"", k.in)
+		}
+		return dberr.New(dberr.SyntaxError, "syntax error at end of jsonpath input")
+	}
+	w := k.word()
+	if w == "" {
+		_, n := utf8.DecodeRuneInString(k.in[k.i:])
+		w = k.in[k.i : k.i+n]
+	}
+	return dberr.New(dberr.SyntaxError, "syntax error at or near \"%s\" of jsonpath input", w)
+}
+
+func (k *pathParser) blank() {
+	for k.i < len(k.in) {
+		switch {
+		case isSpace(k.in[k.i]) || k.in[k.i] == '\f':
+			k.i++
+		case strings.HasPrefix(k.in[k.i:], "/*"):
+			end := strings.Index(k.in[k.i+2:], "*/")
+			if end < 0 {
+				k.i = len(k.in)
+				return
+			}
+			k.i += end + 4
+		default:
+			return
+		}
+	}
+}
+
+// word returns the identifier that comes next, without taking it.
+func (k *pathParser) word() string {
+	k.blank()
+	i := k.i
+	for i < len(k.in) {
+		r, n := utf8.DecodeRuneInString(k.in[i:])
+		if r != '_' && !unicode.IsLetter(r) && (i == k.i || !unicode.IsDigit(r)) {
+			break
+		}
+		i += n
+	}
+	return k.in[k.i:i]
+}
+
+// take consumes a token if it comes next. Words must end there.
+func (k *pathParser) take(tok string) bool {
+	k.blank()
+	if !strings.HasPrefix(k.in[k.i:], tok) {
+		return false
+	}
+	if unicode.IsLetter(rune(tok[0])) && k.word() != tok {
+		return false
+	}
+	k.i += len(tok)
+	return true
+}
+
+func (k *pathParser) enter() error {
+	if k.depth++; k.depth > maxPathDepth {
+		return dberr.New(dberr.StatementTooComplex, "jsonpath nests more than %d levels deep", maxPathDepth)
+	}
+	return nil
+}
+
+func (k *pathParser) or() (*pathStep, error) {
+	return k.logic("||", pathOr, (*pathParser).and)
+}
+
+func (k *pathParser) and() (*pathStep, error) {
+	return k.logic("&&", pathAnd, (*pathParser).not)
+}
+
+func (k *pathParser) logic(tok string, op pathOp, next func(*pathParser) (*pathStep, error)) (*pathStep, error) {
+	if err := k.enter(); err != nil {
+		return nil, err
+	}
+	defer func() { k.depth-- }()
+	x, err := next(k)
+	if err != nil {
+		return nil, err
+	}
+	for k.take(tok) {
+		y, err := next(k)
+		if err != nil {
+			return nil, err
+		}
+		if !x.predicate() || !y.predicate() {
+			return nil, k.syntax()
+		}
+		x = &pathStep{op: op, x: x, y: y}
+	}
+	return x, nil
+}
+
+func (k *pathParser) not() (*pathStep, error) {
+	k.blank()
+	if strings.HasPrefix(k.in[k.i:], "!") && !strings.HasPrefix(k.in[k.i:], "!=") {
+		k.i++
+		k.blank()
+		if !strings.HasPrefix(k.in[k.i:], "(") && k.word() != "exists" {
+			return nil, k.syntax()
+		}
+		x, err := k.compare()
+		if err != nil {
+			return nil, err
+		}
+		if !x.predicate() {
+			return nil, k.syntax()
+		}
+		return &pathStep{op: pathNot, x: x}, nil
+	}
+	return k.compare()
+}
+
+var pathComparisons = []struct {
+	tok string
+	op  pathOp
+}{{"==", pathEQ}, {"!=", pathNE}, {"<>", pathNE}, {"<=", pathLE}, {">=", pathGE}, {"<", pathLT}, {">", pathGT}}
+
+func (k *pathParser) compare() (*pathStep, error) {
+	x, err := k.sum()
+	if err != nil {
+		return nil, err
+	}
+	if x.predicate() {
+		return x, nil
+	}
+	for _, c := range pathComparisons {
+		if k.take(c.tok) {
+			y, err := k.sum()
+			if err != nil {
+				return nil, err
+			}
+			return &pathStep{op: c.op, x: x, y: y}, nil
+		}
+	}
+	switch {
+	case k.take("like_regex"):
+		return k.like(x)
+	case k.take("starts"):
+		if !k.take("with") {
+			return nil, k.syntax()
+		}
+		y, err := k.primary()
+		if err != nil {
+			return nil, err
+		}
+		return &pathStep{op: pathStarts, x: x, y: y}, nil
+	}
+	return x, nil
+}
+
+func (k *pathParser) like(x *pathStep) (*pathStep, error) {
+	k.blank()
+	pattern, err := k.str()
+	if err != nil {
+		return nil, err
+	}
+	s := &pathStep{op: pathLike, x: x, lit: value.NewText(pattern)}
+	if k.take("flag") {
+		k.blank()
+		if s.name, err = k.str(); err != nil {
+			return nil, err
+		}
+	}
+	flags, err := pathRegexFlags(s.name)
+	if err != nil {
+		return nil, err
+	}
+	_, err = regexp.Compile(pattern, flags)
+	return s, err
+}
+
+// pathRegexFlags are those of XQuery: . stops at newlines unless s is given.
+func pathRegexFlags(s string) (regexp.Flags, error) {
+	f := regexp.Flags{Stop: true}
+	for _, c := range s {
+		switch c {
+		case 'i':
+			f.IgnoreCase = true
+		case 's':
+			f.Stop = false
+		case 'm':
+			f.Lines = true
+		case 'q':
+			f.Literal = true
+		case 'x':
+			return f, dberr.New(dberr.FeatureNotSupported, "XQuery \"x\" flag (expanded regular expressions) is not implemented")
+		default:
+			return f, dberr.New(dberr.SyntaxError, "invalid input syntax for type jsonpath").
+				WithDetail("Unrecognized flag character \"%c\" in LIKE_REGEX predicate.", c)
+		}
+	}
+	return f, nil
+}
+
+func (k *pathParser) sum() (*pathStep, error) {
+	if err := k.enter(); err != nil {
+		return nil, err
+	}
+	defer func() { k.depth-- }()
+	x, err := k.product()
+	if err != nil {
+		return nil, err
+	}
+	for {
+		op := pathAdd
+		switch {
+		case k.take("+"):
+		case k.take("-"):
+			op = pathSub
+		default:
+			return x, nil
+		}
+		y, err := k.product()
+		if err != nil {
+			return nil, err
+		}
+		x = &pathStep{op: op, x: x, y: y}
+	}
+}
+
+func (k *pathParser) product() (*pathStep, error) {
+	x, err := k.unary()
+	if err != nil {
+		return nil, err
+	}
+	for {
+		op := pathMul
+		switch {
+		case k.take("*"):
+		case k.take("/"):
+			op = pathDiv
+		case k.take("%"):
+			op = pathMod
+		default:
+			return x, nil
+		}
+		y, err := k.unary()
+		if err != nil {
+			return nil, err
+		}
+		x = &pathStep{op: op, x: x, y: y}
+	}
+}
+
+func (k *pathParser) unary() (*pathStep, error) {
+	op := pathPlus
+	switch {
+	case k.take("+"):
+	case k.take("-"):
+		op = pathMinus
+	default:
+		return k.access()
+	}
+	if err := k.enter(); err != nil {
+		return nil, err
+	}
+	defer func() { k.depth-- }()
+	x, err := k.unary()
+	if err != nil {
+		return nil, err
+	}
+	if n := literalNumber(x); !n.IsNull() { // the sign is part of it
+		if op == pathMinus {
+			n = value.NumericNeg(n)
+		}
+		return &pathStep{op: pathLiteral, lit: jsonNumber(n)}, nil
+	}
+	return &pathStep{op: op, x: x}, nil
+}
+
+// literalNumber returns the number that a step is, else NULL.
+func literalNumber(s *pathStep) value.Value {
+	if s.op != pathLiteral || node(s.lit).Kind() != value.NodeNumber {
+		return null
+	}
+	return node(s.lit).Number()
+}
+
+func isSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' }

@@ -1,0 +1,193 @@
+package expr
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"nodedb.internal/services/sql/expr/bits"
+	"nodedb.internal/services/sql/expr/enum"
+	"nodedb.internal/services/sql/expr/vector"
+	"nodedb.internal/services/sql/value"
+)
+
+// Volatility says how far a function's result may be trusted, as in pg_proc.
+type Volatility byte
+
+const (
+	Immutable Volatility = 'i' // depends on its arguments only
+	Stable    Volatility = 's' // the same within one statement: now(), settings
+	Volatile  Volatility = 'v' // anything: random(), nextval
+)
+
+// The kinds of an Overload, pg_proc.prokind.
+const (
+	KindFunction  byte = 'f'
+	KindAggregate byte = 'a'
+	KindWindow    byte = 'w'
+)
+
+// Overload is one function, aggregate or operator implementation.
+type Overload struct {
+	ID         FuncID
+	Name       string
+	Args       []value.Type // of a Variadic one the last is the array, or Any
+	ArgNames   []string     // as many as Args where the function names them, else nil
+	Defaults   []string     // text form of the defaults of the last len(Defaults) arguments
+	Variadic   bool
+	Ret        value.Type
+	Columns    []SetColumn // of a set of rows with more than one column
+	Strict     bool        // NULL for a NULL argument, without a call
+	Volatility Volatility
+	// Once: a second call would do harm, and no key tells whether there was a first.
+	Once   bool
+	Kind   byte
+	RetSet bool
+	Direct int // arguments before WITHIN GROUP of an ordered-set aggregate, else -1
+
+	impl any // one of the shapes of package fn
+}
+
+// Operator is a row of pg_operator. The zero Left is a prefix operator.
+type Operator struct {
+	ID          uint32
+	Name        string
+	Left, Right value.Type
+	Result      value.Type
+	Func        FuncID
+	Commutator  uint32
+	Negator     uint32
+}
+
+// registry is the catalogue by its several keys; it is built on first use and
+// never changed afterwards.
+type registry struct {
+	funcs     []*Overload
+	byID      map[FuncID]*Overload
+	byName    map[string][]*Overload
+	ops       []*Operator
+	opByID    map[uint32]*Operator
+	opByName  map[string][]*Operator
+	opByFunc  map[FuncID]*Operator
+	compareOf map[FuncID]CompareOp
+}
+
+func catalogue() *registry {
+	registryOnce.Do(func() { theRegistry = buildRegistry() })
+	return theRegistry
+}
+
+var (
+	registryOnce sync.Once
+	theRegistry  *registry
+)
+
+// Lookup returns the overload with that ID, nil if there is none.
+func Lookup(id FuncID) *Overload { return catalogue().byID[id] }
+
+// Functions returns every function and aggregate, by ID, for pg_proc. The slice
+// is shared.
+func Functions() []*Overload { return catalogue().funcs }
+
+// Operators returns every operator, by ID, for pg_operator. The slice is shared.
+func Operators() []*Operator { return catalogue().ops }
+
+// OperatorOf returns an operator that calls the function, nil if there is none.
+func OperatorOf(id FuncID) *Operator { return catalogue().opByFunc[id] }
+
+// Known reports whether there is any function of that name.
+func Known(name string) bool { return len(catalogue().byName[name]) > 0 }
+
+// IsAggregate reports whether name is that of an aggregate.
+func IsAggregate(name string) bool { return hasKind(name, KindAggregate) }
+
+// IsWindow reports whether name is that of a window function.
+func IsWindow(name string) bool { return hasKind(name, KindWindow) }
+
+func hasKind(name string, kind byte) bool {
+	return slices.ContainsFunc(catalogue().byName[name], func(f *Overload) bool { return f.Kind == kind })
+}
+
+// Comparison tells which btree comparison the function is; NoCompare if it is
+// none. Its operands may differ in type.
+func Comparison(id FuncID) CompareOp { return catalogue().compareOf[id] }
+
+// Commute returns the function that gives the same result with its arguments
+// exchanged: > for <. The second result is false if there is none.
+func Commute(id FuncID) (FuncID, bool) {
+	r := catalogue()
+	op := r.opByFunc[id]
+	if op == nil || r.opByID[op.Commutator] == nil {
+		return 0, false
+	}
+	return r.opByID[op.Commutator].Func, true
+}
+
+// Negate returns the function with the opposite result: >= for <.
+func Negate(id FuncID) (FuncID, bool) {
+	r := catalogue()
+	op := r.opByFunc[id]
+	if op == nil || r.opByID[op.Negator] == nil {
+		return 0, false
+	}
+	return r.opByID[op.Negator].Func, true
+}
+
+// CompareFunc returns the comparison of two values of the types, false if
+// PostgreSQL has none: CompareFunc(EQ, int4, int8) is int48eq.
+func CompareFunc(op CompareOp, l, r value.Type) (FuncID, bool) {
+	res, err := ResolveOperator(compareNames[op], l, r)
+	if err != nil {
+		return 0, false
+	}
+	return res.Func.ID, true
+}
+
+var compareNames = [...]string{NoCompare: "", EQ: "=", NE: "<>", LT: "<", LE: "<=", GT: ">", GE: ">="}
+
+func buildRegistry() *registry {
+	r := &registry{
+		byID: map[FuncID]*Overload{}, byName: map[string][]*Overload{},
+		opByID: map[uint32]*Operator{}, opByName: map[string][]*Operator{}, opByFunc: map[FuncID]*Operator{},
+		compareOf: map[FuncID]CompareOp{},
+	}
+	for _, table := range funcTables() {
+		for i := range table {
+			f := newOverload(table[i])
+			if r.byID[f.ID] != nil {
+				panic("expr: function " + f.Name + " has the ID of " + r.byID[f.ID].Name)
+			}
+			r.funcs = append(r.funcs, f)
+			r.byID[f.ID] = f
+			r.byName[f.Name] = append(r.byName[f.Name], f)
+		}
+	}
+	for _, d := range unnamedTable {
+		r.byID[d.ID] = newOverload(d)
+	}
+	slices.SortFunc(r.funcs, func(a, b *Overload) int { return cmp.Compare(a.ID, b.ID) })
+	for _, d := range slices.Concat(operatorDefs, bits.Operators, vector.Operators, enum.Operators) {
+		f := r.byID[d.Func]
+		if f == nil {
+			continue
+		}
+		op := &Operator{ID: d.ID, Name: d.Name, Func: d.Func, Result: f.Ret, Commutator: d.Commutator, Negator: d.Negator}
+		op.Right = f.Args[len(f.Args)-1]
+		if len(f.Args) == 2 {
+			op.Left = f.Args[0]
+		}
+		r.ops = append(r.ops, op)
+		r.opByID[op.ID] = op
+		r.opByName[op.Name] = append(r.opByName[op.Name], op)
+		if r.opByFunc[d.Func] == nil {
+			r.opByFunc[d.Func] = op
+		}
+		if len(f.Args) == 2 && f.Ret.Kind == value.Bool {
+			if c := slices.Index(compareNames[1:], op.Name); c >= 0 && isBtree(f) {
+				r.compareOf[d.Func] = CompareOp(c + 1)
+			}
+		}
+	}
+	slices.SortFunc(r.ops, func(a, b *Operator) int { return cmp.Compare(a.ID, b.ID) })
+	return r
+}

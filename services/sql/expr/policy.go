@@ -1,0 +1,36 @@
+package expr
+
+import (
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+const demandFunc FuncID = 20403
+
+// Demand returns the condition that is true where cond is, and else fails for lack of privilege.
+func Demand(cond Expr, message string) Expr {
+	text := value.NewText(message)
+	return &Call{Func: demandFunc, Args: []Expr{cond, &Const{Value: text, Typ: text.Type()}}, Typ: value.Of(value.Bool)}
+}
+
+func demand(_ *Ctx, args []value.Value) (value.Value, error) {
+	if !args[0].IsTrue() {
+		return null, dberr.New(dberr.InsufficientPrivilege, "%s", args[1].Str())
+	}
+	return args[0], nil
+}
+
+// rowSecurityActive is row_security_active, of a relation's name or OID.
+func rowSecurityActive(c *Ctx, relation value.Value) (_ value.Value, err error) {
+	s, ok := c.Session.(interface{ RowSecurityActive(oid uint32) bool })
+	if !ok || c.Catalog == nil {
+		return falseVal, nil
+	}
+	var oid uint32
+	if relation.Kind() != value.Text {
+		oid = uint32(relation.Int())
+	} else if oid, err = c.Catalog.RegOID(value.Regclass, relation.Str()); err != nil {
+		return null, err
+	}
+	return value.NewBool(s.RowSecurityActive(oid)), nil
+}

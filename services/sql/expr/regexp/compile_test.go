@@ -1,0 +1,64 @@
+package regexp
+
+import (
+	"context"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"nodedb.internal/services/sql/expr/fn"
+)
+
+// A text is searched in steps; what surrounds each match counts all the same.
+func TestStepsSeeTheirContext(t *testing.T) {
+	text := strings.Repeat("ab, a b;\näb a\n\n", 8)
+	for _, src := range []string{`^a`, `b$`, `\ya`, `a\y`, `\y`, `\Ya`, `^`, `$`, `^a|b`, `(a)?\y`, `a*\y`, `^.*$`, `\yä?b`, `b+?\y`, `\Aa`, `\n$`} {
+		for _, lines := range []bool{false, true} {
+			p, err := Compile(src, Flags{Lines: lines})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !p.contextual {
+				t.Errorf("%s looks at no context", src)
+			}
+			all, err := p.all(&fn.Ctx{}, text, 0, -1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var got [][]int
+			for i, m := range all {
+				if i == 0 || m[1] > all[i-1][1] { // Go has no empty match right behind another
+					got = append(got, m)
+				}
+			}
+			want := p.FindAllStringSubmatchIndex(text, -1)
+			if !reflect.DeepEqual(got, want) {
+				t.Errorf("%s, lines %t: %d matches, want %d", src, lines, len(got), len(want))
+			}
+		}
+	}
+}
+
+// A search that is canceled takes a small part of the time that it would take.
+func TestSearchesEndWithTheExecution(t *testing.T) {
+	text := strings.Repeat("word ", 1<<18)
+	p, err := Compile(`\yw`, Flags{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	start := time.Now()
+	if _, err := p.all(&fn.Ctx{}, text, 0, -1); err != nil {
+		t.Fatal(err)
+	}
+	whole := time.Since(start)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	start = time.Now()
+	if _, err := p.all(&fn.Ctx{Context: ctx}, text, 0, -1); err == nil {
+		t.Error("a canceled search has an answer")
+	}
+	if took := time.Since(start); took > whole/4 {
+		t.Errorf("canceled after %v of %v", took, whole)
+	}
+}

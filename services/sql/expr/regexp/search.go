@@ -1,0 +1,125 @@
+package regexp
+
+import (
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"sync"
+	"unicode/utf8"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/expr/fn"
+)
+
+// pattern is a compiled regular expression. contextual says that it looks at
+// what surrounds a match (^, $, word boundaries).
+type pattern struct {
+	*regexp.Regexp
+	contextual bool
+	// behind matches any character and the pattern behind it: so a contextual one
+	// sees what a search that goes on within a text has before it.
+	behind func() (*regexp.Regexp, error)
+	// parts finds the groups within a shortest match; nil if Regexp has found them.
+	parts *regexp.Regexp
+}
+
+// newPattern compiles text, which has Go's syntax, to match what PostgreSQL would.
+func newPattern(text string) (*pattern, error) {
+	tree, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	p := &pattern{contextual: isContextual(tree)}
+	whole, lazy := greedOf(text)
+	if lazy {
+		inherit(tree)
+		text = tree.String()
+	}
+	if whole == shortest && !p.contextual {
+		if p.parts, err = regexp.Compile(`\A(?:` + text + `)\z`); err != nil {
+			return nil, err
+		}
+		prefer(tree, syntax.NonGreedy)
+		text = tree.String()
+	}
+	compile := func(text string) (*regexp.Regexp, error) {
+		re, err := regexp.Compile(text)
+		if err == nil && whole != shortest {
+			re.Longest()
+		}
+		return re, err
+	}
+	p.behind = sync.OnceValues(func() (*regexp.Regexp, error) { return compile("(?s:.)(?:" + text + ")") })
+	p.Regexp, err = compile(text)
+	return p, err
+}
+
+// isContextual looks for assertions in a parsed expression.
+func isContextual(re *syntax.Regexp) bool {
+	switch re.Op {
+	case syntax.OpBeginLine, syntax.OpEndLine, syntax.OpBeginText, syntax.OpEndText, syntax.OpWordBoundary, syntax.OpNoWordBoundary:
+		return true
+	}
+	return slices.ContainsFunc(re.Sub, isContextual)
+}
+
+// first finds the first match, with its groups.
+func (p *pattern) first(s string) []int {
+	m := p.FindStringSubmatchIndex(s)
+	if len(m) > 2 && p.parts != nil {
+		return shifted(p.parts.FindStringSubmatchIndex(s[m[0]:m[1]]), m[0])
+	}
+	return m
+}
+
+func shifted(m []int, by int) []int {
+	for i := range m {
+		if m[i] >= 0 {
+			m[i] += by
+		}
+	}
+	return m
+}
+
+// next finds the first match that begins at or after byte at.
+func (p *pattern) next(s string, at int) ([]int, error) {
+	if at == 0 || !p.contextual {
+		return shifted(p.first(s[at:]), at), nil
+	}
+	behind, err := p.behind()
+	if err != nil {
+		return nil, dberr.New(dberr.InvalidRegularExpression, "invalid regular expression: regular expression is too complex")
+	}
+	_, size := utf8.DecodeLastRuneInString(s[:at])
+	m := shifted(behind.FindStringSubmatchIndex(s[at-size:]), at-size)
+	if m != nil {
+		_, size = utf8.DecodeRuneInString(s[m[0]:])
+		m[0] += size
+	}
+	return m, nil
+}
+
+// all finds up to n matches (all if n is negative) that begin at or after byte
+// from, with their groups. Behind a match that was not empty an empty one may
+// follow at once, other than in Go. It ends with the execution.
+func (p *pattern) all(c *fn.Ctx, s string, from, n int) ([][]int, error) {
+	var out [][]int
+	for at := from; at <= len(s) && len(out) != n; {
+		if len(out)&0xff == 0xff {
+			if err := c.More(len(out)); err != nil {
+				return nil, err
+			}
+		}
+		m, err := p.next(s, at)
+		if m == nil {
+			return out, err
+		}
+		out = append(out, m)
+		at = m[1]
+		if m[0] == m[1] {
+			_, size := utf8.DecodeRuneInString(s[at:])
+			at += max(size, 1)
+		}
+	}
+	return out, nil
+}

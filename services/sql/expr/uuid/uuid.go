@@ -1,0 +1,51 @@
+// Package uuid makes UUIDs: random ones, and those that ascend with time.
+package uuid
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"sync"
+
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/value"
+)
+
+// genUUID makes a random UUID (version 4).
+func genUUID(*fn.Ctx) (value.Value, error) {
+	var b [16]byte
+	rand.Read(b[:])
+	b[6] = b[6]&0x0f | 0x40
+	b[8] = b[8]&0x3f | 0x80
+	return value.NewString(value.UUID, string(b[:])), nil
+}
+
+// lastUUID is the time of the latest uuidv7, in units of 2^-12 ms.
+var lastUUID struct {
+	sync.Mutex
+	at uint64
+}
+
+// uuidV7 makes a UUID that begins with the time (RFC 9562, version 7): 48 bits
+// of milliseconds, 12 of a fraction of one, which is raised where two would be
+// equal so that one process's UUIDs ascend, and 62 random ones.
+func uuidV7(*fn.Ctx) (value.Value, error) {
+	t := clock.Now()
+	at := uint64(t.UnixMilli())<<12 | uint64(t.Nanosecond()%1_000_000)<<12/1_000_000
+	lastUUID.Lock()
+	at = max(at, lastUUID.at+1)
+	lastUUID.at = at
+	lastUUID.Unlock()
+	var b [16]byte
+	rand.Read(b[8:])
+	binary.BigEndian.PutUint64(b[:8], at>>12<<16|0x7000|at&0xfff)
+	b[8] = b[8]&0x3f | 0x80
+	return value.NewString(value.UUID, string(b[:])), nil
+}
+
+// Functions has the generators of UUIDs; uuidv7 and uuidv4 are PostgreSQL 18's.
+var Functions = []fn.Def{
+	{20010, "uuidv7() uuid", "v", uuidV7},
+	{20011, "uuidv4() uuid", "v", genUUID},
+	{3432, "gen_random_uuid() uuid", "v", genUUID},
+}

@@ -1,0 +1,82 @@
+package expr
+
+import (
+	"nodedb.internal/services/sql/expr/fn"
+)
+
+// WindowCall is a window function, or an aggregate over a frame of its partition.
+type WindowCall struct {
+	AggCall
+	Frame Frame
+}
+
+// Frame says which rows of a partition, in their order, a call is about.
+type Frame struct {
+	Mode       FrameMode
+	Start, End Bound
+	Exclude    FrameExclude
+}
+
+// FrameMode is what a frame counts in.
+type FrameMode uint8
+
+// Modes of a frame. RANGE counts in values of the only sort key, GROUPS in peers: rows
+// that are equal in order.
+const (
+	FrameRange FrameMode = iota
+	FrameRows
+	FrameGroups
+)
+
+// BoundKind is the kind of a frame's bound.
+type BoundKind uint8
+
+// Kinds of bounds.
+const (
+	UnboundedPreceding BoundKind = iota
+	OffsetPreceding
+	CurrentRow
+	OffsetFollowing
+	UnboundedFollowing
+)
+
+// FrameExclude is what a frame leaves out around the current row.
+type FrameExclude uint8
+
+// What may be left out.
+const (
+	ExcludeNone FrameExclude = iota
+	ExcludeCurrentRow
+	ExcludeGroup
+	ExcludeTies
+)
+
+// Bound is one end of a frame. Offset is for the kinds that have one, and the same for
+// all rows.
+type Bound struct {
+	Kind   BoundKind
+	Offset Expr
+	// Of RANGE: Key is the sort key, Edge the greatest or least that it may be for the
+	// current row, and Negative tells that Offset is.
+	Key, Edge, Negative Expr
+}
+
+// windowTable has the window functions, so that calls resolve; they are
+// evaluated by the operator over the window, not here.
+var windowTable = []fn.Def{
+	{3100, "row_number() int8", "w", nil},
+	{3101, "rank() int8", "w", nil},
+	{3102, "dense_rank() int8", "w", nil},
+	{3103, "percent_rank() float8", "w", nil},
+	{3104, "cume_dist() float8", "w", nil},
+	{3105, "ntile(int4) int4", "w", nil},
+	{3106, "lag(anyelement) anyelement", "w", nil},
+	{3107, "lag(anyelement, int4) anyelement", "w", nil},
+	{3108, "lag(anycompatible, int4, anycompatible) anycompatible", "w", nil},
+	{3109, "lead(anyelement) anyelement", "w", nil},
+	{3110, "lead(anyelement, int4) anyelement", "w", nil},
+	{3111, "lead(anycompatible, int4, anycompatible) anycompatible", "w", nil},
+	{3112, "first_value(anyelement) anyelement", "w", nil},
+	{3113, "last_value(anyelement) anyelement", "w", nil},
+	{3114, "nth_value(anyelement, int4) anyelement", "w", nil},
+}

@@ -1,0 +1,50 @@
+package sequence
+
+import (
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+// Options are those of CREATE SEQUENCE, all of them decided.
+type Options struct {
+	Type      value.Kind `json:"type"` // Int2, Int4 or Int8
+	Start     int64      `json:"start"`
+	Increment int64      `json:"increment"` // not 0; below it the sequence descends
+	Min       int64      `json:"min"`
+	Max       int64      `json:"max"`   // more than Min; Start lies between them
+	Cache     int64      `json:"cache"` // at least 1
+	Cycle     bool       `json:"cycle,omitempty"`
+}
+
+// after returns the value that follows v; ok is false where the sequence ends.
+func (o *Options) after(v int64) (next int64, ok bool) {
+	switch {
+	case o.steps(v) > 0:
+		return v + o.Increment, true
+	case !o.Cycle:
+		return 0, false
+	case o.Increment > 0:
+		return o.Min, true
+	}
+	return o.Max, true
+}
+
+// steps counts the steps from v that stay within the bounds. Differences of two
+// int64 fit into a uint64.
+func (o *Options) steps(v int64) uint64 {
+	switch {
+	case o.Increment > 0 && v < o.Max:
+		return (uint64(o.Max) - uint64(v)) / uint64(o.Increment)
+	case o.Increment < 0 && v > o.Min:
+		return (uint64(v) - uint64(o.Min)) / -uint64(o.Increment)
+	}
+	return 0
+}
+
+// Exhausted is the error of a sequence that has no value left.
+func (o *Options) Exhausted(name string) error {
+	if o.Increment > 0 {
+		return dberr.New(dberr.SequenceLimitExceeded, "nextval: reached maximum value of sequence \"%s\" (%d)", name, o.Max)
+	}
+	return dberr.New(dberr.SequenceLimitExceeded, "nextval: reached minimum value of sequence \"%s\" (%d)", name, o.Min)
+}

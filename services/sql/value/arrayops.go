@@ -1,0 +1,260 @@
+package value
+
+import "nodedb.internal/services/base/dberr"
+
+// offset returns where the subscripts point in row-major order; ok is false
+// outside of the array, or if there are not as many as dimensions.
+func (a *arrayView) offset(subs []int32) (i int, ok bool) {
+	if a.ndim == 0 || len(subs) != a.ndim {
+		return 0, false
+	}
+	for d := range a.ndim {
+		dim := a.dim(d)
+		at := int64(subs[d]) - int64(dim.Lower)
+		if at < 0 || at >= int64(dim.Len) {
+			return 0, false
+		}
+		i = i*int(dim.Len) + int(at)
+	}
+	return i, true
+}
+
+// ArrayGet returns the element at subscripts, NULL if there is none.
+func ArrayGet(v Value, subs []int32) Value {
+	a := viewArray(v)
+	if i, ok := a.offset(subs); ok {
+		return a.at(i)
+	}
+	return Value{}
+}
+
+// ArraySlice is v[lower:upper]...; bounds that are not there take the array's
+// own. The result counts from 1; it is empty if nothing lies inside.
+func ArraySlice(v Value, lower, upper []int32, hasLower, hasUpper []bool) (Value, error) {
+	a := viewArray(v)
+	empty := packArray(a.elem, nil, nil)
+	if len(lower) > a.ndim || a.ndim == 0 {
+		return empty, nil
+	}
+	from, dims := make([]int, a.ndim), make([]Dim, a.ndim)
+	n := 1
+	for d := range dims {
+		dim := a.dim(d)
+		lo, up := int64(dim.Lower), int64(dim.Lower)+int64(dim.Len)-1
+		if d < len(lower) {
+			if hasLower[d] {
+				lo = max(lo, int64(lower[d]))
+			}
+			if hasUpper[d] {
+				up = min(up, int64(upper[d]))
+			}
+		}
+		if up < lo {
+			return empty, nil
+		}
+		from[d] = int(lo - int64(dim.Lower))
+		dims[d] = Dim{Len: int32(up - lo + 1), Lower: 1}
+		n *= int(up - lo + 1)
+	}
+	elems := make([]Value, 0, n)
+	var walk func(d, base int)
+	walk = func(d, base int) {
+		for i := range int(dims[d].Len) {
+			at := base*int(a.dim(d).Len) + from[d] + i
+			if d+1 == a.ndim {
+				elems = append(elems, a.at(at))
+			} else {
+				walk(d+1, at)
+			}
+		}
+	}
+	walk(0, 0)
+	return packArray(a.elem, elems, dims), nil
+}
+
+// ArrayAssign is v[subs] = x of an UPDATE: within an array, or of one dimension
+// also beyond its ends, where gaps become NULL. A NULL v is an empty array of elem.
+func ArrayAssign(v Value, elem Type, subs []int32, x Value) (Value, error) {
+	if v.IsNull() {
+		v = NewArray(elem, nil)
+	}
+	a := viewArray(v)
+	if a.ndim == 0 {
+		dims := make([]Dim, len(subs))
+		for i, s := range subs {
+			dims[i] = Dim{Len: 1, Lower: s}
+		}
+		return NewArrayDims(Of(a.elem), []Value{x}, dims)
+	}
+	if len(subs) != a.ndim {
+		return Value{}, dberr.New(dberr.ArraySubscriptError, "wrong number of array subscripts")
+	}
+	elems := ArrayElems(v, make([]Value, 0, a.n+1))
+	if i, ok := a.offset(subs); ok {
+		elems[i] = x
+		return packArray(a.elem, elems, ArrayDims(v)), nil
+	}
+	if a.ndim != 1 {
+		return Value{}, dberr.New(dberr.ArraySubscriptError, "array subscript out of range")
+	}
+	dim := a.dim(0)
+	at := int64(subs[0]) - int64(dim.Lower)
+	grow := max(at-int64(dim.Len)+1, -at)
+	if int64(a.n)+grow > maxArrayLen {
+		return Value{}, errArraySize()
+	}
+	gap := make([]Value, grow)
+	if at < 0 {
+		gap[0] = x
+		elems = append(gap, elems...)
+		dim.Lower = subs[0]
+	} else {
+		gap[grow-1] = x
+		elems = append(elems, gap...)
+	}
+	return NewArrayDims(Of(a.elem), elems, []Dim{{Len: int32(len(elems)), Lower: dim.Lower}})
+}
+
+// ArrayConcat is a || b of two arrays: of equal dimensions one behind the other;
+// if one has a dimension less it becomes an element of the other.
+func ArrayConcat(a, b Value) (Value, error) {
+	x, y := viewArray(a), viewArray(b)
+	fail := func(detail string, args ...any) (Value, error) {
+		return Value{}, dberr.New(dberr.ArraySubscriptError, "cannot concatenate incompatible arrays").
+			WithDetail(detail, args...)
+	}
+	switch {
+	case x.n == 0:
+		return b, nil
+	case y.n == 0:
+		return a, nil
+	}
+	dims := ArrayDims(a)
+	shiftX, shiftY := 1, 1 // where the dimensions that must match begin
+	switch x.ndim - y.ndim {
+	case 0:
+		dims[0].Len += y.dim(0).Len
+	case 1:
+		dims[0].Len++
+		shiftY = 0
+	case -1:
+		dims = ArrayDims(b)
+		dims[0].Len++
+		shiftX = 0
+	default:
+		return fail("Arrays of %d and %d dimensions are not compatible for concatenation.", x.ndim, y.ndim)
+	}
+	for i := range len(dims) - 1 {
+		if x.dim(shiftX+i) != y.dim(shiftY+i) {
+			if x.ndim == y.ndim {
+				return fail("Arrays with differing element dimensions are not compatible for concatenation.")
+			}
+			return fail("Arrays with differing dimensions are not compatible for concatenation.")
+		}
+	}
+	return NewArrayDims(Of(x.elem), ArrayElems(b, ArrayElems(a, make([]Value, 0, x.n+y.n))), dims)
+}
+
+// ArrayAppend is array_append; t is the array's type, for a NULL a.
+func ArrayAppend(a, elem Value, t Type) (Value, error) { return arrayPush(a, elem, t, false) }
+
+// ArrayPrepend is array_prepend.
+func ArrayPrepend(elem, a Value, t Type) (Value, error) { return arrayPush(a, elem, t, true) }
+
+func arrayPush(a, elem Value, t Type, front bool) (Value, error) {
+	if a.IsNull() || viewArray(a).n == 0 {
+		return NewArray(Of(t.Elem), []Value{elem}), nil
+	}
+	v := viewArray(a)
+	if v.ndim != 1 {
+		return Value{}, dberr.New(dberr.DataException, "argument must be empty or one-dimensional array")
+	}
+	elems := make([]Value, 0, v.n+1)
+	if front {
+		elems = append(elems, elem)
+	}
+	elems = ArrayElems(a, elems)
+	if !front {
+		elems = append(elems, elem)
+	}
+	return NewArrayDims(Of(v.elem), elems, []Dim{{Len: int32(len(elems)), Lower: v.dim(0).Lower}})
+}
+
+// ArrayContains is a @> b: every element of b is in a. NULLs equal nothing.
+func ArrayContains(a, b Value) bool {
+	x, y := viewArray(a), viewArray(b)
+	has := x.lookup(y.n)
+	for i := range y.n {
+		if !has(y.at(i)) {
+			return false
+		}
+	}
+	return true
+}
+
+// ArrayOverlaps is a && b: some element is in both.
+func ArrayOverlaps(a, b Value) bool {
+	x, y := viewArray(a), viewArray(b)
+	has := x.lookup(y.n)
+	for i := range y.n {
+		if has(y.at(i)) {
+			return true
+		}
+	}
+	return false
+}
+
+// lookup returns a test whether an element is in a, which is to be called up to n
+// times.
+func (a *arrayView) lookup(n int) func(e Value) bool {
+	if !ManyPairs(a.n, n) {
+		return a.has
+	}
+	var set KeySet
+	for i := range a.n {
+		if x := a.at(i); !x.IsNull() {
+			set.Add(x)
+		}
+	}
+	return set.Has
+}
+
+func (a *arrayView) has(e Value) bool {
+	if e.IsNull() {
+		return false
+	}
+	for i := range a.n {
+		if x := a.at(i); !x.IsNull() && Equal(x, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// ManyPairs tells when to compare each of m values with each of n takes longer than
+// a KeySet: two long arrays would hold a core for minutes.
+func ManyPairs(m, n int) bool { return n > 8 && m > 8 && m*n > 1<<12 }
+
+// KeySet is a set of values, none of them NULL, by what is equal for equal values.
+type KeySet struct {
+	keys map[string]struct{}
+	buf  []byte
+}
+
+// Add puts v into the set.
+func (s *KeySet) Add(v Value) {
+	if s.keys == nil {
+		s.keys = map[string]struct{}{}
+	}
+	s.keys[string(AppendKey(nil, v, false, false))] = struct{}{}
+}
+
+// Has reports whether a value equal to v was added.
+func (s *KeySet) Has(v Value) bool {
+	if v.IsNull() {
+		return false
+	}
+	s.buf = AppendKey(s.buf[:0], v, false, false)
+	_, ok := s.keys[string(s.buf)]
+	return ok
+}

@@ -1,0 +1,425 @@
+package value
+
+import (
+	"encoding/binary"
+	"math"
+	"net/netip"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value/calendar"
+)
+
+// AppendBinary appends PostgreSQL's binary form of v, which is not NULL.
+func AppendBinary(dst []byte, v Value) ([]byte, error) {
+	be := binary.BigEndian
+	switch v.kind {
+	case Bool, Char:
+		return append(dst, byte(v.n)), nil
+	case Int2:
+		return be.AppendUint16(dst, uint16(v.n)), nil
+	case Int4, Date, OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
+		return be.AppendUint32(dst, uint32(v.n)), nil
+	case Int8, Float8, Time, Timestamp, Timestamptz:
+		return be.AppendUint64(dst, uint64(v.n)), nil
+	case Float4:
+		return be.AppendUint32(dst, float32bits(v.n)), nil
+	case Numeric:
+		return appendNumericBinary(dst, v), nil
+	case TimeTZ:
+		return append(be.AppendUint64(dst, uint64(v.n)), v.s...), nil
+	case JSONB:
+		return JSONRoot(v).AppendText(append(dst, 1)), nil
+	case JSONPath:
+		return append(append(dst, 1), v.s...), nil
+	case Array, Record:
+		return AppendBinaryOf(dst, v, v.Type(), nil)
+	case Int2Vector, OIDVector:
+		return appendIntVectorBinary(dst, v), nil
+	case TID:
+		block, offset := tidParts(v.s)
+		return be.AppendUint16(be.AppendUint32(dst, block), offset), nil
+	case Vector:
+		dst = be.AppendUint16(dst, uint16(VectorLen(v)))
+		return append(append(dst, 0, 0), v.s...), nil
+	case Inet:
+		return appendInetBinary(dst, v.s), nil
+	case Void:
+		return dst, nil
+	case Text, Varchar, Bpchar, Bytea, Interval, UUID, JSON, Name, Unknown, CString, Bit, Varbit:
+		return append(dst, v.s...), nil
+	}
+	return dst, dberr.New(dberr.UndefinedFunction, "no binary output function available for type %s", FormatType(v.Type()))
+}
+
+// binaryReader reads big-endian parts of b; after a part that is not there bad is
+// set and every read yields zeros.
+type binaryReader struct {
+	b   []byte
+	bad bool
+	env *Env
+}
+
+func (r *binaryReader) take(n int) []byte {
+	if n < 0 || len(r.b) < n {
+		r.bad, r.b = true, nil
+		return nil
+	}
+	p := r.b[:n]
+	r.b = r.b[n:]
+	return p
+}
+
+func (r *binaryReader) uint(n int) uint64 {
+	var u uint64
+	for _, c := range r.take(n) {
+		u = u<<8 | uint64(c)
+	}
+	return u
+}
+
+func (r *binaryReader) int16() int { return int(int16(r.uint(2))) }
+func (r *binaryReader) int32() int { return int(int32(r.uint(4))) }
+
+func errBinary(format string, args ...any) error {
+	return dberr.New(dberr.InvalidBinaryRepresentation, format, args...)
+}
+
+func errShortBinary() error {
+	return dberr.New(dberr.ProtocolViolation, "insufficient data left in message")
+}
+
+// Textual tells whether the binary format of a type is text, too.
+func (k Kind) Textual() bool {
+	switch k {
+	case Text, Varchar, Bpchar, Name, Unknown, Null, JSON, JSONB, Enum:
+		return true
+	}
+	return false
+}
+
+// ParseBinary reads PostgreSQL's binary form of type t; the typmod is not
+// applied. The value has memory of its own.
+func ParseBinary(t Type, b []byte) (Value, error) { return ParseBinaryOf(t, b, nil) }
+
+func parseBinary(t Type, b []byte, env *Env, depth int) (Value, error) {
+	r := binaryReader{b: b, env: env}
+	v, err := r.value(t, depth)
+	switch {
+	case err != nil:
+		return Value{}, err
+	case r.bad:
+		return Value{}, errShortBinary()
+	case len(r.b) > 0:
+		return Value{}, errBinary("incorrect binary data format")
+	}
+	return v, nil
+}
+
+func (r *binaryReader) value(t Type, depth int) (Value, error) {
+	v := Value{kind: t.Kind}
+	switch t.Kind {
+	case Bool:
+		v.n = int64(r.uint(1))
+		if v.n != 0 {
+			v.n = 1
+		}
+	case Char:
+		v.n = int64(r.uint(1))
+	case Int2:
+		v.n = int64(r.int16())
+	case Int4:
+		v.n = int64(r.int32())
+	case OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
+		v.n = int64(r.uint(4))
+	case Int8:
+		v.n = int64(r.uint(8))
+	case Float8:
+		v = NewFloat(Float8, math.Float64frombits(r.uint(8)))
+	case Float4:
+		v = NewFloat(Float4, float64(math.Float32frombits(uint32(r.uint(4)))))
+	case Date, Time, TimeTZ, Timestamp, Timestamptz, Interval:
+		return r.datetime(t.Kind)
+	case Numeric:
+		return r.numeric()
+	case UUID:
+		v.s = string(r.take(16))
+	case Text, Varchar, Bpchar, Unknown, CString, Name:
+		v.s = string(r.take(len(r.b)))
+		if t.Kind == Name {
+			v.s = TruncateName(v.s)
+		}
+		return v, CheckText(v.s)
+	case Bytea:
+		v.s = string(r.take(len(r.b)))
+	case JSON:
+		v.s = string(r.take(len(r.b)))
+		return v, ValidateJSON(v.s)
+	case JSONB:
+		if version := r.uint(1); version != 1 && !r.bad {
+			return Value{}, dberr.New(dberr.Internal, "unsupported jsonb version number %d", version)
+		}
+		return ParseJSON(string(r.take(len(r.b))))
+	case Array:
+		return r.array(t, depth)
+	case Record:
+		if t.Ref != 0 {
+			return r.composite(t, depth)
+		}
+		return r.record(depth)
+	case Enum:
+		return parseEnum(t, string(r.take(len(r.b))), r.env)
+	case Int2Vector, OIDVector:
+		return r.intVector(t.Kind, depth)
+	case TID:
+		return r.tid(), nil
+	case Bit, Varbit:
+		v.s = string(r.take(len(r.b)))
+		if !checkShallow(t, v.s) {
+			return Value{}, errBinary("invalid length in external bit string")
+		}
+		return resizeBits(v, BitLen(v)), nil
+	case Vector:
+		n := int(r.uint(2))
+		r.uint(2)
+		v.s = string(r.take(4 * n))
+		if r.bad {
+			return v, nil
+		}
+		return CheckVector(v)
+	case Inet:
+		return r.inet()
+	case Void:
+		r.take(len(r.b))
+	default:
+		return Value{}, dberr.New(dberr.UndefinedFunction,
+			"no binary input function available for type %s", FormatType(t))
+	}
+	return v, nil
+}
+
+func (r *binaryReader) datetime(k Kind) (Value, error) {
+	v := Value{kind: k}
+	switch k {
+	case Date:
+		v.n = int64(r.int32())
+		if IsFinite(v) && (v.n < calendar.MinDate || v.n >= calendar.EndDate) {
+			return Value{}, calendar.ErrDateRange()
+		}
+	case Time:
+		v.n = int64(r.uint(8))
+		if v.n < 0 || v.n > calendar.UsecPerDay {
+			return Value{}, dberr.New(dberr.DatetimeFieldOverflow, "time out of range")
+		}
+	case TimeTZ:
+		v.n = int64(r.uint(8))
+		v.s = string(r.take(4))
+		if r.bad {
+			return Value{}, nil
+		}
+		if v.n < 0 || v.n > calendar.UsecPerDay {
+			return Value{}, dberr.New(dberr.DatetimeFieldOverflow, "time out of range")
+		}
+		if _, west := TimeTZParts(v); west <= -16*3600 || west >= 16*3600 {
+			return Value{}, dberr.New(dberr.InvalidTimeZoneDisplacement, "time zone displacement out of range")
+		}
+	case Timestamp, Timestamptz:
+		v.n = int64(r.uint(8))
+		if IsFinite(v) && (v.n < calendar.MinTimestamp || v.n >= calendar.EndTimestamp) {
+			return Value{}, calendar.ErrTimestampRange()
+		}
+	case Interval:
+		v.s = string(r.take(16))
+	}
+	return v, nil
+}
+
+func (r *binaryReader) array(t Type, depth int) (Value, error) {
+	ndim, flags := r.int32(), r.int32()
+	oid := uint32(r.uint(4))
+	elem, known := ByOID(oid)
+	switch {
+	case r.bad:
+		return Value{}, nil
+	case depth == 0 || ndim < 0 || ndim > maxArrayDims:
+		return Value{}, errBinary("invalid number of dimensions: %d", ndim)
+	case flags != 0 && flags != 1:
+		return Value{}, errBinary("invalid array flags")
+	case t.Ref != 0: // the OID may be that of another database
+	case !known || elem.Kind != t.Elem && !sameBinary(elem.Kind, t.Elem):
+		return Value{}, dberr.New(dberr.DatatypeMismatch,
+			"binary data has array element type %d (%s) instead of expected %d (%s)",
+			oid, FormatType(elem), Of(t.Elem).OID(), FormatType(Of(t.Elem)))
+	}
+	dims, n := make([]Dim, ndim), 1
+	for i := range dims {
+		dims[i] = Dim{Len: int32(r.int32()), Lower: int32(r.int32())}
+		if dims[i].Len < 0 || int64(dims[i].Lower)+int64(dims[i].Len) > math.MaxInt32 {
+			return Value{}, errArraySize()
+		}
+		if n *= int(dims[i].Len); n > maxArrayLen {
+			return Value{}, errArraySize()
+		}
+	}
+	if ndim == 0 {
+		n = 0
+	}
+	// Every element takes four bytes at least.
+	if r.bad || n > len(r.b)/4 {
+		return Value{}, errShortBinary()
+	}
+	elems := make([]Value, n)
+	for i := range elems {
+		var err error
+		if elems[i], err = r.item(t.ElemType().Bare(), depth); err != nil {
+			return Value{}, err
+		}
+	}
+	if r.bad {
+		return Value{}, errShortBinary()
+	}
+	return NewArrayDims(Of(t.Elem), elems, dims)
+}
+
+// sameBinary reports kinds of one binary form, which clients mix up.
+func sameBinary(a, b Kind) bool {
+	text := func(k Kind) bool { return k == Text || k == Varchar || k == Bpchar || k == Name || k == Unknown }
+	return text(a) && text(b) || elemWidth(a) == 4 && elemWidth(b) == 4 && unsignedKey(a) && unsignedKey(b) &&
+		a != Float4 && b != Float4
+}
+
+// item reads a length and a value; length -1 is NULL.
+func (r *binaryReader) item(t Type, depth int) (Value, error) {
+	n := r.int32()
+	if n == -1 || r.bad {
+		return Value{}, nil
+	}
+	if n < -1 || n > len(r.b) {
+		return Value{}, errShortBinary()
+	}
+	return parseBinary(t, r.take(n), r.env, depth-1)
+}
+
+func (r *binaryReader) record(depth int) (Value, error) {
+	n := r.int32()
+	if depth == 0 || n < 0 || n > maxRecordFields {
+		return Value{}, errBinary("wrong number of columns: %d", n)
+	}
+	var types []Type
+	var fields []Value
+	for range n {
+		oid := uint32(r.uint(4))
+		if r.bad {
+			return Value{}, nil
+		}
+		t, ok := ByOID(oid)
+		if !ok {
+			return Value{}, errBinary("type with OID %d is not known", oid)
+		}
+		v, err := r.item(t, depth)
+		if err != nil {
+			return Value{}, err
+		}
+		types, fields = append(types, t), append(fields, v)
+	}
+	return NewRecord(types, fields), nil
+}
+
+func (r *binaryReader) intVector(k Kind, depth int) (Value, error) {
+	elem := Int2
+	if k == OIDVector {
+		elem = OID
+	}
+	a, err := r.array(ArrayOf(elem), depth)
+	if err != nil || a.IsNull() {
+		return Value{}, err
+	}
+	elems := ArrayElems(a, nil)
+	ns := make([]int64, len(elems))
+	for i, e := range elems {
+		if e.IsNull() {
+			return Value{}, errBinary("invalid %s data", k)
+		}
+		ns[i] = e.n
+	}
+	return NewIntVector(k, ns), nil
+}
+
+func (r *binaryReader) inet() (Value, error) {
+	family, bits, cidr, size := r.uint(1), int(r.uint(1)), r.uint(1), int(r.uint(1))
+	addr, ok := netip.AddrFromSlice(r.take(size))
+	if r.bad {
+		return Value{}, nil
+	}
+	if !ok || cidr > 1 || addr.Is4() != (family == 2) || bits > addr.BitLen() {
+		return Value{}, errBinary("invalid address in external \"inet\" value")
+	}
+	return parseInet(netip.PrefixFrom(addr, bits).String())
+}
+
+func appendInetBinary(dst []byte, s string) []byte {
+	p, err := netip.ParsePrefix(s)
+	if err != nil {
+		addr, _ := netip.ParseAddr(s)
+		p = netip.PrefixFrom(addr, addr.BitLen())
+	}
+	family := byte(2)
+	if !p.Addr().Is4() {
+		family = 3
+	}
+	addr := p.Addr().AsSlice()
+	return append(append(dst, family, byte(max(p.Bits(), 0)), 0, byte(len(addr))), addr...)
+}
+
+func appendItem(dst []byte, v Value, t Type, env *Env) ([]byte, error) {
+	if v.IsNull() {
+		return binary.BigEndian.AppendUint32(dst, math.MaxUint32), nil
+	}
+	at := len(dst)
+	dst, err := AppendBinaryOf(append(dst, 0, 0, 0, 0), v, t, env)
+	if err == nil {
+		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
+	}
+	return dst, err
+}
+
+func appendArrayBinary(dst []byte, v Value, elem Type, env *Env) ([]byte, error) {
+	be := binary.BigEndian
+	a := viewArray(v)
+	flags := uint32(0)
+	if a.nulls != "" {
+		flags = 1
+	}
+	dst = be.AppendUint32(dst, uint32(a.ndim))
+	dst = be.AppendUint32(dst, flags)
+	dst = be.AppendUint32(dst, Type{Kind: a.elem, Ref: elem.Ref}.OID())
+	for d := range a.ndim {
+		dst = be.AppendUint32(dst, uint32(a.dim(d).Len))
+		dst = be.AppendUint32(dst, uint32(a.dim(d).Lower))
+	}
+	var err error
+	for i := range a.n {
+		if dst, err = appendItem(dst, a.at(i), elem, env); err != nil {
+			return dst, err
+		}
+	}
+	return dst, nil
+}
+
+// appendIntVectorBinary writes an array of one dimension from 0, without elements
+// too.
+func appendIntVectorBinary(dst []byte, v Value) []byte {
+	be := binary.BigEndian
+	elem := Int2
+	if v.kind == OIDVector {
+		elem = OID
+	}
+	ns := IntVector(v)
+	dst = be.AppendUint32(be.AppendUint32(dst, 1), 0)
+	dst = be.AppendUint32(dst, Of(elem).OID())
+	dst = be.AppendUint32(be.AppendUint32(dst, uint32(len(ns))), 0)
+	for _, n := range ns {
+		dst = be.AppendUint32(dst, uint32(elemWidth(elem)))
+		dst = appendFixed(dst, elem, n)
+	}
+	return dst
+}

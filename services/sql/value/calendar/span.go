@@ -1,0 +1,37 @@
+package calendar
+
+import (
+	"math"
+	"math/bits"
+
+	"nodedb.internal/services/sql/value/internal/decimal"
+)
+
+// Sum gathers the parts of an interval, checked for overflow.
+type Sum struct {
+	Years, Months, Days, Usec int64
+	Overflow                  bool
+}
+
+// Add Adds n to *to, of 32 or 64 bits.
+func (p *Sum) Add(to *int64, n int64, wide bool) {
+	sum := *to + n
+	if (*to^sum)&(n^sum) < 0 || !wide && int64(int32(sum)) != sum {
+		p.Overflow = true
+		return
+	}
+	*to = sum
+}
+
+// Scaled adds n * unit.
+func (p *Sum) Scaled(to *int64, n, unit int64, wide bool) {
+	hi, lo := bits.Mul64(decimal.Magnitude(n), uint64(unit))
+	switch {
+	case hi != 0 || lo > math.MaxInt64 && (n >= 0 || lo > 1<<63):
+		p.Overflow = true
+	case n < 0:
+		p.Add(to, int64(-lo), wide)
+	default:
+		p.Add(to, int64(lo), wide)
+	}
+}

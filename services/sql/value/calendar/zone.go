@@ -1,0 +1,164 @@
+package calendar
+
+import (
+	"encoding/binary"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+	_ "time/tzdata" // zones must be the same wherever a plan runs
+
+	"nodedb.internal/services/base/dberr"
+)
+
+// zoneCache holds the locations by lower-case name; there are a few hundred.
+var zoneCache struct {
+	sync.RWMutex
+	m map[string]*time.Location // guarded by RWMutex
+}
+
+const maxCachedZones = 4096
+
+// LoadZone finds a zone by IANA name in any case, abbreviation, or POSIX form
+// such as EST5EDT or UTC+3 (hours west).
+func LoadZone(name string) (*time.Location, error) {
+	key := strings.ToLower(name)
+	zoneCache.RLock()
+	loc := zoneCache.m[key]
+	zoneCache.RUnlock()
+	if loc != nil {
+		return loc, nil
+	}
+	loc = findZone(name, key)
+	if loc == nil {
+		return nil, ErrZone(name)
+	}
+	zoneCache.Lock()
+	defer zoneCache.Unlock()
+	if zoneCache.m == nil || len(zoneCache.m) >= maxCachedZones {
+		zoneCache.m = map[string]*time.Location{}
+	}
+	zoneCache.m[key] = loc
+	return loc, nil
+}
+
+// ErrZone is the error of a zone that there is none of.
+func ErrZone(name string) error {
+	return dberr.New(dberr.InvalidParameterValue, "time zone \"%s\" not recognized", name)
+}
+
+func findZone(name, key string) *time.Location {
+	switch key {
+	case "utc", "gmt", "z", "zulu", "uct", "ut", "etc/utc":
+		return time.UTC
+	case "", "local", "default":
+		return nil
+	}
+	if strings.ContainsAny(name, `\ `) || strings.Contains(name, "..") || strings.HasPrefix(name, "/") {
+		return nil
+	}
+	if loc := ianaZone(name, key); loc != nil {
+		return loc
+	}
+	if off, ok := Abbreviations[key]; ok {
+		return time.FixedZone(strings.ToUpper(key), off)
+	}
+	return posixZone(name)
+}
+
+// ianaZone loads a zone whose case may be wrong: names are written with capitals
+// after / - and _, or all in capitals.
+func ianaZone(name, key string) *time.Location {
+	for _, n := range []string{zoneSpellings[key], name, titleCase(key), strings.ToUpper(key)} {
+		if n == "" {
+			continue
+		}
+		if loc, err := time.LoadLocation(n); err == nil {
+			return loc
+		}
+	}
+	return nil
+}
+
+func titleCase(s string) string {
+	b := []byte(s)
+	up := true
+	for i, c := range b {
+		if up && c >= 'a' && c <= 'z' {
+			b[i] -= 'a' - 'A'
+		}
+		up = c == '/' || c == '-' || c == '_'
+	}
+	return string(b)
+}
+
+// posixForm is NAME+h[:mm[:ss]], hours west, and perhaps the name of summer time
+// and its rule.
+var posixForm = regexp.MustCompile(`^([A-Za-z]{3,}|<[^<>]{3,}>)?([+-]?)(\d{1,3})(?::([0-5]?\d))?(?::([0-5]?\d))?(?:([A-Za-z]{3,}|<[^<>]{3,}>)([^,]*)(,[^,]+,[^,]+)?)?$`)
+
+// posixZone reads the form of the environment variable TZ. Without a rule summer
+// time is that of the United States.
+func posixZone(name string) *time.Location {
+	name = strings.ToUpper(name)
+	m := posixForm.FindStringSubmatch(name)
+	if m == nil || m[1] == "" && m[6] != "" {
+		return nil
+	}
+	seconds := 0
+	for i, unit := range []int{3600, 60, 1} {
+		n, _ := strconv.Atoi(m[3+i])
+		seconds += n * unit
+	}
+	if seconds > 167*3600+3599 {
+		return nil
+	}
+	if m[2] != "-" {
+		seconds = -seconds
+	}
+	if m[1] == "" { // an offset alone
+		return time.FixedZone("", seconds)
+	}
+	if m[6] != "" && m[8] == "" {
+		name += ",M3.2.0,M11.1.0"
+	}
+	loc, err := time.LoadLocationFromTZData(m[0], zoneFile(strings.Trim(m[1], "<>"), seconds, name))
+	if err != nil {
+		return nil
+	}
+	return loc
+}
+
+// zoneFile is the file of a zone (RFC 8536) without transitions: rule says it all.
+func zoneFile(abbrev string, secondsEast int, rule string) []byte {
+	head := func(version byte, types, chars int) []byte {
+		b := append([]byte("TZif"), version)
+		b = append(b, make([]byte, 15+4*4)...)
+		b = binary.BigEndian.AppendUint32(b, uint32(types))
+		return binary.BigEndian.AppendUint32(b, uint32(chars))
+	}
+	b := append(head('2', 0, 0), head('2', 1, len(abbrev)+1)...)
+	b = binary.BigEndian.AppendUint32(b, uint32(int32(secondsEast)))
+	b = append(b, 0, 0) // no summer time, name 0
+	b = append(append(b, abbrev...), 0)
+	return append(append(append(b, '\n'), rule...), '\n')
+}
+
+// FixedZone returns a zone that far east of UTC, for SET TIME ZONE with a number
+// or an interval; its name is what SHOW then prints.
+func FixedZone(secondsEast int) *time.Location {
+	sign, s := byte('+'), secondsEast
+	if s < 0 {
+		sign, s = '-', -s
+	}
+	name := []byte{'<', sign}
+	name = fmt.Appendf(name, "%02d", s/3600)
+	if s%3600 != 0 {
+		name = fmt.Appendf(name, ":%02d", s/60%60)
+	}
+	if s%60 != 0 {
+		name = fmt.Appendf(name, ":%02d", s%60)
+	}
+	return time.FixedZone(string(name[1:]), secondsEast)
+}

@@ -1,0 +1,305 @@
+// Package jsonb searches documents and makes changed copies of them, as PostgreSQL's operators do.
+// Their form, value.Node, and what builds one are package value's.
+package jsonb
+
+import (
+	"context"
+	"strconv"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+func errJSONOp(format string, args ...any) *dberr.Error {
+	return dberr.New(dberr.InvalidParameterValue, format, args...)
+}
+
+// Index is v -> i: element i of an array, from the end if negative. A scalar
+// counts as an array of itself.
+func Index(n value.Node, i int) value.Node {
+	switch n.Kind() {
+	case value.NodeArray:
+		if i < 0 {
+			i += n.Len()
+		}
+		return n.Elem(i)
+	case value.NodeObject, value.NodeAbsent:
+		return value.Node{}
+	}
+	if i == 0 || i == -1 {
+		return n
+	}
+	return value.Node{}
+}
+
+// GetPath is v #> path; absent if there is nothing.
+func GetPath(n value.Node, path []string) value.Node {
+	for _, step := range path {
+		switch n.Kind() {
+		case value.NodeObject:
+			n = n.Field(step)
+		case value.NodeArray:
+			i, ok := pathIndex(step)
+			if !ok {
+				return value.Node{}
+			}
+			n = Index(n, i)
+		default:
+			return value.Node{}
+		}
+	}
+	return n
+}
+
+func pathIndex(step string) (int, bool) {
+	i, err := strconv.ParseInt(step, 10, 32)
+	return int(i), err == nil
+}
+
+// ArrayLength is jsonb_array_length.
+func ArrayLength(n value.Node) (int, error) {
+	switch n.Kind() {
+	case value.NodeArray:
+		return n.Len(), nil
+	case value.NodeObject:
+		return 0, errJSONOp("cannot get array length of a non-array")
+	}
+	return 0, errJSONOp("cannot get array length of a scalar")
+}
+
+// Contains is a @> b. At the root an array contains the scalars that it has. It
+// fails when ctx, which may be nil, has ended.
+func Contains(ctx context.Context, a, b value.Node) (bool, error) {
+	if !b.IsContainer() {
+		if a.Kind() == value.NodeArray {
+			return arrayHas(a, b), nil
+		}
+		return !a.IsContainer() && a.Equal(b), nil
+	}
+	c := containment{ctx: ctx}
+	ok := c.contains(a, b)
+	return ok, c.err
+}
+
+func arrayHas(a, scalar value.Node) bool {
+	for i := range a.Len() {
+		if e := a.Elem(i); e.Kind() == scalar.Kind() && e.Equal(scalar) {
+			return true
+		}
+	}
+	return false
+}
+
+// containment is one search for a value within another. Nested arrays of unequal
+// elements take a look at every pair, and that may be long: err ends it.
+type containment struct {
+	ctx   context.Context
+	steps int
+	err   error
+}
+
+func (c *containment) ended() bool {
+	if c.steps++; c.steps&0xfff == 0 && c.err == nil && c.ctx != nil {
+		c.err = c.ctx.Err()
+	}
+	return c.err != nil
+}
+
+func (c *containment) contains(a, b value.Node) bool {
+	if a.Kind() != b.Kind() || c.ended() {
+		return false
+	}
+	switch b.Kind() {
+	case value.NodeObject:
+		if a.Len() < b.Len() {
+			return false
+		}
+		for i := range b.Len() {
+			f := a.Field(b.Key(i))
+			if !f.Exists() || !c.contains(f, b.Val(i)) {
+				return false
+			}
+		}
+		return true
+	case value.NodeArray:
+		return c.containsAll(a, b)
+	}
+	return a.Equal(b)
+}
+
+// containsAll looks for the elements of array b in array a. Of long arrays it knows
+// the elements that are equal, scalars or not, by a set.
+func (c *containment) containsAll(a, b value.Node) bool {
+	var set value.KeySet
+	many := value.ManyPairs(a.Len(), b.Len())
+	if many {
+		for i := range a.Len() {
+			set.Add(a.Elem(i).Value())
+		}
+	}
+	for i := range b.Len() {
+		e := b.Elem(i)
+		if many && set.Has(e.Value()) {
+			continue
+		}
+		if !e.IsContainer() {
+			if many || !arrayHas(a, e) {
+				return false
+			}
+			continue
+		}
+		found := false
+		for j := 0; j < a.Len() && !found; j++ {
+			if c.ended() {
+				return false
+			}
+			found = a.Elem(j).IsContainer() && c.contains(a.Elem(j), e)
+		}
+		if !found {
+			return false
+		}
+	}
+	return true
+}
+
+// Exists is v ? key: a key of an object, a string in an array, or the string
+// itself.
+func Exists(n value.Node, key string) bool {
+	switch n.Kind() {
+	case value.NodeObject:
+		return n.Field(key).Exists()
+	case value.NodeArray:
+		for i := range n.Len() {
+			if e := n.Elem(i); e.Kind() == value.NodeString && e.Str() == key {
+				return true
+			}
+		}
+	case value.NodeString:
+		return n.Str() == key
+	}
+	return false
+}
+
+// Concat is a || b.
+func Concat(a, b value.Value) (value.Value, error) {
+	x, y := value.JSONRoot(a), value.JSONRoot(b)
+	var out value.JSONBuilder
+	if x.Kind() == value.NodeObject && y.Kind() == value.NodeObject {
+		out.BeginObject()
+		for _, n := range []value.Node{x, y} {
+			for i := range n.Len() {
+				out.Key(n.Key(i))
+				out.Node(n.Val(i))
+			}
+		}
+		out.End()
+		return out.Done()
+	}
+	out.BeginArray()
+	for _, n := range []value.Node{x, y} {
+		if n.Kind() != value.NodeArray {
+			out.Node(n)
+			continue
+		}
+		for i := range n.Len() {
+			out.Node(n.Elem(i))
+		}
+	}
+	out.End()
+	return out.Done()
+}
+
+// DeleteKeys is v - keys: keys of an object, or strings of an array.
+func DeleteKeys(v value.Value, keys ...string) (value.Value, error) {
+	n := value.JSONRoot(v)
+	drop := func(s string) bool {
+		for _, k := range keys {
+			if k == s {
+				return true
+			}
+		}
+		return false
+	}
+	var out value.JSONBuilder
+	switch n.Kind() {
+	case value.NodeObject:
+		out.BeginObject()
+		for i := range n.Len() {
+			if !drop(n.Key(i)) {
+				out.Key(n.Key(i))
+				out.Node(n.Val(i))
+			}
+		}
+	case value.NodeArray:
+		out.BeginArray()
+		for i := range n.Len() {
+			if e := n.Elem(i); e.Kind() != value.NodeString || !drop(e.Str()) {
+				out.Node(e)
+			}
+		}
+	default:
+		return value.Value{}, errJSONOp("cannot delete from scalar")
+	}
+	out.End()
+	return out.Done()
+}
+
+// DeleteIndex is v - i.
+func DeleteIndex(v value.Value, i int) (value.Value, error) {
+	n := value.JSONRoot(v)
+	switch n.Kind() {
+	case value.NodeObject:
+		return value.Value{}, errJSONOp("cannot delete from object using integer index")
+	case value.NodeArray:
+	default:
+		return value.Value{}, errJSONOp("cannot delete from scalar")
+	}
+	if i < 0 {
+		i += n.Len()
+	}
+	if i < 0 || i >= n.Len() {
+		return v, nil
+	}
+	var out value.JSONBuilder
+	out.BeginArray()
+	for j := range n.Len() {
+		if j != i {
+			out.Node(n.Elem(j))
+		}
+	}
+	out.End()
+	return out.Done()
+}
+
+// StripNulls is jsonb_strip_nulls: without the object fields that are null.
+func StripNulls(v value.Value) value.Value {
+	var b value.JSONBuilder
+	stripNulls(&b, value.JSONRoot(v))
+	out, err := b.Done()
+	if err != nil { // no larger and no deeper than v
+		return v
+	}
+	return out
+}
+
+func stripNulls(b *value.JSONBuilder, n value.Node) {
+	switch n.Kind() {
+	case value.NodeObject:
+		b.BeginObject()
+		for i := range n.Len() {
+			if x := n.Val(i); x.Kind() != value.NodeNull {
+				b.Key(n.Key(i))
+				stripNulls(b, x)
+			}
+		}
+		b.End()
+	case value.NodeArray:
+		b.BeginArray()
+		for i := range n.Len() {
+			stripNulls(b, n.Elem(i))
+		}
+		b.End()
+	default:
+		b.Node(n)
+	}
+}

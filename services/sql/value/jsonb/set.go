@@ -1,0 +1,259 @@
+package jsonb
+
+import (
+	"math"
+	"slices"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+// What a change does at the end of its path.
+type jsonChange uint8
+
+const (
+	jsonReplace      jsonChange = iota // an existing value only
+	jsonCreate                         // or add it
+	jsonInsertBefore                   // never replace
+	jsonInsertAfter
+	jsonDelete
+)
+
+func (c jsonChange) adds() bool { return c >= jsonCreate && c <= jsonInsertAfter }
+
+// pathEditor copies a document with one change.
+type pathEditor struct {
+	out  value.JSONBuilder
+	path []string
+	repl value.Node
+	op   jsonChange
+}
+
+// Set is jsonb_set: the value at path becomes repl; if there is none it is
+// added when create is set and the path up to its last step exists.
+func Set(v value.Value, path []string, repl value.Value, create bool) (value.Value, error) {
+	n := value.JSONRoot(v)
+	if !n.IsContainer() {
+		return value.Value{}, errJSONOp("cannot set path in scalar")
+	}
+	op := jsonReplace
+	if create {
+		op = jsonCreate
+	}
+	return editPath(v, path, value.JSONRoot(repl), op, n.Len() == 0 && !create)
+}
+
+// Insert is jsonb_insert: into an array before or after the element at path,
+// or as a new key of an object.
+func Insert(v value.Value, path []string, repl value.Value, after bool) (value.Value, error) {
+	if !value.JSONRoot(v).IsContainer() {
+		return value.Value{}, errJSONOp("cannot set path in scalar")
+	}
+	op := jsonInsertBefore
+	if after {
+		op = jsonInsertAfter
+	}
+	return editPath(v, path, value.JSONRoot(repl), op, false)
+}
+
+// DeletePath is v #- path.
+func DeletePath(v value.Value, path []string) (value.Value, error) {
+	n := value.JSONRoot(v)
+	if !n.IsContainer() {
+		return value.Value{}, errJSONOp("cannot delete path in scalar")
+	}
+	return editPath(v, path, value.Node{}, jsonDelete, n.Len() == 0)
+}
+
+func editPath(v value.Value, path []string, repl value.Node, op jsonChange, nothing bool) (value.Value, error) {
+	if nothing || len(path) == 0 {
+		return v, nil
+	}
+	e := pathEditor{path: path, repl: repl, op: op}
+	if err := e.edit(value.JSONRoot(v), 0); err != nil {
+		return value.Value{}, err
+	}
+	return e.out.Done()
+}
+
+func (e *pathEditor) edit(n value.Node, level int) error {
+	switch n.Kind() {
+	case value.NodeObject:
+		return e.object(n, level)
+	case value.NodeArray:
+		return e.array(n, level)
+	}
+	e.out.Node(n)
+	return nil
+}
+
+func (e *pathEditor) object(n value.Node, level int) error {
+	key, last := e.path[level], level == len(e.path)-1
+	e.out.BeginObject()
+	found := false
+	for i := range n.Len() {
+		if n.Key(i) != key {
+			e.out.Key(n.Key(i))
+			e.out.Node(n.Val(i))
+			continue
+		}
+		found = true
+		switch {
+		case !last:
+			e.out.Key(key)
+			if err := e.edit(n.Val(i), level+1); err != nil {
+				return err
+			}
+		case e.op == jsonInsertBefore || e.op == jsonInsertAfter:
+			return errJSONOp("cannot replace existing key").
+				WithHint("Try using the function jsonb_set to replace key value.")
+		case e.op != jsonDelete:
+			e.out.Key(key)
+			e.out.Node(e.repl)
+		}
+	}
+	if !found && last && e.op.adds() {
+		e.out.Key(key)
+		e.out.Node(e.repl)
+	}
+	e.out.End()
+	return nil
+}
+
+func (e *pathEditor) array(n value.Node, level int) error {
+	size, last := n.Len(), level == len(e.path)-1
+	at, ok := pathIndex(e.path[level])
+	if !ok {
+		return dberr.New(dberr.InvalidTextRepresentation,
+			"path element at position %d is not an integer: \"%s\"", level+1, e.path[level])
+	}
+	if at < 0 {
+		if at += size; at < 0 {
+			at = math.MinInt32
+		}
+	} else if at > size {
+		at = size
+	}
+	e.out.BeginArray()
+	done := false
+	if (at == math.MinInt32 || size == 0) && last && e.op.adds() {
+		e.out.Node(e.repl)
+		done = true
+	}
+	for i := range size {
+		x := n.Elem(i)
+		switch {
+		case i != at:
+			e.out.Node(x)
+			continue
+		case !last:
+			if err := e.edit(x, level+1); err != nil {
+				return err
+			}
+		default:
+			if e.op == jsonInsertBefore || e.op == jsonCreate || e.op == jsonReplace {
+				e.out.Node(e.repl)
+			}
+			if e.op == jsonInsertBefore || e.op == jsonInsertAfter {
+				e.out.Node(x)
+			}
+			if e.op == jsonInsertAfter {
+				e.out.Node(e.repl)
+			}
+		}
+		done = true
+	}
+	if !done && last && e.op.adds() {
+		e.out.Node(e.repl)
+	}
+	e.out.End()
+	return nil
+}
+
+// maxJSONGap is how many nulls an assignment puts before an element: a short
+// statement must not make a document of gigabytes.
+const maxJSONGap = 1 << 20
+
+// Assign is v[path...] = repl of an UPDATE: unlike Set it fills gaps with
+// nulls and makes the containers that are missing.
+func Assign(v value.Value, path []string, repl value.Value) (value.Value, error) {
+	e := pathEditor{path: path, repl: value.JSONRoot(repl)}
+	if err := e.assign(value.JSONRoot(v), 0); err != nil {
+		return value.Value{}, err
+	}
+	return e.out.Done()
+}
+
+// assign copies n with the rest of the path set in it.
+func (e *pathEditor) assign(n value.Node, level int) error {
+	if level == len(e.path) {
+		e.out.Node(e.repl)
+		return nil
+	}
+	step := e.path[level]
+	switch n.Kind() {
+	case value.NodeObject:
+		e.out.BeginObject()
+		for i := range n.Len() {
+			if n.Key(i) != step {
+				e.out.Key(n.Key(i))
+				e.out.Node(n.Val(i))
+			}
+		}
+		e.out.Key(step)
+		child := n.Field(step)
+		if err := e.assignChild(child, level+1); err != nil {
+			return err
+		}
+		e.out.End()
+	case value.NodeArray:
+		at, ok := pathIndex(step)
+		if !ok {
+			return dberr.New(dberr.InvalidTextRepresentation,
+				"path element at position %d is not an integer: \"%s\"", level+1, step)
+		}
+		size := n.Len()
+		if at < 0 {
+			if -at > size {
+				return errJSONOp("path element at position %d is out of range: %d", level+1, at)
+			}
+			at += size
+		}
+		if at-size > maxJSONGap {
+			return dberr.New(dberr.ProgramLimitExceeded, "path element at position %d is %d elements behind the end of the array", level+1, at-size)
+		}
+		e.out.BeginArray()
+		for i := range max(size, at+1) {
+			switch {
+			case i == at:
+				if err := e.assignChild(n.Elem(i), level+1); err != nil {
+					return err
+				}
+			default:
+				e.out.Node(n.Elem(i)) // null in a gap
+			}
+		}
+		e.out.End()
+	default:
+		return errJSONOp("cannot replace existing key").
+			WithDetail("The path assumes key is a composite object, but it is a scalar value.")
+	}
+	return nil
+}
+
+// assignChild goes on in a member; one that is missing becomes an array for an
+// index, whose first element a negative one is, and an object for a key.
+func (e *pathEditor) assignChild(n value.Node, level int) error {
+	if n.Exists() || level == len(e.path) {
+		return e.assign(n, level)
+	}
+	at, isIndex := pathIndex(e.path[level])
+	if !isIndex {
+		return e.assign(value.EmptyJSONObject(), level)
+	}
+	if at < 0 {
+		e.path = slices.Clone(e.path)
+		e.path[level] = "0"
+	}
+	return e.assign(value.EmptyJSONArray(), level)
+}

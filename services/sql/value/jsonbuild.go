@@ -1,0 +1,227 @@
+package value
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value/internal/jsonscan"
+)
+
+// JSONBuilder builds a JSONB from its parts in document order: BeginObject, Key,
+// a value, ..., End. Keys may come in any order; of equal ones the last wins.
+// Mistakes and limits show in Done. The zero JSONBuilder is ready for use, and
+// after Done for the next document.
+type JSONBuilder struct {
+	buf    []byte // finished nodes of the open containers, one after the other
+	keys   []byte // keys of the open objects
+	ents   []jsonEntry
+	frames []jsonFrame
+	tmp    []byte
+	zeros  int // that the large exponents of its texts stand for
+	err    error
+}
+
+// jsonEntry is a finished node within an open container: its end in buf, and for
+// an object its key in keys.
+type jsonEntry struct {
+	key, keyEnd int
+	start, end  int
+}
+
+type jsonFrame struct {
+	object         bool
+	keyed          bool // a key waits for its value
+	ent, buf, keys int  // where the container's parts begin
+}
+
+// begin prepares for a value.
+func (b *JSONBuilder) begin() {
+	if len(b.frames) == 0 {
+		if len(b.buf) > 0 {
+			b.fail("two values at the root")
+		}
+		return
+	}
+	f := &b.frames[len(b.frames)-1]
+	if f.object {
+		if !f.keyed {
+			b.fail("value without a key")
+			return
+		}
+		f.keyed = false
+		return
+	}
+	b.ents = append(b.ents, jsonEntry{})
+}
+
+// end records the value that begin prepared for.
+func (b *JSONBuilder) end(start int) {
+	if len(b.buf) > maxJSONBytes && b.err == nil {
+		b.err = dberr.New(dberr.ProgramLimitExceeded,
+			"total size of jsonb elements exceeds the maximum of %d bytes", maxJSONBytes)
+	}
+	if len(b.frames) > 0 && b.err == nil {
+		e := &b.ents[len(b.ents)-1]
+		e.start, e.end = start, len(b.buf)
+	}
+}
+
+func (b *JSONBuilder) fail(what string) {
+	if b.err == nil {
+		b.err = dberr.New(dberr.Internal, "json builder: %s", what)
+	}
+}
+
+func (b *JSONBuilder) scalar(parts ...string) {
+	b.begin()
+	start := len(b.buf)
+	for _, p := range parts {
+		b.buf = append(b.buf, p...)
+	}
+	b.end(start)
+}
+
+// Null adds a null.
+func (b *JSONBuilder) Null() { b.scalar("n") }
+
+// Bool adds a boolean.
+func (b *JSONBuilder) Bool(x bool) {
+	if x {
+		b.scalar("t")
+	} else {
+		b.scalar("f")
+	}
+}
+
+// Str adds a string.
+func (b *JSONBuilder) Str(s string) { b.scalar("s", s) }
+
+// Number adds a Numeric; it must be finite.
+func (b *JSONBuilder) Number(v Value) {
+	if !NumericIsFinite(v) {
+		b.fail("number is not finite")
+		return
+	}
+	b.begin()
+	start := len(b.buf)
+	b.buf = appendCell(append(b.buf, tagNumber), v)
+	b.end(start)
+}
+
+// Int adds an integer.
+func (b *JSONBuilder) Int(n int64) { b.Number(NumericFromInt64(n)) }
+
+// Node adds a copy of n; an absent one is null.
+func (b *JSONBuilder) Node(n Node) {
+	if n.b == "" {
+		b.Null()
+		return
+	}
+	b.scalar(n.b)
+}
+
+// Key adds the key of the value that comes next.
+func (b *JSONBuilder) Key(k string) {
+	if len(b.frames) == 0 || !b.frames[len(b.frames)-1].object || b.frames[len(b.frames)-1].keyed {
+		b.fail("key outside an object")
+		return
+	}
+	b.frames[len(b.frames)-1].keyed = true
+	at := len(b.keys)
+	b.keys = append(b.keys, k...)
+	b.ents = append(b.ents, jsonEntry{key: at, keyEnd: len(b.keys)})
+}
+
+// BeginObject opens an object.
+func (b *JSONBuilder) BeginObject() { b.open(true) }
+
+// BeginArray opens an array.
+func (b *JSONBuilder) BeginArray() { b.open(false) }
+
+func (b *JSONBuilder) open(object bool) {
+	b.begin()
+	if len(b.frames) >= jsonscan.MaxDepth && b.err == nil {
+		b.err = jsonscan.ErrDepth()
+	}
+	b.frames = append(b.frames, jsonFrame{object: object, ent: len(b.ents), buf: len(b.buf), keys: len(b.keys)})
+}
+
+// End closes the innermost container.
+func (b *JSONBuilder) End() {
+	if len(b.frames) == 0 || b.frames[len(b.frames)-1].keyed {
+		b.fail("end without a container")
+	}
+	if b.err != nil {
+		return
+	}
+	f := b.frames[len(b.frames)-1]
+	ents := b.ents[f.ent:]
+	if f.object {
+		b.packObject(ents)
+	} else {
+		b.tmp = append(b.tmp[:0], tagArray)
+		b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(len(ents)))
+		for _, e := range ents {
+			b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(e.end-f.buf))
+		}
+		b.tmp = append(b.tmp, b.buf[f.buf:]...)
+	}
+	b.buf = append(b.buf[:f.buf], b.tmp...)
+	b.keys = b.keys[:f.keys]
+	b.ents = b.ents[:f.ent]
+	b.frames = b.frames[:len(b.frames)-1]
+	b.end(f.buf)
+}
+
+// packObject writes an object of ents to tmp: sorted, the last of equal keys.
+func (b *JSONBuilder) packObject(ents []jsonEntry) {
+	key := func(e jsonEntry) string { return aliasString(b.keys[e.key:e.keyEnd]) }
+	order := func(x, y jsonEntry) int {
+		if c := compareInt(int64(x.keyEnd-x.key), int64(y.keyEnd-y.key)); c != 0 {
+			return c
+		}
+		return strings.Compare(key(x), key(y))
+	}
+	if !slices.IsSortedFunc(ents, order) {
+		slices.SortStableFunc(ents, order)
+	}
+	n := 0
+	for i, e := range ents {
+		if i+1 < len(ents) && order(e, ents[i+1]) == 0 {
+			continue
+		}
+		ents[n] = e
+		n++
+	}
+	ents = ents[:n]
+	b.tmp = append(b.tmp[:0], tagObject)
+	b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(n))
+	keyEnd, valEnd := 0, 0
+	for _, e := range ents {
+		keyEnd += e.keyEnd - e.key
+		valEnd += e.end - e.start
+		b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(keyEnd))
+		b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(valEnd))
+	}
+	for _, e := range ents {
+		b.tmp = append(b.tmp, key(e)...)
+	}
+	for _, e := range ents {
+		b.tmp = append(b.tmp, b.buf[e.start:e.end]...)
+	}
+}
+
+// Done returns the document and empties the builder.
+func (b *JSONBuilder) Done() (Value, error) {
+	if len(b.frames) > 0 || len(b.buf) == 0 {
+		b.fail("document is not complete")
+	}
+	v, err := Value{kind: JSONB, s: string(b.buf)}, b.err
+	*b = JSONBuilder{buf: b.buf[:0], keys: b.keys[:0], ents: b.ents[:0], frames: b.frames[:0], tmp: b.tmp[:0]}
+	if err != nil {
+		return Value{}, err
+	}
+	return v, nil
+}

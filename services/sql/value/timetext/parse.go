@@ -1,0 +1,292 @@
+package timetext
+
+import (
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value/calendar"
+)
+
+// The input of dates and times follows PostgreSQL's rules field by field
+// (datetime.c), so that the same texts are understood and refused.
+
+// dateFault is why a text was refused.
+type dateFault uint8
+
+const (
+	dateOK dateFault = iota
+	dateBadFormat
+	dateOverflow
+	dateMonthDay // out of range, but perhaps only in another order
+	dateZoneRange
+	dateIntervalRange
+	dateBadZone
+)
+
+// The parts that a text has given, as a mask.
+const (
+	hasYear = 1 << iota
+	hasMonth
+	hasDay
+	hasDOY
+	hasHour
+	hasMinute
+	hasSecond
+	hasZone
+	hasDST
+	hasWeekday
+	hasAmPm
+	hasEra
+
+	hasDate = hasYear | hasMonth | hasDay
+	hasTime = hasHour | hasMinute | hasSecond
+)
+
+// dateParser decodes the fields of one text.
+type dateParser struct {
+	env    Reading
+	tokens []dateToken
+
+	c         calendar.Civil
+	has       int // parts seen so far
+	doy       int
+	special   int // resEpoch, resLate or resEarly
+	pending   int // a unit that labels the next field
+	textMonth bool
+	twoDigits bool // the year had one or two digits
+	julian    bool
+	bc        bool
+	ampm      int
+	west      int            // seconds west, once hasZone
+	zone      *time.Location // a zone whose offset depends on the date
+	badZone   string
+}
+
+// Moment is what a text says.
+type Moment struct {
+	calendar.Civil
+	Infinite int // -1 or 1 for the infinities
+}
+
+// ParseMoment reads a date with or without a time, or with timeOnly a time. Errors call its type name.
+func ParseMoment(s, name string, timeOnly bool, env Reading) (Moment, error) {
+	p := dateParser{env: env}
+	var ok bool
+	fault := dateBadFormat
+	if p.tokens, ok = splitDate(s); ok && len(p.tokens) > 0 {
+		fault = p.decode(timeOnly)
+	}
+	if fault != dateOK {
+		return Moment{}, p.error(fault, name, s)
+	}
+	switch p.special {
+	case resEarly:
+		return Moment{Infinite: -1}, nil
+	case resLate:
+		return Moment{Infinite: 1}, nil
+	case resEpoch:
+		return Moment{Civil: calendar.Civil{Year: 1970, Month: 1, Day: 1}}, nil
+	}
+	p.c.Offset = -p.west
+	return Moment{Civil: p.c}, nil
+}
+
+func (p *dateParser) error(f dateFault, name, s string) error {
+	switch f {
+	case dateOverflow:
+		return dberr.New(dberr.DatetimeFieldOverflow, "date/time field value out of range: \"%s\"", s)
+	case dateMonthDay:
+		return dberr.New(dberr.DatetimeFieldOverflow, "date/time field value out of range: \"%s\"", s).
+			WithHint("Perhaps you need a different \"datestyle\" setting.")
+	case dateZoneRange:
+		return dberr.New(dberr.InvalidTimeZoneDisplacement, "time zone displacement out of range: \"%s\"", s)
+	case dateIntervalRange:
+		return dberr.New(dberr.IntervalFieldOverflow, "interval field value out of range: \"%s\"", s)
+	case dateBadZone:
+		return calendar.ErrZone(p.badZone)
+	}
+	return dberr.New(dberr.InvalidDatetimeFormat, "invalid input syntax for type %s: \"%s\"", name, s)
+}
+
+// decode reads the fields. A time-only text may have a date too, which then
+// decides the offset of a zone.
+func (p *dateParser) decode(timeOnly bool) dateFault {
+	for i, t := range p.tokens {
+		var got int
+		var f dateFault
+		switch t.kind {
+		case fieldDate:
+			got, f = p.dateField(i, t.s, timeOnly)
+		case fieldTime:
+			if p.pending != 0 {
+				if p.pending != unitTimeT {
+					return dateBadFormat
+				}
+				p.pending = 0
+			}
+			got, f = p.clock(t.s)
+		case fieldZone:
+			got = hasZone
+			p.west, f = decodeOffset(t.s)
+		case fieldNumber:
+			got, f = p.number(i, t.s, timeOnly)
+		default:
+			got, f = p.word(i, t.s, timeOnly)
+		}
+		if f != dateOK {
+			return f
+		}
+		if got&p.has != 0 {
+			return dateBadFormat
+		}
+		p.has |= got
+	}
+	if f := p.validate(); f != dateOK {
+		return f
+	}
+	if timeOnly {
+		return p.finishTime()
+	}
+	return p.finishDate()
+}
+
+// clock reads hh:mm[:ss[.ffffff]].
+func (p *dateParser) clock(s string) (int, dateFault) {
+	h, m, sec, usec, f := decodeClock(s, false)
+	if f != dateOK {
+		return 0, f
+	}
+	if h > 24 || h == 24 && (m > 0 || sec > 0 || usec > 0) || h == 23 && m == 59 && sec == 60 && usec > 0 {
+		return 0, dateOverflow
+	}
+	p.c.Hour, p.c.Minute, p.c.Second, p.c.Microsecond = int(h), m, sec, usec
+	return hasTime, dateOK
+}
+
+// validate checks the parts against each other and applies era and AM/PM.
+func (p *dateParser) validate() dateFault {
+	if p.special != 0 {
+		return dateOK
+	}
+	if p.has&hasYear != 0 && !p.julian {
+		switch {
+		case p.bc:
+			if p.c.Year <= 0 {
+				return dateOverflow
+			}
+			p.c.Year = 1 - p.c.Year
+		case p.twoDigits:
+			if p.c.Year < 70 {
+				p.c.Year += 2000
+			} else if p.c.Year < 100 {
+				p.c.Year += 1900
+			}
+		case p.c.Year <= 0:
+			return dateOverflow
+		}
+	}
+	if p.has&hasDOY != 0 {
+		_, p.c.Month, p.c.Day = calendar.CivilFromDays(calendar.DaysFromCivil(p.c.Year, 1, 1) + int64(p.doy) - 1)
+		if p.doy > 365 && !calendar.IsLeap(p.c.Year) {
+			p.c.Year++
+		}
+	}
+	if p.has&hasMonth != 0 && (p.c.Month < 1 || p.c.Month > 12) ||
+		p.has&hasDay != 0 && (p.c.Day < 1 || p.c.Day > 31) {
+		return dateMonthDay
+	}
+	if p.has&hasDate == hasDate && p.c.Day > calendar.DaysInMonth(p.c.Year, p.c.Month) {
+		return dateOverflow
+	}
+	switch {
+	case p.ampm != 0 && p.c.Hour > 12:
+		return dateOverflow
+	case p.ampm == am && p.c.Hour == 12:
+		p.c.Hour = 0
+	case p.ampm == pm && p.c.Hour != 12:
+		p.c.Hour += 12
+	}
+	return dateOK
+}
+
+// late tells that the time of day is beyond its end.
+func (p *dateParser) late() bool {
+	c := &p.c
+	return c.Hour > 24 || c.Minute > 59 || c.Second > 60 || c.UsecOfDay() > calendar.UsecPerDay
+}
+
+func (p *dateParser) finishDate() dateFault {
+	if p.special != 0 {
+		return dateOK
+	}
+	if p.has&hasDate != hasDate || p.pending != 0 {
+		return dateBadFormat
+	}
+	if p.late() {
+		return dateOverflow
+	}
+	if p.zone == nil && p.has&hasZone == 0 {
+		if p.has&hasDST != 0 {
+			return dateBadFormat
+		}
+		p.zone = p.env.Zone
+	}
+	if p.zone != nil {
+		p.west = -p.offsetHere(p.zone)
+	}
+	return dateOK
+}
+
+// offsetHere returns the offset of a zone at the date and time that were read.
+func (p *dateParser) offsetHere(zone *time.Location) int {
+	if zone == time.UTC || !calendar.ValidJulian(p.c.Year, p.c.Month) {
+		return 0
+	}
+	days := calendar.DaysFromCivil(p.c.Year, p.c.Month, p.c.Day)
+	if days > calendar.EndTimestamp/calendar.UsecPerDay {
+		return 0
+	}
+	local := days*calendar.UsecPerDay + p.c.UsecOfDay()
+	ts, _ := calendar.ToUTC(local, zone)
+	return int((local - ts) / calendar.UsecPerSec)
+}
+
+func (p *dateParser) finishTime() dateFault {
+	if p.special == 0 && p.late() {
+		return dateOverflow
+	}
+	if p.special != 0 || p.has&hasTime != hasTime {
+		return dateBadFormat
+	}
+	full := p.has&hasDate == hasDate
+	if p.zone != nil {
+		if !full {
+			// A zone's offset depends on the date, unless it has but one.
+			a, _ := calendar.OffsetAt(0, p.zone)
+			b, _ := calendar.OffsetAt(182*calendar.UsecPerDay, p.zone)
+			if a != b {
+				return dateBadFormat
+			}
+			p.west = -a
+			return dateOK
+		}
+	} else if p.has&hasZone == 0 {
+		if p.has&hasDST != 0 || p.has&hasDate != 0 && !full {
+			return dateBadFormat
+		}
+		p.zone = p.env.Zone
+	}
+	if p.zone == nil {
+		return dateOK
+	}
+	if !full {
+		now := p.env.Now
+		if now.IsZero() {
+			now = time.Unix(calendar.UnixEpoch, 0)
+		}
+		y, m, d := now.In(p.zone).Date()
+		p.c.Year, p.c.Month, p.c.Day = y, int(m), d
+	}
+	p.west = -p.offsetHere(p.zone)
+	return dateOK
+}

@@ -1,0 +1,159 @@
+package value
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value/timetext"
+)
+
+// otherNames are the names of types besides pg_type's and format_type's.
+var otherNames = map[string]Kind{
+	"int": Int4, "decimal": Numeric, "dec": Numeric, "float": Float8, "char": Bpchar,
+	"national character": Bpchar, "national char": Bpchar, "nchar": Bpchar,
+	"character": Bpchar, "char varying": Varchar, "national character varying": Varchar,
+	"national char varying": Varchar, "nchar varying": Varchar,
+	"timestamp": Timestamp, "time": Time, "boolean": Bool, `"char"`: Char,
+}
+
+var byName = func() map[string]Type {
+	m := map[string]Type{}
+	for k := range kindCount {
+		switch k {
+		case Null, Array, Enum:
+			continue
+		}
+		if k != Char {
+			m[kinds[k].name] = Of(k)
+		}
+		m[kinds[k].sql] = Of(k)
+		if kinds[k].arrayOID != 0 {
+			m["_"+kinds[k].name] = ArrayOf(k)
+		}
+	}
+	for name, k := range otherNames {
+		m[name] = Of(k)
+	}
+	return m
+}()
+
+// TypeByName finds a built-in type by any of its names in lower case, without
+// modifiers: int, integer, int4, character varying, int4[], _int4. The name char
+// is SQL's character; PostgreSQL's one-byte type is "char" with its quotes.
+func TypeByName(name string) (Type, bool) {
+	name = strings.TrimPrefix(name, "pg_catalog.")
+	base := strings.TrimRight(strings.TrimSuffix(name, "[]"), " ")
+	for strings.HasSuffix(base, "[]") {
+		base = strings.TrimRight(strings.TrimSuffix(base, "[]"), " ")
+	}
+	t, ok := byName[base]
+	if !ok || base == strings.TrimRight(name, " ") {
+		return t, ok
+	}
+	if t.Kind == Array || kinds[t.Kind].arrayOID == 0 {
+		return Type{}, false
+	}
+	return ArrayOf(t.Kind), true
+}
+
+// unofferedTypes are PostgreSQL 15's types that are not here.
+var unofferedTypes = strings.Fields(`aclitem box cidr circle datemultirange daterange gtsvector int4multirange
+	int4range int8multirange int8range line lseg macaddr macaddr8 money nummultirange numrange path pg_lsn
+	pg_snapshot point polygon refcursor regcollation regconfig regdictionary regoperator tsmultirange tsquery
+	tsrange tstzmultirange tstzrange tsvector txid_snapshot xid8 xml`)
+
+// NoType is the error for a name that TypeByName does not find.
+func NoType(name string) error {
+	base := strings.TrimPrefix(strings.TrimPrefix(name, "pg_catalog."), "_")
+	if slices.Contains(unofferedTypes, strings.TrimRight(base, "[]")) {
+		return dberr.New(dberr.FeatureNotSupported, "type %s is not supported", name)
+	}
+	return dberr.New(dberr.UndefinedObject, "type \"%s\" does not exist", name)
+}
+
+// FormatType returns format_type's name of t, modifiers included. That of a user's type is left
+// for Reveal.
+func FormatType(t Type) string {
+	if t.Kind == Array && t.Elem != Null {
+		return FormatType(t.ElemType()) + "[]"
+	}
+	if !t.Kind.Known() {
+		return "???"
+	}
+	if t.Ref != 0 {
+		return string(appendMarked(nil, int64(t.Ref)))
+	}
+	name := kinds[t.Kind].sql
+	if t.Mod == 0 {
+		return name
+	}
+	m := int(t.Typmod())
+	switch t.Kind {
+	case Varchar, Bpchar:
+		return name + "(" + strconv.Itoa(m-4) + ")"
+	case Numeric:
+		p, s := NumericTypmod(t)
+		return name + "(" + strconv.Itoa(p) + "," + strconv.Itoa(s) + ")"
+	case Time, Timestamp, TimeTZ, Timestamptz:
+		word, rest, _ := strings.Cut(name, " ")
+		return word + "(" + strconv.Itoa(m) + ") " + rest
+	case Interval:
+		return name + intervalModifier(m)
+	case Bit, Varbit, Vector:
+		return name + "(" + strconv.Itoa(m) + ")"
+	}
+	return name
+}
+
+var intervalRanges = []struct {
+	bits int
+	name string
+}{
+	{timetext.IntervalYear, "year"},
+	{timetext.IntervalMonth, "month"},
+	{timetext.IntervalDay, "day"},
+	{timetext.IntervalHour, "hour"},
+	{timetext.IntervalMinute, "minute"},
+	{timetext.IntervalSecond, "second"},
+	{timetext.IntervalYear | timetext.IntervalMonth, "year to month"},
+	{timetext.IntervalDay | timetext.IntervalHour, "day to hour"},
+	{timetext.IntervalDay | timetext.IntervalHour | timetext.IntervalMinute, "day to minute"},
+	{timetext.IntervalDay | timetext.IntervalHour | timetext.IntervalMinute | timetext.IntervalSecond, "day to second"},
+	{timetext.IntervalHour | timetext.IntervalMinute, "hour to minute"},
+	{timetext.IntervalHour | timetext.IntervalMinute | timetext.IntervalSecond, "hour to second"},
+	{timetext.IntervalMinute | timetext.IntervalSecond, "minute to second"},
+}
+
+// IntervalTypmod returns the typmod of an interval type: fields as in SQL ("day
+// to second", empty for all), precision -1 for all digits. ok is false for
+// fields that there are not.
+func IntervalTypmod(fields string, precision int) (m int32, ok bool) {
+	bits := -1
+	if fields == "" {
+		bits = timetext.IntervalFullRange
+	}
+	for _, r := range intervalRanges {
+		if r.name == fields {
+			bits = r.bits
+		}
+	}
+	if precision < 0 {
+		precision = timetext.IntervalFullPrecision
+	}
+	return int32(bits<<16 | precision), bits >= 0
+}
+
+func intervalModifier(m int) string {
+	s := ""
+	for _, r := range intervalRanges {
+		if r.bits == m>>16&timetext.IntervalFullRange {
+			s = " " + r.name
+		}
+	}
+	if p := m & timetext.IntervalFullPrecision; p != timetext.IntervalFullPrecision {
+		s += "(" + strconv.Itoa(p) + ")"
+	}
+	return s
+}
