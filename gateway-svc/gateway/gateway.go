@@ -7,7 +7,7 @@ import (
 	"context"
 	"fmt"
 
-	"nodedb.internal/gateway-svc/internal/api"
+	"nodedb.internal/gateway-svc/internal/executor"
 	"nodedb.internal/gateway-svc/internal/invalidator"
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
@@ -26,10 +26,10 @@ import (
 )
 
 // Config has the service's settings.
-type Config struct{ API api.Config }
+type Config struct{ API executor.Config }
 
 // DefaultConfig returns the defaults.
-func DefaultConfig() Config { return Config{API: api.DefaultConfig()} }
+func DefaultConfig() Config { return Config{API: executor.DefaultConfig()} }
 
 // Validate says what is wrong with a Config.
 func (c *Config) Validate() error {
@@ -81,7 +81,7 @@ func (g *Gateway) Build(env *process.Env) error {
 		Lossless:  env.Lossless(),
 		Directory: env.Directory(), Catalog: g.catalog, Oracle: oracle, Logger: env.Logger(), Metrics: env.Metrics(),
 	})
-	numbers := api.Sequences{Storage: &api.SequenceStorage{Router: coordinator.Router(), Catalog: g.catalog, Gateway: env.Node()}}
+	numbers := executor.Sequences{Storage: &executor.SequenceStorage{Router: coordinator.Router(), Catalog: g.catalog, Gateway: env.Node()}}
 	numbers.Cache = sequence.New(numbers.Storage)
 	plans := plancache.New(g.cfg.API.Plans)
 	figures := statcache.New(coordinator.Router())
@@ -91,11 +91,11 @@ func (g *Gateway) Build(env *process.Env) error {
 		return nil
 	})
 	held := locks.New(coordinator.Router(), env.Node(), env.Clustered())
-	server := api.New(g.cfg.API, api.Deps{
+	server := executor.New(g.cfg.API, executor.Deps{
 		Catalog: g.catalog, Registries: env.Registries(), Members: members, Coordinator: coordinator, Plans: plans, Stats: figures,
 		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Secrets: env.Secrets, Office: office,
 		Steward: env.Steward(), Lease: env.Lease(),
-		Memory: env.QueryMemory(), Metrics: api.NewMetrics(env.Metrics()), Logger: env.Logger(),
+		Memory: env.QueryMemory(), Metrics: executor.NewMetrics(env.Metrics()), Logger: env.Logger(),
 	})
 	env.Repaired(plans.Clear)
 	server.Watch(env.Metrics())

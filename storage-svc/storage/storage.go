@@ -27,12 +27,12 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/storage-svc/internal/api"
-	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/host"
 	"nodedb.internal/storage-svc/internal/shard"
 	"nodedb.internal/storage-svc/internal/state"
+	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
 // Directory is the service's directory within the data directory. The log of all
@@ -225,7 +225,7 @@ func (s *Service) openShards(ctx context.Context) error {
 		Shard: shard.Options{
 			Network: s.network, Oracle: s.oracle, Peers: s.api, Catalog: s.catalog, Tables: &engines.Tables{}, Detector: s.detector,
 			Surveys: shard.NewTurn(),
-			Behind:  behind.NewBudget(behind.DefaultBytes),
+			Behind:  writebehind.NewBudget(writebehind.DefaultBytes),
 			Memory:  s.memory, KeyMemory: s.keys,
 			Space:  func() error { return diskFull(wal) },
 			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, Lives: s.lives, Led: led, Config: s.cfg.shards(),

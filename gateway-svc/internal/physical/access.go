@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/keyrow"
+	"nodedb.internal/gateway-svc/internal/redis/keyrow"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/schema/index/kind"

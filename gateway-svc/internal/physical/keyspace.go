@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"nodedb.internal/gateway-svc/internal/keyrow"
+	"nodedb.internal/gateway-svc/internal/redis/keyrow"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/keyrow"
+	"nodedb.internal/gateway-svc/internal/redis/keyrow"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"

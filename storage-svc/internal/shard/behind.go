@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"nodedb.internal/services/base/dberr"
-	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
+	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
 // applied returns a copy of the value that applied entries have left at a key of a keyspace; nil if there
@@ -29,10 +29,10 @@ func (f *fsm) postpone(first uint64, kind byte, key, val []byte) (all bool, err 
 	postpones := f.s.cfg.WriteBehind && f.split == nil
 	switch kind {
 	case opSet, opDelete:
-		all = postpones && behind.Takes(key)
+		all = postpones && writebehind.Takes(key)
 		postpones = all
 	case opDeleteRange:
-		if key, val, all, err = behind.Clip(key, val); err != nil {
+		if key, val, all, err = writebehind.Clip(key, val); err != nil {
 			return false, err
 		}
 		// A wider span is removed from the store at once, where keys of the maps would come back.
@@ -77,7 +77,7 @@ func (s *Shard) catchUp(to state.Applied) (caught bool, err error) {
 		if err := r.entry(&e); err != nil {
 			return false, fmt.Errorf("repeat entry %d of shard %d: %w", i, s.id, err)
 		}
-		if r.batch.Len() >= behind.Portion || i == to.Index {
+		if r.batch.Len() >= writebehind.Portion || i == to.Index {
 			if err := s.db.Apply(r.batch, pebble.NoSync); err != nil {
 				return false, err
 			}
@@ -130,12 +130,12 @@ func (r *replay) entry(e *raft.Log) error {
 
 func (r *replay) op(kind byte, key, val []byte) error {
 	switch {
-	case kind == opSet && behind.Takes(key):
+	case kind == opSet && writebehind.Takes(key):
 		return r.batch.Set(key, val, nil)
-	case kind == opDelete && behind.Takes(key):
+	case kind == opDelete && writebehind.Takes(key):
 		return r.batch.Delete(key, nil)
 	case kind == opDeleteRange:
-		lower, upper, _, err := behind.Clip(key, val)
+		lower, upper, _, err := writebehind.Clip(key, val)
 		if err != nil || lower == nil {
 			return err
 		}

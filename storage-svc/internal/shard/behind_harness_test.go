@@ -22,10 +22,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/testkit"
 	"nodedb.internal/services/testkit/memnet"
-	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
+	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
 // site is a process with one replica, whose memory is so small that maps are written, and the store is
@@ -35,7 +35,7 @@ type site struct {
 	t      *testing.T
 	disk   *testkit.Disk
 	wal    *raftlog.Log
-	budget *behind.Budget
+	budget *writebehind.Budget
 	// torn: the store that it found lacked keys of entries that were applied.
 	torn    bool
 	abandon func()
@@ -50,7 +50,7 @@ func openSite(t *testing.T, disk *testkit.Disk, id uint32, wires *memnet.Net, tu
 	must(t, err)
 	db, err := state.Open("state", state.Options{FS: disk.FS(), CacheBytes: 8 << 20, MemTable: 128 << 10, Fatal: fatal})
 	must(t, err)
-	x := &site{t: t, disk: disk, wal: wal, budget: behind.NewBudget(1 << 20)}
+	x := &site{t: t, disk: disk, wal: wal, budget: writebehind.NewBudget(1 << 20)}
 	a, err := db.Applied(id)
 	must(t, err)
 	from, err := db.Behind(id)

@@ -10,8 +10,8 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/tso"
-	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
 // cleaner removes what nobody reads any more: old versions, expired keys, and the spans of what was
@@ -166,7 +166,7 @@ const (
 // pastKeyspaces moves an iterator that stands somewhere over the keys of keyspaces, which have no versions
 // and expire by themselves.
 func (c *collector) pastKeyspaces(it *pebble.Iterator, ok bool) bool {
-	for ok && behind.Takes(it.Key()) {
+	for ok && writebehind.Takes(it.Key()) {
 		_, upper := mvcc.KeyspaceBounds(c.s.id, mvcc.CollectionOf(it.Key()))
 		ok = it.SeekGE(upper)
 	}

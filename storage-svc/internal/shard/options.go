@@ -11,10 +11,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
-	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/state"
+	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
 // Oracle hands out fresh timestamps: above everything that was issued before the
@@ -72,7 +72,7 @@ type Options struct {
 	Metrics   *Metrics
 	Fatal     func(error) // called when the process must end
 	// Behind is the memory for keys that are written behind; nil: the shard shares none.
-	Behind *behind.Budget
+	Behind *writebehind.Budget
 	// Lives tells whether a node is not taken for gone. It must not wait; nil knows of none.
 	Lives func(node string) bool
 	// Led is told of a lead that begins. It must not wait; nil is nobody.

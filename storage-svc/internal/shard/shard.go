@@ -15,10 +15,10 @@ import (
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/sequence"
 	"nodedb.internal/services/sql/value"
-	"nodedb.internal/storage-svc/internal/behind"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/state"
+	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
 // Shard is one replica of a shard: its parts, their lifecycle, and the dispatch of operations to them.
@@ -31,7 +31,7 @@ type Shard struct {
 	log  *slog.Logger
 
 	group   *raftgroup.Group
-	behind  *behind.Buffer
+	behind  *writebehind.Buffer
 	metrics *Metrics
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -67,7 +67,7 @@ type Shard struct {
 // newShard connects the parts.
 func newShard(id uint32, o Options) *Shard {
 	s := &Shard{id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics}
-	s.behind = behind.New(o.DB, id, o.Behind, s.fatal)
+	s.behind = writebehind.New(o.DB, id, o.Behind, s.fatal)
 	s.lead = lead{s: s, news: make(chan struct{})}
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
 	s.orphans = orphanage{s: s}

@@ -1,0 +1,97 @@
+package executor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/pgcatalog"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	functions "nodedb.internal/services/sql/expr/session"
+)
+
+var (
+	_ functions.Backend = (*sessionView)(nil)
+	_ pgcatalog.Monitor = (*sessionView)(nil)
+)
+
+// peerPatience is how long a process may take to tell of itself.
+const peerPatience = 3 * time.Second
+
+// askAll asks the processes of a role at once. One that does not answer is left out with a
+// warning: an operator needs the others most just then.
+func askAll[T any](ctx context.Context, x *execution, role catalog.Role, ask func(context.Context, rpcclient.Conn) (T, error)) ([]T, error) {
+	if x.g.deps.Peers == nil {
+		return nil, nil
+	}
+	peers := x.g.deps.Peers(role)
+	answers, errs := make([]T, len(peers)), make([]error, len(peers))
+	soon, cancel := context.WithTimeout(ctx, peerPatience)
+	defer cancel()
+	var wg sync.WaitGroup
+	for i, p := range peers {
+		wg.Go(func() { answers[i], errs[i] = ask(soon, p.Conn) })
+	}
+	wg.Wait()
+	for i, err := range errs {
+		if ctx.Err() != nil || dberr.CodeOf(err) == dberr.InsufficientPrivilege {
+			return nil, cmp.Or(ctx.Err(), err)
+		} else if err != nil {
+			x.warnOnce(fmt.Sprintf("%s %s does not answer, and is left out", role, peers[i].Node))
+		}
+	}
+	return answers, nil
+}
+
+// warnOnce warns of what may come up for each row.
+func (x *execution) warnOnce(message string) {
+	const most = 100
+	if len(x.res.Notices) < most && !slices.ContainsFunc(x.res.Notices, func(n rpcclient.Notice) bool { return n.Message == message }) {
+		x.warn(dberr.Warning, message)
+	}
+}
+
+// Sessions returns those of all frontends.
+func (v *sessionView) Sessions(ctx context.Context) (wire.Activities, error) {
+	lists, err := askAll(ctx, v.x, catalog.RoleFrontend, func(ctx context.Context, c rpcclient.Conn) (wire.Activities, error) {
+		return rpcclient.NewFrontend(c).Sessions(ctx)
+	})
+	all := slices.Concat(lists...)
+	slices.SortFunc(all, func(a, b wire.Activity) int { return cmp.Compare(a.PID, b.PID) })
+	return all, err
+}
+
+// Interrupt cancels the statement of a session, or terminates it, whichever frontend has it.
+func (v *sessionView) Interrupt(ctx context.Context, pid int32, terminate bool, wait time.Duration) (bool, error) {
+	req := &wire.Interruption{PID: pid, Terminate: terminate, User: v.User()}
+	if terminate && pid == v.BackendPID() {
+		wait = peerPatience // the statement is not to end well before its session does
+	}
+	for deadline, first := time.Now().Add(wait), true; ; first = false {
+		answers, err := askAll(ctx, v.x, catalog.RoleFrontend, func(ctx context.Context, c rpcclient.Conn) (bool, error) {
+			return rpcclient.NewFrontend(c).Interrupt(ctx, req)
+		})
+		switch found := slices.Contains(answers, true); {
+		case err != nil:
+			return false, err
+		case !found && first:
+			v.x.warnOnce(fmt.Sprintf("PID %d is not a PostgreSQL backend process", pid))
+			return false, nil
+		case !found || wait == 0:
+			return true, nil
+		case time.Now().After(deadline):
+			v.x.warnOnce(fmt.Sprintf("backend with PID %d did not terminate within %d milliseconds", pid, wait.Milliseconds()))
+			return false, nil
+		}
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+		}
+	}
+}

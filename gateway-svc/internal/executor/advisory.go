@@ -1,0 +1,92 @@
+package executor
+
+import (
+	"context"
+
+	"nodedb.internal/gateway-svc/internal/locks"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr/fn"
+	"nodedb.internal/services/sql/lock"
+)
+
+var _ fn.Locks = (*sessionView)(nil)
+
+// sessionLocks returns those of the session, for a statement that is about to change them.
+func (x *execution) sessionLocks(ctx context.Context) (*locks.Session, error) {
+	r, _ := ctx.Value(runningKey{}).(*running)
+	if r == nil || x.input != nil { // no answer would tell the frontend
+		return nil, unsupported("an advisory lock of the session in such a statement")
+	}
+	if x.sets = true; r.locks == nil {
+		r.locks = x.g.deps.Locks.Session(x.req.Locks)
+	}
+	return r.locks, nil
+}
+
+// handOverLocks puts what has become of the session's locks into the result.
+func (x *execution) handOverLocks(ctx context.Context) {
+	r, _ := ctx.Value(runningKey{}).(*running)
+	if r == nil || r.locks == nil {
+		return
+	}
+	var err error
+	if x.res.Locks, err = r.locks.End(); err != nil {
+		x.res.Err, x.res.Tag = rpcclient.ErrLocksLost, ""
+	}
+}
+
+// tend renews or releases the locks of a session for its frontend.
+func (g *Gateway) tend(ctx context.Context, req *rpcclient.GatewayRequest) *rpcclient.Result {
+	res := &rpcclient.Result{TxnStatus: rpcclient.Idle}
+	if req.Tend != lock.Renew && req.Tend != lock.Release {
+		res.Err = dberr.New(dberr.ProtocolViolation, "locks of a session can be renewed or released")
+		return res
+	}
+	res.Locks, res.Err = g.deps.Locks.Ask(ctx, &plan.Locking{Verb: req.Tend, IDs: lock.IDs(req.Locks)})
+	return res
+}
+
+// Lock takes an advisory lock.
+func (v *sessionView) Lock(ctx context.Context, k lock.Key, m lock.Mode, xact, try bool) (_ bool, err error) {
+	x := v.x
+	claim := x.claim(k, m)
+	var s *locks.Session
+	if xact {
+		err = x.g.deps.Locks.Take(ctx, x.holder(), &claim, x.lockWait(try))
+	} else if s, err = x.sessionLocks(ctx); err == nil {
+		err = s.Lock(ctx, &claim, x.lockWait(try))
+	}
+	if err == error(locks.ErrTaken) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// Unlock gives an advisory lock of the session back.
+func (v *sessionView) Unlock(ctx context.Context, k lock.Key, m lock.Mode) (bool, error) {
+	s, err := v.x.sessionLocks(ctx)
+	if err != nil {
+		return false, err
+	}
+	had := s.Unlock(k, m)
+	if !had && len(v.x.res.Notices) < lock.MaxOwned {
+		v.x.warn(dberr.Warning, "you don't own a lock of type "+m.String())
+	}
+	return had, nil
+}
+
+// UnlockAll gives all of them back.
+func (v *sessionView) UnlockAll(ctx context.Context) error {
+	s, err := v.x.sessionLocks(ctx)
+	if err == nil {
+		s.UnlockAll()
+	}
+	return err
+}
+
+// AllLocks returns what the keeper has.
+func (v *sessionView) AllLocks(ctx context.Context) ([]lock.Claim, error) {
+	return v.x.g.deps.Locks.Ask(ctx, &plan.Locking{Verb: lock.List})
+}

@@ -1,0 +1,142 @@
+package executor
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+)
+
+// applyPlanned makes the changes of one statement, which it completes on the way.
+func (x *execution) applyPlanned(ctx context.Context, changes []*catalog.Change) error {
+	if err := x.checkReplacedKeys(ctx, changes); err != nil {
+		return err
+	}
+	for i, c := range changes {
+		a, before := c.AlterCollection, x.view.snap
+		if err := x.forOldRows(ctx, a); err != nil {
+			return err
+		}
+		if err := x.apply(ctx, c); err != nil {
+			return err
+		}
+		if a == nil || before.Collection(a.ID) == nil {
+			continue
+		}
+		old := before.Collection(a.ID)
+		if now := x.view.snap.Lookup(old.Schema, old.Name); now != nil { // which may be a copy
+			redirect(changes[i+1:], old.ID, now.ID)
+		}
+	}
+	return nil
+}
+
+// checkReplacedKeys looks at what the block has deferred for the foreign keys that a new type makes anew.
+// Those that are NOT VALID will not look at its rows again.
+func (x *execution) checkReplacedKeys(ctx context.Context, changes []*catalog.Change) error {
+	for _, c := range changes {
+		for i := 0; c.AlterCollection != nil && i < len(c.AlterCollection.Actions); i++ {
+			if k := c.AlterCollection.Actions[i].AddForeignKey; k != nil && k.ID != 0 && k.NotValid {
+				if err := x.txn().CheckNow(ctx, k.ID); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// forOldRows settles what the rows that are there get in new columns, and in those of new types. A
+// default that is not volatile is evaluated once for all of them.
+func (x *execution) forOldRows(ctx context.Context, a *catalog.AlterCollection) (err error) {
+	for i := 0; a != nil && i < len(a.Actions) && err == nil; i++ {
+		switch col, set := a.Actions[i].AddColumn, a.Actions[i].SetType; {
+		case set != nil && set.Using != nil:
+			_, err = x.forJob(ctx, set.Using)
+		case col != nil && col.Fill != nil:
+			var e expr.Expr
+			if e, err = x.forJob(ctx, col.Fill); err == nil && expr.VolatilityOf(e) != expr.Volatile {
+				col.Fill = nil
+				col.Missing, err = planner.Missing(x.context(ctx, nil), e)
+			}
+		}
+	}
+	return err
+}
+
+// forJob evaluates as much of an expression as is the same for all rows.
+func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, error) {
+	e, _, err := expr.Decode(f.Bound)
+	if err != nil {
+		return nil, err
+	}
+	if e, err = expr.FoldStable(x.context(ctx, nil), e); err != nil {
+		return nil, err
+	}
+	*f = catalog.Fill{Bound: expr.Append(nil, e), TimeZone: x.view.zone(), Styles: map[string]string{}}
+	for _, name := range []string{"datestyle", "intervalstyle", "extra_float_digits", "bytea_output"} {
+		if s, ok := x.view.current[name]; ok {
+			f.Styles[name] = s
+		}
+	}
+	if expr.VolatilityOf(e) == expr.Volatile {
+		expr.Relations(e, func(oid uint32) { // so that the rows go on where this gateway is
+			if x.block.count(catalog.ID(oid), func(*counter) {}) { // the job would draw from the sequence itself
+				err = dberr.New(dberr.FeatureNotSupported, "old rows cannot get values of a sequence that the transaction has restarted").
+					WithHint("Use setval() in place of RESTART.")
+				return
+			}
+			err = errors.Join(err, x.g.deps.Sequences.Cache.GiveBack(ctx, catalog.ID(oid)))
+		})
+	}
+	return e, err
+}
+
+// redirect makes changes mean the table that has replaced another one.
+func redirect(changes []*catalog.Change, from, to catalog.ID) {
+	follow := func(id *catalog.ID) {
+		if *id == from {
+			*id = to
+		}
+	}
+	for _, c := range changes {
+		if c.CreateIndex != nil {
+			follow(&c.CreateIndex.Collection)
+		}
+		if a := c.AlterCollection; a != nil {
+			follow(&a.ID)
+			for i := range a.Actions {
+				if k := a.Actions[i].AddForeignKey; k != nil {
+					follow(&k.Parent)
+				}
+			}
+		}
+	}
+}
+
+// setsType tells whether a plan changes the type of a column, by a copy of the rows or without.
+func setsType(p *physical.Prepared, copies bool) bool {
+	for _, c := range p.Changes {
+		for i := 0; c.AlterCollection != nil && i < len(c.AlterCollection.Actions); i++ {
+			if x := c.AlterCollection.Actions[i].SetType; x != nil && (x.Using != nil) == copies {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// rewrites tells whether a plan has failed since stored values are none of their column's new type,
+// which only membership can tell. The next plan copies the rows.
+func (x *execution) rewrites(p *physical.Prepared, err error) bool {
+	if x.view.rewrite || dberr.CodeOf(err) != dberr.FeatureNotSupported || !setsType(p, false) {
+		return false
+	}
+	x.view.rewrite = true
+	x.view.see(x.g.deps.Catalog.Current())
+	return true
+}

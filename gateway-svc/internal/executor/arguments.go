@@ -1,0 +1,42 @@
+package executor
+
+import (
+	"context"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/expr/json"
+	"nodedb.internal/services/sql/value"
+)
+
+// readArguments makes Params of the request's Arguments.
+func (x *execution) readArguments(ctx context.Context) error {
+	if x.req.Arguments == "" {
+		return nil
+	}
+	req := *x.req // the frontend's stays as it is
+	d, err := x.g.describe(ctx, x.s, &rpcclient.DescribeRequest{Session: req.Session, SQL: req.SQL, ParamTypes: req.ParamTypes}, req.Own)
+	if err != nil {
+		return err
+	}
+	given, err := value.ParseJSON(req.Arguments)
+	if err != nil {
+		return err
+	}
+	list := value.JSONRoot(given)
+	if list.Kind() != value.NodeArray || list.Len() != len(d.Params) {
+		return dberr.New(dberr.ProtocolViolation, "the statement takes an array of %d parameters", len(d.Params))
+	}
+	env := x.context(ctx, nil).TextEnv()
+	req.Params = make([]value.Value, len(d.Params))
+	for i, t := range d.Params {
+		if t.Kind.IsReg() { // bind looks names up
+			t = value.Of(value.Text)
+		}
+		if req.Params[i], err = json.FromNode(list.Elem(i), t.Bare(), env); err != nil {
+			return err
+		}
+	}
+	x.req = &req
+	return nil
+}

@@ -1,0 +1,23 @@
+package executor
+
+import (
+	"context"
+	"errors"
+)
+
+// atomically has all that do does be one transaction: the open one, or one of its own.
+func (x *execution) atomically(ctx context.Context, do func() error) error {
+	if x.block != nil {
+		return do()
+	}
+	b, err := x.s.current(true, x.view.beginOptions)
+	if err != nil {
+		return err
+	}
+	x.block = b
+	defer func() { x.block = nil }()
+	if err := do(); err != nil {
+		return errors.Join(err, x.rollback(ctx, b))
+	}
+	return x.commit(ctx, b)
+}

@@ -1,0 +1,227 @@
+package executor
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
+)
+
+// setAudit runs AUDIT.
+func (x *execution) setAudit(ctx context.Context, s *sql.Audit) error {
+	if err := cmp.Or(x.superuser("change what is audited"), x.writable("AUDIT")); err != nil {
+		return err
+	}
+	level := catalog.AuditLevel(s.Level)
+	if s.Level == "none" {
+		level = catalog.AuditNone
+	}
+	c := &catalog.Change{PutSetting: &catalog.PutSetting{Name: audit.DataSetting, Value: string(level)}}
+	switch {
+	case s.Level == "":
+		c.PutSetting = &catalog.PutSetting{Name: audit.KeepSetting, Value: strconv.FormatInt(s.Keep, 10)}
+	case s.Table != nil:
+		t, err := x.view.table(ctx, *s.Table)
+		if err != nil {
+			return err
+		}
+		if t.IsSequence() {
+			return dberr.New(dberr.WrongObjectType, "\"%s\" is not a table", t.Name)
+		}
+		if err := t.RefuseForObjects("an audit level"); err != nil && level != catalog.AuditNone {
+			return err
+		}
+		c = &catalog.Change{AuditTable: &catalog.AuditTable{Collection: t.ID, Level: level}}
+	}
+	if err := x.apply(ctx, c); err != nil {
+		return err
+	}
+	return x.tagged("AUDIT")
+}
+
+func auditColumns(s *sql.ShowAudit) []rpcclient.Column {
+	if s.Chain {
+		return textColumns("number", "first", "text", "previous", "hash")
+	}
+	return textColumns("number", "time", "user", "session_user", "address", "outcome", "actions", "statement")
+}
+
+// showAudit runs SHOW AUDIT LOG and SHOW AUDIT CHAIN. Both have the oldest entry first.
+func (x *execution) showAudit(ctx context.Context, s *sql.ShowAudit) (err error) {
+	if err := x.superuser("read the audit log"); err != nil {
+		return err
+	}
+	var entries []*audit.Entry
+	if s.Limit != 0 {
+		if entries, err = x.g.deps.Steward.AuditLog(ctx, int(min(max(s.Limit, 0), audit.MaxKeep))); err != nil {
+			return err
+		}
+	}
+	var rows [][]string
+	var outcomes audit.Outcomes
+	for _, entry := range entries {
+		number := strconv.FormatUint(entry.Number, 10)
+		if s.Chain {
+			rows = append(rows, []string{number, strconv.FormatUint(entry.First, 10), entry.Text, entry.Previous, entry.Hash})
+			continue
+		}
+		e := entry.Event()
+		if outcome := outcomes.Of(e); outcome != "" {
+			rows = append(rows, []string{
+				number, e.Time.Format(time.RFC3339Nano), e.User, e.SessionUser, e.Address, string(outcome), strings.Join(e.Actions, "; "), e.Statement,
+			})
+		}
+	}
+	slices.Reverse(rows)
+	return x.yieldAll(auditColumns(s), rows, "SHOW")
+}
+
+// audited returns the statement as the audit log has it: constants may be passwords, keys, or anybody's data.
+func (x *execution) audited() string { return sql.Normalize(x.text, audit.MaxStatement) }
+
+// auditedTables returns those of tables whose rows a statement must not use without an entry.
+func (x *execution) auditedTables(tables []plan.Table, writes bool) (names []string) {
+	all, _ := x.view.snap.Setting(audit.DataSetting)
+	for _, t := range tables {
+		c := x.view.snap.Collection(t.ID)
+		if c != nil && !c.IsSequence() && (c.Audit.Covers(writes) || catalog.AuditLevel(all).Covers(writes)) {
+			names = append(names, c.Kind()+" "+c.Schema+"."+c.Name)
+		}
+	}
+	return names
+}
+
+// logged is what the audit log has of the plan that a statement runs, if that writes.
+type logged struct {
+	trail    *trail
+	step     int
+	cascades []catalog.ID
+}
+
+// logUse makes the entry durable without which a statement does not use some tables, if there are
+// any. logEnd must follow one that writes.
+func (x *execution) logUse(ctx context.Context, command string, tables []string, writes bool) error {
+	if tables == nil {
+		return nil
+	}
+	by := x.client()
+	e := audit.Event{User: by.User, SessionUser: by.SessionUser, Address: by.Address, Statement: x.audited(), Reads: !writes}
+	for _, name := range tables {
+		e.Actions = append(e.Actions, strings.ToLower(command)+" "+name)
+	}
+	l := x.logged
+	if writes {
+		if l.trail == nil {
+			l.trail, l.step = x.nextStep()
+		}
+		e.Txn, e.Step = l.trail.id, l.step
+	}
+	if err := x.g.deps.Steward.Audit(ctx, e); err != nil {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return dberr.Wrap(err, dberr.CannotConnectNow, "the statement was not run, since the audit log cannot be written")
+	}
+	x.logged = l
+	return nil
+}
+
+// logEnd tells the log that the plan has ended with err, which it returns.
+func (x *execution) logEnd(ctx context.Context, err error) error {
+	l := x.logged
+	x.logged = logged{}
+	switch {
+	case l.trail == nil:
+	case x.block == nil && !x.refused:
+		l.trail.finish(ctx, err)
+	case x.block != nil && err != nil:
+		err = cmp.Or(l.trail.end(ctx, l.step-1, audit.RolledBack), err) // no other try may commit in its name
+	}
+	return err
+}
+
+// keyTables gives a statement the tables that foreign keys lead to, which its plan does not name.
+type keyTables struct{ *execution }
+
+// UseTable locks a table, and logs that rows of it are about to be deleted or changed along.
+func (k keyTables) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
+	x := k.execution
+	defer func(as string) { x.view.as = as }(x.view.as)
+	x.view.as = "" // the log names who runs the statement, not the owner for whom an action runs
+	if err := x.UseTable(ctx, id, m); err != nil || m != lock.RowExclusive || slices.Contains(x.logged.cascades, id) {
+		return err
+	}
+	tables := x.auditedTables([]plan.Table{{ID: id}}, true)
+	if tables != nil {
+		x.logged.cascades = append(x.logged.cascades, id)
+	}
+	return x.logUse(ctx, "cascade to", tables, true)
+}
+
+// trail is a transaction that has entries about rows in the audit log. Methods of nil do nothing.
+type trail struct {
+	id    string
+	g     *Gateway
+	steps int // guarded by its block's mu
+}
+
+// nextStep returns the trail of the statement's transaction, and the statement's place in it.
+func (x *execution) nextStep() (*trail, int) {
+	b := x.block
+	if b == nil {
+		b = &block{}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.trail == nil {
+		b.trail = &trail{id: rand.Text(), g: x.g}
+	}
+	b.trail.steps++
+	return b.trail, b.trail.steps
+}
+
+func (t *trail) step() int {
+	if t == nil {
+		return 0
+	}
+	return t.steps
+}
+
+// finish tells the log what a commit came to, if that is known.
+func (t *trail) finish(ctx context.Context, err error) {
+	switch code := dberr.CodeOf(err); {
+	case err == nil:
+		_ = t.end(ctx, 0, audit.Done) // else it stays open
+	case ctx.Err() == nil && code != dberr.Internal && code.Safety() != dberr.Unknown:
+		_ = t.end(ctx, 0, audit.RolledBack)
+	}
+}
+
+// endingTime is how long a client waits for the log to know how its transaction has ended.
+const endingTime = 3 * time.Second
+
+// end tells the log what has become of the steps behind one.
+func (t *trail) end(ctx context.Context, behind int, how audit.Outcome) error {
+	if t == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endingTime)
+	defer cancel()
+	err := t.g.deps.Steward.Audit(ctx, audit.Event{Txn: t.id, Step: behind, Ends: how})
+	if err != nil {
+		t.g.log.Warn("the audit log does not know how a transaction has ended", "txn", t.id, "outcome", how, "error", err)
+		return dberr.Wrap(err, dberr.CannotConnectNow, "the audit log cannot be written")
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package executor
+
+import (
+	"context"
+	"testing"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+)
+
+// A query that its client closes while a shard falls silent does not fail the block: COMMIT
+// would roll back what was acknowledged. What writes or locks has failed.
+func TestAClosedQueryFailsNothing(t *testing.T) {
+	silent := dberr.New(dberr.SerializationFailure, "a shard did not answer")
+	closed, end := context.WithCancelCause(t.Context())
+	end(rpcclient.ErrEnough)
+	canceled, end := context.WithCancelCause(t.Context())
+	end(errCanceled)
+	for name, c := range map[string]struct {
+		ctx   context.Context
+		shape physical.Shape
+		err   error
+		want  bool
+	}{
+		"a closed read":            {closed, physical.Shape{}, silent, true},
+		"a closed read that locks": {closed, physical.Shape{Locks: true}, silent, false},
+		"it waited for a lock":     {closed, physical.Shape{Locks: true}, context.Canceled, true},
+		"a canceled read":          {canceled, physical.Shape{}, context.Canceled, false},
+		"a read":                   {t.Context(), physical.Shape{}, silent, false},
+		"the client takes no more": {t.Context(), physical.Shape{}, rpcclient.ErrEnough, true},
+		"no error":                 {t.Context(), physical.Shape{}, nil, false},
+	} {
+		if got := enough(c.ctx, c.shape, c.err); got != c.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+// A query lost its transaction before its client closed it: COMMIT says to run that again, and
+// not that somebody has canceled it.
+func TestAClosedQueryIsNotCanceled(t *testing.T) {
+	lost := dberr.New(dberr.SerializationFailure, "a shard changed under the transaction")
+	closed, end := context.WithCancelCause(t.Context())
+	end(rpcclient.ErrEnough)
+	if got := canceled(closed, lost); dberr.CodeOf(got) != dberr.SerializationFailure {
+		t.Errorf("a closed query: got %v", got)
+	}
+	stopped, end := context.WithCancelCause(t.Context())
+	end(errCanceled)
+	if got := canceled(stopped, lost); dberr.CodeOf(got) != dberr.QueryCanceled {
+		t.Errorf("a canceled query: got %v", got)
+	}
+}

@@ -1,0 +1,99 @@
+package executor
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// concealed returns an error whose detail has no values that the current user may not read.
+func (x *execution) concealed(err error) error {
+	e, ok := dberr.As(err)
+	if !ok || e.Row == nil && !strings.HasPrefix(e.Detail, "Key (") {
+		return err
+	}
+	told := *e
+	if told.Row = nil; e.Code == dberr.WithCheckOptionViolation {
+		told.Schema, told.Table = "", ""
+	}
+	if role := x.role(); role != nil && role.Superuser {
+		return &told
+	}
+	switch c := x.view.snap.Lookup(e.Schema, e.Table); {
+	case c == nil:
+		told.Detail = ""
+	case e.Row != nil && !x.mayRead(c):
+		told.Detail = x.partOfRow(c, e.Row)
+	case e.Code == dberr.ForeignKeyViolation:
+		told.Detail = x.brokenReference(c, e)
+	case e.Code == dberr.UniqueViolation && !x.mayRead(c, uniqueColumns(c, e.Constraint)...):
+		told.Detail = ""
+	}
+	return &told
+}
+
+// mayRead tells whether the current user may read some columns of a table, without any all of
+// them, in every row.
+func (x *execution) mayRead(c *catalog.Collection, columns ...uint32) bool {
+	n := on(c, catalog.SelectRight)
+	n.Columns = columns
+	return x.require(n) == nil && !x.boundBy(c)
+}
+
+// partOfRow shows the values of a row that the user may read, or has given himself.
+func (x *execution) partOfRow(c *catalog.Collection, row []string) string {
+	var names, texts []string
+	for i := 0; i+1 < len(row); i += 2 {
+		if col := c.ColumnNamed(row[i]); col != nil && (x.mayRead(c, col.ID) || x.gives(c, col.ID)) {
+			names, texts = append(names, row[i]), append(texts, row[i+1])
+		}
+	}
+	if names == nil || x.boundBy(c) {
+		return ""
+	}
+	return "Failing row contains (" + strings.Join(names, ", ") + ") = (" + strings.Join(texts, ", ") + ")."
+}
+
+// gives tells whether the statement says what a column is to have.
+func (x *execution) gives(c *catalog.Collection, column uint32) bool {
+	return x.plan != nil && slices.Contains(x.plan.Given, catalog.ColumnRef{Collection: c.ID, Column: column})
+}
+
+// brokenReference returns the detail of an error of one of a table's foreign keys.
+func (x *execution) brokenReference(child *catalog.Collection, e *dberr.Error) string {
+	k := child.ForeignKeyNamed(e.Constraint)
+	if k == nil { // it was to be added
+		if x.mayRead(child) {
+			return e.Detail
+		}
+		return ""
+	}
+	parent := x.view.snap.Collection(k.Parent)
+	switch ofChild := strings.HasPrefix(e.Message, "insert"); {
+	case parent == nil:
+		return ""
+	case ofChild && !x.mayRead(child, k.Columns...):
+		return "Key is not present in table \"" + parent.Name + "\"."
+	case !ofChild && !x.mayRead(parent, k.ParentColumns(parent)...):
+		return "Key is still referenced from table \"" + child.Name + "\"."
+	}
+	return e.Detail
+}
+
+// uniqueColumns returns those of a unique key; none, which stands for all, if it has an expression.
+func uniqueColumns(c *catalog.Collection, name string) (columns []uint32) {
+	if name == c.PrimaryKeyName {
+		return c.PrimaryKey
+	}
+	if ix := c.IndexNamed(name); ix != nil {
+		for _, p := range ix.Parts {
+			if p.Expr != nil {
+				return nil
+			}
+			columns = append(columns, p.Column)
+		}
+	}
+	return columns
+}

@@ -1,0 +1,63 @@
+package executor
+
+import (
+	"context"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// setConstraints runs SET CONSTRAINTS.
+func (x *execution) setConstraints(ctx context.Context, s *sql.SetConstraints) error {
+	x.res.Tag = "SET CONSTRAINTS"
+	if x.block == nil {
+		x.warn(dberr.NoActiveTransaction, "SET CONSTRAINTS can only be used in transaction blocks")
+	}
+	var keys []catalog.ID
+	for _, n := range s.Names {
+		tables := x.view.constrained(n)
+		for _, c := range tables {
+			if id := deferrable(c, n.Name); id != 0 {
+				keys = append(keys, id)
+			} else if s.Deferred {
+				return dberr.New(dberr.WrongObjectType, "constraint \"%s\" is not deferrable", n.Name)
+			}
+		}
+		if tables == nil {
+			return dberr.New(dberr.UndefinedObject, "constraint \"%s\" does not exist", n.Name)
+		}
+	}
+	if x.block == nil || len(s.Names) > 0 && len(keys) == 0 {
+		return nil
+	}
+	t := x.txn()
+	t.WaitAtMost(x.view.duration("lock_timeout"))
+	return t.SetConstraints(ctx, keys, s.Deferred)
+}
+
+// constrained returns the tables with a constraint of a name, in the first schema that has any.
+func (v *sessionView) constrained(n sql.Name) (tables []*catalog.Collection) {
+	for _, schema := range v.searched(n.Schema) {
+		for _, c := range v.snap.Collections() {
+			if c.Schema == schema && c.HasConstraint(n.Name) {
+				tables = append(tables, c)
+			}
+		}
+		if tables != nil {
+			break
+		}
+	}
+	return tables
+}
+
+// deferrable returns the ID of a constraint, 0 unless it is deferrable.
+func deferrable(c *catalog.Collection, name string) catalog.ID {
+	if k := c.ForeignKeyNamed(name); k != nil && k.Deferrable {
+		return k.ID
+	}
+	if x := c.IndexNamed(name); x != nil && x.Deferrable {
+		return x.ID
+	}
+	return 0
+}

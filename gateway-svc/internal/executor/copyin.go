@@ -1,0 +1,303 @@
+package executor
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/copyformat"
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport/capacity"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/value"
+)
+
+// copyIn is a COPY FROM STDIN on its way: an insert that runs in a goroutine of
+// its own and takes the rows that CopyData makes of the client's bytes. Rows wait
+// in a short queue, so that neither side gets far ahead.
+type copyIn struct {
+	plan    *physical.Prepared
+	text    string
+	began   time.Time
+	types   []value.Type
+	reader  *copyformat.Reader
+	binary  bool
+	charset *charset.Charset // of the data
+	block   *block
+	env     *value.Env // that the text of values depends on
+
+	batch  *value.Batch // being filled
+	places *places      // of its rows
+	rows   chan copyRows
+	taken  *places // of the rows that the insert has taken last
+	wrong  error   // ends the rows; good once rows is closed
+	cancel context.CancelCauseFunc
+	done   chan struct{} // closed when the insert has ended; then tag and err are good
+	tag    string
+	err    error
+}
+
+// copyRows are rows on their way to the insert.
+type copyRows struct {
+	batch  *value.Batch
+	places *places
+}
+
+// places say where in the data the rows of a batch were.
+type places struct {
+	text []byte // of all, one after the other
+	rows []placed
+}
+
+// placed is where the place of a row ends in text, without and with what the row was.
+type placed struct{ line, row int }
+
+func (p *places) add(r *copyformat.Reader) {
+	p.text = r.AppendLine(p.text)
+	line := len(p.text)
+	p.text = r.AppendText(p.text)
+	p.rows = append(p.rows, placed{line, len(p.text)})
+}
+
+func (p *places) begin(i int) int {
+	if i == 0 {
+		return 0
+	}
+	return p.rows[i-1].row
+}
+
+func (p *places) Line(i int) string { return string(p.text[p.begin(i):p.rows[i].line]) }
+func (p *places) Row(i int) string  { return string(p.text[p.begin(i):p.rows[i].row]) }
+
+// Bounds of a batch of rows.
+const (
+	mostCopyRows  = 1000
+	mostCopyBytes = 256 << 10
+)
+
+// abandon ends the insert; it rolls back what it did.
+func (c *copyIn) abandon() {
+	c.cancel(errClosed)
+	<-c.done
+}
+
+// copyFrom begins COPY FROM STDIN.
+func (x *execution) copyFrom(ctx context.Context, s *sql.Copy, o copyformat.Options) error {
+	p, err := x.view.plan(ctx, x.text, s, nil)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(x.permit(p), x.allowed(p)); err != nil {
+		return err
+	}
+	names := make([]string, len(p.CopyIn))
+	types := make([]value.Type, len(p.CopyIn))
+	for i, col := range p.CopyIn {
+		names[i], types[i] = col.Name, col.Type
+	}
+	r, err := copyformat.NewReader(o, s.Table.Name, names, x.g.cfg.CopyMemory)
+	if err != nil {
+		return err
+	}
+	env := *x.view.environment()
+	env.Now, env.Types = x.context(ctx, nil).TxnTime, x.view.snap
+	c := &copyIn{
+		plan: p, text: x.text, began: time.Now(),
+		env: &env, types: types, reader: r, binary: o.Format == copyformat.Binary, charset: o.Charset, block: x.block,
+		batch: value.NewBatch(types, mostCopyRows), places: &places{}, rows: make(chan copyRows, 2), done: make(chan struct{}),
+	}
+	x.s.mu.Lock()
+	defer x.s.mu.Unlock()
+	if x.s.copy != nil {
+		return dberr.New(dberr.ProtocolViolation, "a COPY is on its way already")
+	}
+	x.s.copy = c
+	// The insert lives longer than this call.
+	ctx, c.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	go x.insert(ctx, c, p)
+	x.res.CopyIn = &rpcclient.CopyIn{Columns: len(names), Binary: c.binary}
+	return nil
+}
+
+// insert runs the insert of a COPY.
+func (x *execution) insert(ctx context.Context, c *copyIn, p *physical.Prepared) {
+	defer close(c.done)
+	inner := &execution{
+		g: x.g, s: x.s, req: x.req, res: &rpcclient.Result{}, view: x.view, block: c.block, input: c, text: x.text,
+		sink: collect(func(*value.Batch) {}),
+	}
+	inner.view.x = inner
+	c.err = inner.once(ctx, p, nil)
+	c.tag = inner.res.Tag
+}
+
+// Next yields the rows that the client has sent: copyIn is the insert's input.
+func (c *copyIn) Next(ctx context.Context, b *value.Batch) error {
+	select {
+	case in, ok := <-c.rows:
+		if !ok {
+			b.Reset(c.types)
+			if c.wrong != nil {
+				return c.wrong
+			}
+			return io.EOF
+		}
+		*b, c.taken = *in.batch, in.places
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// Places says where in the data the rows were that Next has yielded last.
+func (c *copyIn) Places() physical.Places { return c.taken }
+
+// CopyData feeds rows to the COPY FROM STDIN of the session.
+func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) (*rpcclient.Result, error) {
+	s, err := g.enter(ctx, req.Session)
+	if err != nil {
+		return refused(err, req.Session.Block)
+	}
+	defer g.leave(ctx, s)
+	ctx, end := s.run(ctx)
+	defer end()
+	x := &execution{g: g, s: s, req: &rpcclient.GatewayRequest{Session: req.Session}, res: &rpcclient.Result{}}
+	x.view.init(x)
+	s.mu.Lock()
+	c := s.copy
+	s.mu.Unlock()
+	if c == nil {
+		x.close(ctx, dberr.New(dberr.ProtocolViolation, "there is no COPY that takes data"))
+		return x.res, nil
+	}
+	x.block, x.plan = c.block, c.plan
+	err = x.take(ctx, c, req)
+	if err == nil && !req.Done {
+		return nil, nil
+	}
+	if err != nil {
+		c.cancel(err)
+		<-c.done
+	}
+	s.mu.Lock()
+	if s.copy == c {
+		s.copy = nil
+	}
+	s.mu.Unlock()
+	x.res.Tag = c.tag
+	x.close(ctx, err)
+	x.account(c.text, time.Since(c.began))
+	return x.res, nil
+}
+
+// take takes a piece of the client's data; at its end it waits for the insert.
+func (x *execution) take(ctx context.Context, c *copyIn, req *rpcclient.CopyDataRequest) error {
+	var wrong error
+	if req.Fail != "" {
+		wrong = c.reader.Place(dberr.New(dberr.QueryCanceled, "COPY from stdin failed: %s", req.Fail))
+	} else {
+		wrong = c.reader.Feed(req.Data, req.Done, func(fields []copyformat.Field) error { return x.row(ctx, c, fields) })
+	}
+	if wrong == nil && !req.Done {
+		return nil
+	}
+	// The rows before one that is wrong may be refused as well: the first error counts.
+	if err := c.flush(ctx); err != nil {
+		return err
+	}
+	c.wrong = wrong
+	close(c.rows)
+	defer waits(ctx)()
+	select {
+	case <-c.done:
+	case <-ctx.Done():
+		c.cancel(context.Cause(ctx))
+		<-c.done // it may have been committed, or nobody may know
+	}
+	if c.err == nil {
+		return wrong
+	}
+	return c.err
+}
+
+// row takes a row.
+func (x *execution) row(ctx context.Context, c *copyIn, fields []copyformat.Field) error {
+	for i, t := range c.types {
+		var v value.Value
+		var err error
+		switch {
+		case i >= len(fields):
+			err = c.reader.Missing(i)
+		case !fields[i].Null:
+			v, err = c.field(t, fields[i].Data)
+		}
+		if err != nil {
+			for k := range i {
+				c.batch.Cols[k].Truncate(c.batch.N)
+			}
+			if e, ok := dberr.As(err); ok && e.Context == "" {
+				err = e.WithContext("%s", c.reader.ContextOf(i, fields[i].Data))
+			}
+			return err
+		}
+		c.batch.Cols[i].Append(v)
+	}
+	c.places.add(c.reader)
+	c.batch.N++
+	if c.batch.N >= mostCopyRows || c.batch.N%64 == 0 && c.batch.Bytes() >= mostCopyBytes {
+		return c.flush(ctx)
+	}
+	return nil
+}
+
+// flush hands the rows gathered so far to the insert.
+func (c *copyIn) flush(ctx context.Context) error {
+	if c.batch.N == 0 {
+		return nil
+	}
+	defer waits(ctx)()
+	select {
+	case c.rows <- copyRows{c.batch, c.places}:
+		c.batch, c.places = value.NewBatch(c.types, mostCopyRows), &places{}
+		return nil
+	case <-c.done:
+		if c.err == nil {
+			return dberr.New(dberr.Internal, "the insert of COPY ended before its rows")
+		}
+		return c.err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// waits has a request give back its capacity if it waits for the insert for long, until the
+// returned function is called: the insert may wait for a row's lock, under a request that
+// has ended.
+func waits(ctx context.Context) (done func() bool) {
+	return time.AfterFunc(capacity.Briefly, func() {
+		_ = capacity.GiveBack(ctx) // if too many wait already it keeps its capacity
+	}).Stop
+}
+
+// field reads a field as a value of the column's type.
+func (c *copyIn) field(t value.Type, data []byte) (v value.Value, err error) {
+	if c.binary && t.Kind.Textual() {
+		if data, err = c.charset.Text(data); err != nil {
+			return v, err
+		}
+	}
+	switch {
+	case c.binary:
+		v, err = value.ParseBinaryOf(t.Bare(), append([]byte(nil), data...), c.env)
+	default:
+		v, err = value.Parse(t.Bare(), string(data), c.env)
+	}
+	if err != nil || t.Mod == 0 {
+		return v, err
+	}
+	return value.ApplyTypmod(v, t, false)
+}

@@ -1,0 +1,77 @@
+package executor
+
+import (
+	"context"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// createSchema runs a CREATE SCHEMA that has elements: they are its owner's, and find its names first.
+func (x *execution) createSchema(ctx context.Context, s *sql.CreateSchema) error {
+	elements := slices.Clone(s.Elements)
+	slices.SortStableFunc(elements, func(a, b sql.Stmt) int { return elementOf(a).turn - elementOf(b).turn })
+	return x.atomically(ctx, func() error {
+		p, err := x.view.plan(ctx, x.text, s, nil)
+		if err != nil {
+			return err
+		}
+		made := p.Changes[0].CreateSchema.Schema
+		if err := x.once(ctx, p, nil); err != nil {
+			return err
+		}
+		path := x.view.pointer("search_path")
+		defer x.view.put("search_path", path)
+		x.view.put("search_path", new(sql.QuoteName(made.Name)+", "+x.view.get("search_path")))
+		for _, e := range elements {
+			if err := x.createIn(ctx, &made, e); err != nil {
+				return err
+			}
+		}
+		return x.tagged(p.Command)
+	})
+}
+
+func (x *execution) createIn(ctx context.Context, s *catalog.Schema, stmt sql.Stmt) error {
+	name := elementOf(stmt).name
+	_, grants := stmt.(*sql.Grant)
+	switch {
+	case grants:
+		name = &sql.Name{}
+	case name == nil:
+		return dberr.New(dberr.FeatureNotSupported, "only sequences, tables, views, indexes and GRANT are supported within CREATE SCHEMA")
+	case name.Schema != "" && name.Schema != s.Name:
+		return dberr.New(dberr.InvalidSchemaDefinition, "CREATE specifies a schema (%s) different from the one being created (%s)", name.Schema, s.Name)
+	}
+	name.Schema = s.Name
+	return x.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) {
+		c.User = s.Owner
+		return planner.Plan(c, x.text, stmt, nil)
+	})
+}
+
+// element is a statement within CREATE SCHEMA: when it runs, and the name that has to lie there.
+type element struct {
+	turn int
+	name *sql.Name
+}
+
+func elementOf(stmt sql.Stmt) element {
+	switch s := stmt.(type) {
+	case *sql.CreateSequence:
+		return element{1, &s.Name}
+	case *sql.CreateTable:
+		return element{2, &s.Name}
+	case *sql.CreateView:
+		return element{3, &s.Name}
+	case *sql.CreateIndex:
+		return element{4, &s.Table}
+	case *sql.Grant:
+		return element{turn: 5}
+	}
+	return element{}
+}

@@ -1,0 +1,217 @@
+package executor
+
+import (
+	"context"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/sql/value"
+)
+
+// prepare runs PREPARE: the statement is planned now, so that its errors come
+// now, and the frontend keeps its text.
+func (x *execution) prepare(ctx context.Context, s *sql.Prepare) error {
+	oids := make([]uint32, len(s.Types))
+	for i, n := range s.Types {
+		t, err := planner.TypeNamed(&planner.Context{Snapshot: x.view.snap, SearchPath: x.view.SearchPath()}, x.text, n)
+		if err != nil {
+			return err
+		}
+		oids[i] = t.OID()
+	}
+	text := x.text[s.Start:s.End]
+	given, err := x.view.paramTypes(oids)
+	if err != nil {
+		return err
+	}
+	p, err := x.view.plan(ctx, x.text, s.Stmt, given)
+	if err != nil {
+		return err
+	}
+	oids = oids[:0] // as they are known now, whatever becomes of the tables
+	for _, t := range p.Params {
+		oids = append(oids, t.OID())
+	}
+	x.res.Session = append(x.res.Session, rpcclient.SessionAction{
+		Prepare: &rpcclient.PreparedStatement{Name: s.Name, SQL: text, ParamTypes: oids, FromSQL: true},
+	})
+	return x.tagged("PREPARE")
+}
+
+// execute runs EXECUTE.
+func (x *execution) execute(ctx context.Context, s *sql.Execute) error {
+	return x.executeBy(ctx, s, x.dispatch)
+}
+
+// executeBy makes the request that of a prepared statement with its arguments, and has it run.
+func (x *execution) executeBy(ctx context.Context, s *sql.Execute, run func(context.Context, sql.Stmt) error) error {
+	prepared := x.req.Prepared
+	if prepared == nil || prepared.Name != s.Name {
+		x.res.NeedsPrepared = s.Name
+		return nil
+	}
+	stmt, err := sql.ParseOne(prepared.SQL)
+	if err != nil {
+		return err
+	}
+	if !plannable(stmt) {
+		if len(s.Args) > 0 {
+			return wrongCount(s, 0)
+		}
+		inner := *x.req
+		inner.SQL, inner.ParamTypes, inner.Params, inner.Prepared = prepared.SQL, prepared.ParamTypes, nil, nil
+		x.req, x.text = &inner, prepared.SQL
+		return run(ctx, stmt)
+	}
+	p, err := x.view.planFor(ctx, prepared.SQL, prepared.ParamTypes, stmt, nil)
+	if err != nil {
+		return err
+	}
+	if len(p.Params) != len(s.Args) {
+		return wrongCount(s, len(p.Params))
+	}
+	params, err := x.arguments(ctx, s, p.Params)
+	if err != nil {
+		return err
+	}
+	inner := *x.req
+	inner.SQL, inner.ParamTypes, inner.Params, inner.Prepared = prepared.SQL, prepared.ParamTypes, params, nil
+	x.req, x.text = &inner, prepared.SQL
+	return run(ctx, stmt)
+}
+
+func wrongCount(s *sql.Execute, want int) error {
+	return dberr.New(dberr.SyntaxError, "wrong number of parameters for prepared statement \"%s\"", s.Name).
+		WithDetail("Expected %d parameters but got %d.", want, len(s.Args))
+}
+
+// arguments evaluates EXECUTE's arguments, each as its parameter's type.
+func (x *execution) arguments(ctx context.Context, s *sql.Execute, types []value.Type) ([]value.Value, error) {
+	if len(types) == 0 {
+		return nil, nil
+	}
+	p, _, err := x.view.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) {
+		return planner.Arguments(c, x.text, s.Args, types)
+	})
+	if err != nil {
+		return nil, err
+	}
+	var row []value.Value
+	inner := &execution{g: x.g, s: x.s, req: x.req, res: &rpcclient.Result{}, text: x.text, view: x.view, block: x.block}
+	inner.view.x = inner
+	inner.sink = collect(func(b *value.Batch) { row = b.Row(nil, 0) })
+	if err := inner.once(ctx, p, x.req.Params); err != nil {
+		return nil, err
+	}
+	return row, nil
+}
+
+// collect is a Sink for rows that stay here.
+type collect func(*value.Batch)
+
+func (collect) Columns([]rpcclient.Column) error { return nil }
+func (f collect) Batch(b *value.Batch) error     { f(b); return nil }
+func (collect) CopyOut(int, bool) error          { return errNoCopy }
+func (collect) CopyOutData([]byte) error         { return errNoCopy }
+
+var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY cannot stand here")
+
+// deallocate runs DEALLOCATE.
+func (x *execution) deallocate(s *sql.Deallocate) error {
+	if s.All {
+		x.res.Session = append(x.res.Session, rpcclient.SessionAction{DeallocateAll: true})
+		return x.tagged("DEALLOCATE ALL")
+	}
+	x.res.Session = append(x.res.Session, rpcclient.SessionAction{Deallocate: s.Name})
+	return x.tagged("DEALLOCATE")
+}
+
+// declare runs DECLARE: the frontend runs the query as a portal.
+func (x *execution) declare(s *sql.DeclareCursor) error {
+	switch {
+	case x.block == nil && !s.Hold:
+		return dberr.New(dberr.NoActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks")
+	case s.Scroll == sql.Yes && s.Query.Locking != nil:
+		return dberr.New(dberr.FeatureNotSupported, "DECLARE SCROLL CURSOR ... FOR UPDATE is not supported")
+	case s.Query.With.Writes():
+		return dberr.New(dberr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
+	case s.Query.Into != nil:
+		return dberr.New(dberr.InvalidCursorName, "cannot open SELECT INTO as cursor")
+	}
+	if b := x.block; b != nil {
+		b.mu.Lock()
+		b.cursor = x.text[s.Start:s.End]
+		b.mu.Unlock()
+	}
+	x.res.Session = append(x.res.Session, rpcclient.SessionAction{
+		Declare: &rpcclient.Cursor{Name: s.Name, SQL: x.text[s.Start:s.End], Hold: s.Hold},
+	})
+	return x.tagged("DECLARE CURSOR")
+}
+
+// mayRunAhead tells whether the statement may come further than its client: as the
+// query of the cursor that was declared last, or as that of a portal that is read in
+// parts, which is asked for as if the block were an implicit one. Others may look the
+// same: if one fails, the block keeps its locks until the client ends it.
+func (x *execution) mayRunAhead() bool {
+	b := x.block
+	if b == nil {
+		return false
+	}
+	x.s.mu.Lock()
+	implicit := b.implicit
+	x.s.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !implicit && (x.req.Implicit || x.req.SQL == b.cursor)
+}
+
+// errAhead is an error that a query has met, maybe before its client has come that far.
+// It does not fail the block: the frontend says that it has failed when the client gets
+// the error, and it may never get there.
+type errAhead struct{ error }
+
+// Unwrap returns what is wrong.
+func (e errAhead) Unwrap() error { return e.error }
+
+// fetch runs FETCH and MOVE. Cursors go forward only.
+func (x *execution) fetch(s *sql.Fetch) error {
+	n := s.Count
+	forward := n >= 0
+	switch s.Direction {
+	case sql.FetchBackward:
+		forward, n = n < 0, -n
+	case sql.FetchRelative:
+		forward = n == 1
+	case sql.FetchAbsolute:
+		forward = false
+	}
+	if !forward {
+		return dberr.New(dberr.FeatureNotSupported, "cursors that go backwards are not supported").
+			WithHint("Read the rows again with another cursor.")
+	}
+	if n == sql.FetchAll {
+		n = -1
+	}
+	x.res.Session = append(x.res.Session, rpcclient.SessionAction{
+		Fetch: &rpcclient.Fetch{Name: s.Cursor, Count: n, Move: s.Move},
+	})
+	tag := "FETCH"
+	if s.Move {
+		tag = "MOVE"
+	}
+	return x.tagged(tag)
+}
+
+// closeCursor runs CLOSE.
+func (x *execution) closeCursor(s *sql.CloseCursor) error {
+	if s.All {
+		x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseAll: true})
+		return x.tagged("CLOSE CURSOR ALL")
+	}
+	x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseCursor: s.Name})
+	return x.tagged("CLOSE CURSOR")
+}

@@ -1,0 +1,116 @@
+package executor
+
+import (
+	"context"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// changeAll runs a plan that changes the catalog, all of it or nothing.
+func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
+	if err := x.mayChange(p.Changes); err != nil {
+		return err
+	}
+	all := func() error {
+		if err := x.lockAltered(ctx, p); err != nil {
+			return err
+		}
+		if err := x.useTables(ctx, p); err != nil {
+			return err
+		}
+		if err := x.change(ctx, p); err != nil {
+			return err
+		}
+		for _, s := range p.Sequences {
+			c := x.view.snap.Collection(s.ID)
+			if c == nil { // dropped while the table changed
+				return dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", s.ID)
+			}
+			if err := x.setSequence(ctx, p.Command, c, s.Change); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if len(p.Changes)+len(p.Sequences) > 1 || setsType(p, true) {
+		return x.atomically(ctx, all)
+	}
+	return all()
+}
+
+// change carries out the Changes of a plan.
+func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
+	if err := x.applyPlanned(ctx, p.Changes); err != nil {
+		return err
+	}
+	x.res.Tag = p.Command
+	x.res.Notices = append(x.res.Notices, p.Notices...)
+	return nil
+}
+
+// apply changes the catalog, in a block as a part of that, and waits until this gateway sees it.
+func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err error) {
+	defer func(before *catalog.Snapshot, all []*catalog.Change) {
+		if x.block == nil && err == nil {
+			x.confirmSince(ctx, before, all)
+		}
+	}(x.g.deps.Catalog.Current(), changes)
+	for len(changes) > 0 && err == nil {
+		if c := changes[0]; x.block != nil {
+			err = x.draft(ctx, c)
+		} else { // a wait at membership would know neither deadlocks nor lock_timeout
+			err = x.ask(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c, By: x.client()}})
+		}
+		if id, held := catalog.HeldBy(err); held {
+			err = x.awaitNew(ctx, id)
+		} else {
+			changes = changes[1:]
+		}
+	}
+	return err
+}
+
+// awaitNew waits for a draft of which this gateway may not have heard yet.
+func (x *execution) awaitNew(ctx context.Context, id catalog.DraftID) error {
+	if !slices.Contains(x.view.snap.Unseen(), id) {
+		if _, err := x.g.deps.Catalog.Newer(ctx, x.view.snap.Version); err != nil {
+			return err
+		}
+	}
+	before := x.view.snap
+	if err := x.view.await(ctx, id); err != nil || !redefined(before, x.view.snap) {
+		return err
+	}
+	return dberr.New(dberr.SchemaChanged, "could not serialize access: a type was altered")
+}
+
+// redefined tells whether a domain or composite type has changed: what a plan has as values of it may be
+// none any more.
+func redefined(before, now *catalog.Snapshot) bool {
+	return before.TypesStamp() != now.TypesStamp() && slices.ContainsFunc(catalog.Types.All(before), func(t *catalog.Type) bool {
+		n := now.Type(t.ID)
+		return t.Form != catalog.Enum && n != nil && n.Version != t.Version
+	})
+}
+
+// ask sends a change to membership.
+func (x *execution) ask(ctx context.Context, c *catalog.Change) error {
+	if c.Drafted != nil {
+		c.Drafted.Text = x.audited()
+	}
+	version, err := x.g.deps.Members.Change(ctx, c)
+	if dberr.CodeOf(err) == dberr.ConnectionFailure { // not the client's
+		return dberr.Wrap(err, dberr.StatementCompletionUnknown, "membership did not answer: the schema change is completed or undone later")
+	}
+	if err != nil {
+		return err
+	}
+	s, err := x.g.deps.Catalog.AtLeast(ctx, version)
+	if err == nil {
+		x.view.see(s)
+	}
+	return err
+}

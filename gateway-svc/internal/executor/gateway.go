@@ -1,0 +1,488 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/locks"
+	"nodedb.internal/gateway-svc/internal/notify"
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/plancache"
+	"nodedb.internal/gateway-svc/internal/redis/keyspace"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/statcache"
+	"nodedb.internal/gateway-svc/internal/stmtstats"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+)
+
+// Config has the Gateway's tunables.
+type Config struct {
+	// Plans is how many plans are cached.
+	Plans int
+	// OpenSessions limits the sessions that have a transaction block open.
+	OpenSessions int
+	// Text limits the length of a statement in bytes.
+	Text int
+	// Replans is how often a statement is planned anew because the catalog, or a
+	// shard's leader, changed under it.
+	Replans int
+	// CopyMemory limits the unread bytes of a COPY FROM.
+	CopyMemory int
+	// Slow is log_min_duration_statement of sessions that have not set it; 0 logs nothing.
+	Slow time.Duration
+}
+
+// DefaultConfig returns the defaults.
+func DefaultConfig() Config {
+	return Config{Plans: 4096, OpenSessions: 10_000, Text: 16 << 20, Replans: 10, CopyMemory: 16 << 20}
+}
+
+// Deps are what a Gateway works with.
+type Deps struct {
+	Catalog     *catalog.Follower
+	Registries  *security.Registries // nil: its own
+	Members     rpcclient.Membership
+	Steward     rpcclient.Steward // nil: nobody confirms changes of rights
+	Lease       *security.Lease
+	Coordinator *txn.Coordinator
+	Plans       *plancache.Cache
+	Stats       *statcache.Cache // nil: there are no statistics
+	// Virtual has the tables of pg_catalog and information_schema; nil: none.
+	Virtual physical.VirtualSchema
+	// Objects answers the functions about schema objects; nil: none.
+	Objects   func(snap *catalog.Snapshot, s expr.Session) expr.Catalog
+	Sequences Sequences
+	Locks     *locks.Client // nil: those of a gateway that is alone, which nobody renews
+	// Peers finds the processes of a role, Office sends notifications; nil: there is nobody.
+	Peers  func(catalog.Role) []rpcclient.Peer
+	Office *notify.Office
+	// Secrets returns the catalog with its secrets, for a superuser; nil: Catalog has them.
+	Secrets func(ctx context.Context, superuser string) (*catalog.Snapshot, error)
+	// Memory is what the executions of the process share; nil is unlimited.
+	Memory  *exec.Pool
+	Metrics *Metrics
+	Logger  *slog.Logger
+}
+
+// Gateway is the implementation of rpcclient.Gateway.
+type Gateway struct {
+	cfg  Config
+	deps Deps
+	log  *slog.Logger
+	open sessions
+	took atomic.Int64 // see Took
+
+	fleeting atomic.Pointer[fleeting]
+
+	tallies stmtstats.Book
+
+	keyspaces *keyspace.Runner
+	visitors  visitors
+}
+
+var (
+	_ rpcclient.Gateway = (*Gateway)(nil)
+	_ rpcclient.Keeper  = (*Gateway)(nil)
+)
+
+// New returns a Gateway.
+func New(cfg Config, deps Deps) *Gateway {
+	if deps.Logger == nil {
+		deps.Logger = slog.New(slog.DiscardHandler)
+	}
+	if deps.Metrics == nil {
+		deps.Metrics = NewMetrics(nil)
+	}
+	if deps.Registries == nil {
+		deps.Registries = security.NewRegistries()
+	}
+	if deps.Locks == nil {
+		deps.Locks = locks.New(deps.Coordinator.Router(), "", false)
+	}
+	g := &Gateway{cfg: cfg, deps: deps, log: deps.Logger}
+	g.open.init(cfg.OpenSessions)
+	g.keyspaces = keyspace.New(deps.Coordinator, deps.Catalog, deps.Registries, deps.Memory)
+	g.visitors.init()
+	return g
+}
+
+// execution is one statement on its way.
+type execution struct {
+	g    *Gateway
+	s    *session
+	req  *rpcclient.GatewayRequest
+	res  *rpcclient.Result
+	sink rpcclient.Sink
+	// text is what positions and spans of the statement refer to.
+	text string
+	view sessionView
+	// readAt is the timestamp that the statement reads at, once a plan turned out to
+	// use an index that is younger; 0: now, or whatever its plan can do.
+	readAt uint64
+	// figuresBy is until when it waits for statistics, once it has needed some.
+	figuresBy time.Time
+	// block is the transaction block that the statement runs in; nil: none.
+	block *block
+	// locks are those of a statement outside of a block, within is its transaction.
+	locks  locks.Holder
+	within *txn.Txn
+	waited bool // for a table
+	// plan is the one that it has come to, by is what that runs with at storage.
+	plan *physical.Prepared
+	by   wire.Authority
+	// logged is what the audit log has of that plan.
+	logged logged
+	// input yields the rows of COPY FROM.
+	input physical.Input
+	// raised are the notifications of the statement, until it ends.
+	raised *notify.Pending
+	// described: Columns went to the sink.
+	described bool
+	columns   []rpcclient.Column
+	delivered bool // rows, too
+	sets      bool // it has called setval(), or changed the session's locks: that must not happen twice
+	refused   bool // the sink takes no more rows: its client is gone
+}
+
+// Execute runs one statement.
+func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
+	if req.Tend != 0 {
+		return g.tend(ctx, req), nil
+	}
+	begin := time.Now()
+	s, err := g.enter(ctx, req.Session)
+	if err != nil {
+		block := req.Session.Block
+		if req.Idempotency.Tried() { // a COMMIT, which ends its block either way
+			block = rpcclient.NoBlock
+		}
+		return refused(unknownIfTried(req, err), block)
+	}
+	defer g.leave(ctx, s)
+	ctx, end := s.run(ctx)
+	defer end()
+	x := &execution{g: g, s: s, req: req, res: &rpcclient.Result{}, sink: sink, text: req.SQL}
+	err = g.catalogAt(ctx, req.Catalog)
+	if (errors.Is(err, error(errOld)) || errors.Is(err, error(security.ErrLeaseOver))) && !req.Idempotency.Tried() {
+		return nil, err // another one may be asked
+	}
+	err = unknownIfTried(req, err)
+	x.view.init(x)
+	if err == nil {
+		err = x.unexpected(x.run(ctx))
+	}
+	x.close(ctx, err)
+	took := time.Since(begin)
+	g.took.Add(int64(took))
+	g.deps.Metrics.statement(x.res, took)
+	x.account(x.text, took)
+	return x.res, nil
+}
+
+// enter finds or makes what is known of a session; leave must follow.
+func (g *Gateway) enter(ctx context.Context, info *rpcclient.Session) (*session, error) {
+	if err := g.denied(info); err != nil {
+		return nil, err
+	}
+	s, left, err := g.open.enter(ctx, info)
+	// First, since the session's next statement may need the rows that it has locked.
+	g.rollback(ctx, left)
+	return s, err
+}
+
+func (g *Gateway) leave(ctx context.Context, s *session) { g.rollback(ctx, g.open.leave(s)) }
+
+// rollback ends what a session has left behind. Where that fails shards end it, since
+// nobody renews it.
+func (g *Gateway) rollback(ctx context.Context, left remains) {
+	if err := g.end(ctx, left); err != nil {
+		g.log.Warn("cannot roll back what a session has left behind", "error", err)
+	}
+}
+
+// Took is the time that all statements and batches have taken together.
+func (g *Gateway) Took() time.Duration { return time.Duration(g.took.Load()) }
+
+// catalogPatience is how long a gateway may lag behind what its clients know of the catalog.
+const catalogPatience = 2 * time.Second
+
+// catalogAt waits until the gateway has a version of the catalog that its client
+// knows of, by another gateway: which is to be asked where it takes too long here, or the
+// lease of its rights has run out.
+func (g *Gateway) catalogAt(ctx context.Context, version uint64) error {
+	if err := g.deps.Lease.Check(); err != nil {
+		return err
+	}
+	if version <= g.deps.Catalog.Current().Version {
+		return nil
+	}
+	soon, cancel := context.WithTimeout(ctx, catalogPatience)
+	defer cancel()
+	_, err := g.deps.Catalog.AtLeast(soon, version)
+	if err != nil && ctx.Err() == nil {
+		return errOld
+	}
+	return err
+}
+
+var errOld = dberr.New(dberr.CannotConnectNow, "this gateway does not hear how the catalog changes")
+
+// refused answers who was not let in. A gateway that is stopping was not reached:
+// another one may be asked. A block that the client believes open has failed.
+func refused(err error, block rpcclient.Block) (*rpcclient.Result, error) {
+	if dberr.CodeOf(err) == dberr.Draining {
+		return nil, err
+	}
+	status := rpcclient.Idle
+	if block == rpcclient.ExplicitBlock {
+		status = rpcclient.Failed
+	}
+	return &rpcclient.Result{Err: err, TxnStatus: status}, nil
+}
+
+// unknownIfTried returns the error that keeps a statement from being looked at. If it was tried
+// before, at a gateway that is gone, nobody knows what became of it.
+func unknownIfTried(req *rpcclient.GatewayRequest, err error) error {
+	if err == nil || !req.Idempotency.Tried() || dberr.CodeOf(err) == dberr.Draining {
+		return err
+	}
+	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "nobody could be asked what became of the statement")
+}
+
+// Keep notes that sessions have their frontend.
+func (g *Gateway) Keep(ids []rpcclient.SessionID) { g.open.keep(ids) }
+
+// Sweep ends sessions that their frontend has left behind, until ctx ends.
+func (g *Gateway) Sweep(ctx context.Context) error {
+	for {
+		select {
+		case <-time.After(clock.Until(rpcclient.KeepEvery)):
+		case <-ctx.Done():
+			return nil
+		}
+		var wg sync.WaitGroup
+		ids := g.open.abandoned()
+		if len(ids) > 0 {
+			g.log.Info("sessions whose frontend is gone are ended", "sessions", len(ids))
+		}
+		for _, id := range ids {
+			wg.Go(func() {
+				if err := g.Close(ctx, id); err != nil {
+					g.log.Warn("cannot roll back", "error", err)
+				}
+			})
+		}
+		wg.Wait()
+	}
+}
+
+// close completes the result: the error as the client is to see it, and how the
+// transaction stands.
+func (x *execution) close(ctx context.Context, err error) {
+	if err != nil {
+		x.res.Err = x.revealed(x.concealed(canceled(ctx, err)))
+		x.res.Tag = ""
+	}
+	x.handOverLocks(ctx)
+	x.view.settle()
+	x.res.Catalog = x.g.deps.Catalog.Current().Schema
+	x.res.TxnStatus, x.res.ImplicitOpen = x.s.status(x.res.Err)
+	if x.res.TxnStatus == rpcclient.Failed {
+		x.unlockFailed()
+	}
+}
+
+// canceled says why a statement ended whose context did.
+func canceled(ctx context.Context, err error) error {
+	if e, ok := dberr.As(err); ok && e.Code != dberr.Internal {
+		// What is final, or not known, says more than that the client hung up; and who closed a
+		// query has canceled nothing.
+		closed := errors.Is(context.Cause(ctx), rpcclient.ErrEnough)
+		if s := e.Code.Safety(); ctx.Err() == nil || closed || s == dberr.Final || s == dberr.Unknown {
+			return err
+		}
+	}
+	if ctx.Err() == nil {
+		if _, ok := dberr.As(err); !ok && (errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)) {
+			return dberr.Wrap(err, dberr.QueryCanceled, "canceling statement due to user request")
+		}
+		return dberr.From(err)
+	}
+	cause := context.Cause(ctx)
+	if e, ok := dberr.As(cause); ok {
+		return e
+	}
+	if errors.Is(cause, context.DeadlineExceeded) {
+		return dberr.Wrap(err, dberr.StatementTimeout, "canceling statement due to statement timeout")
+	}
+	return dberr.Wrap(err, dberr.QueryCanceled, "canceling statement due to user request")
+}
+
+// run parses and dispatches, or runs a plan that the cache knows.
+func (x *execution) run(ctx context.Context) error {
+	lost := x.s.lost(x.req.Session)
+	if x.req.Idempotency.Tried() {
+		if done, err := x.settled(ctx); done || err != nil {
+			return err
+		}
+	}
+	if x.req.Session.Failed {
+		x.s.fail()
+	} else if lost {
+		return x.reportLost(ctx)
+	}
+	if err := x.onCommit(ctx); err != nil {
+		return err
+	}
+	if len(x.req.SQL) > x.g.cfg.Text {
+		return dberr.New(dberr.ProgramLimitExceeded, "the statement is %d bytes long, at most %d are possible",
+			len(x.req.SQL), x.g.cfg.Text)
+	}
+	if x.req.Operation != nil {
+		return x.operate(ctx, nil)
+	}
+	if err := x.readArguments(ctx); err != nil {
+		return err
+	}
+	if ok, err := x.cached(ctx); ok {
+		return err
+	}
+	if ok, err := x.lifted(ctx); ok {
+		return err
+	}
+	all, err := sql.Parse(x.req.SQL)
+	if err != nil {
+		return err
+	}
+	switch len(all) {
+	case 0:
+		x.res.Empty = true
+		return nil
+	case 1:
+	default:
+		for _, s := range all {
+			if err := refuseRoutine(x.req.SQL, s.Start, s.Stmt); err != nil {
+				return err
+			}
+		}
+		x.res.Statements = make([]rpcclient.StatementSpan, len(all))
+		for i, s := range all {
+			x.res.Statements[i] = rpcclient.StatementSpan{Start: s.Start, End: s.End}
+		}
+		return nil
+	}
+	return x.statement(ctx, all[0].Stmt)
+}
+
+// reportLost answers the first statement of a transaction that was lost with its
+// gateway. To roll it back is no error, and a COMMIT ends it.
+func (x *execution) reportLost(ctx context.Context) error {
+	if len(x.req.SQL) < 1024 { // as those are
+		if all, err := sql.Parse(x.req.SQL); err == nil && len(all) == 1 {
+			switch t, _ := all[0].Stmt.(*sql.Transaction); {
+			case t == nil:
+			case t.Kind == sql.Rollback:
+				return x.transaction(ctx, t)
+			case t.Kind == sql.Commit:
+				b := x.s.block
+				x.leave(b)
+				x.view.restore(b, false)
+			}
+		}
+	}
+	return errLost
+}
+
+// statement runs a statement.
+func (x *execution) statement(ctx context.Context, stmt sql.Stmt) error {
+	if x.effectOf(stmt).Exceeds(x.req.Expected) {
+		return errUnexpected
+	}
+	if t, ok := stmt.(*sql.Transaction); ok {
+		return x.transaction(ctx, t)
+	}
+	if err := x.enter(); err != nil {
+		return err
+	}
+	if err := x.somebody(stmt); err != nil {
+		return err
+	}
+	return x.dispatch(ctx, stmt)
+}
+
+// enter finds the block that the statement runs in, beginning an implicit one
+// where the request asks for it.
+func (x *execution) enter() error {
+	b, err := x.s.current(x.req.Implicit, x.view.beginOptions)
+	x.block = b
+	return err
+}
+
+// Learn implements rpcclient.Router.
+func (g *Gateway) Learn(l *wire.Leads) { g.deps.Coordinator.Router().Learn(l) }
+
+// Cancel stops what the session is running now.
+func (g *Gateway) Cancel(_ context.Context, id rpcclient.SessionID) error {
+	g.open.cancel(id)
+	return nil
+}
+
+// Close forgets the session; an open transaction is rolled back.
+func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
+	return g.end(ctx, g.open.drop(id))
+}
+
+// End ends the implicit block of a session.
+func (g *Gateway) End(ctx context.Context, session *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
+	s, err := g.enter(ctx, session)
+	if err != nil {
+		return refused(err, rpcclient.NoBlock) // an implicit one is over with this
+	}
+	defer g.leave(ctx, s)
+	ctx, end := s.run(ctx)
+	defer end()
+	x := &execution{g: g, s: s, req: &rpcclient.GatewayRequest{Session: session}, res: &rpcclient.Result{}}
+	x.view.init(x)
+	if session.Failed {
+		s.fail()
+	}
+	if s.lost(session) && commit {
+		err := errLost
+		if failed := x.rollback(ctx, s.block); failed != nil {
+			err = dberr.From(failed)
+		}
+		x.close(ctx, err)
+		return x.res, nil
+	}
+	s.mu.Lock()
+	b := s.block
+	if b == nil || !b.implicit {
+		s.mu.Unlock()
+		x.close(ctx, nil)
+		return x.res, nil
+	}
+	s.mu.Unlock()
+	switch {
+	case !b.failed() && commit:
+		err = x.commit(ctx, b)
+	default:
+		undone := b.undone()
+		if err = x.rollback(ctx, b); err == nil && commit && undone {
+			err = errInFailed // its frontend has not heard of the failure, nor has the client
+		}
+	}
+	x.close(ctx, err)
+	return x.res, nil
+}

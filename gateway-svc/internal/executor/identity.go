@@ -1,0 +1,134 @@
+package executor
+
+import (
+	"cmp"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// The settings that say who a session is. What they name is judged anew for each statement: a session
+// that may not be that role any more is nobody, and not the mightier one that it was before.
+const (
+	authorizationSetting = "session_authorization"
+	roleSetting          = "role"
+	superuserSetting     = "is_superuser" // for the frontend, which tells its client
+	noRole               = "none"
+)
+
+// rights returns who may do what, as the statement sees it.
+func (x *execution) rights() *security.Rights { return x.g.deps.Registries.For(x.view.snap) }
+
+// role returns the current user; nil, who may do nothing, if there is none any more.
+func (x *execution) role() *security.Role {
+	rights := x.rights()
+	if x.view.as != "" {
+		return rights.Role(x.view.as)
+	}
+	session := x.sessionRole(rights)
+	name, set := x.view.current[roleSetting]
+	if !set || name == noRole {
+		return session
+	}
+	if role := rights.Role(name); role != nil && session.MemberOf(role.ID) {
+		return role
+	}
+	return nil
+}
+
+// loginRole returns who logged in.
+func (x *execution) loginRole(rights *security.Rights) *security.Role {
+	return rights.Known(x.req.Session.User, catalog.ID(x.req.Session.UserID))
+}
+
+func (x *execution) sessionRole(rights *security.Rights) *security.Role {
+	login := x.loginRole(rights)
+	name, set := x.view.current[authorizationSetting]
+	switch {
+	case login == nil || !set || name == login.Name:
+		return login
+	case login.Superuser:
+		return rights.Role(name)
+	}
+	return nil
+}
+
+func nameOf(role *security.Role) string {
+	if role == nil {
+		return ""
+	}
+	return role.Name
+}
+
+// User returns the current user, whose rights count; empty if there is none any more.
+func (v *sessionView) User() string { return nameOf(v.x.role()) }
+
+// SessionUser returns the session's user, likewise.
+func (v *sessionView) SessionUser() string { return nameOf(v.x.sessionRole(v.x.rights())) }
+
+// somebody refuses the statement of a session without a current user, unless it may be a way back.
+func (x *execution) somebody(stmt sql.Stmt) error {
+	switch stmt.(type) {
+	case *sql.SetVar, *sql.Reset, *sql.Discard, *sql.Show:
+		return nil
+	}
+	name, hint := x.view.current[roleSetting], "Run SET ROLE NONE."
+	switch rights := x.rights(); {
+	case x.role() != nil, x.req.Session.User == "": // a frontend, which clears away temporary schemas
+		return nil
+	case x.loginRole(rights) == nil:
+		return dberr.New(dberr.InsufficientPrivilege, "permission denied: role \"%s\" was dropped", x.req.Session.User)
+	case x.sessionRole(rights) == nil:
+		name, hint = x.view.current[authorizationSetting], "Run RESET SESSION AUTHORIZATION."
+	}
+	return dberr.New(dberr.InsufficientPrivilege, "permission denied: the session cannot be role \"%s\" any more", name).WithHint("%s", hint)
+}
+
+func (x *execution) superuser(what string) error {
+	if u := x.role(); u == nil || !u.Superuser {
+		return dberr.New(dberr.InsufficientPrivilege, "permission denied to %s", what)
+	}
+	return nil
+}
+
+// isIdentity tells the settings that become changes.
+func isIdentity(name string) bool {
+	return strings.EqualFold(name, roleSetting) || strings.EqualFold(name, authorizationSetting)
+}
+
+// become runs SET ROLE or SET SESSION AUTHORIZATION; without a user, their RESET.
+func (x *execution) become(setting string, user *string, local bool) error {
+	if x.view.as != "" {
+		return dberr.New(dberr.InsufficientPrivilege, "cannot set parameter \"%s\" within security-restricted operation", setting)
+	}
+	if user != nil && (setting != roleSetting || *user != noRole) {
+		rights := x.rights()
+		switch role, login := rights.Role(*user), x.loginRole(rights); {
+		case role == nil:
+			return dberr.New(dberr.InvalidParameterValue, "role \"%s\" does not exist", *user)
+		case setting == roleSetting && !x.sessionRole(rights).MemberOf(role.ID):
+			return dberr.New(dberr.InsufficientPrivilege, "permission denied to set role \"%s\"", *user)
+		case setting != roleSetting && (login == nil || !login.Superuser && login.ID != role.ID):
+			return dberr.New(dberr.InsufficientPrivilege, "permission denied to set session authorization \"%s\"", *user)
+		}
+	}
+	v := &x.view
+	if _, other := v.current[authorizationSetting]; other && setting == roleSetting {
+		user = cmp.Or(user, new(noRole)) // the role that the session began with was another user's
+	}
+	v.assign(setting, user, local)
+	if user == nil { // the frontend knows what the session began with
+		v.assign(roleSetting, nil, local)
+		v.assign(superuserSetting, nil, local)
+		return nil
+	}
+	if setting == authorizationSetting {
+		v.assign(roleSetting, new(noRole), local)
+	}
+	is, _ := v.Setting(superuserSetting)
+	v.assign(superuserSetting, &is, local)
+	return nil
+}

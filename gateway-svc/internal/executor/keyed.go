@@ -1,0 +1,87 @@
+package executor
+
+import (
+	"context"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/sql/value"
+)
+
+// key returns the statement's key, which its evaluations count on; nil: it has
+// none.
+func (x *execution) key() *wire.Idempotency {
+	if !x.req.Idempotency.Given() {
+		return nil
+	}
+	return &x.req.Idempotency
+}
+
+// settled answers a statement that was tried before, here or at a gateway that is
+// gone, if it was carried out then. Otherwise that try never will be.
+func (x *execution) settled(ctx context.Context) (done bool, err error) {
+	s, err := x.g.deps.Coordinator.Settle(ctx, x.req.Idempotency)
+	if s == nil || err != nil {
+		return false, err
+	}
+	if x.req.Operation != nil {
+		if err = x.operate(ctx, s); err != nil && dberr.CodeOf(err) != dberr.PreconditionFailed {
+			err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "the operation was carried out, but its answer is lost")
+		}
+		return true, err
+	}
+	if rpcclient.TakesLocks(x.req.SQL) { // only the other gateway knew which
+		return true, rpcclient.ErrLocksLost
+	}
+	all, err := sql.Parse(x.req.SQL)
+	if err != nil || len(all) != 1 {
+		return true, dberr.New(dberr.Internal, "a statement was carried out that cannot be")
+	}
+	if t, ok := all[0].Stmt.(*sql.Transaction); ok && t.Kind == sql.Commit {
+		x.res.Tag = "COMMIT"
+		b := x.s.block
+		x.leave(b)
+		x.view.restore(b, true)
+		return true, nil
+	}
+	if err := x.replay(ctx, all[0].Stmt, s); err != nil {
+		return true, dberr.Wrap(err, dberr.StatementCompletionUnknown, "the statement was carried out, but its answer is lost")
+	}
+	return true, nil
+}
+
+// replay gives the answer of a statement that was carried out before.
+func (x *execution) replay(ctx context.Context, stmt sql.Stmt, s *txn.Settled) error {
+	if err := x.readArguments(ctx); err != nil {
+		return err
+	}
+	p, err := x.view.planFor(ctx, x.text, x.req.ParamTypes, stmt, x.req.Params)
+	if err != nil {
+		return err
+	}
+	return x.replayed(ctx, p, x.req.Params, s)
+}
+
+// replayed is replay for one who has the plan.
+func (x *execution) replayed(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) error {
+	switch err := x.permit(p); {
+	case err != nil:
+		return err
+	case p.Root == nil:
+		return dberr.New(dberr.Internal, "a change of the schema has no such outcome")
+	case p.Columns == nil:
+		x.res.Tag = p.Tag(s.Affected)
+		return nil
+	case s.Affected > 0 && !s.HasRows() || p.Shape.Parts:
+		return dberr.New(dberr.FeatureNotSupported, "what this statement returned is not remembered")
+	}
+	params, err := x.bind(p, params)
+	if err != nil {
+		return err
+	}
+	return x.bound(ctx, p, params, s)
+}

@@ -1,0 +1,65 @@
+package executor
+
+import (
+	"context"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/transport/capacity"
+	"nodedb.internal/services/schema/plan"
+)
+
+// Keyspace implements rpcclient.Gateway.
+func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
+	remote := rpcclient.IsRemote(ctx)
+	if remote { // the frontend beside this gateway has no other
+		if !g.visitors.enter() {
+			return nil, errLeaving
+		}
+		defer g.visitors.leave()
+	}
+	if err := g.catalogAt(ctx, req.Catalog); err != nil {
+		if req.Idempotency.Tried() {
+			return nil, dberr.Wrap(err, dberr.StatementCompletionUnknown, "nobody could be asked what became of the command")
+		}
+		return nil, canceled(ctx, err)
+	}
+	do := g.keyspaces.Do
+	if remote && polls(req.Op) {
+		do = g.poll
+	}
+	if req.Op.Kind() == plan.KindKeyspaceRun {
+		defer func(begin time.Time) { g.took.Add(int64(time.Since(begin))) }(time.Now())
+	}
+	answer, err := do(ctx, req)
+	if err != nil {
+		return nil, canceled(ctx, err)
+	}
+	return answer, nil
+}
+
+// Warn has the subscribers cut off whose messages were lost here, until ctx ends.
+func (g *Gateway) Warn(ctx context.Context) error { return g.keyspaces.Run(ctx) }
+
+// polls tells which operations wait at a shard until there is something for them.
+func polls(op plan.Op) bool {
+	f, ok := op.(*plan.Feed)
+	return ok && f.Verb == plan.FeedTake || op.Kind() == plan.KindKeyspaceAwait
+}
+
+// poll carries out such an operation without capacity, and until the gateway leaves.
+func (g *Gateway) poll(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
+	// A frontend has one feed, which must not end because many of its clients wait.
+	if err := capacity.GiveBack(ctx); err != nil && req.Op.Kind() != plan.KindFeed {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(g.visitors.leaving, cancel)()
+	answer, err := g.keyspaces.Do(ctx, req)
+	if err != nil && g.visitors.leaving.Err() != nil {
+		return nil, errLeaving
+	}
+	return answer, err
+}

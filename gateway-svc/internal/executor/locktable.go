@@ -1,0 +1,206 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/locks"
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/lock"
+)
+
+// holder has the locks that end with the statement's transaction.
+func (x *execution) holder() *locks.Holder {
+	if x.block != nil {
+		return &x.block.locks
+	}
+	return &x.locks
+}
+
+func (x *execution) claim(k lock.Key, m lock.Mode) lock.Claim {
+	return lock.Claim{Key: k, Mode: m, Session: x.req.Session.ID.Short(), PID: x.req.Session.PID}
+}
+
+func (x *execution) tableClaim(id catalog.ID, m lock.Mode, implicit bool) lock.Claim {
+	c := x.claim(lock.Key{Space: lock.Table, Number: uint64(id)}, m)
+	c.Implicit = implicit
+	return c
+}
+
+// lockWait says how the statement waits for a lock.
+func (x *execution) lockWait(nowait bool) locks.Patience {
+	p := locks.Patience{NoWait: nowait, Timeout: x.view.duration("lock_timeout"), Born: clock.Now().UnixMicro()}
+	t := x.within
+	if b := x.block; b != nil {
+		b.mu.Lock()
+		t, p.Born = b.txn, b.began.UnixMicro()
+		b.mu.Unlock()
+	}
+	if t != nil {
+		p.Txn, p.Born = t.Waiter()
+	}
+	return p
+}
+
+// lockTables runs LOCK TABLE. It takes no snapshot: a later one has what was waited for.
+func (x *execution) lockTables(ctx context.Context, s *sql.LockTable) error {
+	if x.block == nil {
+		return needBlock(nil, "LOCK TABLE")
+	}
+	for i := range s.Tables {
+		if err := x.lockNamed(ctx, s.Tables[i].Name, lock.ModeOf(s.Mode), s.NoWait); err != nil {
+			return x.giveWay(ctx, err)
+		}
+	}
+	return x.tagged("LOCK TABLE")
+}
+
+// lockNamed locks what has a name, which may be another table after the wait.
+func (x *execution) lockNamed(ctx context.Context, n sql.Name, m lock.Mode, nowait bool) error {
+	for locked := catalog.ID(0); ; x.view.see(x.g.deps.Catalog.Current()) {
+		// Who changes the table has a lock on it, too, and that is where NOWAIT counts.
+		c, err := x.view.find(n)
+		if err != nil && (c == nil || locked != 0) {
+			if c, err = x.view.table(ctx, n); err != nil {
+				return err
+			}
+		}
+		if c.ID == locked {
+			return nil
+		}
+		if !lockable(c) {
+			return dberr.New(dberr.WrongObjectType, "cannot lock relation \"%s\"", c.Name).
+				WithDetail("This operation is not supported for %ss.", c.Kind())
+		}
+		if err := x.mayLock(c, m, "", map[[2]string]bool{}); err != nil {
+			return err
+		}
+		if err := x.lockTable(ctx, c, m, nowait); err != nil {
+			return err
+		}
+		locked = c.ID
+	}
+}
+
+func lockable(c *catalog.Collection) bool { return c.Kind() == "table" || c.Kind() == "view" }
+
+// lockTable locks a table until the transaction ends, or a view with all that it reads.
+func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock.Mode, nowait bool) error {
+	building := slices.ContainsFunc(c.Indexes, func(ix catalog.Index) bool { return ix.State == catalog.Backfilling })
+	if t := x.block.ongoing(); building && m > lock.RowShare && !nowait && t != nil && t.Wrote() {
+		// The job may be waiting for the block's rows, and nobody would find that deadlock.
+		return dberr.New(dberr.SerializationFailure, "could not serialize access: an index of table %q is being built", c.Name)
+	}
+	claim := x.tableClaim(c.ID, m, false)
+	if x.g.deps.Locks.Quick(x.holder(), &claim) {
+		return nil
+	}
+	err := x.g.deps.Locks.Take(ctx, x.holder(), &claim, x.lockWait(nowait))
+	if err == error(locks.ErrTaken) {
+		return dberr.New(dberr.LockNotAvailable, "could not obtain lock on relation \"%s\"", c.Name)
+	}
+	for i := 0; err == nil && c.IsView() && i < len(c.View.Sources); i++ {
+		s := &c.View.Sources[i]
+		if source := x.view.snap.Collection(s.ID); source != nil && s.Alias != "" && lockable(source) {
+			err = x.lockTable(ctx, source, m, nowait)
+		}
+	}
+	return err
+}
+
+// UseTable takes the lock that comes with using a table.
+func (x *execution) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
+	claim := x.tableClaim(id, m, true)
+	if x.g.deps.Locks.Quick(x.holder(), &claim) {
+		return nil
+	}
+	if x.waited = true; x.block != nil { // as in PostgreSQL it is older than the wait
+		if err := x.txn().FixSnapshot(ctx); err != nil {
+			return err
+		}
+	}
+	return x.g.deps.Locks.Take(ctx, x.holder(), new(claim), x.lockWait(false))
+}
+
+// errReplan tells that a table of a plan has changed while the statement waited for it.
+var errReplan = dberr.New(dberr.SchemaChanged, "could not serialize access: a table was altered or dropped")
+
+// useTables takes the locks of a plan, and sees that the transaction has not lost earlier ones.
+func (x *execution) useTables(ctx context.Context, p *physical.Prepared) error {
+	err := x.g.deps.Locks.Check(ctx, x.holder())
+	p.EachLock(x.view.snap, func(id catalog.ID, m lock.Mode) {
+		if err == nil {
+			err = x.UseTable(ctx, id, m)
+		}
+	})
+	if err != nil {
+		return x.giveWay(ctx, err)
+	}
+	if !x.waited {
+		return nil
+	}
+	x.waited = false
+	return x.stillPlanned(ctx, p)
+}
+
+// stillPlanned returns errReplan if a table of a plan, or a type, has changed during a wait, or is changing.
+func (x *execution) stillPlanned(ctx context.Context, p *physical.Prepared) error {
+	before := x.view.snap
+	x.view.see(x.g.deps.Catalog.Current())
+	for _, t := range p.Tables {
+		if c := x.view.snap.Collection(t.ID); c == nil || c.Version != t.Version {
+			return errReplan
+		}
+	}
+	if redefined(before, x.view.snap) || x.view.held(ctx, p) != nil {
+		return errReplan
+	}
+	return nil
+}
+
+// giveWay lets go of the rows of a block that did not get a lock, and returns why.
+func (x *execution) giveWay(ctx context.Context, why error) error {
+	b := x.block
+	if b == nil {
+		return why
+	}
+	b.mu.Lock()
+	b.bad = true
+	t, saved := b.txn, len(b.saved) > 0
+	b.mu.Unlock()
+	if b.letGo(ctx); t == nil || saved {
+		return why
+	}
+	return errors.Join(why, t.Rollback(ctx))
+}
+
+// unlockFailed releases what a block that has failed has locked since its last savepoint.
+func (x *execution) unlockFailed() {
+	x.s.mu.Lock()
+	b := x.s.block
+	x.s.mu.Unlock()
+	if b == nil {
+		return
+	}
+	x.dropDraft(b)
+	var to locks.Mark
+	b.mu.Lock()
+	if n := len(b.saved); n > 0 {
+		to = b.saved[n-1].locks
+	}
+	b.mu.Unlock()
+	x.g.deps.Locks.Back(&b.locks, to)
+}
+
+// end ends what a session has left behind, its locks last.
+func (g *Gateway) end(ctx context.Context, left remains) error {
+	if left.block != nil {
+		defer g.deps.Locks.End(&left.block.locks)
+	}
+	return left.end(ctx)
+}

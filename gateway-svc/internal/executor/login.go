@@ -1,0 +1,256 @@
+package executor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
+	"nodedb.internal/services/sql/value/temporal"
+)
+
+// denied refuses the session of a denied user, of which its frontend may not have heard.
+func (g *Gateway) denied(s *rpcclient.Session) error {
+	rights := g.deps.Registries.For(g.deps.Catalog.Current().Committed())
+	return rights.DeniedUser(rights.Known(s.User, catalog.ID(s.UserID)))
+}
+
+// mayChangeLogins refuses a command that says who may log in.
+func (x *execution) mayChangeLogins(command string) error {
+	return cmp.Or(x.writable(command), x.superuser("execute "+command))
+}
+
+// changeLogins puts or drops a record, and ends the command.
+func (x *execution) changeLogins(ctx context.Context, command string, r catalog.Record) error {
+	if err := x.apply(ctx, &catalog.Change{Record: &r}); err != nil {
+		return err
+	}
+	return x.tagged(command)
+}
+
+// absent answers a command that finds nothing to drop.
+func (x *execution) absent(command string, ifExists bool, format string, name any) error {
+	err := dberr.New(dberr.UndefinedObject, format+" does not exist", name)
+	if !ifExists {
+		return err
+	}
+	x.res.Notices = append(x.res.Notices, rpcclient.Notice{
+		Severity: "NOTICE", SQLState: dberr.SuccessfulCompletion.SQLState(), Message: err.Message + ", skipping",
+	})
+	return x.tagged(command)
+}
+
+// namedRole finds the role of a key or a denial.
+func (x *execution) namedRole(name string) (*catalog.User, error) {
+	switch name {
+	case "current_user", "current_role":
+		name = x.view.User()
+	case "session_user":
+		name = x.view.SessionUser()
+	}
+	if u := x.view.snap.User(name); u != nil {
+		return u, nil
+	}
+	return nil, dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", name)
+}
+
+var keyColumns = []rpcclient.Column{textColumn("user"), textColumn("key"), textColumn("expires")}
+
+// createKey runs CREATE API KEY, whose row is the only place where the key ever is.
+func (x *execution) createKey(ctx context.Context, s *sql.CreateKey) error {
+	const command = "CREATE API KEY"
+	if err := cmp.Or(x.mayChangeLogins(command), security.CheckKeyName(s.Name)); err != nil {
+		return err
+	}
+	role, err := x.namedRole(s.Role)
+	if err != nil {
+		return err
+	}
+	if user := security.KeyUser + s.Name; x.view.snap.User(user) != nil {
+		return dberr.New(dberr.DuplicateObject, "role \"%s\" has the name by which the key would log in", user).
+			WithHint("Give the key another name.")
+	}
+	k := &catalog.APIKey{Name: s.Name, Role: role.ID, Created: micros(clock.Now())}
+	if s.Expires != nil {
+		if k.Expires, err = x.expiry(*s.Expires, k.Created); err != nil {
+			return err
+		}
+	}
+	var key string
+	if key, k.SCRAM, err = security.NewKey(s.Name); err != nil {
+		return err
+	}
+	if err := x.changeLogins(ctx, command, catalog.APIKeys.Put(k)); err != nil {
+		return err
+	}
+	if role.NoLogin {
+		x.warn(dberr.Warning, "the key is of no use until role \""+role.Name+"\" has LOGIN")
+	}
+	t := newTable(keyColumns...)
+	t.add(security.KeyUser+k.Name, key, timeText(k.Expires))
+	return x.yield(t, command)
+}
+
+// expiry reads an interval from now, or a time.
+func (x *execution) expiry(text string, now int64) (*int64, error) {
+	env := x.view.environment()
+	at, err := value.Parse(value.Of(value.Interval), text, env)
+	if err == nil {
+		at, err = temporal.AddInterval(value.NewInt(value.Timestamptz, now), at, 1, env)
+	} else {
+		at, err = value.Parse(value.Of(value.Timestamptz), text, env)
+	}
+	switch {
+	case err != nil || at.Int() <= now:
+		return nil, dberr.New(dberr.InvalidParameterValue, "invalid value for EXPIRES: %.80q", text).
+			WithHint("Give an interval, as '90d', or a time to come.")
+	case !value.IsFinite(at):
+		return nil, nil
+	}
+	return new(at.Int()), nil
+}
+
+func (x *execution) dropKey(ctx context.Context, s *sql.DropKey) error {
+	const command = "DROP API KEY"
+	if err := x.mayChangeLogins(command); err != nil {
+		return err
+	}
+	if catalog.APIKeys.Get(x.view.snap, s.Name) == nil {
+		return x.absent(command, s.IfExists, "API key %q", s.Name)
+	}
+	return x.changeLogins(ctx, command, catalog.APIKeys.Drop(s.Name))
+}
+
+// deny runs DENY and ALLOW.
+func (x *execution) deny(ctx context.Context, s *sql.Deny) error {
+	command := "DENY"
+	if s.Allow {
+		command = "ALLOW"
+	}
+	if err := x.mayChangeLogins(command); err != nil {
+		return err
+	}
+	who, err := x.whom(s)
+	if err != nil {
+		return err
+	}
+	// Also what changes nothing goes to membership: this gateway may be behind.
+	entry := catalog.Denials.Get(x.view.snap, who.Key())
+	switch {
+	case s.Allow:
+		if entry == nil {
+			x.warn(dberr.Warning, "\""+s.Name+"\" is not on the deny list")
+		}
+		return x.changeLogins(ctx, command, catalog.Denials.Drop(who.Key()))
+	case x.among(who):
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "DENY %s would lock this session out", s.What).
+			WithHint("Run it as another superuser, or from another address.")
+	case entry == nil:
+		entry = &catalog.Denial{Denied: who, By: x.view.SessionUser(), Since: micros(clock.Now())}
+	}
+	return x.changeLogins(ctx, command, catalog.Denials.Put(entry))
+}
+
+// whom returns whom DENY or ALLOW names.
+func (x *execution) whom(s *sql.Deny) (who catalog.Denied, err error) {
+	switch s.What {
+	case "USER":
+		u, err := x.namedRole(s.Name)
+		if err != nil {
+			return who, err
+		}
+		who.Role = u.ID
+	case "KEY":
+		if who.APIKey = s.Name; catalog.APIKeys.Get(x.view.snap, s.Name) == nil {
+			err = dberr.New(dberr.UndefinedObject, "API key %q does not exist", s.Name)
+		}
+	default:
+		who.Network, err = security.ParseNetwork(s.Name)
+	}
+	return who, err
+}
+
+// among tells whether the session is of that user, or from that network.
+func (x *execution) among(who catalog.Denied) bool {
+	role := x.loginRole(x.rights())
+	return role != nil && role.ID == who.Role || who.Network.Contains(security.Address(x.req.Session.RemoteAddr))
+}
+
+func (x *execution) createLoginRule(ctx context.Context, s *sql.CreateLoginRule) error {
+	const command = "CREATE LOGIN RULE"
+	if err := x.mayChangeLogins(command); err != nil {
+		return err
+	}
+	rule, err := loginRule(s)
+	if err != nil {
+		return err
+	}
+	old := x.view.snap.Rules().Rules
+	at, taken := findRule(old, s.Number)
+	if taken {
+		return dberr.New(dberr.DuplicateObject, "login rule %d already exists", s.Number)
+	}
+	for _, name := range slices.Concat(rule.Users, rule.Groups) {
+		if x.view.snap.User(name) == nil {
+			x.warn(dberr.Warning, "role \""+name+"\" does not exist")
+		}
+	}
+	return x.putRules(ctx, command, slices.Insert(slices.Clone(old), at, rule))
+}
+
+func loginRule(s *sql.CreateLoginRule) (catalog.LoginRule, error) {
+	rule := catalog.LoginRule{Number: s.Number, Users: s.Users, Groups: s.Groups, TLS: s.TLS}
+	if slices.Contains(s.Users, catalog.EverybodyName) || slices.Contains(s.Groups, catalog.EverybodyName) {
+		rule.Users, rule.Groups = nil, nil
+	}
+	for _, text := range s.From {
+		network, err := security.ParseNetwork(text)
+		if err != nil {
+			return rule, err
+		}
+		rule.From = append(rule.From, network)
+	}
+	for _, name := range s.Methods {
+		bit := slices.Index(security.MethodNames[:], name)
+		if bit < 0 {
+			return rule, dberr.New(dberr.InvalidParameterValue, "invalid authentication method \"%s\"", name).
+				WithHint("There are PASSWORD, KEY, CERTIFICATE and JWT.")
+		}
+		rule.Methods |= 1 << bit
+	}
+	return rule, nil
+}
+
+func findRule(rules []catalog.LoginRule, number int32) (int, bool) {
+	return slices.BinarySearchFunc(rules, number, func(r catalog.LoginRule, n int32) int { return cmp.Compare(r.Number, n) })
+}
+
+func (x *execution) dropLoginRule(ctx context.Context, s *sql.DropLoginRule) error {
+	const command = "DROP LOGIN RULE"
+	if err := x.mayChangeLogins(command); err != nil {
+		return err
+	}
+	old := x.view.snap.Rules().Rules
+	at, found := findRule(old, s.Number)
+	if !found {
+		return x.absent(command, s.IfExists, "login rule %d", s.Number)
+	}
+	return x.putRules(ctx, command, slices.Delete(slices.Clone(old), at, at+1))
+}
+
+// putRules replaces the rules, unless the session's user could then not come back from where he is.
+func (x *execution) putRules(ctx context.Context, command string, rules []catalog.LoginRule) error {
+	user, from := nameOf(x.loginRole(x.rights())), security.Address(x.req.Session.RemoteAddr)
+	const anyhow = ^catalog.Methods(0)
+	if r := x.rights(); r.Open(user, from, anyhow) && !r.WithRules(rules).Open(user, from, anyhow) {
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the login rules would lock user \"%s\" out at %s", user, from).
+			WithHint("Who has no rule is refused once there is one. Make a rule for yourself first, and drop it last.")
+	}
+	return x.changeLogins(ctx, command, catalog.LoginRules.Put(&catalog.RuleList{Version: x.view.snap.Rules().Version + 1, Rules: rules}))
+}

@@ -1,0 +1,82 @@
+package executor
+
+import (
+	"context"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/lock"
+)
+
+// materialize runs CREATE MATERIALIZED VIEW: the view and its rows come together.
+func (x *execution) materialize(ctx context.Context, s *sql.CreateTableAs) error {
+	return x.atomically(ctx, func() error {
+		var view *physical.Prepared
+		err := x.carryOut(ctx, func(c *planner.Context) (_ *physical.Prepared, err error) {
+			view, err = planner.Materialize(c, x.text, s)
+			return view, err
+		})
+		if err != nil || s.WithNoData || len(view.Changes) == 0 {
+			return err
+		}
+		made := &view.Changes[len(view.Changes)-1].CreateCollection.Collection
+		c, err := x.view.table(ctx, sql.Name{Schema: made.Schema, Name: made.Name})
+		if err != nil {
+			return err
+		}
+		return x.refreshBy(ctx, c, planner.Fill)
+	})
+}
+
+// refresh runs REFRESH MATERIALIZED VIEW. One transaction deletes the rows and inserts the new
+// ones, so that who reads meanwhile has the old ones; the lock lets one follow the other.
+func (x *execution) refresh(ctx context.Context, s *sql.Refresh) error {
+	mode, steps := lock.AccessExclusive, []planner.RefreshStep{planner.Empty, planner.Fill, planner.Populate}
+	if s.Concurrently {
+		mode = lock.Exclusive
+	}
+	if s.WithNoData {
+		steps = []planner.RefreshStep{planner.Empty, planner.Depopulate}
+	}
+	return x.atomically(ctx, func() error {
+		for locked := catalog.ID(0); ; x.view.see(x.g.deps.Catalog.Current()) {
+			c, err := x.view.table(ctx, s.Name)
+			if err == nil {
+				err = x.judge().Owns(c)
+			}
+			if err != nil {
+				return err
+			}
+			if c.ID == locked || c.Kind() != "materialized view" {
+				if err := planner.Refreshable(c, s); err != nil {
+					return err
+				}
+				return x.refreshBy(ctx, c, steps...)
+			}
+			if err := x.lockTable(ctx, c, mode, false); err != nil {
+				return x.giveWay(ctx, err)
+			}
+			locked = c.ID // after the wait another one may have the name
+		}
+	})
+}
+
+func (x *execution) refreshBy(ctx context.Context, view *catalog.Collection, steps ...planner.RefreshStep) error {
+	for _, step := range steps {
+		do := func() error {
+			return x.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Refresh(c, view.ID, step) })
+		}
+		var err error
+		if step == planner.Fill {
+			err = x.asGuest(view, do)
+		} else {
+			err = do()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package executor
+
+import (
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/telemetry"
+	"nodedb.internal/services/rpc/rpcclient"
+)
+
+// Metrics counts what the Gateway does.
+type Metrics struct {
+	statements *prometheus.CounterVec
+	failures   *prometheus.CounterVec
+	seconds    prometheus.Histogram
+}
+
+// NewMetrics returns Metrics, registered with r unless that is nil.
+func NewMetrics(r prometheus.Registerer) *Metrics {
+	m := &Metrics{
+		statements: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: "nodedb", Subsystem: "gateway", Name: "statements_total", Help: "Statements that ended well, by the first word of their tag.",
+		}, []string{"command"}),
+		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: "nodedb", Subsystem: "gateway", Name: "failed_statements_total", Help: "Statements that failed, by SQLSTATE.",
+		}, []string{"sqlstate"}),
+		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Namespace: "nodedb", Subsystem: "gateway", Name: "statement_seconds", Help: "How long statements took, waits for their clients included.",
+			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 10),
+		}),
+	}
+	if r != nil {
+		r.MustRegister(m.statements, m.failures, m.seconds)
+	}
+	return m
+}
+
+// Watch registers gauges of what the Gateway has open.
+func (g *Gateway) Watch(r prometheus.Registerer) {
+	gauge := func(name, help string, f func() float64) {
+		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Namespace: "nodedb", Subsystem: "gateway", Name: name, Help: help,
+		}, f))
+	}
+	gauge("open_blocks", "Sessions with a transaction block open.", func() float64 {
+		_, open := g.open.count()
+		return float64(open)
+	})
+	telemetry.Queue(r, "gateway_sessions", func() int64 {
+		all, _ := g.open.count()
+		return int64(all)
+	}, &g.open.full)
+	telemetry.Queue(r, "gateway_copy_batches", g.open.copied, nil)
+	gauge("cached_plans", "Plans in the cache.", func() float64 { return float64(g.deps.Plans.Len()) })
+	gauge("plan_cache_hits", "Statements whose plan was in the cache.", func() float64 { return float64(g.deps.Plans.Stats().Hits) })
+	gauge("plan_cache_misses", "Statements that were planned.", func() float64 { return float64(g.deps.Plans.Stats().Misses) })
+}
+
+func (m *Metrics) statement(res *rpcclient.Result, d time.Duration) {
+	m.seconds.Observe(d.Seconds())
+	if res.Err != nil {
+		m.failures.WithLabelValues(dberr.CodeOf(res.Err).SQLState()).Inc()
+		return
+	}
+	command, _, _ := strings.Cut(res.Tag, " ")
+	m.statements.WithLabelValues(command).Inc()
+}

@@ -1,0 +1,121 @@
+package executor
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/notify"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+)
+
+// maxChannels is how many a session may listen to: their names come with each of its statements.
+const maxChannels = 1000
+
+// listen runs LISTEN.
+func (x *execution) listen(s *sql.Listen) error {
+	switch channels := wire.Channels(x.view.current[wire.Listening]); {
+	case slices.Contains(channels, s.Channel):
+	case len(channels) >= maxChannels:
+		return dberr.New(dberr.ConfigurationLimitExceeded, "too many channels in one session").
+			WithHint("A session may listen to %d.", maxChannels)
+	default:
+		x.listenTo(append(channels, s.Channel))
+	}
+	return x.tagged("LISTEN")
+}
+
+// unlisten runs UNLISTEN.
+func (x *execution) unlisten(s *sql.Unlisten) error {
+	channels := wire.Channels(x.view.current[wire.Listening])
+	x.listenTo(slices.DeleteFunc(channels, func(name string) bool { return s.All || name == s.Channel }))
+	return x.tagged("UNLISTEN")
+}
+
+func (x *execution) listenTo(channels []string) {
+	switch setting, was := strings.Join(channels, "\x00"), x.view.current[wire.Listening]; setting {
+	case was:
+	case "":
+		x.view.assign(wire.Listening, nil, false)
+	default:
+		x.view.assign(wire.Listening, &setting, false)
+	}
+}
+
+// Channels returns what the session listens to.
+func (v *sessionView) Channels() []string { return v.x.req.Session.Channels() }
+
+// Notify notes a notification of the statement.
+func (v *sessionView) Notify(channel, payload string) (err error) {
+	n := wire.Notification{PID: v.BackendPID(), Channel: strings.Clone(channel), Payload: strings.Clone(payload)}
+	v.x.raised, err = v.x.raised.With(n)
+	return err
+}
+
+// notify runs NOTIFY.
+func (x *execution) notify(s *sql.Notify) error {
+	x.res.Tag = "NOTIFY"
+	return x.raise(x.view.Notify(s.Channel, s.Payload), func(err error) error { return err })
+}
+
+// finish ends a planned statement that has come as far as err says.
+func (x *execution) finish(ctx context.Context, remote *txn.Stmt, rows int64, err error) error {
+	if err == nil && x.raised != nil && x.block == nil { // what is announced holds up all behind it
+		if err = remote.SettleKeys(ctx); err == nil {
+			err = x.within.Ready(ctx)
+		}
+	}
+	return x.raise(err, func(err error) error { return remote.Finish(ctx, rows, err) })
+}
+
+// raise hands on the notifications of a statement: to its block, or to
+// the frontends around end, which then is its commit.
+func (x *execution) raise(err error, end func(error) error) error {
+	raised, b := x.raised, x.block
+	x.raised = nil
+	switch {
+	case raised == nil:
+	case b == nil: // also with an error, which may leave the outcome open
+		decide := x.g.announce(raised)
+		defer func() { decide(err) }()
+	case err == nil:
+		b.mu.Lock()
+		b.raised, err = b.raised.With(raised.All()...)
+		b.mu.Unlock()
+	}
+	err = end(err)
+	return err
+}
+
+// onlyNotifies tells whether the session has a block of whose commit listeners would know, but no shard.
+func (s *session) onlyNotifies() bool {
+	s.mu.Lock()
+	b := s.block
+	s.mu.Unlock()
+	if b == nil {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.raised.All()) > 0 && (b.txn == nil || !b.txn.Recorded())
+}
+
+// announceBlock is announce for a block.
+func (g *Gateway) announceBlock(b *block) (decide func(error)) {
+	b.mu.Lock()
+	raised := b.raised
+	b.raised = nil
+	b.mu.Unlock()
+	return g.announce(raised)
+}
+
+// announce tells frontends what a commit is about to send; decide takes its error.
+func (g *Gateway) announce(p *notify.Pending) (decide func(error)) {
+	if len(p.All()) == 0 || g.deps.Office == nil {
+		return func(error) {}
+	}
+	return g.deps.Office.Announce(p.All())
+}

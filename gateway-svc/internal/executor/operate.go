@@ -1,0 +1,75 @@
+package executor
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/gateway-svc/internal/operation"
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+// errReshaped tells that the statement of an operation was made for an older version of its
+// collection.
+var errReshaped = dberr.New(dberr.SchemaChanged, "the collection was altered")
+
+// operate runs the request's operation. settled is its outcome if it was carried out before.
+func (x *execution) operate(ctx context.Context, settled *txn.Settled) (err error) {
+	if err := x.enter(); err != nil {
+		return err
+	}
+	for range x.g.cfg.Replans + 1 {
+		if err = x.operateOnce(ctx, settled); !errors.Is(err, error(errReshaped)) {
+			break
+		}
+	}
+	if e, ok := dberr.As(err); ok && e.Position > 0 { // in a text that the client has not seen
+		bare := *e
+		bare.Position = 0
+		return &bare
+	}
+	return err
+}
+
+func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error {
+	c, err := x.view.table(ctx, sql.Name{Schema: x.req.Operation.Schema, Name: x.req.Operation.Collection})
+	if err != nil {
+		return err
+	}
+	st, err := operation.New(x.req.Operation, c)
+	if err != nil {
+		return err
+	}
+	var params []value.Value
+	plan := func() (*physical.Prepared, error) {
+		p, err := x.view.planFor(ctx, st.SQL, nil, nil, params)
+		if now := x.view.snap.Collection(c.ID); now == nil || now.Version != c.Version {
+			return nil, errReshaped
+		} else if err != nil {
+			return nil, err
+		}
+		return st.Plan(p)
+	}
+	p, err := plan()
+	if err != nil {
+		return err
+	}
+	env := x.context(ctx, nil).TextEnv()
+	if params, err = st.Params(p.Params, env); err != nil {
+		return err
+	}
+	answer := st.Answer(x.sink, env)
+	x.text, x.sink, x.described = st.SQL, answer, false
+	if settled != nil {
+		err = x.replayed(ctx, p, params, settled)
+	} else {
+		err = x.attempts(ctx, plan, params)
+	}
+	if x.sink = answer.Sink; err == nil {
+		x.res.Tag, err = answer.Send(x.res.Tag)
+	}
+	return err
+}

@@ -1,0 +1,101 @@
+package executor
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// NamedPath returns the schemas that search_path names, whether they exist or not, without those
+// that the current user may not use.
+func (v *sessionView) NamedPath() []string {
+	path := []string{}
+	v.eachNamed(func(name string) {
+		if name == planner.TempAlias {
+			name = v.tempName()
+		}
+		if !slices.Contains(path, name) && !v.foreign(name) && v.mayUse(name) {
+			path = append(path, name)
+		}
+	})
+	return path
+}
+
+func (v *sessionView) eachNamed(f func(schema string)) {
+	eachName(v.get("search_path"), func(name string) {
+		if name == "$user" {
+			name = v.User()
+		}
+		f(name)
+	})
+}
+
+// passedOver returns the schemas that NamedPath leaves out for want of a right, as one text.
+func (v *sessionView) passedOver() (names string) {
+	if role := v.x.role(); role != nil && role.Superuser {
+		return ""
+	}
+	v.eachNamed(func(name string) {
+		if !v.mayUse(name) {
+			names += name + "\x00"
+		}
+	})
+	return names
+}
+
+// SearchPath returns the schemas that are searched. A temporary one that is not named comes
+// first, even before pg_catalog.
+func (v *sessionView) SearchPath() []string {
+	if v.path == nil {
+		v.path = v.NamedPath()
+	}
+	switch temp := v.TempSchema(); {
+	case temp == "" || slices.Contains(v.path, temp):
+		return v.path
+	case slices.Contains(v.path, "pg_catalog"):
+		return append([]string{temp}, v.path...)
+	default:
+		return append([]string{temp, "pg_catalog"}, v.path...)
+	}
+}
+
+// searched returns where a name with that qualifier, or with none, is looked for.
+func (v *sessionView) searched(qualifier string) []string {
+	switch {
+	case qualifier == "":
+		return v.SearchPath()
+	case qualifier == planner.TempAlias:
+		qualifier = v.tempName()
+	case v.foreign(qualifier):
+		return nil
+	}
+	return []string{qualifier}
+}
+
+// foreign tells the temporary schema of another session.
+func (v *sessionView) foreign(schema string) bool {
+	return catalog.IsTemp(schema) && schema != v.tempName()
+}
+
+// collections returns those in use, without the temporary ones of other sessions.
+func (v *sessionView) collections() []*catalog.Collection {
+	return slices.DeleteFunc(v.snap.Collections(), func(c *catalog.Collection) bool { return v.foreign(c.Schema) })
+}
+
+// TempSchema returns the name of the session's temporary schema, empty while there is none.
+func (v *sessionView) TempSchema() string {
+	if s := v.snap.TempSchema(v.x.req.Session.ID); s != nil {
+		return s.Name
+	}
+	return ""
+}
+
+func (v *sessionView) tempName() string { return catalog.TempName(v.x.req.Session.ID) }
+
+// locate tells the planner where the session's names lead.
+func (v *sessionView) locate(c *planner.Context) {
+	c.SearchPath = v.SearchPath()
+	c.Implied = len(c.SearchPath) - len(v.path)
+	c.Temp = catalog.Schema{Name: v.tempName(), PID: v.BackendPID()}
+}

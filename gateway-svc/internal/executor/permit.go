@@ -1,0 +1,146 @@
+package executor
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/viewdef"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/lock"
+)
+
+// authorize refuses unless the current user meets some needs, and returns what storage is to
+// check again. It allocates nothing.
+func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
+	rights, role, snap := x.rights(), x.role(), x.view.snap
+	if n := rights.Unmet(snap, role, needs); n != nil {
+		return wire.Authority{}, security.Refusal(snap, n)
+	}
+	by := wire.Authority{User: nameOf(role), Catalog: max(rights.Version(), snap.Schema)}
+	if by.User != x.req.Session.User {
+		by.Login, by.Lent = nameOf(x.loginRole(rights)), x.view.as != ""
+	}
+	if role == nil || !role.Superuser || slices.ContainsFunc(needs, func(n plan.Need) bool { return n.As != "" }) {
+		by.Needs = needs
+	}
+	if snap.Viewer() != "" {
+		by.Draft = x.ongoing().DraftID()
+	}
+	return by, nil
+}
+
+// permit makes p the plan that the execution runs, if the current user may. A plan is shared and
+// outlives grants, so that is asked each time.
+func (x *execution) permit(p *physical.Prepared) (err error) {
+	x.plan = p
+	if x.by, err = x.authorize(p.Needs); x.by.User == "" && p.Root != nil {
+		return cmp.Or(x.somebody(nil), err)
+	}
+	return err
+}
+
+// require refuses unless the current user meets one need.
+func (x *execution) require(n plan.Need) error {
+	if x.rights().Unmet(x.view.snap, x.role(), []plan.Need{n}) != nil {
+		return security.Refusal(x.view.snap, &n)
+	}
+	return nil
+}
+
+// has tells whether the current user has the rights of a predefined role. Users of versions without
+// rights could do what those allow that are asked for here.
+func (x *execution) has(predefined catalog.ID) bool {
+	role := x.role()
+	return role.Inherits(predefined) || role.Inherits(catalog.OwnAllObjects)
+}
+
+// maySet refuses the settings that are for superusers.
+func (x *execution) maySet(name string) error {
+	if name = strings.ToLower(name); !grant.MaySet(x.role(), name) {
+		return dberr.New(dberr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
+	}
+	return nil
+}
+
+func (x *execution) checkpoint() error {
+	if !x.has(catalog.Checkpoint) {
+		return dberr.New(dberr.InsufficientPrivilege, "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT")
+	}
+	return x.tagged("CHECKPOINT")
+}
+
+// on is the need for one of some privileges on all of a relation; without any, to own it.
+func on(c *catalog.Collection, privileges catalog.Privileges) plan.Need {
+	return plan.Need{Table: plan.Table{ID: c.ID, Version: c.Version}, Privileges: privileges}
+}
+
+// mayUse tells whether the current user may look for names in a schema.
+func (v *sessionView) mayUse(schema string) bool {
+	return v.x.rights().MayUse(v.snap, v.x.role(), schema)
+}
+
+// mayLock refuses LOCK TABLE of a table, or of a view with all that it reads, to a role; the
+// empty one is the current user.
+func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen map[[2]string]bool) error {
+	n := on(c, catalog.UpdateRight|catalog.DeleteRight|catalog.TruncateRight)
+	switch n.As = as; m {
+	case lock.AccessShare:
+		n.Privileges = catalog.SelectRight
+	case lock.RowExclusive:
+		n.Privileges |= catalog.InsertRight
+	}
+	key := [2]string{c.ID.Key(), as}
+	if seen[key] {
+		return nil
+	}
+	seen[key] = true
+	err := x.require(n)
+	for i := 0; err == nil && c.IsView() && i < len(c.View.Sources); i++ {
+		s := &c.View.Sources[i]
+		if source := x.view.snap.Collection(s.ID); source != nil && s.Alias != "" && lockable(source) {
+			err = x.mayLock(source, m, viewdef.RunsAs(x.view.snap, c), seen)
+		}
+	}
+	return err
+}
+
+// mayKnow refuses to describe a relation to who has nothing to do with it.
+func (x *execution) mayKnow(c *catalog.Collection) error {
+	if !x.rights().Concerns(x.view.snap, x.role(), c) {
+		return security.Refusal(x.view.snap, new(on(c, catalog.SelectRight)))
+	}
+	return nil
+}
+
+// known returns the collections that SHOW lists.
+func (x *execution) known() []*catalog.Collection {
+	return slices.DeleteFunc(x.view.collections(), func(c *catalog.Collection) bool { return x.mayKnow(c) != nil })
+}
+
+// AsOwner has do run with the owner of a relation for the current user, if he meets some needs.
+func (x *execution) AsOwner(c *catalog.Collection, needs []plan.Need, do func() error) error {
+	v, before := &x.view, x.view.as
+	v.as, v.path = viewdef.Owner(v.snap, c), nil
+	defer func() { v.as, v.path = before, nil }()
+	if n := x.rights().Unmet(v.snap, x.role(), needs); n != nil {
+		return security.Refusal(v.snap, n)
+	}
+	return do()
+}
+
+// asGuest is AsOwner in a block, where what do sets ends with it: the session is not the owner's.
+func (x *execution) asGuest(c *catalog.Collection, do func() error) error {
+	b := x.block
+	b.mu.Lock()
+	changes := len(b.changes)
+	b.mu.Unlock()
+	defer x.view.undo(b, changes)
+	return x.AsOwner(c, nil, do)
+}

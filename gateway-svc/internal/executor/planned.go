@@ -1,0 +1,497 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/tso"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// cached runs the request's text if a plan of it is kept.
+func (x *execution) cached(ctx context.Context) (bool, error) {
+	e := x.g.deps.Plans.Get(x.view.key(x.req.SQL, x.req.ParamTypes), x.view.snap)
+	if e == nil {
+		return false, nil
+	}
+	if err := x.enter(); err != nil {
+		return true, err
+	}
+	return true, x.attempts(ctx, func() (*physical.Prepared, error) {
+		return x.view.planFrom(ctx, e, x.text, x.req.ParamTypes, nil, x.req.Params)
+	}, x.req.Params)
+}
+
+// lifted runs the request's text by the plan of one that has parameters for its
+// constants. It is false if there is none, and the first time that such a text comes.
+func (x *execution) lifted(ctx context.Context) (bool, error) {
+	if len(x.req.Params)+len(x.req.ParamTypes) > 0 {
+		return false, nil
+	}
+	text, ints, ok := sql.Lift(x.req.SQL)
+	if !ok {
+		return false, nil
+	}
+	types, params := make([]uint32, len(ints)), make([]value.Value, len(ints))
+	for i, n := range ints {
+		t := value.Int4
+		if n > math.MaxInt32 || n < math.MinInt32 {
+			t = value.Int8
+		}
+		types[i], params[i] = value.Type{Kind: t}.OID(), value.NewInt(t, n)
+	}
+	cache, k := x.g.deps.Plans, x.view.key(text, types)
+	e := cache.Get(k, x.view.snap)
+	plan := func() (*physical.Prepared, error) { return x.view.planFrom(ctx, e, text, types, nil, params) }
+	if e == nil {
+		if !cache.Again(k) {
+			return false, nil
+		}
+		if _, err := plan(); err != nil {
+			return false, nil // the statement as it was written fails too, and its error names the place
+		}
+		e = cache.Get(k, x.view.snap)
+	}
+	if err := x.enter(); err != nil {
+		return true, err
+	}
+	return true, x.attempts(ctx, plan, params)
+}
+
+// planned runs the request's text, a statement that is planned.
+func (x *execution) planned(ctx context.Context, stmt sql.Stmt) error {
+	return x.attempts(ctx, func() (*physical.Prepared, error) {
+		return x.view.planFor(ctx, x.text, x.req.ParamTypes, stmt, x.req.Params)
+	}, x.req.Params)
+}
+
+// attempts plans and runs a statement, and again where the catalog or a leader
+// changed under it and nothing of it has happened.
+func (x *execution) attempts(ctx context.Context, plan func() (*physical.Prepared, error), params []value.Value) error {
+	for attempt := 0; ; attempt++ {
+		p, err := plan()
+		if err != nil {
+			return err
+		}
+		if err = x.once(ctx, p, params); errors.Is(err, error(errYounger)) || errors.Is(err, error(errReplan)) {
+			continue // x.readAt is known now, or a newer catalog
+		}
+		if err == nil || !x.rewrites(p, err) && !x.again(ctx, p, err, attempt) {
+			return err
+		}
+		if id, held := catalog.HeldBy(err); held {
+			if err := x.view.await(ctx, id); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// errYounger tells that a plan uses an index that lacks versions which the
+// statement sees: x.readAt says how old they are.
+var errYounger = dberr.New(dberr.SchemaChanged, "an index is younger than the statement's snapshot")
+
+// again reports whether a statement that failed with err is run again, and
+// readies what it needs for that.
+func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, attempt int) bool {
+	copied := errors.Is(err, error(catalog.ErrRewriting)) // by a name that was looked up while the plan ran
+	_, held := catalog.HeldBy(err)
+	if attempt >= x.g.cfg.Replans && !copied && !held || x.delivered || x.sets || ctx.Err() != nil {
+		return false
+	}
+	changed := false
+	switch dberr.CodeOf(err) {
+	case dberr.SchemaChanged, dberr.ShardMoved:
+		changed = true
+	case dberr.SerializationFailure, dberr.NotLeader:
+		// A statement of its own sees what is newest: it begins anew.
+		if x.block != nil {
+			return false
+		}
+	default:
+		return false
+	}
+	if b := x.block; b != nil && (p.Root != nil || x.view.altered) {
+		b.mu.Lock()
+		fresh := !b.txn.Drafted() && b.wrote == 0 && !b.locked && (b.ran == 0 || b.options.level == txn.ReadCommitted)
+		if fresh {
+			b.anew(x.g.deps.Coordinator) // the failure has ended it, and nothing was in it
+		}
+		b.mu.Unlock()
+		if !fresh {
+			return false
+		}
+	}
+	wait := min(time.Millisecond<<attempt, 100*time.Millisecond)
+	if changed { // the news is on its way: it may take the slowest member's time
+		wait = min(100*time.Millisecond<<attempt, 2*time.Second)
+	}
+	pause, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	switch {
+	case held: // the caller waits
+	case copied:
+		x.g.deps.Catalog.Newer(ctx, x.view.snap.Version) //nolint: ctx tells
+	case changed:
+		x.g.deps.Catalog.Newer(pause, x.view.snap.Version) //nolint: either way the next attempt tells
+	default:
+		<-pause.Done()
+	}
+	x.view.see(x.g.deps.Catalog.Current())
+	return ctx.Err() == nil
+}
+
+// once runs a plan.
+func (x *execution) once(ctx context.Context, p *physical.Prepared, params []value.Value) error {
+	if x.effectOfPlan(p).Exceeds(x.req.Expected) {
+		return errUnexpected
+	}
+	if err := x.allowed(p); err != nil {
+		return err
+	}
+	if err := x.permit(p); err != nil {
+		return err
+	}
+	if x.block == nil {
+		defer x.g.deps.Locks.Back(&x.locks, 0)
+	}
+	if p.Root == nil {
+		return x.changeAll(ctx, p)
+	}
+	if _, empties := p.Root.(*physical.Truncate); empties {
+		if err := x.lockAltered(ctx, p); err != nil {
+			return err
+		}
+	}
+	if err := x.useTables(ctx, p); err != nil {
+		return err
+	}
+	if p.ShowsKept && x.req.Kept == nil {
+		x.res.NeedsKept = true
+		return nil
+	}
+	params, err := x.bind(p, params)
+	if err != nil {
+		return err
+	}
+	writes := p.Shape.Writes != physical.None
+	if err := x.logUse(ctx, p.Command, x.auditedTables(p.Tables, writes), writes); err != nil {
+		return err
+	}
+	return x.logEnd(ctx, x.bound(ctx, p, params, nil))
+}
+
+// bound runs a plan with parameters that fit it. s is the outcome of the statement
+// if it was carried out before.
+func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) (err error) {
+	c := x.context(ctx, params)
+	st := txn.Statement{
+		Snapshot: x.view.snap, Shape: p.Shape, By: x.by, TimeZone: x.view.zone(), Now: micros(c.TxnTime),
+		LockTimeout: x.view.duration("lock_timeout"), Key: x.key(), Settled: s, Session: x.req.Session.ID.Short(), Tables: keyTables{x},
+		Ahead: x.mayRunAhead() && p.Shape.Writes == physical.None && !p.Shape.Locks,
+	}
+	if p.AsOf != nil {
+		if st.AsOf, err = asOf(c, p.AsOf); err != nil {
+			return err
+		}
+	}
+	t := x.txn()
+	switch {
+	case x.block != nil || x.view.defaultLevel() != txn.Serializable:
+	case p.Shape.Writes != physical.None:
+		t = x.g.deps.Coordinator.AutoSerializable()
+	default: // at a timestamp: the newest rows may lack a transaction that has its place before them
+		st.Shape.Reads = physical.Many
+	}
+	if p.Once && p.Shape.Writes != physical.None { // no shard may commit before notifications are announced
+		st.Shape.Writes = physical.Many
+	}
+	x.within = t
+	at := st.AsOf
+	if at == 0 {
+		at = t.Snapshot()
+	}
+	if c := p.Replaced(x.view.snap, at); c != nil {
+		if st.AsOf != 0 {
+			return dberr.New(dberr.SnapshotTooOld, "what table \"%s\" had at that time was truncated or rewritten", c.Name)
+		}
+		if x.view.snap.Viewer() != "" && x.g.deps.Catalog.Current().Committed().Collection(c.ID) == nil { // no other try would help
+			return dberr.New(dberr.FeatureNotSupported, "table \"%s\" cannot be used: the transaction has rewritten it after taking its snapshot", c.Name).
+				WithHint("Use READ COMMITTED, or alter the table before the first query.")
+		}
+		return dberr.New(dberr.SchemaChanged, "table \"%s\" was truncated or rewritten after the transaction's snapshot", c.Name)
+	}
+	if p.Overlooks(x.view.snap, at) {
+		x.readAt = at
+		return errYounger
+	}
+	memory := x.g.deps.Memory.Budget(x.view.memory("work_mem"))
+	defer memory.Close()
+	st.C, st.Memory = c, memory
+	remote, err := t.Statement(ctx, st)
+	if err != nil {
+		return err
+	}
+	n, err := x.feed(ctx, p, remote, &physical.Execution{
+		C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
+		Input: x.input, Apart: x.apart(p), Kept: x.req.Kept, Sizes: x.g.deps.Stats,
+	})
+	if enough(ctx, p.Shape, err) || x.refused && remote.Stands() {
+		err = nil
+	}
+	if err == nil && !remote.Stands() {
+		err = x.g.deps.Locks.Check(ctx, x.holder())
+	}
+	if err = x.finish(ctx, remote, n, err); err != nil && st.Ahead && !t.Failed() {
+		return errAhead{err}
+	} else if err != nil {
+		x.block.letGo(ctx)
+		return err
+	}
+	x.ended(p)
+	x.wrote(p, n)
+	x.res.Tag = p.Tag(n)
+	x.res.Notices = append(x.res.Notices, p.Notices...)
+	return nil
+}
+
+// enough tells whether a statement ended with err since its client wants no more of it.
+func enough(ctx context.Context, s physical.Shape, err error) bool {
+	if errors.Is(err, rpcclient.ErrEnough) || !errors.Is(context.Cause(ctx), rpcclient.ErrEnough) {
+		return errors.Is(err, rpcclient.ErrEnough)
+	}
+	// It was closed while it waited. What a mere read met then, as a shard that did not answer
+	// any more, is nobody's business.
+	return errors.Is(err, context.Canceled) || s.Writes == physical.None && !s.Locks
+}
+
+// apart reports whether what the statement reads has to be kept apart from what
+// it writes.
+func (x *execution) apart(p *physical.Prepared) bool {
+	b := x.block
+	if b == nil || p.Shape.Writes == physical.None || p.Shape.Reads == physical.None {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.wrote > 0
+}
+
+// feed runs the plan into the sink.
+func (x *execution) feed(ctx context.Context, p *physical.Prepared, remote *txn.Stmt, run *physical.Execution) (int64, error) {
+	if p.Columns == nil {
+		return p.Run(ctx, run, nil)
+	}
+	if r, ok := x.sink.(rpcclient.Reader); ok && x.block == nil && p.Shape.Writes == physical.None {
+		r.Reads()
+	}
+	if err := x.describe(p.Columns); err != nil {
+		return 0, err
+	}
+	rows := x.rows(ctx, p.Columns, run.C)
+	if p.Shape.Writes == physical.None {
+		return p.Run(ctx, run, rows)
+	}
+	return p.Run(ctx, run, func(b *value.Batch) error {
+		if err := remote.SettleKeys(ctx); err != nil {
+			return err
+		}
+		return rows(b)
+	})
+}
+
+// describe tells the sink what the rows look like, once.
+func (x *execution) describe(cols []rpcclient.Column) error {
+	if x.described {
+		same := slices.EqualFunc(cols, x.columns, func(a, b rpcclient.Column) bool { return a.Name == b.Name && a.Type == b.Type })
+		if !same {
+			return dberr.New(dberr.FeatureNotSupported, "cached plan must not change result type")
+		}
+		return nil
+	}
+	x.described, x.columns = true, cols
+	return x.sink.Columns(cols)
+}
+
+// rows returns the function that hands batches to the sink.
+func (x *execution) rows(ctx context.Context, cols []rpcclient.Column, c *expr.Ctx) func(*value.Batch) error {
+	names := namer(cols, x.formats(), c)
+	if x.req.Operation != nil {
+		names.keepDefined()
+	}
+	return func(b *value.Batch) error {
+		b, err := names.batch(b)
+		if err != nil {
+			return err
+		}
+		done := x.s.waiting(ctx)
+		defer done()
+		x.delivered = true
+		err = x.sink.Batch(b)
+		x.refused = x.refused || err != nil
+		return err
+	}
+}
+
+// txn returns the transaction that the statement runs in.
+func (x *execution) txn() *txn.Txn {
+	c := x.g.deps.Coordinator
+	if x.block == nil {
+		return c.Auto()
+	}
+	return x.block.transaction(c)
+}
+
+// ended counts a statement that ended well.
+func (x *execution) ended(p *physical.Prepared) {
+	b := x.block
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.ran++
+	b.locked = b.locked || p.Shape.Locks
+	if p.Shape.Writes != physical.None {
+		b.wrote++
+	}
+	if p.Shape.Writes != physical.None || p.Shape.Locks {
+		if b.tables == nil {
+			b.tables = map[catalog.ID]bool{}
+		}
+		for _, t := range p.Tables {
+			b.tables[t.ID] = true
+		}
+	}
+}
+
+// allowed refuses writes in a read-only transaction.
+func (x *execution) allowed(p *physical.Prepared) error {
+	if p.Root != nil && (p.ReadOnly || p.Shape.Writes == physical.None && !p.Shape.Locks) {
+		return nil
+	}
+	return x.writable(p.Command)
+}
+
+// writable refuses a command, or a function, if the transaction is read-only.
+func (x *execution) writable(command string) error {
+	if x.view.options().readOnly {
+		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute %s in a read-only transaction", command)
+	}
+	return nil
+}
+
+// bind checks the parameters, and reads those that need the catalog.
+func (x *execution) bind(p *physical.Prepared, params []value.Value) ([]value.Value, error) {
+	if len(params) == 0 && p.NoParams != nil {
+		return nil, p.NoParams
+	}
+	if len(params) == 0 && len(p.Params) > 0 {
+		return nil, dberr.New(dberr.UndefinedParameter, "there is no parameter $1")
+	}
+	if len(params) != len(p.Params) {
+		return nil, dberr.New(dberr.ProtocolViolation, "bind message supplies %d parameters, but prepared statement \"\" requires %d",
+			len(params), len(p.Params))
+	}
+	var own []value.Value
+	for i, t := range p.Params {
+		if !unread(t, params[i]) {
+			continue
+		}
+		if own == nil {
+			own = slices.Clone(params)
+		}
+		v, err := x.readParam(t, params[i])
+		if err != nil {
+			return nil, err
+		}
+		own[i] = v
+	}
+	if own != nil {
+		return own, nil
+	}
+	return params, nil
+}
+
+func (x *execution) objects() expr.Catalog {
+	if f := x.g.deps.Objects; f != nil {
+		return f(x.view.snap, &x.view)
+	}
+	return nil
+}
+
+// context makes what expressions look at.
+func (x *execution) context(ctx context.Context, params []value.Value) *expr.Ctx {
+	now := clock.Now()
+	c := &expr.Ctx{
+		Context: ctx, Env: x.view.environment(), Params: params, TxnTime: now, StmtTime: now,
+		Session: &x.view, Catalog: x.objects(), Sequences: sequenceFuncs{x}, Types: x.typesFor(ctx),
+	}
+	if b := x.block; b != nil {
+		c.TxnTime = b.began
+	}
+	return c
+}
+
+// zone is the session's time zone as storage finds it; empty is UTC.
+func (v *sessionView) zone() string {
+	if z := v.current["timezone"]; z != "UTC" {
+		return z
+	}
+	return ""
+}
+
+// epoch is PostgreSQL's.
+var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func micros(t time.Time) int64 { return t.Sub(epoch).Microseconds() }
+
+// asOf evaluates AS OF SYSTEM TIME: a time, or an interval from now back.
+func asOf(c *expr.Ctx, e *exec.Compiled) (uint64, error) {
+	v, err := e.Eval(c, nil, 0)
+	if err != nil {
+		return 0, err
+	}
+	if v.IsNull() {
+		return 0, dberr.New(dberr.NullValueNotAllowed, "AS OF SYSTEM TIME must not be NULL")
+	}
+	env := value.Env{}
+	if c.Env != nil {
+		env = *c.Env
+	}
+	env.Now = c.StmtTime
+	t := value.Of(value.Timestamptz)
+	if e.Type.Kind == value.Text {
+		if at, perr := value.Parse(t, v.Str(), &env); perr == nil {
+			v = at
+		} else if v, err = value.Parse(value.Of(value.Interval), v.Str(), &env); err != nil {
+			return 0, perr
+		}
+	}
+	var us int64
+	switch v.Type().Kind {
+	case value.Interval:
+		months, days, usec := value.IntervalParts(v)
+		us = micros(c.StmtTime.AddDate(0, int(months), int(days)).Add(time.Duration(usec) * time.Microsecond))
+	case value.Date:
+		us = v.Int() * 24 * time.Hour.Microseconds()
+	default:
+		us = v.Int()
+	}
+	if us <= 0 || us > micros(c.StmtTime) {
+		return 0, dberr.New(dberr.InvalidParameterValue, "AS OF SYSTEM TIME must lie in the past")
+	}
+	return uint64(us) * tso.Step, nil
+}

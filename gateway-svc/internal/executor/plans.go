@@ -1,0 +1,174 @@
+package executor
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"strconv"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/plancache"
+	"nodedb.internal/gateway-svc/internal/planner"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/statcache"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+// key names the plan of a text in this session.
+func (v *sessionView) key(text string, types []uint32) plancache.Key {
+	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.get("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
+	k.PassedOver = v.passedOver()
+	k.WrittenOrder, k.LookupKeys = v.joins()
+	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
+		b := make([]byte, 0, 4*len(types))
+		for _, t := range types {
+			b = binary.LittleEndian.AppendUint32(b, t)
+		}
+		k.Params = string(b)
+	}
+	return k
+}
+
+// joins returns what the settings say about joins.
+func (v *sessionView) joins() (writtenOrder bool, lookupKeys int32) {
+	n, _ := strconv.Atoi(v.get("lookup_join_keys"))
+	return v.get("join_collapse_limit") == "1", int32(n)
+}
+
+// paramTypes returns the types that a client gave by OID.
+func (v *sessionView) paramTypes(oids []uint32) ([]value.Type, error) {
+	if len(oids) == 0 {
+		return nil, nil
+	}
+	types := make([]value.Type, len(oids))
+	for i, oid := range oids {
+		if oid == 0 {
+			continue
+		}
+		t, ok := typeByOID(v.snap, oid)
+		if !ok {
+			return nil, dberr.New(dberr.UndefinedObject, "type with OID %d does not exist", oid)
+		}
+		if t.Kind != value.Unknown {
+			types[i] = t
+		}
+	}
+	return types, nil
+}
+
+// planFor returns the plan of a statement: a cached one, or a new one. stmt is nil where
+// the text was not parsed yet. Without the values of its parameters the plan only tells
+// what the statement takes and yields.
+func (v *sessionView) planFor(ctx context.Context, text string, types []uint32, stmt sql.Stmt, params []value.Value) (*physical.Prepared, error) {
+	k := v.key(text, types)
+	return v.planFrom(ctx, v.x.g.deps.Plans.Get(k, v.snap), text, types, stmt, params)
+}
+
+// planFrom is planFor for one who has asked the cache: e is what it had, or nil.
+func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text string, types []uint32, stmt sql.Stmt, params []value.Value) (*physical.Prepared, error) {
+	past := v.x.readAt != 0 // such plans are not kept
+	known := e != nil
+	if len(params) == 0 {
+		params = nil
+	}
+	var err error
+	switch {
+	case !known || past || !e.Valid(v.snap) || !v.samePolicies(e.Plan) || v.x.outgrown(ctx, e) || v.held(ctx, e.Plan) != nil:
+		e = nil
+	case params == nil:
+		return e.Plan, nil
+	default:
+		if params, err = v.x.bind(e.Plan, params); err != nil {
+			return nil, err
+		}
+		if p := e.For(params); p != nil && v.samePolicies(p) {
+			return p, nil
+		} else if p != nil {
+			e = nil
+		}
+	}
+	if stmt == nil {
+		if stmt, err = sql.ParseOne(text); err != nil {
+			return nil, err
+		}
+	}
+	given, err := v.paramTypes(types)
+	if err != nil {
+		return nil, err
+	}
+	p, basis, err := v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) {
+		c.Params, c.Estimates = cloneValues(params), e != nil
+		p, err := planner.Plan(c, text, stmt, given)
+		if err != nil || e != nil || params == nil || len(p.Guards) == 0 {
+			return p, err
+		}
+		// The values count: they must be those that it runs with, and it will be one of several.
+		bound, err := v.x.bind(p, params)
+		if err != nil {
+			return nil, err
+		}
+		c.Params, c.Estimates = cloneValues(bound), true
+		return planner.Plan(c, text, stmt, given)
+	})
+	if err != nil {
+		return nil, err
+	}
+	_, explains := stmt.(*sql.Explain)
+	switch cache, k := v.x.g.deps.Plans, v.key(text, types); {
+	case p.Root == nil || past || explains: // a change of the catalog runs once; estimates are those of now
+	case len(p.Params) == 0 && !known:
+		cache.Offer(k, plancache.NewEntry(p, v.snap, basis...))
+	case params == nil:
+		cache.Put(k, plancache.NewEntry(p, v.snap, basis...))
+	default:
+		cache.Put(k, e.With(p, v.snap, basis...))
+	}
+	return p, nil
+}
+
+// cloneValues returns values that a plan may keep.
+func cloneValues(vals []value.Value) []value.Value {
+	own := slices.Clone(vals)
+	for i := range own {
+		own[i] = own[i].Clone()
+	}
+	return own
+}
+
+// plan plans a statement for the view's snapshot.
+func (v *sessionView) plan(ctx context.Context, text string, stmt sql.Stmt, types []value.Type) (*physical.Prepared, error) {
+	p, _, err := v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Plan(c, text, stmt, types) })
+	return p, err
+}
+
+// planBy has f plan for the view's snapshot; once more if statistics that it asked for come in time.
+func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) (p *physical.Prepared, _ []statcache.Basis, err error) {
+	figures := &consulted{cache: v.x.g.deps.Stats}
+	written, keys := v.joins()
+	err = v.unlocked(ctx, func() error {
+		c := &planner.Context{
+			Snapshot: v.snap, Rights: v.x.rights(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
+			Alone: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
+			NoRowSecurity: v.noRowSecurity(),
+		}
+		c.SessionUser, c.Setting = v.SessionUser(), v.get
+		c.Env = func() *value.Env {
+			env := *v.environment()
+			if env.Now = v.x.context(ctx, nil).TxnTime; c.Objects != nil {
+				env.RegOID = c.Objects.RegOID
+			}
+			env.Types = v.snap
+			return &env
+		}
+		v.locate(c)
+		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.newer(ctx, v.x.patience()) {
+			p, err = f(c)
+		}
+		if err != nil {
+			return err
+		}
+		return v.held(ctx, p)
+	})
+	return p, figures.basis, err
+}

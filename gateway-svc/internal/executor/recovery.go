@@ -1,0 +1,100 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+)
+
+var (
+	repairColumns     = textColumns("node", "subject", "problem", "action")
+	quarantineColumns = textColumns("number", "time", "subject", "problem", "value")
+)
+
+// checkCatalog runs CHECK CATALOG.
+func (x *execution) checkCatalog(ctx context.Context) error {
+	if err := x.superuser("check the catalog"); err != nil {
+		return err
+	}
+	found, err := x.g.deps.Steward.CheckAll(ctx)
+	if err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, r := range found {
+		rows = append(rows, []string{r.Node, r.Subject, r.Problem, string(r.Action)})
+	}
+	return x.yieldAll(repairColumns, rows, "CHECK")
+}
+
+// showQuarantine runs SHOW QUARANTINE.
+func (x *execution) showQuarantine(ctx context.Context) error {
+	if err := x.superuser("read the quarantine"); err != nil {
+		return err
+	}
+	all, err := x.g.deps.Steward.Quarantine(ctx)
+	if err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, q := range all {
+		rows = append(rows, []string{strconv.FormatUint(q.Number, 10), q.Time.Format(time.RFC3339Nano), q.Subject, q.Problem, string(q.Value)})
+	}
+	return x.yieldAll(quarantineColumns, rows, "SHOW")
+}
+
+// confirmSince waits for all processes if the catalog has come to allow somebody less than it did. A REVOKE
+// does in any case: so it can be repeated until nobody is missing.
+func (x *execution) confirmSince(ctx context.Context, before *catalog.Snapshot, changes []*catalog.Change) {
+	if slices.ContainsFunc(changes, revokes) || security.Narrows(before.Committed(), x.g.deps.Catalog.Current().Committed()) {
+		x.confirm(ctx)
+	}
+}
+
+func revokes(c *catalog.Change) bool {
+	r := c.Rights
+	return r != nil && (r.Grant != nil && r.Grant.Revoke || r.GrantRoles != nil && r.GrantRoles.Revoke)
+}
+
+// narrows tells whether the commit of a transaction takes access away.
+func (x *execution) narrows(t *txn.Txn) bool {
+	now := x.g.deps.Catalog.Current()
+	return t.Drafted() && security.Narrows(now.Committed(), now.SeenBy(t.DraftID()))
+}
+
+// confirmDraft is confirm for a transaction that has committed.
+func (x *execution) confirmDraft(ctx context.Context, id catalog.DraftID) {
+	if catalog.Drafts.Get(x.g.deps.Catalog.Current(), id.Key()) != nil {
+		x.unconfirmed("any process")
+	} else {
+		x.confirm(ctx)
+	}
+}
+
+// confirm waits until all processes have the catalog that this one has, and warns of those that have not.
+func (x *execution) confirm(ctx context.Context) {
+	if x.g.deps.Steward == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, afterTime)
+	defer cancel()
+	switch late, err := x.g.deps.Steward.Confirm(ctx, x.g.deps.Catalog.Current().Version); {
+	case err != nil:
+		x.unconfirmed("any other process")
+	case len(late) > 0:
+		x.unconfirmed(strings.Join(late, ", "))
+	}
+}
+
+func (x *execution) unconfirmed(who string) {
+	x.g.log.Warn("a change of rights is not confirmed", "by", who)
+	x.warn(dberr.Warning, fmt.Sprintf("the change of rights is made, but not confirmed by %s: until a process hears of it, it goes by the rights that it knows", who))
+}

@@ -1,0 +1,141 @@
+package executor
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// restoreCollection creates a collection of a backup, or completes it. What is there
+// already stays as it is, so that both can be repeated.
+func (x *execution) restoreCollection(ctx context.Context, o *backup.Object, roles restoredRoles) error {
+	c, err := backup.Relocate(o.Collection, func(id catalog.ID) (catalog.ID, error) {
+		name, ok := o.Names[id]
+		if !ok {
+			return id, nil // of the system, or named once the collection is completed
+		}
+		c, err := x.restored(ctx, name)
+		if err != nil {
+			return 0, err
+		}
+		return c.ID, nil
+	})
+	if err != nil {
+		return err
+	}
+	if o.Secure {
+		return x.restorePolicies(ctx, c, roles)
+	}
+	if o.Complete {
+		return x.completeCollection(ctx, c)
+	}
+	c.OwnedBy, c.ForeignKeys, c.Policies, c.Referenced, c.Closed = nil, nil, nil, false, false
+	c.Indexes = slices.DeleteFunc(c.Indexes, func(i catalog.Index) bool { return i.Unique })
+	err = x.apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
+	if err != nil || o.Standing == nil {
+		return err
+	}
+	return x.advance(ctx, c, *o.Standing)
+}
+
+// advance puts a sequence where it stood, unless it has come further since it was restored.
+func (x *execution) advance(ctx context.Context, c *catalog.Collection, to backup.Standing) error {
+	c, err := x.restored(ctx, backup.NameOf(c))
+	if err != nil {
+		return err
+	}
+	if c.Sequence == nil {
+		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
+	}
+	now, err := x.g.deps.Sequences.Storage.State(ctx, c.ID)
+	if err != nil || now.Stamp != 0 && !(backup.Standing{Last: now.Last, Called: now.Called}).Before(c.Sequence, to) {
+		return err
+	}
+	return x.g.deps.Sequences.Set(ctx, wire.Authority{User: x.view.User()}, c.ID, to.Last, to.Called)
+}
+
+// completeCollection adds what a collection lacks of c: its owner, defaults that name what
+// was created behind it, unique indexes and foreign keys.
+func (x *execution) completeCollection(ctx context.Context, c *catalog.Collection) error {
+	now, err := x.restored(ctx, backup.NameOf(c))
+	if err != nil {
+		return err
+	}
+	var actions []catalog.Action
+	if c.OwnedBy != nil && now.OwnedBy == nil {
+		actions = append(actions, catalog.Action{SetOwnedBy: c.OwnedBy})
+	}
+	for i := range c.Columns {
+		want, have := &c.Columns[i], now.Column(c.Columns[i].ID)
+		if want.Default != nil && have != nil && have.Default != nil && !bytes.Equal(want.Default.Bound, have.Default.Bound) {
+			actions = append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: want.ID, Default: want.Default}})
+		}
+	}
+	if len(actions) > 0 {
+		alter := &catalog.AlterCollection{ID: now.ID, Version: now.Version, Actions: actions}
+		if err := x.apply(ctx, &catalog.Change{AlterCollection: alter}); err != nil {
+			return err
+		}
+	}
+	for _, i := range c.Indexes {
+		if !i.Unique || now.IndexNamed(i.Name) != nil && now.IndexNamed(i.Name).State == catalog.Public {
+			continue
+		}
+		err := x.apply(ctx, &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: now.ID, Index: i}})
+		if dberr.CodeOf(err) == dberr.DuplicateTable { // it was under way, and is there now, or another one is
+			there, failed := x.sees(ctx, func() bool {
+				c := x.view.snap.Collection(now.ID)
+				return c != nil && c.IndexNamed(i.Name) != nil && c.IndexNamed(i.Name).State == catalog.Public
+			})
+			if there || failed != nil {
+				err = failed
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return x.completeForeignKeys(ctx, c)
+}
+
+// completeForeignKeys adds those that are not there, or not as they were: their rows are
+// being looked at, and the change is refused until that has ended.
+func (x *execution) completeForeignKeys(ctx context.Context, c *catalog.Collection) error {
+	for i := range c.ForeignKeys {
+		k := &c.ForeignKeys[i]
+		now, err := x.restored(ctx, backup.NameOf(c))
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(now.ForeignKeys, func(o catalog.ForeignKey) bool { return o.Name == k.Name && o.NotValid == k.NotValid }) {
+			continue
+		}
+		add := &catalog.AlterCollection{ID: now.ID, Version: now.Version, Actions: []catalog.Action{{AddForeignKey: k}}}
+		if err := x.apply(ctx, &catalog.Change{AlterCollection: add}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restorePolicies adds those of c that are not there.
+func (x *execution) restorePolicies(ctx context.Context, c *catalog.Collection, roles restoredRoles) error {
+	for _, p := range c.Policies {
+		now, err := x.restored(ctx, backup.NameOf(c))
+		for i := 0; err == nil && i < len(p.Roles); i++ {
+			p.Roles[i], err = roles.of(p.Roles[i])
+		}
+		if p.ID = 0; err == nil && now.PolicyNamed(p.Name) == nil {
+			err = x.apply(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: now.ID, Actions: []catalog.Action{{PutPolicy: &p}}}})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,198 @@
+package executor
+
+import (
+	"context"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/sequence"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
+)
+
+// sequenceFuncs answers nextval() and its kin for one statement. What the session has of
+// sequences is its frontend's to keep.
+type sequenceFuncs struct{ x *execution }
+
+var _ expr.Sequences = sequenceFuncs{}
+
+// maxDrawn is of how many sequences a session remembers what it has got.
+const maxDrawn = 4096
+
+func (s sequenceFuncs) find(oid uint32) (*catalog.Collection, error) {
+	c := s.x.view.snap.Collection(catalog.ID(oid))
+	switch {
+	case c == nil || c.Life != catalog.InUse:
+		return nil, dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", oid)
+	case !c.IsSequence():
+		return nil, dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
+	}
+	return c, s.x.view.snap.Held(c.ID, true)
+}
+
+// reachable is find for who changes a sequence: an OID must not lead where no name does.
+func (s sequenceFuncs) reachable(oid uint32) (*catalog.Collection, error) {
+	c, err := s.find(oid)
+	if err == nil && s.x.view.foreign(c.Schema) {
+		return nil, dberr.New(dberr.FeatureNotSupported, "cannot access temporary tables of other sessions")
+	}
+	return c, err
+}
+
+// usable finds a sequence on which the current user has one of some privileges.
+func (s sequenceFuncs) usable(oid uint32, privileges catalog.Privileges) (*catalog.Collection, error) {
+	c, err := s.find(oid)
+	if err != nil {
+		return nil, err
+	}
+	return c, s.x.require(on(c, privileges))
+}
+
+const toDraw, toLook = catalog.UsageRight | catalog.UpdateRight, catalog.UsageRight | catalog.SelectRight
+
+// Next returns the next value of a sequence.
+func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
+	c, err := s.reachable(oid)
+	if err == nil && (s.x.plan == nil || !slices.Contains(s.x.plan.Identities, c.ID)) {
+		err = s.x.require(on(c, toDraw))
+	}
+	if err != nil {
+		return 0, err
+	}
+	if err := s.x.writable("nextval()"); err != nil {
+		return 0, err
+	}
+	var own sequence.Range
+	if s.x.block.count(c.ID, func(k *counter) { k.State, own = k.Draw(c.Sequence, 1) }) {
+		if own.Count == 0 {
+			return 0, c.Sequence.Exhausted(c.Name)
+		}
+		s.got(oid, own.First, true)
+		return own.First, nil
+	}
+	var v [1]int64
+	q := sequence.Sequence{ID: c.ID, Name: c.Name, Options: *c.Sequence}
+	if err := s.x.g.deps.Sequences.Cache.Next(ctx, &q, v[:]); err != nil {
+		return 0, err
+	}
+	s.got(oid, v[0], true)
+	return v[0], nil
+}
+
+// drawn returns what the session has, to be changed.
+func (s sequenceFuncs) drawn() []rpcclient.Drawn {
+	if !s.x.res.Drew {
+		s.x.res.Drew, s.x.res.Drawn = true, slices.Clone(s.x.req.Session.Drawn)
+	}
+	return s.x.res.Drawn
+}
+
+// got notes a value; last tells whether it is lastval()'s from now on.
+func (s sequenceFuncs) got(oid uint32, v int64, last bool) {
+	all := s.drawn()
+	d := rpcclient.Drawn{Sequence: oid, Value: v}
+	i := slices.IndexFunc(all, func(d rpcclient.Drawn) bool { return d.Sequence == oid })
+	switch {
+	case i >= 0 && (i == len(all)-1 || !last):
+		all[i] = d
+	case !last:
+		all = slices.Insert(all, 0, d)
+	default:
+		if i < 0 && len(all) >= maxDrawn {
+			i = 0
+		}
+		if i >= 0 {
+			all = slices.Delete(all, i, i+1)
+		}
+		all = append(all, d)
+	}
+	s.x.res.Drawn = all
+}
+
+func (s sequenceFuncs) has() []rpcclient.Drawn {
+	if s.x.res.Drew {
+		return s.x.res.Drawn
+	}
+	return s.x.req.Session.Drawn
+}
+
+// Current returns what the session got last of a sequence.
+func (s sequenceFuncs) Current(oid uint32) (int64, error) {
+	c, err := s.usable(oid, toLook)
+	if err != nil {
+		return 0, err
+	}
+	for _, d := range s.has() {
+		if d.Sequence == oid {
+			return d.Value, nil
+		}
+	}
+	return 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "currval of sequence \"%s\" is not yet defined in this session", c.Name)
+}
+
+// Last returns what the session got last of any sequence.
+func (s sequenceFuncs) Last() (int64, error) {
+	all := s.has()
+	if len(all) == 0 || s.x.view.snap.Collection(catalog.ID(all[len(all)-1].Sequence)) == nil {
+		return 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
+	}
+	last := all[len(all)-1]
+	if err := s.x.require(on(s.x.view.snap.Collection(catalog.ID(last.Sequence)), toLook)); err != nil {
+		return 0, err
+	}
+	return last.Value, nil
+}
+
+// Set is setval().
+func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool) error {
+	c, err := s.reachable(oid)
+	if err != nil {
+		return err
+	}
+	by, err := s.x.authorize([]plan.Need{on(c, catalog.UpdateRight)})
+	if err != nil {
+		return err
+	}
+	if err := s.x.writable("setval()"); err != nil {
+		return err
+	}
+	if v < c.Sequence.Min || v > c.Sequence.Max {
+		return dberr.New(dberr.NumericValueOutOfRange, "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", v, c.Name, c.Sequence.Min, c.Sequence.Max)
+	}
+	s.x.sets = true
+	if err := s.x.moveSequence(ctx, by, c.ID, v, called); err != nil {
+		return err
+	}
+	if called {
+		s.got(oid, v, false)
+	}
+	return nil
+}
+
+// Standing returns the value that anybody has drawn last.
+func (s sequenceFuncs) Standing(ctx context.Context, oid uint32) (int64, bool, error) {
+	if c, err := s.usable(oid, toLook); err != nil || s.x.view.foreign(c.Schema) {
+		return 0, false, err
+	}
+	return s.Read(ctx, oid)
+}
+
+// Read implements planner.SequenceReader.
+func (s sequenceFuncs) Read(ctx context.Context, oid uint32) (int64, bool, error) {
+	c, err := s.find(oid)
+	if err != nil {
+		return 0, false, err
+	}
+	var own counter
+	if s.x.block.count(c.ID, func(k *counter) { own = *k }) {
+		return own.Last, own.Called, nil
+	}
+	d := s.x.g.deps.Sequences
+	if err := d.Cache.GiveBack(ctx, c.ID); err != nil { // so that gateways of their own agree with PostgreSQL
+		return 0, false, err
+	}
+	state, err := d.Storage.State(ctx, c.ID)
+	return state.Last, state.Called, err
+}

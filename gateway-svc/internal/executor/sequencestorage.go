@@ -1,0 +1,125 @@
+package executor
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/gateway-svc/internal/sequence"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	state "nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/value"
+)
+
+// Sequences is a gateway's way to sequences: the values that it has drawn, and the shards
+// that keep where each stands.
+type Sequences struct {
+	Cache   *sequence.Cache
+	Storage *SequenceStorage
+}
+
+// Set puts a sequence somewhere. Nothing comes any more of what was drawn before.
+func (s Sequences) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
+	return s.moved(ctx, id, s.Storage.Set(ctx, by, id, last, called))
+}
+
+// Keep lets a sequence stand where it does, under its new options, as Set would.
+func (s Sequences) Keep(ctx context.Context, id catalog.ID) error {
+	return s.moved(ctx, id, s.Storage.Keep(ctx, id))
+}
+
+// moved makes the cache forget what is of an older epoch, unless the change ended with err.
+func (s Sequences) moved(ctx context.Context, id catalog.ID, err error) error {
+	if err != nil {
+		return err
+	}
+	at, err := s.Storage.State(ctx, id)
+	if err != nil {
+		return err
+	}
+	s.Cache.Learn(id, at.Epoch)
+	return nil
+}
+
+// SequenceStorage asks the shards that keep sequences, in the name of a gateway.
+type SequenceStorage struct {
+	Router  *router.Router
+	Catalog *catalog.Follower
+	Gateway string
+}
+
+var _ sequence.Drawer = (*SequenceStorage)(nil)
+
+// Draw takes values, or, with a count of 0, has those that the gateway holds confirmed.
+func (s *SequenceStorage) Draw(ctx context.Context, id catalog.ID, count int64) (r sequence.Range, err error) {
+	if count == 0 {
+		st, err := s.read(ctx, id, s.Gateway)
+		return sequence.Range{Epoch: st.Epoch, Stamp: st.Stamp}, err
+	}
+	err = s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op {
+		return &plan.DrawValues{Table: t, Gateway: s.Gateway, Count: count}
+	}, func(row []value.Value) {
+		r = sequence.Range{First: row[0].Int(), Step: row[1].Int(), Count: row[2].Int(), Epoch: uint64(row[3].Int()), Stamp: uint64(row[4].Int())}
+	})
+	return r, err
+}
+
+// GiveBack returns what is left of the newest range.
+func (s *SequenceStorage) GiveBack(ctx context.Context, id catalog.ID, rest sequence.Rest) error {
+	return s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReturnValues{Table: t, Rest: rest} }, nil)
+}
+
+// State returns where a sequence stands.
+func (s *SequenceStorage) State(ctx context.Context, id catalog.ID) (state.State, error) {
+	return s.read(ctx, id, "")
+}
+
+func (s *SequenceStorage) read(ctx context.Context, id catalog.ID, gateway string) (st state.State, err error) {
+	err = s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReadSequence{Table: t, Gateway: gateway} }, func(row []value.Value) {
+		st = state.State{Last: row[0].Int(), Called: row[1].Bool(), Epoch: uint64(row[2].Int()), Stamp: uint64(row[3].Int())}
+	})
+	return st, err
+}
+
+// Set puts a sequence somewhere. If the answer is lost, so is the knowledge whether it
+// was done: it must not be done twice, since others may have drawn in between.
+func (s *SequenceStorage) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
+	return s.ask(ctx, by, id, func(t plan.Table) plan.Op {
+		return &plan.SetSequence{Table: t, Gateway: s.Gateway, Last: last, Called: called}
+	}, nil)
+}
+
+// Keep makes new options of a sequence count from where it stands.
+func (s *SequenceStorage) Keep(ctx context.Context, id catalog.ID) error {
+	return s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.SetSequence{Table: t, Gateway: s.Gateway, Keep: true} }, nil)
+}
+
+// ask sends an operation on the newest version of a sequence that is known here.
+func (s *SequenceStorage) ask(ctx context.Context, by wire.Authority, id catalog.ID, make func(plan.Table) plan.Op, row func([]value.Value)) error {
+	for snap := s.Catalog.Current(); ; {
+		c := snap.Collection(id)
+		if c == nil || c.Life != catalog.InUse {
+			return dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", id)
+		}
+		op := make(plan.Table{ID: id, Version: c.Version})
+		parts, err := router.Split(snap, op, nil)
+		if err != nil {
+			return err
+		}
+		_, err = s.Router.Send(ctx, &parts[0], &wire.ExecuteRequest{By: by}, func(b *value.Batch) error {
+			if row != nil && b.N > 0 {
+				row(b.Row(nil, 0))
+			}
+			return nil
+		})
+		if !errors.Is(err, dberr.SchemaChanged) {
+			return err
+		}
+		if snap, err = s.Catalog.Newer(ctx, snap.Version); err != nil {
+			return err
+		}
+	}
+}

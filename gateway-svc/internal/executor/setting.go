@@ -1,0 +1,203 @@
+package executor
+
+import (
+	"context"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/settings"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/sql/value"
+)
+
+// set runs SET.
+func (x *execution) set(s *sql.SetVar) error {
+	x.res.Tag = "SET"
+	local := s.Scope == sql.SetLocal
+	if local && x.block == nil {
+		x.warn(dberr.NoActiveTransaction, "SET LOCAL can only be used in transaction blocks")
+	}
+	if s.FromNow {
+		return nil
+	}
+	if s.Default {
+		return x.unset(s.Name, local)
+	}
+	if settings.Lookup(s.Name) == nil && !settings.Custom(s.Name) {
+		return settings.Unknown(s.Name)
+	}
+	val, err := settings.Text(s)
+	if err != nil {
+		return err
+	}
+	switch s.Name {
+	case "transaction_isolation", "transaction_read_only", "transaction_deferrable":
+		return x.setInBlock(s.Name, val)
+	}
+	return x.view.SetSetting(s.Name, val, local)
+}
+
+// unset gives a setting its default again.
+func (x *execution) unset(name string, local bool) error {
+	p := settings.Lookup(name)
+	switch {
+	case p == nil && !settings.Custom(name):
+		return settings.Unknown(name)
+	case isIdentity(name):
+		return x.become(strings.ToLower(name), nil, local)
+	case p != nil && !p.Changeable():
+		_, err := settings.Check(name, "", "")
+		return err
+	}
+	if err := x.maySet(name); err != nil {
+		return err
+	}
+	x.view.assign(name, nil, local)
+	return nil
+}
+
+// setInBlock is SET of what belongs to the transaction.
+func (x *execution) setInBlock(name, val string) error {
+	canonical, err := settings.Check(name, "", val)
+	if err != nil {
+		return err
+	}
+	m := sql.TxnModes{}
+	switch name {
+	case "transaction_isolation":
+		m.Isolation = sql.ReadCommitted + sql.Isolation(txn.LevelOf(canonical))
+	case "transaction_read_only":
+		if m.ReadOnly = sql.No; canonical == "on" {
+			m.ReadOnly = sql.Yes
+		}
+	}
+	return x.changeModes(m)
+}
+
+// setTransaction runs SET TRANSACTION, and SET SESSION CHARACTERISTICS.
+func (x *execution) setTransaction(s *sql.SetTransaction) error {
+	x.res.Tag = "SET"
+	if s.Snapshot != "" {
+		return unsupported("SET TRANSACTION SNAPSHOT")
+	}
+	if !s.Session {
+		return x.changeModes(s.Modes)
+	}
+	o := x.view.beginOptions()
+	if err := applyModes(&o, s.Modes); err != nil {
+		return err
+	}
+	if s.Modes.Isolation != sql.IsolationUnset {
+		level := [...]string{"", "read uncommitted", "read committed", "repeatable read", "serializable"}[s.Modes.Isolation]
+		if err := x.view.SetSetting("default_transaction_isolation", level, false); err != nil {
+			return err
+		}
+	}
+	if s.Modes.ReadOnly != sql.Unset {
+		v := "off"
+		if s.Modes.ReadOnly == sql.Yes {
+			v = "on"
+		}
+		return x.view.SetSetting("default_transaction_read_only", v, false)
+	}
+	return nil
+}
+
+func (x *execution) changeModes(m sql.TxnModes) error {
+	b := x.block
+	if b == nil {
+		x.warn(dberr.NoActiveTransaction, "SET TRANSACTION can only be used in transaction blocks")
+		return nil
+	}
+	b.mu.Lock()
+	o := b.options
+	b.mu.Unlock()
+	if err := applyModes(&o, m); err != nil {
+		return err
+	}
+	return b.setOptions(o)
+}
+
+// reset runs RESET.
+func (x *execution) reset(s *sql.Reset) error {
+	x.res.Tag = "RESET"
+	if s.All {
+		x.resetAll()
+		return nil
+	}
+	return x.unset(s.Name, false)
+}
+
+func (x *execution) resetAll() {
+	for name := range x.req.Session.Settings {
+		if name == wire.Listening || name == roleSetting || name == superuserSetting {
+			continue
+		}
+		if p := settings.Lookup(name); p == nil || p.Changeable() {
+			x.view.assign(name, nil, false)
+		}
+	}
+}
+
+// discard runs DISCARD.
+func (x *execution) discard(ctx context.Context, s *sql.Discard) error {
+	if s.What == "ALL" || s.What == "SEQUENCES" {
+		x.res.Drew, x.res.Drawn = true, nil
+	}
+	if s.What == "ALL" {
+		if err := x.alone("DISCARD ALL"); err != nil {
+			return err
+		}
+		if err := x.become(authorizationSetting, nil, false); err != nil {
+			return err
+		}
+		x.resetAll()
+		x.listenTo(nil)
+		if err := x.view.UnlockAll(ctx); err != nil {
+			return err
+		}
+		x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseAll: true}, rpcclient.SessionAction{DeallocateAll: true})
+	}
+	if s.What == "ALL" || s.What == "TEMP" {
+		if err := x.discardTemp(ctx); err != nil {
+			return err
+		}
+	}
+	return x.tagged("DISCARD " + s.What)
+}
+
+func textColumn(name string) rpcclient.Column {
+	return rpcclient.Column{Name: name, Type: value.Of(value.Text)}
+}
+
+// showColumns are what SHOW yields.
+func showColumns(s *sql.Show) []rpcclient.Column {
+	if s.All {
+		return []rpcclient.Column{textColumn("name"), textColumn("setting"), textColumn("description")}
+	}
+	if p := settings.Lookup(s.Name); p != nil {
+		return []rpcclient.Column{textColumn(p.Name)}
+	}
+	return []rpcclient.Column{textColumn(s.Name)}
+}
+
+// show runs SHOW.
+func (x *execution) show(s *sql.Show) error {
+	t := newTable(showColumns(s)...)
+	if s.All {
+		for _, p := range settings.All() {
+			v, _ := x.view.Setting(p.Name)
+			t.add(p.Name, v, p.Short)
+		}
+	} else {
+		v, ok := x.view.Setting(s.Name)
+		if !ok {
+			return settings.Unknown(s.Name)
+		}
+		t.add(v)
+	}
+	return x.yield(t, "SHOW")
+}

@@ -1,0 +1,82 @@
+package executor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+)
+
+// table finds the collection that a name means.
+func (v *sessionView) table(ctx context.Context, n sql.Name) (c *catalog.Collection, err error) {
+	err = v.unlocked(ctx, func() error {
+		c, err = v.find(n)
+		return err
+	})
+	return c, err
+}
+
+func (v *sessionView) find(n sql.Name) (*catalog.Collection, error) {
+	full := n.Name
+	if n.Schema != "" {
+		full = n.Schema + "." + n.Name
+	}
+	if n.Schema != "" {
+		if err := v.x.require(plan.Need{Schema: n.Schema, Privileges: catalog.UsageRight}); err != nil {
+			return nil, err
+		}
+	}
+	for _, schema := range v.searched(n.Schema) {
+		if c := v.snap.Lookup(schema, n.Name); c != nil {
+			return c, v.snap.Held(c.ID, false)
+		}
+		if err := v.snap.Rewriting(schema, n.Name); err != nil {
+			return nil, err
+		}
+	}
+	return nil, dberr.New(dberr.UndefinedTable, "relation \"%s\" does not exist", full)
+}
+
+// unlocked does something with the view's snapshot; while that says that a table
+// is being copied, or held by a draft, it waits for the next snapshot, as for a lock, and does it anew.
+func (v *sessionView) unlocked(ctx context.Context, do func() error) error {
+	patience := ctx
+	for {
+		err := do()
+		if err != nil && dberr.CodeOf(err) != dberr.SchemaChanged { // maybe for want of a name
+			err = cmp.Or(v.x.givenUp(v.x.block), v.behind(ctx), err)
+		}
+		if id, held := catalog.HeldBy(err); held {
+			if err := v.await(ctx, id); err != nil {
+				return err
+			}
+			continue
+		}
+		if !errors.Is(err, error(catalog.ErrRewriting)) {
+			return err
+		}
+		if limit := v.duration("lock_timeout"); patience == ctx && limit > 0 {
+			var cancel context.CancelFunc
+			patience, cancel = context.WithTimeout(ctx, limit)
+			defer cancel()
+		}
+		if _, err := v.x.g.deps.Catalog.Newer(patience, v.snap.Version); err != nil {
+			if ctx.Err() == nil {
+				return dberr.New(dberr.LockNotAvailable, "canceling statement due to lock timeout")
+			}
+			return err
+		}
+		v.see(v.x.g.deps.Catalog.Current())
+	}
+}
+
+// see gives the view a newer snapshot, without what other transactions have not committed.
+func (v *sessionView) see(s *catalog.Snapshot) {
+	if v.snap, v.path = s.Committed(), nil; v.snap != s {
+		v.snap = s.SeenBy(v.x.ongoing().DraftID())
+	}
+}

@@ -1,0 +1,90 @@
+package executor
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/pgcatalog"
+	"nodedb.internal/gateway-svc/internal/settings"
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/stmtstats"
+	"nodedb.internal/services/auth/grant"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+)
+
+var _ rpcclient.Tallier = (*Gateway)(nil)
+
+const (
+	slowSetting = grant.SlowSetting
+	loggedBytes = 4096 // of a statement
+)
+
+// account counts a statement that has ended, and logs it if it was slow.
+func (x *execution) account(text string, took time.Duration) {
+	tag, s := x.res.Tag, x.req.Session
+	if tag == "" && x.res.Err == nil {
+		return // nothing has run yet
+	}
+	var rows int64
+	if n := tag[strings.LastIndexByte(tag, ' ')+1:]; n != "" && n[0] <= '9' {
+		rows, _ = strconv.ParseInt(n, 10, 64)
+	}
+	if x.res.Err == nil {
+		x.g.tallies.Count(s.User, text, len(x.req.Params) > 0 || x.req.Operation != nil, took, rows)
+	}
+	slow, logs := x.g.cfg.Slow, x.g.cfg.Slow > 0
+	if own, ok := s.Settings[slowSetting]; ok {
+		slow, logs = settings.Duration(own)
+	}
+	if !logs || took < slow {
+		return
+	}
+	state := "00000"
+	if x.res.Err != nil {
+		state = dberr.CodeOf(x.res.Err).SQLState()
+	}
+	x.g.log.Warn("slow statement", "duration", took, "user", s.User, "pid", s.PID, "rows", rows, "sqlstate", state,
+		"query_id", sql.Fingerprint(text), "statement", sql.Redact(text, loggedBytes))
+}
+
+// slow returns log_min_duration_statement as SHOW prints it.
+func (v *sessionView) slow() string {
+	if _, own := v.current[slowSetting]; own || v.x.g.cfg.Slow <= 0 {
+		return v.get(slowSetting)
+	}
+	return strconv.FormatInt(v.x.g.cfg.Slow.Milliseconds(), 10) + "ms"
+}
+
+// Tallies returns what statements have cost here.
+func (g *Gateway) Tallies(context.Context) (wire.Tallies, error) { return g.tallies.All(), nil }
+
+// ResetTallies forgets some of that.
+func (g *Gateway) ResetTallies(_ context.Context, f *wire.TallyFilter) error {
+	g.tallies.Reset(f)
+	return nil
+}
+
+// Statements returns what statements have cost at all gateways.
+func (v *sessionView) Statements(ctx context.Context) (wire.Tallies, error) {
+	lists, err := askAll(ctx, v.x, catalog.RoleGateway, func(ctx context.Context, c rpcclient.Conn) (wire.Tallies, error) {
+		return rpcclient.NewTallier(c).Tallies(ctx)
+	})
+	return stmtstats.Merge(lists), err
+}
+
+// ResetStatements has all gateways forget some of that. Its function is not everybody's.
+func (v *sessionView) ResetStatements(ctx context.Context, user, database uint32, query int64) error {
+	f := pgcatalog.Chosen(v.snap, user, database, query)
+	if f == nil {
+		return nil
+	}
+	_, err := askAll(ctx, v.x, catalog.RoleGateway, func(ctx context.Context, c rpcclient.Conn) (any, error) {
+		return nil, rpcclient.NewTallier(c).ResetTallies(ctx, f)
+	})
+	return err
+}

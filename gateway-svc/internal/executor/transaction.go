@@ -1,0 +1,336 @@
+package executor
+
+import (
+	"context"
+	"errors"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+)
+
+// transaction runs BEGIN, COMMIT and their kin.
+func (x *execution) transaction(ctx context.Context, t *sql.Transaction) error {
+	x.s.mu.Lock()
+	b := x.s.block
+	x.s.mu.Unlock()
+	if b != nil && b.failed() {
+		switch t.Kind {
+		case sql.Commit, sql.Rollback, sql.RollbackTo:
+		default:
+			return errInFailed
+		}
+	}
+	switch t.Kind {
+	case sql.Begin:
+		return x.begin(b, t)
+	case sql.Commit:
+		return x.end(ctx, b, t, true)
+	case sql.Rollback:
+		return x.end(ctx, b, t, false)
+	case sql.Savepoint:
+		return x.savepoint(b, t.Name)
+	case sql.Release:
+		return x.release(b, t.Name)
+	case sql.RollbackTo:
+		return x.rollbackTo(ctx, b, t.Name)
+	}
+	return dberr.New(dberr.ObjectNotInPrerequisiteState, "prepared transactions are disabled").
+		WithHint("NodeDB has no two-phase commit of its clients'.")
+}
+
+func (x *execution) warn(code dberr.Code, message string) {
+	x.res.Notices = append(x.res.Notices, rpcclient.Notice{
+		Severity: "WARNING", SQLState: code.SQLState(), Message: message,
+	})
+}
+
+// begin begins a block, or makes an implicit one explicit.
+func (x *execution) begin(b *block, t *sql.Transaction) error {
+	x.res.Tag = "BEGIN"
+	if t.Start {
+		x.res.Tag = "START TRANSACTION"
+	}
+	options := x.view.beginOptions()
+	if b != nil {
+		options = b.options
+	}
+	if err := applyModes(&options, t.Modes); err != nil {
+		return err
+	}
+	if b == nil {
+		x.s.mu.Lock()
+		x.s.block = &block{began: clock.Now(), options: options}
+		x.s.mu.Unlock()
+		return nil
+	}
+	if !b.implicit {
+		x.warn(dberr.ActiveTransaction, "there is already a transaction in progress")
+	}
+	x.s.mu.Lock()
+	b.implicit = false
+	x.s.mu.Unlock()
+	return b.setOptions(options)
+}
+
+// applyModes changes options as the modes say.
+func applyModes(o *beginOptions, m sql.TxnModes) error {
+	switch m.Isolation {
+	case sql.ReadCommitted, sql.ReadUncommitted:
+		o.level = txn.ReadCommitted
+	case sql.RepeatableRead:
+		o.level = txn.RepeatableRead
+	case sql.Serializable:
+		o.level = txn.Serializable
+	}
+	if m.ReadOnly != sql.Unset {
+		o.readOnly = m.ReadOnly == sql.Yes
+	}
+	if m.AsOf != nil {
+		return dberr.New(dberr.FeatureNotSupported, "AS OF SYSTEM TIME of a transaction is not supported").
+			WithHint("Use it in each SELECT.")
+	}
+	return nil
+}
+
+// setOptions changes what an open block is, which is possible before its first
+// query.
+func (b *block) setOptions(o beginOptions) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if o == b.options {
+		return nil
+	}
+	if b.txn != nil || b.ran > 0 {
+		if o.level != b.options.level {
+			return dberr.New(dberr.ActiveTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
+		}
+		if !o.readOnly {
+			return dberr.New(dberr.ActiveTransaction, "transaction read-write mode must be set before any query")
+		}
+	}
+	b.options = o
+	return nil
+}
+
+// end runs COMMIT or ROLLBACK.
+func (x *execution) end(ctx context.Context, b *block, t *sql.Transaction, commit bool) error {
+	x.res.Tag = "ROLLBACK"
+	if commit {
+		x.res.Tag = "COMMIT"
+	}
+	if b == nil || b.implicit && t.Chain {
+		if t.Chain {
+			return dberr.New(dberr.NoActiveTransaction, "%s AND CHAIN can only be used in transaction blocks", x.res.Tag)
+		}
+		x.warn(dberr.NoActiveTransaction, "there is no transaction in progress")
+		return nil
+	}
+	if b.implicit {
+		x.warn(dberr.NoActiveTransaction, "there is no transaction in progress")
+	}
+	options := b.options
+	var err error
+	if commit && !b.failed() {
+		err = x.commit(ctx, b)
+	} else {
+		x.res.Tag = "ROLLBACK"
+		err = x.rollback(ctx, b)
+	}
+	if err == nil {
+		err = x.behindBlock(ctx, t.Chain)
+	}
+	if err == nil && t.Chain {
+		x.s.mu.Lock()
+		x.s.block = &block{began: clock.Now(), options: options}
+		x.s.mu.Unlock()
+	}
+	return err
+}
+
+// leave takes the block from the session.
+func (x *execution) leave(b *block) {
+	x.s.mu.Lock()
+	defer x.s.mu.Unlock()
+	if x.s.block == b {
+		x.s.block = nil
+	}
+}
+
+// commit ends the block's transaction; whatever comes of it, the block is over.
+func (x *execution) commit(ctx context.Context, b *block) (err error) {
+	if t := b.ongoing(); t != nil { // first: no announcement is to wait, no lease to grow old
+		t.WaitAtMost(x.view.duration("lock_timeout"))
+		if err := t.Ready(ctx); err != nil {
+			err = x.concealed(err) // from the role that the block has set, while it is that
+			return errors.Join(err, x.rollback(ctx, b))
+		}
+	}
+	decide := x.g.announceBlock(b)
+	defer func() { decide(err) }()
+	defer x.g.deps.Locks.End(&b.locks)
+	if err := x.g.deps.Locks.Check(ctx, &b.locks); err != nil {
+		return errors.Join(err, x.rollback(ctx, b))
+	}
+	counters := b.counted()
+	if err := errors.Join(x.givenUp(b), x.catchUp(ctx, counters)); err != nil {
+		return errors.Join(err, x.rollback(ctx, b))
+	}
+	x.leave(b)
+	b.mu.Lock()
+	t, trail := b.txn, b.trail
+	b.txn, b.trail = nil, nil
+	b.mu.Unlock()
+	if t != nil {
+		narrows := x.narrows(t)
+		defer func() {
+			if trail.finish(ctx, err); narrows && err == nil {
+				x.confirmDraft(ctx, t.DraftID())
+			}
+		}()
+		defer x.settleDraft(ctx, t)
+		t.Under(x.key(), 0)
+		if err := t.Commit(ctx); err != nil {
+			err = x.concealed(err)
+			x.view.restore(b, false)
+			return err
+		}
+	}
+	x.view.restore(b, true)
+	x.adopt(ctx, counters)
+	x.wroteBlock(b)
+	return nil
+}
+
+// rollback ends the block without a trace.
+func (x *execution) rollback(ctx context.Context, b *block) error {
+	defer x.g.deps.Locks.End(&b.locks)
+	x.leave(b)
+	x.view.restore(b, false)
+	defer x.settleDraft(ctx, b.ongoing())
+	return b.rollback(ctx)
+}
+
+func needBlock(b *block, what string) error {
+	if b == nil || b.implicit {
+		return dberr.New(dberr.NoActiveTransaction, "%s can only be used in transaction blocks", what)
+	}
+	return nil
+}
+
+func (x *execution) savepoint(b *block, name string) error {
+	if err := needBlock(b, "SAVEPOINT"); err != nil {
+		return err
+	}
+	mark := b.transaction(x.g.deps.Coordinator).Mark()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Mark(&b.locks), b.trail.step()})
+	x.res.Tag = "SAVEPOINT"
+	return nil
+}
+
+func (b *block) find(name string) int {
+	for i := len(b.saved) - 1; i >= 0; i-- {
+		if b.saved[i].name == name {
+			return i
+		}
+	}
+	return -1
+}
+
+func noSavepoint(name string) error {
+	return dberr.New(dberr.InvalidSavepoint, "savepoint \"%s\" does not exist", name)
+}
+
+func (x *execution) release(b *block, name string) error {
+	if err := needBlock(b, "RELEASE SAVEPOINT"); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	i := b.find(name)
+	if i < 0 {
+		return noSavepoint(name)
+	}
+	b.forget(i)
+	x.res.Tag = "RELEASE"
+	return nil
+}
+
+// forget forgets the savepoints from a number on. Caller holds b.mu.
+func (b *block) forget(from int) {
+	for range b.saved[from:] {
+		b.txn.Unmark()
+	}
+	b.saved = b.saved[:from]
+}
+
+// anew gives the block another transaction, whose savepoints are those of the one before, and
+// what SET CONSTRAINTS said. Caller holds b.mu.
+func (b *block) anew(c *txn.Coordinator) {
+	old := b.txn
+	b.begin(c)
+	for i := range b.saved {
+		b.saved[i].mark = b.txn.MarkLike(b.saved[i].mark)
+	}
+	if old != nil {
+		b.txn.ConstrainLike(old)
+	}
+}
+
+// letGo takes back what was written since the last savepoint, after a statement
+// failed: nothing else can become of it, and others may wait for its rows.
+func (b *block) letGo(ctx context.Context) {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	n := len(b.saved)
+	if n == 0 {
+		b.mu.Unlock()
+		return
+	}
+	mark, t := b.saved[n-1].mark, b.txn
+	b.mu.Unlock()
+	// Its error, if there is one, comes again at ROLLBACK TO.
+	t.RollbackTo(context.WithoutCancel(ctx), mark)
+}
+
+// rollbackTo goes back to a savepoint, which stays.
+func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error {
+	if err := needBlock(b, "ROLLBACK TO SAVEPOINT"); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	i := b.find(name)
+	if i < 0 {
+		b.mu.Unlock()
+		return noSavepoint(name)
+	}
+	b.forget(i + 1)
+	to, t, trail, audited := b.saved[i], b.txn, b.trail, b.trail.step()
+	b.mu.Unlock()
+	if err := t.RollbackTo(ctx, to.mark); err != nil {
+		return err
+	}
+	if audited > to.audited { // unless the log knows, it would take these statements for committed
+		if err := trail.end(ctx, to.audited, audit.RolledBack); err != nil {
+			return err
+		}
+	}
+	if err := x.revert(ctx, b, t, to.mark); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	b.bad, b.wrote, b.counters = false, to.wrote, b.counters[:to.counters]
+	b.raised.Keep(to.raised)
+	b.mu.Unlock()
+	x.view.undo(b, to.changes)
+	x.g.deps.Locks.Back(&b.locks, to.locks)
+	x.res.Tag = "ROLLBACK"
+	return nil
+}

@@ -1,0 +1,105 @@
+package executor
+
+import (
+	"context"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// statementTypes are users' types as a statement has them. Rows may be younger than its catalog, so
+// that labels are looked for in later ones, too.
+type statementTypes struct {
+	*catalog.Snapshot
+	ctx   context.Context
+	later *catalog.Follower
+}
+
+var noTypes = new(catalog.Snapshot).TypesStamp()
+
+// typesFor returns those of the statement.
+func (x *execution) typesFor(ctx context.Context) value.Types {
+	if x.view.snap.TypesStamp() == noTypes {
+		return x.view.snap
+	}
+	return &statementTypes{x.view.snap, ctx, x.g.deps.Catalog}
+}
+
+// Label returns the text of an enum's value.
+func (t *statementTypes) Label(v value.Value) (string, bool) {
+	if label, ok := t.Snapshot.Label(v); ok {
+		return label, true
+	}
+	wait, cancel := context.WithTimeout(t.ctx, seen)
+	defer cancel()
+	var err error
+	for s := t.later.Current(); err == nil; s, err = t.later.Newer(wait, s.Version) {
+		if label, ok := s.Label(v); ok {
+			return label, true
+		}
+	}
+	return "", false
+}
+
+// shownTypes names types as a session would write them.
+type shownTypes struct {
+	*catalog.Snapshot
+	objects expr.Catalog
+}
+
+// TypeName has quotes and the schema where they are needed.
+func (t shownTypes) TypeName(ref uint32) string {
+	if t.objects == nil {
+		return t.Snapshot.TypeName(ref)
+	}
+	return t.objects.RegName(value.Regtype, ref)
+}
+
+// revealed puts the names of users' types, and labels, into an error of somebody who knew neither.
+func (x *execution) revealed(err error) error {
+	e, ok := dberr.As(err)
+	if !ok || x.view.snap == nil {
+		return err
+	}
+	n, types := *e, shownTypes{x.view.snap, x.objects()}
+	n.Message, n.Detail, n.Hint = value.Reveal(e.Message, types), value.Reveal(e.Detail, types), value.Reveal(e.Hint, types)
+	if n.Message == e.Message && n.Detail == e.Detail && n.Hint == e.Hint {
+		return err
+	}
+	return &n
+}
+
+// typeByOID finds any type; of a domain it is the one below.
+func typeByOID(snap *catalog.Snapshot, oid uint32) (value.Type, bool) {
+	if t, ok := value.ByOID(oid); ok {
+		return t, true
+	}
+	id, array := catalog.ElemOID(catalog.ID(oid))
+	t := snap.Type(id)
+	if t == nil {
+		return value.Type{}, false
+	}
+	col, ok := t.Column(array)
+	return col.Type.Bare(), ok
+}
+
+// unread reports whether a frontend has left a parameter as the client sent it, since only the
+// catalog tells what it means: Text, or Bytea for the binary form.
+func unread(t value.Type, v value.Value) bool {
+	k := v.Kind()
+	return t.Kind.IsReg() && k == value.Text || t.Ref != 0 && (k == value.Text || k == value.Bytea)
+}
+
+// readParam reads such a parameter.
+func (x *execution) readParam(t value.Type, v value.Value) (value.Value, error) {
+	env := *x.view.environment()
+	if o := x.objects(); o != nil {
+		env.RegOID = o.RegOID
+	}
+	if env.Types = x.view.snap; v.Kind() == value.Bytea {
+		return value.ParseBinaryOf(t, []byte(v.Str()), &env)
+	}
+	return value.Parse(t, v.Str(), &env)
+}

@@ -1,0 +1,307 @@
+package executor
+
+import (
+	"strings"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/settings"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/charset"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// sessionView is the session as one statement sees it, and the settings that the
+// statement changes. It belongs to the statement's goroutine.
+type sessionView struct {
+	x       *execution
+	snap    *catalog.Snapshot
+	current map[string]string // of the session; copied before it is changed
+	changed map[string]bool   // names that go into the result
+	path    []string
+	// as is the current user while that is not the session's: see AsOwner, and GatewayRequest.Own.
+	as  string
+	env *value.Env
+	// rewrite: a change of a column's type has turned out to need a copy of the rows.
+	rewrite bool
+	// altered: the statement has changed the catalog within its block.
+	altered bool
+}
+
+var _ expr.Session = (*sessionView)(nil)
+
+// settingChange is a setting that changed in a block.
+type settingChange struct {
+	name  string
+	old   *string // nil: it had its default
+	value *string
+	local bool // until the end of the block
+}
+
+func (v *sessionView) init(x *execution) {
+	v.x = x
+	v.see(x.g.deps.Catalog.Current())
+	v.current = x.req.Session.Settings
+	if !x.req.Own {
+		return
+	}
+	if first := v.snap.RoleByID(catalog.FirstUser); first != nil {
+		v.as = first.Name
+	}
+}
+
+func (v *sessionView) settings() settings.View {
+	return settings.View{Session: v.current, Cluster: v.snap.Settings()}
+}
+
+// get returns a setting's value; name is in lower case.
+func (v *sessionView) get(name string) string {
+	s, _ := v.settings().Get(name)
+	return s
+}
+
+// charset returns the encoding of the client's text.
+func (v *sessionView) charset() *charset.Charset {
+	if e, _ := charset.Lookup(v.get("client_encoding")); e != nil {
+		return e
+	}
+	return charset.UTF8
+}
+
+func (v *sessionView) duration(name string) time.Duration {
+	d, _ := settings.Duration(v.get(name))
+	return d
+}
+
+func (v *sessionView) memory(name string) int64 {
+	kb, _ := settings.Memory(v.get(name))
+	return kb << 10
+}
+
+// beginOptions are how a new block is unless it says otherwise.
+func (v *sessionView) beginOptions() beginOptions {
+	return beginOptions{level: v.defaultLevel(), readOnly: v.get("default_transaction_read_only") == "on"}
+}
+
+func (v *sessionView) defaultLevel() txn.Level {
+	return txn.LevelOf(v.get("default_transaction_isolation"))
+}
+
+// Database returns the database's name.
+func (v *sessionView) Database() string { return v.x.req.Session.Database }
+
+// BackendPID returns the process ID that the client was told.
+func (v *sessionView) BackendPID() int32 { return v.x.req.Session.PID }
+
+// TransactionID returns a number that grows with the time of the transaction.
+func (v *sessionView) TransactionID() int64 {
+	if b := v.x.block; b != nil {
+		return b.began.UnixMicro()
+	}
+	return clock.Now().UnixMicro()
+}
+
+// eachName reads a list of names, quoted or not. For the usual ones it allocates nothing.
+func eachName(s string, f func(string)) {
+	for i := 0; i < len(s); {
+		switch {
+		case s[i] == ',' || s[i] == ' ' || s[i] == '\t' || s[i] == '\n':
+			i++
+		case s[i] == '"':
+			end := i + 1
+			for end < len(s) && (s[end] != '"' || strings.HasPrefix(s[end:], `""`)) {
+				if s[end] == '"' {
+					end++
+				}
+				end++
+			}
+			f(strings.ReplaceAll(s[i+1:end], `""`, `"`))
+			i = end + 1
+		default:
+			end := strings.IndexByte(s[i:], ',')
+			if end < 0 {
+				end = len(s) - i
+			}
+			f(strings.ToLower(strings.TrimSpace(s[i : i+end])))
+			i += end
+		}
+	}
+}
+
+// Setting returns a setting as SHOW prints it.
+func (v *sessionView) Setting(name string) (string, bool) {
+	lower := strings.ToLower(name)
+	switch lower {
+	case "transaction_isolation":
+		return v.options().level.String(), true
+	case "transaction_read_only":
+		if v.options().readOnly {
+			return "on", true
+		}
+		return "off", true
+	case slowSetting:
+		return v.slow(), true
+	case authorizationSetting:
+		return v.SessionUser(), true
+	case superuserSetting:
+		if u := v.x.role(); u != nil && u.Superuser {
+			return "on", true
+		}
+		return "off", true
+	}
+	return v.settings().Show(name)
+}
+
+// options are those of the block, or of one that would begin now.
+func (v *sessionView) options() beginOptions {
+	v.x.s.mu.Lock()
+	b := v.x.s.block
+	v.x.s.mu.Unlock()
+	if b == nil {
+		return v.beginOptions()
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.options
+}
+
+// SetSetting gives a setting a value, checked.
+func (v *sessionView) SetSetting(name, val string, local bool) error {
+	if isIdentity(name) {
+		return v.x.become(strings.ToLower(name), &val, local)
+	}
+	if err := v.x.maySet(name); err != nil {
+		return err
+	}
+	canonical, err := settings.Check(name, v.get(strings.ToLower(name)), val)
+	if err != nil {
+		return err
+	}
+	v.assign(strings.ToLower(name), &canonical, local)
+	return nil
+}
+
+// assign changes a setting, nil is its default; in a block it is noted.
+func (v *sessionView) assign(name string, val *string, local bool) {
+	b := v.x.block
+	if _, known := v.settings().Get(name); !known && val != nil && strings.Contains(name, ".") {
+		v.put(name, new("")) // as in PostgreSQL, a custom setting stays known when its value has ended
+	}
+	if local && b == nil {
+		return // it would end with the statement
+	}
+	if b != nil {
+		b.mu.Lock()
+		b.changes = append(b.changes, settingChange{name, v.pointer(name), val, local})
+		b.mu.Unlock()
+	}
+	v.put(name, val)
+}
+
+func (v *sessionView) pointer(name string) *string {
+	if s, ok := v.current[name]; ok {
+		return &s
+	}
+	return nil
+}
+
+func (v *sessionView) put(name string, val *string) {
+	if v.changed == nil {
+		v.changed = map[string]bool{}
+		own := make(map[string]string, len(v.current)+1)
+		for k, s := range v.current {
+			own[k] = s
+		}
+		v.current = own
+	}
+	v.changed[name] = true
+	if val == nil {
+		delete(v.current, name)
+	} else {
+		v.current[name] = *val
+	}
+	v.path, v.env = nil, nil
+}
+
+// restore gives the settings that changed in a block the values that they have
+// behind it: after a commit those of SET, after a rollback those before.
+func (v *sessionView) restore(b *block, committed bool) {
+	b.mu.Lock()
+	changes := b.changes
+	b.changes = nil
+	b.mu.Unlock()
+	for _, c := range outcomes(changes) {
+		if committed {
+			v.put(c.Name, c.After)
+		} else {
+			v.put(c.Name, c.Before)
+		}
+	}
+}
+
+// outcomes tells what becomes of the settings that changed.
+func outcomes(changes []settingChange) (all []wire.SettingChange) {
+	at := map[string]int{}
+	for _, c := range changes {
+		i, seen := at[c.name]
+		if !seen {
+			i = len(all)
+			at[c.name] = i
+			all = append(all, wire.SettingChange{Name: c.name, Before: c.old, After: c.old})
+		}
+		if !c.local {
+			all[i].After = c.value
+		}
+	}
+	return all
+}
+
+// undo takes back the changes of a block from a number on.
+func (v *sessionView) undo(b *block, from int) {
+	b.mu.Lock()
+	changes := b.changes[from:]
+	b.changes = b.changes[:from:from]
+	b.mu.Unlock()
+	for i := len(changes) - 1; i >= 0; i-- {
+		v.put(changes[i].name, changes[i].old)
+	}
+}
+
+// settle puts what changed into the result.
+func (v *sessionView) settle() {
+	for name := range v.changed {
+		if s, ok := v.current[name]; ok {
+			if v.x.res.Settings == nil {
+				v.x.res.Settings = map[string]string{}
+			}
+			v.x.res.Settings[name] = s
+		} else {
+			v.x.res.Unset = append(v.x.res.Unset, name)
+		}
+	}
+	v.x.s.mu.Lock()
+	b := v.x.s.block
+	v.x.s.mu.Unlock()
+	if b != nil {
+		b.mu.Lock()
+		v.x.res.Changes = outcomes(b.changes)
+		b.mu.Unlock()
+	}
+}
+
+// environment returns what text input and output depend on.
+func (v *sessionView) environment() *value.Env {
+	if v.env == nil {
+		env, err := value.NewEnv(v.current)
+		if err != nil {
+			// Values were checked when they were set; a newer server may know more.
+			v.x.g.log.Warn("a session's settings cannot be read", "error", err)
+			env = &value.Env{ExtraFloatDigits: 1}
+		}
+		v.env = env
+	}
+	return v.env
+}

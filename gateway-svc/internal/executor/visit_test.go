@@ -1,0 +1,80 @@
+package executor
+
+import (
+	"context"
+	"testing"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+)
+
+// A client's session left a block at a gateway that it took for dead, and comes back. The
+// block is over: nothing runs in it, whatever it was, and what comes late of it is refused.
+func TestBlocksOfEarlierVisitsAreOver(t *testing.T) {
+	for name, left := range map[string][]string{
+		"block":          {"BEGIN", "SELECT 1"},
+		"failed block":   {"BEGIN", "SELECT 1/0"},
+		"implicit block": {"SELECT 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t)
+			run := func(visit uint64, block rpcclient.Block, sql string) *rpcclient.Result {
+				t.Helper()
+				res, err := h.g.Execute(rpcclient.Remote(t.Context()), &rpcclient.GatewayRequest{
+					Session:  &rpcclient.Session{ID: rpcclient.SessionID{1}, User: "root", Visit: visit, Block: block},
+					SQL:      sql,
+					Implicit: name == "implicit block" && visit == 1,
+				}, &printer{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				return res
+			}
+			block := rpcclient.NoBlock
+			for _, sql := range left {
+				if run(1, block, sql).TxnStatus != rpcclient.Idle {
+					block = rpcclient.ExplicitBlock
+				}
+			}
+			if _, open := h.g.open.count(); open != 1 {
+				t.Fatalf("%d blocks are open, want 1", open)
+			}
+			if res := run(3, rpcclient.NoBlock, "SELECT 1"); res.Err != nil || res.TxnStatus != rpcclient.Idle {
+				t.Errorf("a statement of its own: %v, status %c", res.Err, res.TxnStatus)
+			}
+			if all, open := h.g.open.count(); all != 0 || open != 0 {
+				t.Errorf("%d sessions are known still, %d with a block", all, open)
+			}
+			run(3, rpcclient.NoBlock, "BEGIN")
+			if res := run(2, rpcclient.ExplicitBlock, "COMMIT"); dberr.CodeOf(res.Err) != dberr.TooOld {
+				t.Errorf("a request of an earlier visit: %v", res.Err)
+			}
+			if res := run(4, rpcclient.ExplicitBlock, "SELECT 1"); dberr.CodeOf(res.Err) != dberr.SerializationFailure {
+				t.Errorf("a block that is not here: %v", res.Err)
+			}
+		})
+	}
+}
+
+// What has entered when its session is dropped begins nothing that stays.
+func TestDroppedSessionsKeepNothing(t *testing.T) {
+	h := newHarness(t)
+	info := &rpcclient.Session{ID: rpcclient.SessionID{1}, User: "root"}
+	s, err := h.g.enter(t.Context(), info)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := h.g.Close(t.Context(), info.ID); err != nil {
+		t.Fatal(err)
+	}
+	ctx, end := s.run(t.Context())
+	if ctx.Err() == nil || context.Cause(ctx) != error(errClosed) {
+		t.Errorf("a statement of a dropped session: %v", context.Cause(ctx))
+	}
+	end()
+	s.block = &block{}
+	h.g.leave(t.Context(), s)
+	if s.block != nil {
+		t.Error("its block stays")
+	}
+}

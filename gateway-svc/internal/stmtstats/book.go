@@ -1,0 +1,148 @@
+// Package stmtstats counts what a gateway's statements cost, for pg_stat_statements: together
+// those of a user that differ in constants alone. It keeps no constant, and nothing on disk.
+//
+// A Book is safe for concurrent use.
+package stmtstats
+
+import (
+	"cmp"
+	"hash/maphash"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/services/rpc/wire"
+)
+
+const (
+	pages, pageLines = 16, 320 // a Book has so many statements
+	textBytes        = 2048    // of each
+	knownBytes       = 8192    // of a text whose fingerprint is remembered
+)
+
+// Book has the tallies. The zero Book is empty.
+type Book struct {
+	pages [pages]page
+	known [512]atomic.Pointer[known]
+}
+
+type page struct {
+	mu    sync.Mutex
+	lines map[wire.TallyFilter]*line // guarded by mu
+}
+
+type line struct {
+	wire.Tally
+	use float64 // calls, of which the old ones count less
+}
+
+type known struct {
+	text string
+	id   int64
+}
+
+var seed = maphash.MakeSeed()
+
+// fingerprint reads a text that is likely to come again only once.
+func (b *Book) fingerprint(text string, prepared bool) int64 {
+	if !prepared || len(text) > knownBytes {
+		return sql.Fingerprint(text)
+	}
+	at := &b.known[maphash.String(seed, text)%uint64(len(b.known))]
+	k := at.Load()
+	if k == nil || k.text != text {
+		k = &known{strings.Clone(text), sql.Fingerprint(text)}
+		at.Store(k)
+	}
+	return k.id
+}
+
+// Count counts a statement that has ended well; prepared: it has parameters.
+func (b *Book) Count(user, text string, prepared bool, took time.Duration, rows int64) {
+	k := wire.TallyFilter{User: user, ID: b.fingerprint(text, prepared)}
+	p := &b.pages[uint64(k.ID)>>32%pages]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.lines[k]
+	if l == nil {
+		p.makeRoom()
+		l = &line{Tally: wire.Tally{User: user, ID: k.ID, Query: sql.Normalize(text, textBytes)}}
+		p.lines[k] = l
+	}
+	ms := float64(took) / float64(time.Millisecond)
+	add(&l.Tally, &wire.Tally{Calls: 1, Rows: rows, Total: ms, Min: ms, Max: ms})
+	l.use++
+}
+
+// makeRoom forgets the tenth of a full page that is used least.
+func (p *page) makeRoom() {
+	if p.lines == nil {
+		p.lines = map[wire.TallyFilter]*line{}
+	}
+	if len(p.lines) < pageLines {
+		return
+	}
+	for i, l := range slices.SortedFunc(maps.Values(p.lines), func(a, b *line) int { return cmp.Compare(a.use, b.use) }) {
+		if l.use *= 0.95; i < pageLines/10 {
+			delete(p.lines, wire.TallyFilter{User: l.User, ID: l.ID})
+		}
+	}
+}
+
+// add adds b to a; the squares as Chan, Golub and LeVeque do (1979, "Updating formulae and a
+// pairwise algorithm for computing sample variances").
+func add(a, b *wire.Tally) {
+	if a.Calls == 0 {
+		a.Min = b.Min
+	} else {
+		m, n := float64(a.Calls), float64(b.Calls)
+		d := b.Total/n - a.Total/m
+		a.Squares += d * d * m * n / (m + n)
+	}
+	a.Calls, a.Rows, a.Total, a.Squares = a.Calls+b.Calls, a.Rows+b.Rows, a.Total+b.Total, a.Squares+b.Squares
+	a.Min, a.Max = min(a.Min, b.Min), max(a.Max, b.Max)
+}
+
+// All returns the tallies.
+func (b *Book) All() (all wire.Tallies) {
+	for i := range b.pages {
+		p := &b.pages[i]
+		p.mu.Lock()
+		for _, l := range p.lines {
+			all = append(all, l.Tally)
+		}
+		p.mu.Unlock()
+	}
+	return all
+}
+
+// Reset forgets the tallies that f chooses.
+func (b *Book) Reset(f *wire.TallyFilter) {
+	for i := range b.pages {
+		p := &b.pages[i]
+		p.mu.Lock()
+		maps.DeleteFunc(p.lines, func(k wire.TallyFilter, _ *line) bool {
+			return cmp.Or(f.User, k.User) == k.User && cmp.Or(f.ID, k.ID) == k.ID
+		})
+		p.mu.Unlock()
+	}
+}
+
+// Merge makes one list of those of several gateways.
+func Merge(lists []wire.Tallies) (all wire.Tallies) {
+	at := map[wire.TallyFilter]int{}
+	for _, t := range slices.Concat(lists...) {
+		k := wire.TallyFilter{User: t.User, ID: t.ID}
+		if i, ok := at[k]; ok {
+			add(&all[i], &t)
+		} else {
+			at[k] = len(all)
+			all = append(all, t)
+		}
+	}
+	return all
+}

@@ -1,0 +1,38 @@
+package writebehind
+
+import (
+	"encoding/binary"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/storage-svc/internal/mvcc"
+)
+
+// compare is the order of the store.
+var compare = mvcc.Comparer.Compare
+
+// Takes tells whether a key of a shard is one of a keyspace.
+func Takes(key []byte) bool {
+	index := mvcc.IndexOf(key)
+	return index == mvcc.Heads || index == mvcc.Elements
+}
+
+// Clip returns the part of [lower, upper), keys of a shard, in which a keyspace may have keys, nil if there
+// is none, and whether that is all of it. A span that could have those of two keyspaces is refused.
+func Clip(lower, upper []byte) (lo, hi []byte, all bool, err error) {
+	shard, coll := binary.BigEndian.Uint32(lower), mvcc.CollectionOf(lower)
+	if next, _ := mvcc.KeyspaceBounds(shard, coll+1); coll+1 != 0 && compare(upper, next) > 0 {
+		return nil, nil, false, dberr.New(dberr.DataCorrupted, "entry removes the keys from %x to %x, of several collections", lower, upper)
+	}
+	lo, hi = mvcc.KeyspaceBounds(shard, coll)
+	begins, ends := compare(lower, lo) >= 0, compare(upper, hi) <= 0
+	if begins {
+		lo = lower
+	}
+	if ends {
+		hi = upper
+	}
+	if compare(lo, hi) >= 0 {
+		return nil, nil, false, nil
+	}
+	return lo, hi, begins && ends, nil
+}

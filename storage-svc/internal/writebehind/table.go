@@ -1,0 +1,266 @@
+package writebehind
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"hash/maphash"
+	"iter"
+	"math"
+	"slices"
+	"sort"
+	"sync"
+
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/state"
+)
+
+// table is a map: records in chunks of bytes, and an index of them with open addressing. Neither has
+// pointers. A slot of the index is 0, or has the bits
+//
+//	hash(28) chunk(20) offset(16)
+//
+// with chunks counted from 1.
+type table struct {
+	from   state.Behind // its first entry
+	seed   maphash.Seed
+	slots  []uint64 // a power of two, at most half of them taken
+	keys   int
+	chunks [][]byte
+	tail   int   // the chunk that takes small records, 0 if there is none
+	cuts   []cut // in order, and apart from each other
+	era    uint32
+	size   int64 // of the memory that it takes, that for sorting included
+
+	collections map[catalog.ID]bool // of its keys
+	lastOf      catalog.ID          // one of them, or 0
+}
+
+const (
+	offsetBits = 16
+	placeBits  = 36
+	chunkBytes = 1 << offsetBits
+	ownChunk   = chunkBytes / 8 // a longer record has one of its own
+	firstSlots = 256
+	slotBytes  = 8 + 24/2 // a slot, and its share of what a key needs to be sorted
+	cutBytes   = 64
+)
+
+// spare are chunks of tables that were written.
+var spare = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
+
+// cut is a range delete, or what later ones have left of it. It hides the records of eras before its own.
+type cut struct {
+	lower, upper []byte
+	era          uint32
+}
+
+// record is the last write of a key, and what lies behind it in its chunk:
+//
+//	era(4) len(key)(4) room(4) len(value)(4) key value
+//
+// A later value takes the place of this one if it has room there.
+type record []byte
+
+const (
+	recordHead = 16
+	deleted    = math.MaxUint32 // as the length of a value
+)
+
+func (r record) era() uint32 { return binary.LittleEndian.Uint32(r) }
+func (r record) key() []byte { return r[recordHead:][:binary.LittleEndian.Uint32(r[4:])] }
+func (r record) room() int   { return int(binary.LittleEndian.Uint32(r[8:])) }
+
+// value returns nil for a delete.
+func (r record) value() []byte {
+	n := binary.LittleEndian.Uint32(r[12:])
+	if n == deleted {
+		return nil
+	}
+	return r[recordHead+len(r.key()):][:n]
+}
+
+func (r record) set(era uint32, val []byte) {
+	n := uint32(copy(r[recordHead+len(r.key()):], val))
+	if val == nil {
+		n = deleted
+	}
+	binary.LittleEndian.PutUint32(r, era)
+	binary.LittleEndian.PutUint32(r[12:], n)
+}
+
+func newTable(from state.Behind) *table {
+	return &table{
+		from: from, seed: maphash.MakeSeed(), slots: make([]uint64, firstSlots), size: firstSlots * slotBytes,
+		chunks: make([][]byte, 1, 8), collections: map[catalog.ID]bool{},
+	}
+}
+
+func (t *table) record(slot uint64) record {
+	return t.chunks[slot&(1<<placeBits-1)>>offsetBits][slot&(chunkBytes-1):]
+}
+
+// find returns the slot that a key has, or would get.
+func (t *table) find(key []byte) (slot *uint64, hash uint64) {
+	hash = maphash.Bytes(t.seed, key) >> placeBits
+	for i := hash; ; i++ {
+		slot = &t.slots[i&uint64(len(t.slots)-1)]
+		if *slot == 0 || *slot>>placeBits == hash && bytes.Equal(t.record(*slot).key(), key) {
+			return slot, hash
+		}
+	}
+}
+
+// put notes a write; a nil value deletes.
+func (t *table) put(key, val []byte) {
+	slot, hash := t.find(key)
+	if *slot == 0 {
+		t.keys++
+		if coll := mvcc.CollectionOf(key); coll != t.lastOf {
+			t.lastOf, t.collections[coll] = coll, true
+		}
+	} else if r := t.record(*slot); len(val) <= r.room() {
+		r.set(t.era, val)
+		return
+	}
+	room := (len(val) + 7) &^ 7 // counters grow by a digit
+	*slot = hash<<placeBits | t.allot(recordHead+len(key)+room)
+	r := t.record(*slot)
+	binary.LittleEndian.PutUint32(r[4:], uint32(len(key)))
+	binary.LittleEndian.PutUint32(r[8:], uint32(room))
+	copy(r[recordHead:], key)
+	r.set(t.era, val)
+	if 2*t.keys > len(t.slots) {
+		t.grow()
+	}
+}
+
+// allot returns the place of n new bytes.
+func (t *table) allot(n int) uint64 {
+	if n > ownChunk {
+		t.chunks = append(t.chunks, make([]byte, n))
+		t.size += int64(n)
+		return uint64(len(t.chunks)-1) << offsetBits
+	}
+	if c := t.chunks[t.tail]; len(c)+n > cap(c) {
+		t.tail = len(t.chunks)
+		t.chunks = append(t.chunks, spare.Get().(*[chunkBytes]byte)[:0])
+		t.size += chunkBytes
+	}
+	at := len(t.chunks[t.tail])
+	t.chunks[t.tail] = t.chunks[t.tail][:at+n]
+	return uint64(t.tail)<<offsetBits | uint64(at)
+}
+
+func (t *table) grow() {
+	old := t.slots
+	t.slots = make([]uint64, 2*len(old))
+	t.size += int64(len(old)) * slotBytes
+	mask := uint64(len(t.slots) - 1)
+	for _, slot := range old {
+		if slot == 0 {
+			continue
+		}
+		i := slot >> placeBits & mask
+		for t.slots[i] != 0 {
+			i = (i + 1) & mask
+		}
+		t.slots[i] = slot
+	}
+}
+
+// cut notes a range delete, which is not empty. It looks at no key.
+func (t *table) cut(lower, upper []byte) {
+	t.era++
+	t.size += int64(cutBytes + len(lower) + len(upper))
+	c := cut{bytes.Clone(lower), bytes.Clone(upper), t.era}
+	i := t.cutBehind(lower)
+	j := i
+	for j < len(t.cuts) && compare(t.cuts[j].lower, upper) < 0 {
+		j++
+	}
+	with := make([]cut, 0, 3)
+	if i < j && compare(t.cuts[i].lower, lower) < 0 {
+		with = append(with, cut{t.cuts[i].lower, c.lower, t.cuts[i].era})
+	}
+	with = append(with, c)
+	if i < j && compare(upper, t.cuts[j-1].upper) < 0 {
+		with = append(with, cut{c.upper, t.cuts[j-1].upper, t.cuts[j-1].era})
+	}
+	t.cuts = slices.Replace(t.cuts, i, j, with...)
+}
+
+// cutBehind returns the number of the first cut that ends behind a key.
+func (t *table) cutBehind(key []byte) int {
+	return sort.Search(len(t.cuts), func(i int) bool { return compare(key, t.cuts[i].upper) < 0 })
+}
+
+// cutAt returns the era of the last range delete over a key, 0 if there was none.
+func (t *table) cutAt(key []byte) uint32 {
+	if i := t.cutBehind(key); i < len(t.cuts) && compare(t.cuts[i].lower, key) <= 0 {
+		return t.cuts[i].era
+	}
+	return 0
+}
+
+// get returns what the table has left at a key, nil for nothing, if it has touched it. t may be nil.
+func (t *table) get(key []byte) (val []byte, touched bool) {
+	if t == nil {
+		return nil, false
+	}
+	era := t.cutAt(key)
+	if slot, _ := t.find(key); *slot != 0 {
+		if r := t.record(*slot); r.era() >= era {
+			return r.value(), true
+		}
+	}
+	return nil, era > 0
+}
+
+// has tells whether there are keys of a collection. t may be nil.
+func (t *table) has(coll catalog.ID) bool { return t != nil && t.collections[coll] }
+
+// sorted yields the keys that no cut hides, in order, with their values; nil is a delete.
+func (t *table) sorted() iter.Seq2[[]byte, []byte] {
+	// Most comparisons are decided by the beginnings of the keys, without a look at the records.
+	type item struct{ index, begins, slot uint64 }
+	items := make([]item, 0, t.keys)
+	for _, slot := range t.slots {
+		if slot == 0 {
+			continue
+		}
+		if r := t.record(slot); r.era() >= t.cutAt(r.key()) {
+			key := r.key()
+			var head [20]byte // shard, collection and index, and 8 more
+			copy(head[:], key[:mvcc.Comparer.Split(key)])
+			items = append(items, item{binary.BigEndian.Uint64(head[4:]), binary.BigEndian.Uint64(head[12:]), slot})
+		}
+	}
+	slices.SortFunc(items, func(a, b item) int {
+		switch {
+		case a.index != b.index:
+			return cmp.Compare(a.index, b.index)
+		case a.begins != b.begins:
+			return cmp.Compare(a.begins, b.begins)
+		}
+		return compare(t.record(a.slot).key(), t.record(b.slot).key())
+	})
+	return func(yield func(key, val []byte) bool) {
+		for _, it := range items {
+			if r := t.record(it.slot); !yield(r.key(), r.value()) {
+				return
+			}
+		}
+	}
+}
+
+// release hands the memory on. Nobody may look at t any more.
+func (t *table) release() {
+	for _, c := range t.chunks {
+		if cap(c) == chunkBytes {
+			spare.Put((*[chunkBytes]byte)(c[:chunkBytes]))
+		}
+	}
+	t.chunks = nil
+}
