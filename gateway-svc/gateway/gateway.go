@@ -8,7 +8,6 @@ import (
 	"fmt"
 
 	"nodedb.internal/gateway-svc/internal/executor"
-	"nodedb.internal/gateway-svc/internal/invalidator"
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
@@ -117,7 +116,7 @@ func (g *Gateway) Build(env *process.Env) error {
 		return nil
 	})
 	env.Drain(lifecycle.DrainingControlPlane, "sequences", numbers.Cache.Stop)
-	env.Go(lifecycle.RegistryWarmup, "invalidator", invalidator.New(plans, g.catalog).Run)
+	env.Go(lifecycle.RegistryWarmup, "invalidator", func(ctx context.Context) error { return plans.EvictStale(ctx, g.catalog) })
 	env.Go(lifecycle.RegistryWarmup, "statistics", figures.Run)
 	// Transactions are renewed until the last client is gone.
 	env.Go(lifecycle.RegistryWarmup, "transactions", coordinator.Run, process.StopIn(lifecycle.DrainingControlPlane))

@@ -3,7 +3,7 @@
 //
 // An entry says which collections, in which versions, and which names it rests
 // on. Whoever takes one checks it against the catalog snapshot that he runs on
-// (Valid); invalidator drops entries whose collections changed, so that they
+// (Valid); EvictStale drops entries whose collections changed, so that they
 // hold no memory. A Cache is bounded, the least recently used entry goes first,
 // and safe for concurrent use.
 package plancache

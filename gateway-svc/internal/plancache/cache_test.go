@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"nodedb.internal/gateway-svc/internal/invalidator"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -57,7 +56,7 @@ func TestChangesInvalidatePrecisely(t *testing.T) {
 	} {
 		c.Put(Key{SQL: name}, NewEntry(p, old))
 	}
-	for _, id := range invalidator.Changed(old, next) {
+	for _, id := range changedCollections(old, next) {
 		c.Drop(id)
 	}
 	for name, want := range map[string]bool{"a": false, "b": true, "both": false, "none": true} {
