@@ -7,7 +7,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sequence"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -16,7 +16,7 @@ import (
 
 // alterSequence runs ALTER SEQUENCE. It is not planned: its rules look at where the
 // sequence stands.
-func (x *execution) alterSequence(ctx context.Context, s *sql.AlterSequence) error {
+func (x *execution) alterSequence(ctx context.Context, s *ast.AlterSequence) error {
 	const command = "ALTER SEQUENCE"
 	c, err := x.view.table(ctx, s.Name)
 	if s.IfExists && dberr.CodeOf(err) == dberr.UndefinedTable {
@@ -52,7 +52,7 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 	}
 	p := &physical.Prepared{Command: command}
 	a := &catalog.AlterCollection{ID: c.ID, Version: c.Version}
-	owner, err := change.Owner(func(n *sql.Name) (*catalog.Collection, error) { return x.view.table(ctx, *n) })
+	owner, err := change.Owner(func(n *ast.Name) (*catalog.Collection, error) { return x.view.table(ctx, *n) })
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/audit"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -19,7 +20,7 @@ import (
 )
 
 // setAudit runs AUDIT.
-func (x *execution) setAudit(ctx context.Context, s *sql.Audit) error {
+func (x *execution) setAudit(ctx context.Context, s *ast.Audit) error {
 	if err := cmp.Or(x.superuser("change what is audited"), x.writable("AUDIT")); err != nil {
 		return err
 	}
@@ -50,7 +51,7 @@ func (x *execution) setAudit(ctx context.Context, s *sql.Audit) error {
 	return x.tagged("AUDIT")
 }
 
-func auditColumns(s *sql.ShowAudit) []rpcclient.Column {
+func auditColumns(s *ast.ShowAudit) []rpcclient.Column {
 	if s.Chain {
 		return textColumns("number", "first", "text", "previous", "hash")
 	}
@@ -58,7 +59,7 @@ func auditColumns(s *sql.ShowAudit) []rpcclient.Column {
 }
 
 // showAudit runs SHOW AUDIT LOG and SHOW AUDIT CHAIN. Both have the oldest entry first.
-func (x *execution) showAudit(ctx context.Context, s *sql.ShowAudit) (err error) {
+func (x *execution) showAudit(ctx context.Context, s *ast.ShowAudit) (err error) {
 	if err := x.superuser("read the audit log"); err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
@@ -30,7 +30,7 @@ import (
 )
 
 // backup runs the statements of package services/schema/backup.
-func (x *execution) backup(ctx context.Context, s *sql.Backup) error {
+func (x *execution) backup(ctx context.Context, s *ast.Backup) error {
 	what := "back up"
 	if s.Restore {
 		what = "restore"
@@ -55,7 +55,7 @@ func (x *execution) backup(ctx context.Context, s *sql.Backup) error {
 	return x.backupCatalog(ctx)
 }
 
-func backupParams(s *sql.Backup) []value.Type {
+func backupParams(s *ast.Backup) []value.Type {
 	text, bytes := value.Of(value.Text), value.Of(value.Bytea)
 	switch {
 	case s.Restore && s.Rows:
@@ -66,7 +66,7 @@ func backupParams(s *sql.Backup) []value.Type {
 	return nil
 }
 
-func backupColumns(s *sql.Backup) []rpcclient.Column {
+func backupColumns(s *ast.Backup) []rpcclient.Column {
 	switch {
 	case s.Restore:
 		return nil
@@ -162,7 +162,7 @@ func (x *execution) backupCatalog(ctx context.Context) error {
 		}
 	}
 	objects = withNames(x.view.snap, objects)
-	t := newTable(backupColumns(&sql.Backup{})...)
+	t := newTable(backupColumns(&ast.Backup{})...)
 	for i := range objects {
 		b, err := json.Marshal(&objects[i])
 		if err != nil {
@@ -247,7 +247,7 @@ func (x *execution) backupRows(ctx context.Context) error {
 	if err := x.argument(&p); err != nil {
 		return err
 	}
-	if err := x.describe(backupColumns(&sql.Backup{Rows: true})); err != nil {
+	if err := x.describe(backupColumns(&ast.Backup{Rows: true})); err != nil {
 		return err
 	}
 	c := x.view.snap.At(p.Collection, p.Version)

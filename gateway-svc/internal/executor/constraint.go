@@ -3,13 +3,13 @@ package executor
 import (
 	"context"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
 
 // setConstraints runs SET CONSTRAINTS.
-func (x *execution) setConstraints(ctx context.Context, s *sql.SetConstraints) error {
+func (x *execution) setConstraints(ctx context.Context, s *ast.SetConstraints) error {
 	x.res.Tag = "SET CONSTRAINTS"
 	if x.block == nil {
 		x.warn(dberr.NoActiveTransaction, "SET CONSTRAINTS can only be used in transaction blocks")
@@ -37,7 +37,7 @@ func (x *execution) setConstraints(ctx context.Context, s *sql.SetConstraints) e
 }
 
 // constrained returns the tables with a constraint of a name, in the first schema that has any.
-func (v *sessionView) constrained(n sql.Name) (tables []*catalog.Collection) {
+func (v *sessionView) constrained(n ast.Name) (tables []*catalog.Collection) {
 	for _, schema := range v.searched(n.Schema) {
 		for _, c := range v.snap.Collections() {
 			if c.Schema == schema && c.HasConstraint(n.Name) {

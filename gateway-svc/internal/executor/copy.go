@@ -10,14 +10,14 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/copyformat"
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/sql/value"
 )
 
 // copy runs COPY.
-func (x *execution) copy(ctx context.Context, s *sql.Copy) error {
+func (x *execution) copy(ctx context.Context, s *ast.Copy) error {
 	if s.HasFile {
 		return dberr.New(dberr.FeatureNotSupported, "COPY to or from a file of the server is not supported").
 			WithHint("Use COPY ... FROM STDIN or TO STDOUT; psql's \\copy does it with a file of the client.")
@@ -42,7 +42,7 @@ func (x *execution) copy(ctx context.Context, s *sql.Copy) error {
 }
 
 // copyTo runs COPY TO STDOUT: a query whose rows go out in the format.
-func (x *execution) copyTo(ctx context.Context, s *sql.Copy, o copyformat.Options) error {
+func (x *execution) copyTo(ctx context.Context, s *ast.Copy, o copyformat.Options) error {
 	out := &copySink{x: x, o: o, query: s.Query != nil}
 	inner := &execution{g: x.g, s: x.s, req: x.req, res: x.res, sink: out, text: x.text, view: x.view, block: x.block}
 	inner.view.x = inner

@@ -8,7 +8,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/copyformat"
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/transport/capacity"
@@ -86,7 +86,7 @@ func (c *copyIn) abandon() {
 }
 
 // copyFrom begins COPY FROM STDIN.
-func (x *execution) copyFrom(ctx context.Context, s *sql.Copy, o copyformat.Options) error {
+func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Options) error {
 	p, err := x.view.plan(ctx, x.text, s, nil)
 	if err != nil {
 		return err

@@ -7,14 +7,15 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
 
 // createSchema runs a CREATE SCHEMA that has elements: they are its owner's, and find its names first.
-func (x *execution) createSchema(ctx context.Context, s *sql.CreateSchema) error {
+func (x *execution) createSchema(ctx context.Context, s *ast.CreateSchema) error {
 	elements := slices.Clone(s.Elements)
-	slices.SortStableFunc(elements, func(a, b sql.Stmt) int { return elementOf(a).turn - elementOf(b).turn })
+	slices.SortStableFunc(elements, func(a, b ast.Stmt) int { return elementOf(a).turn - elementOf(b).turn })
 	return x.atomically(ctx, func() error {
 		p, err := x.view.plan(ctx, x.text, s, nil)
 		if err != nil {
@@ -36,12 +37,12 @@ func (x *execution) createSchema(ctx context.Context, s *sql.CreateSchema) error
 	})
 }
 
-func (x *execution) createIn(ctx context.Context, s *catalog.Schema, stmt sql.Stmt) error {
+func (x *execution) createIn(ctx context.Context, s *catalog.Schema, stmt ast.Stmt) error {
 	name := elementOf(stmt).name
-	_, grants := stmt.(*sql.Grant)
+	_, grants := stmt.(*ast.Grant)
 	switch {
 	case grants:
-		name = &sql.Name{}
+		name = &ast.Name{}
 	case name == nil:
 		return dberr.New(dberr.FeatureNotSupported, "only sequences, tables, views, indexes and GRANT are supported within CREATE SCHEMA")
 	case name.Schema != "" && name.Schema != s.Name:
@@ -57,20 +58,20 @@ func (x *execution) createIn(ctx context.Context, s *catalog.Schema, stmt sql.St
 // element is a statement within CREATE SCHEMA: when it runs, and the name that has to lie there.
 type element struct {
 	turn int
-	name *sql.Name
+	name *ast.Name
 }
 
-func elementOf(stmt sql.Stmt) element {
+func elementOf(stmt ast.Stmt) element {
 	switch s := stmt.(type) {
-	case *sql.CreateSequence:
+	case *ast.CreateSequence:
 		return element{1, &s.Name}
-	case *sql.CreateTable:
+	case *ast.CreateTable:
 		return element{2, &s.Name}
-	case *sql.CreateView:
+	case *ast.CreateView:
 		return element{3, &s.Name}
-	case *sql.CreateIndex:
+	case *ast.CreateIndex:
 		return element{4, &s.Table}
-	case *sql.Grant:
+	case *ast.Grant:
 		return element{turn: 5}
 	}
 	return element{}

@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/sql/value"
@@ -13,7 +14,7 @@ import (
 
 // prepare runs PREPARE: the statement is planned now, so that its errors come
 // now, and the frontend keeps its text.
-func (x *execution) prepare(ctx context.Context, s *sql.Prepare) error {
+func (x *execution) prepare(ctx context.Context, s *ast.Prepare) error {
 	oids := make([]uint32, len(s.Types))
 	for i, n := range s.Types {
 		t, err := planner.TypeNamed(&planner.Context{Snapshot: x.view.snap, SearchPath: x.view.SearchPath()}, x.text, n)
@@ -42,12 +43,12 @@ func (x *execution) prepare(ctx context.Context, s *sql.Prepare) error {
 }
 
 // execute runs EXECUTE.
-func (x *execution) execute(ctx context.Context, s *sql.Execute) error {
+func (x *execution) execute(ctx context.Context, s *ast.Execute) error {
 	return x.executeBy(ctx, s, x.dispatch)
 }
 
 // executeBy makes the request that of a prepared statement with its arguments, and has it run.
-func (x *execution) executeBy(ctx context.Context, s *sql.Execute, run func(context.Context, sql.Stmt) error) error {
+func (x *execution) executeBy(ctx context.Context, s *ast.Execute, run func(context.Context, ast.Stmt) error) error {
 	prepared := x.req.Prepared
 	if prepared == nil || prepared.Name != s.Name {
 		x.res.NeedsPrepared = s.Name
@@ -83,13 +84,13 @@ func (x *execution) executeBy(ctx context.Context, s *sql.Execute, run func(cont
 	return run(ctx, stmt)
 }
 
-func wrongCount(s *sql.Execute, want int) error {
+func wrongCount(s *ast.Execute, want int) error {
 	return dberr.New(dberr.SyntaxError, "wrong number of parameters for prepared statement \"%s\"", s.Name).
 		WithDetail("Expected %d parameters but got %d.", want, len(s.Args))
 }
 
 // arguments evaluates EXECUTE's arguments, each as its parameter's type.
-func (x *execution) arguments(ctx context.Context, s *sql.Execute, types []value.Type) ([]value.Value, error) {
+func (x *execution) arguments(ctx context.Context, s *ast.Execute, types []value.Type) ([]value.Value, error) {
 	if len(types) == 0 {
 		return nil, nil
 	}
@@ -120,7 +121,7 @@ func (collect) CopyOutData([]byte) error         { return errNoCopy }
 var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY cannot stand here")
 
 // deallocate runs DEALLOCATE.
-func (x *execution) deallocate(s *sql.Deallocate) error {
+func (x *execution) deallocate(s *ast.Deallocate) error {
 	if s.All {
 		x.res.Session = append(x.res.Session, rpcclient.SessionAction{DeallocateAll: true})
 		return x.tagged("DEALLOCATE ALL")
@@ -130,11 +131,11 @@ func (x *execution) deallocate(s *sql.Deallocate) error {
 }
 
 // declare runs DECLARE: the frontend runs the query as a portal.
-func (x *execution) declare(s *sql.DeclareCursor) error {
+func (x *execution) declare(s *ast.DeclareCursor) error {
 	switch {
 	case x.block == nil && !s.Hold:
 		return dberr.New(dberr.NoActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks")
-	case s.Scroll == sql.Yes && s.Query.Locking != nil:
+	case s.Scroll == ast.Yes && s.Query.Locking != nil:
 		return dberr.New(dberr.FeatureNotSupported, "DECLARE SCROLL CURSOR ... FOR UPDATE is not supported")
 	case s.Query.With.Writes():
 		return dberr.New(dberr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
@@ -178,22 +179,22 @@ type errAhead struct{ error }
 func (e errAhead) Unwrap() error { return e.error }
 
 // fetch runs FETCH and MOVE. Cursors go forward only.
-func (x *execution) fetch(s *sql.Fetch) error {
+func (x *execution) fetch(s *ast.Fetch) error {
 	n := s.Count
 	forward := n >= 0
 	switch s.Direction {
-	case sql.FetchBackward:
+	case ast.FetchBackward:
 		forward, n = n < 0, -n
-	case sql.FetchRelative:
+	case ast.FetchRelative:
 		forward = n == 1
-	case sql.FetchAbsolute:
+	case ast.FetchAbsolute:
 		forward = false
 	}
 	if !forward {
 		return dberr.New(dberr.FeatureNotSupported, "cursors that go backwards are not supported").
 			WithHint("Read the rows again with another cursor.")
 	}
-	if n == sql.FetchAll {
+	if n == ast.FetchAll {
 		n = -1
 	}
 	x.res.Session = append(x.res.Session, rpcclient.SessionAction{
@@ -207,7 +208,7 @@ func (x *execution) fetch(s *sql.Fetch) error {
 }
 
 // closeCursor runs CLOSE.
-func (x *execution) closeCursor(s *sql.CloseCursor) error {
+func (x *execution) closeCursor(s *ast.CloseCursor) error {
 	if s.All {
 		x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseAll: true})
 		return x.tagged("CLOSE CURSOR ALL")

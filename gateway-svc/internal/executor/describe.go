@@ -4,15 +4,16 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // plannable reports whether a statement is planned, rather than answered by the
 // gateway itself.
-func plannable(stmt sql.Stmt) bool {
+func plannable(stmt ast.Stmt) bool {
 	switch stmt.(type) {
-	case *sql.Select, *sql.Insert, *sql.Update, *sql.Delete, *sql.Merge, *sql.Explain:
+	case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Explain:
 		return true
 	}
 	return false
@@ -66,36 +67,36 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 	if err != nil {
 		return nil, err
 	}
-	if _, exit := stmt.(*sql.Transaction); failed && stmt != nil && !exit {
+	if _, exit := stmt.(*ast.Transaction); failed && stmt != nil && !exit {
 		return nil, errInFailed
 	}
-	if t := sql.TableAs(stmt); t != nil {
+	if t := ast.TableAs(stmt); t != nil {
 		return x.describeTableAs(ctx, t)
 	}
 	d := &rpcclient.Description{Empty: stmt == nil}
 	switch t := stmt.(type) {
 	case nil:
-	case *sql.Show:
+	case *ast.Show:
 		d.Columns = showColumns(t)
-	case *sql.ShowObjects:
+	case *ast.ShowObjects:
 		d.Columns = objectColumns(t)
-	case *sql.CreateKey:
+	case *ast.CreateKey:
 		d.Columns = keyColumns
-	case *sql.Describe:
+	case *ast.Describe:
 		d.Columns = describeColumns
-	case *sql.ShowAudit:
+	case *ast.ShowAudit:
 		d.Columns = auditColumns(t)
-	case *sql.CheckCatalog:
+	case *ast.CheckCatalog:
 		d.Columns = repairColumns
-	case *sql.ShowQuarantine:
+	case *ast.ShowQuarantine:
 		d.Columns = quarantineColumns
-	case *sql.Backup:
+	case *ast.Backup:
 		d.Params, d.Columns = backupParams(t), backupColumns(t)
-	case *sql.Fetch:
+	case *ast.Fetch:
 		if !t.Move {
 			d.Cursor = t.Cursor
 		}
-	case *sql.Execute:
+	case *ast.Execute:
 		if req.Prepared == nil || req.Prepared.Name != t.Name {
 			d.NeedsPrepared = t.Name
 			return d, nil

@@ -4,117 +4,117 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
 
 // dispatch runs a statement other than those of transactions.
-func (x *execution) dispatch(ctx context.Context, stmt sql.Stmt) error {
-	if s := sql.TableAs(stmt); s != nil {
+func (x *execution) dispatch(ctx context.Context, stmt ast.Stmt) error {
+	if s := ast.TableAs(stmt); s != nil {
 		return x.tableAs(ctx, s)
 	}
 	switch s := stmt.(type) {
-	case *sql.SetVar:
+	case *ast.SetVar:
 		return x.set(s)
-	case *sql.SetTransaction:
+	case *ast.SetTransaction:
 		return x.setTransaction(s)
-	case *sql.SetConstraints:
+	case *ast.SetConstraints:
 		return x.setConstraints(ctx, s)
-	case *sql.Show:
+	case *ast.Show:
 		return x.show(s)
-	case *sql.Reset:
+	case *ast.Reset:
 		return x.reset(s)
-	case *sql.Discard:
+	case *ast.Discard:
 		return x.discard(ctx, s)
-	case *sql.Prepare:
+	case *ast.Prepare:
 		return x.prepare(ctx, s)
-	case *sql.Execute:
+	case *ast.Execute:
 		return x.execute(ctx, s)
-	case *sql.Deallocate:
+	case *ast.Deallocate:
 		return x.deallocate(s)
-	case *sql.DeclareCursor:
+	case *ast.DeclareCursor:
 		return x.declare(s)
-	case *sql.Fetch:
+	case *ast.Fetch:
 		return x.fetch(s)
-	case *sql.CloseCursor:
+	case *ast.CloseCursor:
 		return x.closeCursor(s)
-	case *sql.Unlisten:
+	case *ast.Unlisten:
 		return x.unlisten(s)
-	case *sql.Listen:
+	case *ast.Listen:
 		return x.listen(s)
-	case *sql.Notify:
+	case *ast.Notify:
 		return x.notify(s)
-	case *sql.Vacuum:
+	case *ast.Vacuum:
 		return x.vacuum(ctx, s)
-	case *sql.CreateIndex:
+	case *ast.CreateIndex:
 		if s.Concurrently {
 			if err := x.alone("CREATE INDEX CONCURRENTLY"); err != nil {
 				return err
 			}
 		}
-	case *sql.Drop:
+	case *ast.Drop:
 		if s.Concurrently {
 			if err := x.alone("DROP INDEX CONCURRENTLY"); err != nil {
 				return err
 			}
 		}
-	case *sql.Analyze:
+	case *ast.Analyze:
 		return x.analyze(ctx, "ANALYZE", s.Tables)
-	case *sql.Checkpoint:
+	case *ast.Checkpoint:
 		return x.checkpoint()
-	case *sql.LockTable:
+	case *ast.LockTable:
 		return x.lockTables(ctx, s)
-	case *sql.AlterSequence:
+	case *ast.AlterSequence:
 		return x.alterSequence(ctx, s)
-	case *sql.CreateTableAs:
+	case *ast.CreateTableAs:
 		return x.materialize(ctx, s)
-	case *sql.Refresh:
+	case *ast.Refresh:
 		return x.refresh(ctx, s)
-	case *sql.Truncate:
+	case *ast.Truncate:
 		return x.truncate(ctx, s)
-	case *sql.Copy:
+	case *ast.Copy:
 		return x.copy(ctx, s)
-	case *sql.ShowObjects:
+	case *ast.ShowObjects:
 		return x.showObjects(ctx, s)
-	case *sql.Describe:
+	case *ast.Describe:
 		return x.describeTable(ctx, s)
-	case *sql.Audit:
+	case *ast.Audit:
 		return x.setAudit(ctx, s)
-	case *sql.ShowAudit:
+	case *ast.ShowAudit:
 		return x.showAudit(ctx, s)
-	case *sql.CheckCatalog:
+	case *ast.CheckCatalog:
 		return x.checkCatalog(ctx)
-	case *sql.ShowQuarantine:
+	case *ast.ShowQuarantine:
 		return x.showQuarantine(ctx)
-	case *sql.Backup:
+	case *ast.Backup:
 		return x.backup(ctx, s)
-	case *sql.CreateSchema:
+	case *ast.CreateSchema:
 		if len(s.Elements) > 0 {
 			return x.createSchema(ctx, s)
 		}
-	case *sql.CreateKey:
+	case *ast.CreateKey:
 		return x.createKey(ctx, s)
-	case *sql.DropKey:
+	case *ast.DropKey:
 		return x.dropKey(ctx, s)
-	case *sql.Deny:
+	case *ast.Deny:
 		return x.deny(ctx, s)
-	case *sql.CreateLoginRule:
+	case *ast.CreateLoginRule:
 		return x.createLoginRule(ctx, s)
-	case *sql.DropLoginRule:
+	case *ast.DropLoginRule:
 		return x.dropLoginRule(ctx, s)
-	case *sql.Unsupported:
+	case *ast.Unsupported:
 		return unsupported(s.Name)
-	case *sql.Do:
+	case *ast.Do:
 		return unsupported("DO")
-	case *sql.Call:
+	case *ast.Call:
 		return unsupported("CALL")
 	}
 	return x.planned(ctx, stmt)
 }
 
 // truncate runs TRUNCATE. Its plan is not kept: in a block it is another one.
-func (x *execution) truncate(ctx context.Context, s *sql.Truncate) error {
+func (x *execution) truncate(ctx context.Context, s *ast.Truncate) error {
 	held := map[catalog.ID]func(){}
 	defer func() {
 		for _, release := range held {

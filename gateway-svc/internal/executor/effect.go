@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/rpc/wire"
 )
 
@@ -21,21 +21,21 @@ func (x *execution) unexpected(err error) error {
 }
 
 // effectOf returns the effect of a statement, as far as its plan does not tell.
-func (x *execution) effectOf(stmt sql.Stmt) wire.Effect {
+func (x *execution) effectOf(stmt ast.Stmt) wire.Effect {
 	switch s := stmt.(type) {
-	case *sql.Select:
-		if sql.TableAs(s) != nil {
+	case *ast.Select:
+		if ast.TableAs(s) != nil {
 			return wire.AnyEffect
 		}
 		return wire.NoEffect
-	case *sql.Insert, *sql.Update, *sql.Delete, *sql.Merge, *sql.Show, *sql.ShowObjects, *sql.ShowAudit, *sql.ShowQuarantine, *sql.Describe:
+	case *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Show, *ast.ShowObjects, *ast.ShowAudit, *ast.ShowQuarantine, *ast.Describe:
 		return wire.NoEffect
-	case *sql.Transaction:
+	case *ast.Transaction:
 		if s.Chain { // no other gateway knows the options of the next block
 			return wire.AnyEffect
-		} else if s.Kind == sql.Commit && (x.s.onlyNotifies() || x.s.restarts()) {
+		} else if s.Kind == ast.Commit && (x.s.onlyNotifies() || x.s.restarts()) {
 			return wire.AnyEffect
-		} else if s.Kind == sql.Commit {
+		} else if s.Kind == ast.Commit {
 			return wire.KeyedEffect
 		}
 	}

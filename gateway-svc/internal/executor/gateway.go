@@ -14,6 +14,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/plancache"
 	"nodedb.internal/gateway-svc/internal/redis/keyspace"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/gateway-svc/internal/stmtstats"
 	"nodedb.internal/gateway-svc/internal/txn"
@@ -391,11 +392,11 @@ func (x *execution) run(ctx context.Context) error {
 func (x *execution) reportLost(ctx context.Context) error {
 	if len(x.req.SQL) < 1024 { // as those are
 		if all, err := sql.Parse(x.req.SQL); err == nil && len(all) == 1 {
-			switch t, _ := all[0].Stmt.(*sql.Transaction); {
+			switch t, _ := all[0].Stmt.(*ast.Transaction); {
 			case t == nil:
-			case t.Kind == sql.Rollback:
+			case t.Kind == ast.Rollback:
 				return x.transaction(ctx, t)
-			case t.Kind == sql.Commit:
+			case t.Kind == ast.Commit:
 				b := x.s.block
 				x.leave(b)
 				x.view.restore(b, false)
@@ -406,11 +407,11 @@ func (x *execution) reportLost(ctx context.Context) error {
 }
 
 // statement runs a statement.
-func (x *execution) statement(ctx context.Context, stmt sql.Stmt) error {
+func (x *execution) statement(ctx context.Context, stmt ast.Stmt) error {
 	if x.effectOf(stmt).Exceeds(x.req.Expected) {
 		return errUnexpected
 	}
-	if t, ok := stmt.(*sql.Transaction); ok {
+	if t, ok := stmt.(*ast.Transaction); ok {
 		return x.transaction(ctx, t)
 	}
 	if err := x.enter(); err != nil {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -70,9 +70,9 @@ func (v *sessionView) User() string { return nameOf(v.x.role()) }
 func (v *sessionView) SessionUser() string { return nameOf(v.x.sessionRole(v.x.rights())) }
 
 // somebody refuses the statement of a session without a current user, unless it may be a way back.
-func (x *execution) somebody(stmt sql.Stmt) error {
+func (x *execution) somebody(stmt ast.Stmt) error {
 	switch stmt.(type) {
-	case *sql.SetVar, *sql.Reset, *sql.Discard, *sql.Show:
+	case *ast.SetVar, *ast.Reset, *ast.Discard, *ast.Show:
 		return nil
 	}
 	name, hint := x.view.current[roleSetting], "Run SET ROLE NONE."

@@ -5,6 +5,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -41,7 +42,7 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 	if err != nil || len(all) != 1 {
 		return true, dberr.New(dberr.Internal, "a statement was carried out that cannot be")
 	}
-	if t, ok := all[0].Stmt.(*sql.Transaction); ok && t.Kind == sql.Commit {
+	if t, ok := all[0].Stmt.(*ast.Transaction); ok && t.Kind == ast.Commit {
 		x.res.Tag = "COMMIT"
 		b := x.s.block
 		x.leave(b)
@@ -55,7 +56,7 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 }
 
 // replay gives the answer of a statement that was carried out before.
-func (x *execution) replay(ctx context.Context, stmt sql.Stmt, s *txn.Settled) error {
+func (x *execution) replay(ctx context.Context, stmt ast.Stmt, s *txn.Settled) error {
 	if err := x.readArguments(ctx); err != nil {
 		return err
 	}

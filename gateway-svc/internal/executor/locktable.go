@@ -7,7 +7,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/locks"
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -48,7 +48,7 @@ func (x *execution) lockWait(nowait bool) locks.Patience {
 }
 
 // lockTables runs LOCK TABLE. It takes no snapshot: a later one has what was waited for.
-func (x *execution) lockTables(ctx context.Context, s *sql.LockTable) error {
+func (x *execution) lockTables(ctx context.Context, s *ast.LockTable) error {
 	if x.block == nil {
 		return needBlock(nil, "LOCK TABLE")
 	}
@@ -61,7 +61,7 @@ func (x *execution) lockTables(ctx context.Context, s *sql.LockTable) error {
 }
 
 // lockNamed locks what has a name, which may be another table after the wait.
-func (x *execution) lockNamed(ctx context.Context, n sql.Name, m lock.Mode, nowait bool) error {
+func (x *execution) lockNamed(ctx context.Context, n ast.Name, m lock.Mode, nowait bool) error {
 	for locked := catalog.ID(0); ; x.view.see(x.g.deps.Catalog.Current()) {
 		// Who changes the table has a lock on it, too, and that is where NOWAIT counts.
 		c, err := x.view.find(n)

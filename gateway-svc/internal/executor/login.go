@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
@@ -63,7 +63,7 @@ func (x *execution) namedRole(name string) (*catalog.User, error) {
 var keyColumns = []rpcclient.Column{textColumn("user"), textColumn("key"), textColumn("expires")}
 
 // createKey runs CREATE API KEY, whose row is the only place where the key ever is.
-func (x *execution) createKey(ctx context.Context, s *sql.CreateKey) error {
+func (x *execution) createKey(ctx context.Context, s *ast.CreateKey) error {
 	const command = "CREATE API KEY"
 	if err := cmp.Or(x.mayChangeLogins(command), security.CheckKeyName(s.Name)); err != nil {
 		return err
@@ -116,7 +116,7 @@ func (x *execution) expiry(text string, now int64) (*int64, error) {
 	return new(at.Int()), nil
 }
 
-func (x *execution) dropKey(ctx context.Context, s *sql.DropKey) error {
+func (x *execution) dropKey(ctx context.Context, s *ast.DropKey) error {
 	const command = "DROP API KEY"
 	if err := x.mayChangeLogins(command); err != nil {
 		return err
@@ -128,7 +128,7 @@ func (x *execution) dropKey(ctx context.Context, s *sql.DropKey) error {
 }
 
 // deny runs DENY and ALLOW.
-func (x *execution) deny(ctx context.Context, s *sql.Deny) error {
+func (x *execution) deny(ctx context.Context, s *ast.Deny) error {
 	command := "DENY"
 	if s.Allow {
 		command = "ALLOW"
@@ -158,7 +158,7 @@ func (x *execution) deny(ctx context.Context, s *sql.Deny) error {
 }
 
 // whom returns whom DENY or ALLOW names.
-func (x *execution) whom(s *sql.Deny) (who catalog.Denied, err error) {
+func (x *execution) whom(s *ast.Deny) (who catalog.Denied, err error) {
 	switch s.What {
 	case "USER":
 		u, err := x.namedRole(s.Name)
@@ -182,7 +182,7 @@ func (x *execution) among(who catalog.Denied) bool {
 	return role != nil && role.ID == who.Role || who.Network.Contains(security.Address(x.req.Session.RemoteAddr))
 }
 
-func (x *execution) createLoginRule(ctx context.Context, s *sql.CreateLoginRule) error {
+func (x *execution) createLoginRule(ctx context.Context, s *ast.CreateLoginRule) error {
 	const command = "CREATE LOGIN RULE"
 	if err := x.mayChangeLogins(command); err != nil {
 		return err
@@ -204,7 +204,7 @@ func (x *execution) createLoginRule(ctx context.Context, s *sql.CreateLoginRule)
 	return x.putRules(ctx, command, slices.Insert(slices.Clone(old), at, rule))
 }
 
-func loginRule(s *sql.CreateLoginRule) (catalog.LoginRule, error) {
+func loginRule(s *ast.CreateLoginRule) (catalog.LoginRule, error) {
 	rule := catalog.LoginRule{Number: s.Number, Users: s.Users, Groups: s.Groups, TLS: s.TLS}
 	if slices.Contains(s.Users, catalog.EverybodyName) || slices.Contains(s.Groups, catalog.EverybodyName) {
 		rule.Users, rule.Groups = nil, nil
@@ -231,7 +231,7 @@ func findRule(rules []catalog.LoginRule, number int32) (int, bool) {
 	return slices.BinarySearchFunc(rules, number, func(r catalog.LoginRule, n int32) int { return cmp.Compare(r.Number, n) })
 }
 
-func (x *execution) dropLoginRule(ctx context.Context, s *sql.DropLoginRule) error {
+func (x *execution) dropLoginRule(ctx context.Context, s *ast.DropLoginRule) error {
 	const command = "DROP LOGIN RULE"
 	if err := x.mayChangeLogins(command); err != nil {
 		return err

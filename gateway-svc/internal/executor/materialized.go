@@ -5,13 +5,13 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/lock"
 )
 
 // materialize runs CREATE MATERIALIZED VIEW: the view and its rows come together.
-func (x *execution) materialize(ctx context.Context, s *sql.CreateTableAs) error {
+func (x *execution) materialize(ctx context.Context, s *ast.CreateTableAs) error {
 	return x.atomically(ctx, func() error {
 		var view *physical.Prepared
 		err := x.carryOut(ctx, func(c *planner.Context) (_ *physical.Prepared, err error) {
@@ -22,7 +22,7 @@ func (x *execution) materialize(ctx context.Context, s *sql.CreateTableAs) error
 			return err
 		}
 		made := &view.Changes[len(view.Changes)-1].CreateCollection.Collection
-		c, err := x.view.table(ctx, sql.Name{Schema: made.Schema, Name: made.Name})
+		c, err := x.view.table(ctx, ast.Name{Schema: made.Schema, Name: made.Name})
 		if err != nil {
 			return err
 		}
@@ -32,7 +32,7 @@ func (x *execution) materialize(ctx context.Context, s *sql.CreateTableAs) error
 
 // refresh runs REFRESH MATERIALIZED VIEW. One transaction deletes the rows and inserts the new
 // ones, so that who reads meanwhile has the old ones; the lock lets one follow the other.
-func (x *execution) refresh(ctx context.Context, s *sql.Refresh) error {
+func (x *execution) refresh(ctx context.Context, s *ast.Refresh) error {
 	mode, steps := lock.AccessExclusive, []planner.RefreshStep{planner.Empty, planner.Fill, planner.Populate}
 	if s.Concurrently {
 		mode = lock.Exclusive

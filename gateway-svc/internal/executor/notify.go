@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/notify"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
@@ -16,7 +16,7 @@ import (
 const maxChannels = 1000
 
 // listen runs LISTEN.
-func (x *execution) listen(s *sql.Listen) error {
+func (x *execution) listen(s *ast.Listen) error {
 	switch channels := wire.Channels(x.view.current[wire.Listening]); {
 	case slices.Contains(channels, s.Channel):
 	case len(channels) >= maxChannels:
@@ -29,7 +29,7 @@ func (x *execution) listen(s *sql.Listen) error {
 }
 
 // unlisten runs UNLISTEN.
-func (x *execution) unlisten(s *sql.Unlisten) error {
+func (x *execution) unlisten(s *ast.Unlisten) error {
 	channels := wire.Channels(x.view.current[wire.Listening])
 	x.listenTo(slices.DeleteFunc(channels, func(name string) bool { return s.All || name == s.Channel }))
 	return x.tagged("UNLISTEN")
@@ -56,7 +56,7 @@ func (v *sessionView) Notify(channel, payload string) (err error) {
 }
 
 // notify runs NOTIFY.
-func (x *execution) notify(s *sql.Notify) error {
+func (x *execution) notify(s *ast.Notify) error {
 	x.res.Tag = "NOTIFY"
 	return x.raise(x.view.Notify(s.Channel, s.Payload), func(err error) error { return err })
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -15,7 +15,7 @@ import (
 )
 
 // objectColumns are what SHOW of objects yields.
-func objectColumns(s *sql.ShowObjects) []rpcclient.Column {
+func objectColumns(s *ast.ShowObjects) []rpcclient.Column {
 	names := loginLists[s.What].columns
 	switch s.What {
 	case "COLLECTIONS", "TABLES":
@@ -35,7 +35,7 @@ func objectColumns(s *sql.ShowObjects) []rpcclient.Column {
 }
 
 // showObjects runs SHOW COLLECTIONS and its kin.
-func (x *execution) showObjects(ctx context.Context, s *sql.ShowObjects) error {
+func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 	cols := objectColumns(s)
 	if len(cols) == 0 {
 		return unsupported("SHOW " + s.What)
@@ -150,7 +150,7 @@ func keeps(x *catalog.Index, column uint32) bool {
 }
 
 // describeTable runs DESCRIBE.
-func (x *execution) describeTable(ctx context.Context, s *sql.Describe) error {
+func (x *execution) describeTable(ctx context.Context, s *ast.Describe) error {
 	c, err := x.view.table(ctx, s.Name)
 	if err == nil {
 		err = x.mayKnow(c)

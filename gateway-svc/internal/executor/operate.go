@@ -6,7 +6,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/operation"
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/value"
@@ -35,7 +35,7 @@ func (x *execution) operate(ctx context.Context, settled *txn.Settled) (err erro
 }
 
 func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error {
-	c, err := x.view.table(ctx, sql.Name{Schema: x.req.Operation.Schema, Name: x.req.Operation.Collection})
+	c, err := x.view.table(ctx, ast.Name{Schema: x.req.Operation.Schema, Name: x.req.Operation.Collection})
 	if err != nil {
 		return err
 	}

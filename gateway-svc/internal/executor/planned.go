@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
@@ -71,7 +72,7 @@ func (x *execution) lifted(ctx context.Context) (bool, error) {
 }
 
 // planned runs the request's text, a statement that is planned.
-func (x *execution) planned(ctx context.Context, stmt sql.Stmt) error {
+func (x *execution) planned(ctx context.Context, stmt ast.Stmt) error {
 	return x.attempts(ctx, func() (*physical.Prepared, error) {
 		return x.view.planFor(ctx, x.text, x.req.ParamTypes, stmt, x.req.Params)
 	}, x.req.Params)

@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/plancache"
 	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/value"
@@ -60,13 +61,13 @@ func (v *sessionView) paramTypes(oids []uint32) ([]value.Type, error) {
 // planFor returns the plan of a statement: a cached one, or a new one. stmt is nil where
 // the text was not parsed yet. Without the values of its parameters the plan only tells
 // what the statement takes and yields.
-func (v *sessionView) planFor(ctx context.Context, text string, types []uint32, stmt sql.Stmt, params []value.Value) (*physical.Prepared, error) {
+func (v *sessionView) planFor(ctx context.Context, text string, types []uint32, stmt ast.Stmt, params []value.Value) (*physical.Prepared, error) {
 	k := v.key(text, types)
 	return v.planFrom(ctx, v.x.g.deps.Plans.Get(k, v.snap), text, types, stmt, params)
 }
 
 // planFrom is planFor for one who has asked the cache: e is what it had, or nil.
-func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text string, types []uint32, stmt sql.Stmt, params []value.Value) (*physical.Prepared, error) {
+func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text string, types []uint32, stmt ast.Stmt, params []value.Value) (*physical.Prepared, error) {
 	past := v.x.readAt != 0 // such plans are not kept
 	known := e != nil
 	if len(params) == 0 {
@@ -114,7 +115,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 	if err != nil {
 		return nil, err
 	}
-	_, explains := stmt.(*sql.Explain)
+	_, explains := stmt.(*ast.Explain)
 	switch cache, k := v.x.g.deps.Plans, v.key(text, types); {
 	case p.Root == nil || past || explains: // a change of the catalog runs once; estimates are those of now
 	case len(p.Params) == 0 && !known:
@@ -137,7 +138,7 @@ func cloneValues(vals []value.Value) []value.Value {
 }
 
 // plan plans a statement for the view's snapshot.
-func (v *sessionView) plan(ctx context.Context, text string, stmt sql.Stmt, types []value.Type) (*physical.Prepared, error) {
+func (v *sessionView) plan(ctx context.Context, text string, stmt ast.Stmt, types []value.Type) (*physical.Prepared, error) {
 	p, _, err := v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Plan(c, text, stmt, types) })
 	return p, err
 }

@@ -4,20 +4,20 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
 // refuseRoutine refuses a script for a statement of it that is about functions, procedures or
 // triggers, or a DO: before anything has run, so that no migration stops halfway.
-func refuseRoutine(script string, at int, stmt sql.Stmt) error {
+func refuseRoutine(script string, at int, stmt ast.Stmt) error {
 	name := ""
 	switch s := stmt.(type) {
-	case *sql.Do:
+	case *ast.Do:
 		name = "DO"
-	case *sql.Call:
+	case *ast.Call:
 		name = "CALL"
-	case *sql.Unsupported:
+	case *ast.Unsupported:
 		name = s.Name
 	}
 	switch name[strings.LastIndexByte(name, ' ')+1:] {

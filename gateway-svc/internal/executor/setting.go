@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/settings"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -14,9 +14,9 @@ import (
 )
 
 // set runs SET.
-func (x *execution) set(s *sql.SetVar) error {
+func (x *execution) set(s *ast.SetVar) error {
 	x.res.Tag = "SET"
-	local := s.Scope == sql.SetLocal
+	local := s.Scope == ast.SetLocal
 	if local && x.block == nil {
 		x.warn(dberr.NoActiveTransaction, "SET LOCAL can only be used in transaction blocks")
 	}
@@ -65,20 +65,20 @@ func (x *execution) setInBlock(name, val string) error {
 	if err != nil {
 		return err
 	}
-	m := sql.TxnModes{}
+	m := ast.TxnModes{}
 	switch name {
 	case "transaction_isolation":
-		m.Isolation = sql.ReadCommitted + sql.Isolation(txn.LevelOf(canonical))
+		m.Isolation = ast.ReadCommitted + ast.Isolation(txn.LevelOf(canonical))
 	case "transaction_read_only":
-		if m.ReadOnly = sql.No; canonical == "on" {
-			m.ReadOnly = sql.Yes
+		if m.ReadOnly = ast.No; canonical == "on" {
+			m.ReadOnly = ast.Yes
 		}
 	}
 	return x.changeModes(m)
 }
 
 // setTransaction runs SET TRANSACTION, and SET SESSION CHARACTERISTICS.
-func (x *execution) setTransaction(s *sql.SetTransaction) error {
+func (x *execution) setTransaction(s *ast.SetTransaction) error {
 	x.res.Tag = "SET"
 	if s.Snapshot != "" {
 		return unsupported("SET TRANSACTION SNAPSHOT")
@@ -90,15 +90,15 @@ func (x *execution) setTransaction(s *sql.SetTransaction) error {
 	if err := applyModes(&o, s.Modes); err != nil {
 		return err
 	}
-	if s.Modes.Isolation != sql.IsolationUnset {
+	if s.Modes.Isolation != ast.IsolationUnset {
 		level := [...]string{"", "read uncommitted", "read committed", "repeatable read", "serializable"}[s.Modes.Isolation]
 		if err := x.view.SetSetting("default_transaction_isolation", level, false); err != nil {
 			return err
 		}
 	}
-	if s.Modes.ReadOnly != sql.Unset {
+	if s.Modes.ReadOnly != ast.Unset {
 		v := "off"
-		if s.Modes.ReadOnly == sql.Yes {
+		if s.Modes.ReadOnly == ast.Yes {
 			v = "on"
 		}
 		return x.view.SetSetting("default_transaction_read_only", v, false)
@@ -106,7 +106,7 @@ func (x *execution) setTransaction(s *sql.SetTransaction) error {
 	return nil
 }
 
-func (x *execution) changeModes(m sql.TxnModes) error {
+func (x *execution) changeModes(m ast.TxnModes) error {
 	b := x.block
 	if b == nil {
 		x.warn(dberr.NoActiveTransaction, "SET TRANSACTION can only be used in transaction blocks")
@@ -122,7 +122,7 @@ func (x *execution) changeModes(m sql.TxnModes) error {
 }
 
 // reset runs RESET.
-func (x *execution) reset(s *sql.Reset) error {
+func (x *execution) reset(s *ast.Reset) error {
 	x.res.Tag = "RESET"
 	if s.All {
 		x.resetAll()
@@ -143,7 +143,7 @@ func (x *execution) resetAll() {
 }
 
 // discard runs DISCARD.
-func (x *execution) discard(ctx context.Context, s *sql.Discard) error {
+func (x *execution) discard(ctx context.Context, s *ast.Discard) error {
 	if s.What == "ALL" || s.What == "SEQUENCES" {
 		x.res.Drew, x.res.Drawn = true, nil
 	}
@@ -174,7 +174,7 @@ func textColumn(name string) rpcclient.Column {
 }
 
 // showColumns are what SHOW yields.
-func showColumns(s *sql.Show) []rpcclient.Column {
+func showColumns(s *ast.Show) []rpcclient.Column {
 	if s.All {
 		return []rpcclient.Column{textColumn("name"), textColumn("setting"), textColumn("description")}
 	}
@@ -185,7 +185,7 @@ func showColumns(s *sql.Show) []rpcclient.Column {
 }
 
 // show runs SHOW.
-func (x *execution) show(s *sql.Show) error {
+func (x *execution) show(s *ast.Show) error {
 	t := newTable(showColumns(s)...)
 	if s.All {
 		for _, p := range settings.All() {

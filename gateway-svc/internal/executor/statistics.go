@@ -9,7 +9,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/plancache"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -87,11 +87,11 @@ func (x *execution) wroteBlock(b *block) {
 }
 
 // vacuum runs VACUUM, which has nothing to do but what its option ANALYZE says.
-func (x *execution) vacuum(ctx context.Context, s *sql.Vacuum) error {
+func (x *execution) vacuum(ctx context.Context, s *ast.Vacuum) error {
 	if err := x.alone("VACUUM"); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(s.Options, func(o sql.Option) bool { return o.Name == "analyze" }) {
+	if slices.ContainsFunc(s.Options, func(o ast.Option) bool { return o.Name == "analyze" }) {
 		return x.analyze(ctx, "VACUUM", s.Tables)
 	}
 	if _, err := x.owned(ctx, "VACUUM", s.Tables); err != nil {
@@ -101,7 +101,7 @@ func (x *execution) vacuum(ctx context.Context, s *sql.Vacuum) error {
 }
 
 // analyze runs ANALYZE: of all columns, whichever are named.
-func (x *execution) analyze(ctx context.Context, tag string, names []sql.VacuumTable) error {
+func (x *execution) analyze(ctx context.Context, tag string, names []ast.VacuumTable) error {
 	tables, err := x.owned(ctx, tag, names)
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (x *execution) analyze(ctx context.Context, tag string, names []sql.VacuumT
 }
 
 // owned is named without the tables of others, each of which gets a warning.
-func (x *execution) owned(ctx context.Context, command string, names []sql.VacuumTable) ([]*catalog.Collection, error) {
+func (x *execution) owned(ctx context.Context, command string, names []ast.VacuumTable) ([]*catalog.Collection, error) {
 	tables, err := x.named(ctx, names)
 	return slices.DeleteFunc(tables, func(c *catalog.Collection) bool {
 		if x.rights().Owns(x.role(), c.Owner) {
@@ -138,7 +138,7 @@ func (x *execution) owned(ctx context.Context, command string, names []sql.Vacuu
 }
 
 // named finds the tables of VACUUM and ANALYZE: all, if none is named.
-func (x *execution) named(ctx context.Context, names []sql.VacuumTable) (tables []*catalog.Collection, err error) {
+func (x *execution) named(ctx context.Context, names []ast.VacuumTable) (tables []*catalog.Collection, err error) {
 	if len(names) == 0 {
 		return x.view.collections(), nil
 	}

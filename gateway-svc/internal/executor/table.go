@@ -5,14 +5,14 @@ import (
 	"context"
 	"errors"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 )
 
 // table finds the collection that a name means.
-func (v *sessionView) table(ctx context.Context, n sql.Name) (c *catalog.Collection, err error) {
+func (v *sessionView) table(ctx context.Context, n ast.Name) (c *catalog.Collection, err error) {
 	err = v.unlocked(ctx, func() error {
 		c, err = v.find(n)
 		return err
@@ -20,7 +20,7 @@ func (v *sessionView) table(ctx context.Context, n sql.Name) (c *catalog.Collect
 	return c, err
 }
 
-func (v *sessionView) find(n sql.Name) (*catalog.Collection, error) {
+func (v *sessionView) find(n ast.Name) (*catalog.Collection, error) {
 	full := n.Name
 	if n.Schema != "" {
 		full = n.Schema + "." + n.Name

@@ -5,16 +5,16 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // tableAs runs CREATE TABLE AS and SELECT INTO: the table and its rows come together.
-func (x *execution) tableAs(ctx context.Context, s *sql.CreateTableAs) error {
-	query, ok := s.Query.(*sql.Select)
+func (x *execution) tableAs(ctx context.Context, s *ast.CreateTableAs) error {
+	query, ok := s.Query.(*ast.Select)
 	if !ok {
-		return x.tableAsPrepared(ctx, *s, s.Query.(*sql.Execute))
+		return x.tableAsPrepared(ctx, *s, s.Query.(*ast.Execute))
 	}
 	return x.atomically(ctx, func() error {
 		var table *physical.Prepared
@@ -32,7 +32,7 @@ func (x *execution) tableAs(ctx context.Context, s *sql.CreateTableAs) error {
 	})
 }
 
-func (x *execution) planTableAs(ctx context.Context, s *sql.CreateTableAs) (*physical.Prepared, error) {
+func (x *execution) planTableAs(ctx context.Context, s *ast.CreateTableAs) (*physical.Prepared, error) {
 	types, err := x.view.paramTypes(x.req.ParamTypes)
 	if err != nil {
 		return nil, err
@@ -42,8 +42,8 @@ func (x *execution) planTableAs(ctx context.Context, s *sql.CreateTableAs) (*phy
 }
 
 // describeTableAs tells the parameters of the query.
-func (x *execution) describeTableAs(ctx context.Context, s *sql.CreateTableAs) (*rpcclient.Description, error) {
-	query, ok := s.Query.(*sql.Select)
+func (x *execution) describeTableAs(ctx context.Context, s *ast.CreateTableAs) (*rpcclient.Description, error) {
+	query, ok := s.Query.(*ast.Select)
 	if !ok {
 		return &rpcclient.Description{}, nil
 	}
@@ -59,9 +59,9 @@ func (x *execution) describeTableAs(ctx context.Context, s *sql.CreateTableAs) (
 }
 
 // tableAsPrepared runs CREATE TABLE AS EXECUTE.
-func (x *execution) tableAsPrepared(ctx context.Context, s sql.CreateTableAs, e *sql.Execute) error {
-	return x.executeBy(ctx, e, func(ctx context.Context, stmt sql.Stmt) error {
-		if _, ok := stmt.(*sql.Select); !ok {
+func (x *execution) tableAsPrepared(ctx context.Context, s ast.CreateTableAs, e *ast.Execute) error {
+	return x.executeBy(ctx, e, func(ctx context.Context, stmt ast.Stmt) error {
+		if _, ok := stmt.(*ast.Select); !ok {
 			return dberr.New(dberr.WrongObjectType, "prepared statement is not a SELECT")
 		}
 		s.Query = stmt

@@ -5,7 +5,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -22,7 +22,7 @@ type fleeting struct {
 
 // due returns the session's tables to which the end of its last transaction does that; none
 // within a block.
-func (x *execution) due(what catalog.OnCommit) (names []sql.Name) {
+func (x *execution) due(what catalog.OnCommit) (names []ast.Name) {
 	schema := x.view.TempSchema()
 	if schema == "" {
 		return nil
@@ -42,7 +42,7 @@ func (x *execution) due(what catalog.OnCommit) (names []sql.Name) {
 	}
 	for _, c := range f.tables[schema] {
 		if c.OnCommit == what {
-			names = append(names, sql.Name{At: -1, Schema: schema, Name: c.Name})
+			names = append(names, ast.Name{At: -1, Schema: schema, Name: c.Name})
 		}
 	}
 	return names
@@ -51,7 +51,7 @@ func (x *execution) due(what catalog.OnCommit) (names []sql.Name) {
 // dropFleeting carries out ON COMMIT DROP.
 func (x *execution) dropFleeting(ctx context.Context) error {
 	if names := x.due(catalog.DropTable); names != nil {
-		return x.aside(ctx, &sql.Drop{Type: "TABLE", Names: names, IfExists: true, Cascade: true})
+		return x.aside(ctx, &ast.Drop{Type: "TABLE", Names: names, IfExists: true, Cascade: true})
 	}
 	return nil
 }
@@ -64,14 +64,14 @@ func (x *execution) onCommit(ctx context.Context) error {
 	if err := x.dropFleeting(ctx); err != nil {
 		return err
 	}
-	var tables []sql.Table
+	var tables []ast.Table
 	for _, n := range x.due(catalog.DeleteRows) {
-		tables = append(tables, sql.Table{Name: n})
+		tables = append(tables, ast.Table{Name: n})
 	}
 	if tables == nil {
 		return nil
 	}
-	return x.aside(ctx, &sql.Truncate{Tables: tables})
+	return x.aside(ctx, &ast.Truncate{Tables: tables})
 }
 
 // behindBlock drops at once what has ended with a block, so that it is in nobody's way.
@@ -85,7 +85,7 @@ func (x *execution) behindBlock(ctx context.Context, chained bool) error {
 }
 
 // aside runs a statement of which the client hears nothing, in a transaction of its own.
-func (x *execution) aside(ctx context.Context, stmt sql.Stmt) error {
+func (x *execution) aside(ctx context.Context, stmt ast.Stmt) error {
 	session := *x.req.Session
 	session.Settings = map[string]string{"default_transaction_read_only": "off"}
 	inner := &execution{g: x.g, s: x.s, req: &rpcclient.GatewayRequest{Session: &session}, res: &rpcclient.Result{}}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/auth/audit"
 	"nodedb.internal/services/base/clock"
@@ -13,29 +13,29 @@ import (
 )
 
 // transaction runs BEGIN, COMMIT and their kin.
-func (x *execution) transaction(ctx context.Context, t *sql.Transaction) error {
+func (x *execution) transaction(ctx context.Context, t *ast.Transaction) error {
 	x.s.mu.Lock()
 	b := x.s.block
 	x.s.mu.Unlock()
 	if b != nil && b.failed() {
 		switch t.Kind {
-		case sql.Commit, sql.Rollback, sql.RollbackTo:
+		case ast.Commit, ast.Rollback, ast.RollbackTo:
 		default:
 			return errInFailed
 		}
 	}
 	switch t.Kind {
-	case sql.Begin:
+	case ast.Begin:
 		return x.begin(b, t)
-	case sql.Commit:
+	case ast.Commit:
 		return x.end(ctx, b, t, true)
-	case sql.Rollback:
+	case ast.Rollback:
 		return x.end(ctx, b, t, false)
-	case sql.Savepoint:
+	case ast.Savepoint:
 		return x.savepoint(b, t.Name)
-	case sql.Release:
+	case ast.Release:
 		return x.release(b, t.Name)
-	case sql.RollbackTo:
+	case ast.RollbackTo:
 		return x.rollbackTo(ctx, b, t.Name)
 	}
 	return dberr.New(dberr.ObjectNotInPrerequisiteState, "prepared transactions are disabled").
@@ -49,7 +49,7 @@ func (x *execution) warn(code dberr.Code, message string) {
 }
 
 // begin begins a block, or makes an implicit one explicit.
-func (x *execution) begin(b *block, t *sql.Transaction) error {
+func (x *execution) begin(b *block, t *ast.Transaction) error {
 	x.res.Tag = "BEGIN"
 	if t.Start {
 		x.res.Tag = "START TRANSACTION"
@@ -77,17 +77,17 @@ func (x *execution) begin(b *block, t *sql.Transaction) error {
 }
 
 // applyModes changes options as the modes say.
-func applyModes(o *beginOptions, m sql.TxnModes) error {
+func applyModes(o *beginOptions, m ast.TxnModes) error {
 	switch m.Isolation {
-	case sql.ReadCommitted, sql.ReadUncommitted:
+	case ast.ReadCommitted, ast.ReadUncommitted:
 		o.level = txn.ReadCommitted
-	case sql.RepeatableRead:
+	case ast.RepeatableRead:
 		o.level = txn.RepeatableRead
-	case sql.Serializable:
+	case ast.Serializable:
 		o.level = txn.Serializable
 	}
-	if m.ReadOnly != sql.Unset {
-		o.readOnly = m.ReadOnly == sql.Yes
+	if m.ReadOnly != ast.Unset {
+		o.readOnly = m.ReadOnly == ast.Yes
 	}
 	if m.AsOf != nil {
 		return dberr.New(dberr.FeatureNotSupported, "AS OF SYSTEM TIME of a transaction is not supported").
@@ -117,7 +117,7 @@ func (b *block) setOptions(o beginOptions) error {
 }
 
 // end runs COMMIT or ROLLBACK.
-func (x *execution) end(ctx context.Context, b *block, t *sql.Transaction, commit bool) error {
+func (x *execution) end(ctx context.Context, b *block, t *ast.Transaction, commit bool) error {
 	x.res.Tag = "ROLLBACK"
 	if commit {
 		x.res.Tag = "COMMIT"

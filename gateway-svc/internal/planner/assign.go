@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -20,7 +20,7 @@ type assignment struct {
 
 // assignments binds SET. Fields of a schemaless collection, and paths into jsonb
 // columns, become changes of the column that holds them.
-func (b *binder) assignments(s *scope, c *catalog.Collection, list []sql.Assign, item *scopeItem) ([]assignment, error) {
+func (b *binder) assignments(s *scope, c *catalog.Collection, list []ast.Assign, item *scopeItem) ([]assignment, error) {
 	if b.through[c] != nil {
 		return b.assignThrough(s, c, list, item)
 	}
@@ -37,7 +37,7 @@ func (b *binder) assignments(s *scope, c *catalog.Collection, list []sql.Assign,
 			col := c.ColumnNamed(t.Name)
 			if col == nil && c.Schemaless {
 				col = c.ColumnNamed("doc")
-				path = append([]sql.PathStep{{Field: t.Name}}, path...)
+				path = append([]ast.PathStep{{Field: t.Name}}, path...)
 			}
 			if col == nil {
 				return nil, b.noColumn(c, t.Name, t.Pos())
@@ -85,12 +85,12 @@ func (b *binder) assignments(s *scope, c *catalog.Collection, list []sql.Assign,
 }
 
 // assigned binds the values of one clause, one for each column; nil is DEFAULT.
-func (b *binder) assigned(s *scope, c *catalog.Collection, a *sql.Assign) ([]expr.Expr, []int, error) {
-	one := func(e sql.Expr, col *catalog.Column) (expr.Expr, error) {
+func (b *binder) assigned(s *scope, c *catalog.Collection, a *ast.Assign) ([]expr.Expr, []int, error) {
+	one := func(e ast.Expr, col *catalog.Column) (expr.Expr, error) {
 		if isDefault(e) {
 			return nil, nil
 		}
-		if arr, ok := e.(*sql.ArrayCtor); ok && col != nil && col.Type.Kind == value.Array {
+		if arr, ok := e.(*ast.ArrayCtor); ok && col != nil && col.Type.Kind == value.Array {
 			return b.insertArray(s, arr, col.Type)
 		}
 		return b.expr(s, e)
@@ -102,7 +102,7 @@ func (b *binder) assigned(s *scope, c *catalog.Collection, a *sql.Assign) ([]exp
 	n := len(a.Columns)
 	xs, offsets := make([]expr.Expr, n), make([]int, n)
 	switch v := a.Value.(type) {
-	case *sql.RowCtor:
+	case *ast.RowCtor:
 		if len(v.Fields) != n {
 			return nil, nil, b.errorf(start(v), dberr.SyntaxError, "number of columns does not match number of values")
 		}
@@ -114,7 +114,7 @@ func (b *binder) assigned(s *scope, c *catalog.Collection, a *sql.Assign) ([]exp
 			xs[i], offsets[i] = x, start(e)
 		}
 		return xs, offsets, nil
-	case *sql.Subquery:
+	case *ast.Subquery:
 		r, correlated, err := b.nested(s, v.Query)
 		if err != nil {
 			return nil, nil, err
@@ -144,7 +144,7 @@ func (b *binder) assigned(s *scope, c *catalog.Collection, a *sql.Assign) ([]exp
 
 // assignPath sets a part of a jsonb column or an array, over what earlier clauses
 // have made of the column.
-func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *catalog.Column, path []sql.PathStep, x expr.Expr, at, offset int) ([]assignment, error) {
+func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *catalog.Column, path []ast.PathStep, x expr.Expr, at, offset int) ([]assignment, error) {
 	if col.Type.Kind != value.JSONB && !isComposite(col.Type) && !(col.Type.Kind == value.Array && elementPath(path)) {
 		return nil, b.unsupported(offset, "assignment to a part of column \"%s\" of type %s is not supported", col.Name, value.FormatType(col.Type))
 	}
@@ -238,14 +238,14 @@ func orJSON(x expr.Expr, text string) (expr.Expr, error) {
 }
 
 // elementPath reports whether path is one element of an array.
-func elementPath(path []sql.PathStep) bool {
-	return !slices.ContainsFunc(path, func(p sql.PathStep) bool {
+func elementPath(path []ast.PathStep) bool {
+	return !slices.ContainsFunc(path, func(p ast.PathStep) bool {
 		return p.Index == nil || p.Index.Slice || p.Index.Upper == nil
 	})
 }
 
 // assignElement is the array base with x in place of an element.
-func (b *binder) assignElement(s *scope, col *catalog.Column, base expr.Expr, path []sql.PathStep, x expr.Expr, at int) (expr.Expr, error) {
+func (b *binder) assignElement(s *scope, col *catalog.Column, base expr.Expr, path []ast.PathStep, x expr.Expr, at int) (expr.Expr, error) {
 	subs := &expr.ArrayCtor{Typ: value.ArrayOf(value.Int4)}
 	for _, p := range path {
 		i, err := b.expr(s, p.Index.Upper)

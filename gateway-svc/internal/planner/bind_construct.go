@@ -5,14 +5,14 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
 // common binds expressions and converts them to their common type.
-func (b *binder) common(s *scope, es []sql.Expr, what string, offset int) ([]expr.Expr, value.Type, error) {
+func (b *binder) common(s *scope, es []ast.Expr, what string, offset int) ([]expr.Expr, value.Type, error) {
 	xs := make([]expr.Expr, len(es))
 	for i, e := range es {
 		x, err := b.expr(s, e)
@@ -55,7 +55,7 @@ func (b *binder) unify(what string, xs []expr.Expr, offsets []int) (value.Type, 
 	return t, nil
 }
 
-func (b *binder) caseExpr(s *scope, e *sql.Case) (expr.Expr, error) {
+func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 	s, done := s.without("CASE")
 	defer done()
 	out := &expr.Case{}
@@ -117,7 +117,7 @@ func (b *binder) caseExpr(s *scope, e *sql.Case) (expr.Expr, error) {
 }
 
 // nullIf becomes CASE WHEN l = r THEN NULL ELSE l END.
-func (b *binder) nullIf(s *scope, e *sql.NullIf) (expr.Expr, error) {
+func (b *binder) nullIf(s *scope, e *ast.NullIf) (expr.Expr, error) {
 	l, err := b.expr(s, e.L)
 	if err != nil {
 		return nil, err
@@ -147,13 +147,13 @@ func (b *binder) nullIf(s *scope, e *sql.NullIf) (expr.Expr, error) {
 	}, nil
 }
 
-func (b *binder) arrayCtor(s *scope, e *sql.ArrayCtor, want value.Type) (expr.Expr, error) {
+func (b *binder) arrayCtor(s *scope, e *ast.ArrayCtor, want value.Type) (expr.Expr, error) {
 	xs := make([]expr.Expr, len(e.Elems))
 	offsets := make([]int, len(e.Elems))
 	nested := false
 	for i, el := range e.Elems {
 		var err error
-		if inner, ok := el.(*sql.ArrayCtor); ok {
+		if inner, ok := el.(*ast.ArrayCtor); ok {
 			nested = true
 			xs[i], err = b.arrayCtor(s, inner, want)
 		} else {
@@ -200,7 +200,7 @@ func (b *binder) arrayCtor(s *scope, e *sql.ArrayCtor, want value.Type) (expr.Ex
 
 // vectorCtor binds ARRAY[...] that is cast to int2vector or oidvector, which other arrays cannot
 // be. It goes through their text, where a NULL is an error.
-func (b *binder) vectorCtor(s *scope, a *sql.ArrayCtor, elem value.Kind, t value.Type) (expr.Expr, error) {
+func (b *binder) vectorCtor(s *scope, a *ast.ArrayCtor, elem value.Kind, t value.Type) (expr.Expr, error) {
 	x, err := b.arrayCtor(s, a, value.ArrayOf(elem))
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (b *binder) vectorCtor(s *scope, a *sql.ArrayCtor, elem value.Kind, t value
 	return b.coerce(x, t, expr.Explicit, a.Pos())
 }
 
-func (b *binder) cast(s *scope, e *sql.Cast) (expr.Expr, error) {
+func (b *binder) cast(s *scope, e *ast.Cast) (expr.Expr, error) {
 	to := e.Type
 	if to.Name == "aclitem" && (to.Schema == "" || to.Schema == "pg_catalog") { // the catalogs have its text
 		to = new(*to)
@@ -229,8 +229,8 @@ func (b *binder) cast(s *scope, e *sql.Cast) (expr.Expr, error) {
 	return b.guarded(&col, x)
 }
 
-func (b *binder) castTo(s *scope, e *sql.Cast, t value.Type) (expr.Expr, error) {
-	a, array := e.X.(*sql.ArrayCtor)
+func (b *binder) castTo(s *scope, e *ast.Cast, t value.Type) (expr.Expr, error) {
+	a, array := e.X.(*ast.ArrayCtor)
 	if array && t.Kind == value.Array {
 		x, err := b.arrayCtor(s, a, t)
 		if err != nil {
@@ -255,7 +255,7 @@ func (b *binder) castTo(s *scope, e *sql.Cast, t value.Type) (expr.Expr, error) 
 	return b.coerce(x, t, expr.Explicit, at)
 }
 
-func (b *binder) field(s *scope, e *sql.Field) (expr.Expr, error) {
+func (b *binder) field(s *scope, e *ast.Field) (expr.Expr, error) {
 	x, err := b.expr(s, e.X)
 	if err != nil {
 		return nil, err
@@ -272,7 +272,7 @@ func (b *binder) field(s *scope, e *sql.Field) (expr.Expr, error) {
 			return r.Fields[n-1], nil
 		}
 		_, whole := x.(*expr.RowCtor)
-		if c, ok := e.X.(*sql.ColumnRef); ok && whole && len(c.Parts) == 1 {
+		if c, ok := e.X.(*ast.ColumnRef); ok && whole && len(c.Parts) == 1 {
 			found := false
 			for _, f := range r.Fields {
 				col, ok := f.(*expr.Column)
@@ -302,7 +302,7 @@ func (b *binder) field(s *scope, e *sql.Field) (expr.Expr, error) {
 	return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type", e.Name, value.FormatType(x.Type()))
 }
 
-func (b *binder) subscript(s *scope, e *sql.Subscript) (expr.Expr, error) {
+func (b *binder) subscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
 	x, err := b.expr(s, e.X)
 	if err != nil {
 		return nil, err
@@ -330,7 +330,7 @@ func (b *binder) subscript(s *scope, e *sql.Subscript) (expr.Expr, error) {
 	}
 	for i := range e.Index {
 		si := &e.Index[i]
-		one := func(e sql.Expr) (expr.Expr, error) {
+		one := func(e ast.Expr) (expr.Expr, error) {
 			if e == nil {
 				return nil, nil
 			}
@@ -375,7 +375,7 @@ func (b *binder) subscript(s *scope, e *sql.Subscript) (expr.Expr, error) {
 }
 
 // nameChar binds a subscript of a name, whose elements are its bytes.
-func (b *binder) nameChar(s *scope, x expr.Expr, e *sql.Subscript) (expr.Expr, error) {
+func (b *binder) nameChar(s *scope, x expr.Expr, e *ast.Subscript) (expr.Expr, error) {
 	if len(e.Index) != 1 || e.Index[0].Slice {
 		return nil, b.unsupported(-1, "slices of fixed-length arrays not implemented")
 	}
@@ -390,7 +390,7 @@ func (b *binder) nameChar(s *scope, x expr.Expr, e *sql.Subscript) (expr.Expr, e
 }
 
 // jsonSubscript binds a subscript of jsonb: an integer or a text.
-func (b *binder) jsonSubscript(s *scope, e sql.Expr) (expr.Expr, error) {
+func (b *binder) jsonSubscript(s *scope, e ast.Expr) (expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {
 		return nil, err
@@ -406,27 +406,27 @@ func (b *binder) jsonSubscript(s *scope, e sql.Expr) (expr.Expr, error) {
 }
 
 // sqlValue binds the functions that are written without parentheses.
-func (b *binder) sqlValue(e *sql.SQLValue) (expr.Expr, error) {
+func (b *binder) sqlValue(e *ast.SQLValue) (expr.Expr, error) {
 	var to value.Type
 	name := "now"
 	switch e.Kind {
-	case sql.CurrentTimestamp:
+	case ast.CurrentTimestamp:
 		to = value.Of(value.Timestamptz)
-	case sql.CurrentDate:
+	case ast.CurrentDate:
 		to = value.Of(value.Date)
-	case sql.CurrentTime:
+	case ast.CurrentTime:
 		to = value.Of(value.TimeTZ)
-	case sql.LocalTime:
+	case ast.LocalTime:
 		to = value.Of(value.Time)
-	case sql.LocalTimestamp:
+	case ast.LocalTimestamp:
 		to = value.Of(value.Timestamp)
-	case sql.CurrentRole, sql.CurrentUser, sql.UserKeyword:
+	case ast.CurrentRole, ast.CurrentUser, ast.UserKeyword:
 		name = "current_user"
-	case sql.SessionUser:
+	case ast.SessionUser:
 		name = "session_user"
-	case sql.CurrentCatalog:
+	case ast.CurrentCatalog:
 		name = "current_database"
-	case sql.CurrentSchema:
+	case ast.CurrentSchema:
 		name = "current_schema"
 	}
 	x, err := b.function(name, nil, e.Pos())

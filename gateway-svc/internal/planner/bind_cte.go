@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -10,8 +10,8 @@ import (
 // cte is one query of a WITH.
 type cte struct {
 	name  string
-	stmt  *sql.Select
-	write sql.Stmt // instead of stmt
+	stmt  *ast.Select
+	write ast.Stmt // instead of stmt
 	cols  []string
 	ctes  *cteScope // what its own query sees
 	out   []relCol  // names and types of its columns
@@ -53,7 +53,7 @@ func (s *cteScope) find(name string) *cte {
 func (s *cteScope) has(c *cte) bool { return s != nil && (s.cte == c || s.next.has(c)) }
 
 // with binds the CTEs of a query into its scope.
-func (b *binder) with(s *scope, w *sql.With) error {
+func (b *binder) with(s *scope, w *ast.With) error {
 	if w == nil {
 		return nil
 	}
@@ -65,12 +65,12 @@ func (b *binder) with(s *scope, w *sql.With) error {
 			return b.errorf(c.Pos(), dberr.DuplicateAlias, "WITH query name \"%s\" specified more than once", c.Name)
 		}
 		seen[c.Name] = true
-		q, reads := c.Stmt.(*sql.Select)
+		q, reads := c.Stmt.(*ast.Select)
 		if c.Search != nil || c.Cycle != nil {
 			return b.unsupported(c.Pos(), "SEARCH and CYCLE are not supported")
 		}
 		n := &cte{name: c.Name, stmt: q, cols: c.Columns, ctes: s.ctes, number: -1, around: s, offset: c.Pos(),
-			always: c.Materialize == sql.MaterializeAlways, never: c.Materialize == sql.MaterializeNever}
+			always: c.Materialize == ast.MaterializeAlways, never: c.Materialize == ast.MaterializeNever}
 		if !reads {
 			if err := b.mayWrite(w, c); err != nil {
 				return err
@@ -139,7 +139,7 @@ func (b *binder) bindCTE(n *cte, recursive bool) error {
 }
 
 // useCTE reads a CTE in FROM. Every use has columns of its own.
-func (b *binder) useCTE(s *scope, c *cte, t *sql.Table) (rel, *scopeItem, error) {
+func (b *binder) useCTE(s *scope, c *cte, t *ast.Table) (rel, *scopeItem, error) {
 	if err := b.bindCTE(c, true); err != nil {
 		return nil, nil, err
 	}
@@ -172,8 +172,8 @@ func (b *binder) useCTE(s *scope, c *cte, t *sql.Table) (rel, *scopeItem, error)
 
 // recursive binds a query that refers to itself: a term that does not, UNION
 // [ALL] one that does.
-func (b *binder) recursive(s *scope, n *cte, q *sql.Select, offset int) error {
-	if q.Op != sql.Union || mentions(q.Left, n.name) {
+func (b *binder) recursive(s *scope, n *cte, q *ast.Select, offset int) error {
+	if q.Op != ast.Union || mentions(q.Left, n.name) {
 		return b.errorf(offset, dberr.InvalidRecursion, "recursive query \"%s\" does not have the form non-recursive-term UNION [ALL] recursive-term", n.name)
 	}
 	switch {
@@ -240,21 +240,21 @@ func (b *binder) recursive(s *scope, n *cte, q *sql.Select, offset int) error {
 }
 
 // mentions reports whether a query names a table that could be itself.
-func mentions(q *sql.Select, name string) bool {
+func mentions(q *ast.Select, name string) bool {
 	if q == nil {
 		return false
 	}
-	if q.Op != sql.NoSetOp {
+	if q.Op != ast.NoSetOp {
 		return mentions(q.Left, name) || mentions(q.Right, name)
 	}
-	var inTable func(t sql.TableExpr) bool
-	inTable = func(t sql.TableExpr) bool {
+	var inTable func(t ast.TableExpr) bool
+	inTable = func(t ast.TableExpr) bool {
 		switch t := t.(type) {
-		case *sql.Table:
+		case *ast.Table:
 			return t.Name.Schema == "" && t.Name.Name == name
-		case *sql.SubqueryTable:
+		case *ast.SubqueryTable:
 			return mentions(t.Query, name)
-		case *sql.Join:
+		case *ast.Join:
 			return inTable(t.Left) || inTable(t.Right)
 		}
 		return false

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -121,7 +121,7 @@ func (b *binder) domainDefault(col *catalog.Column) *catalog.Expr {
 
 // declaredCall is plainCall for the functions that need more of a type than their argument tells; nil
 // for other calls.
-func (b *binder) declaredCall(s *scope, e *sql.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (_ expr.Expr, err error) {
+func (b *binder) declaredCall(s *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (_ expr.Expr, err error) {
 	typeOf := e.Name == "pg_typeof" && len(args) == 1
 	if !typeOf && (len(args) == 0 || !strings.Contains(e.Name, "_populate_record")) {
 		return nil, nil

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -21,39 +21,39 @@ var (
 
 // expr binds an expression. Literals and parameters whose type nothing has
 // decided yet come back with kind Unknown.
-func (b *binder) expr(s *scope, e sql.Expr) (expr.Expr, error) {
+func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 	if err := b.enter(e.Pos()); err != nil {
 		return nil, err
 	}
 	defer b.leave()
 	switch e := e.(type) {
-	case *sql.ColumnRef:
+	case *ast.ColumnRef:
 		x, err := b.columnRef(s, e)
 		if err == nil && b.defining != nil {
 			b.defineColumn(s, e, x)
 		}
 		return x, err
-	case *sql.Literal:
+	case *ast.Literal:
 		return b.literal(e)
-	case *sql.Param:
+	case *ast.Param:
 		return b.param(e.Number, e.Pos())
-	case *sql.Unary:
+	case *ast.Unary:
 		return b.unary(s, e)
-	case *sql.Binary:
+	case *ast.Binary:
 		return b.binary(s, e)
-	case *sql.And:
+	case *ast.And:
 		args, err := b.booleans(s, e.Args, "AND")
 		return &expr.And{Args: args}, err
-	case *sql.Or:
+	case *ast.Or:
 		args, err := b.booleans(s, e.Args, "OR")
 		return &expr.Or{Args: args}, err
-	case *sql.Not:
+	case *ast.Not:
 		x, err := b.condition(s, e.X, "NOT")
 		if err != nil {
 			return nil, err
 		}
 		return &expr.Not{X: x}, nil
-	case *sql.IsNull:
+	case *ast.IsNull:
 		x, err := b.expr(s, e.X)
 		if err != nil {
 			return nil, err
@@ -63,23 +63,23 @@ func (b *binder) expr(s *scope, e sql.Expr) (expr.Expr, error) {
 			x = b.settle(x, textType)
 		}
 		return &expr.IsNull{X: x, Negate: e.Not}, nil
-	case *sql.IsBool:
+	case *ast.IsBool:
 		return b.isBool(s, e)
-	case *sql.IsDistinct:
+	case *ast.IsDistinct:
 		return b.isDistinct(s, e)
-	case *sql.Between:
+	case *ast.Between:
 		return b.between(s, e)
-	case *sql.Like:
+	case *ast.Like:
 		return b.like(s, e)
-	case *sql.In:
+	case *ast.In:
 		return b.in(s, e)
-	case *sql.Quantified:
+	case *ast.Quantified:
 		return b.quantified(s, e)
-	case *sql.Subquery:
+	case *ast.Subquery:
 		return b.subquery(s, e)
-	case *sql.ArrayCtor:
+	case *ast.ArrayCtor:
 		return b.arrayCtor(s, e, value.Type{})
-	case *sql.RowCtor:
+	case *ast.RowCtor:
 		fields, err := b.rowFields(s, e)
 		if err != nil {
 			return nil, err
@@ -90,17 +90,17 @@ func (b *binder) expr(s *scope, e sql.Expr) (expr.Expr, error) {
 			}
 		}
 		return &expr.RowCtor{Fields: fields}, nil
-	case *sql.Cast:
+	case *ast.Cast:
 		return b.cast(s, e)
-	case *sql.Func:
+	case *ast.Func:
 		return b.call(s, e)
-	case *sql.NamedArg:
+	case *ast.NamedArg:
 		return nil, b.errorf(e.Pos(), dberr.SyntaxError, "named notation is not allowed here")
-	case *sql.Collate:
+	case *ast.Collate:
 		return b.collate(s, e)
-	case *sql.Case:
+	case *ast.Case:
 		return b.caseExpr(s, e)
-	case *sql.Coalesce:
+	case *ast.Coalesce:
 		s, done := s.without("COALESCE")
 		defer done()
 		args, t, err := b.common(s, e.Args, "COALESCE", e.Pos())
@@ -108,7 +108,7 @@ func (b *binder) expr(s *scope, e sql.Expr) (expr.Expr, error) {
 			return nil, err
 		}
 		return &expr.Coalesce{Args: args, Typ: t}, nil
-	case *sql.MinMax:
+	case *ast.MinMax:
 		what := "LEAST"
 		if e.Greatest {
 			what = "GREATEST"
@@ -118,43 +118,43 @@ func (b *binder) expr(s *scope, e sql.Expr) (expr.Expr, error) {
 			return nil, err
 		}
 		return &expr.MinMax{Greatest: e.Greatest, Args: args, Typ: t}, nil
-	case *sql.NullIf:
+	case *ast.NullIf:
 		return b.nullIf(s, e)
-	case *sql.Grouping:
+	case *ast.Grouping:
 		return b.groupingCall(s, e)
-	case *sql.Field:
+	case *ast.Field:
 		return b.field(s, e)
-	case *sql.Subscript:
+	case *ast.Subscript:
 		return b.subscript(s, e)
-	case *sql.SQLValue:
+	case *ast.SQLValue:
 		return b.sqlValue(e)
-	case *sql.Default:
+	case *ast.Default:
 		return nil, b.errorf(e.Pos(), dberr.SyntaxError, "DEFAULT is not allowed in this context")
-	case *sql.Document:
+	case *ast.Document:
 		return b.document(s, e)
-	case *sql.DocArray:
+	case *ast.DocArray:
 		return b.docArray(s, e)
-	case *sql.IsNormalized:
+	case *ast.IsNormalized:
 		return nil, b.unsupported(e.Pos(), "IS NORMALIZED is not supported")
-	case *sql.CurrentOf:
+	case *ast.CurrentOf:
 		return nil, b.unsupported(e.Pos(), "WHERE CURRENT OF is not supported")
-	case *sql.XML:
+	case *ast.XML:
 		return nil, b.unsupported(e.Pos(), "XML functions are not supported")
-	case *sql.FieldStar:
+	case *ast.FieldStar:
 		return nil, b.unsupported(e.Pos(), "row expansion via \"*\" is not supported here")
 	}
 	return nil, b.unsupported(e.Pos(), "expression is not supported")
 }
 
-func (b *binder) literal(e *sql.Literal) (expr.Expr, error) {
+func (b *binder) literal(e *ast.Literal) (expr.Expr, error) {
 	switch e.Kind {
-	case sql.NullLiteral:
+	case ast.NullLiteral:
 		return &expr.Const{Typ: unknownType}, nil
-	case sql.BoolLiteral:
+	case ast.BoolLiteral:
 		return &expr.Const{Value: value.NewBool(e.Int != 0), Typ: boolType}, nil
-	case sql.IntLiteral:
+	case ast.IntLiteral:
 		return &expr.Const{Value: value.NewInt(value.Int4, int64(e.Int)), Typ: int4Type}, nil
-	case sql.NumericLiteral:
+	case ast.NumericLiteral:
 		if n, err := strconv.ParseInt(e.Text, 10, 64); err == nil {
 			if n == int64(int32(n)) {
 				return &expr.Const{Value: value.NewInt(value.Int4, n), Typ: int4Type}, nil
@@ -166,13 +166,13 @@ func (b *binder) literal(e *sql.Literal) (expr.Expr, error) {
 			return nil, b.at(err, e.Pos())
 		}
 		return &expr.Const{Value: v, Typ: value.Of(value.Numeric)}, nil
-	case sql.StringLiteral:
+	case ast.StringLiteral:
 		c := &expr.Const{Value: value.NewString(value.Unknown, e.Text), Typ: unknownType}
 		b.literals = append(b.literals, literalRef{c, e.Pos()})
 		return c, nil
 	}
 	base := "b"
-	if e.Kind == sql.HexLiteral {
+	if e.Kind == ast.HexLiteral {
 		base = "x"
 	}
 	v, err := value.Parse(value.Of(value.Bit), base+e.Text, nil)
@@ -183,7 +183,7 @@ func (b *binder) literal(e *sql.Literal) (expr.Expr, error) {
 }
 
 // columnRef resolves a name of one to four parts.
-func (b *binder) columnRef(s *scope, e *sql.ColumnRef) (expr.Expr, error) {
+func (b *binder) columnRef(s *scope, e *ast.ColumnRef) (expr.Expr, error) {
 	if e.Star && len(e.Parts) > 0 {
 		// t.* as an argument is the whole row.
 		schema, name := "", e.Parts[len(e.Parts)-1]
@@ -217,7 +217,7 @@ func (b *binder) columnRef(s *scope, e *sql.ColumnRef) (expr.Expr, error) {
 }
 
 // noColumnRef is the error for a name that is no column; what shows it.
-func (b *binder) noColumnRef(e *sql.ColumnRef, what string) error {
+func (b *binder) noColumnRef(e *ast.ColumnRef, what string) error {
 	switch e.Parts[len(e.Parts)-1] {
 	case "ctid", "xmin", "xmax", "cmin", "cmax", "tableoid":
 		return b.unsupported(e.Pos(), "the system column %s is not supported", what)
@@ -294,7 +294,7 @@ func (b *binder) neverNull(it *scopeItem) *scopeCol {
 	return nil
 }
 
-func (b *binder) booleans(s *scope, es []sql.Expr, what string) ([]expr.Expr, error) {
+func (b *binder) booleans(s *scope, es []ast.Expr, what string) ([]expr.Expr, error) {
 	args := make([]expr.Expr, len(es))
 	for i, e := range es {
 		x, err := b.condition(s, e, what)
@@ -307,7 +307,7 @@ func (b *binder) booleans(s *scope, es []sql.Expr, what string) ([]expr.Expr, er
 }
 
 // condition binds a boolean expression.
-func (b *binder) condition(s *scope, e sql.Expr, what string) (expr.Expr, error) {
+func (b *binder) condition(s *scope, e ast.Expr, what string) (expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {
 		return nil, err

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -12,7 +12,7 @@ import (
 )
 
 // from binds FROM and puts its items into s.
-func (b *binder) from(s *scope, list []sql.TableExpr) (rel, error) {
+func (b *binder) from(s *scope, list []ast.TableExpr) (rel, error) {
 	var out rel
 	for _, t := range list {
 		before := len(s.items)
@@ -53,7 +53,7 @@ func (b *binder) distinctNames(have, items []*scopeItem, offset int) error {
 
 // tableExpr binds an item of FROM. left are the items to its left, which a
 // LATERAL one may refer to; whether it does is the third result.
-func (b *binder) tableExpr(s *scope, t sql.TableExpr, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) tableExpr(s *scope, t ast.TableExpr, left []*scopeItem) (rel, []*scopeItem, bool, error) {
 	if err := b.enter(t.Pos()); err != nil {
 		return nil, nil, false, err
 	}
@@ -65,26 +65,26 @@ func (b *binder) tableExpr(s *scope, t sql.TableExpr, left []*scopeItem) (rel, [
 	return r, items, lateral, err
 }
 
-func (b *binder) fromItem(s *scope, t sql.TableExpr, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (rel, []*scopeItem, bool, error) {
 	switch t := t.(type) {
-	case *sql.Table:
+	case *ast.Table:
 		r, it, err := b.table(s, t)
 		if err != nil {
 			return nil, nil, false, err
 		}
 		return r, []*scopeItem{it}, false, nil
-	case *sql.SubqueryTable:
+	case *ast.SubqueryTable:
 		return b.derived(s, t, left)
-	case *sql.FuncTable:
+	case *ast.FuncTable:
 		return b.funcTable(s, t, left)
-	case *sql.Join:
+	case *ast.Join:
 		return b.join(s, t, left)
 	}
 	return nil, nil, false, b.unsupported(t.Pos(), "this kind of FROM item is not supported")
 }
 
 // table binds a table name: a CTE, a collection or a virtual table.
-func (b *binder) table(s *scope, t *sql.Table) (rel, *scopeItem, error) {
+func (b *binder) table(s *scope, t *ast.Table) (rel, *scopeItem, error) {
 	if t.Sample != nil {
 		return nil, nil, b.unsupported(t.Sample.Pos(), "TABLESAMPLE is not supported")
 	}
@@ -183,7 +183,7 @@ func (b *binder) scanVirtual(v physical.VirtualTable, name string) *virtualRel {
 }
 
 // alias applies [AS] name [(columns)] to an item.
-func (b *binder) alias(it *scopeItem, a *sql.Alias, table string) error {
+func (b *binder) alias(it *scopeItem, a *ast.Alias, table string) error {
 	if a.Name != "" {
 		it.name, it.schema = a.Name, ""
 	}
@@ -209,7 +209,7 @@ func lateralScope(s *scope, left []*scopeItem, lateral bool) *scope {
 	return &scope{parent: s.parent, ctes: s.ctes, items: left, clause: s.clause}
 }
 
-func (b *binder) derived(s *scope, t *sql.SubqueryTable, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) derived(s *scope, t *ast.SubqueryTable, left []*scopeItem) (rel, []*scopeItem, bool, error) {
 	if t.Alias.Name == "" {
 		at := t.Pos()
 		if i := strings.IndexByte(b.text[at:], '('); i >= 0 {
@@ -243,7 +243,7 @@ func (b *binder) derived(s *scope, t *sql.SubqueryTable, left []*scopeItem) (rel
 
 // funcTable binds functions in FROM: set-returning ones, and plain ones, which
 // yield one row.
-func (b *binder) funcTable(s *scope, t *sql.FuncTable, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (rel, []*scopeItem, bool, error) {
 	if len(t.Defs) > 0 && (t.Ordinality || len(t.Funcs) > 1) {
 		return nil, nil, false, b.errorf(t.Defs[0].Pos(), dberr.SyntaxError, "WITH ORDINALITY cannot be used with a column definition list").
 			WithHint("Put the column definition list inside ROWS FROM().")
@@ -258,15 +258,15 @@ func (b *binder) funcTable(s *scope, t *sql.FuncTable, left []*scopeItem) (rel, 
 		if len(t.Defs) > 0 {
 			defs = t.Defs
 		}
-		fn, ok := f.Func.(*sql.Func)
+		fn, ok := f.Func.(*ast.Func)
 		if ok && fn.Name == "unnest" && len(fn.Args) > 1 && len(t.Funcs) == 1 {
 			// unnest(a, b) is ROWS FROM (unnest(a), unnest(b)).
 			c := *t
 			c.Funcs = nil
 			for _, a := range fn.Args {
 				one := *fn
-				one.Args = []sql.Expr{a}
-				c.Funcs = append(c.Funcs, sql.FuncItem{Func: &one})
+				one.Args = []ast.Expr{a}
+				c.Funcs = append(c.Funcs, ast.FuncItem{Func: &one})
 			}
 			return b.funcTable(s, &c, left)
 		}
@@ -352,7 +352,7 @@ func (b *binder) funcTable(s *scope, t *sql.FuncTable, left []*scopeItem) (rel, 
 
 // defineColumns returns the call of a function that returns records with the
 // columns that the statement defines for it; nil if x is no such call.
-func (b *binder) defineColumns(x expr.Expr, defs []sql.ColumnDef, offset int) (*expr.Call, error) {
+func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, offset int) (*expr.Call, error) {
 	c, ok := x.(*expr.Call)
 	if !ok || !expr.Lookup(c.Func).AnyRecord() {
 		if len(defs) > 0 {

@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -25,7 +25,7 @@ type setCalls struct {
 }
 
 // call binds a function call: plain, aggregate or set-returning.
-func (b *binder) call(s *scope, e *sql.Func) (expr.Expr, error) {
+func (b *binder) call(s *scope, e *ast.Func) (expr.Expr, error) {
 	if err := b.callable(e); err != nil {
 		return nil, err
 	}
@@ -79,12 +79,12 @@ func (b *binder) call(s *scope, e *sql.Func) (expr.Expr, error) {
 }
 
 // arguments binds the arguments of a call.
-func (b *binder) arguments(s *scope, e *sql.Func) (args []expr.Expr, types []value.Type, shape expr.CallShape, err error) {
+func (b *binder) arguments(s *scope, e *ast.Func) (args []expr.Expr, types []value.Type, shape expr.CallShape, err error) {
 	args = make([]expr.Expr, len(e.Args))
 	types = make([]value.Type, len(e.Args))
 	shape.Variadic = e.Variadic
 	for i, a := range e.Args {
-		if n, ok := a.(*sql.NamedArg); ok {
+		if n, ok := a.(*ast.NamedArg); ok {
 			shape.Names = append(shape.Names, n.Name)
 			a = n.X
 		} else if len(shape.Names) > 0 {
@@ -98,7 +98,7 @@ func (b *binder) arguments(s *scope, e *sql.Func) (args []expr.Expr, types []val
 	return args, types, shape, nil
 }
 
-func (b *binder) plainCall(s *scope, e *sql.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
+func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
 	if e.WithinGroup && expr.IsWindow(e.Name) {
 		return nil, b.unsupported(e.Pos(), "%s with WITHIN GROUP is not supported", e.Name)
 	}
@@ -210,7 +210,7 @@ func (t *setCalls) over(r rel) rel {
 	return &setFuncRel{in: r, calls: t.calls, added: t.out}
 }
 
-func (b *binder) setNotAllowed(s *scope, e *sql.Func) error {
+func (b *binder) setNotAllowed(s *scope, e *ast.Func) error {
 	if s.inAgg {
 		return b.errorf(e.Pos(), dberr.FeatureNotSupported, "aggregate function calls cannot contain set-returning function calls").
 			WithHint("You might be able to move the set-returning function into a LATERAL FROM item.")
@@ -245,7 +245,7 @@ func (b *binder) aggregateLevel(s *scope, args []expr.Expr) (at *scope, nested b
 	return s, false
 }
 
-func (b *binder) aggregateAllowed(s *scope, e *sql.Func) error {
+func (b *binder) aggregateAllowed(s *scope, e *ast.Func) error {
 	if s.inAgg {
 		if s.clause == clauseFilter {
 			return b.errorf(e.Pos(), dberr.GroupingError, "aggregate functions are not allowed in FILTER")
@@ -265,7 +265,7 @@ func (b *binder) aggregateAllowed(s *scope, e *sql.Func) error {
 	return b.errorf(e.Pos(), dberr.GroupingError, "aggregate functions are not allowed in %s", clauseNames[s.clause])
 }
 
-func (b *binder) aggregate(s, inner *scope, e *sql.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
+func (b *binder) aggregate(s, inner *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
 	call, err := b.aggregateCall(s, inner, e, args, types, shape)
 	if err != nil {
 		return nil, err
@@ -276,7 +276,7 @@ func (b *binder) aggregate(s, inner *scope, e *sql.Func, args []expr.Expr, types
 }
 
 // aggregateCall binds an aggregate of s whose arguments were bound in inner.
-func (b *binder) aggregateCall(s, inner *scope, e *sql.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (call expr.AggCall, err error) {
+func (b *binder) aggregateCall(s, inner *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (call expr.AggCall, err error) {
 	shape.Kind = expr.KindAggregate
 	var order []expr.SortKey
 	if e.WithinGroup {
@@ -342,7 +342,7 @@ func (b *binder) aggregateCall(s, inner *scope, e *sql.Func, args []expr.Expr, t
 	return call, nil
 }
 
-func (b *binder) aggOrder(inner *scope, e *sql.Func, args []expr.Expr) ([]expr.SortKey, error) {
+func (b *binder) aggOrder(inner *scope, e *ast.Func, args []expr.Expr) ([]expr.SortKey, error) {
 	var keys []expr.SortKey
 	for i := range e.OrderBy {
 		o := &e.OrderBy[i]

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
@@ -12,12 +12,12 @@ import (
 )
 
 // groupBy binds the items of a plain GROUP BY.
-func (b *binder) groupBy(s *scope, items []sql.GroupItem, targets []target) ([]expr.Expr, error) {
+func (b *binder) groupBy(s *scope, items []ast.GroupItem, targets []target) ([]expr.Expr, error) {
 	s.clause = clauseGroupBy
 	var by []expr.Expr
 	for i := range items {
 		it := &items[i]
-		if it.Kind == sql.GroupEmpty {
+		if it.Kind == ast.GroupEmpty {
 			continue
 		}
 		e := it.Exprs[0]
@@ -79,11 +79,11 @@ func aggregateIn(g *grouping, x expr.Expr) *expr.Column {
 
 // groupItem binds one item: the number of a target, a column of the input, the
 // name of a target, or an expression.
-func (b *binder) groupItem(s *scope, e sql.Expr, targets []target) (expr.Expr, error) {
-	if l, ok := e.(*sql.Literal); ok {
+func (b *binder) groupItem(s *scope, e ast.Expr, targets []target) (expr.Expr, error) {
+	if l, ok := e.(*ast.Literal); ok {
 		return b.numbered(l, "GROUP BY", targets, len(targets))
 	}
-	if c, ok := e.(*sql.ColumnRef); ok && len(c.Parts) == 1 && !c.Star {
+	if c, ok := e.(*ast.ColumnRef); ok && len(c.Parts) == 1 && !c.Star {
 		x, err := b.inputColumn(s, c)
 		if x != nil && b.defining != nil {
 			b.defineColumn(s, c, x)
@@ -95,7 +95,7 @@ func (b *binder) groupItem(s *scope, e sql.Expr, targets []target) (expr.Expr, e
 			return nil, err
 		} else if i >= 0 {
 			if b.defining != nil { // a column that is added later would take the name
-				b.defining.swaps[c] = &sql.Literal{Kind: sql.IntLiteral, Int: int32(i + 1)}
+				b.defining.swaps[c] = &ast.Literal{Kind: ast.IntLiteral, Int: int32(i + 1)}
 			}
 			return targets[i].x, nil
 		}
@@ -108,7 +108,7 @@ func (b *binder) groupItem(s *scope, e sql.Expr, targets []target) (expr.Expr, e
 }
 
 // inputColumn finds a name among the columns of the query's own FROM.
-func (b *binder) inputColumn(s *scope, c *sql.ColumnRef) (expr.Expr, error) {
+func (b *binder) inputColumn(s *scope, c *ast.ColumnRef) (expr.Expr, error) {
 	own := *s
 	own.parent = nil
 	x, err := b.column(&own, c.Parts[0], c.Pos())
@@ -119,8 +119,8 @@ func (b *binder) inputColumn(s *scope, c *sql.ColumnRef) (expr.Expr, error) {
 }
 
 // numbered finds the target that an integer names.
-func (b *binder) numbered(l *sql.Literal, what string, targets []target, visible int) (expr.Expr, error) {
-	if l.Kind != sql.IntLiteral {
+func (b *binder) numbered(l *ast.Literal, what string, targets []target, visible int) (expr.Expr, error) {
+	if l.Kind != ast.IntLiteral {
 		return nil, b.errorf(l.Pos(), dberr.SyntaxError, "non-integer constant in %s", what)
 	}
 	if l.Int < 1 || int(l.Int) > visible {
@@ -133,7 +133,7 @@ func (b *binder) numbered(l *sql.Literal, what string, targets []target, visible
 }
 
 // named finds the target with a name, -1 if there is none.
-func (b *binder) named(c *sql.ColumnRef, what string, targets []target, visible int) (int, error) {
+func (b *binder) named(c *ast.ColumnRef, what string, targets []target, visible int) (int, error) {
 	found := -1
 	for i := range targets[:visible] {
 		if targets[i].name != c.Parts[0] {
@@ -163,7 +163,7 @@ type orderItem struct {
 
 // orderBy binds ORDER BY; expressions that are not among the targets are added
 // behind the visible ones.
-func (b *binder) orderBy(s *scope, q *sql.Select, targets []target, visible int) ([]target, []orderItem, error) {
+func (b *binder) orderBy(s *scope, q *ast.Select, targets []target, visible int) ([]target, []orderItem, error) {
 	var order []orderItem
 	for i := range q.OrderBy {
 		o := &q.OrderBy[i]
@@ -206,14 +206,14 @@ func (b *binder) orderBy(s *scope, q *sql.Select, targets []target, visible int)
 
 // orderTarget finds the target that an item of ORDER BY names by number or name,
 // -1 if it is an expression.
-func (b *binder) orderTarget(s *scope, e sql.Expr, targets []target, visible int) (int, error) {
+func (b *binder) orderTarget(s *scope, e ast.Expr, targets []target, visible int) (int, error) {
 	switch e := e.(type) {
-	case *sql.Literal:
+	case *ast.Literal:
 		if _, err := b.numbered(e, "ORDER BY", targets, visible); err != nil {
 			return 0, err
 		}
 		return int(e.Int) - 1, nil
-	case *sql.ColumnRef:
+	case *ast.ColumnRef:
 		if len(e.Parts) == 1 && !e.Star {
 			return b.named(e, "ORDER BY", targets, visible)
 		}
@@ -222,7 +222,7 @@ func (b *binder) orderTarget(s *scope, e sql.Expr, targets []target, visible int
 }
 
 // sortKey makes the key of an item and checks that its type has an order.
-func (b *binder) sortKey(o *sql.SortItem, x expr.Expr) (expr.SortKey, error) {
+func (b *binder) sortKey(o *ast.SortItem, x expr.Expr) (expr.SortKey, error) {
 	k := expr.SortKey{X: x, Desc: o.Desc}
 	if o.Using != nil {
 		switch o.Using.Op {
@@ -234,7 +234,7 @@ func (b *binder) sortKey(o *sql.SortItem, x expr.Expr) (expr.SortKey, error) {
 				WithHint("Ordering operators must be \"<\" or \">\" members of btree operator families.")
 		}
 	}
-	k.NullsFirst = nullsFirst(&sql.SortItem{Desc: k.Desc, Nulls: o.Nulls})
+	k.NullsFirst = nullsFirst(&ast.SortItem{Desc: k.Desc, Nulls: o.Nulls})
 	if !value.Orderable(x.Type()) {
 		return k, b.errorf(start(o.X), dberr.UndefinedFunction, "could not identify an ordering operator for type %s", value.FormatType(x.Type())).
 			WithHint("Use an explicit ordering operator or modify the query.")
@@ -242,11 +242,11 @@ func (b *binder) sortKey(o *sql.SortItem, x expr.Expr) (expr.SortKey, error) {
 	return k, nil
 }
 
-func nullsFirst(o *sql.SortItem) bool {
+func nullsFirst(o *ast.SortItem) bool {
 	switch o.Nulls {
-	case sql.NullsFirst:
+	case ast.NullsFirst:
 		return true
-	case sql.NullsLast:
+	case ast.NullsLast:
 		return false
 	}
 	return o.Desc
@@ -254,7 +254,7 @@ func nullsFirst(o *sql.SortItem) bool {
 
 // distinctOn binds DISTINCT ON's expressions and adds those that are not among
 // the targets.
-func (b *binder) distinctOn(s *scope, q *sql.Select, targets []target, visible int, order []orderItem) ([]target, []expr.Expr, error) {
+func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible int, order []orderItem) ([]target, []expr.Expr, error) {
 	var on []expr.Expr
 	var at []int
 	for _, e := range q.DistinctOn {
@@ -299,7 +299,7 @@ func (b *binder) distinctOn(s *scope, q *sql.Select, targets []target, visible i
 
 // orderOutput applies ORDER BY and LIMIT to a query whose columns are all that
 // it may be ordered by: a set operation or VALUES.
-func (b *binder) orderOutput(s *scope, q *sql.Select, r rel) (rel, error) {
+func (b *binder) orderOutput(s *scope, q *ast.Select, r rel) (rel, error) {
 	cols := r.cols()
 	targets := make([]target, len(cols))
 	for i := range cols {
@@ -313,9 +313,9 @@ func (b *binder) orderOutput(s *scope, q *sql.Select, r rel) (rel, error) {
 			return nil, err
 		}
 		if at < 0 {
-			if q.Op == sql.NoSetOp {
+			if q.Op == ast.NoSetOp {
 				var order []orderItem
-				if targets, order, err = b.orderBy(s, &sql.Select{OrderBy: q.OrderBy[i : i+1]}, targets, len(cols)); err != nil {
+				if targets, order, err = b.orderBy(s, &ast.Select{OrderBy: q.OrderBy[i : i+1]}, targets, len(cols)); err != nil {
 					return nil, err
 				}
 				if len(targets) > len(cols) {
@@ -323,7 +323,7 @@ func (b *binder) orderOutput(s *scope, q *sql.Select, r rel) (rel, error) {
 				}
 				at = order[0].target
 			} else {
-				if c, ok := o.X.(*sql.ColumnRef); ok {
+				if c, ok := o.X.(*ast.ColumnRef); ok {
 					return nil, b.errorf(c.Pos(), dberr.UndefinedColumn, "column \"%s\" does not exist", strings.Join(c.Parts, "."))
 				}
 				return nil, b.errorf(start(o.X), dberr.FeatureNotSupported, "invalid UNION/INTERSECT/EXCEPT ORDER BY clause").

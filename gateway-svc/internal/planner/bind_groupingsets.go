@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
@@ -19,7 +19,7 @@ const (
 
 // groupingOp is a call of GROUPING, and the column that has its result.
 type groupingOp struct {
-	call *sql.Grouping
+	call *ast.Grouping
 	args []expr.Expr
 	out  relCol
 }
@@ -34,8 +34,8 @@ type expansion struct {
 }
 
 // groupingSets binds GROUP BY. The sets are nil for a plain one.
-func (b *binder) groupingSets(s *scope, q *sql.Select, targets []target) ([]expr.Expr, []exec.GroupingSet, error) {
-	if !slices.ContainsFunc(q.GroupBy, func(it sql.GroupItem) bool { return it.Kind > sql.GroupEmpty }) {
+func (b *binder) groupingSets(s *scope, q *ast.Select, targets []target) ([]expr.Expr, []exec.GroupingSet, error) {
+	if !slices.ContainsFunc(q.GroupBy, func(it ast.GroupItem) bool { return it.Kind > ast.GroupEmpty }) {
 		by, err := b.groupBy(s, q.GroupBy, targets)
 		return by, nil, err
 	}
@@ -80,8 +80,8 @@ func product(as, bs []colset) (out []colset) {
 }
 
 // item returns the sets that an item stands for.
-func (e *expansion) item(it *sql.GroupItem) (sets []colset, err error) {
-	if it.Kind == sql.GroupSets {
+func (e *expansion) item(it *ast.GroupItem) (sets []colset, err error) {
+	if it.Kind == ast.GroupSets {
 		for i := range it.Sets {
 			more, err := e.item(&it.Sets[i])
 			if err != nil {
@@ -94,7 +94,7 @@ func (e *expansion) item(it *sql.GroupItem) (sets []colset, err error) {
 		return sets, nil
 	}
 	switch {
-	case it.Kind == sql.GroupCube && len(it.Exprs) > maxCube:
+	case it.Kind == ast.GroupCube && len(it.Exprs) > maxCube:
 		return nil, e.b.errorf(it.Pos(), dberr.TooManyColumns, "CUBE is limited to %d elements", maxCube)
 	case len(it.Exprs) >= maxGroupingSets:
 		return nil, errTooManySets
@@ -106,9 +106,9 @@ func (e *expansion) item(it *sql.GroupItem) (sets []colset, err error) {
 			return nil, err
 		}
 		switch it.Kind {
-		case sql.GroupRollup:
+		case ast.GroupRollup:
 			sets = slices.Insert(sets, 0, sets[0].with(set))
-		case sql.GroupCube:
+		case ast.GroupCube:
 			sets = product(sets, []colset{set, nil})
 		default:
 			sets[0] = set
@@ -118,8 +118,8 @@ func (e *expansion) item(it *sql.GroupItem) (sets []colset, err error) {
 }
 
 // element adds an expression, or a list of them in parentheses, to a set.
-func (e *expansion) element(set *colset, x sql.Expr) error {
-	if list, ok := x.(*sql.RowCtor); ok && !list.Explicit {
+func (e *expansion) element(set *colset, x ast.Expr) error {
+	if list, ok := x.(*ast.RowCtor); ok && !list.Explicit {
 		for _, f := range list.Fields {
 			if err := e.element(set, f); err != nil {
 				return err
@@ -153,11 +153,11 @@ func indexExpr(list []expr.Expr, x expr.Expr) int {
 }
 
 // groupingCall binds GROUPING(...), which belongs to a query as an aggregate does.
-func (b *binder) groupingCall(s *scope, e *sql.Grouping) (expr.Expr, error) {
+func (b *binder) groupingCall(s *scope, e *ast.Grouping) (expr.Expr, error) {
 	if len(e.Args) > maxGroupingArgs {
 		return nil, b.errorf(e.Pos(), dberr.TooManyArguments, "GROUPING must have fewer than %d arguments", maxGroupingArgs+1)
 	}
-	args, err := b.rowFields(s, &sql.RowCtor{Fields: e.Args})
+	args, err := b.rowFields(s, &ast.RowCtor{Fields: e.Args})
 	if err != nil {
 		return nil, err
 	}

@@ -1,21 +1,21 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
-func (b *binder) join(s *scope, t *sql.Join, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (rel, []*scopeItem, bool, error) {
 	l, litems, llat, err := b.tableExpr(s, t.Left, left)
 	if err != nil {
 		return nil, nil, false, err
 	}
 	// The right side sees the left one if it is LATERAL; not over RIGHT and FULL.
 	seen := append([]*scopeItem(nil), left...)
-	bad := t.Kind == sql.RightJoin || t.Kind == sql.FullJoin
+	bad := t.Kind == ast.RightJoin || t.Kind == ast.FullJoin
 	for _, it := range litems {
 		c := *it
 		c.lateralOnly, c.lateralBad = true, bad
@@ -28,13 +28,13 @@ func (b *binder) join(s *scope, t *sql.Join, left []*scopeItem) (rel, []*scopeIt
 	if err := b.distinctNames(litems, ritems, t.Pos()); err != nil {
 		return nil, nil, false, err
 	}
-	kinds := [...]exec.JoinKind{sql.CrossJoin: exec.InnerJoin, sql.InnerJoin: exec.InnerJoin, sql.LeftJoin: exec.LeftJoin, sql.RightJoin: exec.RightJoin, sql.FullJoin: exec.FullJoin}
+	kinds := [...]exec.JoinKind{ast.CrossJoin: exec.InnerJoin, ast.InnerJoin: exec.InnerJoin, ast.LeftJoin: exec.LeftJoin, ast.RightJoin: exec.RightJoin, ast.FullJoin: exec.FullJoin}
 	j := &joinRel{joining: joining{kind: kinds[t.Kind]}, l: l, r: r, lateral: rlat}
 	items := append(append([]*scopeItem(nil), litems...), ritems...)
 	if bad {
 		missable(litems, &outerSide{of: &j.l})
 	}
-	if t.Kind == sql.LeftJoin || t.Kind == sql.FullJoin {
+	if t.Kind == ast.LeftJoin || t.Kind == ast.FullJoin {
 		missable(ritems, &outerSide{of: &j.r})
 	}
 	using := t.Using
@@ -197,7 +197,7 @@ func findPlain(items []*scopeItem, name string) (*scopeCol, int) {
 
 // using joins by equal columns and returns the item with the merged columns
 // first, then the others of both sides.
-func (b *binder) using(s *scope, j *joinRel, t *sql.Join, names []string, l, r []*scopeItem) (*scopeItem, error) {
+func (b *binder) using(s *scope, j *joinRel, t *ast.Join, names []string, l, r []*scopeItem) (*scopeItem, error) {
 	out := &scopeItem{plain: true}
 	for i, n := range names {
 		if contains(names[:i], n) {

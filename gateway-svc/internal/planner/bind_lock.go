@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -11,11 +11,11 @@ import (
 )
 
 var lockModes = [...]plan.LockMode{
-	sql.LockForKeyShare: plan.ForKeyShare, sql.LockForShare: plan.ForShare,
-	sql.LockForNoKeyUpdate: plan.ForNoKeyUpdate, sql.LockForUpdate: plan.ForUpdate,
+	ast.LockForKeyShare: plan.ForKeyShare, ast.LockForShare: plan.ForShare,
+	ast.LockForNoKeyUpdate: plan.ForNoKeyUpdate, ast.LockForUpdate: plan.ForUpdate,
 }
 
-func lockName(s sql.LockStrength) string {
+func lockName(s ast.LockStrength) string {
 	return [...]string{"", "FOR KEY SHARE", "FOR SHARE", "FOR NO KEY UPDATE", "FOR UPDATE"}[s]
 }
 
@@ -28,7 +28,7 @@ func (b *binder) lockTable(c *catalog.Collection, m lock.Mode) {
 }
 
 // locking marks the scans of a query whose rows it locks.
-func (b *binder) locking(s *scope, q *sql.Select, r rel) error {
+func (b *binder) locking(s *scope, q *ast.Select, r rel) error {
 	what := lockName(q.Locking[0].Strength)
 	switch {
 	case q.Distinct || len(q.DistinctOn) > 0:
@@ -85,7 +85,7 @@ func (b *binder) lockable(r rel) error {
 
 // lockScans marks the scans below r, those that read a column of ids if it is
 // not nil.
-func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) error {
+func (b *binder) lockScans(r rel, ids colset, l *ast.Locking) error {
 	switch r := r.(type) {
 	case *scanRel:
 		if ids != nil && !overlap(ids, colsOf(r)) {
@@ -132,7 +132,7 @@ func (b *binder) lockScans(r rel, ids colset, l *sql.Locking) error {
 
 // asOf binds AS OF SYSTEM TIME's argument: a time, an interval back from now, or
 // text of one of these, which is read when the statement runs.
-func (b *binder) asOf(e sql.Expr) (*exec.Compiled, error) {
+func (b *binder) asOf(e ast.Expr) (*exec.Compiled, error) {
 	x, err := b.expr(&scope{}, e)
 	if err != nil {
 		return nil, err

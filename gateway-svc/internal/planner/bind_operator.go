@@ -3,20 +3,20 @@ package planner
 import (
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
-func (b *binder) unary(s *scope, e *sql.Unary) (expr.Expr, error) {
+func (b *binder) unary(s *scope, e *ast.Unary) (expr.Expr, error) {
 	// A minus before a number is part of it, so that -2147483648 is an int4.
-	if l, ok := e.X.(*sql.Literal); ok && e.Op == "-" && e.Schema == "" {
+	if l, ok := e.X.(*ast.Literal); ok && e.Op == "-" && e.Schema == "" {
 		switch l.Kind {
-		case sql.IntLiteral:
+		case ast.IntLiteral:
 			return &expr.Const{Value: value.NewInt(value.Int4, -int64(l.Int)), Typ: int4Type}, nil
-		case sql.NumericLiteral:
-			return b.literal(&sql.Literal{At: l.At, Kind: sql.NumericLiteral, Text: "-" + l.Text})
+		case ast.NumericLiteral:
+			return b.literal(&ast.Literal{At: l.At, Kind: ast.NumericLiteral, Text: "-" + l.Text})
 		}
 	}
 	x, err := b.expr(s, e.X)
@@ -27,12 +27,12 @@ func (b *binder) unary(s *scope, e *sql.Unary) (expr.Expr, error) {
 	return b.operator(e.Op, nil, x, e.Pos())
 }
 
-func (b *binder) binary(s *scope, e *sql.Binary) (expr.Expr, error) {
-	if l, ok := e.L.(*sql.RowCtor); ok {
-		if r, ok := e.R.(*sql.RowCtor); ok {
+func (b *binder) binary(s *scope, e *ast.Binary) (expr.Expr, error) {
+	if l, ok := e.L.(*ast.RowCtor); ok {
+		if r, ok := e.R.(*ast.RowCtor); ok {
 			return b.rowCompare(s, e.Op, l, r, e.Pos())
 		}
-		if q, ok := e.R.(*sql.Subquery); ok && q.Kind == sql.ScalarSubquery && len(l.Fields) > 1 {
+		if q, ok := e.R.(*ast.Subquery); ok && q.Kind == ast.ScalarSubquery && len(l.Fields) > 1 {
 			return b.rowSubquery(s, e.Op, l, q, e.Pos())
 		}
 	}
@@ -113,8 +113,8 @@ func (b *binder) compare(op string, l, r expr.Expr, offset int) (fn expr.FuncID,
 	return c.Func, c.Args[0], c.Args[1], nil
 }
 
-func (b *binder) isBool(s *scope, e *sql.IsBool) (expr.Expr, error) {
-	words := [...]string{sql.TestTrue: "TRUE", sql.TestFalse: "FALSE", sql.TestUnknown: "UNKNOWN"}
+func (b *binder) isBool(s *scope, e *ast.IsBool) (expr.Expr, error) {
+	words := [...]string{ast.TestTrue: "TRUE", ast.TestFalse: "FALSE", ast.TestUnknown: "UNKNOWN"}
 	what := "IS " + words[e.Test]
 	if e.Not {
 		what = "IS NOT " + words[e.Test]
@@ -125,15 +125,15 @@ func (b *binder) isBool(s *scope, e *sql.IsBool) (expr.Expr, error) {
 	}
 	out := &expr.IsBool{X: x, Negate: e.Not}
 	switch e.Test {
-	case sql.TestTrue:
+	case ast.TestTrue:
 		out.Want = value.NewBool(true)
-	case sql.TestFalse:
+	case ast.TestFalse:
 		out.Want = value.NewBool(false)
 	}
 	return out, nil
 }
 
-func (b *binder) isDistinct(s *scope, e *sql.IsDistinct) (expr.Expr, error) {
+func (b *binder) isDistinct(s *scope, e *ast.IsDistinct) (expr.Expr, error) {
 	l, err := b.expr(s, e.L)
 	if err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func (b *binder) isDistinct(s *scope, e *sql.IsDistinct) (expr.Expr, error) {
 }
 
 // between becomes two comparisons, as PostgreSQL makes of it.
-func (b *binder) between(s *scope, e *sql.Between) (expr.Expr, error) {
+func (b *binder) between(s *scope, e *ast.Between) (expr.Expr, error) {
 	x, err := b.expr(s, e.X)
 	if err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (b *binder) between(s *scope, e *sql.Between) (expr.Expr, error) {
 		return nil, err
 	}
 	compare := func(op string, bound expr.Expr) (expr.Expr, error) {
-		_, written := e.X.(*sql.RowCtor)
+		_, written := e.X.(*ast.RowCtor)
 		l, _ := x.(*expr.RowCtor)
 		if r, ok := bound.(*expr.RowCtor); ok && written && l != nil && len(l.Fields) == len(r.Fields) && len(l.Fields) > 0 {
 			return b.fieldsCompare(op, l.Fields, r.Fields, e.Pos())
@@ -198,7 +198,7 @@ func (b *binder) between(s *scope, e *sql.Between) (expr.Expr, error) {
 	return out, nil
 }
 
-func (b *binder) like(s *scope, e *sql.Like) (expr.Expr, error) {
+func (b *binder) like(s *scope, e *ast.Like) (expr.Expr, error) {
 	x, err := b.expr(s, e.X)
 	if err != nil {
 		return nil, err
@@ -215,9 +215,9 @@ func (b *binder) like(s *scope, e *sql.Like) (expr.Expr, error) {
 	}
 	op := "~~"
 	switch e.Kind {
-	case sql.ILikeOp:
+	case ast.ILikeOp:
 		op = "~~*"
-	case sql.SimilarOp:
+	case ast.SimilarOp:
 		op = "~"
 		args := []expr.Expr{p}
 		if esc != nil {
@@ -227,7 +227,7 @@ func (b *binder) like(s *scope, e *sql.Like) (expr.Expr, error) {
 			return nil, err
 		}
 	}
-	if esc != nil && e.Kind != sql.SimilarOp {
+	if esc != nil && e.Kind != ast.SimilarOp {
 		if p, err = b.function("like_escape", []expr.Expr{p, esc}, e.Pos()); err != nil {
 			return nil, err
 		}
@@ -252,7 +252,7 @@ func (b *binder) function(name string, args []expr.Expr, offset int) (expr.Expr,
 	return b.build(&res, args, offset)
 }
 
-func (b *binder) collate(s *scope, e *sql.Collate) (expr.Expr, error) {
+func (b *binder) collate(s *scope, e *ast.Collate) (expr.Expr, error) {
 	x, err := b.expr(s, e.X)
 	if err != nil {
 		return nil, err

@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -11,7 +11,7 @@ import (
 // query binds a SELECT, VALUES or set operation in scope s, which is new and has
 // the enclosing query as parent. want are the types that undecided columns take
 // (the columns of an INSERT); nil is text.
-func (b *binder) query(s *scope, q *sql.Select, want []value.Type) (rel, error) {
+func (b *binder) query(s *scope, q *ast.Select, want []value.Type) (rel, error) {
 	if err := b.enter(q.Pos()); err != nil {
 		return nil, err
 	}
@@ -29,7 +29,7 @@ func (b *binder) query(s *scope, q *sql.Select, want []value.Type) (rel, error) 
 		return nil, err
 	}
 	switch {
-	case q.Op != sql.NoSetOp:
+	case q.Op != ast.NoSetOp:
 		return b.setOperation(s, q, want)
 	case q.Values != nil:
 		return b.values(s, q, want)
@@ -38,7 +38,7 @@ func (b *binder) query(s *scope, q *sql.Select, want []value.Type) (rel, error) 
 }
 
 // selectQuery binds a plain SELECT.
-func (b *binder) selectQuery(s *scope, q *sql.Select, want []value.Type) (rel, error) {
+func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (rel, error) {
 	s.clause = clauseFrom
 	r, err := b.from(s, q.From)
 	if err != nil {
@@ -126,7 +126,7 @@ func (b *binder) selectQuery(s *scope, q *sql.Select, want []value.Type) (rel, e
 }
 
 // finish puts projection, DISTINCT, ORDER BY, LIMIT and locking on top.
-func (b *binder) finish(s *scope, q *sql.Select, r rel, targets []target, visible int, order []orderItem, distinctOn []expr.Expr) (rel, error) {
+func (b *binder) finish(s *scope, q *ast.Select, r rel, targets []target, visible int, order []orderItem, distinctOn []expr.Expr) (rel, error) {
 	inOrder := false // already
 	if len(q.Locking) > 0 {
 		if err := b.locking(s, q, r); err != nil {
@@ -206,7 +206,7 @@ func (b *binder) origin(s *scope, id int) (table catalog.ID, attr uint32) {
 }
 
 // limit binds LIMIT and OFFSET.
-func (b *binder) limit(s *scope, q *sql.Select, in rel) (rel, error) {
+func (b *binder) limit(s *scope, q *ast.Select, in rel) (rel, error) {
 	if q.Limit == nil && q.Offset == nil {
 		return in, nil
 	}
@@ -222,7 +222,7 @@ func (b *binder) limit(s *scope, q *sql.Select, in rel) (rel, error) {
 }
 
 // rowCount binds the argument of what, which counts rows; nil for none.
-func (b *binder) rowCount(s *scope, e sql.Expr, c clause, what string) (expr.Expr, error) {
+func (b *binder) rowCount(s *scope, e ast.Expr, c clause, what string) (expr.Expr, error) {
 	if e == nil {
 		return nil, nil
 	}
@@ -237,7 +237,7 @@ func (b *binder) rowCount(s *scope, e sql.Expr, c clause, what string) (expr.Exp
 }
 
 // fixed binds the argument of what, which is the same for all rows of s.
-func (b *binder) fixed(s *scope, e sql.Expr, c clause, what string) (expr.Expr, error) {
+func (b *binder) fixed(s *scope, e ast.Expr, c clause, what string) (expr.Expr, error) {
 	outer := &scope{parent: s.parent, ctes: s.ctes, clause: c}
 	x, err := b.expr(outer, e)
 	if err != nil && b.namesColumn(s, e) {
@@ -248,8 +248,8 @@ func (b *binder) fixed(s *scope, e sql.Expr, c clause, what string) (expr.Expr, 
 }
 
 // namesColumn reports whether e is a name that the query's FROM knows.
-func (b *binder) namesColumn(s *scope, e sql.Expr) bool {
-	c, ok := e.(*sql.ColumnRef)
+func (b *binder) namesColumn(s *scope, e ast.Expr) bool {
+	c, ok := e.(*ast.ColumnRef)
 	if !ok || c.Star {
 		return false
 	}

@@ -1,14 +1,14 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
 // values binds VALUES: its rows have the common types of their columns.
-func (b *binder) values(s *scope, q *sql.Select, want []value.Type) (rel, error) {
+func (b *binder) values(s *scope, q *ast.Select, want []value.Type) (rel, error) {
 	s.clause = clauseValues
 	n := len(q.Values[0])
 	rows := make([][]expr.Expr, len(q.Values))
@@ -72,14 +72,14 @@ func (b *binder) unifyColumn(what string, col []expr.Expr, offsets []int, j int,
 }
 
 // setOperation binds UNION, INTERSECT and EXCEPT.
-func (b *binder) setOperation(s *scope, q *sql.Select, want []value.Type) (rel, error) {
-	names := [...]string{sql.Union: "UNION", sql.Intersect: "INTERSECT", sql.Except: "EXCEPT"}
-	kinds := [...]setKind{sql.Union: unionSet, sql.Intersect: intersectSet, sql.Except: exceptSet}
+func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (rel, error) {
+	names := [...]string{ast.Union: "UNION", ast.Intersect: "INTERSECT", ast.Except: "EXCEPT"}
+	kinds := [...]setKind{ast.Union: unionSet, ast.Intersect: intersectSet, ast.Except: exceptSet}
 	what := names[q.Op]
 	if len(q.Locking) > 0 {
 		return nil, b.unsupported(-1, "%s is not allowed with UNION/INTERSECT/EXCEPT", lockName(q.Locking[0].Strength))
 	}
-	side := func(q *sql.Select) (rel, error) {
+	side := func(q *ast.Select) (rel, error) {
 		inner := &scope{parent: s.parent, ctes: s.ctes, open: true}
 		r, err := b.query(inner, q, nil)
 		if inner.correlated {
@@ -112,7 +112,7 @@ func (b *binder) setOperation(s *scope, q *sql.Select, want []value.Type) (rel, 
 		if rx[i], err = b.sideColumn(r, rc[i], t, targetOffset(q.Right, i)); err != nil {
 			return nil, err
 		}
-		if !(q.Op == sql.Union && q.All) && !value.Orderable(t) {
+		if !(q.Op == ast.Union && q.All) && !value.Orderable(t) {
 			return nil, b.errorf(targetOffset(q.Left, i), dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(t))
 		}
 		out.out = append(out.out, b.newCol(lc[i].name, t))
@@ -175,8 +175,8 @@ func (b *binder) converted(in rel, xs []expr.Expr) rel {
 	return p
 }
 
-func setOffset(q *sql.Select) int {
-	for q.Op != sql.NoSetOp {
+func setOffset(q *ast.Select) int {
+	for q.Op != ast.NoSetOp {
 		q = q.Left
 	}
 	if len(q.Targets) == 0 {
@@ -185,8 +185,8 @@ func setOffset(q *sql.Select) int {
 	return targetOffset(q, 0)
 }
 
-func targetOffset(q *sql.Select, i int) int {
-	for q.Op != sql.NoSetOp {
+func targetOffset(q *ast.Select, i int) int {
+	for q.Op != ast.NoSetOp {
 		q = q.Left
 	}
 	switch {

@@ -1,14 +1,14 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
 // in binds X [NOT] IN (list) and X [NOT] IN (query).
-func (b *binder) in(s *scope, e *sql.In) (expr.Expr, error) {
+func (b *binder) in(s *scope, e *ast.In) (expr.Expr, error) {
 	if e.Query != nil {
 		left, err := b.leftRow(s, e.X)
 		if err != nil {
@@ -16,7 +16,7 @@ func (b *binder) in(s *scope, e *sql.In) (expr.Expr, error) {
 		}
 		return b.anySubquery(s, "=", left, e.Query, e.Pos(), false, e.Not)
 	}
-	if row, ok := e.X.(*sql.RowCtor); ok {
+	if row, ok := e.X.(*ast.RowCtor); ok {
 		return b.rowIn(s, row, e)
 	}
 	x, err := b.expr(s, e.X)
@@ -91,7 +91,7 @@ func hasColumns(e expr.Expr) bool {
 	return found
 }
 
-func (b *binder) rowFields(s *scope, e *sql.RowCtor) ([]expr.Expr, error) {
+func (b *binder) rowFields(s *scope, e *ast.RowCtor) ([]expr.Expr, error) {
 	fields := make([]expr.Expr, len(e.Fields))
 	for i, f := range e.Fields {
 		x, err := b.expr(s, f)
@@ -105,8 +105,8 @@ func (b *binder) rowFields(s *scope, e *sql.RowCtor) ([]expr.Expr, error) {
 
 // leftRow binds the left side of IN or a quantified comparison with a query: the
 // fields of a row, or the one expression.
-func (b *binder) leftRow(s *scope, e sql.Expr) ([]expr.Expr, error) {
-	if row, ok := e.(*sql.RowCtor); ok {
+func (b *binder) leftRow(s *scope, e ast.Expr) ([]expr.Expr, error) {
+	if row, ok := e.(*ast.RowCtor); ok {
 		return b.rowFields(s, row)
 	}
 	x, err := b.expr(s, e)
@@ -116,10 +116,10 @@ func (b *binder) leftRow(s *scope, e sql.Expr) ([]expr.Expr, error) {
 	return []expr.Expr{x}, nil
 }
 
-func (b *binder) rowIn(s *scope, row *sql.RowCtor, e *sql.In) (expr.Expr, error) {
+func (b *binder) rowIn(s *scope, row *ast.RowCtor, e *ast.In) (expr.Expr, error) {
 	var parts []expr.Expr
 	for _, l := range e.List {
-		r, ok := l.(*sql.RowCtor)
+		r, ok := l.(*ast.RowCtor)
 		if !ok {
 			return nil, b.unsupported(start(l), "comparison of a row with this expression is not supported")
 		}
@@ -140,7 +140,7 @@ func (b *binder) rowIn(s *scope, row *sql.RowCtor, e *sql.In) (expr.Expr, error)
 }
 
 // rowCompare expands a comparison of rows, field by field.
-func (b *binder) rowCompare(s *scope, op string, l, r *sql.RowCtor, offset int) (expr.Expr, error) {
+func (b *binder) rowCompare(s *scope, op string, l, r *ast.RowCtor, offset int) (expr.Expr, error) {
 	if len(l.Fields) != len(r.Fields) {
 		return nil, b.errorf(offset, dberr.SyntaxError, "unequal number of entries in row expressions")
 	}
@@ -208,7 +208,7 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 }
 
 // nested binds a query within an expression of s.
-func (b *binder) nested(s *scope, q *sql.Select) (rel, bool, error) {
+func (b *binder) nested(s *scope, q *ast.Select) (rel, bool, error) {
 	inner := &scope{parent: s, ctes: s.ctes}
 	r, err := b.query(inner, q, nil)
 	return r, inner.correlated, err
@@ -220,8 +220,8 @@ func (b *binder) addSub(r rel, correlated bool) int {
 }
 
 // subquery binds a query as an expression.
-func (b *binder) subquery(s *scope, e *sql.Subquery) (expr.Expr, error) {
-	inner := &scope{parent: s, ctes: s.ctes, part: e.Kind == sql.ExistsSubquery}
+func (b *binder) subquery(s *scope, e *ast.Subquery) (expr.Expr, error) {
+	inner := &scope{parent: s, ctes: s.ctes, part: e.Kind == ast.ExistsSubquery}
 	r, err := b.query(inner, e.Query, nil)
 	if err != nil {
 		return nil, err
@@ -230,14 +230,14 @@ func (b *binder) subquery(s *scope, e *sql.Subquery) (expr.Expr, error) {
 	out := &expr.Subquery{Correlated: correlated, Pos: b.position(e.Pos())}
 	cols := r.cols()
 	switch e.Kind {
-	case sql.ExistsSubquery:
+	case ast.ExistsSubquery:
 		out.Kind, out.Typ = expr.Exists, boolType
 		if b.lockedReads && locks(r) { // its first row, and no other
 			r = &limitRel{in: r, count: &expr.Const{Value: value.NewInt(value.Int8, 1), Typ: int8Type}}
 		} else {
 			r = withoutOutput(r)
 		}
-	case sql.ArraySubquery:
+	case ast.ArraySubquery:
 		if len(cols) != 1 {
 			return nil, b.errorf(e.Pos(), dberr.SyntaxError, "subquery must return only one column")
 		}
@@ -270,7 +270,7 @@ func withoutOutput(r rel) rel {
 }
 
 // quantified binds X op ANY|ALL (array or query).
-func (b *binder) quantified(s *scope, e *sql.Quantified) (expr.Expr, error) {
+func (b *binder) quantified(s *scope, e *ast.Quantified) (expr.Expr, error) {
 	if e.Query != nil {
 		left, err := b.leftRow(s, e.X)
 		if err != nil {
@@ -326,7 +326,7 @@ func (b *binder) quantified(s *scope, e *sql.Quantified) (expr.Expr, error) {
 }
 
 // anySubquery binds left op ANY|ALL (query); IN is = ANY.
-func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *sql.Select, offset int, all, negate bool) (expr.Expr, error) {
+func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Select, offset int, all, negate bool) (expr.Expr, error) {
 	r, correlated, err := b.nested(s, q)
 	if err != nil {
 		return nil, err
@@ -371,7 +371,7 @@ func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *sql.Selec
 }
 
 // rowSubquery binds (a, b) op (query), where the query yields at most one row.
-func (b *binder) rowSubquery(s *scope, op string, l *sql.RowCtor, q *sql.Subquery, offset int) (expr.Expr, error) {
+func (b *binder) rowSubquery(s *scope, op string, l *ast.RowCtor, q *ast.Subquery, offset int) (expr.Expr, error) {
 	left, err := b.rowFields(s, l)
 	if err != nil {
 		return nil, err

@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 )
@@ -11,7 +11,7 @@ type target struct {
 	x      expr.Expr
 	name   string
 	offset int
-	stored *sql.ColumnRef // of the column that a star stands for
+	stored *ast.ColumnRef // of the column that a star stands for
 }
 
 // noteRow remembers what a column that is a row consists of.
@@ -50,11 +50,11 @@ func (b *binder) rowOf(x expr.Expr) *expr.RowCtor {
 }
 
 // targets binds a SELECT list or RETURNING, with stars expanded.
-func (b *binder) targets(s *scope, list []sql.Target) ([]target, error) {
+func (b *binder) targets(s *scope, list []ast.Target) ([]target, error) {
 	var out []target
 	for i := range list {
 		t := &list[i]
-		if c, ok := t.X.(*sql.ColumnRef); ok && c.Star {
+		if c, ok := t.X.(*ast.ColumnRef); ok && c.Star {
 			more, err := b.star(s, c)
 			if err != nil {
 				return nil, err
@@ -63,7 +63,7 @@ func (b *binder) targets(s *scope, list []sql.Target) ([]target, error) {
 			out = append(out, more...)
 			continue
 		}
-		if f, ok := t.X.(*sql.FieldStar); ok {
+		if f, ok := t.X.(*ast.FieldStar); ok {
 			more, err := b.fieldStar(s, f)
 			if err != nil {
 				return nil, err
@@ -91,7 +91,7 @@ func (b *binder) targets(s *scope, list []sql.Target) ([]target, error) {
 	return out, nil
 }
 
-func (b *binder) fieldStar(s *scope, f *sql.FieldStar) ([]target, error) {
+func (b *binder) fieldStar(s *scope, f *ast.FieldStar) ([]target, error) {
 	x, err := b.expr(s, f.X)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (b *binder) fieldStar(s *scope, f *sql.FieldStar) ([]target, error) {
 }
 
 // star expands * and name.*.
-func (b *binder) star(s *scope, c *sql.ColumnRef) ([]target, error) {
+func (b *binder) star(s *scope, c *ast.ColumnRef) ([]target, error) {
 	var out []target
 	add := func(it *scopeItem) {
 		for i := range it.cols {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -42,7 +42,7 @@ func (b *binder) typeNamed(qualifier, name string) (*catalog.Type, error) {
 }
 
 // userType returns Type and Domain for a name that no built-in type has.
-func (b *binder) userType(n *sql.TypeName) (catalog.Column, error) {
+func (b *binder) userType(n *ast.TypeName) (catalog.Column, error) {
 	array := n.ArrayDims > 0
 	t, err := b.typeNamed(n.Schema, n.Name)
 	if elem, ok := strings.CutPrefix(n.Name, "_"); ok && t == nil && err == nil && !array {
@@ -68,7 +68,7 @@ func (b *binder) userType(n *sql.TypeName) (catalog.Column, error) {
 }
 
 // TypeNamed resolves the name of a type in a statement's text; of a domain it is the type below.
-func TypeNamed(c *Context, text string, n *sql.TypeName) (value.Type, error) {
+func TypeNamed(c *Context, text string, n *ast.TypeName) (value.Type, error) {
 	return (&binder{Context: c, text: text}).typeName(n)
 }
 
@@ -204,7 +204,7 @@ func (b *binder) fieldsOf(x expr.Expr) *expr.RowCtor {
 }
 
 // withField is base, of a composite type, with x in the field that a path leads to.
-func (b *binder) withField(column string, base expr.Expr, path []sql.PathStep, x expr.Expr, at, offset int) (expr.Expr, error) {
+func (b *binder) withField(column string, base expr.Expr, path []ast.PathStep, x expr.Expr, at, offset int) (expr.Expr, error) {
 	t := base.Type()
 	if len(path) == 0 {
 		return b.assign(&catalog.Column{Name: column, Type: t}, x, at)

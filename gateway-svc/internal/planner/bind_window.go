@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -12,13 +12,13 @@ import (
 // windowCalls collects the window functions of one query, those over the same partitions
 // in the same order together.
 type windowCalls struct {
-	named   []sql.Window
+	named   []ast.Window
 	defined []*windowRel // what named is bound to, used or not
 	rels    []*windowRel
 }
 
 // window binds the call of a window function, or of an aggregate over a window.
-func (b *binder) window(s *scope, e *sql.Func) (expr.Expr, error) {
+func (b *binder) window(s *scope, e *ast.Func) (expr.Expr, error) {
 	if s.windows == nil {
 		return nil, b.windowNotAllowed(s, e)
 	}
@@ -65,7 +65,7 @@ func (s *scope) inWindow(construct string) *scope {
 	return &c
 }
 
-func (b *binder) windowNotAllowed(s *scope, e *sql.Func) error {
+func (b *binder) windowNotAllowed(s *scope, e *ast.Func) error {
 	switch {
 	case s.inAgg:
 		return b.errorf(e.Pos(), dberr.GroupingError, "aggregate function calls cannot contain window function calls")
@@ -75,7 +75,7 @@ func (b *binder) windowNotAllowed(s *scope, e *sql.Func) error {
 	return b.errorf(e.Pos(), dberr.WindowingError, "window functions are not allowed in %s", clauseNames[s.clause])
 }
 
-func (b *binder) windowFunction(e *sql.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.AggCall, error) {
+func (b *binder) windowFunction(e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.AggCall, error) {
 	res, err := expr.ResolveFunc(e.Name, types, shape)
 	if err != nil {
 		return expr.AggCall{}, b.at(err, e.Pos())
@@ -101,10 +101,10 @@ func (b *binder) windowFunction(e *sql.Func, args []expr.Expr, types []value.Typ
 }
 
 // windowOf binds partitions and order of a window, which may name one of the query's.
-func (b *binder) windowOf(s *scope, w *sql.Window, named []sql.Window) (*windowRel, *sql.Frame, error) {
+func (b *binder) windowOf(s *scope, w *ast.Window, named []ast.Window) (*windowRel, *ast.Frame, error) {
 	out, frame := &windowRel{}, w.Frame
 	if w.Ref != "" {
-		at := slices.IndexFunc(named, func(n sql.Window) bool { return n.Name == w.Ref })
+		at := slices.IndexFunc(named, func(n ast.Window) bool { return n.Name == w.Ref })
 		if at < 0 {
 			return nil, nil, b.errorf(w.Pos(), dberr.UndefinedObject, "window \"%s\" does not exist", w.Ref)
 		}
@@ -129,7 +129,7 @@ func (b *binder) windowOf(s *scope, w *sql.Window, named []sql.Window) (*windowR
 		out = base
 	}
 	for _, e := range w.PartitionBy {
-		k, err := b.windowKey(s, &sql.SortItem{X: e})
+		k, err := b.windowKey(s, &ast.SortItem{X: e})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -145,7 +145,7 @@ func (b *binder) windowOf(s *scope, w *sql.Window, named []sql.Window) (*windowR
 	return out, frame, nil
 }
 
-func (b *binder) windowKey(s *scope, o *sql.SortItem) (expr.SortKey, error) {
+func (b *binder) windowKey(s *scope, o *ast.SortItem) (expr.SortKey, error) {
 	x, err := b.expr(s, o.X)
 	if err != nil {
 		return expr.SortKey{}, err
@@ -160,7 +160,7 @@ func (b *binder) windowKey(s *scope, o *sql.SortItem) (expr.SortKey, error) {
 func (t *windowCalls) define(b *binder, s *scope) error {
 	for i := range t.named {
 		w := &t.named[i]
-		if slices.ContainsFunc(t.named[:i], func(n sql.Window) bool { return n.Name == w.Name }) {
+		if slices.ContainsFunc(t.named[:i], func(n ast.Window) bool { return n.Name == w.Name }) {
 			return b.errorf(w.Pos(), dberr.WindowingError, "window \"%s\" is already defined", w.Name)
 		}
 		inner := s.inWindow("window definitions")
@@ -176,7 +176,7 @@ func (t *windowCalls) define(b *binder, s *scope) error {
 
 // frame binds a frame; without one it is that from the partition's first row to the
 // last peer of the current one.
-func (b *binder) frame(s *scope, f *sql.Frame, order []expr.SortKey, window int) (expr.Frame, error) {
+func (b *binder) frame(s *scope, f *ast.Frame, order []expr.SortKey, window int) (expr.Frame, error) {
 	if f == nil {
 		return expr.Frame{End: expr.Bound{Kind: expr.CurrentRow}}, nil
 	}
@@ -195,7 +195,7 @@ func (b *binder) frame(s *scope, f *sql.Frame, order []expr.SortKey, window int)
 	return out, err
 }
 
-func (b *binder) frameBound(s *scope, f *sql.Frame, x *sql.Bound, order []expr.SortKey) (expr.Bound, error) {
+func (b *binder) frameBound(s *scope, f *ast.Frame, x *ast.Bound, order []expr.SortKey) (expr.Bound, error) {
 	out := expr.Bound{Kind: x.Kind}
 	if x.Offset == nil {
 		return out, nil

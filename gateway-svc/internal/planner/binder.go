@@ -4,7 +4,7 @@ import (
 	"unicode/utf8"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -290,7 +290,7 @@ func (b *binder) depend(c *catalog.Collection) {
 }
 
 // lookup finds a relation by name: a collection or a virtual table.
-func (b *binder) lookup(n *sql.Name) (*catalog.Collection, physical.VirtualTable, string, error) {
+func (b *binder) lookup(n *ast.Name) (*catalog.Collection, physical.VirtualTable, string, error) {
 	if n.Catalog != "" && n.Catalog != b.Database {
 		return nil, nil, "", b.errorf(n.Pos(), dberr.FeatureNotSupported, "cross-database references are not implemented: \"%s.%s.%s\"", n.Catalog, n.Schema, n.Name)
 	}
@@ -346,7 +346,7 @@ func (b *binder) lookupIn(schema, name string) *catalog.Collection {
 }
 
 // missing is the error for a relation that is not there.
-func (b *binder) missing(n *sql.Name) error {
+func (b *binder) missing(n *ast.Name) error {
 	if n.Schema != "" {
 		return b.errorf(n.Pos(), dberr.UndefinedTable, "relation \"%s.%s\" does not exist", n.Schema, n.Name)
 	}
@@ -366,7 +366,7 @@ func (b *binder) changeable(c *catalog.Collection) error {
 }
 
 // relation finds a table or a sequence.
-func (b *binder) relation(n *sql.Name) (*catalog.Collection, error) {
+func (b *binder) relation(n *ast.Name) (*catalog.Collection, error) {
 	c, v, schema, err := b.lookup(n)
 	switch {
 	case err != nil:
@@ -381,7 +381,7 @@ func (b *binder) relation(n *sql.Name) (*catalog.Collection, error) {
 }
 
 // object finds a collection for DDL, whose errors have no place in the text.
-func (b *binder) object(n *sql.Name) (*catalog.Collection, error) {
+func (b *binder) object(n *ast.Name) (*catalog.Collection, error) {
 	c, err := b.relation(n)
 	if e, ok := dberr.As(err); ok && e.Code == dberr.UndefinedTable {
 		if n.Schema != "" && !b.hasSchema(n.Schema) {

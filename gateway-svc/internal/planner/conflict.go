@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -121,7 +121,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 
 // arbiters finds the constraints that ON CONFLICT is about: those on the columns that it
 // names, the one of the name that it gives, or all.
-func (b *binder) arbiters(n *physical.Insert, oc *sql.OnConflict, c *catalog.Collection) error {
+func (b *binder) arbiters(n *physical.Insert, oc *ast.OnConflict, c *catalog.Collection) error {
 	if oc.Constraint != "" {
 		if n.KeyArbiter = !c.HiddenKey && oc.Constraint == c.PrimaryKeyName; n.KeyArbiter {
 			return nil
@@ -189,7 +189,7 @@ func (b *binder) arbiter(n *physical.Insert, ix *catalog.Index) error {
 
 // infers tells whether an index has just the columns and expressions that ON CONFLICT
 // names, and covers the rows that its WHERE does.
-func (b *binder) infers(c *catalog.Collection, ix *catalog.Index, oc *sql.OnConflict, named map[uint32]bool, exprs []expr.Expr) (bool, error) {
+func (b *binder) infers(c *catalog.Collection, ix *catalog.Index, oc *ast.OnConflict, named map[uint32]bool, exprs []expr.Expr) (bool, error) {
 	columns, left := 0, slices.Clone(exprs)
 	for i := range ix.Parts {
 		p := &ix.Parts[i]

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -13,9 +13,9 @@ import (
 
 // planCopy plans COPY: TO is a query, FROM an insert of the rows that the
 // execution is given. Formats and their options are the caller's.
-func (b *binder) planCopy(p *physical.Prepared, q *sql.Copy) error {
+func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 	if q.Table == nil {
-		s, ok := q.Query.(*sql.Select)
+		s, ok := q.Query.(*ast.Select)
 		if !ok {
 			return b.unsupported(-1, "COPY from this kind of statement is not supported")
 		}
@@ -79,13 +79,13 @@ func (b *binder) planCopy(p *physical.Prepared, q *sql.Copy) error {
 }
 
 // copyOut plans COPY table TO.
-func (b *binder) copyOut(p *physical.Prepared, q *sql.Copy, c *catalog.Collection) error {
-	s := &sql.Select{From: []sql.TableExpr{&sql.Table{Name: *q.Table}}}
+func (b *binder) copyOut(p *physical.Prepared, q *ast.Copy, c *catalog.Collection) error {
+	s := &ast.Select{From: []ast.TableExpr{&ast.Table{Name: *q.Table}}}
 	var names []string
 	if c == nil {
 		names = q.Columns
 		if len(names) == 0 {
-			s.Targets = []sql.Target{{X: &sql.ColumnRef{Star: true}}}
+			s.Targets = []ast.Target{{X: &ast.ColumnRef{Star: true}}}
 		}
 	} else {
 		cols, err := b.copyColumns(c, q.Columns)
@@ -103,7 +103,7 @@ func (b *binder) copyOut(p *physical.Prepared, q *sql.Copy, c *catalog.Collectio
 		}
 	}
 	for _, n := range names {
-		s.Targets = append(s.Targets, sql.Target{X: &sql.ColumnRef{Parts: []string{q.Table.Name, n}}})
+		s.Targets = append(s.Targets, ast.Target{X: &ast.ColumnRef{Parts: []string{q.Table.Name, n}}})
 	}
 	if err := b.planSelect(p, s); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (b *binder) copyOut(p *physical.Prepared, q *sql.Copy, c *catalog.Collectio
 }
 
 // copyForced checks that the table has the columns of FORCE_QUOTE and its like.
-func (b *binder) copyForced(c *catalog.Collection, q *sql.Copy) error {
+func (b *binder) copyForced(c *catalog.Collection, q *ast.Copy) error {
 	for i := range q.Options {
 		for _, n := range q.Options[i].List {
 			if c.ColumnNamed(n) == nil {

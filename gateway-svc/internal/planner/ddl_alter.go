@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -15,7 +15,7 @@ func lowerWords(s string) string { return strings.ToLower(s) }
 
 // altered finds the table of an ALTER. It is nil, with a notice, where IF EXISTS
 // excuses that there is none.
-func (b *binder) altered(p *physical.Prepared, n *sql.Name, ifExists bool) (*catalog.Collection, error) {
+func (b *binder) altered(p *physical.Prepared, n *ast.Name, ifExists bool) (*catalog.Collection, error) {
 	p.Changes = []*catalog.Change{}
 	c, err := b.ownObject(n)
 	if err == nil || !ifExists || dberr.CodeOf(err) != dberr.UndefinedTable && dberr.CodeOf(err) != dberr.InvalidSchemaName {
@@ -26,7 +26,7 @@ func (b *binder) altered(p *physical.Prepared, n *sql.Name, ifExists bool) (*cat
 }
 
 // planAlter plans ALTER TABLE.
-func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
+func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 	p.Command = "ALTER " + string(q.Type)
 	if q.Type != "TABLE" && q.Type != "COLLECTION" && q.Type != "SEQUENCE" && !isView(q.Type) {
 		return b.unsupported(-1, "ALTER %s is not supported", q.Type)
@@ -35,7 +35,7 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 	if c == nil || err != nil {
 		return err
 	}
-	if a := &q.Actions[0]; a.Kind == sql.SetSchema && len(q.Actions) == 1 {
+	if a := &q.Actions[0]; a.Kind == ast.SetSchema && len(q.Actions) == 1 {
 		return b.setSchema(p, c, a.Name)
 	}
 	if wrong := isA(c, q.Type); wrong != nil && isView(q.Type) {
@@ -45,7 +45,7 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 	var actions []catalog.Action
 	now := *c                    // as the actions before leave it
 	var behind []*catalog.Change // of what the columns have to be there for
-	var added []*sql.ColumnDef
+	var added []*ast.ColumnDef
 	for _, clause := range inPasses(c, q.Actions) {
 		if c.View != nil {
 			if a, done, err := b.alterView(&now, clause); err != nil {
@@ -60,12 +60,12 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 			return err
 		}
 		actions, behind = append(actions, a...), append(behind, more...)
-		if clause.Kind == sql.AddColumn && len(a) > 0 {
+		if clause.Kind == ast.AddColumn && len(a) > 0 {
 			added = append(added, clause.Column)
 		}
 	}
 	for _, d := range added { // they may lead to any key of the statement
-		more, err := b.columnKeys(&now, d, sql.ForeignKey)
+		more, err := b.columnKeys(&now, d, ast.ForeignKey)
 		if err != nil {
 			return err
 		}
@@ -81,13 +81,13 @@ func (b *binder) planAlter(p *physical.Prepared, q *sql.AlterTable) error {
 }
 
 // alterClause plans one clause, and makes c what that leaves of the table. behind are changes of their own.
-func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *sql.AlterAction, next *uint32) (actions []catalog.Action, behind []*catalog.Change, err error) {
+func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) (actions []catalog.Action, behind []*catalog.Change, err error) {
 	if c.Engine.Has(catalog.Objects) {
 		if actions, done, err := b.alterKeyspace(c, a); done {
 			return actions, nil, err
 		}
 	}
-	if a.Kind == sql.AddConstraint && a.Constraint.UsingIndex != "" {
+	if a.Kind == ast.AddConstraint && a.Constraint.UsingIndex != "" {
 		return b.usingIndex(p, c, a.Constraint)
 	}
 	if key, err := b.alterKeys(c, a); key != nil || err != nil {
@@ -99,7 +99,7 @@ func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *sql
 	if foresee(c, actions); len(actions) == 0 || actions[0].AddColumn == nil {
 		return actions, nil, nil
 	}
-	keys, err := b.columnKeys(c, a.Column, sql.UniqueConstraint)
+	keys, err := b.columnKeys(c, a.Column, ast.UniqueConstraint)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -121,18 +121,18 @@ func (b *binder) alter(p *physical.Prepared, c *catalog.Collection, actions []ca
 	}
 }
 
-func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql.AlterAction, next *uint32) ([]catalog.Action, error) {
+func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) ([]catalog.Action, error) {
 	one := func(x catalog.Action) ([]catalog.Action, error) { return []catalog.Action{x}, nil }
-	if c.IsSequence() && a.Kind != sql.OwnerTo {
+	if c.IsSequence() && a.Kind != ast.OwnerTo {
 		return nil, b.errorf(-1, dberr.WrongObjectType, "this ALTER action cannot be performed on relation \"%s\"", c.Name).
 			WithDetail("This operation is not supported for sequences.")
 	}
 	switch a.Kind {
-	case sql.AddColumn:
+	case ast.AddColumn:
 		return b.addColumn(p, c, a, next)
-	case sql.AddConstraint:
+	case ast.AddConstraint:
 		return b.addConstraint(c, a.Constraint)
-	case sql.DropConstraint:
+	case ast.DropConstraint:
 		if c.ForeignKeyNamed(a.Name) != nil {
 			return one(catalog.Action{DropForeignKey: a.Name})
 		}
@@ -153,16 +153,16 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 			return nil, nil
 		}
 		return nil, b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", a.Name, c.Name)
-	case sql.EnableRowSecurity, sql.DisableRowSecurity, sql.ForceRowSecurity, sql.NoForceRowSecurity:
+	case ast.EnableRowSecurity, ast.DisableRowSecurity, ast.ForceRowSecurity, ast.NoForceRowSecurity:
 		return one(rowSecurityAction(a.Kind))
-	case sql.AlterConstraint:
+	case ast.AlterConstraint:
 		return b.alterConstraint(c, a.Constraint)
-	case sql.OwnerTo:
+	case ast.OwnerTo:
 		owner, err := b.role(a.Name)
 		return []catalog.Action{{SetOwner: owner}}, err
-	case sql.SetOptions, sql.ResetOptions, sql.SetStatistics, sql.SetStorage, sql.SetLogged, sql.SetUnlogged, sql.ReplicaIdentity, sql.Tune:
+	case ast.SetOptions, ast.ResetOptions, ast.SetStatistics, ast.SetStorage, ast.SetLogged, ast.SetUnlogged, ast.ReplicaIdentity, ast.Tune:
 		return nil, nil // nothing here depends on them
-	case sql.ValidateConstraint:
+	case ast.ValidateConstraint:
 		switch foreign, check := c.ForeignKeyNamed(a.Name), c.CheckNamed(a.Name); {
 		case a.Name == c.PrimaryKeyName && !c.HiddenKey, c.IndexNamed(a.Name) != nil:
 			return nil, b.errorf(-1, dberr.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key or check constraint", a.Name, c.Name)
@@ -177,14 +177,14 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 			return one(catalog.Action{ValidateCheck: a.Name})
 		}
 		return nil, nil
-	case sql.DropColumn, sql.SetDefault, sql.DropDefault, sql.SetNotNull, sql.DropNotNull, sql.SetType,
-		sql.AddIdentity, sql.SetIdentity, sql.DropIdentity, sql.DropExpression:
+	case ast.DropColumn, ast.SetDefault, ast.DropDefault, ast.SetNotNull, ast.DropNotNull, ast.SetType,
+		ast.AddIdentity, ast.SetIdentity, ast.DropIdentity, ast.DropExpression:
 	default:
 		return nil, b.unsupported(a.Pos(), "this form of ALTER TABLE is not supported")
 	}
 	col := c.ColumnNamed(a.Name)
 	if col == nil {
-		if a.Kind == sql.DropColumn && a.IfExists {
+		if a.Kind == ast.DropColumn && a.IfExists {
 			notice(p, dberr.SuccessfulCompletion, "column \"%s\" of relation \"%s\" does not exist, skipping", a.Name, c.Name)
 			return nil, nil
 		}
@@ -194,26 +194,26 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *sql
 		return nil, b.unsupported(a.Pos(), "column \"%s\" of a schemaless collection cannot be altered", a.Name)
 	}
 	switch a.Kind {
-	case sql.AddIdentity, sql.SetIdentity, sql.DropIdentity:
+	case ast.AddIdentity, ast.SetIdentity, ast.DropIdentity:
 		return b.alterIdentity(p, c, col, a)
-	case sql.DropColumn:
+	case ast.DropColumn:
 		return b.dropColumn(p, c, col, a.Cascade), nil
-	case sql.DropExpression:
+	case ast.DropExpression:
 		return b.dropExpression(p, c, col, a.IfExists)
-	case sql.SetDefault:
+	case ast.SetDefault:
 		d, err := b.defaultExpr(col, a.Expr)
 		if err != nil {
 			return nil, err
 		}
 		return one(catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID, Default: d}})
-	case sql.DropDefault:
+	case ast.DropDefault:
 		return one(catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID}})
-	case sql.SetNotNull:
+	case ast.SetNotNull:
 		if col.NotNull {
 			return nil, nil
 		}
 		return one(catalog.Action{SetNotNull: col.ID})
-	case sql.DropNotNull:
+	case ast.DropNotNull:
 		if !col.NotNull {
 			return nil, nil
 		}
@@ -266,9 +266,9 @@ func (b *binder) dropExpression(p *physical.Prepared, c *catalog.Collection, col
 	return nil, nil
 }
 
-func (b *binder) addConstraint(c *catalog.Collection, k *sql.Constraint) ([]catalog.Action, error) {
+func (b *binder) addConstraint(c *catalog.Collection, k *ast.Constraint) ([]catalog.Action, error) {
 	switch k.Kind {
-	case sql.CheckConstraint:
+	case ast.CheckConstraint:
 		if k.Name != "" && c.HasConstraint(k.Name) {
 			return nil, b.constraintExists(c, k.Name)
 		}
@@ -278,7 +278,7 @@ func (b *binder) addConstraint(c *catalog.Collection, k *sql.Constraint) ([]cata
 		}
 		check.NotValid = k.NotValid
 		return []catalog.Action{{AddCheck: &check}}, nil
-	case sql.PrimaryKey:
+	case ast.PrimaryKey:
 		if actions, again := b.keyAgain(c, k); again {
 			return actions, nil
 		}

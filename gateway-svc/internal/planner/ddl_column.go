@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -13,7 +13,7 @@ import (
 )
 
 // addColumn plans ADD COLUMN. A default that is no constant is left in Fill, for who runs the plan.
-func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *sql.AlterAction, next *uint32) ([]catalog.Action, error) {
+func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) ([]catalog.Action, error) {
 	d := a.Column
 	if c.Schemaless {
 		return nil, b.unsupported(d.Pos(), "columns cannot be added to a schemaless collection: any field may be written")
@@ -39,16 +39,16 @@ func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *sql.A
 	out := []catalog.Action{{AddColumn: &col}}
 	for _, k := range d.Constraints {
 		switch k.Kind {
-		case sql.CheckConstraint:
+		case ast.CheckConstraint:
 			var check catalog.Check
 			check, err = b.check(&more, pendingCheck{k.Name, k.Expr}, more.HasConstraint)
 			out, more.Checks = append(out, catalog.Action{AddCheck: &check}), append(more.Checks, check)
-		case sql.PrimaryKey:
+		case ast.PrimaryKey:
 			var key []catalog.Action
 			k.Columns = []string{d.Name}
 			key, err = b.addConstraint(&more, &k)
 			out = append(out, key...)
-		case sql.UniqueConstraint, sql.ForeignKey: // see columnKeys
+		case ast.UniqueConstraint, ast.ForeignKey: // see columnKeys
 		default:
 			err = b.columnConstraint(&creation{coll: &more}, d, &col, &k)
 		}

@@ -2,13 +2,13 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
 
 // planComment plans COMMENT ON.
-func (b *binder) planComment(p *physical.Prepared, q *sql.Comment) error {
+func (b *binder) planComment(p *physical.Prepared, q *ast.Comment) error {
 	p.Command = "COMMENT"
 	k := &catalog.Comment{Text: q.Text}
 	if q.IsNull {
@@ -82,7 +82,7 @@ func (b *binder) planComment(p *physical.Prepared, q *sql.Comment) error {
 }
 
 // commentOnOther plans a comment on what lies in no schema.
-func (b *binder) commentOnOther(p *physical.Prepared, kind sql.ObjectType, name, text string) error {
+func (b *binder) commentOnOther(p *physical.Prepared, kind ast.ObjectType, name, text string) error {
 	var r catalog.Record
 	switch kind {
 	case "SCHEMA":

@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
 
-func (b *binder) createComposite(q *sql.CreateComposite) (*catalog.Type, error) {
+func (b *binder) createComposite(q *ast.CreateComposite) (*catalog.Type, error) {
 	t, err := b.newType(&q.Name, catalog.Composite)
 	for i := 0; i < len(q.Fields) && err == nil; i++ {
 		if t.AsTable().ColumnNamed(q.Fields[i].Name) != nil {
@@ -20,7 +20,7 @@ func (b *binder) createComposite(q *sql.CreateComposite) (*catalog.Type, error) 
 	return t, err
 }
 
-func (b *binder) addField(t *catalog.Type, d *sql.ColumnDef) error {
+func (b *binder) addField(t *catalog.Type, d *ast.ColumnDef) error {
 	if len(t.Columns) == maxColumns {
 		return b.errorf(-1, dberr.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
@@ -30,7 +30,7 @@ func (b *binder) addField(t *catalog.Type, d *sql.ColumnDef) error {
 }
 
 // memberType is columnType within a type, where there are no serials.
-func (b *binder) memberType(d *sql.ColumnDef, id uint32) (catalog.Column, error) {
+func (b *binder) memberType(d *ast.ColumnDef, id uint32) (catalog.Column, error) {
 	if _, err := b.typeName(d.Type); err != nil {
 		return catalog.Column{}, err
 	}
@@ -52,19 +52,19 @@ func (b *binder) fieldExists(t *catalog.Type, name string) error {
 
 // alterField plans a clause about an ATTRIBUTE. The catalog refuses it for a type that is in use,
 // since values have their fields' names and types in them.
-func (b *binder) alterField(p *physical.Prepared, t *catalog.Type, a *sql.AlterAction) error {
+func (b *binder) alterField(p *physical.Prepared, t *catalog.Type, a *ast.AlterAction) error {
 	switch col := t.AsTable().ColumnNamed(a.Name); {
 	case t.Form != catalog.Composite:
-		return b.missing(&sql.Name{Name: t.Name})
-	case a.Kind == sql.AddColumn && col != nil:
+		return b.missing(&ast.Name{Name: t.Name})
+	case a.Kind == ast.AddColumn && col != nil:
 		return b.fieldExists(t, a.Name)
-	case a.Kind == sql.AddColumn:
+	case a.Kind == ast.AddColumn:
 		return b.addField(t, a.Column)
 	case col == nil && a.IfExists:
 		notice(p, dberr.SuccessfulCompletion, "column \"%s\" of relation \"%s\" does not exist, skipping", a.Name, t.Name)
 	case col == nil:
 		return b.noColumn(t.AsTable(), a.Name, -1)
-	case a.Kind == sql.DropColumn:
+	case a.Kind == ast.DropColumn:
 		dropField(t, a.Name)
 	default:
 		to, err := b.memberType(a.Column, col.ID)

@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
@@ -10,25 +10,25 @@ import (
 
 type pendingCheck struct {
 	name string
-	x    sql.Expr
+	x    ast.Expr
 }
 
-func (b *binder) columnConstraint(c *creation, d *sql.ColumnDef, col *catalog.Column, k *sql.Constraint) error {
+func (b *binder) columnConstraint(c *creation, d *ast.ColumnDef, col *catalog.Column, k *ast.Constraint) error {
 	switch k.Kind {
-	case sql.NotNullConstraint:
+	case ast.NotNullConstraint:
 		for i := range d.Constraints {
-			if d.Constraints[i].Kind == sql.NullConstraint {
+			if d.Constraints[i].Kind == ast.NullConstraint {
 				return b.errorf(k.Pos(), dberr.SyntaxError, "conflicting NULL/NOT NULL declarations for column \"%s\" of table \"%s\"", d.Name, c.coll.Name)
 			}
 		}
 		col.NotNull = true
-	case sql.NullConstraint, sql.DefaultConstraint, sql.GeneratedConstraint:
+	case ast.NullConstraint, ast.DefaultConstraint, ast.GeneratedConstraint:
 		// Those with expressions come when all columns are known.
-	case sql.IdentityConstraint:
+	case ast.IdentityConstraint:
 		return b.identity(c.coll.Name, col, k)
-	case sql.CheckConstraint:
+	case ast.CheckConstraint:
 		c.checks = append(c.checks, pendingCheck{k.Name, k.Expr})
-	case sql.PrimaryKey, sql.UniqueConstraint, sql.ForeignKey:
+	case ast.PrimaryKey, ast.UniqueConstraint, ast.ForeignKey:
 		k := *k
 		k.Columns = []string{d.Name}
 		return b.tableConstraint(c, &k)
@@ -38,20 +38,20 @@ func (b *binder) columnConstraint(c *creation, d *sql.ColumnDef, col *catalog.Co
 	return nil
 }
 
-func (b *binder) tableConstraint(c *creation, k *sql.Constraint) error {
+func (b *binder) tableConstraint(c *creation, k *ast.Constraint) error {
 	switch k.Kind {
-	case sql.CheckConstraint:
+	case ast.CheckConstraint:
 		if is, err := b.marked(c, k); is {
 			return err
 		}
 		c.checks = append(c.checks, pendingCheck{k.Name, k.Expr})
 		return nil
-	case sql.PrimaryKey:
+	case ast.PrimaryKey:
 		return b.primaryKey(c, k)
-	case sql.UniqueConstraint:
+	case ast.UniqueConstraint:
 		c.uniques = append(c.uniques, *k)
 		return nil
-	case sql.ForeignKey:
+	case ast.ForeignKey:
 		c.foreigns = append(c.foreigns, *k)
 		return nil
 	}
@@ -59,14 +59,14 @@ func (b *binder) tableConstraint(c *creation, k *sql.Constraint) error {
 }
 
 // refuseConstraint refuses the constraints that NodeDB does not have.
-func (b *binder) refuseConstraint(k *sql.Constraint) error {
-	if k.Kind == sql.ExcludeConstraint {
+func (b *binder) refuseConstraint(k *ast.Constraint) error {
+	if k.Kind == ast.ExcludeConstraint {
 		return b.unsupported(k.Pos(), "EXCLUDE constraints are not supported")
 	}
 	return b.unsupported(k.Pos(), "constraint is not supported")
 }
 
-func (b *binder) primaryKey(c *creation, k *sql.Constraint) error {
+func (b *binder) primaryKey(c *creation, k *ast.Constraint) error {
 	if len(c.coll.PrimaryKey) > 0 {
 		return b.errorf(k.Pos(), dberr.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", c.coll.Name)
 	}
@@ -81,10 +81,10 @@ func (b *binder) primaryKey(c *creation, k *sql.Constraint) error {
 	return nil
 }
 
-var keyWords = map[sql.ConstraintKind]string{sql.PrimaryKey: "primary key", sql.UniqueConstraint: "unique"}
+var keyWords = map[ast.ConstraintKind]string{ast.PrimaryKey: "primary key", ast.UniqueConstraint: "unique"}
 
 // keyColumns resolves the columns of a key.
-func (b *binder) keyColumns(coll *catalog.Collection, k *sql.Constraint) ([]uint32, error) {
+func (b *binder) keyColumns(coll *catalog.Collection, k *ast.Constraint) ([]uint32, error) {
 	var ids []uint32
 	for _, n := range k.Columns {
 		col := coll.ColumnNamed(n)

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -26,13 +26,13 @@ func warning(p *physical.Prepared, c dberr.Code, format string, args ...any) {
 
 // creation is a CREATE TABLE or COLLECTION while it is bound.
 type creation struct {
-	stmt     *sql.CreateTable
+	stmt     *ast.CreateTable
 	coll     *catalog.Collection
 	keyName  string
 	keyAt    int // where the primary key was written, -1: nowhere
 	checks   []pendingCheck
-	uniques  []sql.Constraint
-	foreigns []sql.Constraint
+	uniques  []ast.Constraint
+	foreigns []ast.Constraint
 	names    map[string]bool // of constraints
 	// given are the columns, by ID, that come from a query or from likes.
 	given map[uint32]catalog.Column
@@ -40,11 +40,11 @@ type creation struct {
 }
 
 // planCreateTable plans CREATE TABLE and CREATE COLLECTION.
-func (b *binder) planCreateTable(p *physical.Prepared, q *sql.CreateTable) error {
+func (b *binder) planCreateTable(p *physical.Prepared, q *ast.CreateTable) error {
 	return b.defineTable(p, q, map[uint32]catalog.Column{})
 }
 
-func (b *binder) defineTable(p *physical.Prepared, q *sql.CreateTable, given map[uint32]catalog.Column) error {
+func (b *binder) defineTable(p *physical.Prepared, q *ast.CreateTable, given map[uint32]catalog.Column) error {
 	p.Command = "CREATE TABLE"
 	if q.Collection {
 		p.Command = "CREATE COLLECTION"
@@ -104,7 +104,7 @@ func (b *binder) defineTable(p *physical.Prepared, q *sql.CreateTable, given map
 var onCommits = map[string]catalog.OnCommit{"DROP": catalog.DropTable, "DELETE ROWS": catalog.DeleteRows}
 
 // refuseTable refuses what NodeDB's tables do not have.
-func (b *binder) refuseTable(q *sql.CreateTable, schema string) error {
+func (b *binder) refuseTable(q *ast.CreateTable, schema string) error {
 	switch {
 	case len(q.Inherits) > 0:
 		return b.unsupported(q.Inherits[0].Pos(), "table inheritance is not supported")
@@ -233,7 +233,7 @@ func systemColumn(name string) bool {
 }
 
 // columnType makes a column of a definition's name and type.
-func (b *binder) columnType(d *sql.ColumnDef) (catalog.Column, error) {
+func (b *binder) columnType(d *ast.ColumnDef) (catalog.Column, error) {
 	col := catalog.Column{Name: d.Name, State: catalog.Public}
 	if d.Type == nil {
 		return col, b.errorf(d.Pos(), dberr.SyntaxError, "column \"%s\" has no type", d.Name)
@@ -249,7 +249,7 @@ func (b *binder) columnType(d *sql.ColumnDef) (catalog.Column, error) {
 		return col, err
 	}
 	if d.Collation != nil {
-		if _, err := b.collate(&scope{}, &sql.Collate{At: d.Collation.At, X: &sql.Literal{Kind: sql.StringLiteral}, Name: *d.Collation}); err != nil {
+		if _, err := b.collate(&scope{}, &ast.Collate{At: d.Collation.At, X: &ast.Literal{Kind: ast.StringLiteral}, Name: *d.Collation}); err != nil {
 			return col, err
 		}
 		col.Collation = d.Collation.Name
@@ -333,12 +333,12 @@ func (b *binder) tableOptions(c *creation) error {
 }
 
 // duration reads an option that is an interval, in seconds.
-func (b *binder) duration(o *sql.Option) (int64, error) {
-	l, ok := o.Value.(*sql.Literal)
+func (b *binder) duration(o *ast.Option) (int64, error) {
+	l, ok := o.Value.(*ast.Literal)
 	if !ok {
 		return 0, b.errorf(o.Pos(), dberr.InvalidParameterValue, "invalid value for parameter \"%s\"", o.Name)
 	}
-	if l.Kind == sql.IntLiteral && l.Int > 0 {
+	if l.Kind == ast.IntLiteral && l.Int > 0 {
 		return int64(l.Int), nil
 	}
 	v, err := value.Parse(value.Of(value.Interval), l.Text, nil)

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/usertype"
@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-func (b *binder) createDomain(q *sql.CreateDomain) (*catalog.Type, error) {
+func (b *binder) createDomain(q *ast.CreateDomain) (*catalog.Type, error) {
 	t, err := b.newType(&q.Name, catalog.Domain)
 	if err != nil {
 		return nil, err
@@ -27,27 +27,27 @@ func (b *binder) createDomain(q *sql.CreateDomain) (*catalog.Type, error) {
 	}
 	col.Name, col.Default = "value", b.domainDefault(&col)
 	t.Columns = []catalog.Column{col}
-	seen := map[sql.ConstraintKind]bool{}
+	seen := map[ast.ConstraintKind]bool{}
 	for i := 0; i < len(q.Value.Constraints) && err == nil; i++ {
 		switch k := &q.Value.Constraints[i]; k.Kind {
-		case sql.DefaultConstraint:
+		case ast.DefaultConstraint:
 			if err = b.setDomainDefault(t, k.Expr); seen[k.Kind] {
 				err = b.errorf(-1, dberr.SyntaxError, "multiple default expressions")
 			}
 			seen[k.Kind] = true
-		case sql.NotNullConstraint, sql.NullConstraint:
-			if seen[k.Kind] = true; seen[sql.NotNullConstraint] && seen[sql.NullConstraint] {
+		case ast.NotNullConstraint, ast.NullConstraint:
+			if seen[k.Kind] = true; seen[ast.NotNullConstraint] && seen[ast.NullConstraint] {
 				err = b.errorf(-1, dberr.SyntaxError, "conflicting NULL/NOT NULL constraints")
 			}
 		default:
 			err = b.addDomainCheck(t, k)
 		}
 	}
-	t.Columns[0].NotNull = seen[sql.NotNullConstraint]
+	t.Columns[0].NotNull = seen[ast.NotNullConstraint]
 	return t, err
 }
 
-func (b *binder) setDomainDefault(t *catalog.Type, e sql.Expr) error {
+func (b *binder) setDomainDefault(t *catalog.Type, e ast.Expr) error {
 	d, err := b.defaultExpr(&catalog.Column{Name: t.Name, Type: t.Columns[0].Type}, e)
 	if err != nil {
 		return err
@@ -58,12 +58,12 @@ func (b *binder) setDomainDefault(t *catalog.Type, e sql.Expr) error {
 	return err
 }
 
-func (b *binder) addDomainCheck(t *catalog.Type, k *sql.Constraint) error {
+func (b *binder) addDomainCheck(t *catalog.Type, k *ast.Constraint) error {
 	c := t.AsTable()
 	switch {
-	case k.Kind == sql.ForeignKey || keyWords[k.Kind] != "":
+	case k.Kind == ast.ForeignKey || keyWords[k.Kind] != "":
 		return b.errorf(-1, dberr.SyntaxError, "%s constraints not possible for domains", cmp.Or(keyWords[k.Kind], "foreign key"))
-	case k.Kind != sql.CheckConstraint:
+	case k.Kind != ast.CheckConstraint:
 		return b.refuseConstraint(k)
 	case c.HasConstraint(k.Name):
 		return b.errorf(-1, dberr.DuplicateObject, "constraint \"%s\" for domain \"%s\" already exists", k.Name, t.Name)
@@ -75,19 +75,19 @@ func (b *binder) addDomainCheck(t *catalog.Type, k *sql.Constraint) error {
 	return err
 }
 
-func (b *binder) alterDomain(p *physical.Prepared, t *catalog.Type, a *sql.AlterAction) error {
+func (b *binder) alterDomain(p *physical.Prepared, t *catalog.Type, a *ast.AlterAction) error {
 	col, check := &t.Columns[0], t.AsTable().CheckNamed(a.Name)
 	switch {
-	case a.Kind == sql.SetDefault:
+	case a.Kind == ast.SetDefault:
 		return b.setDomainDefault(t, a.Expr)
-	case a.Kind == sql.DropDefault:
+	case a.Kind == ast.DropDefault:
 		col.Default = nil
-	case a.Kind == sql.DropNotNull:
+	case a.Kind == ast.DropNotNull:
 		col.NotNull = false
-	case a.Kind == sql.SetNotNull:
+	case a.Kind == ast.SetNotNull:
 		col.NotNull = true
 		return b.validateDomain(p, t, nil)
-	case a.Kind == sql.AddConstraint:
+	case a.Kind == ast.AddConstraint:
 		if err := b.addDomainCheck(t, a.Constraint); err != nil || a.Constraint.NotValid {
 			return err
 		}
@@ -96,7 +96,7 @@ func (b *binder) alterDomain(p *physical.Prepared, t *catalog.Type, a *sql.Alter
 		notice(p, dberr.SuccessfulCompletion, "constraint \"%s\" of domain \"%s\" does not exist, skipping", a.Name, t.Name)
 	case check == nil:
 		return b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of domain \"%s\" does not exist", a.Name, t.Name)
-	case a.Kind == sql.DropConstraint:
+	case a.Kind == ast.DropConstraint:
 		dropDomainCheck(t, a.Name)
 	default:
 		check.NotValid = false

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/usertype"
@@ -13,7 +13,7 @@ import (
 )
 
 // planDropTypes plans DROP TYPE and DROP DOMAIN.
-func (b *binder) planDropTypes(p *physical.Prepared, q *sql.Drop) error {
+func (b *binder) planDropTypes(p *physical.Prepared, q *ast.Drop) error {
 	p.Command, p.Changes = "DROP "+string(q.Type), []*catalog.Change{}
 	var types []*catalog.Type
 	var names []string

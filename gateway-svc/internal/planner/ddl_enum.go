@@ -2,13 +2,13 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 )
 
-func (b *binder) createEnum(q *sql.CreateEnum) (*catalog.Type, error) {
+func (b *binder) createEnum(q *ast.CreateEnum) (*catalog.Type, error) {
 	t, err := b.newType(&q.Name, catalog.Enum)
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func checkLabel(text string) error {
 	return nil
 }
 
-func (b *binder) alterLabel(p *physical.Prepared, t *catalog.Type, l *sql.AlterLabel) error {
+func (b *binder) alterLabel(p *physical.Prepared, t *catalog.Type, l *ast.AlterLabel) error {
 	if t.Form != catalog.Enum {
 		return b.errorf(-1, dberr.WrongObjectType, "%s is not an enum", expr.QuoteIdent(t.Name))
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -18,7 +18,7 @@ import (
 const plpgsql = "plpgsql"
 
 // planCreateExtension plans CREATE EXTENSION.
-func (b *binder) planCreateExtension(p *physical.Prepared, q *sql.CreateExtension) (err error) {
+func (b *binder) planCreateExtension(p *physical.Prepared, q *ast.CreateExtension) (err error) {
 	p.Command, p.Changes = "CREATE EXTENSION", []*catalog.Change{}
 	known, there := extension.Named(q.Name), catalog.Extensions.Get(b.Snapshot, q.Name) != nil
 	switch {
@@ -41,7 +41,7 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *sql.CreateExtensio
 	}
 	e := &catalog.Extension{Name: q.Name, Schema: q.Schema, Owner: b.User, Comment: known.Comment}
 	if e.Schema != "pg_catalog" {
-		if e.Schema, err = b.creationSchema(&sql.Name{At: -1, Schema: q.Schema, Name: q.Name}); err != nil {
+		if e.Schema, err = b.creationSchema(&ast.Name{At: -1, Schema: q.Schema, Name: q.Name}); err != nil {
 			return err
 		}
 	}
@@ -53,7 +53,7 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *sql.CreateExtensio
 }
 
 // dropExtensions plans DROP EXTENSION.
-func (b *binder) dropExtensions(p *physical.Prepared, q *sql.Drop) error {
+func (b *binder) dropExtensions(p *physical.Prepared, q *ast.Drop) error {
 	var names []string
 	for i := range q.Names {
 		name := q.Names[i].Name
@@ -172,7 +172,7 @@ func calledOf(e *catalog.Expr, extensions []string) (found *expr.Overload) {
 
 // homeOf returns the schema in which a virtual table of that name would be. The view that is called
 // as its extension has a second name in the schema of that.
-func (b *binder) homeOf(n *sql.Name) string {
+func (b *binder) homeOf(n *ast.Name) string {
 	if e := catalog.Extensions.Get(b.Snapshot, n.Name); e != nil && e.Schema == n.Schema {
 		return "pg_catalog"
 	}
@@ -181,7 +181,7 @@ func (b *binder) homeOf(n *sql.Name) string {
 
 // callable refuses the call of a function that is not in the schema that it names, or whose
 // extension was not created.
-func (b *binder) callable(e *sql.Func) error {
+func (b *binder) callable(e *ast.Func) error {
 	system := e.Schema == "" || e.Schema == "pg_catalog" || e.Schema == "information_schema" && e.Name == "_pg_expandarray"
 	of := extension.Of(e.Name)
 	if e.Name == "gen_random_uuid" && !system { // pgcrypto has one of its own

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -18,7 +18,7 @@ var refActions = map[string]catalog.RefAction{
 }
 
 // foreignKey binds a FOREIGN KEY constraint of c, which may not exist yet.
-func (b *binder) foreignKey(c *catalog.Collection, k *sql.Constraint, taken func(string) bool) (catalog.ForeignKey, error) {
+func (b *binder) foreignKey(c *catalog.Collection, k *ast.Constraint, taken func(string) bool) (catalog.ForeignKey, error) {
 	r := k.Foreign
 	fk := catalog.ForeignKey{
 		Name: k.Name, OnDelete: refActions[r.OnDelete], OnUpdate: refActions[r.OnUpdate], MatchFull: r.Match == "FULL", NotValid: k.NotValid,
@@ -98,7 +98,7 @@ func (b *binder) foreignColumns(c *catalog.Collection, names []string) (ids []ui
 }
 
 // referredKey finds the key of the parent that some columns refer to, and puts them in its order.
-func (b *binder) referredKey(fk *catalog.ForeignKey, c, parent *catalog.Collection, columns []uint32, r *sql.References) error {
+func (b *binder) referredKey(fk *catalog.ForeignKey, c, parent *catalog.Collection, columns []uint32, r *ast.References) error {
 	to, err := b.foreignColumns(parent, r.Columns)
 	switch {
 	case err != nil:
@@ -199,8 +199,8 @@ func (b *binder) foreigns(c *creation) error {
 
 // alterForeign returns what adds a foreign key to c, as the actions before leave it; nil for
 // other actions.
-func (b *binder) alterForeign(c *catalog.Collection, a *sql.AlterAction) (*catalog.Change, error) {
-	if a.Kind != sql.AddConstraint || a.Constraint.Kind != sql.ForeignKey {
+func (b *binder) alterForeign(c *catalog.Collection, a *ast.AlterAction) (*catalog.Change, error) {
+	if a.Kind != ast.AddConstraint || a.Constraint.Kind != ast.ForeignKey {
 		return nil, nil
 	}
 	fk, err := b.foreignKey(c, a.Constraint, c.HasConstraint)
@@ -212,7 +212,7 @@ func (b *binder) alterForeign(c *catalog.Collection, a *sql.AlterAction) (*catal
 }
 
 // alterConstraint plans ALTER CONSTRAINT.
-func (b *binder) alterConstraint(c *catalog.Collection, k *sql.Constraint) ([]catalog.Action, error) {
+func (b *binder) alterConstraint(c *catalog.Collection, k *ast.Constraint) ([]catalog.Action, error) {
 	switch {
 	case !c.HasConstraint(k.Name):
 		return nil, b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", k.Name, c.Name)

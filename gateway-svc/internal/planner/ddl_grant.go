@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/grant"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -13,13 +13,13 @@ import (
 )
 
 // grantKinds are the objects that GRANT knows, by its words.
-var grantKinds = map[sql.ObjectType]catalog.ObjectKind{
+var grantKinds = map[ast.ObjectType]catalog.ObjectKind{
 	"TABLE": catalog.TableObject, "SEQUENCE": catalog.SequenceObject, "SCHEMA": catalog.SchemaObject,
 	"TYPE": catalog.TypeObject, "DOMAIN": catalog.TypeObject, "DATABASE": catalog.DatabaseObject,
 	"FUNCTION": catalog.FunctionObject, "ROUTINE": catalog.FunctionObject, "PROCEDURE": catalog.FunctionObject,
 }
 
-func (b *binder) grant(q *sql.Grant) (*catalog.GrantPrivileges, error) {
+func (b *binder) grant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
 	if grantKinds[q.Type] == "" {
 		return nil, b.unsupported(-1, "%s ON %s is not supported", grantCommand(q.Revoke), q.Type)
 	}
@@ -45,7 +45,7 @@ func (b *binder) grant(q *sql.Grant) (*catalog.GrantPrivileges, error) {
 }
 
 // privileges reads who gets which of the known privileges.
-func (b *binder) privileges(q *sql.Grant, known catalog.Privileges, x *catalog.GrantPrivileges) error {
+func (b *binder) privileges(q *ast.Grant, known catalog.Privileges, x *catalog.GrantPrivileges) error {
 	x.Granting = catalog.Granting{Revoke: q.Revoke, All: q.Privileges == nil, Grantees: b.roleNames(q.Grantees), Option: q.GrantOption, Cascade: q.Cascade}
 	x.Columns = map[string]catalog.Privileges{}
 	for _, pr := range q.Privileges {
@@ -79,7 +79,7 @@ func (b *binder) privileges(q *sql.Grant, known catalog.Privileges, x *catalog.G
 }
 
 // grantedOn returns the objects that one of the names of a GRANT means.
-func (b *binder) grantedOn(q *sql.Grant, i int) (_ []catalog.Object, err error) {
+func (b *binder) grantedOn(q *ast.Grant, i int) (_ []catalog.Object, err error) {
 	var o catalog.Object
 	switch n, kind := &q.Names[i], grantKinds[q.Type]; {
 	case q.AllInSchema:
@@ -113,7 +113,7 @@ func (b *binder) grantedSchema(name string) (*catalog.Schema, error) {
 	}
 }
 
-func (b *binder) allInSchema(name string, of sql.ObjectType) (all []catalog.Object, _ error) {
+func (b *binder) allInSchema(name string, of ast.ObjectType) (all []catalog.Object, _ error) {
 	s, err := b.grantedSchema(name)
 	if err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (b *binder) allInSchema(name string, of sql.ObjectType) (all []catalog.Obje
 	return all, nil
 }
 
-func (b *binder) grantedRelation(n *sql.Name, kind catalog.ObjectKind) (none catalog.Object, _ error) {
+func (b *binder) grantedRelation(n *ast.Name, kind catalog.ObjectKind) (none catalog.Object, _ error) {
 	if _, virtual, _, _ := b.lookup(n); virtual != nil {
 		return none, b.unsupported(-1, "privileges on system catalog \"%s\" cannot be changed", n.Name)
 	}
@@ -149,7 +149,7 @@ func (b *binder) grantedRelation(n *sql.Name, kind catalog.ObjectKind) (none cat
 	return c.Object(), nil
 }
 
-func (b *binder) grantedType(n *sql.Name, as sql.ObjectType) (none catalog.Object, _ error) {
+func (b *binder) grantedType(n *ast.Name, as ast.ObjectType) (none catalog.Object, _ error) {
 	t, err := b.typeNamed(n.Schema, n.Name)
 	_, builtin := value.TypeByName(n.Name)
 	switch {
@@ -166,7 +166,7 @@ func (b *binder) grantedType(n *sql.Name, as sql.ObjectType) (none catalog.Objec
 }
 
 // grantedFunction finds a built-in function; by its name alone where arguments are nil.
-func (b *binder) grantedFunction(n *sql.Name, arguments []*sql.TypeName, as sql.ObjectType) (none catalog.Object, _ error) {
+func (b *binder) grantedFunction(n *ast.Name, arguments []*ast.TypeName, as ast.ObjectType) (none catalog.Object, _ error) {
 	var types []value.Type
 	var names []string
 	for _, a := range arguments {
@@ -198,8 +198,8 @@ func (b *binder) grantedFunction(n *sql.Name, arguments []*sql.TypeName, as sql.
 	return catalog.Object{Kind: catalog.FunctionObject, ID: catalog.ID(found[0].ID)}, nil
 }
 
-func (b *binder) alterDefaults(q *sql.AlterDefaults) (*catalog.AlterDefaults, error) {
-	if slices.ContainsFunc(q.Grant.Privileges, func(pr sql.Privilege) bool { return pr.Columns != nil }) {
+func (b *binder) alterDefaults(q *ast.AlterDefaults) (*catalog.AlterDefaults, error) {
+	if slices.ContainsFunc(q.Grant.Privileges, func(pr ast.Privilege) bool { return pr.Columns != nil }) {
 		return nil, b.errorf(-1, dberr.InvalidGrantOperation, "default privileges cannot be set for columns")
 	}
 	x := &catalog.AlterDefaults{Kind: grantKinds[q.Grant.Type], Roles: b.roleNames(q.Roles), Schemas: q.Schemas}

@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
@@ -13,7 +14,7 @@ import (
 )
 
 // planCreateIndex plans CREATE INDEX.
-func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error {
+func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error {
 	p.Command = "CREATE INDEX"
 	c, err := b.object(&q.Table)
 	if err != nil {
@@ -73,7 +74,7 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *sql.CreateIndex) error
 }
 
 // indexPredicate binds the condition of a partial index.
-func (b *binder) indexPredicate(c *catalog.Collection, e sql.Expr) (*catalog.Expr, error) {
+func (b *binder) indexPredicate(c *catalog.Collection, e ast.Expr) (*catalog.Expr, error) {
 	x, err := b.stand(b.rowScope(c, clauseIndexPredicate), e, "index predicate")
 	if err != nil {
 		return nil, err
@@ -96,8 +97,8 @@ func joinLabels(labels []string) string {
 }
 
 // indexPart binds a key of an index and returns its name within the index's.
-func (b *binder) indexPart(c *catalog.Collection, p *sql.IndexPart) (catalog.IndexPart, string, error) {
-	out := catalog.IndexPart{Desc: p.Desc, NullsFirst: nullsFirst(&sql.SortItem{Desc: p.Desc, Nulls: p.Nulls})}
+func (b *binder) indexPart(c *catalog.Collection, p *ast.IndexPart) (catalog.IndexPart, string, error) {
+	out := catalog.IndexPart{Desc: p.Desc, NullsFirst: nullsFirst(&ast.SortItem{Desc: p.Desc, Nulls: p.Nulls})}
 	if p.OpClass != nil {
 		out.Class = p.OpClass.Name
 	}
@@ -114,7 +115,7 @@ func (b *binder) indexPart(c *catalog.Collection, p *sql.IndexPart) (catalog.Ind
 		if !c.Schemaless {
 			return out, "", b.errorf(-1, dberr.UndefinedColumn, "column \"%s\" does not exist", p.Column)
 		}
-		e = &sql.ColumnRef{At: p.At, Parts: []string{p.Column}}
+		e = &ast.ColumnRef{At: p.At, Parts: []string{p.Column}}
 	}
 	x, err := b.stand(b.rowScope(c, clauseIndex), e, "index expression")
 	if err != nil {
@@ -139,17 +140,17 @@ func (b *binder) indexPart(c *catalog.Collection, p *sql.IndexPart) (catalog.Ind
 }
 
 // indexOptions reads WITH (...) as text, which the index's kind understands.
-func indexOptions(with []sql.Option) map[string]string {
+func indexOptions(with []ast.Option) map[string]string {
 	if len(with) == 0 {
 		return nil
 	}
 	all := map[string]string{}
 	for i := range with {
 		o := &with[i]
-		switch l, ok := o.Value.(*sql.Literal); {
+		switch l, ok := o.Value.(*ast.Literal); {
 		case o.Value == nil:
 			all[o.Name] = "true"
-		case ok && l.Kind == sql.StringLiteral:
+		case ok && l.Kind == ast.StringLiteral:
 			all[o.Name] = l.Text
 		default:
 			all[o.Name] = sql.Format(o.Value)
@@ -186,7 +187,7 @@ func (b *binder) findIndex(schema, name string) (c *catalog.Collection, ix *cata
 }
 
 // planDrop plans DROP TABLE, COLLECTION and INDEX.
-func (b *binder) planDrop(p *physical.Prepared, q *sql.Drop) error {
+func (b *binder) planDrop(p *physical.Prepared, q *ast.Drop) error {
 	p.Command = "DROP " + string(q.Type)
 	p.Changes = []*catalog.Change{}
 	switch q.Type {
@@ -213,7 +214,7 @@ func (b *binder) planDrop(p *physical.Prepared, q *sql.Drop) error {
 	return b.errorf(-1, code, "%s \"%s\" does not exist", lowerWords(string(q.Type)), name)
 }
 
-func (b *binder) dropTables(p *physical.Prepared, q *sql.Drop) error {
+func (b *binder) dropTables(p *physical.Prepared, q *ast.Drop) error {
 	var ids []catalog.ID
 	for i := range q.Names {
 		n := &q.Names[i]
@@ -265,7 +266,7 @@ func (b *binder) dropCollections(p *physical.Prepared, ids []catalog.ID, cascade
 	return nil
 }
 
-func (b *binder) dropIndexes(p *physical.Prepared, q *sql.Drop) error {
+func (b *binder) dropIndexes(p *physical.Prepared, q *ast.Drop) error {
 	var ids []catalog.ID
 	for i := range q.Names {
 		n := &q.Names[i]
@@ -301,7 +302,7 @@ func (b *binder) dropIndexes(p *physical.Prepared, q *sql.Drop) error {
 	return nil
 }
 
-func (b *binder) namedIndex(n *sql.Name) (*catalog.Collection, *catalog.Index, bool, error) {
+func (b *binder) namedIndex(n *ast.Name) (*catalog.Collection, *catalog.Index, bool, error) {
 	if err := b.needSchema(b.schemaOf(n.Schema), -1); err != nil {
 		return nil, nil, false, err
 	}

@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/schema/catalog"
@@ -21,8 +21,8 @@ func (b *binder) defineKeyspace(c *creation) error {
 }
 
 // events reads the value of eventsOption.
-func (b *binder) events(o *sql.Option) (string, error) {
-	if l, ok := o.Value.(*sql.Literal); ok && l.Kind == sql.StringLiteral {
+func (b *binder) events(o *ast.Option) (string, error) {
+	if l, ok := o.Value.(*ast.Literal); ok && l.Kind == ast.StringLiteral {
 		if e, ok := keyspace.ParseEvents(l.Text); ok {
 			return e.String(), nil
 		}
@@ -32,16 +32,16 @@ func (b *binder) events(o *sql.Option) (string, error) {
 }
 
 // alterKeyspace plans a clause of ALTER, unless that is one which a keyspace takes as a table does.
-func (b *binder) alterKeyspace(c *catalog.Collection, a *sql.AlterAction) (actions []catalog.Action, done bool, err error) {
+func (b *binder) alterKeyspace(c *catalog.Collection, a *ast.AlterAction) (actions []catalog.Action, done bool, err error) {
 	switch a.Kind {
-	case sql.OwnerTo, sql.ReplicaIdentity:
+	case ast.OwnerTo, ast.ReplicaIdentity:
 		return nil, false, nil
-	case sql.SetOptions, sql.ResetOptions:
+	case ast.SetOptions, ast.ResetOptions:
 		var events string
 		for i := range a.Options {
 			if o := &a.Options[i]; o.Name != eventsOption || o.Namespace != "" {
 				err = b.errorf(-1, dberr.InvalidParameterValue, "unrecognized parameter \"%s\"", o.Name)
-			} else if a.Kind == sql.SetOptions {
+			} else if a.Kind == ast.SetOptions {
 				events, err = b.events(o)
 			}
 			if err != nil {
@@ -49,10 +49,10 @@ func (b *binder) alterKeyspace(c *catalog.Collection, a *sql.AlterAction) (actio
 			}
 		}
 		return []catalog.Action{{SetEvents: &events}}, true, nil
-	case sql.EnableRowSecurity, sql.DisableRowSecurity, sql.ForceRowSecurity, sql.NoForceRowSecurity:
+	case ast.EnableRowSecurity, ast.DisableRowSecurity, ast.ForceRowSecurity, ast.NoForceRowSecurity:
 		return nil, true, c.RefuseForObjects("row-level security")
-	case sql.AddConstraint:
-		if a.Constraint.Kind == sql.PrimaryKey {
+	case ast.AddConstraint:
+		if a.Constraint.Kind == ast.PrimaryKey {
 			if actions, again := b.keyAgain(c, a.Constraint); again {
 				return actions, true, nil
 			}

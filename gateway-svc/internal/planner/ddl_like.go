@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -13,7 +13,7 @@ import (
 
 // likeness is a LIKE of CREATE TABLE.
 type likeness struct {
-	*sql.TableLike
+	*ast.TableLike
 	of  *catalog.Collection
 	ids map[uint32]uint32 // of the new table's columns, by those of the old one's
 	err error             // the first of expr
@@ -75,7 +75,7 @@ func (b *binder) likes(c *creation) error {
 		}
 		columns := slices.DeleteFunc(slices.Clone(l.of.Columns), func(col catalog.Column) bool { return col.State != catalog.Public })
 		for _, col := range columns {
-			q.Columns = append(q.Columns, sql.ColumnDef{At: -1, Name: col.Name})
+			q.Columns = append(q.Columns, ast.ColumnDef{At: -1, Name: col.Name})
 			l.ids[col.ID] = uint32(len(q.Columns))
 		}
 		if len(q.Columns) > maxColumns {
@@ -91,7 +91,7 @@ func (b *binder) likes(c *creation) error {
 }
 
 // model finds what LIKE names: a relation, or a composite type as a table of its fields.
-func (b *binder) model(n *sql.Name) (*catalog.Collection, error) {
+func (b *binder) model(n *ast.Name) (*catalog.Collection, error) {
 	c, err := b.relation(n)
 	if dberr.CodeOf(err) == dberr.UndefinedTable {
 		if t, _ := b.typeNamed(n.Schema, n.Name); t != nil && t.Form == catalog.Composite {
@@ -134,7 +134,7 @@ func (b *binder) likeConstraints(c *creation, l *likeness) error {
 		return l.err
 	}
 	if !l.of.HiddenKey {
-		key := &sql.Constraint{At: -1, Kind: sql.PrimaryKey}
+		key := &ast.Constraint{At: -1, Kind: ast.PrimaryKey}
 		for _, id := range l.of.PrimaryKey {
 			key.Columns = append(key.Columns, l.of.Column(id).Name)
 		}

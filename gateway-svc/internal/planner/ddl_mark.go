@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -12,7 +12,7 @@ import (
 
 // marked makes a new table the collection that it was dumped of, if a constraint says so: see
 // catalog.Collection.Mark.
-func (b *binder) marked(c *creation, k *sql.Constraint) (bool, error) {
+func (b *binder) marked(c *creation, k *ast.Constraint) (bool, error) {
 	coll := c.coll
 	if c.stmt.Collection || !coll.SetMark(k.Name) {
 		return false, nil
@@ -21,7 +21,7 @@ func (b *binder) marked(c *creation, k *sql.Constraint) (bool, error) {
 	if err != nil {
 		return true, err
 	}
-	key := &sql.Constraint{At: k.At, Kind: sql.PrimaryKey}
+	key := &ast.Constraint{At: k.At, Kind: ast.PrimaryKey}
 	expr.Columns(x, func(col *expr.Column) { key.Columns = append(key.Columns, coll.Column(uint32(col.Index)).Name) })
 	has := func(id uint32, name string, kind value.Kind) bool {
 		col := coll.Column(id)
@@ -35,7 +35,7 @@ func (b *binder) marked(c *creation, k *sql.Constraint) (bool, error) {
 
 // keyAgain tells an ADD PRIMARY KEY that a dump has for a collection which got that key by its
 // mark. All that it can change is the key's name.
-func (b *binder) keyAgain(c *catalog.Collection, k *sql.Constraint) (actions []catalog.Action, again bool) {
+func (b *binder) keyAgain(c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, again bool) {
 	if ids, _ := b.keyColumns(c, k); c.Mark() == "" || k.Name == "" || !slices.Equal(ids, c.PrimaryKey) {
 		return nil, false
 	}

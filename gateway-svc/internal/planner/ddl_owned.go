@@ -4,13 +4,13 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/grant"
 	"nodedb.internal/services/schema/catalog"
 )
 
 // planDropOwned plans DROP OWNED: the roles lose their privileges, and their objects are dropped.
-func (b *binder) planDropOwned(p *physical.Prepared, q *sql.DropOwned) error {
+func (b *binder) planDropOwned(p *physical.Prepared, q *ast.DropOwned) error {
 	p.Command = "DROP OWNED"
 	roles := b.roleNames(q.Roles)
 	if err := b.changeRights(p, catalog.RightsChange{Disown: roles}); err != nil {

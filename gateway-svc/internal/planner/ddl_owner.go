@@ -2,7 +2,7 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/authorize"
 	"nodedb.internal/services/schema/catalog"
 )
@@ -17,7 +17,7 @@ func (b *binder) judge() *authorize.Judge {
 }
 
 // ownObject is object for a statement that only the owner may give.
-func (b *binder) ownObject(n *sql.Name) (*catalog.Collection, error) {
+func (b *binder) ownObject(n *ast.Name) (*catalog.Collection, error) {
 	c, err := b.object(n)
 	if err == nil {
 		err = b.judge().Owns(c)
@@ -29,7 +29,7 @@ func (b *binder) ownObject(n *sql.Name) (*catalog.Collection, error) {
 }
 
 // ownsCommented refuses who may not COMMENT on a collection, or on a part of it.
-func (b *binder) ownsCommented(c *catalog.Collection, what sql.ObjectType) error {
+func (b *binder) ownsCommented(c *catalog.Collection, what ast.ObjectType) error {
 	if what == "COLUMN" || what == "CONSTRAINT" {
 		return b.judge().MustOwn(c.Owner, "relation", c.Name)
 	}

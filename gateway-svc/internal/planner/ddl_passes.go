@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 )
 
@@ -17,31 +17,31 @@ const (
 )
 
 // inPasses returns the clauses of an ALTER of c in the order of their passes.
-func inPasses(c *catalog.Collection, clauses []sql.AlterAction) []*sql.AlterAction {
-	all := make([]*sql.AlterAction, len(clauses))
+func inPasses(c *catalog.Collection, clauses []ast.AlterAction) []*ast.AlterAction {
+	all := make([]*ast.AlterAction, len(clauses))
 	for i := range clauses {
 		all[i] = &clauses[i]
 	}
-	slices.SortStableFunc(all, func(a, b *sql.AlterAction) int { return pass(c, a) - pass(c, b) })
+	slices.SortStableFunc(all, func(a, b *ast.AlterAction) int { return pass(c, a) - pass(c, b) })
 	return all
 }
 
-func pass(c *catalog.Collection, a *sql.AlterAction) int {
+func pass(c *catalog.Collection, a *ast.AlterAction) int {
 	switch a.Kind {
-	case sql.DropColumn, sql.DropConstraint:
+	case ast.DropColumn, ast.DropConstraint:
 		return dropPass
-	case sql.DropDefault, sql.DropNotNull, sql.DropIdentity, sql.DropExpression:
+	case ast.DropDefault, ast.DropNotNull, ast.DropIdentity, ast.DropExpression:
 		if c.ColumnNamed(a.Name) != nil { // else the statement may add it
 			return dropPass
 		}
-	case sql.SetType:
+	case ast.SetType:
 		return typePass
-	case sql.AddColumn:
+	case ast.AddColumn:
 		return columnPass
-	case sql.SetNotNull:
+	case ast.SetNotNull:
 		return constraintPass
-	case sql.AddConstraint:
-		if a.Constraint.Kind != sql.ForeignKey {
+	case ast.AddConstraint:
+		if a.Constraint.Kind != ast.ForeignKey {
 			return constraintPass
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -15,7 +15,7 @@ var policyCommands = map[string]catalog.Privileges{
 }
 
 // planCreatePolicy plans CREATE POLICY.
-func (b *binder) planCreatePolicy(p *physical.Prepared, q *sql.CreatePolicy) error {
+func (b *binder) planCreatePolicy(p *physical.Prepared, q *ast.CreatePolicy) error {
 	p.Command = "CREATE POLICY"
 	policy := &catalog.Policy{Name: q.Name, Command: policyCommands[q.Command], Restrictive: q.Restrictive, Roles: []catalog.ID{catalog.Everybody}}
 	if err := b.fitsCommand(policy, &q.PolicyClauses); err != nil {
@@ -29,7 +29,7 @@ func (b *binder) planCreatePolicy(p *physical.Prepared, q *sql.CreatePolicy) err
 }
 
 // planAlterPolicy plans ALTER POLICY.
-func (b *binder) planAlterPolicy(p *physical.Prepared, q *sql.AlterPolicy) error {
+func (b *binder) planAlterPolicy(p *physical.Prepared, q *ast.AlterPolicy) error {
 	p.Command = "ALTER POLICY"
 	c, policy, err := b.namedPolicy(&q.Table, q.Name)
 	if err != nil {
@@ -47,7 +47,7 @@ func (b *binder) planAlterPolicy(p *physical.Prepared, q *sql.AlterPolicy) error
 }
 
 // planDropPolicy plans DROP POLICY.
-func (b *binder) planDropPolicy(p *physical.Prepared, q *sql.DropPolicy) error {
+func (b *binder) planDropPolicy(p *physical.Prepared, q *ast.DropPolicy) error {
 	p.Command = "DROP POLICY"
 	c, err := b.altered(p, &q.Table, q.IfExists)
 	if c == nil || err != nil {
@@ -65,17 +65,17 @@ func (b *binder) planDropPolicy(p *physical.Prepared, q *sql.DropPolicy) error {
 }
 
 // commentOnPolicy plans COMMENT ON POLICY.
-func (b *binder) commentOnPolicy(p *physical.Prepared, q *sql.Comment) error {
+func (b *binder) commentOnPolicy(p *physical.Prepared, q *ast.Comment) error {
 	c, policy, err := b.namedPolicy(&q.Name, q.Sub)
 	if err != nil {
 		return err
 	}
 	policy.Comment = q.Text
-	return b.putPolicy(p, c, policy, &sql.PolicyClauses{})
+	return b.putPolicy(p, c, policy, &ast.PolicyClauses{})
 }
 
 // policyTable finds the table of a policy that is made or changed. Conditions are bound for its owner only.
-func (b *binder) policyTable(n *sql.Name) (*catalog.Collection, error) {
+func (b *binder) policyTable(n *ast.Name) (*catalog.Collection, error) {
 	c, err := b.ownObject(n)
 	if err == nil && c.Kind() != "table" {
 		return nil, isA(c, "TABLE")
@@ -84,7 +84,7 @@ func (b *binder) policyTable(n *sql.Name) (*catalog.Collection, error) {
 }
 
 // namedPolicy returns a copy of a policy, and its table.
-func (b *binder) namedPolicy(table *sql.Name, name string) (*catalog.Collection, *catalog.Policy, error) {
+func (b *binder) namedPolicy(table *ast.Name, name string) (*catalog.Collection, *catalog.Policy, error) {
 	c, err := b.policyTable(table)
 	if err != nil {
 		return nil, nil, err
@@ -100,7 +100,7 @@ func (b *binder) noPolicy(c *catalog.Collection, name string) error {
 }
 
 // fitsCommand refuses a condition about rows that the policy's command does not have.
-func (b *binder) fitsCommand(policy *catalog.Policy, q *sql.PolicyClauses) error {
+func (b *binder) fitsCommand(policy *catalog.Policy, q *ast.PolicyClauses) error {
 	switch {
 	case q.Check != nil && (policy.Command == catalog.SelectRight || policy.Command == catalog.DeleteRight):
 		return b.errorf(-1, dberr.SyntaxError, "WITH CHECK cannot be applied to SELECT or DELETE")
@@ -111,7 +111,7 @@ func (b *binder) fitsCommand(policy *catalog.Policy, q *sql.PolicyClauses) error
 }
 
 // putPolicy stores a policy with the clauses that are given.
-func (b *binder) putPolicy(p *physical.Prepared, c *catalog.Collection, policy *catalog.Policy, q *sql.PolicyClauses) (err error) {
+func (b *binder) putPolicy(p *physical.Prepared, c *catalog.Collection, policy *catalog.Policy, q *ast.PolicyClauses) (err error) {
 	if q.Roles != nil {
 		policy.Roles, err = b.policyRoles(p, q.Roles)
 	}
@@ -145,19 +145,19 @@ func (b *binder) policyRoles(p *physical.Prepared, names []string) (ids []catalo
 }
 
 // defineCondition returns what is stored of USING or WITH CHECK.
-func (b *binder) defineCondition(c *catalog.Collection, cond sql.Expr) (*catalog.View, error) {
+func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog.View, error) {
 	own := &binder{Context: b.Context, text: b.text}
 	own.beginDefinition() // nothing is read: no policy applies, and views stay whole
-	table := &sql.Table{Name: sql.Name{At: -1, Schema: c.Schema, Name: c.Name}}
+	table := &ast.Table{Name: ast.Name{At: -1, Schema: c.Schema, Name: c.Name}}
 	s := &scope{parent: &scope{}, clause: clausePolicy}
-	if _, err := own.from(s, []sql.TableExpr{table}); err != nil {
+	if _, err := own.from(s, []ast.TableExpr{table}); err != nil {
 		return nil, err
 	}
 	if _, err := own.condition(s, cond, "POLICY"); err != nil { // for the words of errors
 		return nil, err
 	}
 	own = &binder{Context: b.Context, text: b.text}
-	v, _, err := own.define(&sql.Select{From: []sql.TableExpr{table}, Where: cond})
+	v, _, err := own.define(&ast.Select{From: []ast.TableExpr{table}, Where: cond})
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +169,7 @@ func (b *binder) defineCondition(c *catalog.Collection, cond sql.Expr) (*catalog
 	}
 	// Nothing is stored that cannot be read again.
 	own = &binder{Context: b.Context}
-	err = own.inView(viewdef.OfPolicy(c, v), func(q *sql.Select) error {
+	err = own.inView(viewdef.OfPolicy(c, v), func(q *ast.Select) error {
 		_, _, err := own.define(q)
 		return err
 	})
@@ -180,11 +180,11 @@ func (b *binder) defineCondition(c *catalog.Collection, cond sql.Expr) (*catalog
 }
 
 // rowSecurityAction plans ENABLE ROW LEVEL SECURITY and its like.
-func rowSecurityAction(kind sql.AlterKind) catalog.Action {
-	if kind == sql.EnableRowSecurity || kind == sql.DisableRowSecurity {
-		return catalog.Action{SetRowSecurity: new(kind == sql.EnableRowSecurity)}
+func rowSecurityAction(kind ast.AlterKind) catalog.Action {
+	if kind == ast.EnableRowSecurity || kind == ast.DisableRowSecurity {
+		return catalog.Action{SetRowSecurity: new(kind == ast.EnableRowSecurity)}
 	}
-	return catalog.Action{ForceRowSecurity: new(kind == sql.ForceRowSecurity)}
+	return catalog.Action{ForceRowSecurity: new(kind == ast.ForceRowSecurity)}
 }
 
 // policyChange is what becomes of a policy since something that it names is dropped.

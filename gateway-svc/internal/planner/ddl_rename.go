@@ -4,13 +4,13 @@ import (
 	"cmp"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
 
 // planRename plans ALTER ... RENAME.
-func (b *binder) planRename(p *physical.Prepared, q *sql.Rename) error {
+func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 	p.Command = "ALTER " + string(q.Type)
 	switch q.Type {
 	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW":
@@ -56,7 +56,7 @@ func (b *binder) planRename(p *physical.Prepared, q *sql.Rename) error {
 	return nil
 }
 
-func (b *binder) renameIndex(p *physical.Prepared, q *sql.Rename) error {
+func (b *binder) renameIndex(p *physical.Prepared, q *ast.Rename) error {
 	p.Changes = []*catalog.Change{}
 	c, ix, pk, err := b.namedIndex(&q.Name)
 	if err != nil {
@@ -93,7 +93,7 @@ func (b *binder) renameIndexOf(p *physical.Prepared, c *catalog.Collection, id c
 }
 
 // renameConstraint plans ALTER TABLE ... RENAME CONSTRAINT.
-func (b *binder) renameConstraint(p *physical.Prepared, c *catalog.Collection, q *sql.Rename) error {
+func (b *binder) renameConstraint(p *physical.Prepared, c *catalog.Collection, q *ast.Rename) error {
 	if !c.HiddenKey && c.PrimaryKeyName == q.Constraint {
 		return b.renameIndexOf(p, c, c.PrimaryKeyID, true, q.To)
 	}

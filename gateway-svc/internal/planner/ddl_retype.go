@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
@@ -83,7 +84,7 @@ func (r *retyping) concerns(columns []uint32) bool {
 }
 
 // anew binds a stored expression by its text, if it has to be.
-func (r *retyping) anew(e *catalog.Expr, bind func(sql.Expr) (*catalog.Expr, error)) (*catalog.Expr, error) {
+func (r *retyping) anew(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, error)) (*catalog.Expr, error) {
 	if !r.concerns(columnsOf(e)) {
 		return e, nil
 	}
@@ -94,7 +95,7 @@ func (r *retyping) anew(e *catalog.Expr, bind func(sql.Expr) (*catalog.Expr, err
 		text = d.Deparse(r.was, e)
 	}
 	stmt, err := sql.ParseOne("SELECT " + text)
-	q, ok := stmt.(*sql.Select)
+	q, ok := stmt.(*ast.Select)
 	if err != nil || !ok || len(q.Targets) != 1 {
 		return nil, dberr.New(dberr.Internal, "stored expression %s cannot be read", text)
 	}
@@ -123,8 +124,8 @@ func (r *retyping) index(ix *catalog.Index) (_ bool, err error) {
 		if p.Expr == nil {
 			p.Type = r.now.Column(p.Column).Type
 		}
-		p.Expr, err = r.anew(p.Expr, func(e sql.Expr) (*catalog.Expr, error) {
-			part, _, err := r.indexPart(r.now, &sql.IndexPart{Expr: e})
+		p.Expr, err = r.anew(p.Expr, func(e ast.Expr) (*catalog.Expr, error) {
+			part, _, err := r.indexPart(r.now, &ast.IndexPart{Expr: e})
 			p.Type = part.Type
 			return part.Expr, err
 		})
@@ -132,7 +133,7 @@ func (r *retyping) index(ix *catalog.Index) (_ bool, err error) {
 			return false, err
 		}
 	}
-	if ix.Where, err = r.anew(ix.Where, func(e sql.Expr) (*catalog.Expr, error) { return r.indexPredicate(r.now, e) }); err != nil {
+	if ix.Where, err = r.anew(ix.Where, func(e ast.Expr) (*catalog.Expr, error) { return r.indexPredicate(r.now, e) }); err != nil {
 		return false, err
 	}
 	return true, index.Define(ix)
@@ -143,7 +144,7 @@ func (r *retyping) checks() error {
 		if !r.concerns(columnsOf(&k.Expr)) || slices.Contains(r.actions, catalog.Action{DropCheck: k.Name}) {
 			continue
 		}
-		e, err := r.anew(&k.Expr, func(e sql.Expr) (*catalog.Expr, error) {
+		e, err := r.anew(&k.Expr, func(e ast.Expr) (*catalog.Expr, error) {
 			bound, err := r.check(r.now, pendingCheck{k.Name, e}, nil)
 			return &bound.Expr, err
 		})

@@ -7,7 +7,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/settings"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/grant"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
@@ -16,18 +16,18 @@ import (
 )
 
 // rightsStatement plans a statement if it is about roles or privileges.
-func (b *binder) rightsStatement(p *physical.Prepared, stmt sql.Stmt) (is bool, err error) {
+func (b *binder) rightsStatement(p *physical.Prepared, stmt ast.Stmt) (is bool, err error) {
 	var c catalog.RightsChange
 	switch q := stmt.(type) {
-	case *sql.CreateRole:
+	case *ast.CreateRole:
 		return true, b.planCreateRole(p, q)
-	case *sql.AlterRole:
+	case *ast.AlterRole:
 		p.Command = "ALTER ROLE"
 		err = b.alterRole(p, q, &c)
-	case *sql.DropRole:
+	case *ast.DropRole:
 		p.Command = "DROP ROLE"
 		c.DropRoles, err = b.droppedRoles(p, q)
-	case *sql.GrantRole:
+	case *ast.GrantRole:
 		p.Command = grantCommand(q.Revoke) + " ROLE"
 		c.GrantRoles = &catalog.GrantRoles{
 			Revoke: q.Revoke, Roles: q.Roles, Members: b.roleNames(q.Grantees), Admin: q.AdminOption, Grantor: b.roleName(q.GrantedBy),
@@ -35,21 +35,21 @@ func (b *binder) rightsStatement(p *physical.Prepared, stmt sql.Stmt) (is bool, 
 		if q.Columns {
 			err = b.errorf(-1, dberr.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
 		}
-	case *sql.Grant:
+	case *ast.Grant:
 		p.Command = grantCommand(q.Revoke)
 		c.Grant, err = b.grant(q)
-	case *sql.AlterDefaults:
+	case *ast.AlterDefaults:
 		p.Command = "ALTER DEFAULT PRIVILEGES"
 		c.Defaults, err = b.alterDefaults(q)
-	case *sql.ReassignOwned:
+	case *ast.ReassignOwned:
 		p.Command = "REASSIGN OWNED"
 		c.Reassign = &catalog.ReassignOwned{From: b.roleNames(q.From), To: b.roleName(q.To)}
-	case *sql.DropOwned:
+	case *ast.DropOwned:
 		return true, b.planDropOwned(p, q)
-	case *sql.AlterDatabase:
+	case *ast.AlterDatabase:
 		p.Command = "ALTER DATABASE"
 		c.DatabaseOwner, err = b.roleName(q.Owner), b.thisDatabase(q.Name)
-	case *sql.Rename:
+	case *ast.Rename:
 		if q.Type != "ROLE" {
 			return false, nil
 		}
@@ -114,7 +114,7 @@ func (b *binder) thisDatabase(name string) error {
 	return nil
 }
 
-func (b *binder) planCreateRole(p *physical.Prepared, q *sql.CreateRole) error {
+func (b *binder) planCreateRole(p *physical.Prepared, q *ast.CreateRole) error {
 	p.Command = "CREATE ROLE"
 	x, err := b.roleOptions(p, q.Options)
 	if err != nil {
@@ -130,7 +130,7 @@ func (b *binder) planCreateRole(p *physical.Prepared, q *sql.CreateRole) error {
 }
 
 // roleOptions returns a role without a name that has these options.
-func (b *binder) roleOptions(p *physical.Prepared, options []sql.RoleOption) (x *catalog.CreateRole, err error) {
+func (b *binder) roleOptions(p *physical.Prepared, options []ast.RoleOption) (x *catalog.CreateRole, err error) {
 	x = &catalog.CreateRole{}
 	to, seen := &x.Options, map[string]bool{}
 	flags := map[string]**bool{
@@ -143,7 +143,7 @@ func (b *binder) roleOptions(p *physical.Prepared, options []sql.RoleOption) (x 
 			return nil, b.errorf(o.Pos(), dberr.SyntaxError, "conflicting or redundant options")
 		}
 		seen[name] = true
-		given, _ := o.Value.(*sql.Literal)
+		given, _ := o.Value.(*ast.Literal)
 		switch name {
 		case "password":
 			if to.SCRAM = new(""); given != nil {
@@ -196,7 +196,7 @@ func verifier(p *physical.Prepared, password string) (string, error) {
 	return "", nil
 }
 
-func (b *binder) alterRole(p *physical.Prepared, q *sql.AlterRole, c *catalog.RightsChange) (err error) {
+func (b *binder) alterRole(p *physical.Prepared, q *ast.AlterRole, c *catalog.RightsChange) (err error) {
 	switch {
 	case q.All:
 		return b.unsupported(-1, "ALTER ROLE ALL is not supported")
@@ -212,7 +212,7 @@ func (b *binder) alterRole(p *physical.Prepared, q *sql.AlterRole, c *catalog.Ri
 }
 
 // setForRole checks the value now: sessions begin with it as it is.
-func (b *binder) setForRole(q *sql.AlterRole) (*catalog.SetForRole, error) {
+func (b *binder) setForRole(q *ast.AlterRole) (*catalog.SetForRole, error) {
 	x := &catalog.SetForRole{Name: b.roleName(q.Name)}
 	if err := b.thisDatabase(cmp.Or(q.Database, b.Database)); err != nil {
 		return nil, err
@@ -245,7 +245,7 @@ func (b *binder) setForRole(q *sql.AlterRole) (*catalog.SetForRole, error) {
 	return x, err
 }
 
-func (b *binder) droppedRoles(p *physical.Prepared, q *sql.DropRole) (names []string, _ error) {
+func (b *binder) droppedRoles(p *physical.Prepared, q *ast.DropRole) (names []string, _ error) {
 	for _, name := range q.Names {
 		switch {
 		case b.roleName(name) != name || name == catalog.EverybodyName:

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
@@ -22,7 +22,7 @@ func (b *binder) role(name string) (string, error) {
 }
 
 // planCreateSchema plans CREATE SCHEMA without its elements.
-func (b *binder) planCreateSchema(p *physical.Prepared, q *sql.CreateSchema) error {
+func (b *binder) planCreateSchema(p *physical.Prepared, q *ast.CreateSchema) error {
 	p.Command, p.Changes = "CREATE SCHEMA", []*catalog.Change{}
 	owner, err := b.role(q.Authorization)
 	if err != nil {
@@ -55,7 +55,7 @@ func (b *binder) freeSchemaName(name string) error {
 }
 
 // planAlterSchema plans ALTER SCHEMA.
-func (b *binder) planAlterSchema(p *physical.Prepared, q *sql.AlterSchema) (err error) {
+func (b *binder) planAlterSchema(p *physical.Prepared, q *ast.AlterSchema) (err error) {
 	p.Command = "ALTER SCHEMA"
 	x := &catalog.AlterSchema{Name: q.Name, RenameTo: q.RenameTo}
 	if err := b.alterSchema(p, x); err != nil {
@@ -106,7 +106,7 @@ func (b *binder) setSchema(p *physical.Prepared, c *catalog.Collection, to strin
 }
 
 // dropSchemas plans DROP SCHEMA.
-func (b *binder) dropSchemas(p *physical.Prepared, q *sql.Drop) error {
+func (b *binder) dropSchemas(p *physical.Prepared, q *ast.Drop) error {
 	var names []string
 	for i := range q.Names {
 		switch n := &q.Names[i]; {

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -13,7 +14,7 @@ func storedExpr(e expr.Expr, text string) *catalog.Expr {
 }
 
 // stored is storedExpr for x, which b has bound of e.
-func (b *binder) stored(x expr.Expr, e sql.Expr) *catalog.Expr {
+func (b *binder) stored(x expr.Expr, e ast.Expr) *catalog.Expr {
 	s, n := storedExpr(x, sql.Format(e)), 0
 	expr.Walk(x, func(x expr.Expr) bool {
 		if name := b.collated[x]; name != "" {
@@ -47,7 +48,7 @@ func (b *binder) rowScope(coll *catalog.Collection, c clause) *scope {
 }
 
 // stand binds an expression that is to be stored.
-func (b *binder) stand(s *scope, e sql.Expr, what string) (expr.Expr, error) {
+func (b *binder) stand(s *scope, e ast.Expr, what string) (expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {
 		return nil, err
@@ -77,7 +78,7 @@ func (b *binder) storedColumns(c *creation) error {
 	b.generatedIDs = map[uint32]bool{}
 	for i := range c.stmt.Columns {
 		for _, k := range c.stmt.Columns[i].Constraints {
-			if k.Kind == sql.GeneratedConstraint {
+			if k.Kind == ast.GeneratedConstraint {
 				b.generatedIDs[c.coll.Columns[i].ID] = true
 			}
 		}
@@ -91,16 +92,16 @@ func (b *binder) storedColumns(c *creation) error {
 }
 
 // storedColumn binds a column's default, or what generates it.
-func (b *binder) storedColumn(coll *catalog.Collection, d *sql.ColumnDef, col *catalog.Column) error {
+func (b *binder) storedColumn(coll *catalog.Collection, d *ast.ColumnDef, col *catalog.Column) error {
 	for k := range d.Constraints {
 		var err error
 		switch kc := &d.Constraints[k]; kc.Kind {
-		case sql.DefaultConstraint:
+		case ast.DefaultConstraint:
 			switch {
 			case col.Identity != catalog.NoIdentity:
 				at := kc.Pos() // of the later one
 				for _, k := range d.Constraints {
-					if k.Kind == sql.IdentityConstraint {
+					if k.Kind == ast.IdentityConstraint {
 						at = max(at, k.Pos())
 					}
 				}
@@ -111,7 +112,7 @@ func (b *binder) storedColumn(coll *catalog.Collection, d *sql.ColumnDef, col *c
 				return b.errorf(kc.Pos(), dberr.SyntaxError, "multiple default values specified for column \"%s\" of table \"%s\"", d.Name, coll.Name)
 			}
 			col.Default, err = b.defaultExpr(col, kc.Expr)
-		case sql.GeneratedConstraint:
+		case ast.GeneratedConstraint:
 			col.Generated, err = b.generated(coll, col, kc.Expr)
 		}
 		if err != nil {
@@ -125,11 +126,11 @@ func (b *binder) storedColumn(coll *catalog.Collection, d *sql.ColumnDef, col *c
 }
 
 // defaultExpr binds a column's default.
-func (b *binder) defaultExpr(col *catalog.Column, e sql.Expr) (*catalog.Expr, error) {
+func (b *binder) defaultExpr(col *catalog.Column, e ast.Expr) (*catalog.Expr, error) {
 	s := &scope{clause: clauseDefault}
 	var x expr.Expr
 	var err error
-	if a, ok := e.(*sql.ArrayCtor); ok && col.Type.Kind == value.Array {
+	if a, ok := e.(*ast.ArrayCtor); ok && col.Type.Kind == value.Array {
 		x, err = b.insertArray(s, a, col.Type)
 	} else {
 		x, err = b.stand(s, e, "DEFAULT expression")
@@ -152,7 +153,7 @@ func (b *binder) defaultExpr(col *catalog.Column, e sql.Expr) (*catalog.Expr, er
 	if err != nil {
 		return nil, err
 	}
-	if _, shown := e.(*sql.Binary); !shown { // operators are shown as they are stored
+	if _, shown := e.(*ast.Binary); !shown { // operators are shown as they are stored
 		x = folded
 	}
 	return b.stored(x, e), nil
@@ -185,7 +186,7 @@ func (b *binder) relationsNamed(x expr.Expr) (expr.Expr, error) {
 	})
 }
 
-func (b *binder) generated(coll *catalog.Collection, col *catalog.Column, e sql.Expr) (*catalog.Expr, error) {
+func (b *binder) generated(coll *catalog.Collection, col *catalog.Column, e ast.Expr) (*catalog.Expr, error) {
 	x, err := b.stand(b.rowScope(coll, clauseGenerated), e, "column generation expression")
 	if err != nil {
 		return nil, err

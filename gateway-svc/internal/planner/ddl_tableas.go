@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -12,7 +12,7 @@ import (
 )
 
 // TableAs plans the table of a CREATE TABLE AS with a query; FillTable plans its rows.
-func TableAs(c *Context, text string, q *sql.CreateTableAs, types []value.Type) (*physical.Prepared, error) {
+func TableAs(c *Context, text string, q *ast.CreateTableAs, types []value.Type) (*physical.Prepared, error) {
 	b, p := &binder{Context: c, text: text, params: slices.Clone(types)}, &physical.Prepared{}
 	if err := b.planTableAs(p, q); err != nil {
 		return nil, err
@@ -20,7 +20,7 @@ func TableAs(c *Context, text string, q *sql.CreateTableAs, types []value.Type) 
 	return b.done(p)
 }
 
-func (b *binder) planTableAs(p *physical.Prepared, q *sql.CreateTableAs) error {
+func (b *binder) planTableAs(p *physical.Prepared, q *ast.CreateTableAs) error {
 	var rows physical.Prepared
 	if err := b.statement(&rows, q.Query); err != nil {
 		return err
@@ -31,7 +31,7 @@ func (b *binder) planTableAs(p *physical.Prepared, q *sql.CreateTableAs) error {
 	if len(q.Columns) > len(rows.Columns) {
 		return b.errorf(-1, dberr.SyntaxError, "too many column names were specified")
 	}
-	table := &sql.CreateTable{
+	table := &ast.CreateTable{
 		At: q.At, Name: q.Name, IfNotExists: q.IfNotExists, Persistence: q.Persistence, HasElements: true,
 		With: q.With, OnCommit: q.OnCommit, Tablespace: q.Tablespace, Using: q.Using,
 	}
@@ -50,7 +50,7 @@ func (b *binder) planTableAs(p *physical.Prepared, q *sql.CreateTableAs) error {
 		if err := b.storable(col.Name, col.Type, -1, -1); err != nil {
 			return err
 		}
-		table.Columns, given[uint32(i+1)] = append(table.Columns, sql.ColumnDef{At: -1, Name: col.Name}), col
+		table.Columns, given[uint32(i+1)] = append(table.Columns, ast.ColumnDef{At: -1, Name: col.Name}), col
 	}
 	err := b.defineTable(p, table, given)
 	p.Command = "CREATE TABLE AS"
@@ -61,10 +61,10 @@ func (b *binder) planTableAs(p *physical.Prepared, q *sql.CreateTableAs) error {
 }
 
 // FillTable plans that the rows of a query go into the table that was made for them.
-func FillTable(c *Context, text string, q *sql.Select, into *catalog.Collection, types []value.Type) (*physical.Prepared, error) {
+func FillTable(c *Context, text string, q *ast.Select, into *catalog.Collection, types []value.Type) (*physical.Prepared, error) {
 	rows := *q
 	rows.With, c.unseen = nil, c.Snapshot.Lookup(into.Schema, into.Name)
-	p, err := Plan(c, text, &sql.Insert{With: q.With, Table: sql.Name{At: -1, Schema: into.Schema, Name: into.Name}, Query: &rows}, types)
+	p, err := Plan(c, text, &ast.Insert{With: q.With, Table: ast.Name{At: -1, Schema: into.Schema, Name: into.Name}, Query: &rows}, types)
 	if err == nil {
 		p.Command = "SELECT"
 		// The table is the caller's own, whatever he has of it by default.

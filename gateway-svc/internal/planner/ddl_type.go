@@ -6,7 +6,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sequence"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
@@ -16,7 +16,7 @@ import (
 
 // setType plans ALTER COLUMN TYPE. Where the column is only cast, stored values are taken to stay as
 // they are, until Context.Rewrite says otherwise.
-func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, a *sql.AlterAction) ([]catalog.Action, error) {
+func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, a *ast.AlterAction) ([]catalog.Action, error) {
 	was := b.Snapshot.Collection(c.ID)
 	switch old := was.Column(col.ID); {
 	case old == nil:
@@ -24,7 +24,7 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	case old.Type != col.Type:
 		return nil, b.unsupported(-1, "cannot alter type of column \"%s\" twice", col.Name)
 	}
-	to, err := b.columnType(&sql.ColumnDef{Name: col.Name, Type: a.Column.Type, Collation: a.Column.Collation})
+	to, err := b.columnType(&ast.ColumnDef{Name: col.Name, Type: a.Column.Type, Collation: a.Column.Collation})
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 }
 
 // transform binds USING, which may be nil, but for its last cast to t.
-func (b *binder) transform(c *catalog.Collection, col *catalog.Column, t value.Type, using sql.Expr) (x expr.Expr, how expr.CastContext, err error) {
+func (b *binder) transform(c *catalog.Collection, col *catalog.Column, t value.Type, using ast.Expr) (x expr.Expr, how expr.CastContext, err error) {
 	name := value.FormatType(t.Bare())
 	if using == nil {
 		if !expr.CanCast(col.Type, t, expr.Assignment) {
@@ -77,8 +77,8 @@ func (b *binder) transform(c *catalog.Collection, col *catalog.Column, t value.T
 	if x, err = b.stand(s, using, "transform expression"); err != nil {
 		return nil, how, err
 	}
-	if k, ok := using.(*sql.Cast); ok && x.Type() == t {
-		if _, ok := k.X.(*sql.ColumnRef); ok {
+	if k, ok := using.(*ast.Cast); ok && x.Type() == t {
+		if _, ok := k.X.(*ast.ColumnRef); ok {
 			x, err = b.expr(s, k.X)
 			return x, expr.Explicit, err
 		}
@@ -112,7 +112,7 @@ func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *cat
 		set.Generated, err = b.recast(col, col.Generated, set.Type, "generation expression")
 	case col.Identity != catalog.NoIdentity:
 		_, _, err = sequence.Change{}.Create(set.Type.Kind)
-		as := &sql.SequenceOption{Name: "as", Type: &sql.TypeName{Name: value.FormatType(set.Type)}}
+		as := &ast.SequenceOption{Name: "as", Type: &ast.TypeName{Name: value.FormatType(set.Type)}}
 		p.Sequences = append(p.Sequences, physical.SequenceChange{ID: col.Sequence, Change: sequence.Change{"as": as}})
 	case col.Sequence != 0 && !expr.CanCast(value.Of(value.Int8), set.Type, expr.Assignment):
 		err = b.notRecast(col, set.Type, "default")

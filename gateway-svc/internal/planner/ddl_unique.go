@@ -4,13 +4,13 @@ import (
 	"slices"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
 
 // uniqueConstraint makes the index of a UNIQUE constraint.
-func (b *binder) uniqueConstraint(c *catalog.Collection, k *sql.Constraint, taken func(string) bool) (catalog.Index, error) {
+func (b *binder) uniqueConstraint(c *catalog.Collection, k *ast.Constraint, taken func(string) bool) (catalog.Index, error) {
 	ix := catalog.Index{Name: k.Name, Unique: true, NullsNotDistinct: k.NullsNotDistinct, Constraint: true}
 	ix.Deferrable, ix.Deferred = k.Deferrable, k.InitiallyDeferred
 	switch {
@@ -90,7 +90,7 @@ func (b *binder) keyNameTaken(c *catalog.Collection) func(string) bool {
 }
 
 // addUnique returns what adds a UNIQUE constraint.
-func (b *binder) addUnique(c *catalog.Collection, k *sql.Constraint) (*catalog.Change, error) {
+func (b *binder) addUnique(c *catalog.Collection, k *ast.Constraint) (*catalog.Change, error) {
 	ix, err := b.uniqueConstraint(c, k, b.keyNameTaken(c))
 	if e, ok := dberr.As(err); ok && e.Code == dberr.UndefinedColumn {
 		e.Position = 0 // as PostgreSQL has it in ALTER
@@ -103,22 +103,22 @@ func (b *binder) addUnique(c *catalog.Collection, k *sql.Constraint) (*catalog.C
 }
 
 // alterKeys returns what adds a UNIQUE constraint or a foreign key: a change of its own; nil for other actions.
-func (b *binder) alterKeys(c *catalog.Collection, a *sql.AlterAction) (*catalog.Change, error) {
-	if a.Kind == sql.AddConstraint && a.Constraint.Kind == sql.UniqueConstraint {
+func (b *binder) alterKeys(c *catalog.Collection, a *ast.AlterAction) (*catalog.Change, error) {
+	if a.Kind == ast.AddConstraint && a.Constraint.Kind == ast.UniqueConstraint {
 		return b.addUnique(c, a.Constraint)
 	}
 	return b.alterForeign(c, a)
 }
 
 // columnKeys returns what a new column's constraints of a kind add behind it.
-func (b *binder) columnKeys(c *catalog.Collection, d *sql.ColumnDef, kind sql.ConstraintKind) (all []*catalog.Change, err error) {
+func (b *binder) columnKeys(c *catalog.Collection, d *ast.ColumnDef, kind ast.ConstraintKind) (all []*catalog.Change, err error) {
 	for i := range d.Constraints {
 		k := d.Constraints[i]
 		if k.Kind != kind {
 			continue
 		}
 		k.Columns = []string{d.Name}
-		x, err := b.alterKeys(c, &sql.AlterAction{Kind: sql.AddConstraint, Constraint: &k})
+		x, err := b.alterKeys(c, &ast.AlterAction{Kind: ast.AddConstraint, Constraint: &k})
 		if err != nil {
 			return nil, err
 		}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -12,33 +12,33 @@ import (
 )
 
 // typeStatement plans a statement if it is about users' types.
-func (b *binder) typeStatement(p *physical.Prepared, stmt sql.Stmt) (is bool, err error) {
-	isType := func(t sql.ObjectType) bool { return t == "TYPE" || t == "DOMAIN" }
+func (b *binder) typeStatement(p *physical.Prepared, stmt ast.Stmt) (is bool, err error) {
+	isType := func(t ast.ObjectType) bool { return t == "TYPE" || t == "DOMAIN" }
 	var t *catalog.Type // as it is to be
 	switch q := stmt.(type) {
-	case *sql.CreateEnum:
+	case *ast.CreateEnum:
 		p.Command = "CREATE TYPE"
 		t, err = b.createEnum(q)
-	case *sql.CreateComposite:
+	case *ast.CreateComposite:
 		p.Command = "CREATE TYPE"
 		t, err = b.createComposite(q)
-	case *sql.CreateDomain:
+	case *ast.CreateDomain:
 		p.Command = "CREATE DOMAIN"
 		t, err = b.createDomain(q)
-	case *sql.AlterType:
+	case *ast.AlterType:
 		p.Command = "ALTER " + string(q.Type)
 		t, err = b.alterType(p, q)
-	case *sql.Rename:
+	case *ast.Rename:
 		if isType(q.Type) {
 			p.Command = "ALTER " + string(q.Type)
 			t, err = b.renameInType(q)
 		}
-	case *sql.Comment:
+	case *ast.Comment:
 		if isType(q.Type) || q.Type == "COLUMN" && b.isComposite(&q.Name) {
 			p.Command = "COMMENT"
 			t, err = b.commentInType(q)
 		}
-	case *sql.Drop:
+	case *ast.Drop:
 		if isType(q.Type) {
 			return true, b.planDropTypes(p, q)
 		}
@@ -64,7 +64,7 @@ func withoutPlace(err error) error {
 	return err
 }
 
-func (b *binder) newType(n *sql.Name, form catalog.Form) (*catalog.Type, error) {
+func (b *binder) newType(n *ast.Name, form catalog.Form) (*catalog.Type, error) {
 	if n.Schema == TempAlias {
 		return nil, b.unsupported(-1, "temporary types are not supported")
 	}
@@ -73,7 +73,7 @@ func (b *binder) newType(n *sql.Name, form catalog.Form) (*catalog.Type, error) 
 }
 
 // ownType returns a copy of the type that a statement is to change, which only its owner may give.
-func (b *binder) ownType(n *sql.Name, as sql.ObjectType) (*catalog.Type, error) {
+func (b *binder) ownType(n *ast.Name, as ast.ObjectType) (*catalog.Type, error) {
 	t, err := b.usersType(n, as)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (b *binder) ownType(n *sql.Name, as sql.ObjectType) (*catalog.Type, error) 
 }
 
 // usersType returns a copy of a type that a user has defined.
-func (b *binder) usersType(n *sql.Name, as sql.ObjectType) (*catalog.Type, error) {
+func (b *binder) usersType(n *ast.Name, as ast.ObjectType) (*catalog.Type, error) {
 	t, err := b.typeNamed(n.Schema, n.Name)
 	_, builtin := value.TypeByName(n.Name)
 	switch {
@@ -100,21 +100,21 @@ func (b *binder) usersType(n *sql.Name, as sql.ObjectType) (*catalog.Type, error
 	return t.Clone(), nil
 }
 
-func (b *binder) isComposite(n *sql.Name) bool {
+func (b *binder) isComposite(n *ast.Name) bool {
 	t, _ := b.typeNamed(n.Schema, n.Name)
 	return t != nil && t.Form == catalog.Composite && !catalog.IsRowType(t.ID)
 }
 
-func (b *binder) alterType(p *physical.Prepared, q *sql.AlterType) (*catalog.Type, error) {
+func (b *binder) alterType(p *physical.Prepared, q *ast.AlterType) (*catalog.Type, error) {
 	t, err := b.ownType(&q.Name, q.Type)
 	if err == nil && q.Label != nil {
 		err = b.alterLabel(p, t, q.Label)
 	}
 	for i := 0; i < len(q.Actions) && err == nil; i++ {
 		switch a := &q.Actions[i]; {
-		case a.Kind == sql.OwnerTo:
+		case a.Kind == ast.OwnerTo:
 			t.Owner, err = b.role(a.Name)
-		case a.Kind == sql.SetSchema:
+		case a.Kind == ast.SetSchema:
 			err = b.movesTo(t.Schema, a.Name)
 			t.Schema = a.Name
 		case q.Type == "DOMAIN":
@@ -126,7 +126,7 @@ func (b *binder) alterType(p *physical.Prepared, q *sql.AlterType) (*catalog.Typ
 	return t, err
 }
 
-func (b *binder) renameInType(q *sql.Rename) (*catalog.Type, error) {
+func (b *binder) renameInType(q *ast.Rename) (*catalog.Type, error) {
 	t, err := b.ownType(&q.Name, q.Type)
 	if err != nil {
 		return nil, err
@@ -152,7 +152,7 @@ func (b *binder) renameInType(q *sql.Rename) (*catalog.Type, error) {
 	return t, err
 }
 
-func (b *binder) commentInType(q *sql.Comment) (*catalog.Type, error) {
+func (b *binder) commentInType(q *ast.Comment) (*catalog.Type, error) {
 	t, err := b.ownType(&q.Name, q.Type)
 	if err != nil {
 		return nil, err

@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
 
 // usingIndex plans ADD CONSTRAINT ... USING INDEX. A plain UNIQUE constraint adopts the index as it is;
 // a primary key, or a constraint that is deferrable, is built in its place.
-func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *sql.Constraint) (actions []catalog.Action, behind []*catalog.Change, err error) {
+func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, behind []*catalog.Change, err error) {
 	ix, err := b.adoptable(c, k)
 	if err != nil {
 		return nil, nil, err
@@ -32,7 +32,7 @@ func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *sql.
 		return nil, nil, b.errorf(-1, dberr.DuplicateTable, "relation \"%s\" already exists", key.Name)
 	case c.HasConstraint(key.Name):
 		return nil, nil, b.constraintExists(c, key.Name)
-	case k.Kind == sql.UniqueConstraint && !k.Deferrable:
+	case k.Kind == ast.UniqueConstraint && !k.Deferrable:
 		c.Indexes = slices.Clone(c.Indexes)
 		ix = c.Index(ix.ID)
 		ix.Name, ix.Constraint = key.Name, true
@@ -43,12 +43,12 @@ func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *sql.
 	}
 	drop := []catalog.Action{{DropIndex: ix.ID}}
 	foresee(c, drop)
-	actions, behind, err = b.alterClause(p, c, &sql.AlterAction{Kind: sql.AddConstraint, Constraint: &key}, nil)
+	actions, behind, err = b.alterClause(p, c, &ast.AlterAction{Kind: ast.AddConstraint, Constraint: &key}, nil)
 	return append(drop, actions...), behind, err
 }
 
 // adoptable finds the index of USING INDEX, which has to be one that the constraint might have made.
-func (b *binder) adoptable(c *catalog.Collection, k *sql.Constraint) (*catalog.Index, error) {
+func (b *binder) adoptable(c *catalog.Collection, k *ast.Constraint) (*catalog.Index, error) {
 	refuse := func(code dberr.Code, is string) (*catalog.Index, error) {
 		return nil, b.errorf(k.Pos(), code, "index \"%s\" %s", k.UsingIndex, is)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -16,13 +16,13 @@ import (
 )
 
 // planCreateView plans CREATE [OR REPLACE] VIEW.
-func (b *binder) planCreateView(p *physical.Prepared, q *sql.CreateView) error {
+func (b *binder) planCreateView(p *physical.Prepared, q *ast.CreateView) error {
 	p.Command = "CREATE VIEW"
 	query, options, how := q.Query, q.With, q.Persistence
 	if q.Recursive {
-		query = &sql.Select{
-			With:    &sql.With{Recursive: true, CTEs: []sql.CTE{{At: -1, Name: q.Name.Name, Columns: q.Columns, Stmt: q.Query}}},
-			Targets: []sql.Target{{X: &sql.ColumnRef{Star: true}}}, From: []sql.TableExpr{&sql.Table{Name: sql.Name{Name: q.Name.Name}}},
+		query = &ast.Select{
+			With:    &ast.With{Recursive: true, CTEs: []ast.CTE{{At: -1, Name: q.Name.Name, Columns: q.Columns, Stmt: q.Query}}},
+			Targets: []ast.Target{{X: &ast.ColumnRef{Star: true}}}, From: []ast.TableExpr{&ast.Table{Name: ast.Name{Name: q.Name.Name}}},
 		}
 	}
 	c := &catalog.Collection{Name: q.Name.Name, Owner: b.User, Engine: catalog.Viewed}
@@ -31,20 +31,20 @@ func (b *binder) planCreateView(p *physical.Prepared, q *sql.CreateView) error {
 		return err
 	}
 	if q.CheckOption != "" {
-		word := &sql.Literal{Kind: sql.StringLiteral, Text: strings.ToLower(q.CheckOption)}
-		options = append(slices.Clip(options), sql.Option{Name: "check_option", Value: word})
+		word := &ast.Literal{Kind: ast.StringLiteral, Text: strings.ToLower(q.CheckOption)}
+		options = append(slices.Clip(options), ast.Option{Name: "check_option", Value: word})
 	}
 	if err := setViewOptions(c.View, options, false); err != nil {
 		return err
 	}
 	switch {
-	case how == sql.Unlogged:
+	case how == ast.Unlogged:
 		return b.errorf(-1, dberr.SyntaxError, "views cannot be unlogged because they do not have storage")
-	case how == sql.Permanent && b.usesTemp(c.View):
-		how = sql.Temporary
+	case how == ast.Permanent && b.usesTemp(c.View):
+		how = ast.Temporary
 		notice(p, dberr.SuccessfulCompletion, "view \"%s\" will be a temporary view", c.Name)
 	}
-	if c.Schema, err = b.newRelation(&sql.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}, how); err != nil {
+	if c.Schema, err = b.newRelation(&ast.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}, how); err != nil {
 		return err
 	}
 	if old := b.lookupIn(c.Schema, c.Name); old != nil && q.Replace {
@@ -58,7 +58,7 @@ func (b *binder) planCreateView(p *physical.Prepared, q *sql.CreateView) error {
 }
 
 // defineView gives c its query and its columns, the first of which have these names.
-func (b *binder) defineView(c *catalog.Collection, q *sql.Select, names []string) error {
+func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string) error {
 	switch {
 	case q.Into != nil:
 		return b.unsupported(-1, "views must not contain SELECT INTO")
@@ -93,7 +93,7 @@ func (b *binder) defineView(c *catalog.Collection, q *sql.Select, names []string
 	}
 	// Nothing is stored that cannot be read again.
 	again, back := &binder{Context: b.Context}, rel(nil)
-	err = again.inView(c, func(q *sql.Select) (err error) {
+	err = again.inView(c, func(q *ast.Select) (err error) {
 		_, back, err = again.define(q)
 		return err
 	})
@@ -160,14 +160,14 @@ func (b *binder) replaceView(p *physical.Prepared, old, c *catalog.Collection) e
 }
 
 // setViewOptions sets or resets options of a view.
-func setViewOptions(v *catalog.View, list []sql.Option, reset bool) error {
+func setViewOptions(v *catalog.View, list []ast.Option, reset bool) error {
 	values := indexOptions(list)
 	for i, o := range list {
 		v.Options = slices.DeleteFunc(slices.Clone(v.Options), func(s string) bool { return strings.HasPrefix(s, o.Name+"=") })
 		switch val := values[o.Name]; {
 		case reset:
 			continue
-		case slices.ContainsFunc(list[:i], func(before sql.Option) bool { return before.Name == o.Name }):
+		case slices.ContainsFunc(list[:i], func(before ast.Option) bool { return before.Name == o.Name }):
 			return dberr.New(dberr.InvalidParameterValue, "parameter \"%s\" specified more than once", o.Name)
 		case o.Name == "check_option":
 			if !strings.EqualFold(val, "local") && !strings.EqualFold(val, "cascaded") {
@@ -192,16 +192,16 @@ func setViewOptions(v *catalog.View, list []sql.Option, reset bool) error {
 
 // alterView plans a clause of ALTER on c, the statement's own copy of a view. It is false for
 // those that are planned as a table's.
-func (b *binder) alterView(c *catalog.Collection, a *sql.AlterAction) (_ []catalog.Action, done bool, err error) {
+func (b *binder) alterView(c *catalog.Collection, a *ast.AlterAction) (_ []catalog.Action, done bool, err error) {
 	plain := c.IsView()
-	switch options := a.Kind == sql.SetOptions || a.Kind == sql.ResetOptions; {
+	switch options := a.Kind == ast.SetOptions || a.Kind == ast.ResetOptions; {
 	case plain && options:
 		v := *c.View
 		c.View = &v
-		return []catalog.Action{{SetView: &catalog.SetView{View: &v}}}, true, setViewOptions(&v, a.Options, a.Kind == sql.ResetOptions)
-	case a.Kind == sql.OwnerTo, a.Kind == sql.SetSchema, a.Kind == sql.AlterOther,
-		plain && (a.Kind == sql.SetDefault || a.Kind == sql.DropDefault),
-		!plain && (options || a.Kind == sql.SetStatistics || a.Kind == sql.SetStorage || a.Kind == sql.Tune):
+		return []catalog.Action{{SetView: &catalog.SetView{View: &v}}}, true, setViewOptions(&v, a.Options, a.Kind == ast.ResetOptions)
+	case a.Kind == ast.OwnerTo, a.Kind == ast.SetSchema, a.Kind == ast.AlterOther,
+		plain && (a.Kind == ast.SetDefault || a.Kind == ast.DropDefault),
+		!plain && (options || a.Kind == ast.SetStatistics || a.Kind == ast.SetStorage || a.Kind == ast.Tune):
 		return nil, false, nil
 	}
 	return nil, true, notFor(c, "this ALTER action cannot be performed on relation \"%s\"")
@@ -212,10 +212,10 @@ func notFor(c *catalog.Collection, format string) error {
 	return dberr.New(dberr.WrongObjectType, format, c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
 }
 
-func isView(t sql.ObjectType) bool { return t == "VIEW" || t == "MATERIALIZED VIEW" }
+func isView(t ast.ObjectType) bool { return t == "VIEW" || t == "MATERIALIZED VIEW" }
 
 // isA refuses a collection that is not of the kind that a statement says.
-func isA(c *catalog.Collection, t sql.ObjectType) *dberr.Error {
+func isA(c *catalog.Collection, t ast.ObjectType) *dberr.Error {
 	if t == "COLLECTION" {
 		t = "TABLE"
 	}

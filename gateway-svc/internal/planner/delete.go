@@ -2,14 +2,14 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 )
 
 // planDelete plans DELETE.
-func (b *binder) planDelete(p *physical.Prepared, q *sql.Delete) error {
+func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	w, err := b.writeTarget(deleting, q.With, &q.Table, q.Using, q.Where)
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *sql.Delete) error {
 
 // planTruncate plans TRUNCATE: new collections take the names of the old ones, or,
 // in a transaction that may be rolled back, the rows are deleted.
-func (b *binder) planTruncate(p *physical.Prepared, q *sql.Truncate) error {
+func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	p.Command = "TRUNCATE TABLE"
 	n := &physical.Truncate{}
 	for i := range q.Tables {

@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -105,7 +105,7 @@ func (b *binder) docOperands(op string, l, r expr.Expr) (expr.Expr, expr.Expr) {
 }
 
 // document binds { name: value, ... } to a jsonb.
-func (b *binder) document(s *scope, e *sql.Document) (expr.Expr, error) {
+func (b *binder) document(s *scope, e *ast.Document) (expr.Expr, error) {
 	var args []expr.Expr
 	seen := map[string]bool{}
 	for i := range e.Fields {
@@ -123,7 +123,7 @@ func (b *binder) document(s *scope, e *sql.Document) (expr.Expr, error) {
 	return b.function("jsonb_build_object", args, e.Pos())
 }
 
-func (b *binder) docArray(s *scope, e *sql.DocArray) (expr.Expr, error) {
+func (b *binder) docArray(s *scope, e *ast.DocArray) (expr.Expr, error) {
 	var args []expr.Expr
 	for _, el := range e.Elems {
 		x, err := b.docValue(s, el)
@@ -136,7 +136,7 @@ func (b *binder) docArray(s *scope, e *sql.DocArray) (expr.Expr, error) {
 }
 
 // docValue binds a value within a document.
-func (b *binder) docValue(s *scope, e sql.Expr) (expr.Expr, error) {
+func (b *binder) docValue(s *scope, e ast.Expr) (expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {
 		return nil, err

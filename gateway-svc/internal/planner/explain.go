@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/sql/value"
@@ -12,15 +12,15 @@ import (
 
 // planExplain plans EXPLAIN: the plan of the statement within, shown or, with
 // ANALYZE, run and shown.
-func (b *binder) planExplain(p *physical.Prepared, q *sql.Explain) error {
+func (b *binder) planExplain(p *physical.Prepared, q *ast.Explain) error {
 	n := &physical.Explain{Costs: true, Timing: true, Summary: true}
 	format := "text"
 	for i := range q.Options {
 		o := &q.Options[i]
 		word := ""
-		if l, ok := o.Value.(*sql.Literal); ok {
+		if l, ok := o.Value.(*ast.Literal); ok {
 			word = strings.ToLower(l.Text)
-			if l.Kind == sql.BoolLiteral || l.Kind == sql.IntLiteral {
+			if l.Kind == ast.BoolLiteral || l.Kind == ast.IntLiteral {
 				word = map[bool]string{true: "on", false: "off"}[l.Int != 0]
 			}
 		}

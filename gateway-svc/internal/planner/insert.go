@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -13,7 +13,7 @@ import (
 
 // insertion is an INSERT or UPSERT while it is bound.
 type insertion struct {
-	stmt *sql.Insert
+	stmt *ast.Insert
 	coll *catalog.Collection
 	// cols are the columns that the source's values go to; nil entries are fields
 	// of a schemaless collection, named in fields.
@@ -25,7 +25,7 @@ type insertion struct {
 }
 
 // planInsert plans INSERT and UPSERT.
-func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
+func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 	c, err := b.writtenTo(&q.Table, inserting)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *sql.Insert) error {
 }
 
 // insertedAs is the name by which a statement knows its table.
-func insertedAs(q *sql.Insert) string { return cmp.Or(q.Alias.Name, q.Table.Name) }
+func insertedAs(q *ast.Insert) string { return cmp.Or(q.Alias.Name, q.Table.Name) }
 
 // insertWrites tells how many requests the rows take: a short list takes one.
 func (b *binder) insertWrites(ins *insertion) physical.Count {
@@ -187,7 +187,7 @@ func (b *binder) insertWidth(ins *insertion, n int, offset func(i int) int) erro
 
 // insertValues binds VALUES; DEFAULT may stand in it. Those of MERGE are computed for each row
 // of ins.in, which s names.
-func (b *binder) insertValues(s *scope, ins *insertion, q *sql.Select) error {
+func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 	vs := &scope{items: s.items, unseen: s.unseen, ctes: s.ctes, clause: clauseValues}
 	if len(q.Values) == 1 && ins.in == nil { // which is a SELECT list to PostgreSQL
 		vs.sets = &setCalls{}
@@ -218,7 +218,7 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *sql.Select) error {
 				if err := b.givenIdentity(ins.cols[i], ins.stmt.Overriding); err != nil {
 					return err
 				}
-				if a, ok := e.(*sql.ArrayCtor); ok && ins.cols[i] != nil && ins.cols[i].Type.Kind == value.Array {
+				if a, ok := e.(*ast.ArrayCtor); ok && ins.cols[i] != nil && ins.cols[i].Type.Kind == value.Array {
 					rows[r][i], err = b.insertArray(vs, a, ins.cols[i].Type)
 				} else {
 					rows[r][i], err = b.expr(vs, e)
@@ -237,7 +237,7 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *sql.Select) error {
 }
 
 // insertArray binds an array that may be empty, as its column's type says.
-func (b *binder) insertArray(s *scope, a *sql.ArrayCtor, t value.Type) (expr.Expr, error) {
+func (b *binder) insertArray(s *scope, a *ast.ArrayCtor, t value.Type) (expr.Expr, error) {
 	if len(a.Elems) > 0 {
 		return b.arrayCtor(s, a, value.Type{})
 	}
@@ -280,7 +280,7 @@ func (b *binder) insertRows(ins *insertion, in rel, rows [][]expr.Expr, offset f
 				pairs = append(pairs, &expr.Const{Value: value.NewText(ins.fields[i]), Typ: textType}, x)
 				continue
 			}
-			if c.Identity != catalog.NoIdentity && ins.stmt.Overriding == sql.OverridingUser {
+			if c.Identity != catalog.NoIdentity && ins.stmt.Overriding == ast.OverridingUser {
 				if x, err = b.defaultOf(c); err != nil { // whatever was given
 					return err
 				}

@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -25,7 +25,7 @@ func (b *binder) documents(s *scope, ins *insertion) error {
 	for _, e := range docs {
 		var row []expr.Expr
 		var err error
-		if d, ok := e.(*sql.Document); ok {
+		if d, ok := e.(*ast.Document); ok {
 			row, err = b.literalDocument(vs, ins, d, cols)
 		} else {
 			row, err = b.anyDocument(vs, ins, e, cols)
@@ -43,9 +43,9 @@ func (b *binder) documents(s *scope, ins *insertion) error {
 	return nil
 }
 
-func (b *binder) literalDocument(s *scope, ins *insertion, d *sql.Document, cols []*catalog.Column) ([]expr.Expr, error) {
+func (b *binder) literalDocument(s *scope, ins *insertion, d *ast.Document, cols []*catalog.Column) ([]expr.Expr, error) {
 	row := make([]expr.Expr, len(cols))
-	var rest []sql.DocField
+	var rest []ast.DocField
 	docAt := -1
 	for i, c := range cols {
 		if ins.coll.Schemaless && c.Name == "doc" {
@@ -77,7 +77,7 @@ func (b *binder) literalDocument(s *scope, ins *insertion, d *sql.Document, cols
 		row[at] = x
 	}
 	if docAt >= 0 {
-		x, err := b.document(s, &sql.Document{At: d.At, Fields: rest})
+		x, err := b.document(s, &ast.Document{At: d.At, Fields: rest})
 		if err != nil {
 			return nil, err
 		}
@@ -88,10 +88,10 @@ func (b *binder) literalDocument(s *scope, ins *insertion, d *sql.Document, cols
 
 // docFieldValue binds a field that is a column: an array literal in brackets
 // becomes an array where the column is one.
-func (b *binder) docFieldValue(s *scope, e sql.Expr, c *catalog.Column) (expr.Expr, error) {
-	if a, ok := e.(*sql.DocArray); ok && c.Type.Kind == value.Array {
-		e = &sql.ArrayCtor{At: a.At, Elems: a.Elems}
-		x, err := b.insertArray(s, e.(*sql.ArrayCtor), c.Type)
+func (b *binder) docFieldValue(s *scope, e ast.Expr, c *catalog.Column) (expr.Expr, error) {
+	if a, ok := e.(*ast.DocArray); ok && c.Type.Kind == value.Array {
+		e = &ast.ArrayCtor{At: a.At, Elems: a.Elems}
+		x, err := b.insertArray(s, e.(*ast.ArrayCtor), c.Type)
 		if err != nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func (b *binder) fillDefaults(row []expr.Expr, cols []*catalog.Column) error {
 }
 
 // anyDocument takes a document that an expression yields apart.
-func (b *binder) anyDocument(s *scope, ins *insertion, e sql.Expr, cols []*catalog.Column) ([]expr.Expr, error) {
+func (b *binder) anyDocument(s *scope, ins *insertion, e ast.Expr, cols []*catalog.Column) ([]expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -65,7 +65,7 @@ func (lo *lowerer) kvScan(r *scanRel, need colset) (low, error) {
 }
 
 // deleteKV plans the removal of keys from a key-value collection.
-func (b *binder) deleteKV(p *physical.Prepared, lo *lowerer, w *written, m *physical.RowMaker, returning []sql.Target) error {
+func (b *binder) deleteKV(p *physical.Prepared, lo *lowerer, w *written, m *physical.RowMaker, returning []ast.Target) error {
 	if !w.solo || w.in != rel(w.scan) || returning != nil {
 		return b.unsupported(-1, "this form of DELETE is not supported on key-value collections")
 	}

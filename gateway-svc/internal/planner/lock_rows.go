@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
@@ -124,7 +124,7 @@ func (b *binder) byKey(j *joinRel, s *scanRel) bool {
 // (see asked): so several workers can each take another job with ORDER BY ...
 // LIMIT 1 FOR UPDATE SKIP LOCKED. A row that changed meanwhile keeps its place in the
 // order. It returns what to project from, and whether that is in order.
-func (b *binder) lockJoined(s *scope, q *sql.Select, r rel, targets []target, order []orderItem) (rel, bool) {
+func (b *binder) lockJoined(s *scope, q *ast.Select, r rel, targets []target, order []orderItem) (rel, bool) {
 	if scan, alone := r.(*scanRel); alone && !scan.gatewayHides() && q.Limit == nil && (!s.part || len(order) == 0) {
 		return r, false // its rows are locked where they are read
 	}

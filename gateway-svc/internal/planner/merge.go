@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -25,7 +25,7 @@ type merging struct {
 
 // planMerge plans MERGE. The source is joined with the target, partners are locked, and each row
 // gets the number of its WHEN. These rows are kept, and every WHEN is a write that reads its own.
-func (b *binder) planMerge(p *physical.Prepared, q *sql.Merge) error {
+func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 	m, err := b.mergeJoin(q)
 	if err != nil {
 		return err
@@ -48,10 +48,10 @@ func (b *binder) planMerge(p *physical.Prepared, q *sql.Merge) error {
 	if _, err := (&lowerer{b: b, p: p}).cte(&cteRel{cte: kept}, nil); err != nil {
 		return err
 	}
-	byAction := map[sql.MergeAction][]int{}
+	byAction := map[ast.MergeAction][]int{}
 	for i := range q.Whens {
 		when := &q.Whens[i]
-		if when.Action == sql.MergeDoNothing {
+		if when.Action == ast.MergeDoNothing {
 			continue
 		}
 		own, err := b.infix("=", chosen.column(), whenNumber(i), -1)
@@ -67,11 +67,11 @@ func (b *binder) planMerge(p *physical.Prepared, q *sql.Merge) error {
 		}
 		byAction[when.Action] = append(byAction[when.Action], part(p))
 	}
-	if len(byAction[sql.MergeDelete])+len(byAction[sql.MergeUpdate]) == 0 {
+	if len(byAction[ast.MergeDelete])+len(byAction[ast.MergeUpdate]) == 0 {
 		b.needToWrite(m.coll, catalog.SelectRight, nil)
 	}
 	// Keys are given up before they are taken.
-	order := slices.Concat([]int{kept.number}, byAction[sql.MergeDelete], byAction[sql.MergeUpdate], byAction[sql.MergeInsert])
+	order := slices.Concat([]int{kept.number}, byAction[ast.MergeDelete], byAction[ast.MergeUpdate], byAction[ast.MergeInsert])
 	p.Command, p.Counted, p.Root, p.Shape = "MERGE", true, &physical.Parts{Before: order}, partsShape
 	return nil
 }
@@ -81,7 +81,7 @@ func whenNumber(i int) expr.Expr {
 }
 
 // mergeJoin binds target, source and ON.
-func (b *binder) mergeJoin(q *sql.Merge) (*merging, error) {
+func (b *binder) mergeJoin(q *ast.Merge) (*merging, error) {
 	if q.With != nil && q.With.Recursive {
 		return nil, b.errorf(-1, dberr.SyntaxError, "WITH RECURSIVE is not supported for MERGE statement")
 	}
@@ -102,7 +102,7 @@ func (b *binder) mergeJoin(q *sql.Merge) (*merging, error) {
 	if err != nil {
 		return nil, err
 	}
-	source, err := b.from(m.source, []sql.TableExpr{q.Source})
+	source, err := b.from(m.source, []ast.TableExpr{q.Source})
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (b *binder) mergeJoin(q *sql.Merge) (*merging, error) {
 		return nil, err
 	}
 	m.join = &joinRel{l: source, r: w.scan, on: conjuncts(nil, m.on)}
-	if slices.ContainsFunc(q.Whens, func(w sql.MergeWhen) bool { return w.Action == sql.MergeInsert }) {
+	if slices.ContainsFunc(q.Whens, func(w ast.MergeWhen) bool { return w.Action == ast.MergeInsert }) {
 		m.join.kind = exec.LeftJoin
 	}
 	b.settleOn(m.join)
@@ -127,7 +127,7 @@ func (b *binder) mergeJoin(q *sql.Merge) (*merging, error) {
 }
 
 // mergeChoice returns the number of the WHEN that acts on a row, NULL if none does.
-func (b *binder) mergeChoice(m *merging, whens []sql.MergeWhen) (expr.Expr, error) {
+func (b *binder) mergeChoice(m *merging, whens []ast.MergeWhen) (expr.Expr, error) {
 	nothing := &expr.Const{Typ: int4Type}
 	// By whether the row is matched.
 	scopes := map[bool]*scope{true: m.s, false: m.source}
@@ -137,7 +137,7 @@ func (b *binder) mergeChoice(m *merging, whens []sql.MergeWhen) (expr.Expr, erro
 			return nil, b.errorf(-1, dberr.SyntaxError, "unreachable WHEN clause specified after unconditional WHEN clause")
 		}
 		when := expr.When{Cond: &expr.Const{Value: value.NewBool(true), Typ: boolType}, Then: whenNumber(i)}
-		if w.Action == sql.MergeDoNothing {
+		if w.Action == ast.MergeDoNothing {
 			when.Then = nothing
 		}
 		if closed[w.Matched] = w.Cond == nil; w.Cond != nil {
@@ -162,10 +162,10 @@ func (b *binder) mergeChoice(m *merging, whens []sql.MergeWhen) (expr.Expr, erro
 }
 
 // mergeAction makes p do what a WHEN says with the rows of m.in.
-func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *sql.MergeWhen) error {
+func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *ast.MergeWhen) error {
 	lo := &lowerer{b: b, p: p}
 	switch when.Action {
-	case sql.MergeDelete:
+	case ast.MergeDelete:
 		b.needToWrite(m.coll, catalog.DeleteRight, nil)
 		keys := &projectRel{in: m.in}
 		for _, c := range m.scan.key() {
@@ -174,7 +174,7 @@ func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *sql.MergeWh
 		in, err := lo.root(keys)
 		p.Root = &physical.DeleteKeys{Input: in, Coll: m.coll, KeyTypes: typesOf(keys.out)}
 		return err
-	case sql.MergeUpdate:
+	case ast.MergeUpdate:
 		m.s.clause = clauseUpdate
 		set, err := b.assignments(m.s, m.coll, when.Set, m.item)
 		if err != nil {
@@ -183,12 +183,12 @@ func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *sql.MergeWh
 		b.needToAssign(m.coll, when.Set)
 		return b.rewrite(p, lo, m.written, set, nil)
 	}
-	ins := &insertion{stmt: &sql.Insert{Columns: when.Columns, Overriding: when.Overriding}, coll: m.coll, input: map[uint32]int{}, in: m.in}
+	ins := &insertion{stmt: &ast.Insert{Columns: when.Columns, Overriding: when.Overriding}, coll: m.coll, input: map[uint32]int{}, in: m.in}
 	if err := b.insertColumns(ins); err != nil {
 		return err
 	}
 	if when.Values != nil {
-		if err := b.insertValues(m.source, ins, &sql.Select{Values: [][]sql.Expr{when.Values}}); err != nil {
+		if err := b.insertValues(m.source, ins, &ast.Select{Values: [][]ast.Expr{when.Values}}); err != nil {
 			return err
 		}
 	}

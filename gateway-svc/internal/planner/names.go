@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
 func itoa(n int) string { return strconv.Itoa(n) }
@@ -13,15 +13,15 @@ func itoa(n int) string { return strconv.Itoa(n) }
 func lastPart(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
 // start returns the byte offset of an expression's first character.
-func start(e sql.Expr) int {
-	if c, ok := e.(*sql.Cast); ok && c.Style == sql.CastPrefix {
+func start(e ast.Expr) int {
+	if c, ok := e.(*ast.Cast); ok && c.Style == ast.CastPrefix {
 		return start(c.X) // PostgreSQL has made a constant of it, at the literal
 	}
-	return int(sql.Start(e))
+	return int(ast.Start(e))
 }
 
 // columnName is the name that PostgreSQL gives to a column without AS.
-func columnName(e sql.Expr) string {
+func columnName(e ast.Expr) string {
 	if n, _ := figureName(e); n != "" {
 		return n
 	}
@@ -30,62 +30,62 @@ func columnName(e sql.Expr) string {
 
 // figureName returns the name and how strongly it is meant: 0 none, 1 weak (a
 // type's name), 2 strong.
-func figureName(e sql.Expr) (string, int) {
+func figureName(e ast.Expr) (string, int) {
 	switch e := e.(type) {
-	case *sql.ColumnRef:
+	case *ast.ColumnRef:
 		if !e.Star {
 			return e.Parts[len(e.Parts)-1], 2
 		}
-	case *sql.Field:
+	case *ast.Field:
 		return e.Name, 2
-	case *sql.Subscript:
+	case *ast.Subscript:
 		return figureName(e.X)
-	case *sql.Func:
+	case *ast.Func:
 		switch e.Syntax {
-		case sql.SimilarCall:
+		case ast.SimilarCall:
 			return "substring", 2
 		}
 		return e.Name, 2
-	case *sql.Cast:
+	case *ast.Cast:
 		n, strength := figureName(e.X)
 		if strength <= 1 {
 			name := e.Type.Name
 			return name, 1
 		}
 		return n, strength
-	case *sql.Case:
+	case *ast.Case:
 		if e.Else != nil {
 			if n, strength := figureName(e.Else); strength > 1 {
 				return n, strength
 			}
 		}
 		return "case", 1
-	case *sql.Coalesce:
+	case *ast.Coalesce:
 		return "coalesce", 2
-	case *sql.MinMax:
+	case *ast.MinMax:
 		if e.Greatest {
 			return "greatest", 2
 		}
 		return "least", 2
-	case *sql.NullIf:
+	case *ast.NullIf:
 		return "nullif", 2
-	case *sql.ArrayCtor:
+	case *ast.ArrayCtor:
 		return "array", 2
-	case *sql.RowCtor:
+	case *ast.RowCtor:
 		return "row", 2
-	case *sql.Grouping:
+	case *ast.Grouping:
 		return "grouping", 2
-	case *sql.Collate:
+	case *ast.Collate:
 		return figureName(e.X)
-	case *sql.Subquery:
+	case *ast.Subquery:
 		switch e.Kind {
-		case sql.ExistsSubquery:
+		case ast.ExistsSubquery:
 			return "exists", 2
-		case sql.ArraySubquery:
+		case ast.ArraySubquery:
 			return "array", 2
 		}
 		q := e.Query
-		for q.Op != sql.NoSetOp {
+		for q.Op != ast.NoSetOp {
 			q = q.Left
 		}
 		if len(q.Targets) > 0 {
@@ -97,14 +97,14 @@ func figureName(e sql.Expr) (string, int) {
 		if q.Values != nil {
 			return "column1", 2
 		}
-	case *sql.SQLValue:
+	case *ast.SQLValue:
 		return [...]string{
-			sql.CurrentDate: "current_date", sql.CurrentTime: "current_time", sql.CurrentTimestamp: "current_timestamp",
-			sql.LocalTime: "localtime", sql.LocalTimestamp: "localtimestamp", sql.CurrentRole: "current_role",
-			sql.CurrentUser: "current_user", sql.SessionUser: "session_user", sql.UserKeyword: "user",
-			sql.CurrentCatalog: "current_catalog", sql.CurrentSchema: "current_schema",
+			ast.CurrentDate: "current_date", ast.CurrentTime: "current_time", ast.CurrentTimestamp: "current_timestamp",
+			ast.LocalTime: "localtime", ast.LocalTimestamp: "localtimestamp", ast.CurrentRole: "current_role",
+			ast.CurrentUser: "current_user", ast.SessionUser: "session_user", ast.UserKeyword: "user",
+			ast.CurrentCatalog: "current_catalog", ast.CurrentSchema: "current_schema",
 		}[e.Kind], 2
-	case *sql.XML:
+	case *ast.XML:
 		return e.Name, 2
 	}
 	return "", 0

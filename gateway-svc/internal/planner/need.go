@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/schema/catalog"
@@ -182,7 +182,7 @@ func (b *binder) needToWrite(c *catalog.Collection, privilege catalog.Privileges
 }
 
 // needToAssign notes the columns of SET. A field of a document is a part of column doc.
-func (b *binder) needToAssign(c *catalog.Collection, list []sql.Assign) {
+func (b *binder) needToAssign(c *catalog.Collection, list []ast.Assign) {
 	var columns []*catalog.Column
 	for i := range list {
 		for _, t := range list[i].Columns {

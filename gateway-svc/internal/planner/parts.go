@@ -4,13 +4,13 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
 // parts is a statement whose WITH writes, while it is planned.
 type parts struct {
 	p    *physical.Prepared
-	with *sql.With
+	with *ast.With
 	ctes *cteScope // what the part sees that is being planned
 }
 
@@ -26,17 +26,17 @@ func (b *binder) outermost() *scope {
 }
 
 // withOf returns the WITH of a statement, if it has one.
-func withOf(stmt sql.Stmt) *sql.With {
+func withOf(stmt ast.Stmt) *ast.With {
 	switch s := stmt.(type) {
-	case *sql.Select:
+	case *ast.Select:
 		return s.With
-	case *sql.Insert:
+	case *ast.Insert:
 		return s.With
-	case *sql.Update:
+	case *ast.Update:
 		return s.With
-	case *sql.Delete:
+	case *ast.Delete:
 		return s.With
-	case *sql.Merge:
+	case *ast.Merge:
 		return s.With
 	}
 	return nil
@@ -44,8 +44,8 @@ func withOf(stmt sql.Stmt) *sql.With {
 
 // planParts plans a statement whose WITH writes. As in PostgreSQL, writes whose rows nobody reads
 // come last, and the last of them first.
-func (b *binder) planParts(p *physical.Prepared, stmt sql.Stmt) error {
-	q, query := stmt.(*sql.Select)
+func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
+	q, query := stmt.(*ast.Select)
 	if query && q.AsOf != nil {
 		return b.unsupported(q.AsOf.Pos(), "AS OF SYSTEM TIME is not allowed in a statement that writes")
 	}
@@ -69,8 +69,8 @@ func (b *binder) planParts(p *physical.Prepared, stmt sql.Stmt) error {
 }
 
 // mayWrite refuses a write in WITH where there must be none.
-func (b *binder) mayWrite(w *sql.With, c *sql.CTE) error {
-	if _, ok := c.Stmt.(*sql.Merge); ok {
+func (b *binder) mayWrite(w *ast.With, c *ast.CTE) error {
+	if _, ok := c.Stmt.(*ast.Merge); ok {
 		return b.unsupported(c.Pos(), "MERGE not supported in WITH query")
 	}
 	if b.parts == nil || b.parts.with != w {

@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
@@ -29,7 +29,7 @@ func (b *binder) searched(qualifier string) []string {
 }
 
 // willFind tells whether a name leads to a table once that is created.
-func (b *binder) willFind(n *sql.Name, c *catalog.Collection) bool {
+func (b *binder) willFind(n *ast.Name, c *catalog.Collection) bool {
 	schemas := b.searched(n.Schema)
 	first := slices.IndexFunc(schemas, func(s string) bool { return s == c.Schema || b.lookupIn(s, n.Name) != nil })
 	return n.Name == c.Name && (first >= 0 && schemas[first] == c.Schema || n.Schema == "" && b.needsTemp)
@@ -52,7 +52,7 @@ func (b *binder) noSchema(name string, offset int) error {
 }
 
 // newName finds the schema that a new object goes to, which takes CREATE on it.
-func (b *binder) newName(n *sql.Name) (string, error) {
+func (b *binder) newName(n *ast.Name) (string, error) {
 	schema, err := b.creationSchema(n)
 	if err != nil {
 		return "", err
@@ -62,7 +62,7 @@ func (b *binder) newName(n *sql.Name) (string, error) {
 
 // creationSchema finds the schema for a new name. The session's temporary one comes with the first
 // thing in it.
-func (b *binder) creationSchema(n *sql.Name) (string, error) {
+func (b *binder) creationSchema(n *ast.Name) (string, error) {
 	schema := b.schemaOf(n.Schema)
 	if schema == "" {
 		named := b.SearchPath[b.Implied:]
@@ -87,16 +87,16 @@ func (b *binder) creationSchema(n *sql.Name) (string, error) {
 }
 
 // newRelation is newName for what may be TEMPORARY.
-func (b *binder) newRelation(n *sql.Name, how sql.Persistence) (string, error) {
-	if how == sql.Temporary && n.Schema == "" {
-		n = &sql.Name{At: n.At, Schema: TempAlias, Name: n.Name}
+func (b *binder) newRelation(n *ast.Name, how ast.Persistence) (string, error) {
+	if how == ast.Temporary && n.Schema == "" {
+		n = &ast.Name{At: n.At, Schema: TempAlias, Name: n.Name}
 	}
 	schema, err := b.newName(n)
 	switch {
 	case err != nil:
-	case how == sql.Temporary && !catalog.IsTemp(schema):
+	case how == ast.Temporary && !catalog.IsTemp(schema):
 		err = b.errorf(n.Pos(), dberr.InvalidTableDefinition, "cannot create temporary relation in non-temporary schema")
-	case how == sql.Unlogged && catalog.IsTemp(schema):
+	case how == ast.Unlogged && catalog.IsTemp(schema):
 		err = b.errorf(n.Pos(), dberr.InvalidTableDefinition, "only temporary relations may be created in temporary schemas")
 	}
 	return schema, err

@@ -2,7 +2,7 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -67,7 +67,7 @@ type Context struct {
 // Statements about the session and its transaction are not planned: they are
 // answered by FeatureNotSupported. paramTypes are those that the client gave;
 // kind Null where it left one open.
-func Plan(c *Context, text string, stmt sql.Stmt, paramTypes []value.Type) (*physical.Prepared, error) {
+func Plan(c *Context, text string, stmt ast.Stmt, paramTypes []value.Type) (*physical.Prepared, error) {
 	b := &binder{Context: c, text: text, params: append([]value.Type(nil), paramTypes...)}
 	for i, t := range b.params {
 		if t.Kind == value.Unknown {
@@ -90,7 +90,7 @@ func Plan(c *Context, text string, stmt sql.Stmt, paramTypes []value.Type) (*phy
 }
 
 // statement plans stmt into p.
-func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
+func (b *binder) statement(p *physical.Prepared, stmt ast.Stmt) error {
 	if b.parts == nil && withOf(stmt).Writes() {
 		return b.planParts(p, stmt)
 	}
@@ -101,53 +101,53 @@ func (b *binder) statement(p *physical.Prepared, stmt sql.Stmt) error {
 		return err
 	}
 	switch s := stmt.(type) {
-	case *sql.Select:
+	case *ast.Select:
 		return b.planSelect(p, s)
-	case *sql.Insert:
+	case *ast.Insert:
 		return b.planInsert(p, s)
-	case *sql.Update:
+	case *ast.Update:
 		return b.planUpdate(p, s)
-	case *sql.Delete:
+	case *ast.Delete:
 		return b.planDelete(p, s)
-	case *sql.Truncate:
+	case *ast.Truncate:
 		return b.planTruncate(p, s)
-	case *sql.Copy:
+	case *ast.Copy:
 		return b.planCopy(p, s)
-	case *sql.CreateTable:
+	case *ast.CreateTable:
 		return b.planCreateTable(p, s)
-	case *sql.CreateSequence:
+	case *ast.CreateSequence:
 		return b.planCreateSequence(p, s)
-	case *sql.CreateIndex:
+	case *ast.CreateIndex:
 		return b.planCreateIndex(p, s)
-	case *sql.Drop:
+	case *ast.Drop:
 		return b.planDrop(p, s)
-	case *sql.AlterTable:
+	case *ast.AlterTable:
 		return b.planAlter(p, s)
-	case *sql.Rename:
+	case *ast.Rename:
 		return b.planRename(p, s)
-	case *sql.Comment:
+	case *ast.Comment:
 		return b.planComment(p, s)
-	case *sql.Explain:
+	case *ast.Explain:
 		return b.planExplain(p, s)
-	case *sql.Unsupported:
+	case *ast.Unsupported:
 		return b.unsupported(-1, "%s is not supported", s.Name)
-	case *sql.CreateTableAs:
+	case *ast.CreateTableAs:
 		return b.unsupported(-1, "CREATE TABLE AS is not supported here")
-	case *sql.CreateView:
+	case *ast.CreateView:
 		return b.planCreateView(p, s)
-	case *sql.CreateSchema:
+	case *ast.CreateSchema:
 		return b.planCreateSchema(p, s)
-	case *sql.AlterSchema:
+	case *ast.AlterSchema:
 		return b.planAlterSchema(p, s)
-	case *sql.CreateExtension:
+	case *ast.CreateExtension:
 		return b.planCreateExtension(p, s)
-	case *sql.CreatePolicy:
+	case *ast.CreatePolicy:
 		return b.planCreatePolicy(p, s)
-	case *sql.AlterPolicy:
+	case *ast.AlterPolicy:
 		return b.planAlterPolicy(p, s)
-	case *sql.DropPolicy:
+	case *ast.DropPolicy:
 		return b.planDropPolicy(p, s)
-	case *sql.Merge:
+	case *ast.Merge:
 		return b.planMerge(p, s)
 	}
 	return b.unsupported(-1, "statement is not planned")
@@ -183,7 +183,7 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 }
 
 // planSelect plans a query.
-func (b *binder) planSelect(p *physical.Prepared, q *sql.Select) error {
+func (b *binder) planSelect(p *physical.Prepared, q *ast.Select) error {
 	s := &scope{}
 	r, err := b.query(s, q, nil)
 	if err != nil {
@@ -220,7 +220,7 @@ func (b *binder) yield(p *physical.Prepared, r rel) (err error) {
 }
 
 // Arguments plans EXECUTE's arguments: a row of the types that its statement takes.
-func Arguments(c *Context, text string, args []sql.Expr, types []value.Type) (*physical.Prepared, error) {
+func Arguments(c *Context, text string, args []ast.Expr, types []value.Type) (*physical.Prepared, error) {
 	b := &binder{Context: c, text: text}
 	s := &scope{clause: clauseExecute}
 	row := &projectRel{in: oneRel{}}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
@@ -104,10 +104,10 @@ func (b *binder) policyExpr(t *secured, cond *catalog.View, row []relCol) (x exp
 		b.inPolicies = append(b.inPolicies, t.table.ID)
 		defer func() { b.inPolicies = b.inPolicies[:len(b.inPolicies)-1] }()
 	}
-	err = b.inView(viewdef.OfPolicy(t.table, cond), func(q *sql.Select) error {
+	err = b.inView(viewdef.OfPolicy(t.table, cond), func(q *ast.Select) error {
 		b.as = t.as
 		it := rowItem(t.table, t.table.Name, row)
-		if err := b.alias(it, &q.From[0].(*sql.Table).Alias, it.name); err != nil {
+		if err := b.alias(it, &q.From[0].(*ast.Table).Alias, it.name); err != nil {
 			return err
 		}
 		x, err = b.condition(&scope{items: []*scopeItem{it}, clause: clausePolicy}, q.Where, "POLICY")

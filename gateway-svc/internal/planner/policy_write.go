@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
@@ -60,7 +60,7 @@ func (b *binder) demand(t *secured, v violation, row []relCol, commands ...catal
 }
 
 // returnsRow reports whether a RETURNING over s names a column of row.
-func (b *binder) returnsRow(s scope, list []sql.Target, row []relCol) (bool, error) {
+func (b *binder) returnsRow(s scope, list []ast.Target, row []relCol) (bool, error) {
 	s.clause = clauseReturning
 	targets, err := b.targets(&s, list)
 	var own colset
@@ -69,7 +69,7 @@ func (b *binder) returnsRow(s scope, list []sql.Target, row []relCol) (bool, err
 }
 
 // secureWrite applies the policies to UPDATE or DELETE, once all but its RETURNING is bound.
-func (b *binder) secureWrite(w *written, command catalog.Privileges, set []assignment, returning []sql.Target) error {
+func (b *binder) secureWrite(w *written, command catalog.Privileges, set []assignment, returning []ast.Target) error {
 	t, err := b.securedTarget(w.coll)
 	if t == nil {
 		return err
@@ -88,12 +88,12 @@ func (b *binder) secureWrite(w *written, command catalog.Privileges, set []assig
 }
 
 // secureMerge has a WHEN of MERGE fail at a row that it may not change, where own tells that it is its turn.
-func (b *binder) secureMerge(m *merging, action sql.MergeAction, own expr.Expr) (_ expr.Expr, err error) {
+func (b *binder) secureMerge(m *merging, action ast.MergeAction, own expr.Expr) (_ expr.Expr, err error) {
 	command := catalog.DeleteRight
 	switch {
-	case m.secured == nil || action == sql.MergeInsert:
+	case m.secured == nil || action == ast.MergeInsert:
 		return own, nil
-	case action == sql.MergeUpdate:
+	case action == ast.MergeUpdate:
 		command = catalog.UpdateRight
 		if m.check, err = b.demand(m.secured, newRow, m.scan.out, command, catalog.SelectRight); err != nil {
 			return nil, err

@@ -2,7 +2,7 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 )
@@ -35,7 +35,7 @@ func (b *binder) fromColumns(items []*scopeItem) []relCol {
 
 // returning puts the projection of RETURNING over the plan's root, which yields
 // all columns of m, then those of more.
-func (b *binder) returning(p *physical.Prepared, list []sql.Target, c *catalog.Collection, m *physical.RowMaker, name string, ctes *cteScope, more *from, lo *lowerer) error {
+func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.Collection, m *physical.RowMaker, name string, ctes *cteScope, more *from, lo *lowerer) error {
 	var cols layout
 	it := &scopeItem{name: name, schema: c.Schema, rels: true, plain: true}
 	for i := range m.Columns {

@@ -2,7 +2,7 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/exec"
@@ -126,8 +126,8 @@ func (b *binder) generatedOnly(col *catalog.Column, verb string, offset int) err
 	return b.errorf(-1, dberr.GeneratedAlways, "%s", verb).WithDetail("Column \"%s\" is a generated column.", col.Name)
 }
 
-func isDefault(e sql.Expr) bool {
-	_, ok := e.(*sql.Default)
+func isDefault(e ast.Expr) bool {
+	_, ok := e.(*ast.Default)
 	return ok
 }
 

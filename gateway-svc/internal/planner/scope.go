@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -128,7 +128,7 @@ type scopeCol struct {
 	// hidden columns are reached by name, not by *.
 	hidden bool
 	// stored is how the view that is being defined names it.
-	stored *sql.ColumnRef
+	stored *ast.ColumnRef
 	// use is the relation on whose column attr it takes SELECT to name this one; nil: none.
 	use *use
 }

@@ -8,7 +8,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sequence"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -66,7 +66,7 @@ var serials = map[string]value.Kind{
 }
 
 // serialColumn makes a column of a serial type; ok is false for other types.
-func (b *binder) serialColumn(d *sql.ColumnDef, col *catalog.Column) (ok bool, err error) {
+func (b *binder) serialColumn(d *ast.ColumnDef, col *catalog.Column) (ok bool, err error) {
 	kind, ok := serials[d.Type.Name]
 	if !ok || d.Type.Schema != "" && d.Type.Schema != "pg_catalog" {
 		return false, nil
@@ -80,7 +80,7 @@ func (b *binder) serialColumn(d *sql.ColumnDef, col *catalog.Column) (ok bool, e
 }
 
 // identity makes a column an identity column.
-func (b *binder) identity(table string, col *catalog.Column, k *sql.Constraint) error {
+func (b *binder) identity(table string, col *catalog.Column, k *ast.Constraint) error {
 	switch {
 	case col.Identity != catalog.NoIdentity:
 		return b.errorf(k.Pos(), dberr.SyntaxError, "multiple identity specifications for column \"%s\" of table \"%s\"", col.Name, table)
@@ -110,8 +110,8 @@ func identityOf(always bool) catalog.Identity {
 }
 
 // givenIdentity refuses a value for a column that is always generated.
-func (b *binder) givenIdentity(col *catalog.Column, o sql.Overriding) error {
-	if col == nil || col.Identity != catalog.Always || o != sql.NoOverriding {
+func (b *binder) givenIdentity(col *catalog.Column, o ast.Overriding) error {
+	if col == nil || col.Identity != catalog.Always || o != ast.NoOverriding {
 		return nil
 	}
 	return b.errorf(-1, dberr.GeneratedAlways, "cannot insert a non-DEFAULT value into column \"%s\"", col.Name).
@@ -120,14 +120,14 @@ func (b *binder) givenIdentity(col *catalog.Column, o sql.Overriding) error {
 }
 
 // planCreateSequence plans CREATE SEQUENCE.
-func (b *binder) planCreateSequence(p *physical.Prepared, q *sql.CreateSequence) error {
+func (b *binder) planCreateSequence(p *physical.Prepared, q *ast.CreateSequence) error {
 	p.Command = "CREATE SEQUENCE"
 	p.Changes = []*catalog.Change{}
 	change, at, err := sequence.Read(q.Options, false)
 	if err != nil {
 		return b.at(err, at)
 	}
-	schema, err := b.newRelation(&sql.Name{At: -1, Schema: q.Name.Schema, Name: q.Name.Name}, q.Persistence)
+	schema, err := b.newRelation(&ast.Name{At: -1, Schema: q.Name.Schema, Name: q.Name.Name}, q.Persistence)
 	if err != nil {
 		return err
 	}
@@ -151,10 +151,10 @@ func (b *binder) planCreateSequence(p *physical.Prepared, q *sql.CreateSequence)
 }
 
 // alterIdentity plans what ALTER COLUMN says of an identity column.
-func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, a *sql.AlterAction) ([]catalog.Action, error) {
+func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, a *ast.AlterAction) ([]catalog.Action, error) {
 	set := &catalog.SetIdentity{Column: col.ID}
 	switch a.Kind {
-	case sql.AddIdentity:
+	case ast.AddIdentity:
 		if col.Identity != catalog.NoIdentity {
 			return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is already an identity column", col.Name, c.Name)
 		}
@@ -163,7 +163,7 @@ func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col 
 			return nil, err
 		}
 		set.Identity, set.New = made.Identity, made.New
-	case sql.DropIdentity:
+	case ast.DropIdentity:
 		if col.Identity == catalog.NoIdentity {
 			if !a.IfExists {
 				return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is not an identity column", col.Name, c.Name)

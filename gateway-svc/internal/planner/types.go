@@ -1,20 +1,20 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
 )
 
 // typeName resolves the name of a type with its modifiers; of a domain it is the type below.
-func (b *binder) typeName(n *sql.TypeName) (value.Type, error) {
+func (b *binder) typeName(n *ast.TypeName) (value.Type, error) {
 	col, err := b.declaredType(n)
 	return col.Type, err
 }
 
 // declaredType returns Type and Domain of a column of that type.
-func (b *binder) declaredType(n *sql.TypeName) (col catalog.Column, _ error) {
+func (b *binder) declaredType(n *ast.TypeName) (col catalog.Column, _ error) {
 	if n.PctType {
 		return col, b.unsupported(n.Pos(), "%%TYPE is not supported")
 	}
@@ -42,15 +42,15 @@ func (b *binder) declaredType(n *sql.TypeName) (col catalog.Column, _ error) {
 }
 
 // typmod turns modifiers into PostgreSQL's typmod, -1 for none.
-func (b *binder) typmod(n *sql.TypeName, t value.Type) (int32, error) {
+func (b *binder) typmod(n *ast.TypeName, t value.Type) (int32, error) {
 	mods := make([]int32, len(n.Mods))
 	for i, m := range n.Mods {
 		neg := false
-		if u, ok := m.(*sql.Unary); ok && u.Op == "-" {
+		if u, ok := m.(*ast.Unary); ok && u.Op == "-" {
 			neg, m = true, u.X
 		}
-		l, ok := m.(*sql.Literal)
-		if !ok || l.Kind != sql.IntLiteral {
+		l, ok := m.(*ast.Literal)
+		if !ok || l.Kind != ast.IntLiteral {
 			return 0, b.errorf(n.Pos(), dberr.SyntaxError, "type modifiers must be simple constants or identifiers")
 		}
 		mods[i] = l.Int
@@ -136,7 +136,7 @@ const (
 	intervalFullPrecision = 0xffff
 )
 
-func (b *binder) intervalTypmod(n *sql.TypeName, mods []int32) (int32, error) {
+func (b *binder) intervalTypmod(n *ast.TypeName, mods []int32) (int32, error) {
 	if len(mods) == 0 && n.Interval == 0 {
 		return -1, nil
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/expr"
@@ -27,7 +27,7 @@ type written struct {
 }
 
 // writeTarget binds the table that is written, what it is joined with, and WHERE.
-func (b *binder) writeTarget(v verb, w *sql.With, t *sql.Table, from []sql.TableExpr, where sql.Expr) (*written, error) {
+func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.TableExpr, where ast.Expr) (*written, error) {
 	c, err := b.writtenTo(&t.Name, v)
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (b *binder) writeTarget(v verb, w *sql.With, t *sql.Table, from []sql.Table
 }
 
 // planUpdate plans UPDATE.
-func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
+func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 	w, err := b.writeTarget(updating, q.With, &q.Table, q.From, q.Where)
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *sql.Update) error {
 }
 
 // bulkUpdate plans an update that shards carry out alone; false if they cannot.
-func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []sql.Target) (bool, error) {
+func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []ast.Target) (bool, error) {
 	if !w.solo || w.coll.Engine.Lacks(catalog.Updates) || w.in != rel(w.scan) || w.check != nil && gatewaysOwn(w.check) {
 		return false, nil
 	}
@@ -227,7 +227,7 @@ func (b *binder) locked(lo *lowerer, w *written, mode plan.LockMode) (rel, error
 
 // rewrite plans an update whose new rows the gateway computes: it reads and
 // locks the rows, and puts new ones in their place.
-func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []sql.Target) error {
+func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []ast.Target) error {
 	onlyExpiry, err := b.keyspaceUpdate(w, set)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -18,26 +19,26 @@ type definition struct {
 	view    catalog.View
 	read    [][]scopeCol // the columns of view.Sources
 	swaps   map[any]any  // what is stored in the place of nodes
-	stars   map[sql.Expr][]sql.Expr
+	stars   map[ast.Expr][]ast.Expr
 	aliases viewdef.Names
 	pinned  map[string]bool
 	fields  map[string]bool       // taken of rows, which may be those of sources
 	whole   map[*expr.Column]bool // named as parts of whole rows, which are what their tables are
 	// literals are those that the session reads, by where they stand.
-	literals map[int]sql.Expr
+	literals map[int]ast.Expr
 }
 
 func (b *binder) beginDefinition() *definition {
 	d := &definition{
-		swaps: map[any]any{}, stars: map[sql.Expr][]sql.Expr{}, aliases: viewdef.Names{}, pinned: map[string]bool{},
-		fields: map[string]bool{}, whole: map[*expr.Column]bool{}, literals: map[int]sql.Expr{},
+		swaps: map[any]any{}, stars: map[ast.Expr][]ast.Expr{}, aliases: viewdef.Names{}, pinned: map[string]bool{},
+		fields: map[string]bool{}, whole: map[*expr.Column]bool{}, literals: map[int]ast.Expr{},
 	}
 	b.defining, d.view.Types = d, map[string]catalog.ID{}
 	return d
 }
 
 // define binds a view's query, and returns what is stored of it, and its rows.
-func (b *binder) define(q *sql.Select) (*catalog.View, rel, error) {
+func (b *binder) define(q *ast.Select) (*catalog.View, rel, error) {
 	d, s := b.beginDefinition(), &scope{parent: &scope{}}
 	r, err := b.query(s, q, nil)
 	if err != nil {
@@ -61,20 +62,20 @@ func (b *binder) define(q *sql.Select) (*catalog.View, rel, error) {
 
 func (d *definition) swap(node any) any {
 	switch n := node.(type) {
-	case *sql.Literal:
-		if x := d.literals[n.Pos()]; x != nil && n.Kind == sql.StringLiteral {
+	case *ast.Literal:
+		if x := d.literals[n.Pos()]; x != nil && n.Kind == ast.StringLiteral {
 			return x
 		}
-	case *sql.Cast:
-		if _, literal := n.X.(*sql.Literal); literal {
+	case *ast.Cast:
+		if _, literal := n.X.(*ast.Literal); literal {
 			switch x := d.swap(n.X).(type) {
-			case *sql.Param: // which is a cast when it is shown
+			case *ast.Param: // which is a cast when it is shown
 				return x
-			case *sql.Func: // which cannot stand behind a type
-				return &sql.Cast{X: x, Type: n.Type}
+			case *ast.Func: // which cannot stand behind a type
+				return &ast.Cast{X: x, Type: n.Type}
 			}
 		}
-	case *sql.Field:
+	case *ast.Field:
 		d.pinned[n.Name], d.fields[n.Name] = true, true
 	}
 	return cmp.Or(d.swaps[node], node)
@@ -140,25 +141,25 @@ func (b *binder) readLiteral(c *expr.Cast) error {
 		return b.at(err, at)
 	case c.To.Kind == value.Regclass && b.Snapshot.Collection(catalog.ID(v.Int())) != nil:
 		d.view.Sources = append(d.view.Sources, catalog.ViewSource{ID: catalog.ID(v.Int())})
-		d.literals[at] = &sql.Param{Number: len(d.view.Sources)}
+		d.literals[at] = &ast.Param{Number: len(d.view.Sources)}
 	case c.To.Kind != value.Regclass && c.To.Elem != value.Regclass:
-		d.literals[at] = &sql.Literal{Kind: sql.StringLiteral, Text: value.TextOf(v, nil)}
+		d.literals[at] = &ast.Literal{Kind: ast.StringLiteral, Text: value.TextOf(v, nil)}
 	}
 	return nil
 }
 
 // defineItem notes an item of FROM.
-func (b *binder) defineItem(s *scope, t sql.TableExpr, items []*scopeItem) error {
+func (b *binder) defineItem(s *scope, t ast.TableExpr, items []*scopeItem) error {
 	d, it := b.defining, items[0]
 	switch t := t.(type) {
-	case *sql.Table:
+	case *ast.Table:
 		n := *t
 		n.Alias, d.swaps[t] = d.label(it, t.Alias.Columns != nil), &n
 		if t.Name.Schema == "" && s.ctes.find(t.Name.Name) != nil {
 			return nil
 		}
 		c, _, schema, err := b.lookup(&t.Name)
-		if n.Name = (sql.Name{Schema: schema, Name: t.Name.Name}); c == nil {
+		if n.Name = (ast.Name{Schema: schema, Name: t.Name.Name}); c == nil {
 			return err
 		}
 		d.pin(n.Alias.Columns[:len(t.Alias.Columns)])
@@ -166,20 +167,20 @@ func (b *binder) defineItem(s *scope, t sql.TableExpr, items []*scopeItem) error
 		if d.read = append(d.read, nil); !c.IsSequence() {
 			d.read[len(d.read)-1] = it.cols
 		}
-	case *sql.SubqueryTable:
+	case *ast.SubqueryTable:
 		n := *t
 		n.Alias, d.swaps[t] = d.label(it, t.Alias.Columns != nil), &n
-	case *sql.FuncTable:
+	case *ast.FuncTable:
 		n := *t
 		n.Alias, d.swaps[t] = d.label(it, t.Defs == nil), &n
-	case *sql.Join:
+	case *ast.Join:
 		if t.Alias.Name == "" {
 			return nil
 		}
 		if t.Alias.Columns != nil {
 			return b.unsupported(t.Alias.Pos(), "column aliases of a join are not supported in a view")
 		}
-		n := *d.swap(t).(*sql.Join)
+		n := *d.swap(t).(*ast.Join)
 		n.Alias.Name, d.swaps[t] = d.label(it, false).Name, &n
 		for _, c := range it.cols {
 			d.pinned[c.name] = true
@@ -195,12 +196,12 @@ func (d *definition) pin(names []string) {
 }
 
 // label gives an item an alias that no other has, and its columns names that differ.
-func (d *definition) label(it *scopeItem, listed bool) sql.Alias {
-	a, names := sql.Alias{Name: d.aliases.Fresh(it.name)}, viewdef.Names{}
+func (d *definition) label(it *scopeItem, listed bool) ast.Alias {
+	a, names := ast.Alias{Name: d.aliases.Fresh(it.name)}, viewdef.Names{}
 	for i := range it.cols {
 		c := &it.cols[i]
 		name := names.Fresh(c.name)
-		if c.stored = (&sql.ColumnRef{Parts: []string{a.Name, name}}); !c.hidden {
+		if c.stored = (&ast.ColumnRef{Parts: []string{a.Name, name}}); !c.hidden {
 			a.Columns, listed = append(a.Columns, name), listed || name != c.name
 		}
 	}
@@ -219,10 +220,10 @@ func labelOf(it *scopeItem) string {
 }
 
 // using notes a join by equal names. Merged columns that are not just one side's get an alias.
-func (d *definition) using(t *sql.Join, names []string, merged []scopeCol) {
+func (d *definition) using(t *ast.Join, names []string, merged []scopeCol) {
 	n := *t
 	if n.Natural, n.Using, d.swaps[t] = false, names, &n; len(names) == 0 {
-		n.On = &sql.Literal{Kind: sql.BoolLiteral, Int: 1}
+		n.On = &ast.Literal{Kind: ast.BoolLiteral, Int: 1}
 	}
 	if d.pin(names); t.UsingAlias.Name != "" || slices.ContainsFunc(merged, func(c scopeCol) bool { return c.stored == nil }) {
 		n.UsingAlias = d.label(&scopeItem{name: cmp.Or(t.UsingAlias.Name, "joined"), cols: merged}, false)
@@ -230,7 +231,7 @@ func (d *definition) using(t *sql.Join, names []string, merged []scopeCol) {
 }
 
 // defineColumn notes what a name has turned out to be: x.
-func (b *binder) defineColumn(s *scope, e *sql.ColumnRef, x expr.Expr) {
+func (b *binder) defineColumn(s *scope, e *ast.ColumnRef, x expr.Expr) {
 	d, parts := b.defining, slices.Concat([]string{"", ""}, e.Parts)
 	schema, table, name := parts[len(parts)-3], parts[len(parts)-2], parts[len(parts)-1]
 	for level := s; level != nil && !e.Star; level = level.parent {
@@ -248,34 +249,34 @@ func (b *binder) defineColumn(s *scope, e *sql.ColumnRef, x expr.Expr) {
 			}
 		}
 		if len(docs) == 1 {
-			d.swaps[e] = &sql.ColumnRef{Parts: []string{labelOf(docs[0]), name}}
+			d.swaps[e] = &ast.ColumnRef{Parts: []string{labelOf(docs[0]), name}}
 			return
 		}
 	}
 	if it, _, _ := b.item(s, table, name, -1); it != nil {
-		d.swaps[e], d.pinned[labelOf(it)] = &sql.ColumnRef{Parts: []string{labelOf(it)}, Star: e.Star}, true
+		d.swaps[e], d.pinned[labelOf(it)] = &ast.ColumnRef{Parts: []string{labelOf(it)}, Star: e.Star}, true
 		expr.Columns(x, func(c *expr.Column) { d.whole[c] = true })
 	}
 }
 
 // defineSelect notes the targets of a query, without stars and each with its name, and what it locks.
-func (b *binder) defineSelect(s *scope, q *sql.Select, targets []target) {
+func (b *binder) defineSelect(s *scope, q *ast.Select, targets []target) {
 	d, n := b.defining, *q
 	n.Targets, n.Locking, d.swaps[q] = nil, nil, &n
 	for _, t := range q.Targets {
 		all, star := d.stars[t.X]
 		if !star {
-			all = []sql.Expr{t.X}
+			all = []ast.Expr{t.X}
 		}
 		for _, x := range all {
-			n.Targets = append(n.Targets, sql.Target{X: x, Name: targets[len(n.Targets)].name})
+			n.Targets = append(n.Targets, ast.Target{X: x, Name: targets[len(n.Targets)].name})
 		}
 	}
 	for _, l := range q.Locking {
 		l.Of = slices.Clone(l.Of)
 		for i, name := range l.Of {
 			if it, _, _ := b.item(s, name.Schema, name.Name, -1); it != nil {
-				l.Of[i] = sql.Name{Name: labelOf(it)}
+				l.Of[i] = ast.Name{Name: labelOf(it)}
 			}
 		}
 		n.Locking = append(n.Locking, l)
@@ -283,26 +284,26 @@ func (b *binder) defineSelect(s *scope, q *sql.Select, targets []target) {
 }
 
 // star notes the targets that a star stands for. d may be nil.
-func (d *definition) star(e sql.Expr, targets []target) {
+func (d *definition) star(e ast.Expr, targets []target) {
 	if d == nil {
 		return
 	}
 	d.stars[e] = nil
 	for _, t := range targets {
-		var x sql.Expr = t.stored
-		if f, ok := e.(*sql.FieldStar); ok {
-			x = &sql.Field{X: f.X, Name: t.name}
+		var x ast.Expr = t.stored
+		if f, ok := e.(*ast.FieldStar); ok {
+			x = &ast.Field{X: f.X, Name: t.name}
 		}
 		d.stars[e] = append(d.stars[e], x)
 	}
 }
 
 // typed notes which of the users' types a name means. d may be nil.
-func (d *definition) typed(n *sql.TypeName, t *catalog.Type, array bool) {
+func (d *definition) typed(n *ast.TypeName, t *catalog.Type, array bool) {
 	if d == nil {
 		return
 	}
-	stored := &sql.TypeName{Schema: t.Schema, Name: t.Name}
+	stored := &ast.TypeName{Schema: t.Schema, Name: t.Name}
 	if array {
 		stored.ArrayDims = 1
 	}

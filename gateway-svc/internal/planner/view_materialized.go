@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -12,7 +12,7 @@ import (
 )
 
 // Materialize plans CREATE MATERIALIZED VIEW without its rows.
-func Materialize(c *Context, text string, q *sql.CreateTableAs) (*physical.Prepared, error) {
+func Materialize(c *Context, text string, q *ast.CreateTableAs) (*physical.Prepared, error) {
 	b, p := &binder{Context: c, text: text}, &physical.Prepared{}
 	if err := b.planMaterialized(p, q); err != nil {
 		return nil, err
@@ -20,9 +20,9 @@ func Materialize(c *Context, text string, q *sql.CreateTableAs) (*physical.Prepa
 	return b.done(p)
 }
 
-func (b *binder) planMaterialized(p *physical.Prepared, q *sql.CreateTableAs) error {
+func (b *binder) planMaterialized(p *physical.Prepared, q *ast.CreateTableAs) error {
 	p.Command, p.Changes = "CREATE MATERIALIZED VIEW", []*catalog.Change{}
-	query, ok := q.Query.(*sql.Select)
+	query, ok := q.Query.(*ast.Select)
 	if !ok {
 		return b.errorf(q.Query.Pos(), dberr.SyntaxError, "syntax error at or near \"EXECUTE\"")
 	}
@@ -33,10 +33,10 @@ func (b *binder) planMaterialized(p *physical.Prepared, q *sql.CreateTableAs) er
 		return err
 	case b.usesTemp(c.View):
 		return b.unsupported(-1, "materialized views must not use temporary tables or views")
-	case q.Persistence != sql.Permanent:
+	case q.Persistence != ast.Permanent:
 		return b.unsupported(-1, "materialized views cannot be unlogged")
 	}
-	if c.Schema, err = b.newName(&sql.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}); err != nil {
+	if c.Schema, err = b.newName(&ast.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}); err != nil {
 		return err
 	}
 	for _, col := range c.Columns {
@@ -53,7 +53,7 @@ func (b *binder) planMaterialized(p *physical.Prepared, q *sql.CreateTableAs) er
 }
 
 // Refreshable refuses a REFRESH that PostgreSQL refuses.
-func Refreshable(c *catalog.Collection, q *sql.Refresh) error {
+func Refreshable(c *catalog.Collection, q *ast.Refresh) error {
 	identifies := func(x catalog.Index) bool {
 		return x.Enforced() && x.Where == nil && !slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return p.Expr != nil })
 	}
@@ -116,7 +116,7 @@ func (b *binder) fillView(p *physical.Prepared, c *catalog.Collection) error {
 	if err != nil {
 		return err
 	}
-	ins := &insertion{stmt: &sql.Insert{}, coll: c, input: map[uint32]int{}}
+	ins := &insertion{stmt: &ast.Insert{}, coll: c, input: map[uint32]int{}}
 	var row []expr.Expr
 	for i, col := range r.cols() {
 		ins.cols, row = append(ins.cols, &c.Columns[i]), append(row, col.column())

@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -19,7 +19,7 @@ const (
 )
 
 // inView calls bind with the query of a view.
-func (b *binder) inView(c *catalog.Collection, bind func(*sql.Select) error) error {
+func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) error {
 	if b.views, b.viewText = b.views+1, b.viewText+len(c.View.Query); b.views > maxViews || b.viewText > maxViewText {
 		return dberr.New(dberr.StatementTooComplex, "the statement reads too many views, or too long ones")
 	}
@@ -57,7 +57,7 @@ func placeless(err error) error {
 
 // viewQuery binds the query of a view, materialized or not.
 func (b *binder) viewQuery(c *catalog.Collection) (r rel, err error) {
-	err = b.inView(c, func(q *sql.Select) (err error) {
+	err = b.inView(c, func(q *ast.Select) (err error) {
 		r, err = b.query(&scope{parent: &scope{}, part: true}, q, nil)
 		return err
 	})

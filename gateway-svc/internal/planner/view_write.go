@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -38,7 +38,7 @@ const (
 const noColumnsToWrite = "Views that have no updatable columns are not automatically updatable."
 
 // fixedBy returns why the view that is being defined cannot be written through; empty if it can.
-func (b *binder) fixedBy(s *scope, q *sql.Select) string {
+func (b *binder) fixedBy(s *scope, q *ast.Select) string {
 	why := "that do not select from a single table or view"
 	switch sources := b.defining.view.Sources; {
 	case q.Distinct:
@@ -47,7 +47,7 @@ func (b *binder) fixedBy(s *scope, q *sql.Select) string {
 		why = "containing GROUP BY"
 	case q.Having != nil:
 		why = "containing HAVING"
-	case q.Op != sql.NoSetOp:
+	case q.Op != ast.NoSetOp:
 		why = "containing UNION, INTERSECT, or EXCEPT"
 	case q.With != nil:
 		why = "containing WITH"
@@ -70,7 +70,7 @@ func (b *binder) fixedBy(s *scope, q *sql.Select) string {
 
 // writtenTo finds the table that a statement writes to. For a view it is a descriptor of the
 // statement's own, by which b.through knows the way.
-func (b *binder) writtenTo(n *sql.Name, v verb) (*catalog.Collection, error) {
+func (b *binder) writtenTo(n *ast.Name, v verb) (*catalog.Collection, error) {
 	c, err := b.relation(n)
 	if err != nil {
 		return nil, err
@@ -166,7 +166,7 @@ func (t *through) assignable(table *catalog.Collection, cols []*catalog.Column) 
 }
 
 // assignThrough binds SET. Its DEFAULT is the view's own, or NULL.
-func (b *binder) assignThrough(s *scope, c *catalog.Collection, list []sql.Assign, item *scopeItem) ([]assignment, error) {
+func (b *binder) assignThrough(s *scope, c *catalog.Collection, list []ast.Assign, item *scopeItem) ([]assignment, error) {
 	t := b.through[c]
 	face := *t.face
 	face.Columns = slices.Clone(face.Columns)
@@ -183,9 +183,9 @@ func (b *binder) assignThrough(s *scope, c *catalog.Collection, list []sql.Assig
 
 // returned returns a statement's RETURNING: an empty one where rows come back to be checked only.
 // t may be nil.
-func (t *through) returned(list []sql.Target) []sql.Target {
+func (t *through) returned(list []ast.Target) []ast.Target {
 	if list == nil && t != nil && slices.Contains(t.checked, true) {
-		return []sql.Target{}
+		return []ast.Target{}
 	}
 	return list
 }
@@ -202,7 +202,7 @@ func (b *binder) seenThrough(c *catalog.Collection, it *scopeItem) (conds []expr
 	it.cols = slices.DeleteFunc(slices.Clone(it.cols), func(col scopeCol) bool { return c.ColumnNamed(col.name) == nil })
 	for i, v := range slices.Backward(t.views) {
 		var cond expr.Expr
-		err := b.inView(v, func(q *sql.Select) (err error) {
+		err := b.inView(v, func(q *ast.Select) (err error) {
 			cond, err = b.seenIn(v, q, it)
 			return err
 		})
@@ -215,8 +215,8 @@ func (b *binder) seenThrough(c *catalog.Collection, it *scopeItem) (conds []expr
 	return conds, nil
 }
 
-func (b *binder) seenIn(v *catalog.Collection, q *sql.Select, it *scopeItem) (cond expr.Expr, err error) {
-	from, below := q.From[0].(*sql.Table), *it
+func (b *binder) seenIn(v *catalog.Collection, q *ast.Select, it *scopeItem) (cond expr.Expr, err error) {
+	from, below := q.From[0].(*ast.Table), *it
 	below.name = from.Name.Name
 	if err := b.alias(&below, &from.Alias, below.name); err != nil {
 		return nil, err

@@ -3,7 +3,7 @@ package sequence
 import (
 	"math"
 
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/sequence"
 	"nodedb.internal/services/sql/value"
@@ -13,12 +13,12 @@ import (
 type Options = sequence.Options
 
 // Change is what a statement says about a sequence: its options by their names.
-type Change map[string]*sql.SequenceOption
+type Change map[string]*ast.SequenceOption
 
 // Read collects the options of a statement. An error is about the text at the offset
 // that comes with it. An identity column's sequence may have a SEQUENCE NAME, and its
 // type is the column's.
-func Read(list []sql.SequenceOption, identity bool) (Change, int, error) {
+func Read(list []ast.SequenceOption, identity bool) (Change, int, error) {
 	c := Change{}
 	for i := range list {
 		o := &list[i]

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/services/testkit/peer"
@@ -29,12 +30,12 @@ func (m *model) run(text string) error {
 	if err != nil {
 		return err
 	}
-	create, created := stmt.(*sql.CreateSequence)
-	var list []sql.SequenceOption
+	create, created := stmt.(*ast.CreateSequence)
+	var list []ast.SequenceOption
 	if created {
 		list = create.Options
 	} else {
-		list = stmt.(*sql.AlterSequence).Options
+		list = stmt.(*ast.AlterSequence).Options
 	}
 	c, at, err := Read(list, false)
 	if err != nil {

@@ -1,14 +1,14 @@
 package sequence
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
 
 // Owner returns the column that OWNED BY names, as find knows its table: the zero
 // column for NONE, nil if the option is not there.
-func (c Change) Owner(find func(*sql.Name) (*catalog.Collection, error)) (*catalog.ColumnRef, error) {
+func (c Change) Owner(find func(*ast.Name) (*catalog.Collection, error)) (*catalog.ColumnRef, error) {
 	o := c["owned by"]
 	switch {
 	case o == nil:
@@ -19,7 +19,7 @@ func (c Change) Owner(find func(*sql.Name) (*catalog.Collection, error)) (*catal
 		return nil, dberr.New(dberr.SyntaxError, "invalid OWNED BY option").
 			WithHint("Specify OWNED BY table.column or OWNED BY NONE.")
 	}
-	t, err := find(&sql.Name{At: o.Owned.At, Schema: o.Owned.Catalog, Name: o.Owned.Schema})
+	t, err := find(&ast.Name{At: o.Owned.At, Schema: o.Owned.Catalog, Name: o.Owned.Schema})
 	if err != nil {
 		return nil, err
 	}

@@ -4,11 +4,12 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
 // Text returns the text of SET's values.
-func Text(s *sql.SetVar) (string, error) {
+func Text(s *ast.SetVar) (string, error) {
 	p := Lookup(s.Name)
 	list := p != nil && p.List()
 	if len(s.Args) > 1 && !list {
@@ -18,17 +19,17 @@ func Text(s *sql.SetVar) (string, error) {
 	for _, a := range s.Args {
 		text := ""
 		switch a := a.(type) {
-		case *sql.Literal:
+		case *ast.Literal:
 			text = a.Text
 			if list && s.Name != "datestyle" {
 				text = sql.QuoteName(text)
 			}
-		case *sql.Unary:
-			if l, ok := a.X.(*sql.Literal); ok {
+		case *ast.Unary:
+			if l, ok := a.X.(*ast.Literal); ok {
 				text = a.Op + l.Text
 			}
-		case *sql.Cast:
-			if l, ok := a.X.(*sql.Literal); ok {
+		case *ast.Cast:
+			if l, ok := a.X.(*ast.Literal); ok {
 				text = "INTERVAL '" + l.Text + "'"
 			}
 		}

@@ -1,12 +1,14 @@
 package sql
 
+import "nodedb.internal/gateway-svc/internal/sql/ast"
+
 // alter reads ALTER.
-func (p *parser) alter() Stmt {
+func (p *parser) alter() ast.Stmt {
 	at := p.here()
 	p.next()
 	switch p.k {
 	case kwTable, kwView, kwIndex, kwSequence:
-		t := ObjectType(upper(p.take()))
+		t := ast.ObjectType(upper(p.take()))
 		return p.alterRelation(at, t)
 	case kwMaterialized:
 		p.next()
@@ -32,10 +34,10 @@ func (p *parser) alter() Stmt {
 	case kwSchema:
 		return p.alterSchema(at)
 	case kwDatabase:
-		t := ObjectType(upper(p.tok().str))
+		t := ast.ObjectType(upper(p.tok().str))
 		if p.peek(2) == kwRename && p.peek(3) == kwTo {
 			p.next()
-			r := &Rename{At: at, Type: t, Name: p.name()}
+			r := &ast.Rename{At: at, Type: t, Name: p.name()}
 			p.next()
 			p.next()
 			r.To = p.colID()
@@ -43,7 +45,7 @@ func (p *parser) alter() Stmt {
 		}
 		if p.peek(2) == kwOwner && p.peek(3) == kwTo {
 			p.next()
-			s := &AlterDatabase{At: at, Name: p.colID()}
+			s := &ast.AlterDatabase{At: at, Name: p.colID()}
 			p.accept2(kwOwner, kwTo)
 			s.Owner = p.role()
 			return s
@@ -69,11 +71,11 @@ func (p *parser) alter() Stmt {
 }
 
 // alterRelation reads ALTER TABLE and its kin behind those words.
-func (p *parser) alterRelation(at At, t ObjectType) Stmt {
+func (p *parser) alterRelation(at ast.At, t ast.ObjectType) ast.Stmt {
 	if p.k == kwAll && p.peek(1) == kwIn {
 		return p.unsupported(at, "ALTER "+string(t)+" ALL IN TABLESPACE")
 	}
-	s := &AlterTable{At: at, Type: t}
+	s := &ast.AlterTable{At: at, Type: t}
 	s.IfExists = p.ifExists()
 	if t == "SEQUENCE" {
 		s.Name = p.name()
@@ -85,7 +87,7 @@ func (p *parser) alterRelation(at At, t ObjectType) Stmt {
 		return p.rename(s)
 	}
 	if t == "SEQUENCE" && p.k != kwOwner && p.k != kwSet {
-		q := &AlterSequence{At: at, Name: s.Name, IfExists: s.IfExists}
+		q := &ast.AlterSequence{At: at, Name: s.Name, IfExists: s.IfExists}
 		if q.Options = p.sequenceOptions(); q.Options == nil {
 			p.unexpected()
 		}
@@ -100,8 +102,8 @@ func (p *parser) alterRelation(at At, t ObjectType) Stmt {
 }
 
 // rename reads RENAME.
-func (p *parser) rename(s *AlterTable) Stmt {
-	r := &Rename{At: s.At, Type: s.Type, Name: s.Name, IfExists: s.IfExists}
+func (p *parser) rename(s *ast.AlterTable) ast.Stmt {
+	r := &ast.Rename{At: s.At, Type: s.Type, Name: s.Name, IfExists: s.IfExists}
 	p.next()
 	switch {
 	case p.k == kwTo, s.Type == "SEQUENCE":
@@ -118,8 +120,8 @@ func (p *parser) rename(s *AlterTable) Stmt {
 }
 
 // alterAction reads one clause of ALTER TABLE.
-func (p *parser) alterAction(t ObjectType) AlterAction {
-	a := AlterAction{At: p.here()}
+func (p *parser) alterAction(t ast.ObjectType) ast.AlterAction {
+	a := ast.AlterAction{At: p.here()}
 	switch p.k {
 	case kwAdd:
 		p.next()
@@ -133,17 +135,17 @@ func (p *parser) alterAction(t ObjectType) AlterAction {
 	case kwOwner:
 		p.next()
 		p.expect(kwTo)
-		a.Kind, a.Name = OwnerTo, p.role()
+		a.Kind, a.Name = ast.OwnerTo, p.role()
 	case kwValidate:
 		p.next()
 		p.expect(kwConstraint)
-		a.Kind, a.Name = ValidateConstraint, p.colID()
+		a.Kind, a.Name = ast.ValidateConstraint, p.colID()
 	case kwSet:
 		p.next()
 		p.alterSet(&a)
 	case kwReset:
 		p.next()
-		a.Kind, a.Options = ResetOptions, p.relOptions()
+		a.Kind, a.Options = ast.ResetOptions, p.relOptions()
 	case kwEnable, kwDisable, kwForce, kwNo, kwCluster, kwInherit, kwAttach, kwDetach, kwReplica, kwOf, kwNot,
 		kwDepends, kwOptions:
 		if !p.rowSecurity(&a) {
@@ -156,13 +158,13 @@ func (p *parser) alterAction(t ObjectType) AlterAction {
 }
 
 // alterOther steps over an action that NodeDB does not carry out.
-func (p *parser) alterOther(a *AlterAction) {
+func (p *parser) alterOther(a *ast.AlterAction) {
 	start := p.tok().start
 	switch {
 	case p.k == kwReplica && p.peek(1) == kwIdentity:
-		a.Kind = ReplicaIdentity
+		a.Kind = ast.ReplicaIdentity
 	case p.k == kwCluster, p.k == kwWithout, p.k == kwCompression, p.k == kwReset, p.k == '(':
-		a.Kind = Tune
+		a.Kind = ast.Tune
 	}
 	for depth := 0; p.failed == nil; p.next() {
 		switch p.k {
@@ -183,24 +185,24 @@ func (p *parser) alterOther(a *AlterAction) {
 }
 
 // alterAdd reads ADD.
-func (p *parser) alterAdd(a *AlterAction) {
+func (p *parser) alterAdd(a *ast.AlterAction) {
 	if p.startsTableConstraint() {
 		c := p.tableConstraint()
-		a.Kind, a.Constraint, a.Name = AddConstraint, &c, c.Name
+		a.Kind, a.Constraint, a.Name = ast.AddConstraint, &c, c.Name
 		return
 	}
 	p.accept(kwColumn)
-	a.Kind = AddColumn
+	a.Kind = ast.AddColumn
 	a.IfNotExists = p.ifNotExists()
 	d := p.columnDef()
 	a.Column, a.Name = &d, d.Name
 }
 
 // alterDrop reads DROP.
-func (p *parser) alterDrop(a *AlterAction) {
-	a.Kind = DropColumn
+func (p *parser) alterDrop(a *ast.AlterAction) {
+	a.Kind = ast.DropColumn
 	if p.accept(kwConstraint) {
-		a.Kind = DropConstraint
+		a.Kind = ast.DropConstraint
 	} else {
 		p.accept(kwColumn)
 	}
@@ -210,23 +212,23 @@ func (p *parser) alterDrop(a *AlterAction) {
 }
 
 // alterSet reads SET of the table itself.
-func (p *parser) alterSet(a *AlterAction) {
+func (p *parser) alterSet(a *ast.AlterAction) {
 	switch p.k {
 	case '(':
-		a.Kind, a.Options = SetOptions, p.relOptions()
+		a.Kind, a.Options = ast.SetOptions, p.relOptions()
 	case kwSchema:
 		p.next()
-		a.Kind, a.Name = SetSchema, p.colID()
+		a.Kind, a.Name = ast.SetSchema, p.colID()
 	case kwTablespace:
 		p.next()
-		a.Kind, a.Name = SetTablespace, p.colID()
+		a.Kind, a.Name = ast.SetTablespace, p.colID()
 		p.accept(kwNowait)
 	case kwLogged:
 		p.next()
-		a.Kind = SetLogged
+		a.Kind = ast.SetLogged
 	case kwUnlogged:
 		p.next()
-		a.Kind = SetUnlogged
+		a.Kind = ast.SetUnlogged
 	case kwWith, kwWithout, kwAccess:
 		p.alterOther(a)
 	default:
@@ -235,13 +237,13 @@ func (p *parser) alterSet(a *AlterAction) {
 }
 
 // alterColumn reads ALTER [COLUMN] name ..., or ALTER CONSTRAINT.
-func (p *parser) alterColumn(a *AlterAction) {
+func (p *parser) alterColumn(a *ast.AlterAction) {
 	if p.k == kwConstraint {
 		start := p.tok().start
 		p.next()
-		c := Constraint{At: p.here(), Kind: ForeignKey, Name: p.colID()}
+		c := ast.Constraint{At: p.here(), Kind: ast.ForeignKey, Name: p.colID()}
 		p.constraintTail(&c)
-		a.Kind, a.Name, a.Constraint, a.Text = AlterConstraint, c.Name, &c, p.text[start:p.prevEnd()]
+		a.Kind, a.Name, a.Constraint, a.Text = ast.AlterConstraint, c.Name, &c, p.text[start:p.prevEnd()]
 		return
 	}
 	p.accept(kwColumn)
@@ -255,12 +257,12 @@ func (p *parser) alterColumn(a *AlterAction) {
 		p.next()
 		switch {
 		case p.accept(kwDefault):
-			a.Kind = DropDefault
+			a.Kind = ast.DropDefault
 		case p.accept2(kwNot, kwNull):
-			a.Kind = DropNotNull
+			a.Kind = ast.DropNotNull
 		case p.k == kwIdentity || p.k == kwExpression:
-			if a.Kind = DropIdentity; p.k == kwExpression {
-				a.Kind = DropExpression
+			if a.Kind = ast.DropIdentity; p.k == kwExpression {
+				a.Kind = ast.DropExpression
 			}
 			p.next()
 			a.IfExists = p.ifExists()
@@ -272,29 +274,29 @@ func (p *parser) alterColumn(a *AlterAction) {
 		p.alterType(a)
 	case kwAdd:
 		p.next()
-		c := Constraint{At: p.here(), Kind: IdentityConstraint}
+		c := ast.Constraint{At: p.here(), Kind: ast.IdentityConstraint}
 		p.expect(kwGenerated)
 		c.Always = p.always()
 		p.expect(kwAs)
 		p.expect(kwIdentity)
 		c.Seq = p.identitySequence()
-		a.Kind, a.Constraint = AddIdentity, &c
+		a.Kind, a.Constraint = ast.AddIdentity, &c
 	case kwSet:
 		switch p.peek(1) {
 		case kwGenerated, kwIncrement, kwMinvalue, kwMaxvalue, kwStart, kwCache, kwNo, kwCycle, kwSequence, kwOwned,
 			kwAs, kwRestart, kwLogged, kwUnlogged:
-			a.Kind, a.Seq = SetIdentity, p.identityOptions()
+			a.Kind, a.Seq = ast.SetIdentity, p.identityOptions()
 			return
 		}
 		p.next()
 		switch p.k {
 		case kwDefault:
 			p.next()
-			a.Kind, a.Expr = SetDefault, p.expr()
+			a.Kind, a.Expr = ast.SetDefault, p.expr()
 		case kwNot:
 			p.next()
 			p.expect(kwNull)
-			a.Kind = SetNotNull
+			a.Kind = ast.SetNotNull
 		case kwData:
 			p.next()
 			p.expect(kwType)
@@ -302,17 +304,17 @@ func (p *parser) alterColumn(a *AlterAction) {
 		case kwStatistics:
 			p.next()
 			at := p.here()
-			a.Kind, a.Expr = SetStatistics, &Literal{At: at, Kind: IntLiteral, Int: int32(p.signedInt())}
+			a.Kind, a.Expr = ast.SetStatistics, &ast.Literal{At: at, Kind: ast.IntLiteral, Int: int32(p.signedInt())}
 		case kwStorage:
 			p.next()
-			a.Kind, a.Text = SetStorage, p.colID()
+			a.Kind, a.Text = ast.SetStorage, p.colID()
 		case '(', kwCompression:
 			p.alterOther(a)
 		default:
 			p.unexpected()
 		}
 	case kwRestart:
-		a.Kind, a.Seq = SetIdentity, p.identityOptions()
+		a.Kind, a.Seq = ast.SetIdentity, p.identityOptions()
 	case kwReset, kwOptions:
 		p.alterOther(a)
 	default:
@@ -321,9 +323,9 @@ func (p *parser) alterColumn(a *AlterAction) {
 }
 
 // alterType reads the type of ALTER COLUMN TYPE.
-func (p *parser) alterType(a *AlterAction) {
-	a.Kind = SetType
-	d := &ColumnDef{At: p.here(), Name: a.Name, Type: p.typeName()}
+func (p *parser) alterType(a *ast.AlterAction) {
+	a.Kind = ast.SetType
+	d := &ast.ColumnDef{At: p.here(), Name: a.Name, Type: p.typeName()}
 	if p.accept(kwCollate) {
 		n := p.anyName()
 		d.Collation = &n

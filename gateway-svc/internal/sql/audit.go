@@ -1,34 +1,10 @@
 package sql
 
-// Audit is AUDIT ALL, WRITES or NONE, of one table or of all; or AUDIT KEEP.
-type Audit struct {
-	At
-	Level string // all, writes, none; empty for KEEP
-	Table *Name
-	Keep  int64
-}
-
-// ShowAudit is SHOW AUDIT LOG, or SHOW AUDIT CHAIN. Limit is negative if there is none.
-type ShowAudit struct {
-	At
-	Chain bool
-	Limit int64
-}
-
-// CheckCatalog is CHECK CATALOG.
-type CheckCatalog struct{ At }
-
-// ShowQuarantine is SHOW QUARANTINE.
-type ShowQuarantine struct{ At }
-
-func (*Audit) stmt()          {}
-func (*ShowAudit) stmt()      {}
-func (*CheckCatalog) stmt()   {}
-func (*ShowQuarantine) stmt() {}
+import "nodedb.internal/gateway-svc/internal/sql/ast"
 
 // audit reads AUDIT, whose next word is second.
-func (p *parser) audit(at At, second string) Stmt {
-	s := &Audit{At: at}
+func (p *parser) audit(at ast.At, second string) ast.Stmt {
+	s := &ast.Audit{At: at}
 	p.next()
 	switch second {
 	case "keep":
@@ -47,16 +23,16 @@ func (p *parser) audit(at At, second string) Stmt {
 }
 
 // showAudit reads what follows SHOW; nil if that is not about the audit log or the quarantine.
-func (p *parser) showAudit(at At) Stmt {
+func (p *parser) showAudit(at ast.At) ast.Stmt {
 	switch {
 	case p.isWord(0, "quarantine") && p.peek(1) != '.':
 		p.next()
-		return &ShowQuarantine{at}
+		return &ast.ShowQuarantine{at}
 	case !p.isWord(0, "audit") || !p.isWord(1, "log") && p.peek(1) != kwChain:
 		return nil
 	}
 	p.next()
-	s := &ShowAudit{At: at, Chain: p.k == kwChain, Limit: -1}
+	s := &ast.ShowAudit{At: at, Chain: p.k == kwChain, Limit: -1}
 	if p.next(); !s.Chain && p.accept(kwLimit) {
 		if p.k != tInt {
 			p.unexpected()

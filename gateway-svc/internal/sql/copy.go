@@ -1,10 +1,13 @@
 package sql
 
-import "nodedb.internal/services/base/dberr"
+import (
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+)
 
 // copy reads COPY.
-func (p *parser) copy() Stmt {
-	s := &Copy{At: p.here()}
+func (p *parser) copy() ast.Stmt {
+	s := &ast.Copy{At: p.here()}
 	p.next()
 	if p.k == '(' {
 		p.next()
@@ -45,7 +48,7 @@ func (p *parser) copy() Stmt {
 	if s.Table != nil && (p.k == kwDelimiters || p.k == kwUsing) {
 		p.accept(kwUsing)
 		p.expect(kwDelimiters)
-		s.Options = append(s.Options, Option{At: p.here(), Name: "delimiter", Value: p.stringLiteral()})
+		s.Options = append(s.Options, ast.Option{At: p.here(), Name: "delimiter", Value: p.stringLiteral()})
 	}
 	p.accept(kwWith)
 	if p.accept('(') {
@@ -70,13 +73,13 @@ func (p *parser) copy() Stmt {
 	return s
 }
 
-func wordOption(at At, name, word string) Option {
-	return Option{At: at, Name: name, Value: &Literal{At: at, Kind: StringLiteral, Word: true, Text: word}}
+func wordOption(at ast.At, name, word string) ast.Option {
+	return ast.Option{At: at, Name: name, Value: &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: word}}
 }
 
 // copyOption reads one option in parentheses.
-func (p *parser) copyOption() Option {
-	o := Option{At: p.here(), Name: p.colLabel()}
+func (p *parser) copyOption() ast.Option {
+	o := ast.Option{At: p.here(), Name: p.colLabel()}
 	switch p.k {
 	case '*':
 		p.next()
@@ -84,7 +87,7 @@ func (p *parser) copyOption() Option {
 	case '(':
 		p.next()
 		for {
-			if w, ok := p.wordOrString().(*Literal); ok {
+			if w, ok := p.wordOrString().(*ast.Literal); ok {
 				o.List = append(o.List, w.Text)
 			}
 			if !p.accept(',') {
@@ -100,10 +103,10 @@ func (p *parser) copyOption() Option {
 }
 
 // oldCopyOptions reads the options of the syntax before 9.0.
-func (p *parser) oldCopyOptions(s *Copy) {
+func (p *parser) oldCopyOptions(s *ast.Copy) {
 	for p.failed == nil {
 		at := p.here()
-		o := Option{At: at, Name: p.tok().str}
+		o := ast.Option{At: at, Name: p.tok().str}
 		switch p.k {
 		case kwBinary, kwCsv:
 			s.Options = append(s.Options, wordOption(at, "format", o.Name))

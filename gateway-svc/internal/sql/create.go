@@ -3,11 +3,12 @@ package sql
 import (
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
 // create reads CREATE.
-func (p *parser) create() Stmt {
+func (p *parser) create() ast.Stmt {
 	at := p.here()
 	p.next()
 	replace := false
@@ -27,13 +28,13 @@ func (p *parser) create() Stmt {
 		return p.createView(at, persistence, false)
 	case kwSequence:
 		p.next()
-		s := &CreateSequence{At: at, Persistence: persistence}
+		s := &ast.CreateSequence{At: at, Persistence: persistence}
 		s.IfNotExists = p.ifNotExists()
 		s.Name = p.name()
 		s.Options = p.sequenceOptions()
 		return s
 	}
-	if persistence != Permanent {
+	if persistence != ast.Permanent {
 		if p.k == kwMaterialized {
 			return p.materializedView(at, persistence)
 		}
@@ -47,7 +48,7 @@ func (p *parser) create() Stmt {
 	case kwIndex:
 		return p.createIndex(at, false)
 	case kwMaterialized:
-		return p.materializedView(at, Permanent)
+		return p.materializedView(at, ast.Permanent)
 	case kwSchema:
 		return p.createSchema(at)
 	case kwType:
@@ -81,7 +82,7 @@ func (p *parser) create() Stmt {
 }
 
 // persistence reads TEMPORARY, UNLOGGED and the like.
-func (p *parser) persistence() Persistence {
+func (p *parser) persistence() ast.Persistence {
 	switch p.k {
 	case kwLocal, kwGlobal:
 		p.next()
@@ -89,26 +90,26 @@ func (p *parser) persistence() Persistence {
 			p.unexpected()
 		}
 		p.next()
-		return Temporary
+		return ast.Temporary
 	case kwTemp, kwTemporary:
 		p.next()
-		return Temporary
+		return ast.Temporary
 	case kwUnlogged:
 		p.next()
-		return Unlogged
+		return ast.Unlogged
 	}
-	return Permanent
+	return ast.Permanent
 }
 
 // createReplaceable reads what may follow CREATE OR REPLACE.
-func (p *parser) createReplaceable(at At) Stmt {
+func (p *parser) createReplaceable(at ast.At) ast.Stmt {
 	persistence := p.persistence()
 	switch p.k {
 	case kwView, kwRecursive:
 		return p.createView(at, persistence, true)
 	case kwFunction, kwProcedure, kwTrigger, kwAggregate, kwRule, kwLanguage, kwTrusted, kwProcedural, kwTransform,
 		kwConstraint:
-		if persistence == Permanent {
+		if persistence == ast.Permanent {
 			return p.unsupportedBody(at, "CREATE "+p.objectWords())
 		}
 	}
@@ -155,7 +156,7 @@ func (p *parser) objectWords() string {
 }
 
 // createExtension reads CREATE of NodeDB's own objects.
-func (p *parser) createExtension(at At) Stmt {
+func (p *parser) createExtension(at ast.At) ast.Stmt {
 	if s := p.createLogin(at); s != nil {
 		return s
 	}
@@ -167,7 +168,7 @@ func (p *parser) createExtension(at At) Stmt {
 	two := func(second string) bool { return p.i+1 < len(p.toks) && p.toks[p.i+1].str == second }
 	switch t.str {
 	case "collection":
-		return p.createTable(at, Permanent, true)
+		return p.createTable(at, ast.Permanent, true)
 	case "timeseries", "topic", "schedule", "alert":
 		return p.unsupportedBody(at, "CREATE "+upper(t.str))
 	}
@@ -182,8 +183,8 @@ func (p *parser) createExtension(at At) Stmt {
 }
 
 // createView reads CREATE VIEW.
-func (p *parser) createView(at At, persistence Persistence, replace bool) Stmt {
-	s := &CreateView{At: at, Persistence: persistence, Replace: replace}
+func (p *parser) createView(at ast.At, persistence ast.Persistence, replace bool) ast.Stmt {
+	s := &ast.CreateView{At: at, Persistence: persistence, Replace: replace}
 	s.Recursive = p.accept(kwRecursive)
 	p.expect(kwView)
 	s.Name = p.name()
@@ -209,10 +210,10 @@ func (p *parser) createView(at At, persistence Persistence, replace bool) Stmt {
 }
 
 // materializedView reads CREATE MATERIALIZED VIEW.
-func (p *parser) materializedView(at At, persistence Persistence) Stmt {
+func (p *parser) materializedView(at ast.At, persistence ast.Persistence) ast.Stmt {
 	p.next()
 	p.expect(kwView)
-	s := &CreateTableAs{At: at, Materialized: true, Persistence: persistence}
+	s := &ast.CreateTableAs{At: at, Materialized: true, Persistence: persistence}
 	s.IfNotExists = p.ifNotExists()
 	s.Name = p.name()
 	if p.isWord(0, "streaming") {
@@ -224,7 +225,7 @@ func (p *parser) materializedView(at At, persistence Persistence) Stmt {
 }
 
 // tableAsTail reads CREATE TABLE AS from behind its column names.
-func (p *parser) tableAsTail(s *CreateTableAs) {
+func (p *parser) tableAsTail(s *ast.CreateTableAs) {
 	if p.accept(kwUsing) {
 		s.Using = p.colID()
 	}
@@ -248,7 +249,7 @@ func (p *parser) tableAsTail(s *CreateTableAs) {
 }
 
 // withOptions reads WITH (...) or WITHOUT OIDS.
-func (p *parser) withOptions() []Option {
+func (p *parser) withOptions() []ast.Option {
 	switch {
 	case p.k == kwWith && p.peek(1) == '(':
 		p.next()
@@ -280,8 +281,8 @@ func (p *parser) onCommit() string {
 }
 
 // createIndex reads CREATE INDEX.
-func (p *parser) createIndex(at At, unique bool) Stmt {
-	s := &CreateIndex{At: at, Unique: unique}
+func (p *parser) createIndex(at ast.At, unique bool) ast.Stmt {
+	s := &ast.CreateIndex{At: at, Unique: unique}
 	p.expect(kwIndex)
 	s.Concurrently = p.accept(kwConcurrently)
 	if s.IfNotExists = p.ifNotExists(); p.k != kwOn {
@@ -326,16 +327,16 @@ func (p *parser) nullsNotDistinct() bool {
 }
 
 // indexParts reads an index's list of parts.
-func (p *parser) indexParts() []IndexPart {
-	list := []IndexPart{p.indexPart()}
+func (p *parser) indexParts() []ast.IndexPart {
+	list := []ast.IndexPart{p.indexPart()}
 	for p.accept(',') {
 		list = append(list, p.indexPart())
 	}
 	return list
 }
 
-func (p *parser) indexPart() IndexPart {
-	i := IndexPart{At: p.here()}
+func (p *parser) indexPart() ast.IndexPart {
+	i := ast.IndexPart{At: p.here()}
 	switch {
 	case p.k == '(':
 		p.next()
@@ -368,9 +369,9 @@ func (p *parser) indexPart() IndexPart {
 }
 
 // createSchema reads CREATE SCHEMA.
-func (p *parser) createSchema(at At) Stmt {
+func (p *parser) createSchema(at ast.At) ast.Stmt {
 	p.next()
-	s := &CreateSchema{At: at}
+	s := &ast.CreateSchema{At: at}
 	s.IfNotExists = p.ifNotExists()
 	if p.k != kwAuthorization {
 		s.Name = p.colID()
@@ -389,9 +390,9 @@ func (p *parser) createSchema(at At) Stmt {
 }
 
 // createType reads CREATE TYPE.
-func (p *parser) createType(at At) Stmt {
+func (p *parser) createType(at ast.At) ast.Stmt {
 	p.next()
-	s := &CreateEnum{At: at, Name: p.anyName()}
+	s := &ast.CreateEnum{At: at, Name: p.anyName()}
 	if p.accept2(kwAs, '(') {
 		return p.composite(at, s.Name)
 	}

@@ -1,20 +1,22 @@
 package sql
 
+import "nodedb.internal/gateway-svc/internal/sql/ast"
+
 // insert reads INSERT, or UPSERT.
-func (p *parser) insert(with *With) Stmt {
-	s := &Insert{At: p.here(), With: with, Upsert: p.k == tIdent}
+func (p *parser) insert(with *ast.With) ast.Stmt {
+	s := &ast.Insert{At: p.here(), With: with, Upsert: p.k == tIdent}
 	p.next()
 	p.expect(kwInto)
 	s.Table = p.name()
 	if p.k == kwAs {
 		p.next()
-		s.Alias = Alias{At: p.here(), Name: p.colID()}
+		s.Alias = ast.Alias{At: p.here(), Name: p.colID()}
 	}
 	switch {
 	case p.accept(kwDefault):
 		p.expect(kwValues)
 	case p.k == '{':
-		s.Documents = []Expr{p.document()}
+		s.Documents = []ast.Expr{p.document()}
 	case p.k == '[':
 		s.Documents = p.documents()
 	default:
@@ -28,7 +30,7 @@ func (p *parser) insert(with *With) Stmt {
 }
 
 // insertRest reads the columns and the query of INSERT.
-func (p *parser) insertRest(s *Insert) {
+func (p *parser) insertRest(s *ast.Insert) {
 	if p.k == '(' {
 		switch k := p.peek(1); {
 		case k == kwSelect, k == kwWith, k == kwTable, k == '(', k == kwValues && p.peek(2) == '(':
@@ -39,7 +41,7 @@ func (p *parser) insertRest(s *Insert) {
 		}
 	}
 	s.Overriding = p.overriding()
-	if s.Columns != nil && s.Overriding == NoOverriding && p.isWord(0, "values") {
+	if s.Columns != nil && s.Overriding == ast.NoOverriding && p.isWord(0, "values") {
 		p.unexpected()
 	}
 	if !p.startsQuery() && p.k != kwValues && p.k != '(' {
@@ -50,9 +52,9 @@ func (p *parser) insertRest(s *Insert) {
 }
 
 // documents reads [ {...}, {...} ].
-func (p *parser) documents() []Expr {
+func (p *parser) documents() []ast.Expr {
 	p.expect('[')
-	list := []Expr{}
+	list := []ast.Expr{}
 	if p.accept(']') {
 		return list
 	}
@@ -70,38 +72,38 @@ func (p *parser) documents() []Expr {
 	return list
 }
 
-func (p *parser) overriding() Overriding {
+func (p *parser) overriding() ast.Overriding {
 	if !p.accept(kwOverriding) {
-		return NoOverriding
+		return ast.NoOverriding
 	}
-	o := OverridingUser
+	o := ast.OverridingUser
 	if !p.accept(kwUser) {
 		p.expect(kwSystem)
-		o = OverridingSystem
+		o = ast.OverridingSystem
 	}
 	p.expect(kwValue)
 	return o
 }
 
 // columnTargets reads INSERT's list of columns.
-func (p *parser) columnTargets() []ColumnTarget {
-	list := []ColumnTarget{p.columnTarget()}
+func (p *parser) columnTargets() []ast.ColumnTarget {
+	list := []ast.ColumnTarget{p.columnTarget()}
 	for p.accept(',') {
 		list = append(list, p.columnTarget())
 	}
 	return list
 }
 
-func (p *parser) columnTarget() ColumnTarget {
-	c := ColumnTarget{At: p.here(), Name: p.colID()}
+func (p *parser) columnTarget() ast.ColumnTarget {
+	c := ast.ColumnTarget{At: p.here(), Name: p.colID()}
 	for p.failed == nil {
 		switch p.k {
 		case '.':
 			p.next()
-			c.Path = append(c.Path, PathStep{Field: p.colLabel()})
+			c.Path = append(c.Path, ast.PathStep{Field: p.colLabel()})
 		case '[':
 			s := p.subscript()
-			c.Path = append(c.Path, PathStep{Index: &s})
+			c.Path = append(c.Path, ast.PathStep{Index: &s})
 		default:
 			return c
 		}
@@ -110,8 +112,8 @@ func (p *parser) columnTarget() ColumnTarget {
 }
 
 // onConflict reads ON CONFLICT.
-func (p *parser) onConflict() *OnConflict {
-	c := &OnConflict{At: p.here()}
+func (p *parser) onConflict() *ast.OnConflict {
+	c := &ast.OnConflict{At: p.here()}
 	p.next()
 	p.expect(kwConflict)
 	switch p.k {
@@ -143,16 +145,16 @@ func (p *parser) onConflict() *OnConflict {
 }
 
 // assigns reads a SET clause's list.
-func (p *parser) assigns() []Assign {
-	var list []Assign
+func (p *parser) assigns() []ast.Assign {
+	var list []ast.Assign
 	for {
-		a := Assign{At: p.here()}
+		a := ast.Assign{At: p.here()}
 		if p.accept('(') {
 			a.Multi = true
 			a.Columns = p.columnTargets()
 			p.expect(')')
 		} else {
-			a.Columns = []ColumnTarget{p.columnTarget()}
+			a.Columns = []ast.ColumnTarget{p.columnTarget()}
 		}
 		p.expect('=')
 		if !a.Multi && p.k == '[' {
@@ -168,7 +170,7 @@ func (p *parser) assigns() []Assign {
 }
 
 // returning reads RETURNING, if it is there.
-func (p *parser) returning() []Target {
+func (p *parser) returning() []ast.Target {
 	if !p.accept(kwReturning) {
 		return nil
 	}
@@ -176,21 +178,21 @@ func (p *parser) returning() []Target {
 }
 
 // changed reads the table of UPDATE, DELETE and MERGE: SET is no alias there.
-func (p *parser) changed() Table {
+func (p *parser) changed() ast.Table {
 	t := p.relation()
 	switch {
 	case p.k == kwAs:
 		p.next()
-		t.Alias = Alias{At: p.here(), Name: p.colID()}
+		t.Alias = ast.Alias{At: p.here(), Name: p.colID()}
 	case p.k.isColID() && p.k != kwSet:
-		t.Alias = Alias{At: p.here(), Name: p.take()}
+		t.Alias = ast.Alias{At: p.here(), Name: p.take()}
 	}
 	return t
 }
 
 // update reads UPDATE.
-func (p *parser) update(with *With) Stmt {
-	s := &Update{At: p.here(), With: with}
+func (p *parser) update(with *ast.With) ast.Stmt {
+	s := &ast.Update{At: p.here(), With: with}
 	p.next()
 	s.Table = p.changed()
 	p.expect(kwSet)
@@ -204,8 +206,8 @@ func (p *parser) update(with *With) Stmt {
 }
 
 // delete reads DELETE.
-func (p *parser) delete(with *With) Stmt {
-	s := &Delete{At: p.here(), With: with}
+func (p *parser) delete(with *ast.With) ast.Stmt {
+	s := &ast.Delete{At: p.here(), With: with}
 	p.next()
 	p.expect(kwFrom)
 	s.Table = p.changed()
@@ -218,19 +220,19 @@ func (p *parser) delete(with *With) Stmt {
 }
 
 // whereOrCurrent reads WHERE, with CURRENT OF perhaps.
-func (p *parser) whereOrCurrent() Expr {
+func (p *parser) whereOrCurrent() ast.Expr {
 	if !p.accept(kwWhere) {
 		return nil
 	}
 	if at := p.here(); p.accept2(kwCurrent, kwOf) {
-		return &CurrentOf{at, p.colID()}
+		return &ast.CurrentOf{at, p.colID()}
 	}
 	return p.expr()
 }
 
 // merge reads MERGE.
-func (p *parser) merge(with *With) Stmt {
-	s := &Merge{At: p.here(), With: with}
+func (p *parser) merge(with *ast.With) ast.Stmt {
+	s := &ast.Merge{At: p.here(), With: with}
 	p.next()
 	p.expect(kwInto)
 	s.Table = p.changed()
@@ -244,8 +246,8 @@ func (p *parser) merge(with *With) Stmt {
 	return s
 }
 
-func (p *parser) mergeWhen() MergeWhen {
-	w := MergeWhen{At: p.here()}
+func (p *parser) mergeWhen() ast.MergeWhen {
+	w := ast.MergeWhen{At: p.here()}
 	p.expect(kwWhen)
 	w.Matched = !p.accept(kwNot)
 	p.expect(kwMatched)
@@ -257,13 +259,13 @@ func (p *parser) mergeWhen() MergeWhen {
 	case p.accept(kwDo):
 		p.expect(kwNothing)
 	case w.Matched && p.accept(kwUpdate):
-		w.Action = MergeUpdate
+		w.Action = ast.MergeUpdate
 		p.expect(kwSet)
 		w.Set = p.assigns()
 	case w.Matched && p.accept(kwDelete):
-		w.Action = MergeDelete
+		w.Action = ast.MergeDelete
 	case !w.Matched && p.accept(kwInsert):
-		w.Action = MergeInsert
+		w.Action = ast.MergeInsert
 		if p.accept('(') {
 			w.Columns = p.columnTargets()
 			p.expect(')')
@@ -283,8 +285,8 @@ func (p *parser) mergeWhen() MergeWhen {
 }
 
 // truncate reads TRUNCATE.
-func (p *parser) truncate() Stmt {
-	s := &Truncate{At: p.here()}
+func (p *parser) truncate() ast.Stmt {
+	s := &ast.Truncate{At: p.here()}
 	p.next()
 	p.accept(kwTable)
 	p.acceptWord("collection")
@@ -303,8 +305,8 @@ func (p *parser) truncate() Stmt {
 }
 
 // relations reads a list of relation_exprs.
-func (p *parser) relations() []Table {
-	list := []Table{p.relation()}
+func (p *parser) relations() []ast.Table {
+	list := []ast.Table{p.relation()}
 	for p.accept(',') {
 		list = append(list, p.relation())
 	}

@@ -1,13 +1,15 @@
 package sql
 
+import "nodedb.internal/gateway-svc/internal/sql/ast"
+
 // drop reads DROP.
-func (p *parser) drop() Stmt {
+func (p *parser) drop() ast.Stmt {
 	at := p.here()
 	p.next()
-	s := &Drop{At: at}
+	s := &ast.Drop{At: at}
 	switch p.k {
 	case kwTable, kwView, kwSequence, kwSchema, kwType, kwDomain, kwCollation, kwConversion, kwStatistics, kwExtension:
-		s.Type = ObjectType(upper(p.take()))
+		s.Type = ast.ObjectType(upper(p.take()))
 	case kwIndex:
 		p.next()
 		s.Type = "INDEX"
@@ -29,7 +31,7 @@ func (p *parser) drop() Stmt {
 		if p.peek(1) == kwMapping {
 			return p.unsupported(at, "DROP USER MAPPING")
 		}
-		r := &DropRole{At: at, Kind: upper(p.take())}
+		r := &ast.DropRole{At: at, Kind: upper(p.take())}
 		r.IfExists = p.ifExists()
 		r.Names = p.roles()
 		return r
@@ -53,7 +55,7 @@ func (p *parser) drop() Stmt {
 }
 
 // dropExtension reads DROP of NodeDB's own objects.
-func (p *parser) dropExtension(at At) Stmt {
+func (p *parser) dropExtension(at ast.At) ast.Stmt {
 	if s := p.dropLogin(at); s != nil {
 		return s
 	}
@@ -73,15 +75,15 @@ func (p *parser) dropExtension(at At) Stmt {
 }
 
 // comment reads COMMENT ON.
-func (p *parser) comment() Stmt {
+func (p *parser) comment() ast.Stmt {
 	at := p.here()
 	p.next()
 	p.expect(kwOn)
-	s := &Comment{At: at}
+	s := &ast.Comment{At: at}
 	switch p.k {
 	case kwTable, kwView, kwIndex, kwSequence, kwSchema, kwType, kwDomain, kwDatabase, kwRole, kwExtension,
 		kwCollation, kwConversion, kwStatistics, kwTablespace, kwPublication, kwSubscription, kwServer:
-		s.Type = ObjectType(upper(p.take()))
+		s.Type = ast.ObjectType(upper(p.take()))
 		s.Name = p.name()
 	case kwMaterialized:
 		p.next()
@@ -91,7 +93,7 @@ func (p *parser) comment() Stmt {
 		p.next()
 		s.Type = "COLUMN"
 		n := p.name()
-		s.Name = Name{At: n.At, Schema: n.Catalog, Name: n.Schema}
+		s.Name = ast.Name{At: n.At, Schema: n.Catalog, Name: n.Schema}
 		if s.Sub = n.Name; n.Schema == "" {
 			s.Name.Name = "" // COMMENT ON COLUMN x: the planner refuses it
 		}
@@ -100,11 +102,11 @@ func (p *parser) comment() Stmt {
 			s.Name, s.Sub = n, p.colLabel()
 		}
 	case kwConstraint, kwTrigger, kwRule, kwPolicy:
-		s.Type = ObjectType(upper(p.take()))
+		s.Type = ast.ObjectType(upper(p.take()))
 		s.Sub = p.colID()
 		p.expect(kwOn)
 		if p.k == kwDomain && p.peek(1) != kwIs && s.Type == "CONSTRAINT" {
-			s.Type = ObjectType(upper(p.take()))
+			s.Type = ast.ObjectType(upper(p.take()))
 		}
 		s.Name = p.name()
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwLanguage, kwProcedural, kwCast, kwOperator, kwText,
@@ -125,8 +127,8 @@ func (p *parser) comment() Stmt {
 }
 
 // refresh reads REFRESH MATERIALIZED VIEW.
-func (p *parser) refresh() Stmt {
-	s := &Refresh{At: p.here()}
+func (p *parser) refresh() ast.Stmt {
+	s := &ast.Refresh{At: p.here()}
 	p.next()
 	p.expect(kwMaterialized)
 	p.expect(kwView)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
@@ -27,14 +28,14 @@ const (
 )
 
 // expr reads an a_expr.
-func (p *parser) expr() Expr { return p.exprAt(precNone, false) }
+func (p *parser) expr() ast.Expr { return p.exprAt(precNone, false) }
 
 // bExpr reads a b_expr: no AND, OR, NOT, IN, LIKE, BETWEEN and IS but DISTINCT.
-func (p *parser) bExpr() Expr { return p.exprAt(precNone, true) }
+func (p *parser) bExpr() ast.Expr { return p.exprAt(precNone, true) }
 
 // exprs reads a list of expressions.
-func (p *parser) exprs() []Expr {
-	list := make([]Expr, 1, 4)
+func (p *parser) exprs() []ast.Expr {
+	list := make([]ast.Expr, 1, 4)
 	list[0] = p.expr()
 	for p.accept(',') {
 		list = append(list, p.expr())
@@ -43,7 +44,7 @@ func (p *parser) exprs() []Expr {
 }
 
 // exprAt reads an expression whose operators bind at least as tight as min.
-func (p *parser) exprAt(min int, restricted bool) Expr {
+func (p *parser) exprAt(min int, restricted bool) ast.Expr {
 	if !p.enter() {
 		p.leave()
 		return nil
@@ -55,12 +56,12 @@ func (p *parser) exprAt(min int, restricted bool) Expr {
 }
 
 // prefix reads a prefix operator with its operand, or a primary.
-func (p *parser) prefix(restricted bool) Expr {
+func (p *parser) prefix(restricted bool) ast.Expr {
 	at := p.here()
 	switch p.k {
 	case '+':
 		p.next()
-		return &Unary{at, OpName{Op: "+"}, p.exprAt(precUnary, restricted)}
+		return &ast.Unary{at, ast.OpName{Op: "+"}, p.exprAt(precUnary, restricted)}
 	case '-':
 		p.next()
 		return p.negate(at, p.exprAt(precUnary, restricted))
@@ -69,28 +70,28 @@ func (p *parser) prefix(restricted bool) Expr {
 			break
 		}
 		p.next()
-		return &Not{at, p.exprAt(precNot, false)}
+		return &ast.Not{at, p.exprAt(precNot, false)}
 	case tOp, kwOperator:
 		if p.k == kwOperator && p.peek(1) != '(' {
 			break
 		}
 		op := p.operatorName()
-		return &Unary{at, op, p.exprAt(precOp, restricted)}
+		return &ast.Unary{at, op, p.exprAt(precOp, restricted)}
 	case kwDefault:
 		if restricted {
 			break
 		}
 		p.next()
-		return &Default{at}
+		return &ast.Default{at}
 	}
 	return p.primary()
 }
 
 // negate is a minus before x: as in PostgreSQL it becomes part of a number.
-func (p *parser) negate(at At, x Expr) Expr {
-	n, ok := x.(*Literal)
-	if !ok || n.Kind != IntLiteral && n.Kind != NumericLiteral {
-		return &Unary{at, OpName{Op: "-"}, x}
+func (p *parser) negate(at ast.At, x ast.Expr) ast.Expr {
+	n, ok := x.(*ast.Literal)
+	if !ok || n.Kind != ast.IntLiteral && n.Kind != ast.NumericLiteral {
+		return &ast.Unary{at, ast.OpName{Op: "-"}, x}
 	}
 	if text, negative := strings.CutPrefix(n.Text, "-"); negative {
 		n.Text = text
@@ -99,12 +100,12 @@ func (p *parser) negate(at At, x Expr) Expr {
 	}
 	n.At = at
 	switch {
-	case n.Kind == IntLiteral && n.Int != math.MinInt32:
+	case n.Kind == ast.IntLiteral && n.Int != math.MinInt32:
 		n.Int = -n.Int
-	case n.Kind == IntLiteral:
-		n.Kind, n.Int = NumericLiteral, 0
+	case n.Kind == ast.IntLiteral:
+		n.Kind, n.Int = ast.NumericLiteral, 0
 	case n.Text == "-2147483648":
-		n.Kind, n.Int = IntLiteral, math.MinInt32
+		n.Kind, n.Int = ast.IntLiteral, math.MinInt32
 	}
 	return n
 }
@@ -185,7 +186,7 @@ func (p *parser) labelHere() bool {
 }
 
 // infix reads the operators that follow left.
-func (p *parser) infix(left Expr, min int, restricted bool) Expr {
+func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
 	chained := precNone // the level of the operator just read, if it must not follow itself
 	for n := p.depth; ; {
 		prec := p.infixPrec(restricted)
@@ -207,7 +208,7 @@ func (p *parser) infix(left Expr, min int, restricted bool) Expr {
 		switch {
 		case p.k == tTypecast:
 			p.next()
-			left = &Cast{at, left, p.typeName(), CastOperator}
+			left = &ast.Cast{at, left, p.typeName(), ast.CastOperator}
 		case p.k == kwOr:
 			left = p.chainOr(at, left)
 		case p.k == kwAnd:
@@ -221,10 +222,10 @@ func (p *parser) infix(left Expr, min int, restricted bool) Expr {
 			p.next()
 			p.expect(kwZone)
 			zone := p.exprAt(precAt+1, restricted)
-			left = &Func{At: at, Schema: "pg_catalog", Name: "timezone", Args: []Expr{zone, left}, Syntax: AtTimeZoneCall}
+			left = &ast.Func{At: at, Schema: "pg_catalog", Name: "timezone", Args: []ast.Expr{zone, left}, Syntax: ast.AtTimeZoneCall}
 		case p.k == kwCollate:
 			p.next()
-			left = &Collate{at, left, p.anyName()}
+			left = &ast.Collate{at, left, p.anyName()}
 		default:
 			op := p.operatorName()
 			if q, ok := p.quantified(at, op, left); ok {
@@ -235,7 +236,7 @@ func (p *parser) infix(left Expr, min int, restricted bool) Expr {
 			if prec == precCompare {
 				chained = prec
 			}
-			left = &Binary{at, op, left, right}
+			left = &ast.Binary{at, op, left, right}
 		}
 		if p.failed != nil {
 			return left
@@ -244,8 +245,8 @@ func (p *parser) infix(left Expr, min int, restricted bool) Expr {
 }
 
 // chainOr and chainAnd read a whole chain into one node.
-func (p *parser) chainOr(at At, left Expr) Expr {
-	args := make([]Expr, 1, 2)
+func (p *parser) chainOr(at ast.At, left ast.Expr) ast.Expr {
+	args := make([]ast.Expr, 1, 2)
 	args[0] = left
 	for p.k == kwOr && p.failed == nil {
 		if p.labelHere() {
@@ -254,11 +255,11 @@ func (p *parser) chainOr(at At, left Expr) Expr {
 		p.next()
 		args = append(args, p.exprAt(precOr+1, false))
 	}
-	return &Or{at, args}
+	return &ast.Or{at, args}
 }
 
-func (p *parser) chainAnd(at At, left Expr) Expr {
-	args := make([]Expr, 1, 2)
+func (p *parser) chainAnd(at ast.At, left ast.Expr) ast.Expr {
+	args := make([]ast.Expr, 1, 2)
 	args[0] = left
 	for p.k == kwAnd && p.failed == nil {
 		if p.labelHere() {
@@ -267,13 +268,13 @@ func (p *parser) chainAnd(at At, left Expr) Expr {
 		p.next()
 		args = append(args, p.exprAt(precAnd+1, false))
 	}
-	return &And{at, args}
+	return &ast.And{at, args}
 }
 
 // operatorName reads an operator: a symbol, or OPERATOR(schema.symbol).
-func (p *parser) operatorName() OpName {
+func (p *parser) operatorName() ast.OpName {
 	if p.k != kwOperator {
-		return OpName{Op: p.symbol()}
+		return ast.OpName{Op: p.symbol()}
 	}
 	p.next()
 	p.expect('(')
@@ -283,8 +284,8 @@ func (p *parser) operatorName() OpName {
 }
 
 // anyOperator reads [schema.]symbol.
-func (p *parser) anyOperator() OpName {
-	var op OpName
+func (p *parser) anyOperator() ast.OpName {
+	var op ast.OpName
 	for p.k.isColID() {
 		op.Schema = p.take()
 		p.expect('.')
@@ -304,11 +305,11 @@ func (p *parser) symbol() string {
 }
 
 // quantified reads ANY, SOME or ALL after an operator.
-func (p *parser) quantified(at At, op OpName, left Expr) (Expr, bool) {
+func (p *parser) quantified(at ast.At, op ast.OpName, left ast.Expr) (ast.Expr, bool) {
 	if p.k != kwAny && p.k != kwSome && p.k != kwAll {
 		return nil, false
 	}
-	q := &Quantified{At: at, OpName: op, X: left, All: p.k == kwAll}
+	q := &ast.Quantified{At: at, OpName: op, X: left, All: p.k == kwAll}
 	p.next()
 	if p.k != '(' {
 		p.unexpected()
@@ -323,14 +324,14 @@ func (p *parser) quantified(at At, op OpName, left Expr) (Expr, bool) {
 
 // is reads IS ..., ISNULL and NOTNULL after x. The second result is the level
 // that must not follow.
-func (p *parser) is(at At, x Expr, restricted bool) (Expr, int) {
+func (p *parser) is(at ast.At, x ast.Expr, restricted bool) (ast.Expr, int) {
 	switch p.k {
 	case kwIsnull:
 		p.next()
-		return &IsNull{at, x, false}, precNone
+		return &ast.IsNull{at, x, false}, precNone
 	case kwNotnull:
 		p.next()
-		return &IsNull{at, x, true}, precNone
+		return &ast.IsNull{at, x, true}, precNone
 	}
 	p.next()
 	not := p.accept(kwNot)
@@ -341,46 +342,46 @@ func (p *parser) is(at At, x Expr, restricted bool) (Expr, int) {
 	switch p.k {
 	case kwNull:
 		p.next()
-		return &IsNull{at, x, not}, precNone
+		return &ast.IsNull{at, x, not}, precNone
 	case kwTrue:
 		p.next()
-		return &IsBool{at, x, TestTrue, not}, precNone
+		return &ast.IsBool{at, x, ast.TestTrue, not}, precNone
 	case kwFalse:
 		p.next()
-		return &IsBool{at, x, TestFalse, not}, precNone
+		return &ast.IsBool{at, x, ast.TestFalse, not}, precNone
 	case kwUnknown:
 		p.next()
-		return &IsBool{at, x, TestUnknown, not}, precNone
+		return &ast.IsBool{at, x, ast.TestUnknown, not}, precNone
 	case kwDistinct:
 		p.next()
 		p.expect(kwFrom)
-		return &IsDistinct{at, x, p.exprAt(precIs+1, restricted), not}, precIs
+		return &ast.IsDistinct{at, x, p.exprAt(precIs+1, restricted), not}, precIs
 	case kwDocument:
 		p.next()
-		doc := Expr(&XML{at, "is document", []Expr{x}})
+		doc := ast.Expr(&ast.XML{at, "is document", []ast.Expr{x}})
 		if not {
-			doc = &Not{at, doc}
+			doc = &ast.Not{at, doc}
 		}
 		return doc, precNone
 	case kwNormalized:
 		p.next()
-		return &IsNormalized{at, x, "", not}, precNone
+		return &ast.IsNormalized{at, x, "", not}, precNone
 	case kwNfc, kwNfd, kwNfkc, kwNfkd:
 		form := p.take()
 		p.expect(kwNormalized)
-		return &IsNormalized{at, x, form, not}, precNone
+		return &ast.IsNormalized{at, x, form, not}, precNone
 	}
 	p.unexpected()
 	return x, precNone
 }
 
 // pattern reads [NOT] BETWEEN, IN, LIKE, ILIKE or SIMILAR TO after x.
-func (p *parser) pattern(at At, x Expr) (Expr, int) {
+func (p *parser) pattern(at ast.At, x ast.Expr) (ast.Expr, int) {
 	not := p.accept(kwNot)
 	switch p.k {
 	case kwBetween:
 		p.next()
-		b := &Between{At: at, X: x, Not: not}
+		b := &ast.Between{At: at, X: x, Not: not}
 		if !p.accept(kwAsymmetric) {
 			b.Symmetric = p.accept(kwSymmetric)
 		}
@@ -395,15 +396,15 @@ func (p *parser) pattern(at At, x Expr) (Expr, int) {
 			return x, precNone
 		}
 		sel, list := p.parens(false)
-		return &In{at, x, list, sel, not}, precNone
+		return &ast.In{at, x, list, sel, not}, precNone
 	}
-	l := &Like{At: at, X: x, Not: not}
+	l := &ast.Like{At: at, X: x, Not: not}
 	op := "~~"
 	switch p.k {
 	case kwIlike:
-		l.Kind, op = ILikeOp, "~~*"
+		l.Kind, op = ast.ILikeOp, "~~*"
 	case kwSimilar:
-		l.Kind, op = SimilarOp, ""
+		l.Kind, op = ast.SimilarOp, ""
 		p.next()
 		if p.k != kwTo {
 			p.unexpected()
@@ -415,7 +416,7 @@ func (p *parser) pattern(at At, x Expr) (Expr, int) {
 		if not {
 			op = "!" + op
 		}
-		if q, ok := p.quantified(at, OpName{Op: op}, x); ok {
+		if q, ok := p.quantified(at, ast.OpName{Op: op}, x); ok {
 			return q, precNone
 		}
 	}
@@ -429,7 +430,7 @@ func (p *parser) pattern(at At, x Expr) (Expr, int) {
 // parens reads ( ... ) of which it is not known yet whether a query or a list of
 // expressions is in it. Exactly one of the results is set; with single the list
 // has one element.
-func (p *parser) parens(single bool) (*Select, []Expr) {
+func (p *parser) parens(single bool) (*ast.Select, []ast.Expr) {
 	p.expect('(')
 	if !p.enter() {
 		p.leave()
@@ -442,7 +443,7 @@ func (p *parser) parens(single bool) (*Select, []Expr) {
 		return sel, nil
 	}
 	if p.k != '(' {
-		list := []Expr{p.expr()}
+		list := []ast.Expr{p.expr()}
 		for !single && p.accept(',') {
 			list = append(list, p.expr())
 		}
@@ -452,7 +453,7 @@ func (p *parser) parens(single bool) (*Select, []Expr) {
 	// Another parenthesis: whatever is in it may be an operand of ours.
 	at := p.here()
 	sel, list := p.parens(false)
-	var left Expr
+	var left ast.Expr
 	if sel != nil {
 		if p.queryGoesOn() {
 			sel = p.queryTail(sel, nil)
@@ -462,12 +463,12 @@ func (p *parser) parens(single bool) (*Select, []Expr) {
 		if p.accept(')') {
 			return sel, nil
 		}
-		left = p.indirection(&Subquery{at, ScalarSubquery, sel})
+		left = p.indirection(&ast.Subquery{at, ast.ScalarSubquery, sel})
 	} else {
 		left = p.parenthesised(at, list)
 	}
 	first := p.infix(left, precNone, false)
-	list = []Expr{first}
+	list = []ast.Expr{first}
 	for !single && p.accept(',') {
 		list = append(list, p.expr())
 	}
@@ -476,22 +477,22 @@ func (p *parser) parens(single bool) (*Select, []Expr) {
 }
 
 // parenthesised makes the expression that (list) is.
-func (p *parser) parenthesised(at At, list []Expr) Expr {
+func (p *parser) parenthesised(at ast.At, list []ast.Expr) ast.Expr {
 	if len(list) == 1 {
 		return p.indirection(list[0])
 	}
-	return p.row(&RowCtor{At: at, Fields: list})
+	return p.row(&ast.RowCtor{At: at, Fields: list})
 }
 
 // row reads OVERLAPS after a row.
-func (p *parser) row(left *RowCtor) Expr {
+func (p *parser) row(left *ast.RowCtor) ast.Expr {
 	if p.k != kwOverlaps {
 		return left
 	}
 	at := p.here()
 	p.next()
 	rightAt := p.here()
-	var right *RowCtor
+	var right *ast.RowCtor
 	if p.accept(kwRow) {
 		right = p.explicitRow(rightAt)
 	} else if p.k == '(' {
@@ -499,7 +500,7 @@ func (p *parser) row(left *RowCtor) Expr {
 		if sel != nil || len(list) < 2 {
 			p.unexpected()
 		}
-		right = &RowCtor{At: rightAt, Fields: list}
+		right = &ast.RowCtor{At: rightAt, Fields: list}
 	} else {
 		p.unexpected()
 		return left
@@ -515,13 +516,13 @@ func (p *parser) row(left *RowCtor) Expr {
 		p.errorAt(right.At, dberr.SyntaxError, "wrong number of parameters on right side of OVERLAPS expression")
 		return left
 	}
-	return &Func{At: at, Schema: "pg_catalog", Name: "overlaps", Syntax: OverlapsCall,
-		Args: []Expr{left.Fields[0], left.Fields[1], right.Fields[0], right.Fields[1]}}
+	return &ast.Func{At: at, Schema: "pg_catalog", Name: "overlaps", Syntax: ast.OverlapsCall,
+		Args: []ast.Expr{left.Fields[0], left.Fields[1], right.Fields[0], right.Fields[1]}}
 }
 
 // explicitRow reads the parenthesised part of ROW(...).
-func (p *parser) explicitRow(at At) *RowCtor {
-	r := &RowCtor{At: at, Explicit: true}
+func (p *parser) explicitRow(at ast.At) *ast.RowCtor {
+	r := &ast.RowCtor{At: at, Explicit: true}
 	p.expect('(')
 	if p.accept(')') {
 		return r
@@ -533,7 +534,7 @@ func (p *parser) explicitRow(at At) *RowCtor {
 
 // indirection reads .name, .* and subscripts after x, which was in parentheses,
 // a query or a parameter.
-func (p *parser) indirection(x Expr) Expr {
+func (p *parser) indirection(x ast.Expr) ast.Expr {
 	for n := p.depth; p.failed == nil; n++ {
 		if n > MaxDepth {
 			p.tooDeep()
@@ -544,12 +545,12 @@ func (p *parser) indirection(x Expr) Expr {
 			p.next()
 			at := p.here()
 			if p.accept('*') {
-				x = &FieldStar{at, x}
+				x = &ast.FieldStar{at, x}
 				continue
 			}
-			x = &Field{at, x, p.colLabel()}
+			x = &ast.Field{at, x, p.colLabel()}
 		case '[':
-			s := &Subscript{At: p.here(), X: x}
+			s := &ast.Subscript{At: p.here(), X: x}
 			for p.k == '[' && p.failed == nil {
 				s.Index = append(s.Index, p.subscript())
 			}
@@ -562,8 +563,8 @@ func (p *parser) indirection(x Expr) Expr {
 }
 
 // subscript reads [i] or [l:u].
-func (p *parser) subscript() SubscriptIndex {
-	s := SubscriptIndex{At: p.here()}
+func (p *parser) subscript() ast.SubscriptIndex {
+	s := ast.SubscriptIndex{At: p.here()}
 	p.expect('[')
 	if p.k != ':' {
 		s.Upper = p.expr()

@@ -3,45 +3,23 @@ package sql
 import (
 	"strconv"
 	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
 // Format returns an expression as SQL that parses to the same tree. Operators
 // within operators stand in parentheses, as PostgreSQL shows stored expressions.
-func Format(x Expr) string {
+func Format(x ast.Expr) string {
 	var f formatter
 	f.expr(x)
 	return f.String()
 }
 
 // FormatType returns a type's name as SQL.
-func FormatType(t *TypeName) string {
+func FormatType(t *ast.TypeName) string {
 	var f formatter
 	f.typeName(t)
 	return f.String()
-}
-
-// QuoteName returns a name as SQL: quoted where it has to be.
-func QuoteName(name string) string {
-	plain := name != "" && (name[0] >= 'a' && name[0] <= 'z' || name[0] == '_')
-	for i := 0; i < len(name) && plain; i++ {
-		b := name[i]
-		plain = b >= 'a' && b <= 'z' || b >= '0' && b <= '9' || b == '_'
-	}
-	if plain {
-		if k := lookupKeyword(name); k == tIdent || k.class() == unreserved {
-			return name
-		}
-	}
-	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
-}
-
-// QuoteString returns a string literal as SQL.
-func QuoteString(s string) string {
-	q := "'" + strings.ReplaceAll(s, "'", "''") + "'"
-	if strings.IndexByte(s, '\\') >= 0 {
-		return "E" + strings.ReplaceAll(q, `\`, `\\`)
-	}
-	return q
 }
 
 // formatter writes SQL.
@@ -67,7 +45,7 @@ func (f *formatter) nameList(names []string) {
 	}
 }
 
-func (f *formatter) name(n Name) {
+func (f *formatter) name(n ast.Name) {
 	if n.Catalog != "" {
 		f.add(QuoteName(n.Catalog), ".")
 	}
@@ -78,7 +56,7 @@ func (f *formatter) name(n Name) {
 }
 
 // exprs writes a, b.
-func (f *formatter) exprs(list []Expr) {
+func (f *formatter) exprs(list []ast.Expr) {
 	for i, x := range list {
 		if i > 0 {
 			f.add(", ")
@@ -88,24 +66,24 @@ func (f *formatter) exprs(list []Expr) {
 }
 
 // operand writes x, in parentheses unless it is a primary.
-func (f *formatter) operand(x Expr) {
+func (f *formatter) operand(x ast.Expr) {
 	switch x := x.(type) {
-	case *ColumnRef, *Param, *Subquery, *ArrayCtor, *Case, *Coalesce, *MinMax, *NullIf, *Grouping, *SQLValue,
-		*Field, *RowCtor, *Default, *Document, *DocArray, *Subscript, *XML:
+	case *ast.ColumnRef, *ast.Param, *ast.Subquery, *ast.ArrayCtor, *ast.Case, *ast.Coalesce, *ast.MinMax, *ast.NullIf, *ast.Grouping, *ast.SQLValue,
+		*ast.Field, *ast.RowCtor, *ast.Default, *ast.Document, *ast.DocArray, *ast.Subscript, *ast.XML:
 		f.expr(x)
 		return
-	case *Literal:
-		if (x.Kind != IntLiteral && x.Kind != NumericLiteral) || !strings.HasPrefix(x.Text, "-") {
+	case *ast.Literal:
+		if (x.Kind != ast.IntLiteral && x.Kind != ast.NumericLiteral) || !strings.HasPrefix(x.Text, "-") {
 			f.expr(x)
 			return
 		}
-	case *Func:
-		if x.Syntax != AtTimeZoneCall && x.Syntax != OverlapsCall {
+	case *ast.Func:
+		if x.Syntax != ast.AtTimeZoneCall && x.Syntax != ast.OverlapsCall {
 			f.expr(x)
 			return
 		}
-	case *Cast:
-		if x.Style != CastPrefix {
+	case *ast.Cast:
+		if x.Style != ast.CastPrefix {
 			f.expr(x)
 			return
 		}
@@ -116,11 +94,11 @@ func (f *formatter) operand(x Expr) {
 }
 
 // base writes what subscripts and fields are taken of.
-func (f *formatter) base(x Expr) {
+func (f *formatter) base(x ast.Expr) {
 	switch x.(type) {
-	case *ColumnRef, *Param:
+	case *ast.ColumnRef, *ast.Param:
 		f.expr(x)
-	case *Field, *Subscript:
+	case *ast.Field, *ast.Subscript:
 		f.expr(x)
 	default:
 		f.add("(")
@@ -129,7 +107,7 @@ func (f *formatter) base(x Expr) {
 	}
 }
 
-func (o OpName) format() string {
+func operatorName(o ast.OpName) string {
 	if o.Schema != "" {
 		return "OPERATOR(" + QuoteName(o.Schema) + "." + o.Op + ")"
 	}
@@ -144,7 +122,7 @@ func not(n bool) string {
 }
 
 // typeName writes a type; the grammar's own ones by their SQL names.
-func (f *formatter) typeName(t *TypeName) {
+func (f *formatter) typeName(t *ast.TypeName) {
 	if t = swapped(f, t); t.SetOf {
 		f.add("SETOF ")
 	}
@@ -192,50 +170,25 @@ var sqlNames = map[string]string{
 	"varbit": "bit varying",
 }
 
-// String returns the fields as they follow INTERVAL, with a blank before them.
-func (m IntervalFields) String() string {
-	units := [...]struct {
-		mask IntervalFields
-		word string
-	}{{IntervalYear, "year"}, {IntervalMonth, "month"}, {IntervalDay, "day"}, {IntervalHour, "hour"},
-		{IntervalMinute, "minute"}, {IntervalSecond, "second"}}
-	first, last := "", ""
-	for _, u := range units {
-		if m&u.mask != 0 {
-			if first == "" {
-				first = u.word
-			}
-			last = u.word
-		}
-	}
-	switch {
-	case first == "":
-		return ""
-	case first == last:
-		return " " + first
-	}
-	return " " + first + " to " + last
-}
-
 // literal writes a constant.
-func (f *formatter) literal(x *Literal) {
+func (f *formatter) literal(x *ast.Literal) {
 	switch x.Kind {
-	case NullLiteral:
+	case ast.NullLiteral:
 		f.add("NULL")
-	case BoolLiteral:
+	case ast.BoolLiteral:
 		f.add(strconv.FormatBool(x.Int == 1))
-	case IntLiteral:
+	case ast.IntLiteral:
 		if x.Text == "" {
 			f.add(strconv.Itoa(int(x.Int)))
 		}
 		f.add(x.Text)
-	case NumericLiteral:
+	case ast.NumericLiteral:
 		f.add(x.Text)
-	case StringLiteral:
+	case ast.StringLiteral:
 		f.add(QuoteString(x.Text))
-	case BitLiteral:
+	case ast.BitLiteral:
 		f.add("B'", x.Text, "'")
-	case HexLiteral:
+	case ast.HexLiteral:
 		f.add("X'", x.Text, "'")
 	}
 }

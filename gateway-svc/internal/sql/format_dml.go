@@ -1,13 +1,15 @@
 package sql
 
+import "nodedb.internal/gateway-svc/internal/sql/ast"
+
 // statement writes a statement that a CTE may hold.
-func (f *formatter) statement(s Stmt) {
+func (f *formatter) statement(s ast.Stmt) {
 	switch s := s.(type) {
-	case *Select:
+	case *ast.Select:
 		f.query(s)
-	case *Insert:
+	case *ast.Insert:
 		f.insert(s)
-	case *Update:
+	case *ast.Update:
 		if s.With != nil {
 			f.with(s.With)
 		}
@@ -20,7 +22,7 @@ func (f *formatter) statement(s Stmt) {
 		}
 		f.where(s.Where)
 		f.returning(s.Returning)
-	case *Delete:
+	case *ast.Delete:
 		if s.With != nil {
 			f.with(s.With)
 		}
@@ -35,21 +37,21 @@ func (f *formatter) statement(s Stmt) {
 	}
 }
 
-func (f *formatter) where(x Expr) {
+func (f *formatter) where(x ast.Expr) {
 	if x != nil {
 		f.add(" WHERE ")
 		f.expr(x)
 	}
 }
 
-func (f *formatter) returning(list []Target) {
+func (f *formatter) returning(list []ast.Target) {
 	if list != nil {
 		f.add(" RETURNING")
 		f.targets(list)
 	}
 }
 
-func (f *formatter) columns(list []ColumnTarget) {
+func (f *formatter) columns(list []ast.ColumnTarget) {
 	for i, c := range list {
 		if i > 0 {
 			f.add(", ")
@@ -65,7 +67,7 @@ func (f *formatter) columns(list []ColumnTarget) {
 	}
 }
 
-func (f *formatter) assigns(list []Assign) {
+func (f *formatter) assigns(list []ast.Assign) {
 	for i, a := range list {
 		f.add([...]string{" SET ", ", "}[min(i, 1)])
 		if a.Multi {
@@ -80,7 +82,7 @@ func (f *formatter) assigns(list []Assign) {
 	}
 }
 
-func (f *formatter) insert(s *Insert) {
+func (f *formatter) insert(s *ast.Insert) {
 	if s.With != nil {
 		f.with(s.With)
 	}
@@ -110,7 +112,7 @@ func (f *formatter) insert(s *Insert) {
 	f.returning(s.Returning)
 }
 
-func (f *formatter) onConflict(c *OnConflict) {
+func (f *formatter) onConflict(c *ast.OnConflict) {
 	f.add(" ON CONFLICT")
 	switch {
 	case c.Constraint != "":
@@ -135,7 +137,7 @@ func (f *formatter) onConflict(c *OnConflict) {
 	f.where(c.Where)
 }
 
-func (f *formatter) indexPart(p IndexPart) {
+func (f *formatter) indexPart(p ast.IndexPart) {
 	if p.Expr != nil {
 		f.add("(")
 		f.expr(p.Expr)

@@ -3,14 +3,16 @@ package sql
 import (
 	"strconv"
 	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
 // expr writes an expression.
-func (f *formatter) expr(x Expr) {
+func (f *formatter) expr(x ast.Expr) {
 	switch x := swapped(f, x).(type) {
 	case nil:
 		f.add("NULL")
-	case *ColumnRef:
+	case *ast.ColumnRef:
 		for i, part := range x.Parts {
 			if i > 0 {
 				f.add(".")
@@ -23,38 +25,38 @@ func (f *formatter) expr(x Expr) {
 			}
 			f.add("*")
 		}
-	case *Literal:
+	case *ast.Literal:
 		f.literal(x)
-	case *Param:
+	case *ast.Param:
 		f.add("$", strconv.Itoa(x.Number))
-	case *Unary:
-		f.add(x.format(), " ")
+	case *ast.Unary:
+		f.add(operatorName(x.OpName), " ")
 		f.operand(x.X)
-	case *Binary:
+	case *ast.Binary:
 		f.operand(x.L)
-		f.add(" ", x.format(), " ")
+		f.add(" ", operatorName(x.OpName), " ")
 		f.operand(x.R)
-	case *And:
+	case *ast.And:
 		f.chain(x.Args, " AND ")
-	case *Or:
+	case *ast.Or:
 		f.chain(x.Args, " OR ")
-	case *Not:
+	case *ast.Not:
 		f.add("NOT ")
 		f.operand(x.X)
-	case *IsNull:
+	case *ast.IsNull:
 		f.operand(x.X)
 		f.add(" IS", not(x.Not), " NULL")
-	case *IsBool:
+	case *ast.IsBool:
 		f.operand(x.X)
 		f.add(" IS", not(x.Not), " ", [...]string{"TRUE", "FALSE", "UNKNOWN"}[x.Test])
-	case *IsDistinct:
+	case *ast.IsDistinct:
 		f.operand(x.L)
 		f.add(" IS", not(x.Not), " DISTINCT FROM ")
 		f.operand(x.R)
-	case *IsNormalized:
+	case *ast.IsNormalized:
 		f.operand(x.X)
 		f.add(" IS", not(x.Not), " ", strings.ToUpper(x.Form), " NORMALIZED")
-	case *Between:
+	case *ast.Between:
 		f.operand(x.X)
 		f.add(not(x.Not), " BETWEEN ")
 		if x.Symmetric {
@@ -63,7 +65,7 @@ func (f *formatter) expr(x Expr) {
 		f.operand(x.Lo)
 		f.add(" AND ")
 		f.operand(x.Hi)
-	case *Like:
+	case *ast.Like:
 		f.operand(x.X)
 		f.add(not(x.Not), [...]string{" LIKE ", " ILIKE ", " SIMILAR TO "}[x.Kind])
 		f.operand(x.Pattern)
@@ -71,7 +73,7 @@ func (f *formatter) expr(x Expr) {
 			f.add(" ESCAPE ")
 			f.operand(x.Escape)
 		}
-	case *In:
+	case *ast.In:
 		f.operand(x.X)
 		f.add(not(x.Not), " IN (")
 		if x.Query != nil {
@@ -80,59 +82,59 @@ func (f *formatter) expr(x Expr) {
 			f.exprs(x.List)
 		}
 		f.add(")")
-	case *Quantified:
+	case *ast.Quantified:
 		f.quantified(x)
-	case *Subquery:
+	case *ast.Subquery:
 		f.add([...]string{"(", "EXISTS (", "ARRAY("}[x.Kind])
 		f.query(x.Query)
 		f.add(")")
-	case *ArrayCtor:
+	case *ast.ArrayCtor:
 		f.add("ARRAY")
 		f.elements(x)
-	case *RowCtor:
+	case *ast.RowCtor:
 		if x.Explicit || len(x.Fields) < 2 {
 			f.add("ROW")
 		}
 		f.add("(")
 		f.exprs(x.Fields)
 		f.add(")")
-	case *Cast:
+	case *ast.Cast:
 		f.cast(x)
-	case *Func:
+	case *ast.Func:
 		f.call(x)
-	case *NamedArg:
+	case *ast.NamedArg:
 		f.add(QuoteName(x.Name), " => ")
 		f.expr(x.X)
-	case *Collate:
+	case *ast.Collate:
 		f.operand(x.X)
 		f.add(" COLLATE ")
 		f.name(x.Name)
-	case *Case:
+	case *ast.Case:
 		f.caseExpr(x)
-	case *Coalesce:
+	case *ast.Coalesce:
 		f.add("COALESCE(")
 		f.exprs(x.Args)
 		f.add(")")
-	case *MinMax:
+	case *ast.MinMax:
 		f.add(map[bool]string{true: "GREATEST(", false: "LEAST("}[x.Greatest])
 		f.exprs(x.Args)
 		f.add(")")
-	case *NullIf:
+	case *ast.NullIf:
 		f.add("NULLIF(")
-		f.exprs([]Expr{x.L, x.R})
+		f.exprs([]ast.Expr{x.L, x.R})
 		f.add(")")
-	case *Grouping:
+	case *ast.Grouping:
 		f.add("GROUPING(")
 		f.exprs(x.Args)
 		f.add(")")
-	case *Field:
+	case *ast.Field:
 		f.base2(x.X)
 		f.add(".", QuoteName(x.Name))
-	case *FieldStar:
+	case *ast.FieldStar:
 		f.base2(x.X)
 		f.add(".*")
-	case *Subscript:
-		if _, nested := x.X.(*Subscript); nested { // its brackets would join these
+	case *ast.Subscript:
+		if _, nested := x.X.(*ast.Subscript); nested { // its brackets would join these
 			f.add("(")
 			f.expr(x.X)
 			f.add(")")
@@ -142,19 +144,19 @@ func (f *formatter) expr(x Expr) {
 		for _, i := range x.Index {
 			f.subscript(i)
 		}
-	case *SQLValue:
+	case *ast.SQLValue:
 		f.sqlValue(x)
-	case *Default:
+	case *ast.Default:
 		f.add("DEFAULT")
-	case *CurrentOf:
+	case *ast.CurrentOf:
 		f.add("CURRENT OF ", QuoteName(x.Cursor))
-	case *Document:
+	case *ast.Document:
 		f.document(x)
-	case *DocArray:
+	case *ast.DocArray:
 		f.add("[")
 		f.exprs(x.Elems)
 		f.add("]")
-	case *XML:
+	case *ast.XML:
 		f.add(x.Name, "(")
 		f.exprs(x.Args)
 		f.add(")")
@@ -162,8 +164,8 @@ func (f *formatter) expr(x Expr) {
 }
 
 // base2 writes what a field is taken of: a column would swallow the field.
-func (f *formatter) base2(x Expr) {
-	if _, ok := x.(*ColumnRef); ok {
+func (f *formatter) base2(x ast.Expr) {
+	if _, ok := x.(*ast.ColumnRef); ok {
 		f.add("(")
 		f.expr(x)
 		f.add(")")
@@ -172,7 +174,7 @@ func (f *formatter) base2(x Expr) {
 	f.base(x)
 }
 
-func (f *formatter) chain(args []Expr, op string) {
+func (f *formatter) chain(args []ast.Expr, op string) {
 	for i, x := range args {
 		if i > 0 {
 			f.add(op)
@@ -181,9 +183,9 @@ func (f *formatter) chain(args []Expr, op string) {
 	}
 }
 
-func (f *formatter) quantified(x *Quantified) {
+func (f *formatter) quantified(x *ast.Quantified) {
 	f.operand(x.X)
-	op := x.format()
+	op := operatorName(x.OpName)
 	if x.Schema == "" {
 		switch x.Op {
 		case "~~":
@@ -205,13 +207,13 @@ func (f *formatter) quantified(x *Quantified) {
 	f.add(")")
 }
 
-func (f *formatter) elements(a *ArrayCtor) {
+func (f *formatter) elements(a *ast.ArrayCtor) {
 	f.add("[")
 	for i, x := range a.Elems {
 		if i > 0 {
 			f.add(", ")
 		}
-		if inner, ok := x.(*ArrayCtor); ok && inner.At >= 0 {
+		if inner, ok := x.(*ast.ArrayCtor); ok && inner.At >= 0 {
 			f.add("ARRAY")
 			f.elements(inner)
 			continue
@@ -221,11 +223,11 @@ func (f *formatter) elements(a *ArrayCtor) {
 	f.add("]")
 }
 
-func (f *formatter) cast(x *Cast) {
+func (f *formatter) cast(x *ast.Cast) {
 	switch x.Style {
-	case CastPrefix:
+	case ast.CastPrefix:
 		if x.Type.Interval != 0 {
-			f.typeName(&TypeName{Schema: x.Type.Schema, Name: x.Type.Name})
+			f.typeName(&ast.TypeName{Schema: x.Type.Schema, Name: x.Type.Name})
 		} else {
 			f.typeName(x.Type)
 		}
@@ -239,7 +241,7 @@ func (f *formatter) cast(x *Cast) {
 				f.add(")")
 			}
 		}
-	case CastFunction:
+	case ast.CastFunction:
 		f.add("CAST(")
 		f.expr(x.X)
 		f.add(" AS ")
@@ -248,7 +250,7 @@ func (f *formatter) cast(x *Cast) {
 	default:
 		// A literal stands in parentheses too, as PostgreSQL shows it; strings
 		// need not.
-		if l, ok := x.X.(*Literal); ok && l.Kind != StringLiteral && l.Kind != NullLiteral {
+		if l, ok := x.X.(*ast.Literal); ok && l.Kind != ast.StringLiteral && l.Kind != ast.NullLiteral {
 			f.add("(")
 			f.expr(l)
 			f.add(")")
@@ -260,7 +262,7 @@ func (f *formatter) cast(x *Cast) {
 	}
 }
 
-func (f *formatter) caseExpr(x *Case) {
+func (f *formatter) caseExpr(x *ast.Case) {
 	f.add("CASE")
 	if x.Arg != nil {
 		f.add(" ")
@@ -279,7 +281,7 @@ func (f *formatter) caseExpr(x *Case) {
 	f.add(" END")
 }
 
-func (f *formatter) subscript(i SubscriptIndex) {
+func (f *formatter) subscript(i ast.SubscriptIndex) {
 	f.add("[")
 	if i.Slice {
 		if i.Lower != nil {
@@ -293,7 +295,7 @@ func (f *formatter) subscript(i SubscriptIndex) {
 	f.add("]")
 }
 
-func (f *formatter) sqlValue(x *SQLValue) {
+func (f *formatter) sqlValue(x *ast.SQLValue) {
 	f.add([...]string{"CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP", "LOCALTIME", "LOCALTIMESTAMP",
 		"CURRENT_ROLE", "CURRENT_USER", "SESSION_USER", "USER", "CURRENT_CATALOG", "CURRENT_SCHEMA"}[x.Kind])
 	if x.Precision >= 0 {
@@ -301,7 +303,7 @@ func (f *formatter) sqlValue(x *SQLValue) {
 	}
 }
 
-func (f *formatter) document(x *Document) {
+func (f *formatter) document(x *ast.Document) {
 	f.add("{")
 	for i, field := range x.Fields {
 		if i > 0 {
@@ -314,45 +316,45 @@ func (f *formatter) document(x *Document) {
 }
 
 // call writes a call, in the syntax that it was written in.
-func (f *formatter) call(x *Func) {
+func (f *formatter) call(x *ast.Func) {
 	a := x.Args
 	switch {
-	case x.Syntax == AtTimeZoneCall && len(a) == 2:
+	case x.Syntax == ast.AtTimeZoneCall && len(a) == 2:
 		f.operand(a[1])
 		f.add(" AT TIME ZONE ")
 		f.operand(a[0])
 		return
-	case x.Syntax == OverlapsCall && len(a) == 4:
+	case x.Syntax == ast.OverlapsCall && len(a) == 4:
 		f.add("(")
 		f.exprs(a[:2])
 		f.add(") OVERLAPS (")
 		f.exprs(a[2:])
 		f.add(")")
 		return
-	case x.Syntax == ExtractCall && len(a) == 2:
+	case x.Syntax == ast.ExtractCall && len(a) == 2:
 		f.add("EXTRACT(")
 		f.expr(a[0])
 		f.add(" FROM ")
 		f.expr(a[1])
-	case x.Syntax == PositionCall && len(a) == 2:
+	case x.Syntax == ast.PositionCall && len(a) == 2:
 		f.add("POSITION(")
 		f.operand(a[1])
 		f.add(" IN ")
 		f.operand(a[0])
-	case x.Syntax == SubstringCall && len(a) > 1:
+	case x.Syntax == ast.SubstringCall && len(a) > 1:
 		f.add("SUBSTRING(")
 		f.words(a, " FROM ", " FOR ")
-	case x.Syntax == SimilarCall && len(a) == 3:
+	case x.Syntax == ast.SimilarCall && len(a) == 3:
 		f.add("SUBSTRING(")
 		f.operand(a[0])
 		f.add(" SIMILAR ")
 		f.operand(a[1])
 		f.add(" ESCAPE ")
 		f.operand(a[2])
-	case x.Syntax == OverlayCall && len(a) > 2:
+	case x.Syntax == ast.OverlayCall && len(a) > 2:
 		f.add("OVERLAY(")
 		f.words(a, " PLACING ", " FROM ", " FOR ")
-	case x.Syntax == TrimCall && len(a) > 0:
+	case x.Syntax == ast.TrimCall && len(a) > 0:
 		f.add(map[string]string{"ltrim": "TRIM(LEADING", "rtrim": "TRIM(TRAILING", "btrim": "TRIM(BOTH"}[x.Name])
 		if len(a) > 1 {
 			f.add(" ")
@@ -360,17 +362,17 @@ func (f *formatter) call(x *Func) {
 		}
 		f.add(" FROM ")
 		f.expr(a[0])
-	case x.Syntax == NormalizeCall && len(a) > 1:
+	case x.Syntax == ast.NormalizeCall && len(a) > 1:
 		f.add("NORMALIZE(")
 		f.expr(a[0])
-		f.add(", ", strings.ToUpper(a[1].(*Literal).Text))
-	case x.Syntax == NormalizeCall:
+		f.add(", ", strings.ToUpper(a[1].(*ast.Literal).Text))
+	case x.Syntax == ast.NormalizeCall:
 		f.add("NORMALIZE(")
 		f.exprs(a)
-	case x.Syntax == CollationCall:
+	case x.Syntax == ast.CollationCall:
 		f.add("COLLATION FOR (")
 		f.exprs(a)
-	case x.Syntax == TreatCall:
+	case x.Syntax == ast.TreatCall:
 		f.add("TREAT(")
 		f.exprs(a)
 		f.add(" AS ", QuoteName(x.Name))
@@ -382,7 +384,7 @@ func (f *formatter) call(x *Func) {
 }
 
 // words writes arguments with words between them.
-func (f *formatter) words(args []Expr, between ...string) {
+func (f *formatter) words(args []ast.Expr, between ...string) {
 	for i, x := range args {
 		if i > 0 {
 			f.add(between[i-1])
@@ -391,11 +393,11 @@ func (f *formatter) words(args []Expr, between ...string) {
 	}
 }
 
-func (f *formatter) plainCall(x *Func) {
+func (f *formatter) plainCall(x *ast.Func) {
 	if x.Schema != "" {
 		f.add(QuoteName(x.Schema), ".")
 	}
-	f.add(functionName(x.Name, x.Schema != ""), "(")
+	f.add(QuoteFunctionName(x.Name, x.Schema != ""), "(")
 	if x.Distinct {
 		f.add("DISTINCT ")
 	}
@@ -433,18 +435,4 @@ func (f *formatter) plainCall(x *Func) {
 			f.window(x.Over)
 		}
 	}
-}
-
-// functionName quotes a function's name: type_func keywords need no quotes.
-func functionName(name string, qualified bool) string {
-	if k := lookupKeyword(name); k != tIdent && k.class() == typeFunc && !qualified {
-		return name
-	}
-	switch name {
-	case "substring", "overlay", "position", "coalesce":
-		if !qualified {
-			return name
-		}
-	}
-	return QuoteName(name)
 }

@@ -3,22 +3,23 @@ package sql
 import (
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/sql/expr"
 )
 
 // query writes a query.
-func (f *formatter) query(q *Select) {
+func (f *formatter) query(q *ast.Select) {
 	f.depth++
 	f.clauses(q)
 	f.depth--
 }
 
-func (f *formatter) clauses(q *Select) {
+func (f *formatter) clauses(q *ast.Select) {
 	if q = swapped(f, q); q.With != nil {
 		f.with(q.With)
 	}
 	switch {
-	case q.Op != NoSetOp:
+	case q.Op != ast.NoSetOp:
 		f.branch(q.Left)
 		f.add(f.line(0), [...]string{"", "UNION", "INTERSECT", "EXCEPT"}[q.Op])
 		if q.All {
@@ -66,8 +67,8 @@ func (f *formatter) clauses(q *Select) {
 }
 
 // branch writes one side of a set operation, in parentheses where it has to be.
-func (f *formatter) branch(q *Select) {
-	if q.Op != NoSetOp || q.With != nil || q.OrderBy != nil || q.Limit != nil || q.Offset != nil || q.Locking != nil {
+func (f *formatter) branch(q *ast.Select) {
+	if q.Op != ast.NoSetOp || q.With != nil || q.OrderBy != nil || q.Limit != nil || q.Offset != nil || q.Locking != nil {
 		f.add("(")
 		f.query(q)
 		f.add(")")
@@ -77,7 +78,7 @@ func (f *formatter) branch(q *Select) {
 }
 
 // core writes SELECT up to its WINDOW clause.
-func (f *formatter) core(q *Select) {
+func (f *formatter) core(q *ast.Select) {
 	f.add("SELECT")
 	if q.Distinct {
 		f.add(" DISTINCT")
@@ -128,7 +129,7 @@ func (f *formatter) core(q *Select) {
 	}
 }
 
-func (f *formatter) targets(list []Target) {
+func (f *formatter) targets(list []ast.Target) {
 	for i, t := range list {
 		f.add([...]string{" ", "," + f.line(4)}[min(i, 1)])
 		f.expr(t.X)
@@ -138,19 +139,19 @@ func (f *formatter) targets(list []Target) {
 	}
 }
 
-func (f *formatter) groups(list []GroupItem) {
+func (f *formatter) groups(list []ast.GroupItem) {
 	for i, g := range list {
 		if i > 0 {
 			f.add(", ")
 		}
 		switch g.Kind {
-		case GroupEmpty:
+		case ast.GroupEmpty:
 			f.add("()")
-		case GroupRollup, GroupCube:
-			f.add(map[GroupKind]string{GroupRollup: "ROLLUP(", GroupCube: "CUBE("}[g.Kind])
+		case ast.GroupRollup, ast.GroupCube:
+			f.add(map[ast.GroupKind]string{ast.GroupRollup: "ROLLUP(", ast.GroupCube: "CUBE("}[g.Kind])
 			f.exprs(g.Exprs)
 			f.add(")")
-		case GroupSets:
+		case ast.GroupSets:
 			f.add("GROUPING SETS (")
 			f.groups(g.Sets)
 			f.add(")")
@@ -160,13 +161,13 @@ func (f *formatter) groups(list []GroupItem) {
 	}
 }
 
-func (f *formatter) orderBy(list []SortItem) {
+func (f *formatter) orderBy(list []ast.SortItem) {
 	for i, s := range list {
 		f.add([...]string{" ORDER BY ", ", "}[min(i, 1)])
 		f.expr(s.X)
 		switch {
 		case s.Using != nil:
-			f.add(" USING ", s.Using.format())
+			f.add(" USING ", operatorName(*s.Using))
 		case s.Desc:
 			f.add(" DESC")
 		}
@@ -174,7 +175,7 @@ func (f *formatter) orderBy(list []SortItem) {
 	}
 }
 
-func (f *formatter) with(w *With) {
+func (f *formatter) with(w *ast.With) {
 	f.add("WITH ")
 	if w.Recursive {
 		f.add("RECURSIVE ")
@@ -213,7 +214,7 @@ func (f *formatter) with(w *With) {
 	f.add(" ")
 }
 
-func (f *formatter) alias(a Alias) {
+func (f *formatter) alias(a ast.Alias) {
 	if a.Name == "" {
 		return
 	}
@@ -226,9 +227,9 @@ func (f *formatter) alias(a Alias) {
 }
 
 // table writes an item of FROM.
-func (f *formatter) table(t TableExpr) {
+func (f *formatter) table(t ast.TableExpr) {
 	switch t := swapped(f, t).(type) {
-	case *Table:
+	case *ast.Table:
 		if t.Only {
 			f.add("ONLY ")
 		}
@@ -246,7 +247,7 @@ func (f *formatter) table(t TableExpr) {
 				f.add(")")
 			}
 		}
-	case *SubqueryTable:
+	case *ast.SubqueryTable:
 		if t.Lateral {
 			f.add("LATERAL ")
 		}
@@ -254,16 +255,16 @@ func (f *formatter) table(t TableExpr) {
 		f.query(t.Query)
 		f.add(")")
 		f.alias(t.Alias)
-	case *FuncTable:
+	case *ast.FuncTable:
 		f.function(t)
-	case *Join:
+	case *ast.Join:
 		f.join(t)
-	case *UnsupportedTable:
+	case *ast.UnsupportedTable:
 		f.add(t.Name)
 	}
 }
 
-func (f *formatter) function(t *FuncTable) {
+func (f *formatter) function(t *ast.FuncTable) {
 	if t.Lateral {
 		f.add("LATERAL ")
 	}
@@ -298,7 +299,7 @@ func (f *formatter) function(t *FuncTable) {
 	}
 }
 
-func (f *formatter) defs(list []ColumnDef) {
+func (f *formatter) defs(list []ast.ColumnDef) {
 	for i, d := range list {
 		if i > 0 {
 			f.add(", ")
@@ -312,9 +313,9 @@ func (f *formatter) defs(list []ColumnDef) {
 	}
 }
 
-func (f *formatter) join(j *Join) {
-	side := func(t TableExpr) {
-		if inner, ok := t.(*Join); ok && inner.Alias.Name == "" {
+func (f *formatter) join(j *ast.Join) {
+	side := func(t ast.TableExpr) {
+		if inner, ok := t.(*ast.Join); ok && inner.Alias.Name == "" {
 			f.add("(")
 			f.table(t)
 			f.add(")")
@@ -348,7 +349,7 @@ func (f *formatter) join(j *Join) {
 }
 
 // window writes a window specification in parentheses.
-func (f *formatter) window(w *Window) {
+func (f *formatter) window(w *ast.Window) {
 	f.add("(")
 	if w.Ref != "" {
 		f.add(QuoteName(w.Ref))
@@ -373,7 +374,7 @@ func (f *formatter) window(w *Window) {
 	f.add(")")
 }
 
-func (f *formatter) bound(b Bound) {
+func (f *formatter) bound(b ast.Bound) {
 	f.add(" ")
 	switch b.Kind {
 	case expr.UnboundedPreceding, expr.UnboundedFollowing:

@@ -1,9 +1,13 @@
 package sql
 
-import "strings"
+import (
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+)
 
 // Nobody shows statements about sequences; written, they prove that all of them is read.
-func (f *formatter) createSequence(s *CreateSequence) {
+func (f *formatter) createSequence(s *ast.CreateSequence) {
 	f.add("CREATE ", [...]string{"", "TEMPORARY ", "UNLOGGED "}[s.Persistence], "SEQUENCE ")
 	if s.IfNotExists {
 		f.add("IF NOT EXISTS ")
@@ -12,7 +16,7 @@ func (f *formatter) createSequence(s *CreateSequence) {
 	f.sequenceOptions(s.Options)
 }
 
-func (f *formatter) alterSequence(s *AlterSequence) {
+func (f *formatter) alterSequence(s *ast.AlterSequence) {
 	f.add("ALTER SEQUENCE ")
 	if s.IfExists {
 		f.add("IF EXISTS ")
@@ -22,7 +26,7 @@ func (f *formatter) alterSequence(s *AlterSequence) {
 }
 
 // sequenceOptions writes each option with a blank before it.
-func (f *formatter) sequenceOptions(list []SequenceOption) {
+func (f *formatter) sequenceOptions(list []ast.SequenceOption) {
 	for _, o := range list {
 		f.add(" ")
 		if o.No {

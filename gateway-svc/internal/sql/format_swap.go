@@ -1,11 +1,13 @@
 package sql
 
+import "nodedb.internal/gateway-svc/internal/sql/ast"
+
 // Swap returns what is written in the place of an Expr, TableExpr, *Select or *TypeName: the node
 // itself, or another one of its sort.
 type Swap func(node any) any
 
 // FormatQuery returns a query as SQL, the outermost one with a line for each column and clause.
-func FormatQuery(q *Select, swap Swap) string {
+func FormatQuery(q *ast.Select, swap Swap) string {
 	f := formatter{swap: swap}
 	f.query(q)
 	return f.String()

@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
 // strip clears every At in a tree, so that trees of different texts compare.
@@ -48,7 +50,7 @@ func TestFormatRoundTrip(t *testing.T) {
 			continue
 		}
 		switch all[0].Stmt.(type) {
-		case *Select, *Insert, *Update, *Delete, *CreateSequence, *AlterSequence:
+		case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete, *ast.CreateSequence, *ast.AlterSequence:
 		default:
 			continue
 		}
@@ -57,9 +59,9 @@ func TestFormatRoundTrip(t *testing.T) {
 		}
 		var f formatter
 		switch s := all[0].Stmt.(type) {
-		case *CreateSequence:
+		case *ast.CreateSequence:
 			f.createSequence(s)
-		case *AlterSequence:
+		case *ast.AlterSequence:
 			f.alterSequence(s)
 		default:
 			f.statement(s)

@@ -1,13 +1,14 @@
 package sql
 
 import (
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 )
 
 // frame reads a window's frame.
-func (p *parser) frame() *Frame {
-	f := &Frame{At: p.here(), End: Bound{Kind: expr.CurrentRow}}
+func (p *parser) frame() *ast.Frame {
+	f := &ast.Frame{At: p.here(), End: ast.Bound{Kind: expr.CurrentRow}}
 	switch p.k {
 	case kwRows:
 		f.Mode = expr.FrameRows
@@ -64,19 +65,19 @@ func (p *parser) frame() *Frame {
 }
 
 // bound reads one end of a frame.
-func (p *parser) bound() Bound {
+func (p *parser) bound() ast.Bound {
 	switch {
 	case p.k == kwUnbounded && (p.peek(1) == kwPreceding || p.peek(1) == kwFollowing):
 		p.next()
 		if p.accept(kwPreceding) {
-			return Bound{Kind: expr.UnboundedPreceding}
+			return ast.Bound{Kind: expr.UnboundedPreceding}
 		}
 		p.next()
-		return Bound{Kind: expr.UnboundedFollowing}
+		return ast.Bound{Kind: expr.UnboundedFollowing}
 	case p.accept2(kwCurrent, kwRow):
-		return Bound{Kind: expr.CurrentRow}
+		return ast.Bound{Kind: expr.CurrentRow}
 	}
-	b := Bound{Offset: p.expr()}
+	b := ast.Bound{Offset: p.expr()}
 	if p.accept(kwPreceding) {
 		b.Kind = expr.OffsetPreceding
 		return b

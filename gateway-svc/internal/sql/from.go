@@ -1,8 +1,10 @@
 package sql
 
+import "nodedb.internal/gateway-svc/internal/sql/ast"
+
 // fromList reads FROM's list.
-func (p *parser) fromList() []TableExpr {
-	list := make([]TableExpr, 1, 2)
+func (p *parser) fromList() []ast.TableExpr {
+	list := make([]ast.TableExpr, 1, 2)
 	list[0] = p.tableRef()
 	for p.accept(',') {
 		list = append(list, p.tableRef())
@@ -11,7 +13,7 @@ func (p *parser) fromList() []TableExpr {
 }
 
 // tableRef reads an item of FROM with its joins.
-func (p *parser) tableRef() TableExpr {
+func (p *parser) tableRef() ast.TableExpr {
 	if !p.enter() {
 		p.leave()
 		return nil
@@ -21,7 +23,7 @@ func (p *parser) tableRef() TableExpr {
 }
 
 // joins reads the joins behind left.
-func (p *parser) joins(left TableExpr) TableExpr {
+func (p *parser) joins(left ast.TableExpr) ast.TableExpr {
 	for n := p.depth; p.failed == nil; n++ {
 		if n > MaxDepth {
 			p.tooDeep()
@@ -36,7 +38,7 @@ func (p *parser) joins(left TableExpr) TableExpr {
 }
 
 // joinOperand reads the right side of a join that needs a condition.
-func (p *parser) joinOperand() TableExpr {
+func (p *parser) joinOperand() ast.TableExpr {
 	right := p.tablePrimary()
 	if p.k == kwOn || p.k == kwUsing || p.failed != nil {
 		return right
@@ -56,13 +58,13 @@ func (p *parser) joinOperand() TableExpr {
 }
 
 // oneJoin reads exactly one join behind left, none if there is none.
-func (p *parser) oneJoin(left TableExpr) TableExpr {
-	j := &Join{At: p.here(), Left: left, Kind: InnerJoin}
+func (p *parser) oneJoin(left ast.TableExpr) ast.TableExpr {
+	j := &ast.Join{At: p.here(), Left: left, Kind: ast.InnerJoin}
 	switch p.k {
 	case kwCross:
 		p.next()
 		p.expect(kwJoin)
-		j.Kind, j.Right = CrossJoin, p.tablePrimary()
+		j.Kind, j.Right = ast.CrossJoin, p.tablePrimary()
 		return j
 	case kwNatural:
 		p.next()
@@ -75,11 +77,11 @@ func (p *parser) oneJoin(left TableExpr) TableExpr {
 	case kwLeft, kwRight, kwFull:
 		switch p.k {
 		case kwLeft:
-			j.Kind = LeftJoin
+			j.Kind = ast.LeftJoin
 		case kwRight:
-			j.Kind = RightJoin
+			j.Kind = ast.RightJoin
 		default:
-			j.Kind = FullJoin
+			j.Kind = ast.FullJoin
 		}
 		p.next()
 		p.accept(kwOuter)
@@ -100,12 +102,12 @@ func (p *parser) oneJoin(left TableExpr) TableExpr {
 }
 
 // joinQual reads ON or USING.
-func (p *parser) joinQual(j *Join) {
+func (p *parser) joinQual(j *ast.Join) {
 	if p.accept(kwUsing) {
 		j.Using = p.columnList()
 		if p.k == kwAs {
 			p.next()
-			j.UsingAlias = Alias{At: p.here(), Name: p.colID()}
+			j.UsingAlias = ast.Alias{At: p.here(), Name: p.colID()}
 		}
 		return
 	}
@@ -114,24 +116,24 @@ func (p *parser) joinQual(j *Join) {
 }
 
 // tablePrimary reads an item of FROM without joins.
-func (p *parser) tablePrimary() TableExpr {
+func (p *parser) tablePrimary() ast.TableExpr {
 	at := p.here()
 	switch p.k {
 	case '(':
 		sel, t := p.parenTable()
 		if sel != nil {
-			return &SubqueryTable{At: at, Query: sel, Alias: p.alias()}
+			return &ast.SubqueryTable{At: at, Query: sel, Alias: p.alias()}
 		}
 		return t
 	case kwLateral:
 		p.next()
 		if p.k == '(' {
-			return &SubqueryTable{At: at, Lateral: true, Query: p.queryInParens(), Alias: p.alias()}
+			return &ast.SubqueryTable{At: at, Lateral: true, Query: p.queryInParens(), Alias: p.alias()}
 		}
 		t := p.functionOrTable(at)
-		if f, ok := t.(*FuncTable); ok {
+		if f, ok := t.(*ast.FuncTable); ok {
 			f.Lateral = true
-		} else if _, ok := t.(*Table); ok {
+		} else if _, ok := t.(*ast.Table); ok {
 			// LATERAL must be followed by a function or a query.
 			p.unexpected()
 		}
@@ -140,17 +142,17 @@ func (p *parser) tablePrimary() TableExpr {
 		p.next()
 		p.skipParens()
 		p.alias()
-		return &UnsupportedTable{at, "XMLTABLE"}
+		return &ast.UnsupportedTable{at, "XMLTABLE"}
 	}
 	return p.functionOrTable(at)
 }
 
 // parenTable reads a parenthesised query, or a join in parentheses with its
 // alias. Exactly one of the results is set.
-func (p *parser) parenTable() (*Select, TableExpr) {
+func (p *parser) parenTable() (*ast.Select, ast.TableExpr) {
 	if !p.enter() {
 		p.leave()
-		return &Select{}, nil
+		return &ast.Select{}, nil
 	}
 	defer p.leave()
 	p.expect('(')
@@ -159,7 +161,7 @@ func (p *parser) parenTable() (*Select, TableExpr) {
 		p.expect(')')
 		return q, nil
 	}
-	var t TableExpr
+	var t ast.TableExpr
 	at := p.here()
 	if p.k == '(' {
 		sel, inner := p.parenTable()
@@ -172,13 +174,13 @@ func (p *parser) parenTable() (*Select, TableExpr) {
 			if p.accept(')') {
 				return sel, nil
 			}
-			inner = &SubqueryTable{At: at, Query: sel, Alias: p.alias()}
+			inner = &ast.SubqueryTable{At: at, Query: sel, Alias: p.alias()}
 		}
 		t = p.joins(inner)
 	} else {
 		t = p.tableRef()
 	}
-	j, ok := t.(*Join)
+	j, ok := t.(*ast.Join)
 	if !ok || p.k != ')' {
 		p.unexpected()
 		return nil, t
@@ -187,7 +189,7 @@ func (p *parser) parenTable() (*Select, TableExpr) {
 	if a := p.alias(); a.Name != "" {
 		if j.Alias.Name != "" {
 			// The inner parentheses had an alias of their own.
-			j = &Join{At: j.At, Kind: CrossJoin, Left: j}
+			j = &ast.Join{At: j.At, Kind: ast.CrossJoin, Left: j}
 		}
 		j.Alias = a
 	}
@@ -195,7 +197,7 @@ func (p *parser) parenTable() (*Select, TableExpr) {
 }
 
 // functionOrTable reads a table or a function with what may follow them.
-func (p *parser) functionOrTable(at At) TableExpr {
+func (p *parser) functionOrTable(at ast.At) ast.TableExpr {
 	if p.k == kwRows && p.peek(1) == kwFrom && p.peek(2) == '(' {
 		return p.rowsFrom(at)
 	}
@@ -203,14 +205,14 @@ func (p *parser) functionOrTable(at At) TableExpr {
 		return p.table()
 	}
 	if p.isFunction() {
-		f := &FuncTable{At: at, Funcs: []FuncItem{{Func: p.windowless()}}}
+		f := &ast.FuncTable{At: at, Funcs: []ast.FuncItem{{Func: p.windowless()}}}
 		p.functionTail(f)
 		return f
 	}
 	if p.k.isTypeFunc() && !p.k.isColID() {
 		p.next() // a function's name, of which the rest is missing
 		p.unexpected()
-		return &Table{}
+		return &ast.Table{}
 	}
 	return p.table()
 }
@@ -256,7 +258,7 @@ func (p *parser) sqlFunctionName() bool {
 }
 
 // windowless reads a call in FROM, where FILTER and OVER are aliases.
-func (p *parser) windowless() Expr {
+func (p *parser) windowless() ast.Expr {
 	outer := p.bare
 	p.bare = p.depth
 	x := p.primary()
@@ -265,13 +267,13 @@ func (p *parser) windowless() Expr {
 }
 
 // rowsFrom reads ROWS FROM (...).
-func (p *parser) rowsFrom(at At) TableExpr {
-	f := &FuncTable{At: at, RowsFrom: true}
+func (p *parser) rowsFrom(at ast.At) ast.TableExpr {
+	f := &ast.FuncTable{At: at, RowsFrom: true}
 	p.next()
 	p.next()
 	p.expect('(')
 	for {
-		item := FuncItem{Func: p.windowless()}
+		item := ast.FuncItem{Func: p.windowless()}
 		if p.accept(kwAs) {
 			p.expect('(')
 			item.Defs = p.elementDefs()
@@ -288,7 +290,7 @@ func (p *parser) rowsFrom(at At) TableExpr {
 }
 
 // functionTail reads WITH ORDINALITY and the alias of a function.
-func (p *parser) functionTail(f *FuncTable) {
+func (p *parser) functionTail(f *ast.FuncTable) {
 	f.Ordinality = p.accept2(kwWith, kwOrdinality)
 	at := p.here()
 	switch {
@@ -301,9 +303,9 @@ func (p *parser) functionTail(f *FuncTable) {
 	case p.k == kwAs && p.peek(1) == kwOf && p.peek(2) == kwSystem:
 		return
 	case p.accept(kwAs):
-		f.Alias = Alias{At: at, Name: p.colID()}
+		f.Alias = ast.Alias{At: at, Name: p.colID()}
 	case p.k.isColID():
-		f.Alias = Alias{At: at, Name: p.take()}
+		f.Alias = ast.Alias{At: at, Name: p.take()}
 	default:
 		return
 	}
@@ -319,10 +321,10 @@ func (p *parser) functionTail(f *FuncTable) {
 }
 
 // elementDefs reads name type [COLLATE c], ...
-func (p *parser) elementDefs() []ColumnDef {
-	var list []ColumnDef
+func (p *parser) elementDefs() []ast.ColumnDef {
+	var list []ast.ColumnDef
 	for {
-		d := ColumnDef{At: p.here(), Name: p.colID()}
+		d := ast.ColumnDef{At: p.here(), Name: p.colID()}
 		d.Type = p.typeName()
 		if p.accept(kwCollate) {
 			n := p.anyName()
@@ -336,8 +338,8 @@ func (p *parser) elementDefs() []ColumnDef {
 }
 
 // relation reads a relation_expr: [ONLY] name [*].
-func (p *parser) relation() Table {
-	t := Table{At: p.here()}
+func (p *parser) relation() ast.Table {
+	t := ast.Table{At: p.here()}
 	if p.accept(kwOnly) {
 		t.Only = true
 		if p.accept('(') {
@@ -354,11 +356,11 @@ func (p *parser) relation() Table {
 }
 
 // table reads a relation with its alias and sample.
-func (p *parser) table() TableExpr {
+func (p *parser) table() ast.TableExpr {
 	t := p.relation()
 	t.Alias = p.alias()
 	if p.accept(kwTablesample) {
-		s := &Sample{At: p.here(), Method: p.anyName()}
+		s := &ast.Sample{At: p.here(), Method: p.anyName()}
 		p.expect('(')
 		s.Args = p.exprs()
 		p.expect(')')
@@ -373,19 +375,19 @@ func (p *parser) table() TableExpr {
 }
 
 // alias reads [AS] name [(columns)], if it is there.
-func (p *parser) alias() Alias {
-	a := Alias{At: p.here()}
+func (p *parser) alias() ast.Alias {
+	a := ast.Alias{At: p.here()}
 	switch {
 	case p.k == kwAs:
 		if p.peek(1) == kwOf && p.peek(2) == kwSystem {
-			return Alias{}
+			return ast.Alias{}
 		}
 		p.next()
 		a.Name = p.colID()
 	case p.k.isColID():
 		a.Name = p.take()
 	default:
-		return Alias{}
+		return ast.Alias{}
 	}
 	a.Columns = p.optColumnList()
 	return a

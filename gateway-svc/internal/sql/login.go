@@ -1,46 +1,6 @@
 package sql
 
-// CreateKey is CREATE API KEY.
-type CreateKey struct {
-	At
-	Name, Role string
-	Expires    *string // an interval or a time
-}
-
-// DropKey is DROP API KEY.
-type DropKey struct {
-	At
-	Name     string
-	IfExists bool
-}
-
-// Deny is DENY or ALLOW. What is USER, KEY or ADDRESS.
-type Deny struct {
-	At
-	Allow      bool
-	What, Name string
-}
-
-// CreateLoginRule is CREATE LOGIN RULE. Without Methods it rejects.
-type CreateLoginRule struct {
-	At
-	Number                       int32
-	Users, Groups, From, Methods []string
-	TLS                          *bool
-}
-
-// DropLoginRule is DROP LOGIN RULE.
-type DropLoginRule struct {
-	At
-	Number   int32
-	IfExists bool
-}
-
-func (*CreateKey) stmt()       {}
-func (*DropKey) stmt()         {}
-func (*Deny) stmt()            {}
-func (*CreateLoginRule) stmt() {}
-func (*DropLoginRule) stmt()   {}
+import "nodedb.internal/gateway-svc/internal/sql/ast"
 
 // acceptPair steps over a word of NodeDB's own and a keyword.
 func (p *parser) acceptPair(word string, k kind) bool {
@@ -53,14 +13,14 @@ func (p *parser) acceptPair(word string, k kind) bool {
 }
 
 // createLogin reads what follows CREATE if that is API KEY or LOGIN RULE; else it is nil.
-func (p *parser) createLogin(at At) Stmt {
+func (p *parser) createLogin(at ast.At) ast.Stmt {
 	if p.acceptPair("login", kwRule) {
 		return p.createLoginRule(at)
 	}
 	if !p.acceptPair("api", kwKey) {
 		return nil
 	}
-	s := &CreateKey{At: at, Name: p.colID()}
+	s := &ast.CreateKey{At: at, Name: p.colID()}
 	p.expect(kwRole)
 	s.Role = p.role()
 	if p.acceptWord("expires") {
@@ -69,8 +29,8 @@ func (p *parser) createLogin(at At) Stmt {
 	return s
 }
 
-func (p *parser) createLoginRule(at At) Stmt {
-	s := &CreateLoginRule{At: at, Number: int32(p.signedInt())}
+func (p *parser) createLoginRule(at ast.At) ast.Stmt {
+	s := &ast.CreateLoginRule{At: at, Number: int32(p.signedInt())}
 	for more := p.accept(kwFor) && !p.accept(kwAll); more; more = p.accept(',') {
 		if p.accept(kwGroup) {
 			s.Groups = append(s.Groups, p.nonReserved())
@@ -97,19 +57,19 @@ func (p *parser) createLoginRule(at At) Stmt {
 }
 
 // dropLogin is createLogin for DROP.
-func (p *parser) dropLogin(at At) Stmt {
+func (p *parser) dropLogin(at ast.At) ast.Stmt {
 	switch {
 	case p.acceptPair("login", kwRule):
-		return &DropLoginRule{At: at, IfExists: p.ifExists(), Number: int32(p.signedInt())}
+		return &ast.DropLoginRule{At: at, IfExists: p.ifExists(), Number: int32(p.signedInt())}
 	case p.acceptPair("api", kwKey):
-		return &DropKey{At: at, IfExists: p.ifExists(), Name: p.colID()}
+		return &ast.DropKey{At: at, IfExists: p.ifExists(), Name: p.colID()}
 	}
 	return nil
 }
 
 // deny reads DENY or ALLOW, of which the second word is known to be right.
-func (p *parser) deny(at At) Stmt {
-	s := &Deny{At: at, Allow: p.take() == "allow", What: upper(p.take())}
+func (p *parser) deny(at ast.At) ast.Stmt {
+	s := &ast.Deny{At: at, Allow: p.take() == "allow", What: upper(p.take())}
 	switch s.What {
 	case "USER":
 		s.Name = p.role()

@@ -1,25 +1,27 @@
 package sql
 
+import "nodedb.internal/gateway-svc/internal/sql/ast"
+
 // stringLiteral reads a string as an expression.
-func (p *parser) stringLiteral() Expr {
-	return &Literal{At: p.here(), Kind: StringLiteral, Text: p.str()}
+func (p *parser) stringLiteral() ast.Expr {
+	return &ast.Literal{At: p.here(), Kind: ast.StringLiteral, Text: p.str()}
 }
 
 // wordOrString reads opt_boolean_or_string: a word or a string.
-func (p *parser) wordOrString() Expr {
+func (p *parser) wordOrString() ast.Expr {
 	at := p.here()
 	switch {
 	case p.k == tString:
 		return p.stringLiteral()
 	case p.k == kwTrue, p.k == kwFalse, p.k == kwOn, p.k.isNonReserved():
-		return &Literal{At: at, Kind: StringLiteral, Word: true, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}
 	}
 	p.unexpected()
 	return nil
 }
 
 // optionValue reads a word, a string or a number.
-func (p *parser) optionValue() Expr {
+func (p *parser) optionValue() ast.Expr {
 	switch p.k {
 	case tInt, tNumeric, '+', '-':
 		return p.numericOnly()
@@ -28,11 +30,11 @@ func (p *parser) optionValue() Expr {
 }
 
 // utilityOptions reads (name [value], ...), as EXPLAIN and VACUUM have them.
-func (p *parser) utilityOptions() []Option {
-	var list []Option
+func (p *parser) utilityOptions() []ast.Option {
+	var list []ast.Option
 	p.expect('(')
 	for {
-		o := Option{At: p.here()}
+		o := ast.Option{At: p.here()}
 		if p.k == kwAnalyze || p.k == kwAnalyse {
 			o.Name = "analyze"
 			p.next()
@@ -52,11 +54,11 @@ func (p *parser) utilityOptions() []Option {
 }
 
 // relOptions reads (name [= value], ...), as WITH has them.
-func (p *parser) relOptions() []Option {
-	var list []Option
+func (p *parser) relOptions() []ast.Option {
+	var list []ast.Option
 	p.expect('(')
 	for {
-		o := Option{At: p.here(), Name: p.colLabel()}
+		o := ast.Option{At: p.here(), Name: p.colLabel()}
 		if p.accept('.') {
 			o.Namespace, o.Name = o.Name, p.colLabel()
 		}
@@ -73,7 +75,7 @@ func (p *parser) relOptions() []Option {
 }
 
 // definitionArg reads a def_arg: any word, an operator, a number or a string.
-func (p *parser) definitionArg() Expr {
+func (p *parser) definitionArg() ast.Expr {
 	at := p.here()
 	switch {
 	case p.k == tInt, p.k == tNumeric, p.k == '+', p.k == '-':
@@ -81,16 +83,16 @@ func (p *parser) definitionArg() Expr {
 	case p.k == tString:
 		return p.stringLiteral()
 	case p.k.isKeyword() && p.k.class() == reserved:
-		return &Literal{At: at, Kind: StringLiteral, Word: true, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}
 	case p.k.isLabel():
 		start := p.tok().start
 		if p.peek(1) != '.' && p.peek(1) != '(' && p.k.class0() {
-			return &Literal{At: at, Kind: StringLiteral, Word: true, Text: p.take()}
+			return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}
 		}
 		p.typeName()
-		return &Literal{At: at, Kind: StringLiteral, Word: true, Text: p.text[start:p.prevEnd()]}
+		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.text[start:p.prevEnd()]}
 	case p.k == tOp:
-		return &Literal{At: at, Kind: StringLiteral, Word: true, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}
 	}
 	p.unexpected()
 	return nil
@@ -98,21 +100,3 @@ func (p *parser) definitionArg() Expr {
 
 // class0 reports whether the token is a name or an unreserved keyword.
 func (k kind) class0() bool { return k == tIdent || k.isKeyword() && k.class() == unreserved }
-
-// Text returns the option's value as text, and "" if it has none.
-func (o *Option) Text() string { return constant(o.Value) }
-
-// Text returns the option's number as text, and "" if it has none.
-func (o *SequenceOption) Text() string { return constant(o.Value) }
-
-func constant(x Expr) string {
-	switch v := x.(type) {
-	case *Literal:
-		return v.Text
-	case *Unary:
-		if l, ok := v.X.(*Literal); ok {
-			return v.Op + l.Text
-		}
-	}
-	return ""
-}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/testkit/peer"
 )
@@ -78,7 +79,7 @@ func unlooked(text string) bool {
 		return false
 	}
 	for _, s := range all {
-		if _, ok := s.Stmt.(*Unsupported); ok {
+		if _, ok := s.Stmt.(*ast.Unsupported); ok {
 			return true
 		}
 	}

@@ -1,45 +1,15 @@
 package sql
 
-import "nodedb.internal/services/base/dberr"
-
-// AlterDefaults is ALTER DEFAULT PRIVILEGES; Grant has no Names.
-type AlterDefaults struct {
-	At
-	Roles   []string
-	Schemas []string
-	Grant   *Grant
-}
-
-// ReassignOwned is REASSIGN OWNED.
-type ReassignOwned struct {
-	At
-	From []string
-	To   string
-}
-
-// DropOwned is DROP OWNED.
-type DropOwned struct {
-	At
-	Roles   []string
-	Cascade bool
-}
-
-// AlterDatabase is ALTER DATABASE ... OWNER TO.
-type AlterDatabase struct {
-	At
-	Name, Owner string
-}
-
-func (*AlterDefaults) stmt() {}
-func (*ReassignOwned) stmt() {}
-func (*DropOwned) stmt()     {}
-func (*AlterDatabase) stmt() {}
+import (
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+)
 
 // alterDefaults reads ALTER DEFAULT PRIVILEGES behind its first word.
-func (p *parser) alterDefaults(at At) Stmt {
+func (p *parser) alterDefaults(at ast.At) ast.Stmt {
 	p.next()
 	p.expect(kwPrivileges)
-	s := &AlterDefaults{At: at}
+	s := &ast.AlterDefaults{At: at}
 	for p.failed == nil && p.k != kwGrant && p.k != kwRevoke {
 		option, twice := p.here(), false
 		if p.accept(kwIn) {
@@ -63,7 +33,7 @@ func (p *parser) alterDefaults(at At) Stmt {
 	switch p.k {
 	case kwTables, kwSequences, kwFunctions, kwRoutines, kwTypes, kwSchemas:
 		plural := upper(p.take())
-		s.Grant.Type = ObjectType(plural[:len(plural)-1])
+		s.Grant.Type = ast.ObjectType(plural[:len(plural)-1])
 	default:
 		p.unexpected()
 	}
@@ -72,27 +42,27 @@ func (p *parser) alterDefaults(at At) Stmt {
 	return s
 }
 
-func (p *parser) reassignOwned(at At) Stmt {
+func (p *parser) reassignOwned(at ast.At) ast.Stmt {
 	p.next()
 	p.expect(kwOwned)
 	p.expect(kwBy)
-	s := &ReassignOwned{At: at, From: p.roles()}
+	s := &ast.ReassignOwned{At: at, From: p.roles()}
 	p.expect(kwTo)
 	s.To = p.role()
 	return s
 }
 
 // dropOwned reads DROP OWNED behind its first word.
-func (p *parser) dropOwned(at At) Stmt {
+func (p *parser) dropOwned(at ast.At) ast.Stmt {
 	p.next()
 	p.expect(kwBy)
-	return &DropOwned{At: at, Roles: p.roles(), Cascade: p.cascade()}
+	return &ast.DropOwned{At: at, Roles: p.roles(), Cascade: p.cascade()}
 }
 
 // argumentTypes reads the arguments that tell a function from others of its name: never nil. Their
 // names do not count, nor do those that are OUT.
-func (p *parser) argumentTypes() []*TypeName {
-	types := []*TypeName{}
+func (p *parser) argumentTypes() []*ast.TypeName {
+	types := []*ast.TypeName{}
 	p.expect('(')
 	for more := p.k != ')'; more && p.failed == nil; more = p.accept(',') {
 		out := false

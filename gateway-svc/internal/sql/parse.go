@@ -5,6 +5,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
@@ -52,13 +53,13 @@ func (p *parser) free() {
 
 // Parse parses a text of any number of statements, separated by semicolons.
 // Empty statements are left out.
-func Parse(text string) ([]Spanned, error) {
+func Parse(text string) ([]ast.Spanned, error) {
 	if err := checkText(text); err != nil {
 		return nil, err
 	}
 	p := newParser(text)
 	defer p.free()
-	var all []Spanned
+	var all []ast.Spanned
 	for {
 		p.load()
 		if p.k != ';' && p.k != tEOF {
@@ -67,7 +68,7 @@ func Parse(text string) ([]Spanned, error) {
 			if p.k != ';' && p.k != tEOF {
 				p.unexpected()
 			}
-			all = append(all, Spanned{s, start, p.prevEnd()})
+			all = append(all, ast.Spanned{s, start, p.prevEnd()})
 		}
 		if p.failed != nil {
 			return nil, p.failed
@@ -79,7 +80,7 @@ func Parse(text string) ([]Spanned, error) {
 }
 
 // ParseOne parses a text that holds exactly one statement, or none (nil).
-func ParseOne(text string) (Stmt, error) {
+func ParseOne(text string) (ast.Stmt, error) {
 	all, err := Parse(text)
 	switch {
 	case err != nil:
@@ -93,7 +94,7 @@ func ParseOne(text string) (Stmt, error) {
 }
 
 // ParseExpr parses a single expression, such as a stored default.
-func ParseExpr(text string) (Expr, error) {
+func ParseExpr(text string) (ast.Expr, error) {
 	if err := checkText(text); err != nil {
 		return nil, err
 	}
@@ -150,7 +151,7 @@ func (p *parser) next() {
 func (p *parser) tok() *token { return &p.toks[p.i] }
 
 // here is where the current token begins.
-func (p *parser) here() At { return At(p.toks[p.i].start) }
+func (p *parser) here() ast.At { return ast.At(p.toks[p.i].start) }
 
 // prevEnd is where the token before the current one ends.
 func (p *parser) prevEnd() int {
@@ -240,7 +241,7 @@ func (p *parser) unexpected() {
 }
 
 // errorAt reports a message about the place at.
-func (p *parser) errorAt(at At, c dberr.Code, format string, args ...any) {
+func (p *parser) errorAt(at ast.At, c dberr.Code, format string, args ...any) {
 	p.stop(dberr.New(c, format, args...).At(charPos(p.text, int(at))))
 }
 
@@ -329,8 +330,8 @@ func (p *parser) optColumnList() []string {
 }
 
 // name reads a qualified_name: a relation.
-func (p *parser) name() Name {
-	n := Name{At: p.here()}
+func (p *parser) name() ast.Name {
+	n := ast.Name{At: p.here()}
 	n.Name = p.colID()
 	for dots := 0; p.k == '.'; dots++ {
 		if dots == 2 {
@@ -353,8 +354,8 @@ func (p *parser) dotted(start int) string {
 }
 
 // names reads a list of relations.
-func (p *parser) names() []Name {
-	list := []Name{p.name()}
+func (p *parser) names() []ast.Name {
+	list := []ast.Name{p.name()}
 	for p.accept(',') {
 		list = append(list, p.name())
 	}
@@ -362,7 +363,7 @@ func (p *parser) names() []Name {
 }
 
 // anyName is as name; the grammar calls it any_name where no relation is meant.
-func (p *parser) anyName() Name { return p.name() }
+func (p *parser) anyName() ast.Name { return p.name() }
 
 // role reads a RoleSpec; PUBLIC and CURRENT_USER stay words.
 func (p *parser) role() string {
@@ -404,7 +405,7 @@ func (p *parser) signedInt() int64 {
 
 // number reads NumericOnly: a number with a sign, as a Literal or a Unary over
 // one.
-func (p *parser) numericOnly() Expr {
+func (p *parser) numericOnly() ast.Expr {
 	at := p.here()
 	if p.k == '+' {
 		p.next()
@@ -412,20 +413,20 @@ func (p *parser) numericOnly() Expr {
 	}
 	if p.k == '-' {
 		p.next()
-		return &Unary{at, OpName{Op: "-"}, p.numberLiteral()}
+		return &ast.Unary{at, ast.OpName{Op: "-"}, p.numberLiteral()}
 	}
 	return p.numberLiteral()
 }
 
-func (p *parser) numberLiteral() Expr {
+func (p *parser) numberLiteral() ast.Expr {
 	t := *p.tok()
 	switch p.k {
 	case tInt:
 		p.next()
-		return &Literal{At: At(t.start), Kind: IntLiteral, Int: t.num, Text: t.str}
+		return &ast.Literal{At: ast.At(t.start), Kind: ast.IntLiteral, Int: t.num, Text: t.str}
 	case tNumeric:
 		p.next()
-		return &Literal{At: At(t.start), Kind: NumericLiteral, Text: t.str}
+		return &ast.Literal{At: ast.At(t.start), Kind: ast.NumericLiteral, Text: t.str}
 	}
 	p.unexpected()
 	return nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
@@ -102,7 +103,7 @@ func TestSpans(t *testing.T) {
 	if want := []string{"SELECT 1", "SELECT 2", "PREPARE p AS SELECT 3"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	p := all[2].Stmt.(*Prepare)
+	p := all[2].Stmt.(*ast.Prepare)
 	if got := text[p.Start:p.End]; got != "SELECT 3" {
 		t.Errorf("prepared statement is %q", got)
 	}
@@ -176,7 +177,7 @@ func FuzzParse(f *testing.F) {
 			end = s.End
 			var w formatter
 			switch s.Stmt.(type) {
-			case *Select, *Insert, *Update, *Delete:
+			case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete:
 				w.statement(s.Stmt)
 				if _, err := Parse(w.String()); err != nil && !strings.Contains(strings.ToLower(text), "xml") &&
 					!errors.Is(err, dberr.StatementTooComplex) {

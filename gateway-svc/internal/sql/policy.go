@@ -1,53 +1,21 @@
 package sql
 
-import "nodedb.internal/services/base/dberr"
-
-// CreatePolicy is CREATE POLICY.
-type CreatePolicy struct {
-	At
-	PolicyClauses
-	Restrictive bool
-	Command     string // "SELECT", "INSERT", "UPDATE" or "DELETE"; empty: ALL
-}
-
-// AlterPolicy is ALTER POLICY: RENAME TO, or the clauses that it gives.
-type AlterPolicy struct {
-	At
-	PolicyClauses
-	RenameTo string
-}
-
-// PolicyClauses are those that CREATE and ALTER POLICY share; nil is left out.
-type PolicyClauses struct {
-	Name         string
-	Table        Name
-	Roles        []string
-	Using, Check Expr
-}
-
-// DropPolicy is DROP POLICY.
-type DropPolicy struct {
-	At
-	Name     string
-	Table    Name
-	IfExists bool
-}
-
-func (*CreatePolicy) stmt() {}
-func (*AlterPolicy) stmt()  {}
-func (*DropPolicy) stmt()   {}
+import (
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+)
 
 // policyName reads name ON table.
-func (p *parser) policyName() (string, Name) {
+func (p *parser) policyName() (string, ast.Name) {
 	name := p.colID()
 	p.expect(kwOn)
 	return name, p.name()
 }
 
 // createPolicy reads CREATE POLICY, from its second word on; and so do the next two.
-func (p *parser) createPolicy(at At) Stmt {
+func (p *parser) createPolicy(at ast.At) ast.Stmt {
 	p.next()
-	s := &CreatePolicy{At: at}
+	s := &ast.CreatePolicy{At: at}
 	s.Name, s.Table = p.policyName()
 	if p.accept(kwAs) {
 		at, word := p.here(), p.colID()
@@ -67,9 +35,9 @@ func (p *parser) createPolicy(at At) Stmt {
 	return s
 }
 
-func (p *parser) alterPolicy(at At) Stmt {
+func (p *parser) alterPolicy(at ast.At) ast.Stmt {
 	p.next()
-	s := &AlterPolicy{At: at}
+	s := &ast.AlterPolicy{At: at}
 	if s.Name, s.Table = p.policyName(); p.accept(kwRename) {
 		p.expect(kwTo)
 		s.RenameTo = p.colID()
@@ -79,16 +47,16 @@ func (p *parser) alterPolicy(at At) Stmt {
 	return s
 }
 
-func (p *parser) dropPolicy(at At) Stmt {
+func (p *parser) dropPolicy(at ast.At) ast.Stmt {
 	p.next()
-	s := &DropPolicy{At: at, IfExists: p.ifExists()}
+	s := &ast.DropPolicy{At: at, IfExists: p.ifExists()}
 	s.Name, s.Table = p.policyName()
 	p.cascade() // nothing depends on a policy
 	return s
 }
 
-func (p *parser) policyClauses(c *PolicyClauses) {
-	condition := func() Expr {
+func (p *parser) policyClauses(c *ast.PolicyClauses) {
+	condition := func() ast.Expr {
 		p.expect('(')
 		x := p.expr()
 		p.expect(')')
@@ -107,16 +75,16 @@ func (p *parser) policyClauses(c *PolicyClauses) {
 }
 
 // rowSecurity reads ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY; false if something else comes.
-func (p *parser) rowSecurity(a *AlterAction) bool {
+func (p *parser) rowSecurity(a *ast.AlterAction) bool {
 	switch {
 	case p.accept2(kwEnable, kwRow):
-		a.Kind = EnableRowSecurity
+		a.Kind = ast.EnableRowSecurity
 	case p.accept2(kwDisable, kwRow):
-		a.Kind = DisableRowSecurity
+		a.Kind = ast.DisableRowSecurity
 	case p.accept2(kwForce, kwRow):
-		a.Kind = ForceRowSecurity
+		a.Kind = ast.ForceRowSecurity
 	case p.accept2(kwNo, kwForce):
-		a.Kind = NoForceRowSecurity
+		a.Kind = ast.NoForceRowSecurity
 		p.expect(kwRow)
 	default:
 		return false

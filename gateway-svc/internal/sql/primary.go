@@ -1,32 +1,35 @@
 package sql
 
-import "nodedb.internal/services/base/dberr"
+import (
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+)
 
 // primary reads a c_expr.
-func (p *parser) primary() Expr {
+func (p *parser) primary() ast.Expr {
 	t := p.tok()
-	at := At(t.start)
+	at := ast.At(t.start)
 	switch p.k {
 	case tIdent:
 		return p.nameExpr()
 	case tInt:
-		x := &Literal{At: at, Kind: IntLiteral, Int: t.num, Text: t.str}
+		x := &ast.Literal{At: at, Kind: ast.IntLiteral, Int: t.num, Text: t.str}
 		p.next()
 		return x
 	case tNumeric:
-		x := &Literal{At: at, Kind: NumericLiteral, Text: t.str}
+		x := &ast.Literal{At: at, Kind: ast.NumericLiteral, Text: t.str}
 		p.next()
 		return x
 	case tString:
-		x := &Literal{At: at, Kind: StringLiteral, Text: t.str}
+		x := &ast.Literal{At: at, Kind: ast.StringLiteral, Text: t.str}
 		p.next()
 		return x
 	case tBit:
-		return &Literal{At: at, Kind: BitLiteral, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.BitLiteral, Text: p.take()}
 	case tHex:
-		return &Literal{At: at, Kind: HexLiteral, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.HexLiteral, Text: p.take()}
 	case tParam:
-		x := &Param{at, int(t.num)}
+		x := &ast.Param{at, int(t.num)}
 		p.next()
 		if p.k == '.' || p.k == '[' {
 			return p.indirection(x)
@@ -35,7 +38,7 @@ func (p *parser) primary() Expr {
 	case '(':
 		sel, list := p.parens(false)
 		if sel != nil {
-			return p.indirection(&Subquery{at, ScalarSubquery, sel})
+			return p.indirection(&ast.Subquery{at, ast.ScalarSubquery, sel})
 		}
 		if p.failed != nil {
 			return nil
@@ -54,19 +57,19 @@ func (p *parser) primary() Expr {
 }
 
 // keywordExpr reads a primary that begins with a keyword.
-func (p *parser) keywordExpr(at At) Expr {
+func (p *parser) keywordExpr(at ast.At) ast.Expr {
 	k := p.k
 	switch k {
 	case kwTrue, kwFalse:
 		p.next()
-		x := &Literal{At: at, Kind: BoolLiteral}
+		x := &ast.Literal{At: at, Kind: ast.BoolLiteral}
 		if k == kwTrue {
 			x.Int = 1
 		}
 		return x
 	case kwNull:
 		p.next()
-		return &Literal{At: at, Kind: NullLiteral}
+		return &ast.Literal{At: at, Kind: ast.NullLiteral}
 	case kwCase:
 		return p.caseExpr(at)
 	case kwArray:
@@ -78,11 +81,11 @@ func (p *parser) keywordExpr(at At) Expr {
 			p.unexpected()
 			return nil
 		}
-		return &Subquery{at, ArraySubquery, p.queryInParens()}
+		return &ast.Subquery{at, ast.ArraySubquery, p.queryInParens()}
 	case kwCast:
 		p.next()
 		p.expect('(')
-		c := &Cast{At: at, X: p.expr(), Style: CastFunction}
+		c := &ast.Cast{At: at, X: p.expr(), Style: ast.CastFunction}
 		p.expect(kwAs)
 		c.Type = p.typeName()
 		p.expect(')')
@@ -92,7 +95,7 @@ func (p *parser) keywordExpr(at At) Expr {
 			p.next()
 			p.next()
 			p.expect('(')
-			f := sqlCall(at, "pg_collation_for", CollationCall, p.expr())
+			f := sqlCall(at, "pg_collation_for", ast.CollationCall, p.expr())
 			p.expect(')')
 			return f
 		}
@@ -129,39 +132,39 @@ func (p *parser) keywordExpr(at At) Expr {
 }
 
 // sqlValue reads CURRENT_DATE and its kin; nil if it is none of them.
-func (p *parser) sqlValue(at At) Expr {
-	v := &SQLValue{At: at, Precision: -1}
+func (p *parser) sqlValue(at ast.At) ast.Expr {
+	v := &ast.SQLValue{At: at, Precision: -1}
 	switch p.k {
 	case kwCurrentDate:
-		v.Kind = CurrentDate
+		v.Kind = ast.CurrentDate
 	case kwCurrentTime:
-		v.Kind = CurrentTime
+		v.Kind = ast.CurrentTime
 	case kwCurrentTimestamp:
-		v.Kind = CurrentTimestamp
+		v.Kind = ast.CurrentTimestamp
 	case kwLocaltime:
-		v.Kind = LocalTime
+		v.Kind = ast.LocalTime
 	case kwLocaltimestamp:
-		v.Kind = LocalTimestamp
+		v.Kind = ast.LocalTimestamp
 	case kwCurrentRole:
-		v.Kind = CurrentRole
+		v.Kind = ast.CurrentRole
 	case kwCurrentUser:
-		v.Kind = CurrentUser
+		v.Kind = ast.CurrentUser
 	case kwSessionUser:
-		v.Kind = SessionUser
+		v.Kind = ast.SessionUser
 	case kwUser:
-		v.Kind = UserKeyword
+		v.Kind = ast.UserKeyword
 	case kwCurrentCatalog:
-		v.Kind = CurrentCatalog
+		v.Kind = ast.CurrentCatalog
 	case kwCurrentSchema:
 		if p.peek(1) == '(' {
 			return nil
 		}
-		v.Kind = CurrentSchema
+		v.Kind = ast.CurrentSchema
 	default:
 		return nil
 	}
 	p.next()
-	if p.k == '(' && v.Kind >= CurrentTime && v.Kind <= LocalTimestamp {
+	if p.k == '(' && v.Kind >= ast.CurrentTime && v.Kind <= ast.LocalTimestamp {
 		p.next()
 		if p.k != tInt {
 			p.unexpected()
@@ -175,23 +178,23 @@ func (p *parser) sqlValue(at At) Expr {
 }
 
 // typedLiteral reads the string of `type 'string'`; constType has seen it.
-func (p *parser) typedLiteral(at At, t *TypeName) Expr {
-	lit := &Literal{At: p.here(), Kind: StringLiteral, Text: p.str()}
+func (p *parser) typedLiteral(at ast.At, t *ast.TypeName) ast.Expr {
+	lit := &ast.Literal{At: p.here(), Kind: ast.StringLiteral, Text: p.str()}
 	if t.Name == "interval" && t.Schema == "pg_catalog" && len(t.Mods) == 0 {
 		p.intervalFields(t)
 	}
-	return &Cast{at, lit, t, CastPrefix}
+	return &ast.Cast{at, lit, t, ast.CastPrefix}
 }
 
 // caseExpr reads CASE.
-func (p *parser) caseExpr(at At) Expr {
+func (p *parser) caseExpr(at ast.At) ast.Expr {
 	p.next()
-	c := &Case{At: at}
+	c := &ast.Case{At: at}
 	if p.k != kwWhen {
 		c.Arg = p.expr()
 	}
 	for first := true; first || p.k == kwWhen; first = false {
-		w := When{At: p.here()}
+		w := ast.When{At: p.here()}
 		p.expect(kwWhen)
 		w.Cond = p.expr()
 		p.expect(kwThen)
@@ -206,8 +209,8 @@ func (p *parser) caseExpr(at At) Expr {
 }
 
 // arrayElems reads [...] of an ARRAY constructor.
-func (p *parser) arrayElems(at At) Expr {
-	a := &ArrayCtor{At: at}
+func (p *parser) arrayElems(at ast.At) ast.Expr {
+	a := &ast.ArrayCtor{At: at}
 	p.expect('[')
 	if !p.enter() {
 		p.leave()
@@ -237,10 +240,10 @@ func (p *parser) arrayElems(at At) Expr {
 }
 
 // nameExpr reads what begins with a name: a column, a call, a typed literal.
-func (p *parser) nameExpr() Expr {
+func (p *parser) nameExpr() ast.Expr {
 	first := p.k
 	t := *p.tok()
-	at := At(t.start)
+	at := ast.At(t.start)
 	p.next()
 	switch p.k {
 	case '(':
@@ -249,7 +252,7 @@ func (p *parser) nameExpr() Expr {
 		}
 	case tString:
 		if first.isTypeFunc() {
-			return p.typedLiteral(at, &TypeName{At: at, Name: t.str})
+			return p.typedLiteral(at, &ast.TypeName{At: at, Name: t.str})
 		}
 	case '.', '[':
 		return p.dottedExpr(at, first, t.str)
@@ -259,7 +262,7 @@ func (p *parser) nameExpr() Expr {
 		return nil
 	}
 	ref := &struct {
-		ColumnRef
+		ast.ColumnRef
 		part [1]string
 	}{}
 	ref.part[0] = t.str
@@ -268,14 +271,14 @@ func (p *parser) nameExpr() Expr {
 }
 
 // dottedExpr reads on behind the first name of a dotted or subscripted one.
-func (p *parser) dottedExpr(at At, first kind, name string) Expr {
+func (p *parser) dottedExpr(at ast.At, first kind, name string) ast.Expr {
 	if !first.isColID() {
 		// PostgreSQL allows type_func_name keywords to be called only plainly.
 		p.unexpected()
 		return nil
 	}
 	ref := &struct {
-		ColumnRef
+		ast.ColumnRef
 		part [2]string
 	}{}
 	ref.At = at
@@ -299,7 +302,7 @@ func (p *parser) dottedExpr(at At, first kind, name string) Expr {
 		if p.k == '(' {
 			return p.call(at, schema, f)
 		}
-		return p.typedLiteral(at, &TypeName{At: at, Schema: schema, Name: f})
+		return p.typedLiteral(at, &ast.TypeName{At: at, Schema: schema, Name: f})
 	}
 	if p.k == '[' {
 		return p.indirection(&ref.ColumnRef)
@@ -308,8 +311,8 @@ func (p *parser) dottedExpr(at At, first kind, name string) Expr {
 }
 
 // call reads a call's arguments and clauses behind its name.
-func (p *parser) call(at At, schema, name string) Expr {
-	f := &Func{At: at, Schema: schema, Name: name}
+func (p *parser) call(at ast.At, schema, name string) ast.Expr {
+	f := &ast.Func{At: at, Schema: schema, Name: name}
 	p.expect('(')
 	if !p.enter() {
 		p.leave()
@@ -352,9 +355,9 @@ func (p *parser) call(at At, schema, name string) Expr {
 }
 
 // modifiedLiteral is name(mods) 'string': a typed literal after all.
-func (p *parser) modifiedLiteral(f *Func) Expr {
+func (p *parser) modifiedLiteral(f *ast.Func) ast.Expr {
 	for _, a := range f.Args {
-		if n, ok := a.(*NamedArg); ok {
+		if n, ok := a.(*ast.NamedArg); ok {
 			p.errorAt(n.At, dberr.SyntaxError, "type modifier cannot have parameter name")
 			return f
 		}
@@ -363,13 +366,13 @@ func (p *parser) modifiedLiteral(f *Func) Expr {
 		p.errorAt(f.At, dberr.SyntaxError, "type modifier cannot have ORDER BY")
 		return f
 	}
-	return p.typedLiteral(f.At, &TypeName{At: f.At, Schema: f.Schema, Name: f.Name, Mods: f.Args})
+	return p.typedLiteral(f.At, &ast.TypeName{At: f.At, Schema: f.Schema, Name: f.Name, Mods: f.Args})
 }
 
 // argument reads an argument, with its name perhaps.
-func (p *parser) argument() Expr {
+func (p *parser) argument() ast.Expr {
 	if next := p.peek(1); (next == tEqualsGreater || next == tColonEquals) && p.k.isTypeFunc() {
-		n := &NamedArg{At: p.here(), Name: p.take()}
+		n := &ast.NamedArg{At: p.here(), Name: p.take()}
 		p.next()
 		n.X = p.expr()
 		return n
@@ -378,8 +381,8 @@ func (p *parser) argument() Expr {
 }
 
 // callTail reads WITHIN GROUP, FILTER and OVER.
-func (p *parser) callTail(x Expr) Expr {
-	f, ok := x.(*Func)
+func (p *parser) callTail(x ast.Expr) ast.Expr {
+	f, ok := x.(*ast.Func)
 	if !ok || p.depth == p.bare {
 		return x
 	}
@@ -412,7 +415,7 @@ func (p *parser) callTail(x Expr) Expr {
 		if p.k == '(' {
 			f.Over = p.window()
 		} else {
-			f.Over = &Window{At: p.here(), Bare: true}
+			f.Over = &ast.Window{At: p.here(), Bare: true}
 			f.Over.Ref = p.colID()
 		}
 	}
@@ -420,6 +423,6 @@ func (p *parser) callTail(x Expr) Expr {
 }
 
 // sqlCall makes a call of one of SQL's own functions.
-func sqlCall(at At, name string, syntax FuncSyntax, args ...Expr) *Func {
-	return &Func{At: at, Schema: "pg_catalog", Name: name, Syntax: syntax, Args: args}
+func sqlCall(at ast.At, name string, syntax ast.FuncSyntax, args ...ast.Expr) *ast.Func {
+	return &ast.Func{At: at, Schema: "pg_catalog", Name: name, Syntax: syntax, Args: args}
 }

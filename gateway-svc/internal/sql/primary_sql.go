@@ -1,11 +1,14 @@
 package sql
 
-import "nodedb.internal/services/base/dberr"
+import (
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+)
 
 // sqlFunction reads a function with a syntax of its own, whose keyword is the
 // current token and followed by a parenthesis. Not ok: it is none, nothing was
 // read.
-func (p *parser) sqlFunction(at At) (Expr, bool) {
+func (p *parser) sqlFunction(at ast.At) (ast.Expr, bool) {
 	k := p.k
 	switch k {
 	case kwCoalesce, kwExists, kwExtract, kwGreatest, kwGrouping, kwLeast, kwNormalize, kwNullif, kwOverlay,
@@ -16,31 +19,31 @@ func (p *parser) sqlFunction(at At) (Expr, bool) {
 	}
 	p.next()
 	if k == kwExists {
-		return &Subquery{at, ExistsSubquery, p.queryInParens()}, true
+		return &ast.Subquery{at, ast.ExistsSubquery, p.queryInParens()}, true
 	}
 	p.expect('(')
-	var x Expr
+	var x ast.Expr
 	switch k {
 	case kwCoalesce:
-		x = &Coalesce{at, p.exprs()}
+		x = &ast.Coalesce{at, p.exprs()}
 	case kwGreatest, kwLeast:
-		x = &MinMax{at, k == kwGreatest, p.exprs()}
+		x = &ast.MinMax{at, k == kwGreatest, p.exprs()}
 	case kwGrouping:
-		x = &Grouping{at, p.exprs()}
+		x = &ast.Grouping{at, p.exprs()}
 	case kwNullif:
-		n := &NullIf{At: at, L: p.expr()}
+		n := &ast.NullIf{At: at, L: p.expr()}
 		p.expect(',')
 		n.R = p.expr()
 		x = n
 	case kwExtract:
 		x = p.extract(at)
 	case kwNormalize:
-		f := sqlCall(at, "normalize", NormalizeCall, p.expr())
+		f := sqlCall(at, "normalize", ast.NormalizeCall, p.expr())
 		if p.accept(',') {
 			form := p.here()
 			switch p.k {
 			case kwNfc, kwNfd, kwNfkc, kwNfkd:
-				f.Args = append(f.Args, &Literal{At: form, Kind: StringLiteral, Word: true, Text: p.take()})
+				f.Args = append(f.Args, &ast.Literal{At: form, Kind: ast.StringLiteral, Word: true, Text: p.take()})
 			default:
 				p.unexpected()
 			}
@@ -51,7 +54,7 @@ func (p *parser) sqlFunction(at At) (Expr, bool) {
 	case kwPosition:
 		sub := p.bExpr()
 		p.expect(kwIn)
-		x = sqlCall(at, "position", PositionCall, p.bExpr(), sub)
+		x = sqlCall(at, "position", ast.PositionCall, p.bExpr(), sub)
 	case kwSubstring:
 		x = p.substring(at)
 	case kwTreat:
@@ -59,7 +62,7 @@ func (p *parser) sqlFunction(at At) (Expr, bool) {
 		p.expect(kwAs)
 		t := p.typeName()
 		if t != nil {
-			x = sqlCall(at, t.Name, TreatCall, v)
+			x = sqlCall(at, t.Name, ast.TreatCall, v)
 		}
 	case kwTrim:
 		x = p.trim(at)
@@ -71,8 +74,8 @@ func (p *parser) sqlFunction(at At) (Expr, bool) {
 }
 
 // extract reads the inside of EXTRACT.
-func (p *parser) extract(at At) Expr {
-	field := &Literal{At: p.here(), Kind: StringLiteral}
+func (p *parser) extract(at ast.At) ast.Expr {
+	field := &ast.Literal{At: p.here(), Kind: ast.StringLiteral}
 	switch {
 	case p.k == tIdent, p.k == tString:
 	case p.k == kwYear, p.k == kwMonth, p.k == kwDay, p.k == kwHour, p.k == kwMinute, p.k == kwSecond:
@@ -82,15 +85,15 @@ func (p *parser) extract(at At) Expr {
 	}
 	field.Text = p.take()
 	p.expect(kwFrom)
-	return sqlCall(at, "extract", ExtractCall, field, p.expr())
+	return sqlCall(at, "extract", ast.ExtractCall, field, p.expr())
 }
 
 // overlay reads the inside of OVERLAY, in SQL's form or as a plain call.
-func (p *parser) overlay(at At) Expr {
+func (p *parser) overlay(at ast.At) ast.Expr {
 	if p.k == ')' {
-		return sqlCall(at, "overlay", PlainCall)
+		return sqlCall(at, "overlay", ast.PlainCall)
 	}
-	f := sqlCall(at, "overlay", OverlayCall, p.argument())
+	f := sqlCall(at, "overlay", ast.OverlayCall, p.argument())
 	if p.accept(kwPlacing) {
 		f.Args = append(f.Args, p.expr())
 		p.expect(kwFrom)
@@ -100,7 +103,7 @@ func (p *parser) overlay(at At) Expr {
 		}
 		return f
 	}
-	f.Syntax, f.Schema = PlainCall, ""
+	f.Syntax, f.Schema = ast.PlainCall, ""
 	for p.accept(',') {
 		f.Args = append(f.Args, p.argument())
 	}
@@ -108,13 +111,13 @@ func (p *parser) overlay(at At) Expr {
 }
 
 // substring reads the inside of SUBSTRING, in SQL's forms or as a plain call.
-func (p *parser) substring(at At) Expr {
+func (p *parser) substring(at ast.At) ast.Expr {
 	if p.k == ')' {
-		return sqlCall(at, "substring", PlainCall)
+		return sqlCall(at, "substring", ast.PlainCall)
 	}
 	outer := p.similar
 	p.similar = p.depth
-	f := sqlCall(at, "substring", SubstringCall, p.argument())
+	f := sqlCall(at, "substring", ast.SubstringCall, p.argument())
 	p.similar = outer
 	switch p.k {
 	case kwFrom:
@@ -126,21 +129,21 @@ func (p *parser) substring(at At) Expr {
 	case kwFor:
 		p.next()
 		length := p.expr()
-		from := Expr(&Literal{At: -1, Kind: IntLiteral, Int: 1, Text: "1"})
+		from := ast.Expr(&ast.Literal{At: -1, Kind: ast.IntLiteral, Int: 1, Text: "1"})
 		if p.accept(kwFrom) {
 			from = p.expr()
 		} else {
-			length = &Cast{-1, length, &TypeName{At: -1, Schema: "pg_catalog", Name: "int4"}, CastOperator}
+			length = &ast.Cast{-1, length, &ast.TypeName{At: -1, Schema: "pg_catalog", Name: "int4"}, ast.CastOperator}
 		}
 		f.Args = append(f.Args, from, length)
 	case kwSimilar:
 		p.next()
-		f.Syntax = SimilarCall
+		f.Syntax = ast.SimilarCall
 		f.Args = append(f.Args, p.expr())
 		p.expect(kwEscape)
 		f.Args = append(f.Args, p.expr())
 	default:
-		f.Syntax, f.Schema = PlainCall, ""
+		f.Syntax, f.Schema = ast.PlainCall, ""
 		for p.accept(',') {
 			f.Args = append(f.Args, p.argument())
 		}
@@ -149,7 +152,7 @@ func (p *parser) substring(at At) Expr {
 }
 
 // trim reads the inside of TRIM.
-func (p *parser) trim(at At) Expr {
+func (p *parser) trim(at ast.At) ast.Expr {
 	name := "btrim"
 	switch p.k {
 	case kwBoth:
@@ -161,7 +164,7 @@ func (p *parser) trim(at At) Expr {
 		name = "rtrim"
 		p.next()
 	}
-	var args []Expr
+	var args []ast.Expr
 	if p.accept(kwFrom) {
 		args = p.exprs()
 	} else {
@@ -170,12 +173,12 @@ func (p *parser) trim(at At) Expr {
 			args = append(p.exprs(), args[0])
 		}
 	}
-	return sqlCall(at, name, TrimCall, args...)
+	return sqlCall(at, name, ast.TrimCall, args...)
 }
 
 // xml reads the inside of an XML expression.
-func (p *parser) xml(at At, k kind) Expr {
-	x := &XML{At: at, Name: keywords[k-firstKeyword].word}
+func (p *parser) xml(at ast.At, k kind) ast.Expr {
+	x := &ast.XML{At: at, Name: keywords[k-firstKeyword].word}
 	labelled := func() {
 		for {
 			x.Args = append(x.Args, p.expr())
@@ -210,7 +213,7 @@ func (p *parser) xml(at At, k kind) Expr {
 			}
 		}
 	case kwXmlexists:
-		x.Args = []Expr{p.primary()}
+		x.Args = []ast.Expr{p.primary()}
 		p.expect(kwPassing)
 		p.xmlBy()
 		x.Args = append(x.Args, p.primary())
@@ -221,7 +224,7 @@ func (p *parser) xml(at At, k kind) Expr {
 		if !p.accept(kwDocument) {
 			p.expect(kwContent)
 		}
-		x.Args = []Expr{p.expr()}
+		x.Args = []ast.Expr{p.expr()}
 		if p.accept(kwPreserve) || p.accept(kwStrip) {
 			p.expect(kwWhitespace)
 		}
@@ -229,10 +232,10 @@ func (p *parser) xml(at At, k kind) Expr {
 		p.expect(kwName)
 		p.colLabel()
 		if p.accept(',') {
-			x.Args = []Expr{p.expr()}
+			x.Args = []ast.Expr{p.expr()}
 		}
 	case kwXmlroot:
-		x.Args = []Expr{p.expr()}
+		x.Args = []ast.Expr{p.expr()}
 		p.expect(',')
 		p.expect(kwVersion)
 		if p.accept(kwNo) {
@@ -252,7 +255,7 @@ func (p *parser) xml(at At, k kind) Expr {
 		if !p.accept(kwDocument) {
 			p.expect(kwContent)
 		}
-		x.Args = []Expr{p.expr()}
+		x.Args = []ast.Expr{p.expr()}
 		p.expect(kwAs)
 		p.typeName()
 	}
@@ -267,8 +270,8 @@ func (p *parser) xmlBy() {
 }
 
 // document reads { name: value, ... }.
-func (p *parser) document() Expr {
-	d := &Document{At: p.here()}
+func (p *parser) document() ast.Expr {
+	d := &ast.Document{At: p.here()}
 	p.expect('{')
 	if !p.enter() {
 		p.leave()
@@ -280,7 +283,7 @@ func (p *parser) document() Expr {
 	}
 	seen := map[string]bool{}
 	for {
-		f := DocField{At: p.here()}
+		f := ast.DocField{At: p.here()}
 		if p.k == tString {
 			f.Name = p.take()
 		} else {
@@ -312,11 +315,11 @@ func (p *parser) fieldName() string {
 }
 
 // docValue reads a value in a document: [ ... ], or any expression.
-func (p *parser) docValue() Expr {
+func (p *parser) docValue() ast.Expr {
 	if p.k != '[' {
 		return p.expr()
 	}
-	a := &DocArray{At: p.here()}
+	a := &ast.DocArray{At: p.here()}
 	p.next()
 	if !p.enter() {
 		p.leave()

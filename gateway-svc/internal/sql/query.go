@@ -1,6 +1,9 @@
 package sql
 
-import "nodedb.internal/services/base/dberr"
+import (
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+)
 
 // startsQuery reports whether the current token begins a query other than a
 // parenthesis.
@@ -25,13 +28,13 @@ func (p *parser) queryGoesOn() bool {
 }
 
 // query reads a SelectStmt.
-func (p *parser) query() *Select {
+func (p *parser) query() *ast.Select {
 	if !p.enter() {
 		p.leave()
-		return &Select{}
+		return &ast.Select{}
 	}
 	defer p.leave()
-	var with *With
+	var with *ast.With
 	if p.k == kwWith {
 		with = p.with()
 	}
@@ -39,15 +42,15 @@ func (p *parser) query() *Select {
 }
 
 // queryInParens reads ( query ).
-func (p *parser) queryInParens() *Select {
+func (p *parser) queryInParens() *ast.Select {
 	if p.k != '(' {
 		p.unexpected()
-		return &Select{}
+		return &ast.Select{}
 	}
 	p.next()
 	if !p.startsQuery() && p.k != '(' {
 		p.unexpected()
-		return &Select{}
+		return &ast.Select{}
 	}
 	q := p.query()
 	p.expect(')')
@@ -55,14 +58,14 @@ func (p *parser) queryInParens() *Select {
 }
 
 // queryTerm reads a simple query or one in parentheses.
-func (p *parser) queryTerm() *Select {
+func (p *parser) queryTerm() *ast.Select {
 	switch p.k {
 	case '(':
 		return p.queryInParens()
 	case kwSelect:
 		return p.selectCore()
 	case kwValues:
-		q := &Select{At: p.here()}
+		q := &ast.Select{At: p.here()}
 		p.next()
 		for {
 			p.expect('(')
@@ -73,38 +76,38 @@ func (p *parser) queryTerm() *Select {
 			}
 		}
 	case kwTable:
-		q := &Select{At: p.here()}
+		q := &ast.Select{At: p.here()}
 		p.next()
-		q.Targets = []Target{{At: q.At, X: &ColumnRef{At: q.At, Star: true}}}
+		q.Targets = []ast.Target{{At: q.At, X: &ast.ColumnRef{At: q.At, Star: true}}}
 		t := p.relation()
-		q.From = []TableExpr{&t}
+		q.From = []ast.TableExpr{&t}
 		return q
 	}
 	p.unexpected()
-	return &Select{}
+	return &ast.Select{}
 }
 
 // setOperation reads UNION, INTERSECT and EXCEPT behind left. INTERSECT binds
 // tighter (level 1).
-func (p *parser) setOperation(left *Select, min int) *Select {
+func (p *parser) setOperation(left *ast.Select, min int) *ast.Select {
 	for n := p.depth; p.failed == nil; n++ {
-		level, op := 0, NoSetOp
+		level, op := 0, ast.NoSetOp
 		switch p.k {
 		case kwUnion:
-			op = Union
+			op = ast.Union
 		case kwExcept:
-			op = Except
+			op = ast.Except
 		case kwIntersect:
-			level, op = 1, Intersect
+			level, op = 1, ast.Intersect
 		}
-		if op == NoSetOp || level < min {
+		if op == ast.NoSetOp || level < min {
 			break
 		}
 		if n > MaxDepth {
 			p.tooDeep()
 			break
 		}
-		q := &Select{At: p.here(), Op: op, Left: left}
+		q := &ast.Select{At: p.here(), Op: op, Left: left}
 		p.next()
 		if !p.accept(kwDistinct) {
 			q.All = p.accept(kwAll)
@@ -117,7 +120,7 @@ func (p *parser) setOperation(left *Select, min int) *Select {
 
 // queryTail reads ORDER BY, LIMIT, OFFSET, FETCH and locking behind q, and hangs
 // with before it. Of a query in parentheses set operations may follow, too.
-func (p *parser) queryTail(q *Select, with *With) *Select {
+func (p *parser) queryTail(q *ast.Select, with *ast.With) *ast.Select {
 	switch p.k {
 	case kwUnion, kwIntersect, kwExcept:
 		q = p.setOperation(q, 0)
@@ -159,22 +162,22 @@ func (p *parser) queryTail(q *Select, with *With) *Select {
 }
 
 // checkTies refuses FETCH ... WITH TIES together with SKIP LOCKED.
-func (p *parser) checkTies(q *Select) {
+func (p *parser) checkTies(q *ast.Select) {
 	for i := range q.Locking {
-		if q.WithTies && q.Locking[i].Wait == LockSkipLocked && p.failed == nil {
+		if q.WithTies && q.Locking[i].Wait == ast.LockSkipLocked && p.failed == nil {
 			p.stop(dberr.New(dberr.SyntaxError, "SKIP LOCKED and WITH TIES options cannot be used together"))
 		}
 	}
 }
 
 // limit reads LIMIT or FETCH, and OFFSET, in either order.
-func (p *parser) limit(q *Select) {
+func (p *parser) limit(q *ast.Select) {
 	for first := true; ; first = false {
 		switch p.k {
 		case kwLimit:
 			at := p.here()
 			p.next()
-			var x Expr
+			var x ast.Expr
 			valueAt := p.here()
 			if !p.accept(kwAll) {
 				x = p.expr()
@@ -195,7 +198,7 @@ func (p *parser) limit(q *Select) {
 				p.expect(kwNext)
 			}
 			at := p.here()
-			x := Expr(&Literal{At: at, Kind: IntLiteral, Int: 1, Text: "1"})
+			x := ast.Expr(&ast.Literal{At: at, Kind: ast.IntLiteral, Int: 1, Text: "1"})
 			if p.k != kwRow && p.k != kwRows || p.k == kwRow && p.peek(1) == '(' {
 				x = p.fetchCount()
 			}
@@ -239,7 +242,7 @@ func (p *parser) limit(q *Select) {
 	}
 }
 
-func (p *parser) setLimit(q *Select, x Expr, at At) {
+func (p *parser) setLimit(q *ast.Select, x ast.Expr, at ast.At) {
 	if q.Limit != nil {
 		p.errorAt(at, dberr.SyntaxError, "multiple LIMIT clauses not allowed")
 		return
@@ -248,7 +251,7 @@ func (p *parser) setLimit(q *Select, x Expr, at At) {
 }
 
 // fetchCount reads FETCH FIRST's number: a signed constant or a c_expr.
-func (p *parser) fetchCount() Expr {
+func (p *parser) fetchCount() ast.Expr {
 	if p.k == '+' || p.k == '-' {
 		at, minus := p.here(), p.k == '-'
 		p.next()
@@ -262,19 +265,19 @@ func (p *parser) fetchCount() Expr {
 }
 
 // locking reads FOR UPDATE and its kin.
-func (p *parser) locking(q *Select) {
+func (p *parser) locking(q *ast.Select) {
 	if p.accept2(kwFor, kwRead) {
 		p.expect(kwOnly)
 		return
 	}
 	for p.k == kwFor && p.failed == nil {
-		l := Locking{At: p.here()}
+		l := ast.Locking{At: p.here()}
 		p.next()
 		switch p.k {
 		case kwUpdate:
-			l.Strength = LockForUpdate
+			l.Strength = ast.LockForUpdate
 		case kwShare:
-			l.Strength = LockForShare
+			l.Strength = ast.LockForShare
 		case kwNo:
 			p.next()
 			if p.k != kwKey {
@@ -282,13 +285,13 @@ func (p *parser) locking(q *Select) {
 				return
 			}
 			p.next()
-			l.Strength = LockForNoKeyUpdate
+			l.Strength = ast.LockForNoKeyUpdate
 			if p.k != kwUpdate {
 				p.unexpected()
 			}
 		case kwKey:
 			p.next()
-			l.Strength = LockForKeyShare
+			l.Strength = ast.LockForKeyShare
 			if p.k != kwShare {
 				p.unexpected()
 			}
@@ -302,19 +305,19 @@ func (p *parser) locking(q *Select) {
 		switch p.k {
 		case kwNowait:
 			p.next()
-			l.Wait = LockNoWait
+			l.Wait = ast.LockNoWait
 		case kwSkip:
 			p.next()
 			p.expect(kwLocked)
-			l.Wait = LockSkipLocked
+			l.Wait = ast.LockSkipLocked
 		}
 		q.Locking = append(q.Locking, l)
 	}
 }
 
 // with reads WITH [RECURSIVE].
-func (p *parser) with() *With {
-	w := &With{At: p.here()}
+func (p *parser) with() *ast.With {
+	w := &ast.With{At: p.here()}
 	p.next()
 	if next := p.peek(1); next != '(' && next != kwAs {
 		w.Recursive = p.accept(kwRecursive)
@@ -327,21 +330,21 @@ func (p *parser) with() *With {
 	}
 }
 
-func (p *parser) cte() CTE {
-	c := CTE{At: p.here(), Name: p.colID()}
+func (p *parser) cte() ast.CTE {
+	c := ast.CTE{At: p.here(), Name: p.colID()}
 	c.Columns = p.optColumnList()
 	p.expect(kwAs)
 	switch {
 	case p.accept(kwMaterialized):
-		c.Materialize = MaterializeAlways
+		c.Materialize = ast.MaterializeAlways
 	case p.accept2(kwNot, kwMaterialized):
-		c.Materialize = MaterializeNever
+		c.Materialize = ast.MaterializeNever
 	}
 	p.expect('(')
 	c.Stmt = p.preparable()
 	p.expect(')')
 	if p.k == kwSearch {
-		s := &CTESearch{At: p.here()}
+		s := &ast.CTESearch{At: p.here()}
 		p.next()
 		if s.Breadth = p.accept(kwBreadth); !s.Breadth {
 			p.expect(kwDepth)
@@ -354,7 +357,7 @@ func (p *parser) cte() CTE {
 		c.Search = s
 	}
 	if p.k == kwCycle {
-		y := &CTECycle{At: p.here()}
+		y := &ast.CTECycle{At: p.here()}
 		p.next()
 		y.Columns = p.colIDs()
 		p.expect(kwSet)
@@ -373,7 +376,7 @@ func (p *parser) cte() CTE {
 
 // preparable reads a statement that may stand in a CTE or after PREPARE:
 // SELECT, INSERT, UPDATE, DELETE, MERGE and VALUES.
-func (p *parser) preparable() Stmt {
+func (p *parser) preparable() ast.Stmt {
 	if !p.enter() {
 		p.leave()
 		return nil
@@ -401,7 +404,7 @@ func (p *parser) preparable() Stmt {
 }
 
 // withStatement reads a statement that begins with WITH.
-func (p *parser) withStatement() Stmt {
+func (p *parser) withStatement() ast.Stmt {
 	with := p.with()
 	switch p.k {
 	case kwInsert:
@@ -420,12 +423,12 @@ func (p *parser) withStatement() Stmt {
 }
 
 // orderBy reads ORDER BY with its list.
-func (p *parser) orderBy() []SortItem {
+func (p *parser) orderBy() []ast.SortItem {
 	p.expect(kwOrder)
 	p.expect(kwBy)
-	var list []SortItem
+	var list []ast.SortItem
 	for {
-		s := SortItem{At: p.here(), X: p.expr()}
+		s := ast.SortItem{At: p.here(), X: p.expr()}
 		switch p.k {
 		case kwAsc:
 			p.next()
@@ -434,7 +437,7 @@ func (p *parser) orderBy() []SortItem {
 			s.Desc = true
 		case kwUsing:
 			p.next()
-			var op OpName
+			var op ast.OpName
 			if p.k == kwOperator {
 				op = p.operatorName()
 			} else {
@@ -451,12 +454,12 @@ func (p *parser) orderBy() []SortItem {
 }
 
 // nullsOrder reads NULLS FIRST or LAST.
-func (p *parser) nullsOrder() NullsOrder {
+func (p *parser) nullsOrder() ast.NullsOrder {
 	switch {
 	case p.accept2(kwNulls, kwFirst):
-		return NullsFirst
+		return ast.NullsFirst
 	case p.accept2(kwNulls, kwLast):
-		return NullsLast
+		return ast.NullsLast
 	}
-	return NullsDefault
+	return ast.NullsDefault
 }

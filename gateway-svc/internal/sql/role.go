@@ -1,10 +1,13 @@
 package sql
 
-import "nodedb.internal/services/base/dberr"
+import (
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+)
 
 // createRole reads CREATE USER|ROLE|GROUP behind that word.
-func (p *parser) createRole(at At, kind string) Stmt {
-	s := &CreateRole{At: at, Kind: kind}
+func (p *parser) createRole(at ast.At, kind string) ast.Stmt {
+	s := &ast.CreateRole{At: at, Kind: kind}
 	s.IfNotExists = p.ifNotExists()
 	s.Name = p.roleName()
 	p.accept(kwWith)
@@ -46,10 +49,10 @@ func (p *parser) ifExists() bool {
 }
 
 // roleOptions reads a role's options to the end of the statement.
-func (p *parser) roleOptions(create bool) []RoleOption {
-	var list []RoleOption
+func (p *parser) roleOptions(create bool) []ast.RoleOption {
+	var list []ast.RoleOption
 	for p.failed == nil {
-		o := RoleOption{At: p.here(), Name: p.tok().str}
+		o := ast.RoleOption{At: p.here(), Name: p.tok().str}
 		switch p.k {
 		case kwPassword, kwEncrypted:
 			if p.accept(kwEncrypted) && p.k != kwPassword {
@@ -68,7 +71,7 @@ func (p *parser) roleOptions(create bool) []RoleOption {
 			at := p.here()
 			n := p.signedInt()
 			o.Name = "connection limit"
-			o.Value = &Literal{At: at, Kind: IntLiteral, Int: int32(n)}
+			o.Value = &ast.Literal{At: at, Kind: ast.IntLiteral, Int: int32(n)}
 		case kwValid:
 			p.next()
 			p.expect(kwUntil)
@@ -112,10 +115,10 @@ func (p *parser) roleOptions(create bool) []RoleOption {
 }
 
 // alterRole reads ALTER USER|ROLE|GROUP behind that word.
-func (p *parser) alterRole(at At, kind string) Stmt {
-	s := &AlterRole{At: at, Kind: kind}
+func (p *parser) alterRole(at ast.At, kind string) ast.Stmt {
+	s := &ast.AlterRole{At: at, Kind: kind}
 	if p.k != kwAll && p.peek(1) == kwRename {
-		r := &Rename{At: at, Type: "ROLE", Name: Name{At: at, Name: p.roleName()}}
+		r := &ast.Rename{At: at, Type: "ROLE", Name: ast.Name{At: at, Name: p.roleName()}}
 		p.next()
 		p.expect(kwTo)
 		r.To = p.roleName()
@@ -136,14 +139,14 @@ func (p *parser) alterRole(at At, kind string) Stmt {
 		s.Set = p.setVar()
 		return s
 	case kwReset:
-		s.Reset = p.reset().(*Reset)
+		s.Reset = p.reset().(*ast.Reset)
 		return s
 	}
 	if kind == "GROUP" && (p.k == kwAdd || p.k == kwDrop) {
 		s.DropMembers = p.k == kwDrop
 		p.next()
 		p.expect(kwUser)
-		s.Options = []RoleOption{{At: p.here(), Name: "role", Roles: p.roles()}}
+		s.Options = []ast.RoleOption{{At: p.here(), Name: "role", Roles: p.roles()}}
 		return s
 	}
 	p.accept(kwWith)
@@ -152,7 +155,7 @@ func (p *parser) alterRole(at At, kind string) Stmt {
 }
 
 // grant reads GRANT and REVOKE.
-func (p *parser) grant() Stmt {
+func (p *parser) grant() ast.Stmt {
 	g, admin := p.grantHead()
 	if p.k != kwOn || admin {
 		return p.grantRole(g, admin)
@@ -166,11 +169,11 @@ func (p *parser) grant() Stmt {
 }
 
 // grantHead reads GRANT or REVOKE and the privileges, which may be roles; admin is ADMIN OPTION FOR.
-func (p *parser) grantHead() (g *Grant, admin bool) {
+func (p *parser) grantHead() (g *ast.Grant, admin bool) {
 	at := p.here()
 	revoke := p.k == kwRevoke
 	p.next()
-	g = &Grant{At: at, Revoke: revoke, Type: "TABLE"}
+	g = &ast.Grant{At: at, Revoke: revoke, Type: "TABLE"}
 	if revoke {
 		switch {
 		case p.k == kwGrant && p.peek(1) == kwOption:
@@ -188,11 +191,11 @@ func (p *parser) grantHead() (g *Grant, admin bool) {
 	if p.accept(kwAll) {
 		p.accept(kwPrivileges)
 		if p.k == '(' {
-			g.Privileges = []Privilege{{"all", p.columnList()}}
+			g.Privileges = []ast.Privilege{{"all", p.columnList()}}
 		}
 	} else {
 		for {
-			pr := Privilege{}
+			pr := ast.Privilege{}
 			switch p.k {
 			case kwSelect, kwReferences, kwCreate:
 				pr.Name = p.take()
@@ -214,7 +217,7 @@ func (p *parser) grantHead() (g *Grant, admin bool) {
 }
 
 // grantees reads to whom privileges go, and whether with their option.
-func (p *parser) grantees(g *Grant) {
+func (p *parser) grantees(g *ast.Grant) {
 	if g.Revoke {
 		p.expect(kwFrom)
 	} else {
@@ -242,8 +245,8 @@ func (p *parser) grantedBy() string {
 }
 
 // grantRole makes a grant of roles of what was read as privileges.
-func (p *parser) grantRole(g *Grant, admin bool) Stmt {
-	r := &GrantRole{At: g.At, Revoke: g.Revoke, AdminOption: admin}
+func (p *parser) grantRole(g *ast.Grant, admin bool) ast.Stmt {
+	r := &ast.GrantRole{At: g.At, Revoke: g.Revoke, AdminOption: admin}
 	if g.Privileges == nil || g.GrantOption {
 		p.expect(kwOn)
 	}
@@ -271,8 +274,8 @@ func (p *parser) grantRole(g *Grant, admin bool) Stmt {
 }
 
 // grantTarget reads the objects of GRANT.
-func (p *parser) grantTarget(g *Grant) {
-	object := func(t ObjectType, skip int) {
+func (p *parser) grantTarget(g *ast.Grant) {
+	object := func(t ast.ObjectType, skip int) {
 		for range skip {
 			p.next()
 		}
@@ -299,7 +302,7 @@ func (p *parser) grantTarget(g *Grant) {
 	case kwParameter:
 		object("PARAMETER", 1)
 	case kwFunction, kwProcedure, kwRoutine:
-		g.Type = ObjectType(upper(p.take()))
+		g.Type = ast.ObjectType(upper(p.take()))
 		for {
 			g.Names = append(g.Names, p.name())
 			if g.Arguments = append(g.Arguments, nil); p.k == '(' {
@@ -323,7 +326,7 @@ func (p *parser) grantTarget(g *Grant) {
 		p.expect(kwObject)
 		g.Type = "LARGE OBJECT"
 		for {
-			g.Names = append(g.Names, Name{At: p.here(), Name: p.tok().str})
+			g.Names = append(g.Names, ast.Name{At: p.here(), Name: p.tok().str})
 			p.numericOnly()
 			if !p.accept(',') {
 				return
@@ -333,7 +336,7 @@ func (p *parser) grantTarget(g *Grant) {
 		p.next()
 		switch p.k {
 		case kwTables, kwSequences, kwFunctions, kwProcedures, kwRoutines:
-			g.Type = ObjectType(upper(p.take()))
+			g.Type = ast.ObjectType(upper(p.take()))
 			g.Type = g.Type[:len(g.Type)-1]
 		default:
 			p.unexpected()

@@ -1,17 +1,11 @@
 package sql
 
-// AlterSchema is ALTER SCHEMA with RENAME TO or OWNER TO.
-type AlterSchema struct {
-	At
-	Name, RenameTo, Owner string
-}
-
-func (*AlterSchema) stmt() {}
+import "nodedb.internal/gateway-svc/internal/sql/ast"
 
 // alterSchema reads ALTER SCHEMA.
-func (p *parser) alterSchema(at At) Stmt {
+func (p *parser) alterSchema(at ast.At) ast.Stmt {
 	p.next()
-	s := &AlterSchema{At: at, Name: p.colID()}
+	s := &ast.AlterSchema{At: at, Name: p.colID()}
 	if p.accept2(kwRename, kwTo) {
 		s.RenameTo = p.colID()
 		return s
@@ -23,9 +17,9 @@ func (p *parser) alterSchema(at At) Stmt {
 }
 
 // installExtension reads CREATE EXTENSION.
-func (p *parser) installExtension(at At) Stmt {
+func (p *parser) installExtension(at ast.At) ast.Stmt {
 	p.next()
-	s := &CreateExtension{At: at, IfNotExists: p.ifNotExists(), Name: p.colID()}
+	s := &ast.CreateExtension{At: at, IfNotExists: p.ifNotExists(), Name: p.colID()}
 	for p.accept(kwWith); p.failed == nil; {
 		switch {
 		case p.accept(kwSchema):
@@ -41,34 +35,4 @@ func (p *parser) installExtension(at At) Stmt {
 		}
 	}
 	return s
-}
-
-// TableAs returns the CREATE TABLE AS that a statement is, or that a SELECT INTO means; nil for
-// other statements.
-func TableAs(stmt Stmt) *CreateTableAs {
-	switch s := stmt.(type) {
-	case *CreateTableAs:
-		if !s.Materialized {
-			return s
-		}
-	case *Select:
-		if s.Into == nil && s.Left == nil {
-			return nil
-		}
-		q := *s
-		if s.Into == nil {
-			t := TableAs(s.Left)
-			if t != nil {
-				q.Left, t.Query = t.Query.(*Select), &q
-			}
-			return t
-		}
-		q.Into = nil
-		t := &CreateTableAs{At: s.At, Name: s.Into.Name, Query: &q}
-		if s.Into.Temporary {
-			t.Persistence = Temporary
-		}
-		return t
-	}
-	return nil
 }

@@ -1,8 +1,10 @@
 package sql
 
+import "nodedb.internal/gateway-svc/internal/sql/ast"
+
 // selectCore reads SELECT up to its WINDOW clause.
-func (p *parser) selectCore() *Select {
-	q := &Select{At: p.here()}
+func (p *parser) selectCore() *ast.Select {
+	q := &ast.Select{At: p.here()}
 	p.next()
 	switch p.k {
 	case kwAll:
@@ -69,7 +71,7 @@ func (p *parser) endsTargets() bool {
 }
 
 // asOf reads OF SYSTEM TIME behind AS.
-func (p *parser) asOf() Expr {
+func (p *parser) asOf() ast.Expr {
 	p.expect(kwOf)
 	p.expect(kwSystem)
 	p.expect(kwTime)
@@ -77,16 +79,16 @@ func (p *parser) asOf() Expr {
 }
 
 // targets reads a list of columns, of SELECT or RETURNING.
-func (p *parser) targets() []Target {
+func (p *parser) targets() []ast.Target {
 	outer := p.label
 	defer func() { p.label = outer }()
 	p.label = p.depth
-	list := make([]Target, 0, 4)
+	list := make([]ast.Target, 0, 4)
 	for {
-		t := Target{At: p.here()}
+		t := ast.Target{At: p.here()}
 		if p.k == '*' {
 			p.next()
-			t.X = &ColumnRef{At: t.At, Star: true}
+			t.X = &ast.ColumnRef{At: t.At, Star: true}
 		} else {
 			t.X = p.expr()
 			switch {
@@ -105,8 +107,8 @@ func (p *parser) targets() []Target {
 }
 
 // into reads SELECT INTO's target.
-func (p *parser) into() *Into {
-	t := &Into{}
+func (p *parser) into() *ast.Into {
+	t := &ast.Into{}
 	switch p.k {
 	case kwLocal, kwGlobal:
 		if k := p.peek(1); k == kwTemporary || k == kwTemp {
@@ -127,8 +129,8 @@ func (p *parser) into() *Into {
 }
 
 // groupItems reads GROUP BY's list.
-func (p *parser) groupItems() []GroupItem {
-	var list []GroupItem
+func (p *parser) groupItems() []ast.GroupItem {
+	var list []ast.GroupItem
 	for {
 		list = append(list, p.groupItem())
 		if !p.accept(',') {
@@ -137,24 +139,24 @@ func (p *parser) groupItems() []GroupItem {
 	}
 }
 
-func (p *parser) groupItem() GroupItem {
-	g := GroupItem{At: p.here()}
+func (p *parser) groupItem() ast.GroupItem {
+	g := ast.GroupItem{At: p.here()}
 	switch {
 	case p.k == '(' && p.peek(1) == ')':
 		p.next()
 		p.next()
-		g.Kind = GroupEmpty
+		g.Kind = ast.GroupEmpty
 	case (p.k == kwRollup || p.k == kwCube) && p.peek(1) == '(':
-		g.Kind = GroupRollup
+		g.Kind = ast.GroupRollup
 		if p.k == kwCube {
-			g.Kind = GroupCube
+			g.Kind = ast.GroupCube
 		}
 		p.next()
 		p.next()
 		g.Exprs = p.exprs()
 		p.expect(')')
 	case p.k == kwGrouping && p.peek(1) == kwSets:
-		g.Kind = GroupSets
+		g.Kind = ast.GroupSets
 		p.next()
 		p.next()
 		p.expect('(')
@@ -164,14 +166,14 @@ func (p *parser) groupItem() GroupItem {
 		p.leave()
 		p.expect(')')
 	default:
-		g.Exprs = []Expr{p.expr()}
+		g.Exprs = []ast.Expr{p.expr()}
 	}
 	return g
 }
 
 // window reads a window specification in parentheses.
-func (p *parser) window() *Window {
-	w := &Window{At: p.here()}
+func (p *parser) window() *ast.Window {
+	w := &ast.Window{At: p.here()}
 	p.expect('(')
 	if p.k.isColID() && p.k != kwPartition && p.k != kwRange && p.k != kwRows && p.k != kwGroups {
 		w.Ref = p.take()

@@ -3,12 +3,13 @@ package sql
 import (
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
 // sequenceOptions reads a sequence's options.
-func (p *parser) sequenceOptions() []SequenceOption {
-	var list []SequenceOption
+func (p *parser) sequenceOptions() []ast.SequenceOption {
+	var list []ast.SequenceOption
 	for p.failed == nil {
 		o, ok := p.sequenceOption()
 		if !ok {
@@ -20,8 +21,8 @@ func (p *parser) sequenceOptions() []SequenceOption {
 }
 
 // sequenceOption reads one option, if one is there.
-func (p *parser) sequenceOption() (o SequenceOption, ok bool) {
-	o = SequenceOption{At: p.here(), Name: p.tok().str}
+func (p *parser) sequenceOption() (o ast.SequenceOption, ok bool) {
+	o = ast.SequenceOption{At: p.here(), Name: p.tok().str}
 	switch p.k {
 	case kwAs:
 		p.next()
@@ -68,7 +69,7 @@ func (p *parser) sequenceOption() (o SequenceOption, ok bool) {
 }
 
 // identitySequence reads what may follow AS IDENTITY: options in parentheses.
-func (p *parser) identitySequence() []SequenceOption {
+func (p *parser) identitySequence() []ast.SequenceOption {
 	if !p.accept('(') {
 		return nil
 	}
@@ -82,12 +83,12 @@ func (p *parser) identitySequence() []SequenceOption {
 
 // identityOptions reads what ALTER COLUMN changes about an identity column:
 // SET GENERATED, SET option and RESTART, one behind the other.
-func (p *parser) identityOptions() []SequenceOption {
-	var list []SequenceOption
+func (p *parser) identityOptions() []ast.SequenceOption {
+	var list []ast.SequenceOption
 	for p.failed == nil && (p.k == kwSet || p.k == kwRestart) {
 		set := p.accept(kwSet)
 		if at := p.here(); set && p.accept(kwGenerated) {
-			list = append(list, SequenceOption{At: at, Name: "generated", Always: p.always()})
+			list = append(list, ast.SequenceOption{At: at, Name: "generated", Always: p.always()})
 			continue
 		}
 		o, ok := p.sequenceOption()

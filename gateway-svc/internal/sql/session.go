@@ -3,12 +3,13 @@ package sql
 import (
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
 // transaction reads BEGIN, COMMIT and their kin.
-func (p *parser) transaction() Stmt {
-	s := &Transaction{At: p.here()}
+func (p *parser) transaction() ast.Stmt {
+	s := &ast.Transaction{At: p.here()}
 	k := p.k
 	p.next()
 	switch k {
@@ -20,13 +21,13 @@ func (p *parser) transaction() Stmt {
 		p.expect(kwTransaction)
 		s.Modes = p.txnModes(false)
 	case kwCommit, kwEnd, kwRollback, kwAbort:
-		s.Kind = Commit
+		s.Kind = ast.Commit
 		if k == kwRollback || k == kwAbort {
-			s.Kind = Rollback
+			s.Kind = ast.Rollback
 		}
 		if (k == kwCommit || k == kwRollback) && p.accept(kwPrepared) {
-			if s.Kind = CommitPrepared; k == kwRollback {
-				s.Kind = RollbackPrepared
+			if s.Kind = ast.CommitPrepared; k == kwRollback {
+				s.Kind = ast.RollbackPrepared
 			}
 			s.Name = p.str()
 			return s
@@ -34,7 +35,7 @@ func (p *parser) transaction() Stmt {
 		p.work()
 		switch {
 		case k == kwRollback && p.accept(kwTo):
-			s.Kind = RollbackTo
+			s.Kind = ast.RollbackTo
 			if k := p.peek(1); k != tEOF && k != ';' {
 				p.accept(kwSavepoint)
 			}
@@ -45,14 +46,14 @@ func (p *parser) transaction() Stmt {
 			s.Chain = !no
 		}
 	case kwSavepoint:
-		s.Kind = Savepoint
+		s.Kind = ast.Savepoint
 		s.Name = p.colID()
 	case kwRelease:
-		s.Kind = Release
+		s.Kind = ast.Release
 		p.accept(kwSavepoint)
 		s.Name = p.colID()
 	case kwPrepare:
-		s.Kind = PrepareTransaction
+		s.Kind = ast.PrepareTransaction
 		p.next()
 		s.Name = p.str()
 	}
@@ -67,8 +68,8 @@ func (p *parser) work() {
 }
 
 // txnModes reads transaction modes; at least one with need.
-func (p *parser) txnModes(need bool) TxnModes {
-	var m TxnModes
+func (p *parser) txnModes(need bool) ast.TxnModes {
+	var m ast.TxnModes
 	for n := 0; p.failed == nil; n++ {
 		comma := n > 0 && p.accept(',')
 		switch {
@@ -77,30 +78,30 @@ func (p *parser) txnModes(need bool) TxnModes {
 			p.expect(kwLevel)
 			switch {
 			case p.accept(kwSerializable):
-				m.Isolation = Serializable
+				m.Isolation = ast.Serializable
 			case p.accept(kwRepeatable):
 				p.expect(kwRead)
-				m.Isolation = RepeatableRead
+				m.Isolation = ast.RepeatableRead
 			default:
 				p.expect(kwRead)
-				if m.Isolation = ReadCommitted; !p.accept(kwCommitted) {
+				if m.Isolation = ast.ReadCommitted; !p.accept(kwCommitted) {
 					p.expect(kwUncommitted)
-					m.Isolation = ReadUncommitted
+					m.Isolation = ast.ReadUncommitted
 				}
 			}
 		case p.k == kwRead:
 			p.next()
-			if m.ReadOnly = Yes; !p.accept(kwOnly) {
+			if m.ReadOnly = ast.Yes; !p.accept(kwOnly) {
 				p.expect(kwWrite)
-				m.ReadOnly = No
+				m.ReadOnly = ast.No
 			}
 		case p.k == kwDeferrable:
 			p.next()
-			m.Deferrable = Yes
+			m.Deferrable = ast.Yes
 		case p.k == kwNot:
 			p.next()
 			p.expect(kwDeferrable)
-			m.Deferrable = No
+			m.Deferrable = ast.No
 		case p.k == kwAs && p.peek(1) == kwOf:
 			p.next()
 			m.AsOf = p.asOf()
@@ -115,12 +116,12 @@ func (p *parser) txnModes(need bool) TxnModes {
 }
 
 // set reads SET.
-func (p *parser) set() Stmt {
+func (p *parser) set() ast.Stmt {
 	at := p.here()
 	p.next()
 	if p.k == kwConstraints && (p.peek(1) == kwAll || p.peek(1).isColID()) {
 		p.next()
-		s := &SetConstraints{At: at}
+		s := &ast.SetConstraints{At: at}
 		if !p.accept(kwAll) {
 			s.Names = p.names()
 		}
@@ -129,11 +130,11 @@ func (p *parser) set() Stmt {
 		}
 		return s
 	}
-	scope := SetSession
+	scope := ast.SetSession
 	switch {
 	case p.k == kwLocal && p.peek(1) != tEOF && p.peek(1) != '=' && p.peek(1) != kwTo && p.peek(1) != '.':
 		p.next()
-		scope = SetLocal
+		scope = ast.SetLocal
 	case p.k == kwSession:
 		switch p.peek(1) {
 		case kwCharacteristics:
@@ -141,7 +142,7 @@ func (p *parser) set() Stmt {
 			p.next()
 			p.expect(kwAs)
 			p.expect(kwTransaction)
-			return &SetTransaction{At: at, Session: true, Modes: p.txnModes(true)}
+			return &ast.SetTransaction{At: at, Session: true, Modes: p.txnModes(true)}
 		case '=', kwTo, '.', kwAuthorization, tEOF:
 		default:
 			p.next()
@@ -150,9 +151,9 @@ func (p *parser) set() Stmt {
 	if p.k == kwTransaction && p.peek(1) != '=' && p.peek(1) != kwTo && p.peek(1) != '.' {
 		p.next()
 		if p.accept(kwSnapshot) {
-			return &SetTransaction{At: at, Snapshot: p.str()}
+			return &ast.SetTransaction{At: at, Snapshot: p.str()}
 		}
-		return &SetTransaction{At: at, Modes: p.txnModes(true)}
+		return &ast.SetTransaction{At: at, Modes: p.txnModes(true)}
 	}
 	s := p.setVar()
 	s.At, s.Scope = at, scope
@@ -160,8 +161,8 @@ func (p *parser) set() Stmt {
 }
 
 // setVar reads what follows SET [SESSION|LOCAL].
-func (p *parser) setVar() *SetVar {
-	s := &SetVar{At: p.here()}
+func (p *parser) setVar() *ast.SetVar {
+	s := &ast.SetVar{At: p.here()}
 	switch next := p.peek(1); {
 	case p.k == kwTime && next == kwZone:
 		p.next()
@@ -176,13 +177,13 @@ func (p *parser) setVar() *SetVar {
 	case p.k == kwSchema && next == tString:
 		p.next()
 		s.Name = "search_path"
-		s.Args = []Expr{p.stringLiteral()}
+		s.Args = []ast.Expr{p.stringLiteral()}
 		return s
 	case p.k == kwNames && next != '=' && next != kwTo && next != '.':
 		p.next()
 		s.Name = "client_encoding"
 		if p.k == tString {
-			s.Args = []Expr{p.stringLiteral()}
+			s.Args = []ast.Expr{p.stringLiteral()}
 		} else {
 			p.accept(kwDefault)
 			s.Default = true
@@ -191,14 +192,14 @@ func (p *parser) setVar() *SetVar {
 	case p.k == kwRole && next != '=' && next != kwTo && next != '.':
 		p.next()
 		s.Name = "role"
-		s.Args = []Expr{p.roleOrString()}
+		s.Args = []ast.Expr{p.roleOrString()}
 		return s
 	case p.k == kwSession && next == kwAuthorization:
 		p.next()
 		p.next()
 		s.Name = "session_authorization"
 		if s.Default = p.accept(kwDefault); !s.Default {
-			s.Args = []Expr{p.roleOrString()}
+			s.Args = []ast.Expr{p.roleOrString()}
 		}
 		return s
 	case p.k == kwXml && next == kwOption:
@@ -208,7 +209,7 @@ func (p *parser) setVar() *SetVar {
 		if p.k != kwDocument && p.k != kwContent {
 			p.unexpected()
 		}
-		s.Args = []Expr{p.wordOrString()}
+		s.Args = []ast.Expr{p.wordOrString()}
 		return s
 	}
 	s.Name = p.varName()
@@ -242,23 +243,23 @@ func (p *parser) varName() string {
 }
 
 // roleOrString reads NonReservedWord_or_Sconst.
-func (p *parser) roleOrString() Expr {
+func (p *parser) roleOrString() ast.Expr {
 	if p.k == tString {
 		return p.stringLiteral()
 	}
-	return &Literal{At: p.here(), Kind: StringLiteral, Word: true, Text: p.nonReserved()}
+	return &ast.Literal{At: p.here(), Kind: ast.StringLiteral, Word: true, Text: p.nonReserved()}
 }
 
 // zoneValue reads SET TIME ZONE's value.
-func (p *parser) zoneValue(s *SetVar) {
+func (p *parser) zoneValue(s *ast.SetVar) {
 	at := p.here()
 	switch {
 	case p.k == tString:
-		s.Args = []Expr{p.stringLiteral()}
+		s.Args = []ast.Expr{p.stringLiteral()}
 	case p.k == tIdent:
-		s.Args = []Expr{&Literal{At: at, Kind: StringLiteral, Word: true, Text: p.take()}}
+		s.Args = []ast.Expr{&ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}}
 	case p.k == tInt, p.k == tNumeric, p.k == '+', p.k == '-':
-		s.Args = []Expr{p.numericOnly()}
+		s.Args = []ast.Expr{p.numericOnly()}
 	case p.k == kwDefault, p.k == kwLocal:
 		p.next()
 		s.Default = true
@@ -269,14 +270,14 @@ func (p *parser) zoneValue(s *SetVar) {
 		if p.k == '(' {
 			p.intervalPrecision(t)
 		}
-		x := &Cast{At: at, X: p.stringLiteral(), Type: t, Style: CastPrefix}
+		x := &ast.Cast{At: at, X: p.stringLiteral(), Type: t, Style: ast.CastPrefix}
 		if len(t.Mods) == 0 {
 			p.intervalFields(t)
-			if t.Interval&^(IntervalHour|IntervalMinute) != 0 {
+			if t.Interval&^(ast.IntervalHour|ast.IntervalMinute) != 0 {
 				p.errorAt(at, dberr.SyntaxError, "time zone interval must be HOUR or HOUR TO MINUTE")
 			}
 		}
-		s.Args = []Expr{x}
+		s.Args = []ast.Expr{x}
 	default:
 		p.unexpected()
 	}
@@ -306,11 +307,11 @@ var shown = map[string]string{
 }
 
 // show reads SHOW.
-func (p *parser) show() Stmt {
+func (p *parser) show() ast.Stmt {
 	at := p.here()
 	p.next()
 	if p.accept(kwAll) {
-		return &Show{At: at, All: true}
+		return &ast.Show{At: at, All: true}
 	}
 	if s := p.showAudit(at); s != nil {
 		return s
@@ -320,7 +321,7 @@ func (p *parser) show() Stmt {
 	switch {
 	case ok && !t.quoted && p.k.isLabel() && p.peek(1) != '.':
 		p.next()
-		s := &ShowObjects{At: at, What: what}
+		s := &ast.ShowObjects{At: at, What: what}
 		if p.accept(kwFrom) || p.accept(kwOn) || p.accept(kwIn) {
 			n := p.name()
 			s.On = &n
@@ -329,19 +330,19 @@ func (p *parser) show() Stmt {
 		}
 		return s
 	case p.isWord(0, "api") && p.isWord(1, "keys"), p.isWord(0, "login") && p.isWord(1, "rules"):
-		return &ShowObjects{At: at, What: upper(p.take(), p.take())}
+		return &ast.ShowObjects{At: at, What: upper(p.take(), p.take())}
 	case p.isWord(0, "change") || p.isWord(0, "consumer"):
 		if p.peek(1).isLabel() {
 			name := upper("show", t.str, p.toks[p.i+1].str)
 			return p.unsupported(at, name)
 		}
 	}
-	return &Show{At: at, Name: p.showable()}
+	return &ast.Show{At: at, Name: p.showable()}
 }
 
 // reset reads RESET.
-func (p *parser) reset() Stmt {
-	s := &Reset{At: p.here()}
+func (p *parser) reset() ast.Stmt {
+	s := &ast.Reset{At: p.here()}
 	p.next()
 	if s.All = p.accept(kwAll); !s.All {
 		s.Name = p.showable()
@@ -350,11 +351,11 @@ func (p *parser) reset() Stmt {
 }
 
 // explain reads EXPLAIN.
-func (p *parser) explain() Stmt {
-	s := &Explain{At: p.here()}
+func (p *parser) explain() ast.Stmt {
+	s := &ast.Explain{At: p.here()}
 	p.next()
 	flag := func() {
-		o := Option{At: p.here(), Name: "analyze"}
+		o := ast.Option{At: p.here(), Name: "analyze"}
 		if p.k == kwVerbose {
 			o.Name = "verbose"
 		}
@@ -386,8 +387,8 @@ func (p *parser) explain() Stmt {
 }
 
 // prepare reads PREPARE.
-func (p *parser) prepare() Stmt {
-	s := &Prepare{At: p.here()}
+func (p *parser) prepare() ast.Stmt {
+	s := &ast.Prepare{At: p.here()}
 	p.next()
 	s.Name = p.colID()
 	if p.accept('(') {
@@ -402,8 +403,8 @@ func (p *parser) prepare() Stmt {
 }
 
 // execute reads EXECUTE.
-func (p *parser) execute() Stmt {
-	s := &Execute{At: p.here()}
+func (p *parser) execute() ast.Stmt {
+	s := &ast.Execute{At: p.here()}
 	p.next()
 	s.Name = p.colID()
 	if p.accept('(') {
@@ -414,8 +415,8 @@ func (p *parser) execute() Stmt {
 }
 
 // deallocate reads DEALLOCATE.
-func (p *parser) deallocate() Stmt {
-	s := &Deallocate{At: p.here()}
+func (p *parser) deallocate() ast.Stmt {
+	s := &ast.Deallocate{At: p.here()}
 	p.next()
 	if p.k == kwPrepare && p.peek(1) != tEOF && p.peek(1) != ';' {
 		p.next()
@@ -427,8 +428,8 @@ func (p *parser) deallocate() Stmt {
 }
 
 // declare reads DECLARE.
-func (p *parser) declare() Stmt {
-	s := &DeclareCursor{At: p.here()}
+func (p *parser) declare() ast.Stmt {
+	s := &ast.DeclareCursor{At: p.here()}
 	p.next()
 	s.Name = p.colID()
 	for more := true; more; {
@@ -442,12 +443,12 @@ func (p *parser) declare() Stmt {
 		case kwAsensitive:
 			p.next()
 		case kwScroll:
-			s.Scroll = Yes
+			s.Scroll = ast.Yes
 			p.next()
 		case kwNo:
 			p.next()
 			p.expect(kwScroll)
-			s.Scroll = No
+			s.Scroll = ast.No
 		default:
 			more = false
 		}
@@ -470,14 +471,14 @@ func (p *parser) declare() Stmt {
 }
 
 // fetch reads FETCH or MOVE.
-func (p *parser) fetch() Stmt {
-	s := &Fetch{At: p.here(), Move: p.k == kwMove, Count: 1}
+func (p *parser) fetch() ast.Stmt {
+	s := &ast.Fetch{At: p.here(), Move: p.k == kwMove, Count: 1}
 	p.next()
 	count := func() {
 		switch p.k {
 		case kwAll:
 			p.next()
-			s.Count = FetchAll
+			s.Count = ast.FetchAll
 		case tInt, '+', '-':
 			s.Count = p.signedInt()
 		}
@@ -491,25 +492,25 @@ func (p *parser) fetch() Stmt {
 		p.next()
 	case kwPrior:
 		p.next()
-		s.Direction = FetchBackward
+		s.Direction = ast.FetchBackward
 	case kwFirst:
 		p.next()
-		s.Direction = FetchAbsolute
+		s.Direction = ast.FetchAbsolute
 	case kwLast:
 		p.next()
-		s.Direction, s.Count = FetchAbsolute, -1
+		s.Direction, s.Count = ast.FetchAbsolute, -1
 	case kwAbsolute:
 		p.next()
-		s.Direction, s.Count = FetchAbsolute, p.signedInt()
+		s.Direction, s.Count = ast.FetchAbsolute, p.signedInt()
 	case kwRelative:
 		p.next()
-		s.Direction, s.Count = FetchRelative, p.signedInt()
+		s.Direction, s.Count = ast.FetchRelative, p.signedInt()
 	case kwForward:
 		p.next()
 		count()
 	case kwBackward:
 		p.next()
-		s.Direction = FetchBackward
+		s.Direction = ast.FetchBackward
 		count()
 	default:
 		count()
@@ -522,10 +523,10 @@ func (p *parser) fetch() Stmt {
 }
 
 // vacuum reads VACUUM and ANALYZE.
-func (p *parser) vacuum() Stmt {
+func (p *parser) vacuum() ast.Stmt {
 	at, analyze := p.here(), p.k != kwVacuum
 	p.next()
-	var options []Option
+	var options []ast.Option
 	if p.k == '(' {
 		options = p.utilityOptions()
 	} else {
@@ -535,14 +536,14 @@ func (p *parser) vacuum() Stmt {
 				if k == kwAnalyse {
 					name = "analyze"
 				}
-				options = append(options, Option{At: p.here(), Name: name})
+				options = append(options, ast.Option{At: p.here(), Name: name})
 				p.next()
 			}
 		}
 	}
-	var tables []VacuumTable
+	var tables []ast.VacuumTable
 	for p.k.isColID() {
-		t := VacuumTable{Name: p.name()}
+		t := ast.VacuumTable{Name: p.name()}
 		t.Columns = p.optColumnList()
 		tables = append(tables, t)
 		if !p.accept(',') {
@@ -553,14 +554,14 @@ func (p *parser) vacuum() Stmt {
 		}
 	}
 	if analyze {
-		return &Analyze{at, options, tables}
+		return &ast.Analyze{at, options, tables}
 	}
-	return &Vacuum{at, options, tables}
+	return &ast.Vacuum{at, options, tables}
 }
 
 // discard reads DISCARD.
-func (p *parser) discard() Stmt {
-	s := &Discard{At: p.here()}
+func (p *parser) discard() ast.Stmt {
+	s := &ast.Discard{At: p.here()}
 	p.next()
 	switch p.k {
 	case kwAll, kwPlans, kwSequences, kwTemp, kwTemporary:
@@ -575,18 +576,18 @@ func (p *parser) discard() Stmt {
 }
 
 // notify reads LISTEN, UNLISTEN and NOTIFY.
-func (p *parser) notify() Stmt {
+func (p *parser) notify() ast.Stmt {
 	at, k := p.here(), p.k
 	p.next()
 	switch {
 	case k == kwListen:
-		return &Listen{at, p.colID()}
+		return &ast.Listen{at, p.colID()}
 	case k == kwUnlisten && p.accept('*'):
-		return &Unlisten{At: at, All: true}
+		return &ast.Unlisten{At: at, All: true}
 	case k == kwUnlisten:
-		return &Unlisten{At: at, Channel: p.colID()}
+		return &ast.Unlisten{At: at, Channel: p.colID()}
 	}
-	n := &Notify{At: at, Channel: p.colID()}
+	n := &ast.Notify{At: at, Channel: p.colID()}
 	if p.accept(',') {
 		n.Payload = p.str()
 	}
@@ -594,8 +595,8 @@ func (p *parser) notify() Stmt {
 }
 
 // lock reads LOCK.
-func (p *parser) lock() Stmt {
-	s := &LockTable{At: p.here(), Mode: "ACCESS EXCLUSIVE"}
+func (p *parser) lock() ast.Stmt {
+	s := &ast.LockTable{At: p.here(), Mode: "ACCESS EXCLUSIVE"}
 	p.next()
 	p.accept(kwTable)
 	s.Tables = p.relations()
@@ -623,8 +624,8 @@ func (p *parser) lock() Stmt {
 }
 
 // do reads DO.
-func (p *parser) do() Stmt {
-	s := &Do{At: p.here(), Language: "plpgsql"}
+func (p *parser) do() ast.Stmt {
+	s := &ast.Do{At: p.here(), Language: "plpgsql"}
 	p.next()
 	for first := true; first || p.k == tString || p.k == kwLanguage; first = false {
 		if p.accept(kwLanguage) {

@@ -1,9 +1,13 @@
 package sql
 
-import "strings"
+import (
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+)
 
 // statement reads one statement.
-func (p *parser) statement() Stmt {
+func (p *parser) statement() ast.Stmt {
 	if !p.enter() {
 		p.leave()
 		return nil
@@ -63,9 +67,9 @@ func (p *parser) statement() Stmt {
 	case kwClose:
 		p.next()
 		if p.accept(kwAll) {
-			return &CloseCursor{At: at, All: true}
+			return &ast.CloseCursor{At: at, All: true}
 		}
-		return &CloseCursor{At: at, Name: p.colID()}
+		return &ast.CloseCursor{At: at, Name: p.colID()}
 	case kwVacuum, kwAnalyze, kwAnalyse:
 		return p.vacuum()
 	case kwDiscard:
@@ -80,15 +84,15 @@ func (p *parser) statement() Stmt {
 		return p.do()
 	case kwCheckpoint:
 		p.next()
-		return &Checkpoint{at}
+		return &ast.Checkpoint{at}
 	case kwCall:
 		p.next()
 		x := p.nameExpr()
-		f, ok := x.(*Func)
+		f, ok := x.(*ast.Func)
 		if !ok {
 			p.unexpected()
 		}
-		return &Call{at, f}
+		return &ast.Call{at, f}
 	case kwReassign:
 		return p.reassignOwned(at)
 	case kwCluster, kwReindex, kwSecurity, kwImport, kwLoad:
@@ -103,7 +107,7 @@ func (p *parser) statement() Stmt {
 
 // extension reads a statement of NodeDB's own, which begins with a word that
 // PostgreSQL never begins one with; nil if it is none.
-func (p *parser) extension(at At) Stmt {
+func (p *parser) extension(at ast.At) ast.Stmt {
 	t := p.tok()
 	if t.quoted || !p.k.isLabel() {
 		return nil
@@ -121,7 +125,7 @@ func (p *parser) extension(at At) Stmt {
 		if second == "catalog" || second == "rows" {
 			p.next()
 			p.next()
-			return &Backup{At: at, Restore: t.str == "restore", Rows: second == "rows"}
+			return &ast.Backup{At: at, Restore: t.str == "restore", Rows: second == "rows"}
 		}
 	case "audit":
 		return p.audit(at, second)
@@ -129,12 +133,12 @@ func (p *parser) extension(at At) Stmt {
 		if second == "catalog" {
 			p.next()
 			p.next()
-			return &CheckCatalog{at}
+			return &ast.CheckCatalog{at}
 		}
 	case "describe":
 		if p.peek(1).isColID() {
 			p.next()
-			return &Describe{at, p.name()}
+			return &ast.Describe{at, p.name()}
 		}
 	case "graph":
 		switch second {
@@ -171,16 +175,16 @@ func (p *parser) extension(at At) Stmt {
 }
 
 // unsupported steps over the rest of the statement.
-func (p *parser) unsupported(at At, name string) Stmt {
+func (p *parser) unsupported(at ast.At, name string) ast.Stmt {
 	for p.k != ';' && p.k != tEOF {
 		p.next()
 	}
-	return &Unsupported{at, name}
+	return &ast.Unsupported{at, name}
 }
 
 // unsupportedBody steps over the rest of a statement that may hold others
 // between BEGIN and END.
-func (p *parser) unsupportedBody(at At, name string) Stmt {
+func (p *parser) unsupportedBody(at ast.At, name string) ast.Stmt {
 	open := 0
 	for p.failed == nil {
 		switch p.k {
@@ -198,16 +202,16 @@ func (p *parser) unsupportedBody(at At, name string) Stmt {
 			}
 		case ';':
 			if open == 0 {
-				return &Unsupported{at, name}
+				return &ast.Unsupported{at, name}
 			}
 			p.more()
 		case tEOF:
 			if open > 0 {
 				p.unexpected()
 			}
-			return &Unsupported{at, name}
+			return &ast.Unsupported{at, name}
 		}
 		p.next()
 	}
-	return &Unsupported{at, name}
+	return &ast.Unsupported{at, name}
 }

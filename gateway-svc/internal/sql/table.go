@@ -3,13 +3,14 @@ package sql
 import (
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
 // createTable reads CREATE TABLE or CREATE COLLECTION from that word on.
-func (p *parser) createTable(at At, persistence Persistence, collection bool) Stmt {
+func (p *parser) createTable(at ast.At, persistence ast.Persistence, collection bool) ast.Stmt {
 	p.next()
-	s := &CreateTable{At: at, Persistence: persistence, Collection: collection}
+	s := &ast.CreateTable{At: at, Persistence: persistence, Collection: collection}
 	s.IfNotExists = p.ifNotExists()
 	s.Name = p.name()
 	if collection && p.accept(kwType) {
@@ -18,12 +19,12 @@ func (p *parser) createTable(at At, persistence Persistence, collection bool) St
 	}
 	switch {
 	case !collection && p.accept2(kwPartition, kwOf):
-		s.PartitionOf = &PartitionOf{Parent: p.name()}
+		s.PartitionOf = &ast.PartitionOf{Parent: p.name()}
 		p.typedElements(s)
 		p.partitionBounds(s.PartitionOf)
 	case !collection && p.accept(kwOf):
 		n := p.anyName()
-		s.OfType = &TypeName{At: n.At, Schema: n.Schema, Name: n.Name}
+		s.OfType = &ast.TypeName{At: n.At, Schema: n.Schema, Name: n.Name}
 		p.typedElements(s)
 	case p.k == '(' && !p.isColumnNames():
 		p.next()
@@ -40,7 +41,7 @@ func (p *parser) createTable(at At, persistence Persistence, collection bool) St
 		p.expect(')')
 	case collection:
 	default:
-		as := &CreateTableAs{At: at, Name: s.Name, IfNotExists: s.IfNotExists, Persistence: persistence}
+		as := &ast.CreateTableAs{At: at, Name: s.Name, IfNotExists: s.IfNotExists, Persistence: persistence}
 		as.Columns = p.optColumnList()
 		switch {
 		case p.k == kwAs, p.k == kwUsing, p.k == kwWith, p.k == kwWithout, p.k == kwOn, p.k == kwTablespace:
@@ -93,7 +94,7 @@ func (p *parser) isColumnNames() bool {
 }
 
 // typedElements reads the elements of OF and PARTITION OF: columns without types.
-func (p *parser) typedElements(s *CreateTable) {
+func (p *parser) typedElements(s *ast.CreateTable) {
 	if p.k != '(' {
 		return
 	}
@@ -103,7 +104,7 @@ func (p *parser) typedElements(s *CreateTable) {
 		if p.startsTableConstraint() {
 			s.Constraints = append(s.Constraints, p.tableConstraint())
 		} else {
-			d := ColumnDef{At: p.here(), Name: p.colID()}
+			d := ast.ColumnDef{At: p.here(), Name: p.colID()}
 			if p.accept(kwWith) {
 				p.expect(kwOptions)
 			}
@@ -118,7 +119,7 @@ func (p *parser) typedElements(s *CreateTable) {
 }
 
 // partitionBounds reads FOR VALUES ... or DEFAULT.
-func (p *parser) partitionBounds(o *PartitionOf) {
+func (p *parser) partitionBounds(o *ast.PartitionOf) {
 	if o.Default = p.accept(kwDefault); o.Default {
 		return
 	}
@@ -155,8 +156,8 @@ func (p *parser) partitionBounds(o *PartitionOf) {
 }
 
 // partitionBy reads PARTITION BY.
-func (p *parser) partitionBy(collection bool) *PartitionBy {
-	b := &PartitionBy{At: p.here()}
+func (p *parser) partitionBy(collection bool) *ast.PartitionBy {
+	b := &ast.PartitionBy{At: p.here()}
 	p.next()
 	p.expect(kwBy)
 	if !collection || p.k != '(' {
@@ -180,10 +181,10 @@ func (p *parser) startsTableConstraint() bool {
 }
 
 // tableElement reads a column, a constraint or LIKE.
-func (p *parser) tableElement(s *CreateTable) {
+func (p *parser) tableElement(s *ast.CreateTable) {
 	switch {
 	case p.k == kwLike:
-		l := TableLike{At: p.here()}
+		l := ast.TableLike{At: p.here()}
 		p.next()
 		l.Table = p.name()
 		for p.k == kwIncluding || p.k == kwExcluding {
@@ -205,8 +206,8 @@ func (p *parser) tableElement(s *CreateTable) {
 }
 
 // columnDef reads a column's definition.
-func (p *parser) columnDef() ColumnDef {
-	d := ColumnDef{At: p.here(), Name: p.colID()}
+func (p *parser) columnDef() ast.ColumnDef {
+	d := ast.ColumnDef{At: p.here(), Name: p.colID()}
 	d.Type = p.typeName()
 	if p.k == kwStorage && p.peek(1).isColID() {
 		p.next()
@@ -229,9 +230,9 @@ func (p *parser) columnDef() ColumnDef {
 }
 
 // columnConstraints reads a column's constraints and COLLATE.
-func (p *parser) columnConstraints(d *ColumnDef) {
+func (p *parser) columnConstraints(d *ast.ColumnDef) {
 	for p.failed == nil {
-		c := Constraint{At: p.here()}
+		c := ast.Constraint{At: p.here()}
 		if p.k == kwCollate {
 			p.next()
 			n := p.anyName()
@@ -260,8 +261,8 @@ func (p *parser) columnConstraints(d *ColumnDef) {
 
 // constraintAttribute reads DEFERRABLE and its kin, which belong to the
 // constraint before them.
-func (p *parser) constraintAttribute(d *ColumnDef) bool {
-	var last Constraint
+func (p *parser) constraintAttribute(d *ast.ColumnDef) bool {
+	var last ast.Constraint
 	c := &last
 	if n := len(d.Constraints); n > 0 {
 		c = &d.Constraints[n-1]
@@ -284,7 +285,7 @@ func (p *parser) constraintAttribute(d *ColumnDef) bool {
 	default:
 		return false
 	}
-	if c == &last || c.Kind != ForeignKey && c.Kind != UniqueConstraint && c.Kind != PrimaryKey && c.Kind != ExcludeConstraint {
+	if c == &last || c.Kind != ast.ForeignKey && c.Kind != ast.UniqueConstraint && c.Kind != ast.PrimaryKey && c.Kind != ast.ExcludeConstraint {
 		p.errorAt(at, dberr.SyntaxError, "misplaced %s clause",
 			strings.ToUpper(strings.Join(strings.Fields(p.text[at:p.prevEnd()]), " ")))
 	}
@@ -292,7 +293,7 @@ func (p *parser) constraintAttribute(d *ColumnDef) bool {
 }
 
 // columnConstraint reads one ColConstraintElem.
-func (p *parser) columnConstraint(c *Constraint) bool {
+func (p *parser) columnConstraint(c *ast.Constraint) bool {
 	switch p.k {
 	case kwNot:
 		if p.peek(1) != kwNull {
@@ -302,23 +303,23 @@ func (p *parser) columnConstraint(c *Constraint) bool {
 		}
 		p.next()
 		p.next()
-		c.Kind = NotNullConstraint
+		c.Kind = ast.NotNullConstraint
 	case kwNull:
 		p.next()
-		c.Kind = NullConstraint
+		c.Kind = ast.NullConstraint
 	case kwUnique:
 		p.next()
-		c.Kind = UniqueConstraint
+		c.Kind = ast.UniqueConstraint
 		c.NullsNotDistinct = p.nullsNotDistinct()
 		p.indexOptions(c)
 	case kwPrimary:
 		p.next()
 		p.expect(kwKey)
-		c.Kind = PrimaryKey
+		c.Kind = ast.PrimaryKey
 		p.indexOptions(c)
 	case kwCheck:
 		p.next()
-		c.Kind = CheckConstraint
+		c.Kind = ast.CheckConstraint
 		p.expect('(')
 		c.Expr = p.expr()
 		p.expect(')')
@@ -327,12 +328,12 @@ func (p *parser) columnConstraint(c *Constraint) bool {
 		}
 	case kwDefault:
 		p.next()
-		c.Kind = DefaultConstraint
+		c.Kind = ast.DefaultConstraint
 		c.Expr = p.bExpr()
 	case kwGenerated:
 		p.generated(c)
 	case kwReferences:
-		c.Kind = ForeignKey
+		c.Kind = ast.ForeignKey
 		c.Foreign = p.references()
 	default:
 		return false
@@ -341,17 +342,17 @@ func (p *parser) columnConstraint(c *Constraint) bool {
 }
 
 // generated reads GENERATED.
-func (p *parser) generated(c *Constraint) {
+func (p *parser) generated(c *ast.Constraint) {
 	p.next()
 	at := p.here()
 	c.Always = p.always()
 	p.expect(kwAs)
 	if p.accept(kwIdentity) {
-		c.Kind = IdentityConstraint
+		c.Kind = ast.IdentityConstraint
 		c.Seq = p.identitySequence()
 		return
 	}
-	c.Kind = GeneratedConstraint
+	c.Kind = ast.GeneratedConstraint
 	p.expect('(')
 	c.Expr = p.expr()
 	p.expect(')')
@@ -362,7 +363,7 @@ func (p *parser) generated(c *Constraint) {
 }
 
 // indexOptions reads WITH (...) and USING INDEX TABLESPACE of a constraint's index.
-func (p *parser) indexOptions(c *Constraint) {
+func (p *parser) indexOptions(c *ast.Constraint) {
 	if p.k == kwWith && p.peek(1) == '(' {
 		p.next()
 		c.With = p.relOptions()
@@ -376,8 +377,8 @@ func (p *parser) indexOptions(c *Constraint) {
 }
 
 // references reads REFERENCES.
-func (p *parser) references() *References {
-	r := &References{At: p.here()}
+func (p *parser) references() *ast.References {
+	r := &ast.References{At: p.here()}
 	p.next()
 	r.Table = p.name()
 	r.Columns = p.optColumnList()
@@ -428,21 +429,21 @@ func (p *parser) keyAction() (string, []string) {
 }
 
 // tableConstraint reads a table's constraint.
-func (p *parser) tableConstraint() Constraint {
-	c := Constraint{At: p.here()}
+func (p *parser) tableConstraint() ast.Constraint {
+	c := ast.Constraint{At: p.here()}
 	if p.accept(kwConstraint) {
 		c.Name = p.colID()
 	}
 	switch p.k {
 	case kwCheck:
 		p.next()
-		c.Kind = CheckConstraint
+		c.Kind = ast.CheckConstraint
 		p.expect('(')
 		c.Expr = p.expr()
 		p.expect(')')
 	case kwUnique, kwPrimary:
-		if c.Kind = UniqueConstraint; p.k == kwPrimary {
-			c.Kind = PrimaryKey
+		if c.Kind = ast.UniqueConstraint; p.k == kwPrimary {
+			c.Kind = ast.PrimaryKey
 			p.next()
 			p.expect(kwKey)
 		} else {
@@ -461,7 +462,7 @@ func (p *parser) tableConstraint() Constraint {
 	case kwForeign:
 		p.next()
 		p.expect(kwKey)
-		c.Kind = ForeignKey
+		c.Kind = ast.ForeignKey
 		c.Columns = p.columnList()
 		if p.k != kwReferences {
 			p.unexpected()
@@ -478,15 +479,15 @@ func (p *parser) tableConstraint() Constraint {
 }
 
 // exclude reads EXCLUDE.
-func (p *parser) exclude(c *Constraint) {
+func (p *parser) exclude(c *ast.Constraint) {
 	p.next()
-	c.Kind = ExcludeConstraint
+	c.Kind = ast.ExcludeConstraint
 	if p.accept(kwUsing) {
 		p.colID()
 	}
 	p.expect('(')
 	for {
-		e := ExcludePart{IndexPart: p.indexPart()}
+		e := ast.ExcludePart{IndexPart: p.indexPart()}
 		p.expect(kwWith)
 		if p.k == kwOperator {
 			e.With = p.operatorName()
@@ -511,7 +512,7 @@ func (p *parser) exclude(c *Constraint) {
 }
 
 // constraintTail reads DEFERRABLE, NOT VALID and the like.
-func (p *parser) constraintTail(c *Constraint) {
+func (p *parser) constraintTail(c *ast.Constraint) {
 	for p.failed == nil {
 		switch {
 		case p.k == kwDeferrable:

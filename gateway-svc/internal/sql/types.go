@@ -3,11 +3,12 @@ package sql
 import (
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
 
 // typeName reads a Typename, arrays included.
-func (p *parser) typeName() *TypeName {
+func (p *parser) typeName() *ast.TypeName {
 	at := p.here()
 	setOf := p.accept(kwSetof)
 	t := p.simpleType()
@@ -33,7 +34,7 @@ func (p *parser) typeName() *TypeName {
 }
 
 // simpleType reads a SimpleTypename.
-func (p *parser) simpleType() *TypeName {
+func (p *parser) simpleType() *ast.TypeName {
 	if p.k == kwInterval {
 		t := builtin("interval")
 		p.next()
@@ -51,7 +52,7 @@ func (p *parser) simpleType() *TypeName {
 		p.unexpected()
 		return nil
 	}
-	t := &TypeName{At: p.here()}
+	t := &ast.TypeName{At: p.here()}
 	start := p.tok().start
 	t.Name = p.take()
 	for p.k == '.' && p.failed == nil {
@@ -71,11 +72,11 @@ func (p *parser) simpleType() *TypeName {
 	return t
 }
 
-func builtin(name string) *TypeName { return &TypeName{Schema: "pg_catalog", Name: name} }
+func builtin(name string) *ast.TypeName { return &ast.TypeName{Schema: "pg_catalog", Name: name} }
 
 // builtinType reads a type that the grammar knows, but INTERVAL; nil if there is
 // none.
-func (p *parser) builtinType() *TypeName {
+func (p *parser) builtinType() *ast.TypeName {
 	at := p.here()
 	t := builtin("")
 	t.At = at
@@ -122,7 +123,7 @@ func (p *parser) builtinType() *TypeName {
 			t.Mods = p.exprs()
 			p.expect(')')
 		} else if t.Name == "bit" {
-			t.Mods = []Expr{one(at)}
+			t.Mods = []ast.Expr{one(at)}
 		}
 		return t
 	case kwCharacter, kwChar, kwNational, kwNchar, kwVarchar:
@@ -142,9 +143,9 @@ func (p *parser) builtinType() *TypeName {
 }
 
 // one is the length that char and bit have without being told.
-func one(at At) Expr { return &Literal{At: at, Kind: IntLiteral, Int: 1, Text: "1"} }
+func one(at ast.At) ast.Expr { return &ast.Literal{At: at, Kind: ast.IntLiteral, Int: 1, Text: "1"} }
 
-func (p *parser) floatPrecision(t *TypeName) {
+func (p *parser) floatPrecision(t *ast.TypeName) {
 	at := p.here()
 	if p.k != tInt {
 		p.unexpected()
@@ -162,7 +163,7 @@ func (p *parser) floatPrecision(t *TypeName) {
 }
 
 // characterType reads CHARACTER, CHAR, NCHAR, VARCHAR and their forms.
-func (p *parser) characterType(t *TypeName) *TypeName {
+func (p *parser) characterType(t *ast.TypeName) *ast.TypeName {
 	at := p.here()
 	k := p.k
 	p.next()
@@ -182,27 +183,27 @@ func (p *parser) characterType(t *TypeName) *TypeName {
 			p.unexpected()
 			return nil
 		}
-		t.Mods = []Expr{p.numberLiteral()}
+		t.Mods = []ast.Expr{p.numberLiteral()}
 		p.expect(')')
 	} else if t.Name == "bpchar" {
-		t.Mods = []Expr{one(at)}
+		t.Mods = []ast.Expr{one(at)}
 	}
 	return t
 }
 
 // precision reads the rest of (n).
-func (p *parser) precision() []Expr {
+func (p *parser) precision() []ast.Expr {
 	if p.k != tInt {
 		p.unexpected()
 		return nil
 	}
 	n := p.numberLiteral()
 	p.expect(')')
-	return []Expr{n}
+	return []ast.Expr{n}
 }
 
 // timeZone reads WITH or WITHOUT TIME ZONE.
-func (p *parser) timeZone(t *TypeName) {
+func (p *parser) timeZone(t *ast.TypeName) {
 	switch {
 	case p.k == kwWith && p.peek(1) == kwTime:
 		p.next()
@@ -217,18 +218,18 @@ func (p *parser) timeZone(t *TypeName) {
 }
 
 // intervalPrecision reads (n) after INTERVAL.
-func (p *parser) intervalPrecision(t *TypeName) {
+func (p *parser) intervalPrecision(t *ast.TypeName) {
 	p.expect('(')
 	t.Mods = p.precision()
 }
 
 // intervalFields reads YEAR, DAY TO SECOND(3), ... behind an interval.
-func (p *parser) intervalFields(t *TypeName) {
+func (p *parser) intervalFields(t *ast.TypeName) {
 	units := [...]struct {
 		k    kind
-		mask IntervalFields
-	}{{kwYear, IntervalYear}, {kwMonth, IntervalMonth}, {kwDay, IntervalDay}, {kwHour, IntervalHour},
-		{kwMinute, IntervalMinute}, {kwSecond, IntervalSecond}}
+		mask ast.IntervalFields
+	}{{kwYear, ast.IntervalYear}, {kwMonth, ast.IntervalMonth}, {kwDay, ast.IntervalDay}, {kwHour, ast.IntervalHour},
+		{kwMinute, ast.IntervalMinute}, {kwSecond, ast.IntervalSecond}}
 	from := -1
 	for i := range units {
 		if p.k == units[i].k {
@@ -265,7 +266,7 @@ func (p *parser) intervalFields(t *TypeName) {
 // constType reads the type of a typed literal that begins with a keyword, such as
 // `timestamp(3) with time zone '...'`. It looks ahead, and reads nothing unless a
 // string follows: the word may as well be a column.
-func (p *parser) constType() *TypeName {
+func (p *parser) constType() *ast.TypeName {
 	n := 1
 	parens := func() {
 		if p.peek(n) == '(' {
@@ -331,8 +332,8 @@ func (p *parser) constType() *TypeName {
 }
 
 // typeNames reads a list of types.
-func (p *parser) typeNames() []*TypeName {
-	list := []*TypeName{p.typeName()}
+func (p *parser) typeNames() []*ast.TypeName {
+	list := []*ast.TypeName{p.typeName()}
 	for p.accept(',') {
 		list = append(list, p.typeName())
 	}

@@ -1,43 +1,10 @@
 package sql
 
-// CreateComposite is CREATE TYPE ... AS (fields).
-type CreateComposite struct {
-	At
-	Name   Name
-	Fields []ColumnDef
-}
-
-// CreateDomain is CREATE DOMAIN; Value has the type and the constraints, and no name.
-type CreateDomain struct {
-	At
-	Name  Name
-	Value ColumnDef
-}
-
-// AlterType is ALTER TYPE or DOMAIN with a Label, or with Actions as a table has them: fields are
-// columns, and the value of a domain is one without a name. Other renaming is a Rename.
-type AlterType struct {
-	At
-	Type    ObjectType
-	Name    Name
-	Label   *AlterLabel
-	Actions []AlterAction
-}
-
-// AlterLabel is ADD VALUE Text [BEFORE|AFTER Other], or RENAME VALUE Other TO Text.
-type AlterLabel struct {
-	Text, Other           string
-	IfNotExists           bool
-	Before, After, Rename bool
-}
-
-func (*CreateComposite) stmt() {}
-func (*CreateDomain) stmt()    {}
-func (*AlterType) stmt()       {}
+import "nodedb.internal/gateway-svc/internal/sql/ast"
 
 // composite reads the fields of CREATE TYPE behind their parenthesis.
-func (p *parser) composite(at At, name Name) Stmt {
-	s := &CreateComposite{At: at, Name: name}
+func (p *parser) composite(at ast.At, name ast.Name) ast.Stmt {
+	s := &ast.CreateComposite{At: at, Name: name}
 	for more := p.k != ')'; more; more = p.accept(',') {
 		s.Fields = append(s.Fields, p.fieldType(p.here(), p.colID()))
 	}
@@ -45,8 +12,8 @@ func (p *parser) composite(at At, name Name) Stmt {
 	return s
 }
 
-func (p *parser) fieldType(at At, name string) ColumnDef {
-	d := ColumnDef{At: at, Name: name, Type: p.typeName()}
+func (p *parser) fieldType(at ast.At, name string) ast.ColumnDef {
+	d := ast.ColumnDef{At: at, Name: name, Type: p.typeName()}
 	if p.accept(kwCollate) {
 		d.Collation = new(p.anyName())
 	}
@@ -54,32 +21,32 @@ func (p *parser) fieldType(at At, name string) ColumnDef {
 }
 
 // createDomain reads CREATE DOMAIN.
-func (p *parser) createDomain(at At) Stmt {
+func (p *parser) createDomain(at ast.At) ast.Stmt {
 	p.next()
-	s := &CreateDomain{At: at, Name: p.anyName()}
+	s := &ast.CreateDomain{At: at, Name: p.anyName()}
 	p.accept(kwAs)
-	s.Value = ColumnDef{At: p.here(), Type: p.typeName()}
+	s.Value = ast.ColumnDef{At: p.here(), Type: p.typeName()}
 	p.columnConstraints(&s.Value)
 	return s
 }
 
 // alterUserType reads ALTER TYPE and ALTER DOMAIN.
-func (p *parser) alterUserType(at At) Stmt {
+func (p *parser) alterUserType(at ast.At) ast.Stmt {
 	domain := p.k == kwDomain
-	s := &AlterType{At: at, Type: ObjectType(upper(p.take())), Name: p.anyName()}
+	s := &ast.AlterType{At: at, Type: ast.ObjectType(upper(p.take())), Name: p.anyName()}
 	switch {
 	case p.k == kwOwner, p.k == kwSet && p.peek(1) == kwSchema:
-		s.Actions = []AlterAction{p.alterAction(s.Type)}
+		s.Actions = []ast.AlterAction{p.alterAction(s.Type)}
 	case !domain && p.accept2(kwRename, kwValue):
-		s.Label = &AlterLabel{Rename: true, Other: p.str()}
+		s.Label = &ast.AlterLabel{Rename: true, Other: p.str()}
 		p.expect(kwTo)
 		s.Label.Text = p.str()
 	case p.accept(kwRename):
 		return p.renameInType(s, domain)
 	case domain:
-		s.Actions = []AlterAction{p.alterDomain()}
+		s.Actions = []ast.AlterAction{p.alterDomain()}
 	case p.accept2(kwAdd, kwValue):
-		l := &AlterLabel{IfNotExists: p.ifNotExists(), Text: p.str()}
+		l := &ast.AlterLabel{IfNotExists: p.ifNotExists(), Text: p.str()}
 		if l.Before, l.After = p.k == kwBefore, p.k == kwAfter; l.Before || l.After {
 			p.next()
 			l.Other = p.str()
@@ -95,8 +62,8 @@ func (p *parser) alterUserType(at At) Stmt {
 	return s
 }
 
-func (p *parser) renameInType(s *AlterType, domain bool) Stmt {
-	r := &Rename{At: s.At, Type: s.Type, Name: s.Name}
+func (p *parser) renameInType(s *ast.AlterType, domain bool) ast.Stmt {
+	r := &ast.Rename{At: s.At, Type: s.Type, Name: s.Name}
 	if domain && p.accept(kwConstraint) {
 		r.Constraint = p.colID()
 	} else if !domain && p.accept(kwAttribute) {
@@ -109,21 +76,21 @@ func (p *parser) renameInType(s *AlterType, domain bool) Stmt {
 	return r
 }
 
-func (p *parser) alterDomain() AlterAction {
-	a := AlterAction{At: p.here()}
+func (p *parser) alterDomain() ast.AlterAction {
+	a := ast.AlterAction{At: p.here()}
 	switch {
 	case p.accept2(kwSet, kwDefault):
-		a.Kind, a.Expr = SetDefault, p.expr()
+		a.Kind, a.Expr = ast.SetDefault, p.expr()
 	case p.accept2(kwDrop, kwDefault):
-		a.Kind = DropDefault
+		a.Kind = ast.DropDefault
 	case p.accept2(kwSet, kwNot):
-		a.Kind = SetNotNull
+		a.Kind = ast.SetNotNull
 		p.expect(kwNull)
 	case p.accept2(kwDrop, kwNot):
-		a.Kind = DropNotNull
+		a.Kind = ast.DropNotNull
 		p.expect(kwNull)
 	case p.accept(kwAdd):
-		a.Kind, a.Constraint = AddConstraint, new(p.tableConstraint())
+		a.Kind, a.Constraint = ast.AddConstraint, new(p.tableConstraint())
 	case p.k == kwValidate, p.k == kwDrop && p.peek(1) == kwConstraint:
 		return p.alterAction("DOMAIN")
 	default:
@@ -132,20 +99,20 @@ func (p *parser) alterDomain() AlterAction {
 	return a
 }
 
-func (p *parser) alterField() AlterAction {
-	a := AlterAction{At: p.here()}
+func (p *parser) alterField() ast.AlterAction {
+	a := ast.AlterAction{At: p.here()}
 	switch {
 	case p.accept(kwAdd):
 		p.expect(kwAttribute)
-		a.Kind, a.Name = AddColumn, p.colID()
+		a.Kind, a.Name = ast.AddColumn, p.colID()
 		a.Column = new(p.fieldType(a.At, a.Name))
 	case p.accept(kwDrop):
 		p.expect(kwAttribute)
-		a.Kind, a.IfExists, a.Name = DropColumn, p.ifExists(), p.colID()
+		a.Kind, a.IfExists, a.Name = ast.DropColumn, p.ifExists(), p.colID()
 	default:
 		p.expect(kwAlter)
 		p.expect(kwAttribute)
-		a.Kind, a.Name = SetType, p.colID()
+		a.Kind, a.Name = ast.SetType, p.colID()
 		p.accept2(kwSet, kwData)
 		p.expect(kwType)
 		a.Column = new(p.fieldType(a.At, a.Name))

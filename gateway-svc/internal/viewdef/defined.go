@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/extension"
@@ -15,18 +16,18 @@ import (
 const constant = "$constant"
 
 // Constant returns what is stored for a literal of a user's type: labels may be renamed.
-func Constant(c *expr.Const) sql.Expr {
-	return &sql.Func{Name: constant, Args: []sql.Expr{&sql.Literal{Kind: sql.StringLiteral, Text: hex.EncodeToString(expr.Append(nil, c))}}}
+func Constant(c *expr.Const) ast.Expr {
+	return &ast.Func{Name: constant, Args: []ast.Expr{&ast.Literal{Kind: ast.StringLiteral, Text: hex.EncodeToString(expr.Append(nil, c))}}}
 }
 
 // call turns a Constant into a literal again, and gives the function of an extension its schema.
-func (r *renaming) call(f *sql.Func) sql.Expr {
+func (r *renaming) call(f *ast.Func) ast.Expr {
 	if f.Name == constant && len(f.Args) == 1 {
-		if l, ok := f.Args[0].(*sql.Literal); ok {
+		if l, ok := f.Args[0].(*ast.Literal); ok {
 			b, _ := hex.DecodeString(l.Text)
 			x, _, _ := expr.Decode(b) // what cannot be read stays a call, which fails
 			if c, ok := x.(*expr.Const); ok {
-				return &sql.Literal{Kind: sql.StringLiteral, Text: value.TextOf(c.Value, &value.Env{ExtraFloatDigits: 1, Types: r.snap})}
+				return &ast.Literal{Kind: ast.StringLiteral, Text: value.TextOf(c.Value, &value.Env{ExtraFloatDigits: 1, Types: r.snap})}
 			}
 		}
 	}
@@ -41,12 +42,12 @@ func (r *renaming) call(f *sql.Func) sql.Expr {
 	return f
 }
 
-func (r *renaming) typeName(n *sql.TypeName) *sql.TypeName {
+func (r *renaming) typeName(n *ast.TypeName) *ast.TypeName {
 	t := r.snap.Type(r.view.Types[Qualified(n.Schema, n.Name)])
 	if t == nil {
 		return n
 	}
-	now := &sql.TypeName{Schema: t.Schema, Name: t.Name, ArrayDims: n.ArrayDims}
+	now := &ast.TypeName{Schema: t.Schema, Name: t.Name, ArrayDims: n.ArrayDims}
 	if r.visible != nil && r.visible(value.Regtype, t.ID) {
 		now.Schema = ""
 	}
@@ -60,7 +61,7 @@ func Calls(v *catalog.View, extensions []string) (name string) {
 	}
 	if q, err := Parse(v.Query); err == nil {
 		sql.FormatQuery(q, func(node any) any {
-			if f, ok := node.(*sql.Func); ok && extension.Of(f.Name) != nil && slices.Contains(extensions, extension.Of(f.Name).Name) {
+			if f, ok := node.(*ast.Func); ok && extension.Of(f.Name) != nil && slices.Contains(extensions, extension.Of(f.Name).Name) {
 				name = f.Name
 			}
 			return node

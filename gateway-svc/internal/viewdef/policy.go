@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 )
 
@@ -25,7 +26,7 @@ func Condition(snap *catalog.Snapshot, table *catalog.Collection, cond *catalog.
 	}
 	queries := 0
 	sql.FormatQuery(q, func(node any) any {
-		if _, ok := node.(*sql.Select); ok {
+		if _, ok := node.(*ast.Select); ok {
 			queries++
 		}
 		return node
@@ -33,9 +34,9 @@ func Condition(snap *catalog.Snapshot, table *catalog.Collection, cond *catalog.
 	if queries > 1 {
 		return sql.Format(q.Where), nil
 	}
-	text = sql.FormatQuery(&sql.Select{Where: q.Where}, func(node any) any {
-		if c, ok := node.(*sql.ColumnRef); ok && len(c.Parts) == 2 && !c.Star {
-			return &sql.ColumnRef{Parts: c.Parts[1:]}
+	text = sql.FormatQuery(&ast.Select{Where: q.Where}, func(node any) any {
+		if c, ok := node.(*ast.ColumnRef); ok && len(c.Parts) == 2 && !c.Star {
+			return &ast.ColumnRef{Parts: c.Parts[1:]}
 		}
 		return node
 	})

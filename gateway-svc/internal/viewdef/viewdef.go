@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
@@ -45,9 +46,9 @@ func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (strin
 }
 
 // Parse reads a view's query.
-func Parse(text string) (*sql.Select, error) {
+func Parse(text string) (*ast.Select, error) {
 	stmt, err := sql.ParseOne(text)
-	if q, ok := stmt.(*sql.Select); ok && err == nil {
+	if q, ok := stmt.(*ast.Select); ok && err == nil {
 		return q, nil
 	}
 	return nil, dberr.New(dberr.DataCorrupted, "the query of a view cannot be read: %v", err)
@@ -64,24 +65,24 @@ type renaming struct {
 
 // item is a collection in FROM.
 type item struct {
-	name    sql.Name
-	alias   sql.Alias
+	name    ast.Name
+	alias   ast.Alias
 	columns map[string]string // by their stored names
 }
 
 // note finds the names that the query gives.
 func (r *renaming) note(node any) any {
 	switch n := node.(type) {
-	case *sql.Table:
+	case *ast.Table:
 		r.aliases[n.Alias.Name]++
-	case *sql.SubqueryTable:
+	case *ast.SubqueryTable:
 		r.aliases[n.Alias.Name]++
-	case *sql.FuncTable:
+	case *ast.FuncTable:
 		r.aliases[n.Alias.Name]++
-	case *sql.Join:
+	case *ast.Join:
 		r.aliases[n.Alias.Name]++
 		r.aliases[n.UsingAlias.Name]++
-	case *sql.Select:
+	case *ast.Select:
 		for i := 0; n.With != nil && i < len(n.With.CTEs); i++ {
 			r.ctes[n.With.CTEs[i].Name]++
 		}
@@ -90,7 +91,7 @@ func (r *renaming) note(node any) any {
 }
 
 func (r *renaming) item(s *catalog.ViewSource, c *catalog.Collection) *item {
-	it := &item{name: r.nameOf(c), alias: sql.Alias{Name: s.Alias}, columns: map[string]string{}}
+	it := &item{name: r.nameOf(c), alias: ast.Alias{Name: s.Alias}, columns: map[string]string{}}
 	if s.Unnamed && r.aliases[c.Name] == 0 && r.pinned[s.Alias] == 0 {
 		it.alias.Name = r.aliases.Fresh(c.Name)
 	}
@@ -118,18 +119,18 @@ func (r *renaming) item(s *catalog.ViewSource, c *catalog.Collection) *item {
 	return it
 }
 
-func (r *renaming) nameOf(c *catalog.Collection) sql.Name {
+func (r *renaming) nameOf(c *catalog.Collection) ast.Name {
 	if r.visible != nil && r.ctes[c.Name] == 0 && r.visible(value.Regclass, c.ID) {
-		return sql.Name{Name: c.Name}
+		return ast.Name{Name: c.Name}
 	}
-	return sql.Name{Schema: c.Schema, Name: c.Name}
+	return ast.Name{Schema: c.Schema, Name: c.Name}
 }
 
 func (r *renaming) swap(node any) any {
 	switch n := node.(type) {
-	case *sql.ColumnRef:
+	case *ast.ColumnRef:
 		return r.column(n)
-	case *sql.Table:
+	case *ast.Table:
 		if it := r.items[n.Alias.Name]; it != nil {
 			if n.Name, n.Alias.Name = it.name, it.alias.Name; len(it.columns) > 0 { // those of a sequence stay
 				n.Alias = it.alias
@@ -138,27 +139,27 @@ func (r *renaming) swap(node any) any {
 		if n.Alias.Name == n.Name.Name && n.Alias.Columns == nil {
 			n.Alias.Name = ""
 		}
-	case *sql.Func:
+	case *ast.Func:
 		return r.call(n)
-	case *sql.TypeName:
+	case *ast.TypeName:
 		return r.typeName(n)
-	case *sql.Param:
+	case *ast.Param:
 		if n.Number >= 1 && n.Number <= len(r.view.Sources) {
 			id := r.view.Sources[n.Number-1].ID
-			text := &sql.Literal{Kind: sql.StringLiteral, Text: id.Key()}
+			text := &ast.Literal{Kind: ast.StringLiteral, Text: id.Key()}
 			if r.visible != nil {
 				name := r.nameOf(r.snap.Collection(id))
 				text.Text = Qualified(name.Schema, name.Name)
 			}
-			return &sql.Cast{X: text, Type: &sql.TypeName{Name: "regclass"}}
+			return &ast.Cast{X: text, Type: &ast.TypeName{Name: "regclass"}}
 		}
-	case *sql.Select:
+	case *ast.Select:
 		r.query(n)
 	}
 	return node
 }
 
-func (r *renaming) column(c *sql.ColumnRef) *sql.ColumnRef {
+func (r *renaming) column(c *ast.ColumnRef) *ast.ColumnRef {
 	if len(c.Parts) != 2 || r.items[c.Parts[0]] == nil {
 		return c
 	}
@@ -167,13 +168,13 @@ func (r *renaming) column(c *sql.ColumnRef) *sql.ColumnRef {
 	if !ok { // a field of documents
 		name = c.Parts[1]
 	}
-	return &sql.ColumnRef{Parts: []string{it.alias.Name, name}}
+	return &ast.ColumnRef{Parts: []string{it.alias.Name, name}}
 }
 
 // query leaves out AS where it says nothing, and renames what is locked.
-func (r *renaming) query(q *sql.Select) {
+func (r *renaming) query(q *ast.Select) {
 	for i, t := range q.Targets {
-		if c, ok := t.X.(*sql.ColumnRef); ok && len(c.Parts) == 2 && r.column(c).Parts[1] == t.Name {
+		if c, ok := t.X.(*ast.ColumnRef); ok && len(c.Parts) == 2 && r.column(c).Parts[1] == t.Name {
 			q.Targets[i].Name = ""
 		}
 	}
@@ -187,9 +188,9 @@ func (r *renaming) query(q *sql.Select) {
 }
 
 // titled returns q with the names of the view's columns: a dump has no list of them.
-func titled(q *sql.Select, c *catalog.Collection) *sql.Select {
+func titled(q *ast.Select, c *catalog.Collection) *ast.Select {
 	first := q
-	for first.Op != sql.NoSetOp {
+	for first.Op != ast.NoSetOp {
 		first = first.Left
 	}
 	var old, names []string
@@ -203,12 +204,12 @@ func titled(q *sql.Select, c *catalog.Collection) *sql.Select {
 	case slices.Equal(old, names):
 		return q
 	case first.Values != nil:
-		all := &sql.SubqueryTable{Query: q, Alias: sql.Alias{Name: c.Name, Columns: names}}
-		return &sql.Select{Targets: []sql.Target{{X: &sql.ColumnRef{Star: true}}}, From: []sql.TableExpr{all}}
+		all := &ast.SubqueryTable{Query: q, Alias: ast.Alias{Name: c.Name, Columns: names}}
+		return &ast.Select{Targets: []ast.Target{{X: &ast.ColumnRef{Star: true}}}, From: []ast.TableExpr{all}}
 	}
-	number := func(x *sql.Expr) {
-		if ref, ok := (*x).(*sql.ColumnRef); ok && len(ref.Parts) == 1 && slices.Contains(old, ref.Parts[0]) {
-			*x = &sql.Literal{Kind: sql.IntLiteral, Int: int32(slices.Index(old, ref.Parts[0]) + 1)}
+	number := func(x *ast.Expr) {
+		if ref, ok := (*x).(*ast.ColumnRef); ok && len(ref.Parts) == 1 && slices.Contains(old, ref.Parts[0]) {
+			*x = &ast.Literal{Kind: ast.IntLiteral, Int: int32(slices.Index(old, ref.Parts[0]) + 1)}
 		}
 	}
 	for left := q; left != nil; left = left.Left {

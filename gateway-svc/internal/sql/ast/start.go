@@ -1,4 +1,4 @@
-package sql
+package ast
 
 // Start returns the byte offset at which an expression begins, operands to the
 // left of its operator included.

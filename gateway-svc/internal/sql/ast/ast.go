@@ -1,4 +1,4 @@
-package sql
+package ast
 
 // At is where a node begins: a byte offset into the text.
 type At int32
@@ -92,3 +92,46 @@ type Unsupported struct {
 }
 
 func (*Unsupported) stmt() {}
+
+// Text returns the option's value as text, and "" if it has none.
+func (o *Option) Text() string { return constant(o.Value) }
+
+// Text returns the option's number as text, and "" if it has none.
+func (o *SequenceOption) Text() string { return constant(o.Value) }
+
+func constant(x Expr) string {
+	switch v := x.(type) {
+	case *Literal:
+		return v.Text
+	case *Unary:
+		if l, ok := v.X.(*Literal); ok {
+			return v.Op + l.Text
+		}
+	}
+	return ""
+}
+
+// String returns the fields as they follow INTERVAL, with a blank before them.
+func (m IntervalFields) String() string {
+	units := [...]struct {
+		mask IntervalFields
+		word string
+	}{{IntervalYear, "year"}, {IntervalMonth, "month"}, {IntervalDay, "day"}, {IntervalHour, "hour"},
+		{IntervalMinute, "minute"}, {IntervalSecond, "second"}}
+	first, last := "", ""
+	for _, u := range units {
+		if m&u.mask != 0 {
+			if first == "" {
+				first = u.word
+			}
+			last = u.word
+		}
+	}
+	switch {
+	case first == "":
+		return ""
+	case first == last:
+		return " " + first
+	}
+	return " " + first + " to " + last
+}

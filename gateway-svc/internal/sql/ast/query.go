@@ -1,4 +1,4 @@
-package sql
+package ast
 
 import "nodedb.internal/services/sql/expr"
 

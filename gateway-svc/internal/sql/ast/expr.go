@@ -1,4 +1,4 @@
-package sql
+package ast
 
 // ColumnRef is a name in an expression, of one to four parts, or `*`, `t.*`.
 type ColumnRef struct {

@@ -1,4 +1,4 @@
-package sql
+package ast
 
 // TxnKind is the kind of a transaction statement.
 type TxnKind uint8

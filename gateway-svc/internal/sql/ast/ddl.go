@@ -1,4 +1,4 @@
-package sql
+package ast
 
 // Persistence is TEMPORARY, UNLOGGED or neither.
 type Persistence uint8
@@ -366,3 +366,41 @@ func (*Rename) stmt()         {}
 func (*AlterTable) stmt()     {}
 func (*Comment) stmt()        {}
 func (*Refresh) stmt()        {}
+
+// AlterSchema is ALTER SCHEMA with RENAME TO or OWNER TO.
+type AlterSchema struct {
+	At
+	Name, RenameTo, Owner string
+}
+
+func (*AlterSchema) stmt() {}
+
+// TableAs returns the CREATE TABLE AS that a statement is, or that a SELECT INTO means; nil for
+// other statements.
+func TableAs(stmt Stmt) *CreateTableAs {
+	switch s := stmt.(type) {
+	case *CreateTableAs:
+		if !s.Materialized {
+			return s
+		}
+	case *Select:
+		if s.Into == nil && s.Left == nil {
+			return nil
+		}
+		q := *s
+		if s.Into == nil {
+			t := TableAs(s.Left)
+			if t != nil {
+				q.Left, t.Query = t.Query.(*Select), &q
+			}
+			return t
+		}
+		q.Into = nil
+		t := &CreateTableAs{At: s.At, Name: s.Into.Name, Query: &q}
+		if s.Into.Temporary {
+			t.Persistence = Temporary
+		}
+		return t
+	}
+	return nil
+}
