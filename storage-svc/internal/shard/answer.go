@@ -4,6 +4,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -11,7 +12,7 @@ import (
 // its parts are: the first that fails decides. What is left to do here are entries that
 // failed, and those whose run ended while they were in flight: the others are answered
 // by complete.
-func (pr *proposer) answered(e *entry, resp any, err error) {
+func (pr *proposer) answered(e *proposal, resp any, err error) {
 	s := pr.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,8 +46,8 @@ func (pr *proposer) committedFirst(entries []*raft.Log) (answered bool) {
 		if l.Type != raft.LogCommand {
 			continue
 		}
-		h, _, err := decodeHeader(l.Data)
-		if err != nil || h.split || h.run != s.lead.run || h.run.Term != l.Term || h.number != e.number || h.epoch != s.lead.epoch {
+		h, _, err := entry.DecodeHeader(l.Data)
+		if err != nil || h.Split || h.Run != s.lead.run || h.Run.Term != l.Term || h.Number != e.number || h.Epoch != s.lead.epoch {
 			continue
 		}
 		pr.committedIndex.Store(l.Index)
@@ -132,7 +133,7 @@ func (pr *proposer) inFlightBelow(ts uint64, coll catalog.ID) *command {
 		return nil
 	}
 	number := uint64(0)
-	for _, es := range [2][]*entry{pr.flying, pr.queue} {
+	for _, es := range [2][]*proposal{pr.flying, pr.queue} {
 		for _, e := range es {
 			if e.minTS != 0 && e.minTS <= ts {
 				number = e.number
@@ -143,7 +144,7 @@ func (pr *proposer) inFlightBelow(ts uint64, coll catalog.ID) *command {
 }
 
 // fail answers everything that waits for e.
-func (e *entry) fail(err error) {
+func (e *proposal) fail(err error) {
 	for _, c := range e.cmds {
 		c.done <- err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
@@ -28,10 +29,10 @@ func (f *fsm) postpone(first uint64, kind byte, key, val []byte) (all bool, err 
 	buffer := f.s.behind
 	postpones := f.s.cfg.WriteBehind && f.split == nil
 	switch kind {
-	case opSet, opDelete:
+	case entry.OpSet, entry.OpDelete:
 		all = postpones && writebehind.Takes(key)
 		postpones = all
-	case opDeleteRange:
+	case entry.OpDeleteRange:
 		if key, val, all, err = writebehind.Clip(key, val); err != nil {
 			return false, err
 		}
@@ -48,7 +49,7 @@ func (f *fsm) postpone(first uint64, kind byte, key, val []byte) (all bool, err 
 			return false, err
 		}
 	}
-	if kind == opDeleteRange {
+	if kind == entry.OpDeleteRange {
 		buffer.DeleteRange(key, val)
 	} else {
 		buffer.Set(key, val)
@@ -103,11 +104,11 @@ func (r *replay) entry(e *raft.Log) error {
 	if e.Type != raft.LogCommand {
 		return nil
 	}
-	h, ops, err := decodeHeader(e.Data)
-	if err != nil || !h.follows(r.at, e.Term) {
+	h, ops, err := entry.DecodeHeader(e.Data)
+	if err != nil || !h.Follows(r.at, e.Term) {
 		return err
 	}
-	if h.split {
+	if h.Split {
 		if _, whole := r.parts.add(h, ops, e.Index); !whole {
 			return nil
 		}
@@ -115,7 +116,7 @@ func (r *replay) entry(e *raft.Log) error {
 	}
 	r.parts = parts{}
 	for len(ops) > 0 {
-		kind, key, val, rest, err := nextOp(ops)
+		kind, key, val, rest, err := entry.NextOp(ops)
 		if err == nil {
 			err = r.op(kind, key, val)
 		}
@@ -124,17 +125,17 @@ func (r *replay) entry(e *raft.Log) error {
 		}
 		ops = rest
 	}
-	r.at.Run, r.at.Number = h.run, h.number
+	r.at.Run, r.at.Number = h.Run, h.Number
 	return nil
 }
 
 func (r *replay) op(kind byte, key, val []byte) error {
 	switch {
-	case kind == opSet && writebehind.Takes(key):
+	case kind == entry.OpSet && writebehind.Takes(key):
 		return r.batch.Set(key, val, nil)
-	case kind == opDelete && writebehind.Takes(key):
+	case kind == entry.OpDelete && writebehind.Takes(key):
 		return r.batch.Delete(key, nil)
-	case kind == opDeleteRange:
+	case kind == entry.OpDeleteRange:
 		lower, upper, _, err := writebehind.Clip(key, val)
 		if err != nil || lower == nil {
 			return err

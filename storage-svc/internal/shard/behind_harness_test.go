@@ -24,6 +24,7 @@ import (
 	"nodedb.internal/services/testkit/memnet"
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
@@ -163,7 +164,7 @@ func (y *story) next(dst []byte, id uint32) []byte {
 	number := strconv.Itoa(len(y.after))
 	set := func(key []byte, vshard int, payload string) {
 		val := mvcc.AppendValue(nil, uint16(vshard), []byte(payload))
-		dst, c[string(key[4:])] = appendSet(dst, key, val), string(val)
+		dst, c[string(key[4:])] = entry.AppendSet(dst, key, val), string(val)
 	}
 	set(numberKey(id), 0, number)
 	for range y.rng.IntN(24) {
@@ -175,11 +176,11 @@ func (y *story) next(dst []byte, id uint32) []byte {
 		case n < 850:
 			set(key, object*100, number+strings.Repeat("x", y.rng.IntN(4)*y.rng.IntN(1000)))
 		case n < 975:
-			dst = appendDelete(dst, key)
+			dst = entry.AppendDelete(dst, key)
 			delete(c, string(key[4:]))
 		default:
 			lower, upper := y.span(id, coll, index, object)
-			dst = appendDeleteRange(dst, lower, upper)
+			dst = entry.AppendDeleteRange(dst, lower, upper)
 			maps.DeleteFunc(c, func(k, _ string) bool { return k >= string(lower[4:]) && k < string(upper[4:]) })
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"nodedb.internal/services/testkit/memnet"
 	"nodedb.internal/services/testkit/seed"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -71,8 +72,8 @@ func (y *story) live(x *site, steps int) []powerCut {
 		case 2, 3:
 			must(y.t, x.db.Flush())
 		case 4, 5, 6: // an entry of a run that has ended is dropped, also when it is read again
-			h := header{run: state.Run{Term: x.lead.running().Term}, number: 1, epoch: 1}
-			_, _, err := x.group.Propose(appendSet(h.append(nil), storyKey(1, 30000, mvcc.Heads, "late"), mvcc.AppendValue(nil, 0, nil))).Wait(y.t.Context())
+			h := entry.Header{Run: state.Run{Term: x.lead.running().Term}, Number: 1, Epoch: 1}
+			_, _, err := x.group.Propose(entry.AppendSet(h.Append(nil), storyKey(1, 30000, mvcc.Heads, "late"), mvcc.AppendValue(nil, 0, nil))).Wait(y.t.Context())
 			must(y.t, err)
 		}
 	}
@@ -248,7 +249,7 @@ func TestKeysBehindAreSplit(t *testing.T) {
 func TestKeysBehindInParts(t *testing.T) {
 	x := alone(t, testkit.NewDisk(1), nil)
 	key, val := storyKey(1, 30000, mvcc.Heads, "key"), mvcc.AppendValue(nil, 0, make([]byte, 3*x.wal.MaxEntry()))
-	must(t, x.proposer.proposeApart(t.Context(), x.lead.running(), func(dst []byte) []byte { return appendSet(dst, key, val) }))
+	must(t, x.proposer.proposeApart(t.Context(), x.lead.running(), func(dst []byte) []byte { return entry.AppendSet(dst, key, val) }))
 	if got, err := alone(t, x.crash(), nil).applied(key); err != nil || len(got) != len(val) {
 		t.Fatalf("a crash leaves %d bytes of %d: %v", len(got), len(val), err)
 	}
@@ -258,7 +259,7 @@ func TestKeysBehindInParts(t *testing.T) {
 func (x *site) put(key []byte) {
 	x.t.Helper()
 	must(x.t, x.proposer.proposeApart(x.t.Context(), x.lead.running(), func(dst []byte) []byte {
-		return appendSet(dst, key, mvcc.AppendValue(nil, 0, []byte("value")))
+		return entry.AppendSet(dst, key, mvcc.AppendValue(nil, 0, []byte("value")))
 	}))
 }
 
@@ -275,7 +276,7 @@ func TestOnlyKeysThatAreBehindLeaveATrace(t *testing.T) {
 	x.put(numberKey(1))
 	lower, upper := mvcc.CollectionSpan(1, 20000)
 	must(t, x.proposer.proposeApart(t.Context(), x.lead.running(), func(dst []byte) []byte {
-		return appendDeleteRange(dst, mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
+		return entry.AppendDeleteRange(dst, mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
 	}))
 	if x.lagging() || x.budget.Used() != 0 {
 		t.Fatal("a table is written behind")

@@ -120,7 +120,7 @@ func (cl *cleaner) tryExpire(prefixes [][]byte, by int64) (cmd *command, err err
 	}
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
-	var ent *entry
+	var ent *proposal
 	for _, p := range prefixes {
 		if s.locks.held(p) {
 			continue

@@ -91,7 +91,7 @@ func (rc *records) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outco
 }
 
 // set adds a transaction's outcome to an entry. Caller holds Shard.mu.
-func (rc *records) set(ent *entry, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
+func (rc *records) set(ent *proposal, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
 	s := rc.s
 	s.proposer.setSystem(ent, recordKey(s.id, anchor, id), appendRecord(nil, commit, max(commit, s.stamps.maxRead, s.stamps.issued), participants))
 	ent.then = append(ent.then, func() { rc.book.decided(id) })

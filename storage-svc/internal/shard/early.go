@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 )
 
 // earlyAreas are the areas of a run: it writes overlays out into them, and makes versions of them or
@@ -69,7 +70,7 @@ func (tx *txn) memory(prefix []byte) (mvcc.Version, bool) {
 // writeOut adds all of the overlay that keeps versions to an entry, and makes room
 // for more. What earlier statements wrote goes with it, so that they can be gone
 // back to. Caller holds Shard.mu.
-func (ea *earlyAreas) writeOut(tx *txn, ent *entry) {
+func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 	s := ea.s
 	a := tx.area
 	if a == nil {
@@ -91,7 +92,7 @@ func (ea *earlyAreas) writeOut(tx *txn, ent *entry) {
 		before := len(ent.data)
 		ea.key = key.AppendWrite(ea.key[:0], prefix, v.TS)
 		ea.val = mvcc.AppendEarly(ea.val[:0], uint8(mode), v.Value)
-		ent.data = appendSet(ent.data, ea.key, ea.val)
+		ent.data = entry.AppendSet(ent.data, ea.key, ea.val)
 		s.proposer.grown(ent, before)
 		a.bytes += int64(len(ea.key) + len(ea.val))
 		a.latest = max(a.latest, mvcc.Statement(v.TS))
@@ -213,7 +214,7 @@ func (ea *earlyAreas) quiesce(tx *txn) {
 
 // commitArea makes the area of tx count as versions at commit, with the entry that
 // decides it. Caller holds Shard.mu.
-func (ea *earlyAreas) commitArea(ent *entry, tx *txn, commit uint64) {
+func (ea *earlyAreas) commitArea(ent *proposal, tx *txn, commit uint64) {
 	s := ea.s
 	a := tx.area
 	if a == nil {
@@ -242,7 +243,7 @@ func (ea *earlyAreas) commitArea(ent *entry, tx *txn, commit uint64) {
 }
 
 // abortArea removes the area of a prepared transaction, with the entry that ends it. Caller holds Shard.mu.
-func (ea *earlyAreas) abortArea(ent *entry, tx *txn) {
+func (ea *earlyAreas) abortArea(ent *proposal, tx *txn) {
 	a := tx.area
 	if a == nil {
 		return
@@ -288,7 +289,7 @@ func (ea *earlyAreas) sweep() {
 }
 
 // wipe adds the removal of an area to an entry. Caller holds Shard.mu.
-func (ea *earlyAreas) wipe(ent *entry, number uint32) {
+func (ea *earlyAreas) wipe(ent *proposal, number uint32) {
 	s := ea.s
 	a := mvcc.Area{Shard: s.id, Number: number}
 	lower, upper := a.Bounds()

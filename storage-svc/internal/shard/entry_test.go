@@ -4,19 +4,20 @@ import (
 	"bytes"
 	"testing"
 
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
 // An entry above the limit goes out in parts that make the same ops again; a
 // part that is missing, or of another run, makes the rest of the entry nothing.
 func TestPartsOfAnEntry(t *testing.T) {
-	h := header{run: state.Run{Term: 3, ID: 1}, number: 7, epoch: 1, maxTS: 9}
+	h := entry.Header{Run: state.Run{Term: 3, ID: 1}, Number: 7, Epoch: 1, MaxTS: 9}
 	ops := bytes.Repeat([]byte("0123456789"), 100)
-	data := append(h.append(nil), ops...)
-	if whole := h.proposals(data, len(data)); len(whole) != 1 || !bytes.Equal(whole[0], data) {
+	data := append(h.Append(nil), ops...)
+	if whole := h.Proposals(data, len(data)); len(whole) != 1 || !bytes.Equal(whole[0], data) {
 		t.Fatalf("an entry that fits goes out as %d proposals", len(whole))
 	}
-	proposed := h.proposals(data, 300)
+	proposed := h.Proposals(data, 300)
 	if len(proposed) < 4 {
 		t.Fatalf("%d parts of an entry of %d bytes, at most 300 each", len(proposed), len(data))
 	}
@@ -25,11 +26,11 @@ func TestPartsOfAnEntry(t *testing.T) {
 			if len(proposed[i]) > 300 {
 				t.Fatalf("part %d has %d bytes", i, len(proposed[i]))
 			}
-			got, piece, err := decodeHeader(proposed[i])
+			got, piece, err := entry.DecodeHeader(proposed[i])
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got.run != h.run || got.number != h.number || got.maxTS != h.maxTS {
+			if got.Run != h.Run || got.Number != h.Number || got.MaxTS != h.MaxTS {
 				t.Fatalf("part %d says %+v", i, got)
 			}
 			ok, whole = p.add(got, piece, 0)

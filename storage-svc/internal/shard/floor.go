@@ -120,7 +120,7 @@ func (fl *floors) unlockOlder(id catalog.ID) {
 }
 
 // set makes a version the floor of a collection with ent. Caller holds Shard.mu.
-func (fl *floors) set(ent *entry, id catalog.ID, version uint32) {
+func (fl *floors) set(ent *proposal, id catalog.ID, version uint32) {
 	key := binary.BigEndian.AppendUint32(mvcc.AppendSystem(nil, fl.s.id, mvcc.SysFloor), uint32(id))
 	fl.s.proposer.setSystem(ent, key, binary.BigEndian.AppendUint32(nil, version))
 	fl.of[id] = version

@@ -11,6 +11,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -41,17 +42,17 @@ type parts struct {
 
 // add takes a part; whole tells that it was the last one. A part that is not the
 // next begins nothing: its entry is never applied.
-func (p *parts) add(h header, ops []byte, index uint64) (ok, whole bool) {
-	if h.part == 0 {
-		*p = parts{run: h.run, number: h.number, first: index}
+func (p *parts) add(h entry.Header, ops []byte, index uint64) (ok, whole bool) {
+	if h.Part == 0 {
+		*p = parts{run: h.Run, number: h.Number, first: index}
 	}
-	if p.run != h.run || p.number != h.number || p.next != h.part {
+	if p.run != h.Run || p.number != h.Number || p.next != h.Part {
 		*p = parts{}
 		return false, false
 	}
 	p.next++
 	p.ops = append(p.ops, ops...)
-	return true, h.last
+	return true, h.Last
 }
 
 func (p *parts) pending() bool { return p.next > 0 }
@@ -134,7 +135,7 @@ func (f *fsm) write(b *pebble.Batch) error {
 
 // move makes versions of a part of an area. It is the first operation of its entry.
 func (f *fsm) move(b *pebble.Batch, lower, val []byte) error {
-	a, upper, err := decodeMove(f.s.id, lower, val)
+	a, upper, err := entry.DecodeMove(f.s.id, lower, val)
 	if err != nil {
 		return err
 	}
@@ -164,24 +165,24 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 			return false, err
 		}
 	}
-	h, ops, err := decodeHeader(e.Data)
+	h, ops, err := entry.DecodeHeader(e.Data)
 	if err != nil {
 		return false, err
 	}
 	if f.applied.Epoch == 0 {
 		// The shard is new: its first entry says at which epoch it was made, the
 		// same to every replica.
-		f.applied.Epoch = h.epoch
+		f.applied.Epoch = h.Epoch
 	}
-	if !h.follows(f.applied, e.Term) {
-		f.done = append(f.done, completion{h.run, h.number, false})
+	if !h.Follows(f.applied, e.Term) {
+		f.done = append(f.done, completion{h.Run, h.Number, false})
 		return false, nil
 	}
 	first := e.Index
-	if h.split {
+	if h.Split {
 		ok, whole := f.parts.add(h, ops, e.Index)
 		if !ok {
-			f.done = append(f.done, completion{h.run, h.number, false})
+			f.done = append(f.done, completion{h.Run, h.Number, false})
 		}
 		if !whole {
 			return ok, nil
@@ -190,7 +191,7 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 	}
 	f.parts = parts{}
 	for len(ops) > 0 {
-		kind, key, val, rest, err := nextOp(ops)
+		kind, key, val, rest, err := entry.NextOp(ops)
 		if err != nil {
 			return false, err
 		}
@@ -199,16 +200,16 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 		}
 		ops = rest
 	}
-	f.applied.Run, f.applied.Number = h.run, h.number
-	f.applied.MaxTS = max(f.applied.MaxTS, h.maxTS)
-	f.done = append(f.done, completion{h.run, h.number, true})
+	f.applied.Run, f.applied.Number = h.Run, h.Number
+	f.applied.MaxTS = max(f.applied.MaxTS, h.MaxTS)
+	f.done = append(f.done, completion{h.Run, h.Number, true})
 	return true, nil
 }
 
 // op adds an op to b, or leaves it to the buffer. Its entry begins at the index first.
-func (f *fsm) op(b *pebble.Batch, h header, first uint64, kind byte, key, val []byte) error {
-	if kind == opOutcome {
-		kind = opSet
+func (f *fsm) op(b *pebble.Batch, h entry.Header, first uint64, kind byte, key, val []byte) error {
+	if kind == entry.OpOutcome {
+		kind = entry.OpSet
 		f.key = mvcc.AppendBare(f.key[:0], outcomeKey(f.s.id, [16]byte(key)))
 		key = f.key
 	}
@@ -218,24 +219,24 @@ func (f *fsm) op(b *pebble.Batch, h header, first uint64, kind byte, key, val []
 	if all, err := f.postpone(first, kind, key, val); all || err != nil {
 		return err
 	}
-	if mvcc.CollectionOf(key) == 0 && (kind == opSet || kind == opDelete) {
-		f.s.reads.note(mvcc.System(mvcc.IndexOf(key)), mvcc.UserKey(key[:len(key)-1]), val, kind == opSet)
+	if mvcc.CollectionOf(key) == 0 && (kind == entry.OpSet || kind == entry.OpDelete) {
+		f.s.reads.note(mvcc.System(mvcc.IndexOf(key)), mvcc.UserKey(key[:len(key)-1]), val, kind == entry.OpSet)
 	}
 	switch kind {
-	case opSet:
+	case entry.OpSet:
 		return b.Set(key, val, nil)
-	case opDelete:
+	case entry.OpDelete:
 		return b.Delete(key, nil)
-	case opDeleteRange:
+	case entry.OpDeleteRange:
 		return b.DeleteRange(key, val, nil)
-	case opMove:
+	case entry.OpMove:
 		return f.move(b, key, val)
-	case opSplit:
+	case entry.OpSplit:
 		return f.beginSplit(b, val)
-	case opCopy:
+	case entry.OpCopy:
 		return f.copyOut(b, key, val)
-	case opCut:
-		return f.cut(b, h.maxTS)
+	case entry.OpCut:
+		return f.cut(b, h.MaxTS)
 	}
 	return nil
 }

@@ -7,50 +7,51 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
 // An entry of any bytes is taken apart or refused, and what is taken apart was
 // written so.
 func FuzzEntry(f *testing.F) {
-	e := header{run: state.Run{Term: 3, ID: 1}, number: 7, epoch: 1, maxTS: 99}.append(nil)
-	f.Add(appendDelete(appendSet(e, []byte("key"), []byte("value")), []byte("gone")))
-	f.Add(appendOutcome(e, [16]byte{1}, []byte("value")))
-	f.Add(appendDeleteRange(e, []byte("a"), []byte("b")))
+	e := entry.Header{Run: state.Run{Term: 3, ID: 1}, Number: 7, Epoch: 1, MaxTS: 99}.Append(nil)
+	f.Add(entry.AppendDelete(entry.AppendSet(e, []byte("key"), []byte("value")), []byte("gone")))
+	f.Add(entry.AppendOutcome(e, [16]byte{1}, []byte("value")))
+	f.Add(entry.AppendDeleteRange(e, []byte("a"), []byte("b")))
 	area := mvcc.Area{Shard: 1, Number: 2}
 	lower, upper := area.Bounds()
-	f.Add(appendMove(e, lower, upper, 2, 77, []uint32{3, 4}))
+	f.Add(entry.AppendMove(e, lower, upper, 2, 77, []uint32{3, 4}))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		h, ops, err := decodeHeader(data)
+		h, ops, err := entry.DecodeHeader(data)
 		if err != nil {
 			return
 		}
-		again := h.append(nil)
+		again := h.Append(nil)
 		for len(ops) > 0 {
-			kind, key, val, rest, err := nextOp(ops)
+			kind, key, val, rest, err := entry.NextOp(ops)
 			if err != nil {
 				return
 			}
 			switch kind {
-			case opSet:
-				again = appendSet(again, key, val)
-			case opDelete:
-				again = appendDelete(again, key)
-			case opDeleteRange:
-				again = appendDeleteRange(again, key, val)
-			case opMove:
+			case entry.OpSet:
+				again = entry.AppendSet(again, key, val)
+			case entry.OpDelete:
+				again = entry.AppendDelete(again, key)
+			case entry.OpDeleteRange:
+				again = entry.AppendDeleteRange(again, key, val)
+			case entry.OpMove:
 				at := len(again)
-				again = appendSet(again, key, val)
-				again[at] = opMove
-			case opOutcome:
-				again = appendOutcome(again, [16]byte(key), val)
+				again = entry.AppendSet(again, key, val)
+				again[at] = entry.OpMove
+			case entry.OpOutcome:
+				again = entry.AppendOutcome(again, [16]byte(key), val)
 			}
 			if len(rest) >= len(ops) {
 				t.Fatal("no progress")
 			}
 			ops = rest
 		}
-		if h2, _, err := decodeHeader(again); err != nil || h2 != h {
+		if h2, _, err := entry.DecodeHeader(again); err != nil || h2 != h {
 			t.Fatalf("header %+v becomes %+v, %v", h, h2, err)
 		}
 	})
@@ -82,21 +83,21 @@ func FuzzMark(f *testing.F) {
 func FuzzMove(f *testing.F) {
 	area := mvcc.Area{Shard: 1, Number: 2}
 	lower, upper := area.Bounds()
-	_, key, val, _, err := nextOp(appendMove(nil, lower, upper, 2, 77, []uint32{3, 4}))
+	_, key, val, _, err := entry.NextOp(entry.AppendMove(nil, lower, upper, 2, 77, []uint32{3, 4}))
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(key, val)
 	f.Fuzz(func(t *testing.T, key, val []byte) {
-		a, upper, err := decodeMove(1, key, val)
+		a, upper, err := entry.DecodeMove(1, key, val)
 		if err != nil {
 			return
 		}
-		_, k2, v2, _, err := nextOp(appendMove(nil, key, upper, a.Number, a.Commit, a.Limits))
+		_, k2, v2, _, err := entry.NextOp(entry.AppendMove(nil, key, upper, a.Number, a.Commit, a.Limits))
 		if err != nil || !bytes.Equal(key, k2) {
 			t.Fatalf("a move of %x becomes one of %x: %v", key, k2, err)
 		}
-		if _, _, err := decodeMove(1, k2, v2); err != nil {
+		if _, _, err := entry.DecodeMove(1, k2, v2); err != nil {
 			t.Fatalf("a move does not come back: %v", err)
 		}
 	})
@@ -126,21 +127,21 @@ func FuzzRecord(f *testing.F) {
 func TestEntriesFollow(t *testing.T) {
 	at := state.Applied{Run: state.Run{Term: 5, ID: 2}, Number: 3, Epoch: 1}
 	for name, c := range map[string]struct {
-		h       header
+		h       entry.Header
 		logTerm uint64
 		want    bool
 	}{
-		"the next of the run":                    {header{run: state.Run{Term: 5, ID: 2}, number: 4, epoch: 1}, 5, true},
-		"one that was applied":                   {header{run: state.Run{Term: 5, ID: 2}, number: 3, epoch: 1}, 5, false},
-		"one after a gap":                        {header{run: state.Run{Term: 5, ID: 2}, number: 5, epoch: 1}, 5, false},
-		"the first of the next run":              {header{run: state.Run{Term: 5, ID: 3}, number: 1, epoch: 1}, 5, true},
-		"the second of the next run":             {header{run: state.Run{Term: 5, ID: 3}, number: 2, epoch: 1}, 5, false},
-		"the first of an earlier run":            {header{run: state.Run{Term: 5, ID: 1}, number: 1, epoch: 1}, 5, false},
-		"the first of the next term":             {header{run: state.Run{Term: 6, ID: 1}, number: 1, epoch: 1}, 6, true},
-		"evaluated in a term, appended in later": {header{run: state.Run{Term: 5, ID: 2}, number: 4, epoch: 1}, 6, false},
-		"of another epoch":                       {header{run: state.Run{Term: 5, ID: 2}, number: 4, epoch: 2}, 5, false},
+		"the next of the run":                    {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 4, Epoch: 1}, 5, true},
+		"one that was applied":                   {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 3, Epoch: 1}, 5, false},
+		"one after a gap":                        {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 5, Epoch: 1}, 5, false},
+		"the first of the next run":              {entry.Header{Run: state.Run{Term: 5, ID: 3}, Number: 1, Epoch: 1}, 5, true},
+		"the second of the next run":             {entry.Header{Run: state.Run{Term: 5, ID: 3}, Number: 2, Epoch: 1}, 5, false},
+		"the first of an earlier run":            {entry.Header{Run: state.Run{Term: 5, ID: 1}, Number: 1, Epoch: 1}, 5, false},
+		"the first of the next term":             {entry.Header{Run: state.Run{Term: 6, ID: 1}, Number: 1, Epoch: 1}, 6, true},
+		"evaluated in a term, appended in later": {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 4, Epoch: 1}, 6, false},
+		"of another epoch":                       {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 4, Epoch: 2}, 5, false},
 	} {
-		if got := c.h.follows(at, c.logTerm); got != c.want {
+		if got := c.h.Follows(at, c.logTerm); got != c.want {
 			t.Errorf("%s: follows = %v, want %v", name, got, c.want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -63,9 +64,11 @@ func (h *keyHost) Settle(ctx context.Context) error {
 	return err
 }
 
-func (h *keyHost) Set(key, val []byte)             { h.ops = appendSet(h.ops, key, val) }
-func (h *keyHost) Delete(key []byte)               { h.ops = appendDelete(h.ops, key) }
-func (h *keyHost) DeleteRange(lower, upper []byte) { h.ops = appendDeleteRange(h.ops, lower, upper) }
+func (h *keyHost) Set(key, val []byte) { h.ops = entry.AppendSet(h.ops, key, val) }
+func (h *keyHost) Delete(key []byte)   { h.ops = entry.AppendDelete(h.ops, key) }
+func (h *keyHost) DeleteRange(lower, upper []byte) {
+	h.ops = entry.AppendDeleteRange(h.ops, lower, upper)
+}
 
 func (h *keyHost) Discard() {
 	if h.ops = h.ops[:0]; cap(h.ops) > 4*softEntry {
@@ -74,7 +77,7 @@ func (h *keyHost) Discard() {
 }
 
 // add puts the step's ops into an entry. Caller holds Shard.mu, and leads.
-func (h *keyHost) add(p keyspace.Proposal) (*entry, error) {
+func (h *keyHost) add(p keyspace.Proposal) (*proposal, error) {
 	ent, err := h.s.proposer.open()
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/cluster/raftgroup"
 	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -163,9 +164,9 @@ func (ld *lead) begins(ctx context.Context, term uint64) (state.Run, error) {
 	}
 	s.proposer.number = 1
 	run := ld.run
-	h := header{run: run, number: 1, epoch: ld.epoch}
+	h := entry.Header{Run: run, Number: 1, Epoch: ld.epoch}
 	s.mu.Unlock()
-	f := s.group.Propose(h.append(nil))
+	f := s.group.Propose(h.Append(nil))
 	s.proposer.proposing.Unlock()
 	resp, _, err := f.Wait(ctx)
 	if err == nil && resp != wasApplied {

@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 )
 
 // A mark is stored as
@@ -71,11 +72,11 @@ func decodeMark(b []byte) (anchor uint16, minCommit uint64, ws []intent, err err
 		if w.lock = plan.LockMode(flags >> intentLockShift); w.lock > plan.ForUpdate {
 			return 0, 0, nil, dberr.New(dberr.DataCorrupted, "mark has the unknown flags %x", flags)
 		}
-		if w.prefix, b, err = nextBytes(b[1:]); err != nil {
+		if w.prefix, b, err = entry.NextBytes(b[1:]); err != nil {
 			return 0, 0, nil, err
 		}
 		if flags&intentWrites != 0 {
-			if w.val, b, err = nextBytes(b); err != nil {
+			if w.val, b, err = entry.NextBytes(b); err != nil {
 				return 0, 0, nil, err
 			}
 			if err := mvcc.CheckValue(w.val); err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 )
 
 // move turns a committed area into versions, in the background. Caller holds Shard.mu.
@@ -57,7 +58,9 @@ func (ea *earlyAreas) movePart(a *area, from *mvcc.Area, upper []byte, last bool
 	if !s.lead.ready || !slices.Contains(ea.committed, a) {
 		return nil, s.lead.errNotLeader()
 	}
-	ent := s.proposer.apart(func(dst []byte) []byte { return appendMove(dst, a.resume, upper, from.Number, a.commit, a.limits) })
+	ent := s.proposer.apart(func(dst []byte) []byte {
+		return entry.AppendMove(dst, a.resume, upper, from.Number, a.commit, a.limits)
+	})
 	if last {
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), nil)
 		ent.then = append(ent.then, func() {

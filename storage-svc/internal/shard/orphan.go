@@ -22,11 +22,11 @@ const orphanFor = time.Second
 // orphanage keeps the orphans that are not answered yet. Guarded by Shard.mu.
 type orphanage struct {
 	s       *Shard
-	entries []*entry
+	entries []*proposal
 }
 
 // take makes orphans of entries in flight. Caller holds Shard.mu.
-func (o *orphanage) take(flying []*entry) {
+func (o *orphanage) take(flying []*proposal) {
 	for _, e := range flying {
 		e.orphan = true
 		o.entries = append(o.entries, e)
@@ -35,7 +35,7 @@ func (o *orphanage) take(flying []*entry) {
 
 // answer answers an orphan if raft knows how it ended, and sees to it that
 // it does not wait for ever otherwise. Caller holds Shard.mu.
-func (o *orphanage) answer(e *entry, resp any, err error) {
+func (o *orphanage) answer(e *proposal, resp any, err error) {
 	i := slices.Index(o.entries, e)
 	switch {
 	case i < 0:
@@ -56,7 +56,7 @@ func (o *orphanage) answer(e *entry, resp any, err error) {
 	o.entries = slices.Delete(o.entries, i, i+1)
 }
 
-func (o *orphanage) expire(e *entry) {
+func (o *orphanage) expire(e *proposal) {
 	o.s.mu.Lock()
 	defer o.s.mu.Unlock()
 	if i := slices.Index(o.entries, e); i >= 0 {
@@ -71,7 +71,7 @@ func (o *orphanage) settle(d completion) {
 	if len(o.entries) == 0 || !d.ok {
 		return
 	}
-	o.entries = slices.DeleteFunc(o.entries, func(e *entry) bool {
+	o.entries = slices.DeleteFunc(o.entries, func(e *proposal) bool {
 		switch {
 		case e.run == d.run && e.number == d.number:
 			e.fail(nil)
@@ -87,7 +87,7 @@ func (o *orphanage) settle(d completion) {
 // settleInstalled answers orphans by a state that was received, which does not
 // tell of runs before its last one. Caller holds Shard.mu.
 func (o *orphanage) settleInstalled(a state.Applied) {
-	o.entries = slices.DeleteFunc(o.entries, func(e *entry) bool {
+	o.entries = slices.DeleteFunc(o.entries, func(e *proposal) bool {
 		switch {
 		case e.run == a.Run && e.number <= a.Number:
 			e.fail(nil)

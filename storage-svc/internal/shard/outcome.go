@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 )
 
 // The last outcome of a session's keyed statements is stored as
@@ -106,7 +107,7 @@ func errSettled() error {
 
 // remember adds the outcome of a keyed statement to the entry that carries it
 // out. Caller holds Shard.mu.
-func (oc *outcomes) remember(ent *entry, k wire.Idempotency, reply *wire.ExecuteReply, rows *value.Batch) {
+func (oc *outcomes) remember(ent *proposal, k wire.Idempotency, reply *wire.ExecuteReply, rows *value.Batch) {
 	if !k.Given() {
 		return
 	}
@@ -114,13 +115,13 @@ func (oc *outcomes) remember(ent *entry, k wire.Idempotency, reply *wire.Execute
 	oc.set(ent, k.Session, &o)
 }
 
-func (oc *outcomes) set(ent *entry, session [16]byte, o *saved) {
+func (oc *outcomes) set(ent *proposal, session [16]byte, o *saved) {
 	oc.last[session] = lastOutcome{
 		sequence: o.sequence, aborted: o.aborted, entry: ent.number, used: now(),
 	}
 	var buf [32]byte
 	before := len(ent.data)
-	ent.data = appendOutcome(ent.data, session, o.append(buf[:0]))
+	ent.data = entry.AppendOutcome(ent.data, session, o.append(buf[:0]))
 	oc.s.proposer.grown(ent, before)
 }
 
@@ -211,7 +212,7 @@ func (oc *outcomes) tryForgetSessions(t time.Time) (*command, error) {
 	if !s.lead.ready {
 		return nil, nil
 	}
-	var ent *entry
+	var ent *proposal
 	const portion = 1000
 	n := 0
 	for session, o := range oc.last {

@@ -200,7 +200,7 @@ func (pt *preparedTxns) add(p *prepared) {
 // forget forgets a prepared transaction whose outcome is on its way into
 // the log, and hands its locks on. Its intents stay for readers until the
 // entry is applied. Caller holds Shard.mu.
-func (pt *preparedTxns) forget(p *prepared, ent *entry) {
+func (pt *preparedTxns) forget(p *prepared, ent *proposal) {
 	pt.s.locks.release(p.tx)
 	p.ending = ent.number
 	ent.then = append(ent.then, func() {

@@ -8,6 +8,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -36,11 +37,11 @@ type proposer struct {
 	proposing sync.Mutex
 
 	// Shard.mu guards all below.
-	number  uint64     // of the last entry of the run
-	queue   []*entry   // evaluated, not proposed; the last one takes commands
-	flying  []*entry   // proposed, not applied
-	queued  int64      // bytes of queue
-	pending mvcc.Layer // what queue and flying write
+	number  uint64      // of the last entry of the run
+	queue   []*proposal // evaluated, not proposed; the last one takes commands
+	flying  []*proposal // proposed, not applied
+	queued  int64       // bytes of queue
+	pending mvcc.Layer  // what queue and flying write
 	key     []byte
 	// lastLen is about how long the longest of the last entries was: the next gets as much memory at once.
 	lastLen int
@@ -48,9 +49,9 @@ type proposer struct {
 	lingering *time.Timer
 }
 
-// entry collects the writes of commands, from their evaluation until it is
+// proposal collects the writes of commands, from their evaluation until it is
 // applied. Guarded by Shard.mu until it is proposed.
-type entry struct {
+type proposal struct {
 	run      state.Run
 	number   uint64
 	epoch    uint64 // set when it is proposed
@@ -83,7 +84,7 @@ type write struct {
 }
 
 // open returns the entry that takes the next command. Caller holds Shard.mu.
-func (pr *proposer) open() (*entry, error) {
+func (pr *proposer) open() (*proposal, error) {
 	s := pr.s
 	if n := len(pr.queue); n > 0 {
 		e := pr.queue[n-1]
@@ -95,7 +96,7 @@ func (pr *proposer) open() (*entry, error) {
 		return nil, err
 	}
 	pr.number++
-	e := &entry{run: s.lead.run, number: pr.number, data: make([]byte, entryHeaderLen, max(256, pr.lastLen))}
+	e := &proposal{run: s.lead.run, number: pr.number, data: make([]byte, entry.HeaderLen, max(256, pr.lastLen))}
 	pr.queue = append(pr.queue, e)
 	return e, nil
 }
@@ -111,30 +112,30 @@ func (pr *proposer) room() error {
 
 // apart returns an entry that begins with an operation which needs to be its first,
 // and takes no commands of others. Caller holds Shard.mu.
-func (pr *proposer) apart(op func(dst []byte) []byte) *entry {
+func (pr *proposer) apart(op func(dst []byte) []byte) *proposal {
 	pr.number++
-	e := &entry{run: pr.s.lead.run, number: pr.number, data: op(make([]byte, entryHeaderLen, 256)), closed: true}
-	pr.queued += int64(len(e.data) - entryHeaderLen)
+	e := &proposal{run: pr.s.lead.run, number: pr.number, data: op(make([]byte, entry.HeaderLen, 256)), closed: true}
+	pr.queued += int64(len(e.data) - entry.HeaderLen)
 	pr.queue = append(pr.queue, e)
 	return e
 }
 
 // setQuiet adds a write of a system key that nobody looks for among what is
 // pending. Caller holds Shard.mu.
-func (pr *proposer) setQuiet(e *entry, prefix, val []byte) {
+func (pr *proposer) setQuiet(e *proposal, prefix, val []byte) {
 	pr.key = mvcc.AppendBare(pr.key[:0], prefix)
 	before := len(e.data)
 	if val == nil {
-		e.data = appendDelete(e.data, pr.key)
+		e.data = entry.AppendDelete(e.data, pr.key)
 	} else {
-		e.data = appendSet(e.data, pr.key, val)
+		e.data = entry.AppendSet(e.data, pr.key, val)
 	}
 	pr.grown(e, before)
 }
 
 // set adds a versioned or unversioned write of a collection to e. ts is the
 // commit timestamp. Caller holds Shard.mu.
-func (pr *proposer) set(e *entry, prefix, val []byte, ts uint64, versioned bool) {
+func (pr *proposer) set(e *proposal, prefix, val []byte, ts uint64, versioned bool) {
 	v := mvcc.Version{TS: ts, Value: val, Number: e.number}
 	if !versioned {
 		v.TS = unversionedT
@@ -142,24 +143,24 @@ func (pr *proposer) set(e *entry, prefix, val []byte, ts uint64, versioned bool)
 	pr.key = mvcc.AppendVersion(pr.key[:0], prefix, v.TS)
 	before := len(e.data)
 	if !versioned && !v.Exists() {
-		e.data = appendDelete(e.data, pr.key)
+		e.data = entry.AppendDelete(e.data, pr.key)
 	} else {
-		e.data = appendSet(e.data, pr.key, val)
+		e.data = entry.AppendSet(e.data, pr.key, val)
 	}
 	pr.grown(e, before)
 	pr.cover(e, prefix, v)
 }
 
 // setSystem adds a write of a system key to e; nil deletes. Caller holds Shard.mu.
-func (pr *proposer) setSystem(e *entry, prefix, val []byte) {
+func (pr *proposer) setSystem(e *proposal, prefix, val []byte) {
 	pr.key = mvcc.AppendBare(pr.key[:0], prefix)
 	v := mvcc.Version{Number: e.number}
 	before := len(e.data)
 	if val == nil {
-		e.data = appendDelete(e.data, pr.key)
+		e.data = entry.AppendDelete(e.data, pr.key)
 		v.Value = mvcc.AppendTombstone(nil, 0)
 	} else {
-		e.data = appendSet(e.data, pr.key, val)
+		e.data = entry.AppendSet(e.data, pr.key, val)
 		v.Value = mvcc.AppendValue(make([]byte, 0, 3+len(val)), 0, val)
 	}
 	pr.grown(e, before)
@@ -167,23 +168,23 @@ func (pr *proposer) setSystem(e *entry, prefix, val []byte) {
 }
 
 // deleteRange adds the removal of the keys from lower up to upper to e. Caller holds Shard.mu.
-func (pr *proposer) deleteRange(e *entry, lower, upper []byte) {
+func (pr *proposer) deleteRange(e *proposal, lower, upper []byte) {
 	before := len(e.data)
-	e.data = appendDeleteRange(e.data, lower, upper)
+	e.data = entry.AppendDeleteRange(e.data, lower, upper)
 	pr.grown(e, before)
 }
 
 // cover has v found at prefix until e, which makes it so, is applied. Caller holds Shard.mu.
-func (pr *proposer) cover(e *entry, prefix []byte, v mvcc.Version) {
+func (pr *proposer) cover(e *proposal, prefix []byte, v mvcc.Version) {
 	pr.pending.Put(prefix, v)
 	e.keys = append(e.keys, prefix)
 }
 
 // grown counts what was added to the data of e since it had a length. Caller holds Shard.mu.
-func (pr *proposer) grown(e *entry, before int) { pr.queued += int64(len(e.data) - before) }
+func (pr *proposer) grown(e *proposal, before int) { pr.queued += int64(len(e.data) - before) }
 
 // stamp notes that e gives the timestamp ts. Caller holds Shard.mu.
-func (pr *proposer) stamp(e *entry, ts uint64) {
+func (pr *proposer) stamp(e *proposal, ts uint64) {
 	if e.minTS == 0 || ts < e.minTS {
 		e.minTS = ts
 	}
@@ -192,7 +193,7 @@ func (pr *proposer) stamp(e *entry, ts uint64) {
 }
 
 // submit makes c wait for e. waitFor sends it. Caller holds Shard.mu.
-func (pr *proposer) submit(e *entry, c *command) { e.cmds = append(e.cmds, c) }
+func (pr *proposer) submit(e *proposal, c *command) { e.cmds = append(e.cmds, c) }
 
 // kick wakes the proposer.
 func (pr *proposer) kick() {
@@ -206,7 +207,7 @@ func (pr *proposer) kick() {
 const lingerFor = 10 * time.Millisecond
 
 // linger has e proposed soon, unless somebody waits for it before. Caller holds Shard.mu.
-func (pr *proposer) linger(e *entry) {
+func (pr *proposer) linger(e *proposal) {
 	switch {
 	case e.lingers:
 	case len(pr.queue) > 1: // those before it are full
@@ -222,7 +223,7 @@ func (pr *proposer) linger(e *entry) {
 // settled returns a command that is done when the pending entry number is
 // applied; nil if it is already. Caller holds Shard.mu.
 func (pr *proposer) settled(number uint64) *command {
-	for _, es := range [...][]*entry{pr.flying, pr.queue} {
+	for _, es := range [...][]*proposal{pr.flying, pr.queue} {
 		for _, e := range es {
 			if e.number > number {
 				return nil
@@ -289,7 +290,7 @@ func (pr *proposer) send() {
 // pr.proposing.
 func (pr *proposer) proposeAll() {
 	for e := pr.takeEntry(); e != nil; e = pr.takeEntry() {
-		parts := e.header().proposals(e.data, pr.s.opts.Log.Log().MaxEntry())
+		parts := e.header().Proposals(e.data, pr.s.opts.Log.Log().MaxEntry())
 		e.parts = len(parts)
 		for _, data := range parts {
 			err := pr.s.group.ProposeThen(data, func(resp any, err error) { pr.answered(e, resp, err) })
@@ -302,7 +303,7 @@ func (pr *proposer) proposeAll() {
 }
 
 // takeEntry moves the first entry of the queue into flight.
-func (pr *proposer) takeEntry() *entry {
+func (pr *proposer) takeEntry() *proposal {
 	s := pr.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -315,17 +316,17 @@ func (pr *proposer) takeEntry() *entry {
 	}
 	pr.queue[0] = nil
 	pr.queue = pr.queue[1:]
-	pr.queued -= int64(len(e.data) - entryHeaderLen)
+	pr.queued -= int64(len(e.data) - entry.HeaderLen)
 	pr.flying = append(pr.flying, e)
 	pr.inFlight.Add(1)
 	e.epoch = s.lead.epoch
 	pr.lastLen = min(max(len(e.data), pr.lastLen-pr.lastLen/8), softEntry)
-	e.header().append(e.data[:0])
+	e.header().Append(e.data[:0])
 	return e
 }
 
-func (e *entry) header() header {
-	return header{run: e.run, number: e.number, epoch: e.epoch, maxTS: e.maxTS}
+func (e *proposal) header() entry.Header {
+	return entry.Header{Run: e.run, Number: e.number, Epoch: e.epoch, MaxTS: e.maxTS}
 }
 
 // proposeApart carries out an operation that rests on what was read in a run.

@@ -15,7 +15,7 @@ import (
 
 // end turns the intents of p into versions at commit, or removes them (0).
 // Caller holds Shard.mu.
-func (pt *preparedTxns) end(ent *entry, p *prepared, commit uint64) {
+func (pt *preparedTxns) end(ent *proposal, p *prepared, commit uint64) {
 	s := pt.s
 	if p.ending != 0 {
 		return
@@ -41,7 +41,7 @@ func (pt *preparedTxns) end(ent *entry, p *prepared, commit uint64) {
 }
 
 // endLazily is end for an entry that nobody is to wait for, readers neither. Caller holds Shard.mu.
-func (pt *preparedTxns) endLazily(ent *entry, p *prepared, commit uint64) {
+func (pt *preparedTxns) endLazily(ent *proposal, p *prepared, commit uint64) {
 	p.told = p.tx.area == nil && !slices.ContainsFunc(p.writes, func(w intent) bool { return w.val != nil && !w.versioned })
 	awaited := ent.minTS
 	if pt.end(ent, p, commit); p.told {

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/entry"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -96,7 +97,7 @@ func (x *splitter) split(ctx context.Context, sp catalog.Split) error {
 	_, end := mvcc.ShardSpan(s.id)
 	begin := func(dst []byte) []byte {
 		begun := progress{Split: sp, next: first}
-		return appendSplit(dst, opSplit, splitKey(s.id), begun.append(nil))
+		return appendSplit(dst, entry.OpSplit, splitKey(s.id), begun.append(nil))
 	}
 	for {
 		run := s.lead.running()
@@ -114,7 +115,7 @@ func (x *splitter) split(ctx context.Context, sp catalog.Split) error {
 			if err != nil {
 				return err
 			}
-			op = func(dst []byte) []byte { return appendSplit(dst, opCopy, p.next, upper) }
+			op = func(dst []byte) []byte { return appendSplit(dst, entry.OpCopy, p.next, upper) }
 		default:
 			return x.cutOver(ctx)
 		}
@@ -131,7 +132,7 @@ func (x *splitter) split(ctx context.Context, sp catalog.Split) error {
 
 func appendSplit(dst []byte, kind byte, key, val []byte) []byte {
 	at := len(dst)
-	dst = appendSet(dst, key, val)
+	dst = entry.AppendSet(dst, key, val)
 	dst[at] = kind
 	return dst
 }
@@ -185,7 +186,7 @@ func (x *splitter) tryCut() (cmd *command, undecided []*prepared, err error) {
 	for _, tx := range s.txns.byID { // nothing of it is proposed: it begins anew at a new shard
 		s.txns.lose(tx)
 	}
-	ent := s.proposer.apart(func(dst []byte) []byte { return appendSplit(dst, opCut, splitKey(s.id), nil) })
+	ent := s.proposer.apart(func(dst []byte) []byte { return appendSplit(dst, entry.OpCut, splitKey(s.id), nil) })
 	ent.then = append(ent.then, func() {
 		s.lead.ended = true
 		s.lead.endRun()
