@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
@@ -153,7 +153,7 @@ func indexOptions(with []ast.Option) map[string]string {
 		case ok && l.Kind == ast.StringLiteral:
 			all[o.Name] = l.Text
 		default:
-			all[o.Name] = sql.Format(o.Value)
+			all[o.Name] = format.Expr(o.Value)
 		}
 	}
 	return all

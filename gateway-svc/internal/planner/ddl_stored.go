@@ -1,8 +1,8 @@
 package planner
 
 import (
-	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -15,7 +15,7 @@ func storedExpr(e expr.Expr, text string) *catalog.Expr {
 
 // stored is storedExpr for x, which b has bound of e.
 func (b *binder) stored(x expr.Expr, e ast.Expr) *catalog.Expr {
-	s, n := storedExpr(x, sql.Format(e)), 0
+	s, n := storedExpr(x, format.Expr(e)), 0
 	expr.Walk(x, func(x expr.Expr) bool {
 		if name := b.collated[x]; name != "" {
 			if s.Collations == nil {

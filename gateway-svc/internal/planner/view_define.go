@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -55,7 +55,7 @@ func (b *binder) define(q *ast.Select) (*catalog.View, rel, error) {
 	if err := b.readLiterals(r); err != nil {
 		return nil, nil, err
 	}
-	d.view.Query, d.view.Pinned = sql.FormatQuery(q, d.swap), slices.Sorted(maps.Keys(d.pinned))
+	d.view.Query, d.view.Pinned = format.Query(q, d.swap), slices.Sorted(maps.Keys(d.pinned))
 	d.columnsUsed(b.refs)
 	return &d.view, r, nil
 }

@@ -1,34 +1,17 @@
 package sql
 
 import (
-	"encoding/json"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-)
 
-// corpus reads a file of the folder that NODEDB_TEST_DATA names: statements
-// captured from clients, PostgreSQL's own regression scripts.
-func corpus(t *testing.T, name string, into any) {
-	t.Helper()
-	dir := os.Getenv("NODEDB_TEST_DATA")
-	if dir == "" {
-		t.Skip("NODEDB_TEST_DATA is not set")
-	}
-	data, err := os.ReadFile(filepath.Join(dir, name))
-	if err != nil {
-		t.Skip(err)
-	}
-	if err := json.Unmarshal(data, into); err != nil {
-		t.Fatal(err)
-	}
-}
+	"nodedb.internal/services/testkit/corpus"
+)
 
 // Every statement that a real client was seen to send parses.
 func TestClientStatements(t *testing.T) {
 	clients := map[string][]string{}
-	corpus(t, "pg-clients.json", &clients)
+	corpus.Read(t, "pg-clients.json", &clients)
 	for client, statements := range clients {
 		for _, s := range statements {
 			if _, err := Parse(s); err != nil {
@@ -41,7 +24,7 @@ func TestClientStatements(t *testing.T) {
 // PostgreSQL's regression statements: most parse; the rest are errors there too.
 func TestRegressionStatements(t *testing.T) {
 	var statements []string
-	corpus(t, "pg-regress.json", &statements)
+	corpus.Read(t, "pg-regress.json", &statements)
 	accepted := 0
 	var refused strings.Builder
 	for _, s := range statements {

@@ -11,6 +11,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/testkit/corpus"
 	"nodedb.internal/services/testkit/peer"
 )
 
@@ -31,7 +32,7 @@ func TestAgainstPostgres(t *testing.T) {
 	texts := append([]string{}, errorTexts...)
 	var regress []string
 	if os.Getenv("NODEDB_TEST_DATA") != "" {
-		corpus(t, "pg-regress.json", &regress)
+		corpus.Read(t, "pg-regress.json", &regress)
 	}
 	texts = append(texts, mutations(regress)...)
 	differ := 0

@@ -158,9 +158,6 @@ func FuzzParse(f *testing.F) {
 	for _, text := range errorTexts {
 		f.Add(text)
 	}
-	for _, text := range formatTexts {
-		f.Add(text)
-	}
 	f.Fuzz(func(t *testing.T, text string) {
 		all, err := Parse(text)
 		if err != nil {
@@ -175,15 +172,6 @@ func FuzzParse(f *testing.F) {
 				t.Fatalf("span [%d,%d) of %q", s.Start, s.End, text)
 			}
 			end = s.End
-			var w formatter
-			switch s.Stmt.(type) {
-			case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete:
-				w.statement(s.Stmt)
-				if _, err := Parse(w.String()); err != nil && !strings.Contains(strings.ToLower(text), "xml") &&
-					!errors.Is(err, dberr.StatementTooComplex) {
-					t.Fatalf("%v\nof   %s\nfrom %s", err, w.String(), text)
-				}
-			}
 		}
 	})
 }

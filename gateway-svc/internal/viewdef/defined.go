@@ -4,8 +4,8 @@ import (
 	"encoding/hex"
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/extension"
@@ -60,7 +60,7 @@ func Calls(v *catalog.View, extensions []string) (name string) {
 		return ""
 	}
 	if q, err := Parse(v.Query); err == nil {
-		sql.FormatQuery(q, func(node any) any {
+		format.Query(q, func(node any) any {
 			if f, ok := node.(*ast.Func); ok && extension.Of(f.Name) != nil && slices.Contains(extensions, extension.Of(f.Name).Name) {
 				name = f.Name
 			}

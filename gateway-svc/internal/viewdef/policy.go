@@ -3,8 +3,8 @@ package viewdef
 import (
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/services/schema/catalog"
 )
 
@@ -25,16 +25,16 @@ func Condition(snap *catalog.Snapshot, table *catalog.Collection, cond *catalog.
 		return "", err
 	}
 	queries := 0
-	sql.FormatQuery(q, func(node any) any {
+	format.Query(q, func(node any) any {
 		if _, ok := node.(*ast.Select); ok {
 			queries++
 		}
 		return node
 	})
 	if queries > 1 {
-		return sql.Format(q.Where), nil
+		return format.Expr(q.Where), nil
 	}
-	text = sql.FormatQuery(&ast.Select{Where: q.Where}, func(node any) any {
+	text = format.Query(&ast.Select{Where: q.Where}, func(node any) any {
 		if c, ok := node.(*ast.ColumnRef); ok && len(c.Parts) == 2 && !c.Star {
 			return &ast.ColumnRef{Parts: c.Parts[1:]}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
@@ -31,7 +32,7 @@ func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (strin
 	for _, name := range c.View.Pinned {
 		r.pinned[name]++
 	}
-	sql.FormatQuery(q, r.note)
+	format.Query(q, r.note)
 	for i := range c.View.Sources {
 		s := &c.View.Sources[i]
 		of := snap.Collection(s.ID)
@@ -42,7 +43,7 @@ func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (strin
 			r.items[s.Alias] = r.item(s, of)
 		}
 	}
-	return sql.FormatQuery(titled(q, c), r.swap), nil
+	return format.Query(titled(q, c), r.swap), nil
 }
 
 // Parse reads a view's query.

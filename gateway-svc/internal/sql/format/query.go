@@ -1,8 +1,9 @@
-package sql
+package format
 
 import (
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/sql/expr"
 )
@@ -124,7 +125,7 @@ func (f *formatter) core(q *ast.Select) {
 	}
 	for i := range q.Windows {
 		f.add([...]string{" WINDOW ", ", "}[min(i, 1)])
-		f.add(QuoteName(q.Windows[i].Name), " AS ")
+		f.add(sql.QuoteName(q.Windows[i].Name), " AS ")
 		f.window(&q.Windows[i])
 	}
 }
@@ -134,7 +135,7 @@ func (f *formatter) targets(list []ast.Target) {
 		f.add([...]string{" ", "," + f.line(4)}[min(i, 1)])
 		f.expr(t.X)
 		if t.Name != "" {
-			f.add(" AS ", QuoteName(t.Name))
+			f.add(" AS ", sql.QuoteName(t.Name))
 		}
 	}
 }
@@ -184,7 +185,7 @@ func (f *formatter) with(w *ast.With) {
 		if i > 0 {
 			f.add(", ")
 		}
-		f.add(QuoteName(c.Name))
+		f.add(sql.QuoteName(c.Name))
 		if c.Columns != nil {
 			f.add("(")
 			f.nameList(c.Columns)
@@ -196,19 +197,19 @@ func (f *formatter) with(w *ast.With) {
 		if s := c.Search; s != nil {
 			f.add(map[bool]string{true: " SEARCH BREADTH FIRST BY ", false: " SEARCH DEPTH FIRST BY "}[s.Breadth])
 			f.nameList(s.By)
-			f.add(" SET ", QuoteName(s.Set))
+			f.add(" SET ", sql.QuoteName(s.Set))
 		}
 		if y := c.Cycle; y != nil {
 			f.add(" CYCLE ")
 			f.nameList(y.Columns)
-			f.add(" SET ", QuoteName(y.Mark))
+			f.add(" SET ", sql.QuoteName(y.Mark))
 			if y.Value != nil {
 				f.add(" TO ")
 				f.operand(y.Value)
 				f.add(" DEFAULT ")
 				f.operand(y.Default)
 			}
-			f.add(" USING ", QuoteName(y.Path))
+			f.add(" USING ", sql.QuoteName(y.Path))
 		}
 	}
 	f.add(" ")
@@ -218,7 +219,7 @@ func (f *formatter) alias(a ast.Alias) {
 	if a.Name == "" {
 		return
 	}
-	f.add(" AS ", QuoteName(a.Name))
+	f.add(" AS ", sql.QuoteName(a.Name))
 	if a.Columns != nil {
 		f.add("(")
 		f.nameList(a.Columns)
@@ -304,7 +305,7 @@ func (f *formatter) defs(list []ast.ColumnDef) {
 		if i > 0 {
 			f.add(", ")
 		}
-		f.add(QuoteName(d.Name), " ")
+		f.add(sql.QuoteName(d.Name), " ")
 		f.typeName(d.Type)
 		if d.Collation != nil {
 			f.add(" COLLATE ")
@@ -352,7 +353,7 @@ func (f *formatter) join(j *ast.Join) {
 func (f *formatter) window(w *ast.Window) {
 	f.add("(")
 	if w.Ref != "" {
-		f.add(QuoteName(w.Ref))
+		f.add(sql.QuoteName(w.Ref))
 	}
 	if w.PartitionBy != nil {
 		f.add(" PARTITION BY ")

@@ -1,15 +1,18 @@
-package sql
+// Package format prints syntax trees as SQL that parses to the same trees. The gateway
+// uses it for stored expressions, view definitions and the output of pg_catalog functions.
+package format
 
 import (
 	"strconv"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
-// Format returns an expression as SQL that parses to the same tree. Operators
+// Expr returns an expression as SQL that parses to the same tree. Operators
 // within operators stand in parentheses, as PostgreSQL shows stored expressions.
-func Format(x ast.Expr) string {
+func Expr(x ast.Expr) string {
 	var f formatter
 	f.expr(x)
 	return f.String()
@@ -41,18 +44,18 @@ func (f *formatter) nameList(names []string) {
 		if i > 0 {
 			f.add(", ")
 		}
-		f.add(QuoteName(n))
+		f.add(sql.QuoteName(n))
 	}
 }
 
 func (f *formatter) name(n ast.Name) {
 	if n.Catalog != "" {
-		f.add(QuoteName(n.Catalog), ".")
+		f.add(sql.QuoteName(n.Catalog), ".")
 	}
 	if n.Schema != "" {
-		f.add(QuoteName(n.Schema), ".")
+		f.add(sql.QuoteName(n.Schema), ".")
 	}
-	f.add(QuoteName(n.Name))
+	f.add(sql.QuoteName(n.Name))
 }
 
 // exprs writes a, b.
@@ -109,7 +112,7 @@ func (f *formatter) base(x ast.Expr) {
 
 func operatorName(o ast.OpName) string {
 	if o.Schema != "" {
-		return "OPERATOR(" + QuoteName(o.Schema) + "." + o.Op + ")"
+		return "OPERATOR(" + sql.QuoteName(o.Schema) + "." + o.Op + ")"
 	}
 	return o.Op
 }
@@ -133,9 +136,9 @@ func (f *formatter) typeName(t *ast.TypeName) {
 		f.add(name, "%TYPE")
 	case t.Schema != "pg_catalog":
 		if t.Schema != "" {
-			f.add(QuoteName(t.Schema), ".")
+			f.add(sql.QuoteName(t.Schema), ".")
 		}
-		f.add(QuoteName(name))
+		f.add(sql.QuoteName(name))
 	default:
 		switch name {
 		case "timestamptz", "timetz":
@@ -151,7 +154,7 @@ func (f *formatter) typeName(t *ast.TypeName) {
 			if n, ok := sqlNames[name]; ok && (mods != nil || name != "bpchar" && name != "bit") { // alone they have length 1
 				f.add(n)
 			} else {
-				f.add("pg_catalog.", QuoteName(name))
+				f.add("pg_catalog.", sql.QuoteName(name))
 			}
 		}
 	}
@@ -185,7 +188,7 @@ func (f *formatter) literal(x *ast.Literal) {
 	case ast.NumericLiteral:
 		f.add(x.Text)
 	case ast.StringLiteral:
-		f.add(QuoteString(x.Text))
+		f.add(sql.QuoteString(x.Text))
 	case ast.BitLiteral:
 		f.add("B'", x.Text, "'")
 	case ast.HexLiteral:

@@ -1,9 +1,10 @@
-package sql
+package format
 
 import (
 	"strconv"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
@@ -17,7 +18,7 @@ func (f *formatter) expr(x ast.Expr) {
 			if i > 0 {
 				f.add(".")
 			}
-			f.add(QuoteName(part))
+			f.add(sql.QuoteName(part))
 		}
 		if x.Star {
 			if len(x.Parts) > 0 {
@@ -103,7 +104,7 @@ func (f *formatter) expr(x ast.Expr) {
 	case *ast.Func:
 		f.call(x)
 	case *ast.NamedArg:
-		f.add(QuoteName(x.Name), " => ")
+		f.add(sql.QuoteName(x.Name), " => ")
 		f.expr(x.X)
 	case *ast.Collate:
 		f.operand(x.X)
@@ -129,7 +130,7 @@ func (f *formatter) expr(x ast.Expr) {
 		f.add(")")
 	case *ast.Field:
 		f.base2(x.X)
-		f.add(".", QuoteName(x.Name))
+		f.add(".", sql.QuoteName(x.Name))
 	case *ast.FieldStar:
 		f.base2(x.X)
 		f.add(".*")
@@ -149,7 +150,7 @@ func (f *formatter) expr(x ast.Expr) {
 	case *ast.Default:
 		f.add("DEFAULT")
 	case *ast.CurrentOf:
-		f.add("CURRENT OF ", QuoteName(x.Cursor))
+		f.add("CURRENT OF ", sql.QuoteName(x.Cursor))
 	case *ast.Document:
 		f.document(x)
 	case *ast.DocArray:
@@ -309,7 +310,7 @@ func (f *formatter) document(x *ast.Document) {
 		if i > 0 {
 			f.add(", ")
 		}
-		f.add(QuoteString(field.Name), ": ")
+		f.add(sql.QuoteString(field.Name), ": ")
 		f.expr(field.Value)
 	}
 	f.add("}")
@@ -375,7 +376,7 @@ func (f *formatter) call(x *ast.Func) {
 	case x.Syntax == ast.TreatCall:
 		f.add("TREAT(")
 		f.exprs(a)
-		f.add(" AS ", QuoteName(x.Name))
+		f.add(" AS ", sql.QuoteName(x.Name))
 	default:
 		f.plainCall(x)
 		return
@@ -395,9 +396,9 @@ func (f *formatter) words(args []ast.Expr, between ...string) {
 
 func (f *formatter) plainCall(x *ast.Func) {
 	if x.Schema != "" {
-		f.add(QuoteName(x.Schema), ".")
+		f.add(sql.QuoteName(x.Schema), ".")
 	}
-	f.add(QuoteFunctionName(x.Name, x.Schema != ""), "(")
+	f.add(sql.QuoteFunctionName(x.Name, x.Schema != ""), "(")
 	if x.Distinct {
 		f.add("DISTINCT ")
 	}
@@ -430,7 +431,7 @@ func (f *formatter) plainCall(x *ast.Func) {
 	if x.Over != nil {
 		f.add(" OVER ")
 		if x.Over.Bare {
-			f.add(QuoteName(x.Over.Ref))
+			f.add(sql.QuoteName(x.Over.Ref))
 		} else {
 			f.window(x.Over)
 		}

@@ -1,4 +1,4 @@
-package sql
+package format
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
@@ -6,8 +6,8 @@ import "nodedb.internal/gateway-svc/internal/sql/ast"
 // itself, or another one of its sort.
 type Swap func(node any) any
 
-// FormatQuery returns a query as SQL, the outermost one with a line for each column and clause.
-func FormatQuery(q *ast.Select, swap Swap) string {
+// Query returns a query as SQL, the outermost one with a line for each column and clause.
+func Query(q *ast.Select, swap Swap) string {
 	f := formatter{swap: swap}
 	f.query(q)
 	return f.String()

@@ -1,11 +1,15 @@
-package sql
+package format
 
 import (
+	"errors"
 	"reflect"
 	"strings"
 	"testing"
 
+	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/testkit/corpus"
 )
 
 // strip clears every At in a tree, so that trees of different texts compare.
@@ -41,11 +45,11 @@ func TestFormatRoundTrip(t *testing.T) {
 	}
 	var regress []string
 	t.Run("regress", func(t *testing.T) {
-		corpus(t, "pg-regress.json", &regress)
+		corpus.Read(t, "pg-regress.json", &regress)
 	})
 	texts = append(texts, regress...)
 	for _, text := range texts {
-		all, err := Parse(text)
+		all, err := sql.Parse(text)
 		if err != nil || len(all) != 1 {
 			continue
 		}
@@ -66,7 +70,7 @@ func TestFormatRoundTrip(t *testing.T) {
 		default:
 			f.statement(s)
 		}
-		again, err := Parse(f.String())
+		again, err := sql.Parse(f.String())
 		if err != nil || len(again) != 1 {
 			t.Errorf("%v\nof   %s\nfrom %s", err, f.String(), text)
 			continue
@@ -109,13 +113,37 @@ func TestFormatExpr(t *testing.T) {
 		{"a like 'b' escape 'c'", "a LIKE 'b' ESCAPE 'c'"},
 		{"left(a, 1)", "left(a, 1)"},
 	} {
-		x, err := ParseExpr(c[0])
+		x, err := sql.ParseExpr(c[0])
 		if err != nil {
 			t.Errorf("%s: %v", c[0], err)
 			continue
 		}
-		if got := Format(x); got != c[1] {
+		if got := Expr(x); got != c[1] {
 			t.Errorf("Format(%s) = %s, want %s", c[0], got, c[1])
 		}
 	}
+}
+
+// Whatever the formatter writes for a statement that parsed must parse too.
+func FuzzFormat(f *testing.F) {
+	for _, text := range formatTexts {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		all, err := sql.Parse(text)
+		if err != nil {
+			return
+		}
+		for _, s := range all {
+			var w formatter
+			switch s.Stmt.(type) {
+			case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete:
+				w.statement(s.Stmt)
+				if _, err := sql.Parse(w.String()); err != nil && !strings.Contains(strings.ToLower(text), "xml") &&
+					!errors.Is(err, dberr.StatementTooComplex) {
+					t.Fatalf("%v\nof   %s\nfrom %s", err, w.String(), text)
+				}
+			}
+		}
+	})
 }

@@ -1,6 +1,9 @@
-package sql
+package format
 
-import "nodedb.internal/gateway-svc/internal/sql/ast"
+import (
+	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+)
 
 // statement writes a statement that a CTE may hold.
 func (f *formatter) statement(s ast.Stmt) {
@@ -56,12 +59,12 @@ func (f *formatter) columns(list []ast.ColumnTarget) {
 		if i > 0 {
 			f.add(", ")
 		}
-		f.add(QuoteName(c.Name))
+		f.add(sql.QuoteName(c.Name))
 		for _, s := range c.Path {
 			if s.Index != nil {
 				f.subscript(*s.Index)
 			} else {
-				f.add(".", QuoteName(s.Field))
+				f.add(".", sql.QuoteName(s.Field))
 			}
 		}
 	}
@@ -116,7 +119,7 @@ func (f *formatter) onConflict(c *ast.OnConflict) {
 	f.add(" ON CONFLICT")
 	switch {
 	case c.Constraint != "":
-		f.add(" ON CONSTRAINT ", QuoteName(c.Constraint))
+		f.add(" ON CONSTRAINT ", sql.QuoteName(c.Constraint))
 	case c.Columns != nil:
 		f.add(" (")
 		for i, part := range c.Columns {
@@ -143,7 +146,7 @@ func (f *formatter) indexPart(p ast.IndexPart) {
 		f.expr(p.Expr)
 		f.add(")")
 	} else {
-		f.add(QuoteName(p.Column))
+		f.add(sql.QuoteName(p.Column))
 	}
 	if p.Collation != nil {
 		f.add(" COLLATE ")
