@@ -138,6 +138,36 @@ func TestDependenciesPointOneWay(t *testing.T) {
 	}
 }
 
+// layers are the folders of the services module. A layer may import only itself and the
+// layers before it. Tests may import any layer.
+var layers = []string{"base", "sql", "schema", "auth", "redis", "rpc", "cluster", "process", "testkit"}
+
+// layerOf returns the position of a package in layers, which is -1 for an unknown folder.
+// It returns false for a package outside the services module.
+func layerOf(importPath string) (int, bool) {
+	rest, ok := strings.CutPrefix(importPath, prefix+"services/")
+	folder, _, _ := strings.Cut(rest, "/")
+	return slices.Index(layers, folder), ok
+}
+
+func TestServicesImportOnlyLowerLayers(t *testing.T) {
+	for _, p := range packages(t) {
+		own, ok := layerOf(p.ImportPath)
+		if !ok {
+			continue
+		}
+		if own < 0 {
+			t.Errorf("%s is in none of the layers %v", p.ImportPath, layers)
+			continue
+		}
+		for _, imported := range p.Imports {
+			if other, ok := layerOf(imported); ok && other > own {
+				t.Errorf("%s imports %s, but layer %s is above layer %s", p.ImportPath, imported, layers[other], layers[own])
+			}
+		}
+	}
+}
+
 func TestEveryPackageSaysWhatItIs(t *testing.T) {
 	for _, p := range packages(t) {
 		if len(p.GoFiles) == 0 || strings.HasPrefix(p.ImportPath, prefix+"proto/gen/") { // tests only, generated
