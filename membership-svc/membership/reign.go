@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/cluster/raftgroup"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -130,15 +131,13 @@ const (
 
 // introduce has this process registered, which waits to be added to the group.
 func (s *Service) introduce(ctx context.Context) error {
-	for pause := registerPause; ; pause = min(2*pause, registerMaxPause) {
+	for attempt := 0; ; attempt++ {
 		err := s.peers.Register(ctx, s.peers.Self)
 		if err == nil || dberr.CodeOf(err).Safety() == dberr.Final {
 			return err
 		}
 		s.log.Warn("this process is not registered yet", "error", err)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(attempt, registerPause, registerMaxPause)) {
 			return context.Cause(ctx)
 		}
 	}
@@ -157,7 +156,7 @@ func (s *Service) askLeader(ctx context.Context, leader string) error {
 // keepRegistered has this process in the catalog as it is: by itself while it
 // leads, and else by asking who does.
 func (s *Service) keepRegistered(ctx context.Context) error {
-	for pause := registerPause; ; {
+	for failures := 0; ; {
 		now, elected := s.leads.get()
 		state, applied := s.group.Watch()
 		var err error
@@ -165,7 +164,7 @@ func (s *Service) keepRegistered(ctx context.Context) error {
 		case now.Leading && lacksRights(state):
 			err = s.bootstrap(ctx)
 		case known != nil && *known == asRegistered(s.self(known), known):
-			pause = registerPause
+			failures = 0
 		case now.Leading:
 			err = s.bootstrap(ctx)
 		case now.Leader != "":
@@ -176,8 +175,8 @@ func (s *Service) keepRegistered(ctx context.Context) error {
 		var again <-chan time.Time
 		if err != nil && ctx.Err() == nil {
 			s.log.Warn("this process is not registered yet", "error", err)
-			again = time.After(pause)
-			pause = min(2*pause, registerMaxPause)
+			again = time.After(backoff.Delay(failures, registerPause, registerMaxPause))
+			failures++
 			applied = nil
 		}
 		select {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/schema/backup"
 	"nodedb.internal/services/schema/catalog"
 )
@@ -57,21 +58,19 @@ func (s *Server) Close() {
 // not. args is made anew for each attempt; moved tells, and forgets, that there was progress.
 func (s *Server) ask(ctx context.Context, sql string, args func() ([][]byte, error), moved func() bool, row func([][]byte) error) error {
 	last := time.Now()
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+	for attempt := 0; ; attempt++ {
 		params, err := args()
 		if err != nil {
 			return err
 		}
 		err = s.once(ctx, sql, params, row)
 		if moved != nil && moved() {
-			last, pause = time.Now(), 50*time.Millisecond
+			last, attempt = time.Now(), 0
 		}
 		if err == nil || ctx.Err() != nil || !passing(err) || time.Since(last) > patience {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(attempt, 50*time.Millisecond, 2*time.Second)) {
 			return ctx.Err()
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/session"
 	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/socket"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -190,11 +191,11 @@ func (d *Door) Serve(ctx, hard context.Context) error {
 }
 
 func (d *Door) accept(ctx context.Context) error {
-	for wait := time.Duration(0); ; {
+	for failures := 0; ; {
 		nc, err := d.ln.Accept()
 		switch {
 		case err == nil:
-			wait = 0
+			failures = 0
 			d.admitSocket(nc)
 		case ctx.Err() != nil:
 			return nil
@@ -205,11 +206,8 @@ func (d *Door) accept(ctx context.Context) error {
 		default:
 			// Out of file descriptors, mostly: others will be closed.
 			d.Logger.Warn("accepting a client failed", "err", err)
-			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
-			select {
-			case <-time.After(wait):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, backoff.Delay(failures, 5*time.Millisecond, time.Second))
+			failures++
 		}
 	}
 }

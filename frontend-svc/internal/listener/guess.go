@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"nodedb.internal/services/base/backoff"
 )
 
 const (
@@ -48,7 +50,7 @@ func (f failures) delay(now time.Duration) time.Duration {
 	if n < freeFailures {
 		return 0
 	}
-	return min(firstDelay<<(n-freeFailures), maxDelay)
+	return backoff.Delay(n-freeFailures, firstDelay, maxDelay)
 }
 
 func (f *failures) add(now time.Duration) {

@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/tso"
@@ -135,9 +136,9 @@ func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, 
 			return false
 		}
 	}
-	wait := min(time.Millisecond<<attempt, 100*time.Millisecond)
+	wait := backoff.Delay(attempt, time.Millisecond, 100*time.Millisecond)
 	if changed { // the news is on its way: it may take the slowest member's time
-		wait = min(100*time.Millisecond<<attempt, 2*time.Second)
+		wait = backoff.Delay(attempt, 100*time.Millisecond, 2*time.Second)
 	}
 	pause, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/cluster/liveness"
 	"nodedb.internal/services/rpc/rpcclient"
@@ -114,17 +114,14 @@ func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *w
 		}
 	}
 	d := &p.Shard
-	for wait := 2 * time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
+	for attempt := 0; ; attempt++ {
 		req.Op = p.Op
 		reply, err := r.Try(ctx, d, req, pass)
 		lost := reads(p.Op) && dberr.CodeOf(err).Safety() == dberr.Unknown
 		if err == nil || streamed || !Patience(err) && !lost || !until.IsZero() && time.Now().After(until) {
 			return reply, err
 		}
-		jitter := time.Duration(rand.Int64N(int64(wait))) + wait/2
-		select {
-		case <-time.After(jitter):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Jitter(backoff.Delay(attempt, 2*time.Millisecond, 200*time.Millisecond))) {
 			if lost {
 				return nil, ctx.Err()
 			}

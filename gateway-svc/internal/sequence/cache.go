@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/sequence"
@@ -118,16 +119,13 @@ func (c *Cache) take(q *Sequence, n int64, began time.Time) (r Range, d *draw) {
 
 // fetch draws until there is an answer that counts, and keeps what it brings.
 func (c *Cache) fetch(q *Sequence, h *held, d *draw, count int64) {
-	for pause := 2 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+	for attempt := 0; ; attempt++ {
 		sent := time.Now()
 		r, err := c.drawer.Draw(c.ctx, q.ID, count)
 		if (!lost(err) || c.ctx.Err() != nil) && c.answered(q, h, d, sent, count, r, err) {
 			return
 		}
-		select {
-		case <-time.After(pause):
-		case <-c.ctx.Done():
-		}
+		backoff.Sleep(c.ctx, backoff.Delay(attempt, 2*time.Millisecond, 200*time.Millisecond))
 	}
 }
 

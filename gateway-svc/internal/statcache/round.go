@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
@@ -196,20 +197,18 @@ func (r *round) complete(shards []catalog.Shard, got map[keys]answer) (all map[k
 func (c *Cache) ask(ctx context.Context, r *round, coll *catalog.Collection, d *catalog.Shard) answer {
 	k := keys{d.First, d.Last}
 	op := &plan.Statistics{Table: plan.Table{ID: coll.ID, Version: coll.Version}, Effort: r.effort, Have: r.had[k].stamp}
-	for began, pause := time.Now(), time.Millisecond; ctx.Err() == nil; pause *= 2 {
+	for began, attempt := time.Now(), 0; ctx.Err() == nil; attempt++ {
 		a := r.had[k]
 		a.keys = k
 		_, err := c.shards.Try(ctx, d, &wire.ExecuteRequest{Op: op}, a.read)
 		if err == nil {
 			return a
 		}
+		pause := backoff.Delay(attempt, time.Millisecond, leaderTimeout)
 		if !router.Patience(err) || time.Since(began)+pause > leaderTimeout {
 			break
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, pause)
 	}
 	return answer{}
 }

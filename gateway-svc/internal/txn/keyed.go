@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/plan"
@@ -213,7 +214,7 @@ func (c *Coordinator) Settle(ctx context.Context, k wire.Idempotency) (*Settled,
 // takes the rows of one answer; it may be nil.
 func (c *Coordinator) settle(ctx context.Context, p *router.Part, k wire.Idempotency, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	unknown := false
-	for wait := 2 * time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
+	for attempt := 0; ; attempt++ {
 		var sink func(*value.Batch) error
 		if rows != nil {
 			sink = rows()
@@ -227,9 +228,7 @@ func (c *Coordinator) settle(ctx context.Context, p *router.Part, k wire.Idempot
 		case !unknown || !router.Patience(err) && ctx.Err() == nil:
 			return reply, err
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(attempt, 2*time.Millisecond, 200*time.Millisecond)) {
 			return nil, dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome is not known")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/tso"
 	"nodedb.internal/services/rpc/wire"
@@ -170,14 +171,12 @@ func (x *Stmt) locked(ctx context.Context, p *router.Part, req *wire.ExecuteRequ
 		reply, err := x.t.c.router.Send(ctx, p, req, sink)
 		return reply, unanswered(err)
 	}
-	for wait := 2 * time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
+	for attempt := 0; ; attempt++ {
 		reply, err := x.t.c.router.Try(ctx, &p.Shard, withOp(req, p.Op), sink)
 		switch dberr.CodeOf(err) {
 		case dberr.Busy, dberr.Overloaded: // the same leader, later
-			select {
-			case <-time.After(wait):
+			if backoff.Sleep(ctx, backoff.Delay(attempt, 2*time.Millisecond, 100*time.Millisecond)) {
 				continue
-			case <-ctx.Done():
 			}
 		}
 		if err != nil && router.Patience(err) {

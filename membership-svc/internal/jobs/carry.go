@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
 	"nodedb.internal/services/auth/audit"
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 )
 
@@ -54,7 +55,7 @@ func (e *Engine) carry(ctx context.Context, r *run) {
 		r.answer(0, errElsewhere)
 	}()
 	var failure error // as it was, with what Failure does not keep
-	pause := backoff{}
+	pause := retryDelay{}
 	for ctx.Err() == nil {
 		if _, err := e.deps.Group.Leading(); err != nil {
 			return
@@ -78,7 +79,7 @@ func (e *Engine) carry(ctx context.Context, r *run) {
 		err = e.do(ctx, r, j, &step)
 		switch {
 		case err == nil:
-			pause = backoff{}
+			pause = retryDelay{}
 			if step.Complete {
 				cause := failure
 				if cause == nil && j.Failure != nil {
@@ -214,8 +215,8 @@ func permanent(err error) bool {
 	return c.Info().Safety == dberr.Final || c == dberr.DiskFull || c == dberr.OutOfMemory || c == dberr.SnapshotTooOld
 }
 
-// backoff is how long to wait between attempts.
-type backoff struct{ d time.Duration }
+// retryDelay spaces out the attempts of one piece of work.
+type retryDelay struct{ attempts int }
 
 const (
 	firstPause = 5 * time.Millisecond
@@ -223,12 +224,7 @@ const (
 )
 
 // wait waits twice as long as the last time, or until ctx is done.
-func (b *backoff) wait(ctx context.Context) {
-	b.d = min(max(2*b.d, firstPause), lastPause)
-	t := time.NewTimer(b.d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
+func (d *retryDelay) wait(ctx context.Context) {
+	backoff.Sleep(ctx, backoff.Delay(d.attempts, firstPause, lastPause))
+	d.attempts++
 }

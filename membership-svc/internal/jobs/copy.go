@@ -279,7 +279,7 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 	buf.rows, buf.bytes = nil, 0
 	key := c.e.lanes.Take()
 	defer func() { c.e.lanes.Free(key) }()
-	pause, hint := backoff{}, ""
+	pause, hint := retryDelay{}, ""
 	for attempt := 0; ; attempt++ {
 		node, err := replica(&buf.shard, hint, attempt)
 		if err == nil {

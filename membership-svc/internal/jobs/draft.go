@@ -15,7 +15,7 @@ import (
 // settle ends a draft as its transaction ends, unless this member's reign does before. The anchor
 // aborts a transaction that it is asked about once nobody renews it.
 func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
-	for pause := (backoff{}); ctx.Err() == nil; pause.wait(ctx) {
+	for pause := (retryDelay{}); ctx.Err() == nil; pause.wait(ctx) {
 		sh := e.deps.Group.State().Catalog.ShardOf(catalog.DraftAnchor)
 		if sh == nil {
 			continue

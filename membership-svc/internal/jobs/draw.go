@@ -27,7 +27,7 @@ func newDrawer(e *Engine) drawer { return drawer{e: e, left: map[uint32]sequence
 // Next returns the next value of a sequence.
 func (d *drawer) Next(ctx context.Context, oid uint32) (v int64, err error) {
 	r := d.left[oid]
-	for pause := (backoff{}); r.Count == 0; {
+	for pause := (retryDelay{}); r.Count == 0; {
 		if r, err = d.draw(ctx, catalog.ID(oid)); errors.Is(err, dberr.ShardMoved) || errors.Is(err, dberr.SchemaChanged) {
 			pause.wait(ctx)
 		} else if err != nil {

@@ -95,7 +95,7 @@ func (e *Engine) execute(ctx context.Context, sh catalog.Shard, op plan.Op, read
 
 // ask is execute for those who want the reply.
 func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS uint64, again func(), rows func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	pause := backoff{}
+	pause := retryDelay{}
 	hint := ""
 	var refused error
 	txn := onBehalf(ctx, sh.ID, op)

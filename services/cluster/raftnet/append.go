@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
 )
@@ -37,12 +38,12 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, a *raf
 		return t.heartbeat(string(id), a, r)
 	}
 	until := time.Now().Add(appendTimeout)
-	for pause := appendAgain; ; pause = min(2*pause, appendAgainLast) {
+	for attempt := 0; ; attempt++ {
 		err := t.appendEntries(string(id), a, r)
 		if err == nil {
 			return nil
 		}
-		if time.Now().After(until) || !t.leadsAfter(pause, a.Term, string(id)) {
+		if time.Now().After(until) || !t.leadsAfter(backoff.Delay(attempt, appendAgain, appendAgainLast), a.Term, string(id)) {
 			return err
 		}
 		for t.net.detector.silences(string(id)) {

@@ -4,14 +4,15 @@ import (
 	"slices"
 	"time"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/rpc/wire"
 )
 
 // lost is a member that is dead, or of the roster and not known.
 type lost struct {
-	name string
-	next time.Duration // when it may be tried again
-	wait time.Duration // the backoff after that
+	name     string
+	next     time.Duration // when it may be tried again
+	attempts int           // made so far; they lengthen the backoff
 }
 
 // tries bounds how many of the lost are looked at in one interval.
@@ -20,7 +21,7 @@ const tries = 64
 func (c *Core) lose(now time.Duration, name string) {
 	if !c.isLost[name] {
 		c.isLost[name] = true
-		c.lost = append(c.lost, lost{name: name, next: now + c.jitter(c.cfg.RejoinMin), wait: c.cfg.RejoinMin})
+		c.lost = append(c.lost, lost{name: name, next: now + c.jitter(c.cfg.RejoinMin)})
 	}
 }
 
@@ -38,7 +39,7 @@ func (c *Core) setRoster(now time.Duration, names []string) {
 		c.roster[name] = true
 		if c.find(name) == nil && !c.isLost[name] {
 			c.isLost[name] = true
-			c.lost = append(c.lost, lost{name: name, next: now, wait: c.cfg.RejoinMin})
+			c.lost = append(c.lost, lost{name: name, next: now})
 		}
 	}
 }
@@ -61,8 +62,8 @@ func (c *Core) rejoin(now time.Duration) {
 		}
 		if now >= l.next {
 			want--
-			l.next = now + c.jitter(l.wait)
-			l.wait = min(2*l.wait, c.cfg.RejoinMax)
+			l.next = now + c.jitter(backoff.Delay(l.attempts, c.cfg.RejoinMin, c.cfg.RejoinMax))
+			l.attempts++
 			if m == nil {
 				c.out.Send = append(c.out.Send, Send{l.name, c.everything(wire.SwimSync)})
 			} else {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/schema/catalog"
 )
 
@@ -13,18 +14,16 @@ import (
 // first and 1 s at the most.
 func Follow(ctx context.Context, m Membership, f *catalog.Follower, log *slog.Logger) {
 	const firstWait, maxWait = 10 * time.Millisecond, time.Second
-	for wait := firstWait; ; wait = min(2*wait, maxWait) {
+	for attempt := 0; ; attempt++ {
 		err := m.Watch(ctx, func(s *catalog.Snapshot) error {
-			wait = firstWait
+			attempt = 0
 			return f.Put(s)
 		})
 		if ctx.Err() != nil {
 			return
 		}
 		log.Warn("watching the catalog failed; trying again", "error", err)
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(attempt, firstWait, maxWait)) {
 			return
 		}
 	}

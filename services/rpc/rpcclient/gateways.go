@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/idempotency"
@@ -219,7 +219,7 @@ func (g *gateways) call(ctx context.Context, s *Session, f func(ctx context.Cont
 func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f func(context.Context, Gateway, *attempt) error) error {
 	open := s.Block != NoBlock
 	var tried []string
-	for wait := gatewayWait; ; wait = min(2*wait, gatewayMaxWait) {
+	for round := 0; ; round++ {
 		v, err := g.enter(s.ID, tried)
 		if err == nil {
 			visiting := *s
@@ -266,9 +266,7 @@ func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f f
 		if !more() {
 			return err
 		}
-		select {
-		case <-time.After(wait/2 + time.Duration(rand.Int64N(int64(wait)))):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Jitter(backoff.Delay(round, gatewayWait, gatewayMaxWait))) {
 			return errors.Join(err, ctx.Err())
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/pki"
 	"nodedb.internal/services/schema/catalog"
@@ -104,7 +105,7 @@ func (j *Joiner) rounds(ctx context.Context, key crypto.Signer, certificate bool
 	if len(j.Addrs) == 0 {
 		return errors.New("no address of a membership process: name some with --join host:port")
 	}
-	for wait := firstJoinWait; ; wait = min(2*wait, maxJoinWait) {
+	for attempt := 0; ; attempt++ {
 		err := j.round(ctx, key, certificate)
 		if err == nil || finalJoin(err) {
 			return err
@@ -112,7 +113,7 @@ func (j *Joiner) rounds(ctx context.Context, key crypto.Signer, certificate bool
 		if ctx.Err() == nil {
 			j.Log.Info("waiting for a membership process", "addresses", j.Addrs, "error", err)
 		}
-		if !sleep(ctx, wait/2+rand.N(wait)) {
+		if !backoff.Sleep(ctx, backoff.Jitter(backoff.Delay(attempt, firstJoinWait, maxJoinWait))) {
 			return errors.Join(context.Cause(ctx), err)
 		}
 	}
@@ -305,13 +306,13 @@ func (j *Joiner) KeepCertificate(ctx context.Context) error {
 		every = defaultCheckIn
 	}
 	soonest := time.Duration(0)
-	for retry := firstRenewWait; ; soonest = min(minRenewWait, every) {
+	for failures := 0; ; soonest = min(minRenewWait, every) {
 		wait := max(min(j.renewAt().Sub(j.now()), every), soonest)
-		if retry > firstRenewWait { // the last attempt failed
-			wait = min(retry, every)
+		if failures > 0 {
+			wait = min(backoff.Delay(failures, firstRenewWait, maxRenewWait), every)
 		}
 		// Processes that started together do not all come at once.
-		if !sleep(ctx, wait+rand.N(wait/10+time.Second/10)) {
+		if !backoff.Sleep(ctx, wait+rand.N(wait/10+time.Second/10)) {
 			return nil
 		}
 		was := j.Keys.Credentials()
@@ -321,12 +322,12 @@ func (j *Joiner) KeepCertificate(ctx context.Context) error {
 			return nil
 		case err != nil:
 			j.Log.Warn("the certificate cannot be renewed, nor the authorities be asked for", "until", was.Leaf.NotAfter, "error", err)
-			retry = min(2*retry, maxRenewWait)
+			failures++
 		default:
 			if now != was {
 				j.Log.Info("certificate renewed", "until", now.Leaf.NotAfter)
 			}
-			retry = firstRenewWait
+			failures = 0
 		}
 	}
 }
@@ -340,15 +341,3 @@ const (
 	firstRenewWait = time.Second
 	maxRenewWait   = 10 * time.Minute
 )
-
-// sleep waits, and reports false when ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

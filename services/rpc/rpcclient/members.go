@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 )
@@ -120,8 +121,8 @@ func (m *members) search(ctx context.Context, timeout time.Duration, f func(cont
 	begin := time.Now()
 	_, bounded := ctx.Deadline()
 	var last error = dberr.New(dberr.CannotConnectNow, "no membership process is known")
-	patience := min(memberPatience, timeout)
-	for wait := memberWait; ; wait = min(2*wait, memberMaxWait) {
+	for round := 0; ; round++ {
+		patience := backoff.Delay(round, memberPatience, timeout)
 		hinted := false
 		nodes := m.candidates()
 		for i := 0; i < len(nodes); i++ {
@@ -148,13 +149,10 @@ func (m *members) search(ctx context.Context, timeout time.Duration, f func(cont
 			}
 			last = err
 		}
-		patience = min(2*patience, timeout)
 		if !bounded && time.Since(begin) >= memberSearch {
 			return last
 		}
-		select {
-		case <-time.After(wait/2 + time.Duration(rand.Int64N(int64(wait)))):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Jitter(backoff.Delay(round, memberWait, memberMaxWait))) {
 			return last
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/transport/mux"
 )
@@ -33,8 +34,8 @@ type peer struct {
 	// failed is why there is no link: of the last dial, or of the last link; nil before
 	// the first. While it is set nobody waits for a dial.
 	failed  error
-	retry   time.Time // when the next may be made
-	backoff time.Duration
+	retry   time.Time             // when the next may be made
+	redials int                   // dials that have failed in a row
 	heard   time.Time             // the last beat; zero is never
 	resumed time.Time             // when this process ran again after a pause of its own
 	told    map[*Pulses]time.Time // who was told of the silence, when
@@ -119,12 +120,12 @@ func (p *peer) startDial() error {
 		}
 		p.failed = err
 		if err == nil {
-			p.backoff = 0
+			p.redials = 0
 		} else {
 			p.e.counters.dialsFailed.Add(1)
 			p.e.cfg.Logger.Log(p.e.ctx, level, "dial failed", "node", p.node, "error", err)
-			p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
-			p.retry = time.Now().Add(p.backoff)
+			p.retry = time.Now().Add(backoff.Delay(p.redials, minBackoff, maxBackoff))
+			p.redials++
 		}
 		p.signal()
 	})
@@ -172,7 +173,7 @@ func (p *peer) add(l *link, start func()) error {
 	start()
 	p.links = append(p.links, l)
 	p.heard = time.Now()
-	p.failed, p.retry, p.backoff = nil, time.Time{}, 0
+	p.failed, p.retry, p.redials = nil, time.Time{}, 0
 	for _, o := range old {
 		switch {
 		case restarted:

@@ -10,11 +10,11 @@ package keyspace
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/auth/security"
+	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/rpc/wire"
@@ -156,7 +156,7 @@ func (a *access) renew(ctx context.Context, err error, attempt int) error {
 		return err
 	}
 	// Either of the two may be behind, so that no news is no reason to give up.
-	soon, cancel := context.WithTimeout(ctx, min(20*time.Millisecond<<min(attempt, attempts), 2*time.Second))
+	soon, cancel := context.WithTimeout(ctx, backoff.Delay(attempt, 20*time.Millisecond, 2*time.Second))
 	defer cancel()
 	if _, _ = a.catalog.Newer(soon, a.snap.Version); ctx.Err() != nil {
 		return err
@@ -166,13 +166,10 @@ func (a *access) renew(ctx context.Context, err error, attempt int) error {
 
 // pause waits before another attempt, for longer each time.
 func pause(ctx context.Context, attempt int) error {
-	wait := min(500*time.Microsecond<<min(attempt, attempts), 100*time.Millisecond)
-	select {
-	case <-time.After(wait/2 + rand.N(wait)):
-		return nil
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, backoff.Jitter(backoff.Delay(attempt, 500*time.Microsecond, 100*time.Millisecond))) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 func shardOf(snap *catalog.Snapshot, vshard uint16) (*catalog.Shard, error) {
