@@ -185,6 +185,7 @@ const (
 	// Between gateway and storage.
 	NotLeader
 	NoLeader
+	LeaderTimeout
 	SchemaChanged
 	ShardMoved
 	WouldWait
@@ -348,6 +349,7 @@ var infos = [codeCount]Info{
 
 	NotLeader:      {"not_leader", "40001", 503, "MOVED", Safe, ""},
 	NoLeader:       {"no_leader", "57P03", 503, "CLUSTERDOWN", Safe, "The shard is electing a leader; send the request again."},
+	LeaderTimeout:  {"leader_timeout", "57P03", 503, "CLUSTERDOWN", Safe, "Run `nodedb cluster explain` to see which processes are down, and send the request again when they are back."},
 	SchemaChanged:  {"schema_changed", "40001", 409, "TRYAGAIN", Safe, "Run the transaction again: a table that it uses was altered."},
 	ShardMoved:     {"shard_moved", "40001", 503, "MOVED", Safe, ""},
 	Spreads:        {"spreads", "40001", 409, "TRYAGAIN", Safe, ""},
