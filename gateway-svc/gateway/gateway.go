@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
 	"nodedb.internal/gateway-svc/internal/plancache"
+	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/sequence"
 	"nodedb.internal/gateway-svc/internal/statcache"
 	"nodedb.internal/gateway-svc/internal/txn"
@@ -76,9 +77,10 @@ func (g *Gateway) Build(env *process.Env) error {
 	var coordinator *txn.Coordinator
 	oracle := tso.NewClient(members, func() uint64 { return coordinator.Oldest() })
 	coordinator = txn.New(txn.Deps{
-		Near:      !env.Clustered(),
-		Lossless:  env.Lossless(),
-		Directory: env.Directory(), Catalog: g.catalog, Oracle: oracle, Logger: env.Logger(), Metrics: env.Metrics(),
+		Near:       !env.Clustered(),
+		Lossless:   env.Lossless(),
+		PlanAction: planner.Action,
+		Directory:  env.Directory(), Catalog: g.catalog, Oracle: oracle, Logger: env.Logger(), Metrics: env.Metrics(),
 	})
 	numbers := executor.Sequences{Storage: &executor.SequenceStorage{Router: coordinator.Router(), Catalog: g.catalog, Gateway: env.Node()}}
 	numbers.Cache = sequence.New(numbers.Storage)

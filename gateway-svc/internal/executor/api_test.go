@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"nodedb.internal/gateway-svc/internal/plancache"
+	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/auth/grant"
 	"nodedb.internal/services/base/dberr"
@@ -87,7 +88,7 @@ func newHarness(t testing.TB) *harness {
 		PutUser(&catalog.User{ID: 1, Name: "root", Superuser: true}).
 		PutUser(&catalog.User{ID: 2, Name: "alice"}).Snapshot(1))
 	var co *txn.Coordinator
-	co = txn.New(txn.Deps{Directory: c, Catalog: &c.follower, Oracle: tso.NewClient(c, func() uint64 { return co.Oldest() })})
+	co = txn.New(txn.Deps{PlanAction: planner.Action, Directory: c, Catalog: &c.follower, Oracle: tso.NewClient(c, func() uint64 { return co.Oldest() })})
 	g := New(DefaultConfig(), Deps{
 		Catalog: &c.follower, Members: c, Coordinator: co, Plans: plancache.New(100),
 	})

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
-	"nodedb.internal/gateway-svc/internal/planner"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -66,7 +65,7 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 		return dberr.New(dberr.ProgramLimitExceeded, "a changed key is passed on more than %d times", maxCascades).
 			WithHint("Look for foreign keys with ON UPDATE CASCADE that lead in a circle.").WithConstraint(l.Key.Name)
 	}
-	a, err := planner.Action(s.x.s.Snapshot, l.Reference, action, columns)
+	a, err := s.x.t.c.planAction(s.x.s.Snapshot, l.Reference, action, columns)
 	if err != nil {
 		return err
 	}

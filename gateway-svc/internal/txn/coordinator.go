@@ -19,6 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/rpc/idempotency"
@@ -33,6 +34,11 @@ type Oracle interface {
 	Fetch(ctx context.Context) (uint64, error)
 }
 
+// ActionPlanner plans what SET NULL, SET DEFAULT or ON UPDATE CASCADE writes to some columns of a
+// foreign key. planner.Action is one. It is injected so that planned code can run inside a
+// transaction without this package importing the planner.
+type ActionPlanner func(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32) (*physical.Action, error)
+
 // Deps are what a Coordinator works with.
 type Deps struct {
 	Directory rpcclient.Directory
@@ -40,6 +46,8 @@ type Deps struct {
 	Oracle    Oracle
 	Logger    *slog.Logger
 	Metrics   prometheus.Registerer // nil: none
+	// PlanAction is required if the Coordinator writes to tables that foreign keys refer to.
+	PlanAction ActionPlanner
 	// Near tells that all shards are in this process.
 	Near bool
 	// Lossless tells that no answer of a shard is ever lost.
@@ -59,6 +67,8 @@ type Coordinator struct {
 	lanes    *idempotency.Lanes // of statements that come without a key
 	ahead    atomic.Int64       // bytes of rows that shards have sent and nobody has taken
 
+	planAction ActionPlanner
+
 	mu       sync.Mutex
 	open     map[plan.TxnID]*Txn // that have written or locked something
 	reading  map[any]uint64      // timestamps that statements and snapshots read at
@@ -69,7 +79,7 @@ type Coordinator struct {
 // New returns a Coordinator.
 func New(d Deps) *Coordinator {
 	c := &Coordinator{
-		router:  router.New(d.Directory, d.Catalog),
+		router: router.New(d.Directory, d.Catalog), planAction: d.PlanAction,
 		catalog: d.Catalog, oracle: d.Oracle, log: d.Logger, near: d.Near, lossless: d.Lossless, lanes: idempotency.New(),
 		open: map[plan.TxnID]*Txn{}, renewing: map[uint32]bool{}, reading: map[any]uint64{}, outcome: map[string]prometheus.Counter{},
 	}
