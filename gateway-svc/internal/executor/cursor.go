@@ -58,7 +58,7 @@ func (x *execution) executeBy(ctx context.Context, s *ast.Execute, run func(cont
 	if err != nil {
 		return err
 	}
-	if !plannable(stmt) {
+	if !handlerOf(stmt).acceptsParams() {
 		if len(s.Args) > 0 {
 			return wrongCount(s, 0)
 		}

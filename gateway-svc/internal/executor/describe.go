@@ -9,16 +9,6 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// plannable reports whether a statement is planned, rather than answered by the
-// gateway itself.
-func plannable(stmt ast.Stmt) bool {
-	switch stmt.(type) {
-	case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Explain:
-		return true
-	}
-	return false
-}
-
 // Describe plans one statement without running it.
 func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) (*rpcclient.Description, error) {
 	if len(req.SQL) > g.cfg.Text {
@@ -70,52 +60,53 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 	if _, exit := stmt.(*ast.Transaction); failed && stmt != nil && !exit {
 		return nil, errInFailed
 	}
-	if t := ast.TableAs(stmt); t != nil {
+	return handlerOf(stmt).describeStatement(ctx, x, stmt)
+}
+
+// describePlan plans a statement to learn its parameters and result columns.
+func (x *execution) describePlan(ctx context.Context, stmt ast.Stmt) (*rpcclient.Description, error) {
+	p, err := x.view.planFor(ctx, x.req.SQL, x.req.ParamTypes, stmt, nil)
+	if err != nil {
+		return nil, x.revealed(err)
+	}
+	return &rpcclient.Description{Params: p.Params, Columns: p.Columns}, nil
+}
+
+func (x *execution) describeSelect(ctx context.Context, s *ast.Select) (*rpcclient.Description, error) {
+	if t := ast.TableAs(s); t != nil {
 		return x.describeTableAs(ctx, t)
 	}
-	d := &rpcclient.Description{Empty: stmt == nil}
-	switch t := stmt.(type) {
-	case nil:
-	case *ast.Show:
-		d.Columns = showColumns(t)
-	case *ast.ShowObjects:
-		d.Columns = objectColumns(t)
-	case *ast.CreateKey:
-		d.Columns = keyColumns
-	case *ast.Describe:
-		d.Columns = describeColumns
-	case *ast.ShowAudit:
-		d.Columns = auditColumns(t)
-	case *ast.CheckCatalog:
-		d.Columns = repairColumns
-	case *ast.ShowQuarantine:
-		d.Columns = quarantineColumns
-	case *ast.Backup:
-		d.Params, d.Columns = backupParams(t), backupColumns(t)
-	case *ast.Fetch:
-		if !t.Move {
-			d.Cursor = t.Cursor
-		}
-	case *ast.Execute:
-		if req.Prepared == nil || req.Prepared.Name != t.Name {
-			d.NeedsPrepared = t.Name
-			return d, nil
-		}
-		inner := *req
-		inner.SQL, inner.ParamTypes, inner.Prepared = req.Prepared.SQL, req.Prepared.ParamTypes, nil
-		if d, err = g.Describe(ctx, &inner); err != nil {
-			return nil, err
-		}
-		return &rpcclient.Description{Columns: d.Columns}, nil
-	default:
-		if !plannable(stmt) {
-			return d, nil
-		}
-		p, err := x.view.planFor(ctx, req.SQL, req.ParamTypes, stmt, nil)
-		if err != nil {
-			return nil, x.revealed(err)
-		}
-		d.Params, d.Columns = p.Params, p.Columns
+	return x.describePlan(ctx, s)
+}
+
+func (x *execution) describeCreateTableAs(ctx context.Context, s *ast.CreateTableAs) (*rpcclient.Description, error) {
+	if s.Materialized { // A materialized view takes no parameters.
+		return &rpcclient.Description{}, nil
 	}
-	return d, nil
+	return x.describeTableAs(ctx, s)
+}
+
+func (x *execution) describeBackup(_ context.Context, s *ast.Backup) (*rpcclient.Description, error) {
+	return &rpcclient.Description{Params: backupParams(s), Columns: backupColumns(s)}, nil
+}
+
+// describeFetch names the cursor, because only the frontend knows its columns.
+func (x *execution) describeFetch(_ context.Context, s *ast.Fetch) (*rpcclient.Description, error) {
+	if s.Move {
+		return &rpcclient.Description{}, nil
+	}
+	return &rpcclient.Description{Cursor: s.Cursor}, nil
+}
+
+// describeExecute returns the columns of the prepared statement, or asks the frontend to send it.
+func (x *execution) describeExecute(ctx context.Context, s *ast.Execute) (*rpcclient.Description, error) {
+	prepared := x.req.Prepared
+	if prepared == nil || prepared.Name != s.Name {
+		return &rpcclient.Description{NeedsPrepared: s.Name}, nil
+	}
+	d, err := x.g.Describe(ctx, &rpcclient.DescribeRequest{Session: x.req.Session, SQL: prepared.SQL, ParamTypes: prepared.ParamTypes})
+	if err != nil {
+		return nil, err
+	}
+	return &rpcclient.Description{Columns: d.Columns}, nil
 }

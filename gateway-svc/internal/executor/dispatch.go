@@ -9,108 +9,49 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// dispatch runs a statement other than those of transactions.
+// dispatch runs a statement in the current block. It does not run BEGIN, COMMIT and the like.
 func (x *execution) dispatch(ctx context.Context, stmt ast.Stmt) error {
-	if s := ast.TableAs(stmt); s != nil {
-		return x.tableAs(ctx, s)
+	return handlerOf(stmt).runStatement(ctx, x, stmt)
+}
+
+// runSelect runs a query, or creates a table from it if it has an INTO clause.
+func (x *execution) runSelect(ctx context.Context, s *ast.Select) error {
+	if t := ast.TableAs(s); t != nil {
+		return x.tableAs(ctx, t)
 	}
-	switch s := stmt.(type) {
-	case *ast.SetVar:
-		return x.set(s)
-	case *ast.SetTransaction:
-		return x.setTransaction(s)
-	case *ast.SetConstraints:
-		return x.setConstraints(ctx, s)
-	case *ast.Show:
-		return x.show(s)
-	case *ast.Reset:
-		return x.reset(s)
-	case *ast.Discard:
-		return x.discard(ctx, s)
-	case *ast.Prepare:
-		return x.prepare(ctx, s)
-	case *ast.Execute:
-		return x.execute(ctx, s)
-	case *ast.Deallocate:
-		return x.deallocate(s)
-	case *ast.DeclareCursor:
-		return x.declare(s)
-	case *ast.Fetch:
-		return x.fetch(s)
-	case *ast.CloseCursor:
-		return x.closeCursor(s)
-	case *ast.Unlisten:
-		return x.unlisten(s)
-	case *ast.Listen:
-		return x.listen(s)
-	case *ast.Notify:
-		return x.notify(s)
-	case *ast.Vacuum:
-		return x.vacuum(ctx, s)
-	case *ast.CreateIndex:
-		if s.Concurrently {
-			if err := x.alone("CREATE INDEX CONCURRENTLY"); err != nil {
-				return err
-			}
-		}
-	case *ast.Drop:
-		if s.Concurrently {
-			if err := x.alone("DROP INDEX CONCURRENTLY"); err != nil {
-				return err
-			}
-		}
-	case *ast.Analyze:
-		return x.analyze(ctx, "ANALYZE", s.Tables)
-	case *ast.Checkpoint:
-		return x.checkpoint()
-	case *ast.LockTable:
-		return x.lockTables(ctx, s)
-	case *ast.AlterSequence:
-		return x.alterSequence(ctx, s)
-	case *ast.CreateTableAs:
+	return x.planned(ctx, s)
+}
+
+func (x *execution) runCreateTableAs(ctx context.Context, s *ast.CreateTableAs) error {
+	if s.Materialized {
 		return x.materialize(ctx, s)
-	case *ast.Refresh:
-		return x.refresh(ctx, s)
-	case *ast.Truncate:
-		return x.truncate(ctx, s)
-	case *ast.Copy:
-		return x.copy(ctx, s)
-	case *ast.ShowObjects:
-		return x.showObjects(ctx, s)
-	case *ast.Describe:
-		return x.describeTable(ctx, s)
-	case *ast.Audit:
-		return x.setAudit(ctx, s)
-	case *ast.ShowAudit:
-		return x.showAudit(ctx, s)
-	case *ast.CheckCatalog:
-		return x.checkCatalog(ctx)
-	case *ast.ShowQuarantine:
-		return x.showQuarantine(ctx)
-	case *ast.Backup:
-		return x.backup(ctx, s)
-	case *ast.CreateSchema:
-		if len(s.Elements) > 0 {
-			return x.createSchema(ctx, s)
-		}
-	case *ast.CreateKey:
-		return x.createKey(ctx, s)
-	case *ast.DropKey:
-		return x.dropKey(ctx, s)
-	case *ast.Deny:
-		return x.deny(ctx, s)
-	case *ast.CreateLoginRule:
-		return x.createLoginRule(ctx, s)
-	case *ast.DropLoginRule:
-		return x.dropLoginRule(ctx, s)
-	case *ast.Unsupported:
-		return unsupported(s.Name)
-	case *ast.Do:
-		return unsupported("DO")
-	case *ast.Call:
-		return unsupported("CALL")
 	}
-	return x.planned(ctx, stmt)
+	return x.tableAs(ctx, s)
+}
+
+func (x *execution) runCreateIndex(ctx context.Context, s *ast.CreateIndex) error {
+	if s.Concurrently {
+		if err := x.alone("CREATE INDEX CONCURRENTLY"); err != nil {
+			return err
+		}
+	}
+	return x.planned(ctx, s)
+}
+
+func (x *execution) runDrop(ctx context.Context, s *ast.Drop) error {
+	if s.Concurrently {
+		if err := x.alone("DROP INDEX CONCURRENTLY"); err != nil {
+			return err
+		}
+	}
+	return x.planned(ctx, s)
+}
+
+func (x *execution) runCreateSchema(ctx context.Context, s *ast.CreateSchema) error {
+	if len(s.Elements) > 0 {
+		return x.createSchema(ctx, s)
+	}
+	return x.planned(ctx, s)
 }
 
 // truncate runs TRUNCATE. Its plan is not kept: in a block it is another one.

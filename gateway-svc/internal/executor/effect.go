@@ -20,29 +20,35 @@ func (x *execution) unexpected(err error) error {
 	return err
 }
 
-// effectOf returns the effect of a statement, as far as its plan does not tell.
-func (x *execution) effectOf(stmt ast.Stmt) wire.Effect {
-	switch s := stmt.(type) {
-	case *ast.Select:
-		if ast.TableAs(s) != nil {
-			return wire.AnyEffect
-		}
-		return wire.NoEffect
-	case *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Show, *ast.ShowObjects, *ast.ShowAudit, *ast.ShowQuarantine, *ast.Describe:
-		return wire.NoEffect
-	case *ast.Transaction:
-		if s.Chain { // no other gateway knows the options of the next block
-			return wire.AnyEffect
-		} else if s.Kind == ast.Commit && (x.s.onlyNotifies() || x.s.restarts()) {
-			return wire.AnyEffect
-		} else if s.Kind == ast.Commit {
-			return wire.KeyedEffect
-		}
-	}
+// defaultEffect is the effect of a statement whose handler declares none. Inside a transaction block
+// there is none, because the block is lost together with its gateway.
+func (x *execution) defaultEffect() wire.Effect {
 	if x.req.Session.Block != wire.NoBlock {
 		return wire.NoEffect
 	}
 	return wire.AnyEffect
+}
+
+// noEffect is the effect of a statement that only reads, or whose plan is checked by effectOfPlan.
+func noEffect(*execution, ast.Stmt) wire.Effect { return wire.NoEffect }
+
+func selectEffect(_ *execution, s ast.Stmt) wire.Effect {
+	if ast.TableAs(s) != nil {
+		return wire.AnyEffect
+	}
+	return wire.NoEffect
+}
+
+func transactionEffect(x *execution, stmt ast.Stmt) wire.Effect {
+	switch s := stmt.(*ast.Transaction); {
+	case s.Chain: // No other gateway knows the options of the next block.
+		return wire.AnyEffect
+	case s.Kind != ast.Commit:
+		return x.defaultEffect()
+	case x.s.onlyNotifies() || x.s.restarts():
+		return wire.AnyEffect
+	}
+	return wire.KeyedEffect
 }
 
 // restarts reports whether the session's block has restarted sequences. These follow its commit,

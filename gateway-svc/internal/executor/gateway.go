@@ -408,7 +408,8 @@ func (x *execution) reportLost(ctx context.Context) error {
 
 // statement runs a statement.
 func (x *execution) statement(ctx context.Context, stmt ast.Stmt) error {
-	if x.effectOf(stmt).Exceeds(x.req.Expected) {
+	h := handlerOf(stmt)
+	if h.effectOf(x, stmt).Exceeds(x.req.Expected) {
 		return errUnexpected
 	}
 	if t, ok := stmt.(*ast.Transaction); ok {
@@ -417,10 +418,12 @@ func (x *execution) statement(ctx context.Context, stmt ast.Stmt) error {
 	if err := x.enter(); err != nil {
 		return err
 	}
-	if err := x.somebody(stmt); err != nil {
-		return err
+	if !h.runsWithoutRole() {
+		if err := x.requireRole(); err != nil {
+			return err
+		}
 	}
-	return x.dispatch(ctx, stmt)
+	return h.runStatement(ctx, x, stmt)
 }
 
 // enter finds the block that the statement runs in, beginning an implicit one

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"strings"
 
-	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -69,12 +68,8 @@ func (v *sessionView) User() string { return nameOf(v.x.role()) }
 // SessionUser returns the session's user, likewise.
 func (v *sessionView) SessionUser() string { return nameOf(v.x.sessionRole(v.x.rights())) }
 
-// somebody refuses the statement of a session without a current user, unless it may be a way back.
-func (x *execution) somebody(stmt ast.Stmt) error {
-	switch stmt.(type) {
-	case *ast.SetVar, *ast.Reset, *ast.Discard, *ast.Show:
-		return nil
-	}
+// requireRole fails if the session's current role was dropped, or is no longer granted to it.
+func (x *execution) requireRole() error {
 	name, hint := x.view.current[roleSetting], "Run SET ROLE NONE."
 	switch rights := x.rights(); {
 	case x.role() != nil, x.req.Session.User == "": // a frontend, which clears away temporary schemas

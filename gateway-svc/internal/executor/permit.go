@@ -41,7 +41,7 @@ func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
 func (x *execution) permit(p *physical.Prepared) (err error) {
 	x.plan = p
 	if x.by, err = x.authorize(p.Needs); x.by.User == "" && p.Root != nil {
-		return cmp.Or(x.somebody(nil), err)
+		return cmp.Or(x.requireRole(), err)
 	}
 	return err
 }

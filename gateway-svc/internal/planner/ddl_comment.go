@@ -9,6 +9,9 @@ import (
 
 // planComment plans COMMENT ON.
 func (b *binder) planComment(p *physical.Prepared, q *ast.Comment) error {
+	if q.Type == "TYPE" || q.Type == "DOMAIN" || q.Type == "COLUMN" && b.isComposite(&q.Name) {
+		return b.planCommentInType(p, q)
+	}
 	p.Command = "COMMENT"
 	k := &catalog.Comment{Text: q.Text}
 	if q.IsNull {

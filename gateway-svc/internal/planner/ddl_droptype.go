@@ -14,7 +14,6 @@ import (
 
 // planDropTypes plans DROP TYPE and DROP DOMAIN.
 func (b *binder) planDropTypes(p *physical.Prepared, q *ast.Drop) error {
-	p.Command, p.Changes = "DROP "+string(q.Type), []*catalog.Change{}
 	var types []*catalog.Type
 	var names []string
 	for i := range q.Names {

@@ -186,7 +186,7 @@ func (b *binder) findIndex(schema, name string) (c *catalog.Collection, ix *cata
 	return nil, nil, false
 }
 
-// planDrop plans DROP TABLE, COLLECTION and INDEX.
+// planDrop plans DROP for every kind of object except roles and policies.
 func (b *binder) planDrop(p *physical.Prepared, q *ast.Drop) error {
 	p.Command = "DROP " + string(q.Type)
 	p.Changes = []*catalog.Change{}
@@ -197,6 +197,8 @@ func (b *binder) planDrop(p *physical.Prepared, q *ast.Drop) error {
 		return b.dropIndexes(p, q)
 	case "SCHEMA":
 		return b.dropSchemas(p, q)
+	case "TYPE", "DOMAIN":
+		return b.planDropTypes(p, q)
 	case "EXTENSION":
 		return b.dropExtensions(p, q)
 	}

@@ -16,6 +16,10 @@ func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW":
 	case "INDEX":
 		return b.renameIndex(p, q)
+	case "ROLE":
+		return b.planRenameRole(p, q)
+	case "TYPE", "DOMAIN":
+		return b.planRenameInType(p, q)
 	default:
 		return b.unsupported(-1, "ALTER %s ... RENAME is not supported", q.Type)
 	}

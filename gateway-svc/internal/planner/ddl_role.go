@@ -15,53 +15,68 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// rightsStatement plans a statement if it is about roles or privileges.
-func (b *binder) rightsStatement(p *physical.Prepared, stmt ast.Stmt) (is bool, err error) {
+func (b *binder) planAlterRole(p *physical.Prepared, q *ast.AlterRole) error {
+	p.Command = "ALTER ROLE"
 	var c catalog.RightsChange
-	switch q := stmt.(type) {
-	case *ast.CreateRole:
-		return true, b.planCreateRole(p, q)
-	case *ast.AlterRole:
-		p.Command = "ALTER ROLE"
-		err = b.alterRole(p, q, &c)
-	case *ast.DropRole:
-		p.Command = "DROP ROLE"
-		c.DropRoles, err = b.droppedRoles(p, q)
-	case *ast.GrantRole:
-		p.Command = grantCommand(q.Revoke) + " ROLE"
-		c.GrantRoles = &catalog.GrantRoles{
-			Revoke: q.Revoke, Roles: q.Roles, Members: b.roleNames(q.Grantees), Admin: q.AdminOption, Grantor: b.roleName(q.GrantedBy),
-		}
-		if q.Columns {
-			err = b.errorf(-1, dberr.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
-		}
-	case *ast.Grant:
-		p.Command = grantCommand(q.Revoke)
-		c.Grant, err = b.grant(q)
-	case *ast.AlterDefaults:
-		p.Command = "ALTER DEFAULT PRIVILEGES"
-		c.Defaults, err = b.alterDefaults(q)
-	case *ast.ReassignOwned:
-		p.Command = "REASSIGN OWNED"
-		c.Reassign = &catalog.ReassignOwned{From: b.roleNames(q.From), To: b.roleName(q.To)}
-	case *ast.DropOwned:
-		return true, b.planDropOwned(p, q)
-	case *ast.AlterDatabase:
-		p.Command = "ALTER DATABASE"
-		c.DatabaseOwner, err = b.roleName(q.Owner), b.thisDatabase(q.Name)
-	case *ast.Rename:
-		if q.Type != "ROLE" {
-			return false, nil
-		}
-		p.Command = "ALTER ROLE"
-		c.RenameRole = &catalog.RenameRole{Name: q.Name.Name, To: q.To}
-	default:
-		return false, nil
+	if err := b.alterRole(p, q, &c); err != nil {
+		return err
 	}
+	return b.changeRights(p, c)
+}
+
+func (b *binder) planRenameRole(p *physical.Prepared, q *ast.Rename) error {
+	p.Command = "ALTER ROLE"
+	return b.changeRights(p, catalog.RightsChange{RenameRole: &catalog.RenameRole{Name: q.Name.Name, To: q.To}})
+}
+
+func (b *binder) planDropRole(p *physical.Prepared, q *ast.DropRole) error {
+	p.Command = "DROP ROLE"
+	names, err := b.droppedRoles(p, q)
 	if err != nil {
-		return true, err
+		return err
 	}
-	return true, b.changeRights(p, c)
+	return b.changeRights(p, catalog.RightsChange{DropRoles: names})
+}
+
+func (b *binder) planGrantRole(p *physical.Prepared, q *ast.GrantRole) error {
+	p.Command = grantCommand(q.Revoke) + " ROLE"
+	if q.Columns {
+		return b.errorf(-1, dberr.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
+	}
+	return b.changeRights(p, catalog.RightsChange{GrantRoles: &catalog.GrantRoles{
+		Revoke: q.Revoke, Roles: q.Roles, Members: b.roleNames(q.Grantees), Admin: q.AdminOption, Grantor: b.roleName(q.GrantedBy),
+	}})
+}
+
+func (b *binder) planGrant(p *physical.Prepared, q *ast.Grant) error {
+	p.Command = grantCommand(q.Revoke)
+	privileges, err := b.grant(q)
+	if err != nil {
+		return err
+	}
+	return b.changeRights(p, catalog.RightsChange{Grant: privileges})
+}
+
+func (b *binder) planAlterDefaults(p *physical.Prepared, q *ast.AlterDefaults) error {
+	p.Command = "ALTER DEFAULT PRIVILEGES"
+	defaults, err := b.alterDefaults(q)
+	if err != nil {
+		return err
+	}
+	return b.changeRights(p, catalog.RightsChange{Defaults: defaults})
+}
+
+func (b *binder) planReassignOwned(p *physical.Prepared, q *ast.ReassignOwned) error {
+	p.Command = "REASSIGN OWNED"
+	return b.changeRights(p, catalog.RightsChange{Reassign: &catalog.ReassignOwned{From: b.roleNames(q.From), To: b.roleName(q.To)}})
+}
+
+func (b *binder) planAlterDatabase(p *physical.Prepared, q *ast.AlterDatabase) error {
+	p.Command = "ALTER DATABASE"
+	if err := b.thisDatabase(q.Name); err != nil {
+		return err
+	}
+	return b.changeRights(p, catalog.RightsChange{DatabaseOwner: b.roleName(q.Owner)})
 }
 
 func grantCommand(revoke bool) string {

@@ -11,43 +11,43 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// typeStatement plans a statement if it is about users' types.
-func (b *binder) typeStatement(p *physical.Prepared, stmt ast.Stmt) (is bool, err error) {
-	isType := func(t ast.ObjectType) bool { return t == "TYPE" || t == "DOMAIN" }
-	var t *catalog.Type // as it is to be
-	switch q := stmt.(type) {
-	case *ast.CreateEnum:
-		p.Command = "CREATE TYPE"
-		t, err = b.createEnum(q)
-	case *ast.CreateComposite:
-		p.Command = "CREATE TYPE"
-		t, err = b.createComposite(q)
-	case *ast.CreateDomain:
-		p.Command = "CREATE DOMAIN"
-		t, err = b.createDomain(q)
-	case *ast.AlterType:
-		p.Command = "ALTER " + string(q.Type)
-		t, err = b.alterType(p, q)
-	case *ast.Rename:
-		if isType(q.Type) {
-			p.Command = "ALTER " + string(q.Type)
-			t, err = b.renameInType(q)
-		}
-	case *ast.Comment:
-		if isType(q.Type) || q.Type == "COLUMN" && b.isComposite(&q.Name) {
-			p.Command = "COMMENT"
-			t, err = b.commentInType(q)
-		}
-	case *ast.Drop:
-		if isType(q.Type) {
-			return true, b.planDropTypes(p, q)
-		}
+func (b *binder) planCreateEnum(p *physical.Prepared, q *ast.CreateEnum) error {
+	t, err := b.createEnum(q)
+	return planPutType(p, "CREATE TYPE", t, err)
+}
+
+func (b *binder) planCreateComposite(p *physical.Prepared, q *ast.CreateComposite) error {
+	t, err := b.createComposite(q)
+	return planPutType(p, "CREATE TYPE", t, err)
+}
+
+func (b *binder) planCreateDomain(p *physical.Prepared, q *ast.CreateDomain) error {
+	t, err := b.createDomain(q)
+	return planPutType(p, "CREATE DOMAIN", t, err)
+}
+
+func (b *binder) planAlterType(p *physical.Prepared, q *ast.AlterType) error {
+	t, err := b.alterType(p, q)
+	return planPutType(p, "ALTER "+string(q.Type), t, err)
+}
+
+func (b *binder) planRenameInType(p *physical.Prepared, q *ast.Rename) error {
+	t, err := b.renameInType(q)
+	return planPutType(p, "ALTER "+string(q.Type), t, err)
+}
+
+func (b *binder) planCommentInType(p *physical.Prepared, q *ast.Comment) error {
+	t, err := b.commentInType(q)
+	return planPutType(p, "COMMENT", t, err)
+}
+
+// planPutType completes the plan of a statement that stores t, unless defining t failed with err.
+func planPutType(p *physical.Prepared, command string, t *catalog.Type, err error) error {
+	if err != nil {
+		return withoutPlace(err)
 	}
-	if t == nil || err != nil {
-		return err != nil, withoutPlace(err)
-	}
-	p.Changes = slices.Insert(p.Changes, 0, putType(t))
-	return true, nil
+	p.Command, p.Changes = command, slices.Insert(p.Changes, 0, putType(t))
+	return nil
 }
 
 func putType(t *catalog.Type) *catalog.Change {
