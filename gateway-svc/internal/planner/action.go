@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
@@ -12,7 +13,7 @@ import (
 
 // Action plans what SET NULL, SET DEFAULT or ON UPDATE CASCADE do to some columns of a foreign key.
 func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32) (a *physical.Action, err error) {
-	b, c := &binder{Context: &Context{Snapshot: snap}}, r.Child
+	b, c := newBinder(&Context{Snapshot: snap}, ""), r.Child
 	read, input := slices.Clone(c.PrimaryKey), map[uint32]int{}
 	for i := range c.Columns {
 		if col := &c.Columns[i]; writable(col) {
@@ -47,7 +48,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 		}
 		a.At, a.Set = append(a.At, len(c.PrimaryKey)+input[id]), append(a.Set, set)
 		values[id], u.Set = x, append(u.Set, plan.Assign{Column: id, Value: x})
-		ok, dynamic := pushable(x)
+		ok, dynamic := optimize.CanPushDown(x)
 		inPlace = inPlace && ok && !dynamic
 	}
 	if err := b.generatedSet(c, u.Source.Columns, values, &u.Set); err != nil {

@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -119,19 +120,19 @@ func (b *binder) assigned(s *scope, c *catalog.Collection, a *ast.Assign) ([]exp
 		if err != nil {
 			return nil, nil, err
 		}
-		cols := r.cols()
+		cols := r.Columns()
 		if len(cols) != n {
 			return nil, nil, b.errorf(v.Pos(), dberr.SyntaxError, "number of columns does not match number of values")
 		}
 		row := &expr.RowCtor{}
 		for i := range cols {
-			row.Fields = append(row.Fields, cols[i].column())
+			row.Fields = append(row.Fields, cols[i].Ref())
 		}
-		rc := b.newCol("row", row.Type())
+		rc := b.opt.NewColumn("row", row.Type())
 		sub := &expr.Subquery{Kind: expr.Scalar, Correlated: correlated, Typ: row.Type(), Pos: b.position(v.Pos())}
-		sub.ID = b.addSub(&projectRel{in: r, exprs: []expr.Expr{row}, out: []relCol{rc}}, correlated)
+		sub.ID = b.addSub(&logical.Project{Input: r, Exprs: []expr.Expr{row}, Out: []logical.Column{rc}}, correlated)
 		for i := range cols {
-			xs[i], offsets[i] = &expr.Field{X: sub, Index: i, Typ: cols[i].typ}, v.Pos()
+			xs[i], offsets[i] = &expr.Field{X: sub, Index: i, Typ: cols[i].Type}, v.Pos()
 		}
 		return xs, offsets, nil
 	}

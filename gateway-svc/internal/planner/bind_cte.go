@@ -1,35 +1,24 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
-// cte is one query of a WITH.
-type cte struct {
-	name  string
-	stmt  *ast.Select
-	write ast.Stmt // instead of stmt
-	cols  []string
-	ctes  *cteScope // what its own query sees
-	out   []relCol  // names and types of its columns
-	rel   rel       // bound; used as it is by the only user
-	uses  int
-	// shared queries are read once per execution: their number among the plan's,
-	// -1 while undecided.
-	number     int
-	always     bool // MATERIALIZED
-	never      bool
-	correlated bool
-	names      colset        // see mentioned
-	locks      bool          // its query locks rows
-	volatile   bool          // its query calls a volatile function
-	lazy       bool          // it is shared, and read no further than a user asks
-	working    *recursiveRel // set while the recursive term is bound
-	// around is the scope of WITH while the query is not bound: with RECURSIVE one
-	// further on may be used before its turn.
+// withQuery is one query of a WITH clause, with the state that binding it needs.
+type withQuery struct {
+	logical.CTE
+	stmt    *ast.Select
+	write   ast.Stmt // set instead of stmt for INSERT, UPDATE and DELETE
+	cols    []string
+	ctes    *cteScope          // the WITH queries that this query can refer to
+	out     []logical.Column   // names and types of its columns
+	working *logical.Recursive // set while the recursive term is bound
+	// around is the scope of the WITH clause until the query is bound. With RECURSIVE,
+	// an earlier query may refer to a later one.
 	around  *scope
 	binding bool
 	offset  int
@@ -38,19 +27,19 @@ type cte struct {
 // cteScope is a chain of CTEs, newest first.
 type cteScope struct {
 	next *cteScope
-	cte  *cte
+	cte  *withQuery
 }
 
-func (s *cteScope) find(name string) *cte {
+func (s *cteScope) find(name string) *withQuery {
 	for ; s != nil; s = s.next {
-		if s.cte.name == name {
+		if s.cte.Name == name {
 			return s.cte
 		}
 	}
 	return nil
 }
 
-func (s *cteScope) has(c *cte) bool { return s != nil && (s.cte == c || s.next.has(c)) }
+func (s *cteScope) has(c *withQuery) bool { return s != nil && (s.cte == c || s.next.has(c)) }
 
 // with binds the CTEs of a query into its scope.
 func (b *binder) with(s *scope, w *ast.With) error {
@@ -58,7 +47,7 @@ func (b *binder) with(s *scope, w *ast.With) error {
 		return nil
 	}
 	seen := map[string]bool{}
-	var list []*cte
+	var list []*withQuery
 	for i := range w.CTEs {
 		c := &w.CTEs[i]
 		if seen[c.Name] {
@@ -69,8 +58,8 @@ func (b *binder) with(s *scope, w *ast.With) error {
 		if c.Search != nil || c.Cycle != nil {
 			return b.unsupported(c.Pos(), "SEARCH and CYCLE are not supported")
 		}
-		n := &cte{name: c.Name, stmt: q, cols: c.Columns, ctes: s.ctes, number: -1, around: s, offset: c.Pos(),
-			always: c.Materialize == ast.MaterializeAlways, never: c.Materialize == ast.MaterializeNever}
+		n := &withQuery{stmt: q, cols: c.Columns, ctes: s.ctes, around: s, offset: c.Pos()}
+		n.CTE = logical.CTE{Name: c.Name, Number: -1, Materialized: c.Materialize == ast.MaterializeAlways, NotMaterialized: c.Materialize == ast.MaterializeNever}
 		if !reads {
 			if err := b.mayWrite(w, c); err != nil {
 				return err
@@ -78,7 +67,7 @@ func (b *binder) with(s *scope, w *ast.With) error {
 			n.write = c.Stmt
 		}
 		if b.parts != nil && b.parts.with == w { // a write is lowered before all uses are counted
-			n.always, n.never = true, false
+			n.Materialized, n.NotMaterialized = true, false
 		}
 		list = append(list, n)
 		if !w.Recursive {
@@ -103,12 +92,12 @@ func (b *binder) with(s *scope, w *ast.With) error {
 }
 
 // bindCTE binds a query of WITH unless it is bound.
-func (b *binder) bindCTE(n *cte, recursive bool) error {
+func (b *binder) bindCTE(n *withQuery, recursive bool) error {
 	switch {
 	case n.around == nil:
 		return nil
 	case n.binding && n.write != nil:
-		return b.errorf(n.offset, dberr.InvalidRecursion, "recursive query \"%s\" must not contain data-modifying statements", n.name)
+		return b.errorf(n.offset, dberr.InvalidRecursion, "recursive query \"%s\" must not contain data-modifying statements", n.Name)
 	case n.binding:
 		return b.unsupported(n.offset, "mutual recursion between WITH items is not implemented")
 	}
@@ -117,21 +106,21 @@ func (b *binder) bindCTE(n *cte, recursive bool) error {
 	var err error
 	if n.write != nil {
 		err = b.writeCTE(n)
-	} else if recursive && mentions(n.stmt, n.name) {
+	} else if recursive && mentions(n.stmt, n.Name) {
 		err = b.recursive(inner, n, n.stmt, n.offset)
 	} else {
-		n.rel, err = b.query(inner, n.stmt, nil)
+		n.Rel, err = b.query(inner, n.stmt, nil)
 	}
 	if err != nil {
 		return err
 	}
-	n.correlated, n.locks, n.volatile = inner.correlated, locks(n.rel), b.callsVolatile(n.rel)
-	n.out = append([]relCol(nil), n.rel.cols()...)
+	n.Correlated, n.Locks, n.Volatile = inner.correlated, logical.LocksRows(n.Rel), b.opt.CallsVolatile(n.Rel)
+	n.out = append([]logical.Column(nil), n.Rel.Columns()...)
 	if len(n.cols) > len(n.out) {
-		return b.errorf(n.offset, dberr.InvalidColumnReference, "WITH query \"%s\" has %d columns available but %d columns specified", n.name, len(n.out), len(n.cols))
+		return b.errorf(n.offset, dberr.InvalidColumnReference, "WITH query \"%s\" has %d columns available but %d columns specified", n.Name, len(n.out), len(n.cols))
 	}
 	for j, name := range n.cols {
-		n.out[j].name = name
+		n.out[j].Name = name
 	}
 	n.around = nil
 	b.allCTEs = append(b.allCTEs, n)
@@ -139,42 +128,42 @@ func (b *binder) bindCTE(n *cte, recursive bool) error {
 }
 
 // useCTE reads a CTE in FROM. Every use has columns of its own.
-func (b *binder) useCTE(s *scope, c *cte, t *ast.Table) (rel, *scopeItem, error) {
+func (b *binder) useCTE(s *scope, c *withQuery, t *ast.Table) (logical.Rel, *scopeItem, error) {
 	if err := b.bindCTE(c, true); err != nil {
 		return nil, nil, err
 	}
 	if c.write != nil && len(c.out) == 0 {
-		return nil, nil, b.unsupported(t.Pos(), "WITH query \"%s\" does not have a RETURNING clause", c.name)
+		return nil, nil, b.unsupported(t.Pos(), "WITH query \"%s\" does not have a RETURNING clause", c.Name)
 	}
-	c.uses++
-	for ; c.correlated && s != nil && s.ctes.has(c); s = s.parent { // up to the query of its WITH
+	c.Uses++
+	for ; c.Correlated && s != nil && s.ctes.has(c); s = s.parent { // up to the query of its WITH
 		s.correlated = true
 	}
-	var out []relCol
+	var out []logical.Column
 	for _, col := range c.out {
-		n := b.newCol(col.name, col.typ)
-		if row := b.rows[col.id]; row != nil {
-			b.noteRow(n.id, row)
+		n := b.opt.NewColumn(col.Name, col.Type)
+		if row := b.rows[col.ID]; row != nil {
+			b.noteRow(n.ID, row)
 		}
 		out = append(out, n)
 	}
-	it := itemOf(c.name, "", out)
+	it := itemOf(c.Name, "", out)
 	if c.working != nil {
 		// Within the recursive term: the rows of the step before.
-		if c.working.used {
-			return nil, nil, b.errorf(t.Pos(), dberr.InvalidRecursion, "recursive reference to query \"%s\" must not appear more than once", c.name)
+		if c.working.Used {
+			return nil, nil, b.errorf(t.Pos(), dberr.InvalidRecursion, "recursive reference to query \"%s\" must not appear more than once", c.Name)
 		}
-		c.working.used, it.working = true, true
-		return &workRel{rec: c.working, out: out}, it, b.alias(it, &t.Alias, c.name)
+		c.working.Used, it.working = true, true
+		return &logical.WorkRead{Recursive: c.working, Out: out}, it, b.alias(it, &t.Alias, c.Name)
 	}
-	return &cteRel{cte: c, out: out}, it, b.alias(it, &t.Alias, c.name)
+	return &logical.CTERead{CTE: &c.CTE, Out: out}, it, b.alias(it, &t.Alias, c.Name)
 }
 
 // recursive binds a query that refers to itself: a term that does not, UNION
 // [ALL] one that does.
-func (b *binder) recursive(s *scope, n *cte, q *ast.Select, offset int) error {
-	if q.Op != ast.Union || mentions(q.Left, n.name) {
-		return b.errorf(offset, dberr.InvalidRecursion, "recursive query \"%s\" does not have the form non-recursive-term UNION [ALL] recursive-term", n.name)
+func (b *binder) recursive(s *scope, n *withQuery, q *ast.Select, offset int) error {
+	if q.Op != ast.Union || mentions(q.Left, n.Name) {
+		return b.errorf(offset, dberr.InvalidRecursion, "recursive query \"%s\" does not have the form non-recursive-term UNION [ALL] recursive-term", n.Name)
 	}
 	switch {
 	case len(q.OrderBy) > 0:
@@ -193,49 +182,49 @@ func (b *binder) recursive(s *scope, n *cte, q *ast.Select, offset int) error {
 	if err != nil {
 		return err
 	}
-	rec := &recursiveRel{name: n.name, all: q.All, first: first}
-	for i, c := range first.cols() {
-		name := c.name
+	rec := &logical.Recursive{Name: n.Name, All: q.All, First: first}
+	for i, c := range first.Columns() {
+		name := c.Name
 		if i < len(n.cols) {
 			name = n.cols[i]
 		}
-		rec.out = append(rec.out, b.newCol(name, c.typ))
-		if !q.All && !value.Orderable(c.typ) {
+		rec.Out = append(rec.Out, b.opt.NewColumn(name, c.Type))
+		if !q.All && !value.Orderable(c.Type) {
 			return b.unsupported(q.Pos(), "could not implement recursive UNION: all column datatypes must be hashable")
 		}
 	}
 	self := *n
-	self.out, self.working, self.around = rec.out, rec, nil
+	self.out, self.working, self.around = rec.Out, rec, nil
 	inner := &scope{parent: s, ctes: &cteScope{next: s.ctes, cte: &self}}
-	if rec.step, err = b.query(inner, q.Right, typesOf(rec.out)); err != nil {
+	if rec.Step, err = b.query(inner, q.Right, logical.TypesOf(rec.Out)); err != nil {
 		return err
 	}
 	if inner.correlated {
 		s.correlated = true
 	}
-	step := rec.step.cols()
-	if len(step) != len(rec.out) {
+	step := rec.Step.Columns()
+	if len(step) != len(rec.Out) {
 		return b.errorf(setOffset(q.Right), dberr.SyntaxError, "each UNION query must have the same number of columns")
 	}
 	xs := make([]expr.Expr, len(step))
 	for i := range step {
-		t, err := expr.CommonType("UNION", []value.Type{rec.out[i].typ, step[i].typ})
+		t, err := expr.CommonType("UNION", []value.Type{rec.Out[i].Type, step[i].Type})
 		if err != nil {
 			return b.at(err, targetOffset(q.Right, i))
 		}
-		if t.Bare() != rec.out[i].typ.Bare() {
-			return b.errorf(targetOffset(q.Left, i), dberr.DatatypeMismatch, "recursive query \"%s\" column %d has type %s in non-recursive term but type %s overall", n.name, i+1, value.FormatType(rec.out[i].typ), value.FormatType(t)).
+		if t.Bare() != rec.Out[i].Type.Bare() {
+			return b.errorf(targetOffset(q.Left, i), dberr.DatatypeMismatch, "recursive query \"%s\" column %d has type %s in non-recursive term but type %s overall", n.Name, i+1, value.FormatType(rec.Out[i].Type), value.FormatType(t)).
 				WithHint("Cast the output of the non-recursive term to the correct type.")
 		}
-		xs[i] = step[i].column()
-		if step[i].typ != rec.out[i].typ {
-			if xs[i], err = b.coerce(xs[i], rec.out[i].typ, expr.Implicit, targetOffset(q.Right, i)); err != nil {
+		xs[i] = step[i].Ref()
+		if step[i].Type != rec.Out[i].Type {
+			if xs[i], err = b.coerce(xs[i], rec.Out[i].Type, expr.Implicit, targetOffset(q.Right, i)); err != nil {
 				return err
 			}
 		}
 	}
-	rec.step = b.converted(rec.step, xs)
-	n.rel = rec
+	rec.Step = b.converted(rec.Step, xs)
+	n.Rel = rec
 	return nil
 }
 

@@ -271,7 +271,7 @@ func (b *binder) wholeRow(it *scopeItem, offset int) expr.Expr {
 	if k := b.neverNull(it); k != nil {
 		told = b.refer(k, it.name, offset)
 	} else {
-		told = b.presence(it.side).column()
+		told = b.presence(it.side).Ref()
 	}
 	missing := &expr.IsNull{X: told}
 	return &expr.Case{Whens: []expr.When{{Cond: missing, Then: &expr.Const{Typ: r.Type()}}}, Else: r, Typ: r.Type()}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -12,8 +13,8 @@ import (
 )
 
 // from binds FROM and puts its items into s.
-func (b *binder) from(s *scope, list []ast.TableExpr) (rel, error) {
-	var out rel
+func (b *binder) from(s *scope, list []ast.TableExpr) (logical.Rel, error) {
+	var out logical.Rel
 	for _, t := range list {
 		before := len(s.items)
 		r, items, lateral, err := b.tableExpr(s, t, s.items)
@@ -27,11 +28,11 @@ func (b *binder) from(s *scope, list []ast.TableExpr) (rel, error) {
 		if out == nil {
 			out = r
 		} else {
-			out = &joinRel{l: out, r: r, lateral: lateral}
+			out = &logical.Join{Left: out, Right: r, Lateral: lateral}
 		}
 	}
 	if out == nil {
-		return oneRel{}, nil
+		return logical.OneRow{}, nil
 	}
 	return out, nil
 }
@@ -53,7 +54,7 @@ func (b *binder) distinctNames(have, items []*scopeItem, offset int) error {
 
 // tableExpr binds an item of FROM. left are the items to its left, which a
 // LATERAL one may refer to; whether it does is the third result.
-func (b *binder) tableExpr(s *scope, t ast.TableExpr, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) tableExpr(s *scope, t ast.TableExpr, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	if err := b.enter(t.Pos()); err != nil {
 		return nil, nil, false, err
 	}
@@ -65,7 +66,7 @@ func (b *binder) tableExpr(s *scope, t ast.TableExpr, left []*scopeItem) (rel, [
 	return r, items, lateral, err
 }
 
-func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	switch t := t.(type) {
 	case *ast.Table:
 		r, it, err := b.table(s, t)
@@ -84,7 +85,7 @@ func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (rel, []
 }
 
 // table binds a table name: a CTE, a collection or a virtual table.
-func (b *binder) table(s *scope, t *ast.Table) (rel, *scopeItem, error) {
+func (b *binder) table(s *scope, t *ast.Table) (logical.Rel, *scopeItem, error) {
 	if t.Sample != nil {
 		return nil, nil, b.unsupported(t.Sample.Pos(), "TABLESAMPLE is not supported")
 	}
@@ -103,15 +104,15 @@ func (b *binder) table(s *scope, t *ast.Table) (rel, *scopeItem, error) {
 		b.depend(c)
 		c, v = nil, sequenceTable{c}
 	}
-	var r rel
-	var cols []relCol
+	var r logical.Rel
+	var cols []logical.Column
 	switch {
 	case v != nil:
 		if err := b.needVirtual(v); err != nil {
 			return nil, nil, err
 		}
 		vr := b.scanVirtual(v, t.Name.Name)
-		r, cols = vr, vr.out[:len(vr.out)-1]
+		r, cols = vr, vr.Out[:len(vr.Out)-1]
 	case c != nil && c.View != nil && b.defining == nil: // a definition needs its columns only
 		if r, cols, err = b.readView(u); err != nil {
 			return nil, nil, err
@@ -119,7 +120,7 @@ func (b *binder) table(s *scope, t *ast.Table) (rel, *scopeItem, error) {
 	case c != nil:
 		b.depend(c)
 		sr := b.scan(c)
-		r, cols, sr.use = sr, sr.out, u
+		r, cols, sr.Use = sr, sr.Out, u
 		if err := b.restrictRead(sr, catalog.SelectRight); err != nil {
 			return nil, nil, err
 		}
@@ -137,9 +138,9 @@ func (b *binder) table(s *scope, t *ast.Table) (rel, *scopeItem, error) {
 	if err := b.alias(it, &t.Alias, t.Name.Name); err != nil {
 		return nil, nil, err
 	}
-	if vr, ok := r.(*virtualRel); ok {
-		c := &vr.out[len(vr.out)-1]
-		it.cols = append(it.cols, scopeCol{name: c.name, id: c.id, typ: c.typ, hidden: true})
+	if vr, ok := r.(*logical.VirtualScan); ok {
+		c := &vr.Out[len(vr.Out)-1]
+		it.cols = append(it.cols, scopeCol{name: c.Name, id: c.ID, typ: c.Type, hidden: true})
 	}
 	return r, it, nil
 }
@@ -154,31 +155,31 @@ func indexCol(it *scopeItem, name string) int {
 }
 
 // scan reads all public columns of a collection.
-func (b *binder) scan(c *catalog.Collection) *scanRel {
-	r := &scanRel{coll: c, rowKey: -1, out: make([]relCol, 0, len(c.Columns))}
+func (b *binder) scan(c *catalog.Collection) *logical.Scan {
+	r := &logical.Scan{Collection: c, RowKey: -1, Out: make([]logical.Column, 0, len(c.Columns))}
 	for i := range c.Columns {
 		col := &c.Columns[i]
 		if col.State != catalog.Public {
 			continue
 		}
-		rc := b.newCol(col.Name, col.Type)
-		rc.table, rc.attr = c.ID, col.ID
-		r.out = append(r.out, rc)
+		rc := b.opt.NewColumn(col.Name, col.Type)
+		rc.Table, rc.Attr = c.ID, col.ID
+		r.Out = append(r.Out, rc)
 	}
 	return r
 }
 
 // scanVirtual reads all columns of a virtual table, and after them its OID, which
 // * does not show.
-func (b *binder) scanVirtual(v physical.VirtualTable, name string) *virtualRel {
-	r := &virtualRel{table: v, name: name}
+func (b *binder) scanVirtual(v physical.VirtualTable, name string) *logical.VirtualScan {
+	r := &logical.VirtualScan{Table: v, Name: name}
 	b.showsKept = b.showsKept || v.ShowsKept()
 	for i, c := range v.Columns() {
-		rc := b.newCol(c.Name, c.Type)
-		rc.table, rc.attr = v.ID(), uint32(i+1)
-		r.out = append(r.out, rc)
+		rc := b.opt.NewColumn(c.Name, c.Type)
+		rc.Table, rc.Attr = v.ID(), uint32(i+1)
+		r.Out = append(r.Out, rc)
 	}
-	r.out = append(r.out, b.newCol("tableoid", value.Of(value.OID)))
+	r.Out = append(r.Out, b.opt.NewColumn("tableoid", value.Of(value.OID)))
 	return r
 }
 
@@ -209,7 +210,7 @@ func lateralScope(s *scope, left []*scopeItem, lateral bool) *scope {
 	return &scope{parent: s.parent, ctes: s.ctes, items: left, clause: s.clause}
 }
 
-func (b *binder) derived(s *scope, t *ast.SubqueryTable, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) derived(s *scope, t *ast.SubqueryTable, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	if t.Alias.Name == "" {
 		at := t.Pos()
 		if i := strings.IndexByte(b.text[at:], '('); i >= 0 {
@@ -231,7 +232,7 @@ func (b *binder) derived(s *scope, t *ast.SubqueryTable, left []*scopeItem) (rel
 	if around.correlated {
 		s.correlated = true
 	}
-	it := itemOf(t.Alias.Name, "", r.cols())
+	it := itemOf(t.Alias.Name, "", r.Columns())
 	for i := range it.cols {
 		it.cols[i].table, it.cols[i].attr = 0, 0
 	}
@@ -243,14 +244,14 @@ func (b *binder) derived(s *scope, t *ast.SubqueryTable, left []*scopeItem) (rel
 
 // funcTable binds functions in FROM: set-returning ones, and plain ones, which
 // yield one row.
-func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	if len(t.Defs) > 0 && (t.Ordinality || len(t.Funcs) > 1) {
 		return nil, nil, false, b.errorf(t.Defs[0].Pos(), dberr.SyntaxError, "WITH ORDINALITY cannot be used with a column definition list").
 			WithHint("Put the column definition list inside ROWS FROM().")
 	}
 	around := lateralScope(s, left, true)
 	around.clause = clauseFunctionFrom
-	r := &setFuncRel{in: oneRel{}, ordinality: t.Ordinality}
+	r := &logical.SetFunc{Input: logical.OneRow{}, Ordinality: t.Ordinality}
 	name := t.Alias.Name
 	for i := range t.Funcs {
 		f := &t.Funcs[i]
@@ -285,9 +286,9 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (rel, 
 		if c, err := b.defineColumns(x, defs, start(f.Func)); err != nil {
 			return nil, nil, false, err
 		} else if c != nil {
-			r.calls = append(r.calls, c)
+			r.Calls = append(r.Calls, c)
 			for _, sc := range expr.SetColumns(c) {
-				r.added = append(r.added, b.newCol(sc.Name, sc.Type))
+				r.Added = append(r.Added, b.opt.NewColumn(sc.Name, sc.Type))
 			}
 			continue
 		}
@@ -296,17 +297,17 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (rel, 
 			if !top {
 				return nil, nil, false, b.errorf(start(f.Func), dberr.FeatureNotSupported, "set-returning functions must appear at top level of FROM")
 			}
-			r.calls = append(r.calls, around.sets.calls[0])
+			r.Calls = append(r.Calls, around.sets.calls[0])
 			cols := around.sets.out
 			if n, ok := outNames[fname]; ok {
-				cols[0].name = n
+				cols[0].Name = n
 			} else if len(cols) == 1 {
-				cols[0].name = fname
-				if len(t.Funcs) == 1 && t.Alias.Name != "" && cols[0].typ.Kind != value.Record {
-					cols[0].name = t.Alias.Name
+				cols[0].Name = fname
+				if len(t.Funcs) == 1 && t.Alias.Name != "" && cols[0].Type.Kind != value.Record {
+					cols[0].Name = t.Alias.Name
 				}
 			}
-			r.added = append(r.added, cols...)
+			r.Added = append(r.Added, cols...)
 			continue
 		}
 		// A plain function: one row, made by a projection.
@@ -320,9 +321,9 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (rel, 
 		if t.Alias.Name != "" {
 			colName = t.Alias.Name
 		}
-		c := b.newCol(colName, x.Type())
-		p := b.unpacked(&projectRel{in: oneRel{}, exprs: []expr.Expr{x}, out: []relCol{c}})
-		it := itemOf(name, "", p.cols())
+		c := b.opt.NewColumn(colName, x.Type())
+		p := b.unpacked(&logical.Project{Input: logical.OneRow{}, Exprs: []expr.Expr{x}, Out: []logical.Column{c}})
+		it := itemOf(name, "", p.Columns())
 		if err := b.alias(it, &t.Alias, name); err != nil {
 			return nil, nil, false, err
 		}
@@ -332,21 +333,21 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (rel, 
 		return p, []*scopeItem{it}, refersTo(x, left), nil
 	}
 	if t.Ordinality {
-		r.added = append(r.added, b.newCol("ordinality", int8Type))
+		r.Added = append(r.Added, b.opt.NewColumn("ordinality", int8Type))
 	}
 	if around.correlated {
 		s.correlated = true
 	}
 	lateral := false
-	for _, c := range r.calls {
+	for _, c := range r.Calls {
 		lateral = lateral || refersTo(c, left)
 	}
 	out := b.unpacked(r)
-	it := itemOf(name, "", out.cols())
+	it := itemOf(name, "", out.Columns())
 	if err := b.alias(it, &t.Alias, name); err != nil {
 		return nil, nil, false, err
 	}
-	it.scalar = len(r.added) == 1 && r.added[0].typ.Kind != value.Record
+	it.scalar = len(r.Added) == 1 && r.Added[0].Type.Kind != value.Record
 	return out, []*scopeItem{it}, lateral, nil
 }
 
@@ -388,26 +389,26 @@ var outNames = map[string]string{
 func isSetColumn(x expr.Expr, sets *setCalls) bool {
 	switch x := x.(type) {
 	case *expr.Column:
-		return x.Index == sets.out[0].id
+		return x.Index == sets.out[0].ID
 	case *expr.RowCtor:
 		c, ok := x.Fields[0].(*expr.Column)
-		return ok && c.Index == sets.out[0].id && len(x.Fields) == len(sets.out)
+		return ok && c.Index == sets.out[0].ID && len(x.Fields) == len(sets.out)
 	}
 	return false
 }
 
 // refersTo reports whether x names a column of items.
 func refersTo(x expr.Expr, items []*scopeItem) bool {
-	var set colset
+	var set logical.ColumnSet
 	for _, it := range items {
 		for i := range it.cols {
-			set.add(it.cols[i].id)
+			set.Add(it.cols[i].id)
 			if m := it.cols[i].merged; m != nil {
-				expr.Columns(m, func(c *expr.Column) { set.add(c.Index) })
+				expr.Columns(m, func(c *expr.Column) { set.Add(c.Index) })
 			}
 		}
 	}
 	found := false
-	expr.Columns(x, func(c *expr.Column) { found = found || set.has(c.Index) })
+	expr.Columns(x, func(c *expr.Column) { found = found || set.Has(c.Index) })
 	return found
 }

@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
@@ -12,7 +13,7 @@ import (
 // grouping collects the aggregates of one query.
 type grouping struct {
 	calls []expr.AggCall
-	out   []relCol
+	out   []logical.Column
 	ops   []groupingOp
 	// having is set where HAVING makes a query grouped that has no aggregate.
 	grouped bool
@@ -21,7 +22,7 @@ type grouping struct {
 // setCalls collects the set-returning calls of one SELECT list.
 type setCalls struct {
 	calls []*expr.Call
-	out   []relCol
+	out   []logical.Column
 }
 
 // call binds a function call: plain, aggregate or set-returning.
@@ -153,17 +154,17 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 func (t *setCalls) add(b *binder, c *expr.Call, name string) expr.Expr {
 	cols, first := expr.SetColumns(c), 0
 	for _, o := range t.calls {
-		if !expr.IsVolatile(c) && sameExpr(o, c) {
+		if !expr.IsVolatile(c) && logical.SameExpr(o, c) {
 			return t.result(cols, first)
 		}
 		first += len(expr.SetColumns(o))
 	}
 	t.calls = append(t.calls, c)
 	for _, sc := range cols {
-		t.out = append(t.out, b.newCol(sc.Name, sc.Type))
+		t.out = append(t.out, b.opt.NewColumn(sc.Name, sc.Type))
 	}
 	if len(cols) == 1 {
-		t.out[first].name = name
+		t.out[first].Name = name
 	}
 	return t.result(cols, first)
 }
@@ -171,11 +172,11 @@ func (t *setCalls) add(b *binder, c *expr.Call, name string) expr.Expr {
 // result is the value of the call whose columns begin at first.
 func (t *setCalls) result(cols []expr.SetColumn, first int) expr.Expr {
 	if len(cols) == 1 {
-		return t.out[first].column()
+		return t.out[first].Ref()
 	}
 	r := &expr.RowCtor{}
 	for i := range cols {
-		r.Fields = append(r.Fields, t.out[first+i].column())
+		r.Fields = append(r.Fields, t.out[first+i].Ref())
 		r.Names = append(r.Names, cols[i].Name)
 	}
 	return r
@@ -183,9 +184,9 @@ func (t *setCalls) result(cols []expr.SetColumn, first int) expr.Expr {
 
 // split takes out the calls that any of xs names.
 func (t *setCalls) split(xs []expr.Expr) (named setCalls) {
-	var u colset
+	var u logical.ColumnSet
 	for _, x := range xs {
-		expr.Columns(x, func(c *expr.Column) { u.add(c.Index) })
+		expr.Columns(x, func(c *expr.Column) { u.Add(c.Index) })
 	}
 	var rest setCalls
 	first := 0
@@ -193,7 +194,7 @@ func (t *setCalls) split(xs []expr.Expr) (named setCalls) {
 		out := t.out[first:][:len(expr.SetColumns(c))]
 		first += len(out)
 		to := &rest
-		if slices.ContainsFunc(out, func(c relCol) bool { return u.has(c.id) }) {
+		if slices.ContainsFunc(out, func(c logical.Column) bool { return u.Has(c.ID) }) {
 			to = &named
 		}
 		to.calls, to.out = append(to.calls, c), append(to.out, out...)
@@ -203,11 +204,11 @@ func (t *setCalls) split(xs []expr.Expr) (named setCalls) {
 }
 
 // over puts the calls on top of r.
-func (t *setCalls) over(r rel) rel {
+func (t *setCalls) over(r logical.Rel) logical.Rel {
 	if len(t.calls) == 0 {
 		return r
 	}
-	return &setFuncRel{in: r, calls: t.calls, added: t.out}
+	return &logical.SetFunc{Input: r, Calls: t.calls, Added: t.out}
 }
 
 func (b *binder) setNotAllowed(s *scope, e *ast.Func) error {
@@ -226,17 +227,17 @@ func (b *binder) setNotAllowed(s *scope, e *ast.Func) error {
 // innermost one whose columns its arguments name, s itself if they name none. nested tells
 // that they have an aggregate of that query.
 func (b *binder) aggregateLevel(s *scope, args []expr.Expr) (at *scope, nested bool) {
-	var u colset
+	var u logical.ColumnSet
 	for _, a := range args {
-		b.uses(&u, a)
+		b.opt.AddUsedColumns(&u, a)
 	}
 	for level := s; level != nil; level = level.parent {
-		if level.group != nil && slices.ContainsFunc(level.group.out, func(c relCol) bool { return u.has(c.id) }) {
+		if level.group != nil && slices.ContainsFunc(level.group.out, func(c logical.Column) bool { return u.Has(c.ID) }) {
 			return level, true
 		}
 		for _, it := range level.items {
 			for i := range it.cols {
-				if u.has(it.cols[i].id) {
+				if u.Has(it.cols[i].id) {
 					return level, false
 				}
 			}
@@ -357,7 +358,7 @@ func (b *binder) aggOrder(inner *scope, e *ast.Func, args []expr.Expr) ([]expr.S
 		if err != nil {
 			return nil, err
 		}
-		if e.Distinct && !containsExpr(args, x) {
+		if e.Distinct && !logical.ContainsExpr(args, x) {
 			return nil, b.errorf(start(o.X), dberr.InvalidColumnReference, "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list")
 		}
 		keys = append(keys, desc)
@@ -371,22 +372,22 @@ func (g *grouping) add(b *binder, call expr.AggCall, name string) *expr.Column {
 	g.grouped = true
 	if !aggVolatile(&call) {
 		for i := range g.calls {
-			if sameAgg(&g.calls[i], &call) {
-				return g.out[i].column()
+			if logical.SameAggregate(&g.calls[i], &call) {
+				return g.out[i].Ref()
 			}
 		}
 	}
-	c := b.newCol(name, call.Typ)
+	c := b.opt.NewColumn(name, call.Typ)
 	g.calls = append(g.calls, call)
 	g.out = append(g.out, c)
-	return c.column()
+	return c.Ref()
 }
 
 func aggVolatile(c *expr.AggCall) bool {
 	for _, x := range expr.AggInputs(c) {
-		if hasSubquery(x) || expr.IsVolatile(x) {
+		if logical.HasSubquery(x) || expr.IsVolatile(x) {
 			return true
 		}
 	}
-	return c.Filter != nil && (hasSubquery(c.Filter) || expr.IsVolatile(c.Filter))
+	return c.Filter != nil && (logical.HasSubquery(c.Filter) || expr.IsVolatile(c.Filter))
 }

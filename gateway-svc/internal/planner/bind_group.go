@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/exec"
@@ -27,7 +28,7 @@ func (b *binder) groupBy(s *scope, items []ast.GroupItem, targets []target) ([]e
 		}
 		if c, ok := x.(*expr.RowCtor); ok {
 			for _, f := range c.Fields {
-				if !containsExpr(by, f) {
+				if !logical.ContainsExpr(by, f) {
 					by = append(by, f)
 				}
 			}
@@ -42,10 +43,10 @@ func (b *binder) groupBy(s *scope, items []ast.GroupItem, targets []target) ([]e
 
 // groupAlso adds x to what is grouped by, unless it is there.
 func (b *binder) groupAlso(s *scope, by []expr.Expr, x expr.Expr, offset int) ([]expr.Expr, error) {
-	var named colset
-	b.uses(&named, x)
+	var named logical.ColumnSet
+	b.opt.AddUsedColumns(&named, x)
 	for _, op := range s.group.ops {
-		if named.has(op.out.id) {
+		if named.Has(op.out.ID) {
 			return nil, b.errorf(op.call.Pos(), dberr.GroupingError, "aggregate functions are not allowed in GROUP BY")
 		}
 	}
@@ -55,7 +56,7 @@ func (b *binder) groupAlso(s *scope, by []expr.Expr, x expr.Expr, offset int) ([
 	if !value.Orderable(x.Type()) {
 		return nil, b.errorf(offset, dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(x.Type()))
 	}
-	if !containsExpr(by, x) {
+	if !logical.ContainsExpr(by, x) {
 		by = append(by, x)
 		if len(by) > maxTargets { // PostgreSQL has them in its target list
 			return nil, b.errorf(-1, dberr.TooManyColumns, "target lists can have at most %d entries", maxTargets)
@@ -69,7 +70,7 @@ func aggregateIn(g *grouping, x expr.Expr) *expr.Column {
 	var found *expr.Column
 	expr.Columns(x, func(c *expr.Column) {
 		for i := range g.out {
-			if found == nil && g.out[i].id == c.Index {
+			if found == nil && g.out[i].ID == c.Index {
 				found = c
 			}
 		}
@@ -139,7 +140,7 @@ func (b *binder) named(c *ast.ColumnRef, what string, targets []target, visible 
 		if targets[i].name != c.Parts[0] {
 			continue
 		}
-		if found >= 0 && !sameExpr(targets[found].x, targets[i].x) {
+		if found >= 0 && !logical.SameExpr(targets[found].x, targets[i].x) {
 			return 0, b.errorf(c.Pos(), dberr.AmbiguousColumn, "%s \"%s\" is ambiguous", what, c.Parts[0])
 		}
 		if found < 0 {
@@ -180,7 +181,7 @@ func (b *binder) orderBy(s *scope, q *ast.Select, targets []target, visible int)
 				return nil, nil, err
 			}
 			for j := range targets {
-				if sameExpr(targets[j].x, x) {
+				if logical.SameExpr(targets[j].x, x) {
 					at = j
 					break
 				}
@@ -271,7 +272,7 @@ func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible i
 				return nil, nil, err
 			}
 			for j := range targets {
-				if sameExpr(targets[j].x, x) {
+				if logical.SameExpr(targets[j].x, x) {
 					i = j
 					break
 				}
@@ -299,11 +300,11 @@ func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible i
 
 // orderOutput applies ORDER BY and LIMIT to a query whose columns are all that
 // it may be ordered by: a set operation or VALUES.
-func (b *binder) orderOutput(s *scope, q *ast.Select, r rel) (rel, error) {
-	cols := r.cols()
+func (b *binder) orderOutput(s *scope, q *ast.Select, r logical.Rel) (logical.Rel, error) {
+	cols := r.Columns()
 	targets := make([]target, len(cols))
 	for i := range cols {
-		targets[i] = target{x: cols[i].column(), name: cols[i].name}
+		targets[i] = target{x: cols[i].Ref(), name: cols[i].Name}
 	}
 	var keys []expr.SortKey
 	for i := range q.OrderBy {
@@ -338,7 +339,7 @@ func (b *binder) orderOutput(s *scope, q *ast.Select, r rel) (rel, error) {
 		keys = append(keys, k)
 	}
 	if len(keys) > 0 {
-		r = &sortRel{in: r, keys: keys}
+		r = &logical.Sort{Input: r, Keys: keys}
 	}
 	return b.limit(s, q, r)
 }
@@ -349,28 +350,28 @@ type grouped struct {
 	s     *scope
 	by    []expr.Expr
 	sets  []exec.GroupingSet
-	out   []relCol
-	local colset // columns of the query's FROM
-	above colset // columns of its set-returning calls and window functions
+	out   []logical.Column
+	local logical.ColumnSet // columns of the query's FROM
+	above logical.ColumnSet // columns of its set-returning calls and window functions
 }
 
 // apply puts the grouping over r and rewrites what is above it in place.
-func (g *grouped) apply(r rel, targets []target, having *expr.Expr, order []orderItem, distinctOn []expr.Expr, sets *setCalls) (rel, error) {
+func (g *grouped) apply(r logical.Rel, targets []target, having *expr.Expr, order []orderItem, distinctOn []expr.Expr, sets *setCalls) (logical.Rel, error) {
 	below, written := sets.split(g.by), len(g.by)
 	r = below.over(r)
-	g.local = colsOf(r)
-	g.above.addCols(sets.out)
+	g.local = logical.ColumnsOf(r)
+	g.above.AddColumns(sets.out)
 	for _, w := range g.s.windows.rels {
-		g.above.addCols(w.added)
+		g.above.AddColumns(w.Added)
 	}
 	for _, x := range g.by {
 		name := ""
 		if c, ok := x.(*expr.Column); ok {
 			name = c.Name
 		}
-		c := g.b.newCol(name, x.Type())
+		c := g.b.opt.NewColumn(name, x.Type())
 		if col, ok := x.(*expr.Column); ok {
-			c.table, c.attr = g.b.origin(g.s, col.Index)
+			c.Table, c.Attr = g.b.origin(g.s, col.Index)
 		}
 		g.out = append(g.out, c)
 	}
@@ -402,16 +403,16 @@ func (g *grouped) apply(r rel, targets []target, having *expr.Expr, order []orde
 		sets.calls[i] = x.(*expr.Call)
 	}
 	for _, w := range slices.Concat(g.s.windows.rels, g.s.windows.defined) {
-		if err := mapOwn(w, g.rewrite); err != nil {
+		if err := logical.MapOwnExprs(w, g.rewrite); err != nil {
 			return nil, err
 		}
 	}
-	group := &groupRel{in: r, by: g.by, calls: g.s.group.calls}
-	group.out = append(append(group.out, g.out...), g.s.group.out...)
+	group := &logical.Group{Input: r, By: g.by, Calls: g.s.group.calls}
+	group.Out = append(append(group.Out, g.out...), g.s.group.out...)
 	// Columns keep their place in tables for the description of the result.
 	for i := range g.out {
-		if g.out[i].table != 0 {
-			g.s.items = append(g.s.items, &scopeItem{cols: []scopeCol{{id: g.out[i].id, table: g.out[i].table, attr: g.out[i].attr}}})
+		if g.out[i].Table != 0 {
+			g.s.items = append(g.s.items, &scopeItem{cols: []scopeCol{{id: g.out[i].ID, table: g.out[i].Table, attr: g.out[i].Attr}}})
 		}
 	}
 	return g.inSets(group, written)
@@ -420,13 +421,13 @@ func (g *grouped) apply(r rel, targets []target, having *expr.Expr, order []orde
 func (g *grouped) rewrite(x expr.Expr) (expr.Expr, error) {
 	return expr.Transform(x, func(e expr.Expr) (expr.Expr, bool, error) {
 		for i := range g.by {
-			if sameExpr(g.by[i], e) {
-				return g.out[i].column(), true, nil
+			if logical.SameExpr(g.by[i], e) {
+				return g.out[i].Ref(), true, nil
 			}
 		}
 		switch e := e.(type) {
 		case *expr.Column:
-			if !g.local.has(e.Index) || g.above.has(e.Index) {
+			if !g.local.Has(e.Index) || g.above.Has(e.Index) {
 				return e, true, nil
 			}
 			if c := g.dependent(e); c != nil {
@@ -445,22 +446,22 @@ func (g *grouped) rewrite(x expr.Expr) (expr.Expr, error) {
 
 // inSubquery rewrites what a correlated subquery refers to of this query.
 func (g *grouped) inSubquery(e *expr.Subquery) error {
-	sub := g.b.subs[e.ID]
-	if !sub.correlated {
+	sub := g.b.opt.Subqueries[e.ID]
+	if !sub.Correlated {
 		return nil
 	}
-	return mapExprs(sub.rel, func(x expr.Expr) (expr.Expr, error) {
+	return logical.MapExprs(sub.Rel, func(x expr.Expr) (expr.Expr, error) {
 		return expr.Transform(x, func(e expr.Expr) (expr.Expr, bool, error) {
 			c, ok := e.(*expr.Column)
-			if !ok || !g.local.has(c.Index) {
+			if !ok || !g.local.Has(c.Index) {
 				if s, ok := e.(*expr.Subquery); ok {
 					return e, false, g.inSubquery(s)
 				}
 				return e, false, nil
 			}
 			for i := range g.by {
-				if sameExpr(g.by[i], c) {
-					return g.out[i].column(), true, nil
+				if logical.SameExpr(g.by[i], c) {
+					return g.out[i].Ref(), true, nil
 				}
 			}
 			if d := g.dependent(c); d != nil {
@@ -505,11 +506,11 @@ func (g *grouped) dependent(e *expr.Column) expr.Expr {
 				}
 			}
 			g.b.defining.keyed(coll.ID)
-			c := g.b.newCol(e.Name, e.Typ)
-			c.table, c.attr = it.cols[i].table, it.cols[i].attr
+			c := g.b.opt.NewColumn(e.Name, e.Typ)
+			c.Table, c.Attr = it.cols[i].table, it.cols[i].attr
 			g.by = append(g.by, e)
 			g.out = append(g.out, c)
-			return c.column()
+			return c.Ref()
 		}
 	}
 	return nil

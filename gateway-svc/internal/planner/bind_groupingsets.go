@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/exec"
@@ -21,7 +22,7 @@ const (
 type groupingOp struct {
 	call *ast.Grouping
 	args []expr.Expr
-	out  relCol
+	out  logical.Column
 }
 
 // expansion turns a GROUP BY into sets of places in by.
@@ -40,7 +41,7 @@ func (b *binder) groupingSets(s *scope, q *ast.Select, targets []target) ([]expr
 		return by, nil, err
 	}
 	e := &expansion{b: b, s: s, targets: targets, named: map[int]int{}}
-	all := []colset{nil}
+	all := []logical.ColumnSet{nil}
 	for i := range q.GroupBy {
 		sets, err := e.item(&q.GroupBy[i])
 		if err != nil {
@@ -53,12 +54,12 @@ func (b *binder) groupingSets(s *scope, q *ast.Select, targets []target) ([]expr
 	}
 	var out []exec.GroupingSet
 	for i, set := range all {
-		if q.GroupDistinct && slices.ContainsFunc(all[:i], func(o colset) bool { return slices.Equal(o, set) }) {
+		if q.GroupDistinct && slices.ContainsFunc(all[:i], func(o logical.ColumnSet) bool { return slices.Equal(o, set) }) {
 			continue
 		}
 		var without exec.GroupingSet
 		for at := range e.by {
-			if !set.has(at) {
+			if !set.Has(at) {
 				without = append(without, at)
 			}
 		}
@@ -70,17 +71,17 @@ func (b *binder) groupingSets(s *scope, q *ast.Select, targets []target) ([]expr
 var errTooManySets = dberr.New(dberr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
 
 // product returns the unions of each of as with each of bs.
-func product(as, bs []colset) (out []colset) {
+func product(as, bs []logical.ColumnSet) (out []logical.ColumnSet) {
 	for _, a := range as {
 		for _, b := range bs {
-			out = append(out, a.with(b))
+			out = append(out, a.With(b))
 		}
 	}
 	return out
 }
 
 // item returns the sets that an item stands for.
-func (e *expansion) item(it *ast.GroupItem) (sets []colset, err error) {
+func (e *expansion) item(it *ast.GroupItem) (sets []logical.ColumnSet, err error) {
 	if it.Kind == ast.GroupSets {
 		for i := range it.Sets {
 			more, err := e.item(&it.Sets[i])
@@ -99,17 +100,17 @@ func (e *expansion) item(it *ast.GroupItem) (sets []colset, err error) {
 	case len(it.Exprs) >= maxGroupingSets:
 		return nil, errTooManySets
 	}
-	sets = []colset{nil}
+	sets = []logical.ColumnSet{nil}
 	for _, x := range it.Exprs {
-		var set colset
+		var set logical.ColumnSet
 		if err := e.element(&set, x); err != nil {
 			return nil, err
 		}
 		switch it.Kind {
 		case ast.GroupRollup:
-			sets = slices.Insert(sets, 0, sets[0].with(set))
+			sets = slices.Insert(sets, 0, sets[0].With(set))
 		case ast.GroupCube:
-			sets = product(sets, []colset{set, nil})
+			sets = product(sets, []logical.ColumnSet{set, nil})
 		default:
 			sets[0] = set
 		}
@@ -118,7 +119,7 @@ func (e *expansion) item(it *ast.GroupItem) (sets []colset, err error) {
 }
 
 // element adds an expression, or a list of them in parentheses, to a set.
-func (e *expansion) element(set *colset, x ast.Expr) error {
+func (e *expansion) element(set *logical.ColumnSet, x ast.Expr) error {
 	if list, ok := x.(*ast.RowCtor); ok && !list.Explicit {
 		for _, f := range list.Fields {
 			if err := e.element(set, f); err != nil {
@@ -137,7 +138,7 @@ func (e *expansion) element(set *colset, x ast.Expr) error {
 		if at < 0 { // it is like no expression, not even itself
 			at = len(e.by) - 1
 		}
-		set.add(at)
+		set.Add(at)
 		if t := slices.IndexFunc(e.targets, func(t target) bool { return t.x == by }); t >= 0 {
 			if other, ok := e.named[at]; ok && other != t {
 				return e.b.unsupported(start(x), "grouping sets over two columns with the same expression are not supported")
@@ -149,7 +150,7 @@ func (e *expansion) element(set *colset, x ast.Expr) error {
 }
 
 func indexExpr(list []expr.Expr, x expr.Expr) int {
-	return slices.IndexFunc(list, func(o expr.Expr) bool { return sameExpr(o, x) })
+	return slices.IndexFunc(list, func(o expr.Expr) bool { return logical.SameExpr(o, x) })
 }
 
 // groupingCall binds GROUPING(...), which belongs to a query as an aggregate does.
@@ -169,26 +170,26 @@ func (b *binder) groupingCall(s *scope, e *ast.Grouping) (expr.Expr, error) {
 		return nil, b.errorf(e.Pos(), dberr.GroupingError, "aggregate function calls cannot be nested")
 	}
 	g := at.group
-	i := slices.IndexFunc(g.ops, func(o groupingOp) bool { return slices.EqualFunc(o.args, args, sameExpr) })
+	i := slices.IndexFunc(g.ops, func(o groupingOp) bool { return slices.EqualFunc(o.args, args, logical.SameExpr) })
 	if i < 0 {
 		i, g.grouped = len(g.ops), true
-		g.ops = append(g.ops, groupingOp{e, args, b.newCol("grouping", int4Type)})
+		g.ops = append(g.ops, groupingOp{e, args, b.opt.NewColumn("grouping", int4Type)})
 	}
-	return g.ops[i].out.column(), nil
+	return g.ops[i].out.Ref(), nil
 }
 
 // inSets makes r group by each of the query's sets, and adds the results of GROUPING. The first
 // written of its values are those of GROUP BY.
-func (g *grouped) inSets(r *groupRel, written int) (rel, error) {
-	zero, number := &expr.Const{Value: value.NewInt(value.Int4, 0), Typ: int4Type}, relCol{}
-	if r.sets = g.sets; g.sets != nil {
-		number = g.b.newCol("set", int4Type)
-		r.out, r.by = slices.Insert(r.out, len(r.by), number), append(r.by, zero)
+func (g *grouped) inSets(r *logical.Group, written int) (logical.Rel, error) {
+	zero, number := &expr.Const{Value: value.NewInt(value.Int4, 0), Typ: int4Type}, logical.Column{}
+	if r.Sets = g.sets; g.sets != nil {
+		number = g.b.opt.NewColumn("set", int4Type)
+		r.Out, r.By = slices.Insert(r.Out, len(r.By), number), append(r.By, zero)
 	}
 	if len(g.s.group.ops) == 0 {
 		return r, nil
 	}
-	p := keep(r, slices.Clone(r.out)).(*projectRel)
+	p := logical.KeepColumns(r, slices.Clone(r.Out)).(*logical.Project)
 	for _, op := range g.s.group.ops {
 		masks := make([]value.Value, len(g.sets))
 		for i, a := range op.args {
@@ -207,9 +208,9 @@ func (g *grouped) inSets(r *groupRel, written int) (rel, error) {
 		var x expr.Expr = zero
 		if g.sets != nil {
 			all := &expr.Const{Value: value.NewArray(int4Type, masks), Typ: value.ArrayOf(value.Int4)}
-			x = &expr.Subscript{X: all, Index: []expr.SubscriptIndex{{Upper: number.column()}}, Typ: int4Type}
+			x = &expr.Subscript{X: all, Index: []expr.SubscriptIndex{{Upper: number.Ref()}}, Typ: int4Type}
 		}
-		p.exprs, p.out = append(p.exprs, x), append(p.out, op.out)
+		p.Exprs, p.Out = append(p.Exprs, x), append(p.Out, op.out)
 	}
 	return p, nil
 }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/exec"
@@ -8,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (rel, []*scopeItem, bool, error) {
+func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	l, litems, llat, err := b.tableExpr(s, t.Left, left)
 	if err != nil {
 		return nil, nil, false, err
@@ -29,13 +30,13 @@ func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (rel, []*scopeIt
 		return nil, nil, false, err
 	}
 	kinds := [...]exec.JoinKind{ast.CrossJoin: exec.InnerJoin, ast.InnerJoin: exec.InnerJoin, ast.LeftJoin: exec.LeftJoin, ast.RightJoin: exec.RightJoin, ast.FullJoin: exec.FullJoin}
-	j := &joinRel{joining: joining{kind: kinds[t.Kind]}, l: l, r: r, lateral: rlat}
+	j := &logical.Join{JoinSpec: logical.JoinSpec{Kind: kinds[t.Kind]}, Left: l, Right: r, Lateral: rlat}
 	items := append(append([]*scopeItem(nil), litems...), ritems...)
 	if bad {
-		missable(litems, &outerSide{of: &j.l})
+		missable(litems, &outerSide{of: &j.Left})
 	}
 	if t.Kind == ast.LeftJoin || t.Kind == ast.FullJoin {
-		missable(ritems, &outerSide{of: &j.r})
+		missable(ritems, &outerSide{of: &j.Right})
 	}
 	using := t.Using
 	if t.Natural {
@@ -69,9 +70,9 @@ func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (rel, []*scopeIt
 		if on.correlated {
 			s.correlated = true
 		}
-		j.on = append(j.on, conjuncts(nil, x)...)
+		j.On = append(j.On, logical.Conjuncts(nil, x)...)
 	}
-	b.settleOn(j)
+	b.opt.PushJoinConds(j)
 	if t.Alias.Name != "" {
 		all := &scopeItem{name: t.Alias.Name, rels: true, plain: true, joined: true}
 		for _, it := range items {
@@ -89,11 +90,11 @@ func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (rel, []*scopeIt
 
 // outerSide is the side of an outer join that may be missing in a row.
 type outerSide struct {
-	of *rel
+	of *logical.Rel
 	// present is a column of the side that is never NULL, made by marked when it is
 	// asked for.
-	present *relCol
-	marked  *projectRel
+	present *logical.Column
+	marked  *logical.Project
 	around  *outerSide // the nearest one that this is a part of
 }
 
@@ -117,39 +118,34 @@ func missable(items []*scopeItem, side *outerSide) {
 
 // presence returns the column that is NULL in rows in which the join has found
 // nothing for the side, other than a row of NULLs.
-func (b *binder) presence(o *outerSide) *relCol {
+func (b *binder) presence(o *outerSide) *logical.Column {
 	if o.present != nil {
 		return o.present
 	}
-	c := b.newCol("present", boolType)
-	cols := (*o.of).cols()
-	o.marked = &projectRel{in: *o.of}
+	c := b.opt.NewColumn("present", boolType)
+	cols := (*o.of).Columns()
+	o.marked = &logical.Project{Input: *o.of}
 	for i := range cols {
-		o.marked.pass(cols[i])
+		o.marked.PassThrough(cols[i])
 	}
-	o.marked.exprs = append(o.marked.exprs, &expr.Const{Value: value.NewBool(true), Typ: boolType})
-	o.marked.out = append(o.marked.out, c)
+	o.marked.Exprs = append(o.marked.Exprs, &expr.Const{Value: value.NewBool(true), Typ: boolType})
+	o.marked.Out = append(o.marked.Out, c)
 	*o.of, o.present = o.marked, &c
 	for up := o.around; up != nil; up = up.around {
 		if up.marked != nil {
-			up.marked.pass(c)
+			up.marked.PassThrough(c)
 		}
 	}
 	return o.present
 }
 
-// pass hands on a column of the input.
-func (r *projectRel) pass(c relCol) {
-	r.exprs, r.out = append(r.exprs, c.column()), append(r.out, c)
-}
-
 // refersToLeft reports whether a rel names a column of items at its left.
-func refersToLeft(r rel, left []*scopeItem) bool {
+func refersToLeft(r logical.Rel, left []*scopeItem) bool {
 	if len(left) == 0 {
 		return false
 	}
 	found := false
-	walkExprs(r, func(x expr.Expr) { found = found || refersTo(x, left) })
+	logical.WalkExprs(r, func(x expr.Expr) { found = found || refersTo(x, left) })
 	return found
 }
 
@@ -197,7 +193,7 @@ func findPlain(items []*scopeItem, name string) (*scopeCol, int) {
 
 // using joins by equal columns and returns the item with the merged columns
 // first, then the others of both sides.
-func (b *binder) using(s *scope, j *joinRel, t *ast.Join, names []string, l, r []*scopeItem) (*scopeItem, error) {
+func (b *binder) using(s *scope, j *logical.Join, t *ast.Join, names []string, l, r []*scopeItem) (*scopeItem, error) {
 	out := &scopeItem{plain: true}
 	for i, n := range names {
 		if contains(names[:i], n) {
@@ -221,15 +217,15 @@ func (b *binder) using(s *scope, j *joinRel, t *ast.Join, names []string, l, r [
 		if err != nil {
 			return nil, err
 		}
-		j.on = append(j.on, eq)
+		j.On = append(j.On, eq)
 		m := scopeCol{name: n, typ: lc.typ, id: lc.id, table: lc.table, attr: lc.attr, merged: lc.merged, stored: lc.stored}
 		switch {
-		case j.kind == exec.RightJoin:
+		case j.Kind == exec.RightJoin:
 			m = *rc
 			m.name = n
-		case j.kind == exec.FullJoin || lc.typ != rc.typ:
+		case j.Kind == exec.FullJoin || lc.typ != rc.typ:
 			args := []expr.Expr{le, re}
-			if j.kind != exec.FullJoin {
+			if j.Kind != exec.FullJoin {
 				args = args[:1]
 			}
 			ct, err := expr.CommonType("JOIN/USING", []value.Type{lc.typ, rc.typ})

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -28,7 +30,7 @@ func (b *binder) lockTable(c *catalog.Collection, m lock.Mode) {
 }
 
 // locking marks the scans of a query whose rows it locks.
-func (b *binder) locking(s *scope, q *ast.Select, r rel) error {
+func (b *binder) locking(s *scope, q *ast.Select, r logical.Rel) error {
 	what := lockName(q.Locking[0].Strength)
 	switch {
 	case q.Distinct || len(q.DistinctOn) > 0:
@@ -58,9 +60,9 @@ func (b *binder) locking(s *scope, q *ast.Select, r rel) error {
 			if it == nil || level != s {
 				return b.errorf(n.Pos(), dberr.UndefinedTable, "relation \"%s\" in %s clause not found in FROM clause", n.Name, what)
 			}
-			var ids colset
+			var ids logical.ColumnSet
 			for j := range it.cols {
-				ids.add(it.cols[j].id)
+				ids.Add(it.cols[j].id)
 			}
 			if err := b.lockScans(r, ids, l); err != nil {
 				return err
@@ -71,11 +73,11 @@ func (b *binder) locking(s *scope, q *ast.Select, r rel) error {
 }
 
 // lockable refuses locks on rows of materialized views.
-func (b *binder) lockable(r rel) error {
-	if s, ok := r.(*scanRel); ok && s.lock != plan.NoLock && s.coll.View != nil && b.defining == nil {
-		return b.errorf(-1, dberr.WrongObjectType, "cannot lock rows in materialized view \"%s\"", s.coll.Name)
+func (b *binder) lockable(r logical.Rel) error {
+	if s, ok := r.(*logical.Scan); ok && s.Lock != plan.NoLock && s.Collection.View != nil && b.defining == nil {
+		return b.errorf(-1, dberr.WrongObjectType, "cannot lock rows in materialized view \"%s\"", s.Collection.Name)
 	}
-	for _, in := range inputs(r) {
+	for _, in := range logical.Inputs(r) {
 		if err := b.lockable(in); err != nil {
 			return err
 		}
@@ -85,45 +87,45 @@ func (b *binder) lockable(r rel) error {
 
 // lockScans marks the scans below r, those that read a column of ids if it is
 // not nil.
-func (b *binder) lockScans(r rel, ids colset, l *ast.Locking) error {
+func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking) error {
 	switch r := r.(type) {
-	case *scanRel:
-		if ids != nil && !overlap(ids, colsOf(r)) {
+	case *logical.Scan:
+		if ids != nil && !optimize.Overlap(ids, logical.ColumnsOf(r)) {
 			return nil
 		}
-		if m := lockModes[l.Strength]; m > r.lock {
-			r.lock = m
+		if m := lockModes[l.Strength]; m > r.Lock {
+			r.Lock = m
 		}
-		if w := plan.LockWait(l.Wait); w > r.wait {
-			r.wait = w
+		if w := plan.LockWait(l.Wait); w > r.Wait {
+			r.Wait = w
 		}
 		b.lockedReads = true
-		b.lockTable(r.coll, lock.RowShare)
-		for u := r.use; u != nil && u != b.within; u = u.within {
+		b.lockTable(r.Collection, lock.RowShare)
+		for u := r.Use; u != nil && u != b.within; u = u.Within {
 			b.need(u, catalog.UpdateRight)
 		}
 		return b.restrictRead(r, catalog.UpdateRight)
-	case *filterRel:
-		return b.lockScans(r.in, ids, l)
-	case *joinRel:
-		if err := b.lockScans(r.l, ids, l); err != nil {
+	case *logical.Filter:
+		return b.lockScans(r.Input, ids, l)
+	case *logical.Join:
+		if err := b.lockScans(r.Left, ids, l); err != nil {
 			return err
 		}
-		if !r.filters() && r.kind != exec.AntiJoin { // those are subqueries of WHERE
-			return b.lockScans(r.r, ids, l)
+		if !r.IsFilter() && r.Kind != exec.AntiJoin { // those are subqueries of WHERE
+			return b.lockScans(r.Right, ids, l)
 		}
-	case *projectRel:
-		if ids == nil || overlap(ids, colsOf(r)) {
-			return b.lockScans(r.in, nil, l)
+	case *logical.Project:
+		if ids == nil || optimize.Overlap(ids, logical.ColumnsOf(r)) {
+			return b.lockScans(r.Input, nil, l)
 		}
-	case *sortRel:
-		return b.lockScans(r.in, ids, l)
-	case *limitRel:
-		return b.lockScans(r.in, ids, l)
-	case *setFuncRel:
-		return b.lockScans(r.in, ids, l)
-	case *groupRel, *distinctRel, *windowRel, *setRel:
-		if ids == nil || overlap(ids, colsOf(r)) {
+	case *logical.Sort:
+		return b.lockScans(r.Input, ids, l)
+	case *logical.Limit:
+		return b.lockScans(r.Input, ids, l)
+	case *logical.SetFunc:
+		return b.lockScans(r.Input, ids, l)
+	case *logical.Group, *logical.Distinct, *logical.Window, *logical.SetOp:
+		if ids == nil || optimize.Overlap(ids, logical.ColumnsOf(r)) {
 			return b.unsupported(-1, "%s is not allowed with a subquery or view whose rows are made of several", lockName(l.Strength))
 		}
 	}

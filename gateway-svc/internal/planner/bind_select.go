@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -11,7 +12,7 @@ import (
 // query binds a SELECT, VALUES or set operation in scope s, which is new and has
 // the enclosing query as parent. want are the types that undecided columns take
 // (the columns of an INSERT); nil is text.
-func (b *binder) query(s *scope, q *ast.Select, want []value.Type) (rel, error) {
+func (b *binder) query(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
 	if err := b.enter(q.Pos()); err != nil {
 		return nil, err
 	}
@@ -38,7 +39,7 @@ func (b *binder) query(s *scope, q *ast.Select, want []value.Type) (rel, error) 
 }
 
 // selectQuery binds a plain SELECT.
-func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (rel, error) {
+func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
 	s.clause = clauseFrom
 	r, err := b.from(s, q.From)
 	if err != nil {
@@ -79,7 +80,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (rel, e
 		if err != nil {
 			return nil, err
 		}
-		r = b.filter(r, conjuncts(nil, cond))
+		r = b.opt.Filter(r, logical.Conjuncts(nil, cond))
 	}
 	var having expr.Expr
 	if q.Having != nil {
@@ -120,13 +121,13 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (rel, e
 		}
 	}
 	if having != nil {
-		r = &filterRel{in: r, conds: conjuncts(nil, having)}
+		r = &logical.Filter{Input: r, Conds: logical.Conjuncts(nil, having)}
 	}
 	return b.finish(s, q, sets.over(windows.over(r)), targets, visible, order, distinctOn)
 }
 
 // finish puts projection, DISTINCT, ORDER BY, LIMIT and locking on top.
-func (b *binder) finish(s *scope, q *ast.Select, r rel, targets []target, visible int, order []orderItem, distinctOn []expr.Expr) (rel, error) {
+func (b *binder) finish(s *scope, q *ast.Select, r logical.Rel, targets []target, visible int, order []orderItem, distinctOn []expr.Expr) (logical.Rel, error) {
 	inOrder := false // already
 	if len(q.Locking) > 0 {
 		if err := b.locking(s, q, r); err != nil {
@@ -134,63 +135,54 @@ func (b *binder) finish(s *scope, q *ast.Select, r rel, targets []target, visibl
 		}
 		r, inOrder = b.lockJoined(s, q, r, targets, order)
 	}
-	p := &projectRel{in: r, exprs: make([]expr.Expr, 0, len(targets)), out: make([]relCol, 0, len(targets))}
+	p := &logical.Project{Input: r, Exprs: make([]expr.Expr, 0, len(targets)), Out: make([]logical.Column, 0, len(targets))}
 	for i := range targets {
-		c := b.newCol(targets[i].name, targets[i].x.Type())
+		c := b.opt.NewColumn(targets[i].name, targets[i].x.Type())
 		if col, ok := targets[i].x.(*expr.Column); ok {
-			c.table, c.attr = b.origin(s, col.Index)
+			c.Table, c.Attr = b.origin(s, col.Index)
 		}
 		if row, ok := targets[i].x.(*expr.RowCtor); ok {
-			b.noteRow(c.id, row)
+			b.noteRow(c.ID, row)
 		}
-		p.exprs = append(p.exprs, targets[i].x)
-		p.out = append(p.out, c)
+		p.Exprs = append(p.Exprs, targets[i].x)
+		p.Out = append(p.Out, c)
 	}
-	var out rel = p
+	var out logical.Rel = p
 	if q.Distinct && len(q.DistinctOn) == 0 {
-		for i := range p.out {
-			if !value.Orderable(p.out[i].typ) {
-				return nil, b.errorf(targets[i].offset, dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(p.out[i].typ))
+		for i := range p.Out {
+			if !value.Orderable(p.Out[i].Type) {
+				return nil, b.errorf(targets[i].offset, dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(p.Out[i].Type))
 			}
 		}
-		out = &distinctRel{in: out}
+		out = &logical.Distinct{Input: out}
 	}
 	if len(order) > 0 && !inOrder {
 		keys := make([]expr.SortKey, len(order))
 		for i, o := range order {
-			keys[i] = expr.SortKey{X: p.out[o.target].column(), Desc: o.desc, NullsFirst: o.nullsFirst}
+			keys[i] = expr.SortKey{X: p.Out[o.target].Ref(), Desc: o.desc, NullsFirst: o.nullsFirst}
 		}
-		out = &sortRel{in: out, keys: keys}
+		out = &logical.Sort{Input: out, Keys: keys}
 	}
 	if len(distinctOn) > 0 {
 		on := make([]expr.Expr, len(distinctOn))
 		for i, x := range distinctOn {
 			for j := range targets {
-				if sameExpr(targets[j].x, x) {
-					on[i] = p.out[j].column()
+				if logical.SameExpr(targets[j].x, x) {
+					on[i] = p.Out[j].Ref()
 					break
 				}
 			}
 		}
-		out = &distinctRel{in: out, on: on}
+		out = &logical.Distinct{Input: out, On: on}
 	}
 	out, err := b.limit(s, q, out)
 	if err != nil {
 		return nil, err
 	}
-	if visible < len(p.out) {
-		out = keep(out, p.out[:visible])
+	if visible < len(p.Out) {
+		out = logical.KeepColumns(out, p.Out[:visible])
 	}
 	return out, nil
-}
-
-// keep projects r to some of its columns.
-func keep(r rel, cols []relCol) rel {
-	p := &projectRel{in: r, out: cols}
-	for i := range cols {
-		p.exprs = append(p.exprs, cols[i].column())
-	}
-	return p
 }
 
 // origin tells which table column a column of the query's FROM is.
@@ -206,16 +198,16 @@ func (b *binder) origin(s *scope, id int) (table catalog.ID, attr uint32) {
 }
 
 // limit binds LIMIT and OFFSET.
-func (b *binder) limit(s *scope, q *ast.Select, in rel) (rel, error) {
+func (b *binder) limit(s *scope, q *ast.Select, in logical.Rel) (logical.Rel, error) {
 	if q.Limit == nil && q.Offset == nil {
 		return in, nil
 	}
-	l := &limitRel{in: in}
+	l := &logical.Limit{Input: in}
 	var err error
-	if l.count, err = b.rowCount(s, q.Limit, clauseLimit, clauseNames[clauseLimit]); err != nil {
+	if l.Count, err = b.rowCount(s, q.Limit, clauseLimit, clauseNames[clauseLimit]); err != nil {
 		return nil, err
 	}
-	if l.offset, err = b.rowCount(s, q.Offset, clauseOffset, clauseNames[clauseOffset]); err != nil {
+	if l.Offset, err = b.rowCount(s, q.Offset, clauseOffset, clauseNames[clauseOffset]); err != nil {
 		return nil, err
 	}
 	return l, nil

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
@@ -8,7 +9,7 @@ import (
 )
 
 // values binds VALUES: its rows have the common types of their columns.
-func (b *binder) values(s *scope, q *ast.Select, want []value.Type) (rel, error) {
+func (b *binder) values(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
 	s.clause = clauseValues
 	n := len(q.Values[0])
 	rows := make([][]expr.Expr, len(q.Values))
@@ -25,7 +26,7 @@ func (b *binder) values(s *scope, q *ast.Select, want []value.Type) (rel, error)
 			rows[i][j] = x
 		}
 	}
-	v := &valuesRel{rows: rows}
+	v := &logical.Values{Rows: rows}
 	col := make([]expr.Expr, len(rows))
 	offsets := make([]int, len(rows))
 	for j := range n {
@@ -39,7 +40,7 @@ func (b *binder) values(s *scope, q *ast.Select, want []value.Type) (rel, error)
 		for i := range rows {
 			rows[i][j] = col[i]
 		}
-		v.out = append(v.out, b.newCol("column"+itoa(j+1), t))
+		v.Out = append(v.Out, b.opt.NewColumn("column"+itoa(j+1), t))
 	}
 	if len(q.Locking) > 0 {
 		return nil, b.unsupported(-1, "%s cannot be applied to VALUES", lockName(q.Locking[0].Strength))
@@ -72,14 +73,14 @@ func (b *binder) unifyColumn(what string, col []expr.Expr, offsets []int, j int,
 }
 
 // setOperation binds UNION, INTERSECT and EXCEPT.
-func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (rel, error) {
+func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
 	names := [...]string{ast.Union: "UNION", ast.Intersect: "INTERSECT", ast.Except: "EXCEPT"}
-	kinds := [...]setKind{ast.Union: unionSet, ast.Intersect: intersectSet, ast.Except: exceptSet}
+	kinds := [...]logical.SetKind{ast.Union: logical.Union, ast.Intersect: logical.Intersect, ast.Except: logical.Except}
 	what := names[q.Op]
 	if len(q.Locking) > 0 {
 		return nil, b.unsupported(-1, "%s is not allowed with UNION/INTERSECT/EXCEPT", lockName(q.Locking[0].Strength))
 	}
-	side := func(q *ast.Select) (rel, error) {
+	side := func(q *ast.Select) (logical.Rel, error) {
 		inner := &scope{parent: s.parent, ctes: s.ctes, open: true}
 		r, err := b.query(inner, q, nil)
 		if inner.correlated {
@@ -95,14 +96,14 @@ func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (rel, 
 	if err != nil {
 		return nil, err
 	}
-	lc, rc := l.cols(), r.cols()
+	lc, rc := l.Columns(), r.Columns()
 	if len(lc) != len(rc) {
 		return nil, b.errorf(setOffset(q.Right), dberr.SyntaxError, "each %s query must have the same number of columns", what)
 	}
-	out := &setRel{kind: kinds[q.Op], all: q.All}
+	out := &logical.SetOp{Kind: kinds[q.Op], All: q.All}
 	lx, rx := make([]expr.Expr, len(lc)), make([]expr.Expr, len(rc))
 	for i := range lc {
-		t, err := expr.CommonType(what, []value.Type{lc[i].typ, rc[i].typ})
+		t, err := expr.CommonType(what, []value.Type{lc[i].Type, rc[i].Type})
 		if err != nil {
 			return nil, b.at(err, targetOffset(q.Right, i))
 		}
@@ -115,41 +116,41 @@ func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (rel, 
 		if !(q.Op == ast.Union && q.All) && !value.Orderable(t) {
 			return nil, b.errorf(targetOffset(q.Left, i), dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(t))
 		}
-		out.out = append(out.out, b.newCol(lc[i].name, t))
+		out.Out = append(out.Out, b.opt.NewColumn(lc[i].Name, t))
 	}
-	out.l, out.r = b.converted(l, lx), b.converted(r, rx)
+	out.Left, out.Right = b.converted(l, lx), b.converted(r, rx)
 	return b.orderOutput(s, q, out)
 }
 
 // sideColumn converts a column of one side of a set operation.
-func (b *binder) sideColumn(side rel, c relCol, t value.Type, offset int) (expr.Expr, error) {
-	if undecided(c.typ) {
-		err := b.decide(side, c.id, t, offset)
-		c.typ = t
-		return c.column(), err
+func (b *binder) sideColumn(side logical.Rel, c logical.Column, t value.Type, offset int) (expr.Expr, error) {
+	if undecided(c.Type) {
+		err := b.decide(side, c.ID, t, offset)
+		c.Type = t
+		return c.Ref(), err
 	}
-	return b.coerce(c.column(), t, expr.Implicit, offset)
+	return b.coerce(c.Ref(), t, expr.Implicit, offset)
 }
 
 // decide gives a type to a literal or parameter that a SELECT list left open: the
 // column id of r.
-func (b *binder) decide(r rel, id int, t value.Type, offset int) error {
-	p, ok := r.(*projectRel)
+func (b *binder) decide(r logical.Rel, id int, t value.Type, offset int) error {
+	p, ok := r.(*logical.Project)
 	if !ok {
-		return b.decide(inputs(r)[0], id, t, offset)
+		return b.decide(logical.Inputs(r)[0], id, t, offset)
 	}
-	for i := range p.out {
-		if p.out[i].id != id {
+	for i := range p.Out {
+		if p.Out[i].ID != id {
 			continue
 		}
 		var err error
-		if c, ok := p.exprs[i].(*expr.Column); ok {
-			err = b.decide(p.in, c.Index, t, offset)
-			p.exprs[i] = &expr.Column{Index: c.Index, Typ: t, Name: c.Name}
+		if c, ok := p.Exprs[i].(*expr.Column); ok {
+			err = b.decide(p.Input, c.Index, t, offset)
+			p.Exprs[i] = &expr.Column{Index: c.Index, Typ: t, Name: c.Name}
 		} else {
-			p.exprs[i], err = b.coerce(p.exprs[i], t, expr.Implicit, offset)
+			p.Exprs[i], err = b.coerce(p.Exprs[i], t, expr.Implicit, offset)
 		}
-		p.out[i].typ = t
+		p.Out[i].Type = t
 		return err
 	}
 	return nil
@@ -159,18 +160,18 @@ func (b *binder) decide(r rel, id int, t value.Type, offset int) error {
 func undecided(t value.Type) bool { return t.Kind == value.Unknown || t.Kind == value.Null }
 
 // converted projects in to xs, unless these are its columns.
-func (b *binder) converted(in rel, xs []expr.Expr) rel {
+func (b *binder) converted(in logical.Rel, xs []expr.Expr) logical.Rel {
 	same := true
 	for i, x := range xs {
 		_, ok := x.(*expr.Column)
-		same = same && ok && x.Type() == in.cols()[i].typ
+		same = same && ok && x.Type() == in.Columns()[i].Type
 	}
 	if same {
 		return in
 	}
-	p := &projectRel{in: in, exprs: xs}
+	p := &logical.Project{Input: in, Exprs: xs}
 	for _, x := range xs {
-		p.out = append(p.out, b.newCol("", x.Type()))
+		p.Out = append(p.Out, b.opt.NewColumn("", x.Type()))
 	}
 	return p
 }

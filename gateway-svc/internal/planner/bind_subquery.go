@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
@@ -31,7 +33,7 @@ func (b *binder) in(s *scope, e *ast.In) (expr.Expr, error) {
 			return nil, err
 		}
 		types = append(types, list[i].Type())
-		plain = plain && !hasColumns(list[i])
+		plain = plain && !logical.HasColumns(list[i])
 	}
 	if docPath(x) != nil && len(list) > 0 {
 		x, _ = b.docOperands("=", x, list[0])
@@ -77,18 +79,6 @@ func (b *binder) in(s *scope, e *ast.In) (expr.Expr, error) {
 		return &expr.Or{Args: parts}, nil
 	}
 	return &expr.And{Args: parts}, nil
-}
-
-func hasColumns(e expr.Expr) bool {
-	found := false
-	expr.Walk(e, func(x expr.Expr) bool {
-		switch x.(type) {
-		case *expr.Column, *expr.Subquery, *expr.OuterRef:
-			found = true
-		}
-		return !found
-	})
-	return found
 }
 
 func (b *binder) rowFields(s *scope, e *ast.RowCtor) ([]expr.Expr, error) {
@@ -173,7 +163,7 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 	switch op {
 	case "=":
 		parts, err := all("=", len(ls))
-		return conjunction(parts), err
+		return logical.Conjunction(parts), err
 	case "<>", "!=":
 		parts, err := all("<>", len(ls))
 		if len(parts) == 1 {
@@ -199,7 +189,7 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 		if err != nil {
 			return nil, err
 		}
-		ors = append(ors, conjunction(append(eqs, last)))
+		ors = append(ors, logical.Conjunction(append(eqs, last)))
 	}
 	if len(ors) == 1 {
 		return ors[0], nil
@@ -208,15 +198,15 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 }
 
 // nested binds a query within an expression of s.
-func (b *binder) nested(s *scope, q *ast.Select) (rel, bool, error) {
+func (b *binder) nested(s *scope, q *ast.Select) (logical.Rel, bool, error) {
 	inner := &scope{parent: s, ctes: s.ctes}
 	r, err := b.query(inner, q, nil)
 	return r, inner.correlated, err
 }
 
-func (b *binder) addSub(r rel, correlated bool) int {
-	b.subs = append(b.subs, &boundSub{rel: r, correlated: correlated, volatile: b.callsVolatile(r)})
-	return len(b.subs) - 1
+func (b *binder) addSub(r logical.Rel, correlated bool) int {
+	b.opt.Subqueries = append(b.opt.Subqueries, &optimize.Subquery{Rel: r, Correlated: correlated, Volatile: b.opt.CallsVolatile(r)})
+	return len(b.opt.Subqueries) - 1
 }
 
 // subquery binds a query as an expression.
@@ -228,45 +218,31 @@ func (b *binder) subquery(s *scope, e *ast.Subquery) (expr.Expr, error) {
 	}
 	correlated := inner.correlated
 	out := &expr.Subquery{Correlated: correlated, Pos: b.position(e.Pos())}
-	cols := r.cols()
+	cols := r.Columns()
 	switch e.Kind {
 	case ast.ExistsSubquery:
 		out.Kind, out.Typ = expr.Exists, boolType
-		if b.lockedReads && locks(r) { // its first row, and no other
-			r = &limitRel{in: r, count: &expr.Const{Value: value.NewInt(value.Int8, 1), Typ: int8Type}}
+		if b.lockedReads && logical.LocksRows(r) { // its first row, and no other
+			r = &logical.Limit{Input: r, Count: &expr.Const{Value: value.NewInt(value.Int8, 1), Typ: int8Type}}
 		} else {
-			r = withoutOutput(r)
+			r = logical.WithoutOutput(r)
 		}
 	case ast.ArraySubquery:
 		if len(cols) != 1 {
 			return nil, b.errorf(e.Pos(), dberr.SyntaxError, "subquery must return only one column")
 		}
-		out.Kind, out.Typ = expr.ArrayOfQ, cols[0].typ.ArrayType()
-		if cols[0].typ.Kind == value.Array {
-			out.Typ = cols[0].typ
+		out.Kind, out.Typ = expr.ArrayOfQ, cols[0].Type.ArrayType()
+		if cols[0].Type.Kind == value.Array {
+			out.Typ = cols[0].Type
 		}
 	default:
 		if len(cols) != 1 {
 			return nil, b.errorf(e.Pos(), dberr.SyntaxError, "subquery must return only one column")
 		}
-		out.Kind, out.Typ = expr.Scalar, cols[0].typ
+		out.Kind, out.Typ = expr.Scalar, cols[0].Type
 	}
 	out.ID = b.addSub(r, correlated)
 	return out, nil
-}
-
-// withoutOutput drops what EXISTS does not look at: order and projection.
-func withoutOutput(r rel) rel {
-	for {
-		switch x := r.(type) {
-		case *projectRel:
-			r = x.in
-		case *sortRel:
-			r = x.in
-		default:
-			return r
-		}
-	}
 }
 
 // quantified binds X op ANY|ALL (array or query).
@@ -331,7 +307,7 @@ func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Selec
 	if err != nil {
 		return nil, err
 	}
-	cols := r.cols()
+	cols := r.Columns()
 	if len(cols) > len(left) {
 		return nil, b.errorf(offset, dberr.SyntaxError, "subquery has too many columns")
 	}
@@ -345,10 +321,10 @@ func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Selec
 	if len(left) > 1 && op != "=" && op != "<>" {
 		return nil, b.unsupported(offset, "row comparison operator %s with a subquery is not supported", op)
 	}
-	proj := &projectRel{in: r}
+	proj := &logical.Project{Input: r}
 	changed := false
 	for i := range left {
-		c := cols[i].column()
+		c := cols[i].Ref()
 		fn, l, rr, err := b.compare(op, left[i], c, offset)
 		if err != nil {
 			return nil, err
@@ -358,10 +334,10 @@ func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Selec
 		col := cols[i]
 		if rr != expr.Expr(c) {
 			changed = true
-			col = b.newCol(cols[i].name, rr.Type())
+			col = b.opt.NewColumn(cols[i].Name, rr.Type())
 		}
-		proj.exprs = append(proj.exprs, rr)
-		proj.out = append(proj.out, col)
+		proj.Exprs = append(proj.Exprs, rr)
+		proj.Out = append(proj.Out, col)
 	}
 	if changed {
 		r = proj
@@ -380,20 +356,20 @@ func (b *binder) rowSubquery(s *scope, op string, l *ast.RowCtor, q *ast.Subquer
 	if err != nil {
 		return nil, err
 	}
-	cols := r.cols()
+	cols := r.Columns()
 	if len(cols) != len(left) {
 		return nil, b.errorf(offset, dberr.SyntaxError, "subquery has too %s columns", map[bool]string{true: "many", false: "few"}[len(cols) > len(left)])
 	}
 	row := &expr.RowCtor{}
 	for i := range cols {
-		row.Fields = append(row.Fields, cols[i].column())
+		row.Fields = append(row.Fields, cols[i].Ref())
 	}
-	c := b.newCol("row", row.Type())
+	c := b.opt.NewColumn("row", row.Type())
 	sub := &expr.Subquery{Kind: expr.Scalar, Correlated: correlated, Typ: row.Type(), Pos: b.position(q.Pos())}
-	sub.ID = b.addSub(&projectRel{in: r, exprs: []expr.Expr{row}, out: []relCol{c}}, correlated)
+	sub.ID = b.addSub(&logical.Project{Input: r, Exprs: []expr.Expr{row}, Out: []logical.Column{c}}, correlated)
 	right := make([]expr.Expr, len(cols))
 	for i := range cols {
-		right[i] = &expr.Field{X: sub, Index: i, Typ: cols[i].typ}
+		right[i] = &expr.Field{X: sub, Index: i, Typ: cols[i].Type}
 	}
 	return b.fieldsCompare(op, left, right, offset)
 }

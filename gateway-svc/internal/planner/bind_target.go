@@ -80,7 +80,7 @@ func (b *binder) targets(s *scope, list []ast.Target) ([]target, error) {
 		if name == "" {
 			name = columnName(t.X)
 			if q, ok := x.(*expr.Subquery); ok && q.Kind == expr.Scalar {
-				name = b.subs[q.ID].rel.cols()[0].name
+				name = b.opt.Subqueries[q.ID].Rel.Columns()[0].Name
 			}
 		}
 		out = append(out, target{x: x, name: name, offset: start(t.X)})

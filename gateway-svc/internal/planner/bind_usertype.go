@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
@@ -69,7 +70,7 @@ func (b *binder) userType(n *ast.TypeName) (catalog.Column, error) {
 
 // TypeNamed resolves the name of a type in a statement's text; of a domain it is the type below.
 func TypeNamed(c *Context, text string, n *ast.TypeName) (value.Type, error) {
-	return (&binder{Context: c, text: text}).typeName(n)
+	return newBinder(c, text).typeName(n)
 }
 
 // toDefined converts a literal or a row to a user's type. It is nil where expr.Coerce does that.
@@ -230,18 +231,18 @@ func (b *binder) withField(column string, base expr.Expr, path []ast.PathStep, x
 }
 
 // unpacked is what functions yield in FROM, with the fields of composite values as columns.
-func (b *binder) unpacked(r rel) rel {
-	if !slices.ContainsFunc(r.cols(), func(c relCol) bool { return isComposite(c.typ) }) {
+func (b *binder) unpacked(r logical.Rel) logical.Rel {
+	if !slices.ContainsFunc(r.Columns(), func(c logical.Column) bool { return isComposite(c.Type) }) {
 		return r
 	}
-	p := &projectRel{in: r}
-	for _, c := range r.cols() {
-		row := &expr.RowCtor{Names: []string{c.name}, Fields: []expr.Expr{c.column()}}
-		if isComposite(c.typ) {
-			row = b.fieldsOf(c.column())
+	p := &logical.Project{Input: r}
+	for _, c := range r.Columns() {
+		row := &expr.RowCtor{Names: []string{c.Name}, Fields: []expr.Expr{c.Ref()}}
+		if isComposite(c.Type) {
+			row = b.fieldsOf(c.Ref())
 		}
 		for i, x := range row.Fields {
-			p.exprs, p.out = append(p.exprs, x), append(p.out, b.newCol(row.Names[i], x.Type()))
+			p.Exprs, p.Out = append(p.Exprs, x), append(p.Out, b.opt.NewColumn(row.Names[i], x.Type()))
 		}
 	}
 	return p

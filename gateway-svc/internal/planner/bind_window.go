@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
@@ -13,8 +14,8 @@ import (
 // in the same order together.
 type windowCalls struct {
 	named   []ast.Window
-	defined []*windowRel // what named is bound to, used or not
-	rels    []*windowRel
+	defined []*logical.Window // what named is bound to, used or not
+	rels    []*logical.Window
 }
 
 // window binds the call of a window function, or of an aggregate over a window.
@@ -49,7 +50,7 @@ func (b *binder) window(s *scope, e *ast.Func) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if call.Frame, err = b.frame(inner, frame, w.order, e.Over.Pos()); err != nil {
+	if call.Frame, err = b.frame(inner, frame, w.Order, e.Over.Pos()); err != nil {
 		return nil, err
 	}
 	c := s.windows.add(b, w, call, e.Name)
@@ -101,8 +102,8 @@ func (b *binder) windowFunction(e *ast.Func, args []expr.Expr, types []value.Typ
 }
 
 // windowOf binds partitions and order of a window, which may name one of the query's.
-func (b *binder) windowOf(s *scope, w *ast.Window, named []ast.Window) (*windowRel, *ast.Frame, error) {
-	out, frame := &windowRel{}, w.Frame
+func (b *binder) windowOf(s *scope, w *ast.Window, named []ast.Window) (*logical.Window, *ast.Frame, error) {
+	out, frame := &logical.Window{}, w.Frame
 	if w.Ref != "" {
 		at := slices.IndexFunc(named, func(n ast.Window) bool { return n.Name == w.Ref })
 		if at < 0 {
@@ -117,7 +118,7 @@ func (b *binder) windowOf(s *scope, w *ast.Window, named []ast.Window) (*windowR
 			return base, baseFrame, nil
 		case len(w.PartitionBy) > 0:
 			return nil, nil, b.errorf(w.Pos(), dberr.WindowingError, "cannot override PARTITION BY clause of window \"%s\"", w.Ref)
-		case len(w.OrderBy) > 0 && len(base.order) > 0:
+		case len(w.OrderBy) > 0 && len(base.Order) > 0:
 			return nil, nil, b.errorf(w.Pos(), dberr.WindowingError, "cannot override ORDER BY clause of window \"%s\"", w.Ref)
 		case baseFrame != nil:
 			err := b.errorf(w.Pos(), dberr.WindowingError, "cannot copy window \"%s\" because it has a frame clause", w.Ref)
@@ -133,14 +134,14 @@ func (b *binder) windowOf(s *scope, w *ast.Window, named []ast.Window) (*windowR
 		if err != nil {
 			return nil, nil, err
 		}
-		out.by = append(out.by, k.X)
+		out.By = append(out.By, k.X)
 	}
 	for i := range w.OrderBy {
 		k, err := b.windowKey(s, &w.OrderBy[i])
 		if err != nil {
 			return nil, nil, err
 		}
-		out.order = append(out.order, k)
+		out.Order = append(out.Order, k)
 	}
 	return out, frame, nil
 }
@@ -248,33 +249,33 @@ func (b *binder) rangeBound(out *expr.Bound, key expr.SortKey, at int) error {
 }
 
 // add puts the call beside the query's others and returns its column.
-func (t *windowCalls) add(b *binder, w *windowRel, call expr.WindowCall, name string) *expr.Column {
-	i := slices.IndexFunc(t.rels, func(o *windowRel) bool { return sameWindow(o, w) })
+func (t *windowCalls) add(b *binder, w *logical.Window, call expr.WindowCall, name string) *expr.Column {
+	i := slices.IndexFunc(t.rels, func(o *logical.Window) bool { return sameWindow(o, w) })
 	if i < 0 {
 		i = len(t.rels)
 		t.rels = append(t.rels, w)
 	}
 	w = t.rels[i]
 	if !aggVolatile(&call.AggCall) {
-		for j := range w.calls {
-			if o := &w.calls[j]; sameAgg(&o.AggCall, &call.AggCall) && sameFrame(&o.Frame, &call.Frame) {
-				return w.added[j].column()
+		for j := range w.Calls {
+			if o := &w.Calls[j]; logical.SameAggregate(&o.AggCall, &call.AggCall) && sameFrame(&o.Frame, &call.Frame) {
+				return w.Added[j].Ref()
 			}
 		}
 	}
-	w.calls = append(w.calls, call)
-	w.added = append(w.added, b.newCol(name, call.Typ))
-	return w.added[len(w.added)-1].column()
+	w.Calls = append(w.Calls, call)
+	w.Added = append(w.Added, b.opt.NewColumn(name, call.Typ))
+	return w.Added[len(w.Added)-1].Ref()
 }
 
-func sameWindow(a, b *windowRel) bool {
-	return slices.EqualFunc(a.by, b.by, sameExpr) && slices.EqualFunc(a.order, b.order, func(x, y expr.SortKey) bool {
-		return x.Desc == y.Desc && x.NullsFirst == y.NullsFirst && sameExpr(x.X, y.X)
+func sameWindow(a, b *logical.Window) bool {
+	return slices.EqualFunc(a.By, b.By, logical.SameExpr) && slices.EqualFunc(a.Order, b.Order, func(x, y expr.SortKey) bool {
+		return x.Desc == y.Desc && x.NullsFirst == y.NullsFirst && logical.SameExpr(x.X, y.X)
 	})
 }
 
 func sameFrame(a, b *expr.Frame) bool {
-	same := func(x, y *expr.Bound) bool { return x.Kind == y.Kind && sameExpr(x.Offset, y.Offset) }
+	same := func(x, y *expr.Bound) bool { return x.Kind == y.Kind && logical.SameExpr(x.Offset, y.Offset) }
 	return a.Mode == b.Mode && a.Exclude == b.Exclude && same(&a.Start, &b.Start) && same(&a.End, &b.End)
 }
 
@@ -283,7 +284,7 @@ func (t *windowCalls) in(x expr.Expr) *expr.Column {
 	var found *expr.Column
 	expr.Columns(x, func(c *expr.Column) {
 		for _, w := range t.rels {
-			if found == nil && slices.ContainsFunc(w.added, func(a relCol) bool { return a.id == c.Index }) {
+			if found == nil && slices.ContainsFunc(w.Added, func(a logical.Column) bool { return a.ID == c.Index }) {
 				found = c
 			}
 		}
@@ -292,16 +293,16 @@ func (t *windowCalls) in(x expr.Expr) *expr.Column {
 }
 
 // over puts the calls on top of r, each after a sort by what it needs.
-func (t *windowCalls) over(r rel) rel {
+func (t *windowCalls) over(r logical.Rel) logical.Rel {
 	for _, w := range t.rels {
-		keys := make([]expr.SortKey, 0, len(w.by)+len(w.order))
-		for _, x := range w.by {
+		keys := make([]expr.SortKey, 0, len(w.By)+len(w.Order))
+		for _, x := range w.By {
 			keys = append(keys, expr.SortKey{X: x})
 		}
-		if keys = append(keys, w.order...); len(keys) > 0 {
-			r = &sortRel{in: r, keys: keys}
+		if keys = append(keys, w.Order...); len(keys) > 0 {
+			r = &logical.Sort{Input: r, Keys: keys}
 		}
-		w.in = r
+		w.Input = r
 		r = w
 	}
 	return r

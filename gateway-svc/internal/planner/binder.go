@@ -4,6 +4,8 @@ import (
 	"unicode/utf8"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -20,9 +22,9 @@ type binder struct {
 	params []value.Type // kind Null: seen but not decided; Unknown never
 	// noParams is the error for the first parameter where none comes.
 	noParams *dberr.Error
-	nextCol  int
-	subs     []*boundSub
-	refs     []colRef
+	// opt numbers the columns and subqueries of the statement, and optimizes what was bound.
+	opt  optimize.Optimizer
+	refs []colRef
 	// literals remembers where undecided literals stand; literalAt is the one that
 	// was looked up last: long lists ask for one after the other.
 	literals  []literalRef
@@ -30,7 +32,7 @@ type binder struct {
 	// runes is how many there are in text before the offset near, which was asked
 	// for last: the next one is not far.
 	near, runes int
-	allCTEs     []*cte
+	allCTEs     []*withQuery
 	tables      []plan.Table
 	names       []physical.NameRef
 	depth       int
@@ -53,7 +55,6 @@ type binder struct {
 	// lockedReads tells that some read takes row locks.
 	lockedReads bool
 	parts       *parts // nil unless WITH writes
-	learnt      *memo  // made when something is estimated
 
 	defining        *definition                      // of a view
 	through         map[*catalog.Collection]*through // see writtenTo
@@ -64,7 +65,7 @@ type binder struct {
 	// as is the owner of the view whose text is being bound, empty where the caller's rights
 	// count; within is the use of that view, if it is read.
 	as      string
-	within  *use
+	within  *logical.RelationUse
 	inViews int
 	// security becomes Prepared.Security.
 	security      physical.Security
@@ -74,14 +75,18 @@ type binder struct {
 	modes map[catalog.ID]lock.Mode
 }
 
-// boundSub is a subquery of an expression, by expr.Subquery.ID.
-type boundSub struct {
-	rel        rel
-	correlated bool
-	volatile   bool
-	copies     int // how often it was lowered
-	plan       int // its number in Prepared.Subplans plus 1, once it is lowered
+// newBinder returns a binder for one statement, whose SQL is text.
+func newBinder(c *Context, text string) *binder {
+	b := &binder{Context: c, text: text}
+	b.opt.Inputs = optimize.Inputs{
+		Snapshot: c.Snapshot, ReadAt: c.ReadAt, Stats: c.Stats, Params: c.Params,
+		WrittenOrder: c.WrittenOrder, LookupKeys: c.LookupKeys, Text: b, Security: &b.security,
+	}
+	return b
 }
+
+// ColumnPosition implements optimize.Text.
+func (b *binder) ColumnPosition(c *expr.Column) int { return b.position(b.refOffset(c)) }
 
 // colRef remembers where in the text a column was named, for errors that are
 // found later.
@@ -151,11 +156,6 @@ func (b *binder) at(err error, offset int) error {
 // unsupported refuses what NodeDB does not do.
 func (b *binder) unsupported(offset int, what string, args ...any) *dberr.Error {
 	return b.errorf(offset, dberr.FeatureNotSupported, what, args...)
-}
-
-func (b *binder) newCol(name string, t value.Type) relCol {
-	b.nextCol++
-	return relCol{id: b.nextCol - 1, name: name, typ: t}
 }
 
 func (b *binder) enter(offset int) error {

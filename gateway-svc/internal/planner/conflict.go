@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -31,25 +33,25 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	if oc.DoNothing {
 		return nil
 	}
-	if !changeable(c) {
+	if !optimize.IsLockable(c) {
 		return b.unsupported(oc.Pos(), "ON CONFLICT DO UPDATE is not supported on %s collections; use UPSERT", c.Engine.Noun())
 	}
 	// Both rows have all columns: the existing one's first, then EXCLUDED's.
 	m := n.Maker
-	var existing, excluded []relCol
-	var cols layout
+	var existing, excluded []logical.Column
+	var cols optimize.Layout
 	for i := range m.Columns {
 		col := m.Columns[i].Column
-		rc := b.newCol(col.Name, col.Type)
-		rc.table, rc.attr = c.ID, col.ID
+		rc := b.opt.NewColumn(col.Name, col.Type)
+		rc.Table, rc.Attr = c.ID, col.ID
 		existing = append(existing, rc)
 	}
 	for i := range m.Columns {
-		excluded = append(excluded, b.newCol(m.Columns[i].Column.Name, m.Columns[i].Column.Type))
-		excluded[i].attr = m.IDs[i]
+		excluded = append(excluded, b.opt.NewColumn(m.Columns[i].Column.Name, m.Columns[i].Column.Type))
+		excluded[i].Attr = m.IDs[i]
 	}
-	for _, rc := range append(append([]relCol(nil), existing...), excluded...) {
-		cols = append(cols, rc.id)
+	for _, rc := range append(append([]logical.Column(nil), existing...), excluded...) {
+		cols = append(cols, rc.ID)
 	}
 	ti, ei := itemOf(insertedAs(ins.stmt), c.Schema, existing), itemOf("excluded", "", excluded)
 	if c.Schemaless {
@@ -69,16 +71,16 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	}
 	b.given = slices.DeleteFunc(b.given, func(o catalog.ColumnRef) bool { return o.Collection == c.ID }) // the row may be an old one
 	b.needToAssign(c, oc.Set)
-	lo := &lowerer{b: b}
+	lo := b.opt.NewLowerer(nil)
 	place := func(x expr.Expr, what string) (expr.Expr, error) {
-		if hasSubquery(x) {
+		if logical.HasSubquery(x) {
 			return nil, b.unsupported(oc.Pos(), "subqueries are not supported in ON CONFLICT DO UPDATE")
 		}
-		y, err := lo.expr(x, cols)
+		y, err := lo.LowerExpr(x, cols)
 		if err != nil {
 			return nil, err
 		}
-		ok, dynamic := pushable(y)
+		ok, dynamic := optimize.CanPushDown(y)
 		if !ok {
 			return nil, b.unsupported(oc.Pos(), "%s of ON CONFLICT DO UPDATE uses a function that is not supported there", what)
 		}
@@ -204,7 +206,7 @@ func (b *binder) infers(c *catalog.Collection, ix *catalog.Index, oc *ast.OnConf
 		if err != nil {
 			return false, err
 		}
-		at := slices.IndexFunc(left, func(o expr.Expr) bool { return sameExpr(o, x) })
+		at := slices.IndexFunc(left, func(o expr.Expr) bool { return logical.SameExpr(o, x) })
 		if at < 0 {
 			return false, nil
 		}
@@ -225,7 +227,7 @@ func (b *binder) infers(c *catalog.Collection, ix *catalog.Index, oc *ast.OnConf
 		return false, err
 	}
 	w, err := decodeStored(ix.Where)
-	return err == nil && sameExpr(x, w), err
+	return err == nil && logical.SameExpr(x, w), err
 }
 
 // rowChecks are the constraints of a changed row, for shards; ids are the
@@ -255,7 +257,7 @@ func (b *binder) rowChecks(c *catalog.Collection, ids []uint32) ([]plan.RowCheck
 // isDynamic reports whether parts of a check must be replaced by values for each execution.
 func isDynamic(k plan.RowCheck) (dynamic bool) {
 	if k.Expr != nil {
-		_, dynamic = pushable(k.Expr)
+		_, dynamic = optimize.CanPushDown(k.Expr)
 	}
 	return dynamic
 }

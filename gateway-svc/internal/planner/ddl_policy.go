@@ -146,7 +146,7 @@ func (b *binder) policyRoles(p *physical.Prepared, names []string) (ids []catalo
 
 // defineCondition returns what is stored of USING or WITH CHECK.
 func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog.View, error) {
-	own := &binder{Context: b.Context, text: b.text}
+	own := newBinder(b.Context, b.text)
 	own.beginDefinition() // nothing is read: no policy applies, and views stay whole
 	table := &ast.Table{Name: ast.Name{At: -1, Schema: c.Schema, Name: c.Name}}
 	s := &scope{parent: &scope{}, clause: clausePolicy}
@@ -156,7 +156,7 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 	if _, err := own.condition(s, cond, "POLICY"); err != nil { // for the words of errors
 		return nil, err
 	}
-	own = &binder{Context: b.Context, text: b.text}
+	own = newBinder(b.Context, b.text)
 	v, _, err := own.define(&ast.Select{From: []ast.TableExpr{table}, Where: cond})
 	if err != nil {
 		return nil, err
@@ -168,7 +168,7 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 		b.depend(b.Snapshot.Collection(s.ID))
 	}
 	// Nothing is stored that cannot be read again.
-	own = &binder{Context: b.Context}
+	own = newBinder(b.Context, "")
 	err = own.inView(viewdef.OfPolicy(c, v), func(q *ast.Select) error {
 		_, _, err := own.define(q)
 		return err

@@ -100,7 +100,7 @@ func (r *retyping) anew(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, err
 		return nil, dberr.New(dberr.Internal, "stored expression %s cannot be read", text)
 	}
 	defer func(own *binder) { r.binder = own }(r.binder)
-	r.binder = &binder{Context: r.Context, text: "SELECT " + text}
+	r.binder = newBinder(r.Context, "SELECT "+text)
 	bound, err := bind(q.Targets[0].X)
 	if dberr.CodeOf(err) == dberr.UndefinedColumn || err == nil && !slices.Equal(columnsOf(e), columnsOf(bound)) {
 		return nil, r.unsupported(-1, "expression %s cannot follow the new type, since its columns were renamed", text)

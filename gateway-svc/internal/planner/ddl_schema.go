@@ -200,7 +200,7 @@ func (b *binder) shownName(schema, name string) string {
 
 // DiscardTemp plans the end of all that is in the session's temporary schema, which stays.
 func DiscardTemp(c *Context) (*physical.Prepared, error) {
-	b, p := &binder{Context: c}, &physical.Prepared{Command: "DISCARD TEMP"}
+	b, p := newBinder(c, ""), &physical.Prepared{Command: "DISCARD TEMP"}
 	if _, err := b.emptySchemas(p, []string{c.Temp.Name}); err != nil {
 		return nil, err
 	}

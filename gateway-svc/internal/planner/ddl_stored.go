@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/services/base/dberr"
@@ -53,7 +54,7 @@ func (b *binder) stand(s *scope, e ast.Expr, what string) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if hasSubquery(x) {
+	if logical.HasSubquery(x) {
 		return nil, dberr.New(dberr.FeatureNotSupported, "cannot use subquery in %s", what).At(subqueryPos(x))
 	}
 	if len(b.params) > 0 {

@@ -13,7 +13,8 @@ import (
 
 // TableAs plans the table of a CREATE TABLE AS with a query; FillTable plans its rows.
 func TableAs(c *Context, text string, q *ast.CreateTableAs, types []value.Type) (*physical.Prepared, error) {
-	b, p := &binder{Context: c, text: text, params: slices.Clone(types)}, &physical.Prepared{}
+	b, p := newBinder(c, text), &physical.Prepared{}
+	b.params = slices.Clone(types)
 	if err := b.planTableAs(p, q); err != nil {
 		return nil, err
 	}

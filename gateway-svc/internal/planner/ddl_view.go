@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
@@ -69,7 +70,7 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 	if err != nil {
 		return err
 	}
-	cols := r.cols()
+	cols := r.Columns()
 	switch {
 	case len(names) > len(cols) && c.IsView():
 		return b.errorf(-1, dberr.SyntaxError, "CREATE VIEW specifies more column names than columns")
@@ -79,20 +80,20 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 	c.View = v
 	for i, col := range cols {
 		if i < len(names) {
-			col.name = names[i]
+			col.Name = names[i]
 		}
-		if c.ColumnNamed(col.name) != nil {
-			return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" specified more than once", col.name)
+		if c.ColumnNamed(col.Name) != nil {
+			return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" specified more than once", col.Name)
 		}
-		own := catalog.Column{Type: col.typ, Domain: b.castDomain(r, col.id), State: catalog.Public}
-		if of := b.Snapshot.Collection(col.table); of != nil && of.Column(col.attr) != nil {
-			own = typedLike(of.Column(col.attr))
+		own := catalog.Column{Type: col.Type, Domain: b.castDomain(r, col.ID), State: catalog.Public}
+		if of := b.Snapshot.Collection(col.Table); of != nil && of.Column(col.Attr) != nil {
+			own = typedLike(of.Column(col.Attr))
 		}
-		own.ID, own.Name = uint32(i+1), col.name
+		own.ID, own.Name = uint32(i+1), col.Name
 		c.Columns = append(c.Columns, own)
 	}
 	// Nothing is stored that cannot be read again.
-	again, back := &binder{Context: b.Context}, rel(nil)
+	again, back := newBinder(b.Context, ""), logical.Rel(nil)
 	err = again.inView(c, func(q *ast.Select) (err error) {
 		_, back, err = again.define(q)
 		return err
@@ -102,7 +103,7 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 		return err
 	case err != nil:
 		return b.unsupported(-1, "this query is not supported in a view").WithDetail("Its stored form fails: %v.", err)
-	case !slices.Equal(typesOf(back.cols()), typesOf(cols)):
+	case !slices.Equal(logical.TypesOf(back.Columns()), logical.TypesOf(cols)):
 		return b.unsupported(-1, "this query is not supported in a view").WithDetail("Its stored form has other columns.")
 	}
 	return nil
@@ -110,21 +111,21 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 
 // castDomain returns the domain to which a column of r is cast, or 0. A dump declares a view by such
 // casts of NULL where its query has to wait for a primary key.
-func (b *binder) castDomain(r rel, column int) catalog.ID {
-	if p, ok := r.(*projectRel); ok {
-		at := slices.IndexFunc(p.out, func(c relCol) bool { return c.id == column })
+func (b *binder) castDomain(r logical.Rel, column int) catalog.ID {
+	if p, ok := r.(*logical.Project); ok {
+		at := slices.IndexFunc(p.Out, func(c logical.Column) bool { return c.ID == column })
 		if at < 0 {
 			return 0
 		}
-		if c, ok := p.exprs[at].(*expr.Column); ok {
-			return b.castDomain(p.in, c.Index)
+		if c, ok := p.Exprs[at].(*expr.Column); ok {
+			return b.castDomain(p.Input, c.Index)
 		}
-		_, oid := expr.GuardOf(p.exprs[at])
+		_, oid := expr.GuardOf(p.Exprs[at])
 		id, _ := catalog.ElemOID(catalog.ID(oid))
 		if t := b.Snapshot.Type(id); t != nil && t.Form == catalog.Domain {
 			return catalog.ID(oid)
 		}
-	} else if in := inputs(r); len(in) == 1 {
+	} else if in := logical.Inputs(r); len(in) == 1 {
 		return b.castDomain(in[0], column)
 	}
 	return 0

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -19,7 +20,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if err := b.secureWrite(w, catalog.DeleteRight, nil, q.Returning); err != nil {
 		return err
 	}
-	lo := &lowerer{b: b, p: p}
+	lo := b.opt.NewLowerer(p)
 	m, err := b.maker(w.coll, nil)
 	if err != nil {
 		return err
@@ -27,25 +28,25 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if w.coll.Engine.Has(catalog.Entries) {
 		return b.deleteKV(p, lo, w, m, q.Returning)
 	}
-	if w.solo && w.in == rel(w.scan) {
-		l, err := lo.scan(w.scan, nil)
+	if w.solo && w.in == logical.Rel(w.scan) {
+		l, err := lo.LowerScan(w.scan, nil)
 		if err != nil {
 			return err
 		}
-		if o := l.open; o != nil && len(o.above) == 0 {
-			n := &physical.BulkDelete{Coll: w.coll, Source: o.read.Source, Access: o.read.Access, Dynamic: o.read.Dynamic}
+		if o := l.Open; o != nil && len(o.GatewayConds) == 0 {
+			n := &physical.BulkDelete{Coll: w.coll, Source: o.Read.Source, Access: o.Read.Access, Dynamic: o.Read.Dynamic}
 			p.Root = n
 			p.Shape = physical.Shape{Writes: physical.One}
-			lo.reads = 0
+			lo.Reads = 0
 			if q.Returning == nil {
 				return nil
 			}
 			n.Returning, n.Out = m.AllColumns(), m.Types
 			return b.returning(p, q.Returning, w.coll, m, w.item.name, w.s.ctes, nil, lo)
 		}
-		lo.reads = 0
+		lo.Reads = 0
 	}
-	var extra []relCol // what RETURNING may name of USING
+	var extra []logical.Column // what RETURNING may name of USING
 	if q.Returning != nil {
 		extra = b.fromColumns(w.s.items[1:])
 	}
@@ -53,30 +54,30 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if err != nil {
 		return err
 	}
-	key := w.scan.key()
-	cols := append([]relCol(nil), key...)
-	n := &physical.DeleteKeys{Coll: w.coll, KeyTypes: typesOf(key)}
-	top := &projectRel{in: in}
+	key := w.scan.Key()
+	cols := append([]logical.Column(nil), key...)
+	n := &physical.DeleteKeys{Coll: w.coll, KeyTypes: logical.TypesOf(key)}
+	top := &logical.Project{Input: in}
 	if q.Returning != nil {
 		for i := range m.Columns {
-			for _, c := range w.scan.out {
-				if c.attr == m.IDs[i] {
+			for _, c := range w.scan.Out {
+				if c.Attr == m.IDs[i] {
 					cols = append(cols, c)
 				}
 			}
 		}
 		cols = append(cols, extra...)
-		n.Out = typesOf(cols[len(key):])
+		n.Out = logical.TypesOf(cols[len(key):])
 	}
 	for _, c := range cols {
-		top.exprs = append(top.exprs, c.column())
-		top.out = append(top.out, b.newCol(c.name, c.typ))
+		top.Exprs = append(top.Exprs, c.Ref())
+		top.Out = append(top.Out, b.opt.NewColumn(c.Name, c.Type))
 	}
-	if n.Input, err = lo.root(top); err != nil {
+	if n.Input, err = lo.LowerRoot(top); err != nil {
 		return err
 	}
 	p.Root = n
-	p.Shape = physical.Shape{Reads: count(lo.reads), Writes: physical.One, Locks: true}
+	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.One, Locks: true}
 	if q.Returning == nil {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -19,7 +20,7 @@ type insertion struct {
 	// of a schemaless collection, named in fields.
 	cols   []*catalog.Column
 	fields []string
-	in     rel
+	in     logical.Rel
 	// input is where columns are among those of in.
 	input map[uint32]int
 }
@@ -58,19 +59,19 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 			return err
 		}
 	}
-	lo := &lowerer{b: b, p: p}
-	if n.Input, err = lo.root(ins.in); err != nil {
+	lo := b.opt.NewLowerer(p)
+	if n.Input, err = lo.LowerRoot(ins.in); err != nil {
 		return err
 	}
 	p.Command, p.Counted, p.Root = "INSERT", true, n
-	p.Shape = physical.Shape{Reads: count(lo.reads), Writes: b.insertWrites(ins), Locks: b.lockedReads}
+	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: b.insertWrites(ins), Locks: b.lockedReads}
 	if c.Engine.Has(catalog.Entries) && p.Shape.Writes != physical.One || len(n.Arbiters) > 0 {
 		p.Shape.Writes = physical.Many
 	}
 	if locksToInsert(c) {
 		p.Shape.Writes, p.Shape.Locks = physical.Many, true
 	}
-	if err := lo.secureInsert(n, ins, s.ctes); err != nil || returning == nil {
+	if err := b.secureInsert(lo, n, ins, s.ctes); err != nil || returning == nil {
 		return err
 	}
 	n.Out = maker.Types
@@ -85,13 +86,13 @@ func (b *binder) insertWrites(ins *insertion) physical.Count {
 	r := ins.in
 	for {
 		switch x := r.(type) {
-		case *projectRel:
-			r = x.in
+		case *logical.Project:
+			r = x.Input
 			continue
-		case oneRel:
+		case logical.OneRow:
 			return physical.One
-		case *valuesRel:
-			if len(x.rows) <= 100 && (!ins.coll.Engine.Has(catalog.Entries) || len(x.rows) == 1) {
+		case *logical.Values:
+			if len(x.Rows) <= 100 && (!ins.coll.Engine.Has(catalog.Entries) || len(x.Rows) == 1) {
 				return physical.One
 			}
 		}
@@ -140,7 +141,7 @@ func (b *binder) insertColumns(ins *insertion) error {
 func (b *binder) insertSource(s *scope, ins *insertion) error {
 	q := ins.stmt
 	if q.Query == nil {
-		ins.in = oneRel{}
+		ins.in = logical.OneRow{}
 		return nil
 	}
 	src := q.Query
@@ -159,7 +160,7 @@ func (b *binder) insertSource(s *scope, ins *insertion) error {
 	if err != nil {
 		return err
 	}
-	cols := r.cols()
+	cols := r.Columns()
 	if err := b.insertWidth(ins, len(cols), func(i int) int { return targetOffset(src, i) }); err != nil {
 		return err
 	}
@@ -168,7 +169,7 @@ func (b *binder) insertSource(s *scope, ins *insertion) error {
 		if err := b.givenIdentity(ins.cols[i], q.Overriding); err != nil {
 			return err
 		}
-		exprs[i] = cols[i].column()
+		exprs[i] = cols[i].Ref()
 	}
 	return b.insertRows(ins, r, [][]expr.Expr{exprs}, func(_, i int) int { return targetOffset(src, i) })
 }
@@ -231,7 +232,7 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 	}
 	in := ins.in
 	if vs.sets != nil && len(vs.sets.calls) > 0 {
-		in = vs.sets.over(oneRel{})
+		in = vs.sets.over(logical.OneRow{})
 	}
 	return b.insertRows(ins, in, rows, func(r, i int) int { return start(q.Values[r][i]) })
 }
@@ -246,22 +247,22 @@ func (b *binder) insertArray(s *scope, a *ast.ArrayCtor, t value.Type) (expr.Exp
 
 // insertRows converts expressions to the columns' types and makes the source of
 // them: a projection of in, or, without it, values.
-func (b *binder) insertRows(ins *insertion, in rel, rows [][]expr.Expr, offset func(r, i int) int) error {
-	var out []relCol
+func (b *binder) insertRows(ins *insertion, in logical.Rel, rows [][]expr.Expr, offset func(r, i int) int) error {
+	var out []logical.Column
 	docAt := -1
 	for _, c := range ins.cols {
 		if c != nil {
 			if c.Generated == nil {
 				ins.input[c.ID] = len(out)
 			}
-			out = append(out, b.newCol(c.Name, c.Type))
+			out = append(out, b.opt.NewColumn(c.Name, c.Type))
 			continue
 		}
 		if docAt < 0 {
 			docAt = len(out)
 			doc := ins.coll.ColumnNamed("doc")
 			ins.input[doc.ID] = docAt
-			out = append(out, b.newCol("doc", jsonbType))
+			out = append(out, b.opt.NewColumn("doc", jsonbType))
 		}
 	}
 	made := make([][]expr.Expr, len(rows))
@@ -300,9 +301,9 @@ func (b *binder) insertRows(ins *insertion, in rel, rows [][]expr.Expr, offset f
 		made[r] = line
 	}
 	if in == nil {
-		ins.in = &valuesRel{rows: made, out: out}
+		ins.in = &logical.Values{Rows: made, Out: out}
 		return nil
 	}
-	ins.in = &projectRel{in: in, exprs: made[0], out: out}
+	ins.in = &logical.Project{Input: in, Exprs: made[0], Out: out}
 	return nil
 }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -35,11 +36,11 @@ func (b *binder) documents(s *scope, ins *insertion) error {
 		}
 		rows = append(rows, row)
 	}
-	out := make([]relCol, len(cols))
+	out := make([]logical.Column, len(cols))
 	for i, c := range cols {
-		out[i] = b.newCol(c.Name, c.Type)
+		out[i] = b.opt.NewColumn(c.Name, c.Type)
 	}
-	ins.in = &valuesRel{rows: rows, out: out}
+	ins.in = &logical.Values{Rows: rows, Out: out}
 	return nil
 }
 

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
-	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -25,57 +26,18 @@ func plainEntries(c *catalog.Collection) {
 	c.NextColumn, c.PrimaryKey = 3, []uint32{1}
 }
 
-// kvScan reads a key-value collection, by key only.
-func (lo *lowerer) kvScan(r *scanRel, need colset) (low, error) {
-	a, p, err := lo.choose(r)
-	if err != nil {
-		return low{}, err
-	}
-	if a.Kind != physical.ByKey {
-		return low{}, lo.b.unsupported(-1, "key-value collection \"%s\" can be read by its key only", r.coll.Name)
-	}
-	lo.reads++
-	if !a.OneKey() {
-		lo.reads++ // a request for each key
-	}
-	n := &physical.KVRead{Coll: r.coll, Access: a}
-	used, done, policy := need, p.exact(), 0
-	var rest []expr.Expr
-	for i, c := range r.conds {
-		if !done[i] {
-			if rest, used = append(rest, c), lo.needed(used, c); i < r.policyConds {
-				policy++
-				lo.b.security.AtGateway = true
-			}
-		}
-	}
-	var cols layout
-	for _, c := range r.out { // in order of column IDs
-		if used.has(c.id) {
-			n.Columns = append(n.Columns, c.attr)
-			n.Out = append(n.Out, c.typ)
-			cols = append(cols, c.id)
-		}
-	}
-	out := low{node: n, cols: cols}
-	if len(rest) > 0 {
-		return lo.filtered(out, behind(rest, policy))
-	}
-	return out, nil
-}
-
 // deleteKV plans the removal of keys from a key-value collection.
-func (b *binder) deleteKV(p *physical.Prepared, lo *lowerer, w *written, m *physical.RowMaker, returning []ast.Target) error {
-	if !w.solo || w.in != rel(w.scan) || returning != nil {
+func (b *binder) deleteKV(p *physical.Prepared, lo *optimize.Lowerer, w *written, m *physical.RowMaker, returning []ast.Target) error {
+	if !w.solo || w.in != logical.Rel(w.scan) || returning != nil {
 		return b.unsupported(-1, "this form of DELETE is not supported on key-value collections")
 	}
-	shown := conjunction(w.scan.policy)
-	w.scan.policy = nil
-	a, by, err := lo.choose(w.scan)
+	shown := logical.Conjunction(w.scan.Policy)
+	w.scan.Policy = nil
+	a, by, err := lo.ChooseAccess(w.scan)
 	if err != nil {
 		return err
 	}
-	if a.Kind != physical.ByKey || len(by.exact()) != len(w.scan.conds) {
+	if a.Kind != physical.ByKey || len(by.ExactConds()) != len(w.scan.Conds) {
 		return b.unsupported(-1, "rows of key-value collection \"%s\" can be deleted by key only", w.coll.Name)
 	}
 	n := &physical.BulkDelete{Coll: w.coll, Access: a}
@@ -86,7 +48,7 @@ func (b *binder) deleteKV(p *physical.Prepared, lo *lowerer, w *written, m *phys
 	}
 	if shown != nil {
 		p.Shape, n.Entries, b.security.AtGateway = entryShape, m, true
-		n.Shown, err = lo.overRows(m, shown, w.scan.out)
+		n.Shown, err = overRows(lo, m, shown, w.scan.Out)
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -17,9 +18,9 @@ import (
 type merging struct {
 	*written
 	source  *scope // what WHEN NOT MATCHED sees
-	join    *joinRel
+	join    *logical.Join
 	on      expr.Expr
-	cols    []relCol // of target and source
+	cols    []logical.Column // of target and source
 	secured *secured
 }
 
@@ -34,18 +35,18 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 	if err != nil {
 		return err
 	}
-	var in rel = m.join
-	if repeatable(choice) { // rows that nothing is done about are not locked
-		in = &filterRel{in: in, conds: []expr.Expr{&expr.IsNull{X: choice, Negate: true}}, planned: true}
+	var in logical.Rel = m.join
+	if logical.IsRepeatable(choice) { // rows that nothing is done about are not locked
+		in = &logical.Filter{Input: in, Conds: []expr.Expr{&expr.IsNull{X: choice, Negate: true}}, Planned: true}
 	}
-	rows := &projectRel{in: &lockRel{in: in, scan: m.scan, mode: plan.ForNoKeyUpdate, on: m.on}}
+	rows := &logical.Project{Input: &logical.Lock{Input: in, Scan: m.scan, Mode: plan.ForNoKeyUpdate, On: m.on}}
 	for _, c := range m.cols {
-		rows.pass(c)
+		rows.PassThrough(c)
 	}
-	chosen := b.newCol("action", int4Type)
-	rows.exprs, rows.out = append(rows.exprs, choice), append(rows.out, chosen)
-	kept := &cte{name: "merge", rel: rows, always: true, number: -1}
-	if _, err := (&lowerer{b: b, p: p}).cte(&cteRel{cte: kept}, nil); err != nil {
+	chosen := b.opt.NewColumn("action", int4Type)
+	rows.Exprs, rows.Out = append(rows.Exprs, choice), append(rows.Out, chosen)
+	kept := &logical.CTE{Name: "merge", Rel: rows, Materialized: true, Number: -1}
+	if _, err := b.opt.NewLowerer(p).LowerCTE(&logical.CTERead{CTE: kept}, nil); err != nil {
 		return err
 	}
 	byAction := map[ast.MergeAction][]int{}
@@ -54,14 +55,14 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 		if when.Action == ast.MergeDoNothing {
 			continue
 		}
-		own, err := b.infix("=", chosen.column(), whenNumber(i), -1)
+		own, err := b.infix("=", chosen.Ref(), whenNumber(i), -1)
 		if err == nil {
 			own, err = b.secureMerge(m, when.Action, own)
 		}
 		if err != nil {
 			return err
 		}
-		m.in, m.held = &filterRel{in: &cteRel{cte: kept, out: rows.out}, conds: []expr.Expr{own}}, true
+		m.in, m.held = &logical.Filter{Input: &logical.CTERead{CTE: kept, Out: rows.Out}, Conds: []expr.Expr{own}}, true
 		if err := b.mergeAction(p, m, when); err != nil {
 			return err
 		}
@@ -71,7 +72,7 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 		b.needToWrite(m.coll, catalog.SelectRight, nil)
 	}
 	// Keys are given up before they are taken.
-	order := slices.Concat([]int{kept.number}, byAction[ast.MergeDelete], byAction[ast.MergeUpdate], byAction[ast.MergeInsert])
+	order := slices.Concat([]int{kept.Number}, byAction[ast.MergeDelete], byAction[ast.MergeUpdate], byAction[ast.MergeInsert])
 	p.Command, p.Counted, p.Root, p.Shape = "MERGE", true, &physical.Parts{Before: order}, partsShape
 	return nil
 }
@@ -111,18 +112,18 @@ func (b *binder) mergeJoin(q *ast.Merge) (*merging, error) {
 			WithDetail("The name is used both as MERGE target table and data source.")
 	}
 	b.fromColumns(m.source.items) // whole rows of outer joins get their column
-	if m.cols = slices.Concat(w.scan.out, source.cols()); w.coll.HiddenKey {
-		m.cols = append(m.cols, w.scan.key()...)
+	if m.cols = slices.Concat(w.scan.Out, source.Columns()); w.coll.HiddenKey {
+		m.cols = append(m.cols, w.scan.Key()...)
 	}
 	w.s.items, w.s.clause = append(w.s.items, m.source.items...), clauseOn
 	if m.on, err = b.condition(w.s, q.On, "JOIN/ON"); err != nil {
 		return nil, err
 	}
-	m.join = &joinRel{l: source, r: w.scan, on: conjuncts(nil, m.on)}
+	m.join = &logical.Join{Left: source, Right: w.scan, On: logical.Conjuncts(nil, m.on)}
 	if slices.ContainsFunc(q.Whens, func(w ast.MergeWhen) bool { return w.Action == ast.MergeInsert }) {
-		m.join.kind = exec.LeftJoin
+		m.join.Kind = exec.LeftJoin
 	}
-	b.settleOn(m.join)
+	b.opt.PushJoinConds(m.join)
 	return m, nil
 }
 
@@ -153,7 +154,7 @@ func (b *binder) mergeChoice(m *merging, whens []ast.MergeWhen) (expr.Expr, erro
 	for _, matched := range []bool{true, false} {
 		if whens := cases[matched]; whens != nil {
 			choice.Whens = append(choice.Whens, expr.When{
-				Cond: &expr.IsNull{X: m.scan.key()[0].column(), Negate: matched},
+				Cond: &expr.IsNull{X: m.scan.Key()[0].Ref(), Negate: matched},
 				Then: &expr.Case{Whens: whens, Else: nothing, Typ: int4Type},
 			})
 		}
@@ -163,16 +164,16 @@ func (b *binder) mergeChoice(m *merging, whens []ast.MergeWhen) (expr.Expr, erro
 
 // mergeAction makes p do what a WHEN says with the rows of m.in.
 func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *ast.MergeWhen) error {
-	lo := &lowerer{b: b, p: p}
+	lo := b.opt.NewLowerer(p)
 	switch when.Action {
 	case ast.MergeDelete:
 		b.needToWrite(m.coll, catalog.DeleteRight, nil)
-		keys := &projectRel{in: m.in}
-		for _, c := range m.scan.key() {
-			keys.pass(c)
+		keys := &logical.Project{Input: m.in}
+		for _, c := range m.scan.Key() {
+			keys.PassThrough(c)
 		}
-		in, err := lo.root(keys)
-		p.Root = &physical.DeleteKeys{Input: in, Coll: m.coll, KeyTypes: typesOf(keys.out)}
+		in, err := lo.LowerRoot(keys)
+		p.Root = &physical.DeleteKeys{Input: in, Coll: m.coll, KeyTypes: logical.TypesOf(keys.Out)}
 		return err
 	case ast.MergeUpdate:
 		m.s.clause = clauseUpdate
@@ -195,12 +196,12 @@ func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *ast.MergeWh
 	b.needToInsert(ins)
 	maker, err := b.maker(m.coll, ins.input)
 	if err == nil {
-		err = lo.checkNew(m.secured, maker, false)
+		err = b.checkNew(lo, m.secured, maker, false)
 	}
 	if err != nil {
 		return err
 	}
-	in, err := lo.root(ins.in)
+	in, err := lo.LowerRoot(ins.in)
 	p.Root = &physical.Insert{Input: in, Maker: maker}
 	return err
 }

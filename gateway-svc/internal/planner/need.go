@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/auth/security"
@@ -16,23 +17,16 @@ import (
 // What a statement needs is noted as its names are bound, so that it does not depend on what the
 // plan makes of them.
 
-// use is a relation as a statement names it.
-type use struct {
-	of     *catalog.Collection
-	as     string // see plan.Need.As
-	within *use   // the view in whose text it is read
-}
-
 // use returns that of a relation which is named here; nil for none.
-func (b *binder) use(c *catalog.Collection) *use {
+func (b *binder) use(c *catalog.Collection) *logical.RelationUse {
 	if c == nil {
 		return nil
 	}
-	return &use{of: c, as: b.as, within: b.within}
+	return &logical.RelationUse{Relation: c, As: b.as, Within: b.within}
 }
 
 // readBy has it take SELECT on a relation to name the item's columns; nil: nothing.
-func (it *scopeItem) readBy(u *use) {
+func (it *scopeItem) readBy(u *logical.RelationUse) {
 	for i := range it.cols {
 		it.cols[i].use = u
 	}
@@ -40,14 +34,14 @@ func (it *scopeItem) readBy(u *use) {
 
 // need notes that the statement needs a privilege on some columns; without, on any. With no
 // privilege it needs ownership. u may be nil.
-func (b *binder) need(u *use, privilege catalog.Privileges, columns ...uint32) {
+func (b *binder) need(u *logical.RelationUse, privilege catalog.Privileges, columns ...uint32) {
 	if u == nil {
 		return
 	}
-	n := b.noted(plan.Need{As: u.as, Privileges: privilege, Table: plan.Table{ID: u.of.ID, Version: u.of.Version}})
+	n := b.noted(plan.Need{As: u.As, Privileges: privilege, Table: plan.Table{ID: u.Relation.ID, Version: u.Relation.Version}})
 	n.AnyColumn = privilege&(catalog.SelectRight|catalog.InsertRight|catalog.UpdateRight) != 0
-	if u.of.RowSecurity && b.Rights != nil {
-		n.Policies, b.security.Rights = b.Rights.Choice(b.Rights.Role(cmp.Or(u.as, b.User)), u.of), b.Rights
+	if u.Relation.RowSecurity && b.Rights != nil {
+		n.Policies, b.security.Rights = b.Rights.Choice(b.Rights.Role(cmp.Or(u.As, b.User)), u.Relation), b.Rights
 	}
 	for _, id := range columns {
 		if !slices.Contains(n.Columns, id) {
@@ -115,7 +109,7 @@ func (b *binder) mayEvaluate(changes []*catalog.Change) error {
 	if len(changes) == 0 || b.Rights == nil {
 		return nil
 	}
-	calls := &binder{}
+	calls := newBinder(&Context{}, "")
 	for _, c := range changes {
 		for _, bound := range evaluatedBy(c) {
 			e, _, err := expr.Decode(bound)
@@ -175,8 +169,8 @@ func (b *binder) needToWrite(c *catalog.Collection, privilege catalog.Privileges
 	}
 	for _, u := range t.uses {
 		b.need(u, privilege, ids...)
-		for i := 0; u.of.View != nil && i < len(ids); i++ {
-			ids[i] = u.of.View.Base[ids[i]-1]
+		for i := 0; u.Relation.View != nil && i < len(ids); i++ {
+			ids[i] = u.Relation.View.Base[ids[i]-1]
 		}
 	}
 }
@@ -271,7 +265,7 @@ func (b *binder) needArbiters(c *catalog.Collection, n *physical.Insert) {
 func (b *binder) needToTruncate(tables []*catalog.Collection) {
 	for _, c := range tables {
 		if b.Tidying {
-			b.need(&use{of: c, as: viewdef.Owner(b.Snapshot, c)}, 0)
+			b.need(&logical.RelationUse{Relation: c, As: viewdef.Owner(b.Snapshot, c)}, 0)
 		} else {
 			b.need(b.use(c), catalog.TruncateRight)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
@@ -57,10 +58,10 @@ func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
 	for _, c := range b.allCTEs {
 		switch {
 		case c.write == nil:
-		case c.uses > 0:
-			n.Before = append(n.Before, c.number)
+		case c.Uses > 0:
+			n.Before = append(n.Before, c.Number)
 		default:
-			n.After = append(n.After, c.number)
+			n.After = append(n.After, c.Number)
 		}
 	}
 	slices.Reverse(n.After)
@@ -80,18 +81,18 @@ func (b *binder) mayWrite(w *ast.With, c *ast.CTE) error {
 }
 
 // writeCTE plans the write of a CTE.
-func (b *binder) writeCTE(c *cte) error {
+func (b *binder) writeCTE(c *withQuery) error {
 	p, around := b.parts.p, b.parts.ctes
 	b.parts.ctes = c.ctes
 	err := b.statement(p, c.write)
 	if b.parts.ctes = around; err != nil {
 		return err
 	}
-	var out []relCol
+	var out []logical.Column
 	for _, col := range p.Columns {
-		out = append(out, b.newCol(col.Name, col.Type))
+		out = append(out, b.opt.NewColumn(col.Name, col.Type))
 	}
-	c.rel, c.number = &workRel{out: out}, part(p) // which has rows of its own, too: it is never lowered
+	c.Rel, c.Number = &logical.WorkRead{Out: out}, part(p) // which has rows of its own, too: it is never lowered
 	return nil
 }
 

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
@@ -68,7 +69,8 @@ type Context struct {
 // answered by FeatureNotSupported. paramTypes are those that the client gave;
 // kind Null where it left one open.
 func Plan(c *Context, text string, stmt ast.Stmt, paramTypes []value.Type) (*physical.Prepared, error) {
-	b := &binder{Context: c, text: text, params: append([]value.Type(nil), paramTypes...)}
+	b := newBinder(c, text)
+	b.params = append([]value.Type(nil), paramTypes...)
 	for i, t := range b.params {
 		if t.Kind == value.Unknown {
 			b.params[i] = value.Type{}
@@ -142,14 +144,14 @@ func (b *binder) planSelect(p *physical.Prepared, q *ast.Select) error {
 }
 
 // yield makes p the plan that yields the rows of r.
-func (b *binder) yield(p *physical.Prepared, r rel) (err error) {
+func (b *binder) yield(p *physical.Prepared, r logical.Rel) (err error) {
 	p.Command, p.Counted = "SELECT", true
-	lo := &lowerer{b: b, p: p}
-	if p.Root, err = lo.root(r); err != nil {
+	lo := b.opt.NewLowerer(p)
+	if p.Root, err = lo.LowerRoot(r); err != nil {
 		return err
 	}
-	p.Columns = describe(r.cols())
-	p.Shape.Reads = count(lo.reads)
+	p.Columns = describe(r.Columns())
+	p.Shape.Reads = count(lo.Reads)
 	p.Shape.Locks = b.lockedReads
 	p.ReadOnly = !b.lockedReads
 	return nil
@@ -157,9 +159,9 @@ func (b *binder) yield(p *physical.Prepared, r rel) (err error) {
 
 // Arguments plans EXECUTE's arguments: a row of the types that its statement takes.
 func Arguments(c *Context, text string, args []ast.Expr, types []value.Type) (*physical.Prepared, error) {
-	b := &binder{Context: c, text: text}
+	b := newBinder(c, text)
 	s := &scope{clause: clauseExecute}
-	row := &projectRel{in: oneRel{}}
+	row := &logical.Project{Input: logical.OneRow{}}
 	for i, a := range args {
 		x, err := b.expr(s, a)
 		if err != nil {
@@ -172,25 +174,13 @@ func Arguments(c *Context, text string, args []ast.Expr, types []value.Type) (*p
 		if x, err = b.coerce(x, types[i], expr.Assignment, start(a)); err != nil {
 			return nil, err
 		}
-		row.exprs, row.out = append(row.exprs, x), append(row.out, b.newCol("", types[i]))
+		row.Exprs, row.Out = append(row.Exprs, x), append(row.Out, b.opt.NewColumn("", types[i]))
 	}
 	p := &physical.Prepared{}
 	if err := b.yield(p, row); err != nil {
 		return nil, err
 	}
 	return b.done(p)
-}
-
-// root lowers the outermost rel.
-func (lo *lowerer) root(r rel) (physical.Node, error) {
-	l, err := lo.closed(r, lo.wanted(r))
-	if err != nil {
-		return nil, err
-	}
-	if l, err = lo.arrange(l, r.cols()); err != nil {
-		return nil, err
-	}
-	return l.node, nil
 }
 
 func count(n int) physical.Count {
@@ -204,10 +194,10 @@ func count(n int) physical.Count {
 }
 
 // describe describes result columns; never nil.
-func describe(cols []relCol) []rpcclient.Column {
+func describe(cols []logical.Column) []rpcclient.Column {
 	out := make([]rpcclient.Column, len(cols))
 	for i, c := range cols {
-		out[i] = rpcclient.Column{Name: c.name, Type: c.typ, TableOID: uint32(c.table), Attr: int16(c.attr)}
+		out[i] = rpcclient.Column{Name: c.Name, Type: c.Type, TableOID: uint32(c.Table), Attr: int16(c.Attr)}
 	}
 	return out
 }

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
-	"nodedb.internal/services/sql/value"
 )
 
 // A scan yields no row that its policy hides, so nothing above it has to know of policies. Its other
@@ -65,7 +66,7 @@ type policyCond struct {
 }
 
 // policyConds returns what the policies for a command ask of a row, which has the table's columns.
-func (b *binder) policyConds(t *secured, command catalog.Privileges, clause clauseOf, row []relCol) ([]policyCond, error) {
+func (b *binder) policyConds(t *secured, command catalog.Privileges, clause clauseOf, row []logical.Column) ([]policyCond, error) {
 	conds := make([]policyCond, 1)
 	var permissive []expr.Expr
 	for _, p := range t.policies {
@@ -83,7 +84,7 @@ func (b *binder) policyConds(t *secured, command catalog.Privileges, clause clau
 	}
 	switch len(permissive) {
 	case 0:
-		return []policyCond{{x: falseConst}}, nil
+		return []policyCond{{x: optimize.FalseConst}}, nil
 	case 1:
 		conds[0].x = permissive[0]
 	default:
@@ -92,11 +93,9 @@ func (b *binder) policyConds(t *secured, command catalog.Privileges, clause clau
 	return conds, nil
 }
 
-var falseConst = &expr.Const{Value: value.NewBool(false), Typ: boolType}
-
 // policyExpr binds a stored condition over a row. It takes no privilege to name the row's columns;
 // subqueries are read by the role that the policy binds.
-func (b *binder) policyExpr(t *secured, cond *catalog.View, row []relCol) (x expr.Expr, err error) {
+func (b *binder) policyExpr(t *secured, cond *catalog.View, row []logical.Column) (x expr.Expr, err error) {
 	if len(cond.Sources) > 1 {
 		if slices.Contains(b.inPolicies, t.table.ID) {
 			return nil, b.errorf(-1, dberr.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", t.table.Name)
@@ -117,7 +116,7 @@ func (b *binder) policyExpr(t *secured, cond *catalog.View, row []relCol) (x exp
 }
 
 // rowItem returns the item by which a row of a table is named.
-func rowItem(c *catalog.Collection, name string, row []relCol) *scopeItem {
+func rowItem(c *catalog.Collection, name string, row []logical.Column) *scopeItem {
 	it := itemOf(name, c.Schema, row)
 	if i := indexCol(it, "doc"); c.Schemaless && i >= 0 {
 		it.doc = &it.cols[i]
@@ -126,19 +125,19 @@ func rowItem(c *catalog.Collection, name string, row []relCol) *scopeItem {
 }
 
 // restrict leaves a scan the rows that the policies for some commands show.
-func (b *binder) restrict(r *scanRel, t *secured, commands ...catalog.Privileges) error {
+func (b *binder) restrict(r *logical.Scan, t *secured, commands ...catalog.Privileges) error {
 	for i := 0; t != nil && i < len(commands); i++ {
 		if i > 0 && !slices.ContainsFunc(t.policies, func(p *catalog.Policy) bool { return p.Command != 0 }) {
 			break // the same for all
 		}
-		conds, err := b.policyConds(t, commands[i], using, r.out)
+		conds, err := b.policyConds(t, commands[i], using, r.Out)
 		if err != nil {
 			return err
 		}
 		for _, c := range conds {
-			for _, x := range conjuncts(nil, c.x) {
-				if !containsExpr(r.policy, x) {
-					r.policy = append(r.policy, x)
+			for _, x := range logical.Conjuncts(nil, c.x) {
+				if !logical.ContainsExpr(r.Policy, x) {
+					r.Policy = append(r.Policy, x)
 				}
 			}
 		}
@@ -147,68 +146,10 @@ func (b *binder) restrict(r *scanRel, t *secured, commands ...catalog.Privileges
 }
 
 // restrictRead is restrict for a table in FROM.
-func (b *binder) restrictRead(r *scanRel, command catalog.Privileges) error {
-	if !r.coll.RowSecurity {
+func (b *binder) restrictRead(r *logical.Scan, command catalog.Privileges) error {
+	if !r.Collection.RowSecurity {
 		return nil
 	}
-	t, err := b.secured(r.coll, r.use.as)
+	t, err := b.secured(r.Collection, r.Use.As)
 	return cmp.Or(err, b.restrict(r, t, command))
-}
-
-// whole returns the scan with its policy as the first conditions.
-func (r *scanRel) whole() *scanRel {
-	if len(r.policy) == 0 {
-		return r
-	}
-	s := *r
-	s.conds, s.policy, s.policyConds = slices.Concat(r.policy, r.conds), nil, len(r.policy)
-	return &s
-}
-
-// gatewayHides reports whether shards cannot tell by themselves which rows the policy shows.
-func (r *scanRel) gatewayHides() bool { return slices.ContainsFunc(r.policy, gatewaysOwn) }
-
-// behind returns conditions of which the first n are a policy's, so that no error of the others
-// tells of a row that those hide.
-func behind(conds []expr.Expr, n int) []expr.Expr {
-	if n == 0 {
-		return conds
-	}
-	var safe, risky []expr.Expr
-	for _, x := range conds[n:] {
-		if infallible(x) {
-			safe = append(safe, x)
-		} else {
-			risky = append(risky, x)
-		}
-	}
-	if risky == nil {
-		return append(safe, conds[:n]...)
-	}
-	return append(safe, onlyIf(conjunction(conds[:n]), conjunction(risky), falseConst))
-}
-
-// onlyIf is x where cond is true, and otherwise elsewhere, where x is not evaluated.
-func onlyIf(cond, x, otherwise expr.Expr) expr.Expr {
-	return &expr.Case{Whens: []expr.When{{Cond: cond, Then: x}}, Else: otherwise, Typ: x.Type()}
-}
-
-// infallible reports whether x only compares plain values that are there. Even a part without
-// columns tells of a row, if it fails where the row has made it evaluated.
-func infallible(x expr.Expr) bool {
-	ok := true
-	expr.Walk(x, func(x expr.Expr) bool {
-		switch x := x.(type) {
-		case *expr.Column, *expr.OuterRef, *expr.Const, *expr.Param, *expr.And, *expr.Or, *expr.Not, *expr.IsNull, *expr.IsBool, *expr.In:
-		case *expr.Call:
-			ok = ok && expr.Comparison(x.Func) != expr.NoCompare
-		case *expr.Cast:
-			ok = ok && widens(x)
-		default:
-			ok = false
-		}
-		ok = ok && x.Type().Kind != value.Record && x.Type().Kind != value.Array // whose parts may lack an order
-		return ok
-	})
-	return ok
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -15,7 +17,7 @@ import (
 // securedTarget is secured for the table that is written.
 func (b *binder) securedTarget(c *catalog.Collection) (*secured, error) {
 	if t := b.through[c]; t != nil {
-		return b.secured(c, t.uses[len(t.views)].as)
+		return b.secured(c, t.uses[len(t.views)].As)
 	}
 	return b.secured(c, b.as)
 }
@@ -38,7 +40,7 @@ const (
 )
 
 // demand returns the condition that is true if a row meets the policies for some commands, and else fails.
-func (b *binder) demand(t *secured, v violation, row []relCol, commands ...catalog.Privileges) (expr.Expr, error) {
+func (b *binder) demand(t *secured, v violation, row []logical.Column, commands ...catalog.Privileges) (expr.Expr, error) {
 	var all []expr.Expr
 	for _, command := range commands {
 		clause := using
@@ -56,16 +58,16 @@ func (b *binder) demand(t *secured, v violation, row []relCol, commands ...catal
 			all = append(all, expr.Demand(c.x, fmt.Sprintf(string(v), c.name)+` for table "`+t.table.Name+`"`))
 		}
 	}
-	return conjunction(all), nil
+	return logical.Conjunction(all), nil
 }
 
 // returnsRow reports whether a RETURNING over s names a column of row.
-func (b *binder) returnsRow(s scope, list []ast.Target, row []relCol) (bool, error) {
+func (b *binder) returnsRow(s scope, list []ast.Target, row []logical.Column) (bool, error) {
 	s.clause = clauseReturning
 	targets, err := b.targets(&s, list)
-	var own colset
-	own.addCols(row)
-	return slices.ContainsFunc(targets, func(t target) bool { return b.touches(t.x, own) }), err
+	var own logical.ColumnSet
+	own.AddColumns(row)
+	return slices.ContainsFunc(targets, func(t target) bool { return b.opt.UsesAny(t.x, own) }), err
 }
 
 // secureWrite applies the policies to UPDATE or DELETE, once all but its RETURNING is bound.
@@ -74,16 +76,16 @@ func (b *binder) secureWrite(w *written, command catalog.Privileges, set []assig
 	if t == nil {
 		return err
 	}
-	reads, err := b.returnsRow(*w.s, returning, w.scan.out)
+	reads, err := b.returnsRow(*w.s, returning, w.scan.Out)
 	if err != nil {
 		return err
 	}
-	own := colsOf(w.scan)
-	reads = reads || w.where != nil && b.touches(w.where, own) || slices.ContainsFunc(set, func(a assignment) bool { return b.touches(a.x, own) })
+	own := logical.ColumnsOf(w.scan)
+	reads = reads || w.where != nil && b.opt.UsesAny(w.where, own) || slices.ContainsFunc(set, func(a assignment) bool { return b.opt.UsesAny(a.x, own) })
 	if err := b.restrict(w.scan, t, commands(command, reads)...); err != nil || command == catalog.DeleteRight {
 		return err
 	}
-	w.check, err = b.demand(t, newRow, w.scan.out, commands(command, reads)...)
+	w.check, err = b.demand(t, newRow, w.scan.Out, commands(command, reads)...)
 	return err
 }
 
@@ -95,62 +97,62 @@ func (b *binder) secureMerge(m *merging, action ast.MergeAction, own expr.Expr) 
 		return own, nil
 	case action == ast.MergeUpdate:
 		command = catalog.UpdateRight
-		if m.check, err = b.demand(m.secured, newRow, m.scan.out, command, catalog.SelectRight); err != nil {
+		if m.check, err = b.demand(m.secured, newRow, m.scan.Out, command, catalog.SelectRight); err != nil {
 			return nil, err
 		}
 	}
-	allowed, err := b.demand(m.secured, targetRow, m.scan.out, command)
+	allowed, err := b.demand(m.secured, targetRow, m.scan.Out, command)
 	if err != nil {
 		return nil, err
 	}
-	return onlyIf(own, allowed, falseConst), nil
+	return optimize.OnlyIf(own, allowed, optimize.FalseConst), nil
 }
 
 // madeAs returns where a maker's rows have the columns of row.
-func madeAs(m *physical.RowMaker, row []relCol) layout {
-	cols := make(layout, len(m.IDs))
+func madeAs(m *physical.RowMaker, row []logical.Column) optimize.Layout {
+	cols := make(optimize.Layout, len(m.IDs))
 	for i, attr := range m.IDs {
 		cols[i] = -1
-		if at := slices.IndexFunc(row, func(c relCol) bool { return c.attr == attr }); at >= 0 {
-			cols[i] = row[at].id
+		if at := slices.IndexFunc(row, func(c logical.Column) bool { return c.Attr == attr }); at >= 0 {
+			cols[i] = row[at].ID
 		}
 	}
 	return cols
 }
 
 // overRows compiles a condition on row, which may be nil, for the rows of a maker.
-func (lo *lowerer) overRows(m *physical.RowMaker, x expr.Expr, row []relCol) (*exec.Compiled, error) {
+func overRows(lo *optimize.Lowerer, m *physical.RowMaker, x expr.Expr, row []logical.Column) (*exec.Compiled, error) {
 	if x == nil {
 		return nil, nil
 	}
-	if hasSubquery(x) {
-		lo.p.Shape = partsShape // whose reads do not see what the statement writes
+	if logical.HasSubquery(x) {
+		lo.Plan.Shape = partsShape // whose reads do not see what the statement writes
 	}
-	c, _, err := lo.compiled(x, madeAs(m, row))
+	c, _, err := lo.Compile(x, madeAs(m, row))
 	return c, err
 }
 
 // checkNew has a maker refuse the rows that may not be inserted.
-func (lo *lowerer) checkNew(t *secured, m *physical.RowMaker, reads bool) error {
+func (b *binder) checkNew(lo *optimize.Lowerer, t *secured, m *physical.RowMaker, reads bool) error {
 	if t == nil {
 		return nil
 	}
-	row := lo.b.scan(t.table).out
-	x, err := lo.b.demand(t, newRow, row, commands(catalog.InsertRight, reads)...)
+	row := b.scan(t.table).Out
+	x, err := b.demand(t, newRow, row, commands(catalog.InsertRight, reads)...)
 	if err == nil {
-		m.Policy, err = lo.overRows(m, x, row)
+		m.Policy, err = overRows(lo, m, x, row)
 	}
 	return err
 }
 
 // secureInsert applies the policies to INSERT or UPSERT, whose plan has its shape.
-func (lo *lowerer) secureInsert(n *physical.Insert, ins *insertion, ctes *cteScope) error {
-	b, q := lo.b, ins.stmt
+func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *insertion, ctes *cteScope) error {
+	q := ins.stmt
 	t, err := b.securedTarget(ins.coll)
 	if t == nil {
 		return err
 	}
-	row := b.scan(t.table).out
+	row := b.scan(t.table).Out
 	it := rowItem(t.table, insertedAs(q), row)
 	if _, err := b.seenThrough(ins.coll, it); err != nil {
 		return err
@@ -160,7 +162,7 @@ func (lo *lowerer) secureInsert(n *physical.Insert, ins *insertion, ctes *cteSco
 		return err
 	}
 	reads = reads || q.OnConflict != nil && (len(q.OnConflict.Columns) > 0 || q.OnConflict.Constraint != "")
-	if err := lo.checkNew(t, n.Maker, reads); err != nil {
+	if err := b.checkNew(lo, t, n.Maker, reads); err != nil {
 		return err
 	}
 	if n.Overwrite && t.table.Engine.Has(catalog.Updates) {
@@ -178,11 +180,11 @@ func (lo *lowerer) secureInsert(n *physical.Insert, ins *insertion, ctes *cteSco
 		return err
 	}
 	if n.Conflict != nil {
-		return lo.secureConflict(n, old, changed, madeAs(n.Maker, row))
+		return secureConflict(lo, n, old, changed, madeAs(n.Maker, row))
 	}
-	lo.p.Shape = entryShape
-	if n.Replaced, err = lo.overRows(n.Maker, old, row); err == nil {
-		n.Replacing, err = lo.overRows(n.Maker, changed, row)
+	lo.Plan.Shape = entryShape
+	if n.Replaced, err = overRows(lo, n.Maker, old, row); err == nil {
+		n.Replacing, err = overRows(lo, n.Maker, changed, row)
 	}
 	return err
 }
@@ -204,19 +206,19 @@ func overwriteByConflict(n *physical.Insert) {
 
 // secureConflict has the row that is there judged before anything is computed of it, and then what
 // it becomes: by shards if they can, else by the gateway.
-func (lo *lowerer) secureConflict(n *physical.Insert, old, changed expr.Expr, cols layout) (err error) {
-	if hasSubquery(old) || hasSubquery(changed) {
-		lo.p.Shape = partsShape
+func secureConflict(lo *optimize.Lowerer, n *physical.Insert, old, changed expr.Expr, cols optimize.Layout) (err error) {
+	if logical.HasSubquery(old) || logical.HasSubquery(changed) {
+		lo.Plan.Shape = partsShape
 	}
-	if old, err = lo.expr(old, cols); err != nil {
+	if old, err = lo.LowerExpr(old, cols); err != nil {
 		return err
 	}
-	if changed, err = lo.expr(changed, cols); err != nil {
+	if changed, err = lo.LowerExpr(changed, cols); err != nil {
 		return err
 	}
-	k, where, check := n.Conflict, lo.forShards(old), lo.forShards(changed)
+	k, where, check := n.Conflict, forShards(lo, old), forShards(lo, changed)
 	if where == nil || check == nil {
-		lo.p.Shape = partsShape
+		lo.Plan.Shape = partsShape
 		n.Replaced, n.Replacing = new(exec.Compiled), new(exec.Compiled)
 		if *n.Replaced, err = exec.Compile(old); err == nil {
 			*n.Replacing, err = exec.Compile(changed)
@@ -224,7 +226,7 @@ func (lo *lowerer) secureConflict(n *physical.Insert, old, changed expr.Expr, co
 		return err
 	}
 	if k.Where != nil {
-		where = onlyIf(where, k.Where, falseConst)
+		where = optimize.OnlyIf(where, k.Where, optimize.FalseConst)
 	}
 	k.Where, n.Dynamic = where, true
 	checkSet(k.Set, k.Columns, check)
@@ -233,15 +235,15 @@ func (lo *lowerer) secureConflict(n *physical.Insert, old, changed expr.Expr, co
 
 // forShards returns a lowered condition of ON CONFLICT as shards get it, with subqueries that become
 // values when it is bound; nil if they cannot evaluate it.
-func (lo *lowerer) forShards(x expr.Expr) expr.Expr {
-	x, _ = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) { return lo.asArray(x), nil })
+func forShards(lo *optimize.Lowerer, x expr.Expr) expr.Expr {
+	x, _ = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) { return asArray(lo, x), nil })
 	bound, _ := expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		if physical.Constant(x) {
 			return &expr.Param{Typ: x.Type()}, nil
 		}
 		return x, nil
 	})
-	if ok, _ := pushable(bound); !ok {
+	if ok, _ := optimize.CanPushDown(bound); !ok {
 		return nil
 	}
 	return x
@@ -249,12 +251,12 @@ func (lo *lowerer) forShards(x expr.Expr) expr.Expr {
 
 // asArray turns x IN (query), which is lowered, into x = ANY (ARRAY(query)) where the query is
 // the same for all rows.
-func (lo *lowerer) asArray(x expr.Expr) expr.Expr {
+func asArray(lo *optimize.Lowerer, x expr.Expr) expr.Expr {
 	q, ok := x.(*expr.Subquery)
 	if !ok || q.Correlated || len(q.Left) != 1 {
 		return x
 	}
-	elem := lo.p.Subplans[q.ID].Root.Types()[0]
+	elem := lo.Plan.Subplans[q.ID].Root.Types()[0]
 	if elem.Elem != 0 {
 		return x
 	}
@@ -267,13 +269,13 @@ func (lo *lowerer) asArray(x expr.Expr) expr.Expr {
 
 // checkSet has shards evaluate check over what set makes of a row, whose columns are ids.
 func checkSet(set []plan.Assign, ids []uint32, check expr.Expr) {
-	check = replace(check, func(at int) expr.Expr {
+	check = logical.ReplaceColumns(check, func(at int) expr.Expr {
 		if i := slices.IndexFunc(set, func(a plan.Assign) bool { return a.Column == ids[at] }); i >= 0 {
 			return set[i].Value
 		}
 		return nil
 	})
 	if len(set) > 0 {
-		set[0].Value = onlyIf(check, set[0].Value, &expr.Const{Typ: set[0].Value.Type()})
+		set[0].Value = optimize.OnlyIf(check, set[0].Value, &expr.Const{Typ: set[0].Value.Type()})
 	}
 }

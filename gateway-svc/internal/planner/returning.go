@@ -2,6 +2,8 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -10,14 +12,14 @@ import (
 // from is what RETURNING may name beside the written table.
 type from struct {
 	items []*scopeItem
-	cols  []relCol
+	cols  []logical.Column
 }
 
 // fromColumns are the columns of items that RETURNING may name. It is called
 // before the items' rel is locked and lowered, since a row of an outer join needs
 // a column more.
-func (b *binder) fromColumns(items []*scopeItem) []relCol {
-	var out []relCol
+func (b *binder) fromColumns(items []*scopeItem) []logical.Column {
+	var out []logical.Column
 	told := map[*outerSide]bool{}
 	for _, it := range items {
 		for i := range it.cols {
@@ -35,16 +37,16 @@ func (b *binder) fromColumns(items []*scopeItem) []relCol {
 
 // returning puts the projection of RETURNING over the plan's root, which yields
 // all columns of m, then those of more.
-func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.Collection, m *physical.RowMaker, name string, ctes *cteScope, more *from, lo *lowerer) error {
-	var cols layout
+func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.Collection, m *physical.RowMaker, name string, ctes *cteScope, more *from, lo *optimize.Lowerer) error {
+	var cols optimize.Layout
 	it := &scopeItem{name: name, schema: c.Schema, rels: true, plain: true}
 	for i := range m.Columns {
 		col := m.Columns[i].Column
-		rc := b.newCol(col.Name, col.Type)
-		rc.table, rc.attr = c.ID, col.ID
-		cols = append(cols, rc.id)
+		rc := b.opt.NewColumn(col.Name, col.Type)
+		rc.Table, rc.Attr = c.ID, col.ID
+		cols = append(cols, rc.ID)
 		if col.State == catalog.Public {
-			it.cols = append(it.cols, scopeCol{name: col.Name, id: rc.id, typ: col.Type, table: c.ID, attr: col.ID})
+			it.cols = append(it.cols, scopeCol{name: col.Name, id: rc.ID, typ: col.Type, table: c.ID, attr: col.ID})
 		}
 	}
 	if c.Schemaless {
@@ -56,10 +58,10 @@ func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.C
 	if more != nil {
 		s.items = append(s.items, more.items...)
 		for _, rc := range more.cols {
-			cols = append(cols, rc.id)
+			cols = append(cols, rc.ID)
 		}
 	}
-	if err := lo.checkThrough(p, c, m, it, cols); err != nil || len(list) == 0 {
+	if err := b.checkThrough(lo, p, c, m, it, cols); err != nil || len(list) == 0 {
 		return err
 	}
 	targets, err := b.targets(s, list)
@@ -67,18 +69,18 @@ func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.C
 		return err
 	}
 	var xs []expr.Expr
-	var out []relCol
+	var out []logical.Column
 	plain := true // nothing that can fail
 	for i := range targets {
 		t := &targets[i]
 		if t.x, err = b.known(t.x, t.offset); err != nil {
 			return err
 		}
-		rc := b.newCol(t.name, t.x.Type())
+		rc := b.opt.NewColumn(t.name, t.x.Type())
 		if col, ok := t.x.(*expr.Column); ok {
-			rc.table, rc.attr = b.origin(s, col.Index)
+			rc.Table, rc.Attr = b.origin(s, col.Index)
 		}
-		x, err := lo.expr(t.x, cols)
+		x, err := lo.LowerExpr(t.x, cols)
 		if err != nil {
 			return err
 		}
@@ -89,12 +91,12 @@ func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.C
 		}
 		xs, out = append(xs, x), append(out, rc)
 	}
-	l, err := lo.projection(p.Root, xs, nil)
+	l, err := lo.Project(p.Root, xs, nil)
 	if err != nil {
 		return err
 	}
-	p.Root, p.Columns = l.node, describe(out)
-	if lo.reads > 0 {
+	p.Root, p.Columns = l.Node, describe(out)
+	if lo.Reads > 0 {
 		p.Shape.Reads = physical.Many
 	}
 	if !plain { // the write must not stand before they are computed

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -130,17 +131,17 @@ type scopeCol struct {
 	// stored is how the view that is being defined names it.
 	stored *ast.ColumnRef
 	// use is the relation on whose column attr it takes SELECT to name this one; nil: none.
-	use *use
+	use *logical.RelationUse
 }
 
-func (c *scopeCol) relCol() relCol {
-	return relCol{id: c.id, name: c.name, typ: c.typ, table: c.table, attr: c.attr}
+func (c *scopeCol) relCol() logical.Column {
+	return logical.Column{ID: c.id, Name: c.name, Type: c.typ, Table: c.table, Attr: c.attr}
 }
 
-func itemOf(name, schema string, cols []relCol) *scopeItem {
+func itemOf(name, schema string, cols []logical.Column) *scopeItem {
 	it := &scopeItem{name: name, schema: schema, rels: true, plain: true, cols: make([]scopeCol, len(cols))}
 	for i, c := range cols {
-		it.cols[i] = scopeCol{name: c.name, id: c.id, typ: c.typ, table: c.table, attr: c.attr}
+		it.cols[i] = scopeCol{name: c.Name, id: c.ID, typ: c.Type, table: c.Table, attr: c.Attr}
 	}
 	return it
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -14,10 +16,10 @@ import (
 // written is what UPDATE and DELETE have in common while they are bound.
 type written struct {
 	coll *catalog.Collection
-	scan *scanRel
+	scan *logical.Scan
 	item *scopeItem
 	s    *scope
-	in   rel // the scan, joined with FROM or USING, filtered
+	in   logical.Rel // the scan, joined with FROM or USING, filtered
 	// solo: shards may find the rows by themselves. They would meet what other parts have written.
 	solo  bool
 	held  bool      // the rows of in are locked
@@ -39,11 +41,11 @@ func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.Table
 	}
 	out := &written{coll: c, s: s, solo: len(from) == 0 && (b.parts == nil || c.Engine.Has(catalog.Entries))}
 	out.scan = b.scan(c)
-	out.item = itemOf(t.Name.Name, c.Schema, out.scan.out)
+	out.item = itemOf(t.Name.Name, c.Schema, out.scan.Out)
 	out.item.table = t.Name.Name
 	if c.HiddenKey {
-		k := b.newCol("", int8Type)
-		out.scan.rowKey = k.id
+		k := b.opt.NewColumn("", int8Type)
+		out.scan.RowKey = k.ID
 	}
 	if c.Schemaless {
 		if i := indexCol(out.item, "doc"); i >= 0 {
@@ -58,13 +60,13 @@ func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.Table
 	if err := b.alias(out.item, &t.Alias, t.Name.Name); err != nil {
 		return nil, err
 	}
-	var r rel = out.scan
+	var r logical.Rel = out.scan
 	for i, cond := range shown {
 		conds, err := b.barred(c, row, i, cond)
 		if err != nil {
 			return nil, err
 		}
-		r = b.filter(r, conds)
+		r = b.opt.Filter(r, conds)
 	}
 	if len(from) > 0 {
 		fs := &scope{clause: clauseFrom, ctes: s.ctes}
@@ -76,7 +78,7 @@ func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.Table
 			return nil, err
 		}
 		s.items = append([]*scopeItem{out.item}, fs.items...)
-		r = &joinRel{l: r, r: other}
+		r = &logical.Join{Left: r, Right: other}
 	} else {
 		s.items = []*scopeItem{out.item}
 	}
@@ -91,7 +93,7 @@ func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.Table
 		if err != nil {
 			return nil, err
 		}
-		r = b.filter(r, conds)
+		r = b.opt.Filter(r, conds)
 	}
 	out.in = r
 	return out, nil
@@ -103,7 +105,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 	if err != nil {
 		return err
 	}
-	if !changeable(w.coll) {
+	if !optimize.IsLockable(w.coll) {
 		return b.unsupported(-1, "UPDATE of %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
 	}
 	w.s.clause = clauseUpdate
@@ -116,7 +118,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 	if err := b.secureWrite(w, catalog.UpdateRight, set, q.Returning); err != nil {
 		return err
 	}
-	lo := &lowerer{b: b, p: p}
+	lo := b.opt.NewLowerer(p)
 	returning := b.through[w.coll].returned(q.Returning)
 	done, err := b.bulkUpdate(p, lo, w, set, returning)
 	if err != nil || done {
@@ -126,48 +128,48 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 }
 
 // bulkUpdate plans an update that shards carry out alone; false if they cannot.
-func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []ast.Target) (bool, error) {
-	if !w.solo || w.coll.Engine.Lacks(catalog.Updates) || w.in != rel(w.scan) || w.check != nil && gatewaysOwn(w.check) {
+func (b *binder) bulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *written, set []assignment, returning []ast.Target) (bool, error) {
+	if !w.solo || w.coll.Engine.Lacks(catalog.Updates) || w.in != logical.Rel(w.scan) || w.check != nil && optimize.GatewaysOwn(w.check) {
 		return false, nil
 	}
 	for _, a := range set {
-		if w.coll.IsKey(a.col.ID) || hasSubquery(a.x) {
+		if w.coll.IsKey(a.col.ID) || logical.HasSubquery(a.x) {
 			return false, nil
 		}
 	}
-	for _, c := range w.scan.conds {
-		if hasSubquery(c) {
+	for _, c := range w.scan.Conds {
+		if logical.HasSubquery(c) {
 			return false, nil
 		}
 	}
-	need := colset{}
+	need := logical.ColumnSet{}
 	m, err := b.maker(w.coll, nil)
 	if err != nil {
 		return false, err
 	}
 	// All columns: checks and generated columns see them, and what is returned.
-	for _, c := range w.scan.out {
-		need.add(c.id)
+	for _, c := range w.scan.Out {
+		need.Add(c.ID)
 	}
-	l, err := lo.scan(w.scan, need)
+	l, err := lo.LowerScan(w.scan, need)
 	if err != nil {
 		return false, err
 	}
-	o := l.open
-	if o == nil || len(o.above) > 0 {
+	o := l.Open
+	if o == nil || len(o.GatewayConds) > 0 {
 		return false, nil
 	}
-	n := &physical.BulkUpdate{Coll: w.coll, Access: o.read.Access, Dynamic: o.read.Dynamic}
-	n.Update.Source = o.read.Source
+	n := &physical.BulkUpdate{Coll: w.coll, Access: o.Read.Access, Dynamic: o.Read.Dynamic}
+	n.Update.Source = o.Read.Source
 	values := map[uint32]expr.Expr{}
 	for _, a := range set {
-		x, err := lo.expr(a.x, o.cols)
+		x, err := lo.LowerExpr(a.x, o.Columns)
 		if err != nil {
 			return false, err
 		}
-		ok, dynamic := pushable(x)
+		ok, dynamic := optimize.CanPushDown(x)
 		if !ok {
-			lo.reads = 0
+			lo.Reads = 0
 			return false, nil
 		}
 		n.Dynamic = n.Dynamic || dynamic
@@ -178,7 +180,7 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set [
 		return false, err
 	}
 	if w.check != nil {
-		x, err := lo.expr(w.check, o.cols)
+		x, err := lo.LowerExpr(w.check, o.Columns)
 		if err != nil {
 			return false, err
 		}
@@ -191,7 +193,7 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set [
 	n.Dynamic = n.Dynamic || slices.ContainsFunc(n.Update.Checks, isDynamic)
 	p.Root = n
 	p.Shape = physical.Shape{Writes: physical.One}
-	lo.reads = 0
+	lo.Reads = 0
 	if returning == nil {
 		return true, nil
 	}
@@ -202,23 +204,23 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *lowerer, w *written, set [
 
 // locked is the target's rows with what they are joined with, locked: where the
 // shards can judge a row by themselves they lock it as they read it.
-func (b *binder) locked(lo *lowerer, w *written, mode plan.LockMode) (rel, error) {
+func (b *binder) locked(lo *optimize.Lowerer, w *written, mode plan.LockMode) (logical.Rel, error) {
 	if w.held {
 		return w.in, nil
 	}
-	reads := lo.reads
-	defer func() { lo.reads = reads }()
-	if w.solo && w.in == rel(w.scan) {
-		l, err := lo.scan(w.scan, nil)
+	reads := lo.Reads
+	defer func() { lo.Reads = reads }()
+	if w.solo && w.in == logical.Rel(w.scan) {
+		l, err := lo.LowerScan(w.scan, nil)
 		if err != nil {
 			return nil, err
 		}
-		if l.open == nil || len(l.open.above) == 0 {
-			w.scan.lock = mode
+		if l.Open == nil || len(l.Open.GatewayConds) == 0 {
+			w.scan.Lock = mode
 			return w.in, nil
 		}
 	}
-	r, ok := b.lock(w.in, w.scan, mode, plan.Wait)
+	r, ok := b.opt.LockScan(w.in, w.scan, mode, plan.Wait)
 	if !ok {
 		return nil, b.unsupported(-1, "this join of the table that is written is not supported")
 	}
@@ -227,13 +229,13 @@ func (b *binder) locked(lo *lowerer, w *written, mode plan.LockMode) (rel, error
 
 // rewrite plans an update whose new rows the gateway computes: it reads and
 // locks the rows, and puts new ones in their place.
-func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []assignment, returning []ast.Target) error {
+func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written, set []assignment, returning []ast.Target) error {
 	onlyExpiry, err := b.keyspaceUpdate(w, set)
 	if err != nil {
 		return err
 	}
-	key := w.scan.key()
-	var extra []relCol // what RETURNING may name of FROM
+	key := w.scan.Key()
+	var extra []logical.Column // what RETURNING may name of FROM
 	if returning != nil {
 		extra = b.fromColumns(w.s.items[1:])
 	}
@@ -245,45 +247,45 @@ func (b *binder) rewrite(p *physical.Prepared, lo *lowerer, w *written, set []as
 	if err != nil {
 		return err
 	}
-	top := &projectRel{in: in}
-	add := func(c relCol, x expr.Expr) relCol {
-		out := b.newCol(c.name, c.typ)
-		top.exprs, top.out = append(top.exprs, x), append(top.out, out)
+	top := &logical.Project{Input: in}
+	add := func(c logical.Column, x expr.Expr) logical.Column {
+		out := b.opt.NewColumn(c.Name, c.Type)
+		top.Exprs, top.Out = append(top.Exprs, x), append(top.Out, out)
 		return out
 	}
 	for _, c := range key {
-		add(c, c.column())
+		add(c, c.Ref())
 	}
 	input := map[uint32]int{}
-	for i := range w.scan.out {
-		c := w.scan.out[i]
-		var x expr.Expr = c.column()
-		if onlyExpiry && w.check == nil && c.attr != catalog.KeyColumn { // they need not be read
-			x = &expr.Const{Typ: c.typ}
+	for i := range w.scan.Out {
+		c := w.scan.Out[i]
+		var x expr.Expr = c.Ref()
+		if onlyExpiry && w.check == nil && c.Attr != catalog.KeyColumn { // they need not be read
+			x = &expr.Const{Typ: c.Type}
 		}
 		for _, a := range set {
-			if a.col.ID == c.attr {
+			if a.col.ID == c.Attr {
 				x = a.x
 			}
 		}
-		input[c.attr] = len(top.out) - len(key)
+		input[c.Attr] = len(top.Out) - len(key)
 		add(c, x)
 	}
 	for _, c := range extra {
-		add(c, c.column())
+		add(c, c.Ref())
 	}
-	n := &physical.Rewrite{KeyTypes: typesOf(key), Returning: returning != nil, Extra: typesOf(extra), OnlyExpiry: onlyExpiry}
+	n := &physical.Rewrite{KeyTypes: logical.TypesOf(key), Returning: returning != nil, Extra: logical.TypesOf(extra), OnlyExpiry: onlyExpiry}
 	m, err := b.maker(w.coll, input)
 	if err != nil {
 		return err
 	}
 	n.Maker = m
-	if n.Input, err = lo.root(top); err != nil {
+	if n.Input, err = lo.LowerRoot(top); err != nil {
 		return err
 	}
 	p.Root = n
-	p.Shape = physical.Shape{Reads: count(lo.reads), Writes: physical.Many, Locks: true, Moves: !w.coll.Engine.Has(catalog.Objects)}
-	if m.Policy, err = lo.overRows(m, w.check, w.scan.out); err != nil || returning == nil {
+	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.Many, Locks: true, Moves: !w.coll.Engine.Has(catalog.Objects)}
+	if m.Policy, err = overRows(lo, m, w.check, w.scan.Out); err != nil || returning == nil {
 		return err
 	}
 	n.Out = append(append([]value.Type(nil), m.Types...), n.Extra...)

@@ -3,6 +3,8 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
@@ -17,7 +19,7 @@ func isBarrier(view *catalog.Collection) bool {
 // barred returns the conjuncts of a condition that stands above so many of the views through which c is
 // written. Wherever the plan puts them, they are not evaluated for a row that a security barrier hides.
 func (b *binder) barred(c *catalog.Collection, row scopeItem, above int, cond expr.Expr) ([]expr.Expr, error) {
-	conds, t := conjuncts(nil, cond), b.through[c]
+	conds, t := logical.Conjuncts(nil, cond), b.through[c]
 	for above > 0 && !isBarrier(t.views[len(t.views)-above]) {
 		above--
 	}
@@ -41,11 +43,11 @@ func (b *binder) barred(c *catalog.Collection, row scopeItem, above int, cond ex
 // discreet reports whether x is an equality that computes nothing of a row, so that no error tells of one.
 func discreet(x expr.Expr) bool {
 	bare := func(x expr.Expr) bool {
-		_, column := stripRelabel(x).(*expr.Column)
-		fixed := !hasSubquery(x) && !expr.IsVolatile(x)
+		_, column := optimize.StripRelabel(x).(*expr.Column)
+		fixed := !logical.HasSubquery(x) && !expr.IsVolatile(x)
 		expr.Columns(x, func(*expr.Column) { fixed = false })
 		return column || fixed
 	}
-	l, r, ok := equated(x)
+	l, r, ok := optimize.Equated(x)
 	return ok && bare(l) && bare(r)
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/gateway-svc/internal/viewdef"
@@ -38,7 +39,7 @@ func (b *binder) beginDefinition() *definition {
 }
 
 // define binds a view's query, and returns what is stored of it, and its rows.
-func (b *binder) define(q *ast.Select) (*catalog.View, rel, error) {
+func (b *binder) define(q *ast.Select) (*catalog.View, logical.Rel, error) {
 	d, s := b.beginDefinition(), &scope{parent: &scope{}}
 	r, err := b.query(s, q, nil)
 	if err != nil {
@@ -48,8 +49,8 @@ func (b *binder) define(q *ast.Select) (*catalog.View, rel, error) {
 		return nil, nil, b.noParams
 	}
 	if d.view.Fixed = b.fixedBy(s, q); d.view.Fixed == "" {
-		for _, c := range r.cols() {
-			d.view.Base = append(d.view.Base, c.attr)
+		for _, c := range r.Columns() {
+			d.view.Base = append(d.view.Base, c.Attr)
 		}
 	}
 	if err := b.readLiterals(r); err != nil {
@@ -82,20 +83,20 @@ func (d *definition) swap(node any) any {
 }
 
 func (d *definition) columnsUsed(refs []colRef) {
-	var used colset
+	var used logical.ColumnSet
 	for _, r := range refs {
 		if !d.whole[r.c] || d.fields[lastPart(r.c.Name)] {
-			used.add(r.c.Index)
+			used.Add(r.c.Index)
 		}
 	}
 	for i, cols := range d.read {
 		s := &d.view.Sources[i]
 		s.Names = map[uint32]string{}
 		for _, c := range cols {
-			if used.has(c.id) {
+			if used.Has(c.id) {
 				s.Columns = append(s.Columns, c.attr)
 			}
-			if name := c.stored.Parts[1]; used.has(c.id) || d.pinned[name] {
+			if name := c.stored.Parts[1]; used.Has(c.id) || d.pinned[name] {
 				s.Names[c.attr] = name
 			}
 		}
@@ -103,16 +104,16 @@ func (d *definition) columnsUsed(refs []colRef) {
 }
 
 // readLiterals reads now what another session would read otherwise: times, and names of relations.
-func (b *binder) readLiterals(r rel) (err error) {
-	rels := []rel{r}
-	for _, s := range b.subs {
-		rels = append(rels, s.rel)
+func (b *binder) readLiterals(r logical.Rel) (err error) {
+	rels := []logical.Rel{r}
+	for _, s := range b.opt.Subqueries {
+		rels = append(rels, s.Rel)
 	}
 	for _, c := range b.allCTEs {
-		rels = append(rels, c.rel)
+		rels = append(rels, c.Rel)
 	}
 	for _, r := range rels {
-		walkExprs(r, func(x expr.Expr) {
+		logical.WalkExprs(r, func(x expr.Expr) {
 			expr.Walk(x, func(x expr.Expr) bool {
 				if c, ok := x.(*expr.Cast); ok && err == nil {
 					err = b.readLiteral(c)

@@ -13,7 +13,7 @@ import (
 
 // Materialize plans CREATE MATERIALIZED VIEW without its rows.
 func Materialize(c *Context, text string, q *ast.CreateTableAs) (*physical.Prepared, error) {
-	b, p := &binder{Context: c, text: text}, &physical.Prepared{}
+	b, p := newBinder(c, text), &physical.Prepared{}
 	if err := b.planMaterialized(p, q); err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ const (
 
 // Refresh plans a step for a materialized view.
 func Refresh(ctx *Context, id catalog.ID, step RefreshStep) (*physical.Prepared, error) {
-	b, p := &binder{Context: ctx}, &physical.Prepared{Command: "REFRESH MATERIALIZED VIEW"}
+	b, p := newBinder(ctx, ""), &physical.Prepared{Command: "REFRESH MATERIALIZED VIEW"}
 	c := b.Snapshot.Collection(id)
 	switch {
 	case c == nil || c.Life != catalog.InUse:
@@ -118,18 +118,18 @@ func (b *binder) fillView(p *physical.Prepared, c *catalog.Collection) error {
 	}
 	ins := &insertion{stmt: &ast.Insert{}, coll: c, input: map[uint32]int{}}
 	var row []expr.Expr
-	for i, col := range r.cols() {
-		ins.cols, row = append(ins.cols, &c.Columns[i]), append(row, col.column())
+	for i, col := range r.Columns() {
+		ins.cols, row = append(ins.cols, &c.Columns[i]), append(row, col.Ref())
 	}
 	if err := b.insertRows(ins, r, [][]expr.Expr{row}, func(_, _ int) int { return -1 }); err != nil {
 		return err
 	}
-	n, lo := &physical.Insert{Overwrite: true}, &lowerer{b: b, p: p}
+	n, lo := &physical.Insert{Overwrite: true}, b.opt.NewLowerer(p)
 	if n.Maker, err = b.maker(c, ins.input); err != nil {
 		return err
 	}
-	n.Input, err = lo.root(ins.in)
+	n.Input, err = lo.LowerRoot(ins.in)
 	p.Command, p.Counted, p.Root = "SELECT", true, &physical.Refresh{Node: n}
-	p.Shape = physical.Shape{Reads: count(lo.reads), Writes: physical.Many, Locks: b.lockedReads}
+	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.Many, Locks: b.lockedReads}
 	return err
 }

@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
@@ -56,7 +57,7 @@ func placeless(err error) error {
 }
 
 // viewQuery binds the query of a view, materialized or not.
-func (b *binder) viewQuery(c *catalog.Collection) (r rel, err error) {
+func (b *binder) viewQuery(c *catalog.Collection) (r logical.Rel, err error) {
 	err = b.inView(c, func(q *ast.Select) (err error) {
 		r, err = b.query(&scope{parent: &scope{}, part: true}, q, nil)
 		return err
@@ -66,19 +67,19 @@ func (b *binder) viewQuery(c *catalog.Collection) (r rel, err error) {
 
 // unprojected returns r and its columns; the scan itself, if r only picks columns of one: then rows
 // are locked as late as a table's.
-func unprojected(r rel) (rel, []relCol) {
-	cols := appendCols(nil, r)
-	p, ok := r.(*projectRel)
+func unprojected(r logical.Rel) (logical.Rel, []logical.Column) {
+	cols := logical.AppendColumns(nil, r)
+	p, ok := r.(*logical.Project)
 	if !ok {
 		return r, cols
 	}
-	scan, ok := p.in.(*scanRel)
-	picked, seen := slices.Clone(cols), colset{}
-	for i, x := range p.exprs {
+	scan, ok := p.Input.(*logical.Scan)
+	picked, seen := slices.Clone(cols), logical.ColumnSet{}
+	for i, x := range p.Exprs {
 		c, plain := x.(*expr.Column)
-		if ok = ok && plain && !seen.has(c.Index); ok {
-			picked[i].id = c.Index
-			seen.add(c.Index)
+		if ok = ok && plain && !seen.Has(c.Index); ok {
+			picked[i].ID = c.Index
+			seen.Add(c.Index)
 		}
 	}
 	if !ok {
@@ -88,8 +89,8 @@ func unprojected(r rel) (rel, []relCol) {
 }
 
 // readView binds a view in FROM.
-func (b *binder) readView(u *use) (rel, []relCol, error) {
-	c := u.of
+func (b *binder) readView(u *logical.RelationUse) (logical.Rel, []logical.Column, error) {
+	c := u.Relation
 	b.depend(c)
 	switch {
 	case c.View.Unpopulated:
@@ -97,20 +98,20 @@ func (b *binder) readView(u *use) (rel, []relCol, error) {
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	case !c.IsView():
 		r := b.scan(c)
-		return r, r.out, nil
+		return r, r.Out, nil
 	}
 	b.within = u
 	r, err := b.viewQuery(c)
-	b.within = u.within
+	b.within = u.Within
 	if err != nil {
 		return nil, nil, err
 	}
 	r, cols := unprojected(r)
 	for i := range cols {
-		cols[i].table, cols[i].attr = c.ID, uint32(i+1)
+		cols[i].Table, cols[i].Attr = c.ID, uint32(i+1)
 	}
 	if isBarrier(c) {
-		r = &limitRel{in: r, offset: &expr.Const{Value: value.NewInt(value.Int8, 0), Typ: int8Type}} // no condition passes it
+		r = &logical.Limit{Input: r, Offset: &expr.Const{Value: value.NewInt(value.Int8, 0), Typ: int8Type}} // no condition passes it
 	}
 	return r, cols, nil
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/gateway-svc/internal/viewdef"
 	"nodedb.internal/services/base/dberr"
@@ -23,7 +25,7 @@ type through struct {
 	// checked tells of each view whether new rows have to meet its condition.
 	checked []bool
 	// uses are those of the views, and then that of the table.
-	uses []*use
+	uses []*logical.RelationUse
 }
 
 // verb is a kind of write in the words of errors.
@@ -78,7 +80,7 @@ func (b *binder) writtenTo(n *ast.Name, v verb) (*catalog.Collection, error) {
 	if !c.IsView() {
 		return c, b.changeable(c)
 	}
-	t, cascaded := &through{verb: v, uses: []*use{b.use(c)}}, false
+	t, cascaded := &through{verb: v, uses: []*logical.RelationUse{b.use(c)}}, false
 	for c.IsView() {
 		why := c.View.Fixed
 		if why == "" && v != deleting && cmp.Or(c.View.Base...) == 0 {
@@ -96,7 +98,7 @@ func (b *binder) writtenTo(n *ast.Name, v verb) (*catalog.Collection, error) {
 			return nil, catalog.ErrRewriting
 		}
 		b.depend(c)
-		t.uses = append(t.uses, &use{of: c, as: as})
+		t.uses = append(t.uses, &logical.RelationUse{Relation: c, As: as})
 	}
 	table := t.reach(c)
 	if b.through == nil {
@@ -235,7 +237,7 @@ func (b *binder) seenIn(v *catalog.Collection, q *ast.Select, it *scopeItem) (co
 		if plain, ok := t.x.(*expr.Column); ok {
 			col.id = plain.Index
 		} else {
-			col.id, col.merged = b.newCol(t.name, col.typ).id, t.x
+			col.id, col.merged = b.opt.NewColumn(t.name, col.typ).ID, t.x
 		}
 		it.cols = append(it.cols, col)
 	}
@@ -247,20 +249,20 @@ func (b *binder) seenIn(v *catalog.Collection, q *ast.Select, it *scopeItem) (co
 
 // checkThrough is seenThrough for the rows that the plan's root has written and yields as cols.
 // It puts the views' CHECK OPTION on top.
-func (lo *lowerer) checkThrough(p *physical.Prepared, c *catalog.Collection, m *physical.RowMaker, it *scopeItem, cols layout) error {
-	conds, err := lo.b.seenThrough(c, it)
+func (b *binder) checkThrough(lo *optimize.Lowerer, p *physical.Prepared, c *catalog.Collection, m *physical.RowMaker, it *scopeItem, cols optimize.Layout) error {
+	conds, err := b.seenThrough(c, it)
 	for i, cond := range conds {
-		t, at := lo.b.through[c], len(conds)-1-i
+		t, at := b.through[c], len(conds)-1-i
 		if cond == nil || !t.checked[at] {
 			continue
 		}
-		x, _, err := lo.compiled(cond, cols)
+		x, _, err := lo.Compile(cond, cols)
 		if err != nil {
 			return err
 		}
 		p.Root = &physical.CheckOption{Input: p.Root, Maker: m, View: t.views[at].Name, Cond: *x}
 		p.Shape.Writes = physical.Many // the write must not stand before
-		if hasSubquery(cond) {
+		if logical.HasSubquery(cond) {
 			p.Shape = partsShape // whose reads do not see what the statement writes
 		}
 	}

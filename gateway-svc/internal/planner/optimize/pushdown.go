@@ -1,9 +1,10 @@
-package planner
+package optimize
 
 import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -12,17 +13,17 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// openRead is a read of one collection while work is pushed down to it.
-type openRead struct {
-	read *physical.Read
-	scan *scanRel
-	path *path
-	// cols are the columns of Source.Columns.
-	cols layout
+// OpenRead is a read of one collection while work is pushed down to it.
+type OpenRead struct {
+	Read *physical.Read
+	scan *logical.Scan
+	path *AccessPath
+	// Columns are the columns of Source.Columns.
+	Columns Layout
 	// out are the columns to return, as expressions over cols.
 	out []outCol
-	// above holds conditions that shards cannot evaluate, over column IDs.
-	above []expr.Expr
+	// GatewayConds holds conditions that shards cannot evaluate, over column IDs.
+	GatewayConds []expr.Expr
 	// merged are the keys that rows come in the order of.
 	merged []expr.SortKey
 	closed bool // nothing may be pushed any more
@@ -33,9 +34,9 @@ type outCol struct {
 	x  expr.Expr // lowered, over Source.Columns
 }
 
-// pushable reports whether shards can evaluate e, which is lowered, and whether
+// CanPushDown reports whether shards can evaluate e, which is lowered, and whether
 // parts of it must be replaced by values for each execution first.
-func pushable(e expr.Expr) (ok, dynamic bool) {
+func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 	ok = true
 	var visit func(e expr.Expr) (columns bool)
 	visit = func(e expr.Expr) bool {
@@ -80,9 +81,9 @@ func pushable(e expr.Expr) (ok, dynamic bool) {
 }
 
 // never reports that a condition is false whatever the row.
-func (lo *lowerer) never(conds []expr.Expr) bool {
+func (lo *Lowerer) never(conds []expr.Expr) bool {
 	for _, c := range conds {
-		if hasColumn(c) || hasSubquery(c) {
+		if hasColumn(c) || logical.HasSubquery(c) {
 			continue
 		}
 		if x, err := expr.Fold(c); err == nil {
@@ -94,131 +95,131 @@ func (lo *lowerer) never(conds []expr.Expr) bool {
 	return false
 }
 
-// scan opens a read of a collection.
-func (lo *lowerer) scan(r *scanRel, need colset) (low, error) {
-	if r = r.whole(); r.coll.Engine.Has(catalog.Entries) {
+// LowerScan opens a read of a collection.
+func (lo *Lowerer) LowerScan(r *logical.Scan, need logical.ColumnSet) (Lowered, error) {
+	if r = r.WithPolicy(); r.Collection.Engine.Has(catalog.Entries) {
 		return lo.kvScan(r, need)
 	}
-	if r.coll.Engine.Has(catalog.Objects) {
+	if r.Collection.Engine.Has(catalog.Objects) {
 		return lo.keyspaceScan(r, need)
 	}
-	if lo.never(r.conds) {
-		n := &physical.Values{Out: typesOf(r.out)}
-		var cols layout
-		for _, c := range r.out {
-			cols = append(cols, c.id)
+	if lo.never(r.Conds) {
+		n := &physical.Values{Out: logical.TypesOf(r.Out)}
+		var cols Layout
+		for _, c := range r.Out {
+			cols = append(cols, c.ID)
 		}
-		if r.rowKey >= 0 {
-			n.Out, cols = append(n.Out, int8Type), append(cols, r.rowKey)
+		if r.RowKey >= 0 {
+			n.Out, cols = append(n.Out, value.Of(value.Int8)), append(cols, r.RowKey)
 		}
-		return low{node: n, cols: cols}, nil
+		return Lowered{Node: n, cols: cols}, nil
 	}
-	lo.reads++
-	a, p, err := lo.choose(r)
+	lo.Reads++
+	a, p, err := lo.ChooseAccess(r)
 	if err != nil {
-		return low{}, err
+		return Lowered{}, err
 	}
 	l, err := lo.scanBy(r, need, a, p)
 	if err == nil && len(lo.outer) > 0 {
-		l.open.read.Gate, err = lo.gate(r)
+		l.Open.Read.Gate, err = lo.gate(r)
 	}
-	if err == nil && p.kind != physical.ByKey && p.ranges != nil && (r.want == nil || r.want.limit == nil) {
-		t, _ := lo.table(r.coll)
-		l.open.read.Many = t != nil && lo.pathCost(r, p).rows > wire.SmallRows
+	if err == nil && p.kind != physical.ByKey && p.ranges != nil && (r.Goal == nil || r.Goal.Limit == nil) {
+		t, _ := lo.table(r.Collection)
+		l.Open.Read.Many = t != nil && lo.pathCost(r, p).Rows > wire.SmallRows
 	}
 	return l, err
 }
 
 // gate returns the conditions of a scan that are about outer rows alone; nil if there are none.
-func (lo *lowerer) gate(r *scanRel) (*exec.Compiled, error) {
-	own := colsOf(r)
-	c, _, err := lo.compiled(conjunction(slices.DeleteFunc(slices.Clone(r.conds), func(c expr.Expr) bool {
-		return !repeatable(c) || lo.b.touches(c, own) || lo.b.isProbe(c)
+func (lo *Lowerer) gate(r *logical.Scan) (*exec.Compiled, error) {
+	own := logical.ColumnsOf(r)
+	c, _, err := lo.Compile(logical.Conjunction(slices.DeleteFunc(slices.Clone(r.Conds), func(c expr.Expr) bool {
+		return !logical.IsRepeatable(c) || lo.opt.UsesAny(c, own) || lo.opt.isProbe(c)
 	})), nil)
 	return c, err
 }
 
 // scanBy opens a read that finds its rows by a, which is made of p.
-func (lo *lowerer) scanBy(r *scanRel, need colset, a physical.Access, p *path) (low, error) {
-	done := p.exact()
-	o := &openRead{scan: r, path: p, read: &physical.Read{Coll: r.coll, Access: a}}
+func (lo *Lowerer) scanBy(r *logical.Scan, need logical.ColumnSet, a physical.Access, p *AccessPath) (Lowered, error) {
+	done := p.ExactConds()
+	o := &OpenRead{scan: r, path: p, Read: &physical.Read{Coll: r.Collection, Access: a}}
 	var rest []expr.Expr
-	used, policy := need.clone(), 0
-	for i, c := range r.conds {
-		if done[i] || lo.b.isProbe(c) {
+	used, policy := need.Clone(), 0
+	for i, c := range r.Conds {
+		if done[i] || lo.opt.isProbe(c) {
 			continue
 		}
-		if rest = append(rest, c); i < r.policyConds {
+		if rest = append(rest, c); i < r.PolicyConds {
 			policy++
 		}
-		lo.b.uses(&used, c)
+		lo.opt.AddUsedColumns(&used, c)
 	}
 	lo.sourceColumns(o, used)
-	src := &o.read.Source
-	src.Table = plan.Table{ID: r.coll.ID, Version: r.coll.Version}
-	src.Lock, src.LockWait = r.lock, r.wait
+	src := &o.Read.Source
+	src.Table = plan.Table{ID: r.Collection.ID, Version: r.Collection.Version}
+	src.Lock, src.LockWait = r.Lock, r.Wait
 	if err := lo.divide(o, rest, policy); err != nil {
-		return low{}, err
+		return Lowered{}, err
 	}
-	for _, c := range r.out {
-		if i := o.cols.index(c.id); i >= 0 {
-			o.out = append(o.out, outCol{c.id, &expr.Column{Index: i, Typ: c.typ, Name: c.name}})
+	for _, c := range r.Out {
+		if i := o.Columns.index(c.ID); i >= 0 {
+			o.out = append(o.out, outCol{c.ID, &expr.Column{Index: i, Typ: c.Type, Name: c.Name}})
 		}
 	}
-	if r.rowKey >= 0 {
-		if i := o.cols.index(r.rowKey); i >= 0 {
-			o.out = append(o.out, outCol{r.rowKey, &expr.Column{Index: i, Typ: int8Type}})
+	if r.RowKey >= 0 {
+		if i := o.Columns.index(r.RowKey); i >= 0 {
+			o.out = append(o.out, outCol{r.RowKey, &expr.Column{Index: i, Typ: value.Of(value.Int8)}})
 		}
 	}
-	return low{open: o}, nil
+	return Lowered{Open: o}, nil
 }
 
 // divide gives conditions to the shards as far as they can evaluate them. The first are a policy's.
-func (lo *lowerer) divide(o *openRead, conds []expr.Expr, policy int) error {
+func (lo *Lowerer) divide(o *OpenRead, conds []expr.Expr, policy int) error {
 	var filters []expr.Expr
 	policyAbove := 0
 	for i, c := range conds {
-		if !hasSubquery(c) {
-			x, err := lo.expr(c, o.cols)
+		if !logical.HasSubquery(c) {
+			x, err := lo.LowerExpr(c, o.Columns)
 			if err != nil {
 				return err
 			}
-			if ok, dynamic := pushable(x); ok && (i < policy || policyAbove == 0 || infallible(x)) {
-				o.read.Dynamic, filters = o.read.Dynamic || dynamic, append(filters, x)
+			if ok, dynamic := CanPushDown(x); ok && (i < policy || policyAbove == 0 || infallible(x)) {
+				o.Read.Dynamic, filters = o.Read.Dynamic || dynamic, append(filters, x)
 				continue
 			}
 		}
-		if o.above = append(o.above, c); i < policy {
+		if o.GatewayConds = append(o.GatewayConds, c); i < policy {
 			policyAbove++
-			lo.b.security.AtGateway = true
+			lo.opt.Security.AtGateway = true
 		}
 	}
-	o.read.Source.Filter, o.above = conjunction(behind(filters, policy-policyAbove)), behind(o.above, policyAbove)
+	o.Read.Source.Filter, o.GatewayConds = logical.Conjunction(guardByPolicy(filters, policy-policyAbove)), guardByPolicy(o.GatewayConds, policyAbove)
 	return nil
 }
 
 // sourceColumns sets the columns that the read decodes, ascending by ID.
-func (lo *lowerer) sourceColumns(o *openRead, used colset) {
+func (lo *Lowerer) sourceColumns(o *OpenRead, used logical.ColumnSet) {
 	type src struct {
 		attr uint32
 		id   int
 		typ  value.Type
 	}
 	cs := make([]src, 0, 16)
-	for _, c := range o.scan.out {
-		if used.has(c.id) {
-			cs = append(cs, src{c.attr, c.id, c.typ})
+	for _, c := range o.scan.Out {
+		if used.Has(c.ID) {
+			cs = append(cs, src{c.Attr, c.ID, c.Type})
 		}
 	}
-	if k := o.scan.rowKey; k >= 0 && used.has(k) {
-		cs = append(cs, src{catalog.RowID, k, int8Type})
+	if k := o.scan.RowKey; k >= 0 && used.Has(k) {
+		cs = append(cs, src{catalog.RowID, k, value.Of(value.Int8)})
 	}
 	slices.SortFunc(cs, func(a, b src) int { return int(a.attr) - int(b.attr) })
-	source := &o.read.Source
-	o.cols, o.out = slices.Grow(o.cols, len(cs)), slices.Grow(o.out, len(cs))
+	source := &o.Read.Source
+	o.Columns, o.out = slices.Grow(o.Columns, len(cs)), slices.Grow(o.out, len(cs))
 	source.Columns, source.Types = slices.Grow(source.Columns, len(cs)), slices.Grow(source.Types, len(cs))
 	for _, c := range cs {
-		o.cols = append(o.cols, c.id)
+		o.Columns = append(o.Columns, c.id)
 		source.Columns = append(source.Columns, c.attr)
 		source.Types = append(source.Types, c.typ)
 	}
@@ -226,8 +227,8 @@ func (lo *lowerer) sourceColumns(o *openRead, used colset) {
 
 // substitute replaces the columns that an open read returns by what they are
 // over its source; false if e names others than these and outer ones.
-func (lo *lowerer) substitute(o *openRead, e expr.Expr) (expr.Expr, bool) {
-	if hasSubquery(e) {
+func (lo *Lowerer) substitute(o *OpenRead, e expr.Expr) (expr.Expr, bool) {
+	if logical.HasSubquery(e) {
 		return nil, false
 	}
 	x, err := expr.Rewrite(e, func(x expr.Expr) (expr.Expr, error) {
@@ -242,14 +243,14 @@ func (lo *lowerer) substitute(o *openRead, e expr.Expr) (expr.Expr, bool) {
 		}
 		return lo.column(c, nil)
 	})
-	if err != nil || swollen(e, x) {
+	if err != nil || logical.GrewTooMuch(e, x) {
 		return nil, false
 	}
-	ok, dynamic := pushable(x)
+	ok, dynamic := CanPushDown(x)
 	if !ok {
 		return nil, false
 	}
-	o.read.Dynamic = o.read.Dynamic || dynamic
+	o.Read.Dynamic = o.Read.Dynamic || dynamic
 	if x, err = expr.Fold(x); err != nil {
 		return nil, false
 	}
@@ -257,28 +258,28 @@ func (lo *lowerer) substitute(o *openRead, e expr.Expr) (expr.Expr, bool) {
 }
 
 // pushProject makes the read return the projection's columns.
-func (lo *lowerer) pushProject(o *openRead, r *projectRel, need colset) bool {
-	if o.closed || len(o.above) > 0 || o.merged != nil {
+func (lo *Lowerer) pushProject(o *OpenRead, r *logical.Project, need logical.ColumnSet) bool {
+	if o.closed || len(o.GatewayConds) > 0 || o.merged != nil {
 		return false
 	}
 	var out []outCol
-	for i, e := range r.exprs {
-		if !need.has(r.out[i].id) {
+	for i, e := range r.Exprs {
+		if !need.Has(r.Out[i].ID) {
 			continue
 		}
 		x, ok := lo.substitute(o, e)
 		if !ok {
 			return false
 		}
-		out = append(out, outCol{r.out[i].id, x})
+		out = append(out, outCol{r.Out[i].ID, x})
 	}
 	o.out = out
 	return true
 }
 
 // pushSort makes the shards return rows in order, to be merged.
-func (lo *lowerer) pushSort(o *openRead, keys []expr.SortKey, l *limitRel) (bool, error) {
-	if o.closed || len(o.above) > 0 || o.merged != nil || o.read.Access.Kind == physical.ByKey || o.read.Source.Lock != plan.NoLock {
+func (lo *Lowerer) pushSort(o *OpenRead, keys []expr.SortKey, l *logical.Limit) (bool, error) {
+	if o.closed || len(o.GatewayConds) > 0 || o.merged != nil || o.Read.Access.Kind == physical.ByKey || o.Read.Source.Lock != plan.NoLock {
 		return false, nil
 	}
 	subst := make([]expr.SortKey, len(keys))
@@ -296,27 +297,27 @@ func (lo *lowerer) pushSort(o *openRead, keys []expr.SortKey, l *limitRel) (bool
 		}
 	}
 	if o.path.sorted < len(keys) {
-		o.read.Source.OrderBy, o.read.Source.Sorted = subst, o.path.sorted
+		o.Read.Source.OrderBy, o.Read.Source.Sorted = subst, o.path.sorted
 	}
 	o.merged = keys
 	return true, nil
 }
 
-func (lo *lowerer) limits(o *openRead, l *limitRel) error {
-	if l.count == nil {
+func (lo *Lowerer) limits(o *OpenRead, l *logical.Limit) error {
+	if l.Count == nil {
 		return nil
 	}
 	var err error
-	if o.read.Limit, _, err = lo.compiled(l.count, nil); err != nil {
+	if o.Read.Limit, _, err = lo.Compile(l.Count, nil); err != nil {
 		return err
 	}
-	o.read.Offset, _, err = lo.compiled(l.offset, nil)
+	o.Read.Offset, _, err = lo.Compile(l.Offset, nil)
 	return err
 }
 
 // pushLimit bounds what each shard returns.
-func (lo *lowerer) pushLimit(o *openRead, l *limitRel) error {
-	if o.closed || len(o.above) > 0 {
+func (lo *Lowerer) pushLimit(o *OpenRead, l *logical.Limit) error {
+	if o.closed || len(o.GatewayConds) > 0 {
 		return nil
 	}
 	o.closed = true
@@ -325,24 +326,24 @@ func (lo *lowerer) pushLimit(o *openRead, l *limitRel) error {
 
 // pushGroup makes the shards aggregate their rows in part. The returned
 // aggregate is what they do.
-func (lo *lowerer) pushGroup(o *openRead, r *groupRel) (*plan.Aggregate, bool, error) {
-	if o.closed || len(o.above) > 0 || o.merged != nil || o.read.Source.Lock != plan.NoLock {
+func (lo *Lowerer) pushGroup(o *OpenRead, r *logical.Group) (*plan.Aggregate, bool, error) {
+	if o.closed || len(o.GatewayConds) > 0 || o.merged != nil || o.Read.Source.Lock != plan.NoLock {
 		return nil, false, nil
 	}
 	agg := &plan.Aggregate{}
-	for _, e := range r.by {
+	for _, e := range r.By {
 		x, ok := lo.substitute(o, e)
 		if !ok {
 			return nil, false, nil
 		}
 		agg.GroupBy = append(agg.GroupBy, x)
 	}
-	for i := range r.calls {
-		if !expr.Splittable(&r.calls[i]) {
+	for i := range r.Calls {
+		if !expr.Splittable(&r.Calls[i]) {
 			return nil, false, nil
 		}
 		ok := true
-		c, err := lo.aggCall(&r.calls[i], func(e expr.Expr) (expr.Expr, error) {
+		c, err := lo.aggCall(&r.Calls[i], func(e expr.Expr) (expr.Expr, error) {
 			x, can := lo.substitute(o, e)
 			ok = ok && can
 			return x, nil
@@ -355,31 +356,31 @@ func (lo *lowerer) pushGroup(o *openRead, r *groupRel) (*plan.Aggregate, bool, e
 		}
 		agg.Calls = append(agg.Calls, c)
 	}
-	o.read.Source.Aggregate = agg
+	o.Read.Source.Aggregate = agg
 	o.closed = true
-	if r.limit == nil || o.path.sorted < len(r.by) {
+	if r.Limit == nil || o.path.sorted < len(r.By) {
 		return agg, true, nil
 	}
-	o.read.Source.Sorted = len(r.by)
-	return agg, true, lo.limits(o, r.limit)
+	o.Read.Source.Sorted = len(r.By)
+	return agg, true, lo.limits(o, r.Limit)
 }
 
 // aggregated finishes a read that returns partial aggregates.
-func (o *openRead) aggregated() physical.Node {
-	a := o.read.Source.Aggregate
+func (o *OpenRead) aggregated() physical.Node {
+	a := o.Read.Source.Aggregate
 	for _, g := range a.GroupBy {
-		o.read.Out = append(o.read.Out, g.Type())
+		o.Read.Out = append(o.Read.Out, g.Type())
 	}
 	for i := range a.Calls {
-		o.read.Out = append(o.read.Out, expr.PartialTypes(&a.Calls[i])...)
+		o.Read.Out = append(o.Read.Out, expr.PartialTypes(&a.Calls[i])...)
 	}
-	return o.read
+	return o.Read
 }
 
 // pushDistinct makes each shard return distinct rows only.
-func (lo *lowerer) pushDistinct(o *openRead) {
-	if o.closed || len(o.above) > 0 || o.merged != nil || len(o.out) == 0 || o.read.Access.Kind == physical.ByKey ||
-		o.read.Source.Lock != plan.NoLock {
+func (lo *Lowerer) pushDistinct(o *OpenRead) {
+	if o.closed || len(o.GatewayConds) > 0 || o.merged != nil || len(o.out) == 0 || o.Read.Access.Kind == physical.ByKey ||
+		o.Read.Source.Lock != plan.NoLock {
 		return
 	}
 	agg := &plan.Aggregate{}
@@ -389,28 +390,28 @@ func (lo *lowerer) pushDistinct(o *openRead) {
 		}
 		agg.GroupBy = append(agg.GroupBy, o.out[i].x)
 	}
-	o.read.Source.Aggregate = agg
+	o.Read.Source.Aggregate = agg
 	o.closed = true
 }
 
 // close finishes an open read: it returns the columns of need at least.
-func (lo *lowerer) close(l low, need colset) (low, error) {
-	o := l.open
+func (lo *Lowerer) close(l Lowered, need logical.ColumnSet) (Lowered, error) {
+	o := l.Open
 	if o == nil {
 		return l, nil
 	}
 	want := need
-	for _, c := range o.above {
+	for _, c := range o.GatewayConds {
 		want = lo.needed(want, c)
 	}
 	for _, k := range o.merged {
 		want = lo.needed(want, k.X)
 	}
-	var cols layout
+	var cols Layout
 	var project []expr.Expr
 	plain := true
 	for _, c := range o.out {
-		if !want.has(c.id) || cols.index(c.id) >= 0 {
+		if !want.Has(c.id) || cols.index(c.id) >= 0 {
 			continue
 		}
 		if col, ok := c.x.(*expr.Column); !ok || col.Index != len(cols) {
@@ -419,7 +420,7 @@ func (lo *lowerer) close(l low, need colset) (low, error) {
 		cols = append(cols, c.id)
 		project = append(project, c.x)
 	}
-	r := o.read
+	r := o.Read
 	switch {
 	case r.Source.Aggregate != nil: // distinct: all of out, in order
 		cols = nil
@@ -431,7 +432,7 @@ func (lo *lowerer) close(l low, need colset) (low, error) {
 		if len(project) == 0 && len(r.Source.Columns) > 0 {
 			// An empty list would mean all columns.
 			plain = false
-			cols, project = layout{-1}, []expr.Expr{&expr.Const{Typ: boolType}}
+			cols, project = Layout{-1}, []expr.Expr{&expr.Const{Typ: value.Of(value.Bool)}}
 		}
 		for _, x := range project {
 			r.Out = append(r.Out, x.Type())
@@ -440,24 +441,24 @@ func (lo *lowerer) close(l low, need colset) (low, error) {
 			r.Source.Project = project
 		}
 	}
-	out := low{node: r, cols: cols}
+	out := Lowered{Node: r, cols: cols}
 	if o.merged != nil {
 		keys := make([]expr.SortKey, len(o.merged))
 		for i, k := range o.merged {
 			keys[i] = k
-			x, err := lo.expr(k.X, cols)
+			x, err := lo.LowerExpr(k.X, cols)
 			if err != nil {
-				return low{}, err
+				return Lowered{}, err
 			}
 			keys[i].X = x
 		}
 		var err error
 		if r.Merge, err = exec.CompileKeys(keys); err != nil {
-			return low{}, err
+			return Lowered{}, err
 		}
 	}
-	if len(o.above) > 0 {
-		return lo.filtered(out, o.above)
+	if len(o.GatewayConds) > 0 {
+		return lo.filtered(out, o.GatewayConds)
 	}
 	return out, nil
 }

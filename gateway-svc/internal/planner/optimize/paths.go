@@ -1,17 +1,18 @@
-package planner
+package optimize
 
 import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/schema/index/kind"
 	"nodedb.internal/services/sql/expr"
 )
 
-// path is a way to find the rows of a scan.
-type path struct {
+// AccessPath is a way to find the rows of a scan.
+type AccessPath struct {
 	kind   physical.AccessKind
 	index  *catalog.Index
 	cols   []keyColumn
@@ -47,9 +48,9 @@ func (r *keyRange) terms() []*term {
 	return all
 }
 
-// exact returns the numbers of the conditions that need no filter. Several spans fulfil none: if
+// ExactConds returns the numbers of the conditions that need no filter. Several spans fulfil none: if
 // they turn out to be too many, the whole index is read.
-func (p *path) exact() map[int]bool {
+func (p *AccessPath) ExactConds() map[int]bool {
 	if len(p.ranges) != 1 || p.kind != physical.ByKey && slices.ContainsFunc(p.ranges[0].parts, several) {
 		return nil
 	}
@@ -61,15 +62,15 @@ func (p *path) exact() map[int]bool {
 }
 
 // bestPath returns the cheapest way to a scan's rows.
-func (lo *lowerer) bestPath(r *scanRel) *path {
-	r = r.whole()
+func (lo *Lowerer) bestPath(r *logical.Scan) *AccessPath {
+	r = r.WithPolicy()
 	all := lo.paths(r)
 	if len(all) == 1 {
 		return all[0] // whatever the statistics say
 	}
-	best, least := all[0], lo.pathCost(r, all[0]).total()
+	best, least := all[0], lo.pathCost(r, all[0]).Total()
 	for _, p := range all[1:] {
-		if c := lo.pathCost(r, p).total(); c < least {
+		if c := lo.pathCost(r, p).Total(); c < least {
 			best, least = p, c
 		}
 	}
@@ -77,27 +78,27 @@ func (lo *lowerer) bestPath(r *scanRel) *path {
 }
 
 // paths lists the ways to a scan's rows: by each index, with and without the keys of lookups.
-func (lo *lowerer) paths(r *scanRel) (all []*path) {
-	terms := lo.terms(r.conds, colsOf(r))
+func (lo *Lowerer) paths(r *logical.Scan) (all []*AccessPath) {
+	terms := lo.terms(r.Conds, logical.ColumnsOf(r))
 	key := lo.keyColumns(r)
 	choices := choices(terms)
 	for i, terms := range choices {
 		if parts := bind(key, terms); parts != nil {
-			all = append(all, &path{kind: physical.ByKey, cols: key, ranges: []keyRange{{parts: parts}}})
+			all = append(all, &AccessPath{kind: physical.ByKey, cols: key, ranges: []keyRange{{parts: parts}}})
 			if i == 0 {
 				return all
 			}
 		}
 	}
-	if r.coll.Engine.Has(catalog.Objects) { // its keys lie in no order that SQL knows
-		return append(all, &path{})
+	if r.Collection.Engine.Has(catalog.Objects) { // its keys lie in no order that SQL knows
+		return append(all, &AccessPath{})
 	}
 	var partition []keyColumn
-	for _, id := range r.coll.Partition() {
+	for _, id := range r.Collection.Partition() {
 		partition = append(partition, lo.columnOf(r, id))
 	}
 	ors := lo.alternatives(r, terms)
-	add := func(p path) {
+	add := func(p AccessPath) {
 		for _, terms := range choices {
 			p.partition = bind(partition, terms)
 			for _, p.ranges = range match(p.index, p.cols, terms, ors) {
@@ -105,16 +106,16 @@ func (lo *lowerer) paths(r *scanRel) (all []*path) {
 				if found := p; p.ranges != nil || p.sorted > 0 || p.index.Where != nil {
 					all = append(all, &found)
 				} else if p.kind == physical.ByKeyRange {
-					all = append(all, &path{partition: p.partition})
+					all = append(all, &AccessPath{partition: p.partition})
 				}
 			}
 		}
 	}
-	add(path{kind: physical.ByKeyRange, index: index.Primary(r.coll), cols: key})
-	for i := range r.coll.Indexes {
-		ix := &r.coll.Indexes[i]
-		if guards, ok := lo.covers(r, ix, terms); ok && ix.Readable(lo.b.ReadAt) {
-			add(path{kind: physical.ByIndex, index: ix, cols: lo.indexColumns(r, ix), guards: guards})
+	add(AccessPath{kind: physical.ByKeyRange, index: index.Primary(r.Collection), cols: key})
+	for i := range r.Collection.Indexes {
+		ix := &r.Collection.Indexes[i]
+		if guards, ok := lo.covers(r, ix, terms); ok && ix.Readable(lo.opt.ReadAt) {
+			add(AccessPath{kind: physical.ByIndex, index: ix, cols: lo.indexColumns(r, ix), guards: guards})
 		}
 	}
 	return all
@@ -124,18 +125,18 @@ func (lo *lowerer) paths(r *scanRel) (all []*path) {
 // lookup and no lists, which would multiply them.
 func choices(terms []term) [][]term {
 	all := [][]term{terms}
-	var seen []*lookup
+	var seen []*logical.Lookup
 	for i := range terms {
-		by := terms[i].probe.lookup
+		by := terms[i].probe.Lookup
 		if by == nil || slices.Contains(seen, by) {
 			continue
 		}
 		seen = append(seen, by)
-		all[0] = slices.DeleteFunc(slices.Clone(all[0]), func(t term) bool { return t.probe.lookup == by })
+		all[0] = slices.DeleteFunc(slices.Clone(all[0]), func(t term) bool { return t.probe.Lookup == by })
 		if find(terms, terms[i].of, func(t *term) bool { return t.list != nil && len(t.list) <= maxKnown }) != nil {
 			continue // a short list need not wait for the other side
 		}
-		all = append(all, slices.DeleteFunc(slices.Clone(terms), func(t term) bool { return several(&t) && t.probe.lookup != by }))
+		all = append(all, slices.DeleteFunc(slices.Clone(terms), func(t term) bool { return several(&t) && t.probe.Lookup != by }))
 	}
 	return all
 }
@@ -167,15 +168,15 @@ const maxOrs = 16
 
 // alternatives returns, for each condition that is an OR and no list, the terms of its sides. A
 // comparison of rows is one: (a, b) > (x, y) is bound as a > x OR a = x AND b > y.
-func (lo *lowerer) alternatives(r *scanRel, terms []term) (ors [][][]term) {
-	for i, c := range r.conds {
+func (lo *Lowerer) alternatives(r *logical.Scan, terms []term) (ors [][][]term) {
+	for i, c := range r.Conds {
 		or, ok := c.(*expr.Or)
 		if !ok || len(ors) == maxOrs || len(or.Args) > maxAlternatives || slices.ContainsFunc(terms, func(t term) bool { return t.cond == i }) {
 			continue
 		}
 		sides := make([][]term, len(or.Args))
 		for k, side := range or.Args {
-			sides[k] = slices.DeleteFunc(lo.terms(conjuncts(nil, side), colsOf(r)), func(t term) bool { return several(&t) || !plainValue(t.x) })
+			sides[k] = slices.DeleteFunc(lo.terms(logical.Conjuncts(nil, side), logical.ColumnsOf(r)), func(t term) bool { return several(&t) || !logical.IsPlainValue(t.x) })
 			for n := range sides[k] {
 				sides[k][n].cond = i
 			}
@@ -237,29 +238,29 @@ func matchRange(ix *catalog.Index, cols []keyColumn, terms []term) (r keyRange, 
 
 // orderOf finds out how much of the wanted order a path has: over all its rows, or, where the
 // first rows of each group are wanted, within each span.
-func (lo *lowerer) orderOf(p *path, r *scanRel, terms []term) {
+func (lo *Lowerer) orderOf(p *AccessPath, r *logical.Scan, terms []term) {
 	p.sorted, p.reverse = 0, false
 	k, err := index.Of(p.index.Method)
-	if r.want == nil || err != nil {
+	if r.Goal == nil || err != nil {
 		return
 	}
 	fixed := func(x expr.Expr) bool { return find(terms, x, single) != nil }
-	if r.want.each != nil {
+	if r.Goal.Each != nil {
 		fixed = p.binds
 	}
 	q := kind.Query{Conds: make([]kind.Conds, len(p.cols))}
 	for i := range p.cols {
 		q.Conds[i].Equal = fixed(p.cols[i].of)
 	}
-	for i, key := range r.want.keys {
-		x := stripRelabel(key.X)
+	for i, key := range r.Goal.Keys {
+		x := StripRelabel(key.X)
 		if !fixed(x) {
-			part := slices.IndexFunc(p.cols, func(c keyColumn) bool { return sameExpr(c.of, x) })
+			part := slices.IndexFunc(p.cols, func(c keyColumn) bool { return logical.SameExpr(c.of, x) })
 			if part < 0 {
 				return
 			}
 			q.Order = append(q.Order, kind.Order{
-				Part: part, Desc: key.Desc, NullsFirst: key.NullsFirst, NotNull: neverNull(r, x) || find(terms, x, func(t *term) bool { return t.probe.lookup == nil }) != nil,
+				Part: part, Desc: key.Desc, NullsFirst: key.NullsFirst, NotNull: neverNull(r, x) || find(terms, x, func(t *term) bool { return t.probe.Lookup == nil }) != nil,
 			})
 			a, ok := k.Match(p.index, &q)
 			if !ok {
@@ -267,19 +268,19 @@ func (lo *lowerer) orderOf(p *path, r *scanRel, terms []term) {
 			}
 			p.reverse = a.Reverse
 		}
-		if q.Order != nil || i == len(r.want.keys)-1 {
+		if q.Order != nil || i == len(r.Goal.Keys)-1 {
 			p.sorted = i + 1
 		}
 	}
 }
 
 // binds reports whether x has one value within each span of the path.
-func (p *path) binds(x expr.Expr) bool {
-	return len(p.ranges) == 1 && slices.ContainsFunc(p.ranges[0].parts, func(t *term) bool { return sameExpr(t.of, stripRelabel(x)) })
+func (p *AccessPath) binds(x expr.Expr) bool {
+	return len(p.ranges) == 1 && slices.ContainsFunc(p.ranges[0].parts, func(t *term) bool { return logical.SameExpr(t.of, StripRelabel(x)) })
 }
 
 // tops reports whether the first rows of each span are all that a goal can want.
-func (p *path) tops(g *goal) bool {
-	return g != nil && g.each != nil && p.kind != physical.ByKey && p.sorted == len(g.keys) &&
-		!slices.ContainsFunc(g.each, func(x expr.Expr) bool { return !p.binds(x) })
+func (p *AccessPath) tops(g *logical.Goal) bool {
+	return g != nil && g.Each != nil && p.kind != physical.ByKey && p.sorted == len(g.Keys) &&
+		!slices.ContainsFunc(g.Each, func(x expr.Expr) bool { return !p.binds(x) })
 }

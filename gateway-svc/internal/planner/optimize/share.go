@@ -1,9 +1,10 @@
-package planner
+package optimize
 
 import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/stats"
 	"nodedb.internal/services/sql/expr"
@@ -26,9 +27,9 @@ type origin struct {
 }
 
 // table returns a collection's statistics, which may be nil, and how many rows it is taken to have.
-func (lo *lowerer) table(c *catalog.Collection) (*stats.Table, float64) {
-	if lo.b.Stats != nil {
-		if t := lo.b.Stats(c); t != nil {
+func (lo *Lowerer) table(c *catalog.Collection) (*stats.Table, float64) {
+	if lo.opt.Stats != nil {
+		if t := lo.opt.Stats(c); t != nil {
 			return t, max(1, t.Rows)
 		}
 	}
@@ -41,12 +42,12 @@ type spread struct {
 	distinct, rows float64       // 0 where it is no column of a table
 }
 
-func (lo *lowerer) spreadOf(x expr.Expr) (s spread) {
-	c, ok := stripRelabel(x).(*expr.Column)
+func (lo *Lowerer) spreadOf(x expr.Expr) (s spread) {
+	c, ok := StripRelabel(x).(*expr.Column)
 	if !ok {
 		return s
 	}
-	o, ok := lo.b.memo().origins[c.Index]
+	o, ok := lo.opt.memo().origins[c.Index]
 	if !ok {
 		return s
 	}
@@ -84,7 +85,7 @@ func knownValue(x expr.Expr) (known, bool) {
 	if x == nil {
 		return known{}, false
 	}
-	if c, ok := x.(*expr.Cast); ok && widens(c) {
+	if c, ok := x.(*expr.Cast); ok && logical.IsWideningCast(c) {
 		x = c.X
 	}
 	x, _ = expr.Fold(x) // its error comes when it is lowered
@@ -116,7 +117,7 @@ func knownValues(t *term) (all []known) {
 }
 
 // share estimates which part of the rows passes some conditions on the columns own.
-func (lo *lowerer) share(conds []expr.Expr, own colset) float64 {
+func (lo *Lowerer) share(conds []expr.Expr, own logical.ColumnSet) float64 {
 	terms := lo.terms(conds, own)
 	all, done := make([]*term, len(terms)), make([]bool, len(conds))
 	for i := range terms {
@@ -132,16 +133,16 @@ func (lo *lowerer) share(conds []expr.Expr, own colset) float64 {
 }
 
 // otherShare is share for a condition that is no term.
-func (lo *lowerer) otherShare(c expr.Expr, own colset) float64 {
+func (lo *Lowerer) otherShare(c expr.Expr, own logical.ColumnSet) float64 {
 	switch c := c.(type) {
 	case *expr.Or:
 		sum := 0.0
 		for _, side := range c.Args {
-			sum += lo.share(conjuncts(nil, side), own)
+			sum += lo.share(logical.Conjuncts(nil, side), own)
 		}
 		return min(1, sum)
 	case *expr.Not:
-		return 1 - lo.share(conjuncts(nil, c.X), own)
+		return 1 - lo.share(logical.Conjuncts(nil, c.X), own)
 	case *expr.IsNull:
 		if s := lo.spreadOf(c.X); s.column != nil && !c.Negate {
 			return s.column.Nulls
@@ -151,20 +152,20 @@ func (lo *lowerer) otherShare(c expr.Expr, own colset) float64 {
 			return 1 - oneBound
 		}
 	}
-	if !lo.b.touches(c, own) {
+	if !lo.opt.UsesAny(c, own) {
 		return 1
 	}
 	return someShare
 }
 
 // termShare is share for terms. Columns are taken to be independent of each other.
-func (lo *lowerer) termShare(terms []*term) float64 {
+func (lo *Lowerer) termShare(terms []*term) float64 {
 	share := 1.0
 	for terms = slices.Clone(terms); len(terms) > 0; {
 		var about []term
 		of := terms[0].of
 		terms = slices.DeleteFunc(terms, func(t *term) bool {
-			same := sameExpr(t.of, of)
+			same := logical.SameExpr(t.of, of)
 			if same {
 				about = append(about, *t)
 			}
@@ -183,7 +184,7 @@ const (
 )
 
 // columnShare is share for those of some terms that are about one column.
-func (lo *lowerer) columnShare(terms []term, of expr.Expr) float64 {
+func (lo *Lowerer) columnShare(terms []term, of expr.Expr) float64 {
 	s := lo.spreadOf(of)
 	var f func([]value.Value) float64
 	var vals []known
@@ -201,7 +202,7 @@ func (lo *lowerer) columnShare(terms []term, of expr.Expr) float64 {
 	default:
 		return 1
 	}
-	share := f(lo.b.Params)
+	share := f(lo.opt.Params)
 	if slices.ContainsFunc(vals, known.varies) {
 		was := max(fewRows, share*s.rows)
 		lo.guard(t, s.column, func(params []value.Value) bool {
@@ -283,13 +284,13 @@ func (s spread) below(v value.Value, orEqual bool) float64 {
 const maxGuards = 16
 
 // guard notes, once for a term and what it is about, for which parameters the plan is a good one.
-func (lo *lowerer) guard(t *term, about any, holds func([]value.Value) bool) {
-	key, m := [3]any{t.values()[0], t.array, about}, lo.b.memo()
+func (lo *Lowerer) guard(t *term, about any, holds func([]value.Value) bool) {
+	key, m := [3]any{t.values()[0], t.array, about}, lo.opt.memo()
 	if m.guarded[key] || len(m.guarded) == maxGuards {
 		return
 	}
-	if m.guarded[key] = true; lo.b.Params == nil {
+	if m.guarded[key] = true; lo.opt.Params == nil {
 		holds = func([]value.Value) bool { return false }
 	}
-	lo.p.Guards = append(lo.p.Guards, physical.Guard{Holds: holds})
+	lo.Plan.Guards = append(lo.Plan.Guards, physical.Guard{Holds: holds})
 }

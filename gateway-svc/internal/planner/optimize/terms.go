@@ -1,8 +1,9 @@
-package planner
+package optimize
 
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
@@ -20,9 +21,9 @@ type term struct {
 }
 
 // terms finds what conditions offer. own are the columns of the scan.
-func (lo *lowerer) terms(conds []expr.Expr, own colset) []term {
+func (lo *Lowerer) terms(conds []expr.Expr, own logical.ColumnSet) []term {
 	var out []term
-	foreign := func(e expr.Expr) bool { return !lo.b.touches(e, own) }
+	foreign := func(e expr.Expr) bool { return !lo.opt.UsesAny(e, own) }
 	for i, c := range conds {
 		if expr.IsVolatile(c) {
 			continue
@@ -35,29 +36,29 @@ func (lo *lowerer) terms(conds []expr.Expr, own colset) []term {
 			}
 			l, r := c.Args[0], c.Args[1]
 			switch {
-			case lo.b.touches(l, own) && foreign(r) && keyable(stripRelabel(l).Type(), r.Type()):
-				out = append(out, term{cond: i, of: stripRelabel(l), op: op, x: r, probe: lo.b.probeOf(r)})
-			case lo.b.touches(r, own) && foreign(l) && keyable(stripRelabel(r).Type(), l.Type()):
-				out = append(out, term{cond: i, of: stripRelabel(r), op: flip(op), x: l})
+			case lo.opt.UsesAny(l, own) && foreign(r) && logical.IsKeyComparable(StripRelabel(l).Type(), r.Type()):
+				out = append(out, term{cond: i, of: StripRelabel(l), op: op, x: r, probe: lo.opt.probeOf(r)})
+			case lo.opt.UsesAny(r, own) && foreign(l) && logical.IsKeyComparable(StripRelabel(r).Type(), l.Type()):
+				out = append(out, term{cond: i, of: StripRelabel(r), op: flip(op), x: l})
 			}
 		case *expr.In:
-			if c.Negate || expr.Comparison(c.Eq) != expr.EQ || !lo.b.touches(c.X, own) {
+			if c.Negate || expr.Comparison(c.Eq) != expr.EQ || !lo.opt.UsesAny(c.X, own) {
 				continue
 			}
 			ok := true
-			of := stripRelabel(c.X)
+			of := StripRelabel(c.X)
 			for _, x := range c.List {
-				ok = ok && foreign(x) && keyable(of.Type(), x.Type())
+				ok = ok && foreign(x) && logical.IsKeyComparable(of.Type(), x.Type())
 			}
 			if ok {
 				out = append(out, term{cond: i, of: of, op: expr.EQ, list: c.List})
 			}
 		case *expr.Quantified:
-			of := stripRelabel(c.X)
-			if c.All || expr.Comparison(c.Op) != expr.EQ || !lo.b.touches(c.X, own) || !foreign(c.Array) {
+			of := StripRelabel(c.X)
+			if c.All || expr.Comparison(c.Op) != expr.EQ || !lo.opt.UsesAny(c.X, own) || !foreign(c.Array) {
 				continue
 			}
-			if keyable(of.Type(), value.Of(c.Array.Type().Elem)) {
+			if logical.IsKeyComparable(of.Type(), value.Of(c.Array.Type().Elem)) {
 				out = append(out, term{cond: i, of: of, op: expr.EQ, array: c.Array})
 			}
 		case *expr.Or:
@@ -66,12 +67,12 @@ func (lo *lowerer) terms(conds []expr.Expr, own colset) []term {
 				out = append(out, *t)
 			}
 		case *expr.IsNull:
-			if c.Negate && c.X.Type().Kind != value.Record && lo.b.touches(c.X, own) {
-				out = append(out, term{cond: i, of: stripRelabel(c.X), op: expr.NoCompare})
+			if c.Negate && c.X.Type().Kind != value.Record && lo.opt.UsesAny(c.X, own) {
+				out = append(out, term{cond: i, of: StripRelabel(c.X), op: expr.NoCompare})
 			}
 		case *expr.Column:
-			if c.Typ.Kind == value.Bool && own.has(c.Index) {
-				out = append(out, term{cond: i, of: c, op: expr.EQ, x: &expr.Const{Value: value.NewBool(true), Typ: boolType}})
+			if c.Typ.Kind == value.Bool && own.Has(c.Index) {
+				out = append(out, term{cond: i, of: c, op: expr.EQ, x: &expr.Const{Value: value.NewBool(true), Typ: value.Of(value.Bool)}})
 			}
 		}
 	}
@@ -79,7 +80,7 @@ func (lo *lowerer) terms(conds []expr.Expr, own colset) []term {
 }
 
 // listOf reads a = 1 OR a = 2 as a list of values, nil if it is something else.
-func (lo *lowerer) listOf(or *expr.Or, own colset) *term {
+func (lo *Lowerer) listOf(or *expr.Or, own logical.ColumnSet) *term {
 	out := &term{op: expr.EQ}
 	for _, a := range or.Args {
 		ts := lo.terms([]expr.Expr{a}, own)
@@ -87,7 +88,7 @@ func (lo *lowerer) listOf(or *expr.Or, own colset) *term {
 			return nil
 		}
 		t := &ts[0]
-		if out.of != nil && !sameExpr(out.of, t.of) {
+		if out.of != nil && !logical.SameExpr(out.of, t.of) {
 			return nil
 		}
 		out.of = t.of
@@ -113,23 +114,12 @@ func flip(op expr.CompareOp) expr.CompareOp {
 	return op
 }
 
-// stripRelabel looks through casts between text kinds, which change nothing.
-func stripRelabel(e expr.Expr) expr.Expr {
+// StripRelabel looks through casts between text kinds, which change nothing.
+func StripRelabel(e expr.Expr) expr.Expr {
 	if c, ok := e.(*expr.Cast); ok && c.To.Kind == value.Text && c.To.Mod == 0 && c.X.Type().Kind == value.Varchar {
 		return c.X
 	}
 	return e
-}
-
-// keyable reports whether a value of type x can be looked up in keys of type
-// key: it is the same kind, or one whose values are found by conversion.
-func keyable(key, x value.Type) bool {
-	if key.Kind == x.Kind {
-		return key.Kind != value.Array || key.Elem == x.Elem
-	}
-	isInt := func(k value.Kind) bool { return k == value.Int2 || k == value.Int4 || k == value.Int8 }
-	isText := func(k value.Kind) bool { return k == value.Text || k == value.Varchar }
-	return isInt(key.Kind) && isInt(x.Kind) || isText(key.Kind) && isText(x.Kind)
 }
 
 func find(terms []term, of expr.Expr, want func(*term) bool) *term {
@@ -137,14 +127,14 @@ func find(terms []term, of expr.Expr, want func(*term) bool) *term {
 		return nil
 	}
 	for i := range terms {
-		if want(&terms[i]) && sameExpr(terms[i].of, of) {
+		if want(&terms[i]) && logical.SameExpr(terms[i].of, of) {
 			return &terms[i]
 		}
 	}
 	return nil
 }
 
-func single(t *term) bool  { return t.op == expr.EQ && t.x != nil && t.probe.lookup == nil }
+func single(t *term) bool  { return t.op == expr.EQ && t.x != nil && t.probe.Lookup == nil }
 func equal(t *term) bool   { return t.op == expr.EQ }
 func lower(t *term) bool   { return t.op == expr.GT || t.op == expr.GE }
 func upper(t *term) bool   { return t.op == expr.LT || t.op == expr.LE }
@@ -184,5 +174,5 @@ func (t *term) about(of expr.Expr) expr.Expr {
 	case t.list != nil:
 		return &expr.In{X: of, List: t.list, Eq: op}
 	}
-	return &expr.Call{Func: op, Args: []expr.Expr{of, t.x}, Typ: boolType}
+	return &expr.Call{Func: op, Args: []expr.Expr{of, t.x}, Typ: value.Of(value.Bool)}
 }

@@ -1,13 +1,13 @@
-package planner
+package logical
 
 import (
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
-// sameExpr reports whether two bound expressions are the same but for their
+// SameExpr reports whether two bound expressions are the same but for their
 // places in the text.
-func sameExpr(a, b expr.Expr) bool {
+func SameExpr(a, b expr.Expr) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
 	}
@@ -22,7 +22,7 @@ func sameExpr(a, b expr.Expr) bool {
 		return false
 	}
 	for i := range as {
-		if !sameExpr(as[i], bs[i]) {
+		if !SameExpr(as[i], bs[i]) {
 			return false
 		}
 	}
@@ -110,37 +110,49 @@ func sameNode(a, b expr.Expr) bool {
 
 func sameValue(a, b value.Value) bool { return a == b }
 
-func sameAgg(a, b *expr.AggCall) bool {
-	if a.Func != b.Func || a.Distinct != b.Distinct || len(a.Args) != len(b.Args) || len(a.OrderBy) != len(b.OrderBy) || !sameExpr(a.Filter, b.Filter) {
+func SameAggregate(a, b *expr.AggCall) bool {
+	if a.Func != b.Func || a.Distinct != b.Distinct || len(a.Args) != len(b.Args) || len(a.OrderBy) != len(b.OrderBy) || !SameExpr(a.Filter, b.Filter) {
 		return false
 	}
 	for i := range a.Args {
-		if !sameExpr(a.Args[i], b.Args[i]) {
+		if !SameExpr(a.Args[i], b.Args[i]) {
 			return false
 		}
 	}
 	for i := range a.OrderBy {
 		x, y := &a.OrderBy[i], &b.OrderBy[i]
-		if x.Desc != y.Desc || x.NullsFirst != y.NullsFirst || !sameExpr(x.X, y.X) {
+		if x.Desc != y.Desc || x.NullsFirst != y.NullsFirst || !SameExpr(x.X, y.X) {
 			return false
 		}
 	}
 	return true
 }
 
-func containsExpr(list []expr.Expr, x expr.Expr) bool {
+func ContainsExpr(list []expr.Expr, x expr.Expr) bool {
 	for _, y := range list {
-		if sameExpr(x, y) {
+		if SameExpr(x, y) {
 			return true
 		}
 	}
 	return false
 }
 
-func hasSubquery(e expr.Expr) bool {
+func HasSubquery(e expr.Expr) bool {
 	found := false
 	expr.Walk(e, func(x expr.Expr) bool {
 		if _, ok := x.(*expr.Subquery); ok {
+			found = true
+		}
+		return !found
+	})
+	return found
+}
+
+func HasColumns(e expr.Expr) bool {
+	found := false
+	expr.Walk(e, func(x expr.Expr) bool {
+		switch x.(type) {
+		case *expr.Column, *expr.Subquery, *expr.OuterRef:
 			found = true
 		}
 		return !found

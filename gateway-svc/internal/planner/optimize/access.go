@@ -1,15 +1,16 @@
-package planner
+package optimize
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 )
 
-// choose makes the best access to a scan's rows.
-func (lo *lowerer) choose(r *scanRel) (a physical.Access, p *path, err error) {
+// ChooseAccess makes the best access to a scan's rows.
+func (lo *Lowerer) ChooseAccess(r *logical.Scan) (a physical.Access, p *AccessPath, err error) {
 	p = lo.bestPath(r)
-	lo.p.Guards = append(lo.p.Guards, p.guards...)
+	lo.Plan.Guards = append(lo.Plan.Guards, p.guards...)
 	a = physical.Access{Kind: p.kind, Index: p.index, Reverse: p.reverse}
 	for i := range p.ranges {
 		r, err := lo.keyRange(&p.ranges[i], p.cols)
@@ -23,7 +24,7 @@ func (lo *lowerer) choose(r *scanRel) (a physical.Access, p *path, err error) {
 		}
 	}
 	for i, t := range p.partition {
-		part, err := lo.part(t, lo.columnOf(r, r.coll.Partition()[i]).def)
+		part, err := lo.part(t, lo.columnOf(r, r.Collection.Partition()[i]).def)
 		if err != nil {
 			return a, nil, err
 		}
@@ -32,25 +33,25 @@ func (lo *lowerer) choose(r *scanRel) (a physical.Access, p *path, err error) {
 	return a, p, nil
 }
 
-func (lo *lowerer) keyColumns(r *scanRel) []keyColumn {
+func (lo *Lowerer) keyColumns(r *logical.Scan) []keyColumn {
 	var ks []keyColumn
-	for _, id := range r.coll.PrimaryKey {
+	for _, id := range r.Collection.PrimaryKey {
 		ks = append(ks, lo.columnOf(r, id))
 	}
 	return ks
 }
 
-func (lo *lowerer) columnOf(r *scanRel, attr uint32) keyColumn {
-	for i := range r.out {
-		if r.out[i].attr == attr {
-			return keyColumn{r.out[i].column(), physical.PartDef{Name: r.out[i].name, Type: r.out[i].typ}}
+func (lo *Lowerer) columnOf(r *logical.Scan, attr uint32) keyColumn {
+	for i := range r.Out {
+		if r.Out[i].Attr == attr {
+			return keyColumn{r.Out[i].Ref(), physical.PartDef{Name: r.Out[i].Name, Type: r.Out[i].Type}}
 		}
 	}
 	return keyColumn{def: physical.PartDef{Name: "?"}}
 }
 
 // indexColumns are the parts of an index as expressions over the scan.
-func (lo *lowerer) indexColumns(r *scanRel, ix *catalog.Index) []keyColumn {
+func (lo *Lowerer) indexColumns(r *logical.Scan, ix *catalog.Index) []keyColumn {
 	var ks []keyColumn
 	for i := range ix.Parts {
 		p := &ix.Parts[i]
@@ -67,22 +68,22 @@ func (lo *lowerer) indexColumns(r *scanRel, ix *catalog.Index) []keyColumn {
 }
 
 // stored returns a stored expression over the scan's columns.
-func (lo *lowerer) stored(r *scanRel, s *catalog.Expr) (expr.Expr, error) {
+func (lo *Lowerer) stored(r *logical.Scan, s *catalog.Expr) (expr.Expr, error) {
 	e, _, err := expr.Decode(s.Bound)
 	if err != nil {
 		return nil, err
 	}
 	return expr.MapColumns(e, func(attr int) int {
-		for i := range r.out {
-			if int(r.out[i].attr) == attr {
-				return r.out[i].id
+		for i := range r.Out {
+			if int(r.Out[i].Attr) == attr {
+				return r.Out[i].ID
 			}
 		}
 		return attr
 	}), nil
 }
 
-func (lo *lowerer) keyRange(r *keyRange, cols []keyColumn) (out physical.Range, err error) {
+func (lo *Lowerer) keyRange(r *keyRange, cols []keyColumn) (out physical.Range, err error) {
 	for i, t := range r.parts {
 		p, err := lo.part(t, cols[i].def)
 		if err != nil {
@@ -101,30 +102,30 @@ func (lo *lowerer) keyRange(r *keyRange, cols []keyColumn) (out physical.Range, 
 	return out, err
 }
 
-func (lo *lowerer) bound(t *term) (*physical.Bound, error) {
+func (lo *Lowerer) bound(t *term) (*physical.Bound, error) {
 	if t == nil {
 		return nil, nil
 	}
-	x, _, err := lo.compiled(t.x, nil)
+	x, _, err := lo.Compile(t.x, nil)
 	if err != nil {
 		return nil, err
 	}
 	return &physical.Bound{X: *x, Inclusive: t.op == expr.GE || t.op == expr.LE}, nil
 }
 
-func (lo *lowerer) part(t *term, def physical.PartDef) (physical.Part, error) {
+func (lo *Lowerer) part(t *term, def physical.PartDef) (physical.Part, error) {
 	p := physical.Part{PartDef: def}
 	if t.array != nil {
-		c, _, err := lo.compiled(t.array, nil)
+		c, _, err := lo.Compile(t.array, nil)
 		p.Array = c
 		return p, err
 	}
-	if t.probe.lookup != nil {
-		p.Probe = &physical.Probe{Slot: t.probe.slot, Key: t.probe.key}
+	if t.probe.Lookup != nil {
+		p.Probe = &physical.Probe{Slot: t.probe.Slot, Key: t.probe.key}
 		return p, nil
 	}
 	for _, e := range t.values() {
-		c, _, err := lo.compiled(e, nil)
+		c, _, err := lo.Compile(e, nil)
 		if err != nil {
 			return p, err
 		}

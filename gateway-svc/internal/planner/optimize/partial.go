@@ -1,9 +1,10 @@
-package planner
+package optimize
 
 import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -12,7 +13,7 @@ import (
 // covers reports whether an index has entries for all rows that the scan wants. A partial one
 // does if each part of its predicate is a condition or follows from one: guards say for which
 // parameters.
-func (lo *lowerer) covers(r *scanRel, ix *catalog.Index, terms []term) (guards []physical.Guard, ok bool) {
+func (lo *Lowerer) covers(r *logical.Scan, ix *catalog.Index, terms []term) (guards []physical.Guard, ok bool) {
 	if ix.Where == nil {
 		return nil, true
 	}
@@ -20,17 +21,17 @@ func (lo *lowerer) covers(r *scanRel, ix *catalog.Index, terms []term) (guards [
 	if err != nil {
 		return nil, false
 	}
-	for _, c := range conjuncts(nil, w) {
-		if containsExpr(r.conds, c) {
+	for _, c := range logical.Conjuncts(nil, w) {
+		if logical.ContainsExpr(r.Conds, c) {
 			continue
 		}
-		wants := lo.terms([]expr.Expr{c}, colsOf(r))
+		wants := lo.terms([]expr.Expr{c}, logical.ColumnsOf(r))
 		if len(wants) == 0 {
 			return nil, false
 		}
 		follows := find(terms, wants[0].of, func(have *term) bool {
 			holds, varies := implication(have, &wants[0])
-			ok := holds(lo.b.Params)
+			ok := holds(lo.opt.Params)
 			switch {
 			case varies && ok:
 				guards = append(guards, physical.Guard{Holds: holds, Exact: true})

@@ -1,20 +1,21 @@
-package planner
+package optimize
 
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
 )
 
-// equated returns the sides of a condition l = r whose values hash alike.
-func equated(c expr.Expr) (l, r expr.Expr, ok bool) {
+// Equated returns the sides of a condition l = r whose values hash alike.
+func Equated(c expr.Expr) (l, r expr.Expr, ok bool) {
 	call, ok := c.(*expr.Call)
 	if !ok || len(call.Args) != 2 || expr.Comparison(call.Func) != expr.EQ {
 		return nil, nil, false
 	}
 	l, r = call.Args[0], call.Args[1]
-	return l, r, !hasSubquery(c) && !expr.IsVolatile(c) && keyable(l.Type(), r.Type())
+	return l, r, !logical.HasSubquery(c) && !expr.IsVolatile(c) && logical.IsKeyComparable(l.Type(), r.Type())
 }
 
 // member is a column of an item, in an equivalence class.
@@ -26,7 +27,7 @@ type member struct {
 
 // member returns a side of an equality as one; without an item if it is no column.
 func (k *block) member(c *cond, side int) member {
-	if _, ok := stripRelabel(c.sides[side]).(*expr.Column); !ok || c.of[side] == 0 {
+	if _, ok := StripRelabel(c.sides[side]).(*expr.Column); !ok || c.of[side] == 0 {
 		return member{}
 	}
 	return member{x: c.sides[side], item: k.items[c.of[side].Only()]}
@@ -61,7 +62,7 @@ func (k *block) equate() {
 	for _, c := range k.conds {
 		for side := range 2 {
 			to, from := k.member(c, side), k.member(c, 1-side)
-			if c.on != nil && !c.on.notIn && to.item == c.on && from.item != nil && from.item != c.on {
+			if c.on != nil && !c.on.NotIn && to.item == c.on && from.item != nil && from.item != c.on {
 				to.learn(k.termsOf(from))
 			}
 		}
@@ -71,7 +72,7 @@ func (k *block) equate() {
 // classes finds the equivalence classes, and notes them in the conditions that make them.
 func (k *block) classes() (members []member) {
 	place := func(m member) int {
-		at := slices.IndexFunc(members, func(o member) bool { return sameExpr(o.x, m.x) })
+		at := slices.IndexFunc(members, func(o member) bool { return logical.SameExpr(o.x, m.x) })
 		if at < 0 {
 			at, m.class = len(members), len(members)+1
 			members = append(members, m)
@@ -81,7 +82,7 @@ func (k *block) classes() (members []member) {
 	in := map[*cond]int{}
 	for _, c := range k.conds {
 		a, b := k.member(c, 0), k.member(c, 1)
-		if c.on != nil || a.item == nil || b.item == nil || a.item.kind != exec.InnerJoin || b.item.kind != exec.InnerJoin || len(members) >= maxMembers {
+		if c.on != nil || a.item == nil || b.item == nil || a.item.Kind != exec.InnerJoin || b.item.Kind != exec.InnerJoin || len(members) >= maxMembers {
 			continue
 		}
 		l, r := place(a), place(b)
@@ -102,7 +103,7 @@ func (k *block) classes() (members []member) {
 // termsOf returns what an item's own conditions say about a column.
 func (k *block) termsOf(m member) []term {
 	return slices.DeleteFunc(k.lo.terms(m.item.own, m.item.cols), func(t term) bool {
-		return notNull(&t) || !sameExpr(t.of, stripRelabel(m.x)) || hasSubquery(m.item.own[t.cond])
+		return notNull(&t) || !logical.SameExpr(t.of, StripRelabel(m.x)) || logical.HasSubquery(m.item.own[t.cond])
 	})
 }
 
@@ -112,7 +113,7 @@ const maxLearnt = 32
 // learn makes terms about an equal column conditions of the member's item.
 func (m member) learn(terms []term) {
 	for i := 0; i < len(terms) && len(m.item.own) <= maxLearnt; i++ {
-		if x := terms[i].about(m.x); x != nil && !containsExpr(m.item.own, x) {
+		if x := terms[i].about(m.x); x != nil && !logical.ContainsExpr(m.item.own, x) {
 			m.item.own = append(m.item.own, x)
 		}
 	}

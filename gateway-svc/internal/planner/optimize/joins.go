@@ -1,4 +1,4 @@
-package planner
+package optimize
 
 import (
 	"math"
@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/joinorder"
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
 )
@@ -25,7 +26,7 @@ func (k *block) weigh() {
 		}
 	}
 	for i, it := range k.items {
-		if !it.filters() || it.lateral {
+		if !it.IsFilter() || it.lateral {
 			continue
 		}
 		for _, c := range it.conds {
@@ -43,12 +44,12 @@ func (k *block) weigh() {
 func (k *block) distinct(c *cond, side int) float64 {
 	m, i := k.member(c, side), c.of[side].Only()
 	if d := k.lo.spreadOf(c.sides[side]).distinct; d > 0 && m.item != nil {
-		return d * k.lo.columnShare(k.termsOf(m), stripRelabel(m.x))
+		return d * k.lo.columnShare(k.termsOf(m), StripRelabel(m.x))
 	}
 	if i < 0 {
 		return 1
 	}
-	return k.items[i].est.rows
+	return k.items[i].est.Rows
 }
 
 // side returns the side of an equality that is about item i alone, while the other is about other
@@ -67,15 +68,15 @@ type search struct {
 	*block
 	// first, if not nil, has to come first, as head, and its order has to stay.
 	first *item
-	head  rel
-	est   estimate // of head
+	head  logical.Rel
+	est   logical.Estimate // of head
 }
 
 // step is how an item is joined to others.
 type step struct {
 	joinorder.Joined
 	trips  float64 // of its cost
-	lookup *lookup
+	lookup *logical.Lookup
 	hashed float64 // the work of reading all of the item into a hash table
 	swap   bool    // the others go into the hash table
 }
@@ -94,7 +95,7 @@ func (it *item) due(set joinorder.Set, f func(n int, c *cond, counts bool)) {
 
 // joins reports whether a condition decides which rows of the item are joined; others judge what
 // comes of the join.
-func (it *item) joins(c *cond) bool { return it.kind == exec.InnerJoin || c.on == it }
+func (it *item) joins(c *cond) bool { return it.Kind == exec.InnerJoin || c.on == it }
 
 // begin makes item i the first.
 func (s *search) begin(i int) (st step, ok bool) {
@@ -103,12 +104,12 @@ func (s *search) begin(i int) (st step, ok bool) {
 	case s.first != nil:
 		e, ok = s.est, it == s.first
 	case it.drives != nil:
-		e.work += e.rows * keepCost
-		e.rows, ok = s.lo.groups(it.drives, e.rows), true
+		e.Work += e.Rows * keepCost
+		e.Rows, ok = s.lo.groups(it.drives, e.Rows), true
 	default:
-		ok = it.kind == exec.InnerJoin && it.needs == 0
+		ok = it.Kind == exec.InnerJoin && it.needs == 0
 	}
-	return step{Joined: joinorder.Joined{Set: joinorder.Of(i), Rows: e.rows, Cost: e.total()}, trips: e.trips}, ok
+	return step{Joined: joinorder.Joined{Set: joinorder.Of(i), Rows: e.Rows, Cost: e.Total()}, trips: e.Trips}, ok
 }
 
 // manyRows keeps the estimates of large products finite.
@@ -118,7 +119,7 @@ const manyRows = 1e30
 func (s *search) step(to joinorder.Joined, i int) (st step, ok bool) {
 	it := s.items[i]
 	switch {
-	case s.lo.b.WrittenOrder && to.Set != joinorder.Below(i):
+	case s.lo.opt.WrittenOrder && to.Set != joinorder.Below(i):
 		return st, false
 	case to.Set == 0:
 		return s.begin(i)
@@ -139,52 +140,52 @@ func (s *search) step(to joinorder.Joined, i int) (st step, ok bool) {
 		}
 	})
 	e := it.est
-	partners := e.rows * other * max(equal, min(least, 1/max(e.rows, to.Rows))) // columns of one key depend on each other
-	st.Rows = min(manyRows, max(1, to.Rows*it.yield(partners)*after))
-	st.trips, st.hashed = e.trips, e.work+e.rows*keepCost
+	partners := e.Rows * other * max(equal, min(least, 1/max(e.Rows, to.Rows))) // columns of one key depend on each other
+	st.Rows = min(manyRows, max(1, to.Rows*rowsPerLeftRow(it.JoinSpec, partners)*after))
+	st.trips, st.hashed = e.Trips, e.Work+e.Rows*keepCost
 	work := st.hashed
 	switch {
 	case it.lateral:
-		st.trips, work = 0, to.Rows*e.total()
+		st.trips, work = 0, to.Rows*e.Total()
 	case keys == 0:
-		work += to.Rows * e.rows * keepCost
+		work += to.Rows * e.Rows * keepCost
 	default:
 		if st.lookup = s.lookupBy(i, keys); st.lookup != nil {
-			if by := to.Rows * st.lookup.work(); by < work || s.lo.b.LookupKeys > 0 {
-				st.trips, work = st.lookup.est.trips, min(by, work)
+			if by := to.Rows * workPerKey(st.lookup); by < work || s.lo.opt.LookupKeys > 0 {
+				st.trips, work = st.lookup.Estimate.Trips, min(by, work)
 			}
-		} else if st.swap = s.first == nil && it.swaps() && e.rows > max(leastScan, 2*to.Rows); st.swap {
-			work = e.work + to.Rows*keepCost + e.rows*rowCost
+		} else if st.swap = s.first == nil && it.CanSwap() && e.Rows > max(leastScan, 2*to.Rows); st.swap {
+			work = e.Work + to.Rows*keepCost + e.Rows*rowCost
 		}
 	}
 	st.Cost = to.Cost + st.trips + work + (to.Rows+st.Rows)*rowCost
 	return st, true
 }
 
-// yield estimates how many rows a join makes of one that has so many partners.
-func (j joining) yield(partners float64) float64 {
+// rowsPerLeftRow estimates how many rows a join makes of one that has so many partners.
+func rowsPerLeftRow(j logical.JoinSpec, partners float64) float64 {
 	switch {
-	case j.scalar:
+	case j.Scalar:
 		return 1
-	case j.filters():
+	case j.IsFilter():
 		return min(1, partners)
-	case j.kind == exec.LeftJoin:
+	case j.Kind == exec.LeftJoin:
 		return max(1, partners)
-	case j.kind == exec.AntiJoin:
+	case j.Kind == exec.AntiJoin:
 		return max(oneBound, 1-partners)
 	}
 	return partners
 }
 
 // lookupBy returns the lookup of item i by some of its conditions; nil if they find no rows.
-func (k *block) lookupBy(i int, conds uint64) *lookup {
+func (k *block) lookupBy(i int, conds uint64) *logical.Lookup {
 	it := k.items[i]
 	l, ok := it.lookups[conds]
-	if ok || it.notIn {
+	if ok || it.NotIn {
 		return l
 	}
 	var keys []expr.Expr
-	only := it.filters() || it.kind == exec.AntiJoin // one row of each key will do
+	only := it.IsFilter() || it.Kind == exec.AntiJoin // one row of each key will do
 	for n, c := range it.conds {
 		if n < 63 && conds&(1<<n) != 0 {
 			keys = append(keys, c.sides[c.side(i)])
@@ -193,7 +194,7 @@ func (k *block) lookupBy(i int, conds uint64) *lookup {
 		}
 	}
 	for _, same := range it.lookups {
-		if same != nil && slices.EqualFunc(same.keys, keys, sameExpr) {
+		if same != nil && slices.EqualFunc(same.Keys, keys, logical.SameExpr) {
 			l = same
 		}
 	}
@@ -201,7 +202,7 @@ func (k *block) lookupBy(i int, conds uint64) *lookup {
 		l = k.lo.lookup(it.rel, keys, only)
 	}
 	if it.lookups == nil {
-		it.lookups = map[uint64]*lookup{}
+		it.lookups = map[uint64]*logical.Lookup{}
 	}
 	it.lookups[conds] = l
 	return l
@@ -216,7 +217,7 @@ func (s *search) best() ([]int, joinorder.Joined) {
 
 // join returns r, of which the block was made, with its items in the cheapest order, and whether
 // its rows come in the order of a goal, which may be nil.
-func (k *block) join(r rel, g *goal) (out rel, ordered bool) {
+func (k *block) join(r logical.Rel, g *logical.Goal) (out logical.Rel, ordered bool) {
 	s := &search{block: k}
 	order, all := s.best()
 	if g == nil {
@@ -235,65 +236,65 @@ func (k *block) join(r rel, g *goal) (out rel, ordered bool) {
 
 // early returns the search for a join that has the first rows of a goal, of so many, before it has
 // read all: it begins with the item that gives their order. It is nil if there is none.
-func (k *block) early(g goal, first int, rows float64) *search {
-	g.keys = slices.Clone(g.keys)
-	var cols colset
-	for i := range g.keys {
-		g.keys[i].X = k.resolve(g.keys[i].X)
-		k.lo.b.uses(&cols, g.keys[i].X)
+func (k *block) early(g logical.Goal, first int, rows float64) *search {
+	g.Keys = slices.Clone(g.Keys)
+	var cols logical.ColumnSet
+	for i := range g.Keys {
+		g.Keys[i].X = k.resolve(g.Keys[i].X)
+		k.lo.opt.AddUsedColumns(&cols, g.Keys[i].X)
 	}
-	if len(g.keys) > 0 {
+	if len(g.Keys) > 0 {
 		first = k.itemsOf(cols).Only()
 	}
-	if first < 0 || g.rows == 0 || k.stuck {
+	if first < 0 || g.Rows == 0 || k.stuck {
 		return nil
 	}
 	it := k.items[first]
-	scan, ok := it.rel.(*scanRel)
-	if !ok || it.kind != exec.InnerJoin || !scan.free() {
+	scan, ok := it.rel.(*logical.Scan)
+	if !ok || it.Kind != exec.InnerJoin || !scan.CanReorder() {
 		return nil
 	}
 	s := &search{block: k, first: it, head: scan}
-	keeps := g.limit != nil && // every row of the item comes out of the join
-		!slices.ContainsFunc(k.items, func(o *item) bool { return o != it && o.kind != exec.LeftJoin }) &&
+	keeps := g.Limit != nil && // every row of the item comes out of the join
+		!slices.ContainsFunc(k.items, func(o *item) bool { return o != it && o.Kind != exec.LeftJoin }) &&
 		!slices.ContainsFunc(k.conds, func(c *cond) bool { return c.on == nil })
 	if !keeps {
-		if g.rows *= it.est.rows / rows; 2*rows < it.est.rows {
-			g.rows *= farEnd
+		if g.Rows *= it.est.Rows / rows; 2*rows < it.est.Rows {
+			g.Rows *= farEnd
 		}
-		g.rows = max(g.rows, physical.FirstLookups)
+		g.Rows = max(g.Rows, physical.FirstLookups)
 	}
-	wanted := scan.wanting(g)
+	wanted := scan.WithGoal(g)
 	p := k.lo.bestPath(wanted)
-	if !keeps && p.sorted < len(g.keys) {
+	if !keeps && p.sorted < len(g.Keys) {
 		return nil
 	}
 	s.est = k.lo.pathCost(wanted, p)
-	s.est.rows = min(s.est.rows, g.rows)
-	if len(g.keys) > 0 {
-		s.head = &sortRel{in: scan, keys: g.keys, few: g.rows}
+	s.est.Rows = min(s.est.Rows, g.Rows)
+	if len(g.Keys) > 0 {
+		s.head = &logical.Sort{Input: scan, Keys: g.Keys, ExpectedRows: g.Rows}
 	}
 	if keeps {
-		s.head = &limitRel{in: s.head, count: g.limit.count, offset: g.limit.offset, head: true}
+		s.head = &logical.Limit{Input: s.head, Count: g.Limit.Count, Offset: g.Limit.Offset, KeepsOffset: true}
 	}
 	return s
 }
 
 // tree joins the items in an order.
-func (s *search) tree(order []int) (out rel) {
+func (s *search) tree(order []int) (out logical.Rel) {
 	var st step
-	var e estimate
+	var e logical.Estimate
 	for _, i := range order {
 		it, left := s.items[i], st.Joined
 		st, _ = s.step(left, i)
-		e = estimate{st.Rows, e.trips + st.trips, st.Cost - e.trips - st.trips, slices.Concat(e.lookups, it.est.lookups)}
+		e = logical.Estimate{st.Rows, e.Trips + st.trips, st.Cost - e.Trips - st.trips, slices.Concat(e.Lookups, it.est.Lookups)}
 		switch {
 		case out != nil:
 			out = s.joined(out, it, st, left.Rows, e)
 		case s.first != nil:
 			out = s.head
 		case it.drives != nil:
-			out = &distinctRel{in: it.rel, on: it.drives}
+			out = &logical.Distinct{Input: it.rel, On: it.drives}
 		default:
 			out = it.rel
 		}
@@ -302,30 +303,30 @@ func (s *search) tree(order []int) (out rel) {
 }
 
 // joined carries a step out, whose left side has so many rows.
-func (s *search) joined(left rel, it *item, st step, rows float64, e estimate) rel {
-	j := &joinRel{joining: it.joining, l: left, r: it.rel, lateral: it.lateral, planned: true, lookup: st.lookup}
-	after := &filterRel{in: j, planned: true}
+func (s *search) joined(left logical.Rel, it *item, st step, rows float64, e logical.Estimate) logical.Rel {
+	j := &logical.Join{JoinSpec: it.JoinSpec, Left: left, Right: it.rel, Lateral: it.lateral, Planned: true, Lookup: st.lookup}
+	after := &logical.Filter{Input: j, Planned: true}
 	it.due(st.Set, func(_ int, c *cond, _ bool) {
 		if it.joins(c) {
-			j.on = append(j.on, c.x)
+			j.On = append(j.On, c.x)
 		} else {
-			after.conds = append(after.conds, c.x)
+			after.Conds = append(after.Conds, c.x)
 		}
 	})
-	switch forced := s.lo.b.LookupKeys; {
+	switch forced := s.lo.opt.LookupKeys; {
 	case st.swap:
-		if j.l, j.r = j.r, j.l; j.kind == exec.LeftJoin {
-			j.kind = exec.RightJoin
+		if j.Left, j.Right = j.Right, j.Left; j.Kind == exec.LeftJoin {
+			j.Kind = exec.RightJoin
 		}
-	case j.lookup == nil:
+	case j.Lookup == nil:
 	case forced > 0:
-		j.most = float64(forced)
+		j.MaxLookups = float64(forced)
 	default:
-		j.most = max(1, math.Ceil(st.hashed/j.lookup.work()))
-		j.byHash = rows > j.most
+		j.MaxLookups = max(1, math.Ceil(st.hashed/workPerKey(j.Lookup)))
+		j.ByHash = rows > j.MaxLookups
 	}
-	known := s.lo.b.memo().estimates
-	if known[j], known[after] = e, e; after.conds == nil {
+	known := s.lo.opt.memo().estimates
+	if known[j], known[after] = e, e; after.Conds == nil {
 		return j
 	}
 	return after

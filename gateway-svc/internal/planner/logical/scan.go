@@ -1,0 +1,47 @@
+package logical
+
+import (
+	"slices"
+
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/value"
+)
+
+// RelationUse is a relation as a statement names it.
+type RelationUse struct {
+	Relation *catalog.Collection
+	As       string       // see plan.Need.As
+	Within   *RelationUse // the view in whose text it is read
+}
+
+// WithPolicy returns the scan with its policy as the first conditions.
+func (r *Scan) WithPolicy() *Scan {
+	if len(r.Policy) == 0 {
+		return r
+	}
+	s := *r
+	s.Conds, s.Policy, s.PolicyConds = slices.Concat(r.Policy, r.Conds), nil, len(r.Policy)
+	return &s
+}
+
+// Key are the columns of the scan's primary key.
+func (r *Scan) Key() []Column {
+	if r.Collection.HiddenKey {
+		return []Column{{ID: r.RowKey, Type: value.Of(value.Int8)}}
+	}
+	var out []Column
+	for _, id := range r.Collection.PrimaryKey {
+		for _, c := range r.Out {
+			if c.Attr == id {
+				out = append(out, c)
+			}
+		}
+	}
+	return out
+}
+
+// CanReorder reports whether a scan may be read with other conditions than its own.
+func (r *Scan) CanReorder() bool {
+	return r.Lock == plan.NoLock && r.Collection.Engine.Has(catalog.Scans)
+}

@@ -1,0 +1,285 @@
+package optimize
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// judged adds to conds what r demands of a row of s, beside the conditions of s
+// itself, for as long as it is joined with the same rows: PostgreSQL's
+// EvalPlanQual. It returns false where r is not made of scans, filters, inner
+// joins, and left joins and semijoins that have s at their left:
+// there rows are locked before they are joined.
+func judged(conds []expr.Expr, r logical.Rel, s *logical.Scan) ([]expr.Expr, bool) {
+	switch r := r.(type) {
+	case *logical.Scan:
+		return conds, r == s
+	case *logical.Filter:
+		return judged(append(conds, r.Conds...), r.Input, s)
+	case *logical.Sort:
+		return judged(conds, r.Input, s)
+	case *logical.Lock:
+		return judged(conds, r.Input, s)
+	case *logical.Join:
+		switch r.Kind {
+		case exec.SemiJoin, exec.AntiJoin: // by what does not change, or without partner
+			return judged(conds, r.Left, s)
+		case exec.LeftJoin: // see rejoined
+			return judged(conds, r.Left, s)
+		case exec.FirstJoin:
+			return judged(append(conds, r.On...), r.Left, s)
+		case exec.InnerJoin:
+			if conds = append(conds, r.On...); logical.ContainsScan(r.Left, s) {
+				return judged(conds, r.Left, s)
+			}
+			if !r.Lateral {
+				return judged(conds, r.Right, s)
+			}
+		}
+	}
+	return nil, false
+}
+
+// rejoined returns what the right columns of the left joins over s are once a row of s has changed:
+// NULL where ON holds no more.
+func (opt *Optimizer) rejoined(r logical.Rel, s *logical.Scan) map[int]expr.Expr {
+	at := slices.IndexFunc(logical.Inputs(r), func(in logical.Rel) bool { return logical.ContainsScan(in, s) })
+	if at < 0 {
+		return map[int]expr.Expr{}
+	}
+	now := opt.rejoined(logical.Inputs(r)[at], s)
+	j, ok := r.(*logical.Join)
+	if !ok || j.Kind != exec.LeftJoin || len(j.On) == 0 {
+		return now
+	}
+	on := logical.ReplaceColumns(logical.Conjunction(j.On), func(id int) expr.Expr { return now[id] })
+	if opt.UsesAny(on, logical.ColumnsOf(s)) && logical.IsRepeatable(on) {
+		for _, c := range j.Right.Columns() {
+			now[c.ID] = &expr.Case{Whens: []expr.When{{Cond: on, Then: c.Ref()}}, Else: &expr.Const{Typ: c.Type}, Typ: c.Type}
+		}
+	}
+	return now
+}
+
+// LockScan wraps r, which is made of s, so that the rows of s are locked that r
+// yields; false if it cannot be.
+func (opt *Optimizer) LockScan(r logical.Rel, s *logical.Scan, mode plan.LockMode, wait plan.LockWait) (*logical.Lock, bool) {
+	if _, ok := judged(nil, r, s); !ok || !IsLockable(s.Collection) {
+		return nil, false
+	}
+	if s.Collection.HiddenKey && s.RowKey < 0 {
+		s.RowKey = opt.NewColumn("", value.Of(value.Int8)).ID
+	}
+	opt.partners(r, s)
+	return &logical.Lock{Input: r, Scan: s, Mode: mode, Wait: wait}, true
+}
+
+// IsLockable tells whether rows of c can be locked, and others put in their place.
+func IsLockable(c *catalog.Collection) bool {
+	return !c.Engine.Lacks(catalog.Updates) || c.Engine.Has(catalog.Objects)
+}
+
+// partners makes semijoins around s yield the row that they have found, unless
+// they are by the key of s, which stays what it is.
+func (opt *Optimizer) partners(r logical.Rel, s *logical.Scan) {
+	if j, ok := r.(*logical.Join); ok && j.Kind == exec.SemiJoin && logical.ContainsScan(j.Left, s) && !opt.byKey(j, s) {
+		j.Kind = exec.FirstJoin
+	}
+	for _, in := range logical.Inputs(r) {
+		if logical.ContainsScan(in, s) {
+			opt.partners(in, s)
+		}
+	}
+}
+
+// byKey reports whether a join's conditions are nothing but equalities with columns of the key of s.
+func (opt *Optimizer) byKey(j *logical.Join, s *logical.Scan) bool {
+	eqs := opt.equalities(j.On, logical.ColumnsOf(j.Left), logical.ColumnsOf(j.Right))
+	return len(eqs) == len(j.On) && !slices.ContainsFunc(eqs, func(e equality) bool {
+		return !slices.ContainsFunc(s.Key(), func(c logical.Column) bool { return logical.SameExpr(StripRelabel(e.l), c.Ref()) })
+	})
+}
+
+// SortAndLock sorts the rows of r and locks them then, before a view or a subquery computes its
+// columns of them. It returns r and false if none can be locked so late.
+func (opt *Optimizer) SortAndLock(r logical.Rel, keys []expr.SortKey) (logical.Rel, bool) {
+	switch r := r.(type) {
+	case *logical.Sort:
+		if len(keys) > 0 { // PostgreSQL locks all that is sorted once more
+			return r, false
+		}
+		if out, locked := opt.SortAndLock(r.Input, r.Keys); locked {
+			return out, true
+		}
+		return r, false
+	case *logical.Project:
+		keys = slices.Clone(keys)
+		for i := range keys {
+			if keys[i].X = logical.Substitute(keys[i].X, r.Out, r.Exprs); keys[i].X == nil {
+				return r, false
+			}
+		}
+		var locked bool
+		r.Input, locked = opt.SortAndLock(r.Input, keys)
+		return r, locked
+	}
+	var scans []*logical.Scan
+	var collect func(r logical.Rel)
+	collect = func(r logical.Rel) {
+		if s, ok := r.(*logical.Scan); ok && s.Lock != plan.NoLock {
+			scans = append(scans, s)
+		}
+		for _, in := range logical.Inputs(r) {
+			collect(in)
+		}
+	}
+	collect(r)
+	out := r
+	if len(keys) > 0 {
+		out = &logical.Sort{Input: r, Keys: keys}
+	}
+	locked := false
+	for _, s := range scans {
+		l, ok := opt.LockScan(out, s, s.Lock, s.Wait)
+		if !ok {
+			continue
+		}
+		s.Lock, s.Wait = plan.NoLock, 0
+		out, locked = l, true
+	}
+	if !locked {
+		return r, false
+	}
+	return out, true
+}
+
+// asked makes r lock its rows one by one, as they are asked for: there is a limit
+// above, and nothing between that reads all of them.
+func (opt *Optimizer) asked(r logical.Rel) {
+	switch r := r.(type) {
+	case *logical.Project:
+		if s, ok := r.Input.(*logical.Scan); ok && s.Lock != plan.NoLock {
+			if l, ok := opt.LockScan(s, s, s.Lock, s.Wait); ok {
+				s.Lock, s.Wait, r.Input = plan.NoLock, 0, l
+			}
+		}
+		opt.asked(r.Input)
+	case *logical.Filter:
+		opt.asked(r.Input)
+	case *logical.SetFunc:
+		opt.asked(r.Input)
+	case *logical.Limit:
+		opt.asked(r.Input)
+	case *logical.Lock:
+		r.OneAtATime = true
+		if s, ok := r.Input.(*logical.Sort); ok {
+			s.ExpectedRows = someElements
+		}
+		opt.asked(r.Input)
+	case *logical.CTERead:
+		if r.CTE.Uses == 1 && r.CTE.Locks && r.CTE.Correlated {
+			r.CTE.Materialized = false // it cannot be shared
+		}
+		// One that is lowered already has a user that reads all of it, or is lazy by now.
+		if r.CTE.Locks && r.CTE.Number < 0 {
+			r.CTE.Lazy = true
+			opt.asked(r.CTE.Rel)
+		}
+	}
+}
+
+// lockRows lowers a lockRel.
+func (lo *Lowerer) lockRows(r *logical.Lock, need logical.ColumnSet) (Lowered, error) {
+	s := r.Scan.WithPolicy()
+	if lo.never(s.Conds) {
+		return lo.closed(r.Input, need)
+	}
+	conds, _ := judged(nil, r.Input, r.Scan)
+	now := lo.opt.rejoined(r.Input, r.Scan)
+	if r.On != nil {
+		conds, now = []expr.Expr{r.On}, nil
+	}
+	need = lo.needed(lo.needed(need, conds...), s.Conds...)
+	for _, x := range now {
+		need = lo.needed(need, x.(*expr.Case).Whens[0].Cond)
+	}
+	key := s.Key()
+	need.AddColumns(key)
+	in, err := lo.closed(r.Input, need)
+	if err != nil {
+		return Lowered{}, err
+	}
+	var cols []logical.Column
+	for i, id := range in.cols {
+		if need.Has(id) && in.cols.index(id) == i {
+			cols = append(cols, logical.Column{ID: id, Type: in.Node.Types()[i]})
+		}
+	}
+	if in, err = lo.arrange(in, cols); err != nil {
+		return Lowered{}, err
+	}
+	n := &physical.LockRows{Input: in.Node, KeyTypes: logical.TypesOf(key), One: r.OneAtATime, Outer: r.On != nil, On: s.Collection.Name}
+	// The rows by their key, as they are once they are locked.
+	var own logical.ColumnSet
+	for _, c := range append(append([]logical.Column(nil), s.Out...), logical.Column{ID: s.RowKey}) {
+		if c.ID >= 0 && in.cols.index(c.ID) >= 0 {
+			own.Add(c.ID)
+		}
+	}
+	fresh, conds, err := lo.lockedAnew(n, r, own, conds)
+	if err != nil {
+		return Lowered{}, err
+	}
+	for _, c := range key {
+		n.Key = append(n.Key, in.cols.index(c.ID))
+		n.RowsKey = append(n.RowsKey, fresh.index(c.ID))
+	}
+	for i, id := range fresh {
+		n.From, n.To = append(n.From, i), append(n.To, in.cols.index(id))
+	}
+	for i, id := range in.cols {
+		if x, _, err := lo.Compile(now[id], in.cols); err != nil {
+			return Lowered{}, err
+		} else if x != nil {
+			n.Joined, n.Rejoin = append(n.Joined, i), append(n.Rejoin, *x)
+		}
+	}
+	lo.Reads += 2
+	n.Judge, _, err = lo.Compile(logical.Conjunction(conds), in.cols)
+	return Lowered{Node: n, cols: in.cols}, err
+}
+
+// lockedAnew gives n what reads and locks the columns own. It returns them, and conds with what that
+// leaves to judge.
+func (lo *Lowerer) lockedAnew(n *physical.LockRows, r *logical.Lock, own logical.ColumnSet, conds []expr.Expr) (cols Layout, _ []expr.Expr, _ error) {
+	s := r.Scan.WithPolicy()
+	if s.Collection.Engine.Has(catalog.Objects) {
+		n.Keys, cols = keyspaceRead(s, own)
+		n.Keys.Lock = true
+		return cols, slices.Concat(s.Conds, conds), lo.opt.waitsForKeys(s.Collection, r.Wait)
+	}
+	locked := *s
+	locked.Lock, locked.Wait = r.Mode, r.Wait
+	fresh, err := lo.scanBy(&locked, own, physical.Access{}, &AccessPath{})
+	if err != nil {
+		return nil, nil, err
+	}
+	if above := fresh.Open.GatewayConds; GatewayHides(r.Scan) {
+		conds = guardByPolicy(append(above, conds...), len(above))
+	} else {
+		conds = append(conds, above...)
+	}
+	fresh.Open.GatewayConds = nil
+	if fresh, err = lo.close(fresh, own); err != nil {
+		return nil, nil, err
+	}
+	n.Rows = fresh.Node.(*physical.Read)
+	return fresh.cols, conds, nil
+}

@@ -1,0 +1,91 @@
+package optimize
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// probe is one of a lookup's keys.
+type probe struct {
+	*logical.Lookup
+	key int
+}
+
+// maxLookedUp is of how many rels a side may consist that is looked up: it is planned twice.
+const maxLookedUp = 16
+
+// workPerKey returns the estimated cost of looking up one key.
+func workPerKey(l *logical.Lookup) float64 { return l.Estimate.Work + l.Estimate.Rows*keepCost }
+
+var one = &expr.Const{Value: value.NewInt(value.Int8, 1), Typ: value.Of(value.Int8)}
+
+// lookup returns the lookup of r by some keys, for which one row each may be enough; nil if they
+// find no rows.
+func (lo *Lowerer) lookup(r logical.Rel, keys []expr.Expr, first bool) *logical.Lookup {
+	if size := 0; lo.opt.LookupKeys < 0 || !lo.opt.rereadable(r, &size) {
+		return nil
+	}
+	l := &logical.Lookup{Keys: keys}
+	var probes []expr.Expr
+	for i, key := range keys {
+		c := lo.opt.NewColumn("", key.Type())
+		lo.opt.memo().probes[c.ID] = probe{l, i}
+		if x := (&term{op: expr.EQ, x: c.Ref()}).about(key); x != nil {
+			probes = append(probes, x)
+		}
+	}
+	if l.Rel = lo.opt.narrow(r, probes); first {
+		l.Rel = &logical.TopN{Input: l.Rel, By: keys, Count: one, Loose: true}
+	}
+	if l.Estimate = lo.estimate(l.Rel); !slices.Contains(l.Estimate.Lookups, l) {
+		return nil
+	}
+	return l
+}
+
+// rereadable reports whether r is small, and may be read any number of times, or in part.
+func (opt *Optimizer) rereadable(r logical.Rel, size *int) bool {
+	if *size++; *size > maxLookedUp {
+		return false
+	}
+	below, ok := logical.Inputs(r), true
+	switch r := r.(type) {
+	case *logical.Scan:
+		ok = r.CanReorder() || r.Lock == plan.NoLock && r.Collection.Engine.Has(catalog.Objects)
+	case *logical.Lock, *logical.Limit: // a limit may leave other rows each time
+		ok = false
+	case *logical.Distinct:
+		ok = r.On == nil
+	case *logical.CTERead:
+		below, ok = []logical.Rel{r.CTE.Rel}, r.CTE.IsTransparent()
+	}
+	_ = logical.MapOwnExprs(r, func(x expr.Expr) (expr.Expr, error) {
+		ok = ok && !expr.IsVolatile(x)
+		expr.Walk(x, func(x expr.Expr) bool {
+			if q, is := x.(*expr.Subquery); is {
+				below = append(below, opt.Subqueries[q.ID].Rel)
+			}
+			return true
+		})
+		return x, nil
+	})
+	return ok && !slices.ContainsFunc(below, func(in logical.Rel) bool { return !opt.rereadable(in, size) })
+}
+
+// probeOf returns the key that an expression stands for; none if it is a value.
+func (opt *Optimizer) probeOf(x expr.Expr) probe {
+	if c, ok := x.(*expr.Column); ok && opt.learnt != nil {
+		return opt.learnt.probes[c.Index]
+	}
+	return probe{}
+}
+
+func (opt *Optimizer) isProbe(cond expr.Expr) bool {
+	c, ok := cond.(*expr.Call)
+	return ok && len(c.Args) == 2 && opt.probeOf(c.Args[1]).Lookup != nil
+}

@@ -1,0 +1,359 @@
+package optimize
+
+import (
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+)
+
+// Lowerer turns rels into nodes: it gives columns positions, chooses how rows
+// are found, and pushes work down to the shards.
+type Lowerer struct {
+	opt  *Optimizer
+	Plan *physical.Prepared
+	// outer are the columns of the rows of the queries around, nearest last.
+	outer []Layout
+	Reads int
+}
+
+// Layout is the column IDs of a batch, by position.
+type Layout []int
+
+func (l Layout) index(id int) int {
+	for i, c := range l {
+		if c == id {
+			return i
+		}
+	}
+	return -1
+}
+
+// Lowered is a lowered rel. A read to which work may still be pushed has open set;
+// node and cols are set by close.
+type Lowered struct {
+	Node physical.Node
+	cols Layout
+	Open *OpenRead
+}
+
+// lower lowers r; need are the columns that are used above it.
+func (lo *Lowerer) lower(r logical.Rel, need logical.ColumnSet) (Lowered, error) {
+	r = lo.optimized(r)
+	l, err := lo.lowerAsIs(r, need)
+	if _, scan := r.(*logical.Scan); scan && l.Open != nil {
+		lo.note(l.Open.Read, r)
+	}
+	lo.note(l.Node, r)
+	return l, err
+}
+
+func (lo *Lowerer) lowerAsIs(r logical.Rel, need logical.ColumnSet) (Lowered, error) {
+	switch r := r.(type) {
+	case logical.OneRow:
+		return Lowered{Node: physical.OneRow{}}, nil
+	case *logical.Scan:
+		return lo.LowerScan(r, need)
+	case *logical.VirtualScan:
+		return lo.virtual(r, need)
+	case *logical.Values:
+		return lo.values(r)
+	case *logical.SetFunc:
+		return lo.setFunc(r, need)
+	case *logical.Project:
+		return lo.project(r, need)
+	case *logical.Filter:
+		return lo.filter(r, need)
+	case *logical.Join:
+		return lo.join(r, need)
+	case *logical.Group:
+		return lo.group(r, need)
+	case *logical.Window:
+		return lo.window(r, need)
+	case *logical.Sort:
+		return lo.sort(r, need, nil)
+	case *logical.TopN:
+		return lo.top(r, need)
+	case *logical.Lock:
+		return lo.lockRows(r, need)
+	case *logical.Limit:
+		return lo.limit(r, need)
+	case *logical.Distinct:
+		return lo.distinct(r, need)
+	case *logical.SetOp:
+		return lo.setOp(r)
+	case *logical.CTERead:
+		return lo.LowerCTE(r, need)
+	case *logical.Recursive:
+		return lo.recursive(r)
+	case *logical.WorkRead:
+		n := &physical.WorkRead{Slot: r.Recursive.Slot, Name: r.Recursive.Name, Out: logical.TypesOf(r.Out)}
+		var cols Layout
+		for _, c := range r.Out {
+			cols = append(cols, c.ID)
+		}
+		return Lowered{Node: n, cols: cols}, nil
+	}
+	return Lowered{}, unsupported("query is not supported")
+}
+
+// closed lowers r to a finished node.
+func (lo *Lowerer) closed(r logical.Rel, need logical.ColumnSet) (Lowered, error) {
+	l, err := lo.lower(r, need)
+	if err != nil {
+		return Lowered{}, err
+	}
+	return lo.close(l, need)
+}
+
+// needed adds the columns that expressions name to a set.
+func (lo *Lowerer) needed(set logical.ColumnSet, es ...expr.Expr) logical.ColumnSet {
+	out := set.Clone()
+	for _, e := range es {
+		if e != nil {
+			lo.opt.AddUsedColumns(&out, e)
+		}
+	}
+	return out
+}
+
+// LowerExpr gives the columns of e their positions in cols, or in outer rows.
+// Subqueries are lowered on the way, seeing cols as the nearest outer row.
+func (lo *Lowerer) LowerExpr(e expr.Expr, cols Layout) (expr.Expr, error) {
+	if e == nil {
+		return nil, nil
+	}
+	out, err := expr.Rewrite(e, func(x expr.Expr) (expr.Expr, error) {
+		switch x := x.(type) {
+		case *expr.Column:
+			return lo.column(x, cols)
+		case *expr.Subquery:
+			return lo.subquery(x, cols)
+		}
+		return x, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return expr.Fold(out)
+}
+
+func (lo *Lowerer) column(c *expr.Column, cols Layout) (expr.Expr, error) {
+	if i := cols.index(c.Index); i >= 0 {
+		return &expr.Column{Index: i, Typ: c.Typ, Name: c.Name}, nil
+	}
+	for d := len(lo.outer) - 1; d >= 0; d-- {
+		if i := lo.outer[d].index(c.Index); i >= 0 {
+			return &expr.OuterRef{Depth: len(lo.outer) - d, Index: i, Typ: c.Typ, Name: c.Name}, nil
+		}
+	}
+	return nil, unsupported("column \"%s\" cannot be referenced here", c.Name).At(lo.opt.Text.ColumnPosition(c))
+}
+
+// maxCopies is how often a subquery may be lowered. One that both finds and judges rows is lowered
+// twice, and so is all within it.
+const maxCopies = 4096
+
+func (lo *Lowerer) subquery(q *expr.Subquery, cols Layout) (expr.Expr, error) {
+	sub := lo.opt.Subqueries[q.ID]
+	if sub.plan > 0 && !q.Correlated { // rows are judged twice where they are locked
+		c := *q
+		c.ID = sub.plan - 1
+		return &c, nil
+	}
+	if sub.copies++; sub.copies > maxCopies {
+		return nil, dberr.New(dberr.StatementTooComplex, "subqueries are nested too deeply")
+	}
+	inner := &Lowerer{opt: lo.opt, Plan: lo.Plan, outer: append(append([]Layout(nil), lo.outer...), cols)}
+	l, err := inner.closed(sub.Rel, inner.wanted(sub.Rel))
+	if err != nil {
+		return nil, err
+	}
+	if l, err = inner.arrange(l, sub.Rel.Columns()); err != nil {
+		return nil, err
+	}
+	c := *q
+	c.ID = len(lo.Plan.Subplans)
+	lo.Plan.Subplans = append(lo.Plan.Subplans, &physical.Subplan{Root: l.Node, Correlated: q.Correlated})
+	sub.plan = len(lo.Plan.Subplans)
+	lo.Reads += inner.Reads
+	if q.Correlated && inner.Reads > 0 {
+		lo.Reads += 2
+	}
+	return &c, nil
+}
+
+// wanted are all columns of r.
+func (lo *Lowerer) wanted(r logical.Rel) logical.ColumnSet { return logical.ColumnsOf(r) }
+
+// arrange projects a closed node to just these columns in this order.
+func (lo *Lowerer) arrange(l Lowered, cols []logical.Column) (Lowered, error) {
+	same := len(l.cols) == len(cols)
+	for i := range cols {
+		same = same && l.cols[i] == cols[i].ID
+	}
+	if same {
+		return l, nil
+	}
+	es := make([]expr.Expr, len(cols))
+	out := make(Layout, len(cols))
+	for i := range cols {
+		out[i] = cols[i].ID
+		x, err := lo.column(cols[i].Ref(), l.cols)
+		if err != nil {
+			return Lowered{}, err
+		}
+		es[i] = x
+	}
+	return lo.Project(l.Node, es, out)
+}
+
+// Project puts a Project over a node.
+func (lo *Lowerer) Project(n physical.Node, es []expr.Expr, cols Layout) (Lowered, error) {
+	p, err := exec.NewProjection(es)
+	if err != nil {
+		return Lowered{}, err
+	}
+	return Lowered{Node: &physical.Project{Input: n, Projection: p}, cols: cols}, nil
+}
+
+// Compile lowers and compiles an expression.
+func (lo *Lowerer) Compile(e expr.Expr, cols Layout) (*exec.Compiled, expr.Expr, error) {
+	if e == nil {
+		return nil, nil, nil
+	}
+	x, err := lo.LowerExpr(e, cols)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := exec.Compile(x)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &c, x, nil
+}
+
+func (lo *Lowerer) compiledAll(es []expr.Expr, cols Layout) (all []exec.Compiled, err error) {
+	for _, e := range es {
+		c, _, err := lo.Compile(e, cols)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, *c)
+	}
+	return all, nil
+}
+
+func (lo *Lowerer) project(r *logical.Project, need logical.ColumnSet) (Lowered, error) {
+	if p := lo.unnested(r, need); p != nil {
+		r = p
+	}
+	var es []expr.Expr
+	need = need.Clone()
+	for i, e := range r.Exprs {
+		if expr.IsVolatile(e) {
+			need.Add(r.Out[i].ID) // for what it does: nextval, pg_sleep
+		}
+		if need.Has(r.Out[i].ID) {
+			es = append(es, e)
+		}
+	}
+	in, err := lo.lower(r.Input, lo.needed(nil, es...))
+	if err != nil {
+		return Lowered{}, err
+	}
+	if in.Open != nil && lo.pushProject(in.Open, r, need) {
+		return in, nil
+	}
+	if in, err = lo.close(in, lo.needed(nil, es...)); err != nil {
+		return Lowered{}, err
+	}
+	var xs []expr.Expr
+	var cols Layout
+	for i, e := range r.Exprs {
+		if !need.Has(r.Out[i].ID) || cols.index(r.Out[i].ID) >= 0 {
+			continue
+		}
+		x, err := lo.LowerExpr(e, in.cols)
+		if err != nil {
+			return Lowered{}, err
+		}
+		xs = append(xs, x)
+		cols = append(cols, r.Out[i].ID)
+	}
+	return lo.Project(in.Node, xs, cols)
+}
+
+func (lo *Lowerer) filter(r *logical.Filter, need logical.ColumnSet) (Lowered, error) {
+	in, err := lo.closed(r.Input, lo.needed(need, r.Conds...))
+	if err != nil {
+		return Lowered{}, err
+	}
+	return lo.filtered(in, r.Conds)
+}
+
+func (lo *Lowerer) filtered(in Lowered, conds []expr.Expr) (Lowered, error) {
+	if len(conds) == 0 { // all of them became a join's
+		return in, nil
+	}
+	c, x, err := lo.Compile(logical.Conjunction(conds), in.cols)
+	if err != nil {
+		return Lowered{}, err
+	}
+	return Lowered{Node: &physical.Filter{Input: in.Node, Cond: *c, Text: expr.Format(x)}, cols: in.cols}, nil
+}
+
+func (lo *Lowerer) setOp(r *logical.SetOp) (Lowered, error) {
+	var nodes []physical.Node
+	for _, in := range []logical.Rel{r.Left, r.Right} {
+		if s, ok := in.(*logical.SetOp); ok && s.Kind == logical.Union && s.All && r.Kind == logical.Union && len(nodes) == 0 {
+			// A chain of UNIONs is one concatenation.
+			l, err := lo.setOp(s)
+			if err != nil {
+				return Lowered{}, err
+			}
+			if u, ok := l.Node.(*physical.Union); ok {
+				nodes = append(nodes, u.Inputs...)
+				continue
+			}
+		}
+		l, err := lo.closed(in, lo.wanted(in))
+		if err != nil {
+			return Lowered{}, err
+		}
+		if l, err = lo.arrange(l, in.Columns()); err != nil {
+			return Lowered{}, err
+		}
+		nodes = append(nodes, l.Node)
+	}
+	var cols Layout
+	for _, c := range r.Out {
+		cols = append(cols, c.ID)
+	}
+	var n physical.Node = &physical.Union{Inputs: nodes}
+	if r.Kind != logical.Union {
+		n = &physical.SetOp{Left: nodes[0], Right: nodes[1], Except: r.Kind == logical.Except, All: r.All}
+	} else if !r.All {
+		n = &physical.Distinct{Input: n}
+	}
+	return Lowered{Node: n, cols: cols}, nil
+}
+
+func hasColumn(e expr.Expr) bool {
+	found := false
+	expr.Columns(e, func(*expr.Column) { found = true })
+	return found
+}
+
+// LowerRoot lowers the outermost rel.
+func (lo *Lowerer) LowerRoot(r logical.Rel) (physical.Node, error) {
+	l, err := lo.closed(r, lo.wanted(r))
+	if err != nil {
+		return nil, err
+	}
+	if l, err = lo.arrange(l, r.Columns()); err != nil {
+		return nil, err
+	}
+	return l.Node, nil
+}

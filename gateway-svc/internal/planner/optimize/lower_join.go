@@ -1,0 +1,158 @@
+package optimize
+
+import (
+	"slices"
+	"strings"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+)
+
+// equality is a condition of a join that equates the two sides.
+type equality struct {
+	l, r expr.Expr
+	cond int
+}
+
+// join lowers a join: by hash where sides are equated, with lookups where that was
+// decided, by trying all pairs otherwise.
+func (lo *Lowerer) join(r *logical.Join, need logical.ColumnSet) (Lowered, error) {
+	need = lo.needed(need, r.On...)
+	if r.Lateral {
+		return lo.lateral(r, need)
+	}
+	eqs := lo.opt.equalities(r.On, logical.ColumnsOf(r.Left), logical.ColumnsOf(r.Right))
+	l, err := lo.closed(r.Left, need)
+	if err != nil {
+		return Lowered{}, err
+	}
+	rr, err := lo.closed(r.Right, need)
+	if err != nil {
+		return Lowered{}, err
+	}
+	if r.Lookup != nil {
+		if rr, err = lo.arrange(rr, those(r.Right, need)); err != nil {
+			return Lowered{}, err
+		}
+	}
+	both := append(append(Layout(nil), l.cols...), rr.cols...)
+	if len(eqs) == 0 {
+		return lo.loopJoin(r, l, rr, both, false)
+	}
+	j := &physical.HashJoin{Left: l.Node, Right: rr.Node, Kind: r.Kind, Single: r.Single, NotIn: r.NotIn}
+	hashed := map[int]bool{}
+	var text []string
+	for _, e := range eqs {
+		lx, lt, err := lo.Compile(e.l, l.cols)
+		if err != nil {
+			return Lowered{}, err
+		}
+		rx, rt, err := lo.Compile(e.r, rr.cols)
+		if err != nil {
+			return Lowered{}, err
+		}
+		j.LeftKeys, j.RightKeys = append(j.LeftKeys, *lx), append(j.RightKeys, *rx)
+		text = append(text, expr.Format(lt)+" = "+expr.Format(rt))
+		hashed[e.cond] = true
+	}
+	j.Text = strings.Join(text, ", ")
+	var rest []expr.Expr
+	for i, c := range r.On {
+		if !hashed[i] {
+			rest = append(rest, c)
+		}
+	}
+	on, x, err := lo.Compile(logical.Conjunction(rest), both)
+	if err != nil {
+		return Lowered{}, err
+	}
+	if on != nil {
+		j.On, j.OnText = on, expr.Format(x)
+	}
+	out := Lowered{Node: physical.NewHashJoin(j), cols: lo.joined(r.Kind, l.cols, both)}
+	if r.Lookup != nil {
+		out.Node, err = lo.lookupJoin(r, j, eqs, need)
+	}
+	return out, err
+}
+
+// lookupJoin puts lookups in front of a hash join.
+func (lo *Lowerer) lookupJoin(r *logical.Join, hash *physical.HashJoin, eqs []equality, need logical.ColumnSet) (physical.Node, error) {
+	l := r.Lookup
+	l.Slot = lo.Plan.Slots
+	lo.Plan.Slots++
+	j := &physical.LookupJoin{HashJoin: hash, Slot: l.Slot, ByHash: r.ByHash, Most: r.MaxLookups, PerKey: l.Estimate.Rows}
+	for _, key := range l.Keys {
+		j.Keys = append(j.Keys, hash.LeftKeys[slices.IndexFunc(eqs, func(e equality) bool { return logical.SameExpr(e.r, key) })])
+	}
+	probed, err := lo.closed(l.Rel, need)
+	if err == nil {
+		probed, err = lo.arrange(probed, those(r.Right, need))
+	}
+	j.Probed = probed.Node
+	return j, err
+}
+
+// those returns the columns of r that are needed, its hidden key included.
+func those(r logical.Rel, need logical.ColumnSet) []logical.Column {
+	cols := slices.Clone(r.Columns())
+	if s, ok := r.(*logical.Scan); ok && s.RowKey >= 0 {
+		cols = append(cols, s.Key()...)
+	}
+	return slices.DeleteFunc(cols, func(c logical.Column) bool { return !need.Has(c.ID) })
+}
+
+func (lo *Lowerer) joined(k exec.JoinKind, l, both Layout) Layout {
+	if k == exec.SemiJoin || k == exec.AntiJoin {
+		return l
+	}
+	return both
+}
+
+func (lo *Lowerer) loopJoin(r *logical.Join, l, rr Lowered, both Layout, lateral bool) (Lowered, error) {
+	on, x, err := lo.Compile(logical.Conjunction(r.On), both)
+	if err != nil {
+		return Lowered{}, err
+	}
+	j := &physical.LoopJoin{Left: l.Node, Right: rr.Node, Kind: r.Kind, On: on, Lateral: lateral}
+	if on != nil {
+		j.OnText = expr.Format(x)
+	}
+	return Lowered{Node: physical.NewLoopJoin(j), cols: lo.joined(r.Kind, l.cols, both)}, nil
+}
+
+// lateral lowers a join whose right side refers to the left one.
+func (lo *Lowerer) lateral(r *logical.Join, need logical.ColumnSet) (Lowered, error) {
+	l, err := lo.closed(r.Left, need.With(lo.opt.mentioned(r.Right)))
+	if err != nil {
+		return Lowered{}, err
+	}
+	inner := &Lowerer{opt: lo.opt, Plan: lo.Plan, outer: append(append([]Layout(nil), lo.outer...), l.cols)}
+	rr, err := inner.closed(r.Right, need)
+	if err != nil {
+		return Lowered{}, err
+	}
+	if inner.Reads > 0 {
+		lo.Reads += 2
+	}
+	return lo.loopJoin(r, l, rr, append(append(Layout(nil), l.cols...), rr.cols...), true)
+}
+
+// equalities finds the conditions l = r between two sets of columns.
+func (opt *Optimizer) equalities(conds []expr.Expr, left, right logical.ColumnSet) (out []equality) {
+	only := func(x expr.Expr, of, other logical.ColumnSet) bool {
+		return opt.UsesAny(x, of) && !opt.UsesAny(x, other)
+	}
+	for i, c := range conds {
+		switch l, r, ok := Equated(c); {
+		case !ok:
+		case only(l, left, right) && only(r, right, left):
+			out = append(out, equality{l, r, i})
+		case only(r, left, right) && only(l, right, left):
+			out = append(out, equality{r, l, i})
+		}
+	}
+	return out
+}

@@ -1,0 +1,153 @@
+package optimize
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// goalOf returns the goal of a limit, which may be nil.
+func (lo *Lowerer) goalOf(l *logical.Limit) (g logical.Goal) {
+	if l == nil || l.Count == nil {
+		return g
+	}
+	for _, x := range []expr.Expr{l.Count, l.Offset} {
+		k, _ := knownValue(x)
+		if v := k.of(lo.opt.Params); !v.IsNull() {
+			g.Rows += float64(max(1, v.Int()))
+		} else if x != nil {
+			g.Rows += physical.FirstLookups
+		}
+	}
+	if logical.IsRepeatable(l.Count) && (l.Offset == nil || logical.IsRepeatable(l.Offset)) {
+		g.Limit = l
+	}
+	return g
+}
+
+// wanting returns r made for a goal, and whether its rows come in the goal's order without more ado.
+func (lo *Lowerer) wanting(r logical.Rel, g logical.Goal) (out logical.Rel, ordered bool) {
+	if isBlock(r) {
+		if g.Each != nil {
+			return r, false
+		}
+		return lo.block(r).join(r, &g)
+	}
+	switch r := r.(type) {
+	case *logical.Scan:
+		if r.Lock == plan.NoLock {
+			return r.WithGoal(g), false
+		}
+	case *logical.CTERead:
+		if r.CTE.IsTransparent() {
+			return lo.wanting(logical.InlineCTE(r), g)
+		}
+	case *logical.Project:
+		if g, ok := g.Through(r.Below); ok && (isBlock(r.Input) || !slices.ContainsFunc(r.Exprs, GatewaysOwn)) {
+			p := *r
+			p.Input, ordered = lo.wanting(r.Input, g)
+			return &p, ordered
+		}
+	case *logical.Group:
+		return lo.firstGroups(r, g), false
+	}
+	return r, false
+}
+
+func GatewaysOwn(x expr.Expr) bool {
+	ok, _ := CanPushDown(x)
+	return !ok
+}
+
+// firstGroups lets shards stop at the groups that a limit wants, if an index has their rows in
+// order: a group among the first of all is among the first of every shard that has it.
+func (lo *Lowerer) firstGroups(r *logical.Group, g logical.Goal) logical.Rel {
+	scan, ok := r.Input.(*logical.Scan)
+	if !ok || !scan.CanReorder() || isBlock(scan) || r.Limit != nil || g.Limit == nil || len(r.By) == 0 || r.Sets != nil {
+		return r
+	}
+	g.Keys = slices.Clone(g.Keys)
+	for i := range r.By {
+		c := r.Out[i].Ref()
+		if !slices.ContainsFunc(g.Keys, func(k expr.SortKey) bool { return logical.SameExpr(k.X, c) }) {
+			g.Keys = append(g.Keys, expr.SortKey{X: c})
+		}
+	}
+	rows, ok := g.Through(func(x expr.Expr) expr.Expr { return logical.Substitute(x, r.Out, r.By) })
+	if !ok || len(g.Keys) != len(r.By) {
+		return r
+	}
+	all := lo.estimate(scan).Rows
+	rows.Rows *= all / lo.groups(r.By, all)
+	first := *r
+	first.Input, first.Limit = scan.WithGoal(rows), g.Limit
+	if lo.bestPath(first.Input.(*logical.Scan)).sorted < len(rows.Keys) {
+		return r
+	}
+	return &logical.Limit{Input: &logical.Sort{Input: &first, Keys: g.Keys}, Count: g.Limit.Count, Offset: g.Limit.Offset, KeepsOffset: true}
+}
+
+// extremes returns, for a group of nothing but min and max, the few rows that have these, if
+// indexes lead there; else its input.
+func (lo *Lowerer) extremes(r *logical.Group, need logical.ColumnSet) logical.Rel {
+	scan, ok := r.Input.(*logical.Scan)
+	if !ok || !scan.CanReorder() || len(r.By) > 0 || len(r.Calls) == 0 || slices.ContainsFunc(scan.WithPolicy().Conds, GatewaysOwn) {
+		return r.Input
+	}
+	cols := those(scan, need)
+	var all logical.Rel
+	for i := range r.Calls {
+		c := &r.Calls[i]
+		name := expr.Lookup(c.Func).Name
+		if name != "min" && name != "max" || c.Filter != nil || c.Args[0].Type().Kind == value.Record {
+			return r.Input
+		}
+		keys := []expr.SortKey{{X: c.Args[0], Desc: name == "max"}}
+		s := lo.opt.narrow(scan, []expr.Expr{&expr.IsNull{X: c.Args[0], Negate: true}}).(*logical.Scan)
+		if lo.bestPath(s.WithGoal(logical.Goal{Keys: keys, Rows: 1})).sorted == 0 {
+			return r.Input
+		}
+		first := logical.KeepColumns(&logical.Limit{Input: &logical.Sort{Input: s, Keys: keys}, Count: one}, cols)
+		if all != nil {
+			first = &logical.SetOp{Kind: logical.Union, All: true, Left: all, Right: first, Out: cols}
+		}
+		all = first
+	}
+	return all
+}
+
+// late moves a projection that shards cannot compute above its limit, so that it is computed for the
+// rows that stay. It returns nil where there is none, or the order needs it.
+func (opt *Optimizer) late(r *logical.Limit) logical.Rel {
+	in, g := r.Input, logical.Goal{}
+	if s, ok := in.(*logical.Sort); ok {
+		in, g.Keys = s.Input, s.Keys
+	}
+	p, ok := in.(*logical.Project)
+	if !ok || !slices.ContainsFunc(p.Exprs, GatewaysOwn) || logical.LocksRows(p) {
+		return nil
+	}
+	if slices.ContainsFunc(p.Exprs, opt.hasVolatile) && !slices.ContainsFunc(p.Exprs, exec.Locks) {
+		return nil
+	}
+	if g, ok = g.Through(p.Below); !ok {
+		return nil
+	}
+	l := *r
+	if l.Input = p.Input; len(g.Keys) > 0 {
+		l.Input = &logical.Sort{Input: p.Input, Keys: g.Keys}
+	}
+	return &logical.Project{Input: &l, Exprs: p.Exprs, Out: p.Out}
+}
+
+// topOf returns the input of r made for its goal.
+func (lo *Lowerer) topOf(r *logical.TopN) (logical.Rel, logical.Goal) {
+	g := logical.Goal{Keys: r.Keys, Each: r.By, Rows: lo.goalOf(&logical.Limit{Count: r.Count}).Rows}
+	in, _ := lo.wanting(r.Input, g)
+	return in, g
+}

@@ -1,0 +1,245 @@
+package optimize
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+)
+
+// AddUsedColumns collects the columns that e names, those that its subqueries name
+// included.
+func (opt *Optimizer) AddUsedColumns(set *logical.ColumnSet, e expr.Expr) {
+	expr.Walk(e, func(x expr.Expr) bool {
+		switch x := x.(type) {
+		case *expr.Column:
+			set.Add(x.Index)
+		case *expr.Subquery:
+			if sub := opt.Subqueries[x.ID]; sub.Correlated {
+				*set = set.With(opt.mentioned(sub.Rel))
+			}
+		}
+		return true
+	})
+}
+
+// mentioned returns the columns that the expressions in r name: its own, and those of queries around it.
+func (opt *Optimizer) mentioned(r logical.Rel) (set logical.ColumnSet) {
+	_ = logical.MapOwnExprs(r, func(e expr.Expr) (expr.Expr, error) {
+		opt.AddUsedColumns(&set, e)
+		return e, nil
+	})
+	if c, ok := r.(*logical.CTERead); ok && c.CTE.Correlated {
+		if c.CTE.Names == nil { // once: it may be used by others that are used many times
+			c.CTE.Names = append(opt.mentioned(c.CTE.Rel), 0)
+		}
+		return c.CTE.Names
+	}
+	for _, in := range logical.Inputs(r) {
+		set = set.With(opt.mentioned(in))
+	}
+	return set
+}
+
+// refers reports whether something in r names a column of set.
+func (opt *Optimizer) refers(r logical.Rel, set logical.ColumnSet) bool {
+	return len(set) > 0 && Overlap(opt.mentioned(r), set)
+}
+
+// UsesAny reports whether e names a column of set.
+func (opt *Optimizer) UsesAny(e expr.Expr, set logical.ColumnSet) bool {
+	var u logical.ColumnSet
+	opt.AddUsedColumns(&u, e)
+	return Overlap(u, set)
+}
+
+func Overlap(a, b logical.ColumnSet) bool {
+	for i := range a {
+		if i < len(b) && a[i]&b[i] != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Filter applies conditions to r as far down as they may go.
+func (opt *Optimizer) Filter(r logical.Rel, conds []expr.Expr) logical.Rel {
+	if len(conds) == 0 {
+		return r
+	}
+	var rest []expr.Expr
+	for _, c := range conds {
+		if logical.HasSubquery(c) {
+			if j := (&Lowerer{opt: opt}).semiJoin(c, logical.ColumnsOf(r), nil); j != nil {
+				j.Left, r = r, j
+				continue
+			}
+		}
+		rest = append(rest, c)
+	}
+	return opt.push(r, rest)
+}
+
+func (opt *Optimizer) push(r logical.Rel, conds []expr.Expr) logical.Rel {
+	if len(conds) == 0 {
+		return r
+	}
+	switch r := r.(type) {
+	case *logical.Scan:
+		r.Conds = append(r.Conds, conds...)
+		return r
+	case *logical.VirtualScan:
+		r.Conds = append(r.Conds, conds...)
+		return r
+	case *logical.Filter:
+		r.Conds = append(r.Conds, conds...)
+		return r
+	case *logical.Join:
+		return opt.pushJoin(r, conds)
+	case *logical.Project:
+		return opt.pushProject(r, conds)
+	}
+	return &logical.Filter{Input: r, Conds: conds}
+}
+
+// pushProject moves conditions below a projection whose columns they name.
+func (opt *Optimizer) pushProject(r *logical.Project, conds []expr.Expr) logical.Rel {
+	if _, ok := r.Input.(logical.OneRow); ok {
+		return &logical.Filter{Input: r, Conds: conds}
+	}
+	var down, up []expr.Expr
+	for _, c := range conds {
+		if logical.HasSubquery(c) {
+			up = append(up, c)
+			continue
+		}
+		ok := true
+		x, _ := expr.Rewrite(c, func(e expr.Expr) (expr.Expr, error) {
+			col, is := e.(*expr.Column)
+			if !is {
+				return e, nil
+			}
+			for i := range r.Out {
+				if r.Out[i].ID == col.Index {
+					if logical.HasSubquery(r.Exprs[i]) || expr.IsVolatile(r.Exprs[i]) {
+						ok = false
+					}
+					return r.Exprs[i], nil
+				}
+			}
+			return e, nil
+		})
+		if ok && !logical.GrewTooMuch(c, x) {
+			down = append(down, x)
+		} else {
+			up = append(up, c)
+		}
+	}
+	r.Input = opt.push(r.Input, down)
+	if len(up) == 0 {
+		return r
+	}
+	return &logical.Filter{Input: r, Conds: up}
+}
+
+// pushJoin distributes conditions over a join.
+func (opt *Optimizer) pushJoin(j *logical.Join, conds []expr.Expr) logical.Rel {
+	lset, rset := logical.ColumnsOf(j.Left), logical.ColumnsOf(j.Right)
+	if j.Kind == exec.LeftJoin {
+		// A condition that NULLs of the right side fail makes the join an inner one.
+		for _, c := range conds {
+			if rejectsNull(c, rset) {
+				j.Kind = exec.InnerJoin
+				break
+			}
+		}
+	}
+	var left, right, up []expr.Expr
+	for _, c := range conds {
+		inL, inR := opt.UsesAny(c, lset), opt.UsesAny(c, rset)
+		switch {
+		case inL && !inR && j.Kind != exec.RightJoin && j.Kind != exec.FullJoin:
+			left = append(left, c)
+		case inR && !inL && (j.Kind == exec.InnerJoin || j.Kind == exec.RightJoin):
+			right = append(right, c)
+		case j.Kind == exec.InnerJoin && (inL || inR):
+			j.On = append(j.On, c)
+		default:
+			up = append(up, c)
+		}
+	}
+	j.Left = opt.push(j.Left, left)
+	j.Right = opt.push(j.Right, right)
+	if len(up) == 0 {
+		return j
+	}
+	return &logical.Filter{Input: j, Conds: up}
+}
+
+// PushJoinConds moves conditions of ON to the side that they are about.
+func (opt *Optimizer) PushJoinConds(j *logical.Join) {
+	on := j.On
+	j.On = nil
+	if j.Kind == exec.InnerJoin {
+		if f, ok := opt.push(j, on).(*logical.Filter); ok {
+			j.On = append(j.On, f.Conds...)
+		}
+		return
+	}
+	lset, rset := logical.ColumnsOf(j.Left), logical.ColumnsOf(j.Right)
+	for _, c := range on {
+		inL, inR := opt.UsesAny(c, lset), opt.UsesAny(c, rset)
+		switch {
+		case inR && !inL && j.Kind == exec.LeftJoin:
+			j.Right = opt.push(j.Right, []expr.Expr{c})
+		case inL && !inR && j.Kind == exec.RightJoin:
+			j.Left = opt.push(j.Left, []expr.Expr{c})
+		default:
+			j.On = append(j.On, c)
+		}
+	}
+}
+
+// rejectsNull reports whether e cannot be true where the columns of set are all
+// NULL: it is a strict comparison with one of them.
+func rejectsNull(e expr.Expr, set logical.ColumnSet) bool {
+	switch e := e.(type) {
+	case *expr.Call:
+		f := expr.Lookup(e.Func)
+		if f == nil || !f.Strict {
+			return false
+		}
+		for _, a := range e.Args {
+			if c, ok := a.(*expr.Column); ok && set.Has(c.Index) {
+				return true
+			}
+		}
+	case *expr.IsNull:
+		c, ok := e.X.(*expr.Column)
+		return ok && e.Negate && set.Has(c.Index)
+	case *expr.In:
+		c, ok := e.X.(*expr.Column)
+		return ok && set.Has(c.Index)
+	}
+	return false
+}
+
+// CallsVolatile reports whether reading r calls a volatile function, be it in a subquery.
+func (opt *Optimizer) CallsVolatile(r logical.Rel) bool {
+	if c, ok := r.(*logical.CTERead); ok {
+		return c.CTE.Volatile
+	}
+	return logical.AnyExpr(r, opt.hasVolatile) || slices.ContainsFunc(logical.Inputs(r), opt.CallsVolatile)
+}
+
+// hasVolatile is callsVolatile for an expression.
+func (opt *Optimizer) hasVolatile(x expr.Expr) bool {
+	found := expr.IsVolatile(x)
+	expr.Walk(x, func(x expr.Expr) bool {
+		q, ok := x.(*expr.Subquery)
+		found = found || ok && opt.Subqueries[q.ID].Volatile
+		return !found
+	})
+	return found
+}

@@ -1,0 +1,296 @@
+package optimize
+
+import (
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
+)
+
+// semiJoin returns the join, without its left side, that a condition [NOT] EXISTS (query) or
+// x [NOT] IN (query) on the columns outer comes to; nil if there is none. While the statement is
+// bound, sure is nil, and only what needs no estimate is joined; later it tells what is never NULL.
+func (lo *Lowerer) semiJoin(c expr.Expr, outer logical.ColumnSet, sure func(expr.Expr) bool) *logical.Join {
+	opt, j := lo.opt, &logical.Join{JoinSpec: logical.JoinSpec{Kind: exec.SemiJoin}}
+	n, not := c.(*expr.Not)
+	if not {
+		c = n.X
+	}
+	q, ok := c.(*expr.Subquery)
+	if !ok || q.Kind != expr.Exists && q.Kind != expr.InAny || !opt.UsesAny(q, outer) || slices.ContainsFunc(q.Left, logical.HasSubquery) || expr.IsVolatile(q) {
+		return nil
+	}
+	if not = not != q.Negate; not {
+		j.Kind = exec.AntiJoin
+	}
+	if j.Right = opt.Subqueries[q.ID].Rel; q.Kind == expr.Exists {
+		j.Right = unlimited(j.Right)
+	}
+	correlated, cols := opt.refers(j.Right, outer), j.Right.Columns()
+	for i, l := range q.Left {
+		if len(q.Ops) > 1 && expr.Comparison(q.Ops[i]) != expr.EQ || not && sure == nil {
+			return nil
+		}
+		j.NotIn = j.NotIn || not && !(sure(l) && neverNull(j.Right, cols[i].Ref()) && expr.Comparison(q.Ops[i]) != expr.NoCompare)
+		j.On = append(j.On, &expr.Call{Func: q.Ops[i], Args: []expr.Expr{l, cols[i].Ref()}, Typ: value.Of(value.Bool), Pos: q.Pos})
+	}
+	if j.NotIn {
+		_, _, ok := Equated(j.On[0])
+		if _, column := StripRelabel(q.Left[0]).(*expr.Column); !ok || !column || correlated || len(j.On) > 1 {
+			return nil
+		}
+	}
+	if !correlated {
+		return j
+	}
+	if p, ok := j.Right.(*logical.Project); ok { // its columns are computed for rows that the rest of ON leaves
+		for i := range j.On {
+			if j.On[i] = p.Below(j.On[i]); j.On[i] == nil {
+				return nil
+			}
+		}
+		j.Right = p.Input
+	}
+	in, on, ok := puller{opt, outer, false}.pull(j.Right)
+	if !ok && sure != nil {
+		in, on, ok = lo.uncorrelated(j.Right, outer)
+	}
+	if !ok {
+		return nil
+	}
+	j.Right, j.On = in, append(on, j.On...)
+	return j
+}
+
+// unlimited drops a limit that makes no difference to EXISTS.
+func unlimited(r logical.Rel) logical.Rel {
+	if l, ok := r.(*logical.Limit); ok && l.Offset == nil && !logical.LocksRows(r) {
+		if k, _ := knownValue(l.Count); !k.constant.IsNull() && k.constant.Int() > 0 {
+			return logical.WithoutOutput(l.Input)
+		}
+	}
+	return r
+}
+
+// scalars returns x with columns of left joins in the place of subqueries about the columns outer,
+// as far as take takes these joins. Those that x may leave unevaluated stay.
+func (lo *Lowerer) scalars(x expr.Expr, outer logical.ColumnSet, take func(*logical.Join) bool) expr.Expr {
+	joined := map[int]expr.Expr{}
+	var visit func(x expr.Expr) bool
+	visit = func(x expr.Expr) bool {
+		switch x := x.(type) {
+		case *expr.Call, *expr.Cast, *expr.Not, *expr.IsNull:
+			return true
+		case *expr.Coalesce:
+			expr.Walk(x.Args[0], visit)
+		case *expr.Subquery:
+			if x.Kind == expr.Scalar && lo.opt.UsesAny(x, outer) && joined[x.ID] == nil {
+				if j, result := lo.scalar(lo.opt.Subqueries[x.ID].Rel, outer); j != nil && !Overlap(logical.ColumnsOf(j.Right), outer) && take(j) {
+					joined[x.ID] = result
+				}
+			}
+		}
+		return false
+	}
+	expr.Walk(x, visit)
+	x, _ = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
+		if q, ok := x.(*expr.Subquery); ok && joined[q.ID] != nil {
+			return joined[q.ID], nil
+		}
+		return x, nil
+	})
+	return x
+}
+
+// scalar returns the left join, without its left side, that yields the value of a subquery, and that
+// value; nil if there is none.
+func (lo *Lowerer) scalar(r logical.Rel, outer logical.ColumnSet) (j *logical.Join, result expr.Expr) {
+	j = &logical.Join{JoinSpec: logical.JoinSpec{Kind: exec.LeftJoin, Scalar: true, Single: true}}
+	result, ok := r.Columns()[0].Ref(), false
+	if p, is := r.(*logical.Project); is && logical.IsRepeatable(p.Exprs[0]) {
+		if g, is := p.Input.(*logical.Group); is && len(g.By) == 0 {
+			// Its one group becomes one for each key that has rows, and the others get the values of none.
+			byKey := *g
+			byKey.Keyed = true
+			r, result, j.Single = &byKey, logical.ReplaceColumns(p.Exprs[0], g.EmptyGroupValue), false
+		}
+	}
+	if j.Right, j.On, ok = lo.uncorrelated(r, outer); !ok {
+		return nil, nil
+	}
+	return j, result
+}
+
+// unnested returns a projection with its subqueries joined to its input; nil if none can be.
+func (lo *Lowerer) unnested(r *logical.Project, need logical.ColumnSet) *logical.Project {
+	if !slices.ContainsFunc(r.Exprs, logical.HasSubquery) || logical.LocksRows(r) { // a join reads ahead
+		return nil
+	}
+	p := &logical.Project{Input: r.Input, Exprs: slices.Clone(r.Exprs), Out: r.Out}
+	for i, x := range p.Exprs {
+		if need.Has(p.Out[i].ID) && logical.HasSubquery(x) {
+			p.Exprs[i] = lo.scalars(x, logical.ColumnsOf(p.Input), func(j *logical.Join) bool {
+				j.Left, p.Input = p.Input, j
+				return true
+			})
+		}
+	}
+	if p.Input == r.Input {
+		return nil
+	}
+	return p
+}
+
+// uncorrelated returns r for all values of the columns outer at once, and the conditions that pick
+// the rows for one. It is false unless that cannot fail where r does not, and an index or its size
+// makes it cheap.
+func (lo *Lowerer) uncorrelated(r logical.Rel, outer logical.ColumnSet) (in logical.Rel, on []expr.Expr, ok bool) {
+	if in, on, ok = (puller{lo.opt, outer, true}).pull(r); !ok {
+		return nil, nil, false
+	}
+	keys := lo.opt.keysOf(on, logical.ColumnsOf(in), outer)
+	if risky(in) || len(keys) == 0 || slices.ContainsFunc(slices.Concat(keys, guarded(on)), func(x expr.Expr) bool { return !logical.IsHarmless(x) }) {
+		return nil, nil, false
+	}
+	return in, on, lo.lookup(in, keys, false) != nil || lo.estimate(in).Work < someRows*scanCost
+}
+
+// guarded returns conditions if one of them may be what keeps another from failing.
+func guarded(on []expr.Expr) []expr.Expr {
+	if len(on) < 2 {
+		return nil
+	}
+	return on
+}
+
+// risky reports whether reading all of r may fail, or never end, where reading some of it does not.
+func risky(r logical.Rel) bool {
+	switch r := r.(type) {
+	case *logical.Recursive:
+		return true
+	case *logical.CTERead: // a shared one is read whole in any case
+		return r.CTE.Uses == 1 && r.CTE.IsInlined() && risky(r.CTE.Rel)
+	}
+	return logical.AnyExpr(r, func(x expr.Expr) bool { return !logical.IsHarmless(x) }) || slices.ContainsFunc(logical.Inputs(r), risky)
+}
+
+// keysOf returns, of the equalities between the columns own and outer, the sides of own.
+func (opt *Optimizer) keysOf(conds []expr.Expr, own, outer logical.ColumnSet) (keys []expr.Expr) {
+	for _, e := range opt.equalities(conds, outer, own) {
+		keys = append(keys, e.r)
+	}
+	return keys
+}
+
+// puller takes the conditions that name the columns outer out of rels: of scans, filters and
+// joins, and, if it is deep, from below projections, groups and limits.
+type puller struct {
+	opt   *Optimizer
+	outer logical.ColumnSet
+	deep  bool
+}
+
+// pull returns r without such conditions, and with the columns that they need; false if anything
+// else of r names outer.
+func (p puller) pull(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
+	if !p.opt.refers(r, p.outer) {
+		return r, nil, true
+	}
+	take := func(conds []expr.Expr) (stay []expr.Expr) {
+		for _, c := range conds {
+			if p.opt.UsesAny(c, p.outer) || expr.IsVolatile(c) {
+				on = append(on, c)
+			} else {
+				stay = append(stay, c)
+			}
+		}
+		return stay
+	}
+	switch r := r.(type) {
+	case *logical.Scan:
+		s := *r
+		s.Conds = take(s.Conds)
+		out, ok = &s, s.CanReorder()
+	case *logical.VirtualScan: // which finds its rows faster by a condition
+		v := *r
+		v.Conds = take(v.Conds)
+		out, ok = &v, !p.deep
+	case *logical.Filter:
+		f := *r
+		f.Input, on, ok = p.pull(f.Input)
+		f.Conds, out = take(f.Conds), &f
+	case *logical.Join:
+		j := *r
+		j.Left, on, ok = p.pull(j.Left)
+		if out, ok = &j, ok && j.Kind != exec.RightJoin && j.Kind != exec.FullJoin; ok && j.Kind == exec.InnerJoin {
+			var more []expr.Expr
+			j.Right, more, ok = p.pull(j.Right)
+			on = append(on, more...)
+			j.On = take(j.On)
+		}
+	default:
+		if p.deep {
+			out, on, ok = p.pullThrough(r)
+		}
+	}
+	return out, on, ok && !p.opt.refers(out, p.outer) && !logical.LocksRows(out)
+}
+
+func (p puller) pullThrough(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
+	below := logical.Inputs(r)
+	if len(below) != 1 {
+		return nil, nil, false
+	}
+	in, on, ok := p.pull(below[0])
+	if !ok || len(on) == 0 {
+		return nil, nil, false
+	}
+	keys := p.opt.keysOf(on, logical.ColumnsOf(in), p.outer)
+	switch r := r.(type) {
+	case *logical.Project:
+		wider := &logical.Project{Input: in, Exprs: slices.Clip(r.Exprs), Out: slices.Clip(r.Out)}
+		var named logical.ColumnSet
+		p.opt.AddUsedColumns(&named, logical.Conjunction(on))
+		for _, c := range in.Columns() {
+			if named.Has(c.ID) && !logical.ColumnsOf(wider).Has(c.ID) {
+				wider.PassThrough(c)
+			}
+		}
+		return wider, on, true
+	case *logical.Sort:
+		return &logical.Sort{Input: in, Keys: r.Keys}, on, true
+	case *logical.Limit:
+		top := &logical.TopN{Input: in, By: keys, Count: r.Count}
+		if s, is := in.(*logical.Sort); is {
+			top.Input, top.Keys = s.Input, s.Keys
+		}
+		return top, on, len(keys) == len(on) && r.Offset == nil && logical.IsPlainValue(r.Count) && (top.Keys != nil || !sorts(in))
+	case *logical.Group:
+		if len(keys) != len(on) || r.Sets != nil || len(r.By) == 0 && !r.Keyed || slices.ContainsFunc(r.Calls, mayFail) {
+			return nil, nil, false
+		}
+		g := &logical.Group{Input: in, By: slices.Concat(keys, r.By), Calls: r.Calls}
+		for i, key := range keys {
+			c, call := p.opt.NewColumn(expr.Format(key), key.Type()), *on[i].(*expr.Call)
+			call.Args = slices.Clone(call.Args)
+			call.Args[slices.Index(call.Args, key)] = c.Ref()
+			g.Out, on[i] = append(g.Out, c), &call
+		}
+		g.Out = append(g.Out, r.Out...)
+		return g, on, true
+	}
+	return nil, nil, false
+}
+
+// sorts reports whether something in r puts rows in order.
+func sorts(r logical.Rel) bool {
+	_, is := r.(*logical.Sort)
+	return is || slices.ContainsFunc(logical.Inputs(r), sorts)
+}
+
+// mayFail reports whether an aggregate refuses some values: NULL as a key, arrays of different sizes.
+func mayFail(c expr.AggCall) bool {
+	return len(c.Args) > 1 && expr.Lookup(c.Func).Name != "string_agg" || len(c.Args) == 1 && c.Args[0].Type().Kind == value.Array
+}
