@@ -20,6 +20,7 @@ var knowEngines = []string{
 	"services/schema/plan/kv.go",
 	"services/schema/plan/keyspace.go",
 	enginesAt,
+	"gateway-svc/internal/engine/",
 }
 
 // enginesAt is the folder of the engines' packages, and of the list of them.

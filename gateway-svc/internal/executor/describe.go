@@ -3,6 +3,7 @@ package executor
 import (
 	"context"
 
+	"nodedb.internal/gateway-svc/internal/executor/backup"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
@@ -87,7 +88,7 @@ func (x *execution) describeCreateTableAs(ctx context.Context, s *ast.CreateTabl
 }
 
 func (x *execution) describeBackup(_ context.Context, s *ast.Backup) (*rpcclient.Description, error) {
-	return &rpcclient.Description{Params: backupParams(s), Columns: backupColumns(s)}, nil
+	return &rpcclient.Description{Params: backup.Params(s), Columns: backup.Columns(s)}, nil
 }
 
 // describeFetch names the cursor, because only the frontend knows its columns.

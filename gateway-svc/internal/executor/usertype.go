@@ -2,12 +2,16 @@ package executor
 
 import (
 	"context"
+	"time"
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
+
+// catalogLag is how long a catalog change may take to reach this gateway.
+const catalogLag = 5 * time.Second
 
 // statementTypes are users' types as a statement has them. Rows may be younger than its catalog, so
 // that labels are looked for in later ones, too.
@@ -32,7 +36,7 @@ func (t *statementTypes) Label(v value.Value) (string, bool) {
 	if label, ok := t.Snapshot.Label(v); ok {
 		return label, true
 	}
-	wait, cancel := context.WithTimeout(t.ctx, seen)
+	wait, cancel := context.WithTimeout(t.ctx, catalogLag)
 	defer cancel()
 	var err error
 	for s := t.later.Current(); err == nil; s, err = t.later.Newer(wait, s.Version) {

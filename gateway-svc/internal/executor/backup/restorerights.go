@@ -1,4 +1,4 @@
-package executor
+package backup
 
 import (
 	"context"
@@ -80,35 +80,35 @@ func (r restoredRoles) all(ids ...*catalog.ID) (err error) {
 }
 
 // restoreUser creates or replaces a role. Who restores stays able to.
-func (x *execution) restoreUser(ctx context.Context, u catalog.User, roles restoredRoles) error {
-	if u.Name == x.view.User() || u.Name == nameOf(x.loginRole(x.rights())) {
-		now := x.view.snap.User(u.Name)
+func (x *statement) restoreUser(ctx context.Context, u catalog.User, roles restoredRoles) error {
+	if u.Name == x.session.User() || u.Name == x.session.LoginUser() {
+		now := x.session.Snapshot().User(u.Name)
 		u.Superuser, u.NoLogin = u.Superuser || now.Superuser, u.NoLogin && now.NoLogin
 	}
-	if err := x.apply(ctx, &catalog.Change{PutUser: &catalog.PutUser{User: u}}); err != nil {
+	if err := x.session.Apply(ctx, &catalog.Change{PutUser: &catalog.PutUser{User: u}}); err != nil {
 		return err
 	}
-	roles[u.ID] = x.view.snap.OwnerID(u.Name)
+	roles[u.ID] = x.session.Snapshot().OwnerID(u.Name)
 	return nil
 }
 
 // relocate gives the record of an object the IDs that its roles, and what it is about, have here.
-func (x *execution) relocate(ctx context.Context, o *backup.Object, roles restoredRoles) (err error) {
+func (x *statement) relocate(ctx context.Context, o *backup.Object, roles restoredRoles) (err error) {
 	switch v := valueOf(o.Record).(type) {
 	case *catalog.Membership:
 		err = roles.all(&v.Member, &v.Role, &v.Grantor)
 		*o.Record = catalog.Memberships.Put(v)
 	case *catalog.APIKey:
 		err = roles.all(&v.Role)
-		if old := catalog.APIKeys.Get(x.view.snap, v.Name); err == nil && old != nil && old.SCRAM != v.SCRAM {
-			err = x.apply(ctx, &catalog.Change{Record: new(catalog.APIKeys.Drop(v.Name))}) // replaced, as a password is
+		if old := catalog.APIKeys.Get(x.session.Snapshot(), v.Name); err == nil && old != nil && old.SCRAM != v.SCRAM {
+			err = x.session.Apply(ctx, &catalog.Change{Record: new(catalog.APIKeys.Drop(v.Name))}) // replaced, as a password is
 		}
 	case *catalog.RuleList:
-		v.Version = x.view.snap.Rules().Version + 1 // they replace those that the cluster has
+		v.Version = x.session.Snapshot().Rules().Version + 1 // they replace those that the cluster has
 	case *catalog.Denial:
 		err = roles.all(&v.Role)
-		if *o.Record = catalog.Denials.Put(v); x.among(v.Denied) { // it would end the restore
-			x.warn(dberr.Warning, "the backup denies the user or the address of this restore: that is left out")
+		if *o.Record = catalog.Denials.Put(v); x.session.Matches(v.Denied) { // it would end the restore
+			x.session.Warn("the backup denies the user or the address of this restore: that is left out")
 			*o.Record = catalog.Denials.Drop(v.Key())
 		}
 	case *catalog.DefaultACL:
@@ -118,7 +118,7 @@ func (x *execution) relocate(ctx context.Context, o *backup.Object, roles restor
 		}
 		*o.Record = catalog.DefaultACLs.Put(v)
 	case *catalog.ACL:
-		ownerless := v.Object.Kind == catalog.FunctionObject || v.Object.Kind == catalog.DatabaseObject && x.view.snap.DatabaseOwner() == ""
+		ownerless := v.Object.Kind == catalog.FunctionObject || v.Object.Kind == catalog.DatabaseObject && x.session.Snapshot().DatabaseOwner() == ""
 		if o.On != nil {
 			v.Object.ID, ownerless, err = x.restoredAs(ctx, *o.On)
 		}
@@ -140,7 +140,7 @@ func rolesIn(grants []catalog.Grant, ownerless bool) (ids []*catalog.ID) {
 }
 
 // restoredAs returns the ID of a collection or, without its name, of a schema.
-func (x *execution) restoredAs(ctx context.Context, n backup.Name) (id catalog.ID, ownerless bool, _ error) {
+func (x *statement) restoredAs(ctx context.Context, n backup.Name) (id catalog.ID, ownerless bool, _ error) {
 	if n.Name != "" {
 		c, err := x.restored(ctx, n)
 		if err != nil {
@@ -148,7 +148,7 @@ func (x *execution) restoredAs(ctx context.Context, n backup.Name) (id catalog.I
 		}
 		return c.Object().ID, false, nil
 	}
-	s := x.view.snap.SchemaNamed(n.Schema)
+	s := x.session.Snapshot().SchemaNamed(n.Schema)
 	if s == nil {
 		return 0, false, dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", n.Schema)
 	}

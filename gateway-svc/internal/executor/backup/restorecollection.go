@@ -1,4 +1,4 @@
-package executor
+package backup
 
 import (
 	"bytes"
@@ -13,7 +13,7 @@ import (
 
 // restoreCollection creates a collection of a backup, or completes it. What is there
 // already stays as it is, so that both can be repeated.
-func (x *execution) restoreCollection(ctx context.Context, o *backup.Object, roles restoredRoles) error {
+func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, roles restoredRoles) error {
 	c, err := backup.Relocate(o.Collection, func(id catalog.ID) (catalog.ID, error) {
 		name, ok := o.Names[id]
 		if !ok {
@@ -36,7 +36,7 @@ func (x *execution) restoreCollection(ctx context.Context, o *backup.Object, rol
 	}
 	c.OwnedBy, c.ForeignKeys, c.Policies, c.Referenced, c.Closed = nil, nil, nil, false, false
 	c.Indexes = slices.DeleteFunc(c.Indexes, func(i catalog.Index) bool { return i.Unique })
-	err = x.apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
+	err = x.session.Apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
 	if err != nil || o.Standing == nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (x *execution) restoreCollection(ctx context.Context, o *backup.Object, rol
 }
 
 // advance puts a sequence where it stood, unless it has come further since it was restored.
-func (x *execution) advance(ctx context.Context, c *catalog.Collection, to backup.Standing) error {
+func (x *statement) advance(ctx context.Context, c *catalog.Collection, to backup.Standing) error {
 	c, err := x.restored(ctx, backup.NameOf(c))
 	if err != nil {
 		return err
@@ -52,16 +52,16 @@ func (x *execution) advance(ctx context.Context, c *catalog.Collection, to backu
 	if c.Sequence == nil {
 		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
 	}
-	now, err := x.g.deps.Sequences.Storage.State(ctx, c.ID)
+	now, err := x.Sequences.State(ctx, c.ID)
 	if err != nil || now.Stamp != 0 && !(backup.Standing{Last: now.Last, Called: now.Called}).Before(c.Sequence, to) {
 		return err
 	}
-	return x.g.deps.Sequences.Set(ctx, wire.Authority{User: x.view.User()}, c.ID, to.Last, to.Called)
+	return x.Sequences.Set(ctx, wire.Authority{User: x.session.User()}, c.ID, to.Last, to.Called)
 }
 
 // completeCollection adds what a collection lacks of c: its owner, defaults that name what
 // was created behind it, unique indexes and foreign keys.
-func (x *execution) completeCollection(ctx context.Context, c *catalog.Collection) error {
+func (x *statement) completeCollection(ctx context.Context, c *catalog.Collection) error {
 	now, err := x.restored(ctx, backup.NameOf(c))
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (x *execution) completeCollection(ctx context.Context, c *catalog.Collectio
 	}
 	if len(actions) > 0 {
 		alter := &catalog.AlterCollection{ID: now.ID, Version: now.Version, Actions: actions}
-		if err := x.apply(ctx, &catalog.Change{AlterCollection: alter}); err != nil {
+		if err := x.session.Apply(ctx, &catalog.Change{AlterCollection: alter}); err != nil {
 			return err
 		}
 	}
@@ -86,10 +86,10 @@ func (x *execution) completeCollection(ctx context.Context, c *catalog.Collectio
 		if !i.Unique || now.IndexNamed(i.Name) != nil && now.IndexNamed(i.Name).State == catalog.Public {
 			continue
 		}
-		err := x.apply(ctx, &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: now.ID, Index: i}})
+		err := x.session.Apply(ctx, &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: now.ID, Index: i}})
 		if dberr.CodeOf(err) == dberr.DuplicateTable { // it was under way, and is there now, or another one is
 			there, failed := x.sees(ctx, func() bool {
-				c := x.view.snap.Collection(now.ID)
+				c := x.session.Snapshot().Collection(now.ID)
 				return c != nil && c.IndexNamed(i.Name) != nil && c.IndexNamed(i.Name).State == catalog.Public
 			})
 			if there || failed != nil {
@@ -105,7 +105,7 @@ func (x *execution) completeCollection(ctx context.Context, c *catalog.Collectio
 
 // completeForeignKeys adds those that are not there, or not as they were: their rows are
 // being looked at, and the change is refused until that has ended.
-func (x *execution) completeForeignKeys(ctx context.Context, c *catalog.Collection) error {
+func (x *statement) completeForeignKeys(ctx context.Context, c *catalog.Collection) error {
 	for i := range c.ForeignKeys {
 		k := &c.ForeignKeys[i]
 		now, err := x.restored(ctx, backup.NameOf(c))
@@ -116,7 +116,7 @@ func (x *execution) completeForeignKeys(ctx context.Context, c *catalog.Collecti
 			continue
 		}
 		add := &catalog.AlterCollection{ID: now.ID, Version: now.Version, Actions: []catalog.Action{{AddForeignKey: k}}}
-		if err := x.apply(ctx, &catalog.Change{AlterCollection: add}); err != nil {
+		if err := x.session.Apply(ctx, &catalog.Change{AlterCollection: add}); err != nil {
 			return err
 		}
 	}
@@ -124,14 +124,14 @@ func (x *execution) completeForeignKeys(ctx context.Context, c *catalog.Collecti
 }
 
 // restorePolicies adds those of c that are not there.
-func (x *execution) restorePolicies(ctx context.Context, c *catalog.Collection, roles restoredRoles) error {
+func (x *statement) restorePolicies(ctx context.Context, c *catalog.Collection, roles restoredRoles) error {
 	for _, p := range c.Policies {
 		now, err := x.restored(ctx, backup.NameOf(c))
 		for i := 0; err == nil && i < len(p.Roles); i++ {
 			p.Roles[i], err = roles.of(p.Roles[i])
 		}
 		if p.ID = 0; err == nil && now.PolicyNamed(p.Name) == nil {
-			err = x.apply(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: now.ID, Actions: []catalog.Action{{PutPolicy: &p}}}})
+			err = x.session.Apply(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: now.ID, Actions: []catalog.Action{{PutPolicy: &p}}}})
 		}
 		if err != nil {
 			return err

@@ -1,4 +1,4 @@
-package executor
+package keyspace
 
 import (
 	"cmp"
@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nodedb.internal/gateway-svc/internal/engine"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/redis/keyrow"
-	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/redis/keyspace/object"
@@ -24,28 +24,30 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-var (
-	pieceIDs   = []uint32{backup.KeyColumn, backup.PieceColumn, backup.BeforeColumn}
-	pieceTypes = []value.Type{value.Of(value.Bytea), value.Of(value.Bytea), value.Of(value.Int8)}
-)
+// backupLayout has one row for each piece of a key's dump.
+var backupLayout = engine.Layout{
+	IDs:   []uint32{backup.KeyColumn, backup.PieceColumn, backup.BeforeColumn},
+	Types: []value.Type{value.Of(value.Bytea), value.Of(value.Bytea), value.Of(value.Int8)},
+}
 
 // keyMark comes before a key of a keyspace where a backup goes on behind it: the key may be empty.
 const keyMark = "k"
 
-// keySender is sendRows for a keyspace.
+// keySender collects the rows of a backup in batches.
 type keySender struct {
-	x    *execution
+	send func(*value.Batch) error
 	out  value.Batch
 	sent int // bytes
 }
 
-// sendKeys merges what the shards have of a keyspace, and ends with a key's last piece.
-func (x *execution) sendKeys(ctx context.Context, remote *txn.Stmt, c *catalog.Collection, after []byte) error {
+// BackUp merges the keys of all shards in hash order. A response always ends with the last piece of a key.
+func (Engine) BackUp(ctx context.Context, b *engine.Backup) error {
+	c := b.Coll
 	var behind []byte
-	if len(after) > 0 {
-		behind = after[len(keyMark):]
+	if len(b.After) > 0 {
+		behind = b.After[len(keyMark):]
 	}
-	streams, err := remote.ReadEach(ctx, physical.KeyspaceScan(c, behind, false))
+	streams, err := b.Remote.ReadEach(ctx, physical.KeyspaceScan(c, behind, false))
 	if err != nil {
 		return err
 	}
@@ -53,8 +55,8 @@ func (x *execution) sendKeys(ctx context.Context, remote *txn.Stmt, c *catalog.C
 	for i := range shards {
 		shards[i].In = streams[i]
 	}
-	s := keySender{x: x}
-	for s.out.Reset(pieceTypes[:2]); s.sent < backupBytes; {
+	s := keySender{send: b.Send}
+	for s.out.Reset(engine.BackupTypes); s.sent < engine.BackupBytes; {
 		first, err := firstKey(ctx, c, shards)
 		if err != nil {
 			return err
@@ -107,7 +109,7 @@ func (s *keySender) key(ctx context.Context, from *keyrow.Pieces) error {
 			}
 			vals[2], before = value.NewInt(value.Int8, before), before+n
 		}
-		row := []value.Value{{}, value.NewString(value.Bytea, string(value.AppendTuple(nil, pieceIDs, vals)))}
+		row := []value.Value{{}, value.NewString(value.Bytea, string(value.AppendTuple(nil, backupLayout.IDs, vals)))}
 		if !more {
 			row[0] = value.NewString(value.Bytea, keyMark+key)
 		}
@@ -125,40 +127,32 @@ func (s *keySender) flush() error {
 	if s.out.N == 0 {
 		return nil
 	}
-	defer s.out.Reset(pieceTypes[:2])
-	return s.x.sink.Batch(&s.out)
+	defer s.out.Reset(engine.BackupTypes)
+	return s.send(&s.out)
 }
 
-// restoreKeys is restoreRows for a keyspace. The pieces for a shard go there in their order.
-func (x *execution) restoreKeys(ctx context.Context, c *catalog.Collection, rows []byte) error {
+// Restore sends a restore command for each piece. The commands for one shard run in order.
+func (Engine) Restore(ctx context.Context, r *engine.Restore) error {
 	commands := map[uint32][]byte{} // by shard
-	vals := make([]value.Value, len(pieceIDs))
-	for len(rows) > 0 {
-		row, rest, err := backup.NextRow(rows)
-		if clear(vals); err == nil {
-			err = value.DecodeTuple(row, pieceIDs, pieceTypes, vals)
-		}
-		if err != nil {
-			return err
-		}
+	err := backupLayout.Decode(r.Rows, func(vals []value.Value, _ int) error {
 		args := []string{keyspace.Restore, vals[0].Str(), vals[1].Str()}
-		if rows = rest; !vals[2].IsNull() {
+		if !vals[2].IsNull() {
 			args = append(args, strconv.FormatInt(vals[2].Int(), 10))
 		}
-		vshard := keyspace.VShard(c, []byte(args[1]))
-		d := x.view.snap.ShardOf(vshard)
-		if d == nil {
-			return dberr.New(dberr.NoLeader, "no shard owns vshard %d", vshard)
+		shard, err := r.ShardOf(keyspace.VShard(r.Coll, []byte(args[1])))
+		if err == nil {
+			commands[shard] = keyspace.AppendCommand(commands[shard], args...)
 		}
-		commands[d.ID] = keyspace.AppendCommand(commands[d.ID], args...)
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(restoreWrites)
-	user := x.view.User()
+	g.SetLimit(engine.RestoreWrites)
 	for _, some := range commands {
-		g.Go(func() error { return x.g.restorePieces(ctx, user, c, some) })
+		g.Go(func() error { return restorePieces(ctx, r, some) })
 	}
-	x.res.Tag = "RESTORE"
 	return g.Wait()
 }
 
@@ -167,8 +161,9 @@ var restoreCodes = map[string]dberr.Code{
 	"OOM": dberr.DiskFull, "CLUSTERDOWN": dberr.NoLeader, "TRYAGAIN": dberr.Busy, resp.Unknown: dberr.StatementCompletionUnknown,
 }
 
-// restorePieces carries out commands, as a door would, each of which has to succeed.
-func (g *Gateway) restorePieces(ctx context.Context, user string, c *catalog.Collection, commands []byte) error {
+// restorePieces executes commands as the Redis listener would. It fails if any command fails.
+func restorePieces(ctx context.Context, r *engine.Restore, commands []byte) error {
+	c := r.Coll
 	for alone := false; len(commands) > 0 && ctx.Err() == nil; {
 		turn := keyspace.Turn{Commands: commands}
 		if alone {
@@ -176,7 +171,7 @@ func (g *Gateway) restorePieces(ctx context.Context, user string, c *catalog.Col
 			turn.Commands = commands[:len(commands)-len(rest)]
 		}
 		op := &plan.KeyspaceRun{Table: plan.Table{ID: c.ID, Version: c.Version}, Batch: turn.Append(nil), Writes: true, Alone: alone}
-		answer, err := g.keyspaces.Restore(ctx, user, op)
+		answer, err := r.RunCommands(ctx, op)
 		if err != nil {
 			return err
 		}

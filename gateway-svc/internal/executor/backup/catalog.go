@@ -1,0 +1,180 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/value"
+)
+
+// backupCatalog yields the catalog, and a timestamp at which it was so. Every backup and
+// every restore begins with it.
+func (x *statement) backupCatalog(ctx context.Context) error {
+	format, _ := strconv.Atoi(x.session.Setting(backup.FormatSetting)) // 0 if none is told
+	if err := backup.SameFormat(format, catalog.Format); err != nil {
+		return err
+	}
+	var ts uint64
+	var standing map[catalog.ID]sequence.State
+	err := x.session.RetryWhileLocked(ctx, func() error {
+		for attempt := 1; ; attempt++ {
+			for _, c := range x.session.Snapshot().AllCollections() {
+				if c.Life == catalog.Rewriting {
+					return catalog.ErrRewriting
+				}
+			}
+			for _, c := range x.session.Snapshot().Collections() {
+				if err := x.session.Snapshot().Held(c.ID, true); err != nil && !catalog.IsTemp(c.Schema) {
+					return err
+				}
+			}
+			before, err := x.standing(ctx)
+			if err != nil {
+				return err
+			}
+			if ts, err = x.Coordinator.Timestamp(ctx); err != nil {
+				return err
+			}
+			// Read behind the timestamp, they cover what rows have; unless one was set back.
+			if standing, err = x.standing(ctx); err != nil {
+				return err
+			}
+			now := x.Catalog.Current()
+			still := maps.EqualFunc(before, standing, sameEpoch) || attempt >= patientAttempts
+			if still && !slices.ContainsFunc(catalog.Changes(x.session.Snapshot(), now.SeenBy(x.session.DraftID())), x.backedUp) {
+				x.session.UseSnapshot(now) // a draft may have begun and committed meanwhile
+				return x.session.CheckCommittedDDL(ctx)
+			}
+			x.session.UseSnapshot(now)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	records, err := x.session.Records(ctx)
+	if err != nil {
+		return err
+	}
+	objects := []backup.Object{{Time: ts, Format: catalog.Format}}
+	for _, r := range records {
+		switch v := r.Value.(type) {
+		case *catalog.Collection:
+			if r.Kind == catalog.Collections.Name() && v.Life == catalog.InUse && !catalog.IsTemp(v.Schema) {
+				o := backup.Object{Collection: asSeen(v)}
+				if at := standing[v.ID]; at.Stamp != 0 {
+					o.Standing = &backup.Standing{Last: at.Last, Called: at.Called}
+				}
+				objects = append(objects, o)
+			}
+		case *catalog.Schema:
+			if !catalog.IsTemp(v.Name) {
+				objects = append(objects, backup.Object{Record: &r})
+			}
+		case *catalog.Type:
+			t := *v
+			t.Version = 0 // so that it is restored, and not taken for a change
+			objects = append(objects, backup.Object{Record: new(catalog.Types.Put(&t))})
+		case *catalog.User:
+			objects = append(objects, backup.Object{User: v})
+		case *catalog.Setting:
+			objects = append(objects, backup.Object{Setting: (*catalog.PutSetting)(v)})
+		default:
+			if !r.Places() {
+				objects = append(objects, backup.Object{Record: &r})
+			}
+		}
+	}
+	objects = withNames(x.session.Snapshot(), objects)
+	rows := value.NewBatch([]value.Type{value.Of(value.Text)}, len(objects))
+	for i := range objects {
+		b, err := json.Marshal(&objects[i])
+		if err != nil {
+			return err
+		}
+		rows.AppendRow([]value.Value{value.NewText(string(b))})
+	}
+	if err := x.session.Describe(catalogColumns); err != nil {
+		return err
+	}
+	if err := x.session.Send(rows); !errors.Is(err, rpcclient.ErrEnough) {
+		return err
+	}
+	return nil
+}
+
+// backedUp tells that a change of the catalog concerns a backup. Temporary tables may come and go
+// all the time.
+func (x *statement) backedUp(r catalog.Record) bool {
+	switch r.Kind {
+	case catalog.Schemas.Name():
+		return !catalog.IsTemp(r.Key)
+	case catalog.Previous.Name():
+		return false
+	case catalog.Collections.Name():
+		c, _ := r.Value.(*catalog.Collection)
+		return !catalog.IsTemp(cmp.Or(c, catalog.Collections.Get(x.session.Snapshot(), r.Key)).Schema)
+	}
+	return !r.Places()
+}
+
+// patientAttempts is how often a moment is looked for in which nobody sets a sequence: some
+// clients do so all the time.
+const patientAttempts = 20
+
+func sameEpoch(a, b sequence.State) bool { return a.Epoch == b.Epoch }
+
+// standing returns where all sequences stand, but for those that are gone meanwhile.
+func (x *statement) standing(ctx context.Context) (map[catalog.ID]sequence.State, error) {
+	all := map[catalog.ID]sequence.State{}
+	var mu sync.Mutex // guards all
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(sequencesAtOnce)
+	for _, c := range x.session.Snapshot().Collections() {
+		if !c.IsSequence() || catalog.IsTemp(c.Schema) {
+			continue
+		}
+		g.Go(func() error {
+			var at sequence.State
+			err := x.Sequences.GiveBack(ctx, c.ID) // so that fewer values are left out after a restore
+			if err == nil {
+				at, err = x.Sequences.State(ctx, c.ID)
+			}
+			if dberr.CodeOf(err) == dberr.UndefinedTable {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all[c.ID] = at
+			return nil
+		})
+	}
+	return all, g.Wait()
+}
+
+// sequencesAtOnce is how many sequences are asked at a time.
+const sequencesAtOnce = 16
+
+// asSeen returns a collection without what changes of the schema have begun to make, or
+// to remove.
+func asSeen(c *catalog.Collection) *catalog.Collection {
+	n := *c
+	n.Columns = slices.DeleteFunc(slices.Clone(c.Columns), func(c catalog.Column) bool { return c.State != catalog.Public })
+	n.Indexes = slices.DeleteFunc(slices.Clone(c.Indexes), func(i catalog.Index) bool { return i.State != catalog.Public })
+	n.Checks = slices.DeleteFunc(slices.Clone(c.Checks), func(k catalog.Check) bool { return k.State != "" && k.State != catalog.Public })
+	return &n
+}

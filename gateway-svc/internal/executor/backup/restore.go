@@ -1,0 +1,88 @@
+package backup
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
+)
+
+// restoreCatalog makes objects of a backup.
+func (x *statement) restoreCatalog(ctx context.Context) error {
+	var objects []backup.Object
+	if err := x.argument(&objects); err != nil {
+		return err
+	}
+	roles := restoredRoles{}
+	for _, o := range objects {
+		if o.Restorer != "" {
+			if err := x.restoredBy(ctx, o.Restorer); err != nil {
+				return err
+			}
+			continue
+		}
+		if o.Collection != nil {
+			if err := x.restoreCollection(ctx, &o, roles); err != nil {
+				return err
+			}
+			continue
+		}
+		if o.User != nil {
+			if err := x.restoreUser(ctx, *o.User, roles); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := x.relocate(ctx, &o, roles); err != nil {
+			return err
+		}
+		if err := x.session.Apply(ctx, &catalog.Change{PutSetting: o.Setting, Record: o.Record}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// catalogLag is how long a catalog change may take to reach this gateway.
+const catalogLag = 5 * time.Second
+
+// restoredBy returns an error unless it is that restorer who restores the cluster now.
+func (x *statement) restoredBy(ctx context.Context, who string) error {
+	there, err := x.sees(ctx, func() bool {
+		now, _ := x.session.Snapshot().Setting(backup.RestoreSetting)
+		return strings.HasSuffix(now, " "+who)
+	})
+	if err == nil && !there {
+		err = dberr.New(dberr.ObjectNotInPrerequisiteState, "another restore has taken over, or has ended").
+			WithHint("Let one run to its end.")
+	}
+	return err
+}
+
+// restored returns the collection of that name, which was created before.
+func (x *statement) restored(ctx context.Context, n backup.Name) (c *catalog.Collection, err error) {
+	there, err := x.sees(ctx, func() bool { c = x.session.Snapshot().Lookup(n.Schema, n.Name); return c != nil })
+	if err == nil && !there {
+		err = dberr.New(dberr.UndefinedTable, "relation \"%s.%s\" does not exist", n.Schema, n.Name)
+	}
+	return c, err
+}
+
+// sees waits until the catalog is so, if a change may yet be on its way here.
+func (x *statement) sees(ctx context.Context, so func() bool) (bool, error) {
+	wait, cancel := context.WithTimeout(ctx, catalogLag)
+	defer cancel()
+	for !so() {
+		next, err := x.Catalog.AtLeast(wait, x.session.Snapshot().Version+1)
+		if ctx.Err() != nil {
+			return false, ctx.Err()
+		} else if err != nil {
+			return false, nil
+		}
+		x.session.UseSnapshot(next)
+	}
+	return true, nil
+}

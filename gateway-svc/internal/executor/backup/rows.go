@@ -1,0 +1,96 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/txn"
+	"nodedb.internal/services/base/clock"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/backup"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/plan"
+)
+
+var errAltered = dberr.New(dberr.ObjectNotInPrerequisiteState, "a table was altered, truncated or dropped while it was backed up").
+	WithHint("Run the backup again: it goes on with what has not changed.")
+
+// now returns the current time in microseconds since 2000, the epoch of stored timestamps.
+func now() int64 { return clock.Now().Sub(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)).Microseconds() }
+
+// backupRows sends rows of a collection as of the backup's timestamp. Without a collection it only
+// reports that timestamp to the oracle, which keeps its row versions from being collected.
+func (x *statement) backupRows(ctx context.Context) error {
+	var p backup.Part
+	if err := x.argument(&p); err != nil {
+		return err
+	}
+	if err := x.session.Describe(rowColumns); err != nil {
+		return err
+	}
+	c := x.session.Snapshot().At(p.Collection, p.Version)
+	if c == nil && p.Collection != 0 {
+		return errAltered
+	}
+	if err := x.session.AuditRead(ctx, p.Collection); err != nil {
+		return err
+	}
+	st := txn.Statement{By: x.session.Authority(), Snapshot: x.session.Snapshot(), Shape: physical.Shape{Reads: physical.Many}, Now: now(), AsOf: p.Time}
+	if c != nil && c.Engine.Lacks(catalog.Versions) {
+		st.AsOf = 0
+	}
+	remote, err := x.Coordinator.Auto().Statement(ctx, st)
+	if err != nil {
+		return err
+	}
+	if c == nil {
+		_, err = x.Coordinator.Timestamp(ctx)
+	} else {
+		err = engines.Of(c).BackUp(ctx, &engine.Backup{Coll: asSeen(c), After: p.After, Remote: remote, Expr: x.session.ExprContext(ctx), Send: x.session.Send})
+	}
+	if err = remote.Finish(ctx, 0, err); dberr.CodeOf(err) == dberr.SchemaChanged {
+		return errAltered
+	}
+	return err
+}
+
+// restoreRows writes rows of a backup over the existing rows. The statement is not atomic: each write
+// commits separately, and a client that gets an error repeats them all.
+func (x *statement) restoreRows(ctx context.Context) error {
+	var to backup.Target
+	if err := x.argument(&to); err != nil {
+		return err
+	}
+	if err := x.restoredBy(ctx, to.Restorer); err != nil {
+		return err
+	}
+	snap, by := x.session.Snapshot(), x.session.Authority()
+	c := snap.Lookup(to.Schema, to.Name)
+	if c == nil {
+		return dberr.New(dberr.UndefinedTable, "relation \"%s.%s\" does not exist", to.Schema, to.Name)
+	}
+	writes, ctx := errgroup.WithContext(ctx)
+	writes.SetLimit(engine.RestoreWrites)
+	write := func(op plan.Op) error {
+		remote, err := x.Coordinator.Auto().Statement(ctx, txn.Statement{By: by, Snapshot: snap, Shape: physical.Shape{Writes: physical.One}, Now: now()})
+		if err != nil {
+			return err
+		}
+		n, err := remote.Write(ctx, &physical.Request{Op: op}, nil)
+		return remote.Finish(ctx, n, err)
+	}
+	err := engines.Of(c).Restore(ctx, &engine.Restore{
+		Coll: c, Rows: []byte(x.params[1].Str()), Snapshot: snap, Now: now(),
+		Write: func(op plan.Op) { writes.Go(func() error { return write(op) }) },
+		RunCommands: func(ctx context.Context, op *plan.KeyspaceRun) ([]byte, error) {
+			return x.RunCommands(ctx, by.User, op)
+		},
+	})
+	return cmp.Or(writes.Wait(), err)
+}
