@@ -31,6 +31,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/host"
 	"nodedb.internal/storage-svc/internal/shard"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
@@ -61,7 +62,7 @@ type Service struct {
 	horizon rpcclient.Horizon // nil where there is none
 	first   chan struct{}     // closed when the first snapshot is there
 
-	detector *shard.Detector
+	detector *locktable.Detector
 	network  *raftnet.Network // nil in a process alone
 	memory   *exec.Pool
 	keys     *keyspace.Memory
@@ -112,7 +113,7 @@ func (s *Service) Build(env *process.Env) error {
 			return err
 		}
 	}
-	s.metrics, s.detector = shard.NewMetrics(env.Metrics()), shard.NewDetector()
+	s.metrics, s.detector = shard.NewMetrics(env.Metrics()), locktable.NewDetector()
 	members := env.Directory().Membership()
 	s.catalog = env.Catalog()
 	s.oracle = tso.NewClient(members, nil)

@@ -21,6 +21,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/shard"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 // API is the process's rpcclient.Storage. It is safe for concurrent use.
@@ -36,7 +37,7 @@ type API struct {
 	cancel    context.CancelFunc
 
 	leaders leaders
-	board   *shard.Board
+	board   *locktable.Board
 	whole   atomic.Bool // see Opened
 
 	mu     sync.RWMutex // guards shards and closed
@@ -52,7 +53,7 @@ var (
 // New returns an API without shards that runs at most max requests at once, beside those
 // that wait for row locks: who holds one must get through.
 func New(node string, d rpcclient.Directory, c *catalog.Follower, max int) *API {
-	a := &API{node: node, directory: d, catalog: c, max: int64(max), board: shard.NewBoard(), shards: map[uint32]*shard.Shard{}}
+	a := &API{node: node, directory: d, catalog: c, max: int64(max), board: locktable.NewBoard(), shards: map[uint32]*shard.Shard{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a
 }

@@ -30,6 +30,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/shard"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -122,7 +123,7 @@ func (c *cluster) open(name string, fs vfs.FS) (*replica, error) {
 	c.nodes[name] = r
 	c.life[name]++
 	c.mu.Unlock()
-	tables, detector := &engines.Tables{}, shard.NewDetector()
+	tables, detector := &engines.Tables{}, locktable.NewDetector()
 	var ctx context.Context
 	ctx, r.stop = context.WithCancel(context.Background())
 	r.tasks.Go(func() { _ = r.api.FindDeadlocks(ctx, detector) })

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
-	"nodedb.internal/storage-svc/internal/shard"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 var _ rpcclient.Replicas = (*API)(nil)
@@ -57,7 +57,7 @@ func (a *API) alone(s *catalog.Snapshot) bool {
 }
 
 // FindDeadlocks tells of the waits in d, while there are any, until ctx ends.
-func (a *API) FindDeadlocks(ctx context.Context, d *shard.Detector) error {
+func (a *API) FindDeadlocks(ctx context.Context, d *locktable.Detector) error {
 	told := false
 	for attempt := 0; ; {
 		select {
@@ -67,7 +67,7 @@ func (a *API) FindDeadlocks(ctx context.Context, d *shard.Detector) error {
 		}
 		for more := true; more; {
 			select {
-			case <-time.After(shard.WaitsAgain):
+			case <-time.After(locktable.WaitsAgain):
 			case <-ctx.Done():
 				return nil
 			}

@@ -20,6 +20,7 @@ import (
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/shard"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -97,7 +98,7 @@ func open(t testing.TB, fs vfs.FS, o *oracle, tune func(*shard.Config)) (*node, 
 		return nil, errors.Join(err, n.log.Close())
 	}
 	n.api = New("n1", nil, n.catalog, 1000)
-	detector, tables := shard.NewDetector(), &engines.Tables{}
+	detector, tables := locktable.NewDetector(), &engines.Tables{}
 	cfg := shard.DefaultConfig()
 	if tune != nil {
 		tune(&cfg)

@@ -30,6 +30,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/shard"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -107,7 +108,7 @@ func (w *world) start(name string, fs vfs.FS) *node {
 		Node: name, Catalog: &w.catalog, API: n.api, Log: n.log, State: n.state, Logger: quiet,
 		Every: 20 * time.Millisecond,
 		Shard: shard.Options{
-			Network: n.net, Oracle: w, Peers: n.api, Catalog: &w.catalog, Tables: &engines.Tables{}, Detector: shard.NewDetector(),
+			Network: n.net, Oracle: w, Peers: n.api, Catalog: &w.catalog, Tables: &engines.Tables{}, Detector: locktable.NewDetector(),
 			Logger: quiet, Metrics: shard.NewMetrics(nil), Fatal: fatal, Config: cfg,
 		},
 	})

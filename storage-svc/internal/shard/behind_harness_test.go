@@ -25,6 +25,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/shard/entry"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
@@ -61,7 +62,7 @@ func openSite(t *testing.T, disk *testkit.Disk, id uint32, wires *memnet.Net, tu
 	follower.Put(catalog.Edit(catalog.Build()).SetShards(catalog.EvenShards(1, "n1")).Snapshot(2))
 	o := Options{
 		Node: "n1", Epoch: 1, DB: db, Log: wal.Group(uint64(id)), Oracle: &ticker{}, Peers: nobody{}, Catalog: follower,
-		Tables: &engines.Tables{}, Detector: NewDetector(), Logger: quiet, Metrics: NewMetrics(nil), Fatal: fatal,
+		Tables: &engines.Tables{}, Detector: locktable.NewDetector(), Logger: quiet, Metrics: NewMetrics(nil), Fatal: fatal,
 		Behind: x.budget, Founded: a.Founded(), Config: DefaultConfig(),
 	}
 	o.Config.TrailingBytes = 1

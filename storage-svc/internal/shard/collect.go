@@ -122,7 +122,7 @@ func (cl *cleaner) tryExpire(prefixes [][]byte, by int64) (cmd *command, err err
 	defer func() { err = errors.Join(err, e.close()) }()
 	var ent *proposal
 	for _, p := range prefixes {
-		if s.locks.held(p) {
+		if s.locks.Held(p) {
 			continue
 		}
 		v, err := e.newest(p)

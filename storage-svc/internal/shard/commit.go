@@ -47,12 +47,12 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	}
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
-	if tx.lost || ot.byID[tx.id] != tx {
+	if tx.lost || ot.byID[tx.ID] != tx {
 		if tx.implicit {
 			return nil, nil, false, false, s.lead.errNotLeader()
 		}
 		// A Commit that was sent twice may have been carried out meanwhile.
-		o, ts, err := s.records.recordOver(&e, tx.id, tx.anchor)
+		o, ts, err := s.records.recordOver(&e, tx.ID, tx.anchor)
 		if err == nil && o == wire.NoOutcome {
 			err = errNotWhole()
 		}
@@ -98,10 +98,10 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	s.proposer.stamp(ent, ts)
 	reply.CommitTS, reply.Affected = ts, tx.affected
 	if !tx.implicit {
-		s.records.set(ent, tx.id, tx.anchor, ts, others)
+		s.records.set(ent, tx.ID, tx.anchor, ts, others)
 	}
 	rows := tx.rows
-	if tx.statements > 1 || len(others) > 0 { // they are one request's, and may not be all that the client got
+	if tx.Statements > 1 || len(others) > 0 { // they are one request's, and may not be all that the client got
 		rows = nil
 	}
 	s.outcomes.remember(ent, req.Idempotency, reply, rows)
@@ -165,7 +165,7 @@ func (ot *openTxns) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn,
 		return nil, r, s.proposer.settled(e.dep), nil
 	}
 	tx := ot.byID[op.Txn]
-	if tx == nil || tx.statements != op.Statements || tx.busy > 0 {
+	if tx == nil || tx.Statements != op.Statements || tx.busy > 0 {
 		return nil, nil, nil, nil
 	}
 	tx.anchor = op.Anchor

@@ -20,7 +20,7 @@
 //	fsm           applies entries, at every replica              fsm.go behind.go
 //	statement     a write on its way; eval is its engine.Tx      write.go targets.go eval.go
 //	openTxns      overlays, waits for locks, commits             open.go txn.go wait.go commit.go
-//	lockTable     row locks and their queues; Detector           lock.go detector.go board.go
+//	locks         row locks and deadlock detection               package locktable
 //	keeper        locks on tables, advisory locks                keeper.go locking.go
 //	earlyAreas    what large transactions write out              early.go area.go move.go
 //	preparedTxns  intents and marks, and how they end            prepare.go resolve.go mark.go

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/shard/entry"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 // earlyAreas are the areas of a run: it writes overlays out into them, and makes versions of them or
@@ -49,9 +50,9 @@ func (tx *txn) all() *mvcc.Area {
 // sequence names the statement under way.
 func (tx *txn) sequence() uint64 {
 	if tx.area == nil {
-		return mvcc.Sequence(0, tx.current)
+		return mvcc.Sequence(0, tx.Current)
 	}
-	return mvcc.Sequence(tx.area.rollbacks, tx.current)
+	return mvcc.Sequence(tx.area.rollbacks, tx.Current)
 }
 
 // memory returns what tx has in memory at a prefix.
@@ -75,7 +76,7 @@ func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 	a := tx.area
 	if a == nil {
 		ea.highest++
-		a = &area{number: ea.highest, id: tx.id, tx: tx, colls: map[catalog.ID]bool{}, removed: make(chan struct{})}
+		a = &area{number: ea.highest, id: tx.ID, tx: tx, colls: map[catalog.ID]bool{}, removed: make(chan struct{})}
 		tx.area = a
 		ea.early = append(ea.early, a)
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaOpen, a.id, 0, nil))
@@ -85,8 +86,8 @@ func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 	put := func(prefix []byte, v mvcc.Version, last uint32) { // last: the statement up to which it counts
 		mode := plan.NoLock
 		if mvcc.IndexOf(prefix) == 0 {
-			if h := s.locks.holder(tx, prefix); h != nil {
-				mode = h.at(last)
+			if h := s.locks.Holder(&tx.Owner, prefix); h != nil {
+				mode = h.ModeAfter(last)
 			}
 		}
 		before := len(ent.data)
@@ -116,7 +117,7 @@ func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 			stay.Put(p, v)
 			order = append(order, p)
 		default:
-			put(p, v, tx.current)
+			put(p, v, tx.Current)
 		}
 	}
 	flat := func(p []byte) bool { return tx.flat[mvcc.CollectionOf(p)] }
@@ -128,32 +129,25 @@ func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 		if len(tx.sealed) > 0 && tx.sealed[0].layer == layer {
 			tx.sealed = slices.Delete(tx.sealed, 0, 1)
 		}
-		s.locks.shed(tx, layer, first)
+		tx.shedLocks(layer, first)
 	})
 }
 
-// shed forgets the locks of rows that tx has written out and nobody waits for. A
+// shedLocks forgets the locks of rows that tx has written out and nobody waits for. A
 // row that was locked by an earlier statement than wrote it keeps its lock: a
 // rollback may take back the writes and not the lock. So does one that was locked more
 // strongly since.
-func (t *lockTable) shed(tx *txn, layer *mvcc.Layer, first map[string]uint32) {
-	tx.locks = slices.DeleteFunc(tx.locks, func(l *rowLock) bool {
-		if len(l.queue) > 0 || len(l.holders) != 1 || t.m[l.key] != l {
+func (tx *txn) shedLocks(layer *mvcc.Layer, first map[string]uint32) {
+	tx.shard.locks.Shed(&tx.Owner, func(key string, h *locktable.Holder[*txn]) bool {
+		v, ok := layer.Get([]byte(key))
+		if !ok || tx.flat[mvcc.CollectionOf([]byte(key))] { // which stays in memory
 			return false
 		}
-		v, ok := layer.Get([]byte(l.key))
-		if !ok || tx.flat[mvcc.CollectionOf([]byte(l.key))] { // which stays in memory
-			return false
-		}
-		wrote, ok := first[l.key]
+		wrote, ok := first[key]
 		if !ok {
 			wrote = mvcc.Statement(v.TS)
 		}
-		if h := &l.holders[0]; h.by < wrote || h.last() > mvcc.Statement(v.TS) {
-			return false
-		}
-		delete(t.m, l.key)
-		return true
+		return h.FirstStatement() >= wrote && h.LastStatement() <= mvcc.Statement(v.TS)
 	})
 }
 

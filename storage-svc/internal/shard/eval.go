@@ -8,6 +8,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 // now is the monotonic clock.
@@ -23,7 +24,7 @@ type eval struct {
 	// aside is for looking while versions of view are in use.
 	aside *mvcc.View
 	// found are the locks that were found in areas.
-	found []*rowLock
+	found []*locktable.Lock[*txn]
 	// dep is the newest pending entry that was looked at: the answer rests on it.
 	dep uint64
 	// took tells that the last Lock took a lock that the transaction did not have;
@@ -34,6 +35,19 @@ type eval struct {
 	err    error // of Wrote, for close
 	writes []write
 	index  map[string]int // of writes, once there are many
+}
+
+// blocked is the error of eval.Lock when another transaction holds the lock.
+type blocked struct {
+	key  string
+	mode plan.LockMode
+}
+
+func (*blocked) Error() string { return "the row is locked" }
+
+func isBlocked(err error) bool {
+	var b *blocked
+	return errors.As(err, &b)
 }
 
 // manyWrites is when looking through writes becomes slower than a map.
@@ -47,16 +61,16 @@ func (e *eval) Lock(prefix []byte, mode plan.LockMode) error {
 		}
 	}
 	if e.tx == nil {
-		if e.s.locks.held(prefix) {
+		if e.s.locks.Held(prefix) {
 			return &blocked{string(prefix), mode}
 		}
 		return nil
 	}
-	n := len(e.tx.locks)
-	if !e.s.locks.acquire(e.tx, prefix, mode) {
+	n := len(e.tx.Locks())
+	if !e.s.locks.Acquire(&e.tx.Owner, prefix, mode) {
 		return &blocked{string(prefix), mode}
 	}
-	e.took = len(e.tx.locks) > n
+	e.took = len(e.tx.Locks()) > n
 	return nil
 }
 
@@ -66,17 +80,15 @@ func (e *eval) Unlock(prefix []byte, gone bool) {
 	if e.tx == nil || !e.took && !(gone && e.waited == string(prefix)) {
 		return
 	}
-	e.s.locks.unlock(e.tx, prefix)
+	e.s.locks.Unlock(&e.tx.Owner, prefix)
 }
 
 // Settled returns the row at a prefix if nobody who holds its lock has written it.
 func (e *eval) Settled(prefix []byte) (mvcc.Version, bool, error) {
-	if l := e.s.locks.m[string(prefix)]; l != nil {
-		for _, h := range l.holders {
-			wrote, err := e.wrote(h.tx, prefix)
-			if err != nil || wrote || e.s.prepared.byID[h.tx.id] != nil {
-				return mvcc.Version{}, false, err
-			}
+	for _, h := range e.s.locks.Holders(prefix) {
+		wrote, err := e.wrote(h.Owner().Txn, prefix)
+		if err != nil || wrote || e.s.prepared.byID[h.Owner().ID] != nil {
+			return mvcc.Version{}, false, err
 		}
 	}
 	v, err := e.newest(prefix)
@@ -91,11 +103,9 @@ func (e *eval) Committed(prefix []byte) (mvcc.Version, bool, error) {
 			return mvcc.Version{}, false, err
 		}
 	}
-	if l := e.s.locks.m[string(prefix)]; l != nil {
-		for _, h := range l.holders {
-			if e.s.prepared.byID[h.tx.id] != nil {
-				return mvcc.Version{}, false, nil
-			}
+	for _, h := range e.s.locks.Holders(prefix) {
+		if e.s.prepared.byID[h.Owner().ID] != nil {
+			return mvcc.Version{}, false, nil
 		}
 	}
 	v, err := e.newest(prefix)
@@ -176,7 +186,7 @@ func (e *eval) locate(prefix []byte) error {
 			return err
 		}
 		if ok && w.Mode != uint8(plan.NoLock) {
-			if l := e.s.locks.restore(a.tx, prefix, plan.LockMode(w.Mode), mvcc.Statement(w.First)); l != nil {
+			if l := e.s.locks.Restore(&a.tx.Owner, prefix, plan.LockMode(w.Mode), mvcc.Statement(w.First)); l != nil {
 				e.found = append(e.found, l)
 			}
 			return nil
@@ -227,7 +237,7 @@ func (e *eval) Wrote(prefix []byte) bool {
 	if e.tx == nil {
 		return e.find(prefix) != nil
 	}
-	if v, ok := e.tx.memory(prefix); ok || e.tx.area == nil || e.tx.area.latest < e.tx.current {
+	if v, ok := e.tx.memory(prefix); ok || e.tx.area == nil || e.tx.area.latest < e.tx.Current {
 		return ok && v.TS == e.tx.sequence()
 	}
 	w, ok, err := e.besides().Early(e.tx.all(), prefix, false)
@@ -251,13 +261,13 @@ func (e *eval) KeyShares() int {
 	if e.tx == nil {
 		return 0
 	}
-	return e.tx.keyShares
+	return e.tx.KeyShares
 }
 
 // close frees what was opened.
 func (e *eval) close() error {
 	for _, l := range e.found {
-		e.s.locks.unwanted(l)
+		e.s.locks.ShedRestored(l)
 	}
 	e.found = nil
 	err := e.err

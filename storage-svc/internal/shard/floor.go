@@ -110,11 +110,11 @@ func (fl *floors) unlockOlder(id catalog.ID) {
 	for _, tx := range s.txns.byID {
 		v, ok := tx.tables[id]
 		switch {
-		case !ok || v >= fl.of[id] || tx.implicit || s.prepared.byID[tx.id] != nil:
+		case !ok || v >= fl.of[id] || tx.implicit || s.prepared.byID[tx.ID] != nil:
 		case tx.busy > 0 || tx.area != nil: // more locks than the table knows
 			s.txns.lose(tx)
 		default: // it stays, to be told of the table
-			s.locks.release(tx)
+			s.locks.Release(&tx.Owner)
 		}
 	}
 }

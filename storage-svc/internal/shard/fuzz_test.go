@@ -147,24 +147,6 @@ func TestEntriesFollow(t *testing.T) {
 	}
 }
 
-// KEY SHARE and its kin conflict as PostgreSQL's table says.
-func TestLockConflicts(t *testing.T) {
-	modes := []plan.LockMode{plan.ForKeyShare, plan.ForShare, plan.ForNoKeyUpdate, plan.ForUpdate}
-	want := [][]bool{
-		{false, false, false, true},
-		{false, false, true, true},
-		{false, true, true, true},
-		{true, true, true, true},
-	}
-	for i, a := range modes {
-		for j, b := range modes {
-			if got := conflict(a, b); got != want[i][j] {
-				t.Errorf("conflict(%d, %d) = %v, want %v", a, b, got, want[i][j])
-			}
-		}
-	}
-}
-
 // An outcome of any bytes is read or refused, and what is read was written so.
 func FuzzOutcome(f *testing.F) {
 	rows := value.NewBatch([]value.Type{value.Of(value.Int8)}, 1)

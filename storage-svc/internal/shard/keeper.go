@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/lock"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 // keeper has the locks on tables and the advisory locks of the cluster, for one run of the first
@@ -41,7 +42,7 @@ type claim struct {
 	try     bool
 	txn     plan.TxnID
 	born    int64
-	waiter  *waiter       // as the detector knows it
+	waiter  *claimWait    // as the detector knows it
 	decided chan struct{} // closed when it waits no more
 	refusal error
 }
@@ -204,11 +205,11 @@ func (k *keeper) handOn(key lock.Key) {
 // obstacles returns whom a claim at the end of the queue waits for: holders, or else one before it.
 // As in PostgreSQL it goes before the first one who waits for its own session; one that only tries,
 // if that has the same mode already.
-func (l *line) obstacles(c *claim) (on []target) {
+func (l *line) obstacles(c *claim) (on []locktable.Target) {
 	var own []*claim
 	for _, h := range l.holders {
 		if h.Conflicts(&c.Claim) {
-			on = append(on, target{anyOf(h.Session), true})
+			on = append(on, locktable.Target{ID: locktable.SessionTarget(h.Session), Holds: true})
 		} else if h.Session == c.Session && (!c.try || h.Mode == c.Mode) {
 			own = append(own, h)
 		}
@@ -218,7 +219,7 @@ func (l *line) obstacles(c *claim) (on []target) {
 			break
 		}
 		if w.Conflicts(&c.Claim) {
-			on = append(on, target{w.txn, false})
+			on = append(on, locktable.Target{ID: w.txn})
 		}
 	}
 	return on
@@ -249,35 +250,53 @@ func (k *keeper) heard() {
 const polite = math.MaxInt64
 
 // waits tells the detector whom a claim waits for.
-func (k *keeper) waits(c *claim, on []target) {
+func (k *keeper) waits(c *claim, on []locktable.Target) {
 	born := c.born
-	if len(on) > 0 && !on[0].holds {
+	if len(on) > 0 && !on[0].Holds {
 		born = polite
 		if !k.heeded(c) { // there may be holders that are not known yet
 			on = nil
 		}
 	}
 	d := k.s.opts.Detector
-	if w := c.waiter; w != nil && (len(on) == 0 || w.tx.born != born) {
-		d.done(w)
+	if w := c.waiter; w != nil && (len(on) == 0 || w.Born != born) {
+		d.Done(&w.Wait)
 		c.waiter = nil
 	}
 	if len(on) == 0 {
 		return
 	}
 	if c.waiter == nil {
-		c.waiter = &waiter{tx: &txn{shard: k.s, id: c.txn, born: born, session: c.Session}, claim: c}
+		c.waiter = &claimWait{shard: k.s, claim: c}
+		c.waiter.Wait = locktable.Wait{Identity: locktable.Identity{ID: c.txn, Born: born, Session: c.Session}, Request: c.waiter}
 	}
-	d.wait(c.waiter, on)
+	d.Watch(&c.waiter.Wait, on)
+}
+
+// claimWait is a waiting lock request as the deadlock detector sees it.
+type claimWait struct {
+	locktable.Wait
+	shard *Shard
+	claim *claim
+}
+
+// Abort is called by the detector when it chooses the request as a victim.
+func (w *claimWait) Abort() {
+	s := w.shard
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lead.ready {
+		s.keeper.refuse(w)
+	}
 }
 
 // refuse ends a wait that is part of a cycle, unless it is over.
-func (k *keeper) refuse(w *waiter) {
+func (k *keeper) refuse(w *claimWait) {
 	c := w.claim
 	if c.waiter != w {
 		return
 	}
-	if w.tx.born != polite {
+	if w.Born != polite {
 		c.refusal = dberr.New(dberr.DeadlockDetected, "deadlock detected").
 			WithDetail("The transaction waited for a lock (%v) in a cycle with others, and is the youngest of them.", c.Mode)
 		k.remove(c)

@@ -107,19 +107,14 @@ func (h *keyHost) Lock(prefix []byte) (held, pending bool) {
 	h.s.mu.Lock()
 	defer h.s.mu.Unlock()
 	_, pending = h.s.proposer.pending.Get(prefix)
-	return h.s.locks.held(prefix), pending
+	return h.s.locks.Held(prefix), pending
 }
 
 func (h *keyHost) Locks(id catalog.ID) (prefixes [][]byte) {
 	heads := string(mvcc.AppendHeader(nil, h.s.id, id, mvcc.Heads))
 	h.s.mu.Lock()
 	defer h.s.mu.Unlock()
-	for key := range h.s.locks.m {
-		if len(key) > len(heads) && key[:len(heads)] == heads {
-			prefixes = append(prefixes, []byte(key))
-		}
-	}
-	return prefixes
+	return h.s.locks.KeysUnder(heads)
 }
 
 // undecided returns the transactions that have prepared keys of a keyspace. Caller holds Shard.mu.

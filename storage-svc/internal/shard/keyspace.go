@@ -135,7 +135,7 @@ func (r *keyRequest) admit(s *Shard) error {
 		}
 	}
 	for _, prefix := range r.locks { // else another transaction may have committed since the store looked
-		if tx := s.txns.byID[r.req.Txn.ID]; tx == nil || !s.locks.holds(tx, string(prefix)) {
+		if tx := s.txns.byID[r.req.Txn.ID]; tx == nil || s.locks.Holder(&tx.Owner, prefix) == nil {
 			return errNotWhole()
 		}
 	}

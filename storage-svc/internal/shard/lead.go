@@ -184,7 +184,7 @@ func (ld *lead) endRun() {
 	s.keyspaces.endRun()
 	s.prepared.endRun()
 	s.areas.endRun()
-	s.locks.fail(lost)
+	s.locks.Reset(lost)
 	s.keeper.close()
 	s.keeper = newKeeper(s, nil)
 	s.txns.endRun()

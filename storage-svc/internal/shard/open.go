@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 // openTxns are the transactions that have something at this shard and are not prepared: it begins
@@ -24,7 +25,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 	s := ot.s
 	id := req.Txn.ID
 	if tx := ot.byID[id]; tx != nil {
-		if !implicit && req.Txn.Statement != tx.statements+1 {
+		if !implicit && req.Txn.Statement != tx.Statements+1 {
 			return nil, errNotWhole()
 		}
 		if tx.busy > 0 {
@@ -50,22 +51,21 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 			return nil, dberr.New(dberr.SerializationFailure, "the transaction was ended already")
 		}
 	}
-	tx := &txn{
-		shard: s, id: id, anchor: req.Txn.Anchor, born: req.Txn.Born, snapshot: req.Txn.Snapshot, implicit: implicit,
-		tables: map[catalog.ID]uint32{}, flat: map[catalog.ID]bool{}, renewed: now(),
-		touched: map[uint16]struct{}{}, overlay: &mvcc.Layer{}, session: req.Session,
-	}
+	tx := newTxn(s, locktable.Identity{ID: id, Born: req.Txn.Born, Session: req.Session})
+	tx.anchor, tx.snapshot, tx.implicit, tx.renewed = req.Txn.Anchor, req.Txn.Snapshot, implicit, now()
+	tx.tables, tx.flat = map[catalog.ID]uint32{}, map[catalog.ID]bool{}
+	tx.touched, tx.overlay = map[uint16]struct{}{}, &mvcc.Layer{}
 	ot.byID[id] = tx
 	return tx, nil
 }
 
 // drop forgets a transaction that is not prepared. Caller holds Shard.mu.
 func (ot *openTxns) drop(tx *txn) {
-	if ot.byID[tx.id] == tx {
+	if ot.byID[tx.ID] == tx {
 		ot.leave(tx)
 	}
 	ot.s.areas.removeArea(tx)
-	ot.s.locks.release(tx)
+	ot.s.locks.Release(&tx.Owner)
 }
 
 // lose drops a transaction so that no statement of it goes on. Caller holds Shard.mu.
@@ -76,7 +76,7 @@ func (ot *openTxns) lose(tx *txn) {
 
 // leave takes a transaction off the open ones. Caller holds Shard.mu.
 func (ot *openTxns) leave(tx *txn) {
-	delete(ot.byID, tx.id)
+	delete(ot.byID, tx.ID)
 	ot.drained()
 }
 
@@ -107,7 +107,7 @@ func (ot *openTxns) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (repl
 		ot.lose(tx)
 	case tx.busy > 0:
 		return nil, nil, dberr.New(dberr.ActiveTransaction, "another statement of the transaction is running")
-	case op.From > tx.statements:
+	case op.From > tx.Statements:
 	case len(tx.sealed) > 0:
 		return nil, tx, nil
 	default:

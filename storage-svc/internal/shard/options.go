@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/engine/keyspace"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
@@ -63,7 +64,7 @@ type Options struct {
 	Peers     Peers
 	Catalog   Catalog
 	Tables    *engines.Tables
-	Detector  *Detector
+	Detector  *locktable.Detector
 	KeyMemory *keyspace.Memory // nil: the shard has a GiB of its own
 	Surveys   Turn             // nil: tables are surveyed by ANALYZE only
 	Memory    *exec.Pool       // that reads keep rows in; nil is unlimited

@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 // preparedTxns are the transactions that this shard has prepared, with their intents: it prepares
@@ -72,7 +73,7 @@ func (p *prepared) concerns(id catalog.ID) bool {
 // vshards returns the vshards that tx wrote to, in order; where it only locked
 // rows, the first of the shard. Caller holds Shard.mu.
 func (tx *txn) vshards() []uint16 {
-	if len(tx.touched) == 0 && len(tx.locks) > 0 {
+	if len(tx.touched) == 0 && len(tx.Locks()) > 0 {
 		tx.touch(tx.shard.opts.First)
 	}
 	return slices.Sorted(maps.Keys(tx.touched))
@@ -121,7 +122,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	if req.Prepare != nil {
 		running = 1 // it is the statement itself
 	}
-	if tx == nil || tx.lost || tx.statements != op.Statements || tx.busy > running {
+	if tx == nil || tx.lost || tx.Statements != op.Statements || tx.busy > running {
 		return nil, nil, false, errNotWhole()
 	}
 	minCommit, ok := s.stamps.assign(fresh)
@@ -143,20 +144,20 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	}
 	pt.serial++
 	p := &prepared{
-		id: tx.id, anchor: op.Anchor, minCommit: minCommit, number: pt.serial,
+		id: tx.ID, anchor: op.Anchor, minCommit: minCommit, number: pt.serial,
 		writes: tx.writes(), vshards: tx.vshards(), tx: tx, since: now(),
 	}
-	modes := tx.modes()
+	modes := tx.Modes()
 	for i := range p.writes {
 		w := &p.writes[i]
 		w.lock = modes[string(w.prefix)]
 	}
-	for _, l := range tx.locks { // what was locked and not written
-		prefix := []byte(l.key)
+	for _, l := range tx.Locks() { // what was locked and not written
+		prefix := []byte(l.Key())
 		if wrote, err := e.wrote(tx, prefix); err != nil {
 			return nil, nil, false, err
 		} else if !wrote {
-			p.writes = append(p.writes, intent{prefix: prefix, lock: modes[l.key]})
+			p.writes = append(p.writes, intent{prefix: prefix, lock: modes[l.Key()]})
 		}
 	}
 	byVShard := map[uint16][]intent{}
@@ -201,7 +202,7 @@ func (pt *preparedTxns) add(p *prepared) {
 // the log, and hands its locks on. Its intents stay for readers until the
 // entry is applied. Caller holds Shard.mu.
 func (pt *preparedTxns) forget(p *prepared, ent *proposal) {
-	pt.s.locks.release(p.tx)
+	pt.s.locks.Release(&p.tx.Owner)
 	p.ending = ent.number
 	ent.then = append(ent.then, func() {
 		if pt.byID[p.id] != p {
@@ -229,10 +230,10 @@ func (pt *preparedTxns) adopt(l *loaded) {
 	for _, p := range l.prepared {
 		pt.serial++
 		p.number = pt.serial
-		p.tx = &txn{shard: pt.s, id: p.id}
+		p.tx = newTxn(pt.s, locktable.Identity{ID: p.id})
 		for _, w := range p.writes {
 			if w.lock != plan.NoLock { // as before: so they do not conflict
-				pt.s.locks.acquire(p.tx, w.prefix, w.lock)
+				pt.s.locks.Acquire(&p.tx.Owner, w.prefix, w.lock)
 			}
 		}
 		pt.add(p)

@@ -18,6 +18,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine/engines"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 )
 
@@ -65,7 +66,7 @@ func only(t *testing.T) (*Shard, *ticker) {
 	c.pass(24 * time.Hour)
 	s, err := Open(d.ID, Options{
 		Node: "n1", Epoch: d.Epoch, First: d.First, DB: db, Log: log.Group(uint64(d.ID)), Oracle: c, Peers: nobody{},
-		Catalog: follower, Tables: &engines.Tables{}, Detector: NewDetector(), Logger: quiet, Metrics: NewMetrics(nil),
+		Catalog: follower, Tables: &engines.Tables{}, Detector: locktable.NewDetector(), Logger: quiet, Metrics: NewMetrics(nil),
 		Fatal: fatal, Config: DefaultConfig(),
 	})
 	if err != nil {

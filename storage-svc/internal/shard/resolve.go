@@ -151,12 +151,8 @@ func (pt *preparedTxns) chase(key string) {
 	s := pt.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := s.locks.m[key]
-	if l == nil {
-		return
-	}
-	for _, h := range l.holders {
-		if p := pt.byID[h.tx.id]; p != nil {
+	for _, h := range s.locks.Holders([]byte(key)) {
+		if p := pt.byID[h.Owner().ID]; p != nil {
 			pt.pursue(p)
 		}
 	}
@@ -185,12 +181,8 @@ func (pt *preparedTxns) pursue(p *prepared) {
 // undecided returns the prepared transactions that hold a lock and were not asked
 // for. Caller holds Shard.mu.
 func (pt *preparedTxns) undecided(key string, asked map[*prepared]bool) (ps []*prepared) {
-	l := pt.s.locks.m[key]
-	if l == nil {
-		return nil
-	}
-	for _, h := range l.holders {
-		if p := pt.byID[h.tx.id]; p != nil && p.ending == 0 && !asked[p] {
+	for _, h := range pt.s.locks.Holders([]byte(key)) {
+		if p := pt.byID[h.Owner().ID]; p != nil && p.ending == 0 && !asked[p] {
 			ps = append(ps, p)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/engine/keyspace"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
@@ -48,7 +49,7 @@ type Shard struct {
 	proposer   proposer
 	orphans    orphanage
 	txns       openTxns
-	locks      lockTable
+	locks      *locktable.Table[*txn]
 	keeper     *keeper // a new one for each run
 	areas      earlyAreas
 	prepared   preparedTxns
@@ -72,7 +73,7 @@ func newShard(id uint32, o Options) *Shard {
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
 	s.orphans = orphanage{s: s}
 	s.txns = openTxns{s: s, byID: map[plan.TxnID]*txn{}}
-	s.locks = lockTable{m: map[string]*rowLock{}, detector: o.Detector}
+	s.locks = locktable.New[*txn](&s.mu, o.Detector, errNotWhole)
 	s.keeper = newKeeper(s, nil)
 	s.areas = earlyAreas{s: s}
 	s.prepared = preparedTxns{s: s, byID: map[plan.TxnID]*prepared{}}

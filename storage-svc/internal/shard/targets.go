@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 // chunk is how many rows are evaluated before others get the mutex.
@@ -42,7 +43,7 @@ func (st *statement) look(ctx context.Context) (err error) {
 		return nil
 	}
 	req := *st.req
-	req.Txn.Statement = st.tx.statements
+	req.Txn.Statement = st.tx.Statements
 	view, err := st.s.reads.view(ctx, &req, st.table, scopeOf(st.op, st.s.id))
 	if err != nil {
 		return err
@@ -75,7 +76,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 		look := false
 		var ask []*prepared
 		var full *command
-		w, err := func() (w *waiter, err error) {
+		w, err := func() (w *locktable.Waiter[*txn], err error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			e := eval{s: s, tx: st.tx, waited: waited}
@@ -106,10 +107,10 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 					continue
 				}
 				waited = ""
-				if !s.locks.holds(st.tx, b.key) {
+				if s.locks.Holder(&st.tx.Owner, []byte(b.key)) == nil {
 					waited = b.key
 				}
-				return s.locks.enqueue(st.tx, b), nil
+				return s.locks.Enqueue(&st.tx.Owner, b.key, b.mode), nil
 			}
 			full, err = s.areas.spill(st.tx, st.about.Class)
 			return nil, err
@@ -188,7 +189,7 @@ func (st *statement) scanned(ctx context.Context) (err error) {
 	}
 	most := src.Limit
 	req := *st.req
-	req.Txn.Statement = st.tx.statements
+	req.Txn.Statement = st.tx.Statements
 	view, err := s.reads.view(ctx, &req, st.table, scopeOf(st.req.Op, s.id))
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 // txn is what a transaction has at this shard before it is prepared: writes not
@@ -16,16 +17,12 @@ import (
 // that a Prepare finds either everything or nothing. Guarded by Shard.mu, the
 // overlay also by its own lock.
 type txn struct {
+	locktable.Owner[*txn]
 	shard    *Shard
-	id       plan.TxnID
 	anchor   uint16
-	born     int64
-	session  uint64
 	snapshot uint64
 	implicit bool // one statement in autocommit
 
-	statements uint32 // the last write statement that was evaluated
-	current    uint32 // the one under way
 	// overlay has the writes that are in memory; sealed those that are being written
 	// out to the area, oldest first. Version.TS is the sequence of the statement that
 	// wrote it.
@@ -49,8 +46,6 @@ type txn struct {
 	touched map[uint16]struct{}
 	fresh   []uint16
 
-	locks   []*rowLock
-	waits   *waiter // the last one, which may have its lock by now
 	renewed time.Time
 	busy    int  // statements under way
 	lost    bool // the run ended, or the transaction was dropped
@@ -58,8 +53,13 @@ type txn struct {
 	rows    *value.Batch // what the statement under way returns
 	// affected is how many rows are remembered as the answer of its commit.
 	affected int64
-	// keyShares is how many KEY SHARE locks it has taken.
-	keyShares int
+}
+
+// newTxn returns a transaction that has no locks or writes yet.
+func newTxn(s *Shard, who locktable.Identity) *txn {
+	tx := &txn{shard: s}
+	tx.Identity, tx.Txn = who, tx
+	return tx
 }
 
 // undo is how an overlay's prefix was before the statement.
@@ -81,8 +81,8 @@ func (tx *txn) put(prefix, val []byte) {
 	tx.undo = append(tx.undo, undo{prefix, old, had})
 	if !had {
 		tx.order = append(tx.order, prefix)
-	} else if mvcc.Statement(old.TS) < tx.current {
-		tx.older = append(tx.older, replaced{prefix, old, tx.current})
+	} else if mvcc.Statement(old.TS) < tx.Current {
+		tx.older = append(tx.older, replaced{prefix, old, tx.Current})
 	}
 	v := mvcc.Version{TS: tx.sequence(), Value: val, Own: true}
 	tx.overlay.Put(prefix, v)
@@ -112,7 +112,7 @@ const lockBytes = 200
 
 // size returns about the memory in use.
 func (tx *txn) size() int64 {
-	n := int64(tx.overlay.Bytes()) + int64(len(tx.locks))*lockBytes
+	n := int64(tx.overlay.Bytes()) + int64(len(tx.Locks()))*lockBytes
 	for _, part := range tx.sealed {
 		n += int64(part.layer.Bytes())
 	}
@@ -128,7 +128,7 @@ func (tx *txn) touch(vshard uint16) {
 
 // rollback takes back what the statement under way wrote; it does not count.
 func (tx *txn) rollback() {
-	tx.statements = min(tx.statements, tx.current-1)
+	tx.Statements = min(tx.Statements, tx.Current-1)
 	for i := len(tx.undo) - 1; i >= 0; i-- {
 		u := tx.undo[i]
 		if u.had {
@@ -138,10 +138,10 @@ func (tx *txn) rollback() {
 		}
 	}
 	tx.undo = nil
-	for n := len(tx.older); n > 0 && tx.older[n-1].by >= tx.current; n-- {
+	for n := len(tx.older); n > 0 && tx.older[n-1].by >= tx.Current; n-- {
 		tx.older = tx.older[:n-1]
 	}
-	tx.area.takeOut(tx.current)
+	tx.area.takeOut(tx.Current)
 }
 
 // takeBack undoes the statements from a number on, and what they did to locks. Nothing may be on its way into the area.
@@ -157,26 +157,25 @@ func (tx *txn) takeBack(e *eval, from uint32) error {
 		}
 	}
 	tx.area.takeOut(from)
-	tx.statements = from - 1
+	tx.Statements = from - 1
 	tx.fresh = slices.Collect(maps.Keys(tx.touched)) // who takes back may not have heard of them
-	locks := &tx.shard.locks
-	for _, l := range slices.Clone(tx.locks) {
-		h := l.holder(tx)
-		if h.last() < from {
+	for _, l := range slices.Clone(tx.Locks()) {
+		h := l.Holder(&tx.Owner)
+		if h.LastStatement() < from {
 			continue
 		}
-		key := []byte(l.key)
-		if h.by >= from && tx.area != nil {
+		key := []byte(l.Key())
+		if h.FirstStatement() >= from && tx.area != nil {
 			// Its lock may have been let go when the row was written out.
 			w, ok, err := e.besides().Early(tx.all(), key, true)
 			if err != nil {
 				return err
 			}
 			if ok {
-				h.had(plan.LockMode(w.Mode), mvcc.Statement(w.First))
+				h.Backdate(plan.LockMode(w.Mode), mvcc.Statement(w.First))
 			}
 		}
-		locks.unlock(tx, key)
+		tx.shard.locks.Unlock(&tx.Owner, key)
 	}
 	return nil
 }

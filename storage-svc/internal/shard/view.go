@@ -112,11 +112,11 @@ func (rd *reads) own(req *wire.ExecuteRequest) (o own, err error) {
 	switch {
 	case tx == nil && req.Txn.Statement == 0:
 		return o, nil
-	case tx == nil || tx.statements < req.Txn.Statement:
+	case tx == nil || tx.Statements < req.Txn.Statement:
 		return o, errNotWhole()
 	}
 	tx.renewed, o.rests = now(), s.proposer.settled(tx.dep)
-	if req.Txn.Statement < tx.statements {
+	if req.Txn.Statement < tx.Statements {
 		o.layers = append(o.layers, tx.overlayAt(req.Txn.Statement))
 		if n := len(tx.sealed); n > 0 { // what these replaced is in the area alone
 			o.rests = s.proposer.settled(max(tx.dep, tx.sealed[n-1].entry))

@@ -8,10 +8,11 @@ import (
 	"nodedb.internal/services/rpc/transport/capacity"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
 // await waits until the lock is granted. Without the grant it has left the queue.
-func (ot *openTxns) await(ctx context.Context, w *waiter, timeout time.Duration) error {
+func (ot *openTxns) await(ctx context.Context, w *locktable.Waiter[*txn], timeout time.Duration) error {
 	s := ot.s
 	var expired <-chan time.Time
 	if timeout > 0 {
@@ -24,7 +25,7 @@ func (ot *openTxns) await(ctx context.Context, w *waiter, timeout time.Duration)
 	var err error
 	for err == nil {
 		select {
-		case err := <-w.granted:
+		case err := <-w.Granted():
 			return err
 		case <-long.C:
 			err = capacity.GiveBack(ctx)
@@ -35,14 +36,14 @@ func (ot *openTxns) await(ctx context.Context, w *waiter, timeout time.Duration)
 		}
 	}
 	s.mu.Lock()
-	left := s.locks.leave(w)
+	left := s.locks.Leave(w)
 	s.mu.Unlock()
 	if left {
 		return err
 	}
 	// Granted at the last moment: as good as granted in time, unless the request
 	// is over.
-	if granted := <-w.granted; granted != nil || ctx.Err() == nil {
+	if granted := <-w.Granted(); granted != nil || ctx.Err() == nil {
 		return granted
 	}
 	return err
@@ -52,35 +53,26 @@ func (ot *openTxns) await(ctx context.Context, w *waiter, timeout time.Duration)
 // ends or it has to give way. Both are stood in for: neither need have anything at this shard.
 func (ot *openTxns) standBehind(ctx context.Context, req *wire.ExecuteRequest, other plan.TxnID) error {
 	s := ot.s
-	first, second := &txn{shard: s, id: other}, &txn{shard: s, id: req.Txn.ID, born: req.Txn.Born, session: req.Session}
-	key := "behind " + string(other[:]) + string(second.id[:])
+	first := newTxn(s, locktable.Identity{ID: other})
+	second := newTxn(s, locktable.Identity{ID: req.Txn.ID, Born: req.Txn.Born, Session: req.Session})
+	key := "behind " + string(other[:]) + string(second.ID[:])
 	s.mu.Lock()
 	if err := s.lead.check(req); err != nil {
 		s.mu.Unlock()
 		return err
 	}
-	s.locks.acquire(first, []byte(key), plan.ForKeyShare)
-	w := s.locks.enqueue(second, &blocked{key, plan.ForUpdate})
+	s.locks.Acquire(&first.Owner, []byte(key), plan.ForKeyShare)
+	w := s.locks.Enqueue(&second.Owner, key, plan.ForUpdate)
 	s.mu.Unlock()
 	err := ot.await(ctx, w, 0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.locks.release(first)
+	s.locks.Release(&first.Owner)
 	return err
 }
 
-// refuse takes a victim out of its queue.
-func (s *Shard) refuse(w *waiter) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if w.claim != nil {
-		if s.lead.ready {
-			s.keeper.refuse(w)
-		}
-		return
-	}
-	w.over = true
-	if s.locks.leave(w) {
-		w.granted <- errDeadlock()
-	}
+// Waits returns the lock waits of the shard's process that have lasted long enough to be reported.
+func (s *Shard) Waits(t time.Time) *wire.LockWaits {
+	waits, _ := s.opts.Detector.Waits(t)
+	return &wire.LockWaits{Node: s.opts.Node, Waits: waits}
 }

@@ -98,7 +98,7 @@ func (st *statement) answer(ctx context.Context, reply *wire.ExecuteReply, err e
 	}
 	if err := st.tell(ctx, sink); err != nil {
 		if st.tx != nil && !st.tx.implicit {
-			_, _ = st.s.txns.release(st.req, &plan.Release{Txn: st.tx.id, From: st.req.Txn.Statement}) // else COMMIT fails
+			_, _ = st.s.txns.release(st.req, &plan.Release{Txn: st.tx.ID, From: st.req.Txn.Statement}) // else COMMIT fails
 		}
 		return nil, err
 	}
@@ -262,7 +262,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 			st.tx.rollback()
 		}
 		// A transaction that was dropped meanwhile may have got a lock since.
-		if st.tx.lost || failed && (implicit || st.req.Prepare != nil && s.prepared.byID[st.tx.id] == nil) {
+		if st.tx.lost || failed && (implicit || st.req.Prepare != nil && s.prepared.byID[st.tx.ID] == nil) {
 			s.txns.drop(st.tx)
 		}
 		st.tx.undo = nil
@@ -348,7 +348,7 @@ func (st *statement) enter(implicit bool) error {
 		}
 		part.req, part.tx = st.req, tx
 	}
-	tx.current = tx.statements + 1
+	tx.Current = tx.Statements + 1
 	tx.busy++
 	st.during = s.lead.run
 	tx.undo = tx.undo[:0]
@@ -360,7 +360,7 @@ func (st *statement) enter(implicit bool) error {
 func (st *statement) holds() bool {
 	st.s.mu.Lock()
 	defer st.s.mu.Unlock()
-	return len(st.tx.touched)+len(st.tx.locks) > 0
+	return len(st.tx.touched)+len(st.tx.Locks()) > 0
 }
 
 // finish counts the statement and returns what its answer waits for.
@@ -371,7 +371,7 @@ func (st *statement) finish() (*command, error) {
 	if st.tx.lost {
 		return nil, st.lostTxn()
 	}
-	st.tx.statements = st.tx.current
+	st.tx.Statements = st.tx.Current
 	if st.tx.dep == 0 || st.blind() {
 		return nil, nil
 	}
@@ -408,7 +408,7 @@ func (st *statement) vshards() []uint16 {
 	s, tx := st.s, st.tx
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(tx.touched) == 0 && len(tx.locks) > 0 {
+	if len(tx.touched) == 0 && len(tx.Locks()) > 0 {
 		tx.touch(s.opts.First)
 	}
 	fresh := tx.fresh

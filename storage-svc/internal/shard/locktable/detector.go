@@ -1,4 +1,4 @@
-package shard
+package locktable
 
 import (
 	"encoding/binary"
@@ -6,21 +6,21 @@ import (
 	"sync"
 	"time"
 
-	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/schema/plan"
 )
 
 // Detector finds deadlocks among the transactions that wait in the shards of one
-// process. It is safe for concurrent use, under any Shard.mu.
+// process. It is safe for concurrent use, under the mutex of any Table.
 type Detector struct {
 	mu sync.Mutex
 	// waits has, for each waiting transaction, its waits: one a shard at most.
 	waits map[plan.TxnID][]*edge
-	// sessions has the transaction that a session waits in, by anyOf.
+	// sessions has the transaction that a session waits in, by SessionTarget.
 	sessions map[plan.TxnID]plan.TxnID
 	// victims has the waits that are being refused, by transaction. A victim is in
 	// no cycle any more: its transaction ends, whatever else it waits for.
-	victims map[plan.TxnID]*waiter
+	victims map[plan.TxnID]*Wait
 	numbers uint64        // given to waits so far
 	begun   chan struct{} // gets a token when a wait begins
 	// refusing are the refusals under way. They begin under mu.
@@ -29,33 +29,44 @@ type Detector struct {
 
 // edge is one wait.
 type edge struct {
-	waiter *waiter
-	on     []target
+	waiter *Wait
+	on     []Target
 	number uint64
 	since  time.Time
 }
 
-// target is whom a wait is for: one who holds the lock, or only stands before it
-// in the queue.
-type target struct {
-	id    plan.TxnID
-	holds bool
+// Wait is a transaction's wait for a row lock, or for any other lock that takes part in deadlock detection.
+type Wait struct {
+	Identity
+	// Request is aborted if the transaction is chosen as a victim.
+	Request interface {
+		// Abort is called in a goroutine of its own, and may find that the wait has already ended.
+		Abort()
+	}
+	fatal bool // The transaction ends with this wait.
+}
+
+// Target is a transaction that another one waits for. It either holds the lock, or is only earlier in
+// the queue.
+type Target struct {
+	ID    plan.TxnID
+	Holds bool
 }
 
 // NewDetector returns a Detector without waits.
 func NewDetector() *Detector {
 	return &Detector{
-		waits: map[plan.TxnID][]*edge{}, victims: map[plan.TxnID]*waiter{}, begun: make(chan struct{}, 1),
+		waits: map[plan.TxnID][]*edge{}, victims: map[plan.TxnID]*Wait{}, begun: make(chan struct{}, 1),
 		sessions: map[plan.TxnID]plan.TxnID{},
 	}
 }
 
-// wait notes whom w waits for now, in place of what was noted before. Of every
-// cycle that this closes the youngest transaction is refused its lock.
-func (d *Detector) wait(w *waiter, on []target) {
+// Watch records the transactions that w now waits for, replacing the earlier ones. It aborts the
+// youngest transaction of every cycle that this closes.
+func (d *Detector) Watch(w *Wait, on []Target) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	id := w.tx.id
+	id := w.ID
 	var e *edge
 	for _, have := range d.waits[id] {
 		if have.waiter == w {
@@ -65,7 +76,7 @@ func (d *Detector) wait(w *waiter, on []target) {
 	switch {
 	case e == nil:
 		d.numbers++
-		e = &edge{waiter: w, number: d.numbers, since: now()}
+		e = &edge{waiter: w, number: d.numbers, since: clock.Now()}
 		select {
 		case d.begun <- struct{}{}:
 		default:
@@ -78,17 +89,17 @@ func (d *Detector) wait(w *waiter, on []target) {
 	d.search(id)
 }
 
-// anyOf stands for whichever transaction a session waits in.
-func anyOf(session uint64) (id plan.TxnID) {
+// SessionTarget returns an ID that stands for whichever transaction a session waits in.
+func SessionTarget(session uint64) (id plan.TxnID) {
 	binary.BigEndian.PutUint64(id[8:], session)
 	return id
 }
 
 // add notes a new wait. Caller holds d.mu.
 func (d *Detector) add(e *edge) {
-	tx := e.waiter.tx
-	if d.waits[tx.id] = append(d.waits[tx.id], e); tx.session != 0 {
-		d.sessions[anyOf(tx.session)] = tx.id
+	tx := e.waiter
+	if d.waits[tx.ID] = append(d.waits[tx.ID], e); tx.Session != 0 {
+		d.sessions[SessionTarget(tx.Session)] = tx.ID
 	}
 }
 
@@ -105,28 +116,28 @@ func (d *Detector) search(id plan.TxnID) {
 
 // refuse makes a wait's transaction a victim. Caller holds d.mu.
 func (d *Detector) refuse(e *edge) {
-	d.victims[e.waiter.tx.id] = e.waiter
-	d.refusing.Go(func() { e.waiter.tx.shard.refuse(e.waiter) }) // its shard's mutex may not be ours
+	d.victims[e.waiter.ID] = e.waiter
+	d.refusing.Go(e.waiter.Request.Abort) // its shard's mutex may not be ours
 }
 
 // Close waits for the refusals under way. The shards are closed: nobody waits for a
 // lock any more.
 func (d *Detector) Close() { d.refusing.Wait() }
 
-// done forgets a wait. A victim may get the lock before it is refused: then its
+// Done forgets a wait. A victim may get the lock before it is refused: then its
 // transaction goes on, and what that still waits for counts again.
-func (d *Detector) done(w *waiter) {
+func (d *Detector) Done(w *Wait) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	id := w.tx.id
+	id := w.ID
 	edges := slices.DeleteFunc(d.waits[id], func(e *edge) bool { return e.waiter == w })
-	spared := d.victims[id] == w && !w.over
+	spared := d.victims[id] == w && !w.fatal
 	if spared || len(edges) == 0 {
 		delete(d.victims, id)
 	}
 	if len(edges) == 0 {
 		delete(d.waits, id)
-		if s := anyOf(w.tx.session); d.sessions[s] == id {
+		if s := SessionTarget(w.Session); d.sessions[s] == id {
 			delete(d.sessions, s)
 		}
 		return
@@ -153,16 +164,16 @@ func (d *Detector) cycle(start plan.TxnID) *edge {
 		for _, e := range d.waits[id] {
 			path = append(path, step{e, wants})
 			for _, next := range e.on {
-				if in, ok := d.sessions[next.id]; ok {
-					next.id = in
+				if in, ok := d.sessions[next.ID]; ok {
+					next.ID = in
 				}
-				if next.id == start {
-					path[0].wants = path[0].wants || next.holds
+				if next.ID == start {
+					path[0].wants = path[0].wants || next.Holds
 					return true
 				}
-				if !seen[next.id] && d.victims[next.id] == nil {
-					seen[next.id] = true
-					if visit(next.id, next.holds) {
+				if !seen[next.ID] && d.victims[next.ID] == nil {
+					seen[next.ID] = true
+					if visit(next.ID, next.Holds) {
 						return true
 					}
 				}
@@ -179,16 +190,11 @@ func (d *Detector) cycle(start plan.TxnID) *edge {
 		if !s.wants {
 			continue
 		}
-		a := s.e.waiter.tx
-		if youngest == nil || a.born > youngest.waiter.tx.born ||
-			a.born == youngest.waiter.tx.born && string(a.id[:]) > string(youngest.waiter.tx.id[:]) {
+		a := s.e.waiter
+		if youngest == nil || a.Born > youngest.waiter.Born ||
+			a.Born == youngest.waiter.Born && string(a.ID[:]) > string(youngest.waiter.ID[:]) {
 			youngest = s.e
 		}
 	}
 	return youngest
-}
-
-func errDeadlock() error {
-	return dberr.New(dberr.DeadlockDetected, "deadlock detected").
-		WithDetail("The transaction waited for a row lock in a cycle with others, and is the youngest of them.")
 }

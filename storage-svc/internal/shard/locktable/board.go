@@ -1,4 +1,4 @@
-package shard
+package locktable
 
 import (
 	"bytes"
@@ -41,20 +41,14 @@ func (d *Detector) Waits(t time.Time) (waits []wire.LockWait, others bool) {
 				others = true
 				continue
 			}
-			w := wire.LockWait{Number: e.number, Txn: id, Born: e.waiter.tx.born, Session: e.waiter.tx.session}
+			w := wire.LockWait{Number: e.number, Txn: id, Born: e.waiter.Born, Session: e.waiter.Session}
 			for _, on := range e.on[:min(len(e.on), wire.MaxWaitTargets)] {
-				w.On = append(w.On, wire.LockTarget{Txn: on.id, Holds: on.holds})
+				w.On = append(w.On, wire.LockTarget{Txn: on.ID, Holds: on.Holds})
 			}
 			waits = append(waits, w)
 		}
 	}
 	return waits, others
-}
-
-// Waits returns those of the shard's process.
-func (s *Shard) Waits(t time.Time) *wire.LockWaits {
-	waits, _ := s.opts.Detector.Waits(t)
-	return &wire.LockWaits{Node: s.opts.Node, Waits: waits}
 }
 
 // Refuse ends waits of this process that are part of a deadlock, as far as they
@@ -97,16 +91,16 @@ func (b *Board) Report(m *wire.LockWaits, t time.Time) wire.LockVictims {
 	}
 	b.reports[m.Node] = waitReport{t, m.Waits}
 	d := NewDetector()
-	own := map[*waiter]bool{}
+	own := map[*Wait]bool{}
 	for node, r := range b.reports {
 		if t.Sub(r.at) > boardKeeps {
 			delete(b.reports, node)
 			continue
 		}
 		for _, w := range r.waits {
-			e := &edge{waiter: &waiter{tx: &txn{id: w.Txn, born: w.Born, session: w.Session}}, number: w.Number}
+			e := &edge{waiter: &Wait{Identity: Identity{ID: w.Txn, Born: w.Born, Session: w.Session}}, number: w.Number}
 			for _, on := range w.On {
-				e.on = append(e.on, target{on.Txn, on.Holds})
+				e.on = append(e.on, Target{on.Txn, on.Holds})
 			}
 			own[e.waiter] = node == m.Node
 			d.add(e)
@@ -125,7 +119,7 @@ func (b *Board) Report(m *wire.LockWaits, t time.Time) wire.LockVictims {
 			if e == nil {
 				break
 			}
-			d.victims[e.waiter.tx.id] = e.waiter
+			d.victims[e.waiter.ID] = e.waiter
 			if own[e.waiter] {
 				victims = append(victims, e.number)
 			}

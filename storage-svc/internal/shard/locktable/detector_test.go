@@ -1,0 +1,152 @@
+package locktable
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/plan"
+)
+
+// stateOf names how a wait stands.
+func stateOf(w *waiter) string {
+	switch err, ok := answer(w); {
+	case !ok:
+		return "waits"
+	case err == nil:
+		return "granted"
+	case errors.Is(err, dberr.DeadlockDetected):
+		return "deadlock"
+	default:
+		return err.Error()
+	}
+}
+
+func want(t *testing.T, w *waiter, state string) {
+	t.Helper()
+	if got := stateOf(w); got != state {
+		t.Errorf("the wait of %d: %s, want %s", w.owner.Born, got, state)
+	}
+}
+
+// Two share a row and want to write it. One gives way, and the other gets the row
+// once the first is gone, whoever asked first.
+func TestOneVictimOfTwoWhoWantMore(t *testing.T) {
+	for _, born := range [][2]int64{{1, 2}, {2, 1}} {
+		t.Run(fmt.Sprintf("born %d and %d", born[0], born[1]), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				locks := newTable(NewDetector())
+				a, b := begin(born[0]), begin(born[1])
+				locks.Acquire(a, []byte("row"), plan.ForShare)
+				locks.Acquire(b, []byte("row"), plan.ForShare)
+				locks.mu.Lock()
+				older := locks.Enqueue(a, "row", plan.ForNoKeyUpdate)
+				younger := locks.Enqueue(b, "row", plan.ForNoKeyUpdate)
+				locks.mu.Unlock()
+				if born[0] > born[1] {
+					older, younger = younger, older
+				}
+				synctest.Wait()
+				want(t, younger, "deadlock")
+				locks.Release(younger.owner)
+				want(t, older, "granted")
+				if d := locks.detector; len(d.waits)+len(d.victims) > 0 {
+					t.Errorf("%d waits and %d victims are left", len(d.waits), len(d.victims))
+				}
+			})
+		})
+	}
+}
+
+// One wait closes two cycles at once. Each has its victim.
+func TestAVictimForEachCycle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := newTable(NewDetector())
+		there := newTable(locks.detector)
+		a, b, c := begin(1), begin(2), begin(3)
+		locks.Acquire(b, []byte("row"), plan.ForShare)
+		locks.Acquire(c, []byte("row"), plan.ForShare)
+		aThere := visit(a)
+		there.Acquire(aThere, []byte("b's"), plan.ForUpdate)
+		there.Acquire(aThere, []byte("c's"), plan.ForUpdate)
+		wb := there.Enqueue(visit(b), "b's", plan.ForUpdate)
+		wc := there.Enqueue(visit(c), "c's", plan.ForUpdate)
+		wa := locks.Enqueue(a, "row", plan.ForUpdate)
+		synctest.Wait()
+		want(t, wa, "waits")
+		want(t, wb, "deadlock")
+		want(t, wc, "deadlock")
+	})
+}
+
+// A victim whose lock was granted before it could be refused goes on. What its
+// transaction waits for elsewhere counts again.
+func TestASparedVictimCountsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := newTable(NewDetector())
+		there := newTable(locks.detector)
+		a, b, c := begin(1), begin(3), begin(2)
+		bThere, cThere := visit(b), visit(c)
+		// b and a wait for each other.
+		locks.Acquire(a, []byte("row"), plan.ForUpdate)
+		there.Acquire(bThere, []byte("other"), plan.ForUpdate)
+		wa := there.Enqueue(visit(a), "other", plan.ForUpdate)
+		// So do b and c.
+		there.Acquire(cThere, []byte("third"), plan.ForUpdate)
+		locks.mu.Lock()
+		wb := locks.Enqueue(b, "row", plan.ForUpdate)
+		locks.Acquire(b, []byte("fourth"), plan.ForUpdate)
+		wb2 := there.Enqueue(bThere, "third", plan.ForUpdate)
+		wc := locks.Enqueue(c, "fourth", plan.ForUpdate)
+		locks.Unlock(a, []byte("row")) // a goes back to a savepoint
+		locks.mu.Unlock()
+		synctest.Wait()
+		want(t, wb, "granted")
+		want(t, wb2, "deadlock")
+		want(t, wa, "waits")
+		want(t, wc, "waits")
+	})
+}
+
+// A request waits for those who hold the lock in a way that excludes it. A row
+// that is also locked more weakly closes no cycle.
+func TestNoDeadlockWithOneWhoIsNotInTheWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := newTable(NewDetector())
+		weak, strong, w := begin(1), begin(2), begin(3)
+		locks.Acquire(weak, []byte("row"), plan.ForKeyShare)
+		locks.Acquire(strong, []byte("row"), plan.ForShare)
+		locks.Acquire(w, []byte("other"), plan.ForUpdate)
+		ww := locks.Enqueue(w, "row", plan.ForNoKeyUpdate)
+		wweak := locks.Enqueue(weak, "other", plan.ForUpdate)
+		synctest.Wait()
+		want(t, ww, "waits")
+		want(t, wweak, "waits")
+		locks.Release(strong)
+		want(t, ww, "granted")
+	})
+}
+
+// A holder that makes its lock stronger without waiting gets in the way of those
+// who were not waiting for it.
+func TestDeadlockWithAHolderThatGrewStronger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := newTable(NewDetector())
+		weak, strong, w := begin(3), begin(2), begin(1)
+		locks.Acquire(weak, []byte("row"), plan.ForKeyShare)
+		locks.Acquire(strong, []byte("row"), plan.ForShare)
+		locks.Acquire(w, []byte("other"), plan.ForUpdate)
+		ww := locks.Enqueue(w, "row", plan.ForNoKeyUpdate)
+		there := newTable(locks.detector) // weak waits in one shard, and goes on in another
+		there.Acquire(visit(w), []byte("third"), plan.ForUpdate)
+		wweak := there.Enqueue(visit(weak), "third", plan.ForUpdate)
+		if !locks.Acquire(weak, []byte("row"), plan.ForShare) {
+			t.Fatal("two cannot share the row")
+		}
+		synctest.Wait()
+		want(t, ww, "waits")
+		want(t, wweak, "deadlock")
+	})
+}
