@@ -3,7 +3,7 @@ SHELL := /bin/bash
 FUZZTIME ?= 60s
 RUN ?= .
 
-.PHONY: help run test build gen lint bench fuzz soak ci clean
+.PHONY: help run test record build gen lint bench fuzz soak ci clean
 
 help: ## show this list
 	@awk -F':.*## ' '/^[a-z]+:.*## /{printf "  make %-7s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -14,6 +14,9 @@ run: ## start NodeDB on 127.0.0.1:6432, data in ./nodedb-data
 test: ## all tests, of the long ones a sample; needs nothing but Go
 	@.ci/peers
 	.ci/test -timeout 10m
+
+record: ## record PostgreSQL's answers to the SQL test scripts; RUN=regexp chooses
+	go test ./test/sqldiff -run '^TestScripts$$/$(RUN)' -record
 
 build: ## build everything; the binary is bin/nodedb
 	go build work

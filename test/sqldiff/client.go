@@ -104,6 +104,11 @@ func (c *Client) Run(ctx context.Context, s *Statement, m Mode) *Outcome {
 	return o
 }
 
+// exec runs SQL without parameters in the simple protocol.
+func (c *Client) exec(ctx context.Context, sql string) *Outcome {
+	return c.Run(ctx, &Statement{SQL: sql}, Simple)
+}
+
 func (c *Client) sendExtended(s *Statement, m Mode) error {
 	parse := &pgproto3.Parse{Query: s.SQL}
 	bind := &pgproto3.Bind{}

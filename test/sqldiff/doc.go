@@ -1,18 +1,20 @@
-// Package sqldiff runs SQL on NodeDB and on PostgreSQL in the same run, statement
-// by statement over the wire, and compares what the two say: rows, column names,
-// types, typmods, command tags, SQLSTATE, error positions, notices.
+// Package sqldiff compares NodeDB's answers to SQL statements with PostgreSQL's: rows, column
+// names, types, typmods, command tags, SQLSTATEs, error positions and notices. A message that is
+// only worded differently is reported, but it is not a failure.
 //
-// Statements come from three places: scripts in testdata (script.go has their
-// form), a generator that makes random queries from a seed (generate.go, library.go,
-// pattern.go, shape.go; joins.go over random tables), and,
-// where NODEDB_TEST_DATA names a folder that has it, PostgreSQL's own regression
-// statements. Scripts and generator are gates; the regression statements are a
-// measurement.
+// The statements come from three sources:
 //
-// NODEDB_TEST_CLUSTER=processes has NodeDB's side of the scripts and the generator be a
-// cluster of processes; CI plays them on a single one.
+//   - TestScripts runs the scripts in testdata; [Statement] describes their syntax. In `make test`
+//     it compares with the answers in testdata/recorded, so it needs no PostgreSQL. After you
+//     change a script, `make record RUN=name` records its answers again. In `make ci` it compares
+//     with a live server and fails if a recording is stale. testdata/excuses.txt lists statements
+//     that NodeDB does not support. Only feature_not_supported (0A000) can be excused, and an
+//     excuse that no statement needs is a failure.
+//   - TestGenerated and TestJoins generate random statements from a seed.
+//   - TestLockstep runs the statements of PostgreSQL's regression suite, which it reads from
+//     outside the repository; see [Lockstep]. testdata/lockstep/explained.txt lists the known
+//     differences.
 //
-// Words of messages are compared and reported, but they are no failure. What
-// NodeDB does not offer yet is in testdata/excuses.txt; only an answer 0A000 can
-// be excused, never a wrong row, and an excuse that nothing needs is a failure.
+// The last two need a live PostgreSQL, so they run only in `make ci` or when -run names them.
+// With NODEDB_TEST_CLUSTER=processes, NodeDB is a cluster of processes.
 package sqldiff

@@ -50,9 +50,8 @@ func (p *Pair) Run(ctx context.Context, s *Statement, m Mode) (want, got *Outcom
 
 var creates = regexp.MustCompile(`(?i)CREATE (?:TEMP )?(TABLE|SEQUENCE) (?:IF NOT EXISTS )?([a-z_0-9]+|"[^"]+")`)
 
-// Clean ends what is open and drops, on both sides, the tables and then the
-// sequences that statements create.
-func (p *Pair) Clean(ctx context.Context, statements []*Statement) error {
+// Clean drops the tables and then the sequences that the statements create.
+func (c *Client) Clean(ctx context.Context, statements []*Statement) error {
 	var tables, sequences []string
 	for _, s := range statements {
 		switch m := creates.FindStringSubmatch(s.SQL); {
@@ -63,14 +62,9 @@ func (p *Pair) Clean(ctx context.Context, statements []*Statement) error {
 			sequences = append(sequences, "SEQUENCE IF EXISTS "+m[2])
 		}
 	}
-	for _, c := range []*Client{p.Want, p.Got} {
-		if c.tx != 'I' {
-			c.Run(ctx, &Statement{SQL: "ROLLBACK"}, Simple)
-		}
-		for _, what := range slices.Concat(tables, sequences) {
-			if o := c.Run(ctx, &Statement{SQL: "DROP " + what + " CASCADE"}, Simple); o.Err != nil || o.Lost != nil {
-				return fmt.Errorf("drop %s: %v", what, o)
-			}
+	for _, what := range slices.Concat(tables, sequences) {
+		if o := c.exec(ctx, "DROP "+what+" CASCADE"); o.Err != nil || o.Lost != nil {
+			return fmt.Errorf("drop %s: %v", what, o)
 		}
 	}
 	return nil

@@ -8,10 +8,55 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// servers starts PostgreSQL and a NodeDB of four shards and returns where they
-// are.
+// servers starts PostgreSQL and NodeDB and returns their connection strings.
 func servers(t *testing.T) (postgres, nodedb string) {
 	t.Helper()
-	pg := peer.StartPostgres(t, "lc_messages=C", "fsync=off")
-	return pg.DSN(), cluster.Open(t, embedded.Config{Shards: 4}).DSN()
+	return startPostgres(t).DSN(), startNodeDB(t)
+}
+
+func startPostgres(t *testing.T) *peer.Postgres {
+	t.Helper()
+	return peer.StartPostgres(t, "lc_messages=C", "fsync=off", "jit=off")
+}
+
+// startNodeDB starts a NodeDB with four shards and returns its connection string.
+func startNodeDB(t *testing.T) string {
+	t.Helper()
+	return cluster.Open(t, embedded.Config{Shards: 4}).DSN()
+}
+
+// connectPair connects to both servers until the test ends.
+func connectPair(t *testing.T, postgres, nodedb string) *Pair {
+	t.Helper()
+	p, err := Connect(t.Context(), postgres, nodedb)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Close)
+	return p
+}
+
+// resetPostgres replaces the database with an empty one and drops the roles that tests created.
+// That is much faster than starting another server.
+func resetPostgres(t *testing.T, postgres *peer.Postgres) {
+	t.Helper()
+	admin := *postgres
+	admin.Database = "postgres"
+	c, err := Dial(t.Context(), admin.DSN(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for _, sql := range []string{
+		"DROP DATABASE " + postgres.Database + " WITH (FORCE)",
+		"CREATE DATABASE " + postgres.Database,
+		"ALTER ROLE CURRENT_USER RESET ALL",
+		`DO $$ DECLARE r name; BEGIN
+			FOR r IN SELECT rolname FROM pg_roles WHERE oid >= 16384 LOOP EXECUTE format('DROP ROLE %I', r); END LOOP;
+		END $$`,
+	} {
+		if o := c.exec(t.Context(), sql); o.Err != nil || o.Lost != nil {
+			t.Fatalf("%s: %v", sql, o)
+		}
+	}
 }

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bufio"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // Postgres is a PostgreSQL server that belongs to a test.
@@ -25,12 +28,23 @@ func (p *Postgres) DSN() string {
 	return fmt.Sprintf("postgres://%s@%s/%s?sslmode=disable", p.User, p.Addr, p.Database)
 }
 
+// SkipUnlessLivePostgres skips a test whose result depends on the installed release of
+// PostgreSQL, so that a new point release cannot break `make test`. The test runs with
+// NODEDB_TEST_LONG, which `make ci` sets, and whenever the -run flag selects tests.
+func SkipUnlessLivePostgres(t testing.TB) {
+	t.Helper()
+	if run := flag.Lookup("test.run"); length.Sample() && run != nil && run.Value.String() == "" {
+		t.Skip("depends on the installed PostgreSQL: runs with NODEDB_TEST_LONG=1 or -run")
+	}
+}
+
 // StartPostgres starts a PostgreSQL 15 in a temporary directory, with the user and
 // database "nodedb", no password, collation C, and the given settings
-// ("name=value"). It stops when the test ends. Where PostgreSQL is missing the
-// test is skipped.
+// ("name=value"). It stops when the test ends. The test is skipped if PostgreSQL is
+// missing, and under the conditions of [SkipUnlessLivePostgres].
 func StartPostgres(t testing.TB, settings ...string) *Postgres {
 	t.Helper()
+	SkipUnlessLivePostgres(t)
 	bin := filepath.Dir(Find(t, "initdb"))
 	if found := "/usr/lib/postgresql/15/bin"; isDir(found) {
 		bin = found

@@ -17,6 +17,9 @@ import (
 // run runs a program of PostgreSQL's, and returns its output and its warnings.
 func run(t *testing.T, input, program, dsn string, args ...string) (out, warnings string) {
 	t.Helper()
+	if program != "psql" {
+		peer.SkipUnlessLivePostgres(t) // point releases change what the dump tools send and write
+	}
 	path := filepath.Join("/usr/lib/postgresql/15/bin", program)
 	if _, err := os.Stat(path); err != nil {
 		path = peer.Find(t, program)

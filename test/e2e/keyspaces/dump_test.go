@@ -33,6 +33,7 @@ func TestKeyspacesAreCarriedOver(t *testing.T) {
 		to.sql(t).want(`SELECT conname FROM pg_constraint WHERE conname LIKE 'nodedb%' ORDER BY 1`, "nodedb_keyspace; nodedb_keyspace_spread_events_$K")
 	}
 	t.Run("by pg_dump", func(t *testing.T) {
+		peer.SkipUnlessLivePostgres(t)
 		dump, to := run(t, "", peer.Find(t, "pg_dump"), "-d", from.DSN()), start(t)
 		if described := run(t, dump+`\d public.wide`, peer.Find(t, "psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-d", to.DSN()); !strings.Contains(described, "jsonb") {
 			t.Errorf(`\d shows %s`, described)

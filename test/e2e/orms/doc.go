@@ -5,7 +5,7 @@
 //
 // A program prints what it sees, and output.txt in its folder of testdata is what it prints
 // with PostgreSQL 15. NODEDB_TEST_ORMS=postgres runs the programs there, and
-// NODEDB_TEST_ORMS=rewrite writes the files from that.
+// NODEDB_TEST_ORMS=rewrite writes the files from that. Both need -run or NODEDB_TEST_LONG.
 //
 // But for GORM the libraries are Debian's, which .ci/peers installs.
 package orms
