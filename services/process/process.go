@@ -16,6 +16,7 @@ import (
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/process/control"
 	"nodedb.internal/services/rpc/pki"
@@ -85,6 +86,7 @@ type Process struct {
 	registries *security.Registries
 	lease      *security.Lease
 	checker    *checker
+	panics     panics.Recorder
 }
 
 // Start builds the services and begins startup; it does not await its end, see
@@ -98,6 +100,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 		return nil, err
 	}
 	p := &Process{opts: opts, log: opts.Logger, loop: transport.NewLoopback(mode), started: time.Now(), registries: security.NewRegistries()}
+	p.log = p.panics.Wrap(p.log)
 	if opts.Intercept != nil {
 		p.loop = transport.Intercept(opts.Intercept)
 	}
@@ -343,8 +346,12 @@ func (p *Process) Advertised() string {
 // sayTroubles returns what hinders the process although it runs, each with what to do about
 // it on a line of its own.
 func (p *Process) sayTroubles() (all []string) {
+	troubles := p.panics.Findings()
 	for _, f := range p.troubles {
-		if err := f(); err != nil {
+		troubles = append(troubles, f())
+	}
+	for _, err := range troubles {
+		if err != nil {
 			e := dberr.From(err)
 			all = append(all, e.Error()+"\n"+cmp.Or(e.Hint, e.Code.Info().Advice))
 		}

@@ -20,6 +20,7 @@ import (
 	"nodedb.internal/services/base/config"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/base/panics"
 )
 
 // TestMain lets the test binary play a service: see TestSignals.
@@ -410,5 +411,19 @@ func TestShortMemoryIsATrouble(t *testing.T) {
 	all := p.sayTroubles()
 	if len(all) != 1 || !strings.Contains(all[0], "keep 1 MB\n") || !strings.Contains(all[0], "--query-memory") {
 		t.Errorf("got %q", all)
+	}
+}
+
+func TestLoggedPanicIsATrouble(t *testing.T) {
+	p, err := Start(Options{}, part{"jobs", func(env *Env) error {
+		panics.Log(env.Logger(), "a schema job", panics.Catch(func() error { panic("planted") }))
+		return nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Stop(t.Context())
+	if all := p.sayTroubles(); len(all) != 1 || !strings.HasPrefix(all[0], "a schema job panicked") || !strings.Contains(all[0], "planted") {
+		t.Errorf("got %q, want one finding about the panic", all)
 	}
 }
