@@ -155,6 +155,7 @@ func (s *Service) Build(env *process.Env) error {
 		return s.join(ctx, env.Directory())
 	})
 	env.Check(s.check)
+	env.Trouble(s.haltedJobs)
 	env.Go(lifecycle.MetadataReplay, "registration", s.keepRegistered)
 	env.Go(lifecycle.MetadataReplay, "placement", s.place)
 	// Jobs need the shards, and end before the group does.

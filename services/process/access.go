@@ -30,6 +30,8 @@ var callers = map[wire.Method][]pki.Role{
 	wire.MembershipQuarantine: {pki.Gateway},
 	wire.MembershipAuditLog:   {pki.Gateway},
 	wire.MembershipAudit:      {pki.Gateway},
+	wire.MembershipJobs:       {pki.Gateway},
+	wire.MembershipCancelJob:  {pki.Gateway},
 	wire.ProcessCheck:         {pki.Membership},
 
 	wire.GatewayDescribe: {pki.Frontend},

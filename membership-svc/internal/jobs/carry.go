@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/services/auth/audit"
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 )
 
 // givenUp is why work stops that its caller does not want any more: it canceled it, ran
@@ -46,71 +47,98 @@ func isGivenUp(err error) bool {
 // carry to its end.
 var errElsewhere = dberr.New(dberr.StatementCompletionUnknown, "the schema change goes on when membership has a leader again")
 
-// carry carries a job to its end. It returns before that only when ctx is done:
-// this member leads no more, or shuts down.
+// carry runs a job to its end. It returns earlier only when ctx is done, which means that this member
+// has lost leadership or is shutting down. failure.go describes how it handles a panic.
 func (e *Engine) carry(ctx context.Context, r *run) {
 	log := e.deps.Logger.With("job", r.id)
-	// Who waits learns it even if the job ends elsewhere.
-	defer func() {
-		r.answer(0, errElsewhere)
-	}()
-	var failure error // as it was, with what Failure does not keep
+	// A waiting client gets an answer even if another member ends the job.
+	defer r.answer(0, errElsewhere)
 	pause := retryDelay{}
 	for ctx.Err() == nil {
 		if _, err := e.deps.Group.Leading(); err != nil {
 			return
 		}
-		state := e.deps.Group.State()
-		j := state.Jobs[r.id]
+		j := e.deps.Group.State().Jobs[r.id]
 		if j == nil {
 			return
 		}
-		steps, err := schema.Steps(j)
-		if err == nil && (j.Step < 1 || j.Step > len(steps)) {
-			err = dberr.New(dberr.DataCorrupted, "schema change %d is at step %d of %d", j.ID, j.Step, len(steps))
-		}
+		steps, err := stepsOf(j)
 		if err != nil {
-			log.Error("schema change cannot go on", "error", err)
-			r.answer(0, err)
-			<-ctx.Done() // an operator has to look; not again and again
-			return
+			e.fail(ctx, r, j, err, j.Undo)
+			pause.wait(ctx)
+			continue
 		}
-		step := steps[j.Step-1]
-		err = e.do(ctx, r, j, &step)
+		step := &steps[j.Step-1]
+		worked, err := e.runStep(ctx, r, j, steps)
+		panics.Log(log, jobWork, err, "step", step.Name)
+		e.setLastError(r, err)
 		switch {
 		case err == nil:
 			pause = retryDelay{}
-			if step.Complete {
-				cause := failure
-				if cause == nil && j.Failure != nil {
-					cause = j.Failure.Err()
-				}
-				r.answer(e.deps.Group.State().Catalog.Version, cause)
-			}
-			if err := e.advance(ctx, j, steps); err != nil {
-				log.Warn("schema change is not advanced", "step", step.Name, "error", err)
-				pause.wait(ctx)
-			}
+			continue
 		case ctx.Err() != nil:
 			return
-		case !step.Final && !j.Undo && (permanent(err) || isGivenUp(err)):
+		case worked && !panics.Is(err):
+			log.Warn("schema change is not advanced", "step", step.Name, "error", err)
+		case reversible(j, step) && (permanent(err) || isGivenUp(err)):
 			log.Info("schema change is undone", "step", step.Name, "error", err)
-			if undo := e.undo(ctx, j, err); undo != nil {
-				log.Warn("schema change is not undone yet", "error", undo)
-				pause.wait(ctx)
+			r.failure = err
+			if err = e.undo(ctx, j, err); err == nil {
 				continue
 			}
-			failure = err
+			if panics.Is(err) {
+				e.fail(ctx, r, j, err, true)
+			} else {
+				r.failure = nil // The step runs again, and may succeed.
+				log.Warn("schema change is not undone yet", "error", err)
+			}
+		case panics.Is(err):
+			e.fail(ctx, r, j, err, j.Undo)
 		default:
 			log.Warn("schema change waits", "step", step.Name, "error", err)
-			pause.wait(ctx)
 		}
+		pause.wait(ctx)
 	}
+}
+
+// stepsOf returns the steps of a job, among which is its current one.
+func stepsOf(j *metagroup.Job) (steps []schema.Step, err error) {
+	defer panics.Recover(&err)
+	steps, err = schema.Steps(j)
+	if err == nil && (j.Step < 1 || j.Step > len(steps)) {
+		err = dberr.New(dberr.DataCorrupted, "schema change %d is at step %d of %d", j.ID, j.Step, len(steps))
+	}
+	return steps, err
+}
+
+// reversible reports whether a job that is at the given step can still begin a rollback.
+func reversible(j *metagroup.Job, step *schema.Step) bool { return !step.Final && !j.Undo }
+
+// runStep executes the current step of a job and publishes the next one. The result worked is true if
+// at most the publishing has failed.
+func (e *Engine) runStep(ctx context.Context, r *run, j *metagroup.Job, steps []schema.Step) (worked bool, err error) {
+	defer panics.Recover(&err)
+	step := &steps[j.Step-1]
+	if err := e.do(ctx, r, j, step); err != nil {
+		return false, err
+	}
+	if step.Complete {
+		r.answer(e.deps.Group.State().Catalog.Version, r.rollbackCause(j))
+	}
+	return true, e.advance(ctx, j, steps)
+}
+
+// rollbackCause returns the error for which a job is being rolled back, or nil if it is not.
+func (r *run) rollbackCause(j *metagroup.Job) error {
+	if r.failure == nil && j.Failure != nil {
+		return j.Failure.Err()
+	}
+	return r.failure
 }
 
 // do raises a step's floors and does its work.
 func (e *Engine) do(ctx context.Context, r *run, j *metagroup.Job, step *schema.Step) error {
-	if !step.Final && !j.Undo {
+	if reversible(j, step) {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)

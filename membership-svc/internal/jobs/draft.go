@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/membership-svc/internal/auditlog"
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -20,8 +21,13 @@ func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
 		if sh == nil {
 			continue
 		}
-		reply, err := e.ask(ctx, *sh, &plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor, Wait: true}, 0, nil, nil)
+		var reply *wire.ExecuteReply
+		err := panics.Catch(func() (err error) {
+			reply, err = e.ask(ctx, *sh, &plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor, Wait: true}, 0, nil, nil)
+			return err
+		})
 		if err != nil {
+			panics.Log(e.deps.Logger, jobWork, err)
 			continue // a transaction may take longer than a request
 		}
 		_, err = e.interrupting(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
@@ -31,6 +37,7 @@ func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
 		if err == nil {
 			return
 		}
+		panics.Log(e.deps.Logger, jobWork, err)
 		e.deps.Logger.Warn("a transaction's changes of the schema are not settled yet", "error", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/auth/authorize"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/idempotency"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -39,8 +40,10 @@ type Engine struct {
 	wake  chan struct{}
 	lanes *idempotency.Lanes // of inserts
 
-	mu   sync.Mutex // guards runs
+	mu   sync.Mutex // guards runs and halted
 	runs map[uint64]*run
+	// halted is closed and replaced whenever a job is halted.
+	halted chan struct{}
 	// settling has the IDs of the drafts whose end is awaited.
 	settling sync.Map
 }
@@ -49,6 +52,12 @@ type Engine struct {
 type run struct {
 	id       uint64
 	launched bool // guarded by Engine.mu
+	// lastError is why the latest attempt at a step failed, and halted is true if no further attempt
+	// follows. Both are guarded by Engine.mu.
+	lastError error
+	halted    bool
+	// failure is why this member began the rollback. It has details that Job.Failure does not store.
+	failure error
 
 	// cancel asks for the way back, if there still is one.
 	canceled chan struct{}
@@ -63,7 +72,7 @@ type run struct {
 
 // New returns an Engine; Run makes it work.
 func New(deps Deps) *Engine {
-	return &Engine{deps: deps, lanes: idempotency.New(), wake: make(chan struct{}, 1), runs: map[uint64]*run{}}
+	return &Engine{deps: deps, lanes: idempotency.New(), wake: make(chan struct{}, 1), runs: map[uint64]*run{}, halted: make(chan struct{})}
 }
 
 // Lanes returns how many inserts of copied rows are under way.
@@ -185,6 +194,8 @@ const undoPatience = 2 * time.Second
 // seen, when it is complete. When ctx ends first, the change is undone, if that
 // is still possible.
 func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64, err error) {
+	defer func() { panics.Log(e.deps.Logger, "a schema change", err) }()
+	defer panics.Recover(&err)
 	switch {
 	case c.Settled != nil:
 		return e.settled(ctx, *c.Settled)
@@ -259,15 +270,20 @@ func (e *Engine) judge(s *catalog.Snapshot, d *catalog.Drafted) error {
 	return authorize.New(s, e.deps.Registries.For(s), *d.By).Change(d.Change)
 }
 
-// ended returns when a job is no more.
+// ended waits for the end of a job. It fails if the job is halted.
 func (e *Engine) ended(ctx context.Context, job uint64) error {
 	for {
 		state, changed := e.deps.Group.Watch()
 		if state.Jobs[job] == nil {
 			return nil
 		}
+		halted, err := e.checkHalted(job)
+		if err != nil {
+			return err
+		}
 		select {
 		case <-changed:
+		case <-halted:
 		case <-ctx.Done():
 			return dberr.Wrap(context.Cause(ctx), dberr.QueryCanceled, "wait for another schema change")
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -69,7 +70,7 @@ func together(ctx context.Context, shards []catalog.Shard, f func(context.Contex
 			if ctx.Err() != nil {
 				return
 			}
-			if err := f(ctx, sh); err != nil {
+			if err := panics.Catch(func() error { return f(ctx, sh) }); err != nil {
 				once.Do(func() {
 					first = fmt.Errorf("shard %d: %w", sh.ID, err)
 					cancel(first)

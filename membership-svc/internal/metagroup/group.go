@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/cluster/raftgroup"
 )
 
@@ -88,7 +89,8 @@ func (g *Group) Leading() (term uint64, err error) {
 // Update agrees on the records that edit yields over the newest state, and
 // returns the state that they led to. Updates follow each other; when another
 // leader came between, edit is called again. Without records nothing is agreed
-// on and the state is returned as it is.
+// on and the state is returned as it is. A panic in edit is returned as an error, because
+// nothing has been proposed at that point.
 func (g *Group) Update(ctx context.Context, edit func(*State) ([]Record, error)) (*State, error) {
 	g.waiting.Add(1)
 	defer g.waiting.Add(-1)
@@ -103,7 +105,11 @@ func (g *Group) Update(ctx context.Context, edit func(*State) ([]Record, error))
 			return nil, err
 		}
 		s := g.State()
-		records, err := edit(s)
+		var records []Record
+		err := panics.Catch(func() (err error) {
+			records, err = edit(s)
+			return err
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -186,7 +186,7 @@ func undoAlter(j *metagroup.Job) []Step {
 		Name: "as before", Publish: func(s *metagroup.State) []metagroup.Record {
 			records := restore(s)
 			for _, a := range j.Change.AlterCollection.Actions {
-				if x := a.SetIdentity; x != nil && x.Identity != catalog.NoIdentity && j.Before.Column(x.Column).Sequence != x.Sequence {
+				if x := a.SetIdentity; x != nil && createdSequence(j, x.Sequence) {
 					records = append(records, forget(x.Sequence)(s)...) // nothing was drawn of it
 				}
 			}
@@ -194,4 +194,17 @@ func undoAlter(j *metagroup.Job) []Step {
 		},
 		Floor: []catalog.ID{id}, Complete: true, Final: true,
 	}}
+}
+
+// createdSequence reports whether a job has created a sequence for a new identity column.
+func createdSequence(j *metagroup.Job, id catalog.ID) bool {
+	if x := j.Change.AlterCollection; x != nil {
+		for _, a := range x.Actions {
+			if set := a.SetIdentity; set != nil && set.Identity != catalog.NoIdentity && set.Sequence == id {
+				was := j.Before.Column(set.Column) // It is nil if the same statement adds the column.
+				return was == nil || was.Sequence != id
+			}
+		}
+	}
+	return false
 }

@@ -94,9 +94,14 @@ func (b *beginning) sweep(c *catalog.Collection, had map[catalog.ID]catalog.ID) 
 		}
 	}
 	if len(left.Indexes) > 0 || c.Life == catalog.Dropping {
-		b.put(metagroup.Jobs.Put(&metagroup.Job{ID: b.counters.NextJob, Collection: c.ID, Before: left, Sweeps: true, Step: 1, Created: b.created}))
-		b.counters.NextJob++
+		b.startSweep(left)
 	}
+}
+
+// startSweep begins a job that removes the entries of left's indexes, and the rows if left is being dropped.
+func (b *beginning) startSweep(left *catalog.Collection) {
+	b.put(metagroup.Jobs.Put(&metagroup.Job{ID: b.counters.NextJob, Collection: left.ID, Before: left, Sweeps: true, Step: 1, Created: b.created}))
+	b.counters.NextJob++
 }
 
 // sweepSteps begin with a floor, which waits until what the transaction has written is in its place.

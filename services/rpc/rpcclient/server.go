@@ -39,7 +39,7 @@ func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part fun
 		}
 		return s.membership(ctx, m, body, part)
 	case wire.MembershipVersion, wire.MembershipDigest, wire.MembershipConfirm, wire.MembershipCheck, wire.MembershipQuarantine,
-		wire.MembershipAuditLog, wire.MembershipAudit:
+		wire.MembershipAuditLog, wire.MembershipAudit, wire.MembershipJobs, wire.MembershipCancelJob:
 		return s.steward(ctx, m, body, part)
 	case wire.GatewayDescribe, wire.GatewayExecute, wire.GatewayCopyData, wire.GatewayEnd, wire.GatewayClose, wire.GatewayCancel,
 		wire.GatewayLeads, wire.GatewayKeep:

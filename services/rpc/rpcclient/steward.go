@@ -30,6 +30,24 @@ type Steward interface {
 	AuditLog(ctx context.Context, limit int) ([]*audit.Entry, error)
 	// Audit adds an event about rows to the log, durably.
 	Audit(ctx context.Context, e audit.Event) error
+	// SchemaJobs lists the schema jobs that have not ended, the oldest first.
+	SchemaJobs(ctx context.Context) ([]SchemaJob, error)
+	// CancelSchemaJob rolls back a schema job, or removes a halted one.
+	CancelSchemaJob(ctx context.Context, id uint64) error
+}
+
+// SchemaJob describes a schema change that takes several steps and has not ended.
+type SchemaJob struct {
+	ID     uint64 `json:"id"`
+	Table  string `json:"table"`  // with its schema
+	Change string `json:"change"` // the SQL command, or "cleanup"
+	// State is "running", "rolling back" or "halted".
+	State      string    `json:"state"`
+	Step       string    `json:"step"`
+	Started    time.Time `json:"started"`
+	Cancelable bool      `json:"cancelable"`
+	// Error is why the job is waiting, rolling back or halted.
+	Error string `json:"error,omitempty"`
 }
 
 // Digest has catalog.Snapshot.Digest of a version, with secrets and without.
@@ -101,6 +119,15 @@ func (s stewardClient) Audit(ctx context.Context, e audit.Event) error {
 	return err
 }
 
+func (s stewardClient) SchemaJobs(ctx context.Context) ([]SchemaJob, error) {
+	return CallJSON[[]SchemaJob](ctx, s.conn, wire.MembershipJobs, nil)
+}
+
+func (s stewardClient) CancelSchemaJob(ctx context.Context, id uint64) error {
+	_, err := CallJSON[struct{}](ctx, s.conn, wire.MembershipCancelJob, id)
+	return err
+}
+
 // maxJSON bounds an answer: the audit log at its largest.
 const maxJSON = 4 * audit.MaxBytes
 
@@ -157,6 +184,10 @@ func (s *Server) steward(ctx context.Context, m wire.Method, body []byte, part f
 		return AnswerJSON(body, part, func(struct{}) ([]Repair, error) { return st.CheckAll(ctx) })
 	case wire.MembershipQuarantine:
 		return AnswerJSON(body, part, func(struct{}) ([]*Quarantined, error) { return st.Quarantine(ctx) })
+	case wire.MembershipJobs:
+		return AnswerJSON(body, part, func(struct{}) ([]SchemaJob, error) { return st.SchemaJobs(ctx) })
+	case wire.MembershipCancelJob:
+		return AnswerJSON(body, part, func(id uint64) (none struct{}, _ error) { return none, st.CancelSchemaJob(ctx, id) })
 	case wire.MembershipAuditLog:
 		return AnswerJSON(body, part, func(limit int) ([]*audit.Entry, error) { return st.AuditLog(ctx, limit) })
 	}

@@ -79,6 +79,8 @@ const (
 	MembershipHorizon    Method = 19
 
 	// Those of rpcclient.Steward.
+	MembershipJobs       Method = 22
+	MembershipCancelJob  Method = 23
 	MembershipVersion    Method = 24
 	MembershipDigest     Method = 25
 	MembershipConfirm    Method = 26
