@@ -85,7 +85,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	numbers := executor.Sequences{Storage: &executor.SequenceStorage{Router: coordinator.Router(), Catalog: g.catalog, Gateway: env.Node()}}
 	numbers.Cache = sequence.New(numbers.Storage)
 	plans := plancache.New(g.cfg.API.Plans)
-	figures := statcache.New(coordinator.Router())
+	figures := statcache.New(coordinator.Router(), env.Logger())
 	office := notify.New(func() []rpcclient.Peer { return env.Peers(catalog.RoleFrontend) })
 	env.Drain(lifecycle.DrainingEventPlane, "notifications", func(context.Context) error {
 		office.Stop()

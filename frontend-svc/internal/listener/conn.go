@@ -6,13 +6,13 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 )
 
 // Conn is one client's connection. Its goroutine owns it; others may call Context, Cut
@@ -126,7 +126,7 @@ func (c *Conn) Run(start, loop func() error, tell func(error) error) {
 func (c *Conn) Guard(f func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			c.Door.Logger.Error("a connection panicked", "remote", c.Remote, "panic", v, "stack", string(debug.Stack()))
+			panics.Log(c.Door.Logger, "a connection", panics.Capture(v), "remote", c.Remote)
 			err = dberr.New(dberr.Internal, "internal error, the connection ends")
 		}
 	}()

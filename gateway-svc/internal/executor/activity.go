@@ -5,11 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
@@ -34,7 +34,7 @@ func askAll[T any](ctx context.Context, x *execution, role catalog.Role, ask fun
 	answers, errs := make([]T, len(peers)), make([]error, len(peers))
 	soon, cancel := context.WithTimeout(ctx, peerPatience)
 	defer cancel()
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, p := range peers {
 		wg.Go(func() { answers[i], errs[i] = ask(soon, p.Conn) })
 	}

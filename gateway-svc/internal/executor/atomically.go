@@ -3,6 +3,8 @@ package executor
 import (
 	"context"
 	"errors"
+
+	"nodedb.internal/services/base/panics"
 )
 
 // atomically has all that do does be one transaction: the open one, or one of its own.
@@ -16,7 +18,7 @@ func (x *execution) atomically(ctx context.Context, do func() error) error {
 	}
 	x.block = b
 	defer func() { x.block = nil }()
-	if err := do(); err != nil {
+	if err := panics.Catch(do); err != nil {
 		return errors.Join(err, x.rollback(ctx, b))
 	}
 	return x.commit(ctx, b)

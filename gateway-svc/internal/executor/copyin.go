@@ -131,7 +131,7 @@ func (x *execution) insert(ctx context.Context, c *copyIn, p *physical.Prepared)
 		sink: collect(func(*value.Batch) {}),
 	}
 	inner.view.x = inner
-	c.err = inner.once(ctx, p, nil)
+	c.err = inner.containPanic(ctx, func() error { return inner.once(ctx, p, nil) })
 	c.tag = inner.res.Tag
 }
 
@@ -175,7 +175,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 		return x.res, nil
 	}
 	x.block, x.plan = c.block, c.plan
-	err = x.take(ctx, c, req)
+	err = x.containPanic(ctx, func() error { return x.take(ctx, c, req) })
 	if err == nil && !req.Done {
 		return nil, nil
 	}

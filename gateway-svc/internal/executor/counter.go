@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/sequence"
@@ -122,7 +123,8 @@ func (x *execution) adopt(ctx context.Context, counters map[catalog.ID]sequence.
 	var all errgroup.Group
 	all.SetLimit(64)
 	for id, own := range counters {
-		all.Go(func() error {
+		all.Go(func() (err error) {
+			defer panics.Recover(&err)
 			if err := x.g.deps.Sequences.Set(ctx, wire.Authority{}, id, own.Last, own.Called); dberr.CodeOf(err) != dberr.UndefinedTable {
 				return err
 			}
@@ -130,6 +132,7 @@ func (x *execution) adopt(ctx context.Context, counters map[catalog.ID]sequence.
 		})
 	}
 	if err := all.Wait(); err != nil {
+		panics.Log(x.g.log, statementWork, err)
 		x.warn(dberr.Warning, "the transaction is committed, but a sequence may not have been restarted: "+err.Error())
 	}
 }

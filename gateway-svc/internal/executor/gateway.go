@@ -182,7 +182,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	err = unknownIfTried(req, err)
 	x.view.init(x)
 	if err == nil {
-		err = x.unexpected(x.run(ctx))
+		err = x.unexpected(x.containPanic(ctx, func() error { return x.run(ctx) }))
 	}
 	x.close(ctx, err)
 	took := time.Since(begin)
@@ -480,7 +480,7 @@ func (g *Gateway) End(ctx context.Context, session *rpcclient.Session, commit bo
 	s.mu.Unlock()
 	switch {
 	case !b.failed() && commit:
-		err = x.commit(ctx, b)
+		err = x.containPanic(ctx, func() error { return x.commit(ctx, b) })
 	default:
 		undone := b.undone()
 		if err = x.rollback(ctx, b); err == nil && commit && undone {

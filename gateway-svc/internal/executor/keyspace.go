@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/transport/capacity"
 	"nodedb.internal/services/schema/plan"
@@ -32,8 +33,13 @@ func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) 
 	if req.Op.Kind() == plan.KindKeyspaceRun {
 		defer func(begin time.Time) { g.took.Add(int64(time.Since(begin))) }(time.Now())
 	}
-	answer, err := do(ctx, req)
+	var answer []byte
+	err := panics.Catch(func() (err error) {
+		answer, err = do(ctx, req)
+		return err
+	})
 	if err != nil {
+		panics.Log(g.log, "a Redis command", err)
 		return nil, canceled(ctx, err)
 	}
 	return answer, nil

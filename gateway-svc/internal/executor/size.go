@@ -3,12 +3,12 @@ package executor
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/pgcatalog"
 	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -32,7 +32,7 @@ func (v *sessionView) Size(ctx context.Context, function string, object value.Va
 	for _, op := range ops {
 		shards := r.Snapshot().Shards()
 		errs := make([]error, len(shards))
-		var wg sync.WaitGroup
+		var wg panics.WaitGroup
 		for i, d := range shards {
 			wg.Go(func() {
 				_, errs[i] = r.Send(ctx, &router.Part{Shard: d, Op: &op, VShard: d.First}, &wire.ExecuteRequest{}, func(b *value.Batch) error {

@@ -43,7 +43,7 @@ func TestCachedPlansFollowTheirTables(t *testing.T) {
 			},
 		}).Snapshot(2)}
 		h.c.follower.Put(shards.snap)
-		h.g.deps.Stats = statcache.New(shards)
+		h.g.deps.Stats = statcache.New(shards, h.g.log)
 		session := &h.client("a").session
 		x := &execution{g: h.g, req: &rpcclient.GatewayRequest{Session: session}}
 		plan := func(text string) *physical.Prepared {

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/auth/audit"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
@@ -171,6 +172,7 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	}
 	decide := x.g.announceBlock(b)
 	defer func() { decide(err) }()
+	defer panics.Recover(&err) // Without an error, decide would deliver the notifications.
 	defer x.g.deps.Locks.End(&b.locks)
 	if err := x.g.deps.Locks.Check(ctx, &b.locks); err != nil {
 		return errors.Join(err, x.rollback(ctx, b))

@@ -5,6 +5,7 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/sequence"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -174,7 +175,8 @@ type shared struct {
 
 // Run executes p. Rows go to sink, which may be nil if there are none to be
 // expected. It returns how many rows were yielded or, by a write, written.
-func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch) error) (int64, error) {
+func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch) error) (_ int64, err error) {
+	defer panics.Recover(&err) // The caller ends the statement as it does after any other error.
 	if !p.Serves(x.C.Params) {
 		return 0, errGuard
 	}

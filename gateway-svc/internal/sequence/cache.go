@@ -11,6 +11,7 @@ import (
 
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/sequence"
 )
@@ -121,7 +122,11 @@ func (c *Cache) take(q *Sequence, n int64, began time.Time) (r Range, d *draw) {
 func (c *Cache) fetch(q *Sequence, h *held, d *draw, count int64) {
 	for attempt := 0; ; attempt++ {
 		sent := time.Now()
-		r, err := c.drawer.Draw(c.ctx, q.ID, count)
+		var r Range
+		err := panics.Catch(func() (err error) { // The waiting statements receive the error.
+			r, err = c.drawer.Draw(c.ctx, q.ID, count)
+			return err
+		})
 		if (!lost(err) || c.ctx.Err() != nil) && c.answered(q, h, d, sent, count, r, err) {
 			return
 		}

@@ -7,6 +7,7 @@ package statcache
 
 import (
 	"context"
+	"log/slog"
 	"math"
 	"sync"
 	"time"
@@ -41,6 +42,7 @@ type Shards interface {
 // Cache is the cache.
 type Cache struct {
 	shards Shards
+	log    *slog.Logger
 	ctx    context.Context // of the rounds; ends under mu
 	stop   context.CancelFunc
 	rounds sync.WaitGroup
@@ -80,8 +82,8 @@ func (t *table) rows() float64 {
 }
 
 // New returns an empty Cache.
-func New(s Shards) *Cache {
-	c := &Cache{shards: s, tables: map[catalog.ID]*table{}}
+func New(s Shards, log *slog.Logger) *Cache {
+	c := &Cache{shards: s, log: log, tables: map[catalog.ID]*table{}}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	return c
 }

@@ -2,6 +2,7 @@ package statcache
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -28,13 +30,14 @@ type world struct {
 	rows, analyzed int64
 	asked          int
 	silent, gone   uint32 // shards up to these numbers
+	panics         bool   // Every request to a shard panics.
 }
 
 func play(t *testing.T, story func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, rows: 1000}
 		w.snap = catalog.Edit(nil).SetShards(catalog.EvenShards(4, "n")).PutCollection(&catalog.Collection{ID: id}).Snapshot(1)
-		w.Cache = New(w)
+		w.Cache = New(w, slog.New(slog.DiscardHandler))
 		go w.Run(t.Context())
 		story(t, w)
 	})
@@ -59,6 +62,9 @@ func (w *world) Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteRequ
 		return nil, ctx.Err()
 	}
 	defer w.lock.Unlock()
+	if w.panics {
+		panic("planted")
+	}
 	if d.ID <= w.gone {
 		return nil, dberr.New(dberr.NoLeader, "no leader")
 	}
@@ -173,6 +179,22 @@ func TestSplitsAndDrops(t *testing.T) {
 		w.snap = catalog.Edit(w.snap).DropCollection(id).Snapshot(3)
 		if w.Analyze(t.Context(), id+1); w.Rows(id) != -1 || w.bytes != 0 {
 			t.Errorf("%d bytes of a dropped table are kept", w.bytes)
+		}
+	})
+}
+
+func TestPanicKeepsTheEarlierStatistics(t *testing.T) {
+	play(t, func(t *testing.T, w *world) {
+		var recorder panics.Recorder
+		w.log = recorder.Wrap(w.log)
+		basis := w.plans(1000, 0)
+		w.with(func() { w.panics, w.rows = true, 9000 })
+		if !w.holds(basis) || len(recorder.Findings()) != 1 {
+			t.Errorf("got findings %v, want one and the earlier statistics", recorder.Findings())
+		}
+		w.with(func() { w.panics = false })
+		if w.holds(basis) {
+			t.Error("statistics are not collected again after a panic")
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -84,15 +85,35 @@ func (r *round) await(ctx context.Context, deadline time.Time) {
 
 // run carries out a round, and returns how many shards did not answer. Where some are slow,
 // what the others have said serves meanwhile.
+//
+// After a panic the table keeps its previous statistics, and every shard counts as missing.
 func (c *Cache) run(ctx context.Context, t *table, r *round) (missing int) {
 	ready := sync.OnceFunc(func() { close(r.ready) })
 	defer ready()
+	err := panics.Catch(func() error {
+		missing = c.collect(ctx, t, r, ready)
+		return nil
+	})
+	if err != nil {
+		panics.Log(c.log, statisticsWork, err, "table", r.id)
+		missing = len(c.shards.Snapshot().Shards())
+		c.finish(t, r, missing, true)
+	}
+	return missing
+}
+
+// statisticsWork names this package's work in the log entries and findings about panics.
+const statisticsWork = "statistics collection"
+
+// collect requests the statistics of every shard and merges them. It calls ready when it has published
+// partial statistics.
+func (c *Cache) collect(ctx context.Context, t *table, r *round, ready func()) (missing int) {
 	snap := c.shards.Snapshot()
 	shards, coll := snap.Shards(), snap.Collection(r.id)
 	if coll == nil || coll.Engine.Lacks(catalog.Figures) {
 		shards = nil
 	}
-	answers, asking := make(chan answer), make(chan struct{}, maxAsking)
+	answers, asking := make(chan answer, len(shards)), make(chan struct{}, maxAsking)
 	for i := range shards {
 		go func() {
 			asking <- struct{}{}
@@ -200,10 +221,14 @@ func (c *Cache) ask(ctx context.Context, r *round, coll *catalog.Collection, d *
 	for began, attempt := time.Now(), 0; ctx.Err() == nil; attempt++ {
 		a := r.had[k]
 		a.keys = k
-		_, err := c.shards.Try(ctx, d, &wire.ExecuteRequest{Op: op}, a.read)
+		err := panics.Catch(func() error {
+			_, err := c.shards.Try(ctx, d, &wire.ExecuteRequest{Op: op}, a.read)
+			return err
+		})
 		if err == nil {
 			return a
 		}
+		panics.Log(c.log, statisticsWork, err, "table", r.id)
 		pause := backoff.Delay(attempt, time.Millisecond, leaderTimeout)
 		if !router.Patience(err) || time.Since(began)+pause > leaderTimeout {
 			break

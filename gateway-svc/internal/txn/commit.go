@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -64,7 +64,7 @@ func (t *Txn) prepare(ctx context.Context, parts []*participant) error {
 // each calls f for 0 to n-1 at the same time.
 func each(n int, f func(i int) error) []error {
 	errs := make([]error, n)
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i := 1; i < n; i++ {
 		wg.Go(func() { errs[i] = f(i) })
 	}

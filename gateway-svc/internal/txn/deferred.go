@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
@@ -144,7 +145,8 @@ var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // checkDeferred looks at what some constraints have deferred, without a list all. The keys of
 // parents stay: ROLLBACK TO may take back what they were found with.
-func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) error {
+func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) (err error) {
+	defer panics.Recover(&err) // Commit must still roll back.
 	due := func(id catalog.ID) bool { return len(constraints) == 0 || slices.Contains(constraints, id) }
 	t.mu.Lock()
 	if len(t.deferred)+len(t.unclaimed) == 0 {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -118,7 +118,7 @@ func (c *Coordinator) Unsettled(ctx context.Context, s *catalog.Snapshot) error 
 // AwaitDraft waits until a draft has left the catalog, as for a lock: at most for limit, unless that
 // is 0. The transaction that waits, if there is one, is rolled back where it has to give way.
 func (c *Coordinator) AwaitDraft(ctx context.Context, t *Txn, session uint64, id catalog.DraftID, limit time.Duration) error {
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	defer wg.Wait()
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
@@ -175,7 +176,7 @@ func (s *Settled) answer(sink func(*value.Batch) error) (int64, error) {
 func (c *Coordinator) Settle(ctx context.Context, k wire.Idempotency) (*Settled, error) {
 	op := &plan.Settle{Session: k.Session, First: k.First(), Last: k.Sequence - 1}
 	var mu sync.Mutex
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	var found *Settled
 	var err error
 	for _, d := range c.catalog.Current().Shards() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 )
@@ -29,7 +30,8 @@ type settlement struct {
 
 // settleKeys leaves for later, if the statement goes on, rows that refer to others of their
 // own table which are not there yet.
-func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) error {
+func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) (err error) {
+	defer panics.Recover(&err) // Finish must still end the statement.
 	x.settling.Store(true)
 	defer x.settling.Store(false)
 	s := settlement{x: x}

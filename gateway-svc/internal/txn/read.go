@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
@@ -142,7 +143,8 @@ func (x *Stmt) halt() {
 
 // read runs one part of a read. A read that locks rows is a write statement of
 // the transaction.
-func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) error {
+func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
+	defer panics.Recover(&err) // Reads run in goroutines of their own.
 	req := x.request(params)
 	req.ReadTS = ts
 	if locks(p.Op) {
@@ -161,7 +163,7 @@ func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []val
 		}
 		return unanswered(err)
 	}
-	_, err := x.t.c.router.Send(ctx, p, req, sink)
+	_, err = x.t.c.router.Send(ctx, p, req, sink)
 	return unanswered(err)
 }
 
@@ -179,7 +181,8 @@ func (x *Stmt) reader(shard uint32) wire.Txn {
 }
 
 // readAnew reads a part whose shard was split at the shards that came out of it.
-func (x *Stmt) readAnew(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) error {
+func (x *Stmt) readAnew(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
+	defer panics.Recover(&err)
 	for _, p := range router.Anew(x.t.c.catalog.Current(), p) {
 		if err := x.read(ctx, &p, ts, params, sink); err != nil {
 			return err

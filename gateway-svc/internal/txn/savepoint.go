@@ -2,9 +2,9 @@ package txn
 
 import (
 	"context"
-	"sync"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/plan"
 )
@@ -64,7 +64,7 @@ func (t *Txn) RollbackTo(ctx context.Context, m *Mark) error {
 	}
 	t.mu.Unlock()
 	errs := make([]error, len(undos))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, u := range undos {
 		wg.Go(func() {
 			op := &plan.Release{Txn: t.id}

@@ -2,12 +2,12 @@ package txn
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
@@ -40,7 +40,7 @@ func (x *Stmt) small(ctx context.Context, parts []router.Part, ts uint64, r *phy
 			failed.Store(true)
 		}
 	}
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i := 1; i < len(groups); i++ {
 		wg.Go(func() { ask(i) })
 	}

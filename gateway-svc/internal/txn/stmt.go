@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/base/tso"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
@@ -286,7 +287,7 @@ func (x *Stmt) writeParts(ctx context.Context, parts []router.Part, ts uint64, p
 		all(parts)
 		return affected, err
 	}
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for _, parts := range router.ByShard(parts) {
 		wg.Go(func() { all(parts) })
 	}

@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/router"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -298,7 +299,12 @@ func (t *Txn) Commit(ctx context.Context) error {
 	defer end()
 	settling, cancel := beyond(limited, settleGrace)
 	defer cancel()
-	err := t.commit(settling, parts)
+	err := panics.Catch(func() error { return t.commit(settling, parts) })
+	if panics.Is(err) {
+		// The commit record may exist already. The shards resolve the transaction as they do when a
+		// gateway crashes.
+		err = errUnknown(err)
+	}
 	t.c.outcome[ending(len(parts), err)].Inc()
 	if ctx.Err() == nil && errors.Is(err, context.Canceled) && dberr.CodeOf(err) != dberr.StatementCompletionUnknown {
 		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: shards did not answer for %v", commitPatience)
@@ -325,7 +331,7 @@ func (t *Txn) release(xs []*participant) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for _, x := range xs {
 		wg.Go(func() {
 			_, err := t.c.router.Try(ctx, &x.shard, &wire.ExecuteRequest{Op: &plan.Release{Txn: t.id}}, nil)

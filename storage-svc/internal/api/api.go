@@ -5,8 +5,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/wire"
@@ -149,15 +148,18 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		return nil, err
 	}
 	defer a.requests.Done()
-	defer func() {
-		// Whatever a gateway sends, the shards of others live on.
-		if v := recover(); v != nil {
-			reply, err = nil, dberr.Wrap(fmt.Errorf("%s", debug.Stack()), dberr.Internal, "panic: %v", v)
-		}
-	}()
 	if s == nil {
 		return nil, errNotHere(req.Shard)
 	}
+	// A request changes replicated state only through a complete log entry, so its panic fails nothing else.
+	defer func() {
+		if recovered := recover(); recovered != nil {
+			reply, err = nil, panics.Capture(recovered).Err()
+		}
+		if err != nil {
+			s.LogPanic(req.Op, err)
+		}
+	}()
 	if !reserved(req.Op) {
 		defer a.running.Add(-1)
 		if a.running.Add(1)-s.Waiting() > a.max {

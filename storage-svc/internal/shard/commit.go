@@ -82,6 +82,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 		ot.drop(tx)
 		return reply, s.proposer.settled(dep), false, false, nil
 	}
+	defer s.lead.restartOnPanic()
 	ent, err := s.proposer.open()
 	if err != nil {
 		return nil, nil, false, false, err

@@ -134,6 +134,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	if err := s.floors.validate(tx); err != nil {
 		return nil, s.proposer.settled(e.dep), false, err
 	}
+	defer s.lead.restartOnPanic()
 	ent, err := s.proposer.open()
 	if err != nil {
 		return nil, nil, false, err

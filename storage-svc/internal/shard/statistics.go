@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/schema/stats"
@@ -155,7 +156,8 @@ func (st *statistics) surveyQueued(t plan.Table, f *figures) {
 	if due && s.opts.Catalog.Current().At(t.ID, t.Version) != nil {
 		ctx, cancel := context.WithTimeout(s.closing, time.Minute)
 		defer cancel()
-		if err := st.survey(ctx, &plan.Statistics{Table: t}, f); err != nil {
+		if err := panics.Catch(func() error { return st.survey(ctx, &plan.Statistics{Table: t}, f) }); err != nil {
+			panics.Log(s.log, statisticsWork, err, "shard", s.id, "table", t.ID)
 			s.log.Debug("cannot survey a table", "shard", s.id, "table", t.ID, "error", err)
 		}
 	}

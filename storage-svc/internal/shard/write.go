@@ -217,6 +217,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 		s.stamps.use(fresh)
 		return reply, s.proposer.settled(e.dep), false, false, nil
 	}
+	defer s.lead.restartOnPanic()
 	ent, err := s.proposer.open()
 	if err != nil {
 		return nil, nil, false, false, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/redis/keyspace/command"
 	"nodedb.internal/services/redis/resp"
@@ -145,7 +146,7 @@ func (b *batch) round(ctx context.Context, turns []*turn) {
 	}
 	each(len(shares), func(i int) { shares[i].err = b.send(ctx, shares[i]) })
 	b.explain(ctx, shares)
-	var filling sync.WaitGroup
+	var filling panics.WaitGroup
 	var filled atomic.Int64
 	for _, t := range turns {
 		if gaps := t.gaps(); len(gaps) > 0 {
@@ -163,7 +164,7 @@ func (b *batch) fork() *batch { return new(*b) }
 
 // each calls f for 0 to n-1 at the same time.
 func each(n int, f func(i int)) {
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i := 1; i < n; i++ {
 		wg.Go(func() { f(i) })
 	}

@@ -5,13 +5,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"runtime/debug"
 	"slices"
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/redis/keyspace/command"
 	"nodedb.internal/services/rpc/wire"
@@ -107,11 +107,7 @@ func (l *loan) carryOut(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency
 
 // evaluate locks the keys that are known, and runs the unit.
 func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, err error) {
-	defer func() { // else its locks would be renewed for ever
-		if v := recover(); v != nil {
-			err = dberr.New(dberr.Internal, "panic: %v", v).WithDetail("%s", debug.Stack())
-		}
-	}()
+	defer panics.Recover(&err) // Otherwise the transaction's locks would be renewed for ever.
 	if err = l.lendAll(keys); err == nil && l.Time == 0 {
 		l.Time, err = l.a.now(l.ctx)
 	}

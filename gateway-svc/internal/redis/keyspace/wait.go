@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"nodedb.internal/gateway-svc/internal/router"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/redis/keyspace/command"
 	"nodedb.internal/services/rpc/wire"
@@ -81,8 +82,10 @@ func (a *access) awaitAny(ctx context.Context, parts []router.Part, op *plan.Key
 	results := make(chan result, len(parts))
 	for i := range parts {
 		go func() {
-			ready, err := a.awaitAt(ctx, &parts[i].Shard, *op)
-			results <- result{ready, err}
+			var r result
+			defer func() { results <- r }()
+			defer panics.Recover(&r.err)
+			r.ready, r.err = a.awaitAt(ctx, &parts[i].Shard, *op)
 		}()
 	}
 	for range parts {
