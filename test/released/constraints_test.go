@@ -38,14 +38,14 @@ func TestReleasedTablesTakeConstraints(t *testing.T) {
 		{`SELECT DISTINCT who, name FROM no_key`, "4025 | renamed\n(1 row)"},
 		{`UPDATE person SET id = 25, name = 'p25' WHERE name = 'renamed'`, "UPDATE 1"},
 	}
-	each(t, func(name string) bool { return name == "killed" }, func(t *testing.T, dir, _, _ string) {
-		play(t, dir, append(changes, uses...))
-		play(t, dir, uses)
+	each(t, func(name string) bool { return name == "killed" }, func(t *testing.T, dir, questions, _ string) {
+		play(t, dir, loginOf(questions), append(changes, uses...))
+		play(t, dir, loginOf(questions), uses)
 	})
 }
 
 // play runs a database on dir for as long as the steps take.
-func play(t *testing.T, dir string, steps []step) {
+func play(t *testing.T, dir, login string, steps []step) {
 	t.Helper()
 	db, err := embedded.Start(embedded.Config{Dir: dir, StartTimeout: time.Minute})
 	if err != nil {
@@ -53,7 +53,7 @@ func play(t *testing.T, dir string, steps []step) {
 	}
 	defer db.Stop(context.Background())
 	for _, s := range steps {
-		if got := ask(t, db.SQLAddr(), s.statement); !strings.Contains(got, s.want) {
+		if got := ask(t, db.SQLAddr(), login+s.statement); !strings.Contains(got, s.want) {
 			t.Fatalf("%s: got\n%s\nwant\n%s", s.statement, got, s.want)
 		}
 	}

@@ -5,7 +5,7 @@
 //
 //	make.sql      what was run on an empty database
 //	make.redis    what redis-cli was given after that, if anything
-//	check.sql     questions, one a line: statements, or \d TABLE
+//	check.sql     questions, one per line: statements, or the meta-commands in psql_test.go
 //	backups.tgz   a directory of backups, of which the newest is restored
 //	cluster.tgz   the directories of a cluster, as package cluster lays them out: three
 //	              processes of membership, three of storage, a gateway and a frontend
@@ -13,6 +13,7 @@
 //	NAME.txt      what is to be answered there, as `psql -f check.sql` prints it
 //
 // make.sql makes the role reader, whose password is reader, and the tables person (id, name),
-// with the rows (1, 'p1'), (25, 'p25') and (60, 'p60'), and no_key (a, b). check.sql is run more
+// with the rows (1, 'p1'), (25, 'p25') and (60, 'p60'), and no_key (a, b). check.sql runs as reader
+// unless its first two lines are \setenv PGPASSWORD and \connect. It is run more
 // than once on a directory, so that its answers must not change by that.
 package released

@@ -23,7 +23,7 @@ func TestOlderVersionsAreToldOfNewerData(t *testing.T) {
 
 	dir := open(t, older+"/stopped.tgz")
 	before := numbers(dir + "/identity").Version
-	play(t, dir, nil)
+	play(t, dir, "", nil)
 	if after := numbers(dir + "/identity").Version; after <= before {
 		t.Errorf("a directory has version %d after a start, want more than %d", after, before)
 	}

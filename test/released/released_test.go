@@ -2,18 +2,12 @@ package released
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
 	"nodedb.internal/test/cluster"
@@ -120,121 +114,4 @@ func answers(t *testing.T, dir, questions string) (string, error) {
 		}
 	}()
 	return ask(t, db.SQLAddr(), questions), nil
-}
-
-// ask returns the answers of the database at an address, without what aligns them.
-func ask(t *testing.T, addr, questions string) string {
-	t.Helper()
-	dsn := url.URL{Scheme: "postgres", User: url.UserPassword("reader", "reader"), Host: addr, Path: embedded.Database}
-	conn, err := pgconn.Connect(t.Context(), dsn.String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close(context.Background())
-	var out strings.Builder
-	for line := range strings.Lines(questions) {
-		if table, ok := strings.CutPrefix(line, `\d `); ok {
-			describe(t, &out, conn, strings.TrimSpace(table))
-			continue
-		}
-		run(t, &out, conn, line)
-	}
-	return plain(out.String())
-}
-
-// run prints the answer to a statement as psql does, alignment aside.
-func run(t *testing.T, out *strings.Builder, conn *pgconn.PgConn, statement string) {
-	t.Helper()
-	var failed *pgconn.PgError
-	results := conn.Exec(t.Context(), statement)
-	for results.NextResult() {
-		r := results.ResultReader()
-		columns := r.FieldDescriptions()
-		if got := r.Read(); got.Err == nil {
-			if len(columns) > 0 {
-				got.FieldDescriptions = columns
-				rows(out, got)
-				fmt.Fprintf(out, "(%d row%s)\n", len(got.Rows), map[bool]string{false: "s"}[len(got.Rows) == 1])
-			}
-			if !got.CommandTag.Select() {
-				fmt.Fprintln(out, got.CommandTag)
-			}
-		}
-	}
-	err := results.Close()
-	if errors.As(err, &failed) {
-		fmt.Fprintf(out, "ERROR: %s\n", failed.Message)
-		if failed.Detail != "" {
-			fmt.Fprintf(out, "DETAIL: %s\n", failed.Detail)
-		}
-		return
-	}
-	if err != nil {
-		t.Fatalf("%s: %v", statement, err)
-	}
-}
-
-func rows(out *strings.Builder, r *pgconn.Result) {
-	names := make([]string, len(r.FieldDescriptions))
-	for i, f := range r.FieldDescriptions {
-		names[i] = f.Name
-	}
-	fmt.Fprintln(out, strings.Join(names, " | "))
-	for _, row := range r.Rows {
-		cells := make([]string, len(row))
-		for i, c := range row {
-			cells[i] = string(c)
-		}
-		fmt.Fprintln(out, strings.Join(cells, " | "))
-	}
-}
-
-// describe prints a table as psql's \d does.
-func describe(t *testing.T, out *strings.Builder, conn *pgconn.PgConn, table string) {
-	t.Helper()
-	oid := "'" + table + "'::regclass"
-	fmt.Fprintf(out, "Table \"public.%s\"\n", table)
-	for _, part := range []struct{ title, query string }{
-		{"", `SELECT a.attname AS "Column", format_type(a.atttypid, a.atttypmod) AS "Type", '' AS "Collation",
-			CASE WHEN a.attnotnull THEN 'not null' END AS "Nullable", CASE WHEN a.attgenerated = 's'
-			THEN 'generated always as (' || pg_get_expr(d.adbin, d.adrelid) || ') stored' ELSE pg_get_expr(d.adbin, d.adrelid) END AS "Default"
-			FROM pg_attribute a LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
-			WHERE a.attrelid = ` + oid + ` AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`},
-		{"Indexes:", `SELECT '"' || c.relname || '"' || CASE WHEN i.indisprimary THEN ' PRIMARY KEY,' ELSE '' END ||
-			substr(pg_get_indexdef(i.indexrelid, 0, true), strpos(pg_get_indexdef(i.indexrelid, 0, true), ' USING ') + 6)
-			FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid
-			WHERE i.indrelid = ` + oid + ` ORDER BY i.indisprimary DESC, c.relname`},
-		{"Check constraints:", `SELECT '"' || conname || '" ' || pg_get_constraintdef(oid, true)
-			FROM pg_constraint WHERE conrelid = ` + oid + ` AND contype = 'c' ORDER BY conname`},
-	} {
-		r := conn.ExecParams(t.Context(), part.query, nil, nil, nil, nil).Read()
-		switch {
-		case r.Err != nil:
-			t.Fatalf("%s of %s: %v", part.title, table, r.Err)
-		case part.title == "":
-			rows(out, r)
-		case len(r.Rows) > 0:
-			fmt.Fprintln(out, part.title)
-			for _, row := range r.Rows {
-				fmt.Fprintln(out, string(row[0]))
-			}
-		}
-	}
-}
-
-var (
-	place = regexp.MustCompile(`^psql:[^ ]*: `) // of an error in its file
-	ruler = regexp.MustCompile(`^[-+]+$`)       // below the names of columns
-)
-
-// plain returns what psql or run has printed without what aligns it.
-func plain(s string) string {
-	var out []string
-	for line := range strings.Lines(s) {
-		line = strings.Join(strings.Fields(place.ReplaceAllString(line, "")), " ")
-		if line != "" && !ruler.MatchString(line) {
-			out = append(out, line)
-		}
-	}
-	return strings.Join(out, "\n")
 }

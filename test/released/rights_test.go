@@ -2,14 +2,13 @@ package released
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
 )
@@ -31,19 +30,11 @@ func TestOldUsersKeepTheirRightsUntilRevoked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var out strings.Builder
-		conn, err := pgconn.Connect(t.Context(), db.DSN())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(step.script) {
-			run(t, &out, conn, line)
-		}
-		conn.Close(t.Context())
+		got := ask(t, db.SQLAddr(), fmt.Sprintf("\\setenv PGPASSWORD %s\n\\connect nodedb %s\n%s", db.Password(), db.User(), step.script))
 		if err := db.Stop(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		if got := plain(out.String()); got != step.want {
+		if got != step.want {
 			t.Errorf("got\n%s\nwant\n%s", got, step.want)
 		}
 	}
