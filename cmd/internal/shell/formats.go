@@ -53,8 +53,11 @@ func (t *table) writeCSV(w io.Writer) error {
 	return b.Flush()
 }
 
+// copyEndMarker ends the data of COPY FROM when it stands unquoted on a line of its own.
+const copyEndMarker = `\.`
+
 func writeCSVField(b *bufio.Writer, s string) {
-	if s != "" && !strings.ContainsAny(s, ",\"\r\n") && s[0] != ' ' && s[len(s)-1] != ' ' {
+	if s != "" && s != copyEndMarker && !strings.ContainsAny(s, ",\"\r\n") && s[0] != ' ' && s[len(s)-1] != ' ' {
 		b.WriteString(s)
 		return
 	}

@@ -150,3 +150,14 @@ func TestErrorsPointAtTheirPlace(t *testing.T) {
 		t.Errorf("behind the end: %q, %d, %d", line, number, column)
 	}
 }
+
+func TestCSVQuotesTheEndMarkerOfCopy(t *testing.T) {
+	marker := table{columns: []column{{name: `\.`}}, rows: [][][]byte{{[]byte(`\.`)}, {[]byte(`\.x`)}}}
+	var out strings.Builder
+	if err := marker.writeCSV(&out); err != nil {
+		t.Fatal(err)
+	}
+	if want := `"\."` + "\n" + `"\."` + "\n" + `\.x` + "\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}
