@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
+	"time"
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/tso"
@@ -57,8 +59,11 @@ const (
 	unfinished = "unfinished"
 )
 
+// nameLayout formats the time of a backup as its name. Such names sort by time.
+const nameLayout = "2006-01-02T15-04-05.000000Z"
+
 // Name is the manifest's time, which names the backup.
-func (m *Manifest) Name() string { return tso.Time(m.Time).Format("2006-01-02T15-04-05.000000Z") }
+func (m *Manifest) Name() string { return tso.Time(m.Time).Format(nameLayout) }
 
 // Size returns how many rows and bytes a backup has.
 func (m *Manifest) Size() (rows, bytes int64) {
@@ -111,8 +116,15 @@ func damaged(name, how string) error {
 // ErrNone means that a store has no backup.
 var ErrNone = errors.New("there is no backup")
 
-// List returns the names of the backups in a store, the oldest first.
-func List(ctx context.Context, s Store) ([]string, error) { return s.List(ctx, manifests) }
+// List returns the names of the backups in a store, the oldest first. It skips files whose
+// names are not timestamps, such as those that file managers and copying tools leave behind.
+func List(ctx context.Context, s Store) ([]string, error) {
+	names, err := s.List(ctx, manifests)
+	return slices.DeleteFunc(names, func(name string) bool {
+		_, err := time.Parse(nameLayout, name)
+		return err != nil
+	}), err
+}
 
 // Load returns the backup of that name, or the newest one for "": ErrNone if there is none.
 func Load(ctx context.Context, s Store, name string) (*Manifest, error) {

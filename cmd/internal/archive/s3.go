@@ -99,7 +99,9 @@ func (b *bucket) List(ctx context.Context, dir string) ([]string, error) {
 		if o.Err != nil {
 			return nil, b.explain(o.Err, dir)
 		}
-		names = append(names, path.Base(o.Key))
+		if !strings.HasSuffix(o.Key, "/") { // A trailing slash marks a folder.
+			names = append(names, path.Base(o.Key))
+		}
 	}
 	slices.Sort(names)
 	return names, nil

@@ -131,7 +131,9 @@ func (d directory) List(_ context.Context, dir string) ([]string, error) {
 	}
 	var names []string
 	for _, f := range files {
-		names = append(names, f.Name())
+		if !f.IsDir() {
+			names = append(names, f.Name())
+		}
 	}
 	slices.Sort(names)
 	return names, err
