@@ -35,11 +35,14 @@ func importCommand() *cobra.Command {
 func importRedisCommand() *cobra.Command {
 	var to, dir string
 	var database uint
+	var allowPartial, allowStale bool
 	cmd := &cobra.Command{
 		Use:   "redis ADDRESS",
 		Short: "Copy the keys of a running Redis, with their times to live",
 		Long: "Copy the keys of a running Redis, with their times to live. Keys that NodeDB has already are\n" +
 			"replaced, so it can be run again. Exit code 1 if any could not be copied; those are named.\n\n" +
+			"A Sentinel, and a replica that is not connected to its master, are refused. For a Redis Cluster,\n" +
+			"import each master with --allow-partial.\n\n" +
 			"An address is HOST:PORT, or redis://USER:PASSWORD@HOST:PORT/DATABASE; rediss:// is TLS.\n" +
 			"Without a password in it, Redis's is taken from REDISCLI_AUTH, and NodeDB is asked as user\n" +
 			"nodedb with the password that `nodedb sql` would take.",
@@ -55,6 +58,8 @@ func importRedisCommand() *cobra.Command {
 	cmd.Flags().StringVar(&to, "to", "127.0.0.1:6381", "`ADDRESS` of NodeDB's door for Redis's clients")
 	cmd.Flags().UintVar(&database, "db", 0, "the `NUMBER` of the one database to copy (default: all)")
 	cmd.Flags().StringVar(&dir, "data", dataDir(), "data directory in which NodeDB's password is")
+	cmd.Flags().BoolVar(&allowPartial, "allow-partial", false, "exit with code 0 after copying one master of a Redis Cluster")
+	cmd.Flags().BoolVar(&allowStale, "allow-stale", false, "copy from a replica even if it is not connected to its master")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		cfg, err := importConfig(args[0], to, dir)
 		if err != nil {
@@ -63,7 +68,8 @@ func importRedisCommand() *cobra.Command {
 		if cmd.Flags().Changed("db") {
 			cfg.From.Database = strconv.FormatUint(uint64(database), 10)
 		}
-		return importRedis(cmd, cfg)
+		cfg.AllowStale = allowStale
+		return importRedis(cmd, cfg, allowPartial)
 	}
 	return cmd
 }
@@ -82,24 +88,34 @@ func importConfig(from, to, dir string) (cfg redisimport.Config, err error) {
 	return cfg, nil
 }
 
-func importRedis(cmd *cobra.Command, cfg redisimport.Config) error {
+func importRedis(cmd *cobra.Command, cfg redisimport.Config, allowPartial bool) error {
 	ctx, stop := interruptible(cmd)
 	defer stop()
 	cfg.Progress = importProgress(cmd.ErrOrStderr())
 	cfg.Failed = func(database, key string, why error) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "not copied: key %.200q of database %s: %s\n", key, shell.Line(database), shell.Line(why.Error()))
 	}
+	cfg.Warn = func(message string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", shell.Line(message)) }
 	counts, err := redisimport.Run(ctx, cfg)
+	part, isPartial := errors.AsType[*redisimport.PartialError](err)
 	switch {
 	case ctx.Err() != nil:
 		return &advised{errors.New("interrupted"), "Run the same command again: it replaces what it has copied."}
-	case err != nil:
+	case errors.Is(err, redisimport.ErrStale):
+		return &advised{foreign{err}, "Import the master, wait until the replica has synchronized, or pass --allow-stale."}
+	case err != nil && !isPartial:
 		return foreign{err}
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Copied %d keys of %d databases, %s; %d were gone before they were read.\n",
 		counts.Keys, counts.Databases, size(counts.Bytes), counts.Vanished)
-	if counts.Failed > 0 {
+	if isPartial && (allowPartial || counts.Failed > 0) {
+		cfg.Warn(part.Error())
+	}
+	switch {
+	case counts.Failed > 0:
 		return fmt.Errorf("%d keys could not be copied", counts.Failed)
+	case isPartial && !allowPartial:
+		return &advised{foreign{part}, "Import each master, and pass --allow-partial to accept that each has only a part."}
 	}
 	return nil
 }

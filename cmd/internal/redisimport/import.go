@@ -7,6 +7,7 @@
 package redisimport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,10 @@ import (
 // goes to the one of its number.
 type Config struct {
 	From, To Server
+	// AllowStale accepts a replica that is not connected to its master.
+	AllowStale bool
+	// Warn is called if the state of the source cannot be checked.
+	Warn func(message string)
 	// Progress is called often, Failed for each key that is left out.
 	Progress func(database string, so Counts)
 	Failed   func(database, key string, why error)
@@ -48,9 +53,12 @@ type importer struct {
 	Counts
 	from, to *conn
 	database string
+	// infoRefused is set if the source does not let the user run INFO.
+	infoRefused bool
 }
 
-// Run copies. Keys that could not be copied are no error, but counted.
+// Run copies. Keys that could not be copied are no error, but counted. It refuses a source without
+// current data, and returns a *PartialError after it has copied one master of a larger cluster.
 func Run(ctx context.Context, cfg Config) (_ Counts, err error) {
 	if from, to := cfg.From, cfg.To; from.Addr == to.Addr && (to.Database == "" || to.Database == from.Database) {
 		// Each key would be replaced by an older self, and lose what was written meanwhile.
@@ -65,6 +73,10 @@ func Run(ctx context.Context, cfg Config) (_ Counts, err error) {
 		return Counts{}, err
 	}
 	defer im.to.close()
+	partAtStart, err := im.inspectSource()
+	if err != nil {
+		return Counts{}, err
+	}
 	databases, err := im.databases()
 	if err != nil {
 		return Counts{}, err
@@ -75,7 +87,15 @@ func Run(ctx context.Context, cfg Config) (_ Counts, err error) {
 		}
 		im.Databases++
 	}
-	return im.Counts, nil
+	if im.infoRefused {
+		return im.Counts, nil
+	}
+	// During the copy, a replica may have lost its master, or slots may have moved away.
+	part, err := im.inspectSource()
+	if part = cmp.Or(part, partAtStart); err == nil && part != nil {
+		err = part
+	}
+	return im.Counts, err
 }
 
 // databases returns the numbers of those that are to be copied.
@@ -86,6 +106,9 @@ func (im *importer) databases() (all []string, err error) {
 	info, err := im.from.ask("INFO", "keyspace")
 	if err != nil {
 		return nil, fmt.Errorf("ask %s for its databases: %w", im.From, err)
+	}
+	if !strings.Contains(strings.ToLower(info.text), "# keyspace") {
+		return nil, fmt.Errorf("%s does not list its databases in INFO: choose one with --db", im.From)
 	}
 	for line := range strings.Lines(info.text) {
 		if name, _, ok := strings.Cut(line, ":"); ok && strings.HasPrefix(name, "db") {
