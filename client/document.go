@@ -69,7 +69,7 @@ func (r requests) Delete(ctx context.Context, collection, key string, ifMatch ..
 }
 
 func (r requests) write(ctx context.Context, op Operation, doc any) error {
-	text, err := json.Marshal(doc)
+	text, err := marshalJSON(doc)
 	if err != nil {
 		return err
 	}
