@@ -15,6 +15,12 @@ import (
 // bufferSize is the memory that a connection keeps for each direction.
 const bufferSize = 32 << 10
 
+// These limit the wait for a canceled request to end: the time, and the replies that are discarded.
+const (
+	cancelTimeout   = 250 * time.Millisecond
+	cancelReadLimit = 1 << 20
+)
+
 // Conn is one session. It sends nothing twice, and serves one goroutine at a time.
 type Conn struct {
 	requests
@@ -35,6 +41,7 @@ type Conn struct {
 	ctx     context.Context
 	unwatch func()
 	op      protocol.Op
+	sent    bool // The whole request was written.
 	req     protocol.Request
 	reply   protocol.Reply // the last one
 	row     []any          // the last one
@@ -72,7 +79,7 @@ func (c *Conn) begin(ctx context.Context, op protocol.Op) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	c.ctx, c.op = ctx, op
+	c.ctx, c.op, c.sent = ctx, op, false
 	if ctx.Done() == nil {
 		return nil
 	}
@@ -119,11 +126,28 @@ func (c *Conn) fail(err error) error {
 	if err == errForeign && c.op == protocol.Hello {
 		retry = protocol.RetryNo
 	}
-	if c.ctx != nil {
-		err = cmp.Or(c.ctx.Err(), err)
+	if c.ctx != nil && c.ctx.Err() != nil {
+		err = c.ctx.Err()
+		if c.sent && c.op >= protocol.Query {
+			c.cancelRequest()
+		}
 	}
 	c.Close()
 	return connectionFailure(err, retry)
+}
+
+// cancelRequest asks the server to cancel the running request, and waits until the server closes
+// the connection. The server does that after it has ended the session, so the request cannot commit
+// once the caller has been told that it failed.
+func (c *Conn) cancelRequest() {
+	c.finish()
+	c.nc.SetDeadline(time.Now().Add(cancelTimeout))
+	if _, err := c.nc.Write(new(protocol.Request).Append(nil, protocol.Cancel)); err != nil {
+		return
+	}
+	if half, ok := c.nc.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+		io.CopyN(io.Discard, c.nc, cancelReadLimit)
+	}
 }
 
 // send begins a request; next must follow until it returns Done or an error.
@@ -140,6 +164,7 @@ func (c *Conn) send(ctx context.Context, op protocol.Op, req protocol.Request) e
 		defer c.Close()
 		return cmp.Or(c.skip(), err) // a server that hangs up has said why
 	}
+	c.sent = true
 	return nil
 }
 

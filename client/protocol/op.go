@@ -24,6 +24,9 @@ const (
 	Proof  Op = 0x02
 	Status Op = 0x03
 	Ping   Op = 0x04
+	// Cancel stops the request directly before it, if that request is still running. Both
+	// requests get a Done.
+	Cancel Op = 0x05
 
 	Query   Op = 0x10
 	Prepare Op = 0x11

@@ -5,6 +5,8 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/issuer"
 	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/listener/native"
+	"nodedb.internal/frontend-svc/internal/listener/pgwire"
 	"nodedb.internal/frontend-svc/internal/listener/resp"
 	"nodedb.internal/frontend-svc/internal/listener/web"
 	"nodedb.internal/services/base/config"
@@ -61,6 +63,8 @@ func (f *Frontend) Configure(set *config.Set) {
 	for _, d := range c.doors() {
 		d.cfg.Configure(d.Protocol, set)
 	}
+	c.PG.ConfigureMessageTimeout(pgwire.Protocol, set)
+	c.Native.ConfigureMessageTimeout(native.Protocol, set)
 	c.HTTP.Configure(set)
 	c.RESP.Configure(set)
 	c.Login.Configure(set)

@@ -27,6 +27,9 @@ type Config struct {
 	StartTimeout time.Duration
 	// WriteTimeout is how long a client may take none of what is sent to it.
 	WriteTimeout time.Duration
+	// MessageTimeout is how long Receive waits for the end, or the next ProgressStep bytes, of a
+	// message that has begun. Zero means no limit.
+	MessageTimeout time.Duration
 	// CheckInterval is how often a client with a running statement is looked
 	// after: is it still there?
 	CheckInterval time.Duration
@@ -49,6 +52,7 @@ func DefaultConfig() Config {
 		Reserved:       3,
 		StartTimeout:   15 * time.Second,
 		WriteTimeout:   5 * time.Minute,
+		MessageTimeout: 15 * time.Second,
 		CheckInterval:  time.Second,
 		DrainTimeout:   300 * time.Millisecond,
 		MaxMessage:     64 << 20,
@@ -69,7 +73,7 @@ func (c *Config) Validate(p Protocol) error {
 	switch {
 	case c.MaxConnections < 1 || c.Reserved < 0 || c.Reserved >= c.MaxConnections:
 		return fmt.Errorf("%[1]s-max-connections must be above %[1]s-reserved-connections, which must not be negative", p.Prefix)
-	case c.StartTimeout <= 0 || c.WriteTimeout < 0 || c.CheckInterval <= 0 || c.DrainTimeout < 0:
+	case c.StartTimeout <= 0 || c.WriteTimeout < 0 || c.MessageTimeout < 0 || c.CheckInterval <= 0 || c.DrainTimeout < 0:
 		return fmt.Errorf("%s timeouts must be positive", p.Prefix)
 	case c.MaxMessage < 64<<10 || c.MaxMessage > maxClaim:
 		return fmt.Errorf("%s-max-message must be between 64KiB and 1GiB", p.Prefix)
@@ -92,5 +96,10 @@ func (c *Config) Configure(p Protocol, set *config.Set) {
 	set.Duration(&c.WriteTimeout, p.Prefix+"-write-timeout", "how long a client may take none of its answer; 0: for ever")
 	set.Duration(&c.DrainTimeout, p.Prefix+"-drain-timeout", "time for open transactions when the process stops")
 	set.Size(&c.MaxMessage, p.Prefix+"-max-message", "longest message of a client")
-	set.Size(&c.LargeMemory, p.Prefix+"-message-memory", "memory for all long messages that are being received")
+	set.Size(&c.LargeMemory, p.Prefix+"-message-memory", "memory for all long messages that are being received; one role may use four fifths")
+}
+
+// ConfigureMessageTimeout registers MessageTimeout, for a protocol that reads with Receive.
+func (c *Config) ConfigureMessageTimeout(p Protocol, set *config.Set) {
+	set.Duration(&c.MessageTimeout, p.Prefix+"-message-timeout", "how long a client may stall in the middle of a message; 0: no limit")
 }

@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/panics"
+	"nodedb.internal/services/schema/catalog"
 )
 
 // Conn is one client's connection. Its goroutine owns it; others may call Context, Cut
@@ -37,6 +38,15 @@ type Conn struct {
 	// deadline that the socket has.
 	patience time.Duration
 	expires  time.Time
+
+	// reserved is the memory for long messages that it holds, out of the share of payer.
+	reserved int
+	payer    catalog.ID
+
+	// awaiting is the argument of the running Receive. messageDue is when the message that has partly
+	// arrived has to make progress, or zero if there is no such deadline.
+	awaiting   Wait
+	messageDue time.Time
 
 	// Of its start; the door's mutex guards them.
 	from       netip.Prefix // the client's network
@@ -99,6 +109,10 @@ func (c *Conn) Started() {
 	c.SetDeadline(time.Time{})
 	c.patience = c.Door.Config.WriteTimeout
 	c.reader().max = int(c.Door.Config.MaxMessage)
+	c.r.progress = c.extendMessageDeadline
+	if c.login != nil {
+		c.chargeTo(c.login.Role.ID)
+	}
 }
 
 // Run is the life of a connection with a session: start leads to it, loop serves it, and
@@ -154,13 +168,29 @@ func (c *Conn) farewell(err error, tell func(error) error) {
 	// read why.
 	if t, ok := c.raw.(interface{ CloseWrite() error }); ok {
 		t.CloseWrite()
-		c.raw.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
-		var sink [4096]byte
-		for range 256 {
-			if _, err := c.raw.Read(sink[:]); err != nil {
-				break
-			}
+		c.discardInput()
+	}
+}
+
+// discardInput reads until the client closes the connection or pauses. Most clients read an error
+// only after they have written their whole message, so a client that has logged in may finish a
+// long one.
+func (c *Conn) discardInput() {
+	left, pause, total := 1<<20, 200*time.Millisecond, 200*time.Millisecond
+	if c.registered {
+		left, pause, total = max(left, 2*int(c.Door.Config.MaxMessage)), 500*time.Millisecond, 5*time.Second
+	}
+	if c.r != nil {
+		c.r.release()
+	}
+	sink := make([]byte, ProgressStep)
+	for end := time.Now().Add(total); left > 0; {
+		c.raw.SetReadDeadline(earlier(end, time.Now().Add(pause)))
+		n, err := c.raw.Read(sink)
+		if err != nil {
+			return
 		}
+		left -= n
 	}
 }
 

@@ -84,6 +84,7 @@ type Door struct {
 	left    chan struct{} // closed by allLeft: it drains, and active is 0
 	allLeft func()
 	large   atomic.Int64 // memory of long messages
+	shares  roleShares   // the same memory, by role
 	held    session.Counts
 	// How often there was no room.
 	crowded, full, tooLarge atomic.Uint64
@@ -230,17 +231,6 @@ func (d *Door) admitSocket(nc net.Conn) {
 		defer c.end()
 		d.serve(c)
 	}()
-}
-
-// Reserve accounts for n bytes of memory for long messages, or gives -n back. It is false
-// if there is not so much.
-func (d *Door) Reserve(n int) bool {
-	if total := d.large.Add(int64(n)); n > 0 && total > int64(d.Config.LargeMemory) {
-		d.large.Add(int64(-n))
-		d.tooLarge.Add(1)
-		return false
-	}
-	return true
 }
 
 func (d *Door) each(f func(*Conn)) {

@@ -13,6 +13,9 @@ const (
 	growStep = 64 << 10
 	// maxClaim is the longest length that is a message at all.
 	maxClaim = 1 << 30
+	// ProgressStep is how many bytes of a message have to arrive to renew its deadline, so that
+	// a client cannot hold memory by sending one byte now and then.
+	ProgressStep = 32 << 10
 )
 
 // reader cuts the client's bytes into messages. A body is valid until the next
@@ -25,6 +28,11 @@ type reader struct {
 	max  int // longest body
 	// reserve accounts for memory beyond readBuffer; false is too much.
 	reserve func(n int) bool
+	// progress, if set, is called when the reader begins to wait for the rest of a message, and
+	// after each ProgressStep bytes of it.
+	progress func()
+	// nextStep is the number of unused bytes at which progress is due. It is 0 between messages.
+	nextStep int
 }
 
 func newReader(src io.Reader, max int, reserve func(int) bool) *reader {
@@ -45,6 +53,8 @@ func (r *reader) ready() bool {
 func (r *reader) next() (byte, []byte, error) {
 	if r.r == r.w {
 		r.r, r.w = 0, 0
+	}
+	if r.nextStep == 0 {
 		r.shrink()
 	}
 	if err := r.fill(5); err != nil {
@@ -66,8 +76,20 @@ func (r *reader) next() (byte, []byte, error) {
 		return 0, nil, err
 	}
 	b := r.buf[r.r+5 : r.r+5+body : r.r+5+body]
-	r.r += 5 + body
+	r.r, r.nextStep = r.r+5+body, 0
 	return typ, b, nil
+}
+
+// peekType waits for the first byte of the next message and returns it. It may overwrite the body
+// of the previous message.
+func (r *reader) peekType() (byte, error) {
+	if r.r == r.w {
+		n, err := io.ReadAtLeast(r.src, r.buf[:readBuffer], 1)
+		if r.r, r.w = 0, n; err != nil {
+			return 0, err
+		}
+	}
+	return r.buf[r.r], nil
 }
 
 // fill reads until n unused bytes are in buf.
@@ -80,6 +102,11 @@ func (r *reader) fill(n int) error {
 		if r.w == len(r.buf) {
 			if err := r.grow(min(n, max(growStep, 2*len(r.buf)))); err != nil {
 				return err
+			}
+		}
+		if have := r.w - r.r; have > 0 && have >= r.nextStep {
+			if r.nextStep = have + ProgressStep; r.progress != nil {
+				r.progress()
 			}
 		}
 		m, err := r.src.Read(r.buf[r.w:])
@@ -105,11 +132,13 @@ func (r *reader) grow(n int) error {
 	return nil
 }
 
-// shrink gives the memory of a long message back; nothing is unread.
+// shrink releases the memory of a long message. Its buffer ended where the message did, so the only
+// unused bytes are those of peekType, which fit the small buffer.
 func (r *reader) shrink() {
 	if len(r.buf) > growStep {
 		r.reserve(readBuffer - len(r.buf))
-		r.buf = make([]byte, readBuffer)
+		buf := make([]byte, readBuffer)
+		r.r, r.w, r.buf = 0, copy(buf, r.buf[r.r:r.w]), buf
 	}
 }
 

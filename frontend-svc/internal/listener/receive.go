@@ -22,11 +22,45 @@ type Wait struct {
 	// Late is the error of a client that is silent beyond Until; the zero time is never.
 	Until time.Time
 	Late  error
+	// Streaming is set within a COPY or a pipeline. A client's driver may then keep the end of a
+	// message in its buffer until the application produces more, so a short message has no
+	// deadline, and a long one has WriteTimeout instead of MessageTimeout.
+	Streaming bool
+}
+
+var errStalled = dberr.New(dberr.ProtocolViolation, "terminating connection because the rest of a message did not arrive in time")
+
+// earlier returns the earlier of two deadlines. The zero time means no deadline.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// extendMessageDeadline sets the time by which a message that has begun has to make progress.
+func (c *Conn) extendMessageDeadline() {
+	timeout := c.Door.Config.MessageTimeout
+	if c.awaiting.Streaming && timeout > 0 {
+		if len(c.r.buf) <= growStep {
+			return
+		}
+		timeout = c.Door.Config.WriteTimeout
+	}
+	if timeout == 0 {
+		return
+	}
+	c.messageDue = time.Now().Add(timeout)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.deadline != past { // Otherwise another goroutine is ending this read.
+		c.readUntil(earlier(c.awaiting.Until, c.messageDue))
+	}
 }
 
 func (c *Conn) reader() *reader {
 	if c.r == nil {
-		c.r = newReader(c, maxStart, c.Door.Reserve)
+		c.r = newReader(c, maxStart, c.Reserve)
 	}
 	return c.r
 }
@@ -58,6 +92,7 @@ func quiet(err error) error {
 // end. After ErrInterrupted it may be called again, and nothing is lost.
 func (c *Conn) Receive(w Wait) (byte, []byte, error) {
 	defer c.resume()
+	c.awaiting = w
 	for {
 		if err := c.wait(w); err != nil {
 			return 0, nil, err
@@ -65,9 +100,12 @@ func (c *Conn) Receive(w Wait) (byte, []byte, error) {
 		typ, body, err := c.r.next()
 		switch {
 		case !errors.Is(err, os.ErrDeadlineExceeded):
+			c.messageDue = time.Time{}
 			return typ, body, quiet(err)
 		case !w.Until.IsZero() && !time.Now().Before(w.Until):
 			return 0, nil, w.Late
+		case !c.messageDue.IsZero() && !time.Now().Before(c.messageDue):
+			return 0, nil, errStalled
 		}
 	}
 }
@@ -107,7 +145,7 @@ func (c *Conn) wait(w Wait) error {
 		c.interrupted = false
 		return ErrInterrupted
 	}
-	c.readUntil(w.Until)
+	c.readUntil(earlier(w.Until, c.messageDue))
 	c.waiting, c.idle = true, w.Idle
 	c.busy.Store(false)
 	return nil

@@ -55,7 +55,7 @@ func TestClient(t *testing.T) {
 	s := start(t, setup{flags: []string{"--native-max-message=1MiB"}})
 	for name, test := range map[string]func(*testing.T, string){
 		"values": values, "documents": documents, "conflicts": conflicts, "lost answers": lostAnswers,
-		"contexts": contexts, "statements": statements, "database/sql": databaseSQL,
+		"contexts": contexts, "statements": statements, "database/sql": databaseSQL, "canceled write": canceledWrite,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, s.addr("native")) })
 	}
@@ -208,6 +208,41 @@ func contexts(t *testing.T, addr string) {
 		}
 	}
 	check(t, p.Ping(ctx))
+}
+
+// A write whose context ends while it waits for a lock must not commit when the lock is released.
+func canceledWrite(t *testing.T, addr string) {
+	p := open(t, urlOf(addr), "CREATE TABLE late (id int PRIMARY KEY, n int)", "INSERT INTO late VALUES (1, 0)")
+	const update = "UPDATE late SET n = 1"
+	running := func() bool {
+		return one(t, p, "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query = $1", update) != int64(0)
+	}
+	check(t, p.With(bounded(t), func(holder *client.Conn) error {
+		check(t, holder.Begin(bounded(t), client.TxOptions{}))
+		_, err := holder.Query(bounded(t), "UPDATE late SET n = 0")
+		check(t, err)
+		ctx, cancel := context.WithCancel(bounded(t))
+		defer cancel()
+		failed := make(chan error, 1)
+		go func() {
+			_, err := p.Query(ctx, update)
+			failed <- err
+		}()
+		for !running() {
+			check(t, ctx.Err())
+		}
+		cancel()
+		if err := <-failed; !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want the context's error", err)
+		}
+		return holder.Commit(bounded(t))
+	}))
+	for ctx := bounded(t); running(); {
+		check(t, ctx.Err())
+	}
+	if n := one(t, p, "SELECT n FROM late"); n != int64(0) {
+		t.Errorf("the canceled write committed: n = %v", n)
+	}
 }
 
 func statements(t *testing.T, addr string) {

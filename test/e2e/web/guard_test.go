@@ -73,11 +73,16 @@ func TestShortRequestsTakeLittle(t *testing.T) {
 
 func TestStalledMessagesEndTheirSockets(t *testing.T) {
 	t.Parallel()
-	ws := start(t, t.TempDir(), "--http-start-timeout=2s").dial()
-	w, err := ws.Writer(t.Context(), websocket.MessageText)
+	s := start(t, t.TempDir(), "--http-start-timeout=2s")
+	short, long := s.dial(), s.dial()
+	w, err := short.Writer(t.Context(), websocket.MessageText)
+	must(t, err)
+	io.WriteString(w, strings.Repeat(" ", 10<<10))
+	w, err = long.Writer(t.Context(), websocket.MessageText)
 	must(t, err)
 	io.WriteString(w, strings.Repeat(" ", 200<<10))
-	ws.expect("", "too slowly")
+	short.expect("", "too slowly")
+	long.expect("", "too slowly")
 }
 
 func TestRequestsOfBalancers(t *testing.T) {

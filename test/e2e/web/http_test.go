@@ -3,6 +3,7 @@ package web
 import (
 	"compress/gzip"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net"
@@ -157,6 +158,29 @@ func TestLimits(t *testing.T) {
 	s.want(400, "POST query", `{"sql":"SELECT $1","params":`+deep+"}")
 	s.want(400, "PUT collections/c/a", `{"a":`+deep+"}")
 	s.want(400, "PUT collections/c/a", "{\"a\":\"\xff\"}")
+}
+
+func TestOneRoleCannotTakeAllMessageMemory(t *testing.T) {
+	s := start(t, t.TempDir(), "--http-max-message=64KiB", "--http-message-memory=320KiB")
+	s.sql("CREATE USER greedy PASSWORD 'sesame'")
+	greedy := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("greedy:sesame"))
+	padding := strings.Repeat(" ", 60<<10)
+	const sleep = "SELECT pg_sleep(3600)"
+	ctx, cancel := context.WithCancel(t.Context())
+	var sleepers sync.WaitGroup
+	defer sleepers.Wait()
+	defer cancel()
+	for i := range 4 {
+		request := s.request(ctx, "POST query", queryOf(sleep)+padding, greedy)
+		sleepers.Go(func() {
+			if res, err := http.DefaultClient.Do(request); err == nil {
+				res.Body.Close()
+			}
+		})
+		s.awaitRunning(sleep, strconv.Itoa(i+1))
+	}
+	s.want(503, "POST query", queryOf("SELECT 1")+padding, greedy)
+	s.want(200, "POST query", queryOf("SELECT 1")+padding)
 }
 
 // stall sends a request without its body.

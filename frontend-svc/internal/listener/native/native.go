@@ -6,6 +6,7 @@
 package native
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -31,6 +32,8 @@ type conn struct {
 	*listener.Conn
 	s   *session.Session
 	out output
+	// watcher cancels the running request when a Cancel follows it.
+	watcher *listener.CancelWatcher
 
 	req  protocol.Request
 	done protocol.Reply // what ends the answer to req
@@ -50,6 +53,8 @@ func serve(lc *listener.Conn) {
 
 // loop serves the client's requests until it goes, or has to.
 func (c *conn) loop() error {
+	id := c.s.ID()
+	c.watcher = c.NewCancelWatcher(byte(protocol.Cancel), func() { c.cancelStatement(id) })
 	for {
 		op, body, err := c.receive()
 		if err != nil {
@@ -57,7 +62,7 @@ func (c *conn) loop() error {
 		}
 		c.running = true
 		if err = c.decode(body); err == nil {
-			err = c.dispatch(c.Context(), op)
+			err = c.dispatchCancelable(op)
 		}
 		if err != nil {
 			if c.out.err != nil || c.Context().Err() != nil {
@@ -72,6 +77,22 @@ func (c *conn) loop() error {
 			return err
 		}
 		c.answer()
+	}
+}
+
+// dispatchCancelable executes the request while the watcher looks for a Cancel.
+func (c *conn) dispatchCancelable(op protocol.Op) error {
+	c.watcher.Start()
+	defer c.watcher.Stop()
+	return c.dispatch(c.Context(), op)
+}
+
+// cancelStatement asks the session's gateway to cancel the statement that it is running.
+func (c *conn) cancelStatement(id rpcclient.SessionID) {
+	ctx, cancel := context.WithTimeout(c.Context(), c.Door.Config.StartTimeout)
+	defer cancel()
+	if err := c.Door.Gateway.Cancel(ctx, id); err != nil && c.Context().Err() == nil {
+		c.Door.Logger.Warn("a cancel request failed", "pid", c.PID, "err", err)
 	}
 }
 

@@ -19,6 +19,7 @@ func (c *conn) dispatch(ctx context.Context, op protocol.Op) error {
 	case protocol.Status:
 		c.status()
 	case protocol.Ping:
+	case protocol.Cancel: // The watcher has already acted on it.
 	case protocol.Query:
 		return c.query(ctx)
 	case protocol.Prepare:

@@ -89,7 +89,7 @@ func (c *conn) receive() (byte, []byte, error) {
 // wait says how to wait for the client. It can be silent for too long between Query or
 // Sync and the next message; one that is within a COPY or a pipeline is not idle.
 func (c *conn) wait() listener.Wait {
-	w := listener.Wait{Idle: c.s.Status() == rpcclient.Idle && !c.pending.set && !c.inCopy}
+	w := listener.Wait{Idle: c.s.Status() == rpcclient.Idle && !c.pending.set && !c.inCopy, Streaming: !c.ready}
 	if c.ready {
 		if timeout, late := c.s.IdleTimeout(); timeout > 0 {
 			w.Until, w.Late = time.Now().Add(timeout), late

@@ -12,7 +12,6 @@ import (
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/redis/keyspace/command"
 	"nodedb.internal/services/redis/resp"
-	"nodedb.internal/services/schema/catalog"
 )
 
 // conn is one client's connection.
@@ -29,11 +28,10 @@ type conn struct {
 	s       *session.Session
 	user    *security.Role // as it was then
 	loginBy time.Time
-	// reserved is all that it has of the door's memory, out of the share of payer.
-	reserved int
-	payer    catalog.ID
-	// silent is how long the next byte of a long command has been waited for.
-	silent time.Duration
+	// stalled is how long the connection has waited for the next listener.ProgressStep bytes of a long
+	// command, and arrived is how many of them it has received.
+	stalled time.Duration
+	arrived int
 
 	db target // what SELECT has chosen
 	// turn has the commands for shards that are yet to be sent, of which some write; last is the name of
@@ -63,7 +61,7 @@ func (d *door) serve(lc *listener.Conn) {
 	d.connections.Add(1)
 	c := &conn{Conn: lc, door: d, spool: newSpool(lc.Conn, &d.spools), db: numbered(0), opened: time.Now()}
 	lc.Conn = c.spool
-	c.in = reader{max: int(d.Config.MaxMessage), reserve: c.reserve}
+	c.in = reader{max: int(d.Config.MaxMessage), reserve: c.Reserve}
 	c.loginBy = c.opened.Add(d.Config.StartTimeout)
 	c.ticket.wake = make(chan bool, 1)
 	c.Run(c.start, func() error { return c.loop(false) }, c.farewell)
@@ -156,17 +154,31 @@ var errSilent = protocolError("the rest of a long command has not come")
 func (c *conn) read(room []byte, wait listener.Wait) (int, error) {
 	timeout := c.door.Config.WriteTimeout
 	if c.in.w-c.in.r < keptBuffer || timeout == 0 {
+		c.stalled, c.arrived = 0, 0
 		return c.ReceiveBytes(room, wait)
 	}
 	began := time.Now()
-	if until := began.Add(timeout - c.silent); wait.Until.IsZero() || until.Before(wait.Until) {
+	if until := began.Add(timeout - c.stalled); wait.Until.IsZero() || until.Before(wait.Until) {
 		wait.Until, wait.Late = until, errSilent
 	}
 	n, err := c.ReceiveBytes(room, wait)
-	if c.silent += time.Since(began); n > 0 {
-		c.silent = 0
+	c.stalled += time.Since(began)
+	if c.arrived += n; c.arrived >= listener.ProgressStep {
+		c.stalled, c.arrived = 0, 0
 	}
 	return n, err
+}
+
+// lengthy has a reply made that takes so many bytes more than a client may have uncounted, or refuses it.
+func (c *conn) lengthy(more int, reply func()) {
+	if more = max(more, 0); !c.Reserve(more) {
+		c.w.Error(c.failure(errNoMemory))
+		return
+	}
+	defer c.Reserve(-more)
+	if reply(); more > 0 {
+		c.flush()
+	}
 }
 
 // dispatch puts a command into the turn, or answers it.

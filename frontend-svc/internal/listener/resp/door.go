@@ -82,7 +82,6 @@ type door struct {
 	opened      time.Time
 
 	spools   spools
-	shares   shares
 	scripts  scripts
 	hub      hub
 	awaits   chan struct{}                     // a place for each client that waits at a shard
@@ -117,8 +116,6 @@ func newDoor(cfg Config, o listener.Options, f *catalog.Follower) (_ *door, err 
 	}
 	d.spools.limit, d.spools.timeout, d.hub.door = int64(cfg.ReplyMemory), cfg.WriteTimeout, d
 	d.hub.roles, d.hub.mail.limit = map[catalog.ID]*audience{}, max(int64(cfg.ReplyMemory), 2*maxLag)
-	// The longest MULTI, beside the buffer through which it has come, fits any share.
-	d.shares.most, d.shares.held = max(share(int(cfg.LargeMemory)), 3*int(cfg.MaxMessage)), map[catalog.ID]int{}
 	for i := range d.creating {
 		d.creating[i] = make(chan struct{}, 1)
 	}

@@ -144,6 +144,22 @@ func TestWriteTimeoutEndsWhoStopsWithinALongCommand(t *testing.T) {
 	short.want("", "+OK")
 }
 
+func TestSingleBytesDoNotKeepALongCommandAlive(t *testing.T) {
+	s := start(t, func(c *Config) { c.WriteTimeout = 100 * time.Millisecond })
+	set := multibulk("SET", "k", strings.Repeat("v", 1<<20))
+	p := s.connect(t)
+	p.Write(set[:2*keptBuffer])
+	go func() {
+		for range time.Tick(5 * time.Millisecond) {
+			if _, err := p.Write([]byte("v")); err != nil {
+				return
+			}
+		}
+	}()
+	p.want("", "-ERR Protocol error: the rest of a long command has not come")
+	p.Close()
+}
+
 // commands returns what a reader makes of bytes that come so many at a time.
 func commands(in []byte, step int) string {
 	r := reader{max: 1 << 20, known: true, reserve: func(int) bool { return true }}

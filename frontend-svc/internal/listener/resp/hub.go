@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/redis/keyspace"
@@ -28,7 +29,7 @@ const (
 
 var errTopics = dberr.New(dberr.ConfigurationLimitExceeded,
 	"too many subscriptions: a frontend has at most %d patterns and %d MiB of names, and a user there %d and %d",
-	maxPatterns, maxTopicBytes>>20, share(maxPatterns), share(maxTopicBytes)>>20)
+	maxPatterns, maxTopicBytes>>20, listener.RoleShare(maxPatterns), listener.RoleShare(maxTopicBytes)>>20)
 
 // hub has the subscriptions of a door, and while there are any a feed at the leader of keyspace.Home.
 // When that is lost all subscribers are cut off: only so do they learn that they may have missed something.
@@ -112,8 +113,8 @@ func (h *hub) add(c *conn, kind keyspace.TopicKind, names []string) error {
 	for _, name := range names {
 		size += len(name) + topicOverhead
 	}
-	if h.bytes+size > maxTopicBytes || a.bytes+size > share(maxTopicBytes) ||
-		kind == keyspace.Pattern && (h.topics[kind].with(names) > maxPatterns || a.patterns.with(names) > share(maxPatterns)) {
+	if h.bytes+size > maxTopicBytes || a.bytes+size > listener.RoleShare(maxTopicBytes) ||
+		kind == keyspace.Pattern && (h.topics[kind].with(names) > maxPatterns || a.patterns.with(names) > listener.RoleShare(maxPatterns)) {
 		h.refused.Add(1)
 		return errTopics
 	}

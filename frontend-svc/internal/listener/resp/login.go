@@ -37,7 +37,7 @@ func (c *conn) logIn(user, secret string) error {
 		c.CloseSession(c.s)
 	}
 	c.s, c.user, c.in.known, c.db.snap = c.NewSession(), login.Role, true, nil
-	if c.charge(); c.sub.total > 0 {
+	if c.sub.total > 0 {
 		c.door.hub.move(c)
 	}
 	if c.Started(); c.about.name != "" {

@@ -47,7 +47,7 @@ func (c *conn) hold(size int) (refusal string) {
 		return fmt.Sprintf("ERR the commands and watched keys of a transaction may have at most %d bytes", c.in.max)
 	}
 	if more := size - keptBuffer - c.txn.reserved; more > 0 {
-		if !c.reserve(more) {
+		if !c.Reserve(more) {
 			return c.failure(errNoMemory)
 		}
 		c.txn.reserved += more
@@ -56,7 +56,7 @@ func (c *conn) hold(size int) (refusal string) {
 }
 
 func (c *conn) discardAll() {
-	c.reserve(-c.txn.reserved)
+	c.Reserve(-c.txn.reserved)
 	c.txn = transaction{queued: emptied(c.txn.queued), watches: emptied(c.txn.watches)}
 }
 

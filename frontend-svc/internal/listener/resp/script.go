@@ -121,7 +121,7 @@ func (c *conn) addScript(spec *command.Spec, args [][]byte) {
 
 // holdBodies accounts for so many bytes of scripts in the turn; false is too much.
 func (c *conn) holdBodies(n int) bool {
-	if !c.reserve(max(n, keptBuffer) - max(c.bodies, keptBuffer)) {
+	if !c.Reserve(max(n, keptBuffer) - max(c.bodies, keptBuffer)) {
 		return false
 	}
 	c.bodies = n

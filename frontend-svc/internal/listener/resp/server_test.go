@@ -81,7 +81,7 @@ func start(t testing.TB, change ...func(*Config)) *server {
 	t.Cleanup(func() {
 		wg.Wait()
 		await(t, "the spools are empty", func() bool { return s.door.spools.bytes.Load() == 0 })
-		if all := int(cfg.LargeMemory); !s.door.Reserve(all) || s.door.Reserve(1) || len(s.door.shares.held) > 0 || len(s.door.clients) > 0 || s.door.hub.size() != 0 ||
+		if all := int(cfg.LargeMemory); !s.door.Reserve(all) || s.door.Reserve(1) || s.door.RolesWithMemory() > 0 || len(s.door.clients) > 0 || s.door.hub.size() != 0 ||
 			s.door.hub.mail.bytes.Load() != 0 {
 			t.Error("connections that have ended still count")
 		}

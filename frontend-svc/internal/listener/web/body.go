@@ -44,7 +44,7 @@ func (c *call) body() ([]byte, error) {
 	if coding != "" {
 		r, err = gzip.NewReader(r)
 	}
-	if c.in = newBuffer(c.s.door); err == nil {
+	if c.in = c.newBuffer(); err == nil {
 		err = c.in.fill(r, limit, func() { c.readUntil(time.Now().Add(c.s.cfg.StartTimeout)) })
 	}
 	if err == nil {

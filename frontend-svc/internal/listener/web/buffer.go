@@ -8,6 +8,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -18,20 +19,24 @@ const small = 32 << 10
 type buffer struct {
 	b    []byte
 	door *listener.Door
-	held int // of that memory
+	role catalog.ID // whose share of that memory it uses
+	held int        // of that memory
 }
 
 var buffers = sync.Pool{New: func() any { return &buffer{b: make([]byte, 0, 1024)} }}
 
-func newBuffer(door *listener.Door) *buffer {
+// newBuffer returns a buffer that counts against the share of the call's user, if it has one.
+func (c *call) newBuffer() *buffer {
 	b := buffers.Get().(*buffer)
-	b.door = door
+	if b.door = c.s.door; c.user != nil {
+		b.role = c.user.ID
+	}
 	return b
 }
 
 func (b *buffer) free() {
 	if b.held > 0 {
-		b.door.Reserve(-b.held)
+		b.door.ReserveFor(b.role, -b.held)
 	}
 	if cap(b.b) <= small {
 		*b = buffer{b: b.b[:0]}
@@ -47,7 +52,7 @@ func (b *buffer) account() error {
 		return nil
 	}
 	more := len(b.b) - b.held
-	if !b.door.Reserve(more) {
+	if !b.door.ReserveFor(b.role, more) {
 		return errNoMemory
 	}
 	b.held += more
@@ -58,7 +63,9 @@ func (b *buffer) account() error {
 func (b *buffer) fill(r io.Reader, limit int, progress func()) error {
 	for {
 		before := len(b.b)
-		b.b = slices.Grow(b.b, 512)
+		if cap(b.b)-before < 512 { // Doubling leaves less garbage than the steps of append.
+			b.b = slices.Grow(b.b, max(512, min(before, limit+1-before)))
+		}
 		n, err := r.Read(b.b[before:cap(b.b)])
 		if b.b = b.b[:before+n]; len(b.b) > limit {
 			return errTooLong(limit)
@@ -71,7 +78,7 @@ func (b *buffer) fill(r io.Reader, limit int, progress func()) error {
 			return nil
 		case err != nil:
 			return err
-		case len(b.b)/small > before/small:
+		case len(b.b)/listener.ProgressStep > before/listener.ProgressStep:
 			progress()
 		}
 	}

@@ -35,8 +35,9 @@ func (s *server) handler(serve func(*call) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c := &call{
 			s: s, conn: listener.ConnOf(r.Context()), ctx: r.Context(), r: r, w: w, id: requestID(r),
-			status: http.StatusOK, header: w.Header(), out: newBuffer(s.door),
+			status: http.StatusOK, header: w.Header(),
 		}
+		c.out = c.newBuffer()
 		defer c.out.free()
 		c.header["X-Request-Id"] = []string{c.id}
 		c.header["Content-Security-Policy"] = dataPolicy
@@ -84,6 +85,7 @@ func (c *call) admit(who access) error {
 	}
 	if err == nil {
 		c.user = &login.Role.User
+		c.out.role = c.user.ID
 	}
 	return err
 }

@@ -90,7 +90,7 @@ var transactionStates = map[rpcclient.TxnStatus]string{rpcclient.Idle: "idle", r
 // answer carries out a request. Its error is the socket's, not the request's.
 func (s *socket) answer(r *request) error {
 	defer r.text.free()
-	out := newBuffer(s.s.door)
+	out := s.newBuffer()
 	defer out.free()
 	head := len(out.raw(`{"jsonrpc":"2.0","id":`).raw(string(r.ID)).b)
 	inBlock := s.sess.Status() != rpcclient.Idle

@@ -69,7 +69,7 @@ func (s *socket) receive(id rpcclient.SessionID) error {
 		if err != nil {
 			return err
 		}
-		r := &request{text: newBuffer(s.s.door)}
+		r := &request{text: s.newBuffer()}
 		err = s.fill(r.text, message)
 		if err == nil && r.parse() && r.Method == "cancel" {
 			r.err = s.s.door.Gateway.Cancel(s.ctx, id)
@@ -86,14 +86,12 @@ func (s *socket) receive(id rpcclient.SessionID) error {
 	}
 }
 
-// fill reads a message. A long one has memory that all share, and has to keep coming.
+// fill reads a message that has begun, and ends the socket if the rest stops arriving.
 func (s *socket) fill(b *buffer, message io.Reader) error {
-	stop := func() bool { return false }
-	defer func() { stop() }()
-	return b.fill(message, int(s.s.cfg.MaxMessage), func() {
-		stop()
-		stop = time.AfterFunc(s.s.cfg.StartTimeout, func() { s.terminate(malformed("the message comes too slowly")) }).Stop
-	})
+	timeout := s.s.cfg.StartTimeout
+	deadline := time.AfterFunc(timeout, func() { s.terminate(malformed("the message comes too slowly")) })
+	defer deadline.Stop()
+	return b.fill(message, int(s.s.cfg.MaxMessage), func() { deadline.Reset(timeout) })
 }
 
 // serve answers requests in their order, and returns why it does not any more.
