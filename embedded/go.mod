@@ -104,3 +104,8 @@ require (
 	github.com/yuin/gopher-lua v1.1.2 // indirect
 	golang.org/x/time v0.15.0 // indirect
 )
+
+// An indirect dependency requires an old genproto, which contains packages that are modules
+// of their own now. That makes imports ambiguous in a workspace. The replacement is here,
+// not in go.work, so that it also applies to the workspaces of programs that embed NodeDB.
+replace google.golang.org/genproto => google.golang.org/genproto v0.0.0-20261026165753-2ffab32bce7e

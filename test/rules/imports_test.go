@@ -205,6 +205,9 @@ func TestEveryModuleStatesItsSiblings(t *testing.T) {
 		}
 		replaced := map[string]bool{}
 		for _, r := range mod.Replace {
+			if module(r.Old.Path) == "" {
+				continue
+			}
 			if want := "../" + module(r.Old.Path); r.New.Path != want {
 				t.Errorf("%s replaces %s by %s, want %s", m, r.Old.Path, r.New.Path, want)
 			}
