@@ -48,7 +48,7 @@ services:
       dockerfile: deploy/Dockerfile
       args:
         GO_IMAGE: ${GO_IMAGE:-golang:1.26}
-    command: [certs, init, --if-missing, --out, /certs, --san, "localhost,127.0.0.1", --deal, /dealt]
+    command: [certs, init, --if-missing, --out, /certs, --san, "localhost,127.0.0.1", --distribute, /dealt]
     volumes:
       - ./deploy/certs:/certs
       - membership-certs:/dealt/membership

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nodedb.internal/services/base/config"
 	"nodedb.internal/services/process"
 	"nodedb.internal/services/rpc/pki"
 )
@@ -49,7 +50,8 @@ func certsInitCommand() *cobra.Command {
 	cmd.Flags().StringVar(&cluster, "cluster", cluster, "name of the cluster: a-z, 0-9, '-', '_'")
 	cmd.Flags().StringSliceVar(&names, "san", nil, "DNS names and addresses that all processes are called by, beside localhost and their own")
 	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "do nothing where the directory is complete already")
-	cmd.Flags().StringVar(&deal, "deal", "", "also put what each kind of process needs, and no more, into DIR/membership, storage, gateway and frontend")
+	cmd.Flags().StringVar(&deal, "distribute", "", "also copy the files that each role needs into the subdirectories membership, storage, gateway and frontend of this directory")
+	config.AliasFlag(cmd.Flags(), "deal", "distribute")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		all, err := pki.ParseNames(names...)
 		if err != nil {

@@ -46,6 +46,7 @@ func serviceCommand(role pki.Role, what string, s process.Service, example strin
 	}, s)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return adviseDamage(run(cmd, args), settings.DataDir) }
+	groupFlagsInHelp(cmd)
 	cmd.GroupID = "services"
 	return cmd
 }

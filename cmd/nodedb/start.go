@@ -58,6 +58,7 @@ func startCommand() *cobra.Command {
 	}, services.All...)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return adviseStart(run(cmd, args), settings.DataDir) }
+	groupFlagsInHelp(cmd)
 	// --listen is what people try first.
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "listen" {

@@ -112,6 +112,7 @@ func (s *Service) Configure(set *config.Set) {
 	if s.cfg.ReplaceAfter == 0 {
 		s.cfg.ReplaceAfter = defaultReplaceAfter
 	}
+	set.StartGroup("Membership")
 	set.Int(&s.cfg.InitialShards, "initial-shards", "shards to make at the first start, 1 to 1024")
 	set.Int(&s.cfg.Replication, "replication", "replicas of a shard, where there are as many storage processes: 1, 3 or 5; set at the first start")
 	set.Int(&s.cfg.InitialStorageNodes, "initial-storage-nodes", "storage processes that must have joined before the first start makes shards")

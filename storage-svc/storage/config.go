@@ -51,12 +51,14 @@ func DefaultConfig() Config {
 
 // Configure registers the settings.
 func (c *Config) Configure(set *config.Set) {
+	set.StartGroup("Storage")
 	set.Size(&c.CacheBytes, "storage-cache", "memory for blocks of stored data")
 	set.Size(&c.KeyMemory, "kv-memory", "memory for the keys of Redis's clients; the others are read from disk. 0: a quarter of what there is")
 	set.Size(&c.SegmentBytes, "log-segment", "size of a log segment; 0 chooses by the size of the disk")
 	set.Size(&c.ReserveBytes, "disk-reserve", "free disk space below which writes are refused; 0: the least of 2 GiB and a tenth of the disk")
 	set.Size(&c.SnapshotBytes, "log-per-shard", "size of a shard's log at which it is cut")
-	set.Duration(&c.CollectEvery, "collect-every", "how often old row versions are looked for")
+	set.Duration(&c.CollectEvery, "gc-interval", "time between two garbage collections of old row versions")
+	set.Alias("collect-every", "gc-interval")
 	set.Size(&c.MaxTxn, "max-transaction", "how much one transaction may write in one shard")
 	set.Size(&c.WorkMem, "storage-work-mem", "memory that one read may keep in one shard")
 	set.Bool(&c.WriteBehind, "kv-write-behind", "collect the writes of keyspaces in memory before they are stored; the log has them either way")
@@ -81,7 +83,7 @@ func (c *Config) Validate() error {
 	case c.SnapshotBytes < 64<<10:
 		return errors.New("log-per-shard must be at least 64KiB")
 	case c.CollectEvery < time.Second:
-		return errors.New("collect-every must be at least 1s")
+		return errors.New("gc-interval must be at least 1s")
 	case c.MaxTxn < 1<<20:
 		return errors.New("max-transaction must be at least 1MiB")
 	case c.WorkMem < 1<<20:

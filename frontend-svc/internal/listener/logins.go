@@ -32,6 +32,7 @@ type LoginConfig struct {
 
 // Configure registers the settings.
 func (c *LoginConfig) Configure(set *config.Set) {
+	set.StartGroup("Authentication and TLS")
 	set.String(&c.ClientCA, "client-ca", "file with the authorities that sign clients' certificates, PEM")
 	set.Bool(&c.Rescue, "login-rescue", "let superusers in from loopback by password, despite login rules, denied addresses and VALID UNTIL")
 	c.JWT.Configure(set)

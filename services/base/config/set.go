@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -17,34 +18,62 @@ type Set struct {
 	flags  *pflag.FlagSet
 	source map[string]string
 	checks []func() error
+	group  string            // title for the settings that are registered next
+	former map[string]string // former name by current name
 }
 
 // NewSet returns an empty Set.
 func NewSet(name string) *Set {
 	fs := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	fs.SortFlags = false
-	return &Set{flags: fs, source: map[string]string{}}
+	return &Set{flags: fs, source: map[string]string{}, former: map[string]string{}}
 }
 
 // Flags returns the flags of all settings, for a command line to parse.
 func (s *Set) Flags() *pflag.FlagSet { return s.flags }
 
 // String registers a text; *p keeps its default unless somebody sets it.
-func (s *Set) String(p *string, name, usage string) { s.flags.StringVar(p, name, *p, usage) }
+func (s *Set) String(p *string, name, usage string) {
+	s.flags.StringVar(p, name, *p, usage)
+	s.register(name)
+}
 
 // Int registers a number.
-func (s *Set) Int(p *int, name, usage string) { s.flags.IntVar(p, name, *p, usage) }
+func (s *Set) Int(p *int, name, usage string) {
+	s.flags.IntVar(p, name, *p, usage)
+	s.register(name)
+}
 
 // Bool registers a switch.
-func (s *Set) Bool(p *bool, name, usage string) { s.flags.BoolVar(p, name, *p, usage) }
+func (s *Set) Bool(p *bool, name, usage string) {
+	s.flags.BoolVar(p, name, *p, usage)
+	s.register(name)
+}
 
 // Duration registers a duration: 500ms, 1m30s.
 func (s *Set) Duration(p *time.Duration, name, usage string) {
 	s.flags.DurationVar(p, name, *p, usage)
+	s.register(name)
 }
 
 // Size registers a number of bytes: 65536, 64KiB, 2GB.
-func (s *Set) Size(p *Size, name, usage string) { s.flags.Var(p, name, usage) }
+func (s *Set) Size(p *Size, name, usage string) {
+	s.flags.Var(p, name, usage)
+	s.register(name)
+}
+
+// Alias keeps the former name of a renamed setting working as a flag, a variable and a
+// key. Help shows only the current name, which wins if one source has both.
+func (s *Set) Alias(former, current string) {
+	s.former[current] = former
+	AliasFlag(s.flags, former, current)
+}
+
+// AliasFlag adds a hidden flag that sets the same value as the flag named current.
+func AliasFlag(flags *pflag.FlagSet, former, current string) {
+	f := flags.Lookup(current)
+	flags.AddFlag(&pflag.Flag{Name: former, Value: f.Value, DefValue: f.DefValue, NoOptDefVal: f.NoOptDefVal, Usage: current, Hidden: true})
+}
 
 // Check adds a validation, which runs once everything is loaded.
 func (s *Set) Check(f func() error) { s.checks = append(s.checks, f) }
@@ -67,25 +96,11 @@ func (s *Set) Load(file string, lookup func(string) (string, bool)) error {
 		}
 	}
 	s.flags.VisitAll(func(f *pflag.Flag) {
-		if f.Changed {
-			s.source[f.Name] = "flag"
-			return
-		}
-		if v, ok := lookup(EnvName(f.Name)); ok {
-			if err := s.flags.Set(f.Name, v); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", EnvName(f.Name), errors.Unwrap(wrapFlag(err))))
-			}
-			s.source[f.Name] = "environment"
-			return
-		}
-		if v, ok := fromFile[f.Name]; ok {
-			if err := s.flags.Set(f.Name, v); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %s: %w", file, f.Name, errors.Unwrap(wrapFlag(err))))
-			}
-			s.source[f.Name] = "file"
+		if !f.Hidden { // an alias is loaded with its setting
+			errs = append(errs, s.loadSetting(f, file, fromFile, lookup))
 		}
 	})
-	if len(errs) == 0 {
+	if errors.Join(errs...) == nil {
 		for _, check := range s.checks {
 			if err := check(); err != nil {
 				errs = append(errs, err)
@@ -93,6 +108,36 @@ func (s *Set) Load(file string, lookup func(string) (string, bool)) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// loadSetting takes one setting from the first source that has it.
+func (s *Set) loadSetting(f *pflag.Flag, file string, fromFile map[string]string, lookup func(string) (string, bool)) error {
+	names := []string{f.Name}
+	if former, ok := s.former[f.Name]; ok {
+		names = append(names, former)
+	}
+	set := func(value, source, place string) error {
+		s.source[f.Name] = source
+		if err := s.flags.Set(f.Name, value); err != nil {
+			return fmt.Errorf("%s: %w", place, errors.Unwrap(wrapFlag(err)))
+		}
+		return nil
+	}
+	if slices.ContainsFunc(names, s.flags.Changed) {
+		s.source[f.Name] = "flag"
+		return nil
+	}
+	for _, name := range names {
+		if v, ok := lookup(EnvName(name)); ok {
+			return set(v, "environment", EnvName(name))
+		}
+	}
+	for _, name := range names {
+		if v, ok := fromFile[name]; ok {
+			return set(v, "file", file+": "+name)
+		}
+	}
+	return nil
 }
 
 // wrapFlag gives every error of pflag something to unwrap to.

@@ -61,6 +61,7 @@ const minDatagram = wire.SwimOverhead + 4*(wire.MaxSwimName+2) + wire.MaxSwimAdd
 
 // Configure registers what operators may set.
 func (c *Config) Configure(set *config.Set) {
+	set.StartGroup("Failure detector")
 	set.Duration(&c.Interval, "swim-interval", "time between two probes of whether other processes live; all processes should have the same settings of swim-")
 	set.Duration(&c.Timeout, "swim-timeout", "time for the answer to a probe, before others are asked to try")
 	set.Int(&c.Helpers, "swim-helpers", "how many others are asked")

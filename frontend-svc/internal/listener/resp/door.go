@@ -67,6 +67,7 @@ func (c *Config) Validate() error {
 
 // Configure registers the settings that other doors do not have.
 func (c *Config) Configure(set *config.Set) {
+	set.StartGroup(Protocol.Clients)
 	set.String(&c.DefaultUser, "resp-default-user", "who a Redis client is that gives only a password")
 	set.Size(&c.ReplyMemory, "resp-reply-memory", "memory for replies that Redis clients have yet to take")
 }

@@ -44,11 +44,13 @@ func DefaultConfig() Config {
 
 // Configure registers the settings that other doors do not have.
 func (c *Config) Configure(set *config.Set) {
+	set.StartGroup(Protocol.Clients)
 	set.String(&c.Hosts, "http-hosts", "names by which HTTP clients may call this server, beside addresses and localhost")
-	set.Duration(&c.TokenLife, "http-token-life", "how long a login by HTTP lasts")
+	set.Duration(&c.TokenLife, "http-token-ttl", "how long the token or cookie of an HTTP login is valid")
+	set.Alias("http-token-life", "http-token-ttl")
 	set.Check(func() error {
 		if c.TokenLife < time.Second {
-			return errors.New("http-token-life must be a second at least")
+			return errors.New("http-token-ttl must be at least 1s")
 		}
 		return nil
 	})
