@@ -52,8 +52,9 @@ func dataDir() string {
 
 func root() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "nodedb",
-		Short: "NodeDB: one database for rows, keys, vectors, text, graphs and series",
+		Use:     "nodedb",
+		Short:   "NodeDB: a distributed database for PostgreSQL and Redis clients",
+		Version: versionLine(),
 		Example: "  nodedb start                          # data in ./nodedb-data, psql on 127.0.0.1:6432\n" +
 			"  nodedb sql -c 'SELECT 1'\n" +
 			"  nodedb log check ./nodedb-data",
@@ -61,6 +62,7 @@ func root() *cobra.Command {
 		SilenceErrors: true,
 	}
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &process.UsageError{Cause: err} })
+	cmd.SetVersionTemplate("{{.Version}}\n")
 	cmd.CompletionOptions.HiddenDefaultCmd = true
 	cmd.AddGroup(&cobra.Group{ID: "services", Title: "Processes of a cluster:"})
 	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), importCommand(), clusterCommand(), auditCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())

@@ -16,10 +16,15 @@ func versionCommand() *cobra.Command {
 		Short: "Print the version",
 		Args:  usage(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "NodeDB %s%s %s %s/%s\n", product.Version, commit(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), versionLine())
 			return err
 		},
 	}
+}
+
+// versionLine is the output of `nodedb version` and `nodedb --version`.
+func versionLine() string {
+	return fmt.Sprintf("NodeDB %s%s %s %s/%s", product.Version, commit(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // commit returns the commit that the binary was built from, if it is known.

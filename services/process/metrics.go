@@ -2,6 +2,8 @@ package process
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+
+	"nodedb.internal/services/base/product"
 )
 
 // lifecycleCollector turns the state of startup and shutdown into metrics when
@@ -16,6 +18,10 @@ type lifecycleCollector struct {
 }
 
 func registerMetrics(p *Process) {
+	p.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "nodedb_build_info", Help: "Always 1. The label is the NodeDB version that the process runs.",
+		ConstLabels: prometheus.Labels{"version": product.Version},
+	}, func() float64 { return 1 }))
 	p.registry.MustRegister(&lifecycleCollector{
 		p:         p,
 		phase:     prometheus.NewDesc("nodedb_startup_phase", "Number of the startup phase under way; 11 is GatewayEnable, 12 Failed.", nil, nil),

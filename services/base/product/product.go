@@ -1,5 +1,6 @@
-// Package product says which NodeDB this is.
+// Package product holds the version of NodeDB.
 package product
 
-// Version is that of the product; `nodedb version` adds the commit of a build from a checkout.
-const Version = "0.1.0"
+// Version is the version of this release. Raise the minor number whenever a stored format
+// or the protocol between processes changes; TestFormatsBelongToTheVersion in test/rules checks that.
+const Version = "0.2.0"

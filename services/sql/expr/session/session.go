@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/product"
 	"nodedb.internal/services/sql/expr/fn"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/services/sql/value/numeric"
@@ -71,8 +72,8 @@ func version(c *fn.Ctx) (value.Value, error) {
 			v = s
 		}
 	}
-	return value.NewText(fmt.Sprintf("PostgreSQL %s on %s-%s, compiled by %s, %d-bit",
-		v, runtime.GOARCH, runtime.GOOS, runtime.Version(), strconv.IntSize)), nil
+	return value.NewText(fmt.Sprintf("PostgreSQL %s on %s-%s, compiled by %s, %d-bit, NodeDB %s",
+		v, runtime.GOARCH, runtime.GOOS, runtime.Version(), strconv.IntSize, product.Version)), nil
 }
 
 func backendPID(c *fn.Ctx) (value.Value, error) {
