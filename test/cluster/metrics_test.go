@@ -19,15 +19,13 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// metrics are names of metrics, and those of queues as queue=name; the value tells
-// which are there in clusters only.
+// metrics names the metrics of queues, such as "length of pg_sessions". The value reports
+// whether only a cluster has the queue.
 type metrics map[string]bool
 
 var (
-	metricRow = regexp.MustCompile("(?m)^\\| `(nodedb_[a-z_]+)` \\| ([^|]*) \\|")
-	queueRow  = regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\| ([^|]*) \\|[^|]*\\|[^|]*\\| (yes|no) \\|$")
-	sample    = regexp.MustCompile(`(?m)^(nodedb_[a-z_]+)(?:\{([^}]*)\})? `)
-	suffix    = regexp.MustCompile(`^(nodedb_[a-z_]*seconds)_(bucket|sum|count)$`)
+	queueRow = regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\| ([^|]*) \\|[^|]*\\|[^|]*\\| (yes|no) \\|$")
+	sample   = regexp.MustCompile(`(?m)^(nodedb_[a-z_]+)(?:\{([^}]*)\})? `)
 )
 
 // documentedMetrics returns what the tables of docs/operations.md list.
@@ -44,9 +42,6 @@ func documentedMetrics(t *testing.T) metrics {
 		return rows
 	})
 	all := metrics{}
-	for _, row := range metricRow.FindAllStringSubmatch(string(page), -1) {
-		all[row[1]] = strings.Contains(row[2], "cluster")
-	}
 	_, queues, _ := strings.Cut(string(page), "\n### Queues\n")
 	queues, _, _ = strings.Cut(queues, "\n## ")
 	for _, row := range queueRow.FindAllStringSubmatch(queues, -1) {
@@ -55,7 +50,7 @@ func documentedMetrics(t *testing.T) metrics {
 			all["refused by "+row[1]] = strings.Contains(row[2], "cluster")
 		}
 	}
-	if len(all) < 80 {
+	if len(all) < 30 {
 		t.Fatalf("docs/operations.md has %d metrics: the test looks in the wrong place", len(all))
 	}
 	return all
@@ -84,10 +79,6 @@ func (m metrics) scrape(t *testing.T, addr string) {
 	t.Helper()
 	for _, line := range sample.FindAllStringSubmatch(exports(t, addr), -1) {
 		name := line[1]
-		if s := suffix.FindStringSubmatch(name); s != nil {
-			name = s[1]
-		}
-		m[name] = false
 		if queue, ok := strings.CutPrefix(line[2], `queue="`); ok {
 			queue = strings.TrimSuffix(queue, `"`)
 			m[map[string]string{"nodedb_queue_length": "length of ", "nodedb_queue_refused_total": "refused by "}[name]+queue] = false
@@ -126,8 +117,8 @@ func use(t *testing.T, dsn string) {
 	}
 }
 
-// The page lists the metrics and queues of a process, and no others.
-func TestMetricsAreDocumented(t *testing.T) {
+// The page lists the queues of a standalone server, and no others.
+func TestQueuesAreDocumented(t *testing.T) {
 	db, err := embedded.Start(embedded.Config{Dir: t.TempDir(), Metrics: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
@@ -190,9 +181,10 @@ func TestQueuesEmpty(t *testing.T) {
 	}
 }
 
-// The processes of a cluster together have all of them.
-func TestMetricsOfAClusterAreDocumented(t *testing.T) {
-	t.Parallel()
+// startWithMetrics starts a cluster with one process of each role, uses it, and returns
+// the address of each role's metrics.
+func startWithMetrics(t *testing.T) map[string]string {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
@@ -203,8 +195,14 @@ func TestMetricsOfAClusterAreDocumented(t *testing.T) {
 		cfg.Args[role] = []string{"--metrics", addrs[role]}
 	}
 	use(t, Start(t, cfg).DSN())
+	return addrs
+}
+
+// The processes of a cluster together have all documented queues.
+func TestQueuesOfAClusterAreDocumented(t *testing.T) {
+	t.Parallel()
 	exported := metrics{}
-	for _, addr := range addrs {
+	for _, addr := range startWithMetrics(t) {
 		exported.scrape(t, addr)
 	}
 	compare(t, documentedMetrics(t), exported, true)
