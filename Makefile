@@ -2,14 +2,19 @@
 SHELL := /bin/bash
 FUZZTIME ?= 60s
 RUN ?= .
+PREFIX ?= /usr/local
+DIST ?= dist
 
-.PHONY: help run test record build gen lint bench fuzz soak ci clean
+compile = echo 'Compiling NodeDB. The first build takes a few minutes.' && go build -o bin/nodedb ./cmd/nodedb
+
+.PHONY: help run test record build install package gen lint bench fuzz soak ci clean
 
 help: ## show this list
 	@awk -F':.*## ' '/^[a-z]+:.*## /{printf "  make %-7s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 run: ## start NodeDB on 127.0.0.1:6432, data in ./nodedb-data
-	go run ./cmd/nodedb start
+	@$(compile)
+	@exec bin/nodedb start
 
 test: ## all tests, of the long ones a sample; needs nothing but Go
 	@.ci/peers
@@ -22,7 +27,16 @@ build: ## build everything; the binary is bin/nodedb
 	go build work
 	go build -o bin/nodedb ./cmd/nodedb
 
-gen: ## write generated files anew
+# Under sudo, go is often not on the PATH. The binary from make build is installed then.
+install: ## install nodedb into PREFIX/bin (/usr/local/bin)
+	@if command -v go >/dev/null || [ ! -x bin/nodedb ]; then $(compile); fi
+	install -d '$(DESTDIR)$(PREFIX)/bin'
+	install -m 0755 bin/nodedb '$(DESTDIR)$(PREFIX)/bin/nodedb'
+
+package: ## build Debian packages and archives into DIST; SYSTEMS=linux/amd64 chooses
+	DIST='$(DIST)' .ci/package $(SYSTEMS)
+
+gen: ## regenerate the protobuf code and the reference pages
 	.ci/gen
 
 lint: ## gofmt, vet, staticcheck
@@ -41,4 +55,4 @@ ci: ## what CI runs
 	.ci/run
 
 clean: ## remove built files; data directories stay
-	rm -rf bin
+	rm -rf bin dist
