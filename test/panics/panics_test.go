@@ -19,19 +19,27 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// TestMain makes reverse(text) panic for the argument 'boom'. It uses reflection, so that the product
-// needs no hook for replacing a function.
+// paused receives a value when reverse is called with the argument 'pause'.
+var paused = make(chan struct{}, 1)
+
+// TestMain makes reverse(text) panic for the argument 'boom', and wait for its cancellation for 'pause'.
+// It uses reflection, so that the product needs no hook for replacing a function.
 func TestMain(m *testing.M) {
 	const reverseOID = 3062
 	field := reflect.ValueOf(expr.Lookup(reverseOID)).Elem().FieldByName("impl")
 	impl := (*any)(field.Addr().UnsafePointer())
 	original := (*impl).(fn.Pure1)
-	*impl = fn.Pure1(func(v value.Value) value.Value {
-		if v.Str() == "boom" {
+	*impl = func(c *fn.Ctx, v value.Value) (value.Value, error) {
+		switch v.Str() {
+		case "boom":
 			panic("planted")
+		case "pause":
+			paused <- struct{}{}
+			<-c.Context.Done()
+			return value.Value{}, c.Context.Err()
 		}
-		return original(v)
-	})
+		return original(v), nil
+	}
 	os.Exit(m.Run())
 }
 
@@ -167,4 +175,11 @@ func TestPanicInForeignKeyActionFailsTheStatement(t *testing.T) {
 	_, err := db.conn.Exec(t.Context(), `UPDATE parent SET word = 'boom'`)
 	db.wantPanic(t, err)
 	db.wantCount(t, `SELECT count(*) FROM parent JOIN child USING (word) WHERE word = 'fine'`, 1)
+}
+
+func TestPanicWhilePreparingKeepsTheConnection(t *testing.T) {
+	db := start(t)
+	_, err := db.conn.Prepare(t.Context(), "planted", `SELECT id FROM words WHERE word = reverse('boom')`)
+	db.wantPanic(t, err)
+	db.wantUnchanged(t)
 }

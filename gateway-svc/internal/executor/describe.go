@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
@@ -23,8 +24,13 @@ func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) 
 	defer g.leave(ctx, s)
 	ctx, end := s.run(ctx)
 	defer end()
-	d, err := g.describe(ctx, s, req, false)
+	var d *rpcclient.Description
+	err = panics.Catch(func() (err error) {
+		d, err = g.describe(ctx, s, req, false)
+		return err
+	})
 	if err != nil {
+		panics.Log(g.log, statementWork, err, "user", req.Session.User)
 		return nil, canceled(ctx, err)
 	}
 	return d, nil

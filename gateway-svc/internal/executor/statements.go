@@ -71,6 +71,8 @@ func statements() []statementHandler {
 			columns: fixedColumns[*ast.ShowQuarantine](quarantineColumns),
 			effect:  noEffect,
 		},
+		handler[*ast.ShowSchemaJobs]{run: (*execution).showSchemaJobs, columns: fixedColumns[*ast.ShowSchemaJobs](schemaJobColumns), effect: noEffect},
+		handler[*ast.CancelSchemaJob]{run: (*execution).cancelSchemaJob},
 
 		// Auditing and logins.
 		handler[*ast.Audit]{run: (*execution).setAudit},

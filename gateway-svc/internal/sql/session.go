@@ -313,6 +313,11 @@ func (p *parser) show() ast.Stmt {
 	if p.accept(kwAll) {
 		return &ast.Show{At: at, All: true}
 	}
+	if p.k == kwSchema && p.isWord(1, "jobs") {
+		p.next()
+		p.next()
+		return &ast.ShowSchemaJobs{At: at}
+	}
 	if s := p.showAudit(at); s != nil {
 		return s
 	}

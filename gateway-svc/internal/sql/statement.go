@@ -135,6 +135,15 @@ func (p *parser) extension(at ast.At) ast.Stmt {
 			p.next()
 			return &ast.CheckCatalog{at}
 		}
+	case "cancel":
+		if second == "schema" && p.isWord(2, "job") {
+			p.next()
+			p.next()
+			if p.next(); p.k != tInt {
+				p.unexpected()
+			}
+			return &ast.CancelSchemaJob{At: at, ID: uint64(p.signedInt())}
+		}
 	case "describe":
 		if p.peek(1).isColID() {
 			p.next()

@@ -169,6 +169,9 @@ var statements = map[string]map[string]who{
 	"ShowQuarantine": {"SHOW QUARANTINE": superuser},
 	"CheckCatalog":   {"!CHECK CATALOG": superuser},
 
+	"ShowSchemaJobs":  {"SHOW SCHEMA JOBS": superuser},
+	"CancelSchemaJob": {"CANCEL SCHEMA JOB 0": superuser},
+
 	"CreateRole": {"CREATE ROLE made": superuser},
 	"AlterRole":  {"ALTER ROLE m_group LOGIN": superuser},
 	"DropRole":   {"DROP ROLE m_group": superuser},

@@ -14,6 +14,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/redis/keyrow"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/redis/keyspace/object"
 	"nodedb.internal/services/redis/resp"
@@ -151,7 +152,10 @@ func (Engine) Restore(ctx context.Context, r *engine.Restore) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(engine.RestoreWrites)
 	for _, some := range commands {
-		g.Go(func() error { return restorePieces(ctx, r, some) })
+		g.Go(func() (err error) {
+			defer panics.Recover(&err)
+			return restorePieces(ctx, r, some)
+		})
 	}
 	return g.Wait()
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/backup"
 	"nodedb.internal/services/schema/catalog"
@@ -146,9 +147,10 @@ func (x *statement) standing(ctx context.Context) (map[catalog.ID]sequence.State
 		if !c.IsSequence() || catalog.IsTemp(c.Schema) {
 			continue
 		}
-		g.Go(func() error {
+		g.Go(func() (err error) {
+			defer panics.Recover(&err)
 			var at sequence.State
-			err := x.Sequences.GiveBack(ctx, c.ID) // so that fewer values are left out after a restore
+			err = x.Sequences.GiveBack(ctx, c.ID) // so that fewer values are left out after a restore
 			if err == nil {
 				at, err = x.Sequences.State(ctx, c.ID)
 			}

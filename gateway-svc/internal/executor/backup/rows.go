@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/txn"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/schema/backup"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -77,7 +78,8 @@ func (x *statement) restoreRows(ctx context.Context) error {
 	}
 	writes, ctx := errgroup.WithContext(ctx)
 	writes.SetLimit(engine.RestoreWrites)
-	write := func(op plan.Op) error {
+	write := func(op plan.Op) (err error) {
+		defer panics.Recover(&err)
 		remote, err := x.Coordinator.Auto().Statement(ctx, txn.Statement{By: by, Snapshot: snap, Shape: physical.Shape{Writes: physical.One}, Now: now()})
 		if err != nil {
 			return err
