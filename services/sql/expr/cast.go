@@ -182,7 +182,7 @@ func toText(to value.Kind) fn.F1 {
 
 func fromText(to value.Type) fn.F1 {
 	return func(c *Ctx, v value.Value) (value.Value, error) {
-		return jsonpath.ParseText(to, v.Str(), c.TextEnv())
+		return jsonpath.ParseText(to, v.Str(), c.DecodeEnv(len(v.Str())))
 	}
 }
 

@@ -150,8 +150,8 @@ func buildCasts() map[castKey]path {
 	datetime(value.TimeTZ, value.Time, Assignment, false)
 
 	// JSON.
-	add(value.JSON, value.JSONB, Assignment, func(_ *Ctx, v value.Value) (value.Value, error) {
-		return value.ParseJSON(v.Str())
+	add(value.JSON, value.JSONB, Assignment, func(c *Ctx, v value.Value) (value.Value, error) {
+		return value.ParseJSONWithin(v.Str(), c.DecodeEnv(len(v.Str())).Meter)
 	})
 	add(value.JSONB, value.JSON, Assignment, func(c *Ctx, v value.Value) (value.Value, error) {
 		return value.NewString(value.JSON, c.Text(v)), nil

@@ -10,15 +10,28 @@ import (
 // Fold replaces the parts of e that are constant by their values: calls and
 // casts that are immutable. A part that fails stays as it is, so that the error
 // comes when, and if, it is evaluated.
-func Fold(e Expr) (Expr, error) { return fold(nil, e) }
+func Fold(e Expr) (Expr, error) {
+	e, _, err := fold(nil, e)
+	return e, err
+}
+
+// FoldAndMeasure is Fold that also returns how many bytes of constants it has added.
+func FoldAndMeasure(e Expr) (_ Expr, added int, _ error) { return fold(nil, e) }
+
+// maxFolded is how many bytes of constants Fold adds to one expression. It leaves the remaining
+// parts to the execution, which has a memory limit.
+const maxFolded = 16 << 20
 
 // FoldStable does what Fold does for one execution: parameters, stable functions
 // (now(), current_user) and casts that depend on the session become constants
 // too. What is sent to storage has been through it.
-func FoldStable(c *Ctx, e Expr) (Expr, error) { return fold(c, e) }
+func FoldStable(c *Ctx, e Expr) (Expr, error) {
+	e, _, err := fold(c, e)
+	return e, err
+}
 
-func fold(c *Ctx, e Expr) (Expr, error) {
-	return Rewrite(e, func(x Expr) (Expr, error) {
+func fold(c *Ctx, e Expr) (_ Expr, added int, err error) {
+	e, err = Rewrite(e, func(x Expr) (Expr, error) {
 		if p, ok := x.(*Param); ok {
 			if c != nil && p.Index < len(c.Params) {
 				return &Const{Value: c.Params[p.Index], Typ: p.Typ}, nil
@@ -28,15 +41,30 @@ func fold(c *Ctx, e Expr) (Expr, error) {
 		if y := simplify(x); y != x {
 			return y, nil
 		}
-		if !foldable(c, x) {
+		if !foldable(c, x) || c == nil && added > maxFolded {
 			return x, nil
 		}
 		v, err := evalConst(c, x)
 		if err != nil {
 			return x, nil
 		}
-		return &Const{Value: v, Typ: x.Type()}, nil
+		if added = max(0, added+v.Size()-sizeOfOperands(x)); c != nil {
+			err = c.Long(added)
+		}
+		return &Const{Value: v, Typ: x.Type()}, err
 	})
+	return e, added, err
+}
+
+// sizeOfOperands returns the bytes of the constants that are direct operands of e.
+func sizeOfOperands(e Expr) (size int) {
+	var few [4]Expr
+	for _, x := range Children(few[:0], e) {
+		if k, ok := x.(*Const); ok {
+			size += k.Value.Size()
+		}
+	}
+	return size
 }
 
 // evalConst evaluates an expression without columns.

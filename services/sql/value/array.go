@@ -97,30 +97,39 @@ func NewArray(elem Type, elems []Value) Value {
 // NewArrayDims returns an array of several dimensions, elements in row-major
 // order.
 func NewArrayDims(elem Type, elems []Value, dims []Dim) (Value, error) {
+	dims, err := checkArrayDims(dims, len(elems))
+	if err != nil {
+		return Value{}, err
+	}
+	return packArray(elem.Kind, elems, dims), nil
+}
+
+// checkArrayDims checks that dims describe count elements, and returns the dimensions to store.
+func checkArrayDims(dims []Dim, count int) ([]Dim, error) {
 	n := 1
 	for _, d := range dims {
 		if d.Len < 0 || int64(d.Lower)+int64(d.Len) > 1<<31-1 {
-			return Value{}, dberr.New(dberr.ProgramLimitExceeded,
+			return nil, dberr.New(dberr.ProgramLimitExceeded,
 				"array lower bound is too large: %d", d.Lower)
 		}
 		n *= int(d.Len)
 		if n > maxArrayLen {
-			return Value{}, errArraySize()
+			return nil, errArraySize()
 		}
 	}
 	if len(dims) == 0 {
 		n = 0
 	}
 	if len(dims) > maxArrayDims {
-		return Value{}, errArrayDims(len(dims))
+		return nil, errArrayDims(len(dims))
 	}
-	if n != len(elems) {
-		return Value{}, dberr.New(dberr.ArraySubscriptError, "wrong number of array elements")
+	if n != count {
+		return nil, dberr.New(dberr.ArraySubscriptError, "wrong number of array elements")
 	}
 	if n == 0 {
 		dims = nil
 	}
-	return packArray(elem.Kind, elems, dims), nil
+	return dims, nil
 }
 
 func errArraySize() error {
@@ -130,6 +139,20 @@ func errArraySize() error {
 func errArrayDims(n int) error {
 	return dberr.New(dberr.ProgramLimitExceeded,
 		"number of array dimensions (%d) exceeds the maximum allowed (%d)", n, maxArrayDims)
+}
+
+// newArrayHeader returns the flags and dimensions of an array, with capacity for size bytes in all.
+func newArrayHeader(size int, dims []Dim, nulls bool) []byte {
+	b := make([]byte, 2, size)
+	if nulls {
+		b[0] = arrayNulls
+	}
+	b[1] = byte(len(dims))
+	for _, d := range dims {
+		b = binary.BigEndian.AppendUint32(b, uint32(d.Len))
+		b = binary.BigEndian.AppendUint32(b, uint32(d.Lower))
+	}
+	return b
 }
 
 func packArray(elem Kind, elems []Value, dims []Dim) Value {
@@ -145,14 +168,8 @@ func packArray(elem Kind, elems []Value, dims []Dim) Value {
 	if nulls {
 		size += (len(elems) + 7) / 8
 	}
-	b := make([]byte, 2, size)
-	b[1] = byte(len(dims))
-	for _, d := range dims {
-		b = binary.BigEndian.AppendUint32(b, uint32(d.Len))
-		b = binary.BigEndian.AppendUint32(b, uint32(d.Lower))
-	}
+	b := newArrayHeader(size, dims, nulls)
 	if nulls {
-		b[0] |= arrayNulls
 		at := len(b)
 		b = b[:at+(len(elems)+7)/8]
 		for i := range elems {

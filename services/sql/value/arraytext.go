@@ -15,7 +15,7 @@ type arrayParser struct {
 	s     string // what is left
 	elem  Type
 	env   *Env
-	elems []Value
+	elems ArrayBuilder
 	dims  []int // lengths by depth; -1 until a level of that depth has ended
 	depth int   // at which elements stand; 0 is not known yet
 }
@@ -31,7 +31,7 @@ func (p *arrayParser) blanks() { p.s = strings.TrimLeft(p.s, ascii.Blanks) }
 
 // parseArray reads {1,2,{...}} with optional bounds [1:2][0:1]= before it.
 func parseArray(t Type, s string, env *Env) (Value, error) {
-	p := arrayParser{all: s, s: s, elem: t.ElemType().Bare(), env: env}
+	p := arrayParser{all: s, s: s, elem: t.ElemType().Bare(), env: env, elems: NewArrayBuilder(t.Elem, env)}
 	bounds, err := p.bounds()
 	if err != nil {
 		return Value{}, err
@@ -49,10 +49,10 @@ func parseArray(t Type, s string, env *Env) (Value, error) {
 	if p.blanks(); p.s != "" {
 		return Value{}, p.malformed("Junk after closing right brace.")
 	}
-	if len(p.elems) == 0 && bounds == nil {
+	if p.elems.Len() == 0 && bounds == nil {
 		return packArray(t.Elem, nil, nil), nil
 	}
-	if len(p.elems) == 0 {
+	if p.elems.Len() == 0 {
 		p.dims = nil
 	}
 	dims := make([]Dim, len(p.dims))
@@ -70,7 +70,7 @@ func parseArray(t Type, s string, env *Env) (Value, error) {
 			dims[i].Lower = bounds[i].Lower
 		}
 	}
-	return packArray(t.Elem, p.elems, dims), nil
+	return p.elems.pack(dims), nil
 }
 
 // bounds reads [lower:upper]... and the = behind.
@@ -210,12 +210,13 @@ func (p *arrayParser) element(depth int) error {
 		return err
 	}
 	if !quoted && strings.EqualFold(text, "null") {
-		p.elems = append(p.elems, Value{})
-		return nil
+		return p.elems.Add(Value{})
 	}
 	v, err := Parse(p.elem, text, p.env)
-	p.elems = append(p.elems, v)
-	return err
+	if err != nil {
+		return err
+	}
+	return p.elems.Add(v)
 }
 
 func (p *arrayParser) word() (text string, quoted bool, err error) {

@@ -29,6 +29,8 @@ type Env struct {
 	RegOID  func(k Kind, name string) (uint32, error)
 	// Types knows those of users. Without it they are refused as input, and labels are left for Reveal.
 	Types Types
+	// Meter limits the jsonb values and arrays that are decoded. If it is nil, MaxDecoded does.
+	Meter Meter
 }
 
 var defaultEnv = Env{ExtraFloatDigits: 1}

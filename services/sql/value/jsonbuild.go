@@ -14,26 +14,32 @@ import (
 // Mistakes and limits show in Done. The zero JSONBuilder is ready for use, and
 // after Done for the next document.
 type JSONBuilder struct {
-	buf    []byte // finished nodes of the open containers, one after the other
-	keys   []byte // keys of the open objects
-	ents   []jsonEntry
+	buf    []byte      // finished nodes of the open containers, one after the other
+	keys   []byte      // keys of the open objects
+	ents   []jsonEntry // members of the open objects
+	ends   []uint32    // where in buf the elements of the open arrays end
 	frames []jsonFrame
 	tmp    []byte
 	zeros  int // that the large exponents of its texts stand for
 	err    error
+
+	limited bool // whether limit applies
+	limit   decodeLimit
 }
 
-// jsonEntry is a finished node within an open container: its end in buf, and for
-// an object its key in keys.
+// jsonEntry is a member of an open object: its key in keys, and its finished value in buf.
 type jsonEntry struct {
-	key, keyEnd int
-	start, end  int
+	key, keyEnd uint32
+	start, end  uint32
 }
+
+// The sizes of the elements of JSONBuilder.ents and JSONBuilder.ends.
+const jsonEntrySize, jsonEndSize = 16, 4
 
 type jsonFrame struct {
-	object         bool
-	keyed          bool // a key waits for its value
-	ent, buf, keys int  // where the container's parts begin
+	object              bool
+	keyed               bool // a key waits for its value
+	ent, end, buf, keys int  // where the container's parts begin
 }
 
 // begin prepares for a value.
@@ -44,27 +50,37 @@ func (b *JSONBuilder) begin() {
 		}
 		return
 	}
-	f := &b.frames[len(b.frames)-1]
-	if f.object {
+	if f := &b.frames[len(b.frames)-1]; f.object {
 		if !f.keyed {
 			b.fail("value without a key")
-			return
 		}
 		f.keyed = false
-		return
 	}
-	b.ents = append(b.ents, jsonEntry{})
 }
 
 // end records the value that begin prepared for.
 func (b *JSONBuilder) end(start int) {
-	if len(b.buf) > maxJSONBytes && b.err == nil {
+	if b.err != nil {
+		return
+	}
+	if len(b.buf)+len(b.keys) > maxJSONBytes {
 		b.err = dberr.New(dberr.ProgramLimitExceeded,
 			"total size of jsonb elements exceeds the maximum of %d bytes", maxJSONBytes)
+		return
 	}
-	if len(b.frames) > 0 && b.err == nil {
+	written := len(b.buf) - start
+	switch {
+	case len(b.frames) == 0:
+	case b.frames[len(b.frames)-1].object:
 		e := &b.ents[len(b.ents)-1]
-		e.start, e.end = start, len(b.buf)
+		e.start, e.end = uint32(start), uint32(len(b.buf))
+		written += jsonEntrySize + int(e.keyEnd-e.key)
+	default:
+		b.ends = append(b.ends, uint32(len(b.buf)))
+		written += jsonEndSize
+	}
+	if b.limited {
+		b.err = b.limit.add(written, len(b.buf)+len(b.keys)+jsonEntrySize*len(b.ents)+jsonEndSize*len(b.ends))
 	}
 }
 
@@ -131,7 +147,7 @@ func (b *JSONBuilder) Key(k string) {
 	b.frames[len(b.frames)-1].keyed = true
 	at := len(b.keys)
 	b.keys = append(b.keys, k...)
-	b.ents = append(b.ents, jsonEntry{key: at, keyEnd: len(b.keys)})
+	b.ents = append(b.ents, jsonEntry{key: uint32(at), keyEnd: uint32(len(b.keys))})
 }
 
 // BeginObject opens an object.
@@ -145,7 +161,7 @@ func (b *JSONBuilder) open(object bool) {
 	if len(b.frames) >= jsonscan.MaxDepth && b.err == nil {
 		b.err = jsonscan.ErrDepth()
 	}
-	b.frames = append(b.frames, jsonFrame{object: object, ent: len(b.ents), buf: len(b.buf), keys: len(b.keys)})
+	b.frames = append(b.frames, jsonFrame{object: object, ent: len(b.ents), end: len(b.ends), buf: len(b.buf), keys: len(b.keys)})
 }
 
 // End closes the innermost container.
@@ -157,22 +173,26 @@ func (b *JSONBuilder) End() {
 		return
 	}
 	f := b.frames[len(b.frames)-1]
-	ents := b.ents[f.ent:]
 	if f.object {
-		b.packObject(ents)
+		b.packObject(b.ents[f.ent:])
+		b.buf = append(b.buf[:f.buf], b.tmp...)
 	} else {
-		b.tmp = append(b.tmp[:0], tagArray)
-		b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(len(ents)))
-		for _, e := range ents {
-			b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(e.end-f.buf))
-		}
-		b.tmp = append(b.tmp, b.buf[f.buf:]...)
+		b.packArray(f.buf, b.ends[f.end:])
 	}
-	b.buf = append(b.buf[:f.buf], b.tmp...)
-	b.keys = b.keys[:f.keys]
-	b.ents = b.ents[:f.ent]
+	b.keys, b.ents, b.ends = b.keys[:f.keys], b.ents[:f.ent], b.ends[:f.end]
 	b.frames = b.frames[:len(b.frames)-1]
 	b.end(f.buf)
+}
+
+// packArray inserts the header of an array before its elements, which are in buf from start on.
+func (b *JSONBuilder) packArray(start int, ends []uint32) {
+	size, headerSize := len(b.buf), 1+4+4*len(ends)
+	b.buf = slices.Grow(b.buf, headerSize)[:size+headerSize]
+	copy(b.buf[start+headerSize:], b.buf[start:size])
+	header := binary.BigEndian.AppendUint32(append(b.buf[:start], tagArray), uint32(len(ends)))
+	for _, end := range ends {
+		header = binary.BigEndian.AppendUint32(header, end-uint32(start))
+	}
 }
 
 // packObject writes an object of ents to tmp: sorted, the last of equal keys.
@@ -198,12 +218,12 @@ func (b *JSONBuilder) packObject(ents []jsonEntry) {
 	ents = ents[:n]
 	b.tmp = append(b.tmp[:0], tagObject)
 	b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(n))
-	keyEnd, valEnd := 0, 0
+	var keyEnd, valEnd uint32
 	for _, e := range ents {
 		keyEnd += e.keyEnd - e.key
 		valEnd += e.end - e.start
-		b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(keyEnd))
-		b.tmp = binary.BigEndian.AppendUint32(b.tmp, uint32(valEnd))
+		b.tmp = binary.BigEndian.AppendUint32(b.tmp, keyEnd)
+		b.tmp = binary.BigEndian.AppendUint32(b.tmp, valEnd)
 	}
 	for _, e := range ents {
 		b.tmp = append(b.tmp, key(e)...)
@@ -218,10 +238,10 @@ func (b *JSONBuilder) Done() (Value, error) {
 	if len(b.frames) > 0 || len(b.buf) == 0 {
 		b.fail("document is not complete")
 	}
-	v, err := Value{kind: JSONB, s: string(b.buf)}, b.err
-	*b = JSONBuilder{buf: b.buf[:0], keys: b.keys[:0], ents: b.ents[:0], frames: b.frames[:0], tmp: b.tmp[:0]}
+	doc, err := b.buf, b.err
+	*b = JSONBuilder{buf: b.buf[:0], keys: b.keys[:0], ents: b.ents[:0], ends: b.ends[:0], frames: b.frames[:0], tmp: b.tmp[:0]}
 	if err != nil {
 		return Value{}, err
 	}
-	return v, nil
+	return Value{kind: JSONB, s: string(doc)}, nil
 }

@@ -118,6 +118,9 @@ func JSONTypeOf(n Node) string {
 // jsonReader builds what a text says.
 type jsonReader struct{ *JSONBuilder }
 
+// Err stops the scanner when the builder has failed.
+func (b jsonReader) Err() error { return b.err }
+
 // Numbers are kept and shown with all their digits, so that a few bytes of exponents could ask for gigabytes.
 const floatExponent, maxZeros = 400, 1 << 20
 
@@ -146,12 +149,15 @@ func ValidateJSON(s string) error {
 	return jsonscan.Check(s)
 }
 
-// ParseJSON reads JSON text to a JSONB.
-func ParseJSON(s string) (Value, error) {
+// ParseJSON reads JSON text to a JSONB of at most MaxDecoded bytes.
+func ParseJSON(s string) (Value, error) { return ParseJSONWithin(s, nil) }
+
+// ParseJSONWithin is ParseJSON limited by meter instead, unless that is nil.
+func ParseJSONWithin(s string, meter Meter) (Value, error) {
 	if err := CheckText(s); err != nil {
 		return Value{}, err
 	}
-	var b JSONBuilder
+	b := JSONBuilder{limited: true, limit: decodeLimit{meter: meter}}
 	if err := jsonscan.Scan(s, jsonReader{&b}); err != nil {
 		return Value{}, err
 	}

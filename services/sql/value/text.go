@@ -43,7 +43,7 @@ func Parse(t Type, s string, env *Env) (Value, error) {
 	case JSON:
 		return Value{kind: JSON, s: s}, ValidateJSON(s)
 	case JSONB:
-		return ParseJSON(s)
+		return ParseJSONWithin(s, env.orDefault().Meter)
 	case JSONPath:
 		return Value{kind: JSONPath, s: s}, CheckText(s)
 	case Array:

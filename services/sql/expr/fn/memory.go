@@ -1,6 +1,9 @@
 package fn
 
-import "nodedb.internal/services/base/dberr"
+import (
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
 
 // Memory is charged with what an execution keeps, by the name of what keeps it;
 // negative gives back.
@@ -28,19 +31,31 @@ func (c *Ctx) Long(n int) error {
 	if n < 1<<16 {
 		return nil
 	}
-	return c.long(n)
+	return c.checkSize(n, "string")
 }
 
-func (c *Ctx) long(n int) error {
+func (c *Ctx) checkSize(n int, what string) error {
 	if n > MaxString {
 		return ErrTooLong()
 	}
 	if err := c.ended(); err != nil || c.Memory == nil {
 		return err
 	}
-	err := c.Memory.Use(n, "string")
-	_ = c.Memory.Use(-n, "string")
+	err := c.Memory.Use(n, what)
+	_ = c.Memory.Use(-n, what)
 	return err
+}
+
+// DecodeEnv is TextEnv for decoding a text of n bytes. If the text is long, the jsonb value or
+// array that it becomes has to fit the execution's memory, and decoding ends when the execution does.
+func (c *Ctx) DecodeEnv(n int) *value.Env {
+	env := c.TextEnv()
+	if n < 1<<12 || c.Memory == nil {
+		return env
+	}
+	metered := *env
+	metered.Meter = func(size int) error { return c.checkSize(size, "decoded value") }
+	return &metered
 }
 
 // More is asked now and then by loops that have gathered n elements: they end when

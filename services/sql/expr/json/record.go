@@ -79,9 +79,11 @@ func jsonTo(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
 	case to.Kind == value.JSONB && d.binary:
 		return d.value(), nil
 	case to.Kind == value.JSON || to.Kind == value.JSONB:
-		return jsonpath.ParseText(to, c.Text(d.value()), c.TextEnv())
+		text := c.Text(d.value())
+		return jsonpath.ParseText(to, text, c.DecodeEnv(len(text)))
 	}
-	v, err := jsonpath.ParseText(to.Bare(), d.asText().Str(), c.TextEnv())
+	text := d.asText().Str()
+	v, err := jsonpath.ParseText(to.Bare(), text, c.DecodeEnv(len(text)))
 	if err != nil || to.Mod == 0 {
 		return v, err
 	}
@@ -91,7 +93,7 @@ func jsonTo(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
 func jsonToArray(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
 	elem := to.ElemType()
 	var dims []value.Dim
-	var elems []value.Value
+	elems := value.NewArrayBuilder(elem.Kind, c.DecodeEnv(len(d.value().Str())))
 	var add func(d jsonDoc, depth int) error
 	add = func(d jsonDoc, depth int) (err error) {
 		inner := depth < len(dims)
@@ -100,12 +102,14 @@ func jsonToArray(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
 				return dberr.New(dberr.InvalidTextRepresentation, "expected JSON array")
 			}
 			v, err := jsonTo(c, d, elem)
-			elems = append(elems, v)
-			return err
+			if err != nil {
+				return err
+			}
+			return elems.Add(v)
 		}
 		n := int32(d.length())
 		switch {
-		case !inner && len(elems) > 0, inner && dims[depth].Len != n:
+		case !inner && elems.Len() > 0, inner && dims[depth].Len != n:
 			return dberr.New(dberr.InvalidTextRepresentation, "malformed JSON array").
 				WithDetail("Multidimensional arrays must have sub-arrays with matching dimensions.")
 		case !inner:
@@ -123,5 +127,5 @@ func jsonToArray(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
 	if err := add(d, 0); err != nil {
 		return null, err
 	}
-	return value.NewArrayDims(elem, elems, dims)
+	return elems.Done(dims)
 }

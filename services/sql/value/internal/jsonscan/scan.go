@@ -286,6 +286,8 @@ type Sink interface {
 	Bool(b bool)
 	Str(s string)
 	Numeral(text string) error
+	// Err is called before each value. An error ends the scan.
+	Err() error
 }
 
 // noSink only lets the text be checked.
@@ -299,6 +301,7 @@ func (noSink) Null()                {}
 func (noSink) Bool(bool)            {}
 func (noSink) Str(string)           {}
 func (noSink) Numeral(string) error { return nil }
+func (noSink) Err() error           { return nil }
 
 // Check says what is wrong with s.
 func Check(s string) error { return parseJSON(s, noSink{}, false) }
@@ -321,6 +324,9 @@ func parseJSON(s string, sink Sink, decode bool) error {
 }
 
 func (p *jsonScanner) value(sink Sink) error {
+	if err := sink.Err(); err != nil {
+		return err
+	}
 	switch p.tok {
 	case jsonOpenObject, jsonOpenArray:
 		if p.depth++; p.depth > MaxDepth {
