@@ -19,7 +19,7 @@ func (x *execution) readArguments(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	given, err := value.ParseJSON(req.Arguments)
+	given, err := value.ParseJSONWithin(req.Arguments, x.meter.Reach)
 	if err != nil {
 		return err
 	}
@@ -27,14 +27,19 @@ func (x *execution) readArguments(ctx context.Context) error {
 	if list.Kind() != value.NodeArray || list.Len() != len(d.Params) {
 		return dberr.New(dberr.ProtocolViolation, "the statement takes an array of %d parameters", len(d.Params))
 	}
-	env := x.context(ctx, nil).TextEnv()
+	env := *x.context(ctx, nil).TextEnv()
+	decoded := given.Size()
+	env.Meter = func(size int) error { return x.meter.Reach(decoded + size) }
 	req.Params = make([]value.Value, len(d.Params))
 	for i, t := range d.Params {
 		if t.Kind.IsReg() { // bind looks names up
 			t = value.Of(value.Text)
 		}
-		if req.Params[i], err = json.FromNode(list.Elem(i), t.Bare(), env); err != nil {
+		if req.Params[i], err = json.FromNode(list.Elem(i), t.Bare(), &env); err != nil {
 			return err
+		}
+		if t.Kind == value.Array { // The other types are small, or share the memory of given.
+			decoded += req.Params[i].Size()
 		}
 	}
 	x.req = &req

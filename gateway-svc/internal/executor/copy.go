@@ -44,7 +44,7 @@ func (x *execution) copy(ctx context.Context, s *ast.Copy) error {
 // copyTo runs COPY TO STDOUT: a query whose rows go out in the format.
 func (x *execution) copyTo(ctx context.Context, s *ast.Copy, o copyformat.Options) error {
 	out := &copySink{x: x, o: o, query: s.Query != nil}
-	inner := &execution{g: x.g, s: x.s, req: x.req, res: x.res, sink: out, text: x.text, view: x.view, block: x.block}
+	inner := &execution{g: x.g, s: x.s, req: x.req, res: x.res, sink: out, text: x.text, view: x.view, block: x.block, meter: x.meter}
 	inner.view.x = inner
 	err := inner.attempts(ctx, func() (*physical.Prepared, error) { return inner.view.plan(ctx, x.text, s, nil) }, nil)
 	x.view.snap = inner.view.snap

@@ -54,7 +54,7 @@ func (x *execution) executeBy(ctx context.Context, s *ast.Execute, run func(cont
 		x.res.NeedsPrepared = s.Name
 		return nil
 	}
-	stmt, err := sql.ParseOne(prepared.SQL)
+	stmt, err := sql.ParseOneWithin(prepared.SQL, x.meter)
 	if err != nil {
 		return err
 	}

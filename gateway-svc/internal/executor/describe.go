@@ -41,9 +41,10 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 	if err := g.catalogAt(ctx, req.Catalog); err != nil {
 		return nil, err
 	}
-	x := &execution{g: g, s: s, text: req.SQL, res: &rpcclient.Result{}, req: &rpcclient.GatewayRequest{
+	x := &execution{g: g, s: s, text: req.SQL, res: &rpcclient.Result{}, meter: g.newMeter(ctx), req: &rpcclient.GatewayRequest{
 		Session: req.Session, SQL: req.SQL, ParamTypes: req.ParamTypes, Prepared: req.Prepared, Own: own,
 	}}
+	defer x.meter.Close()
 	x.view.init(x)
 	if req.Session.Failed {
 		s.fail()
@@ -60,7 +61,7 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 			return &rpcclient.Description{Params: e.Plan.Params, Columns: e.Plan.Columns}, nil
 		}
 	}
-	stmt, err := sql.ParseOne(req.SQL)
+	stmt, err := sql.ParseOneWithin(req.SQL, x.meter)
 	if err != nil {
 		return nil, err
 	}

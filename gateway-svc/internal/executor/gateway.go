@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/notify"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/plancache"
+	"nodedb.internal/gateway-svc/internal/planmem"
 	"nodedb.internal/gateway-svc/internal/redis/keyspace"
 	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
@@ -129,6 +131,8 @@ type execution struct {
 	// text is what positions and spans of the statement refer to.
 	text string
 	view sessionView
+	// meter counts the memory for parsing and planning. It is nil for the gateway's own statements.
+	meter *planmem.Meter
 	// readAt is the timestamp that the statement reads at, once a plan turned out to
 	// use an index that is younger; 0: now, or whatever its plan can do.
 	readAt uint64
@@ -174,7 +178,8 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	defer g.leave(ctx, s)
 	ctx, end := s.run(ctx)
 	defer end()
-	x := &execution{g: g, s: s, req: req, res: &rpcclient.Result{}, sink: sink, text: req.SQL}
+	x := &execution{g: g, s: s, req: req, res: &rpcclient.Result{}, sink: sink, text: req.SQL, meter: g.newMeter(ctx)}
+	defer x.meter.Close()
 	err = g.catalogAt(ctx, req.Catalog)
 	if (errors.Is(err, error(errOld)) || errors.Is(err, error(security.ErrLeaseOver))) && !req.Idempotency.Tried() {
 		return nil, err // another one may be asked
@@ -363,28 +368,21 @@ func (x *execution) run(ctx context.Context) error {
 	if ok, err := x.lifted(ctx); ok {
 		return err
 	}
-	all, err := sql.Parse(x.req.SQL)
-	if err != nil {
+	switch stmt, spans, err := x.parseRequest(); {
+	case err != nil:
 		return err
-	}
-	switch len(all) {
-	case 0:
-		x.res.Empty = true
-		return nil
-	case 1:
+	case stmt != nil:
+		return x.statement(ctx, stmt)
 	default:
-		for _, s := range all {
-			if err := refuseRoutine(x.req.SQL, s.Start, s.Stmt); err != nil {
-				return err
-			}
-		}
-		x.res.Statements = make([]rpcclient.StatementSpan, len(all))
-		for i, s := range all {
-			x.res.Statements[i] = rpcclient.StatementSpan{Start: s.Start, End: s.End}
-		}
+		x.res.Statements, x.res.Empty = spans, spans == nil
 		return nil
 	}
-	return x.statement(ctx, all[0].Stmt)
+}
+
+// newMeter returns the meter of a statement. Only the memory of the process limits it, because
+// work_mem limits the rows that a statement keeps.
+func (g *Gateway) newMeter(ctx context.Context) *planmem.Meter {
+	return planmem.New(ctx, g.deps.Memory.Budget(math.MaxInt64))
 }
 
 // reportLost answers the first statement of a transaction that was lost with its

@@ -90,7 +90,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 		}
 	}
 	if stmt == nil {
-		if stmt, err = sql.ParseOne(text); err != nil {
+		if stmt, err = sql.ParseOneWithin(text, v.x.meter); err != nil {
 			return nil, err
 		}
 	}
@@ -110,20 +110,21 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 			return nil, err
 		}
 		c.Params, c.Estimates = cloneValues(bound), true
+		v.x.meter.StartPass(0)
 		return planner.Plan(c, text, stmt, given)
 	})
 	if err != nil {
 		return nil, err
 	}
 	_, explains := stmt.(*ast.Explain)
-	switch cache, k := v.x.g.deps.Plans, v.key(text, types); {
+	switch cache, k, size := v.x.g.deps.Plans, v.key(text, types), v.x.meter.Used(); {
 	case p.Root == nil || past || explains: // a change of the catalog runs once; estimates are those of now
 	case len(p.Params) == 0 && !known:
-		cache.Offer(k, plancache.NewEntry(p, v.snap, basis...))
+		cache.Offer(k, plancache.NewEntry(p, v.snap, basis...).Sized(size))
 	case params == nil:
-		cache.Put(k, plancache.NewEntry(p, v.snap, basis...))
+		cache.Put(k, plancache.NewEntry(p, v.snap, basis...).Sized(size))
 	default:
-		cache.Put(k, e.With(p, v.snap, basis...))
+		cache.Put(k, e.With(p, v.snap, basis...).Sized(size))
 	}
 	return p, nil
 }
@@ -151,8 +152,9 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 		c := &planner.Context{
 			Snapshot: v.snap, Rights: v.x.rights(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
 			Alone: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
-			NoRowSecurity: v.noRowSecurity(),
+			NoRowSecurity: v.noRowSecurity(), Meter: v.x.meter,
 		}
+		v.x.meter.StartPass(0)
 		c.SessionUser, c.Setting = v.SessionUser(), v.get
 		c.Env = func() *value.Env {
 			env := *v.environment()
@@ -164,6 +166,7 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 		}
 		v.locate(c)
 		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.newer(ctx, v.x.patience()) {
+			v.x.meter.StartPass(0)
 			p, err = f(c)
 		}
 		if err != nil {

@@ -1,12 +1,36 @@
 package executor
 
 import (
+	"cmp"
 	"strings"
 	"unicode/utf8"
 
+	"nodedb.internal/gateway-svc/internal/sql"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 )
+
+// spanSize is the memory of one rpcclient.StatementSpan in a growing slice, in bytes.
+const spanSize = 32
+
+// parseRequest returns the statement of the request, or the spans of the statements if there are
+// several. The frontend sends those again one by one, so their syntax trees are not kept.
+func (x *execution) parseRequest() (single ast.Stmt, spans []rpcclient.StatementSpan, err error) {
+	var refusal error
+	x.meter.StartPass(0)
+	err = sql.ParseEach(x.req.SQL, x.meter, func(s ast.Spanned) {
+		single, spans = s.Stmt, append(spans, rpcclient.StatementSpan{Start: s.Start, End: s.End})
+		if refusal == nil {
+			refusal = refuseRoutine(x.req.SQL, s.Start, s.Stmt)
+		}
+		x.meter.StartPass(spanSize * len(spans))
+	})
+	if len(spans) > 1 {
+		return nil, spans, cmp.Or(err, refusal)
+	}
+	return single, nil, err
+}
 
 // refuseRoutine refuses a script for a statement of it that is about functions, procedures or
 // triggers, or a DO: before anything has run, so that no migration stops halfway.

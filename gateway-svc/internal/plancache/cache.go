@@ -34,6 +34,12 @@ type Key struct {
 // Stats counts what a Cache was good for.
 type Stats struct{ Hits, Misses, Invalid, Evicted uint64 }
 
+// These limit the estimated memory of all cached plans, and of those of one statement, in bytes.
+const (
+	maxBytes      = 128 << 20
+	maxEntryBytes = maxBytes / 4
+)
+
 // Cache is the cache.
 type Cache struct {
 	limit int
@@ -44,6 +50,7 @@ type Cache struct {
 	order   *list.List            // most recently used first
 	tables  map[catalog.ID]map[*list.Element]struct{}
 	stats   Stats
+	bytes   int // the sum of the items' sizes
 	// seen has hashes of keys that were offered once: see Offer.
 	seen [8192]uint64
 }
@@ -52,6 +59,9 @@ type item struct {
 	key   Key
 	entry *Entry
 }
+
+// size returns the estimated memory of the item, in bytes.
+func (it *item) size() int { return len(it.key.SQL) + it.entry.planSize*max(1, len(it.entry.guarded)) }
 
 // New returns a cache for limit plans.
 func New(limit int) *Cache {
@@ -101,14 +111,19 @@ func (c *Cache) Again(k Key) bool {
 	return again
 }
 
-// Put keeps a plan.
+// Put keeps a plan, unless it is too large.
 func (c *Cache) Put(k Key, e *Entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if old := c.entries[k]; old != nil {
 		c.remove(old)
 	}
-	el := c.order.PushFront(&item{k, e})
+	it := &item{k, e}
+	if it.size() > maxEntryBytes {
+		return
+	}
+	el := c.order.PushFront(it)
+	c.bytes += it.size()
 	c.entries[k] = el
 	for _, t := range e.Plan.Tables {
 		set := c.tables[t.ID]
@@ -118,7 +133,7 @@ func (c *Cache) Put(k Key, e *Entry) {
 		}
 		set[el] = struct{}{}
 	}
-	for len(c.entries) > c.limit {
+	for len(c.entries) > c.limit || c.bytes > maxBytes {
 		c.stats.Evicted++
 		c.remove(c.order.Back())
 	}
@@ -141,6 +156,7 @@ func (c *Cache) Clear() {
 	clear(c.entries)
 	clear(c.tables)
 	c.order.Init()
+	c.bytes = 0
 }
 
 // Len returns how many plans there are.
@@ -161,6 +177,7 @@ func (c *Cache) Stats() Stats {
 func (c *Cache) remove(el *list.Element) {
 	it := el.Value.(*item)
 	c.order.Remove(el)
+	c.bytes -= it.size()
 	delete(c.entries, it.key)
 	for _, t := range it.entry.Plan.Tables {
 		set := c.tables[t.ID]

@@ -28,6 +28,17 @@ func TestLeastRecentlyUsedGoes(t *testing.T) {
 	}
 }
 
+func TestMemoryOfPlansIsLimited(t *testing.T) {
+	c, snap := New(100), catalog.Build()
+	for i := range 20 {
+		c.Put(Key{SQL: fmt.Sprint(i)}, NewEntry(on(), snap).Sized(maxBytes/8-100))
+	}
+	c.Put(Key{SQL: "too large"}, NewEntry(on(), snap).Sized(maxEntryBytes))
+	if c.Len() != 8 || c.Get(Key{SQL: "12"}, snap) == nil {
+		t.Errorf("%d plans are cached, want the newest 8 that fit", c.Len())
+	}
+}
+
 func TestSecondOfferIsKept(t *testing.T) {
 	c := New(10)
 	snap := catalog.Build()

@@ -25,6 +25,8 @@ type Entry struct {
 	valid atomic.Uint64
 	// types is the TypesStamp of that catalog: no plan outlives a change of any type.
 	types any
+	// planSize is the estimated memory of one of the plans, in bytes.
+	planSize int
 }
 
 type guarded struct {
@@ -36,6 +38,12 @@ type guarded struct {
 func NewEntry(p *physical.Prepared, snap *catalog.Snapshot, basis ...statcache.Basis) *Entry {
 	e := &Entry{Plan: p, Basis: basis, types: snap.TypesStamp()}
 	e.valid.Store(snap.Version)
+	return e
+}
+
+// Sized records the estimated memory of the newest plan, and returns e. Call it before e is cached.
+func (e *Entry) Sized(bytes int) *Entry {
+	e.planSize = bytes
 	return e
 }
 

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planmem"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/auth/security"
@@ -61,6 +62,8 @@ type Context struct {
 	NoRowSecurity bool
 	// Estimates: the plan gets them, as one within EXPLAIN always does.
 	Estimates bool
+	// Meter counts the memory that planning takes, and ends it with the statement. It may be nil.
+	Meter *planmem.Meter
 }
 
 // Plan plans one statement of text: SELECT, VALUES, INSERT, UPSERT, UPDATE,

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"nodedb.internal/gateway-svc/internal/planmem"
 	"nodedb.internal/services/base/dberr"
 )
 
@@ -63,14 +64,14 @@ func (l *lexer) at(i int) byte {
 }
 
 // statement appends the tokens of one statement to toks: up to its semicolon or
-// the end of the text, which is the last token.
-func (l *lexer) statement(toks []token) []token {
+// the end of the text, which is the last token. It ends early if meter fails.
+func (l *lexer) statement(toks []token, meter *planmem.Meter) ([]token, error) {
 	for {
 		toks = append(toks, token{})
 		t := &toks[len(toks)-1]
 		l.next(t)
-		if t.kind == ';' || t.kind == tEOF || t.kind == tError {
-			return toks
+		if err := meter.Add(planmem.TokenSize); err != nil || t.kind == ';' || t.kind == tEOF || t.kind == tError {
+			return toks, err
 		}
 	}
 }

@@ -95,7 +95,7 @@ func mutations(texts []string) []string {
 		all = append(all, text)
 		var toks []token
 		l := lexer{text: text}
-		if toks = l.statement(nil); len(toks) < 3 || toks[len(toks)-1].kind == tError {
+		if toks, _ = l.statement(nil, nil); len(toks) < 3 || toks[len(toks)-1].kind == tError {
 			continue
 		}
 		t := toks[(i*7+3)%(len(toks)-1)]

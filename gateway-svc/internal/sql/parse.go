@@ -5,6 +5,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"nodedb.internal/gateway-svc/internal/planmem"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 )
@@ -29,6 +30,7 @@ type parser struct {
 	// similar is the depth of SUBSTRING's first argument, which SIMILAR ends.
 	similar int
 	failed  *dberr.Error
+	meter   *planmem.Meter
 }
 
 // parsers keep their token slices.
@@ -54,13 +56,22 @@ func (p *parser) free() {
 // Parse parses a text of any number of statements, separated by semicolons.
 // Empty statements are left out.
 func Parse(text string) ([]ast.Spanned, error) {
-	if err := checkText(text); err != nil {
+	var all []ast.Spanned
+	if err := ParseEach(text, nil, func(s ast.Spanned) { all = append(all, s) }); err != nil {
 		return nil, err
+	}
+	return all, nil
+}
+
+// ParseEach is Parse that hands each statement to visit instead of keeping it. It reports the
+// tokens to meter, which may be nil, and stops if the meter fails.
+func ParseEach(text string, meter *planmem.Meter, visit func(ast.Spanned)) error {
+	if err := checkText(text); err != nil {
+		return err
 	}
 	p := newParser(text)
 	defer p.free()
-	var all []ast.Spanned
-	for {
+	for p.meter = meter; ; {
 		p.load()
 		if p.k != ';' && p.k != tEOF {
 			start := int(p.toks[p.i].start)
@@ -68,29 +79,34 @@ func Parse(text string) ([]ast.Spanned, error) {
 			if p.k != ';' && p.k != tEOF {
 				p.unexpected()
 			}
-			all = append(all, ast.Spanned{s, start, p.prevEnd()})
+			if p.failed == nil {
+				visit(ast.Spanned{Stmt: s, Start: start, End: p.prevEnd()})
+			}
 		}
 		if p.failed != nil {
-			return nil, p.failed
+			return p.failed
 		}
 		if p.k == tEOF {
-			return all, nil
+			return nil
 		}
 	}
 }
 
 // ParseOne parses a text that holds exactly one statement, or none (nil).
-func ParseOne(text string) (ast.Stmt, error) {
-	all, err := Parse(text)
-	switch {
+func ParseOne(text string) (ast.Stmt, error) { return ParseOneWithin(text, nil) }
+
+// ParseOneWithin is ParseOne as a new pass of meter.
+func ParseOneWithin(text string, meter *planmem.Meter) (ast.Stmt, error) {
+	meter.StartPass(0)
+	var stmt ast.Stmt
+	count := 0
+	switch err := ParseEach(text, meter, func(s ast.Spanned) { stmt, count = s.Stmt, count+1 }); {
 	case err != nil:
 		return nil, err
-	case len(all) == 0:
-		return nil, nil
-	case len(all) > 1:
+	case count > 1:
 		return nil, dberr.New(dberr.SyntaxError, "cannot insert multiple commands into a prepared statement")
 	}
-	return all[0].Stmt, nil
+	return stmt, nil
 }
 
 // ParseExpr parses a single expression, such as a stored default.
@@ -124,17 +140,27 @@ func checkText(text string) error {
 
 // load lexes the next statement.
 func (p *parser) load() {
-	p.toks = p.lexer.statement(p.toks[:0])
+	var err error
+	p.toks, err = p.lexer.statement(p.toks[:0], p.meter)
 	p.i, p.k = 0, p.toks[0].kind
 	p.depth, p.label, p.bare, p.similar = 0, -1, -1, -1
-	if p.k == tError {
+	if p.stopOn(err); p.k == tError {
 		p.unexpected()
 	}
 }
 
 // more lexes on behind a semicolon that does not end the statement.
 func (p *parser) more() {
-	p.toks = p.lexer.statement(p.toks)
+	var err error
+	p.toks, err = p.lexer.statement(p.toks, p.meter)
+	p.stopOn(err)
+}
+
+// stopOn stops the parser if its meter has returned an error.
+func (p *parser) stopOn(err error) {
+	if err != nil {
+		p.stop(dberr.From(err))
+	}
 }
 
 // next steps to the next token.
@@ -251,6 +277,7 @@ func (p *parser) enter() bool {
 		p.tooDeep()
 		return false
 	}
+	p.stopOn(p.meter.Step())
 	return p.failed == nil
 }
 
