@@ -50,7 +50,7 @@ func (b *binder) dropTypesBehind(p *physical.Prepared, types []*catalog.Type, go
 		return nil
 	}
 	for _, v := range b.Snapshot.Dependents(gone...) {
-		gone = append(gone, v.View.ID)
+		gone = append(gone, v.ID)
 	}
 	d := b.typeDropOf(types, gone)
 	cascades(p, d.lost)
@@ -61,7 +61,8 @@ func (b *binder) dropTypesBehind(p *physical.Prepared, types []*catalog.Type, go
 type typeDrop struct {
 	types     []catalog.ID // each before those that it needs
 	views     []catalog.ID
-	parts     []usertype.Use // of what stays
+	entities  []catalog.Entity // dependents that are not collections
+	parts     []usertype.Use   // of what stays
 	lost, why []string
 }
 
@@ -138,8 +139,14 @@ func (b *binder) viewsOver(d *typeDrop, gone []catalog.ID) {
 			}
 		}
 	}
-	for _, v := range b.Snapshot.Dependents(d.views...) {
-		add(v.View, v.On.Kind()+" "+expr.QuoteIdent(v.On.Name))
+	for _, e := range b.Snapshot.Dependents(slices.Concat(d.views, d.types)...) {
+		switch on := e.On.Type + " " + expr.QuoteIdent(e.On.Name); {
+		case e.Collection != nil:
+			add(e.Collection, on)
+		case !slices.Contains(gone, e.ID):
+			d.entities = append(d.entities, e.Entity)
+			d.tell(e.Type+" "+expr.QuoteIdent(e.Name), on)
+		}
 	}
 }
 
@@ -169,6 +176,7 @@ func goesAlong(u usertype.Use, columns map[*catalog.Column]bool) bool {
 
 // dropTypes adds the changes that drop all that d has.
 func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
+	dropRecords(p, d.entities)
 	first := len(p.Changes)
 	if len(d.views) > 0 {
 		p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: d.views}})

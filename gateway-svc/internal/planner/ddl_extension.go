@@ -90,7 +90,7 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 		return f != nil
 	}
 	for _, d := range b.Snapshot.Dependents(gone...) {
-		gone = append(slices.Clip(gone), d.View.ID)
+		gone = append(slices.Clip(gone), d.ID)
 	}
 	var views []*catalog.Collection
 	dropped := map[catalog.ID]bool{}

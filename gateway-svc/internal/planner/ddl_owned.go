@@ -1,11 +1,11 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
-	"nodedb.internal/services/auth/grant"
 	"nodedb.internal/services/schema/catalog"
 )
 
@@ -18,69 +18,48 @@ func (b *binder) planDropOwned(p *physical.Prepared, q *ast.DropOwned) error {
 	}
 	disown := p.Changes[0] // comes last: the current user may need what it revokes
 	p.Changes = nil
-	o := b.ownedThings(roles)
-	if len(o.foreign) > 0 && !q.Cascade {
-		return b.stillNeeded("", nil, o.foreign)
+	set, foreign := b.ownedEntities(roles)
+	var lost, why []string
+	for _, e := range foreign {
+		lost, why = append(lost, b.shownEntity(e)), append(why, b.shownEntity(e)+" depends on schema "+e.Schema)
 	}
-	cascades(p, o.lost)
-	if err := b.dropCollections(p, o.collections, q.Cascade); err != nil {
+	if len(why) > 0 && !q.Cascade {
+		return b.stillNeeded("", nil, why)
+	}
+	cascades(p, lost)
+	if err := b.dropAll(p, set, q.Cascade); err != nil {
 		return err
 	}
-	if err := b.removeExtensions(p, o.extensions, o.collections, true); err != nil {
-		return err
-	}
-	if d := b.typeDropOf(o.types, o.collections); len(d.lost) > 0 && !q.Cascade {
-		return b.stillNeeded("", nil, d.why)
-	}
-	if err := b.dropTypesBehind(p, o.types, o.collections); err != nil {
-		return err
-	}
-	for _, name := range o.schemas {
-		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Schemas.Drop(name))})
-	}
-	b.leavePolicies(roles, o.collections)
+	b.leavePolicies(roles, set.collections)
 	p.Changes = append(p.Changes, disown)
-	if o.rewriting {
+	if set.rewriting {
 		return catalog.ErrRewriting
 	}
 	return nil
 }
 
-// owned is what some roles own, and what others have in their schemas.
-type owned struct {
-	schemas, extensions []string
-	collections         []catalog.ID
-	types               []*catalog.Type
-	lost, foreign       []string // of others: what, and why
-	rewriting           bool
-}
-
-func (b *binder) ownedThings(roles []string) *owned {
-	o := &owned{}
-	for _, s := range b.Snapshot.Schemas() {
-		if slices.Contains(roles, s.Owner) {
-			o.schemas = append(o.schemas, s.Name)
+// ownedEntities returns what some roles own, together with everything in their schemas. foreign lists
+// the entities in those schemas that belong to other roles.
+func (b *binder) ownedEntities(roles []string) (set *dropSet, foreign []catalog.Entity) {
+	set = &dropSet{}
+	ownsSchema := func(name string) bool {
+		s := b.Snapshot.SchemaNamed(name)
+		return s != nil && slices.Contains(roles, s.Owner)
+	}
+	all := b.droppableEntities(catalog.Collections.Name(), catalog.Types.Name(), catalog.Extensions.Name())
+	// Messages list collections in the order of their creation, which a rewrite does not change.
+	n := 0
+	for n < len(all) && all[n].Collection != nil {
+		n++
+	}
+	slices.SortFunc(all[:n], func(x, y catalog.Entity) int { return cmp.Compare(x.Object.ID, y.Object.ID) })
+	for _, e := range all {
+		if slices.Contains(roles, e.Owner) {
+			set.add(e)
+		} else if ownsSchema(e.Schema) {
+			set.add(e)
+			foreign = append(foreign, e)
 		}
 	}
-	goes := func(kind, schema, name, owner string) bool {
-		own, within := slices.Contains(roles, owner), slices.Contains(o.schemas, schema)
-		if what := kind + " " + b.shownName(schema, name); within && !own {
-			o.lost, o.foreign = append(o.lost, what), append(o.foreign, what+" depends on schema "+schema)
-		}
-		return own || within
-	}
-	for _, t := range grant.Things(b.Snapshot) {
-		switch c := t.Collection; {
-		case c != nil && c.OwnedBy == nil && goes(c.Kind(), t.Schema, t.Name, t.Owner):
-			o.collections, o.rewriting = append(o.collections, c.ID), o.rewriting || c.Life == catalog.Rewriting
-		case t.Kind == catalog.TypeObject && goes("type", t.Schema, t.Name, t.Owner):
-			o.types = append(o.types, b.Snapshot.Type(t.ID))
-		}
-	}
-	for _, e := range catalog.Extensions.All(b.Snapshot) {
-		if goes("extension", e.Schema, e.Name, e.Owner) {
-			o.extensions = append(o.extensions, e.Name)
-		}
-	}
-	return o
+	return set, foreign
 }

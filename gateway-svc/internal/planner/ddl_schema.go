@@ -151,43 +151,24 @@ func (b *binder) stillNeeded(kind string, names, why []string) error {
 // emptySchemas drops all that lies in schemas, with what depends on it elsewhere, and returns a
 // line for each thing that lay there.
 func (b *binder) emptySchemas(p *physical.Prepared, schemas []string) (within []string, _ error) {
+	var set dropSet
 	var lost []string
-	found := func(what, schema string) {
-		lost, within = append(lost, what), append(within, what+" depends on schema "+schema)
-	}
-	var extensions []string
-	for _, e := range catalog.Extensions.All(b.Snapshot) {
-		if slices.Contains(schemas, e.Schema) {
-			extensions = append(extensions, e.Name)
-			found("extension "+e.Name, e.Schema)
+	for _, e := range b.droppableEntities(catalog.Extensions.Name(), catalog.Types.Name(), catalog.Collections.Name()) {
+		if e.Schema == "" || !slices.Contains(schemas, e.Schema) {
+			continue
 		}
-	}
-	var types []*catalog.Type
-	for _, t := range catalog.Types.All(b.Snapshot) {
-		if slices.Contains(schemas, t.Schema) {
-			types = append(types, t)
-			found("type "+b.shownName(t.Schema, t.Name), t.Schema)
+		set.add(e)
+		what := b.shownEntity(e)
+		if e.Record.Kind == catalog.Extensions.Name() { // PostgreSQL does not qualify extensions.
+			what = "extension " + e.Name
 		}
+		lost, within = append(lost, what), append(within, what+" depends on schema "+e.Schema)
 	}
-	var ids []catalog.ID
-	for _, c := range b.Snapshot.AllCollections() {
-		switch {
-		case !slices.Contains(schemas, c.Schema) || c.OwnedBy != nil:
-		case c.Life == catalog.Rewriting:
-			return nil, catalog.ErrRewriting
-		case c.Life == catalog.InUse:
-			ids = append(ids, c.ID)
-			found(c.Kind()+" "+b.shownName(c.Schema, c.Name), c.Schema)
-		}
+	if set.rewriting {
+		return nil, catalog.ErrRewriting
 	}
 	cascades(p, lost)
-	if err := b.dropCollections(p, ids, true); err != nil {
-		return nil, err
-	}
-	if err := b.removeExtensions(p, extensions, ids, true); err != nil {
-		return nil, err
-	}
-	return within, b.dropTypesBehind(p, types, ids)
+	return within, b.dropAll(p, &set, true)
 }
 
 // shownName is a name as messages have it: qualified unless its schema is searched.

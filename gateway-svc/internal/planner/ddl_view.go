@@ -247,17 +247,25 @@ func (b *binder) dropViewsOnce(p *physical.Prepared, gone map[catalog.ID]bool, v
 }
 
 // dropViews adds some views to gone, and all that depend on what is there. It returns them, and says so.
+// Dependents that are not collections are dropped right away.
 func (b *binder) dropViews(p *physical.Prepared, gone map[catalog.ID]bool, first ...*catalog.Collection) (ids []catalog.ID) {
 	for _, c := range first {
 		gone[c.ID] = true
-	}
-	for _, d := range b.Snapshot.Dependents(slices.Sorted(maps.Keys(gone))...) {
-		first, gone[d.View.ID] = append(first, d.View), true
 	}
 	var lost []string
 	for _, c := range first {
 		ids, lost = append(ids, c.ID), append(lost, c.Kind()+" "+b.shownName(c.Schema, c.Name))
 	}
+	var others []catalog.Entity
+	for _, d := range b.Snapshot.Dependents(slices.Sorted(maps.Keys(gone))...) {
+		gone[d.ID], lost = true, append(lost, b.shownEntity(d.Entity))
+		if d.Collection != nil {
+			ids = append(ids, d.ID)
+		} else {
+			others = append(others, d.Entity)
+		}
+	}
+	dropRecords(p, others)
 	cascades(p, append(lost, b.losePolicies(gone, func(p *catalog.Policy) bool {
 		return slices.ContainsFunc(p.Conditions(), func(v *catalog.View) bool {
 			return slices.ContainsFunc(v.Sources, func(s catalog.ViewSource) bool { return gone[s.ID] })

@@ -75,25 +75,15 @@ func Check(s *metagroup.State) *Report {
 	}
 	ids := map[catalog.ID]string{}
 	names := map[[2]string]string{}
+	existing := s.Catalog.Targets()
 	for _, x := range catalog.Changes(nil, s.Catalog) {
 		if id := x.ID(); id != 0 {
 			r.id(s, ids, id, x.Kind+" "+x.Key)
 		}
+		r.checkReferences(s.Catalog, existing, x)
 	}
 	for _, c := range s.Catalog.AllCollections() {
 		r.collection(s, c, ids, names)
-	}
-	// What forbids something is never quarantined.
-	there := existing(s.Catalog)
-	for _, d := range catalog.Denials.All(s.Catalog) {
-		if problem := there.missing(d.Role); problem != "" {
-			r.dangling("the deny list: %s", problem)
-		}
-	}
-	for _, p := range s.Catalog.Policies(func(*catalog.Policy) bool { return true }) {
-		if problem := there.missing(p.Roles...); problem != "" {
-			r.dangling("policy %q of table %q: %s", p.Name, p.Table.Name, problem)
-		}
 	}
 	for _, j := range s.JobList() {
 		if s.Catalog.Collection(j.Collection) == nil {
@@ -104,6 +94,28 @@ func Check(s *metagroup.State) *Report {
 		}
 	}
 	return r
+}
+
+// checkReferences reports the missing owner and the missing targets of a record. It skips the records
+// that Quarantine repairs.
+func (r *Report) checkReferences(s *catalog.Snapshot, existing catalog.Targets, x catalog.Record) {
+	if x.GrantsAccess() {
+		return
+	}
+	subject := x.Place()
+	if e, ok := x.Entity(); ok {
+		subject = fmt.Sprintf("%s %q", e.Type, e.Name)
+		if e.Owner != "" && s.User(e.Owner) == nil {
+			r.dangling("%s (%d) belongs to %q, who does not exist", subject, e.ID, e.Owner)
+		}
+	}
+	for _, d := range x.Dangling(existing) {
+		if d.Part != "" {
+			r.dangling("%s %q of %s: %s", d.Part, d.PartName, subject, describeMissing(d))
+		} else {
+			r.dangling("%s: %s", subject, describeMissing(d))
+		}
+	}
 }
 
 // id notes an ID, which must be the only one and given out.
@@ -125,9 +137,6 @@ func (r *Report) collection(s *metagroup.State, c *catalog.Collection, ids map[c
 			r.fatal("%s and %s have the same name", other, who)
 		}
 		names[key] = who
-		if s.Catalog.User(c.Owner) == nil {
-			r.dangling("%s belongs to %q, who does not exist", who, c.Owner)
-		}
 	}
 	if p := s.Catalog.Previous(c.ID); p != nil && p.Version >= c.Version {
 		r.fatal("%s has version %d after version %d", who, c.Version, p.Version)

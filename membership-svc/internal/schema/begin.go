@@ -75,6 +75,7 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 		return nil, err
 	}
 	b.Records = withACLs(s, b.Records)
+	b.Records = append(b.Records, s.Catalog.AutoDrops(b.Records)...)
 	if err := b.besideLogins(); err != nil {
 		return nil, err
 	}

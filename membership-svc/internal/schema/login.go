@@ -30,14 +30,6 @@ func (b *beginning) putKey(k *catalog.APIKey) error {
 	return b.roles(nil, k.Role)
 }
 
-func (b *beginning) dropKey(name string) error {
-	if err := b.hasKey(name); err != nil {
-		return err
-	}
-	b.allow(catalog.Denied{APIKey: name})
-	return nil
-}
-
 func (b *beginning) hasKey(name string) error {
 	if catalog.APIKeys.Get(b.s.Catalog, name) == nil {
 		return dberr.New(dberr.UndefinedObject, "API key %q does not exist", name)
@@ -63,13 +55,6 @@ func (b *beginning) putDenial(d *catalog.Denial) error {
 
 func (b *beginning) dropDenial(string) error { return nil }
 
-// allow takes somebody from the deny list, if he is on it.
-func (b *beginning) allow(d catalog.Denied) {
-	if catalog.Denials.Get(b.s.Catalog, d.Key()) != nil {
-		b.put(catalog.Denials.Drop(d.Key()))
-	}
-}
-
 func (b *beginning) putLoginRules(l *catalog.RuleList) error {
 	if old := b.s.Catalog.Rules(); old.Version != 0 && l.Version != old.Version+1 && !reflect.DeepEqual(&old, l) {
 		return dberr.New(dberr.SerializationFailure, "could not serialize access: the login rules were changed meanwhile")
@@ -85,8 +70,7 @@ func (b *beginning) putLoginRules(l *catalog.RuleList) error {
 // loginKinds are the kinds of records that say who gets in.
 var loginKinds = []string{catalog.Users.Name(), catalog.Memberships.Name(), catalog.Denials.Name(), catalog.LoginRules.Name()}
 
-// besideLogins drops keys and denials with their roles, and refuses a change that locks the last
-// superuser out.
+// besideLogins refuses a change that locks the last superuser out.
 func (b *beginning) besideLogins() error {
 	if !slices.ContainsFunc(b.Records, func(r catalog.Record) bool { return slices.Contains(loginKinds, r.Kind) }) {
 		return nil
@@ -103,24 +87,5 @@ func (b *beginning) besideLogins() error {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "no superuser could log in with a password any more").
 			WithHint("Give another superuser a way in first.")
 	}
-	stays := map[catalog.ID]bool{}
-	for _, u := range after.Users() {
-		stays[u.ID] = true
-	}
-	for _, u := range b.s.Catalog.Users() {
-		if !stays[u.ID] {
-			b.dropLogins(u.ID)
-		}
-	}
 	return nil
-}
-
-func (b *beginning) dropLogins(role catalog.ID) {
-	b.allow(catalog.Denied{Role: role})
-	for _, k := range catalog.APIKeys.All(b.s.Catalog) {
-		if k.Role == role {
-			b.allow(catalog.Denied{APIKey: k.Name})
-			b.put(catalog.APIKeys.Drop(k.Name))
-		}
-	}
 }

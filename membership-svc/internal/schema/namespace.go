@@ -94,27 +94,16 @@ func (b *beginning) alterSchema(x *catalog.AlterSchema) error {
 
 // rehoused returns all that lies in a schema, as it would be in another one.
 func (b *beginning) rehoused(from, to string) (all []catalog.Record, _ error) {
-	for _, c := range b.s.Catalog.AllCollections() {
-		if c.Schema != from || c.Life == catalog.Dropping {
+	for _, e := range b.s.Catalog.Entities() {
+		if e.Schema == "" || e.Schema != from {
 			continue
 		}
-		r, err := b.moved(c.ID, to)
-		if err != nil {
-			return nil, err
+		if e.Collection != nil {
+			if _, err := b.current(e.ID); err != nil {
+				return nil, err
+			}
 		}
-		all = append(all, r)
-	}
-	for _, t := range catalog.Types.All(b.s.Catalog) {
-		if n := *t; t.Schema == from {
-			n.Schema, n.Version = to, t.Version+1
-			all = append(all, catalog.Types.Put(&n))
-		}
-	}
-	for _, e := range catalog.Extensions.All(b.s.Catalog) {
-		if n := *e; e.Schema == from {
-			n.Schema = to
-			all = append(all, catalog.Extensions.Put(&n))
-		}
+		all = append(all, e.WithSchema(to))
 	}
 	return all, nil
 }

@@ -19,7 +19,7 @@ var rules = map[string]func(b *beginning, r catalog.Record) error{
 	catalog.Types.Name():      rule(catalog.Types, (*beginning).putType, (*beginning).dropType),
 	catalog.Extensions.Name(): rule(catalog.Extensions, (*beginning).putExtension, (*beginning).dropExtension),
 
-	catalog.APIKeys.Name():    rule(catalog.APIKeys, (*beginning).putKey, (*beginning).dropKey),
+	catalog.APIKeys.Name():    rule(catalog.APIKeys, (*beginning).putKey, (*beginning).hasKey),
 	catalog.Denials.Name():    rule(catalog.Denials, (*beginning).putDenial, (*beginning).dropDenial),
 	catalog.LoginRules.Name(): rule(catalog.LoginRules, (*beginning).putLoginRules, nil),
 }
@@ -42,10 +42,25 @@ func rule[V any](k *catalog.Kind[V], put func(*beginning, *V) error, drop func(b
 			if err := drop(b, r.Key); err != nil {
 				return err
 			}
+			if err := b.refuseDependents(r); err != nil {
+				return err
+			}
 		}
 		b.put(r)
 		return nil
 	}
+}
+
+// refuseDependents refuses to drop a record without which other entities cannot exist.
+func (b *beginning) refuseDependents(r catalog.Record) error {
+	e, ok := b.s.Catalog.EntityAt(r)
+	if !ok {
+		return nil
+	}
+	if lines := b.dependents(e.ID); len(lines) > 0 {
+		return stillUsed(describeEntity(e)+" because other objects depend on it", lines)
+	}
+	return nil
 }
 
 func (b *beginning) record(r catalog.Record) error {

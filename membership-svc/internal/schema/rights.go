@@ -63,17 +63,10 @@ func (b *beginning) ownersStay() error {
 		return nil
 	}
 	for _, r := range b.Records {
-		var err error
-		switch v := r.Value.(type) {
-		case *catalog.Collection:
-			err = check(v.Owner)
-		case *catalog.Type:
-			err = check(v.Owner)
-		case *catalog.Schema:
-			err = check(v.Owner)
-		}
-		if err != nil {
-			return err
+		if e, ok := r.Entity(); ok {
+			if err := check(e.Owner); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -22,7 +22,7 @@ func (b *beginning) checkView(c *catalog.Collection) error {
 		return dberr.New(dberr.InvalidObjectDefinition, "view %q has no query that fits it", c.Name)
 	case len(v.Query) > maxViewQuery:
 		return dberr.New(dberr.ProgramLimitExceeded, "the query of view %q has more than %d bytes", c.Name, maxViewQuery)
-	case v.Uses(c.ID, 0) || slices.ContainsFunc(b.s.Catalog.Dependents(c.ID), func(d catalog.Dependent) bool { return v.Uses(d.View.ID, 0) }):
+	case v.Uses(c.ID, 0) || slices.ContainsFunc(b.s.Catalog.Dependents(c.ID), func(d catalog.Dependent) bool { return v.Uses(d.ID, 0) }):
 		return dberr.New(dberr.InvalidObjectDefinition, "infinite recursion detected in rules for relation %q", c.Name)
 	}
 	return b.checkSources(v)
@@ -100,7 +100,7 @@ func (b *beginning) unviewed(named, all []catalog.ID) error {
 
 func (b *beginning) dependents(ids ...catalog.ID) (lines []string) {
 	for _, d := range b.s.Catalog.Dependents(ids...) {
-		lines = append(lines, described(d.View)+" depends on "+described(d.On))
+		lines = append(lines, describeEntity(d.Entity)+" depends on "+describeEntity(d.On))
 	}
 	return lines
 }
@@ -115,3 +115,5 @@ func stillUsed(what string, lines []string) error {
 }
 
 func described(c *catalog.Collection) string { return c.Kind() + " " + expr.QuoteIdent(c.Name) }
+
+func describeEntity(e catalog.Entity) string { return e.Type + " " + expr.QuoteIdent(e.Name) }

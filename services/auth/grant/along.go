@@ -43,13 +43,6 @@ func follow(before, after *catalog.Snapshot, was, now *Thing) (more []catalog.Re
 			more = append(more, catalog.ACLs.Put(&catalog.ACL{Object: part, Grants: grants}))
 		}
 	}
-	if now == nil && was.Kind == catalog.SchemaObject {
-		for _, d := range catalog.DefaultACLs.All(after) {
-			if d.Schema == was.ID {
-				more = append(more, catalog.DefaultACLs.Drop(d.Key()))
-			}
-		}
-	}
 	return more
 }
 
@@ -65,23 +58,11 @@ func touched(s *catalog.Snapshot, records []catalog.Record) map[catalog.Object]*
 }
 
 func thingAt(s *catalog.Snapshot, r *catalog.Record) *Thing {
-	switch r.Kind {
-	case catalog.Collections.Name():
-		if c := catalog.Collections.Get(s, r.Key); live(c) {
-			return ofCollection(c)
-		}
-	case catalog.Types.Name():
-		if t := catalog.Types.Get(s, r.Key); t != nil {
-			return ofType(t)
-		}
-	case catalog.Schemas.Name():
-		if n := s.SchemaNamed(r.Key); n != nil {
-			return ofSchema(n)
-		}
-	case catalog.Settings.Name():
-		if r.Key == catalog.DatabaseOwnerSetting {
-			return ofDatabase(s)
-		}
+	if r.Kind == catalog.Settings.Name() && r.Key == catalog.DatabaseOwnerSetting {
+		return ofDatabase(s)
+	}
+	if e, ok := s.EntityAt(*r); ok {
+		return ofEntity(e)
 	}
 	return nil
 }

@@ -16,21 +16,12 @@ type Thing struct {
 	Collection *catalog.Collection
 }
 
-// live tells whether a collection is the one that its Object means.
-func live(c *catalog.Collection) bool {
-	return c != nil && (c.Life == catalog.InUse || c.Life == catalog.Rewriting)
-}
-
-func ofCollection(c *catalog.Collection) *Thing {
-	return &Thing{Object: c.Object(), Schema: c.Schema, Name: c.Name, Owner: c.Owner, Collection: c}
-}
-
-func ofType(t *catalog.Type) *Thing {
-	return &Thing{Object: t.Object(), Schema: t.Schema, Name: t.Name, Owner: t.Owner}
-}
-
-func ofSchema(s *catalog.Schema) *Thing {
-	return &Thing{Object: s.Object(), Name: s.Name, Owner: s.Owner}
+// ofEntity returns nil for an entity that has no privileges.
+func ofEntity(e catalog.Entity) *Thing {
+	if e.Object == (catalog.Object{}) {
+		return nil
+	}
+	return &Thing{Object: e.Object, Schema: e.Schema, Name: e.Name, Owner: e.Owner, Collection: e.Collection}
 }
 
 func ofDatabase(s *catalog.Snapshot) *Thing {
@@ -41,16 +32,10 @@ func ofDatabase(s *catalog.Snapshot) *Thing {
 // The database has no name.
 func Things(s *catalog.Snapshot) []*Thing {
 	all := []*Thing{ofDatabase(s)}
-	for _, n := range s.Schemas() {
-		all = append(all, ofSchema(n))
-	}
-	for _, c := range s.AllCollections() {
-		if live(c) {
-			all = append(all, ofCollection(c))
+	for _, e := range s.Entities() {
+		if t := ofEntity(e); t != nil {
+			all = append(all, t)
 		}
-	}
-	for _, t := range catalog.Types.All(s) {
-		all = append(all, ofType(t))
 	}
 	for _, a := range catalog.ACLs.All(s) {
 		if f := function(a.Object); f != nil {

@@ -28,15 +28,14 @@ func (e *edit) dropRole(u *catalog.User) error {
 		return dberr.New(dberr.DependentObjectsStillExist, "role \"%s\" cannot be dropped because some objects depend on it", u.Name).
 			WithDetail("%s", strings.Join(all, "\n"))
 	}
+	drop := []catalog.Record{catalog.Users.Drop(u.Name)}
+	e.put(append(drop, e.snap.AutoDrops(drop)...)...)
 	for _, m := range catalog.Memberships.All(e.snap) {
-		if m.Member == u.ID || m.Role == u.ID {
-			e.put(catalog.Memberships.Drop(m.Key()))
-		} else if n := *m; m.Grantor == u.ID {
+		if n := *m; m.Grantor == u.ID {
 			n.Grantor = catalog.FirstUser
 			e.put(catalog.Memberships.Put(&n))
 		}
 	}
-	e.put(catalog.Users.Drop(u.Name))
 	return nil
 }
 
@@ -60,9 +59,9 @@ func (e *edit) dependents(u *catalog.User) (all []string) {
 	for _, p := range e.snap.Policies(func(p *catalog.Policy) bool { return slices.Contains(p.Roles, u.ID) }) {
 		all = append(all, "target of policy "+p.Name+" on table "+expr.QuoteIdent(p.Table.Name))
 	}
-	for _, x := range catalog.Extensions.All(e.snap) {
-		if x.Owner == u.Name {
-			all = append(all, "owner of extension "+x.Name)
+	for _, x := range e.snap.Entities() {
+		if x.Owner == u.Name && ofEntity(x) == nil { // The first loop has covered those with privileges.
+			all = append(all, "owner of "+x.Type+" "+x.Name)
 		}
 	}
 	for _, d := range catalog.DefaultACLs.All(e.snap) {
@@ -133,28 +132,9 @@ func (e *edit) mayReassign(from *catalog.User) error {
 // handOver has all that names one owner name another.
 func (e *edit) handOver(from, to string) {
 	var records []catalog.Record
-	for _, c := range e.snap.AllCollections() {
-		if n := *c; c.Owner == from && live(c) {
-			n.Owner, n.Version = to, c.Version+1
-			records = append(records, catalog.Collections.Put(&n))
-		}
-	}
-	for _, t := range catalog.Types.All(e.snap) {
-		if n := *t; t.Owner == from {
-			n.Owner, n.Version = to, t.Version+1
-			records = append(records, catalog.Types.Put(&n))
-		}
-	}
-	for _, s := range e.snap.Schemas() {
-		if n := *s; s.Owner == from {
-			n.Owner = to
-			records = append(records, catalog.Schemas.Put(&n))
-		}
-	}
-	for _, x := range catalog.Extensions.All(e.snap) {
-		if n := *x; x.Owner == from {
-			n.Owner = to
-			records = append(records, catalog.Extensions.Put(&n))
+	for _, x := range e.snap.Entities() {
+		if x.Owner == from {
+			records = append(records, x.WithOwner(to))
 		}
 	}
 	if e.snap.DatabaseOwner() == from {

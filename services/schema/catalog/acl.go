@@ -129,7 +129,10 @@ type ACL struct {
 }
 
 // ACLs is their kind.
-var ACLs = define(Kind[ACL]{name: "acl", key: func(a *ACL) string { return a.Object.Key() }})
+var ACLs = define(Kind[ACL]{
+	name: "acl", key: func(a *ACL) string { return a.Object.Key() },
+	references: (*ACL).references, grantsAccess: true, grants: func(a *ACL) *[]Grant { return &a.Grants },
+})
 
 // resetStatementsID is the function pg_stat_statements_reset.
 const resetStatementsID ID = 20800
@@ -178,4 +181,7 @@ type DefaultACL struct {
 func (d *DefaultACL) Key() string { return d.Role.Key() + " " + d.Schema.Key() + " " + string(d.Kind) }
 
 // DefaultACLs is their kind.
-var DefaultACLs = define(Kind[DefaultACL]{name: "default acl", key: (*DefaultACL).Key})
+var DefaultACLs = define(Kind[DefaultACL]{
+	name: "default acl", key: (*DefaultACL).Key,
+	references: (*DefaultACL).references, grantsAccess: true, grants: func(d *DefaultACL) *[]Grant { return &d.Grants },
+})

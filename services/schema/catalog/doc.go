@@ -10,6 +10,11 @@
 // into the metadata group's log and file, and into backups. What may be asked of it is a rule
 // in membership-svc/internal/schema.
 //
+// A kind also declares how its records relate to others. A header gives a record a name, an owner
+// and a schema, and makes it an Entity. A references function reports each Dependency on a role or
+// on another record. DROP, DROP OWNED, REASSIGN OWNED, the recovery check and restore work from these
+// two declarations, through Entities, Dependents, AutoDrops, Record.Dangling and Record.Remap.
+//
 // An engine of rows is a line in the table of engines (engine.go): its Traits, and its words in
 // statements, messages and dumps. Code that depends on the engine asks for the trait that is its
 // reason, never for the name, which test/rules holds. Sequences and views are not in that table

@@ -13,11 +13,14 @@ import (
 // The kinds of records: all that a catalog can have. Snapshots, what is sent and kept of
 // them, and the metadata group go over this table. A kind's name and its keys are for ever.
 var (
-	Collections = define(Kind[Collection]{name: "collection", key: (*Collection).key, id: func(c *Collection) ID { return c.ID }, enter: enterCollection, follow: keepPrevious})
+	Collections = define(Kind[Collection]{
+		name: "collection", key: (*Collection).key, id: func(c *Collection) ID { return c.ID }, enter: enterCollection, follow: keepPrevious,
+		header: (*Collection).header, references: (*Collection).references,
+	})
 	// Previous are the descriptors before the current ones: a plan may have been made with them.
 	Previous = define(Kind[Collection]{name: "previous", key: (*Collection).key})
-	Users    = define(Kind[User]{name: "user", key: func(u *User) string { return u.Name }, id: func(u *User) ID { return u.ID }, public: (*User).public})
-	Types    = define(Kind[Type]{name: "type", key: func(t *Type) string { return t.ID.Key() }})
+	Users    = define(Kind[User]{name: "user", key: func(u *User) string { return u.Name }, id: func(u *User) ID { return u.ID }, public: (*User).public, target: (*User).target})
+	Types    = define(Kind[Type]{name: "type", key: func(t *Type) string { return t.ID.Key() }, header: (*Type).header})
 	Settings = define(Kind[Setting]{name: "setting", key: func(s *Setting) string { return s.Name }, enter: enterSetting})
 	// ShardMap is one record, since shards make sense together only.
 	ShardMap = define(Kind[[]Shard]{name: "shards", key: func(*[]Shard) string { return "map" }, check: checkShards, enter: enterShards, placement: true})
@@ -41,6 +44,17 @@ type Kind[V any] struct {
 	public func(*V) *V
 	// placement: statements mean the same whatever becomes of these records.
 	placement bool
+
+	// header declares the name, owner and schema of a record. It is nil if records are not entities.
+	header func(*V) header
+	// target says how other records refer to one that is not an entity. It is nil if none do.
+	target func(*V) Target
+	// references reports everything that a record refers to. It is nil if there is nothing.
+	references func(*V, walker)
+	// grantsAccess is set if records do nothing but allow access; see Record.GrantsAccess.
+	grantsAccess bool
+	// grants returns the list of grants in a record. It is nil if records have none.
+	grants func(*V) *[]Grant
 }
 
 // kind is a Kind of whatever type.
@@ -51,6 +65,17 @@ type kind interface {
 	idOf(value any) ID
 	places() bool
 	withheld(value any) any
+	recordOf(value any) Record
+	clone(value any) (any, error)
+
+	hasHeader() bool
+	headerOf(value any) (header, bool)
+	edited(value any, edit func(header)) Record
+	targetOf(value any) (Target, bool)
+	hasReferences() bool
+	walk(value any, w walker)
+	onlyGrantsAccess() bool
+	withGrants(value any, keep func(Grant) bool) any
 }
 
 var kinds = map[string]kind{} // by name
@@ -139,7 +164,65 @@ func (k *Kind[V]) idOf(value any) ID {
 	return 0
 }
 
-func (k *Kind[V]) places() bool { return k.placement }
+func (k *Kind[V]) places() bool              { return k.placement }
+func (k *Kind[V]) hasHeader() bool           { return k.header != nil }
+func (k *Kind[V]) hasReferences() bool       { return k.references != nil }
+func (k *Kind[V]) onlyGrantsAccess() bool    { return k.grantsAccess }
+func (k *Kind[V]) recordOf(value any) Record { return k.Put(value.(*V)) }
+
+// clone returns a deep copy of a value, made through its stored form.
+func (k *Kind[V]) clone(value any) (any, error) {
+	copied := new(V)
+	stored, err := json.Marshal(value)
+	if err == nil {
+		err = json.Unmarshal(stored, copied)
+	}
+	if err != nil {
+		return nil, dberr.Wrap(err, dberr.DataCorrupted, "catalog record of kind %s cannot be copied", k.name)
+	}
+	return copied, nil
+}
+
+func (k *Kind[V]) headerOf(value any) (header, bool) {
+	if v, ok := value.(*V); ok && k.header != nil {
+		return k.header(v), true
+	}
+	return header{}, false
+}
+
+// edited returns the next version of an entity, after edit has changed its header.
+func (k *Kind[V]) edited(value any, edit func(header)) Record {
+	next := *value.(*V)
+	h := k.header(&next)
+	if edit(h); h.version != nil {
+		*h.version++
+	}
+	return k.Put(&next)
+}
+
+func (k *Kind[V]) targetOf(value any) (Target, bool) {
+	if v, ok := value.(*V); ok && k.target != nil {
+		return k.target(v), true
+	}
+	return Target{}, false
+}
+
+func (k *Kind[V]) walk(value any, w walker) {
+	if v, ok := value.(*V); ok && k.references != nil {
+		k.references(v, w)
+	}
+}
+
+// withGrants returns a copy of a value with only the grants to keep, or nil if the kind has no grants.
+func (k *Kind[V]) withGrants(value any, keep func(Grant) bool) any {
+	if k.grants == nil {
+		return nil
+	}
+	next := *value.(*V)
+	grants := k.grants(&next)
+	*grants = slices.DeleteFunc(slices.Clone(*grants), func(g Grant) bool { return !keep(g) })
+	return &next
+}
 
 // Key returns the ID as the key of a record.
 func (id ID) Key() string {

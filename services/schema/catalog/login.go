@@ -4,8 +4,11 @@ import "net/netip"
 
 // The kinds that say who may log in.
 var (
-	APIKeys = define(Kind[APIKey]{name: "api_key", key: func(k *APIKey) string { return k.Name }, public: (*APIKey).public})
-	Denials = define(Kind[Denial]{name: "denial", key: (*Denial).Key})
+	APIKeys = define(Kind[APIKey]{
+		name: "api_key", key: func(k *APIKey) string { return k.Name }, public: (*APIKey).public,
+		target: (*APIKey).target, references: (*APIKey).references, grantsAccess: true,
+	})
+	Denials = define(Kind[Denial]{name: "denial", key: (*Denial).Key, references: (*Denial).references})
 	// LoginRules is one record, since rules make sense together only.
 	LoginRules = define(Kind[RuleList]{name: "login_rules", key: func(*RuleList) string { return "all" }})
 )

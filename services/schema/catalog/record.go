@@ -79,8 +79,12 @@ func Changes(from, to *Snapshot) []Record {
 			changes(name)
 		}
 	}
-	slices.SortFunc(all, func(a, b Record) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Key, b.Key)) })
+	slices.SortFunc(all, compareRecords)
 	return all
+}
+
+func compareRecords(a, b Record) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Key, b.Key))
 }
 
 // same tells that a value is still the one that it was.

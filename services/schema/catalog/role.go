@@ -42,4 +42,4 @@ type Membership struct {
 func (m *Membership) Key() string { return m.Member.Key() + " " + m.Role.Key() }
 
 // Memberships is their kind.
-var Memberships = define(Kind[Membership]{name: "membership", key: (*Membership).Key})
+var Memberships = define(Kind[Membership]{name: "membership", key: (*Membership).Key, references: (*Membership).references, grantsAccess: true})

@@ -41,8 +41,8 @@ type Extension struct {
 
 // The kinds of both, by name.
 var (
-	Schemas    = define(Kind[Schema]{name: "schema", key: func(s *Schema) string { return s.Name }, id: func(s *Schema) ID { return s.ID }})
-	Extensions = define(Kind[Extension]{name: "extension", key: func(e *Extension) string { return e.Name }, id: func(e *Extension) ID { return e.ID }})
+	Schemas    = define(Kind[Schema]{name: "schema", key: func(s *Schema) string { return s.Name }, id: func(s *Schema) ID { return s.ID }, header: (*Schema).header})
+	Extensions = define(Kind[Extension]{name: "extension", key: func(e *Extension) string { return e.Name }, id: func(e *Extension) ID { return e.ID }, header: (*Extension).header})
 )
 
 // SchemaNamed returns a schema, nil if there is none.

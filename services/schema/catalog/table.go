@@ -29,6 +29,20 @@ func (t *table[K, V]) get(k K) (v V) {
 	return v
 }
 
+// all yields the entries in no particular order.
+func (t *table[K, V]) all(yield func(K, V) bool) {
+	for _, p := range t.parts {
+		if p == nil {
+			continue
+		}
+		for k, v := range *p {
+			if !yield(k, v) {
+				return
+			}
+		}
+	}
+}
+
 // draft is a table that is being made of another one.
 type draft[K comparable, V any] struct {
 	table[K, V]

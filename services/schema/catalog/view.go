@@ -77,37 +77,6 @@ func (v *View) Following(from, to ID) *View {
 	return &n
 }
 
-// Dependent is a view and what it depends on.
-type Dependent struct{ View, On *Collection }
-
-// Dependents returns the views that go with these collections and are not among them, each before
-// those that depend on it.
-func (s *Snapshot) Dependents(ids ...ID) (all []Dependent) {
-	users, seen := map[ID][]*Collection{}, map[ID]bool{}
-	for _, c := range s.Collections() {
-		for i := 0; c.View != nil && i < len(c.View.Sources); i++ {
-			id := c.View.Sources[i].ID
-			users[id] = append(users[id], c)
-		}
-	}
-	for _, id := range ids {
-		seen[id] = true
-	}
-	var visit func(ID)
-	visit = func(id ID) {
-		for _, c := range users[id] {
-			if !seen[c.ID] {
-				seen[c.ID], all = true, append(all, Dependent{c, s.Collection(id)})
-				visit(c.ID)
-			}
-		}
-	}
-	for _, id := range ids {
-		visit(id)
-	}
-	return all
-}
-
 // Viewing returns the views that use a column.
 func (s *Snapshot) Viewing(id ID, column uint32) []*Collection {
 	return slices.DeleteFunc(s.Collections(), func(c *Collection) bool { return !c.View.Uses(id, column) })
