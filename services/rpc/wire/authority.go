@@ -35,12 +35,12 @@ func appendNeed(dst []byte, n plan.Need) []byte {
 }
 
 func (f *fields) needList(p []byte) []plan.Need {
-	number := func(r *reader) uint32 { return uint32(r.upTo(math.MaxUint32)) }
+	number := func(r *reader) uint32 { return uint32(r.UpTo(math.MaxUint32)) }
 	needs, err := unpack(p, 9, func(r *reader) plan.Need {
 		return plan.Need{
-			Privileges: catalog.Privileges(r.upTo(math.MaxUint16)),
+			Privileges: catalog.Privileges(r.UpTo(math.MaxUint16)),
 			Table:      plan.Table{ID: catalog.ID(number(r)), Version: number(r)}, Function: catalog.ID(number(r)),
-			Policies: r.upTo(math.MaxUint64), Columns: list(r, 1, number), AnyColumn: r.bool(), As: r.string(), Schema: r.string(),
+			Policies: r.UpTo(math.MaxUint64), Columns: list(r, 1, number), AnyColumn: r.bool(), As: r.string(), Schema: r.string(),
 		}
 	})
 	return field(f, needs, err)

@@ -1,6 +1,9 @@
 package wire
 
-import "nodedb.internal/services/schema/plan"
+import (
+	"nodedb.internal/services/base/bytereader"
+	"nodedb.internal/services/schema/plan"
+)
 
 // bundleForm has each operation as its kind, one byte, and its body.
 type bundleForm struct {
@@ -13,8 +16,8 @@ func init() {
 	ops[plan.KindBundle] = in(func(op *plan.Bundle) bundleForm {
 		return bundleForm{Ops: pack(op.Ops, appendBundled), Keys: op.Keys}
 	}, func(w *bundleForm) (*plan.Bundle, error) {
-		r := reader{b: w.Ops}
-		if n := r.uvarint(); n == 0 || n > plan.MaxBundle {
+		r := reader{bytereader.New(w.Ops)}
+		if n := r.Uvarint(); n == 0 || n > plan.MaxBundle {
 			return nil, malformed("a bundle of %d operations", n)
 		}
 		all, err := unpackForms(w.Ops, decodeBundled)

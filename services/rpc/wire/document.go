@@ -164,13 +164,13 @@ func packOwned(keys plan.OwnedKeys) []byte {
 
 func unpackOwned(b []byte) (plan.OwnedKeys, error) {
 	return unpack(b, 5, func(r *reader) plan.OwnedKey {
-		return plan.OwnedKey{Index: catalog.ID(r.upTo(1<<32 - 1)), VShard: r.vshard(), Key: r.bytes(), From: r.owner(), To: r.owner()}
+		return plan.OwnedKey{Index: catalog.ID(r.UpTo(1<<32 - 1)), VShard: r.vshard(), Key: r.Bytes(), From: r.owner(), To: r.owner()}
 	})
 }
 
 // owner reads the name of a row, nil being none.
 func (r *reader) owner() plan.Owner {
-	b := r.bytes()
+	b := r.Bytes()
 	switch {
 	case len(b) == 0:
 		return nil
@@ -270,7 +270,7 @@ func packAssigns(as []plan.Assign) []byte {
 
 func (f *fields) assigns(p []byte) []plan.Assign {
 	as, err := unpack(p, 2, func(r *reader) plan.Assign {
-		return plan.Assign{Column: uint32(r.upTo(1<<32 - 1)), Value: r.expr()}
+		return plan.Assign{Column: uint32(r.UpTo(1<<32 - 1)), Value: r.expr()}
 	})
 	for _, a := range as {
 		if a.Value == nil && err == nil {

@@ -104,8 +104,8 @@ func appendReadPart(dst []byte, p ReadPart) []byte {
 func (f *fields) readParts(p []byte) []ReadPart {
 	parts, err := unpack(p, 5, func(r *reader) ReadPart {
 		return ReadPart{
-			Shard: uint32(r.upTo(math.MaxUint32)), Epoch: r.upTo(math.MaxUint64),
-			First: r.vshard(), Last: r.vshard(), Statement: uint32(r.upTo(math.MaxUint32)),
+			Shard: uint32(r.UpTo(math.MaxUint32)), Epoch: r.UpTo(math.MaxUint64),
+			First: r.vshard(), Last: r.vshard(), Statement: uint32(r.UpTo(math.MaxUint32)),
 		}
 	})
 	if len(parts) > MaxTogether {

@@ -164,7 +164,7 @@ func DecodeSessionIDs(b []byte) (SessionIDs, error) {
 		return nil, err
 	}
 	var f fields
-	ids, err := unpack(w.IDs, 1+len(SessionID{}), func(r *reader) SessionID { return f.id(r.bytes()) })
+	ids, err := unpack(w.IDs, 1+len(SessionID{}), func(r *reader) SessionID { return f.id(r.Bytes()) })
 	if err == nil {
 		err = f.err
 	}

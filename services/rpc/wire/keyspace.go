@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"nodedb.internal/services/base/bytereader"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 )
@@ -89,7 +90,7 @@ var keyspaceOps = map[plan.Kind]opForm{
 	plan.KindKeyspaceScan: in(func(op *plan.KeyspaceScan) itemsForm {
 		return packItems(op.Table, appendBool(appendOptional(nil, op.After), op.Bare))
 	}, func(w *itemsForm) (*plan.KeyspaceScan, error) {
-		r := &reader{b: w.Items}
+		r := &reader{bytereader.New(w.Items)}
 		op := &plan.KeyspaceScan{Table: w.table(), After: r.optional(), Bare: r.bool()}
 		return op, r.end()
 	}),
@@ -170,5 +171,5 @@ func appendRow(dst []byte, r plan.Row) []byte {
 }
 
 func (r *reader) row() plan.Row {
-	return plan.Row{VShard: r.vshard(), Key: r.bytes(), Tuple: r.bytes()}
+	return plan.Row{VShard: r.vshard(), Key: r.Bytes(), Tuple: r.Bytes()}
 }

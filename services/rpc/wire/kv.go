@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"nodedb.internal/services/base/bytereader"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 )
@@ -55,7 +56,7 @@ func (w *kvForm) table() plan.Table {
 }
 
 func (w *kvForm) key() (plan.Key, error) {
-	r := &reader{b: w.Key}
+	r := &reader{bytereader.New(w.Key)}
 	key := r.key()
 	return key, r.end()
 }

@@ -19,7 +19,7 @@ var lockOps = map[plan.Kind]opForm{
 		return lockingForm{uint8(op.Verb), PackClaims(op.Claims), pack(op.IDs, binary.AppendUvarint), int64(op.Wait), packID(op.Txn), op.Born}
 	}, func(w *lockingForm) (*plan.Locking, error) {
 		var f fields
-		ids, err := unpack(w.IDs, 1, (*reader).uvarint)
+		ids, err := unpack(w.IDs, 1, (*reader).Uvarint)
 		op := &plan.Locking{
 			Verb: lock.Verb(w.Verb), Claims: f.claims(w.Claims), IDs: field(&f, ids, err),
 			Wait: time.Duration(w.Wait), Txn: f.id(w.Txn), Born: w.Born,
@@ -55,9 +55,9 @@ func PackClaims(claims []lock.Claim) []byte {
 func UnpackClaims(p []byte) ([]lock.Claim, error) {
 	return unpack(p, 10, func(r *reader) lock.Claim {
 		return lock.Claim{
-			ID: r.uvarint(), Key: lock.Key{Space: lock.Space(r.upTo(uint64(lock.Gateway))), Number: r.uvarint()},
-			Mode: lock.Mode(r.upTo(uint64(lock.AccessExclusive))), Session: r.uvarint(), PID: int32(r.upTo(1<<32 - 1)),
-			Count: r.uvarint(), Implicit: r.bool(), Volatile: r.bool(), Waits: r.varint(),
+			ID: r.Uvarint(), Key: lock.Key{Space: lock.Space(r.UpTo(uint64(lock.Gateway))), Number: r.Uvarint()},
+			Mode: lock.Mode(r.UpTo(uint64(lock.AccessExclusive))), Session: r.Uvarint(), PID: int32(r.UpTo(1<<32 - 1)),
+			Count: r.Uvarint(), Implicit: r.bool(), Volatile: r.bool(), Waits: r.Varint(),
 		}
 	})
 }

@@ -91,12 +91,7 @@ type listForm struct {
 func appendTxnID(dst []byte, id plan.TxnID) []byte { return append(dst, id[:]...) }
 
 func (r *reader) txnID() (id plan.TxnID) {
-	if len(r.b) < len(id) {
-		r.fail("transaction ID cut short")
-		return id
-	}
-	copy(id[:], r.b)
-	r.b = r.b[len(id):]
+	copy(id[:], r.Take(len(id)))
 	return id
 }
 
@@ -108,8 +103,8 @@ func appendOutcome(dst []byte, o plan.Outcome) []byte {
 
 func (r *reader) outcome() plan.Outcome {
 	return plan.Outcome{
-		Txn: r.txnID(), Anchor: uint16(r.upTo(1<<16 - 1)), Commit: r.uvarint(),
-		Marks: list(r, 1, func(r *reader) uint16 { return uint16(r.upTo(1<<16 - 1)) }),
+		Txn: r.txnID(), Anchor: uint16(r.UpTo(1<<16 - 1)), Commit: r.Uvarint(),
+		Marks: list(r, 1, func(r *reader) uint16 { return uint16(r.UpTo(1<<16 - 1)) }),
 	}
 }
 

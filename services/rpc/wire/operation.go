@@ -1,6 +1,10 @@
 package wire
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"nodedb.internal/services/base/bytereader"
+)
 
 // Operation reads or changes rows of one collection as documents, without SQL. It is a
 // statement in all other respects. Its rows are key (text[]), ETag and document (text), and
@@ -63,12 +67,12 @@ func (f *fields) operation(p []byte) *Operation {
 	if len(p) == 0 {
 		return nil
 	}
-	r := &reader{b: p}
+	r := &reader{bytereader.New(p)}
 	o := &Operation{
-		Verb: Verb(r.byte()), Schema: r.string(), Collection: r.string(),
+		Verb: Verb(r.Byte()), Schema: r.string(), Collection: r.string(),
 		Key: list(r, 1, (*reader).string), Document: r.string(),
 		IfMatch: list(r, 1, (*reader).string), IfAbsent: r.bool(),
-		Cursor: r.string(), Limit: int(r.varint()),
+		Cursor: r.string(), Limit: int(r.Varint()),
 	}
 	return field(f, o, r.end())
 }

@@ -3,96 +3,27 @@ package wire
 import (
 	"encoding/binary"
 
+	"nodedb.internal/services/base/bytereader"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
-// reader takes packed things off the front of b; after the first error it yields
-// zero values.
-type reader struct {
-	b   []byte
-	err error
-}
+// reader decodes the packed fields of a message.
+type reader struct{ bytereader.Reader }
 
-func (r *reader) fail(format string, args ...any) {
-	if r.err == nil {
-		r.err = malformed(format, args...)
-	}
-	r.b = nil
-}
+func (r *reader) fail(format string, args ...any) { r.Fail(malformed(format, args...)) }
 
-func (r *reader) uvarint() uint64 {
-	u, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.fail("number cut short")
-		return 0
-	}
-	r.b = r.b[n:]
-	return u
-}
+func (r *reader) bool() bool { return r.Byte() != 0 }
 
-func (r *reader) varint() int64 {
-	i, n := binary.Varint(r.b)
-	if n <= 0 {
-		r.fail("number cut short")
-		return 0
-	}
-	r.b = r.b[n:]
-	return i
-}
-
-// upTo reads a number of at most max.
-func (r *reader) upTo(max uint64) uint64 {
-	u := r.uvarint()
-	if u > max {
-		r.fail("number %d exceeds %d", u, max)
-		return 0
-	}
-	return u
-}
-
-// count reads the length of a list whose elements take least bytes or more.
-func (r *reader) count(least int) int {
-	n := r.uvarint()
-	if n > uint64(len(r.b)/least) {
-		r.fail("a list of %d elements in %d bytes", n, len(r.b))
-		return 0
-	}
-	return int(n)
-}
-
-func (r *reader) byte() byte {
-	if len(r.b) == 0 {
-		r.fail("cut short")
-		return 0
-	}
-	c := r.b[0]
-	r.b = r.b[1:]
-	return c
-}
-
-func (r *reader) bool() bool { return r.byte() != 0 }
-
-// bytes reads a string of bytes; it aliases the message.
-func (r *reader) bytes() []byte {
-	n := r.uvarint()
-	if n > uint64(len(r.b)) {
-		r.fail("%d bytes announced, %d there", n, len(r.b))
-		return nil
-	}
-	p := r.b[:n:n]
-	r.b = r.b[n:]
-	return p
-}
-
-func (r *reader) string() string { return string(r.bytes()) }
+func (r *reader) string() string { return string(r.Bytes()) }
 
 // optional reads bytes that may be nil.
 func (r *reader) optional() []byte {
 	if !r.bool() {
 		return nil
 	}
-	p := r.bytes()
+	p := r.Bytes()
 	if p == nil {
 		p = []byte{}
 	}
@@ -100,59 +31,60 @@ func (r *reader) optional() []byte {
 }
 
 func (r *reader) typ() value.Type {
-	t, rest, err := value.DecodeType(r.b)
+	t, rest, err := value.DecodeType(r.Rest())
 	if err != nil {
 		r.fail("%v", err)
 		return value.Type{}
 	}
-	r.b = rest
+	r.Resume(rest)
 	return t
 }
 
 func (r *reader) value() value.Value {
-	v, rest, err := value.DecodeValue(r.b)
+	v, rest, err := value.DecodeValue(r.Rest())
 	if err != nil {
 		r.fail("%v", err)
 		return value.Value{}
 	}
-	r.b = rest
+	r.Resume(rest)
 	return v
 }
 
 // expr reads an expression that may be nil.
 func (r *reader) expr() expr.Expr {
-	if !r.bool() || r.err != nil {
+	if !r.bool() || r.Err() != nil {
 		return nil
 	}
-	e, rest, err := expr.Decode(r.b)
+	e, rest, err := expr.Decode(r.Rest())
 	if err != nil {
-		if r.err == nil {
-			r.err = err
-		}
-		r.b = nil
+		r.Fail(err)
 		return nil
 	}
-	r.b = rest
+	r.Resume(rest)
 	return e
 }
 
-// end reports the first error, or bytes that nobody read.
+// end returns the first error, or an error if bytes are left over.
 func (r *reader) end() error {
-	if r.err == nil && len(r.b) > 0 {
-		r.fail("%d bytes too many", len(r.b))
+	err := r.End()
+	if err == nil {
+		return nil
 	}
-	return r.err
+	if _, typed := dberr.As(err); !typed {
+		return malformed("%v", err)
+	}
+	return err
 }
 
 // list reads elements; an empty list is nil.
 func list[T any](r *reader, least int, one func(*reader) T) []T {
-	n := r.count(least)
+	n := r.Count(least)
 	if n == 0 {
 		return nil
 	}
 	out := make([]T, 0, n)
 	for range n {
-		if r.err != nil {
+		if r.Err() != nil {
 			return nil
 		}
 		out = append(out, one(r))
@@ -206,7 +138,7 @@ func packUint32s(xs []uint32) []byte {
 }
 
 func unpackUint32s(p []byte) ([]uint32, error) {
-	return unpack(p, 1, func(r *reader) uint32 { return uint32(r.upTo(1<<32 - 1)) })
+	return unpack(p, 1, func(r *reader) uint32 { return uint32(r.UpTo(1<<32 - 1)) })
 }
 
 func packUint16s(xs []uint16) []byte {
@@ -214,7 +146,7 @@ func packUint16s(xs []uint16) []byte {
 }
 
 func unpackUint16s(p []byte) ([]uint16, error) {
-	return unpack(p, 1, func(r *reader) uint16 { return uint16(r.upTo(1<<16 - 1)) })
+	return unpack(p, 1, func(r *reader) uint16 { return uint16(r.UpTo(1<<16 - 1)) })
 }
 
 func packTypes(ts []value.Type) []byte { return pack(ts, value.AppendType) }
@@ -244,7 +176,7 @@ func unpack[T any](p []byte, least int, one func(*reader) T) ([]T, error) {
 	if len(p) == 0 {
 		return nil, nil
 	}
-	r := &reader{b: p}
+	r := &reader{bytereader.New(p)}
 	out := list(r, least, one)
 	return out, r.end()
 }
@@ -302,7 +234,7 @@ func (f *fields) expr(p []byte) expr.Expr {
 	if len(p) == 0 {
 		return nil
 	}
-	r := &reader{b: p}
+	r := &reader{bytereader.New(p)}
 	e := r.expr()
 	return field(f, e, r.end())
 }
@@ -318,7 +250,7 @@ func packExpr(e expr.Expr) []byte {
 func unpackForms[T any](p []byte, one func([]byte) (T, error)) ([]T, error) {
 	var err error
 	out, listErr := unpack(p, 2, func(r *reader) T {
-		v, oneErr := one(r.bytes())
+		v, oneErr := one(r.Bytes())
 		if err == nil {
 			err = oneErr
 		}

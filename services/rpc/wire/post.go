@@ -99,8 +99,8 @@ func DecodePost(b []byte) (*Post, error) {
 		return nil, err
 	}
 	letters, err := unpack(w.Letters, 4, func(r *reader) Letter {
-		return Letter{r.uvarint(), LetterKind(r.upTo(uint64(LetterMissed))), r.uvarint(), list(r, 4, func(r *reader) Notification {
-			return Notification{int32(r.varint()), r.string(), r.string()}
+		return Letter{r.Uvarint(), LetterKind(r.UpTo(uint64(LetterMissed))), r.Uvarint(), list(r, 4, func(r *reader) Notification {
+			return Notification{int32(r.Varint()), r.string(), r.string()}
 		})}
 	})
 	return &Post{w.Sender, letters}, err

@@ -64,7 +64,7 @@ func appendEntry(dst []byte, e RaftEntry) []byte {
 }
 
 func readEntry(r *reader) RaftEntry {
-	return RaftEntry{Index: r.uvarint(), Term: r.uvarint(), Type: r.byte(), AppendedAt: r.varint(), Data: r.optional(), Extensions: r.optional()}
+	return RaftEntry{Index: r.Uvarint(), Term: r.Uvarint(), Type: r.Byte(), AppendedAt: r.Varint(), Data: r.optional(), Extensions: r.optional()}
 }
 
 // DecodeRaftAppend reads what Append wrote. The entries share memory with each
@@ -248,7 +248,7 @@ func DecodeRaftBeats(b []byte) (*RaftBeats, error) {
 		return nil, err
 	}
 	beats, err := unpack(w.Beats, 5, func(r *reader) RaftBeat {
-		return RaftBeat{r.uvarint(), r.uvarint(), r.uvarint(), r.uvarint(), r.uvarint()}
+		return RaftBeat{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()}
 	})
 	if err == nil && len(beats) > MaxRaftGroups {
 		err = malformed("beats of %d groups", len(beats))
@@ -273,7 +273,7 @@ func DecodeRaftAnswers(b []byte) ([]RaftAppended, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	return unpack(w.List, 3, func(r *reader) RaftAppended { return raftAppended(r.uvarint(), r.uvarint(), r.byte()) })
+	return unpack(w.List, 3, func(r *reader) RaftAppended { return raftAppended(r.Uvarint(), r.Uvarint(), r.Byte()) })
 }
 
 // RaftStand is how a member stands in a group of a RaftConfirm.
@@ -297,7 +297,7 @@ func DecodeRaftStands(b []byte) ([]RaftStand, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	ss, err := unpack(w.List, 2, func(r *reader) RaftStand { return RaftStand{r.uvarint(), r.uvarint()} })
+	ss, err := unpack(w.List, 2, func(r *reader) RaftStand { return RaftStand{r.Uvarint(), r.Uvarint()} })
 	if err == nil && len(ss) > MaxRaftGroups {
 		err = malformed("%d groups", len(ss))
 	}
@@ -316,7 +316,7 @@ func DecodeRaftNumbers(b []byte) ([]uint64, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	us, err := unpack(w.List, 1, (*reader).uvarint)
+	us, err := unpack(w.List, 1, (*reader).Uvarint)
 	if err == nil && len(us) > MaxRaftGroups {
 		err = malformed("%d groups", len(us))
 	}
@@ -430,7 +430,7 @@ func DecodeRaftOrphans(b []byte) (*RaftOrphans, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	groups, err := unpack(w.List, 3, func(r *reader) RaftOrphan { return RaftOrphan{r.uvarint(), r.uvarint(), r.uvarint()} })
+	groups, err := unpack(w.List, 3, func(r *reader) RaftOrphan { return RaftOrphan{r.Uvarint(), r.Uvarint(), r.Uvarint()} })
 	if err == nil && len(groups) > MaxRaftGroups {
 		err = malformed("%d groups", len(groups))
 	}

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 
+	"nodedb.internal/services/base/bytereader"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -49,7 +50,7 @@ func packColumns(cs []Column) []byte {
 
 func (f *fields) columns(p []byte) []Column {
 	cs, err := unpack(p, 7, func(r *reader) Column {
-		return Column{Name: r.string(), Type: r.typ(), TableOID: uint32(r.upTo(1<<32 - 1)), Attr: int16(r.varint())}
+		return Column{Name: r.string(), Type: r.typ(), TableOID: uint32(r.UpTo(1<<32 - 1)), Attr: int16(r.Varint())}
 	})
 	return field(f, cs, err)
 }
@@ -114,7 +115,7 @@ func DecodeResult(b []byte, decodeErr func([]byte) error) (*Result, error) {
 	notices, err := unpackForms(w.Notices, decodeNotice)
 	r.Notices = field(&f, notices, err)
 	spans, err := unpack(w.Statements, 2, func(r *reader) StatementSpan {
-		return StatementSpan{Start: int(r.upTo(1 << 31)), End: int(r.upTo(1 << 31))}
+		return StatementSpan{Start: int(r.UpTo(1 << 31)), End: int(r.UpTo(1 << 31))}
 	})
 	r.Statements = field(&f, spans, err)
 	actions, err := unpackForms(w.Session, decodeAction)
@@ -123,8 +124,8 @@ func DecodeResult(b []byte, decodeErr func([]byte) error) (*Result, error) {
 		r.Err = decodeErr(w.Err)
 	}
 	if len(w.CopyIn) > 0 {
-		in := &reader{b: w.CopyIn}
-		c := &CopyIn{Columns: int(in.upTo(1 << 16)), Binary: in.bool()}
+		in := &reader{bytereader.New(w.CopyIn)}
+		c := &CopyIn{Columns: int(in.UpTo(1 << 16)), Binary: in.bool()}
 		r.CopyIn = field(&f, c, in.end())
 	}
 	return r, f.err
@@ -188,13 +189,13 @@ func decodeAction(b []byte) (SessionAction, error) {
 		CloseCursor: w.CloseCursor, CloseAll: w.CloseAll,
 	}
 	if len(w.Declare) > 0 {
-		r := &reader{b: w.Declare}
+		r := &reader{bytereader.New(w.Declare)}
 		d := &Cursor{Name: r.string(), SQL: r.string(), Hold: r.bool()}
 		a.Declare = field(&f, d, r.end())
 	}
 	if len(w.Fetch) > 0 {
-		r := &reader{b: w.Fetch}
-		c := &Fetch{Name: r.string(), Count: r.varint(), Move: r.bool()}
+		r := &reader{bytereader.New(w.Fetch)}
+		c := &Fetch{Name: r.string(), Count: r.Varint(), Move: r.bool()}
 		a.Fetch = field(&f, c, r.end())
 	}
 	return a, f.err
@@ -239,25 +240,25 @@ func (p *Part) Append(dst []byte) []byte {
 
 // DecodePart reads what Append wrote; Data aliases b.
 func DecodePart(b []byte) (*Part, error) {
-	r := &reader{b: b}
-	p := &Part{Kind: PartKind(r.byte())}
+	r := &reader{bytereader.New(b)}
+	p := &Part{Kind: PartKind(r.Byte())}
 	switch p.Kind {
 	case PartColumns:
 		var f fields
-		p.Columns = f.columns(r.b)
+		p.Columns = f.columns(r.Rest())
 		if p.Columns == nil {
 			p.Columns = []Column{}
 		}
 		return p, f.err
 	case PartBatch:
-		batch, err := DecodeBatch(r.b)
+		batch, err := DecodeBatch(r.Rest())
 		p.Batch = batch
 		return p, err
 	case PartCopyOut:
-		p.Copy = CopyIn{Columns: int(r.upTo(1 << 16)), Binary: r.bool()}
+		p.Copy = CopyIn{Columns: int(r.UpTo(1 << 16)), Binary: r.bool()}
 		return p, r.end()
 	case PartCopyOutData:
-		p.Data = r.b
+		p.Data = r.Rest()
 		return p, nil
 	}
 	return nil, malformed("part of unknown kind %d", p.Kind)

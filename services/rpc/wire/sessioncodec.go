@@ -57,7 +57,7 @@ func packDrawn(all []Drawn) []byte {
 }
 
 func (f *fields) drawn(p []byte) []Drawn {
-	all, err := unpack(p, 2, func(r *reader) Drawn { return Drawn{Sequence: uint32(r.upTo(1<<32 - 1)), Value: r.varint()} })
+	all, err := unpack(p, 2, func(r *reader) Drawn { return Drawn{Sequence: uint32(r.UpTo(1<<32 - 1)), Value: r.Varint()} })
 	return field(f, all, err)
 }
 
@@ -161,12 +161,12 @@ func (f *fields) kept(p []byte) *Kept {
 	}
 	statements, err := unpack(w.Statements, 6, func(r *reader) KeptStatement {
 		return KeptStatement{
-			Name: r.string(), Text: r.string(), Params: f.uint32s(r.bytes()), FromSQL: r.bool(), Since: r.varint(), Runs: r.uvarint(),
+			Name: r.string(), Text: r.string(), Params: f.uint32s(r.Bytes()), FromSQL: r.bool(), Since: r.Varint(), Runs: r.Uvarint(),
 		}
 	})
 	field(f, statements, err)
 	cursors, err := unpack(w.Cursors, 5, func(r *reader) KeptCursor {
-		return KeptCursor{Name: r.string(), Text: r.string(), Hold: r.bool(), Binary: r.bool(), Since: r.varint()}
+		return KeptCursor{Name: r.string(), Text: r.string(), Hold: r.bool(), Binary: r.bool(), Since: r.Varint()}
 	})
 	return &Kept{Statements: statements, Cursors: field(f, cursors, err)}
 }

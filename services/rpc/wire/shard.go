@@ -128,7 +128,7 @@ func DecodeShardStatus(b []byte) (*ShardStatus, error) {
 		return nil, err
 	}
 	replicas, err := unpack(w.Replicas, 4, func(r *reader) ShardReplica {
-		return ShardReplica{Node: r.string(), Voter: r.bool(), Reached: r.bool(), Applied: r.uvarint()}
+		return ShardReplica{Node: r.string(), Voter: r.bool(), Reached: r.bool(), Applied: r.Uvarint()}
 	})
 	if err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func DecodeLockWaits(b []byte) (*LockWaits, error) {
 		return nil, err
 	}
 	waits, err := unpack(w.Waits, 19, func(r *reader) LockWait {
-		return LockWait{Number: r.uvarint(), Txn: r.txnID(), Born: r.varint(), On: list(r, 17, func(r *reader) LockTarget {
+		return LockWait{Number: r.Uvarint(), Txn: r.txnID(), Born: r.Varint(), On: list(r, 17, func(r *reader) LockTarget {
 			return LockTarget{Txn: r.txnID(), Holds: r.bool()}
 		})}
 	})
@@ -201,7 +201,7 @@ func DecodeLockWaits(b []byte) (*LockWaits, error) {
 	if len(waits) > MaxWaits {
 		return nil, malformed("%d waits", len(waits))
 	}
-	sessions, err := unpack(w.Sessions, 1, (*reader).uvarint)
+	sessions, err := unpack(w.Sessions, 1, (*reader).Uvarint)
 	if err != nil {
 		return nil, err
 	}
@@ -232,7 +232,7 @@ func DecodeLockVictims(b []byte) (LockVictims, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	return unpack(w.Numbers, 1, (*reader).uvarint)
+	return unpack(w.Numbers, 1, (*reader).Uvarint)
 }
 
 // Leads says which shards a storage process leads.
@@ -265,7 +265,7 @@ func DecodeLeads(b []byte) (*Leads, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	shards, err := unpack(w.Shards, 2, func(r *reader) Lead { return Lead{uint32(r.uvarint()), r.uvarint()} })
+	shards, err := unpack(w.Shards, 2, func(r *reader) Lead { return Lead{uint32(r.Uvarint()), r.Uvarint()} })
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 
+	"nodedb.internal/services/base/bytereader"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/expr"
@@ -134,7 +135,7 @@ func decodeAggCall(b []byte) (c expr.AggCall, err error) {
 }
 
 func (f *fields) typ(p []byte) value.Type {
-	r := &reader{b: p}
+	r := &reader{bytereader.New(p)}
 	t := r.typ()
 	return field(f, t, r.end())
 }
@@ -164,7 +165,7 @@ func appendSpan(dst []byte, s plan.Span) []byte {
 func (r *reader) span() plan.Span { return plan.Span{Lower: r.optional(), Upper: r.optional()} }
 
 func (f *fields) span(p []byte) plan.Span {
-	r := &reader{b: p}
+	r := &reader{bytereader.New(p)}
 	s := r.span()
 	return field(f, s, r.end())
 }
@@ -178,9 +179,9 @@ func appendKey(dst []byte, k plan.Key) []byte {
 	return appendBytes(binary.AppendUvarint(dst, uint64(k.VShard)), k.Key)
 }
 
-func (r *reader) key() plan.Key { return plan.Key{VShard: r.vshard(), Key: r.bytes()} }
+func (r *reader) key() plan.Key { return plan.Key{VShard: r.vshard(), Key: r.Bytes()} }
 
-func (r *reader) vshard() uint16 { return uint16(r.upTo(catalog.VShards - 1)) }
+func (r *reader) vshard() uint16 { return uint16(r.UpTo(catalog.VShards - 1)) }
 
 func packKeys(ks []plan.Key) []byte { return pack(ks, appendKey) }
 

@@ -171,11 +171,11 @@ func DecodeSwimMessage(b []byte) (*SwimMessage, error) {
 }
 
 func readSwimUpdate(r *reader) SwimUpdate {
-	head := r.byte()
+	head := r.Byte()
 	u := SwimUpdate{State: SwimState(head & swimStateBits), Contact: &SwimContact{
 		Member: r.atMost(MaxSwimName), Role: r.atMost(MaxSwimName), Addr: r.atMost(MaxSwimAddr), Draining: head&swimDraining != 0,
 	}}
-	u.Incarnation = Incarnation{r.upTo(MaxIncarnation), r.upTo(MaxIncarnation)}
+	u.Incarnation = Incarnation{r.UpTo(MaxIncarnation), r.UpTo(MaxIncarnation)}
 	u.By = r.atMost(MaxSwimName)
 	if head&^(swimStateBits|swimDraining) != 0 || u.State < SwimAlive || u.State > SwimLeft || u.Contact.Member == "" {
 		r.fail("news that begins with %#x of %q", head, u.Contact.Member)
@@ -185,7 +185,7 @@ func readSwimUpdate(r *reader) SwimUpdate {
 
 // atMost reads a string of at most limit bytes.
 func (r *reader) atMost(limit int) string {
-	p := r.bytes()
+	p := r.Bytes()
 	if len(p) > limit {
 		r.fail("a string of %d bytes, more than %d", len(p), limit)
 		return ""

@@ -2,8 +2,10 @@ package stats
 
 import (
 	"encoding/binary"
+	"errors"
 	"math"
 
+	"nodedb.internal/services/base/bytereader"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/value"
@@ -72,72 +74,54 @@ func appendWeight(dst []byte, f float64) []byte {
 
 // Decode reads what Append wrote. The Summary has memory of its own.
 func Decode(b []byte) (*Summary, error) {
-	r := &reader{b: b}
-	r.need(r.take(1)[0] == format)
-	s := &Summary{Rows: r.weight(), bytes: r.weight(), seen: r.count(math.MaxInt64)}
-	for range r.count(maxColumns) {
-		c := columnSummary{id: uint32(r.count(math.MaxUint32)), nulls: r.weight(), sketch: r.sketch()}
-		for range r.count(maxPoints) {
-			c.points = append(c.points, point{r.value(), r.weight(), uint32(r.count(math.MaxUint32))})
+	r := &reader{bytereader.New(b)}
+	r.require(r.Byte() == format)
+	s := &Summary{Rows: r.weight(), bytes: r.weight(), seen: r.UpTo(math.MaxInt64)}
+	for range r.UpTo(maxColumns) {
+		c := columnSummary{id: uint32(r.UpTo(math.MaxUint32)), nulls: r.weight(), sketch: r.sketch()}
+		for range r.UpTo(maxPoints) {
+			c.points = append(c.points, point{r.value(), r.weight(), uint32(r.UpTo(math.MaxUint32))})
 		}
 		s.columns = append(s.columns, c)
 	}
-	for range r.count(maxPrefixes) {
-		p := prefix{catalog.ID(r.count(math.MaxUint32)), int(r.count(maxPrefixes))}
+	for range r.UpTo(maxPrefixes) {
+		p := prefix{catalog.ID(r.UpTo(math.MaxUint32)), int(r.UpTo(maxPrefixes))}
 		s.prefixes = append(s.prefixes, prefixSummary{p, r.sketch()})
 	}
-	if r.bad || len(r.b) > 0 {
+	if r.End() != nil {
 		return nil, dberr.New(dberr.ProtocolViolation, "statistics have an unknown form")
 	}
 	return s, nil
 }
 
-// reader yields zeros from the first fault on.
-type reader struct {
-	b   []byte
-	bad bool
-}
+var errFormat = errors.New("unknown format")
 
-func (r *reader) need(ok bool) bool {
-	r.bad = r.bad || !ok
-	return !r.bad
-}
+// reader decodes a Summary.
+type reader struct{ bytereader.Reader }
 
-func (r *reader) take(n int) (b []byte) {
-	if !r.need(len(r.b) >= n) {
-		return make([]byte, n)
+func (r *reader) require(ok bool) {
+	if !ok {
+		r.Fail(errFormat)
 	}
-	b, r.b = r.b[:n], r.b[n:]
-	return b
-}
-
-func (r *reader) count(most uint64) uint64 {
-	n, size := binary.Uvarint(r.b)
-	if !r.need(size > 0 && n <= most) {
-		return 0
-	}
-	r.b = r.b[size:]
-	return n
 }
 
 func (r *reader) weight() float64 {
-	f := math.Float64frombits(binary.BigEndian.Uint64(r.take(8)))
-	r.need(f == 0 || f > 1e-30 && f < 1e30)
+	f := math.Float64frombits(r.Uint64())
+	r.require(f == 0 || f > 1e-30 && f < 1e30)
 	return f
 }
 
 func (r *reader) value() value.Value {
-	v, rest, err := value.DecodeValue(r.b)
-	if r.need(err == nil && !v.IsNull()) {
-		r.b = rest
-	}
+	v, rest, err := value.DecodeValue(r.Rest())
+	r.require(err == nil && !v.IsNull())
+	r.Resume(rest)
 	return v
 }
 
 func (r *reader) sketch() sketch {
-	s := make(sketch, r.count(sketchSize))
+	s := make(sketch, r.UpTo(sketchSize))
 	for i := range s {
-		s[i] = mark{hash: binary.BigEndian.Uint32(r.take(4)), stretches: uint32(r.count(math.MaxUint32))}
+		s[i] = mark{hash: r.Uint32(), stretches: uint32(r.UpTo(math.MaxUint32))}
 	}
 	return s
 }

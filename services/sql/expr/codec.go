@@ -3,6 +3,7 @@ package expr
 import (
 	"encoding/binary"
 
+	"nodedb.internal/services/base/bytereader"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/value"
 )
@@ -217,98 +218,65 @@ func Decode(b []byte) (Expr, []byte, error) {
 	if b[0] != codecVersion {
 		return nil, nil, dberr.New(dberr.DataCorrupted, "expression has format %d, this version reads %d", b[0], codecVersion)
 	}
-	r := reader{b: b[1:], nodes: maxNodes}
+	r := reader{Reader: bytereader.New(b[1:]), nodes: maxNodes}
 	e := r.expr()
-	if r.err == nil && e == nil {
+	if r.Err() == nil && e == nil {
 		r.fail("no expression")
 	}
-	if r.err != nil {
-		return nil, nil, r.err
+	if err := r.Err(); err != nil {
+		if _, typed := dberr.As(err); !typed {
+			err = errEncoded(err.Error())
+		}
+		return nil, nil, err
 	}
-	return e, r.b, nil
+	return e, r.Rest(), nil
 }
 
 func errEncoded(what string) error {
 	return dberr.New(dberr.DataCorrupted, "encoded expression is damaged: %s", what)
 }
 
-// reader reads an encoded expression; after the first error everything is zero.
+// reader decodes an expression.
 type reader struct {
-	b     []byte
-	nodes int
+	bytereader.Reader
+	nodes int // how many more nodes are allowed
 	depth int
-	err   error
 }
 
-func (r *reader) fail(what string) {
-	if r.err == nil {
-		r.err = errEncoded(what)
-	}
-	r.b = nil
-}
-
-func (r *reader) byte() byte {
-	if len(r.b) == 0 {
-		r.fail("truncated")
-		return 0
-	}
-	x := r.b[0]
-	r.b = r.b[1:]
-	return x
-}
-
-func (r *reader) uint(limit uint64) uint64 {
-	n, size := binary.Uvarint(r.b)
-	if size <= 0 || n > limit {
-		r.fail("number out of range")
-		return 0
-	}
-	r.b = r.b[size:]
-	return n
-}
+func (r *reader) fail(what string) { r.Fail(errEncoded(what)) }
 
 // index reads a column, parameter or field number.
-func (r *reader) index() int { return int(r.uint(1<<32 - 1)) }
+func (r *reader) index() int { return int(r.UpTo(1<<32 - 1)) }
 
 func (r *reader) fn() FuncID {
-	id := FuncID(r.uint(1<<32 - 1))
-	if r.err == nil && Lookup(id) == nil {
-		r.err = dberr.New(dberr.UndefinedFunction, "function with OID %d does not exist", id)
+	id := FuncID(r.UpTo(1<<32 - 1))
+	if r.Err() == nil && Lookup(id) == nil {
+		r.Fail(dberr.New(dberr.UndefinedFunction, "function with OID %d does not exist", id))
 	}
 	return id
 }
 
 func (r *reader) typ() value.Type {
-	t, rest, err := value.DecodeType(r.b)
+	t, rest, err := value.DecodeType(r.Rest())
 	if err != nil {
 		r.fail("type")
 		return value.Type{}
 	}
-	r.b = rest
+	r.Resume(rest)
 	return t
 }
 
 func (r *reader) flag(x byte, i int) bool { return x&(1<<i) != 0 }
 
-// count reads the length of a list whose elements take at least one byte each.
-func (r *reader) count() int {
-	n := r.uint(uint64(len(r.b)))
-	if r.err != nil || n > uint64(len(r.b)) {
-		r.fail("list too long")
-		return 0
-	}
-	return int(n)
-}
-
 func (r *reader) list() []Expr {
-	n := r.count()
+	n := r.Count(1)
 	if n == 0 {
 		return nil
 	}
 	es := make([]Expr, 0, min(n, 64))
 	for range n {
 		e := r.must()
-		if r.err != nil {
+		if r.Err() != nil {
 			return nil
 		}
 		es = append(es, e)
@@ -318,14 +286,14 @@ func (r *reader) list() []Expr {
 
 func (r *reader) must() Expr {
 	e := r.expr()
-	if e == nil && r.err == nil {
+	if e == nil && r.Err() == nil {
 		r.fail("part missing")
 	}
 	return e
 }
 
 func (r *reader) expr() Expr {
-	if r.err != nil {
+	if r.Err() != nil {
 		return nil
 	}
 	r.depth++
@@ -335,10 +303,10 @@ func (r *reader) expr() Expr {
 		return nil
 	}
 	if r.depth > MaxDepth+1 {
-		r.err = tooDeep()
+		r.Fail(tooDeep())
 		return nil
 	}
-	tag := r.byte()
+	tag := r.Byte()
 	var e Expr
 	switch tag {
 	case tagNone:
@@ -360,24 +328,24 @@ func (r *reader) expr() Expr {
 	case tagNot:
 		e = &Not{X: r.must()}
 	case tagIsNull:
-		f := r.byte()
+		f := r.Byte()
 		e = &IsNull{Negate: r.flag(f, 0), X: r.must()}
 	case tagIsBool:
-		f := r.byte()
+		f := r.Byte()
 		x := &IsBool{Negate: r.flag(f, 0), Want: value.NewBool(r.flag(f, 2)), X: r.must()}
 		if r.flag(f, 1) {
 			x.Want = null
 		}
 		e = x
 	case tagIsDistinct:
-		f := r.byte()
+		f := r.Byte()
 		e = &IsDistinct{Negate: r.flag(f, 0), Eq: r.fn(), L: r.must(), R: r.must()}
 	case tagCase:
 		e = r.caseOf()
 	default:
 		e = r.rest(tag)
 	}
-	if r.err != nil {
+	if r.Err() != nil {
 		return nil
 	}
 	return e
@@ -385,12 +353,12 @@ func (r *reader) expr() Expr {
 
 func (r *reader) constant() Expr {
 	c := &Const{Typ: r.typ()}
-	v, rest, err := value.DecodeValue(r.b)
+	v, rest, err := value.DecodeValue(r.Rest())
 	if err != nil {
 		r.fail("constant")
 		return nil
 	}
-	r.b = rest
+	r.Resume(rest)
 	if !v.IsNull() && (v.Kind() != c.Typ.Kind || v.Elem() != c.Typ.Elem && v.Kind() == value.Array) {
 		r.fail("constant of another type")
 		return nil
@@ -401,21 +369,23 @@ func (r *reader) constant() Expr {
 
 func (r *reader) call() Expr {
 	c := &Call{Func: r.fn()}
-	c.Spread = r.flag(r.byte(), 0)
+	c.Spread = r.flag(r.Byte(), 0)
 	c.Typ = r.typ()
 	c.Args = r.list()
-	if r.err == nil {
-		r.err = checkArgs(Lookup(c.Func), c.Args)
+	if r.Err() == nil {
+		if err := checkArgs(Lookup(c.Func), c.Args); err != nil {
+			r.Fail(err)
+		}
 	}
 	return c
 }
 
 func (r *reader) caseOf() Expr {
 	c := &Case{Typ: r.typ()}
-	n := r.count()
+	n := r.Count(1)
 	for range n {
 		w := When{Cond: r.must(), Then: r.must()}
-		if r.err != nil {
+		if r.Err() != nil {
 			return nil
 		}
 		c.Whens = append(c.Whens, w)
@@ -426,18 +396,13 @@ func (r *reader) caseOf() Expr {
 
 func (r *reader) row() Expr {
 	x := &RowCtor{Fields: r.list()}
-	n := r.count()
+	n := r.Count(1)
 	if n != 0 && n != len(x.Fields) {
 		r.fail("names of a row")
 		return nil
 	}
 	for range n {
-		size := r.count()
-		if r.err != nil {
-			return nil
-		}
-		x.Names = append(x.Names, string(r.b[:size]))
-		r.b = r.b[size:]
+		x.Names = append(x.Names, string(r.Bytes()))
 	}
 	return x
 }
@@ -445,21 +410,21 @@ func (r *reader) row() Expr {
 func (r *reader) rest(tag byte) Expr {
 	switch tag {
 	case tagCast:
-		f := r.byte()
+		f := r.Byte()
 		return &Cast{Explicit: r.flag(f, 0), To: r.typ(), X: r.must()}
 	case tagIn:
-		f := r.byte()
+		f := r.Byte()
 		return &In{Negate: r.flag(f, 0), Eq: r.fn(), X: r.must(), List: r.list()}
 	case tagQuantified:
-		f := r.byte()
+		f := r.Byte()
 		return &Quantified{All: r.flag(f, 0), Op: r.fn(), X: r.must(), Array: r.must()}
 	case tagCoalesce:
 		return &Coalesce{Typ: r.typ(), Args: r.list()}
 	case tagMinMax:
-		f := r.byte()
+		f := r.Byte()
 		return &MinMax{Greatest: r.flag(f, 0), Typ: r.typ(), Args: r.list()}
 	case tagArrayCtor:
-		f := r.byte()
+		f := r.Byte()
 		return &ArrayCtor{Nested: r.flag(f, 0), Typ: r.typ(), Elems: r.list()}
 	case tagRowCtor:
 		return r.row()
@@ -467,27 +432,27 @@ func (r *reader) rest(tag byte) Expr {
 		return &Field{Index: r.index(), Typ: r.typ(), X: r.must()}
 	case tagSubscript:
 		s := &Subscript{Typ: r.typ(), X: r.must()}
-		for range r.count() {
-			f := r.byte()
+		for range r.Count(1) {
+			f := r.Byte()
 			ix := SubscriptIndex{Slice: r.flag(f, 0), Lower: r.expr(), Upper: r.expr()}
 			if !ix.Slice && ix.Upper == nil {
 				r.fail("subscript missing")
 			}
-			if r.err != nil {
+			if r.Err() != nil {
 				return nil
 			}
 			s.Index = append(s.Index, ix)
 		}
 		return s
 	case tagSubquery:
-		f := r.byte()
+		f := r.Byte()
 		q := &Subquery{Negate: r.flag(f, 0), Correlated: r.flag(f, 1), ID: r.index()}
-		q.Kind = SubqueryKind(r.uint(uint64(ArrayOfQ)))
+		q.Kind = SubqueryKind(r.UpTo(uint64(ArrayOfQ)))
 		q.Typ = r.typ()
 		q.Left = r.list()
-		for range r.count() {
+		for range r.Count(1) {
 			q.Ops = append(q.Ops, r.fn())
-			if r.err != nil {
+			if r.Err() != nil {
 				return nil
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/netip"
 
+	"nodedb.internal/services/base/bytereader"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/value/calendar"
 )
@@ -51,34 +52,15 @@ func AppendBinary(dst []byte, v Value) ([]byte, error) {
 	return dst, dberr.New(dberr.UndefinedFunction, "no binary output function available for type %s", FormatType(v.Type()))
 }
 
-// binaryReader reads big-endian parts of b; after a part that is not there bad is
-// set and every read yields zeros.
+// binaryReader decodes PostgreSQL's binary format. Its only error is truncated input.
 type binaryReader struct {
-	b   []byte
-	bad bool
+	bytereader.Reader
 	env *Env
 }
 
-func (r *binaryReader) take(n int) []byte {
-	if n < 0 || len(r.b) < n {
-		r.bad, r.b = true, nil
-		return nil
-	}
-	p := r.b[:n]
-	r.b = r.b[n:]
-	return p
-}
-
-func (r *binaryReader) uint(n int) uint64 {
-	var u uint64
-	for _, c := range r.take(n) {
-		u = u<<8 | uint64(c)
-	}
-	return u
-}
-
-func (r *binaryReader) int16() int { return int(int16(r.uint(2))) }
-func (r *binaryReader) int32() int { return int(int32(r.uint(4))) }
+func (r *binaryReader) truncated() bool { return r.Err() != nil }
+func (r *binaryReader) int16() int      { return int(int16(r.Uint16())) }
+func (r *binaryReader) int32() int      { return int(int32(r.Uint32())) }
 
 func errBinary(format string, args ...any) error {
 	return dberr.New(dberr.InvalidBinaryRepresentation, format, args...)
@@ -102,14 +84,14 @@ func (k Kind) Textual() bool {
 func ParseBinary(t Type, b []byte) (Value, error) { return ParseBinaryOf(t, b, nil) }
 
 func parseBinary(t Type, b []byte, env *Env, depth int) (Value, error) {
-	r := binaryReader{b: b, env: env}
+	r := binaryReader{Reader: bytereader.New(b), env: env}
 	v, err := r.value(t, depth)
 	switch {
 	case err != nil:
 		return Value{}, err
-	case r.bad:
+	case r.truncated():
 		return Value{}, errShortBinary()
-	case len(r.b) > 0:
+	case r.Len() > 0:
 		return Value{}, errBinary("incorrect binary data format")
 	}
 	return v, nil
@@ -119,46 +101,46 @@ func (r *binaryReader) value(t Type, depth int) (Value, error) {
 	v := Value{kind: t.Kind}
 	switch t.Kind {
 	case Bool:
-		v.n = int64(r.uint(1))
+		v.n = int64(r.Byte())
 		if v.n != 0 {
 			v.n = 1
 		}
 	case Char:
-		v.n = int64(r.uint(1))
+		v.n = int64(r.Byte())
 	case Int2:
 		v.n = int64(r.int16())
 	case Int4:
 		v.n = int64(r.int32())
 	case OID, XID, CID, Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:
-		v.n = int64(r.uint(4))
+		v.n = int64(r.Uint32())
 	case Int8:
-		v.n = int64(r.uint(8))
+		v.n = int64(r.Uint64())
 	case Float8:
-		v = NewFloat(Float8, math.Float64frombits(r.uint(8)))
+		v = NewFloat(Float8, math.Float64frombits(r.Uint64()))
 	case Float4:
-		v = NewFloat(Float4, float64(math.Float32frombits(uint32(r.uint(4)))))
+		v = NewFloat(Float4, float64(math.Float32frombits(r.Uint32())))
 	case Date, Time, TimeTZ, Timestamp, Timestamptz, Interval:
 		return r.datetime(t.Kind)
 	case Numeric:
 		return r.numeric()
 	case UUID:
-		v.s = string(r.take(16))
+		v.s = string(r.Take(16))
 	case Text, Varchar, Bpchar, Unknown, CString, Name:
-		v.s = string(r.take(len(r.b)))
+		v.s = string(r.Take(r.Len()))
 		if t.Kind == Name {
 			v.s = TruncateName(v.s)
 		}
 		return v, CheckText(v.s)
 	case Bytea:
-		v.s = string(r.take(len(r.b)))
+		v.s = string(r.Take(r.Len()))
 	case JSON:
-		v.s = string(r.take(len(r.b)))
+		v.s = string(r.Take(r.Len()))
 		return v, ValidateJSON(v.s)
 	case JSONB:
-		if version := r.uint(1); version != 1 && !r.bad {
+		if version := r.Byte(); version != 1 && !r.truncated() {
 			return Value{}, dberr.New(dberr.Internal, "unsupported jsonb version number %d", version)
 		}
-		return ParseJSON(string(r.take(len(r.b))))
+		return ParseJSON(string(r.Take(r.Len())))
 	case Array:
 		return r.array(t, depth)
 	case Record:
@@ -167,29 +149,29 @@ func (r *binaryReader) value(t Type, depth int) (Value, error) {
 		}
 		return r.record(depth)
 	case Enum:
-		return parseEnum(t, string(r.take(len(r.b))), r.env)
+		return parseEnum(t, string(r.Take(r.Len())), r.env)
 	case Int2Vector, OIDVector:
 		return r.intVector(t.Kind, depth)
 	case TID:
 		return r.tid(), nil
 	case Bit, Varbit:
-		v.s = string(r.take(len(r.b)))
+		v.s = string(r.Take(r.Len()))
 		if !checkShallow(t, v.s) {
 			return Value{}, errBinary("invalid length in external bit string")
 		}
 		return resizeBits(v, BitLen(v)), nil
 	case Vector:
-		n := int(r.uint(2))
-		r.uint(2)
-		v.s = string(r.take(4 * n))
-		if r.bad {
+		n := int(r.Uint16())
+		r.Uint16()
+		v.s = string(r.Take(4 * n))
+		if r.truncated() {
 			return v, nil
 		}
 		return CheckVector(v)
 	case Inet:
 		return r.inet()
 	case Void:
-		r.take(len(r.b))
+		r.Take(r.Len())
 	default:
 		return Value{}, dberr.New(dberr.UndefinedFunction,
 			"no binary input function available for type %s", FormatType(t))
@@ -206,14 +188,14 @@ func (r *binaryReader) datetime(k Kind) (Value, error) {
 			return Value{}, calendar.ErrDateRange()
 		}
 	case Time:
-		v.n = int64(r.uint(8))
+		v.n = int64(r.Uint64())
 		if v.n < 0 || v.n > calendar.UsecPerDay {
 			return Value{}, dberr.New(dberr.DatetimeFieldOverflow, "time out of range")
 		}
 	case TimeTZ:
-		v.n = int64(r.uint(8))
-		v.s = string(r.take(4))
-		if r.bad {
+		v.n = int64(r.Uint64())
+		v.s = string(r.Take(4))
+		if r.truncated() {
 			return Value{}, nil
 		}
 		if v.n < 0 || v.n > calendar.UsecPerDay {
@@ -223,22 +205,22 @@ func (r *binaryReader) datetime(k Kind) (Value, error) {
 			return Value{}, dberr.New(dberr.InvalidTimeZoneDisplacement, "time zone displacement out of range")
 		}
 	case Timestamp, Timestamptz:
-		v.n = int64(r.uint(8))
+		v.n = int64(r.Uint64())
 		if IsFinite(v) && (v.n < calendar.MinTimestamp || v.n >= calendar.EndTimestamp) {
 			return Value{}, calendar.ErrTimestampRange()
 		}
 	case Interval:
-		v.s = string(r.take(16))
+		v.s = string(r.Take(16))
 	}
 	return v, nil
 }
 
 func (r *binaryReader) array(t Type, depth int) (Value, error) {
 	ndim, flags := r.int32(), r.int32()
-	oid := uint32(r.uint(4))
+	oid := r.Uint32()
 	elem, known := ByOID(oid)
 	switch {
-	case r.bad:
+	case r.truncated():
 		return Value{}, nil
 	case depth == 0 || ndim < 0 || ndim > maxArrayDims:
 		return Value{}, errBinary("invalid number of dimensions: %d", ndim)
@@ -264,7 +246,7 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 		n = 0
 	}
 	// Every element takes four bytes at least.
-	if r.bad || n > len(r.b)/4 {
+	if r.truncated() || n > r.Len()/4 {
 		return Value{}, errShortBinary()
 	}
 	elems := make([]Value, n)
@@ -274,7 +256,7 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 			return Value{}, err
 		}
 	}
-	if r.bad {
+	if r.truncated() {
 		return Value{}, errShortBinary()
 	}
 	return NewArrayDims(Of(t.Elem), elems, dims)
@@ -290,13 +272,13 @@ func sameBinary(a, b Kind) bool {
 // item reads a length and a value; length -1 is NULL.
 func (r *binaryReader) item(t Type, depth int) (Value, error) {
 	n := r.int32()
-	if n == -1 || r.bad {
+	if n == -1 || r.truncated() {
 		return Value{}, nil
 	}
-	if n < -1 || n > len(r.b) {
+	if n < -1 || n > r.Len() {
 		return Value{}, errShortBinary()
 	}
-	return parseBinary(t, r.take(n), r.env, depth-1)
+	return parseBinary(t, r.Take(n), r.env, depth-1)
 }
 
 func (r *binaryReader) record(depth int) (Value, error) {
@@ -307,8 +289,8 @@ func (r *binaryReader) record(depth int) (Value, error) {
 	var types []Type
 	var fields []Value
 	for range n {
-		oid := uint32(r.uint(4))
-		if r.bad {
+		oid := r.Uint32()
+		if r.truncated() {
 			return Value{}, nil
 		}
 		t, ok := ByOID(oid)
@@ -345,9 +327,9 @@ func (r *binaryReader) intVector(k Kind, depth int) (Value, error) {
 }
 
 func (r *binaryReader) inet() (Value, error) {
-	family, bits, cidr, size := r.uint(1), int(r.uint(1)), r.uint(1), int(r.uint(1))
-	addr, ok := netip.AddrFromSlice(r.take(size))
-	if r.bad {
+	family, bits, cidr, size := r.Byte(), int(r.Byte()), r.Byte(), int(r.Byte())
+	addr, ok := netip.AddrFromSlice(r.Take(size))
+	if r.truncated() {
 		return Value{}, nil
 	}
 	if !ok || cidr > 1 || addr.Is4() != (family == 2) || bits > addr.BitLen() {

@@ -109,12 +109,12 @@ func (r *binaryReader) composite(t Type, depth int) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
-	if n := r.int32(); n != len(fields) && !r.bad {
+	if n := r.int32(); n != len(fields) && !r.truncated() {
 		return Value{}, dberr.New(dberr.DatatypeMismatch, "wrong number of columns: %d, expected %d", n, len(fields))
 	}
 	vals := make([]Value, len(fields))
 	for i, f := range fields {
-		oid := uint32(r.uint(4))
+		oid := r.Uint32()
 		if got, known := ByOID(oid); known && oid != f.Type.OID() && !sameBinary(got.Kind, f.Type.Kind) {
 			return Value{}, dberr.New(dberr.DatatypeMismatch, "binary data has type %d (%s) instead of expected %d (%s) in record column %d",
 				oid, FormatType(got), f.OID, FormatType(f.Type.Bare()), i+1)

@@ -82,11 +82,11 @@ func appendNumericBinary(dst []byte, v Value) []byte {
 }
 
 func (r *binaryReader) numeric() (Value, error) {
-	count, weight, sign, scale := r.int16(), r.int16(), r.uint(2), r.int16()
-	if r.bad {
+	count, weight, sign, scale := r.int16(), r.int16(), r.Uint16(), r.int16()
+	if r.truncated() {
 		return Value{}, nil
 	}
-	if count < 0 || count > len(r.b)/2 {
+	if count < 0 || count > r.Len()/2 {
 		return Value{}, errShortBinary()
 	}
 	if scale < 0 || scale > decimal.MaxScale {
@@ -105,7 +105,7 @@ func (r *binaryReader) numeric() (Value, error) {
 	}
 	text := make([]byte, 0, count*decimal.BaseDigits)
 	for range count {
-		d := r.uint(2)
+		d := r.Uint16()
 		if d >= numericBase {
 			return Value{}, errBinary("invalid digit in external \"numeric\" value")
 		}

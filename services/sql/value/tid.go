@@ -36,6 +36,6 @@ func tidParts(s string) (block uint32, offset uint16) {
 }
 
 func (r *binaryReader) tid() Value {
-	block := uint32(r.uint(4))
-	return newTID(block, uint16(r.uint(2)))
+	block := r.Uint32()
+	return newTID(block, r.Uint16())
 }
