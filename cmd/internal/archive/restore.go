@@ -65,6 +65,11 @@ func (l *loader) run(ctx context.Context) error {
 	}
 	// Users come last, and with the mark: one of them is who restores, and his password changes.
 	end := slices.Concat(l.m.Objects, l.m.inheritance(), l.policies())
+	for i := range end {
+		if err := l.withNames(&end[i]); err != nil {
+			return err
+		}
+	}
 	err := l.make(ctx, l.server, append(end, backup.Object{Setting: &catalog.PutSetting{Name: backup.RestoreSetting}})...)
 	if takenOver(err) { // or it was done, and the answer lost
 		there, failed := l.server.catalog(ctx)
@@ -227,9 +232,7 @@ func sourcesFirst(tables []*Table) (all []*catalog.Collection) {
 func (l *loader) policies() (all []backup.Object) {
 	for _, t := range l.m.Tables {
 		if c := t.Collection; len(c.Policies) > 0 {
-			o := backup.Object{Collection: &catalog.Collection{Schema: c.Schema, Name: c.Name, Policies: c.Policies}, Secure: true}
-			_ = l.withNames(&o) // which fails at expressions only
-			all = append(all, o)
+			all = append(all, backup.Object{Collection: &catalog.Collection{Schema: c.Schema, Name: c.Name, Policies: c.Policies}, Secure: true})
 		}
 	}
 	return all
@@ -243,14 +246,20 @@ func (l *loader) collection(ctx context.Context, o backup.Object) error {
 	return l.make(ctx, l.server, o)
 }
 
-// withNames gives a collection the names of those that it needs and that are there.
+// withNames gives an object the names of the restored collections that it refers to.
 func (l *loader) withNames(o *backup.Object) error {
+	r := o.Record
+	if o.Collection != nil {
+		r = new(catalog.Collections.Put(o.Collection))
+	} else if r == nil {
+		return nil
+	}
 	o.Names = map[catalog.ID]backup.Name{}
-	_, err := backup.Relocate(o.Collection, func(id catalog.ID) (catalog.ID, error) {
-		if name, ok := l.names[id]; ok {
-			o.Names[id] = name
+	_, err := backup.RelocateRecord(*r, func(d catalog.Dependency) (catalog.ID, error) {
+		if name, ok := l.names[d.On.ID]; ok && d.On.Class == catalog.EntityTarget {
+			o.Names[d.On.ID] = name
 		}
-		return id, nil
+		return d.On.ID, nil
 	})
 	return err
 }

@@ -65,7 +65,7 @@ type Object struct {
 
 	// Standing is of a sequence that has been used: no row of the Time has a value behind it.
 	Standing *Standing `json:"standing,omitempty"`
-	// Names are those of other collections, by their IDs in Collection. Restored, it has
+	// Names are those of other collections, by their IDs in Collection or Record. Restored, it has
 	// the IDs that these have now.
 	Names map[catalog.ID]Name `json:"names,omitempty"`
 	// Complete gives a collection that is there what it was created without: unique

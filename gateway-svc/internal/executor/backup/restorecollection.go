@@ -14,17 +14,7 @@ import (
 // restoreCollection creates a collection of a backup, or completes it. What is there
 // already stays as it is, so that both can be repeated.
 func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, roles restoredRoles) error {
-	c, err := backup.Relocate(o.Collection, func(id catalog.ID) (catalog.ID, error) {
-		name, ok := o.Names[id]
-		if !ok {
-			return id, nil // of the system, or named once the collection is completed
-		}
-		c, err := x.restored(ctx, name)
-		if err != nil {
-			return 0, err
-		}
-		return c.ID, nil
-	})
+	c, err := backup.Relocate(o.Collection, func(id catalog.ID) (catalog.ID, error) { return x.restoredID(ctx, o, id) })
 	if err != nil {
 		return err
 	}
@@ -41,6 +31,19 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 		return err
 	}
 	return x.advance(ctx, c, *o.Standing)
+}
+
+// restoredID returns the ID that a collection to which o refers has in this cluster.
+func (x *statement) restoredID(ctx context.Context, o *backup.Object, id catalog.ID) (catalog.ID, error) {
+	name, ok := o.Names[id]
+	if !ok {
+		return id, nil // It is built in, or it gets its name when the collection is completed.
+	}
+	c, err := x.restored(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	return c.ID, nil
 }
 
 // advance puts a sequence where it stood, unless it has come further since it was restored.

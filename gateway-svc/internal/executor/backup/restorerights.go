@@ -71,14 +71,6 @@ func (r restoredRoles) of(id catalog.ID) (catalog.ID, error) {
 	return id, nil
 }
 
-// all replaces IDs by what they have become.
-func (r restoredRoles) all(ids ...*catalog.ID) (err error) {
-	for i := 0; i < len(ids) && err == nil; i++ {
-		*ids[i], err = r.of(*ids[i])
-	}
-	return err
-}
-
 // restoreUser creates or replaces a role. Who restores stays able to.
 func (x *statement) restoreUser(ctx context.Context, u catalog.User, roles restoredRoles) error {
 	if u.Name == x.session.User() || u.Name == x.session.LoginUser() {
@@ -92,51 +84,57 @@ func (x *statement) restoreUser(ctx context.Context, u catalog.User, roles resto
 	return nil
 }
 
-// relocate gives the record of an object the IDs that its roles, and what it is about, have here.
+// relocate gives the record of an object the IDs that its roles and other targets have in this cluster.
 func (x *statement) relocate(ctx context.Context, o *backup.Object, roles restoredRoles) (err error) {
-	switch v := valueOf(o.Record).(type) {
-	case *catalog.Membership:
-		err = roles.all(&v.Member, &v.Role, &v.Grantor)
-		*o.Record = catalog.Memberships.Put(v)
+	if o.Record == nil {
+		return nil
+	}
+	var subject catalog.ID // of what o.On names
+	var ownerless bool
+	acl, isACL := o.Record.Value.(*catalog.ACL)
+	if o.On != nil {
+		if subject, ownerless, err = x.restoredAs(ctx, *o.On); err != nil {
+			return err
+		}
+	} else if isACL {
+		kind := acl.Object.Kind
+		ownerless = kind == catalog.FunctionObject || kind == catalog.DatabaseObject && x.session.Snapshot().DatabaseOwner() == ""
+	}
+	*o.Record, err = backup.RelocateRecord(*o.Record, func(d catalog.Dependency) (catalog.ID, error) {
+		switch id := d.On.ID; {
+		case d.On.Class == catalog.RoleTarget && isACL && ownerless && id == catalog.FirstUser:
+			return id, nil // On an object without an owner, this ID means the first superuser of any cluster.
+		case d.On.Class == catalog.RoleTarget:
+			return roles.of(id)
+		case d.On.Class == catalog.EntityTarget:
+			return x.restoredID(ctx, o, id)
+		case o.On != nil:
+			return subject, nil
+		}
+		return d.On.ID, nil
+	})
+	if err != nil {
+		return err
+	}
+	return x.reconcileLogins(ctx, o.Record)
+}
+
+// reconcileLogins adapts a record that controls logins to the ones that this cluster already has.
+func (x *statement) reconcileLogins(ctx context.Context, r *catalog.Record) error {
+	switch v := r.Value.(type) {
 	case *catalog.APIKey:
-		err = roles.all(&v.Role)
-		if old := catalog.APIKeys.Get(x.session.Snapshot(), v.Name); err == nil && old != nil && old.SCRAM != v.SCRAM {
-			err = x.session.Apply(ctx, &catalog.Change{Record: new(catalog.APIKeys.Drop(v.Name))}) // replaced, as a password is
+		if old := catalog.APIKeys.Get(x.session.Snapshot(), v.Name); old != nil && old.SCRAM != v.SCRAM {
+			return x.session.Apply(ctx, &catalog.Change{Record: new(catalog.APIKeys.Drop(v.Name))}) // replaced, as a password is
 		}
 	case *catalog.RuleList:
 		v.Version = x.session.Snapshot().Rules().Version + 1 // they replace those that the cluster has
 	case *catalog.Denial:
-		err = roles.all(&v.Role)
-		if *o.Record = catalog.Denials.Put(v); x.session.Matches(v.Denied) { // it would end the restore
+		if x.session.Matches(v.Denied) { // it would end the restore
 			x.session.Warn("the backup denies the user or the address of this restore: that is left out")
-			*o.Record = catalog.Denials.Drop(v.Key())
+			*r = catalog.Denials.Drop(v.Key())
 		}
-	case *catalog.DefaultACL:
-		ids := append(rolesIn(v.Grants, false), &v.Role)
-		if err = roles.all(ids...); err == nil && o.On != nil {
-			v.Schema, _, err = x.restoredAs(ctx, *o.On)
-		}
-		*o.Record = catalog.DefaultACLs.Put(v)
-	case *catalog.ACL:
-		ownerless := v.Object.Kind == catalog.FunctionObject || v.Object.Kind == catalog.DatabaseObject && x.session.Snapshot().DatabaseOwner() == ""
-		if o.On != nil {
-			v.Object.ID, ownerless, err = x.restoredAs(ctx, *o.On)
-		}
-		if err == nil {
-			err = roles.all(rolesIn(v.Grants, ownerless)...)
-		}
-		*o.Record = catalog.ACLs.Put(v)
 	}
-	return err
-}
-
-// rolesIn returns the roles in grants. On what has no owner the first superuser stands for that of
-// whatever cluster, and is left out.
-func rolesIn(grants []catalog.Grant, ownerless bool) (ids []*catalog.ID) {
-	for i := range grants {
-		ids = append(ids, &grants[i].Grantee, &grants[i].Grantor)
-	}
-	return slices.DeleteFunc(ids, func(id *catalog.ID) bool { return ownerless && *id == catalog.FirstUser })
+	return nil
 }
 
 // restoredAs returns the ID of a collection or, without its name, of a schema.
