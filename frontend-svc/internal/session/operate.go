@@ -96,13 +96,14 @@ func (s *Session) Batch(ctx context.Context, ops []rpcclient.Operation) (all []O
 // which fails with f. Statements of f cannot end it.
 func (s *Session) Atomically(ctx context.Context, f func() error) error {
 	own := s.status == rpcclient.Idle
+	outer := s.atomic
+	s.atomic = true
 	if own {
 		if err := s.Script(ctx, "BEGIN", Discard{}); err != nil {
+			s.atomic = outer
 			return err
 		}
 	}
-	outer := s.atomic
-	s.atomic = true
 	err := f()
 	s.atomic = outer
 	switch {

@@ -165,6 +165,9 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		return s.over(ctx, req.SQL, err)
 	}
 	if err != nil {
+		if s.status == rpcclient.Idle && !s.atomic && beginsTransaction(req.SQL) && noGateway(err) {
+			s.backend.end(errNoGatewayForBegin)
+		}
 		s.unreached(req.Implicit)
 		return nil, s.timeoutError(ctx, cmp.Or(s.sink.err, err))
 	}
@@ -189,6 +192,20 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		return nil, s.timeoutError(ctx, err)
 	}
 	return res, nil
+}
+
+// errNoGatewayForBegin ends a session whose BEGIN reached no gateway. An error would not be
+// enough: a client that ignores errors, as psql does by default, would run the rest of the
+// transaction in autocommit as soon as a gateway is back.
+var errNoGatewayForBegin = dberr.New(dberr.AdminShutdown, "terminating connection because no gateway is reachable to begin the transaction")
+
+// noGateway reports whether a request failed after it was offered to every gateway.
+func noGateway(err error) bool {
+	switch dberr.CodeOf(err) {
+	case dberr.CannotConnectNow, dberr.Draining, dberr.SerializationFailure, dberr.StatementCompletionUnknown:
+		return true
+	}
+	return false
 }
 
 // over ends a block whose COMMIT or ROLLBACK did not get through: the client's next

@@ -29,7 +29,8 @@ func (x *execution) defaultEffect() wire.Effect {
 	return wire.AnyEffect
 }
 
-// noEffect is the effect of a statement that only reads, or whose plan is checked by effectOfPlan.
+// noEffect is the effect of a statement that only reads, whose plan is checked by effectOfPlan, or
+// that changes only session state, which the frontend applies when it gets the response.
 func noEffect(*execution, ast.Stmt) wire.Effect { return wire.NoEffect }
 
 func selectEffect(_ *execution, s ast.Stmt) wire.Effect {
@@ -43,6 +44,8 @@ func transactionEffect(x *execution, stmt ast.Stmt) wire.Effect {
 	switch s := stmt.(*ast.Transaction); {
 	case s.Chain: // No other gateway knows the options of the next block.
 		return wire.AnyEffect
+	case s.Kind == ast.Begin, s.Kind == ast.Rollback: // A block that is lost with its gateway leaves nothing.
+		return wire.NoEffect
 	case s.Kind != ast.Commit:
 		return x.defaultEffect()
 	case x.s.onlyNotifies() || x.s.restarts():

@@ -22,20 +22,20 @@ func statements() []statementHandler {
 
 		// Transactions. execution.statement runs BEGIN, COMMIT and the like before it enters a block.
 		handler[*ast.Transaction]{effect: transactionEffect},
-		handler[*ast.SetTransaction]{run: withoutContext((*execution).setTransaction)},
+		handler[*ast.SetTransaction]{run: withoutContext((*execution).setTransaction), effect: noEffect},
 		handler[*ast.SetConstraints]{run: (*execution).setConstraints},
 		handler[*ast.LockTable]{run: (*execution).lockTables},
 
 		// Session settings.
-		handler[*ast.SetVar]{run: withoutContext((*execution).set), needsNoRole: true},
-		handler[*ast.Reset]{run: withoutContext((*execution).reset), needsNoRole: true},
+		handler[*ast.SetVar]{run: withoutContext((*execution).set), effect: noEffect, needsNoRole: true},
+		handler[*ast.Reset]{run: withoutContext((*execution).reset), effect: noEffect, needsNoRole: true},
 		handler[*ast.Discard]{run: (*execution).discard, needsNoRole: true},
 		handler[*ast.Show]{run: withoutContext((*execution).show), columns: showColumns, effect: noEffect, needsNoRole: true},
 
 		// Prepared statements and cursors.
-		handler[*ast.Prepare]{run: (*execution).prepare},
+		handler[*ast.Prepare]{run: (*execution).prepare, effect: noEffect},
 		handler[*ast.Execute]{run: (*execution).execute, describe: (*execution).describeExecute},
-		handler[*ast.Deallocate]{run: withoutContext((*execution).deallocate)},
+		handler[*ast.Deallocate]{run: withoutContext((*execution).deallocate), effect: noEffect},
 		handler[*ast.DeclareCursor]{run: withoutContext((*execution).declare)},
 		handler[*ast.Fetch]{run: withoutContext((*execution).fetch), describe: (*execution).describeFetch},
 		handler[*ast.CloseCursor]{run: withoutContext((*execution).closeCursor)},

@@ -8,7 +8,7 @@ import (
 // expected guesses the effect of a request. The gateway, which has parsed and planned the
 // statement, does not run one that has more: a wrong guess costs a round trip, and nothing else.
 func expected(req *GatewayRequest) wire.Effect {
-	var reads, writes, stays bool
+	var reads, writes, stays, sessionOnly bool
 	if op := req.Operation; op != nil {
 		reads, writes = !op.Writes(), op.Writes()
 	} else {
@@ -17,13 +17,17 @@ func expected(req *GatewayRequest) wire.Effect {
 			reads = true
 		case "insert", "update", "delete", "upsert", "merge", "with":
 			writes = true
-		case "copy", "declare", "fetch", "move", "close", "savepoint", "release", "set", "reset", "explain",
+		case "copy", "declare", "fetch", "move", "close", "savepoint", "release", "explain",
 			"lock", "listen", "unlisten", "notify", "create", "alter", "drop", "truncate", "comment", "refresh":
 			stays = true
+		case "begin", "start", "set", "reset", "prepare", "deallocate":
+			sessionOnly = true
+		case "rollback", "abort":
+			sessionOnly = req.Session.Block == NoBlock
 		}
 	}
 	switch inBlock := req.Session.Block != NoBlock; {
-	case reads, inBlock && (writes || stays):
+	case reads, sessionOnly, inBlock && (writes || stays):
 		return wire.NoEffect
 	case writes && !req.Implicit, inBlock && sqlword.Commits(req.SQL) && !sqlword.Chains(req.SQL):
 		return wire.KeyedEffect

@@ -314,7 +314,9 @@ func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) 
 
 // execute runs a statement if it has no more than that effect.
 func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire.Effect, sink Sink) (res *Result, err error) {
-	alone := req.Session.Block == NoBlock && !req.Implicit
+	// A statement that finds no transaction block open loses nothing with its gateway, even if
+	// it was about to open one. If it has no effect either, another gateway can run it.
+	repeatable := req.Session.Block == NoBlock && effect == wire.NoEffect
 	// A key lets another gateway find out what became of it. The caller's request
 	// stays as it is.
 	r := *req
@@ -328,7 +330,7 @@ func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire
 		res, err = gw.Execute(ctx, &r, &noted{sink, a})
 		g.learn(res)
 		if dberr.CodeOf(err) == dberr.ConnectionFailure {
-			a.repeat = keyed || alone && effect == wire.NoEffect
+			a.repeat = keyed || repeatable
 			if keyed {
 				r.Idempotency = r.Idempotency.Try()
 			}
