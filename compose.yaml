@@ -12,8 +12,11 @@ x-nodedb: &nodedb
   image: nodedb
   restart: unless-stopped
   stop_grace_period: 30s
-  # For docker ps alone: nothing waits for it, and nothing ends by it. What docker does for
-  # each probe takes 20 times the processor time of the probe, so there are few of them.
+  # The health check reports readiness in `docker ps`. Every container is unhealthy while the
+  # membership processes have no quorum, and recovers by itself. Docker restarts a container
+  # only when its process exits. If your tooling restarts unhealthy containers, as Swarm does,
+  # add "--live" to the command.
+  # Docker spends 20 times as much processor time on a probe as the probe itself, so probes are rare.
   healthcheck:
     test: ["CMD", "/nodedb-health"]
     interval: 30s

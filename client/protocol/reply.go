@@ -85,7 +85,8 @@ func (d *Document) fields(c *codec) {
 
 // Server is how a server stands.
 type Server struct {
-	// State is "starting", "ready", "draining" or "failed".
+	// State is "starting", "ready", "unavailable", "draining" or "failed". A server is
+	// unavailable while it cannot reach a quorum of the metadata group.
 	State string
 	// Phase is that of startup or shutdown.
 	Phase string

@@ -3,6 +3,10 @@
 // probe every few seconds in every container, and one that loads the database's program,
 // or the packages for HTTP, costs more than the processes that it watches.
 //
+// With --live it asks only whether the process runs and its startup has not failed. Use that
+// wherever a failed probe restarts the container: a process without a metadata quorum is not
+// ready, but restarting it does not help.
+//
 // It gives up by itself, so that probes do not pile up where the processor is busy.
 package main
 
@@ -21,21 +25,32 @@ var defaults = []uint16{7402, 7502, 7602, 7702}
 const patience = 5
 
 func main() {
-	answer, ready := probe(os.Getenv("NODEDB_METRICS"))
+	answer, ready := "usage: nodedb-health [--live]", false
+	if path, ok := endpoint(os.Args[1:]); ok {
+		answer, ready = probe(os.Getenv("NODEDB_METRICS"), path)
+	}
 	os.Stdout.WriteString(answer + "\n")
 	if !ready {
 		os.Exit(1)
 	}
 }
 
+// endpoint returns the health endpoint that the command's arguments select.
+func endpoint(args []string) (path string, ok bool) {
+	if len(args) == 0 {
+		return "/readyz", true
+	}
+	return "/startupz", len(args) == 1 && args[0] == "--live"
+}
+
 // probe asks at the address of the setting, or whichever default one answers.
-func probe(setting string) (answer string, ready bool) {
+func probe(setting, path string) (answer string, ready bool) {
 	addrs, ok := addresses(setting)
 	if !ok {
 		return "NODEDB_METRICS=" + setting + " is no IPv4 address and port: use nodedb health", false
 	}
 	for _, addr := range addrs {
-		reply, err := ask(addr)
+		reply, err := ask(addr, path)
 		if err == syscall.ECONNREFUSED {
 			continue
 		}
@@ -73,8 +88,8 @@ func addresses(setting string) (addrs []netip.AddrPort, ok bool) {
 	return []netip.AddrPort{addr}, true
 }
 
-// ask returns the beginning of the reply to GET /readyz.
-func ask(addr netip.AddrPort) ([]byte, error) {
+// ask returns the beginning of the reply to a GET request for path.
+func ask(addr netip.AddrPort, path string) ([]byte, error) {
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return nil, err
@@ -88,7 +103,7 @@ func ask(addr netip.AddrPort) ([]byte, error) {
 	if err := syscall.Connect(fd, &syscall.SockaddrInet4{Port: int(addr.Port()), Addr: addr.Addr().As4()}); err != nil {
 		return nil, err
 	}
-	if _, err := syscall.Write(fd, []byte("GET /readyz HTTP/1.0\r\n\r\n")); err != nil {
+	if _, err := syscall.Write(fd, []byte("GET "+path+" HTTP/1.0\r\n\r\n")); err != nil {
 		return nil, err
 	}
 	reply := make([]byte, 4096) // as much as Docker keeps

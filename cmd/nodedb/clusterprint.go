@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nodedb.internal/cmd/internal/shell"
+	"nodedb.internal/services/base/lifecycle"
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
@@ -61,7 +62,9 @@ func (o *operator) status(ctx context.Context, cmd *cobra.Command, c *rpcclient.
 	}
 	return o.print(cmd, st, func(w *tabwriter.Writer) {
 		ready := "ready"
-		if !st.Ready {
+		if !st.Ready && st.Phase == lifecycle.GatewayEnable.String() { // Startup has reached its last phase.
+			ready = "not ready"
+		} else if !st.Ready {
 			ready = "starting: " + st.Phase
 		}
 		var voters []string

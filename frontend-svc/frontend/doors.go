@@ -160,6 +160,8 @@ func status(env *process.Env) listener.Status {
 		return listener.Status{State: "failed", Phase: cmp.Or(phase, snap.Phase)}
 	case phase != "":
 		return listener.Status{State: "draining", Phase: phase}
+	case snap.Ready && env.Unavailable() != nil:
+		return listener.Status{State: "unavailable", Phase: snap.Phase, Waiting: []string{"metadata quorum"}}
 	case snap.Ready:
 		return listener.Status{State: "ready", Phase: snap.Phase}
 	}

@@ -77,10 +77,11 @@ func (g *Gateway) Build(env *process.Env) error {
 	var coordinator *txn.Coordinator
 	oracle := tso.NewClient(members, func() uint64 { return coordinator.Oldest() })
 	coordinator = txn.New(txn.Deps{
-		Near:       !env.Clustered(),
-		Lossless:   env.Lossless(),
-		PlanAction: planner.Action,
-		Directory:  env.Directory(), Catalog: g.catalog, Oracle: oracle, Logger: env.Logger(), Metrics: env.Metrics(),
+		Near:          !env.Clustered(),
+		Lossless:      env.Lossless(),
+		PlanAction:    planner.Action,
+		LeaderTimeout: env.LeaderTimeout(),
+		Directory:     env.Directory(), Catalog: g.catalog, Oracle: oracle, Logger: env.Logger(), Metrics: env.Metrics(),
 	})
 	numbers := executor.Sequences{Storage: &executor.SequenceStorage{Router: coordinator.Router(), Catalog: g.catalog, Gateway: env.Node()}}
 	numbers.Cache = sequence.New(numbers.Storage)

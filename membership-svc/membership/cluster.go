@@ -76,7 +76,7 @@ func (s *Service) Confides(peer *x509.Certificate, superuser string) (bool, erro
 // Status is how this member sees the cluster.
 func (s *Service) Status() rpcclient.ClusterStatus {
 	startup := s.startup()
-	st := rpcclient.ClusterStatus{Node: s.node, Phase: startup.Phase, Ready: startup.Ready}
+	st := rpcclient.ClusterStatus{Node: s.node, Phase: startup.Phase, Ready: startup.Ready && s.unavailable() == nil}
 	if s.up() != nil {
 		return st
 	}

@@ -57,19 +57,20 @@ const segmentSize = 4 << 20
 
 // Service is the membership service.
 type Service struct {
-	cfg       Config
-	findPeers func(*process.Env) (Peers, error)
-	peers     Peers
-	node      string
-	dir       string
-	files     recovery.Files
-	log       *slog.Logger
-	now       func() time.Time
-	leads     *leadership
-	startup   func() lifecycle.Snapshot
-	storage   func(node string) rpcclient.Storage
-	controls  controls
-	processes processes
+	cfg         Config
+	findPeers   func(*process.Env) (Peers, error)
+	peers       Peers
+	node        string
+	dir         string
+	files       recovery.Files
+	log         *slog.Logger
+	now         func() time.Time
+	leads       *leadership
+	startup     func() lifecycle.Snapshot
+	unavailable func() error // see process.Env.Unavailable
+	storage     func(node string) rpcclient.Storage
+	controls    controls
+	processes   processes
 	// registries are the process's.
 	registries *security.Registries
 	// admission and credentials are nil in a process without certificates.
@@ -138,7 +139,7 @@ func (s *Service) Build(env *process.Env) error {
 	env.Control(func(r grpc.ServiceRegistrar) { api.Register(r, s, control.PeerCertificate) })
 	env.Control(func(r grpc.ServiceRegistrar) { api.RegisterRecovery(r, env.Steward()) })
 	s.processes = env
-	s.startup = env.Lifecycle().Snapshot
+	s.startup, s.unavailable = env.Lifecycle().Snapshot, env.Unavailable
 	if s.storage = s.peers.Storage; s.storage == nil {
 		s.storage = env.Directory().Storage
 	}
@@ -152,7 +153,7 @@ func (s *Service) Build(env *process.Env) error {
 	env.Hold(lifecycle.WALRecovery, "metadata log", func(context.Context) error { return s.openLog(env.Fatal) })
 	env.Hold(lifecycle.CatalogOpen, "catalog", func(context.Context) error { return s.openCatalog(env.Fatal) })
 	env.Hold(lifecycle.MetadataReplay, "metadata group", func(ctx context.Context) error {
-		return s.join(ctx, env.Directory())
+		return s.join(ctx, env)
 	})
 	env.Check(s.check)
 	env.Trouble(s.haltedJobs)
@@ -243,7 +244,10 @@ func (s *Service) meet(env *process.Env) error {
 }
 
 // join starts the group, and returns when this member can answer.
-func (s *Service) join(ctx context.Context, dir rpcclient.Directory) error {
+func (s *Service) join(ctx context.Context, env *process.Env) error {
+	if s.findPeers == nil && env.Clustered() {
+		s.peers.Self = env.Self() // Its addresses may have been unknown during Build.
+	}
 	if err := s.start(ctx); err != nil {
 		return err
 	}
@@ -263,9 +267,9 @@ func (s *Service) join(ctx context.Context, dir rpcclient.Directory) error {
 	}
 	s.oracle = oracle.New(s.group, s.now)
 	s.engine = jobs.New(jobs.Deps{
-		Group: s.group, Registries: s.registries, Storage: dir.Storage, Now: s.now, Logger: s.log,
+		Group: s.group, Registries: s.registries, Storage: env.Directory().Storage, Now: s.now, Logger: s.log,
 		Timestamp: func(ctx context.Context, oldest uint64) (uint64, error) { return s.oracle.Fetch(ctx, 1, oldest) },
-		Spread:    s.spread,
+		Spread:    s.spread, LeaderTimeout: env.LeaderTimeout(),
 	})
 	s.mu.Lock()
 	s.stopUp = s.raft.Subscribe(func(l raftgroup.Leadership) {

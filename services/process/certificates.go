@@ -162,6 +162,11 @@ func (c *certificates) run(p *Process, env *Env) {
 		if err != nil {
 			return err
 		}
+		select {
+		case <-p.cluster.hostKnown:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 		self := p.cluster.self()
 		j.Token, j.Control, j.Transport = token, self.Control, self.Transport
 		err = j.Join(ctx)

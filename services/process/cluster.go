@@ -47,7 +47,7 @@ type Cluster struct {
 	// Transport is the UDP address for calls between processes.
 	Transport string
 	// Advertise is the host by which others reach this process; empty: the address
-	// of the interface that leads to Join.
+	// of the interface that leads to Join. Startup waits until a name in Join resolves.
 	Advertise string
 	// AdvertiseTransport is the whole address of the transport for others, where it
 	// is not at Advertise with the port that it listens on.
@@ -59,6 +59,9 @@ type Cluster struct {
 	Names []string
 	// Swim tunes the failure detector; its zero value is swim.DefaultConfig.
 	Swim swim.Config
+
+	// dial lets tests decide when there is a route to a Join address. It may be nil.
+	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 // controlPorts are the default ports of gRPC; QUIC is one above, metrics two.
@@ -121,13 +124,17 @@ type cluster struct {
 	dir      *rpcclient.Cluster
 	members  *detector.Detector
 
+	host      string // under which others reach this process; read it once hostKnown is closed
+	hostKnown chan struct{}
+
 	mu    sync.Mutex
-	moved map[string]bool // guarded by mu: nodes to be looked for at cfg.Hosts next, not where the catalog says
+	dials map[string]int // guarded by mu: by node, the dials that had several addresses to choose from
 }
 
 // enter opens the process's socket. Nobody is let in before it has a certificate.
 func (p *Process) enter(cfg Cluster) (err error) {
-	c := &cluster{p: p, cfg: cfg, catalog: &p.catalog, moved: map[string]bool{}}
+	c := &cluster{p: p, cfg: cfg, catalog: &p.catalog, dials: map[string]int{}, hostKnown: make(chan struct{})}
+	c.findHost(context.Background(), lookupTimeout)
 	var members atomic.Pointer[detector.Detector] // nil for a moment: what comes then is lost, as on a network
 	reset, err := p.certs.own.Secret("QUIC stateless reset")
 	if err != nil {
@@ -170,6 +177,7 @@ func (p *Process) enter(cfg Cluster) (err error) {
 		}
 	}
 	c.dir = rpcclient.NewCluster(c.p.id.Node, hosted, p.loop, c.endpoint, c.catalog, c.follow)
+	c.dir.LeaderTimeout = p.opts.LeaderTimeout
 	telemetry.Queue(p.registry, "client_lanes", c.dir.Lanes, nil)
 	c.endpoint.Handle(c.serve)
 	p.cluster = c
@@ -213,35 +221,12 @@ func (p *Process) admit(id pki.Identity, cert *x509.Certificate) error {
 	return nil
 }
 
-// resolve finds the transport of a node. Where the catalog and the settings differ they take
-// turns: members that have all moved since they wrote the catalog cannot agree on a new one.
-func (c *cluster) resolve(node string) string {
-	given, ok := c.cfg.Hosts[node]
-	if n := c.catalog.Current().Node(node); n != nil && n.Transport != "" {
-		if !ok || given == n.Transport {
-			return n.Transport
-		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		turn := c.moved[node]
-		c.moved[node] = !turn
-		if !turn {
-			return n.Transport
-		}
-	}
-	if ok {
-		return given
-	}
-	// Before there is a catalog members are looked for where this one is.
-	_, port, err := net.SplitHostPort(c.cfg.Transport)
-	if err != nil {
-		return ""
-	}
-	return net.JoinHostPort(node, port)
-}
-
 // run registers what the cluster needs with the process's phases.
 func (c *cluster) run(env *Env) {
+	if c.advertisedHost() == "" {
+		env.Hold(lifecycle.WALRecovery, "resolve a --join address", c.awaitHost)
+	}
+	c.watchQuorum(env)
 	env.follow(lifecycle.InternalBind)
 	env.Go(lifecycle.InternalBind, "peers", c.keep, StopIn(lifecycle.DrainingEventPlane))
 	env.Go(lifecycle.InternalBind, "failure detector", c.live, StopIn(lifecycle.DrainingEventPlane))
@@ -381,7 +366,7 @@ func (c *cluster) stay(ctx context.Context) error {
 // register tells the members how this process is.
 func (c *cluster) register(ctx context.Context, state catalog.NodeState) error {
 	j := c.p.certs.joiner(c.p)
-	if len(j.Addrs) == 0 || j.Keys.Credentials() == nil {
+	if len(j.Addrs) == 0 || j.Keys.Credentials() == nil || c.advertisedHost() == "" {
 		return nil // a member alone, or a process that never joined
 	}
 	self := c.self()
@@ -425,48 +410,6 @@ func (c *cluster) followOne(ctx context.Context, addr string, f func(*catalog.Sn
 	}
 	defer conn.Close()
 	return rpcclient.NewControl(conn).Watch(ctx, c.catalog.Current().Version, f)
-}
-
-// self is the process as it is registered.
-func (c *cluster) self() catalog.Node {
-	host := c.host()
-	at := func(addr string) string {
-		_, port, err := net.SplitHostPort(addr)
-		if err != nil {
-			return ""
-		}
-		return net.JoinHostPort(host, port)
-	}
-	n := catalog.Node{
-		Name: c.p.id.Node, Role: catalog.Role(c.p.id.Role), Epoch: c.p.id.Epoch,
-		Control: at(c.p.control.Addr()), Transport: c.cfg.AdvertiseTransport,
-	}
-	if creds := c.p.certs.keys.Credentials(); creds != nil {
-		n.Key = pki.KeyID(creds.Leaf.PublicKey)
-	}
-	if n.Transport == "" {
-		n.Transport = at(c.endpoint.Addr().String())
-	}
-	return n
-}
-
-// host is under which name or address others reach this process.
-func (c *cluster) host() string {
-	if c.cfg.Advertise != "" {
-		return c.cfg.Advertise
-	}
-	if host, _, err := net.SplitHostPort(c.cfg.Transport); err == nil && host != "" && !net.ParseIP(host).IsUnspecified() {
-		return host
-	}
-	for _, addr := range c.cfg.Join {
-		// Nothing is sent: the kernel says which interface it would use.
-		if conn, err := net.DialTimeout("udp", addr, time.Second); err == nil {
-			defer conn.Close()
-			host, _, _ := net.SplitHostPort(conn.LocalAddr().String())
-			return host
-		}
-	}
-	return "127.0.0.1"
 }
 
 // beats are the pairs of roles whose processes always notice within half a second that

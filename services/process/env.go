@@ -138,9 +138,16 @@ func (e *Env) Await(ctx context.Context, p lifecycle.Phase) error { return e.p.s
 // such as a failed fsync. It returns at once.
 func (e *Env) Fatal(err error) { e.p.fail(&TaskError{Service: e.service, Task: "fatal", Cause: err}) }
 
-// Ready reports whether every phase of startup has passed and shutdown was not
-// asked for.
-func (e *Env) Ready() bool { return e.p.seq.Ready() && !e.p.bus.Draining() }
+// Ready reports whether every phase of startup has passed, shutdown was not
+// asked for, and the process is not unavailable.
+func (e *Env) Ready() bool { return e.p.seq.Ready() && !e.p.bus.Draining() && e.Unavailable() == nil }
+
+// Unavailable returns an error while the process cannot reach a quorum of the metadata
+// group, and nil otherwise. The process keeps running and recovers by itself.
+func (e *Env) Unavailable() error { return e.p.unavailable() }
+
+// LeaderTimeout is how long a request waits for a shard to have a leader before it fails.
+func (e *Env) LeaderTimeout() time.Duration { return e.p.opts.LeaderTimeout }
 
 // Draining is closed when shutdown is asked for.
 func (e *Env) Draining() <-chan struct{} { return e.p.bus.Signal() }
@@ -221,7 +228,8 @@ func (e *Env) Spread(ctx context.Context, version uint64) {
 	}
 }
 
-// Self is this process as the catalog has it.
+// Self is this process as the catalog has it. Its addresses may be empty until the
+// WALRecovery phase has passed, because startup may have to wait for a name to resolve.
 func (e *Env) Self() catalog.Node {
 	if c := e.p.cluster; c != nil {
 		return c.self()

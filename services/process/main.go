@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	"nodedb.internal/services/base/config"
 	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/rpc/pki"
+	"nodedb.internal/services/rpc/rpcclient"
 )
 
 // Settings are the settings that every process has.
@@ -41,6 +43,8 @@ type Settings struct {
 	Memory   config.Size
 	Check    time.Duration
 	Lease    time.Duration
+	// LeaderTimeout: see Options. Zero is the default.
+	LeaderTimeout time.Duration
 	// Cluster is nil for a process that is always alone.
 	Cluster *Cluster
 	// Open has a process of all services be a node of a cluster; without it Cluster does
@@ -62,6 +66,7 @@ func DefaultSettings(name string) Settings {
 
 // Configure registers the settings.
 func (c *Settings) Configure(set *config.Set) {
+	c.LeaderTimeout = cmp.Or(c.LeaderTimeout, rpcclient.DefaultLeaderTimeout)
 	set.String(&c.File, "config", "YAML file with settings")
 	set.String(&c.DataDir, "data", "data directory; one process at a time")
 	set.Bool(&c.Claim, "data-claim", "take a free directory within --data, for processes that share a volume")
@@ -87,6 +92,13 @@ func (c *Settings) Configure(set *config.Set) {
 	set.Check(func() error {
 		if c.Check < time.Second || c.Lease != 0 && c.Lease < minLease {
 			return errors.New("check-interval, and rights-lease unless it is 0, must be at least 1s")
+		}
+		return nil
+	})
+	set.Duration(&c.LeaderTimeout, "leader-timeout", "how long a statement waits for a shard or the metadata group to have a leader before it fails")
+	set.Check(func() error {
+		if c.LeaderTimeout < time.Second {
+			return errors.New("leader-timeout must be at least 1s")
 		}
 		return nil
 	})
@@ -134,7 +146,7 @@ func (c *Settings) Options(name string, w io.Writer) (Options, error) {
 		Name: name, Claim: c.Claim, Role: c.Role, Cluster: c.Cluster, DataDir: c.DataDir, Node: c.Node, Metrics: c.Metrics, Scrape: c.Scrape, Control: c.Control, Logger: log,
 		Gate: c.Gate, People: c.Log.Format == "text" && isTerminal(w),
 		LameDuck: c.LameDuck, LeaveBudget: c.Leave, Budget: c.Budget, QueryMemory: int64(c.Memory),
-		CheckEvery: c.Check, RightsLease: c.Lease,
+		CheckEvery: c.Check, RightsLease: c.Lease, LeaderTimeout: c.LeaderTimeout,
 	}, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -56,6 +57,9 @@ type Options struct {
 	CheckEvery time.Duration
 	// RightsLease: see Env.Lease.
 	RightsLease time.Duration
+	// LeaderTimeout is how long a request waits for a shard or the metadata group to have a
+	// leader before it fails. The default is 30 seconds.
+	LeaderTimeout time.Duration
 	// Intercept is a test's: see transport.Intercept.
 	Intercept func(rpcclient.Conn) rpcclient.Conn
 	// Budget and LameDuck: see lifecycle.BusConfig.
@@ -79,6 +83,7 @@ type Process struct {
 	troubles []func() error       // its own and of services; complete before the control interface serves
 	requests func() time.Duration // nil in a process of one service: see fitProcessors
 	memory   *exec.Pool
+	noQuorum atomic.Bool // see watchQuorum
 	started  time.Time
 
 	catalog    catalog.Follower
@@ -95,6 +100,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
+	opts.LeaderTimeout = cmp.Or(opts.LeaderTimeout, rpcclient.DefaultLeaderTimeout)
 	mode, err := transport.ModeFromEnv()
 	if err != nil {
 		return nil, err
@@ -112,8 +118,8 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	registerMetrics(p)
 	p.checker = newChecker(p)
 	p.memory = newQueryMemory(opts.QueryMemory, p.registry)
-	p.troubles = append(p.troubles, p.memory.Short)
-	probes := telemetry.Probes{Startup: p.seq.Snapshot, Draining: p.bus.Draining, Gatherer: p.registry, Gate: opts.Gate}
+	p.troubles = append(p.troubles, p.memory.Short, p.unavailable)
+	probes := telemetry.Probes{Startup: p.seq.Snapshot, Draining: p.bus.Draining, Unavailable: p.unavailable, Gatherer: p.registry, Gate: opts.Gate}
 	p.http, p.scrape = telemetry.NewServer(opts.Metrics, probes), telemetry.NewServer(opts.Scrape, probes)
 	p.http.Profiles()
 	var names []string
@@ -124,7 +130,8 @@ func Start(opts Options, services ...Service) (*Process, error) {
 		return nil, err
 	}
 	p.control = control.New(control.Config{Addr: opts.Control, Keys: p.Keys(), Admit: p.admit, Gate: opts.Gate}, control.Probes{
-		Startup: p.seq.Snapshot, Draining: p.bus.Draining, Services: names, Drain: p.Shutdown, Troubles: p.sayTroubles,
+		Startup: p.seq.Snapshot, Draining: p.bus.Draining, Unavailable: p.unavailable,
+		Services: names, Drain: p.Shutdown, Troubles: p.sayTroubles,
 	})
 	telemetry.Queue(p.registry, "control_calls", p.control.Calls, nil)
 	base := p.env("process")

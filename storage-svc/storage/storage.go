@@ -119,6 +119,7 @@ func (s *Service) Build(env *process.Env) error {
 	s.oracle = tso.NewClient(members, nil)
 	s.horizon, _ = members.(rpcclient.Horizon)
 	s.api = api.New(s.node, env.Directory(), s.catalog, s.cfg.MaxRequests)
+	s.api.LeaderTimeout = env.LeaderTimeout()
 	s.register(env.Metrics())
 	s.api.Queues(env.Metrics(), s.metrics)
 	env.Serve(api.Guarded{API: s.api, Registries: env.Registries()})

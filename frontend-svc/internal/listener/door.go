@@ -34,7 +34,8 @@ type Protocol struct {
 
 // Status is what anybody may know of the process behind a door.
 type Status struct {
-	// State is "starting", "ready", "draining" or "failed".
+	// State is "starting", "ready", "unavailable", "draining" or "failed". A server is
+	// unavailable while it cannot reach a quorum of the metadata group.
 	State string `json:"state"`
 	// Phase is that of startup or shutdown.
 	Phase string `json:"phase"`

@@ -32,6 +32,7 @@ func (c *Client) informed(table lock.Key) bool {
 
 // inform waits until the gateway is informed of the table of a claim.
 func (c *Client) inform(ctx context.Context, claim *lock.Claim) error {
+	var began time.Time
 	for !c.alone && claim.Key.Space == lock.Table {
 		c.mu.Lock()
 		informed, tried := c.informed(claim.Key), c.watch.tried
@@ -41,6 +42,12 @@ func (c *Client) inform(ctx context.Context, claim *lock.Claim) error {
 		c.mu.Unlock()
 		if informed {
 			break
+		}
+		if began.IsZero() {
+			began = time.Now()
+		}
+		if d, limit := c.router.Snapshot().ShardOf(0), c.router.LeaderTimeout; d != nil && limit > 0 && time.Since(began) >= limit {
+			return rpcclient.ErrLeaderTimeout(d.ID, limit)
 		}
 		select {
 		case <-tried:

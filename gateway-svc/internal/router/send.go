@@ -20,6 +20,10 @@ import (
 
 // Router finds shard leaders.
 type Router struct {
+	// LeaderTimeout is how long Send retries while it finds no leader. Zero means no limit.
+	// It must not change after the first request.
+	LeaderTimeout time.Duration
+
 	directory rpcclient.Directory
 	catalog   *catalog.Follower
 
@@ -98,7 +102,7 @@ func newest(req *wire.ExecuteRequest) bool {
 // Send sends req to the leader of the shard that owns vshard, and again, until
 // the deadline, while the error proves that nothing was done and more patience
 // may help; a read also where its answer was lost. Once rows have come nothing is
-// sent again.
+// sent again. Send fails with LeaderTimeout if it finds no leader for r.LeaderTimeout.
 func (r *Router) Send(ctx context.Context, p *Part, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	return r.SendUntil(ctx, time.Time{}, p, req, sink)
 }
@@ -114,12 +118,16 @@ func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *w
 		}
 	}
 	d := &p.Shard
+	wait := rpcclient.LeaderWait{Timeout: r.LeaderTimeout}
 	for attempt := 0; ; attempt++ {
 		req.Op = p.Op
 		reply, err := r.Try(ctx, d, req, pass)
 		lost := reads(p.Op) && dberr.CodeOf(err).Safety() == dberr.Unknown
 		if err == nil || streamed || !Patience(err) && !lost || !until.IsZero() && time.Now().After(until) {
 			return reply, err
+		}
+		if timeout := wait.Check(d.ID, err); timeout != nil {
+			return nil, timeout
 		}
 		if !backoff.Sleep(ctx, backoff.Jitter(backoff.Delay(attempt, 2*time.Millisecond, 200*time.Millisecond))) {
 			if lost {

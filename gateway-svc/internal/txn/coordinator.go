@@ -52,6 +52,8 @@ type Deps struct {
 	Near bool
 	// Lossless tells that no answer of a shard is ever lost.
 	Lossless bool
+	// LeaderTimeout is how long a request waits for a shard to have a leader. Zero means no limit.
+	LeaderTimeout time.Duration
 }
 
 // Coordinator coordinates the transactions of a gateway.
@@ -86,6 +88,7 @@ func New(d Deps) *Coordinator {
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}
+	c.router.LeaderTimeout = d.LeaderTimeout
 	c.resolver = newResolver(c.router, c.log)
 	telemetry.Queue(d.Metrics, "gateway_row_bytes", c.ahead.Load, nil)
 	telemetry.Queue(d.Metrics, "gateway_outcomes", c.resolver.length, &c.resolver.full)

@@ -94,6 +94,9 @@ func errUnknown(err error) error {
 	if dberr.CodeOf(err) == dberr.StatementCompletionUnknown {
 		return err
 	}
+	if e, ok := dberr.As(err); ok && e.Code == dberr.LeaderTimeout {
+		return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome of the statement is not known: %s", e.Message)
+	}
 	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome of the statement is not known")
 }
 
@@ -226,6 +229,8 @@ func (c *Coordinator) settle(ctx context.Context, p *router.Part, k wire.Idempot
 			return reply, nil
 		case dberr.CodeOf(err).Safety() == dberr.Unknown:
 			unknown = true
+		case unknown && dberr.CodeOf(err) == dberr.LeaderTimeout:
+			return nil, errUnknown(err)
 		case !unknown || !router.Patience(err) && ctx.Err() == nil:
 			return reply, err
 		}

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -128,5 +129,30 @@ func TestNoCommitAcrossASplit(t *testing.T) {
 	err := spanning(&scripted{answers: []error{nil}}, shards[0], half, shards[1]).Commit(t.Context())
 	if err == nil || dberr.CodeOf(err) != dberr.SerializationFailure {
 		t.Errorf("got %v, want a serialization failure", err)
+	}
+}
+
+// A COMMIT that stops waiting for a leader names the shard, and reports its outcome as unknown
+// exactly if an attempt may have arrived.
+func TestCommitAfterTheLeaderTimeout(t *testing.T) {
+	unknown := dberr.New(dberr.StatementCompletionUnknown, "lost")
+	none := dberr.New(dberr.NoLeader, "none")
+	for want, answers := range map[dberr.Code][]error{dberr.LeaderTimeout: {none}, dberr.StatementCompletionUnknown: {unknown, none}} {
+		synctest.Test(t, func(t *testing.T) {
+			follower := &catalog.Follower{}
+			follower.Put(catalog.Edit(catalog.Build()).SetShards(catalog.EvenShards(1, "n1")).Snapshot(2))
+			tx := New(Deps{Directory: &scripted{answers: answers}, Catalog: follower, LeaderTimeout: 3 * time.Second}).Begin(ReadCommitted, false)
+			shard := follower.Current().Shards()[0]
+			tx.enlist(&router.Part{Shard: shard, Op: &plan.PointInsert{}})
+			tx.count(shard.ID, []uint16{0})
+			began := time.Now()
+			err := tx.Commit(t.Context())
+			if err == nil || dberr.CodeOf(err) != want || !strings.Contains(dberr.From(err).Message, "shard 1 has had no reachable leader") {
+				t.Errorf("got %v, want %v naming the shard", err, want)
+			}
+			if took := time.Since(began); took < 3*time.Second || took > 4*time.Second {
+				t.Errorf("COMMIT took %v, want the leader timeout", took)
+			}
+		})
 	}
 }

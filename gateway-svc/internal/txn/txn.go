@@ -360,6 +360,10 @@ func unanswered(err error) error {
 	if err == nil || dberr.CodeOf(err).Safety() != dberr.Unknown {
 		return err
 	}
+	var cause *dberr.Error
+	if errors.As(errors.Unwrap(err), &cause) && cause.Code == dberr.LeaderTimeout {
+		return cause // A serialization failure would be retried, and wait all over again.
+	}
 	return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: a shard did not answer")
 }
 

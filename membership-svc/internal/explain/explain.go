@@ -122,7 +122,7 @@ func (x *finder) node(n *Node) {
 	case n.Draining > drainsLong:
 		warn(fmt.Sprintf("it drains since %v", n.Draining.Round(time.Second)),
 			"Open transactions or a task hold it up: its log names them. A second SIGTERM does not wait.")
-	case !p.Ready && !p.Draining:
+	case !p.Ready && !p.Draining && (len(p.Gates) > 0 || len(p.Troubles) == 0): // Otherwise a trouble gives the reason.
 		warn(x.notReady(p))
 	}
 	for _, t := range p.Troubles {

@@ -12,6 +12,7 @@ import (
 	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/membership-svc/internal/schema"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -280,6 +281,7 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 	key := c.e.lanes.Take()
 	defer func() { c.e.lanes.Free(key) }()
 	pause, hint := retryDelay{}, ""
+	wait := rpcclient.LeaderWait{Timeout: c.e.deps.LeaderTimeout}
 	for attempt := 0; ; attempt++ {
 		node, err := replica(&buf.shard, hint, attempt)
 		if err == nil {
@@ -310,6 +312,7 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 		case permanent(err), errors.Is(err, dberr.ShardMoved), errors.Is(err, dberr.SchemaChanged) && c.e.outdated(op.Table):
 			return err
 		}
+		c.e.reportStall(ctx, wait.Check(buf.shard.ID, err))
 		hint = ""
 		if de != nil && de.Code == dberr.NotLeader {
 			hint = de.Leader

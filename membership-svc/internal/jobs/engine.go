@@ -32,6 +32,9 @@ type Deps struct {
 	Spread func(ctx context.Context, version uint64)
 	Now    func() time.Time
 	Logger *slog.Logger
+	// LeaderTimeout is how long the caller of a change waits while its job finds no leader of
+	// a shard. Zero means no limit.
+	LeaderTimeout time.Duration
 }
 
 // Engine carries out changes. It is safe for concurrent use.
@@ -63,6 +66,9 @@ type run struct {
 	canceled chan struct{}
 	why      error // it is canceled; set before
 	once     sync.Once
+
+	// stalled passes a leader timeout to the caller that waits, if there is one.
+	stalled chan *dberr.Error
 
 	// complete is closed when the change is made, or undone because of err.
 	complete chan struct{}
@@ -157,7 +163,7 @@ func (e *Engine) run(id uint64) *run {
 	defer e.mu.Unlock()
 	r := e.runs[id]
 	if r == nil {
-		r = &run{id: id, canceled: make(chan struct{}), complete: make(chan struct{})}
+		r = &run{id: id, canceled: make(chan struct{}), stalled: make(chan *dberr.Error), complete: make(chan struct{})}
 		e.runs[id] = r
 	}
 	return r
@@ -295,6 +301,8 @@ func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
 	select {
 	case <-r.complete:
 		return r.version, r.err
+	case cause := <-r.stalled:
+		return 0, dberr.Wrap(cause, dberr.StatementCompletionUnknown, "the schema change goes on in the background: %s", cause.Message)
 	case <-ctx.Done():
 	}
 	r.cancel(giveUp(ctx))

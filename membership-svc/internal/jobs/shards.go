@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"sync"
 
+	"nodedb.internal/membership-svc/internal/metagroup"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/panics"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -97,6 +99,7 @@ func (e *Engine) execute(ctx context.Context, sh catalog.Shard, op plan.Op, read
 // ask is execute for those who want the reply.
 func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS uint64, again func(), rows func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	pause := retryDelay{}
+	wait := rpcclient.LeaderWait{Timeout: e.deps.LeaderTimeout}
 	hint := ""
 	var refused error
 	txn := onBehalf(ctx, sh.ID, op)
@@ -132,6 +135,7 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 		if permanent(err) || errors.Is(err, dberr.SchemaChanged) && e.outdated(op.About().Table) {
 			return nil, err
 		}
+		e.reportStall(ctx, wait.Check(sh.ID, err))
 		hint = ""
 		if de, ok := dberr.As(err); ok && de.Code == dberr.NotLeader {
 			hint = de.Leader
@@ -143,6 +147,23 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 		sh = *now
 		e.deps.Logger.Debug("shard is asked again", "shard", sh.ID, "operation", op.Kind(), "error", err)
 		pause.wait(ctx)
+	}
+}
+
+// reportStall releases the caller that waits for the job in ctx, if timeout is not nil. The job
+// itself keeps retrying, because it could not be rolled back without the shard either.
+func (e *Engine) reportStall(ctx context.Context, timeout error) {
+	j, _ := ctx.Value(jobKey{}).(*metagroup.Job)
+	if timeout == nil || j == nil {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if r := e.runs[j.ID]; r != nil {
+		select {
+		case r.stalled <- dberr.From(timeout):
+		default:
+		}
 	}
 }
 

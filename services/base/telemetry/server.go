@@ -21,7 +21,9 @@ import (
 type Probes struct {
 	Startup  func() lifecycle.Snapshot
 	Draining func() bool
-	Gatherer prometheus.Gatherer
+	// Unavailable returns why a process that has started cannot serve now. It may be nil.
+	Unavailable func() error
+	Gatherer    prometheus.Gatherer
 	// Gate says to whom.
 	Gate Gate
 }
@@ -30,8 +32,8 @@ type Probes struct {
 //
 //	/livez         200 while the process runs
 //	/startupz      200 while startup advances and afterwards, 503 once it failed
-//	/readyz        200 when every gate has fired; else, and while draining, 503
-//	               with the open gates
+//	/readyz        200 when every gate has fired; else 503 with the open gates;
+//	               503 also while the process is draining or unavailable
 //	/metrics       Prometheus
 //	/debug/pprof/  profiles, see Profiles
 type Server struct {
@@ -129,17 +131,23 @@ func (s *Server) startupz(w http.ResponseWriter, _ *http.Request) {
 
 // readiness is the body of /readyz.
 type readiness struct {
-	Ready     bool     `json:"ready"`
-	Draining  bool     `json:"draining,omitempty"`
-	Phase     string   `json:"phase"`
-	Error     string   `json:"error,omitempty"`
-	OpenGates []string `json:"open_gates"`
+	Ready       bool     `json:"ready"`
+	Draining    bool     `json:"draining,omitempty"`
+	Unavailable string   `json:"unavailable,omitempty"`
+	Phase       string   `json:"phase"`
+	Error       string   `json:"error,omitempty"`
+	OpenGates   []string `json:"open_gates"`
 }
 
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 	snap := s.probes.Startup()
 	r := readiness{Draining: s.probes.Draining(), Phase: snap.Phase, Error: snap.Error, OpenGates: snap.OpenGates()}
-	r.Ready = snap.Ready && !r.Draining
+	if s.probes.Unavailable != nil {
+		if err := s.probes.Unavailable(); err != nil {
+			r.Unavailable = err.Error()
+		}
+	}
+	r.Ready = snap.Ready && !r.Draining && r.Unavailable == ""
 	answer(w, r.Ready, r)
 }
 

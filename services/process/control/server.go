@@ -32,6 +32,13 @@ type Probes struct {
 	Drain    func()   // begins an orderly shutdown
 	// Troubles says what hinders the process although it runs; may be nil.
 	Troubles func() []string
+	// Unavailable returns why a process that has started cannot serve now. It may be nil.
+	Unavailable func() error
+}
+
+// ready reports whether a process whose startup is at snap should be sent work.
+func (p *Probes) ready(snap lifecycle.Snapshot) bool {
+	return snap.Ready && !p.Draining() && (p.Unavailable == nil || p.Unavailable() == nil)
 }
 
 // Config says where and how the interface is served.
@@ -145,7 +152,7 @@ func (s *Server) Close() { s.grpc.Stop() }
 // Changed tells those who watch the health that it may have changed.
 func (s *Server) Changed() {
 	status := healthpb.HealthCheckResponse_NOT_SERVING
-	if s.probes.Startup().Ready && !s.probes.Draining() {
+	if s.probes.ready(s.probes.Startup()) {
 		status = healthpb.HealthCheckResponse_SERVING
 	}
 	s.health.SetServingStatus("", status)
@@ -164,7 +171,7 @@ func (s *Server) Drain(context.Context, *lifecyclev1.DrainRequest) (*lifecyclev1
 func (s *Server) Get(context.Context, *lifecyclev1.GetRequest) (*lifecyclev1.GetResponse, error) {
 	snap := s.probes.Startup()
 	r := &lifecyclev1.GetResponse{
-		Phase: snap.Phase, Ready: snap.Ready && !s.probes.Draining(), Draining: s.probes.Draining(), Error: snap.Error,
+		Phase: snap.Phase, Ready: s.probes.ready(snap), Draining: s.probes.Draining(), Error: snap.Error,
 	}
 	r.TimeMicros = clock.Now().UnixMicro()
 	if s.probes.Troubles != nil {

@@ -23,6 +23,10 @@ type Dialer interface {
 // Cluster is the Directory of a process that is one of several. Services of the
 // own process are called, all others are reached through a Dialer.
 type Cluster struct {
+	// LeaderTimeout bounds each search for the metadata group's leader. NewCluster sets it to
+	// DefaultLeaderTimeout. It must not change after the first call.
+	LeaderTimeout time.Duration
+
 	node    string
 	own     Directory
 	hosts   map[catalog.Role]bool // services of the own process
@@ -49,7 +53,7 @@ type Watch func(ctx context.Context, f func(*catalog.Snapshot) error) error
 func NewCluster(node string, roles []catalog.Role, own Directory, d Dialer, f *catalog.Follower, watch Watch) *Cluster {
 	c := &Cluster{
 		node: node, own: own, hosts: map[catalog.Role]bool{}, dialer: d, catalog: f, watch: watch,
-		storage: map[string]Storage{},
+		storage: map[string]Storage{}, LeaderTimeout: DefaultLeaderTimeout,
 	}
 	for _, r := range roles {
 		c.hosts[r] = true
@@ -65,6 +69,13 @@ func (c *Cluster) Lanes() int64 { return c.gateways.lanes.Taken() }
 
 // Membership returns a client that finds the metadata group's leader.
 func (c *Cluster) Membership() Membership { return c.members }
+
+// ConfirmQuorum returns nil once the metadata group's leader has confirmed with a majority
+// of the voters that it is still the leader. It retries until ctx or the leader timeout ends.
+func (c *Cluster) ConfirmQuorum(ctx context.Context) error {
+	_, err := c.members.Horizon(ctx)
+	return err
+}
 
 // Connected tells whether a node can be reached now. Nodes to which no connection
 // is kept are reached when they are called.

@@ -121,6 +121,11 @@ func (e *echo) Execute(_ context.Context, req *GatewayRequest, sink Sink) (*Resu
 	return res, nil
 }
 
+func (e *echo) Close(_ context.Context, id SessionID) error {
+	delete(e.open, id)
+	return nil
+}
+
 // lastWords is a gateway that carries a statement out, and is not heard again, nor is any
 // other.
 type lastWords struct {
@@ -219,11 +224,19 @@ func TestSessionsAndGateways(t *testing.T) {
 			"INSERT 1":                dberr.SuccessfulCompletion, // another gateway finds out
 			"CREATE 1":                dberr.StatementCompletionUnknown,
 			"/* a */ SELECT 'setval'": dberr.SuccessfulCompletion,
+			"BEGIN":                   dberr.SuccessfulCompletion,
+			"START TRANSACTION":       dberr.SuccessfulCompletion,
+			"SET a TO 1":              dberr.SuccessfulCompletion,
+			"ROLLBACK":                dberr.SuccessfulCompletion,
 			"-- a\rMERGE 1":           dberr.SuccessfulCompletion,
 			// Others may have drawn values since.
 			"SELECT Setval('s', 1)":        dberr.StatementCompletionUnknown,
 			"WITH x AS () SELECT setval()": dberr.StatementCompletionUnknown,
 		} {
+			s = &Session{ID: s.ID}
+			if err := gw.Close(t.Context(), s.ID); err != nil { // BEGIN has left a block open.
+				t.Fatal(err)
+			}
 			at, _ := run("SELECT 1")
 			n.nodes[at].lose = lost
 			if _, code := run(sql); code != want {
@@ -242,6 +255,9 @@ func TestSessionsAndGateways(t *testing.T) {
 			"COMMIT AND CHAIN": dberr.StatementCompletionUnknown, // no other gateway can go on with its block
 			"SELECT for COPY1": dberr.SerializationFailure,
 		} {
+			if err := gw.Close(t.Context(), SessionID{1}); err != nil {
+				t.Fatal(err)
+			}
 			s = &Session{ID: SessionID{2}}
 			at, _ := run("BEGIN")
 			n.nodes[at].lose = lost
@@ -431,7 +447,7 @@ func TestFindingTheLeader(t *testing.T) {
 		for _, r := range n.nodes {
 			r.lose = lost
 		}
-		if _, err := m.Change(t.Context(), &catalog.Change{PutSetting: &catalog.PutSetting{}}); dberr.CodeOf(err) != dberr.CannotConnectNow {
+		if _, err := m.Change(t.Context(), &catalog.Change{PutSetting: &catalog.PutSetting{}}); dberr.CodeOf(err) != dberr.LeaderTimeout {
 			t.Errorf("a change without members: %v", err)
 		}
 		for _, r := range n.nodes {

@@ -55,7 +55,7 @@ const (
 	joinCall = 10 * time.Second
 	// Rounds through the addresses follow each other after these times.
 	firstJoinWait = 100 * time.Millisecond
-	maxJoinWait   = 5 * time.Second
+	maxJoinWait   = 2 * time.Second
 )
 
 // Join tells the cluster that the process has started, and installs its

@@ -13,12 +13,15 @@ import (
 )
 
 // members is the metadata group as one service: its calls go to the leader, which
-// is looked for while the context lasts.
+// is looked for until the context or the leader timeout ends.
 type members struct {
 	c *Cluster
 
 	mu     sync.Mutex
 	leader string // who answered last; empty: not known
+	// lostSince is when the first search failed a round since a leader last answered. It is
+	// zero while the leader answers.
+	lostSince time.Time
 }
 
 var (
@@ -34,7 +37,6 @@ const (
 	memberTimeout  = time.Second
 	memberWait     = 5 * time.Millisecond
 	memberMaxWait  = 200 * time.Millisecond
-	memberSearch   = 30 * time.Second // where the caller has no deadline; what is found may take longer
 )
 
 // Watch follows the catalog: a member's own, or that of some member. A member that
@@ -114,12 +116,45 @@ func (m *members) learn(node string) {
 	m.mu.Unlock()
 }
 
+// recordAnswer notes that node has answered as the leader.
+func (m *members) recordAnswer(node string) {
+	m.mu.Lock()
+	m.leader, m.lostSince = node, time.Time{}
+	m.mu.Unlock()
+}
+
+// recordFailure notes that no member has answered as the leader in a whole round.
+func (m *members) recordFailure() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.lostSince.IsZero() {
+		m.lostSince = time.Now()
+	}
+}
+
+// explainInterruption returns the error of a search whose context has ended. Shared
+// timestamp fetches have a deadline below the leader timeout and are retried, so the time
+// without a leader is counted across searches. Otherwise their callers would wait forever.
+func (m *members) explainInterruption(ctx context.Context, last error) error {
+	m.mu.Lock()
+	since := m.lostSince
+	m.mu.Unlock()
+	if ctx.Err() == context.DeadlineExceeded && !since.IsZero() && time.Since(since) >= m.c.LeaderTimeout {
+		return m.errTimeout(last)
+	}
+	return last
+}
+
+func (m *members) errTimeout(last error) error {
+	return dberr.New(dberr.LeaderTimeout, "the metadata group has had no reachable leader for %v", m.c.LeaderTimeout).
+		WithDetail("The last attempt failed: %v.", last)
+}
+
 // search calls f with one member after the other until one answers as the leader.
 // With a timeout, f may be repeated whatever became of it, and no attempt takes longer;
 // without, it is repeated only if it surely was not begun.
 func (m *members) search(ctx context.Context, timeout time.Duration, f func(context.Context, Membership) error) error {
 	begin := time.Now()
-	_, bounded := ctx.Deadline()
 	var last error = dberr.New(dberr.CannotConnectNow, "no membership process is known")
 	for round := 0; ; round++ {
 		patience := backoff.Delay(round, memberPatience, timeout)
@@ -129,10 +164,12 @@ func (m *members) search(ctx context.Context, timeout time.Duration, f func(cont
 			node := nodes[i]
 			err := m.attempt(ctx, patience, node, f)
 			if err == nil {
-				m.learn(node)
+				m.recordAnswer(node)
 				return nil
 			}
-			if ctx.Err() != nil {
+			if ctx.Err() != nil && timeout > 0 {
+				return m.explainInterruption(ctx, err)
+			} else if ctx.Err() != nil {
 				return err
 			}
 			e, _ := dberr.As(err)
@@ -149,11 +186,12 @@ func (m *members) search(ctx context.Context, timeout time.Duration, f func(cont
 			}
 			last = err
 		}
-		if !bounded && time.Since(begin) >= memberSearch {
-			return last
+		m.recordFailure()
+		if time.Since(begin) >= m.c.LeaderTimeout {
+			return m.errTimeout(last)
 		}
 		if !backoff.Sleep(ctx, backoff.Jitter(backoff.Delay(round, memberWait, memberMaxWait))) {
-			return last
+			return m.explainInterruption(ctx, last)
 		}
 	}
 }

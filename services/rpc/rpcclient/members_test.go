@@ -41,10 +41,10 @@ func TestALongChange(t *testing.T) {
 		}
 		n.nodes["m1"].refuse = refused
 		begin := time.Now()
-		if _, err := m.Change(t.Context(), change); dberr.CodeOf(err) != dberr.CannotConnectNow {
+		if _, err := m.Change(t.Context(), change); dberr.CodeOf(err) != dberr.LeaderTimeout {
 			t.Errorf("without a leader: %v", err)
 		}
-		if took := time.Since(begin); took < memberSearch || took > 2*memberSearch {
+		if took := time.Since(begin); took < DefaultLeaderTimeout || took > 2*DefaultLeaderTimeout {
 			t.Errorf("the leader was looked for during %v", took)
 		}
 	})

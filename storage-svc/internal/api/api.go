@@ -25,6 +25,10 @@ import (
 
 // API is the process's rpcclient.Storage. It is safe for concurrent use.
 type API struct {
+	// LeaderTimeout is how long a request to another shard waits for that shard to have a
+	// leader. Zero means no limit. It must not change after the first request.
+	LeaderTimeout time.Duration
+
 	node      string
 	directory rpcclient.Directory
 	catalog   *catalog.Follower

@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/redis/keyspace"
+	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -61,6 +62,7 @@ func (a *API) ask(ctx context.Context, vshard uint16, op plan.Op) (*wire.Execute
 
 // askAnew is ask for an operation that is made for each attempt.
 func (a *API) askAnew(ctx context.Context, vshard uint16, next func() plan.Op) (*wire.ExecuteReply, error) {
+	wait := rpcclient.LeaderWait{Timeout: a.LeaderTimeout}
 	for attempt := 0; ; attempt++ {
 		d, op := a.catalog.Current().ShardOf(vshard), next()
 		if d == nil || len(d.Replicas) == 0 {
@@ -75,6 +77,9 @@ func (a *API) askAnew(ctx context.Context, vshard uint16, next func() plan.Op) (
 		hinted := a.leaders.refused(d.ID, node, err)
 		if ctx.Err() != nil || a.ctx.Err() != nil || !repeats(err) || op.Kind() == plan.KindFeed && dberr.CodeOf(err).Safety() != dberr.Safe {
 			return nil, err
+		}
+		if timeout := wait.Check(d.ID, err); timeout != nil {
+			return nil, timeout
 		}
 		if hinted && attempt < 2*len(d.Replicas) {
 			continue // somebody else is said to lead

@@ -113,7 +113,9 @@ func (p *project) all(storage int) {
 	}
 }
 
-func TestCompose(t *testing.T) {
+// newProject returns a project whose containers and files are removed at the end of the test.
+func newProject(t *testing.T) *project {
+	t.Helper()
 	if os.Getenv("NODEDB_TEST_COMPOSE") == "" {
 		t.Skip("NODEDB_TEST_COMPOSE is not set: the containers of compose.yaml are not started")
 	}
@@ -136,6 +138,12 @@ func TestCompose(t *testing.T) {
 			os.Remove(f)
 		}
 	})
+	return p
+}
+
+func TestCompose(t *testing.T) {
+	p := newProject(t)
+	root := p.root
 	// The README's commands, as they are there.
 	commands := p.readme("docker compose")
 	if len(commands) != 3 {

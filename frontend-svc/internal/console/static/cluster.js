@@ -40,7 +40,7 @@ function overview({status, nodes, shards, findings}) {
 
 function phase(n) {
   if (n.error) return h('span', {title: n.error}, badge(n.phase ? 'failed' : 'no answer', 'bad'));
-  const state = n.draining ? 'draining' : n.decommissioning ? 'decommissioning' : n.ready ? 'ready' : 'starting';
+  const state = n.draining ? 'draining' : n.decommissioning ? 'decommissioning' : n.ready ? 'ready' : 'not ready';
   if (!n.phase) return n.state;
   return h('div.row', badge(state, state === 'ready' ? 'good' : 'warn'),
     h('span.muted', n.phase, n.waiting && `, waits for ${n.waiting.join(', ')}`));

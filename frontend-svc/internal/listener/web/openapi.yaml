@@ -196,7 +196,7 @@ components:
       type: object
       required: [state, phase]
       properties:
-        state: {enum: [starting, ready, draining, failed]}
+        state: {enum: [starting, ready, unavailable, draining, failed]}
         phase: {type: string}
         waiting: &strings {type: array, items: {type: string}}
     Credentials:
