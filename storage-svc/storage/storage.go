@@ -27,8 +27,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/storage-svc/internal/api"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/engine/engines"
-	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/host"
 	"nodedb.internal/storage-svc/internal/shard"
 	"nodedb.internal/storage-svc/internal/shard/locktable"
@@ -65,7 +65,7 @@ type Service struct {
 	detector *locktable.Detector
 	network  *raftnet.Network // nil in a process alone
 	memory   *exec.Pool
-	keys     *keyspace.Memory
+	runtimes []engines.Runtime
 	lives    func(node string) bool // nil in a process alone
 	marker   host.Marker
 	leads    *host.Announcer // nil in a process alone
@@ -98,8 +98,7 @@ func (s *Service) Build(env *process.Env) error {
 	}
 	s.node, s.dir, s.log, s.fatal = env.Node(), filepath.Join(env.DataDir(), Directory), env.Logger(), env.Fatal
 	s.network, s.memory = env.Raft(), env.QueryMemory()
-	s.keys = keyspace.NewMemory(cmp.Or(int64(s.cfg.KeyMemory), process.MemoryShare()))
-	telemetry.Queue(env.Metrics(), "storage_key_bytes", s.keys.Used, nil)
+	s.runtimes = engines.NewRuntimes(engine.Config{KeyMemory: cmp.Or(int64(s.cfg.KeyMemory), process.MemoryShare()), Metrics: env.Metrics()})
 	if d := env.Liveness(); d != nil {
 		s.lives = func(node string) bool {
 			seems := d.State(node)
@@ -228,7 +227,7 @@ func (s *Service) openShards(ctx context.Context) error {
 			Network: s.network, Oracle: s.oracle, Peers: s.api, Catalog: s.catalog, Tables: &engines.Tables{}, Detector: s.detector,
 			Surveys: shard.NewTurn(),
 			Behind:  writebehind.NewBudget(writebehind.DefaultBytes),
-			Memory:  s.memory, KeyMemory: s.keys,
+			Memory:  s.memory, Runtimes: s.runtimes,
 			Space:  func() error { return diskFull(wal) },
 			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, Lives: s.lives, Led: led, Config: s.cfg.shards(),
 		},

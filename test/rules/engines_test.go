@@ -31,11 +31,6 @@ const enginesAt = "storage-svc/internal/engine/"
 var importEngine = map[string][]string{
 	// It evaluates what is about rows for the other engines, too.
 	"document": {enginesAt + "*/*.go"},
-	// Its objects live at the leader, in memory that the process shares out: decision 060.
-	"keyspace": {
-		"storage-svc/internal/shard/key*.go", "storage-svc/internal/shard/options.go", "storage-svc/internal/shard/shard.go",
-		"storage-svc/storage/storage.go",
-	},
 }
 
 func TestWhoImportsAnEngine(t *testing.T) {

@@ -139,7 +139,7 @@ func (o *KeyspaceStore) About() About {
 }
 
 // About says that it is asked for all clients of a frontend, which checks who hears what.
-func (o *Feed) About() About { return About{Class: Asks} }
+func (o *Feed) About() About { return About{Class: Asks, Engine: catalog.Keyspace} }
 
 func (o *KeyspaceGet) Items() Items   { return &o.Keys }
 func (o *KeyspaceLend) Items() Items  { return &o.Keys }

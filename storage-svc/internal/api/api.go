@@ -38,6 +38,8 @@ type API struct {
 	requests  sync.WaitGroup  // all of them; none begins once closed is set
 	ctx       context.Context // ends with Close
 	cancel    context.CancelFunc
+	// interrupted returns an error once Close has begun. It is a field so that requests share one closure.
+	interrupted func() error
 
 	leaders leaders
 	board   *locktable.Board
@@ -58,6 +60,12 @@ var (
 func New(node string, d rpcclient.Directory, c *catalog.Follower, max int) *API {
 	a := &API{node: node, directory: d, catalog: c, max: int64(max), board: locktable.NewBoard(), shards: map[uint32]*shard.Shard{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
+	a.interrupted = func() error {
+		if a.ctx.Err() != nil {
+			return errDraining()
+		}
+		return nil
+	}
 	return a
 }
 
@@ -171,23 +179,19 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 			return nil, dberr.New(dberr.Overloaded, "%d requests are under way", a.max)
 		}
 	}
-	pass := sink
-	if sink != nil {
-		pass = func(b *value.Batch) error {
-			if a.ctx.Err() != nil {
-				return errDraining()
-			}
-			return sink(b)
-		}
-	}
 	if len(req.Together) > 1 {
 		shards, err := a.together(req.Together)
 		if err != nil {
 			return nil, err
 		}
-		return shard.ReadTogether(ctx, shards, req, pass)
+		return shard.ReadTogether(ctx, shards, req, func(b *value.Batch) error {
+			if err := a.interrupted(); err != nil || sink == nil {
+				return err
+			}
+			return sink(b)
+		})
 	}
-	if reply, err = s.Execute(ctx, req, pass); dberr.CodeOf(err) == dberr.NoLeader {
+	if reply, err = s.ExecuteInterruptible(ctx, req, sink, a.interrupted); dberr.CodeOf(err) == dberr.NoLeader {
 		ctx, cancel := context.WithTimeout(ctx, electionPatience)
 		defer cancel()
 		err = s.AwaitLeader(ctx, err)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"nodedb.internal/services/base/dberr"
-	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
@@ -42,20 +41,15 @@ func (a *API) Resolve(ctx context.Context, o plan.Outcome) error {
 	return err
 }
 
-// Publish hands messages to the leader that has the feeds.
-func (a *API) Publish(ctx context.Context, messages []byte) error {
-	_, err := a.ask(ctx, keyspace.Home, &plan.Feed{Verb: plan.FeedPublish, Data: messages})
-	return err
-}
-
-// Missed has the leader that has the feeds end those from before a time.
-func (a *API) Missed(ctx context.Context, until time.Time) error {
-	_, err := a.askAnew(ctx, keyspace.Home, func() plan.Op { return &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(until)} })
+// Send sends an engine's own operation to the leader of the shard that owns a vshard.
+func (a *API) Send(ctx context.Context, vshard uint16, op func() plan.Op) error {
+	_, err := a.askAnew(ctx, vshard, op)
 	return err
 }
 
 // ask sends op to the leader of the shard that owns a vshard: to the one that was last heard of, then
-// to the replicas in turn, until one has answered or ctx ends. All but messages may come twice.
+// to the replicas in turn, until one has answered or ctx ends. An operation may arrive twice,
+// unless it is an engine's own.
 func (a *API) ask(ctx context.Context, vshard uint16, op plan.Op) (*wire.ExecuteReply, error) {
 	return a.askAnew(ctx, vshard, func() plan.Op { return op })
 }
@@ -75,7 +69,7 @@ func (a *API) askAnew(ctx context.Context, vshard uint16, next func() plan.Op) (
 			return reply, nil
 		}
 		hinted := a.leaders.refused(d.ID, node, err)
-		if ctx.Err() != nil || a.ctx.Err() != nil || !repeats(err) || op.Kind() == plan.KindFeed && dberr.CodeOf(err).Safety() != dberr.Safe {
+		if ctx.Err() != nil || a.ctx.Err() != nil || !repeats(err) || op.About().Engine != "" && dberr.CodeOf(err).Safety() != dberr.Safe {
 			return nil, err
 		}
 		if timeout := wait.Check(d.ID, err); timeout != nil {

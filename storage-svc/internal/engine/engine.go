@@ -10,6 +10,8 @@
 // (plan.About.Engine). Readers and Queries are asked for their batches: a sink that went through an
 // interface would cost each request an allocation.
 //
+// An engine that also keeps state at the leader implements Stateful.
+//
 // Engines and Tables are safe for concurrent use. What a Table returns belongs to one execution.
 package engine
 

@@ -27,8 +27,29 @@ func within(ctx context.Context, req *wire.ExecuteRequest) (context.Context, con
 
 // Execute carries out one operation.
 func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+	return s.ExecuteInterruptible(ctx, req, sink, nil)
+}
+
+// sendUnless passes a batch to sink, unless interrupted returns an error. interrupted may be nil.
+func sendUnless(interrupted func() error, sink func(*value.Batch) error, b *value.Batch) error {
+	if interrupted != nil {
+		if err := interrupted(); err != nil {
+			return err
+		}
+	}
+	return sink(b)
+}
+
+// ExecuteInterruptible is Execute, except that it calls interrupted before each batch and fails with its
+// error. A caller should use it instead of wrapping client in a closure: client is passed to stateful
+// engines through an interface, so such a closure would cost every request an allocation.
+func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteRequest, client func(*value.Batch) error, interrupted func() error) (*wire.ExecuteReply, error) {
 	ctx, cancel := within(ctx, req)
 	defer cancel()
+	var sink func(*value.Batch) error
+	if client != nil {
+		sink = func(b *value.Batch) error { return sendUnless(interrupted, client, b) }
+	}
 	switch op := req.Op.(type) {
 	case *plan.Truncate:
 		t, err := s.table(ctx, op.Table)
@@ -72,8 +93,6 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 		return s.write(ctx, req, sink)
 	case *plan.BackfillIndex:
 		return s.backfill(ctx, req, op, sink)
-	case *plan.KeyspaceRun, *plan.KeyspaceAwait, *plan.KeyspaceGet, *plan.KeyspaceScan, *plan.KeyspaceLend, *plan.KeyspaceStore, *plan.Feed:
-		return s.keyspaces.execute(ctx, req, sink)
 	case *plan.Prepare:
 		return s.prepared.prepare(ctx, req, op)
 	case *plan.Commit:
@@ -95,7 +114,11 @@ func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func
 	case *plan.Floor:
 		return s.floors.raise(ctx, req, op)
 	}
-	switch a := req.Op.About(); a.Class {
+	a := req.Op.About()
+	if e := s.engines.of(a.Engine); e != nil {
+		return e.execute(ctx, req, &a, client, interrupted)
+	}
+	switch a.Class {
 	case plan.Reads:
 		if engine.Own(&a) {
 			return s.reads.query(ctx, req, &a, sink)

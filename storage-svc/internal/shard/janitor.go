@@ -51,7 +51,7 @@ func (s *Shard) tidy(t time.Time) []*plan.Decide {
 	}
 	s.txns.tidy(t)
 	s.areas.tidy()
-	s.keyspaces.tidy()
+	s.engines.startIdle()
 	s.prepared.tidy(t)
 	return s.records.tidy(t)
 }

@@ -134,8 +134,8 @@ func (ld *lead) lead(term uint64) error {
 	ld.adopt(loaded)
 	ld.ready = true
 	s.leases.beginRun()
-	s.keyspaces.clock.set(asked, ts, true)
-	s.keyspaces.beginRun()
+	s.clock.set(asked, ts, true)
+	s.engines.beginRun()
 	s.areas.sweep()
 	ld.changed()
 	if s.opts.Led != nil {
@@ -181,7 +181,7 @@ func (ld *lead) endRun() {
 	s := ld.s
 	lost := ld.errNotLeader()
 	s.proposer.endRun(lost)
-	s.keyspaces.endRun()
+	s.engines.endRun()
 	s.prepared.endRun()
 	s.areas.endRun()
 	s.locks.Reset(lost)

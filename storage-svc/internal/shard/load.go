@@ -139,7 +139,7 @@ func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) erro
 func (ld *lead) adopt(l *loaded) {
 	s := ld.s
 	s.floors.of, s.cleaner.horizon, s.outcomes.last = l.floors, l.horizon, l.outcomes
-	s.keyspaces.endRun()
+	s.engines.endRun()
 	s.keeper.close()
 	s.keeper = newKeeper(s, l.claims)
 	s.prepared.adopt(l)

@@ -12,7 +12,6 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/storage-svc/internal/engine/engines"
-	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
@@ -31,10 +30,8 @@ type Peers interface {
 	Inquire(ctx context.Context, anchor uint16, id plan.TxnID, wait bool) (wire.Outcome, uint64, error)
 	// Resolve tells the shard of the first mark an outcome.
 	Resolve(ctx context.Context, o plan.Outcome) error
-	// Publish hands messages to the shard of keyspace.Home, at most once.
-	Publish(ctx context.Context, messages []byte) error
-	// Missed has that shard end the feeds that are from before a time.
-	Missed(ctx context.Context, until time.Time) error
+	// Send implements engine.Host.Send.
+	Send(ctx context.Context, vshard uint16, op func() plan.Op) error
 }
 
 // Catalog gives the descriptors.
@@ -56,22 +53,22 @@ type Options struct {
 	// Founded: the state came out of a split, and the log begins behind it.
 	Founded bool
 	// Network reaches the other replicas; nil where there are none.
-	Network   *raftnet.Network
-	First     uint16 // its first vshard
-	DB        *state.Store
-	Log       *raftlog.Group
-	Oracle    Oracle
-	Peers     Peers
-	Catalog   Catalog
-	Tables    *engines.Tables
-	Detector  *locktable.Detector
-	KeyMemory *keyspace.Memory // nil: the shard has a GiB of its own
-	Surveys   Turn             // nil: tables are surveyed by ANALYZE only
-	Memory    *exec.Pool       // that reads keep rows in; nil is unlimited
-	Space     func() error     // nil, or a DiskFull error while writes must be refused
-	Logger    *slog.Logger
-	Metrics   *Metrics
-	Fatal     func(error) // called when the process must end
+	Network  *raftnet.Network
+	First    uint16 // its first vshard
+	DB       *state.Store
+	Log      *raftlog.Group
+	Oracle   Oracle
+	Peers    Peers
+	Catalog  Catalog
+	Tables   *engines.Tables
+	Detector *locktable.Detector
+	Runtimes []engines.Runtime // nil: the shard has its own, with a GiB of memory
+	Surveys  Turn              // nil: tables are surveyed by ANALYZE only
+	Memory   *exec.Pool        // that reads keep rows in; nil is unlimited
+	Space    func() error      // nil, or a DiskFull error while writes must be refused
+	Logger   *slog.Logger
+	Metrics  *Metrics
+	Fatal    func(error) // called when the process must end
 	// Behind is the memory for keys that are written behind; nil: the shard shares none.
 	Behind *writebehind.Budget
 	// Lives tells whether a node is not taken for gone. It must not wait; nil knows of none.

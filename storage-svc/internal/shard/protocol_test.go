@@ -35,9 +35,8 @@ type nobody struct{}
 func (nobody) Inquire(context.Context, uint16, plan.TxnID, bool) (wire.Outcome, uint64, error) {
 	return wire.NoOutcome, 0, dberr.New(dberr.NoLeader, "there is no other shard")
 }
-func (nobody) Resolve(context.Context, plan.Outcome) error { return nil }
-func (nobody) Missed(context.Context, time.Time) error     { return nil }
-func (nobody) Publish(context.Context, []byte) error       { return nil }
+func (nobody) Resolve(context.Context, plan.Outcome) error        { return nil }
+func (nobody) Send(context.Context, uint16, func() plan.Op) error { return nil }
 
 // only starts a shard that owns everything, with a table of one int8
 // column.

@@ -16,7 +16,6 @@ import (
 	"nodedb.internal/services/sql/sequence"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/engine"
-	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 	"nodedb.internal/storage-svc/internal/state"
 	"nodedb.internal/storage-svc/internal/writebehind"
@@ -62,7 +61,8 @@ type Shard struct {
 	drain      drain
 	splitter   splitter
 	cleaner    cleaner
-	keyspaces  keyspaces
+	engines    engineStates
+	clock      leaderClock
 }
 
 // newShard connects the parts.
@@ -87,10 +87,7 @@ func newShard(id uint32, o Options) *Shard {
 	s.drain = drain{s: s}
 	s.splitter = splitter{s: s}
 	s.cleaner = cleaner{s: s}
-	s.keyspaces.s, s.keyspaces.ended = s, time.Now()
-	if o.KeyMemory == nil {
-		s.opts.KeyMemory = keyspace.NewMemory(1 << 30)
-	}
+	s.engines = newEngineStates(s, o.Runtimes)
 	return s
 }
 

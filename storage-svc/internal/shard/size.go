@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"nodedb.internal/services/rpc/wire"
-	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -22,8 +22,8 @@ func (s *Shard) size(ctx context.Context, req *wire.ExecuteRequest, op *plan.Siz
 	switch d := s.opts.Catalog.Current().Collection(op.Collection); {
 	case op.Collection == 0:
 		err = s.writeBehind(ctx)
-	case d != nil && d.Engine.Has(catalog.Objects) && op.Index == 0:
-		lower, upper = mvcc.KeyspaceBounds(s.id, op.Collection)
+	case d != nil && op.Index == 0 && engines.Stateful(d) != nil:
+		lower, upper = engines.Stateful(d).Bounds(s.id, op.Collection)
 		err = s.writeBehind(ctx)
 	default:
 		lower, upper = mvcc.IndexSpan(s.id, op.Collection, op.Index, nil, nil)

@@ -9,6 +9,7 @@
 //	         keys of transactions; reads of SQL and backups           lend.go read.go
 //	         clients that wait for keys                               waiters.go
 //	hub      feeds of frontends, and their subscriptions              hub.go
+//	leader   the Store as the shard sees it (engine.Leader)           leader.go
 //	Engine   how transactions lock and write heads                    engine.go
 //
 // What always holds: a slot stays in its table until its last change is applied, so a key without a slot is

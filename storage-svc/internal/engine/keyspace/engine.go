@@ -71,14 +71,6 @@ func (c collection) Writer(op plan.Op, shard uint32, _ *expr.Ctx, _ int64) (engi
 	return w, nil
 }
 
-// Heads returns what a transaction has locked to which keys were lent.
-func Heads(shard uint32, c *catalog.Collection, keys plan.Keys) (prefixes [][]byte) {
-	for _, k := range keys {
-		prefixes = append(prefixes, layout{shard, c}.head(nil, k.Key))
-	}
-	return prefixes
-}
-
 // check refuses a key that nobody would find again.
 func (l layout) check(k plan.Key) error {
 	switch {

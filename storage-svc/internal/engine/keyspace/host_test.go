@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -19,6 +18,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/state"
 )
@@ -34,7 +34,7 @@ type stage struct {
 	clock  atomic.Int64
 	rests  bool // of the last proposal
 	given  int  // bytes, to Set and Delete
-	// Unless nil, disk comes before Settle and WriteBehind, and looking before Lock.
+	// Unless nil, disk comes before AwaitApplied and WriteBehind, and looking before LockState.
 	disk    func(context.Context) error
 	looking func()
 
@@ -97,12 +97,11 @@ func (h *stage) apply(n int) {
 	}
 }
 
-func (h *stage) Now() int64                            { return h.clock.Add(h.tick) }
-func (h *stage) Keyspaces() []*catalog.Collection      { return []*catalog.Collection{h.desc} }
-func (h *stage) Space() error                          { return h.full }
-func (h *stage) DeleteRange(lower, upper []byte)       { _ = h.step.DeleteRange(lower, upper, nil) }
-func (h *stage) Discard()                              { h.step.Reset() }
-func (h *stage) Forward(context.Context, []byte) error { return nil }
+func (h *stage) Now() int64                         { return h.clock.Add(h.tick) }
+func (h *stage) Collections() []*catalog.Collection { return []*catalog.Collection{h.desc} }
+func (h *stage) Space() error                       { return h.full }
+func (h *stage) DeleteRange(lower, upper []byte)    { _ = h.step.DeleteRange(lower, upper, nil) }
+func (h *stage) Discard()                           { h.step.Reset() }
 
 func (h *stage) Set(key, val []byte) {
 	h.given += len(key) + len(val)
@@ -121,7 +120,7 @@ func (h *stage) awaitDisk(ctx context.Context) error {
 	return h.disk(ctx)
 }
 
-func (h *stage) Settle(ctx context.Context) error {
+func (h *stage) AwaitApplied(ctx context.Context) error {
 	if err := h.awaitDisk(ctx); err != nil {
 		return err
 	}
@@ -156,10 +155,10 @@ func (h *stage) WriteBehind(ctx context.Context) error {
 	return b.Commit(pebble.NoSync)
 }
 
-func (h *stage) Upkeep(p Proposal) error {
+func (h *stage) Propose(p engine.Proposal) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.rests = p.Rests; p.Applied != nil {
+	if h.rests = p.ReadUnapplied; p.Applied != nil {
 		b := h.step
 		h.step, h.entries = h.db.NewBatch(), append(h.entries, func() {
 			_ = h.behind.Apply(b, nil)
@@ -171,7 +170,7 @@ func (h *stage) Upkeep(p Proposal) error {
 	return nil
 }
 
-func (h *stage) Lock(prefix []byte) (held, pending bool) {
+func (h *stage) LockState(prefix []byte) (held, pending bool) {
 	if h.looking != nil {
 		h.looking()
 	}
@@ -180,7 +179,7 @@ func (h *stage) Lock(prefix []byte) (held, pending bool) {
 	return h.locks[string(prefix)], h.pending[string(prefix)] > 0
 }
 
-func (h *stage) Locks(catalog.ID) (all [][]byte) {
+func (h *stage) LockedPrefixes(_, _ catalog.ID) (all [][]byte) {
 	for prefix := range h.locks {
 		all = append(all, []byte(prefix))
 	}
@@ -241,7 +240,7 @@ func (h *stage) run(alone bool, turns ...keyspace.Turn) (outcomes []keyspace.Out
 	for _, t := range turns {
 		op.Batch = t.Append(op.Batch)
 	}
-	answer, err := h.store.Run(h.t.Context(), h.desc, op, h.Upkeep)
+	answer, err := h.store.Run(h.t.Context(), h.desc, op, h.Propose)
 	for err == nil && len(answer) > 0 {
 		var o keyspace.Outcome
 		o, answer, err = keyspace.NextOutcome(answer)
@@ -276,7 +275,7 @@ func (h *stage) stored(index catalog.ID) (n int) {
 	return n
 }
 
-func (h *stage) Missed(context.Context, time.Time) error { return nil }
+func (h *stage) Send(context.Context, uint16, func() plan.Op) error { return nil }
 
 func named(names ...string) (keys plan.Keys) {
 	for _, name := range names {
@@ -290,12 +289,12 @@ func (h *stage) borrow(limit int64, names ...string) (rows []*value.Batch, err e
 	for _, name := range names {
 		h.locks[string(h.head(name))] = true
 	}
-	err = h.store.Lend(h.t.Context(), h.desc, &plan.KeyspaceLend{Keys: named(names...), Limit: limit}, nil, h.Upkeep, into(&rows))
+	err = h.store.Lend(h.t.Context(), h.desc, &plan.KeyspaceLend{Keys: named(names...), Limit: limit}, nil, h.Propose, into(&rows))
 	return rows, err
 }
 
 func (h *stage) get(c *catalog.Collection, keys plan.Keys) (rows []*value.Batch, err error) {
-	err = h.store.Get(h.t.Context(), c, keys, nil, h.Upkeep, into(&rows))
+	err = h.store.Get(h.t.Context(), c, keys, nil, h.Propose, into(&rows))
 	return rows, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/storage-svc/internal/engine"
 )
 
 const (
@@ -298,11 +299,12 @@ func (st *Store) forward() bool {
 	defer cancel()
 	var err error
 	if !lost.IsZero() {
-		err = st.host.Missed(ctx, lost)
+		err = st.host.Send(ctx, keyspace.Home, func() plan.Op { return &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(lost)} })
 	}
 	for len(messages) > 0 && err == nil {
 		next := some(messages)
-		if err = st.host.Forward(ctx, next); err == nil {
+		publish := &plan.Feed{Verb: plan.FeedPublish, Data: next}
+		if err = st.host.Send(ctx, keyspace.Home, func() plan.Op { return publish }); err == nil {
 			messages = messages[len(next):]
 		}
 	}
@@ -381,7 +383,7 @@ func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err err
 	f := h.feeds[op.ID]
 	switch {
 	case h.closed:
-		return nil, nil, ErrEnded
+		return nil, nil, engine.ErrStopped
 	case op.Verb == plan.FeedClose:
 		h.end(op.ID)
 		return nil, nil, nil

@@ -10,22 +10,25 @@ import (
 
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/storage-svc/internal/engine"
 )
 
 // astray is a Host that loses all messages, and the first word of that.
 type astray struct {
-	Host
+	engine.Host
 	home  *Store
 	asked int
 }
 
-func (a *astray) Forward(context.Context, []byte) error { return errors.New("lost") }
-
-func (a *astray) Missed(ctx context.Context, until time.Time) error {
+func (a *astray) Send(ctx context.Context, _ uint16, op func() plan.Op) error {
+	feed := op().(*plan.Feed)
+	if feed.Verb == plan.FeedPublish {
+		return errors.New("lost")
+	}
 	if a.asked++; a.asked == 1 {
 		return errors.New("lost")
 	}
-	_, err := a.home.Feed(ctx, &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(until)})
+	_, err := a.home.Feed(ctx, feed)
 	return err
 }
 
@@ -73,13 +76,13 @@ func TestLateSubscriptionsUndoNothing(t *testing.T) {
 
 // slow is a Host whose messages take a second to get home.
 type slow struct {
-	Host
+	engine.Host
 	got chan []byte
 }
 
-func (s slow) Forward(_ context.Context, messages []byte) error {
+func (s slow) Send(_ context.Context, _ uint16, op func() plan.Op) error {
 	time.Sleep(time.Second)
-	s.got <- messages
+	s.got <- op().(*plan.Feed).Data
 	return nil
 }
 
@@ -134,9 +137,13 @@ func TestABurstWaitsForTheFeeds(t *testing.T) {
 // distant is a Host whose messages take a second to get to its home.
 type distant struct{ astray }
 
-func (d *distant) Forward(ctx context.Context, messages []byte) error {
+func (d *distant) Send(ctx context.Context, vshard uint16, op func() plan.Op) error {
+	feed := op().(*plan.Feed)
+	if feed.Verb != plan.FeedPublish {
+		return d.astray.Send(ctx, vshard, op)
+	}
 	time.Sleep(time.Second)
-	_, err := d.home.Feed(ctx, &plan.Feed{Verb: plan.FeedPublish, Data: messages})
+	_, err := d.home.Feed(ctx, feed)
 	return err
 }
 

@@ -146,7 +146,7 @@ func (t *table) recall(s *slot, peek bool) (held bool, err error) {
 		return true, nil
 	}
 	st, prefix := t.st, t.head(nil, []byte(s.key))
-	held, pending := st.host.Lock(prefix)
+	held, pending := st.host.LockState(prefix)
 	if held && !peek {
 		return true, nil
 	}

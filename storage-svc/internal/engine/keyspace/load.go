@@ -9,6 +9,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/redis/keyspace/object"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -162,7 +163,7 @@ func (l layout) decodeElements(key string, dump []byte) (object.Items, error) {
 	return o.Items, nil
 }
 
-func (l layout) readElements(ctx context.Context, host Host, key string, kind object.Kind) (object.Items, error) {
+func (l layout) readElements(ctx context.Context, host engine.Host, key string, kind object.Kind) (object.Items, error) {
 	prefix, items := l.elements(key), object.New(kind)
 	it, err := host.Iterate(bounds(prefix))
 	if err != nil {
@@ -176,7 +177,7 @@ func (l layout) readElements(ctx context.Context, host Host, key string, kind ob
 	})
 	switch {
 	case ctx.Err() != nil:
-		return nil, ErrEnded
+		return nil, engine.ErrStopped
 	case err == nil && items.Empty():
 		err = object.ErrDamaged
 	}

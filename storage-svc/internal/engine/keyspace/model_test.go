@@ -336,7 +336,7 @@ func (x *trial) sweep() {
 	}
 	sc, err := x.store.Scan(x.t.Context(), x.desc, &plan.KeyspaceScan{}, nil)
 	for must(x.t, err); !sc.Done(); {
-		rows, err := sc.Next(x.t.Context(), x.Upkeep)
+		rows, err := sc.Next(x.t.Context(), x.Propose)
 		must(x.t, err)
 		read = append(read, x.same(rows)...)
 	}

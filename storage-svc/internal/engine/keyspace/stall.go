@@ -48,5 +48,5 @@ func (p *patience) await(st *Store, wait func(context.Context) error) error {
 }
 
 // settle and writeBehind are those of the Host within a step. Their errors may be a notYet.
-func (st *Store) settle() error      { return st.settling.await(st, st.host.Settle) }
+func (st *Store) settle() error      { return st.settling.await(st, st.host.AwaitApplied) }
 func (st *Store) writeBehind() error { return st.writingBehind.await(st, st.host.WriteBehind) }

@@ -54,7 +54,7 @@ func TestOthersGoOnWhileTheDiskIsStalled(t *testing.T) {
 			sc, err := h.store.Scan(h.t.Context(), h.desc, &plan.KeyspaceScan{}, nil)
 			n := 0
 			for must(h.t, err); !sc.Done(); {
-				n += h.rows(sc.Next(h.t.Context(), h.Upkeep))
+				n += h.rows(sc.Next(h.t.Context(), h.Propose))
 			}
 			return n, 1002
 		},

@@ -2,80 +2,25 @@ package keyspace
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"nodedb.internal/services/redis/keyspace/command"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/storage-svc/internal/engine"
 )
 
-// Host is the shard of a Store, during one run. What waits fails once that is over.
-type Host interface {
-	// Now is the shard's clock, in milliseconds since 1970.
-	Now() int64
-	// Keyspaces returns those that may have keys here.
-	Keyspaces() []*catalog.Collection
-	// Space is an error while the disk is full.
-	Space() error
-
-	// Applied returns the value of a key, which is the caller's; nil if there is none.
-	Applied(key []byte) ([]byte, error)
-	// Iterate sees at least what was applied before the last WriteBehind.
-	Iterate(lower, upper []byte) (*pebble.Iterator, error)
-	WriteBehind(ctx context.Context) error
-	// Settle waits until all entries so far are applied.
-	Settle(ctx context.Context) error
-
-	// Set, Delete and DeleteRange collect the writes of the next Proposal, unless Discard comes before.
-	Set(key, val []byte)
-	Delete(key []byte)
-	DeleteRange(lower, upper []byte)
-	Discard()
-	// Upkeep is the Propose of what nobody has asked for.
-	Upkeep(Proposal) error
-
-	// Lock tells whether a transaction has locked a prefix, or has written it with an entry that is not
-	// applied yet. Locks returns those of a keyspace that are locked.
-	Lock(prefix []byte) (held, pending bool)
-	Locks(id catalog.ID) [][]byte
-	// Undecided tells whether a transaction has prepared keys of a keyspace. With abort the open ones that
-	// have used it are ended. AwaitPrepared waits until those that have so far are decided.
-	Undecided(id catalog.ID, abort bool) bool
-	AwaitPrepared(ctx context.Context, id catalog.ID) error
-
-	// Forward sends messages to the shard of keyspace.Home.
-	Forward(ctx context.Context, messages []byte) error
-	// Missed tells that shard that messages were lost until a time.
-	Missed(ctx context.Context, until time.Time) error
-}
-
-// Proposal is what a step asks of the log.
-type Proposal struct {
-	// Applied is nil unless it needs an entry. Then it is to be called once that is applied.
-	Applied func()
-	// Publishes: it has messages, and the answer is to come after Applied and Store.Deliver.
-	Publishes bool
-	// Rests: the answer tells of entries that are not applied yet, and waits until they are durable.
-	Rests bool
-	// Answer, unless nil, is worth remembering for who does not get it.
-	Answer []byte
-}
-
-// Propose puts the writes that Host has collected into an entry, behind those of all steps before. After
+// Propose puts the writes that the host has collected into an entry, behind those of all steps before. After
 // an error they never will be.
-type Propose func(Proposal) error
+type Propose func(engine.Proposal) error
 
 // Store has the keyspaces of a shard in memory while one run of its leader lasts. It is safe for
 // concurrent use, and takes one step at a time: a batch, a portion of a scan or of its own work. The
 // shard's own mutex is taken within a step, never around one, so that a long step holds up no table of SQL.
 type Store struct {
 	shard  uint32
-	host   Host
+	host   engine.Host
 	memory *Memory
 	ctx    context.Context // ends with the run
 	tasks  sync.WaitGroup
@@ -128,7 +73,7 @@ type stepping struct {
 }
 
 // NewStore returns the store of a run, which ends with ctx. Tend must follow.
-func NewStore(ctx context.Context, shard uint32, home bool, host Host, memory *Memory) *Store {
+func NewStore(ctx context.Context, shard uint32, home bool, host engine.Host, memory *Memory) *Store {
 	st := &Store{
 		shard: shard, host: host, memory: memory, ctx: ctx, wake: make(chan struct{}, 1),
 		long: make(chan struct{}, 1), loads: make(chan struct{}, loadsAside),
@@ -139,9 +84,6 @@ func NewStore(ctx context.Context, shard uint32, home bool, host Host, memory *M
 	st.applied.Store(st.version)
 	return st
 }
-
-// ErrEnded is what a Store answers once its run is over.
-var ErrEnded = errors.New("the run has ended")
 
 // step has f work on a keyspace, and proposes what it has changed. After an error it has changed nothing.
 func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propose, f func(*table) error) error {
@@ -184,7 +126,7 @@ func (st *Store) begin(ctx context.Context, c *catalog.Collection) (*table, erro
 			return nil, err
 		}
 	}
-	return nil, ErrEnded
+	return nil, engine.ErrStopped
 }
 
 // table returns that of a keyspace, which it opens if need be.
@@ -208,8 +150,8 @@ func (t *table) propose(propose Propose) error {
 			t.write(s)
 		}
 	}
-	p := Proposal{Rests: st.inFlight(st.rests), Publishes: len(st.messages) > 0, Answer: st.answer}
-	if version, messages := st.version, st.messages; len(st.dirty) > 0 || st.wrote || p.Publishes {
+	p := engine.Proposal{ReadUnapplied: st.inFlight(st.rests), AwaitApply: len(st.messages) > 0, Answer: st.answer}
+	if version, messages := st.version, st.messages; len(st.dirty) > 0 || st.wrote || p.AwaitApply {
 		p.Applied = func() {
 			st.applied.Store(version)
 			st.hub.post(messages)

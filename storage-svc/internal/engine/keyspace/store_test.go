@@ -15,6 +15,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
+	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
@@ -301,9 +302,9 @@ func TestKeysAreReadAsTheirRowsAreTaken(t *testing.T) {
 		h.do("setrange %s %d x", k.Key, pieceBytes/2)
 	}
 	for name, read := range map[string]func(Yield) error{
-		"get": func(y Yield) error { return h.store.Get(t.Context(), h.desc, keys, nil, h.Upkeep, y) },
+		"get": func(y Yield) error { return h.store.Get(t.Context(), h.desc, keys, nil, h.Propose, y) },
 		"lend": func(y Yield) error {
-			return h.store.Lend(t.Context(), h.desc, &plan.KeyspaceLend{Keys: keys}, nil, h.Upkeep, y)
+			return h.store.Lend(t.Context(), h.desc, &plan.KeyspaceLend{Keys: keys}, nil, h.Propose, y)
 		},
 	} {
 		for _, refusal := range []error{nil, errors.New("too much")} {
@@ -382,7 +383,7 @@ func TestALendWithoutItsLockChangesNothing(t *testing.T) {
 		go h.store.Await(t.Context(), h.desc, op)
 		synctest.Wait()
 		lost := errors.New("the lock has gone")
-		if err := h.store.Lend(t.Context(), h.desc, &plan.KeyspaceLend{Keys: named("s")}, nil, func(Proposal) error { return lost }, nil); err != lost {
+		if err := h.store.Lend(t.Context(), h.desc, &plan.KeyspaceLend{Keys: named("s")}, nil, func(engine.Proposal) error { return lost }, nil); err != lost {
 			t.Fatal(err)
 		}
 		h.do("xadd s * f v")
@@ -402,7 +403,7 @@ func TestWatchSeesATransactionThatWritesTheSame(t *testing.T) {
 		var dump []byte
 		if writes {
 			dump = []byte(rows[0].Cols[1].At(0).Str())
-			must(t, h.store.Storing(t.Context(), h.desc, keys, h.Upkeep))
+			must(t, h.store.Storing(t.Context(), h.desc, keys, h.Propose))
 		}
 		h.commit("a", dump)
 		if changed := h.do("%s a", keyspace.Mark) != before; changed != writes {

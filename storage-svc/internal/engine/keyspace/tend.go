@@ -28,7 +28,7 @@ func (st *Store) Tend() {
 	defer st.close()
 	st.tasks.Go(st.carry)
 	for st.ctx.Err() == nil {
-		keyspaces := st.host.Keyspaces()
+		keyspaces := st.host.Collections()
 		st.dropOthers(keyspaces)
 		for _, c := range keyspaces {
 			st.tend(c)
@@ -49,7 +49,7 @@ const tendPortions = 64
 func (st *Store) tend(c *catalog.Collection) {
 	for range tendPortions {
 		var more bool
-		err := st.step(st.ctx, c, st.host.Upkeep, func(t *table) (err error) {
+		err := st.step(st.ctx, c, st.host.Propose, func(t *table) (err error) {
 			evicts, recalls := st.evict(st.memory.easy()), t.recallSome()
 			for _, key := range slices.Collect(maps.Keys(t.recheck)) {
 				delete(t.recheck, key)
@@ -62,7 +62,7 @@ func (st *Store) tend(c *catalog.Collection) {
 			more = more || evicts || recalls
 			return err
 		})
-		if err != nil || !more || st.host.Settle(st.ctx) != nil {
+		if err != nil || !more || st.host.AwaitApplied(st.ctx) != nil {
 			return
 		}
 	}

@@ -40,7 +40,7 @@ func (st *Store) Await(ctx context.Context, c *catalog.Collection, op *plan.Keys
 	slices.Sort(w.keys)
 	w.keys = slices.Compact(w.keys)
 	var in *table
-	err = st.step(ctx, c, st.host.Upkeep, func(t *table) error {
+	err = st.step(ctx, c, st.host.Propose, func(t *table) error {
 		if !slices.ContainsFunc(w.keys, func(key string) bool { return t.ready(w, key) > 0 }) {
 			in = t
 			t.enter(w)

@@ -22,7 +22,7 @@ type walk struct {
 
 // open makes the table of a keyspace.
 func (st *Store) open(c *catalog.Collection) (*table, error) {
-	locked := st.host.Locks(c.ID) // before the moment: what commits later is among them
+	locked := st.host.LockedPrefixes(c.ID, mvcc.Heads) // before the moment: what commits later is among them
 	t := &table{st: st, layout: layout{shard: st.shard}, warming: true, lines: map[string]*line{}, recheck: map[string]struct{}{}}
 	t.describe(c)
 	it, err := t.moment()

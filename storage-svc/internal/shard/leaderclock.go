@@ -9,12 +9,12 @@ import (
 	"nodedb.internal/services/base/tso"
 )
 
-// keyClock is the time by which keys expire. A leader sets it as it begins, and from there it follows the
+// leaderClock is the time that stateful engines see, by which keys expire. A leader sets it as it begins, and from there it follows the
 // monotonic clock: it never goes back within a run. It is safe for concurrent use.
 //
 // Keys must not expire early, so it goes only as far as both the time of day and the oracle say. The oracle
 // alone would not do: it is seconds ahead after its restart.
-type keyClock struct {
+type leaderClock struct {
 	base atomic.Int64 // its reading at processStart, in ns since 1970
 	// ahead is how far the time of day was ahead of it when it was set.
 	ahead atomic.Int64
@@ -26,7 +26,7 @@ var processStart = time.Now()
 const clockSlack = time.Second
 
 // now returns milliseconds since 1970.
-func (c *keyClock) now() int64 {
+func (c *leaderClock) now() int64 {
 	return (c.base.Load() + int64(time.Since(processStart))) / int64(time.Millisecond)
 }
 
@@ -34,7 +34,7 @@ func (c *keyClock) now() int64 {
 func baseOfDay() int64 { return clock.Now().UnixNano() - int64(time.Since(processStart)) }
 
 // set sets it by a timestamp that was asked for at a time of day; unless anew, only forward.
-func (c *keyClock) set(asked time.Time, fresh uint64, anew bool) {
+func (c *leaderClock) set(asked time.Time, fresh uint64, anew bool) {
 	day := baseOfDay()
 	base := day
 	if behind := asked.Sub(tso.Time(fresh)); behind > clockSlack {
@@ -48,7 +48,7 @@ func (c *keyClock) set(asked time.Time, fresh uint64, anew bool) {
 }
 
 // check sets it again where the time of day has jumped ahead: the monotonic clock stands while a machine sleeps.
-func (c *keyClock) check(ctx context.Context, s *Shard) error {
+func (c *leaderClock) check(ctx context.Context, s *Shard) error {
 	if base := c.base.Load(); base == 0 || baseOfDay()-base-c.ahead.Load() < int64(clockSlack) {
 		return nil
 	}

@@ -10,7 +10,6 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/testkit"
-	"nodedb.internal/storage-svc/internal/engine/keyspace"
 )
 
 type warned struct {
@@ -18,8 +17,8 @@ type warned struct {
 	until chan time.Time
 }
 
-func (w warned) Missed(_ context.Context, until time.Time) error {
-	w.until <- until
+func (w warned) Send(_ context.Context, _ uint16, op func() plan.Op) error {
+	w.until <- time.Now().Add(-op().(*plan.Feed).Age)
 	return nil
 }
 
@@ -28,7 +27,7 @@ func TestANewRunSaysThatMessagesMayBeLost(t *testing.T) {
 	openSite(t, testkit.NewDisk(1), 1, nil, func(o *Options) {
 		f, c := &catalog.Follower{}, &catalog.Collection{ID: 20000, Version: 1, Name: "k", Engine: catalog.Keyspace, Spread: true}
 		f.Put(catalog.Edit(catalog.Build(c)).SetShards(catalog.EvenShards(2, "n1")).Snapshot(2))
-		o.First, o.Catalog, o.Peers, o.KeyMemory = catalog.VShards/2, f, w, keyspace.NewMemory(1<<20)
+		o.First, o.Catalog, o.Peers = catalog.VShards/2, f, w
 	})
 	opened := time.Now()
 	select {
