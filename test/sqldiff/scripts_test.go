@@ -17,6 +17,14 @@ var record = flag.Bool("record", false, "record PostgreSQL's answers to the scri
 // maxFailures is how many differences of a script are printed.
 const maxFailures = 200
 
+// checksViewsOnConflict is the first server_version_num of PostgreSQL 15 in which ON CONFLICT DO UPDATE
+// fails at a row that the view hides.
+const checksViewsOnConflict = 150020
+
+// minimumVersions lists the scripts that older releases of PostgreSQL 15 answer differently. Such a
+// release is neither recorded nor compared with.
+var minimumVersions = map[string]int{"viewupserts": checksViewsOnConflict}
+
 // TestScripts runs every script on a new NodeDB. By default it compares the answers with those
 // recorded from PostgreSQL, in the script's recorded mode. With NODEDB_TEST_LONG it compares them
 // with a live PostgreSQL in every mode, and checks that the recordings are current. With -record
@@ -45,10 +53,13 @@ func TestScripts(t *testing.T) {
 				t.Fatal(err)
 			}
 			s := &scriptTest{name: name, statements: statements, excuses: excuses}
-			if *record {
+			tooOld := postgres != nil && minimumVersions[name] != 0 && serverVersion(t, postgres.DSN()) < minimumVersions[name]
+			if tooOld {
+				t.Logf("using the recording, because the installed PostgreSQL is older than %d", minimumVersions[name])
+			} else if *record {
 				s.record(t, postgres)
 			}
-			if length.Sample() {
+			if length.Sample() || tooOld {
 				s.compareWithRecording(t)
 			} else {
 				s.compareWithPostgres(t, postgres)

@@ -1,6 +1,7 @@
 package sqldiff
 
 import (
+	"strconv"
 	"testing"
 
 	"nodedb.internal/embedded"
@@ -34,6 +35,25 @@ func connectPair(t *testing.T, postgres, nodedb string) *Pair {
 	}
 	t.Cleanup(p.Close)
 	return p
+}
+
+// serverVersion returns the server_version_num of a server.
+func serverVersion(t *testing.T, dsn string) int {
+	t.Helper()
+	c, err := Dial(t.Context(), dsn, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	o := c.Run(t.Context(), &Statement{SQL: "SHOW server_version_num"}, Simple)
+	if o.Err != nil || o.Lost != nil {
+		t.Fatal(o)
+	}
+	version, err := strconv.Atoi(string(o.Results[0].Rows[0][0]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return version
 }
 
 // resetPostgres replaces the database with an empty one and drops the roles that tests created.

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,6 +13,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 )
 
 // securedTarget is secured for the table that is written.
@@ -145,17 +147,21 @@ func (b *binder) checkNew(lo *optimize.Lowerer, t *secured, m *physical.RowMaker
 	return err
 }
 
-// secureInsert applies the policies to INSERT or UPSERT, whose plan has its shape.
+// secureInsert applies row policies and the conditions of views to INSERT or UPSERT, whose plan has its shape.
 func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *insertion, ctes *cteScope) error {
 	q := ins.stmt
 	t, err := b.securedTarget(ins.coll)
-	if t == nil {
+	if err != nil || t == nil && (b.through[ins.coll] == nil || !updatesOnConflict(n)) {
 		return err
 	}
-	row := b.scan(t.table).Out
-	it := rowItem(t.table, insertedAs(q), row)
-	if _, err := b.seenThrough(ins.coll, it); err != nil {
+	row := b.scan(ins.coll).Out
+	it := rowItem(ins.coll, insertedAs(q), row)
+	shown, err := b.seenThrough(ins.coll, it)
+	if err != nil {
 		return err
+	}
+	if t == nil {
+		return b.secureConflict(lo, n, b.through[ins.coll].demandVisible(nil, shown), nil, madeAs(n.Maker, row))
 	}
 	reads, err := b.returnsRow(scope{items: []*scopeItem{it}, ctes: ctes}, q.Returning, row)
 	if err != nil {
@@ -168,7 +174,7 @@ func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *ins
 	if n.Overwrite && t.table.Engine.Has(catalog.Updates) {
 		overwriteByConflict(n)
 	}
-	if !(n.Overwrite && t.table.Engine.Has(catalog.Entries)) && (n.Conflict == nil || len(n.Conflict.Set) == 0) {
+	if !(n.Overwrite && t.table.Engine.Has(catalog.Entries)) && !updatesOnConflict(n) {
 		return nil
 	}
 	old, err := b.demand(t, conflictRow, row, commands(catalog.UpdateRight, reads)...)
@@ -180,7 +186,7 @@ func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *ins
 		return err
 	}
 	if n.Conflict != nil {
-		return secureConflict(lo, n, old, changed, madeAs(n.Maker, row))
+		return b.secureConflict(lo, n, b.through[ins.coll].demandVisible(old, shown), changed, madeAs(n.Maker, row))
 	}
 	lo.Plan.Shape = entryShape
 	if n.Replaced, err = overRows(lo, n.Maker, old, row); err == nil {
@@ -188,6 +194,8 @@ func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *ins
 	}
 	return err
 }
+
+func updatesOnConflict(n *physical.Insert) bool { return n.Conflict != nil && len(n.Conflict.Set) > 0 }
 
 // overwriteByConflict makes UPSERT an ON CONFLICT DO UPDATE, which sees the row that is there. It
 // stays where no row can be changed: all columns are the key, or that is hidden.
@@ -204,9 +212,15 @@ func overwriteByConflict(n *physical.Insert) {
 	}
 }
 
-// secureConflict has the row that is there judged before anything is computed of it, and then what
-// it becomes: by shards if they can, else by the gateway.
-func secureConflict(lo *optimize.Lowerer, n *physical.Insert, old, changed expr.Expr, cols optimize.Layout) (err error) {
+// secureConflict makes ON CONFLICT DO UPDATE check the existing row with old before anything is
+// computed from it, and the updated row with changed. Either may be nil. Shards evaluate the checks
+// if they can, and the gateway does otherwise.
+func (b *binder) secureConflict(lo *optimize.Lowerer, n *physical.Insert, old, changed expr.Expr, cols optimize.Layout) (err error) {
+	if old == nil && changed == nil {
+		return nil
+	}
+	always := &expr.Const{Value: value.NewBool(true), Typ: boolType}
+	old, changed = cmp.Or[expr.Expr](old, always), cmp.Or[expr.Expr](changed, always)
 	if logical.HasSubquery(old) || logical.HasSubquery(changed) {
 		lo.Plan.Shape = partsShape
 	}
@@ -218,6 +232,10 @@ func secureConflict(lo *optimize.Lowerer, n *physical.Insert, old, changed expr.
 	}
 	k, where, check := n.Conflict, forShards(lo, old), forShards(lo, changed)
 	if where == nil || check == nil {
+		if c := n.Maker.Coll; c.Engine.Has(catalog.Objects) {
+			return b.unsupported(-1, "ON CONFLICT DO UPDATE on keyspace \"%s\" is not supported through a view with this condition", c.Name).
+				WithHint("Remove correlated subqueries and functions that are not immutable from the view's WHERE clause.")
+		}
 		lo.Plan.Shape = partsShape
 		n.Replaced, n.Replacing = new(exec.Compiled), new(exec.Compiled)
 		if *n.Replaced, err = exec.Compile(old); err == nil {

@@ -247,6 +247,24 @@ func (b *binder) seenIn(v *catalog.Collection, q *ast.Select, it *scopeItem) (co
 	return b.condition(s, q.Where, "WHERE")
 }
 
+// demandVisible returns the check of an existing row that ON CONFLICT DO UPDATE is about to read.
+// The check evaluates policy, which may be nil, and then the conditions that seenThrough returned,
+// from the bottom up, so that no condition sees a row that an earlier one hides. t may be nil.
+func (t *through) demandVisible(policy expr.Expr, conds []expr.Expr) expr.Expr {
+	check := policy
+	for i, cond := range conds {
+		if cond == nil {
+			continue
+		}
+		visible := expr.DemandVisible(cond, t.views[len(conds)-1-i].Name)
+		if check != nil {
+			visible = optimize.OnlyIf(check, visible, optimize.FalseConst)
+		}
+		check = visible
+	}
+	return check
+}
+
 // checkThrough is seenThrough for the rows that the plan's root has written and yields as cols.
 // It puts the views' CHECK OPTION on top.
 func (b *binder) checkThrough(lo *optimize.Lowerer, p *physical.Prepared, c *catalog.Collection, m *physical.RowMaker, it *scopeItem, cols optimize.Layout) error {

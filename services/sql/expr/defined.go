@@ -21,6 +21,7 @@ var unnamedTable = []fn.Def{
 	{guardedFunc, "value() anyelement", "", func(c *Ctx) (value.Value, error) { return c.Stack[c.Guarded], nil }},
 	{AsComposite, "as_composite(record, record) record", "", asComposite},
 	{demandFunc, "demand(bool, text) bool", "n", demand},
+	{demandVisibleFunc, "demand_visible(bool, text) bool", "n", demandVisible},
 }
 
 func asComposite(row, like value.Value) value.Value {

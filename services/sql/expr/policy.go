@@ -5,7 +5,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-const demandFunc FuncID = 20403
+const (
+	demandFunc        FuncID = 20403
+	demandVisibleFunc FuncID = 20410
+)
 
 // Demand returns the condition that is true where cond is, and else fails for lack of privilege.
 func Demand(cond Expr, message string) Expr {
@@ -16,6 +19,20 @@ func Demand(cond Expr, message string) Expr {
 func demand(_ *Ctx, args []value.Value) (value.Value, error) {
 	if !args[0].IsTrue() {
 		return null, dberr.New(dberr.InsufficientPrivilege, "%s", args[1].Str())
+	}
+	return args[0], nil
+}
+
+// DemandVisible returns a condition that is true where cond, the WHERE clause of a view, is true.
+// Elsewhere it fails, because ON CONFLICT DO UPDATE has met a row that the view hides.
+func DemandVisible(cond Expr, view string) Expr {
+	name := value.NewText(view)
+	return &Call{Func: demandVisibleFunc, Args: []Expr{cond, &Const{Value: name, Typ: name.Type()}}, Typ: value.Of(value.Bool)}
+}
+
+func demandVisible(_ *Ctx, args []value.Value) (value.Value, error) {
+	if !args[0].IsTrue() {
+		return null, dberr.New(dberr.ObjectNotInPrerequisiteState, "conflicting row is not visible through view \"%s\"", args[1].Str())
 	}
 	return args[0], nil
 }
