@@ -10,8 +10,9 @@ func (s *ColumnSet) Add(id int) {
 	(*s)[id>>6] |= 1 << (id & 63)
 }
 
+// Has is false for a negative ID, which a layout uses for a placeholder column.
 func (s ColumnSet) Has(id int) bool {
-	return id>>6 < len(s) && s[id>>6]&(1<<(id&63)) != 0
+	return id >= 0 && id>>6 < len(s) && s[id>>6]&(1<<(id&63)) != 0
 }
 
 func (s *ColumnSet) AddColumns(cs []Column) {
