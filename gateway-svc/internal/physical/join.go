@@ -27,6 +27,7 @@ type (
 		On          *exec.Compiled
 		OnText      string
 		Lateral     bool
+		Keep        []int // the columns of Left that On and the result have; nil means all
 		Out         []value.Type
 	}
 )
@@ -36,22 +37,35 @@ var (
 	_ Node = (*LoopJoin)(nil)
 )
 
-func joinTypes(k exec.JoinKind, l, r Node) []value.Type {
+func joinTypes(k exec.JoinKind, l []value.Type, r Node) []value.Type {
 	if k == exec.SemiJoin || k == exec.AntiJoin {
-		return l.Types()
+		return l
 	}
-	return append(append([]value.Type(nil), l.Types()...), r.Types()...)
+	return append(append([]value.Type(nil), l...), r.Types()...)
+}
+
+// KeptTypes returns the types of the columns of n that keep lists. A nil keep means all columns.
+func KeptTypes(n Node, keep []int) []value.Type {
+	all := n.Types()
+	if keep == nil {
+		return all
+	}
+	types := make([]value.Type, len(keep))
+	for i, c := range keep {
+		types[i] = all[c]
+	}
+	return types
 }
 
 // NewHashJoin completes j.
 func NewHashJoin(j *HashJoin) *HashJoin {
-	j.Out = joinTypes(j.Kind, j.Left, j.Right)
+	j.Out = joinTypes(j.Kind, j.Left.Types(), j.Right)
 	return j
 }
 
 // NewLoopJoin completes j.
 func NewLoopJoin(j *LoopJoin) *LoopJoin {
-	j.Out = joinTypes(j.Kind, j.Left, j.Right)
+	j.Out = joinTypes(j.Kind, KeptTypes(j.Left, j.Keep), j.Right)
 	return j
 }
 
@@ -94,7 +108,7 @@ func (j *LoopJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	if err != nil {
 		return nil, err
 	}
-	n := &exec.NestedLoop{Outer: l, Kind: j.Kind, On: j.On, OuterTypes: j.Left.Types(), InnerType: j.Right.Types(), C: x.C}
+	n := &exec.NestedLoop{Outer: l, Kind: j.Kind, On: j.On, Keep: j.Keep, OuterTypes: KeptTypes(j.Left, j.Keep), InnerType: j.Right.Types(), C: x.C}
 	if j.Lateral {
 		n.Inner = &lateral{node: j.Right, x: x}
 		return n, nil

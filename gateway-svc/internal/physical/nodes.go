@@ -22,6 +22,7 @@ type (
 	// SetFunc adds the columns of set-returning calls.
 	SetFunc struct {
 		Input      Node
+		Keep       []int // the columns of Input that the result has; nil means all
 		Calls      []exec.SetCall
 		Names      []string // for EXPLAIN
 		Ordinality bool
@@ -142,7 +143,7 @@ func (n *SetFunc) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 	if err != nil {
 		return nil, err
 	}
-	return &exec.ProjectSet{Input: in, Calls: n.Calls, Ordinality: n.Ordinality, InputTypes: n.Input.Types(), C: x.C}, nil
+	return &exec.ProjectSet{Input: in, Calls: n.Calls, Ordinality: n.Ordinality, Keep: n.Keep, InputTypes: KeptTypes(n.Input, n.Keep), C: x.C}, nil
 }
 
 // Open makes the operator.

@@ -304,10 +304,10 @@ func (o *joinOutput) test(c *expr.Ctx, on *Compiled, l *value.Batch, i int, r *v
 	}
 	o.probe.Reset(o.types)
 	for k := range o.lt {
-		o.probe.Cols[k].Append(l.Cols[k].At(i))
+		o.probe.Cols[k].AppendRange(&l.Cols[k], i, i+1)
 	}
 	for k := range o.rt {
-		o.probe.Cols[len(o.lt)+k].Append(r.Cols[k].At(j))
+		o.probe.Cols[len(o.lt)+k].AppendRange(&r.Cols[k], j, j+1)
 	}
 	o.probe.N = 1
 	v, err := on.Eval(c, &o.probe, 0)

@@ -25,9 +25,13 @@ type NestedLoop struct {
 	On                    *Compiled
 	OuterTypes, InnerType []value.Type
 	C                     *expr.Ctx
+	// Keep lists the columns of Outer that On and the result have, and that OuterTypes describes.
+	// The other columns are for Inner only. Nil means all columns.
+	Keep []int
 
 	out       joinOutput
-	left      value.Batch
+	outer     value.Batch
+	left      value.Batch // the kept columns of outer, whose memory it shares
 	leftRow   int
 	inner     Operator // open for leftRow; nil: not yet
 	right     value.Batch
@@ -48,7 +52,7 @@ func (j *NestedLoop) Next(ctx context.Context, b *value.Batch) error {
 	j.out.init(j.Kind, j.OuterTypes, j.InnerType)
 	for {
 		for !j.outerDone && j.leftRow >= j.left.N {
-			err := j.Outer.Next(ctx, &j.left)
+			err := j.Outer.Next(ctx, &j.outer)
 			if err == io.EOF {
 				j.outerDone = true
 				break
@@ -56,6 +60,7 @@ func (j *NestedLoop) Next(ctx context.Context, b *value.Batch) error {
 			if err != nil {
 				return err
 			}
+			pickColumns(&j.left, &j.outer, j.Keep)
 			j.leftRow = 0
 		}
 		if j.outerDone {
@@ -78,7 +83,7 @@ func (j *NestedLoop) Next(ctx context.Context, b *value.Batch) error {
 func (j *NestedLoop) step(ctx context.Context, b *value.Batch) error {
 	o := &j.out
 	if j.inner == nil {
-		op, err := j.Inner.Open(ctx, &j.left, j.leftRow)
+		op, err := j.Inner.Open(ctx, &j.outer, j.leftRow)
 		if err != nil {
 			return err
 		}
@@ -101,7 +106,8 @@ func (j *NestedLoop) step(ctx context.Context, b *value.Batch) error {
 			return err
 		}
 	}
-	o.begin(&j.left, &j.right)
+	o.begin(&j.right)
+	o.most = min(o.most, repeatsPerBatch(&j.left, j.leftRow))
 	for ; j.rightRow < j.right.N && !o.full(); j.rightRow++ {
 		ok := true
 		if j.On != nil {

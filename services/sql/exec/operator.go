@@ -35,6 +35,31 @@ func batchRows(bs ...*value.Batch) int {
 	return min(BatchRows, max(1, BatchBytes/size))
 }
 
+// repeatsPerBatch returns how often a row of b may be repeated in one batch; at least 1.
+func repeatsPerBatch(b *value.Batch, row int) int {
+	size := 1
+	for i := range b.Cols {
+		if c := &b.Cols[i]; !c.Type.Kind.IsFixed() {
+			size += c.At(row).Size()
+		}
+	}
+	return max(1, BatchBytes/size)
+}
+
+// pickColumns makes view a read-only view of the columns of b that keep lists. A nil keep picks all.
+func pickColumns(view, b *value.Batch, keep []int) {
+	view.N, view.Cols = b.N, view.Cols[:0]
+	switch {
+	case b.N == 0:
+	case keep == nil:
+		view.Cols = append(view.Cols, b.Cols...)
+	default:
+		for _, c := range keep {
+			view.Cols = append(view.Cols, b.Cols[c])
+		}
+	}
+}
+
 // Drain reads op to its end and hands each batch that is not empty to f. The
 // batch is reused for the next one.
 func Drain(ctx context.Context, op Operator, f func(*value.Batch) error) error {

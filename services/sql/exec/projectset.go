@@ -36,9 +36,13 @@ type ProjectSet struct {
 	Ordinality bool
 	InputTypes []value.Type
 	C          *expr.Ctx
+	// Keep lists the columns of Input that the result has, and that InputTypes describes. The other
+	// columns are for Calls only. Nil means all columns.
+	Keep []int
 
 	types []value.Type
 	in    value.Batch
+	kept  value.Batch // the kept columns of in, whose memory it shares
 	row   int
 	open  []expr.Rows // of the row at hand; nil entries are at their end
 	begun bool
@@ -74,6 +78,7 @@ func (p *ProjectSet) Next(ctx context.Context, b *value.Batch) error {
 			if err := p.Input.Next(ctx, &p.in); err != nil {
 				return err
 			}
+			pickColumns(&p.kept, &p.in, p.Keep)
 			p.row, p.begun = 0, false
 			continue
 		}
@@ -94,12 +99,24 @@ func (p *ProjectSet) Next(ctx context.Context, b *value.Batch) error {
 			p.begun = false
 			continue
 		}
-		b.AppendRow(p.vals)
-		if b.Bytes() > BatchBytes {
+		p.appendRow(b)
+		if b.Bytes() > BatchBytes/2 { // a value that is large enough to be shared stays alone
 			break
 		}
 	}
 	return ctx.Err()
+}
+
+// appendRow adds the current input row to b, followed by the values that step has produced.
+func (p *ProjectSet) appendRow(b *value.Batch) {
+	for c := range b.Cols {
+		if c < len(p.InputTypes) {
+			b.Cols[c].AppendRange(&p.kept.Cols[c], p.row, p.row+1)
+		} else {
+			b.Cols[c].Append(p.vals[c])
+		}
+	}
+	b.N++
 }
 
 func (p *ProjectSet) begin() error {
@@ -109,9 +126,6 @@ func (p *ProjectSet) begin() error {
 			return err
 		}
 		p.open[i] = rows
-	}
-	for c := range p.InputTypes {
-		p.vals[c] = p.in.Cols[c].At(p.row)
 	}
 	p.begun, p.n = true, 0
 	return nil

@@ -46,11 +46,26 @@ func (v *Vec) Gather(src *Vec, sel []int32) {
 		if i < 0 || src.IsNull(int(i)) {
 			v.setNull(v.n)
 		} else {
-			v.data = append(v.data, src.data[src.off[i]:src.off[i+1]]...)
+			v.appendCell(src.data[src.off[i]:src.off[i+1]])
 		}
 		v.off = append(v.off, uint32(len(v.data)))
 		v.n++
 	}
+}
+
+// sharedCellBytes is the size from which a column shares a value's memory instead of copying it.
+// Rows of this size travel in batches of one, so a join that repeats such a value for many rows
+// does work that is independent of the value's size.
+const sharedCellBytes = 64 << 10
+
+// appendCell adds the bytes of one value of another column. Sharing them is safe because the data of
+// a column is never overwritten, and the capacity is cut so that a later append copies.
+func (v *Vec) appendCell(cell []byte) {
+	if len(cell) >= sharedCellBytes && len(v.data) == 0 {
+		v.data = cell[:len(cell):len(cell)]
+		return
+	}
+	v.data = append(v.data, cell...)
 }
 
 // AppendRange adds rows [from, to) of src, which has the columns of b.
@@ -69,7 +84,11 @@ func (v *Vec) appendRange(src *Vec, from, to int) {
 			v.off = append(v.off, 0)
 		}
 		shift := uint32(len(v.data)) - src.off[from]
-		v.data = append(v.data, src.data[src.off[from]:src.off[to]]...)
+		if cells := src.data[src.off[from]:src.off[to]]; to-from == 1 {
+			v.appendCell(cells)
+		} else {
+			v.data = append(v.data, cells...)
+		}
 		for _, end := range src.off[from+1 : to+1] {
 			v.off = append(v.off, end+shift)
 		}

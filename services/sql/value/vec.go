@@ -105,6 +105,9 @@ func (v *Vec) Truncate(n int) {
 // Reset empties the column for another use. Values handed out stay good.
 func (v *Vec) Reset(t Type) {
 	size := cap(v.data)
+	if v.n == 1 && size >= sharedCellBytes {
+		size = 0 // the next value is likely to be shared too; see appendCell
+	}
 	*v = Vec{Type: t, nulls: v.nulls[:0], fix: v.fix[:0], off: v.off[:0]}
 	if !t.Kind.IsFixed() {
 		v.off = append(v.off, 0)

@@ -30,6 +30,18 @@ func (l Layout) index(id int) int {
 	return -1
 }
 
+// only returns the columns of l that are in need, and their positions in l, which are never nil. An
+// operator that repeats its input rows uses it to leave out wide columns that nothing above reads.
+func (l Layout) only(need logical.ColumnSet) (kept Layout, positions []int) {
+	positions = []int{}
+	for i, id := range l {
+		if need.Has(id) {
+			kept, positions = append(kept, id), append(positions, i)
+		}
+	}
+	return kept, positions
+}
+
 // Lowered is a lowered rel. A read to which work may still be pushed has open set;
 // node and cols are set by close.
 type Lowered struct {

@@ -39,7 +39,7 @@ func (lo *Lowerer) join(r *logical.Join, need logical.ColumnSet) (Lowered, error
 	}
 	both := append(append(Layout(nil), l.cols...), rr.cols...)
 	if len(eqs) == 0 {
-		return lo.loopJoin(r, l, rr, both, false)
+		return lo.loopJoin(r, l, rr, both, nil)
 	}
 	j := &physical.HashJoin{Left: l.Node, Right: rr.Node, Kind: r.Kind, Single: r.Single, NotIn: r.NotIn}
 	hashed := map[int]bool{}
@@ -111,12 +111,13 @@ func (lo *Lowerer) joined(k exec.JoinKind, l, both Layout) Layout {
 	return both
 }
 
-func (lo *Lowerer) loopJoin(r *logical.Join, l, rr Lowered, both Layout, lateral bool) (Lowered, error) {
+// loopJoin lowers a join that tries all pairs. keep is physical.LoopJoin.Keep, and l.cols has only those columns.
+func (lo *Lowerer) loopJoin(r *logical.Join, l, rr Lowered, both Layout, keep []int) (Lowered, error) {
 	on, x, err := lo.Compile(logical.Conjunction(r.On), both)
 	if err != nil {
 		return Lowered{}, err
 	}
-	j := &physical.LoopJoin{Left: l.Node, Right: rr.Node, Kind: r.Kind, On: on, Lateral: lateral}
+	j := &physical.LoopJoin{Left: l.Node, Right: rr.Node, Kind: r.Kind, On: on, Lateral: r.Lateral, Keep: keep}
 	if on != nil {
 		j.OnText = expr.Format(x)
 	}
@@ -137,7 +138,9 @@ func (lo *Lowerer) lateral(r *logical.Join, need logical.ColumnSet) (Lowered, er
 	if inner.Reads > 0 {
 		lo.Reads += 2
 	}
-	return lo.loopJoin(r, l, rr, append(append(Layout(nil), l.cols...), rr.cols...), true)
+	var keep []int
+	l.cols, keep = l.cols.only(need)
+	return lo.loopJoin(r, l, rr, slices.Concat(l.cols, rr.cols), keep)
 }
 
 // equalities finds the conditions l = r between two sets of columns.

@@ -38,8 +38,8 @@ func (lo *Lowerer) setFunc(r *logical.SetFunc, need logical.ColumnSet) (Lowered,
 	if err != nil {
 		return Lowered{}, err
 	}
-	n := &physical.SetFunc{Input: in.Node, Ordinality: r.Ordinality}
-	n.Out = append(n.Out, in.Node.Types()...)
+	cols, keep := in.cols.only(need)
+	n := &physical.SetFunc{Input: in.Node, Keep: keep, Ordinality: r.Ordinality, Out: physical.KeptTypes(in.Node, keep)}
 	for _, c := range r.Calls {
 		x, err := lo.LowerExpr(c, in.cols)
 		if err != nil {
@@ -57,7 +57,6 @@ func (lo *Lowerer) setFunc(r *logical.SetFunc, need logical.ColumnSet) (Lowered,
 		n.Names = append(n.Names, expr.Format(x))
 		n.Out = append(n.Out, sc.Types...)
 	}
-	cols := append(Layout(nil), in.cols...)
 	for _, c := range r.Added {
 		cols = append(cols, c.ID)
 	}
