@@ -355,6 +355,7 @@ type savepoint struct {
 	raised   int
 	locks    locks.Mark
 	audited  int
+	readOnly bool // the block's mode, which both ROLLBACK TO and RELEASE restore
 }
 
 // current returns the block that a statement runs in: the open one, a new
@@ -435,7 +436,11 @@ func (b *block) transaction(c *txn.Coordinator) *txn.Txn {
 
 // begin gives the block a transaction. Caller holds b.mu.
 func (b *block) begin(c *txn.Coordinator) {
-	b.txn = c.Begin(b.options.level, b.options.readOnly)
+	readOnly := b.options.readOnly
+	if len(b.saved) > 0 { // a mode that was set after a savepoint does not last
+		readOnly = b.saved[0].readOnly
+	}
+	b.txn = c.Begin(b.options.level, readOnly)
 	if b.over { // a statement that goes on for a moment has nobody who would end another one
 		_ = b.txn.Rollback(context.Background())
 	}

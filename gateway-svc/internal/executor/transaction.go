@@ -230,7 +230,7 @@ func (x *execution) savepoint(b *block, name string) error {
 	mark := b.transaction(x.g.deps.Coordinator).Mark()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Mark(&b.locks), b.trail.step()})
+	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Mark(&b.locks), b.trail.step(), b.options.readOnly})
 	x.res.Tag = "SAVEPOINT"
 	return nil
 }
@@ -258,6 +258,7 @@ func (x *execution) release(b *block, name string) error {
 	if i < 0 {
 		return noSavepoint(name)
 	}
+	b.options.readOnly = b.saved[i].readOnly
 	b.forget(i)
 	x.res.Tag = "RELEASE"
 	return nil
@@ -330,6 +331,7 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 	b.mu.Lock()
 	b.bad, b.wrote, b.counters = false, to.wrote, b.counters[:to.counters]
 	b.raised.Keep(to.raised)
+	b.options.readOnly = to.readOnly
 	b.mu.Unlock()
 	x.view.undo(b, to.changes)
 	x.g.deps.Locks.Back(&b.locks, to.locks)
