@@ -18,7 +18,7 @@ func deparse(names expr.Catalog, c *catalog.Collection, x *catalog.Expr, pretty 
 	if err != nil || len(rest) > 0 {
 		return x.SQL
 	}
-	d := deparser{table: c, pretty: pretty, names: names}
+	d := deparser{table: c, pretty: pretty, names: names, atTimeZone: strings.Contains(x.SQL, " AT TIME ZONE ")}
 	d.collations = collationsIn(e, x.Collations)
 	d.expr(e, nil)
 	if d.unknown {
@@ -76,6 +76,7 @@ type deparser struct {
 	table      *catalog.Collection
 	pretty     bool
 	unknown    bool
+	atTimeZone bool                 // the function timezone was written as AT TIME ZONE
 	collations map[expr.Expr]string // that are yet to be written
 	names      expr.Catalog         // of relations; nil: they are shown by number
 }
@@ -319,6 +320,14 @@ func (d *deparser) call(e *expr.Call) {
 	f := expr.Lookup(e.Func)
 	if f == nil {
 		d.unknown = true
+		return
+	}
+	if d.atTimeZone && f.Name == "timezone" && len(e.Args) == 2 {
+		d.b.WriteByte('(')
+		d.expr(e.Args[1], &expr.IsNull{}) // as under IS NULL, any operator needs parentheses
+		d.b.WriteString(" AT TIME ZONE ")
+		d.expr(e.Args[0], &expr.IsNull{})
+		d.b.WriteByte(')')
 		return
 	}
 	d.plainCall(f, e)

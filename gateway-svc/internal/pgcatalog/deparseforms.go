@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/sql"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/expr/extension"
@@ -116,6 +118,38 @@ func (d *deparser) plainCall(f *expr.Overload, e *expr.Call) {
 		d.expr(a, e)
 	}
 	d.b.WriteByte(')')
+}
+
+// isPlainCall reports whether x, which was bound from text, is a function call that deparse prints as
+// PostgreSQL does. That is not so if binding has lost how a part was written: CURRENT_DATE, calls with
+// a syntax of their own other than AT TIME ZONE, and literals passed to a parameter of any type.
+func isPlainCall(x expr.Expr, text string) bool {
+	if _, ok := x.(*expr.Call); !ok {
+		return false
+	}
+	stmt, _ := sql.ParseOne("SELECT " + text)
+	q, plain := stmt.(*ast.Select)
+	if !plain {
+		return false
+	}
+	format.Query(q, func(node any) any {
+		switch n := node.(type) {
+		case *ast.Select, *ast.Literal, *ast.Cast, *ast.TypeName, *ast.Binary:
+		case *ast.Func:
+			plain = plain && (n.Syntax == ast.PlainCall || n.Syntax == ast.AtTimeZoneCall)
+		default:
+			plain = false
+		}
+		return node
+	})
+	expr.Walk(x, func(x expr.Expr) bool {
+		if c, ok := x.(*expr.Call); ok {
+			f := expr.Lookup(c.Func)
+			plain = plain && f != nil && !slices.ContainsFunc(f.Args, func(t value.Type) bool { return t.Kind == value.Any })
+		}
+		return plain
+	})
+	return plain
 }
 
 func callsExtension(e expr.Expr) (calls bool) {

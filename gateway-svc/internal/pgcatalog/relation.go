@@ -241,10 +241,10 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 	for k, ok := x.(*expr.Cast); ok && !k.Explicit && e.Collations == nil; k, ok = x.(*expr.Cast) {
 		x = k.X // to the column's type, which is not shown
 	}
-	if err == nil && (groupOf(x) == arith || groupOf(x) == op) {
+	if err == nil && (groupOf(x) == arith || groupOf(x) == op || isPlainCall(x, e.SQL)) {
 		s := deparse(names, c, &catalog.Expr{SQL: e.SQL, Bound: expr.Append(nil, x), Collations: e.Collations}, pretty)
 		for _, cast := range []bool{x.Type().Kind != col.Type.Kind, col.Type.Mod != 0} {
-			if cast && pretty { // hidden casts leave their parentheses
+			if cast && pretty && groupOf(x) != atom { // hidden casts leave their parentheses
 				s = "(" + s + ")"
 			}
 		}
@@ -289,8 +289,6 @@ func literalText(s string, t value.Type) string {
 		return s
 	}
 	switch t.Kind {
-	case value.Bpchar:
-		return s + "::bpchar"
 	case value.Int2, value.Int4, value.Int8, value.Bool:
 		v, err := value.Parse(t, s[1:len(s)-1], nil)
 		if err != nil {
@@ -301,7 +299,7 @@ func literalText(s string, t value.Type) string {
 		}
 		return value.TextOf(v, nil)
 	}
-	return s + "::" + value.FormatType(t.Bare())
+	return s + "::" + new(deparser).typeName(t.Bare())
 }
 
 // descriptions are the comments.

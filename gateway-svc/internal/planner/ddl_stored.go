@@ -154,7 +154,9 @@ func (b *binder) defaultExpr(col *catalog.Column, e ast.Expr) (*catalog.Expr, er
 	if err != nil {
 		return nil, err
 	}
-	if _, shown := e.(*ast.Binary); !shown { // operators are shown as they are stored
+	switch e.(type) {
+	case *ast.Binary, *ast.Func: // operators and calls are shown as they are stored
+	default:
 		x = folded
 	}
 	return b.stored(x, e), nil
