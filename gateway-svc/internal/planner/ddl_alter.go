@@ -296,7 +296,7 @@ func (b *binder) addConstraint(c *catalog.Collection, k *ast.Constraint) ([]cata
 		}
 		name := k.Name
 		if name == "" {
-			name = choose(objectName(c.Name, "", "pkey"), b.keyNameTaken(c))
+			name = chooseName(c.Name, "", "pkey", b.keyNameTaken(c))
 		}
 		return []catalog.Action{{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: ids, Name: name}}}, nil
 	}

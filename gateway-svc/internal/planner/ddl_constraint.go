@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"strings"
+
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -143,7 +145,7 @@ func (b *binder) check(coll *catalog.Collection, k pendingCheck, taken func(stri
 	}
 	name := k.name
 	if name == "" {
-		name = choose(objectName(coll.Name, onlyColumn(coll, x), "check"), taken)
+		name = chooseName(coll.Name, onlyColumn(coll, x), "check", taken)
 	}
 	return catalog.Check{Name: name, Expr: *b.stored(x, k.x)}, nil
 }
@@ -180,10 +182,21 @@ func objectName(table, column, label string) string {
 			column = column[:len(column)-1]
 		}
 	}
+	table, column = strings.ToValidUTF8(table, ""), strings.ToValidUTF8(column, "") // drop a character that was cut in two
 	if column != "" {
 		return table + "_" + column + "_" + label
 	}
 	return table + "_" + label
+}
+
+// chooseName returns the first free name that objectName generates. The number that makes a name
+// free is part of the label, so the other parts are shortened to leave room for it.
+func chooseName(table, column, label string, taken func(string) bool) string {
+	name := objectName(table, column, label)
+	for i := 1; taken(name); i++ {
+		name = objectName(table, column, label+itoa(i))
+	}
+	return name
 }
 
 // choose appends the first number that makes a name free.

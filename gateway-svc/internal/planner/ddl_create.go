@@ -285,7 +285,7 @@ func (b *binder) key(c *creation) error {
 		}
 		coll.PrimaryKeyName = c.keyName
 		if c.keyName == "" {
-			coll.PrimaryKeyName = choose(objectName(coll.Name, "", "pkey"), func(n string) bool { return b.relationExists(coll.Schema, n) })
+			coll.PrimaryKeyName = chooseName(coll.Name, "", "pkey", func(n string) bool { return b.relationExists(coll.Schema, n) })
 		}
 		c.names[coll.PrimaryKeyName] = true
 	}

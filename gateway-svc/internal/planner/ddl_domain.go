@@ -68,7 +68,7 @@ func (b *binder) addDomainCheck(t *catalog.Type, k *ast.Constraint) error {
 	case c.HasConstraint(k.Name):
 		return b.errorf(-1, dberr.DuplicateObject, "constraint \"%s\" for domain \"%s\" already exists", k.Name, t.Name)
 	}
-	name := cmp.Or(k.Name, choose(objectName(t.Name, "", "check"), c.HasConstraint))
+	name := cmp.Or(k.Name, chooseName(t.Name, "", "check", c.HasConstraint))
 	check, err := b.check(c, pendingCheck{name: name, x: k.Expr}, c.HasConstraint)
 	check.NotValid = k.NotValid
 	t.Checks = append(t.Checks, check)
@@ -147,7 +147,7 @@ func (b *binder) lookOver(domain catalog.ID, c *catalog.Collection, col *catalog
 			return nil, err
 		}
 	}
-	name := choose(objectName(c.Name, col.Name, "domain"), c.HasConstraint)
+	name := chooseName(c.Name, col.Name, "domain", c.HasConstraint)
 	for _, a := range []catalog.Action{{AddCheck: &catalog.Check{Name: name, Expr: *storedExpr(passes(x), "true"), Domain: domain}}, {DropCheck: name}} {
 		changes = append(changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{a}}})
 	}

@@ -31,7 +31,7 @@ func (b *binder) foreignKey(c *catalog.Collection, k *ast.Constraint, taken func
 		return fk, b.unsupported(k.Pos(), "FOREIGN KEY constraints are not supported on collection \"%s\"", c.Name)
 	}
 	if fk.Name == "" {
-		fk.Name = choose(objectName(c.Name, strings.Join(k.Columns, "_"), "fkey"), taken)
+		fk.Name = chooseName(c.Name, strings.Join(k.Columns, "_"), "fkey", taken)
 	} else if taken(fk.Name) {
 		return fk, b.constraintExists(c, fk.Name)
 	}
@@ -119,9 +119,8 @@ func (b *binder) referredKey(fk *catalog.ForeignKey, c, parent *catalog.Collecti
 	for i, id := range to {
 		at := slices.Index(fk.ParentColumns(parent), id)
 		fk.Columns[at], fk.Written = columns[i], append(fk.Written, at)
-		if from, has := c.Column(columns[i]), parent.Column(id); !sameKeys(from.Type, has.Type) {
-			return b.errorf(-1, dberr.DatatypeMismatch, "foreign key constraint \"%s\" cannot be implemented", fk.Name).
-				WithDetail("Key columns \"%s\" and \"%s\" are of incompatible types: %s and %s.", from.Name, has.Name, value.FormatType(from.Type), value.FormatType(has.Type))
+		if err := b.checkKeyTypes(fk.Name, c.Column(columns[i]), parent.Column(id)); err != nil {
+			return err
 		}
 	}
 	if slices.IsSorted(fk.Written) {
@@ -153,18 +152,28 @@ func (b *binder) uniqueOver(c *catalog.Collection, columns []uint32) ([]uint32, 
 	return nil, err
 }
 
-// sameKeys tells whether equal values of two types are equal as keys, too.
-func sameKeys(a, b value.Type) bool {
+// checkKeyTypes refuses a foreign key whose column from cannot refer to the column to. The pairs
+// of types that it accepts are those that catalog.Collection.AsKey converts.
+func (b *binder) checkKeyTypes(constraint string, from, to *catalog.Column) error {
 	family := func(k value.Kind) value.Kind {
 		switch k {
 		case value.Int2, value.Int4:
 			return value.Int8
-		case value.Varchar:
+		case value.Varchar, value.Bpchar:
 			return value.Text
 		}
 		return k
 	}
-	return family(a.Kind) == family(b.Kind) && a.Elem == b.Elem && a.Ref == b.Ref
+	child, parent := family(from.Type.Kind), family(to.Type.Kind)
+	switch {
+	case child == parent && from.Type.Elem == to.Type.Elem && from.Type.Ref == to.Type.Ref, child == value.Int8 && parent == value.Numeric:
+		return nil
+	case child != parent && expr.CanCast(from.Type, to.Type, expr.Implicit):
+		return b.unsupported(-1, "foreign key constraint \"%s\" from type %s to type %s is not supported", constraint, value.FormatType(from.Type), value.FormatType(to.Type)).
+			WithHint("Give the columns \"%s\" and \"%s\" the same type.", from.Name, to.Name)
+	}
+	return b.errorf(-1, dberr.DatatypeMismatch, "foreign key constraint \"%s\" cannot be implemented", constraint).
+		WithDetail("Key columns \"%s\" and \"%s\" are of incompatible types: %s and %s.", from.Name, to.Name, value.FormatType(from.Type), value.FormatType(to.Type))
 }
 
 // settable refuses actions that would set a generated column.

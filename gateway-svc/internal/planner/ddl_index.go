@@ -67,7 +67,7 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 		}
 	}
 	if ix.Name == "" {
-		ix.Name = choose(objectName(c.Name, joinLabels(labels), "idx"), func(n string) bool { return b.relationExists(c.Schema, n) })
+		ix.Name = chooseName(c.Name, joinLabels(labels), "idx", func(n string) bool { return b.relationExists(c.Schema, n) })
 	}
 	p.Changes = []*catalog.Change{{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Version: c.Version, Index: ix, IfNotExists: q.IfNotExists}}}
 	return nil

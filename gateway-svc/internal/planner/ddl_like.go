@@ -164,7 +164,7 @@ func (b *binder) likeIndex(c *creation, l *likeness, ix catalog.Index) {
 	if ix.Constraint {
 		suffix = "key"
 	}
-	ix.Name = choose(objectName(c.coll.Name, joinLabels(labels), suffix), func(n string) bool {
+	ix.Name = chooseName(c.coll.Name, joinLabels(labels), suffix, func(n string) bool {
 		return c.names[n] || b.relationExists(c.coll.Schema, n)
 	})
 	c.names[ix.Name] = true

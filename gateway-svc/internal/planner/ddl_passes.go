@@ -62,6 +62,8 @@ func foresee(c *catalog.Collection, actions []catalog.Action) {
 			c.Indexes = slices.DeleteFunc(c.Indexes, func(k catalog.Index) bool { return goes(indexColumns(&k)) })
 			c.Checks = slices.DeleteFunc(c.Checks, func(k catalog.Check) bool { return goes(columnsOf(&k.Expr)) })
 			c.ForeignKeys = slices.DeleteFunc(c.ForeignKeys, func(k catalog.ForeignKey) bool { return goes(k.Columns) })
+		case a.AddPrimaryKey != nil:
+			c.HiddenKey, c.PrimaryKey, c.PrimaryKeyName = false, a.AddPrimaryKey.Columns, a.AddPrimaryKey.Name
 		case a.AddCheck != nil:
 			c.Checks = append(c.Checks, *a.AddCheck)
 		case a.DropCheck != "":

@@ -11,7 +11,6 @@ import (
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/sql/expr"
-	"nodedb.internal/services/sql/value"
 )
 
 // retyping binds anew what rests on the columns whose values an ALTER TABLE rewrites.
@@ -198,9 +197,8 @@ func (r *retyping) matches(k *catalog.ForeignKey, child, parent *catalog.Collect
 		if from == nil || to == nil {
 			return false, nil
 		}
-		if !sameKeys(from.Type, to.Type) {
-			return false, r.errorf(-1, dberr.DatatypeMismatch, "foreign key constraint \"%s\" cannot be implemented", k.Name).
-				WithDetail("Key columns \"%s\" and \"%s\" are of incompatible types: %s and %s.", from.Name, to.Name, value.FormatType(from.Type), value.FormatType(to.Type))
+		if err := r.checkKeyTypes(k.Name, from, to); err != nil {
+			return false, err
 		}
 	}
 	return true, nil

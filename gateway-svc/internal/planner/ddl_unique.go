@@ -27,7 +27,7 @@ func (b *binder) uniqueConstraint(c *catalog.Collection, k *ast.Constraint, take
 		ix.Parts = append(ix.Parts, catalog.IndexPart{Column: id, Type: c.Column(id).Type})
 	}
 	if ix.Name == "" {
-		ix.Name = choose(objectName(c.Name, strings.Join(k.Columns, "_"), "key"), taken)
+		ix.Name = chooseName(c.Name, strings.Join(k.Columns, "_"), "key", taken)
 	} else if taken(ix.Name) {
 		if c.HasConstraint(ix.Name) && !b.relationExists(c.Schema, ix.Name) {
 			return ix, b.constraintExists(c, ix.Name)

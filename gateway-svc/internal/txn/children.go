@@ -62,7 +62,7 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, w chil
 		if len(vals) == 0 {
 			continue
 		}
-		if src.Filter, err = anyOf(&src, l.Key.Columns, vals); err != nil {
+		if src.Filter, err = l.refersToAny(&src, vals); err != nil {
 			return err
 		}
 		access, err := l.access(ix, vals)
@@ -141,7 +141,7 @@ func (l link) childValues(keys [][]byte) (all [][]value.Value, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if vals, ok := l.Child.AsKey(l.Key.Columns, vals); ok {
+		if vals, ok := l.ChildKey(vals); ok {
 			all = append(all, vals)
 		}
 	}
@@ -152,6 +152,11 @@ func (l link) childValues(keys [][]byte) (all [][]value.Value, err error) {
 // its primary key; nil if there is none.
 func (l link) index(ts uint64) *catalog.Index {
 	n := len(l.Key.Columns)
+	for i := range n {
+		if l.ignoresPadding(i) {
+			return nil
+		}
+	}
 	all := append([]catalog.Index{*index.Primary(l.Child)}, l.Child.Indexes...)
 	for i := range all {
 		ix := &all[i]
@@ -191,19 +196,32 @@ func (l link) access(ix *catalog.Index, keys [][]value.Value) (a plan.Access, er
 	return a, nil
 }
 
-// anyOf is the condition that columns have one of some keys.
-func anyOf(src *plan.Source, columns []uint32, keys [][]value.Value) (expr.Expr, error) {
-	equal := make([][]expr.Expr, len(keys))
+// ignoresPadding reports whether column i of the foreign key is text that refers to character(n). Many
+// values of such a column, with any number of trailing spaces, refer to the same key.
+func (l link) ignoresPadding(i int) bool {
+	return l.parent.KeyType(l.to()[i]).Kind == value.Bpchar && l.Child.KeyType(l.Key.Columns[i]).Kind != value.Bpchar
+}
+
+// refersToAny is the condition that a child row refers to one of some keys, which childValues returned.
+func (l link) refersToAny(src *plan.Source, keys [][]value.Value) (expr.Expr, error) {
+	columns, equal := l.Key.Columns, make([][]expr.Expr, len(keys))
 	for i, id := range columns {
 		at := slices.Index(src.Columns, id)
-		col := &expr.Column{Index: at, Typ: src.Types[at]}
-		eq, ok := expr.CompareFunc(expr.EQ, col.Typ, col.Typ)
+		var col expr.Expr = &expr.Column{Index: at, Typ: src.Types[at]}
+		if l.ignoresPadding(i) {
+			col = &expr.Cast{X: col, To: value.Of(value.Bpchar)}
+		}
+		eq, ok := expr.CompareFunc(expr.EQ, col.Type(), col.Type())
 		if !ok {
 			return nil, dberr.New(dberr.Internal, "values of column %d of collection %d cannot be compared", id, src.Table.ID)
 		}
 		list := make([]expr.Expr, len(keys))
 		for k := range keys {
-			list[k] = &expr.Const{Value: keys[k][i], Typ: col.Typ}
+			v := keys[k][i]
+			if l.ignoresPadding(i) {
+				v = value.NewString(value.Bpchar, v.Str())
+			}
+			list[k] = &expr.Const{Value: v, Typ: col.Type()}
 		}
 		if len(columns) == 1 {
 			return &expr.In{X: col, List: list, Eq: eq}, nil

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"nodedb.internal/services/base/dberr"
@@ -112,18 +113,50 @@ func (c *Collection) AsKey(columns []uint32, vals []value.Value) (key []value.Va
 		if vals[i].Kind() == t.Kind {
 			continue
 		}
-		switch t.Kind {
-		case value.Int2, value.Int4, value.Int8:
-			n := vals[i].Int()
-			if t.Kind == value.Int2 && n != int64(int16(n)) || t.Kind == value.Int4 && n != int64(int32(n)) {
-				return nil, false
-			}
-			key[i] = value.NewInt(t.Kind, n)
-		default: // text and varchar
-			key[i] = value.NewString(t.Kind, vals[i].Str())
+		if key[i], ok = convertKey(vals[i], t.Kind); !ok {
+			return nil, false
 		}
 	}
 	return key, true
+}
+
+// convertKey returns the value of kind to that is equal to v, or false if there is none.
+func convertKey(v value.Value, to value.Kind) (value.Value, bool) {
+	switch to {
+	case value.Int2, value.Int4, value.Int8:
+		n, ok := exactInt(v)
+		ok = ok && (to != value.Int2 || n == int64(int16(n))) && (to != value.Int4 || n == int64(int32(n)))
+		return value.NewInt(to, n), ok
+	case value.Numeric:
+		n, err := value.ParseNumeric(strconv.FormatInt(v.Int(), 10))
+		return n, err == nil
+	}
+	if v.Kind() == value.Bpchar { // its padding is not part of the value
+		return value.NewString(to, strings.TrimRight(v.Str(), " ")), true
+	}
+	return value.NewString(to, v.Str()), true
+}
+
+// exactInt returns the value of an integer or a numeric, or false if no int64 is equal to it.
+func exactInt(v value.Value) (int64, bool) {
+	if v.Kind() != value.Numeric {
+		return v.Int(), true
+	}
+	whole, fraction, _ := strings.Cut(value.TextOf(v, nil), ".")
+	n, err := strconv.ParseInt(whole, 10, 64)
+	return n, err == nil && strings.Trim(fraction, "0") == ""
+}
+
+// ChildKey returns the values that the child's columns have in rows that refer to a key of the
+// parent, or false if no row can refer to it. Trailing spaces are significant in text and are not in
+// character(n), so a text key that ends with a space has no character(n) child.
+func (r Reference) ChildKey(key []value.Value) ([]value.Value, bool) {
+	for i, id := range r.Key.Columns {
+		if r.Child.KeyType(id).Kind == value.Bpchar && key[i].Kind() != value.Bpchar && strings.HasSuffix(key[i].Str(), " ") {
+			return nil, false
+		}
+	}
+	return r.Child.AsKey(r.Key.Columns, key)
 }
 
 // DecodeKey reads what AppendKey made of the values of some columns.
