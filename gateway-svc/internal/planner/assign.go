@@ -104,19 +104,28 @@ func (b *binder) assigned(s *scope, c *catalog.Collection, a *ast.Assign) ([]exp
 	xs, offsets := make([]expr.Expr, n), make([]int, n)
 	switch v := a.Value.(type) {
 	case *ast.RowCtor:
-		if len(v.Fields) != n {
-			return nil, nil, b.errorf(start(v), dberr.SyntaxError, "number of columns does not match number of values")
-		}
-		for i, e := range v.Fields {
-			x, err := one(e, c.ColumnNamed(a.Columns[i].Name))
+		xs, offsets = xs[:0], offsets[:0]
+		for _, e := range v.Fields {
+			var more []expr.Expr
+			var err error
+			if isStar(e) {
+				more, err = b.rowFields(s, &ast.RowCtor{Fields: []ast.Expr{e}})
+			} else if more = make([]expr.Expr, 1); len(xs) < n {
+				more[0], err = one(e, c.ColumnNamed(a.Columns[len(xs)].Name))
+			}
 			if err != nil {
 				return nil, nil, err
 			}
-			xs[i], offsets[i] = x, start(e)
+			for _, x := range more {
+				xs, offsets = append(xs, x), append(offsets, start(e))
+			}
+		}
+		if len(xs) != n {
+			return nil, nil, b.errorf(start(v), dberr.SyntaxError, "number of columns does not match number of values")
 		}
 		return xs, offsets, nil
 	case *ast.Subquery:
-		r, correlated, err := b.nested(s, v.Query)
+		r, correlated, _, err := b.nested(s, v.Query)
 		if err != nil {
 			return nil, nil, err
 		}

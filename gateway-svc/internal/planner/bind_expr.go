@@ -32,6 +32,7 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 		if err == nil && b.defining != nil {
 			b.defineColumn(s, e, x)
 		}
+		b.repeated.noteColumn(e, x)
 		return x, err
 	case *ast.Literal:
 		return b.literal(e)

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -253,6 +254,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 	around.clause = clauseFunctionFrom
 	r := &logical.SetFunc{Input: logical.OneRow{}, Ordinality: t.Ordinality}
 	name := t.Alias.Name
+	declared := map[int]*catalog.Column{} // the columns of definition lists, by ID
 	for i := range t.Funcs {
 		f := &t.Funcs[i]
 		defs := f.Defs
@@ -283,12 +285,13 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 		if name == "" {
 			name = fname
 		}
-		if c, err := b.defineColumns(x, defs, start(f.Func)); err != nil {
+		if c, cols, err := b.defineColumns(x, defs, start(f.Func)); err != nil {
 			return nil, nil, false, err
 		} else if c != nil {
 			r.Calls = append(r.Calls, c)
-			for _, sc := range expr.SetColumns(c) {
-				r.Added = append(r.Added, b.opt.NewColumn(sc.Name, sc.Type))
+			for i := range cols {
+				col := b.opt.NewColumn(cols[i].Name, cols[i].Type)
+				r.Added, declared[col.ID] = append(r.Added, col), &cols[i]
 			}
 			continue
 		}
@@ -322,7 +325,10 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 			colName = t.Alias.Name
 		}
 		c := b.opt.NewColumn(colName, x.Type())
-		p := b.unpacked(&logical.Project{Input: logical.OneRow{}, Exprs: []expr.Expr{x}, Out: []logical.Column{c}})
+		p, err := b.unpacked(&logical.Project{Input: logical.OneRow{}, Exprs: []expr.Expr{x}, Out: []logical.Column{c}}, nil)
+		if err != nil {
+			return nil, nil, false, err
+		}
 		it := itemOf(name, "", p.Columns())
 		if err := b.alias(it, &t.Alias, name); err != nil {
 			return nil, nil, false, err
@@ -342,40 +348,50 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 	for _, c := range r.Calls {
 		lateral = lateral || refersTo(c, left)
 	}
-	out := b.unpacked(r)
+	out, err := b.unpacked(r, declared)
+	if err != nil {
+		return nil, nil, false, err
+	}
 	it := itemOf(name, "", out.Columns())
 	if err := b.alias(it, &t.Alias, name); err != nil {
 		return nil, nil, false, err
 	}
-	it.scalar = len(r.Added) == 1 && r.Added[0].Type.Kind != value.Record
+	it.scalar = len(r.Added) == 1 && len(declared) == 0 && r.Added[0].Type.Kind != value.Record
 	return out, []*scopeItem{it}, lateral, nil
 }
 
-// defineColumns returns the call of a function that returns records with the
-// columns that the statement defines for it; nil if x is no such call.
-func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, offset int) (*expr.Call, error) {
+// defineColumns returns the call of a function that returns records, and the columns that the
+// statement defines for it. The call is nil if x is not such a call.
+func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, offset int) (*expr.Call, []catalog.Column, error) {
 	c, ok := x.(*expr.Call)
 	if !ok || !expr.Lookup(c.Func).AnyRecord() {
 		if len(defs) > 0 {
-			return nil, b.errorf(defs[0].Pos(), dberr.SyntaxError, "a column definition list is only allowed for functions returning \"record\"")
+			return nil, nil, b.errorf(defs[0].Pos(), dberr.SyntaxError, "a column definition list is only allowed for functions returning \"record\"")
 		}
-		return nil, nil
+		return nil, nil, nil
 	}
 	if len(defs) == 0 {
-		return nil, b.errorf(offset, dberr.SyntaxError, "a column definition list is required for functions returning \"record\"")
+		return nil, nil, b.errorf(offset, dberr.SyntaxError, "a column definition list is required for functions returning \"record\"")
 	}
-	names, types := make([]string, len(defs)), make([]value.Type, len(defs))
+	if len(defs) > maxColumns {
+		return nil, nil, b.errorf(defs[0].Pos(), dberr.TooManyColumns, "column definition lists can have at most %d entries", maxColumns)
+	}
+	cols, names, types := make([]catalog.Column, len(defs)), make([]string, len(defs)), make([]value.Type, len(defs))
 	for i := range defs {
-		t, err := b.typeName(defs[i].Type)
-		if err != nil {
-			return nil, err
+		if slices.Contains(names[:i], defs[i].Name) {
+			return nil, nil, b.errorf(-1, dberr.DuplicateColumn, "column name \"%s\" specified more than once", defs[i].Name)
 		}
-		names[i], types[i] = defs[i].Name, t
+		col, err := b.declaredType(defs[i].Type)
+		if err != nil {
+			return nil, nil, err
+		}
+		col.Name = defs[i].Name
+		cols[i], names[i], types[i] = col, col.Name, col.Type
 	}
 	row := value.NewNamedRecord(names, types, make([]value.Value, len(defs)))
 	d := *c
 	d.Args = append(c.Args[:len(c.Args):len(c.Args)], &expr.Const{Value: row, Typ: value.Of(value.Record)})
-	return &d, nil
+	return &d, cols, nil
 }
 
 // outNames are the columns of functions that name theirs: an alias names the

@@ -17,6 +17,8 @@ type grouping struct {
 	ops   []groupingOp
 	// having is set where HAVING makes a query grouped that has no aggregate.
 	grouped bool
+	// matches is set if GROUP BY or DISTINCT requires expressions of several clauses to match.
+	matches bool
 }
 
 // setCalls collects the set-returning calls of one SELECT list.
@@ -45,33 +47,13 @@ func (b *binder) call(s *scope, e *ast.Func) (expr.Expr, error) {
 		return nil, err
 	}
 	if agg {
-		at, nested := b.aggregateLevel(s, args)
-		if nested {
-			return nil, b.errorf(start(e.Args[0]), dberr.GroupingError, "aggregate function calls cannot be nested")
-		}
-		if at != s {
-			// All that it is about lies further out: it is an aggregate of that query.
-			if err := b.aggregateAllowed(at, e); err != nil {
-				return nil, err
-			}
-			cross(s, at)
-			outer := *at
-			outer.inAgg, outer.sets, outer.windows = true, nil, nil
-			return b.aggregate(at, &outer, e, args, types, shape)
-		}
-		if err := b.aggregateAllowed(s, e); err != nil {
-			return nil, err
-		}
-		defer func() { s.correlated = s.correlated || inner.correlated }()
+		return b.aggregate(s, inner, e, args, types, shape)
 	}
-	if e.Star && !agg {
+	if e.Star {
 		if _, err := expr.ResolveFunc(e.Name, nil, shape); err != nil {
 			return nil, b.at(err, e.Pos())
 		}
 		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "%s(*) specified, but %s is not an aggregate function", e.Name, e.Name)
-	}
-	if agg {
-		return b.aggregate(s, inner, e, args, types, shape)
 	}
 	if x, err := b.declaredCall(s, e, args, types, shape); x != nil || err != nil {
 		return x, err
@@ -266,27 +248,65 @@ func (b *binder) aggregateAllowed(s *scope, e *ast.Func) error {
 	return b.errorf(e.Pos(), dberr.GroupingError, "aggregate functions are not allowed in %s", clauseNames[s.clause])
 }
 
+// aggregateClauses are the bound ORDER BY (or WITHIN GROUP) and FILTER of an aggregate call.
+type aggregateClauses struct {
+	order  []expr.Expr
+	filter expr.Expr // nil if there is none
+}
+
+// bindAggregateClauses binds the clauses of an aggregate call in the scope of its arguments.
+func (b *binder) bindAggregateClauses(inner *scope, e *ast.Func) (c aggregateClauses, err error) {
+	c.order = make([]expr.Expr, len(e.OrderBy))
+	for i := range e.OrderBy {
+		if c.order[i], err = b.expr(inner, e.OrderBy[i].X); err != nil {
+			return c, err
+		}
+	}
+	if e.Filter != nil {
+		f := *inner
+		f.clause = clauseFilter
+		c.filter, err = b.condition(&f, e.Filter, "FILTER")
+		inner.correlated = inner.correlated || f.correlated
+	}
+	return c, err
+}
+
+// aggregate adds an aggregate call, whose arguments were bound in inner, to the query that it belongs
+// to. That is s, unless the arguments and clauses name only columns of enclosing queries.
 func (b *binder) aggregate(s, inner *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
-	call, err := b.aggregateCall(s, inner, e, args, types, shape)
+	clauses, err := b.bindAggregateClauses(inner, e)
 	if err != nil {
 		return nil, err
 	}
-	c := s.group.add(b, call, e.Name)
+	at, nested := b.aggregateLevel(s, slices.Concat(args, clauses.order, []expr.Expr{clauses.filter}))
+	if nested {
+		offset := e.Pos()
+		if len(e.Args) > 0 {
+			offset = start(e.Args[0])
+		}
+		return nil, b.errorf(offset, dberr.GroupingError, "aggregate function calls cannot be nested")
+	}
+	if err := b.aggregateAllowed(at, e); err != nil {
+		return nil, err
+	}
+	s.correlated = s.correlated || inner.correlated
+	cross(s, at)
+	call, err := b.aggregateCall(e, args, types, shape, clauses)
+	if err != nil {
+		return nil, err
+	}
+	c := at.group.add(b, call, e.Name)
 	b.refs = append(b.refs, colRef{c, e.Pos()})
 	return c, nil
 }
 
-// aggregateCall binds an aggregate of s whose arguments were bound in inner.
-func (b *binder) aggregateCall(s, inner *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (call expr.AggCall, err error) {
+// aggregateCall resolves the function of an aggregate call whose arguments and clauses are bound.
+func (b *binder) aggregateCall(e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape, clauses aggregateClauses) (call expr.AggCall, err error) {
 	shape.Kind = expr.KindAggregate
 	var order []expr.SortKey
 	if e.WithinGroup {
-		for i := range e.OrderBy {
+		for i, x := range clauses.order {
 			o := &e.OrderBy[i]
-			x, err := b.expr(inner, o.X)
-			if err != nil {
-				return call, err
-			}
 			args = append(args, x)
 			types = append(types, x.Type())
 			order = append(order, expr.SortKey{X: x, Desc: o.Desc, NullsFirst: nullsFirst(o)})
@@ -315,14 +335,14 @@ func (b *binder) aggregateCall(s, inner *scope, e *ast.Func, args []expr.Expr, t
 	if !ok {
 		return call, b.unsupported(e.Pos(), "aggregate %s is not supported", e.Name)
 	}
-	call = expr.AggCall{Func: built.Func, Args: built.Args, Distinct: e.Distinct, Typ: built.Typ}
+	call = expr.AggCall{Func: built.Func, Args: built.Args, Distinct: e.Distinct, Filter: clauses.filter, Typ: built.Typ}
 	if e.WithinGroup {
 		n := len(call.Args) - len(order)
 		for i := range order {
 			order[i].X = call.Args[n+i]
 		}
 		call.Args, call.OrderBy = call.Args[:n], order
-	} else if call.OrderBy, err = b.aggOrder(inner, e, call.Args); err != nil {
+	} else if call.OrderBy, err = b.aggOrder(e, clauses.order, call.Args); err != nil {
 		return call, err
 	}
 	if e.Distinct {
@@ -332,36 +352,30 @@ func (b *binder) aggregateCall(s, inner *scope, e *ast.Func, args []expr.Expr, t
 			}
 		}
 	}
-	if e.Filter != nil {
-		f := *inner
-		f.clause = clauseFilter
-		if call.Filter, err = b.condition(&f, e.Filter, "FILTER"); err != nil {
-			return call, err
-		}
-		s.correlated = s.correlated || f.correlated
-	}
 	return call, nil
 }
 
-func (b *binder) aggOrder(inner *scope, e *ast.Func, args []expr.Expr) ([]expr.SortKey, error) {
+// aggOrder returns the sort keys of an aggregate call. With DISTINCT each must be one of args.
+func (b *binder) aggOrder(e *ast.Func, order, args []expr.Expr) ([]expr.SortKey, error) {
 	var keys []expr.SortKey
-	for i := range e.OrderBy {
+	for i, x := range order {
 		o := &e.OrderBy[i]
-		x, err := b.expr(inner, o.X)
+		x, err := b.known(x, start(o.X))
 		if err != nil {
 			return nil, err
 		}
-		if x, err = b.known(x, start(o.X)); err != nil {
-			return nil, err
+		if e.Distinct {
+			at := slices.IndexFunc(args, func(arg expr.Expr) bool { return logical.SameBelowImplicitCasts(arg, x) })
+			if at < 0 {
+				return nil, b.errorf(start(o.X), dberr.InvalidColumnReference, "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list")
+			}
+			x = args[at]
 		}
-		desc, err := b.sortKey(o, x)
+		key, err := b.sortKey(o, x)
 		if err != nil {
 			return nil, err
 		}
-		if e.Distinct && !logical.ContainsExpr(args, x) {
-			return nil, b.errorf(start(o.X), dberr.InvalidColumnReference, "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list")
-		}
-		keys = append(keys, desc)
+		keys = append(keys, key)
 	}
 	return keys, nil
 }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"strings"
 
 	"nodedb.internal/gateway-svc/internal/sql/ast"
@@ -32,7 +33,7 @@ func (b *binder) binary(s *scope, e *ast.Binary) (expr.Expr, error) {
 		if r, ok := e.R.(*ast.RowCtor); ok {
 			return b.rowCompare(s, e.Op, l, r, e.Pos())
 		}
-		if q, ok := e.R.(*ast.Subquery); ok && q.Kind == ast.ScalarSubquery && len(l.Fields) > 1 {
+		if q, ok := e.R.(*ast.Subquery); ok && q.Kind == ast.ScalarSubquery && (len(l.Fields) > 1 || slices.ContainsFunc(l.Fields, isStar)) {
 			return b.rowSubquery(s, e.Op, l, q, e.Pos())
 		}
 	}

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"slices"
+
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
@@ -49,7 +51,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	// several errors is the same.
 	s.clause = clauseSelect
 	sets, windows := &setCalls{}, &windowCalls{named: q.Windows}
-	s.group, s.sets, s.windows = &grouping{}, sets, windows
+	s.group, s.sets, s.windows = &grouping{matches: len(q.GroupBy) > 0 || q.Distinct || len(q.DistinctOn) > 0}, sets, windows
 	if len(q.GroupBy) > 0 || q.Having != nil {
 		s.group.grouped = true
 	}
@@ -147,7 +149,18 @@ func (b *binder) finish(s *scope, q *ast.Select, r logical.Rel, targets []target
 		p.Exprs = append(p.Exprs, targets[i].x)
 		p.Out = append(p.Out, c)
 	}
+	keys := make([]expr.SortKey, len(order))
+	for i, o := range order {
+		keys[i] = expr.SortKey{X: p.Out[o.target].Ref(), Desc: o.desc, NullsFirst: o.nullsFirst}
+	}
+	on := make([]expr.Expr, len(distinctOn))
+	for i, x := range distinctOn {
+		if j := slices.IndexFunc(targets, func(t target) bool { return logical.SameExpr(t.x, x) }); j >= 0 {
+			on[i] = p.Out[j].Ref()
+		}
+	}
 	var out logical.Rel = p
+	var postponed *logical.Project
 	if q.Distinct && len(q.DistinctOn) == 0 {
 		for i := range p.Out {
 			if !value.Orderable(p.Out[i].Type) {
@@ -155,25 +168,17 @@ func (b *binder) finish(s *scope, q *ast.Select, r logical.Rel, targets []target
 			}
 		}
 		out = &logical.Distinct{Input: out}
+	} else if len(order) > 0 && !inOrder {
+		out, postponed = b.postponeVolatile(p, keys, on)
 	}
 	if len(order) > 0 && !inOrder {
-		keys := make([]expr.SortKey, len(order))
-		for i, o := range order {
-			keys[i] = expr.SortKey{X: p.Out[o.target].Ref(), Desc: o.desc, NullsFirst: o.nullsFirst}
-		}
 		out = &logical.Sort{Input: out, Keys: keys}
 	}
-	if len(distinctOn) > 0 {
-		on := make([]expr.Expr, len(distinctOn))
-		for i, x := range distinctOn {
-			for j := range targets {
-				if logical.SameExpr(targets[j].x, x) {
-					on[i] = p.Out[j].Ref()
-					break
-				}
-			}
-		}
+	if len(on) > 0 {
 		out = &logical.Distinct{Input: out, On: on}
+	}
+	if postponed != nil {
+		postponed.Input, out = out, postponed
 	}
 	out, err := b.limit(s, q, out)
 	if err != nil {
@@ -183,6 +188,40 @@ func (b *binder) finish(s *scope, q *ast.Select, r logical.Rel, targets []target
 		out = logical.KeepColumns(out, p.Out[:visible])
 	}
 	return out, nil
+}
+
+// postponeVolatile splits a projection whose rows will be sorted by keys and made distinct by on.
+// Volatile columns that neither of these needs move to after, which the caller puts above the sort, so
+// that nextval numbers the rows in their final order. after is nil if there are no such columns.
+func (b *binder) postponeVolatile(p *logical.Project, keys []expr.SortKey, on []expr.Expr) (before, after *logical.Project) {
+	if !slices.ContainsFunc(p.Exprs, b.opt.HasVolatile) {
+		return p, nil
+	}
+	var sorted, inputs logical.ColumnSet
+	for _, k := range keys {
+		b.opt.AddUsedColumns(&sorted, k.X)
+	}
+	for _, x := range on {
+		b.opt.AddUsedColumns(&sorted, x)
+	}
+	before, after = &logical.Project{Input: p.Input}, &logical.Project{Exprs: slices.Clone(p.Exprs), Out: p.Out}
+	for i, x := range p.Exprs {
+		if b.opt.HasVolatile(x) && !sorted.Has(p.Out[i].ID) {
+			b.opt.AddUsedColumns(&inputs, x)
+			continue
+		}
+		before.Exprs, before.Out = append(before.Exprs, x), append(before.Out, p.Out[i])
+		after.Exprs[i] = p.Out[i].Ref()
+	}
+	if len(before.Out) == len(p.Out) {
+		return p, nil
+	}
+	for _, c := range p.Input.Columns() {
+		if inputs.Has(c.ID) {
+			before.PassThrough(c)
+		}
+	}
+	return before, after
 }
 
 // origin tells which table column a column of the query's FROM is.

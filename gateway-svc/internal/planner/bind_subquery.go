@@ -81,16 +81,42 @@ func (b *binder) in(s *scope, e *ast.In) (expr.Expr, error) {
 	return &expr.And{Args: parts}, nil
 }
 
+// rowFields binds the fields of a row constructor, with stars expanded.
 func (b *binder) rowFields(s *scope, e *ast.RowCtor) ([]expr.Expr, error) {
-	fields := make([]expr.Expr, len(e.Fields))
-	for i, f := range e.Fields {
-		x, err := b.expr(s, f)
+	fields := make([]expr.Expr, 0, len(e.Fields))
+	for _, f := range e.Fields {
+		if !isStar(f) {
+			x, err := b.expr(s, f)
+			if err != nil {
+				return nil, err
+			}
+			fields = append(fields, x)
+			continue
+		}
+		targets, err := b.targets(s, []ast.Target{{X: f}})
 		if err != nil {
 			return nil, err
 		}
-		fields[i] = x
+		for _, t := range targets {
+			fields = append(fields, t.x)
+		}
+		if len(fields) > maxTargets {
+			return nil, b.errorf(e.Pos(), dberr.TooManyColumns, "ROW expressions can have at most %d entries", maxTargets)
+		}
 	}
+	b.defining.expandRow(e)
 	return fields, nil
+}
+
+// isStar reports whether e is name.* or (expression).*, which stand for several columns in a list.
+func isStar(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.ColumnRef:
+		return e.Star
+	case *ast.FieldStar:
+		return true
+	}
+	return false
 }
 
 // leftRow binds the left side of IN or a quantified comparison with a query: the
@@ -131,12 +157,6 @@ func (b *binder) rowIn(s *scope, row *ast.RowCtor, e *ast.In) (expr.Expr, error)
 
 // rowCompare expands a comparison of rows, field by field.
 func (b *binder) rowCompare(s *scope, op string, l, r *ast.RowCtor, offset int) (expr.Expr, error) {
-	if len(l.Fields) != len(r.Fields) {
-		return nil, b.errorf(offset, dberr.SyntaxError, "unequal number of entries in row expressions")
-	}
-	if len(l.Fields) == 0 {
-		return nil, b.unsupported(offset, "cannot compare rows of zero length")
-	}
 	ls, err := b.rowFields(s, l)
 	if err != nil {
 		return nil, err
@@ -144,6 +164,12 @@ func (b *binder) rowCompare(s *scope, op string, l, r *ast.RowCtor, offset int) 
 	rs, err := b.rowFields(s, r)
 	if err != nil {
 		return nil, err
+	}
+	if len(ls) != len(rs) {
+		return nil, b.errorf(offset, dberr.SyntaxError, "unequal number of entries in row expressions")
+	}
+	if len(ls) == 0 {
+		return nil, b.unsupported(offset, "cannot compare rows of zero length")
 	}
 	return b.fieldsCompare(op, ls, rs, offset)
 }
@@ -197,11 +223,11 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 	return &expr.Or{Args: ors}, nil
 }
 
-// nested binds a query within an expression of s.
-func (b *binder) nested(s *scope, q *ast.Select) (logical.Rel, bool, error) {
+// nested binds a query within an expression of s. It also returns the query's expr.Subquery.Class.
+func (b *binder) nested(s *scope, q *ast.Select) (r logical.Rel, correlated bool, class int, err error) {
 	inner := &scope{parent: s, ctes: s.ctes}
-	r, err := b.query(inner, q, nil)
-	return r, inner.correlated, err
+	r, class, err = b.bindClassified(s, inner, q)
+	return r, inner.correlated, class, err
 }
 
 func (b *binder) addSub(r logical.Rel, correlated bool) int {
@@ -212,12 +238,12 @@ func (b *binder) addSub(r logical.Rel, correlated bool) int {
 // subquery binds a query as an expression.
 func (b *binder) subquery(s *scope, e *ast.Subquery) (expr.Expr, error) {
 	inner := &scope{parent: s, ctes: s.ctes, part: e.Kind == ast.ExistsSubquery}
-	r, err := b.query(inner, e.Query, nil)
+	r, class, err := b.bindClassified(s, inner, e.Query)
 	if err != nil {
 		return nil, err
 	}
 	correlated := inner.correlated
-	out := &expr.Subquery{Correlated: correlated, Pos: b.position(e.Pos())}
+	out := &expr.Subquery{Correlated: correlated, Class: class, Pos: b.position(e.Pos())}
 	cols := r.Columns()
 	switch e.Kind {
 	case ast.ExistsSubquery:
@@ -303,7 +329,7 @@ func (b *binder) quantified(s *scope, e *ast.Quantified) (expr.Expr, error) {
 
 // anySubquery binds left op ANY|ALL (query); IN is = ANY.
 func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Select, offset int, all, negate bool) (expr.Expr, error) {
-	r, correlated, err := b.nested(s, q)
+	r, correlated, class, err := b.nested(s, q)
 	if err != nil {
 		return nil, err
 	}
@@ -314,7 +340,7 @@ func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Selec
 	if len(cols) < len(left) {
 		return nil, b.errorf(offset, dberr.SyntaxError, "subquery has too few columns")
 	}
-	out := &expr.Subquery{Kind: expr.InAny, Negate: negate, Correlated: correlated, Typ: boolType, Pos: b.position(offset)}
+	out := &expr.Subquery{Kind: expr.InAny, Negate: negate, Correlated: correlated, Class: class, Typ: boolType, Pos: b.position(offset)}
 	if all {
 		out.Kind = expr.InAll
 	}
@@ -352,7 +378,7 @@ func (b *binder) rowSubquery(s *scope, op string, l *ast.RowCtor, q *ast.Subquer
 	if err != nil {
 		return nil, err
 	}
-	r, correlated, err := b.nested(s, q.Query)
+	r, correlated, class, err := b.nested(s, q.Query)
 	if err != nil {
 		return nil, err
 	}
@@ -365,7 +391,7 @@ func (b *binder) rowSubquery(s *scope, op string, l *ast.RowCtor, q *ast.Subquer
 		row.Fields = append(row.Fields, cols[i].Ref())
 	}
 	c := b.opt.NewColumn("row", row.Type())
-	sub := &expr.Subquery{Kind: expr.Scalar, Correlated: correlated, Typ: row.Type(), Pos: b.position(q.Pos())}
+	sub := &expr.Subquery{Kind: expr.Scalar, Correlated: correlated, Class: class, Typ: row.Type(), Pos: b.position(q.Pos())}
 	sub.ID = b.addSub(&logical.Project{Input: r, Exprs: []expr.Expr{row}, Out: []logical.Column{c}}, correlated)
 	right := make([]expr.Expr, len(cols))
 	for i := range cols {

@@ -230,20 +230,28 @@ func (b *binder) withField(column string, base expr.Expr, path []ast.PathStep, x
 	return composite(&expr.RowCtor{Fields: row.Fields}, t, fields), nil
 }
 
-// unpacked is what functions yield in FROM, with the fields of composite values as columns.
-func (b *binder) unpacked(r logical.Rel) logical.Rel {
-	if !slices.ContainsFunc(r.Columns(), func(c logical.Column) bool { return isComposite(c.Type) }) {
-		return r
-	}
-	p := &logical.Project{Input: r}
+// unpacked returns what functions yield in FROM. A function's composite result becomes one column per
+// field. A column of a definition list, which declared has by its ID, stays one column, and its
+// values are checked against the domains in its type.
+func (b *binder) unpacked(r logical.Rel, declared map[int]*catalog.Column) (_ logical.Rel, err error) {
+	p, changed := &logical.Project{Input: r}, false
 	for _, c := range r.Columns() {
-		row := &expr.RowCtor{Names: []string{c.Name}, Fields: []expr.Expr{c.Ref()}}
-		if isComposite(c.Type) {
-			row = b.fieldsOf(c.Ref())
+		plain := expr.Expr(c.Ref())
+		row := &expr.RowCtor{Names: []string{c.Name}, Fields: []expr.Expr{plain}}
+		if col := declared[c.ID]; col != nil {
+			if row.Fields[0], err = b.guarded(col, plain); err != nil {
+				return nil, err
+			}
+		} else if isComposite(c.Type) {
+			row = b.fieldsOf(plain)
 		}
+		changed = changed || len(row.Fields) != 1 || row.Fields[0] != plain
 		for i, x := range row.Fields {
 			p.Exprs, p.Out = append(p.Exprs, x), append(p.Out, b.opt.NewColumn(row.Names[i], x.Type()))
 		}
 	}
-	return p
+	if !changed {
+		return r, nil
+	}
+	return p, nil
 }

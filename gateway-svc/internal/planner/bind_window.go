@@ -39,7 +39,10 @@ func (b *binder) window(s *scope, e *ast.Func) (expr.Expr, error) {
 		case len(e.OrderBy) > 0:
 			return nil, b.unsupported(e.Pos(), "aggregate ORDER BY is not implemented for window functions")
 		}
-		call.AggCall, err = b.aggregateCall(s, inner, e, args, types, shape)
+		var clauses aggregateClauses
+		if clauses, err = b.bindAggregateClauses(inner, e); err == nil {
+			call.AggCall, err = b.aggregateCall(e, args, types, shape, clauses)
+		}
 	} else {
 		call.AggCall, err = b.windowFunction(e, args, types, shape)
 	}

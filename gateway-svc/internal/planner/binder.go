@@ -40,6 +40,8 @@ type binder struct {
 	generatedIDs map[uint32]bool
 	// rows tells what columns of subqueries that are rows consist of.
 	rows map[int]*expr.RowCtor
+	// repeated is nil until a subquery is bound that may have to match another one.
+	repeated *subqueryClasses
 	// needsTemp: the session's temporary schema is to be made first.
 	needsTemp bool
 	// madeText has what undecided fields of ROW() were; paramsReused which parameters were named

@@ -19,7 +19,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	if ins.stmt.Upsert {
 		return b.errorf(oc.Pos(), dberr.SyntaxError, "UPSERT does not take ON CONFLICT")
 	}
-	if err := b.arbiters(n, oc, b.face(c)); err != nil {
+	if err := b.arbiters(n, ins.stmt, b.face(c)); err != nil {
 		return err
 	}
 	if len(oc.Columns) == 0 && oc.Constraint == "" && !oc.DoNothing {
@@ -123,7 +123,8 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 
 // arbiters finds the constraints that ON CONFLICT is about: those on the columns that it
 // names, the one of the name that it gives, or all.
-func (b *binder) arbiters(n *physical.Insert, oc *ast.OnConflict, c *catalog.Collection) error {
+func (b *binder) arbiters(n *physical.Insert, q *ast.Insert, c *catalog.Collection) error {
+	oc := q.OnConflict
 	if oc.Constraint != "" {
 		if n.KeyArbiter = !c.HiddenKey && oc.Constraint == c.PrimaryKeyName; n.KeyArbiter {
 			return nil
@@ -136,12 +137,15 @@ func (b *binder) arbiters(n *physical.Insert, oc *ast.OnConflict, c *catalog.Col
 	named := map[uint32]bool{}
 	var exprs []expr.Expr
 	s := b.rowScope(c, clauseIndex)
+	if q.Alias.Name != "" {
+		s.items[0].name, s.items[0].schema, s.items[0].table = q.Alias.Name, "", c.Name
+	}
 	for i := range oc.Columns {
 		t := &oc.Columns[i]
 		col := c.ColumnNamed(t.Column)
 		switch {
 		case t.Expr != nil:
-			x, err := b.stand(s, t.Expr, "ON CONFLICT")
+			x, err := b.bindConflictTarget(s, t.Expr)
 			if err != nil {
 				return err
 			}
@@ -150,6 +154,17 @@ func (b *binder) arbiters(n *physical.Insert, oc *ast.OnConflict, c *catalog.Col
 			return b.errorf(oc.TargetAt.Pos(), dberr.UndefinedColumn, "column \"%s\" does not exist", t.Column)
 		default:
 			named[col.ID] = true
+		}
+	}
+	var where expr.Expr
+	if oc.IndexWhere != nil {
+		s.clause = clauseIndexPredicate
+		x, err := b.bindConflictTarget(s, oc.IndexWhere)
+		if err != nil {
+			return err
+		}
+		if where, err = b.boolean(x, "WHERE", start(oc.IndexWhere)); err != nil {
+			return err
 		}
 	}
 	all := len(oc.Columns) == 0
@@ -165,7 +180,7 @@ func (b *binder) arbiters(n *physical.Insert, oc *ast.OnConflict, c *catalog.Col
 		fits := all
 		if !all {
 			var err error
-			if fits, err = b.infers(c, ix, oc, named, exprs); err != nil {
+			if fits, err = infers(ix, named, exprs, where); err != nil {
 				return err
 			}
 		}
@@ -181,6 +196,18 @@ func (b *binder) arbiters(n *physical.Insert, oc *ast.OnConflict, c *catalog.Col
 	return nil
 }
 
+// bindConflictTarget binds an index expression or the index predicate of ON CONFLICT.
+func (b *binder) bindConflictTarget(s *scope, e ast.Expr) (expr.Expr, error) {
+	x, err := b.expr(s, e)
+	if err != nil {
+		return nil, err
+	}
+	if logical.HasSubquery(x) {
+		return nil, dberr.New(dberr.FeatureNotSupported, "cannot use subquery in ON CONFLICT").At(subqueryPos(x))
+	}
+	return expr.Fold(x)
+}
+
 func (b *binder) arbiter(n *physical.Insert, ix *catalog.Index) error {
 	if ix.Deferrable {
 		return b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
@@ -191,7 +218,7 @@ func (b *binder) arbiter(n *physical.Insert, ix *catalog.Index) error {
 
 // infers tells whether an index has just the columns and expressions that ON CONFLICT
 // names, and covers the rows that its WHERE does.
-func (b *binder) infers(c *catalog.Collection, ix *catalog.Index, oc *ast.OnConflict, named map[uint32]bool, exprs []expr.Expr) (bool, error) {
+func infers(ix *catalog.Index, named map[uint32]bool, exprs []expr.Expr, where expr.Expr) (bool, error) {
 	columns, left := 0, slices.Clone(exprs)
 	for i := range ix.Parts {
 		p := &ix.Parts[i]
@@ -202,7 +229,7 @@ func (b *binder) infers(c *catalog.Collection, ix *catalog.Index, oc *ast.OnConf
 			columns++
 			continue
 		}
-		x, err := decodeStored(p.Expr)
+		x, err := decodeFolded(p.Expr)
 		if err != nil {
 			return false, err
 		}
@@ -215,19 +242,20 @@ func (b *binder) infers(c *catalog.Collection, ix *catalog.Index, oc *ast.OnConf
 	if columns != len(named) || len(left) > 0 || ix.Where == nil {
 		return columns == len(named) && len(left) == 0, nil
 	}
-	if oc.IndexWhere == nil {
+	if where == nil {
 		return false, nil
 	}
-	s := b.rowScope(c, clauseIndexPredicate)
-	x, err := b.stand(s, oc.IndexWhere, "ON CONFLICT")
+	predicate, err := decodeFolded(ix.Where)
+	return err == nil && implies(where, predicate), err
+}
+
+// decodeFolded decodes a stored expression and evaluates its constant parts.
+func decodeFolded(s *catalog.Expr) (expr.Expr, error) {
+	x, err := decodeStored(s)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	if x, err = b.boolean(x, "WHERE", start(oc.IndexWhere)); err != nil {
-		return false, err
-	}
-	w, err := decodeStored(ix.Where)
-	return err == nil && logical.SameExpr(x, w), err
+	return expr.Fold(x)
 }
 
 // rowChecks are the constraints of a changed row, for shards; ids are the

@@ -299,6 +299,22 @@ func (d *definition) star(e ast.Expr, targets []target) {
 	}
 }
 
+// expandRow stores a row constructor with the columns that its stars stand for now. d may be nil.
+func (d *definition) expandRow(e *ast.RowCtor) {
+	if d == nil || !slices.ContainsFunc(e.Fields, isStar) {
+		return
+	}
+	row := &ast.RowCtor{Explicit: true}
+	for _, f := range e.Fields {
+		if isStar(f) {
+			row.Fields = append(row.Fields, d.stars[f]...)
+		} else {
+			row.Fields = append(row.Fields, f)
+		}
+	}
+	d.swaps[e] = row
+}
+
 // typed notes which of the users' types a name means. d may be nil.
 func (d *definition) typed(n *ast.TypeName, t *catalog.Type, array bool) {
 	if d == nil {

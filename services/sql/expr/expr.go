@@ -196,6 +196,9 @@ type Subquery struct {
 	Correlated bool
 	Typ        value.Type
 	Pos        int
+	// Class is shared by the subqueries of one query that mean the same, so that GROUP BY and
+	// DISTINCT can match them. Zero means that the subquery matches no other.
+	Class int
 }
 
 func (e *Const) Type() value.Type     { return e.Typ }

@@ -1,6 +1,8 @@
 package logical
 
 import (
+	"slices"
+
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
@@ -70,7 +72,7 @@ func sameNode(a, b expr.Expr) bool {
 		return ok && len(a.Whens) == len(b.Whens) && (a.Else == nil) == (b.Else == nil)
 	case *expr.Cast:
 		b, ok := b.(*expr.Cast)
-		return ok && a.To == b.To && a.Explicit == b.Explicit
+		return ok && a.To == b.To && (a.Explicit == b.Explicit || a.To.Mod == 0) // only an explicit cast cuts to a length
 	case *expr.In:
 		b, ok := b.(*expr.In)
 		return ok && a.Negate == b.Negate && a.Eq == b.Eq
@@ -104,8 +106,23 @@ func sameNode(a, b expr.Expr) bool {
 			}
 		}
 		return true
+	case *expr.Subquery:
+		b, ok := b.(*expr.Subquery)
+		return ok && a.Class != 0 && a.Class == b.Class && a.Kind == b.Kind && a.Negate == b.Negate && slices.Equal(a.Ops, b.Ops)
 	}
-	return false // subqueries are the same only if they are one
+	return false
+}
+
+// SameBelowImplicitCasts reports whether arg is x, possibly converted to the type of a function's parameter.
+func SameBelowImplicitCasts(arg, x expr.Expr) bool {
+	for !SameExpr(arg, x) {
+		c, ok := arg.(*expr.Cast)
+		if !ok || c.Explicit {
+			return false
+		}
+		arg = c.X
+	}
+	return true
 }
 
 func sameValue(a, b value.Value) bool { return a == b }

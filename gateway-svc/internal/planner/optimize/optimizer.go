@@ -56,6 +56,9 @@ func (opt *Optimizer) NewColumn(name string, t value.Type) logical.Column {
 	return logical.Column{ID: opt.nextCol - 1, Name: name, Type: t}
 }
 
+// NextColumnID returns the ID that NewColumn will assign next. IDs are assigned in ascending order.
+func (opt *Optimizer) NextColumnID() int { return opt.nextCol }
+
 // NewLowerer returns a lowerer that adds the subplans and shared WITH queries that it meets to
 // p. p may be nil for expressions without subqueries.
 func (opt *Optimizer) NewLowerer(p *physical.Prepared) *Lowerer {

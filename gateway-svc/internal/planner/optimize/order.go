@@ -129,10 +129,13 @@ func (opt *Optimizer) late(r *logical.Limit) logical.Rel {
 		in, g.Keys = s.Input, s.Keys
 	}
 	p, ok := in.(*logical.Project)
-	if !ok || !slices.ContainsFunc(p.Exprs, GatewaysOwn) || logical.LocksRows(p) {
+	if !ok || logical.LocksRows(p) {
 		return nil
 	}
-	if slices.ContainsFunc(p.Exprs, opt.hasVolatile) && !slices.ContainsFunc(p.Exprs, exec.Locks) {
+	if opt.projectsVolatile(p) && !slices.ContainsFunc(p.Exprs, exec.Locks) {
+		return limitBelowVolatile(r)
+	}
+	if !slices.ContainsFunc(p.Exprs, GatewaysOwn) {
 		return nil
 	}
 	if g, ok = g.Through(p.Below); !ok {
@@ -143,6 +146,32 @@ func (opt *Optimizer) late(r *logical.Limit) logical.Rel {
 		l.Input = &logical.Sort{Input: p.Input, Keys: g.Keys}
 	}
 	return &logical.Project{Input: &l, Exprs: p.Exprs, Out: p.Out}
+}
+
+// projectsVolatile reports whether r, or a projection directly below it, computes something volatile.
+func (opt *Optimizer) projectsVolatile(r logical.Rel) bool {
+	p, ok := r.(*logical.Project)
+	return ok && (slices.ContainsFunc(p.Exprs, opt.HasVolatile) || opt.projectsVolatile(p.Input))
+}
+
+// limitBelowVolatile is late for a volatile projection. As in PostgreSQL, the projection is evaluated
+// for the rows that OFFSET skips, and for none after the last row of the result.
+func limitBelowVolatile(r *logical.Limit) logical.Rel {
+	p, ok := r.Input.(*logical.Project)
+	if !ok || r.Count == nil {
+		return nil // a sort between the two needs all rows
+	}
+	below := *r
+	below.Input = p.Input
+	above := &logical.Project{Input: &below, Exprs: p.Exprs, Out: p.Out}
+	if r.Offset == nil || r.KeepsOffset {
+		return above
+	}
+	if l, ok := p.Input.(*logical.Limit); ok && l.KeepsOffset || !logical.IsRepeatable(r.Count) || !logical.IsRepeatable(r.Offset) {
+		return nil
+	}
+	below.KeepsOffset = true
+	return &logical.Limit{Input: above, Count: r.Count, Offset: r.Offset}
 }
 
 // topOf returns the input of r made for its goal.

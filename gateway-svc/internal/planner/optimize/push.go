@@ -230,11 +230,11 @@ func (opt *Optimizer) CallsVolatile(r logical.Rel) bool {
 	if c, ok := r.(*logical.CTERead); ok {
 		return c.CTE.Volatile
 	}
-	return logical.AnyExpr(r, opt.hasVolatile) || slices.ContainsFunc(logical.Inputs(r), opt.CallsVolatile)
+	return logical.AnyExpr(r, opt.HasVolatile) || slices.ContainsFunc(logical.Inputs(r), opt.CallsVolatile)
 }
 
-// hasVolatile is callsVolatile for an expression.
-func (opt *Optimizer) hasVolatile(x expr.Expr) bool {
+// HasVolatile is callsVolatile for an expression.
+func (opt *Optimizer) HasVolatile(x expr.Expr) bool {
 	found := expr.IsVolatile(x)
 	expr.Walk(x, func(x expr.Expr) bool {
 		q, ok := x.(*expr.Subquery)
