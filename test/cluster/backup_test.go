@@ -9,11 +9,14 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // A cluster's backup is restored into clusters of other sizes, though both commands are
 // killed on the way.
 func TestBackupsFitOtherClusters(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts clusters")
 	}

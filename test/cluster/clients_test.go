@@ -12,6 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // connect connects a client to this frontend.
@@ -27,6 +29,7 @@ func (p *Process) connect(ctx context.Context) *pgx.Conn {
 
 // A frontend that dies takes the locks of its clients with it.
 func TestDeadFrontendKeepsNoLocks(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")
@@ -50,6 +53,7 @@ func TestDeadFrontendKeepsNoLocks(t *testing.T) {
 // A node that stops ends its clients' connections between statements; while they last,
 // statements work.
 func TestStoppingNodeFailsNoStatement(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
@@ -93,6 +97,7 @@ func TestStoppingNodeFailsNoStatement(t *testing.T) {
 // Sessions outlive the gateway that they have something at, and what they had there is over:
 // when it is heard again no statement runs in it.
 func TestSessionsOutliveTheirGateway(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

@@ -19,6 +19,7 @@ import (
 // timestamps go on when the oracle moves to a member whose clock is behind, and when
 // leads of shards move.
 func TestClocksApart(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -7,12 +7,15 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // While the disk of a storage process is full, reads work everywhere, and writes are
 // carried out, or refused with 53100 where that process leads; what is acknowledged
 // is there, and writes work again by themselves when there is room.
 func TestFullDisk(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

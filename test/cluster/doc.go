@@ -10,4 +10,8 @@
 //
 // Tests that mostly wait run beside each other. Those that make load, shorten a timeout or read
 // the metrics of their own process run alone.
+//
+// `make test` runs a sample of the tests: startup, security, placement, a rolling restart, the loss
+// of a gateway and of a quorum, and the checks of the manual. Any other test that starts a
+// cluster begins with length.Long, and runs in CI.
 package cluster

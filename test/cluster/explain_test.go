@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 )
 
 // awaitFindings waits until the cluster explains itself by these findings: severity,
@@ -34,6 +35,7 @@ func (c *Cluster) awaitFindings(want ...string) {
 // Explain has nothing to say about a healthy cluster, and says of a broken one what
 // is wrong with it.
 func TestClusterExplainsItself(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

@@ -11,12 +11,14 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 )
 
 // The directory of a process that was alone becomes a cluster's first node, by the
 // commands that the page shows: others join it, and in the end nobody needs it.
 func TestADirectoryBecomesACluster(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 )
 
 // awaitNode waits until the list of processes says of one what is wanted; "" is not
@@ -38,6 +39,7 @@ func (c *Cluster) awaitNode(name string, want string) {
 // stopped has left, and is forgotten; who comes back, or was only silent, is on the
 // list again. A storage process that stops has not left.
 func TestGoneGatewaysLeaveTheList(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 )
 
 // awaitSeen waits until the failure detectors of processes of membership have what is
@@ -31,6 +32,7 @@ func (c *Cluster) awaitSeen(at []*Process, p *Process, want func(rpcclient.Seen)
 // Every process is a member of the cluster, whatever it does there: others notice
 // that it is gone, that it is back, that it drains and that it has left.
 func TestEveryProcessIsAMember(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -4,11 +4,14 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // A block's changes of the schema go with its gateway, also where that led the metadata group, and
 // are at every gateway once they are committed.
 func TestMigrationLosesItsNode(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

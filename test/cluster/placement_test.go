@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 )
 
 // Shards that were made while there was one storage process gain replicas when
@@ -186,6 +187,7 @@ func (l *load) end(t *testing.T) {
 // while clients write: no statement fails, and nothing is lost. It goes on when
 // membership changes its leader.
 func TestStorageGrowsAndShrinksUnderLoad(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
@@ -223,6 +225,7 @@ func TestStorageGrowsAndShrinksUnderLoad(t *testing.T) {
 // A storage process that is dead for long is replaced, where there is another one,
 // and comes back without replicas.
 func TestDeadStorageIsReplaced(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

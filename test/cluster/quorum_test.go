@@ -17,6 +17,7 @@ import (
 
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 )
 
 // probe returns the status code of a health endpoint, or 0 if the process does not respond.
@@ -91,6 +92,7 @@ func wantNoLeader(ctx context.Context, t *testing.T, pool *pgxpool.Pool, group s
 // Without a metadata quorum no process is ready, all stay live, and writes fail in time. All
 // of that ends by itself when the quorum is back.
 func TestLostMetadataQuorum(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	ctx, c, pool := startWithTable(t, Config{Members: 3, Storage: 1})
 	gone := c.Of(Membership)[:2]

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // relay passes TCP connections on while it has a target.
@@ -109,6 +111,7 @@ func (w *watched) awaits(t *testing.T, sql, want string) {
 }
 
 func TestRevokingReachesWhoIsCutOff(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() || mode(t) == containers {
 		t.Skip("starts a cluster of processes")

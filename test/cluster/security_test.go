@@ -24,6 +24,7 @@ import (
 	"nodedb.internal/services/rpc/pki"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/testkit/length"
 )
 
 // health asks a process how it is, with the given TLS.
@@ -212,6 +213,7 @@ func TestWipedDirectoryIsRefusedUnderItsOldName(t *testing.T) {
 // A member that lost its data directory has lost its votes with it: nobody talks
 // to it under its old name.
 func TestWipedMemberHasNoVote(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	c := Start(t, Config{Members: 3, Storage: 1})
 	p := c.Of(Membership)[1]

@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"nodedb.internal/services/testkit/length"
 )
 
 // Gateways draw from one sequence: no value comes twice, whoever leads its shard
 // meanwhile, and what setval says holds at all of them once it has returned.
 func TestSequencesOfSeveralGateways(t *testing.T) {
+	length.Long(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a cluster")

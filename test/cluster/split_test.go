@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 )
 
 // splitShard splits a shard, and waits until the new ones are led.
@@ -46,6 +47,7 @@ func (c *Cluster) splitShard(id int, during func()) (lower, upper uint32) {
 // statement fails, and nothing is lost; also where the shard loses its leader on the
 // way, and membership its own.
 func TestShardsSplitUnderLoad(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -12,12 +12,14 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/testkit/length"
 )
 
 // Unique indexes are built, one after the other, while rows move between two keys each, a shard is
 // split, and the leaders of a shard and of membership are killed. In each of them the keys that
 // rows have are taken, and those that they have left are free.
 func TestUniqueIndexesBesideSplitsAndKills(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

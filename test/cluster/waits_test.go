@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 )
 
@@ -17,6 +18,7 @@ var lockWaits = regexp.MustCompile(`(?m)^nodedb_queue_length\{queue="storage_loc
 // More statements wait for rows than a connection carries requests at a time: who has the rows
 // gets through, and then they do.
 func TestWhoWaitsKeepsNobodyOut(t *testing.T) {
+	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

@@ -58,6 +58,7 @@ func TestHistoriesUnderFaults(t *testing.T) {
 // The same of nodes with all services, which also read what others lead. A node that is
 // lost takes the connections of its clients with it.
 func TestHistoriesUnderFaultsOfNodes(t *testing.T) {
+	length.Long(t)
 	underFaults(t, cluster.Config{Nodes: 3, Shards: 8}, targets[:2])
 }
 

@@ -42,6 +42,7 @@ func TestHistories(t *testing.T) {
 // Every checker finds a flaw: a read that is stale, or a write that happens
 // twice.
 func TestCheckersFindFlaws(t *testing.T) {
+	length.Long(t)
 	db := cluster.Open(t, embedded.Config{Shards: 4})
 	for i := range workloads() {
 		h := &history{dsn: db.DSN(), works: workloads()[i : i+1], plant: true}

@@ -26,6 +26,7 @@ var keyspaceTargets = []target{
 // Whatever happens to one process, and while their shard is split and moved, Redis's clients see nothing that
 // may not be. Memory and logs are so small that keys come from disk, and replicas from copies.
 func TestHistoriesUnderFaultsOfKeyspaces(t *testing.T) {
+	length.Long(t)
 	if os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
 		t.Skip("processes encode their messages in any case")
 	}

@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/embedded"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 	"nodedb.internal/test/cluster"
 )
@@ -121,6 +122,7 @@ func TestWaitsForLocksEnd(t *testing.T) {
 // A session keeps its locks through a split and the death of leaders and gateways. One that is cut
 // off is ended before another one gets them.
 func TestLocksUnderFaults(t *testing.T) {
+	length.Long(t)
 	if os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
 		t.Skip("processes encode their messages in any case")
 	}

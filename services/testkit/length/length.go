@@ -4,6 +4,7 @@
 package length
 
 import (
+	"flag"
 	"os"
 	"strconv"
 	"testing"
@@ -14,6 +15,15 @@ func Soak() bool { return os.Getenv("NODEDB_TEST_SOAK") != "" }
 
 // Sample tells whether tests run as briefly as they can and still show something.
 func Sample() bool { return !Soak() && os.Getenv("NODEDB_TEST_LONG") == "" }
+
+// Long skips a slow test in the sample that `make test` takes. The test still runs in CI, in a
+// soak, and whenever go test is given -run, so that naming a test is enough to run it.
+func Long(t testing.TB) {
+	t.Helper()
+	if run := flag.Lookup("test.run"); Sample() && (run == nil || run.Value.String() == "") {
+		t.Skip("this is a long test: name it with -run, or set NODEDB_TEST_LONG=1")
+	}
+}
 
 // Of chooses by the length that is asked for.
 func Of[T any](sample, long, soak T) T {

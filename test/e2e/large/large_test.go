@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/length"
 )
 
 // each runs f over every transport.
@@ -117,6 +118,7 @@ func TestLongKeys(t *testing.T) {
 // A statement may be larger than a message between services; what cannot be cut
 // is refused by its size.
 func TestLargeStatements(t *testing.T) {
+	length.Long(t)
 	const rows, size = 6000, 2000
 	var values strings.Builder
 	for i := range rows {

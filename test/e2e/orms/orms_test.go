@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"nodedb.internal/embedded"
+	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/services/testkit/peer"
 	"nodedb.internal/test/cluster"
 )
@@ -26,6 +27,7 @@ const (
 var mode = os.Getenv("NODEDB_TEST_ORMS")
 
 func TestDjango(t *testing.T) {
+	length.Long(t)
 	need(t, packages+"django", packages+"psycopg2")
 	run(t, "django", python, "main.py")
 }
@@ -36,11 +38,13 @@ func TestSQLAlchemy(t *testing.T) {
 }
 
 func TestActiveRecord(t *testing.T) {
+	length.Long(t)
 	need(t, ruby, gems+"activerecord-[0-9]*", gems+"pg-[0-9]*")
 	run(t, "activerecord", ruby, "--backtrace-limit=5", "main.rb")
 }
 
 func TestJDBC(t *testing.T) {
+	length.Long(t)
 	need(t, driver, "/usr/bin/javac")
 	run(t, "jdbc", "/usr/bin/java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", driver, "Main.java")
 }
