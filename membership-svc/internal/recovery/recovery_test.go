@@ -53,7 +53,7 @@ func TestContradictionsAreFound(t *testing.T) {
 		{"a younger predecessor", func(s *metagroup.State, c *catalog.Collection) {
 			old := *c
 			old.Version = 9
-			s.Catalog = catalog.Edit(s.Catalog).PutPrevious(&old).Snapshot(2)
+			s.Catalog = catalog.Edit(s.Catalog).Put(catalog.Previous.Put(&old)).Snapshot(2)
 		}, true, "version 3 after version 9"},
 		{"a job to come", func(s *metagroup.State, _ *catalog.Collection) { s.Counters.NextJob = 1 }, true, "was not given out"},
 		{"a node that nobody knows", func(s *metagroup.State, _ *catalog.Collection) {

@@ -85,9 +85,6 @@ func (b *Builder) Snapshot(version uint64) *Snapshot {
 // the previous one, if its version is lower.
 func (b *Builder) PutCollection(c *Collection) *Builder { return b.Put(Collections.Put(c)) }
 
-// PutPrevious sets the predecessor of a collection's descriptor.
-func (b *Builder) PutPrevious(c *Collection) *Builder { return b.Put(Previous.Put(c)) }
-
 // DropCollection forgets a descriptor and its predecessor.
 func (b *Builder) DropCollection(id ID) *Builder { return b.Put(Collections.Drop(id.Key())) }
 

@@ -64,29 +64,3 @@ func PartialTypes(call *AggCall) []value.Type {
 	}
 	return nil
 }
-
-// BuildAgg makes the AggCall of a resolved aggregate. For WITHIN GROUP the args
-// are the direct arguments followed by the sort expressions, of which orderBy
-// gives the directions.
-func (r *Resolution) BuildAgg(args []Expr, distinct bool, orderBy []SortKey, filter Expr, pos int) (*AggCall, error) {
-	e, err := r.Build(args, pos)
-	if err != nil {
-		return nil, err
-	}
-	c, ok := e.(*Call)
-	if !ok || r.Func.Kind != KindAggregate {
-		return nil, dberr.New(dberr.WrongObjectType, "not an aggregate").At(pos)
-	}
-	out := &AggCall{Func: c.Func, Args: c.Args, Distinct: distinct, Filter: filter, OrderBy: orderBy, Typ: c.Typ}
-	if n := r.Func.Direct; n >= 0 {
-		out.Args = c.Args[:n:n]
-		out.OrderBy = make([]SortKey, len(c.Args)-n)
-		for i := range out.OrderBy {
-			if i < len(orderBy) {
-				out.OrderBy[i] = orderBy[i]
-			}
-			out.OrderBy[i].X = c.Args[n+i]
-		}
-	}
-	return out, nil
-}

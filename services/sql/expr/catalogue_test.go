@@ -354,3 +354,14 @@ func TestUnoffered(t *testing.T) {
 		}
 	}
 }
+
+// Commute returns the function that gives the same result with its arguments
+// exchanged: > for <. The second result is false if there is none.
+func Commute(id FuncID) (FuncID, bool) {
+	r := catalogue()
+	op := r.opByFunc[id]
+	if op == nil || r.opByID[op.Commutator] == nil {
+		return 0, false
+	}
+	return r.opByID[op.Commutator].Func, true
+}

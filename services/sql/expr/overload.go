@@ -112,17 +112,6 @@ func hasKind(name string, kind byte) bool {
 // none. Its operands may differ in type.
 func Comparison(id FuncID) CompareOp { return catalogue().compareOf[id] }
 
-// Commute returns the function that gives the same result with its arguments
-// exchanged: > for <. The second result is false if there is none.
-func Commute(id FuncID) (FuncID, bool) {
-	r := catalogue()
-	op := r.opByFunc[id]
-	if op == nil || r.opByID[op.Commutator] == nil {
-		return 0, false
-	}
-	return r.opByID[op.Commutator].Func, true
-}
-
 // Negate returns the function with the opposite result: >= for <.
 func Negate(id FuncID) (FuncID, bool) {
 	r := catalogue()

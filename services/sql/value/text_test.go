@@ -369,3 +369,27 @@ func TestFloatsAgreeWithPostgreSQL(t *testing.T) {
 		return TextOf(n, nil), nil
 	})
 }
+
+// IntervalTypmod returns the typmod of an interval type: fields as in SQL ("day
+// to second", empty for all), precision -1 for all digits. ok is false for
+// fields that there are not.
+func IntervalTypmod(fields string, precision int) (m int32, ok bool) {
+	bits := -1
+	if fields == "" {
+		bits = timetext.IntervalFullRange
+	}
+	for _, r := range intervalRanges {
+		if r.name == fields {
+			bits = r.bits
+		}
+	}
+	if precision < 0 {
+		precision = timetext.IntervalFullPrecision
+	}
+	return int32(bits<<16 | precision), bits >= 0
+}
+
+// NumericTypmodOf returns the typmod of numeric(precision, scale).
+func NumericTypmodOf(precision, scale int) int32 {
+	return int32(precision<<16|scale&0x7ff) + 4
+}

@@ -126,25 +126,6 @@ var intervalRanges = []struct {
 	{timetext.IntervalMinute | timetext.IntervalSecond, "minute to second"},
 }
 
-// IntervalTypmod returns the typmod of an interval type: fields as in SQL ("day
-// to second", empty for all), precision -1 for all digits. ok is false for
-// fields that there are not.
-func IntervalTypmod(fields string, precision int) (m int32, ok bool) {
-	bits := -1
-	if fields == "" {
-		bits = timetext.IntervalFullRange
-	}
-	for _, r := range intervalRanges {
-		if r.name == fields {
-			bits = r.bits
-		}
-	}
-	if precision < 0 {
-		precision = timetext.IntervalFullPrecision
-	}
-	return int32(bits<<16 | precision), bits >= 0
-}
-
 func intervalModifier(m int) string {
 	s := ""
 	for _, r := range intervalRanges {

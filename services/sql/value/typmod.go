@@ -23,11 +23,6 @@ func NumericTypmod(t Type) (precision, scale int) {
 	return int(m >> 16 & 0xffff), scale
 }
 
-// NumericTypmodOf returns the typmod of numeric(precision, scale).
-func NumericTypmodOf(precision, scale int) int32 {
-	return int32(precision<<16|scale&0x7ff) + 4
-}
-
 // CharTypmodOf returns the typmod of varchar(n) and char(n).
 func CharTypmodOf(n int) int32 { return int32(n) + 4 }
 

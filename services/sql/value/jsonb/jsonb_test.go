@@ -225,3 +225,14 @@ func BenchmarkJSON(b *testing.B) {
 		}
 	})
 }
+
+// ArrayLength is jsonb_array_length.
+func ArrayLength(n value.Node) (int, error) {
+	switch n.Kind() {
+	case value.NodeArray:
+		return n.Len(), nil
+	case value.NodeObject:
+		return 0, errJSONOp("cannot get array length of a non-array")
+	}
+	return 0, errJSONOp("cannot get array length of a scalar")
+}

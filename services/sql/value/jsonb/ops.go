@@ -56,17 +56,6 @@ func pathIndex(step string) (int, bool) {
 	return int(i), err == nil
 }
 
-// ArrayLength is jsonb_array_length.
-func ArrayLength(n value.Node) (int, error) {
-	switch n.Kind() {
-	case value.NodeArray:
-		return n.Len(), nil
-	case value.NodeObject:
-		return 0, errJSONOp("cannot get array length of a non-array")
-	}
-	return 0, errJSONOp("cannot get array length of a scalar")
-}
-
 // Contains is a @> b. At the root an array contains the scalars that it has. It
 // fails when ctx, which may be nil, has ended.
 func Contains(ctx context.Context, a, b value.Node) (bool, error) {
