@@ -201,7 +201,7 @@ func declared(t *testing.T, dir, pattern string) (names []string) {
 var withoutSQL = map[string]func(*testing.T){"resp": TestMatrixOfKeyspaces}
 
 func TestMatrixIsComplete(t *testing.T) {
-	for _, kind := range declared(t, "gateway-svc/internal/sql", `func \(\*(\w+)\) stmt\(\)`) {
+	for _, kind := range declared(t, "gateway-svc/internal/sql/ast", `func \(\*(\w+)\) stmt\(\)`) {
 		if len(statements[kind]) == 0 {
 			t.Errorf("statement %s has no row", kind)
 		}
