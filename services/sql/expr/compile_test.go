@@ -266,6 +266,18 @@ func BenchmarkColumnConst(b *testing.B) {
 	}
 }
 
+func BenchmarkDecode(b *testing.B) {
+	encoded := Append(nil, &And{Args: []Expr{
+		operator(b, ">", column(0, "int4"), intConst(10)), operator(b, "=", column(1, "text"), textConst("value")),
+	}})
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, _, err := Decode(encoded); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	col := column(0, "int4")
 	f.Add(Append(nil, operator(f, "=", col, intConst(1))))

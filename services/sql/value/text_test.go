@@ -312,6 +312,16 @@ func BenchmarkText(b *testing.B) {
 				}
 			}
 		})
+		b.Run(c.name+" parse binary", func(b *testing.B) {
+			encoded, err := AppendBinary(nil, c.v)
+			b.ReportAllocs()
+			for err == nil && b.Loop() {
+				_, err = ParseBinary(c.v.Type(), encoded)
+			}
+			if err != nil {
+				b.Fatal(err)
+			}
+		})
 	}
 }
 
