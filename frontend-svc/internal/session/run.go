@@ -89,7 +89,8 @@ func (s *Session) statementsOf(ctx context.Context, sql string, spans []rpcclien
 		}
 		before += utf8.RuneCountInString(sql[at:span.Start])
 		at = span.Start
-		s.req = rpcclient.GatewayRequest{Session: s.info, SQL: sql[span.Start:span.End], Implicit: true}
+		// The text is copied so that a cached plan does not keep the whole script in memory.
+		s.req = rpcclient.GatewayRequest{Session: s.info, SQL: strings.Clone(sql[span.Start:span.End]), Implicit: true}
 		res, err := s.run(ctx, &s.req, out)
 		if err == nil && i == len(spans)-1 && s.implicit && res.CopyIn == nil && len(res.Session) == 0 {
 			// Errors of the commit come before the last command's completion.

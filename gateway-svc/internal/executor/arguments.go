@@ -19,7 +19,10 @@ func (x *execution) readArguments(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	given, err := value.ParseJSONWithin(req.Arguments, x.meter.Reach)
+	decoded := 0
+	// A value that is being decoded exists twice in the end: in its builder, and as the result.
+	meter := func(size int) error { return x.meter.Reach(decoded + 2*size) }
+	given, err := value.ParseJSONWithin(req.Arguments, meter)
 	if err != nil {
 		return err
 	}
@@ -28,8 +31,7 @@ func (x *execution) readArguments(ctx context.Context) error {
 		return dberr.New(dberr.ProtocolViolation, "the statement takes an array of %d parameters", len(d.Params))
 	}
 	env := *x.context(ctx, nil).TextEnv()
-	decoded := given.Size()
-	env.Meter = func(size int) error { return x.meter.Reach(decoded + size) }
+	env.Meter, decoded = meter, given.Size()
 	req.Params = make([]value.Value, len(d.Params))
 	for i, t := range d.Params {
 		if t.Kind.IsReg() { // bind looks names up

@@ -77,6 +77,9 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 		var cond expr.Expr
 		var err error
 		if arg != nil {
+			if err := b.countCopy(arg); err != nil {
+				return nil, err
+			}
 			var x expr.Expr
 			if x, err = b.expr(s, w.Cond); err == nil {
 				cond, err = b.infix("=", arg, x, w.Pos())

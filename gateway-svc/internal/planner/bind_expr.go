@@ -166,7 +166,7 @@ func (b *binder) literal(e *ast.Literal) (expr.Expr, error) {
 		if err != nil {
 			return nil, b.at(err, e.Pos())
 		}
-		return &expr.Const{Value: v, Typ: value.Of(value.Numeric)}, nil
+		return &expr.Const{Value: v, Typ: value.Of(value.Numeric)}, b.Meter.Add(len(v.Str()))
 	case ast.StringLiteral:
 		c := &expr.Const{Value: value.NewString(value.Unknown, e.Text), Typ: unknownType}
 		b.literals = append(b.literals, literalRef{c, e.Pos()})

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -165,6 +166,9 @@ func (b *binder) between(s *scope, e *ast.Between) (expr.Expr, error) {
 		return nil, err
 	}
 	compare := func(op string, bound expr.Expr) (expr.Expr, error) {
+		if err := b.countCopy(x); err != nil {
+			return nil, err
+		}
 		_, written := e.X.(*ast.RowCtor)
 		l, _ := x.(*expr.RowCtor)
 		if r, ok := bound.(*expr.RowCtor); ok && written && l != nil && len(l.Fields) == len(r.Fields) && len(l.Fields) > 0 {
@@ -185,6 +189,9 @@ func (b *binder) between(s *scope, e *ast.Between) (expr.Expr, error) {
 	}
 	out, err := within(lo, hi)
 	if err == nil && e.Symmetric {
+		if err := cmp.Or(b.countCopy(lo), b.countCopy(hi)); err != nil {
+			return nil, err
+		}
 		var other expr.Expr
 		if other, err = within(hi, lo); err == nil {
 			out = &expr.Or{Args: []expr.Expr{out, other}}

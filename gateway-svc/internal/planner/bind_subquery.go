@@ -68,6 +68,9 @@ func (b *binder) in(s *scope, e *ast.In) (expr.Expr, error) {
 	}
 	parts := make([]expr.Expr, len(list))
 	for i := range list {
+		if err := b.countCopy(x); err != nil {
+			return nil, err
+		}
 		if parts[i], err = b.infix(op, x, list[i], e.Pos()); err != nil {
 			return nil, err
 		}

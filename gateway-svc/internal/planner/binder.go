@@ -4,6 +4,7 @@ import (
 	"unicode/utf8"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planmem"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
@@ -82,7 +83,7 @@ func newBinder(c *Context, text string) *binder {
 	b := &binder{Context: c, text: text}
 	b.opt.Inputs = optimize.Inputs{
 		Snapshot: c.Snapshot, ReadAt: c.ReadAt, Stats: c.Stats, Params: c.Params,
-		WrittenOrder: c.WrittenOrder, LookupKeys: c.LookupKeys, Text: b, Security: &b.security,
+		WrittenOrder: c.WrittenOrder, LookupKeys: c.LookupKeys, Text: b, Security: &b.security, Meter: c.Meter,
 	}
 	return b
 }
@@ -165,7 +166,7 @@ func (b *binder) enter(offset int) error {
 	if b.depth > maxDepth {
 		return b.errorf(offset, dberr.StatementTooComplex, "stack depth limit exceeded")
 	}
-	return nil
+	return b.Meter.Add(planmem.NodeSize)
 }
 
 func (b *binder) leave() { b.depth-- }
@@ -250,13 +251,16 @@ func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset 
 		if err != nil {
 			return nil, b.at(err, offset)
 		}
-		return expr.Coerce(x, to, cc, 0)
+		if x, err = expr.Coerce(x, to, cc, 0); err != nil {
+			return nil, err
+		}
+		return x, b.countConstant(x)
 	}
 	out, err := expr.Coerce(e, to, cc, b.position(offset))
 	if err != nil {
 		return nil, b.at(err, offset)
 	}
-	return out, nil
+	return out, b.countConstant(out)
 }
 
 // known makes an undecided literal or parameter text, as PostgreSQL does for

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"cmp"
+
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
@@ -147,6 +149,9 @@ func (b *binder) defaultOf(col *catalog.Column) (expr.Expr, error) {
 // storedDefault decodes a default that the statement may evaluate.
 func (b *binder) storedDefault(s *catalog.Expr) (expr.Expr, error) {
 	e, err := decodeStored(s)
+	if err == nil { // Each row of VALUES that says DEFAULT gets its own copy.
+		err = cmp.Or(b.countCopy(e), b.countConstant(e))
+	}
 	if err != nil {
 		return nil, err
 	}

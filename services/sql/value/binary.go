@@ -249,17 +249,20 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 	if r.truncated() || n > r.Len()/4 {
 		return Value{}, errShortBinary()
 	}
-	elems := make([]Value, n)
-	for i := range elems {
-		var err error
-		if elems[i], err = r.item(t.ElemType().Bare(), depth); err != nil {
+	elems := NewArrayBuilder(t.Elem, r.env)
+	for range n {
+		v, err := r.item(t.ElemType().Bare(), depth)
+		if err == nil {
+			err = elems.Add(v)
+		}
+		if err != nil {
 			return Value{}, err
 		}
 	}
 	if r.truncated() {
 		return Value{}, errShortBinary()
 	}
-	return NewArrayDims(Of(t.Elem), elems, dims)
+	return elems.Done(dims)
 }
 
 // sameBinary reports kinds of one binary form, which clients mix up.

@@ -2,6 +2,7 @@ package optimize
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planmem"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/exec"
@@ -137,6 +138,9 @@ func (lo *Lowerer) LowerExpr(e expr.Expr, cols Layout) (expr.Expr, error) {
 		return nil, nil
 	}
 	out, err := expr.Rewrite(e, func(x expr.Expr) (expr.Expr, error) {
+		if err := lo.opt.Meter.Add(planmem.NodeSize); err != nil {
+			return nil, err
+		}
 		switch x := x.(type) {
 		case *expr.Column:
 			return lo.column(x, cols)
@@ -148,7 +152,11 @@ func (lo *Lowerer) LowerExpr(e expr.Expr, cols Layout) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return expr.Fold(out)
+	out, added, err := expr.FoldAndMeasure(out)
+	if err != nil {
+		return nil, err
+	}
+	return out, lo.opt.Meter.Add(added)
 }
 
 func (lo *Lowerer) column(c *expr.Column, cols Layout) (expr.Expr, error) {

@@ -2,6 +2,7 @@ package optimize
 
 import (
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planmem"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -23,6 +24,8 @@ type Inputs struct {
 	Text Text
 	// Security is where the optimizer records that the gateway evaluates a row policy.
 	Security *physical.Security
+	// Meter counts the memory of the lowered expressions. It may be nil.
+	Meter *planmem.Meter
 }
 
 // Text locates parts of a statement in its SQL text, for error messages.
