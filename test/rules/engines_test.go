@@ -7,11 +7,13 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"nodedb.internal/services/schema/catalog"
 )
 
 // knowEngines are the files, and the folders, that may tell engines by their names.
@@ -19,61 +21,82 @@ var knowEngines = []string{
 	"services/schema/catalog/engine.go",
 	"services/schema/plan/kv.go",
 	"services/schema/plan/keyspace.go",
-	enginesAt,
-	"gateway-svc/internal/engine/",
+	storageEngines,
+	gatewayEngines,
+	// The rules of keyspace descriptors, and the Redis protocol, which serves only keyspaces.
+	"services/schema/catalog/keyspace.go",
+	"membership-svc/internal/schema/keyspace.go",
+	"gateway-svc/internal/redis/",
+	"frontend-svc/internal/listener/resp/",
 }
 
-// enginesAt is the folder of the engines' packages, and of the list of them.
-const enginesAt = "storage-svc/internal/engine/"
+// These folders have one package for each engine, and the registry in engines/.
+const (
+	storageEngines = "storage-svc/internal/engine/"
+	gatewayEngines = "gateway-svc/internal/engine/"
+)
 
-// importEngine says which files may import an engine's package, beside tests and the list in engines/.
-// All others have package engine's interfaces.
-var importEngine = map[string][]string{
-	// It evaluates what is about rows for the other engines, too.
-	"document": {enginesAt + "*/*.go"},
-}
-
+// Only the registries import an engine's package. All other code uses the interfaces of package engine.
 func TestWhoImportsAnEngine(t *testing.T) {
-	used := map[string]bool{}
 	for _, p := range packages(t) {
-		dir := strings.TrimPrefix(p.ImportPath, prefix)
-		if dir == enginesAt+"engines" || module(p.ImportPath) != "storage-svc" { // to other modules they are internal
-			continue
-		}
-		for _, name := range p.GoFiles {
-			f, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, name), nil, parser.ImportsOnly)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, imported := range f.Imports {
-				below, ok := strings.CutPrefix(strings.Trim(imported.Path.Value, `"`), prefix+enginesAt)
+		dir := strings.TrimPrefix(p.ImportPath, prefix) + "/"
+		for _, imported := range p.Imports {
+			for _, folder := range []string{storageEngines, gatewayEngines} {
+				below, ok := strings.CutPrefix(imported, prefix+folder)
 				engine, _, _ := strings.Cut(below, "/")
-				if !ok || engine == "engines" || strings.HasPrefix(dir+"/", enginesAt+engine+"/") {
-					continue
+				switch {
+				case !ok, engine == "engines", dir == folder+"engines/", strings.HasPrefix(dir, folder+engine+"/"):
+				case engine == "document" && strings.HasPrefix(dir, storageEngines): // It evaluates rows for the others.
+				default:
+					t.Errorf("%s imports engine %s: use the interfaces in %s", p.ImportPath, engine, folder)
 				}
-				at := slices.IndexFunc(importEngine[engine], func(pattern string) bool {
-					ok, _ := path.Match(pattern, dir+"/"+name)
-					return ok
-				})
-				if at < 0 {
-					t.Errorf("%s/%s imports engine %s, which only %v may", dir, name, engine, importEngine[engine])
-					continue
-				}
-				used[engine+importEngine[engine][at]] = true
 			}
 		}
 	}
-	for engine, patterns := range importEngine {
-		for _, pattern := range patterns {
-			if !used[engine+pattern] {
-				t.Errorf("%s does not import engine %s: take it from the list", pattern, engine)
+}
+
+// rowEngines returns the engines that store rows. It reads the source, so that no second list is needed.
+func rowEngines(t *testing.T) (engines []catalog.Engine) {
+	text, err := os.ReadFile(filepath.Join(root(t), "services/schema/catalog/engine.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`Engine = "(\w+)"`).FindAllSubmatch(text, -1) {
+		if e := catalog.Engine(m[1]); e.Noun() != "" {
+			engines = append(engines, e)
+		}
+	}
+	if len(engines) < 3 {
+		t.Fatalf("found the engines %q: the test looks in the wrong place", engines)
+	}
+	return engines
+}
+
+// A trait that only one special engine has would be that engine's name in disguise, and would let its
+// branches spread over the code base again.
+func TestTablesHaveEveryTrait(t *testing.T) {
+	for _, e := range rowEngines(t) {
+		for trait := catalog.Trait(1); trait != 0; trait <<= 1 {
+			if e.Has(trait) && !catalog.Document.Has(trait) {
+				t.Errorf("engine %s has the trait %#x, which tables lack: put that behavior behind an engine interface", e, trait)
 			}
 		}
+	}
+}
+
+// The gateway would silently treat the collections of an unregistered engine as tables.
+func TestEveryEngineIsRegisteredInTheGateway(t *testing.T) {
+	registry, err := os.ReadFile(filepath.Join(root(t), gatewayEngines, "engines/engines.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := bytes.Count(registry, []byte(".Engine{},")), rowEngines(t); got != len(want) {
+		t.Errorf("the gateway registers %d engines, and the catalog has %q", got, want)
 	}
 }
 
 // TestOnlyItsOwnCodeKnowsAnEngine looks for names of engines, and for comparisons of engines. What
-// has to be decided by the engine of a collection is asked of its traits.
+// has to be decided by the engine of a collection is asked of its traits, or of its engine.
 func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 	tree, found := os.DirFS(root(t)), false
 	err := fs.WalkDir(tree, ".", func(file string, d fs.DirEntry, err error) error {
@@ -101,7 +124,7 @@ func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 			}
 			found = found || may
 			if !may {
-				t.Errorf("%s tells an engine by its name: ask for a catalog.Trait", files.Position(n.Pos()))
+				t.Errorf("%s tells an engine by its name: use a catalog.Trait or an engine interface", files.Position(n.Pos()))
 			}
 			return false
 		})
@@ -129,6 +152,10 @@ func tellsEngines(in string, n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.BinaryExpr:
 		return (n.Op == token.EQL || n.Op == token.NEQ) && (engine(n.X) || engine(n.Y)) && !empty(n.Y)
+	case *ast.SelectorExpr:
+		if n.Sel.Name == "RequireKeyspace" {
+			return true
+		}
 	case *ast.SwitchStmt:
 		return engine(n.Tag)
 	case *ast.CaseClause:

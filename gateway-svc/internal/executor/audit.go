@@ -40,7 +40,7 @@ func (x *execution) setAudit(ctx context.Context, s *ast.Audit) error {
 		if t.IsSequence() {
 			return dberr.New(dberr.WrongObjectType, "\"%s\" is not a table", t.Name)
 		}
-		if err := t.RefuseForObjects("an audit level"); err != nil && level != catalog.AuditNone {
+		if err := t.CheckFeature(catalog.FeatureAudit); err != nil && level != catalog.AuditNone {
 			return err
 		}
 		c = &catalog.Change{AuditTable: &catalog.AuditTable{Collection: t.ID, Level: level}}

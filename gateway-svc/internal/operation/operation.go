@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -31,6 +33,7 @@ type Statement struct {
 
 	op      *rpcclient.Operation
 	coll    *catalog.Collection
+	byKey   engine.KeyAccess // nil unless SQL reaches rows only by key
 	columns []*catalog.Column
 	keyAt   []int           // where the key is among columns
 	rest    *catalog.Column // that has the other fields of a schemaless document
@@ -38,19 +41,20 @@ type Statement struct {
 	limit   int
 	key     []string     // the first parameters
 	args    []value.Node // the others
-	locks   bool         // it reads an entry of a key-value collection, and then writes it
+	locks   bool         // it reads a row and then writes it, and byKey must lock the key
 }
 
 // New returns the statement that carries out op on c.
 func New(op *rpcclient.Operation, c *catalog.Collection) (*Statement, error) {
-	if c.Engine.Has(catalog.Objects) {
-		return nil, dberr.New(dberr.FeatureNotSupported, "operations on documents are not supported on keyspace \"%s\"", c.Name).
-			WithHint("Use SQL, or a client for Redis.")
+	e := engines.Of(c)
+	if err := e.CheckUse(c, engine.DocumentOperation); err != nil {
+		return nil, err
 	}
-	if c.HiddenKey || len(c.PrimaryKey) == 0 || !c.Engine.Has(catalog.Updates) && !c.Engine.Has(catalog.Entries) {
+	byKey, _ := e.(engine.KeyAccess)
+	if c.HiddenKey || len(c.PrimaryKey) == 0 || !c.Engine.Has(catalog.Updates) && byKey == nil {
 		return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "\"%s\" has no primary key", c.Name).WithHint("Use SQL.")
 	}
-	s := &Statement{op: op, coll: c, key: op.Key, limit: cmp.Or(op.Limit, defaultLimit)}
+	s := &Statement{op: op, coll: c, byKey: byKey, key: op.Key, limit: cmp.Or(op.Limit, defaultLimit)}
 	for i := range c.Columns {
 		if c.Columns[i].State == catalog.Public {
 			s.columns = append(s.columns, &c.Columns[i])

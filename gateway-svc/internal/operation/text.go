@@ -86,7 +86,7 @@ func (w *writer) get() string { return "SELECT " + w.row + " FROM " + w.table + 
 
 // page reads one row beyond the page, which tells whether there is another.
 func (w *writer) page() string {
-	if w.keyValue() {
+	if w.byKey != nil {
 		return w.get() // for its types: see Plan
 	}
 	names, params := w.keyed()
@@ -102,7 +102,7 @@ func (w *writer) page() string {
 }
 
 func (w *writer) delete() string {
-	if w.keyValue() && len(w.args) > 0 {
+	if w.byKey != nil && len(w.args) > 0 {
 		return w.deleteEntry()
 	}
 	return "DELETE FROM " + w.table + w.where
@@ -214,7 +214,7 @@ func (w *writer) insert(values []string) string {
 
 // update writes a row that is there.
 func (w *writer) update(values []string) string {
-	if w.keyValue() {
+	if w.byKey != nil {
 		return w.replace(values)
 	}
 	var set []string

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"nodedb.internal/gateway-svc/internal/redis/keyrow"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/schema/index/kind"
@@ -81,13 +80,9 @@ type Bound struct {
 	Inclusive bool
 }
 
-// keyOf encodes a primary key. Where the partition key is all of it, its encoding
+// KeyOf encodes a primary key. Where the partition key is all of it, its encoding
 // serves for both.
-func keyOf(c *catalog.Collection, vals []value.Value) plan.Key {
-	if c.Engine.Has(catalog.Objects) {
-		key, _ := keyrow.Key(c, vals[0].Str()) // it is that of a row which was read
-		return key
-	}
+func KeyOf(c *catalog.Collection, vals []value.Value) plan.Key {
 	return keyIn(make([]byte, 0, keyRoom), c, vals)
 }
 
@@ -168,8 +163,8 @@ func (a *Access) OneKey() bool {
 	return true
 }
 
-// keys returns the primary keys that the access names, without duplicates.
-func (a *Access) keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
+// Keys returns the primary keys that the access names, without duplicates.
+func (a *Access) Keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 	if len(a.Parts) == 1 && len(a.Parts[0].Vals) == 1 && a.Parts[0].Array == nil {
 		v, err := a.Parts[0].Vals[0].Eval(x.C, nil, 0)
 		if err != nil {
@@ -187,11 +182,17 @@ func (a *Access) keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 		return one.key[:], nil
 	}
 	var keys []plan.Key
-	ok, err := combine(x, a.Parts, func(row []value.Value) { keys = append(keys, keyOf(c, row)) })
+	err := a.EachKey(x, func(row []value.Value) { keys = append(keys, KeyOf(c, row)) })
+	return SortKeys(keys), err
+}
+
+// EachKey calls f with the column values of each primary key that an access ByKey names. It reuses the slice.
+func (a *Access) EachKey(x *Execution, f func([]value.Value)) error {
+	ok, err := combine(x, a.Parts, f)
 	if err == nil && !ok {
 		err = tooManyKeys()
 	}
-	return sortKeys(keys), err
+	return err
 }
 
 // combine calls f with each combination of values that parts may have; false if these are too many.
@@ -238,8 +239,8 @@ func product(lists [][]value.Value, row []value.Value, i int, f func()) {
 	}
 }
 
-// sortKeys sorts keys and removes duplicates.
-func sortKeys(keys []plan.Key) []plan.Key {
+// SortKeys sorts keys and removes duplicates.
+func SortKeys(keys []plan.Key) []plan.Key {
 	if len(keys) < 2 {
 		return keys
 	}

@@ -30,7 +30,7 @@ func (a *Action) Run(ctx context.Context, x *Execution, read func(sink func(*val
 	params := x.C.Params
 	defer func() { x.C.Params = params }()
 	n := &a.Rewrite
-	kr := &keyReader{coll: n.Maker.Coll, n: len(n.KeyTypes), seen: map[string]bool{}}
+	kr := &KeyReader{coll: n.Maker.Coll, encode: KeyOf, vals: make([]value.Value, len(n.KeyTypes)), seen: map[string]bool{}}
 	old := make([]value.Value, len(a.Key))
 	var row []value.Value
 	var w rewritten

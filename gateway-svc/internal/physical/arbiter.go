@@ -43,7 +43,7 @@ func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 	}
 	var rows value.Batch
 	return exec.Drain(ctx, in, func(b *value.Batch) error {
-		if err := m.values(w.x, b, &rows); err != nil {
+		if err := m.Fill(w.x, b, &rows); err != nil {
 			return err
 		}
 		var hidden []int64
@@ -53,13 +53,13 @@ func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 				return err
 			}
 		}
-		made, err := m.encode(w.x, &rows, hidden, nil)
+		made, err := m.Encode(w.x, &rows, hidden, nil)
 		if err != nil {
 			return err
 		}
 		for i := range made {
 			if err := a.insert(ctx, &made[i], rows.Row(nil, i)); err != nil {
-				return w.x.place(i, err)
+				return w.x.AtInputRow(i, err)
 			}
 		}
 		return nil
@@ -168,7 +168,7 @@ func (a *arbitrated) claim(ctx context.Context, r *plan.Row, vals []value.Value)
 			continue
 		}
 		k := plan.OwnedKey{Index: x.Desc.ID, VShard: vshard, Key: key, To: plan.OwnerOf(r.VShard, r.Key)}
-		op := &plan.Claim{Table: tableOf(a.n.Maker.Coll), Keys: plan.OwnedKeys{k}, Ask: true}
+		op := &plan.Claim{Table: TableOf(a.n.Maker.Coll), Keys: plan.OwnedKeys{k}, Ask: true}
 		_, err = a.x.Remote.Write(ctx, &Request{Op: op}, func(b *value.Batch) error {
 			if b.N > 0 {
 				owner = plan.Owner(b.Cols[0].At(0).Str())
@@ -191,23 +191,23 @@ func (a *arbitrated) release(ctx context.Context, keys plan.OwnedKeys) error {
 	for i := range keys {
 		keys[i].From, keys[i].To = keys[i].To, nil
 	}
-	_, err := a.x.Remote.Write(ctx, &Request{Op: &plan.Claim{Table: tableOf(a.n.Maker.Coll), Keys: keys}}, nil)
+	_, err := a.x.Remote.Write(ctx, &Request{Op: &plan.Claim{Table: TableOf(a.n.Maker.Coll), Keys: keys}}, nil)
 	return err
 }
 
 // write sends one row: a new one, or one that conflicts with the row of its key.
 func (a *arbitrated) write(ctx context.Context, r *plan.Row, c *plan.Conflict) (int64, error) {
-	op := &plan.PointInsert{Write: plan.Write{Table: tableOf(a.n.Maker.Coll), Rows: []plan.Row{*r}, Conflict: c}}
+	op := &plan.PointInsert{Write: plan.Write{Table: TableOf(a.n.Maker.Coll), Rows: []plan.Row{*r}, Conflict: c}}
 	var sink func(*value.Batch) error
 	if a.n.Returning {
 		op.Returning = a.n.Maker.AllColumns()
-		sink = keepRows(a.x, a.out)
+		sink = KeepRows(a.x, a.out)
 	}
 	n, err := a.x.Remote.Write(ctx, &Request{Op: op, Params: a.x.params}, sink)
 	if n > 0 {
 		a.x.affected += n
-		if a.upserts() {
-			a.x.keyReader(a.n.Maker.Coll, 0).seen[string(r.Key)] = true
+		if a.n.upserts(a.x) {
+			a.x.NewKeyReader(a.n.Maker.Coll, 0, KeyOf).seen[string(r.Key)] = true
 		}
 	}
 	return n, err

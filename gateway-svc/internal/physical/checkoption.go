@@ -32,7 +32,7 @@ func (n *CheckOption) Open(ctx context.Context, x *Execution) (exec.Operator, er
 		return nil, err
 	}
 	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
-		keep := keepRows(x, out)
+		keep := KeepRows(x, out)
 		return exec.Drain(ctx, in, func(b *value.Batch) error {
 			for row := range b.N {
 				v, err := n.Cond.Eval(x.C, b, row)

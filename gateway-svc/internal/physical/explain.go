@@ -63,7 +63,7 @@ func (e *Explainer) shards(r *Read) string {
 	}
 	var vshards []uint16
 	if a.Kind == ByKey {
-		keys, err := a.keys(e.Execution, r.Coll)
+		keys, err := a.Keys(e.Execution, r.Coll)
 		if err != nil {
 			return "by " + partText(by)
 		}
@@ -231,7 +231,7 @@ func (r *Read) Explain(e *Explainer) *ExplainNode {
 	if r.Access.Kind == ByIndex {
 		x.Add("index", r.Access.Index.Name).Add("using", r.Access.Index.Method)
 	}
-	x.Add("key", r.Access.text())
+	x.Add("key", r.Access.Text())
 	x.Add("shards", e.shards(r))
 	x.Add("filter", textOf(r.Source.Filter))
 	if a := r.Source.Aggregate; a != nil {
@@ -263,12 +263,12 @@ func (r *Read) Explain(e *Explainer) *ExplainNode {
 		x.Add("limit", "per key")
 	}
 	if r.Source.Lock != plan.NoLock {
-		x.Add("lock", lockText(r.Source.Lock))
+		x.Add("lock", LockText(r.Source.Lock))
 	}
 	return x
 }
 
-func lockText(m plan.LockMode) string {
+func LockText(m plan.LockMode) string {
 	return [...]string{"", "for key share", "for share", "for no key update", "for update"}[m]
 }
 
@@ -312,7 +312,7 @@ func partText(ps []Part) string {
 	return strings.Join(s, ", ")
 }
 
-func (a *Access) text() string {
+func (a *Access) Text() string {
 	all := []string{a.Range.text()}
 	for i := range a.Or {
 		all = append(all, a.Or[i].text())

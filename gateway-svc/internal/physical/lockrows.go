@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 
-	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/value"
@@ -20,9 +19,9 @@ type LockRows struct {
 	// A row whose key is NULL (of an outer join) is passed on.
 	Key, RowsKey []int
 	KeyTypes     []value.Type
-	// Rows reads and locks rows by key; of a keyspace Keys does instead.
+	// Rows reads and locks rows by key. Keys does so instead if the collection's engine supplies it.
 	Rows *Read
-	Keys *KeyspaceRead
+	Keys KeyLocker
 	// From are columns of Rows, To the columns of the input in whose place they go.
 	From, To []int
 	// Joined are columns that left joins have added; beside a row that has changed they are Rejoin.
@@ -38,6 +37,18 @@ type LockRows struct {
 
 var _ Node = (*LockRows)(nil)
 
+// KeyLocker locks and reads rows by key for LockRows.
+type KeyLocker interface {
+	Types() []value.Type
+	// EncodeKey returns the key that has these column values. It does not retain vals.
+	EncodeKey(vals []value.Value) plan.Key
+	// OpenKeys locks sorted keys and returns the rows that exist.
+	OpenKeys(ctx context.Context, x *Execution, keys []plan.Key) (exec.Operator, error)
+}
+
+// EncodeKey implements KeyLocker.
+func (r *Read) EncodeKey(vals []value.Value) plan.Key { return KeyOf(r.Coll, vals) }
+
 // Types are the columns of the input.
 func (n *LockRows) Types() []value.Type { return n.Input.Types() }
 
@@ -48,18 +59,18 @@ func (n *LockRows) Open(ctx context.Context, x *Execution) (exec.Operator, error
 		return nil, err
 	}
 	if n.Keys != nil {
-		return &rowLocker{n: n, x: x, in: in, coll: n.Keys.Coll, rows: n.Keys}, nil
+		return &rowLocker{n: n, x: x, in: in, rows: n.Keys}, nil
 	}
-	return &rowLocker{n: n, x: x, in: in, coll: n.Rows.Coll, rows: n.Rows}, nil
+	return &rowLocker{n: n, x: x, in: in, rows: n.Rows}, nil
 }
 
 // Explain describes the node.
 func (n *LockRows) Explain(e *Explainer) *ExplainNode {
 	x := (&ExplainNode{Name: "lock rows", Inputs: e.nodes(n.Input)}).Add("of", n.On)
 	if n.Keys != nil {
-		return x.Add("lock", lockText(plan.ForUpdate))
+		return x.Add("lock", LockText(plan.ForUpdate))
 	}
-	x.Add("lock", lockText(n.Rows.Source.Lock))
+	x.Add("lock", LockText(n.Rows.Source.Lock))
 	return x.Add("filter", textOf(n.Rows.Source.Filter))
 }
 
@@ -67,11 +78,7 @@ type rowLocker struct {
 	n    *LockRows
 	x    *Execution
 	in   exec.Operator
-	coll *catalog.Collection
-	rows interface {
-		Types() []value.Type
-		openKeys(context.Context, *Execution, []plan.Key) (exec.Operator, error)
-	}
+	rows KeyLocker
 	// found are rows of the input, from next on not locked yet.
 	found value.Batch
 	next  int
@@ -169,11 +176,11 @@ rows:
 				continue rows
 			}
 		}
-		key := keyOf(l.coll, vals)
+		key := l.rows.EncodeKey(vals)
 		keys = append(keys, key)
 		at = append(at, key.Key)
 	}
-	return sortKeys(keys), at
+	return SortKeys(keys), at
 }
 
 // read locks the rows of some keys and returns them, and where each is.
@@ -183,7 +190,7 @@ func (l *rowLocker) read(ctx context.Context, keys []plan.Key) (*value.Batch, ma
 	if len(keys) == 0 {
 		return rows, where, nil
 	}
-	op, err := l.rows.openKeys(ctx, l.x, keys)
+	op, err := l.rows.OpenKeys(ctx, l.x, keys)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -193,7 +200,7 @@ func (l *rowLocker) read(ctx context.Context, keys []plan.Key) (*value.Batch, ma
 			for k, c := range l.n.RowsKey {
 				vals[k] = b.Cols[c].At(i)
 			}
-			where[string(keyOf(l.coll, vals).Key)] = rows.N + i
+			where[string(l.rows.EncodeKey(vals).Key)] = rows.N + i
 		}
 		rows.AppendRange(b, 0, b.N)
 		return nil

@@ -27,14 +27,21 @@ type changed struct {
 }
 
 // upserts tells whether an INSERT is a part that may change rows which were there.
-func (w *inserter) upserts() bool {
-	return w.x.changed != nil && (w.n.Overwrite || w.conflict != nil && len(w.conflict.Set) > 0)
+func (n *Insert) upserts(x *Execution) bool {
+	return x.changed != nil && (n.Overwrite || n.Conflict != nil && len(n.Conflict.Set) > 0)
+}
+
+// NoteWritten keeps later parts of the statement from changing a row that an engine's insert has written.
+func (n *Insert) NoteWritten(x *Execution, key string) {
+	if n.upserts(x) {
+		x.NewKeyReader(n.Maker.Coll, 0, nil).seen[key] = true
+	}
 }
 
 // noteChanged keeps later parts off those of the pending rows that were written.
 func (w *inserter) noteChanged() {
 	m := w.n.Maker
-	seen := w.x.keyReader(m.Coll, 0).seen
+	seen := w.x.NewKeyReader(m.Coll, 0, KeyOf).seen
 	if !w.mayConflict() {
 		for _, r := range w.pending {
 			seen[string(r.Key)] = true
@@ -47,7 +54,7 @@ func (w *inserter) noteChanged() {
 			for k, at := range m.keyAt {
 				key[k] = b.Cols[at].At(i)
 			}
-			seen[string(keyOf(m.Coll, key).Key)] = true
+			seen[string(KeyOf(m.Coll, key).Key)] = true
 		}
 	}
 }
@@ -84,7 +91,7 @@ func (n *Parts) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 		if err != nil {
 			return err
 		}
-		if err := exec.Drain(ctx, main, keepRows(x, out)); err != nil {
+		if err := exec.Drain(ctx, main, KeepRows(x, out)); err != nil {
 			return err
 		}
 		rows := x.affected

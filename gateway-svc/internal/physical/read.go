@@ -51,11 +51,11 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 		}
 	}
 	if r.Access.Kind == ByKey {
-		keys, err := r.Access.keys(x, r.Coll)
+		keys, err := r.Access.Keys(x, r.Coll)
 		if err != nil {
 			return nil, err
 		}
-		return r.openKeys(ctx, x, keys)
+		return r.OpenKeys(ctx, x, keys)
 	}
 	req := &Request{Params: x.params, Many: r.Many && r.Limit == nil && r.Top == nil}
 	var src plan.Source
@@ -116,8 +116,8 @@ func (r *Read) start(ctx context.Context, x *Execution, req *Request) (exec.Oper
 	return &exec.Merge{Inputs: inputs, Keys: r.Merge, C: x.C}, nil
 }
 
-// openKeys reads rows by primary key.
-func (r *Read) openKeys(ctx context.Context, x *Execution, keys []plan.Key) (exec.Operator, error) {
+// OpenKeys reads rows by primary key.
+func (r *Read) OpenKeys(ctx context.Context, x *Execution, keys []plan.Key) (exec.Operator, error) {
 	if len(keys) == 0 {
 		return r.empty(), nil
 	}
@@ -276,4 +276,4 @@ func unknownSetting(c *expr.Ctx, e expr.Expr) (err error) {
 	return err
 }
 
-func tableOf(c *catalog.Collection) plan.Table { return plan.Table{ID: c.ID, Version: c.Version} }
+func TableOf(c *catalog.Collection) plan.Table { return plan.Table{ID: c.ID, Version: c.Version} }

@@ -12,18 +12,24 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// keyReader takes the keys off the front of input rows, each key once.
-type keyReader struct {
-	coll *catalog.Collection
-	n    int
-	seen map[string]bool
+// KeyReader takes the keys off the front of input rows, each key once.
+type KeyReader struct {
+	coll   *catalog.Collection
+	encode KeyEncoder
+	vals   []value.Value // one element for each column of the key
+	seen   map[string]bool
 	// once tells that a key must not be met twice; err, that one was.
 	once bool
 	err  error
 }
 
-func (x *Execution) keyReader(c *catalog.Collection, n int) *keyReader {
-	k := &keyReader{coll: c, n: n, seen: map[string]bool{}}
+// KeyEncoder encodes the primary key of a row of c. It does not retain vals.
+type KeyEncoder func(c *catalog.Collection, vals []value.Value) plan.Key
+
+// NewKeyReader returns a reader of keys with n columns. It also skips the keys that earlier parts of the
+// statement have written.
+func (x *Execution) NewKeyReader(c *catalog.Collection, n int, encode KeyEncoder) *KeyReader {
+	k := &KeyReader{coll: c, encode: encode, vals: make([]value.Value, n), seen: map[string]bool{}}
 	if all := x.changed; all != nil {
 		if all.keys[c.ID] == nil {
 			all.keys[c.ID] = k.seen
@@ -36,16 +42,16 @@ func (x *Execution) keyReader(c *catalog.Collection, n int) *keyReader {
 var errMergedTwice = dberr.New(dberr.CardinalityViolation, "MERGE command cannot affect row a second time").
 	WithHint("Ensure that not more than one source row matches any one target row.")
 
-// take returns the key of row i, false if it was met before or has no row (the
+// Take returns the key of row i, false if it was met before or has no row (the
 // NULLs of an outer join).
-func (k *keyReader) take(b *value.Batch, i int) (plan.Key, bool) {
-	vals := make([]value.Value, k.n)
+func (k *KeyReader) Take(b *value.Batch, i int) (plan.Key, bool) {
+	vals := k.vals
 	for c := range vals {
 		if vals[c] = b.Cols[c].At(i); vals[c].IsNull() {
 			return plan.Key{}, false
 		}
 	}
-	key := keyOf(k.coll, vals)
+	key := k.encode(k.coll, vals)
 	if k.seen[string(key.Key)] {
 		if k.once {
 			k.err = errMergedTwice
@@ -75,10 +81,7 @@ type rewritten struct {
 // run reads all of the input before it writes, so that it does not meet its own
 // rows.
 func (n *Rewrite) run(ctx context.Context, x *Execution, in exec.Operator, out *[]*value.Batch) error {
-	if n.Maker.Coll.Engine.Has(catalog.Objects) {
-		return n.keyspace(ctx, x, in, out)
-	}
-	kr := x.keyReader(n.Maker.Coll, len(n.KeyTypes))
+	kr := x.NewKeyReader(n.Maker.Coll, len(n.KeyTypes), KeyOf)
 	var w rewritten
 	err := exec.Drain(ctx, in, func(b *value.Batch) error { return n.take(x, kr, b, &w, out) })
 	if err != nil {
@@ -87,13 +90,13 @@ func (n *Rewrite) run(ctx context.Context, x *Execution, in exec.Operator, out *
 	return n.write(ctx, x, &w)
 }
 
-func (n *Rewrite) take(x *Execution, kr *keyReader, b *value.Batch, w *rewritten, out *[]*value.Batch) error {
+func (n *Rewrite) take(x *Execution, kr *KeyReader, b *value.Batch, w *rewritten, out *[]*value.Batch) error {
 	m := n.Maker
 	var sel []int32
 	var old []plan.Key
 	var hidden []int64
 	for i := range b.N {
-		if k, ok := kr.take(b, i); ok {
+		if k, ok := kr.Take(b, i); ok {
 			sel, old = append(sel, int32(i)), append(old, k)
 			if m.Coll.HiddenKey {
 				hidden = append(hidden, b.Cols[0].At(i).Int())
@@ -107,10 +110,10 @@ func (n *Rewrite) take(x *Execution, kr *keyReader, b *value.Batch, w *rewritten
 	picked.Gather(b, sel)
 	tail := &value.Batch{Cols: picked.Cols[len(n.KeyTypes):], N: picked.N}
 	var made value.Batch
-	if err := m.values(x, tail, &made); err != nil {
+	if err := m.Fill(x, tail, &made); err != nil {
 		return err
 	}
-	rows, err := m.encode(x, &made, hidden, nil)
+	rows, err := m.Encode(x, &made, hidden, nil)
 	if err != nil {
 		return err
 	}
@@ -130,7 +133,7 @@ func (n *Rewrite) take(x *Execution, kr *keyReader, b *value.Batch, w *rewritten
 		return nil
 	}
 	extra := tail.Cols[len(tail.Cols)-len(n.Extra):]
-	return keepRows(x, out)(&value.Batch{Cols: append(append([]value.Vec(nil), made.Cols...), extra...), N: made.N})
+	return KeepRows(x, out)(&value.Batch{Cols: append(append([]value.Vec(nil), made.Cols...), extra...), N: made.N})
 }
 
 // write removes the rows whose key changes, overwrites those that stay, and puts
@@ -138,7 +141,7 @@ func (n *Rewrite) take(x *Execution, kr *keyReader, b *value.Batch, w *rewritten
 func (n *Rewrite) write(ctx context.Context, x *Execution, w *rewritten) error {
 	c := n.Maker.Coll
 	if len(w.gone) > 0 {
-		op := &plan.PointDelete{Source: plan.Source{Table: tableOf(c)}, Keys: sortKeys(slices.Clone(w.gone))}
+		op := &plan.PointDelete{Source: plan.Source{Table: TableOf(c)}, Keys: SortKeys(slices.Clone(w.gone))}
 		if _, err := x.Remote.Write(ctx, &Request{Op: op}, nil); err != nil {
 			return err
 		}
@@ -146,8 +149,8 @@ func (n *Rewrite) write(ctx context.Context, x *Execution, w *rewritten) error {
 	}
 	put := func(rows []plan.Row, overwrite bool) error {
 		for len(rows) > 0 {
-			k := min(len(rows), writeRows)
-			op := &plan.BatchInsert{Write: plan.Write{Table: tableOf(c), Rows: rows[:k], Overwrite: overwrite}}
+			k := min(len(rows), MaxWriteRows)
+			op := &plan.BatchInsert{Write: plan.Write{Table: TableOf(c), Rows: rows[:k], Overwrite: overwrite}}
 			a, err := x.Remote.Write(ctx, &Request{Op: op}, nil)
 			if err != nil {
 				return err
@@ -170,35 +173,38 @@ func (n *DeleteKeys) Open(ctx context.Context, x *Execution) (exec.Operator, err
 		return nil, err
 	}
 	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
-		kr := x.keyReader(n.Coll, len(n.KeyTypes))
-		var keys []plan.Key
-		err := exec.Drain(ctx, in, func(b *value.Batch) error {
-			var sel []int32
-			size := 0
-			for i := range b.N {
-				if k, ok := kr.take(b, i); ok {
-					sel = append(sel, int32(i))
-					keys = append(keys, k)
-					size += len(k.Key) + 64
-				}
-			}
-			if err := x.Memory.Use(size, "DELETE"); err != nil {
-				return err
-			}
-			if n.Out == nil || len(sel) == 0 {
-				return nil
-			}
-			picked := value.NewBatch(b.Types(), len(sel))
-			picked.Gather(b, sel)
-			return keepRows(x, out)(&value.Batch{Cols: picked.Cols[len(n.KeyTypes):], N: picked.N})
-		})
-		if err = cmp.Or(err, kr.err); err != nil || len(keys) == 0 {
+		keys, err := n.ReadKeys(ctx, x, in, KeyOf, out)
+		if err != nil || len(keys) == 0 {
 			return err
 		}
-		if n.Coll.Engine.Has(catalog.Objects) {
-			return x.removeKeys(ctx, n.Coll, keys)
-		}
-		op := &plan.PointDelete{Source: plan.Source{Table: tableOf(n.Coll)}, Keys: sortKeys(keys)}
+		op := &plan.PointDelete{Source: plan.Source{Table: TableOf(n.Coll)}, Keys: SortKeys(keys)}
 		return x.write(ctx, &Request{Op: op}, false, out)
 	}}, nil
+}
+
+// ReadKeys drains the input and returns the distinct keys to delete. It appends the RETURNING rows to out.
+func (n *DeleteKeys) ReadKeys(ctx context.Context, x *Execution, in exec.Operator, encode KeyEncoder, out *[]*value.Batch) ([]plan.Key, error) {
+	kr := x.NewKeyReader(n.Coll, len(n.KeyTypes), encode)
+	var keys []plan.Key
+	err := exec.Drain(ctx, in, func(b *value.Batch) error {
+		var sel []int32
+		size := 0
+		for i := range b.N {
+			if k, ok := kr.Take(b, i); ok {
+				sel = append(sel, int32(i))
+				keys = append(keys, k)
+				size += len(k.Key) + 64
+			}
+		}
+		if err := x.Memory.Use(size, "DELETE"); err != nil {
+			return err
+		}
+		if n.Out == nil || len(sel) == 0 {
+			return nil
+		}
+		picked := value.NewBatch(b.Types(), len(sel))
+		picked.Gather(b, sel)
+		return KeepRows(x, out)(&value.Batch{Cols: picked.Cols[len(n.KeyTypes):], N: picked.N})
+	})
+	return keys, cmp.Or(err, kr.err)
 }

@@ -57,8 +57,8 @@ func (m *RowMaker) Init() *RowMaker {
 	return m
 }
 
-// values fills rows, reset to the maker's columns, from the rows of in.
-func (m *RowMaker) values(x *Execution, in, rows *value.Batch) error {
+// Fill fills rows, reset to the maker's columns, from the rows of in.
+func (m *RowMaker) Fill(x *Execution, in, rows *value.Batch) error {
 	rows.Reset(m.Types)
 	generated := false
 	for i := range m.Columns {
@@ -96,7 +96,7 @@ func (m *RowMaker) values(x *Execution, in, rows *value.Batch) error {
 			for r := range rows.N {
 				val, err := g.Eval(x.C, rows, r)
 				if err != nil {
-					return x.place(r, err)
+					return x.AtInputRow(r, err)
 				}
 				v.Append(val)
 			}
@@ -118,27 +118,27 @@ func (m *RowMaker) check(x *Execution, rows *value.Batch) error {
 				e := dberr.New(dberr.NotNullViolation, "null value in column \"%s\" of relation \"%s\" violates not-null constraint", m.Columns[i].Column.Name, m.Coll.Name).
 					WithRow(m.shown(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
 				e.Column = m.Columns[i].Column.Name
-				return x.place(r, e)
+				return x.AtInputRow(r, e)
 			}
 		}
 		for i := range m.Checks {
 			v, err := m.Checks[i].Expr.Eval(x.C, rows, r)
 			if err != nil {
-				return x.place(r, err)
+				return x.AtInputRow(r, err)
 			}
 			if !v.IsNull() && !v.Bool() {
 				e := dberr.New(dberr.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", m.Coll.Name, m.Checks[i].Name).
 					WithRow(m.shown(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
 				e.Constraint = m.Checks[i].Name
-				return x.place(r, e)
+				return x.AtInputRow(r, e)
 			}
 		}
 	}
 	return nil
 }
 
-// place adds to an error where row i comes from, if the execution was given its rows.
-func (x *Execution) place(i int, err error) error {
+// AtInputRow adds to an error where row i comes from, if the execution was given its rows.
+func (x *Execution) AtInputRow(i int, err error) error {
 	if e, ok := dberr.As(err); ok && x.Input != nil && e.Context == "" {
 		return e.WithContext("%s", x.Input.Places().Row(i))
 	}
@@ -160,9 +160,9 @@ func (m *RowMaker) shown(x *Execution, rows *value.Batch, r int) (row []string) 
 	return row
 }
 
-// encode appends the rows to dst. hidden holds a row ID for each where the
+// Encode appends the rows to dst. hidden holds a row ID for each where the
 // collection has no primary key.
-func (m *RowMaker) encode(x *Execution, rows *value.Batch, hidden []int64, dst []plan.Row) ([]plan.Row, error) {
+func (m *RowMaker) Encode(x *Execution, rows *value.Batch, hidden []int64, dst []plan.Row) ([]plan.Row, error) {
 	vals := make([]value.Value, 0, len(m.Columns))
 	key := make([]value.Value, len(m.keyAt), len(m.keyAt)+1)
 	if m.Coll.HiddenKey {
@@ -176,10 +176,10 @@ func (m *RowMaker) encode(x *Execution, rows *value.Batch, hidden []int64, dst [
 		if m.Coll.HiddenKey {
 			key[0] = value.NewInt(value.Int8, hidden[r])
 		}
-		k := keyOf(m.Coll, key)
+		k := KeyOf(m.Coll, key)
 		row := plan.Row{VShard: k.VShard, Key: k.Key, Tuple: value.AppendTupleNulls(nil, m.IDs, vals, m.nulls(vals)...)}
 		if err := wire.CheckRow(row.Key, row.Tuple); err != nil {
-			return nil, x.place(r, err)
+			return nil, x.AtInputRow(r, err)
 		}
 		dst = append(dst, row)
 	}

@@ -50,10 +50,6 @@ type (
 		Dynamic   bool
 		Returning *plan.Returning
 		Out       []value.Type
-		// Shown, over the columns of Entries, tells which entries of a key-value collection policies
-		// let go; nil: all.
-		Shown   *exec.Compiled
-		Entries *RowMaker
 	}
 
 	// Rewrite writes rows anew that its input has read and locked: UPDATE where
@@ -67,8 +63,6 @@ type (
 		Returning bool // yields Maker's columns, then the extra ones
 		Extra     []value.Type
 		Out       []value.Type
-		// OnlyExpiry: keys of a keyspace keep what they hold, whatever the input says of that.
-		OnlyExpiry bool
 	}
 
 	// DeleteKeys removes the rows whose keys its input yields first. It yields the
@@ -114,6 +108,21 @@ func (x *Execution) source(ctx context.Context, n Node) (exec.Operator, error) {
 	}), nil
 }
 
+// OpenWrite returns the operator of an engine's write node. The operator calls run with the rows of input,
+// which may be nil, and then yields the batches that run has appended to out.
+func (x *Execution) OpenWrite(ctx context.Context, input Node, run func(ctx context.Context, in exec.Operator, out *[]*value.Batch) error) (op exec.Operator, err error) {
+	var in exec.Operator
+	if input != nil {
+		if in, err = x.source(ctx, input); err != nil {
+			return nil, err
+		}
+	}
+	return &written{run: func(ctx context.Context, out *[]*value.Batch) error { return run(ctx, in, out) }}, nil
+}
+
+// AddAffected adds to the number of rows that the statement reports as written.
+func (x *Execution) AddAffected(rows int64) { x.affected += rows }
+
 // written yields what run returns, once it has run.
 type written struct {
 	run  func(ctx context.Context, out *[]*value.Batch) error
@@ -131,8 +140,8 @@ func (w *written) Next(ctx context.Context, b *value.Batch) error {
 	return w.rows.Next(ctx, b)
 }
 
-// keepRows is a sink that keeps copies of batches.
-func keepRows(x *Execution, out *[]*value.Batch) func(*value.Batch) error {
+// KeepRows is a sink that keeps copies of batches.
+func KeepRows(x *Execution, out *[]*value.Batch) func(*value.Batch) error {
 	return func(b *value.Batch) error {
 		if b.N == 0 {
 			return nil
@@ -148,10 +157,10 @@ func keepRows(x *Execution, out *[]*value.Batch) func(*value.Batch) error {
 	}
 }
 
-// writeRows and writeBytes bound one write request.
+// MaxWriteRows and writeBytes bound one write request.
 const (
-	writeRows  = 2000
-	writeBytes = 1 << 20
+	MaxWriteRows  = 2000
+	MaxWriteBytes = 1 << 20
 )
 
 // Open makes the operator.
@@ -160,25 +169,25 @@ func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 	if err != nil {
 		return nil, err
 	}
-	conflict := n.Conflict
-	if conflict != nil && (n.Dynamic || x.long) {
-		if conflict, err = bindConflict(x.C, conflict); err != nil {
-			return nil, err
-		}
+	conflict, err := n.BindConflict(x)
+	if err != nil {
+		return nil, err
 	}
 	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
 		w := &inserter{n: n, x: x, conflict: conflict, out: out}
-		if n.Maker.Coll.Engine.Has(catalog.Entries) {
-			return w.kv(ctx, in)
-		}
-		if n.Maker.Coll.Engine.Has(catalog.Objects) {
-			return w.keyspace(ctx, in)
-		}
 		if len(n.Arbiters) > 0 || n.Replaced != nil {
 			return w.arbitrate(ctx, in)
 		}
 		return w.run(ctx, in)
 	}}, nil
+}
+
+// BindConflict returns Conflict with the values of this execution filled in.
+func (n *Insert) BindConflict(x *Execution) (*plan.Conflict, error) {
+	if n.Conflict != nil && (n.Dynamic || x.long) {
+		return bindConflict(x.C, n.Conflict)
+	}
+	return n.Conflict, nil
 }
 
 type inserter struct {
@@ -202,7 +211,7 @@ func (w *inserter) run(ctx context.Context, in exec.Operator) error {
 	m := w.n.Maker
 	var rows value.Batch
 	err := exec.Drain(ctx, in, func(b *value.Batch) error {
-		if err := m.values(w.x, b, &rows); err != nil {
+		if err := m.Fill(w.x, b, &rows); err != nil {
 			return err
 		}
 		var hidden []int64
@@ -217,18 +226,18 @@ func (w *inserter) run(ctx context.Context, in exec.Operator) error {
 			w.given = append(w.given, given{before, w.x.Input.Places()})
 		}
 		var err error
-		if w.pending, err = m.encode(w.x, &rows, hidden, w.pending); err != nil {
+		if w.pending, err = m.Encode(w.x, &rows, hidden, w.pending); err != nil {
 			return err
 		}
 		for _, r := range w.pending[before:] {
 			w.bytes += len(r.Key) + len(r.Tuple) + 16
 		}
 		if w.n.Returning && !w.mayConflict() {
-			if err := keepRows(w.x, &w.returned)(&rows); err != nil {
+			if err := KeepRows(w.x, &w.returned)(&rows); err != nil {
 				return err
 			}
 		}
-		if len(w.pending) >= writeRows || w.bytes >= writeBytes {
+		if len(w.pending) >= MaxWriteRows || w.bytes >= MaxWriteBytes {
 			return w.flush(ctx)
 		}
 		return nil
@@ -247,11 +256,11 @@ func (w *inserter) flush(ctx context.Context) error {
 		return nil
 	}
 	c := w.n.Maker.Coll
-	write := plan.Write{Table: tableOf(c), Rows: w.pending, Conflict: w.conflict, Overwrite: w.n.Overwrite}
+	write := plan.Write{Table: TableOf(c), Rows: w.pending, Conflict: w.conflict, Overwrite: w.n.Overwrite}
 	var sink func(*value.Batch) error
-	if (w.n.Returning || w.upserts()) && w.mayConflict() {
+	if (w.n.Returning || w.n.upserts(w.x)) && w.mayConflict() {
 		write.Returning = w.n.Maker.AllColumns()
-		sink = keepRows(w.x, &w.returned)
+		sink = KeepRows(w.x, &w.returned)
 	}
 	var op plan.Op
 	switch {
@@ -267,7 +276,7 @@ func (w *inserter) flush(ctx context.Context) error {
 		return w.place(err)
 	}
 	w.x.affected += k
-	if w.upserts() {
+	if w.n.upserts(w.x) {
 		w.noteChanged()
 	}
 	if !w.n.Returning {
@@ -292,7 +301,7 @@ func (w *inserter) place(err error) error {
 	found := -1
 	for i := range w.pending {
 		clear(vals)
-		if value.DecodeTuple(w.pending[i].Tuple, m.IDs, m.Types, vals) != nil || m.duplicate(w.x, vals).Detail != e.Detail {
+		if value.DecodeTuple(w.pending[i].Tuple, m.IDs, m.Types, vals) != nil || m.DuplicateError(w.x, vals).Detail != e.Detail {
 			continue
 		}
 		again := found >= 0
@@ -308,7 +317,7 @@ func (w *inserter) place(err error) error {
 	return err
 }
 
-func (m *RowMaker) duplicate(x *Execution, vals []value.Value) *dberr.Error {
+func (m *RowMaker) DuplicateError(x *Execution, vals []value.Value) *dberr.Error {
 	var names, texts string
 	for i, at := range m.keyAt {
 		if i > 0 {
@@ -362,7 +371,7 @@ func BindChecks(c *expr.Ctx, checks []plan.RowCheck) (bound []plan.RowCheck, err
 // target completes what a bulk write is directed at.
 func target(x *Execution, c *catalog.Collection, a *Access) (keys []plan.Key, acc plan.Access, shards []uint16, none bool, err error) {
 	if a.Kind == ByKey {
-		keys, err = a.keys(x, c)
+		keys, err = a.Keys(x, c)
 		return keys, acc, nil, len(keys) == 0, err
 	}
 	if shards, none, err = a.vshards(x, c); err != nil || none {
@@ -403,7 +412,7 @@ func (n *BulkUpdate) Open(_ context.Context, x *Execution) (exec.Operator, error
 func (x *Execution) write(ctx context.Context, req *Request, returning bool, out *[]*value.Batch) error {
 	var sink func(*value.Batch) error
 	if returning {
-		sink = keepRows(x, out)
+		sink = KeepRows(x, out)
 	}
 	k, err := x.Remote.Write(ctx, req, sink)
 	x.affected += k
@@ -433,9 +442,6 @@ func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error
 		if err != nil || none {
 			return err
 		}
-		if n.Coll.Engine.Has(catalog.Entries) {
-			return n.entries(ctx, x, keys)
-		}
 		src := n.Source
 		if n.Dynamic || x.long {
 			if err := bindSource(x.C, &src); err != nil {
@@ -457,7 +463,7 @@ func (n *Truncate) Open(_ context.Context, x *Execution) (exec.Operator, error) 
 	return exec.SourceFunc(func(ctx context.Context, b *value.Batch) error {
 		b.Truncate(0)
 		for _, c := range n.Colls {
-			if _, err := x.Remote.Write(ctx, &Request{Op: &plan.Truncate{Table: tableOf(c)}}, nil); err != nil {
+			if _, err := x.Remote.Write(ctx, &Request{Op: &plan.Truncate{Table: TableOf(c)}}, nil); err != nil {
 				return err
 			}
 		}

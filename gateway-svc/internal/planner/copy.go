@@ -3,6 +3,8 @@ package planner
 import (
 	"cmp"
 
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
@@ -73,8 +75,8 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 		return err
 	}
 	p.Command, p.Counted = "COPY", true
-	p.Root = &physical.Insert{Input: src, Maker: m}
-	p.Shape.Writes, p.Shape.Locks = physical.Many, locksToInsert(c)
+	p.Shape.Writes = physical.Many
+	p.Root = engines.Of(c).PlanInsert(&physical.Insert{Input: src, Maker: m}, &p.Shape, -1)
 	return nil
 }
 
@@ -95,8 +97,8 @@ func (b *binder) copyOut(p *physical.Prepared, q *ast.Copy, c *catalog.Collectio
 		if err := b.copyForced(c, q); err != nil {
 			return err
 		}
-		if c.Engine.Has(catalog.Entries) {
-			return b.copyEntries(p, c, cols)
+		if e, ok := engines.Of(c).(engine.KeyAccess); ok {
+			return b.planEngineCopyOut(p, e, c, cols)
 		}
 		for _, col := range cols {
 			names = append(names, col.Name)

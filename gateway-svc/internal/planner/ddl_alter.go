@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
@@ -82,10 +83,8 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 
 // alterClause plans one clause, and makes c what that leaves of the table. behind are changes of their own.
 func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) (actions []catalog.Action, behind []*catalog.Change, err error) {
-	if c.Engine.Has(catalog.Objects) {
-		if actions, done, err := b.alterKeyspace(c, a); done {
-			return actions, nil, err
-		}
+	if actions, handled, err := engines.Of(c).Alter(engineBinder{b}, c, a); handled {
+		return actions, nil, err
 	}
 	if a.Kind == ast.AddConstraint && a.Constraint.UsingIndex != "" {
 		return b.usingIndex(p, c, a.Constraint)

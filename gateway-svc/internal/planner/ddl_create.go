@@ -3,6 +3,8 @@ package planner
 import (
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
@@ -145,12 +147,8 @@ func (b *binder) engine(c *creation) error {
 		if !ok {
 			return b.unsupported(q.Pos(), "collections of type %s are not supported", q.Type)
 		}
-		if c.coll.Engine = e; e.Has(catalog.Entries) && !q.HasElements {
-			plainEntries(c.coll)
-		}
-		if e.Has(catalog.Objects) {
-			return b.defineKeyspace(c)
-		}
+		c.coll.Engine = e
+		return engines.Of(c.coll).Define(engineBinder{b}, c.coll, q)
 	}
 	return nil
 }
@@ -275,8 +273,8 @@ func (b *binder) storable(column string, t value.Type, columnAt, typeAt int) err
 func (b *binder) key(c *creation) error {
 	coll := c.coll
 	if len(coll.PrimaryKey) == 0 {
-		if coll.Engine.Has(catalog.Entries) {
-			return b.errorf(c.stmt.Pos(), dberr.InvalidTableDefinition, "%s collection \"%s\" needs a primary key", coll.Engine.Noun(), coll.Name)
+		if err := engines.Of(coll).CheckUse(coll, engine.NoPrimaryKey); err != nil {
+			return b.at(err, c.stmt.Pos())
 		}
 		coll.HiddenKey, coll.PrimaryKey = true, []uint32{catalog.RowID}
 	} else {
@@ -311,44 +309,14 @@ func (b *binder) key(c *creation) error {
 func (b *binder) tableOptions(c *creation) error {
 	for i := range c.stmt.With {
 		o := &c.stmt.With[i]
-		switch {
-		case o.Name == "ttl" && c.coll.Engine.Has(catalog.Expiry):
-			secs, err := b.duration(o)
-			if err != nil {
-				return err
-			}
-			c.coll.TTL = secs
-		case o.Name == eventsOption && c.coll.Engine.Has(catalog.Objects):
-			events, err := b.events(o)
-			if err != nil {
-				return err
-			}
-			c.coll.Events = events
+		switch known, err := engines.Of(c.coll).SetOption(engineBinder{b}, c.coll, o); {
+		case err != nil:
+			return err
+		case known:
 		case o.Name == "fillfactor" || strings.HasPrefix(o.Name, "autovacuum_") || o.Name == "parallel_workers" || o.Name == "toast_tuple_target" || o.Name == "oids" || o.Namespace == "toast":
 		default:
 			return b.errorf(-1, dberr.InvalidParameterValue, "unrecognized parameter \"%s\"", o.Name)
 		}
 	}
 	return nil
-}
-
-// duration reads an option that is an interval, in seconds.
-func (b *binder) duration(o *ast.Option) (int64, error) {
-	l, ok := o.Value.(*ast.Literal)
-	if !ok {
-		return 0, b.errorf(o.Pos(), dberr.InvalidParameterValue, "invalid value for parameter \"%s\"", o.Name)
-	}
-	if l.Kind == ast.IntLiteral && l.Int > 0 {
-		return int64(l.Int), nil
-	}
-	v, err := value.Parse(value.Of(value.Interval), l.Text, nil)
-	if err != nil {
-		return 0, b.errorf(o.Pos(), dberr.InvalidParameterValue, "invalid value for parameter \"%s\": \"%s\"", o.Name, l.Text)
-	}
-	months, days, usec := value.IntervalParts(v)
-	secs := (int64(months)*30+int64(days))*86400 + usec/1e6
-	if secs <= 0 {
-		return 0, b.errorf(o.Pos(), dberr.InvalidParameterValue, "parameter \"%s\" must be positive", o.Name)
-	}
-	return secs, nil
 }

@@ -45,7 +45,7 @@ func (b *binder) foreignKey(c *catalog.Collection, k *ast.Constraint, taken func
 			parent = c // with what the statement has added
 		}
 	}
-	if err := parent.RefuseForObjects("foreign keys that lead to it"); err != nil {
+	if err := parent.CheckFeature(catalog.FeatureReferences); err != nil {
 		return fk, err
 	}
 	if !parent.Engine.Has(catalog.Constraints) || parent.View != nil || parent.Schemaless {

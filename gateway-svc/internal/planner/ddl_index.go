@@ -32,7 +32,7 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 	if !c.HasRows() {
 		return notFor(c, "cannot create index on relation \"%s\"")
 	}
-	if err := c.RefuseForObjects("indexes"); err != nil {
+	if err := c.CheckFeature(catalog.FeatureIndexes); err != nil {
 		return err
 	}
 	if !c.Engine.Has(catalog.Indexes) {

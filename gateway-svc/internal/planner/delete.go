@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
@@ -25,8 +27,8 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if err != nil {
 		return err
 	}
-	if w.coll.Engine.Has(catalog.Entries) {
-		return b.deleteKV(p, lo, w, m, q.Returning)
+	if e, ok := engines.Of(w.coll).(engine.Deleter); ok {
+		return b.planEngineDelete(lo, p, e, w, m, q.Returning)
 	}
 	if w.solo && w.in == logical.Rel(w.scan) {
 		l, err := lo.LowerScan(w.scan, nil)
@@ -76,7 +78,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if n.Input, err = lo.LowerRoot(top); err != nil {
 		return err
 	}
-	p.Root = n
+	p.Root = engines.Of(w.coll).PlanDeleteKeys(n)
 	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.One, Locks: true}
 	if q.Returning == nil {
 		return nil
@@ -115,8 +117,8 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 		return nil
 	}
 	for _, c := range n.Colls {
-		if c.Engine.Has(catalog.Objects) {
-			return b.unsupported(-1, "keyspace \"%s\" cannot be truncated within a transaction", c.Name).WithHint("Use DELETE.")
+		if err := engines.Of(c).CheckUse(c, engine.TruncateInTransaction); err != nil {
+			return err
 		}
 	}
 	b.needToTruncate(n.Colls)

@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
@@ -63,14 +64,13 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 	if n.Input, err = lo.LowerRoot(ins.in); err != nil {
 		return err
 	}
-	p.Command, p.Counted, p.Root = "INSERT", true, n
-	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: b.insertWrites(ins), Locks: b.lockedReads}
-	if c.Engine.Has(catalog.Entries) && p.Shape.Writes != physical.One || len(n.Arbiters) > 0 {
-		p.Shape.Writes = physical.Many
+	p.Command, p.Counted = "INSERT", true
+	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.Many, Locks: b.lockedReads}
+	rows := countRows(ins.in)
+	if rows >= 0 && rows <= maxRowsInOneWrite && len(n.Arbiters) == 0 {
+		p.Shape.Writes = physical.One
 	}
-	if locksToInsert(c) {
-		p.Shape.Writes, p.Shape.Locks = physical.Many, true
-	}
+	p.Root = engines.Of(c).PlanInsert(n, &p.Shape, rows)
 	if err := b.secureInsert(lo, n, ins, s.ctes); err != nil || returning == nil {
 		return err
 	}
@@ -81,23 +81,20 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 // insertedAs is the name by which a statement knows its table.
 func insertedAs(q *ast.Insert) string { return cmp.Or(q.Alias.Name, q.Table.Name) }
 
-// insertWrites tells how many requests the rows take: a short list takes one.
-func (b *binder) insertWrites(ins *insertion) physical.Count {
-	r := ins.in
-	for {
-		switch x := r.(type) {
-		case *logical.Project:
-			r = x.Input
-			continue
-		case logical.OneRow:
-			return physical.One
-		case *logical.Values:
-			if len(x.Rows) <= 100 && (!ins.coll.Engine.Has(catalog.Entries) || len(x.Rows) == 1) {
-				return physical.One
-			}
-		}
-		return physical.Many
+// maxRowsInOneWrite is the length of the longest VALUES list that is planned as a single request.
+const maxRowsInOneWrite = 100
+
+// countRows returns the number of rows in the input of an INSERT, or -1 if it is not a constant list.
+func countRows(r logical.Rel) int {
+	switch r := r.(type) {
+	case *logical.Project:
+		return countRows(r.Input)
+	case logical.OneRow:
+		return 1
+	case *logical.Values:
+		return len(r.Rows)
 	}
+	return -1
 }
 
 // insertColumns resolves the column list; without one, all columns in order.

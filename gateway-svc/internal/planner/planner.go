@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planmem"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
@@ -105,7 +107,7 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 	p.ShowsKept, p.Modes = b.showsKept, b.modes
 	p.Once, p.Security = b.callsOnce, b.security
 	b.changePolicies(p)
-	if err := b.keyspacesStay(p.Changes); err != nil {
+	if err := b.checkEngineRules(p.Changes); err != nil {
 		return nil, err
 	}
 	if err := b.mayEvaluate(p.Changes); err != nil {
@@ -135,8 +137,10 @@ func (b *binder) planSelect(p *physical.Prepared, q *ast.Select) error {
 	}
 	if q.AsOf != nil {
 		for _, t := range b.tables {
-			if c := b.Snapshot.Collection(t.ID); c != nil && c.Engine.Has(catalog.Objects) {
-				return b.unsupported(q.AsOf.Pos(), "AS OF SYSTEM TIME is not supported on keyspace \"%s\": it keeps no versions", c.Name)
+			if c := b.Snapshot.Collection(t.ID); c != nil {
+				if err := engines.Of(c).CheckUse(c, engine.ReadAsOf); err != nil {
+					return b.at(err, q.AsOf.Pos())
+				}
 			}
 		}
 		if p.AsOf, err = b.asOf(q.AsOf); err != nil {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
@@ -174,7 +176,7 @@ func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *ins
 	if n.Overwrite && t.table.Engine.Has(catalog.Updates) {
 		overwriteByConflict(n)
 	}
-	if !(n.Overwrite && t.table.Engine.Has(catalog.Entries)) && !updatesOnConflict(n) {
+	if !(n.Overwrite && t.table.Engine.Lacks(catalog.RowLocks)) && !updatesOnConflict(n) {
 		return nil
 	}
 	old, err := b.demand(t, conflictRow, row, commands(catalog.UpdateRight, reads)...)
@@ -188,7 +190,7 @@ func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *ins
 	if n.Conflict != nil {
 		return b.secureConflict(lo, n, b.through[ins.coll].demandVisible(old, shown), changed, madeAs(n.Maker, row))
 	}
-	lo.Plan.Shape = entryShape
+	lo.Plan.Shape = physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true} // The engine locks and reads each row first.
 	if n.Replaced, err = overRows(lo, n.Maker, old, row); err == nil {
 		n.Replacing, err = overRows(lo, n.Maker, changed, row)
 	}
@@ -232,9 +234,8 @@ func (b *binder) secureConflict(lo *optimize.Lowerer, n *physical.Insert, old, c
 	}
 	k, where, check := n.Conflict, forShards(lo, old), forShards(lo, changed)
 	if where == nil || check == nil {
-		if c := n.Maker.Coll; c.Engine.Has(catalog.Objects) {
-			return b.unsupported(-1, "ON CONFLICT DO UPDATE on keyspace \"%s\" is not supported through a view with this condition", c.Name).
-				WithHint("Remove correlated subqueries and functions that are not immutable from the view's WHERE clause.")
+		if err := engines.Of(n.Maker.Coll).CheckUse(n.Maker.Coll, engine.ConflictCheckAtGateway); err != nil {
+			return err
 		}
 		lo.Plan.Shape = partsShape
 		n.Replaced, n.Replacing = new(exec.Compiled), new(exec.Compiled)

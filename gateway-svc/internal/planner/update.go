@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
@@ -39,7 +40,7 @@ func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.Table
 	if err := b.with(s, w); err != nil {
 		return nil, err
 	}
-	out := &written{coll: c, s: s, solo: len(from) == 0 && (b.parts == nil || c.Engine.Has(catalog.Entries))}
+	out := &written{coll: c, s: s, solo: len(from) == 0 && (b.parts == nil || c.Engine.Lacks(catalog.RowLocks))}
 	out.scan = b.scan(c)
 	out.item = itemOf(t.Name.Name, c.Schema, out.scan.Out)
 	out.item.table = t.Name.Name
@@ -230,7 +231,7 @@ func (b *binder) locked(lo *optimize.Lowerer, w *written, mode plan.LockMode) (l
 // rewrite plans an update whose new rows the gateway computes: it reads and
 // locks the rows, and puts new ones in their place.
 func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written, set []assignment, returning []ast.Target) error {
-	onlyExpiry, err := b.keyspaceUpdate(w, set)
+	partial, err := b.checkEngineUpdate(w.coll, set)
 	if err != nil {
 		return err
 	}
@@ -260,7 +261,7 @@ func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written,
 	for i := range w.scan.Out {
 		c := w.scan.Out[i]
 		var x expr.Expr = c.Ref()
-		if onlyExpiry && w.check == nil && c.Attr != catalog.KeyColumn { // they need not be read
+		if partial && w.check == nil && !w.coll.IsKey(c.Attr) { // they need not be read
 			x = &expr.Const{Typ: c.Type}
 		}
 		for _, a := range set {
@@ -274,7 +275,7 @@ func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written,
 	for _, c := range extra {
 		add(c, c.Ref())
 	}
-	n := &physical.Rewrite{KeyTypes: logical.TypesOf(key), Returning: returning != nil, Extra: logical.TypesOf(extra), OnlyExpiry: onlyExpiry}
+	n := &physical.Rewrite{KeyTypes: logical.TypesOf(key), Returning: returning != nil, Extra: logical.TypesOf(extra)}
 	m, err := b.maker(w.coll, input)
 	if err != nil {
 		return err
@@ -283,8 +284,8 @@ func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written,
 	if n.Input, err = lo.LowerRoot(top); err != nil {
 		return err
 	}
-	p.Root = n
-	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.Many, Locks: true, Moves: !w.coll.Engine.Has(catalog.Objects)}
+	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.Many, Locks: true, Moves: true}
+	p.Root = engines.Of(w.coll).PlanUpdate(n, &p.Shape, partial)
 	if m.Policy, err = overRows(lo, m, w.check, w.scan.Out); err != nil || returning == nil {
 		return err
 	}

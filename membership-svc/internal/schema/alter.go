@@ -91,7 +91,10 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 	if err := one("an action of ALTER", a); err != nil {
 		return err
 	}
-	if err := prepareKeyspace(n, a); err != nil {
+	if err := n.CheckAction(a); err != nil {
+		return err
+	}
+	if err := prepareKeyspace(a); err != nil {
 		return err
 	}
 	if err := b.prepareView(n, a); err != nil {

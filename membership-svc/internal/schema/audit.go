@@ -16,7 +16,7 @@ func (b *beginning) auditTable(x *catalog.AuditTable) error {
 	}
 	c, err := b.current(x.Collection)
 	if err == nil && x.Level != catalog.AuditNone {
-		err = c.RefuseForObjects("an audit level")
+		err = c.CheckFeature(catalog.FeatureAudit)
 	}
 	if err == nil {
 		b.put(catalog.Collections.Put(next(c, func(n *catalog.Collection) { n.Audit = x.Level })))

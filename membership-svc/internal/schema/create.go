@@ -31,6 +31,9 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	if !c.Engine.Known() {
 		return dberr.New(dberr.InvalidParameterValue, "unknown engine %q", c.Engine)
 	}
+	if err := c.CheckDefinition(); err != nil {
+		return err
+	}
 	if err := defineKeyspace(c); err != nil {
 		return err
 	}

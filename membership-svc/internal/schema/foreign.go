@@ -26,7 +26,7 @@ func (b *beginning) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKe
 			return err
 		}
 	}
-	if err := cmp.Or(c.RefuseForObjects("foreign keys"), p.RefuseForObjects("foreign keys that lead to it")); err != nil {
+	if err := cmp.Or(c.CheckFeature(catalog.FeatureForeignKeys), p.CheckFeature(catalog.FeatureReferences)); err != nil {
 		return err
 	}
 	k.Index = 0

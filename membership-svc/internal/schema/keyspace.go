@@ -9,10 +9,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// defineKeyspace judges a new collection for what keyspaces have, and gives one of these its seed.
+// defineKeyspace gives a new keyspace its hash seed and normalizes its events. It ignores other collections.
 func defineKeyspace(c *catalog.Collection) error {
-	if err := c.CheckObjects(); err != nil || !c.Engine.Has(catalog.Objects) {
-		return err
+	if c.Engine != catalog.Keyspace {
+		return nil
 	}
 	var seed [8]byte
 	rand.Read(seed[:])
@@ -20,10 +20,10 @@ func defineKeyspace(c *catalog.Collection) error {
 	return checkEvents(&c.Events)
 }
 
-// prepareKeyspace is defineKeyspace for an action.
-func prepareKeyspace(n *catalog.Collection, a *catalog.Action) error {
-	if err := n.CheckObjectsAction(a); err != nil || a.SetEvents == nil {
-		return err
+// prepareKeyspace normalizes the events that an action sets.
+func prepareKeyspace(a *catalog.Action) error {
+	if a.SetEvents == nil {
+		return nil
 	}
 	a.SetEvents = new(*a.SetEvents)
 	return checkEvents(a.SetEvents)

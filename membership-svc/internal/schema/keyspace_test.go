@@ -11,7 +11,7 @@ import (
 
 func keyspaceOf(name string, edit func(*catalog.Collection)) *catalog.Change {
 	c := tableOf(name)
-	c.Engine, c.Columns, c.PrimaryKey = catalog.Keyspace, catalog.ObjectColumns(), []uint32{catalog.KeyColumn}
+	c.Engine, c.Columns, c.PrimaryKey = catalog.Keyspace, catalog.KeyspaceColumns(), []uint32{catalog.KeyColumn}
 	edit(&c)
 	return create(c)
 }

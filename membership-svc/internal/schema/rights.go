@@ -83,7 +83,7 @@ func (b *beginning) putACL(a *catalog.ACL) error {
 			if c.Object().ID != a.Object.ID {
 				continue
 			}
-			if err := c.RefuseForObjects("column privileges"); err != nil {
+			if err := c.CheckFeature(catalog.FeatureColumnPrivileges); err != nil {
 				return err
 			}
 		}

@@ -73,7 +73,7 @@ func (e *edit) grantOn(t *Thing, x *catalog.GrantPrivileges, grantees []catalog.
 		if t.Collection == nil || t.Collection.ColumnNamed(name) == nil {
 			return dberr.New(dberr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", name, t.Name)
 		}
-		if err := t.Collection.RefuseForObjects("column privileges"); err != nil {
+		if err := t.Collection.CheckFeature(catalog.FeatureColumnPrivileges); err != nil {
 			return err
 		}
 		named[t.Collection.ColumnNamed(name).ID] = x.Columns[name]

@@ -1,6 +1,8 @@
 package catalog
 
-import "strings"
+import (
+	"strings"
+)
 
 // Engine says how a collection keeps its rows, or why it has none. Its name is for descriptors
 // and messages: what depends on the engine is decided by a Trait.
@@ -14,7 +16,8 @@ const (
 	Viewed   Engine = "view"     // no rows of its own
 )
 
-// Trait is something that an engine can do with its rows.
+// Trait is an ability of ordinary tables that other engines may lack. What only one other engine does is
+// not a trait: it belongs in that engine's code, behind an interface.
 type Trait uint16
 
 const (
@@ -30,14 +33,12 @@ const (
 	Constraints
 	// Reshapes: rows that are there can get another column, type or primary key.
 	Reshapes
-	// Entries: a row is bytes at a key, into which shards do not look. Only the operations of
-	// plan/kv.go reach it, and they write one at a time.
-	Entries
-	// Expiry: rows may have a time to live.
-	Expiry
-	// Objects: a row is a key of Redis's clients with what it holds. Only the operations of
-	// plan/keyspace.go reach it.
-	Objects
+	// RowLocks: a query can lock rows, and the gateway can then replace or delete them.
+	RowLocks
+	// KeyOrder: rows are stored in the order of their primary key.
+	KeyOrder
+	// Lookups: a join may read rows repeatedly, for one batch of keys at a time.
+	Lookups
 	// Figures: shards count and sample rows, for the planner's statistics.
 	Figures
 )
@@ -48,13 +49,14 @@ type engineRow struct {
 	word   string // see Word
 	noun   string // see Noun
 	mark   string // see Collection.Mark
+	rules  engineRules
 }
 
 // engines are those that keep rows. Sequences and views are other kinds of relations.
 var engines = [...]engineRow{
-	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | Figures, noun: "document"},
-	{engine: KeyValue, traits: Entries | Expiry | Figures, word: "key_value", noun: "key-value", mark: "nodedb_key_value"},
-	{engine: Keyspace, traits: Objects, word: "keyspace", noun: "keyspace", mark: "nodedb_keyspace"},
+	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | RowLocks | KeyOrder | Lookups | Figures, noun: "document"},
+	{engine: KeyValue, traits: KeyOrder | Figures, word: "key_value", noun: "key-value", mark: "nodedb_key_value", rules: keyValueRules},
+	{engine: Keyspace, traits: RowLocks | Lookups, word: "keyspace", noun: "keyspace", mark: "nodedb_keyspace", rules: keyspaceRules},
 }
 
 // noEngine is the row of what is not among engines.

@@ -1,35 +1,23 @@
 package catalog
 
 import (
-	"strconv"
 	"strings"
 )
 
-const (
-	schemalessMark = "nodedb_schemaless"
-	ttlMark        = "_ttl_" // between an engine's mark and seconds
-	spreadMark     = "_spread"
-	eventsMark     = "_events_" // before their letters
-)
+const schemalessMark = "nodedb_schemaless"
 
 // Mark is how a collection that is no plain table tells tools for PostgreSQL what it is: as the
 // name of a check which says that its key is not NULL. They keep that in dumps, PostgreSQL takes
 // it, and a table that is created with it here is such a collection again. Tables have none.
 func (c *Collection) Mark() string {
-	switch {
-	case c.Schemaless:
+	if c.Schemaless {
 		return schemalessMark
-	case c.TTL > 0 && c.Engine.Has(Expiry):
-		return c.Engine.row().mark + ttlMark + strconv.FormatInt(c.TTL, 10)
 	}
-	mark := c.Engine.row().mark
-	if c.Spread {
-		mark += spreadMark
+	r := c.Engine.row()
+	if r.rules.formatOptions == nil {
+		return r.mark
 	}
-	if c.Events != "" {
-		mark += eventsMark + c.Events
-	}
-	return mark
+	return r.mark + r.rules.formatOptions(c)
 }
 
 // SetMark makes a table that is being defined what a Mark says; it is false for other names.
@@ -38,17 +26,13 @@ func (c *Collection) SetMark(name string) bool {
 		c.Schemaless = true
 		return true
 	}
-	mark, digits, timed := strings.Cut(name, ttlMark)
-	ttl, err := strconv.ParseUint(digits, 10, 40)
-	whole, events, _ := strings.Cut(name, eventsMark)
-	whole, spread := strings.CutSuffix(whole, spreadMark)
 	for _, r := range engines {
-		if r.engine.Has(Objects) && r.mark == whole {
-			c.Engine, c.Spread, c.Events = r.engine, spread, events
-			return true
+		suffix, found := strings.CutPrefix(name, r.mark)
+		if !found || r.mark == "" {
+			continue
 		}
-		if r.mark != "" && r.mark == mark && (!timed || err == nil && r.engine.Has(Expiry)) {
-			c.Engine, c.TTL = r.engine, int64(ttl)
+		if parse := r.rules.parseOptions; parse == nil && suffix == "" || parse != nil && parse(c, suffix) {
+			c.Engine = r.engine
 			return true
 		}
 	}

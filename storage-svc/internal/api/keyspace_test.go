@@ -18,7 +18,7 @@ func BenchmarkKeyspaceRun(b *testing.B) {
 	defer n.stop()
 	c := &catalog.Collection{
 		ID: 30000, Version: 1, Schema: "public", Name: "db0", Engine: catalog.Keyspace,
-		Columns: catalog.ObjectColumns(), PrimaryKey: []uint32{catalog.KeyColumn},
+		Columns: catalog.KeyspaceColumns(), PrimaryKey: []uint32{catalog.KeyColumn},
 	}
 	snap := catalog.Edit(catalog.Build(c)).SetShards(catalog.EvenShards(shardCount, "n1")).Snapshot(3)
 	n.catalog.Put(snap)

@@ -384,7 +384,7 @@ func (p *past) follow(h *hub) {
 	p.now, before.ended = h.view(), time.Now()
 	maps.DeleteFunc(p.dropped, func(_ catalog.ID, v view) bool { return before.ended.Sub(v.ended) > patience })
 	for _, c := range before.snap.AllCollections() {
-		if c.Engine.Has(catalog.Objects) && p.now.snap.Collection(c.ID) == nil {
+		if c.Engine == catalog.Keyspace && p.now.snap.Collection(c.ID) == nil {
 			p.dropped[c.ID] = before
 		}
 	}

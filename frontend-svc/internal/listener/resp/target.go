@@ -54,7 +54,7 @@ func (c *conn) look(t *target) bool {
 	}
 	rights := c.door.Logins.Rights(snap)
 	*t = target{place: t.place, snap: snap, role: rights.Known(c.user.Name, c.user.ID), space: snap.Lookup(t.schema, t.name)}
-	if t.role == nil || t.space == nil || !t.space.Engine.Has(catalog.Objects) {
+	if t.role == nil || t.space == nil || t.space.Engine != catalog.Keyspace {
 		return false
 	}
 	t.rights, t.line = privileges(rights, snap, t.role, t.space), c.door.line(lineKey{t.role.ID, t.space.ID})

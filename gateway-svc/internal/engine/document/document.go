@@ -7,13 +7,14 @@ import (
 	"slices"
 
 	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
 )
 
 // Engine implements engine.Engine for tables and document collections.
-type Engine struct{}
+type Engine struct{ engine.Defaults }
 
 func (Engine) Name() catalog.Engine { return catalog.Document }
 
@@ -46,7 +47,7 @@ func appendKeyValues(dst []value.Value, l *engine.Layout, row []value.Value) []v
 // BackUp sends rows in primary key order.
 func (Engine) BackUp(ctx context.Context, b *engine.Backup) error {
 	c, l := b.Coll, layoutOf(b.Coll)
-	scan := &plan.RangeScan{Source: plan.Source{Table: plan.Table{ID: c.ID, Version: c.Version}, Columns: l.IDs, Types: l.Types}}
+	scan := &plan.RangeScan{Source: plan.Source{Table: physical.TableOf(c), Columns: l.IDs, Types: l.Types}}
 	if len(b.After) > 0 {
 		scan.Span.Lower = append(slices.Clone(b.After), 0)
 	}
@@ -75,7 +76,7 @@ func (Engine) Restore(_ context.Context, r *engine.Restore) error {
 		}
 		op := batches[shard]
 		if op == nil {
-			op = &plan.BatchInsert{Write: plan.Write{Table: plan.Table{ID: c.ID, Version: c.Version}, Overwrite: true}}
+			op = &plan.BatchInsert{Write: plan.Write{Table: physical.TableOf(c), Overwrite: true}}
 			batches[shard] = op
 		}
 		op.Rows = append(op.Rows, row)

@@ -48,7 +48,7 @@ func (Engine) BackUp(ctx context.Context, b *engine.Backup) error {
 	if len(b.After) > 0 {
 		behind = b.After[len(keyMark):]
 	}
-	streams, err := b.Remote.ReadEach(ctx, physical.KeyspaceScan(c, behind, false))
+	streams, err := b.Remote.ReadEach(ctx, scanRequest(c, behind, false))
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func restorePieces(ctx context.Context, r *engine.Restore, commands []byte) erro
 			_, rest, _ := keyspace.NextCommand(commands, nil) // they were made here
 			turn.Commands = commands[:len(commands)-len(rest)]
 		}
-		op := &plan.KeyspaceRun{Table: plan.Table{ID: c.ID, Version: c.Version}, Batch: turn.Append(nil), Writes: true, Alone: alone}
+		op := &plan.KeyspaceRun{Table: physical.TableOf(c), Batch: turn.Append(nil), Writes: true, Alone: alone}
 		answer, err := r.RunCommands(ctx, op)
 		if err != nil {
 			return err

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/schema/backup"
-	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/value"
 )
@@ -20,7 +20,7 @@ var backupLayout = engine.Layout{
 
 // BackUp sends entries in key order.
 func (Engine) BackUp(ctx context.Context, b *engine.Backup) error {
-	scan := &plan.KVScan{Table: plan.Table{ID: b.Coll.ID, Version: b.Coll.Version}, After: b.After}
+	scan := &plan.KVScan{Table: physical.TableOf(b.Coll), After: b.After}
 	return b.SendOrdered(ctx, scan, &backupLayout, func(row []value.Value) []byte { return []byte(row[0].Str()) })
 }
 
@@ -33,7 +33,7 @@ func (Engine) Restore(_ context.Context, r *engine.Restore) error {
 		if err != nil {
 			return err
 		}
-		op := &plan.KVPut{Table: plan.Table{ID: c.ID, Version: c.Version}, Key: plan.Key{VShard: c.VShardOf(keyValues), Key: key}, Value: []byte(row[1].Str())}
+		op := &plan.KVPut{Table: physical.TableOf(c), Key: plan.Key{VShard: c.VShardOf(keyValues), Key: key}, Value: []byte(row[1].Str())}
 		if expiry := row[2]; !expiry.IsNull() {
 			if op.TTL = (expiry.Int() - r.Now) / 1000; op.TTL <= 0 {
 				return nil
@@ -42,15 +42,4 @@ func (Engine) Restore(_ context.Context, r *engine.Restore) error {
 		r.Write(op)
 		return nil
 	})
-}
-
-// decodeKey returns the values of the primary key's columns.
-func decodeKey(c *catalog.Collection, key []byte) (vals []value.Value, err error) {
-	vals = make([]value.Value, len(c.PrimaryKey))
-	for i, id := range c.PrimaryKey {
-		if vals[i], key, err = value.DecodeKey(c.KeyType(id), key, false, false); err != nil {
-			return nil, err
-		}
-	}
-	return vals, nil
 }

@@ -3,6 +3,8 @@ package optimize
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/schema/catalog"
@@ -83,7 +85,7 @@ func (opt *Optimizer) LockScan(r logical.Rel, s *logical.Scan, mode plan.LockMod
 
 // IsLockable tells whether rows of c can be locked, and others put in their place.
 func IsLockable(c *catalog.Collection) bool {
-	return !c.Engine.Lacks(catalog.Updates) || c.Engine.Has(catalog.Objects)
+	return !c.Engine.Lacks(catalog.RowLocks)
 }
 
 // partners makes semijoins around s yield the row that they have found, unless
@@ -260,10 +262,12 @@ func (lo *Lowerer) lockRows(r *logical.Lock, need logical.ColumnSet) (Lowered, e
 // leaves to judge.
 func (lo *Lowerer) lockedAnew(n *physical.LockRows, r *logical.Lock, own logical.ColumnSet, conds []expr.Expr) (cols Layout, _ []expr.Expr, _ error) {
 	s := r.Scan.WithPolicy()
-	if s.Collection.Engine.Has(catalog.Objects) {
-		n.Keys, cols = keyspaceRead(s, own)
-		n.Keys.Lock = true
-		return cols, slices.Concat(s.Conds, conds), lo.opt.waitsForKeys(s.Collection, r.Wait)
+	if e, ok := engines.Of(s.Collection).(engine.Locker); ok {
+		scan, cols := describeScan(s, own)
+		scan.Lock, scan.Wait = r.Mode, r.Wait
+		keys, err := e.PlanLock(scan)
+		n.Keys = keys
+		return cols, slices.Concat(s.Conds, conds), err
 	}
 	locked := *s
 	locked.Lock, locked.Wait = r.Mode, r.Wait

@@ -56,7 +56,7 @@ func (opt *Optimizer) rereadable(r logical.Rel, size *int) bool {
 	below, ok := logical.Inputs(r), true
 	switch r := r.(type) {
 	case *logical.Scan:
-		ok = r.CanReorder() || r.Lock == plan.NoLock && r.Collection.Engine.Has(catalog.Objects)
+		ok = r.Lock == plan.NoLock && r.Collection.Engine.Has(catalog.Lookups)
 	case *logical.Lock, *logical.Limit: // a limit may leave other rows each time
 		ok = false
 	case *logical.Distinct:

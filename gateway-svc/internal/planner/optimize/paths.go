@@ -90,7 +90,7 @@ func (lo *Lowerer) paths(r *logical.Scan) (all []*AccessPath) {
 			}
 		}
 	}
-	if r.Collection.Engine.Has(catalog.Objects) { // its keys lie in no order that SQL knows
+	if r.Collection.Engine.Lacks(catalog.KeyOrder) {
 		return append(all, &AccessPath{})
 	}
 	var partition []keyColumn

@@ -3,6 +3,8 @@ package optimize
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/services/rpc/wire"
@@ -97,11 +99,9 @@ func (lo *Lowerer) never(conds []expr.Expr) bool {
 
 // LowerScan opens a read of a collection.
 func (lo *Lowerer) LowerScan(r *logical.Scan, need logical.ColumnSet) (Lowered, error) {
-	if r = r.WithPolicy(); r.Collection.Engine.Has(catalog.Entries) {
-		return lo.kvScan(r, need)
-	}
-	if r.Collection.Engine.Has(catalog.Objects) {
-		return lo.keyspaceScan(r, need)
+	r = r.WithPolicy()
+	if e, ok := engines.Of(r.Collection).(engine.Scanner); ok {
+		return lo.engineScan(e, r, need)
 	}
 	if lo.never(r.Conds) {
 		n := &physical.Values{Out: logical.TypesOf(r.Out)}

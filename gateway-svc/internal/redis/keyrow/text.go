@@ -1,6 +1,6 @@
 // Package keyrow makes rows of the keys of a keyspace, and keys of rows.
 //
-// A row has catalog.ObjectColumns; a key is a name and a dump (see package object). Nothing that a
+// A row has catalog.KeyspaceColumns; a key is a name and a dump (see package object). Nothing that a
 // client can find out about a key is lost on the way there and back, but for the order of a hash's
 // fields and of a set's members. docs/dialect.md has the forms of items.
 package keyrow

@@ -125,7 +125,7 @@ func (a *access) judge() error {
 	if has == 0 {
 		return security.Refusal(snap, &plan.Need{Table: table, Privileges: commandRights})
 	}
-	if err := c.NeedObjects(); err != nil {
+	if err := c.RequireKeyspace(); err != nil {
 		return err
 	}
 	a.snap, a.keyspace, a.table, a.rights = snap, c, table, has

@@ -1,4 +1,4 @@
-package physical
+package keyspace
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/redis/keyrow"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -16,8 +18,8 @@ import (
 )
 
 // lend locks keys, and calls f with each that is there.
-func (x *Execution) lend(ctx context.Context, c *catalog.Collection, keys []plan.Key, whole bool, f func(key string, dump []byte) error) error {
-	lent, err := x.readKeys(ctx, &Request{Op: &plan.KeyspaceLend{Table: tableOf(c), Keys: sortKeys(keys)}}, whole)
+func lend(ctx context.Context, x *physical.Execution, c *catalog.Collection, keys []plan.Key, whole bool, f func(key string, dump []byte) error) error {
+	lent, err := readKeys(ctx, x, &physical.Request{Op: &plan.KeyspaceLend{Table: physical.TableOf(c), Keys: physical.SortKeys(keys)}}, whole)
 	for err == nil {
 		var key string
 		var dump []byte
@@ -32,51 +34,84 @@ func (x *Execution) lend(ctx context.Context, c *catalog.Collection, keys []plan
 }
 
 // store writes keys that were lent; the router cuts them into requests.
-func (x *Execution) store(ctx context.Context, c *catalog.Collection, rows []plan.Row) error {
-	for some := range slices.Chunk(rows, writeRows) {
-		if _, err := x.Remote.Write(ctx, &Request{Op: &plan.KeyspaceStore{Table: tableOf(c), Rows: some}}, nil); err != nil {
+func store(ctx context.Context, x *physical.Execution, c *catalog.Collection, rows []plan.Row) error {
+	for some := range slices.Chunk(rows, physical.MaxWriteRows) {
+		if _, err := x.Remote.Write(ctx, &physical.Request{Op: &plan.KeyspaceStore{Table: physical.TableOf(c), Rows: some}}, nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// keyInserter is an Insert into a keyspace.
+// PlanInsert locks and fetches the keys before it writes them, to detect conflicts.
+func (Engine) PlanInsert(n *physical.Insert, shape *physical.Shape, _ int) physical.Node {
+	shape.Writes, shape.Locks = physical.Many, true
+	return &insert{n}
+}
+
+type insert struct{ *physical.Insert }
+
+func (n *insert) Open(ctx context.Context, x *physical.Execution) (exec.Operator, error) {
+	conflict, err := n.BindConflict(x)
+	if err != nil {
+		return nil, err
+	}
+	return x.OpenWrite(ctx, n.Input, func(ctx context.Context, in exec.Operator, out *[]*value.Batch) error {
+		k := &keyInserter{n: n.Insert, x: x, conflict: conflict, out: out}
+		return k.run(ctx, in)
+	})
+}
+
+// keyInserter is one execution of an insert.
 type keyInserter struct {
-	*inserter
-	// set, by the places of columns, and where are those of ON CONFLICT DO UPDATE, which has written
-	// the keys in done.
+	n        *physical.Insert
+	x        *physical.Execution
+	conflict *plan.Conflict
+	out      *[]*value.Batch
+
+	pending []plan.Row // not yet written
+	bytes   int        // of pending
+	origins []origin   // of pending, for COPY
+
+	// set and where are the compiled clauses of ON CONFLICT DO UPDATE; set is indexed by column
+	// position. done has the keys that such a statement has written.
 	set   map[int]*exec.Compiled
 	where *exec.Compiled
 	done  map[string]bool
 }
 
-// keyspace puts rows into a keyspace.
-func (w *inserter) keyspace(ctx context.Context, in exec.Operator) error {
-	k, m := &keyInserter{inserter: w}, w.n.Maker
+// origin has the input lines of the pending rows from begin on.
+type origin struct {
+	begin int
+	physical.Places
+}
+
+// run converts the input rows to dumps and writes them in batches.
+func (k *keyInserter) run(ctx context.Context, in exec.Operator) error {
+	m := k.n.Maker
 	if err := k.compile(); err != nil {
 		return err
 	}
 	var rows value.Batch
 	var vals []value.Value
 	err := exec.Drain(ctx, in, func(b *value.Batch) error {
-		if err := m.values(w.x, b, &rows); err != nil {
+		if err := m.Fill(k.x, b, &rows); err != nil {
 			return err
 		}
-		if w.x.Input != nil {
-			w.given = append(w.given, given{len(w.pending), w.x.Input.Places()})
+		if k.x.Input != nil {
+			k.origins = append(k.origins, origin{len(k.pending), k.x.Input.Places()})
 		}
 		for i := range rows.N {
 			vals = rows.Row(vals[:0], i)
 			key, bad := keyrow.Key(m.Coll, vals[keyrow.KeyAt].Str())
 			dump, err := keyrow.Dump(vals)
 			if err = cmp.Or(bad, err); err != nil {
-				return w.x.place(i, err)
+				return k.x.AtInputRow(i, err)
 			}
-			w.pending = append(w.pending, plan.Row{VShard: key.VShard, Key: key.Key, Tuple: dump})
-			w.bytes += len(key.Key) + len(dump)
+			k.pending = append(k.pending, plan.Row{VShard: key.VShard, Key: key.Key, Tuple: dump})
+			k.bytes += len(key.Key) + len(dump)
 		}
-		if len(w.pending) >= writeRows || w.bytes >= writeBytes {
+		if len(k.pending) >= physical.MaxWriteRows || k.bytes >= physical.MaxWriteBytes {
 			return k.flush(ctx)
 		}
 		return nil
@@ -118,7 +153,7 @@ func (k *keyInserter) flush(ctx context.Context) error {
 		keys[i] = plan.Key{VShard: r.VShard, Key: r.Key}
 	}
 	there, held := map[string][]byte{}, 0
-	err := x.lend(ctx, m.Coll, keys, k.set != nil, func(key string, dump []byte) error {
+	err := lend(ctx, x, m.Coll, keys, k.set != nil, func(key string, dump []byte) error {
 		there[key], held = dump, held+len(dump)
 		return x.Memory.Use(len(dump), "INSERT")
 	})
@@ -134,8 +169,8 @@ func (k *keyInserter) flush(ctx context.Context) error {
 		return err
 	}
 	written = slices.DeleteFunc(written, func(r plan.Row) bool { return &r.Tuple[0] != &there[string(r.Key)][0] }) // the last one counts
-	k.pending, k.bytes, k.given = nil, 0, nil
-	return cmp.Or(x.store(ctx, m.Coll, written), x.Memory.Use(-held, "INSERT"))
+	k.pending, k.bytes, k.origins = nil, 0, nil
+	return cmp.Or(store(ctx, x, m.Coll, written), x.Memory.Use(-held, "INSERT"))
 }
 
 var errUpdatedTwice = dberr.New(dberr.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
@@ -155,8 +190,8 @@ func (k *keyInserter) settle(i int, old []byte) ([]byte, error) {
 	case k.conflict != nil:
 		return nil, nil
 	}
-	e := k.n.Maker.duplicate(k.x, []value.Value{value.NewText(keyrow.Text(string(r.Key)))})
-	for _, g := range slices.Backward(k.given) {
+	e := k.n.Maker.DuplicateError(k.x, []value.Value{value.NewText(keyrow.Text(string(r.Key)))})
+	for _, g := range slices.Backward(k.origins) {
 		if g.begin <= i {
 			return nil, e.WithContext("%s", g.Line(i-g.begin))
 		}
@@ -196,9 +231,8 @@ func (k *keyInserter) updated(key string, old, excluded []byte) ([]byte, error) 
 // wrote counts a row, and keeps what is needed of it later.
 func (k *keyInserter) wrote(r plan.Row) error {
 	x, m, key := k.x, k.n.Maker, string(r.Key)
-	if x.affected++; k.upserts() {
-		x.keyReader(m.Coll, 0).seen[key] = true
-	}
+	x.AddAffected(1)
+	k.n.NoteWritten(x, key)
 	if k.done != nil {
 		k.done[key] = true
 		if err := x.Memory.Use(len(key)+64, "INSERT"); err != nil {
@@ -212,7 +246,7 @@ func (k *keyInserter) wrote(r plan.Row) error {
 }
 
 // returnKey keeps the row of a key that is written, with more columns behind it, for RETURNING.
-func returnKey(x *Execution, out *[]*value.Batch, m *RowMaker, r plan.Row, more []value.Value, types []value.Type) error {
+func returnKey(x *physical.Execution, out *[]*value.Batch, m *physical.RowMaker, r plan.Row, more []value.Value, types []value.Type) error {
 	row, err := keyrow.Append(nil, m.IDs, string(r.Key), r.Tuple)
 	if err != nil {
 		return err
@@ -226,26 +260,55 @@ func returnKey(x *Execution, out *[]*value.Batch, m *RowMaker, r plan.Row, more 
 	return x.Memory.Use(last.Bytes()-before, "RETURNING")
 }
 
-// changedKey is a key that a Rewrite will write.
+// CheckUpdate refuses to change the key. An update of the expiry time alone is partial.
+func (Engine) CheckUpdate(b engine.Binder, c *catalog.Collection, set []engine.Assignment) (partial bool, err error) {
+	for _, a := range set {
+		if c.IsKey(a.Column) {
+			return false, b.Errorf(a.Offset, dberr.FeatureNotSupported, "UPDATE cannot rename a key of keyspace \"%s\"", c.Name)
+		}
+	}
+	return len(set) == 1 && set[0].Column == catalog.ExpiresColumn, nil
+}
+
+// PlanUpdate stores new dumps under the same keys, so no row moves.
+func (Engine) PlanUpdate(n *physical.Rewrite, shape *physical.Shape, partial bool) physical.Node {
+	shape.Moves = false
+	return &update{Rewrite: n, onlyExpiry: partial}
+}
+
+type update struct {
+	*physical.Rewrite
+	// onlyExpiry says that the statement sets only the expiry time. The keys then keep their dumps,
+	// and the other columns of the input are ignored.
+	onlyExpiry bool
+}
+
+func (n *update) Open(ctx context.Context, x *physical.Execution) (exec.Operator, error) {
+	return x.OpenWrite(ctx, n.Input, func(ctx context.Context, in exec.Operator, out *[]*value.Batch) error {
+		return n.run(ctx, x, in, out)
+	})
+}
+
+// changedKey is a key that an update will write.
 type changedKey struct {
 	plan.Row
 	expires value.Value
 	extra   []value.Value
 }
 
-// keyspace is run for a keyspace, whose keys stay what they are.
-func (n *Rewrite) keyspace(ctx context.Context, x *Execution, in exec.Operator, out *[]*value.Batch) error {
-	kr := x.keyReader(n.Maker.Coll, 1)
+// run reads the whole input before it writes, so that the input does not see the new values.
+func (n *update) run(ctx context.Context, x *physical.Execution, in exec.Operator, out *[]*value.Batch) error {
+	kr := x.NewKeyReader(n.Maker.Coll, 1, encodeKey)
 	var all []changedKey
 	var made value.Batch
 	err := exec.Drain(ctx, in, func(b *value.Batch) error {
-		err := n.Maker.values(x, &value.Batch{Cols: b.Cols[1:], N: b.N}, &made)
+		err := n.Maker.Fill(x, &value.Batch{Cols: b.Cols[1:], N: b.N}, &made)
 		var kept []*value.Batch // which extra lies within
 		if err == nil && len(n.Extra) > 0 {
-			err = keepRows(x, &kept)(&value.Batch{Cols: b.Cols[len(b.Cols)-len(n.Extra):], N: b.N})
+			err = physical.KeepRows(x, &kept)(&value.Batch{Cols: b.Cols[len(b.Cols)-len(n.Extra):], N: b.N})
 		}
 		for i := 0; err == nil && i < b.N; i++ {
-			key, ok := kr.take(b, i)
+			key, ok := kr.Take(b, i)
 			if !ok {
 				continue
 			}
@@ -254,7 +317,7 @@ func (n *Rewrite) keyspace(ctx context.Context, x *Execution, in exec.Operator, 
 			if kept != nil {
 				k.extra = kept[0].Row(nil, i)
 			}
-			if !n.OnlyExpiry {
+			if !n.onlyExpiry {
 				k.Tuple, err = keyrow.Dump(row)
 			}
 			all, err = append(all, k), cmp.Or(err, x.Memory.Use(len(k.Key)+len(k.Tuple)+128, "UPDATE"))
@@ -264,7 +327,7 @@ func (n *Rewrite) keyspace(ctx context.Context, x *Execution, in exec.Operator, 
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(all, writeRows) {
+	for some := range slices.Chunk(all, physical.MaxWriteRows) {
 		if err := n.storeKeys(ctx, x, some, out); err != nil {
 			return err
 		}
@@ -272,14 +335,14 @@ func (n *Rewrite) keyspace(ctx context.Context, x *Execution, in exec.Operator, 
 	return nil
 }
 
-func (n *Rewrite) storeKeys(ctx context.Context, x *Execution, keys []changedKey, out *[]*value.Batch) error {
+func (n *update) storeKeys(ctx context.Context, x *physical.Execution, keys []changedKey, out *[]*value.Batch) error {
 	held := 0
-	if n.OnlyExpiry {
+	if n.onlyExpiry {
 		at, named := map[string]*changedKey{}, make([]plan.Key, len(keys))
 		for i := range keys {
 			at[string(keys[i].Key)], named[i] = &keys[i], plan.Key{VShard: keys[i].VShard, Key: keys[i].Key}
 		}
-		err := x.lend(ctx, n.Maker.Coll, named, true, func(key string, dump []byte) (err error) {
+		err := lend(ctx, x, n.Maker.Coll, named, true, func(key string, dump []byte) (err error) {
 			at[key].Tuple, err = keyrow.Expiring(dump, at[key].expires)
 			held += len(dump)
 			return cmp.Or(err, x.Memory.Use(len(dump), "UPDATE"))
@@ -299,16 +362,26 @@ func (n *Rewrite) storeKeys(ctx context.Context, x *Execution, keys []changedKey
 			}
 		}
 	}
-	x.affected += int64(len(rows))
-	return cmp.Or(x.store(ctx, n.Maker.Coll, rows), x.Memory.Use(-held, "UPDATE"))
+	x.AddAffected(int64(len(rows)))
+	return cmp.Or(store(ctx, x, n.Maker.Coll, rows), x.Memory.Use(-held, "UPDATE"))
 }
 
-// removeKeys removes keys that were lent.
-func (x *Execution) removeKeys(ctx context.Context, c *catalog.Collection, keys []plan.Key) error {
-	rows := make([]plan.Row, len(keys))
-	for i, k := range keys {
-		rows[i] = plan.Row{VShard: k.VShard, Key: k.Key}
-	}
-	x.affected += int64(len(rows))
-	return x.store(ctx, c, rows)
+// PlanDeleteKeys stores an empty dump for each key that the input has locked.
+func (Engine) PlanDeleteKeys(n *physical.DeleteKeys) physical.Node { return &remove{n} }
+
+type remove struct{ *physical.DeleteKeys }
+
+func (n *remove) Open(ctx context.Context, x *physical.Execution) (exec.Operator, error) {
+	return x.OpenWrite(ctx, n.Input, func(ctx context.Context, in exec.Operator, out *[]*value.Batch) error {
+		keys, err := n.ReadKeys(ctx, x, in, encodeKey, out)
+		if err != nil {
+			return err
+		}
+		rows := make([]plan.Row, len(keys))
+		for i, k := range keys {
+			rows[i] = plan.Row{VShard: k.VShard, Key: k.Key}
+		}
+		x.AddAffected(int64(len(rows)))
+		return store(ctx, x, n.Coll, rows)
+	})
 }

@@ -3,37 +3,35 @@ package operation
 import (
 	"fmt"
 
+	"nodedb.internal/gateway-svc/internal/engine"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/rpc/rpcclient"
-	"nodedb.internal/services/schema/catalog"
 )
 
-func (s *Statement) keyValue() bool { return s.coll.Engine.Has(catalog.Entries) }
-
-// Plan adds to the plan of SQL what SQL cannot say of key-value collections.
+// Plan adds to the plan of the SQL text what SQL cannot express for an engine with engine.KeyAccess.
 func (s *Statement) Plan(p *physical.Prepared) (*physical.Prepared, error) {
 	switch {
 	case s.locks:
 		q := *p
-		q.Root = &physical.KVLocked{Node: p.Root, Coll: s.coll}
+		q.Root = s.byKey.LockKey(s.coll, p.Root)
 		q.Shape = physical.Shape{Reads: max(physical.One, p.Shape.Reads), Writes: physical.Many, Locks: true, Parts: p.Shape.Parts}
 		return &q, nil
-	case s.keyValue() && s.op.Verb == rpcclient.List:
+	case s.byKey != nil && s.op.Verb == rpcclient.List:
 		if p.Security.Binding {
-			return nil, physical.NotListed(s.coll)
+			return nil, engine.ErrListUnderPolicy(s.coll)
 		}
-		q, list := *p, &physical.KVList{Coll: s.coll, Out: p.Root.Types()}
-		for _, c := range s.columns {
-			list.Columns = append(list.Columns, c.ID)
+		q, ids := *p, make([]uint32, len(s.columns))
+		for i, c := range s.columns {
+			ids[i] = c.ID
 		}
-		q.Root, q.Shape = list, physical.Shape{Reads: physical.Many}
+		q.Root, q.Shape = s.byKey.PlanList(s.coll, ids, p.Root.Types()), physical.Shape{Reads: physical.Many}
 		q.Params, q.NoParams, q.Guards = p.Params[:len(s.key)], nil, nil
 		return &q, nil
 	}
 	return p, nil
 }
 
-// replace is update for a key-value collection.
+// replace is update for an engine with engine.KeyAccess, which has no UPDATE.
 func (w *writer) replace(values []string) string {
 	w.locks = true
 	var names, from []string

@@ -1,0 +1,111 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"nodedb.internal/gateway-svc/internal/engine"
+	"nodedb.internal/gateway-svc/internal/engine/engines"
+	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/gateway-svc/internal/planner/logical"
+	"nodedb.internal/gateway-svc/internal/planner/optimize"
+	"nodedb.internal/gateway-svc/internal/sql/ast"
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/rpcclient"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/value"
+)
+
+// engineBinder implements engine.Binder.
+type engineBinder struct{ b *binder }
+
+func (e engineBinder) Errorf(offset int, code dberr.Code, format string, args ...any) *dberr.Error {
+	return e.b.errorf(offset, code, format, args...)
+}
+
+func (e engineBinder) RepeatedKey(c *catalog.Collection, k *ast.Constraint) ([]catalog.Action, bool) {
+	return e.b.keyAgain(c, k)
+}
+
+// checkEngineRules refuses catalog changes that would give a collection what its engine does not allow.
+func (b *binder) checkEngineRules(changes []*catalog.Change) error {
+	for _, x := range changes {
+		if x.CreateCollection != nil {
+			if err := x.CreateCollection.Collection.CheckDefinition(); err != nil {
+				return err
+			}
+		}
+		if x.AlterCollection == nil {
+			continue
+		}
+		c := b.Snapshot.Collection(x.AlterCollection.ID)
+		for i := 0; c != nil && i < len(x.AlterCollection.Actions); i++ {
+			if err := c.CheckAction(&x.AlterCollection.Actions[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkEngineUpdate calls engine.Writer.CheckUpdate.
+func (b *binder) checkEngineUpdate(c *catalog.Collection, set []assignment) (partial bool, err error) {
+	targets := make([]engine.Assignment, len(set))
+	for i, a := range set {
+		targets[i] = engine.Assignment{Column: a.col.ID, Offset: a.offset}
+	}
+	return engines.Of(c).CheckUpdate(engineBinder{b}, c, targets)
+}
+
+// planEngineDelete plans a DELETE for an engine that deletes without reading and locking rows.
+func (b *binder) planEngineDelete(lo *optimize.Lowerer, p *physical.Prepared, e engine.Deleter, w *written, m *physical.RowMaker, returning []ast.Target) error {
+	d := &engine.Delete{Coll: w.coll, Simple: w.solo && w.in == logical.Rel(w.scan) && returning == nil}
+	policy := logical.Conjunction(w.scan.Policy)
+	if d.Simple {
+		w.scan.Policy = nil
+		access, path, err := lo.ChooseAccess(w.scan)
+		if err != nil {
+			return err
+		}
+		d.Access, d.Exact, d.Rows = access, len(path.ExactConds()) == len(w.scan.Conds), m
+		if d.Policy, err = overRows(lo, m, policy, w.scan.Out); err != nil {
+			return err
+		}
+	}
+	root, shape, err := e.PlanDelete(d)
+	if err != nil {
+		return err
+	}
+	p.Root = root
+	if policy != nil {
+		b.security.AtGateway = true
+	}
+	if policy == nil || !logical.HasSubquery(policy) { // For a subquery, overRows has chosen the shape.
+		p.Shape = shape
+	}
+	return nil
+}
+
+// planEngineCopyOut plans COPY TO for a collection that no query can scan.
+func (b *binder) planEngineCopyOut(p *physical.Prepared, e engine.KeyAccess, c *catalog.Collection, cols []*catalog.Column) error {
+	if t, err := b.secured(c, b.as); t != nil || err != nil {
+		return cmp.Or(err, engine.ErrListUnderPolicy(c))
+	}
+	var ids []uint32
+	var types []value.Type
+	for _, col := range cols {
+		ids, types = append(ids, col.ID), append(types, col.Type)
+		p.Columns = append(p.Columns, rpcclient.Column{Name: col.Name, Type: col.Type})
+	}
+	if !slices.IsSorted(ids) {
+		return b.unsupported(-1, "columns of %s collection \"%s\" are copied in their own order only", c.Engine.Noun(), c.Name)
+	}
+	if c.TTL > 0 {
+		warning(p, dberr.Warning, "entries of \"%s\" are copied without the time at which they expire", c.Name)
+	}
+	b.depend(c)
+	b.need(b.use(c), catalog.SelectRight, ids...)
+	p.Command, p.Counted, p.ReadOnly = "COPY", true, true
+	p.Root, p.Shape.Reads = e.PlanList(c, ids, types), physical.Many
+	return nil
+}
