@@ -218,7 +218,8 @@ func Decode(b []byte) (Expr, []byte, error) {
 	if b[0] != codecVersion {
 		return nil, nil, dberr.New(dberr.DataCorrupted, "expression has format %d, this version reads %d", b[0], codecVersion)
 	}
-	r := reader{Reader: bytereader.New(b[1:]), nodes: maxNodes}
+	var r reader
+	r.Reader, r.nodes = bytereader.New(b[1:]), maxNodes
 	e := r.expr()
 	if r.Err() == nil && e == nil {
 		r.fail("no expression")

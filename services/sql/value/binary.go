@@ -84,7 +84,8 @@ func (k Kind) Textual() bool {
 func ParseBinary(t Type, b []byte) (Value, error) { return ParseBinaryOf(t, b, nil) }
 
 func parseBinary(t Type, b []byte, env *Env, depth int) (Value, error) {
-	r := binaryReader{Reader: bytereader.New(b), env: env}
+	var r binaryReader // A composite literal is built in a temporary and copied, which is measurably slower.
+	r.Reader, r.env = bytereader.New(b), env
 	v, err := r.value(t, depth)
 	switch {
 	case err != nil:
