@@ -50,19 +50,23 @@ func (b *binder) droppableEntities(kinds ...string) []catalog.Entity {
 
 // dropAll adds the changes that drop a set. With cascade, they also drop what depends on it.
 func (b *binder) dropAll(p *physical.Prepared, set *dropSet, cascade bool) error {
+	dropRecords(p, set.plain)
 	if err := b.dropCollections(p, set.collections, cascade); err != nil {
 		return err
 	}
-	dropRecords(p, set.plain)
-	if err := b.removeExtensions(p, set.extensions, set.collections, true); err != nil {
+	gone := slices.Clone(set.collections)
+	for _, e := range set.plain {
+		gone = append(gone, e.ID)
+	}
+	if err := b.removeExtensions(p, set.extensions, gone, true); err != nil {
 		return err
 	}
 	if !cascade {
-		if d := b.typeDropOf(set.types, set.collections); len(d.lost) > 0 {
+		if d := b.typeDropOf(set.types, gone); len(d.lost) > 0 {
 			return b.stillNeeded("", nil, d.why)
 		}
 	}
-	if err := b.dropTypesBehind(p, set.types, set.collections); err != nil {
+	if err := b.dropTypesBehind(p, set.types, gone); err != nil {
 		return err
 	}
 	dropRecords(p, set.schemas)
@@ -73,11 +77,15 @@ func (b *binder) dropAll(p *physical.Prepared, set *dropSet, cascade bool) error
 // drops the last entity first, because Snapshot.Dependents lists an entity before its dependents.
 func dropRecords(p *physical.Prepared, entities []catalog.Entity) {
 	for _, e := range slices.Backward(entities) {
-		drop := e.Drop()
-		if !slices.ContainsFunc(p.Changes, func(c *catalog.Change) bool { return c.Record != nil && *c.Record == drop }) {
-			p.Changes = append(p.Changes, &catalog.Change{Record: &drop})
+		if !dropsRecord(p, e) {
+			p.Changes = append(p.Changes, &catalog.Change{Record: new(e.Drop())})
 		}
 	}
+}
+
+// dropsRecord reports whether the plan already drops the record of an entity.
+func dropsRecord(p *physical.Prepared, e catalog.Entity) bool {
+	return slices.ContainsFunc(p.Changes, func(c *catalog.Change) bool { return c.Record != nil && *c.Record == e.Drop() })
 }
 
 // shownEntity returns the type and the name of an entity as messages show them.

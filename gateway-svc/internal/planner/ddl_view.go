@@ -258,7 +258,10 @@ func (b *binder) dropViews(p *physical.Prepared, gone map[catalog.ID]bool, first
 	}
 	var others []catalog.Entity
 	for _, d := range b.Snapshot.Dependents(slices.Sorted(maps.Keys(gone))...) {
-		gone[d.ID], lost = true, append(lost, b.shownEntity(d.Entity))
+		if gone[d.ID] = true; dropsRecord(p, d.Entity) {
+			continue
+		}
+		lost = append(lost, b.shownEntity(d.Entity))
 		if d.Collection != nil {
 			ids = append(ids, d.ID)
 		} else {
