@@ -1,6 +1,7 @@
 package sqldiff
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,6 +12,9 @@ import (
 // no result depends on the plan: whatever has a LIMIT is ordered by all that it shows.
 type Joins struct {
 	keys [joinTables][][]string // the columns of each table's indexes, which statements prefer
+	// primaryKeys has the columns of each table's primary key, or "" if it has none.
+	primaryKeys [joinTables]string
+	views       []source // that statements use in place of tables now and then; see CreateViews
 }
 
 // joinQuery is a statement in the making.
@@ -26,9 +30,11 @@ type joinQuery struct {
 type source struct {
 	alias string
 	table int
+	view  string // if it is not empty, the table is used through this view
 }
 
-func (s source) String() string      { return fmt.Sprintf("j%d %s", s.table, s.alias) }
+func (s source) name() string        { return cmp.Or(s.view, fmt.Sprint("j", s.table)) }
+func (s source) String() string      { return s.name() + " " + s.alias }
 func (s source) col(c string) string { return s.alias + "." + c }
 
 // Statement is a query over up to 8 tables, or now and then an UPDATE or a DELETE.
@@ -82,12 +88,15 @@ func (q *joinQuery) write() *Node {
 
 func (q *joinQuery) table() source {
 	q.left--
+	if len(q.views) > 0 && q.oneIn(5) {
+		return q.someView()
+	}
 	return q.named(q.r.IntN(joinTables))
 }
 
 func (q *joinQuery) named(table int) source {
 	q.alias++
-	return source{fmt.Sprint("t", q.alias), table}
+	return source{alias: fmt.Sprint("t", q.alias), table: table}
 }
 
 func (q *joinQuery) among(in []source) source { return in[q.r.IntN(len(in))] }

@@ -29,10 +29,7 @@ func TestJoins(t *testing.T) {
 	for i := first; i < first+count && h.different < maxDifferences; i++ {
 		if i == first || i%perTables == 0 {
 			h.tables, joins = NewGenerator(i / perTables).JoinTables()
-			for _, sql := range h.tables {
-				h.must(p.Want, sql)
-				h.must(p.Got, sql)
-			}
+			h.mustBoth(h.tables)
 		}
 		g, mode := NewGenerator(i), Mode(i%numModes)
 		if mode == Simple || g.oneIn(2) {
@@ -60,6 +57,8 @@ type joinHunt struct {
 	t      *testing.T
 	p      *Pair
 	tables []string // what made them; nil once a failure has shown it
+	// written is a table whose rows are compared after each statement, or empty.
+	written string
 
 	compared, withRows, refused, different int
 }
@@ -70,13 +69,29 @@ func (h *joinHunt) must(c *Client, sql string) {
 	}
 }
 
+func (h *joinHunt) mustBoth(statements []string) {
+	for _, sql := range statements {
+		h.must(h.p.Want, sql)
+		h.must(h.p.Got, sql)
+	}
+}
+
 // run runs a statement, and takes back what it writes.
 func (h *joinHunt) run(c *Client, s *Statement, m Mode) *Outcome {
 	if !strings.HasPrefix(s.SQL, "SELECT") {
 		h.must(c, "BEGIN")
 		defer h.must(c, "ROLLBACK")
 	}
-	return c.Run(h.t.Context(), s, m)
+	o := c.Run(h.t.Context(), s, m)
+	if h.written != "" && o.Err == nil && !strings.HasPrefix(s.SQL, "SELECT") {
+		o.Results = append(o.Results, c.Run(h.t.Context(), &Statement{SQL: "TABLE " + h.written}, m).Results...)
+	}
+	return o
+}
+
+// rejectsRow reports whether a write failed because of a row's values, so that every plan must fail too.
+func rejectsRow(o *Outcome) bool {
+	return o.Err != nil && slices.Contains([]string{"22", "23", "44", "55"}, o.Err.Code[:2])
 }
 
 // compare reports whether all plans of q give PostgreSQL's answer.
@@ -84,7 +99,7 @@ func (h *joinHunt) compare(i uint64, q *Node, m Mode, params []Param) bool {
 	s := &Statement{File: "joins", Line: int(i), SQL: q.String(), Params: params}
 	want := h.run(h.p.Want, s, m)
 	h.compared++
-	if want.Err != nil { // as a FULL JOIN whose equality it has folded away
+	if want.Err != nil && (h.written == "" || !rejectsRow(want)) { // as a FULL JOIN whose equality it has folded away
 		h.refused++
 		return true
 	}
@@ -102,7 +117,7 @@ func (h *joinHunt) compare(i uint64, q *Node, m Mode, params []Param) bool {
 		Minimise(q, func(sql string) bool {
 			less := &Statement{File: s.File, Line: s.Line, SQL: sql, Params: params}
 			w := h.run(h.p.Want, less, m)
-			if w.Err != nil || got.Lost != nil {
+			if (w.Err == nil) != (want.Err == nil) || w.Err != nil && !rejectsRow(w) || got.Lost != nil {
 				return false
 			}
 			g := h.run(h.p.Got, less, m)

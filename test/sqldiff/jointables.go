@@ -34,7 +34,7 @@ func (g *Generator) JoinTables() ([]string, *Joins) {
 		fill := g.joinRows(rows, defs, required)
 		if key != "" {
 			defs = append(defs, "PRIMARY KEY ("+key+")")
-			j.keys[t] = append(j.keys[t], strings.Split(key, ", "))
+			j.keys[t], j.primaryKeys[t] = append(j.keys[t], strings.Split(key, ", ")), key
 		}
 		out = append(out, "DROP TABLE IF EXISTS "+name, fmt.Sprintf("CREATE TABLE %s (%s)", name, strings.Join(defs, ", ")))
 		for range g.r.IntN(4) {
