@@ -4,7 +4,7 @@ CREATE TABLE st_boxes (id int PRIMARY KEY, size st_size);
 CREATE TABLE st_pairs (a int PRIMARY KEY, b int);
 INSERT INTO st_boxes VALUES (1, (2, 3));
 INSERT INTO st_pairs VALUES (2, 3), (4, NULL);
-SELECT ROW(p.*), (p.*, 0), ROW(p), to_json(ROW(0, p.*)) FROM st_pairs p;
+SELECT ROW(p.*), (p.*, 0), ROW(p)::text, to_json(ROW(0, p.*)) FROM st_pairs p;
 SELECT ROW((size).*, id), ROW(x.*) FROM st_boxes x;
 SELECT ROW(p.*) = ROW(2, 3), ROW(p.*) IS DISTINCT FROM (4, NULL::int), ROW(p.*) IS NULL, ROW(p.*) < (3, 0) FROM st_pairs p;
 SELECT ROW(p.*) IN ((2, 3), (5, 5)), ROW(p.*) IN (SELECT 2, 3), ROW(p.*) = (SELECT 2, 3), ROW(p.*)::st_size FROM st_pairs p;
