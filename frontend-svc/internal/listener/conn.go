@@ -167,10 +167,7 @@ func (c *Conn) farewell(err error, tell func(error) error) {
 	// Closing with unread bytes resets the connection, and the client may never
 	// read why.
 	if t, ok := c.raw.(interface{ CloseWrite() error }); ok {
-		// libpq drops the error if it sees the end of the connection while it is still writing.
-		if code := dberr.CodeOf(err); !c.registered || code != dberr.ProgramLimitExceeded && code != dberr.OutOfMemory {
-			t.CloseWrite()
-		}
+		t.CloseWrite()
 		c.discardInput()
 	}
 }
