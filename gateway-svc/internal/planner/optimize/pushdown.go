@@ -251,7 +251,12 @@ func (lo *Lowerer) substitute(o *OpenRead, e expr.Expr) (expr.Expr, bool) {
 		return nil, false
 	}
 	o.Read.Dynamic = o.Read.Dynamic || dynamic
-	if x, err = expr.Fold(x); err != nil {
+	x, added, err := expr.FoldAndMeasure(x)
+	if err == nil {
+		// If the meter fails, lowering e at the gateway reports the error.
+		err = lo.opt.Meter.Add(added)
+	}
+	if err != nil {
 		return nil, false
 	}
 	return x, true
