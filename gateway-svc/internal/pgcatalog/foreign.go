@@ -78,3 +78,18 @@ func numbers(ids []uint32) []int64 {
 	}
 	return ns
 }
+
+// hasChildren reports whether a foreign key refers to a table.
+func (o *Objects) hasChildren(table catalog.ID) bool {
+	if o.parents == nil {
+		o.parents = map[catalog.ID]bool{}
+		for _, c := range o.snap.AllCollections() {
+			for i := range c.ForeignKeys {
+				if c.Life == catalog.InUse || c.Life == catalog.Rewriting {
+					o.parents[c.ForeignKeys[i].Parent] = true
+				}
+			}
+		}
+	}
+	return o.parents[table]
+}

@@ -106,7 +106,11 @@ const (
 )
 
 func indexes(m *maker) error {
-	for _, c := range m.collections("indrelid") {
+	column := "indrelid"
+	if _, ok := m.wanted("indexrelid"); ok {
+		column = "indexrelid"
+	}
+	for _, c := range ofEngine(m.relationsWithIndexes(column), false) {
 		for _, x := range indexesOf(c) {
 			n := len(x.parts)
 			key, collation, class, option := make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n)

@@ -110,6 +110,10 @@ func (m *maker) objects() *Objects {
 		o := &Objects{schema: New(), snap: m.v.Snapshot}
 		if m.v.C != nil {
 			o.s = m.v.C.Session
+			// A subquery opens its table once per outer row, so the lookup maps must last for the statement.
+			if shared, ok := m.v.C.Catalog.(*Objects); ok && shared.snap == o.snap {
+				o = shared
+			}
 		}
 		m.names = o
 	}
@@ -143,6 +147,17 @@ func (m *maker) relations(column string) []*catalog.Collection {
 		}
 	}
 	return slices.DeleteFunc(m.v.Snapshot.Collections(), func(c *catalog.Collection) bool { return m.hidden(c.Schema) })
+}
+
+// relationsWithIndexes is relations for a column that may also hold the OID of an index. For such an
+// OID it returns the index's table.
+func (m *maker) relationsWithIndexes(column string) []*catalog.Collection {
+	if v, ok := m.wanted(column); ok && v.Kind() == value.OID {
+		if r, _ := m.objects().relation(uint32(v.Int())); r.index != nil {
+			return []*catalog.Collection{r.table}
+		}
+	}
+	return m.relations(column)
 }
 
 // database is the name of the session's database.

@@ -20,6 +20,8 @@ type Objects struct {
 	// needed.
 	found *found
 	roles map[catalog.ID]string // their names, likewise
+	// parents caches the answers of hasChildren.
+	parents map[catalog.ID]bool
 }
 
 // found has the indexes and checks of a snapshot; among the indexes are composite types.

@@ -425,3 +425,23 @@ func BenchmarkAttributesOfOneTable(b *testing.B) {
 		}
 	}
 }
+
+// pg_dump reads pg_attribute once per index. If each of those reads produced the rows of all tables, a
+// dump would take time in proportion to the square of the number of tables.
+func TestLookupByIndexOIDReadsOneTable(t *testing.T) {
+	var table *catalog.Collection
+	for _, c := range sample().Collections() {
+		if len(c.Indexes) > 0 {
+			table = c
+		}
+	}
+	for name, column := range map[string]string{"pg_attribute": "attrelid", "pg_class": "oid", "pg_index": "indexrelid"} {
+		tab := New().named(name)
+		lookUp := func(oid catalog.ID) int {
+			return len(rowsOf(t, tab, map[int]value.Value{tab.index[column]: value.NewInt(value.OID, int64(oid))}))
+		}
+		if got, want := lookUp(table.Indexes[0].ID), lookUp(table.ID); got != want {
+			t.Errorf("%s produces %d rows for an index, want the %d rows of its table", name, got, want)
+		}
+	}
+}

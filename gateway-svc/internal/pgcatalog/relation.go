@@ -47,11 +47,7 @@ func systemSchemaOID(schema string) uint32 {
 func classes(m *maker) error {
 	defer m.markTemporary()()
 	snap := m.v.Snapshot
-	column := "oid"
-	if v, ok := m.wanted("oid"); ok && snap.Collection(catalog.ID(v.Int())) == nil {
-		column = "" // an index or constraint, then
-	}
-	for _, c := range m.relations(column) {
+	for _, c := range m.relationsWithIndexes("oid") {
 		owner, schema := ownerOID(snap, c.Owner), namespaceOID(snap, c.Schema)
 		if c.IsSequence() {
 			if err := m.sequenceClass(c, schema, owner); err != nil {
@@ -70,7 +66,7 @@ func classes(m *maker) error {
 				r["reltuples"] = int(m.v.Sizes.Rows(c.ID))
 			}
 			r["relhasindex"] = !c.HiddenKey || len(c.Indexes) > 0
-			r["relhastriggers"] = len(c.ForeignKeys) > 0 || len(m.v.Snapshot.Referring(c.ID)) > 0 // as PostgreSQL keeps them
+			r["relhastriggers"] = len(c.ForeignKeys) > 0 || m.objects().hasChildren(c.ID) // as PostgreSQL keeps them
 			if c.View != nil {
 				viewClass(r, c)
 			}
@@ -135,11 +131,7 @@ func (m *maker) dropped(rel catalog.ID, number int) error {
 }
 
 func attributes(m *maker) error {
-	column := "attrelid"
-	if v, ok := m.wanted(column); ok && m.v.Snapshot.Collection(catalog.ID(v.Int())) == nil {
-		column = ""
-	}
-	for _, c := range m.relations(column) {
+	for _, c := range m.relationsWithIndexes("attrelid") {
 		if c.IsSequence() {
 			if err := m.columns(c.ID, physical.SequenceColumns); err != nil {
 				return err
@@ -311,11 +303,11 @@ func descriptions(m *maker) error {
 		return m.emit(cols{"objoid": oid, "classoid": class, "objsubid": sub, "description": text})
 	}
 	add := func(oid catalog.ID, sub uint32, text string) error { return put(classOID, oid, sub, text) }
-	column := "objoid"
-	if v, ok := m.wanted(column); ok && m.v.Snapshot.Collection(catalog.ID(v.Int())) == nil {
-		column = "" // an index, then
+	tables := m.relationsWithIndexes("objoid")
+	if len(tables) == 0 {
+		tables = m.relations("") // The OID may be that of a constraint or a policy.
 	}
-	for _, c := range m.relations(column) {
+	for _, c := range tables {
 		if err := add(c.ID, 0, c.Comment); err != nil {
 			return err
 		}
