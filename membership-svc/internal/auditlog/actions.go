@@ -85,8 +85,10 @@ func (n *names) of(r catalog.Record) string {
 func (n *names) role(id catalog.ID) string {
 	if n.roles == nil {
 		n.roles = map[catalog.ID]string{}
-		for _, u := range slices.Concat(n.before.Roles(), n.after.Roles()) {
-			n.roles[u.ID] = u.Name
+		for _, s := range []*catalog.Snapshot{n.before, n.after} {
+			for u := range s.EachRole {
+				n.roles[u.ID] = u.Name
+			}
 		}
 	}
 	return cmp.Or(n.roles[id], "role "+id.Key())

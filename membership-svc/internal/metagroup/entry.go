@@ -1,7 +1,9 @@
 package metagroup
 
 import (
+	"bytes"
 	"encoding/json"
+	"fmt"
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -78,6 +80,9 @@ func (e *Entry) Append(dst []byte) ([]byte, error) {
 	return append(dst, b...), nil
 }
 
+// currentPrefix is how Append begins an entry that has more than its format.
+var currentPrefix = fmt.Appendf(nil, `{"format":%d,`, entryFormat)
+
 // DecodeEntry reads what Append wrote, and refuses what apply could not carry
 // out.
 func DecodeEntry(b []byte) (*Entry, error) {
@@ -87,7 +92,9 @@ func DecodeEntry(b []byte) (*Entry, error) {
 	var f struct {
 		Format int `json:"format"`
 	}
-	if err := json.Unmarshal(b, &f); err != nil {
+	if bytes.HasPrefix(b, currentPrefix) { // This saves a pass over the whole entry.
+		f.Format = entryFormat
+	} else if err := json.Unmarshal(b, &f); err != nil {
 		return nil, dberr.Wrap(err, dberr.DataCorrupted, "catalog entry cannot be read")
 	}
 	var e Entry

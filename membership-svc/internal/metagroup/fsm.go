@@ -26,6 +26,8 @@ type FSM struct {
 	store *store // guarded by mu
 	fatal func(error)
 	state atomic.Pointer[published]
+	// proposed is the entry that this member has proposed last, so that it is not decoded a second time.
+	proposed atomic.Pointer[proposal]
 
 	mu sync.Mutex // held while entries are applied and the file is written
 	// The file is behind what is applied only while the disk has no room for it.
@@ -108,7 +110,7 @@ func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 		if l.Index <= f.applied.index || l.Type != raft.LogCommand {
 			continue
 		}
-		e, err := DecodeEntry(l.Data)
+		e, err := f.decode(l.Data)
 		if err != nil {
 			return fill(answers, f.fail(fmt.Errorf("entry %d: %w", l.Index, err)))
 		}
@@ -129,6 +131,19 @@ func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 		f.publish(state)
 	}
 	return answers
+}
+
+// proposal is an encoded entry and the result of DecodeEntry for it.
+type proposal struct {
+	data  []byte
+	entry *Entry
+}
+
+func (f *FSM) decode(data []byte) (*Entry, error) {
+	if p := f.proposed.Load(); p != nil && bytes.Equal(p.data, data) && f.proposed.CompareAndSwap(p, nil) {
+		return p.entry, nil
+	}
+	return DecodeEntry(data)
 }
 
 // save brings the file to v. Without room it stays as it is, and the error is DiskFull; any

@@ -136,8 +136,12 @@ func (g *Group) propose(ctx context.Context, e *Entry) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := DecodeEntry(data); err != nil { // what apply could not read must not get into the log
+	decoded, err := DecodeEntry(data) // what apply could not read must not get into the log
+	if err != nil {
 		return nil, dberr.Wrap(err, dberr.Internal, "catalog entry would not be readable")
+	}
+	if len(e.Records) > 0 {
+		g.fsm.proposed.Store(&proposal{data, decoded})
 	}
 	answer, err := g.via.Propose(ctx, data)
 	if err != nil {

@@ -31,8 +31,11 @@ func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) (
 		if commit != 0 {
 			r = committed(s.Catalog, h.At(0), commit)
 		}
-		b.Records = append(b.Records, r, catalog.Holds.Drop(h.Key()))
-		if c, ok := r.Value.(*catalog.Collection); ok {
+		c, isCollection := r.Value.(*catalog.Collection)
+		if isCollection || commit == 0 { // Other records have their committed value already, and may be large.
+			b.put(r)
+		}
+		if b.put(catalog.Holds.Drop(h.Key())); isCollection {
 			b.sweep(c, h.Indexes)
 		}
 	}

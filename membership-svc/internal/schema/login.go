@@ -72,7 +72,11 @@ var loginKinds = []string{catalog.Users.Name(), catalog.Memberships.Name(), cata
 
 // besideLogins refuses a change that locks the last superuser out.
 func (b *beginning) besideLogins() error {
-	if !slices.ContainsFunc(b.Records, func(r catalog.Record) bool { return slices.Contains(loginKinds, r.Kind) }) {
+	mayLockOut := func(r catalog.Record) bool {
+		isNewRole := r.Kind == catalog.Users.Name() && b.s.Catalog.User(r.Key) == nil
+		return slices.Contains(loginKinds, r.Kind) && !isNewRole
+	}
+	if !slices.ContainsFunc(b.Records, mayLockOut) {
 		return nil
 	}
 	edit := catalog.Edit(b.s.Catalog)

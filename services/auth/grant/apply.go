@@ -74,6 +74,10 @@ func (e *edit) run(c *catalog.RightsChange, newID func() catalog.ID) error {
 // keepsSuperuser refuses to go from a catalog with a superuser who can log in to one without.
 func keepsSuperuser(before, after *catalog.Snapshot) error {
 	is := func(u *catalog.User) bool { return u.Superuser && !u.NoLogin }
+	wasSuperuser := func(r catalog.Record) bool { u := before.User(r.Key); return u != nil && is(u) }
+	if !slices.ContainsFunc(catalog.ChangesOf(before, after, catalog.Users.Name()), wasSuperuser) {
+		return nil
+	}
 	was := before.Users()
 	if i := slices.IndexFunc(was, is); i >= 0 && !slices.ContainsFunc(after.Users(), is) {
 		return dberr.New(dberr.ObjectInUse, "role \"%s\" is the last superuser that can log in", was[i].Name).WithHint("Create another one first.")

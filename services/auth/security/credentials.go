@@ -23,7 +23,7 @@ type Credential struct {
 func loadCredentials(store *catalog.Snapshot) map[string]*Credential {
 	all := &Credential{Rules: slices.Clone(store.Rules().Rules)}
 	credentials, oldest := map[string]*Credential{"": all}, catalog.ID(0)
-	for _, u := range store.Users() {
+	for u := range store.EachRole {
 		if u.SCRAM == "" {
 			continue
 		}

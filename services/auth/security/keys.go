@@ -51,11 +51,15 @@ type Key struct {
 }
 
 func loadKeys(store *catalog.Snapshot) map[string]*Key {
-	keys, names := map[string]*Key{}, map[catalog.ID]string{}
-	for _, u := range store.Roles() {
+	keys, stored := map[string]*Key{}, catalog.APIKeys.All(store)
+	if len(stored) == 0 {
+		return keys
+	}
+	names := make(map[catalog.ID]string, store.RoleCount())
+	for u := range store.EachRole {
 		names[u.ID] = u.Name
 	}
-	for _, k := range catalog.APIKeys.All(store) {
+	for _, k := range stored {
 		keys[k.Name] = &Key{APIKey: *k, User: names[k.Role]}
 	}
 	return keys

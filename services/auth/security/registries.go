@@ -42,6 +42,7 @@ func NewRegistries() *Registries {
 	rs := &Registries{}
 	rs.Roles = register(rs, "roles", loadRoles, func(r *Rights) *map[string]*Role { return &r.roles }).
 		of(catalog.Users, catalog.Memberships)
+	rs.Roles.update = addRoles
 	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Rights) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
 		of(catalog.ACLs)
 	rs.Policies = register(rs, "policies", loadPolicies, func(r *Rights) *map[catalog.ID]*Policies { return &r.policies }).
@@ -84,7 +85,7 @@ func (rs *Registries) load(old *Rights, store *catalog.Snapshot) *Rights {
 	r.from = store
 	anew := old.from == nil || old.from.DatabaseOwner() != store.DatabaseOwner() // a setting, which makes a membership
 	for _, one := range rs.all {
-		if anew || one.concerns(old.from, store) {
+		if anew || one.concerns(old.from, store) && !one.tryUpdate(&r, old, store) {
 			one.fill(&r, store)
 		}
 	}
@@ -125,6 +126,7 @@ func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
 type registry interface {
 	concerns(from, to *catalog.Snapshot) bool
 	fill(r *Rights, store *catalog.Snapshot)
+	tryUpdate(r, old *Rights, store *catalog.Snapshot) bool
 	compare(have, want *Rights) []Drift
 }
 
@@ -137,6 +139,8 @@ type Registry[K comparable, V any] struct {
 	kinds   []kind // of records that load reads; none: any
 	load    func(*catalog.Snapshot) map[K]V
 	entries func(*Rights) *map[K]V
+	// update is an optional shortcut that derives the result of load from earlier rights, where it can.
+	update func(old *Rights, store *catalog.Snapshot) (map[K]V, bool)
 }
 
 type kind interface{ Name() string }
@@ -158,6 +162,17 @@ func (g *Registry[K, V]) concerns(from, to *catalog.Snapshot) bool {
 }
 
 func (g *Registry[K, V]) fill(r *Rights, store *catalog.Snapshot) { *g.entries(r) = g.load(store) }
+
+func (g *Registry[K, V]) tryUpdate(r, old *Rights, store *catalog.Snapshot) bool {
+	if g.update == nil {
+		return false
+	}
+	entries, ok := g.update(old, store)
+	if ok {
+		*g.entries(r) = entries
+	}
+	return ok
+}
 
 func (g *Registry[K, V]) compare(have, want *Rights) (found []Drift) {
 	had, wanted := *g.entries(have), *g.entries(want)

@@ -155,3 +155,16 @@ func TestALeaseCountsFromTheQuestion(t *testing.T) {
 		}
 	})
 }
+
+func TestANewRoleLeavesTheOtherRolesAlone(t *testing.T) {
+	rs, store := NewRegistries(), withAll(2)
+	name := store.Users()[0].Name
+	before := rs.For(store).Role(name)
+	store = catalog.Edit(store).PutUser(&catalog.User{ID: catalog.FirstID + 1000, Name: "newcomer"}).Snapshot(store.Version + 1)
+	if after := rs.For(store); after.Role(name) != before || after.Role("newcomer") == nil {
+		t.Error("CREATE ROLE builds all roles again, or misses the new one")
+	}
+	if found := rs.Repair(func() *catalog.Snapshot { return store }); found != nil {
+		t.Errorf("the result differs from a full load: %v", found)
+	}
+}

@@ -1,6 +1,7 @@
 package security
 
 import (
+	"maps"
 	"slices"
 
 	"nodedb.internal/services/schema/catalog"
@@ -61,8 +62,8 @@ type Hierarchy struct {
 
 // HierarchyOf returns that of a catalog.
 func HierarchyOf(store *catalog.Snapshot) *Hierarchy {
-	h := &Hierarchy{users: map[catalog.ID]*catalog.User{}, above: map[catalog.ID][]*catalog.User{}}
-	for _, u := range store.Roles() {
+	h := &Hierarchy{users: make(map[catalog.ID]*catalog.User, store.RoleCount()), above: map[catalog.ID][]*catalog.User{}}
+	for u := range store.EachRole {
 		h.users[u.ID] = u
 	}
 	owner := &catalog.Membership{Member: store.OwnerID(store.DatabaseOwner()), Role: catalog.DatabaseOwner}
@@ -111,4 +112,22 @@ func loadRoles(store *catalog.Snapshot) map[string]*Role {
 		roles[u.Name] = h.Role(u.ID)
 	}
 	return roles
+}
+
+// addRoles returns the roles of store if they differ from those of old only by new roles without
+// memberships, which is the effect of a plain CREATE ROLE. It shares the existing entries with old.
+func addRoles(old *Rights, store *catalog.Snapshot) (roles map[string]*Role, ok bool) {
+	if catalog.Changed(old.from, store, catalog.Memberships.Name()) {
+		return nil, false
+	}
+	roles = maps.Clone(old.roles)
+	for _, r := range catalog.ChangesOf(old.from, store, catalog.Users.Name()) {
+		u, _ := r.Value.(*catalog.User)
+		if u == nil || roles[r.Key] != nil || r.Key == store.DatabaseOwner() || store.HasMemberships(u.ID) {
+			return nil, false
+		}
+		alone := Hierarchy{users: map[catalog.ID]*catalog.User{u.ID: u}}
+		roles[u.Name] = alone.Role(u.ID)
+	}
+	return roles, true
 }

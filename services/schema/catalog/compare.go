@@ -15,6 +15,16 @@ func Changed(from, to *Snapshot, kind string) (changed bool) {
 	return changed
 }
 
+// ChangesOf is Changes for the records of one kind, in no particular order.
+func ChangesOf(from, to *Snapshot, kind string) (changes []Record) {
+	differences(from.tables[kind], to.tables[kind], func(key string, old, new any) {
+		if !same(old, new) {
+			changes = append(changes, Record{Kind: kind, Key: key, Value: new})
+		}
+	})
+	return changes
+}
+
 // Differences is Changes for snapshots that share nothing: it compares what the records say.
 func Differences(from, to *Snapshot) []Record {
 	return slices.DeleteFunc(Changes(from, to), func(r Record) bool {

@@ -62,9 +62,29 @@ func (s *Snapshot) User(name string) *User {
 // Roles returns the predefined roles, and then Users.
 func (s *Snapshot) Roles() []*User { return slices.Concat(predefined, s.Users()) }
 
+// EachRole yields the same roles as Roles in no particular order, without the cost of sorting them.
+func (s *Snapshot) EachRole(yield func(*User) bool) {
+	for _, u := range predefined {
+		if !yield(u) {
+			return
+		}
+	}
+	if t := s.tables[Users.name]; t != nil {
+		t.all(func(_ string, u any) bool { return yield(u.(*User)) })
+	}
+}
+
+// RoleCount returns the number of Roles.
+func (s *Snapshot) RoleCount() int {
+	if t := s.tables[Users.name]; t != nil {
+		return len(predefined) + t.len
+	}
+	return len(predefined)
+}
+
 // RoleByID returns one of Roles, nil if there is none.
 func (s *Snapshot) RoleByID(id ID) *User {
-	for _, u := range append(Users.unsorted(s), predefined...) {
+	for u := range s.EachRole {
 		if u.ID == id {
 			return u
 		}
@@ -75,6 +95,11 @@ func (s *Snapshot) RoleByID(id ID) *User {
 // Memberships returns those among predefined roles, and then those that were granted.
 func (s *Snapshot) Memberships() []*Membership {
 	return slices.Concat(predefinedMemberships, Memberships.All(s))
+}
+
+// HasMemberships reports whether a role that was created is a member of another role or has members.
+func (s *Snapshot) HasMemberships(role ID) bool {
+	return slices.ContainsFunc(Memberships.unsorted(s), func(m *Membership) bool { return m.Member == role || m.Role == role })
 }
 
 // OwnerID returns the ID of an owner as descriptors name him. Who is unknown owns nothing.
