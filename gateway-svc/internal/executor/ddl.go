@@ -25,9 +25,9 @@ func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 			return err
 		}
 		for _, s := range p.Sequences {
-			c := x.view.snap.Collection(s.ID)
+			c := s.Sequence(x.view.snap)
 			if c == nil { // dropped while the table changed
-				return dberr.New(dberr.UndefinedTable, "could not open relation with OID %d", s.ID)
+				return dberr.New(dberr.UndefinedTable, "the identity sequence of table \"%s\" was dropped", s.Table)
 			}
 			if err := x.setSequence(ctx, p.Command, c, s.Change); err != nil {
 				return err

@@ -80,8 +80,19 @@ type Prepared struct {
 
 // SequenceChange is what ALTER TABLE says about the sequence of an identity column.
 type SequenceChange struct {
-	ID     catalog.ID
-	Change sequence.Change
+	// The column identifies the sequence, because the same statement may create the sequence or give
+	// the table a new ID.
+	Schema, Table string
+	Column        uint32
+	Change        sequence.Change
+}
+
+// Sequence returns the sequence to change, or nil if it is gone.
+func (s *SequenceChange) Sequence(snap *catalog.Snapshot) *catalog.Collection {
+	if table := snap.Lookup(s.Schema, s.Table); table != nil && table.Column(s.Column) != nil {
+		return snap.Collection(table.Column(s.Column).Sequence)
+	}
+	return nil
 }
 
 // Overlooks reports whether the plan may use an index that lacks versions which a

@@ -17,17 +17,18 @@ type pendingCheck struct {
 
 func (b *binder) columnConstraint(c *creation, d *ast.ColumnDef, col *catalog.Column, k *ast.Constraint) error {
 	switch k.Kind {
-	case ast.NotNullConstraint:
+	case ast.NotNullConstraint, ast.IdentityConstraint:
 		for i := range d.Constraints {
 			if d.Constraints[i].Kind == ast.NullConstraint {
-				return b.errorf(k.Pos(), dberr.SyntaxError, "conflicting NULL/NOT NULL declarations for column \"%s\" of table \"%s\"", d.Name, c.coll.Name)
+				return b.errorf(max(k.Pos(), d.Constraints[i].Pos()), dberr.SyntaxError, "conflicting NULL/NOT NULL declarations for column \"%s\" of table \"%s\"", d.Name, c.coll.Name)
 			}
+		}
+		if k.Kind == ast.IdentityConstraint {
+			return b.identity(c.coll.Name, col, k)
 		}
 		col.NotNull = true
 	case ast.NullConstraint, ast.DefaultConstraint, ast.GeneratedConstraint:
 		// Those with expressions come when all columns are known.
-	case ast.IdentityConstraint:
-		return b.identity(c.coll.Name, col, k)
 	case ast.CheckConstraint:
 		c.checks = append(c.checks, pendingCheck{k.Name, k.Expr})
 	case ast.PrimaryKey, ast.UniqueConstraint, ast.ForeignKey:

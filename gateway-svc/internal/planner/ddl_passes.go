@@ -13,7 +13,8 @@ const (
 	typePass
 	columnPass
 	constraintPass
-	lastPass
+	defaultPass
+	identityOptionsPass // It follows ADD GENERATED, which is in defaultPass.
 )
 
 // inPasses returns the clauses of an ALTER of c in the order of their passes.
@@ -28,12 +29,14 @@ func inPasses(c *catalog.Collection, clauses []ast.AlterAction) []*ast.AlterActi
 
 func pass(c *catalog.Collection, a *ast.AlterAction) int {
 	switch a.Kind {
-	case ast.DropColumn, ast.DropConstraint:
+	case ast.DropColumn, ast.DropConstraint, ast.DropIdentity:
 		return dropPass
-	case ast.DropDefault, ast.DropNotNull, ast.DropIdentity, ast.DropExpression:
+	case ast.DropDefault, ast.DropNotNull, ast.DropExpression:
 		if c.ColumnNamed(a.Name) != nil { // else the statement may add it
 			return dropPass
 		}
+	case ast.SetIdentity:
+		return identityOptionsPass
 	case ast.SetType:
 		return typePass
 	case ast.AddColumn:
@@ -45,7 +48,7 @@ func pass(c *catalog.Collection, a *ast.AlterAction) int {
 			return constraintPass
 		}
 	}
-	return lastPass
+	return defaultPass
 }
 
 // foresee lets later clauses of a statement see in c, its own copy of a table, what actions will do.
@@ -87,6 +90,8 @@ func foresee(c *catalog.Collection, actions []catalog.Action) {
 		case a.SetIdentity != nil && a.SetIdentity.Identity == catalog.NoIdentity:
 			col := c.Column(a.SetIdentity.Column)
 			col.Identity, col.Sequence = catalog.NoIdentity, 0
+		case a.SetIdentity != nil:
+			c.Column(a.SetIdentity.Column).Identity = a.SetIdentity.Identity
 		}
 	}
 }

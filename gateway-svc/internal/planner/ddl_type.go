@@ -31,6 +31,11 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	if to.New != nil {
 		return nil, value.NoType(a.Column.Type.Name)
 	}
+	// As in PostgreSQL, the rule holds even if the same statement drops the identity.
+	isInteger := to.Domain == 0 && (to.Type.Kind == value.Int2 || to.Type.Kind == value.Int4 || to.Type.Kind == value.Int8)
+	if was.Column(col.ID).Identity != catalog.NoIdentity && !isInteger {
+		return nil, errIdentityType
+	}
 	t := to.Type
 	using, how, err := b.transform(was, col, t, a.Expr)
 	if err != nil {
@@ -111,9 +116,8 @@ func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *cat
 	case col.Generated != nil:
 		set.Generated, err = b.recast(col, col.Generated, set.Type, "generation expression")
 	case col.Identity != catalog.NoIdentity:
-		_, _, err = sequence.Change{}.Create(set.Type.Kind)
 		as := &ast.SequenceOption{Name: "as", Type: &ast.TypeName{Name: value.FormatType(set.Type)}}
-		p.Sequences = append(p.Sequences, physical.SequenceChange{ID: col.Sequence, Change: sequence.Change{"as": as}})
+		p.Sequences = append(p.Sequences, identitySequenceChange(c, col, sequence.Change{"as": as}))
 	case col.Sequence != 0 && !expr.CanCast(value.Of(value.Int8), set.Type, expr.Assignment):
 		err = b.notRecast(col, set.Type, "default")
 	}

@@ -87,6 +87,9 @@ func (b *binder) identity(table string, col *catalog.Column, k *ast.Constraint) 
 	case col.New != nil || col.Default != nil:
 		return b.errorf(k.Pos(), dberr.SyntaxError, "both default and identity specified for column \"%s\" of table \"%s\"", col.Name, table)
 	}
+	if col.Domain != 0 {
+		return errIdentityType
+	}
 	change, at, err := sequence.Read(k.Seq, true)
 	if err != nil {
 		return b.at(err, at)
@@ -101,6 +104,8 @@ func (b *binder) identity(table string, col *catalog.Column, k *ast.Constraint) 
 	}
 	return nil
 }
+
+var errIdentityType = dberr.New(dberr.InvalidParameterValue, "identity column type must be smallint, integer, or bigint")
 
 func identityOf(always bool) catalog.Identity {
 	if always {
@@ -158,11 +163,14 @@ func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col 
 		if col.Identity != catalog.NoIdentity {
 			return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is already an identity column", col.Name, c.Name)
 		}
-		made := catalog.Column{Name: col.Name, Type: col.Type}
+		made := catalog.Column{Name: col.Name, Type: col.Type, Domain: col.Domain}
 		if err := b.identity(c.Name, &made, a.Constraint); err != nil {
 			return nil, err
 		}
 		set.Identity, set.New = made.Identity, made.New
+		if !col.NotNull && c.IsKey(col.ID) { // The same statement adds the primary key.
+			return []catalog.Action{{SetNotNull: col.ID}, {SetIdentity: set}}, nil
+		}
 	case ast.DropIdentity:
 		if col.Identity == catalog.NoIdentity {
 			if !a.IfExists {
@@ -177,12 +185,15 @@ func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col 
 		}
 		change, at, err := sequence.Read(a.Seq, false)
 		if err != nil {
+			if slices.ContainsFunc(a.Seq, func(o ast.SequenceOption) bool { return o.Name == "generated" && o.Pos() == at }) {
+				at = -1 // PostgreSQL reports no position for a second SET GENERATED.
+			}
 			return nil, b.at(err, at)
 		}
 		generated := change["generated"]
 		delete(change, "generated")
 		if len(change) > 0 {
-			p.Sequences = append(p.Sequences, physical.SequenceChange{ID: col.Sequence, Change: change})
+			p.Sequences = append(p.Sequences, identitySequenceChange(c, col, change))
 		}
 		if generated == nil {
 			return nil, nil
@@ -248,4 +259,8 @@ func drawsOf(col *catalog.Column, of map[catalog.ID]bool) bool {
 	found := false
 	expr.Relations(x, func(oid uint32) { found = found || of[catalog.ID(oid)] })
 	return found
+}
+
+func identitySequenceChange(c *catalog.Collection, col *catalog.Column, change sequence.Change) physical.SequenceChange {
+	return physical.SequenceChange{Schema: c.Schema, Table: c.Name, Column: col.ID, Change: change}
 }

@@ -153,6 +153,9 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 		if err != nil {
 			return err
 		}
+		if col.Identity != catalog.NoIdentity {
+			return dberr.New(dberr.SyntaxError, "column %q of relation %q is an identity column", col.Name, n.Name)
+		}
 		if n.IsKey(col.ID) {
 			return dberr.New(dberr.InvalidTableDefinition, "column %q is in a primary key", col.Name)
 		}

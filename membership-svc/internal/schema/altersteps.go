@@ -185,10 +185,8 @@ func undoAlter(j *metagroup.Job) []Step {
 	return []Step{{
 		Name: "as before", Publish: func(s *metagroup.State) []metagroup.Record {
 			records := restore(s)
-			for _, a := range j.Change.AlterCollection.Actions {
-				if x := a.SetIdentity; x != nil && createdSequence(j, x.Sequence) {
-					records = append(records, forget(x.Sequence)(s)...) // nothing was drawn of it
-				}
+			for _, sequence := range identitySequences(j) {
+				records = append(records, forget(sequence)(s)...) // nothing was drawn of it
 			}
 			return records
 		},
@@ -196,15 +194,20 @@ func undoAlter(j *metagroup.Job) []Step {
 	}}
 }
 
-// createdSequence reports whether a job has created a sequence for a new identity column.
-func createdSequence(j *metagroup.Job, id catalog.ID) bool {
-	if x := j.Change.AlterCollection; x != nil {
-		for _, a := range x.Actions {
-			if set := a.SetIdentity; set != nil && set.Identity != catalog.NoIdentity && set.Sequence == id {
-				was := j.Before.Column(set.Column) // It is nil if the same statement adds the column.
-				return was == nil || was.Sequence != id
-			}
+// identitySequences returns the sequences that a job has created for ALTER COLUMN ... ADD GENERATED.
+func identitySequences(j *metagroup.Job) (created []catalog.ID) {
+	if j.Change.AlterCollection == nil {
+		return nil
+	}
+	for _, a := range j.Change.AlterCollection.Actions {
+		set := a.SetIdentity
+		if set == nil || set.Identity == catalog.NoIdentity || set.Sequence == 0 || slices.Contains(created, set.Sequence) {
+			continue
+		}
+		// The column is missing from Before if the same statement adds it.
+		if was := j.Before.Column(set.Column); was == nil || was.Sequence != set.Sequence {
+			created = append(created, set.Sequence)
 		}
 	}
-	return false
+	return created
 }

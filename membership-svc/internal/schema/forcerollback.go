@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"slices"
 	"time"
 
 	"nodedb.internal/membership-svc/internal/metagroup"
@@ -34,7 +35,7 @@ func ForceRollback(s *metagroup.State, j *metagroup.Job, now time.Time) []metagr
 		case c.ID == j.Target:
 			drop(c)
 		case owner == nil:
-		case owner.Collection == j.Target, owner.Collection == j.Collection && (created || createdSequence(j, c.ID)):
+		case owner.Collection == j.Target, owner.Collection == j.Collection && (created || slices.Contains(identitySequences(j), c.ID)):
 			drop(c)
 		}
 	}

@@ -27,7 +27,7 @@ func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) e
 		if err := b.prepare(n, a); err != nil {
 			return err
 		}
-		if namesOnly(a) || a.SetIdentity != nil || a.ValidateForeignKey != "" || a.SetType != nil && a.SetType.Fits != nil {
+		if namesOnly(a) || a.ValidateForeignKey != "" || a.SetType != nil && a.SetType.Fits != nil {
 			return dberr.New(dberr.FeatureNotSupported, "these actions cannot be combined: one of them rewrites table %q", c.Name).
 				WithHint("Use two statements.")
 		}
@@ -36,6 +36,12 @@ func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) e
 		}
 	}
 	target := b.replacement(n)
+	for _, r := range b.Records {
+		// The sequences of new identity columns belong to the copy, which may be alone in having the column.
+		if s, ok := r.Value.(*catalog.Collection); ok && s.OwnedBy != nil && b.s.Catalog.Collection(s.ID) == nil {
+			s.OwnedBy.Collection = target.ID
+		}
+	}
 	for i := range x.Actions {
 		var err error
 		switch a := &x.Actions[i]; {
@@ -228,6 +234,7 @@ func undoRewrite(j *metagroup.Job) []Step {
 			gone = append(gone, col.Sequence)
 		}
 	}
+	gone = append(gone, identitySequences(j)...)
 	back := func(s *metagroup.State) []metagroup.Record {
 		records := publish(id, func(n *catalog.Collection) { n.Life = catalog.InUse })(s)
 		for _, c := range gone {

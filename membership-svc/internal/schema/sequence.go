@@ -170,7 +170,7 @@ func (b *beginning) prepareIdentity(n *catalog.Collection, a *catalog.Action) er
 		return nil
 	case !col.NotNull:
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" must be declared NOT NULL before identity can be added", col.Name, n.Name)
-	case col.Default != nil || col.Sequence != 0:
+	case col.Default != nil || col.Sequence != 0 || col.New != nil || col.Generated != nil:
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" already has a default value", col.Name, n.Name)
 	}
 	x.Sequence, err = b.ownSequence(n, col, x.New)
