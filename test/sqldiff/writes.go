@@ -43,7 +43,7 @@ func (q *joinQuery) someView() source {
 // neither that nor its result depends on the plan. ON CONFLICT DO UPDATE goes through views only if
 // viewUpserts is true.
 func (j *Joins) Write(g *Generator, viewUpserts bool) (statement *Node, table string) {
-	q := &joinQuery{Generator: g, Joins: j, left: 1 + g.r.IntN(4)}
+	q := &joinQuery{Generator: g, Joins: j, left: 1 + g.r.IntN(2)*g.r.IntN(4)}
 	t := q.named(q.r.IntN(joinTables))
 	if q.oneIn(2) {
 		t = q.someView()
@@ -79,8 +79,8 @@ func (j *Joins) Write(g *Generator, viewUpserts bool) (statement *Node, table st
 // writeCondition is the WHERE clause of a join with the written table t. It need not relate the two sides.
 func (q *joinQuery) writeCondition(t source, others []source) *Node {
 	all := append([]source{t}, others...)
-	switch q.r.IntN(7) {
-	case 0:
+	switch q.r.IntN(9) {
+	case 0, 5, 6:
 		return q.conditions(others, 1+q.r.IntN(2))
 	case 1:
 		return q.conditions(all[:1], 1)
