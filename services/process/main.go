@@ -67,10 +67,12 @@ func DefaultSettings(name string) Settings {
 // Configure registers the settings.
 func (c *Settings) Configure(set *config.Set) {
 	c.LeaderTimeout = cmp.Or(c.LeaderTimeout, rpcclient.DefaultLeaderTimeout)
+	set.StartGroup("Process")
 	set.String(&c.File, "config", "YAML file with settings")
 	set.String(&c.DataDir, "data", "data directory; one process at a time")
 	set.Bool(&c.Claim, "data-claim", "take a free directory within --data, for processes that share a volume")
 	set.String(&c.Node, "node", "name of this process in the cluster (default: n1 for one that joins nobody, else made up)")
+	set.StartGroup("Monitoring and logging")
 	set.String(&c.Metrics, "metrics", "address of /livez, /startupz, /readyz, /metrics and /debug/pprof; empty: none")
 	set.String(&c.Scrape, "scrape", "address of the same without /debug/pprof, for Prometheus on other machines; empty: none")
 	var from, passwordFile string
@@ -83,15 +85,17 @@ func (c *Settings) Configure(set *config.Set) {
 	set.String(&c.Control, "control", "address of the control interface, gRPC: health and startup; empty: none")
 	set.String(&c.Log.Level, "log-level", "what is logged: debug, info, warn, error")
 	set.String(&c.Log.Format, "log-format", "how it is logged: text, json")
+	set.StartGroup("Process")
 	set.Duration(&c.LameDuck, "lame-duck", "how long to go on serving after a stop was asked for, reported as not ready")
 	set.Duration(&c.Budget, "drain-budget", "time for each phase of shutdown")
 	set.Duration(&c.Leave, "leave-budget", "time for open transactions and for handing over to other processes, before the phases of shutdown")
 	set.Size(&c.Memory, "query-memory", "memory that all queries of the process may keep together; 0: a quarter of what there is")
 	set.Duration(&c.Check, "check-interval", "time between recovery checks")
-	set.Duration(&c.Lease, "rights-lease", "a gateway or frontend refuses clients when it has not heard from the metadata leader for this long; 0: never")
+	set.Duration(&c.Lease, "privilege-lease", "how long a gateway or frontend keeps serving clients without contact to the metadata leader; 0: no limit")
+	set.Alias("rights-lease", "privilege-lease")
 	set.Check(func() error {
 		if c.Check < time.Second || c.Lease != 0 && c.Lease < minLease {
-			return errors.New("check-interval, and rights-lease unless it is 0, must be at least 1s")
+			return errors.New("check-interval, and privilege-lease unless it is 0, must be at least 1s")
 		}
 		return nil
 	})
@@ -104,6 +108,7 @@ func (c *Settings) Configure(set *config.Set) {
 	})
 	set.Check(func() error { return c.Log.Validate() })
 	if c.Cluster != nil {
+		set.StartGroup("Cluster")
 		if c.Role == "" {
 			set.Bool(&c.Open, "cluster", "let other processes join this one, which they reach at --advertise")
 		}

@@ -74,7 +74,7 @@ func askOthers[T any](ctx context.Context, c *cluster, patience time.Duration, f
 	return all
 }
 
-// Lease is that of the process's rights; nil unless --rights-lease asks for one.
+// Lease is that of the process's rights; nil unless --privilege-lease asks for one.
 func (e *Env) Lease() *security.Lease { return e.p.lease }
 
 // keepLease gives a process that clients reach a lease, if it is to have one, and renews that.

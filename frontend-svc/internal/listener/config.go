@@ -89,6 +89,7 @@ func (c *Config) Configure(p Protocol, set *config.Set) {
 	if c.Addr == Auto {
 		addr += fmt.Sprintf("; auto: 127.0.0.1:%d, or a free port; off: none", p.Port)
 	}
+	set.StartGroup(p.Clients)
 	set.String(&c.Addr, p.Prefix+"-addr", addr)
 	set.Int(&c.MaxConnections, p.Prefix+"-max-connections", "sessions of "+p.Clients)
 	set.Int(&c.Reserved, p.Prefix+"-reserved-connections", "how many of them are for superusers")

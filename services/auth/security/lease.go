@@ -22,7 +22,7 @@ func (l *Lease) Renew(asked time.Time) { l.until.Store(int64(asked.Sub(l.since) 
 
 // ErrLeaseOver is why a process whose lease has run out refuses.
 var ErrLeaseOver = dberr.New(dberr.CannotConnectNow, "this process does not know whether its rights are current: its lease has run out").
-	WithHint("It has not heard from the leader of the metadata group for --rights-lease. Try again, or ask another one.")
+	WithHint("It has not heard from the leader of the metadata group for --privilege-lease. Try again, or ask another one.")
 
 // Check fails once the lease has run out.
 func (l *Lease) Check() error {
