@@ -96,7 +96,7 @@ func (o *operator) nodes(ctx context.Context, cmd *cobra.Command, c *rpcclient.C
 		return err
 	}
 	return o.print(cmd, nodes, func(w *tabwriter.Writer) {
-		fmt.Fprintln(w, "NODE\tROLE\tALIVE\tSTATE\tREPLICAS\tLEADS\tCONTROL\tTRANSPORT\tSTARTS")
+		fmt.Fprintln(w, "NODE\tROLE\tALIVE\tSTATE\tREPLICAS\tLEADS\tCONTROL\tTRANSPORT\tSTARTS\tVERSION")
 		for _, n := range nodes {
 			alive := string(n.Liveness)
 			if n.Liveness == rpcclient.Unknown {
@@ -112,7 +112,7 @@ func (o *operator) nodes(ctx context.Context, cmd *cobra.Command, c *rpcclient.C
 			case n.Decommissioning:
 				state += ", empty"
 			}
-			row(w, n.Name, or(n.Role), alive, state, n.Replicas, n.Leads, or(n.Control), or(n.Transport), n.Epoch)
+			row(w, n.Name, or(n.Role), alive, state, n.Replicas, n.Leads, or(n.Control), or(n.Transport), n.Epoch, or(n.Version))
 		}
 	})
 }

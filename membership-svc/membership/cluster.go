@@ -118,7 +118,7 @@ func (s *Service) Nodes() ([]rpcclient.NodeStatus, error) {
 	replicas, leads := counts(snap.Shards())
 	for _, n := range snap.Nodes() {
 		all = append(all, rpcclient.NodeStatus{
-			Name: n.Name, Role: string(n.Role), Control: n.Control, Transport: n.Transport, Epoch: n.Epoch,
+			Name: n.Name, Role: string(n.Role), Control: n.Control, Transport: n.Transport, Epoch: n.Epoch, Version: n.Version,
 			State: string(n.State), Liveness: s.alive(n.Name), Decommissioning: n.Decommissioning,
 			Replicas: replicas[n.Name], Leads: leads[n.Name],
 		})

@@ -24,6 +24,7 @@ import (
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/lifecycle"
+	"nodedb.internal/services/base/product"
 	"nodedb.internal/services/base/telemetry"
 	"nodedb.internal/services/cluster/raftgroup"
 	"nodedb.internal/services/cluster/raftlog"
@@ -226,7 +227,7 @@ func (s *Service) meet(env *process.Env) error {
 	}
 	if s.peers.Self.Name == "" {
 		s.peers.Self = catalog.Node{
-			Name: s.node, Role: catalog.RoleAll, Control: env.ControlAddr(), Epoch: env.Identity().Epoch,
+			Name: s.node, Role: catalog.RoleAll, Control: env.ControlAddr(), Epoch: env.Identity().Epoch, Version: product.Version,
 		}
 	}
 	if s.peers.Self.Name != s.node {

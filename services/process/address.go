@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nodedb.internal/services/base/backoff"
+	"nodedb.internal/services/base/product"
 	"nodedb.internal/services/rpc/pki"
 	"nodedb.internal/services/schema/catalog"
 )
@@ -85,7 +86,7 @@ func (cfg *Cluster) ownHost(ctx context.Context, timeout time.Duration) string {
 func (c *cluster) self() catalog.Node {
 	host := c.advertisedHost()
 	n := catalog.Node{
-		Name: c.p.id.Node, Role: catalog.Role(c.p.id.Role), Epoch: c.p.id.Epoch,
+		Name: c.p.id.Node, Role: catalog.Role(c.p.id.Role), Epoch: c.p.id.Epoch, Version: product.Version,
 		Control: replaceHost(c.p.control.Addr(), host), Transport: c.cfg.AdvertiseTransport,
 	}
 	if creds := c.p.certs.keys.Credentials(); creds != nil {

@@ -18,7 +18,7 @@ type formats struct {
 // formatsByVersion has one line for each minor version. Never change the line of a version
 // that was released; add a new one.
 var formatsByVersion = map[string]formats{
-	"0.2": {5, "nodedb/9"},
+	"0.2": {6, "nodedb/10"},
 }
 
 func TestFormatsBelongToTheVersion(t *testing.T) {

@@ -121,7 +121,7 @@ func (s *Server) Watch(r *membershipv1.WatchRequest, stream grpc.ServerStreaming
 func (s *Server) Join(ctx context.Context, r *membershipv1.JoinRequest) (*membershipv1.JoinResponse, error) {
 	req := rpcclient.JoinRequest{
 		Node: catalog.Node{
-			Name: r.Node, Role: catalog.Role(r.Role), Epoch: r.Epoch, Control: r.Control, Transport: r.Transport, Key: r.Key,
+			Name: r.Node, Role: catalog.Role(r.Role), Epoch: r.Epoch, Control: r.Control, Transport: r.Transport, Key: r.Key, Version: r.Version,
 		},
 		Token: r.Token, Request: r.CertificateRequest,
 	}
@@ -145,7 +145,7 @@ func (s *Server) Join(ctx context.Context, r *membershipv1.JoinRequest) (*member
 		// The leader takes a member's word for who was admitted.
 		_, err = handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.JoinResponse, error) {
 			return c.Join(ctx, &membershipv1.JoinRequest{
-				Node: self.Name, Role: string(self.Role), Epoch: self.Epoch, Control: self.Control, Transport: self.Transport,
+				Node: self.Name, Role: string(self.Role), Epoch: self.Epoch, Control: self.Control, Transport: self.Transport, Version: self.Version,
 				Key: self.Key, Draining: self.State == catalog.Draining, Left: self.State == catalog.Left,
 			})
 		})
@@ -205,7 +205,7 @@ func (s *Server) ListNodes(ctx context.Context, r *membershipv1.ListNodesRequest
 	resp := &membershipv1.ListNodesResponse{}
 	for _, n := range nodes {
 		resp.Nodes = append(resp.Nodes, &membershipv1.Node{
-			Name: n.Name, Role: n.Role, Control: n.Control, Transport: n.Transport, Epoch: n.Epoch, State: n.State,
+			Name: n.Name, Role: n.Role, Control: n.Control, Transport: n.Transport, Epoch: n.Epoch, State: n.State, Version: n.Version,
 			Liveness: n.Liveness.Wire(), Decommissioning: n.Decommissioning, Replicas: n.Replicas, Leads: n.Leads,
 		})
 	}

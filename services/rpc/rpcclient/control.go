@@ -123,7 +123,7 @@ type JoinReply struct {
 func (c *Control) Join(ctx context.Context, r JoinRequest) (*JoinReply, error) {
 	reply, err := c.cluster.Join(ctx, &membershipv1.JoinRequest{
 		Token: r.Token, Role: string(r.Node.Role), Node: r.Node.Name, Epoch: r.Node.Epoch, CertificateRequest: r.Request,
-		Control: r.Node.Control, Transport: r.Node.Transport, Key: r.Node.Key,
+		Control: r.Node.Control, Transport: r.Node.Transport, Key: r.Node.Key, Version: r.Node.Version,
 		Draining: r.Node.State == catalog.Draining, Left: r.Node.State == catalog.Left,
 	})
 	if err != nil {
@@ -152,6 +152,7 @@ type NodeStatus struct {
 	Epoch     uint64   `json:"epoch"`
 	State     string   `json:"state"`
 	Liveness  Liveness `json:"liveness"`
+	Version   string   `json:"version"`
 	// Decommissioning: its replicas are moved to others.
 	Decommissioning bool `json:"decommissioning"`
 	// Replicas that it has or gets, and how many of their shards it is to lead.
@@ -234,7 +235,7 @@ func (c *Control) Nodes(ctx context.Context) ([]NodeStatus, error) {
 	all := make([]NodeStatus, 0, len(r.Nodes))
 	for _, n := range r.Nodes {
 		all = append(all, NodeStatus{
-			Name: n.Name, Role: n.Role, Control: n.Control, Transport: n.Transport, Epoch: n.Epoch, State: n.State,
+			Name: n.Name, Role: n.Role, Control: n.Control, Transport: n.Transport, Epoch: n.Epoch, State: n.State, Version: n.Version,
 			Liveness: livenessOf[n.Liveness], Decommissioning: n.Decommissioning, Replicas: n.Replicas, Leads: n.Leads,
 		})
 	}

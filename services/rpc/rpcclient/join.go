@@ -18,6 +18,7 @@ import (
 
 	"nodedb.internal/services/base/backoff"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/product"
 	"nodedb.internal/services/rpc/pki"
 	"nodedb.internal/services/schema/catalog"
 )
@@ -156,7 +157,7 @@ func (j *Joiner) ask(ctx context.Context, addr string, key crypto.Signer, certif
 	ctx, cancel := context.WithTimeout(ctx, joinCall)
 	defer cancel()
 	req := JoinRequest{Node: catalog.Node{
-		Name: j.Node, Role: catalog.Role(j.Role), Epoch: j.Epoch, Control: j.Control, Transport: j.Transport, State: j.State,
+		Name: j.Node, Role: catalog.Role(j.Role), Epoch: j.Epoch, Control: j.Control, Transport: j.Transport, State: j.State, Version: product.Version,
 	}}
 	config, cluster, err := j.secure(&req)
 	if err != nil {

@@ -19,7 +19,7 @@
 // lost, and need no room in anybody's queue.
 //
 // The dialer opens the streams, in the order small, bulk, snapshot, control. ALPN
-// is "nodedb/9". There is no 0-RTT: it can be replayed.
+// is "nodedb/10". There is no 0-RTT: it can be replayed.
 //
 // # Failures
 //

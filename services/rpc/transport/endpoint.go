@@ -20,7 +20,7 @@ import (
 )
 
 // ALPN names the protocol of connections between processes, with its version.
-const ALPN = "nodedb/9"
+const ALPN = "nodedb/10"
 
 // Peer is who is at the other end of a connection, by its certificate.
 type Peer struct {

@@ -12,7 +12,7 @@ import (
 // Format is the version of descriptors and changes as JSON, which are kept and sent by
 // other packages, too. JSON's readers skip fields that they do not know: a release whose
 // descriptors have new ones raises it, so that older ones refuse its catalog and its backups.
-const Format = 5
+const Format = 6
 
 // documentFormat is the version of the documents that this package writes. In the first one
 // each kind had a field, and all of them were whole (see old.go).

@@ -39,6 +39,8 @@ type Node struct {
 	// Epoch counts the starts of the process: an older one is its dead self.
 	Epoch uint64    `json:"epoch,omitempty"`
 	State NodeState `json:"state,omitempty"`
+	// Version is the NodeDB version that the process ran when it last joined.
+	Version string `json:"version,omitempty"`
 	// Decommissioning: an operator wants it empty. It gets no replicas, and those that
 	// it has move to others, in whatever state it is.
 	Decommissioning bool `json:"decommissioning,omitempty"`

@@ -194,8 +194,9 @@ components:
   schemas:
     Status:
       type: object
-      required: [state, phase]
+      required: [state, phase, version]
       properties:
+        version: {type: string}
         state: {enum: [starting, ready, unavailable, draining, failed]}
         phase: {type: string}
         waiting: &strings {type: array, items: {type: string}}

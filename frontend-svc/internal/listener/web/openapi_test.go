@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
@@ -50,7 +49,7 @@ func TestOpenAPIHasTheRoutes(t *testing.T) {
 
 func TestOpenAPIHasTheFields(t *testing.T) {
 	for name, v := range map[string]any{
-		"Status": listener.Status{}, "Credentials": credentials{}, "Identity": identity{}, "Cluster": rpcclient.Overview{},
+		"Status": serverStatus{}, "Credentials": credentials{}, "Identity": identity{}, "Cluster": rpcclient.Overview{},
 		"Statement": statement{}, "Query": query{}, "Notice": notice{}, "Batch": batch{}, "Operation": operation{},
 		"Collection": collection{}, "Problem": problem{},
 	} {

@@ -10,8 +10,17 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/product"
 	"nodedb.internal/services/rpc/rpcclient"
 )
+
+// serverStatus is the body of GET /v1/status: the fields of listener.Status, and the version.
+type serverStatus struct {
+	State   string   `json:"state"`
+	Phase   string   `json:"phase"`
+	Waiting []string `json:"waiting,omitempty"`
+	Version string   `json:"version"`
+}
 
 func (c *call) getStatus() error {
 	status := c.s.door.Status()
@@ -19,7 +28,7 @@ func (c *call) getStatus() error {
 		c.status = http.StatusServiceUnavailable
 		c.header.Set("Retry-After", "1")
 	}
-	c.out.json(status)
+	c.out.json(serverStatus{status.State, status.Phase, status.Waiting, product.Version})
 	return nil
 }
 

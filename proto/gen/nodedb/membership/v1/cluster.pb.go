@@ -161,7 +161,9 @@ type JoinRequest struct {
 	// has admitted the process, hands on to the leader.
 	Key string `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`
 	// Left: the process has stopped for good.
-	Left          bool `protobuf:"varint,10,opt,name=left,proto3" json:"left,omitempty"`
+	Left bool `protobuf:"varint,10,opt,name=left,proto3" json:"left,omitempty"`
+	// NodeDB version that the process runs.
+	Version       string `protobuf:"bytes,11,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -264,6 +266,13 @@ func (x *JoinRequest) GetLeft() bool {
 		return x.Left
 	}
 	return false
+}
+
+func (x *JoinRequest) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 type JoinResponse struct {
@@ -423,8 +432,10 @@ type Node struct {
 	Decommissioning bool `protobuf:"varint,8,opt,name=decommissioning,proto3" json:"decommissioning,omitempty"`
 	// Replicas of shards that it has, those under way included, and how many of these
 	// shards it is to lead.
-	Replicas      uint32 `protobuf:"varint,9,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	Leads         uint32 `protobuf:"varint,10,opt,name=leads,proto3" json:"leads,omitempty"`
+	Replicas uint32 `protobuf:"varint,9,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	Leads    uint32 `protobuf:"varint,10,opt,name=leads,proto3" json:"leads,omitempty"`
+	// NodeDB version that the process ran when it last joined.
+	Version       string `protobuf:"bytes,11,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -527,6 +538,13 @@ func (x *Node) GetLeads() uint32 {
 		return x.Leads
 	}
 	return 0
+}
+
+func (x *Node) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 type GetLivenessRequest struct {
@@ -2552,7 +2570,7 @@ var File_nodedb_membership_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_nodedb_membership_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\"nodedb/membership/v1/cluster.proto\x12\x14nodedb.membership.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8c\x02\n" +
+	"\"nodedb/membership/v1/cluster.proto\x12\x14nodedb.membership.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa6\x02\n" +
 	"\vJoinRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x12\n" +
@@ -2564,14 +2582,15 @@ const file_nodedb_membership_v1_cluster_proto_rawDesc = "" +
 	"\bdraining\x18\b \x01(\bR\bdraining\x12\x10\n" +
 	"\x03key\x18\t \x01(\tR\x03key\x12\x12\n" +
 	"\x04left\x18\n" +
-	" \x01(\bR\x04left\"l\n" +
+	" \x01(\bR\x04left\x12\x18\n" +
+	"\aversion\x18\v \x01(\tR\aversion\"l\n" +
 	"\fJoinResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12 \n" +
 	"\vcertificate\x18\x02 \x01(\fR\vcertificate\x12 \n" +
 	"\vauthorities\x18\x03 \x03(\fR\vauthorities\"\x12\n" +
 	"\x10ListNodesRequest\"E\n" +
 	"\x11ListNodesResponse\x120\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x1a.nodedb.membership.v1.NodeR\x05nodes\"\xaa\x02\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x1a.nodedb.membership.v1.NodeR\x05nodes\"\xc4\x02\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x18\n" +
@@ -2583,7 +2602,8 @@ const file_nodedb_membership_v1_cluster_proto_rawDesc = "" +
 	"\x0fdecommissioning\x18\b \x01(\bR\x0fdecommissioning\x12\x1a\n" +
 	"\breplicas\x18\t \x01(\rR\breplicas\x12\x14\n" +
 	"\x05leads\x18\n" +
-	" \x01(\rR\x05leads\"\x14\n" +
+	" \x01(\rR\x05leads\x12\x18\n" +
+	"\aversion\x18\v \x01(\tR\aversion\"\x14\n" +
 	"\x12GetLivenessRequest\"w\n" +
 	"\x13GetLivenessResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
