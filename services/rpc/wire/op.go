@@ -15,7 +15,7 @@ type opForm struct {
 // ops has the form of every operation, by its kind. Each file of operations has a
 // table of its own.
 var ops = func() (all [256]opForm) {
-	for _, table := range []map[plan.Kind]opForm{documentOps, kvOps, keyspaceOps, sequenceOps, txnOps, lockOps} {
+	for _, table := range []map[plan.Kind]opForm{documentOps, kvOps, keyspaceOps, seriesOps, sequenceOps, txnOps, lockOps} {
 		for k, f := range table {
 			all[k] = f
 		}

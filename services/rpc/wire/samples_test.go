@@ -9,6 +9,7 @@ import (
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/lock"
 	"nodedb.internal/services/sql/sequence"
+	"nodedb.internal/services/sql/series"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -146,6 +147,11 @@ func samples() []sample {
 			Op: &plan.KeyspaceRun{Table: table, Batch: []byte("b")}, User: "ada", Catalog: 4, Idempotency: Idempotency{[16]byte{1}, 2},
 		}},
 		{"execute-reply-data", &ExecuteReply{Data: []byte("answer")}},
+		{"op-ingest", request(&plan.Ingest{Table: table, Partial: true, Rows: &series.Batch{
+			Series: []series.Tags{"\x02\x01a"}, SeriesOf: []int32{0}, Times: []int64{1e18}, Fields: []value.Vec{},
+		}})},
+		{"op-series-scan", request(&plan.SeriesScan{Source: source, SeriesSelection: plan.SeriesSelection{Policy: cond, Tags: cond, From: -1, To: 2}, CountBlocks: true})},
+		{"op-series-delete", request(&plan.SeriesDelete{Source: source, SeriesSelection: plan.SeriesSelection{To: 2}, Expire: true})},
 		{"op-kv-scan", request(&plan.KVScan{Table: table, After: []byte("k")})},
 		{"op-prepare", request(&plan.Prepare{Txn: txn, Anchor: 6, Statements: 2})},
 		{"op-decide", request(&plan.Decide{Txn: txn, Anchor: 6, Commit: 1 << 53, Participants: []uint16{6, 700}, Affected: 2})},

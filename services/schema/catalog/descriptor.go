@@ -75,6 +75,8 @@ type Collection struct {
 	Spread bool   `json:"spread,omitempty"`
 	Seed   uint64 `json:"seed,omitempty"`
 	Events string `json:"events,omitempty"`
+	// Series is set for a time-series collection.
+	Series *SeriesOptions `json:"series,omitempty"`
 	// Referenced: foreign keys lead here, so that writers tell which keys go.
 	Referenced bool `json:"referenced,omitempty"`
 	// Audit says which statements over its rows are logged.
@@ -116,6 +118,8 @@ type Column struct {
 	Type    value.Type `json:"type"`
 	NotNull bool       `json:"not_null,omitempty"`
 	Default *Expr      `json:"default,omitempty"`
+	// SeriesRole marks the time column and the tags of a time-series collection.
+	SeriesRole SeriesRole `json:"series_role,omitempty"`
 	// Domain is the OID of the domain, or of the arrays of one, that Type stands for.
 	Domain ID `json:"domain,omitempty"`
 	// Collation is the one that was named, for definitions: all of them compare bytes.

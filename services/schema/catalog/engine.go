@@ -9,11 +9,12 @@ import (
 type Engine string
 
 const (
-	Document Engine = "document"
-	KeyValue Engine = "key_value"
-	Keyspace Engine = "keyspace"
-	Sequence Engine = "sequence" // one value, no columns
-	Viewed   Engine = "view"     // no rows of its own
+	Document   Engine = "document"
+	KeyValue   Engine = "key_value"
+	Keyspace   Engine = "keyspace"
+	TimeSeries Engine = "timeseries"
+	Sequence   Engine = "sequence" // one value, no columns
+	Viewed     Engine = "view"     // no rows of its own
 )
 
 // Trait is an ability of ordinary tables that other engines may lack. What only one other engine does is

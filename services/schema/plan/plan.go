@@ -72,6 +72,10 @@ const (
 	KindBundle  Kind = 74
 
 	KindLocking Kind = 80
+
+	KindIngest       Kind = 96
+	KindSeriesScan   Kind = 97
+	KindSeriesDelete Kind = 98
 )
 
 // Op is an operation. The set is closed.
