@@ -21,6 +21,8 @@ var knowEngines = []string{
 	"services/schema/catalog/engine.go",
 	"services/schema/plan/kv.go",
 	"services/schema/plan/keyspace.go",
+	"services/schema/plan/series.go",
+	"services/schema/catalog/seriesrules.go",
 	storageEngines,
 	gatewayEngines,
 	// The rules of keyspace descriptors, and the Redis protocol, which serves only keyspaces.
@@ -138,7 +140,7 @@ func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 	}
 }
 
-// tellsEngines reports whether a node of package in names KeyValue or Keyspace, or compares an engine. The
+// tellsEngines reports whether a node of package in names a special engine, or compares an engine. The
 // other names are needed to make tables, views and sequences, and "" is the name of none.
 func tellsEngines(in string, n ast.Node) bool {
 	engine := func(x ast.Expr) bool {
@@ -161,7 +163,7 @@ func tellsEngines(in string, n ast.Node) bool {
 	case *ast.CaseClause:
 		return slices.ContainsFunc(n.List, engine)
 	}
-	return ofCatalog(in, n) == "KeyValue" || ofCatalog(in, n) == "Keyspace"
+	return slices.Contains([]string{"KeyValue", "Keyspace", "TimeSeries"}, ofCatalog(in, n))
 }
 
 // ofCatalog returns the name in package catalog that a node of package in stands for, if any.

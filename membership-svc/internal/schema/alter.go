@@ -238,7 +238,7 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 func (b *beginning) prepareAddColumn(n *catalog.Collection, a *catalog.Action) error {
 	col := *a.AddColumn
 	a.AddColumn = &col
-	if !n.Engine.Has(catalog.Reshapes) {
+	if !n.Engine.Has(catalog.Widens) {
 		return dberr.New(dberr.FeatureNotSupported, "columns cannot be added to %q: its engine is %s", n.Name, n.Engine)
 	}
 	if err := freeColumnName(n, col.Name); err != nil {
@@ -366,6 +366,8 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 		n.ForceRowSecurity = *a.ForceRowSecurity
 	case a.SetEvents != nil:
 		n.Events = *a.SetEvents
+	case a.SetMaxSeries != 0:
+		n.Series = &catalog.SeriesOptions{Slice: n.Series.Slice, MaxSeries: a.SetMaxSeries}
 	case a.SetOptions != nil:
 		n.Sequence = a.SetOptions
 	case a.SetOwnedBy != nil:

@@ -105,6 +105,9 @@ type Action struct {
 	// Of keyspaces:
 	SetEvents *string `json:"set_events,omitempty"`
 
+	// Of time-series collections:
+	SetMaxSeries int64 `json:"set_max_series,omitempty"`
+
 	// Of sequences:
 	SetOptions *sequence.Options `json:"set_options,omitempty"`
 	SetOwnedBy *ColumnRef        `json:"set_owned_by,omitempty"` // zero: of nobody

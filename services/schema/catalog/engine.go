@@ -42,6 +42,8 @@ const (
 	Lookups
 	// Figures: shards count and sample rows, for the planner's statistics.
 	Figures
+	// Widens: a column can be added without rewriting the existing rows.
+	Widens
 )
 
 type engineRow struct {
@@ -55,9 +57,10 @@ type engineRow struct {
 
 // engines are those that keep rows. Sequences and views are other kinds of relations.
 var engines = [...]engineRow{
-	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | RowLocks | KeyOrder | Lookups | Figures, noun: "document"},
+	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | RowLocks | KeyOrder | Lookups | Figures | Widens, noun: "document"},
 	{engine: KeyValue, traits: KeyOrder | Figures, word: "key_value", noun: "key-value", mark: "nodedb_key_value", rules: keyValueRules},
 	{engine: Keyspace, traits: RowLocks | Lookups, word: "keyspace", noun: "keyspace", mark: "nodedb_keyspace", rules: keyspaceRules},
+	{engine: TimeSeries, traits: Scans | Figures | Widens, word: "timeseries", noun: "time-series", mark: "nodedb_timeseries", rules: seriesRules},
 }
 
 // noEngine is the row of what is not among engines.
