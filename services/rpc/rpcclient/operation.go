@@ -16,4 +16,5 @@ const (
 	Patch  = wire.Patch
 	Delete = wire.Delete
 	List   = wire.List
+	Ingest = wire.Ingest
 )

@@ -4,12 +4,17 @@ import (
 	"encoding/binary"
 
 	"nodedb.internal/services/base/bytereader"
+	"nodedb.internal/services/sql/series"
 )
 
 // Operation reads or changes rows of one collection as documents, without SQL. It is a
 // statement in all other respects. Its rows are key (text[]), ETag and document (text), and
 // for List the cursor behind the row if it is the last of a page that others follow. Its tag
 // ends with the number of rows that it found.
+//
+// Ingest differs: it writes Points to a time-series collection, outside any transaction. Its result
+// has one row for each rejected point, in ascending order: the position in Points (int8), the
+// name of a dberr.Code (text) and the reason (text). Its tag ends with the number of points stored.
 type Operation struct {
 	Verb Verb
 	// Schema is empty for the search path.
@@ -25,7 +30,12 @@ type Operation struct {
 	// Cursor and Limit choose a page of List: the zero values the first 100 rows.
 	Cursor string
 	Limit  int
+	// Points are the rows of Ingest.
+	Points *series.Points
 }
+
+// MaxIngestBytes limits Points.Bytes in one operation, so that each shard's part fits one message.
+const MaxIngestBytes = MaxMessage / 2
 
 // Verb says what an Operation does.
 type Verb uint8
@@ -37,10 +47,11 @@ const (
 	Insert      // a new row, whose key is in the document or a default
 	Patch
 	Delete
-	List // in the order of keys
+	List   // in the order of keys
+	Ingest // points of a time series
 )
 
-var verbs = [...]string{Get: "get", Put: "put", Insert: "insert", Patch: "patch", Delete: "delete", List: "list"}
+var verbs = [...]string{Get: "get", Put: "put", Insert: "insert", Patch: "patch", Delete: "delete", List: "list", Ingest: "ingest"}
 
 // String returns the verb's name; none for what is no verb.
 func (v Verb) String() string {
@@ -60,7 +71,11 @@ func packOperation(o *Operation) []byte {
 	b := appendString(appendString([]byte{byte(o.Verb)}, o.Schema), o.Collection)
 	b = appendString(appendList(b, o.Key, appendString), o.Document)
 	b = appendBool(appendList(b, o.IfMatch, appendString), o.IfAbsent)
-	return binary.AppendVarint(appendString(b, o.Cursor), int64(o.Limit))
+	b = binary.AppendVarint(appendString(b, o.Cursor), int64(o.Limit))
+	if o.Verb == Ingest {
+		b = appendBytes(b, o.Points.Append(nil))
+	}
+	return b
 }
 
 func (f *fields) operation(p []byte) *Operation {
@@ -73,6 +88,10 @@ func (f *fields) operation(p []byte) *Operation {
 		Key: list(r, 1, (*reader).string), Document: r.string(),
 		IfMatch: list(r, 1, (*reader).string), IfAbsent: r.bool(),
 		Cursor: r.string(), Limit: int(r.Varint()),
+	}
+	if o.Verb == Ingest {
+		points, err := series.DecodePoints(r.Bytes())
+		o.Points = field(f, points, err)
 	}
 	return field(f, o, r.end())
 }
