@@ -7,7 +7,8 @@
 // the plan node. An engine's nodes implement physical.Node and live in its own folder.
 //
 // An engine embeds Defaults and overrides what differs from a table. Where the planner has to take a
-// different path altogether, it looks for an optional interface: Scanner, Locker, Deleter or KeyAccess.
+// different path altogether, it looks for an optional interface: Scanner, Locker, Deleter, KeyAccess,
+// Selector or BatchCopier.
 // What an engine can do at all, such as to have indexes, is a catalog.Trait, because other services need
 // to know that too.
 package engine
@@ -47,6 +48,10 @@ const (
 	// ConflictCheckAtGateway is an ON CONFLICT DO UPDATE that needs physical.Insert.Replaced, because
 	// shards cannot evaluate a row policy or the condition of a view.
 	ConflictCheckAtGateway
+	// OnConflict is any INSERT ... ON CONFLICT.
+	OnConflict
+	// InsertReturning is INSERT ... RETURNING.
+	InsertReturning
 )
 
 // Defaults implements all of Engine except Name and Archiver, by leaving everything to the planner.
@@ -57,6 +62,10 @@ func (Defaults) CheckUse(*catalog.Collection, Use) error { return nil }
 func (Defaults) Define(Binder, *catalog.Collection, *ast.CreateTable) error { return nil }
 
 func (Defaults) SetOption(Binder, *catalog.Collection, *ast.Option) (bool, error) { return false, nil }
+
+func (Defaults) ReadMark(*catalog.Collection, []string) bool { return false }
+
+func (Defaults) Complete(*catalog.Collection) {}
 
 func (Defaults) Alter(Binder, *catalog.Collection, *ast.AlterAction) ([]catalog.Action, bool, error) {
 	return nil, false, nil

@@ -75,6 +75,13 @@ type Delete struct {
 	Rows   *physical.RowMaker
 }
 
+// BatchCopier is an Engine for which a COPY FROM outside a transaction block commits batch by batch,
+// because its transactions are limited in size. Writing a row twice must be harmless.
+type BatchCopier interface {
+	// CopyBatchBytes returns the size of the rows after which COPY commits.
+	CopyBatchBytes() int
+}
+
 // KeyAccess is an Engine whose rows SQL can reach only by key. It supplies what COPY TO and the
 // operations without SQL need beyond that.
 type KeyAccess interface {

@@ -39,6 +39,9 @@ type copyIn struct {
 	done   chan struct{} // closed when the insert has ended; then tag and err are good
 	tag    string
 	err    error
+	// committed is the place of the last row that a COPY in batches has committed. It is valid once
+	// done is closed.
+	committed string
 }
 
 // copyRows are rows on their way to the insert.
@@ -118,20 +121,25 @@ func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Opti
 	x.s.copy = c
 	// The insert lives longer than this call.
 	ctx, c.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	go x.insert(ctx, c, p)
+	go x.insert(ctx, c, s, p)
 	x.res.CopyIn = &rpcclient.CopyIn{Columns: len(names), Binary: c.binary}
 	return nil
 }
 
 // insert runs the insert of a COPY.
-func (x *execution) insert(ctx context.Context, c *copyIn, p *physical.Prepared) {
+func (x *execution) insert(ctx context.Context, c *copyIn, s *ast.Copy, p *physical.Prepared) {
 	defer close(c.done)
 	inner := &execution{
 		g: x.g, s: x.s, req: x.req, res: &rpcclient.Result{}, view: x.view, block: c.block, input: c, text: x.text,
 		sink: collect(func(*value.Batch) {}),
 	}
 	inner.view.x = inner
-	c.err = inner.containPanic(ctx, func() error { return inner.once(ctx, p, nil) })
+	c.err = inner.containPanic(ctx, func() error {
+		if p.CopyBatchBytes > 0 && c.block == nil {
+			return inner.copyInBatches(ctx, c, s, p)
+		}
+		return inner.once(ctx, p, nil)
+	})
 	c.tag = inner.res.Tag
 }
 
@@ -182,6 +190,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	if err != nil {
 		c.cancel(err)
 		<-c.done
+		err = c.reportCommitted(err)
 	}
 	s.mu.Lock()
 	if s.copy == c {

@@ -186,6 +186,8 @@ func (x *execution) describeTable(ctx context.Context, s *ast.Describe) error {
 		switch {
 		case !c.HiddenKey && c.IsKey(col.ID):
 			key = "primary key"
+		case col.SeriesRole != catalog.FieldRole:
+			key = string(col.SeriesRole)
 		case slices.ContainsFunc(c.Indexes, func(x catalog.Index) bool { return keeps(&x, col.ID) }):
 			key = "unique"
 		}

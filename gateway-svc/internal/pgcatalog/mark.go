@@ -12,13 +12,20 @@ func checksOf(c *catalog.Collection) []catalog.Check {
 	if c.Mark() == "" {
 		return c.Checks
 	}
+	return append(slices.Clone(c.Checks), catalog.Check{ID: c.ID, Name: c.Mark(), Expr: catalog.Expr{Bound: expr.Append(nil, markCondition(c))}})
+}
+
+// markCondition returns a condition that is true for every row and names the columns that identify a row.
+func markCondition(c *catalog.Collection) expr.Expr {
+	if c.TimeColumn() != nil {
+		return seriesCondition(c)
+	}
 	var parts []expr.Expr
 	for _, id := range c.PrimaryKey {
 		parts = append(parts, &expr.IsNull{X: &expr.Column{Index: int(id), Typ: c.KeyType(id)}, Negate: true})
 	}
-	x := parts[0]
 	if len(parts) > 1 {
-		x = &expr.And{Args: parts}
+		return &expr.And{Args: parts}
 	}
-	return append(slices.Clone(c.Checks), catalog.Check{ID: c.ID, Name: c.Mark(), Expr: catalog.Expr{Bound: expr.Append(nil, x)}})
+	return parts[0]
 }

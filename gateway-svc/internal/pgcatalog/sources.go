@@ -19,6 +19,8 @@ func fixedSources() map[string]source {
 // liveSources are the rows of the snapshot and of the session, by table.
 func liveSources() map[string]source {
 	return map[string]source{
+		"nodedb_series":            seriesCollections,
+		"nodedb_series_columns":    seriesColumns,
 		"nodedb_sessions":          sessionPlaces,
 		"pg_attrdef":               defaults,
 		"pg_attribute":             attributes,

@@ -3,6 +3,7 @@ package physical
 import (
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
 	"nodedb.internal/services/sql/exec"
@@ -22,6 +23,7 @@ type actual struct {
 	ended        int64 // runs that were read to their end
 	start, total time.Duration
 	notes        []ExplainProp
+	counters     map[string]int64
 }
 
 // Open makes the operator of a node. Nodes open their inputs by it, so that EXPLAIN
@@ -61,6 +63,22 @@ func (x *Execution) Note(n Node, name, value string) {
 	} else {
 		a.notes = append(a.notes, ExplainProp{name, value})
 	}
+}
+
+// Analyzing reports whether EXPLAIN ANALYZE runs the plan.
+func (x *Execution) Analyzing() bool { return x.actuals != nil }
+
+// Count adds to a counter of a node that EXPLAIN ANALYZE shows. It sums over all runs of the node.
+func (x *Execution) Count(n Node, name string, delta int64) {
+	if x.actuals == nil {
+		return
+	}
+	a := x.actual(n)
+	if a.counters == nil {
+		a.counters = map[string]int64{}
+	}
+	a.counters[name] += delta
+	x.Note(n, name, strconv.FormatInt(a.counters[name], 10))
 }
 
 func (x *Execution) actual(n Node) *actual {

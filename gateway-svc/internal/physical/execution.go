@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -43,6 +44,10 @@ func (x *Execution) begin(ctx context.Context, p *Prepared) {
 		}
 	}
 }
+
+// NewRequest returns a request for op with the parameters of this execution. The expressions of op must
+// have passed through Bind.
+func (x *Execution) NewRequest(op plan.Op) *Request { return &Request{Op: op, Params: x.params} }
 
 // subquery runs subplan id and hands its rows on until row returns false. The
 // rows of a subplan that is not correlated are kept.

@@ -231,6 +231,9 @@ func (r *Read) Explain(e *Explainer) *ExplainNode {
 	if r.Access.Kind == ByIndex {
 		x.Add("index", r.Access.Index.Name).Add("using", r.Access.Index.Method)
 	}
+	if r.Selection != nil {
+		r.Selection.Explain(x)
+	}
 	x.Add("key", r.Access.Text())
 	x.Add("shards", e.shards(r))
 	x.Add("filter", textOf(r.Source.Filter))
@@ -267,6 +270,9 @@ func (r *Read) Explain(e *Explainer) *ExplainNode {
 	}
 	return x
 }
+
+// ExprText renders an expression, and returns "" for nil.
+func ExprText(e expr.Expr) string { return textOf(e) }
 
 func LockText(m plan.LockMode) string {
 	return [...]string{"", "for key share", "for share", "for no key update", "for update"}[m]

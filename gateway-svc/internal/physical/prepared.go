@@ -66,6 +66,9 @@ type Prepared struct {
 	// CopyIn describes the values that COPY FROM takes; nil for other statements.
 	// They come from Execution.Input.
 	CopyIn []rpcclient.Column
+	// CopyBatchBytes is the size after which COPY FROM commits outside a transaction block. If it is
+	// 0, the COPY is one transaction.
+	CopyBatchBytes int
 	// Subplans by the ID of expr.Subquery.
 	Subplans []*Subplan
 	// CTEs by number: queries that are read once and used several times.

@@ -16,6 +16,8 @@ type Read struct {
 	Coll   *catalog.Collection
 	Source plan.Source
 	Access Access
+	// Selection replaces Access for an engine that finds rows with an operation of its own.
+	Selection Selection
 	// Gate sees no row: unless it is true nothing is read, and no key is computed.
 	Gate *exec.Compiled
 	// Dynamic tells that expressions of Source hold what must be replaced by
@@ -35,6 +37,14 @@ type Read struct {
 }
 
 var _ Node = (*Read)(nil)
+
+// Selection is the part of a Read that an engine.Selector has planned.
+type Selection interface {
+	// Open starts r. src is the source of r with the values of this execution.
+	Open(ctx context.Context, x *Execution, r *Read, src plan.Source) (exec.Operator, error)
+	// Explain names the node and adds the selection's properties to it.
+	Explain(n *ExplainNode)
+}
 
 // Types are the columns returned.
 func (r *Read) Types() []value.Type { return r.Out }
@@ -66,6 +76,9 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if none {
 		return r.empty(), nil
 	}
+	if r.Selection != nil {
+		return r.Selection.Open(ctx, x, r, src)
+	}
 	if req.VShards, none, err = r.Access.vshards(x, r.Coll); err != nil {
 		return nil, err
 	}
@@ -75,7 +88,7 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if req.Op, err = r.scan(x, src); err != nil || req.Op == nil {
 		return r.empty(), err
 	}
-	return r.start(ctx, x, req)
+	return r.Start(ctx, x, req)
 }
 
 // scan returns the operation that reads the spans of the access; nil if there are none.
@@ -102,7 +115,8 @@ func (r *Read) scan(x *Execution, src plan.Source) (plan.Op, error) {
 	return &plan.RangeScan{Source: src, Span: spans[0], Reverse: a.Reverse}, nil
 }
 
-func (r *Read) start(ctx context.Context, x *Execution, req *Request) (exec.Operator, error) {
+// Start sends the request to its shards, and merges their rows if the read is ordered.
+func (r *Read) Start(ctx context.Context, x *Execution, req *Request) (exec.Operator, error) {
 	if r.Merge == nil {
 		return x.Remote.Read(ctx, req)
 	}
@@ -129,7 +143,7 @@ func (r *Read) OpenKeys(ctx context.Context, x *Execution, keys []plan.Key) (exe
 		return r.empty(), err
 	}
 	both.get.Keys, both.Op, both.Params = keys, &both.get, x.params
-	return r.start(ctx, x, &both.Request)
+	return r.Start(ctx, x, &both.Request)
 }
 
 // empty yields nothing; of an aggregation without groups the one empty group

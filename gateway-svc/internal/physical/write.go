@@ -77,6 +77,8 @@ type (
 	// Truncate empties collections.
 	Truncate struct {
 		Colls []*catalog.Collection
+		// Instead has the operations for the collections whose engines do not use plan.Truncate.
+		Instead map[catalog.ID]plan.Op
 	}
 )
 
@@ -463,7 +465,11 @@ func (n *Truncate) Open(_ context.Context, x *Execution) (exec.Operator, error) 
 	return exec.SourceFunc(func(ctx context.Context, b *value.Batch) error {
 		b.Truncate(0)
 		for _, c := range n.Colls {
-			if _, err := x.Remote.Write(ctx, &Request{Op: &plan.Truncate{Table: TableOf(c)}}, nil); err != nil {
+			op := n.Instead[c.ID]
+			if op == nil {
+				op = &plan.Truncate{Table: TableOf(c)}
+			}
+			if _, err := x.Remote.Write(ctx, &Request{Op: op}, nil); err != nil {
 				return err
 			}
 		}

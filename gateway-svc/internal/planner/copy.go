@@ -76,6 +76,9 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 	}
 	p.Command, p.Counted = "COPY", true
 	p.Shape.Writes = physical.Many
+	if e, ok := engines.Of(c).(engine.BatchCopier); ok {
+		p.CopyBatchBytes = e.CopyBatchBytes()
+	}
 	p.Root = engines.Of(c).PlanInsert(&physical.Insert{Input: src, Maker: m}, &p.Shape, -1)
 	return nil
 }

@@ -99,6 +99,7 @@ func (b *binder) defineTable(p *physical.Prepared, q *ast.CreateTable, given map
 	if err := b.tableOptions(c); err != nil {
 		return err
 	}
+	engines.Of(c.coll).Complete(c.coll)
 	p.Changes = []*catalog.Change{{CreateCollection: &catalog.CreateCollection{Collection: *c.coll, IfNotExists: q.IfNotExists}}}
 	return nil
 }
@@ -233,6 +234,9 @@ func systemColumn(name string) bool {
 // columnType makes a column of a definition's name and type.
 func (b *binder) columnType(d *ast.ColumnDef) (catalog.Column, error) {
 	col := catalog.Column{Name: d.Name, State: catalog.Public}
+	if d.Tag {
+		col.SeriesRole = catalog.TagRole
+	}
 	if d.Type == nil {
 		return col, b.errorf(d.Pos(), dberr.SyntaxError, "column \"%s\" has no type", d.Name)
 	}

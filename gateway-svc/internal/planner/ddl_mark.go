@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -23,6 +24,9 @@ func (b *binder) marked(c *creation, k *ast.Constraint) (bool, error) {
 	}
 	key := &ast.Constraint{At: k.At, Kind: ast.PrimaryKey}
 	expr.Columns(x, func(col *expr.Column) { key.Columns = append(key.Columns, coll.Column(uint32(col.Index)).Name) })
+	if engines.Of(coll).ReadMark(coll, key.Columns) {
+		return true, nil
+	}
 	has := func(id uint32, name string, kind value.Kind) bool {
 		col := coll.Column(id)
 		return col != nil && col.Name == name && col.Type.Kind == kind

@@ -13,7 +13,7 @@ import (
 func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 	p.Command = "ALTER " + string(q.Type)
 	switch q.Type {
-	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW":
+	case "TABLE", "COLLECTION", "TIMESERIES", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW":
 	case "INDEX":
 		return b.renameIndex(p, q)
 	case "ROLE":
@@ -33,7 +33,7 @@ func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 	if c == nil || err != nil {
 		return err
 	}
-	if wrong := isA(c, q.Type); wrong != nil && isView(q.Type) && q.Column == "" {
+	if wrong := isA(c, q.Type); wrong != nil && (isView(q.Type) && q.Column == "" || q.Type == "TIMESERIES") {
 		return wrong
 	}
 	switch {

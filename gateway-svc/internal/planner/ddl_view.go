@@ -217,6 +217,10 @@ func isView(t ast.ObjectType) bool { return t == "VIEW" || t == "MATERIALIZED VI
 
 // isA refuses a collection that is not of the kind that a statement says.
 func isA(c *catalog.Collection, t ast.ObjectType) *dberr.Error {
+	if t == "TIMESERIES" {
+		wrong, _ := dberr.As(c.RequireTimeSeries())
+		return wrong
+	}
 	if t == "COLLECTION" {
 		t = "TABLE"
 	}

@@ -30,6 +30,9 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if e, ok := engines.Of(w.coll).(engine.Deleter); ok {
 		return b.planEngineDelete(lo, p, e, w, m, q.Returning)
 	}
+	if e, ok := engines.Of(w.coll).(engine.Selector); ok {
+		return planSelectorDelete(lo, p, e, w, q.Returning != nil)
+	}
 	if w.solo && w.in == logical.Rel(w.scan) {
 		l, err := lo.LowerScan(w.scan, nil)
 		if err != nil {
@@ -116,9 +119,13 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 		p.Changes = []*catalog.Change{{EmptyCollections: empty}}
 		return nil
 	}
+	n.Instead = map[catalog.ID]plan.Op{}
 	for _, c := range n.Colls {
 		if err := engines.Of(c).CheckUse(c, engine.TruncateInTransaction); err != nil {
 			return err
+		}
+		if e, ok := engines.Of(c).(engine.Selector); ok {
+			n.Instead[c.ID] = e.DeleteAll(c)
 		}
 	}
 	b.needToTruncate(n.Colls)

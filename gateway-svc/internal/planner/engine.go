@@ -86,6 +86,24 @@ func (b *binder) planEngineDelete(lo *optimize.Lowerer, p *physical.Prepared, e 
 	return nil
 }
 
+// planSelectorDelete plans a DELETE for an engine whose shards delete the rows of an engine.Selection.
+func planSelectorDelete(lo *optimize.Lowerer, p *physical.Prepared, e engine.Selector, w *written, returning bool) error {
+	d := &engine.SelectionDelete{Coll: w.coll, Returning: returning}
+	if w.solo && w.in == logical.Rel(w.scan) {
+		l, err := lo.LowerScan(w.scan, nil)
+		if err != nil {
+			return err
+		}
+		lo.Reads-- // The scan itself is not run. Only the subqueries of its bounds read.
+		if o := l.Open; len(o.GatewayConds) == 0 && o.Read.Source.Filter == nil {
+			d.Selection, d.Source = o.Selection, o.Read.Source
+		}
+	}
+	root, err := e.PlanSelectionDelete(d)
+	p.Root, p.Shape = root, physical.Shape{Reads: count(lo.Reads), Writes: physical.One}
+	return err
+}
+
 // planEngineCopyOut plans COPY TO for a collection that no query can scan.
 func (b *binder) planEngineCopyOut(p *physical.Prepared, e engine.KeyAccess, c *catalog.Collection, cols []*catalog.Column) error {
 	if t, err := b.secured(c, b.as); t != nil || err != nil {

@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 
+	"nodedb.internal/gateway-svc/internal/engine"
 	"nodedb.internal/gateway-svc/internal/engine/engines"
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/planner/logical"
@@ -36,6 +37,16 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 		return b.unsupported(-1, "UPSERT and INSERT of documents are not supported on views")
 	}
 	returning := b.through[c].returned(q.Returning)
+	if q.OnConflict != nil {
+		if err := engines.Of(c).CheckUse(c, engine.OnConflict); err != nil {
+			return b.at(err, q.OnConflict.Pos())
+		}
+	}
+	if returning != nil {
+		if err := engines.Of(c).CheckUse(c, engine.InsertReturning); err != nil {
+			return err
+		}
+	}
 	s := b.outermost()
 	if err := b.with(s, q.With); err != nil {
 		return err

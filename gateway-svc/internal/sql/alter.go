@@ -61,6 +61,9 @@ func (p *parser) alter() ast.Stmt {
 		kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPublication,
 		kwSubscription, kwStatistics, kwText, kwAccess, kwEvent, kwLarge, kwSystem:
 	default:
+		if p.acceptWord("timeseries") {
+			return p.alterRelation(at, "TIMESERIES")
+		}
 		if p.acceptCollection() {
 			return p.alterRelation(at, "COLLECTION")
 		}

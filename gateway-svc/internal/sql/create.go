@@ -169,7 +169,9 @@ func (p *parser) createExtension(at ast.At) ast.Stmt {
 	switch t.str {
 	case "collection":
 		return p.createTable(at, ast.Permanent, true)
-	case "timeseries", "topic", "schedule", "alert":
+	case "timeseries":
+		return p.createTimeSeries(at)
+	case "topic", "schedule", "alert":
 		return p.unsupportedBody(at, "CREATE "+upper(t.str))
 	}
 	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"}, {"change", "stream"},

@@ -42,6 +42,10 @@ func (p *parser) drop() ast.Stmt {
 		kwEvent, kwTransform:
 		return p.unsupported(at, "DROP "+p.objectWords())
 	default:
+		if p.acceptWord("timeseries") {
+			s.Type = "TIMESERIES"
+			break
+		}
 		if p.acceptCollection() {
 			s.Type = "COLLECTION"
 			break
@@ -62,7 +66,7 @@ func (p *parser) dropExtension(at ast.At) ast.Stmt {
 	t := p.tok()
 	if !t.quoted && p.k.isLabel() {
 		switch t.str {
-		case "timeseries", "topic", "schedule", "alert":
+		case "topic", "schedule", "alert":
 			return p.unsupported(at, "DROP "+upper(t.str))
 		case "vector", "search", "change", "consumer", "retention":
 			if p.peek(1).isLabel() {

@@ -70,6 +70,16 @@ func (p *parser) createTable(at ast.At, persistence ast.Persistence, collection 
 	return s
 }
 
+// createTimeSeries reads CREATE TIMESERIES, which is short for CREATE COLLECTION ... TYPE TIMESERIES.
+func (p *parser) createTimeSeries(at ast.At) ast.Stmt {
+	s := p.createTable(at, ast.Permanent, true).(*ast.CreateTable)
+	if s.Type != "" {
+		p.errorAt(at, dberr.SyntaxError, "CREATE TIMESERIES cannot have a TYPE clause")
+	}
+	s.Type = "TIMESERIES"
+	return s
+}
+
 // engine reads a collection's engine behind TYPE.
 func (p *parser) engine() string {
 	switch {
@@ -82,6 +92,8 @@ func (p *parser) engine() string {
 		return "KEY_VALUE"
 	case p.acceptWord("keyspace"):
 		return "KEYSPACE"
+	case p.acceptWord("timeseries"):
+		return "TIMESERIES"
 	}
 	p.unexpected()
 	return ""
@@ -209,6 +221,7 @@ func (p *parser) tableElement(s *ast.CreateTable) {
 func (p *parser) columnDef() ast.ColumnDef {
 	d := ast.ColumnDef{At: p.here(), Name: p.colID()}
 	d.Type = p.typeName()
+	d.Tag = p.acceptWord("tag")
 	if p.k == kwStorage && p.peek(1).isColID() {
 		p.next()
 		d.Storage = p.colID()

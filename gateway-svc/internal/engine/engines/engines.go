@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/engine/document"
 	"nodedb.internal/gateway-svc/internal/engine/keyspace"
 	"nodedb.internal/gateway-svc/internal/engine/kv"
+	"nodedb.internal/gateway-svc/internal/engine/series"
 	"nodedb.internal/services/schema/catalog"
 )
 
@@ -14,6 +15,7 @@ var all = []engine.Engine{
 	document.Engine{},
 	kv.Engine{},
 	keyspace.Engine{},
+	series.Engine{},
 }
 
 // Of returns the engine of a collection. Views and sequences get the engine of ordinary tables.

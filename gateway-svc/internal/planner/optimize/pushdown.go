@@ -26,6 +26,8 @@ type OpenRead struct {
 	out []outCol
 	// GatewayConds holds conditions that shards cannot evaluate, over column IDs.
 	GatewayConds []expr.Expr
+	// Selection has the conditions that an engine.Selector takes over. It is nil for other engines.
+	Selection *engine.Selection
 	// merged are the keys that rows come in the order of.
 	merged []expr.SortKey
 	closed bool // nothing may be pushed any more
@@ -102,6 +104,9 @@ func (lo *Lowerer) LowerScan(r *logical.Scan, need logical.ColumnSet) (Lowered, 
 	r = r.WithPolicy()
 	if e, ok := engines.Of(r.Collection).(engine.Scanner); ok {
 		return lo.engineScan(e, r, need)
+	}
+	if e, ok := engines.Of(r.Collection).(engine.Selector); ok {
+		return lo.selectorScan(e, r, need)
 	}
 	if lo.never(r.Conds) {
 		n := &physical.Values{Out: logical.TypesOf(r.Out)}
@@ -194,7 +199,11 @@ func (lo *Lowerer) divide(o *OpenRead, conds []expr.Expr, policy int) error {
 			lo.opt.Security.AtGateway = true
 		}
 	}
-	o.Read.Source.Filter, o.GatewayConds = logical.Conjunction(guardByPolicy(filters, policy-policyAbove)), guardByPolicy(o.GatewayConds, policyAbove)
+	o.GatewayConds = guardByPolicy(o.GatewayConds, policyAbove)
+	if e, ok := engines.Of(o.Read.Coll).(engine.Selector); ok {
+		return o.selectGroups(e, filters, policy-policyAbove)
+	}
+	o.Read.Source.Filter = logical.Conjunction(guardByPolicy(filters, policy-policyAbove))
 	return nil
 }
 

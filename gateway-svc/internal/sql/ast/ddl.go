@@ -17,7 +17,7 @@ type CreateTable struct {
 	Persistence Persistence
 	Collection  bool
 	// Type is the words after TYPE: "", "DOCUMENT", "DOCUMENT STRICT",
-	// "KEY_VALUE", "KEYSPACE", in upper case. HasElements tells `()` from nothing.
+	// "KEY_VALUE", "KEYSPACE", "TIMESERIES", in upper case. HasElements tells `()` from nothing.
 	Type        string
 	Spread      bool // of a keyspace
 	HasElements bool
@@ -55,6 +55,7 @@ type ColumnDef struct {
 	At
 	Name        string
 	Type        *TypeName
+	Tag         bool // TAG follows the type
 	Collation   *Name
 	Storage     string
 	Compression string
