@@ -12,6 +12,7 @@ require nodedb.internal/services v0.0.0
 
 require (
 	github.com/cockroachdb/datadriven v1.0.3
+	github.com/influxdata/line-protocol/v2 v2.2.1
 	github.com/jackc/pgx/v5 v5.12.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/tinylib/msgp v1.6.4
