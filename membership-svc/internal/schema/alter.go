@@ -94,6 +94,9 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 	if err := n.CheckAction(a); err != nil {
 		return err
 	}
+	if err := checkRetention(n, a.SetRetention); err != nil {
+		return err
+	}
 	if err := prepareKeyspace(a); err != nil {
 		return err
 	}
@@ -368,6 +371,8 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 		n.Events = *a.SetEvents
 	case a.SetMaxSeries != 0:
 		n.Series = &catalog.SeriesOptions{Slice: n.Series.Slice, MaxSeries: a.SetMaxSeries}
+	case a.SetRetention != nil, a.DropRetention:
+		n.Retention = a.SetRetention
 	case a.SetOptions != nil:
 		n.Sequence = a.SetOptions
 	case a.SetOwnedBy != nil:

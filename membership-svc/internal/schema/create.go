@@ -47,6 +47,9 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	if err := defineColumns(c); err != nil {
 		return err
 	}
+	if err := checkRetention(c, c.Retention); err != nil {
+		return err
+	}
 	if len(c.Policies) > 0 {
 		return dberr.New(dberr.InvalidObjectDefinition, "a new table has no policies")
 	}

@@ -19,6 +19,7 @@ type Rights struct {
 	keys        map[string]*Key
 	denied      map[catalog.Denied]*catalog.Denial
 	credentials map[string]*Credential
+	retention   map[catalog.ID]catalog.RetentionPolicy
 }
 
 // Registries are those of one process. Their addresses never change, and they are safe for
@@ -30,6 +31,7 @@ type Registries struct {
 	Keys        *Registry[string, *Key]
 	Denied      *Registry[catalog.Denied, *catalog.Denial]
 	Credentials *Registry[string, *Credential]
+	Retention   *Registry[catalog.ID, catalog.RetentionPolicy]
 
 	all     []registry
 	mu      sync.Mutex // of those who replace now
@@ -53,6 +55,8 @@ func NewRegistries() *Registries {
 		of(catalog.Denials)
 	rs.Credentials = register(rs, "credentials", loadCredentials, func(r *Rights) *map[string]*Credential { return &r.credentials }).
 		of(catalog.Users, catalog.LoginRules)
+	rs.Retention = register(rs, "retention policies", loadRetention, func(r *Rights) *map[catalog.ID]catalog.RetentionPolicy { return &r.retention }).
+		of(catalog.Collections)
 	rs.now.Store(rs.load(new(Rights), new(catalog.Snapshot)))
 	return rs
 }

@@ -106,7 +106,9 @@ type Action struct {
 	SetEvents *string `json:"set_events,omitempty"`
 
 	// Of time-series collections:
-	SetMaxSeries int64 `json:"set_max_series,omitempty"`
+	SetMaxSeries  int64            `json:"set_max_series,omitempty"`
+	SetRetention  *RetentionPolicy `json:"set_retention,omitempty"` // creates or replaces the policy
+	DropRetention bool             `json:"drop_retention,omitempty"`
 
 	// Of sequences:
 	SetOptions *sequence.Options `json:"set_options,omitempty"`

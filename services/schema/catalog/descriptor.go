@@ -77,6 +77,8 @@ type Collection struct {
 	Events string `json:"events,omitempty"`
 	// Series is set for a time-series collection.
 	Series *SeriesOptions `json:"series,omitempty"`
+	// Retention is the retention policy of a time-series collection, or nil.
+	Retention *RetentionPolicy `json:"retention,omitempty"`
 	// Referenced: foreign keys lead here, so that writers tell which keys go.
 	Referenced bool `json:"referenced,omitempty"`
 	// Audit says which statements over its rows are logged.

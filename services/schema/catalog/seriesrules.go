@@ -134,6 +134,8 @@ func checkSeriesAction(c *Collection, a *Action) error {
 	switch {
 	case a.SetMaxSeries != 0:
 		return cmp.Or(c.RequireTimeSeries(), checkMaxSeries(a.SetMaxSeries))
+	case a.SetRetention != nil, a.DropRetention:
+		return c.RequireRetentionSupport()
 	case c.Engine != TimeSeries:
 		if a.AddColumn != nil && a.AddColumn.SeriesRole != FieldRole {
 			return errNoTags(c)

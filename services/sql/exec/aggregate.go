@@ -37,8 +37,18 @@ type aggCall struct {
 	inputs []Compiled
 	filter *Compiled
 	// keeps tells that the state grows with its input (array_agg).
-	keeps   bool
+	keeps bool
+	// grows tells that the state has no fixed size although it is splittable (rate, histogram).
+	grows   bool
 	partial int // columns of the partial state
+}
+
+// measure returns the size of a state that grows, and 0 for all others.
+func (c *aggCall) measure(state expr.Aggregate) int {
+	if c.grows {
+		return state.Size()
+	}
+	return 0
 }
 
 // NewAggregation compiles grouping and calls. In mode Final only the types of
@@ -58,7 +68,7 @@ func NewAggregation(mode AggMode, groupBy []expr.Expr, calls []expr.AggCall) (*A
 	a.keyTypes = Types(a.groupBy)
 	a.types = slices.Clone(a.keyTypes)
 	for i := range calls {
-		c := aggCall{call: calls[i]}
+		c := aggCall{call: calls[i], grows: expr.Grows(&calls[i])}
 		if mode != Complete {
 			partial := expr.PartialTypes(&c.call)
 			c.partial = len(partial)
@@ -199,9 +209,12 @@ func (a *Aggregate) add() error {
 					col++
 				}
 				for _, g := range groups {
-					if err := a.states[g*len(a.calls)+i].Merge(a.args); err != nil {
+					state := a.states[g*len(a.calls)+i]
+					before := c.measure(state)
+					if err := state.Merge(a.args); err != nil {
 						return err
 					}
+					kept += c.measure(state) - before
 				}
 				continue
 			}
@@ -225,9 +238,12 @@ func (a *Aggregate) add() error {
 				a.args = append(a.args, v)
 			}
 			for _, g := range groups {
-				if err := a.states[g*len(a.calls)+i].Add(a.C, a.args); err != nil {
+				state := a.states[g*len(a.calls)+i]
+				before := c.measure(state)
+				if err := state.Add(a.C, a.args); err != nil {
 					return err
 				}
+				kept += c.measure(state) - before
 			}
 		}
 		if kept > BatchBytes || a.Sets != nil { // a few rows may be all that there is memory for

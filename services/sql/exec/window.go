@@ -77,6 +77,9 @@ func NewWindowing(input []value.Type, partition []expr.Expr, order []expr.SortKe
 		w.calls = append(w.calls, c)
 		w.types = append(w.types, c.Typ)
 	}
+	if w.fillsGaps() {
+		return w, w.checkGapfill()
+	}
 	return w, nil
 }
 
@@ -126,6 +129,8 @@ type Window struct {
 	charged     int
 	groups      []int32 // where each group of peers begins, and the end
 	group       []int32 // of each row
+
+	gaps gapfill
 }
 
 var _ Operator = (*Window)(nil)
@@ -185,6 +190,11 @@ func (w *Window) read(ctx context.Context) error {
 			break
 		}
 	}
+	if w.fillsGaps() {
+		if err := w.fillGaps(ctx); err != nil {
+			return err
+		}
+	}
 	if w.rows.N == 0 {
 		return io.EOF
 	}
@@ -227,6 +237,8 @@ func (w *Window) compute(ctx context.Context) error {
 		of := w.number
 		if c.aggregate {
 			of = w.accumulate
+		} else if w.fillsGaps() {
+			of = w.computeGapCall
 		}
 		if err := of(ctx, c, &out); err != nil {
 			return err

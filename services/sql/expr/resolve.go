@@ -485,6 +485,13 @@ func (r *Resolution) Build(args []Expr, pos int) (Expr, error) {
 				continue
 			}
 			d := r.Func.Defaults[i-(len(r.Func.Args)-len(r.Func.Defaults))]
+			if d == NullDefault {
+				out[i] = &Const{Typ: r.Func.Args[i]}
+				if out[i].Type() == r.Func.Ret { // It may be polymorphic.
+					out[i] = &Const{Typ: r.Ret}
+				}
+				continue
+			}
 			x, err := Coerce(&Const{Value: value.NewString(value.Unknown, d), Typ: value.Of(value.Unknown)}, r.Func.Args[i], Explicit, pos)
 			if err != nil {
 				return nil, err

@@ -28,6 +28,9 @@ func sigType(s string) value.Type {
 	return value.Of(k)
 }
 
+// NullDefault is the entry of Overload.Defaults for an argument that defaults to NULL.
+const NullDefault = "NULL"
+
 // newOverload reads a line of a function table.
 func newOverload(d fn.Def) *Overload {
 	name, rest, ok := strings.Cut(d.Sig, "(")

@@ -79,4 +79,12 @@ var windowTable = []fn.Def{
 	{3112, "first_value(anyelement) anyelement", "w", nil},
 	{3113, "last_value(anyelement) anyelement", "w", nil},
 	{3114, "nth_value(anyelement, int4) anyelement", "w", nil},
+
+	// These take no OVER clause. Their window is that of time_bucket_gapfill.
+	{20320, "locf(value anycompatible, prev anycompatible = NULL, treat_null_as_missing bool = false) anycompatible", "w", nil},
+	{20321, "interpolate(value int2, prev record = NULL, next record = NULL) int2", "w", nil},
+	{20322, "interpolate(value int4, prev record = NULL, next record = NULL) int4", "w", nil},
+	{20323, "interpolate(value int8, prev record = NULL, next record = NULL) int8", "w", nil},
+	{20324, "interpolate(value float4, prev record = NULL, next record = NULL) float4", "w", nil},
+	{20325, "interpolate(value float8, prev record = NULL, next record = NULL) float8", "w", nil},
 }

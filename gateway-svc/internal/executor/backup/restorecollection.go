@@ -25,6 +25,10 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 		return x.completeCollection(ctx, c)
 	}
 	c.OwnedBy, c.ForeignKeys, c.Policies, c.Referenced, c.Closed = nil, nil, nil, false, false
+	if c.Retention != nil { // An active policy would delete the restored rows of an old backup.
+		paused := *c.Retention
+		paused.Paused, c.Retention = true, &paused
+	}
 	c.Indexes = slices.DeleteFunc(c.Indexes, func(i catalog.Index) bool { return i.Unique })
 	err = x.session.Apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
 	if err != nil || o.Standing == nil {

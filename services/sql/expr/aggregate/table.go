@@ -142,6 +142,8 @@ var Functions = []fn.Def{
 	{20026, "last(anyelement, timestamptz) anyelement", "a", fn.Start(newLast)},
 	{20027, "last(anyelement, timestamp) anyelement", "a", fn.Start(newLast)},
 	{20028, "last(anyelement, int8) anyelement", "a", fn.Start(newLast)},
+	{20029, "histogram(float8, float8, float8, int4) int4[]", "a", fn.Start(newHistogram)},
+	{RateID, "rate(float8, timestamptz) float8", "a", fn.Start(newRate)},
 }
 
 var null = value.Value{}

@@ -40,6 +40,12 @@ type Splittable interface {
 	PartialTypes() []value.Type
 }
 
+// Growing is a Splittable state whose Size depends on its input, and so has to be measured.
+type Growing interface {
+	Splittable
+	Grows()
+}
+
 // Whole is what states without a partial form have in its place.
 type Whole struct{}
 

@@ -1,0 +1,94 @@
+package catalog
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/sql/value"
+)
+
+// SeriesRetentionSetting names the cluster setting that holds the retention period of time-series
+// collections that ingestion creates. If it is empty, they keep their rows forever.
+const SeriesRetentionSetting = "nodedb.series_retention"
+
+// DefaultRetentionPolicy is the name of a policy that WITH (retention = ...) creates.
+const DefaultRetentionPolicy = "retention"
+
+const (
+	secondsPerDay   = 24 * 60 * 60
+	secondsPerMonth = 30 * secondsPerDay
+	secondsPerYear  = 365*secondsPerDay + secondsPerDay/4
+
+	// maxRetention keeps the cut within the range of a point's time.
+	maxRetention = 200 * secondsPerYear
+)
+
+// RetentionPolicy says how long a time-series collection keeps its rows.
+//
+// The policy is part of the collection's descriptor. Changing it therefore raises the minimum
+// schema version on all shards, which then refuse deletions that were planned with the old policy.
+type RetentionPolicy struct {
+	Name string `json:"name"`
+	// DropAfter is the retention period in seconds.
+	DropAfter int64 `json:"drop_after"`
+	// Paused is set while the policy neither deletes nor rejects rows.
+	Paused bool `json:"paused,omitempty"`
+}
+
+// ParseRetention converts the text of an interval to a retention period in seconds. As in
+// extract(epoch FROM interval), a year has 365.25 days and a month has 30.
+func ParseRetention(text string) (int64, error) {
+	v, err := value.Parse(value.Of(value.Interval), text, nil)
+	if err != nil {
+		return 0, err
+	}
+	months, days, usec := value.IntervalParts(v)
+	seconds := int64(months/12)*secondsPerYear + int64(months%12)*secondsPerMonth + int64(days)*secondsPerDay + usec/1e6
+	return seconds, checkRetentionPeriod(seconds)
+}
+
+// Interval returns the retention period as a SQL interval.
+func (p *RetentionPolicy) Interval() value.Value {
+	return value.NewInterval(0, int32(p.DropAfter/secondsPerDay), p.DropAfter%secondsPerDay*1e6)
+}
+
+// OldestRetained returns the time of the oldest row that the collection must keep and accept at
+// the time now, in nanoseconds since the Unix epoch. Without an active policy it is math.MinInt64.
+func (c *Collection) OldestRetained(now time.Time) int64 {
+	if c.Retention == nil || c.Retention.Paused {
+		return math.MinInt64
+	}
+	return now.UnixNano() - c.Retention.DropAfter*int64(time.Second)
+}
+
+// ExpiredRowError returns the error for a row that is older than OldestRetained.
+func (c *Collection) ExpiredRowError() *dberr.Error {
+	return dberr.New(dberr.CheckViolation, "row is older than retention policy \"%s\" of time-series collection \"%s\" allows", c.Retention.Name, c.Name).
+		WithDetail("The collection keeps rows for %s.", value.TextOf(c.Retention.Interval(), nil))
+}
+
+// CheckRetention returns an error unless the collection can have the policy p, which may be nil.
+func (c *Collection) CheckRetention(p *RetentionPolicy) error {
+	if p == nil {
+		return nil
+	}
+	return cmp.Or(c.RequireRetentionSupport(), checkRetentionPeriod(p.DropAfter))
+}
+
+// RequireRetentionSupport returns an error unless the collection's engine has retention policies.
+func (c *Collection) RequireRetentionSupport() error {
+	if c.Engine == TimeSeries {
+		return nil
+	}
+	return dberr.New(dberr.FeatureNotSupported, "retention policies are not supported on %s \"%s\"", c.Kind(), c.Name).
+		WithHint("Only time-series collections can have a retention policy.")
+}
+
+func checkRetentionPeriod(seconds int64) error {
+	if seconds < 1 || seconds > maxRetention {
+		return dberr.New(dberr.InvalidParameterValue, "the retention period must be between 1 second and 200 years")
+	}
+	return nil
+}
