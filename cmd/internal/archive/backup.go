@@ -262,6 +262,11 @@ func (b *saver) table(ctx context.Context, t *Table) error {
 		return b.save(ctx)
 	}
 	part := backup.Part{Collection: t.Collection.ID, Version: t.Collection.Version, Time: b.m.Time, After: append([]byte(nil), t.After...)}
+	if backup.GrowsDuringBackup(t.Collection) {
+		for _, col := range t.Collection.Columns {
+			part.Columns = append(part.Columns, col.ID)
+		}
+	}
 	err := b.server.rows(ctx, part, func(key, row []byte) error {
 		if c.add(key, row) || key != nil && open != nil {
 			return end(key, key == nil)

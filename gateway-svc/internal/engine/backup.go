@@ -40,6 +40,8 @@ var BackupTypes = []value.Type{value.Of(value.Bytea), value.Of(value.Bytea)}
 // Backup is a request for the next rows of a collection.
 type Backup struct {
 	Coll *catalog.Collection
+	// Columns is backup.Part.Columns. If it is not nil, Coll may have further columns, in any state.
+	Columns []uint32
 	// After is the last position that the client received. It is empty in the first request.
 	After []byte
 	// Remote reads at the backup's timestamp if the engine keeps versions.

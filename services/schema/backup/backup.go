@@ -18,6 +18,13 @@
 // A Row of a keyspace is a piece of a key's dump, with the columns KeyColumn, PieceColumn and
 // BeforeColumn. All but a key's last one come without a key: who does not get that one drops
 // the others, since the key may change until he asks again. They are restored in their order.
+//
+// A Row of a time-series collection is a piece, which has consecutive points of one series:
+//
+//	PieceVersion uvarint(len tags) tags {varint(time) uvarint(len tuple) tuple}...
+//
+// The tags are a series.Tags, and each tuple has the fields of a point. A time is the difference in
+// nanoseconds from the previous point, or from the Unix epoch for the first one.
 package backup
 
 import (
@@ -84,7 +91,20 @@ type Part struct {
 	Version    uint32     `json:"version,omitempty"`
 	Time       uint64     `json:"time"`
 	After      []byte     `json:"after,omitempty"`
+	// Columns are the column IDs at Version, for a collection that GrowsDuringBackup. The rows can then
+	// be read from any later version that still has these columns.
+	Columns []uint32 `json:"columns,omitempty"`
 }
+
+// GrowsDuringBackup reports whether columns may be added to c while it is backed up. Ingestion adds
+// columns at any time, so a backup that started over for each might never end. The backup leaves out the
+// new fields, and the series that have a new tag.
+func GrowsDuringBackup(c *catalog.Collection) bool {
+	return c.Engine.Lacks(catalog.Versions) && c.Engine.Has(catalog.Widens)
+}
+
+// PieceVersion is the first byte of a Row of a time-series collection.
+const PieceVersion = 1
 
 // Target is the collection that rows are written to.
 type Target struct {

@@ -117,7 +117,7 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 }
 
 // backedUp tells that a change of the catalog concerns a backup. Temporary tables may come and go
-// all the time.
+// all the time, and so may the columns of a collection whose rows are not read at the timestamp.
 func (x *statement) backedUp(r catalog.Record) bool {
 	switch r.Kind {
 	case catalog.Schemas.Name():
@@ -126,7 +126,8 @@ func (x *statement) backedUp(r catalog.Record) bool {
 		return false
 	case catalog.Collections.Name():
 		c, _ := r.Value.(*catalog.Collection)
-		return !catalog.IsTemp(cmp.Or(c, catalog.Collections.Get(x.session.Snapshot(), r.Key)).Schema)
+		c = cmp.Or(c, catalog.Collections.Get(x.session.Snapshot(), r.Key))
+		return !catalog.IsTemp(c.Schema) && !backup.GrowsDuringBackup(c)
 	}
 	return !r.Places()
 }

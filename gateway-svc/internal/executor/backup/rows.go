@@ -35,7 +35,7 @@ func (x *statement) backupRows(ctx context.Context) error {
 	if err := x.session.Describe(rowColumns); err != nil {
 		return err
 	}
-	c := x.session.Snapshot().At(p.Collection, p.Version)
+	c := collectionOf(x.session.Snapshot(), &p)
 	if c == nil && p.Collection != 0 {
 		return errAltered
 	}
@@ -53,12 +53,32 @@ func (x *statement) backupRows(ctx context.Context) error {
 	if c == nil {
 		_, err = x.Coordinator.Timestamp(ctx)
 	} else {
-		err = engines.Of(c).BackUp(ctx, &engine.Backup{Coll: asSeen(c), After: p.After, Remote: remote, Expr: x.session.ExprContext(ctx), Send: x.session.Send})
+		err = engines.Of(c).BackUp(ctx, &engine.Backup{Coll: c, Columns: p.Columns, After: p.After, Remote: remote, Expr: x.session.ExprContext(ctx), Send: x.session.Send})
 	}
-	if err = remote.Finish(ctx, 0, err); dberr.CodeOf(err) == dberr.SchemaChanged {
+	if err = remote.Finish(ctx, 0, err); dberr.CodeOf(err) == dberr.SchemaChanged && p.Columns == nil {
 		return errAltered
 	}
-	return err
+	return err // After SchemaChanged the client asks again, from its last position.
+}
+
+// collectionOf returns the descriptor by which a part is read, or nil if the collection has changed too much.
+func collectionOf(snap *catalog.Snapshot, p *backup.Part) *catalog.Collection {
+	if p.Columns == nil {
+		if c := snap.At(p.Collection, p.Version); c != nil {
+			return asSeen(c)
+		}
+		return nil
+	}
+	c := snap.Collection(p.Collection)
+	if c == nil || c.Life != catalog.InUse || !backup.GrowsDuringBackup(c) {
+		return nil
+	}
+	for _, id := range p.Columns {
+		if col := c.Column(id); col == nil || col.State != catalog.Public {
+			return nil
+		}
+	}
+	return c
 }
 
 // restoreRows writes rows of a backup over the existing rows. The statement is not atomic: each write
