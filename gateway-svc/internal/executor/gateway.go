@@ -91,6 +91,8 @@ type Gateway struct {
 
 	tallies stmtstats.Book
 
+	columnAdders columnAdders
+
 	keyspaces *keyspace.Runner
 	visitors  visitors
 }
@@ -118,6 +120,7 @@ func New(cfg Config, deps Deps) *Gateway {
 	g.open.init(cfg.OpenSessions)
 	g.keyspaces = keyspace.New(deps.Coordinator, deps.Catalog, deps.Registries, deps.Memory)
 	g.visitors.init()
+	g.columnAdders.init()
 	return g
 }
 
@@ -339,7 +342,7 @@ func canceled(ctx context.Context, err error) error {
 // run parses and dispatches, or runs a plan that the cache knows.
 func (x *execution) run(ctx context.Context) error {
 	lost := x.s.lost(x.req.Session)
-	if x.req.Idempotency.Tried() {
+	if x.req.Idempotency.Tried() && !x.ingests() { // An ingestion resolves its outcome shard by shard.
 		if done, err := x.settled(ctx); done || err != nil {
 			return err
 		}

@@ -21,12 +21,20 @@ func (x *execution) operate(ctx context.Context, settled *txn.Settled) (err erro
 	if err := x.enter(); err != nil {
 		return err
 	}
+	if x.ingests() {
+		return x.ingest(ctx)
+	}
 	for range x.g.cfg.Replans + 1 {
 		if err = x.operateOnce(ctx, settled); !errors.Is(err, error(errReshaped)) {
 			break
 		}
 	}
-	if e, ok := dberr.As(err); ok && e.Position > 0 { // in a text that the client has not seen
+	return withoutPosition(err)
+}
+
+// withoutPosition removes the position from an error in a statement that the client has not seen.
+func withoutPosition(err error) error {
+	if e, ok := dberr.As(err); ok && e.Position > 0 {
 		bare := *e
 		bare.Position = 0
 		return &bare

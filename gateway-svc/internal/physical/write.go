@@ -184,6 +184,9 @@ func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 	}}, nil
 }
 
+// RowMaker returns Maker. It lets a caller reach the Maker of an engine's node that embeds n.
+func (n *Insert) RowMaker() *RowMaker { return n.Maker }
+
 // BindConflict returns Conflict with the values of this execution filled in.
 func (n *Insert) BindConflict(x *Execution) (*plan.Conflict, error) {
 	if n.Conflict != nil && (n.Dynamic || x.long) {

@@ -25,7 +25,7 @@ func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.A
 		}
 		return nil, b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", d.Name, c.Name)
 	}
-	if systemColumn(d.Name) {
+	if IsSystemColumn(d.Name) {
 		return nil, b.errorf(-1, dberr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", d.Name)
 	}
 	col, err := b.columnType(d)

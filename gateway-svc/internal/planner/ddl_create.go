@@ -188,7 +188,7 @@ func (b *binder) columns(c *creation) error {
 		if c.coll.ColumnNamed(d.Name) != nil {
 			return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" specified more than once", d.Name)
 		}
-		if systemColumn(d.Name) {
+		if IsSystemColumn(d.Name) {
 			return b.errorf(-1, dberr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", d.Name)
 		}
 		col, given := c.given[uint32(i+1)]
@@ -223,7 +223,8 @@ func (b *binder) columns(c *creation) error {
 	return nil
 }
 
-func systemColumn(name string) bool {
+// IsSystemColumn reports whether a name is reserved for one of PostgreSQL's system columns.
+func IsSystemColumn(name string) bool {
 	switch name {
 	case "tableoid", "cmax", "xmax", "cmin", "xmin", "ctid":
 		return true

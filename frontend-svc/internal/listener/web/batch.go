@@ -55,7 +55,7 @@ func (o *operation) request() rpcclient.Operation {
 		Schema: o.Schema, Collection: o.Collection, Key: o.Key, Document: string(o.Document),
 		IfAbsent: o.IfAbsent, Cursor: o.Cursor, Limit: o.Limit,
 	}
-	for verb := rpcclient.Get; verb.String() != ""; verb++ {
+	for verb := rpcclient.Get; verb <= rpcclient.List; verb++ {
 		if verb.String() == o.Op {
 			op.Verb = verb
 		}
