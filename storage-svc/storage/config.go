@@ -13,6 +13,7 @@ import (
 type Config struct {
 	CacheBytes    config.Size   // of blocks of the state
 	KeyMemory     config.Size   // of keyspaces; 0: a quarter of what there is
+	SeriesMemory  config.Size   // of the series of time-series collections
 	SegmentBytes  config.Size   // of the log; 0 chooses by the size of the disk
 	ReserveBytes  config.Size   // free disk space below which writes are refused
 	SnapshotBytes config.Size   // of a shard's log, at which it is cut
@@ -41,6 +42,7 @@ func DefaultConfig() Config {
 		WriteOutAt:    early,
 		WriteBehind:   c.WriteBehind,
 		CacheBytes:    256 << 20,
+		SeriesMemory:  512 << 20,
 		SnapshotBytes: config.Size(c.SnapshotBytes),
 		CollectEvery:  30 * time.Second,
 		MaxRequests:   8192,
@@ -54,6 +56,7 @@ func (c *Config) Configure(set *config.Set) {
 	set.StartGroup("Storage")
 	set.Size(&c.CacheBytes, "storage-cache", "memory for blocks of stored data")
 	set.Size(&c.KeyMemory, "kv-memory", "memory for the keys of Redis's clients; the others are read from disk. 0: a quarter of what there is")
+	set.Size(&c.SeriesMemory, "series-memory", "memory for the series (tag sets) of time-series collections; series that do not fit are read from disk")
 	set.Size(&c.SegmentBytes, "log-segment", "size of a log segment; 0 chooses by the size of the disk")
 	set.Size(&c.ReserveBytes, "disk-reserve", "free disk space below which writes are refused; 0: the least of 2 GiB and a tenth of the disk")
 	set.Size(&c.SnapshotBytes, "log-per-shard", "size of a shard's log at which it is cut")
@@ -80,6 +83,8 @@ func (c *Config) Validate() error {
 		return errors.New("storage-cache must be at least 1MiB")
 	case c.KeyMemory != 0 && c.KeyMemory < 16<<10:
 		return errors.New("kv-memory must be at least 16KiB")
+	case c.SeriesMemory < 16<<10:
+		return errors.New("series-memory must be at least 16KiB")
 	case c.SnapshotBytes < 64<<10:
 		return errors.New("log-per-shard must be at least 64KiB")
 	case c.CollectEvery < time.Second:

@@ -98,7 +98,9 @@ func (s *Service) Build(env *process.Env) error {
 	}
 	s.node, s.dir, s.log, s.fatal = env.Node(), filepath.Join(env.DataDir(), Directory), env.Logger(), env.Fatal
 	s.network, s.memory = env.Raft(), env.QueryMemory()
-	s.runtimes = engines.NewRuntimes(engine.Config{KeyMemory: cmp.Or(int64(s.cfg.KeyMemory), process.MemoryShare()), Metrics: env.Metrics()})
+	s.runtimes = engines.NewRuntimes(engine.Config{
+		KeyMemory: cmp.Or(int64(s.cfg.KeyMemory), process.MemoryShare()), SeriesMemory: int64(s.cfg.SeriesMemory), Metrics: env.Metrics(),
+	})
 	if d := env.Liveness(); d != nil {
 		s.lives = func(node string) bool {
 			seems := d.State(node)

@@ -134,7 +134,7 @@ func (c *cluster) open(name string, fs vfs.FS) (*replica, error) {
 	})
 	for _, d := range c.shards {
 		s, err := shard.Open(d.ID, shard.Options{
-			Node: name, Epoch: d.Epoch, First: d.First, Voters: d.Replicas, Network: r.net,
+			Node: name, Epoch: d.Epoch, First: d.First, Last: d.Last, Voters: d.Replicas, Network: r.net,
 			DB: r.state, Log: r.log.Group(uint64(d.ID)), Oracle: c.oracle, Peers: r.api, Catalog: follower,
 			Tables: tables, Detector: detector, Logger: quiet, Metrics: c.metrics, Fatal: fatal, Config: cfg, Space: c.room,
 			Surveys: shard.NewTurn(),

@@ -107,7 +107,7 @@ func open(t testing.TB, fs vfs.FS, o *oracle, tune func(*shard.Config)) (*node, 
 	defer cancel()
 	for _, d := range snap.Shards() {
 		s, err := shard.Open(d.ID, shard.Options{
-			Node: "n1", Epoch: d.Epoch, First: d.First, DB: n.state, Log: n.log.Group(uint64(d.ID)),
+			Node: "n1", Epoch: d.Epoch, First: d.First, Last: d.Last, DB: n.state, Log: n.log.Group(uint64(d.ID)),
 			Oracle: o, Peers: n.api, Catalog: n.catalog, Tables: tables, Detector: detector,
 			Logger: quiet, Metrics: shard.NewMetrics(nil), Fatal: fatal, Config: cfg,
 		})

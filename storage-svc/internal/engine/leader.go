@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -11,6 +12,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
@@ -34,6 +37,8 @@ type Stateful interface {
 type Config struct {
 	// KeyMemory is the number of bytes that keyspaces may keep in memory.
 	KeyMemory int64
+	// SeriesMemory is the number of bytes that the series of time-series collections may take in memory.
+	SeriesMemory int64
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 }
@@ -51,7 +56,11 @@ type Runtime interface {
 type Epoch struct {
 	Shard       uint32
 	FirstVShard uint16
+	LastVShard  uint16
 	Host        Host
+	// Store has the applied state, except for writes that Host.WriteBehind has yet to flush.
+	Store  pebble.Reader
+	Logger *slog.Logger
 	// LostUntil is the latest time at which an earlier leader may have had state, which is now lost.
 	// It is zero unless the state is started directly after the election.
 	LostUntil time.Time
@@ -66,6 +75,12 @@ type Leader interface {
 	Execute(ctx context.Context, r Request) (*wire.ExecuteReply, error)
 	// Stop is called under the shard's mutex and must not block. Calls of Execute may still be running.
 	Stop()
+}
+
+// Forgetter is a Leader that must know when the shard removes all keys of a collection.
+type Forgetter interface {
+	// Forget is called under the shard's mutex, when the removal is proposed. It must not block.
+	Forget(id catalog.ID)
 }
 
 // ErrStopped is the error of a Leader whose epoch has ended. Request.Fail translates it for the client.
@@ -140,6 +155,28 @@ type Proposal struct {
 	ReadUnapplied bool
 	// Answer, unless nil, is stored with the idempotency key, for a client that lost the response.
 	Answer []byte
+	// Affected and Rows are stored in the same way. Rows is for a request that has no Answer.
+	Affected int64
+	Rows     *value.Batch
+
+	// Writes follow the buffered writes. A Leader that uses only these need not serialize its proposals.
+	Writes []Write
+	// Check, unless nil, is called under the shard's mutex just before the writes enter the log. An
+	// error from it fails the proposal.
+	Check func() error
+}
+
+// Write changes keys that keep no versions.
+type Write struct {
+	Prefix []byte
+	// Value is a value of package mvcc. If it is nil, the key is deleted.
+	Value []byte
+	// End, unless nil, makes the write delete all prefixes in [Prefix, End).
+	End []byte
+	// Stamped makes the shard replace the last eight bytes of Prefix with the next write stamp.
+	// Stamps increase in the order of the log, across leaders and splits. A shared value that a
+	// transaction writes is always stamped, when the transaction commits.
+	Stamped bool
 }
 
 // Request is one operation on its way through a Leader. It belongs to one goroutine.
@@ -171,10 +208,24 @@ type Request interface {
 
 	// Write evaluates the operation as a statement of its transaction, through Table.Writer.
 	Write(ctx context.Context) (*wire.ExecuteReply, error)
+	// WriteWith is Write with a Writer that the Leader has prepared. The request must have a transaction.
+	WriteWith(ctx context.Context, w Writer) (*wire.ExecuteReply, error)
 	// UndoWrite rolls that statement back.
 	UndoWrite()
 	// Uncommitted returns the writes of the request's transaction, newest first.
 	Uncommitted(ctx context.Context) ([]*mvcc.Layer, error)
+
+	// ResolveCommitted proposes the writes of prepared transactions that have committed to the
+	// collection, so that they precede this request's writes. It does not wait for undecided ones.
+	ResolveCommitted(ctx context.Context) error
+	// View returns the newest state of a collection that keeps no versions. The view has every write
+	// that was acknowledged before the call, and the earlier statements of the request's transaction.
+	// The caller closes it.
+	View(ctx context.Context) (*mvcc.View, error)
+	// Env returns the environment of the request's expressions.
+	Env(ctx context.Context) *expr.Ctx
+	// Budget returns the memory that the request may use for rows. The caller closes it.
+	Budget() *exec.Budget
 
 	// Park counts the request as waiting for an event, until Unpark.
 	Park()

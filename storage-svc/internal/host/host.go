@@ -120,7 +120,7 @@ func (h *Host) left(id uint32) bool {
 // start opens one replica.
 func (h *Host) start(ctx context.Context, d *catalog.Shard) error {
 	o := h.cfg.Shard
-	o.Node, o.Epoch, o.First, o.DB, o.Log = h.cfg.Node, d.Epoch, d.First, h.cfg.State, h.cfg.Log.Group(uint64(d.ID))
+	o.Node, o.Epoch, o.First, o.Last, o.DB, o.Log = h.cfg.Node, d.Epoch, d.First, d.Last, h.cfg.State, h.cfg.Log.Group(uint64(d.ID))
 	o.Voters, o.Join = d.Replicas, !d.On(h.cfg.Node)
 	left := h.left(d.ID)
 	if !left {

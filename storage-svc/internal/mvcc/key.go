@@ -28,6 +28,9 @@
 // UTC. A row's payload is its tuple, an entry's is the primary key of its row, a
 // claim's is the plan.Owner of its key, a sequence's is its sequence.State.
 //
+// Flag 8 marks a shared value, which concerns many vshards, so that a split copies it to both
+// halves. Only collections that keep no versions have such values.
+//
 // Intents do not lie among the versions: a transaction's mark holds them (see
 // package shard), and the leader keeps them in memory; those of a large
 // transaction have an Area.
@@ -69,6 +72,7 @@ const (
 	SysEarly   System = 8  // area(4) ...: a write of an undecided transaction, see Area
 	SysSplit   System = 9  // no key: how far the shard's split has come
 	SysBehind  System = 10 // no key: from which entry on keys of keyspaces may be missing
+	SysStamp   System = 11 // no key: the last write stamp that was assigned
 	SysLock    System = 16 // claim(8): a lock on a table or an advisory lock, in the shard of vshard 0
 )
 
@@ -196,7 +200,8 @@ var Comparer = func() *pebble.Comparer {
 const (
 	flagTombstone = 1 << 0
 	flagExpiry    = 1 << 1
-	flagsKnown    = flagTombstone | flagExpiry
+	flagShared    = 1 << 3
+	flagsKnown    = flagTombstone | flagExpiry | flagShared
 )
 
 // AppendValue appends a live value.
@@ -204,6 +209,15 @@ func AppendValue(dst []byte, vshard uint16, payload []byte) []byte {
 	dst = append(dst, 0, byte(vshard>>8), byte(vshard))
 	return append(dst, payload...)
 }
+
+// AppendShared begins a value that concerns all vshards of its shard. If a transaction writes the
+// value, vshard chooses the prepare record that holds it.
+func AppendShared(dst []byte, vshard uint16) []byte {
+	return append(dst, flagShared, byte(vshard>>8), byte(vshard))
+}
+
+// Shared reports whether a value of a collection begins as AppendShared writes it.
+func Shared(val []byte) bool { return len(val) > 0 && val[0]&flagShared != 0 }
 
 // AppendExpiring appends a value that is gone from expiry on.
 func AppendExpiring(dst []byte, vshard uint16, expiry int64, payload []byte) []byte {

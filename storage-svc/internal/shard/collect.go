@@ -10,6 +10,8 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/base/tso"
+	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/storage-svc/internal/engine/engines"
 	"nodedb.internal/storage-svc/internal/mvcc"
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
@@ -153,6 +155,9 @@ type collector struct {
 	horizon     uint64
 	next, upper []byte
 	expired     [][]byte // prefixes without versions, of the last portion
+
+	collection catalog.ID // of the last key
+	stateful   bool       // the engine of that collection is stateful
 }
 
 // expiredBy is the time of the horizon, in microseconds since 2000.
@@ -163,14 +168,22 @@ const (
 	portionDeletes = 2_000
 )
 
-// pastKeyspaces moves an iterator that stands somewhere over the keys of keyspaces, which have no versions
-// and expire by themselves.
-func (c *collector) pastKeyspaces(it *pebble.Iterator, ok bool) bool {
-	for ok && writebehind.Takes(it.Key()) {
-		_, upper := mvcc.KeyspaceBounds(c.s.id, mvcc.CollectionOf(it.Key()))
-		ok = it.SeekGE(upper)
+// skipStateful moves an iterator past the collections of stateful engines. Their keys have no
+// versions, and the engines expire them.
+func (c *collector) skipStateful(it *pebble.Iterator, ok bool) bool {
+	for ok && c.isStateful(it.Key()) {
+		_, upper := mvcc.CollectionSpan(c.s.id, mvcc.CollectionOf(it.Key()))
+		ok = it.SeekGE(mvcc.AppendBare(nil, upper))
 	}
 	return ok
+}
+
+func (c *collector) isStateful(key []byte) bool {
+	if id := mvcc.CollectionOf(key); id != c.collection {
+		d := c.s.opts.Catalog.Current().Collection(id)
+		c.collection, c.stateful = id, d != nil && engines.Stateful(d) != nil
+	}
+	return c.stateful || writebehind.Takes(key) // The catalog may not have a keyspace any more.
 }
 
 func (c *collector) portion() (done bool, err error) {
@@ -184,8 +197,8 @@ func (c *collector) portion() (done bool, err error) {
 	var prefix []byte
 	kept := false // the newest version at or below the horizon was seen
 	deleted := 0
-	ok := c.pastKeyspaces(it, it.First())
-	for n := 0; ok; ok = c.pastKeyspaces(it, it.Next()) {
+	ok := c.skipStateful(it, it.First())
+	for n := 0; ok; ok = c.skipStateful(it, it.Next()) {
 		k := it.Key()
 		p, ts, versioned := mvcc.Parse(k)
 		if !versioned || mvcc.CollectionOf(p) == 0 {

@@ -29,7 +29,7 @@
 //	floors        the oldest descriptors that may write          floor.go
 //	reads         views at a timestamp, past intents             read.go query.go view.go follow.go
 //	leases        who may use what was drawn of a sequence       sequence.go
-//	engineStates  state that engines keep at the leader          enginestate.go enginehost.go enginerequest.go
+//	engineStates  state that engines keep at the leader          enginestate.go enginehost.go enginerequest.go engineview.go
 //	leaderClock   the time that those engines see                leaderclock.go
 //	statistics    figures of tables, for planners                statistics.go figures.go
 //	drain         no new transactions, before the lead goes      drain.go

@@ -77,6 +77,11 @@ func (h *engineHost) Discard() {
 
 // add moves the buffered writes into a log entry. Caller holds Shard.mu, and leads.
 func (h *engineHost) add(p engine.Proposal) (*proposal, error) {
+	if p.Check != nil {
+		if err := p.Check(); err != nil {
+			return nil, err
+		}
+	}
 	ent, err := h.s.proposer.open()
 	if err != nil {
 		return nil, err
@@ -85,6 +90,9 @@ func (h *engineHost) add(p engine.Proposal) (*proposal, error) {
 	ent.data, ent.then, h.entry = append(ent.data, h.ops...), append(ent.then, p.Applied), ent.number
 	h.s.proposer.grown(ent, before)
 	h.Discard()
+	for i := range p.Writes {
+		h.s.proposer.addWrite(ent, &p.Writes[i])
+	}
 	return ent, nil
 }
 

@@ -84,7 +84,7 @@ func (r *engineRequest) Propose(p engine.Proposal) error {
 		return err
 	}
 	if r.idempotent && r.req.Idempotency.Given() {
-		s.outcomes.remember(ent, r.req.Idempotency, &wire.ExecuteReply{}, bytesRow(p.Answer))
+		s.outcomes.remember(ent, r.req.Idempotency, &wire.ExecuteReply{Affected: p.Affected}, cmp.Or(bytesRow(p.Answer), p.Rows))
 	}
 	r.cmd, r.wrote = newCommand(), true
 	r.cmd.durable = !p.AwaitApply
@@ -158,6 +158,15 @@ func (r *engineRequest) Write(ctx context.Context) (*wire.ExecuteReply, error) {
 		return r.host.s.write(ctx, r.req, nil)
 	}
 	return r.host.s.write(ctx, r.req, r.Send)
+}
+
+func (r *engineRequest) WriteWith(ctx context.Context, w engine.Writer) (*wire.ExecuteReply, error) {
+	st := &statement{
+		s: r.host.s, req: r.req, op: r.req.Op, about: r.req.Op.About(), table: r.table,
+		w: w, result: w.Result(), versioned: r.desc.Versioned(),
+	}
+	reply, err := st.run(ctx)
+	return st.answer(ctx, reply, err, r.Send)
 }
 
 func (r *engineRequest) UndoWrite() {

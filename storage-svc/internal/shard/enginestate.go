@@ -29,7 +29,7 @@ type engineStates []*engineState
 
 func newEngineStates(s *Shard, runtimes []engines.Runtime) (all engineStates) {
 	if runtimes == nil {
-		runtimes = engines.NewRuntimes(engine.Config{KeyMemory: 1 << 30})
+		runtimes = engines.NewRuntimes(engine.Config{KeyMemory: 1 << 30, SeriesMemory: 1 << 30})
 	}
 	for _, r := range runtimes {
 		all = append(all, &engineState{s: s, runtime: r, stopped: time.Now()})
@@ -81,6 +81,18 @@ func (all engineStates) endRun() {
 	}
 }
 
+// forget reports to the running engines that the keys of a collection are being removed. Caller holds Shard.mu.
+func (all engineStates) forget(id catalog.ID) {
+	for _, e := range all {
+		if e.host == nil {
+			continue
+		}
+		if f, ok := e.host.leader.(engine.Forgetter); ok {
+			f.Forget(id)
+		}
+	}
+}
+
 // collections returns the engine's collections that may have data here. Caller holds Shard.mu.
 func (e *engineState) collections() []*catalog.Collection {
 	if snap := e.s.opts.Catalog.Current(); snap.Version != e.version {
@@ -98,7 +110,10 @@ func (e *engineState) collections() []*catalog.Collection {
 func (e *engineState) start(lostUntil time.Time) *engineHost {
 	if s := e.s; e.host == nil {
 		e.host = &engineHost{s: s, state: e, run: s.lead.run}
-		e.host.leader = e.runtime.Start(s.ctx, engine.Epoch{Shard: s.id, FirstVShard: s.opts.First, Host: e.host, LostUntil: lostUntil, Go: s.tasks.Go})
+		e.host.leader = e.runtime.Start(s.ctx, engine.Epoch{
+			Shard: s.id, FirstVShard: s.opts.First, LastVShard: s.opts.Last,
+			Host: e.host, Store: s.db, Logger: s.log, LostUntil: lostUntil, Go: s.tasks.Go,
+		})
 	}
 	return e.host
 }

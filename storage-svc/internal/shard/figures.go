@@ -85,14 +85,23 @@ func (b *figureBook) count(batch *pebble.Batch) {
 		return
 	}
 	for r := batch.Reader(); ; {
-		_, key, _, ok, _ := r.Next() // a fault shows when the batch is applied
+		kind, key, val, ok, _ := r.Next() // a fault shows when the batch is applied
 		if !ok {
 			return
 		}
 		if prefix, _, ok := mvcc.Parse(key); ok && mvcc.IndexOf(prefix) == 0 {
 			if f := b.tables[mvcc.CollectionOf(prefix)]; f != nil {
-				f.changes.Add(1)
+				f.changes.Add(estimateRows(kind, val))
 			}
 		}
 	}
+}
+
+// estimateRows returns about how many rows a write changes. Only a shared value holds more than one.
+func estimateRows(kind pebble.InternalKeyKind, val []byte) int64 {
+	const bytesPerRow = 32
+	if kind == pebble.InternalKeyKindSet && mvcc.Shared(val) {
+		return 1 + int64(len(val)/bytesPerRow)
+	}
+	return 1
 }

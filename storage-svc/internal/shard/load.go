@@ -18,6 +18,7 @@ type loaded struct {
 	prepared map[plan.TxnID]*prepared
 	floors   map[catalog.ID]uint32
 	horizon  uint64
+	stamp    uint64 // the last write stamp
 	areas    map[uint32]*area
 	open     []uint32 // areas without their overlay
 	outcomes map[[16]byte]lastOutcome
@@ -92,6 +93,9 @@ func (ld *lead) load() (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
+	if l.stamp, err = s.appliedWriteStamp(); err != nil {
+		return nil, err
+	}
 	if l.claims, err = ld.loadClaims(); err != nil {
 		return nil, err
 	}
@@ -139,6 +143,7 @@ func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) erro
 func (ld *lead) adopt(l *loaded) {
 	s := ld.s
 	s.floors.of, s.cleaner.horizon, s.outcomes.last = l.floors, l.horizon, l.outcomes
+	s.proposer.writeStamp = l.stamp
 	s.engines.endRun()
 	s.keeper.close()
 	s.keeper = newKeeper(s, l.claims)

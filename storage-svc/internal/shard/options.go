@@ -55,6 +55,7 @@ type Options struct {
 	// Network reaches the other replicas; nil where there are none.
 	Network  *raftnet.Network
 	First    uint16 // its first vshard
+	Last     uint16 // its last vshard
 	DB       *state.Store
 	Log      *raftlog.Group
 	Oracle   Oracle

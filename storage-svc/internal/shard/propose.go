@@ -43,6 +43,8 @@ type proposer struct {
 	queued  int64       // bytes of queue
 	pending mvcc.Layer  // what queue and flying write
 	key     []byte
+	// writeStamp is the last one that was assigned; see writestamp.go.
+	writeStamp uint64
 	// lastLen is about how long the longest of the last entries was: the next gets as much memory at once.
 	lastLen int
 	// lingering kicks the proposer for an entry that nobody waits for.
@@ -136,6 +138,10 @@ func (pr *proposer) setQuiet(e *proposal, prefix, val []byte) {
 // set adds a versioned or unversioned write of a collection to e. ts is the
 // commit timestamp. Caller holds Shard.mu.
 func (pr *proposer) set(e *proposal, prefix, val []byte, ts uint64, versioned bool) {
+	if mvcc.Shared(val) {
+		pr.setStamped(e, prefix, val)
+		return
+	}
 	v := mvcc.Version{TS: ts, Value: val, Number: e.number}
 	if !versioned {
 		v.TS = unversionedT

@@ -101,6 +101,7 @@ func (cl *cleaner) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, build
 	if building.ID != 0 {
 		s.floors.set(ent, building.ID, building.Version)
 	}
+	s.engines.forget(mvcc.CollectionOf(lower))
 	s.proposer.deleteRange(ent, mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
 	cmd := newCommand()
 	s.proposer.submit(ent, cmd)

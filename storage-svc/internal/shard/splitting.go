@@ -200,7 +200,7 @@ func (x *splitting) give(b *pebble.Batch, key, val []byte) error {
 }
 
 // each calls f for the new shards that a key belongs to: by its vshard, or, where it
-// has none or is removed, both. What belongs to undecided transactions, and to this
+// has none, is shared or is removed, both. What belongs to undecided transactions, and to this
 // replica, stays: there is none of the former at the cut.
 func (x *splitting) each(key, val []byte, f func(shard uint32) error) error {
 	vshard, both := uint16(0), val == nil
@@ -209,11 +209,11 @@ func (x *splitting) each(key, val []byte, f func(shard uint32) error) error {
 			if err := mvcc.CheckValue(val); err != nil {
 				return err
 			}
-			vshard = mvcc.Version{Value: val}.VShard()
+			vshard, both = mvcc.Version{Value: val}.VShard(), mvcc.Shared(val)
 		}
 	} else {
 		switch mvcc.System(mvcc.IndexOf(key)) {
-		case mvcc.SysFloor, mvcc.SysOutcome, mvcc.SysHorizon:
+		case mvcc.SysFloor, mvcc.SysOutcome, mvcc.SysHorizon, mvcc.SysStamp:
 			both = true
 		case mvcc.SysLock: // of vshard 0
 		case mvcc.SysRecord:
