@@ -3,6 +3,7 @@
 #   psql -h localhost -p 6432 -U nodedb nodedb    (password: docker compose exec membership-1 nodedb password)
 #   http://localhost:6480/ (console, HTTP, WebSocket) and nodedb://localhost:6433, from this machine only
 #   redis-cli -p 6381 --askpass, likewise
+#   http://localhost:8086/write (InfluxDB line protocol), likewise
 #   grpcurl -cacert deploy/certs/ca.crt -cert deploy/certs/admin.crt -key deploy/certs/admin.key localhost:7400 list
 #
 # How many storage processes there are is NODEDB_STORAGE, kept in the file .env: the next
@@ -109,9 +110,9 @@ services:
   frontend-svc:
     <<: *nodedb
     depends_on: *joins
-    command: [frontend-svc, --pg-addr, ":6432", --native-addr, ":6433", --http-addr, ":6480", --http-hosts, frontend-svc, --resp-addr, ":6381"]
+    command: [frontend-svc, --pg-addr, ":6432", --native-addr, ":6433", --http-addr, ":6480", --http-hosts, frontend-svc, --resp-addr, ":6381", --ilp-addr, ":8086"]
     environment: *join
-    ports: ["6432:6432", "127.0.0.1:6433:6433", "127.0.0.1:6480:6480", "127.0.0.1:6381:6381"]
+    ports: ["6432:6432", "127.0.0.1:6433:6433", "127.0.0.1:6480:6480", "127.0.0.1:6381:6381", "127.0.0.1:8086:8086"]
     volumes: ["frontend-certs:/certs:ro", "frontend:/var/lib/nodedb"]
 
 volumes:

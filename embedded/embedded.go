@@ -158,8 +158,8 @@ func Password(dir string) (string, error) {
 // SQLAddr is the address for PostgreSQL clients: host:port.
 func (db *DB) SQLAddr() string { return db.services.Frontend.PGAddr().String() }
 
-// Addr is the address, host:port, for clients of a protocol: "pgwire", "native", "http" or "resp";
-// empty if there is none.
+// Addr is the address, host:port, for clients of a protocol: "pgwire", "native", "http", "resp" or
+// "ilp"; empty if there is none.
 func (db *DB) Addr(protocol string) string {
 	if addr := db.services.Frontend.Addr(protocol); addr != nil {
 		return addr.String()

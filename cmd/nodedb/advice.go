@@ -42,7 +42,7 @@ func adviseStart(err error, dir string) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &advised{err, "Another process has this address, perhaps a NodeDB that still runs. Choose others with --listen and --metrics (empty: none). " +
-			"One on port 6432 also has 6433, 6480 and 6381, unless --native-addr, --http-addr and --resp-addr say otherwise."}
+			"One on port 6432 also has 6433, 6480, 6381 and 8086, unless --native-addr, --http-addr, --resp-addr and --ilp-addr say otherwise."}
 	case errors.Is(err, process.ErrLocked):
 		return err // it says so itself
 	case errors.Is(err, process.ErrForeign):

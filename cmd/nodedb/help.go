@@ -16,7 +16,7 @@ const (
 )
 
 // commonFlags are the settings that most users need. Help shows them first.
-var commonFlags = []string{"config", "data", "log-level", "cluster", "join", "advertise", "certs", "pg-addr", "native-addr", "http-addr", "resp-addr"}
+var commonFlags = []string{"config", "data", "log-level", "cluster", "join", "advertise", "certs", "pg-addr", "native-addr", "http-addr", "resp-addr", "ilp-addr"}
 
 // groupFlagsInHelp makes the help of a server command list its flags by subject.
 func groupFlagsInHelp(cmd *cobra.Command) {

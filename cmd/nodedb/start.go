@@ -90,6 +90,9 @@ func banner(door func(protocol string) net.Addr, dir, metrics string) {
 		host, port, _ := net.SplitHostPort(addr.String())
 		fmt.Printf("  %sredis-cli -h %s -p %s\n", password("REDISCLI_AUTH"), host, port)
 	}
+	if addr := door("ilp"); addr != nil {
+		fmt.Printf("  http://%s/write, /api/v2/write (InfluxDB line protocol)\n", addr)
+	}
 	if metrics != "" {
 		fmt.Printf("  http://%s/readyz, /metrics\n", metrics)
 	}

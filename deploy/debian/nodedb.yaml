@@ -7,3 +7,4 @@ data: /var/lib/nodedb
 # resp-addr: 0.0.0.0:6381
 # http-addr: 0.0.0.0:6480
 # native-addr: 0.0.0.0:6433
+# ilp-addr: 0.0.0.0:8086

@@ -5,6 +5,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/issuer"
 	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/listener/ilp"
 	"nodedb.internal/frontend-svc/internal/listener/native"
 	"nodedb.internal/frontend-svc/internal/listener/pgwire"
 	"nodedb.internal/frontend-svc/internal/listener/resp"
@@ -18,6 +19,7 @@ type Config struct {
 	Native listener.Config
 	HTTP   web.Config
 	RESP   resp.Config
+	ILP    ilp.Config
 	Login  listener.LoginConfig
 	// TLS offers encryption. CertFile and KeyFile name the certificate; without
 	// them the frontend makes one of its own at its first start.
@@ -27,7 +29,7 @@ type Config struct {
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
-	c := Config{HTTP: web.DefaultConfig(), RESP: resp.DefaultConfig(), TLS: true}
+	c := Config{HTTP: web.DefaultConfig(), RESP: resp.DefaultConfig(), ILP: ilp.DefaultConfig(), TLS: true}
 	c.PG = listener.DefaultConfig()
 	c.PG.Addr = "127.0.0.1:6432"
 	c.Native = listener.DefaultConfig()
@@ -67,6 +69,7 @@ func (f *Frontend) Configure(set *config.Set) {
 	c.Native.ConfigureMessageTimeout(native.Protocol, set)
 	c.HTTP.Configure(set)
 	c.RESP.Configure(set)
+	c.ILP.Configure(set)
 	c.Login.Configure(set)
 	set.Bool(&c.TLS, "pg-tls", "offer encryption, to the clients of all protocols")
 	set.String(&c.CertFile, "pg-tls-cert", "file with the certificate, PEM; empty: make one")

@@ -12,6 +12,7 @@ import (
 
 	"nodedb.internal/frontend-svc/internal/console"
 	"nodedb.internal/frontend-svc/internal/listener"
+	"nodedb.internal/frontend-svc/internal/listener/ilp"
 	"nodedb.internal/frontend-svc/internal/listener/native"
 	"nodedb.internal/frontend-svc/internal/listener/pgwire"
 	"nodedb.internal/frontend-svc/internal/listener/resp"
@@ -43,6 +44,9 @@ func (c *Config) doors() []door {
 		{resp.Protocol, &c.RESP.Config, func(env *process.Env, o listener.Options) (*listener.Door, error) {
 			return resp.New(c.RESP, o, env.Catalog())
 		}},
+		{ilp.Protocol, &c.ILP.Config, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
+			return ilp.New(c.ILP, o)
+		}},
 	}
 }
 
@@ -64,7 +68,7 @@ func (c *Config) addrs(d door, clustered bool) []string {
 }
 
 // Addr returns the address of the door whose protocol has that name: "pgwire", "native",
-// "http" or "resp". It is nil before Boot has passed, and for a door that is off.
+// "http", "resp" or "ilp". It is nil before Boot has passed, and for a door that is off.
 func (f *Frontend) Addr(name string) net.Addr {
 	if d := f.door(name); d != nil {
 		return d.Addr()

@@ -27,6 +27,9 @@ type Options struct {
 	Precision time.Duration
 	// Now is the time of lines without a timestamp. It is truncated to Precision.
 	Now time.Time
+	// Account, if not nil, receives the result of Parser.Bytes each time that Read has parsed more
+	// input. Its error stops Read.
+	Account func(bytes int) error
 }
 
 // ParsePrecision returns the unit that a name of InfluxDB 1 or 2 stands for. The empty name
@@ -58,6 +61,9 @@ func Read(src io.Reader, o Options, store func(*Chunk) error) error {
 		readErr := p.Fill(src)
 		if readErr == io.EOF {
 			p.Finish()
+		}
+		if o.Account != nil && readErr == nil {
+			readErr = o.Account(p.Bytes())
 		}
 		for p.Full() || readErr != nil && !p.Empty() {
 			if err := store(p.Take()); err != nil {
@@ -127,6 +133,9 @@ func (p *Parser) Full() bool { return p.chunk.full }
 
 // Empty reports whether the chunk has neither points nor rejected lines.
 func (p *Parser) Empty() bool { return p.chunk.Points+p.chunk.Rejected == 0 }
+
+// Bytes returns the approximate memory of the chunk and of the buffer for input.
+func (p *Parser) Bytes() int { return p.chunk.bytes + len(p.buf) }
 
 // Take returns the chunk and starts the next one with the lines that have already been read. The
 // next chunk may therefore be full at once.

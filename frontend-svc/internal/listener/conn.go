@@ -47,6 +47,7 @@ type Conn struct {
 	// arrived has to make progress, or zero if there is no such deadline.
 	awaiting   Wait
 	messageDue time.Time
+	inputEnded bool // see InputEnded
 
 	// Of its start; the door's mutex guards them.
 	from       netip.Prefix // the client's network

@@ -2,9 +2,12 @@ package listener
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"regexp"
+	"slices"
 	"sync"
 	"time"
 )
@@ -24,7 +27,13 @@ func ConnOf(ctx context.Context) *Conn { return ctx.Value(connKey{}).(*Conn) }
 // Register of ConnOf its requests, and bounds their bodies. If it hijacks a connection
 // it watches Draining, and closes it.
 func NewHTTP(p Protocol, cfg Config, o Options, h http.Handler) (*Door, error) {
-	in := &handover{conns: make(chan net.Conn), closed: make(chan struct{})}
+	return NewHTTPOrPlain(p, cfg, o, h, nil)
+}
+
+// NewHTTPOrPlain is NewHTTP for a port that also accepts a protocol of text lines. If the first
+// line of a connection is not an HTTP request, plain serves the connection from its first byte.
+func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain func(*Conn)) (*Door, error) {
+	in := &handover{plain: plain, conns: make(chan net.Conn), closed: make(chan struct{})}
 	d, err := New(p, cfg, o, in.serve)
 	if err != nil {
 		return nil, err
@@ -62,6 +71,7 @@ func NewHTTP(p Protocol, cfg Config, o Options, h http.Handler) (*Door, error) {
 // handover is the net.Listener through which net/http gets a door's connections.
 type handover struct {
 	door   *Door
+	plain  func(*Conn) // nil if the port accepts only HTTP
 	conns  chan net.Conn
 	closed chan struct{}
 }
@@ -70,11 +80,41 @@ func (h *handover) serve(c *Conn) {
 	if c.Sniff() != nil {
 		return
 	}
+	if h.plain != nil {
+		line, err := c.peekLine()
+		if err != nil {
+			return
+		}
+		if !requestLine.Match(line) {
+			h.plain(c)
+			return
+		}
+	}
 	c.SetWriteDeadline(time.Time{})
 	c.patience = c.Door.Config.WriteTimeout
 	back := make(chan struct{})
 	h.conns <- &lent{Conn: c, giveBack: sync.OnceFunc(func() { close(back) })}
 	<-back
+}
+
+// requestLine matches the first line of an HTTP request, or its beginning if it is incomplete.
+var requestLine = regexp.MustCompile(`^[A-Za-z]+ ([^ \n]+ HTTP/\d\.\d\r?\n|/[^\n]*$)`)
+
+// peekLine returns the beginning of the input without consuming it. It reads until it has a
+// newline, the end of the input, or maxHeader bytes.
+func (c *Conn) peekLine() ([]byte, error) {
+	var head []byte
+	for complete := false; !complete && len(head) < maxHeader; {
+		head = slices.Grow(head, 512)
+		fresh := head[len(head):cap(head)]
+		n, err := c.Conn.Read(fresh)
+		if err != nil && err != io.EOF {
+			return nil, err
+		}
+		head, complete = head[:len(head)+n], err == io.EOF || slices.Contains(fresh[:n], '\n')
+	}
+	c.Conn = &prefixed{Conn: c.Conn, first: head}
+	return head, nil
 }
 
 // Accept returns the next connection that has sent something.

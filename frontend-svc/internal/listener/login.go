@@ -95,6 +95,22 @@ func (c *Conn) Login(ctx context.Context, user, secret string) (*security.Login,
 	return login, err
 }
 
+// Trust logs the client in as a user that the operator has configured for clients that cannot send
+// credentials. The login rules must allow that user a password from the client's address.
+func (c *Conn) Trust(user string) (*security.Login, error) {
+	cl, err := c.Claim(user)
+	if err != nil {
+		return nil, err
+	}
+	if cl.login.Method != catalog.ByPassword {
+		return nil, dberr.New(dberr.InvalidAuthorization, "%.63q names an API key, not a role", user)
+	}
+	if !cl.Challenges() {
+		return nil, cl.otherMethod(catalog.ByPassword)
+	}
+	return cl.admit()
+}
+
 // ClientKey is Login for a password or an API key. It returns the client's key of SCRAM too, which
 // must not be changed.
 func (c *Conn) ClientKey(ctx context.Context, user, secret string) (*security.Login, []byte, error) {

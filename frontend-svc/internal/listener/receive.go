@@ -3,6 +3,7 @@ package listener
 import (
 	"cmp"
 	"errors"
+	"io"
 	"os"
 	"time"
 
@@ -122,12 +123,17 @@ func (c *Conn) ReceiveBytes(b []byte, w Wait) (int, error) {
 		case n > 0:
 			return n, nil
 		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
+			c.inputEnded = err == io.EOF
 			return 0, ErrQuiet
 		case !w.Until.IsZero() && !time.Now().Before(w.Until):
 			return 0, w.Late
 		}
 	}
 }
+
+// InputEnded reports whether ReceiveBytes failed because the client closed its side in an orderly
+// way, and not because the connection broke.
+func (c *Conn) InputEnded() bool { return c.inputEnded }
 
 // HungUp reports whether the client has closed its side, as far as the system tells.
 func (c *Conn) HungUp() bool { return hungUp(c.raw) }
