@@ -36,9 +36,9 @@ const (
 
 // Selection has the conditions of a scan that need not be evaluated for each row.
 type Selection struct {
-	// Policy and Groups are conditions on the group columns among those of the plan.Source. Either may
-	// be nil. The engine must evaluate Groups and the source only where Policy is true.
-	Policy, Groups expr.Expr
+	// Policy and Groups are conditions on the group columns among those of the plan.Source. The engine
+	// must evaluate Groups and the source only where all of Policy is true.
+	Policy, Groups []expr.Expr
 	Bounds         []Bound
 }
 

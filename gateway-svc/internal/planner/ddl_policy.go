@@ -150,10 +150,15 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 	own.beginDefinition() // nothing is read: no policy applies, and views stay whole
 	table := &ast.Table{Name: ast.Name{At: -1, Schema: c.Schema, Name: c.Name}}
 	s := &scope{parent: &scope{}, clause: clausePolicy}
-	if _, err := own.from(s, []ast.TableExpr{table}); err != nil {
+	rows, err := own.from(s, []ast.TableExpr{table})
+	if err != nil {
 		return nil, err
 	}
-	if _, err := own.condition(s, cond, "POLICY"); err != nil { // for the words of errors
+	x, err := own.condition(s, cond, "POLICY") // for the words of errors
+	if err != nil {
+		return nil, err
+	}
+	if err := own.checkEnginePolicy(c, rows.Columns(), x); err != nil {
 		return nil, err
 	}
 	own = newBinder(b.Context, b.text)

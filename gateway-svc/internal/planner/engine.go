@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -43,6 +44,24 @@ func (b *binder) checkEngineRules(changes []*catalog.Change) error {
 			if err := c.CheckAction(&x.AlterCollection.Actions[i]); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// checkEnginePolicy refuses a policy that an engine.Selector cannot evaluate for whole groups of rows. The
+// catalog's rules check the columns that a policy names, but they cannot see a reference to the whole row.
+func (b *binder) checkEnginePolicy(c *catalog.Collection, row []logical.Column, cond expr.Expr) error {
+	e, ok := engines.Of(c).(engine.Selector)
+	if !ok {
+		return nil
+	}
+	var used logical.ColumnSet
+	b.opt.AddUsedColumns(&used, cond)
+	for _, col := range row {
+		if def := c.Column(col.Attr); def != nil && used.Has(col.ID) && e.ColumnKind(def) != engine.GroupColumn {
+			return b.unsupported(-1, "a policy on %s collection \"%s\" cannot refer to column \"%s\"", c.Engine.Noun(), c.Name, def.Name).
+				WithHint("Use only tags.")
 		}
 	}
 	return nil

@@ -44,12 +44,14 @@ const matrixObjects = `
 	CREATE COLLECTION docs;
 	CREATE COLLECTION kv TYPE KEY_VALUE (key text PRIMARY KEY, v text);
 	CREATE COLLECTION plain_kv TYPE KEY_VALUE (key text PRIMARY KEY, v text);
+	CREATE TIMESERIES ts (time timestamptz DEFAULT now(), v text TAG, n float8);
 	CREATE TABLE plain (id int PRIMARY KEY);
 	CREATE SEQUENCE s;
 	CREATE TYPE e AS ENUM ('a');
 	INSERT INTO t VALUES (1, 'open'), (2, 'secret');
 	INSERT INTO docs [{id: '1', v: 'open'}, {id: '2', v: 'secret'}];
 	INSERT INTO kv VALUES ('1', 'open'), ('2', 'secret');
+	INSERT INTO ts (v) VALUES ('open'), ('secret');
 	CREATE VIEW invoked WITH (security_invoker) AS SELECT * FROM t;
 	CREATE VIEW shown AS SELECT id FROM t;
 	CREATE MATERIALIZED VIEW kept AS SELECT id FROM t;
@@ -68,7 +70,7 @@ func matrix(t *testing.T) *server {
 			admin.must(t, "CREATE USER "+c.user+" PASSWORD '"+password+"'")
 		}
 		admin.must(t, matrixObjects)
-		for _, table := range []string{"t", "docs", "kv"} {
+		for _, table := range []string{"t", "docs", "kv", "ts"} {
 			admin.must(t, fmt.Sprintf(`ALTER TABLE %s ENABLE ROW LEVEL SECURITY;
 				CREATE POLICY p ON %[1]s USING (current_user <> 'm_policy' OR v = 'open')`, table))
 		}
@@ -86,6 +88,7 @@ var statements = map[string]map[string]who{
 		"TABLE m.shown": granted, "TABLE m.kept": granted, "!SELECT * FROM m.t AS OF SYSTEM TIME '-1 ms'": granted,
 		"TABLE m.s": granted, "SELECT nextval('m.' || 's')": granted, "SELECT setval('m.s', 1)": granted,
 		"WITH gone AS (DELETE FROM m.t RETURNING v) TABLE gone": granted, "SELECT * INTO m.made FROM m.t": owner,
+		"TABLE m.ts": granted, "SELECT max(v) FROM m.ts": granted, "SELECT DISTINCT v FROM m.ts": granted, "TABLE nodedb_series_columns": anybody,
 	},
 	"Insert": {
 		"INSERT INTO m.t VALUES (3, 'open')": granted, "INSERT INTO m.t VALUES (3, 'other')": unlimited,
@@ -93,13 +96,14 @@ var statements = map[string]map[string]who{
 		"UPSERT INTO m.t VALUES (1, 'open')": granted, "UPSERT INTO m.t VALUES (2, 'open')": unlimited,
 		"UPSERT INTO m.kv VALUES ('2', 'open')":                                                 unlimited,
 		"INSERT INTO m.t VALUES (2, 'open') ON CONFLICT (id) DO UPDATE SET v = t.v RETURNING v": unlimited,
+		"INSERT INTO m.ts (v) VALUES ('open')":                                                  granted, "INSERT INTO m.ts (v) VALUES ('other')": unlimited,
 	},
 	"Update":   {"UPDATE m.t SET v = v RETURNING v": granted, "UPDATE m.t SET id = id + 10": granted, "UPDATE m.invoked SET v = v RETURNING v": granted},
-	"Delete":   {"DELETE FROM m.t RETURNING v": granted, "DELETE FROM m.kv WHERE key = '1'": granted},
+	"Delete":   {"DELETE FROM m.t RETURNING v": granted, "DELETE FROM m.kv WHERE key = '1'": granted, "DELETE FROM m.ts": granted},
 	"Merge":    {"MERGE INTO m.t USING (SELECT 1 AS id) s ON t.id = s.id WHEN MATCHED THEN DELETE": granted},
-	"Truncate": {"TRUNCATE m.t": granted, "!TRUNCATE m.plain": granted},
-	"Copy":     {"COPY m.t TO STDOUT": granted, "COPY (TABLE m.t) TO STDOUT": granted, "COPY m.t TO '/dev/null'": nobody},
-	"Explain":  {"EXPLAIN TABLE m.t": granted, "EXPLAIN ANALYZE DELETE FROM m.t": granted},
+	"Truncate": {"TRUNCATE m.t": granted, "!TRUNCATE m.plain": granted, "TRUNCATE m.ts": granted},
+	"Copy":     {"COPY m.t TO STDOUT": granted, "COPY m.ts TO STDOUT": granted, "COPY (TABLE m.t) TO STDOUT": granted, "COPY m.t TO '/dev/null'": nobody},
+	"Explain":  {"EXPLAIN TABLE m.t": granted, "EXPLAIN ANALYZE DELETE FROM m.t": granted, "EXPLAIN ANALYZE TABLE m.ts": granted},
 
 	"Prepare":       {"PREPARE p AS TABLE m.t": anybody},
 	"Execute":       {"PREPARE p AS TABLE m.t; EXECUTE p": granted},
@@ -132,7 +136,7 @@ var statements = map[string]map[string]who{
 	"Call":        {"CALL p()": nobody},
 	"Unsupported": {"CLUSTER m.t": nobody},
 
-	"CreateTable":     {"CREATE TABLE m.made (id int)": owner, "CREATE TABLE public.made (id int)": superuser},
+	"CreateTable":     {"CREATE TABLE m.made (id int)": owner, "CREATE TIMESERIES m.made (time timestamptz)": owner, "CREATE TABLE public.made (id int)": superuser},
 	"CreateTableAs":   {"CREATE TEMP TABLE made AS TABLE m.t; TABLE made": granted, "CREATE MATERIALIZED VIEW m.made AS SELECT 1": owner},
 	"CreateView":      {"CREATE VIEW m.made AS SELECT 1": owner, "CREATE TEMP VIEW made AS TABLE m.t; TABLE made": granted},
 	"CreateIndex":     {"CREATE INDEX ON m.plain (id)": owner},
@@ -145,11 +149,11 @@ var statements = map[string]map[string]who{
 	"CreateDomain":    {"CREATE DOMAIN m.made AS int": owner},
 	"AlterType":       {"ALTER TYPE m.e ADD VALUE 'b'": owner},
 	"CreateExtension": {"CREATE EXTENSION pgcrypto": superuser},
-	"AlterTable":      {"ALTER TABLE m.plain ADD n int": owner},
+	"AlterTable":      {"ALTER TABLE m.plain ADD n int": owner, "ALTER TIMESERIES m.ts SET (max_series = 5)": owner},
 	"Rename":          {"ALTER TABLE m.plain RENAME TO made": owner},
 	"Comment":         {"COMMENT ON TABLE m.t IS 'mine'": owner},
 	"Refresh":         {"REFRESH MATERIALIZED VIEW m.kept": owner},
-	"Drop":            {"DROP TABLE m.plain": owner},
+	"Drop":            {"DROP TABLE m.plain": owner, "DROP TIMESERIES m.ts": owner},
 
 	"CreateKey":       {"CREATE API KEY made ROLE m_owner": superuser},
 	"DropKey":         {"DROP API KEY made": superuser},

@@ -15,6 +15,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
+	"nodedb.internal/services/sql/series"
 )
 
 // operation is a row of the matrix for what storage is asked: by a statement that has a privilege,
@@ -32,17 +33,19 @@ func operations(t plan.Table) (all []operation) {
 			&plan.PointGet{Source: source}, &plan.Scan{Source: source}, &plan.RangeScan{Source: source}, &plan.IndexLookup{Source: source},
 			&plan.Expand{Source: source}, &plan.Owners{Table: t}, &plan.KVGet{Table: t}, &plan.KVScan{Table: t},
 			&plan.KeyspaceRun{Table: t, Rights: catalog.SelectRight}, &plan.KeyspaceAwait{Table: t}, &plan.KeyspaceGet{Table: t}, &plan.KeyspaceScan{Table: t},
+			&plan.SeriesScan{Source: source},
 		},
 		catalog.InsertRight: {
 			&plan.PointInsert{Write: write}, &plan.PointUpsert{Write: write}, &plan.BatchInsert{Write: write}, &plan.Claim{Table: t},
 			&plan.KVPut{Table: t}, &plan.Bundle{Ops: []plan.Op{&plan.BatchInsert{Write: write}, &plan.Claim{Table: t}}},
+			&plan.Ingest{Table: t, Rows: &series.Batch{}},
 		},
 		catalog.UpdateRight: {
 			&plan.PointUpdate{Update: plan.Update{Source: source}}, &plan.BulkUpdate{Update: plan.Update{Source: source}},
 			&plan.Scan{Source: plan.Source{Table: t, Lock: plan.ForShare}},
 			&plan.KeyspaceLend{Table: t}, &plan.KeyspaceStore{Table: t},
 		},
-		catalog.DeleteRight:   {&plan.PointDelete{Source: source}, &plan.BulkDelete{Source: source}, &plan.KVDelete{Table: t}},
+		catalog.DeleteRight:   {&plan.PointDelete{Source: source}, &plan.BulkDelete{Source: source}, &plan.KVDelete{Table: t}, &plan.SeriesDelete{Source: source}},
 		catalog.TruncateRight: {&plan.Truncate{Table: t}},
 		0: {
 			&plan.Statistics{Table: t}, &plan.Size{}, &plan.Locking{}, &plan.Feed{},

@@ -10,23 +10,57 @@ import (
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
+	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
 )
 
 // PlanSelection reads with plan.SeriesScan.
-func (Engine) PlanSelection(s *engine.Selection) physical.Selection { return scan{s} }
-
-type scan struct{ selection *engine.Selection }
-
-func (s scan) Explain(n *physical.ExplainNode) {
-	n.Name = "series scan"
-	explainSelection(n, s.selection)
+func (Engine) PlanSelection(s *engine.Selection) physical.Selection {
+	n := &scan{selection: &engine.Selection{Policy: s.Policy, Bounds: s.Bounds}}
+	for _, cond := range s.Groups {
+		if castsTag(cond) {
+			n.perRow = append(n.perRow, cond)
+		} else {
+			n.selection.Groups = append(n.selection.Groups, cond)
+		}
+	}
+	return n
 }
 
-func (s scan) Open(ctx context.Context, x *physical.Execution, r *physical.Read, src plan.Source) (exec.Operator, error) {
+// castsTag reports whether a condition converts a tag to another type. Such a condition is evaluated per
+// row, because shards also know series whose rows were deleted or rolled back. A value that cannot be
+// converted would otherwise fail the query even after its rows are gone.
+func castsTag(cond expr.Expr) (found bool) {
+	expr.Walk(cond, func(x expr.Expr) bool {
+		if cast, ok := x.(*expr.Cast); ok && !cast.To.Kind.Textual() {
+			expr.Columns(cast.X, func(*expr.Column) { found = true })
+		}
+		return !found
+	})
+	return found
+}
+
+type scan struct {
+	selection *engine.Selection
+	perRow    []expr.Expr // conditions on tags that are added to the filter
+}
+
+func (s *scan) Explain(n *physical.ExplainNode) {
+	n.Name = "series scan"
+	explainSelection(n, s.selection).Add("tags per row", physical.ExprText(allOf(s.perRow)))
+}
+
+func (s *scan) Open(ctx context.Context, x *physical.Execution, r *physical.Read, src plan.Source) (exec.Operator, error) {
 	selection, empty, err := bindSelection(x, s.selection)
 	if err != nil || empty {
 		return exec.Empty{}, err
+	}
+	if perRow, err := bindAll(x, s.perRow); err != nil {
+		return nil, err
+	} else if perRow != nil && src.Filter != nil {
+		src.Filter = &expr.And{Args: []expr.Expr{src.Filter, perRow}}
+	} else if perRow != nil {
+		src.Filter = perRow
 	}
 	req := x.NewRequest(&plan.SeriesScan{Source: src, SeriesSelection: selection, CountBlocks: x.Analyzing()})
 	if !x.Analyzing() {

@@ -41,13 +41,29 @@ func bindSelection(x *physical.Execution, s *engine.Selection) (bound plan.Serie
 	if bound.From >= bound.To {
 		return bound, true, nil
 	}
-	if s.Policy != nil {
-		bound.Policy, err = physical.Bind(x.C, s.Policy)
-	}
-	if s.Groups != nil && err == nil {
-		bound.Tags, err = physical.Bind(x.C, s.Groups)
+	if bound.Policy, err = bindAll(x, s.Policy); err == nil {
+		bound.Tags, err = bindAll(x, s.Groups)
 	}
 	return bound, false, err
+}
+
+// allOf returns the conjunction of some conditions, or nil if there are none.
+func allOf(conds []expr.Expr) expr.Expr {
+	switch len(conds) {
+	case 0:
+		return nil
+	case 1:
+		return conds[0]
+	}
+	return &expr.And{Args: conds}
+}
+
+// bindAll is allOf with the values of one execution.
+func bindAll(x *physical.Execution, conds []expr.Expr) (expr.Expr, error) {
+	if len(conds) == 0 {
+		return nil, nil
+	}
+	return physical.Bind(x.C, allOf(conds))
 }
 
 // narrowRange restricts the range of s to the times that satisfy "time op timestamp" in SQL. A SQL
@@ -78,5 +94,6 @@ func explainSelection(n *physical.ExplainNode, s *engine.Selection) *physical.Ex
 	for _, b := range s.Bounds {
 		bounds = append(bounds, b.Text)
 	}
-	return n.Add("policy", physical.ExprText(s.Policy)).Add("tags", physical.ExprText(s.Groups)).Add("time range", strings.Join(bounds, " AND "))
+	n.Add("policy", physical.ExprText(allOf(s.Policy))).Add("tags", physical.ExprText(allOf(s.Groups)))
+	return n.Add("time range", strings.Join(bounds, " AND "))
 }

@@ -107,7 +107,7 @@ func (o *OpenRead) selectGroups(e engine.Selector, conds []expr.Expr, policy int
 			rows = append(rows, cond)
 		}
 	}
-	o.Selection = &engine.Selection{Policy: logical.Conjunction(conds[:policy]), Groups: logical.Conjunction(groups)}
+	o.Selection = &engine.Selection{Policy: conds[:policy], Groups: groups}
 	src.Filter = logical.Conjunction(rows)
 	return nil
 }
