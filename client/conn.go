@@ -122,6 +122,8 @@ func (c *Conn) fail(err error) error {
 		if c.transaction == "" {
 			retry = protocol.RetryUnknown
 		}
+	case protocol.Ingest: // A repetition could overwrite what other clients have written since.
+		retry = protocol.RetryUnknown
 	}
 	if err == errForeign && c.op == protocol.Hello {
 		retry = protocol.RetryNo

@@ -17,6 +17,16 @@
 // A time.Duration is a number of nanoseconds, and no interval. To database/sql json and jsonb
 // come as []byte.
 //
+// # Time series
+//
+// Ingest writes points without SQL, and the server creates their collections and columns:
+//
+//	_, err := pool.Ingest(ctx, "", client.Point{
+//		Collection: "cpu",
+//		Tags:       map[string]string{"host": "a"},
+//		Fields:     map[string]any{"usage": 0.5},
+//	})
+//
 // # Errors
 //
 // What the server refuses, and a connection that fails, is an *Error. Its Retry says what

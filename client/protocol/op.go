@@ -44,6 +44,9 @@ const (
 	Delete Op = 0x34
 	List   Op = 0x35
 	Batch  Op = 0x36
+
+	// Ingest writes time-series points, outside any transaction.
+	Ingest Op = 0x40
 )
 
 // Replies. Each request gets one Done, behind all else that it yields.

@@ -22,6 +22,8 @@ type Reply struct {
 	Channel, Payload string // of Notify
 
 	Server *Server // of the Done of Status
+
+	Ingested *Ingested // of the Done of Ingest
 }
 
 func (r *Reply) fields(c *codec) {
@@ -36,6 +38,7 @@ func (r *Reply) fields(c *codec) {
 	c.string("channel", &r.Channel)
 	c.string("payload", &r.Payload)
 	optional(c, "server", &r.Server)
+	optional(c, "ingested", &r.Ingested)
 }
 
 // Append appends r as a frame.
@@ -81,6 +84,34 @@ func (d *Document) fields(c *codec) {
 	list(c, "key", &d.Key, maxStrings, (*codec).text)
 	c.string("etag", &d.ETag)
 	c.string("document", &d.JSON)
+}
+
+// Ingested is the outcome of Ingest. Each line that has a point was either stored or rejected.
+type Ingested struct {
+	Stored, Rejected int
+	// Rejections describes the first 100 rejected lines, in order.
+	Rejections []Rejection
+}
+
+func (i *Ingested) fields(c *codec) {
+	c.int("stored", &i.Stored)
+	c.int("rejected", &i.Rejected)
+	objects(c, "rejections", &i.Rejections, maxList)
+}
+
+// Rejection is a line that was not stored.
+type Rejection struct {
+	// Line counts from 1.
+	Line int
+	// Code, SQLState and Message are as in Error.
+	Code, SQLState, Message string
+}
+
+func (r *Rejection) fields(c *codec) {
+	c.int("line", &r.Line)
+	c.string("code", &r.Code)
+	c.string("sqlstate", &r.SQLState)
+	c.string("message", &r.Message)
 }
 
 // Server is how a server stands.

@@ -25,6 +25,10 @@ type Request struct {
 
 	Operation
 	Batch []Operation
+
+	// Lines are the points of Ingest in InfluxDB's line protocol. They go to the collections of Schema.
+	// Precision is the unit of their timestamps: "ns" or empty, "us", "ms", "s", "m" or "h".
+	Lines, Precision string
 }
 
 func (r *Request) fields(c *codec) {
@@ -42,6 +46,8 @@ func (r *Request) fields(c *codec) {
 	c.bool("read_only", &r.ReadOnly)
 	r.Operation.fields(c)
 	objects(c, "batch", &r.Batch, MaxBatch)
+	c.string("lines", &r.Lines)
+	c.string("precision", &r.Precision)
 }
 
 // Append appends r as a frame.

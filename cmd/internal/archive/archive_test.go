@@ -22,17 +22,24 @@ import (
 type database struct {
 	t    *testing.T
 	dsn  string
+	http string // address of the HTTP listener
 	conn *pgx.Conn
 }
 
 func start(t *testing.T) *database {
 	t.Helper()
-	db, err := embedded.Start(embedded.Config{Dir: t.TempDir(), Password: "sesame"})
+	return startWithShards(t, 0)
+}
+
+// startWithShards starts a database with that many shards; 0 is the default.
+func startWithShards(t *testing.T, shards int) *database {
+	t.Helper()
+	db, err := embedded.Start(embedded.Config{Dir: t.TempDir(), Password: "sesame", Shards: shards})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { db.Stop(context.Background()) })
-	d := &database{t: t, dsn: db.DSN()}
+	d := &database{t: t, dsn: db.DSN(), http: db.Addr("http")}
 	d.conn = d.connect()
 	return d
 }

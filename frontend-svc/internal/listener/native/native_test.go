@@ -128,6 +128,7 @@ func FuzzRequests(f *testing.F) {
 	f.Add(frame(protocol.Status, ""))
 	f.Add(frame(protocol.Hello, `{"version":1,"user":"user","scram":"n,,n=,r=abc"}`))
 	f.Add(frame(protocol.Query, `{"sql":"VALUES ($1)","params":[1.5]}`))
+	f.Add(frame(protocol.Ingest, `{"schema":"s","precision":"s","lines":"cpu,host=a usage=1 2"}`))
 	f.Add(frame(protocol.Batch, `{"batch":[{"op":48,"collection":"c","key":["k"]}]}`))
 	req := protocol.Request{Name: "s", SQL: "VALUES ($1, $2)", Params: []any{int64(1), []byte("2")}}
 	f.Add(req.Append(req.Append(frame(protocol.Begin, ""), protocol.Prepare), protocol.Execute))

@@ -36,6 +36,8 @@ func (c *conn) dispatch(ctx context.Context, op protocol.Op) error {
 		return c.s.Script(ctx, "ROLLBACK", &c.out)
 	case protocol.Batch:
 		return c.batch(ctx)
+	case protocol.Ingest:
+		return c.ingest(ctx)
 	default:
 		req.Op = op
 		return c.operate(ctx)

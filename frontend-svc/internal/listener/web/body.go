@@ -24,16 +24,26 @@ func (c *call) readUntil(t time.Time) { http.NewResponseController(c.w).SetReadD
 
 // body reads the request's JSON. Its type is demanded since no form of a page can claim it.
 func (c *call) body() ([]byte, error) {
+	if kind := c.contentType(); kind != "application/json" && (kind != "application/merge-patch+json" || c.r.Method != http.MethodPatch) {
+		return nil, refusal(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
+	}
+	return c.readBody()
+}
+
+// contentType returns the request's media type in lower case, without parameters.
+func (c *call) contentType() string {
+	kind, _, _ := strings.Cut(c.r.Header.Get("Content-Type"), ";")
+	return strings.ToLower(strings.TrimSpace(kind))
+}
+
+// readBody reads and decompresses the request's body, whatever its type.
+func (c *call) readBody() ([]byte, error) {
 	limit := int(c.s.cfg.MaxMessage)
 	if c.user == nil {
 		limit = strangersBody
 	}
-	kind, _, _ := strings.Cut(c.r.Header.Get("Content-Type"), ";")
-	kind = strings.ToLower(strings.TrimSpace(kind))
 	coding := c.r.Header.Get("Content-Encoding")
 	switch {
-	case kind != "application/json" && (kind != "application/merge-patch+json" || c.r.Method != http.MethodPatch):
-		return nil, refusal(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
 	case coding != "" && coding != "gzip":
 		return nil, refusal(http.StatusUnsupportedMediaType, "the only Content-Encoding is gzip")
 	case c.r.ContentLength > int64(limit):

@@ -71,7 +71,8 @@ func checkQuery(r *http.Request) error {
 		return malformed("the URL is not valid: %v", err)
 	}
 	for name := range params {
-		if r.Method != http.MethodGet && r.Method != http.MethodHead && (name != "schema" || r.PathValue("name") == "") {
+		known := name == "schema" && r.PathValue("name") != "" || r.URL.Path == ingestPath && (name == "schema" || name == "precision")
+		if r.Method != http.MethodGet && r.Method != http.MethodHead && !known {
 			return malformed("this request has no parameter %.40q", name)
 		}
 	}

@@ -100,6 +100,25 @@ paths:
                         - {$ref: "#/components/schemas/Entry"}
                         - {$ref: "#/components/schemas/Page"}
         default: *problem
+  /v1/ingest:
+    post:
+      operationId: ingest
+      summary: Write time-series points in InfluxDB's line protocol
+      description: >-
+        Missing collections, tags and fields are created. A rejected line does not affect any other line.
+        After an error an unknown part of the lines is stored, and lines with timestamps can safely be sent again.
+      parameters:
+        - {name: schema, in: query, description: The schema of the collections. The default is the search path., schema: {type: string}}
+        - {name: precision, in: query, description: The unit of timestamps, schema: {type: string, enum: [ns, us, ms, s, m, h], default: ns}}
+      requestBody: {required: true, content: {text/plain: {schema: {type: string}}}}
+      responses:
+        "200":
+          description: All lines are durable.
+          content: &ingested {application/json: {schema: {$ref: "#/components/schemas/Ingested"}}}
+        "422":
+          description: Some lines were rejected, and all others are durable.
+          content: *ingested
+        default: *problem
   /v1/collections:
     get:
       operationId: listCollections
@@ -257,6 +276,20 @@ components:
         message: {type: string}
         details: {type: string}
         advice: {type: string}
+    Ingested:
+      type: object
+      required: [stored, rejected, rejections]
+      properties:
+        stored: {type: integer}
+        rejected: {type: integer}
+        rejections: {type: array, description: The first 100 rejected lines, items: {$ref: "#/components/schemas/Rejection"}}
+    Rejection:
+      type: object
+      properties:
+        line: {type: integer, minimum: 1}
+        code: {type: string}
+        sqlstate: {type: string}
+        message: {type: string}
     Batch:
       type: object
       properties:

@@ -102,6 +102,7 @@ var routes = []route{
 	{"/v1/query", users, methods{"POST": (*call).query}},
 	{"/v1/query/stream", users, methods{"POST": (*call).stream}},
 	{"/v1/batch", users, methods{"POST": (*call).batch}},
+	{ingestPath, users, methods{"POST": (*call).ingest}},
 	{"/v1/collections", users, methods{"GET": (*call).listCollections}},
 	{"/v1/collections/{name}", users, methods{"GET": (*call).listDocuments, "POST": document(rpcclient.Insert)}},
 	{"/v1/collections/{name}/{key...}", users, methods{
