@@ -136,6 +136,11 @@ type blockID struct {
 // directoryColumn takes the place of a column ID in the key of a block's directory.
 const directoryColumn = 0
 
+const (
+	blockKeyBytes    = 30
+	blockPrefixBytes = 12 + blockKeyBytes
+)
+
 func (l Layout) columnKey(dst []byte, slice, column uint32) []byte {
 	return binary.BigEndian.AppendUint32(l.sliceKey(dst, BlockIndex, slice), column)
 }
@@ -149,7 +154,7 @@ func (l Layout) blockKey(dst []byte, id blockID, column uint32) []byte {
 
 func parseBlockKey(prefix []byte) (blockID, bool) {
 	key := mvcc.UserKey(prefix)
-	if len(key) != 30 {
+	if len(key) != blockKeyBytes {
 		return blockID{}, false
 	}
 	series := NewSeriesID(binary.BigEndian.Uint16(key[8:]), binary.BigEndian.Uint32(key[18:]))
