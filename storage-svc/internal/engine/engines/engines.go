@@ -7,6 +7,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine/keyspace"
 	"nodedb.internal/storage-svc/internal/engine/kv"
 	"nodedb.internal/storage-svc/internal/engine/sequence"
+	"nodedb.internal/storage-svc/internal/engine/series"
 )
 
 // all are the engines. The first one is asked about collections that none of them keeps, such as views.
@@ -15,4 +16,5 @@ var all = []engine.Engine{
 	kv.Engine{},
 	keyspace.Engine{},
 	sequence.Engine{},
+	series.Engine{},
 }
