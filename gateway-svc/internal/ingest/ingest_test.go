@@ -144,3 +144,36 @@ func TestARowBeyondTheColumnLimitAddsNoColumn(t *testing.T) {
 		t.Errorf("got %.200s and the reason %v", got, b.Reason(0))
 	}
 }
+
+// BenchmarkBind binds 5,000 rows of 100 series, with 10 tags and 10 fields.
+func BenchmarkBind(b *testing.B) {
+	const rows, hosts, columns = 5000, 100, 10
+	c, p := &catalog.Collection{}, &series.Points{}
+	for i := range uint32(2 * columns) {
+		col := catalog.Column{ID: i + 1, Name: fmt.Sprint("c", i), Type: value.Of(value.Text), SeriesRole: catalog.TagRole, State: catalog.Public}
+		if i >= columns {
+			col.Type, col.SeriesRole = value.Of(value.Float8), catalog.FieldRole
+			p.Columns, p.Fields = append(p.Columns, i), append(p.Fields, value.NewVec(col.Type, rows))
+		}
+		c.Columns, p.Names = append(c.Columns, col), append(p.Names, col.Name)
+	}
+	for host := range hosts {
+		var tags []byte
+		for i := range uint32(columns) {
+			tags = series.AppendTag(tags, i, fmt.Sprint("value_", host))
+		}
+		p.Series = append(p.Series, series.Tags(tags))
+	}
+	for row := range rows {
+		p.SeriesOf, p.Times = append(p.SeriesOf, int32(row%hosts)), append(p.Times, int64(row))
+		for i := range p.Fields {
+			p.Fields[i].Append(float(1))
+		}
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		if bound := Bind(p, c, math.MinInt64); bound.DDL("", "") != "" || len(bound.Accepted()) != rows {
+			b.Fatal("rows were rejected")
+		}
+	}
+}

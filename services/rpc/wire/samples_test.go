@@ -183,6 +183,11 @@ func samples() []sample {
 			Verb: Put, Schema: "public", Collection: "users", Key: []string{"ada", ""}, Document: "{}",
 			IfMatch: []string{"*"}, IfAbsent: true, Cursor: "YQA", Limit: 7,
 		}}},
+		{"gateway-request-ingest", &GatewayRequest{Session: session, SQL: "INGEST cpu", Operation: &Operation{
+			Verb: Ingest, Collection: "cpu", Points: &series.Points{Names: []string{"host"}, Batch: series.Batch{
+				Series: []series.Tags{"\x00\x01a"}, SeriesOf: []int32{0}, Times: []int64{1e18}, Fields: []value.Vec{},
+			}},
+		}}},
 		{"gateway-request-own", &GatewayRequest{Session: session, SQL: "SELECT 1", Own: true}},
 		{"gateway-request-arguments", &GatewayRequest{Session: session, SQL: "SELECT $1", Arguments: "[1]"}},
 		{"gateway-request-kept", &GatewayRequest{Session: session, SQL: "TABLE pg_cursors", Kept: &Kept{

@@ -127,12 +127,12 @@ func TestARetryCompletesOnlyTheShardsThatLackTheirPart(t *testing.T) {
 	var reached atomic.Bool
 	n.steerIngestion(func(_ *wire.ExecuteRequest, send sender) ([]byte, error) {
 		if reached.Swap(true) {
-			return nil, dberr.New(dberr.IOError, "the request was not sent")
+			return nil, dberr.New(dberr.DiskFull, "the request was not sent")
 		}
 		return send()
 	})
 	k := f.lanes.Take()
-	if tag, _ := f.ingest(k, "m", 1); tag != dberr.IOError.String() {
+	if tag, _ := f.ingest(k, "m", 1); tag != dberr.DiskFull.String() {
 		t.Fatalf("got %s although shards lack their part", tag)
 	}
 	n.steering.Store(nil)
