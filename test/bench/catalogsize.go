@@ -19,7 +19,7 @@ func init() {
 		Benchmark{Name: "catalog/dump-1000-tables", Unit: "ms", Reference: "100 tables", AtMost: 12, Start: dumpRun},
 		// The privileges on a table are one catalog record, which every GRANT writes again as a whole.
 		// That part grows with the square of the roles, as it does in PostgreSQL.
-		Benchmark{Name: "catalog/grant-1000-roles", Unit: "ms", Reference: "100 roles", AtMost: 20, Start: grantRun},
+		Benchmark{Name: "catalog/grant-1000-roles", Unit: "ms", Reference: "100 roles", AtMost: 15, Start: grantRun},
 	)
 }
 

@@ -19,6 +19,10 @@ type Record struct {
 
 // UnmarshalJSON reads a record, and refuses one that cannot be in a catalog.
 func (r *Record) UnmarshalJSON(b []byte) error {
+	if acl := parseACLRecord(b); acl != nil {
+		*r = ACLs.Put(acl)
+		return nil
+	}
 	var in struct {
 		Kind  string          `json:"kind"`
 		Key   string          `json:"key"`
