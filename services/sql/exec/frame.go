@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"math"
 	"sort"
 
 	"nodedb.internal/services/base/dberr"
@@ -54,13 +55,17 @@ type frameBound struct {
 func (w *Window) frames(c *windowCall) (*frames, error) {
 	f := &frames{w: w, c: c}
 	var err error
-	if f.start, err = w.bound(&c.start, "starting"); err == nil {
-		f.end, err = w.bound(&c.end, "ending")
+	if f.start, err = w.bound(&c.start, false); err == nil {
+		f.end, err = w.bound(&c.end, true)
 	}
 	return f, err
 }
 
-func (w *Window) bound(b *windowBound, which string) (frameBound, error) {
+func (w *Window) bound(b *windowBound, isEnd bool) (frameBound, error) {
+	which := "starting"
+	if isEnd {
+		which = "ending"
+	}
 	f := frameBound{windowBound: b}
 	if b.offset == nil {
 		return f, nil
@@ -79,10 +84,11 @@ func (w *Window) bound(b *windowBound, which string) (frameBound, error) {
 		f.offset = int(min(v.Int(), int64(w.rows.N)))
 		return f, nil
 	}
-	if v, err = b.negative.at(w.C, &w.rows, 0); err != nil {
+	negative, err := b.negative.at(w.C, &w.rows, 0)
+	if err != nil {
 		return f, err
 	}
-	if v.IsTrue() {
+	if negative.IsTrue() || isNaN(v) {
 		return f, dberr.New(dberr.InvalidFrameSize, "invalid preceding or following size in window function")
 	}
 	f.keys.Reset(b.key.Type)
@@ -92,7 +98,7 @@ func (w *Window) bound(b *windowBound, which string) (frameBound, error) {
 		if err != nil {
 			return f, err
 		}
-		e, err := b.edge.at(w.C, &w.rows, i)
+		e, err := w.rangeEdge(b, k, i, isEnd)
 		if err != nil {
 			return f, err
 		}
@@ -109,6 +115,45 @@ func (w *Window) bound(b *windowBound, which string) (frameBound, error) {
 		f.from++
 	}
 	return f, nil
+}
+
+// rangeEdge returns the sort key of a row plus or minus the offset of a RANGE bound. If an
+// integer overflows, the edge is NULL, which means that it lies beyond all rows.
+func (w *Window) rangeEdge(b *windowBound, key value.Value, row int, isEnd bool) (value.Value, error) {
+	edge, err := b.edge.at(w.C, &w.rows, row)
+	kind, descending := b.edge.Type.Kind, w.order[0].Desc
+	switch overflows := err != nil && dberr.CodeOf(err) == dberr.NumericValueOutOfRange; {
+	case overflows && kind == value.Int8:
+		return value.Value{}, nil
+	case overflows:
+		return infinity(kind, (b.kind == expr.OffsetFollowing) != descending), nil
+	case err == nil && isNaN(edge) && !isNaN(key):
+		// Infinity minus infinity: as in PostgreSQL, this bound excludes no number.
+		return infinity(kind, isEnd != descending), nil
+	}
+	return edge, err
+}
+
+func isNaN(v value.Value) bool {
+	switch v.Kind() {
+	case value.Float4, value.Float8:
+		return math.IsNaN(v.Float())
+	case value.Numeric:
+		return value.NumericIsNaN(v)
+	}
+	return false
+}
+
+// infinity returns an infinite numeric or floating-point value.
+func infinity(kind value.Kind, positive bool) value.Value {
+	sign := -1
+	if positive {
+		sign = 1
+	}
+	if kind == value.Numeric {
+		return value.NumericInf(sign)
+	}
+	return value.NewFloat(kind, math.Inf(sign))
 }
 
 // of returns the frame of row i.
@@ -152,6 +197,10 @@ func (f *frames) edge(b *frameBound, i, after int) int {
 		return min(max(i+move+after, 0), n)
 	case b.edge == nil || b.keys.IsNull(i):
 		return group(int(f.w.group[i]) + move)
+	case b.edges.IsNull(i) && b.kind == expr.OffsetPreceding:
+		return b.from
+	case b.edges.IsNull(i):
+		return b.to
 	}
 	e := b.edges.At(i)
 	return b.from + sort.Search(b.to-b.from, func(j int) bool {

@@ -54,11 +54,14 @@ func castPath(from, to value.Type) (path, bool) {
 			p.conv, p.relabel = castElems(e, to.ElemType()), false
 			return p, true
 		}
+		if ok {
+			return path{ctx: p.ctx, stable: p.stable, conv: castVectorElems(e, to.ElemType())}, true
+		}
 	}
 	// The automatic casts through text: assignment to strings, explicit from them.
 	switch {
 	case isString(to.Kind):
-		return path{ctx: Assignment, conv: toText(to.Kind), stable: writesEnv(from), io: true}, from.Kind != value.Void && !isPolymorphic(from)
+		return path{ctx: Assignment, conv: toText(to.Kind), stable: writesEnv(from), io: true}, !isPolymorphic(from)
 	case isString(from.Kind):
 		return path{ctx: Explicit, conv: fromText(to), stable: readsEnv(to), io: true}, to.Category() != 'P' || to.Kind == value.Record
 	}
@@ -183,6 +186,18 @@ func toText(to value.Kind) fn.F1 {
 func fromText(to value.Type) fn.F1 {
 	return func(c *Ctx, v value.Value) (value.Value, error) {
 		return jsonpath.ParseText(to, v.Str(), c.DecodeEnv(len(v.Str())))
+	}
+}
+
+// castVectorElems casts an int2vector or an oidvector to an array of another element type.
+func castVectorElems(from, to value.Type) fn.F1 {
+	cast := castElems(from, to)
+	return func(c *Ctx, v value.Value) (value.Value, error) {
+		v, err := vectorToArray(c, v)
+		if err != nil {
+			return null, err
+		}
+		return cast(c, v)
 	}
 }
 

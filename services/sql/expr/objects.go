@@ -35,6 +35,19 @@ func formatType(c *Ctx, oid, mod value.Value) (value.Value, error) {
 	if !mod.IsNull() && mod.Int() >= 0 {
 		t = t.WithMod(int32(mod.Int()))
 	}
+	if !mod.IsNull() && mod.Int() < 0 {
+		// The SQL names "character" and "bit" would imply a length of 1.
+		switch t {
+		case value.Of(value.Bpchar):
+			return value.NewText("bpchar"), nil
+		case value.ArrayOf(value.Bpchar):
+			return value.NewText("bpchar[]"), nil
+		case value.Of(value.Bit):
+			return value.NewText(`"bit"`), nil
+		case value.ArrayOf(value.Bit):
+			return value.NewText(`"bit"[]`), nil
+		}
+	}
 	return value.NewText(value.FormatType(t)), nil
 }
 

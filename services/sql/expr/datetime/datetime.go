@@ -2,6 +2,7 @@ package datetime
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"nodedb.internal/services/base/clock"
@@ -151,6 +152,9 @@ func dateTruncZone(_ *fn.Ctx, field, v, zone value.Value) (value.Value, error) {
 	loc, err := calendar.LoadZone(zone.Str())
 	if err != nil {
 		return null, err
+	}
+	if a, ok := calendar.FindChangingAbbreviation(strings.ToLower(zone.Str())); ok {
+		loc = a.Zone
 	}
 	return temporal.DateTrunc(field.Str(), v, &value.Env{Zone: loc})
 }

@@ -22,6 +22,34 @@ func newJSONDoc(v value.Value) jsonDoc {
 	return jsonDoc{text: strings.Trim(v.Str(), jsonBlanks)}
 }
 
+// openJSONDoc is newJSONDoc for functions that decode keys or strings. The type json stores
+// escapes that text cannot represent, \u0000 and unpaired surrogates, and these functions fail
+// for a document that contains one anywhere.
+func openJSONDoc(v value.Value) (jsonDoc, error) {
+	d := newJSONDoc(v)
+	if !mayHaveBadEscape(d.text) {
+		return d, nil
+	}
+	for rest := d.text; ; {
+		start := strings.IndexByte(rest, '"')
+		if start < 0 {
+			return d, nil
+		}
+		end := start + jsonEnd(rest[start:])
+		if literal := rest[start:end]; mayHaveBadEscape(literal) {
+			if _, err := value.ParseJSON(literal); err != nil {
+				return jsonDoc{}, err
+			}
+		}
+		rest = rest[end:]
+	}
+}
+
+func mayHaveBadEscape(s string) bool {
+	return strings.IndexByte(s, '\\') >= 0 &&
+		(strings.Contains(s, `\u0000`) || strings.Contains(s, `\ud`) || strings.Contains(s, `\uD`))
+}
+
 const jsonBlanks = " \t\r\n"
 
 // kind tells what the place holds; absent for damaged text.

@@ -12,19 +12,23 @@ import (
 // The reading functions serve json and jsonb alike; see jsonDoc.
 
 func jsonField(_ *fn.Ctx, v, key value.Value) (value.Value, error) {
-	return newJSONDoc(v).field(key.Str()).value(), nil
+	d, err := openJSONDoc(v)
+	return d.field(key.Str()).value(), err
 }
 
 func jsonFieldText(_ *fn.Ctx, v, key value.Value) (value.Value, error) {
-	return newJSONDoc(v).field(key.Str()).asText(), nil
+	d, err := openJSONDoc(v)
+	return d.field(key.Str()).asText(), err
 }
 
 func jsonElement(_ *fn.Ctx, v, i value.Value) (value.Value, error) {
-	return newJSONDoc(v).elem(i.Int()).value(), nil
+	d, err := openJSONDoc(v)
+	return d.elem(i.Int()).value(), err
 }
 
 func jsonElementText(_ *fn.Ctx, v, i value.Value) (value.Value, error) {
-	return newJSONDoc(v).elem(i.Int()).asText(), nil
+	d, err := openJSONDoc(v)
+	return d.elem(i.Int()).asText(), err
 }
 
 // textPath returns the strings of a text[]; ok is false if one is NULL.
@@ -44,7 +48,8 @@ func jsonPath(_ *fn.Ctx, v, path value.Value) (value.Value, error) {
 	if !ok {
 		return null, nil
 	}
-	return newJSONDoc(v).path(p).value(), nil
+	d, err := openJSONDoc(v)
+	return d.path(p).value(), err
 }
 
 func jsonPathText(_ *fn.Ctx, v, path value.Value) (value.Value, error) {
@@ -52,7 +57,8 @@ func jsonPathText(_ *fn.Ctx, v, path value.Value) (value.Value, error) {
 	if !ok {
 		return null, nil
 	}
-	return newJSONDoc(v).path(p).asText(), nil
+	d, err := openJSONDoc(v)
+	return d.path(p).asText(), err
 }
 
 func jsonArrayLength(v value.Value) (value.Value, error) {
@@ -68,13 +74,17 @@ func jsonArrayLength(v value.Value) (value.Value, error) {
 
 func jsonTypeOf(v value.Value) value.Value { return value.NewText(newJSONDoc(v).typeName()) }
 
-func jsonStripNulls(v value.Value) value.Value {
+func jsonStripNulls(v value.Value) (value.Value, error) {
 	if v.Kind() == value.JSONB {
-		return jsonb.StripNulls(v)
+		return jsonb.StripNulls(v), nil
+	}
+	d, err := openJSONDoc(v)
+	if err != nil {
+		return null, err
 	}
 	var b strings.Builder
-	stripNulls(&b, newJSONDoc(v))
-	return value.NewString(value.JSON, b.String())
+	stripNulls(&b, d)
+	return value.NewString(value.JSON, b.String()), nil
 }
 
 func stripNulls(b *strings.Builder, d jsonDoc) {
@@ -135,7 +145,10 @@ func (r *pairRows) Next(_ *fn.Ctx, dst []value.Value) (bool, error) {
 
 func jsonEach(text bool) fn.Set {
 	return func(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
-		d := newJSONDoc(args[0])
+		d, err := openJSONDoc(args[0])
+		if err != nil {
+			return nil, err
+		}
 		if d.kind() != value.NodeObject {
 			switch {
 			case d.binary && text:
@@ -163,7 +176,10 @@ func jsonEach(text bool) fn.Set {
 
 func jsonElements(text bool) fn.Set {
 	return func(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
-		d := newJSONDoc(args[0])
+		d, err := openJSONDoc(args[0])
+		if err != nil {
+			return nil, err
+		}
 		if d.kind() != value.NodeArray {
 			what := "a scalar"
 			switch {
@@ -195,7 +211,10 @@ func jsonElements(text bool) fn.Set {
 }
 
 func jsonKeys(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
-	d := newJSONDoc(args[0])
+	d, err := openJSONDoc(args[0])
+	if err != nil {
+		return nil, err
+	}
 	if d.kind() != value.NodeObject {
 		what := "a scalar"
 		if d.kind() == value.NodeArray {

@@ -12,18 +12,28 @@ func populateRecord(_ []value.Type, to value.Type) any {
 		if args[1].IsNull() {
 			return args[0], nil
 		}
-		return populate(c, args[0], newJSONDoc(args[1]), to)
+		d, err := openJSONDoc(args[1])
+		if err != nil {
+			return null, err
+		}
+		return populate(c, args[0], d, to)
 	}
 }
 
 // populateRecordset is json_populate_recordset.
 func populateRecordset(_ []value.Type, to value.Type) any {
-	return fn.Set(func(c *fn.Ctx, args []value.Value) (_ fn.Rows, err error) {
+	return fn.Set(func(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
+		if err := checkRowType(to); err != nil {
+			return nil, err
+		}
 		rows := &fn.Values{}
 		if args[1].IsNull() {
 			return rows, nil
 		}
-		d := newJSONDoc(args[1])
+		d, err := openJSONDoc(args[1])
+		if err != nil {
+			return nil, err
+		}
 		if d.kind() != value.NodeArray {
 			return nil, dberr.New(dberr.InvalidParameterValue, "cannot make rows of a JSON %s", d.typeName())
 		}
@@ -40,15 +50,24 @@ func populateRecordset(_ []value.Type, to value.Type) any {
 	})
 }
 
-// populate makes a value of a composite type of an object; what that lacks is taken from base.
-func populate(c *fn.Ctx, base value.Value, d jsonDoc, to value.Type) (value.Value, error) {
+// checkRowType fails unless the fields of the result type are known.
+func checkRowType(to value.Type) error {
 	switch {
 	case to.Kind != value.Record:
-		return null, dberr.New(dberr.DatatypeMismatch, "first argument of json_populate_record must be a row type")
+		return dberr.New(dberr.DatatypeMismatch, "first argument of json_populate_record must be a row type")
 	case to.Ref == 0:
-		return null, dberr.New(dberr.FeatureNotSupported, "could not determine row type for result of json_populate_record").
+		return dberr.New(dberr.FeatureNotSupported, "could not determine row type for result of json_populate_record").
 			WithHint("Cast the first argument to a composite type.")
-	case d.kind() != value.NodeObject:
+	}
+	return nil
+}
+
+// populate makes a value of a composite type of an object; what that lacks is taken from base.
+func populate(c *fn.Ctx, base value.Value, d jsonDoc, to value.Type) (value.Value, error) {
+	if err := checkRowType(to); err != nil {
+		return null, err
+	}
+	if d.kind() != value.NodeObject {
 		return null, errNoObject(d)
 	}
 	fields, err := c.TextEnv().FieldsOf(to)

@@ -36,7 +36,11 @@ func jsonToRecord(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 	if args[0].IsNull() {
 		return r, nil
 	}
-	if r.docs[0] = newJSONDoc(args[0]); r.docs[0].kind() != value.NodeObject {
+	var err error
+	if r.docs[0], err = openJSONDoc(args[0]); err != nil {
+		return nil, err
+	}
+	if r.docs[0].kind() != value.NodeObject {
 		return nil, errNoObject(r.docs[0])
 	}
 	return r, nil
@@ -51,11 +55,13 @@ func jsonToRecordset(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 	if args[0].IsNull() {
 		return r, nil
 	}
-	d := newJSONDoc(args[0])
+	d, err := openJSONDoc(args[0])
+	if err != nil {
+		return nil, err
+	}
 	if d.kind() != value.NodeArray {
 		return nil, dberr.New(dberr.InvalidParameterValue, "cannot make rows of a JSON %s", d.typeName())
 	}
-	var err error
 	d.each(func(_ string, x jsonDoc) bool {
 		if x.kind() != value.NodeObject {
 			err = errNoObject(x)

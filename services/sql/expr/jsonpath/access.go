@@ -3,7 +3,6 @@ package jsonpath
 import (
 	"strconv"
 	"strings"
-	"unicode"
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/value"
@@ -83,11 +82,10 @@ func (k *pathParser) member(x *pathStep) (*pathStep, error) {
 		key, err := k.str()
 		return &pathStep{op: pathKey, name: key, x: x}, err
 	}
-	w := k.word()
-	if w == "" {
-		return nil, k.syntax()
+	w, err := k.unquotedKey()
+	if err != nil {
+		return nil, err
 	}
-	k.i += len(w)
 	if pathMethods[w] && k.take("(") {
 		if w == "datetime" {
 			return nil, dberr.New(dberr.FeatureNotSupported, "jsonpath item method .datetime() is not supported")
@@ -228,55 +226,4 @@ func (k *pathParser) keyword() (*pathStep, error) {
 		return &pathStep{op: pathExists, x: x}, nil
 	}
 	return nil, k.syntax()
-}
-
-func (k *pathParser) numeral() (*pathStep, error) {
-	start := k.i
-	digits := func() {
-		for k.i < len(k.in) && k.in[k.i] >= '0' && k.in[k.i] <= '9' {
-			k.i++
-		}
-	}
-	digits()
-	// A point belongs to the number unless it begins an accessor.
-	if k.i < len(k.in) && k.in[k.i] == '.' && (k.i+1 >= len(k.in) || k.in[k.i+1] != '*' && !unicode.IsLetter(rune(k.in[k.i+1]))) {
-		k.i++
-		digits()
-	}
-	if k.i < len(k.in) && (k.in[k.i] == 'e' || k.in[k.i] == 'E') {
-		k.i++
-		if k.i < len(k.in) && (k.in[k.i] == '+' || k.in[k.i] == '-') {
-			k.i++
-		}
-		digits()
-	}
-	n, err := value.ParseNumeric(k.in[start:k.i])
-	if err != nil {
-		return nil, k.syntax()
-	}
-	return &pathStep{op: pathLiteral, lit: jsonNumber(n)}, nil
-}
-
-// str reads a string in double quotes with the escapes of JSON, and \' \v \xHH.
-func (k *pathParser) str() (string, error) {
-	if k.i >= len(k.in) || k.in[k.i] != '"' {
-		return "", k.syntax()
-	}
-	start := k.i
-	for k.i++; k.i < len(k.in) && k.in[k.i] != '"'; k.i++ {
-		if k.in[k.i] == '\\' {
-			k.i++
-		}
-	}
-	if k.i >= len(k.in) {
-		return "", dberr.New(dberr.SyntaxError, "unterminated quoted string at end of jsonpath input")
-	}
-	k.i++
-	raw := k.in[start:k.i]
-	raw = strings.NewReplacer(`\\`, `\\`, `\'`, `'`, `\v`, `\u000b`, `\x`, `\u00`).Replace(raw)
-	v, err := value.ParseJSON(raw)
-	if err != nil {
-		return "", dberr.New(dberr.SyntaxError, "invalid escape sequence in jsonpath string %s", raw)
-	}
-	return value.JSONRoot(v).Str(), nil
 }

@@ -1,6 +1,7 @@
 package jsonpath
 
 import (
+	"slices"
 	"strings"
 
 	"nodedb.internal/services/base/dberr"
@@ -65,6 +66,9 @@ func (r *pathRun) eval(s *pathStep, cur value.Node) ([]value.Node, error) {
 	case pathLiteral:
 		return []value.Node{node(s.lit)}, nil
 	case pathVar:
+		if !r.vars.Exists() { // the operators @? and @@ have no variables
+			return []value.Node{node(jsonFromBuilder((*value.JSONBuilder).Null))}, nil
+		}
 		n := r.vars.Field(s.name)
 		if n.Kind() == value.NodeAbsent {
 			return nil, dberr.New(dberr.UndefinedObject, "could not find jsonpath variable \"%s\"", s.name)
@@ -403,6 +407,39 @@ func (r *pathRun) sign(s *pathStep, cur value.Node) ([]value.Node, error) {
 	return items, err
 }
 
+// evalForExistence is eval for a caller that only asks whether there is any item. In lax mode
+// the search ends at the first item, so that later errors do not matter.
+func (r *pathRun) evalForExistence(s *pathStep, cur value.Node) (items []value.Node, err error) {
+	if r.strict {
+		return r.eval(s, cur)
+	}
+	if s.op == pathPlus || s.op == pathMinus { // the search passes over operands that are not numbers
+		items, err = r.unwrapped(s.x, cur)
+		items = slices.DeleteFunc(items, func(n value.Node) bool { return n.Kind() != value.NodeNumber })
+	} else {
+		items, err = r.eval(s, cur)
+	}
+	if len(items) > 0 {
+		return items, nil
+	}
+	return nil, err
+}
+
+// isFatal reports whether an error is about the path or a limit, and not about the document.
+// Neither a predicate nor the argument "silent" suppresses such an error.
+func isFatal(err error) bool {
+	code := dberr.CodeOf(err)
+	return code == dberr.UndefinedObject || code == dberr.ProgramLimitExceeded
+}
+
+// unknownUnlessFatal returns the outcome of a predicate whose operand has failed.
+func unknownUnlessFatal(err error) (truth, error) {
+	if isFatal(err) {
+		return isUnknownTruth, err
+	}
+	return isUnknownTruth, nil
+}
+
 // test evaluates a predicate; errors within are Unknown.
 func (r *pathRun) test(s *pathStep, cur value.Node) (truth, error) {
 	switch s.op {
@@ -433,9 +470,9 @@ func (r *pathRun) test(s *pathStep, cur value.Node) (truth, error) {
 		x, err := r.test(s.x, cur)
 		return truthOf(x == isUnknownTruth), err
 	case pathExists:
-		items, err := r.eval(s.x, cur)
-		if err != nil && (r.strict || len(items) == 0) {
-			return isUnknownTruth, nil
+		items, err := r.evalForExistence(s.x, cur)
+		if err != nil {
+			return unknownUnlessFatal(err)
 		}
 		return truthOf(len(items) > 0), nil
 	}
@@ -454,12 +491,12 @@ func truthOf(b bool) truth {
 func (r *pathRun) compare(s *pathStep, cur value.Node) (truth, error) {
 	left, err := r.unwrapped(s.x, cur)
 	if err != nil {
-		return isUnknownTruth, nil
+		return unknownUnlessFatal(err)
 	}
 	right := []value.Node{{}}
 	if s.y != nil {
 		if right, err = r.unwrapped(s.y, cur); err != nil {
-			return isUnknownTruth, nil
+			return unknownUnlessFatal(err)
 		}
 	}
 	found, failed := false, false

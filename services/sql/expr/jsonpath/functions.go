@@ -54,11 +54,12 @@ func runPath(c *fn.Ctx, args []value.Value, silent, exists bool) (items []value.
 		}
 		silent = silent || args[3].Bool()
 	}
-	items, err = r.eval(p.root, r.root)
-	if exists && !p.strict && len(items) > 0 {
-		err = nil
+	if exists {
+		items, err = r.evalForExistence(p.root, r.root)
+	} else {
+		items, err = r.eval(p.root, r.root)
 	}
-	if err != nil && silent && dberr.CodeOf(err) != dberr.UndefinedObject {
+	if err != nil && silent && !isFatal(err) {
 		return items, false, nil
 	}
 	return items, err == nil, err

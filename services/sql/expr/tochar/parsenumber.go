@@ -48,8 +48,8 @@ func toNumber(_ *fn.Ctx, s, format value.Value) (value.Value, error) {
 	return numeric.Mul(v, scale)
 }
 
-// numberReader goes through the text with the template: each digit position
-// takes one character, which is dropped if it is none that belongs to a number.
+// numberReader goes through the text with the template. Each digit position consumes one
+// blank, if there is one, and then one character, which is dropped if it is not part of a number.
 type numberReader struct {
 	t        *numberTemplate
 	s        string
@@ -61,6 +61,7 @@ type numberReader struct {
 	point    bool
 }
 
+// peek returns the next byte, or 0 at the end of the text.
 func (r *numberReader) peek() byte {
 	if r.s == "" {
 		return 0
@@ -74,81 +75,95 @@ func (r *numberReader) drop() {
 	r.s = r.s[n:]
 }
 
+// dropUnlessData passes over one character, unless it could be part of a number.
+func (r *numberReader) dropUnlessData() {
+	if strings.IndexByte("0123456789.,+-", r.peek()) < 0 {
+		r.drop()
+	}
+}
+
+// acceptSign consumes the next character if it is one of the given signs.
+func (r *numberReader) acceptSign(signs string) bool {
+	c := r.peek()
+	if strings.IndexByte(signs, c) < 0 {
+		return false
+	}
+	r.negative, r.signed = c != '+', true
+	r.drop()
+	return true
+}
+
+var signsOfPattern = map[string]string{"MI": "-", "PL": "+", "SG": "+-"}
+
 func (r *numberReader) run() {
 	for _, k := range r.t.tokens {
 		if r.s == "" {
 			break
 		}
 		switch k.pattern {
-		case "9", "0", ".", "D":
-			r.position()
+		case "9", "0":
+			r.readLeadingSign()
+			r.readPosition()
+		case ".", "D":
+			r.s = strings.TrimPrefix(r.s, " ")
+			r.readPosition()
 		case ",", "G":
-			if r.peek() == ',' {
-				r.drop()
+			r.s = strings.TrimPrefix(r.s, ",")
+		case "MI", "PL", "SG":
+			if !r.acceptSign(signsOfPattern[k.pattern]) {
+				r.dropUnlessData()
 			}
-		case "MI", "PL", "SG", "S":
-			r.sign()
 		case "TH":
-			r.s = r.s[min(2, len(r.s)):]
-		case "":
-			if r.peek() == '-' && r.t.hasSignToken && !r.signed && r.point && r.frac == r.t.post {
-				r.negative, r.signed = true, true
+			if !r.t.decimal {
+				r.dropUnlessData()
+				r.dropUnlessData()
 			}
-			r.drop()
 		case "L":
-			if c := r.peek(); c < '0' || c > '9' {
-				r.drop()
-			}
-		case "PR":
-			if r.peek() == '>' {
+			r.dropUnlessData()
+		case "":
+			for range utf8.RuneCountInString(k.text) {
 				r.drop()
 			}
 		}
 	}
-	// A sign may follow the digits.
-	if !r.signed && (r.t.hasSignToken || r.t.minus) {
-		r.sign()
+}
+
+// readLeadingSign consumes a blank and, before the first digit, a sign.
+func (r *numberReader) readLeadingSign() {
+	r.s = strings.TrimPrefix(r.s, " ")
+	switch {
+	case r.signed || r.whole+r.frac > 0:
+	case r.t.bracket:
+		r.acceptSign("+-<")
+	default:
+		r.acceptSign("+-")
 	}
 }
 
-func (r *numberReader) sign() {
-	r.s = strings.TrimLeft(r.s, " ")
-	switch c := r.peek(); c {
-	case '-', '+':
-		r.negative = r.negative || c == '-'
-		r.signed = true
+// readPosition consumes a digit, the decimal point or any other character. The sign of the
+// pattern S counts only directly after a digit or the point.
+func (r *numberReader) readPosition() {
+	c := r.peek()
+	switch {
+	case c >= '0' && c <= '9' && r.point && r.frac == r.t.post:
 		r.drop()
-	}
-}
-
-func (r *numberReader) position() {
-	r.s = strings.TrimLeft(r.s, " ")
-	if !r.signed && len(r.digits) == 0 {
-		switch c := r.peek(); {
-		case c == '-', c == '+', c == '<' && r.t.bracket:
-			r.negative, r.signed = c != '+', true
-			r.drop()
-		}
-	}
-	switch c := r.peek(); {
+		return
+	case c >= '0' && c <= '9' && r.point:
+		r.frac++
 	case c >= '0' && c <= '9':
-		if r.point && r.frac == r.t.post {
-			return
-		}
-		if r.point {
-			r.frac++
-		} else {
-			r.whole++
-		}
-		r.digits = append(r.digits, c)
-		r.drop()
+		r.whole++
 	case c == '.' && r.t.decimal && !r.point:
 		r.point = true
-		r.digits = append(r.digits, c)
-		r.drop()
-	case (c == '-' || c == '+') && !r.signed && (r.t.hasSignToken || r.t.minus):
-		r.sign()
-	case c != 0:
-		r.drop()
+	default:
+		mayBeSign := !r.signed && r.whole+r.frac > 0 && (r.t.plus || r.t.minus)
+		if !mayBeSign || !r.acceptSign("+-") {
+			r.drop()
+		}
+		return
+	}
+	r.digits = append(r.digits, c)
+	r.drop()
+	if !r.signed && r.whole+r.frac > 0 && r.t.hasSignToken {
+		r.acceptSign("+-")
 	}
 }

@@ -234,6 +234,8 @@ func (m *moment) write(b *strings.Builder, f *timeField) error {
 	switch {
 	case f.pattern == "Y,YYY":
 		s = fmt.Sprintf("%d,%03d", n/1000, n%1000)
+	case f.pattern == "TZH" && m.Offset < 0: // the sign counts even if the hours are zero
+		s = fmt.Sprintf("-%02d", -n)
 	case f.pattern == "TZH":
 		s = fmt.Sprintf("%+03d", n)
 	case f.fill && f.pattern != "TZM" && f.pattern != "MS" && f.pattern != "US" && !strings.HasPrefix(f.pattern, "FF"):

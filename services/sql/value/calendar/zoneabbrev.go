@@ -2,7 +2,7 @@ package calendar
 
 // Abbreviations are the abbreviations of time zones that input may use: seconds
 // east of UTC. It is PostgreSQL's default set; where an abbreviation's meaning
-// changed over the years, it has today's.
+// changed over the years, it has today's (see ChangingAbbreviation).
 var Abbreviations = map[string]int{
 	"acdt": 37800, "acsst": 37800, "acst": 34200, "act": -18000, "acwst": 31500, "adt": -10800,
 	"aedt": 39600, "aesst": 39600, "aest": 36000, "aft": 16200, "akdt": -28800, "akst": -32400,

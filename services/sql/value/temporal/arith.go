@@ -233,7 +233,7 @@ func AtTimeZone(v value.Value, zone string, env *value.Env) (value.Value, error)
 	if !value.IsFinite(v) {
 		return atZone(v, time.UTC, env)
 	}
-	loc, err := zoneInExpression(zone)
+	loc, err := zoneInExpression(zone, v)
 	if err != nil {
 		return value.Value{}, err
 	}
@@ -267,10 +267,17 @@ func AtTimeZoneInterval(v, zone value.Value, env *value.Env) (value.Value, error
 	return atZone(v, calendar.FixedZone(int(usec/calendar.UsecPerSec)), env)
 }
 
-// zoneInExpression finds a zone; unlike in settings, abbreviations go before
-// names.
-func zoneInExpression(name string) (*time.Location, error) {
-	if off, ok := calendar.Abbreviations[ascii.Lower(name)]; ok {
+// zoneInExpression finds the zone in which to convert v. Unlike in settings, abbreviations take
+// precedence over zone names.
+func zoneInExpression(name string, v value.Value) (*time.Location, error) {
+	lower := ascii.Lower(name)
+	if off, ok := calendar.Abbreviations[lower]; ok {
+		switch a, changes := calendar.FindChangingAbbreviation(lower); {
+		case changes && v.Kind() == value.Timestamp:
+			off = a.OffsetAtLocal(v.Int())
+		case changes && v.Kind() == value.Timestamptz:
+			off = a.OffsetAt(v.Int())
+		}
 		return time.FixedZone(name, off), nil
 	}
 	return calendar.LoadZone(name)

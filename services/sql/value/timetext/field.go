@@ -334,6 +334,7 @@ func (p *dateParser) word(i int, s string, timeOnly bool) (int, dateFault) {
 	w, known := dateWords[cutToken(s)]
 	if off, ok := calendar.Abbreviations[s]; ok && (!known || w.kind != wordMonth && w.kind != wordDay) {
 		p.west = -off
+		p.abbreviation, _ = calendar.FindChangingAbbreviation(s)
 		return hasZone, dateOK
 	}
 	if !known {

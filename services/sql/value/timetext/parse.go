@@ -60,6 +60,8 @@ type dateParser struct {
 	west      int            // seconds west, once hasZone
 	zone      *time.Location // a zone whose offset depends on the date
 	badZone   string
+	// abbreviation has a Zone if the text names an abbreviation whose offset depends on the date.
+	abbreviation calendar.ChangingAbbreviation
 }
 
 // Moment is what a text says.
@@ -234,7 +236,18 @@ func (p *dateParser) finishDate() dateFault {
 	if p.zone != nil {
 		p.west = -p.offsetHere(p.zone)
 	}
+	p.resolveAbbreviation()
 	return dateOK
+}
+
+// resolveAbbreviation replaces today's offset of an abbreviation with that of the date that was read.
+func (p *dateParser) resolveAbbreviation() {
+	if p.abbreviation.Zone == nil || p.has&hasDate != hasDate || p.has&hasDST != 0 {
+		return
+	}
+	if local, ok := p.c.Timestamp(); ok {
+		p.west = -p.abbreviation.OffsetAtLocal(local)
+	}
 }
 
 // offsetHere returns the offset of a zone at the date and time that were read.
@@ -277,6 +290,7 @@ func (p *dateParser) finishTime() dateFault {
 		p.zone = p.env.Zone
 	}
 	if p.zone == nil {
+		p.resolveAbbreviation()
 		return dateOK
 	}
 	if !full {
