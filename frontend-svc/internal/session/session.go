@@ -393,6 +393,10 @@ func (s *Session) applySettings(set map[string]string, unset []string) {
 			s.settings.set(name, v)
 			continue
 		}
+		if _, known := info.Settings[name]; known && strings.Contains(name, ".") {
+			info.Settings[name] = "" // as in PostgreSQL, a custom setting stays known after RESET
+			continue
+		}
 		delete(info.Settings, name)
 		s.settings.reset(name)
 	}

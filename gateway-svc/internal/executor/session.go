@@ -343,6 +343,18 @@ type block struct {
 type beginOptions struct {
 	level    txn.Level
 	readOnly bool
+	// uncommitted is set if the client asked for READ UNCOMMITTED, which runs as READ COMMITTED.
+	uncommitted bool
+}
+
+const readUncommitted = "read uncommitted"
+
+// levelName returns the isolation level as the client named it.
+func (o beginOptions) levelName() string {
+	if o.uncommitted {
+		return readUncommitted
+	}
+	return o.level.String()
 }
 
 // savepoint is where ROLLBACK TO leads.

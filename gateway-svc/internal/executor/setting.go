@@ -69,6 +69,9 @@ func (x *execution) setInBlock(name, val string) error {
 	switch name {
 	case "transaction_isolation":
 		m.Isolation = ast.ReadCommitted + ast.Isolation(txn.LevelOf(canonical))
+		if canonical == readUncommitted {
+			m.Isolation = ast.ReadUncommitted
+		}
 	case "transaction_read_only":
 		if m.ReadOnly = ast.No; canonical == "on" {
 			m.ReadOnly = ast.Yes

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -144,6 +145,9 @@ func (x *execution) named(ctx context.Context, names []ast.VacuumTable) (tables 
 	}
 	for _, t := range names {
 		c, err := x.view.table(ctx, t.Name)
+		if dberr.CodeOf(err) == dberr.UndefinedTable && x.isSystemTable(t.Name) {
+			continue // it has no stored rows
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -155,4 +159,9 @@ func (x *execution) named(ctx context.Context, names []ast.VacuumTable) (tables 
 		tables = append(tables, c)
 	}
 	return tables, nil
+}
+
+func (x *execution) isSystemTable(n ast.Name) bool {
+	virtual := x.g.deps.Virtual
+	return virtual != nil && virtual.VirtualTable(cmp.Or(n.Schema, "pg_catalog"), n.Name) != nil
 }

@@ -87,6 +87,9 @@ func applyModes(o *beginOptions, m ast.TxnModes) error {
 	case ast.Serializable:
 		o.level = txn.Serializable
 	}
+	if m.Isolation != ast.IsolationUnset {
+		o.uncommitted = m.Isolation == ast.ReadUncommitted
+	}
 	if m.ReadOnly != ast.Unset {
 		o.readOnly = m.ReadOnly == ast.Yes
 	}
@@ -106,7 +109,7 @@ func (b *block) setOptions(o beginOptions) error {
 		return nil
 	}
 	if b.txn != nil || b.ran > 0 {
-		if o.level != b.options.level {
+		if o.levelName() != b.options.levelName() {
 			return dberr.New(dberr.ActiveTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
 		}
 		if !o.readOnly {

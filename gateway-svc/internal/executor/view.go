@@ -83,7 +83,10 @@ func (v *sessionView) memory(name string) int64 {
 
 // beginOptions are how a new block is unless it says otherwise.
 func (v *sessionView) beginOptions() beginOptions {
-	return beginOptions{level: v.defaultLevel(), readOnly: v.get("default_transaction_read_only") == "on"}
+	return beginOptions{
+		level: v.defaultLevel(), readOnly: v.get("default_transaction_read_only") == "on",
+		uncommitted: v.get("default_transaction_isolation") == readUncommitted,
+	}
 }
 
 func (v *sessionView) defaultLevel() txn.Level {
@@ -136,7 +139,7 @@ func (v *sessionView) Setting(name string) (string, bool) {
 	lower := strings.ToLower(name)
 	switch lower {
 	case "transaction_isolation":
-		return v.options().level.String(), true
+		return v.options().levelName(), true
 	case "transaction_read_only":
 		if v.options().readOnly {
 			return "on", true

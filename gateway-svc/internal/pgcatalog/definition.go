@@ -35,6 +35,11 @@ func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (st
 		if f := allFunctions().byID[oid]; f != nil {
 			return strings.ReplaceAll(typeNames(f.args), ",", ", "), true
 		}
+	case "pg_get_ruledef":
+		// The only rules are those of views, and each has the OID of its view.
+		if query, ok := o.viewDefinition(oid); ok {
+			return "CREATE RULE \"_RETURN\" AS\n    ON SELECT TO " + o.RegName(value.Regclass, oid) + " DO INSTEAD " + query, true
+		}
 	case "pg_get_viewdef":
 		// The views here are not made of SQL.
 		if t := o.schema.byID[catalog.ID(oid)]; t != nil && t.kind == "v" {

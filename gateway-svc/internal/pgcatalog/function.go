@@ -63,10 +63,11 @@ func aggregates(m *maker) error {
 
 func operators(m *maker) error {
 	for _, o := range expr.Operators() {
+		joinable := o.Name == "=" && o.Commutator != 0
 		c := cols{
 			"oid": o.ID, "oprname": o.Name, "oprnamespace": pgCatalogOID, "oprowner": firstSuperuser, "oprkind": "b",
 			"oprright": o.Right.OID(), "oprresult": o.Result.OID(), "oprcode": uint32(o.Func),
-			"oprcom": o.Commutator, "oprnegate": o.Negator, "oprcanmerge": o.Name == "=", "oprcanhash": o.Name == "=",
+			"oprcom": o.Commutator, "oprnegate": o.Negator, "oprcanmerge": joinable, "oprcanhash": joinable,
 		}
 		if o.Left == (value.Type{}) {
 			c["oprkind"] = "l"

@@ -254,7 +254,10 @@ func (o *Objects) RegOID(k value.Kind, name string) (uint32, error) {
 		}
 		return 0, dberr.New(dberr.AmbiguousFunction, "more than one function named \"%s\"", name)
 	case value.Regnamespace:
-		if oid := namespaceOID(o.snap, last); len(parts) == 1 && oid != 0 {
+		if len(parts) > 1 {
+			return 0, dberr.New(dberr.InvalidName, "invalid name syntax")
+		}
+		if oid := namespaceOID(o.snap, last); oid != 0 {
 			return oid, nil
 		}
 		return 0, dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", last)

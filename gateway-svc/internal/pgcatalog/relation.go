@@ -29,6 +29,8 @@ func systemClasses(m *maker) error {
 		c["relhasrules"] = t.kind == "v"
 		if t.kind == "r" {
 			c["relam"] = heapOID
+		} else {
+			c["relfilenode"] = 0
 		}
 		if err := m.emit(c); err != nil {
 			return err

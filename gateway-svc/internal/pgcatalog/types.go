@@ -92,7 +92,7 @@ func vectorTypes(m *maker) error {
 		return err
 	}
 	base["oid"], base["typname"], base["typelem"] = base["typarray"], "_vector", base["oid"]
-	base["typarray"], base["typcategory"] = 0, "A"
+	base["typarray"], base["typcategory"], base["typsubscript"] = 0, "A", arraySubscripts
 	return m.emit(base)
 }
 

@@ -299,6 +299,10 @@ func (b *binder) field(s *scope, e *ast.Field) (expr.Expr, error) {
 	if x.Type().Kind == value.JSONB {
 		return b.fieldOf(x, e.Name, e.Pos()), nil
 	}
+	if _, named := e.X.(*ast.ColumnRef); named && x.Type().Kind == value.Record && b.rowOf(x) == nil {
+		return nil, b.unsupported(start(e.X), "selecting field \"%s\" of this anonymous record is not supported", e.Name).
+			WithHint("Cast the record to a composite type where it is constructed.")
+	}
 	if x.Type().Kind == value.Record {
 		return nil, b.errorf(start(e.X), dberr.UndefinedColumn, "could not identify column \"%s\" in record data type", e.Name)
 	}

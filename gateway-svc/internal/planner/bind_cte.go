@@ -212,7 +212,8 @@ func (b *binder) recursive(s *scope, n *withQuery, q *ast.Select, offset int) er
 		if err != nil {
 			return b.at(err, targetOffset(q.Right, i))
 		}
-		if t.Bare() != rec.Out[i].Type.Bare() {
+		// A typmod of the first term alone would round or cut the values of the recursive term.
+		if want := rec.Out[i].Type; t.Bare() != want.Bare() || want.Mod != 0 && t != want {
 			return b.errorf(targetOffset(q.Left, i), dberr.DatatypeMismatch, "recursive query \"%s\" column %d has type %s in non-recursive term but type %s overall", n.Name, i+1, value.FormatType(rec.Out[i].Type), value.FormatType(t)).
 				WithHint("Cast the output of the non-recursive term to the correct type.")
 		}

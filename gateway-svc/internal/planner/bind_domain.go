@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
@@ -123,24 +124,64 @@ func (b *binder) domainDefault(col *catalog.Column) *catalog.Expr {
 // for other calls.
 func (b *binder) declaredCall(s *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (_ expr.Expr, err error) {
 	typeOf := e.Name == "pg_typeof" && len(args) == 1
-	if !typeOf && (len(args) == 0 || !strings.Contains(e.Name, "_populate_record")) {
+	if !typeOf && (len(args) == 0 || !populatesRecord(e.Name)) {
 		return nil, nil
 	}
 	switch oid := b.declaredOID(s, args[0]); {
 	case typeOf && oid != 0:
 		return &expr.Const{Value: value.NewInt(value.Regtype, int64(oid)), Typ: value.Of(value.Regtype)}, nil
+	case typeOf:
+		return nil, nil
 	case catalog.IsRowType(catalog.ID(oid)):
 		types[0].Ref = oid
-		if args[0], err = b.coerce(args[0], types[0], expr.Implicit, e.Pos()); err == nil {
-			return b.plainCall(s, e, args, types, shape)
+		if args[0], err = b.coerce(args[0], types[0], expr.Implicit, e.Pos()); err != nil {
+			return nil, err
 		}
 	}
-	return nil, err
+	x, err := b.plainCall(s, e, args, types, shape)
+	if err != nil || s.clause == clauseFunctionFrom && strings.HasSuffix(e.Name, "set") {
+		return x, err // in FROM, unpacked checks the rows of a set
+	}
+	return b.guarded(&catalog.Column{Type: x.Type()}, x)
 }
 
-// declaredOID is the type of a cast to a domain, of a table's column of one, or of a table's whole
-// row; else 0.
+// populatesRecord reports whether a function is json_populate_record or one of its variants. The
+// fields that these functions read from JSON must be checked against their domains.
+func populatesRecord(function string) bool { return strings.Contains(function, "_populate_record") }
+
+// populatesRecords reports whether r is a call of json_populate_recordset or its variant in FROM.
+func populatesRecords(r logical.Rel) bool {
+	f, ok := r.(*logical.SetFunc)
+	return ok && slices.ContainsFunc(f.Calls, func(c *expr.Call) bool { return populatesRecord(expr.Lookup(c.Func).Name) })
+}
+
+// choicesOf returns the expressions among which COALESCE, GREATEST, LEAST or CASE chooses.
+func choicesOf(x expr.Expr) []expr.Expr {
+	switch x := x.(type) {
+	case *expr.Coalesce:
+		return x.Args
+	case *expr.MinMax:
+		return x.Args
+	case *expr.Case:
+		choices := []expr.Expr{x.Else}
+		for _, w := range x.Whens {
+			choices = append(choices, w.Then)
+		}
+		return choices
+	}
+	return nil
+}
+
+// declaredOID returns the type of a cast to a domain, of a table's column of a domain, of a table's
+// whole row, or of a choice among values that all have the same such type. Otherwise it returns 0.
 func (b *binder) declaredOID(s *scope, x expr.Expr) uint32 {
+	if choices := choicesOf(x); len(choices) > 0 && b.rowOf(x) == nil {
+		oid := b.declaredOID(s, choices[0])
+		if slices.ContainsFunc(choices[1:], func(x expr.Expr) bool { return b.declaredOID(s, x) != oid }) {
+			return 0
+		}
+		return oid
+	}
 	_, oid := expr.GuardOf(x)
 	for _, it := range s.items {
 		for _, c := range it.cols {

@@ -261,7 +261,7 @@ func (b *binder) wholeRow(it *scopeItem, offset int) expr.Expr {
 	for i := range it.cols {
 		if !it.cols[i].hidden {
 			r.Fields = append(r.Fields, b.colExpr(it, &it.cols[i], offset))
-			r.Names = append(r.Names, it.cols[i].name)
+			r.Names = append(r.Names, b.fieldName(it, &it.cols[i]))
 		}
 	}
 	if it.side == nil || it.joined {
@@ -276,6 +276,17 @@ func (b *binder) wholeRow(it *scopeItem, offset int) expr.Expr {
 	}
 	missing := &expr.IsNull{X: told}
 	return &expr.Case{Whens: []expr.When{{Cond: missing, Then: &expr.Const{Typ: r.Type()}}}, Else: r, Typ: r.Type()}
+}
+
+// fieldName returns the name of a column within the whole row. The row of a table has the
+// table's row type, whose fields column aliases do not rename.
+func (b *binder) fieldName(it *scopeItem, c *scopeCol) string {
+	if it.table != "" {
+		if table := b.Snapshot.Collection(c.table); table != nil && table.Name == it.table && table.Column(c.attr) != nil {
+			return table.Column(c.attr).Name
+		}
+	}
+	return c.name
 }
 
 // neverNull returns a column of a table's key, nil for items that have none.

@@ -250,6 +250,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 		return nil, nil, false, b.errorf(t.Defs[0].Pos(), dberr.SyntaxError, "WITH ORDINALITY cannot be used with a column definition list").
 			WithHint("Put the column definition list inside ROWS FROM().")
 	}
+	t = expandUnnest(t)
 	around := lateralScope(s, left, true)
 	around.clause = clauseFunctionFrom
 	r := &logical.SetFunc{Input: logical.OneRow{}, Ordinality: t.Ordinality}
@@ -262,17 +263,6 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 			defs = t.Defs
 		}
 		fn, ok := f.Func.(*ast.Func)
-		if ok && fn.Name == "unnest" && len(fn.Args) > 1 && len(t.Funcs) == 1 {
-			// unnest(a, b) is ROWS FROM (unnest(a), unnest(b)).
-			c := *t
-			c.Funcs = nil
-			for _, a := range fn.Args {
-				one := *fn
-				one.Args = []ast.Expr{a}
-				c.Funcs = append(c.Funcs, ast.FuncItem{Func: &one})
-			}
-			return b.funcTable(s, &c, left)
-		}
 		around.sets = &setCalls{}
 		x, err := b.expr(around, f.Func)
 		if err != nil {
@@ -360,11 +350,37 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 	return out, []*scopeItem{it}, lateral, nil
 }
 
+// expandUnnest replaces each unnest(a, b) by unnest(a), unnest(b), as if written in ROWS FROM.
+func expandUnnest(t *ast.FuncTable) *ast.FuncTable {
+	out := *t
+	out.Funcs = nil
+	for _, item := range t.Funcs {
+		call, ok := item.Func.(*ast.Func)
+		if !ok || call.Name != "unnest" || len(call.Args) < 2 || len(item.Defs) > 0 {
+			out.Funcs = append(out.Funcs, item)
+			continue
+		}
+		for _, arg := range call.Args {
+			one := *call
+			one.Args = []ast.Expr{arg}
+			out.Funcs = append(out.Funcs, ast.FuncItem{Func: &one})
+		}
+	}
+	if len(out.Funcs) == len(t.Funcs) {
+		return t
+	}
+	return &out
+}
+
 // defineColumns returns the call of a function that returns records, and the columns that the
 // statement defines for it. The call is nil if x is not such a call.
 func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, offset int) (*expr.Call, []catalog.Column, error) {
 	c, ok := x.(*expr.Call)
 	if !ok || !expr.Lookup(c.Func).AnyRecord() {
+		if len(defs) > 0 && x.Type() == value.Of(value.Record) && (!ok || len(expr.Lookup(c.Func).Columns) == 0) {
+			return nil, nil, b.unsupported(defs[0].Pos(), "a column definition list is not supported for this function").
+				WithHint("Use json_to_record or json_to_recordset, or pass a value of a composite type.")
+		}
 		if len(defs) > 0 {
 			return nil, nil, b.errorf(defs[0].Pos(), dberr.SyntaxError, "a column definition list is only allowed for functions returning \"record\"")
 		}
@@ -399,6 +415,7 @@ func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, offset int) (*
 var outNames = map[string]string{
 	"json_array_elements": "value", "json_array_elements_text": "value",
 	"jsonb_array_elements": "value", "jsonb_array_elements_text": "value",
+	"pg_partition_ancestors": "relid",
 }
 
 // isSetColumn reports whether x is just what the only call of sets yields.

@@ -286,6 +286,12 @@ func (b *binder) aggregate(s, inner *scope, e *ast.Func, args []expr.Expr, types
 		}
 		return nil, b.errorf(offset, dberr.GroupingError, "aggregate function calls cannot be nested")
 	}
+	if e.WithinGroup && len(args) > 0 {
+		// Only the aggregated arguments decide which query an ordered-set aggregate belongs to.
+		if owner, _ := b.aggregateLevel(s, append(slices.Clip(clauses.order), clauses.filter)); owner != at && encloses(owner, at) {
+			return nil, b.errorf(start(e.Args[0]), dberr.GroupingError, "outer-level aggregate cannot contain a lower-level variable in its direct arguments")
+		}
+	}
 	if err := b.aggregateAllowed(at, e); err != nil {
 		return nil, err
 	}
@@ -298,6 +304,14 @@ func (b *binder) aggregate(s, inner *scope, e *ast.Func, args []expr.Expr, types
 	c := at.group.add(b, call, e.Name)
 	b.refs = append(b.refs, colRef{c, e.Pos()})
 	return c, nil
+}
+
+// encloses reports whether inner is the scope outer or lies within it.
+func encloses(outer, inner *scope) bool {
+	for inner != nil && inner != outer {
+		inner = inner.parent
+	}
+	return inner != nil
 }
 
 // aggregateCall resolves the function of an aggregate call whose arguments and clauses are bound.

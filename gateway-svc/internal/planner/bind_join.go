@@ -53,6 +53,9 @@ func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (logical.Rel, []
 		items = append(hideColumns(items), merged)
 		if t.UsingAlias.Name != "" {
 			a := &scopeItem{name: t.UsingAlias.Name, rels: true, joined: true, cols: merged.cols[:len(using)]}
+			if err := b.distinctNames(items, []*scopeItem{a}, t.Pos()); err != nil {
+				return nil, nil, false, err
+			}
 			items = append(items, a)
 		}
 	}

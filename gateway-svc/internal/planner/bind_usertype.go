@@ -243,7 +243,13 @@ func (b *binder) unpacked(r logical.Rel, declared map[int]*catalog.Column) (_ lo
 				return nil, err
 			}
 		} else if isComposite(c.Type) {
-			row = b.fieldsOf(plain)
+			whole := plain
+			if populatesRecords(r) {
+				if whole, err = b.guarded(&catalog.Column{Type: c.Type}, plain); err != nil {
+					return nil, err
+				}
+			}
+			row = b.fieldsOf(whole)
 		}
 		changed = changed || len(row.Fields) != 1 || row.Fields[0] != plain
 		for i, x := range row.Fields {

@@ -223,7 +223,9 @@ func (b *binder) rangeBound(out *expr.Bound, key expr.SortKey, at int) error {
 	switch step.Kind {
 	case value.Int2, value.Int4, value.Int8:
 		step = int8Type // which does not overflow where the key nearly does
-	case value.Float4, value.Float8, value.Numeric:
+	case value.Float4:
+		step = value.Of(value.Float8)
+	case value.Float8, value.Numeric:
 	case value.Date, value.Timestamp, value.Timestamptz, value.Interval:
 		step = value.Of(value.Interval)
 	default:

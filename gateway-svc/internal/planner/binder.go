@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"unicode/utf8"
 
 	"nodedb.internal/gateway-svc/internal/physical"
@@ -51,6 +52,8 @@ type binder struct {
 	paramsReused map[int]bool
 	// collated is what COLLATE has said, for definitions: all collations compare bytes.
 	collated map[expr.Expr]string
+	// env is the result of Context.Env, once a literal has needed it.
+	env *value.Env
 	// showsKept is Prepared.ShowsKept.
 	showsKept bool
 	// callsOnce is Prepared.Once.
@@ -247,7 +250,7 @@ func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset 
 	}
 	if to.Mod != 0 && e.Type().Kind == value.Unknown && to.Kind != value.Interval {
 		// What is wrong with the text has a place, what exceeds the length has none.
-		x, err := expr.Coerce(e, to.Bare(), cc, b.position(offset))
+		x, err := b.coerceChecked(e, to.Bare(), cc, offset)
 		if err != nil {
 			return nil, b.at(err, offset)
 		}
@@ -256,11 +259,40 @@ func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset 
 		}
 		return x, b.countConstant(x)
 	}
-	out, err := expr.Coerce(e, to, cc, b.position(offset))
+	out, err := b.coerceChecked(e, to, cc, offset)
 	if err != nil {
 		return nil, b.at(err, offset)
 	}
 	return out, b.countConstant(out)
+}
+
+// coerceChecked is expr.Coerce, and also checks a literal whose value depends on the session. The
+// plan reads such a literal only when a row needs it, so the error would otherwise depend on the data.
+func (b *binder) coerceChecked(e expr.Expr, to value.Type, cc expr.CastContext, offset int) (expr.Expr, error) {
+	x, err := expr.Coerce(e, to, cc, b.position(offset))
+	if cast, ok := x.(*expr.Cast); ok && cast.X == e {
+		_, _, err = b.readSessionLiteral(cast)
+	}
+	return x, err
+}
+
+// readSessionLiteral evaluates the cast of a literal to regclass or to a date or time type, as the
+// session would now. The second result is false for any other cast.
+func (b *binder) readSessionLiteral(c *expr.Cast) (v value.Value, ok bool, err error) {
+	k, ok := c.X.(*expr.Const)
+	if !ok || k.Typ.Kind != value.Unknown || k.Value.IsNull() || b.Env == nil {
+		return v, false, nil
+	}
+	switch cmp.Or(c.To.Elem, c.To.Kind) {
+	case value.Regclass, value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz, value.Interval:
+	default:
+		return v, false, nil
+	}
+	if b.env == nil {
+		b.env = b.Env()
+	}
+	v, err = value.Parse(c.To, k.Value.Str(), b.env)
+	return v, true, err
 }
 
 // known makes an undecided literal or parameter text, as PostgreSQL does for

@@ -122,7 +122,7 @@ func (b *binder) alter(p *physical.Prepared, c *catalog.Collection, actions []ca
 
 func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) ([]catalog.Action, error) {
 	one := func(x catalog.Action) ([]catalog.Action, error) { return []catalog.Action{x}, nil }
-	if c.IsSequence() && a.Kind != ast.OwnerTo {
+	if c.IsSequence() && a.Kind != ast.OwnerTo && a.Kind != ast.SetLogged && a.Kind != ast.SetUnlogged {
 		return nil, b.errorf(-1, dberr.WrongObjectType, "this ALTER action cannot be performed on relation \"%s\"", c.Name).
 			WithDetail("This operation is not supported for sequences.")
 	}
@@ -159,7 +159,16 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 	case ast.OwnerTo:
 		owner, err := b.role(a.Name)
 		return []catalog.Action{{SetOwner: owner}}, err
-	case ast.SetOptions, ast.ResetOptions, ast.SetStatistics, ast.SetStorage, ast.SetLogged, ast.SetUnlogged, ast.ReplicaIdentity, ast.Tune:
+	case ast.SetOptions:
+		for i := range a.Options {
+			if err := checkTableParameter(&a.Options[i]); err != nil {
+				return nil, err
+			}
+		}
+		return nil, nil
+	case ast.ReplicaIdentity:
+		return nil, checkReplicaIdentity(c, a.Name)
+	case ast.ResetOptions, ast.SetStatistics, ast.SetStorage, ast.SetLogged, ast.SetUnlogged, ast.Tune:
 		return nil, nil // nothing here depends on them
 	case ast.ValidateConstraint:
 		switch foreign, check := c.ForeignKeyNamed(a.Name), c.CheckNamed(a.Name); {

@@ -250,10 +250,13 @@ func (b *binder) columnType(d *ast.ColumnDef) (catalog.Column, error) {
 		if _, err := b.collate(&scope{}, &ast.Collate{At: d.Collation.At, X: &ast.Literal{Kind: ast.StringLiteral}, Name: *d.Collation}); err != nil {
 			return col, err
 		}
+		if t := declared.Type; t.Category() != 'S' && (t.Kind != value.Array || t.ElemType().Category() != 'S') {
+			return col, b.errorf(d.Collation.Pos(), dberr.DatatypeMismatch, "collations are not supported by type %s", value.FormatType(t.Bare()))
+		}
 		col.Collation = d.Collation.Name
 	}
 	col.Type, col.Domain = declared.Type, declared.Domain
-	return col, nil
+	return col, checkColumnStorage(d, col.Type)
 }
 
 // storable refuses the types that no column can have.
@@ -313,9 +316,10 @@ func (b *binder) tableOptions(c *creation) error {
 		case err != nil:
 			return err
 		case known:
-		case o.Name == "fillfactor" || strings.HasPrefix(o.Name, "autovacuum_") || o.Name == "parallel_workers" || o.Name == "toast_tuple_target" || o.Name == "oids" || o.Namespace == "toast":
 		default:
-			return b.errorf(-1, dberr.InvalidParameterValue, "unrecognized parameter \"%s\"", o.Name)
+			if err := checkTableParameter(o); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

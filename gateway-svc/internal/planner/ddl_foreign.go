@@ -223,6 +223,10 @@ func (b *binder) alterForeign(c *catalog.Collection, a *ast.AlterAction) (*catal
 // alterConstraint plans ALTER CONSTRAINT.
 func (b *binder) alterConstraint(c *catalog.Collection, k *ast.Constraint) ([]catalog.Action, error) {
 	switch {
+	case k.NotValid:
+		return nil, b.unsupported(-1, "FOREIGN KEY constraints cannot be marked NOT VALID")
+	case k.NoInherit:
+		return nil, b.unsupported(-1, "FOREIGN KEY constraints cannot be marked NO INHERIT")
 	case !c.HasConstraint(k.Name):
 		return nil, b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", k.Name, c.Name)
 	case c.ForeignKeyNamed(k.Name) == nil:

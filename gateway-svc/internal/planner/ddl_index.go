@@ -6,7 +6,6 @@ import (
 
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
-	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/index"
@@ -45,6 +44,9 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 		notice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", q.Name)
 		p.Changes = []*catalog.Change{}
 		return nil
+	}
+	if err := checkIndexParameters(q.Using, q.With); err != nil {
+		return err
 	}
 	ix := catalog.Index{
 		Name: q.Name, Method: q.Using, Options: indexOptions(q.With), Unique: q.Unique, NullsNotDistinct: q.Unique && q.NullsNotDistinct,
@@ -146,15 +148,7 @@ func indexOptions(with []ast.Option) map[string]string {
 	}
 	all := map[string]string{}
 	for i := range with {
-		o := &with[i]
-		switch l, ok := o.Value.(*ast.Literal); {
-		case o.Value == nil:
-			all[o.Name] = "true"
-		case ok && l.Kind == ast.StringLiteral:
-			all[o.Name] = l.Text
-		default:
-			all[o.Name] = format.Expr(o.Value)
-		}
+		all[with[i].Name] = optionText(&with[i])
 	}
 	return all
 }

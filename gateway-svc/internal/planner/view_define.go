@@ -126,17 +126,11 @@ func (b *binder) readLiterals(r logical.Rel) (err error) {
 }
 
 func (b *binder) readLiteral(c *expr.Cast) error {
-	k, ok := c.X.(*expr.Const)
-	if !ok || k.Typ.Kind != value.Unknown || k.Value.IsNull() || b.Env == nil {
+	v, ok, err := b.readSessionLiteral(c)
+	if !ok {
 		return nil
 	}
-	switch cmp.Or(c.To.Elem, c.To.Kind) {
-	case value.Regclass, value.Date, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz, value.Interval:
-	default:
-		return nil
-	}
-	d, at := b.defining, b.literalOffset(k, -1)
-	v, err := value.Parse(c.To, k.Value.Str(), b.Env())
+	d, at := b.defining, b.literalOffset(c.X.(*expr.Const), -1)
 	switch {
 	case err != nil:
 		return b.at(err, at)

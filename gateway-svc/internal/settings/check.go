@@ -121,6 +121,15 @@ func Duration(v string) (time.Duration, bool) {
 
 // duration checks a time and keeps it in PostgreSQL's shortest form.
 func duration(p *Param, v string) (string, error) {
+	return checkDuration(p, v, (1<<31-1)*time.Millisecond)
+}
+
+// durationUpTo is duration with a lower maximum.
+func durationUpTo(limit time.Duration) func(*Param, string) (string, error) {
+	return func(p *Param, v string) (string, error) { return checkDuration(p, v, limit) }
+}
+
+func checkDuration(p *Param, v string, limit time.Duration) (string, error) {
 	d, ok := Duration(v)
 	if !ok {
 		return "", dberr.New(dberr.InvalidParameterValue, "invalid value for parameter \"%s\": \"%s\"", p.Name, v).
@@ -130,9 +139,9 @@ func duration(p *Param, v string) (string, error) {
 		d = time.Millisecond
 	}
 	d = d.Round(time.Millisecond)
-	if d > (1<<31-1)*time.Millisecond {
-		return "", dberr.New(dberr.InvalidParameterValue, "%d ms is outside the valid range for parameter \"%s\" (0 .. 2147483647)",
-			d.Milliseconds(), p.Name)
+	if d > limit {
+		return "", dberr.New(dberr.InvalidParameterValue, "%d ms is outside the valid range for parameter \"%s\" (0 .. %d)",
+			d.Milliseconds(), p.Name, limit.Milliseconds())
 	}
 	return formatDuration(d), nil
 }
@@ -162,15 +171,25 @@ func formatDuration(d time.Duration) string {
 }
 
 // memory checks a size in kB and keeps it in the shortest form.
-func memory(p *Param, v string) (string, error) {
+func memory(p *Param, v string) (string, error) { return checkMemory(p, v, 64) }
+
+// memoryFrom is memory with another minimum.
+func memoryFrom(minKB int64) func(*Param, string) (string, error) {
+	return func(p *Param, v string) (string, error) { return checkMemory(p, v, minKB) }
+}
+
+func checkMemory(p *Param, v string, minKB int64) (string, error) {
 	kb, ok := Memory(v)
 	if !ok {
 		return "", dberr.New(dberr.InvalidParameterValue, "invalid value for parameter \"%s\": \"%s\"", p.Name, v).
 			WithHint(`Valid units for this parameter are "B", "kB", "MB", "GB", and "TB".`)
 	}
-	if kb < 64 || kb > 1<<31-1 {
-		return "", dberr.New(dberr.InvalidParameterValue, "%d kB is outside the valid range for parameter \"%s\" (64 .. 2147483647)",
-			kb, p.Name)
+	if kb < minKB || kb > 1<<31-1 {
+		return "", dberr.New(dberr.InvalidParameterValue, "%d kB is outside the valid range for parameter \"%s\" (%d .. 2147483647)",
+			kb, p.Name, minKB)
+	}
+	if kb == 0 {
+		return "0", nil
 	}
 	for _, u := range [...]struct {
 		unit int64

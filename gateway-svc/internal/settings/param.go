@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"regexp"
 	"sort"
 	"strings"
 
@@ -53,6 +54,9 @@ func (p *Param) List() bool { return p.list }
 // value goes.
 func Custom(name string) bool { return strings.IndexByte(name, '.') > 0 }
 
+// customName matches identifiers that are separated by dots.
+var customName = regexp.MustCompile(`^[A-Za-z_[:^ascii:]][\w$[:^ascii:]]*(\.[A-Za-z_[:^ascii:]][\w$[:^ascii:]]*)+$`)
+
 // Unknown is the error for a name that is no parameter.
 func Unknown(name string) error {
 	return dberr.New(dberr.UndefinedObject, "unrecognized configuration parameter \"%s\"", name)
@@ -62,10 +66,14 @@ func Unknown(name string) error {
 func Check(name, now, v string) (string, error) {
 	p := Lookup(name)
 	if p == nil {
-		if Custom(name) {
-			return v, nil
+		switch {
+		case !Custom(name):
+			return "", Unknown(name)
+		case !customName.MatchString(name):
+			return "", dberr.New(dberr.InvalidName, "invalid configuration parameter name \"%s\"", name).
+				WithDetail("Custom parameter names must be two or more simple identifiers separated by dots.")
 		}
-		return "", Unknown(name)
+		return v, nil
 	}
 	if p.fixed != "" {
 		return "", dberr.New(dberr.CantChangeRuntimeParam, "parameter \"%s\" %s", p.Name, p.fixed)

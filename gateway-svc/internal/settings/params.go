@@ -1,5 +1,7 @@
 package settings
 
+import "time"
+
 const (
 	atStart = "cannot be changed without restarting the server"
 	never   = "cannot be changed"
@@ -36,10 +38,10 @@ var params = [...]Param{
 	{Name: "debug_print_plan", Default: "off", check: boolean},
 	{Name: "debug_print_rewritten", Default: "off", check: boolean},
 	{Name: "default_statistics_target", Default: "100", check: integer(1, 10000)},
-	{Name: "default_table_access_method", Default: "heap"},
+	{Name: "default_table_access_method", Default: "heap", check: oneOf("heap")},
 	{Name: "default_tablespace"},
 	{Name: "default_text_search_config", Default: "pg_catalog.simple"},
-	{Name: "default_toast_compression", Default: "pglz"},
+	{Name: "default_toast_compression", Default: "pglz", check: oneOf("pglz", "lz4")},
 	{Name: "default_transaction_deferrable", Default: "off", check: boolean},
 	{Name: "default_transaction_isolation", Default: "read committed", check: isolation,
 		Short: "Sets the transaction isolation level of each new transaction."},
@@ -138,8 +140,8 @@ var params = [...]Param{
 	{Name: "max_parallel_workers_per_gather", Default: "0", check: integer(0, 1024)},
 	{Name: "max_prepared_transactions", Default: "0", fixed: atStart},
 	{Name: "max_stack_depth", Default: "2MB", check: memory},
-	{Name: "min_parallel_index_scan_size", Default: "512kB", check: memory},
-	{Name: "min_parallel_table_scan_size", Default: "8MB", check: memory},
+	{Name: "min_parallel_index_scan_size", Default: "512kB", check: memoryFrom(0)},
+	{Name: "min_parallel_table_scan_size", Default: "8MB", check: memoryFrom(0)},
 	{Name: "parallel_leader_participation", Default: "on", check: boolean},
 	{Name: "parallel_setup_cost", Default: "1000"},
 	{Name: "parallel_tuple_cost", Default: "0.1"},
@@ -189,7 +191,7 @@ var params = [...]Param{
 	{Name: "transaction_read_only", Default: "off", check: boolean, Short: "Sets the current transaction's read-only status."},
 	{Name: "transform_null_equals", Default: "off", check: boolean},
 	{Name: "update_process_title", Default: "on", check: boolean},
-	{Name: "vacuum_cost_delay", Default: "0", check: duration},
+	{Name: "vacuum_cost_delay", Default: "0", check: durationUpTo(100 * time.Millisecond)},
 	{Name: "vacuum_cost_limit", Default: "200"},
 	{Name: "vacuum_cost_page_dirty", Default: "20"},
 	{Name: "vacuum_cost_page_hit", Default: "1"},

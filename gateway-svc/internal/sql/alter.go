@@ -163,6 +163,13 @@ func (p *parser) alterOther(a *ast.AlterAction) {
 	switch {
 	case p.k == kwReplica && p.peek(1) == kwIdentity:
 		a.Kind = ast.ReplicaIdentity
+		if p.peek(2) == kwUsing {
+			p.next()
+			p.next()
+			p.next()
+			p.expect(kwIndex)
+			a.Name = p.colID()
+		}
 	case p.k == kwCluster, p.k == kwWithout, p.k == kwCompression, p.k == kwReset, p.k == '(':
 		a.Kind = ast.Tune
 	}

@@ -285,7 +285,7 @@ func (p *parser) createIndex(at ast.At, unique bool) ast.Stmt {
 	s := &ast.CreateIndex{At: at, Unique: unique}
 	p.expect(kwIndex)
 	s.Concurrently = p.accept(kwConcurrently)
-	if s.IfNotExists = p.ifNotExists(); p.k != kwOn {
+	if s.IfNotExists = p.ifNotExists(); s.IfNotExists || p.k != kwOn {
 		s.Name = p.colID()
 	}
 	p.expect(kwOn)

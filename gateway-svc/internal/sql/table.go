@@ -239,6 +239,7 @@ func (p *parser) columnConstraints(d *ast.ColumnDef) {
 			if d.Collation != nil {
 				p.errorAt(c.At, dberr.SyntaxError, "multiple COLLATE clauses not allowed")
 			}
+			n.At = c.At // errors point at the whole clause
 			d.Collation = &n
 			continue
 		}

@@ -310,7 +310,7 @@ const (
 	DisableRowSecurity //
 	SetLogged          //
 	SetUnlogged        //
-	ReplicaIdentity    // Text
+	ReplicaIdentity    // Text; Name of USING INDEX
 	Tune               // Text: CLUSTER ON, SET WITHOUT, a column's compression and options
 	SetTablespace      // Name
 	AlterConstraint    // Name, Constraint

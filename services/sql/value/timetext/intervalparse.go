@@ -262,10 +262,11 @@ func clockSpan(s string, fields int) (int64, dateFault) {
 	if f != dateOK {
 		return 0, f
 	}
-	if h > math.MaxInt64/calendar.UsecPerHour-1 {
+	rest := int64(m)*calendar.UsecPerMin + int64(sec)*calendar.UsecPerSec + int64(usec)
+	if h > (math.MaxInt64-rest)/calendar.UsecPerHour {
 		return 0, dateOverflow
 	}
-	return h*calendar.UsecPerHour + int64(m)*calendar.UsecPerMin + int64(sec)*calendar.UsecPerSec + int64(usec), dateOK
+	return h*calendar.UsecPerHour + rest, dateOK
 }
 
 // iso8601 reads P1Y2M3DT4H5M6S, P1W and the alternative P0001-02-03T04:05:06.
