@@ -17,7 +17,7 @@ func servers(t *testing.T) (postgres, nodedb string) {
 
 func startPostgres(t *testing.T) *peer.Postgres {
 	t.Helper()
-	return peer.StartPostgres(t, "lc_messages=C", "fsync=off", "jit=off")
+	return peer.StartPostgres(t, "lc_messages=C", "fsync=off", "jit=off", "autovacuum=off")
 }
 
 // startNodeDB starts a NodeDB with four shards and returns its connection string.
