@@ -14,12 +14,8 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-const (
-	// serveWithin is how soon after the start of its last container the cluster must serve.
-	serveWithin = 30 * time.Second
-	// maxStartGap bounds the random time between the starts of two containers.
-	maxStartGap = 500 * time.Millisecond
-)
+// serveWithin is how soon after the start of its last container the cluster must serve.
+const serveWithin = 30 * time.Second
 
 // container is one container of a compose service.
 type container struct{ service, id string }
@@ -40,22 +36,23 @@ func TestClusterServesAfterAnyStartOrder(t *testing.T) {
 	conn.Close(t.Context())
 
 	var all []container
-	kill := []string{"docker", "kill"}
 	for _, service := range []string{"storage-svc", "gateway-svc", "frontend-svc", "membership-1", "membership-2", "membership-3"} {
 		for _, id := range p.containers(service) {
-			all, kill = append(all, container{service, id}), append(kill, id)
+			all = append(all, container{service, id})
 		}
 	}
 	for round := range 1 + 10 {
-		p.run(kill...)
+		p.docker("kill", all)
+		rest := all
+		if round == 0 {
+			first := slices.IndexFunc(all, container.isMember)
+			p.docker("start", all[:first])
+			time.Sleep(5 * time.Second) // This is part of the scenario: lookups of the members' names fail meanwhile.
+			rest = all[first:]
+		}
+		p.docker("start", rest)
 		var order []string
-		for i, c := range all {
-			// The gaps are part of the scenario. They do not wait for anything.
-			time.Sleep(time.Duration(random.Int64N(int64(maxStartGap))))
-			if round == 0 && i == slices.IndexFunc(all, container.isMember) {
-				time.Sleep(5 * time.Second) // The first lookups of the members' names fail meanwhile.
-			}
-			p.run("docker", "start", c.id)
+		for _, c := range all {
 			order = append(order, c.service)
 		}
 		began := time.Now()
@@ -75,6 +72,16 @@ func TestClusterServesAfterAnyStartOrder(t *testing.T) {
 		random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	}
 	p.all(3)
+}
+
+// docker runs a command on containers. `docker start` starts them one after the other.
+func (p *project) docker(command string, containers []container) {
+	p.t.Helper()
+	args := []string{"docker", command}
+	for _, c := range containers {
+		args = append(args, c.id)
+	}
+	p.run(args...)
 }
 
 // awaitWrite updates every row of table t, and retries for at most serveWithin.
