@@ -72,9 +72,42 @@ func (c *Cluster) Membership() Membership { return c.members }
 
 // ConfirmQuorum returns nil once the metadata group's leader has confirmed with a majority
 // of the voters that it is still the leader. It retries until ctx or the leader timeout ends.
+// A member that follows a leader sends no request, because Raft's heartbeats show the same.
 func (c *Cluster) ConfirmQuorum(ctx context.Context) error {
+	if c.ownMemberHasQuorum(ctx) {
+		return nil
+	}
 	_, err := c.members.Horizon(ctx)
+	if err != nil && c.ownMemberHasQuorum(ctx) { // An election has ended meanwhile.
+		return nil
+	}
 	return err
+}
+
+// ownMemberHasQuorum reports whether this process is a member of the metadata group that is
+// its confirmed leader or follows one. A leader that loses its majority steps down, and a
+// follower forgets a leader whose heartbeats stop.
+func (c *Cluster) ownMemberHasQuorum(ctx context.Context) bool {
+	if !c.hosts[catalog.RoleMembership] {
+		return false
+	}
+	own, ok := c.own.Membership().(Horizon)
+	if !ok {
+		return false
+	}
+	// The caller's deadline may have passed in the search for a leader.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), memberPatience)
+	defer cancel()
+	leader := c.node
+	if _, err := own.Horizon(ctx); err != nil {
+		e, ok := dberr.As(err)
+		if !ok || e.Code != dberr.NotLeader || e.Leader == "" || e.Leader == c.node {
+			return false
+		}
+		leader = e.Leader
+	}
+	c.members.recordAnswer(leader)
+	return true
 }
 
 // Connected tells whether a node can be reached now. Nodes to which no connection
