@@ -1,5 +1,5 @@
 // Package protocol has the frames of NodeDB's native protocol, for clients and for the
-// server. docs/native.md says what they mean.
+// server. docs/reference/native.md says what they mean.
 //
 // A frame is one byte of opcode, four bytes of length (big-endian, of themselves and the
 // body), and a body of MessagePack: an array of values for Row, else a map whose keys are

@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"nodedb.internal/services/rpc/pki"
@@ -13,19 +12,14 @@ import (
 
 var shellBlock = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 
-// The commands of the page's section on certificates work one after the other, and
-// a membership process could use the directory after each block.
+// The commands of docs/operate/certificates.md work in order, and after each block a
+// membership process could use the directory.
 func TestOperationsOnCertificates(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate", "certificates.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, ok := strings.Cut(string(text), "\n## Certificates\n")
-	if !ok {
-		t.Fatal("docs/operations.md has no section on certificates")
-	}
-	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := shellBlock.FindAllStringSubmatch(section, -1)
+	blocks := shellBlock.FindAllStringSubmatch(string(text), -1)
 	if len(blocks) < 5 {
 		t.Fatalf("%d blocks of commands", len(blocks))
 	}

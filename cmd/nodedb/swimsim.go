@@ -28,7 +28,7 @@ func swimSimCommand() *cobra.Command {
 			"The same seed prints the same figures. It takes some minutes of one core; --long, hours.",
 		Example: "  nodedb swim-sim --members 32 --seed 7\n" +
 			"  nodedb swim-sim --members 128 --json > swim.json\n" +
-			"  nodedb swim-sim --docs docs        # docs/swim.md and docs/swim.svg",
+			"  nodedb swim-sim --docs docs/internals",
 		Args: usage(cobra.NoArgs),
 	}
 	f := cmd.Flags()

@@ -12,7 +12,7 @@ import (
 
 func TestSwimSim(t *testing.T) {
 	dir := t.TempDir()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "swim.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "internals", "swim.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

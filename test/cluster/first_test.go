@@ -41,7 +41,7 @@ func TestADirectoryBecomesACluster(t *testing.T) {
 	first.Stop()
 
 	commands := map[string][]string{} // by role
-	for _, line := range documented(t, "From one process to a cluster") {
+	for _, line := range commandsUnder(t, "operate/deploy.md", "### Separate services") {
 		line = strings.NewReplacer("db1.example.com:7400", first.Control(), "db1.example.com", "127.0.0.1", "--certs certs", "--certs "+c.certs).Replace(line)
 		args := strings.Fields(line)[1:]
 		commands[strings.TrimSuffix(args[0], "-svc")] = args
@@ -152,7 +152,7 @@ func TestThreeNodesAreACluster(t *testing.T) {
 		p.Start()
 		return p
 	}
-	commands := documented(t, "Three nodes")
+	commands := commandsUnder(t, "start/cluster.md", "# A three-node cluster")
 	first := start("n1", commands[0])
 	ask(t, first, "CREATE TABLE t (id int PRIMARY KEY, v text)")
 	ask(t, first, "INSERT INTO t SELECT i, 'v' FROM generate_series(1, 1000) i")

@@ -28,21 +28,21 @@ var (
 	sample   = regexp.MustCompile(`(?m)^(nodedb_[a-z_]+)(?:\{([^}]*)\})? `)
 )
 
-// documentedMetrics returns what the tables of docs/operations.md list.
+// documentedMetrics returns the queues that docs/reference/limits.md lists.
 func documentedMetrics(t *testing.T) metrics {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "reference", "limits.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	page = regexp.MustCompile(`(?m)^\|.*DOOR_.*\n`).ReplaceAllFunc(page, func(row []byte) (rows []byte) {
-		for name, prefix := range map[string]string{"pgwire": "pg", "native": "native", "http": "http", "resp": "resp"} {
-			rows = append(rows, strings.NewReplacer("nodedb_DOOR", "nodedb_"+name, "DOOR", prefix).Replace(string(row))...)
+	page = regexp.MustCompile(`(?m)^\|.*PROTOCOL_.*\n`).ReplaceAllFunc(page, func(row []byte) (rows []byte) {
+		for _, protocol := range []string{"pg", "native", "http", "resp"} {
+			rows = append(rows, strings.ReplaceAll(string(row), "PROTOCOL", protocol)...)
 		}
 		return rows
 	})
 	all := metrics{}
-	_, queues, _ := strings.Cut(string(page), "\n### Queues\n")
+	_, queues, _ := strings.Cut(string(page), "\n## Queues\n")
 	queues, _, _ = strings.Cut(queues, "\n## ")
 	for _, row := range queueRow.FindAllStringSubmatch(queues, -1) {
 		all["length of "+row[1]] = strings.Contains(row[2], "cluster")
@@ -51,7 +51,7 @@ func documentedMetrics(t *testing.T) metrics {
 		}
 	}
 	if len(all) < 30 {
-		t.Fatalf("docs/operations.md has %d metrics: the test looks in the wrong place", len(all))
+		t.Fatalf("docs/reference/limits.md has %d metrics: the test looks in the wrong place", len(all))
 	}
 	return all
 }
@@ -91,12 +91,12 @@ func compare(t *testing.T, documented, exported metrics, clustered bool) {
 	t.Helper()
 	for name := range exported {
 		if _, ok := documented[name]; !ok {
-			t.Errorf("docs/operations.md does not list %s", name)
+			t.Errorf("docs/reference/limits.md does not list %s", name)
 		}
 	}
 	for name, only := range documented {
 		if _, ok := exported[name]; !ok && (clustered || !only) {
-			t.Errorf("nothing exports %s, which docs/operations.md lists", name)
+			t.Errorf("nothing exports %s, which docs/reference/limits.md lists", name)
 		}
 	}
 }

@@ -17,26 +17,45 @@ import (
 // continued is where a command goes on in the next line.
 var continued = regexp.MustCompile(` \\\n +`)
 
-// documented returns the commands in a section of docs/operations.md.
-func documented(t *testing.T, heading string) []string {
+var (
+	// clusterCommand is a line that calls the control API.
+	clusterCommand = regexp.MustCompile(`(?m)^(nodedb cluster|grpcurl) .*$`)
+	// assignment is a line that sets shell variables for the commands of its page.
+	assignment = regexp.MustCompile(`(?m)^(export NODEDB_ADDR|TLS)=.*$`)
+)
+
+// documentedCommands returns the commands of the pages on managing a cluster, in the order in which
+// a reader meets them, and the shell assignments that they depend on.
+func documentedCommands(t *testing.T) (commands []string, assignments string) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations.md"))
+	for _, name := range []string{"operate/scale.md", "reference/grpc.md"} {
+		text := readManualPage(t, name)
+		commands = append(commands, clusterCommand.FindAllString(text, -1)...)
+		assignments += assignment.FindString(text) + "\n"
+	}
+	return commands, assignments
+}
+
+// commandsUnder returns the nodedb commands between a heading and the next one of the same level.
+func commandsUnder(t *testing.T, name, heading string) []string {
+	t.Helper()
+	_, section, ok := strings.Cut(readManualPage(t, name), heading+"\n")
+	if !ok {
+		t.Fatalf("docs/%s has no heading %q", name, heading)
+	}
+	level, _, _ := strings.Cut(heading, " ")
+	section, _, _ = strings.Cut(section, "\n"+level+" ")
+	return regexp.MustCompile(`(?m)^nodedb .*$`).FindAllString(section, -1)
+}
+
+// readManualPage returns the text of a page under docs, with each command on one line.
+func readManualPage(t *testing.T, name string) string {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", name))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, ok := strings.Cut(string(page), "\n## "+heading+"\n")
-	if !ok {
-		t.Fatalf("docs/operations.md has no section %q", heading)
-	}
-	section, _, _ := strings.Cut(rest, "\n## ")
-	section = continued.ReplaceAllString(section, " ")
-	var commands []string
-	for line := range strings.Lines(section) {
-		if line, ok := strings.CutPrefix(line, "    "); ok {
-			commands = append(commands, strings.TrimSpace(line))
-		}
-	}
-	return commands
+	return continued.ReplaceAllString(string(page), " ")
 }
 
 // grpcurl returns the program: the one that .ci/peers has built, or that of the path.
@@ -84,59 +103,63 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 	}
 	first := c.Of(Membership)[0]
 	wants := map[string]string{
-		"nodedb cluster status":                  "membership-1, ready",
-		"nodedb cluster nodes":                   "gateway-1     gateway     alive  serving",
-		"nodedb cluster shards":                  "SHARD  VSHARDS",
-		"nodedb cluster members":                 "membership-1  membership  alive",
-		"ClusterService/GetLiveness":             `"liveness": "LIVENESS_ALIVE"`,
-		"nodedb cluster explain":                 "notice: node gateway-2: nothing is heard of it",
-		"ClusterService/Explain":                 `"subject": "node gateway-2"`,
-		"localhost:7400 list":                    "nodedb.membership.v1.ClusterService",
-		"ClusterService/ListNodes":               `"role": "storage"`,
-		"ClusterService/ListShards":              `"replicas"`,
-		"ClusterService/GetStatus":               `"catalogVersion"`,
-		"LifecycleService/Get":                   `"GatewayEnable"`,
-		"Health/Check":                           `"SERVING"`,
-		"member add membership-2":                "membership-2  yes",
-		"member add membership-3":                "membership-3  yes",
-		"transfer-leader --to membership-2":      "handed over",
-		"member remove membership-3":             "membership-1  yes",
-		"member remove membership-2":             "membership-1  yes   yes",
-		"nodedb cluster drain gateway-1":         "gateway-1 drains",
-		`{"to": "membership-1"}' localhost:7400`: "{}",
-		`{"node": "storage-1"}' localhost:7400`:  "{}",
-		"nodedb cluster leave gateway-1":         "gateway-1 is off the list",
-		"nodedb cluster decommission storage-2":  "storage-2 has no replicas",
-		"ClusterService/Decommission":            "{}",
-		"nodedb cluster move-replica 1":          "the replica of shard 1 moves from storage-1 to storage-2",
-		"ClusterService/MoveReplica":             "{}",
-		"nodedb cluster split-shard 1":           "shard 1 is being split into",
-		"ClusterService/SplitShard":              `"upper"`,
-		`{"node": "gateway-2"}' localhost:7400`:  "{}",
-		"nodedb cluster token create --expires":  "nodedb-join-1.nodedb.",
-		"nodedb cluster token create --for":      "nodedb-join-2.storage.nodedb.",
-		"ClusterService/CreateToken":             `"token": "nodedb-join-1.nodedb.`,
-		"ClusterService/ListTokens":              `"expires": "`,
-		"nodedb cluster token list":              "USES\n",
-		"nodedb cluster token revoke":            "is revoked",
-		"ClusterService/RevokeToken":             "{}",
+		"nodedb cluster status":                          "membership-1, ready",
+		"nodedb cluster nodes":                           "gateway-1     gateway     alive  serving",
+		"nodedb cluster shards":                          "SHARD  VSHARDS",
+		"nodedb cluster members":                         "membership-1  membership  alive",
+		"ClusterService/GetLiveness":                     `"liveness": "LIVENESS_ALIVE"`,
+		"nodedb cluster explain":                         "notice: node gateway-2: nothing is heard of it",
+		"ClusterService/Explain":                         `"subject": "node gateway-2"`,
+		"localhost:7400 list":                            "nodedb.membership.v1.ClusterService",
+		"ClusterService/ListNodes":                       `"role": "storage"`,
+		"ClusterService/ListShards":                      `"replicas"`,
+		"ClusterService/GetStatus":                       `"catalogVersion"`,
+		"LifecycleService/Get":                           `"GatewayEnable"`,
+		"Health/Check":                                   `"SERVING"`,
+		"member add membership-2":                        "membership-2  yes",
+		"member add membership-3":                        "membership-3  yes",
+		"transfer-leader --to membership-1":              "handed over",
+		"nodedb cluster decommission storage-2 --cancel": "storage-2 gets replicas again",
+		"transfer-leader --to membership-2":              "handed over",
+		"member remove membership-3":                     "membership-1  yes",
+		"member remove membership-2":                     "membership-1  yes   yes",
+		"nodedb cluster drain gateway-1":                 "gateway-1 drains",
+		`{"to": "membership-1"}' localhost:7400`:         "{}",
+		`{"node": "storage-1"}' localhost:7400`:          "{}",
+		"nodedb cluster leave gateway-1":                 "gateway-1 is off the list",
+		"nodedb cluster decommission storage-2":          "storage-2 has no replicas",
+		`{"node": "storage-2"}`:                          `"done": true`,
+		`"cancel": true}`:                                "{}",
+		"nodedb cluster move-replica 1":                  "the replica of shard 1 moves from storage-1 to storage-2",
+		"ClusterService/MoveReplica":                     "{}",
+		"nodedb cluster split-shard 1":                   "shard 1 is being split into",
+		"ClusterService/SplitShard":                      `"upper"`,
+		`{"node": "gateway-2"}' localhost:7400`:          "{}",
+		"nodedb cluster token create --expires":          "nodedb-join-1.nodedb.",
+		"nodedb cluster token create --for":              "nodedb-join-2.storage.nodedb.",
+		"ClusterService/CreateToken":                     `"token": "nodedb-join-1.nodedb.`,
+		"ClusterService/ListTokens":                      `"expires": "`,
+		"nodedb cluster token list":                      "USES\n",
+		"nodedb cluster token revoke":                    "is revoked",
+		"ClusterService/RevokeToken":                     "{}",
 	}
-	commands := documented(t, "A cluster")
+	commands, assignments := documentedCommands(t)
+	localize := strings.NewReplacer("localhost:7400", first.Control(), "deploy/certs", c.certs).Replace
 	if len(commands) < 15 {
-		t.Fatalf("docs/operations.md has %d commands: the test looks in the wrong place", len(commands))
+		t.Fatalf("the pages have %d commands: the test looks in the wrong place", len(commands))
 	}
 	for _, line := range commands {
-		want := ""
+		want, matched := "", ""
 		for part, w := range wants {
-			if strings.Contains(line, part) {
-				want = w
+			if strings.Contains(line, part) && len(part) > len(matched) {
+				want, matched = w, part
 			}
 		}
 		if want == "" {
 			t.Errorf("nothing is known to come of: %s", line)
 			continue
 		}
-		here := strings.ReplaceAll(strings.ReplaceAll(line, "localhost:7400", first.Control()), "deploy/certs", c.certs)
+		here := localize(line)
 		if strings.Contains(here, tokenID) {
 			here = strings.ReplaceAll(here, tokenID, firstToken(t, c))
 		}
@@ -145,7 +168,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 		var out []byte
 		var err error
 		for deadline := time.Now().Add(patience); ; {
-			out, err = exec.Command("sh", "-c", `"$0" `+args, programs[name]).CombinedOutput()
+			out, err = exec.Command("sh", "-c", localize(assignments)+`"$0" `+args, programs[name]).CombinedOutput()
 			if err == nil && strings.Contains(string(out), want) || time.Now().After(deadline) {
 				break
 			}

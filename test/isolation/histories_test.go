@@ -23,7 +23,7 @@ func duration(t *testing.T) time.Duration {
 	return time.Duration(length.Setting(t, "NODEDB_TEST_SECONDS", length.Of(6, 6, 300))) * time.Second
 }
 
-// Clients of a running server see what docs/transactions.md promises.
+// Clients of a running server see what docs/guides/transactions.md promises.
 func TestHistories(t *testing.T) {
 	db := cluster.Open(t, embedded.Config{Shards: 4})
 	h := &history{dsn: db.DSN(), works: workloads()}

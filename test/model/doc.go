@@ -1,5 +1,5 @@
-// Package model is the transaction protocol of docs/transactions.md, over the
-// replication of docs/replication.md, in virtual time: the oracle, shards of three
+// Package model is the transaction protocol of docs/internals/transactions.md, over the
+// replication of docs/internals/replication.md, in virtual time: the oracle, shards of three
 // replicas (of one, in some seeds), coordinators, recovery and clients,
 // single-threaded, from one seed. Messages are late, lost or delivered twice,
 // between replicas as well, processes crash and lose what they had not synced, or

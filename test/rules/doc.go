@@ -1,4 +1,4 @@
-// Package rules holds the rules of the repository as tests: which package may
-// import which, that every package says what it is, that what the README shows
-// works.
+// Package rules enforces the repository's conventions with tests. They check which packages may
+// import which, that every package is documented, and that the examples and links in the README
+// and the manual work.
 package rules

@@ -126,7 +126,7 @@ func badData(o *Outcome) bool {
 	return o.Err != nil && (strings.HasPrefix(o.Err.Code, "22") || o.Err.Code == unsupported && o.Err.Position == 0)
 }
 
-// listed are the statements of docs/dialect.md, "Where answers differ", that are generated all the same.
+// listed are the statements of docs/reference/compatibility.md that are generated all the same.
 var listed = regexp.MustCompile("(?s)" + strings.Join([]string{
 	`(jsonb_set|jsonb_insert|#-).*NULL\}`, `"json".*-1\}`, `"right".*-2147483648`, `trim_array.*NULL`,
 	`regexp_.*::text|~.*::text`, `\d{8}.*'9+V`, `\d{7}.*::"float4"`, `'-?0+'::"float.*Infinity`, `\(- 'NaN'::"float`,

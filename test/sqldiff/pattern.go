@@ -3,7 +3,7 @@ package sqldiff
 import "strings"
 
 // The functions here take text in a language of its own, which random words do not speak.
-// They stay clear of the differences that docs/dialect.md lists.
+// They stay clear of the differences that docs/reference/compatibility.md lists.
 
 // joined is a string constant of parts, each of which minimising may leave out.
 func joined(parts ...string) *Node {

@@ -9,7 +9,7 @@
 // # Logins
 //
 // A protocol only carries names and proofs. Who gets in is decided here, by the registries of
-// package security and the frontend's Logins, which also slows guessing; docs/login.md has the rules.
+// package security and the frontend's Logins, which also slows guessing; docs/guides/authentication.md has the rules.
 //
 // # States
 //

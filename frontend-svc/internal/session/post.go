@@ -25,7 +25,7 @@ const (
 )
 
 // post hands notifications to those who listen, in the order in which their transactions
-// began to commit. See docs/notifications.md.
+// began to commit. See docs/internals/notifications.md.
 type post struct {
 	mu        sync.Mutex // guards all, and the inboxes
 	listeners map[string]map[*backend]bool

@@ -2,7 +2,7 @@
 //
 // All are kept by the leader of the first shard, but for those that statements take by using a
 // table: these are only noted here, until somebody wants the table with LOCK TABLE. See
-// docs/locks.md. A Client is safe for concurrent use, and so are its Holders.
+// docs/internals/locks.md. A Client is safe for concurrent use, and so are its Holders.
 package locks
 
 import (

@@ -1,6 +1,6 @@
 // Package notify sends the notifications of a gateway's transactions to all frontends: announced
 // before the commit, and its outcome afterwards. Frontends know who listens; see
-// docs/notifications.md.
+// docs/internals/notifications.md.
 //
 // An Office is safe for concurrent use, and does nothing while nobody notifies.
 package notify

@@ -2,7 +2,7 @@
 //
 // Shards are asked only while figures are used, and in the background: a statement waits
 // for them Patience at most, and never fails for them. A Cache is bounded and safe for
-// concurrent use. See docs/planner.md.
+// concurrent use. See docs/internals/planner.md.
 package statcache
 
 import (

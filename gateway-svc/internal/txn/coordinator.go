@@ -5,7 +5,7 @@
 // A Coordinator serves one gateway. It begins a Txn for each transaction block
 // and for each statement outside of one; a Txn's Stmt is the physical.Remote of
 // one statement. A Txn belongs to one session; a Coordinator is safe for
-// concurrent use. The protocol is described in docs/transactions.md.
+// concurrent use. The protocol is described in docs/internals/transactions.md.
 package txn
 
 import (

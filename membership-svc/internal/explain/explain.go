@@ -320,7 +320,7 @@ func (x *finder) cluster() {
 	}
 	if end := x.f.AuthorityEnds; !end.IsZero() && end.Sub(x.f.Now) < authorityEnds {
 		x.add(rpcclient.SeverityWarning, "cluster", "the authority's certificate ends at "+end.UTC().Format(time.RFC3339),
-			"Replace the authority, in three steps without downtime: docs/operations.md, Certificates.")
+			"Replace the authority, in three steps without downtime: see docs/operate/certificates.md.")
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package audit is the form of the audit log: what an entry says, how entries are chained, and
-// what has become of each. The metadata group keeps the log; see docs/audit.md.
+// what has become of each. The metadata group keeps the log; see docs/guides/audit.md.
 //
 // An entry never changes. What may yet be taken back when it is written names its transaction or
 // its jobs, and a later entry, an ending, says how these went.

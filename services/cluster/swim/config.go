@@ -44,7 +44,7 @@ type Config struct {
 }
 
 // DefaultConfig returns the settings that were chosen with package sim, see
-// docs/swim.md.
+// docs/internals/swim.md.
 func DefaultConfig() Config {
 	return Config{
 		Interval: time.Second, Timeout: 500 * time.Millisecond, Helpers: 3,

@@ -2,7 +2,7 @@
 // Redis's clients use: where a key lies, and how commands, answers and messages travel.
 //
 // What a key holds is package object, what a command does package command. Shards keep keyspaces
-// (storage-svc/internal/engine/keyspace); docs/keyspaces.md has the way of a command.
+// (storage-svc/internal/engine/keyspace); docs/internals/keyspaces.md has the way of a command.
 package keyspace
 
 import (

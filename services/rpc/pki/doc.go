@@ -23,7 +23,7 @@
 //
 // A cluster may trust several authorities at once, the first of which signs; so
 // an authority is replaced by one of them after the other, see
-// docs/operations.md.
+// docs/operate/certificates.md.
 //
 // # Tokens
 //

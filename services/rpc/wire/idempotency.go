@@ -1,7 +1,7 @@
 package wire
 
 // Idempotency names one evaluation of a statement, so that its outcome can be
-// asked for when its answer was lost: docs/decisions/021. A session asks for one
+// asked for when its answer was lost: docs/internals/decisions/021. A session asks for one
 // statement after the other, and begins none while the outcome of the last one may
 // still be asked for: so shards remember only that.
 type Idempotency struct {

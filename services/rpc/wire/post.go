@@ -38,7 +38,7 @@ type Notification struct {
 // Size is about the bytes that it takes in memory, and more than in a message.
 func (n Notification) Size() int { return 40 + len(n.Channel) + len(n.Payload) }
 
-// Post is what a gateway tells a frontend of notifications; see docs/notifications.md.
+// Post is what a gateway tells a frontend of notifications; see docs/internals/notifications.md.
 // Without letters it says that the gateway lives.
 type Post struct {
 	// Sender names the gateway, another after each start.

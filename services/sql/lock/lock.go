@@ -1,7 +1,7 @@
 // Package lock says what locks on tables and advisory locks are, and which of them conflict.
 //
 // The leader of the first shard keeps them all, each for as long as somebody renews it: a gateway
-// those of transactions, a frontend those of sessions. See docs/locks.md.
+// those of transactions, a frontend those of sessions. See docs/internals/locks.md.
 package lock
 
 import (

@@ -36,7 +36,7 @@
 //	splitter      proposes a split; splitting carries it out     split.go splitting.go
 //	cleaner       old versions, expired keys, what was dropped   collect.go purge.go
 //
-// The protocol is that of the transactions page in docs/. Intents lie within
+// The protocol is that of docs/internals/transactions.md. Intents lie within
 // their transaction's mark, and the leader has them in memory: see
-// docs/decisions/002-intents-in-marks.md.
+// docs/internals/decisions/002.
 package shard

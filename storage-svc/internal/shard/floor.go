@@ -144,7 +144,7 @@ func (fl *floors) check(id catalog.ID, version uint32) error {
 
 // validate refuses a transaction that has written below a schema floor. That
 // every row which it judged is as it was needs no look: it holds the locks, which
-// die together with the overlay and not before (docs/decisions/005). Caller holds
+// die together with the overlay and not before (docs/internals/decisions/005). Caller holds
 // Shard.mu.
 func (fl *floors) validate(tx *txn) error {
 	for id, v := range tx.tables {

@@ -27,7 +27,7 @@ const (
 )
 
 // lastOutcome is what the leader has in memory of it. A keyed evaluation is
-// carried out only if its sequence is above the last one's: docs/decisions/021.
+// carried out only if its sequence is above the last one's: docs/internals/decisions/021.
 type lastOutcome struct {
 	sequence uint64
 	aborted  bool

@@ -39,7 +39,7 @@ type Shard struct {
 	close   context.CancelFunc
 	tasks   sync.WaitGroup
 
-	// mu is the one mutex under which writes are evaluated (docs/decisions/003). It guards the fields
+	// mu is the one mutex under which writes are evaluated (docs/internals/decisions/003). It guards the fields
 	// of all parts, but for those of which a part says otherwise.
 	mu sync.Mutex
 

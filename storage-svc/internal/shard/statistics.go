@@ -16,7 +16,7 @@ import (
 )
 
 // Statistics are made when somebody asks, and kept in the leader's memory: nothing is written,
-// and a shard that nobody asks does nothing. See docs/planner.md.
+// and a shard that nobody asks does nothing. See docs/internals/planner.md.
 
 // Turn lets one of the shards that share it survey unasked, a twentieth of the time.
 type Turn chan struct{}

@@ -42,7 +42,7 @@ func (p *project) readme(word string) (lines []string) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "## A cluster")
+	_, section, _ := strings.Cut(string(text), "## Run a cluster")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for line := range strings.Lines(section) {
 		command, _, _ := strings.Cut(line, "#")

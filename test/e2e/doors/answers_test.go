@@ -10,11 +10,15 @@ import (
 	"testing"
 )
 
-// dialect returns the statements of docs/dialect.md, block by block.
+// dialect returns the example statements of the SQL reference, block by block.
 func dialect(t *testing.T) (blocks [][]string) {
-	page, err := os.ReadFile("../../../docs/dialect.md")
-	if err != nil {
-		t.Fatal(err)
+	var page []byte
+	for _, name := range []string{"sql.md", "compatibility.md"} {
+		text, err := os.ReadFile("../../../docs/reference/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		page = append(page, text...)
 	}
 	comment, statement := regexp.MustCompile(`(?m) *-- (=>|error) .*$`), regexp.MustCompile(`(?s).*?;\n`)
 	for _, block := range regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(page), -1) {

@@ -1,5 +1,5 @@
 // Package transactions checks, with real clients of a real process, what
-// docs/transactions.md promises to users.
+// docs/guides/transactions.md promises to users.
 package transactions
 
 import (

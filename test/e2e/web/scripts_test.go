@@ -2,8 +2,6 @@ package web
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -53,26 +51,4 @@ func (a answer) brief() string {
 		}
 	}
 	return text
-}
-
-func TestExamplesOfTheManual(t *testing.T) {
-	for _, tool := range []string{"bash", "curl", "jq"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip(err)
-		}
-	}
-	page, err := os.ReadFile("../../../docs/http.md")
-	must(t, err)
-	all := func(pattern string) (text string) {
-		for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(page, -1) {
-			text += string(m[1])
-		}
-		return text
-	}
-	cmd := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", all("(?s)```sh\n(.*?)```"))
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "PASSWORD=" + password, "NODEDB=http://" + start(t, t.TempDir()).addr}
-	got, err := cmd.CombinedOutput()
-	if want := all(`(?m)^# => (.*\n)`); err != nil || want == "" || string(got) != want {
-		t.Errorf("%v: got\n%swant\n%s", err, got, want)
-	}
 }

@@ -1,4 +1,4 @@
-// Package native serves NodeDB's own protocol: the frames of client/protocol, as docs/native.md
+// Package native serves NodeDB's own protocol: the frames of client/protocol, as docs/reference/native.md
 // describes them.
 //
 // Each connection has one goroutine and one session. Requests are answered in their order, and

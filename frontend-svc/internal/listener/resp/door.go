@@ -1,4 +1,4 @@
-// Package resp serves Redis's clients, in RESP2 and RESP3; docs/redis.md is their manual.
+// Package resp serves Redis's clients, in RESP2 and RESP3; docs/reference/redis.md is their manual.
 //
 // Each connection has one goroutine, and a session once it has logged in. What concerns the
 // connection is answered here (the table in own.go); all other commands are those of package command,

@@ -1,4 +1,4 @@
-// Package web is the door for HTTP and WebSocket. openapi.yaml has its routes, docs/http.md is
+// Package web is the door for HTTP and WebSocket. openapi.yaml has its routes, docs/reference/http.md is
 // its manual.
 //
 // Every request has a session of its own, and a WebSocket one for its life. Nothing is kept here

@@ -2,7 +2,7 @@
 //
 // A row has catalog.KeyspaceColumns; a key is a name and a dump (see package object). Nothing that a
 // client can find out about a key is lost on the way there and back, but for the order of a hash's
-// fields and of a set's members. docs/dialect.md has the forms of items.
+// fields and of a set's members. docs/reference/sql.md has the forms of items.
 package keyrow
 
 import (

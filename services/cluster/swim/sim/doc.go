@@ -13,7 +13,7 @@
 //     is how the Lifeguard paper made members slow.
 //
 // The experiments (ProbeLoss, Detection, Dissemination, Ablation, Heal) reproduce
-// what the papers claim; `nodedb swim-sim` prints them, docs/swim.md shows them.
+// what the papers claim; `nodedb swim-sim` prints them, docs/internals/swim.md shows them.
 //
 // A World belongs to one goroutine.
 package sim

@@ -176,22 +176,22 @@ func percent(x, of float64) string {
 // Markdown writes the report as tables.
 func (r *Report) Markdown(out io.Writer) error {
 	w := &writer{w: out}
-	w.line("Seed %d; %d members where nothing else is said.\n", r.Seed, r.Members)
+	w.line("Seed %d; %d members unless stated otherwise.\n", r.Seed, r.Members)
 	w.line("| messages lost | probes | failed | share | (1-q²)(1-q⁴)³ | off by |\n| ---: | ---: | ---: | ---: | ---: | ---: |")
 	for _, s := range r.Probes {
 		w.line("| %.0f %% | %d | %d | %.5f | %.5f | %.1f σ |", 100*s.Loss, s.Probes, s.Failed, float64(s.Failed)/float64(s.Probes), s.Expected, s.Sigmas())
 	}
-	w.line("\n| members | crashes | intervals until the first suspicion | expected | gossip intervals until all know | for each doubling |\n| ---: | ---: | ---: | ---: | ---: | ---: |")
+	w.line("\n| members | crashes | intervals until the first suspicion | expected | gossip intervals until all know | per doubling |\n| ---: | ---: | ---: | ---: | ---: | ---: |")
 	for i, d := range r.Detection {
 		s := r.Dissemination[i]
 		w.line("| %d | %d | %.3f ± %.3f | %.3f | %.2f ± %.2f | %.3f |", d.Members, d.Trials, d.Mean, d.Error, d.Expected, s.Mean, s.Error, s.Mean/math.Log2(float64(s.Members)))
 	}
-	w.line("\n| messages lost | messages | bytes | suspicions of the living | declared dead |\n| ---: | ---: | ---: | ---: | ---: |")
+	w.line("\n| messages lost | messages | bytes | false suspicions | declared dead |\n| ---: | ---: | ---: | ---: | ---: |")
 	for _, q := range r.Calm {
 		w.line("| %.0f %% | %.2f | %.0f | %d | %d |", 100*q.Loss, q.Messages, q.Bytes, q.Suspected, q.Buried)
 	}
-	w.line("\nOf each member in a second, over ten minutes.")
-	w.line("\n| members | half of them cut off for ten minutes: whole again after |\n| ---: | ---: |")
+	w.line("\nMessages and bytes are per member and second. The run lasts ten minutes.")
+	w.line("\n| members | time to heal after a ten-minute partition into halves |\n| ---: | ---: |")
 	for _, h := range r.Splits {
 		after := fmt.Sprintf("%.1f s", h.After.Seconds())
 		if !h.Whole {

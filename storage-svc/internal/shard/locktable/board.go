@@ -14,7 +14,7 @@ import (
 // Deadlocks over several processes. A process finds cycles among the waits in its
 // own shards at once. What has waited for waitTells it also tells, again and again,
 // to one process, whose Board looks for cycles in what all have told, and answers
-// with those that must give way. See docs/decisions/006.
+// with those that must give way. See docs/internals/decisions/006.
 const (
 	// waitTells is how long a wait lasts before other processes are told of it.
 	waitTells = 50 * time.Millisecond
