@@ -168,3 +168,11 @@ func TestANewRoleLeavesTheOtherRolesAlone(t *testing.T) {
 		t.Errorf("the result differs from a full load: %v", found)
 	}
 }
+
+func TestTheFirstUserOwnsTheDatabaseAtOnce(t *testing.T) {
+	rs := NewRegistries()
+	store := catalog.Edit(nil).PutUser(&catalog.User{ID: catalog.FirstUser, Name: "first"}).Snapshot(1)
+	if !rs.For(store).Role("first").Inherits(catalog.DatabaseOwner) {
+		t.Error("the first user is not a member of pg_database_owner")
+	}
+}

@@ -123,7 +123,7 @@ func addRoles(old *Rights, store *catalog.Snapshot) (roles map[string]*Role, ok 
 	roles = maps.Clone(old.roles)
 	for _, r := range catalog.ChangesOf(old.from, store, catalog.Users.Name()) {
 		u, _ := r.Value.(*catalog.User)
-		if u == nil || roles[r.Key] != nil || r.Key == store.DatabaseOwner() || store.HasMemberships(u.ID) {
+		if u == nil || roles[r.Key] != nil || u.ID == store.OwnerID(store.DatabaseOwner()) || store.HasMemberships(u.ID) {
 			return nil, false
 		}
 		alone := Hierarchy{users: map[catalog.ID]*catalog.User{u.ID: u}}
