@@ -144,6 +144,9 @@ func recordAnswer(s *Statement, o *Outcome) recordedAnswer {
 	}
 	for _, r := range o.Results {
 		levelTypes(&r)
+		if !ordered(s.SQL) || s.Ties {
+			r.Rows = sorted(r.Rows) // so that recording again changes no line without need
+		}
 		result := recordedResult{Copy: r.Copy, Tag: r.Tag}
 		for _, f := range r.Fields {
 			result.Fields = append(result.Fields, recordedField(f))

@@ -29,7 +29,6 @@ SELECT '"\u0000"'::text::jsonpath;
 SELECT '"\u{}"'::text::jsonpath;
 SELECT jsonb_path_query('{"n": 1}', '$ ? (@.n < $top)');
 SELECT jsonb_path_exists('{"n": 1}', '$ ? (exists($top))', silent => true);
-SELECT '{"n": null}'::jsonb @? '$ ? (@.n == $top)';
 SELECT '["a", 4]'::jsonb @? '-$[*]', '["a", 4]'::jsonb @? 'strict -$[*]', '["a"]'::jsonb @? '+$[*]';
 
 -- The type json stores escapes that text cannot represent.

@@ -66,9 +66,6 @@ func (r *pathRun) eval(s *pathStep, cur value.Node) ([]value.Node, error) {
 	case pathLiteral:
 		return []value.Node{node(s.lit)}, nil
 	case pathVar:
-		if !r.vars.Exists() { // the operators @? and @@ have no variables
-			return []value.Node{node(jsonFromBuilder((*value.JSONBuilder).Null))}, nil
-		}
 		n := r.vars.Field(s.name)
 		if n.Kind() == value.NodeAbsent {
 			return nil, dberr.New(dberr.UndefinedObject, "could not find jsonpath variable \"%s\"", s.name)
