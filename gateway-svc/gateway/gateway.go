@@ -88,7 +88,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	numbers.Cache = sequence.New(numbers.Storage)
 	plans := plancache.New(g.cfg.API.Plans)
 	figures := statcache.New(coordinator.Router(), env.Logger())
-	office := notify.New(func() []rpcclient.Peer { return env.Peers(catalog.RoleFrontend) })
+	office := notify.New(func() []rpcclient.Peer { return env.Peers(catalog.RoleFrontend) }, env.Logger())
 	env.Drain(lifecycle.DrainingEventPlane, "notifications", func(context.Context) error {
 		office.Stop()
 		return nil

@@ -7,12 +7,14 @@ package notify
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/wire"
 )
@@ -32,6 +34,7 @@ const (
 type Office struct {
 	id        uint64
 	frontends func() []rpcclient.Peer
+	log       *slog.Logger
 	ctx       context.Context
 	stop      context.CancelFunc
 
@@ -56,8 +59,8 @@ type route struct {
 }
 
 // New returns an Office that writes to these frontends.
-func New(frontends func() []rpcclient.Peer) *Office {
-	o := &Office{id: rand.Uint64(), frontends: frontends, routes: map[address]*route{}, progress: make(chan struct{})}
+func New(frontends func() []rpcclient.Peer, log *slog.Logger) *Office {
+	o := &Office{log: log, id: rand.Uint64(), frontends: frontends, routes: map[address]*route{}, progress: make(chan struct{})}
 	o.ctx, o.stop = context.WithCancel(context.Background())
 	return o
 }
@@ -131,9 +134,11 @@ func (o *Office) carry(to address, f rpcclient.Frontend, r *route) {
 		o.mu.Lock()
 		letters := r.next()
 		o.mu.Unlock()
-		ctx, cancel := context.WithTimeout(o.ctx, patience)
-		err := f.Post(ctx, &wire.Post{Sender: o.id, Letters: letters})
-		cancel()
+		err := o.post(f, letters)
+		if panics.Is(err) && len(letters) > 0 {
+			// The same messages would panic again, so the frontend only learns that it missed them.
+			err = o.post(f, []wire.Letter{{Number: letters[len(letters)-1].Number, Kind: wire.LetterMissed}})
+		}
 		if !o.posted(to, r, letters, err) {
 			return
 		}
@@ -147,6 +152,15 @@ func (o *Office) carry(to address, f rpcclient.Frontend, r *route) {
 		case <-o.ctx.Done():
 		}
 	}
+}
+
+// post sends messages to a frontend. It returns a panic as an error.
+func (o *Office) post(f rpcclient.Frontend, letters []wire.Letter) error {
+	ctx, cancel := context.WithTimeout(o.ctx, patience)
+	defer cancel()
+	err := panics.Catch(func() error { return f.Post(ctx, &wire.Post{Sender: o.id, Letters: letters}) })
+	panics.Log(o.log, "the delivery of notifications", err)
+	return err
 }
 
 // posted notes what became of letters, and tells whether the route goes on.

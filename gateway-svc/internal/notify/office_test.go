@@ -2,6 +2,7 @@ package notify
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -31,6 +32,9 @@ func (f *frontend) Call(_ context.Context, _ wire.Method, body []byte, _ func([]
 	p, err := wire.DecodePost(body)
 	f.posts++
 	for _, l := range p.Letters {
+		if len(l.Notifications) > 0 && l.Notifications[0].Payload == "panic" {
+			panic("planted")
+		}
 		f.kinds = append(f.kinds, l.Kind)
 	}
 	return nil, err
@@ -41,7 +45,7 @@ func (f *frontend) alone() []rpcclient.Peer { return []rpcclient.Peer{{Conn: f}}
 func TestAGatewayIsHeardWhileItCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &frontend{}
-		decide := New(f.alone).Announce(nil)
+		decide := New(f.alone, slog.New(slog.DiscardHandler)).Announce(nil)
 		time.Sleep(10*beat + beat/2)
 		decide(dberr.New(dberr.StatementCompletionUnknown, "lost"))
 		if want := []wire.LetterKind{wire.LetterAnnounced, wire.LetterInDoubt}; f.posts != 12 || !slices.Equal(f.kinds, want) {
@@ -53,13 +57,25 @@ func TestAGatewayIsHeardWhileItCommits(t *testing.T) {
 func TestAFrontendIsToldWhatItHasMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &frontend{from: time.Now().Add(again / 2)}
-		o := New(f.alone)
+		o := New(f.alone, slog.New(slog.DiscardHandler))
 		for range 3 {
 			o.Announce([]wire.Notification{{Payload: strings.Repeat("x", maxBacklog/3)}})(nil)
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if want := []wire.LetterKind{wire.LetterMissed, wire.LetterAnnounced, wire.LetterCommitted}; !slices.Equal(f.kinds, want) {
+			t.Errorf("got %v, want %v", f.kinds, want)
+		}
+	})
+}
+
+func TestAPanicLosesOnlyItsNotifications(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &frontend{}
+		o := New(f.alone, slog.New(slog.DiscardHandler))
+		o.Announce([]wire.Notification{{Payload: "panic"}})(nil)
+		o.Announce(nil)(nil)
+		if want := []wire.LetterKind{wire.LetterMissed, wire.LetterCommitted, wire.LetterAnnounced, wire.LetterCommitted}; !slices.Equal(f.kinds, want) {
 			t.Errorf("got %v, want %v", f.kinds, want)
 		}
 	})

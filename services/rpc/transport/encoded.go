@@ -3,9 +3,9 @@ package transport
 import (
 	"context"
 	"fmt"
-	"runtime/debug"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/transport/mux"
 	"nodedb.internal/services/rpc/wire"
@@ -90,11 +90,7 @@ func (c encodedConn) run(ctx context.Context, x *call, request []byte) {
 }
 
 func (c encodedConn) answer(ctx context.Context, x *call, request []byte) (answer []byte, err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			err = dberr.New(dberr.Internal, "panic: %v", v).WithDetail("%s", debug.Stack())
-		}
-	}()
+	defer panics.Recover(&err)
 	h, body, err := split(request)
 	if err != nil {
 		return nil, err

@@ -247,6 +247,7 @@ func (e *Endpoint) greet(ctx context.Context, conn *quic.Conn, peer Peer, all [s
 		l.session = mux.New(
 			mux.Streams{Small: stream{all[smallStream]}, Bulk: stream{all[bulkStream]}, Snapshot: stream{all[snapshotStream]}},
 			mux.Config{
+				Logger: e.cfg.Logger,
 				Handler: func(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 					return e.serve(ctx, peer, m, body, part)
 				},

@@ -13,6 +13,7 @@ import (
 	"nodedb.internal/frontend-svc/internal/listener"
 	"nodedb.internal/services/auth/security"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/redis/keyspace"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/schema/catalog"
@@ -218,7 +219,12 @@ func (h *hub) tell() (err error) {
 		return nil
 	case taking != nil:
 		if _, err = h.ask(h.door.bounded(), plan.Feed{Verb: plan.FeedOpen, ID: f.id}); err == nil {
-			go h.take(taking, f, &past{now: h.view(), dropped: map[catalog.ID]view{}})
+			p := &past{now: h.view(), dropped: map[catalog.ID]view{}}
+			go func() {
+				err := panics.Catch(func() error { return h.take(taking, f, p) })
+				panics.Log(h.door.Logger, "the delivery of published messages", err)
+				h.lose(f, err)
+			}()
 		}
 	}
 	for ; err == nil && len(data) > 0; data = data[1:] {
@@ -275,7 +281,7 @@ func (h *hub) lose(f *feed, why error) {
 }
 
 // take passes messages on for as long as the feed lasts.
-func (h *hub) take(ctx context.Context, f *feed, p *past) {
+func (h *hub) take(ctx context.Context, f *feed, p *past) error {
 	var known catalog.ID // the keyspace of the last message
 	for taken := uint64(0); ; {
 		bounded, cancel := context.WithTimeout(ctx, patience)
@@ -295,8 +301,7 @@ func (h *hub) take(ctx context.Context, f *feed, p *past) {
 			h.pass(f, p.of(m.Keyspace), m)
 		}
 		if err != nil {
-			h.lose(f, err)
-			return
+			return err
 		}
 	}
 }

@@ -135,6 +135,9 @@ func (s *server) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) (
 		}
 		select {
 		case messages := <-s.fed:
+			if string(messages) == "panic" {
+				panic("planted")
+			}
 			return messages, nil
 		case <-s.lost:
 		case <-ctx.Done():

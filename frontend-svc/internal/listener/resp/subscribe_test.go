@@ -194,3 +194,12 @@ func TestNothingFollowsHalfAMessage(t *testing.T) {
 		t.Errorf("got %.200q", client.out.String())
 	}
 }
+
+func TestAPanicInTheFeedDisconnectsOnlySubscribers(t *testing.T) {
+	s := start(t)
+	subscriber, other := s.connect(t), s.connect(t)
+	subscriber.want("SUBSCRIBE news", "*3 $9 subscribe $4 news :1")
+	s.fed <- []byte("panic")
+	subscriber.want("", "closed")
+	other.want("PING", "+PONG")
+}

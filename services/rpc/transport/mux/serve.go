@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"runtime/debug"
 	"time"
 
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/base/panics"
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/transport/capacity"
 	"nodedb.internal/services/rpc/wire"
@@ -271,10 +271,11 @@ func (s *Session) serve(j *job) {
 // run calls the handler; a panic stays here.
 func (s *Session) run(j *job) (body []byte, err error) {
 	defer func() {
-		if v := recover(); v != nil {
-			err = dberr.New(dberr.Internal, "panic: %v", v).WithDetail("%s", debug.Stack())
+		if s.cfg.Logger != nil {
+			panics.Log(s.cfg.Logger, "a request of another process", err)
 		}
 	}()
+	defer panics.Recover(&err)
 	return s.cfg.Handler(j.ctx, j.h.Method, j.body, j.part)
 }
 

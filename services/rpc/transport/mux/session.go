@@ -3,6 +3,7 @@ package mux
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -81,6 +82,8 @@ type Config struct {
 	Closed func(error)
 	// NoYield turns off the yield before a flush, for measurements.
 	NoYield bool
+	// Logger records the panics of Handler. It may be nil.
+	Logger *slog.Logger
 }
 
 const (
