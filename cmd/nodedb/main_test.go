@@ -220,7 +220,7 @@ func TestMistakesEndWithAUsageCode(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(spoiled, "backups"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(spoiled, "backups", "one"), []byte("no manifest"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(spoiled, "backups", "2026-05-06T07-08-09.123456Z"), []byte("no manifest"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, tc := range []struct {
