@@ -26,7 +26,7 @@ var update = flag.Bool("update", false, "write the golden files of messages that
 // version is where -update writes the golden files of messages that are new, or are written
 // in another way than in the version before. No file is ever written again: each stands for
 // processes that may still run.
-const version = "v8"
+const version = "v9"
 
 // golden returns the newest golden file of a message; "" if there is none.
 func golden(name string) string {
