@@ -28,7 +28,14 @@ func TestDashboard(t *testing.T) {
 	if err := json.Unmarshal(text, &board); err != nil {
 		t.Fatal(err)
 	}
+	page, err := os.ReadFile(metricsPage)
+	if err != nil {
+		t.Fatal(err)
+	}
 	documented := documentedMetrics(t)
+	for _, row := range regexp.MustCompile("(?m)^\\| `(nodedb_\\w+)` ").FindAllSubmatch(page, -1) {
+		documented[string(row[1])] = false
+	}
 	name := regexp.MustCompile(`\b(nodedb_[a-z_]+)\{`)
 	queue := regexp.MustCompile(`queue="([a-z_]+)"`)
 	ids := map[int]bool{}

@@ -10,6 +10,8 @@ import (
 	"nodedb.internal/services/testkit/reference"
 )
 
+const metricsPage = "../../docs/reference/metrics.md"
+
 // metricFamily is what the reference says about one metric.
 type metricFamily struct {
 	kind, help string
@@ -55,5 +57,5 @@ func TestMetricsReference(t *testing.T) {
 		}
 		page += reference.Row(reference.Code(name), f.kind, strings.Join(f.labels, ", "), roles, f.help)
 	}
-	reference.Check(t, "../../docs/reference/metrics.md", page)
+	reference.Check(t, metricsPage, page)
 }
