@@ -1,9 +1,11 @@
 package planner
 
 import (
+	"strings"
 	"testing"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -30,6 +32,21 @@ func TestReadOfOneKeyIsOneRead(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		} else if p.Shape.Reads != want {
 			t.Errorf("%s: reads %v, want %v", text, p.Shape.Reads, want)
+		}
+	}
+}
+
+func TestKeyValueCollectionRefusesAsOfSystemTime(t *testing.T) {
+	s := newServer()
+	if _, _, err := s.run(`CREATE COLLECTION kv TYPE KEY_VALUE (key text PRIMARY KEY, value text)`); err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{
+		`SELECT value FROM kv AS OF SYSTEM TIME '-1s' WHERE key = 'a'`,
+		`SELECT (SELECT value FROM kv WHERE key = x) FROM (VALUES ('a')) v (x) AS OF SYSTEM TIME '-1s'`,
+	} {
+		if _, err := s.plan(text); dberr.CodeOf(err) != dberr.FeatureNotSupported || !strings.Contains(err.Error(), "keeps no versions") {
+			t.Errorf("%s: got %v", text, err)
 		}
 	}
 }

@@ -25,8 +25,11 @@ var (
 func (Engine) Name() catalog.Engine { return catalog.KeyValue }
 
 func (Engine) CheckUse(c *catalog.Collection, u engine.Use) error {
-	if u == engine.NoPrimaryKey {
+	switch u {
+	case engine.NoPrimaryKey:
 		return dberr.New(dberr.InvalidTableDefinition, "key-value collection \"%s\" needs a primary key", c.Name)
+	case engine.ReadAsOf:
+		return engine.Unsupported("AS OF SYSTEM TIME is not supported on key-value collection \"%s\": it keeps no versions", c.Name)
 	}
 	return nil
 }
