@@ -128,6 +128,20 @@ func stripNulls(b *strings.Builder, d jsonDoc) {
 	}
 }
 
+// collect visits the members of d for a caller that keeps them all. It stops when the execution ends
+// or has no memory for more.
+func (d jsonDoc) collect(c *fn.Ctx, keep func(key string, x jsonDoc)) (err error) {
+	count := 0
+	d.each(func(key string, x jsonDoc) bool {
+		keep(key, x)
+		if count++; count%1024 == 0 {
+			err = c.More(count)
+		}
+		return err == nil
+	})
+	return err
+}
+
 // pairRows yields keys and values.
 type pairRows struct {
 	keys, vals []value.Value
@@ -144,7 +158,7 @@ func (r *pairRows) Next(_ *fn.Ctx, dst []value.Value) (bool, error) {
 }
 
 func jsonEach(text bool) fn.Set {
-	return func(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
+	return func(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
 		d, err := openJSONDoc(args[0])
 		if err != nil {
 			return nil, err
@@ -161,21 +175,20 @@ func jsonEach(text bool) fn.Set {
 			return nil, dberr.New(dberr.InvalidParameterValue, "cannot deconstruct a scalar")
 		}
 		r := &pairRows{}
-		d.each(func(key string, x jsonDoc) bool {
+		err = d.collect(c, func(key string, x jsonDoc) {
 			r.keys = append(r.keys, value.NewText(key))
 			if text {
 				r.vals = append(r.vals, x.asText())
 			} else {
 				r.vals = append(r.vals, x.value())
 			}
-			return true
 		})
-		return r, nil
+		return r, err
 	}
 }
 
 func jsonElements(text bool) fn.Set {
-	return func(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
+	return func(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
 		d, err := openJSONDoc(args[0])
 		if err != nil {
 			return nil, err
@@ -198,19 +211,18 @@ func jsonElements(text bool) fn.Set {
 			return nil, dberr.New(dberr.InvalidParameterValue, "cannot call %s on %s", name, what)
 		}
 		r := &fn.Values{}
-		d.each(func(_ string, x jsonDoc) bool {
+		err = d.collect(c, func(_ string, x jsonDoc) {
 			if text {
 				r.Vals = append(r.Vals, x.asText())
 			} else {
 				r.Vals = append(r.Vals, x.value())
 			}
-			return true
 		})
-		return r, nil
+		return r, err
 	}
 }
 
-func jsonKeys(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
+func jsonKeys(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
 	d, err := openJSONDoc(args[0])
 	if err != nil {
 		return nil, err
@@ -223,11 +235,10 @@ func jsonKeys(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 		return nil, dberr.New(dberr.InvalidParameterValue, "cannot call %s_object_keys on %s", args[0].Kind(), what)
 	}
 	r := &fn.Values{}
-	d.each(func(key string, _ jsonDoc) bool {
+	err = d.collect(c, func(key string, _ jsonDoc) {
 		r.Vals = append(r.Vals, value.NewText(key))
-		return true
 	})
-	return r, nil
+	return r, err
 }
 
 // keyText is an object's key from an argument of any scalar type.
@@ -387,7 +398,12 @@ func toJSON(c *fn.Ctx, v value.Value) (value.Value, error) {
 	return value.NewString(value.JSON, string(b)), err
 }
 
-func toJSONB(c *fn.Ctx, v value.Value) (value.Value, error) { return value.ToJSON(v, c.TextEnv()) }
+func toJSONB(c *fn.Ctx, v value.Value) (value.Value, error) {
+	if v.Kind() == value.JSON {
+		return value.ParseJSONWithin(v.Str(), c.DecodeEnv(len(v.Str())).Meter)
+	}
+	return value.ToJSON(v, c.TextEnv())
+}
 
 // rowToJSON and arrayToJSON put, if asked to, a line feed between the parts of
 // the outermost level.

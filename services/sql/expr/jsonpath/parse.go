@@ -74,6 +74,11 @@ type jsonPathExpr struct {
 // maxPathDepth bounds the nesting of paths.
 const maxPathDepth = 500
 
+// maxPathLength limits the text of a path, in bytes. A chain of accessors or operators does not count
+// as nesting, but printing and evaluating it recurse once per step, and a stack overflow would end
+// the process.
+const maxPathLength = 256 << 10
+
 type pathParser struct {
 	in    string
 	i     int
@@ -83,6 +88,9 @@ type pathParser struct {
 }
 
 func parseJSONPath(s string) (p *jsonPathExpr, err error) {
+	if len(s) > maxPathLength {
+		return nil, dberr.New(dberr.ProgramLimitExceeded, "jsonpath is longer than %d KiB", maxPathLength>>10)
+	}
 	k := &pathParser{in: s}
 	out := &jsonPathExpr{}
 	switch k.word() {

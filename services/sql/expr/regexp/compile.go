@@ -58,12 +58,22 @@ type regexKey struct {
 var regexCache struct {
 	sync.RWMutex
 	m map[regexKey]*pattern
+	// length is the total length of the patterns in m.
+	length int
 }
 
-const regexCacheSize = 256
+const (
+	regexCacheSize = 256
+	// maxPatternLength limits one pattern, and all cached patterns together, in bytes. Compiling cannot
+	// be canceled, and takes many times the pattern's length in memory.
+	maxPatternLength = 1 << 20
+)
 
 // Compile returns a pattern, perhaps one that it has compiled before.
 func Compile(src string, f Flags) (*pattern, error) {
+	if len(src) > maxPatternLength {
+		return nil, dberr.New(dberr.ProgramLimitExceeded, "regular expression is longer than %d MiB", maxPatternLength>>20)
+	}
 	f.global = false
 	key := regexKey{src, f}
 	regexCache.RLock()
@@ -85,9 +95,10 @@ func Compile(src string, f Flags) (*pattern, error) {
 		return nil, dberr.New(dberr.InvalidRegularExpression, "invalid regular expression: %s", regexMessage(msg))
 	}
 	regexCache.Lock()
-	if regexCache.m == nil || len(regexCache.m) >= regexCacheSize {
-		regexCache.m = map[regexKey]*pattern{}
+	if regexCache.m == nil || len(regexCache.m) >= regexCacheSize || regexCache.length+len(src) > maxPatternLength {
+		regexCache.m, regexCache.length = map[regexKey]*pattern{}, 0
 	}
+	regexCache.length += len(src)
 	regexCache.m[key] = re
 	regexCache.Unlock()
 	return re, nil

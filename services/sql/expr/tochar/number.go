@@ -52,6 +52,9 @@ func errNumberTemplate(format string, args ...any) error {
 }
 
 func parseNumberTemplate(s string) (*numberTemplate, error) {
+	if err := checkTemplateLength(s); err != nil {
+		return nil, err
+	}
 	t := &numberTemplate{lastDigit: -1}
 	signAt := -1
 	for s != "" {

@@ -90,6 +90,9 @@ func isSeparator(s string) bool {
 func isSpaceAt(s string) bool { return s != "" && (s[0] == ' ' || s[0] >= '\t' && s[0] <= '\r') }
 
 func parseByTemplate(s, format string) (*timeParser, error) {
+	if err := checkTemplateLength(format); err != nil {
+		return nil, err
+	}
 	fields, exact := parseTimeTemplate(format)
 	p := &timeParser{s: s, exact: exact, offsetSign: 1}
 	extra := 0 // blanks of the input that the template did not ask for

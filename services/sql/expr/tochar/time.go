@@ -188,6 +188,9 @@ func toCharTime(c *fn.Ctx, v, format value.Value) (value.Value, error) {
 	if format.Str() == "" || v.Kind() != value.Interval && !value.IsFinite(v) {
 		return null, nil
 	}
+	if err := checkTemplateLength(format.Str()); err != nil {
+		return null, err
+	}
 	m := newMoment(c, v)
 	fields, _ := parseTimeTemplate(format.Str())
 	var b strings.Builder
