@@ -38,6 +38,10 @@ func (d *deparser) ofUserType(e expr.Expr) bool {
 			d.around("(", x, ")::"+d.names.RegName(value.Regtype, oid))
 			return true
 		}
+		if expr.IsWithOperand(e) { // Its expansion would evaluate the operand several times.
+			d.unknown = true
+			return true
+		}
 		if e.Func == expr.AsComposite {
 			d.around("", e.Args[0], "::"+d.typeName(e.Typ))
 			return true

@@ -59,7 +59,7 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 	s, done := s.without("CASE")
 	defer done()
 	out := &expr.Case{}
-	var arg expr.Expr
+	var arg, volatile expr.Expr
 	if e.Arg != nil {
 		a, err := b.expr(s, e.Arg)
 		if err != nil {
@@ -68,6 +68,7 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 		if arg, err = b.known(a, start(e.Arg)); err != nil {
 			return nil, err
 		}
+		arg, volatile = shareOperand(arg)
 	}
 	// PostgreSQL puts ELSE first when it looks for the common type, but reads it last:
 	// a condition may have decided the type of a parameter.
@@ -116,7 +117,24 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 		out.Else = results[0]
 	}
 	out.Typ = t
-	return out, nil
+	return withOperand(volatile, out), nil
+}
+
+// shareOperand prepares x for several uses. If x is volatile, use is a placeholder, and the caller
+// must pass volatile to withOperand. Otherwise use is x, and volatile is nil.
+func shareOperand(x expr.Expr) (use, volatile expr.Expr) {
+	if expr.IsVolatile(x) {
+		return expr.Operand(x.Type()), x
+	}
+	return x, nil
+}
+
+// withOperand completes an expression whose operand went through shareOperand.
+func withOperand(volatile, body expr.Expr) expr.Expr {
+	if volatile == nil {
+		return body
+	}
+	return expr.WithOperand(volatile, body)
 }
 
 // nullIf becomes CASE WHEN l = r THEN NULL ELSE l END.
@@ -127,6 +145,10 @@ func (b *binder) nullIf(s *scope, e *ast.NullIf) (expr.Expr, error) {
 	}
 	r, err := b.expr(s, e.R)
 	if err != nil {
+		return nil, err
+	}
+	l, volatile := shareOperand(l)
+	if err := b.countCopy(l); err != nil {
 		return nil, err
 	}
 	eq, err := b.infix("=", l, r, e.Pos())
@@ -144,10 +166,10 @@ func (b *binder) nullIf(s *scope, e *ast.NullIf) (expr.Expr, error) {
 			}
 		}
 	}
-	return &expr.Case{
+	return withOperand(volatile, &expr.Case{
 		Whens: []expr.When{{Cond: eq, Then: &expr.Const{Typ: l.Type()}}},
 		Else:  l, Typ: l.Type(),
-	}, nil
+	}), nil
 }
 
 func (b *binder) arrayCtor(s *scope, e *ast.ArrayCtor, want value.Type) (expr.Expr, error) {

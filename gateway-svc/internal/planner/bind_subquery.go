@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"cmp"
+
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
@@ -182,7 +184,10 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 	all := func(op string, n int) ([]expr.Expr, error) {
 		parts := make([]expr.Expr, n)
 		for i := range parts {
-			var err error
+			err := cmp.Or(b.countCopy(ls[i]), b.countCopy(rs[i]))
+			if err != nil {
+				return nil, err
+			}
 			if parts[i], err = b.infix(op, ls[i], rs[i], offset); err != nil {
 				return nil, err
 			}

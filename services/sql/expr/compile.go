@@ -42,6 +42,8 @@ func CompileAll(es []Expr) ([]Func, error) {
 type compiler struct {
 	depth  int
 	guards int // whose rules are being compiled
+	// operands counts the WithOperand calls around the expression that is being compiled.
+	operands int
 }
 
 var (

@@ -13,6 +13,10 @@ func (k *compiler) call(e *Call) (Func, error) {
 	switch {
 	case e.Func == guardFunc:
 		return k.guard(e)
+	case e.Func == withOperandFunc:
+		return k.withOperand(e)
+	case e.Func == operandFunc && k.operands == 0:
+		return nil, dberr.New(dberr.Internal, "an operand is used outside of its expression")
 	case e.Func == guardedFunc && k.guards == 0:
 		return nil, dberr.New(dberr.Internal, "VALUE outside of a domain")
 	}

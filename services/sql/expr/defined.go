@@ -19,6 +19,8 @@ const (
 var unnamedTable = []fn.Def{
 	{guardFunc, "as_domain(variadic any) anyelement", "n", nil},
 	{guardedFunc, "value() anyelement", "", func(c *Ctx) (value.Value, error) { return c.Stack[c.Guarded], nil }},
+	{withOperandFunc, "with_operand(variadic any) anyelement", "nv", nil},
+	{operandFunc, "operand() anyelement", "v", func(c *Ctx) (value.Value, error) { return c.Operand, nil }},
 	{AsComposite, "as_composite(record, record) record", "", asComposite},
 	{demandFunc, "demand(bool, text) bool", "n", demand},
 	{demandVisibleFunc, "demand_visible(bool, text) bool", "n", demandVisible},

@@ -36,6 +36,8 @@ type Ctx struct {
 	Stack []value.Value
 	// Guarded is where in Stack the value is that a domain's constraints look at.
 	Guarded int
+	// Operand is the value of the volatile operand of the CASE or NULLIF that is being evaluated.
+	Operand value.Value
 	// Random is what random() draws from after setseed(), before that nil.
 	Random *rand.Rand
 	// fullEnv is what env made of envOf.
