@@ -12,19 +12,23 @@ import (
 // The reading functions serve json and jsonb alike; see jsonDoc.
 
 func jsonField(_ *fn.Ctx, v, key value.Value) (value.Value, error) {
-	return newJSONDoc(v).field(key.Str()).value(), nil
+	d, err := openJSONDoc(v)
+	return d.field(key.Str()).value(), err
 }
 
 func jsonFieldText(_ *fn.Ctx, v, key value.Value) (value.Value, error) {
-	return newJSONDoc(v).field(key.Str()).asText(), nil
+	d, err := openJSONDoc(v)
+	return d.field(key.Str()).asText(), err
 }
 
 func jsonElement(_ *fn.Ctx, v, i value.Value) (value.Value, error) {
-	return newJSONDoc(v).elem(i.Int()).value(), nil
+	d, err := openJSONDoc(v)
+	return d.elem(i.Int()).value(), err
 }
 
 func jsonElementText(_ *fn.Ctx, v, i value.Value) (value.Value, error) {
-	return newJSONDoc(v).elem(i.Int()).asText(), nil
+	d, err := openJSONDoc(v)
+	return d.elem(i.Int()).asText(), err
 }
 
 // textPath returns the strings of a text[]; ok is false if one is NULL.
@@ -44,7 +48,8 @@ func jsonPath(_ *fn.Ctx, v, path value.Value) (value.Value, error) {
 	if !ok {
 		return null, nil
 	}
-	return newJSONDoc(v).path(p).value(), nil
+	d, err := openJSONDoc(v)
+	return d.path(p).value(), err
 }
 
 func jsonPathText(_ *fn.Ctx, v, path value.Value) (value.Value, error) {
@@ -52,7 +57,8 @@ func jsonPathText(_ *fn.Ctx, v, path value.Value) (value.Value, error) {
 	if !ok {
 		return null, nil
 	}
-	return newJSONDoc(v).path(p).asText(), nil
+	d, err := openJSONDoc(v)
+	return d.path(p).asText(), err
 }
 
 func jsonArrayLength(v value.Value) (value.Value, error) {
@@ -68,13 +74,17 @@ func jsonArrayLength(v value.Value) (value.Value, error) {
 
 func jsonTypeOf(v value.Value) value.Value { return value.NewText(newJSONDoc(v).typeName()) }
 
-func jsonStripNulls(v value.Value) value.Value {
+func jsonStripNulls(v value.Value) (value.Value, error) {
 	if v.Kind() == value.JSONB {
-		return jsonb.StripNulls(v)
+		return jsonb.StripNulls(v), nil
+	}
+	d, err := openJSONDoc(v)
+	if err != nil {
+		return null, err
 	}
 	var b strings.Builder
-	stripNulls(&b, newJSONDoc(v))
-	return value.NewString(value.JSON, b.String())
+	stripNulls(&b, d)
+	return value.NewString(value.JSON, b.String()), nil
 }
 
 func stripNulls(b *strings.Builder, d jsonDoc) {
@@ -118,6 +128,20 @@ func stripNulls(b *strings.Builder, d jsonDoc) {
 	}
 }
 
+// collect visits the members of d for a caller that keeps them all. It stops when the execution ends
+// or has no memory for more.
+func (d jsonDoc) collect(c *fn.Ctx, keep func(key string, x jsonDoc)) (err error) {
+	count := 0
+	d.each(func(key string, x jsonDoc) bool {
+		keep(key, x)
+		if count++; count%1024 == 0 {
+			err = c.More(count)
+		}
+		return err == nil
+	})
+	return err
+}
+
 // pairRows yields keys and values.
 type pairRows struct {
 	keys, vals []value.Value
@@ -134,8 +158,11 @@ func (r *pairRows) Next(_ *fn.Ctx, dst []value.Value) (bool, error) {
 }
 
 func jsonEach(text bool) fn.Set {
-	return func(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
-		d := newJSONDoc(args[0])
+	return func(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
+		d, err := openJSONDoc(args[0])
+		if err != nil {
+			return nil, err
+		}
 		if d.kind() != value.NodeObject {
 			switch {
 			case d.binary && text:
@@ -148,22 +175,24 @@ func jsonEach(text bool) fn.Set {
 			return nil, dberr.New(dberr.InvalidParameterValue, "cannot deconstruct a scalar")
 		}
 		r := &pairRows{}
-		d.each(func(key string, x jsonDoc) bool {
+		err = d.collect(c, func(key string, x jsonDoc) {
 			r.keys = append(r.keys, value.NewText(key))
 			if text {
 				r.vals = append(r.vals, x.asText())
 			} else {
 				r.vals = append(r.vals, x.value())
 			}
-			return true
 		})
-		return r, nil
+		return r, err
 	}
 }
 
 func jsonElements(text bool) fn.Set {
-	return func(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
-		d := newJSONDoc(args[0])
+	return func(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
+		d, err := openJSONDoc(args[0])
+		if err != nil {
+			return nil, err
+		}
 		if d.kind() != value.NodeArray {
 			what := "a scalar"
 			switch {
@@ -182,20 +211,22 @@ func jsonElements(text bool) fn.Set {
 			return nil, dberr.New(dberr.InvalidParameterValue, "cannot call %s on %s", name, what)
 		}
 		r := &fn.Values{}
-		d.each(func(_ string, x jsonDoc) bool {
+		err = d.collect(c, func(_ string, x jsonDoc) {
 			if text {
 				r.Vals = append(r.Vals, x.asText())
 			} else {
 				r.Vals = append(r.Vals, x.value())
 			}
-			return true
 		})
-		return r, nil
+		return r, err
 	}
 }
 
-func jsonKeys(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
-	d := newJSONDoc(args[0])
+func jsonKeys(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
+	d, err := openJSONDoc(args[0])
+	if err != nil {
+		return nil, err
+	}
 	if d.kind() != value.NodeObject {
 		what := "a scalar"
 		if d.kind() == value.NodeArray {
@@ -204,11 +235,10 @@ func jsonKeys(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 		return nil, dberr.New(dberr.InvalidParameterValue, "cannot call %s_object_keys on %s", args[0].Kind(), what)
 	}
 	r := &fn.Values{}
-	d.each(func(key string, _ jsonDoc) bool {
+	err = d.collect(c, func(key string, _ jsonDoc) {
 		r.Vals = append(r.Vals, value.NewText(key))
-		return true
 	})
-	return r, nil
+	return r, err
 }
 
 // keyText is an object's key from an argument of any scalar type.
@@ -368,7 +398,12 @@ func toJSON(c *fn.Ctx, v value.Value) (value.Value, error) {
 	return value.NewString(value.JSON, string(b)), err
 }
 
-func toJSONB(c *fn.Ctx, v value.Value) (value.Value, error) { return value.ToJSON(v, c.TextEnv()) }
+func toJSONB(c *fn.Ctx, v value.Value) (value.Value, error) {
+	if v.Kind() == value.JSON {
+		return value.ParseJSONWithin(v.Str(), c.DecodeEnv(len(v.Str())).Meter)
+	}
+	return value.ToJSON(v, c.TextEnv())
+}
 
 // rowToJSON and arrayToJSON put, if asked to, a line feed between the parts of
 // the outermost level.

@@ -188,6 +188,9 @@ func toCharTime(c *fn.Ctx, v, format value.Value) (value.Value, error) {
 	if format.Str() == "" || v.Kind() != value.Interval && !value.IsFinite(v) {
 		return null, nil
 	}
+	if err := checkTemplateLength(format.Str()); err != nil {
+		return null, err
+	}
 	m := newMoment(c, v)
 	fields, _ := parseTimeTemplate(format.Str())
 	var b strings.Builder
@@ -234,6 +237,8 @@ func (m *moment) write(b *strings.Builder, f *timeField) error {
 	switch {
 	case f.pattern == "Y,YYY":
 		s = fmt.Sprintf("%d,%03d", n/1000, n%1000)
+	case f.pattern == "TZH" && m.Offset < 0: // the sign counts even if the hours are zero
+		s = fmt.Sprintf("-%02d", -n)
 	case f.pattern == "TZH":
 		s = fmt.Sprintf("%+03d", n)
 	case f.fill && f.pattern != "TZM" && f.pattern != "MS" && f.pattern != "US" && !strings.HasPrefix(f.pattern, "FF"):
