@@ -97,7 +97,7 @@ func TestADelayedCopyOfABatchChangesNothing(t *testing.T) {
 func TestAShardWhoseResponseWasLostGetsNoSecondCopy(t *testing.T) {
 	n, _ := start(t)
 	f := newFrontend(t, n, 1)
-	f.must("CREATE TIMESERIES m (time timestamptz, host text TAG, v int8) WITH (max_series = 12)", "CREATE TIMESERIES")
+	f.must("CREATE TIMESERIES m (time timestamptz, host text TAG, v int8) WITH (max_series = 12)", "CREATE COLLECTION")
 	var sent sync.Map
 	n.steerIngestion(func(req *wire.ExecuteRequest, send sender) ([]byte, error) {
 		if _, again := sent.LoadOrStore(req.Shard, true); again {
