@@ -32,6 +32,9 @@ func (b *binder) call(s *scope, e *ast.Func) (expr.Expr, error) {
 	if err := b.callable(e); err != nil {
 		return nil, err
 	}
+	if x, err := b.seriesCall(s, e); x != nil || err != nil {
+		return x, err
+	}
 	if e.Over != nil {
 		return b.window(s, e)
 	}
@@ -54,6 +57,9 @@ func (b *binder) call(s *scope, e *ast.Func) (expr.Expr, error) {
 			return nil, b.at(err, e.Pos())
 		}
 		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "%s(*) specified, but %s is not an aggregate function", e.Name, e.Name)
+	}
+	if err := b.settleBucketOrigin(e, args, types, shape); err != nil {
+		return nil, err
 	}
 	if x, err := b.declaredCall(s, e, args, types, shape); x != nil || err != nil {
 		return x, err

@@ -402,13 +402,18 @@ func (g *grouped) apply(r logical.Rel, targets []target, having *expr.Expr, orde
 		}
 		sets.calls[i] = x.(*expr.Call)
 	}
-	for _, w := range slices.Concat(g.s.windows.rels, g.s.windows.defined) {
+	for _, w := range slices.Concat(g.s.windows.rels, g.s.windows.defined, []*logical.Window{&g.s.gapfill.window}) {
 		if err := logical.MapOwnExprs(w, g.rewrite); err != nil {
 			return nil, err
 		}
 	}
 	group := &logical.Group{Input: r, By: g.by, Calls: g.s.group.calls}
 	group.Out = append(append(group.Out, g.out...), g.s.group.out...)
+	if g.s.gapfill.first != nil {
+		if err := g.planGapfill(group); err != nil {
+			return nil, err
+		}
+	}
 	// Columns keep their place in tables for the description of the result.
 	for i := range g.out {
 		if g.out[i].Table != 0 {

@@ -52,6 +52,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	s.clause = clauseSelect
 	sets, windows := &setCalls{}, &windowCalls{named: q.Windows}
 	s.group, s.sets, s.windows = &grouping{matches: len(q.GroupBy) > 0 || q.Distinct || len(q.DistinctOn) > 0}, sets, windows
+	s.gapfill = &gapfillCalls{}
 	if len(q.GroupBy) > 0 || q.Having != nil {
 		s.group.grouped = true
 	}
@@ -81,6 +82,9 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 		cond, err := b.condition(s, q.Where, "WHERE")
 		if err != nil {
 			return nil, err
+		}
+		if len(q.GroupBy) > 0 {
+			s.gapfill.where = logical.Conjuncts(nil, cond)
 		}
 		r = b.opt.Filter(r, logical.Conjuncts(nil, cond))
 	}
@@ -116,6 +120,9 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	if err := windows.define(b, s); err != nil {
 		return nil, err
 	}
+	if err := b.checkGapfillGrouping(s.gapfill, groupBy, groupingSets != nil); err != nil {
+		return nil, err
+	}
 	if s.group.grouped {
 		g := &grouped{b: b, s: s, by: groupBy, sets: groupingSets}
 		if r, err = g.apply(r, targets, &having, order, distinctOn, sets); err != nil {
@@ -125,7 +132,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	if having != nil {
 		r = &logical.Filter{Input: r, Conds: logical.Conjuncts(nil, having)}
 	}
-	return b.finish(s, q, sets.over(windows.over(r)), targets, visible, order, distinctOn)
+	return b.finish(s, q, sets.over(windows.over(s.gapfill.over(r))), targets, visible, order, distinctOn)
 }
 
 // finish puts projection, DISTINCT, ORDER BY, LIMIT and locking on top.

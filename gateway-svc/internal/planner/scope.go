@@ -27,6 +27,9 @@ type scope struct {
 	// says because the expression belongs to one.
 	windows   *windowCalls
 	noWindows bool
+	// gapfill collects the calls that fill gaps. inFill is set within their arguments.
+	gapfill *gapfillCalls
+	inFill  bool
 	// unseen are items of the same FROM that the expression must not refer to.
 	unseen []*scopeItem
 	inAgg  bool // within the arguments of an aggregate

@@ -231,6 +231,12 @@ func (r *Project) Columns() []Column { return r.Out }
 func (r *Filter) Columns() []Column  { return r.Input.Columns() }
 func (r *Join) Columns() []Column    { return AppendColumns(nil, r) }
 func (r *Group) Columns() []Column   { return r.Out }
+
+// FillsGaps reports whether the window also adds rows, for time_bucket_gapfill.
+func (r *Window) FillsGaps() bool {
+	return len(r.Calls) > 0 && expr.Lookup(r.Calls[0].Func).Name == expr.GapfillName
+}
+
 func (r *Window) Columns() []Column {
 	return append(append([]Column(nil), r.Input.Columns()...), r.Added...)
 }

@@ -62,6 +62,10 @@ func (opt *Optimizer) narrow(r logical.Rel, conds []expr.Expr) logical.Rel {
 			d.Input, r = sink(d.Input, (&logical.TopN{Input: x, By: d.On}).Below), &d
 		}
 	case *logical.Window:
+		if x.FillsGaps() && len(x.By) == 0 {
+			up = conds // It produces rows even if its input is empty.
+			break
+		}
 		w := *x
 		w.Input, r = sink(w.Input, (&logical.TopN{Input: x, By: w.By}).Below), &w
 	case *logical.SetOp:
