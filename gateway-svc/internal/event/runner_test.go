@@ -1,0 +1,197 @@
+package event
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nodedb.internal/services/schema/catalog"
+)
+
+// cluster is a set of gateways that share a catalog and a list of tasks.
+type cluster struct {
+	catalog catalog.Follower
+
+	mu    sync.Mutex // guards the fields below
+	alive []string
+	tasks []Task
+	steps map[string]int // by gateway
+}
+
+// define replaces the tasks and publishes a new version of the catalog.
+func (c *cluster) define(tasks ...Task) {
+	c.mu.Lock()
+	c.tasks = tasks
+	c.mu.Unlock()
+	c.catalog.Put(catalog.Edit(nil).Snapshot(c.catalog.Current().Version + 1))
+	synctest.Wait()
+}
+
+// start runs a gateway until the test ends or stop is called.
+func (c *cluster) start(t *testing.T, node string) (r *Runner, stop func()) {
+	r = New(Deps{Catalog: &c.catalog, Node: node, Logger: slog.New(slog.DiscardHandler), Gateways: func() []string {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return slices.Clone(c.alive)
+	}}, Source{Kind: "test", Tasks: func(*catalog.Snapshot) []Task { return c.tasksOf(node) }})
+	ctx, stop := context.WithCancel(t.Context())
+	go r.Run(ctx)
+	return r, stop
+}
+
+// tasksOf returns the tasks with steps that count themselves for a gateway.
+func (c *cluster) tasksOf(node string) []Task {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	tasks := slices.Clone(c.tasks)
+	for i, task := range tasks {
+		tasks[i].Step = func(ctx context.Context) error {
+			c.mu.Lock()
+			c.steps[node]++
+			c.mu.Unlock()
+			return task.Step(ctx)
+		}
+	}
+	return tasks
+}
+
+// run lets time pass and returns the steps that began since the last call, by gateway and in total.
+func (c *cluster) run(d time.Duration) (steps map[string]int, total int) {
+	time.Sleep(d)
+	synctest.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	steps, c.steps = c.steps, map[string]int{}
+	for _, n := range steps {
+		total += n
+	}
+	return steps, total
+}
+
+func newCluster(alive ...string) *cluster { return &cluster{alive: alive, steps: map[string]int{}} }
+
+func everyMinute(n int, step func(context.Context) error) (tasks []Task) {
+	for id := range n {
+		tasks = append(tasks, Task{ID: catalog.ID(id), Interval: time.Minute, Step: step})
+	}
+	return tasks
+}
+
+func succeed(context.Context) error { return nil }
+
+func TestTasksAreSharedAndMoveAwayFromADeadGateway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster("a", "b", "c")
+		c.start(t, "a")
+		c.start(t, "b")
+		_, stop := c.start(t, "c")
+		c.define(everyMinute(90, succeed)...)
+		before, total := c.run(0)
+		if total != 90 || min(before["a"], before["b"], before["c"]) < 15 {
+			t.Errorf("the first round ran %v, want 90 steps spread over three gateways", before)
+		}
+		stop()
+		c.mu.Lock()
+		c.alive = c.alive[:2]
+		c.mu.Unlock()
+		if after, total := c.run(time.Minute); total != 90 || after["a"] < before["a"] || after["b"] < before["b"] {
+			t.Errorf("the second round ran %v after %v, want all 90 steps on a and b", after, before)
+		}
+	})
+}
+
+func TestSecondGatewayCoversForOneThatIsStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, standby := newCluster("a", "b"), "a"
+		if rankOf("a", c.alive, taskKey{"test", 0}) == 0 {
+			standby = "b"
+		}
+		c.start(t, standby)
+		c.define(everyMinute(1, succeed)...)
+		if _, total := c.run(2 * standbyRounds * time.Minute); total != 2 {
+			t.Errorf("the standby ran %d steps, want 2", total)
+		}
+	})
+}
+
+func TestFailuresAndPanicsAreRetriedWithBackoff(t *testing.T) {
+	for name, fail := range map[string]func() error{
+		"error": func() error { return errors.New("broken") },
+		"panic": func() error { panic("broken") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var repaired atomic.Bool
+				c := newCluster("a")
+				c.start(t, "a")
+				c.define(Task{Interval: time.Hour, Step: func(context.Context) error {
+					if repaired.Load() {
+						return nil
+					}
+					return fail()
+				}})
+				if _, total := c.run(time.Minute); total < 8 || total > 12 {
+					t.Errorf("%d attempts in the first minute, want about 10", total)
+				}
+				repaired.Store(true)
+				if _, total := c.run(30 * time.Minute); total != 1 {
+					t.Errorf("%d steps after the repair, want 1", total)
+				}
+			})
+		})
+	}
+}
+
+func TestChangedTaskRestartsAndDroppedTaskStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running atomic.Int32
+		task := Task{Definition: "old", Interval: time.Hour, Step: func(ctx context.Context) error {
+			running.Add(1)
+			defer running.Add(-1)
+			<-ctx.Done()
+			return ctx.Err()
+		}}
+		c := newCluster("a")
+		c.start(t, "a")
+		c.define(task)
+		c.define(task)
+		task.Definition = "new"
+		c.define(task)
+		if _, total := c.run(0); total != 2 || running.Load() != 1 {
+			t.Errorf("%d steps began and %d are running, want 2 and 1", total, running.Load())
+		}
+		if _, total := c.run(stepTimeout + time.Second); total != 1 {
+			t.Errorf("%d steps followed one that hung, want 1", total)
+		}
+		c.define()
+		if _, total := c.run(2 * time.Hour); total != 0 || running.Load() != 0 {
+			t.Errorf("%d steps began and %d are running after the task was dropped", total, running.Load())
+		}
+	})
+}
+
+func TestLeaveWaitsForRunningStepsAndStartsNoMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var finished atomic.Int32
+		c := newCluster("a")
+		r, _ := c.start(t, "a")
+		c.define(everyMinute(3*maxSteps, func(ctx context.Context) error {
+			if time.Sleep(time.Second); ctx.Err() == nil {
+				finished.Add(1)
+			}
+			return nil
+		})...)
+		if err := r.Leave(t.Context()); err != nil || finished.Load() != maxSteps {
+			t.Errorf("Leave returned %v after %d steps, want nil after %d", err, finished.Load(), maxSteps)
+		}
+		if _, total := c.run(time.Hour); total != maxSteps {
+			t.Errorf("%d steps began, want %d", total, maxSteps)
+		}
+	})
+}
