@@ -138,6 +138,7 @@ func (g *Gateway) Build(env *process.Env) error {
 		// Other gateways take what this one refuses.
 		env.Leave("open transactions", server.Leave)
 	}
+	buildTasks(env, coordinator)
 	env.Serve(server)
 	return nil
 }

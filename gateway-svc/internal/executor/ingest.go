@@ -20,6 +20,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/series"
 	"nodedb.internal/services/sql/value"
 )
@@ -85,7 +86,7 @@ func (x *execution) ingestOnce(ctx context.Context, delivery *txn.Delivery) (*in
 	if err := c.RequireTimeSeries(); err != nil {
 		return nil, err
 	}
-	bound := ingest.Bind(op.Points, c, math.MinInt64)
+	bound := ingest.Bind(op.Points, c, c.OldestRetained(clock.Now()))
 	p, err := x.planIngestion(ctx, bound, c)
 	if err != nil {
 		return nil, err
@@ -229,6 +230,13 @@ func (x *execution) runAutomaticDDL(ctx context.Context, text string) error {
 
 // createForIngestion runs the statement that creates the operation's collection.
 func (x *execution) createForIngestion(ctx context.Context, ddl string) error {
+	if period, _ := x.view.Setting(catalog.SeriesRetentionSetting); period != "" {
+		if _, err := catalog.ParseRetention(period); err != nil {
+			return dberr.New(dberr.InvalidParameterValue, "invalid value for parameter \"%s\": \"%s\"", catalog.SeriesRetentionSetting, period).
+				WithHint("Set it to an interval between 1 second and 200 years.")
+		}
+		ddl += " WITH (retention = " + expr.QuoteLiteral(period) + ")"
+	}
 	before := x.view.snap.Version
 	if err := x.runAutomaticDDL(ctx, ddl); err != nil || x.view.snap.Version != before {
 		return err

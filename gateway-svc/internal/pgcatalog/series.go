@@ -30,6 +30,23 @@ func seriesCollections(m *maker) error {
 	return nil
 }
 
+// retentionPolicies makes the rows of nodedb_retention_policies.
+func retentionPolicies(m *maker) error {
+	for _, c := range m.timeSeries() {
+		if c.Retention == nil {
+			continue
+		}
+		err := m.emit(cols{
+			"relid": uint32(c.ID), "schema_name": c.Schema, "collection_name": c.Name,
+			"policy_name": c.Retention.Name, "drop_after": c.Retention.Interval(), "paused": c.Retention.Paused,
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // seriesColumns makes the rows of nodedb_series_columns.
 func seriesColumns(m *maker) error {
 	for _, c := range m.timeSeries() {

@@ -43,6 +43,9 @@ func init() {
 	register((*binder).planCreatePolicy)
 	register((*binder).planAlterPolicy)
 	register((*binder).planDropPolicy)
+	register((*binder).planCreateRetentionPolicy)
+	register((*binder).planAlterRetentionPolicy)
+	register((*binder).planDropRetentionPolicy)
 
 	register((*binder).planCreateEnum)
 	register((*binder).planCreateComposite)

@@ -61,6 +61,9 @@ func (p *parser) alter() ast.Stmt {
 		kwOperator, kwConversion, kwCollation, kwTablespace, kwServer, kwPublication,
 		kwSubscription, kwStatistics, kwText, kwAccess, kwEvent, kwLarge, kwSystem:
 	default:
+		if p.acceptRetentionPolicy() {
+			return p.alterRetentionPolicy(at)
+		}
 		if p.acceptWord("timeseries") {
 			return p.alterRelation(at, "TIMESERIES")
 		}

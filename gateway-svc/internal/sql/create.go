@@ -160,6 +160,9 @@ func (p *parser) createExtension(at ast.At) ast.Stmt {
 	if s := p.createLogin(at); s != nil {
 		return s
 	}
+	if p.acceptRetentionPolicy() {
+		return p.createRetentionPolicy(at)
+	}
 	t := p.tok()
 	if t.quoted || !p.k.isLabel() {
 		p.unexpected()
@@ -175,7 +178,7 @@ func (p *parser) createExtension(at ast.At) ast.Stmt {
 		return p.unsupportedBody(at, "CREATE "+upper(t.str))
 	}
 	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"}, {"change", "stream"},
-		{"consumer", "group"}, {"retention", "policy"}} {
+		{"consumer", "group"}} {
 		if t.str == pair[0] && two(pair[1]) {
 			return p.unsupportedBody(at, "CREATE "+upper(pair[0], pair[1]))
 		}

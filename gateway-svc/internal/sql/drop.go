@@ -63,12 +63,15 @@ func (p *parser) dropExtension(at ast.At) ast.Stmt {
 	if s := p.dropLogin(at); s != nil {
 		return s
 	}
+	if p.acceptRetentionPolicy() {
+		return p.dropRetentionPolicy(at)
+	}
 	t := p.tok()
 	if !t.quoted && p.k.isLabel() {
 		switch t.str {
 		case "topic", "schedule", "alert":
 			return p.unsupported(at, "DROP "+upper(t.str))
-		case "vector", "search", "change", "consumer", "retention":
+		case "vector", "search", "change", "consumer":
 			if p.peek(1).isLabel() {
 				return p.unsupported(at, upper("drop", t.str, p.toks[p.i+1].str))
 			}

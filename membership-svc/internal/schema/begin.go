@@ -171,9 +171,8 @@ func changed(format string, args ...any) error {
 // settings that this package can judge; others are the business of who reads
 // them.
 var settings = map[string]func(string) error{
-	audit.DataSetting:              checkAuditLevel,
-	audit.KeepSetting:              checkAuditKeep,
-	catalog.SeriesRetentionSetting: checkSeriesRetention,
+	audit.DataSetting: checkAuditLevel,
+	audit.KeepSetting: checkAuditKeep,
 	GCWindow: func(v string) error {
 		d, err := time.ParseDuration(v)
 		if err == nil && d < MinGCWindow {

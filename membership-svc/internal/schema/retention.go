@@ -12,12 +12,3 @@ func checkRetention(c *catalog.Collection, p *catalog.RetentionPolicy) error {
 	}
 	return c.CheckRetention(p)
 }
-
-// checkSeriesRetention validates the setting catalog.SeriesRetentionSetting.
-func checkSeriesRetention(text string) error {
-	if text == "" {
-		return nil
-	}
-	_, err := catalog.ParseRetention(text)
-	return err
-}

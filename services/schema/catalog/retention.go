@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// SeriesRetentionSetting names the cluster setting that holds the retention period of time-series
+// SeriesRetentionSetting names the session setting that holds the retention period of time-series
 // collections that ingestion creates. If it is empty, they keep their rows forever.
 const SeriesRetentionSetting = "nodedb.series_retention"
 

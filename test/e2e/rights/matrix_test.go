@@ -45,6 +45,7 @@ const matrixObjects = `
 	CREATE COLLECTION kv TYPE KEY_VALUE (key text PRIMARY KEY, v text);
 	CREATE COLLECTION plain_kv TYPE KEY_VALUE (key text PRIMARY KEY, v text);
 	CREATE TIMESERIES ts (time timestamptz DEFAULT now(), v text TAG, n float8);
+	CREATE TIMESERIES expiring (time timestamptz) WITH (retention = '1 day');
 	CREATE TABLE plain (id int PRIMARY KEY);
 	CREATE SEQUENCE s;
 	CREATE TYPE e AS ENUM ('a');
@@ -160,6 +161,10 @@ var statements = map[string]map[string]who{
 	"Deny":            {"DENY ADDRESS '192.0.2.1'": superuser},
 	"CreateLoginRule": {"CREATE LOGIN RULE 1 USING password, key": superuser},
 	"DropLoginRule":   {"DROP LOGIN RULE 1": superuser},
+
+	"CreateRetentionPolicy": {"CREATE RETENTION POLICY made ON m.ts DROP AFTER '1 day'": owner},
+	"AlterRetentionPolicy":  {"ALTER RETENTION POLICY retention ON m.expiring PAUSE": owner},
+	"DropRetentionPolicy":   {"DROP RETENTION POLICY retention ON m.expiring": owner},
 
 	"AlterDefaults":  {"ALTER DEFAULT PRIVILEGES FOR ROLE m_owner GRANT SELECT ON TABLES TO m_group": owner},
 	"AlterDatabase":  {"ALTER DATABASE nodedb OWNER TO m_owner": superuser},

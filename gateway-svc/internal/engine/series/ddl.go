@@ -14,6 +14,7 @@ import (
 const (
 	sliceOption     = "slice"
 	maxSeriesOption = "max_series"
+	retentionOption = "retention"
 )
 
 // Define sets the default options.
@@ -22,7 +23,7 @@ func (Engine) Define(_ engine.Binder, c *catalog.Collection, _ *ast.CreateTable)
 	return nil
 }
 
-// SetOption knows sliceOption and maxSeriesOption.
+// SetOption knows sliceOption, maxSeriesOption and retentionOption.
 func (Engine) SetOption(b engine.Binder, c *catalog.Collection, o *ast.Option) (known bool, err error) {
 	switch {
 	case o.Namespace != "":
@@ -31,10 +32,22 @@ func (Engine) SetOption(b engine.Binder, c *catalog.Collection, o *ast.Option) (
 		c.Series.Slice, err = engine.Seconds(b, o)
 	case o.Name == maxSeriesOption:
 		c.Series.MaxSeries, err = parseMaxSeries(b, o)
+	case o.Name == retentionOption:
+		c.Retention, err = retentionWith(c, o)
 	default:
 		return false, nil
 	}
 	return true, err
+}
+
+// retentionWith returns the collection's retention policy, or a new one, with the period that an option gives.
+func retentionWith(c *catalog.Collection, o *ast.Option) (_ *catalog.RetentionPolicy, err error) {
+	policy := catalog.RetentionPolicy{Name: catalog.DefaultRetentionPolicy}
+	if c.Retention != nil {
+		policy = *c.Retention
+	}
+	policy.DropAfter, err = catalog.ParseRetention(o.Text())
+	return &policy, err
 }
 
 func parseMaxSeries(b engine.Binder, o *ast.Option) (int64, error) {
@@ -81,6 +94,12 @@ func (Engine) Alter(b engine.Binder, c *catalog.Collection, a *ast.AlterAction) 
 				limit, err = parseMaxSeries(b, o)
 			}
 			actions = append(actions, catalog.Action{SetMaxSeries: limit})
+		case o.Namespace == "" && o.Name == retentionOption:
+			action := catalog.Action{DropRetention: a.Kind == ast.ResetOptions}
+			if a.Kind == ast.SetOptions {
+				action.SetRetention, err = retentionWith(c, o)
+			}
+			actions = append(actions, action)
 		case o.Namespace == "" && o.Name == sliceOption:
 			err = b.Errorf(o.Pos(), dberr.FeatureNotSupported, "the slice of time-series collection \"%s\" cannot be changed", c.Name)
 		default:

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"nodedb.internal/gateway-svc/internal/physical"
+	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
@@ -80,11 +81,15 @@ func (w *batchWriter) add(rows *value.Batch) error {
 		}
 	}
 	b, times := w.batch, rows.Cols[w.n.time].Fixed()
+	oldest := m.Coll.OldestRetained(clock.Now())
 	for row := range rows.N {
 		nanos, ok := series.FromSQL(times[row])
 		if !ok {
 			return w.x.AtInputRow(row, dberr.New(dberr.DatetimeFieldOverflow, "time is out of range for time-series collection \"%s\"", m.Coll.Name).
 				WithDetail("Times must lie between 1677-09-22 and 2262-04-11."))
+		}
+		if nanos < oldest {
+			return w.x.AtInputRow(row, m.Coll.ExpiredRowError())
 		}
 		position, err := w.findSeries(rows, row)
 		if err != nil {
