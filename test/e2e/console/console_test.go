@@ -48,6 +48,7 @@ func TestConsole(t *testing.T) {
 	v.cluster()
 	v.statements()
 	v.collections()
+	v.series()
 	v.activity()
 	v.anotherUser()
 }
@@ -169,6 +170,39 @@ func (v visit) collections() {
 	v.write("textarea:focus", `{"id": "eve"}`)
 	v.press("Ctrl+Enter")
 	v.see("td", "eve")
+}
+
+const metrics = `
+CREATE TIMESERIES cpu (time timestamptz, host text TAG, usage float8, "<u>x</u>" int8) WITH (retention = '30 days');
+INSERT INTO cpu SELECT now() - n * interval '1 minute', 'web-' || n % 3, 50 + 30 * sin(n / 6.0), 777 FROM generate_series(1, 50) n;
+CREATE TIMESERIES "old <u>x</u>" ("<u>x</u>" timestamptz, "a""b" float8);
+INSERT INTO "old <u>x</u>" VALUES ('2020-01-01', 1), ('2020-03-01', 4242)`
+
+// choose selects an option of a list.
+func (v visit) choose(label string, option int) {
+	v.with("select[aria-label='"+label+"']", "", fmt.Sprintf("e.selectedIndex = %d; e.dispatchEvent(new Event('change'))", option))
+}
+
+func (v visit) series() {
+	v.use("a", "Time series")
+	v.see(".empty", "CREATE TIMESERIES")
+	for sql := range strings.SplitSeq(metrics, ";") {
+		check(v.t, v.exec(sql))
+	}
+	v.use("nav a", "SQL")
+	v.see("textarea", "")
+	v.use("a", "Time series")
+	v.see("td", "30 days")
+	v.see("[aria-label='usage by time'] circle", "")
+	v.look("series")
+	v.choose("Field", 1)
+	v.see("circle", ": 777")
+	v.use("td a", markup)
+	v.see("h2", markup)
+	v.see(".empty", "no values in this time range")
+	v.choose("Time range", 4)
+	v.see("circle", ": 4242")
+	v.look("series-markup")
 }
 
 func (v visit) activity() {

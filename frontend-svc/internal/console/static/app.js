@@ -4,6 +4,7 @@ import {get, post, request} from './api.js';
 import {cluster} from './cluster.js';
 import {collections} from './collections.js';
 import {fill, h} from './dom.js';
+import {series} from './series.js';
 import {forget, sql} from './sql.js';
 import {brand, button, icon, note, toast} from './widgets.js';
 
@@ -13,6 +14,7 @@ const pages = [
   {name: 'sql', title: 'SQL', draw: sql},
   {name: 'collections', title: 'Collections', draw: collections},
   {name: 'activity', title: 'Activity', draw: activity},
+  {name: 'series', title: 'Time series', draw: series},
 ];
 
 const app = document.getElementById('app'), root = document.documentElement;

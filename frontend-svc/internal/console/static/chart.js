@@ -10,17 +10,26 @@ const timed = column => /^(date|timestamp)/.test(column.type);
 export function chart(columns, rows) {
   const numbers = columns.filter(c => c.numeric), names = all => all.map(c => c.name), canvas = h('div.chart');
   let x = columns[0], y = numbers.at(-1), line = timed(x) || rows.length > 50;
-  function draw() {
-    const points = rows.map(row => ({label: row[columns.indexOf(x)] ?? 'NULL', text: row[columns.indexOf(y)]}))
-      .map(p => ({...p, value: parseFloat(p.text), at: position(x, p.label)})).filter(p => Number.isFinite(p.value));
-    const width = Math.max(canvas.clientWidth, 200);
-    fill(canvas, svg('svg', {width, height, role: 'img', 'aria-label': `${y.name} by ${x.name}`}, plot(points, line, width)));
-  }
+  const draw = () => paint(canvas, columns, rows, x, y, line);
   new ResizeObserver(draw).observe(canvas);
   return [h('div.row.controls',
     choice('Kind of chart', ['Bars', 'Line'], Number(line), i => { line = i === 1; draw(); }), 'of',
     choice('Values', names(numbers), numbers.length - 1, i => { y = numbers[i]; draw(); }), 'by',
     choice('Labels', names(columns), 0, i => { x = columns[i]; draw(); })), canvas];
+}
+
+// lineChart draws the second column over the first, without controls.
+export function lineChart(columns, rows) {
+  const canvas = h('div.chart');
+  new ResizeObserver(() => paint(canvas, columns, rows, columns[0], columns[1], true)).observe(canvas);
+  return canvas;
+}
+
+function paint(canvas, columns, rows, x, y, line) {
+  const points = rows.map(row => ({label: row[columns.indexOf(x)] ?? 'NULL', text: row[columns.indexOf(y)]}))
+    .map(p => ({...p, value: parseFloat(p.text), at: position(x, p.label)})).filter(p => Number.isFinite(p.value));
+  const width = Math.max(canvas.clientWidth, 200);
+  fill(canvas, svg('svg', {width, height, role: 'img', 'aria-label': `${y.name} by ${x.name}`}, plot(points, line, width)));
 }
 
 // position is where a label lies on a scale; NaN if its column has none.
