@@ -35,6 +35,9 @@ func (c *collection) commit(ctx context.Context, r engine.Request, writes []engi
 	return reply, nil
 }
 
+// firstProvisionalStamp is above every stamp that a shard assigns.
+const firstProvisionalStamp = 1 << 63
+
 // lastProvisionalStamp orders the uncommitted writes of all transactions in the process.
 var lastProvisionalStamp atomic.Uint64
 
@@ -51,7 +54,7 @@ func (s *statement) Result() *engine.Result { return &s.result }
 // as the latest write. The shard replaces the stamp when the transaction commits.
 func (s *statement) Do(tx engine.Tx, i int) error {
 	w := &s.writes[i]
-	binary.BigEndian.PutUint64(w.Prefix[len(w.Prefix)-8:], 1<<63|lastProvisionalStamp.Add(1))
+	binary.BigEndian.PutUint64(w.Prefix[len(w.Prefix)-8:], firstProvisionalStamp|lastProvisionalStamp.Add(1))
 	tx.Put(w.Prefix, w.Value)
 	return nil
 }

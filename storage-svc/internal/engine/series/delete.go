@@ -6,6 +6,7 @@ import (
 
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/rpc/wire"
+	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/storage-svc/internal/engine"
 	"nodedb.internal/storage-svc/internal/engine/series/scan"
@@ -19,6 +20,9 @@ func (c *collection) deleteRows(ctx context.Context, r engine.Request, op *plan.
 	var result engine.Result
 	marker := store.Marker{From: op.From, To: op.To, All: op.Policy == nil && op.Tags == nil}
 	err := c.withSelection(ctx, r, &op.Source, &op.SeriesSelection, func(s *selection) (err error) {
+		if err := c.checkMarkers(s.source.View, r.Collection()); err != nil {
+			return err
+		}
 		if !marker.All {
 			marker.Series = make([]store.SeriesID, len(s.series))
 			for i := range s.series {
@@ -37,6 +41,25 @@ func (c *collection) deleteRows(ctx context.Context, r engine.Request, op *plan.
 	}
 	defer c.backlog.changed.Store(true)
 	return c.commit(ctx, r, writes, result)
+}
+
+// maxMarkers limits the committed markers of a collection in a shard, because every scan reads them.
+const maxMarkers = 4096
+
+// checkMarkers refuses a DELETE while too many earlier ones wait for maintenance.
+func (c *collection) checkMarkers(view *mvcc.View, desc *catalog.Collection) error {
+	cursor, err := view.Scan(c.layout.MarkerKey(nil, 0), c.layout.MarkerKey(nil, firstProvisionalStamp), false)
+	if err != nil {
+		return err
+	}
+	count := 0
+	for count < maxMarkers && cursor.Next() {
+		count++
+	}
+	if err := errors.Join(cursor.Err(), cursor.Close()); err != nil || count < maxMarkers {
+		return err
+	}
+	return dberr.New(dberr.Overloaded, "shard %d has %d deletes from %q waiting to be applied", c.layout.Shard, count, desc.Name)
 }
 
 // expire drops the slices that end at or before a time, and the series that have rows only in

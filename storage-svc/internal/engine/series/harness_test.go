@@ -63,7 +63,7 @@ func cpu() *catalog.Collection {
 
 // node is a storage process with one replica of each shard, on a disk that forgets what was not synced.
 type node struct {
-	t       *testing.T
+	t       testing.TB
 	memory  int64
 	disk    *testkit.Disk
 	catalog catalog.Follower
@@ -81,7 +81,7 @@ type node struct {
 	shards   map[uint32]*shard.Shard
 }
 
-func start(t *testing.T, desc *catalog.Collection, memory int64) *node {
+func start(t testing.TB, desc *catalog.Collection, memory int64) *node {
 	n := &node{t: t, memory: memory, disk: testkit.NewDisk(1)}
 	n.catalog.Put(catalog.Edit(catalog.Build(desc)).SetShards(catalog.EvenShards(1, "n1")).Snapshot(2))
 	n.open()

@@ -22,6 +22,7 @@ type index struct {
 	// take the slice under the mutex and read it afterwards.
 	records []record
 	byTags  map[series.Tags]int32
+	hashes  map[uint32][]uint32 // by tag column; see hashesOf
 	// floor says what is in memory: at least every series whose range ends after this minute.
 	floor int32
 
@@ -38,7 +39,9 @@ const (
 )
 
 func newIndex(m *memory) *index {
-	return &index{memory: m, byTags: map[series.Tags]int32{}, floor: allInMemory, earliestEnd: math.MaxInt32}
+	x := &index{memory: m, floor: allInMemory, earliestEnd: math.MaxInt32}
+	x.clear()
+	return x
 }
 
 // put adds a record to memory, or updates its range. The index keeps the tags of a new record.
@@ -48,14 +51,18 @@ func (x *index) put(r record) {
 		atomic.StoreInt32(&x.records[at].to, r.to)
 		return
 	}
+	x.grow(recordOverhead + len(r.Tags))
+	x.byTags[r.Tags] = int32(len(x.records))
+	x.records = append(x.records, r)
+}
+
+// grow counts memory that the index has taken.
+func (x *index) grow(bytes int) {
 	if x.bytes == 0 {
 		x.memory.users.Add(1)
 	}
-	size := int64(recordOverhead + len(r.Tags))
-	x.bytes += size
-	x.memory.used.Add(size)
-	x.byTags[r.Tags] = int32(len(x.records))
-	x.records = append(x.records, r)
+	x.bytes += int64(bytes)
+	x.memory.used.Add(int64(bytes))
 }
 
 // count notes a range in the fields that describe all series.
@@ -70,7 +77,7 @@ func (x *index) clear() {
 		x.memory.users.Add(-1)
 		x.memory.used.Add(-x.bytes)
 	}
-	x.bytes, x.records, x.byTags = 0, nil, map[series.Tags]int32{}
+	x.bytes, x.records, x.byTags, x.hashes = 0, nil, map[series.Tags]int32{}, map[uint32][]uint32{}
 }
 
 // evict keeps only the active series in memory. If that frees too little to last, it keeps none,

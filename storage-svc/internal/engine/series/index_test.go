@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/expr"
+	"nodedb.internal/services/sql/value"
 	"nodedb.internal/services/testkit/length"
 	"nodedb.internal/storage-svc/internal/engine/series/store"
 )
@@ -111,5 +112,53 @@ func TestSeriesThatDoNotFitInMemoryWork(t *testing.T) {
 				t.Errorf("there are %d series, want %d", got, perDay*days)
 			}
 		})
+	}
+}
+
+func TestConditionsOnTagsSelectTheRightSeries(t *testing.T) {
+	n := start(t, cpu(), plenty)
+	equal, _ := expr.CompareFunc(expr.EQ, textType, textType)
+	host := &expr.Column{Index: 1, Typ: textType}
+	name := func(i int) expr.Expr { return &expr.Const{Value: value.NewText(hostName(i)), Typ: textType} }
+	is := func(args ...expr.Expr) expr.Expr {
+		return &expr.Call{Func: equal, Typ: value.Of(value.Bool), Args: args}
+	}
+	among := func(list ...expr.Expr) *expr.In { return &expr.In{X: host, List: list, Eq: equal} }
+	parameter := func(r *wire.ExecuteRequest) { r.Params = []value.Value{value.NewText(hostName(2))} }
+	for _, count := range []int{3, 5} { // The second round has series that were added after the first scans.
+		n.do(ingest(hosts(0, count, today)))
+		for _, c := range []struct {
+			condition expr.Expr
+			from, to  int
+		}{
+			{is(name(1), host), 1, 2},
+			{is(host, &expr.Param{Index: 0, Typ: textType}), 2, 3},
+			{is(host, &expr.Const{Typ: textType}), 0, 0},
+			{is(host, host), 0, count},
+			{among(name(4), name(2), name(3)), 2, count},
+			{among(name(0), host), 0, count},
+			{&expr.In{X: host, List: []expr.Expr{name(0)}, Eq: equal, Negate: true}, 1, count},
+			{&expr.Or{Args: []expr.Expr{is(host, name(0)), among(name(1))}}, 0, 2},
+			{&expr.Or{Args: []expr.Expr{is(host, name(0)), is(name(1), name(1))}}, 0, count},
+			{&expr.And{Args: []expr.Expr{among(name(0), name(1)), among(name(1), name(2))}}, 1, 2},
+		} {
+			s := everything
+			s.Tags = c.condition
+			n.wantSelected(s, hosts(c.from, c.to, today), parameter)
+		}
+	}
+}
+
+// BenchmarkSelectOneOfManySeries reads one of 200,000 series whose rows are sealed.
+func BenchmarkSelectOneOfManySeries(b *testing.B) {
+	n := start(b, cpu(), plenty)
+	for from := 0; from < 200_000; from += 10_000 {
+		n.do(ingest(hosts(from, from+10_000, today)))
+	}
+	n.do(remove(ofHost(hostName(0))))
+	n.await("the rows are sealed", func() bool { return n.keys(store.MarkerIndex) == 0 })
+	b.ReportAllocs()
+	for b.Loop() {
+		n.wantSelected(ofHost(hostName(7)), hosts(7, 8, today))
 	}
 }

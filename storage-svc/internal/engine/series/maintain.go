@@ -213,6 +213,12 @@ func (c *collection) step(compute func(store.Source) (*store.Change, error)) (wr
 		return false, err
 	}
 	defer func() { err = errors.Join(err, view.Close()) }()
+	select {
+	case l.workers <- struct{}{}:
+		defer func() { <-l.workers }()
+	case <-l.ctx.Done():
+		return false, engine.ErrStopped
+	}
 	change, err := compute(c.source(view))
 	if err != nil || change == nil {
 		return false, err

@@ -34,7 +34,10 @@ func (c *collection) withSelection(ctx context.Context, r engine.Request, src *p
 	s := selection{source: c.source(view), env: r.Env(ctx), budget: r.Budget()}
 	defer s.budget.Close()
 	var listErr error
-	candidates := func(yield func(scan.Series) bool) { listErr = c.eachCandidate(ctx, view, sel.From, sel.To, yield) }
+	filters := appendTagFilters(appendTagFilters(nil, sel.Tags, src, s.env), sel.Policy, src, s.env)
+	candidates := func(yield func(scan.Series) bool) {
+		listErr = c.eachCandidate(ctx, view, sel.From, sel.To, filters, yield)
+	}
 	s.series, err = scan.Select(ctx, r.Collection(), src, sel, s.env, candidates, s.budget)
 	if listErr != nil {
 		return r.Fail(listErr)
@@ -47,36 +50,40 @@ func (c *collection) withSelection(ctx context.Context, r engine.Request, src *p
 
 // eachCandidate yields the series that may have rows in [from, to). It reads them from the view
 // if some of them may have been evicted from memory.
-func (c *collection) eachCandidate(ctx context.Context, view *mvcc.View, from, to int64, yield func(scan.Series) bool) error {
+func (c *collection) eachCandidate(ctx context.Context, view *mvcc.View, from, to int64, filters []tagFilter, yield func(scan.Series) bool) error {
 	if from >= to {
 		return nil
 	}
 	first, last := minuteOf(from), minuteOf(to-1)
-	records, floor, err := c.recordsInMemory()
+	records, complete, err := c.recordsInMemory(first, filters)
 	if err != nil {
 		return err
 	}
-	if first < floor {
+	if !complete {
 		return eachRecord(ctx, c.layout, view, func(r record) bool { return r.to <= first || r.from > last || yield(r.Series) })
 	}
 	for i := range records {
 		r := &records[i]
-		if atomic.LoadInt32(&r.to) > first && atomic.LoadInt32(&r.from) <= last && !yield(r.Series) {
+		if mayMatch(filters, i) && atomic.LoadInt32(&r.to) > first && atomic.LoadInt32(&r.from) <= last && !yield(r.Series) {
 			break
 		}
 	}
 	return nil
 }
 
-// recordsInMemory returns index.records and index.floor.
-func (c *collection) recordsInMemory() ([]record, int32, error) {
+// recordsInMemory returns the records of the index, and sets the hashes of the filters for them. It
+// returns false instead if the index may lack a series that has rows from a given minute on.
+func (c *collection) recordsInMemory(first int32, filters []tagFilter) ([]record, bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	x, err := c.loadIndex()
-	if err != nil {
-		return nil, 0, err
+	if err != nil || first < x.floor {
+		return nil, false, err
 	}
-	return x.records, x.floor, nil
+	for i := range filters {
+		filters[i].hashes = x.hashesOf(filters[i].column)
+	}
+	return x.records, true, nil
 }
 
 // scanRows sends the result of a scan. Its view stays valid if the shard loses its leader meanwhile.

@@ -2,6 +2,7 @@ package series
 
 import (
 	"context"
+	goruntime "runtime"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,6 +14,8 @@ import (
 // runtime is what the leaders of a process share.
 type runtime struct {
 	memory memory
+	// workers limits how many maintenance steps are computed at once, and with that their memory.
+	workers chan struct{}
 
 	rows, created, refused, steps, failures, evictions prometheus.Counter
 }
@@ -44,6 +47,7 @@ func (Engine) NewRuntime(cfg engine.Config) engine.Runtime {
 	}
 	rt := &runtime{
 		memory:    memory{limit: cfg.SeriesMemory},
+		workers:   make(chan struct{}, max(2, goruntime.GOMAXPROCS(0)/2)),
 		rows:      counter("rows_written_total", "Rows written to time-series collections, including those of transactions that later rolled back."),
 		created:   counter("created_total", "Series created."),
 		refused:   counter("refused_total", "New series refused because their collection had reached max_series."),
