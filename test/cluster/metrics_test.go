@@ -36,7 +36,7 @@ func documentedMetrics(t *testing.T) metrics {
 		t.Fatal(err)
 	}
 	page = regexp.MustCompile(`(?m)^\|.*PROTOCOL_.*\n`).ReplaceAllFunc(page, func(row []byte) (rows []byte) {
-		for _, protocol := range []string{"pg", "native", "http", "resp"} {
+		for _, protocol := range []string{"pg", "native", "http", "resp", "ilp"} {
 			rows = append(rows, strings.ReplaceAll(string(row), "PROTOCOL", protocol)...)
 		}
 		return rows

@@ -59,4 +59,13 @@ func (p *project) doors() {
 	keys := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6381", Password: p.password, ReadTimeout: patience})
 	defer keys.Close()
 	check("a client of Redis", keys.Set(ctx, "k", "v", 0).Err())
+
+	line, err := http.NewRequestWithContext(ctx, http.MethodPost, "http"+at+":8086/write", strings.NewReader("cpu,host=a usage=1"))
+	check("a line", err)
+	written, err := http.DefaultClient.Do(line)
+	check("a line", err)
+	written.Body.Close()
+	if written.StatusCode != http.StatusNoContent {
+		p.t.Errorf("POST /write: %s", written.Status)
+	}
 }

@@ -37,8 +37,11 @@ func TestVanishedClient(t *testing.T) {
 		network := newRelay(t, s.addr(d.port))
 		sleep := d.says.sleep + " AS " + d.name
 		text := "INSERT INTO t VALUES ('" + d.name + "'); " + sleep
-		if d.says == inRESP { // it can hold no key meanwhile
+		switch d.says { // These clients cannot hold a key meanwhile.
+		case inRESP:
 			text, sleep = d.says.sleep, "blpop"
+		case inLines:
+			text, sleep = d.says.sleep, "WRITE"
 		}
 		aside(t, connect(t, d, network.addr), text)
 		await(t, d.name+" sleeps", func() bool {
@@ -63,6 +66,9 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	}
 	s := start(t, with)
 	for _, d := range doors {
+		if d.says.long == "" {
+			continue
+		}
 		network := newRelay(t, s.addr(d.port))
 		slow := connect(t, d, network.addr)
 		network.stall.Store(true)

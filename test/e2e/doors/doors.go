@@ -50,7 +50,7 @@ const (
 	// Prepare is for a superuser: it lets all users Read and Sleep.
 	Prepare = "CREATE COLLECTION IF NOT EXISTS db0 TYPE KEYSPACE; GRANT ALL ON db0 TO PUBLIC"
 	// Sleepers counts the clients that Sleep.
-	Sleepers = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query IN ('SELECT pg_sleep(3600)', 'blpop')"
+	Sleepers = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query IN ('SELECT pg_sleep(3600)', 'blpop', 'WRITE')"
 )
 
 var doors = []door{
@@ -59,6 +59,7 @@ var doors = []door{
 	{"http", "http", "http", false, inSQL, dialHTTP},
 	{"websocket", "http", "http", true, inSQL, dialWebSocket},
 	{"resp", "resp", "resp", true, inRESP, dialRESP},
+	{"ilp", "ilp", "ilp", false, inLines, dialILP},
 }
 
 var sqlDoors = slices.DeleteFunc(slices.Clone(doors), func(d door) bool { return d.says != inSQL })

@@ -129,6 +129,8 @@ func TestNotLeaderIsNeverShown(t *testing.T) {
 	texts := map[*tongue][]string{
 		inSQL:  {"INSERT INTO t VALUES ($1, 1) RETURNING n + 1", "UPDATE t SET n = n + 1 WHERE door = $1 RETURNING n", "SELECT n FROM t WHERE door = $1"},
 		inRESP: {"RPUSH l first", "EVAL return(redis.call('LLEN','l')) 0", "EXISTS l l"},
+		// The first write also creates the collection.
+		inLines: slices.Repeat([]string{"/write cpu,door=%s v=1 1\ncpu v=2 2"}, 2),
 	}
 	for _, d := range doors {
 		c := s.connect(t, d)
@@ -156,6 +158,10 @@ func TestDrainLosesNoAnswer(t *testing.T) {
 		},
 	}
 	forEach(t, func(t *testing.T, d door) {
+		if d.says == inLines {
+			testDrainOfLines(t, d)
+			return
+		}
 		with := setup{Options: process.Options{DataDir: t.TempDir()}}
 		with.flags = []string{"--pg-drain-timeout=2m", "--" + d.prefix + "-drain-timeout=2m"}
 		s, ctx := start(t, with), bounded(t)

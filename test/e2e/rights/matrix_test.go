@@ -207,7 +207,7 @@ func declared(t *testing.T, dir, pattern string) (names []string) {
 }
 
 // withoutSQL are the doors that take no statements, with their matrices.
-var withoutSQL = map[string]func(*testing.T){"resp": TestMatrixOfKeyspaces}
+var withoutSQL = map[string]func(*testing.T){"resp": TestMatrixOfKeyspaces, "ilp": TestMatrixOfLines}
 
 func TestMatrixIsComplete(t *testing.T) {
 	for _, kind := range declared(t, "gateway-svc/internal/sql/ast", `func \(\*(\w+)\) stmt\(\)`) {

@@ -72,7 +72,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// addr returns where the frontend listens: "pgwire", "native", "http" or "resp".
+// addr returns where the frontend listens: "pgwire", "native", "http", "resp" or "ilp".
 func (s *server) addr(port string) string { return s.services.Frontend.Addr(port).String() }
 
 // session is a user at a door.
