@@ -6,6 +6,7 @@
 //	nodedb backup      all data as it is at one moment, to a directory or a bucket
 //	nodedb restore     a backup into an empty cluster
 //	nodedb import      the keys of a running Redis
+//	nodedb bench       generated data, and how fast a server takes it
 //	nodedb cluster     what a cluster is doing, and how it is operated
 //	nodedb audit       whether the audit log is as it was written
 //	nodedb certs       certificates with which processes trust each other
@@ -65,7 +66,7 @@ func root() *cobra.Command {
 	cmd.SetVersionTemplate("{{.Version}}\n")
 	cmd.CompletionOptions.HiddenDefaultCmd = true
 	cmd.AddGroup(&cobra.Group{ID: "services", Title: "Processes of a cluster:"})
-	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), importCommand(), clusterCommand(), auditCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())
+	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), importCommand(), benchCommand(), clusterCommand(), auditCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())
 	cmd.AddCommand(serviceCommands()...)
 	refuseStrangers(cmd)
 	cmd.PersistentPreRun = func(cmd *cobra.Command, _ []string) { warnOfVariables(cmd.ErrOrStderr(), cmd.Root(), os.Environ()) }
