@@ -23,6 +23,7 @@ var knowEngines = []string{
 	"services/schema/plan/keyspace.go",
 	"services/schema/plan/series.go",
 	"services/schema/catalog/seriesrules.go",
+	"services/schema/catalog/retention.go",
 	storageEngines,
 	gatewayEngines,
 	// The rules of keyspace descriptors, and the Redis protocol, which serves only keyspaces.

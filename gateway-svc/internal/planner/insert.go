@@ -42,7 +42,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 			return b.at(err, q.OnConflict.Pos())
 		}
 	}
-	if returning != nil {
+	if q.Returning != nil {
 		if err := engines.Of(c).CheckUse(c, engine.InsertReturning); err != nil {
 			return err
 		}

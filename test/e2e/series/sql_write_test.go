@@ -45,6 +45,22 @@ func TestFailedInsertStoresNothing(t *testing.T) {
 	s.want(`SELECT count(*) FROM cpu`, "0")
 }
 
+func TestWritesThroughViewsAndWith(t *testing.T) {
+	s := start(t).sql(t)
+	s.do(createCPU, `CREATE TABLE staged (time timestamptz, host text)`, `INSERT INTO staged VALUES ('2030-01-01', 'a'), ('2030-01-01', 'b')`,
+		`CREATE VIEW only_a AS SELECT time, host, usage FROM cpu WHERE host = 'a' WITH CHECK OPTION`)
+	s.want(`WITH moved AS (DELETE FROM staged RETURNING *) INSERT INTO cpu (time, host) TABLE moved`, "INSERT 0 2")
+	s.want(`INSERT INTO only_a VALUES ('2030-01-02', 'a', 1)`, "INSERT 0 1")
+	s.want(`INSERT INTO only_a VALUES ('2030-01-02', 'b', 1)`, "44000")
+	s.want(`DELETE FROM only_a WHERE time < '2030-01-02'`, "DELETE 1")
+	s.want(`WITH added AS (INSERT INTO cpu (time, host) VALUES ('2030-01-03', 'c')) SELECT host FROM cpu ORDER BY 1`, "a; b")
+	s.want(`WITH gone AS (DELETE FROM cpu WHERE host = 'a') SELECT host FROM cpu ORDER BY 1`, "a; b; c")
+
+	s.do(`BEGIN`, `DELETE FROM cpu WHERE host = 'b'`, `SAVEPOINT p`, `DELETE FROM cpu`, `INSERT INTO only_a (time, host) VALUES (now(), 'a')`,
+		`ROLLBACK TO p`, `COMMIT`)
+	s.want(`SELECT host FROM cpu`, "c")
+}
+
 func TestDeleteAgreesWithATable(t *testing.T) {
 	s := start(t).sql(t)
 	fillTwins(s)

@@ -42,12 +42,17 @@ type insert struct {
 }
 
 func (n *insert) Open(ctx context.Context, x *physical.Execution) (exec.Operator, error) {
-	return x.OpenWrite(ctx, n.Input, func(ctx context.Context, in exec.Operator, _ *[]*value.Batch) error {
+	return x.OpenWrite(ctx, n.Input, func(ctx context.Context, in exec.Operator, out *[]*value.Batch) error {
 		w := &batchWriter{n: n, x: x, positions: map[string]int32{}}
 		var rows value.Batch
 		err := exec.Drain(ctx, in, func(b *value.Batch) error {
 			if err := n.Maker.Fill(x, b, &rows); err != nil {
 				return err
+			}
+			if n.Returning { // The CHECK OPTION of a view tests the rows that the node yields.
+				if err := physical.KeepRows(x, out)(&rows); err != nil {
+					return err
+				}
 			}
 			if err := w.add(&rows); err != nil || w.batch.Bytes() < physical.MaxWriteBytes {
 				return err
