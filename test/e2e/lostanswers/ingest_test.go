@@ -26,7 +26,7 @@ func (f *frontend) ingest(k wire.Idempotency, collection string, v int64) (strin
 	p.Columns, p.Fields = []uint32{1}, []value.Vec{value.NewVec(value.Of(value.Int8), hosts)}
 	for i := range int32(hosts) {
 		p.Series = append(p.Series, series.Tags(series.AppendTag(nil, 0, fmt.Sprint("h", i))))
-		p.SeriesOf, p.Times = append(p.SeriesOf, i), append(p.Times, 1_700_000_000e9)
+		p.SeriesOf, p.Times = append(p.SeriesOf, i), append(p.Times, 4_000_000_000e9) // Only series that have not ended count for max_series.
 		p.Fields[0].Append(value.NewInt(value.Int8, v))
 	}
 	var r rows
@@ -97,7 +97,7 @@ func TestADelayedCopyOfABatchChangesNothing(t *testing.T) {
 func TestAShardWhoseResponseWasLostGetsNoSecondCopy(t *testing.T) {
 	n, _ := start(t)
 	f := newFrontend(t, n, 1)
-	f.must("CREATE TIMESERIES m (time timestamptz, host text TAG, v int8) WITH (max_series = 12)", "CREATE COLLECTION")
+	f.must("CREATE TIMESERIES m (time timestamptz, host text TAG, v int8) WITH (max_series = 4)", "CREATE COLLECTION")
 	var sent sync.Map
 	n.steerIngestion(func(req *wire.ExecuteRequest, send sender) ([]byte, error) {
 		if _, again := sent.LoadOrStore(req.Shard, true); again {
