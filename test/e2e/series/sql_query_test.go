@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // fillTwins creates the time series cpu and the table twin with the same rows, over three slices.
@@ -17,7 +18,27 @@ func fillTwins(s session) {
 		`INSERT INTO hosts VALUES ('h1', 'ada', '2030-01-02'), ('h2', 'bob', '2030-01-03'), ('h99', 'eve', NULL)`)
 }
 
+var noBlocks = regexp.MustCompile(`blocks read\W+0\b.*blocks from headers\W+0\b`)
+
+// awaitBlocks makes the shards seal a collection, and waits until a query finds blocks. A slice with many
+// batches is sealed after a few seconds. Writing only the time and the tags of the rows changes nothing.
+func (s session) awaitBlocks(collection, timeAndTags string) {
+	s.t.Helper()
+	for range 64 {
+		s.do(`INSERT INTO ` + collection + ` (` + timeAndTags + `) SELECT ` + timeAndTags + ` FROM ` + collection)
+	}
+	deadline, tick := time.After(timeout), time.Tick(100*time.Millisecond)
+	for noBlocks.MatchString(s.do(`EXPLAIN ANALYZE TABLE ` + collection)) {
+		select {
+		case <-deadline:
+			s.t.Fatalf("%s is not sealed", collection)
+		case <-tick:
+		}
+	}
+}
+
 func TestQueriesAgreeWithATable(t *testing.T) {
+	t.Parallel()
 	s := start(t).sql(t)
 	fillTwins(s)
 	s.do(`SET timezone = 'Asia/Kolkata'`)
@@ -49,8 +70,17 @@ func TestQueriesAgreeWithATable(t *testing.T) {
 	} {
 		queries = append(queries, `SELECT count(*), sum(usage), min(time), max(time) FROM cpu WHERE `+cond)
 	}
-	for _, query := range queries {
-		s.want(query, s.do(strings.ReplaceAll(query, "cpu", "twin")))
+	compare := func() {
+		t.Helper()
+		for _, query := range queries {
+			s.want(query, s.do(strings.ReplaceAll(query, "cpu", "twin")))
+		}
+	}
+	compare()
+	s.awaitBlocks("cpu", "time, host, region")
+	compare()
+	if got := s.do(`EXPLAIN ANALYZE SELECT * FROM cpu WHERE host = 'h1'`); !regexp.MustCompile(`blocks (read|skipped)\W+[1-9]`).MatchString(got) {
+		t.Errorf("a query of sealed rows counts no blocks: %s", got)
 	}
 	s.do(`ANALYZE cpu`, `VACUUM cpu`, `SELECT pg_total_relation_size('cpu')`, `CREATE VIEW recent AS SELECT * FROM cpu WHERE time > '2030-01-03 00:00Z'`)
 	s.want(`SELECT count(*) FROM recent WHERE host = 'h1'`, "23")
@@ -92,11 +122,13 @@ func TestExplainShowsPushdownAndBlocks(t *testing.T) {
 }
 
 func TestPoliciesHideSeries(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	admin := n.sql(t)
+	// There are more hidden series than vshards, so they share blocks with visible ones.
 	admin.do(createCPU, `CREATE USER ada PASSWORD '`+password+`'`, `GRANT SELECT, INSERT, DELETE ON cpu TO ada`,
 		`INSERT INTO cpu SELECT '2030-01-01', i, 'ada', i, 1 FROM generate_series(1, 20) i`,
-		`INSERT INTO cpu SELECT '2030-01-01', 'secret' || i, 'bob', 1000, 0 FROM generate_series(1, 20) i`,
+		`INSERT INTO cpu SELECT '2030-01-01', 'secret' || i, 'bob', 1000, 0 FROM generate_series(1, 2000) i`,
 		`ALTER TABLE cpu ENABLE ROW LEVEL SECURITY`)
 	ada := n.sqlAs(t, "ada")
 	ada.want(`SELECT count(*) FROM cpu`, "0")
@@ -121,8 +153,10 @@ func TestPoliciesHideSeries(t *testing.T) {
 
 	admin.do(`ALTER POLICY own ON cpu USING (region = current_user)`)
 	checkHidden()
+	admin.awaitBlocks("cpu", "time, host, region")
+	checkHidden()
 	ada.want(`DELETE FROM cpu WHERE host::int > 15`, "DELETE 5")
 	ada.want(`DELETE FROM cpu`, "DELETE 15")
 	ada.want(`TRUNCATE cpu`, "42501")
-	admin.want(`SELECT count(*), min(usage) FROM cpu`, "20|1000")
+	admin.want(`SELECT count(*), min(usage) FROM cpu`, "2000|1000")
 }

@@ -31,11 +31,17 @@ func TestLaterWritesOverwriteFieldByField(t *testing.T) {
 }
 
 func TestEveryFieldTypeIsStored(t *testing.T) {
+	t.Parallel()
 	s := start(t).sql(t)
 	s.do(`CREATE TIMESERIES m (time timestamptz DEFAULT '2030-01-01', a float8, b float4, c int8, d int4, e int2, f bool, g text, h timestamptz)`,
 		`INSERT INTO m (a, b, c, d, e, f, g, h) VALUES (0.1, 0.1, -9223372036854775808, -2, -3, true, 'é', 'infinity')`)
-	s.want(`TABLE m`, "2030-01-01 00:00:00+00|0.1|0.1|-9223372036854775808|-2|-3|t|é|infinity")
-	s.want(`SELECT sum(a), sum(b), sum(c), sum(d), min(e), bool_and(f), max(g), max(h) FROM m`, "0.1|0.1|-9223372036854775808|-2|-3|t|é|infinity")
+	check := func() {
+		s.want(`TABLE m`, "2030-01-01 00:00:00+00|0.1|0.1|-9223372036854775808|-2|-3|t|é|infinity")
+		s.want(`SELECT sum(a), sum(b), sum(c), sum(d), min(e), bool_and(f), max(g), max(h) FROM m`, "0.1|0.1|-9223372036854775808|-2|-3|t|é|infinity")
+	}
+	check()
+	s.awaitBlocks("m", "time")
+	check()
 }
 
 func TestFailedInsertStoresNothing(t *testing.T) {
@@ -71,6 +77,16 @@ func TestDeleteAgreesWithATable(t *testing.T) {
 		s.want(`DELETE FROM cpu WHERE `+cond, s.do(`DELETE FROM twin WHERE `+cond))
 		s.want(`SELECT * FROM cpu ORDER BY 1, 2`, s.do(`SELECT * FROM twin ORDER BY 1, 2`))
 	}
+}
+
+func TestRaisingMaxSeriesAdmitsNewSeries(t *testing.T) {
+	s := start(t).sql(t)
+	s.do(createCPU + ` WITH (max_series = 30)`)
+	const insert = `INSERT INTO cpu (time, host) SELECT now(), i FROM generate_series(1, 300) i`
+	s.want(insert, "54000")
+	s.want(`SELECT count(*) FROM cpu`, "0")
+	s.do(`ALTER TIMESERIES cpu RESET (max_series)`)
+	s.want(insert, "INSERT 0 300")
 }
 
 func TestTruncate(t *testing.T) {
