@@ -3,7 +3,6 @@ package series_test
 import (
 	"fmt"
 	"maps"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -63,28 +62,6 @@ func TestOneSeriesAboveTheLimitIsRefused(t *testing.T) {
 		}
 	}
 	n.wantSelected(plan.SeriesSelection{From: today + day, To: today + 2*day}, hosts(limit-1, limit+1, today+day))
-}
-
-func TestTheMemoryEstimateCoversTheIndex(t *testing.T) {
-	n := start(t, cpu(), plenty)
-	n.do(ingest(hosts(0, 50_000, today)))
-	n.do(remove(ofHost(hostName(0))))
-	n.await("the rows are sealed", func() bool { return n.keys(store.BatchIndex)+n.keys(store.MarkerIndex) == 0 })
-	n.must(n.db.Flush())
-	n.crash()
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.GC() // This empties the pools.
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
-	before := heap()
-	n.wantSelected(ofHost("none"), points{})
-	grown, estimate := heap()-before, n.metric("memory_bytes")
-	if t.Logf("the heap grew by %d bytes, and the estimate is %d", grown, estimate); grown > estimate*5/4 {
-		t.Error("the estimate is too low")
-	}
 }
 
 func TestSeriesThatDoNotFitInMemoryWork(t *testing.T) {

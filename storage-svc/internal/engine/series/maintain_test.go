@@ -17,10 +17,12 @@ type workload struct {
 	*node
 	random *rand.Rand
 	model  points
+	// noExpiry is set while operations may fail, because an expiry that fails may still have dropped slices.
+	noExpiry bool
 }
 
 func newWorkload(t *testing.T) *workload {
-	return &workload{start(t, cpu(), plenty), rand.New(rand.NewPCG(1, 2)), points{}}
+	return &workload{node: start(t, cpu(), plenty), random: rand.New(rand.NewPCG(1, 2)), model: points{}}
 }
 
 func (w *workload) randomTime() int64 { return today + w.random.Int64N(72)*int64(time.Hour) }
@@ -40,7 +42,7 @@ func (w *workload) runOne() error {
 	var deleted func(point, int64) bool
 	written := points{}
 	switch kind := w.random.IntN(1000); {
-	case kind < 2:
+	case kind < 2 && !w.noExpiry:
 		op, deleted = expire(today+day), func(p point, _ int64) bool { return p.time < today+day }
 	case kind < 10:
 		host := hostName(w.random.IntN(40))
@@ -115,12 +117,13 @@ func TestASplitLosesAndDoublesNothing(t *testing.T) {
 	w.must(w.run(400))
 	w.awaitMarkers()
 
-	done := make(chan error)
+	done := make(chan error, 1)
 	go func() { done <- parent.Split(t.Context(), into) }()
 	var err error
-	for err == nil {
+	for w.noExpiry = true; err == nil; {
 		err = w.run(1)
 	}
+	w.noExpiry = false
 	if w.must(<-done); dberr.CodeOf(err).Safety() != dberr.Safe {
 		t.Fatalf("a write during the cut failed with %v", err)
 	}
