@@ -37,6 +37,7 @@ func TestColumnsOnPostgres(t *testing.T) {
 		t.Fatal(err)
 	}
 	want, got := columns(t, c), columns(t, connect(t, start(t)))
+	want["pg_catalog.nodedb_retention_policies"] = "v: relid oid, schema_name name, collection_name name, policy_name name, drop_after interval, paused boolean"
 	want["pg_catalog.nodedb_series"] = "v: relid oid, schema_name name, collection_name name, slice_seconds bigint, max_series bigint"
 	want["pg_catalog.nodedb_series_columns"] = "v: relid oid, schema_name name, collection_name name, column_name name, column_number smallint, role text, data_type text"
 	want["pg_catalog.nodedb_sessions"] = "v: pid integer, frontend text, protocol text"
