@@ -124,7 +124,11 @@ func (c *Column) Value(i int, kind value.Kind) value.Value {
 // Gather appends the elements of src at the given positions to dst.
 func Gather[T any](dst, src []T, rows []int32) []T {
 	start := len(dst)
-	dst = slices.Grow(dst, len(rows))[:start+len(rows)]
+	if start+len(rows) > cap(dst) {
+		// Doubling copies a large column far less often than append does.
+		dst = slices.Grow(dst, max(len(rows), start))
+	}
+	dst = dst[:start+len(rows)]
 	for i, row := range rows {
 		dst[start+i] = src[row]
 	}

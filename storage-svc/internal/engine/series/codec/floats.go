@@ -90,9 +90,14 @@ func (d *Decoder) floats(dst []int64) {
 	if code == patternsCode || !d.Require(int(code) < len(powersOfTen)) {
 		return
 	}
-	power := powersOfTen[code]
-	for i, n := range dst {
-		dst[i] = int64(math.Float64bits(float64(n) / power))
+	if power := powersOfTen[code]; power == 1 {
+		for i, n := range dst {
+			dst[i] = int64(math.Float64bits(float64(n)))
+		}
+	} else {
+		for i, n := range dst {
+			dst[i] = int64(math.Float64bits(float64(n) / power))
+		}
 	}
 	for range d.Count(len(dst)) {
 		at := d.Count(len(dst) - 1)

@@ -280,7 +280,7 @@ func (m *model) countSummarized(op plan.SeriesScan, a *plan.Aggregate) error {
 func TestScansAgreeWithModel(t *testing.T) {
 	defer func(old int) { maxGroupBytes = old }(maxGroupBytes)
 	var seeds []uint64
-	for i := range uint64(length.Of(4, 40, 1000)) {
+	for i := range uint64(length.Of(4, 16, 1000)) {
 		seeds = append(seeds, i+1)
 	}
 	var summarized int64

@@ -206,6 +206,57 @@ func TestHiddenSeriesLeaveNoTrace(t *testing.T) {
 	}
 }
 
+// A filter that is always true forces the general operators, whose results the aggregator must match.
+func TestAggregatorTakesOnlyWhatItComputesExactly(t *testing.T) {
+	const smallAt, realAt, boolAt, wordAt = firstFieldAt, firstFieldAt + 1, firstFieldAt + 2, firstFieldAt + 3
+	f := newFixture(t, 24*hour, value.Int2, value.Float4, value.Bool, value.Text)
+	f.addSeries(300, 7)
+	var rows []row
+	for i := range 3000 {
+		rows = append(rows, row{i % 300, today + int64(i)*61*second, []value.Value{
+			value.NewInt(value.Int2, int64(i)), value.NewFloat(value.Float4, float64(i)/3), value.NewBool(i%7 == 0), value.NewText("w"),
+		}})
+	}
+	f.write(rows)
+	f.seal(today)
+	interval := func(months int32, micros int64) expr.Expr { return constant(value.NewInterval(months, 0, micros)) }
+	origin, time := constant(value.NewInt(value.Timestamptz, 1<<55+17)), f.column(timeAt)
+	count, filtered := f.aggregate("count"), f.aggregate("count")
+	filtered.Filter = f.column(boolAt)
+	for name, c := range map[string]struct {
+		fast    bool
+		groupBy expr.Expr
+		call    expr.AggCall
+	}{
+		"a bucket with an origin":    {true, f.call("time_bucket", interval(0, 1e10), time, origin), f.aggregate("avg", smallAt)},
+		"date_bin":                   {true, f.call("date_bin", interval(0, 1e10), time, origin), f.aggregate("sum", smallAt)},
+		"the maximum of a float4":    {true, f.column(hostAt), f.aggregate("max", realAt)},
+		"the average of a float4":    {true, f.column(regionAt), f.aggregate("avg", realAt)},
+		"the last boolean":           {true, f.column(hostAt), f.aggregate("last", boolAt, timeAt)},
+		"a bucket of months":         {false, f.call("time_bucket", interval(1, 0), time), count},
+		"date_trunc":                 {false, f.call("date_trunc", constant(value.NewText("day")), time), count},
+		"a field as the group":       {false, f.column(boolAt), count},
+		"the sum of a float4":        {false, f.column(hostAt), f.aggregate("sum", realAt)},
+		"the last text":              {false, f.column(hostAt), f.aggregate("last", wordAt, timeAt)},
+		"the count of a tag":         {false, f.column(hostAt), f.aggregate("count", regionAt)},
+		"an aggregate with a filter": {false, f.column(hostAt), filtered},
+	} {
+		op := f.scanAll()
+		op.Source.Aggregate = &plan.Aggregate{GroupBy: []expr.Expr{c.groupBy}, Calls: []expr.AggCall{c.call}}
+		check(t, f.execute(op, func(scan *Scan) error {
+			if _, fast := scan.output.(*aggregator); fast != c.fast {
+				t.Errorf("%s: uses the aggregator: got %v, want %v", name, fast, c.fast)
+			}
+			return nil
+		}))
+		got := must(f.query(op))
+		op.Source.Filter = constant(value.NewBool(true))
+		if err := compareRows(got, must(f.query(op))); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestBlockCounts(t *testing.T) {
 	f := hostMetrics(t, 3, 4, 1)
 	f.compact(today)
@@ -269,6 +320,31 @@ func TestSummarize(t *testing.T) {
 		if math.Abs(table.Rows-(12*720+1)) > 1 || math.Abs(hosts.Distinct-12) > 2 || math.Abs(regions.Nulls-1.0/3) > 0.1 {
 			t.Errorf("depth %d: %.0f rows, %.1f hosts, and a share of %.2f without a region", depth, table.Rows, hosts.Distinct, regions.Nulls)
 		}
+	}
+}
+
+func TestSummarizeExtrapolatesFromASample(t *testing.T) {
+	const count, hours = 5000, 6
+	f := newFixture(t, hour, value.Int8)
+	f.addSeries(count, 10)
+	summarize := func() *stats.Table {
+		s := f.open()
+		defer func() { check(t, s.View.Close()) }()
+		return stats.Merge([]*stats.Summary{must(Summarize(t.Context(), s, f.desc, f.series, engine.Glance))}, 1)
+	}
+	if rows := summarize().Rows; rows != 0 {
+		t.Errorf("an empty collection has %.0f rows", rows)
+	}
+	for h := range int64(hours) {
+		var rows []row
+		for s := range count {
+			rows = append(rows, row{s, today + h*hour, []value.Value{bigint(h)}})
+		}
+		f.write(rows)
+	}
+	table := summarize()
+	if hosts := table.Column(hostAt + 1).Distinct; math.Abs(table.Rows-count*hours) > 10 || hosts < count/5 || hosts > count*5 {
+		t.Errorf("got %.0f rows of %.0f hosts", table.Rows, hosts)
 	}
 }
 

@@ -2,9 +2,9 @@
 // back, and computes the changes that compress them.
 //
 // The leader writes rows as batches and deletions as markers, each with a stamp. Stamps grow
-// in the order in which replicas apply the writes. Each replica then seals batches into
-// blocks, merges blocks and applies markers on its own. This package only reads: Seal, Merge
-// and ApplyMarker return a Change, which the caller commits atomically. A Change never alters
+// in the order in which replicas apply the writes. Maintenance later seals batches into
+// blocks, merges blocks and applies markers. This package only reads: Seal, Merge and
+// ApplyMarker return a Change, which the caller commits atomically. A Change never alters
 // what a Reader returns, so any pinned view is consistent.
 //
 // # Keys
