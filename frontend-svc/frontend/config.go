@@ -68,8 +68,8 @@ func (f *Frontend) Configure(set *config.Set) {
 	c.HTTP.Configure(set)
 	c.RESP.Configure(set)
 	c.Login.Configure(set)
-	set.Bool(&c.TLS, "pg-tls", "offer encryption, to the clients of all protocols")
-	set.String(&c.CertFile, "pg-tls-cert", "file with the certificate, PEM; empty: make one")
-	set.String(&c.KeyFile, "pg-tls-key", "file with the certificate's key, PEM")
+	set.Bool(&c.TLS, "pg-tls", "offer TLS to clients; applies to all protocols, not only PostgreSQL's")
+	set.String(&c.CertFile, "pg-tls-cert", "PEM file with the TLS certificate for client connections; empty: generate a certificate")
+	set.String(&c.KeyFile, "pg-tls-key", "PEM file with the private key of --pg-tls-cert")
 	set.Check(c.Validate)
 }

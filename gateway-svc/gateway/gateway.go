@@ -62,9 +62,9 @@ func (g *Gateway) Name() string { return "gateway-svc" }
 // Configure registers the settings.
 func (g *Gateway) Configure(set *config.Set) {
 	set.StartGroup("Gateway")
-	set.Int(&g.cfg.API.Plans, "gateway-plans", "plans that the gateway keeps")
-	set.Int(&g.cfg.API.OpenSessions, "gateway-sessions", "sessions that may have a transaction open at the gateway")
-	set.Duration(&g.cfg.API.Slow, "log-min-duration-statement", "log statements that take this long; 0: none")
+	set.Int(&g.cfg.API.Plans, "gateway-plans", "maximum number of query plans in the gateway's plan cache")
+	set.Int(&g.cfg.API.OpenSessions, "gateway-sessions", "maximum number of sessions with an open transaction on the gateway")
+	set.Duration(&g.cfg.API.Slow, "log-min-duration-statement", "log statements that take at least this long; 0: disabled")
 	set.Check(g.cfg.Validate)
 }
 

@@ -113,19 +113,19 @@ func (s *Service) Configure(set *config.Set) {
 		s.cfg.ReplaceAfter = defaultReplaceAfter
 	}
 	set.StartGroup("Membership")
-	set.Int(&s.cfg.InitialShards, "initial-shards", "shards to make at the first start, 1 to 1024")
-	set.Int(&s.cfg.Replication, "replication", "replicas of a shard, where there are as many storage processes: 1, 3 or 5; set at the first start")
-	set.Int(&s.cfg.InitialStorageNodes, "initial-storage-nodes", "storage processes that must have joined before the first start makes shards")
+	set.Int(&s.cfg.InitialShards, "initial-shards", "number of shards to create at the first start, 1 to 1024")
+	set.Int(&s.cfg.Replication, "replication", "replicas per shard (1, 3 or 5), if there are enough storage processes; applies only at the first start")
+	set.Int(&s.cfg.InitialStorageNodes, "initial-storage-nodes", "number of storage processes that must join a new cluster before its shards are created")
 	members := strings.Join(s.cfg.InitialMembers, ",")
-	set.String(&members, "initial-members", "nodes of the metadata group at the first start, separated by commas: 1, 3 or 5, the same for each (default: this one alone; with --join, others)")
+	set.String(&members, "initial-members", "comma-separated names of the 1, 3 or 5 nodes that form the metadata group at the first start; must be the same on each (default: only this node, or with --join the existing group)")
 	set.Check(func() error {
 		s.cfg.InitialMembers = strings.FieldsFunc(members, func(r rune) bool { return r == ',' || r == ' ' })
 		return nil
 	})
-	set.String(&s.cfg.Superuser, "superuser", "name of the first user, made at the first start")
-	set.Duration(&s.cfg.ForgetAfter, "forget-after", "take gateways, frontends and processes that have left off the list after so much silence; 0: never")
-	set.Duration(&s.cfg.ReplaceAfter, "replace-after", "place the replicas of a storage process elsewhere that is dead for so long; 0: never")
-	set.String(&s.cfg.PasswordFile, "password-file", "where a made-up password of the first user is written (default: password in the data directory)")
+	set.String(&s.cfg.Superuser, "superuser", "name of the superuser that is created at the first start")
+	set.Duration(&s.cfg.ForgetAfter, "forget-after", "remove gateways, frontends and processes that have left the cluster from the node list after they have been unresponsive for this long; 0: never")
+	set.Duration(&s.cfg.ReplaceAfter, "replace-after", "rebuild a storage process's replicas on other processes after it has been dead for this long; 0: never")
+	set.String(&s.cfg.PasswordFile, "password-file", "file to which the superuser's generated password is written (default: the file password in the data directory)")
 	if s.cfg.Password == "" {
 		s.cfg.Password = os.Getenv("NODEDB_PASSWORD")
 	}

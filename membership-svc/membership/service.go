@@ -403,9 +403,9 @@ func (s *Service) register(r prometheus.Registerer) {
 		}
 		return int64(s.raft.Queued())
 	})
-	gauge("catalog_version", "Version of the catalog.", func() float64 { return float64(s.group.State().Catalog.Version) })
-	gauge("collections", "Collections in use.", func() float64 { return float64(len(s.group.State().Catalog.Collections())) })
-	gauge("audit_entries", "Entries that the audit log has ever had.", func() float64 { return float64(s.group.State().AuditExtent().Last) })
-	gauge("quarantined", "Records in quarantine.", func() float64 { return float64(len(metagroup.Quarantine.All(s.group.State().Kept))) })
-	gauge("timestamp_bound", "Bound below which timestamps may be issued.", func() float64 { return float64(s.group.State().Bound) })
+	gauge("catalog_version", "Version of the catalog on this member of the metadata group.", func() float64 { return float64(s.group.State().Catalog.Version) })
+	gauge("collections", "Collections in the catalog.", func() float64 { return float64(len(s.group.State().Catalog.Collections())) })
+	gauge("audit_entries", "Entries ever written to the audit log, including those that have since been removed.", func() float64 { return float64(s.group.State().AuditExtent().Last) })
+	gauge("quarantined", "Catalog records that recovery checks have quarantined.", func() float64 { return float64(len(metagroup.Quarantine.All(s.group.State().Kept))) })
+	gauge("timestamp_bound", "Upper bound on the timestamps that the timestamp oracle may issue.", func() float64 { return float64(s.group.State().Bound) })
 }

@@ -44,7 +44,7 @@ func newChecker(p *Process) *checker {
 		p:      p,
 		checks: prometheus.NewCounter(prometheus.CounterOpts{Name: "nodedb_recovery_checks_total", Help: "Recovery checks that have run."}),
 		findings: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "nodedb_recovery_findings_total", Help: "What recovery checks have found, by what they did about it.",
+			Name: "nodedb_recovery_findings_total", Help: "Problems found by recovery checks, by the action taken.",
 		}, []string{"action"}),
 	}
 	for _, a := range []rpcclient.Action{rpcclient.Repaired, rpcclient.SetAside, rpcclient.LeftAsItIs, rpcclient.NotChecked} {

@@ -81,13 +81,13 @@ func MemberSettings(role pki.Role) Settings {
 // configure registers the settings.
 func (c *Cluster) configure(set *config.Set) {
 	var join, hosts, names string
-	set.String(&join, "join", "control addresses of membership processes, separated by commas")
-	set.String(&hosts, "hosts", "transport addresses of nodes that are not known yet, or have moved: name=host:port, separated by commas")
-	set.String(&c.Certs, "certs", "directory of the cluster's certificates and join token")
-	set.String(&c.Transport, "transport", "UDP address for calls between processes")
-	set.String(&c.Advertise, "advertise", "host under which other processes reach this one (default: the address that leads to --join)")
-	set.String(&c.AdvertiseTransport, "advertise-transport", "host:port under which others reach the transport (default: --advertise and its port)")
-	set.String(&names, "names", "further names and addresses for the certificate, separated by commas")
+	set.String(&join, "join", "comma-separated control addresses of membership processes of the cluster to join")
+	set.String(&hosts, "hosts", "comma-separated name=host:port pairs with the transport addresses of nodes that are not registered yet or have moved")
+	set.String(&c.Certs, "certs", "directory with the cluster's certificates and join token")
+	set.String(&c.Transport, "transport", "UDP listen address for traffic between processes")
+	set.String(&c.Advertise, "advertise", "host name or IP address at which other processes reach this one (default: the local address on the route to --join)")
+	set.String(&c.AdvertiseTransport, "advertise-transport", "host:port at which other processes reach --transport (default: --advertise with the port of --transport)")
+	set.String(&names, "names", "comma-separated additional host names and IP addresses for this process's certificate")
 	c.Swim.Configure(set)
 	set.Check(func() (err error) {
 		c.Join, c.Names = list(join), list(names)

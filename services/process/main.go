@@ -69,28 +69,28 @@ func (c *Settings) Configure(set *config.Set) {
 	c.LeaderTimeout = cmp.Or(c.LeaderTimeout, rpcclient.DefaultLeaderTimeout)
 	set.StartGroup("Process")
 	set.String(&c.File, "config", "YAML file with settings")
-	set.String(&c.DataDir, "data", "data directory; one process at a time")
-	set.Bool(&c.Claim, "data-claim", "take a free directory within --data, for processes that share a volume")
-	set.String(&c.Node, "node", "name of this process in the cluster (default: n1 for one that joins nobody, else made up)")
+	set.String(&c.DataDir, "data", "data directory; only one process can use it at a time")
+	set.Bool(&c.Claim, "data-claim", "use an unlocked subdirectory of --data, so that several processes can share a volume")
+	set.String(&c.Node, "node", "name of this process in the cluster (default: n1, or a generated name with --join)")
 	set.StartGroup("Monitoring and logging")
-	set.String(&c.Metrics, "metrics", "address of /livez, /startupz, /readyz, /metrics and /debug/pprof; empty: none")
-	set.String(&c.Scrape, "scrape", "address of the same without /debug/pprof, for Prometheus on other machines; empty: none")
+	set.String(&c.Metrics, "metrics", "HTTP listen address for /livez, /startupz, /readyz, /metrics and /debug/pprof; empty: disabled")
+	set.String(&c.Scrape, "scrape", "second HTTP listen address for health checks and /metrics, without /debug/pprof, for Prometheus on other machines; empty: disabled")
 	var from, passwordFile string
-	set.String(&from, "scrape-from", "networks that get health and metrics without a password, separated by commas; local: those of this machine")
-	set.String(&passwordFile, "scrape-password-file", "file with the password for which any machine gets health, metrics and profiles")
+	set.String(&from, "scrape-from", "comma-separated networks that may read health checks and metrics without a password; local: the networks of this machine")
+	set.String(&passwordFile, "scrape-password-file", "file with a password that lets any machine read health checks, metrics and profiles")
 	set.Check(func() (err error) {
 		c.Gate, err = telemetry.ParseGate(list(from), passwordFile)
 		return err
 	})
-	set.String(&c.Control, "control", "address of the control interface, gRPC: health and startup; empty: none")
-	set.String(&c.Log.Level, "log-level", "what is logged: debug, info, warn, error")
-	set.String(&c.Log.Format, "log-format", "how it is logged: text, json")
+	set.String(&c.Control, "control", "listen address of the gRPC control interface, which reports health and startup progress; empty: disabled")
+	set.String(&c.Log.Level, "log-level", "minimum level of log messages: debug, info, warn or error")
+	set.String(&c.Log.Format, "log-format", "format of log messages: text or json")
 	set.StartGroup("Process")
-	set.Duration(&c.LameDuck, "lame-duck", "how long to go on serving after a stop was asked for, reported as not ready")
-	set.Duration(&c.Budget, "drain-budget", "time for each phase of shutdown")
-	set.Duration(&c.Leave, "leave-budget", "time for open transactions and for handing over to other processes, before the phases of shutdown")
-	set.Size(&c.Memory, "query-memory", "memory that all queries of the process may keep together; 0: a quarter of what there is")
-	set.Duration(&c.Check, "check-interval", "time between recovery checks")
+	set.Duration(&c.LameDuck, "lame-duck", "how long to keep serving after a shutdown request, while reporting not ready")
+	set.Duration(&c.Budget, "drain-budget", "time limit for each shutdown phase")
+	set.Duration(&c.Leave, "leave-budget", "time limit for finishing open transactions and handing work over to other processes, before the shutdown phases begin")
+	set.Size(&c.Memory, "query-memory", "total memory for all queries in this process; 0: a quarter of the available memory")
+	set.Duration(&c.Check, "check-interval", "interval between recovery checks")
 	set.Duration(&c.Lease, "privilege-lease", "how long a gateway or frontend keeps serving clients without contact to the metadata leader; 0: no limit")
 	set.Alias("rights-lease", "privilege-lease")
 	set.Check(func() error {
@@ -110,7 +110,7 @@ func (c *Settings) Configure(set *config.Set) {
 	if c.Cluster != nil {
 		set.StartGroup("Cluster")
 		if c.Role == "" {
-			set.Bool(&c.Open, "cluster", "let other processes join this one, which they reach at --advertise")
+			set.Bool(&c.Open, "cluster", "run as a cluster node that other processes can join at --advertise")
 		}
 		c.Cluster.configure(set)
 		if c.Role == "" {

@@ -24,11 +24,11 @@ func registerMetrics(p *Process) {
 	}, func() float64 { return 1 }))
 	p.registry.MustRegister(&lifecycleCollector{
 		p:         p,
-		phase:     prometheus.NewDesc("nodedb_startup_phase", "Number of the startup phase under way; 11 is GatewayEnable, 12 Failed.", nil, nil),
+		phase:     prometheus.NewDesc("nodedb_startup_phase", "Number of the current startup phase; 11 is GatewayEnable, and 12 is Failed.", nil, nil),
 		seconds:   prometheus.NewDesc("nodedb_startup_phase_seconds", "Time that each startup phase took, or has taken so far.", []string{"phase"}, nil),
-		openGates: prometheus.NewDesc("nodedb_startup_open_gates", "Startup gates that have not fired.", nil, nil),
-		draining:  prometheus.NewDesc("nodedb_draining", "1 from the announcement of shutdown on.", nil, nil),
-		offenders: prometheus.NewDesc("nodedb_shutdown_offenders", "Tasks that outstayed the budget of their phase of shutdown.", nil, nil),
+		openGates: prometheus.NewDesc("nodedb_startup_open_gates", "Startup gates (conditions that startup waits for) that are not yet satisfied.", nil, nil),
+		draining:  prometheus.NewDesc("nodedb_draining", "1 once shutdown has been announced, otherwise 0.", nil, nil),
+		offenders: prometheus.NewDesc("nodedb_shutdown_offenders", "Tasks that exceeded the time limit of their shutdown phase.", nil, nil),
 	})
 }
 

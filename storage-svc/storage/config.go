@@ -52,16 +52,16 @@ func DefaultConfig() Config {
 // Configure registers the settings.
 func (c *Config) Configure(set *config.Set) {
 	set.StartGroup("Storage")
-	set.Size(&c.CacheBytes, "storage-cache", "memory for blocks of stored data")
-	set.Size(&c.KeyMemory, "kv-memory", "memory for the keys of Redis's clients; the others are read from disk. 0: a quarter of what there is")
-	set.Size(&c.SegmentBytes, "log-segment", "size of a log segment; 0 chooses by the size of the disk")
-	set.Size(&c.ReserveBytes, "disk-reserve", "free disk space below which writes are refused; 0: the least of 2 GiB and a tenth of the disk")
-	set.Size(&c.SnapshotBytes, "log-per-shard", "size of a shard's log at which it is cut")
-	set.Duration(&c.CollectEvery, "gc-interval", "time between two garbage collections of old row versions")
+	set.Size(&c.CacheBytes, "storage-cache", "size of the block cache for stored data")
+	set.Size(&c.KeyMemory, "kv-memory", "memory for caching Redis keys; keys that do not fit are read from disk; 0: a quarter of the available memory")
+	set.Size(&c.SegmentBytes, "log-segment", "size of a Raft log segment file; 0: chosen from the size of the disk")
+	set.Size(&c.ReserveBytes, "disk-reserve", "free disk space below which writes are refused; 0: 2 GiB or a tenth of the disk, whichever is less")
+	set.Size(&c.SnapshotBytes, "log-per-shard", "size at which a shard's Raft log is truncated")
+	set.Duration(&c.CollectEvery, "gc-interval", "interval between garbage collections of old row versions")
 	set.Alias("collect-every", "gc-interval")
-	set.Size(&c.MaxTxn, "max-transaction", "how much one transaction may write in one shard")
-	set.Size(&c.WorkMem, "storage-work-mem", "memory that one read may keep in one shard")
-	set.Bool(&c.WriteBehind, "kv-write-behind", "collect the writes of keyspaces in memory before they are stored; the log has them either way")
+	set.Size(&c.MaxTxn, "max-transaction", "maximum amount of data that one transaction may write to one shard")
+	set.Size(&c.WorkMem, "storage-work-mem", "maximum memory that one read may use in one shard")
+	set.Bool(&c.WriteBehind, "kv-write-behind", "buffer keyspace writes in memory before storing them; they are durable in the Raft log either way")
 	set.Check(c.Validate)
 }
 

@@ -376,10 +376,10 @@ func (s *Service) register(r prometheus.Registerer) {
 		}
 		return s.state.Exporting()
 	}, nil)
-	gauge("syncs", "Batches synced since the start.", func(t raftlog.Stats) float64 { return float64(t.Syncs) })
-	gauge("records", "Records in these batches.", func(t raftlog.Stats) float64 { return float64(t.Records) })
-	gauge("written_bytes", "Bytes of these batches.", func(t raftlog.Stats) float64 { return float64(t.Bytes) })
-	gauge("sync_seconds", "Time spent in writes and syncs.", func(t raftlog.Stats) float64 { return t.SyncTime.Seconds() })
-	gauge("disk_bytes", "Bytes of segment files that hold data.", func(t raftlog.Stats) float64 { return float64(t.DiskBytes) })
-	gauge("live_bytes", "Bytes of entries that are not truncated.", func(t raftlog.Stats) float64 { return float64(t.LiveBytes) })
+	gauge("syncs", "Batches synced to the Raft log since the process started.", func(t raftlog.Stats) float64 { return float64(t.Syncs) })
+	gauge("records", "Records written to the Raft log since the process started.", func(t raftlog.Stats) float64 { return float64(t.Records) })
+	gauge("written_bytes", "Bytes written to the Raft log since the process started.", func(t raftlog.Stats) float64 { return float64(t.Bytes) })
+	gauge("sync_seconds", "Total time spent writing and syncing the Raft log.", func(t raftlog.Stats) float64 { return t.SyncTime.Seconds() })
+	gauge("disk_bytes", "Size of the Raft log segment files that contain data.", func(t raftlog.Stats) float64 { return float64(t.DiskBytes) })
+	gauge("live_bytes", "Size of the Raft log entries that have not been truncated.", func(t raftlog.Stats) float64 { return float64(t.LiveBytes) })
 }

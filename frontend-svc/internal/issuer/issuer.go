@@ -46,12 +46,12 @@ func DefaultConfig() Config {
 
 // Configure registers the settings.
 func (c *Config) Configure(set *config.Set) {
-	set.String(&c.Keys, "jwt-keys", "file or https URL with the keys (JWKS) that sign clients' JWTs")
-	set.String(&c.Issuer, "jwt-issuer", "what a JWT must have as iss")
-	set.String(&c.Audience, "jwt-audience", "what a JWT must have as aud")
-	set.String(&c.Algorithms, "jwt-algorithms", "how a JWT may be signed")
-	set.String(&c.UserClaim, "jwt-user-claim", "claim of a JWT that names the role")
-	set.Duration(&c.Refresh, "jwt-refresh", "how old the keys may be before they are read again")
+	set.String(&c.Keys, "jwt-keys", "file or https URL with the public keys (JWKS) that verify client JWTs")
+	set.String(&c.Issuer, "jwt-issuer", "required value of a JWT's iss claim")
+	set.String(&c.Audience, "jwt-audience", "required value of a JWT's aud claim")
+	set.String(&c.Algorithms, "jwt-algorithms", "comma-separated signature algorithms that are accepted for JWTs")
+	set.String(&c.UserClaim, "jwt-user-claim", "JWT claim that contains the role name")
+	set.Duration(&c.Refresh, "jwt-refresh", "how long the keys from --jwt-keys are cached before they are reloaded")
 }
 
 // Validate refuses what would let strangers in.

@@ -91,13 +91,13 @@ func (c *Config) Configure(p Protocol, set *config.Set) {
 	}
 	set.StartGroup(p.Clients)
 	set.String(&c.Addr, p.Prefix+"-addr", addr)
-	set.Int(&c.MaxConnections, p.Prefix+"-max-connections", "sessions of "+p.Clients)
-	set.Int(&c.Reserved, p.Prefix+"-reserved-connections", "how many of them are for superusers")
-	set.Duration(&c.StartTimeout, p.Prefix+"-start-timeout", "time for a client to connect and prove who it is")
-	set.Duration(&c.WriteTimeout, p.Prefix+"-write-timeout", "how long a client may take none of its answer; 0: for ever")
-	set.Duration(&c.DrainTimeout, p.Prefix+"-drain-timeout", "time for open transactions when the process stops")
-	set.Size(&c.MaxMessage, p.Prefix+"-max-message", "longest message of a client")
-	set.Size(&c.LargeMemory, p.Prefix+"-message-memory", "memory for all long messages that are being received; one role may use four fifths")
+	set.Int(&c.MaxConnections, p.Prefix+"-max-connections", "maximum number of concurrent sessions for "+p.Clients)
+	set.Int(&c.Reserved, p.Prefix+"-reserved-connections", "number of the sessions in --"+p.Prefix+"-max-connections that are reserved for superusers")
+	set.Duration(&c.StartTimeout, p.Prefix+"-start-timeout", "time limit for a client to complete the handshake and authenticate")
+	set.Duration(&c.WriteTimeout, p.Prefix+"-write-timeout", "disconnect a client that reads none of its response for this long; 0: no limit")
+	set.Duration(&c.DrainTimeout, p.Prefix+"-drain-timeout", "how long open transactions may continue when the process shuts down")
+	set.Size(&c.MaxMessage, p.Prefix+"-max-message", "maximum size of one message from a client")
+	set.Size(&c.LargeMemory, p.Prefix+"-message-memory", "total memory for receiving large client messages; one role may use 80% of it")
 }
 
 // ConfigureMessageTimeout registers MessageTimeout, for a protocol that reads with Receive.

@@ -33,8 +33,8 @@ type LoginConfig struct {
 // Configure registers the settings.
 func (c *LoginConfig) Configure(set *config.Set) {
 	set.StartGroup("Authentication and TLS")
-	set.String(&c.ClientCA, "client-ca", "file with the authorities that sign clients' certificates, PEM")
-	set.Bool(&c.Rescue, "login-rescue", "let superusers in from loopback by password, despite login rules, denied addresses and VALID UNTIL")
+	set.String(&c.ClientCA, "client-ca", "PEM file with the CA certificates that verify client certificates")
+	set.Bool(&c.Rescue, "login-rescue", "let superusers log in from loopback with a password, regardless of login rules, denied addresses and VALID UNTIL")
 	c.JWT.Configure(set)
 }
 
@@ -60,13 +60,13 @@ func NewLogins(cfg LoginConfig, rs *security.Registries, o Options) (_ *Logins, 
 	l := &Logins{
 		catalog: o.Catalog, registries: rs, rescue: cfg.Rescue, in: map[catalog.ID]int{},
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "nodedb_login_failures_total", Help: "Passwords, keys, certificates and JWTs that were wrong.",
+			Name: "nodedb_login_failures_total", Help: "Logins that failed because of an invalid password, API key, certificate or JWT.",
 		}, []string{"method"}),
 		slowed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "nodedb_login_slowed_total", Help: "Logins that had to wait, or were not looked at, because of earlier failures.",
+			Name: "nodedb_login_slowed_total", Help: "Logins that were delayed, or rejected without checking the credentials, because of earlier failures.",
 		}),
 		ended: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "nodedb_login_ended_sessions_total", Help: "Sessions whose user, key or address was denied, dropped or expired.",
+			Name: "nodedb_login_ended_sessions_total", Help: "Sessions terminated because their user, API key or address was denied, was dropped or expired.",
 		}),
 	}
 	l.passwords.init()

@@ -32,15 +32,15 @@ func newMetrics(p Protocol, reg prometheus.Registerer) *Metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "nodedb_" + p.Name + "_" + name, Help: help}, []string{label})
 	}
 	m := &Metrics{
-		opened:     counter("connections_total", "Connections accepted."),
-		vanished:   counter("vanished_clients_total", "Clients that were gone while their statement ran."),
-		in:         counter("received_bytes_total", "Bytes from clients, after decryption."),
-		out:        counter("sent_bytes_total", "Bytes to clients, before encryption."),
-		refused:    vec("refused_total", "sqlstate", "Connections refused."),
-		errors:     vec("errors_total", "sqlstate", "Errors sent in sessions."),
+		opened:     counter("connections_total", "Client connections accepted."),
+		vanished:   counter("vanished_clients_total", "Clients that disconnected while their statement was running."),
+		in:         counter("received_bytes_total", "Bytes received from clients, after decryption."),
+		out:        counter("sent_bytes_total", "Bytes sent to clients, before encryption."),
+		refused:    vec("refused_total", "sqlstate", "Client connections refused, by SQLSTATE."),
+		errors:     vec("errors_total", "sqlstate", "Errors sent to clients in established sessions, by SQLSTATE."),
 		statements: map[string]prometheus.Counter{},
 	}
-	all := vec("statements_total", "kind", "Statements completed.")
+	all := vec("statements_total", "kind", "Statements completed, by kind.")
 	for _, k := range kinds {
 		m.statements[k] = all.WithLabelValues(strings.ToLower(k))
 	}

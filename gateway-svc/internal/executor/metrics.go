@@ -22,13 +22,13 @@ type Metrics struct {
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		statements: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "nodedb", Subsystem: "gateway", Name: "statements_total", Help: "Statements that ended well, by the first word of their tag.",
+			Namespace: "nodedb", Subsystem: "gateway", Name: "statements_total", Help: "Statements that succeeded, by the first word of their command tag.",
 		}, []string{"command"}),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "nodedb", Subsystem: "gateway", Name: "failed_statements_total", Help: "Statements that failed, by SQLSTATE.",
 		}, []string{"sqlstate"}),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Namespace: "nodedb", Subsystem: "gateway", Name: "statement_seconds", Help: "How long statements took, waits for their clients included.",
+			Namespace: "nodedb", Subsystem: "gateway", Name: "statement_seconds", Help: "Duration of statements, including time spent waiting for the client.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 10),
 		}),
 	}
@@ -45,7 +45,7 @@ func (g *Gateway) Watch(r prometheus.Registerer) {
 			Namespace: "nodedb", Subsystem: "gateway", Name: name, Help: help,
 		}, f))
 	}
-	gauge("open_blocks", "Sessions with a transaction block open.", func() float64 {
+	gauge("open_blocks", "Sessions with an open transaction block.", func() float64 {
 		_, open := g.open.count()
 		return float64(open)
 	})
@@ -54,9 +54,9 @@ func (g *Gateway) Watch(r prometheus.Registerer) {
 		return int64(all)
 	}, &g.open.full)
 	telemetry.Queue(r, "gateway_copy_batches", g.open.copied, nil)
-	gauge("cached_plans", "Plans in the cache.", func() float64 { return float64(g.deps.Plans.Len()) })
-	gauge("plan_cache_hits", "Statements whose plan was in the cache.", func() float64 { return float64(g.deps.Plans.Stats().Hits) })
-	gauge("plan_cache_misses", "Statements that were planned.", func() float64 { return float64(g.deps.Plans.Stats().Misses) })
+	gauge("cached_plans", "Query plans in the plan cache.", func() float64 { return float64(g.deps.Plans.Len()) })
+	gauge("plan_cache_hits", "Statements whose plan was found in the plan cache.", func() float64 { return float64(g.deps.Plans.Stats().Hits) })
+	gauge("plan_cache_misses", "Statements that had to be planned because their plan was not in the plan cache.", func() float64 { return float64(g.deps.Plans.Stats().Misses) })
 }
 
 func (m *Metrics) statement(res *rpcclient.Result, d time.Duration) {

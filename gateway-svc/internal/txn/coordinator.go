@@ -99,7 +99,7 @@ func New(d Deps) *Coordinator {
 		return int64(len(c.open))
 	}, nil)
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: "nodedb", Subsystem: "gateway", Name: "commits_total", Help: "Transactions that wrote, by how they were ended.",
+		Namespace: "nodedb", Subsystem: "gateway", Name: "commits_total", Help: "Write transactions that have ended, by outcome.",
 	}, []string{"outcome"})
 	if d.Metrics != nil {
 		d.Metrics.MustRegister(v)

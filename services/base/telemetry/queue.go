@@ -17,11 +17,11 @@ func Queue(r prometheus.Registerer, name string, length func() int64, refused *a
 	}
 	label := prometheus.Labels{"queue": name}
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "nodedb_queue_length", Help: "What waits in a queue, or has one of its places.", ConstLabels: label,
+		Name: "nodedb_queue_length", Help: "Items that are waiting in a queue or occupy one of its slots.", ConstLabels: label,
 	}, func() float64 { return float64(length()) }))
 	if refused != nil {
 		r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "nodedb_queue_refused_total", Help: "What a queue refused because it was full.", ConstLabels: label,
+			Name: "nodedb_queue_refused_total", Help: "Items that a queue rejected because it was full.", ConstLabels: label,
 		}, func() float64 { return float64(refused.Load()) }))
 	}
 }

@@ -25,14 +25,14 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		return g
 	}
 	return &Metrics{
-		elections:        counter("elections_won_total", "Elections that replicas of this process won."),
-		injected:         counter("elections_forced_total", "Elections begun because a leader's process fell silent."),
-		rounds:           counter("confirm_rounds_total", "Rounds that confirmed a leader for its readers."),
-		readers:          counter("confirm_readers_total", "Readers that these rounds served."),
-		asks:             counter("confirm_calls_total", "Calls that these rounds made, each for all groups of two processes."),
-		snapshotSent:     counter("snapshot_sent_bytes_total", "Bytes of snapshots sent to followers."),
-		snapshotReceived: counter("snapshot_received_bytes_total", "Bytes of snapshots received from leaders."),
-		silent:           gauge("silent_processes", "Processes whose beat is missing."),
-		appends:          gauge("appends_in_flight", "Messages with entries that followers have not answered."),
+		elections:        counter("elections_won_total", "Raft elections won by replicas in this process."),
+		injected:         counter("elections_forced_total", "Raft elections started early because the leader's process stopped sending heartbeats."),
+		rounds:           counter("confirm_rounds_total", "Quorum rounds in which a Raft leader confirmed its leadership before serving reads."),
+		readers:          counter("confirm_readers_total", "Reads served by leadership confirmation rounds."),
+		asks:             counter("confirm_calls_total", "Requests sent by leadership confirmation rounds. One request covers all Raft groups that two processes share."),
+		snapshotSent:     counter("snapshot_sent_bytes_total", "Bytes of Raft snapshots sent to followers."),
+		snapshotReceived: counter("snapshot_received_bytes_total", "Bytes of Raft snapshots received from leaders."),
+		silent:           gauge("silent_processes", "Peer processes whose heartbeat is overdue."),
+		appends:          gauge("appends_in_flight", "Raft append messages that followers have not acknowledged yet."),
 	}
 }

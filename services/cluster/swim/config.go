@@ -62,13 +62,13 @@ const minDatagram = wire.SwimOverhead + 4*(wire.MaxSwimName+2) + wire.MaxSwimAdd
 // Configure registers what operators may set.
 func (c *Config) Configure(set *config.Set) {
 	set.StartGroup("Failure detector")
-	set.Duration(&c.Interval, "swim-interval", "time between two probes of whether other processes live; all processes should have the same settings of swim-")
-	set.Duration(&c.Timeout, "swim-timeout", "time for the answer to a probe, before others are asked to try")
-	set.Int(&c.Helpers, "swim-helpers", "how many others are asked")
-	set.Int(&c.SuspicionMult, "swim-suspicion", "how many intervals a suspect has at least to speak up before it is declared dead")
-	set.Duration(&c.GossipInterval, "swim-gossip-interval", "time between two rounds of news about processes")
-	set.Int(&c.GossipFanout, "swim-gossip-fanout", "how many processes get the news of a round")
-	set.Duration(&c.SyncInterval, "swim-sync-interval", "time between two exchanges of all that is known with another process")
+	set.Duration(&c.Interval, "swim-interval", "interval between liveness probes; use the same --swim-* settings on all processes")
+	set.Duration(&c.Timeout, "swim-timeout", "how long to wait for the response to a probe before asking other processes to probe indirectly")
+	set.Int(&c.Helpers, "swim-helpers", "number of processes that are asked to probe indirectly after a probe times out")
+	set.Int(&c.SuspicionMult, "swim-suspicion", "minimum number of probe intervals that a suspected process has to respond before it is declared dead")
+	set.Duration(&c.GossipInterval, "swim-gossip-interval", "interval between gossip rounds, which spread changes in liveness")
+	set.Int(&c.GossipFanout, "swim-gossip-fanout", "number of processes contacted in each gossip round")
+	set.Duration(&c.SyncInterval, "swim-sync-interval", "interval between full exchanges of the member list with another process")
 	set.Check(func() error { return c.Validate() })
 }
 

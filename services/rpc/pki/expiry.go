@@ -50,7 +50,7 @@ func (k *Keyring) warn(log *slog.Logger, which string, cert *x509.Certificate, a
 }
 
 var secondsLeft = prometheus.NewDesc("nodedb_certificate_seconds_left",
-	"Time until a certificate ends: the process's own, and of the authorities it trusts the one that ends first.",
+	"Seconds until a certificate expires. Reported for the process's own certificate and for the trusted CA that expires first.",
 	[]string{"certificate"}, nil)
 
 // Describe sends the metric's description.

@@ -45,18 +45,18 @@ func counter(name, help string, labels ...string) metric {
 }
 
 var (
-	mConnections = gauge("connections", "Connections to other processes.")
-	mInFlight    = gauge("requests_in_flight", "Requests of this process that are not answered.")
+	mConnections = gauge("connections", "Open connections to other processes.")
+	mInFlight    = gauge("requests_in_flight", "Requests sent by this process that are waiting for a response.")
 	mFrames      = counter("frames_total", "Frames.", "direction")
-	mBytes       = counter("bytes_total", "Bytes of frames.", "direction")
-	mWrites      = counter("writes_total", "Writes that the frames took.")
-	mPackets     = counter("packets_total", "QUIC packets.", "direction")
-	mPacketBytes = counter("packet_bytes_total", "Bytes of QUIC packets, without the headers of UDP and IP.", "direction")
+	mBytes       = counter("bytes_total", "Bytes of transport frames exchanged with other processes.", "direction")
+	mWrites      = counter("writes_total", "Write calls used to send transport frames.")
+	mPackets     = counter("packets_total", "QUIC packets exchanged with other processes.", "direction")
+	mPacketBytes = counter("packet_bytes_total", "Bytes of QUIC packets, excluding UDP and IP headers.", "direction")
 	mLost        = counter("packets_lost_total", "QUIC packets that were lost.")
-	mDials       = counter("dials_total", "Attempts to connect.")
-	mDialsFailed = counter("dials_failed_total", "Attempts to connect that failed.")
-	mRefused     = counter("refused_total", "Connections of others that were refused.")
-	mSilences    = counter("silences_total", "Times that a subscriber was told of a node's silence.")
+	mDials       = counter("dials_total", "Attempts to connect to other processes.")
+	mDialsFailed = counter("dials_failed_total", "Failed attempts to connect to other processes.")
+	mRefused     = counter("refused_total", "Incoming connections from other processes that were refused.")
+	mSilences    = counter("silences_total", "Notifications to subscribers in this process that a node has become unresponsive.")
 
 	allMetrics = []metric{mConnections, mInFlight, mFrames, mBytes, mWrites, mPackets, mPacketBytes, mLost, mDials, mDialsFailed, mRefused, mSilences}
 )

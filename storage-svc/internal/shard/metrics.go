@@ -28,13 +28,13 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		return c
 	}
 	return &Metrics{
-		entries:   counter("entries_total", "Log entries of own evaluation that were applied."),
-		commands:  counter("commands_total", "Commands answered by applied entries."),
-		runsEnded: counter("runs_ended_total", "Runs that ended because a proposal failed or was dropped."),
+		entries:   counter("entries_total", "Applied Raft log entries that this process evaluated and proposed as leader."),
+		commands:  counter("commands_total", "Commands completed by applied Raft log entries."),
+		runsEnded: counter("runs_ended_total", "Leader epochs that ended because a proposal failed or was dropped."),
 		lockWaits: counter("lock_waits_total", "Waits for row locks."),
-		recovered: counter("recovered_total", "Transactions aborted because their gateway was not heard of."),
-		collected: counter("versions_collected_total", "Old versions removed."),
-		sent:      counter("snapshots_sent_total", "Copies of a shard's state made for other replicas."),
-		installed: counter("snapshots_installed_total", "States received from other replicas."),
+		recovered: counter("recovered_total", "Transactions aborted because their gateway stopped sending heartbeats."),
+		collected: counter("versions_collected_total", "Old row versions removed by garbage collection."),
+		sent:      counter("snapshots_sent_total", "Raft snapshots of shards created for other replicas."),
+		installed: counter("snapshots_installed_total", "Raft snapshots of shards received from other replicas and installed."),
 	}
 }

@@ -32,7 +32,7 @@ func New(cfg listener.Config, o listener.Options) (*listener.Door, error) {
 
 func newServer(cfg listener.Config, o listener.Options) (s *server, err error) {
 	s = &server{byPID: map[int32]*conn{}, cancels: prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "nodedb_pgwire_cancel_requests_total", Help: "Cancel requests with a good key.",
+		Name: "nodedb_pgwire_cancel_requests_total", Help: "Cancel requests received with a valid cancel key.",
 	})}
 	if o.Metrics != nil {
 		o.Metrics.MustRegister(s.cancels)

@@ -68,8 +68,8 @@ func (c *Config) Validate() error {
 // Configure registers the settings that other doors do not have.
 func (c *Config) Configure(set *config.Set) {
 	set.StartGroup(Protocol.Clients)
-	set.String(&c.DefaultUser, "resp-default-user", "who a Redis client is that gives only a password")
-	set.Size(&c.ReplyMemory, "resp-reply-memory", "memory for replies that Redis clients have yet to take")
+	set.String(&c.DefaultUser, "resp-default-user", "user name for Redis clients that authenticate with only a password")
+	set.Size(&c.ReplyMemory, "resp-reply-memory", "total memory for replies that Redis clients have not read yet")
 }
 
 // patience is how long a batch may take.
@@ -133,8 +133,8 @@ func (d *door) register(r prometheus.Registerer) {
 	counter := func(name, help string, n *atomic.Uint64) {
 		r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(n.Load()) }))
 	}
-	counter("nodedb_resp_commands_total", "Commands of Redis clients.", &d.commands)
-	counter("nodedb_resp_batches_total", "Batches in which they went to gateways.", &d.batches)
+	counter("nodedb_resp_commands_total", "Commands received from Redis clients.", &d.commands)
+	counter("nodedb_resp_batches_total", "Batches of Redis commands sent to gateways.", &d.batches)
 	telemetry.Queue(r, "resp_reply_bytes", d.spools.bytes.Load, &d.spools.dropped)
 	telemetry.Queue(r, "resp_blocked_clients", d.blocked.Load, nil)
 	telemetry.Queue(r, "resp_topic_bytes", d.hub.size, &d.hub.refused)

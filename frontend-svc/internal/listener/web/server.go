@@ -45,7 +45,7 @@ func DefaultConfig() Config {
 // Configure registers the settings that other doors do not have.
 func (c *Config) Configure(set *config.Set) {
 	set.StartGroup(Protocol.Clients)
-	set.String(&c.Hosts, "http-hosts", "names by which HTTP clients may call this server, beside addresses and localhost")
+	set.String(&c.Hosts, "http-hosts", "host names that HTTP clients may use for this server, in addition to IP addresses and localhost")
 	set.Duration(&c.TokenLife, "http-token-ttl", "how long the token or cookie of an HTTP login is valid")
 	set.Alias("http-token-life", "http-token-ttl")
 	set.Check(func() error {

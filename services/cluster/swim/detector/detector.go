@@ -275,9 +275,9 @@ func (d *Detector) send(ctx context.Context, s swim.Send) {
 }
 
 var (
-	mMessages = prometheus.NewDesc("nodedb_swim_messages_total", "Messages of the failure detector, by the way they took.", []string{"way"}, nil)
-	mBytes    = prometheus.NewDesc("nodedb_swim_bytes_total", "Bytes of these messages, without what QUIC adds.", []string{"direction"}, nil)
-	mHealth   = prometheus.NewDesc("nodedb_swim_health", "The local health score: 0 is well.", nil, nil)
+	mMessages = prometheus.NewDesc("nodedb_swim_messages_total", "Failure detector messages, by how they were transmitted.", []string{"way"}, nil)
+	mBytes    = prometheus.NewDesc("nodedb_swim_bytes_total", "Bytes of failure detector messages, excluding QUIC overhead.", []string{"direction"}, nil)
+	mHealth   = prometheus.NewDesc("nodedb_swim_health", "The failure detector's health score for this process. 0 is healthy, and higher is worse.", nil, nil)
 )
 
 var _ prometheus.Collector = (*Detector)(nil)
