@@ -14,45 +14,49 @@ import (
 	"time"
 )
 
-// Config says where to connect, and as whom.
+// Config holds the addresses, credentials and options for a connection or a pool.
 type Config struct {
-	// Addrs are frontends, as host:port; none is 127.0.0.1:6433.
+	// Addrs lists frontends as host:port. The default is 127.0.0.1:6433.
 	Addrs          []string
 	User, Password string
-	// Key is an API key, JWT a token of an identity provider: either stands for User and Password.
-	// With none of the three, a certificate in TLS has to be proof enough.
+	// Key is an API key, and JWT is a token from an identity provider. Either replaces User and
+	// Password. Without a password, key or JWT, the client authenticates with the certificate in
+	// TLS.
 	Key, JWT string
-	// Database is empty for the server's own.
+	// Database is the database name. If it is empty, the server's database is used.
 	Database string
-	// Settings are what each session begins with, as application_name.
+	// Settings holds the initial session settings, such as application_name.
 	Settings map[string]string
-	// TLS encrypts; nil does not. The proof of the password is bound to the certificate.
+	// TLS enables encryption if it is not nil. Password authentication then uses channel binding to
+	// the server's certificate.
 	TLS *tls.Config
-	// ConnectTimeout is for each address; 0 is 10 s.
+	// ConnectTimeout is the time limit for connecting to each address. The default is 10 seconds.
 	ConnectTimeout time.Duration
 
-	// MaxConns bounds the connections of a Pool; 0 is 16.
+	// MaxConns is the maximum number of connections in a Pool. The default is 16.
 	MaxConns int
-	// RetryFor is how long after a first failure a Pool tries again; 0 is 5 s, below 0 never.
+	// RetryFor is how long a Pool keeps retrying after the first failure. The default is 5 seconds,
+	// and a negative value disables retries.
 	RetryFor time.Duration
 
-	// Text has all values come as strings, the way psql shows them.
+	// Text makes all result values arrive as strings, as psql shows them.
 	Text bool
-	// OnNotice gets warnings and notices; nil drops them.
+	// OnNotice is called for warnings and notices. If it is nil, they are discarded.
 	OnNotice func(*Error)
 }
 
-// ParseURL reads nodedb://user:password@host:port/database?name=value. Names are
+// ParseURL parses a URL of the form nodedb://user:password@host:port/database?name=value. It
+// recognizes these parameters:
 //
-//	tls        off; on: encrypt; verify: check the certificate, too. Unless all hosts are
-//	           loopback the default is on.
-//	also       host:port of another frontend; it may be repeated
-//	max_conns  MaxConns
+//	tls        off, on (encrypt) or verify (also verify the certificate).
+//	           The default is on, unless all hosts are loopback addresses.
+//	also       the host:port of another frontend; may be repeated
+//	max_conns  the value of MaxConns
 //
-// and all others are settings of the session.
+// All other parameters are session settings.
 func ParseURL(s string) (Config, error) {
 	u, err := url.Parse(s)
-	if err != nil || u.Scheme != "nodedb" { // err would show the password
+	if err != nil || u.Scheme != "nodedb" { // Do not return err, which would contain the password.
 		return Config{}, errors.New("nodedb: want a URL as nodedb://user:password@host:port/database")
 	}
 	query, err := url.ParseQuery(u.RawQuery)

@@ -21,7 +21,7 @@ const (
 	cancelReadLimit = 1 << 20
 )
 
-// Conn is one session. It sends nothing twice, and serves one goroutine at a time.
+// Conn is one session. It never retries a request, and it is not safe for concurrent use.
 type Conn struct {
 	requests
 	cfg *Config
@@ -31,20 +31,20 @@ type Conn struct {
 	pid int
 
 	closed        bool
-	transaction   string                // as the last Done had it
-	prepared      map[string]*statement // by SQL
-	named         int                   // statements so far
+	transaction   string                // the transaction status from the last Done
+	prepared      map[string]*statement // keyed by SQL text
+	named         int                   // the number of statement names generated
 	notifications []Notification
-	idleSince     time.Time // in a Pool
+	idleSince     time.Time // when the connection was returned to a pool
 
-	// Of the request under way; ctx is nil between requests.
+	// These fields describe the running request. ctx is nil between requests.
 	ctx     context.Context
 	unwatch func()
 	op      protocol.Op
 	sent    bool // The whole request was written.
 	req     protocol.Request
-	reply   protocol.Reply // the last one
-	row     []any          // the last one
+	reply   protocol.Reply // the last reply read
+	row     []any          // the last row read
 }
 
 func newConn(cfg *Config, nc net.Conn) *Conn {
@@ -53,7 +53,7 @@ func newConn(cfg *Config, nc net.Conn) *Conn {
 	return c
 }
 
-// PID is the session's number in pg_stat_activity.
+// PID returns the session's process ID in pg_stat_activity.
 func (c *Conn) PID() int { return c.pid }
 
 // Close ends the session; an open transaction is rolled back.
@@ -66,10 +66,10 @@ func (c *Conn) Close() error {
 	return c.nc.Close()
 }
 
-// reusable reports whether somebody else may have the connection.
+// reusable reports whether the connection can be returned to a pool.
 func (c *Conn) reusable() bool { return !c.closed && c.ctx == nil && c.transaction == "" }
 
-// begin has reads and writes end with ctx, until finish.
+// begin starts a request. Until finish is called, the end of ctx interrupts reads and writes.
 func (c *Conn) begin(ctx context.Context, op protocol.Op) error {
 	switch {
 	case c.closed:
@@ -104,7 +104,7 @@ func (c *Conn) finish() {
 	c.ctx, c.unwatch = nil, nil
 }
 
-// undone is the Retry of a request that did nothing and lost its connection.
+// undone returns the Retry value for a request that lost its connection and had no effect.
 func (c *Conn) undone() string {
 	if c.transaction != "" {
 		return protocol.RetryTransaction
@@ -112,11 +112,11 @@ func (c *Conn) undone() string {
 	return protocol.RetryRequest
 }
 
-// fail closes a connection that has failed under a request.
+// fail closes a connection that failed during a request, and returns the error for the caller.
 func (c *Conn) fail(err error) error {
 	retry := c.undone()
 	switch c.op {
-	case protocol.Query, protocol.Execute, protocol.Commit: // any text may commit
+	case protocol.Query, protocol.Execute, protocol.Commit: // Any SQL text may commit.
 		retry = protocol.RetryUnknown
 	case protocol.Put, protocol.Insert, protocol.Patch, protocol.Delete, protocol.Batch:
 		if c.transaction == "" {
@@ -150,7 +150,7 @@ func (c *Conn) cancelRequest() {
 	}
 }
 
-// send begins a request; next must follow until it returns Done or an error.
+// send writes a request. The caller must then call next until it returns Done or an error.
 func (c *Conn) send(ctx context.Context, op protocol.Op, req protocol.Request) error {
 	if err := c.begin(ctx, op); err != nil {
 		return err
@@ -162,13 +162,13 @@ func (c *Conn) send(ctx context.Context, op protocol.Op, req protocol.Request) e
 	}
 	if _, err := c.nc.Write(frame); err != nil {
 		defer c.Close()
-		return cmp.Or(c.skip(), err) // a server that hangs up has said why
+		return cmp.Or(c.skip(), err) // A server that closes the connection sends the reason first.
 	}
 	c.sent = true
 	return nil
 }
 
-// frame reads one. Its body is valid until the next.
+// frame reads one frame. Its body is valid until the next call.
 func (c *Conn) frame() (protocol.Op, []byte, error) {
 	header, err := c.in.Peek(protocol.HeaderSize)
 	if err != nil {
@@ -184,7 +184,7 @@ func (c *Conn) frame() (protocol.Op, []byte, error) {
 		c.in.Discard(len(body))
 		return op, body, err
 	}
-	var long bytes.Buffer // grows with what comes, not with what is claimed
+	var long bytes.Buffer // Allocate as data arrives, because the declared size is untrusted.
 	_, err = io.CopyN(&long, c.in, int64(size))
 	return op, long.Bytes(), err
 }
@@ -218,7 +218,7 @@ func (c *Conn) next() (protocol.Op, error) {
 	return op, nil
 }
 
-// skip reads up to Done.
+// skip discards replies up to and including Done.
 func (c *Conn) skip() error {
 	for {
 		if op, err := c.next(); err != nil || op == protocol.Done {
@@ -227,7 +227,7 @@ func (c *Conn) skip() error {
 	}
 }
 
-// call makes a request whose answer is all in its Done.
+// call performs a request whose whole response is in the Done reply.
 func (c *Conn) call(ctx context.Context, op protocol.Op, req protocol.Request) error {
 	if err := c.send(ctx, op, req); err != nil {
 		return err

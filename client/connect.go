@@ -17,7 +17,8 @@ import (
 	"nodedb.internal/client/protocol"
 )
 
-// Connect opens a session at one of the frontends, which it tries once each in any order.
+// Connect opens a session on one of the frontends. It tries each address at most once, in random
+// order.
 func Connect(ctx context.Context, cfg Config) (c *Conn, err error) {
 	if len(cfg.Addrs) == 0 {
 		cfg.Addrs = []string{"127.0.0.1:6433"}
@@ -60,7 +61,7 @@ func dial(ctx context.Context, cfg *Config, addr string) (*Conn, error) {
 	return newConn(cfg, nc), nil
 }
 
-// login says who the client is, and proves it.
+// login authenticates the connection.
 func (c *Conn) login(ctx context.Context) error {
 	cfg := c.cfg
 	req := protocol.Request{Version: protocol.Version, User: cfg.User, Database: cfg.Database}
@@ -85,11 +86,12 @@ func (c *Conn) login(ctx context.Context) error {
 	return err
 }
 
-// prove shows that the client knows a password, and has the server prove that it does.
+// prove performs SCRAM authentication, in which the client and the server each prove that they know
+// the password.
 func (c *Conn) prove(ctx context.Context, req protocol.Request, password string) error {
-	// PostgreSQL takes U+200B for a space, and not for nothing.
+	// PostgreSQL's SASLprep maps U+200B to a space instead of removing it.
 	prover, err := scram.SHA256.NewClient("", strings.ReplaceAll(password, "\u200b", " "), "")
-	if err != nil { // what SASLprep refuses counts as it is
+	if err != nil { // A password that SASLprep rejects is used unchanged.
 		if prover, err = scram.SHA256.NewClientUnprepped("", password, ""); err != nil {
 			return err
 		}
@@ -119,8 +121,8 @@ func (c *Conn) prove(ctx context.Context, req protocol.Request, password string)
 	return nil
 }
 
-// Status asks the frontend at addr how it stands. That needs no user, and is answered while it
-// starts and stops.
+// Status returns the status of the frontend at addr. It requires no authentication, and also works
+// while the frontend starts or shuts down.
 func Status(ctx context.Context, addr string) (*protocol.Server, error) {
 	c, err := dial(ctx, &Config{}, addr)
 	if err != nil {

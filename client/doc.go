@@ -1,26 +1,50 @@
-// Package client is the Go client of NodeDB's native protocol.
+// Package client is the Go client for NodeDB's native protocol.
 //
-// A Pool is what most programs want: it is safe for concurrent use, spreads its connections
-// over frontends, and sends a request again if the server says that nothing of it was done.
-// A Conn is one session, for one goroutine at a time. Both run SQL, and read and write
-// documents without it. The package is also the driver "nodedb" of database/sql.
+// # Getting started
+//
+// Most programs use a [Pool]. It is safe for concurrent use, spreads its connections over the
+// frontends, and retries a request if the server reports that it had no effect.
+//
+//	pool, err := client.Open("nodedb://app:secret@127.0.0.1:6433/nodedb")
+//	if err != nil {
+//		return err
+//	}
+//	defer pool.Close()
+//
+//	result, err := pool.Query(ctx, "SELECT name FROM users WHERE id = $1", 7)
+//
+// You can read and write documents without SQL:
+//
+//	err = pool.Put(ctx, "notes", "first", Note{Title: "Hello"})
+//
+//	var note Note
+//	etag, err := pool.Get(ctx, "notes", "first", &note)
+//
+// [Pool.Transact] runs a function in a transaction, and runs it again after a serialization failure
+// or a deadlock. For anything that needs a session, such as SET or LISTEN, open a [Conn] with
+// [Connect]. A Conn is not safe for concurrent use.
+//
+// The package also registers the database/sql driver "nodedb":
+//
+//	db, err := sql.Open("nodedb", "nodedb://app:secret@127.0.0.1:6433/nodedb")
 //
 // # Values
 //
-// Values come as nil, bool, int64, float64, []byte (bytea) or time.Time (dates and
-// timestamps that it can hold); all others as their text. Arguments may be those, whatever
-// database/sql converts to them, and slices, maps and structs, which are sent as JSON: that
-// serves for json, jsonb and arrays. An encoding.TextMarshaler among them, such as net.IP, is
-// sent as its text, and so are url.URL and net.IPNet. Each element of a slice is converted by
-// its driver.Valuer if it has one. The client refuses sql.Out, invalid UTF-8, a struct without
-// exported fields, and a struct that is a Valuer only through a pointer.
-// A time.Duration is a number of nanoseconds, and no interval. To database/sql json and jsonb
-// come as []byte.
+// Result values are nil, bool, int64, float64, []byte (for bytea) or time.Time (for the dates and
+// timestamps that it can represent). All other values arrive as strings in their text form. Through
+// database/sql, json and jsonb values arrive as []byte.
+//
+// An argument can have one of those types, or any type that database/sql converts to them. Slices,
+// maps and structs are sent as JSON, which works for json, jsonb and array parameters. An
+// encoding.TextMarshaler among them, such as net.IP, is sent as its text, and so are url.URL and
+// net.IPNet. Each element of a slice is converted by its driver.Valuer if it has one. The client
+// refuses sql.Out, invalid UTF-8, a struct without exported fields, and a struct that is a Valuer
+// only through a pointer. A time.Duration is sent as a number of nanoseconds, not as an interval.
 //
 // # Errors
 //
-// What the server refuses, and a connection that fails, is an *Error. Its Retry says what
-// may be done.
+// Server errors and connection failures have the type *[Error]. Its Retry field says whether the
+// request or the transaction can be retried.
 //
 // # Cancellation
 //

@@ -12,11 +12,11 @@ import (
 type (
 	// Operation reads or changes documents without SQL.
 	Operation = protocol.Operation
-	// Outcome is what came of an Operation.
+	// Outcome is the result of an Operation.
 	Outcome = protocol.Outcome
 )
 
-// Do runs an operation. Get, Put, Patch and Delete are short for the usual ones.
+// Do runs an operation. Get, Put, Patch and Delete are shorthands for the common ones.
 func (r requests) Do(ctx context.Context, op Operation) (Outcome, error) {
 	if op.Op < protocol.Get || op.Op > protocol.List {
 		return Outcome{}, fmt.Errorf("nodedb: %#x is no operation", op.Op)
@@ -28,7 +28,7 @@ func (r requests) Do(ctx context.Context, op Operation) (Outcome, error) {
 	return all[0], nil
 }
 
-// Batch runs up to 1000 operations as one transaction, or in the open one.
+// Batch runs up to 1000 operations in one transaction, or in the open transaction if there is one.
 func (r requests) Batch(ctx context.Context, ops ...Operation) ([]Outcome, error) {
 	return r.operate(ctx, protocol.Batch, protocol.Request{Batch: ops})
 }
@@ -44,7 +44,8 @@ func (r requests) operate(ctx context.Context, op protocol.Op, req protocol.Requ
 	return all, err
 }
 
-// Get unmarshals the document of a key into doc, and returns its ETag; or ErrNotFound.
+// Get unmarshals the document with the given key into doc and returns its ETag. It returns
+// ErrNotFound if there is no such document.
 func (r requests) Get(ctx context.Context, collection, key string, doc any) (etag string, err error) {
 	o, err := r.Do(ctx, Operation{Op: protocol.Get, Collection: collection, Key: []string{key}})
 	if len(o.Documents) == 0 {
@@ -53,17 +54,19 @@ func (r requests) Get(ctx context.Context, collection, key string, doc any) (eta
 	return o.Documents[0].ETag, json.Unmarshal([]byte(o.Documents[0].JSON), doc)
 }
 
-// Put makes doc, as JSON, the document of a key. With ifMatch there must be one with that ETag.
+// Put stores doc as JSON under key. If ifMatch is given, a document with one of those ETags must
+// already exist.
 func (r requests) Put(ctx context.Context, collection, key string, doc any, ifMatch ...string) error {
 	return r.write(ctx, Operation{Op: protocol.Put, Collection: collection, Key: []string{key}, IfMatch: ifMatch}, doc)
 }
 
-// Patch merges patch into the document of a key (RFC 7396), or returns ErrNotFound.
+// Patch applies a JSON merge patch (RFC 7396) to the document with the given key, or returns
+// ErrNotFound.
 func (r requests) Patch(ctx context.Context, collection, key string, patch any, ifMatch ...string) error {
 	return r.write(ctx, Operation{Op: protocol.Patch, Collection: collection, Key: []string{key}, IfMatch: ifMatch}, patch)
 }
 
-// Delete removes the document of a key, or returns ErrNotFound.
+// Delete removes the document with the given key, or returns ErrNotFound.
 func (r requests) Delete(ctx context.Context, collection, key string, ifMatch ...string) error {
 	return found(r.Do(ctx, Operation{Op: protocol.Delete, Collection: collection, Key: []string{key}, IfMatch: ifMatch}))
 }

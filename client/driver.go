@@ -12,8 +12,8 @@ import (
 
 func init() { sql.Register("nodedb", sqlDriver{}) }
 
-// Connector is for sql.OpenDB. database/sql has a pool of its own, which sends a request again
-// only if it did nothing and its connection has ended.
+// Connector returns a connector for sql.OpenDB. database/sql has its own pool, which retries a
+// request only if it had no effect and its connection was closed.
 func Connector(cfg Config) driver.Connector { return connector(cfg) }
 
 type sqlDriver struct{}
@@ -56,7 +56,7 @@ var _ interface {
 	driver.Validator
 } = sqlConn{}
 
-// bad marks the errors after which database/sql may take another connection.
+// bad wraps err in driver.ErrBadConn if database/sql may safely retry on another connection.
 func (s sqlConn) bad(err error) error {
 	if s.c.closed && SafeToRetry(err) {
 		return fmt.Errorf("%w: %w", driver.ErrBadConn, err)
@@ -100,7 +100,7 @@ func (s sqlConn) Prepare(text string) (driver.Stmt, error) {
 
 func (s sqlConn) PrepareContext(ctx context.Context, text string) (driver.Stmt, error) {
 	if old := s.c.prepared[text]; old != nil {
-		old.stale = true // who prepares means the schema of now
+		old.stale = true // An explicit Prepare must see the current schema.
 	}
 	st, err := s.c.prepare(ctx, text)
 	if err != nil {
@@ -133,7 +133,8 @@ type sqlTx struct {
 func (t sqlTx) Commit() error   { return t.end(t.c.Commit(t.ctx)) }
 func (t sqlTx) Rollback() error { return t.end(t.c.Rollback(t.ctx)) }
 
-// end sees to it that the transaction is over, also where its context was before.
+// end closes the connection if the transaction is still open, for example because its context had
+// already ended.
 func (t sqlTx) end(err error) error {
 	if !t.c.reusable() {
 		t.c.Close()

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// sqlStmt is a statement of database/sql. The connection keeps and ends what is prepared.
+// sqlStmt implements driver.Stmt. The connection caches and closes the prepared statements.
 type sqlStmt struct {
 	conn   sqlConn
 	text   string
@@ -20,7 +20,7 @@ type sqlStmt struct {
 func (sqlStmt) Close() error    { return nil }
 func (s sqlStmt) NumInput() int { return s.params }
 
-// database/sql calls those with a context.
+// Exec and Query are never called, because database/sql prefers the variants with a context.
 func (sqlStmt) Exec([]driver.Value) (driver.Result, error) { return nil, errors.ErrUnsupported }
 func (sqlStmt) Query([]driver.Value) (driver.Rows, error)  { return nil, errors.ErrUnsupported }
 
@@ -66,7 +66,7 @@ type sqlRows struct {
 
 var _ driver.RowsNextResultSet = (*sqlRows)(nil)
 
-// lookAhead goes to the next result set, or to the end and its error.
+// lookAhead advances to the next result set, or to the end of the response and its error.
 func (r *sqlRows) lookAhead() {
 	for !r.ahead && r.rows.NextResult() {
 		r.ahead = r.rows.within
@@ -94,7 +94,7 @@ func (r *sqlRows) Next(dest []driver.Value) error {
 	for i := range min(len(dest), len(row), len(r.columns)) {
 		dest[i] = row[i]
 		if text, ok := row[i].(string); ok && (r.columns[i].Type == "json" || r.columns[i].Type == "jsonb") {
-			dest[i] = []byte(text) // as json.RawMessage needs it, and Scanners for other drivers expect it
+			dest[i] = []byte(text) // json.RawMessage and Scanners written for other drivers expect []byte.
 		}
 	}
 	return nil

@@ -7,13 +7,13 @@ import (
 	"nodedb.internal/client/protocol"
 )
 
-// Error is an error or a notice of the server, or the failure of a connection.
+// Error is an error or notice from the server, or a connection failure.
 type Error = protocol.Error
 
-// ErrNotFound says that no document has the key.
+// ErrNotFound is returned when no document has the given key.
 var ErrNotFound = errors.New("nodedb: no such document")
 
-// ErrClosed is the answer of a Pool after Close.
+// ErrClosed is returned by a Pool that has been closed.
 var ErrClosed = errors.New("nodedb: the pool is closed")
 
 var errBusy = errors.New("nodedb: the connection has rows that are not closed")
@@ -22,15 +22,15 @@ var errForeign = errors.New("the server does not speak the native protocol, whos
 
 var errEnded = errors.New("nodedb: the function of Transact has ended the transaction itself")
 
-// SafeToRetry reports whether nothing was done of the request that failed with err, and it may
-// go well when it is sent again.
+// SafeToRetry reports whether the request that failed with err had no effect and may succeed if it
+// is sent again.
 func SafeToRetry(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && e.Retry == protocol.RetryRequest
 }
 
-// restarts reports whether a transaction that failed with err has left nothing, and is worth
-// another try. One that was canceled, or was not to wait, is not.
+// restarts reports whether a transaction that failed with err was rolled back and should be
+// retried. It returns false after a cancellation or a NOWAIT failure.
 func restarts(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	if !ok || e.Retry != protocol.RetryTransaction {

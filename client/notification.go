@@ -7,18 +7,18 @@ import (
 	"nodedb.internal/client/protocol"
 )
 
-// maxNotifications is how many a connection keeps that nobody has asked for. It fails with
-// the next.
+// maxNotifications is the number of unread notifications that a connection buffers. The connection
+// fails if another one arrives.
 const maxNotifications = 10_000
 
-// Notification is what a NOTIFY has sent.
+// Notification is a message sent by NOTIFY.
 type Notification struct {
 	PID              int
 	Channel, Payload string
 }
 
-// Notification waits for the next one on the channels of the session's LISTENs. The
-// connection outlives ctx.
+// Notification waits for the next notification on any channel that the session listens to. The
+// connection stays open if ctx ends.
 func (c *Conn) Notification(ctx context.Context) (Notification, error) {
 	for len(c.notifications) == 0 {
 		if err := c.await(ctx); err != nil {
@@ -30,13 +30,13 @@ func (c *Conn) Notification(ctx context.Context) (Notification, error) {
 	return n, nil
 }
 
-// await reads a frame that no request has asked for.
+// await reads a frame that is not a reply to a request.
 func (c *Conn) await(ctx context.Context) error {
 	if err := c.begin(ctx, protocol.Notify); err != nil {
 		return err
 	}
 	defer c.finish()
-	// Nothing is taken before all of it is there.
+	// Peek until the whole frame has arrived, so that a cancellation leaves no partial frame.
 	header, err := c.in.Peek(protocol.HeaderSize)
 	if err == nil {
 		_, size := protocol.Header(header)

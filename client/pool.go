@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// trustedFor is how long an idle connection is taken to be alive. Later it is asked first: a
-// write into one whose server has died would have an unknown outcome.
+// trustedFor is how long an idle connection is assumed to be alive. After that it is pinged before
+// use, because a request sent to a dead server would have an unknown outcome.
 const trustedFor = time.Second
 
-// Pool is connections that many goroutines share. Each request may get another one: what
-// needs a session (SET, LISTEN) is for a Conn, and transactions are for Transact.
+// Pool is a set of connections that is safe for concurrent use. Each request may run on a different
+// connection, so use a Conn for session state (SET, LISTEN) and Transact for transactions.
 type Pool struct {
 	requests
 	cfg    Config
-	places chan struct{} // one for each connection in use
+	places chan struct{} // holds one token for each connection in use
 
 	mu     sync.Mutex
-	idle   []*Conn // the last used at the end
+	idle   []*Conn // the most recently used connection is last
 	closed bool
 }
 
-// Open is NewPool for a URL: see ParseURL.
+// Open is like NewPool, but takes a URL. See ParseURL.
 func Open(url string) (*Pool, error) {
 	cfg, err := ParseURL(url)
 	if err != nil {
@@ -34,14 +34,14 @@ func Open(url string) (*Pool, error) {
 	return NewPool(cfg), nil
 }
 
-// NewPool returns a pool, which connects when it needs to.
+// NewPool returns a pool that opens connections on demand.
 func NewPool(cfg Config) *Pool {
 	p := &Pool{cfg: cfg, places: make(chan struct{}, cmp.Or(max(cfg.MaxConns, 0), 16))}
 	p.on = func(ctx context.Context, f func(*Conn) error) error { return p.retry(ctx, SafeToRetry, f) }
 	return p
 }
 
-// Close closes the connections; those in use when they come back.
+// Close closes the idle connections. Connections in use are closed when they are returned.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -51,7 +51,8 @@ func (p *Pool) Close() {
 	p.idle, p.closed = nil, true
 }
 
-// With lends f a connection, once. Settings that f changes stay with it.
+// With calls f with a connection from the pool, without retrying. Session settings that f changes
+// remain in effect on that connection.
 func (p *Pool) With(ctx context.Context, f func(*Conn) error) error {
 	select {
 	case p.places <- struct{}{}:
@@ -70,7 +71,8 @@ func (p *Pool) With(ctx context.Context, f func(*Conn) error) error {
 	return err
 }
 
-// retry is With, again after errors for which that is right, with growing pauses.
+// retry calls With repeatedly, with exponential backoff, as long as again accepts the error and
+// RetryFor has not elapsed.
 func (p *Pool) retry(ctx context.Context, again func(error) bool, f func(*Conn) error) error {
 	var until time.Time
 	for pause := time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
@@ -108,7 +110,7 @@ func (p *Pool) take(ctx context.Context) (*Conn, error) {
 	return nil, ctx.Err()
 }
 
-// alive tells whether a connection that was idle still has its server.
+// alive reports whether an idle connection still works.
 func (c *Conn) alive(ctx context.Context) bool {
 	if time.Since(c.idleSince) < trustedFor {
 		return true
@@ -136,7 +138,7 @@ func (p *Pool) giveBack(c *Conn) {
 	keep := c.reusable() && !p.closed
 	if keep {
 		p.idle = append(p.idle, c)
-	} else if c.closed { // what has ended one may have ended all
+	} else if c.closed { // The same failure may have broken the idle connections.
 		for _, other := range p.idle {
 			other.idleSince = time.Time{}
 		}
