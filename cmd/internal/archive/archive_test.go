@@ -18,7 +18,7 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// database is a cluster of one process, and a connection to it.
+// database is a standalone server and a connection to it.
 type database struct {
 	t    *testing.T
 	dsn  string
@@ -56,7 +56,7 @@ func (d *database) exec(statements ...string) {
 	}
 }
 
-// rows returns what a query yields, a row a line.
+// rows returns the result of a query, one row per line.
 func (d *database) rows(sql string) string {
 	d.t.Helper()
 	rows, err := d.conn.Query(d.t.Context(), sql)
@@ -100,7 +100,7 @@ func (d *database) restore(s Store, name string) error {
 	return Restore(d.t.Context(), s, m, d.server(), quiet)
 }
 
-// A backup is of one moment, whatever is written meanwhile, and has everything.
+// A backup is complete and consistent as of one timestamp, despite concurrent writes.
 func TestBackupAndRestoreUnderWriters(t *testing.T) {
 	d := start(t)
 	d.exec(
@@ -131,7 +131,7 @@ func TestBackupAndRestoreUnderWriters(t *testing.T) {
 				a, b := i*7919%20000+1, (i*104729+w)%20000+1
 				conn.Exec(ctx, fmt.Sprintf(`BEGIN; UPDATE accounts SET balance = balance - 1 WHERE id = %d;
 					UPDATE accounts SET balance = balance + 1 WHERE id = %d; INSERT INTO moves VALUES (%[1]d, %[2]d);
-					UPDATE made SET moves = moves + 1; COMMIT`, a, b)) // it may be a deadlock's victim
+					UPDATE made SET moves = moves + 1; COMMIT`, a, b)) // Errors are ignored because the transaction may deadlock.
 				if moved.Add(1) == 50 {
 					close(begun)
 				}
@@ -189,15 +189,15 @@ func TestBackupAndRestoreUnderWriters(t *testing.T) {
 	}
 }
 
-// Sequences go on behind what rows have, and unique indexes and foreign keys hold, as before
-// the backup.
+// After a restore, sequences continue after the values that rows use, and unique indexes and
+// foreign keys are enforced.
 func TestSequencesAndKeys(t *testing.T) {
 	d := start(t)
 	d.exec(
 		`CREATE SEQUENCE odd AS int INCREMENT BY 2 START 101 MINVALUE 1 MAXVALUE 9999 CACHE 5`, `CREATE SEQUENCE unused START 7`,
 		`CREATE SEQUENCE down INCREMENT BY -3 START -1`, `SELECT nextval('down'), nextval('down')`, `SELECT setval('unused', 40, false)`,
-		`CREATE TABLE filler (id int PRIMARY KEY)`, `DROP TABLE filler`, // other IDs than in a new cluster
-		`CREATE TABLE lines (o int, mail text)`, // its parent comes later
+		`CREATE TABLE filler (id int PRIMARY KEY)`, `DROP TABLE filler`, // makes the IDs differ from those in a new cluster
+		`CREATE TABLE lines (o int, mail text)`, // references a table that is created later
 		`CREATE TABLE orders (id serial PRIMARY KEY, code text, note text, state text, no int DEFAULT nextval('odd'),
 			CONSTRAINT one_code UNIQUE (code))`,
 		`CREATE UNIQUE INDEX one_open ON orders (lower(note) DESC) WHERE state = 'open'`, `CREATE INDEX by_state ON orders (state)`,
@@ -222,7 +222,8 @@ func TestSequencesAndKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	store.most = 0
-	// Again when some unique indexes are there; then a table goes, and all rows that may come again do.
+	// Interrupt the restore again once some unique indexes exist. Then drop a table, so that the
+	// next attempt restarts from the first chunk.
 	ctx, cancel := context.WithCancel(t.Context())
 	err = Restore(ctx, store, m, to.server(), func(p Progress) {
 		if p.Table == "people" && to.rows(`SELECT count(*) FROM pg_indexes WHERE indexname IN ('one_code', 'one_open')`) == "2" {
@@ -282,7 +283,8 @@ func TestSequencesAndKeys(t *testing.T) {
 	}
 }
 
-// Key-value collections are read as they are, and may have keys that are drawn meanwhile.
+// Key-value collections are unversioned, so their backup may contain keys that were allocated while
+// it ran.
 func TestKeysDrawnDuringABackup(t *testing.T) {
 	d := start(t)
 	d.exec(`CREATE TABLE first (id int)`, `INSERT INTO first VALUES (1)`, `CREATE COLLECTION kv TYPE KEY_VALUE (k serial PRIMARY KEY, v text)`)
@@ -300,11 +302,11 @@ func TestKeysDrawnDuringABackup(t *testing.T) {
 	}
 }
 
-// interrupted is a store that fails when it has taken, or given, some chunks.
+// interrupted is a store that fails after a given number of chunk reads or writes.
 type interrupted struct {
 	directory
 	puts, gets atomic.Int64
-	most       int64 // 0: it does not fail
+	most       int64 // 0 means never fail
 }
 
 var errInterrupted = errors.New("interrupted")
@@ -323,8 +325,8 @@ func (s *interrupted) Get(ctx context.Context, name string) ([]byte, error) {
 	return s.directory.Get(ctx, name)
 }
 
-// What was interrupted goes on where it was, and is no backup before; the next backup
-// writes what has changed, and both can be restored.
+// An interrupted backup is not listed, and resumes where it stopped. The next backup writes only
+// the changes, and both can be restored.
 func TestInterruptedAndIncremental(t *testing.T) {
 	d := start(t)
 	d.exec(`CREATE TABLE t (id int PRIMARY KEY, s text)`, `CREATE TABLE u (id int, s text)`,
@@ -347,7 +349,7 @@ func TestInterruptedAndIncremental(t *testing.T) {
 	for _, t := range first.Tables {
 		chunks += len(t.Chunks)
 	}
-	if n := int(store.puts.Load()); n != chunks+1 || chunks < 50 || p.Rows != 6000 { // the one that failed was cut anew
+	if n := int(store.puts.Load()); n != chunks+1 || chunks < 50 || p.Rows != 6000 { // The failed chunk was written twice.
 		t.Errorf("%d chunks took %d writes, for %d rows", chunks, n, p.Rows)
 	}
 
@@ -395,8 +397,8 @@ func TestInterruptedAndIncremental(t *testing.T) {
 	}
 }
 
-// Who drops tables of a restore that was interrupted gets them again, and who drops all may
-// restore another backup.
+// Resuming a restore recreates tables that were dropped in between. After all tables are dropped, a
+// different backup can be restored.
 func TestTablesDroppedInARestore(t *testing.T) {
 	d := start(t)
 	d.exec(`CREATE TABLE t (id int PRIMARY KEY, s text)`, `CREATE TABLE u (id int PRIMARY KEY)`, `INSERT INTO u VALUES (1)`,
@@ -433,7 +435,7 @@ func TestTablesDroppedInARestore(t *testing.T) {
 	}
 }
 
-// paused is a store that holds the first reader of a chunk until it may go on.
+// paused is a store that blocks the first chunk read until the test releases it.
 type paused struct {
 	directory
 	once     sync.Once
@@ -447,8 +449,8 @@ func (s *paused) Get(ctx context.Context, name string) ([]byte, error) {
 	return s.directory.Get(ctx, name)
 }
 
-// Of two restores the later one takes over: the other one neither writes over what is
-// written after its end, nor says that a part is missing.
+// When two restores run, the later one takes over. The earlier one must not overwrite later writes
+// or mark the cluster as partially restored.
 func TestTwoRestores(t *testing.T) {
 	d := start(t)
 	d.exec(`CREATE TABLE t (id int PRIMARY KEY, s text)`, `INSERT INTO t VALUES (1, 'then')`)
@@ -478,8 +480,8 @@ func TestTwoRestores(t *testing.T) {
 	}
 }
 
-// What one cluster has begun another one does not go on with, however alike they are; nor is a
-// backup gone on with that is complete.
+// A cluster does not resume another cluster's backup, however similar they are, and it does not
+// resume a complete backup.
 func TestClustersShareADirectory(t *testing.T) {
 	store := &interrupted{directory: directory(t.TempDir()), most: 1}
 	for i := range 2 {
@@ -514,7 +516,7 @@ func TestClustersShareADirectory(t *testing.T) {
 	}
 }
 
-// A schema change during a backup does not spoil it.
+// A schema change during a backup does not make the backup inconsistent.
 func TestSchemaChangesDuringABackup(t *testing.T) {
 	d := start(t)
 	d.exec(`CREATE TABLE a (id int PRIMARY KEY)`, `CREATE TABLE b (id int PRIMARY KEY, v int)`, `CREATE TABLE c (id int PRIMARY KEY)`,
@@ -535,7 +537,7 @@ func TestSchemaChangesDuringABackup(t *testing.T) {
 	}
 }
 
-// What is damaged is not restored.
+// A corrupt backup is not restored.
 func TestDamagedBackups(t *testing.T) {
 	d := start(t)
 	d.exec(`CREATE TABLE t (id int PRIMARY KEY)`, `INSERT INTO t VALUES (1)`)

@@ -17,30 +17,30 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Progress is how far a backup or a restore has come.
+// Progress reports how far a backup, check or restore has advanced.
 type Progress struct {
-	Table   string // under way
+	Table   string // the table being processed
 	Rows    int64
-	Bytes   int64 // of these rows
-	Written int64 // of a backup: bytes that were not in the store before
+	Bytes   int64 // the size of those rows
+	Written int64 // bytes that a backup added to the store
 }
 
-// saveEvery is how often a backup, or a restore, under way notes how far it is.
+// saveEvery is how often a running backup or restore saves a checkpoint.
 const saveEvery = 5 * time.Second
 
-// lastWords is how long it may take to note that when it is interrupted.
+// checkpointTimeout limits the time for saving a last checkpoint after an interruption.
 const lastWords = 5 * time.Second
 
-// identity is the cluster setting that tells clusters apart, made by the first backup: what
-// one has begun no other goes on with.
+// identity names the cluster setting that distinguishes clusters. The first backup generates its
+// value. It prevents one cluster from resuming a backup that another cluster started.
 const identity = "backup_identity"
 
-// saver is a backup under way.
+// saver is a backup in progress.
 type saver struct {
 	store   Store
 	server  *Server
 	report  func(Progress)
-	average int           // bytes of a chunk
+	average int           // average chunk size in bytes
 	every   time.Duration // see saveEvery
 
 	m     *Manifest
@@ -49,9 +49,9 @@ type saver struct {
 	now   Progress
 }
 
-// Backup writes what the cluster has at one moment to a store, and returns the backup.
-// One that was interrupted goes on where it was, if the cluster still has the versions of
-// that time; else all is read again, and only what the store lacks is written.
+// Backup writes a point-in-time copy of the cluster to a store and returns its manifest. An
+// interrupted backup resumes if the cluster still has the row versions of its timestamp. Otherwise
+// everything is read again, and only the chunks that the store lacks are written.
 func Backup(ctx context.Context, s Store, from *Server, report func(Progress)) (*Manifest, error) {
 	return (&saver{store: s, server: from, report: report, average: chunkBytes, every: saveEvery}).run(ctx)
 }
@@ -98,10 +98,10 @@ func (b *saver) run(ctx context.Context) (_ *Manifest, err error) {
 	return b.m, b.store.Remove(ctx, unfinished)
 }
 
-// resumable is how old a backup may be that is gone on with.
+// resumable is the maximum age of an interrupted backup that can be resumed.
 const resumable = 24 * time.Hour
 
-// resume finds the backup that was interrupted, if it is this cluster's and not too old.
+// resume loads the interrupted backup, if it belongs to this cluster and is not too old.
 func (b *saver) resume(ctx context.Context) error {
 	m, err := load(ctx, b.store, unfinished)
 	if errors.Is(err, fs.ErrNotExist) || dberr.CodeOf(err) == dberr.DataCorrupted {
@@ -129,11 +129,11 @@ func (b *saver) resume(ctx context.Context) error {
 	return nil
 }
 
-// holdEvery is how often the cluster hears that the backup's time is still read at.
+// holdEvery is how often the backup tells the cluster that its timestamp is still in use.
 const holdEvery = 10 * time.Second
 
-// hold keeps the cluster from removing the versions of the backup's time, however long a
-// store takes, until the returned function is called.
+// hold prevents garbage collection of the row versions at the backup's timestamp, however slow the
+// store is, until release is called.
 func (b *saver) hold(ctx context.Context) (release func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	s, done := b.server.Another(), make(chan struct{})
@@ -142,7 +142,7 @@ func (b *saver) hold(ctx context.Context) (release func()) {
 		defer close(done)
 		defer s.Close()
 		for ctx.Err() == nil {
-			// Where it fails, reading the rows will say so.
+			// The error is ignored because reading the rows reports the same problem.
 			_ = s.ask(ctx, "BACKUP ROWS", encode(&at), nil, nil)
 			select {
 			case <-time.After(holdEvery):
@@ -153,17 +153,18 @@ func (b *saver) hold(ctx context.Context) (release func()) {
 	return func() { cancel(); <-done }
 }
 
-// attempts is how many times are tried whose rows are gone before all are read.
+// attempts limits how many timestamps a backup tries when their row versions become unreadable
+// before it finishes.
 const attempts = 5
 
-// gone tells that the rows of the backup's time cannot be read any more: a table was
-// altered since, or it is too long ago.
+// gone reports whether err means that the rows at the backup's timestamp can no longer be read,
+// because a table was altered or the timestamp is too old.
 func gone(err error) bool {
 	code := codeOf(err)
 	return code == dberr.SnapshotTooOld.SQLState() || code == dberr.ObjectNotInPrerequisiteState.SQLState()
 }
 
-// begin chooses the time of the backup.
+// begin starts a new manifest from the current catalog, which fixes the backup's timestamp.
 func (b *saver) begin(ctx context.Context) error {
 	objects, err := b.server.catalog(ctx)
 	if err != nil {
@@ -203,7 +204,7 @@ func (b *saver) save(ctx context.Context) error {
 	return b.m.save(ctx, b.store, unfinished)
 }
 
-// tables stores the rows that are not there yet.
+// tables backs up the tables that are not complete yet.
 func (b *saver) tables(ctx context.Context) error {
 	for _, t := range b.m.Tables {
 		if t.Done {
@@ -216,8 +217,9 @@ func (b *saver) tables(ctx context.Context) error {
 	return nil
 }
 
-// advance lets sequences stand behind the keys of collections that keep no
-// versions: some were drawn after the backup's time.
+// advance moves the backed-up sequences forward to their current values if the backup includes
+// unversioned collections. Those collections may contain keys that were allocated after the
+// backup's timestamp.
 func (b *saver) advance(ctx context.Context) error {
 	if !slices.ContainsFunc(b.m.Tables, func(t *Table) bool { return t.Collection.Engine.Lacks(catalog.Versions) }) {
 		return nil
@@ -244,7 +246,7 @@ func (b *saver) advance(ctx context.Context) error {
 func (b *saver) table(ctx context.Context, t *Table) error {
 	c := cutter{average: b.average}
 	b.now.Table = t.Collection.Name
-	var open []Chunk // count once their last key is whole: a backup cannot go on within one
+	var open []Chunk // chunks that end within a key, where a backup cannot resume
 	end := func(key []byte, within bool) error {
 		k, written, err := c.take(ctx, b.store, b.z)
 		if err != nil {

@@ -11,15 +11,16 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Damage is a file of a store that is missing, or not as it was written.
+// Damage describes a file in a store that is missing or corrupt.
 type Damage struct {
 	Err     error    // names the file
-	Backups []string // that lack it, in order
-	Tables  []string // whose rows it has, in order; none if it is a backup's manifest
+	Backups []string // the affected backups, in order
+	Tables  []string // the affected tables, in order; empty for a manifest
 }
 
-// Check reads backups of a store, all that their restores would, and returns what is damaged.
-// It reads a chunk once, however many of them have it. An error says that it could not go on.
+// Check reads everything that restoring the named backups would read, and returns the corrupt or
+// missing files. It reads each chunk once, even if several backups share it. An error means that
+// the check could not be completed.
 func Check(ctx context.Context, s Store, names []string, report func(Progress)) ([]Damage, error) {
 	c := &checker{store: s, uses: map[string]*use{}}
 	for _, name := range names {
@@ -40,14 +41,14 @@ type checker struct {
 	store Store
 	uses  map[string]*use // by hash
 	order []*use
-	// damage in the order of backups, tables and keys
+	// damage is ordered by backup, table and key.
 	damage []Damage
 
 	mu  sync.Mutex
 	now Progress // guarded by mu
 }
 
-// use is a chunk, and who has it.
+// use is a chunk with the backups and tables that refer to it.
 type use struct {
 	chunk           Chunk
 	backups, tables []string

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A check names every file that a restore would stumble over, with what needs it, and goes
-// on behind it.
+// A check reports every file that would make a restore fail, with the affected tables and backups,
+// instead of stopping at the first.
 func TestCheckNamesDamage(t *testing.T) {
 	d := start(t)
 	d.exec(`CREATE TABLE t (id int PRIMARY KEY, s text)`, `INSERT INTO t SELECT i, repeat(i::text, 100) FROM generate_series(1, 1000) i`)
@@ -39,7 +39,7 @@ func TestCheckNamesDamage(t *testing.T) {
 		t.Errorf("of a sound backup with %d rows a check says %q", last.Rows, found)
 	}
 
-	var shared, alone []string // of the first two backups, and of the first one
+	var shared, alone []string // chunks of both the first two backups, and of only the first
 	for _, k := range backups[0].Tables[0].Chunks {
 		if slices.Contains(backups[1].Tables[0].Chunks, k) {
 			shared = append(shared, k.file())

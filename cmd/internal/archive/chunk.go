@@ -16,25 +16,26 @@ import (
 	"nodedb.internal/services/schema/backup"
 )
 
-// chunkBytes is how long chunks are on average: at least a quarter of it, at most four
-// times as much, and a row.
+// chunkBytes is the average chunk size. A chunk is at least a quarter of this size, and at most
+// four times this size plus one row.
 const chunkBytes = 4 << 20
 
-// maxChunk bounds what a file may unpack to: more than any chunk has.
+// maxChunk limits the decompressed size of a chunk file. No valid chunk is this large.
 const maxChunk = 64 << 20
 
 func unpacker() (*zstd.Decoder, error) {
 	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(restorers), zstd.WithDecoderMaxMemory(maxChunk))
 }
 
-// cutter gathers rows until a chunk is complete.
+// cutter collects rows until a chunk is complete.
 type cutter struct {
 	average int
 	buf     []byte
 	rows    int64
 }
 
-// add adds a row, and tells whether the chunk ends with it. The key is nil if further rows have more of it.
+// add appends a row and reports whether the chunk ends after it. The key is nil if the following
+// rows continue the same key.
 func (c *cutter) add(key, row []byte) bool {
 	c.buf = backup.AppendRow(c.buf, row)
 	c.rows++
@@ -47,8 +48,9 @@ func (c *cutter) add(key, row []byte) bool {
 	return key != nil && xxhash.Sum64(key) < math.MaxUint64/uint64(c.average)*uint64(min(len(row)+1, c.average))
 }
 
-// take stores the chunk if nobody has, and returns it and how many bytes were written. A file
-// of another length was cut off, or is of another compressor: it is written anew.
+// take stores the chunk unless the store already has it, and returns the chunk and the number of
+// bytes written. An existing file of a different length was truncated or written by a different
+// compressor, so it is written again.
 func (c *cutter) take(ctx context.Context, s Store, z *zstd.Encoder) (Chunk, int64, error) {
 	sum := sha256.Sum256(c.buf)
 	k := Chunk{Hash: hex.EncodeToString(sum[:]), Rows: c.rows, Bytes: int64(len(c.buf))}
@@ -62,7 +64,7 @@ func (c *cutter) take(ctx context.Context, s Store, z *zstd.Encoder) (Chunk, int
 
 func (k *Chunk) file() string { return "chunks/" + k.Hash[:2] + "/" + k.Hash }
 
-// read returns the chunk's rows, once they are proven to be what was written.
+// read returns the chunk's rows after verifying their checksum.
 func (k *Chunk) read(ctx context.Context, s Store, z *zstd.Decoder) ([]byte, error) {
 	if len(k.Hash) != 2*sha256.Size {
 		return nil, damaged("a manifest", otherSum)

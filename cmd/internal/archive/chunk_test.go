@@ -10,7 +10,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// A small file that unpacks to more than any chunk has is damaged, and takes no memory.
+// A small file that decompresses to more than maxChunk is reported as corrupt without exhausting
+// memory.
 func TestChunksAreBounded(t *testing.T) {
 	pack, err := zstd.NewWriter(nil)
 	if err != nil {

@@ -1,19 +1,19 @@
-// Package archive keeps backups in a directory or a bucket, checks and restores them. It is
-// what `nodedb backup` and `nodedb restore` do; the rows come from a gateway, by the
-// statements of package services/schema/backup.
+// Package archive stores backups in a directory or an S3 bucket, and checks and restores them. It
+// implements `nodedb backup` and `nodedb restore`. It reads and writes rows through a gateway,
+// using the statements of package services/schema/backup.
 //
-// A store has any number of backups, which share what they have in common:
+// A store holds any number of backups, which share identical chunks:
 //
-//	backups/NAME       a Manifest: the catalog, and which chunks have whose rows
-//	chunks/xx/HASH     rows, named by the SHA-256 of their bytes, compressed by zstd
-//	unfinished         the Manifest of a backup under way, with what it has so far
-//	new/               of a directory: files that are being written
+//	backups/NAME    a Manifest: the catalog and the list of chunks of each table
+//	chunks/xx/HASH  rows, named by the SHA-256 of their bytes and compressed with zstd
+//	unfinished      the partial Manifest of a backup in progress
+//	new/            files that are being written (directory stores only)
 //
-// A chunk is a run of a collection's rows in the order of their keys. Where one ends
-// depends on the keys around, not on how many rows come before: a row that was changed,
-// added or removed changes the chunk that it is in, and seldom the next one. So the next
-// backup finds all others there, and writes them not again.
+// A chunk is a range of a collection's rows in key order. Chunk boundaries depend on the nearby
+// keys, not on the number of preceding rows. Changing, adding or removing a row therefore changes
+// only its own chunk and occasionally the next one, and the next backup does not have to write the
+// other chunks again.
 //
-// A manifest begins with the SHA-256 of what follows in hex, and a line feed. It is
-// written when all its chunks are there: what was interrupted is no backup.
+// A manifest starts with the hex SHA-256 of the rest of the file, followed by a line feed. It is
+// written only after all its chunks, so an interrupted backup is never listed as a backup.
 package archive

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Keys that lie in several chunks stay whole, though backup and restore are interrupted within them.
+// Keys that span several chunks stay intact when the backup and the restore are interrupted in the
+// middle of them.
 func TestKeysInPieces(t *testing.T) {
 	d := start(t)
 	d.exec(`CREATE COLLECTION k TYPE KEYSPACE SPREAD`,

@@ -18,20 +18,20 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// format is the version of manifests and chunks that is written. From 2 on there are
-// sequences, unique indexes and foreign keys, which older versions would leave out.
+// format is the version of the manifests and chunks that this release writes. Version 2 added
+// sequences, unique indexes and foreign keys, which older releases would silently omit.
 const format = 2
 
-// Manifest is a backup.
+// Manifest describes one backup.
 type Manifest struct {
 	Format  int `json:"format"`
 	Catalog int `json:"catalog"` // catalog.Format of the descriptors
-	// Cluster is whose backup it is.
+	// Cluster identifies the cluster that was backed up.
 	Cluster string `json:"cluster"`
-	// Time is the timestamp at which rows and catalog were so.
+	// Time is the timestamp at which the rows and the catalog were read.
 	Time    uint64          `json:"time"`
-	Objects []backup.Object `json:"objects"` // all but collections
-	// Sequences are Collections with their Standing.
+	Objects []backup.Object `json:"objects"` // everything except collections
+	// Sequences holds objects with a Collection and its Standing, the sequence's current value.
 	Sequences []backup.Object `json:"sequences,omitempty"`
 	Tables    []*Table        `json:"tables"`
 }
@@ -40,17 +40,19 @@ type Manifest struct {
 type Table struct {
 	Collection *catalog.Collection `json:"collection"`
 	Chunks     []Chunk             `json:"chunks,omitempty"`
-	// Of a backup under way: whether all rows are there, and the last key that is.
+	// In an unfinished backup, Done is set once all rows are stored, and After is the last stored
+	// key.
 	Done  bool   `json:"done,omitempty"`
 	After []byte `json:"after,omitempty"`
 }
 
-// Chunk is a run of rows.
+// Chunk is a range of rows in key order.
 type Chunk struct {
 	Hash  string `json:"hash"`
 	Rows  int64  `json:"rows"`
 	Bytes int64  `json:"bytes"` // before compression
-	// Open: it ends within a key of a keyspace, so that the next one is restored behind it.
+	// Open is set if the chunk ends in the middle of a keyspace key. The next chunk must then be
+	// restored after this one.
 	Open bool `json:"open,omitempty"`
 }
 
@@ -62,10 +64,10 @@ const (
 // nameLayout formats the time of a backup as its name. Such names sort by time.
 const nameLayout = "2006-01-02T15-04-05.000000Z"
 
-// Name is the manifest's time, which names the backup.
+// Name returns the backup's name, which is its formatted timestamp.
 func (m *Manifest) Name() string { return tso.Time(m.Time).Format(nameLayout) }
 
-// Size returns how many rows and bytes a backup has.
+// Size returns the number of rows and uncompressed bytes in the backup.
 func (m *Manifest) Size() (rows, bytes int64) {
 	for _, t := range m.Tables {
 		for _, c := range t.Chunks {
@@ -126,7 +128,8 @@ func List(ctx context.Context, s Store) ([]string, error) {
 	}), err
 }
 
-// Load returns the backup of that name, or the newest one for "": ErrNone if there is none.
+// Load returns the named backup. If name is empty, it returns the newest backup, or ErrNone if the
+// store has none.
 func Load(ctx context.Context, s Store, name string) (*Manifest, error) {
 	names, err := List(ctx, s)
 	if err != nil {

@@ -2,7 +2,8 @@ package archive
 
 import "testing"
 
-// Policies come back over tables and roles with other IDs, also where they name each other's tables.
+// Policies are restored although tables and roles get different IDs, even if they refer to each
+// other's tables.
 func TestPolicies(t *testing.T) {
 	d := start(t)
 	d.exec(

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// A manifest may have been written by anybody: what no cluster can have is refused.
+// A manifest is untrusted input, so the cluster rejects invalid objects.
 func TestObjectsThatNoClusterHas(t *testing.T) {
 	d := start(t)
 	s := d.server()

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/schema/backup"
 )
 
-// testdata has backups that released versions have made, each named by its version.
+// testdata holds backups written by released versions, each in a directory named after the version.
 func TestReleasedBackupsAreRestored(t *testing.T) {
 	versions, err := filepath.Glob("testdata/*")
 	if err != nil || len(versions) == 0 {
@@ -17,7 +17,7 @@ func TestReleasedBackupsAreRestored(t *testing.T) {
 	}
 	for _, version := range versions {
 		t.Run(filepath.Base(version), func(t *testing.T) {
-			dir := t.TempDir() // a store may clean up
+			dir := t.TempDir() // Work on a copy, because a store may remove files.
 			if err := os.CopyFS(dir, os.DirFS(version)); err != nil {
 				t.Fatal(err)
 			}
@@ -40,7 +40,7 @@ func TestReleasedBackupsAreRestored(t *testing.T) {
 	}
 }
 
-// An older program would leave out of a backup what it does not know of descriptors.
+// An older program would silently omit unknown descriptor fields from a backup, so it is refused.
 func TestProgramsOfOtherVersionsAreRefused(t *testing.T) {
 	d := start(t)
 	for format, want := range map[string]string{"": "an older version", "99": "a newer version"} {

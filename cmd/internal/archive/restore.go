@@ -20,30 +20,29 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// restorers is how many chunks are written at a time.
+// restorers is the number of chunks that are processed concurrently.
 const restorers = 4
 
-// loader is a restore under way.
+// loader is a restore in progress.
 type loader struct {
 	m      *Manifest
 	store  Store
 	server *Server
 	report func(Progress)
 	every  time.Duration // see saveEvery
-	name   string        // the Restorer
+	name   string        // identifies this restore; see backup.Object.Restorer
 
 	mu    sync.Mutex
-	done  map[int]bool // guarded by mu; chunks beyond the first ones
-	first int          // guarded by mu; all before it are there
+	done  map[int]bool // guarded by mu; restored chunks after first
+	first int          // guarded by mu; all earlier chunks are restored
 	saved time.Time    // guarded by mu
 	now   Progress     // guarded by mu
 
-	names map[catalog.ID]backup.Name // of the backup's collections
-	whole map[backup.Name]bool       // tables that had all their rows before
+	names map[catalog.ID]backup.Name // the names of the backup's collections
+	whole map[backup.Name]bool       // tables that an earlier attempt restored completely
 }
 
-// Restore makes an empty cluster have what a backup has. One that was interrupted goes on
-// where it was.
+// Restore loads a backup into an empty cluster. An interrupted restore resumes where it stopped.
 func Restore(ctx context.Context, s Store, m *Manifest, to *Server, report func(Progress)) error {
 	return (&loader{m: m, store: s, server: to, report: report, every: saveEvery}).run(ctx)
 }
@@ -63,7 +62,8 @@ func (l *loader) run(ctx context.Context) error {
 	if err := l.complete(ctx); err != nil {
 		return err
 	}
-	// Users come last, and with the mark: one of them is who restores, and his password changes.
+	// Users are restored last, in the same statement that clears the restore marker, because this
+	// changes the password of the user who runs the restore.
 	end := slices.Concat(l.m.Objects, l.m.inheritance(), l.policies())
 	for i := range end {
 		if err := l.withNames(&end[i]); err != nil {
@@ -71,7 +71,7 @@ func (l *loader) run(ctx context.Context) error {
 		}
 	}
 	err := l.make(ctx, l.server, append(end, backup.Object{Setting: &catalog.PutSetting{Name: backup.RestoreSetting}})...)
-	if takenOver(err) { // or it was done, and the answer lost
+	if takenOver(err) { // The statement may also have succeeded and its response been lost.
 		there, failed := l.server.catalog(ctx)
 		if failed == nil && !slices.ContainsFunc(there, underWay) {
 			return nil
@@ -80,10 +80,11 @@ func (l *loader) run(ctx context.Context) error {
 	return err
 }
 
-// withRights is the first catalog.Format that has them.
+// withRights is the first catalog.Format that stores privileges.
 const withRights = 4
 
-// inheritance returns the memberships by which the users of a backup without rights keep theirs.
+// inheritance returns the role memberships that preserve the access of users from a backup that
+// predates privileges.
 func (m *Manifest) inheritance() (all []backup.Object) {
 	var users []*catalog.User
 	for _, o := range m.Objects {
@@ -98,26 +99,27 @@ func (m *Manifest) inheritance() (all []backup.Object) {
 	return all
 }
 
-// make makes objects, unless another restore has taken over.
+// make creates catalog objects, unless another restore has taken over.
 func (l *loader) make(ctx context.Context, s *Server, objects ...backup.Object) error {
 	return s.make(ctx, append([]backup.Object{{Restorer: l.name}}, objects...)...)
 }
 
 func takenOver(err error) bool { return codeOf(err) == dberr.ObjectNotInPrerequisiteState.SQLState() }
 
-// underWay tells that an object of the catalog says that a backup is being restored.
+// underWay reports whether o is the marker of a restore in progress.
 func underWay(o backup.Object) bool {
 	return o.Setting != nil && o.Setting.Name == backup.RestoreSetting && o.Setting.Value != ""
 }
 
-// mark says how far it is.
+// mark returns the restore marker, a cluster setting that records this restore's progress.
 func (l *loader) mark() backup.Object {
 	return backup.Object{Setting: &catalog.PutSetting{
 		Name: backup.RestoreSetting, Value: l.m.Name() + " " + strconv.Itoa(l.first) + " " + l.name,
 	}}
 }
 
-// begin sees to it that the cluster has the collections of the backup, and nothing else.
+// begin checks that the cluster is empty or holds a partial restore of this backup, and creates the
+// backup's collections.
 func (l *loader) begin(ctx context.Context) error {
 	there, err := l.server.catalog(ctx)
 	if err != nil {
@@ -140,10 +142,10 @@ func (l *loader) begin(ctx context.Context) error {
 		}
 	}
 	if len(tables) == 0 {
-		name = "" // what there was of a backup was dropped
+		name = "" // The tables of the earlier restore were dropped.
 	}
 	if slices.ContainsFunc(l.m.Tables, func(t *Table) bool { return !tables[backup.NameOf(t.Collection)] }) {
-		l.first = 0 // its chunks are gone
+		l.first = 0 // A table was dropped, so its chunks must be restored again.
 	}
 	switch {
 	case name != "" && name != l.m.Name():
@@ -156,7 +158,7 @@ func (l *loader) begin(ctx context.Context) error {
 	if err := l.server.make(ctx, l.mark()); err != nil {
 		return err
 	}
-	for _, kind := range []string{catalog.Schemas.Name(), catalog.Types.Name()} { // collections need them
+	for _, kind := range []string{catalog.Schemas.Name(), catalog.Types.Name()} { // Collections depend on these.
 		for _, o := range l.m.Objects {
 			if o.Record == nil || o.Record.Kind != kind {
 				continue
@@ -169,12 +171,14 @@ func (l *loader) begin(ctx context.Context) error {
 	return l.collections(ctx)
 }
 
-// completed tells that a collection has what it gets when all rows are there.
+// completed reports whether c has any of the constraints that are added only after all its rows are
+// restored.
 func completed(c *catalog.Collection) bool {
 	return c.Referenced || len(c.ForeignKeys) > 0 || slices.ContainsFunc(c.Indexes, func(i catalog.Index) bool { return i.Unique })
 }
 
-// collections creates those that are not there, one by one: a statement is bounded.
+// collections creates the missing collections. It sends one statement for each, because the size of
+// a statement is limited.
 func (l *loader) collections(ctx context.Context) error {
 	l.names = map[catalog.ID]backup.Name{}
 	create := func(o backup.Object) error {
@@ -185,7 +189,7 @@ func (l *loader) collections(ctx context.Context) error {
 		l.names[o.Collection.ID] = backup.NameOf(o.Collection)
 		return nil
 	}
-	for _, o := range l.m.Sequences { // first, since tables draw from them
+	for _, o := range l.m.Sequences { // Sequences come first because tables use them.
 		if err := create(o); err != nil {
 			return err
 		}
@@ -195,7 +199,7 @@ func (l *loader) collections(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, o := range l.m.Sequences { // now, so that those of a table go with it
+	for _, o := range l.m.Sequences { // Now that the tables exist, restore their ownership of sequences.
 		if o.Collection.OwnedBy == nil {
 			continue
 		}
@@ -206,7 +210,7 @@ func (l *loader) collections(ctx context.Context) error {
 	return nil
 }
 
-// sourcesFirst returns collections so that views come behind what they use.
+// sourcesFirst orders the collections so that each view comes after the collections that it uses.
 func sourcesFirst(tables []*Table) (all []*catalog.Collection) {
 	left := map[catalog.ID]*catalog.Collection{}
 	for _, t := range tables {
@@ -228,7 +232,8 @@ func sourcesFirst(tables []*Table) (all []*catalog.Collection) {
 	return all
 }
 
-// policies returns the objects that give tables theirs. Until then row security hides all rows.
+// policies returns the objects that restore the tables' policies. Until they are applied, row
+// security hides all rows.
 func (l *loader) policies() (all []backup.Object) {
 	for _, t := range l.m.Tables {
 		if c := t.Collection; len(c.Policies) > 0 {
@@ -238,7 +243,7 @@ func (l *loader) policies() (all []backup.Object) {
 	return all
 }
 
-// collection makes a collection.
+// collection creates or completes a collection.
 func (l *loader) collection(ctx context.Context, o backup.Object) error {
 	if err := l.withNames(&o); err != nil {
 		return err
@@ -264,12 +269,12 @@ func (l *loader) withNames(o *backup.Object) error {
 	return err
 }
 
-// complete gives tables with all their rows what they were created without.
+// complete adds unique indexes and foreign keys to the tables, after all rows are restored.
 func (l *loader) complete(ctx context.Context) error {
-	if err := l.make(ctx, l.server, l.mark()); err != nil { // no row is written again
+	if err := l.make(ctx, l.server, l.mark()); err != nil { // A resumed restore must not write rows again.
 		return err
 	}
-	for _, references := range []bool{false, true} { // foreign keys last: they may need unique indexes
+	for _, references := range []bool{false, true} { // Foreign keys come last because they may need unique indexes.
 		for _, t := range l.m.Tables {
 			c := *t.Collection
 			if !references {
@@ -287,7 +292,7 @@ func (l *loader) complete(ctx context.Context) error {
 	return nil
 }
 
-// chunks writes what is not there yet, several chunks at a time.
+// chunks restores the remaining chunks, several at a time.
 func (l *loader) chunks(ctx context.Context) error {
 	z, err := unpacker()
 	if err != nil {
@@ -295,15 +300,15 @@ func (l *loader) chunks(ctx context.Context) error {
 	}
 	defer z.Close()
 	g, ctx := errgroup.WithContext(ctx)
-	// Restorers take turns, so that none runs ahead of a slow one: an interrupted restore goes on at
-	// the first chunk that is missing.
+	// Chunks are assigned to workers round-robin, so that no worker runs far ahead of a slow one.
+	// This matters because an interrupted restore resumes at the first missing chunk.
 	var idle [restorers]chan *Server
 	for i := range idle {
 		idle[i] = make(chan *Server, 1)
 		idle[i] <- l.server.Another()
 	}
 	n, first := 0, l.first
-	var turn int // a key that lies in several chunks is one restorer's, who takes them in their order
+	var turn int // One worker restores all chunks of a key that spans several, in order.
 	for _, t := range l.m.Tables {
 		for i := range t.Chunks {
 			at := n
@@ -345,7 +350,7 @@ func (l *loader) chunks(ctx context.Context) error {
 	return err
 }
 
-// chunk writes the rows of a chunk, in portions.
+// chunk writes the rows of a chunk in batches.
 func (l *loader) chunk(ctx context.Context, z *zstd.Decoder, s *Server, t *Table, k *Chunk) error {
 	rows, err := k.read(ctx, l.store, z)
 	if err != nil {
@@ -379,14 +384,14 @@ func (l *loader) add(t *Table, k *Chunk) {
 	l.report(l.now)
 }
 
-// there notes that a chunk is there. The caller holds mu.
+// there records in memory that a chunk is restored. The caller must hold mu.
 func (l *loader) there(at int) {
 	for l.done[at] = true; l.done[l.first]; l.first++ {
 		delete(l.done, l.first)
 	}
 }
 
-// finished notes that a chunk is there, now and then in the cluster.
+// finished records that a chunk is restored, and periodically saves the progress in the cluster.
 func (l *loader) finished(ctx context.Context, s *Server, at int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

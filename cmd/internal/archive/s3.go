@@ -24,8 +24,8 @@ type bucket struct {
 	name, prefix string
 }
 
-// openS3 takes bucket/prefix. Credentials come from AWS_ACCESS_KEY_ID,
-// AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN and nowhere else: no other place is asked.
+// openS3 opens the store at place, which has the form bucket/prefix. Credentials come only from
+// AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
 func openS3(place, endpoint string) (Store, error) {
 	name, prefix, _ := strings.Cut(place, "/")
 	if name == "" {
@@ -52,7 +52,7 @@ func openS3(place, endpoint string) (Store, error) {
 
 func (b *bucket) key(name string) string { return path.Join(b.prefix, name) }
 
-// explain returns fs.ErrNotExist for an object that is not there.
+// explain adds the object's URL to err, and converts a missing object to fs.ErrNotExist.
 func (b *bucket) explain(err error, name string) error {
 	switch {
 	case err == nil:

@@ -15,18 +15,18 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Server is the cluster that is backed up, or restored into. It asks again, over a new
-// connection where it must, while the cluster may yet answer. It is not safe for
-// concurrent use: Another returns one beside it.
+// Server is a connection to the cluster that is backed up or restored. It retries statements after
+// transient errors, and reconnects if necessary. It is not safe for concurrent use; call Another to
+// get a second connection.
 type Server struct {
 	config *pgconn.Config
 	conn   *pgconn.PgConn
 }
 
-// patience is for how long a server is asked again that does not get on.
+// retryTimeout is how long a statement is retried without making progress.
 const patience = time.Minute
 
-// Connect connects as PostgreSQL's clients do; dsn is a URL or a string of keywords.
+// Connect connects over the PostgreSQL protocol. The dsn is a URL or a keyword/value string.
 func Connect(ctx context.Context, dsn string) (*Server, error) {
 	config, err := pgconn.ParseConfig(dsn)
 	if err != nil {
@@ -54,8 +54,9 @@ func (s *Server) Close() {
 	}
 }
 
-// ask runs a statement, each of whose rows goes to row, again until it succeeds or will
-// not. args is made anew for each attempt; moved tells, and forgets, that there was progress.
+// ask runs a statement and passes each result row to row. It retries until the statement succeeds
+// or fails permanently. It calls args before each attempt. If moved is not nil, it reports whether
+// there was progress since its last call, which restarts the retry timeout.
 func (s *Server) ask(ctx context.Context, sql string, args func() ([][]byte, error), moved func() bool, row func([][]byte) error) error {
 	last := time.Now()
 	for attempt := 0; ; attempt++ {
@@ -89,7 +90,7 @@ func (s *Server) once(ctx context.Context, sql string, params [][]byte, row func
 	r := s.conn.ExecParams(ctx, sql, params, nil, binary, []int16{1})
 	for r.NextRow() {
 		if err = row(r.Values()); err != nil {
-			s.conn.Close(ctx) // rather than read what is left
+			s.conn.Close(ctx) // Closing avoids reading the remaining rows.
 			return final{err}
 		}
 	}
@@ -97,19 +98,19 @@ func (s *Server) once(ctx context.Context, sql string, params [][]byte, row func
 	return err
 }
 
-// final is an error of this side: to ask again does not help.
+// final wraps a client-side error, which retrying cannot fix.
 type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }
 
-// passing tells whether an error may go away by itself.
+// passing reports whether an error may be transient.
 func passing(err error) bool {
 	var server *pgconn.PgError
 	switch {
 	case errors.As(err, new(final)):
 		return false
 	case !errors.As(err, &server):
-		return true // the connection broke, or nobody listens
+		return true // The connection broke or was refused.
 	}
 	switch server.Code[:2] {
 	case "08", "40", "53", "57":
@@ -126,7 +127,7 @@ func codeOf(err error) string {
 	return ""
 }
 
-// encode returns arguments for ask: v as JSON, and more.
+// encode returns an args function for runWithRetry that yields v as JSON, followed by more.
 func encode(v any, more ...[]byte) func() ([][]byte, error) {
 	return func() ([][]byte, error) {
 		b, err := json.Marshal(v)
@@ -134,14 +135,15 @@ func encode(v any, more ...[]byte) func() ([][]byte, error) {
 	}
 }
 
-// catalog returns what the cluster has, and the time at which it had it.
+// catalog returns the cluster's catalog objects, including one with the timestamp at which they
+// were read.
 func (s *Server) catalog(ctx context.Context) (objects []backup.Object, err error) {
 	none := func() ([][]byte, error) { objects = nil; return nil, nil }
 	err = s.ask(ctx, "BACKUP CATALOG", none, nil, func(row [][]byte) error {
 		var o backup.Object
 		err := json.Unmarshal(row[0], &o)
 		if err == nil && o.Time != 0 {
-			err = backup.SameFormat(catalog.Format, o.Format) // an older cluster does not look
+			err = backup.SameFormat(catalog.Format, o.Format) // An older cluster does not check the format itself.
 		}
 		objects = append(objects, o)
 		return err
@@ -149,12 +151,12 @@ func (s *Server) catalog(ctx context.Context) (objects []backup.Object, err erro
 	return objects, err
 }
 
-// rows hands all rows of a collection behind p.After to f, in the order of their keys.
+// rows calls f for each row of a collection after p.After, in key order.
 func (s *Server) rows(ctx context.Context, p backup.Part, f func(key, row []byte) error) error {
 	for {
 		n, before := 0, 0
 		moved := func() bool { m := n > before; before = n; return m }
-		var pieces [][]byte // of a key of a keyspace, whose last one is yet to come
+		var pieces [][]byte // pieces of a keyspace key whose last piece has not arrived
 		err := s.ask(ctx, "BACKUP ROWS", func() ([][]byte, error) { pieces = nil; return encode(&p)() }, moved, func(r [][]byte) error {
 			if r[0] == nil {
 				pieces = append(pieces, bytes.Clone(r[1]))
@@ -175,12 +177,12 @@ func (s *Server) rows(ctx context.Context, p backup.Part, f func(key, row []byte
 	}
 }
 
-// make makes objects of a backup.
+// make creates catalog objects from a backup.
 func (s *Server) make(ctx context.Context, objects ...backup.Object) error {
 	return s.ask(ctx, "RESTORE CATALOG", encode(objects), nil, nil)
 }
 
-// write writes rows, each behind its length.
+// write restores rows, each of which is prefixed with its length.
 func (s *Server) write(ctx context.Context, to backup.Target, rows []byte) error {
 	return s.ask(ctx, "RESTORE ROWS", encode(to, rows), nil, nil)
 }

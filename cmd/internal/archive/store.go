@@ -14,12 +14,12 @@ import (
 	"nodedb.internal/services/base/atomicfile"
 )
 
-// Store keeps files by names with slashes. What Put has returned for stays; a file is
-// whole or not there. It is safe for concurrent use.
+// Store holds files with slash-separated names. Put is atomic, and the file is durable when Put
+// returns. A Store is safe for concurrent use.
 type Store interface {
-	// Get returns a file; fs.ErrNotExist if there is none.
+	// Get returns a file's content, or fs.ErrNotExist.
 	Get(ctx context.Context, name string) ([]byte, error)
-	// Size returns how many bytes a file has; 0 if there is none.
+	// Size returns a file's size in bytes, or 0 if it does not exist.
 	Size(ctx context.Context, name string) (int64, error)
 	Put(ctx context.Context, name string, content []byte) error
 	Remove(ctx context.Context, name string) error
@@ -27,8 +27,9 @@ type Store interface {
 	List(ctx context.Context, dir string) ([]string, error)
 }
 
-// Open returns the store at a place: a directory, or s3://bucket/prefix. endpoint is
-// whom to ask for buckets, as a URL; empty is Amazon, or what the environment says.
+// Open returns the store at place, which is a directory or s3://bucket/prefix. The endpoint is the
+// URL of the S3 service. If it is empty, the endpoint comes from the environment or defaults to
+// Amazon S3.
 func Open(place, endpoint string) (Store, error) {
 	if rest, ok := strings.CutPrefix(place, "s3://"); ok {
 		return openS3(rest, endpoint)
@@ -39,8 +40,8 @@ func Open(place, endpoint string) (Store, error) {
 	return directory(place), nil
 }
 
-// directory is a Store in a directory, which the first Put makes. All of it is its
-// owner's alone: there are rows, and what passwords are checked by.
+// directory is a Store in a local directory, which the first Put creates. Only the owner can access
+// its files, because they contain rows and password verifiers.
 type directory string
 
 func (d directory) path(name string) string {
@@ -67,11 +68,11 @@ func (d directory) Put(_ context.Context, name string, content []byte) error {
 		return err
 	}
 	d.sweep()
-	f, err := os.CreateTemp(fresh, "*") // backups of several clusters may write the same name
+	f, err := os.CreateTemp(fresh, "*") // Backups of several clusters may write the same name.
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // gone by then, unless something failed
+	defer os.Remove(f.Name()) // This has an effect only if the rename did not happen.
 	_, err = f.Write(content)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
@@ -83,15 +84,15 @@ func (d directory) Put(_ context.Context, name string, content []byte) error {
 }
 
 const (
-	// unnamed is the directory of files that are being written.
+	// unnamed is the subdirectory for files that are being written.
 	unnamed = "new"
-	// abandoned is how old such a file is whose backup does not live any more.
+	// abandoned is the age at which such a file is assumed to belong to a backup that was killed.
 	abandoned = 24 * time.Hour
 )
 
-// sweep removes what backups left there that were killed.
+// sweep removes the temporary files of backups that were killed.
 func (d directory) sweep() {
-	files, _ := os.ReadDir(d.path(unnamed)) // whatever fails here fails the next time, too
+	files, _ := os.ReadDir(d.path(unnamed)) // Cleanup is best effort.
 	for _, f := range files {
 		if info, err := f.Info(); err == nil && time.Since(info.ModTime()) > abandoned {
 			os.Remove(filepath.Join(d.path(unnamed), f.Name()))
@@ -99,7 +100,7 @@ func (d directory) sweep() {
 	}
 }
 
-// makeDirectory is os.MkdirAll whose directories stay.
+// makeDirectory is like os.MkdirAll, but syncs the new directory entries to disk.
 func makeDirectory(path string) error {
 	err := os.Mkdir(path, 0o700)
 	switch parent := filepath.Dir(path); {

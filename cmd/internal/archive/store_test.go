@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Backups that run at the same time write the same files, and each finds its own whole.
+// Concurrent backups write the same files, and each of them reads back complete files.
 func TestWritersOfOneDirectory(t *testing.T) {
 	d := directory(filepath.Join(t.TempDir(), "backups"))
 	left := filepath.Join(string(d), unnamed, "killed")

@@ -2,7 +2,7 @@ package archive
 
 import "testing"
 
-// Rows and keys have the OIDs of their types in them, which therefore come back as they were.
+// Rows and keys contain the OIDs of their types, so a restore must preserve those OIDs.
 func TestTypes(t *testing.T) {
 	d := start(t)
 	d.exec(

@@ -2,7 +2,7 @@ package archive
 
 import "testing"
 
-// Views come back over tables with other IDs, whichever was made first.
+// Views are restored although their tables get different IDs, regardless of the order of creation.
 func TestViews(t *testing.T) {
 	d := start(t)
 	d.exec(
