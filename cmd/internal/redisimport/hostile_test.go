@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// answering returns a connection to a server that says this, whatever it is asked.
+// answering returns a connection that delivers answer regardless of the commands sent.
 func answering(t *testing.T, answer string) *conn {
 	near, far := net.Pipe()
 	t.Cleanup(func() { near.Close() })

@@ -1,9 +1,11 @@
-// Package redisimport copies the keys of a running Redis to NodeDB's RESP door, as a client of both. It is
-// what `nodedb import redis` does. It only reads at the source, which is of version 5 or later.
+// Package redisimport copies the keys of a running Redis server to NodeDB's Redis listener, as a
+// client of both. It implements `nodedb import redis`. It never writes to the source, which must
+// run Redis 5 or later.
 //
-// Keys are found by SCAN. Small ones are read and written in pipelines, each replaced in one MULTI. The
-// others go in pieces to a temporary key, which expires unless it is renamed at the end. The copy is not of
-// one moment: what is written at the source meanwhile may or may not be in it.
+// Keys are found with SCAN. Small keys are read and written in pipelines, and each is replaced
+// atomically. Large keys are copied in pieces to a temporary key, which expires unless it is
+// renamed at the end. The copy is not a point-in-time snapshot: it may or may not include
+// concurrent writes to the source.
 package redisimport
 
 import (
@@ -18,33 +20,33 @@ import (
 	"nodedb.internal/services/redis/keyspace"
 )
 
-// Config says what is copied. Without From.Database it is all databases, and without To.Database each
-// goes to the one of its number.
+// Config describes an import. If From.Database is empty, all databases are copied. If To.Database
+// is empty, each database is copied to the one with the same number.
 type Config struct {
 	From, To Server
 	// AllowStale accepts a replica that is not connected to its master.
 	AllowStale bool
 	// Warn is called if the state of the source cannot be checked.
 	Warn func(message string)
-	// Progress is called often, Failed for each key that is left out.
+	// Progress is called frequently. Failed is called for each key that could not be copied.
 	Progress func(database string, so Counts)
 	Failed   func(database, key string, why error)
 }
 
-// Counts say how much was done.
+// Counts holds the statistics of an import.
 type Counts struct {
 	Databases int
-	// Keys were copied; the Vanished were gone before they were read.
+	// Keys counts the copied keys. Vanished counts keys that were deleted before they could be read.
 	Keys, Vanished, Failed int64
-	// Bytes are those of the commands that were sent to NodeDB.
+	// Bytes is the total size of the commands sent to NodeDB.
 	Bytes int64
 }
 
 const (
-	pageKeys   = 1000    // asked of SCAN
-	pieceItems = 1000    // elements that are read at once, and commands in a MULTI
-	pieceBytes = 1 << 20 // of a MULTI, unless one element is larger
-	batchBytes = 8 << 20 // of the small keys in a pipeline
+	pageKeys   = 1000    // the COUNT argument of SCAN
+	pieceItems = 1000    // elements per read, and commands per MULTI
+	pieceBytes = 1 << 20 // size limit of a MULTI, unless one element is larger
+	batchBytes = 8 << 20 // total size of the small keys in a pipeline
 	attempts   = 3
 )
 
@@ -57,11 +59,12 @@ type importer struct {
 	infoRefused bool
 }
 
-// Run copies. Keys that could not be copied are no error, but counted. It refuses a source without
-// current data, and returns a *PartialError after it has copied one master of a larger cluster.
+// Run performs the import. Keys that cannot be copied are counted and do not cause an error. Run
+// refuses a source without current data, and returns a *PartialError after it has copied one master
+// of a larger cluster.
 func Run(ctx context.Context, cfg Config) (_ Counts, err error) {
 	if from, to := cfg.From, cfg.To; from.Addr == to.Addr && (to.Database == "" || to.Database == from.Database) {
-		// Each key would be replaced by an older self, and lose what was written meanwhile.
+		// Each key would be replaced by an older copy of itself and lose concurrent writes.
 		return Counts{}, fmt.Errorf("%s would be copied onto itself: name the Redis, and NodeDB with --to", from)
 	}
 	im := &importer{Config: cfg}
@@ -98,7 +101,7 @@ func Run(ctx context.Context, cfg Config) (_ Counts, err error) {
 	return im.Counts, err
 }
 
-// databases returns the numbers of those that are to be copied.
+// databases returns the numbers of the databases to copy.
 func (im *importer) databases() (all []string, err error) {
 	if im.From.Database != "" {
 		return []string{im.From.Database}, nil
@@ -112,7 +115,7 @@ func (im *importer) databases() (all []string, err error) {
 	}
 	for line := range strings.Lines(info.text) {
 		if name, _, ok := strings.Cut(line, ":"); ok && strings.HasPrefix(name, "db") {
-			if _, err := strconv.ParseUint(name[2:], 10, 31); err != nil { // NodeDB would take it for the name of any keyspace
+			if _, err := strconv.ParseUint(name[2:], 10, 31); err != nil { // NodeDB would treat other text as the name of a keyspace.
 				return nil, fmt.Errorf("%s has a database %.100q, which is no number", im.From, name[2:])
 			}
 			all = append(all, name[2:])
@@ -125,7 +128,7 @@ func (im *importer) databases() (all []string, err error) {
 }
 
 func (im *importer) copyDatabase() error {
-	if im.database != "0" { // the first, or the only one; some servers have no SELECT
+	if im.database != "0" { // Database 0 is already selected, and some servers lack SELECT.
 		if _, err := im.from.ask("SELECT", im.database); err != nil {
 			return fmt.Errorf("choose it at %s: %w", im.From, err)
 		}
@@ -151,13 +154,13 @@ func (im *importer) copyDatabase() error {
 	}
 }
 
-// key is one that is being copied.
+// key is a key that is being copied.
 type key struct {
 	name string
 	kind kind
-	// length counts its elements, or the bytes of a string; bytes are an estimate.
+	// length is the number of elements, or the length of a string. bytes is the estimated size.
 	length, bytes int64
-	// err is why this attempt has failed.
+	// err is the reason why the current attempt failed.
 	err error
 }
 
@@ -166,7 +169,8 @@ var (
 	errLongKey  = refusal(fmt.Sprintf("its name has more than %d bytes", keyspace.MaxKey))
 )
 
-// copyPage tries again what has failed: a key may have changed its type, or a shard its leader.
+// copyPage copies one page of keys. It retries keys that fail, because a key may have changed its
+// type or a shard its leader.
 func (im *importer) copyPage(names []string) error {
 	for attempt := 1; len(names) > 0; attempt++ {
 		keys, err := im.survey(names)
@@ -197,13 +201,13 @@ func (im *importer) copyPage(names []string) error {
 	return nil
 }
 
-// concernsAll tells that other keys would fare no better.
+// concernsAll reports whether err would affect all other keys too.
 func concernsAll(err error) bool {
 	code, _, _ := strings.Cut(err.Error(), " ")
 	return slices.Contains([]string{"NOAUTH", "NOPERM", "READONLY", "LOADING", "MOVED"}, code)
 }
 
-// survey finds the types and sizes of keys.
+// survey reads the types and sizes of the named keys.
 func (im *importer) survey(names []string) ([]*key, error) {
 	var commands []command
 	for _, name := range names {
@@ -216,7 +220,7 @@ func (im *importer) survey(names []string) ([]*key, error) {
 	var keys, known []*key
 	commands = nil
 	for i, name := range names {
-		// Where MEMORY is refused, the length has to do.
+		// If the source refuses MEMORY USAGE, the length serves as the size estimate.
 		k, kindName := &key{name: name, bytes: replies[2*i+1].n, err: replies[2*i].err()}, replies[2*i].text
 		switch keys, k.kind = append(keys, k), kinds[kindName]; {
 		case k.err != nil:
@@ -242,7 +246,8 @@ func (im *importer) survey(names []string) ([]*key, error) {
 	return keys, nil
 }
 
-// copyKeys gives each key that fails its error, and returns those that end the import.
+// copyKeys copies keys and records per-key failures in their err fields. It returns only errors
+// that end the import.
 func (im *importer) copyKeys(keys []*key) error {
 	var small []*key
 	var bytes int64
@@ -274,7 +279,7 @@ func (im *importer) copySmall(keys []*key) error {
 	if err != nil {
 		return err
 	}
-	ends := make([]int, len(keys)) // of their writes
+	ends := make([]int, len(keys)) // the index in writes after each key's commands
 	for i, k := range keys {
 		if k.err = firstError(replies[2*i : 2*i+2]); k.err == nil {
 			commands := k.replace(replies[2*i], replies[2*i+1].n)
@@ -299,7 +304,8 @@ func (im *importer) copySmall(keys []*key) error {
 	return nil
 }
 
-// replace returns the commands that make a key what was read; none if that was nothing.
+// replace returns the commands that replace the key with the contents that were read. It returns
+// nil if the key has vanished.
 func (k *key) replace(contents reply, ttl int64) []command {
 	if ttl == noKey || contents.kind != '$' && len(contents.items) == 0 {
 		k.err = errVanished
@@ -318,13 +324,14 @@ func (k *key) replace(contents reply, ttl int64) []command {
 	return append(all, command{"EXEC"})
 }
 
-// What PTTL answers besides milliseconds.
+// These are the special replies of PTTL.
 const (
 	noTTL = -1
 	noKey = -2
 )
 
-// lifetime rounds up. Being relative, it does not depend on the clocks' being equal.
+// lifetime formats a TTL in milliseconds, rounded up. A relative TTL does not require the two
+// servers' clocks to agree.
 func lifetime(ttl int64) string { return strconv.FormatInt(ttl+1, 10) }
 
 func (im *importer) send(commands []command) ([]reply, error) {

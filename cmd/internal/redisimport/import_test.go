@@ -40,7 +40,7 @@ func (c client) do(args ...string) reply {
 	return r
 }
 
-// everything makes keys of all types, small and large.
+// everything is a Lua script that creates small and large keys of all types.
 const everything = `
 local r = redis.call
 for i = 1, 1500 do r('SET', 'key:' .. i, i) end
@@ -64,7 +64,7 @@ r('XADD', 'emptied', 'MAXLEN', 0, '5-5', 'f', 1)
 r('XGROUP', 'CREATE', 'new', 'g', 0, 'MKSTREAM')
 r('SELECT', 3) r('SET', 'third', 3)`
 
-// contents returns all that a database has, and the lifetimes of its keys.
+// contents returns all keys of a database with their values and TTLs.
 func (c client) contents(database string) (all map[string]any, ttls map[string]int64) {
 	all, ttls = map[string]any{}, map[string]int64{}
 	c.do("SELECT", database)
@@ -126,7 +126,7 @@ func importTwice(t *testing.T, to Server) {
 	}
 	for _, database := range []string{"0", "3"} {
 		got, gotTTLs := target.contents(database)
-		want, wantTTLs := source.contents(database) // later, so its lifetimes are no longer
+		want, wantTTLs := source.contents(database) // read later, so these TTLs cannot be longer
 		if len(got) != len(want) {
 			t.Errorf("database %s has %d keys, want %d", database, len(got), len(want))
 		}
@@ -181,7 +181,7 @@ func TestKeysThatChangeMeanwhile(t *testing.T) {
 	from, to := Server{Addr: peer.Redis(t)}, Server{Addr: peer.Redis(t)}
 	source, target := connect(t, from), connect(t, to)
 	source.do("MSET", "goes", "1", "turns", "1")
-	source.do("XADD", "stream", "*", "f", "1") // reports progress between the survey and the small keys
+	source.do("XADD", "stream", "*", "f", "1") // triggers Progress after the keys are inspected and before small keys are copied
 	changed := false
 	counts, failed := run(t, Config{From: from, To: to, Progress: func(string, Counts) {
 		if !changed {

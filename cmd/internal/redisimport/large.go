@@ -10,12 +10,12 @@ import (
 	"nodedb.internal/services/redis/keyspace"
 )
 
-// kind says by which commands a type of keys is copied.
+// kind lists the commands that copy one type of key.
 type kind struct {
 	length, add, scan string
-	// whole reads all of it; the key comes behind the first word.
+	// whole is the command that reads the entire value. The key is inserted after the command name.
 	whole command
-	// width is how many strings an element is.
+	// width is the number of strings per element.
 	width int
 }
 
@@ -28,7 +28,7 @@ var kinds = map[string]kind{
 	"stream": {length: "XLEN", add: "XADD"},
 }
 
-// elements returns those that were read as the arguments of add.
+// elements converts a reply to the arguments of the add command.
 func (k kind) elements(r reply) []string {
 	all := r.texts()
 	for i := 0; k.add == "ZADD" && i+1 < len(all); i += 2 {
@@ -37,21 +37,22 @@ func (k kind) elements(r reply) []string {
 	return all
 }
 
-// draft is the temporary key in which a large one is put together.
+// stagingKey is the temporary key in which a large key is assembled.
 type draft struct {
 	*importer
 	of   *key
 	name string
-	// queue has what is yet to be sent.
+	// queue holds the commands that have not been sent yet.
 	queue  []command
-	queued int // bytes
+	queued int // size of queue in bytes
 	exists bool
 }
 
-// draftLife is how many milliseconds a draft outlives its last piece.
+// stagingTTL is the TTL of a staging key after its latest write, in milliseconds.
 const draftLife = "600000"
 
-// draftName returns a new key that lies in the shard of another, where there is such a name.
+// stagingKeyName returns a unique key name. If possible, the name hashes to the same shard as the
+// given key.
 func draftName(of string) string {
 	suffix := ":nodedb-import:" + rand.Text()
 	tag := of
@@ -87,12 +88,12 @@ func (im *importer) copyLarge(k *key) (err error) {
 	return err
 }
 
-// count returns how many elements are read at once.
+// count returns the number of elements to read at once.
 func (d *draft) count() int64 {
 	return max(1, min(pieceItems, pieceBytes*d.of.length/max(d.of.bytes, 1)))
 }
 
-// write queues commands, of which the first one that is ever sent makes the key.
+// write queues commands. The first command that is sent creates the staging key.
 func (d *draft) write(commands ...command) error {
 	for _, args := range commands {
 		bytes := size(args) + 8*len(args)
@@ -125,7 +126,7 @@ func (d *draft) flush() error {
 	return err
 }
 
-// finish gives the draft the name and the lifetime of its key.
+// finish gives the staging key the name and the TTL of the source key.
 func (d *draft) finish() error {
 	if err := d.flush(); err != nil {
 		return err
@@ -152,7 +153,7 @@ func (d *draft) copyString() error {
 	if err != nil || r.kind == '_' {
 		return err
 	}
-	// Each APPEND may write all of the string again.
+	// The first piece is as large as possible, because each APPEND may rewrite the whole string.
 	first := min(len(r.text), keyspace.MaxValue-pieceBytes)
 	if err = d.write(command{"SET", d.name, r.text[:first]}); err != nil || first == len(r.text) {
 		return err
@@ -160,7 +161,7 @@ func (d *draft) copyString() error {
 	return d.write(command{"APPEND", d.name, r.text[first:]})
 }
 
-// add writes elements, in commands of a piece's size.
+// add writes elements, split into commands of about pieceBytes each.
 func (d *draft) add(r reply) error {
 	args, bytes := command{d.of.kind.add, d.name}, 0
 	for element := range slices.Chunk(d.of.kind.elements(r), d.of.kind.width) {
@@ -178,7 +179,8 @@ func (d *draft) add(r reply) error {
 	return d.write(args)
 }
 
-// copyList reads no further than the list was long, so that it ends however fast that grows.
+// copyList reads only up to the list's initial length, so that it terminates however fast the list
+// grows.
 func (d *draft) copyList() error {
 	for from := int64(0); from < d.of.length; from += d.count() {
 		r, err := d.from.ask("LRANGE", d.of.name, strconv.FormatInt(from, 10), strconv.FormatInt(from+d.count()-1, 10))

@@ -17,19 +17,19 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// Server says where one is, and who asks it.
+// Server holds the address of a server and the credentials for it.
 type Server struct {
 	Addr           string // host:port
 	TLS            bool
 	User, Password string
-	// Database is the path of its URL; empty if there is none.
+	// Database is the path of the URL, and may be empty.
 	Database string
 }
 
-// String has no password.
+// String returns the address without the password.
 func (s Server) String() string { return s.Addr }
 
-// errAddress does not repeat the address, in which a password may be anywhere.
+// errAddress does not quote the address, because any part of it could be a password.
 var errAddress = errors.New("want HOST:PORT, or redis://USER:PASSWORD@HOST:PORT/DATABASE (rediss:// for TLS) " +
 	"with special characters written as %XX")
 
@@ -48,27 +48,27 @@ func ParseServer(address string, usualPort int) (Server, error) {
 		s.Addr = net.JoinHostPort(u.Hostname(), strconv.Itoa(usualPort))
 	}
 	var hasPassword bool
-	if s.Password, hasPassword = u.User.Password(); !hasPassword { // as redis-cli reads it
+	if s.Password, hasPassword = u.User.Password(); !hasPassword { // Like redis-cli, treat a single value as the password.
 		s.User, s.Password = "", s.User
 	}
 	return s, nil
 }
 
-// patience ends the wait for a server that neither takes nor sends anything.
+// ioTimeout limits the wait for a server that neither reads nor sends anything.
 const patience = 2 * time.Minute
 
-// conn speaks RESP2.
+// conn is a RESP2 connection.
 type conn struct {
 	server Server
 	socket net.Conn
 	in     *bufio.Reader
 	stop   func() bool
-	room   int64 // bytes that the replies of the pipeline may yet take
+	room   int64 // remaining byte budget for the current pipeline's replies
 }
 
 type command = []string
 
-// reply is a string, an integer, an array, or with text an error.
+// reply is a string, an integer, an array, or an error with its message in text.
 type reply struct {
 	kind  byte // as in resp.Token
 	text  string
@@ -76,7 +76,7 @@ type reply struct {
 	items []reply
 }
 
-// refusal is an error reply, or another reason that concerns one key only.
+// refusal is an error reply, or another error that affects only one key.
 type refusal string
 
 func (r refusal) Error() string { return string(r) }
@@ -100,7 +100,7 @@ func firstError(replies []reply) error {
 	return nil
 }
 
-// at returns an item of an array; a null if there is none.
+// at returns an item of an array, or a null reply if i is out of range.
 func (r reply) at(i int) reply {
 	if i < len(r.items) {
 		return r.items[i]
@@ -108,7 +108,7 @@ func (r reply) at(i int) reply {
 	return reply{kind: '_'}
 }
 
-// field returns what follows a name in an array of names and values.
+// field returns the value for name in an array of alternating names and values.
 func (r reply) field(name string) reply {
 	for i := 0; i < len(r.items); i += 2 {
 		if r.items[i].text == name {
@@ -126,7 +126,7 @@ func (r reply) texts() []string {
 	return all
 }
 
-// dial connects and logs in. The connection ends with ctx.
+// dial connects and logs in. The connection is closed when ctx ends.
 func dial(ctx context.Context, s Server) (*conn, error) {
 	dialer := &net.Dialer{Timeout: 10 * time.Second}
 	connect := dialer.DialContext
@@ -147,7 +147,7 @@ func dial(ctx context.Context, s Server) (*conn, error) {
 	if _, err := c.ask(hello...); err != nil {
 		c.close()
 		text := err.Error()
-		if s.Password != "" { // a server that does not know AUTH repeats its arguments
+		if s.Password != "" { // A server that does not know AUTH echoes its arguments.
 			text, _, _ = strings.Cut(text, ", with args")
 		}
 		return nil, fmt.Errorf("log in at %s: %s", s, text)
@@ -160,7 +160,7 @@ func (c *conn) close() {
 	c.socket.Close()
 }
 
-// ask returns the reply to one command, and an error reply as a refusal.
+// ask sends one command and returns its reply. An error reply is returned as a refusal.
 func (c *conn) ask(args ...string) (reply, error) {
 	replies, err := c.pipeline([]command{args})
 	if err != nil {
@@ -169,7 +169,8 @@ func (c *conn) ask(args ...string) (reply, error) {
 	return replies[0], replies[0].err()
 }
 
-// pipeline returns a reply for each command. After an error the connection is of no use.
+// pipeline sends the commands and returns one reply for each. After an error, the connection is
+// unusable.
 func (c *conn) pipeline(commands []command) ([]reply, error) {
 	var w resp.Writer
 	for _, args := range commands {
@@ -180,7 +181,7 @@ func (c *conn) pipeline(commands []command) ([]reply, error) {
 	}
 	c.socket.SetDeadline(time.Now().Add(patience))
 	written := make(chan error, 1)
-	go func() { // a server may stop reading until its replies are taken
+	go func() { // Write concurrently, because a server may stop reading until its replies are read.
 		_, err := c.socket.Write(w.Buf)
 		written <- err
 	}()
@@ -200,7 +201,8 @@ func (c *conn) pipeline(commands []command) ([]reply, error) {
 	return nil, fmt.Errorf("talk to %s: %w", c.server, err)
 }
 
-// maxReplies bounds the memory of those to one pipeline, which asks for far less. Each counts replySize beside its text.
+// maxReplies limits the memory for the replies to one pipeline, which normally need far less. Each
+// reply counts as replySize plus the length of its text.
 const (
 	maxReplies = 1 << 30
 	replySize  = 256
@@ -211,7 +213,7 @@ var (
 	errEndless = fmt.Errorf("its answer takes more than %d MiB", maxReplies>>20)
 )
 
-// read returns a string that no keyspace could hold as an error reply.
+// read reads one reply. It converts a string that is too large for a keyspace to an error reply.
 func (c *conn) read(depth int) (r reply, err error) {
 	line, err := c.in.ReadSlice('\n')
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// entryID is that of an entry of a stream.
+// entryID is the ID of a stream entry.
 type entryID struct{ time, sequence uint64 }
 
 func parseID(s string) (id entryID) {
@@ -25,7 +25,7 @@ func (id entryID) compare(other entryID) int {
 	return cmp.Or(cmp.Compare(id.time, other.time), cmp.Compare(id.sequence, other.sequence))
 }
 
-// next returns the one behind it, which is 0-0 for the last of all.
+// next returns the following ID. The largest ID wraps around to 0-0.
 func (id entryID) next() entryID {
 	if id.sequence == math.MaxUint64 {
 		return entryID{time: id.time + 1}
@@ -33,7 +33,8 @@ func (id entryID) next() entryID {
 	return entryID{id.time, id.sequence + 1}
 }
 
-// copyStream reads the groups first, so that they name no entry behind the last that is copied.
+// copyStream reads the consumer groups first, so that they cannot refer to an entry after the last
+// one copied.
 func (d *draft) copyStream() error {
 	groups, pending, err := d.readGroups()
 	if err != nil {
@@ -58,7 +59,8 @@ func (d *draft) copyStream() error {
 	return d.write(slices.Concat(groups, removals, []command{setID})...)
 }
 
-// readGroups returns the commands that make the groups, and the IDs that are pending in any, in order.
+// readGroups returns the commands that recreate the consumer groups, and the sorted IDs that are
+// pending in any group.
 func (d *draft) readGroups() (commands []command, pending []entryID, err error) {
 	groups, err := d.from.ask("XINFO", "GROUPS", d.of.name)
 	if err != nil {
@@ -98,13 +100,14 @@ func (d *draft) readGroups() (commands []command, pending []entryID, err error) 
 	return commands, slices.Compact(pending), nil
 }
 
-// copyEntries copies those up to last. Only entries that exist can be claimed, so those that are pending
-// but removed get a stand-in; it returns the commands that remove these.
+// copyEntries copies the entries up to last. XCLAIM works only on existing entries, so a
+// placeholder is added for each entry that is pending but deleted. copyEntries returns the commands
+// that remove the placeholders.
 func (d *draft) copyEntries(last string, pending []entryID) (removals []command, err error) {
 	copied := 0
 	standIn := func() error {
 		id := pending[0].String()
-		if pending = pending[1:]; copied > 0 { // the others are trimmed, which leaves no trace
+		if pending = pending[1:]; copied > 0 { // Leading placeholders are removed by XTRIM, which leaves no trace.
 			removals = append(removals, command{"XDEL", d.name, id})
 		}
 		return d.write(command{"XADD", d.name, id, "", ""})
