@@ -1,6 +1,6 @@
-// Package shell is `nodedb sql`: it sends statements over PostgreSQL's protocol
-// and prints what comes back, aligned as psql does, as CSV or as JSON.
+// Package shell implements `nodedb sql`. It sends statements over the PostgreSQL protocol and
+// prints the results in psql's aligned format, as CSV or as JSON.
 //
-// It is a client like any other, and works with any server that speaks the
-// protocol. A Shell belongs to one goroutine.
+// The shell is an ordinary client and works with any server that speaks the protocol. A Shell is
+// not safe for concurrent use.
 package shell

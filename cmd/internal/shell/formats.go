@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// Format is how results are printed.
+// Format is an output format for results.
 type Format string
 
-// The formats.
+// These are the output formats.
 const (
 	Aligned Format = "aligned"
 	CSV     Format = "csv"
@@ -28,8 +28,8 @@ func ParseFormat(s string) (Format, error) {
 	return "", fmt.Errorf("output format %q: want aligned, csv or json", s)
 }
 
-// writeCSV prints t with a header (RFC 4180, lines end in \n). NULL is nothing,
-// the empty string is "".
+// writeCSV prints t with a header row, as in RFC 4180 but with \n line endings. NULL is an empty
+// field, and the empty string is "".
 func (t *table) writeCSV(w io.Writer) error {
 	b := bufio.NewWriter(w)
 	for i, c := range t.columns {
@@ -66,8 +66,8 @@ func writeCSVField(b *bufio.Writer, s string) {
 	b.WriteByte('"')
 }
 
-// writeJSON prints t as an array of objects, one a line. Numbers, booleans and
-// JSON stay what they are; all else is text.
+// writeJSON prints t as an array of objects, one per line. Numbers, booleans and JSON keep their
+// types, and all other values become strings.
 func (t *table) writeJSON(w io.Writer) error {
 	names := make([][]byte, len(t.columns))
 	for i, c := range t.columns {
@@ -108,7 +108,7 @@ func (c column) json(cell []byte) []byte {
 		}
 		return []byte("false")
 	case 20, 21, 23, 26, 700, 701, 1700, 114, 3802: // numbers, json, jsonb
-		if json.Valid(cell) { // NaN and Infinity are not
+		if json.Valid(cell) { // NaN and Infinity are not valid JSON.
 			var out bytes.Buffer
 			if json.Compact(&out, cell) == nil {
 				return out.Bytes()
@@ -123,7 +123,7 @@ func jsonString(s string) []byte {
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(s); err != nil {
-		return []byte(`""`) // cannot be: a string always encodes
+		return []byte(`""`) // unreachable, because a string always encodes
 	}
 	return bytes.TrimRight(b.Bytes(), "\n")
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/reeflective/readline"
 )
 
-// Interactive reads statements from the terminal until the user leaves. What
-// fails is reported, and the shell goes on.
+// Interactive reads statements from the terminal until the user quits. It reports errors and
+// continues.
 func (s *Shell) Interactive(ctx context.Context) error {
 	rl := readline.NewShell()
 	rl.Prompt.Primary(func() string { return s.prompt("=") })
@@ -81,7 +81,7 @@ func (s *Shell) line(ctx context.Context, line string) (quit bool) {
 	}
 }
 
-// complete tells whether Enter sends the line, or begins a new one.
+// complete reports whether Enter should submit the input instead of starting a new line.
 func complete(line string) bool {
 	text := strings.TrimSpace(line)
 	if blank(text) || strings.HasPrefix(text, `\`) {
@@ -102,7 +102,7 @@ func complete(line string) bool {
 	}
 }
 
-// prompt is psql's: database, status of the transaction, # for superusers.
+// prompt returns a prompt like psql's: the database, the transaction status, and # for superusers.
 func (s *Shell) prompt(mark string) string {
 	status := ""
 	if !s.conn.IsClosed() {
@@ -115,7 +115,7 @@ func (s *Shell) prompt(mark string) string {
 	return s.config.Database + mark + status + end + " "
 }
 
-// reconnect opens the connection anew after it was lost.
+// reconnect opens a new connection after the old one was lost.
 func (s *Shell) reconnect(ctx context.Context) bool {
 	conn, err := pgconn.ConnectConfig(ctx, s.config)
 	if err != nil {
@@ -127,8 +127,8 @@ func (s *Shell) reconnect(ctx context.Context) bool {
 	return true
 }
 
-// historyFile returns where statements are remembered, empty for nowhere. The
-// file is its owner's alone: statements may hold secrets.
+// historyFile returns the path of the history file, or "" if there is none. Only the owner can read
+// the file, because statements may contain secrets.
 func historyFile() string {
 	file := os.Getenv("NODEDB_HISTORY")
 	if file == "" {

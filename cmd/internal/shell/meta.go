@@ -37,7 +37,7 @@ FROM pg_catalog.pg_index i JOIN pg_catalog.pg_class c ON c.oid = i.indexrelid
 WHERE i.indrelid = %s::regclass
 ORDER BY i.indisprimary DESC, c.relname`
 
-// meta carries out a backslash command.
+// meta executes a backslash command.
 func (s *Shell) meta(ctx context.Context, line string) (quit bool, err error) {
 	f := strings.Fields(line)
 	name, arg := f[0], ""

@@ -26,8 +26,7 @@ type Shell struct {
 	timing bool
 }
 
-// cancelWait is how long a cancelled statement may take to end before the
-// connection is given up.
+// cancelWait is how long a canceled statement may take to end before the connection is closed.
 const cancelWait = 10 * time.Second
 
 // Connect opens the connection; dsn is a URL or a string of keywords. Results go
@@ -56,8 +55,7 @@ func Connect(ctx context.Context, dsn string, format Format, out, errs io.Writer
 // Close closes the connection.
 func (s *Shell) Close(ctx context.Context) error { return s.conn.Close(ctx) }
 
-// Run runs the statements of text one after the other, each by itself, and stops
-// at the first that fails.
+// Run executes the statements in text one at a time, and stops at the first error.
 func (s *Shell) Run(ctx context.Context, text io.Reader) error {
 	var split splitter
 	in := bufio.NewReader(text)
@@ -92,7 +90,7 @@ func (s *Shell) Run(ctx context.Context, text io.Reader) error {
 	return nil
 }
 
-// Exec sends text as it is: several statements in it are one transaction.
+// Exec sends text as one query, so several statements in it run in one transaction.
 func (s *Shell) Exec(ctx context.Context, text string) error {
 	if strings.HasPrefix(strings.TrimSpace(text), `\`) {
 		_, err := s.meta(ctx, strings.TrimSpace(text))
@@ -106,8 +104,8 @@ var (
 	copyOut = regexp.MustCompile(`(?is)^\s*copy\b.*\bto\s+stdout\b`)
 )
 
-// statement runs one statement and prints what it yields. The data of COPY FROM
-// STDIN is read from in, up to a line with \. or the end.
+// statement runs one statement and prints its results. The data for COPY FROM STDIN is read from
+// in, up to a line with \. or the end of the input.
 func (s *Shell) statement(ctx context.Context, sql string, in *bufio.Reader) error {
 	if blank(sql) {
 		return nil
@@ -187,7 +185,7 @@ func (s *Shell) print(r *pgconn.ResultReader, title string) error {
 	return nil
 }
 
-// tag prints a command tag, where people look.
+// tag prints a command tag, but only in the aligned format, which is meant for people.
 func (s *Shell) tag(tag string) {
 	if s.format == Aligned && tag != "" {
 		fmt.Fprintln(s.out, tag)
@@ -211,8 +209,7 @@ func (e *statementError) Error() string {
 // Unwrap returns the cause.
 func (e *statementError) Unwrap() error { return e.cause }
 
-// Report prints err as psql does: with the line of the statement that it points
-// to.
+// Report prints err as psql does, including the line of the statement that the error refers to.
 func (s *Shell) Report(err error) {
 	var st *statementError
 	sql := ""
@@ -241,8 +238,8 @@ func (s *Shell) report(severity string, e *pgconn.PgError, sql string) {
 	}
 }
 
-// lineAt returns the line in which the 1-based character position lies, its
-// number from 1, and how many columns stand before the position.
+// lineAt returns the line that contains the 1-based character position, its 1-based number, and the
+// display width of the text before the position.
 func lineAt(sql string, position int) (line string, number, column int) {
 	runes := []rune(sql)
 	at := min(position-1, len(runes))
@@ -258,19 +255,19 @@ func lineAt(sql string, position int) (line string, number, column int) {
 	for end < len(runes) && runes[end] != '\n' {
 		end++
 	}
-	// Tabs would move the caret.
+	// Tabs would misalign the caret.
 	clean := func(rs []rune) string { return strings.ReplaceAll(string(rs), "\t", " ") }
 	return clean(runes[start:end]), number, width(clean(runes[start:at]))
 }
 
-// copyReader reads the data of COPY up to a line that is \. alone.
+// copyReader reads COPY data up to a line that contains only \.
 type copyReader struct {
 	in   *bufio.Reader
 	line []byte
 	done bool
 }
 
-// Read returns whole lines' bytes.
+// Read implements io.Reader. It consumes its input one line at a time.
 func (c *copyReader) Read(p []byte) (int, error) {
 	for len(c.line) == 0 {
 		if c.done {

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// server answers as the functions say, over real connections: statements by
-// text, in answers.
+// server is a fake PostgreSQL server on a real socket. It looks up the response to each statement
+// in answers.
 type server struct {
 	addr    string
 	answers map[string][]pgproto3.BackendMessage

@@ -2,16 +2,14 @@ package shell
 
 import "strings"
 
-// splitter cuts statements off a text that arrives piece by piece. It knows SQL
-// only as far as it must to tell a semicolon that ends a statement from one that
-// does not: quotes, dollar quotes, comments, parentheses.
+// splitter splits incrementally arriving text into statements. It understands only enough SQL to
+// recognize the semicolons that end a statement: quotes, dollar quotes, comments and parentheses.
 type splitter struct{ buf string }
 
 // add appends text.
 func (s *splitter) add(text string) { s.buf += text }
 
-// next returns the next statement without its semicolon; false if it is not
-// complete.
+// next returns the next statement without its semicolon, or false if no statement is complete.
 func (s *splitter) next() (string, bool) {
 	end, ok := scan(s.buf)
 	if !ok {
@@ -22,15 +20,15 @@ func (s *splitter) next() (string, bool) {
 	return strings.TrimSpace(stmt[lead(stmt):]), true
 }
 
-// rest returns what is left at the end of the text.
+// rest returns the unterminated text that remains at the end of the input.
 func (s *splitter) rest() string {
 	rest := s.buf[lead(s.buf):]
 	s.buf = ""
 	return strings.TrimSpace(rest)
 }
 
-// scan returns where the first statement of s ends: at a semicolon outside of
-// everything.
+// scan returns the position of the first semicolon in s that is outside quotes, comments and
+// parentheses.
 func scan(s string) (end int, ok bool) {
 	parens := 0
 	for i := 0; i < len(s); {
@@ -60,7 +58,7 @@ func scan(s string) (end int, ok bool) {
 	return 0, false
 }
 
-// escaped reports whether the string that begins at i is an E” string.
+// escaped reports whether the string literal that begins at i has the escape prefix E.
 func escaped(s string, i int) bool {
 	return i > 0 && (s[i-1] == 'e' || s[i-1] == 'E') && (i == 1 || !word(s[i-2]))
 }
@@ -69,8 +67,8 @@ func word(c byte) bool {
 	return c == '_' || c == '$' || c >= 0x80 || c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z'
 }
 
-// The skip functions return the position behind what begins at i, or len(s)
-// where it does not end.
+// The skip functions return the position after the construct that begins at i, or len(s) if it is
+// unterminated.
 
 func skipQuoted(s string, i int, backslash bool) int {
 	quote := s[i]
@@ -135,7 +133,7 @@ func skipComment(s string, i int) int {
 // blank reports whether s holds nothing but space and comments.
 func blank(s string) bool { return lead(s) == len(s) }
 
-// lead returns how many bytes of space and comments s begins with.
+// lead returns the length of the whitespace and comments at the start of s.
 func lead(s string) int {
 	for i := 0; i < len(s); {
 		switch {

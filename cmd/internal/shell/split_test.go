@@ -32,7 +32,7 @@ func TestStatementsAreCutAtTheirSemicolons(t *testing.T) {
 		{"an empty one", ";;", []string{"", ""}, ""},
 	} {
 		t.Run(tc.about, func(t *testing.T) {
-			// Whole, and byte by byte: pieces may end anywhere.
+			// Feed the text both whole and byte by byte, because input may be split anywhere.
 			for _, pieces := range [][]string{{tc.text}, strings.Split(tc.text, "")} {
 				var s splitter
 				var got []string

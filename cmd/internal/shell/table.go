@@ -9,7 +9,7 @@ import (
 	"github.com/rivo/uniseg"
 )
 
-// table is a result as it is printed: every cell as text, nil is NULL.
+// table is a result to be printed. Every cell is text, and nil means NULL.
 type table struct {
 	columns []column
 	rows    [][][]byte
@@ -20,7 +20,7 @@ type column struct {
 	oid  uint32
 }
 
-// rightAligned reports whether psql would put values of the type at the right.
+// rightAligned reports whether psql right-aligns values of the column's type.
 func (c column) rightAligned() bool {
 	switch c.oid {
 	case 20, 21, 23, 26, 28, 29, 700, 701, 790, 1700:
@@ -83,7 +83,7 @@ func (t *table) writeAligned(w io.Writer, title string) error {
 	return err
 }
 
-// alignNames prints the columns' names, each in the middle.
+// alignNames prints the centered column names.
 func alignNames(b *strings.Builder, names [][]string, widths []int) {
 	height := 1
 	for _, name := range names {
@@ -108,8 +108,8 @@ func alignNames(b *strings.Builder, names [][]string, widths []int) {
 	}
 }
 
-// alignRow prints one row, on as many lines as its tallest cell has; a + marks a
-// cell that goes on.
+// alignRow prints one row, using as many lines as its tallest cell needs. A + marks a cell that
+// continues on the next line.
 func (t *table) alignRow(b *strings.Builder, row [][]string, widths []int) {
 	height := 1
 	for _, cell := range row {
@@ -148,16 +148,15 @@ func (t *table) alignRow(b *strings.Builder, row [][]string, widths []int) {
 
 func width(s string) int { return uniseg.StringWidth(s) }
 
-// Line returns s on one line, with control characters in a form that does a terminal no
-// harm: what others chose cannot pass for more lines than one.
+// Line returns s as one line with control characters escaped, so that untrusted text cannot forge
+// further lines or control the terminal.
 func Line(s string) string { return strings.Join(visible(s), `\n`) }
 
-// Message returns s with its lines below each other, indented so that none passes for
-// something else than the rest of a message.
+// Message escapes control characters in s and indents every line after the first, so that those
+// lines cannot be mistaken for separate messages.
 func Message(s string) string { return strings.Join(visible(s), "\n        ") }
 
-// visible returns s by lines, with control characters in a form that does a
-// terminal no harm.
+// visible splits s into lines and escapes control characters that could affect a terminal.
 func visible(s string) []string {
 	clean := true
 	for i := 0; i < len(s); i++ {
