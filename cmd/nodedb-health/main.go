@@ -1,13 +1,13 @@
-// Command nodedb-health ends with exit code 0 if the process of its container is ready,
-// and else with 1. It asks what nodedb health asks, by system calls alone: Docker starts a
-// probe every few seconds in every container, and one that loads the database's program,
-// or the packages for HTTP, costs more than the processes that it watches.
+// Command nodedb-health exits with code 0 if the NodeDB process in its container is ready, and with
+// 1 otherwise. It sends the same request as nodedb health, but uses only system calls. Docker
+// starts a probe every few seconds in every container, and a probe that loads the database binary
+// or the HTTP packages would cost more than the processes that it watches.
 //
-// With --live it asks only whether the process runs and its startup has not failed. Use that
-// wherever a failed probe restarts the container: a process without a metadata quorum is not
-// ready, but restarting it does not help.
+// With --live it checks only that the process runs and its startup has not failed. Use that
+// wherever a failed probe restarts the container: a process without a metadata quorum is not ready,
+// but restarting it does not help.
 //
-// It gives up by itself, so that probes do not pile up where the processor is busy.
+// The command times out by itself, so that probes do not pile up when the CPU is busy.
 package main
 
 import (
@@ -18,10 +18,10 @@ import (
 	"syscall"
 )
 
-// defaults are the ports of health and metrics of the four services.
+// defaults lists the default health and metrics ports of the four services.
 var defaults = []uint16{7402, 7502, 7602, 7702}
 
-// patience is how long each step may take, in seconds. Docker's own timeout is longer.
+// stepTimeout is the time limit for each step, in seconds. Docker's own timeout is longer.
 const patience = 5
 
 func main() {
@@ -43,7 +43,8 @@ func endpoint(args []string) (path string, ok bool) {
 	return "/startupz", len(args) == 1 && args[0] == "--live"
 }
 
-// probe asks at the address of the setting, or whichever default one answers.
+// probe requests path from the address in setting or, if that is empty, from the first default
+// address that accepts the connection.
 func probe(setting, path string) (answer string, ready bool) {
 	addrs, ok := addresses(setting)
 	if !ok {
@@ -63,7 +64,8 @@ func probe(setting, path string) (answer string, ready bool) {
 	return "nobody listens for health checks", false
 }
 
-// addresses returns where to ask. An address to listen on, such as :7402, is this machine.
+// addresses returns the addresses to probe. A wildcard listen address, such as :7402, means this
+// machine.
 func addresses(setting string) (addrs []netip.AddrPort, ok bool) {
 	local := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	if setting == "" {
@@ -95,7 +97,7 @@ func ask(addr netip.AddrPort, path string) ([]byte, error) {
 		return nil, err
 	}
 	defer syscall.Close(fd)
-	for _, wait := range []int{syscall.SO_SNDTIMEO, syscall.SO_RCVTIMEO} { // the first one is for connect, too
+	for _, wait := range []int{syscall.SO_SNDTIMEO, syscall.SO_RCVTIMEO} { // SO_SNDTIMEO also applies to connect.
 		if err := syscall.SetsockoptTimeval(fd, syscall.SOL_SOCKET, wait, &syscall.Timeval{Sec: patience}); err != nil {
 			return nil, err
 		}
@@ -106,7 +108,7 @@ func ask(addr netip.AddrPort, path string) ([]byte, error) {
 	if _, err := syscall.Write(fd, []byte("GET "+path+" HTTP/1.0\r\n\r\n")); err != nil {
 		return nil, err
 	}
-	reply := make([]byte, 4096) // as much as Docker keeps
+	reply := make([]byte, 4096) // Docker keeps only this much output.
 	n := 0
 	for n < len(reply) {
 		more, err := syscall.Read(fd, reply[n:])
