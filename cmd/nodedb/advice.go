@@ -16,8 +16,7 @@ import (
 	"nodedb.internal/services/process"
 )
 
-// advised is an error with what to do about it on a line of its own. The exit
-// code stays that of the cause.
+// advised is an error followed by a line of advice. The exit code is still determined by the cause.
 type advised struct {
 	cause  error
 	advice string
@@ -28,8 +27,8 @@ func (e *advised) Error() string { return e.cause.Error() + "\n" + e.advice }
 // Unwrap returns the cause.
 func (e *advised) Unwrap() error { return e.cause }
 
-// foreign is an error with words of another process. Those after its first line are
-// indented, so that they do not pass for this program's own.
+// remoteError wraps an error that contains text from another process. Lines after the first are
+// indented, so that they cannot be mistaken for this program's own output.
 type foreign struct{ cause error }
 
 func (e foreign) Error() string { return shell.Message(e.cause.Error()) }
@@ -37,14 +36,14 @@ func (e foreign) Error() string { return shell.Message(e.cause.Error()) }
 // Unwrap returns the cause.
 func (e foreign) Unwrap() error { return e.cause }
 
-// adviseStart says what to do about a start that failed.
+// adviseStart adds advice to a startup error.
 func adviseStart(err error, dir string) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &advised{err, "Another process has this address, perhaps a NodeDB that still runs. Choose others with --listen and --metrics (empty: none). " +
 			"One on port 6432 also has 6433, 6480 and 6381, unless --native-addr, --http-addr and --resp-addr say otherwise."}
 	case errors.Is(err, process.ErrLocked):
-		return err // it says so itself
+		return err // The error already contains advice.
 	case errors.Is(err, process.ErrForeign):
 		return adviseDamage(err, dir)
 	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS), errors.Is(err, syscall.ENOTDIR):
@@ -55,7 +54,7 @@ func adviseStart(err error, dir string) error {
 	return adviseDamage(err, dir)
 }
 
-// adviseDamage says what to do where a start, of whichever service, found damage.
+// adviseDamage adds advice if the startup of any service found corrupt data.
 func adviseDamage(err error, dir string) error {
 	if errors.Is(err, process.ErrForeign) {
 		if lost := lostIdentity(dir); lost != "" {
@@ -68,8 +67,9 @@ func adviseDamage(err error, dir string) error {
 	return &advised{err, fmt.Sprintf("Nothing was changed. `nodedb log check %s` lists all damage; restore the directory from a copy.", shellWord(dir))}
 }
 
-// lostIdentity returns the path of the identity that a data directory in use lacks, or one
-// of those that processes share (--data-claim); "" if there is none.
+// lostIdentity returns the path of the identity file that is missing from a previously used data
+// directory, or from one of its subdirectories (see --data-claim). It returns "" if none is
+// missing.
 func lostIdentity(dir string) string {
 	for _, pattern := range []string{"", "*"} {
 		marks, err := filepath.Glob(filepath.Join(globEscape(dir), pattern, "*.exists"))
@@ -86,7 +86,7 @@ func lostIdentity(dir string) string {
 	return ""
 }
 
-// adviseConnect says what to do about a connection that failed.
+// adviseConnect adds advice to a connection error.
 func adviseConnect(err error, dir string) error {
 	var server *pgconn.PgError
 	err = foreign{err}
@@ -101,8 +101,7 @@ func adviseConnect(err error, dir string) error {
 	return err
 }
 
-// adviseUsage makes cobra's complaints about words that it does not know usage
-// errors.
+// adviseUsage converts cobra's "unknown command" errors to usage errors.
 func adviseUsage(err error) error {
 	if err != nil && strings.HasPrefix(err.Error(), "unknown command") {
 		return &process.UsageError{Cause: &advised{err, "`nodedb --help` lists the commands, `nodedb COMMAND --help` what each takes."}}

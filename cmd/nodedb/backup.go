@@ -134,7 +134,8 @@ func backupCheckCommand(endpoint *string) *cobra.Command {
 	return cmd
 }
 
-// interruptible returns the context of a command that ends in order when it is interrupted.
+// interruptible returns a context that SIGINT and SIGTERM cancel, so that the command can stop
+// cleanly.
 func interruptible(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 	ctx := cmd.Context()
 	if ctx == nil {
@@ -143,8 +144,8 @@ func interruptible(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 }
 
-// onePlace sees to it that a command has one argument, which is not empty: that would be the
-// directory in which it runs.
+// onePlace requires exactly one argument, the backup location. It rejects an empty argument, which
+// would mean the current directory.
 func onePlace(_ *cobra.Command, args []string) error {
 	if len(args) != 1 || args[0] == "" {
 		return errors.New("want one place for backups: a directory, or s3://BUCKET/PREFIX")
@@ -152,7 +153,7 @@ func onePlace(_ *cobra.Command, args []string) error {
 	return nil
 }
 
-// none says that there is no backup at a place.
+// none returns the error for a location that holds no backup.
 func none(place string) error {
 	return &advised{fmt.Errorf("there is no backup in %s", place), "One that was interrupted is none: run `nodedb backup` again."}
 }
@@ -196,7 +197,7 @@ func restoreCommand() *cobra.Command {
 	return cmd
 }
 
-// with connects, and says what to do about errors.
+// with connects to the database, calls f, and adds advice to any error.
 func (t *target) with(cmd *cobra.Command, f func(context.Context, *archive.Server) error) error {
 	ctx, stop := interruptible(cmd)
 	defer stop()
@@ -224,7 +225,7 @@ func (t *target) with(cmd *cobra.Command, f func(context.Context, *archive.Serve
 	return foreign{err}
 }
 
-// progress prints how far something is, now and then.
+// progress returns a callback that periodically prints the progress.
 func progress(out io.Writer) func(archive.Progress) {
 	const every = 5 * time.Second
 	last := time.Now()

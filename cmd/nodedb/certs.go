@@ -26,7 +26,7 @@ func certsCommand() *cobra.Command {
 	return cmd
 }
 
-// defaultCerts is where a cluster's certificates are, unless somebody says so.
+// defaultCerts is the default directory for a cluster's certificates.
 const defaultCerts = "certs"
 
 func certsInitCommand() *cobra.Command {

@@ -47,7 +47,7 @@ func TestCerts(t *testing.T) {
 	if secret := strings.TrimSpace(string(token)); strings.Contains(out, secret[strings.LastIndex(secret, ".")+1:]) {
 		t.Errorf("the token's secret is shown:\n%s", out)
 	}
-	// What other tools are given.
+	// Other tools can use the files as they are.
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "alice.crt"), filepath.Join(dir, "alice.key"))
 	if err != nil {
 		t.Fatal(err)
@@ -124,7 +124,7 @@ func TestHealth(t *testing.T) {
 	if out, errs, code := run(t, "health", "--live", "--addr", addr); code != 0 || out != "/startupz\n" {
 		t.Errorf("%q %q, exit code %d", out, errs, code)
 	}
-	// The setting of the process that is asked, and an address of all interfaces.
+	// The command also takes the address from NODEDB_METRICS, even if it is a wildcard address.
 	_, port, _ := strings.Cut(addr, ":")
 	ready = true
 	cmd := command(t, "health")

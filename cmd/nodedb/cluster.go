@@ -21,7 +21,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// operator is who asks a cluster, and how.
+// operator holds the connection and output options of the `nodedb cluster` commands.
 type operator struct {
 	addr, certs, ca, cert, key string
 	timeout                    time.Duration
@@ -81,7 +81,7 @@ func clusterCommand() *cobra.Command {
 	return cmd
 }
 
-// env returns an environment variable, or what stands for it.
+// env returns the value of an environment variable, or otherwise if it is empty.
 func env(name, otherwise string) string {
 	if v := os.Getenv(name); v != "" {
 		return v
@@ -89,7 +89,7 @@ func env(name, otherwise string) string {
 	return otherwise
 }
 
-// query is a command that only asks.
+// query returns a subcommand without arguments.
 func (o *operator) query(use, short string, f func(context.Context, *cobra.Command, *rpcclient.Control) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: usage(cobra.NoArgs),
@@ -98,7 +98,7 @@ func (o *operator) query(use, short string, f func(context.Context, *cobra.Comma
 	}
 }
 
-// action is a command that does something with what use names behind its first word.
+// action returns a subcommand with one argument, which the second word of use names.
 func (o *operator) action(use, short, example string, f func(context.Context, *cobra.Command, *rpcclient.Control, string) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Example: example,
@@ -163,7 +163,7 @@ func (o *operator) credentials() (credentials.TransportCredentials, error) {
 	return credentials.NewTLS(keys.Client(pki.Expect{Roles: []pki.Role{pki.Membership}}, "h2")), nil
 }
 
-// advise says what to do about an error.
+// advise adds advice to an error from the control interface.
 func (o *operator) advise(err error) error {
 	if err == nil {
 		return nil

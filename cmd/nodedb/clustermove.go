@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// progressEvery is how often a command asks how far what it began has come.
+// progressEvery is how often a command polls the progress of the operation that it started.
 const progressEvery = 500 * time.Millisecond
 
 func (o *operator) decommission() *cobra.Command {
@@ -39,7 +39,7 @@ func (o *operator) decommission() *cobra.Command {
 	return cmd
 }
 
-// progress tells how far a decommissioning has come, until it is done.
+// progress prints the progress of a decommissioning until it is done.
 func (o *operator) progress(cmd *cobra.Command, c *rpcclient.Control, node string, d *rpcclient.Decommissioning, detach bool) error {
 	ctx := cmd.Context()
 	if ctx == nil {
@@ -76,7 +76,7 @@ func (o *operator) progressLine(node string, d *rpcclient.Decommissioning) strin
 	case o.json:
 		b, err := json.Marshal(d)
 		if err != nil {
-			panic(err) // it is made of numbers
+			panic(err) // unreachable, because the value contains only numbers
 		}
 		return string(b)
 	case d.Done:
@@ -114,7 +114,7 @@ func (o *operator) moveReplica() *cobra.Command {
 	return cmd
 }
 
-// shardArg reads the number of a shard.
+// shardArg parses a shard ID.
 func shardArg(arg string) (uint32, error) {
 	id, err := strconv.ParseUint(arg, 10, 32)
 	if err != nil || id == 0 {

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// print writes v as JSON, or what table writes, in columns.
+// print writes v as JSON if --json is set. Otherwise it calls table to write aligned columns.
 func (o *operator) print(cmd *cobra.Command, v any, table func(*tabwriter.Writer)) error {
 	if o.json {
 		e := json.NewEncoder(cmd.OutOrStdout())
@@ -26,7 +26,7 @@ func (o *operator) print(cmd *cobra.Command, v any, table func(*tabwriter.Writer
 	return w.Flush()
 }
 
-// done says that something was done.
+// done prints the message for a completed action.
 func (o *operator) done(cmd *cobra.Command, what string) error {
 	if o.json {
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(map[string]string{"done": what})
@@ -35,8 +35,8 @@ func (o *operator) done(cmd *cobra.Command, what string) error {
 	return err
 }
 
-// row prints cells in columns. Names, addresses and reasons come from other processes: none
-// of them ends its cell.
+// row prints one table row. It escapes tabs and line breaks, because names, addresses and reasons
+// come from other processes.
 func row(w *tabwriter.Writer, cells ...any) {
 	for i, c := range cells {
 		if i > 0 {
@@ -47,7 +47,7 @@ func row(w *tabwriter.Writer, cells ...any) {
 	fmt.Fprintln(w)
 }
 
-// or returns s, or a dash where there is nothing.
+// or returns s, or a dash if s is empty.
 func or(s string) string {
 	if s == "" {
 		return "-"
@@ -150,8 +150,7 @@ func (o *operator) shards(ctx context.Context, cmd *cobra.Command, c *rpcclient.
 	})
 }
 
-// members prints the members of the cluster, with the part that they have in the
-// metadata group.
+// members prints the members of the cluster and their roles in the metadata group.
 func (o *operator) members(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 	view, err := c.View(ctx)
 	if err != nil {

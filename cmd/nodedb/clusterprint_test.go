@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Addresses and errors are what other processes say: they forge no rows, and do not talk to
-// the terminal.
+// Addresses and errors come from other processes, so they must not be able to forge rows or send
+// terminal escape sequences.
 func TestForeignWordsStayInTheirCell(t *testing.T) {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)

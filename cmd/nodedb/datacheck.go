@@ -19,14 +19,14 @@ import (
 	"nodedb.internal/storage-svc/storage"
 )
 
-// damage is a place in a data directory, logs aside, that a start would stumble over.
+// damage is a corrupt or missing file, other than a log, that would make startup fail.
 type damage struct {
 	File   string
-	Offset int64 // -1 if the file is missing, or nobody knows
+	Offset int64 // -1 if the file is missing or the offset is unknown
 	Reason string
 }
 
-// String names the place and the reason.
+// String formats the location and the reason.
 func (d damage) String() string {
 	if d.Offset < 0 {
 		return fmt.Sprintf("%s: %s", d.File, d.Reason)
@@ -34,8 +34,8 @@ func (d damage) String() string {
 	return fmt.Sprintf("%s, offset %d: %s", d.File, d.Offset, d.Reason)
 }
 
-// checkData reads what a data directory holds beside its logs, whose reports are by
-// directory.
+// checkData checks everything in a data directory except its logs. The logs map holds the reports
+// of the logs, keyed by directory.
 func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err error) {
 	found := func(file string, offset int64, reason string) { all = append(all, damage{file, offset, reason}) }
 	id, err := checkIdentity(dir, found)
@@ -71,8 +71,8 @@ func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err e
 	return all, nil
 }
 
-// checkIdentity returns the identity in a data directory, nil if there is none that can be
-// read. A directory of a later release is an error, and no damage.
+// checkIdentity returns the identity in a data directory, or nil if it is missing or unreadable. A
+// directory written by a later release causes an error but is not reported as corrupt.
 func checkIdentity(dir string, found func(string, int64, string)) (*process.Identity, error) {
 	path := filepath.Join(dir, "identity")
 	id, err := process.ReadIdentity(dir)
@@ -83,14 +83,14 @@ func checkIdentity(dir string, found func(string, int64, string)) (*process.Iden
 		return nil, err
 	case !errors.Is(err, fs.ErrNotExist):
 		found(path, 0, err.Error())
-	case lostIdentity(dir) == path: // before the first start is complete there may be none
+	case lostIdentity(dir) == path: // The file may be absent until the first start completes.
 		found(path, -1, "the file is missing")
 	}
 	return nil, nil
 }
 
-// hosts tells whether a process keeps data of a service: as its identity says, or, where it
-// has none, what there is.
+// hosts reports whether the data directory should hold data of a service. It decides by the
+// identity or, if there is none, by the files that exist.
 func hosts(dir string, id *process.Identity, service pki.Role, name string) bool {
 	if id != nil {
 		return id.Role == "" || id.Role.Hosts(service)
@@ -99,8 +99,8 @@ func hosts(dir string, id *process.Identity, service pki.Role, name string) bool
 	return err == nil && len(there) > 0
 }
 
-// fit compares up to where a state has come with the log that it is made of, as raftgroup
-// does at a start. Of a damaged log nothing is known.
+// fit checks that a state machine's applied index is consistent with its Raft log, as raftgroup
+// does at startup. It skips corrupt logs.
 func fit(log *raftlog.Report, group, applied uint64, found func(reason string)) {
 	if log == nil || len(log.Damage) > 0 {
 		return
@@ -111,8 +111,9 @@ func fit(log *raftlog.Report, group, applied uint64, found func(reason string)) 
 			g = &log.Groups[i]
 		}
 	}
-	// Of raftgroup's newest snapshot: up to where it reaches, and the state that it rests
-	// on, which waits in the file Spool if it was received and not taken over yet.
+	// This is the metadata of raftgroup's newest snapshot: the log index that it covers, and the
+	// index of the state that it is based on. If that state was received but not installed yet, it
+	// is in the file Spool.
 	var snapshot struct {
 		Index, FSMIndex uint64
 		Spool           string
@@ -136,7 +137,7 @@ func fit(log *raftlog.Report, group, applied uint64, found func(reason string)) 
 	}
 }
 
-// printDamage prints nothing if all is sound.
+// printDamage prints the corrupt files, or nothing if there are none.
 func printDamage(w io.Writer, dir string, all []damage, asJSON bool) error {
 	if len(all) == 0 {
 		return nil
@@ -155,9 +156,9 @@ func printDamage(w io.Writer, dir string, all []damage, asJSON bool) error {
 	return p.err
 }
 
-// lockUnchanged keeps starts away from a data directory, or from a log, as long as it is
-// read, and refuses one that is in use. It writes nothing: a copy may be on a disk that
-// cannot be written to.
+// lockUnchanged prevents a server from starting on a data directory while it is being read, and
+// fails if the directory or log is in use. It writes nothing, because a copy may be on a read-only
+// disk.
 func lockUnchanged(dir string) (unlock func(), err error) {
 	f, err := os.Open(filepath.Join(dir, "LOCK"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -166,7 +167,7 @@ func lockUnchanged(dir string) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	// A process locks its directory by flock, and its logs by fcntl.
+	// A server locks its data directory with flock, and its logs with fcntl.
 	other := syscall.Flock_t{Type: syscall.F_WRLCK}
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)
 	if err == nil {

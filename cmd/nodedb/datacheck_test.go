@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// makeData returns a directory with a few rows, after an orderly stop or a kill.
+// makeData returns a data directory with a few rows, after a clean shutdown or a kill.
 func makeData(t *testing.T, killed bool) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -53,7 +53,8 @@ func TestLogCheckFindsNothingInSoundData(t *testing.T) {
 	}
 }
 
-// Who is told of damage goes back to a copy, and loses what came after it.
+// Data from a later release must not be reported as corrupt. The operator would restore a copy and
+// lose the newer writes.
 func TestLogCheckTakesNewerDataForNoDamage(t *testing.T) {
 	dir := makeData(t, false)
 	if err := os.WriteFile(filepath.Join(dir, "identity"), []byte(`{"version":99}`), 0o600); err != nil {
@@ -64,7 +65,7 @@ func TestLogCheckTakesNewerDataForNoDamage(t *testing.T) {
 	}
 }
 
-// listing names the files below dir with their sizes and times.
+// listing lists the files below dir with their modification times and modes.
 func listing(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
@@ -83,10 +84,10 @@ func listing(t *testing.T, dir string) string {
 	return b.String()
 }
 
-// One byte of each kind of file, or the file, and the file is named.
+// For each kind of file, the check names the file when one byte is flipped or the file is removed.
 func TestLogCheckNamesWhatIsDamaged(t *testing.T) {
 	dir := makeData(t, false)
-	// with returns the newest file that has some text.
+	// with returns the newest file that matches pattern and contains text.
 	with := func(pattern, text string) string {
 		paths, err := filepath.Glob(filepath.Join(dir, pattern))
 		if err != nil {
@@ -106,7 +107,7 @@ func TestLogCheckNamesWhatIsDamaged(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name string
-		at   string // the flipped byte is the first one of this; "": it is a directory
+		at   string // the text whose first byte is flipped; "" for a directory
 	}{
 		{"identity", "n1"},
 		{"meta/catalog.db", `"name":"t"`},
@@ -156,7 +157,7 @@ func TestLogCheckNamesWhatIsDamaged(t *testing.T) {
 	}
 }
 
-// namesDamage tells whether a line about damage names path.
+// namesDamage reports whether a DAMAGED line mentions path.
 func namesDamage(out, path string) bool {
 	for line := range strings.Lines(out) {
 		if strings.Contains(line, "DAMAGED") && strings.Contains(line, path) {

@@ -63,10 +63,10 @@ func healthCommand() *cobra.Command {
 	return cmd
 }
 
-// healthEvery is how often --wait asks.
+// healthEvery is the polling interval of --wait.
 const healthEvery = 250 * time.Millisecond
 
-// askOneOf returns the answer of the first address where there is somebody.
+// askOneOf returns the response from the first address that is reachable.
 func askOneOf(ctx context.Context, addrs []string, path string, timeout time.Duration) (answer string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -79,8 +79,8 @@ func askOneOf(ctx context.Context, addrs []string, path string, timeout time.Dur
 	return answer, err
 }
 
-// healthAddrs returns where to ask: at the flag's address, or the setting's, or
-// at the defaults of all services.
+// healthAddrs returns the addresses to try: the flag's value, else the setting's value, else the
+// default addresses of all services.
 func healthAddrs(flag, setting string) ([]string, error) {
 	addr := flag
 	if addr == "" {
@@ -93,18 +93,18 @@ func healthAddrs(flag, setting string) ([]string, error) {
 	if err != nil {
 		return nil, &process.UsageError{Cause: fmt.Errorf("address %q: want host:port", addr)}
 	}
-	// An address to listen on, such as :7402 or [::]:7402, is this machine.
+	// A wildcard listen address, such as :7402 or [::]:7402, means this machine.
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
 	return []string{net.JoinHostPort(host, port)}, nil
 }
 
-// maxHealth is how much of an answer is shown, in bytes.
+// maxHealth is the maximum number of response bytes that are shown.
 const maxHealth = 16 << 10
 
-// askHealth returns the answer if it is a good one, and it as an error if it is
-// not.
+// askHealth returns the response body if the status is 200 OK. Otherwise it returns an error that
+// contains the body.
 func askHealth(ctx context.Context, url string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -117,7 +117,7 @@ func askHealth(ctx context.Context, url string) (string, error) {
 	if password != "" {
 		req.SetBasicAuth("nodedb", password)
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // no proxy: it is this machine
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // Bypass any proxy, because the process is usually local.
 	resp, err := client.Do(req)
 	if err != nil {
 		return "", fmt.Errorf("not healthy: %w", err)

@@ -19,7 +19,7 @@ import (
 func importCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import", Short: "Copy the data of another database",
-		// A stray word is not repeated: it may be an address with a password.
+		// The error does not quote an unexpected argument, which may be an address with a password.
 		Args: usage(func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return errors.New("want `nodedb import redis ADDRESS`")
@@ -120,10 +120,10 @@ func importRedis(cmd *cobra.Command, cfg redisimport.Config, allowPartial bool) 
 	return nil
 }
 
-// importProgressEvery is the least time between two lines of importProgress.
+// importProgressEvery is the minimum time between two progress lines.
 var importProgressEvery = 5 * time.Second
 
-// importProgress prints how far it is, now and then.
+// importProgress returns a callback that periodically prints the progress.
 func importProgress(out io.Writer) func(string, redisimport.Counts) {
 	last := time.Now()
 	return func(database string, so redisimport.Counts) {

@@ -10,7 +10,8 @@ import (
 	"nodedb.internal/services/testkit/redisdiff"
 )
 
-// keysAt logs in, and returns what gives the replies to commands, which semicolons part, in one line.
+// keysAt logs in and returns a function that runs semicolon-separated commands and returns their
+// replies on one line.
 func keysAt(t *testing.T, addr, password string) func(commands string) string {
 	t.Helper()
 	c, err := redisdiff.Dial(addr, []string{"AUTH", password})

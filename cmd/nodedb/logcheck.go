@@ -41,12 +41,12 @@ func logCommand() *cobra.Command {
 	return cmd
 }
 
-// damaged is the error of a check that found damage.
+// damaged is the error of a check that found corruption.
 type damaged struct{ count int }
 
 func (d damaged) Error() string { return fmt.Sprintf("the data is damaged in %d places", d.count) }
 
-// ExitCode is the one for damaged data.
+// ExitCode returns the exit code for corrupt data.
 func (damaged) ExitCode() int { return process.ExitCorrupted }
 
 func checkLogs(w io.Writer, dir string, asJSON bool) error {
@@ -101,17 +101,17 @@ func checkLogs(w io.Writer, dir string, asJSON bool) error {
 	return nil
 }
 
-// onlyFiles refuses a directory with pipes, sockets or devices in it: who opens one waits
-// for somebody at its other end.
+// onlyFiles rejects a directory that contains pipes, sockets or devices, because opening one could
+// block forever.
 func onlyFiles(dir string) error {
 	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		info, err := os.Stat(path) // what a link leads to
+		info, err := os.Stat(path) // Stat follows symbolic links.
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return nil // the check says what is missing
+			return nil // The check itself reports missing files.
 		case err != nil:
 			return err
 		case !info.IsDir() && !info.Mode().IsRegular():
@@ -121,8 +121,8 @@ func onlyFiles(dir string) error {
 	})
 }
 
-// findLogs returns the directories of logs in a data directory, or dir itself if it is one.
-// There is none in a data directory that has lost them.
+// findLogs returns the log directories in a data directory, or dir itself if it is a log directory.
+// The result is empty for a data directory that has lost its logs.
 func findLogs(dir string) ([]string, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func findLogs(dir string) ([]string, error) {
 	return logs, nil
 }
 
-// globEscape makes a pattern that matches s alone.
+// globEscape returns a glob pattern that matches only s.
 func globEscape(s string) string {
 	out := make([]byte, 0, len(s))
 	for i := 0; i < len(s); i++ {
@@ -191,7 +191,7 @@ func printReport(w io.Writer, dir string, r *raftlog.Report) error {
 	return p.err
 }
 
-// printer keeps the first error of writing.
+// printer writes lines and remembers the first write error.
 type printer struct {
 	w   io.Writer
 	err error

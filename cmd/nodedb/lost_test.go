@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// What a start needs and is gone is named, with what to do and the exit code of damage.
+// If a required file is missing, startup names it, gives advice, and exits with the code for
+// corrupt data.
 func TestLostFilesAreNamed(t *testing.T) {
 	dir := t.TempDir()
 	in := start(t, dir)
@@ -28,8 +29,8 @@ func TestLostFilesAreNamed(t *testing.T) {
 	start(t, dir).stop(t)
 }
 
-// A first start that is killed as soon as a file is there has lost nothing that the next
-// one would miss.
+// If the first start is killed right after it creates any of these files, the next start still
+// succeeds.
 func TestAKilledFirstStartIsRepeated(t *testing.T) {
 	for _, name := range []string{
 		"LOCK", "identity", "meta", "meta/log/state", "storage/log/state", "meta/catalog.db", "meta.exists",

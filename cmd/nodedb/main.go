@@ -1,21 +1,21 @@
-// Command nodedb runs the database, and talks to it.
+// Command nodedb is the NodeDB server and its command-line tools.
 //
-//	nodedb start       all services in one process
-//	nodedb sql         a shell for statements
-//	nodedb password    the password that the first start made up
-//	nodedb backup      all data as it is at one moment, to a directory or a bucket
-//	nodedb restore     a backup into an empty cluster
-//	nodedb import      the keys of a running Redis
-//	nodedb cluster     what a cluster is doing, and how it is operated
-//	nodedb audit       whether the audit log is as it was written
-//	nodedb certs       certificates with which processes trust each other
-//	nodedb health      whether a process is ready
-//	nodedb log check   what is in the logs, and what is damaged or missing
-//	nodedb swim-sim    simulations of the failure detector
-//	nodedb version
+//	nodedb start      run all services in one process
+//	nodedb sql        run SQL statements, interactively or from a file
+//	nodedb password   print the password that the first start generated
+//	nodedb backup     write a point-in-time backup to a directory or a bucket
+//	nodedb restore    restore a backup into an empty cluster
+//	nodedb import     copy the keys of a running Redis server
+//	nodedb cluster    inspect and operate a cluster
+//	nodedb audit      verify that the audit log is unmodified
+//	nodedb certs      create and show the cluster's certificates
+//	nodedb health     check whether a process is ready
+//	nodedb log check  check a data directory for corrupt or missing files
+//	nodedb swim-sim   simulate the failure detector
+//	nodedb version    print the version
 //
-// The services of a cluster run as nodedb membership-svc, storage-svc,
-// gateway-svc and frontend-svc.
+// To run the services as separate processes, use nodedb membership-svc, storage-svc, gateway-svc
+// and frontend-svc.
 package main
 
 import (
@@ -32,7 +32,7 @@ import (
 func main() {
 	err := adviseUsage(root().Execute())
 	var silent silentError
-	if errors.As(err, &silent) { // it has been reported already
+	if errors.As(err, &silent) { // The error has already been printed.
 		os.Exit(process.ExitCode(err))
 	}
 	process.Exit("nodedb", err)
@@ -41,8 +41,8 @@ func main() {
 // defaultDir is where `start` keeps its data, and where the other commands look.
 const defaultDir = "./nodedb-data"
 
-// dataDir is where commands look that do not start anything: NODEDB_DATA says it
-// to them too.
+// dataDir returns the default data directory for commands that do not start a server. Like the
+// server, they honor NODEDB_DATA.
 func dataDir() string {
 	if dir := os.Getenv("NODEDB_DATA"); dir != "" {
 		return dir
@@ -72,8 +72,8 @@ func root() *cobra.Command {
 	return cmd
 }
 
-// refuseStrangers has commands that are only a name for others refuse words that are none
-// of these: cobra would show the help, and call it a success.
+// refuseStrangers makes commands that only group subcommands reject an unknown subcommand. By
+// default, cobra would print the help and exit successfully.
 func refuseStrangers(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		refuseStrangers(sub)
@@ -97,7 +97,7 @@ func refuseStrangers(cmd *cobra.Command) {
 	}
 }
 
-// silentError ends the process with the exit code of its cause and says nothing.
+// silentError ends the process with the exit code of its cause, without printing a message.
 type silentError struct{ cause error }
 
 func (e silentError) Error() string { return e.cause.Error() }
@@ -105,8 +105,7 @@ func (e silentError) Error() string { return e.cause.Error() }
 // Unwrap returns the cause.
 func (e silentError) Unwrap() error { return e.cause }
 
-// usage wraps a check of arguments, so that its error ends with the exit code of
-// usage errors.
+// usage wraps an argument validator, so that its errors exit with the code for usage errors.
 func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// TestMain lets the test binary be nodedb.
+// TestMain lets the test binary act as the nodedb command.
 func TestMain(m *testing.M) {
 	if os.Getenv("NODEDB_TEST_MAIN") != "" {
 		importProgressEvery = 0
@@ -41,7 +41,7 @@ func command(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// run returns what nodedb prints, and its exit code.
+// run runs nodedb and returns its output and exit code.
 func run(t *testing.T, args ...string) (out, errs string, code int) {
 	t.Helper()
 	cmd := command(t, args...)
@@ -53,7 +53,7 @@ func run(t *testing.T, args ...string) (out, errs string, code int) {
 	return o.String(), e.String(), cmd.ProcessState.ExitCode()
 }
 
-// instance is a `nodedb start` that runs.
+// instance is a running `nodedb start` process.
 type instance struct {
 	cmd    *exec.Cmd
 	banner string // what it printed when it was ready
@@ -92,7 +92,7 @@ func start(t *testing.T, dir string, args ...string) *instance {
 	return nil
 }
 
-// stop ends it in order.
+// stop shuts the process down cleanly.
 func (in *instance) stop(t *testing.T) {
 	t.Helper()
 	in.cmd.Process.Signal(syscall.SIGTERM)
@@ -107,7 +107,7 @@ func TestTheFirstStartMakesAPassword(t *testing.T) {
 	if !strings.Contains(in.banner, "NodeDB is ready.\n  PGPASSWORD=$(cat '") || !strings.Contains(in.banner, "-U nodedb nodedb") {
 		t.Errorf("banner %q", in.banner)
 	}
-	// The line is for a shell: what it substitutes is the password.
+	// The banner contains a shell substitution that must yield the password.
 	out, errs, code := run(t, "password", "--data", dir)
 	if code != 0 || len(strings.TrimSpace(out)) < 20 {
 		t.Fatalf("password: %q %q, exit code %d", out, errs, code)
@@ -186,7 +186,7 @@ func TestLogCheckFindsDamage(t *testing.T) {
 		t.Errorf("as JSON: exit code %d, %s", code, out)
 	}
 	out, errs, code = run(t, "start", "--data", dir, "--listen", "127.0.0.1:0", "--metrics", "")
-	if strings.HasPrefix(errs, "time=") { // a slow disk is named as well
+	if strings.HasPrefix(errs, "time=") { // Skip a log line that warns about a slow disk.
 		_, errs, _ = strings.Cut(errs, "\n")
 	}
 	if code != 3 || !strings.Contains(errs, filepath.Base(segments[0])) || !strings.Contains(errs, "offset") || strings.Count(errs, "\n") != 2 {
@@ -211,8 +211,8 @@ func flip(t *testing.T, file string, offset int64) {
 	}
 }
 
-// twoWords finds words beside a flag that belong to its text: pflag takes what is in
-// back quotes for the name of the value.
+// twoWords matches a help line in which a flag's value name has several words. That happens by
+// accident because pflag uses back-quoted text in a description as the value name.
 var twoWords = regexp.MustCompile(`(?m)^ +(-\w, )?--\S+ \S+ \S.*$`)
 
 func TestMistakesEndWithAUsageCode(t *testing.T) {

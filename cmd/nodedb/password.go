@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// storedPassword returns the password that a first start made up: from the file that
-// NODEDB_PASSWORD_FILE names, which members may share, else from the data directory.
+// storedPassword returns the password that the first start generated. It reads the file that
+// NODEDB_PASSWORD_FILE names, which members may share, and falls back to the data directory.
 func storedPassword(dir string) (string, error) {
 	if file := os.Getenv("NODEDB_PASSWORD_FILE"); file != "" {
 		if b, err := os.ReadFile(file); !errors.Is(err, os.ErrNotExist) {

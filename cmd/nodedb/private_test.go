@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Whatever the umask says, and whoever made the directory, others see nothing of the data.
+// Other users cannot read the data, regardless of the umask and of who created the directory.
 func TestDataIsTheOwnersAlone(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -33,7 +33,7 @@ func TestDataIsTheOwnersAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Somebody else's directory stays as it is.
+	// A directory with unrelated files is left unchanged.
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), nil, 0o644); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestDataIsTheOwnersAlone(t *testing.T) {
 		t.Errorf("its mode has become %v, %v", info.Mode(), err)
 	}
 
-	// What others may write to may hold what they wrote.
+	// A directory that other users can write to is refused, because they may have planted files.
 	if err := os.Chmod(dir, 0o777); err != nil {
 		t.Fatal(err)
 	}

@@ -15,9 +15,9 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// TestAKillLosesNothingAcknowledged kills the real binary while clients insert,
-// and looks for every row that was acknowledged. kill -9 keeps the page cache:
-// what must be synced is shown elsewhere, over a filesystem that forgets.
+// TestAKillLosesNothingAcknowledged kills the real binary while clients insert rows, and then looks
+// for every acknowledged row. SIGKILL preserves the page cache, so other tests check syncing, using
+// a filesystem that drops unsynced writes.
 func TestAKillLosesNothingAcknowledged(t *testing.T) {
 	const rounds, clients = 3, 4
 	dir := filepath.Join(t.TempDir(), "data")
@@ -49,7 +49,7 @@ func TestAKillLosesNothingAcknowledged(t *testing.T) {
 				for i := 0; ; i++ {
 					id := (round*clients+c)*1_000_000 + i
 					if _, err := conn.Exec(t.Context(), "INSERT INTO t VALUES ($1, $2)", id, fmt.Sprint(id)); err != nil {
-						return // killed
+						return // The server was killed.
 					}
 					mu.Lock()
 					acknowledged[id] = true

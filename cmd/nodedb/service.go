@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/storage-svc/storage"
 )
 
-// serviceCommands run one service of a cluster each.
+// serviceCommands returns the commands that each run one service of a cluster.
 func serviceCommands() []*cobra.Command {
 	return []*cobra.Command{
 		serviceCommand(pki.Membership, "the catalog, the list of processes and the timestamps",

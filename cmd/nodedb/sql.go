@@ -102,7 +102,7 @@ func runSQL(ctx context.Context, sh *shell.Shell, commands []string, file string
 	return sh.Run(ctx, io.Reader(os.Stdin))
 }
 
-// password finds the password of user nodedb; empty if it is nowhere.
+// password returns the password of the user nodedb, or "" if it cannot be found.
 func password(dir string) string {
 	for _, name := range []string{"PGPASSWORD", "NODEDB_PASSWORD"} {
 		if p := os.Getenv(name); p != "" {

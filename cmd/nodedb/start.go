@@ -59,7 +59,7 @@ func startCommand() *cobra.Command {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return adviseStart(run(cmd, args), settings.DataDir) }
 	groupFlagsInHelp(cmd)
-	// --listen is what people try first.
+	// Accept --listen as an alias of --pg-addr, because many users try it first.
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "listen" {
 			name = "pg-addr"
@@ -69,7 +69,7 @@ func startCommand() *cobra.Command {
 	return cmd
 }
 
-// banner says how to connect.
+// banner prints instructions for connecting to the server.
 func banner(door func(protocol string) net.Addr, dir, metrics string) {
 	host, port, _ := net.SplitHostPort(door("pgwire").String())
 	password := func(variable string) string {
@@ -95,7 +95,7 @@ func banner(door func(protocol string) net.Addr, dir, metrics string) {
 	}
 }
 
-// shellWord quotes s for a POSIX shell where it must be.
+// shellWord quotes s for a POSIX shell if necessary.
 func shellWord(s string) string {
 	for _, r := range s {
 		switch {

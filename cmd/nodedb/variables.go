@@ -17,14 +17,15 @@ import (
 // prefix is what the environment variables of settings begin with.
 const prefix = "NODEDB_"
 
-// others are variables that are no flags: read by name, or by compose.yaml.
+// others lists the variables that have no flag. The code reads them by name, or compose.yaml uses
+// them.
 var others = []string{"NODEDB_PASSWORD", "NODEDB_JOIN_TOKEN", "NODEDB_STORAGE"}
 
-// kubernetes sets such variables for every service that is called nodedb.
+// kubernetes matches the variables that Kubernetes sets for every service named nodedb.
 var kubernetes = regexp.MustCompile(`_SERVICE_(HOST|PORT.*)$|_PORT(_[0-9]+_.*)?$`)
 
-// warnOfVariables names the variables that look like settings and are none, which a
-// misspelt one would pass for a default.
+// warnOfVariables warns about NODEDB_ variables that match no setting. Without the warning, a
+// misspelled variable would silently leave the default in effect.
 func warnOfVariables(w io.Writer, root *cobra.Command, environ []string) {
 	known := slices.Clone(others)
 	add := func(f *pflag.Flag) { known = append(known, config.EnvName(f.Name)) }
