@@ -73,7 +73,7 @@ func (c *Conn) login(ctx context.Context) error {
 		rest, ok := strings.CutPrefix(cfg.Key, "ndb_")
 		end := strings.LastIndexByte(rest, '_')
 		if !ok || end < 1 {
-			return errors.New("nodedb: Key is no API key")
+			return errors.New("nodedb: Config.Key is not a valid API key")
 		}
 		req.User = "key." + rest[:end]
 		return c.prove(ctx, req, cfg.Key)
@@ -102,7 +102,7 @@ func (c *Conn) prove(ctx context.Context, req protocol.Request, password string)
 		if binding, err := scram.NewTLSServerEndpointBinding(&state); err == nil {
 			talk = prover.NewConversationWithChannelBinding(binding)
 		} else if c.cfg.TLS.InsecureSkipVerify {
-			return fmt.Errorf("nodedb: this certificate has to be verified: %w", err)
+			return fmt.Errorf("nodedb: the server's certificate does not support channel binding, so it must be verified: %w", err)
 		}
 	}
 	for _, op := range []protocol.Op{protocol.Hello, protocol.Proof} {

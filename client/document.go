@@ -19,7 +19,7 @@ type (
 // Do runs an operation. Get, Put, Patch and Delete are shorthands for the common ones.
 func (r requests) Do(ctx context.Context, op Operation) (Outcome, error) {
 	if op.Op < protocol.Get || op.Op > protocol.List {
-		return Outcome{}, fmt.Errorf("nodedb: %#x is no operation", op.Op)
+		return Outcome{}, fmt.Errorf("nodedb: %#x is not a document operation", op.Op)
 	}
 	all, err := r.operate(ctx, op.Op, protocol.Request{Operation: op})
 	if err != nil || len(all) == 0 {

@@ -20,7 +20,7 @@ var errBusy = errors.New("nodedb: the connection has rows that are not closed")
 
 var errForeign = errors.New("the server does not speak the native protocol, whose port is 6433 by default")
 
-var errEnded = errors.New("nodedb: the function of Transact has ended the transaction itself")
+var errEnded = errors.New("nodedb: the function passed to Transact ended the transaction itself")
 
 // SafeToRetry reports whether the request that failed with err had no effect and may succeed if it
 // is sent again.

@@ -51,7 +51,7 @@ func (c *Conn) await(ctx context.Context) error {
 
 func (c *Conn) notified() error {
 	if len(c.notifications) >= maxNotifications {
-		return c.fail(errors.New("too many notifications were not taken"))
+		return c.fail(errors.New("too many unread notifications"))
 	}
 	c.notifications = append(c.notifications, Notification{c.reply.PID, c.reply.Channel, c.reply.Payload})
 	return nil

@@ -48,7 +48,7 @@ func endpoint(args []string) (path string, ok bool) {
 func probe(setting, path string) (answer string, ready bool) {
 	addrs, ok := addresses(setting)
 	if !ok {
-		return "NODEDB_METRICS=" + setting + " is no IPv4 address and port: use nodedb health", false
+		return "NODEDB_METRICS=" + setting + " is not an IPv4 address and port: use nodedb health", false
 	}
 	for _, addr := range addrs {
 		reply, err := ask(addr, path)
@@ -61,7 +61,7 @@ func probe(setting, path string) (answer string, ready bool) {
 		head, body, _ := bytes.Cut(reply, []byte("\r\n\r\n"))
 		return string(bytes.TrimSpace(body)), bytes.HasPrefix(head, []byte("HTTP/1.0 200 "))
 	}
-	return "nobody listens for health checks", false
+	return "no process is listening for health checks", false
 }
 
 // addresses returns the addresses to probe. A wildcard listen address, such as :7402, means this

@@ -32,7 +32,7 @@ func TestTheProbeSaysWhatTheProcessSays(t *testing.T) {
 		t.Errorf("a process that is not ready: %q, %v", answer, ready)
 	}
 	s.Close()
-	if answer, ready := probe(":"+port, "/readyz"); ready || !strings.Contains(answer, "nobody listens") {
+	if answer, ready := probe(":"+port, "/readyz"); ready || !strings.Contains(answer, "no process is listening") {
 		t.Errorf("a process that is gone: %q, %v", answer, ready)
 	}
 	for _, setting := range []string{"7402", "db.example.com:7402", ":x", "[::1]:7402"} {

@@ -40,8 +40,8 @@ func (e foreign) Unwrap() error { return e.cause }
 func adviseStart(err error, dir string) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return &advised{err, "Another process has this address, perhaps a NodeDB that still runs. Choose others with --listen and --metrics (empty: none). " +
-			"One on port 6432 also has 6433, 6480 and 6381, unless --native-addr, --http-addr and --resp-addr say otherwise."}
+		return &advised{err, "Another process is using this address, perhaps a NodeDB server that is still running. Choose other addresses with --listen and --metrics (empty: disabled). " +
+			"A server on port 6432 also uses 6433, 6480 and 6381, unless you set --native-addr, --http-addr and --resp-addr."}
 	case errors.Is(err, process.ErrLocked):
 		return err // The error already contains advice.
 	case errors.Is(err, process.ErrForeign):
@@ -49,7 +49,7 @@ func adviseStart(err error, dir string) error {
 	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS), errors.Is(err, syscall.ENOTDIR):
 		return &advised{err, "NodeDB needs a directory that it may create or write to; choose one with --data."}
 	case dberr.NoSpace(err):
-		return &advised{err, "The disk is full, or a quota used up. Nothing is lost: make room and start again."}
+		return &advised{err, "The disk is full, or a quota is exhausted. No data was lost: free some space and start again."}
 	}
 	return adviseDamage(err, dir)
 }
@@ -58,13 +58,13 @@ func adviseStart(err error, dir string) error {
 func adviseDamage(err error, dir string) error {
 	if errors.Is(err, process.ErrForeign) {
 		if lost := lostIdentity(dir); lost != "" {
-			err = dberr.New(dberr.DataCorrupted, "%s is gone, but this node had one", lost)
+			err = dberr.New(dberr.DataCorrupted, "%s is missing, although this data directory has been used before", lost)
 		}
 	}
 	if process.ExitCode(err) != process.ExitCorrupted {
 		return err
 	}
-	return &advised{err, fmt.Sprintf("Nothing was changed. `nodedb log check %s` lists all damage; restore the directory from a copy.", shellWord(dir))}
+	return &advised{err, fmt.Sprintf("Nothing was changed. `nodedb log check %s` lists all corrupt and missing files; restore the directory from a copy.", shellWord(dir))}
 }
 
 // lostIdentity returns the path of the identity file that is missing from a previously used data
@@ -96,7 +96,7 @@ func adviseConnect(err error, dir string) error {
 	case server.Code == "28P01" || server.Code == "28000":
 		return &advised{err, fmt.Sprintf("The password comes from --url, PGPASSWORD, NODEDB_PASSWORD or the file %s/password, in that order; --data names another directory.", dir)}
 	case server.Code == "57P03":
-		return &advised{err, "It is starting. Ask again in a moment."}
+		return &advised{err, "The server is starting. Try again in a moment."}
 	}
 	return err
 }
@@ -104,7 +104,7 @@ func adviseConnect(err error, dir string) error {
 // adviseUsage converts cobra's "unknown command" errors to usage errors.
 func adviseUsage(err error) error {
 	if err != nil && strings.HasPrefix(err.Error(), "unknown command") {
-		return &process.UsageError{Cause: &advised{err, "`nodedb --help` lists the commands, `nodedb COMMAND --help` what each takes."}}
+		return &process.UsageError{Cause: &advised{err, "`nodedb --help` lists the commands, and `nodedb COMMAND --help` describes one."}}
 	}
 	return err
 }

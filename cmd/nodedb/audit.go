@@ -18,15 +18,15 @@ func auditCommand() *cobra.Command {
 	var kept string
 	verify := &cobra.Command{
 		Use:   "verify",
-		Short: "Check the audit log's chain of hashes, and print its head",
-		Long: "Fetch the audit log as a superuser, check its chain of hashes here, and print its head.\n" +
-			"An entry that was changed, removed or inserted ends the command with exit code 3.\n\n" +
-			"Who can write the server's files can make a whole new chain. So keep the head elsewhere, and\n" +
-			"pass it the next time: then the log must go on from there.",
+		Short: "Verify the audit log's hash chain and print its head",
+		Long: "Fetch the audit log as a superuser, verify its hash chain locally, and print the chain's head.\n" +
+			"The command exits with code 3 if an entry was changed, removed or inserted.\n\n" +
+			"Anyone who can write the server's files can forge a whole new chain. To detect that, store the\n" +
+			"head elsewhere and pass it with --head next time. The log must then continue from that entry.",
 		Example: "  nodedb audit verify >head\n  nodedb audit verify --head \"$(cat head)\"",
 		Args:    usage(cobra.NoArgs),
 	}
-	verify.Flags().StringVar(&kept, "head", "", "what an earlier run has printed: NUMBER:HASH")
+	verify.Flags().StringVar(&kept, "head", "", "head printed by an earlier run, as NUMBER:HASH")
 	to.register(verify.Flags())
 	verify.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		var earlier audit.Head
@@ -64,12 +64,12 @@ func fetchAuditLog(ctx context.Context, from target) (log []*audit.Entry, err er
 	}
 	for _, row := range res.Rows {
 		if len(row) != 5 {
-			return nil, errors.New("the server's answer is no audit log")
+			return nil, errors.New("the server's response is not an audit log")
 		}
 		number, bad := strconv.ParseUint(string(row[0]), 10, 64)
 		first, worse := strconv.ParseUint(string(row[1]), 10, 64)
 		if err := errors.Join(bad, worse); err != nil {
-			return nil, fmt.Errorf("the server's answer is no audit log: %w", err)
+			return nil, fmt.Errorf("the server's response is not an audit log: %w", err)
 		}
 		log = append(log, &audit.Entry{Number: number, First: first, Text: string(row[2]), Previous: string(row[3]), Hash: string(row[4])})
 	}

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	whereBackups = "Backups are kept in a directory, or in a bucket: s3://bucket/prefix, with credentials from\n" +
-		"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. --endpoint names another service than Amazon's.\n\n"
-	whomToAsk = "The database is found as by `nodedb sql`; the user has to be a superuser."
+	whereBackups = "Backups are stored in a directory or in a bucket (s3://bucket/prefix). S3 credentials come from\n" +
+		"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Use --endpoint for a service other than Amazon S3.\n\n"
+	whomToAsk = "The command connects in the same way as `nodedb sql`. The user must be a superuser."
 )
 
 func backupCommand() *cobra.Command {
@@ -29,10 +29,10 @@ func backupCommand() *cobra.Command {
 	var endpoint string
 	cmd := &cobra.Command{
 		Use:   "backup DIR|s3://BUCKET/PREFIX",
-		Short: "Back up all data as it is at one moment, while others write",
-		Long: "Back up all data, the schema and the users as they are at one moment, while others write.\n\n" +
-			"Run again after an interruption it goes on. The next backup to the same place writes only\n" +
-			"what has changed; each can be restored.\n\n" + whereBackups + whomToAsk,
+		Short: "Write a point-in-time backup while the database stays online",
+		Long: "Write a point-in-time backup of all data, the schema and the users. Clients can keep writing.\n\n" +
+			"To resume an interrupted backup, run the command again. Later backups to the same location write\n" +
+			"only what has changed, and each of them can be restored.\n\n" + whereBackups + whomToAsk,
 		Example: "  nodedb backup /mnt/backups\n" +
 			"  nodedb backup s3://backups/prod --url postgres://nodedb:secret@db.example:6432/nodedb\n" +
 			"  nodedb backup list /mnt/backups\n" +
@@ -40,7 +40,7 @@ func backupCommand() *cobra.Command {
 		Args: usage(onePlace),
 	}
 	from.register(cmd.Flags())
-	cmd.PersistentFlags().StringVar(&endpoint, "endpoint", "", "URL of the service that has the bucket")
+	cmd.PersistentFlags().StringVar(&endpoint, "endpoint", "", "URL of the S3-compatible service that hosts the bucket")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return from.with(cmd, func(ctx context.Context, s *archive.Server) error {
 			store, err := archive.Open(args[0], endpoint)
@@ -57,7 +57,7 @@ func backupCommand() *cobra.Command {
 		})
 	}
 	cmd.AddCommand(&cobra.Command{
-		Use: "list DIR|s3://BUCKET/PREFIX", Short: "List the backups of a place, the oldest first",
+		Use: "list DIR|s3://BUCKET/PREFIX", Short: "List the backups in a location, oldest first",
 		Example: "  nodedb backup list /mnt/backups", Args: usage(onePlace),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			store, err := archive.Open(args[0], endpoint)
@@ -81,14 +81,14 @@ func backupCommand() *cobra.Command {
 func backupCheckCommand(endpoint *string) *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
-		Use: "check DIR|s3://BUCKET/PREFIX", Short: "Say whether backups are whole, without restoring them",
-		Long: "Read the backups of a place, all that a restore would, and compare it with its checksums. No\n" +
-			"database is asked, and nothing is changed. Exit code 3 if anything is damaged or missing.",
+		Use: "check DIR|s3://BUCKET/PREFIX", Short: "Verify backups without restoring them",
+		Long: "Read every file that a restore would read and verify its checksum. The command needs no database\n" +
+			"and changes nothing. It exits with code 3 if a file is corrupt or missing.",
 		Example: "  nodedb backup check /mnt/backups\n" +
 			"  nodedb backup check s3://backups/prod --name 2026-05-06T07-08-09.123456Z",
 		Args: usage(onePlace),
 	}
-	cmd.Flags().StringVar(&name, "name", "", "which `BACKUP` of the list (default: all)")
+	cmd.Flags().StringVar(&name, "name", "", "name of the `BACKUP` to verify (default: all)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, stop := interruptible(cmd)
 		defer stop()
@@ -148,14 +148,14 @@ func interruptible(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 // would mean the current directory.
 func onePlace(_ *cobra.Command, args []string) error {
 	if len(args) != 1 || args[0] == "" {
-		return errors.New("want one place for backups: a directory, or s3://BUCKET/PREFIX")
+		return errors.New("want one location for backups: a directory, or s3://BUCKET/PREFIX")
 	}
 	return nil
 }
 
 // none returns the error for a location that holds no backup.
 func none(place string) error {
-	return &advised{fmt.Errorf("there is no backup in %s", place), "One that was interrupted is none: run `nodedb backup` again."}
+	return &advised{fmt.Errorf("there is no backup in %s", place), "An interrupted backup does not count. Run `nodedb backup` again to finish it."}
 }
 
 func restoreCommand() *cobra.Command {
@@ -164,16 +164,16 @@ func restoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore DIR|s3://BUCKET/PREFIX",
 		Short: "Restore a backup into an empty cluster",
-		Long: "Restore a backup into a cluster without tables, of any size. Run again after an interruption\n" +
-			"it goes on. At the end users have the passwords that they had at the time of the backup.\n\n" +
+		Long: "Restore a backup into a cluster of any size that has no tables. To resume an interrupted restore,\n" +
+			"run the command again. Afterwards, users have the passwords that they had at the time of the backup.\n\n" +
 			whereBackups + whomToAsk,
 		Example: "  nodedb restore /mnt/backups\n" +
 			"  nodedb restore /mnt/backups --name 2026-05-06T07-08-09.123456Z",
 		Args: usage(onePlace),
 	}
 	to.register(cmd.Flags())
-	cmd.Flags().StringVar(&endpoint, "endpoint", "", "URL of the service that has the bucket")
-	cmd.Flags().StringVar(&name, "name", "", "which `BACKUP` of the list (default: the newest)")
+	cmd.Flags().StringVar(&endpoint, "endpoint", "", "URL of the S3-compatible service that hosts the bucket")
+	cmd.Flags().StringVar(&name, "name", "", "name of the `BACKUP` to restore (default: the newest)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return to.with(cmd, func(ctx context.Context, s *archive.Server) error {
 			store, err := archive.Open(args[0], endpoint)
@@ -190,7 +190,7 @@ func restoreCommand() *cobra.Command {
 				return err
 			}
 			rows, _ := m.Size()
-			fmt.Fprintf(cmd.OutOrStdout(), "Backup %s is restored: %d tables, %d rows. Users have their passwords of then.\n", m.Name(), len(m.Tables), rows)
+			fmt.Fprintf(cmd.OutOrStdout(), "Backup %s is restored: %d tables, %d rows. Users now have their passwords from the time of the backup.\n", m.Name(), len(m.Tables), rows)
 			return nil
 		})
 	}
@@ -218,7 +218,7 @@ func (t *target) with(cmd *cobra.Command, f func(context.Context, *archive.Serve
 	}
 	switch {
 	case ctx.Err() != nil:
-		return &advised{errors.New("interrupted"), "Run the same command again: it goes on."}
+		return &advised{errors.New("interrupted"), "Run the same command again to resume."}
 	case hint != "":
 		return &advised{foreign{err}, shell.Line(hint)}
 	}

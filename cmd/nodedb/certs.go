@@ -19,7 +19,7 @@ import (
 func certsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certs",
-		Short: "Make and show the certificates with which processes of a cluster trust each other",
+		Short: "Create and show the certificates that authenticate a cluster's processes",
 		Args:  usage(cobra.NoArgs),
 	}
 	cmd.AddCommand(certsInitCommand(), certsAdminCommand(), certsTokenCommand(), certsShowCommand())
@@ -36,20 +36,20 @@ func certsInitCommand() *cobra.Command {
 	var deal string
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Make a cluster's authority, join token and admin certificate",
-		Long: "Make a directory with a cluster's authority (ca.crt, ca.key), join token (join-token) and\n" +
-			"admin certificate (admin.crt, admin.key). Membership processes need all but the admin's;\n" +
-			"other processes need join-token until they have joined; tools need ca.crt and the admin's.\n\n" +
-			"Files that are there are never overwritten: that is an error, or, with --if-missing, fine.",
+		Short: "Create a cluster's CA, join token and admin certificate",
+		Long: "Create a directory with a cluster's CA (ca.crt, ca.key), join token (join-token) and admin\n" +
+			"certificate (admin.crt, admin.key). Membership processes need the CA files and join-token. Other\n" +
+			"processes need join-token until they have joined. Tools need ca.crt and the admin files.\n\n" +
+			"Existing files are never overwritten. They cause an error unless you pass --if-missing.",
 		Example: "  nodedb certs init --out certs\n" +
 			"  nodedb certs init --out certs --cluster prod --san db.example.com,10.0.0.7\n" +
 			"  grpcurl -cacert certs/ca.crt -cert certs/admin.crt -key certs/admin.key localhost:7400 list",
 		Args: usage(cobra.NoArgs),
 	}
-	cmd.Flags().StringVar(&dir, "out", dir, "directory to make")
+	cmd.Flags().StringVar(&dir, "out", dir, "directory to create")
 	cmd.Flags().StringVar(&cluster, "cluster", cluster, "name of the cluster: a-z, 0-9, '-', '_'")
-	cmd.Flags().StringSliceVar(&names, "san", nil, "DNS names and addresses that all processes are called by, beside localhost and their own")
-	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "do nothing where the directory is complete already")
+	cmd.Flags().StringSliceVar(&names, "san", nil, "DNS names and IP addresses to include in every process's certificate, in addition to localhost and its own")
+	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "do nothing if the directory is already complete")
 	cmd.Flags().StringVar(&deal, "distribute", "", "also copy the files that each role needs into the subdirectories membership, storage, gateway and frontend of this directory")
 	config.AliasFlag(cmd.Flags(), "deal", "distribute")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -68,7 +68,7 @@ func certsInitCommand() *cobra.Command {
 		}
 		switch {
 		case errors.Is(err, pki.ErrExists):
-			return fmt.Errorf("%w; choose another --out, or say --if-missing", err)
+			return fmt.Errorf("%w; choose another --out, or pass --if-missing", err)
 		case err != nil:
 			return fmt.Errorf("certificates: %w", err)
 		case !wrote:
@@ -85,23 +85,23 @@ func certsAdminCommand() *cobra.Command {
 	dir, name := defaultCerts, "admin"
 	cmd := &cobra.Command{
 		Use:   "admin",
-		Short: "Make an admin's certificate, or renew it",
-		Long: "Make a certificate for a person or a tool, signed by the cluster's authority: NAME.crt and\n" +
-			"NAME.key beside it. Where NAME.key is there already the certificate is renewed.",
+		Short: "Create or renew an admin certificate",
+		Long: "Create a certificate for a person or a tool, signed by the cluster's CA. The files NAME.crt and\n" +
+			"NAME.key are written to --certs. If NAME.key already exists, the certificate is renewed.",
 		Example: "  nodedb certs admin --certs certs --name alice",
 		Args:    usage(cobra.NoArgs),
 	}
-	cmd.Flags().StringVar(&dir, "certs", dir, "the cluster's directory of certificates, with ca.key")
-	cmd.Flags().StringVar(&name, "name", name, "whose certificate it is")
+	cmd.Flags().StringVar(&dir, "certs", dir, "the cluster's certificate directory, which must contain ca.key")
+	cmd.Flags().StringVar(&name, "name", name, "name of the person or tool that the certificate identifies")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := pki.ValidateName(name); err != nil {
 			return &process.UsageError{Cause: fmt.Errorf("--name: %w", err)}
 		}
 		until, err := pki.IssueAdmin(dir, name, time.Now())
 		if err != nil {
-			return fmt.Errorf("admin's certificate: %w", err)
+			return fmt.Errorf("issue admin certificate: %w", err)
 		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is good until %s.\n", filepath.Join(dir, name+".crt"), until.UTC().Format(time.DateOnly))
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is valid until %s.\n", filepath.Join(dir, name+".crt"), until.UTC().Format(time.DateOnly))
 		return err
 	}
 	return cmd
@@ -112,13 +112,13 @@ func certsTokenCommand() *cobra.Command {
 	var roles []string
 	cmd := &cobra.Command{
 		Use:   "token",
-		Short: "Make up another join token",
-		Long: "Print a new join token, which is good once it is in the file join-token. The file may hold\n" +
-			"several, one a line; membership processes read it again when it changes.",
+		Short: "Generate an additional join token",
+		Long: "Print a new join token, which becomes valid when you add it to the file join-token. The file\n" +
+			"can hold several tokens, one per line. Membership processes reload it when it changes.",
 		Example: "  nodedb certs token --certs certs >>certs/join-token",
 		Args:    usage(cobra.NoArgs),
 	}
-	cmd.Flags().StringVar(&dir, "certs", dir, "the cluster's directory of certificates, with ca.key")
+	cmd.Flags().StringVar(&dir, "certs", dir, "the cluster's certificate directory, which must contain ca.key")
 	cmd.Flags().StringSliceVar(&roles, "for", nil, tokenRoles)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		f, err := pki.LoadFiles(dir)
@@ -138,9 +138,9 @@ func certsTokenCommand() *cobra.Command {
 func certsShowCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "show [DIR]",
-		Short: "Say whose the certificates in a directory are, and until when they are good",
-		Long: "Read all certificates (*.crt) and join tokens in a directory: a cluster's, or the directory\n" +
-			"certs in the data directory of a process.",
+		Short: "Show the owners and expiry dates of the certificates in a directory",
+		Long: "Show all certificates (*.crt) and join tokens in a directory. DIR is a cluster's certificate\n" +
+			"directory, or the subdirectory certs in the data directory of a process.",
 		Example: "  nodedb certs show certs\n" +
 			"  nodedb certs show /var/lib/nodedb/certs",
 		Args: usage(cobra.MaximumNArgs(1)),
@@ -160,7 +160,7 @@ func showCerts(w io.Writer, dir string, now time.Time) error {
 		return err
 	}
 	if len(files) == 0 {
-		return fmt.Errorf("%s holds no certificates: make some with `nodedb certs init`", dir)
+		return fmt.Errorf("%s holds no certificates: create them with `nodedb certs init`", dir)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "file\tof\tgood until\tfingerprint\tnames")

@@ -31,7 +31,7 @@ func TestCerts(t *testing.T) {
 	if after, err := os.ReadFile(filepath.Join(dir, "ca.key")); err != nil || string(after) != string(before) {
 		t.Errorf("the authority's key was overwritten: %v", err)
 	}
-	if out, errs, code = run(t, "certs", "admin", "--certs", dir, "--name", "alice"); code != 0 || !strings.Contains(out, "alice.crt is good until 20") {
+	if out, errs, code = run(t, "certs", "admin", "--certs", dir, "--name", "alice"); code != 0 || !strings.Contains(out, "alice.crt is valid until 20") {
 		t.Errorf("admin: %q %q, exit code %d", out, errs, code)
 	}
 	out, errs, code = run(t, "certs", "show", dir)

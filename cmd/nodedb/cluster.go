@@ -32,12 +32,12 @@ func clusterCommand() *cobra.Command {
 	o := &operator{}
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Look at a cluster, and operate it",
-		Long: "Look at a cluster, and operate it, over the control interface of any membership process:\n" +
-			"what only their leader can do is handed on to it.\n\n" +
-			"A cluster asks for a certificate: --certs names a directory with ca.crt, admin.crt and\n" +
-			"admin.key, as `nodedb certs` makes it; --ca, --cert and --key name the files one by one.\n" +
-			"Without any, the connection is plain, which a cluster refuses. The flags are also\n" +
+		Short: "Inspect and operate a cluster",
+		Long: "Inspect and operate a cluster through the control interface of any membership process.\n" +
+			"Requests that need the metadata leader are forwarded to it.\n\n" +
+			"A cluster requires an admin certificate. Pass --certs with a directory that holds ca.crt, admin.crt\n" +
+			"and admin.key, as created by `nodedb certs init`, or name the files with --ca, --cert and --key.\n" +
+			"Otherwise the connection is unencrypted, which a cluster refuses. You can also set these flags with\n" +
 			"environment variables: NODEDB_ADDR, NODEDB_CERTS, NODEDB_CA, NODEDB_CERT, NODEDB_KEY.",
 		Example: "  nodedb cluster status --certs deploy/certs\n" +
 			"  nodedb cluster nodes --addr localhost:7400 --json\n" +
@@ -48,30 +48,30 @@ func clusterCommand() *cobra.Command {
 	f.SortFlags = false
 	f.StringVar(&o.addr, "addr", env("NODEDB_ADDR", "localhost:7400"), "control address of a membership process, host:port")
 	f.StringVar(&o.certs, "certs", env("NODEDB_CERTS", ""), "directory with ca.crt, admin.crt and admin.key")
-	f.StringVar(&o.ca, "ca", env("NODEDB_CA", ""), "certificate of the authority")
-	f.StringVar(&o.cert, "cert", env("NODEDB_CERT", ""), "certificate to show")
-	f.StringVar(&o.key, "key", env("NODEDB_KEY", ""), "its key")
-	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long to wait for an answer")
+	f.StringVar(&o.ca, "ca", env("NODEDB_CA", ""), "file with the cluster's CA certificate")
+	f.StringVar(&o.cert, "cert", env("NODEDB_CERT", ""), "file with the client certificate")
+	f.StringVar(&o.key, "key", env("NODEDB_KEY", ""), "file with the private key of --cert")
+	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long to wait for a response")
 	f.BoolVar(&o.json, "json", false, "print JSON")
 
-	member := &cobra.Command{Use: "member", Short: "Change the metadata group", Example: "  nodedb cluster member add membership-2"}
+	member := &cobra.Command{Use: "member", Short: "Add or remove members of the metadata group", Example: "  nodedb cluster member add membership-2"}
 	member.AddCommand(
-		o.action("add NODE", "Make a membership process that has joined a voter of the metadata group",
+		o.action("add NODE", "Add a membership process that has joined the cluster to the metadata group as a voter",
 			"  nodedb cluster member add membership-2", o.addMember),
-		o.action("remove NODE", "Take a process out of the metadata group; it may be the leader",
+		o.action("remove NODE", "Remove a process from the metadata group, even if it is the leader",
 			"  nodedb cluster member remove membership-3", o.removeMember),
 	)
 	cmd.AddCommand(
-		o.query("status", "Say how the process that is asked sees the cluster", o.status),
-		o.query("nodes", "List the processes, and whether they are alive", o.nodes),
-		o.query("shards", "List the shards, their replicas and leaders", o.shards),
-		o.query("members", "List who lives as the process that is asked has it, who says otherwise, and who votes", o.members),
-		o.query("explain", "Say in words what is wrong with the cluster, and what to do", o.explain),
-		o.query("check", "Run the recovery check in all processes, and list what it has found and repaired", o.check),
+		o.query("status", "Show a summary of the cluster, as seen by the contacted node", o.status),
+		o.query("nodes", "List the processes and their liveness", o.nodes),
+		o.query("shards", "List the shards with their replicas and leaders", o.shards),
+		o.query("members", "Show member liveness and voting status, as seen by the contacted node", o.members),
+		o.query("explain", "Diagnose problems in the cluster and suggest fixes", o.explain),
+		o.query("check", "Run the recovery check in all processes, and list its findings and repairs", o.check),
 		member,
-		o.action("drain NODE", "Have a process hand over what it leads, finish what is in flight, and end",
+		o.action("drain NODE", "Make a process transfer its leaderships, finish running requests and exit",
 			"  nodedb cluster drain storage-1", o.drain),
-		o.action("leave NODE", "Take a process off the list that is gone for good",
+		o.action("leave NODE", "Remove a permanently stopped process from the node list",
 			"  nodedb cluster leave gateway-1", o.leave),
 		o.decommission(),
 		o.moveReplica(), o.splitShard(),
@@ -145,7 +145,7 @@ func (o *operator) credentials() (credentials.TransportCredentials, error) {
 	var err error
 	switch given := o.ca != "" || o.cert != "" || o.key != ""; {
 	case given && (o.ca == "" || o.cert == "" || o.key == ""):
-		return nil, &process.UsageError{Cause: errors.New("--ca, --cert and --key belong together: give all three, or --certs")}
+		return nil, &process.UsageError{Cause: errors.New("--ca, --cert and --key must be used together: pass all three, or use --certs")}
 	case given:
 		creds, err = pki.Load(o.cert, o.key, o.ca)
 	case o.certs != "":
@@ -173,11 +173,11 @@ func (o *operator) advise(err error) error {
 	switch {
 	case ok && (e.Code == dberr.ConnectionFailure || e.Code == dberr.CannotConnectNow):
 		return &advised{fmt.Errorf("%s does not answer: %w", o.addr, err),
-			"--addr names the control address of a membership process; a cluster needs --certs, and a process without certificates none."}
+			"Set --addr to the control address of a membership process. Pass --certs for a cluster, and omit it for a process without certificates."}
 	case ok && (e.Code == dberr.InvalidAuthorization || e.Code == dberr.InsufficientPrivilege) && o.certs == "" && o.cert == "":
-		return &advised{err, "Show the admin's certificate: --certs DIR."}
+		return &advised{err, "Pass an admin certificate with --certs DIR."}
 	case ok && e.Code == dberr.StatementTimeout:
-		return &advised{err, fmt.Sprintf("There was no answer within %v; what was asked for may still be done. --timeout waits longer.", o.timeout)}
+		return &advised{err, fmt.Sprintf("There was no response within %v. The request may still take effect. Use --timeout to wait longer.", o.timeout)}
 	case ok && e.Hint != "":
 		return &advised{err, shell.Line(e.Hint)}
 	}
@@ -188,14 +188,14 @@ func (o *operator) transferLeader() *cobra.Command {
 	var shard, to string
 	cmd := &cobra.Command{
 		Use:   "transfer-leader",
-		Short: "Hand over the lead of the metadata group, or of a shard",
+		Short: "Transfer leadership of the metadata group or of a shard",
 		Example: "  nodedb cluster transfer-leader\n" +
 			"  nodedb cluster transfer-leader --to membership-2\n" +
 			"  nodedb cluster transfer-leader --shard 3 --to storage-2",
 		Args: usage(cobra.NoArgs),
 	}
-	cmd.Flags().StringVar(&shard, "shard", "", "number of the shard (default: the metadata group)")
-	cmd.Flags().StringVar(&to, "to", "", "node that is to lead (default: whoever is the most caught up)")
+	cmd.Flags().StringVar(&shard, "shard", "", "ID of the shard (default: the metadata group)")
+	cmd.Flags().StringVar(&to, "to", "", "node that should become the leader (default: the most up-to-date replica)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		id := uint64(0)
 		if shard != "" {
@@ -212,7 +212,7 @@ func (o *operator) transferLeader() *cobra.Command {
 			if id != 0 {
 				what = fmt.Sprintf("shard %d", id)
 			}
-			return o.done(cmd, "the lead of "+what+" was handed over")
+			return o.done(cmd, "leadership of "+what+" was transferred")
 		})
 	}
 	return cmd

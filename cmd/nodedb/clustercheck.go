@@ -31,7 +31,7 @@ func (o *operator) check(ctx context.Context, cmd *cobra.Command, c *rpcclient.C
 	if err == nil && slices.ContainsFunc(found, func(r rpcclient.Repair) bool {
 		return r.Action == rpcclient.LeftAsItIs || r.Action == rpcclient.NotChecked
 	}) {
-		return errors.New("not everything was checked and repaired")
+		return errors.New("some items could not be checked or repaired; see the list above")
 	}
 	return err
 }

@@ -27,15 +27,15 @@ func (o *operator) decommission() *cobra.Command {
 			case err != nil:
 				return err
 			case cancel:
-				return o.done(cmd, node+" gets replicas again")
+				return o.done(cmd, node+" can receive replicas again")
 			}
 			return o.progress(cmd, c, node, d, detach)
 		})
 	cmd.Long = "Move all replicas off a storage process, and wait until it may be stopped.\n\n" +
-		"The cluster goes on with it when the command is ended; called again, it tells how far that\n" +
-		"has come. --timeout bounds each answer, not the whole."
-	cmd.Flags().BoolVar(&cancel, "cancel", false, "give it replicas again")
-	cmd.Flags().BoolVar(&detach, "no-wait", false, "return at once")
+		"Decommissioning continues if you interrupt the command. Run it again to see the progress.\n" +
+		"--timeout applies to each request, not to the whole operation."
+	cmd.Flags().BoolVar(&cancel, "cancel", false, "cancel the decommissioning, so that the process receives replicas again")
+	cmd.Flags().BoolVar(&detach, "no-wait", false, "return without waiting for the replicas to move")
 	return cmd
 }
 
@@ -82,7 +82,7 @@ func (o *operator) progressLine(node string, d *rpcclient.Decommissioning) strin
 	case d.Done:
 		return node + " has no replicas: it may be stopped"
 	}
-	return fmt.Sprintf("%s has %d replicas, of which it leads %d; shards under way: %v", node, d.Replicas, d.Leads, d.Moving)
+	return fmt.Sprintf("%s has %d replicas, of which it leads %d; shards being moved: %v", node, d.Replicas, d.Leads, d.Moving)
 }
 
 func (o *operator) moveReplica() *cobra.Command {
@@ -97,8 +97,8 @@ func (o *operator) moveReplica() *cobra.Command {
 			return nil
 		}),
 	}
-	cmd.Flags().StringVar(&from, "from", "", "node that has the replica")
-	cmd.Flags().StringVar(&to, "to", "", "node that is to have it")
+	cmd.Flags().StringVar(&from, "from", "", "node that currently holds the replica")
+	cmd.Flags().StringVar(&to, "to", "", "node that should receive the replica")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id, err := shardArg(args[0])
 		if err != nil {
@@ -108,7 +108,7 @@ func (o *operator) moveReplica() *cobra.Command {
 			if err := c.MoveReplica(ctx, id, from, to); err != nil {
 				return err
 			}
-			return o.done(cmd, fmt.Sprintf("the replica of shard %d moves from %s to %s", id, from, to))
+			return o.done(cmd, fmt.Sprintf("the replica of shard %d is moving from %s to %s", id, from, to))
 		})
 	}
 	return cmd
@@ -126,10 +126,10 @@ func shardArg(arg string) (uint32, error) {
 func (o *operator) splitShard() *cobra.Command {
 	var at uint16
 	cmd := &cobra.Command{
-		Use: "split-shard SHARD [--at VSHARD]", Short: "Make two shards of one, while it serves",
-		Long: "Make two shards of one, while it serves.\n\n" +
-			"The new shards begin on the same storage processes, and are spread from there. The shard's rows\n" +
-			"are copied first, which takes as much room again until it is done.",
+		Use: "split-shard SHARD [--at VSHARD]", Short: "Split a shard in two while it stays online",
+		Long: "Split a shard in two while it stays online.\n\n" +
+			"The new shards start on the same storage processes and are rebalanced later. The shard's rows are\n" +
+			"copied first, so the shard needs twice its disk space until the split finishes.",
 		Example: "  nodedb cluster split-shard 3\n  nodedb cluster split-shard 3 --at 300",
 		Args:    usage(cobra.ExactArgs(1)),
 	}

@@ -82,11 +82,11 @@ func (o *operator) status(ctx context.Context, cmd *cobra.Command, c *rpcclient.
 		row(w, "members", or(strings.Join(voters, ", ")))
 		fmt.Fprintf(w, "nodes\t%d\n", st.Nodes)
 		if st.Shards == 0 {
-			fmt.Fprintf(w, "shards\tnone yet: they are made when %d storage processes have joined\n", st.InitialStorageNodes)
+			fmt.Fprintf(w, "shards\tnone yet: they are created when %d storage processes have joined\n", st.InitialStorageNodes)
 		} else {
 			fmt.Fprintf(w, "shards\t%d, of %d replicas each\n", st.Shards, st.Replication)
 		}
-		fmt.Fprintf(w, "schema changes\t%d under way\n", st.SchemaChanges)
+		fmt.Fprintf(w, "schema changes\t%d in progress\n", st.SchemaChanges)
 	})
 }
 
@@ -187,7 +187,7 @@ func (o *operator) members(ctx context.Context, cmd *cobra.Command, c *rpcclient
 			row(w, m.Node, or(m.Role), or(string(m.Liveness)), yes(m.Draining),
 				fmt.Sprintf("%d.%d", m.Epoch, m.Counter), or(strings.Join(m.By, ", ")), m.Confirmations, or(m.Metadata))
 		}
-		fmt.Fprintf(w, "\nAs %s has it, whose own health score is %d (0 is well).\n", shell.Line(all.Node), all.Health)
+		fmt.Fprintf(w, "\nAs seen by %s, whose own health score is %d (0 is healthy).\n", shell.Line(all.Node), all.Health)
 	})
 }
 
@@ -227,14 +227,14 @@ func (o *operator) drain(ctx context.Context, cmd *cobra.Command, c *rpcclient.C
 	if err := c.Drain(ctx, node); err != nil {
 		return err
 	}
-	return o.done(cmd, node+" drains")
+	return o.done(cmd, node+" is draining")
 }
 
 func (o *operator) leave(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control, node string) error {
 	if err := c.Leave(ctx, node); err != nil {
 		return err
 	}
-	return o.done(cmd, node+" is off the list")
+	return o.done(cmd, node+" was removed from the node list")
 }
 
 func (o *operator) explain(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
@@ -244,7 +244,7 @@ func (o *operator) explain(ctx context.Context, cmd *cobra.Command, c *rpcclient
 	}
 	return o.print(cmd, found, func(w *tabwriter.Writer) {
 		if len(found) == 0 {
-			fmt.Fprintln(w, "Nothing is wrong, as far as the leader of the metadata group sees.")
+			fmt.Fprintln(w, "Nothing is wrong, as far as the metadata leader can see.")
 		}
 		for _, f := range found {
 			row(w, fmt.Sprintf("%s: %s: %s", f.Severity, f.Subject, f.Problem))

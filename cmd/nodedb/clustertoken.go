@@ -15,12 +15,12 @@ import (
 
 func (o *operator) token() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "token", Short: "Make, list and revoke join tokens",
+		Use: "token", Short: "Create, list and revoke join tokens",
 		Example: "  NODEDB_JOIN_TOKEN=$(nodedb cluster token create) nodedb storage-svc --join db1.example.com:7400",
 	}
-	list := o.query("list", "List the join tokens that are good", o.tokens)
+	list := o.query("list", "List the valid join tokens", o.tokens)
 	list.Example = "  nodedb cluster token list\n  nodedb cluster token list --json"
-	revoke := o.action("revoke ID", "End a join token; who has joined by it stays", "  nodedb cluster token revoke 4f1c09d2",
+	revoke := o.action("revoke ID", "Revoke a join token; processes that already joined with it are not affected", "  nodedb cluster token revoke 4f1c09d2",
 		func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control, id string) error {
 			if err := c.RevokeToken(ctx, id); err != nil {
 				return err
@@ -31,11 +31,11 @@ func (o *operator) token() *cobra.Command {
 	return cmd
 }
 
-const tokenRoles = "kinds of processes that it admits: storage, gateway, frontend (default: all three)"
+const tokenRoles = "roles that may join with the token: storage, gateway, frontend (default: all three)"
 
 func (o *operator) createToken() *cobra.Command {
 	req := rpcclient.TokenRequest{Lifetime: 24 * time.Hour}
-	cmd := o.query("create", "Make a join token, and print it: it is not shown again", func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+	cmd := o.query("create", "Create and print a join token; it cannot be shown again", func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 		t, text, err := c.CreateToken(ctx, req)
 		if err != nil {
 			return err
@@ -50,9 +50,9 @@ func (o *operator) createToken() *cobra.Command {
 		return err
 	})
 	cmd.Example = "  nodedb cluster token create --expires 1h\n  nodedb cluster token create --for storage --once"
-	cmd.Flags().DurationVar(&req.Lifetime, "expires", req.Lifetime, "how long it is good, up to a year")
+	cmd.Flags().DurationVar(&req.Lifetime, "expires", req.Lifetime, "how long the token is valid, up to one year")
 	cmd.Flags().StringSliceVar(&req.Roles, "for", nil, tokenRoles)
-	cmd.Flags().BoolVar(&req.Once, "once", false, "it admits one process only")
+	cmd.Flags().BoolVar(&req.Once, "once", false, "let only one process join with the token")
 	return cmd
 }
 

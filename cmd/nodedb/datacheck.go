@@ -50,7 +50,7 @@ func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err e
 		}
 		if known {
 			file := filepath.Join(dir, membership.Directory)
-			fit(log, membership.LogGroup, applied, func(reason string) { found(file, -1, "the catalog and its log do not fit: "+reason) })
+			fit(log, membership.LogGroup, applied, func(reason string) { found(file, -1, "the catalog and its log are inconsistent: "+reason) })
 		}
 	}
 	if hosts(dir, id, pki.Storage, storage.Directory) {
@@ -63,7 +63,7 @@ func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err e
 			for _, g := range log.Groups {
 				file := filepath.Join(dir, storage.Directory)
 				fit(log, g.ID, applied[g.ID], func(reason string) {
-					found(file, -1, fmt.Sprintf("the state of shard %d and its log do not fit: %s", g.ID, reason))
+					found(file, -1, fmt.Sprintf("the state of shard %d and its log are inconsistent: %s", g.ID, reason))
 				})
 			}
 		}
@@ -129,7 +129,7 @@ func fit(log *raftlog.Report, group, applied uint64, found func(reason string)) 
 	}
 	switch last := max(g.Last, snapshot.Index); {
 	case applied < snapshot.FSMIndex:
-		found(fmt.Sprintf("entry %d is applied, and the log was cut up to %d", applied, snapshot.FSMIndex))
+		found(fmt.Sprintf("entry %d is applied, and the log was truncated up to %d", applied, snapshot.FSMIndex))
 	case g.First > max(applied, snapshot.Index)+1:
 		found(fmt.Sprintf("entry %d is applied, and the log begins at %d", applied, g.First))
 	case last < applied:

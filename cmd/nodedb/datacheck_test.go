@@ -181,7 +181,7 @@ func TestACheckOpensNoPipe(t *testing.T) {
 	}
 	defer time.AfterFunc(time.Minute, func() { cmd.Process.Kill() }).Stop()
 	cmd.Wait()
-	if code := cmd.ProcessState.ExitCode(); code != 3 || !strings.Contains(errs.String(), pipe+" is no file") {
+	if code := cmd.ProcessState.ExitCode(); code != 3 || !strings.Contains(errs.String(), pipe+" is not a regular file") {
 		t.Errorf("exit code %d, %s", code, &errs)
 	}
 }

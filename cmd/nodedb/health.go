@@ -21,21 +21,21 @@ func healthCommand() *cobra.Command {
 	addr, timeout, wait, live := "", 2*time.Second, time.Duration(0), false
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Say whether a process is ready: exit code 0, or 1",
-		Long: "Ask a process at its --metrics address whether it is ready. Exit code 0 means yes, 1 no, or\n" +
-			"that nobody answers. For health checks of containers that have no shell: without --addr the\n" +
-			"address is the one in NODEDB_METRICS, else whichever of the services' default addresses on\n" +
-			"this machine answers. Probes that run every few seconds cost less with nodedb-health.\n" +
-			"Another machine may want the password in the file that NODEDB_SCRAPE_PASSWORD_FILE names.",
+		Short: "Check whether a process is ready (exit code 0) or not (1)",
+		Long: "Check through a process's --metrics address whether it is ready. The exit code is 0 if it is ready,\n" +
+			"and 1 if it is not ready or does not respond. This suits health checks in containers without a shell.\n" +
+			"Without --addr, the command uses NODEDB_METRICS, or else tries the services' default addresses on\n" +
+			"this machine. For probes that run every few seconds, nodedb-health is cheaper.\n" +
+			"If a remote process requires a password, set NODEDB_SCRAPE_PASSWORD_FILE to a file that contains it.",
 		Example: "  nodedb health\n" +
 			"  nodedb health --addr 127.0.0.1:7502 --live\n" +
 			"  nodedb health --wait 5m",
 		Args: usage(cobra.NoArgs),
 	}
-	cmd.Flags().StringVar(&addr, "addr", addr, "address of health and metrics, host:port")
-	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "how long to wait for the answer")
-	cmd.Flags().DurationVar(&wait, "wait", wait, "ask again until it is ready, for that long at most")
-	cmd.Flags().BoolVar(&live, "live", false, "ask only whether the process runs and comes up: /startupz")
+	cmd.Flags().StringVar(&addr, "addr", addr, "the process's --metrics address, as host:port")
+	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "how long to wait for the response")
+	cmd.Flags().DurationVar(&wait, "wait", wait, "keep polling for up to this long until the process is ready")
+	cmd.Flags().BoolVar(&live, "live", false, "check only that the process is running and its startup has not failed (/startupz)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		addrs, err := healthAddrs(addr, os.Getenv("NODEDB_METRICS"))
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 
 func importCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "import", Short: "Copy the data of another database",
+		Use: "import", Short: "Import data from another database",
 		// The error does not quote an unexpected argument, which may be an address with a password.
 		Args: usage(func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -38,26 +38,26 @@ func importRedisCommand() *cobra.Command {
 	var allowPartial, allowStale bool
 	cmd := &cobra.Command{
 		Use:   "redis ADDRESS",
-		Short: "Copy the keys of a running Redis, with their times to live",
-		Long: "Copy the keys of a running Redis, with their times to live. Keys that NodeDB has already are\n" +
-			"replaced, so it can be run again. Exit code 1 if any could not be copied; those are named.\n\n" +
+		Short: "Copy the keys of a running Redis server, with their TTLs",
+		Long: "Copy the keys of a running Redis server, with their TTLs. Existing keys are replaced, so you can\n" +
+			"repeat the import. Keys that cannot be copied are listed, and the exit code is then 1.\n\n" +
 			"A Sentinel, and a replica that is not connected to its master, are refused. For a Redis Cluster,\n" +
 			"import each master with --allow-partial.\n\n" +
 			"An address is HOST:PORT, or redis://USER:PASSWORD@HOST:PORT/DATABASE; rediss:// is TLS.\n" +
-			"Without a password in it, Redis's is taken from REDISCLI_AUTH, and NodeDB is asked as user\n" +
-			"nodedb with the password that `nodedb sql` would take.",
+			"If an address has no password, the Redis password comes from REDISCLI_AUTH, and the command logs in\n" +
+			"to NodeDB as user nodedb with the password that `nodedb sql` would use.",
 		Example: "  nodedb import redis 127.0.0.1:6379\n" +
 			"  nodedb import redis rediss://reader:secret@cache.example --db 2 --to redis://app:secret@db.example/sessions",
 		Args: usage(func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return errors.New("want one ADDRESS, that of Redis; NodeDB's comes after --to")
+				return errors.New("want one ADDRESS, that of the Redis server; pass NodeDB's address with --to")
 			}
 			return nil
 		}),
 	}
-	cmd.Flags().StringVar(&to, "to", "127.0.0.1:6381", "`ADDRESS` of NodeDB's door for Redis's clients")
+	cmd.Flags().StringVar(&to, "to", "127.0.0.1:6381", "`ADDRESS` of NodeDB's Redis listener")
 	cmd.Flags().UintVar(&database, "db", 0, "the `NUMBER` of the one database to copy (default: all)")
-	cmd.Flags().StringVar(&dir, "data", dataDir(), "data directory in which NodeDB's password is")
+	cmd.Flags().StringVar(&dir, "data", dataDir(), "data directory that contains NodeDB's password file")
 	cmd.Flags().BoolVar(&allowPartial, "allow-partial", false, "exit with code 0 after copying one master of a Redis Cluster")
 	cmd.Flags().BoolVar(&allowStale, "allow-stale", false, "copy from a replica even if it is not connected to its master")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -100,7 +100,7 @@ func importRedis(cmd *cobra.Command, cfg redisimport.Config, allowPartial bool) 
 	part, isPartial := errors.AsType[*redisimport.PartialError](err)
 	switch {
 	case ctx.Err() != nil:
-		return &advised{errors.New("interrupted"), "Run the same command again: it replaces what it has copied."}
+		return &advised{errors.New("interrupted"), "Run the same command again. It replaces the keys that were already copied."}
 	case errors.Is(err, redisimport.ErrStale):
 		return &advised{foreign{err}, "Import the master, wait until the replica has synchronized, or pass --allow-stale."}
 	case err != nil && !isPartial:

@@ -19,13 +19,13 @@ import (
 )
 
 func logCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "log", Short: "Look at the log"}
+	cmd := &cobra.Command{Use: "log", Short: "Inspect the Raft logs in a data directory"}
 	check := &cobra.Command{
 		Use:   "check DIR",
-		Short: "Say what is in the log, and what is damaged",
-		Long: "Read every log in a data directory, and all else that a start needs, or the one log in DIR,\n" +
-			"without changing anything. The database must not be running. Exit code 3 if anything is\n" +
-			"damaged or missing.",
+		Short: "Check a data directory for corrupt or missing files",
+		Long: "Check every log in a data directory and all other files that startup needs. If DIR is a log\n" +
+			"directory, check only that log. The command changes nothing, and the server must not be running.\n" +
+			"The exit code is 3 if a file is corrupt or missing.",
 		Example: "  nodedb log check ./nodedb-data\n  nodedb log check ./nodedb-data/storage/log --json",
 		Args: usage(func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -35,7 +35,7 @@ func logCommand() *cobra.Command {
 		}),
 	}
 	var asJSON bool
-	check.Flags().BoolVar(&asJSON, "json", false, "print the reports as JSON, one a line")
+	check.Flags().BoolVar(&asJSON, "json", false, "print the reports as JSON, one per line")
 	check.RunE = func(cmd *cobra.Command, args []string) error { return checkLogs(cmd.OutOrStdout(), args[0], asJSON) }
 	cmd.AddCommand(check)
 	return cmd
@@ -115,7 +115,7 @@ func onlyFiles(dir string) error {
 		case err != nil:
 			return err
 		case !info.IsDir() && !info.Mode().IsRegular():
-			return dberr.New(dberr.DataCorrupted, "%s is no file (%v)", path, info.Mode())
+			return dberr.New(dberr.DataCorrupted, "%s is not a regular file (%v)", path, info.Mode())
 		}
 		return nil
 	})
@@ -176,11 +176,11 @@ func printReport(w io.Writer, dir string, r *raftlog.Report) error {
 	}
 	switch {
 	case r.Clean:
-		p.line("  closed in order")
+		p.line("  closed cleanly")
 	case r.Torn != nil:
-		p.line("  ends with an unfinished write, as after a crash: %s at offset %d, %d bytes; the next start cuts it off", r.Torn.File, r.Torn.Offset, r.Torn.Bytes)
+		p.line("  ends with an unfinished write, as after a crash: %s at offset %d, %d bytes; the next start truncates it", r.Torn.File, r.Torn.Offset, r.Torn.Bytes)
 	default:
-		p.line("  was not closed in order, as after a crash; nothing is missing")
+		p.line("  was not closed cleanly, as after a crash; nothing is missing")
 	}
 	for _, d := range r.Damage {
 		p.line("  DAMAGED: %v", d)

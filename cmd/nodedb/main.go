@@ -64,7 +64,7 @@ func root() *cobra.Command {
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &process.UsageError{Cause: err} })
 	cmd.SetVersionTemplate("{{.Version}}\n")
 	cmd.CompletionOptions.HiddenDefaultCmd = true
-	cmd.AddGroup(&cobra.Group{ID: "services", Title: "Processes of a cluster:"})
+	cmd.AddGroup(&cobra.Group{ID: "services", Title: "Cluster services:"})
 	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), importCommand(), clusterCommand(), auditCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())
 	cmd.AddCommand(serviceCommands()...)
 	refuseStrangers(cmd)
@@ -88,7 +88,7 @@ func refuseStrangers(cmd *cobra.Command) {
 			for _, c := range cmd.Commands() {
 				names = append(names, c.Name())
 			}
-			err := fmt.Errorf("%q is no command of %s", args[0], cmd.CommandPath())
+			err := fmt.Errorf("%q is not a subcommand of %s", args[0], cmd.CommandPath())
 			if near := config.Nearest(args[0], names); near != "" {
 				err = fmt.Errorf("%w (did you mean %q?)", err, near)
 			}

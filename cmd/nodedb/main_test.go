@@ -169,7 +169,7 @@ func TestLogCheckFindsDamage(t *testing.T) {
 	}
 	in.stop(t)
 	out, errs, code := run(t, "log", "check", dir)
-	if code != 0 || strings.Count(out, "no damage") != 2 || strings.Count(out, "closed in order") != 2 {
+	if code != 0 || strings.Count(out, "no damage") != 2 || strings.Count(out, "closed cleanly") != 2 {
 		t.Fatalf("exit code %d, %s%s", code, out, errs)
 	}
 	segments, err := filepath.Glob(filepath.Join(dir, "storage", "log", "*.seg"))
@@ -242,20 +242,20 @@ func TestMistakesEndWithAUsageCode(t *testing.T) {
 		{[]string{"log", "check", empty}, 2, "holds no log"},
 		{[]string{"log", "check", empty + "/none"}, 1, "no such file"},
 		{[]string{"nonsense"}, 2, `unknown command "nonsense"`},
-		{[]string{"cluster", "ndes"}, 2, `"ndes" is no command of nodedb cluster (did you mean "nodes"?)`},
+		{[]string{"cluster", "ndes"}, 2, `"ndes" is not a subcommand of nodedb cluster (did you mean "nodes"?)`},
 		{[]string{"cluster", "member", "bogus", "m1"}, 2, "`nodedb cluster member --help`"},
-		{[]string{"log", "bogus"}, 2, "is no command of nodedb log"},
+		{[]string{"log", "bogus"}, 2, "is not a subcommand of nodedb log"},
 		{[]string{"import", "redis://:secret@db"}, 2, "want `nodedb import redis ADDRESS`"},
 		{[]string{"import", "redis", "http://db"}, 2, "want HOST:PORT"},
-		{[]string{"backup"}, 2, "want one place for backups: a directory"},
-		{[]string{"backup", ""}, 2, "want one place"},
-		{[]string{"backup", "lst", empty}, 2, "want one place"},
-		{[]string{"backup", "list"}, 2, "want one place"},
+		{[]string{"backup"}, 2, "want one location for backups: a directory"},
+		{[]string{"backup", ""}, 2, "want one location"},
+		{[]string{"backup", "lst", empty}, 2, "want one location"},
+		{[]string{"backup", "list"}, 2, "want one location"},
 		{[]string{"backup", "list", empty + "/none"}, 0, "there is no backup in " + empty + "/none"},
-		{[]string{"backup", "check", ""}, 2, "want one place"},
+		{[]string{"backup", "check", ""}, 2, "want one location"},
 		{[]string{"backup", "check", empty}, 1, "there is no backup in " + empty},
 		{[]string{"backup", "check", spoiled}, 3, "damaged in 1 place"},
-		{[]string{"restore", empty, "more"}, 2, "want one place"},
+		{[]string{"restore", empty, "more"}, 2, "want one location"},
 		{[]string{"sql", "--addr", "127.0.0.1:1", "-c", "SELECT 1"}, 1, "Is it running?"},
 	} {
 		_, errs, code := run(t, tc.args...)

@@ -26,7 +26,7 @@ func passwordCommand() *cobra.Command {
 	dir := dataDir()
 	cmd := &cobra.Command{
 		Use:     "password",
-		Short:   "Print the password that the first start made up",
+		Short:   "Print the superuser password that the first start generated",
 		Example: "  PGPASSWORD=$(nodedb password) psql -h 127.0.0.1 -p 6432 -U nodedb nodedb",
 		Args:    usage(cobra.NoArgs),
 	}
@@ -34,7 +34,7 @@ func passwordCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		p, err := storedPassword(dir)
 		if errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("%s holds no password: it was never started, or was given one by NODEDB_PASSWORD", dir)
+			return fmt.Errorf("%s has no password file: the server was never started, or its password was set with NODEDB_PASSWORD", dir)
 		}
 		if err != nil {
 			return err

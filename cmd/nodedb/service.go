@@ -17,15 +17,15 @@ import (
 // serviceCommands returns the commands that each run one service of a cluster.
 func serviceCommands() []*cobra.Command {
 	return []*cobra.Command{
-		serviceCommand(pki.Membership, "the catalog, the list of processes and the timestamps",
+		serviceCommand(pki.Membership, "manages the catalog, the node list and timestamps",
 			membership.New(membership.Config{}),
 			"  nodedb membership-svc --node membership-1 --certs ./certs --data /var/lib/nodedb\n"+
 				"  nodedb membership-svc --node membership-2 --certs ./certs --join membership-1:7400"),
-		serviceCommand(pki.Storage, "the data", storage.New(storage.DefaultConfig()),
+		serviceCommand(pki.Storage, "stores the shards", storage.New(storage.DefaultConfig()),
 			"  nodedb storage-svc --join membership-1:7400 --certs ./certs --data /var/lib/nodedb"),
-		serviceCommand(pki.Gateway, "planning and transactions", gateway.New(),
+		serviceCommand(pki.Gateway, "plans queries and coordinates transactions", gateway.New(),
 			"  nodedb gateway-svc --join membership-1:7400 --certs ./certs --data /var/lib/nodedb"),
-		serviceCommand(pki.Frontend, "the clients' connections", frontend.New(),
+		serviceCommand(pki.Frontend, "accepts client connections", frontend.New(),
 			"  nodedb frontend-svc --join membership-1:7400 --certs ./certs --pg-addr :6432"),
 	}
 }
@@ -34,10 +34,10 @@ func serviceCommand(role pki.Role, what string, s process.Service, example strin
 	settings := process.MemberSettings(role)
 	cmd := process.Command(process.Spec{
 		Name: s.Name(), Use: s.Name(), Settings: &settings, Example: example,
-		Short: fmt.Sprintf("Run a process of a cluster: %s", what),
-		Long: fmt.Sprintf("Run a process of a cluster: %s.\n\n", what) +
-			"Processes find each other through membership processes (--join) and know each other by\n" +
-			"certificates: see nodedb certs. Every setting is also an environment variable (--log-level\n" +
+		Short: fmt.Sprintf("Run the service that %s", what),
+		Long: fmt.Sprintf("Run the service that %s.\n\n", what) +
+			"Processes find each other through membership processes (--join) and authenticate each other\n" +
+			"with certificates; see nodedb certs. Every setting is also an environment variable (--log-level\n" +
 			"is NODEDB_LOG_LEVEL) and a key of the file that --config names.",
 		Ready: func(_ context.Context, p *process.Process) error {
 			fmt.Printf("%s %s is ready.\n", s.Name(), p.Identity().Node)

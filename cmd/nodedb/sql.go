@@ -20,9 +20,9 @@ import (
 type target struct{ url, host, dir string }
 
 func (t *target) register(f *pflag.FlagSet) {
-	f.StringVar(&t.url, "url", "", "whom to ask, as a URL or keywords of PostgreSQL")
-	f.StringVar(&t.host, "addr", "127.0.0.1:6432", "whom to ask, without --url")
-	f.StringVar(&t.dir, "data", dataDir(), "data directory in which the password is, without --url")
+	f.StringVar(&t.url, "url", "", "PostgreSQL connection URL or keyword/value string")
+	f.StringVar(&t.host, "addr", "127.0.0.1:6432", "server address as host:port; ignored with --url")
+	f.StringVar(&t.dir, "data", dataDir(), "data directory that contains the password file; ignored with --url")
 }
 
 func (t *target) dsn() string {
@@ -40,9 +40,9 @@ func sqlCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "sql",
-		Short: "Send statements: a shell, -c TEXT, -f FILE, or from standard input",
-		Long: "Send statements and print what comes back.\n\n" +
-			"Without --url the database on 127.0.0.1:6432 is asked, as user nodedb, with the password\n" +
+		Short: "Run SQL interactively, or from -c TEXT, -f FILE or standard input",
+		Long: "Run SQL statements and print their results.\n\n" +
+			"Without --url, the command connects to 127.0.0.1:6432 as user nodedb. It takes the password\n" +
 			"from PGPASSWORD or NODEDB_PASSWORD, or else from the data directory.",
 		Example: "  nodedb sql\n" +
 			"  nodedb sql -c 'SELECT 1' -o json\n" +
@@ -50,9 +50,9 @@ func sqlCommand() *cobra.Command {
 			"  nodedb sql --url postgres://nodedb:secret@db.example:6432/nodedb",
 		Args: usage(cobra.NoArgs),
 	}
-	cmd.Flags().StringArrayVarP(&commands, "command", "c", nil, "send TEXT and leave; several are sent one after the other")
-	cmd.Flags().StringVarP(&file, "file", "f", "", "send the statements of a file and leave; - is standard input")
-	cmd.Flags().StringVarP(&output, "output", "o", "aligned", "how results are printed: aligned, csv, json")
+	cmd.Flags().StringArrayVarP(&commands, "command", "c", nil, "run the given SQL and exit; may be repeated")
+	cmd.Flags().StringVarP(&file, "file", "f", "", "run the statements in a file and exit; - means standard input")
+	cmd.Flags().StringVarP(&output, "output", "o", "aligned", "output format: aligned, csv or json")
 	to.register(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		format, err := shell.ParseFormat(output)
@@ -96,7 +96,7 @@ func runSQL(ctx context.Context, sh *shell.Shell, commands []string, file string
 	case len(commands) > 0:
 		return nil
 	case isatty.IsTerminal(os.Stdin.Fd()):
-		fmt.Fprintln(os.Stdout, `\? for help, \q to leave.`)
+		fmt.Fprintln(os.Stdout, `\? for help, \q to quit.`)
 		return sh.Interactive(ctx)
 	}
 	return sh.Run(ctx, io.Reader(os.Stdin))

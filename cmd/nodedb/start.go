@@ -26,14 +26,14 @@ func startCommand() *cobra.Command {
 		Name:  "nodedb",
 		Use:   "start",
 		Short: "Run all services in this process",
-		Long: "Run all services in this process, until SIGINT or SIGTERM; a second signal does not wait\n" +
-			"for what is in flight.\n\n" +
-			"The first start makes user and database nodedb. The password is taken from\n" +
-			"NODEDB_PASSWORD, or made up and written to the file password in the data directory.\n\n" +
-			"With --cluster the process, and the data that it has, become the first node of a cluster:\n" +
-			"others join it, and get replicas. The first such start makes the cluster's certificates in\n" +
-			"--certs; all later ones need --cluster, too, while there are other nodes. Nodes that are to\n" +
-			"join it need a copy of --certs, and --join. With the third one no single node is needed any more.\n\n" +
+		Long: "Run all services in this process until it receives SIGINT or SIGTERM. A second signal stops it\n" +
+			"without waiting for running requests.\n\n" +
+			"The first start creates the user nodedb and the database nodedb. The password comes from\n" +
+			"NODEDB_PASSWORD, or is generated and written to the file password in the data directory.\n\n" +
+			"With --cluster, the server keeps its data and becomes the first node of a cluster. The first such\n" +
+			"start creates the cluster's certificates in --certs. Keep passing --cluster as long as the cluster\n" +
+			"has other nodes. To add a node, start it with --join and a copy of --certs; it then receives\n" +
+			"replicas. With three nodes, the cluster survives the failure of any one of them.\n\n" +
 			"Every setting is also an environment variable (--log-level is NODEDB_LOG_LEVEL) and a key\n" +
 			"of the file that --config names.",
 		Example: "  nodedb start\n" +

@@ -22,10 +22,10 @@ func swimSimCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "swim-sim",
 		Short: "Simulate the failure detector",
-		Long: "Run clusters of the failure detector in virtual time, and print what came of it: how often\n" +
-			"probes fail by chance, how soon a crash is noticed and known to all, how a split heals, and\n" +
-			"what slow members do to the others, with and without the rules of Lifeguard.\n\n" +
-			"The same seed prints the same figures. It takes some minutes of one core; --long, hours.",
+		Long: "Simulate the failure detector in virtual time. The report shows how often probes fail by chance,\n" +
+			"how quickly a crash is detected and known to all members, how a partition heals, and how slow\n" +
+			"members affect the others, with and without the Lifeguard extensions.\n\n" +
+			"The same seed gives the same results. A run takes a few minutes on one core, or hours with --long.",
 		Example: "  nodedb swim-sim --members 32 --seed 7\n" +
 			"  nodedb swim-sim --members 128 --json > swim.json\n" +
 			"  nodedb swim-sim --docs docs/internals",
@@ -33,14 +33,14 @@ func swimSimCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.IntVar(&o.Members, "members", 128, fmt.Sprintf("members of a cluster, %d to %d", sim.Least, sim.Most))
-	f.Uint64Var(&o.Seed, "seed", 1, "what chance follows")
-	f.IntSliceVar(&o.Sizes, "sizes", []int{32, 128, 1000}, "further clusters in which detection and dissemination are measured")
-	f.Uint64Var(&o.Probes, "probes", 400_000, "how many probes are counted for each share of lost messages")
-	f.BoolVar(&o.Long, "long", false, "slow members in all combinations of the Lifeguard paper")
+	f.IntVar(&o.Members, "members", 128, fmt.Sprintf("number of members in the simulated cluster, %d to %d", sim.Least, sim.Most))
+	f.Uint64Var(&o.Seed, "seed", 1, "seed of the random number generator")
+	f.IntSliceVar(&o.Sizes, "sizes", []int{32, 128, 1000}, "additional cluster sizes for which detection and dissemination are measured")
+	f.Uint64Var(&o.Probes, "probes", 400_000, "number of probes to simulate for each message loss rate")
+	f.BoolVar(&o.Long, "long", false, "simulate slow members in all parameter combinations from the Lifeguard paper")
 	f.BoolVar(&asJSON, "json", false, "print JSON; times are in ns")
-	f.BoolVar(&quiet, "quiet", false, "do not say on standard error what is running")
-	f.StringVar(&docs, "docs", "", "directory whose swim.md and swim.svg are written anew")
+	f.BoolVar(&quiet, "quiet", false, "do not print progress to standard error")
+	f.StringVar(&docs, "docs", "", "directory in which to regenerate swim.md and swim.svg")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := o.Validate(); err != nil {
 			return &process.UsageError{Cause: err}

@@ -46,6 +46,6 @@ func warnOfVariables(w io.Writer, root *cobra.Command, environ []string) {
 		if near := config.Nearest(name, known); near != "" {
 			advice = fmt.Sprintf(": did you mean %s?", near)
 		}
-		fmt.Fprintf(w, "nodedb: the environment variable %s is no setting, and ignored%s\n", shell.Line(name), advice)
+		fmt.Fprintf(w, "nodedb: the environment variable %s is not a setting and is ignored%s\n", shell.Line(name), advice)
 	}
 }

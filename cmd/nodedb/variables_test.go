@@ -13,8 +13,8 @@ func TestVariablesThatAreNoSettingsAreNamed(t *testing.T) {
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
 	}
-	want := "nodedb: the environment variable NODEDB_LOG_LEVL is no setting, and ignored: did you mean NODEDB_LOG_LEVEL?\n" +
-		"nodedb: the environment variable NODEDB_SOMETHING_ELSE is no setting, and ignored\n"
+	want := "nodedb: the environment variable NODEDB_LOG_LEVL is not a setting and is ignored: did you mean NODEDB_LOG_LEVEL?\n" +
+		"nodedb: the environment variable NODEDB_SOMETHING_ELSE is not a setting and is ignored\n"
 	if errs.String() != want {
 		t.Errorf("warned\n%swant\n%s", &errs, want)
 	}

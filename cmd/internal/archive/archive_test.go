@@ -370,11 +370,11 @@ func TestInterruptedAndIncremental(t *testing.T) {
 	if err := l.run(t.Context()); !errors.Is(err, errInterrupted) {
 		t.Fatal(err)
 	}
-	if _, err := Backup(t.Context(), directory(t.TempDir()), to.server(), quiet); err == nil || !strings.Contains(err.Error(), "a part of a backup") {
+	if _, err := Backup(t.Context(), directory(t.TempDir()), to.server(), quiet); err == nil || !strings.Contains(err.Error(), "a partially restored backup") {
 		t.Errorf("backup of a part: %v", err)
 	}
 	store.most = 0
-	if err := to.restore(store, second.Name()); err == nil || !strings.Contains(err.Error(), "part of the backup "+first.Name()) {
+	if err := to.restore(store, second.Name()); err == nil || !strings.Contains(err.Error(), "partial restore of backup "+first.Name()) {
 		t.Errorf("another backup over a part of one: %v", err)
 	}
 	store.gets.Store(0)
@@ -567,7 +567,7 @@ func TestDamagedBackups(t *testing.T) {
 		if m, err = Load(t.Context(), store, ""); err == nil {
 			err = Restore(t.Context(), store, m, to.server(), quiet)
 		}
-		if err == nil || !strings.Contains(err.Error(), name+" is damaged") {
+		if err == nil || !strings.Contains(err.Error(), name+" is corrupt") {
 			t.Errorf("%s is damaged, and the restore says %v", name, err)
 		}
 	}

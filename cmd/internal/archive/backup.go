@@ -180,8 +180,8 @@ func (b *saver) begin(ctx context.Context) error {
 		case o.Collection != nil:
 			b.m.Tables = append(b.m.Tables, &Table{Collection: o.Collection, Done: o.Collection.IsView()})
 		case underWay(o):
-			return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster has a part of a backup only").
-				WithHint("Run `nodedb restore` to its end first.")
+			return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster holds a partially restored backup").
+				WithHint("Run `nodedb restore` again to finish the restore first.")
 		case o.Setting != nil && o.Setting.Name == backup.RestoreSetting:
 		case o.Setting != nil && o.Setting.Name == identity:
 			b.m.Cluster = o.Setting.Value

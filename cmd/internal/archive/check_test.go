@@ -68,11 +68,11 @@ func TestCheckNamesDamage(t *testing.T) {
 
 	both := fmt.Sprintf(" [t] [%s %s]", names[0], names[1])
 	want := []string{
-		manifests + "/" + names[2] + " is damaged: its content has another checksum [] [" + names[2] + "]",
-		flipped + " is damaged: its content has another checksum" + both,
+		manifests + "/" + names[2] + " is corrupt: checksum mismatch [] [" + names[2] + "]",
+		flipped + " is corrupt: checksum mismatch" + both,
 		missing + " is missing" + both,
-		cut + " is damaged: it was cut off" + both,
-		own + " is damaged: it was cut off [t] [" + names[0] + "]",
+		cut + " is corrupt: it is truncated" + both,
+		own + " is corrupt: it is truncated [t] [" + names[0] + "]",
 	}
 	slices.Sort(want)
 	found := check(names...)

@@ -77,7 +77,7 @@ func (k *Chunk) read(ctx context.Context, s Store, z *zstd.Decoder) ([]byte, err
 	}
 	rows, err := z.DecodeAll(packed, nil)
 	if len(packed) == 0 || errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil, damaged(k.file(), "it was cut off")
+		return nil, damaged(k.file(), "it is truncated")
 	}
 	if sum := sha256.Sum256(rows); err != nil || hex.EncodeToString(sum[:]) != k.Hash {
 		return nil, damaged(k.file(), otherSum)

@@ -107,12 +107,12 @@ func load(ctx context.Context, s Store, name string) (*Manifest, error) {
 }
 
 const (
-	otherSum    = "its content has another checksum"
+	otherSum    = "checksum mismatch"
 	otherBackup = "Restore another backup, or this one from a copy."
 )
 
 func damaged(name, how string) error {
-	return dberr.New(dberr.DataCorrupted, "%s is damaged: %s", name, how).WithHint(otherBackup)
+	return dberr.New(dberr.DataCorrupted, "%s is corrupt: %s", name, how).WithHint(otherBackup)
 }
 
 // ErrNone means that a store has no backup.

@@ -130,8 +130,8 @@ func (l *loader) begin(ctx context.Context) error {
 	for _, o := range there {
 		switch {
 		case o.Time != 0 && o.Time <= l.m.Time:
-			return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster's clock is behind the backup: it says %s", tso.Time(o.Time).Format(time.RFC3339)).
-				WithHint("Set the clocks of its machines right.")
+			return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster's clock is earlier than the backup's timestamp: it reads %s", tso.Time(o.Time).Format(time.RFC3339)).
+				WithHint("Correct the clocks of the cluster's machines.")
 		case underWay(o):
 			if _, err := fmt.Sscan(o.Setting.Value, &name, &l.first); err != nil {
 				return fmt.Errorf("cluster setting %s: %w", o.Setting.Name, err)
@@ -149,10 +149,10 @@ func (l *loader) begin(ctx context.Context) error {
 	}
 	switch {
 	case name != "" && name != l.m.Name():
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster has a part of the backup %s", name).
-			WithHint("Restore that one to its end, or drop all tables and sequences first.")
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster holds a partial restore of backup %s", name).
+			WithHint("Finish restoring that backup, or drop all tables and sequences first.")
 	case name == "" && len(tables) > 0:
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster has %d tables and sequences: a backup is restored into an empty one", len(tables)).
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster has %d tables and sequences, but a restore needs an empty cluster", len(tables)).
 			WithHint("Start a new cluster, or drop them.")
 	}
 	if err := l.server.make(ctx, l.mark()); err != nil {

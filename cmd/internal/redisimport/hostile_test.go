@@ -20,7 +20,7 @@ func answering(t *testing.T, answer string) *conn {
 func TestTheSourceChoosesNoKeyspace(t *testing.T) {
 	const info = "# Keyspace\r\ndbbilling.invoices:keys=1\r\n"
 	im := &importer{from: answering(t, fmt.Sprintf("$%d\r\n%s\r\n", len(info), info))}
-	if all, err := im.databases(); err == nil || !strings.Contains(err.Error(), "no number") {
+	if all, err := im.databases(); err == nil || !strings.Contains(err.Error(), "not a number") {
 		t.Errorf("got %q, %v", all, err)
 	}
 }

@@ -65,7 +65,7 @@ type importer struct {
 func Run(ctx context.Context, cfg Config) (_ Counts, err error) {
 	if from, to := cfg.From, cfg.To; from.Addr == to.Addr && (to.Database == "" || to.Database == from.Database) {
 		// Each key would be replaced by an older copy of itself and lose concurrent writes.
-		return Counts{}, fmt.Errorf("%s would be copied onto itself: name the Redis, and NodeDB with --to", from)
+		return Counts{}, fmt.Errorf("%s would be copied onto itself: pass the address of Redis as the argument, and that of NodeDB with --to", from)
 	}
 	im := &importer{Config: cfg}
 	if im.from, err = dial(ctx, cfg.From); err != nil {
@@ -116,7 +116,7 @@ func (im *importer) databases() (all []string, err error) {
 	for line := range strings.Lines(info.text) {
 		if name, _, ok := strings.Cut(line, ":"); ok && strings.HasPrefix(name, "db") {
 			if _, err := strconv.ParseUint(name[2:], 10, 31); err != nil { // NodeDB would treat other text as the name of a keyspace.
-				return nil, fmt.Errorf("%s has a database %.100q, which is no number", im.From, name[2:])
+				return nil, fmt.Errorf("%s has a database %.100q, which is not a number", im.From, name[2:])
 			}
 			all = append(all, name[2:])
 		}
@@ -130,7 +130,7 @@ func (im *importer) databases() (all []string, err error) {
 func (im *importer) copyDatabase() error {
 	if im.database != "0" { // Database 0 is already selected, and some servers lack SELECT.
 		if _, err := im.from.ask("SELECT", im.database); err != nil {
-			return fmt.Errorf("choose it at %s: %w", im.From, err)
+			return fmt.Errorf("select it at %s: %w", im.From, err)
 		}
 	}
 	to := im.To.Database
@@ -138,7 +138,7 @@ func (im *importer) copyDatabase() error {
 		to = im.database
 	}
 	if _, err := im.to.ask("SELECT", to); err != nil {
-		return fmt.Errorf("choose %s at %s: %w", to, im.To, err)
+		return fmt.Errorf("select database %s at %s: %w", to, im.To, err)
 	}
 	for cursor := "0"; ; {
 		page, err := im.from.ask("SCAN", cursor, "COUNT", strconv.Itoa(pageKeys))
@@ -229,7 +229,7 @@ func (im *importer) survey(names []string) ([]*key, error) {
 		case len(name) > keyspace.MaxKey:
 			k.err = errLongKey
 		case k.kind.length == "":
-			k.err = refusal("NodeDB has no keys of the type " + kindName)
+			k.err = refusal("NodeDB does not support keys of type " + kindName)
 		default:
 			known, commands = append(known, k), append(commands, command{k.kind.length, name})
 		}

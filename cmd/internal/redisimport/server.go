@@ -209,8 +209,8 @@ const (
 )
 
 var (
-	errNotRESP = errors.New("its answer is not in Redis's protocol")
-	errEndless = fmt.Errorf("its answer takes more than %d MiB", maxReplies>>20)
+	errNotRESP = errors.New("its reply is not valid in the Redis protocol")
+	errEndless = fmt.Errorf("its reply is larger than %d MiB", maxReplies>>20)
 )
 
 // read reads one reply. It converts a string that is too large for a keyspace to an error reply.

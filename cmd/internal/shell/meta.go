@@ -11,10 +11,10 @@ import (
 const metaHelp = `  \d          tables and indexes        \d NAME   columns and indexes of a table
   \dt         tables                    \di       indexes
   \du         users                     \l        databases
-  \timing     show how long statements take, or no longer
-  \i FILE     run a file                \conninfo  whom this connection is with
-  \q          leave (or Ctrl-D)         \?        this list
-Statements end with a semicolon. Ctrl-C cancels what runs.
+  \timing     toggle the display of statement times
+  \i FILE     run a file                \conninfo  show connection details
+  \q          quit (or Ctrl-D)          \?        this list
+Statements end with a semicolon. Ctrl-C cancels the running statement.
 `
 
 const listRelations = `SELECT n.nspname AS "Schema", c.relname AS "Name",

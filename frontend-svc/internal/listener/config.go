@@ -85,9 +85,9 @@ func (c *Config) Validate(p Protocol) error {
 
 // Configure registers the settings of a door.
 func (c *Config) Configure(p Protocol, set *config.Set) {
-	addr := "address for " + p.Clients
+	addr := "listen address for " + p.Clients
 	if c.Addr == Auto {
-		addr += fmt.Sprintf("; auto: 127.0.0.1:%d, or a free port; off: none", p.Port)
+		addr += fmt.Sprintf("; auto: 127.0.0.1:%d, or a free port; off: disabled", p.Port)
 	}
 	set.StartGroup(p.Clients)
 	set.String(&c.Addr, p.Prefix+"-addr", addr)

@@ -105,37 +105,37 @@ func (x *finder) node(n *Node) {
 	}
 	p := n.Process
 	if n.Liveness == rpcclient.Suspect {
-		warn("it is suspected by "+strings.Join(n.Seen.By, " and ")+": they do not hear it",
-			"It is back or taken for dead in some seconds. If it is suspected again and again, it has too little of the processor, or packets by UDP are lost.")
+		warn("it is suspected by "+strings.Join(n.Seen.By, " and ")+" because it does not respond to probes",
+			"It will recover or be declared dead within seconds. If this happens repeatedly, check whether it is short of CPU or UDP packets are being lost.")
 		if p == nil {
 			return
 		}
 	}
 	if p == nil {
-		warn(fmt.Sprintf("its control interface at %s does not answer: %v", n.Control, n.Err),
-			"Look at its log, and whether the address can be reached from the membership processes.")
+		warn(fmt.Sprintf("its control interface at %s does not respond: %v", n.Control, n.Err),
+			"Check its log, and check that the membership processes can reach the address.")
 		return
 	}
 	switch {
 	case p.Error != "":
-		warn("its start failed: "+p.Error, "Its log has the whole story; it has to be started again.")
+		warn("its startup failed: "+p.Error, "See its log for details, then restart it.")
 	case n.Draining > drainsLong:
-		warn(fmt.Sprintf("it drains since %v", n.Draining.Round(time.Second)),
-			"Open transactions or a task hold it up: its log names them. A second SIGTERM does not wait.")
+		warn(fmt.Sprintf("it has been draining for %v", n.Draining.Round(time.Second)),
+			"Open transactions or a task are delaying the shutdown; its log names them. Send a second SIGTERM to stop it without waiting.")
 	case !p.Ready && !p.Draining && (len(p.Gates) > 0 || len(p.Troubles) == 0): // Otherwise a trouble gives the reason.
 		warn(x.notReady(p))
 	}
 	for _, t := range p.Troubles {
 		problem, advice, _ := strings.Cut(t, "\n")
-		warn(problem, cmp.Or(advice, "Its log has the whole story."))
+		warn(problem, cmp.Or(advice, "See its log for details."))
 	}
 	if off := p.Offset.Abs() - p.Uncertain; off > clockOff {
-		warn(fmt.Sprintf("its clock is %v off the leader's", p.Offset.Round(time.Millisecond)),
-			"Nothing is lost by it, but certificates and now() go by the clock: let NTP set it.")
+		warn(fmt.Sprintf("its clock differs from the metadata leader's by %v", p.Offset.Round(time.Millisecond)),
+			"No data is at risk, but certificate checks and now() depend on the clock. Synchronize it with NTP.")
 	}
 	if !p.CertificateEnds.IsZero() && p.CertificateEnds.Sub(x.f.Now) < certificateEnds {
-		warn(fmt.Sprintf("its certificate ends at %s, and is not renewed", p.CertificateEnds.UTC().Format(time.RFC3339)),
-			"It renews it by itself while membership processes answer: its log says what keeps it from that.")
+		warn(fmt.Sprintf("its certificate expires at %s and has not been renewed", p.CertificateEnds.UTC().Format(time.RFC3339)),
+			"A process renews its certificate automatically if it can reach a membership process. Its log shows why renewal fails.")
 	}
 }
 
@@ -146,30 +146,30 @@ func (x *finder) notReady(p *rpcclient.ProcessStatus) (problem, advice string) {
 	}
 	switch {
 	case awaits(rpcclient.AwaitsStorage):
-		return "it is not ready: it waits until there are " + rpcclient.AwaitsStorage,
-			"Start storage processes: each shard needs more than half of its replicas. nodedb cluster shards shows where they are."
+		return "it is not ready: it is waiting until there are " + rpcclient.AwaitsStorage,
+			"Start storage processes. Each shard needs a majority of its replicas; nodedb cluster shards shows where they are."
 	case awaits(rpcclient.AwaitsGateway):
-		return "it is not ready: it waits for a gateway", "Start a gateway."
+		return "it is not ready: it is waiting for a gateway", "Start a gateway."
 	case len(p.Gates) == 0:
-		return "it is not ready: phase " + p.Phase, "Ask again in a moment; if nothing changes, its log says what it waits for."
+		return "it is not ready: phase " + p.Phase, "Try again in a moment. If nothing changes, its log shows what it is waiting for."
 	}
-	return fmt.Sprintf("it is not ready: phase %s waits for %s", p.Phase, strings.Join(p.Gates, ", ")),
-		"A start takes its time where much is replayed; if nothing changes, its log says what it waits for."
+	return fmt.Sprintf("it is not ready: phase %s is waiting for %s", p.Phase, strings.Join(p.Gates, ", ")),
+		"Startup can be slow when there is a long log to replay. If nothing changes, its log shows what it is waiting for."
 }
 
 func (x *finder) deadNode(n *Node, subject string) {
-	since := "since " + n.Silent.Round(time.Second).String()
+	since := "for " + n.Silent.Round(time.Second).String()
 	if n.Silent == 0 {
 		since = "since a moment ago"
 	}
-	what := "nothing is heard of it " + since
+	what := "it has been unresponsive " + since
 	if n.State == catalog.Draining {
-		what = "it was stopped; nothing is heard of it " + since
+		what = "it was stopped and has been unresponsive " + since
 	}
 	if by := n.Seen.By; len(by) > 0 && by[0] != n.Name {
 		what += fmt.Sprintf("; %s declared it dead", by[0])
 		if n.Seen.Confirmations > 0 {
-			what += fmt.Sprintf(", and %d more had not heard it either", n.Seen.Confirmations)
+			what += fmt.Sprintf(", and %d more confirmed that", n.Seen.Confirmations)
 		}
 	}
 	left := x.replicas(n.Name)
@@ -177,32 +177,32 @@ func (x *finder) deadNode(n *Node, subject string) {
 	case catalog.RoleStorage:
 		if n.Decommissioning && left == 0 {
 			x.add(rpcclient.SeverityNotice, subject, what+"; it was decommissioned and has no replicas",
-				"Nothing is to be done: it is taken off the list in time, or at once: nodedb cluster leave "+n.Name)
+				"No action is needed: it will be removed from the node list automatically. To remove it now, run: nodedb cluster leave "+n.Name)
 			return
 		}
 		if n.Decommissioning {
-			x.add(rpcclient.SeverityWarning, subject, fmt.Sprintf("%s; it is decommissioned and has %d replicas still", what, left),
-				"They move to other storage processes without it, where a quorum is left; if a shard has none, start it again on its data.")
+			x.add(rpcclient.SeverityWarning, subject, fmt.Sprintf("%s; it is being decommissioned and still has %d replicas", what, left),
+				"The replicas are rebuilt on other storage processes as long as their shards have a quorum. If a shard has lost its quorum, restart this process with its data directory.")
 			return
 		}
-		advice := "Start it again on its data; where compose removed its container, with NODEDB_STORAGE as high as before."
+		advice := "Restart it with its data directory. If Docker Compose removed its container, set NODEDB_STORAGE back to its previous value."
 		if x.f.ReplaceAfter > 0 {
-			advice += fmt.Sprintf(" After %v its replicas are placed on other storage processes, if there are enough.", x.f.ReplaceAfter)
+			advice += fmt.Sprintf(" After %v its replicas are rebuilt on other storage processes, if there are enough.", x.f.ReplaceAfter)
 		}
-		x.add(rpcclient.SeverityWarning, subject, what, advice+" If it is gone for good: nodedb cluster decommission "+n.Name)
+		x.add(rpcclient.SeverityWarning, subject, what, advice+" If it is permanently lost, run: nodedb cluster decommission "+n.Name)
 	case catalog.RoleMembership:
 		x.add(rpcclient.SeverityWarning, subject, what,
-			fmt.Sprintf("Start it again on its data. If that is lost: nodedb cluster member remove %s, nodedb cluster leave %s, and add another member.", n.Name, n.Name))
+			fmt.Sprintf("Restart it with its data directory. If the data is lost, run nodedb cluster member remove %s, nodedb cluster leave %s, and add another member.", n.Name, n.Name))
 	case catalog.RoleAll:
 		if n.Decommissioning && left == 0 {
 			x.add(rpcclient.SeverityNotice, subject, what+"; it was decommissioned and has no replicas",
-				fmt.Sprintf("If it is a member still: nodedb cluster member remove %s. Then: nodedb cluster leave %s", n.Name, n.Name))
+				fmt.Sprintf("If it is still in the metadata group, run: nodedb cluster member remove %s. Then run: nodedb cluster leave %s", n.Name, n.Name))
 			return
 		}
 		x.add(rpcclient.SeverityWarning, subject, what,
-			fmt.Sprintf("Start it again on its data. If that is lost: nodedb cluster member remove %s, nodedb cluster decommission %s, and add another member.", n.Name, n.Name))
+			fmt.Sprintf("Restart it with its data directory. If the data is lost, run nodedb cluster member remove %s, nodedb cluster decommission %s, and add another member.", n.Name, n.Name))
 	default:
-		x.add(rpcclient.SeverityNotice, subject, what, "It is taken off the list in time, or at once: nodedb cluster leave "+n.Name)
+		x.add(rpcclient.SeverityNotice, subject, what, "It will be removed from the node list automatically. To remove it now, run: nodedb cluster leave "+n.Name)
 	}
 }
 
@@ -220,11 +220,11 @@ func (x *finder) decommissioning(n *Node, subject string) {
 	left := x.replicas(n.Name)
 	if left == 0 {
 		x.add(rpcclient.SeverityNotice, subject, "it is decommissioned and has no replicas",
-			"Stop it: nodedb cluster drain "+n.Name+". Of compose's containers the one with the highest number goes: lower NODEDB_STORAGE by one, and docker compose up -d.")
+			"To stop it, run: nodedb cluster drain "+n.Name+". Docker Compose removes the container with the highest number: lower NODEDB_STORAGE by one and run docker compose up -d.")
 		return
 	}
-	x.add(rpcclient.SeverityNotice, subject, fmt.Sprintf("it is decommissioned and has %d replicas still", left),
-		"Wait until they have moved: nodedb cluster decommission "+n.Name)
+	x.add(rpcclient.SeverityNotice, subject, fmt.Sprintf("it is being decommissioned and still has %d replicas", left),
+		"Wait until the replicas have moved. To follow the progress, run: nodedb cluster decommission "+n.Name)
 }
 
 func (x *finder) shard(s *Shard) {
@@ -245,17 +245,17 @@ func (x *finder) shard(s *Shard) {
 	n := len(s.Replicas)
 	switch {
 	case n-len(dead) <= n/2:
-		x.add(rpcclient.SeverityCritical, subject, fmt.Sprintf("it has no quorum and is not served: of its %d replicas those on %s are dead", n, strings.Join(dead, ", ")),
-			"Start one of these processes again on its data; where compose removed their containers, with NODEDB_STORAGE as high as before.")
+		x.add(rpcclient.SeverityCritical, subject, fmt.Sprintf("it has no quorum and is unavailable: of its %d replicas, those on %s are dead", n, strings.Join(dead, ", ")),
+			"Restart one of these processes with its data directory. If Docker Compose removed their containers, set NODEDB_STORAGE back to its previous value.")
 	case s.Leader == "":
-		x.add(rpcclient.SeverityCritical, subject, "nobody leads it, so that it is not served",
-			"An election takes about a second. If it stays so, look at the logs of "+strings.Join(s.Replicas, ", ")+" and whether they reach each other by UDP.")
+		x.add(rpcclient.SeverityCritical, subject, "it has no leader and is unavailable",
+			"An election takes about a second. If this persists, check the logs of "+strings.Join(s.Replicas, ", ")+" and check that they can reach each other over UDP.")
 	case len(mute) > 0:
-		x.add(rpcclient.SeverityWarning, subject, "replicas do not answer its leader: "+strings.Join(mute, ", "),
-			"Look at their logs, and whether they and "+s.Leader+" reach each other by UDP.")
+		x.add(rpcclient.SeverityWarning, subject, "replicas do not respond to its leader: "+strings.Join(mute, ", "),
+			"Check their logs, and check that they and "+s.Leader+" can reach each other over UDP.")
 	case len(slow) > 0:
-		x.add(rpcclient.SeverityWarning, subject, "replicas are behind: "+strings.Join(slow, ", "),
-			"They catch up by themselves. If not, their disk or network is too slow.")
+		x.add(rpcclient.SeverityWarning, subject, "replicas are lagging: "+strings.Join(slow, ", "),
+			"They should catch up automatically. If they do not, their disk or network is too slow.")
 	}
 	able := 0
 	for i := range x.f.Nodes {
@@ -266,15 +266,15 @@ func (x *finder) shard(s *Shard) {
 	switch {
 	case s.Split != nil:
 		x.add(rpcclient.SeverityNotice, subject, fmt.Sprintf("it is being split into shards %d and %d", s.Split.Lower, s.Split.Upper),
-			"Wait until they are there: nodedb cluster shards")
+			"Wait for the split to finish. To follow it, run: nodedb cluster shards")
 	case s.Learner != "":
-		text := fmt.Sprintf("%s receives a copy", s.Learner)
+		text := fmt.Sprintf("%s is receiving a new replica", s.Learner)
 		if s.Leaving != "" {
-			text += ", and the one on " + s.Leaving + " goes for it"
+			text += ", which will replace the one on " + s.Leaving
 		}
-		x.add(rpcclient.SeverityNotice, subject, text, "Wait until it is there: nodedb cluster shards")
+		x.add(rpcclient.SeverityNotice, subject, text, "Wait for the copy to finish. To follow it, run: nodedb cluster shards")
 	case n < x.f.Replication && able <= n:
-		x.add(rpcclient.SeverityWarning, subject, fmt.Sprintf("it has %d of %d replicas, and there is no storage process for another", n, x.f.Replication),
+		x.add(rpcclient.SeverityWarning, subject, fmt.Sprintf("it has %d of %d replicas, and no storage process is available for another", n, x.f.Replication),
 			"Start another storage process.")
 	}
 }
@@ -287,7 +287,7 @@ func (x *finder) members() {
 			continue
 		}
 		if !m.Voter {
-			x.add(rpcclient.SeverityNotice, "node "+m.Node, "it learns the metadata and has no vote yet", "It gets one once it has caught up; else: nodedb cluster member remove "+m.Node)
+			x.add(rpcclient.SeverityNotice, "node "+m.Node, "it is a learner in the metadata group and has no vote yet", "It becomes a voter once it has caught up. If it does not, run: nodedb cluster member remove "+m.Node)
 			continue
 		}
 		if voters++; !x.dead[m.Node] {
@@ -296,13 +296,13 @@ func (x *finder) members() {
 	}
 	switch {
 	case voters == 1 && waiting == 1:
-		x.add(rpcclient.SeverityNotice, "cluster", "one of two nodes has a vote on the metadata: without it nothing can be changed, nor a transaction begun",
-			"Start a third node: then all three have one.")
+		x.add(rpcclient.SeverityNotice, "cluster", "only one of two nodes has a vote in the metadata group: if it fails, the catalog cannot change and transactions cannot begin",
+			"Start a third node. All three then become voters.")
 	case voters > 1 && alive == voters/2+1 && alive < voters:
-		x.add(rpcclient.SeverityWarning, "cluster", fmt.Sprintf("%d of %d voters of the metadata group are alive: one less, and nothing can be changed, nor a transaction begun", alive, voters),
-			"Start the others again.")
+		x.add(rpcclient.SeverityWarning, "cluster", fmt.Sprintf("%d of %d voters of the metadata group are alive: if one more fails, the catalog cannot change and transactions cannot begin", alive, voters),
+			"Restart the dead voters.")
 	case voters%2 == 0 && voters > 0:
-		x.add(rpcclient.SeverityNotice, "cluster", fmt.Sprintf("the metadata group has %d voters: as many may fail as with %d", voters, voters-1),
+		x.add(rpcclient.SeverityNotice, "cluster", fmt.Sprintf("the metadata group has %d voters, which tolerates no more failures than %d", voters, voters-1),
 			"Add another member, or remove one.")
 	}
 }
@@ -315,12 +315,12 @@ func (x *finder) cluster() {
 				joined++
 			}
 		}
-		x.add(rpcclient.SeverityCritical, "cluster", fmt.Sprintf("there are no shards: they are made when %d storage processes have joined, and %d have", x.f.StorageNodes, joined),
+		x.add(rpcclient.SeverityCritical, "cluster", fmt.Sprintf("there are no shards: they are created when %d storage processes have joined, and %d have joined so far", x.f.StorageNodes, joined),
 			"Start storage processes.")
 	}
 	if end := x.f.AuthorityEnds; !end.IsZero() && end.Sub(x.f.Now) < authorityEnds {
-		x.add(rpcclient.SeverityWarning, "cluster", "the authority's certificate ends at "+end.UTC().Format(time.RFC3339),
-			"Replace the authority, in three steps without downtime: see docs/operate/certificates.md.")
+		x.add(rpcclient.SeverityWarning, "cluster", "the CA certificate expires at "+end.UTC().Format(time.RFC3339),
+			"Replace the CA. This takes three steps and no downtime; see docs/operate/certificates.md.")
 	}
 }
 
@@ -334,7 +334,7 @@ func Leaderless(node string, members []rpcclient.MemberStatus) []rpcclient.Findi
 	}
 	return []rpcclient.Finding{{
 		Severity: rpcclient.SeverityCritical, Subject: "cluster",
-		Problem: fmt.Sprintf("%s knows no leader of the metadata group: nothing can be changed, nor a transaction begun", node),
-		Advice:  fmt.Sprintf("An election takes about a second. If it stays so, more than half of %s have to run and to reach each other by UDP.", strings.Join(names, ", ")),
+		Problem: fmt.Sprintf("%s sees no leader of the metadata group: the catalog cannot change and transactions cannot begin", node),
+		Advice:  fmt.Sprintf("An election takes about a second. If this persists, make sure that a majority of %s are running and can reach each other over UDP.", strings.Join(names, ", ")),
 	}}
 }

@@ -61,30 +61,30 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 		want []string // severity, subject, a part of the words
 	}{
 		{"nothing", func(*Facts) {}, nil},
-		{"a gateway is dead", func(f *Facts) { f.kill("g1") }, []string{"notice|node g1|nothing is heard of it since 3m0s"}},
+		{"a gateway is dead", func(f *Facts) { f.kill("g1") }, []string{"notice|node g1|it has been unresponsive for 3m0s"}},
 		{"a gateway was declared dead", func(f *Facts) {
 			f.kill("g1")
 			f.node("g1").Seen = rpcclient.Seen{By: []string{"s1"}, Confirmations: 1}
-		}, []string{"notice|node g1|since 3m0s; s1 declared it dead, and 1 more had not heard it either"}},
+		}, []string{"notice|node g1|for 3m0s; s1 declared it dead, and 1 more confirmed that"}},
 		{"a gateway said goodbye", func(f *Facts) {
 			f.kill("g1")
 			f.node("g1").Seen = rpcclient.Seen{By: []string{"g1"}}
-		}, []string{"notice|node g1|nothing is heard of it since 3m0s"}},
+		}, []string{"notice|node g1|it has been unresponsive for 3m0s"}},
 		{"a storage process is suspected", func(f *Facts) {
 			f.kill("s2")
 			f.node("s2").Liveness, f.node("s2").Seen = rpcclient.Suspect, rpcclient.Seen{By: []string{"g1", "f1"}}
 		}, []string{"warning|node s2|it is suspected by g1 and f1"}},
-		{"a storage process is dead", func(f *Facts) { f.kill("s2") }, []string{"warning|node s2|After 1h0m0s its replicas are placed"}},
+		{"a storage process is dead", func(f *Facts) { f.kill("s2") }, []string{"warning|node s2|After 1h0m0s its replicas are rebuilt"}},
 		{"a process of all services is dead", func(f *Facts) { f.node("s2").Role = catalog.RoleAll; f.kill("s2") },
 			[]string{"warning|node s2|member remove s2, nodedb cluster decommission s2"}},
 		{"a storage process was stopped", func(f *Facts) { f.kill("s2"); f.node("s2").State = catalog.Draining }, []string{"warning|node s2|it was stopped"}},
 		{"two are dead", func(f *Facts) { f.kill("s2"); f.kill("s3") }, []string{
-			"critical|shard 1|of its 3 replicas those on s2, s3 are dead", "critical|shard 2|no quorum", "warning|node s2|", "warning|node s3|"}},
-		{"nobody leads a shard", func(f *Facts) { f.Shards[1].Leader = "" }, []string{"critical|shard 2|nobody leads it"}},
+			"critical|shard 1|of its 3 replicas, those on s2, s3 are dead", "critical|shard 2|no quorum", "warning|node s2|", "warning|node s3|"}},
+		{"nobody leads a shard", func(f *Facts) { f.Shards[1].Leader = "" }, []string{"critical|shard 2|it has no leader"}},
 		{"a replica is behind", func(f *Facts) { f.Shards[0].Lags["s2"] = 20_000 }, []string{"warning|shard 1|s2 by 20000 entries"}},
-		{"a replica does not answer", func(f *Facts) { delete(f.Shards[0].Lags, "s3") }, []string{"warning|shard 1|do not answer its leader: s3"}},
+		{"a replica does not answer", func(f *Facts) { delete(f.Shards[0].Lags, "s3") }, []string{"warning|shard 1|do not respond to its leader: s3"}},
 		{"a shard is split", func(f *Facts) { f.Shards[0].Split = &catalog.Split{At: 9, Lower: 4, Upper: 5} }, []string{"notice|shard 1|it is being split into shards 4 and 5"}},
-		{"a replica moves", func(f *Facts) { f.Shards[0].Learner, f.Shards[0].Leaving = "s4", "s1" }, []string{"notice|shard 1|s4 receives a copy, and the one on s1 goes for it"}},
+		{"a replica moves", func(f *Facts) { f.Shards[0].Learner, f.Shards[0].Leaving = "s4", "s1" }, []string{"notice|shard 1|s4 is receiving a new replica, which will replace the one on s1"}},
 		{"too few replicas", func(f *Facts) {
 			f.Nodes = slices.DeleteFunc(f.Nodes, func(n Node) bool { return n.Name == "s3" })
 			f.Shards = f.Shards[:1]
@@ -94,10 +94,10 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 		{"one starts", func(f *Facts) {
 			*f.node("s1").Process = rpcclient.ProcessStatus{Phase: "ShardReplay", Gates: []string{"storage-svc: shards"}}
 		},
-			[]string{"warning|node s1|phase ShardReplay waits for storage-svc: shards"}},
-		{"one failed", func(f *Facts) { f.node("g1").Process.Error = "a gate failed" }, []string{"warning|node g1|its start failed: a gate failed"}},
-		{"one does not answer", func(f *Facts) { f.node("g1").Process, f.node("g1").Err = nil, errors.New("refused") }, []string{"warning|node g1|g1:7400 does not answer: refused"}},
-		{"one drains and drains", func(f *Facts) { f.node("g1").Draining = 2 * time.Minute }, []string{"warning|node g1|it drains since 2m0s"}},
+			[]string{"warning|node s1|phase ShardReplay is waiting for storage-svc: shards"}},
+		{"one failed", func(f *Facts) { f.node("g1").Process.Error = "a gate failed" }, []string{"warning|node g1|its startup failed: a gate failed"}},
+		{"one does not answer", func(f *Facts) { f.node("g1").Process, f.node("g1").Err = nil, errors.New("refused") }, []string{"warning|node g1|g1:7400 does not respond: refused"}},
+		{"one drains and drains", func(f *Facts) { f.node("g1").Draining = 2 * time.Minute }, []string{"warning|node g1|it has been draining for 2m0s"}},
 		{"a gateway waits for storage", func(f *Facts) {
 			*f.node("g1").Process = rpcclient.ProcessStatus{Phase: "GatewayEnable", Gates: []string{"process: " + rpcclient.AwaitsStorage}}
 		},
@@ -105,26 +105,26 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 		{"a frontend waits for a gateway", func(f *Facts) {
 			*f.node("f1").Process = rpcclient.ProcessStatus{Phase: "GatewayEnable", Gates: []string{"process: " + rpcclient.AwaitsGateway}}
 		},
-			[]string{"warning|node f1|it waits for a gateway Start a gateway"}},
+			[]string{"warning|node f1|it is waiting for a gateway Start a gateway"}},
 		{"a disk is full", func(f *Facts) { f.node("s1").Process.Troubles = []string{"the disk is full\nFree disk space."} }, []string{"warning|node s1|the disk is full Free disk space."}},
 		{"a process of an earlier version has a full disk", func(f *Facts) { f.node("s1").Process.Troubles = []string{"the disk is full"} }, []string{"warning|node s1|the disk is full"}},
-		{"a clock is off", func(f *Facts) { f.node("s1").Process.Offset = -2 * time.Second }, []string{"warning|node s1|its clock is -2s off"}},
+		{"a clock is off", func(f *Facts) { f.node("s1").Process.Offset = -2 * time.Second }, []string{"warning|node s1|its clock differs from the metadata leader's by -2s"}},
 		{"nobody knows whether a clock is off", func(f *Facts) { f.node("s1").Process.Offset, f.node("s1").Process.Uncertain = time.Second, time.Second }, nil},
-		{"a certificate ends", func(f *Facts) { f.node("s1").Process.CertificateEnds = now.Add(time.Hour) }, []string{"warning|node s1|its certificate ends at 2030-01-01T01:00:00Z"}},
-		{"the authority ends", func(f *Facts) { f.AuthorityEnds = now.Add(time.Hour) }, []string{"warning|cluster|the authority's certificate ends"}},
-		{"one is emptied", func(f *Facts) { f.node("s1").Decommissioning = true }, []string{"notice|node s1|has 2 replicas still"}},
+		{"a certificate ends", func(f *Facts) { f.node("s1").Process.CertificateEnds = now.Add(time.Hour) }, []string{"warning|node s1|its certificate expires at 2030-01-01T01:00:00Z"}},
+		{"the authority ends", func(f *Facts) { f.AuthorityEnds = now.Add(time.Hour) }, []string{"warning|cluster|the CA certificate expires"}},
+		{"one is emptied", func(f *Facts) { f.node("s1").Decommissioning = true }, []string{"notice|node s1|still has 2 replicas"}},
 		{"one is empty", func(f *Facts) { f.node("s1").Decommissioning, f.Shards = true, catalogShards("s2", "s3", "g1") }, []string{"notice|node s1|lower NODEDB_STORAGE by one"}},
 		{"one was emptied and stopped", func(f *Facts) {
 			f.kill("s1")
 			f.node("s1").Decommissioning, f.Shards = true, catalogShards("s2", "s3", "g1")
-		}, []string{"notice|node s1|it was decommissioned and has no replicas Nothing is to be done"}},
+		}, []string{"notice|node s1|it was decommissioned and has no replicas No action is needed"}},
 		{"a process of all services was emptied and stopped", func(f *Facts) {
 			f.kill("s1")
 			f.node("s1").Role, f.node("s1").Decommissioning, f.Shards = catalog.RoleAll, true, catalogShards("s2", "s3", "g1")
-		}, []string{"notice|node s1|Then: nodedb cluster leave s1"}},
-		{"one was stopped before it was empty", func(f *Facts) { f.kill("s2"); f.node("s2").Decommissioning = true }, []string{"warning|node s2|has 2 replicas still They move"}},
+		}, []string{"notice|node s1|Then run: nodedb cluster leave s1"}},
+		{"one was stopped before it was empty", func(f *Facts) { f.kill("s2"); f.node("s2").Decommissioning = true }, []string{"warning|node s2|still has 2 replicas The replicas are rebuilt"}},
 		{"a member is dead", func(f *Facts) { f.kill("m3") }, []string{"warning|node m3|nodedb cluster member remove m3", "warning|cluster|2 of 3 voters"}},
-		{"two members", func(f *Facts) { f.Members = f.Members[:2] }, []string{"notice|cluster|2 voters: as many may fail as with 1"}},
+		{"two members", func(f *Facts) { f.Members = f.Members[:2] }, []string{"notice|cluster|2 voters, which tolerates no more failures than 1"}},
 		{"a member learns", func(f *Facts) { f.Members = append(f.Members, rpcclient.MemberStatus{Node: "m4"}) }, []string{"notice|node m4|has no vote yet"}},
 		{"the second node", func(f *Facts) {
 			f.node("m1").Role, f.node("m2").Role, f.Members = catalog.RoleAll, catalog.RoleAll, f.Members[:2]

@@ -47,7 +47,7 @@ func counter(name, help string, labels ...string) metric {
 var (
 	mConnections = gauge("connections", "Open connections to other processes.")
 	mInFlight    = gauge("requests_in_flight", "Requests sent by this process that are waiting for a response.")
-	mFrames      = counter("frames_total", "Frames.", "direction")
+	mFrames      = counter("frames_total", "Transport frames exchanged with other processes.", "direction")
 	mBytes       = counter("bytes_total", "Bytes of transport frames exchanged with other processes.", "direction")
 	mWrites      = counter("writes_total", "Write calls used to send transport frames.")
 	mPackets     = counter("packets_total", "QUIC packets exchanged with other processes.", "direction")
