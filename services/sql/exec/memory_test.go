@@ -1,6 +1,8 @@
 package exec_test
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
@@ -40,5 +42,14 @@ func TestPool(t *testing.T) {
 	b.Close()
 	if pool.Used() != 0 || pool.Refused.Load() != 1 {
 		t.Errorf("at the end: %d bytes used, %d refused; want 0 and 1", pool.Used(), pool.Refused.Load())
+	}
+}
+
+func TestReplayStopsLoadingWhenCanceled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	r := &exec.Replay{Input: &exec.One{}}
+	if err := r.Load(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want context.Canceled", err)
 	}
 }

@@ -225,6 +225,9 @@ func (r *Replay) Follow() Operator { return &replayed{r: r} }
 // load reads Input until n batches are kept, or to its end.
 func (r *Replay) load(ctx context.Context, n int) error {
 	for !r.read && len(r.batches) < n {
+		if err := ctx.Err(); err != nil { // If Input reads only other Replays, nothing else notices a cancellation.
+			return err
+		}
 		b := new(value.Batch)
 		err := r.Input.Next(ctx, b)
 		if err == io.EOF {
