@@ -27,7 +27,7 @@ func Example() {
 	}
 }
 
-// A document is changed unless somebody else has changed it since it was read.
+// This example updates a document only if it has not changed since it was read.
 func Example_documents() {
 	ctx, db := context.Background(), client.NewPool(client.Config{User: "nodedb", Password: "secret"})
 	defer db.Close()

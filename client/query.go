@@ -8,20 +8,20 @@ import (
 	"nodedb.internal/client/protocol"
 )
 
-// requests are the methods that Pool and Conn share.
+// requests holds the methods that Pool and Conn share.
 type requests struct {
-	// on runs f with a connection; again, if it is a Pool's and that is safe.
+	// on runs f with a connection. In a Pool, it retries f when that is safe.
 	on func(ctx context.Context, f func(*Conn) error) error
 }
 
-// Column has the name of a column and that of its type.
+// Column holds the name of a column and the name of its type.
 type Column = protocol.Column
 
-// Result is what a statement has yielded.
+// Result is the complete result of a statement.
 type Result struct {
 	Columns []Column
 	Rows    [][]any
-	// Tag is PostgreSQL's: "INSERT 0 1".
+	// Tag is the PostgreSQL command tag, such as "INSERT 0 1".
 	Tag string
 }
 
@@ -31,14 +31,14 @@ func (r *Result) Affected() int64 {
 	return n
 }
 
-// Ping returns when the frontend has answered.
+// Ping waits for a response from the frontend.
 func (r requests) Ping(ctx context.Context) error {
 	return r.on(ctx, func(c *Conn) error { return c.call(ctx, protocol.Ping, protocol.Request{}) })
 }
 
-// Query runs a statement with args for $1, $2, and so on, and keeps all its rows in memory:
-// Conn.Stream does not. Without args sql may have several statements, which are one
-// transaction; the result is the last one's.
+// Query runs a statement with args bound to $1, $2 and so on, and reads all rows into memory. Use
+// Conn.Stream for large results. Without args, sql may contain several statements. They run in one
+// transaction, and Query returns the result of the last one.
 func (r requests) Query(ctx context.Context, sql string, args ...any) (res *Result, err error) {
 	err = r.on(ctx, func(c *Conn) error {
 		res, err = collect(c.Stream(ctx, sql, args...))
@@ -47,8 +47,8 @@ func (r requests) Query(ctx context.Context, sql string, args ...any) (res *Resu
 	return res, err
 }
 
-// Execute is Query for one statement that runs often: each connection prepares it once. The
-// types of its parameters stay what they were then, until it fails.
+// Execute is like Query, but each connection prepares the statement once and reuses it. The
+// parameter types are fixed when the statement is prepared. It is prepared again after it fails.
 func (r requests) Execute(ctx context.Context, sql string, args ...any) (res *Result, err error) {
 	err = r.on(ctx, func(c *Conn) error {
 		res, err = collect(c.streamPrepared(ctx, sql, args...))

@@ -7,19 +7,20 @@ import (
 	"nodedb.internal/client/protocol"
 )
 
-// Rows are the results of a request, read as they come. Their connection serves nothing else
-// until Close, and only Close tells whether the request has gone well.
+// Rows iterates over the results of a request as they arrive. The connection cannot be used for
+// anything else until Close is called, and only Close reports whether the request succeeded.
 type Rows struct {
 	c       *Conn
 	columns []Column
 	row     []any
 	tag     string
-	within  bool // a result, whose Complete is to come
+	within  bool // a result has started and its Complete has not arrived
 	done    bool
 	err     error
 }
 
-// Stream is Query for results of any size, and for those of all statements.
+// Stream is like Query, but streams the results of all statements instead of buffering the last
+// one.
 func (c *Conn) Stream(ctx context.Context, sql string, args ...any) (*Rows, error) {
 	return c.stream(ctx, protocol.Query, protocol.Request{SQL: sql}, args)
 }
@@ -56,7 +57,7 @@ func (r *Rows) read() (op protocol.Op) {
 	return op
 }
 
-// Columns are those of the statement at hand.
+// Columns returns the columns of the current result.
 func (r *Rows) Columns() []Column { return r.columns }
 
 // Next moves to the statement's next row, and reports whether there is one.
@@ -73,10 +74,10 @@ func (r *Rows) Next() bool {
 	return false
 }
 
-// Values returns the row, which is the caller's.
+// Values returns the current row. The caller may keep the slice.
 func (r *Rows) Values() []any { return r.row }
 
-// Tag is the statement's, once Next is false.
+// Tag returns the command tag of the current statement, after Next has returned false.
 func (r *Rows) Tag() string { return r.tag }
 
 // NextResult moves to the next statement, and reports whether there is one.
@@ -92,8 +93,8 @@ func (r *Rows) NextResult() bool {
 	return false
 }
 
-// Close reads what is left, and returns the request's error. To give up on it, end the
-// context.
+// Close reads the remaining results and returns the request's error. To abandon the request
+// instead, cancel its context.
 func (r *Rows) Close() error {
 	for !r.done {
 		r.read()

@@ -10,11 +10,11 @@ import (
 // maxPrepared is how many statements a connection keeps prepared.
 const maxPrepared = 512
 
-// statement is one that the session has prepared.
+// statement is a prepared statement of the session.
 type statement struct {
 	name   string
 	params int
-	// stale: it is prepared anew, since the schema may have changed.
+	// stale is set if the statement must be prepared again because the schema may have changed.
 	stale bool
 }
 
@@ -24,7 +24,7 @@ func (c *Conn) prepare(ctx context.Context, sql string) (*statement, error) {
 		return st, nil
 	}
 	if st == nil && len(c.prepared) >= maxPrepared {
-		for other := range c.prepared { // any one gives up its name
+		for other := range c.prepared { // Evict an arbitrary statement and reuse its name.
 			st = c.prepared[other]
 			delete(c.prepared, other)
 			break

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/client/protocol"
 )
 
-// TxOptions say how a transaction runs. The zero value has the session's defaults.
+// TxOptions configures a transaction. The zero value uses the session's defaults.
 type TxOptions struct {
 	// Isolation is "read committed", "repeatable read" or "serializable".
 	Isolation string
@@ -19,19 +19,20 @@ func (c *Conn) Begin(ctx context.Context, o TxOptions) error {
 	return c.call(ctx, protocol.Begin, protocol.Request{Isolation: o.Isolation, ReadOnly: o.ReadOnly})
 }
 
-// Commit ends the transaction. One that has failed is rolled back, which is an error.
+// Commit commits the transaction. If the transaction has failed, it is rolled back and Commit
+// returns an error.
 func (c *Conn) Commit(ctx context.Context) error {
 	return c.call(ctx, protocol.Commit, protocol.Request{})
 }
 
-// Rollback ends the transaction without a trace.
+// Rollback rolls the transaction back.
 func (c *Conn) Rollback(ctx context.Context) error {
 	return c.call(ctx, protocol.Rollback, protocol.Request{})
 }
 
-// Transact runs f in a transaction, and commits unless f fails; it is an error if f ends it.
-// After a conflict, a deadlock or the end of a server f runs again, if it is sure that nothing
-// was committed.
+// Transact runs f in a transaction and commits it if f returns nil. It is an error for f to end the
+// transaction itself. After a serialization failure, a deadlock or the loss of a server, Transact
+// runs f again if it is certain that nothing was committed.
 func (p *Pool) Transact(ctx context.Context, o TxOptions, f func(*Conn) error) error {
 	again := func(err error) bool { return !errors.Is(err, errEnded) && (SafeToRetry(err) || restarts(err)) }
 	return p.retry(ctx, again, func(c *Conn) error {
@@ -39,10 +40,10 @@ func (p *Pool) Transact(ctx context.Context, o TxOptions, f func(*Conn) error) e
 			return err
 		}
 		switch err := f(c); {
-		case c.transaction == "": // a part may be committed, or all rolled back
+		case c.transaction == "": // f committed or rolled back, so a retry is unsafe.
 			return errors.Join(errEnded, err)
 		case err != nil:
-			c.Rollback(ctx) // or else the pool closes the connection
+			c.Rollback(ctx) // If this fails, the pool closes the connection.
 			return err
 		}
 		return c.Commit(ctx)

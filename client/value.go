@@ -4,14 +4,15 @@ import (
 	"time"
 )
 
-// layouts are those of DateStyle ISO, by type.
+// layouts holds the time layouts of DateStyle ISO, by type name.
 var layouts = map[string][]string{
 	"date":                        {time.DateOnly},
 	"timestamp without time zone": {time.DateTime},
 	"timestamp with time zone":    {time.DateTime + "-07", time.DateTime + "-07:00", time.DateTime + "-07:00:00"},
 }
 
-// readTimes replaces the text of dates and timestamps. Infinity and the like stay text.
+// readTimes converts dates and timestamps in row from text to time.Time. Values that it cannot
+// parse, such as infinity, remain text.
 func readTimes(columns []Column, row []any) {
 	for i := range min(len(columns), len(row)) {
 		text, ok := row[i].(string)
