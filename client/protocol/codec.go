@@ -9,26 +9,27 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// ErrTooLong is the cause where a list has more elements than it may.
+// ErrTooLong is wrapped by the error for a list that exceeds its limit.
 var ErrTooLong = errors.New("too many elements")
 
-// message is a map on the wire. It names its fields once, for both directions.
+// message is encoded as a MessagePack map. Its fields method lists the fields once, for both
+// encoding and decoding.
 type message interface{ fields(*codec) }
 
-// codec writes the fields that it is shown, or reads the one whose key has come. No message
-// holds itself, so the depth of what is read is that of the types.
+// codec encodes every field that it visits, or decodes the one that matches the current key. No
+// message type is recursive, so the types bound the nesting depth of the input.
 type codec struct {
-	b       []byte // written so far, or still to be read
+	b       []byte // the output so far, or the unread input
 	reading bool
-	strict  bool   // a field that is not known is an error
-	key     []byte // whose value is next; nil once a field has taken it
-	count   uint16 // fields written of this map
+	strict  bool   // an unknown field is an error
+	key     []byte // the key of the next value; nil once a field has matched it
+	count   uint16 // the number of fields written to the current map
 	err     error
 }
 
 var codecs = sync.Pool{New: func() any { return new(codec) }}
 
-// over takes a codec through m, and returns what has become of it.
+// over encodes or decodes m and returns the codec's final state.
 func (c codec) over(m message) codec {
 	p := codecs.Get().(*codec)
 	*p = c
@@ -58,7 +59,7 @@ func (c codec) end() error {
 	return c.err
 }
 
-// maxFields bounds the keys of a map, those that come twice too.
+// maxFields limits the number of keys in a map, including duplicates.
 const maxFields = 64
 
 func (c *codec) object(m message) {
@@ -144,7 +145,7 @@ func (c *codec) bool(name string, p *bool) {
 	}
 }
 
-// length reads that of an array, which is believed as far as there are bytes for it.
+// length reads the length of an array, and checks it against the limit and the remaining input.
 func (c *codec) length(most int) int {
 	var n uint32
 	switch n, c.b, c.err = msgp.ReadArrayHeaderBytes(c.b); {

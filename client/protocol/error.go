@@ -1,29 +1,29 @@
 package protocol
 
-// What may be done about an Error.
+// These are the values of Error.Retry.
 const (
-	RetryNo          = "no"          // to send it again does not help, or would repeat a part of it
-	RetryRequest     = "request"     // nothing was done: it may be sent again
-	RetryTransaction = "transaction" // its transaction is lost, and may be run again
-	RetryUnknown     = "unknown"     // it may or may not have taken effect
+	RetryNo          = "no"          // A retry would not help, or would repeat part of the request.
+	RetryRequest     = "request"     // The request had no effect and can be sent again.
+	RetryTransaction = "transaction" // The transaction was aborted and can be run again.
+	RetryUnknown     = "unknown"     // The request may or may not have taken effect.
 )
 
-// Error is an error or a notice, with the fields that PostgreSQL's have.
+// Error is an error or a notice, with the same fields as in PostgreSQL.
 type Error struct {
-	// Severity is ERROR, FATAL if the connection ends, or that of a notice.
+	// Severity is ERROR, FATAL if the connection ends, or the level of a notice.
 	Severity string
-	// Code is the condition's name, as unique_violation.
+	// Code is the condition name, such as unique_violation.
 	Code, SQLState string
-	// Retry is one of the constants of that name.
+	// Retry is RetryNo, RetryRequest, RetryTransaction or RetryUnknown.
 	Retry string
 
 	Message, Detail, Hint, Context string
-	// Position counts characters of the statement from 1; 0 is unknown.
+	// Position is the 1-based character position in the statement, or 0 if it is unknown.
 	Position int
 
 	Schema, Table, Column, Type, Constraint string
 
-	// Cause is why a connection has failed. It is not sent.
+	// Cause is the underlying error of a connection failure. It is not transmitted.
 	Cause error
 }
 

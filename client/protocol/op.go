@@ -1,24 +1,25 @@
-// Package protocol has the frames of NodeDB's native protocol, for clients and for the
-// server. docs/reference/native.md says what they mean.
+// Package protocol encodes and decodes the frames of NodeDB's native protocol, for clients and for
+// the server. docs/reference/native.md specifies their meaning.
 //
-// A frame is one byte of opcode, four bytes of length (big-endian, of themselves and the
-// body), and a body of MessagePack: an array of values for Row, else a map whose keys are
-// strings. A field that has its zero value is left out. Opcodes and fields never change;
-// new ones may come. Clients skip those that they do not know, and servers refuse them.
+// A frame consists of a one-byte opcode, a four-byte big-endian length that counts itself and the
+// body, and a MessagePack body. The body of Row is an array of values, and every other body is a
+// map with string keys. Fields with zero values are omitted. Existing opcodes and fields never
+// change, but new ones may be added. Clients skip unknown opcodes and fields, and servers reject
+// them.
 package protocol
 
 import "encoding/binary"
 
-// Version is what Hello asks for.
+// Version is the protocol version that Hello requests.
 const Version = 1
 
-// ALPN names the protocol in a handshake of TLS.
+// ALPN is the protocol's name in a TLS handshake.
 const ALPN = "nodedb"
 
-// Op says what a frame is. 0x16 is none: TLS begins with it.
+// Op is the opcode of a frame. 0x16 is reserved because a TLS handshake begins with that byte.
 type Op byte
 
-// Requests.
+// These are the opcodes of requests.
 const (
 	Hello  Op = 0x01
 	Proof  Op = 0x02
@@ -46,7 +47,7 @@ const (
 	Batch  Op = 0x36
 )
 
-// Replies. Each request gets one Done, behind all else that it yields.
+// These are the opcodes of replies. The last reply to each request is exactly one Done.
 const (
 	Done     Op = 0x80
 	Columns  Op = 0x81
@@ -56,7 +57,7 @@ const (
 	Notify   Op = 0x85
 )
 
-// HeaderSize is what a frame has before its body.
+// HeaderSize is the size of a frame header in bytes.
 const HeaderSize = 5
 
 // Open appends the header of a frame; Seal completes it.
@@ -65,7 +66,8 @@ func Open(dst []byte, op Op) []byte { return append(dst, byte(op), 0, 0, 0, 0) }
 // Seal writes the length of a frame into its header.
 func Seal(frame []byte) { binary.BigEndian.PutUint32(frame[1:], uint32(len(frame)-1)) }
 
-// Header reads a header; size is that of the body, negative if the header is none.
+// Header parses a frame header. The size is that of the body, and is negative if the header is
+// invalid.
 func Header(b []byte) (op Op, size int) {
 	return Op(b[0]), int(int32(binary.BigEndian.Uint32(b[1:]))) - 4
 }

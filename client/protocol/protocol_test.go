@@ -19,7 +19,7 @@ import (
 
 var update = flag.Bool("update", false, "write testdata/frozen")
 
-// fill gives every field that is sent a value: strings their own names.
+// fill sets every transmitted field to a non-zero value. A string field gets its own name.
 func fill(v reflect.Value, name string) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -51,7 +51,7 @@ func full() (*Request, *Reply) {
 	return req, reply
 }
 
-// Clients that were released depend on each line of the file: lines may only be added.
+// Released clients depend on every line of testdata/frozen, so lines may only be added.
 func TestFrozen(t *testing.T) {
 	var got bytes.Buffer
 	source, err := parser.ParseFile(token.NewFileSet(), "op.go", nil, 0)
@@ -110,7 +110,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// FuzzDecode: what can be read can be written, and is the same then.
+// FuzzDecode checks that every message that decodes survives a round trip.
 func FuzzDecode(f *testing.F) {
 	req, reply := full()
 	f.Add(req.Append(nil, Query)[HeaderSize:])

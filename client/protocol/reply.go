@@ -3,25 +3,25 @@ package protocol
 // maxList bounds the lists of a reply.
 const maxList = 65_535
 
-// Reply is the body of every reply but Row.
+// Reply is the body of every reply except Row.
 type Reply struct {
-	// Error is why a request has failed, in Done; and what a Notice says.
+	// Error is the failure of a request in Done, or the content of a Notice.
 	Error *Error
 	// Transaction is "open", "failed" or empty, in Done.
 	Transaction string
 
-	Columns []Column // of Columns, and of the Done of Prepare
-	Params  []Column // of the Done of Prepare; they have no names
-	Tag     string   // of Complete
-	// Outcomes has one for each operation.
+	Columns []Column // in Columns, and in the Done for Prepare
+	Params  []Column // in the Done for Prepare; parameters have no names
+	Tag     string   // in Complete
+	// Outcomes has one element for each operation.
 	Outcomes []Outcome
 
 	SCRAM string
-	PID   int // of the new session, or of the one that notifies
+	PID   int // the new session, or the session that sent a notification
 
-	Channel, Payload string // of Notify
+	Channel, Payload string // in Notify
 
-	Server *Server // of the Done of Status
+	Server *Server // in the Done for Status
 }
 
 func (r *Reply) fields(c *codec) {
@@ -41,13 +41,13 @@ func (r *Reply) fields(c *codec) {
 // Append appends r as a frame.
 func (r *Reply) Append(dst []byte, op Op) []byte { return encode(dst, op, r) }
 
-// Decode makes r what body says. It keeps nothing of body.
+// Decode replaces r with the contents of body. It does not retain body.
 func (r *Reply) Decode(body []byte) error {
 	*r = Reply{}
 	return decode(body, r, false)
 }
 
-// Column has the name of a column and that of its type, as SQL spells it.
+// Column holds the name of a column and the SQL name of its type.
 type Column struct{ Name, Type string }
 
 func (k *Column) fields(c *codec) {
@@ -55,11 +55,11 @@ func (k *Column) fields(c *codec) {
 	c.string("type", &k.Type)
 }
 
-// Outcome is what came of an Operation.
+// Outcome is the result of an Operation.
 type Outcome struct {
-	// Found: a document was read, written or deleted.
+	// Found reports whether a document was read, written or deleted.
 	Found bool
-	// Documents are those that were read, or as they are written now.
+	// Documents holds the documents that were read, or the new versions of those that were written.
 	Documents []Document
 	// Next is the cursor of a list's next page; empty on the last one.
 	Next string
@@ -83,14 +83,14 @@ func (d *Document) fields(c *codec) {
 	c.string("document", &d.JSON)
 }
 
-// Server is how a server stands.
+// Server describes the status of a server.
 type Server struct {
 	// State is "starting", "ready", "unavailable", "draining" or "failed". A server is
 	// unavailable while it cannot reach a quorum of the metadata group.
 	State string
-	// Phase is that of startup or shutdown.
+	// Phase is the current startup or shutdown phase.
 	Phase string
-	// Waiting names what keeps the phase of startup from passing.
+	// Waiting lists what the current startup phase is waiting for.
 	Waiting []string
 }
 

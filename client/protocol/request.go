@@ -1,25 +1,26 @@
 package protocol
 
-// What the lists of a request may hold.
+// These limit the lengths of the lists in a request.
 const (
 	MaxParams  = 65_535
 	MaxBatch   = 1000
 	maxStrings = 256 // parts of a key, ETags, settings
 )
 
-// Request is the body of every request; its opcode says which fields count.
+// Request is the body of every request. The opcode determines which fields are used.
 type Request struct {
-	// Of Hello and Proof. A client sends its Password, or messages of SCRAM-SHA-256.
+	// These fields belong to Hello and Proof. A client sends either Password or SCRAM-SHA-256
+	// messages.
 	Version                         int
 	User, Database, Password, SCRAM string
 	Settings                        []Setting
 
 	SQL    string
-	Name   string // of a prepared statement
+	Name   string // the name of a prepared statement
 	Params []any  // nil, bool, int64, float64, string or []byte
-	Text   bool   // all values are wanted as text
+	Text   bool   // return all values as text
 
-	// Of Begin.
+	// These fields belong to Begin.
 	Isolation string
 	ReadOnly  bool
 
@@ -47,13 +48,13 @@ func (r *Request) fields(c *codec) {
 // Append appends r as a frame.
 func (r *Request) Append(dst []byte, op Op) []byte { return encode(dst, op, r) }
 
-// Decode makes r what body says. It keeps nothing of body.
+// Decode replaces r with the contents of body. It does not retain body.
 func (r *Request) Decode(body []byte) error {
 	*r = Request{}
 	return decode(body, r, true)
 }
 
-// Setting is one that a session begins with.
+// Setting is an initial session setting.
 type Setting struct{ Name, Value string }
 
 func (s *Setting) fields(c *codec) {
@@ -64,19 +65,19 @@ func (s *Setting) fields(c *codec) {
 // Operation reads or changes documents of a collection, rows of a table or entries of a
 // key-value collection, without SQL.
 type Operation struct {
-	// Op is one of Get to List. Outside of a batch the frame's counts.
+	// Op is an opcode from Get to List. Outside a batch, the frame's opcode is used instead.
 	Op Op
-	// Schema is empty for the search path.
+	// If Schema is empty, the collection is looked up in the search path.
 	Schema, Collection string
-	// Key has the text of each column of the primary key. Insert and List have none.
+	// Key holds the text of each primary key column. Insert and List have no key.
 	Key []string
-	// Document is a JSON object; for Patch a merge patch (RFC 7396).
+	// Document is a JSON object. For Patch, it is a merge patch (RFC 7396).
 	Document string
-	// IfMatch demands that there is a document with one of these ETags; "*" is any.
+	// IfMatch requires an existing document with one of these ETags. "*" matches any ETag.
 	IfMatch []string
-	// IfAbsent demands of Put that there is none.
+	// IfAbsent makes Put fail if the document exists.
 	IfAbsent bool
-	// Cursor and Limit choose a page of List: the zero values the first 100 documents.
+	// Cursor and Limit select a page for List. The zero values select the first 100 documents.
 	Cursor string
 	Limit  int
 }

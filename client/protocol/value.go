@@ -6,8 +6,8 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// DecodeRow returns the values in the body of a Row: nil, bool, int64, float64, string or
-// []byte. It keeps nothing of body.
+// DecodeRow returns the values in the body of a Row. Each is nil, bool, int64, float64, string or
+// []byte. It does not retain body.
 func DecodeRow(body []byte) ([]any, error) {
 	c := codec{b: body, reading: true}
 	row := make([]any, c.length(maxList))
