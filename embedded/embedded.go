@@ -19,51 +19,51 @@ import (
 	"nodedb.internal/storage-svc/storage"
 )
 
-// The user and database that the first start makes.
+// These are the names of the user and the database that the first start creates.
 const (
 	User     = "nodedb"
 	Database = "nodedb"
 )
 
-// initialShards is how many shards one process makes for itself.
+// initialShards is the default number of shards of a standalone server.
 const initialShards = 4
 
-// Config says how the database runs. The zero Config is an empty database in a
-// temporary directory, on a free port of 127.0.0.1.
+// Config configures a database. The zero Config starts an empty database in a temporary directory,
+// on a free port of 127.0.0.1.
 type Config struct {
-	// Dir is the data directory; it is created. Empty: a temporary one, which
-	// Stop removes.
+	// Dir is the data directory, which is created if necessary. If Dir is empty, Start creates a
+	// temporary directory and Stop removes it.
 	Dir string
-	// Listen is the address for PostgreSQL clients; empty is 127.0.0.1:0, a free
-	// port.
+	// Listen is the address for PostgreSQL clients. The default is a free port on 127.0.0.1.
 	Listen string
-	// Metrics is the address of health, metrics and profiles; empty: none.
+	// Metrics is the address for health checks, metrics and profiles. If it is empty, they are not
+	// served.
 	Metrics string
-	// Password of the first user, at the first start; empty: one is made up and
-	// written to the file "password" in Dir.
+	// Password is the password that the first start gives the superuser. If it is empty, a password
+	// is generated and written to the file "password" in Dir.
 	Password string
-	// Shards to make at the first start; 0 is 4.
+	// Shards is the number of shards that the first start creates. The default is 4.
 	Shards int
-	// Cache is the memory for blocks of stored data, in bytes; 0 is 256 MiB.
+	// Cache is the size of the block cache in bytes. The default is 256 MiB.
 	Cache int64
-	// QueryMemory is what all queries may keep in memory together, in bytes; 0 is a
-	// quarter of the machine's.
+	// QueryMemory is the total memory for all queries in bytes. The default is a quarter of the
+	// available memory.
 	QueryMemory int64
-	// StartTimeout limits how long Start waits for the database to be ready; 0 is
-	// no limit: a long log takes its time to be read.
+	// StartTimeout limits how long Start waits for the database to be ready. By default there is no
+	// limit, because replaying a long log can be slow.
 	StartTimeout time.Duration
-	// Logger takes the log; nil: nothing is logged.
+	// Logger receives the log. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
-// Services are the four services of a process and what is shown of them.
+// Services holds the four services of a process. Frontend is also an element of All.
 type Services struct {
 	All      []process.Service
 	Frontend *frontend.Frontend
 }
 
-// New returns the services, not yet running, configured by cfg; its other fields
-// are the process's.
+// New returns the services, configured by cfg but not running. It ignores the fields of cfg that
+// apply to the process as a whole, such as Dir and Logger.
 func New(cfg Config) *Services {
 	members := membership.Config{InitialShards: initialShards, Superuser: User, Password: cfg.Password}
 	if cfg.Shards > 0 {
@@ -82,12 +82,12 @@ func New(cfg Config) *Services {
 	return s
 }
 
-// DB is a database that runs.
+// DB is a running database.
 type DB struct {
 	cfg      Config
 	process  *process.Process
 	services *Services
-	tempDir  string // to remove
+	tempDir  string // removed by Stop
 	password string
 }
 
@@ -122,7 +122,7 @@ func Start(cfg Config) (*DB, error) {
 	return db, nil
 }
 
-// ready waits until statements are served, and learns the password.
+// ready waits until the database serves statements, and then determines the password.
 func (db *DB) ready() error {
 	ctx := context.Background()
 	if db.cfg.StartTimeout > 0 {
@@ -135,7 +135,7 @@ func (db *DB) ready() error {
 	}
 	db.password = db.cfg.Password
 	if db.password == "" {
-		// A database that was started with a password before has no file.
+		// There is no file if the first start was given a password.
 		password, err := Password(db.cfg.Dir)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
@@ -145,8 +145,8 @@ func (db *DB) ready() error {
 	return nil
 }
 
-// Password returns the password that the first start made up for a database in
-// dir; os.ErrNotExist if it was given one.
+// Password returns the password that the first start generated for the database in dir. The error
+// wraps os.ErrNotExist if that start was given a password.
 func Password(dir string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "password"))
 	if err != nil {
@@ -155,11 +155,11 @@ func Password(dir string) (string, error) {
 	return strings.TrimSpace(string(b)), nil
 }
 
-// SQLAddr is the address for PostgreSQL clients: host:port.
+// SQLAddr returns the host:port for PostgreSQL clients.
 func (db *DB) SQLAddr() string { return db.services.Frontend.PGAddr().String() }
 
-// Addr is the address, host:port, for clients of a protocol: "pgwire", "native", "http" or "resp";
-// empty if there is none.
+// Addr returns the host:port for a protocol, which is "pgwire", "native", "http" or "resp". It
+// returns "" if that listener is not open.
 func (db *DB) Addr(protocol string) string {
 	if addr := db.services.Frontend.Addr(protocol); addr != nil {
 		return addr.String()
@@ -167,25 +167,23 @@ func (db *DB) Addr(protocol string) string {
 	return ""
 }
 
-// MetricsAddr is the address of health, metrics and profiles; empty if there is
-// none.
+// MetricsAddr returns the address for health checks, metrics and profiles, or "" if there is none.
 func (db *DB) MetricsAddr() string { return db.process.MetricsAddr() }
 
-// Dir is the data directory.
+// Dir returns the data directory.
 func (db *DB) Dir() string { return db.cfg.Dir }
 
-// User is the name of the first user.
+// User returns the name of the initial superuser.
 func (db *DB) User() string { return User }
 
-// Password is the first user's, empty if this start was not told and did not
-// make it.
+// Password returns the initial superuser's password, or "" if it is neither in the Config nor in
+// the password file.
 func (db *DB) Password() string { return db.password }
 
-// DSN is the URL with which PostgreSQL drivers connect as the first user.
+// DSN returns a PostgreSQL connection URL for the initial superuser.
 func (db *DB) DSN() string { return DSN(db.SQLAddr(), db.password) }
 
-// DSN returns the URL with which PostgreSQL drivers connect to addr as the first
-// user.
+// DSN returns a PostgreSQL connection URL for the initial superuser of the server at addr.
 func DSN(addr, password string) string {
 	u := url.URL{Scheme: "postgres", User: url.User(User), Host: addr, Path: "/" + Database}
 	if password != "" {
@@ -194,15 +192,17 @@ func DSN(addr, password string) string {
 	return u.String()
 }
 
-// Done is closed when the database has stopped, by Stop or by a failure.
+// Done returns a channel that is closed when the database has stopped, because of Stop or a
+// failure.
 func (db *DB) Done() <-chan struct{} { return db.process.Done() }
 
-// Err waits until the database has stopped and returns why: nil after Stop.
+// Err waits until the database has stopped and returns the failure that stopped it, or nil after
+// Stop.
 func (db *DB) Err() error { return db.process.Wait() }
 
-// Stop shuts down in order: what is in flight finishes, everything acknowledged
-// is on disk. When ctx ends it stops at once, which loses nothing either. More
-// calls wait for the same shutdown.
+// Stop shuts the database down gracefully, letting running requests finish. If ctx ends first, it
+// stops immediately. Acknowledged writes are on disk in both cases. Further calls wait for the same
+// shutdown.
 func (db *DB) Stop(ctx context.Context) error {
 	err := db.process.Stop(ctx)
 	return errors.Join(err, db.removeTemp())

@@ -87,7 +87,7 @@ func TestSeveralInstancesAProcess(t *testing.T) {
 
 func TestStopRemovesOnlyTemporaryDirectories(t *testing.T) {
 	temp := start(t, embedded.Config{})
-	for range 2 { // the second is the same stop
+	for range 2 { // The second call waits for the same shutdown.
 		if err := temp.Stop(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -148,8 +148,8 @@ func TestAnAddressInUseIsAnErrorAndLeavesNothing(t *testing.T) {
 	}
 }
 
-// Ready in under half a second on an empty directory, with room for a busy
-// machine: the target is held by a benchmark.
+// BenchmarkStart measures the time until a database in an empty directory is ready. The target is
+// half a second, which a test could not enforce on a busy machine.
 func BenchmarkStart(b *testing.B) {
 	for b.Loop() {
 		begin := time.Now()

@@ -10,8 +10,7 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// A database in a temporary directory, as tests want it. With Config.Dir it
-// keeps its data.
+// This example uses a temporary directory, which suits tests. Set Config.Dir to keep the data.
 func ExampleStart() {
 	db, err := embedded.Start(embedded.Config{})
 	if err != nil {

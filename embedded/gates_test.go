@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/process"
 )
 
-// gate is a service that holds a phase of startup by f.
+// gate is a service that blocks a startup phase until f returns.
 type gate struct {
 	phase lifecycle.Phase
 	f     func(context.Context) error
@@ -30,7 +30,7 @@ func (g gate) Build(env *process.Env) error {
 	return nil
 }
 
-// launch starts all services, and one that holds a phase.
+// launch starts the four services together with g.
 func launch(t *testing.T, g gate) (*process.Process, *embedded.Services) {
 	t.Helper()
 	services := embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: "secret"})
@@ -41,8 +41,8 @@ func launch(t *testing.T, g gate) (*process.Process, *embedded.Services) {
 	return p, services
 }
 
-// While a start waits for anything, whatever phase it is in, clients are told so at
-// once; the first statement after it is answered.
+// While startup is blocked in any phase, clients immediately get cannot_connect_now (57P03). The
+// first statement after startup succeeds.
 func TestClientsAreToldThatItStarts(t *testing.T) {
 	for _, phase := range []lifecycle.Phase{lifecycle.WarmPeers, lifecycle.HealthLoop, lifecycle.GatewayEnable} {
 		t.Run(phase.String(), func(t *testing.T) {
@@ -85,8 +85,8 @@ func TestClientsAreToldThatItStarts(t *testing.T) {
 	}
 }
 
-// A part that fails or panics while it starts ends the process, and everybody who
-// waits for it is told why.
+// A component that fails or panics during startup ends the process, and every waiter receives the
+// cause.
 func TestAGateThatFailsEndsTheStart(t *testing.T) {
 	for name, f := range map[string]func(context.Context) error{
 		"fails":  func(context.Context) error { return errors.New("no luck") },
