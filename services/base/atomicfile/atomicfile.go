@@ -1,5 +1,5 @@
-// Package atomicfile writes small files so that a crash leaves the old content or
-// the new one, never a part, and so that what Write has returned for is on disk.
+// Package atomicfile writes small files atomically and durably. A crash leaves either the old or
+// the new content, and the content is on disk when Write returns.
 package atomicfile
 
 import (
@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 )
 
-// Write replaces path by a file with this content and mode, by way of path.new,
-// which a crash may leave and the next Write removes. The directory must exist. An
-// error leaves the old file, or no file. One Write at a time for a path.
+// Write replaces path with a file that has the given content and mode. It writes to path.new first,
+// which a crash may leave behind and the next Write removes. The directory must exist. A failed
+// Write never leaves a partial file at path. Calls for the same path must not run concurrently.
 func Write(path string, content []byte, mode os.FileMode) error {
 	dir, fresh := filepath.Dir(path), path+".new"
 	if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -21,7 +21,7 @@ func Write(path string, content []byte, mode os.FileMode) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(fresh) // gone by then, unless something failed
+	defer os.Remove(fresh) // This has an effect only if the rename did not happen.
 	_, err = f.Write(content)
 	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
 		return err

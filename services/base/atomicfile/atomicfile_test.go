@@ -37,7 +37,7 @@ func TestWriteThatFailsLeavesWhatWasThere(t *testing.T) {
 	if err := Write(filepath.Join(dir, "no", "f"), nil, 0o600); err == nil {
 		t.Error("a directory that is not there is accepted")
 	}
-	path := filepath.Join(dir, "d") // a directory, which no file replaces
+	path := filepath.Join(dir, "d") // A file cannot replace this directory.
 	if err := os.MkdirAll(filepath.Join(path, "x"), 0o700); err != nil {
 		t.Fatal(err)
 	}
