@@ -1,7 +1,6 @@
-// Package clock tells the time of day. What shows it, stores it or sends it to others
-// asks here, so that tests can give processes clocks that differ; durations are
-// measured with package time, and certificates end by it. It is safe for concurrent
-// use.
+// Package clock provides the wall-clock time. Code that displays, stores or transmits the time must
+// use this package, so that tests can give processes skewed clocks. Durations and certificate
+// expiry use package time directly. The package is safe for concurrent use.
 package clock
 
 import (
@@ -10,8 +9,8 @@ import (
 	"time"
 )
 
-// OffsetVariable is the environment variable that puts a process's clock ahead by a
-// duration, or behind if it is negative; for tests.
+// OffsetVariable names an environment variable for tests. It holds a duration, possibly negative,
+// that is added to the process's clock.
 const OffsetVariable = "NODEDB_TEST_CLOCK_OFFSET"
 
 var offset, errOffset = parse(os.Getenv(OffsetVariable))
@@ -27,15 +26,15 @@ func parse(s string) (time.Duration, error) {
 	return d, nil
 }
 
-// Check returns what is wrong with the variable; the clock is not put ahead then.
+// Check returns an error if OffsetVariable is invalid. No offset is applied in that case.
 func Check() error { return errOffset }
 
-// Now returns the time.
+// Now returns the current time, including the test offset.
 func Now() time.Time { return time.Now().Add(offset) }
 
-// Until returns how long it is until the next multiple of every by the time of day. What
-// is done by it now and then is done at the same moments, by all processes, and idle ones
-// sleep in between: waking up costs more than what there is to do.
+// Until returns the time until the next multiple of every on the wall clock. Periodic tasks that
+// use it run at the same moments in all processes, so idle processes sleep undisturbed in between.
+// This matters because waking up costs more than the tasks do.
 func Until(every time.Duration) time.Duration {
 	return every - time.Duration(time.Now().UnixNano())%every
 }
