@@ -1,9 +1,8 @@
-// Package config fills settings from flags, NODEDB_* environment variables and a
-// YAML file, in that order of precedence.
+// Package config loads settings from flags, NODEDB_* environment variables and a YAML file, in that
+// order of precedence.
 //
-// A setting is registered once, beside the code that reads it, as a variable
-// with its default. Its flag is --raft-heartbeat, its variable
-// NODEDB_RAFT_HEARTBEAT, its key in the file raft-heartbeat, which may also be
-// written nested (raft: {heartbeat: 1s}). A key that nobody registered is an
-// error: a misspelt setting must not pass for a default.
+// Each setting is registered once, next to the code that reads it, with a variable that holds its
+// default. A setting named log-level has the flag --log-level, the variable NODEDB_LOG_LEVEL and
+// the file key log-level, which may also be nested (log: {level: info}). An unknown key is an
+// error, so that a misspelling cannot silently leave the default in effect.
 package config

@@ -13,7 +13,7 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// Set is the settings of one process. It belongs to one goroutine.
+// Set holds the settings of one process. It is not safe for concurrent use.
 type Set struct {
 	flags  *pflag.FlagSet
 	source map[string]string
@@ -32,19 +32,19 @@ func NewSet(name string) *Set {
 // Flags returns the flags of all settings, for a command line to parse.
 func (s *Set) Flags() *pflag.FlagSet { return s.flags }
 
-// String registers a text; *p keeps its default unless somebody sets it.
+// String registers a string setting whose default is the current value of *p.
 func (s *Set) String(p *string, name, usage string) {
 	s.flags.StringVar(p, name, *p, usage)
 	s.register(name)
 }
 
-// Int registers a number.
+// Int registers an integer setting.
 func (s *Set) Int(p *int, name, usage string) {
 	s.flags.IntVar(p, name, *p, usage)
 	s.register(name)
 }
 
-// Bool registers a switch.
+// Bool registers a boolean setting.
 func (s *Set) Bool(p *bool, name, usage string) {
 	s.flags.BoolVar(p, name, *p, usage)
 	s.register(name)
@@ -78,9 +78,9 @@ func AliasFlag(flags *pflag.FlagSet, former, current string) {
 // Check adds a validation, which runs once everything is loaded.
 func (s *Set) Check(f func() error) { s.checks = append(s.checks, f) }
 
-// Load completes the Set after its flags were parsed: what no flag gave is taken
-// from the environment, then from file; an empty file is none. Then the checks
-// run. All that is wrong is reported at once.
+// Load completes the Set after its flags were parsed. Settings that no flag gave are taken from the
+// environment, and then from file unless that is "". If that succeeds, the checks run. Errors are
+// joined, so that the user sees several at once.
 func (s *Set) Load(file string, lookup func(string) (string, bool)) error {
 	var errs []error
 	fromFile := map[string]string{}
@@ -140,7 +140,7 @@ func (s *Set) loadSetting(f *pflag.Flag, file string, fromFile map[string]string
 	return nil
 }
 
-// wrapFlag gives every error of pflag something to unwrap to.
+// wrapFlag ensures that errors.Unwrap returns a non-nil error for any pflag error.
 func wrapFlag(err error) error {
 	if errors.Unwrap(err) != nil {
 		return err
@@ -172,8 +172,7 @@ func (s *Set) suggest(key string) string {
 	return ""
 }
 
-// Nearest returns which of the names a misspelt word was meant to be; empty if it is like
-// none.
+// Nearest returns the name that is most similar to a misspelled word, or "" if none is close.
 func Nearest(word string, names []string) string {
 	best, bestDistance := "", 4
 	for _, name := range names {

@@ -19,7 +19,7 @@ var sizeUnits = []struct {
 	{"TB", 1e12}, {"GB", 1e9}, {"MB", 1e6}, {"kB", 1e3}, {"B", 1},
 }
 
-// ParseSize reads a Size; units are taken in any case.
+// ParseSize parses a Size. Units are case-insensitive.
 func ParseSize(text string) (Size, error) {
 	number, unit := strings.TrimSpace(text), int64(1)
 	for _, u := range sizeUnits {
@@ -41,7 +41,7 @@ func ParseSize(text string) (Size, error) {
 	return Size(f * float64(unit)), nil
 }
 
-// Set reads text; with String and Type it makes Size a flag's value.
+// Set parses text. Set, String and Type implement pflag.Value.
 func (s *Size) Set(text string) error {
 	n, err := ParseSize(text)
 	if err == nil {
