@@ -1,8 +1,7 @@
 package dberr
 
-// Code names one condition. The zero Code is Internal, so that a forgotten code
-// is an error and not a success. Codes travel by SQLSTATE plus name, never by
-// number: see Parse.
+// Code identifies an error condition. The zero Code is Internal, so that a forgotten code is an
+// error and not a success. Codes are transmitted by SQLSTATE and name, never by number; see Parse.
 type Code uint16
 
 // Safety tells whether a failed request may be sent again.
@@ -19,14 +18,14 @@ const (
 	Unknown
 )
 
-// Info is what the catalogue knows about a code.
+// Info describes a code.
 type Info struct {
-	Name     string // PostgreSQL's condition name, or ours in the same style
+	Name     string // PostgreSQL's condition name, or a NodeDB name in the same style
 	SQLState string
 	HTTP     int
 	RESP     string // prefix of a RESP error
 	Safety   Safety
-	Advice   string // what to do next; empty where the message says it
+	Advice   string // what to do next; empty if the message already says so
 }
 
 // The codes, grouped by SQLSTATE class.
@@ -182,7 +181,7 @@ const (
 	DataCorrupted
 	NoDataFound
 
-	// Between gateway and storage.
+	// These codes are used between the gateway and storage.
 	NotLeader
 	NoLeader
 	LeaderTimeout
@@ -365,7 +364,7 @@ func (c Code) Error() string { return c.Info().Name }
 // String returns the condition's name.
 func (c Code) String() string { return c.Info().Name }
 
-// Info returns what the catalogue knows; an unknown code reads as Internal.
+// Info returns the description of c. An unknown code is treated as Internal.
 func (c Code) Info() *Info {
 	if c >= codeCount {
 		c = Internal
@@ -396,6 +395,6 @@ var byName = func() map[string]Code {
 	return m
 }()
 
-// Parse returns the code with that name; unknown names, from a newer peer, are
-// Internal.
+// Parse returns the code with the given name. It returns Internal for an unknown name, which a
+// newer peer may send.
 func Parse(name string) Code { return byName[name] }

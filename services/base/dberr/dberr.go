@@ -1,11 +1,12 @@
-// Package dberr is the one catalogue of errors that cross an edge: what went
-// wrong as a Code, what a client may do about it, and how each protocol says it.
+// Package dberr defines the errors that are sent to clients and to other processes. Each has a Code
+// that identifies the condition, says whether a retry is safe, and maps to an error in each client
+// protocol.
 //
-// A Code exists because somebody decides on it: a client by its SQLSTATE, the
-// gateway's retry by its Safety. Everything else is wrapped with fmt.Errorf and
-// found again with As. Names and SQLSTATEs follow PostgreSQL 15, appendix A.
+// Add a Code only if something acts on it, such as a client that checks the SQLSTATE or the
+// gateway's retry logic that checks the Safety. Add other context with fmt.Errorf, and recover the
+// Error with As. Names and SQLSTATEs follow appendix A of the PostgreSQL 15 manual.
 //
-// Errors are immutable once returned; the With methods return copies.
+// Errors are immutable once returned, so the With methods return copies.
 package dberr
 
 import (
@@ -25,19 +26,19 @@ type Error struct {
 	Hint    string
 	// Position is the 1-based character position in the statement; 0 is unknown.
 	Position int
-	// Context says what was being done, as where in the data of a COPY the error lies.
+	// Context describes what was being done, such as the line of COPY data being read.
 	Context string
-	// Where the error lies in the schema, for constraint and type errors.
+	// These fields name the affected schema objects, for constraint and type errors.
 	Schema, Table, Column, Type, Constraint string
-	// Row has the row that Detail shows, as each column's name and text in turn. It is not for
-	// clients: a gateway leaves of it what they may read.
+	// Row holds the row that Detail shows, as alternating column names and values. It is not sent to
+	// clients. The gateway uses it to reduce Detail to the columns that the client may read.
 	Row []string
 
-	// Leader tells, for NotLeader, who leads the shard now: the node's name and
-	// the term in which the answering replica learned it.
+	// For NotLeader, Leader names the shard's current leader, and LeaderTerm is the term in which
+	// the responding replica learned of it.
 	Leader     string
 	LeaderTerm uint64
-	// Cause is what was wrapped; it never crosses a process.
+	// Cause is the wrapped error. It is never sent to another process.
 	Cause error
 }
 
@@ -96,7 +97,7 @@ func (e *Error) WithContext(format string, args ...any) *Error {
 
 // WithRow returns a copy of e whose detail shows the row that has failed: see Error.Row.
 func (e *Error) WithRow(row []string) *Error {
-	const most = 64 // characters of one value
+	const most = 64 // maximum characters per value
 	row = slices.Clone(row)
 	var texts []string
 	for i := 1; i < len(row); i += 2 {
@@ -110,9 +111,8 @@ func (e *Error) WithRow(row []string) *Error {
 	return c
 }
 
-// At returns a copy of e with a 1-based character position; 0 and below leave
-// the position unknown. A position that is already known stays: the innermost
-// place is the one that helps.
+// At returns a copy of e with a 1-based character position. It returns e unchanged if position is
+// not positive, or if e already has a position, because the innermost position is the most useful.
 func (e *Error) At(position int) *Error {
 	if e.Position > 0 || position <= 0 {
 		return e
@@ -143,7 +143,7 @@ func As(err error) (*Error, bool) {
 	return e, ok
 }
 
-// From returns err as an *Error. What carries no code becomes Internal.
+// From returns err as an *Error. An error without a code becomes Internal.
 func From(err error) *Error {
 	if e, ok := As(err); ok {
 		return e
@@ -159,8 +159,8 @@ func CodeOf(err error) Code {
 	return Internal
 }
 
-// NoSpace reports whether err comes from a disk that is full, or from a quota that is used
-// up: to the one who writes both are the same.
+// NoSpace reports whether err was caused by a full disk or an exhausted quota. A writer treats both
+// the same.
 func NoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
