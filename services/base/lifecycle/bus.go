@@ -19,26 +19,26 @@ var ErrDraining = errors.New("shutting down")
 // used up.
 var ErrOverBudget = errors.New("shut down: the budget of the phase is used up")
 
-// BusConfig is how patient shutdown is. The zero BusConfig has the defaults.
+// BusConfig holds the time limits of shutdown. The zero value selects the defaults.
 type BusConfig struct {
-	// Budget of each phase; 0 is 500 ms.
+	// Budget is the time limit of each phase. The default is 500 ms.
 	Budget time.Duration
-	// LameDuck is how long the process goes on serving, already reported as not
-	// ready, before the first phase.
+	// LameDuck is how long the process keeps serving before the first phase, while it reports that
+	// it is not ready.
 	LameDuck time.Duration
-	// LeaveBudget bounds the work of OnLeave, in an orderly stop; 0 is 5 s.
+	// LeaveBudget is the time limit for the OnLeave functions. The default is 5 seconds.
 	LeaveBudget time.Duration
-	// FsyncBudget bounds the wait for WALFsync, which is reported after Budget,
-	// but not given up; 0 is 30 s.
+	// FsyncBudget is the additional time that the WALFsync phase may take. Exceeding Budget in that
+	// phase is reported, but does not cancel it. The default is 30 seconds.
 	FsyncBudget time.Duration
-	// SlowTask, "<task>:<ms>", makes a task slow to stop. Empty: the environment's
-	// NODEDB_TEST_SLOW_DRAIN_TASK.
+	// SlowTask has the form "<task>:<ms>" and delays the end of that task, for tests. It defaults to
+	// the variable NODEDB_TEST_SLOW_DRAIN_TASK.
 	SlowTask string
 	// Entered is called when a phase begins; may be nil.
 	Entered func(Drain)
 }
 
-// Bus carries shutdown through the phases.
+// Bus runs the phases of shutdown.
 type Bus struct {
 	cfg      BusConfig
 	slowName string
@@ -52,19 +52,19 @@ type Bus struct {
 	hasty  bool
 	begun  int  // phases that have begun
 	ended  int  // phases that have ended
-	left   bool // leaving has begun
+	left   bool // the OnLeave functions have started
 	leave  []leaver
 	tasks  [drainCount][]*Task
 	report Report
 }
 
-// leaver is work of OnLeave.
+// leaver is a function registered with OnLeave.
 type leaver struct {
 	name string
 	run  func(context.Context) error
 }
 
-// NewBus returns a Bus on which nothing has been said.
+// NewBus returns a Bus on which shutdown has not started.
 func NewBus(cfg BusConfig) *Bus {
 	if cfg.Budget <= 0 {
 		cfg.Budget = 500 * time.Millisecond
@@ -87,12 +87,12 @@ func NewBus(cfg BusConfig) *Bus {
 	return b
 }
 
-// Task is one thing that has to end in a phase of shutdown.
+// Task is a unit of work that must end during a particular shutdown phase.
 type Task struct {
 	bus   *Bus
 	name  string
 	phase Drain
-	run   func(context.Context) error // finite work of the phase; nil: a lasting task
+	run   func(context.Context) error // the OnDrain function; nil for a long-running task
 	soft  context.Context             // done when the phase begins
 	stop  context.CancelCauseFunc
 	hard  context.Context // done when its budget is used up
@@ -108,9 +108,9 @@ type Task struct {
 
 type hardKey struct{}
 
-// Hard returns, for a task's context, the one that ends only when the phase's
-// budget is used up: work in flight goes on under it while the loop that takes
-// new work stops with ctx. For any other context it returns ctx.
+// Hard returns the hard context that belongs to a task's context. It ends only when the phase's
+// budget is used up. A task stops accepting new work when ctx ends, and finishes running work under
+// the hard context. For any other context, Hard returns ctx.
 func Hard(ctx context.Context) context.Context {
 	if h, ok := ctx.Value(hardKey{}).(context.Context); ok {
 		return h
@@ -118,21 +118,21 @@ func Hard(ctx context.Context) context.Context {
 	return ctx
 }
 
-// Register adds a lasting task, which is told to stop by its Context and says
-// with End that it has. Where the phase has begun already, it is told at once.
+// Register adds a long-running task. The task's Context ends when it should stop, and the task
+// calls End when it has stopped. If the phase has already begun, the Context ends immediately.
 func (b *Bus) Register(d Drain, name string) *Task { return b.add(d, name, nil) }
 
-// OnDrain adds finite work to a phase of shutdown. Its context ends with the
-// phase's budget. Work of one phase runs concurrently. Where the phase is over
-// already, it is not run, and OnDrain reports false.
+// OnDrain registers a function to run in a shutdown phase. Its context ends when the phase's budget
+// is used up. The functions of one phase run concurrently. If the phase has already begun, OnDrain
+// returns false and the function never runs.
 func (b *Bus) OnDrain(d Drain, name string, run func(context.Context) error) bool {
 	return b.add(d, name, run) != nil
 }
 
-// OnLeave adds work for an orderly stop that comes before the first phase, while
-// everything still serves: what other processes wait for is finished or handed to
-// them. All of it runs at once; its context ends with LeaveBudget. It reports
-// false, and does not run it, where leaving has begun already.
+// OnLeave registers a function that runs before the first phase of a graceful shutdown, while all
+// services still work. Use it to finish or hand over work that other processes depend on. All such
+// functions run concurrently, with a context that ends after LeaveBudget. If they have already
+// started, OnLeave returns false and the function never runs.
 func (b *Bus) OnLeave(name string, run func(context.Context) error) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -143,7 +143,7 @@ func (b *Bus) OnLeave(name string, run func(context.Context) error) bool {
 	return true
 }
 
-// leaving carries out the work of OnLeave.
+// leaving runs the OnLeave functions, unless the shutdown was caused by a failure.
 func (b *Bus) leaving() {
 	b.mu.Lock()
 	b.left = true
@@ -182,7 +182,7 @@ func (b *Bus) leaving() {
 			continue
 		case <-b.hurry:
 		case <-ctx.Done():
-			// Its work is told to stop, and is waited for no longer than a phase.
+			// The context has ended. Wait at most one phase budget for the function to return.
 			select {
 			case e := <-ends:
 				pr.Errors = append(pr.Errors, e.name+": over its budget")
@@ -222,8 +222,8 @@ func (b *Bus) add(d Drain, name string, run func(context.Context) error) *Task {
 // Context is done, with cause ErrDraining, when the task's phase begins.
 func (t *Task) Context() context.Context { return t.soft }
 
-// End says that the task has ended. In shutdown, a task that
-// NODEDB_TEST_SLOW_DRAIN_TASK names comes late.
+// End records that the task has ended. During shutdown, it first sleeps if the task is the
+// configured SlowTask.
 func (t *Task) End(err error) {
 	b := t.bus
 	if b.slow > 0 && t.name == b.slowName && t.soft.Err() != nil {
@@ -235,7 +235,7 @@ func (t *Task) End(err error) {
 		return
 	}
 	t.over, t.err, t.returned = true, err, time.Now()
-	if b.begun <= int(t.phase) { // nothing to wait for any more
+	if b.begun <= int(t.phase) { // Shutdown no longer has to wait for this task.
 		tasks := b.tasks[t.phase]
 		for i, other := range tasks {
 			if other == t {
@@ -250,8 +250,8 @@ func (t *Task) End(err error) {
 	t.kill(nil)
 }
 
-// Signal is closed when shutdown has been asked for: the flat signal, for whoever
-// needs no phases.
+// Signal returns a channel that is closed when shutdown is requested, for code that does not need
+// phases.
 func (b *Bus) Signal() <-chan struct{} { return b.signal }
 
 // Draining reports whether shutdown has been asked for.
@@ -264,7 +264,8 @@ func (b *Bus) Draining() bool {
 	}
 }
 
-// Phase names the phase under way: "Leaving" before the first, "" before Shutdown.
+// Phase returns the name of the current phase. It returns "" before Shutdown, and "Leaving" between
+// Shutdown and the first phase.
 func (b *Bus) Phase() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -277,8 +278,8 @@ func (b *Bus) Phase() string {
 	return ""
 }
 
-// Shutdown starts the walk through the phases and returns at once; Wait awaits
-// its end. Only the first call counts. reason is nil for an orderly stop.
+// Shutdown starts the shutdown and returns immediately; use Wait to wait for it. Only the first
+// call has an effect. The reason is nil for a graceful shutdown.
 func (b *Bus) Shutdown(reason error) {
 	b.mu.Lock()
 	if b.Draining() {
@@ -295,8 +296,8 @@ func (b *Bus) Shutdown(reason error) {
 	go b.walk()
 }
 
-// Hurry takes all patience away: every phase but WALFsync gets no budget. It
-// starts shutdown if nobody has.
+// Hurry stops waiting for tasks in every phase except WALFsync. It starts the shutdown if
+// necessary.
 func (b *Bus) Hurry() {
 	b.mu.Lock()
 	if !b.hasty {
@@ -345,7 +346,7 @@ func (b *Bus) walk() {
 	close(b.done)
 }
 
-// drain carries out one phase.
+// drain runs one phase.
 func (b *Bus) drain(d Drain) {
 	if b.cfg.Entered != nil {
 		b.cfg.Entered(d)
@@ -368,11 +369,11 @@ func (b *Bus) drain(d Drain) {
 	}
 	budget := time.NewTimer(b.cfg.Budget)
 	defer budget.Stop()
-	// A task that ended before the timer is never an offender, whichever the
-	// select below sees first.
+	// A task that ended before the timer fired is never reported as an offender, regardless of which
+	// case select chooses.
 	late := b.awaitAll(tasks, budget.C, d)
 	if d == WALFsync && late {
-		// The fsync is not given up because it is slow.
+		// Keep waiting, because a slow fsync must not be abandoned.
 		more := time.NewTimer(b.cfg.FsyncBudget)
 		defer more.Stop()
 		b.awaitEach(tasks, more.C, nil)
@@ -397,8 +398,8 @@ func (b *Bus) drain(d Drain) {
 	b.mu.Unlock()
 }
 
-// awaitAll waits for the tasks within the phase's patience and reports whether
-// one is late.
+// awaitAll waits for the tasks until the phase's budget is used up, and reports whether any is
+// still running.
 func (b *Bus) awaitAll(tasks []*Task, budget <-chan time.Time, d Drain) bool {
 	hurry := b.hurry
 	if d == WALFsync {
@@ -427,7 +428,7 @@ func (b *Bus) awaitEach(tasks []*Task, budget <-chan time.Time, hurry <-chan str
 
 // finite runs the work of an OnDrain task.
 func (t *Task) finite() {
-	err := ErrDropped // runtime.Goexit leaves it so
+	err := ErrDropped // runtime.Goexit leaves this value in place.
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v", p)
@@ -440,7 +441,7 @@ func (t *Task) finite() {
 	err = t.run(t.hard)
 }
 
-// Offenders returns how many tasks have outstayed their budget so far.
+// Offenders returns the number of tasks that have exceeded their budget so far.
 func (b *Bus) Offenders() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

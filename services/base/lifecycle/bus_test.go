@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestShutdownStories runs testdata/bus: tasks with their habits, then what the
-// report says. Times are virtual.
+// TestShutdownStories runs the scenarios in testdata/bus in virtual time. Each lists tasks with
+// their behavior, and the expected report.
 func TestShutdownStories(t *testing.T) {
 	datadriven.RunTest(t, "testdata/bus", func(t *testing.T, d *datadriven.TestData) string {
 		if d.Cmd != "shutdown" {
@@ -39,7 +39,7 @@ func shutdownStory(t *testing.T, d *datadriven.TestData) string {
 		log = append(log, fmt.Sprintf("%5dms ", time.Since(start).Milliseconds())+fmt.Sprintf(format, args...))
 	}
 	cfg := BusConfig{SlowTask: "none:0", Entered: func(p Drain) {
-		synctest.Wait() // what the phase before has set off comes first
+		synctest.Wait() // Let the effects of the previous phase be logged first.
 		say("%s", p)
 	}}
 	var hurry int
@@ -54,7 +54,7 @@ func shutdownStory(t *testing.T, d *datadriven.TestData) string {
 		}
 	}
 	b := NewBus(cfg)
-	release := make(chan struct{}) // ends the tasks that never do
+	release := make(chan struct{}) // ends the tasks that never stop by themselves
 	for line := range strings.SplitSeq(strings.TrimSpace(d.Input), "\n") {
 		f := strings.Fields(line)
 		if len(f) == 0 {
@@ -107,7 +107,7 @@ func shutdownStory(t *testing.T, d *datadriven.TestData) string {
 	b.Shutdown(errors.New("a second call is the same shutdown"))
 	r := b.Wait()
 	close(release)
-	time.Sleep(time.Minute) // virtual: whoever still runs comes to its end
+	time.Sleep(time.Minute) // Advance virtual time so that the remaining tasks end.
 	synctest.Wait()
 	mu.Lock()
 	defer mu.Unlock()
@@ -123,8 +123,8 @@ func shutdownStory(t *testing.T, d *datadriven.TestData) string {
 	return strings.Join(log, "\n") + "\n"
 }
 
-// byTime sorts what tasks said at the same moment: they run concurrently. Lines
-// of phases, which have one word, stay where they are.
+// byTime sorts the lines that concurrent tasks logged at the same moment. Phase lines, which have
+// one word, keep their position.
 func byTime(log []string) []string {
 	same := func(a, b string) bool {
 		return a[:7] == b[:7] && strings.Contains(a[9:], " ") && strings.Contains(b[9:], " ")

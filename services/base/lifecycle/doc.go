@@ -1,16 +1,16 @@
-// Package lifecycle orders how a process comes up and goes down.
+// Package lifecycle orders the startup and shutdown of a process.
 //
-// Startup is a Sequencer: a row of phases, each with any number of named gates.
-// A phase passes when every gate of it has fired and the phase before it has
-// passed; nobody polls. A gate that fails, or is dropped without having fired,
-// fails startup, and every waiter learns its name and cause.
+// A Sequencer runs startup as a sequence of phases. Each phase has any number of named gates, which
+// are conditions that it waits for. A phase passes when the previous phase has passed and all its
+// gates have fired. Waiters are woken without polling. If a gate fails, or is dropped before it
+// fires, startup fails and every waiter receives the gate's name and the cause.
 //
-// Shutdown is a Bus: phases in reverse, each with a budget. Lasting tasks are
-// told to stop when their phase begins; one that outstays the budget is
-// cancelled, named in the Report, and the next phase starts. The log's fsync
-// always happens.
+// A Bus runs shutdown as a sequence of phases in roughly the reverse order, each with a time limit
+// called its budget. Long-running tasks are asked to stop when their phase begins. A task that
+// exceeds the budget is canceled and listed in the Report, and the next phase starts. The phase
+// that syncs the log is never skipped.
 //
-// One process has one Sequencer and one Bus, however many services share it.
-// Both are safe for concurrent use. Time comes from package time only, so that
-// testing/synctest can run them in virtual time.
+// A process has one Sequencer and one Bus, however many services it runs. Both are safe for
+// concurrent use. They use only package time, so that testing/synctest can run them in virtual
+// time.
 package lifecycle

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Work of OnLeave ends before the first phase begins, all at once, within its
-// budget, and only where the stop is an orderly one.
+// OnLeave functions run concurrently, end before the first phase or at their budget, and run only
+// in a graceful shutdown.
 func TestLeaving(t *testing.T) {
 	for name, c := range map[string]struct {
 		reason error

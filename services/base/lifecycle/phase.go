@@ -3,7 +3,7 @@ package lifecycle
 // Phase is a step of startup. Phases pass in order.
 type Phase uint8
 
-// The phases, and what has happened once each has passed.
+// These are the startup phases. Each comment describes the state after the phase has passed.
 const (
 	Boot           Phase = iota // configuration read, directory locked, health endpoints up
 	WALRecovery                 // the log is validated and replayed into memory
@@ -62,8 +62,7 @@ func (d Drain) String() string {
 	return drainNames[d]
 }
 
-// DrainOf returns the phase of shutdown in which a task stops that started
-// behind p, unless it asked for another one.
+// DrainOf returns the default shutdown phase for a task that starts after startup phase p.
 func DrainOf(p Phase) Drain {
 	switch p {
 	case ClientBind:

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Report is what became of a shutdown. It marshals to JSON.
+// Report describes a completed shutdown. It can be marshaled to JSON.
 type Report struct {
 	Reason       string        `json:"reason,omitempty"`
 	Started      time.Time     `json:"started"`
@@ -16,7 +16,7 @@ type Report struct {
 	Offenders    []Offender    `json:"offenders"`
 }
 
-// Summary names the tasks that outstayed their budgets; empty if none did.
+// Summary names the tasks that exceeded their budgets, or returns "" if there are none.
 func (r *Report) Summary() string {
 	if len(r.Offenders) == 0 {
 		return ""
@@ -40,12 +40,13 @@ type PhaseReport struct {
 	Errors       []string `json:"errors,omitempty"`
 }
 
-// Offender is a task that outstayed its budget.
+// Offender is a task that exceeded its budget.
 type Offender struct {
 	Task               string  `json:"task"`
 	Phase              string  `json:"phase"`
 	BudgetMilliseconds float64 `json:"budget_ms"`
-	// Returned tells whether it ended before the shutdown did, after Milliseconds.
+	// Returned reports whether the task ended before the shutdown did. Milliseconds is how long it
+	// ran after its phase began.
 	Returned     bool    `json:"returned"`
 	Milliseconds float64 `json:"ms"`
 
@@ -70,7 +71,7 @@ func (r *Report) finish(b *Bus) {
 func (r *Report) JSON() string {
 	b, err := json.Marshal(r)
 	if err != nil {
-		return "{}" // cannot be: plain strings and numbers
+		return "{}" // unreachable, because the report has only strings and numbers
 	}
 	return string(b)
 }

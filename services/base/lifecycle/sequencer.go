@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// ErrDropped is the cause of a gate that nobody can fire any more.
+// ErrDropped is the cause of failure for a gate that was abandoned before it fired.
 var ErrDropped = errors.New("dropped without having fired")
 
 // GateError tells which gate failed startup, and why.
@@ -22,7 +22,7 @@ type GateError struct {
 
 // Error names phase, gate and cause.
 func (e *GateError) Error() string {
-	if cause := e.Cause.Error(); strings.HasPrefix(cause, e.Gate+": ") { // it names the gate itself
+	if cause := e.Cause.Error(); strings.HasPrefix(cause, e.Gate+": ") { // The cause already names the gate.
 		return fmt.Sprintf("startup failed in %s: %s", e.Phase, cause)
 	}
 	return fmt.Sprintf("startup failed in %s: %s: %v", e.Phase, e.Gate, e.Cause)
@@ -38,7 +38,7 @@ type Sequencer struct {
 	changed func()        // called after a phase passed or startup failed; may be nil
 
 	mu      sync.Mutex // guards what follows
-	current Phase      // the phase whose gates are awaited; Failed is both ends
+	current Phase      // the phase in progress; Failed after all phases have passed
 	running bool
 	failure error
 	phases  [phaseCount]phaseState
@@ -69,9 +69,9 @@ type gate struct {
 	took       time.Duration
 }
 
-// NewSequencer returns a Sequencer that stands before Boot. Nothing passes
-// before Start, so that first registrations need not hurry. changed, which may be nil,
-// is called after each passed phase and after a failure.
+// NewSequencer returns a Sequencer that has not entered Boot yet. No phase passes before Start, so
+// there is time to register gates. If changed is not nil, it is called after phases pass and after
+// a failure.
 func NewSequencer(changed func()) *Sequencer {
 	s := &Sequencer{started: make(chan struct{}), failed: make(chan struct{}), changed: changed}
 	for p := range s.phases {
@@ -95,8 +95,8 @@ func (s *Sequencer) Start() {
 	s.notify(moved)
 }
 
-// Gate is the right, and the duty, to fire one gate of a phase. A Gate that is
-// collected as garbage before it fired fails startup.
+// Gate is the handle with which its owner must fire or fail one gate. If a Gate is garbage
+// collected before it fires, startup fails.
 type Gate struct {
 	s *Sequencer
 	g *gate
@@ -121,7 +121,7 @@ func (s *Sequencer) Register(p Phase, name string) *Gate {
 	return h
 }
 
-// Fire opens the gate. What was settled before stays as it is.
+// Fire marks the gate as satisfied. It has no effect if the gate has already fired or failed.
 func (h *Gate) Fire() {
 	h.s.settle(h.g, nil)
 	runtime.KeepAlive(h)
@@ -136,7 +136,8 @@ func (h *Gate) Fail(cause error) {
 	runtime.KeepAlive(h)
 }
 
-// Drop gives the gate up: if it has not fired, startup fails. Meant for defer.
+// Drop abandons the gate, which fails startup unless the gate has fired. It is meant to be
+// deferred.
 func (h *Gate) Drop() { h.Fail(ErrDropped) }
 
 func (s *Sequencer) settle(g *gate, cause error) {
@@ -159,8 +160,8 @@ func (s *Sequencer) settle(g *gate, cause error) {
 	s.notify(moved)
 }
 
-// Fail ends startup for a reason that is no gate's. After startup has ended, it
-// does nothing.
+// Fail fails startup for a reason that does not belong to a gate. It does nothing after startup has
+// ended.
 func (s *Sequencer) Fail(cause error) {
 	s.mu.Lock()
 	moved := s.fail(cause)
@@ -207,7 +208,7 @@ func (s *Sequencer) Await(ctx context.Context, p Phase) error {
 	return s.await(ctx, s.phases[p].passed)
 }
 
-// AwaitEntry returns when p is the phase under way, or is behind.
+// AwaitEntry waits until p is the current phase or has passed.
 func (s *Sequencer) AwaitEntry(ctx context.Context, p Phase) error {
 	if p == Boot {
 		return s.await(ctx, s.started)
@@ -216,7 +217,7 @@ func (s *Sequencer) AwaitEntry(ctx context.Context, p Phase) error {
 }
 
 func (s *Sequencer) await(ctx context.Context, passed <-chan struct{}) error {
-	select { // what has passed stays passed, also after a failure
+	select { // A phase that has passed stays passed, even after a failure.
 	case <-passed:
 		return nil
 	default:
@@ -254,7 +255,7 @@ func (s *Sequencer) Err() error {
 	return s.failure
 }
 
-// Phase returns the phase under way: GatewayEnable once all have passed, Failed
+// Phase returns the current phase. It is GatewayEnable once all phases have passed, and Failed
 // after a failure.
 func (s *Sequencer) Phase() Phase {
 	s.mu.Lock()

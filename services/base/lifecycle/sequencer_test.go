@@ -130,7 +130,7 @@ func TestADroppedGateFailsStartup(t *testing.T) {
 func TestAForgottenGateFailsStartup(t *testing.T) {
 	s := NewSequencer(nil)
 	forget(s)
-	for s.Err() == nil { // ends: the collector runs cleanups of what nobody holds
+	for s.Err() == nil { // The loop ends when the garbage collector runs the gate's cleanup.
 		runtime.GC()
 		runtime.Gosched()
 	}

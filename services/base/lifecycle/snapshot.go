@@ -2,9 +2,9 @@ package lifecycle
 
 import "time"
 
-// Snapshot is how far startup has come. It marshals to JSON.
+// Snapshot describes the progress of startup. It can be marshaled to JSON.
 type Snapshot struct {
-	// Phase under way; GatewayEnable once ready, Failed after a failure.
+	// Phase is the current phase; see Sequencer.Phase.
 	Phase  string          `json:"phase"`
 	Ready  bool            `json:"ready"`
 	Error  string          `json:"error,omitempty"`
@@ -24,7 +24,7 @@ type GateSnapshot struct {
 	Name         string  `json:"name"`
 	State        string  `json:"state"`
 	Error        string  `json:"error,omitempty"`
-	Milliseconds float64 `json:"ms"` // from registration until it was settled, or until now
+	Milliseconds float64 `json:"ms"` // from registration until it fired or failed, or until now
 }
 
 var gateStates = [...]string{gateOpen: "open", gateFired: "fired", gateFailed: "failed"}
