@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// call makes a system call that does not block, until a signal does not interrupt it.
+// call makes a non-blocking system call, and retries it if a signal interrupts it.
 func call(number, fd uintptr, p unsafe.Pointer, n int) (int, syscall.Errno) {
 	for {
 		r, _, err := syscall.RawSyscall6(number, fd, uintptr(p), uintptr(n), 0, 0, 0)

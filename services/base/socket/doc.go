@@ -1,10 +1,11 @@
-// Package socket has sockets that do not tell Go's scheduler of their system calls.
+// Package socket provides sockets that make raw system calls, without notifying Go's scheduler.
 //
-// None of these blocks, so that there is nothing to tell; but in a process that is idle
-// between two messages the first such call wakes a thread of the runtime (sysmon), which
-// then looks around every 20 µs for a while. That costs more than the message: a quarter of
-// a point select of a lone client, and a third where processes of a cluster share a machine.
+// The calls never block, so the scheduler does not need to know about them. In a process that is
+// idle between two messages, the first ordinary system call wakes the runtime's sysmon thread,
+// which then polls every 20 µs for a while. That costs more than handling the message: a quarter of
+// a point select with a single client, and a third when the processes of a cluster share a machine.
 //
-// Elsewhere than on Linux these are the sockets of package net. They are, too, under the
-// race detector, which has to see reads and writes: they order what both ends of a test do.
+// On systems other than Linux, the functions return the sockets of package net unchanged. They also
+// do so under the race detector, which must see reads and writes because these synchronize the two
+// ends of a test.
 package socket

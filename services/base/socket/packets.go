@@ -18,7 +18,7 @@ import (
 type packets struct {
 	*net.UDPConn
 	raw syscall.RawConn
-	v6  bool // sends to IPv6 addresses, with those of IPv4 among them
+	v6  bool // an IPv6 socket, which reaches IPv4 through mapped addresses
 	in  batch
 	out sync.Pool // of *message
 }
@@ -26,7 +26,7 @@ type packets struct {
 // address is a sockaddr_in or a sockaddr_in6.
 type address = unix.RawSockaddrInet6
 
-// batch is where packets are received, several with one recvmmsg(2).
+// batch holds the buffers for receiving several packets with one recvmmsg(2).
 type batch struct {
 	headers [8]struct {
 		unix.Msghdr
@@ -51,8 +51,8 @@ type message struct {
 	send   func(fd uintptr) bool
 }
 
-// Packets returns a connection that does what c does, and receives several packets at
-// once, as quic.OOBCapablePacketConn can.
+// Packets returns a connection that behaves like c and can also receive packets in batches, which
+// package quic uses.
 func Packets(c *net.UDPConn) net.PacketConn {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -80,8 +80,8 @@ func Packets(c *net.UDPConn) net.PacketConn {
 	return s
 }
 
-// ReadBatch reads as many messages as there are and have room, at least one. It has one
-// caller at a time. The senders are not to be changed.
+// ReadBatch reads the available messages that fit in ms, waiting for at least one. It must not be
+// called concurrently. The caller must not modify the sender addresses, which are shared.
 func (s *packets) ReadBatch(ms []ipv4.Message, _ int) (int, error) {
 	in := &s.in
 	in.ask = min(len(ms), len(in.headers))
@@ -110,7 +110,7 @@ func (s *packets) ReadBatch(ms []ipv4.Message, _ int) (int, error) {
 	return in.got, nil
 }
 
-// sender returns a sender's address, mostly one that was made before.
+// sender converts a sender's address, using a cache to avoid allocations.
 func (in *batch) sender(name *address) *net.UDPAddr {
 	if name.Family == unix.AF_INET {
 		clear((*[unsafe.Sizeof(*name)]byte)(unsafe.Pointer(name))[unsafe.Sizeof(unix.RawSockaddrInet4{}):])
@@ -162,7 +162,7 @@ func (s *packets) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err 
 	return m.sent, len(oob), nil
 }
 
-// to sets the receiver. It reports whether it could.
+// to sets the destination, and reports whether the address is supported.
 func (m *message) to(a *net.UDPAddr, v6 bool) bool {
 	if a == nil || a.Zone != "" {
 		return false

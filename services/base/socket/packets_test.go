@@ -19,7 +19,7 @@ type socketOfPackets interface {
 	WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err error)
 }
 
-// Packets come whole, from whom they were sent, between sockets of either family.
+// Packets arrive intact and with the right sender address, for both address families.
 func TestPackets(t *testing.T) {
 	for _, hosts := range [][2]string{{"127.0.0.1", "127.0.0.1"}, {"::1", "::1"}, {"::", "127.0.0.1"}, {"", "127.0.0.1"}} {
 		t.Run(fmt.Sprint(hosts), func(t *testing.T) {

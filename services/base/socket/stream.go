@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// longest is what a call may copy while the runtime does not know of it.
+// longest is the maximum number of bytes that one raw system call may copy, because the scheduler
+// cannot preempt it.
 const longest = 64 << 10
 
 // stream is a client's connection.
@@ -20,7 +21,7 @@ type stream struct {
 	*net.TCPConn
 	raw syscall.RawConn
 
-	in, out         []byte // of the call under way
+	in, out         []byte // the buffers of the current calls
 	read, written   int
 	failed, refused syscall.Errno
 	hasty           bool // the write is an Offer
@@ -28,8 +29,7 @@ type stream struct {
 	tryWrite        func(fd uintptr) bool
 }
 
-// Stream returns a connection that does what nc does, or nc itself if that is no TCP
-// connection.
+// Stream returns a connection that behaves like nc, or nc itself if it is not a TCP connection.
 func Stream(nc net.Conn) net.Conn {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok {
@@ -40,7 +40,7 @@ func Stream(nc net.Conn) net.Conn {
 		return nc
 	}
 	s := &stream{TCPConn: tcp, raw: raw}
-	// read(2) and write(2) would go through the layer of files first.
+	// Unlike read(2) and write(2), these calls skip the kernel's file layer.
 	s.tryRead = func(fd uintptr) bool {
 		s.read, s.failed = call(unix.SYS_RECVFROM, fd, unsafe.Pointer(unsafe.SliceData(s.in)), len(s.in))
 		return s.failed != syscall.EAGAIN

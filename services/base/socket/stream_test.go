@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// A stream is a connection like any other: writes go through whole, large ones and those
-// that the runtime does not know of; deadlines and the end of either side are noticed.
+// A stream behaves like any connection. Both large writes and raw writes arrive completely,
+// deadlines apply, and closing either end is detected.
 func TestStream(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
