@@ -1,7 +1,5 @@
-// Package telemetry is how a process can be watched: logs, metrics, health
-// endpoints and profiles.
+// Package telemetry provides a process's logs, metrics, health endpoints and profiles.
 //
-// The server answers its own machine, and whom a Gate admits; it has no TLS.
-// It is up before anything else, so that outsiders can watch a process
-// start, and goes last.
+// The HTTP server has no TLS. It serves requests from loopback and from clients that a Gate admits.
+// It starts first and stops last, so that startup and shutdown can be observed.
 package telemetry

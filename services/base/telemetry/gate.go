@@ -12,19 +12,21 @@ import (
 	"strings"
 )
 
-// Gate says who beside this machine is told health and metrics. Its zero value: nobody.
+// Gate decides which remote clients may read health checks and metrics. The zero value admits only
+// loopback.
 type Gate struct {
-	// From are networks that are asked for nothing.
+	// From lists the networks that need no password.
 	From []netip.Prefix
-	// Password lets in from anywhere; empty: there is none.
+	// Password, if not empty, admits clients from any address.
 	Password string
 }
 
-// minPassword is so long that guessing need not be slowed.
+// minPassword is the minimum password length. It is long enough that guessing does not need to be
+// rate limited.
 const minPassword = 16
 
-// ParseGate reads the settings of a Gate: networks, of which "local" stands for those that this
-// machine is on, and the file with the password, if there is one.
+// ParseGate builds a Gate from a list of networks and an optional password file. The network
+// "local" stands for all networks of this machine.
 func ParseGate(networks []string, passwordFile string) (g Gate, err error) {
 	for _, n := range networks {
 		more, err := parseNetwork(n)
@@ -39,7 +41,7 @@ func ParseGate(networks []string, passwordFile string) (g Gate, err error) {
 	return g, nil
 }
 
-// ReadPassword reads the password of a Gate; without a file there is none.
+// ReadPassword reads a Gate's password from a file. It returns "" if file is empty.
 func ReadPassword(file string) (string, error) {
 	if file == "" {
 		return "", nil
@@ -70,15 +72,16 @@ func parseNetwork(s string) (all []netip.Prefix, _ error) {
 }
 
 func hostOf(addr string) netip.Addr {
-	a, _ := netip.ParseAddrPort(addr) // else it is in no network
+	a, _ := netip.ParseAddrPort(addr) // An invalid address matches no network.
 	return a.Addr().Unmap().WithZone("")
 }
 
-// Loopback tells whether a peer's address, host:port, is this machine's.
+// Loopback reports whether addr, a host:port, is a loopback address.
 func Loopback(addr string) bool { return hostOf(addr).IsLoopback() }
 
-// Admits tells whether a peer is answered. authorization is the header of that name: the password
-// as a bearer token, or by basic authentication with any user.
+// Admits reports whether a peer may be served. The authorization argument is the Authorization
+// header. It can carry the password as a bearer token, or as basic authentication with any user
+// name.
 func (g Gate) Admits(addr, authorization string) bool {
 	return Loopback(addr) || slices.ContainsFunc(g.From, func(p netip.Prefix) bool { return p.Contains(hostOf(addr)) }) || g.knows(authorization)
 }
@@ -92,10 +95,11 @@ func (g Gate) knows(authorization string) bool {
 	return g.Password != "" && subtle.ConstantTimeCompare(a[:], b[:]) == 1
 }
 
-// Refusal is what is said to whom a Gate does not admit.
+// Refusal is the message for clients that a Gate does not admit.
 const Refusal = "this process answers its own machine, the networks of --scrape-from, and who shows the password of --scrape-password-file"
 
-// guard puts the gate before a handler. Profiles tell what is in memory, so that no network is enough for them.
+// guard wraps a handler with the gate's check. Profiles reveal memory contents, so remote clients
+// need the password for them even if their network is allowed.
 func (g Gate) guard(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// LogConfig says what is logged, and how.
+// LogConfig holds the log level and format.
 type LogConfig struct {
 	Level  string // debug, info, warn, error
 	Format string // text, json

@@ -6,11 +6,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Queue shows how full a place is where work, or memory for it, waits for its
-// turn: nodedb_queue_length with the name as its label "queue". Where the place
-// has a limit at which it refuses, refused counts that it did:
-// nodedb_queue_refused_total; else it is nil. length is called at each scrape, by
-// several goroutines at once. r may be nil.
+// Queue registers the metrics of a queue of work or memory, with name as the label "queue". The
+// length function provides nodedb_queue_length. It is called at each scrape, possibly concurrently.
+// If the queue rejects items when it is full, refused provides nodedb_queue_refused_total;
+// otherwise it is nil. If r is nil, Queue does nothing.
 func Queue(r prometheus.Registerer, name string, length func() int64, refused *atomic.Uint64) {
 	if r == nil {
 		return

@@ -24,7 +24,7 @@ type Probes struct {
 	// Unavailable returns why a process that has started cannot serve now. It may be nil.
 	Unavailable func() error
 	Gatherer    prometheus.Gatherer
-	// Gate says to whom.
+	// Gate decides which remote clients are served.
 	Gate Gate
 }
 
@@ -62,8 +62,8 @@ func NewServer(addr string, probes Probes) *Server {
 	return s
 }
 
-// Profiles adds those. They tell what the process has in memory, and cost it time: they
-// are for its own machine.
+// Profiles adds the pprof handlers. They reveal memory contents and use CPU time, so the Gate
+// restricts them more than other endpoints.
 func (s *Server) Profiles() {
 	s.mux.HandleFunc("/debug/pprof/", pprof.Index)
 	s.mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
@@ -97,7 +97,7 @@ func (s *Server) Addr() string {
 	return s.ln.Addr().String()
 }
 
-// Serve answers until ctx ends. Listen comes first.
+// Serve serves requests until ctx ends. Call Listen first.
 func (s *Server) Serve(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { s.server.Close() })
 	defer stop()
