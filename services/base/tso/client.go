@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// Source is the oracle: rpcclient.Membership.
+// Source is the timestamp oracle. rpcclient.Membership implements it.
 type Source interface {
 	Timestamps(ctx context.Context, n int, oldest uint64) (first uint64, err error)
 }
 
-// Client fetches timestamps for a process. One fetch is under way at a time; it
-// serves everybody who asked before it was sent, so that what Fetch returns was
-// always asked for after Fetch was called. It is safe for concurrent use.
+// Client fetches timestamps for a process, with at most one request in flight. Callers that arrive
+// during a request are batched into the next one. A timestamp is therefore always requested after
+// the call to Fetch began. Client is safe for concurrent use.
 type Client struct {
 	source Source
 	oldest func() uint64
 
 	mu      sync.Mutex
-	waiting []chan result // for the next fetch
+	waiting []chan result // callers that wait for the next request
 	busy    bool
 }
 
@@ -28,9 +28,9 @@ type result struct {
 	err error
 }
 
-// NewClient returns a client of source. oldest is reported with each fetch: the
-// lowest timestamp that the process still reads at, 0 if there is none; nil
-// reports none.
+// NewClient returns a client of source. Each request reports the result of oldest, which is the
+// lowest timestamp at which the process still reads, or 0 if there is none. The oldest function may
+// be nil.
 func NewClient(source Source, oldest func() uint64) *Client {
 	if oldest == nil {
 		oldest = func() uint64 { return 0 }
@@ -38,15 +38,14 @@ func NewClient(source Source, oldest func() uint64) *Client {
 	return &Client{source: source, oldest: oldest}
 }
 
-// fetchTimeout ends a shared fetch that the oracle does not answer: those who
-// come after it would wait for ever.
+// fetchTimeout limits a batched request. Without it, an unresponsive oracle would block all later
+// callers forever.
 const fetchTimeout = 10 * time.Second
 
 // maxShared bounds how many callers one fetch serves.
 const maxShared = 4096
 
-// Fetch returns a timestamp that nobody else gets, above all that were issued
-// before the call.
+// Fetch returns a unique timestamp that is greater than all timestamps issued before the call.
 func (c *Client) Fetch(ctx context.Context) (uint64, error) {
 	c.mu.Lock()
 	if !c.busy {
@@ -67,15 +66,15 @@ func (c *Client) Fetch(ctx context.Context) (uint64, error) {
 	}
 }
 
-// Waiting returns how many wait for the next fetch.
+// Waiting returns the number of callers that wait for the next request.
 func (c *Client) Waiting() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return int64(len(c.waiting))
 }
 
-// next begins the fetch for those who came while the last one was under way. It
-// outlives the caller's context: others wait for it.
+// next starts a request for the callers that arrived during the previous one. The request outlives
+// ctx, because other callers wait for it.
 func (c *Client) next(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

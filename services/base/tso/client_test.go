@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 )
 
-// counter is an oracle that notes what it was asked for.
+// counter is a fake oracle that counts its calls.
 type counter struct {
 	next  atomic.Uint64
 	calls atomic.Int64
@@ -49,7 +49,7 @@ func TestFetchIsUniqueAndMonotonic(t *testing.T) {
 	wg.Wait()
 }
 
-// silent answers no fetch before its context ends.
+// silent is an oracle that never responds.
 type silent struct{ begun chan struct{} }
 
 func (s *silent) Timestamps(ctx context.Context, _ int, _ uint64) (uint64, error) {
@@ -58,8 +58,8 @@ func (s *silent) Timestamps(ctx context.Context, _ int, _ uint64) (uint64, error
 	return 0, ctx.Err()
 }
 
-// An oracle that does not answer keeps nobody for ever: the fetch that many share
-// ends by itself, though its first caller has no deadline.
+// An unresponsive oracle does not block callers forever. A batched request times out even if its
+// callers have no deadline.
 func TestASharedFetchEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := &silent{begun: make(chan struct{}, 2)}
@@ -70,7 +70,7 @@ func TestASharedFetchEnds(t *testing.T) {
 		<-src.begun
 		second := make(chan error, 1)
 		go func() { _, err := c.Fetch(context.Background()); second <- err }()
-		synctest.Wait() // it waits for the first one
+		synctest.Wait() // The second caller now waits for the first request.
 		cancel()
 		<-first
 		if err := <-second; !errors.Is(err, context.DeadlineExceeded) {

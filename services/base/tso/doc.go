@@ -1,7 +1,7 @@
-// Package tso says what a timestamp of the cluster is: microseconds of the wall
-// clock since 2000-01-01 UTC, times Step. 52 bits of microseconds last until
-// 2142.
+// Package tso defines the cluster's timestamps and fetches them from the timestamp oracle. A
+// timestamp is the number of wall-clock microseconds since 2000-01-01 UTC, multiplied by Step. The
+// 52 bits of microseconds last until 2142.
 //
-// Only the order of timestamps matters; nothing but AS OF SYSTEM TIME and the
-// removal of old versions looks at the time inside.
+// Only the order of timestamps matters for transactions. AS OF SYSTEM TIME and the garbage
+// collection of old versions use the wall-clock time that a timestamp contains.
 package tso
