@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// callers says which roles may call a method of another process. A method that is
-// not here nobody may call.
+// callers lists the roles that may call each method of another process. A method without an entry
+// cannot be called.
 var callers = map[wire.Method][]pki.Role{
 	wire.StorageExecute:  {pki.Gateway, pki.Storage, pki.Membership},
 	wire.StorageReserved: {pki.Gateway, pki.Storage, pki.Membership},
@@ -21,7 +21,7 @@ var callers = map[wire.Method][]pki.Role{
 	wire.MembershipWatch:      processes,
 	wire.MembershipChange:     {pki.Gateway},
 	wire.MembershipTimestamps: {pki.Gateway, pki.Storage},
-	wire.MembershipHorizon:    processes, // by which the leader is found, too
+	wire.MembershipHorizon:    processes, // also used to find the leader
 
 	wire.MembershipVersion:    processes,
 	wire.MembershipDigest:     processes,
@@ -56,8 +56,8 @@ var callers = map[wire.Method][]pki.Role{
 
 var processes = []pki.Role{pki.Membership, pki.Storage, pki.Gateway, pki.Frontend}
 
-// mayCall tells whether a process of role peer may call a method of this one. The
-// members of a Raft group have a service in common.
+// mayCall reports whether a process with the role peer may call a method of this process. Raft
+// methods require that both processes run the membership service, or both run the storage service.
 func (c *cluster) mayCall(peer pki.Role, m wire.Method) bool {
 	if c.network.Handles(m) {
 		return slices.ContainsFunc([]pki.Role{pki.Membership, pki.Storage}, func(r pki.Role) bool {
@@ -67,8 +67,8 @@ func (c *cluster) mayCall(peer pki.Role, m wire.Method) bool {
 	return slices.ContainsFunc(callers[m], peer.Hosts)
 }
 
-// vouched refuses a change of the catalog that names no client: only then can the leader judge it.
-// A gateway may end drafts by itself.
+// vouched rejects a catalog change that does not name a client, because the leader needs the client
+// to authorize it. A gateway may finish or revert uncommitted DDL without naming one.
 func vouched(body []byte) error {
 	c, err := wire.DecodeChange(body)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// A process of all services calls, and is called, as each of them would.
+// A process that runs all services may make and receive the calls of each service.
 func TestWhoMayCallAProcess(t *testing.T) {
 	for _, x := range []struct {
 		peer, own pki.Role
@@ -44,7 +44,7 @@ func TestWhoMayCallAProcess(t *testing.T) {
 	}
 }
 
-// A gateway's change names a client, but for those that end a draft.
+// A gateway's catalog change must name a client, unless it ends uncommitted DDL.
 func TestChangesWithoutAClientAreRefused(t *testing.T) {
 	put, by := &catalog.PutUser{User: catalog.User{Name: "eve", Superuser: true}}, &catalog.Client{User: "ada"}
 	for _, x := range []struct {

@@ -18,21 +18,22 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// ownCerts is the directory of the process's own key and certificate in the data
-// directory.
+// ownCerts is the subdirectory of the data directory that holds the process's own key and
+// certificate.
 const ownCerts = "certs"
 
-// certificates keeps the process's Keyring filled.
+// certificates keeps the process's Keyring up to date.
 type certificates struct {
 	cfg   Cluster
 	id    Identity
 	own   pki.Own
 	keys  *pki.Keyring
 	names pki.Names
-	files atomic.Pointer[pki.Files] // with the authority's key, else nil
+	files atomic.Pointer[pki.Files] // nil unless the process has the CA key
 }
 
-// newCertificates reads what there is.
+// newCertificates validates the certificate settings. For a membership process, it also loads the
+// CA and issues the process's certificate.
 func newCertificates(cfg Cluster, id Identity, dataDir string) (*certificates, error) {
 	if id.Role == "" {
 		return nil, errors.New("a process of a cluster needs a role")
@@ -70,8 +71,8 @@ func newCertificates(cfg Cluster, id Identity, dataDir string) (*certificates, e
 	return c, c.issue()
 }
 
-// found makes the cluster's directory of certificates where a process that was alone
-// has none: once, since others trust the authority from then on.
+// found creates the cluster's certificate directory when a standalone server first becomes a
+// cluster node. It never does so again, because other processes trust that CA from then on.
 func (c *certificates) found() error {
 	if known, err := c.own.Load(); known != nil || err != nil {
 		return err
@@ -82,7 +83,7 @@ func (c *certificates) found() error {
 	return nil
 }
 
-// names are those of the machine, and the configured ones.
+// names returns the machine's host names and the configured ones.
 func (cfg *Cluster) names() (pki.Names, error) {
 	hosts := cfg.Names
 	if host, err := os.Hostname(); err == nil {
@@ -95,7 +96,7 @@ func (cfg *Cluster) names() (pki.Names, error) {
 	return pki.LocalNames().With(n), err
 }
 
-// issue sees to it that the process has a good certificate of its own authority.
+// issue ensures that the process has a valid certificate, signing one with the CA key if necessary.
 func (c *certificates) issue() error {
 	f := c.files.Load()
 	fresh, err := c.own.Ensure(f, c.id.Node, c.id.Role, c.names, time.Now())
@@ -105,11 +106,11 @@ func (c *certificates) issue() error {
 	return c.keys.Install(fresh)
 }
 
-// followEvery is how often the directory of certificates is looked at.
+// followEvery is how often the certificate directory is reloaded.
 const followEvery = 10 * time.Second
 
-// follow looks for new authorities, tokens and names, and renews the certificate.
-// What cannot be read is reported, and changes nothing.
+// follow periodically reloads the CAs, tokens and names, and renews the certificate. If a file
+// cannot be read, it logs a warning and keeps the previous state.
 func (c *certificates) follow(ctx context.Context, env *Env) error {
 	t := time.NewTicker(followEvery)
 	defer t.Stop()
@@ -134,7 +135,8 @@ func (c *certificates) reload() error {
 	return c.issue()
 }
 
-// admission admits others, nil without the authority's key.
+// admission returns the Admission with which other processes join, or nil if this process lacks the
+// CA key.
 func (c *certificates) admission() *pki.Admission {
 	if c == nil || c.files.Load() == nil {
 		return nil
@@ -147,7 +149,7 @@ func (c *certificates) admission() *pki.Admission {
 	}
 }
 
-// run tells the lifecycle what becomes of the certificate.
+// run registers the tasks that obtain and renew the certificate.
 func (c *certificates) run(p *Process, env *Env) {
 	env.Go(lifecycle.Boot, "ends of certificates", func(ctx context.Context) error { return c.keys.Watch(ctx, env.log) },
 		StopIn(lifecycle.Closed))
@@ -171,7 +173,7 @@ func (c *certificates) run(p *Process, env *Env) {
 		j.Token, j.Control, j.Transport = token, self.Control, self.Transport
 		err = j.Join(ctx)
 		if errors.Is(err, dberr.DuplicateObject) && c.keys.Credentials() == nil {
-			// The name was never this directory's: it may have another one.
+			// This directory never owned the name, so let the next start choose another.
 			return errors.Join(fmt.Errorf("%w; if its data directory was lost, start it under another --node, or under none", err), forget(p.opts.DataDir))
 		}
 		return err
@@ -186,8 +188,9 @@ func (c *certificates) joiner(p *Process) *rpcclient.Joiner {
 	}
 }
 
-// token returns the configured join token, or the first for this kind of process in the
-// directory of certificates, "" if there is none: a process that has a certificate needs none.
+// token returns the configured join token or, failing that, the first token in the certificate
+// directory that admits this role. It returns "" if there is none, which is fine for a process that
+// already has a certificate.
 func (c *certificates) token() (string, error) {
 	if c.cfg.Token != "" || c.cfg.Certs == "" {
 		return c.cfg.Token, nil
@@ -199,6 +202,6 @@ func (c *certificates) token() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// Where none is for this kind, a member says so.
+	// If no token admits this role, send the first, so that the member reports the error.
 	return tokens[max(0, slices.IndexFunc(tokens, func(t pki.Token) bool { return t.Admits(c.id.Role) }))].Text(), nil
 }

@@ -37,8 +37,8 @@ func move(t *testing.T, from, to string, names ...string) {
 	}
 }
 
-// A process that restarts ends the connections of its last run by the secret that
-// it had then; nobody else has it.
+// A restarted process derives the same secret, with which it resets the connections of its previous
+// run. No other process has that secret.
 func TestSecretOutlivesRestarts(t *testing.T) {
 	dir, data := initCerts(t), t.TempDir()
 	secret := func(data, purpose string) [32]byte {
@@ -62,8 +62,8 @@ func TestSecretOutlivesRestarts(t *testing.T) {
 	}
 }
 
-// A process with the authority's key makes its own certificate, keeps it over a
-// restart, and follows the directory while it runs.
+// A process with the CA key issues its own certificate, keeps it across a restart, and picks up
+// changes to the directory while it runs.
 func TestOwnCertificateFollowsTheDirectory(t *testing.T) {
 	dir, next, data := initCerts(t), initCerts(t), t.TempDir()
 	id := Identity{Node: "m1", Role: pki.Membership, Epoch: 1}
@@ -89,7 +89,7 @@ func TestOwnCertificateFollowsTheDirectory(t *testing.T) {
 		t.Errorf("a restart makes another certificate: %v", err)
 	}
 
-	// Both authorities are trusted, then the other one signs, then it is alone.
+	// First both CAs are trusted, then the new one signs, and finally only the new one is trusted.
 	both, err := os.ReadFile(filepath.Join(dir, pki.AuthorityCertFile))
 	if err != nil {
 		t.Fatal(err)
@@ -123,7 +123,7 @@ func TestOwnCertificateFollowsTheDirectory(t *testing.T) {
 		t.Errorf("the old authority stays: %v", err)
 	}
 
-	// Damage is reported and changes nothing.
+	// A corrupt file is reported and changes nothing.
 	now = c.keys.Credentials()
 	if err := os.WriteFile(filepath.Join(dir, pki.AuthorityCertFile), nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -131,7 +131,7 @@ func TestOwnCertificateFollowsTheDirectory(t *testing.T) {
 	if err := c.reload(); err == nil || c.keys.Credentials() != now || c.admission().Authority() == nil {
 		t.Errorf("damage: %v", err)
 	}
-	// The time comes to renew.
+	// The certificate is renewed when it is due.
 	late := pki.RenewAt(now.Leaf).Add(time.Minute)
 	if fresh, err := c.own.Ensure(c.files.Load(), "m1", pki.Membership, c.names, late); err != nil || !fresh.Leaf.NotAfter.After(now.Leaf.NotAfter) {
 		t.Errorf("not renewed: %v", err)
@@ -156,7 +156,7 @@ func TestClusterSettingsThatCannotWork(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
 		}
 	}
-	// A data directory of another cluster, or another process.
+	// A data directory that belongs to another process is refused.
 	data := t.TempDir()
 	id := Identity{Node: "m1", Role: pki.Membership}
 	if _, err := newCertificates(Cluster{Certs: dir}, id, data); err != nil {

@@ -18,23 +18,24 @@ import (
 )
 
 const (
-	// defaultCheckEvery is how often a running process checks itself.
+	// defaultCheckEvery is the default interval between recovery checks.
 	defaultCheckEvery = 10 * time.Minute
-	// A check waits for the leader for checkTime; for startCheckTime at the start, which may be
-	// what there is no leader without.
+	// checkTime is how long a check waits for the metadata leader. At startup it waits only for
+	// startCheckTime, because the election may need this very process to finish starting.
 	checkTime      = 10 * time.Second
 	startCheckTime = 500 * time.Millisecond
-	// checkTries is how often a catalog may have changed when it is to be compared.
+	// checkTries limits the attempts to compare a catalog that keeps changing.
 	checkTries = 5
 )
 
-// checker is the recovery check of a process: what its services check, its catalog against the
-// leader's, and its registries against that. Checks may run beside each other.
+// checker runs the recovery check of a process. It runs the services' own checks, compares the
+// process's catalog with the leader's, and compares the registries with that catalog. Checks may
+// run concurrently.
 type checker struct {
 	p        *Process
 	services []func(context.Context) ([]rpcclient.Repair, error)
 	repaired []func()
-	replace  chan replacement // nil: the catalog is not followed
+	replace  chan replacement // nil if the process does not follow the catalog
 	checks   prometheus.Counter
 	findings *prometheus.CounterVec
 }
@@ -54,17 +55,17 @@ func newChecker(p *Process) *checker {
 	return c
 }
 
-// Check adds a part to the recovery check. Its error says that the process must not serve. It is
-// called within Build.
+// Check adds a step to the recovery check. An error from f means that the process must stop
+// serving. Call Check during Build.
 func (e *Env) Check(f func(context.Context) ([]rpcclient.Repair, error)) {
 	e.p.checker.services = append(e.p.checker.services, f)
 }
 
-// Repaired has f forget what was made of a catalog, or of registries, that had drifted. It is called
-// within Build.
+// Repaired registers f to be called after the catalog or a registry was repaired, so that it can
+// discard data derived from them. Call Repaired during Build.
 func (e *Env) Repaired(f func()) { e.p.checker.repaired = append(e.p.checker.repaired, f) }
 
-// schedule has the check run at the start, and now and then.
+// schedule runs the check at startup and periodically afterwards.
 func (c *checker) schedule(env *Env) {
 	if c.services == nil && c.replace == nil {
 		return
@@ -87,7 +88,7 @@ func (c *checker) schedule(env *Env) {
 	})
 }
 
-// run checks the process; patience is for the leader's first answer.
+// run checks the process. The timeout applies to the leader's first response.
 func (c *checker) run(ctx context.Context, patience time.Duration) ([]rpcclient.Repair, error) {
 	defer c.checks.Inc()
 	found, err := c.ofServices(ctx)
@@ -119,7 +120,7 @@ func (c *checker) ofServices(ctx context.Context) (all []rpcclient.Repair, err e
 	return all, nil
 }
 
-// report names the process in findings, logs and counts them.
+// report adds the node name to the findings, and logs and counts them.
 func (c *checker) report(ctx context.Context, found []rpcclient.Repair) []rpcclient.Repair {
 	for i, r := range found {
 		found[i].Node = c.p.id.Node
@@ -133,7 +134,8 @@ func (c *checker) report(ctx context.Context, found []rpcclient.Repair) []rpccli
 	return found
 }
 
-// catalog compares the process's with the leader's by digest; where they differ, record by record.
+// catalog compares the process's catalog with the leader's, first by digest and, if the digests
+// differ, record by record.
 func (c *checker) catalog(ctx context.Context, patience time.Duration) ([]rpcclient.Repair, error) {
 	leader := c.p.leader()
 	for try, doubt := 0, false; try < checkTries; try++ {
@@ -142,7 +144,7 @@ func (c *checker) catalog(ctx context.Context, patience time.Duration) ([]rpccli
 		case same || err != nil:
 			return nil, err
 		case own == nil:
-		case !doubt: // the leader may be the one that has drifted
+		case !doubt: // The leader's copy may be the one that is wrong.
 			doubt = true
 		default:
 			if found, done, err := c.fetch(ctx, rpcclient.NewMembership(leader), own); done || err != nil {
@@ -153,7 +155,8 @@ func (c *checker) catalog(ctx context.Context, patience time.Duration) ([]rpccli
 	return nil, dberr.New(dberr.SchemaChanged, "the catalog keeps changing")
 }
 
-// digest returns the process's catalog at the leader's version, nil if it has a newer one by now.
+// digest returns the process's catalog at the leader's version, and whether their digests match.
+// The catalog is nil if the process already has a newer version.
 func (c *checker) digest(ctx context.Context, patience time.Duration, doubt bool) (own *catalog.Snapshot, same bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -164,12 +167,12 @@ func (c *checker) digest(ctx context.Context, patience time.Duration, doubt bool
 	if own, err = c.p.catalog.AtLeast(ctx, want.Version); err != nil || own.Version > want.Version {
 		return nil, false, err
 	}
-	got, _ := own.Digest(false) // what cannot be encoded differs
+	got, _ := own.Digest(false) // A catalog that cannot be encoded counts as different.
 	return own, got == want.Whole || got == want.Public, nil
 }
 
-// fetch takes the leader's catalog in the place of one that differs. done is false if one of the two
-// has changed meanwhile.
+// fetch replaces a catalog that differs with the leader's. The result done is false if either
+// catalog has changed in the meantime.
 func (c *checker) fetch(ctx context.Context, leader rpcclient.Membership, own *catalog.Snapshot) (found []rpcclient.Repair, done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
@@ -183,7 +186,7 @@ func (c *checker) fetch(ctx context.Context, leader rpcclient.Membership, own *c
 		if err != nil || replica.Version != own.Version {
 			return nil, false, err
 		}
-		if len(catalog.Differences(replica, right)) > 0 { // one member cannot tell which of two is right
+		if len(catalog.Differences(replica, right)) > 0 { // A single member cannot tell which copy is right.
 			own, action, advice = replica, rpcclient.LeftAsItIs, ", in this member's file as well: replace the member that differs from the others"
 		}
 	}
@@ -202,7 +205,7 @@ func (c *checker) fetch(ctx context.Context, leader rpcclient.Membership, own *c
 	return found, true, nil
 }
 
-// firstOf returns the whole catalog that a member has.
+// firstOf fetches a member's current catalog.
 func firstOf(ctx context.Context, m rpcclient.Membership) (first *catalog.Snapshot, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -217,10 +220,10 @@ func firstOf(ctx context.Context, m rpcclient.Membership) (first *catalog.Snapsh
 	return first, nil
 }
 
-// replacement is a catalog that is to take the place of the process's.
+// replacement is a request to replace the process's catalog.
 type replacement struct {
 	by   *catalog.Snapshot
-	done chan bool // has room for one
+	done chan bool // has capacity 1
 }
 
 func (c *checker) install(ctx context.Context, s *catalog.Snapshot) bool {
@@ -233,8 +236,8 @@ func (c *checker) install(ctx context.Context, s *catalog.Snapshot) bool {
 	}
 }
 
-// follow keeps the process's catalog until ctx ends. A replacement has the watch begin anew: what
-// that sends are changes of what it has sent before.
+// follow keeps the process's catalog up to date until ctx ends. A replacement restarts the watch,
+// because the watch sends only changes relative to what it sent before.
 func (c *checker) follow(ctx context.Context, m rpcclient.Membership, log *slog.Logger) {
 	for ctx.Err() == nil {
 		watch, stop := context.WithCancel(ctx)
@@ -260,7 +263,8 @@ func (e *Env) CheckServices(ctx context.Context) ([]rpcclient.Repair, error) {
 	return e.p.checker.ofServices(ctx)
 }
 
-// onDemand runs the check for somebody who asks. A process that fails it shuts down.
+// onDemand runs the check at an operator's request. If it finds corrupt data, the process shuts
+// down.
 func (c *checker) onDemand(ctx context.Context) []rpcclient.Repair {
 	if !c.p.seq.Ready() {
 		return []rpcclient.Repair{{Node: c.p.id.Node, Subject: "process", Problem: "it is starting", Action: rpcclient.NotChecked}}

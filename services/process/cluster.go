@@ -33,29 +33,28 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Cluster says how a process that is one of several finds the others, and proves
-// who it is.
+// Cluster configures how a process finds the other processes of its cluster and authenticates to
+// them.
 type Cluster struct {
-	// Join are control addresses of membership processes, host:port.
+	// Join lists the control addresses of membership processes, as host:port.
 	Join []string
-	// Certs is the cluster's directory of certificates, see pki.InitFiles.
-	// Membership processes need all of it; others need the join token, until they
-	// have joined.
+	// Certs is the cluster's certificate directory; see pki.InitFiles. Membership processes need the
+	// CA in it. Other processes need only the join token, until they have joined.
 	Certs string
-	// Token is the join token; empty: the one in Certs.
+	// Token is the join token. If it is empty, the token in Certs is used.
 	Token string
 	// Transport is the UDP address for calls between processes.
 	Transport string
 	// Advertise is the host by which others reach this process; empty: the address
 	// of the interface that leads to Join. Startup waits until a name in Join resolves.
 	Advertise string
-	// AdvertiseTransport is the whole address of the transport for others, where it
-	// is not at Advertise with the port that it listens on.
+	// AdvertiseTransport is the host:port at which others reach the transport, if that differs from
+	// Advertise with the listening port.
 	AdvertiseTransport string
-	// Hosts are transport addresses of nodes that are not in the catalog yet, or may have
-	// moved since. Others are looked for under their name.
+	// Hosts holds the transport addresses of nodes that are not in the catalog yet or may have
+	// moved. For other unknown nodes, the node name is used as the host name.
 	Hosts map[string]string
-	// Names are further ones for the certificate: DNS names and addresses.
+	// Names lists additional DNS names and IP addresses for the certificate.
 	Names []string
 	// Swim tunes the failure detector; its zero value is swim.DefaultConfig.
 	Swim swim.Config
@@ -64,7 +63,8 @@ type Cluster struct {
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// controlPorts are the default ports of gRPC; QUIC is one above, metrics two.
+// controlPorts holds each role's default gRPC port. The QUIC port is one higher, and the metrics
+// port two higher.
 var controlPorts = map[pki.Role]int{pki.Membership: 7400, pki.Storage: 7500, pki.Gateway: 7600, pki.Frontend: 7700}
 
 // MemberSettings returns the defaults of a process of that role.
@@ -97,7 +97,7 @@ func (c *Cluster) configure(set *config.Set) {
 	})
 }
 
-// list returns the items of a setting that is a list.
+// list splits a setting at commas and spaces.
 func list(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ' ' })
 }
@@ -114,7 +114,7 @@ func parseHosts(s string) (map[string]string, error) {
 	return m, nil
 }
 
-// cluster is what a process has that is one of several.
+// cluster holds the state of a process that belongs to a cluster.
 type cluster struct {
 	p        *Process
 	cfg      Cluster
@@ -131,11 +131,12 @@ type cluster struct {
 	dials map[string]int // guarded by mu: by node, the dials that had several addresses to choose from
 }
 
-// enter opens the process's socket. Nobody is let in before it has a certificate.
+// enter opens the transport socket and sets up the components that use it. No peer can connect
+// until the process has a certificate.
 func (p *Process) enter(cfg Cluster) (err error) {
 	c := &cluster{p: p, cfg: cfg, catalog: &p.catalog, dials: map[string]int{}, hostKnown: make(chan struct{})}
 	c.findHost(context.Background(), lookupTimeout)
-	var members atomic.Pointer[detector.Detector] // nil for a moment: what comes then is lost, as on a network
+	var members atomic.Pointer[detector.Detector] // Datagrams that arrive before this is set are dropped.
 	reset, err := p.certs.own.Secret("QUIC stateless reset")
 	if err != nil {
 		return fmt.Errorf("the process's key: %w", err)
@@ -184,7 +185,7 @@ func (p *Process) enter(cfg Cluster) (err error) {
 	return nil
 }
 
-// detector returns this process as a member of the cluster.
+// detector creates the failure detector of this process.
 func (c *cluster) detector() (*detector.Detector, error) {
 	return detector.New(detector.Config{
 		Swim: cmp.Or(c.cfg.Swim, swim.DefaultConfig()), Epoch: c.p.id.Epoch, Logger: c.p.log,
@@ -192,10 +193,11 @@ func (c *cluster) detector() (*detector.Detector, error) {
 	}, c.endpoint)
 }
 
-// peers are all processes: admins have no business on the transport.
+// peers accepts the certificates of all process roles. Admin certificates are not valid on the
+// transport.
 var peers = pki.Expect{Roles: processes}
 
-// identify returns who is at the other end of a connection.
+// identify returns the role and name of a connection's peer.
 func (c *cluster) identify(s tls.ConnectionState) (role, node string, err error) {
 	id, ok := pki.PeerOf(s)
 	if !ok {
@@ -207,12 +209,12 @@ func (c *cluster) identify(s tls.ConnectionState) (role, node string, err error)
 	return string(id.Role), id.Node, nil
 }
 
-// admit refuses who shows a good certificate that does not count any more. A name
-// belongs to the key that had it first: a process that lost its data directory, and
-// with it its votes and its key, does not come back under its old name.
+// admit rejects a valid certificate whose key differs from the one registered for the node. A name
+// belongs to the first key that used it. A process that has lost its data directory has also lost
+// its Raft votes and its key, and must not return under its old name.
 func (p *Process) admit(id pki.Identity, cert *x509.Certificate) error {
 	if p.cluster == nil {
-		return nil // nothing is known yet
+		return nil // The catalog is not available yet.
 	}
 	n := p.cluster.catalog.Current().Node(id.Node)
 	if n != nil && id.Role != pki.Admin && n.Key != "" && n.Key != pki.KeyID(cert.PublicKey) {
@@ -221,7 +223,7 @@ func (p *Process) admit(id pki.Identity, cert *x509.Certificate) error {
 	return nil
 }
 
-// run registers what the cluster needs with the process's phases.
+// run registers the cluster's startup and shutdown tasks.
 func (c *cluster) run(env *Env) {
 	if c.advertisedHost() == "" {
 		env.Hold(lifecycle.WALRecovery, "resolve a --join address", c.awaitHost)
@@ -235,7 +237,7 @@ func (c *cluster) run(env *Env) {
 	if c.p.id.Role.Hosts(pki.Frontend) && !c.p.id.Role.Hosts(pki.Gateway) {
 		env.Go(lifecycle.InternalBind, "open sessions", c.dir.KeepSessions, StopIn(lifecycle.DrainingEventPlane))
 	}
-	if !c.p.id.Role.Hosts(pki.Membership) { // those see to it themselves
+	if !c.p.id.Role.Hosts(pki.Membership) { // The membership service registers its own process.
 		env.Go(lifecycle.InternalBind, "registration", c.stay)
 	}
 	if c.p.id.Role == pki.Gateway || c.p.id.Role == pki.Frontend {
@@ -249,18 +251,18 @@ func (c *cluster) run(env *Env) {
 	})
 }
 
-// recheck is how often liveness is looked at where a start waits for other processes: the
-// catalog does not change with it.
+// recheck is how often startup polls liveness while it waits for other processes. Polling is needed
+// because liveness changes do not change the catalog.
 const recheck = 250 * time.Millisecond
 
-// awaitOthers keeps a process that serves clients from being ready before they could write
-// a row. Each gate is called what is missing.
+// awaitOthers keeps a gateway or frontend from becoming ready until its clients could write a row.
+// Each gate is named after what it waits for.
 func (c *cluster) awaitOthers(env *Env) {
 	await := func(what string, there func(*catalog.Snapshot) bool) {
 		env.Hold(lifecycle.GatewayEnable, what, func(ctx context.Context) error {
 			for snap := c.catalog.Current(); !there(snap); snap = c.catalog.Current() {
 				wait, cancel := context.WithTimeout(ctx, recheck)
-				c.catalog.Newer(wait, snap.Version) // its only error is the end of wait
+				c.catalog.Newer(wait, snap.Version) // The only possible error is the end of wait.
 				cancel()
 				if err := ctx.Err(); err != nil {
 					return err
@@ -269,7 +271,8 @@ func (c *cluster) awaitOthers(env *Env) {
 			return nil
 		})
 	}
-	// Shards are made when enough have joined; then each needs a quorum of those that live.
+	// Shards are created once enough storage processes have joined. Each shard then needs a quorum
+	// of live replicas.
 	await(rpcclient.AwaitsStorage, func(s *catalog.Snapshot) bool {
 		return len(s.Shards()) > 0 && !slices.ContainsFunc(s.Shards(), func(sh catalog.Shard) bool { return !quorum(sh.Replicas, c.members.State) })
 	})
@@ -282,7 +285,7 @@ func (c *cluster) awaitOthers(env *Env) {
 	}
 }
 
-// quorum tells whether more than half of the replicas are on processes that live.
+// quorum reports whether a majority of the replicas are on live processes.
 func quorum(replicas []string, state func(string) liveness.State) bool {
 	alive := 0
 	for _, r := range replicas {
@@ -293,14 +296,14 @@ func quorum(replicas []string, state func(string) liveness.State) bool {
 	return alive > len(replicas)/2
 }
 
-// announce tells the cluster that this process stops as soon as it is told to, so
-// that others turn to somebody else while it still serves.
+// announce notifies the cluster as soon as shutdown is requested, so that other processes can
+// switch away while this one still serves.
 func (c *cluster) announce(ctx context.Context) error {
 	select {
 	case <-c.p.bus.Signal():
-	case <-ctx.Done(): // not before the signal
+	case <-ctx.Done(): // This happens only after the signal.
 	}
-	_ = c.members.Drain(ctx, true) // its only error is the end of ctx
+	_ = c.members.Drain(ctx, true) // The only possible error is the end of ctx.
 	patient, cancel := context.WithCancel(lifecycle.Hard(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(goodbye, cancel) })()
@@ -310,11 +313,12 @@ func (c *cluster) announce(ctx context.Context) error {
 	return nil
 }
 
-// goodbye is how long a process that stops waits for members to take notice.
+// leaveTimeout is how long a stopping process waits for the members to acknowledge that it is
+// leaving.
 const goodbye = 300 * time.Millisecond
 
-// leave tells the cluster that this process has stopped for good: the leader of the
-// metadata group knows whether it has.
+// leave registers that this process has left the cluster. The metadata leader decides whether that
+// is permanent.
 func (c *cluster) leave(ctx context.Context) error {
 	if c.p.id.Role.Hosts(pki.Membership) || c.p.bus.Reason() != nil {
 		return nil
@@ -327,8 +331,8 @@ func (c *cluster) leave(ctx context.Context) error {
 	return nil
 }
 
-// live is this process's life as a member of the cluster. At its end it says goodbye,
-// so that nobody has to find out.
+// live runs the failure detector. At shutdown it announces that this process is leaving, so that
+// the others do not have to detect it.
 func (c *cluster) live(ctx context.Context) error {
 	running, stop := context.WithCancel(lifecycle.Hard(ctx))
 	defer stop()
@@ -344,8 +348,8 @@ func (c *cluster) live(ctx context.Context) error {
 	return <-ended
 }
 
-// stay sees to it that the process is in the catalog, which leaves out who was
-// silent for long.
+// stay registers the process again if it was removed from the catalog, which happens when it has
+// been unresponsive for a long time.
 func (c *cluster) stay(ctx context.Context) error {
 	for version := uint64(0); ; {
 		snap, err := c.catalog.Newer(ctx, version)
@@ -363,11 +367,11 @@ func (c *cluster) stay(ctx context.Context) error {
 	}
 }
 
-// register tells the members how this process is.
+// register reports this process's state and addresses to the membership processes.
 func (c *cluster) register(ctx context.Context, state catalog.NodeState) error {
 	j := c.p.certs.joiner(c.p)
 	if len(j.Addrs) == 0 || j.Keys.Credentials() == nil || c.advertisedHost() == "" {
-		return nil // a member alone, or a process that never joined
+		return nil // This is the only member, or the process never joined.
 	}
 	self := c.self()
 	j.Control, j.Transport, j.State = self.Control, self.Transport, state
@@ -385,7 +389,7 @@ func (c *cluster) memberAddrs() []string {
 	return addrs
 }
 
-// follow watches the catalog of one member after the other, until one sends it.
+// follow tries the members in random order, and watches the catalog on the first one that sends it.
 func (c *cluster) follow(ctx context.Context, f func(*catalog.Snapshot) error) error {
 	addrs := c.memberAddrs()
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
@@ -412,22 +416,22 @@ func (c *cluster) followOne(ctx context.Context, addr string, f func(*catalog.Sn
 	return rpcclient.NewControl(conn).Watch(ctx, c.catalog.Current().Version, f)
 }
 
-// beats are the pairs of roles whose processes always notice within half a second that
-// the other is silent: those that share Raft groups, and those between which statements
-// go. What happens to others the failure detector finds out.
+// heartbeatPairs lists the pairs of roles that exchange heartbeats, and therefore notice within
+// half a second that the other is unresponsive. These are the roles that share Raft groups or pass
+// statements to each other. The failure detector covers all other pairs.
 var beats = [][2]pki.Role{
 	{pki.Membership, pki.Membership}, {pki.Storage, pki.Storage}, {pki.Gateway, pki.Storage}, {pki.Frontend, pki.Gateway},
 }
 
-// beat tells whether processes of two roles are such a pair.
+// beat reports whether processes with the roles a and b exchange heartbeats.
 func beat(a, b pki.Role) bool {
 	return slices.ContainsFunc(beats, func(p [2]pki.Role) bool {
 		return a.Hosts(p[0]) && b.Hosts(p[1]) || a.Hosts(p[1]) && b.Hosts(p[0])
 	})
 }
 
-// keepAlive says with whose processes a role keeps connections, so that requests find
-// them.
+// keepAlive lists the roles to which each role keeps connections open, so that requests do not have
+// to dial.
 var keepAlive = map[pki.Role][]catalog.Role{
 	pki.Membership: {catalog.RoleMembership},
 	pki.Storage:    {catalog.RoleStorage, catalog.RoleMembership},
@@ -435,7 +439,7 @@ var keepAlive = map[pki.Role][]catalog.Role{
 	pki.Frontend:   {catalog.RoleGateway, catalog.RoleMembership},
 }
 
-// keeps tells whether the silence of a node matters to a service of this process.
+// keeps reports whether this process keeps a connection open to n.
 func (c *cluster) keeps(n *catalog.Node) bool {
 	for own, others := range keepAlive {
 		if c.p.id.Role.Hosts(own) && slices.ContainsFunc(others, n.Hosts) {
@@ -445,8 +449,7 @@ func (c *cluster) keeps(n *catalog.Node) bool {
 	return false
 }
 
-// keep keeps connections to those who are asked often, and tells the failure
-// detector who should be there.
+// keep follows the catalog to maintain the open connections and the failure detector's member list.
 func (c *cluster) keep(ctx context.Context) error {
 	for version := uint64(0); ; {
 		var roster, names []string
@@ -471,10 +474,10 @@ func (c *cluster) keep(ctx context.Context) error {
 	}
 }
 
-// silence is how long a peer may be silent before raft hears of it.
+// heartbeatTimeout is how long a peer may be unresponsive before the Raft network is notified.
 const silence = 500 * time.Millisecond
 
-// watch passes on who is silent.
+// watch notifies the Raft network when peers stop or resume sending heartbeats.
 func (c *cluster) watch(ctx context.Context) error {
 	pulses := c.endpoint.Pulses(silence)
 	defer pulses.Close()
@@ -487,7 +490,7 @@ func (c *cluster) watch(ctx context.Context) error {
 	}
 }
 
-// seen returns when this process has the catalog's version that a member asks for.
+// seen waits until this process has the catalog version that a member requests.
 func (c *cluster) seen(ctx context.Context, body []byte) error {
 	version, err := wire.DecodeNumber(body)
 	if err != nil {
@@ -497,7 +500,7 @@ func (c *cluster) seen(ctx context.Context, body []byte) error {
 	return err
 }
 
-// serve answers a request of another process, if its role may make it.
+// serve handles a request from another process, if its role is allowed to make it.
 func (c *cluster) serve(ctx context.Context, peer transport.Peer, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	if !c.mayCall(pki.Role(peer.Role), m) {
 		return nil, dberr.New(dberr.InsufficientPrivilege, "a %s process may not call method %d of a %s process", peer.Role, m, c.p.id.Role)

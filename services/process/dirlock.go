@@ -14,16 +14,16 @@ import (
 // ErrLocked means that another process uses the data directory.
 var ErrLocked = errors.New("another process uses it")
 
-// ErrForeign means that a directory holds files that are none of NodeDB's.
+// ErrForeign means that a directory holds files that do not belong to NodeDB.
 var ErrForeign = errors.New("it holds files that are not NodeDB's")
 
-// ErrExposed means that others than its owner may write to a directory.
+// ErrExposed means that users other than its owner can write to a directory.
 var ErrExposed = errors.New("others than its owner may write to it")
 
 const lockFile = "LOCK"
 
-// lockOwn is LockDir, but refuses a directory that is neither NodeDB's nor empty:
-// rows should not lie among somebody's files because of a slip in --data.
+// lockOwn is like LockDir, but refuses a directory that is neither NodeDB's nor empty. This keeps a
+// typo in --data from mixing database files with unrelated ones.
 func lockOwn(dir string) (*os.File, error) {
 	if err := checkOwn(dir); err != nil {
 		return nil, err
@@ -34,14 +34,14 @@ func lockOwn(dir string) (*os.File, error) {
 	return LockDir(dir)
 }
 
-// The bits of a directory's mode that let others than its owner write, and all of theirs.
+// These are the mode bits that give group and other users write access, and any access.
 const (
 	othersWrite = 0o022
 	othersAll   = 0o077
 )
 
-// makePrivate takes bits from the mode of a directory that was made beforehand. It refuses
-// one with files in it that others may write to: who knows whose they are.
+// makePrivate clears bits in the mode of an existing directory. It refuses a non-empty directory
+// that other users can write to, because they may have planted files in it.
 func makePrivate(dir string, bits os.FileMode) error {
 	info, err := os.Stat(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -70,7 +70,7 @@ func makePrivate(dir string, bits os.FileMode) error {
 	case mode&othersWrite != 0:
 		return fmt.Errorf("data directory %s: %w (mode %04o), and it belongs to another user; choose a directory within it with --data", dir, ErrExposed, mode)
 	}
-	return nil // what is written in it is private nevertheless
+	return nil // The files written to it are still private.
 }
 
 func checkOwn(dir string) error {
@@ -86,8 +86,8 @@ func checkOwn(dir string) error {
 	}
 	for _, e := range names {
 		switch e.Name() {
-		case lockFile, identityFile + ".new", ownCerts, "lost+found": // a first start that did not come far; a volume's root
-		case "meta", "storage", "frontend", "password": // from before there were identities
+		case lockFile, identityFile + ".new", ownCerts, "lost+found": // left by an interrupted first start, or a volume's root
+		case "meta", "storage", "frontend", "password": // written by releases without an identity file
 		default:
 			return fmt.Errorf("data directory %s: %w (%s); choose an empty one, or one that does not exist yet, with --data",
 				dir, ErrForeign, e.Name())
@@ -99,9 +99,9 @@ func checkOwn(dir string) error {
 // maxClaims bounds how many processes may share a pool of data directories.
 const maxClaims = 1024
 
-// ClaimDir takes a data directory within pool, as lockOwn does: the one named like the
-// number first, if that is not 0, else the first of 1, 2 and so on that no other process
-// has. So processes share a volume, and find their data again.
+// ClaimDir locks a numbered data directory within pool, as lockOwn does. It tries the number first,
+// unless that is 0, and then 1, 2 and so on until it finds an unlocked one. This lets processes
+// share a volume and find their data again after a restart.
 func ClaimDir(pool string, first int) (dir string, lock *os.File, err error) {
 	if err := makePrivate(pool, othersWrite); err != nil {
 		return "", nil, err
@@ -122,8 +122,8 @@ func ClaimDir(pool string, first int) (dir string, lock *os.File, err error) {
 	return "", nil, fmt.Errorf("data directory %s: %d processes use it already", pool, maxClaims)
 }
 
-// LockDir creates dir if it is not there and takes its lock, which closing the
-// file releases, and the kernel when the process ends, however it does.
+// LockDir creates dir if necessary and locks it. The lock is released when the file is closed or
+// the process ends for any reason.
 func LockDir(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
@@ -142,7 +142,7 @@ func LockDir(dir string) (*os.File, error) {
 		}
 		return nil, fmt.Errorf("lock data directory %s: %w", dir, err)
 	}
-	// Who holds the lock is written for people only.
+	// The PID is written only for use in error messages.
 	f.Truncate(0)
 	f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	return f, nil

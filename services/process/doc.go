@@ -1,12 +1,11 @@
-// Package process runs services: it reads their configuration, gives each an Env
-// to draw its graph with, carries them through startup and shutdown, and turns
-// what went wrong into an exit code and one clear line.
+// Package process runs services. It loads their configuration, gives each one an Env with which to
+// register its tasks, takes them through startup and shutdown, and turns a failure into an exit
+// code and a one-line message.
 //
-// Several services may share a process. They then share its lifecycle, data
-// directory, metrics and Directory, and meet through that Directory as they
-// would over a network.
+// Several services can run in one process. They then share its lifecycle, data directory, metrics
+// and Directory, and call each other through that Directory as they would over a network.
 //
-// Build runs for all services before anything else does; it must not block. What
-// it starts with Hold and Go runs later, when its phase comes. Env is safe for
-// concurrent use, also after Build.
+// Build is called for all services before anything else runs, and must not block. The tasks that it
+// registers with Hold and Go run later, in their phases. Env is safe for concurrent use, even after
+// Build.
 package process

@@ -22,7 +22,7 @@ import (
 	"nodedb.internal/services/sql/exec"
 )
 
-// Env is what a process offers to one of its services.
+// Env is the interface through which a service uses its process.
 type Env struct {
 	p       *Process
 	service string
@@ -47,7 +47,7 @@ type PanicError struct {
 	Stack []byte
 }
 
-// Error returns what was panicked with.
+// Error returns the panic's value as text.
 func (e *PanicError) Error() string { return fmt.Sprintf("panic: %v", e.Value) }
 
 // Unwrap returns the panic's value if it is an error.
@@ -58,9 +58,8 @@ func (e *PanicError) Unwrap() error {
 
 var errGoexit = errors.New("the goroutine exited without returning")
 
-// Hold runs f in phase p and keeps the phase from passing until it returns. Its
-// error fails startup, and every waiter with it. ctx ends when startup fails or
-// shutdown begins.
+// Hold runs f in phase p, and keeps the phase from passing until f returns. An error from f fails
+// startup. The context of f ends when startup fails or shutdown begins.
 func (e *Env) Hold(p lifecycle.Phase, name string, f func(context.Context) error) {
 	gate := e.p.seq.Register(p, e.label(name))
 	task := e.p.bus.Register(lifecycle.DrainOf(p), e.label(name))
@@ -88,14 +87,14 @@ type TaskOption func(*taskOptions)
 
 type taskOptions struct{ drain lifecycle.Drain }
 
-// StopIn chooses the phase of shutdown in which the task stops. The default is
-// lifecycle.DrainOf of the phase that it starts behind.
+// StopIn chooses the shutdown phase in which the task stops. The default is lifecycle.DrainOf of
+// the phase after which it starts.
 func StopIn(d lifecycle.Drain) TaskOption { return func(o *taskOptions) { o.drain = d } }
 
-// Go runs f once phase p has passed. ctx ends when the task's phase of shutdown
-// begins; work in flight may go on under lifecycle.Hard(ctx) until the phase's
-// budget is used up. An error before that shuts the process down; nil is a task
-// that had nothing more to do.
+// Go runs f once phase p has passed. The context of f ends when the task's shutdown phase begins.
+// Running work may continue under lifecycle.Hard(ctx) until the phase's budget is used up. If f
+// returns an error before its context ends, the process shuts down. Returning nil just ends the
+// task.
 func (e *Env) Go(p lifecycle.Phase, name string, f func(context.Context) error, opts ...TaskOption) {
 	o := taskOptions{drain: lifecycle.DrainOf(p)}
 	for _, opt := range opts {
@@ -118,15 +117,15 @@ func (e *Env) Go(p lifecycle.Phase, name string, f func(context.Context) error, 
 	}()
 }
 
-// Drain runs f in a phase of shutdown, whether or not startup was complete. ctx
-// ends with the phase's budget. It reports false, and does not run f, where the
-// phase has begun already.
+// Drain runs f in a shutdown phase, whether or not startup completed. The context of f ends when
+// the phase's budget is used up. If the phase has already begun, Drain returns false and f never
+// runs.
 func (e *Env) Drain(d lifecycle.Drain, name string, f func(context.Context) error) bool {
 	return e.p.bus.OnDrain(d, e.label(name), f)
 }
 
-// Leave runs f in an orderly stop before the phases of shutdown, while everything
-// still serves: see lifecycle.Bus.OnLeave.
+// Leave runs f before the phases of a graceful shutdown, while all services still work. See
+// lifecycle.Bus.OnLeave.
 func (e *Env) Leave(name string, f func(context.Context) error) bool {
 	return e.p.bus.OnLeave(e.label(name), f)
 }
@@ -134,8 +133,8 @@ func (e *Env) Leave(name string, f func(context.Context) error) bool {
 // Await returns when phase p has passed.
 func (e *Env) Await(ctx context.Context, p lifecycle.Phase) error { return e.p.seq.Await(ctx, p) }
 
-// Fatal shuts the process down because of err: for what must not be survived,
-// such as a failed fsync. It returns at once.
+// Fatal starts to shut the process down and returns immediately. Use it for errors after which it
+// is unsafe to continue, such as a failed fsync.
 func (e *Env) Fatal(err error) { e.p.fail(&TaskError{Service: e.service, Task: "fatal", Cause: err}) }
 
 // Ready reports whether every phase of startup has passed, shutdown was not
@@ -152,7 +151,8 @@ func (e *Env) LeaderTimeout() time.Duration { return e.p.opts.LeaderTimeout }
 // Draining is closed when shutdown is asked for.
 func (e *Env) Draining() <-chan struct{} { return e.p.bus.Signal() }
 
-// Stopping returns the phase of shutdown, "" before it, and whether a failure is its reason.
+// Stopping returns the current shutdown phase, or "" before shutdown, and whether a failure caused
+// the shutdown.
 func (e *Env) Stopping() (phase string, failed bool) {
 	reason := e.p.bus.Reason()
 	return e.p.bus.Phase(), reason != nil && !errors.Is(reason, lifecycle.ErrDraining)
@@ -169,8 +169,8 @@ func (e *Env) Directory() rpcclient.Directory {
 	return e.p.loop
 }
 
-// Catalog returns the catalog as this process knows it: all of its services see the same. It
-// is followed from MetadataReplay on. Call it in Build.
+// Catalog returns this process's copy of the catalog, which all its services share. It is kept up
+// to date from the MetadataReplay phase on. Call Catalog during Build.
 func (e *Env) Catalog() *catalog.Follower {
 	if e.p.cluster == nil {
 		e.p.following.Do(func() { e.follow(lifecycle.MetadataReplay) })
@@ -178,10 +178,10 @@ func (e *Env) Catalog() *catalog.Follower {
 	return &e.p.catalog
 }
 
-// Registries returns what this process decides about access by: all of its services have the same.
+// Registries returns the access control registries, which all services of the process share.
 func (e *Env) Registries() *security.Registries { return e.p.registries }
 
-// follow keeps the catalog from a phase on.
+// follow keeps the catalog up to date, starting after the given phase.
 func (e *Env) follow(from lifecycle.Phase) {
 	e.p.checker.replace = make(chan replacement)
 	e.Go(from, "catalog watch", func(ctx context.Context) error {
@@ -190,16 +190,17 @@ func (e *Env) follow(from lifecycle.Phase) {
 	}, StopIn(lifecycle.DrainingEventPlane))
 }
 
-// Clustered tells whether the process is one of several.
+// Clustered reports whether the process belongs to a cluster.
 func (e *Env) Clustered() bool { return e.p.cluster != nil }
 
-// Lossless tells whether all that the process asks of a service reaches it, and is answered.
+// Lossless reports whether requests to services and their responses can never be lost. This holds
+// in a standalone server without a test interceptor.
 func (e *Env) Lossless() bool { return !e.Clustered() && e.p.opts.Intercept == nil }
 
-// Joins tells whether the process was told whom to join.
+// Joins reports whether the process was started with --join.
 func (e *Env) Joins() bool { return e.p.cluster != nil && len(e.p.cluster.cfg.Join) > 0 }
 
-// Raft is the network of the process's Raft groups; nil in a process alone.
+// Raft returns the network for the process's Raft groups, or nil in a standalone server.
 func (e *Env) Raft() *raftnet.Network {
 	if c := e.p.cluster; c != nil {
 		return c.network
@@ -207,11 +208,11 @@ func (e *Env) Raft() *raftnet.Network {
 	return nil
 }
 
-// registerTimeout is for one attempt to have this process registered.
+// registerTimeout limits one attempt to register this process.
 const registerTimeout = 5 * time.Second
 
-// Register asks the members to register this process as self says. Processes that
-// are no members are registered when they join.
+// Register asks the members to register this process with the addresses in self. Processes that are
+// not members are registered when they join.
 func (e *Env) Register(ctx context.Context, self catalog.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
@@ -237,8 +238,7 @@ func (e *Env) Self() catalog.Node {
 	return catalog.Node{Name: e.Node(), Role: catalog.RoleAll}
 }
 
-// Liveness is the failure detector: it tells which other processes are alive, and who
-// says so. It is nil in a process alone.
+// Liveness returns the failure detector, or nil in a standalone server.
 func (e *Env) Liveness() *detector.Detector {
 	if c := e.p.cluster; c != nil {
 		return c.members
@@ -246,16 +246,16 @@ func (e *Env) Liveness() *detector.Detector {
 	return nil
 }
 
-// Serve makes impl, a rpcclient.Membership, Storage, Gateway or Frontend, the process's
-// own, so that the Directory finds it.
+// Serve registers impl as this process's implementation of rpcclient.Membership, Storage, Gateway
+// or Frontend, so that the Directory finds it.
 func (e *Env) Serve(impl any) { e.p.loop.Serve(impl) }
 
-// Trouble has the control interface tell what hinders the service although it runs:
-// f is asked for it, and may be called at any time. It is called within Build.
+// Trouble registers a function that reports a problem of a running service, or nil if there is
+// none. The control interface may call f at any time. Call Trouble during Build.
 func (e *Env) Trouble(f func() error) { e.p.troubles = append(e.p.troubles, f) }
 
-// Requests tells how busy clients keep the process: f returns the time that all their
-// requests have taken together. It is called within Build.
+// Requests registers a function that returns the cumulative duration of all client requests. The
+// process uses it to adjust GOMAXPROCS. Call Requests during Build.
 func (e *Env) Requests(f func() time.Duration) {
 	if e.p.opts.Role == "" {
 		e.p.requests = f
@@ -265,7 +265,7 @@ func (e *Env) Requests(f func() time.Duration) {
 // Logger returns the service's logger.
 func (e *Env) Logger() *slog.Logger { return e.log }
 
-// QueryMemory is what the executions of all services of the process share.
+// QueryMemory returns the memory pool that all queries of the process share.
 func (e *Env) QueryMemory() *exec.Pool { return e.p.memory }
 
 // Metrics is where the process's metrics are registered.
@@ -274,28 +274,28 @@ func (e *Env) Metrics() prometheus.Registerer { return e.p.registry }
 // Handle adds a handler to the process's metrics and health server.
 func (e *Env) Handle(pattern string, h http.Handler) { e.p.http.Handle(pattern, h) }
 
-// ControlAddr is where the control interface is served; empty if nowhere.
+// ControlAddr returns the address of the control interface, or "" if it is disabled.
 func (e *Env) ControlAddr() string { return e.p.control.Addr() }
 
-// DataDir is the process's directory; it exists and is locked. Each service
-// keeps to a directory of its own within.
+// DataDir returns the process's data directory, which exists and is locked. Each service uses its
+// own subdirectory.
 func (e *Env) DataDir() string { return e.p.opts.DataDir }
 
 // Node is the process's name in the cluster.
 func (e *Env) Node() string { return e.p.id.Node }
 
-// Identity is who the process is: name, role, boot epoch.
+// Identity returns the process's name, role and boot epoch.
 func (e *Env) Identity() Identity { return e.p.id }
 
-// Keys are the process's certificates, nil if it is alone.
+// Keys returns the process's certificates, or nil in a standalone server.
 func (e *Env) Keys() *pki.Keyring { return e.p.Keys() }
 
-// Admission admits processes to the cluster, nil where the authority's key is
-// not at hand.
+// Admission returns the Admission with which other processes join, or nil if this process lacks the
+// CA key.
 func (e *Env) Admission() *pki.Admission { return e.p.certs.admission() }
 
-// Control lets f add gRPC services to the control interface. It is called within
-// Build. Each method needs an entry in api's table of methods.
+// Control lets f add gRPC services to the control interface. Call it during Build. Each method
+// needs an entry in the methods table of package control.
 func (e *Env) Control(f func(grpc.ServiceRegistrar)) { e.p.control.Register(f) }
 
 func (e *Env) label(name string) string { return e.service + ": " + name }
@@ -308,7 +308,7 @@ func (e *Env) failure(task string, err error) error {
 	return &TaskError{Service: e.service, Task: task, Cause: err}
 }
 
-// call runs f and makes an error of a panic, and of an exit by runtime.Goexit.
+// call runs f, and converts a panic or a call of runtime.Goexit to an error.
 func call(ctx context.Context, f func(context.Context) error) (err error) {
 	done := make(chan error, 1)
 	go func() {

@@ -10,8 +10,8 @@ import (
 const (
 	ExitOK        = 0
 	ExitFailure   = 1
-	ExitUsage     = 2 // command line, settings
-	ExitCorrupted = 3 // stored data is damaged
+	ExitUsage     = 2 // invalid command line or settings
+	ExitCorrupted = 3 // stored data is corrupt
 )
 
 // UsageError is a mistake in the command line or the settings.
@@ -26,9 +26,8 @@ func (e *UsageError) Unwrap() error { return e.Cause }
 // ExitCode is ExitUsage.
 func (e *UsageError) ExitCode() int { return ExitUsage }
 
-// ExitCode returns the code with which a process ends because of err: that of
-// the first error in its chain that has an ExitCode method, ExitCorrupted for
-// damaged data, ExitFailure for the rest.
+// ExitCode returns the exit code for err. The first error in its chain with an ExitCode method
+// decides. Otherwise the code is ExitCorrupted for corrupt data and ExitFailure for anything else.
 func ExitCode(err error) int {
 	if err == nil {
 		return ExitOK

@@ -15,38 +15,39 @@ import (
 	"nodedb.internal/services/rpc/pki"
 )
 
-// Identity is who a process is, from one start to the next. It is kept in the
-// file "identity" of the data directory:
+// Identity identifies a process across restarts. It is stored in the file "identity" in the data
+// directory:
 //
 //	{"version":2,"node":"storage-k3v9x2ap","role":"storage","epoch":7}
 type Identity struct {
-	// Node is the process's name in the cluster. A directory that is new, or was
-	// wiped, has a new name, unless one is asked for.
+	// Node is the process's name in the cluster. A new or wiped directory gets a new name, unless
+	// one is configured.
 	Node string `json:"node"`
-	// Role is "" for a process that is all services.
+	// Role is "" for a process that runs all services.
 	Role pki.Role `json:"role,omitempty"`
-	// Epoch counts the starts. It is durable before anybody hears of it, so that no
-	// two starts have the same one.
+	// Epoch counts the starts. It is synced to disk before it is used, so no two starts have the
+	// same epoch.
 	Epoch uint64 `json:"epoch"`
 }
 
 const (
 	identityFile = "identity"
-	// identityVersion stands for the whole directory: a start reads and writes it before all
-	// else. A release raises it if older ones would misread anything that it keeps there.
+	// identityVersion is the format version of the whole data directory. Startup reads and writes it
+	// before anything else. A release must raise it if older releases would misread anything in the
+	// directory.
 	identityVersion = 5
 	maxIdentity     = 4096
 )
 
-// storedIdentity is the file.
+// storedIdentity is the content of the identity file.
 type storedIdentity struct {
 	Version int `json:"version"`
 	Identity
 }
 
-// Boot returns the identity of the process that starts in dir, which must be
-// locked; it raises the epoch. A first start makes the identity: node is its
-// name, "" is a made-up one. Later starts must not ask for another node or role.
+// Boot increments the epoch and returns the identity of the process that starts in dir, which must
+// be locked. The first start creates the identity with the name node, or with a generated name if
+// node is empty. Later starts fail if they request a different name or role.
 func Boot(dir string, role pki.Role, node string) (Identity, error) {
 	if node != "" {
 		if err := pki.ValidateName(node); err != nil {
@@ -81,8 +82,8 @@ func Boot(dir string, role pki.Role, node string) (Identity, error) {
 	return id, nil
 }
 
-// ReadIdentity returns the identity in a data directory; fs.ErrNotExist if there
-// was no start in it yet.
+// ReadIdentity returns the identity in a data directory, or fs.ErrNotExist if no process has
+// started in it yet.
 func ReadIdentity(dir string) (Identity, error) {
 	return readIdentity(filepath.Join(dir, identityFile))
 }
@@ -135,9 +136,9 @@ func readIdentity(path string) (Identity, error) {
 	return s.Identity, nil
 }
 
-// makeUpName returns a name that no process had before. A number that is not 0 is in it.
+// makeUpName generates a random node name. The name includes number unless that is 0.
 func makeUpName(role pki.Role, number int) string {
-	const letters = "abcdefghijkmnpqrstuvwxyz23456789" // none that looks like another
+	const letters = "abcdefghijkmnpqrstuvwxyz23456789" // omits characters that are easily confused
 	b := make([]byte, 10)
 	for i := range b {
 		b[i] = letters[rand.IntN(len(letters))]

@@ -39,7 +39,7 @@ func TestIdentityLastsAndItsEpochRises(t *testing.T) {
 	if got, err := ReadIdentity(dir); err != nil || got.Epoch != 4 || got.Node != first.Node {
 		t.Errorf("read: %+v, %v", got, err)
 	}
-	// A directory that was wiped is another process.
+	// A wiped directory gets a new identity.
 	if err := os.Remove(filepath.Join(dir, identityFile)); err != nil {
 		t.Fatal(err)
 	}
@@ -93,8 +93,8 @@ func TestIdentityThatDoesNotFitIsRefused(t *testing.T) {
 	}
 }
 
-// A start that is killed at any moment leaves an identity that the next one can
-// read, and no epoch that was told is told again.
+// A start that is killed at any moment leaves a readable identity, and no epoch is ever returned
+// twice.
 func TestIdentitySurvivesKills(t *testing.T) {
 	if dir := os.Getenv("NODEDB_TEST_BOOT"); dir != "" {
 		for {
@@ -124,13 +124,13 @@ func TestIdentitySurvivesKills(t *testing.T) {
 		lines := bufio.NewScanner(out)
 		for n := 0; lines.Scan(); n++ {
 			if n == 10 {
-				cmd.Process.Kill() // what it has told by then is still read
+				cmd.Process.Kill() // Its output so far is still read.
 			}
 			var node string
 			var epoch uint64
 			if c, _ := fmt.Sscan(lines.Text(), &node, &epoch); c != 2 {
 				if n >= 10 {
-					break // cut off by the kill
+					break // The kill truncated this line.
 				}
 				t.Fatalf("a start says %q", lines.Text())
 			}

@@ -29,8 +29,8 @@ import (
 type Settings struct {
 	File     string // configuration file
 	DataDir  string
-	Claim    bool     // a free directory within DataDir
-	Role     pki.Role // no setting; empty: all services
+	Claim    bool     // use a free subdirectory of DataDir
+	Role     pki.Role // has no flag; empty means all services
 	Node     string
 	Metrics  string
 	Scrape   string
@@ -43,12 +43,12 @@ type Settings struct {
 	Memory   config.Size
 	Check    time.Duration
 	Lease    time.Duration
-	// LeaderTimeout: see Options. Zero is the default.
+	// LeaderTimeout is described in Options. Zero selects the default.
 	LeaderTimeout time.Duration
-	// Cluster is nil for a process that is always alone.
+	// Cluster is nil for a process that is always standalone.
 	Cluster *Cluster
-	// Open has a process of all services be a node of a cluster; without it Cluster does
-	// not count. Who is told whom to join is open.
+	// Open makes a process that runs all services a cluster node. Otherwise Cluster is ignored,
+	// unless it has Join addresses.
 	Open bool
 }
 
@@ -125,7 +125,8 @@ func (c *Settings) Configure(set *config.Set) {
 	})
 }
 
-// open decides whether a process of all services is alone, or one of several.
+// open decides whether a process that runs all services is standalone or a cluster node, and
+// adjusts the settings accordingly.
 func (c *Settings) open() error {
 	joins := len(c.Cluster.Join) > 0
 	if !c.Open && !joins {
@@ -237,13 +238,13 @@ func Command(spec Spec, services ...Service) *cobra.Command {
 	return cmd
 }
 
-// heapFloor is counted as heap from the start, and never touched, so that it takes
-// no memory: the collector runs when the heap has doubled, and a process that keeps
-// but a few megabytes would collect them many times a second.
+// heapFloor is the size of a ballast allocation. It counts as heap but is never touched, so it uses
+// no physical memory. The garbage collector runs whenever the heap has doubled, so without the
+// ballast a process with a few megabytes of live data would collect many times per second.
 const heapFloor = 32 << 20
 
-// run starts the services and stays until they have stopped. The first SIGINT or
-// SIGTERM, and the end of ctx, begin the shutdown; the second signal hurries it.
+// run starts the services and waits until they have stopped. The first SIGINT or SIGTERM, or the
+// end of ctx, begins a graceful shutdown. A second signal stops waiting for tasks.
 func run(ctx context.Context, opts Options, ready func(context.Context, *Process) error, services []Service) error {
 	if ctx == nil {
 		ctx = context.Background()
@@ -251,12 +252,12 @@ func run(ctx context.Context, opts Options, ready func(context.Context, *Process
 	if err := clock.Check(); err != nil {
 		return &UsageError{Cause: err}
 	}
-	// Rows, passwords and keys are nobody else's, whatever writes the file.
+	// Make every file private, regardless of which code creates it.
 	unix.Umask(0o077)
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	// In a container the collector works harder before the limit is reached, which may be
-	// changed meanwhile.
+	// In a container, make the garbage collector work harder as memory use nears the limit. The
+	// limit is refreshed because it can change at run time.
 	if _, err := memlimit.Set(
 		memlimit.WithProvider(memlimit.FromCgroup), memlimit.WithRatio(0.8), memlimit.WithRefreshInterval(running, limitEvery*fitEvery),
 	); err != nil {

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/exec"
 )
 
-// MemoryShare is the part of a process's memory that its queries may keep, and its keyspaces, unless a
-// setting says otherwise. The rest is for caches, transactions and the collector.
+// MemoryShare returns the default memory limit for queries, which is also the default for
+// keyspaces. The remaining memory is for caches, transactions and garbage collection.
 func MemoryShare() int64 {
 	if total, err := memory(); err == nil {
 		return int64(total / 4)
@@ -17,12 +17,11 @@ func MemoryShare() int64 {
 	return 1 << 30
 }
 
-// memory returns the bytes that the process may use: its control group's limit, or
-// what the machine has.
+// memory returns the number of bytes that the process may use: its cgroup limit, or else the
+// machine's memory.
 var memory = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 
-// newQueryMemory returns the pool of a process's queries; limit 0 is a share of the
-// memory that there is.
+// newQueryMemory returns the memory pool for a process's queries. A limit of 0 selects MemoryShare.
 func newQueryMemory(limit int64, metrics prometheus.Registerer) *exec.Pool {
 	if limit == 0 {
 		limit = MemoryShare()

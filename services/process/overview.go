@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// glanceTime is for a process to say how it is, overviewTime for membership to ask all.
+	// statusTimeout limits a status request to one process. overviewTime limits the whole overview.
 	glanceTime   = 2 * time.Second
 	overviewTime = 15 * time.Second
-	// glances is how many processes are asked at a time.
+	// maxStatusRequests is the number of processes that are queried concurrently.
 	glances = 16
 )
 
 var errNoMembership = dberr.New(dberr.CannotConnectNow, "no membership process answers")
 
-// Overview asks how the cluster is, or the process if it is alone.
+// Overview returns the state of the cluster, or of this process if it is standalone.
 func (e *Env) Overview(ctx context.Context) (*rpcclient.Overview, error) {
 	ctx, cancel := context.WithTimeout(ctx, overviewTime)
 	defer cancel()
@@ -68,7 +68,7 @@ func (p *Process) overviewAt(ctx context.Context, addr string) (*rpcclient.Overv
 	return control.Overview(ctx, status)
 }
 
-// glanceAt adds what those that may live say of themselves.
+// glanceAt adds the status that each process reports, skipping those that are dead or have left.
 func (p *Process) glanceAt(ctx context.Context, nodes []rpcclient.NodeOverview) {
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, glances)
@@ -101,15 +101,15 @@ func (p *Process) glance(ctx context.Context, n *rpcclient.NodeOverview) error {
 	return err
 }
 
-// overseer is the membership service of this process.
+// statusSource is the part of the local membership service that an overview needs.
 type overseer interface {
 	Status() rpcclient.ClusterStatus
 	Nodes() ([]rpcclient.NodeStatus, error)
 	Shards(context.Context) []rpcclient.ShardStatus
 }
 
-// ownOverview is that of a process alone, which may have no control interface. All that can be
-// wrong with it are its troubles.
+// ownOverview returns the overview of a standalone server, which may have no control interface. Its
+// only findings are the problems that its services report.
 func (p *Process) ownOverview(ctx context.Context) (*rpcclient.Overview, error) {
 	m, ok := p.loop.Server().Membership.(overseer)
 	if !ok {

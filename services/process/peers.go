@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Peers returns the processes that run the service of a role, as far as the catalog knows;
-// this one too, if it does. Whether they live is not asked.
+// Peers returns the processes that run the service of a role according to the catalog, including
+// this one. It does not check whether they are alive.
 func (e *Env) Peers(r catalog.Role) (all []rpcclient.Peer) {
 	c := e.p.cluster
 	if c == nil || e.p.id.Role.Hosts(pki.Role(r)) {

@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// placeTimeout is for the question that place asks.
+// placeTimeout limits the DNS lookup in containerNumber.
 const placeTimeout = 2 * time.Second
 
-// numbered is what compose calls a container: project_service_2, with dashes from its
-// second version on. The resolver adds the name of the network.
+// numbered matches the container names of Docker Compose: project_service_2, or project-service-2
+// since Compose v2. The resolver appends the name of the network.
 var numbered = regexp.MustCompile(`^[^.]*[-_]([a-z]+-svc)[-_]([0-9]{1,4})(\.|$)`)
 
-// place returns which one of several containers of a service this is, so that its
-// directory and its name in the cluster have the number that docker ps shows. It is 0
-// elsewhere, and where Docker's resolver does not know.
+// place returns the number of this container among the containers of a service, so that its
+// directory and node name match what docker ps shows. It returns 0 outside Docker, or if Docker's
+// resolver does not know the name.
 func place(service string) int {
 	if _, err := os.Stat("/.dockerenv"); err != nil {
 		return 0
@@ -36,9 +36,9 @@ func place(service string) int {
 		}
 		addr := n.IP.String()
 		if n.IP.To4() != nil {
-			addr = "::ffff:" + addr // /etc/hosts, which is asked first, has the container's ID for the address, but not written so
+			addr = "::ffff:" + addr // This form bypasses /etc/hosts, which would return the container's ID.
 		}
-		names, _ := net.DefaultResolver.LookupAddr(ctx, addr) // without an answer there is no number
+		names, _ := net.DefaultResolver.LookupAddr(ctx, addr) // A failed lookup just means that there is no number.
 		if i := placeIn(service, names); i > 0 {
 			return i
 		}
@@ -50,7 +50,7 @@ func place(service string) int {
 func placeIn(service string, names []string) int {
 	for _, name := range names {
 		if m := numbered.FindStringSubmatch(name); m != nil && m[1] == service {
-			i, _ := strconv.Atoi(m[2]) // it is digits
+			i, _ := strconv.Atoi(m[2]) // The pattern matches only digits.
 			return i
 		}
 	}

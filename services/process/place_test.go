@@ -31,7 +31,7 @@ func TestAProcessTakesTheDirectoryOfItsNumber(t *testing.T) {
 		t.Fatalf("number 3 took %s, %v", dir, err)
 	}
 	defer lock.Close()
-	// Its number is taken: it has another one, rather than none.
+	// If its directory is locked, the process takes another one instead of failing.
 	dir, other, err := ClaimDir(pool, 3)
 	if err != nil || dir != filepath.Join(pool, "1") {
 		t.Fatalf("the second number 3 took %s, %v", dir, err)

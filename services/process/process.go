@@ -27,50 +27,51 @@ import (
 	"nodedb.internal/services/sql/exec"
 )
 
-// Options say how a process runs. The zero value of each field is its default.
+// Options configures a process. The zero value of each field selects its default.
 type Options struct {
 	Name    string
 	DataDir string // created and locked; empty: none
 	Claim   bool   // take a free directory within DataDir: see ClaimDir
-	// Role is what the process is for; empty: all services.
+	// Role selects the service that the process runs. If it is empty, the process runs all services.
 	Role pki.Role
-	// Node is the process's name in the cluster. Empty: the one that it had at its
-	// last start, else n1 for a process of all services that joins nobody, and a made-up
-	// one for others.
+	// Node is the process's name in the cluster. It defaults to the name from the previous start. At
+	// the first start, the default is n1 for a process that runs all services and joins no cluster,
+	// and a generated name otherwise.
 	Node string
-	// Cluster makes the process one of several; nil is a process alone.
+	// Cluster makes the process part of a cluster. It is nil for a standalone server.
 	Cluster *Cluster
 	// Metrics is the address of health, metrics and pprof; empty: no server.
 	Metrics string
 	// Scrape is the address of health and metrics without pprof; empty: none.
 	Scrape string
-	// Gate says who beside this machine is answered there, and at a Control without certificates.
+	// Gate decides which remote clients are served at Metrics and Scrape, and at Control if there
+	// are no certificates.
 	Gate telemetry.Gate
 	// Control is the address of the control interface, gRPC; empty: none.
 	Control string
 	Logger  *slog.Logger // default: silent
 	People  bool         // the log goes to a terminal
-	// QueryMemory is how many bytes all queries may keep together; 0 is a quarter of
-	// the memory that there is.
+	// QueryMemory is the total memory for all queries in bytes. The default is a quarter of the
+	// available memory.
 	QueryMemory int64
 	// CheckEvery is the time between recovery checks; 0 is ten minutes.
 	CheckEvery time.Duration
-	// RightsLease: see Env.Lease.
+	// RightsLease is the duration of the privilege lease; see Env.Lease.
 	RightsLease time.Duration
 	// LeaderTimeout is how long a request waits for a shard or the metadata group to have a
 	// leader before it fails. The default is 30 seconds.
 	LeaderTimeout time.Duration
-	// Intercept is a test's: see transport.Intercept.
+	// Intercept is for tests; see transport.Intercept.
 	Intercept func(rpcclient.Conn) rpcclient.Conn
-	// Budget and LameDuck: see lifecycle.BusConfig.
+	// These time limits are described in lifecycle.BusConfig.
 	Budget, LameDuck, LeaveBudget time.Duration
 }
 
-// Process is services that run.
+// Process is a set of running services.
 type Process struct {
 	opts     Options
 	id       Identity
-	certs    *certificates // nil: none
+	certs    *certificates // nil in a standalone server
 	log      *slog.Logger
 	registry *prometheus.Registry
 	http     *telemetry.Server
@@ -79,23 +80,23 @@ type Process struct {
 	seq      *lifecycle.Sequencer
 	bus      *lifecycle.Bus
 	loop     *transport.Loopback
-	cluster  *cluster             // nil: a process alone
-	troubles []func() error       // its own and of services; complete before the control interface serves
-	requests func() time.Duration // nil in a process of one service: see fitProcessors
+	cluster  *cluster             // nil in a standalone server
+	troubles []func() error       // problem reporters; complete before the control interface serves
+	requests func() time.Duration // nil in a single-service process; see fitProcessors
 	memory   *exec.Pool
 	noQuorum atomic.Bool // see watchQuorum
 	started  time.Time
 
 	catalog    catalog.Follower
-	following  sync.Once // where cluster does not see to it: see Env.Catalog
+	following  sync.Once // starts the catalog watch in a standalone server; see Env.Catalog
 	registries *security.Registries
 	lease      *security.Lease
 	checker    *checker
 	panics     panics.Recorder
 }
 
-// Start builds the services and begins startup; it does not await its end, see
-// Ready. An error means that nothing runs.
+// Start builds the services and begins startup. Use Ready to wait for startup to finish. If Start
+// returns an error, nothing is running.
 func Start(opts Options, services ...Service) (*Process, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
@@ -177,10 +178,10 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	return p, nil
 }
 
-// firstNode is the name of a process that is alone, or the first of a cluster.
+// firstNode is the default name of a standalone server and of the first node of a cluster.
 const firstNode = "n1"
 
-// boot takes the data directory and finds out who the process is.
+// boot locks the data directory and loads or creates the process's identity.
 func (p *Process) boot() error {
 	p.id = Identity{Node: p.opts.Node, Role: p.opts.Role, Epoch: 1}
 	first := p.id.Node == "" && p.id.Role == "" && (p.opts.Cluster == nil || len(p.opts.Cluster.Join) == 0)
@@ -217,7 +218,7 @@ func (p *Process) boot() error {
 	return nil
 }
 
-// lock takes the data directory: of those that are shared that of the number, if it can.
+// lock locks the data directory. With Claim, it prefers the subdirectory with the given number.
 func (p *Process) lock(number int) (lock *os.File, err error) {
 	if !p.opts.Claim {
 		return lockOwn(p.opts.DataDir)
@@ -278,21 +279,20 @@ func (p *Process) fail(err error) {
 	p.bus.Shutdown(err)
 }
 
-// Ready returns nil when every phase of startup has passed, and else the reason
-// why it never will.
+// Ready waits until startup has completed. It returns an error if startup fails or ctx ends first.
 func (p *Process) Ready(ctx context.Context) error {
 	return p.seq.Await(ctx, lifecycle.GatewayEnable)
 }
 
-// Shutdown begins an orderly shutdown; more calls are the same shutdown.
+// Shutdown begins a graceful shutdown. Further calls have no effect.
 func (p *Process) Shutdown() { p.bus.Shutdown(nil) }
 
-// Hurry begins a shutdown, or takes the patience from the one under way: only
-// the log's fsync is waited for.
+// Hurry begins a shutdown, or speeds up the one in progress, so that it waits only for the log's
+// fsync.
 func (p *Process) Hurry() { p.bus.Hurry() }
 
-// Wait returns when the process has shut down: nil after an orderly stop, else
-// why it stopped.
+// Wait waits until the process has shut down. It returns nil after a graceful shutdown, and
+// otherwise the failure that caused it.
 func (p *Process) Wait() error {
 	p.bus.Wait()
 	if reason := p.bus.Reason(); reason != nil && !errors.Is(reason, lifecycle.ErrDraining) {
@@ -304,7 +304,7 @@ func (p *Process) Wait() error {
 // Done is closed when the process has shut down.
 func (p *Process) Done() <-chan struct{} { return p.bus.Done() }
 
-// Stop shuts down and waits. When ctx ends first, it hurries.
+// Stop shuts the process down and waits for that. If ctx ends first, it calls Hurry.
 func (p *Process) Stop(ctx context.Context) error {
 	p.bus.Shutdown(nil)
 	select {
@@ -315,13 +315,13 @@ func (p *Process) Stop(ctx context.Context) error {
 	return p.Wait()
 }
 
-// Report returns what became of the shutdown, once there was one.
+// Report waits for the shutdown and returns its report.
 func (p *Process) Report() *lifecycle.Report { return p.bus.Wait() }
 
-// Identity returns who the process is.
+// Identity returns the process's name, role and boot epoch.
 func (p *Process) Identity() Identity { return p.id }
 
-// Keys are the process's certificates, nil if it is alone.
+// Keys returns the process's certificates, or nil in a standalone server.
 func (p *Process) Keys() *pki.Keyring {
 	if p.certs == nil {
 		return nil
@@ -329,20 +329,20 @@ func (p *Process) Keys() *pki.Keyring {
 	return p.certs.keys
 }
 
-// Snapshot returns how far startup has come.
+// Snapshot returns the progress of startup.
 func (p *Process) Snapshot() lifecycle.Snapshot { return p.seq.Snapshot() }
 
 // DataDir is the process's data directory.
 func (p *Process) DataDir() string { return p.opts.DataDir }
 
-// MetricsAddr is where health and metrics are served; empty if nowhere.
+// MetricsAddr returns the address for health checks and metrics, or "" if it is disabled.
 func (p *Process) MetricsAddr() string { return p.http.Addr() }
 
-// ControlAddr is where the control interface is served; empty if nowhere.
+// ControlAddr returns the address of the control interface, or "" if it is disabled.
 func (p *Process) ControlAddr() string { return p.control.Addr() }
 
-// Advertised is where other processes reach the control interface; empty for a process
-// alone.
+// Advertised returns the address at which other processes reach the control interface, or "" for a
+// standalone server.
 func (p *Process) Advertised() string {
 	if p.cluster == nil {
 		return ""
@@ -350,8 +350,8 @@ func (p *Process) Advertised() string {
 	return p.cluster.self().Control
 }
 
-// sayTroubles returns what hinders the process although it runs, each with what to do about
-// it on a line of its own.
+// sayTroubles returns the current problems of the running process. Each has advice on a second
+// line.
 func (p *Process) sayTroubles() (all []string) {
 	troubles := p.panics.Findings()
 	for _, f := range p.troubles {
@@ -377,8 +377,8 @@ func (p *Process) drainEntered(d lifecycle.Drain) {
 	p.log.Debug("shutdown", "phase", d.String())
 }
 
-// logReport writes the report: one line, machine readable, or for people only what
-// they may want to know.
+// logReport logs the shutdown report as one machine-readable line. On a terminal, it logs only the
+// tasks that did not finish in time.
 func (p *Process) logReport() {
 	r := p.bus.Wait()
 	if p.opts.People {

@@ -162,7 +162,7 @@ func TestStopDuringStartupEndsIt(t *testing.T) {
 
 func TestBuildErrorsAndPanicsLeaveNothingBehind(t *testing.T) {
 	dir := t.TempDir()
-	for range 2 { // twice: the first must have given the directory's lock back
+	for range 2 { // The second round shows that the first released the directory lock.
 		_, err := Start(Options{DataDir: dir, Metrics: "127.0.0.1:0"},
 			part{"good", func(env *Env) error {
 				env.Hold(lifecycle.Boot, "x", func(ctx context.Context) error { return nil })
@@ -332,8 +332,8 @@ func TestTheSecondSignalHurriesButSyncs(t *testing.T) {
 	}
 }
 
-// A directory with somebody's files is no data directory: not even a lock is left
-// in it. What a first start left behind that was killed is.
+// A directory with unrelated files is refused, and not even a lock file is left in it. The
+// leftovers of a killed first start are accepted.
 func TestForeignDirectories(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "thesis.txt"), nil, 0o600); err != nil {
@@ -361,8 +361,7 @@ func TestForeignDirectories(t *testing.T) {
 	}
 }
 
-// People read one short line about a shutdown that took too long; programs the
-// report.
+// After a slow shutdown, a terminal gets one short line, and other outputs get the full report.
 func TestReportForPeople(t *testing.T) {
 	for _, people := range []bool{false, true} {
 		var out bytes.Buffer
@@ -393,7 +392,7 @@ func TestReportForPeople(t *testing.T) {
 	}
 }
 
-// A process says that its queries have too little memory, and what to do about it.
+// A process reports that its queries lack memory, together with advice.
 func TestShortMemoryIsATrouble(t *testing.T) {
 	p, err := Start(Options{QueryMemory: 1 << 20})
 	if err != nil {

@@ -13,34 +13,36 @@ import (
 
 const (
 	fitEvery = 100 * time.Millisecond
-	// fitLater is how many looks in a row have to find fewer processors enough.
+	// fitLater is the number of consecutive samples that must need fewer processors before
+	// GOMAXPROCS is lowered.
 	fitLater = 20
-	// limitEvery is how many looks in a row may change nothing until the limit is read anew.
+	// limitEvery is the number of samples without a change after which the CPU limit is read again.
 	limitEvery = 100
 )
 
-// fitting decides how many processors Go may use at once, by what is used.
+// fitting chooses GOMAXPROCS from the measured CPU usage.
 type fitting struct {
 	most, now int
-	// busy is the part of a processor's time from which on another one is added, calm
-	// that which the others may have after one was taken away.
+	// busy is the utilization per processor at which processors are added. calm is the highest
+	// utilization that the remaining processors may have after some are removed.
 	busy, calm float64
-	peak       int // what was needed while fewer than now were
-	looks      int // for how long
+	peak       int // the most processors needed while fewer than now sufficed
+	looks      int // the number of samples in that period
 }
 
-// oneOfMany is for a process beside others of its machine, which want processors, too.
+// oneOfMany returns the thresholds for a process that shares its machine with other processes of
+// the cluster.
 func oneOfMany(most int) fitting { return fitting{most: most, now: most, busy: 0.65, calm: 0.75} }
 
-// forOne is for a process that has the machine to itself while a single client asks: what
-// goes from goroutine to goroutine is faster on one processor, as long as it has time left.
+// forOne returns the thresholds for a process that has the machine to itself and serves a single
+// client. Handoffs between goroutines are faster on one processor, as long as it is not saturated.
 func forOne(most int) fitting { return fitting{most: most, now: most, busy: 0.95, calm: 0.9} }
 
-// all gives the process what there is.
+// all selects all available processors.
 func (f *fitting) all() { f.now, f.peak, f.looks = f.most, 0, 0 }
 
-// apply has Go use now processors, or all where that were all: how many there are is found
-// out anew, since Go follows a limit that is changed only until somebody sets a number.
+// apply sets GOMAXPROCS to now, or to the default if now was the maximum. It also reads the maximum
+// again, because Go stops tracking changes to the CPU limit once GOMAXPROCS is set explicitly.
 func (f *fitting) apply() {
 	all := f.now == f.most
 	runtime.SetDefaultGOMAXPROCS()
@@ -52,7 +54,7 @@ func (f *fitting) apply() {
 	runtime.GOMAXPROCS(f.now)
 }
 
-// next sets now after used processors were busy since the last look.
+// next updates now from a sample, in which used processors were busy on average.
 func (f *fitting) next(used float64) {
 	if used >= f.busy*float64(f.now) {
 		f.now, f.peak, f.looks = min(2*f.now, f.most), 0, 0
@@ -69,15 +71,15 @@ func (f *fitting) next(used float64) {
 	}
 }
 
-// fitProcessors has Go use as many processors as the process needs, until ctx ends. For
-// each goroutine that can go on Go wakes a thread if a processor is idle, which mostly
-// finds nothing to do: where processes of a cluster share a machine, that is a third of
-// what a point select costs. GOMAXPROCS in the environment stays what it is; a limit that
-// is changed while the process runs is followed.
+// fitProcessors adjusts GOMAXPROCS to the load until ctx ends. Whenever a goroutine becomes
+// runnable and a processor is idle, Go wakes a thread, which usually finds nothing to do. When the
+// processes of a cluster share a machine, that accounts for a third of the cost of a point select.
+// fitProcessors follows changes to the CPU limit, and does nothing if GOMAXPROCS is set in the
+// environment.
 //
-// In a process of all services, requests is the time that all requests have taken
-// together: where more than one at a time was under way, it has all processors, since
-// a sync holds the one that it is made on. It is nil in a process of one service.
+// In a process that runs all services, requests returns the cumulative duration of all requests. If
+// they overlap, the process gets all processors, because an fsync occupies the processor that it
+// runs on. In a single-service process, requests is nil.
 func fitProcessors(ctx context.Context, requests func() time.Duration) {
 	most := runtime.GOMAXPROCS(0)
 	if most == 1 || os.Getenv("GOMAXPROCS") != "" {
@@ -115,7 +117,7 @@ func fitProcessors(ctx context.Context, requests func() time.Duration) {
 	}
 }
 
-// processorTime returns how much of processors' time the process has used.
+// processorTime returns the CPU time that the process has used.
 func processorTime() time.Duration {
 	var r syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {

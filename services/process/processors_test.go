@@ -2,12 +2,12 @@ package process
 
 import "testing"
 
-// What is needed is there soon, and what is not needed is given up when it was not for a
-// while.
+// Processors are added quickly when they are needed, and removed only after they have been unneeded
+// for a while.
 func TestProcessorsFollowUse(t *testing.T) {
 	f := oneOfMany(8)
 	for _, step := range []struct {
-		used  float64 // of a processor's time, at each look
+		used  float64 // the CPU usage in each sample
 		looks int
 		want  int
 	}{

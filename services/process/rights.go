@@ -16,14 +16,15 @@ import (
 )
 
 const (
-	// confirmTime is for a process to confirm that it has a change of rights.
+	// confirmTime is how long a process has to confirm that it has received a privilege change.
 	confirmTime = 3 * time.Second
-	// deadTime is for any answer of one that is taken for dead: it may be cut off from some only.
+	// deadTime is the timeout for a request to a process that is considered dead. It is still
+	// contacted, because it may be partitioned from only some processes.
 	deadTime = 250 * time.Millisecond
 	minLease = time.Second
 )
 
-// Steward is the leader of the metadata group as it looks after rights.
+// Steward returns a client for the security admin API of the metadata leader.
 func (e *Env) Steward() rpcclient.Steward { return rpcclient.NewSteward(e.p.leader()) }
 
 func (p *Process) leader() rpcclient.Conn {
@@ -33,7 +34,8 @@ func (p *Process) leader() rpcclient.Conn {
 	return p.cluster.dir.Leader(p.loop.Conn())
 }
 
-// Confirm waits until all processes have the catalog of a version, and names those that have not.
+// Confirm waits until all processes have the given catalog version, and returns the names of those
+// that did not confirm it in time.
 func (e *Env) Confirm(ctx context.Context, version uint64) []string {
 	late := askOthers(ctx, e.p.cluster, confirmTime, func(ctx context.Context, node string, conn rpcclient.Conn) string {
 		if _, err := conn.Call(ctx, wire.CatalogSeen, wire.AppendNumber(nil, version), nil); err != nil {
@@ -49,7 +51,8 @@ func (e *Env) Confirm(ctx context.Context, version uint64) []string {
 	return slices.DeleteFunc(late, func(node string) bool { return node == "" })
 }
 
-// askOthers returns what f makes of each process that has not said goodbye, by their names. c may be nil.
+// askOthers calls f concurrently for every other process that has not left, and returns the results
+// ordered by node name. It returns nil if c is nil.
 func askOthers[T any](ctx context.Context, c *cluster, patience time.Duration, f func(context.Context, string, rpcclient.Conn) T) []T {
 	if c == nil {
 		return nil
@@ -74,10 +77,10 @@ func askOthers[T any](ctx context.Context, c *cluster, patience time.Duration, f
 	return all
 }
 
-// Lease is that of the process's rights; nil unless --privilege-lease asks for one.
+// Lease returns the process's privilege lease, or nil unless --privilege-lease is set.
 func (e *Env) Lease() *security.Lease { return e.p.lease }
 
-// keepLease gives a process that clients reach a lease, if it is to have one, and renews that.
+// keepLease acquires and renews the privilege lease of a gateway or frontend, if one is configured.
 func (p *Process) keepLease(env *Env) {
 	length := p.opts.RightsLease
 	if length == 0 || !p.id.Role.Hosts(pki.Gateway) && !p.id.Role.Hosts(pki.Frontend) {
@@ -109,7 +112,8 @@ func (p *Process) keepLease(env *Env) {
 	}, StopIn(lifecycle.DrainingEventPlane))
 }
 
-// renewLease counts from before it asks, and only once the process has what the leader had.
+// renewLease extends the lease once the process has caught up with the leader's catalog version.
+// The new lease counts from before the request was sent.
 func (p *Process) renewLease(ctx context.Context, length time.Duration) error {
 	asked := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, length/2)

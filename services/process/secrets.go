@@ -13,8 +13,8 @@ import (
 // secretsTime is how long one member may take to send the catalog.
 const secretsTime = 10 * time.Second
 
-// Secrets returns the catalog, at least as new as the process's own, with the secrets that a
-// gateway's lacks. It is for a statement of a superuser, and not to be kept.
+// Secrets returns a catalog that includes the secrets, which a gateway's own copy lacks, and is at
+// least as new as that copy. Use it only for a superuser's statement, and do not retain it.
 func (e *Env) Secrets(ctx context.Context, superuser string) (whole *catalog.Snapshot, err error) {
 	own := e.p.catalog.Current()
 	if e.p.cluster == nil || e.p.id.Role.KnowsSecrets() {

@@ -2,16 +2,16 @@ package process
 
 import "nodedb.internal/services/base/config"
 
-// Service is a part that a process is made of.
+// Service is a component that runs in a process.
 type Service interface {
 	// Name names the service in logs and errors.
 	Name() string
-	// Build connects the parts of the service and tells env what runs when.
+	// Build wires up the service and registers its tasks with env.
 	Build(env *Env) error
 }
 
-// Configurable is a Service with settings of its own. Configure registers them;
-// it runs before they are loaded, Build after.
+// Configurable is a Service with its own settings. Configure registers them before they are loaded,
+// and Build runs afterwards.
 type Configurable interface {
 	Configure(set *config.Set)
 }
