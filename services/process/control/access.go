@@ -20,26 +20,26 @@ import (
 // access says who may call a method.
 type access struct {
 	roles []pki.Role
-	// stranger: also who shows no certificate. The method itself finds out who
-	// calls.
+	// stranger allows callers without a certificate. The method must authenticate them itself.
 	stranger bool
-	// plain: also where the interface runs without TLS, for this machine; with gated, for all whom
-	// Config.Gate admits.
+	// plain allows loopback callers when the interface runs without TLS. gated extends that to the
+	// callers that Config.Gate admits.
 	plain, gated bool
 }
 
 var (
 	plain = access{roles: pki.Roles(), plain: true, gated: true}
-	// everybody has a certificate of the cluster.
+	// everybody allows any caller with a certificate of the cluster.
 	everybody = access{roles: pki.Roles()}
 	strangers = access{roles: pki.Roles(), stranger: true}
-	// viewers see how the cluster is: frontends for their console.
+	// viewers may read the cluster's state. Frontends need this for the console.
 	viewers = access{roles: []pki.Role{pki.Admin, pki.Membership, pki.Frontend}}
-	// admins act, and membership processes hand on what they were asked for.
+	// admins may change the cluster. Membership processes need this to forward requests to the
+	// leader.
 	admins = access{roles: []pki.Role{pki.Admin, pki.Membership}}
 )
 
-// methods is who may call what. A method that is missing is refused.
+// methods holds the access rule of each method. Calls to other methods are refused.
 var methods = map[string]access{
 	"/grpc.health.v1.Health/Check":                                   plain,
 	"/grpc.health.v1.Health/List":                                    plain,
@@ -108,7 +108,7 @@ func authorize(ctx context.Context, method string, cfg *Config) error {
 	return nil
 }
 
-// admitPlain refuses other machines where there are no certificates to tell who calls.
+// admitPlain authorizes a call when the interface runs without certificates.
 func admitPlain(ctx context.Context, method string, a access, gate telemetry.Gate) error {
 	addr, authorization := "", ""
 	if p, ok := peer.FromContext(ctx); ok {
@@ -126,8 +126,7 @@ func admitPlain(ctx context.Context, method string, a access, gate telemetry.Gat
 	return status.Errorf(codes.Unauthenticated, "%s is for the process's own machine, as long as it runs without certificates", method)
 }
 
-// PeerCertificate returns the verified certificate of who makes a call, nil if
-// none was shown.
+// PeerCertificate returns the caller's verified certificate, or nil if it presented none.
 func PeerCertificate(ctx context.Context) *x509.Certificate {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
@@ -140,7 +139,7 @@ func PeerCertificate(ctx context.Context) *x509.Certificate {
 	return info.State.PeerCertificates[0]
 }
 
-// Peer returns who makes a call, false if no certificate was shown.
+// Peer returns the caller's identity, or false if it presented no valid certificate.
 func Peer(ctx context.Context) (pki.Identity, bool) {
 	cert := PeerCertificate(ctx)
 	if cert == nil {
@@ -150,7 +149,8 @@ func Peer(ctx context.Context) (pki.Identity, bool) {
 	return id, err == nil
 }
 
-// guards are the interceptors: who may call, and errors as statuses.
+// guards returns the interceptors that count and authorize calls and convert errors to gRPC
+// statuses.
 func guards(cfg *Config, calls *atomic.Int64) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.ChainUnaryInterceptor(func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {

@@ -123,9 +123,9 @@ func call(ctx context.Context, conn *grpc.ClientConn, method string) codes.Code 
 		if err != nil {
 			return status.Code(err)
 		}
-		// An empty message is one for every method; who may call learns something else
-		// than who may not. A server that has refused already makes it io.EOF, and the
-		// reason comes with RecvMsg.
+		// An empty message is valid for every method, and the status shows whether the call was
+		// allowed. If the server has already refused the call, SendMsg returns io.EOF and RecvMsg
+		// returns the reason.
 		if err := stream.SendMsg(&lifecyclev1.GetRequest{}); err != nil && err != io.EOF {
 			return status.Code(err)
 		}
@@ -199,7 +199,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 	}
 }
 
-// Without TLS there is no telling who calls.
+// Without TLS, callers cannot be identified.
 func TestWithoutCertificatesOnlyHealthIsServed(t *testing.T) {
 	s := server(t, nil, &cluster{})
 	conn := dial(t, s, insecure.NewCredentials())
@@ -221,7 +221,7 @@ func TestOtherCertificatesAreRefused(t *testing.T) {
 	s := server(t, keys(t, a, pki.Storage, "s1"), &cluster{})
 	stranger := keys(t, other, pki.Admin, "admin")
 	own := stranger.Client(pki.Expect{}, "h2")
-	own.VerifyConnection = nil // it takes the server as it is
+	own.VerifyConnection = nil // Do not verify the server.
 	_, err := healthpb.NewHealthClient(dial(t, s, credentials.NewTLS(own))).Check(t.Context(), &healthpb.HealthCheckRequest{})
 	if status.Code(err) != codes.Unavailable {
 		t.Errorf("another cluster's admin: %v", err)
@@ -238,7 +238,7 @@ func TestOtherCertificatesAreRefused(t *testing.T) {
 	}
 }
 
-// A stream goes on while certificate and authority are replaced under it.
+// An open stream survives the replacement of the certificate and the CA.
 func TestCertificatesAreReplacedUnderAStream(t *testing.T) {
 	before, after := authority(t), authority(t)
 	k := keys(t, before, pki.Storage, "s1")
@@ -276,7 +276,7 @@ func TestEveryCodeHasAStatus(t *testing.T) {
 		if got == codes.OK {
 			t.Errorf("%v is no error", c)
 		}
-		// Unavailable makes clients ask again.
+		// Unavailable makes clients retry.
 		if got == codes.Unavailable && c.Safety() != dberr.Safe {
 			t.Errorf("%v: %v, though it may have taken effect", c, got)
 		}
@@ -316,7 +316,8 @@ func certificates(authorities ...*pki.Authority) []*x509.Certificate {
 	return all
 }
 
-// Without TLS another machine needs the gate's leave, and gets no more than health for it.
+// Without TLS, a remote caller must pass the gate, and can then read only health and startup
+// progress.
 func TestWithoutCertificatesOtherMachinesAreRefused(t *testing.T) {
 	cfg := &Config{Gate: telemetry.Gate{Password: "the password"}}
 	from := peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}})

@@ -1,12 +1,13 @@
-// Package control serves a process's control interface over gRPC: its health
-// (grpc.health.v1), how far it has come up (nodedb.lifecycle.v1), reflection for
-// grpcurl, and what services register.
+// Package control serves a process's gRPC control interface. It provides health (grpc.health.v1),
+// startup progress (nodedb.lifecycle.v1), reflection for grpcurl, and any gRPC services that the
+// process's services register.
 //
-// With a Keyring it talks mutual TLS, and the table in access.go says which roles
-// may call which method. What is not in the table nobody may call. Without a
-// Keyring there is no telling who calls: then only health, startup and reflection
-// are served, to this machine and to whom a telemetry.Gate admits.
+// With a Keyring, the server uses mutual TLS, and the table in access.go says which roles may call
+// each method. A method that is not in the table cannot be called. Without a Keyring, callers
+// cannot be identified. The server then offers health, startup progress and reflection to loopback
+// clients and to those that a telemetry.Gate admits, and the recovery check to loopback clients
+// only.
 //
-// Errors of package dberr travel as a gRPC status with a nodedb.error.v1.Error as
-// its detail. A Server is safe for concurrent use.
+// Errors from package dberr are sent as a gRPC status with a nodedb.error.v1.Error as its detail. A
+// Server is safe for concurrent use.
 package control

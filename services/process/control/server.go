@@ -28,9 +28,9 @@ import (
 type Probes struct {
 	Startup  func() lifecycle.Snapshot
 	Draining func() bool
-	Services []string // names under which health is asked for, beside ""
+	Services []string // service names for health checks, in addition to ""
 	Drain    func()   // begins an orderly shutdown
-	// Troubles says what hinders the process although it runs; may be nil.
+	// Troubles returns the current problems of the running process. It may be nil.
 	Troubles func() []string
 	// Unavailable returns why a process that has started cannot serve now. It may be nil.
 	Unavailable func() error
@@ -44,13 +44,11 @@ func (p *Probes) ready(snap lifecycle.Snapshot) bool {
 // Config says where and how the interface is served.
 type Config struct {
 	Addr string
-	// Keys make it TLS; nil: plain, for health and startup only. See the package's
-	// page.
+	// Keys enables TLS. If it is nil, only a few methods are served; see the package documentation.
 	Keys *pki.Keyring
-	// Gate says who beside this machine is told health and startup without Keys.
+	// Gate decides which remote clients may read health and startup progress when Keys is nil.
 	Gate telemetry.Gate
-	// Admit refuses callers whose certificates are good, but not taken any more; nil
-	// refuses nobody.
+	// Admit can reject a caller whose certificate is valid but no longer accepted. It may be nil.
 	Admit func(pki.Identity, *x509.Certificate) error
 }
 
@@ -62,7 +60,7 @@ type Server struct {
 	probes Probes
 	grpc   *grpc.Server
 	health *health.Server
-	calls  *atomic.Int64 // under way
+	calls  *atomic.Int64 // calls in progress
 
 	mu sync.Mutex // guards ln
 	ln net.Listener
@@ -81,7 +79,8 @@ func New(cfg Config, probes Probes) *Server {
 	opts := append(append(guards(&cfg, calls), quality()...),
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxConcurrentStreams(64), grpc.ConnectionTimeout(handshakeTimeout))
 	if cfg.Keys != nil {
-		// Who has no certificate gets as far as the table of methods.
+		// Callers without a certificate pass the handshake. The methods table decides what they may
+		// call.
 		opts = append(opts, grpc.Creds(credentials.NewTLS(cfg.Keys.Server(pki.ServerOptions{
 			NoCertificate: true, Protocols: []string{"h2"},
 		}))))
@@ -94,8 +93,8 @@ func New(cfg Config, probes Probes) *Server {
 	return s
 }
 
-// quality is how connections are kept: those who follow the catalog ask now and
-// then whether the process is still there, and Stop awaits what it has cut off.
+// quality returns the connection options. They allow the keepalive pings of catalog watchers, and
+// make Stop wait for the handlers that it cancels.
 func quality() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
@@ -104,7 +103,7 @@ func quality() []grpc.ServerOption {
 	}
 }
 
-// Calls returns how many calls are under way, streams among them.
+// Calls returns the number of calls in progress, including streams.
 func (s *Server) Calls() int64 { return s.calls.Load() }
 
 // Register lets f add services, before Serve is called. Each of their methods
@@ -133,7 +132,7 @@ func (s *Server) Addr() string {
 	return s.ln.Addr().String()
 }
 
-// Serve answers until ctx ends. Listen comes first.
+// Serve serves requests until ctx ends. Call Listen first.
 func (s *Server) Serve(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, s.grpc.Stop)
 	defer stop()
@@ -146,10 +145,10 @@ func (s *Server) Serve(ctx context.Context) error {
 	return nil
 }
 
-// Close closes the port where Serve does not.
+// Close stops the server. It is needed only if Serve does not run.
 func (s *Server) Close() { s.grpc.Stop() }
 
-// Changed tells those who watch the health that it may have changed.
+// Changed recomputes the health status and notifies its watchers.
 func (s *Server) Changed() {
 	status := healthpb.HealthCheckResponse_NOT_SERVING
 	if s.probes.ready(s.probes.Startup()) {

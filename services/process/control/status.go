@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Status returns the form in which err travels: as it is if it is a status, else
-// a status of the error's code. nil stays nil.
+// Status converts err to a gRPC status error that matches its code. It returns nil and existing
+// status errors unchanged.
 func Status(err error) error {
 	if err == nil {
 		return nil
@@ -36,12 +36,12 @@ func Status(err error) error {
 	return s.Err()
 }
 
-// statusCode follows google.rpc.Code's rule: Unavailable alone says that the
-// same call may be made again.
+// statusCode maps a code to a gRPC code. As google.rpc.Code specifies, only Unavailable means that
+// the same call may be retried.
 func statusCode(c dberr.Code) codes.Code {
 	switch c {
 	case dberr.SuccessfulCompletion, dberr.Warning:
-		return codes.Unknown // no errors
+		return codes.Unknown // These codes are not errors.
 	case dberr.QueryCanceled:
 		return codes.Canceled
 	case dberr.DataCorrupted:

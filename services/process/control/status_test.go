@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Aborted invites to try again, which does not help a node that cannot leave yet.
+// Aborted suggests a retry, which would not help a node that cannot leave yet.
 func TestWhatMustChangeFirstIsAFailedPrecondition(t *testing.T) {
 	for _, c := range []dberr.Code{dberr.ObjectNotInPrerequisiteState, dberr.ObjectInUse} {
 		if got := statusCode(c); got != codes.FailedPrecondition {
