@@ -43,11 +43,11 @@ func TestClusterExplainsItself(t *testing.T) {
 	c := Start(t, Config{Members: 3, Shards: 1})
 	c.awaitFindings()
 	c.Named("storage-2").Kill()
-	c.awaitFindings("warning|node storage-2|nothing is heard of it")
+	c.awaitFindings("warning|node storage-2|it has been unresponsive")
 	c.Named("storage-3").Stop()
 	c.awaitFindings(
-		"critical|shard 1|it has no quorum and is not served: of its 3 replicas those on storage-2, storage-3 are dead",
-		"warning|node storage-2|nothing is heard of it", "warning|node storage-3|it was stopped")
+		"critical|shard 1|it has no quorum and is unavailable: of its 3 replicas, those on storage-2, storage-3 are dead",
+		"warning|node storage-2|it has been unresponsive", "warning|node storage-3|it was stopped")
 	c.Named("storage-2").Start()
 	c.Named("storage-3").Start()
 	c.awaitFindings()
@@ -57,5 +57,5 @@ func TestClusterExplainsItself(t *testing.T) {
 			p.Kill()
 		}
 	}
-	c.awaitFindings("critical|cluster|" + lead.Name + " knows no leader of the metadata group")
+	c.awaitFindings("critical|cluster|" + lead.Name + " sees no leader of the metadata group")
 }
