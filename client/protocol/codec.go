@@ -54,7 +54,7 @@ func decode(body []byte, m message, strict bool) error {
 
 func (c codec) end() error {
 	if c.err == nil && len(c.b) > 0 {
-		return errors.New("bytes behind the end")
+		return errors.New("unexpected bytes after the end of the message")
 	}
 	return c.err
 }

@@ -33,7 +33,7 @@ func readValue(b []byte) (any, []byte, error) {
 		v, rest, err := msgp.ReadBytesZC(b)
 		return append([]byte{}, v...), rest, err
 	default:
-		return nil, nil, fmt.Errorf("%v is no value: send its text", t)
+		return nil, nil, fmt.Errorf("%v is not a supported value type: send the value as text", t)
 	}
 }
 
@@ -52,5 +52,5 @@ func appendValue(b []byte, v any) []byte {
 	case []byte:
 		return msgp.AppendBytes(b, v)
 	}
-	panic(fmt.Sprintf("protocol: %T is no value", v))
+	panic(fmt.Sprintf("protocol: %T is not a supported value type", v))
 }

@@ -53,7 +53,7 @@ func TestDataIsTheOwnersAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, errs, code := run(t, "start", "--data", dir, "--listen", "127.0.0.1:0", "--metrics", "")
-	if code != 1 || !strings.Contains(errs, "others than its owner may write to it") || !strings.Contains(errs, "chmod 700 "+dir) {
+	if code != 1 || !strings.Contains(errs, "users other than its owner can write to it") || !strings.Contains(errs, "chmod 700 "+dir) {
 		t.Errorf("start in a directory of everybody: exit code %d, %s", code, errs)
 	}
 }

@@ -78,7 +78,7 @@ func vouched(body []byte) error {
 	case d != nil && d.By != nil && d.Change != nil && *c == (catalog.Change{Drafted: d}):
 	case *c == (catalog.Change{Revert: c.Revert}), *c == (catalog.Change{Settled: c.Settled}):
 	default:
-		return dberr.New(dberr.InsufficientPrivilege, "a change of the catalog has to say which client asks for it")
+		return dberr.New(dberr.InsufficientPrivilege, "a catalog change must name the client that requested it")
 	}
 	return nil
 }

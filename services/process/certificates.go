@@ -48,12 +48,12 @@ func newCertificates(cfg Cluster, id Identity, dataDir string) (*certificates, e
 	}
 	if !id.Role.Hosts(pki.Membership) {
 		if len(cfg.Join) == 0 {
-			return nil, &UsageError{Cause: errors.New("name membership processes by their control addresses: --join host:port")}
+			return nil, &UsageError{Cause: errors.New("no cluster to join: pass the control addresses of membership processes with --join host:port")}
 		}
 		return c, nil
 	}
 	if cfg.Certs == "" {
-		return nil, &UsageError{Cause: errors.New("a membership process needs the authority's key: name the directory that `nodedb certs init` made with --certs")}
+		return nil, &UsageError{Cause: errors.New("a membership process needs the CA key: set --certs to the directory that `nodedb certs init` created")}
 	}
 	if id.Role == pki.All && len(cfg.Join) == 0 {
 		if err := c.found(); err != nil {
@@ -62,10 +62,10 @@ func newCertificates(cfg Cluster, id Identity, dataDir string) (*certificates, e
 	}
 	f, err := pki.LoadFiles(cfg.Certs)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &UsageError{Cause: fmt.Errorf("directory of certificates: %w; copy that of another member, and name it with --certs", err)}
+		return nil, &UsageError{Cause: fmt.Errorf("certificate directory: %w; copy the directory from another member and pass it with --certs", err)}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("directory of certificates: %w", err)
+		return nil, fmt.Errorf("certificate directory: %w", err)
 	}
 	c.files.Store(f)
 	return c, c.issue()
@@ -78,7 +78,7 @@ func (c *certificates) found() error {
 		return err
 	}
 	if _, err := pki.EnsureFiles(c.cfg.Certs, "nodedb", pki.Names{}, time.Now()); err != nil {
-		return fmt.Errorf("directory of certificates: %w", err)
+		return fmt.Errorf("certificate directory: %w", err)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (c *certificates) follow(ctx context.Context, env *Env) error {
 		select {
 		case <-t.C:
 			if err := c.reload(); err != nil {
-				env.log.Warn("directory of certificates", "error", err)
+				env.log.Warn("cannot reload the certificate directory", "error", err)
 			}
 		case <-ctx.Done():
 			return nil
@@ -174,7 +174,7 @@ func (c *certificates) run(p *Process, env *Env) {
 		err = j.Join(ctx)
 		if errors.Is(err, dberr.DuplicateObject) && c.keys.Credentials() == nil {
 			// This directory never owned the name, so let the next start choose another.
-			return errors.Join(fmt.Errorf("%w; if its data directory was lost, start it under another --node, or under none", err), forget(p.opts.DataDir))
+			return errors.Join(fmt.Errorf("%w; if its data directory was lost, start it with a different --node, or without that flag", err), forget(p.opts.DataDir))
 		}
 		return err
 	})

@@ -201,7 +201,7 @@ var peers = pki.Expect{Roles: processes}
 func (c *cluster) identify(s tls.ConnectionState) (role, node string, err error) {
 	id, ok := pki.PeerOf(s)
 	if !ok {
-		return "", "", dberr.New(dberr.InvalidAuthorization, "the peer shows no certificate")
+		return "", "", dberr.New(dberr.InvalidAuthorization, "the peer presented no certificate")
 	}
 	if err := c.p.admit(id, s.PeerCertificates[0]); err != nil {
 		return "", "", err
@@ -218,7 +218,7 @@ func (p *Process) admit(id pki.Identity, cert *x509.Certificate) error {
 	}
 	n := p.cluster.catalog.Current().Node(id.Node)
 	if n != nil && id.Role != pki.Admin && n.Key != "" && n.Key != pki.KeyID(cert.PublicKey) {
-		return dberr.New(dberr.InvalidAuthorization, "%v has another key than it was registered with: its data directory was lost, or the name is taken", id)
+		return dberr.New(dberr.InvalidAuthorization, "%v presented a key that differs from its registered key: its data directory was lost, or the name is taken", id)
 	}
 	return nil
 }
@@ -308,7 +308,7 @@ func (c *cluster) announce(ctx context.Context) error {
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(goodbye, cancel) })()
 	if err := c.register(patient, catalog.Draining); err != nil {
-		c.p.log.Info("the cluster does not know that this process stops", "error", err)
+		c.p.log.Info("could not notify the cluster that this process is stopping", "error", err)
 	}
 	return nil
 }
@@ -326,7 +326,7 @@ func (c *cluster) leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, goodbye)
 	defer cancel()
 	if err := c.register(ctx, catalog.Left); err != nil {
-		c.p.log.Info("the cluster does not know that this process has stopped", "error", err)
+		c.p.log.Info("could not notify the cluster that this process has stopped", "error", err)
 	}
 	return nil
 }
@@ -342,7 +342,7 @@ func (c *cluster) live(ctx context.Context) error {
 	parting, cancel := context.WithTimeout(running, goodbye)
 	defer cancel()
 	if err := c.members.Leave(parting); err != nil {
-		c.p.log.Info("not all processes know that this one goes", "error", err)
+		c.p.log.Info("could not notify all processes that this one is leaving", "error", err)
 	}
 	stop()
 	return <-ended
@@ -360,7 +360,7 @@ func (c *cluster) stay(ctx context.Context) error {
 		if snap.Node(c.p.id.Node) != nil || c.p.bus.Draining() {
 			continue
 		}
-		c.p.log.Info("this process is not in the catalog, and joins again")
+		c.p.log.Info("this process is not in the catalog; joining again")
 		if err := c.register(ctx, catalog.Serving); err != nil && ctx.Err() == nil {
 			return err
 		}

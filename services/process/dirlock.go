@@ -18,7 +18,7 @@ var ErrLocked = errors.New("another process uses it")
 var ErrForeign = errors.New("it holds files that are not NodeDB's")
 
 // ErrExposed means that users other than its owner can write to a directory.
-var ErrExposed = errors.New("others than its owner may write to it")
+var ErrExposed = errors.New("users other than its owner can write to it")
 
 const lockFile = "LOCK"
 
@@ -60,7 +60,7 @@ func makePrivate(dir string, bits os.FileMode) error {
 			return fmt.Errorf("data directory: %w", err)
 		}
 		if len(names) > 0 {
-			return fmt.Errorf("data directory %s: %w (mode %04o); see that all in it is yours, then: chmod 700 %[1]s", dir, ErrExposed, mode)
+			return fmt.Errorf("data directory %s: %w (mode %04o); check that all files in it are yours, then run: chmod 700 %[1]s", dir, ErrExposed, mode)
 		}
 	}
 	err = os.Chmod(dir, mode&^bits)

@@ -68,7 +68,7 @@ func Boot(dir string, role pki.Role, node string) (Identity, error) {
 		return Identity{}, fmt.Errorf("data directory %s belongs to %s, a process of role %q, not %q; choose another directory",
 			dir, id.Node, id.Role, role)
 	case node != "" && id.Node != node:
-		return Identity{}, fmt.Errorf("data directory %s belongs to node %s, not %s; choose another directory, or leave the name out",
+		return Identity{}, fmt.Errorf("data directory %s belongs to node %s, not %s; choose another directory, or omit --node",
 			dir, id.Node, node)
 	}
 	id.Epoch++
@@ -103,7 +103,7 @@ func readIdentity(path string) (Identity, error) {
 	}
 	damaged := func(why string) error {
 		return dberr.New(dberr.DataCorrupted, "%s, the process's identity, is damaged: %s", path, why).
-			WithHint("Restore the file, or remove the whole data directory: the process then is a new one.")
+			WithHint("Restore the file, or remove the whole data directory to start as a new node.")
 	}
 	if len(b) > maxIdentity {
 		return Identity{}, damaged("it is too long")

@@ -119,7 +119,7 @@ func (c *Settings) Configure(set *config.Set) {
 	}
 	set.Check(func() error {
 		if c.LameDuck < 0 || c.Budget <= 0 {
-			return fmt.Errorf("lame-duck and drain-budget must not be negative, nor drain-budget zero")
+			return fmt.Errorf("lame-duck must not be negative, and drain-budget must be positive")
 		}
 		return nil
 	})
@@ -134,7 +134,7 @@ func (c *Settings) open() error {
 		return nil
 	}
 	if c.Cluster.Advertise == "" && !joins {
-		return errors.New("cluster: say under which name or address other processes reach this one: --advertise HOST")
+		return errors.New("cluster: pass the name or address at which other processes reach this one with --advertise HOST")
 	}
 	if c.Control == "" {
 		c.Control = fmt.Sprintf(":%d", controlPorts[pki.Membership])
@@ -261,7 +261,7 @@ func run(ctx context.Context, opts Options, ready func(context.Context, *Process
 	if _, err := memlimit.Set(
 		memlimit.WithProvider(memlimit.FromCgroup), memlimit.WithRatio(0.8), memlimit.WithRefreshInterval(running, limitEvery*fitEvery),
 	); err != nil {
-		opts.Logger.Debug("no limit of memory to keep to", "reason", err)
+		opts.Logger.Debug("no cgroup memory limit was found", "reason", err)
 	}
 	ballast := make([]byte, heapFloor)
 	defer runtime.KeepAlive(ballast)

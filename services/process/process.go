@@ -156,7 +156,7 @@ func Start(opts Options, services ...Service) (*Process, error) {
 			return nil, errors.Join(err, p.abandon(err))
 		}
 		if len(opts.Gate.From) == 0 && opts.Gate.Password == "" {
-			p.log.Warn("--scrape answers this machine only: name networks with --scrape-from, or give --scrape-password-file")
+			p.log.Warn("--scrape serves only this machine: allow networks with --scrape-from, or set --scrape-password-file")
 		}
 		base.Go(lifecycle.Boot, "metrics for others", p.scrape.Serve, StopIn(lifecycle.Closed))
 	}

@@ -120,7 +120,7 @@ func TestWhoIsLetIn(t *testing.T) {
 	taken := issue(t, c.certs, pki.Membership, "membership-1")
 	for _, p := range c.All() {
 		err := health(t, p.Control(), tool(t, c.certs, taken))
-		if status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "another key than it was registered with") {
+		if status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "differs from its registered key") {
 			t.Errorf("%s: a name with another key: %v", p.Name, err)
 		}
 	}

@@ -36,7 +36,7 @@ func ParseSize(text string) (Size, error) {
 	}
 	f, err := strconv.ParseFloat(number, 64)
 	if err != nil || !(f >= 0) || f*float64(unit) >= math.MaxInt64 {
-		return 0, fmt.Errorf("%q is no size: want a number and B, KiB, MiB, GiB or TiB", text)
+		return 0, fmt.Errorf("%q is not a valid size: want a number and B, KiB, MiB, GiB or TiB", text)
 	}
 	return Size(f * float64(unit)), nil
 }

@@ -197,7 +197,7 @@ const (
 )
 
 var infos = [codeCount]Info{
-	Internal:             {"internal_error", "XX000", 500, "ERR", Final, "This is a fault of the server; its log holds more."},
+	Internal:             {"internal_error", "XX000", 500, "ERR", Final, "This is a server error. See the server log for details."},
 	SuccessfulCompletion: {"successful_completion", "00000", 200, "OK", Final, ""},
 	Warning:              {"warning", "01000", 200, "OK", Final, ""},
 	PrivilegeNotGranted:  {"privilege_not_granted", "01007", 200, "OK", Final, ""},

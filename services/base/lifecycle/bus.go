@@ -188,7 +188,7 @@ func (b *Bus) leaving() {
 				pr.Errors = append(pr.Errors, e.name+": over its budget")
 				continue
 			case <-time.After(b.cfg.Budget):
-				pr.Errors = append(pr.Errors, "work that does not stop was left behind")
+				pr.Errors = append(pr.Errors, "a task did not stop and was abandoned")
 			case <-b.hurry:
 			}
 		}

@@ -49,7 +49,7 @@ func ReadPassword(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	password := strings.TrimSpace(string(b))
 	if err == nil && len(password) < minPassword {
-		err = fmt.Errorf("%s: a password has at least %d characters", file, minPassword)
+		err = fmt.Errorf("%s: the password must have at least %d characters", file, minPassword)
 	}
 	return password, err
 }
@@ -96,7 +96,7 @@ func (g Gate) knows(authorization string) bool {
 }
 
 // Refusal is the message for clients that a Gate does not admit.
-const Refusal = "this process answers its own machine, the networks of --scrape-from, and who shows the password of --scrape-password-file"
+const Refusal = "access denied: connect from this machine or a network in --scrape-from, or send the password from --scrape-password-file"
 
 // guard wraps a handler with the gate's check. Profiles reveal memory contents, so remote clients
 // need the password for them even if their network is allowed.
@@ -107,7 +107,7 @@ func (g Gate) guard(h http.Handler) http.Handler {
 			w.Header().Set("WWW-Authenticate", `Basic realm="nodedb"`)
 			http.Error(w, Refusal, http.StatusUnauthorized)
 		case strings.HasPrefix(r.URL.Path, "/debug/") && !Loopback(r.RemoteAddr) && !g.knows(r.Header.Get("Authorization")):
-			http.Error(w, "profiles are for this machine, and for who shows the password of --scrape-password-file", http.StatusForbidden)
+			http.Error(w, "access denied: to read profiles, connect from this machine or send the password from --scrape-password-file", http.StatusForbidden)
 		default:
 			h.ServeHTTP(w, r)
 		}

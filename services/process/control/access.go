@@ -78,13 +78,13 @@ var methods = map[string]access{
 func authorize(ctx context.Context, method string, cfg *Config) error {
 	a, known := methods[method]
 	if !known {
-		return status.Errorf(codes.PermissionDenied, "nobody may call %s: it has no entry in the table of methods", method)
+		return status.Errorf(codes.PermissionDenied, "method %s cannot be called: it has no access rule", method)
 	}
 	if cfg.Keys == nil {
 		if a.plain {
 			return admitPlain(ctx, method, a, cfg.Gate)
 		}
-		return status.Errorf(codes.Unauthenticated, "%s needs to know who calls: this process runs without certificates, see `nodedb certs init --help`", method)
+		return status.Errorf(codes.Unauthenticated, "%s requires an authenticated caller, but this process runs without certificates; see `nodedb certs init --help`", method)
 	}
 	cert := PeerCertificate(ctx)
 	if cert == nil {
@@ -98,7 +98,7 @@ func authorize(ctx context.Context, method string, cfg *Config) error {
 		return status.Errorf(codes.Unauthenticated, "%s: %v", method, err)
 	}
 	if !slices.ContainsFunc(a.roles, id.Role.Hosts) {
-		return status.Errorf(codes.PermissionDenied, "%v may not call %s: it is for %v", id, method, a.roles)
+		return status.Errorf(codes.PermissionDenied, "%v may not call %s: it requires one of the roles %v", id, method, a.roles)
 	}
 	if cfg.Admit != nil {
 		if err := cfg.Admit(id, cert); err != nil {
@@ -123,7 +123,7 @@ func admitPlain(ctx context.Context, method string, a access, gate telemetry.Gat
 	case a.gated:
 		return status.Error(codes.Unauthenticated, telemetry.Refusal)
 	}
-	return status.Errorf(codes.Unauthenticated, "%s is for the process's own machine, as long as it runs without certificates", method)
+	return status.Errorf(codes.Unauthenticated, "%s can be called only from loopback while the process runs without certificates", method)
 }
 
 // PeerCertificate returns the caller's verified certificate, or nil if it presented none.
