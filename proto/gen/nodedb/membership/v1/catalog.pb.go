@@ -25,10 +25,10 @@ const (
 
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The version that the caller has: only later ones are sent. 0: none.
+	// The version that the caller already has, or 0. Only later versions are sent.
 	FromVersion uint64 `protobuf:"varint,1,opt,name=from_version,json=fromVersion,proto3" json:"from_version,omitempty"`
-	// The superuser on whose behalf a gateway asks for secrets, too. Otherwise gateways and
-	// storage processes get none.
+	// The superuser on whose behalf a gateway also requests the secrets. Without it, gateways and
+	// storage processes receive no secrets.
 	SecretsFor    string `protobuf:"bytes,2,opt,name=secrets_for,json=secretsFor,proto3" json:"secrets_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -78,14 +78,14 @@ func (x *WatchRequest) GetSecretsFor() string {
 	return ""
 }
 
-// WatchResponse is a piece of a document: the first has all of the catalog, each later
-// one what has changed since the one before.
+// WatchResponse is one piece of a JSON document. The first document holds the whole catalog, and
+// each later one holds the changes since the previous document.
 type WatchResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// Next piece of the document, JSON. All pieces of a document follow each other.
+	// The next piece of the document. The pieces of one document are consecutive.
 	Piece []byte `protobuf:"bytes,2,opt,name=piece,proto3" json:"piece,omitempty"`
-	// Last: the document is complete.
+	// True if this piece completes the document.
 	Last          bool `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -28,12 +28,12 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// CatalogService hands out the catalog. Every membership process serves it, from
-// what it has applied.
+// CatalogService distributes the catalog. Every membership process serves it from its own applied
+// state.
 type CatalogServiceClient interface {
-	// Watch streams the catalog as it is, then each later version; versions that
-	// follow each other quickly are left out but for the last. It ends when the
-	// process shuts down: the caller goes on with another one.
+	// Watch streams the current catalog and then each later version. If versions follow each other
+	// quickly, only the last is sent. The stream ends when the process shuts down, and the caller
+	// then continues with another process.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
 }
 
@@ -68,12 +68,12 @@ type CatalogService_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 // All implementations must embed UnimplementedCatalogServiceServer
 // for forward compatibility.
 //
-// CatalogService hands out the catalog. Every membership process serves it, from
-// what it has applied.
+// CatalogService distributes the catalog. Every membership process serves it from its own applied
+// state.
 type CatalogServiceServer interface {
-	// Watch streams the catalog as it is, then each later version; versions that
-	// follow each other quickly are left out but for the last. It ends when the
-	// process shuts down: the caller goes on with another one.
+	// Watch streams the current catalog and then each later version. If versions follow each other
+	// quickly, only the last is sent. The stream ends when the process shuts down, and the caller
+	// then continues with another process.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
 	mustEmbedUnimplementedCatalogServiceServer()
 }

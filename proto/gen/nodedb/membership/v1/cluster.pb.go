@@ -25,17 +25,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Liveness is how a process seems to be.
+// Liveness is the failure detector's assessment of a process.
 type Liveness int32
 
 const (
-	// UNSPECIFIED: not known, or not looked for.
+	// The liveness is unknown or was not checked.
 	Liveness_LIVENESS_UNSPECIFIED Liveness = 0
 	Liveness_LIVENESS_ALIVE       Liveness = 1
-	// SUSPECT: silent, but not for long.
+	// The process is unresponsive, but has not been declared dead yet.
 	Liveness_LIVENESS_SUSPECT Liveness = 2
 	Liveness_LIVENESS_DEAD    Liveness = 3
-	// LEFT: it said that it goes. ListNodes has it as DEAD.
+	// The process announced that it is leaving. ListNodes reports it as DEAD.
 	Liveness_LIVENESS_LEFT Liveness = 4
 )
 
@@ -89,11 +89,11 @@ type Severity int32
 
 const (
 	Severity_SEVERITY_UNSPECIFIED Severity = 0
-	// NOTICE: something goes on, or is worth knowing.
+	// An operation is in progress, or something is worth knowing.
 	Severity_SEVERITY_NOTICE Severity = 1
-	// WARNING: nothing is lost yet; something will be, or less can be lost than should.
+	// The cluster still works, but a failure is approaching or its fault tolerance is reduced.
 	Severity_SEVERITY_WARNING Severity = 2
-	// CRITICAL: something is not served.
+	// Part of the cluster is unavailable.
 	Severity_SEVERITY_CRITICAL Severity = 3
 )
 
@@ -142,25 +142,25 @@ func (Severity) EnumDescriptor() ([]byte, []int) {
 
 type JoinRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Join token, of a process that has no certificate yet.
+	// The join token, if the process has no certificate yet.
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// Role of the process: membership, storage, gateway, frontend.
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
-	// Name of the process. A name belongs to the key that had it first.
+	// Name of the process. A name belongs to the first key that used it.
 	Node string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
-	// Count of the process's starts.
+	// The number of times that the process has started.
 	Epoch uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Certificate request, PKCS #10, DER. Empty: no certificate is asked for.
+	// A PKCS #10 certificate request in DER, or empty if no certificate is needed.
 	CertificateRequest []byte `protobuf:"bytes,5,opt,name=certificate_request,json=certificateRequest,proto3" json:"certificate_request,omitempty"`
-	// Where other processes reach it: gRPC and QUIC, host:port.
+	// The host:port addresses at which other processes reach it over gRPC and QUIC.
 	Control   string `protobuf:"bytes,6,opt,name=control,proto3" json:"control,omitempty"`
 	Transport string `protobuf:"bytes,7,opt,name=transport,proto3" json:"transport,omitempty"`
 	// Draining: the process is shutting down.
 	Draining bool `protobuf:"varint,8,opt,name=draining,proto3" json:"draining,omitempty"`
-	// Name of the process's key; only of requests that a membership process, which
-	// has admitted the process, hands on to the leader.
+	// The ID of the process's key. It is set only when a membership process that has admitted the
+	// process forwards the request to the leader.
 	Key string `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`
-	// Left: the process has stopped for good.
+	// True if the process has stopped permanently.
 	Left bool `protobuf:"varint,10,opt,name=left,proto3" json:"left,omitempty"`
 	// NodeDB version that the process runs.
 	Version       string `protobuf:"bytes,11,opt,name=version,proto3" json:"version,omitempty"`
@@ -278,9 +278,9 @@ func (x *JoinRequest) GetVersion() string {
 type JoinResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Cluster string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// Certificate, DER, if one was asked for.
+	// The certificate in DER, if one was requested.
 	Certificate []byte `protobuf:"bytes,2,opt,name=certificate,proto3" json:"certificate,omitempty"`
-	// Certificates of the authorities to trust, DER.
+	// The CA certificates to trust, in DER.
 	Authorities   [][]byte `protobuf:"bytes,3,rep,name=authorities,proto3" json:"authorities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -428,10 +428,10 @@ type Node struct {
 	// "", "draining" or "left".
 	State    string   `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
 	Liveness Liveness `protobuf:"varint,7,opt,name=liveness,proto3,enum=nodedb.membership.v1.Liveness" json:"liveness,omitempty"`
-	// Decommissioning: its replicas are moved to others.
+	// True if its replicas are being moved to other processes.
 	Decommissioning bool `protobuf:"varint,8,opt,name=decommissioning,proto3" json:"decommissioning,omitempty"`
-	// Replicas of shards that it has, those under way included, and how many of these
-	// shards it is to lead.
+	// The number of replicas that it holds or is receiving, and the number of those shards for which
+	// it is the preferred leader.
 	Replicas uint32 `protobuf:"varint,9,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	Leads    uint32 `protobuf:"varint,10,opt,name=leads,proto3" json:"leads,omitempty"`
 	// NodeDB version that the process ran when it last joined.
@@ -585,11 +585,11 @@ func (*GetLivenessRequest) Descriptor() ([]byte, []int) {
 
 type GetLivenessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The process that answers, and its local health score: 0 is well, 8 the worst.
-	// One that hears few others doubts itself before it doubts them.
+	// The responding process and its local health score, from 0 (healthy) to 8 (worst). A process
+	// that gets few responses assumes that it is slow itself before it suspects others.
 	Node   string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Health uint32 `protobuf:"varint,2,opt,name=health,proto3" json:"health,omitempty"`
-	// All that it knows, itself among them.
+	// All processes that it knows, including itself.
 	Members       []*Seen `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -646,21 +646,22 @@ func (x *GetLivenessResponse) GetMembers() []*Seen {
 	return nil
 }
 
-// Seen is a process as another one has it.
+// Seen is the state of one process as seen by another.
 type Seen struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Node     string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Role     string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	Liveness Liveness               `protobuf:"varint,3,opt,name=liveness,proto3,enum=nodedb.membership.v1.Liveness" json:"liveness,omitempty"`
-	// The incarnation that this is about: the count of the process's starts, and of its
-	// refutations and changes since.
+	// The incarnation that this state refers to: the number of starts of the process, and the number
+	// of refutations and state changes since the last start.
 	Epoch   uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Counter uint64 `protobuf:"varint,5,opt,name=counter,proto3" json:"counter,omitempty"`
-	// Draining: it is about to stop.
+	// True if the process is about to stop.
 	Draining bool `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`
-	// Who said so, of one that is not alive: of a suspect all that suspect it.
+	// For a process that is not alive, the processes that reported this. For a suspect, all that
+	// suspect it.
 	By []string `protobuf:"bytes,7,rep,name=by,proto3" json:"by,omitempty"`
-	// How many others had agreed with the first of them.
+	// The number of other processes that confirmed the first report.
 	Confirmations uint32 `protobuf:"varint,8,opt,name=confirmations,proto3" json:"confirmations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -839,18 +840,18 @@ type Shard struct {
 	First uint32                 `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"`
 	Last  uint32                 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
 	Epoch uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Nodes whose votes count; the first one is to lead.
+	// The nodes with voting replicas. The first is the preferred leader.
 	Replicas []string `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	// Node that receives a copy and has no vote yet.
+	// The node that is receiving a replica and has no vote yet.
 	Learner string `protobuf:"bytes,6,opt,name=learner,proto3" json:"learner,omitempty"`
-	// Who leads, and in which term, as far as a replica says; empty: not known.
+	// The leader and its term, as reported by a replica. The leader is empty if it is unknown.
 	Leader string `protobuf:"bytes,7,opt,name=leader,proto3" json:"leader,omitempty"`
 	Term   uint64 `protobuf:"varint,8,opt,name=term,proto3" json:"term,omitempty"`
-	// Node whose replica goes once the learner has its vote; empty: none.
+	// The node whose replica is removed once the learner becomes a voter, if any.
 	Leaving string `protobuf:"bytes,9,opt,name=leaving,proto3" json:"leaving,omitempty"`
-	// The two shards that are being made out of it; empty: it is not being split.
+	// The two shards into which this one is being split, if any.
 	SplitInto []uint32 `protobuf:"varint,10,rep,packed,name=split_into,json=splitInto,proto3" json:"split_into,omitempty"`
-	// By how many entries of the log replicas are behind; who is missing did not answer.
+	// The lag of each replica in log entries. Replicas that did not respond are omitted.
 	Lags          map[string]uint64 `protobuf:"bytes,11,rep,name=lags,proto3" json:"lags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1001,9 +1002,9 @@ func (*GetStatusRequest) Descriptor() ([]byte, []int) {
 
 type GetStatusResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The process that answers.
+	// The responding process.
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Made at the cluster's first start; empty before.
+	// Generated at the cluster's first start, and empty before that.
 	ClusterId      string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	CatalogVersion uint64 `protobuf:"varint,3,opt,name=catalog_version,json=catalogVersion,proto3" json:"catalog_version,omitempty"`
 	// Leader of the metadata group and its term, as this process knows them.
@@ -1017,9 +1018,9 @@ type GetStatusResponse struct {
 	Ready  bool   `protobuf:"varint,9,opt,name=ready,proto3" json:"ready,omitempty"`
 	Nodes  uint32 `protobuf:"varint,10,opt,name=nodes,proto3" json:"nodes,omitempty"`
 	Shards uint32 `protobuf:"varint,11,opt,name=shards,proto3" json:"shards,omitempty"`
-	// Schema changes under way.
+	// The number of schema changes in progress.
 	SchemaChanges uint32 `protobuf:"varint,12,opt,name=schema_changes,json=schemaChanges,proto3" json:"schema_changes,omitempty"`
-	// What the cluster was asked for at its first start.
+	// The settings from the cluster's first start.
 	Replication         uint32 `protobuf:"varint,13,opt,name=replication,proto3" json:"replication,omitempty"`
 	InitialStorageNodes uint32 `protobuf:"varint,14,opt,name=initial_storage_nodes,json=initialStorageNodes,proto3" json:"initial_storage_nodes,omitempty"`
 	unknownFields       protoimpl.UnknownFields
@@ -1158,7 +1159,7 @@ func (x *GetStatusResponse) GetInitialStorageNodes() uint32 {
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Voter: else it receives only.
+	// False for a learner, which receives the log but does not vote.
 	Voter         bool `protobuf:"varint,2,opt,name=voter,proto3" json:"voter,omitempty"`
 	Leader        bool `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1474,9 +1475,9 @@ func (x *RemoveMemberResponse) GetMembers() []*Member {
 
 type TransferLeaderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Shard whose lead is handed over; 0 is the metadata group.
+	// The shard whose leadership is transferred, or 0 for the metadata group.
 	Shard uint32 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	// Who is to lead; empty: whoever is the most caught up.
+	// The new leader. If it is empty, the most up-to-date replica is chosen.
 	To            string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1725,8 +1726,8 @@ func (*LeaveResponse) Descriptor() ([]byte, []int) {
 type DecommissionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Cancel: the process gets replicas again. Those that have moved stay where they
-	// are until placement evens out what it has.
+	// Cancels the decommissioning, so that the process can receive replicas again. Replicas that have
+	// already moved stay where they are until rebalancing moves them.
 	Cancel        bool `protobuf:"varint,2,opt,name=cancel,proto3" json:"cancel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1778,10 +1779,11 @@ func (x *DecommissionRequest) GetCancel() bool {
 
 type DecommissionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Replicas that the process still has, and leads that it is still to have.
+	// The number of replicas that the process still holds, and the number of shards for which it is
+	// still the preferred leader.
 	Replicas uint32 `protobuf:"varint,1,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	Leads    uint32 `protobuf:"varint,2,opt,name=leads,proto3" json:"leads,omitempty"`
-	// Shards with a replica under way from the process.
+	// The shards whose replica is currently moving off the process.
 	Moving []uint32 `protobuf:"varint,3,rep,packed,name=moving,proto3" json:"moving,omitempty"`
 	// Done: the process has no replicas and may be stopped.
 	Done          bool `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
@@ -1850,7 +1852,7 @@ func (x *DecommissionResponse) GetDone() bool {
 type MoveReplicaRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	// Who has the replica, and who is to have it.
+	// The node that holds the replica, and the node that should receive it.
 	From          string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	To            string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1947,7 +1949,7 @@ func (*MoveReplicaResponse) Descriptor() ([]byte, []int) {
 type SplitShardRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	// First vshard of the second half; 0: the middle one of the shard.
+	// The first vshard of the upper half, or 0 to split in the middle.
 	At            uint32 `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2088,8 +2090,7 @@ func (*ExplainRequest) Descriptor() ([]byte, []int) {
 
 type ExplainResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: nothing is wrong as far as the leader of the metadata group sees. The
-	// worst come first.
+	// The findings, most severe first. Empty if the metadata leader sees no problem.
 	Findings      []*Finding `protobuf:"bytes,1,rep,name=findings,proto3" json:"findings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2132,13 +2133,13 @@ func (x *ExplainResponse) GetFindings() []*Finding {
 	return nil
 }
 
-// Finding is one thing that is wrong, or will be.
+// Finding is a current or impending problem.
 type Finding struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Severity Severity               `protobuf:"varint,1,opt,name=severity,proto3,enum=nodedb.membership.v1.Severity" json:"severity,omitempty"`
-	// What it is about: "node storage-1", "shard 3", "cluster".
+	// The affected object, such as "node storage-1", "shard 3" or "cluster".
 	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
-	// What is wrong, and what to do about it, in words.
+	// A description of the problem, and advice on what to do.
 	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	Advice        string `protobuf:"bytes,4,opt,name=advice,proto3" json:"advice,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2205,11 +2206,11 @@ func (x *Finding) GetAdvice() string {
 
 type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For how long it is good: up to a year.
+	// How long the token is valid, up to one year.
 	Lifetime *durationpb.Duration `protobuf:"bytes,1,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
-	// The kinds of processes that it admits: storage, gateway, frontend. None: all three.
+	// The roles that may join with the token: storage, gateway or frontend. Empty means all three.
 	Roles []string `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`
-	// It admits one process only.
+	// If true, only one process may join with the token.
 	Once          bool `protobuf:"varint,3,opt,name=once,proto3" json:"once,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2269,7 +2270,7 @@ func (x *CreateTokenRequest) GetOnce() bool {
 type CreateTokenResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Created *JoinToken             `protobuf:"bytes,1,opt,name=created,proto3" json:"created,omitempty"`
-	// The token itself: a secret.
+	// The token itself, which must be kept secret.
 	Token         string `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2319,15 +2320,16 @@ func (x *CreateTokenResponse) GetToken() string {
 	return ""
 }
 
-// JoinToken is what is known of a join token.
+// JoinToken describes a join token without revealing it.
 type JoinToken struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Created *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=created,proto3" json:"created,omitempty"`
 	Expires *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires,proto3" json:"expires,omitempty"`
-	// The kinds of processes that it admits.
+	// The roles that may join with the token.
 	Roles []string `protobuf:"bytes,4,rep,name=roles,proto3" json:"roles,omitempty"`
-	// It admits one process only: used_by, once that has come.
+	// If true, only one process may join with the token. used_by names that process once it has
+	// joined.
 	Once          bool   `protobuf:"varint,5,opt,name=once,proto3" json:"once,omitempty"`
 	UsedBy        string `protobuf:"bytes,6,opt,name=used_by,json=usedBy,proto3" json:"used_by,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -45,60 +45,58 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ClusterService keeps the list of processes, and is where operators ask and act.
-// Every membership process serves it; what needs the leader of the metadata group
-// is handed on to it.
+// ClusterService maintains the node list and lets operators inspect and change the cluster. Every
+// membership process serves it, and forwards requests that need the metadata leader.
 type ClusterServiceClient interface {
-	// Join puts a process on the list, or brings its entry up to date: every start
-	// of a process begins with it. It is the one method for which no certificate is
-	// needed: who has none yet shows a token and asks for one.
+	// Join adds a process to the node list or updates its entry. Every process calls it at startup.
+	// It is the only method that needs no certificate: a new process presents a join token and
+	// requests one.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
-	// ListNodes returns the processes by name, with what the leader hears of them.
+	// ListNodes returns the processes ordered by name, with their liveness as seen by the leader.
 	ListNodes(ctx context.Context, in *ListNodesRequest, opts ...grpc.CallOption) (*ListNodesResponse, error)
-	// GetLiveness returns who lives as the failure detector of the process that is asked
-	// has it, and who says so.
+	// GetLiveness returns the liveness of each process as seen by the contacted process's failure
+	// detector, and which processes reported it.
 	GetLiveness(ctx context.Context, in *GetLivenessRequest, opts ...grpc.CallOption) (*GetLivenessResponse, error)
-	// ListShards returns the shard map, with the leaders that the replicas name.
+	// ListShards returns the shard map, with the leaders that the replicas report.
 	ListShards(ctx context.Context, in *ListShardsRequest, opts ...grpc.CallOption) (*ListShardsResponse, error)
-	// GetStatus returns how the process that is asked sees the cluster.
+	// GetStatus returns the state of the cluster as seen by the contacted process.
 	GetStatus(ctx context.Context, in *GetStatusRequest, opts ...grpc.CallOption) (*GetStatusResponse, error)
 	// ListMembers returns the members of the metadata group.
 	ListMembers(ctx context.Context, in *ListMembersRequest, opts ...grpc.CallOption) (*ListMembersResponse, error)
-	// AddMember makes a membership process that has joined a voter of the metadata
-	// group. It returns when the process has caught up and has its vote.
+	// AddMember adds a membership process that has joined the cluster to the metadata group. It
+	// returns when the process has caught up and become a voter.
 	AddMember(ctx context.Context, in *AddMemberRequest, opts ...grpc.CallOption) (*AddMemberResponse, error)
-	// RemoveMember takes a process out of the metadata group; the leader hands over
-	// the lead first. The last member stays.
+	// RemoveMember removes a process from the metadata group. A leader transfers its leadership
+	// first. The last member cannot be removed.
 	RemoveMember(ctx context.Context, in *RemoveMemberRequest, opts ...grpc.CallOption) (*RemoveMemberResponse, error)
-	// TransferLeader hands over the lead of the metadata group, or of a shard.
+	// TransferLeader transfers the leadership of the metadata group or of a shard.
 	TransferLeader(ctx context.Context, in *TransferLeaderRequest, opts ...grpc.CallOption) (*TransferLeaderResponse, error)
-	// Drain has a process shut down in order: it is marked as draining, hands over
-	// what it leads, finishes what is in flight, and ends.
+	// Drain shuts a process down gracefully. The process is marked as draining, transfers its
+	// leaderships, finishes running requests, and exits.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
-	// Leave takes a process off the list that is gone for good: a gateway, a
-	// frontend, a storage process without replicas, a membership process that is no
-	// member of the metadata group. One that runs is refused: drain it first.
+	// Leave removes a permanently stopped process from the node list. It must be a gateway, a
+	// frontend, a storage process without replicas, or a membership process outside the metadata
+	// group. A running process is refused; drain it first.
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error)
-	// Decommission empties a storage process: the leads that it has are handed over,
-	// its replicas moved to others, one a shard at a time. It returns at once; called
-	// again, it tells how far that has come. It refuses, with the reason, what would
-	// leave a shard without a quorum, or with fewer replicas than it has.
+	// Decommission empties a storage process. Its leaderships are transferred and its replicas are
+	// moved to other processes, one per shard at a time. The call returns immediately, and calling it
+	// again reports the progress. It fails with an explanation if a shard would lose its quorum or
+	// end up with fewer replicas.
 	Decommission(ctx context.Context, in *DecommissionRequest, opts ...grpc.CallOption) (*DecommissionResponse, error)
-	// MoveReplica moves a replica of a shard to another storage process: a copy first,
-	// then a vote for it, then the old replica goes. It returns when the move has
-	// begun.
+	// MoveReplica moves a replica of a shard to another storage process. The new replica is copied
+	// and made a voter before the old one is removed. The call returns when the move has begun.
 	MoveReplica(ctx context.Context, in *MoveReplicaRequest, opts ...grpc.CallOption) (*MoveReplicaResponse, error)
-	// SplitShard makes two shards of one, while it serves. It returns when that has
-	// begun; ListShards shows the new ones once they have taken over.
+	// SplitShard splits a shard in two while it stays online. It returns when the split has begun.
+	// ListShards shows the new shards once they have taken over.
 	SplitShard(ctx context.Context, in *SplitShardRequest, opts ...grpc.CallOption) (*SplitShardResponse, error)
-	// Explain says what is wrong with the cluster, and what to do about it.
+	// Explain diagnoses problems in the cluster and suggests fixes.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
-	// CreateToken makes a join token. The answer is the only place where it is shown:
-	// the cluster keeps its hash.
+	// CreateToken creates a join token. The token appears only in this response, because the cluster
+	// stores just its hash.
 	CreateToken(ctx context.Context, in *CreateTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
-	// ListTokens returns the tokens that CreateToken has made and that are good.
+	// ListTokens returns the tokens from CreateToken that are still valid.
 	ListTokens(ctx context.Context, in *ListTokensRequest, opts ...grpc.CallOption) (*ListTokensResponse, error)
-	// RevokeToken ends a token. Who has joined by it stays.
+	// RevokeToken revokes a token. Processes that already joined with it are not affected.
 	RevokeToken(ctx context.Context, in *RevokeTokenRequest, opts ...grpc.CallOption) (*RevokeTokenResponse, error)
 }
 
@@ -294,60 +292,58 @@ func (c *clusterServiceClient) RevokeToken(ctx context.Context, in *RevokeTokenR
 // All implementations must embed UnimplementedClusterServiceServer
 // for forward compatibility.
 //
-// ClusterService keeps the list of processes, and is where operators ask and act.
-// Every membership process serves it; what needs the leader of the metadata group
-// is handed on to it.
+// ClusterService maintains the node list and lets operators inspect and change the cluster. Every
+// membership process serves it, and forwards requests that need the metadata leader.
 type ClusterServiceServer interface {
-	// Join puts a process on the list, or brings its entry up to date: every start
-	// of a process begins with it. It is the one method for which no certificate is
-	// needed: who has none yet shows a token and asks for one.
+	// Join adds a process to the node list or updates its entry. Every process calls it at startup.
+	// It is the only method that needs no certificate: a new process presents a join token and
+	// requests one.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
-	// ListNodes returns the processes by name, with what the leader hears of them.
+	// ListNodes returns the processes ordered by name, with their liveness as seen by the leader.
 	ListNodes(context.Context, *ListNodesRequest) (*ListNodesResponse, error)
-	// GetLiveness returns who lives as the failure detector of the process that is asked
-	// has it, and who says so.
+	// GetLiveness returns the liveness of each process as seen by the contacted process's failure
+	// detector, and which processes reported it.
 	GetLiveness(context.Context, *GetLivenessRequest) (*GetLivenessResponse, error)
-	// ListShards returns the shard map, with the leaders that the replicas name.
+	// ListShards returns the shard map, with the leaders that the replicas report.
 	ListShards(context.Context, *ListShardsRequest) (*ListShardsResponse, error)
-	// GetStatus returns how the process that is asked sees the cluster.
+	// GetStatus returns the state of the cluster as seen by the contacted process.
 	GetStatus(context.Context, *GetStatusRequest) (*GetStatusResponse, error)
 	// ListMembers returns the members of the metadata group.
 	ListMembers(context.Context, *ListMembersRequest) (*ListMembersResponse, error)
-	// AddMember makes a membership process that has joined a voter of the metadata
-	// group. It returns when the process has caught up and has its vote.
+	// AddMember adds a membership process that has joined the cluster to the metadata group. It
+	// returns when the process has caught up and become a voter.
 	AddMember(context.Context, *AddMemberRequest) (*AddMemberResponse, error)
-	// RemoveMember takes a process out of the metadata group; the leader hands over
-	// the lead first. The last member stays.
+	// RemoveMember removes a process from the metadata group. A leader transfers its leadership
+	// first. The last member cannot be removed.
 	RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error)
-	// TransferLeader hands over the lead of the metadata group, or of a shard.
+	// TransferLeader transfers the leadership of the metadata group or of a shard.
 	TransferLeader(context.Context, *TransferLeaderRequest) (*TransferLeaderResponse, error)
-	// Drain has a process shut down in order: it is marked as draining, hands over
-	// what it leads, finishes what is in flight, and ends.
+	// Drain shuts a process down gracefully. The process is marked as draining, transfers its
+	// leaderships, finishes running requests, and exits.
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
-	// Leave takes a process off the list that is gone for good: a gateway, a
-	// frontend, a storage process without replicas, a membership process that is no
-	// member of the metadata group. One that runs is refused: drain it first.
+	// Leave removes a permanently stopped process from the node list. It must be a gateway, a
+	// frontend, a storage process without replicas, or a membership process outside the metadata
+	// group. A running process is refused; drain it first.
 	Leave(context.Context, *LeaveRequest) (*LeaveResponse, error)
-	// Decommission empties a storage process: the leads that it has are handed over,
-	// its replicas moved to others, one a shard at a time. It returns at once; called
-	// again, it tells how far that has come. It refuses, with the reason, what would
-	// leave a shard without a quorum, or with fewer replicas than it has.
+	// Decommission empties a storage process. Its leaderships are transferred and its replicas are
+	// moved to other processes, one per shard at a time. The call returns immediately, and calling it
+	// again reports the progress. It fails with an explanation if a shard would lose its quorum or
+	// end up with fewer replicas.
 	Decommission(context.Context, *DecommissionRequest) (*DecommissionResponse, error)
-	// MoveReplica moves a replica of a shard to another storage process: a copy first,
-	// then a vote for it, then the old replica goes. It returns when the move has
-	// begun.
+	// MoveReplica moves a replica of a shard to another storage process. The new replica is copied
+	// and made a voter before the old one is removed. The call returns when the move has begun.
 	MoveReplica(context.Context, *MoveReplicaRequest) (*MoveReplicaResponse, error)
-	// SplitShard makes two shards of one, while it serves. It returns when that has
-	// begun; ListShards shows the new ones once they have taken over.
+	// SplitShard splits a shard in two while it stays online. It returns when the split has begun.
+	// ListShards shows the new shards once they have taken over.
 	SplitShard(context.Context, *SplitShardRequest) (*SplitShardResponse, error)
-	// Explain says what is wrong with the cluster, and what to do about it.
+	// Explain diagnoses problems in the cluster and suggests fixes.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
-	// CreateToken makes a join token. The answer is the only place where it is shown:
-	// the cluster keeps its hash.
+	// CreateToken creates a join token. The token appears only in this response, because the cluster
+	// stores just its hash.
 	CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error)
-	// ListTokens returns the tokens that CreateToken has made and that are good.
+	// ListTokens returns the tokens from CreateToken that are still valid.
 	ListTokens(context.Context, *ListTokensRequest) (*ListTokensResponse, error)
-	// RevokeToken ends a token. Who has joined by it stays.
+	// RevokeToken revokes a token. Processes that already joined with it are not affected.
 	RevokeToken(context.Context, *RevokeTokenRequest) (*RevokeTokenResponse, error)
 	mustEmbedUnimplementedClusterServiceServer()
 }

@@ -61,7 +61,7 @@ func (*CheckRequest) Descriptor() ([]byte, []int) {
 
 type CheckResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// None: all is well.
+	// Empty if no problem was found.
 	Repairs       []*Repair `protobuf:"bytes,1,rep,name=repairs,proto3" json:"repairs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -104,7 +104,7 @@ func (x *CheckResponse) GetRepairs() []*Repair {
 	return nil
 }
 
-// Repair is something that a process has found, and what it has done about it.
+// Repair is a problem that a process found, and the action that it took.
 type Repair struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Node    string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`

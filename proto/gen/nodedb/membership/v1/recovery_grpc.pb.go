@@ -28,8 +28,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RecoveryService finds and repairs what has drifted from the catalog. Every
-// membership process serves it.
+// RecoveryService finds and repairs state that is inconsistent with the catalog. Every membership
+// process serves it.
 type RecoveryServiceClient interface {
 	// Check runs the recovery check in all processes of the cluster.
 	Check(ctx context.Context, in *CheckRequest, opts ...grpc.CallOption) (*CheckResponse, error)
@@ -57,8 +57,8 @@ func (c *recoveryServiceClient) Check(ctx context.Context, in *CheckRequest, opt
 // All implementations must embed UnimplementedRecoveryServiceServer
 // for forward compatibility.
 //
-// RecoveryService finds and repairs what has drifted from the catalog. Every
-// membership process serves it.
+// RecoveryService finds and repairs state that is inconsistent with the catalog. Every membership
+// process serves it.
 type RecoveryServiceServer interface {
 	// Check runs the recovery check in all processes of the cluster.
 	Check(context.Context, *CheckRequest) (*CheckResponse, error)
