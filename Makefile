@@ -16,11 +16,11 @@ run: ## start NodeDB on 127.0.0.1:6432, data in ./nodedb-data
 	@$(compile)
 	@exec bin/nodedb start
 
-test: ## all tests, of the long ones a sample; needs nothing but Go
+test: ## run all tests, and a sample of the long ones; needs only Go
 	@.ci/peers
 	.ci/test -timeout 10m
 
-record: ## record PostgreSQL's answers to the SQL test scripts; RUN=regexp chooses
+record: ## record PostgreSQL's answers to the SQL test scripts; RUN=regexp selects a subset
 	go test ./test/sqldiff -run '^TestScripts$$/$(RUN)' -record
 
 build: ## build everything; the binary is bin/nodedb
@@ -33,25 +33,25 @@ install: ## install nodedb into PREFIX/bin (/usr/local/bin)
 	install -d '$(DESTDIR)$(PREFIX)/bin'
 	install -m 0755 bin/nodedb '$(DESTDIR)$(PREFIX)/bin/nodedb'
 
-package: ## build Debian packages and archives into DIST; SYSTEMS=linux/amd64 chooses
+package: ## build Debian packages and archives into DIST; SYSTEMS=linux/amd64 selects the targets
 	DIST='$(DIST)' .ci/package $(SYSTEMS)
 
 gen: ## regenerate the protobuf code and the reference pages
 	.ci/gen
 
-lint: ## gofmt, vet, staticcheck
+lint: ## run gofmt, go vet and staticcheck
 	.ci/lint
 
-bench: ## measure beside reference runs; RUN=regexp chooses
+bench: ## run the benchmarks and their reference baselines; RUN=regexp selects a subset
 	go run ./test/bench -run '$(RUN)'
 
 fuzz: ## run every fuzzer for FUZZTIME (60s)
 	.ci/fuzz $(FUZZTIME)
 
-soak: ## the long versions of the randomised tests
+soak: ## run the long versions of the randomised tests
 	NODEDB_TEST_SOAK=1 go test -timeout 4h work
 
-ci: ## what CI runs
+ci: ## run all CI checks
 	.ci/run
 
 clean: ## remove built files; data directories stay

@@ -5,9 +5,9 @@
 #   redis-cli -p 6381 --askpass, likewise
 #   grpcurl -cacert deploy/certs/ca.crt -cert deploy/certs/admin.crt -key deploy/certs/admin.key localhost:7400 list
 #
-# How many storage processes there are is NODEDB_STORAGE, kept in the file .env: the next
-# `docker compose up -d` removes what is more than that, so lower it only after nodedb
-# cluster decommission. Never use --scale: compose forgets it.
+# NODEDB_STORAGE in the file .env sets the number of storage processes. The next `docker compose up
+# -d` removes any containers above that number, so lower it only after `nodedb cluster
+# decommission`. Never use --scale, because Compose does not remember it.
 x-nodedb: &nodedb
   image: nodedb
   restart: unless-stopped
@@ -29,21 +29,22 @@ x-member: &member
   depends_on:
     certs: {condition: service_completed_successfully}
 
-# Health and metrics are for the containers' network; the port is not published.
+# Health checks and metrics are available only on the containers' network. The port is not
+# published.
 x-settings: &settings {NODEDB_CERTS: /certs, NODEDB_SCRAPE: ":7403", NODEDB_SCRAPE_FROM: local}
 
 x-member-settings: &member-settings
   <<: *settings
   NODEDB_PASSWORD: "${NODEDB_PASSWORD:-}"
   NODEDB_PASSWORD_FILE: /password/password
-  # In a member's container `nodedb cluster` shows the member's own certificate.
+  # In a member's container, `nodedb cluster` authenticates with the member's own certificate.
   NODEDB_CA: /certs/ca.crt
   NODEDB_CERT: /var/lib/nodedb/certs/process.crt
   NODEDB_KEY: /var/lib/nodedb/certs/process.key
 
 services:
-  # Makes certificates, join token and an admin's certificate, once. No other container sees
-  # deploy/certs: at each start this one deals out to each kind what it needs of it.
+  # Creates the certificates, the join token and an admin certificate once. No other container can
+  # read deploy/certs. At each start, this one copies the files that each role needs.
   certs:
     image: nodedb
     build:
@@ -81,14 +82,14 @@ services:
     environment: {<<: *member-settings, NODEDB_NODE: membership-3, NODEDB_ADVERTISE: membership-3, NODEDB_JOIN: "membership-1:7400,membership-2:7400"}
     volumes: ["membership-certs:/certs:ro", "membership-3:/var/lib/nodedb", "password:/password"]
 
-  # Ends when the members have a leader. The others wait for that, so that there is a password
-  # when `up` returns.
+  # Exits when the metadata group has a leader. The other services wait for that, so that the
+  # password exists when `up` returns.
   members:
     image: nodedb
     command: [health, --addr, "membership-1:7403", --wait, 10m]
     depends_on: [membership-1, membership-2, membership-3]
 
-  # Storage processes share a volume; each takes the directory of its number.
+  # Storage processes share a volume. Each uses the subdirectory with its container number.
   storage-svc:
     <<: *nodedb
     depends_on: &joins
@@ -118,7 +119,7 @@ volumes:
   membership-1:
   membership-2:
   membership-3:
-  password: # whichever member leads first makes it up
+  password: # The first metadata leader generates the password.
   storage:
   frontend:
   membership-certs:

@@ -3,7 +3,7 @@
 #   docker build -f deploy/Dockerfile -t nodedb .
 ARG GO_IMAGE=golang:1.26
 FROM ${GO_IMAGE} AS build
-# Without the workspace only what the binary needs is downloaded, not what tests need.
+# Building without the workspace avoids downloading the dependencies of the tests.
 ENV CGO_ENABLED=0 GOFLAGS=-buildvcs=false GOWORK=off
 COPY . /src
 RUN cd /src/cmd \

@@ -1,5 +1,5 @@
-# For a Prometheus on the network of compose.yaml's containers: it finds them by the names
-# of their services, however many there are. deploy/grafana/nodedb.json shows what it gathers.
+# Configuration for a Prometheus server on the network of compose.yaml. It discovers all containers
+# by their service names. deploy/grafana/nodedb.json is a dashboard for the metrics.
 global:
   scrape_interval: 15s
 
