@@ -130,7 +130,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 		"nodedb cluster decommission storage-2":          "storage-2 has no replicas",
 		`{"node": "storage-2"}`:                          `"done": true`,
 		`"cancel": true}`:                                "{}",
-		"nodedb cluster move-replica 1":                  "the replica of shard 1 moves from storage-1 to storage-2",
+		"nodedb cluster move-replica 1":                  "the replica of shard 1 is moving from storage-1 to storage-2",
 		"ClusterService/MoveReplica":                     "{}",
 		"nodedb cluster split-shard 1":                   "shard 1 is being split into",
 		"ClusterService/SplitShard":                      `"upper"`,
