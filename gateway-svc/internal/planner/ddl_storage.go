@@ -11,6 +11,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/format"
 	"nodedb.internal/services/base/dberr"
 	"nodedb.internal/services/schema/catalog"
+	"nodedb.internal/services/schema/index"
 	"nodedb.internal/services/sql/value"
 )
 
@@ -59,7 +60,7 @@ var tableParameters = map[string]storageParameter{
 	"vacuum_truncate":                       {kind: booleanParameter},
 }
 
-var btreeParameters = map[string]storageParameter{
+var indexParameters = map[string]storageParameter{
 	"deduplicate_items":                 {kind: booleanParameter},
 	"fillfactor":                        {integerParameter, 10, 100},
 	"vacuum_cleanup_index_scale_factor": {realParameter, 0, 1e10},
@@ -73,13 +74,14 @@ func checkTableParameter(o *ast.Option) error {
 	return checkStorageParameter(tableParameters, o)
 }
 
-// checkIndexParameters checks the storage parameters of the index methods that PostgreSQL has too.
+// checkIndexParameters checks the storage parameters of the default index kind. Other kinds check
+// their own options when they define an index.
 func checkIndexParameters(method string, options []ast.Option) error {
-	if method != "" && method != "btree" && method != "hash" {
-		return nil
+	if k, err := index.Of(method); err != nil || k != index.Kinds[0] {
+		return err
 	}
 	for i := range options {
-		if err := checkStorageParameter(btreeParameters, &options[i]); err != nil {
+		if err := checkStorageParameter(indexParameters, &options[i]); err != nil {
 			return err
 		}
 	}
