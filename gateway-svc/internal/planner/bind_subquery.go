@@ -2,6 +2,7 @@ package planner
 
 import (
 	"cmp"
+	"slices"
 
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/planner/optimize"
@@ -208,6 +209,9 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 	default:
 		return nil, b.unsupported(offset, "could not determine interpretation of row comparison operator %s", op)
 	}
+	if slices.ContainsFunc(ls[:len(ls)-1], expr.IsVolatile) || slices.ContainsFunc(rs[:len(rs)-1], expr.IsVolatile) {
+		return b.compareVolatileFields(op, ls, rs, offset)
+	}
 	// (a, b) < (c, d) is a < c OR a = c AND b < d.
 	var ors []expr.Expr
 	for i := range ls {
@@ -229,6 +233,39 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 		return ors[0], nil
 	}
 	return &expr.Or{Args: ors}, nil
+}
+
+// compareVolatileFields orders two rows and evaluates each field at most once. It nests the
+// comparisons, as in a < c OR a = c AND (b < d), and shares the volatile values of each pair.
+func (b *binder) compareVolatileFields(op string, ls, rs []expr.Expr, offset int) (expr.Expr, error) {
+	if len(ls) == 1 {
+		return b.infix(op, ls[0], rs[0], offset)
+	}
+	defer b.leave()
+	if err := b.enter(offset); err != nil {
+		return nil, err
+	}
+	l, leftVolatile := shareOperand(ls[0])
+	r, rightVolatile := shareOperand(rs[0])
+	volatile := cmp.Or(leftVolatile, rightVolatile)
+	if leftVolatile != nil && rightVolatile != nil {
+		volatile = &expr.RowCtor{Fields: []expr.Expr{leftVolatile, rightVolatile}, Names: []string{"f1", "f2"}}
+		pair := expr.Operand(volatile.Type())
+		l, r = &expr.Field{X: pair, Typ: l.Type()}, &expr.Field{X: pair, Index: 1, Typ: r.Type()}
+	}
+	decides, err := b.infix(op[:1], l, r, offset)
+	if err != nil {
+		return nil, err
+	}
+	equal, err := b.fieldsCompare("=", []expr.Expr{l}, []expr.Expr{r}, offset)
+	if err != nil {
+		return nil, err
+	}
+	rest, err := b.compareVolatileFields(op, ls[1:], rs[1:], offset)
+	if err != nil {
+		return nil, err
+	}
+	return withOperand(volatile, &expr.Or{Args: []expr.Expr{decides, &expr.And{Args: []expr.Expr{equal, rest}}}}), nil
 }
 
 // nested binds a query within an expression of s. It also returns the query's expr.Subquery.Class.

@@ -15,3 +15,10 @@ SELECT count(CASE floor(random() * 2) WHEN (SELECT 0) THEN (SELECT u.side FROM t
 SELECT count(*) FROM t WHERE CASE floor(random() * 2) WHEN 0 THEN EXISTS (SELECT FROM t u WHERE u.id = t.id) WHEN 1 THEN id IN (SELECT id FROM t) END;
 SELECT CASE floor(random()) WHEN 1 THEN 0 WHEN 0 THEN count(*) END FROM t;
 SELECT CASE floor(random()) WHEN 1 THEN 1 / (id - id) WHEN 0 THEN 7 END, count(*) FROM t GROUP BY 1;
+CREATE SEQUENCE pair_counter;
+SELECT (nextval('pair_counter'), 1) < (1, 2);
+SELECT (2, 5, 0) >= (nextval('pair_counter'), 5, 0);
+SELECT (0, nextval('pair_counter') + 1, 1) < (0, nextval('pair_counter'), 2);
+SELECT (nextval('pair_counter'), NULL::int, 1) <= (5, 1, 2);
+SELECT currval('pair_counter');
+DROP SEQUENCE pair_counter;
