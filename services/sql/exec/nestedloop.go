@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"math"
+	"unsafe"
 
 	"nodedb.internal/services/sql/expr"
 	"nodedb.internal/services/sql/value"
@@ -222,6 +223,10 @@ func (r *Replay) Load(ctx context.Context) error { return r.load(ctx, math.MaxIn
 // Follow returns a reading from the start that reads Input only as far as it is read itself.
 func (r *Replay) Follow() Operator { return &replayed{r: r} }
 
+// batchOverhead is the memory that a kept batch, and each of its columns, takes besides its values.
+// It dominates when batches have few rows.
+const batchOverhead = int(unsafe.Sizeof(value.Vec{}))
+
 // load reads Input until n batches are kept, or to its end.
 func (r *Replay) load(ctx context.Context, n int) error {
 	for !r.read && len(r.batches) < n {
@@ -240,7 +245,7 @@ func (r *Replay) load(ctx context.Context, n int) error {
 		if b.N == 0 {
 			continue
 		}
-		if err := r.Memory.Use(b.Bytes(), "materialization"); err != nil {
+		if err := r.Memory.Use(b.Bytes()+batchOverhead*(1+len(b.Cols)), "materialization"); err != nil {
 			return err
 		}
 		r.batches = append(r.batches, b)

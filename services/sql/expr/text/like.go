@@ -60,6 +60,10 @@ func likeTest(p string, bytes bool) func(s string) (bool, error) {
 	return func(s string) (bool, error) { return like(s, p, bytes) }
 }
 
+// maxLikeSteps limits how many bytes one match may compare and then give up, to about a second of
+// work. A match cannot be canceled while it runs.
+const maxLikeSteps = 1 << 28
+
 // like matches s against p. The work is at most the product of their lengths:
 // only the last % is returned to, as what stands before it has matched at the
 // earliest place.
@@ -73,6 +77,7 @@ func like(s, p string, bytes bool) (bool, error) {
 	}
 	i, j := 0, 0
 	restI, restJ := -1, -1
+	steps := maxLikeSteps + 2*len(s)
 	for {
 		if j < len(p) && p[j] == '%' {
 			j++
@@ -104,6 +109,10 @@ func like(s, p string, bytes bool) (bool, error) {
 		}
 		if restI < 0 {
 			return false, nil
+		}
+		if steps -= i - restI; steps < 0 {
+			return false, dberr.New(dberr.ProgramLimitExceeded, "LIKE pattern is too expensive for a string of %d bytes", len(s)).
+				WithHint("Shorten the parts of the pattern that follow a percent sign.")
 		}
 		restI += step(s[restI:])
 		i, j = restI, restJ
