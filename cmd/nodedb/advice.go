@@ -16,8 +16,7 @@ import (
 	"nodedb.internal/services/process"
 )
 
-// advised is an error with what to do about it on a line of its own. The exit
-// code stays that of the cause.
+// advised is an error followed by a line of advice. The exit code is still determined by the cause.
 type advised struct {
 	cause  error
 	advice string
@@ -28,8 +27,8 @@ func (e *advised) Error() string { return e.cause.Error() + "\n" + e.advice }
 // Unwrap returns the cause.
 func (e *advised) Unwrap() error { return e.cause }
 
-// foreign is an error with words of another process. Those after its first line are
-// indented, so that they do not pass for this program's own.
+// remoteError wraps an error that contains text from another process. Lines after the first are
+// indented, so that they cannot be mistaken for this program's own output.
 type foreign struct{ cause error }
 
 func (e foreign) Error() string { return shell.Message(e.cause.Error()) }
@@ -37,39 +36,40 @@ func (e foreign) Error() string { return shell.Message(e.cause.Error()) }
 // Unwrap returns the cause.
 func (e foreign) Unwrap() error { return e.cause }
 
-// adviseStart says what to do about a start that failed.
+// adviseStart adds advice to a startup error.
 func adviseStart(err error, dir string) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return &advised{err, "Another process has this address, perhaps a NodeDB that still runs. Choose others with --listen and --metrics (empty: none). " +
-			"One on port 6432 also has 6433, 6480, 6381 and 8086, unless --native-addr, --http-addr, --resp-addr and --ilp-addr say otherwise."}
+		return &advised{err, "Another process is using this address, perhaps a NodeDB server that is still running. Choose other addresses with --listen and --metrics (empty: disabled). " +
+			"A server on port 6432 also uses 6433, 6480, 6381 and 8086, unless you set --native-addr, --http-addr, --resp-addr and --ilp-addr."}
 	case errors.Is(err, process.ErrLocked):
-		return err // it says so itself
+		return err // The error already contains advice.
 	case errors.Is(err, process.ErrForeign):
 		return adviseDamage(err, dir)
 	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS), errors.Is(err, syscall.ENOTDIR):
 		return &advised{err, "NodeDB needs a directory that it may create or write to; choose one with --data."}
 	case dberr.NoSpace(err):
-		return &advised{err, "The disk is full, or a quota used up. Nothing is lost: make room and start again."}
+		return &advised{err, "The disk is full, or a quota is exhausted. No data was lost: free some space and start again."}
 	}
 	return adviseDamage(err, dir)
 }
 
-// adviseDamage says what to do where a start, of whichever service, found damage.
+// adviseDamage adds advice if the startup of any service found corrupt data.
 func adviseDamage(err error, dir string) error {
 	if errors.Is(err, process.ErrForeign) {
 		if lost := lostIdentity(dir); lost != "" {
-			err = dberr.New(dberr.DataCorrupted, "%s is gone, but this node had one", lost)
+			err = dberr.New(dberr.DataCorrupted, "%s is missing, although this data directory has been used before", lost)
 		}
 	}
 	if process.ExitCode(err) != process.ExitCorrupted {
 		return err
 	}
-	return &advised{err, fmt.Sprintf("Nothing was changed. `nodedb log check %s` lists all damage; restore the directory from a copy.", shellWord(dir))}
+	return &advised{err, fmt.Sprintf("Nothing was changed. `nodedb log check %s` lists all corrupt and missing files; restore the directory from a copy.", shellWord(dir))}
 }
 
-// lostIdentity returns the path of the identity that a data directory in use lacks, or one
-// of those that processes share (--data-claim); "" if there is none.
+// lostIdentity returns the path of the identity file that is missing from a previously used data
+// directory, or from one of its subdirectories (see --data-claim). It returns "" if none is
+// missing.
 func lostIdentity(dir string) string {
 	for _, pattern := range []string{"", "*"} {
 		marks, err := filepath.Glob(filepath.Join(globEscape(dir), pattern, "*.exists"))
@@ -86,7 +86,7 @@ func lostIdentity(dir string) string {
 	return ""
 }
 
-// adviseConnect says what to do about a connection that failed.
+// adviseConnect adds advice to a connection error.
 func adviseConnect(err error, dir string) error {
 	var server *pgconn.PgError
 	err = foreign{err}
@@ -96,16 +96,15 @@ func adviseConnect(err error, dir string) error {
 	case server.Code == "28P01" || server.Code == "28000":
 		return &advised{err, fmt.Sprintf("The password comes from --url, PGPASSWORD, NODEDB_PASSWORD or the file %s/password, in that order; --data names another directory.", dir)}
 	case server.Code == "57P03":
-		return &advised{err, "It is starting. Ask again in a moment."}
+		return &advised{err, "The server is starting. Try again in a moment."}
 	}
 	return err
 }
 
-// adviseUsage makes cobra's complaints about words that it does not know usage
-// errors.
+// adviseUsage converts cobra's "unknown command" errors to usage errors.
 func adviseUsage(err error) error {
 	if err != nil && strings.HasPrefix(err.Error(), "unknown command") {
-		return &process.UsageError{Cause: &advised{err, "`nodedb --help` lists the commands, `nodedb COMMAND --help` what each takes."}}
+		return &process.UsageError{Cause: &advised{err, "`nodedb --help` lists the commands, and `nodedb COMMAND --help` describes one."}}
 	}
 	return err
 }

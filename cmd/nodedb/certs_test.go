@@ -31,7 +31,7 @@ func TestCerts(t *testing.T) {
 	if after, err := os.ReadFile(filepath.Join(dir, "ca.key")); err != nil || string(after) != string(before) {
 		t.Errorf("the authority's key was overwritten: %v", err)
 	}
-	if out, errs, code = run(t, "certs", "admin", "--certs", dir, "--name", "alice"); code != 0 || !strings.Contains(out, "alice.crt is good until 20") {
+	if out, errs, code = run(t, "certs", "admin", "--certs", dir, "--name", "alice"); code != 0 || !strings.Contains(out, "alice.crt is valid until 20") {
 		t.Errorf("admin: %q %q, exit code %d", out, errs, code)
 	}
 	out, errs, code = run(t, "certs", "show", dir)
@@ -47,7 +47,7 @@ func TestCerts(t *testing.T) {
 	if secret := strings.TrimSpace(string(token)); strings.Contains(out, secret[strings.LastIndex(secret, ".")+1:]) {
 		t.Errorf("the token's secret is shown:\n%s", out)
 	}
-	// What other tools are given.
+	// Other tools can use the files as they are.
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "alice.crt"), filepath.Join(dir, "alice.key"))
 	if err != nil {
 		t.Fatal(err)
@@ -124,7 +124,7 @@ func TestHealth(t *testing.T) {
 	if out, errs, code := run(t, "health", "--live", "--addr", addr); code != 0 || out != "/startupz\n" {
 		t.Errorf("%q %q, exit code %d", out, errs, code)
 	}
-	// The setting of the process that is asked, and an address of all interfaces.
+	// The command also takes the address from NODEDB_METRICS, even if it is a wildcard address.
 	_, port, _ := strings.Cut(addr, ":")
 	ready = true
 	cmd := command(t, "health")

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// print writes v as JSON, or what table writes, in columns.
+// print writes v as JSON if --json is set. Otherwise it calls table to write aligned columns.
 func (o *operator) print(cmd *cobra.Command, v any, table func(*tabwriter.Writer)) error {
 	if o.json {
 		e := json.NewEncoder(cmd.OutOrStdout())
@@ -26,7 +26,7 @@ func (o *operator) print(cmd *cobra.Command, v any, table func(*tabwriter.Writer
 	return w.Flush()
 }
 
-// done says that something was done.
+// done prints the message for a completed action.
 func (o *operator) done(cmd *cobra.Command, what string) error {
 	if o.json {
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(map[string]string{"done": what})
@@ -35,8 +35,8 @@ func (o *operator) done(cmd *cobra.Command, what string) error {
 	return err
 }
 
-// row prints cells in columns. Names, addresses and reasons come from other processes: none
-// of them ends its cell.
+// row prints one table row. It escapes tabs and line breaks, because names, addresses and reasons
+// come from other processes.
 func row(w *tabwriter.Writer, cells ...any) {
 	for i, c := range cells {
 		if i > 0 {
@@ -47,7 +47,7 @@ func row(w *tabwriter.Writer, cells ...any) {
 	fmt.Fprintln(w)
 }
 
-// or returns s, or a dash where there is nothing.
+// or returns s, or a dash if s is empty.
 func or(s string) string {
 	if s == "" {
 		return "-"
@@ -82,11 +82,11 @@ func (o *operator) status(ctx context.Context, cmd *cobra.Command, c *rpcclient.
 		row(w, "members", or(strings.Join(voters, ", ")))
 		fmt.Fprintf(w, "nodes\t%d\n", st.Nodes)
 		if st.Shards == 0 {
-			fmt.Fprintf(w, "shards\tnone yet: they are made when %d storage processes have joined\n", st.InitialStorageNodes)
+			fmt.Fprintf(w, "shards\tnone yet: they are created when %d storage processes have joined\n", st.InitialStorageNodes)
 		} else {
 			fmt.Fprintf(w, "shards\t%d, of %d replicas each\n", st.Shards, st.Replication)
 		}
-		fmt.Fprintf(w, "schema changes\t%d under way\n", st.SchemaChanges)
+		fmt.Fprintf(w, "schema changes\t%d in progress\n", st.SchemaChanges)
 	})
 }
 
@@ -150,8 +150,7 @@ func (o *operator) shards(ctx context.Context, cmd *cobra.Command, c *rpcclient.
 	})
 }
 
-// members prints the members of the cluster, with the part that they have in the
-// metadata group.
+// members prints the members of the cluster and their roles in the metadata group.
 func (o *operator) members(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 	view, err := c.View(ctx)
 	if err != nil {
@@ -188,7 +187,7 @@ func (o *operator) members(ctx context.Context, cmd *cobra.Command, c *rpcclient
 			row(w, m.Node, or(m.Role), or(string(m.Liveness)), yes(m.Draining),
 				fmt.Sprintf("%d.%d", m.Epoch, m.Counter), or(strings.Join(m.By, ", ")), m.Confirmations, or(m.Metadata))
 		}
-		fmt.Fprintf(w, "\nAs %s has it, whose own health score is %d (0 is well).\n", shell.Line(all.Node), all.Health)
+		fmt.Fprintf(w, "\nAs seen by %s, whose own health score is %d (0 is healthy).\n", shell.Line(all.Node), all.Health)
 	})
 }
 
@@ -228,14 +227,14 @@ func (o *operator) drain(ctx context.Context, cmd *cobra.Command, c *rpcclient.C
 	if err := c.Drain(ctx, node); err != nil {
 		return err
 	}
-	return o.done(cmd, node+" drains")
+	return o.done(cmd, node+" is draining")
 }
 
 func (o *operator) leave(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control, node string) error {
 	if err := c.Leave(ctx, node); err != nil {
 		return err
 	}
-	return o.done(cmd, node+" is off the list")
+	return o.done(cmd, node+" was removed from the node list")
 }
 
 func (o *operator) explain(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
@@ -245,7 +244,7 @@ func (o *operator) explain(ctx context.Context, cmd *cobra.Command, c *rpcclient
 	}
 	return o.print(cmd, found, func(w *tabwriter.Writer) {
 		if len(found) == 0 {
-			fmt.Fprintln(w, "Nothing is wrong, as far as the leader of the metadata group sees.")
+			fmt.Fprintln(w, "Nothing is wrong, as far as the metadata leader can see.")
 		}
 		for _, f := range found {
 			row(w, fmt.Sprintf("%s: %s: %s", f.Severity, f.Subject, f.Problem))

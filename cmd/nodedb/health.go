@@ -21,21 +21,21 @@ func healthCommand() *cobra.Command {
 	addr, timeout, wait, live := "", 2*time.Second, time.Duration(0), false
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Say whether a process is ready: exit code 0, or 1",
-		Long: "Ask a process at its --metrics address whether it is ready. Exit code 0 means yes, 1 no, or\n" +
-			"that nobody answers. For health checks of containers that have no shell: without --addr the\n" +
-			"address is the one in NODEDB_METRICS, else whichever of the services' default addresses on\n" +
-			"this machine answers. Probes that run every few seconds cost less with nodedb-health.\n" +
-			"Another machine may want the password in the file that NODEDB_SCRAPE_PASSWORD_FILE names.",
+		Short: "Check whether a process is ready (exit code 0) or not (1)",
+		Long: "Check through a process's --metrics address whether it is ready. The exit code is 0 if it is ready,\n" +
+			"and 1 if it is not ready or does not respond. This suits health checks in containers without a shell.\n" +
+			"Without --addr, the command uses NODEDB_METRICS, or else tries the services' default addresses on\n" +
+			"this machine. For probes that run every few seconds, nodedb-health is cheaper.\n" +
+			"If a remote process requires a password, set NODEDB_SCRAPE_PASSWORD_FILE to a file that contains it.",
 		Example: "  nodedb health\n" +
 			"  nodedb health --addr 127.0.0.1:7502 --live\n" +
 			"  nodedb health --wait 5m",
 		Args: usage(cobra.NoArgs),
 	}
-	cmd.Flags().StringVar(&addr, "addr", addr, "address of health and metrics, host:port")
-	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "how long to wait for the answer")
-	cmd.Flags().DurationVar(&wait, "wait", wait, "ask again until it is ready, for that long at most")
-	cmd.Flags().BoolVar(&live, "live", false, "ask only whether the process runs and comes up: /startupz")
+	cmd.Flags().StringVar(&addr, "addr", addr, "the process's --metrics address, as host:port")
+	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "how long to wait for the response")
+	cmd.Flags().DurationVar(&wait, "wait", wait, "keep polling for up to this long until the process is ready")
+	cmd.Flags().BoolVar(&live, "live", false, "check only that the process is running and its startup has not failed (/startupz)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		addrs, err := healthAddrs(addr, os.Getenv("NODEDB_METRICS"))
 		if err != nil {
@@ -63,10 +63,10 @@ func healthCommand() *cobra.Command {
 	return cmd
 }
 
-// healthEvery is how often --wait asks.
+// healthEvery is the polling interval of --wait.
 const healthEvery = 250 * time.Millisecond
 
-// askOneOf returns the answer of the first address where there is somebody.
+// askOneOf returns the response from the first address that is reachable.
 func askOneOf(ctx context.Context, addrs []string, path string, timeout time.Duration) (answer string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -79,8 +79,8 @@ func askOneOf(ctx context.Context, addrs []string, path string, timeout time.Dur
 	return answer, err
 }
 
-// healthAddrs returns where to ask: at the flag's address, or the setting's, or
-// at the defaults of all services.
+// healthAddrs returns the addresses to try: the flag's value, else the setting's value, else the
+// default addresses of all services.
 func healthAddrs(flag, setting string) ([]string, error) {
 	addr := flag
 	if addr == "" {
@@ -93,18 +93,18 @@ func healthAddrs(flag, setting string) ([]string, error) {
 	if err != nil {
 		return nil, &process.UsageError{Cause: fmt.Errorf("address %q: want host:port", addr)}
 	}
-	// An address to listen on, such as :7402 or [::]:7402, is this machine.
+	// A wildcard listen address, such as :7402 or [::]:7402, means this machine.
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
 	return []string{net.JoinHostPort(host, port)}, nil
 }
 
-// maxHealth is how much of an answer is shown, in bytes.
+// maxHealth is the maximum number of response bytes that are shown.
 const maxHealth = 16 << 10
 
-// askHealth returns the answer if it is a good one, and it as an error if it is
-// not.
+// askHealth returns the response body if the status is 200 OK. Otherwise it returns an error that
+// contains the body.
 func askHealth(ctx context.Context, url string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -117,7 +117,7 @@ func askHealth(ctx context.Context, url string) (string, error) {
 	if password != "" {
 		req.SetBasicAuth("nodedb", password)
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // no proxy: it is this machine
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // Bypass any proxy, because the process is usually local.
 	resp, err := client.Do(req)
 	if err != nil {
 		return "", fmt.Errorf("not healthy: %w", err)

@@ -19,13 +19,13 @@ import (
 )
 
 func logCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "log", Short: "Look at the log"}
+	cmd := &cobra.Command{Use: "log", Short: "Inspect the Raft logs in a data directory"}
 	check := &cobra.Command{
 		Use:   "check DIR",
-		Short: "Say what is in the log, and what is damaged",
-		Long: "Read every log in a data directory, and all else that a start needs, or the one log in DIR,\n" +
-			"without changing anything. The database must not be running. Exit code 3 if anything is\n" +
-			"damaged or missing.",
+		Short: "Check a data directory for corrupt or missing files",
+		Long: "Check every log in a data directory and all other files that startup needs. If DIR is a log\n" +
+			"directory, check only that log. The command changes nothing, and the server must not be running.\n" +
+			"The exit code is 3 if a file is corrupt or missing.",
 		Example: "  nodedb log check ./nodedb-data\n  nodedb log check ./nodedb-data/storage/log --json",
 		Args: usage(func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -35,18 +35,18 @@ func logCommand() *cobra.Command {
 		}),
 	}
 	var asJSON bool
-	check.Flags().BoolVar(&asJSON, "json", false, "print the reports as JSON, one a line")
+	check.Flags().BoolVar(&asJSON, "json", false, "print the reports as JSON, one per line")
 	check.RunE = func(cmd *cobra.Command, args []string) error { return checkLogs(cmd.OutOrStdout(), args[0], asJSON) }
 	cmd.AddCommand(check)
 	return cmd
 }
 
-// damaged is the error of a check that found damage.
+// damaged is the error of a check that found corruption.
 type damaged struct{ count int }
 
 func (d damaged) Error() string { return fmt.Sprintf("the data is damaged in %d places", d.count) }
 
-// ExitCode is the one for damaged data.
+// ExitCode returns the exit code for corrupt data.
 func (damaged) ExitCode() int { return process.ExitCorrupted }
 
 func checkLogs(w io.Writer, dir string, asJSON bool) error {
@@ -101,28 +101,28 @@ func checkLogs(w io.Writer, dir string, asJSON bool) error {
 	return nil
 }
 
-// onlyFiles refuses a directory with pipes, sockets or devices in it: who opens one waits
-// for somebody at its other end.
+// onlyFiles rejects a directory that contains pipes, sockets or devices, because opening one could
+// block forever.
 func onlyFiles(dir string) error {
 	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		info, err := os.Stat(path) // what a link leads to
+		info, err := os.Stat(path) // Stat follows symbolic links.
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return nil // the check says what is missing
+			return nil // The check itself reports missing files.
 		case err != nil:
 			return err
 		case !info.IsDir() && !info.Mode().IsRegular():
-			return dberr.New(dberr.DataCorrupted, "%s is no file (%v)", path, info.Mode())
+			return dberr.New(dberr.DataCorrupted, "%s is not a regular file (%v)", path, info.Mode())
 		}
 		return nil
 	})
 }
 
-// findLogs returns the directories of logs in a data directory, or dir itself if it is one.
-// There is none in a data directory that has lost them.
+// findLogs returns the log directories in a data directory, or dir itself if it is a log directory.
+// The result is empty for a data directory that has lost its logs.
 func findLogs(dir string) ([]string, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func findLogs(dir string) ([]string, error) {
 	return logs, nil
 }
 
-// globEscape makes a pattern that matches s alone.
+// globEscape returns a glob pattern that matches only s.
 func globEscape(s string) string {
 	out := make([]byte, 0, len(s))
 	for i := 0; i < len(s); i++ {
@@ -176,11 +176,11 @@ func printReport(w io.Writer, dir string, r *raftlog.Report) error {
 	}
 	switch {
 	case r.Clean:
-		p.line("  closed in order")
+		p.line("  closed cleanly")
 	case r.Torn != nil:
-		p.line("  ends with an unfinished write, as after a crash: %s at offset %d, %d bytes; the next start cuts it off", r.Torn.File, r.Torn.Offset, r.Torn.Bytes)
+		p.line("  ends with an unfinished write, as after a crash: %s at offset %d, %d bytes; the next start truncates it", r.Torn.File, r.Torn.Offset, r.Torn.Bytes)
 	default:
-		p.line("  was not closed in order, as after a crash; nothing is missing")
+		p.line("  was not closed cleanly, as after a crash; nothing is missing")
 	}
 	for _, d := range r.Damage {
 		p.line("  DAMAGED: %v", d)
@@ -191,7 +191,7 @@ func printReport(w io.Writer, dir string, r *raftlog.Report) error {
 	return p.err
 }
 
-// printer keeps the first error of writing.
+// printer writes lines and remembers the first write error.
 type printer struct {
 	w   io.Writer
 	err error

@@ -1,22 +1,22 @@
-// Command nodedb runs the database, and talks to it.
+// Command nodedb is the NodeDB server and its command-line tools.
 //
-//	nodedb start       all services in one process
-//	nodedb sql         a shell for statements
-//	nodedb password    the password that the first start made up
-//	nodedb backup      all data as it is at one moment, to a directory or a bucket
-//	nodedb restore     a backup into an empty cluster
-//	nodedb import      the keys of a running Redis
-//	nodedb bench       generated data, and how fast a server takes it
-//	nodedb cluster     what a cluster is doing, and how it is operated
-//	nodedb audit       whether the audit log is as it was written
-//	nodedb certs       certificates with which processes trust each other
-//	nodedb health      whether a process is ready
-//	nodedb log check   what is in the logs, and what is damaged or missing
-//	nodedb swim-sim    simulations of the failure detector
-//	nodedb version
+//	nodedb start      run all services in one process
+//	nodedb sql        run SQL statements, interactively or from a file
+//	nodedb password   print the password that the first start generated
+//	nodedb backup     write a point-in-time backup to a directory or a bucket
+//	nodedb restore    restore a backup into an empty cluster
+//	nodedb import     copy the keys of a running Redis server
+//	nodedb bench      write generated data and measure the rate
+//	nodedb cluster    inspect and operate a cluster
+//	nodedb audit      verify that the audit log is unmodified
+//	nodedb certs      create and show the cluster's certificates
+//	nodedb health     check whether a process is ready
+//	nodedb log check  check a data directory for corrupt or missing files
+//	nodedb swim-sim   simulate the failure detector
+//	nodedb version    print the version
 //
-// The services of a cluster run as nodedb membership-svc, storage-svc,
-// gateway-svc and frontend-svc.
+// To run the services as separate processes, use nodedb membership-svc, storage-svc, gateway-svc
+// and frontend-svc.
 package main
 
 import (
@@ -33,7 +33,7 @@ import (
 func main() {
 	err := adviseUsage(root().Execute())
 	var silent silentError
-	if errors.As(err, &silent) { // it has been reported already
+	if errors.As(err, &silent) { // The error has already been printed.
 		os.Exit(process.ExitCode(err))
 	}
 	process.Exit("nodedb", err)
@@ -42,8 +42,8 @@ func main() {
 // defaultDir is where `start` keeps its data, and where the other commands look.
 const defaultDir = "./nodedb-data"
 
-// dataDir is where commands look that do not start anything: NODEDB_DATA says it
-// to them too.
+// dataDir returns the default data directory for commands that do not start a server. Like the
+// server, they honor NODEDB_DATA.
 func dataDir() string {
 	if dir := os.Getenv("NODEDB_DATA"); dir != "" {
 		return dir
@@ -65,7 +65,7 @@ func root() *cobra.Command {
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &process.UsageError{Cause: err} })
 	cmd.SetVersionTemplate("{{.Version}}\n")
 	cmd.CompletionOptions.HiddenDefaultCmd = true
-	cmd.AddGroup(&cobra.Group{ID: "services", Title: "Processes of a cluster:"})
+	cmd.AddGroup(&cobra.Group{ID: "services", Title: "Cluster services:"})
 	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), importCommand(), benchCommand(), clusterCommand(), auditCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())
 	cmd.AddCommand(serviceCommands()...)
 	refuseStrangers(cmd)
@@ -73,8 +73,8 @@ func root() *cobra.Command {
 	return cmd
 }
 
-// refuseStrangers has commands that are only a name for others refuse words that are none
-// of these: cobra would show the help, and call it a success.
+// refuseStrangers makes commands that only group subcommands reject an unknown subcommand. By
+// default, cobra would print the help and exit successfully.
 func refuseStrangers(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		refuseStrangers(sub)
@@ -89,7 +89,7 @@ func refuseStrangers(cmd *cobra.Command) {
 			for _, c := range cmd.Commands() {
 				names = append(names, c.Name())
 			}
-			err := fmt.Errorf("%q is no command of %s", args[0], cmd.CommandPath())
+			err := fmt.Errorf("%q is not a subcommand of %s", args[0], cmd.CommandPath())
 			if near := config.Nearest(args[0], names); near != "" {
 				err = fmt.Errorf("%w (did you mean %q?)", err, near)
 			}
@@ -98,7 +98,7 @@ func refuseStrangers(cmd *cobra.Command) {
 	}
 }
 
-// silentError ends the process with the exit code of its cause and says nothing.
+// silentError ends the process with the exit code of its cause, without printing a message.
 type silentError struct{ cause error }
 
 func (e silentError) Error() string { return e.cause.Error() }
@@ -106,8 +106,7 @@ func (e silentError) Error() string { return e.cause.Error() }
 // Unwrap returns the cause.
 func (e silentError) Unwrap() error { return e.cause }
 
-// usage wraps a check of arguments, so that its error ends with the exit code of
-// usage errors.
+// usage wraps an argument validator, so that its errors exit with the code for usage errors.
 func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {

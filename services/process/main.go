@@ -29,8 +29,8 @@ import (
 type Settings struct {
 	File     string // configuration file
 	DataDir  string
-	Claim    bool     // a free directory within DataDir
-	Role     pki.Role // no setting; empty: all services
+	Claim    bool     // use a free subdirectory of DataDir
+	Role     pki.Role // has no flag; empty means all services
 	Node     string
 	Metrics  string
 	Scrape   string
@@ -43,12 +43,12 @@ type Settings struct {
 	Memory   config.Size
 	Check    time.Duration
 	Lease    time.Duration
-	// LeaderTimeout: see Options. Zero is the default.
+	// LeaderTimeout is described in Options. Zero selects the default.
 	LeaderTimeout time.Duration
-	// Cluster is nil for a process that is always alone.
+	// Cluster is nil for a process that is always standalone.
 	Cluster *Cluster
-	// Open has a process of all services be a node of a cluster; without it Cluster does
-	// not count. Who is told whom to join is open.
+	// Open makes a process that runs all services a cluster node. Otherwise Cluster is ignored,
+	// unless it has Join addresses.
 	Open bool
 }
 
@@ -69,28 +69,28 @@ func (c *Settings) Configure(set *config.Set) {
 	c.LeaderTimeout = cmp.Or(c.LeaderTimeout, rpcclient.DefaultLeaderTimeout)
 	set.StartGroup("Process")
 	set.String(&c.File, "config", "YAML file with settings")
-	set.String(&c.DataDir, "data", "data directory; one process at a time")
-	set.Bool(&c.Claim, "data-claim", "take a free directory within --data, for processes that share a volume")
-	set.String(&c.Node, "node", "name of this process in the cluster (default: n1 for one that joins nobody, else made up)")
+	set.String(&c.DataDir, "data", "data directory; only one process can use it at a time")
+	set.Bool(&c.Claim, "data-claim", "use an unlocked subdirectory of --data, so that several processes can share a volume")
+	set.String(&c.Node, "node", "name of this process in the cluster (default: n1, or a generated name with --join)")
 	set.StartGroup("Monitoring and logging")
-	set.String(&c.Metrics, "metrics", "address of /livez, /startupz, /readyz, /metrics and /debug/pprof; empty: none")
-	set.String(&c.Scrape, "scrape", "address of the same without /debug/pprof, for Prometheus on other machines; empty: none")
+	set.String(&c.Metrics, "metrics", "HTTP listen address for /livez, /startupz, /readyz, /metrics and /debug/pprof; empty: disabled")
+	set.String(&c.Scrape, "scrape", "second HTTP listen address for health checks and /metrics, without /debug/pprof, for Prometheus on other machines; empty: disabled")
 	var from, passwordFile string
-	set.String(&from, "scrape-from", "networks that get health and metrics without a password, separated by commas; local: those of this machine")
-	set.String(&passwordFile, "scrape-password-file", "file with the password for which any machine gets health, metrics and profiles")
+	set.String(&from, "scrape-from", "comma-separated networks that may read health checks and metrics without a password; local: the networks of this machine")
+	set.String(&passwordFile, "scrape-password-file", "file with a password that lets any machine read health checks, metrics and profiles")
 	set.Check(func() (err error) {
 		c.Gate, err = telemetry.ParseGate(list(from), passwordFile)
 		return err
 	})
-	set.String(&c.Control, "control", "address of the control interface, gRPC: health and startup; empty: none")
-	set.String(&c.Log.Level, "log-level", "what is logged: debug, info, warn, error")
-	set.String(&c.Log.Format, "log-format", "how it is logged: text, json")
+	set.String(&c.Control, "control", "listen address of the gRPC control interface, which reports health and startup progress; empty: disabled")
+	set.String(&c.Log.Level, "log-level", "minimum level of log messages: debug, info, warn or error")
+	set.String(&c.Log.Format, "log-format", "format of log messages: text or json")
 	set.StartGroup("Process")
-	set.Duration(&c.LameDuck, "lame-duck", "how long to go on serving after a stop was asked for, reported as not ready")
-	set.Duration(&c.Budget, "drain-budget", "time for each phase of shutdown")
-	set.Duration(&c.Leave, "leave-budget", "time for open transactions and for handing over to other processes, before the phases of shutdown")
-	set.Size(&c.Memory, "query-memory", "memory that all queries of the process may keep together; 0: a quarter of what there is")
-	set.Duration(&c.Check, "check-interval", "time between recovery checks")
+	set.Duration(&c.LameDuck, "lame-duck", "how long to keep serving after a shutdown request, while reporting not ready")
+	set.Duration(&c.Budget, "drain-budget", "time limit for each shutdown phase")
+	set.Duration(&c.Leave, "leave-budget", "time limit for finishing open transactions and handing work over to other processes, before the shutdown phases begin")
+	set.Size(&c.Memory, "query-memory", "total memory for all queries in this process; 0: a quarter of the available memory")
+	set.Duration(&c.Check, "check-interval", "interval between recovery checks")
 	set.Duration(&c.Lease, "privilege-lease", "how long a gateway or frontend keeps serving clients without contact to the metadata leader; 0: no limit")
 	set.Alias("rights-lease", "privilege-lease")
 	set.Check(func() error {
@@ -110,7 +110,7 @@ func (c *Settings) Configure(set *config.Set) {
 	if c.Cluster != nil {
 		set.StartGroup("Cluster")
 		if c.Role == "" {
-			set.Bool(&c.Open, "cluster", "let other processes join this one, which they reach at --advertise")
+			set.Bool(&c.Open, "cluster", "run as a cluster node that other processes can join at --advertise")
 		}
 		c.Cluster.configure(set)
 		if c.Role == "" {
@@ -119,13 +119,14 @@ func (c *Settings) Configure(set *config.Set) {
 	}
 	set.Check(func() error {
 		if c.LameDuck < 0 || c.Budget <= 0 {
-			return fmt.Errorf("lame-duck and drain-budget must not be negative, nor drain-budget zero")
+			return fmt.Errorf("lame-duck must not be negative, and drain-budget must be positive")
 		}
 		return nil
 	})
 }
 
-// open decides whether a process of all services is alone, or one of several.
+// open decides whether a process that runs all services is standalone or a cluster node, and
+// adjusts the settings accordingly.
 func (c *Settings) open() error {
 	joins := len(c.Cluster.Join) > 0
 	if !c.Open && !joins {
@@ -133,7 +134,7 @@ func (c *Settings) open() error {
 		return nil
 	}
 	if c.Cluster.Advertise == "" && !joins {
-		return errors.New("cluster: say under which name or address other processes reach this one: --advertise HOST")
+		return errors.New("cluster: pass the name or address at which other processes reach this one with --advertise HOST")
 	}
 	if c.Control == "" {
 		c.Control = fmt.Sprintf(":%d", controlPorts[pki.Membership])
@@ -237,13 +238,13 @@ func Command(spec Spec, services ...Service) *cobra.Command {
 	return cmd
 }
 
-// heapFloor is counted as heap from the start, and never touched, so that it takes
-// no memory: the collector runs when the heap has doubled, and a process that keeps
-// but a few megabytes would collect them many times a second.
+// heapFloor is the size of a ballast allocation. It counts as heap but is never touched, so it uses
+// no physical memory. The garbage collector runs whenever the heap has doubled, so without the
+// ballast a process with a few megabytes of live data would collect many times per second.
 const heapFloor = 32 << 20
 
-// run starts the services and stays until they have stopped. The first SIGINT or
-// SIGTERM, and the end of ctx, begin the shutdown; the second signal hurries it.
+// run starts the services and waits until they have stopped. The first SIGINT or SIGTERM, or the
+// end of ctx, begins a graceful shutdown. A second signal stops waiting for tasks.
 func run(ctx context.Context, opts Options, ready func(context.Context, *Process) error, services []Service) error {
 	if ctx == nil {
 		ctx = context.Background()
@@ -251,16 +252,16 @@ func run(ctx context.Context, opts Options, ready func(context.Context, *Process
 	if err := clock.Check(); err != nil {
 		return &UsageError{Cause: err}
 	}
-	// Rows, passwords and keys are nobody else's, whatever writes the file.
+	// Make every file private, regardless of which code creates it.
 	unix.Umask(0o077)
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	// In a container the collector works harder before the limit is reached, which may be
-	// changed meanwhile.
+	// In a container, make the garbage collector work harder as memory use nears the limit. The
+	// limit is refreshed because it can change at run time.
 	if _, err := memlimit.Set(
 		memlimit.WithProvider(memlimit.FromCgroup), memlimit.WithRatio(0.8), memlimit.WithRefreshInterval(running, limitEvery*fitEvery),
 	); err != nil {
-		opts.Logger.Debug("no limit of memory to keep to", "reason", err)
+		opts.Logger.Debug("no cgroup memory limit was found", "reason", err)
 	}
 	ballast := make([]byte, heapFloor)
 	defer runtime.KeepAlive(ballast)

@@ -24,8 +24,8 @@ type bucket struct {
 	name, prefix string
 }
 
-// openS3 takes bucket/prefix. Credentials come from AWS_ACCESS_KEY_ID,
-// AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN and nowhere else: no other place is asked.
+// openS3 opens the store at place, which has the form bucket/prefix. Credentials come only from
+// AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
 func openS3(place, endpoint string) (Store, error) {
 	name, prefix, _ := strings.Cut(place, "/")
 	if name == "" {
@@ -37,7 +37,7 @@ func openS3(place, endpoint string) (Store, error) {
 	endpoint = cmp.Or(endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
-		return nil, fmt.Errorf("endpoint %q is no URL such as https://s3.example.com", endpoint)
+		return nil, fmt.Errorf("endpoint %q is not a URL such as https://s3.example.com", endpoint)
 	}
 	c, err := minio.New(u.Host, &minio.Options{
 		Creds:  credentials.NewStaticV4(os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN")),
@@ -52,7 +52,7 @@ func openS3(place, endpoint string) (Store, error) {
 
 func (b *bucket) key(name string) string { return path.Join(b.prefix, name) }
 
-// explain returns fs.ErrNotExist for an object that is not there.
+// explain adds the object's URL to err, and converts a missing object to fs.ErrNotExist.
 func (b *bucket) explain(err error, name string) error {
 	switch {
 	case err == nil:

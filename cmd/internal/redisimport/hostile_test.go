@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// answering returns a connection to a server that says this, whatever it is asked.
+// answering returns a connection that delivers answer regardless of the commands sent.
 func answering(t *testing.T, answer string) *conn {
 	near, far := net.Pipe()
 	t.Cleanup(func() { near.Close() })
@@ -20,7 +20,7 @@ func answering(t *testing.T, answer string) *conn {
 func TestTheSourceChoosesNoKeyspace(t *testing.T) {
 	const info = "# Keyspace\r\ndbbilling.invoices:keys=1\r\n"
 	im := &importer{from: answering(t, fmt.Sprintf("$%d\r\n%s\r\n", len(info), info))}
-	if all, err := im.databases(); err == nil || !strings.Contains(err.Error(), "no number") {
+	if all, err := im.databases(); err == nil || !strings.Contains(err.Error(), "not a number") {
 		t.Errorf("got %q, %v", all, err)
 	}
 }
