@@ -15,8 +15,10 @@ import (
 const (
 	// maintenanceInterval is the time between two rounds that no write has asked for.
 	maintenanceInterval = time.Second
-	// maxSteps limits the steps of each kind per collection and round, so that collections take turns.
-	maxSteps = 8
+	// maxSteps and maxSealSteps limit the steps of each kind per collection and round, so that
+	// collections take turns. Merging gets more steps, because it rewrites each row several times.
+	maxSteps     = 64
+	maxSealSteps = 16
 	// maxBacklog is the size of a collection's unsealed batches in a shard at which ingestion is refused.
 	maxBacklog = 256 << 20
 )
@@ -136,7 +138,7 @@ func (c *collection) runRound(now time.Time) error {
 		return err
 	}
 	due := s.dueForSealing(unsealed, now)
-	for _, slice := range due[:min(len(due), maxSteps)] {
+	for _, slice := range due[:min(len(due), maxSealSteps)] {
 		if _, err := c.step(func(src store.Source) (*store.Change, error) { return src.Seal(ctx, slice) }); err != nil {
 			return err
 		}

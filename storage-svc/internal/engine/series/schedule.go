@@ -58,6 +58,7 @@ func totalBytes(unsealed []store.Backlog) (total int64) {
 }
 
 // dueForSealing takes note of the current batches, and returns the slices that are to be sealed now.
+// It lists a slice once for each step. A large backlog gets several steps, because every round reads all of it.
 func (s *schedule) dueForSealing(unsealed []store.Backlog, now time.Time) (due []uint32) {
 	crowded := totalBytes(unsealed) >= sealAllBytes
 	before := s.unsealed
@@ -75,7 +76,9 @@ func (s *schedule) dueForSealing(unsealed []store.Backlog, now time.Time) (due [
 		full := b.Bytes >= sealBytes || b.Batches >= sealBatches
 		large := b.Bytes >= sealBytes/8 || b.Batches >= sealBatches/8
 		if crowded || full || large && idle >= sealLargeAfter || idle >= sealIdleAfter || now.Sub(seen.firstWrite) >= sealAfter {
-			due = append(due, b.Slice)
+			for range max(1, b.Bytes/sealBytes, b.Batches/sealBatches) {
+				due = append(due, b.Slice)
+			}
 		}
 	}
 	return due
