@@ -73,7 +73,7 @@ func (c *Conn) reusable() bool { return !c.closed && c.ctx == nil && c.transacti
 func (c *Conn) begin(ctx context.Context, op protocol.Op) error {
 	switch {
 	case c.closed:
-		return connectionFailure(net.ErrClosed, c.undone())
+		return connectionFailure(net.ErrClosed, c.retryAfterNoEffect())
 	case c.ctx != nil:
 		return errBusy
 	case ctx.Err() != nil:
@@ -104,8 +104,8 @@ func (c *Conn) finish() {
 	c.ctx, c.unwatch = nil, nil
 }
 
-// undone returns the Retry value for a request that lost its connection and had no effect.
-func (c *Conn) undone() string {
+// retryAfterNoEffect returns the Retry value for a request that lost its connection and had no effect.
+func (c *Conn) retryAfterNoEffect() string {
 	if c.transaction != "" {
 		return protocol.RetryTransaction
 	}
@@ -114,7 +114,7 @@ func (c *Conn) undone() string {
 
 // fail closes a connection that failed during a request, and returns the error for the caller.
 func (c *Conn) fail(err error) error {
-	retry := c.undone()
+	retry := c.retryAfterNoEffect()
 	switch c.op {
 	case protocol.Query, protocol.Execute, protocol.Commit: // Any SQL text may commit.
 		retry = protocol.RetryUnknown

@@ -76,9 +76,9 @@ func (c *Conn) login(ctx context.Context) error {
 			return errors.New("nodedb: Config.Key is not a valid API key")
 		}
 		req.User = "key." + rest[:end]
-		return c.prove(ctx, req, cfg.Key)
+		return c.authenticateSCRAM(ctx, req, cfg.Key)
 	case cfg.JWT == "" && (cfg.Password != "" || !certified):
-		return c.prove(ctx, req, cfg.Password)
+		return c.authenticateSCRAM(ctx, req, cfg.Password)
 	}
 	req.Password = cfg.JWT
 	err := c.call(ctx, protocol.Hello, req)
@@ -86,9 +86,9 @@ func (c *Conn) login(ctx context.Context) error {
 	return err
 }
 
-// prove performs SCRAM authentication, in which the client and the server each prove that they know
+// authenticateSCRAM performs SCRAM authentication, in which the client and the server each prove that they know
 // the password.
-func (c *Conn) prove(ctx context.Context, req protocol.Request, password string) error {
+func (c *Conn) authenticateSCRAM(ctx context.Context, req protocol.Request, password string) error {
 	// PostgreSQL's SASLprep maps U+200B to a space instead of removing it.
 	prover, err := scram.SHA256.NewClient("", strings.ReplaceAll(password, "\u200b", " "), "")
 	if err != nil { // A password that SASLprep rejects is used unchanged.

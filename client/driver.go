@@ -56,8 +56,8 @@ var _ interface {
 	driver.Validator
 } = sqlConn{}
 
-// bad wraps err in driver.ErrBadConn if database/sql may safely retry on another connection.
-func (s sqlConn) bad(err error) error {
+// wrapBadConn wraps err in driver.ErrBadConn if database/sql may safely retry on another connection.
+func (s sqlConn) wrapBadConn(err error) error {
 	if s.c.closed && SafeToRetry(err) {
 		return fmt.Errorf("%w: %w", driver.ErrBadConn, err)
 	}
@@ -65,7 +65,7 @@ func (s sqlConn) bad(err error) error {
 }
 
 func (s sqlConn) Close() error                   { return s.c.Close() }
-func (s sqlConn) Ping(ctx context.Context) error { return s.bad(s.c.Ping(ctx)) }
+func (s sqlConn) Ping(ctx context.Context) error { return s.wrapBadConn(s.c.Ping(ctx)) }
 
 func (s sqlConn) IsValid() bool {
 	s.c.idleSince = time.Now()
@@ -104,7 +104,7 @@ func (s sqlConn) PrepareContext(ctx context.Context, text string) (driver.Stmt, 
 	}
 	st, err := s.c.prepare(ctx, text)
 	if err != nil {
-		return nil, s.bad(err)
+		return nil, s.wrapBadConn(err)
 	}
 	return sqlStmt{conn: s, text: text, params: st.params, run: s.c.streamPrepared}, nil
 }
@@ -122,7 +122,7 @@ func (s sqlConn) BeginTx(ctx context.Context, o driver.TxOptions) (driver.Tx, er
 	default:
 		options.Isolation = strings.ToLower(level.String())
 	}
-	return sqlTx{ctx, s.c}, s.bad(s.c.Begin(ctx, options))
+	return sqlTx{ctx, s.c}, s.wrapBadConn(s.c.Begin(ctx, options))
 }
 
 type sqlTx struct {

@@ -30,7 +30,7 @@ func (s sqlStmt) stream(ctx context.Context, named []driver.NamedValue) (*Rows, 
 		args[i] = named[i].Value
 	}
 	rows, err := s.run(ctx, s.text, args...)
-	return rows, s.conn.bad(err)
+	return rows, s.conn.wrapBadConn(err)
 }
 
 func (s sqlStmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {

@@ -29,9 +29,9 @@ func SafeToRetry(err error) bool {
 	return ok && e.Retry == protocol.RetryRequest
 }
 
-// restarts reports whether a transaction that failed with err was rolled back and should be
+// shouldRetryTransaction reports whether a transaction that failed with err was rolled back and should be
 // retried. It returns false after a cancellation or a NOWAIT failure.
-func restarts(err error) bool {
+func shouldRetryTransaction(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	if !ok || e.Retry != protocol.RetryTransaction {
 		return false

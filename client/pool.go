@@ -17,8 +17,8 @@ const trustedFor = time.Second
 // connection, so use a Conn for session state (SET, LISTEN) and Transact for transactions.
 type Pool struct {
 	requests
-	cfg    Config
-	places chan struct{} // holds one token for each connection in use
+	cfg   Config
+	slots chan struct{} // holds one token for each connection in use
 
 	mu     sync.Mutex
 	idle   []*Conn // the most recently used connection is last
@@ -36,7 +36,7 @@ func Open(url string) (*Pool, error) {
 
 // NewPool returns a pool that opens connections on demand.
 func NewPool(cfg Config) *Pool {
-	p := &Pool{cfg: cfg, places: make(chan struct{}, cmp.Or(max(cfg.MaxConns, 0), 16))}
+	p := &Pool{cfg: cfg, slots: make(chan struct{}, cmp.Or(max(cfg.MaxConns, 0), 16))}
 	p.on = func(ctx context.Context, f func(*Conn) error) error { return p.retry(ctx, SafeToRetry, f) }
 	return p
 }
@@ -55,16 +55,16 @@ func (p *Pool) Close() {
 // remain in effect on that connection.
 func (p *Pool) With(ctx context.Context, f func(*Conn) error) error {
 	select {
-	case p.places <- struct{}{}:
-		defer func() { <-p.places }()
+	case p.slots <- struct{}{}:
+		defer func() { <-p.slots }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	c, err := p.take(ctx)
+	c, err := p.acquire(ctx)
 	if err != nil {
 		return err
 	}
-	defer p.giveBack(c)
+	defer p.release(c)
 	if err = f(c); err == nil && c.transaction != "" {
 		return errors.New("nodedb: a transaction was left open, and is rolled back: use Transact")
 	}
@@ -94,7 +94,7 @@ func (p *Pool) retry(ctx context.Context, again func(error) bool, f func(*Conn) 
 	}
 }
 
-func (p *Pool) take(ctx context.Context) (*Conn, error) {
+func (p *Pool) acquire(ctx context.Context) (*Conn, error) {
 	for ctx.Err() == nil {
 		switch c, err := p.pop(); {
 		case err != nil:
@@ -132,7 +132,7 @@ func (p *Pool) pop() (c *Conn, err error) {
 	return c, nil
 }
 
-func (p *Pool) giveBack(c *Conn) {
+func (p *Pool) release(c *Conn) {
 	c.idleSince = time.Now()
 	p.mu.Lock()
 	keep := c.reusable() && !p.closed

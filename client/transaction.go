@@ -34,7 +34,9 @@ func (c *Conn) Rollback(ctx context.Context) error {
 // transaction itself. After a serialization failure, a deadlock or the loss of a server, Transact
 // runs f again if it is certain that nothing was committed.
 func (p *Pool) Transact(ctx context.Context, o TxOptions, f func(*Conn) error) error {
-	again := func(err error) bool { return !errors.Is(err, errEnded) && (SafeToRetry(err) || restarts(err)) }
+	again := func(err error) bool {
+		return !errors.Is(err, errEnded) && (SafeToRetry(err) || shouldRetryTransaction(err))
+	}
 	return p.retry(ctx, again, func(c *Conn) error {
 		if err := c.Begin(ctx, o); err != nil {
 			return err
