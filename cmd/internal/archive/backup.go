@@ -29,7 +29,7 @@ type Progress struct {
 const saveEvery = 5 * time.Second
 
 // checkpointTimeout limits the time for saving a last checkpoint after an interruption.
-const lastWords = 5 * time.Second
+const checkpointTimeout = 5 * time.Second
 
 // identity names the cluster setting that distinguishes clusters. The first backup generates its
 // value. It prevents one cluster from resuming a backup that another cluster started.
@@ -70,14 +70,14 @@ func (b *saver) run(ctx context.Context) (_ *Manifest, err error) {
 				return nil, err
 			}
 		}
-		release := b.hold(ctx)
-		err := b.tables(ctx)
+		release := b.pinTimestamp(ctx)
+		err := b.backUpTables(ctx)
 		release()
 		if err == nil {
 			break
 		}
-		if !gone(err) {
-			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords)
+		if !isSnapshotGone(err) {
+			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkpointTimeout)
 			defer cancel()
 			return nil, errors.Join(err, b.save(last))
 		}
@@ -86,7 +86,7 @@ func (b *saver) run(ctx context.Context) (_ *Manifest, err error) {
 		}
 		b.m = nil
 	}
-	if err := b.advance(ctx); err != nil {
+	if err := b.advanceSequences(ctx); err != nil {
 		return nil, err
 	}
 	for _, t := range b.m.Tables {
@@ -132,9 +132,9 @@ func (b *saver) resume(ctx context.Context) error {
 // holdEvery is how often the backup tells the cluster that its timestamp is still in use.
 const holdEvery = 10 * time.Second
 
-// hold prevents garbage collection of the row versions at the backup's timestamp, however slow the
+// pinTimestamp prevents garbage collection of the row versions at the backup's timestamp, however slow the
 // store is, until release is called.
-func (b *saver) hold(ctx context.Context) (release func()) {
+func (b *saver) pinTimestamp(ctx context.Context) (release func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	s, done := b.server.Another(), make(chan struct{})
 	at := backup.Part{Time: b.m.Time}
@@ -143,7 +143,7 @@ func (b *saver) hold(ctx context.Context) (release func()) {
 		defer s.Close()
 		for ctx.Err() == nil {
 			// The error is ignored because reading the rows reports the same problem.
-			_ = s.ask(ctx, "BACKUP ROWS", encode(&at), nil, nil)
+			_ = s.runWithRetry(ctx, "BACKUP ROWS", encode(&at), nil, nil)
 			select {
 			case <-time.After(holdEvery):
 			case <-ctx.Done():
@@ -157,9 +157,9 @@ func (b *saver) hold(ctx context.Context) (release func()) {
 // before it finishes.
 const attempts = 5
 
-// gone reports whether err means that the rows at the backup's timestamp can no longer be read,
+// isSnapshotGone reports whether err means that the rows at the backup's timestamp can no longer be read,
 // because a table was altered or the timestamp is too old.
-func gone(err error) bool {
+func isSnapshotGone(err error) bool {
 	code := codeOf(err)
 	return code == dberr.SnapshotTooOld.SQLState() || code == dberr.ObjectNotInPrerequisiteState.SQLState()
 }
@@ -179,7 +179,7 @@ func (b *saver) begin(ctx context.Context) error {
 			b.m.Sequences = append(b.m.Sequences, o)
 		case o.Collection != nil:
 			b.m.Tables = append(b.m.Tables, &Table{Collection: o.Collection, Done: o.Collection.IsView()})
-		case underWay(o):
+		case isRestoreMarker(o):
 			return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster holds a partially restored backup").
 				WithHint("Run `nodedb restore` again to finish the restore first.")
 		case o.Setting != nil && o.Setting.Name == backup.RestoreSetting:
@@ -192,7 +192,7 @@ func (b *saver) begin(ctx context.Context) error {
 	if b.m.Cluster == "" {
 		b.m.Cluster = rand.Text()
 		name := &catalog.PutSetting{Name: identity, Value: b.m.Cluster}
-		if err := b.server.make(ctx, backup.Object{Setting: name}); err != nil {
+		if err := b.server.createObjects(ctx, backup.Object{Setting: name}); err != nil {
 			return err
 		}
 	}
@@ -204,23 +204,23 @@ func (b *saver) save(ctx context.Context) error {
 	return b.m.save(ctx, b.store, unfinished)
 }
 
-// tables backs up the tables that are not complete yet.
-func (b *saver) tables(ctx context.Context) error {
+// backUpTables backs up the tables that are not complete yet.
+func (b *saver) backUpTables(ctx context.Context) error {
 	for _, t := range b.m.Tables {
 		if t.Done {
 			continue
 		}
-		if err := b.table(ctx, t); err != nil {
+		if err := b.backUpTable(ctx, t); err != nil {
 			return fmt.Errorf("back up table %s: %w", t.Collection.Name, err)
 		}
 	}
 	return nil
 }
 
-// advance moves the backed-up sequences forward to their current values if the backup includes
+// advanceSequences moves the backed-up sequences forward to their current values if the backup includes
 // unversioned collections. Those collections may contain keys that were allocated after the
 // backup's timestamp.
-func (b *saver) advance(ctx context.Context) error {
+func (b *saver) advanceSequences(ctx context.Context) error {
 	if !slices.ContainsFunc(b.m.Tables, func(t *Table) bool { return t.Collection.Engine.Lacks(catalog.Versions) }) {
 		return nil
 	}
@@ -243,12 +243,12 @@ func (b *saver) advance(ctx context.Context) error {
 	return nil
 }
 
-func (b *saver) table(ctx context.Context, t *Table) error {
+func (b *saver) backUpTable(ctx context.Context, t *Table) error {
 	c := cutter{average: b.average}
 	b.now.Table = t.Collection.Name
 	var open []Chunk // chunks that end within a key, where a backup cannot resume
 	end := func(key []byte, within bool) error {
-		k, written, err := c.take(ctx, b.store, b.z)
+		k, written, err := c.storeChunk(ctx, b.store, b.z)
 		if err != nil {
 			return err
 		}

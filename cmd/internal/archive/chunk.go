@@ -48,10 +48,10 @@ func (c *cutter) add(key, row []byte) bool {
 	return key != nil && xxhash.Sum64(key) < math.MaxUint64/uint64(c.average)*uint64(min(len(row)+1, c.average))
 }
 
-// take stores the chunk unless the store already has it, and returns the chunk and the number of
+// storeChunk stores the chunk unless the store already has it, and returns the chunk and the number of
 // bytes written. An existing file of a different length was truncated or written by a different
 // compressor, so it is written again.
-func (c *cutter) take(ctx context.Context, s Store, z *zstd.Encoder) (Chunk, int64, error) {
+func (c *cutter) storeChunk(ctx context.Context, s Store, z *zstd.Encoder) (Chunk, int64, error) {
 	sum := sha256.Sum256(c.buf)
 	k := Chunk{Hash: hex.EncodeToString(sum[:]), Rows: c.rows, Bytes: int64(len(c.buf))}
 	defer func() { c.buf, c.rows = c.buf[:0], 0 }()

@@ -27,7 +27,7 @@ func TestObjectsThatNoClusterHas(t *testing.T) {
 		{"an expression that cannot be read", "XX001", backup.Object{Collection: spoilt}},
 		{"nothing", "22023", backup.Object{}},
 	} {
-		if err := s.make(t.Context(), c.o); codeOf(err) != c.code {
+		if err := s.createObjects(t.Context(), c.o); codeOf(err) != c.code {
 			t.Errorf("%s: got %v, want %s", c.name, err, c.code)
 		}
 	}

@@ -52,12 +52,12 @@ func (l *loader) run(ctx context.Context) error {
 	if err := l.begin(ctx); err != nil {
 		return err
 	}
-	if err := l.chunks(ctx); takenOver(err) {
+	if err := l.restoreChunks(ctx); takenOver(err) {
 		return err
 	} else if err != nil {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords)
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkpointTimeout)
 		defer cancel()
-		return errors.Join(err, l.make(last, l.server, l.mark()))
+		return errors.Join(err, l.createObjects(last, l.server, l.restoreMarker()))
 	}
 	if err := l.complete(ctx); err != nil {
 		return err
@@ -70,10 +70,10 @@ func (l *loader) run(ctx context.Context) error {
 			return err
 		}
 	}
-	err := l.make(ctx, l.server, append(end, backup.Object{Setting: &catalog.PutSetting{Name: backup.RestoreSetting}})...)
+	err := l.createObjects(ctx, l.server, append(end, backup.Object{Setting: &catalog.PutSetting{Name: backup.RestoreSetting}})...)
 	if takenOver(err) { // The statement may also have succeeded and its response been lost.
 		there, failed := l.server.catalog(ctx)
-		if failed == nil && !slices.ContainsFunc(there, underWay) {
+		if failed == nil && !slices.ContainsFunc(there, isRestoreMarker) {
 			return nil
 		}
 	}
@@ -99,20 +99,20 @@ func (m *Manifest) inheritance() (all []backup.Object) {
 	return all
 }
 
-// make creates catalog objects, unless another restore has taken over.
-func (l *loader) make(ctx context.Context, s *Server, objects ...backup.Object) error {
-	return s.make(ctx, append([]backup.Object{{Restorer: l.name}}, objects...)...)
+// createObjects creates catalog objects, unless another restore has taken over.
+func (l *loader) createObjects(ctx context.Context, s *Server, objects ...backup.Object) error {
+	return s.createObjects(ctx, append([]backup.Object{{Restorer: l.name}}, objects...)...)
 }
 
 func takenOver(err error) bool { return codeOf(err) == dberr.ObjectNotInPrerequisiteState.SQLState() }
 
-// underWay reports whether o is the marker of a restore in progress.
-func underWay(o backup.Object) bool {
+// isRestoreMarker reports whether o is the marker of a restore in progress.
+func isRestoreMarker(o backup.Object) bool {
 	return o.Setting != nil && o.Setting.Name == backup.RestoreSetting && o.Setting.Value != ""
 }
 
-// mark returns the restore marker, a cluster setting that records this restore's progress.
-func (l *loader) mark() backup.Object {
+// restoreMarker returns the restore marker, a cluster setting that records this restore's progress.
+func (l *loader) restoreMarker() backup.Object {
 	return backup.Object{Setting: &catalog.PutSetting{
 		Name: backup.RestoreSetting, Value: l.m.Name() + " " + strconv.Itoa(l.first) + " " + l.name,
 	}}
@@ -132,7 +132,7 @@ func (l *loader) begin(ctx context.Context) error {
 		case o.Time != 0 && o.Time <= l.m.Time:
 			return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster's clock is earlier than the backup's timestamp: it reads %s", tso.Time(o.Time).Format(time.RFC3339)).
 				WithHint("Correct the clocks of the cluster's machines.")
-		case underWay(o):
+		case isRestoreMarker(o):
 			if _, err := fmt.Sscan(o.Setting.Value, &name, &l.first); err != nil {
 				return fmt.Errorf("cluster setting %s: %w", o.Setting.Name, err)
 			}
@@ -155,7 +155,7 @@ func (l *loader) begin(ctx context.Context) error {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the cluster has %d tables and sequences, but a restore needs an empty cluster", len(tables)).
 			WithHint("Start a new cluster, or drop them.")
 	}
-	if err := l.server.make(ctx, l.mark()); err != nil {
+	if err := l.server.createObjects(ctx, l.restoreMarker()); err != nil {
 		return err
 	}
 	for _, kind := range []string{catalog.Schemas.Name(), catalog.Types.Name()} { // Collections depend on these.
@@ -163,12 +163,12 @@ func (l *loader) begin(ctx context.Context) error {
 			if o.Record == nil || o.Record.Kind != kind {
 				continue
 			}
-			if err := l.make(ctx, l.server, o); err != nil {
+			if err := l.createObjects(ctx, l.server, o); err != nil {
 				return err
 			}
 		}
 	}
-	return l.collections(ctx)
+	return l.createCollections(ctx)
 }
 
 // completed reports whether c has any of the constraints that are added only after all its rows are
@@ -177,9 +177,9 @@ func completed(c *catalog.Collection) bool {
 	return c.Referenced || len(c.ForeignKeys) > 0 || slices.ContainsFunc(c.Indexes, func(i catalog.Index) bool { return i.Unique })
 }
 
-// collections creates the missing collections. It sends one statement for each, because the size of
+// createCollections creates the missing collections. It sends one statement for each, because the size of
 // a statement is limited.
-func (l *loader) collections(ctx context.Context) error {
+func (l *loader) createCollections(ctx context.Context) error {
 	l.names = map[catalog.ID]backup.Name{}
 	create := func(o backup.Object) error {
 		l.report(Progress{Table: o.Collection.Name})
@@ -248,7 +248,7 @@ func (l *loader) collection(ctx context.Context, o backup.Object) error {
 	if err := l.withNames(&o); err != nil {
 		return err
 	}
-	return l.make(ctx, l.server, o)
+	return l.createObjects(ctx, l.server, o)
 }
 
 // withNames gives an object the names of the restored collections that it refers to.
@@ -271,7 +271,7 @@ func (l *loader) withNames(o *backup.Object) error {
 
 // complete adds unique indexes and foreign keys to the tables, after all rows are restored.
 func (l *loader) complete(ctx context.Context) error {
-	if err := l.make(ctx, l.server, l.mark()); err != nil { // A resumed restore must not write rows again.
+	if err := l.createObjects(ctx, l.server, l.restoreMarker()); err != nil { // A resumed restore must not write rows again.
 		return err
 	}
 	for _, references := range []bool{false, true} { // Foreign keys come last because they may need unique indexes.
@@ -292,8 +292,8 @@ func (l *loader) complete(ctx context.Context) error {
 	return nil
 }
 
-// chunks restores the remaining chunks, several at a time.
-func (l *loader) chunks(ctx context.Context) error {
+// restoreChunks restores the remaining chunks, several at a time.
+func (l *loader) restoreChunks(ctx context.Context) error {
 	z, err := unpacker()
 	if err != nil {
 		return err
@@ -323,7 +323,7 @@ func (l *loader) chunks(ctx context.Context) error {
 			if l.whole[backup.NameOf(t.Collection)] {
 				l.add(t, &t.Chunks[i])
 				l.mu.Lock()
-				l.there(at)
+				l.markRestored(at)
 				l.mu.Unlock()
 				continue
 			}
@@ -335,7 +335,7 @@ func (l *loader) chunks(ctx context.Context) error {
 			}
 			g.Go(func() error {
 				defer func() { mine <- s }()
-				if err := l.chunk(ctx, z, s, t, &t.Chunks[i]); err != nil {
+				if err := l.restoreChunk(ctx, z, s, t, &t.Chunks[i]); err != nil {
 					return fmt.Errorf("restore table %s: %w", t.Collection.Name, err)
 				}
 				l.add(t, &t.Chunks[i])
@@ -350,8 +350,8 @@ func (l *loader) chunks(ctx context.Context) error {
 	return err
 }
 
-// chunk writes the rows of a chunk in batches.
-func (l *loader) chunk(ctx context.Context, z *zstd.Decoder, s *Server, t *Table, k *Chunk) error {
+// restoreChunk writes the rows of a chunk in batches.
+func (l *loader) restoreChunk(ctx context.Context, z *zstd.Decoder, s *Server, t *Table, k *Chunk) error {
 	rows, err := k.read(ctx, l.store, z)
 	if err != nil {
 		return err
@@ -384,8 +384,8 @@ func (l *loader) add(t *Table, k *Chunk) {
 	l.report(l.now)
 }
 
-// there records in memory that a chunk is restored. The caller must hold mu.
-func (l *loader) there(at int) {
+// markRestored records in memory that a chunk is restored. The caller must hold mu.
+func (l *loader) markRestored(at int) {
 	for l.done[at] = true; l.done[l.first]; l.first++ {
 		delete(l.done, l.first)
 	}
@@ -395,10 +395,10 @@ func (l *loader) there(at int) {
 func (l *loader) finished(ctx context.Context, s *Server, at int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.there(at)
+	l.markRestored(at)
 	if time.Since(l.saved) < l.every {
 		return nil
 	}
 	l.saved = time.Now()
-	return l.make(ctx, s, l.mark())
+	return l.createObjects(ctx, s, l.restoreMarker())
 }

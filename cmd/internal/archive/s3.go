@@ -52,8 +52,8 @@ func openS3(place, endpoint string) (Store, error) {
 
 func (b *bucket) key(name string) string { return path.Join(b.prefix, name) }
 
-// explain adds the object's URL to err, and converts a missing object to fs.ErrNotExist.
-func (b *bucket) explain(err error, name string) error {
+// wrapError adds the object's URL to err, and converts a missing object to fs.ErrNotExist.
+func (b *bucket) wrapError(err error, name string) error {
 	switch {
 	case err == nil:
 		return nil
@@ -66,16 +66,16 @@ func (b *bucket) explain(err error, name string) error {
 func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 	o, err := b.client.GetObject(ctx, b.name, b.key(name), minio.GetObjectOptions{})
 	if err != nil {
-		return nil, b.explain(err, name)
+		return nil, b.wrapError(err, name)
 	}
 	defer o.Close()
 	content, err := io.ReadAll(o)
-	return content, b.explain(err, name)
+	return content, b.wrapError(err, name)
 }
 
 func (b *bucket) Size(ctx context.Context, name string) (int64, error) {
 	o, err := b.client.StatObject(ctx, b.name, b.key(name), minio.StatObjectOptions{})
-	if err = b.explain(err, name); errors.Is(err, fs.ErrNotExist) {
+	if err = b.wrapError(err, name); errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
 	return o.Size, err
@@ -84,11 +84,11 @@ func (b *bucket) Size(ctx context.Context, name string) (int64, error) {
 func (b *bucket) Put(ctx context.Context, name string, content []byte) error {
 	_, err := b.client.PutObject(ctx, b.name, b.key(name), bytes.NewReader(content), int64(len(content)),
 		minio.PutObjectOptions{ContentType: "application/octet-stream", DisableMultipart: true})
-	return b.explain(err, name)
+	return b.wrapError(err, name)
 }
 
 func (b *bucket) Remove(ctx context.Context, name string) error {
-	return b.explain(b.client.RemoveObject(ctx, b.name, b.key(name), minio.RemoveObjectOptions{}), name)
+	return b.wrapError(b.client.RemoveObject(ctx, b.name, b.key(name), minio.RemoveObjectOptions{}), name)
 }
 
 func (b *bucket) List(ctx context.Context, dir string) ([]string, error) {
@@ -97,7 +97,7 @@ func (b *bucket) List(ctx context.Context, dir string) ([]string, error) {
 	var names []string
 	for o := range b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.key(dir) + "/"}) {
 		if o.Err != nil {
-			return nil, b.explain(o.Err, dir)
+			return nil, b.wrapError(o.Err, dir)
 		}
 		if !strings.HasSuffix(o.Key, "/") { // A trailing slash marks a folder.
 			names = append(names, path.Base(o.Key))

@@ -24,7 +24,7 @@ type Server struct {
 }
 
 // retryTimeout is how long a statement is retried without making progress.
-const patience = time.Minute
+const retryTimeout = time.Minute
 
 // Connect connects over the PostgreSQL protocol. The dsn is a URL or a keyword/value string.
 func Connect(ctx context.Context, dsn string) (*Server, error) {
@@ -54,21 +54,21 @@ func (s *Server) Close() {
 	}
 }
 
-// ask runs a statement and passes each result row to row. It retries until the statement succeeds
+// runWithRetry runs a statement and passes each result row to row. It retries until the statement succeeds
 // or fails permanently. It calls args before each attempt. If moved is not nil, it reports whether
 // there was progress since its last call, which restarts the retry timeout.
-func (s *Server) ask(ctx context.Context, sql string, args func() ([][]byte, error), moved func() bool, row func([][]byte) error) error {
+func (s *Server) runWithRetry(ctx context.Context, sql string, args func() ([][]byte, error), moved func() bool, row func([][]byte) error) error {
 	last := time.Now()
 	for attempt := 0; ; attempt++ {
 		params, err := args()
 		if err != nil {
 			return err
 		}
-		err = s.once(ctx, sql, params, row)
+		err = s.runOnce(ctx, sql, params, row)
 		if moved != nil && moved() {
 			last, attempt = time.Now(), 0
 		}
-		if err == nil || ctx.Err() != nil || !passing(err) || time.Since(last) > patience {
+		if err == nil || ctx.Err() != nil || !isTransient(err) || time.Since(last) > retryTimeout {
 			return err
 		}
 		if !backoff.Sleep(ctx, backoff.Delay(attempt, 50*time.Millisecond, 2*time.Second)) {
@@ -77,7 +77,7 @@ func (s *Server) ask(ctx context.Context, sql string, args func() ([][]byte, err
 	}
 }
 
-func (s *Server) once(ctx context.Context, sql string, params [][]byte, row func([][]byte) error) (err error) {
+func (s *Server) runOnce(ctx context.Context, sql string, params [][]byte, row func([][]byte) error) (err error) {
 	if s.conn == nil || s.conn.IsClosed() {
 		if s.conn, err = pgconn.ConnectConfig(ctx, s.config); err != nil {
 			return err
@@ -91,23 +91,23 @@ func (s *Server) once(ctx context.Context, sql string, params [][]byte, row func
 	for r.NextRow() {
 		if err = row(r.Values()); err != nil {
 			s.conn.Close(ctx) // Closing avoids reading the remaining rows.
-			return final{err}
+			return permanentError{err}
 		}
 	}
 	_, err = r.Close()
 	return err
 }
 
-// final wraps a client-side error, which retrying cannot fix.
-type final struct{ error }
+// permanentError wraps a client-side error, which retrying cannot fix.
+type permanentError struct{ error }
 
-func (f final) Unwrap() error { return f.error }
+func (f permanentError) Unwrap() error { return f.error }
 
-// passing reports whether an error may be transient.
-func passing(err error) bool {
+// isTransient reports whether an error may be transient.
+func isTransient(err error) bool {
 	var server *pgconn.PgError
 	switch {
-	case errors.As(err, new(final)):
+	case errors.As(err, new(permanentError)):
 		return false
 	case !errors.As(err, &server):
 		return true // The connection broke or was refused.
@@ -139,7 +139,7 @@ func encode(v any, more ...[]byte) func() ([][]byte, error) {
 // were read.
 func (s *Server) catalog(ctx context.Context) (objects []backup.Object, err error) {
 	none := func() ([][]byte, error) { objects = nil; return nil, nil }
-	err = s.ask(ctx, "BACKUP CATALOG", none, nil, func(row [][]byte) error {
+	err = s.runWithRetry(ctx, "BACKUP CATALOG", none, nil, func(row [][]byte) error {
 		var o backup.Object
 		err := json.Unmarshal(row[0], &o)
 		if err == nil && o.Time != 0 {
@@ -157,7 +157,7 @@ func (s *Server) rows(ctx context.Context, p backup.Part, f func(key, row []byte
 		n, before := 0, 0
 		moved := func() bool { m := n > before; before = n; return m }
 		var pieces [][]byte // pieces of a keyspace key whose last piece has not arrived
-		err := s.ask(ctx, "BACKUP ROWS", func() ([][]byte, error) { pieces = nil; return encode(&p)() }, moved, func(r [][]byte) error {
+		err := s.runWithRetry(ctx, "BACKUP ROWS", func() ([][]byte, error) { pieces = nil; return encode(&p)() }, moved, func(r [][]byte) error {
 			if r[0] == nil {
 				pieces = append(pieces, bytes.Clone(r[1]))
 				return nil
@@ -177,12 +177,12 @@ func (s *Server) rows(ctx context.Context, p backup.Part, f func(key, row []byte
 	}
 }
 
-// make creates catalog objects from a backup.
-func (s *Server) make(ctx context.Context, objects ...backup.Object) error {
-	return s.ask(ctx, "RESTORE CATALOG", encode(objects), nil, nil)
+// createObjects creates catalog objects from a backup.
+func (s *Server) createObjects(ctx context.Context, objects ...backup.Object) error {
+	return s.runWithRetry(ctx, "RESTORE CATALOG", encode(objects), nil, nil)
 }
 
 // write restores rows, each of which is prefixed with its length.
 func (s *Server) write(ctx context.Context, to backup.Target, rows []byte) error {
-	return s.ask(ctx, "RESTORE ROWS", encode(to, rows), nil, nil)
+	return s.runWithRetry(ctx, "RESTORE ROWS", encode(to, rows), nil, nil)
 }
