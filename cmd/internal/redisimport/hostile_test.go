@@ -27,7 +27,7 @@ func TestTheSourceChoosesNoKeyspace(t *testing.T) {
 
 func TestAnEndlessReplyIsGivenUp(t *testing.T) {
 	c := answering(t, "*999999999999\r\n"+strings.Repeat(":1\r\n", 100))
-	c.room = 50 * replySize
+	c.replyBudget = 50 * replySize
 	if _, err := c.read(0); err != errEndless {
 		t.Errorf("got %v", err)
 	}

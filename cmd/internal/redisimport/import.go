@@ -106,7 +106,7 @@ func (im *importer) databases() (all []string, err error) {
 	if im.From.Database != "" {
 		return []string{im.From.Database}, nil
 	}
-	info, err := im.from.ask("INFO", "keyspace")
+	info, err := im.from.call("INFO", "keyspace")
 	if err != nil {
 		return nil, fmt.Errorf("ask %s for its databases: %w", im.From, err)
 	}
@@ -129,7 +129,7 @@ func (im *importer) databases() (all []string, err error) {
 
 func (im *importer) copyDatabase() error {
 	if im.database != "0" { // Database 0 is already selected, and some servers lack SELECT.
-		if _, err := im.from.ask("SELECT", im.database); err != nil {
+		if _, err := im.from.call("SELECT", im.database); err != nil {
 			return fmt.Errorf("select it at %s: %w", im.From, err)
 		}
 	}
@@ -137,11 +137,11 @@ func (im *importer) copyDatabase() error {
 	if to == "" {
 		to = im.database
 	}
-	if _, err := im.to.ask("SELECT", to); err != nil {
+	if _, err := im.to.call("SELECT", to); err != nil {
 		return fmt.Errorf("select database %s at %s: %w", to, im.To, err)
 	}
 	for cursor := "0"; ; {
-		page, err := im.from.ask("SCAN", cursor, "COUNT", strconv.Itoa(pageKeys))
+		page, err := im.from.call("SCAN", cursor, "COUNT", strconv.Itoa(pageKeys))
 		if err != nil {
 			return fmt.Errorf("list its keys: %w", err)
 		}
@@ -173,7 +173,7 @@ var (
 // type or a shard its leader.
 func (im *importer) copyPage(names []string) error {
 	for attempt := 1; len(names) > 0; attempt++ {
-		keys, err := im.survey(names)
+		keys, err := im.inspectKeys(names)
 		if err == nil {
 			err = im.copyKeys(keys)
 		}
@@ -207,8 +207,8 @@ func concernsAll(err error) bool {
 	return slices.Contains([]string{"NOAUTH", "NOPERM", "READONLY", "LOADING", "MOVED"}, code)
 }
 
-// survey reads the types and sizes of the named keys.
-func (im *importer) survey(names []string) ([]*key, error) {
+// inspectKeys reads the types and sizes of the named keys.
+func (im *importer) inspectKeys(names []string) ([]*key, error) {
 	var commands []command
 	for _, name := range names {
 		commands = append(commands, command{"TYPE", name}, command{"MEMORY", "USAGE", name})

@@ -33,7 +33,7 @@ func connect(t *testing.T, s Server) client {
 
 func (c client) do(args ...string) reply {
 	c.t.Helper()
-	r, err := c.ask(args...)
+	r, err := c.call(args...)
 	if err != nil {
 		c.t.Fatalf("%.50q: %v", args, err)
 	}

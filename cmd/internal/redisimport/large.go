@@ -38,7 +38,7 @@ func (k kind) elements(r reply) []string {
 }
 
 // stagingKey is the temporary key in which a large key is assembled.
-type draft struct {
+type stagingKey struct {
 	*importer
 	of   *key
 	name string
@@ -49,11 +49,11 @@ type draft struct {
 }
 
 // stagingTTL is the TTL of a staging key after its latest write, in milliseconds.
-const draftLife = "600000"
+const stagingTTL = "600000"
 
 // stagingKeyName returns a unique key name. If possible, the name hashes to the same shard as the
 // given key.
-func draftName(of string) string {
+func stagingKeyName(of string) string {
 	suffix := ":nodedb-import:" + rand.Text()
 	tag := of
 	if _, behind, ok := strings.Cut(of, "{"); ok && strings.IndexByte(behind, '}') > 0 {
@@ -66,7 +66,7 @@ func draftName(of string) string {
 }
 
 func (im *importer) copyLarge(k *key) (err error) {
-	d := &draft{importer: im, of: k, name: draftName(k.name)}
+	d := &stagingKey{importer: im, of: k, name: stagingKeyName(k.name)}
 	switch k.kind.add {
 	case "SET":
 		err = d.copyString()
@@ -89,12 +89,12 @@ func (im *importer) copyLarge(k *key) (err error) {
 }
 
 // count returns the number of elements to read at once.
-func (d *draft) count() int64 {
+func (d *stagingKey) count() int64 {
 	return max(1, min(pieceItems, pieceBytes*d.of.length/max(d.of.bytes, 1)))
 }
 
 // write queues commands. The first command that is sent creates the staging key.
-func (d *draft) write(commands ...command) error {
+func (d *stagingKey) write(commands ...command) error {
 	for _, args := range commands {
 		bytes := size(args) + 8*len(args)
 		if bytes+2*len(d.name)+128 > keyspace.MaxValue {
@@ -110,11 +110,11 @@ func (d *draft) write(commands ...command) error {
 	return nil
 }
 
-func (d *draft) flush() error {
+func (d *stagingKey) flush() error {
 	if len(d.queue) == 0 {
 		return nil
 	}
-	replies, err := d.send(slices.Concat([]command{{"MULTI"}, {"EXISTS", d.name}}, d.queue, []command{{"PEXPIRE", d.name, draftLife}, {"EXEC"}}))
+	replies, err := d.send(slices.Concat([]command{{"MULTI"}, {"EXISTS", d.name}}, d.queue, []command{{"PEXPIRE", d.name, stagingTTL}, {"EXEC"}}))
 	if err == nil {
 		err = firstError(replies)
 	}
@@ -127,11 +127,11 @@ func (d *draft) flush() error {
 }
 
 // finish gives the staging key the name and the TTL of the source key.
-func (d *draft) finish() error {
+func (d *stagingKey) finish() error {
 	if err := d.flush(); err != nil {
 		return err
 	}
-	ttl, err := d.from.ask("PTTL", d.of.name)
+	ttl, err := d.from.call("PTTL", d.of.name)
 	if err != nil {
 		return err
 	} else if ttl.n == noKey || !d.exists {
@@ -148,8 +148,8 @@ func (d *draft) finish() error {
 	return firstError(replies)
 }
 
-func (d *draft) copyString() error {
-	r, err := d.from.ask("GET", d.of.name)
+func (d *stagingKey) copyString() error {
+	r, err := d.from.call("GET", d.of.name)
 	if err != nil || r.kind == '_' {
 		return err
 	}
@@ -162,7 +162,7 @@ func (d *draft) copyString() error {
 }
 
 // add writes elements, split into commands of about pieceBytes each.
-func (d *draft) add(r reply) error {
+func (d *stagingKey) add(r reply) error {
 	args, bytes := command{d.of.kind.add, d.name}, 0
 	for element := range slices.Chunk(d.of.kind.elements(r), d.of.kind.width) {
 		if bytes += size(element); bytes > pieceBytes && len(args) > 2 {
@@ -181,9 +181,9 @@ func (d *draft) add(r reply) error {
 
 // copyList reads only up to the list's initial length, so that it terminates however fast the list
 // grows.
-func (d *draft) copyList() error {
+func (d *stagingKey) copyList() error {
 	for from := int64(0); from < d.of.length; from += d.count() {
-		r, err := d.from.ask("LRANGE", d.of.name, strconv.FormatInt(from, 10), strconv.FormatInt(from+d.count()-1, 10))
+		r, err := d.from.call("LRANGE", d.of.name, strconv.FormatInt(from, 10), strconv.FormatInt(from+d.count()-1, 10))
 		if err == nil {
 			err = d.add(r)
 		}
@@ -194,9 +194,9 @@ func (d *draft) copyList() error {
 	return nil
 }
 
-func (d *draft) copyByScan() error {
+func (d *stagingKey) copyByScan() error {
 	for cursor := "0"; ; {
-		r, err := d.from.ask(d.of.kind.scan, d.of.name, cursor, "COUNT", strconv.FormatInt(d.count(), 10))
+		r, err := d.from.call(d.of.kind.scan, d.of.name, cursor, "COUNT", strconv.FormatInt(d.count(), 10))
 		if err == nil {
 			err = d.add(r.at(1))
 		}

@@ -55,15 +55,15 @@ func ParseServer(address string, usualPort int) (Server, error) {
 }
 
 // ioTimeout limits the wait for a server that neither reads nor sends anything.
-const patience = 2 * time.Minute
+const ioTimeout = 2 * time.Minute
 
 // conn is a RESP2 connection.
 type conn struct {
-	server Server
-	socket net.Conn
-	in     *bufio.Reader
-	stop   func() bool
-	room   int64 // remaining byte budget for the current pipeline's replies
+	server      Server
+	socket      net.Conn
+	in          *bufio.Reader
+	stop        func() bool
+	replyBudget int64 // remaining byte budget for the current pipeline's replies
 }
 
 type command = []string
@@ -144,7 +144,7 @@ func dial(ctx context.Context, s Server) (*conn, error) {
 	} else if s.Password != "" {
 		hello = command{"AUTH", s.Password}
 	}
-	if _, err := c.ask(hello...); err != nil {
+	if _, err := c.call(hello...); err != nil {
 		c.close()
 		text := err.Error()
 		if s.Password != "" { // A server that does not know AUTH echoes its arguments.
@@ -160,8 +160,8 @@ func (c *conn) close() {
 	c.socket.Close()
 }
 
-// ask sends one command and returns its reply. An error reply is returned as a refusal.
-func (c *conn) ask(args ...string) (reply, error) {
+// call sends one command and returns its reply. An error reply is returned as a refusal.
+func (c *conn) call(args ...string) (reply, error) {
 	replies, err := c.pipeline([]command{args})
 	if err != nil {
 		return reply{}, err
@@ -179,17 +179,17 @@ func (c *conn) pipeline(commands []command) ([]reply, error) {
 			w.String(a)
 		}
 	}
-	c.socket.SetDeadline(time.Now().Add(patience))
+	c.socket.SetDeadline(time.Now().Add(ioTimeout))
 	written := make(chan error, 1)
 	go func() { // Write concurrently, because a server may stop reading until its replies are read.
 		_, err := c.socket.Write(w.Buf)
 		written <- err
 	}()
 	replies := make([]reply, len(commands))
-	c.room = maxReplies
+	c.replyBudget = maxReplies
 	var err error
 	for i := 0; i < len(replies) && err == nil; i++ {
-		c.socket.SetDeadline(time.Now().Add(patience))
+		c.socket.SetDeadline(time.Now().Add(ioTimeout))
 		replies[i], err = c.read(0)
 	}
 	if err != nil {
@@ -220,7 +220,7 @@ func (c *conn) read(depth int) (r reply, err error) {
 		return r, err
 	} else if len(line) < 3 || depth > 8 {
 		return r, errNotRESP
-	} else if c.room -= replySize + int64(len(line)); c.room < 0 {
+	} else if c.replyBudget -= replySize + int64(len(line)); c.replyBudget < 0 {
 		return r, errEndless
 	}
 	r = reply{kind: line[0], text: string(line[1 : len(line)-2])}
@@ -243,7 +243,7 @@ func (c *conn) read(depth int) (r reply, err error) {
 		r = reply{kind: '-', text: string(errTooLarge)}
 		_, err = io.CopyN(io.Discard, c.in, n+2)
 	default:
-		c.room -= n
+		c.replyBudget -= n
 		b := make([]byte, n+2)
 		_, err = io.ReadFull(c.in, b)
 		r.text = string(b[:n])

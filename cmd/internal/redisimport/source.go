@@ -42,7 +42,7 @@ func (e *PartialError) Error() string {
 // inspectSource fails if the source does not have current data. If the source has only a part of a
 // cluster's data, inspectSource describes that part.
 func (im *importer) inspectSource() (*PartialError, error) {
-	info, err := im.from.ask("INFO")
+	info, err := im.from.call("INFO")
 	if errors.As(err, new(refusal)) && im.From.Database != "" {
 		// A user who names the database does not otherwise need the privilege for INFO.
 		im.infoRefused = true
@@ -61,7 +61,7 @@ func (im *importer) inspectSource() (*PartialError, error) {
 	if fields["role"] == "slave" {
 		return nil, fmt.Errorf("%s is a replica in a Redis Cluster: import its master %s, and each other master", im.From, masterAddress(fields))
 	}
-	nodes, err := im.from.ask("CLUSTER", "NODES")
+	nodes, err := im.from.call("CLUSTER", "NODES")
 	if errors.As(err, new(refusal)) {
 		return &PartialError{Source: im.From, Slots: unknownSlots}, nil
 	} else if err != nil {

@@ -35,12 +35,12 @@ func (id entryID) next() entryID {
 
 // copyStream reads the consumer groups first, so that they cannot refer to an entry after the last
 // one copied.
-func (d *draft) copyStream() error {
+func (d *stagingKey) copyStream() error {
 	groups, pending, err := d.readGroups()
 	if err != nil {
 		return err
 	}
-	info, err := d.from.ask("XINFO", "STREAM", d.of.name)
+	info, err := d.from.call("XINFO", "STREAM", d.of.name)
 	if err != nil {
 		return err
 	}
@@ -61,8 +61,8 @@ func (d *draft) copyStream() error {
 
 // readGroups returns the commands that recreate the consumer groups, and the sorted IDs that are
 // pending in any group.
-func (d *draft) readGroups() (commands []command, pending []entryID, err error) {
-	groups, err := d.from.ask("XINFO", "GROUPS", d.of.name)
+func (d *stagingKey) readGroups() (commands []command, pending []entryID, err error) {
+	groups, err := d.from.call("XINFO", "GROUPS", d.of.name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -73,7 +73,7 @@ func (d *draft) readGroups() (commands []command, pending []entryID, err error) 
 			create = append(create, "ENTRIESREAD", read.text)
 		}
 		commands = append(commands, create)
-		consumers, err := d.from.ask("XINFO", "CONSUMERS", d.of.name, name)
+		consumers, err := d.from.call("XINFO", "CONSUMERS", d.of.name, name)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -81,7 +81,7 @@ func (d *draft) readGroups() (commands []command, pending []entryID, err error) 
 			commands = append(commands, command{"XGROUP", "CREATECONSUMER", d.name, name, c.field("name").text})
 		}
 		for from := (entryID{}); ; {
-			page, err := d.from.ask("XPENDING", d.of.name, name, from.String(), "+", strconv.Itoa(pieceItems))
+			page, err := d.from.call("XPENDING", d.of.name, name, from.String(), "+", strconv.Itoa(pieceItems))
 			if err != nil {
 				return nil, nil, err
 			}
@@ -103,7 +103,7 @@ func (d *draft) readGroups() (commands []command, pending []entryID, err error) 
 // copyEntries copies the entries up to last. XCLAIM works only on existing entries, so a
 // placeholder is added for each entry that is pending but deleted. copyEntries returns the commands
 // that remove the placeholders.
-func (d *draft) copyEntries(last string, pending []entryID) (removals []command, err error) {
+func (d *stagingKey) copyEntries(last string, pending []entryID) (removals []command, err error) {
 	copied := 0
 	standIn := func() error {
 		id := pending[0].String()
@@ -113,7 +113,7 @@ func (d *draft) copyEntries(last string, pending []entryID) (removals []command,
 		return d.write(command{"XADD", d.name, id, "", ""})
 	}
 	for from, more := (entryID{}), true; more; {
-		page, err := d.from.ask("XRANGE", d.of.name, from.String(), last, "COUNT", strconv.FormatInt(d.count(), 10))
+		page, err := d.from.call("XRANGE", d.of.name, from.String(), last, "COUNT", strconv.FormatInt(d.count(), 10))
 		for i := 0; i < len(page.items) && err == nil; i++ {
 			id := parseID(page.items[i].at(0).text)
 			for err == nil && len(pending) > 0 && pending[0].compare(id) < 0 {
