@@ -125,13 +125,13 @@ func (s *Shell) statement(ctx context.Context, sql string, in *bufio.Reader) err
 
 func (s *Shell) run(ctx context.Context, sql string, in *bufio.Reader) error {
 	switch {
-	case copyIn.MatchString(sql[lead(sql):]):
+	case copyIn.MatchString(sql[leadingBlankLen(sql):]):
 		tag, err := s.conn.CopyFrom(ctx, &copyReader{in: in}, sql)
 		if err == nil {
 			s.tag(tag.String())
 		}
 		return err
-	case copyOut.MatchString(sql[lead(sql):]):
+	case copyOut.MatchString(sql[leadingBlankLen(sql):]):
 		_, err := s.conn.CopyTo(ctx, s.out, sql)
 		return err
 	}

@@ -17,12 +17,12 @@ func (s *splitter) next() (string, bool) {
 	}
 	stmt := s.buf[:end]
 	s.buf = s.buf[end+1:]
-	return strings.TrimSpace(stmt[lead(stmt):]), true
+	return strings.TrimSpace(stmt[leadingBlankLen(stmt):]), true
 }
 
 // rest returns the unterminated text that remains at the end of the input.
 func (s *splitter) rest() string {
-	rest := s.buf[lead(s.buf):]
+	rest := s.buf[leadingBlankLen(s.buf):]
 	s.buf = ""
 	return strings.TrimSpace(rest)
 }
@@ -131,10 +131,10 @@ func skipComment(s string, i int) int {
 }
 
 // blank reports whether s holds nothing but space and comments.
-func blank(s string) bool { return lead(s) == len(s) }
+func blank(s string) bool { return leadingBlankLen(s) == len(s) }
 
-// lead returns the length of the whitespace and comments at the start of s.
-func lead(s string) int {
+// leadingBlankLen returns the length of the whitespace and comments at the start of s.
+func leadingBlankLen(s string) int {
 	for i := 0; i < len(s); {
 		switch {
 		case strings.HasPrefix(s[i:], "--"):
