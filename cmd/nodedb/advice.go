@@ -29,12 +29,12 @@ func (e *advised) Unwrap() error { return e.cause }
 
 // remoteError wraps an error that contains text from another process. Lines after the first are
 // indented, so that they cannot be mistaken for this program's own output.
-type foreign struct{ cause error }
+type remoteError struct{ cause error }
 
-func (e foreign) Error() string { return shell.Message(e.cause.Error()) }
+func (e remoteError) Error() string { return shell.Message(e.cause.Error()) }
 
 // Unwrap returns the cause.
-func (e foreign) Unwrap() error { return e.cause }
+func (e remoteError) Unwrap() error { return e.cause }
 
 // adviseStart adds advice to a startup error.
 func adviseStart(err error, dir string) error {
@@ -89,7 +89,7 @@ func lostIdentity(dir string) string {
 // adviseConnect adds advice to a connection error.
 func adviseConnect(err error, dir string) error {
 	var server *pgconn.PgError
-	err = foreign{err}
+	err = remoteError{err}
 	switch {
 	case !errors.As(err, &server):
 		return &advised{err, "Is it running? `nodedb start` starts it."}

@@ -60,7 +60,7 @@ func fetchAuditLog(ctx context.Context, from target) (log []*audit.Entry, err er
 	defer conn.Close(ctx)
 	res := conn.ExecParams(ctx, "SHOW AUDIT CHAIN", nil, nil, nil, nil).Read()
 	if res.Err != nil {
-		return nil, foreign{res.Err}
+		return nil, remoteError{res.Err}
 	}
 	for _, row := range res.Rows {
 		if len(row) != 5 {

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	whereBackups = "Backups are stored in a directory or in a bucket (s3://bucket/prefix). S3 credentials come from\n" +
+	locationHelp = "Backups are stored in a directory or in a bucket (s3://bucket/prefix). S3 credentials come from\n" +
 		"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Use --endpoint for a service other than Amazon S3.\n\n"
-	whomToAsk = "The command connects in the same way as `nodedb sql`. The user must be a superuser."
+	connectionHelp = "The command connects in the same way as `nodedb sql`. The user must be a superuser."
 )
 
 func backupCommand() *cobra.Command {
@@ -32,17 +32,17 @@ func backupCommand() *cobra.Command {
 		Short: "Write a point-in-time backup while the database stays online",
 		Long: "Write a point-in-time backup of all data, the schema and the users. Clients can keep writing.\n\n" +
 			"To resume an interrupted backup, run the command again. Later backups to the same location write\n" +
-			"only what has changed, and each of them can be restored.\n\n" + whereBackups + whomToAsk,
+			"only what has changed, and each of them can be restored.\n\n" + locationHelp + connectionHelp,
 		Example: "  nodedb backup /mnt/backups\n" +
 			"  nodedb backup s3://backups/prod --url postgres://nodedb:secret@db.example:6432/nodedb\n" +
 			"  nodedb backup list /mnt/backups\n" +
 			"  nodedb backup check /mnt/backups",
-		Args: usage(onePlace),
+		Args: usage(requireOneLocation),
 	}
 	from.register(cmd.Flags())
 	cmd.PersistentFlags().StringVar(&endpoint, "endpoint", "", "URL of the S3-compatible service that hosts the bucket")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return from.with(cmd, func(ctx context.Context, s *archive.Server) error {
+		return from.withServer(cmd, func(ctx context.Context, s *archive.Server) error {
 			store, err := archive.Open(args[0], endpoint)
 			if err != nil {
 				return err
@@ -58,7 +58,7 @@ func backupCommand() *cobra.Command {
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use: "list DIR|s3://BUCKET/PREFIX", Short: "List the backups in a location, oldest first",
-		Example: "  nodedb backup list /mnt/backups", Args: usage(onePlace),
+		Example: "  nodedb backup list /mnt/backups", Args: usage(requireOneLocation),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			store, err := archive.Open(args[0], endpoint)
 			if err != nil {
@@ -69,7 +69,7 @@ func backupCommand() *cobra.Command {
 				fmt.Fprintln(cmd.OutOrStdout(), n)
 			}
 			if err == nil && len(names) == 0 {
-				fmt.Fprintln(cmd.ErrOrStderr(), none(args[0]))
+				fmt.Fprintln(cmd.ErrOrStderr(), noBackupError(args[0]))
 			}
 			return err
 		},
@@ -86,7 +86,7 @@ func backupCheckCommand(endpoint *string) *cobra.Command {
 			"and changes nothing. It exits with code 3 if a file is corrupt or missing.",
 		Example: "  nodedb backup check /mnt/backups\n" +
 			"  nodedb backup check s3://backups/prod --name 2026-05-06T07-08-09.123456Z",
-		Args: usage(onePlace),
+		Args: usage(requireOneLocation),
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name of the `BACKUP` to verify (default: all)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -101,7 +101,7 @@ func backupCheckCommand(endpoint *string) *cobra.Command {
 			if names, err = archive.List(ctx, store); err != nil {
 				return err
 			} else if len(names) == 0 {
-				return none(args[0])
+				return noBackupError(args[0])
 			}
 		}
 		damage, err := archive.Check(ctx, store, names, progress(cmd.ErrOrStderr()))
@@ -144,17 +144,17 @@ func interruptible(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 }
 
-// onePlace requires exactly one argument, the backup location. It rejects an empty argument, which
+// requireOneLocation requires exactly one argument, the backup location. It rejects an empty argument, which
 // would mean the current directory.
-func onePlace(_ *cobra.Command, args []string) error {
+func requireOneLocation(_ *cobra.Command, args []string) error {
 	if len(args) != 1 || args[0] == "" {
 		return errors.New("want one location for backups: a directory, or s3://BUCKET/PREFIX")
 	}
 	return nil
 }
 
-// none returns the error for a location that holds no backup.
-func none(place string) error {
+// noBackupError returns the error for a location that holds no backup.
+func noBackupError(place string) error {
 	return &advised{fmt.Errorf("there is no backup in %s", place), "An interrupted backup does not count. Run `nodedb backup` again to finish it."}
 }
 
@@ -166,23 +166,23 @@ func restoreCommand() *cobra.Command {
 		Short: "Restore a backup into an empty cluster",
 		Long: "Restore a backup into a cluster of any size that has no tables. To resume an interrupted restore,\n" +
 			"run the command again. Afterwards, users have the passwords that they had at the time of the backup.\n\n" +
-			whereBackups + whomToAsk,
+			locationHelp + connectionHelp,
 		Example: "  nodedb restore /mnt/backups\n" +
 			"  nodedb restore /mnt/backups --name 2026-05-06T07-08-09.123456Z",
-		Args: usage(onePlace),
+		Args: usage(requireOneLocation),
 	}
 	to.register(cmd.Flags())
 	cmd.Flags().StringVar(&endpoint, "endpoint", "", "URL of the S3-compatible service that hosts the bucket")
 	cmd.Flags().StringVar(&name, "name", "", "name of the `BACKUP` to restore (default: the newest)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return to.with(cmd, func(ctx context.Context, s *archive.Server) error {
+		return to.withServer(cmd, func(ctx context.Context, s *archive.Server) error {
 			store, err := archive.Open(args[0], endpoint)
 			if err != nil {
 				return err
 			}
 			m, err := archive.Load(ctx, store, name)
 			if errors.Is(err, archive.ErrNone) {
-				return none(args[0])
+				return noBackupError(args[0])
 			} else if err != nil {
 				return err
 			}
@@ -197,8 +197,8 @@ func restoreCommand() *cobra.Command {
 	return cmd
 }
 
-// with connects to the database, calls f, and adds advice to any error.
-func (t *target) with(cmd *cobra.Command, f func(context.Context, *archive.Server) error) error {
+// withServer connects to the database, calls f, and adds advice to any error.
+func (t *target) withServer(cmd *cobra.Command, f func(context.Context, *archive.Server) error) error {
 	ctx, stop := interruptible(cmd)
 	defer stop()
 	s, err := archive.Connect(ctx, t.dsn())
@@ -220,9 +220,9 @@ func (t *target) with(cmd *cobra.Command, f func(context.Context, *archive.Serve
 	case ctx.Err() != nil:
 		return &advised{errors.New("interrupted"), "Run the same command again to resume."}
 	case hint != "":
-		return &advised{foreign{err}, shell.Line(hint)}
+		return &advised{remoteError{err}, shell.Line(hint)}
 	}
-	return foreign{err}
+	return remoteError{err}
 }
 
 // progress returns a callback that periodically prints the progress.

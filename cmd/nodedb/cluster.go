@@ -169,7 +169,7 @@ func (o *operator) advise(err error) error {
 		return nil
 	}
 	e, ok := dberr.As(err)
-	err = foreign{err}
+	err = remoteError{err}
 	switch {
 	case ok && (e.Code == dberr.ConnectionFailure || e.Code == dberr.CannotConnectNow):
 		return &advised{fmt.Errorf("%s does not answer: %w", o.addr, err),

@@ -50,7 +50,7 @@ func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err e
 		}
 		if known {
 			file := filepath.Join(dir, membership.Directory)
-			fit(log, membership.LogGroup, applied, func(reason string) { found(file, -1, "the catalog and its log are inconsistent: "+reason) })
+			checkAppliedIndex(log, membership.LogGroup, applied, func(reason string) { found(file, -1, "the catalog and its log are inconsistent: "+reason) })
 		}
 	}
 	if hosts(dir, id, pki.Storage, storage.Directory) {
@@ -62,7 +62,7 @@ func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err e
 		if log != nil && applied != nil {
 			for _, g := range log.Groups {
 				file := filepath.Join(dir, storage.Directory)
-				fit(log, g.ID, applied[g.ID], func(reason string) {
+				checkAppliedIndex(log, g.ID, applied[g.ID], func(reason string) {
 					found(file, -1, fmt.Sprintf("the state of shard %d and its log are inconsistent: %s", g.ID, reason))
 				})
 			}
@@ -99,9 +99,9 @@ func hosts(dir string, id *process.Identity, service pki.Role, name string) bool
 	return err == nil && len(there) > 0
 }
 
-// fit checks that a state machine's applied index is consistent with its Raft log, as raftgroup
+// checkAppliedIndex checks that a state machine's applied index is consistent with its Raft log, as raftgroup
 // does at startup. It skips corrupt logs.
-func fit(log *raftlog.Report, group, applied uint64, found func(reason string)) {
+func checkAppliedIndex(log *raftlog.Report, group, applied uint64, found func(reason string)) {
 	if log == nil || len(log.Damage) > 0 {
 		return
 	}

@@ -102,9 +102,9 @@ func importRedis(cmd *cobra.Command, cfg redisimport.Config, allowPartial bool) 
 	case ctx.Err() != nil:
 		return &advised{errors.New("interrupted"), "Run the same command again. It replaces the keys that were already copied."}
 	case errors.Is(err, redisimport.ErrStale):
-		return &advised{foreign{err}, "Import the master, wait until the replica has synchronized, or pass --allow-stale."}
+		return &advised{remoteError{err}, "Import the master, wait until the replica has synchronized, or pass --allow-stale."}
 	case err != nil && !isPartial:
-		return foreign{err}
+		return remoteError{err}
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Copied %d keys of %d databases, %s; %d were gone before they were read.\n",
 		counts.Keys, counts.Databases, size(counts.Bytes), counts.Vanished)
@@ -115,7 +115,7 @@ func importRedis(cmd *cobra.Command, cfg redisimport.Config, allowPartial bool) 
 	case counts.Failed > 0:
 		return fmt.Errorf("%d keys could not be copied", counts.Failed)
 	case isPartial && !allowPartial:
-		return &advised{foreign{part}, "Import each master, and pass --allow-partial to accept that each has only a part."}
+		return &advised{remoteError{part}, "Import each master, and pass --allow-partial to accept that each has only a part."}
 	}
 	return nil
 }

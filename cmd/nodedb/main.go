@@ -67,16 +67,16 @@ func root() *cobra.Command {
 	cmd.AddGroup(&cobra.Group{ID: "services", Title: "Cluster services:"})
 	cmd.AddCommand(startCommand(), sqlCommand(), passwordCommand(), backupCommand(), restoreCommand(), importCommand(), clusterCommand(), auditCommand(), certsCommand(), healthCommand(), logCommand(), swimSimCommand(), versionCommand())
 	cmd.AddCommand(serviceCommands()...)
-	refuseStrangers(cmd)
+	rejectUnknownSubcommands(cmd)
 	cmd.PersistentPreRun = func(cmd *cobra.Command, _ []string) { warnOfVariables(cmd.ErrOrStderr(), cmd.Root(), os.Environ()) }
 	return cmd
 }
 
-// refuseStrangers makes commands that only group subcommands reject an unknown subcommand. By
+// rejectUnknownSubcommands makes commands that only group subcommands reject an unknown subcommand. By
 // default, cobra would print the help and exit successfully.
-func refuseStrangers(cmd *cobra.Command) {
+func rejectUnknownSubcommands(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
-		refuseStrangers(sub)
+		rejectUnknownSubcommands(sub)
 		if !sub.HasSubCommands() || sub.Runnable() {
 			continue
 		}
