@@ -22,7 +22,7 @@ import (
 var defaults = []uint16{7402, 7502, 7602, 7702}
 
 // stepTimeout is the time limit for each step, in seconds. Docker's own timeout is longer.
-const patience = 5
+const stepTimeout = 5
 
 func main() {
 	answer, ready := "usage: nodedb-health [--live]", false
@@ -51,7 +51,7 @@ func probe(setting, path string) (answer string, ready bool) {
 		return "NODEDB_METRICS=" + setting + " is not an IPv4 address and port: use nodedb health", false
 	}
 	for _, addr := range addrs {
-		reply, err := ask(addr, path)
+		reply, err := httpGet(addr, path)
 		if err == syscall.ECONNREFUSED {
 			continue
 		}
@@ -90,15 +90,15 @@ func addresses(setting string) (addrs []netip.AddrPort, ok bool) {
 	return []netip.AddrPort{addr}, true
 }
 
-// ask returns the beginning of the reply to a GET request for path.
-func ask(addr netip.AddrPort, path string) ([]byte, error) {
+// httpGet returns the beginning of the reply to a GET request for path.
+func httpGet(addr netip.AddrPort, path string) ([]byte, error) {
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer syscall.Close(fd)
 	for _, wait := range []int{syscall.SO_SNDTIMEO, syscall.SO_RCVTIMEO} { // SO_SNDTIMEO also applies to connect.
-		if err := syscall.SetsockoptTimeval(fd, syscall.SOL_SOCKET, wait, &syscall.Timeval{Sec: patience}); err != nil {
+		if err := syscall.SetsockoptTimeval(fd, syscall.SOL_SOCKET, wait, &syscall.Timeval{Sec: stepTimeout}); err != nil {
 			return nil, err
 		}
 	}
