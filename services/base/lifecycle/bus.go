@@ -143,8 +143,8 @@ func (b *Bus) OnLeave(name string, run func(context.Context) error) bool {
 	return true
 }
 
-// leaving runs the OnLeave functions, unless the shutdown was caused by a failure.
-func (b *Bus) leaving() {
+// runLeaveFuncs runs the OnLeave functions, unless the shutdown was caused by a failure.
+func (b *Bus) runLeaveFuncs() {
 	b.mu.Lock()
 	b.left = true
 	all, failed := b.leave, b.reason != nil
@@ -293,7 +293,7 @@ func (b *Bus) Shutdown(reason error) {
 	}
 	close(b.signal)
 	b.mu.Unlock()
-	go b.walk()
+	go b.runPhases()
 }
 
 // Hurry stops waiting for tasks in every phase except WALFsync. It starts the shutdown if
@@ -327,7 +327,7 @@ func (b *Bus) Wait() *Report {
 	return &r
 }
 
-func (b *Bus) walk() {
+func (b *Bus) runPhases() {
 	if b.cfg.LameDuck > 0 {
 		t := time.NewTimer(b.cfg.LameDuck)
 		select {
@@ -336,7 +336,7 @@ func (b *Bus) walk() {
 			t.Stop()
 		}
 	}
-	b.leaving()
+	b.runLeaveFuncs()
 	for d := range Drain(drainCount) {
 		b.drain(d)
 	}
@@ -362,7 +362,7 @@ func (b *Bus) drain(d Drain) {
 
 	for _, t := range tasks {
 		if t.run != nil {
-			go t.finite()
+			go t.runDrainFunc()
 		} else {
 			t.stop(ErrDraining)
 		}
@@ -426,8 +426,8 @@ func (b *Bus) awaitEach(tasks []*Task, budget <-chan time.Time, hurry <-chan str
 	return false
 }
 
-// finite runs the work of an OnDrain task.
-func (t *Task) finite() {
+// runDrainFunc runs the work of an OnDrain task.
+func (t *Task) runDrainFunc() {
 	err := ErrDropped // runtime.Goexit leaves this value in place.
 	defer func() {
 		if p := recover(); p != nil {

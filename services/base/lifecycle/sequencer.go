@@ -117,13 +117,13 @@ func (s *Sequencer) Register(p Phase, name string) *Gate {
 		ph.open++
 	}
 	h := &Gate{s: s, g: g}
-	runtime.AddCleanup(h, func(g *gate) { s.settle(g, ErrDropped) }, g)
+	runtime.AddCleanup(h, func(g *gate) { s.resolveGate(g, ErrDropped) }, g)
 	return h
 }
 
 // Fire marks the gate as satisfied. It has no effect if the gate has already fired or failed.
 func (h *Gate) Fire() {
-	h.s.settle(h.g, nil)
+	h.s.resolveGate(h.g, nil)
 	runtime.KeepAlive(h)
 }
 
@@ -132,7 +132,7 @@ func (h *Gate) Fail(cause error) {
 	if cause == nil {
 		cause = errors.New("failed without a cause")
 	}
-	h.s.settle(h.g, cause)
+	h.s.resolveGate(h.g, cause)
 	runtime.KeepAlive(h)
 }
 
@@ -140,7 +140,7 @@ func (h *Gate) Fail(cause error) {
 // deferred.
 func (h *Gate) Drop() { h.Fail(ErrDropped) }
 
-func (s *Sequencer) settle(g *gate, cause error) {
+func (s *Sequencer) resolveGate(g *gate, cause error) {
 	s.mu.Lock()
 	if g.state != gateOpen {
 		s.mu.Unlock()
