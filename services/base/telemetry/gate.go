@@ -83,10 +83,10 @@ func Loopback(addr string) bool { return hostOf(addr).IsLoopback() }
 // header. It can carry the password as a bearer token, or as basic authentication with any user
 // name.
 func (g Gate) Admits(addr, authorization string) bool {
-	return Loopback(addr) || slices.ContainsFunc(g.From, func(p netip.Prefix) bool { return p.Contains(hostOf(addr)) }) || g.knows(authorization)
+	return Loopback(addr) || slices.ContainsFunc(g.From, func(p netip.Prefix) bool { return p.Contains(hostOf(addr)) }) || g.hasPassword(authorization)
 }
 
-func (g Gate) knows(authorization string) bool {
+func (g Gate) hasPassword(authorization string) bool {
 	given, ok := strings.CutPrefix(authorization, "Bearer ")
 	if !ok {
 		_, given, _ = (&http.Request{Header: http.Header{"Authorization": {authorization}}}).BasicAuth()
@@ -106,7 +106,7 @@ func (g Gate) guard(h http.Handler) http.Handler {
 		case !g.Admits(r.RemoteAddr, r.Header.Get("Authorization")):
 			w.Header().Set("WWW-Authenticate", `Basic realm="nodedb"`)
 			http.Error(w, Refusal, http.StatusUnauthorized)
-		case strings.HasPrefix(r.URL.Path, "/debug/") && !Loopback(r.RemoteAddr) && !g.knows(r.Header.Get("Authorization")):
+		case strings.HasPrefix(r.URL.Path, "/debug/") && !Loopback(r.RemoteAddr) && !g.hasPassword(r.Header.Get("Authorization")):
 			http.Error(w, "access denied: to read profiles, connect from this machine or send the password from --scrape-password-file", http.StatusForbidden)
 		default:
 			h.ServeHTTP(w, r)

@@ -121,12 +121,12 @@ func (s *Server) Close() error {
 }
 
 func (s *Server) livez(w http.ResponseWriter, _ *http.Request) {
-	answer(w, true, map[string]any{"live": true})
+	writeJSON(w, true, map[string]any{"live": true})
 }
 
 func (s *Server) startupz(w http.ResponseWriter, _ *http.Request) {
 	snap := s.probes.Startup()
-	answer(w, snap.Error == "" || snap.Ready, snap)
+	writeJSON(w, snap.Error == "" || snap.Ready, snap)
 }
 
 // readiness is the body of /readyz.
@@ -148,10 +148,10 @@ func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 		}
 	}
 	r.Ready = snap.Ready && !r.Draining && r.Unavailable == ""
-	answer(w, r.Ready, r)
+	writeJSON(w, r.Ready, r)
 }
 
-func answer(w http.ResponseWriter, ok bool, body any) {
+func writeJSON(w http.ResponseWriter, ok bool, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	if !ok {
 		w.WriteHeader(http.StatusServiceUnavailable)
