@@ -67,9 +67,9 @@ func (c *cluster) mayCall(peer pki.Role, m wire.Method) bool {
 	return slices.ContainsFunc(callers[m], peer.Hosts)
 }
 
-// vouched rejects a catalog change that does not name a client, because the leader needs the client
+// requireClient rejects a catalog change that does not name a client, because the leader needs the client
 // to authorize it. A gateway may finish or revert uncommitted DDL without naming one.
-func vouched(body []byte) error {
+func requireClient(body []byte) error {
 	c, err := wire.DecodeChange(body)
 	if err != nil {
 		return err

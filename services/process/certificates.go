@@ -56,7 +56,7 @@ func newCertificates(cfg Cluster, id Identity, dataDir string) (*certificates, e
 		return nil, &UsageError{Cause: errors.New("a membership process needs the CA key: set --certs to the directory that `nodedb certs init` created")}
 	}
 	if id.Role == pki.All && len(cfg.Join) == 0 {
-		if err := c.found(); err != nil {
+		if err := c.createClusterCerts(); err != nil {
 			return nil, err
 		}
 	}
@@ -71,9 +71,9 @@ func newCertificates(cfg Cluster, id Identity, dataDir string) (*certificates, e
 	return c, c.issue()
 }
 
-// found creates the cluster's certificate directory when a standalone server first becomes a
+// createClusterCerts creates the cluster's certificate directory when a standalone server first becomes a
 // cluster node. It never does so again, because other processes trust that CA from then on.
-func (c *certificates) found() error {
+func (c *certificates) createClusterCerts() error {
 	if known, err := c.own.Load(); known != nil || err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (c *certificates) run(p *Process, env *Env) {
 		err = j.Join(ctx)
 		if errors.Is(err, dberr.DuplicateObject) && c.keys.Credentials() == nil {
 			// This directory never owned the name, so let the next start choose another.
-			return errors.Join(fmt.Errorf("%w; if its data directory was lost, start it with a different --node, or without that flag", err), forget(p.opts.DataDir))
+			return errors.Join(fmt.Errorf("%w; if its data directory was lost, start it with a different --node, or without that flag", err), removeIdentity(p.opts.DataDir))
 		}
 		return err
 	})

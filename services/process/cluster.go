@@ -131,9 +131,9 @@ type cluster struct {
 	dials map[string]int // guarded by mu: by node, the dials that had several addresses to choose from
 }
 
-// enter opens the transport socket and sets up the components that use it. No peer can connect
+// openTransport opens the transport socket and sets up the components that use it. No peer can connect
 // until the process has a certificate.
-func (p *Process) enter(cfg Cluster) (err error) {
+func (p *Process) openTransport(cfg Cluster) (err error) {
 	c := &cluster{p: p, cfg: cfg, catalog: &p.catalog, dials: map[string]int{}, hostKnown: make(chan struct{})}
 	c.findHost(context.Background(), lookupTimeout)
 	var members atomic.Pointer[detector.Detector] // Datagrams that arrive before this is set are dropped.
@@ -151,7 +151,7 @@ func (p *Process) enter(cfg Cluster) (err error) {
 			Identify: c.identify,
 		},
 		Resolve: c.resolve, ResetKey: reset, Logger: p.log,
-		Beats: func(role string) bool { return beat(p.id.Role, pki.Role(role)) },
+		Beats: func(role string) bool { return exchangeHeartbeats(p.id.Role, pki.Role(role)) },
 		Datagram: func(from transport.Peer, b []byte) {
 			if d := members.Load(); d != nil {
 				d.Datagram(from, b)
@@ -230,15 +230,15 @@ func (c *cluster) run(env *Env) {
 	}
 	c.watchQuorum(env)
 	env.follow(lifecycle.InternalBind)
-	env.Go(lifecycle.InternalBind, "peers", c.keep, StopIn(lifecycle.DrainingEventPlane))
-	env.Go(lifecycle.InternalBind, "failure detector", c.live, StopIn(lifecycle.DrainingEventPlane))
-	env.Go(lifecycle.InternalBind, "silence", c.watch, StopIn(lifecycle.DrainingEventPlane))
+	env.Go(lifecycle.InternalBind, "peers", c.maintainPeers, StopIn(lifecycle.DrainingEventPlane))
+	env.Go(lifecycle.InternalBind, "failure detector", c.runDetector, StopIn(lifecycle.DrainingEventPlane))
+	env.Go(lifecycle.InternalBind, "silence", c.watchHeartbeats, StopIn(lifecycle.DrainingEventPlane))
 	env.Go(lifecycle.InternalBind, "announcement", c.announce, StopIn(lifecycle.DrainingControlPlane))
 	if c.p.id.Role.Hosts(pki.Frontend) && !c.p.id.Role.Hosts(pki.Gateway) {
 		env.Go(lifecycle.InternalBind, "open sessions", c.dir.KeepSessions, StopIn(lifecycle.DrainingEventPlane))
 	}
 	if !c.p.id.Role.Hosts(pki.Membership) { // The membership service registers its own process.
-		env.Go(lifecycle.InternalBind, "registration", c.stay)
+		env.Go(lifecycle.InternalBind, "registration", c.keepRegistered)
 	}
 	if c.p.id.Role == pki.Gateway || c.p.id.Role == pki.Frontend {
 		c.awaitOthers(env)
@@ -306,7 +306,7 @@ func (c *cluster) announce(ctx context.Context) error {
 	_ = c.members.Drain(ctx, true) // The only possible error is the end of ctx.
 	patient, cancel := context.WithCancel(lifecycle.Hard(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(goodbye, cancel) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(leaveTimeout, cancel) })()
 	if err := c.register(patient, catalog.Draining); err != nil {
 		c.p.log.Info("could not notify the cluster that this process is stopping", "error", err)
 	}
@@ -315,7 +315,7 @@ func (c *cluster) announce(ctx context.Context) error {
 
 // leaveTimeout is how long a stopping process waits for the members to acknowledge that it is
 // leaving.
-const goodbye = 300 * time.Millisecond
+const leaveTimeout = 300 * time.Millisecond
 
 // leave registers that this process has left the cluster. The metadata leader decides whether that
 // is permanent.
@@ -323,7 +323,7 @@ func (c *cluster) leave(ctx context.Context) error {
 	if c.p.id.Role.Hosts(pki.Membership) || c.p.bus.Reason() != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, goodbye)
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	if err := c.register(ctx, catalog.Left); err != nil {
 		c.p.log.Info("could not notify the cluster that this process has stopped", "error", err)
@@ -331,15 +331,15 @@ func (c *cluster) leave(ctx context.Context) error {
 	return nil
 }
 
-// live runs the failure detector. At shutdown it announces that this process is leaving, so that
+// runDetector runs the failure detector. At shutdown it announces that this process is leaving, so that
 // the others do not have to detect it.
-func (c *cluster) live(ctx context.Context) error {
+func (c *cluster) runDetector(ctx context.Context) error {
 	running, stop := context.WithCancel(lifecycle.Hard(ctx))
 	defer stop()
 	ended := make(chan error, 1)
 	go func() { ended <- c.members.Run(running) }()
 	<-ctx.Done()
-	parting, cancel := context.WithTimeout(running, goodbye)
+	parting, cancel := context.WithTimeout(running, leaveTimeout)
 	defer cancel()
 	if err := c.members.Leave(parting); err != nil {
 		c.p.log.Info("could not notify all processes that this one is leaving", "error", err)
@@ -348,9 +348,9 @@ func (c *cluster) live(ctx context.Context) error {
 	return <-ended
 }
 
-// stay registers the process again if it was removed from the catalog, which happens when it has
+// keepRegistered registers the process again if it was removed from the catalog, which happens when it has
 // been unresponsive for a long time.
-func (c *cluster) stay(ctx context.Context) error {
+func (c *cluster) keepRegistered(ctx context.Context) error {
 	for version := uint64(0); ; {
 		snap, err := c.catalog.Newer(ctx, version)
 		if err != nil {
@@ -419,13 +419,13 @@ func (c *cluster) followOne(ctx context.Context, addr string, f func(*catalog.Sn
 // heartbeatPairs lists the pairs of roles that exchange heartbeats, and therefore notice within
 // half a second that the other is unresponsive. These are the roles that share Raft groups or pass
 // statements to each other. The failure detector covers all other pairs.
-var beats = [][2]pki.Role{
+var heartbeatPairs = [][2]pki.Role{
 	{pki.Membership, pki.Membership}, {pki.Storage, pki.Storage}, {pki.Gateway, pki.Storage}, {pki.Frontend, pki.Gateway},
 }
 
-// beat reports whether processes with the roles a and b exchange heartbeats.
-func beat(a, b pki.Role) bool {
-	return slices.ContainsFunc(beats, func(p [2]pki.Role) bool {
+// exchangeHeartbeats reports whether processes with the roles a and b exchange heartbeats.
+func exchangeHeartbeats(a, b pki.Role) bool {
+	return slices.ContainsFunc(heartbeatPairs, func(p [2]pki.Role) bool {
 		return a.Hosts(p[0]) && b.Hosts(p[1]) || a.Hosts(p[1]) && b.Hosts(p[0])
 	})
 }
@@ -439,8 +439,8 @@ var keepAlive = map[pki.Role][]catalog.Role{
 	pki.Frontend:   {catalog.RoleGateway, catalog.RoleMembership},
 }
 
-// keeps reports whether this process keeps a connection open to n.
-func (c *cluster) keeps(n *catalog.Node) bool {
+// keepsConnectionTo reports whether this process keeps a connection open to n.
+func (c *cluster) keepsConnectionTo(n *catalog.Node) bool {
 	for own, others := range keepAlive {
 		if c.p.id.Role.Hosts(own) && slices.ContainsFunc(others, n.Hosts) {
 			return true
@@ -449,8 +449,8 @@ func (c *cluster) keeps(n *catalog.Node) bool {
 	return false
 }
 
-// keep follows the catalog to maintain the open connections and the failure detector's member list.
-func (c *cluster) keep(ctx context.Context) error {
+// maintainPeers follows the catalog to maintain the open connections and the failure detector's member list.
+func (c *cluster) maintainPeers(ctx context.Context) error {
 	for version := uint64(0); ; {
 		var roster, names []string
 		snap := c.catalog.Current()
@@ -459,7 +459,7 @@ func (c *cluster) keep(ctx context.Context) error {
 				continue
 			}
 			roster = append(roster, n.Name)
-			if c.keeps(n) {
+			if c.keepsConnectionTo(n) {
 				names = append(names, n.Name)
 			}
 		}
@@ -475,11 +475,11 @@ func (c *cluster) keep(ctx context.Context) error {
 }
 
 // heartbeatTimeout is how long a peer may be unresponsive before the Raft network is notified.
-const silence = 500 * time.Millisecond
+const heartbeatTimeout = 500 * time.Millisecond
 
-// watch notifies the Raft network when peers stop or resume sending heartbeats.
-func (c *cluster) watch(ctx context.Context) error {
-	pulses := c.endpoint.Pulses(silence)
+// watchHeartbeats notifies the Raft network when peers stop or resume sending heartbeats.
+func (c *cluster) watchHeartbeats(ctx context.Context) error {
+	pulses := c.endpoint.Pulses(heartbeatTimeout)
 	defer pulses.Close()
 	for {
 		p, err := pulses.Next(ctx)
@@ -490,8 +490,8 @@ func (c *cluster) watch(ctx context.Context) error {
 	}
 }
 
-// seen waits until this process has the catalog version that a member requests.
-func (c *cluster) seen(ctx context.Context, body []byte) error {
+// awaitCatalogVersion waits until this process has the catalog version that a member requests.
+func (c *cluster) awaitCatalogVersion(ctx context.Context, body []byte) error {
 	version, err := wire.DecodeNumber(body)
 	if err != nil {
 		return err
@@ -515,9 +515,9 @@ func (c *cluster) serve(ctx context.Context, peer transport.Peer, m wire.Method,
 	case m == wire.SwimSend:
 		return c.members.Serve(ctx, peer, body)
 	case m == wire.CatalogSeen:
-		return nil, c.seen(ctx, body)
+		return nil, c.awaitCatalogVersion(ctx, body)
 	case m == wire.MembershipChange:
-		if err := vouched(body); err != nil {
+		if err := requireClient(body); err != nil {
 			return nil, err
 		}
 	case m == wire.MembershipWatch && !pki.Role(peer.Role).KnowsSecrets():

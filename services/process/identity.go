@@ -59,7 +59,7 @@ func Boot(dir string, role pki.Role, node string) (Identity, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if node == "" {
-			node = makeUpName(role, 0)
+			node = generateName(role, 0)
 		}
 		id = Identity{Node: node, Role: role}
 	case err != nil:
@@ -88,8 +88,8 @@ func ReadIdentity(dir string) (Identity, error) {
 	return readIdentity(filepath.Join(dir, identityFile))
 }
 
-// forget removes the identity in a data directory.
-func forget(dir string) error {
+// removeIdentity removes the identity in a data directory.
+func removeIdentity(dir string) error {
 	if err := os.Remove(filepath.Join(dir, identityFile)); err != nil {
 		return err
 	}
@@ -136,8 +136,8 @@ func readIdentity(path string) (Identity, error) {
 	return s.Identity, nil
 }
 
-// makeUpName generates a random node name. The name includes number unless that is 0.
-func makeUpName(role pki.Role, number int) string {
+// generateName generates a random node name. The name includes number unless that is 0.
+func generateName(role pki.Role, number int) string {
 	const letters = "abcdefghijkmnpqrstuvwxyz23456789" // omits characters that are easily confused
 	b := make([]byte, 10)
 	for i := range b {

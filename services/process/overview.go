@@ -16,10 +16,10 @@ import (
 
 const (
 	// statusTimeout limits a status request to one process. overviewTime limits the whole overview.
-	glanceTime   = 2 * time.Second
-	overviewTime = 15 * time.Second
+	statusTimeout = 2 * time.Second
+	overviewTime  = 15 * time.Second
 	// maxStatusRequests is the number of processes that are queried concurrently.
-	glances = 16
+	maxStatusRequests = 16
 )
 
 var errNoMembership = dberr.New(dberr.CannotConnectNow, "no membership process answers")
@@ -40,7 +40,7 @@ func (e *Env) Overview(ctx context.Context) (*rpcclient.Overview, error) {
 	for _, addr := range addrs {
 		o, err := p.overviewAt(ctx, addr)
 		if err == nil {
-			p.glanceAt(ctx, o.Nodes)
+			p.addNodeStatuses(ctx, o.Nodes)
 			return o, nil
 		}
 		failure = errNoMembership.WithDetail("%s: %v", addr, err)
@@ -58,7 +58,7 @@ func (p *Process) overviewAt(ctx context.Context, addr string) (*rpcclient.Overv
 		return nil, err
 	}
 	defer conn.Close()
-	soon, cancel := context.WithTimeout(ctx, glanceTime)
+	soon, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	control := rpcclient.NewControl(conn)
 	status, err := control.Status(soon)
@@ -68,15 +68,15 @@ func (p *Process) overviewAt(ctx context.Context, addr string) (*rpcclient.Overv
 	return control.Overview(ctx, status)
 }
 
-// glanceAt adds the status that each process reports, skipping those that are dead or have left.
-func (p *Process) glanceAt(ctx context.Context, nodes []rpcclient.NodeOverview) {
+// addNodeStatuses adds the status that each process reports, skipping those that are dead or have left.
+func (p *Process) addNodeStatuses(ctx context.Context, nodes []rpcclient.NodeOverview) {
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, glances)
+	slots := make(chan struct{}, maxStatusRequests)
 	for i := range nodes {
 		if n := &nodes[i]; n.Liveness != rpcclient.Dead && n.Liveness != rpcclient.Left {
 			slots <- struct{}{}
 			wg.Go(func() {
-				if err := p.glance(ctx, n); err != nil {
+				if err := p.fetchNodeStatus(ctx, n); err != nil {
 					n.Error = "it does not answer: " + err.Error()
 				}
 				<-slots
@@ -86,13 +86,13 @@ func (p *Process) glanceAt(ctx context.Context, nodes []rpcclient.NodeOverview) 
 	wg.Wait()
 }
 
-func (p *Process) glance(ctx context.Context, n *rpcclient.NodeOverview) error {
+func (p *Process) fetchNodeStatus(ctx context.Context, n *rpcclient.NodeOverview) error {
 	conn, err := p.dial(n.Control, pki.Expect{Node: n.Name})
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, glanceTime)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	s, err := rpcclient.AskProcess(ctx, conn)
 	if err == nil {
@@ -102,7 +102,7 @@ func (p *Process) glance(ctx context.Context, n *rpcclient.NodeOverview) error {
 }
 
 // statusSource is the part of the local membership service that an overview needs.
-type overseer interface {
+type statusSource interface {
 	Status() rpcclient.ClusterStatus
 	Nodes() ([]rpcclient.NodeStatus, error)
 	Shards(context.Context) []rpcclient.ShardStatus
@@ -111,7 +111,7 @@ type overseer interface {
 // ownOverview returns the overview of a standalone server, which may have no control interface. Its
 // only findings are the problems that its services report.
 func (p *Process) ownOverview(ctx context.Context) (*rpcclient.Overview, error) {
-	m, ok := p.loop.Server().Membership.(overseer)
+	m, ok := p.loop.Server().Membership.(statusSource)
 	if !ok {
 		return nil, errNoMembership
 	}
@@ -125,7 +125,7 @@ func (p *Process) ownOverview(ctx context.Context) (*rpcclient.Overview, error) 
 		n.Liveness = rpcclient.Alive
 		o.Nodes = append(o.Nodes, rpcclient.NodeOverview{NodeStatus: n, Phase: status.Phase, Ready: status.Ready, Draining: p.bus.Draining()})
 	}
-	for _, trouble := range p.sayTroubles() {
+	for _, trouble := range p.describeTroubles() {
 		problem, advice, _ := strings.Cut(trouble, "\n")
 		o.Findings = append(o.Findings, rpcclient.Finding{
 			Severity: rpcclient.SeverityWarning, Subject: "node " + status.Node, Problem: problem, Advice: advice,

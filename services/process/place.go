@@ -16,10 +16,10 @@ const placeTimeout = 2 * time.Second
 // since Compose v2. The resolver appends the name of the network.
 var numbered = regexp.MustCompile(`^[^.]*[-_]([a-z]+-svc)[-_]([0-9]{1,4})(\.|$)`)
 
-// place returns the number of this container among the containers of a service, so that its
+// containerNumber returns the number of this container among the containers of a service, so that its
 // directory and node name match what docker ps shows. It returns 0 outside Docker, or if Docker's
 // resolver does not know the name.
-func place(service string) int {
+func containerNumber(service string) int {
 	if _, err := os.Stat("/.dockerenv"); err != nil {
 		return 0
 	}
@@ -39,15 +39,15 @@ func place(service string) int {
 			addr = "::ffff:" + addr // This form bypasses /etc/hosts, which would return the container's ID.
 		}
 		names, _ := net.DefaultResolver.LookupAddr(ctx, addr) // A failed lookup just means that there is no number.
-		if i := placeIn(service, names); i > 0 {
+		if i := containerNumberIn(service, names); i > 0 {
 			return i
 		}
 	}
 	return 0
 }
 
-// placeIn returns the number in a container's names.
-func placeIn(service string, names []string) int {
+// containerNumberIn returns the number in a container's names.
+func containerNumberIn(service string, names []string) int {
 	for _, name := range names {
 		if m := numbered.FindStringSubmatch(name); m != nil && m[1] == service {
 			i, _ := strconv.Atoi(m[2]) // The pattern matches only digits.

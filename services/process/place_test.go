@@ -18,7 +18,7 @@ func TestAContainerKnowsItsNumber(t *testing.T) {
 		"db-7.example.com.":                    0,
 		"host.storage-svc-3.example.com.":      0,
 	} {
-		if got := placeIn("storage-svc", []string{"other.", name}); got != want {
+		if got := containerNumberIn("storage-svc", []string{"other.", name}); got != want {
 			t.Errorf("%s: number %d, want %d", name, got, want)
 		}
 	}
@@ -37,7 +37,7 @@ func TestAProcessTakesTheDirectoryOfItsNumber(t *testing.T) {
 		t.Fatalf("the second number 3 took %s, %v", dir, err)
 	}
 	other.Close()
-	if name := makeUpName(pki.Storage, 3); !strings.HasPrefix(name, "storage-3-") || pki.ValidateName(name) != nil {
+	if name := generateName(pki.Storage, 3); !strings.HasPrefix(name, "storage-3-") || pki.ValidateName(name) != nil {
 		t.Errorf("it is called %q", name)
 	}
 }

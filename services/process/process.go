@@ -132,12 +132,12 @@ func Start(opts Options, services ...Service) (*Process, error) {
 	}
 	p.control = control.New(control.Config{Addr: opts.Control, Keys: p.Keys(), Admit: p.admit, Gate: opts.Gate}, control.Probes{
 		Startup: p.seq.Snapshot, Draining: p.bus.Draining, Unavailable: p.unavailable,
-		Services: names, Drain: p.Shutdown, Troubles: p.sayTroubles,
+		Services: names, Drain: p.Shutdown, Troubles: p.describeTroubles,
 	})
 	telemetry.Queue(p.registry, "control_calls", p.control.Calls, nil)
 	base := p.env("process")
 	if opts.Cluster != nil {
-		if err := p.enter(*opts.Cluster); err != nil {
+		if err := p.openTransport(*opts.Cluster); err != nil {
 			return nil, errors.Join(err, p.abandon(err))
 		}
 		p.registry.MustRegister(p.certs.keys)
@@ -193,7 +193,7 @@ func (p *Process) boot() error {
 	}
 	number := 0
 	if p.opts.Role != "" && p.opts.Node == "" {
-		number = place(string(p.opts.Role) + "-svc")
+		number = containerNumber(string(p.opts.Role) + "-svc")
 	}
 	lock, err := p.lock(number)
 	if err != nil {
@@ -201,7 +201,7 @@ func (p *Process) boot() error {
 	}
 	if _, err := ReadIdentity(p.opts.DataDir); p.id.Node == "" && errors.Is(err, fs.ErrNotExist) {
 		if p.id.Node = firstNode; !first {
-			p.id.Node = makeUpName(p.id.Role, number)
+			p.id.Node = generateName(p.id.Role, number)
 		}
 	}
 	if p.id, err = Boot(p.opts.DataDir, p.id.Role, p.id.Node); err == nil && p.opts.Cluster != nil {
@@ -350,9 +350,9 @@ func (p *Process) Advertised() string {
 	return p.cluster.self().Control
 }
 
-// sayTroubles returns the current problems of the running process. Each has advice on a second
+// describeTroubles returns the current problems of the running process. Each has advice on a second
 // line.
-func (p *Process) sayTroubles() (all []string) {
+func (p *Process) describeTroubles() (all []string) {
 	troubles := p.panics.Findings()
 	for _, f := range p.troubles {
 		troubles = append(troubles, f())

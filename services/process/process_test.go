@@ -399,7 +399,7 @@ func TestShortMemoryIsATrouble(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Stop(t.Context())
-	if all := p.sayTroubles(); len(all) > 0 {
+	if all := p.describeTroubles(); len(all) > 0 {
 		t.Errorf("nothing has happened: %q", all)
 	}
 	query := p.memory.Budget(64 << 20)
@@ -407,7 +407,7 @@ func TestShortMemoryIsATrouble(t *testing.T) {
 	if err := query.Use(3<<20, "sort"); err == nil {
 		t.Fatal("a query may keep 3 MB of 1")
 	}
-	all := p.sayTroubles()
+	all := p.describeTroubles()
 	if len(all) != 1 || !strings.Contains(all[0], "keep 1 MB\n") || !strings.Contains(all[0], "--query-memory") {
 		t.Errorf("got %q", all)
 	}
@@ -422,7 +422,7 @@ func TestLoggedPanicIsATrouble(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Stop(t.Context())
-	if all := p.sayTroubles(); len(all) != 1 || !strings.HasPrefix(all[0], "a schema job panicked") || !strings.Contains(all[0], "planted") {
+	if all := p.describeTroubles(); len(all) != 1 || !strings.HasPrefix(all[0], "a schema job panicked") || !strings.Contains(all[0], "planted") {
 		t.Errorf("got %q, want one finding about the panic", all)
 	}
 }
