@@ -20,8 +20,8 @@ import (
 // access says who may call a method.
 type access struct {
 	roles []pki.Role
-	// stranger allows callers without a certificate. The method must authenticate them itself.
-	stranger bool
+	// anonymous allows callers without a certificate. The method must authenticate them itself.
+	anonymous bool
 	// plain allows loopback callers when the interface runs without TLS. gated extends that to the
 	// callers that Config.Gate admits.
 	plain, gated bool
@@ -30,8 +30,8 @@ type access struct {
 var (
 	plain = access{roles: pki.Roles(), plain: true, gated: true}
 	// everybody allows any caller with a certificate of the cluster.
-	everybody = access{roles: pki.Roles()}
-	strangers = access{roles: pki.Roles(), stranger: true}
+	everybody        = access{roles: pki.Roles()}
+	anonymousAllowed = access{roles: pki.Roles(), anonymous: true}
 	// viewers may read the cluster's state. Frontends need this for the console.
 	viewers = access{roles: []pki.Role{pki.Admin, pki.Membership, pki.Frontend}}
 	// admins may change the cluster. Membership processes need this to forward requests to the
@@ -53,7 +53,7 @@ var methods = map[string]access{
 	"/nodedb.membership.v1.RecoveryService/Check": {roles: admins.roles, plain: true},
 
 	"/nodedb.membership.v1.CatalogService/Watch":          everybody,
-	"/nodedb.membership.v1.ClusterService/Join":           strangers,
+	"/nodedb.membership.v1.ClusterService/Join":           anonymousAllowed,
 	"/nodedb.membership.v1.ClusterService/ListNodes":      viewers,
 	"/nodedb.membership.v1.ClusterService/GetLiveness":    viewers,
 	"/nodedb.membership.v1.ClusterService/ListShards":     viewers,
@@ -88,7 +88,7 @@ func authorize(ctx context.Context, method string, cfg *Config) error {
 	}
 	cert := PeerCertificate(ctx)
 	if cert == nil {
-		if a.stranger {
+		if a.anonymous {
 			return nil
 		}
 		return status.Errorf(codes.Unauthenticated, "%s needs a certificate of the cluster; with grpcurl: -cert admin.crt -key admin.key", method)
@@ -149,9 +149,9 @@ func Peer(ctx context.Context) (pki.Identity, bool) {
 	return id, err == nil
 }
 
-// guards returns the interceptors that count and authorize calls and convert errors to gRPC
+// interceptors returns the interceptors that count and authorize calls and convert errors to gRPC
 // statuses.
-func guards(cfg *Config, calls *atomic.Int64) []grpc.ServerOption {
+func interceptors(cfg *Config, calls *atomic.Int64) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.ChainUnaryInterceptor(func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 			calls.Add(1)

@@ -186,7 +186,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 			}
 			if role == "" && method != "/nodedb.test.v1.Secret/Tell" && method != "/nodedb.test.v1.Secret/Sing" {
 				want = codes.Unauthenticated
-				if entry.stranger {
+				if entry.anonymous {
 					want = codes.OK
 				}
 			}

@@ -76,7 +76,7 @@ const (
 // New returns a Server that does not listen yet.
 func New(cfg Config, probes Probes) *Server {
 	calls := new(atomic.Int64)
-	opts := append(append(guards(&cfg, calls), quality()...),
+	opts := append(append(interceptors(&cfg, calls), connectionOptions()...),
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxConcurrentStreams(64), grpc.ConnectionTimeout(handshakeTimeout))
 	if cfg.Keys != nil {
 		// Callers without a certificate pass the handshake. The methods table decides what they may
@@ -93,9 +93,9 @@ func New(cfg Config, probes Probes) *Server {
 	return s
 }
 
-// quality returns the connection options. They allow the keepalive pings of catalog watchers, and
+// connectionOptions returns the connection options. They allow the keepalive pings of catalog watchers, and
 // make Stop wait for the handlers that it cancels.
-func quality() []grpc.ServerOption {
+func connectionOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
