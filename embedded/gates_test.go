@@ -95,9 +95,9 @@ func TestAGateThatFailsEndsTheStart(t *testing.T) {
 		for phase := lifecycle.WALRecovery; phase < lifecycle.Failed; phase++ {
 			t.Run(name+" in "+phase.String(), func(t *testing.T) {
 				p, _ := launch(t, gate{phase, f})
-				for what, err := range map[string]error{"who awaits the start": p.Ready(t.Context()), "who awaits the end": p.Wait()} {
+				for what, err := range map[string]error{"Ready": p.Ready(t.Context()), "Wait": p.Wait()} {
 					if err == nil || !strings.Contains(err.Error(), "no luck") || !strings.Contains(err.Error(), phase.String()) {
-						t.Errorf("%s hears %v", what, err)
+						t.Errorf("%s returned %v", what, err)
 					}
 				}
 			})

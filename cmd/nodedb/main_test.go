@@ -213,7 +213,7 @@ func flip(t *testing.T, file string, offset int64) {
 
 // twoWords matches a help line in which a flag's value name has several words. That happens by
 // accident because pflag uses back-quoted text in a description as the value name.
-var twoWords = regexp.MustCompile(`(?m)^ +(-\w, )?--\S+ \S+ \S.*$`)
+var twoWords = regexp.MustCompile(`(?m)^  (-\w, |    )--\S+ \S+ \S.*$`)
 
 func TestMistakesEndWithAUsageCode(t *testing.T) {
 	empty, spoiled := t.TempDir(), t.TempDir()

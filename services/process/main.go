@@ -71,7 +71,7 @@ func (c *Settings) Configure(set *config.Set) {
 	set.String(&c.File, "config", "YAML file with settings")
 	set.String(&c.DataDir, "data", "data directory; only one process can use it at a time")
 	set.Bool(&c.Claim, "data-claim", "use an unlocked subdirectory of --data, so that several processes can share a volume")
-	set.String(&c.Node, "node", "name of this process in the cluster (default: n1, or a generated name with --join)")
+	set.String(&c.Node, "node", "name of this process in the cluster (default: n1 for nodedb start without --join, otherwise a generated name)")
 	set.StartGroup("Monitoring and logging")
 	set.String(&c.Metrics, "metrics", "HTTP listen address for /livez, /startupz, /readyz, /metrics and /debug/pprof; empty: disabled")
 	set.String(&c.Scrape, "scrape", "second HTTP listen address for health checks and /metrics, without /debug/pprof, for Prometheus on other machines; empty: disabled")

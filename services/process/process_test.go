@@ -146,7 +146,7 @@ func TestStopDuringStartupEndsIt(t *testing.T) {
 			return context.Cause(ctx)
 		})
 		env.Go(lifecycle.GatewayEnable, "never", func(context.Context) error {
-			t.Error("ran behind a door that never opened")
+			t.Error("a task ran although its phase never passed")
 			return nil
 		})
 		return nil

@@ -155,7 +155,7 @@ func TestBackupAndRestoreUnderWriters(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !seen {
-		t.Error("nobody has written during the backup: it shows nothing")
+		t.Error("no writes happened during the backup, so the test proves nothing")
 	}
 
 	to := start(t)
@@ -344,7 +344,7 @@ func TestInterruptedAndIncremental(t *testing.T) {
 		t.Fatal(err)
 	}
 	if names, err := List(t.Context(), store); err != nil || len(names) != 0 {
-		t.Fatalf("what was interrupted is a backup: %v, %v", names, err)
+		t.Fatalf("an interrupted backup is listed: %v, %v", names, err)
 	}
 	d.exec(`UPDATE t SET s = 'later' WHERE id = 1`)
 	store.most = 0
@@ -511,7 +511,7 @@ func TestClustersShareADirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		if again, _, err := d.save(t.Context(), store, 16<<10, quiet); err != nil || again.Time == m.Time {
-			t.Errorf("a complete backup is gone on with: %v", err)
+			t.Errorf("a complete backup was resumed: %v", err)
 		}
 	}
 	to := start(t)

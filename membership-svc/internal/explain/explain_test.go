@@ -66,7 +66,7 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 			f.kill("g1")
 			f.node("g1").Seen = rpcclient.Seen{By: []string{"s1"}, Confirmations: 1}
 		}, []string{"notice|node g1|for 3m0s; s1 declared it dead, and 1 more confirmed that"}},
-		{"a gateway said goodbye", func(f *Facts) {
+		{"a gateway announced that it is leaving", func(f *Facts) {
 			f.kill("g1")
 			f.node("g1").Seen = rpcclient.Seen{By: []string{"g1"}}
 		}, []string{"notice|node g1|it has been unresponsive for 3m0s"}},
@@ -80,7 +80,7 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 		{"a storage process was stopped", func(f *Facts) { f.kill("s2"); f.node("s2").State = catalog.Draining }, []string{"warning|node s2|it was stopped"}},
 		{"two are dead", func(f *Facts) { f.kill("s2"); f.kill("s3") }, []string{
 			"critical|shard 1|of its 3 replicas, those on s2, s3 are dead", "critical|shard 2|no quorum", "warning|node s2|", "warning|node s3|"}},
-		{"nobody leads a shard", func(f *Facts) { f.Shards[1].Leader = "" }, []string{"critical|shard 2|it has no leader"}},
+		{"a shard has no leader", func(f *Facts) { f.Shards[1].Leader = "" }, []string{"critical|shard 2|it has no leader"}},
 		{"a replica is behind", func(f *Facts) { f.Shards[0].Lags["s2"] = 20_000 }, []string{"warning|shard 1|s2 by 20000 entries"}},
 		{"a replica does not answer", func(f *Facts) { delete(f.Shards[0].Lags, "s3") }, []string{"warning|shard 1|do not respond to its leader: s3"}},
 		{"a shard is split", func(f *Facts) { f.Shards[0].Split = &catalog.Split{At: 9, Lower: 4, Upper: 5} }, []string{"notice|shard 1|it is being split into shards 4 and 5"}},
@@ -91,13 +91,13 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 			f.Shards[0].Replicas = []string{"s1", "s2"}
 		},
 			[]string{"warning|shard 1|it has 2 of 3 replicas"}},
-		{"one starts", func(f *Facts) {
+		{"a process is starting", func(f *Facts) {
 			*f.node("s1").Process = rpcclient.ProcessStatus{Phase: "ShardReplay", Gates: []string{"storage-svc: shards"}}
 		},
 			[]string{"warning|node s1|phase ShardReplay is waiting for storage-svc: shards"}},
-		{"one failed", func(f *Facts) { f.node("g1").Process.Error = "a gate failed" }, []string{"warning|node g1|its startup failed: a gate failed"}},
-		{"one does not answer", func(f *Facts) { f.node("g1").Process, f.node("g1").Err = nil, errors.New("refused") }, []string{"warning|node g1|g1:7400 does not respond: refused"}},
-		{"one drains and drains", func(f *Facts) { f.node("g1").Draining = 2 * time.Minute }, []string{"warning|node g1|it has been draining for 2m0s"}},
+		{"a process failed to start", func(f *Facts) { f.node("g1").Process.Error = "a gate failed" }, []string{"warning|node g1|its startup failed: a gate failed"}},
+		{"a process does not respond", func(f *Facts) { f.node("g1").Process, f.node("g1").Err = nil, errors.New("refused") }, []string{"warning|node g1|g1:7400 does not respond: refused"}},
+		{"a process drains for too long", func(f *Facts) { f.node("g1").Draining = 2 * time.Minute }, []string{"warning|node g1|it has been draining for 2m0s"}},
 		{"a gateway waits for storage", func(f *Facts) {
 			*f.node("g1").Process = rpcclient.ProcessStatus{Phase: "GatewayEnable", Gates: []string{"process: " + rpcclient.AwaitsStorage}}
 		},
@@ -109,12 +109,12 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 		{"a disk is full", func(f *Facts) { f.node("s1").Process.Troubles = []string{"the disk is full\nFree disk space."} }, []string{"warning|node s1|the disk is full Free disk space."}},
 		{"a process of an earlier version has a full disk", func(f *Facts) { f.node("s1").Process.Troubles = []string{"the disk is full"} }, []string{"warning|node s1|the disk is full"}},
 		{"a clock is off", func(f *Facts) { f.node("s1").Process.Offset = -2 * time.Second }, []string{"warning|node s1|its clock differs from the metadata leader's by -2s"}},
-		{"nobody knows whether a clock is off", func(f *Facts) { f.node("s1").Process.Offset, f.node("s1").Process.Uncertain = time.Second, time.Second }, nil},
-		{"a certificate ends", func(f *Facts) { f.node("s1").Process.CertificateEnds = now.Add(time.Hour) }, []string{"warning|node s1|its certificate expires at 2030-01-01T01:00:00Z"}},
-		{"the authority ends", func(f *Facts) { f.AuthorityEnds = now.Add(time.Hour) }, []string{"warning|cluster|the CA certificate expires"}},
-		{"one is emptied", func(f *Facts) { f.node("s1").Decommissioning = true }, []string{"notice|node s1|still has 2 replicas"}},
-		{"one is empty", func(f *Facts) { f.node("s1").Decommissioning, f.Shards = true, catalogShards("s2", "s3", "g1") }, []string{"notice|node s1|lower NODEDB_STORAGE by one"}},
-		{"one was emptied and stopped", func(f *Facts) {
+		{"a clock offset is uncertain", func(f *Facts) { f.node("s1").Process.Offset, f.node("s1").Process.Uncertain = time.Second, time.Second }, nil},
+		{"a certificate expires soon", func(f *Facts) { f.node("s1").Process.CertificateEnds = now.Add(time.Hour) }, []string{"warning|node s1|its certificate expires at 2030-01-01T01:00:00Z"}},
+		{"the CA expires soon", func(f *Facts) { f.AuthorityEnds = now.Add(time.Hour) }, []string{"warning|cluster|the CA certificate expires"}},
+		{"a process is being decommissioned", func(f *Facts) { f.node("s1").Decommissioning = true }, []string{"notice|node s1|still has 2 replicas"}},
+		{"a process is decommissioned", func(f *Facts) { f.node("s1").Decommissioning, f.Shards = true, catalogShards("s2", "s3", "g1") }, []string{"notice|node s1|lower NODEDB_STORAGE by one"}},
+		{"a process was decommissioned and stopped", func(f *Facts) {
 			f.kill("s1")
 			f.node("s1").Decommissioning, f.Shards = true, catalogShards("s2", "s3", "g1")
 		}, []string{"notice|node s1|it was decommissioned and has no replicas No action is needed"}},
@@ -122,10 +122,10 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 			f.kill("s1")
 			f.node("s1").Role, f.node("s1").Decommissioning, f.Shards = catalog.RoleAll, true, catalogShards("s2", "s3", "g1")
 		}, []string{"notice|node s1|Then run: nodedb cluster leave s1"}},
-		{"one was stopped before it was empty", func(f *Facts) { f.kill("s2"); f.node("s2").Decommissioning = true }, []string{"warning|node s2|still has 2 replicas The replicas are rebuilt"}},
+		{"a process was stopped while being decommissioned", func(f *Facts) { f.kill("s2"); f.node("s2").Decommissioning = true }, []string{"warning|node s2|still has 2 replicas The replicas are rebuilt"}},
 		{"a member is dead", func(f *Facts) { f.kill("m3") }, []string{"warning|node m3|nodedb cluster member remove m3", "warning|cluster|2 of 3 voters"}},
 		{"two members", func(f *Facts) { f.Members = f.Members[:2] }, []string{"notice|cluster|2 voters, which tolerates no more failures than 1"}},
-		{"a member learns", func(f *Facts) { f.Members = append(f.Members, rpcclient.MemberStatus{Node: "m4"}) }, []string{"notice|node m4|has no vote yet"}},
+		{"a member is a learner", func(f *Facts) { f.Members = append(f.Members, rpcclient.MemberStatus{Node: "m4"}) }, []string{"notice|node m4|has no vote yet"}},
 		{"the second node", func(f *Facts) {
 			f.node("m1").Role, f.node("m2").Role, f.Members = catalog.RoleAll, catalog.RoleAll, f.Members[:2]
 			f.Members[1].Voter = false
@@ -134,7 +134,7 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 			f.node("s1").Role, f.Members = catalog.RoleAll, append(f.Members, rpcclient.MemberStatus{Node: "s1"})
 		}, nil},
 		{"no shards", func(f *Facts) { f.Shards = nil }, []string{"critical|cluster|when 3 storage processes have joined, and 3 have"}},
-		{"who has left is nobody's business", func(f *Facts) { f.kill("g1"); f.node("g1").State = catalog.Left }, nil},
+		{"a process that has left is ignored", func(f *Facts) { f.kill("g1"); f.node("g1").State = catalog.Left }, nil},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			f := healthy()

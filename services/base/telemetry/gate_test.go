@@ -58,16 +58,16 @@ func TestSettingsOfAGate(t *testing.T) {
 		t.Errorf("local: %v, %v", g, err)
 	}
 	if _, err := ParseGate([]string{"example"}, ""); err == nil {
-		t.Error("a name is taken for a network")
+		t.Error("a host name was accepted as a network")
 	}
 	short := filepath.Join(t.TempDir(), "password")
 	if _, err := ParseGate(nil, short); err == nil {
-		t.Error("a file that is missing is taken for no password")
+		t.Error("a missing password file was accepted")
 	}
 	if err := os.WriteFile(short, []byte("short\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := ParseGate(nil, short); err == nil {
-		t.Error("a short password is taken")
+		t.Error("a short password was accepted")
 	}
 }
