@@ -2,6 +2,7 @@ package planner
 
 import (
 	"slices"
+	"time"
 
 	"nodedb.internal/gateway-svc/internal/planner/logical"
 	"nodedb.internal/gateway-svc/internal/sql/ast"
@@ -97,7 +98,7 @@ func (b *binder) settleBucketOrigin(e *ast.Func, args []expr.Expr, types []value
 
 // isTimeText reports whether text is a value of a date or timestamp type under any DateStyle.
 func isTimeText(t value.Type, text string) bool {
-	_, err := value.Parse(t, text, nil)
+	_, err := value.Parse(t, text, &value.Env{Now: time.Unix(0, 0)}) // Without Now, words such as "today" are refused.
 	return err == nil || dberr.CodeOf(err) == dberr.DatetimeFieldOverflow
 }
 
@@ -196,9 +197,9 @@ func (g *grouped) isConstant(x expr.Expr) bool {
 	return !g.b.opt.HasVolatile(x) && aggregateIn(g.s.group, x) == nil
 }
 
-// inferBound returns the inclusive start or the exclusive finish that WHERE sets for a time, or nil.
-func (g *grouped) inferBound(time expr.Expr, isStart bool) (expr.Expr, error) {
-	typ := time.Type().Bare()
+// inferBound returns the inclusive start or the exclusive finish that WHERE sets for ts, or nil.
+func (g *grouped) inferBound(ts expr.Expr, isStart bool) (expr.Expr, error) {
+	typ := ts.Type().Bare()
 	var bounds []expr.Expr
 	for _, cond := range g.s.gapfill.where {
 		c, ok := cond.(*expr.Call)
@@ -212,7 +213,7 @@ func (g *grouped) inferBound(time expr.Expr, isStart bool) (expr.Expr, error) {
 		limits := op == expr.EQ || isStart && (op == expr.GT || op == expr.GE) || !isStart && (op == expr.LT || op == expr.LE)
 		// Converting a timestamp to a date would round the bound.
 		rounds := typ.Kind == value.Date && bound.Type().Kind != value.Date
-		if !limits || rounds || !logical.SameBelowImplicitCasts(time, column) || !g.isConstant(bound) {
+		if !limits || rounds || !logical.SameBelowImplicitCasts(ts, column) || !g.isConstant(bound) {
 			continue
 		}
 		bound, err := g.b.coerce(bound, typ, expr.Assignment, -1)

@@ -114,6 +114,12 @@ func TestGapfillOfTimes(t *testing.T) {
 	} {
 		s.want(query+" GROUP BY 1 ORDER BY 1", want)
 	}
+	s.do(`CREATE VIEW daily AS SELECT time_bucket_gapfill('1 day', time, '2024-03-30', finish => '2024-04-02') AS day,
+		locf(max(v), treat_null_as_missing => true) AS v FROM m GROUP BY day`)
+	s.do("CREATE VIEW again AS " + s.do("SELECT pg_get_viewdef('daily')"))
+	s.want("SELECT v FROM again ORDER BY day DESC LIMIT 2", "47; 0")
+	s.want("SELECT (SELECT count(*) FROM (SELECT time_bucket_gapfill('1 hour', time, o.time, o.time + interval '3 hours') FROM m GROUP BY 1) g) FROM m o", "4; 4")
+	s.want("SELECT time_bucket('1 day', now(), 'today') = current_date", "t")
 	s.do("PREPARE q AS SELECT count(*) FROM (SELECT time_bucket_gapfill($1::interval, time) FROM m WHERE time >= $2 AND time < $3 GROUP BY 1) g")
 	s.want("EXECUTE q('1 hour', '2024-01-01', '2024-01-02')", "24")
 	s.want("EXECUTE q('1 day', '2024-01-01', '2024-02-01')", "31")
