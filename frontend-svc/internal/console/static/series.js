@@ -29,7 +29,7 @@ export function series({params, signal}) {
 }
 
 function overview(list, chosen) {
-  const link = c => h('a', {
+  const link = c => h('a.link', {
     href: '#series?' + new URLSearchParams({schema: c.schema_name, name: c.collection_name}), 'aria-current': c === chosen,
   }, title(c));
   return card('Collections', null, table('Time-series collections', ['Name', {name: 'Size', numeric: true}, 'Retention'],
