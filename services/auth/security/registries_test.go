@@ -17,7 +17,7 @@ func withAll(n int) *catalog.Snapshot {
 	b := catalog.Edit(nil)
 	for i := range catalog.ID(n) {
 		id, name := catalog.FirstID+10*i, fmt.Sprint("r", i)
-		table := &catalog.Collection{ID: id + 1, Version: 1, Name: name, Owner: name, RowSecurity: true}
+		table := &catalog.Collection{ID: id + 1, Version: 1, Name: name, Owner: name, RowSecurity: true, Retention: &catalog.RetentionPolicy{DropAfter: 60}}
 		b.PutUser(&catalog.User{ID: id, Name: name, SCRAM: "verifier"}).PutCollection(table)
 		b.Put(catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: id, Privileges: catalog.SelectRight}}}))
 		b.Put(catalog.APIKeys.Put(&catalog.APIKey{Name: name, Role: id}))
@@ -43,7 +43,9 @@ func (g *Registry[K, V]) spoil(how string, few, more *catalog.Snapshot) Drift {
 		case "it was missing":
 			delete(entries, key)
 		case "it differed from the catalog":
-			reflect.ValueOf(entries[key]).Elem().SetZero()
+			entry := entries[key]
+			reflect.Indirect(reflect.ValueOf(&entry).Elem()).SetZero() // the entry, or what it points to
+			entries[key] = entry
 		default:
 			entries[key] = v
 		}
