@@ -139,9 +139,9 @@ func (b *seriesBench) run(ctx context.Context, server *hostmetrics.Server, out, 
 func adviseBench(err error) error {
 	switch refused, ok := errors.AsType[*hostmetrics.StatusError](err); {
 	case !ok:
-		return &advised{foreign{err}, "Is the server running? `nodedb start` prints the address of its line protocol port; pass it as --to."}
+		return &advised{remoteError{err}, "Is the server running? `nodedb start` prints the address of its line protocol port; pass it as --to."}
 	case refused.Status == http.StatusUnauthorized:
-		return &advised{foreign{err}, "The password comes from --to, PGPASSWORD, NODEDB_PASSWORD or the directory that --data names, in that order."}
+		return &advised{remoteError{err}, "The password comes from --to, PGPASSWORD, NODEDB_PASSWORD or the directory that --data names, in that order."}
 	}
-	return foreign{err}
+	return remoteError{err}
 }
