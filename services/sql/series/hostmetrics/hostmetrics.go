@@ -14,10 +14,9 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"nodedb.internal/services/base/backoff"
 )
@@ -95,19 +94,25 @@ func (l Load) Rows() int64 { return int64(l.Hosts) * int64(l.Steps) }
 
 // Write sends all lines to a path of the server, and adds the acknowledged lines to written.
 func (l Load) Write(ctx context.Context, to *Server, path string, written *atomic.Int64) error {
-	clients, ctx := errgroup.WithContext(ctx)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	send := func(batch []byte, lines int) error {
+		err := to.Post(ctx, path, batch)
+		if err == nil {
+			written.Add(int64(lines))
+		}
+		return err
+	}
+	var clients sync.WaitGroup
 	for client := range min(l.Clients, l.Hosts) {
-		clients.Go(func() error {
-			return l.generate(client, func(batch []byte, lines int) error {
-				err := to.Post(ctx, path, batch)
-				if err == nil {
-					written.Add(int64(lines))
-				}
-				return err
-			})
+		clients.Go(func() {
+			if err := l.generate(client, send); err != nil {
+				fail(err)
+			}
 		})
 	}
-	return clients.Wait()
+	clients.Wait()
+	return context.Cause(ctx)
 }
 
 // generate passes the lines of one client to send, in the order of their times.
