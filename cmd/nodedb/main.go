@@ -54,7 +54,7 @@ func dataDir() string {
 func root() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "nodedb",
-		Short:   "NodeDB: a distributed database for PostgreSQL and Redis clients",
+		Short:   "NodeDB: a distributed database for tables, documents, Redis keys and time series",
 		Version: versionLine(),
 		Example: "  nodedb start                          # data in ./nodedb-data, psql on 127.0.0.1:6432\n" +
 			"  nodedb sql -c 'SELECT 1'\n" +

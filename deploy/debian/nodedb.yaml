@@ -8,3 +8,4 @@ data: /var/lib/nodedb
 # http-addr: 0.0.0.0:6480
 # native-addr: 0.0.0.0:6433
 # ilp-addr: 0.0.0.0:8086
+# ilp-addr: 0.0.0.0:8086
