@@ -1,6 +1,6 @@
-// Package charset converts between UTF-8, which is what NodeDB stores, and the encodings that
-// PostgreSQL's clients ask for (client_encoding) and files come in (COPY's option ENCODING).
-// Names and errors are PostgreSQL's, mappings those of golang.org/x/text.
+// Package charset converts between UTF-8, which NodeDB stores, and the encodings of PostgreSQL
+// clients (client_encoding) and of files (COPY's ENCODING option). Encoding names and errors match
+// PostgreSQL's. The mappings come from golang.org/x/text.
 package charset
 
 import (
@@ -21,23 +21,25 @@ import (
 // Charset is an encoding. It is safe for concurrent use.
 type Charset struct {
 	name  string
-	table encoding.Encoding // nil where bytes are UTF-8
-	// width returns how many bytes the character has that begins with a byte above ASCII; nil
-	// is one.
+	table encoding.Encoding // nil if no conversion is needed
+	// width returns the length in bytes of a character whose first byte is not ASCII. If width is
+	// nil, every character is one byte long.
 	width func(b []byte) int
-	// high: no byte of such a character is below 0xa1.
+	// high is set if every byte of a non-ASCII character is at least 0xa1.
 	high bool
-	// valid tells whether the bytes of a character are within its ranges; nil is any.
+	// valid reports whether the bytes of a character are in the encoding's ranges. If valid is nil,
+	// all bytes are accepted.
 	valid func(b []byte) bool
-	// controls: the bytes from 0x80 to 0x9f are control characters with the same numbers.
+	// controls is set if the bytes 0x80 to 0x9f map to the control characters with the same code
+	// points.
 	controls bool
 }
 
 // UTF8 is what NodeDB stores.
 var UTF8 = &Charset{name: "UTF8"}
 
-// all are the encodings by name, and the other names that PostgreSQL takes, without what is
-// neither letter nor digit. Those without a table have none in golang.org/x/text.
+// all maps PostgreSQL's encoding names and aliases, normalized by normalizeName, to encodings.
+// missing lists the PostgreSQL encodings that golang.org/x/text does not implement.
 var all, missing = func() (map[string]*Charset, map[string]string) {
 	m := map[string]*Charset{}
 	add := func(c *Charset, names ...string) {
@@ -101,7 +103,7 @@ var all, missing = func() (map[string]*Charset, map[string]string) {
 	}
 }()
 
-// clean returns a name as all has it.
+// clean lowercases a name and removes everything except letters and digits.
 func clean(name string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -114,8 +116,8 @@ func clean(name string) string {
 	}, name)
 }
 
-// Lookup returns the encoding that a name stands for; nil if there is none. The error is of
-// an encoding that PostgreSQL has and NodeDB does not.
+// Lookup returns the encoding with the given name, or nil if the name is unknown. It returns an
+// error for an encoding that PostgreSQL supports and NodeDB does not.
 func Lookup(name string) (*Charset, error) {
 	n := clean(name)
 	if other, ok := missing[n]; ok {
@@ -128,10 +130,10 @@ func Lookup(name string) (*Charset, error) {
 // Name returns the encoding's name.
 func (c *Charset) Name() string { return c.name }
 
-// Converts tells whether bytes differ from those that are stored.
+// Converts reports whether text needs conversion between this encoding and UTF-8.
 func (c *Charset) Converts() bool { return c.table != nil }
 
-// ascii returns how many bytes b has before the first one that is not ASCII.
+// ascii returns the length of the ASCII prefix of b.
 func ascii[T string | []byte](b T) int {
 	for i := range len(b) {
 		if b[i] >= utf8.RuneSelf {
@@ -141,9 +143,9 @@ func ascii[T string | []byte](b T) int {
 	return len(b)
 }
 
-// Decode appends text that came in the encoding to dst, as UTF-8. It returns how many bytes
-// of src it has used: up to an error, or to a character that is cut off, unless src is the last.
-// No text has zero bytes.
+// Decode converts src to UTF-8, appends the result to dst, and returns the number of bytes
+// consumed. It stops at the first error. It also stops before an incomplete final character, which
+// is an error only if last is set. Zero bytes are rejected.
 func (c *Charset) Decode(dst, src []byte, last bool) ([]byte, int, error) {
 	if c.table == nil {
 		n, err := valid(src, last)
@@ -185,7 +187,7 @@ func (c *Charset) Decode(dst, src []byte, last bool) ([]byte, int, error) {
 	}
 }
 
-// valid returns how many bytes of b are UTF-8, as Decode does.
+// valid returns the length of the valid UTF-8 prefix of b. last means the same as in Decode.
 func valid(b []byte, last bool) (int, error) {
 	if utf8.Valid(b) {
 		return len(b), nil
@@ -201,7 +203,7 @@ func valid(b []byte, last bool) (int, error) {
 	if !last && !utf8.FullRune(b[at:]) {
 		return at, nil
 	}
-	// PostgreSQL names as many bytes as the first says that its character has.
+	// PostgreSQL's error shows as many bytes as the lead byte announces.
 	n := 1
 	switch lead := b[at]; {
 	case lead >= 0xf0 && lead < 0xf8:
@@ -214,8 +216,8 @@ func valid(b []byte, last bool) (int, error) {
 	return at, errInvalid(b[at:min(at+n, len(b))], UTF8.name)
 }
 
-// Text returns text that came in the encoding as UTF-8: b itself if it is that. It refuses
-// zero bytes, which no text of PostgreSQL's can hold.
+// Text converts b to UTF-8, returning b itself if no conversion is needed. It rejects zero bytes,
+// which PostgreSQL's text type cannot hold.
 func (c *Charset) Text(b []byte) ([]byte, error) {
 	if bytes.IndexByte(b, 0) >= 0 {
 		return nil, errInvalid([]byte{0}, UTF8.name)
@@ -273,8 +275,8 @@ func (c *Charset) Encode(dst []byte, src string) ([]byte, error) {
 	return dst, nil
 }
 
-// EncodeAll is Encode for text that has to get through, as that of an error: what has no
-// equivalent becomes a question mark.
+// EncodeAll is like Encode but never fails: characters without an equivalent become question marks.
+// It is for text that must be delivered, such as error messages.
 func (c *Charset) EncodeAll(dst []byte, src string) []byte {
 	for _, r := range src {
 		n := len(dst)

@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Text goes both ways as PostgreSQL 15's convert_from and convert_to have it.
+// Conversion in both directions matches PostgreSQL 15's convert_from and convert_to.
 func TestTextGoesBothWays(t *testing.T) {
 	for _, c := range [...]struct{ name, bytes, text string }{
 		{"LATIN1", "Jos\xe9 \x85", "José \u0085"}, {"latin9", "\xa4", "€"}, {"Windows-1252", "\x80 Jos\xe9", "€ José"},
@@ -26,7 +26,7 @@ func TestTextGoesBothWays(t *testing.T) {
 		if got, err := e.Encode(nil, c.text); err != nil || string(got) != c.bytes {
 			t.Errorf("%s: %q is %x, %v, want %x", c.name, c.text, got, err, c.bytes)
 		}
-		// Cut at any place, the parts are the same text.
+		// Decoding gives the same text wherever the input is split.
 		for cut := range len(c.bytes) {
 			got, n, err := e.Decode(nil, []byte(c.bytes)[:cut], false)
 			if err == nil {
@@ -39,7 +39,7 @@ func TestTextGoesBothWays(t *testing.T) {
 	}
 }
 
-// Errors are PostgreSQL's, and name the bytes.
+// Errors match PostgreSQL's and show the offending bytes.
 func TestWhatIsNoTextIsRefused(t *testing.T) {
 	for _, c := range [...]struct {
 		name, bytes string
