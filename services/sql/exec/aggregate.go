@@ -18,8 +18,7 @@ const (
 	// Partial reads rows and yields, for each group, its values followed by the
 	// partial states of the calls (expr.PartialTypes).
 	Partial
-	// Final reads what Partial yields, of any number of shards, and yields
-	// results.
+	// Final merges the Partial output of any number of shards and yields results.
 	Final
 )
 
@@ -29,16 +28,16 @@ type Aggregation struct {
 	calls    []aggCall
 	mode     AggMode
 	keyTypes []value.Type
-	types    []value.Type // of what is yielded
+	types    []value.Type // output column types
 }
 
 type aggCall struct {
 	call   expr.AggCall
 	inputs []Compiled
 	filter *Compiled
-	// keeps tells that the state grows with its input (array_agg).
+	// keeps is set if the state grows with the input, as for array_agg.
 	keeps bool
-	// grows tells that the state has no fixed size although it is splittable (rate, histogram).
+	// grows is set if the state is splittable but has no fixed size, as for rate and histogram.
 	grows   bool
 	partial int // columns of the partial state
 }
@@ -100,28 +99,28 @@ func NewAggregation(mode AggMode, groupBy []expr.Expr, calls []expr.AggCall) (*A
 // Types returns the types of the columns that the aggregation yields.
 func (a *Aggregation) Types() []value.Type { return a.types }
 
-// Aggregate groups its input by hash and yields one row a group, in the order
-// in which groups arrived: the group's values, then the columns of each call.
-// Without grouping there is exactly one row, even without input.
+// Aggregate is a hash aggregation. It yields one row per group, in order of first appearance, with
+// the grouping values followed by the columns of each call. Without grouping it yields exactly one
+// row, even for empty input.
 type Aggregate struct {
 	Input Operator
 	*Aggregation
 	C      *expr.Ctx
 	Memory *Budget
-	Sets   []GroupingSet // nil: by all grouping values
+	Sets   []GroupingSet // nil means one set with all grouping values
 
 	groups   *table
 	states   []expr.Aggregate // group-major
 	at       int
 	done     bool
-	charged  int // all of it
-	tables   int // of it, for groups and states of fixed size
+	charged  int // total bytes charged
+	tables   int // the part of charged for groups and fixed-size states
 	in, keys value.Batch
-	key      value.Batch // of one row in one set
+	key      value.Batch // the key of one row in one grouping set
 	args     []value.Value
 }
 
-// stateBytes is about what a state of fixed size takes.
+// stateBytes is the estimated size of a fixed-size aggregate state.
 const stateBytes = 96
 
 var _ Operator = (*Aggregate)(nil)
@@ -176,7 +175,7 @@ func (a *Aggregate) read(ctx context.Context) error {
 	}
 }
 
-// add takes in the rows of a.in.
+// add aggregates the rows of a.in.
 func (a *Aggregate) add() error {
 	grouped := len(a.groupBy) > 0
 	if grouped {
@@ -184,7 +183,7 @@ func (a *Aggregate) add() error {
 			return err
 		}
 	}
-	kept, groups := 0, []int{0} // of the row
+	kept, groups := 0, []int{0} // groups: the current row's group in each set
 	if a.Sets != nil {
 		groups = make([]int, len(a.Sets))
 	}
@@ -246,7 +245,7 @@ func (a *Aggregate) add() error {
 				kept += c.measure(state) - before
 			}
 		}
-		if kept > BatchBytes || a.Sets != nil { // a few rows may be all that there is memory for
+		if kept > BatchBytes || a.Sets != nil { // charge early: a few rows can exhaust the budget
 			if err := a.charge(kept); err != nil {
 				return err
 			}
@@ -256,7 +255,7 @@ func (a *Aggregate) add() error {
 	return a.charge(kept)
 }
 
-// charge asks for the memory of new groups, and of what their states have kept.
+// charge charges the budget for new groups and for kept more bytes retained by their states.
 func (a *Aggregate) charge(kept int) error {
 	size := a.groups.bytes() + len(a.states)*stateBytes
 	d := size - a.tables + kept
@@ -265,7 +264,7 @@ func (a *Aggregate) charge(kept int) error {
 	return a.Memory.Use(d, "aggregation")
 }
 
-// group returns the number of the group of that row's key, making its states.
+// group returns the group number for the row's key. It creates the states of a new group.
 func (a *Aggregate) group(keys *value.Batch, row int) (int, error) {
 	g, fresh := a.groups.add(keys, row)
 	if !fresh {

@@ -9,10 +9,10 @@ import (
 type Compiled struct {
 	Eval expr.Func
 	Type value.Type
-	// Column is the input column that the expression only passes on, -1 if it
-	// computes something. Operators move such columns instead of copying values.
+	// Column is the index of the input column if the expression is a plain column reference, and -1
+	// otherwise. Operators move such columns instead of copying values.
 	Column int
-	// Const tells that the value is the same in every row.
+	// Const is set if the value is the same in every row.
 	Const bool
 	locks bool // see Locks
 }
@@ -92,7 +92,7 @@ func (c *Compiled) fill(x *expr.Ctx, b *value.Batch, v *value.Vec) error {
 	return nil
 }
 
-// evalAll fills dst, emptied, with one column for each expression.
+// evalAll resets dst and fills it with one column per expression.
 func evalAll(x *expr.Ctx, cs []Compiled, types []value.Type, in, dst *value.Batch) error {
 	dst.Reset(types)
 	for i := range cs {
@@ -131,7 +131,7 @@ func keyTypes(keys []Key) []value.Type {
 	return ts
 }
 
-// evalKeys fills dst, emptied, with one column for each key.
+// evalKeys resets dst and fills it with one column per key.
 func evalKeys(x *expr.Ctx, keys []Key, types []value.Type, in, dst *value.Batch) error {
 	dst.Reset(types)
 	for i := range keys {

@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Distinct passes on the first row, and More further ones, for each distinct value of On;
-// without On all columns count.
+// Distinct yields the first row for each distinct value of On, plus up to More further rows with
+// that value. If On is empty, all columns are compared.
 type Distinct struct {
 	Input  Operator
 	On     []Compiled
@@ -17,7 +17,7 @@ type Distinct struct {
 	Memory *Budget
 
 	seen     *table
-	left     []int64 // of More, by value
+	left     []int64 // per distinct value, how many of More remain
 	in, keys value.Batch
 	types    []value.Type
 	sel      []int32

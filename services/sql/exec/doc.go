@@ -1,13 +1,12 @@
-// Package exec holds the operators over column batches that storage runs below
-// its scans and gateways run to merge and finish what storage returns.
+// Package exec implements query operators over column batches. Storage nodes run them on the output
+// of scans, and gateways run them to merge and finish the results from storage.
 //
-// An Operator is pulled: Next fills the caller's batch, io.EOF is the end and
-// comes with an empty batch. A tree of operators belongs to one goroutine and
-// one execution; what is shared between executions (compiled expressions, keys,
-// types) is immutable and only pointed to. Operators hold no goroutine and need
-// no closing: sources that do end with the context of the execution.
+// Operators are pull-based: Next fills the caller's batch, and returns io.EOF with an empty batch
+// at the end. An operator tree belongs to one goroutine and one execution. Anything shared between
+// executions (compiled expressions, keys, types) is immutable. Operators start no goroutines and do
+// not need to be closed. Sources that do start goroutines stop when the execution's context ends.
 //
-// Operators that must keep rows (Sort, HashJoin, HashAggregate, Distinct, ...)
-// charge them to a Budget, which all operators of an execution share; above its
-// limit the query fails with OutOfMemory (53200).
+// Operators that buffer rows (Sort, HashJoin, Aggregate, Distinct and others) charge them to a
+// Budget shared by the whole execution. A query that exceeds its budget fails with out_of_memory
+// (53200).
 package exec

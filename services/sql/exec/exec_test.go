@@ -125,7 +125,7 @@ func sorted(rs [][]int) [][]int {
 	return rs
 }
 
-// table draws rows of small numbers, NULLs among them.
+// table generates rows of small integers and NULLs.
 func table(cols int) *rapid.Generator[[][]int] {
 	cell := rapid.OneOf(rapid.IntRange(-2, 4), rapid.Just(null))
 	return rapid.SliceOfN(rapid.SliceOfN(cell, cols, cols), 0, 40)
@@ -166,7 +166,8 @@ func TestProjectMovesAndComputes(t *testing.T) {
 	})
 }
 
-// Rows before one that fails are passed on, and the error is not met where nobody asks so far.
+// The rows before a failing row are returned. The error is reported only if the consumer reads that
+// far.
 func TestRowsBeforeAnErrorCome(t *testing.T) {
 	quotient := call("/", column(0), column(1))
 	p, err := exec.NewProjection([]expr.Expr{column(0), quotient})
@@ -379,7 +380,7 @@ func pairs(kind exec.JoinKind, l, r [][]int, match func(a, b []int) bool) [][]in
 	return out
 }
 
-// TestHashJoinOfOneKey has more pairs than fit a batch.
+// TestHashJoinOfOneKey produces more matches for one key than fit in a batch.
 func TestHashJoinOfOneKey(t *testing.T) {
 	var l, r [][]int
 	for i := range 70 {
@@ -419,7 +420,7 @@ func TestSetOperations(t *testing.T) {
 	})
 }
 
-// aggregate is count(*), count(x), sum(x), min(x) by the first column.
+// aggregateCalls returns count(*), count(x), sum(x) and min(x), where x is the second column.
 func aggregateCalls() []expr.AggCall {
 	var out []expr.AggCall
 	for _, name := range []string{"count", "count", "sum", "min"} {
@@ -494,7 +495,7 @@ func naiveGroups(data [][]int) [][]int {
 	return out
 }
 
-// TestNoRowsIsOneGroup: without GROUP BY there is a result even of nothing.
+// Without GROUP BY, an aggregate yields one row even for empty input.
 func TestNoRowsIsOneGroup(t *testing.T) {
 	a, err := exec.NewAggregation(exec.Complete, nil, aggregateCalls())
 	if err != nil {
@@ -542,7 +543,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// TestEndIsSticky: an operator at its end stays there.
+// An operator keeps returning io.EOF once it has reached the end.
 func TestEndIsSticky(t *testing.T) {
 	data := [][]int{{1}, {2}}
 	c := &expr.Ctx{}
@@ -566,8 +567,7 @@ func TestEndIsSticky(t *testing.T) {
 	}
 }
 
-// TestBatchesHandedOnStayGood: what a consumer keeps of a batch is not changed
-// by what comes after it.
+// Values that a consumer retains from a batch are not overwritten by later batches.
 func TestBatchesHandedOnStayGood(t *testing.T) {
 	b := value.NewBatch([]value.Type{text}, 4)
 	for _, s := range []string{"a", "bb", "ccc", "dddd"} {

@@ -16,12 +16,12 @@ type Filter struct {
 	in  value.Batch
 	sel []int32
 	ts  []value.Type
-	err error // of the row behind those that were passed on
+	err error // deferred error from the row after those returned
 }
 
 var _ Operator = (*Filter)(nil)
 
-// Next fills b with the next rows that pass. Those before one that fails come first.
+// Next fills b with the next matching rows. If a row fails, the rows before it are returned first.
 func (f *Filter) Next(ctx context.Context, b *value.Batch) error {
 	for {
 		if f.err != nil {
@@ -59,7 +59,7 @@ func (f *Filter) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// typesOf returns the types of b's columns in dst's memory.
+// typesOf returns the types of b's columns, reusing dst.
 func typesOf(dst []value.Type, b *value.Batch) []value.Type {
 	dst = dst[:0]
 	for i := range b.Cols {

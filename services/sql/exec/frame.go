@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// frame is rows [from, to) of a partition without [gapFrom, gapTo), of which keep stays
-// if it is not negative.
+// frame is a window frame: rows [from, to) of a partition, excluding [gapFrom, gapTo). If keep is
+// not negative, that row of the gap is still included.
 type frame struct{ from, gapFrom, keep, gapTo, to int }
 
 func (f *frame) len() int {
@@ -21,7 +21,7 @@ func (f *frame) len() int {
 	return n
 }
 
-// at returns the row that is the nth, from 0.
+// at returns the partition index of the frame's nth row, counting from 0.
 func (f *frame) at(n int) int {
 	if n < f.gapFrom-f.from {
 		return f.from + n
@@ -36,7 +36,7 @@ func (f *frame) at(n int) int {
 	return f.gapTo + n
 }
 
-// frames finds the frame of each row of the partition at hand.
+// frames computes the frame of each row in the current partition.
 type frames struct {
 	w          *Window
 	c          *windowCall
@@ -46,8 +46,9 @@ type frames struct {
 // frameBound is one end of the frames.
 type frameBound struct {
 	*windowBound
-	offset int // in rows or groups, not beyond the partition
-	// Of RANGE: the sort keys, of which [from, to) are not NULL, and the edge of each row.
+	offset int // in rows or groups, capped at the partition size
+	// For RANGE frames, keys and edges hold each row's sort key and boundary value. The keys in
+	// [from, to) are not NULL.
 	keys, edges value.Vec
 	from, to    int
 }
@@ -108,7 +109,7 @@ func (w *Window) bound(b *windowBound, isEnd bool) (frameBound, error) {
 	if err := w.keep(f.keys.Bytes() + f.edges.Bytes()); err != nil {
 		return f, err
 	}
-	// NULLs are together, at one end.
+	// NULL keys are contiguous, at one end of the partition.
 	for f.to = w.rows.N; f.to > 0 && f.keys.IsNull(f.to-1); f.to-- {
 	}
 	for f.from < f.to && f.keys.IsNull(f.from) {
@@ -177,7 +178,7 @@ func (f *frames) of(i int) frame {
 	return x
 }
 
-// edge returns where the frame of row i begins (after 0) or ends (after 1).
+// edge returns the start of row i's frame if after is 0, or its exclusive end if after is 1.
 func (f *frames) edge(b *frameBound, i, after int) int {
 	n, mode := f.w.rows.N, f.c.Frame.Mode
 	group := func(g int) int {

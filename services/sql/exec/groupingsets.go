@@ -2,12 +2,12 @@ package exec
 
 import "nodedb.internal/services/sql/value"
 
-// GroupingSet is one of several ways in which an Aggregate groups the same rows: the places,
-// ascending, of the grouping values that it does without. Its groups have NULL there, and its
-// number, from 1, as their last value, an int4.
+// GroupingSet is one of several ways in which an Aggregate groups the same rows. It lists, in
+// ascending order, the positions of the grouping values that it omits. Its groups have NULL in
+// those positions, and the set's 1-based number, an int4, as their last value.
 type GroupingSet []int
 
-// totals makes the groups of the sets that group by nothing: they are there without any row.
+// totals creates the groups of the empty grouping sets, which exist even without input rows.
 func (a *Aggregate) totals() error {
 	for n, set := range a.Sets {
 		if len(set) == len(a.groupBy)-1 {
@@ -19,7 +19,7 @@ func (a *Aggregate) totals() error {
 	return nil
 }
 
-// groupIn returns the group that a row of a.keys has in a set.
+// groupIn returns the group number of a row of a.keys in the given set.
 func (a *Aggregate) groupIn(set, row int) (int, error) {
 	a.key.Reset(a.keyTypes)
 	without, last := a.Sets[set], len(a.groupBy)-1

@@ -19,28 +19,27 @@ const (
 	FullJoin
 	SemiJoin  // left rows with a match, once, without the right columns
 	AntiJoin  // left rows without a match
-	FirstJoin // left rows with a match, once, with the right columns of one
+	FirstJoin // left rows with a match, once, joined with one match
 )
 
-// String returns the kind as EXPLAIN says it.
+// String returns the name that EXPLAIN shows.
 func (k JoinKind) String() string {
 	return [...]string{"inner", "left", "right", "full", "semi", "anti", "first"}[k]
 }
 
-// HashJoin reads all of Right into a hash table and looks each row of Left up.
-// NULL keys match nothing. On is the rest of the condition, over the columns of
-// both sides, left first; it may be nil. Order of Left is kept, but for the
-// rows without partner that right and full joins add at the end.
+// HashJoin reads all of Right into a hash table and probes it with each row of Left. NULL keys
+// match nothing. On is the optional residual condition over the columns of both sides, left first.
+// The order of Left is preserved. Right and full joins append the unmatched right rows at the end.
 type HashJoin struct {
 	Left, Right         Operator
 	Kind                JoinKind
-	LeftKeys, RightKeys []Compiled // pairwise of one representation
+	LeftKeys, RightKeys []Compiled // each pair has the same representation
 	On                  *Compiled
-	// Single makes a second match of a left row an error, as of a subquery that is a value.
+	// Single makes a second match for a left row an error, as a scalar subquery requires.
 	Single bool
-	// NotIn makes an antijoin by one key take NULL for a match of any row.
+	// NotIn gives a single-key antijoin the semantics of NOT IN: a NULL key matches every row.
 	NotIn bool
-	// Types of both sides: a side without rows still has columns.
+	// The column types are given explicitly because a side may have no rows.
 	LeftTypes, RightTypes []value.Type
 	C                     *expr.Ctx
 	Memory                *Budget
@@ -59,7 +58,7 @@ type HashJoin struct {
 	leftRow  int
 	chain    int32 // next right row to try for leftRow; -2: look it up
 	hit      bool  // leftRow has had a match
-	rest     int   // next right row to look at after the left side's end
+	rest     int   // next right row to check once the left side ends
 	leftDone bool
 	charged  int
 }
@@ -109,7 +108,8 @@ func (j *HashJoin) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// Build reads Right, which else Next does once there is a left row, and returns how many rows and bytes it keeps.
+// Build reads Right into the hash table and returns the number of rows and bytes retained. Calling
+// it is optional, because Next builds the table when it first needs it.
 func (j *HashJoin) Build(ctx context.Context) (rows, bytes int, err error) {
 	if err := j.build(ctx); err != nil {
 		return 0, 0, err
@@ -138,7 +138,7 @@ func (j *HashJoin) build(ctx context.Context) error {
 			return err
 		}
 		keepAll := j.Kind == RightJoin || j.Kind == FullJoin
-		keepOne := j.On == nil && (j.Kind == SemiJoin || j.Kind == AntiJoin || j.Kind == FirstJoin) // of each key
+		keepOne := j.On == nil && (j.Kind == SemiJoin || j.Kind == AntiJoin || j.Kind == FirstJoin) // keep one row per key
 		for i := range in.N {
 			null := anyNull(&keys, i)
 			if j.nulls = j.nulls || null; null && !keepAll {
@@ -231,7 +231,7 @@ func (j *HashJoin) probe(b *value.Batch) (full bool, err error) {
 	return j.leftRow < j.left.N || b.N >= BatchRows/2 || b.N > 0, nil
 }
 
-// finish yields the right rows that found no partner.
+// finish yields the unmatched right rows.
 func (j *HashJoin) finish(b *value.Batch) error {
 	o := &j.out
 	o.begin(&j.rows)
@@ -258,7 +258,7 @@ type joinOutput struct {
 	lt, rt, types []value.Type
 	leftOnly      bool
 	l, r          []int32
-	most          int         // pairs of a batch
+	most          int         // maximum number of pairs per batch
 	probe         value.Batch // one candidate pair, for On
 	ready         bool
 }
@@ -273,7 +273,7 @@ func (o *joinOutput) init(k JoinKind, lt, rt []value.Type) {
 	o.types = append(append([]value.Type{}, lt...), rt...)
 }
 
-// begin begins a batch of rows from both sides.
+// begin starts a new output batch, sized for rows from the given sides.
 func (o *joinOutput) begin(sides ...*value.Batch) {
 	o.l, o.r = o.l[:0], o.r[:0]
 	o.most = batchRows(sides...)
@@ -282,7 +282,8 @@ func (o *joinOutput) begin(sides ...*value.Batch) {
 func (o *joinOutput) full() bool     { return len(o.l) >= o.most }
 func (o *joinOutput) add(l, r int32) { o.l, o.r = append(o.l, l), append(o.r, r) }
 
-// end closes left row l: what a join yields for it beside its matches.
+// end finishes left row l. It adds the row that an outer, semi or anti join yields in addition to
+// the matches.
 func (o *joinOutput) end(k JoinKind, hit bool, l int32) {
 	switch k {
 	case LeftJoin, FullJoin, AntiJoin:

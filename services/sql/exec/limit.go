@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Limit leaves out the first Offset rows of Input and passes on the Count that
-// follow; a negative Count is all.
+// Limit skips the first Offset rows of Input and yields the next Count rows. A negative Count means
+// no limit.
 type Limit struct {
 	Input         Operator
 	Count, Offset int64

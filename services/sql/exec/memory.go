@@ -7,25 +7,25 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Pool is the memory that all executions of a process may keep together. A nil
-// Pool is unlimited. It is safe for concurrent use.
+// Pool limits the total memory of all executions in a process. A nil Pool is unlimited. It is safe
+// for concurrent use.
 type Pool struct {
 	limit int64
 	used  atomic.Int64
 
-	// Refused counts the executions that did not get what they needed.
+	// Refused counts the executions that failed because the pool was exhausted.
 	Refused atomic.Uint64
-	// refused is when that was last; nil: never.
+	// refused is the time of the last such failure, or nil.
 	refused atomic.Pointer[time.Time]
 }
 
 // NewPool returns a Pool of limit bytes.
 func NewPool(limit int64) *Pool { return &Pool{limit: limit} }
 
-// Used returns the bytes that executions have taken.
+// Used returns the number of bytes that executions have reserved.
 func (p *Pool) Used() int64 { return p.used.Load() }
 
-// Short returns an error while executions were refused within the last minute.
+// Short returns an error if the pool was exhausted within the last minute.
 func (p *Pool) Short() error {
 	at := p.refused.Load()
 	if at == nil || time.Since(*at) > time.Minute {
@@ -35,15 +35,14 @@ func (p *Pool) Short() error {
 		WithHint(moreMemory)
 }
 
-// moreMemory is what to do where the pool is used up.
+// moreMemory is the hint for errors about an exhausted pool.
 const moreMemory = "Try again when fewer large queries run, or give the process more with --query-memory."
 
-// Budget returns the memory of one execution, at most limit bytes of the pool.
-// It is to be closed.
+// Budget returns a budget of at most limit bytes for one execution. The caller must close it.
 func (p *Pool) Budget(limit int64) *Budget { return &Budget{Limit: limit, pool: p} }
 
-// portion is what a Budget takes of its pool at once, so that small executions
-// do not meet at the counter.
+// portion is how many bytes a Budget reserves from its pool at a time, so that small executions do
+// not contend on the pool's counter.
 const portion = 1 << 20
 
 // Budget is the memory that one execution may keep in its operators. A nil
@@ -52,10 +51,10 @@ type Budget struct {
 	Limit int64 // bytes
 	used  int64
 	pool  *Pool
-	taken int64 // of the pool
+	taken int64 // bytes reserved from the pool
 }
 
-// Use charges n bytes (negative gives back) on behalf of the operator named.
+// Use charges n bytes to the named operator. A negative n releases memory.
 func (m *Budget) Use(n int, operator string) error {
 	if m == nil {
 		return nil
@@ -85,7 +84,7 @@ func (m *Budget) Use(n int, operator string) error {
 	return nil
 }
 
-// Close gives everything back. The Budget may be used again.
+// Close returns the reserved memory to the pool. The Budget can be reused.
 func (m *Budget) Close() {
 	if m == nil || m.taken == 0 {
 		return

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/exec"
 )
 
-// What executions keep together is bounded, and given back.
+// The pool bounds the total memory of executions, and closing a budget releases its share.
 func TestPool(t *testing.T) {
 	pool := exec.NewPool(10 << 20)
 	a, b := pool.Budget(64<<20), pool.Budget(64<<20)
@@ -32,7 +32,7 @@ func TestPool(t *testing.T) {
 	}
 	use(b, 1<<20, dberr.OutOfMemory)
 	use(b, -4<<20, 0)
-	use(b, 3<<20, 0) // what it took is still its own
+	use(b, 3<<20, 0) // reuses memory that it has already reserved
 	a.Close()
 	use(b, 4<<20, 0)
 	if err := a.Use(65<<20, "sort"); err == nil || !strings.Contains(err.Error(), "out of memory") {

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Merge yields the rows of inputs that are each in the order of Keys in that
-// order. Equal rows come in the order of the inputs.
+// Merge merges inputs that are each sorted by Keys. Rows with equal keys are yielded in the order
+// of their inputs.
 type Merge struct {
 	Inputs []Operator
 	Keys   []Key
@@ -82,7 +82,7 @@ func (m *Merge) begin(ctx context.Context) error {
 	return nil
 }
 
-// fill reads the next batch of h that has rows; false at the end.
+// fill reads the next non-empty batch of h. It returns false at the end of the input.
 func (m *Merge) fill(ctx context.Context, h *mergeHead) (bool, error) {
 	for {
 		err := h.input.Next(ctx, &h.in)

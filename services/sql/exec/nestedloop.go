@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Inner is the side of a NestedLoop that is read anew for each outer row.
+// Inner is the side of a NestedLoop that is read again for each outer row.
 type Inner interface {
 	// Open returns the rows for row i of outer.
 	Open(ctx context.Context, outer *value.Batch, i int) (Operator, error)
@@ -37,7 +37,7 @@ type NestedLoop struct {
 	inner     Operator // open for leftRow; nil: not yet
 	right     value.Batch
 	rightRow  int
-	rightBase int // rows of the inner side before the batch at hand
+	rightBase int // inner rows before the current batch
 	hit       bool
 	outerDone bool
 	matched   []uint64
@@ -79,8 +79,8 @@ func (j *NestedLoop) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// step joins the outer row at hand with the next batch of its inner rows, and
-// goes on to further outer rows while one batch of output is not full.
+// step joins the current outer row with its next inner rows, producing at most one batch. It
+// advances to the next outer row when the current one is done.
 func (j *NestedLoop) step(ctx context.Context, b *value.Batch) error {
 	o := &j.out
 	if j.inner == nil {
@@ -160,7 +160,7 @@ func (j *NestedLoop) mark(r int) {
 	j.matched[r>>6] |= 1 << (r & 63)
 }
 
-// finish yields the inner rows that found no partner.
+// finish yields the unmatched inner rows.
 func (j *NestedLoop) finish(ctx context.Context, b *value.Batch) error {
 	if j.Kind != RightJoin && j.Kind != FullJoin {
 		b.Truncate(0)
@@ -196,9 +196,9 @@ func (j *NestedLoop) finish(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// Replay reads Input once and keeps its rows, for any number of readings. It is
-// the Inner of a NestedLoop whose inner side does not depend on the outer row,
-// and what a CTE that is used several times reads.
+// Replay materializes Input so that it can be read any number of times. It serves as the Inner of a
+// NestedLoop whose inner side does not depend on the outer row, and as the source of a CTE that is
+// referenced more than once.
 type Replay struct {
 	Input  Operator
 	Memory *Budget
@@ -209,7 +209,7 @@ type Replay struct {
 
 var _ Inner = (*Replay)(nil)
 
-// Open returns a reading from the start.
+// Open loads all of Input and returns a reader positioned at the first row.
 func (r *Replay) Open(ctx context.Context, _ *value.Batch, _ int) (Operator, error) {
 	if err := r.Load(ctx); err != nil {
 		return nil, err
@@ -220,7 +220,7 @@ func (r *Replay) Open(ctx context.Context, _ *value.Batch, _ int) (Operator, err
 // Load reads Input to its end, if that has not happened yet.
 func (r *Replay) Load(ctx context.Context) error { return r.load(ctx, math.MaxInt) }
 
-// Follow returns a reading from the start that reads Input only as far as it is read itself.
+// Follow returns a reader positioned at the first row that loads Input only on demand.
 func (r *Replay) Follow() Operator { return &replayed{r: r} }
 
 // batchOverhead is the memory that a kept batch, and each of its columns, takes besides its values.

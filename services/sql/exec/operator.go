@@ -10,21 +10,21 @@ import (
 
 // Operator yields rows.
 type Operator interface {
-	// Next fills b, reusing its memory. io.EOF means that there are no more rows;
-	// without an error b may be empty. What b held before is lost.
+	// Next overwrites b with the next rows, reusing its memory. It returns io.EOF when there are no
+	// more rows. b may be empty even if the error is nil.
 	Next(ctx context.Context, b *value.Batch) error
 }
 
 // BatchRows is how many rows operators put into a batch.
 const BatchRows = 1024
 
-// BatchBytes is how many bytes of rows operators put into a batch before they end
-// it: wide rows make short batches, so that what waits between operators, and for
-// clients that read slowly, stays small. One row may be larger.
+// BatchBytes is the size at which operators end a batch. Wide rows therefore make short batches,
+// which bounds the data buffered between operators and for slow clients. A single row may exceed
+// it.
 const BatchBytes = 128 << 10
 
-// batchRows returns how many rows of bs, joined side by side, make a batch, by
-// their average size; at least 1.
+// batchRows estimates from average row sizes how many rows of bs, joined side by side, fit in a
+// batch. The result is at least 1.
 func batchRows(bs ...*value.Batch) int {
 	size := 1
 	for _, b := range bs {
@@ -89,7 +89,7 @@ func (Empty) Next(_ context.Context, b *value.Batch) error {
 	return io.EOF
 }
 
-// One has one row without columns: what SELECT without FROM reads.
+// One yields a single row without columns. It is the source of a SELECT without FROM.
 type One struct{ done bool }
 
 // Next yields the row, then io.EOF.
@@ -103,14 +103,13 @@ func (o *One) Next(_ context.Context, b *value.Batch) error {
 	return nil
 }
 
-// SourceFunc makes an Operator of a function, for sources that need no state of
-// their own.
+// SourceFunc adapts a function to the Operator interface.
 type SourceFunc func(ctx context.Context, b *value.Batch) error
 
 // Next calls f.
 func (f SourceFunc) Next(ctx context.Context, b *value.Batch) error { return f(ctx, b) }
 
-// Batches yields batches that are already there, each as it is, once.
+// Batches yields a list of existing batches, each once and without copying.
 type Batches struct {
 	List []*value.Batch
 }

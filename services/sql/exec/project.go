@@ -11,8 +11,8 @@ import (
 type Projection struct {
 	Exprs []Compiled
 	Types []value.Type
-	// takes tells which of the plain columns may be moved out of the input: the
-	// last use of each.
+	// takes marks the column references that may be moved out of the input instead of copied. Only
+	// one reference to each input column is marked.
 	takes []bool
 }
 
@@ -40,12 +40,12 @@ type Project struct {
 
 	in  value.Batch
 	at  int   // first row of in that is not projected yet
-	err error // of that row
+	err error // deferred error from that row
 }
 
 var _ Operator = (*Project)(nil)
 
-// Next fills b with the columns of the next rows. Those before one that fails come first.
+// Next fills b with the next projected rows. If a row fails, the rows before it are returned first.
 func (p *Project) Next(ctx context.Context, b *value.Batch) error {
 	if p.err != nil {
 		return p.err
@@ -77,12 +77,12 @@ func (p *Project) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-// compute evaluates the columns that are more than a column of the input, for as
-// many of the rows from p.at on as make a batch, and returns that number. p.err is the
-// error of the row behind them.
+// compute evaluates the expressions that are not plain column references, for as many rows from
+// p.at as fit in a batch, and returns the row count. If the next row failed, its error is left in
+// p.err.
 func (p *Project) compute(b *value.Batch) int {
 	n, bytes := p.in.N-p.at, 0
-	failed := -1 // the row that p.err is of
+	failed := -1 // the row that caused p.err
 	for i := range p.Exprs {
 		e := &p.Exprs[i]
 		if e.Column >= 0 {
@@ -104,7 +104,7 @@ func (p *Project) compute(b *value.Batch) int {
 		bytes += col.Bytes()
 	}
 	if failed != n {
-		p.err = nil // that row comes with the next batch
+		p.err = nil // the failing row belongs to the next batch
 	}
 	for i := range p.Exprs {
 		if p.Exprs[i].Column < 0 {
@@ -114,14 +114,14 @@ func (p *Project) compute(b *value.Batch) int {
 	return n
 }
 
-// move takes the columns that are the input's, all rows of it.
+// move transfers the plain column references from the input to b, for all rows.
 func (p *Project) move(b *value.Batch) {
 	for i := range p.Exprs {
 		if c := p.Exprs[i].Column; c >= 0 && !p.takes[i] {
 			b.Cols[i].AppendVec(&p.in.Cols[c])
 		}
 	}
-	// Only now: what comes before reads the columns that move.
+	// Columns are moved last, because the copies above still read them.
 	for i := range p.Exprs {
 		if p.takes[i] {
 			c := p.Exprs[i].Column

@@ -10,7 +10,7 @@ import (
 // SetCall is a compiled call of a set-returning function. It is immutable.
 type SetCall struct {
 	Start expr.SetFunc
-	Types []value.Type // of the columns of a row
+	Types []value.Type // result column types
 }
 
 // CompileSet compiles a set-returning call.
@@ -26,10 +26,10 @@ func CompileSet(call *expr.Call) (SetCall, error) {
 	return s, nil
 }
 
-// ProjectSet runs set-returning calls for each input row, in lockstep: as many
-// rows come out as the longest of them yields, the shorter ones padded with
-// NULLs. Rows are the input's columns, then those of each call. With Ordinality
-// an int8 that counts the rows of each input row from 1 comes last.
+// ProjectSet runs set-returning calls in lockstep for each input row. It yields as many rows as the
+// longest result, padding shorter results with NULLs. Each output row has the input columns
+// followed by the columns of each call. With Ordinality, a final int8 column numbers the rows
+// produced for each input row, starting at 1.
 type ProjectSet struct {
 	Input      Operator
 	Calls      []SetCall
@@ -44,16 +44,16 @@ type ProjectSet struct {
 	in    value.Batch
 	kept  value.Batch // the kept columns of in, whose memory it shares
 	row   int
-	open  []expr.Rows // of the row at hand; nil entries are at their end
+	open  []expr.Rows // per call, for the current row; nil if exhausted
 	begun bool
 	n     int64
 	vals  []value.Value
-	err   error // of the row behind those that were passed on
+	err   error // deferred error from the row after those returned
 }
 
 var _ Operator = (*ProjectSet)(nil)
 
-// Next fills b with the next rows. Those before one that fails come first.
+// Next fills b with the next rows. If a row fails, the rows before it are returned first.
 func (p *ProjectSet) Next(ctx context.Context, b *value.Batch) error {
 	if p.err != nil {
 		return p.err
@@ -100,7 +100,7 @@ func (p *ProjectSet) Next(ctx context.Context, b *value.Batch) error {
 			continue
 		}
 		p.appendRow(b)
-		if b.Bytes() > BatchBytes/2 { // a value that is large enough to be shared stays alone
+		if b.Bytes() > BatchBytes/2 { // keep a value large enough to be shared in its own batch
 			break
 		}
 	}
@@ -131,7 +131,7 @@ func (p *ProjectSet) begin() error {
 	return nil
 }
 
-// step puts the next row of the calls into vals; false if all are at their end.
+// step stores the next row of each call in vals. It returns false if all calls are exhausted.
 func (p *ProjectSet) step() (bool, error) {
 	any := false
 	at := len(p.InputTypes)

@@ -27,8 +27,8 @@ func (u *UnionAll) Next(ctx context.Context, b *value.Batch) error {
 	return io.EOF
 }
 
-// SetOp is INTERSECT, or, with Except, EXCEPT. Rows are compared with NULLs
-// equal; with All duplicates count.
+// SetOp implements INTERSECT, or EXCEPT if Except is set. NULLs compare as equal. If All is set,
+// duplicates are counted.
 type SetOp struct {
 	Left, Right Operator
 	Except, All bool
@@ -36,7 +36,7 @@ type SetOp struct {
 	Memory      *Budget
 
 	keys    *table
-	counts  []int32 // by key: how often the right side has it, less what was used
+	counts  []int32 // per key, occurrences on the right not yet consumed
 	built   bool
 	in      value.Batch
 	sel     []int32
@@ -88,7 +88,7 @@ func (s *SetOp) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// used marks a key that a set without ALL has yielded, or must not yield.
+// used marks a key that an operation without ALL has already yielded or must not yield.
 const used = -1
 
 func (s *SetOp) keep(k int) bool {

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Locks tells whether an expression takes or releases advisory locks. It must not do so for rows
-// that a LIMIT leaves out: queues of jobs rely on that.
+// Locks reports whether an expression acquires or releases advisory locks. Such an expression must
+// not be evaluated for rows that a LIMIT discards, because job queues rely on that.
 func Locks(e expr.Expr) (locks bool) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		if c, ok := x.(*expr.Call); ok && !locks {
@@ -21,7 +21,8 @@ func Locks(e expr.Expr) (locks bool) {
 	return locks
 }
 
-// Paced returns the input for expressions: row by row if one of them Locks.
+// Paced returns an operator that yields input one row at a time if any of exprs uses advisory
+// locks. Otherwise it returns input unchanged.
 func Paced(input Operator, exprs ...Compiled) Operator {
 	for i := range exprs {
 		if exprs[i].locks {

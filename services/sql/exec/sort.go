@@ -50,15 +50,15 @@ func (s *Sort) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-// slack is how many rows beyond twice its limit a top-k keeps before it sorts
-// and drops.
+// slack is how many rows a top-k sort buffers beyond twice its limit before it sorts and discards
+// the excess.
 const slack = 4 * BatchRows
 
 func (s *Sort) read(ctx context.Context) error {
 	s.keyTypes = keyTypes(s.Keys)
 	s.keys.Reset(s.keyTypes)
 	first := true
-	var bound bool // rows [0, Limit) are sorted and full
+	var bound bool // set once rows [0, Limit) hold the sorted top rows
 	var sel []int32
 	var in, inKeys value.Batch
 	for {

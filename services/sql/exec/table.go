@@ -6,12 +6,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// table numbers distinct rows of key columns from 0 in order of arrival. NULLs
-// are equal to each other.
+// table is a hash table that numbers distinct keys from 0 in order of insertion. NULLs compare as
+// equal.
 type table struct {
 	keys   value.Batch
 	hashes []uint64
-	slots  []int32 // number + 1; 0 is free; a power of two of them
+	slots  []int32 // key number + 1, or 0 if free; length is a power of two
 }
 
 func newTable(types []value.Type) *table {
@@ -87,7 +87,7 @@ func hashRow(b *value.Batch, row int) uint64 {
 			}
 		}
 	}
-	// Slots go by the low bits, which mix leaves alike for numbers that follow each other.
+	// The low bits select the slot, and mix leaves them similar for consecutive integers.
 	h *= hashSeed
 	return h ^ h>>32
 }

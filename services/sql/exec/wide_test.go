@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Wide rows make short batches, and none is lost: what operators hold at a time
-// does not depend on how long values are.
+// Wide rows make short batches without losing rows, so the memory that operators hold does not
+// depend on value length.
 func TestWideRowsMakeShortBatches(t *testing.T) {
 	long := func(n int) expr.Expr {
 		return &expr.Const{Value: value.NewString(value.Text, strings.Repeat("x", n)), Typ: text}

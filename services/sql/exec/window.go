@@ -11,14 +11,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Windowing is compiled calls over the same partitions in the same order. It is
+// Windowing is a compiled list of window calls that share their partitioning and order. It is
 // immutable.
 type Windowing struct {
 	partition, order []Key
 	calls            []windowCall
 	partitionTypes   []value.Type
 	orderTypes       []value.Type
-	input, types     []value.Type // of the rows that come, and of those with the calls' results
+	input, types     []value.Type // input and output column types
 }
 
 type windowCall struct {
@@ -28,8 +28,8 @@ type windowCall struct {
 	args       []Compiled
 	filter     *Compiled
 	start, end windowBound
-	// goesOn tells that an aggregate's state may take more rows after its result was
-	// asked for, anyhow that the order of rows does not matter to it either.
+	// goesOn is set if the aggregate's state accepts more rows after Final was called. anyhow is set
+	// if, in addition, the result does not depend on row order.
 	goesOn, anyhow bool
 }
 
@@ -96,7 +96,7 @@ func compileBound(b *expr.Bound) (out windowBound, err error) {
 	return out, nil
 }
 
-// compileSome compiles x if there is one.
+// compileSome compiles x unless it is nil.
 func compileSome(to **Compiled, x expr.Expr) error {
 	if x == nil {
 		return nil
@@ -106,29 +106,29 @@ func compileSome(to **Compiled, x expr.Expr) error {
 	return err
 }
 
-// Types returns the types of the rows that come out.
+// Types returns the output column types.
 func (w *Windowing) Types() []value.Type { return w.types }
 
-// Window adds the results of window functions to its input's rows, which come ordered
-// by partition and, within it, by the window's order. It keeps one partition.
+// Window appends the results of window functions to its input rows. The input must be sorted by
+// partition and then by the window's order. One partition is buffered at a time.
 //
-// An aggregate whose frame moves at both ends, or which keeps all that it has seen
-// (array_agg), is computed anew for each frame.
+// An aggregate is recomputed for each frame if the frame moves at both ends or if the aggregate
+// retains all its input, as array_agg does.
 type Window struct {
 	Input Operator
 	*Windowing
 	C      *expr.Ctx
 	Memory *Budget
 
-	in, inKeys value.Batch // what was read and belongs to the next partitions, and its partition keys
+	in, inKeys value.Batch // current input batch and its partition keys
 	row        int
 	ended      bool
 
-	rows, first value.Batch // the partition at hand, and its keys
-	at          int         // of what is yielded
+	rows, first value.Batch // the current partition and its key
+	at          int         // next row to yield
 	charged     int
-	groups      []int32 // where each group of peers begins, and the end
-	group       []int32 // of each row
+	groups      []int32 // start of each peer group, then the row count
+	group       []int32 // peer group of each row
 
 	gaps gapfill
 }
@@ -150,7 +150,8 @@ func (w *Window) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-// read fetches the next partition and computes the calls; io.EOF if there is none.
+// read buffers the next partition and computes the calls. It returns io.EOF after the last
+// partition.
 func (w *Window) read(ctx context.Context) error {
 	w.rows.Reset(w.input)
 	w.at = 0
@@ -201,10 +202,10 @@ func (w *Window) read(ctx context.Context) error {
 	return w.compute(ctx)
 }
 
-// charge settles what the partition takes.
+// charge resets the charged memory to the size of the buffered partition.
 func (w *Window) charge() error { return w.keep(w.rows.Bytes() + 8*w.rows.N - w.charged) }
 
-// keep charges n bytes more, until the next charge.
+// keep charges n additional bytes until the next call of charge.
 func (w *Window) keep(n int) error {
 	w.charged += n
 	return w.Memory.Use(n, "window")
@@ -248,7 +249,7 @@ func (w *Window) compute(ctx context.Context) error {
 	return w.charge()
 }
 
-// number computes a window function.
+// number computes a window function that is not an aggregate.
 func (w *Window) number(_ context.Context, c *windowCall, out *value.Vec) error {
 	n := w.rows.N
 	int8 := func(x int32) value.Value { return value.NewInt(value.Int8, int64(x)) }
@@ -260,7 +261,7 @@ func (w *Window) number(_ context.Context, c *windowCall, out *value.Vec) error 
 			return err
 		}
 	}
-	tiles, big, left := int64(0), 0, 0 // of ntile: rows of the larger ones, and how many these are
+	tiles, big, left := int64(0), 0, 0 // ntile: bucket count, size and count of larger buckets
 	if c.name == "ntile" {
 		v, err := c.args[0].at(w.C, &w.rows, 0)
 		if err != nil {
@@ -309,7 +310,7 @@ func (w *Window) number(_ context.Context, c *windowCall, out *value.Vec) error 
 	return nil
 }
 
-// shifted is lag and lead: the value some rows away.
+// shifted implements lag and lead.
 func (w *Window) shifted(c *windowCall, i int) (value.Value, error) {
 	off := int64(1)
 	if len(c.args) > 1 {
@@ -331,7 +332,7 @@ func (w *Window) shifted(c *windowCall, i int) (value.Value, error) {
 	return value.Value{}, nil
 }
 
-// inFrame is first_value, last_value and nth_value.
+// inFrame implements first_value, last_value and nth_value.
 func (w *Window) inFrame(c *windowCall, fs *frames, i int) (value.Value, error) {
 	f := fs.of(i)
 	nth := int64(1)
@@ -366,7 +367,8 @@ func (w *Window) accumulate(ctx context.Context, c *windowCall, out *value.Vec) 
 	if err := w.keep(a.args.Bytes()); err != nil {
 		return err
 	}
-	// Frames that end with the partition grow towards its beginning.
+	// Frames that extend to the end of the partition are computed backwards, so that each one only
+	// adds rows to the previous one.
 	if c.anyhow && c.end.kind == expr.UnboundedFollowing && c.start.kind != expr.UnboundedPreceding {
 		if err := w.keep(w.rows.N * int(unsafe.Sizeof(value.Value{}))); err != nil {
 			return err
@@ -389,7 +391,7 @@ func (w *Window) accumulate(ctx context.Context, c *windowCall, out *value.Vec) 
 			return err
 		}
 		out.Append(v)
-		if d := out.Bytes() - charged; d > BatchBytes { // array_agg may yield much for each row
+		if d := out.Bytes() - charged; d > BatchBytes { // array_agg can yield a large value per row
 			charged += d
 			if err := w.keep(d); err != nil {
 				return err
@@ -399,7 +401,8 @@ func (w *Window) accumulate(ctx context.Context, c *windowCall, out *value.Vec) 
 	return nil
 }
 
-// accumulation is an aggregate on its way through the frames of a partition.
+// accumulation computes an aggregate for successive frames of a partition, reusing its state where
+// possible.
 type accumulation struct {
 	w      *Window
 	c      *windowCall
@@ -440,7 +443,7 @@ func (a *accumulation) over(ctx context.Context, f frame) (value.Value, error) {
 	return a.result, err
 }
 
-// add takes in rows [from, to).
+// add feeds rows [from, to) to the aggregate.
 func (a *accumulation) add(ctx context.Context, from, to int) error {
 	for i := from; i < to; i++ {
 		if i&0xfff == 0 && ctx.Err() != nil {
