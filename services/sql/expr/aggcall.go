@@ -12,8 +12,8 @@ type AggCall struct {
 	Typ      value.Type
 }
 
-// SortKey orders rows by X. NullsFirst is resolved: PostgreSQL's default is last
-// when ascending, first when descending.
+// SortKey orders rows by X. NullsFirst already includes PostgreSQL's default, which is NULLS LAST
+// for ascending and NULLS FIRST for descending order.
 type SortKey struct {
 	X          Expr
 	Desc       bool

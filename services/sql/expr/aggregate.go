@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// NewAggregate returns the empty state of a call. DISTINCT and ORDER BY are part
-// of it.
+// NewAggregate returns the initial state of an aggregate call. The state applies the call's
+// DISTINCT and ORDER BY.
 func NewAggregate(call *AggCall) (Aggregate, error) {
 	f := Lookup(call.Func)
 	if f == nil {
@@ -33,8 +33,8 @@ func NewAggregate(call *AggCall) (Aggregate, error) {
 	return state, nil
 }
 
-// AggInputs returns what Add is given: the arguments, followed by the keys of
-// ORDER BY.
+// AggInputs returns the expressions whose values are passed to Add: the arguments, followed by the
+// ORDER BY keys.
 func AggInputs(call *AggCall) []Expr {
 	in := append([]Expr(nil), call.Args...)
 	for _, k := range call.OrderBy {

@@ -8,13 +8,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// sorted feeds another aggregate the rows in order, and equal ones once: it
-// keeps the rows until the end. DISTINCT alone sorts by the arguments, as
-// PostgreSQL does.
+// sorted buffers all rows, removes duplicates for DISTINCT, and feeds them to another aggregate in
+// sorted order. As in PostgreSQL, DISTINCT without ORDER BY sorts by the arguments.
 type sorted struct {
 	fn.Whole
 	inner  Aggregate
-	args   int // of the inner aggregate; the sort keys follow
+	args   int // argument count of inner; the sort keys follow
 	cmp    func(a, b []value.Value) int
 	rows   [][]value.Value
 	seen   map[uint64][]int32 // DISTINCT: rows by the hash of their arguments

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/expr/text"
 )
 
-// What functions are made of, by the names that callers of this package use.
+// These aliases let callers use the types of the subpackages without importing them.
 type (
 	FuncID     = fn.ID
 	Ctx        = fn.Ctx
@@ -23,7 +23,7 @@ type (
 	CompareOp  = compare.Op
 )
 
-// The comparisons that Comparison tells apart.
+// The results of Comparison.
 const (
 	NoCompare = compare.NoCompare
 	EQ        = compare.EQ
@@ -34,7 +34,7 @@ const (
 	GE        = compare.GE
 )
 
-// Functions that statements are rewritten to.
+// Functions that the planner calls when it rewrites statements.
 const (
 	ArraySet    = array.ArraySet
 	JSONBAssign = json.JSONBAssign

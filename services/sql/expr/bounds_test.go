@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// allowance is a Memory of some bytes.
+// allowance is a Memory with a fixed limit in bytes.
 type allowance int
 
 func (a allowance) Use(n int, what string) error {

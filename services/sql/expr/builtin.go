@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// builtinName names a type or function that needs no catalog, as regtype and
-// regproc show it; empty for others.
+// builtinName returns the name of a built-in type, function or operator as the reg* types display
+// it, or "" if the OID is not built in.
 func builtinName(k value.Kind, oid uint32) string {
 	switch k {
 	case value.Regtype:
@@ -31,7 +31,7 @@ func builtinName(k value.Kind, oid uint32) string {
 	return ""
 }
 
-// builtinOID is the reverse, for regtype and regproc.
+// builtinOID is the inverse of builtinName for regtype and regproc.
 func builtinOID(k value.Kind, name string) (uint32, error) {
 	switch k {
 	case value.Regtype:

@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// normal returns impl in one of the shapes fn0, fn1, fn2, fn3, fnN or compare.
+// normal converts impl to one of the signatures fn.F0, fn.F1, fn.F2, fn.F3 or fn.FN. Other kinds of
+// implementation are returned unchanged.
 func normal(impl any) any {
 	switch f := impl.(type) {
 	case fn.Try1:
@@ -28,8 +29,8 @@ func normal(impl any) any {
 	return impl
 }
 
-// caller returns the function of an overload as one over a slice, strictness
-// included: for callers without compiled arguments (comparisons in pairs, tests).
+// caller wraps an overload as a function over a slice of values that also handles strictness. It is
+// for callers without compiled arguments, such as pairwise comparisons and tests.
 func (f *Overload) caller(args []value.Type, ret value.Type) (fn.FN, error) {
 	impl := f.impl
 	if t, ok := impl.(fn.Typed); ok {

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// path is how one type becomes another.
+// path describes a cast from one type to another.
 type path struct {
 	ctx     CastContext // the weakest context that allows it
 	conv    fn.F1       // nil: As(to.Kind)
@@ -23,8 +23,8 @@ type path struct {
 	io      bool        // through text
 }
 
-// castPath finds the cast between bare types that differ (pg_cast, array
-// elements, text input and output).
+// castPath finds the cast between two types without typmods. It considers pg_cast, element-wise
+// array casts, and casts through text.
 func castPath(from, to value.Type) (path, bool) {
 	if from == to {
 		return path{relabel: true}, true
@@ -111,7 +111,7 @@ func castFn(from, to value.Type, explicit bool) (fn.F1, error) {
 	if isUnknown(from) {
 		plain := to.Bare()
 		if to.Kind == value.Interval {
-			plain = to // its fields say what a bare number counts
+			plain = to // the typmod's fields give the unit of a bare number
 		}
 		conv = fromText(plain)
 	} else {
@@ -129,7 +129,7 @@ func castFn(from, to value.Type, explicit bool) (fn.F1, error) {
 		return conv, nil
 	}
 	if to.Kind == value.Bit && isNumber(from.Kind) {
-		// The length says how many of the number's bits there are.
+		// The typmod says how many of the number's bits to keep.
 		n := fn.Int4(int(to.Typmod()))
 		return func(_ *Ctx, v value.Value) (value.Value, error) { return bits.FromInt(v, n) }, nil
 	}
@@ -151,7 +151,7 @@ func (k *compiler) cast(e *Cast) (Func, error) {
 	if err != nil {
 		return nil, at(err, e.Pos)
 	}
-	// A literal that does not parse is reported where it stands.
+	// An error in a literal is reported at the literal's position.
 	pos := 0
 	if l, ok := e.X.(*Const); ok && l.Typ.Kind == value.Unknown {
 		pos = e.Pos
@@ -224,7 +224,7 @@ func castElems(from, to value.Type) fn.F1 {
 	}
 }
 
-// vectorToArray reads the catalogs' "1 2 3".
+// vectorToArray converts an int2vector or oidvector, such as "1 2 3", to an array.
 func vectorToArray(_ *Ctx, v value.Value) (value.Value, error) {
 	kind := value.Int2
 	if v.Kind() == value.OIDVector {

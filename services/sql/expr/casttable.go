@@ -12,8 +12,8 @@ import (
 
 type castKey struct{ from, to value.Kind }
 
-// casts is PostgreSQL's pg_cast for the types that are here, arrays and casts
-// through text apart.
+// casts returns PostgreSQL's pg_cast for the supported types, except for array casts and casts
+// through text.
 func casts() map[castKey]path {
 	castOnce.Do(func() { castMap = buildCasts() })
 	return castMap

@@ -121,8 +121,8 @@ func TestCommonType(t *testing.T) {
 	}
 }
 
-// Every line of the tables is sound: IDs are unique (buildRegistry panics
-// otherwise), operators have functions, and comparisons their mirror images.
+// The function tables are consistent: IDs are unique (buildRegistry panics otherwise), every
+// function has an implementation, and every comparison has a commutator and a negator.
 func TestCatalogue(t *testing.T) {
 	if len(Functions()) < 1000 || len(Operators()) < 400 {
 		t.Errorf("%d functions, %d operators", len(Functions()), len(Operators()))
@@ -251,7 +251,7 @@ func TestUUIDsAscend(t *testing.T) {
 	}
 }
 
-// The sketches keep their promised errors, whole and in parts.
+// The sketches stay within their error bounds, including after partial states are merged.
 func TestApproximateAggregates(t *testing.T) {
 	const n = 100_000
 	col := column(0, "float8")
@@ -342,7 +342,7 @@ func TestWalkAndRewrite(t *testing.T) {
 	}
 }
 
-// A function that is offered does not stay among those that are not.
+// An implemented function must not remain in the list of unsupported functions.
 func TestUnoffered(t *testing.T) {
 	names := strings.Fields(unoffered)
 	if len(names) < 1000 || !Unoffered("ts_rank") || Unoffered("upper") || Unoffered("nope") || Unoffered("") {

@@ -44,7 +44,8 @@ const (
 	tagSubquery
 )
 
-// Append appends the stored form of e, which also travels in plans.
+// Append appends the encoded form of e, which is used both in storage and in plans sent over the
+// network.
 func Append(dst []byte, e Expr) []byte {
 	w := writer{append(dst, codecVersion)}
 	w.expr(e)
@@ -209,8 +210,8 @@ func (w *writer) rest(e Expr) {
 	}
 }
 
-// Decode reads what Append wrote and returns the bytes behind it. Input may
-// come from outside: everything is checked, and bounded, before it is believed.
+// Decode decodes an expression written by Append and returns the remaining bytes. The input may be
+// untrusted, so every field is validated and every size is bounded.
 func Decode(b []byte) (Expr, []byte, error) {
 	if len(b) == 0 {
 		return nil, nil, errEncoded("empty")

@@ -9,7 +9,8 @@ import (
 	"nodedb.internal/services/sql/value/timetext"
 )
 
-// CastContext says how much a conversion may do unasked, weakest first.
+// CastContext is the context of a cast, as in pg_cast.castcontext. Each context allows all casts of
+// the ones before it.
 type CastContext uint8
 
 const (
@@ -66,8 +67,8 @@ func CommonType(what string, ts []value.Type) (value.Type, error) {
 	return best, nil
 }
 
-// readsEnv reports whether the text form of t is read with an eye on the
-// session: its zone, its date order, its names, its clock.
+// readsEnv reports whether parsing the text form of t depends on the session's time zone, date
+// order, catalog or clock.
 func readsEnv(t value.Type) bool {
 	k := t.Kind
 	if k == value.Array {
@@ -80,10 +81,9 @@ func readsEnv(t value.Type) bool {
 	return k.IsReg()
 }
 
-// Coerce converts e to a type, as far as the context allows: it returns e
-// itself, a relabelled constant, a parsed literal, or a Cast. Literals whose
-// reading depends on the session (dates, times) stay a Cast of the literal for
-// FoldStable.
+// Coerce converts e to a type if the context allows it. It returns e itself, a relabelled constant,
+// a parsed literal, or a Cast. A literal whose meaning depends on the session, such as some dates
+// and times, remains a Cast that FoldStable evaluates later.
 func Coerce(e Expr, to value.Type, ctx CastContext, pos int) (Expr, error) {
 	from := e.Type()
 	if from == to || to.Kind == value.Any {
@@ -127,7 +127,7 @@ func Coerce(e Expr, to value.Type, ctx CastContext, pos int) (Expr, error) {
 			return &Const{Typ: to}, nil
 		}
 		if p, ok := castPath(from.Bare(), to.Bare()); ok && !p.stable {
-			// An error waits until the constant is needed.
+			// An error is deferred until the constant is evaluated.
 			if v, err := castValue(&Ctx{}, x.Value, from, to, explicit); err == nil {
 				return &Const{Value: v, Typ: to}, nil
 			}
@@ -136,15 +136,16 @@ func Coerce(e Expr, to value.Type, ctx CastContext, pos int) (Expr, error) {
 	return &Cast{X: e, To: to, Explicit: explicit, Pos: pos}, nil
 }
 
-// settingsApart are sessions that read what depends on the session differently.
+// settingsApart holds session settings that differ enough to reveal whether a literal's meaning
+// depends on the session.
 var settingsApart = [...]value.Env{
 	{DateOrder: timetext.OrderMDY},
 	{DateOrder: timetext.OrderDMY, Zone: time.FixedZone("", 3601), IntervalStyle: timetext.IntervalSQLStandard},
 	{DateOrder: timetext.OrderYMD, Zone: time.FixedZone("", -3601)},
 }
 
-// sameEverywhere reads the literal of a date, time or interval that says the same
-// in every session: '2024-05-06', but not '5/6/2024' or 'now'.
+// sameEverywhere parses a date, time or interval literal if it has the same value in every session.
+// That is true of '2024-05-06', but not of '5/6/2024' or 'now'.
 func sameEverywhere(s string, to value.Type, explicit bool) (out value.Value, ok bool) {
 	if to.Kind.IsReg() || to.Kind == value.Array || to.Kind == value.Record || to.Kind == value.Interval && to.Mod != 0 {
 		return null, false
@@ -163,8 +164,8 @@ func sameEverywhere(s string, to value.Type, explicit bool) (out value.Value, ok
 	return out, true
 }
 
-// coerceElems casts the elements instead of the array, as PostgreSQL does for
-// ARRAY[...]::type[]: literals are read as what they become.
+// coerceElems casts the elements instead of the array, as PostgreSQL does for ARRAY[...]::type[],
+// so that literals are parsed directly as the target type.
 func coerceElems(a *ArrayCtor, to value.Type, ctx CastContext, pos int) (Expr, error) {
 	elem := to.ElemType()
 	if a.Nested {

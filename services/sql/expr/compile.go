@@ -41,7 +41,7 @@ func CompileAll(es []Expr) ([]Func, error) {
 
 type compiler struct {
 	depth  int
-	guards int // whose rules are being compiled
+	guards int // number of enclosing domain guards
 	// operands counts the WithOperand calls around the expression that is being compiled.
 	operands int
 }
@@ -142,7 +142,8 @@ func outerRef(e *OuterRef) Func {
 	}
 }
 
-// and compiles AND, or OR when decide is true: the value that ends it.
+// and compiles AND if decide is false, or OR if decide is true. decide is the argument value that
+// determines the result.
 func (k *compiler) and(args []Expr, decide bool) (Func, error) {
 	fs, err := k.all(args)
 	if err != nil {
@@ -275,7 +276,7 @@ func (k *compiler) isDistinct(e *IsDistinct) (Func, error) {
 	}, nil
 }
 
-// pairOf is pair for operands of these types.
+// pairOf is like pair, but first checks that the function accepts operands of types l and r.
 func (k *compiler) pairOf(id FuncID, l, r value.Type) (fn.F2, error) {
 	f := Lookup(id)
 	if f == nil || len(f.Args) != 2 {
@@ -287,7 +288,7 @@ func (k *compiler) pairOf(id FuncID, l, r value.Type) (fn.F2, error) {
 	return k.pair(id)
 }
 
-// typed checks that parts have the representation of the whole.
+// typed checks that every expression in parts has the representation of type t.
 func typed(what string, parts []Expr, t value.Type) error {
 	for _, p := range parts {
 		if c, ok := p.(*Const); ok && c.Value.IsNull() {
@@ -300,7 +301,7 @@ func typed(what string, parts []Expr, t value.Type) error {
 	return nil
 }
 
-// pair returns an overload of two arguments as a function, strictness included.
+// pair returns a two-argument overload as a function that also handles strictness.
 func (k *compiler) pair(id FuncID) (fn.F2, error) {
 	f := Lookup(id)
 	if f == nil || len(f.Args) != 2 {

@@ -112,7 +112,7 @@ func TestCompileOverRows(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			f := mustCompile(t, tt.e)
-			// The stored form means the same.
+			// The expression gives the same results after encoding and decoding.
 			again, rest, err := Decode(Append(nil, tt.e))
 			if err != nil || len(rest) != 0 {
 				t.Fatalf("decode: %v, %d bytes left", err, len(rest))
@@ -297,8 +297,7 @@ func FuzzDecode(f *testing.F) {
 		if Format(again) != Format(e) {
 			t.Errorf("got %s, want %s", Format(again), Format(e))
 		}
-		// What was decoded may be refused by the compiler or fail, but must not
-		// break either.
+		// A decoded expression may fail to compile or evaluate, but must not panic.
 		fn, err := Compile(e)
 		if err != nil || IsVolatile(e) {
 			return

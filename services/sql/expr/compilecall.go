@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// call compiles a function call. Comparisons of a column with a constant take
-// paths of their own, as these are most of what filters do.
+// call compiles a function call. Comparisons of a column with a constant have fast paths, because
+// they make up most filters.
 func (k *compiler) call(e *Call) (Func, error) {
 	switch {
 	case e.Func == guardFunc:
@@ -146,7 +146,7 @@ func callN(g fn.FN, args []Func, strict bool) Func {
 	}
 }
 
-// compare compiles a comparison. A constant on the left changes sides first.
+// compare compiles a comparison. It first moves a constant on the left to the right.
 func (k *compiler) compare(e *Call, cmp compare.Func) (Func, error) {
 	l, r := stripRelabel(e.Args[0]), stripRelabel(e.Args[1])
 	if isConst(l) && !isConst(r) && cmp.As != compare.ByMoment {
@@ -231,7 +231,7 @@ func isConst(e Expr) bool {
 	return false
 }
 
-// columnConst compares column i with v, nil where there is no shorter way.
+// columnConst compiles a comparison of column i with v. It returns nil if there is no fast path.
 func columnConst(i int, cmp compare.Func, v value.Value) Func {
 	if cmp.As == compare.ByInt {
 		return columnInt(i, cmp.Op, v.Int())
@@ -322,9 +322,8 @@ func columnParam(i int, p *Param, cmp compare.Func) Func {
 	}
 }
 
-// spread makes the elements of the last argument, an array, arguments of their
-// own. A NULL array makes the result NULL.
-// A NULL for the array makes the result NULL, or means no elements.
+// spread passes the elements of the last argument, an array, as separate arguments. A NULL array
+// makes the result NULL, or counts as empty if nullIsNone is set.
 func spread(g fn.FN, nullIsNone bool) fn.FN {
 	return func(c *Ctx, args []value.Value) (value.Value, error) {
 		n := len(args) - 1
@@ -339,8 +338,8 @@ func spread(g fn.FN, nullIsNone bool) fn.FN {
 	}
 }
 
-// checkArgs makes sure that arguments have the representation that the function
-// reads, whoever built the call.
+// checkArgs verifies that the arguments have the representations that the function expects,
+// regardless of where the call was built.
 func checkArgs(f *Overload, args []Expr) error {
 	last := len(f.Args) - 1
 	open := f.Variadic && f.Args[last].Kind == value.Any

@@ -10,8 +10,7 @@ import (
 // hashedFrom is the length from which a constant IN list is looked up by hash.
 const hashedFrom = 9
 
-// in compiles X IN (list). NULLs in the list make the answer NULL where nothing
-// is equal.
+// in compiles X IN (list). If no element matches and the list contains a NULL, the result is NULL.
 func (k *compiler) in(e *In) (Func, error) {
 	f := Lookup(e.Eq)
 	if f == nil || len(f.Args) != 2 || !represents(e.X.Type(), f.Args[0]) {
@@ -61,7 +60,7 @@ func (k *compiler) in(e *In) (Func, error) {
 	}, nil
 }
 
-// inConst compiles a list of constants, nil if it is not one.
+// inConst compiles IN with a list of constants. It returns nil if this fast path does not apply.
 func (k *compiler) inConst(e *In, x Func) Func {
 	f := Lookup(e.Eq)
 	if f == nil {
@@ -158,8 +157,8 @@ func (k *compiler) quantified(e *Quantified) (Func, error) {
 	if err != nil {
 		return nil, err
 	}
-	// ANY ends with the first true and is false without elements; ALL is its
-	// mirror image.
+	// ANY stops at the first true result and is false for an empty array. ALL stops at the first
+	// false result and is true for an empty array.
 	decide := !e.All
 	if con, ok := e.Array.(*Const); ok && !con.Value.IsNull() {
 		list := &In{X: e.X, Eq: e.Op}

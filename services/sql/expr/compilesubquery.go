@@ -34,8 +34,7 @@ func (k *compiler) subquery(e *Subquery) (Func, error) {
 	return anyAllQuery(e, left, ops), nil
 }
 
-// runQuery runs the subplan; a correlated one sees the row at hand as the nearest
-// outer row.
+// runQuery runs the subplan. A correlated subplan sees the current row as its innermost outer row.
 func runQuery(c *Ctx, e *Subquery, b *value.Batch, at int, row func(vals []value.Value) (bool, error)) error {
 	if c.Subquery == nil {
 		return dberr.New(dberr.FeatureNotSupported, "subqueries cannot be evaluated here").At(e.Pos)
@@ -107,9 +106,9 @@ func arrayQuery(e *Subquery) Func {
 	}
 }
 
-// anyAllQuery compares Left with every row. With several columns a row is equal
-// when all columns are, and unknown when none differs but one is unknown; <> says
-// the opposite.
+// anyAllQuery compares Left with every row of the subquery. Two rows are equal if all columns are
+// equal. The result is unknown if no column differs but at least one comparison is unknown. <> is
+// the negation.
 func anyAllQuery(e *Subquery, left []Func, ops []fn.F2) Func {
 	decide := e.Kind == InAny
 	differ := operatorName(e.Ops[0]) == "<>"

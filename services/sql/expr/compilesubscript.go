@@ -99,8 +99,7 @@ func subscriptSlice(x Func, lower, upper []Func) Func {
 	}
 }
 
-// subscriptJSON follows keys (text) and indexes (integers); what is not there
-// is NULL.
+// subscriptJSON follows text keys and integer indexes. A missing element yields NULL.
 func subscriptJSON(x Func, index []Func) Func {
 	return func(c *Ctx, b *value.Batch, row int) (value.Value, error) {
 		v, err := x(c, b, row)

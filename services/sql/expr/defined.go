@@ -6,12 +6,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// What casts to users' types are made of. All that they need is in their arguments, so that they
-// mean the same to a process whose catalog is older.
+// These functions implement casts to user-defined types. Their arguments carry the whole type
+// definition, so that a process with an older catalog evaluates them the same way.
 const (
 	guardFunc   FuncID = 20400 // see Guard
 	guardedFunc FuncID = 20401
-	// AsComposite gives a row the names of another, of NULLs, whose types it has.
+	// AsComposite relabels a row with the field names and types of a template row of NULLs.
 	AsComposite FuncID = 20402
 )
 
@@ -35,8 +35,8 @@ func asComposite(row, like value.Value) value.Value {
 	return value.NewComposite(fields, vals)
 }
 
-// recordPath casts between a composite type and record. Whoever knows the fields of a row casts
-// them, and calls AsComposite.
+// recordPath returns the cast between a composite type and record. To cast a record to a composite
+// type, a caller that knows the row's fields must cast them itself and call AsComposite.
 func recordPath(from, to value.Type) (path, bool) {
 	if to.Ref == 0 {
 		return path{relabel: true}, true
@@ -46,8 +46,8 @@ func recordPath(from, to value.Type) (path, bool) {
 	}}, from.Ref == 0
 }
 
-// ReadDefined reads a literal of a user's type, or of arrays of one. It is NULL, without an error,
-// if what it says may depend on the session.
+// ReadDefined parses a literal of a user-defined type or of an array of one. It returns NULL and no
+// error if the value may depend on the session.
 func ReadDefined(s string, to value.Type, types value.Types) (out value.Value, err error) {
 	for i, env := range settingsApart {
 		env.Types = types
@@ -63,8 +63,8 @@ func ReadDefined(s string, to value.Type, types value.Types) (out value.Value, e
 	return out, nil
 }
 
-// DefinedTypes calls visit with the OID of each user's type in e, or with that of its arrays.
-// Those of columns do not count.
+// DefinedTypes calls visit with the OID of each user-defined type, or array of such a type, used in
+// e. The types of column references are skipped.
 func DefinedTypes(e Expr, visit func(oid uint32)) {
 	Walk(e, func(x Expr) bool {
 		if _, oid := GuardOf(x); oid != 0 {

@@ -1,14 +1,14 @@
-// Package expr holds bound expressions: trees over typed columns, parameters and
-// constants, compiled to closures that gateway and storage evaluate alike.
+// Package expr implements bound expressions: trees over typed columns, parameters and constants.
+// They compile to closures that gateways and storage nodes evaluate identically.
 //
-// The planner binds: it resolves names to column indexes and calls to overloads
-// (Resolve), so that an expression here is complete and typed. expr knows
-// neither SQL text nor the catalog. Expressions are immutable once built and
-// safe for concurrent use; a compiled Func is safe for concurrent use as well.
+// The planner binds expressions. It resolves names to column indexes and calls to overloads
+// (ResolveFunc, ResolveOperator), so every expression here is complete and typed. This package
+// depends on neither SQL text nor the catalog. Expressions are immutable, and both they and
+// compiled Funcs are safe for concurrent use.
 //
-// The functions of SQL are in packages by subject: text, number, datetime, json,
-// aggregate and others beside them. table.go lists them all; fn says what a function
-// is made of. Here are those that need the catalogue of functions, or the casts.
+// SQL functions live in subpackages by subject, such as text, number, datetime, json and aggregate.
+// table.go lists them all, and package fn defines how a function is declared. This package holds
+// only the functions that need the function registry or casts.
 package expr
 
 import "nodedb.internal/services/sql/value"
@@ -39,8 +39,8 @@ type Param struct {
 	Typ   value.Type
 }
 
-// OuterRef is column Index of the row that the query Depth levels further out
-// looks at; Depth 1 is the nearest. Only gateways evaluate it.
+// OuterRef refers to column Index of the current row of an enclosing query. Depth 1 is the
+// innermost enclosing query. Only gateways evaluate it.
 type OuterRef struct {
 	Depth, Index int
 	Typ          value.Type
@@ -98,7 +98,7 @@ type Case struct {
 // When is one branch of a Case.
 type When struct{ Cond, Then Expr }
 
-// Cast converts X to To. Explicit casts truncate where assignment refuses.
+// Cast converts X to To. An explicit cast truncates values that an assignment cast rejects.
 type Cast struct {
 	X        Expr
 	To       value.Type
@@ -130,7 +130,7 @@ type Coalesce struct {
 	Typ  value.Type
 }
 
-// MinMax is GREATEST or LEAST: NULLs are overlooked.
+// MinMax is GREATEST or LEAST. It ignores NULLs.
 type MinMax struct {
 	Greatest bool
 	Args     []Expr
@@ -145,8 +145,8 @@ type ArrayCtor struct {
 	Typ    value.Type
 }
 
-// RowCtor is ROW(...), or the whole row of a table, whose fields have Names; nil
-// is f1, f2, ...
+// RowCtor is ROW(...) or a whole-row reference. If Names is nil, the fields are named f1, f2 and so
+// on.
 type RowCtor struct {
 	Fields []Expr
 	Names  []string
@@ -184,9 +184,9 @@ const (
 	ArrayOfQ                     // ARRAY(SELECT ...)
 )
 
-// Subquery is evaluated by gateways only, through Ctx.Subquery. ID names the
-// subplan within its statement; Ops compares Left[i] with column i (InAny,
-// InAll). Correlated subplans are run anew when the outer row changes.
+// Subquery is evaluated only by gateways, through Ctx.Subquery. ID identifies the subplan within
+// its statement. For InAny and InAll, Ops[i] compares Left[i] with column i. A correlated subplan
+// is run again when the outer row changes.
 type Subquery struct {
 	ID         int
 	Kind       SubqueryKind

@@ -7,9 +7,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Fold replaces the parts of e that are constant by their values: calls and
-// casts that are immutable. A part that fails stays as it is, so that the error
-// comes when, and if, it is evaluated.
+// Fold replaces immutable calls and casts of constants with their values. A subexpression that
+// fails is left unchanged, so that the error is raised only if it is evaluated.
 func Fold(e Expr) (Expr, error) {
 	e, _, err := fold(nil, e)
 	return e, err
@@ -22,9 +21,9 @@ func FoldAndMeasure(e Expr) (_ Expr, added int, _ error) { return fold(nil, e) }
 // parts to the execution, which has a memory limit.
 const maxFolded = 16 << 20
 
-// FoldStable does what Fold does for one execution: parameters, stable functions
-// (now(), current_user) and casts that depend on the session become constants
-// too. What is sent to storage has been through it.
+// FoldStable is like Fold, but for a single execution. It also replaces parameters, stable
+// functions such as now() and current_user, and session-dependent casts. Every expression sent to
+// storage is folded this way first.
 func FoldStable(c *Ctx, e Expr) (Expr, error) {
 	e, _, err := fold(c, e)
 	return e, err
@@ -80,8 +79,8 @@ func evalConst(c *Ctx, e Expr) (value.Value, error) {
 	return v, err
 }
 
-// planning is the memory of what is evaluated before there is an execution: large
-// values wait for it, and for its limit.
+// planning is the Memory used for constant folding at plan time. It rejects large values, which are
+// then computed during execution, under its memory limit.
 type planning struct{}
 
 func (planning) Use(n int, what string) error {
@@ -91,8 +90,8 @@ func (planning) Use(n int, what string) error {
 	return nil
 }
 
-// foldable reports whether x, whose parts are constants, may be replaced by its
-// value: c nil, wherever and whenever; else for this execution.
+// foldable reports whether x can be replaced by its value. If c is nil, the value must hold for
+// every execution. Otherwise it must hold only for this one.
 func foldable(c *Ctx, x Expr) bool {
 	switch x := x.(type) {
 	case *Const, *Column, *Param, *OuterRef, *Subquery, *And, *Or:
@@ -100,7 +99,7 @@ func foldable(c *Ctx, x Expr) bool {
 	case *Call:
 		if of, _ := GuardOf(x); of != nil {
 			_, constant := of.(*Const)
-			return constant && c != nil // what is stored goes on to name the domain
+			return constant && c != nil // a stored expression must keep naming the domain
 		}
 		f := Lookup(x.Func)
 		if f == nil || f.RetSet || f.ID == guardedFunc || f.Kind != KindFunction || f.Volatility == Volatile || f.Volatility == Stable && c == nil {
@@ -164,7 +163,7 @@ func simplifyLogic(x Expr, args []Expr, decide bool) Expr {
 				if len(kept) == 0 {
 					return c
 				}
-				// What comes before may fail, but need not be asked.
+				// Earlier arguments could raise an error, but SQL does not require evaluating them.
 				return c
 			}
 			changed = true
@@ -220,8 +219,8 @@ func simplifyCase(x *Case) Expr {
 	return &Case{Whens: slices.Clip(whens), Else: x.Else, Typ: x.Typ}
 }
 
-// VolatilityOf returns the weakest promise among the functions of e. Parameters
-// count as immutable, subqueries and outer columns as stable.
+// VolatilityOf returns the highest volatility among the functions in e. Parameters count as
+// immutable. Subqueries and outer references count as stable.
 func VolatilityOf(e Expr) Volatility {
 	out := Immutable
 	weaken := func(v Volatility) {

@@ -8,7 +8,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Format renders e as SQL for people (EXPLAIN, errors); it need not parse.
+// Format renders e as readable SQL for EXPLAIN and error messages. The result is not guaranteed to
+// parse.
 func Format(e Expr) string {
 	var p printer
 	p.expr(e)
@@ -33,7 +34,7 @@ func (p *printer) join(es []Expr, sep string) {
 
 func (p *printer) printf(format string, args ...any) { fmt.Fprintf(&p.b, format, args...) }
 
-// columnName names a column as well as can be.
+// columnName returns the column's name, or its index if it has no name.
 func columnName(name string, index int) string {
 	if name != "" {
 		return name
@@ -42,7 +43,7 @@ func columnName(name string, index int) string {
 }
 
 func (p *printer) expr(e Expr) {
-	// Far down nothing is readable any more.
+	// Very deep or long expressions are elided, because they would be unreadable.
 	if p.depth > 200 || p.b.Len() > 1<<16 {
 		p.b.WriteString("...")
 		return
@@ -242,8 +243,8 @@ func (p *printer) call(e *Call) {
 	p.b.WriteString(")")
 }
 
-// isOperatorFunc reports whether a call of f is written as an operator. Some
-// functions are both; these go by their names.
+// isOperatorFunc reports whether a call of f is printed as an operator. Functions that users also
+// call by name are printed by name.
 func isOperatorFunc(f *Overload) bool {
 	switch f.Name {
 	case "array_append", "array_prepend", "array_cat", "starts_with", "jsonb_extract_path", "jsonb_extract_path_text",
@@ -253,8 +254,8 @@ func isOperatorFunc(f *Overload) bool {
 	return true
 }
 
-// constant prints numbers bare, other values quoted, with a cast where text and
-// number do not tell the type.
+// constant prints int4 and boolean values bare. Other values are quoted and followed by a cast,
+// unless their type is unknown.
 func (p *printer) constant(e *Const) {
 	if e.Value.IsNull() {
 		p.b.WriteString("NULL")

@@ -7,8 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Whatever patterns, templates and paths users write, the answer is a value or
-// an error.
+// Any pattern, template or path yields a value or an error, never a panic.
 func FuzzLanguages(f *testing.F) {
 	for _, s := range timeFormats {
 		f.Add(s, "2024-02-29 13:14:15", 1234.5)
@@ -59,7 +58,7 @@ func FuzzLanguages(f *testing.F) {
 	})
 }
 
-// callByID calls a function as it stands in the catalogue.
+// callByID calls the built-in function with the given OID.
 func callByID(c *Ctx, id FuncID, args ...value.Value) (value.Value, error) {
 	f := Lookup(id)
 	call, err := f.caller(f.Args, f.Ret)

@@ -20,14 +20,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// The golden files hold what PostgreSQL 15 answered. They are made anew with
+// The golden files hold PostgreSQL 15's results. Regenerate them with
 //
 //	go test -run TestGolden -psql 'host=/path user=postgres'
 //
 // against a server with TimeZone UTC and locale C.
 var psqlConn = flag.String("psql", "", "connection string of a PostgreSQL 15 to make the golden files with")
 
-// samples are literals by type; functions are called with combinations.
+// samples holds literals by type. Functions are called with combinations of them.
 var samples = map[string][]string{
 	"bool":        {"true", "false"},
 	"int2":        {"0", "1", "-1", "7", "32767", "-32768"},
@@ -63,7 +63,7 @@ var samples = map[string][]string{
 	"cid":         {"1", "2"},
 }
 
-// sampleType is what a declared type is called with.
+// sampleType returns the key in samples and the actual type to use for a declared type.
 func sampleType(t value.Type) (name string, actual value.Type) {
 	switch t.Kind {
 	case value.AnyElement, value.AnyNonArray, value.AnyCompatible, value.Any:
@@ -80,7 +80,7 @@ func sampleType(t value.Type) (name string, actual value.Type) {
 // error as "!SQLSTATE message".
 type goldenCase struct {
 	id     FuncID
-	args   []string // literals; NULL
+	args   []string // literals, or "NULL"
 	answer string
 }
 
@@ -110,8 +110,8 @@ func parseGolden(line string) (g goldenCase, err error) {
 	return g, nil
 }
 
-// notGolden lists functions whose answers depend on the server, on chance or on
-// the clock.
+// notGolden reports whether f is left out of the golden files, for example because its result
+// depends on the server, on randomness or on the clock.
 func notGolden(f *Overload) bool {
 	if f.Kind != KindFunction || f.RetSet || f.Volatility == Volatile || f.ID >= 20000 {
 		return true
@@ -130,8 +130,8 @@ func notGolden(f *Overload) bool {
 	return false
 }
 
-// knownDifference lists what is meant to differ: overflows that PostgreSQL 15
-// overlooks, and zones as bare numbers.
+// knownDifference reports whether a call is known to differ from PostgreSQL 15, for example on
+// overflows that PostgreSQL does not detect and time zones given as bare numbers.
 func knownDifference(f *Overload, args []string) bool {
 	has := func(lits ...string) bool {
 		for _, l := range lits {
@@ -142,7 +142,7 @@ func knownDifference(f *Overload, args []string) bool {
 		return false
 	}
 	switch f.ID {
-	case 668, 669, 1200, 1703, 1961, 1967, 1968, 1969: // by typmod
+	case 668, 669, 1200, 1703, 1961, 1967, 1968, 1969: // casts that apply a typmod
 		return true
 	}
 	switch f.Name {
@@ -208,7 +208,7 @@ func goldenCalls() []goldenCase {
 	return out
 }
 
-// sql is the call as PostgreSQL reads it.
+// sql returns the call as an SQL statement.
 func (g *goldenCase) sql() string {
 	f := Lookup(g.id)
 	var args []string
@@ -237,7 +237,7 @@ func (g *goldenCase) sql() string {
 	return fmt.Sprintf("select pg_catalog.%q(%s)::text", f.Name, strings.Join(args, ", "))
 }
 
-// eval is our answer in the golden form.
+// eval returns NodeDB's result in the format of the golden files.
 func (g *goldenCase) eval() string {
 	f := Lookup(g.id)
 	types := make([]value.Type, len(g.args))
@@ -302,7 +302,8 @@ func goldenError(err error) string {
 	return "!" + e.Code.SQLState() + " " + strings.ReplaceAll(e.Message, "\n", " ")
 }
 
-// askPSQL runs statements of one value each; answers come in the golden form.
+// askPSQL runs statements that each return one value, and returns the results in the format of the
+// golden files.
 func askPSQL(t *testing.T, stmts []string) []string {
 	t.Helper()
 	var in bytes.Buffer
@@ -359,8 +360,8 @@ func readGolden(t *testing.T, name string) []string {
 	return lines
 }
 
-// sameAnswer allows for the last digit of transcendental functions and for the
-// wording of errors, whose codes must agree.
+// sameAnswer compares two results. It tolerates differences in the last digit of floats and in the
+// wording of errors, but error codes must match.
 func sameAnswer(f *Overload, got, want string) bool {
 	if got == want {
 		return true

@@ -22,7 +22,7 @@ func (a *aggregateCase) key() string {
 	return fmt.Sprintf("%d %t %t %t", a.f.ID, a.distinct, a.desc, a.empty)
 }
 
-// argLits are the literals of the rows, NULL among them.
+// rows returns the literals of the input rows, including a NULL.
 func (a *aggregateCase) rows() [][]string {
 	if a.empty {
 		return nil

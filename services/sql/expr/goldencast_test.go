@@ -86,13 +86,14 @@ func TestGoldenCasts(t *testing.T) {
 	}
 }
 
-// Literals are read as what they are cast to, and refused with PostgreSQL's code.
+// Literals are parsed as the target type, and invalid ones fail with PostgreSQL's error code.
 func TestGoldenLiterals(t *testing.T) {
 	type probe struct{ lit, to string }
 	var probes []probe
 	for _, lit := range []string{"", " ", "1", " 12 ", "-1.5", "1e2", "0x1F", "1_000", "99999", "abc", "abcdef", "true", "YES", "off", "null", "NaN", "-Infinity", "{}", "{1,2}", "{\"a\",NULL}", "{1,{2}}", "[2:3]={a,b}", "[1,2]", "{\"a\":1}", "2024-02-29", "2023-02-29", "29.2.2024", "Feb 29 2024", "24:00", "12:00 PM", "now", "today", "epoch", "infinity", "2024-02-29 12:00+02", "2024-02-29T12:00:00.123456789Z", "1 year 2 mons", "P1Y2M", "1-2", "1:02:03", "\\x41", "\\x4", "a\\134b", "a0eebc999c0b4ef8bb6d6bb9bd380a11", "{a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11}", "int4", "123.4567", "12345.6789"} {
 		for _, to := range castTypes {
-			// The clock; hexadecimal floats; which part of a time is at fault.
+			// Skip literals that depend on the clock, hexadecimal floats, and invalid times for which
+			// the error code depends on which part is blamed.
 			if lit == "now" || lit == "today" || lit == "0x1F" && strings.HasPrefix(to, "float") || strings.HasPrefix(lit, `\x`) && strings.HasPrefix(to, "time") {
 				continue
 			}
@@ -124,7 +125,7 @@ func TestGoldenLiterals(t *testing.T) {
 	}
 }
 
-// Set-returning calls, with all their rows as one text.
+// TestGoldenSets compares set-returning calls, with all rows joined into one string.
 func TestGoldenSets(t *testing.T) {
 	type probe struct{ call, args string } // args: type:literal ...
 	probes := []probe{

@@ -15,7 +15,7 @@ import (
 var resolveTypes = strings.Fields(`unknown bool int2 int4 int8 float4 float8 numeric text varchar bpchar name char bytea
 	date time timetz timestamp timestamptz interval uuid json jsonb oid regclass int4[] text[] numeric[] int2vector`)
 
-// psqlNull is an expression of the type.
+// psqlNull returns an SQL expression for a NULL of the type.
 func psqlNull(t string) string {
 	if t == "unknown" {
 		return "NULL"
@@ -26,8 +26,8 @@ func psqlNull(t string) string {
 	return "NULL::" + t
 }
 
-// resolveAnswer is what resolution says: the type of the result, "?" for an
-// ambiguity, "!" for nothing that fits.
+// resolveAnswer summarizes a resolution as the result type, "?" if the call is ambiguous, or "!" if
+// nothing matches.
 func resolveAnswer(r Resolution, err error) string {
 	switch {
 	case err == nil:
@@ -42,7 +42,7 @@ func resolveAnswer(r Resolution, err error) string {
 	return "!"
 }
 
-// psqlAnswer turns the golden form of an answer to pg_typeof into the same.
+// psqlAnswer converts a golden result of pg_typeof to the format of resolveAnswer.
 func psqlAnswer(a string) string {
 	switch {
 	case strings.HasPrefix(a, `"`):
@@ -143,7 +143,7 @@ func TestGoldenCallTypes(t *testing.T) {
 				nulls := make([]string, len(f.Args))
 				for i := range types {
 					types[i] = resolveTypes[rnd.IntN(len(resolveTypes))]
-					// Half of the time something near what the function wants.
+					// Half of the time, use the type that the function declares.
 					if k := f.Args[i].Kind.String(); rnd.IntN(2) == 0 && slices.Contains(resolveTypes, k) {
 						types[i] = k
 					}

@@ -22,8 +22,8 @@ var (
 	subjectSamples = []string{"", "a", "abc", "Hello World", "äöü€", "a,b,,c", "foobarbaz", "12 apples, 3 pears", "line1\nline2", "x\\y", "ABC"}
 )
 
-// argSamples has, by function, the literals of arguments for which those of the
-// type make no sense; nil stands for the type's.
+// argSamples holds, by function, sample literals for arguments where the type's general samples are
+// not meaningful. A nil entry means the type's samples.
 var argSamples = map[string][][]string{
 	"date_part":             {fieldSamples},
 	"extract":               {fieldSamples},
@@ -84,7 +84,7 @@ var argSamples = map[string][][]string{
 	"bit":                   {nil, {"0", "1", "3", "40"}},
 }
 
-// literalsOf are what argument i of a function is called with.
+// literalsOf returns the sample literals for argument i of a function.
 func literalsOf(f *Overload, i int, typeName string) []string {
 	s := argSamples[f.Name]
 	if f.Name == "to_char" && i == 1 {

@@ -5,22 +5,23 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Guard is the constraints of a domain. Values of a domain have the type that it is over; what
-// makes them the domain's is that they have passed its Guard.
+// Guard holds the constraints of a domain. A domain value has the domain's base type, and belongs
+// to the domain because it has passed the Guard.
 type Guard struct {
-	OID          uint32 // of the domain, or of its arrays
+	OID          uint32 // of the domain or its array type
 	Schema, Name string
 	Elements     bool // the rules are for each element of an array
 	Rules        []Rule
 }
 
-// Rule is a condition over Guarded that must not be false. Without a name it is NOT NULL.
+// Rule is a domain constraint: a condition over Guarded that must not be false. A rule without a
+// name is the NOT NULL constraint.
 type Rule struct {
 	Name string
 	Cond Expr
 }
 
-// Guarded is VALUE in a Rule.
+// Guarded returns the placeholder for VALUE in a Rule.
 func Guarded(t value.Type) Expr { return &Call{Func: guardedFunc, Typ: t} }
 
 // IsGuarded reports whether e is what Guarded returns.
@@ -29,10 +30,11 @@ func IsGuarded(e Expr) bool {
 	return ok && c.Func == guardedFunc
 }
 
-// guardHead is how many arguments of a guard's call come before the rules, which take two each.
+// guardHead is the number of fixed arguments in a guard call. Two more arguments follow for each
+// rule.
 const guardHead = 5
 
-// Over returns the expression that yields x, which it evaluates once, or fails.
+// Over returns an expression that evaluates x once and yields it, or fails if it violates a rule.
 func (g *Guard) Over(x Expr) Expr {
 	constant := func(v value.Value) Expr { return &Const{Value: v, Typ: v.Type()} }
 	args := []Expr{
@@ -45,7 +47,8 @@ func (g *Guard) Over(x Expr) Expr {
 	return &Call{Func: guardFunc, Args: args, Typ: x.Type()}
 }
 
-// GuardOf returns what e is a guard over, and the guard's OID; nil if it is none.
+// GuardOf returns the operand and the OID of a guard expression. It returns nil if e is not a
+// guard.
 func GuardOf(e Expr) (Expr, uint32) {
 	if c, ok := e.(*Call); ok && c.Func == guardFunc && len(c.Args) >= guardHead {
 		if oid, ok := c.Args[1].(*Const); ok {

@@ -97,7 +97,7 @@ func definition(function string) fn.FN {
 		if c.Catalog == nil {
 			return null, fn.ErrNoSession(function + "()")
 		}
-		oid, column, pretty, of := uint32(args[0].Int()), 0, false, "" // of is the catalog that a function asks for
+		oid, column, pretty, of := uint32(args[0].Int()), 0, false, "" // of: the catalog name, if one is given
 		if args[0].Kind() == value.Text {
 			var err error
 			if oid, err = c.Catalog.RegOID(value.Regclass, args[0].Str()); err != nil {
@@ -125,7 +125,7 @@ func definition(function string) fn.FN {
 	}
 }
 
-// functionText answers the questions about functions of this package.
+// functionText implements the pg_get_function_* functions for built-in functions.
 func functionText(function string, oid uint32) (string, bool) {
 	f := Lookup(FuncID(oid))
 	if f == nil {
@@ -168,12 +168,11 @@ func FormatArgs(f *Overload) string {
 	return s
 }
 
-// prettyFollows stands between the two texts of a pg_node_tree.
+// prettyFollows separates the plain and the pretty text in a pg_node_tree.
 const prettyFollows = "\x1f"
 
-// NodeTree returns the pg_node_tree of an expression with these texts: as
-// pg_get_expr shows it, and as it does when asked for pretty text. Catalogs hold
-// the texts themselves, the second only if it differs.
+// NodeTree builds a pg_node_tree from the plain and the pretty text that pg_get_expr should return.
+// The value stores the texts themselves, and the pretty text only if it differs.
 func NodeTree(text, pretty string) value.Value {
 	if text != pretty {
 		text += prettyFollows + pretty
@@ -190,7 +189,8 @@ func getExpr(_ *Ctx, args []value.Value) (value.Value, error) {
 	return value.NewText(text), nil
 }
 
-// Sizes is a Session that answers pg_relation_size and its kin, of an object's OID or name.
+// Sizes is implemented by a Session that supports pg_relation_size and related functions. The
+// object is given by OID or name.
 type Sizes interface {
 	Size(ctx context.Context, function string, object value.Value) (bytes int64, exists bool, err error)
 }
@@ -277,7 +277,7 @@ func vectorTypeNames(c *Ctx, v value.Value) (value.Value, error) {
 	return value.NewText(strings.Join(names, ", ")), nil
 }
 
-// options is pg_options_to_table: name=value, split.
+// options implements pg_options_to_table, which splits name=value pairs.
 func options(_ *Ctx, args []value.Value) (Rows, error) {
 	return &optionRows{value.ArrayElems(args[0], nil)}, nil
 }
@@ -297,5 +297,6 @@ func (r *optionRows) Next(_ *Ctx, dst []value.Value) (bool, error) {
 	return true, nil
 }
 
-// relationFile is pg_relation_filenode: a table's rows are found by its OID.
+// relationFile implements pg_relation_filenode. It returns the OID, because rows are stored under
+// their table's OID.
 func relationFile(_ *Ctx, rel value.Value) (value.Value, error) { return rel.As(value.OID), nil }

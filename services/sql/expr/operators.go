@@ -4,8 +4,8 @@ import (
 	"nodedb.internal/services/sql/expr/fn"
 )
 
-// operatorDefs has PostgreSQL's operators by OID; one without its function in
-// the catalogue is left out.
+// operatorDefs lists PostgreSQL's operators by OID. Operators whose function is not implemented are
+// not registered.
 var operatorDefs = []fn.Operator{
 	{15, "=", 852, 416, 36},
 	{36, "<>", 853, 417, 15},

@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Volatility says how far a function's result may be trusted, as in pg_proc.
+// Volatility is a function's volatility category, as in pg_proc.provolatile.
 type Volatility byte
 
 const (
@@ -31,15 +31,16 @@ const (
 type Overload struct {
 	ID         FuncID
 	Name       string
-	Args       []value.Type // of a Variadic one the last is the array, or Any
+	Args       []value.Type // if Variadic, the last is an array type or Any
 	ArgNames   []string     // as many as Args where the function names them, else nil
 	Defaults   []string     // text form of the defaults of the last len(Defaults) arguments
 	Variadic   bool
 	Ret        value.Type
-	Columns    []SetColumn // of a set of rows with more than one column
+	Columns    []SetColumn // for a set-returning function with several columns
 	Strict     bool        // NULL for a NULL argument, without a call
 	Volatility Volatility
-	// Once: a second call would do harm, and no key tells whether there was a first.
+	// Once is set if calling the function twice would be harmful and no idempotency key can detect
+	// the first call.
 	Once   bool
 	Kind   byte
 	RetSet bool
@@ -59,8 +60,8 @@ type Operator struct {
 	Negator     uint32
 }
 
-// registry is the catalogue by its several keys; it is built on first use and
-// never changed afterwards.
+// registry indexes the built-in functions and operators. It is built on first use and is immutable
+// afterwards.
 type registry struct {
 	funcs     []*Overload
 	byID      map[FuncID]*Overload
@@ -108,8 +109,8 @@ func hasKind(name string, kind byte) bool {
 	return slices.ContainsFunc(catalogue().byName[name], func(f *Overload) bool { return f.Kind == kind })
 }
 
-// Comparison tells which btree comparison the function is; NoCompare if it is
-// none. Its operands may differ in type.
+// Comparison returns the btree comparison that the function implements, or NoCompare. The operands
+// may have different types.
 func Comparison(id FuncID) CompareOp { return catalogue().compareOf[id] }
 
 // Negate returns the function with the opposite result: >= for <.

@@ -10,7 +10,8 @@ const (
 	demandVisibleFunc FuncID = 20410
 )
 
-// Demand returns the condition that is true where cond is, and else fails for lack of privilege.
+// Demand returns a condition that is true if cond is true and otherwise fails with
+// insufficient_privilege (42501).
 func Demand(cond Expr, message string) Expr {
 	text := value.NewText(message)
 	return &Call{Func: demandFunc, Args: []Expr{cond, &Const{Value: text, Typ: text.Type()}}, Typ: value.Of(value.Bool)}

@@ -13,7 +13,7 @@ func isPolymorphic(t value.Type) bool {
 	return false
 }
 
-// binding is what polymorphic types stand for in one call; Null is undecided.
+// binding holds the actual types of the polymorphic types in one call. Kind Null means unresolved.
 type binding struct {
 	elem       value.Type // anyelement, and the element of anyarray
 	compatible value.Type

@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// privileges returns the catalog if it knows who may do what.
+// privileges returns the catalog's privilege interface, or an error if it has none.
 func privileges(c *Ctx) (fn.Privileges, error) {
 	if p, ok := c.Catalog.(fn.Privileges); ok {
 		return p, nil
@@ -13,7 +13,7 @@ func privileges(c *Ctx) (fn.Privileges, error) {
 	return nil, fn.ErrNoSession("a question about privileges")
 }
 
-// aboutPrivileges makes a function that asks such a catalog.
+// aboutPrivileges wraps a function that needs the catalog's privilege interface.
 func aboutPrivileges(ask func(p fn.Privileges, args []value.Value) (value.Value, error)) fn.FN {
 	return func(c *Ctx, args []value.Value) (value.Value, error) {
 		p, err := privileges(c)
@@ -24,7 +24,8 @@ func aboutPrivileges(ask func(p fn.Privileges, args []value.Value) (value.Value,
 	}
 }
 
-// hasPrivilege answers has_table_privilege([user,] object, [column,] privilege) and its kin.
+// hasPrivilege implements has_table_privilege([user,] object, [column,] privilege) and related
+// functions.
 func hasPrivilege(what string) fn.FN {
 	return aboutPrivileges(func(p fn.Privileges, args []value.Value) (value.Value, error) {
 		last := len(args) - 1

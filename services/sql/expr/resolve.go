@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Resolution is the overload that a call means, and what its arguments must be
-// cast to.
+// Resolution is the overload that a call resolves to, and the types that its arguments must be cast
+// to.
 type Resolution struct {
 	Func *Overload
 	// ArgTypes has the target type of every argument given, in the order given;
@@ -19,8 +19,8 @@ type Resolution struct {
 	// PackFrom is the first argument that goes into the variadic array; -1 if
 	// nothing is packed.
 	PackFrom int
-	// Order maps parameters to arguments given, -1 where the default stands;
-	// nil means in order and complete.
+	// Order maps each parameter to the index of its argument, or to -1 if the default applies. It is
+	// nil if all arguments are given in order.
 	Order []int
 	// CastTo is set, and Func nil, where the call is a cast in function
 	// notation: text(x).
@@ -29,15 +29,15 @@ type Resolution struct {
 	Spread bool
 }
 
-// CallShape is what a call says beside its positional arguments.
+// CallShape describes the parts of a call other than its argument types.
 type CallShape struct {
-	Names    []string // of the last len(Names) arguments: f(1, b => 2)
+	Names    []string // names of the last arguments: f(1, b => 2)
 	Variadic bool     // f(a, VARIADIC b)
-	Kind     byte     // KindAggregate or KindFunction to look at these only; 0 any
+	Kind     byte     // restricts the search to this kind; 0 means any
 }
 
-// candidate is an overload as a call with a certain number of arguments sees
-// it: args has a type for each argument given.
+// candidate is an overload matched to the argument list of a call. args has one type per given
+// argument.
 type candidate struct {
 	f        *Overload
 	args     []value.Type
@@ -134,8 +134,8 @@ func ResolveOperator(op string, left, right value.Type) (Resolution, error) {
 	return Resolution{}, err.WithHint("No operator matches the given name and argument types. You might need to add explicit type casts.")
 }
 
-// preferFixed drops a variadic candidate that looks like another one: f(a, b)
-// comes before f(a, VARIADIC b).
+// preferFixed drops a variadic candidate if a non-variadic one has the same argument types, so that
+// f(a, b) wins over f(a, VARIADIC b).
 func preferFixed(cands []candidate) []candidate {
 	return slices.DeleteFunc(cands, func(c candidate) bool {
 		return c.packFrom >= 0 && slices.ContainsFunc(cands, func(d candidate) bool {
@@ -191,7 +191,7 @@ func castFunction(from, to value.Type) bool {
 	return ok && (p.relabel || p.io && from.Kind != value.Record)
 }
 
-// candidate returns f as a call of n arguments sees it.
+// candidate matches f to a call with n arguments.
 func (f *Overload) candidate(n int, shape CallShape) (candidate, bool) {
 	c := candidate{f: f, packFrom: -1}
 	if len(shape.Names) > 0 {
@@ -356,7 +356,7 @@ func narrow(cands []*candidate, args []value.Type) []*candidate {
 	if len(cands) == 1 || unknown == len(args) {
 		return cands
 	}
-	// If all known arguments have one type, take the unknown ones for it too.
+	// If all known arguments have the same type, assume that the unknown ones have it too.
 	var known value.Type
 	for _, t := range args {
 		if isUnknown(t) {

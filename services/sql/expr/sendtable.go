@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// sendBinary is the value as it travels in the binary format.
+// sendBinary returns the value in PostgreSQL's binary wire format.
 func sendBinary(a value.Value) (value.Value, error) {
 	b, err := value.AppendBinary(nil, a)
 	return value.NewString(value.Bytea, string(b)), err

@@ -39,7 +39,7 @@ func sequenceParameters(c *Ctx, args []value.Value) (Rows, error) {
 	}}}, nil
 }
 
-// listedRows yields rows that are there already.
+// listedRows yields precomputed rows.
 type listedRows struct{ rows [][]value.Value }
 
 func (r *listedRows) Next(_ *Ctx, dst []value.Value) (bool, error) {

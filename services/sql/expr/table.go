@@ -20,14 +20,14 @@ import (
 	"nodedb.internal/services/sql/expr/vector"
 )
 
-// pgTypeof is the OID of pg_typeof, which wants its argument as it stands.
+// pgTypeof is the OID of pg_typeof, whose argument must not be coerced.
 const pgTypeof FuncID = 1619
 
 // formatFunc is the OID of format(text, variadic any).
 const formatFunc FuncID = 3539
 
-// funcTables lists the tables of the catalogue. It is set before use, as some
-// functions look others up.
+// funcTables returns all function tables. It is assigned in init to avoid an initialization cycle,
+// because some functions look up others.
 var funcTables func() [][]fn.Def
 
 func init() {

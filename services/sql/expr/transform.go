@@ -1,8 +1,8 @@
 package expr
 
-// Transform rebuilds e from the top down: each node is handed to f, which
-// returns what stands in its place, and whether that is final; the parts of what
-// is not final are transformed in turn. Nodes without a changed part are kept.
+// Transform rewrites e from the top down. For each node, f returns a replacement and whether it is
+// final. The children of a replacement that is not final are transformed in turn. Unchanged nodes
+// are not copied.
 func Transform(e Expr, f func(Expr) (out Expr, final bool, err error)) (Expr, error) {
 	if e == nil {
 		return nil, nil

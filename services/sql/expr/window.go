@@ -10,14 +10,14 @@ type WindowCall struct {
 	Frame Frame
 }
 
-// Frame says which rows of a partition, in their order, a call is about.
+// Frame is a window frame: the rows of the ordered partition that a call operates on.
 type Frame struct {
 	Mode       FrameMode
 	Start, End Bound
 	Exclude    FrameExclude
 }
 
-// FrameMode is what a frame counts in.
+// FrameMode is the unit of a frame's offsets.
 type FrameMode uint8
 
 // Modes of a frame. RANGE counts in values of the only sort key, GROUPS in peers: rows
@@ -43,7 +43,7 @@ const (
 // FrameExclude is what a frame leaves out around the current row.
 type FrameExclude uint8
 
-// What may be left out.
+// The options of the EXCLUDE clause.
 const (
 	ExcludeNone FrameExclude = iota
 	ExcludeCurrentRow
@@ -56,8 +56,8 @@ const (
 type Bound struct {
 	Kind   BoundKind
 	Offset Expr
-	// Of RANGE: Key is the sort key, Edge the greatest or least that it may be for the
-	// current row, and Negative tells that Offset is.
+	// These fields are for RANGE frames. Key is the sort key, Edge is the boundary value of the key
+	// for the current row, and Negative is true if Offset is negative.
 	Key, Edge, Negative Expr
 }
 

@@ -5,8 +5,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// writable asks a catalog that knows views whether a column can be written. 0 stands for any, and
-// -1 for whether rows can be deleted.
+// writable asks the catalog whether a column of a relation, possibly a view, can be written. Column
+// 0 means any column, and -1 asks whether rows can be deleted.
 func writable(c *Ctx, relation value.Value, column int64) bool {
 	views, ok := c.Catalog.(interface {
 		Writable(oid uint32, column int) bool
@@ -14,7 +14,8 @@ func writable(c *Ctx, relation value.Value, column int64) bool {
 	return !ok || views.Writable(uint32(relation.Int()), int(column))
 }
 
-// updatable has a bit for each of insert, update and delete.
+// updatable implements pg_relation_is_updatable. The result has one bit each for INSERT, UPDATE and
+// DELETE.
 func updatable(c *Ctx, relation, _ value.Value) (value.Value, error) {
 	switch {
 	case writable(c, relation, 0):
