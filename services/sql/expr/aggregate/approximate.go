@@ -12,9 +12,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// hyperloglog estimates the number of distinct values (Flajolet, Fusy, Gandouet
-// and Meunier 2007; the empty registers decide while there are many): 4096
-// registers, standard error 1.6 %. Its partial form is the registers.
+// hyperloglog estimates the number of distinct values (Flajolet, Fusy, Gandouet and Meunier 2007).
+// It has 4096 registers, which gives a standard error of 1.6%, and uses linear counting for small
+// estimates. Its partial state is the registers.
 type hyperloglog struct {
 	registers []byte
 }
@@ -106,7 +106,7 @@ type quantileSketch struct {
 	bad      error
 }
 
-// sketchRatio keeps answers within 1 % of the value.
+// sketchRatio keeps the relative error within 1%.
 const sketchRatio = 1.01 / 0.99
 
 var sketchLog = math.Log(sketchRatio)
@@ -166,8 +166,8 @@ func bucketValue(b int32) float64 {
 
 func (s *quantileSketch) PartialTypes() []value.Type { return fn.Types(value.Float8, value.Bytea) }
 
-// AppendPartial: the fraction (NULL while unknown), and the counts: zeros, then
-// the negative and the positive buckets, each after its number of buckets.
+// AppendPartial appends the fraction (NULL while unknown) and the encoded counts: the number of
+// zeros, then the negative and the positive buckets, each list prefixed by its length.
 func (s *quantileSketch) AppendPartial(dst []value.Value) []value.Value {
 	b := binary.AppendVarint(nil, s.zeros)
 	for _, m := range []map[int32]int64{s.neg, s.pos} {
@@ -244,9 +244,9 @@ func (s *quantileSketch) Final(*fn.Ctx) (value.Value, error) {
 
 func (s *quantileSketch) Size() int { return 128 + 32*(len(s.pos)+len(s.neg)) }
 
-// topK finds frequent values (Space-Saving, Metwally, Agrawal and El Abbadi
-// 2005): a bounded number of counters, of which the least is taken over by a
-// value that has none.
+// topK finds frequent values with the Space-Saving algorithm (Metwally, Agrawal and El Abbadi
+// 2005). It keeps a bounded number of counters. A value without a counter takes over the smallest
+// one.
 type topK struct {
 	fn.Whole
 	k       int
@@ -262,7 +262,7 @@ type topEntry struct {
 	n int64
 }
 
-// topSlack counters are kept for each value asked for.
+// topSlack is the number of counters kept per requested value.
 const (
 	topSlack = 10
 	topMost  = 1000

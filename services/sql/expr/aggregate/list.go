@@ -9,8 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// stringAgg joins strings; the separator that comes with a value stands before
-// it.
+// stringAgg implements string_agg. Each row's separator is written before that row's value.
 type stringAgg struct {
 	fn.Whole
 	b    strings.Builder
@@ -42,7 +41,7 @@ func (a *stringAgg) Final(*fn.Ctx) (value.Value, error) {
 }
 func (a *stringAgg) Size() int { return 64 + a.b.Cap() }
 
-// arrayAgg collects values, NULLs too; arrays become a dimension.
+// arrayAgg implements array_agg. It keeps NULLs, and array inputs add a dimension.
 type arrayAgg struct {
 	fn.Whole
 	elem   value.Type

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value/temporal"
 )
 
-// orderedSet is what the aggregates WITHIN GROUP share: the values, sorted at
-// the end. Its direct argument is that of the first row.
+// orderedSet is the state of the ordered-set aggregates (WITHIN GROUP). It collects the values and
+// sorts them at the end. The direct argument is taken from the first row.
 type orderedSet struct {
 	fn.Whole
 	name   string
@@ -26,7 +26,7 @@ type orderedSet struct {
 
 func newOrderedSet(g fn.Aggregation) fn.Aggregate {
 	s := &orderedSet{name: g.Name, typ: g.Ret, desc: g.Desc}
-	// Without a row the direct argument is wanted too.
+	// The direct argument is needed even if there are no rows.
 	if g.Last != nil {
 		s.direct = *g.Last
 	}

@@ -122,8 +122,8 @@ func (a *numericMoments) Final(*fn.Ctx) (value.Value, error) {
 }
 func (a *numericMoments) Size() int { return 32 + a.sum.size() + a.sq.size() }
 
-// regression keeps what the regr_ functions, covariances and corr need of pairs
-// (y, x), by the method of Youngs and Cramer.
+// regression is the state of the regr_* functions, covar_* and corr over pairs (y, x). It uses the
+// method of Youngs and Cramer.
 type regression struct {
 	name                     string
 	n, sx, sxx, sy, syy, sxy float64

@@ -74,7 +74,7 @@ func (a *sumInt) Size() int { return 24 }
 // until that overflows.
 type exactSum struct {
 	small int64
-	big   value.Value // NULL: nothing beyond small
+	big   value.Value // NULL if small holds the whole sum
 	any   bool
 }
 

@@ -1,8 +1,8 @@
-// Package aggregate has the aggregates: sums and counts, statistics, lists, those of
-// sorted rows, and approximate ones.
+// Package aggregate implements aggregate functions: sums and counts, statistics, string_agg and
+// array_agg, ordered-set aggregates, and approximate aggregates.
 //
-// DISTINCT, ORDER BY and FILTER are the work of package expr. Those of JSON, bit strings
-// and vectors are with their types.
+// Package expr applies DISTINCT and ORDER BY, and the caller applies FILTER. The aggregates for
+// JSON, bit strings and vectors are in the packages for those types.
 package aggregate
 
 import (
@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions has the aggregates. PostgreSQL lacks those from 20000 on.
+// Functions lists the aggregates. IDs from 20000 up are NodeDB's own.
 var Functions = []fn.Def{
 	{2803, "count() int8", "a", fn.Start(newCount)},
 	{2147, "count(any) int8", "a", fn.Start(newCount)},
