@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// The functions that build arrays need the element type even when all their
-// arguments are NULL, so they are told their static types.
+// Functions that build arrays need the element type even when all arguments are NULL, so they
+// receive their static types.
 
 var arrayAppend = fn.Typed(func(args []value.Type, ret value.Type) any {
 	return func(_ *fn.Ctx, a, e value.Value) (value.Value, error) { return value.ArrayAppend(a, e, ret) }
@@ -249,7 +249,7 @@ var arrayFill = fn.Typed(func(args []value.Type, ret value.Type) any {
 	}
 })
 
-// maxSeries bounds the elements of an array that is made from nothing.
+// maxSeries limits the number of elements that array_fill may generate.
 const maxSeries = 1 << 24
 
 func unnest(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
@@ -296,8 +296,7 @@ func numNonNulls(_ *fn.Ctx, args []value.Value) (value.Value, error) {
 	return fn.Int4(len(args) - int(v.Int())), err
 }
 
-// ArraySet is the function array_set(a, subscripts, x): a with x as an element, as
-// UPDATE ... SET a[i] = x makes it.
+// ArraySet is the function array_set(a, subscripts, x), which implements UPDATE ... SET a[i] = x.
 const ArraySet fn.ID = 20070
 
 var arraySet = fn.Typed(func(_ []value.Type, ret value.Type) any {
@@ -315,8 +314,8 @@ var arraySet = fn.Typed(func(_ []value.Type, ret value.Type) any {
 	}
 })
 
-// Nest makes arrays of equal dimensions the elements of one with a
-// dimension more. NULL and empty arrays may stand only among their like.
+// Nest combines arrays of equal dimensions into an array with one more dimension. If any input is
+// NULL or empty, all of them must be.
 func Nest(elem value.Type, arrays []value.Value) (value.Value, error) {
 	mismatch := func() error {
 		return dberr.New(dberr.ArraySubscriptError, "multidimensional arrays must have array expressions with matching dimensions")

@@ -1,7 +1,6 @@
-// Package array has the functions of arrays, and the series that stand in for one:
-// generate_series and unnest.
+// Package array implements the array functions, including unnest, and generate_series.
 //
-// How an array is stored is package value's to know; array_agg is in aggregate.
+// Package value defines how arrays are stored. array_agg is in package aggregate.
 package array
 
 import (
@@ -9,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions has the functions on arrays, and the series.
+// Functions lists the functions on arrays, and the series.
 var Functions = []fn.Def{
 	{378, "array_append(anycompatiblearray, anycompatible) anycompatiblearray", "n", arrayAppend},
 	{379, "array_prepend(anycompatible, anycompatiblearray) anycompatiblearray", "n", arrayPrepend},
