@@ -8,9 +8,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// The functions on bit strings work on their digits: they are rare, and short.
+// The bit string functions convert to text and work on the digits. This is simple, and fast enough
+// because bit strings are rare and short.
 
-// maxBits is the greatest length that a type may have.
+// maxBits is the maximum length of a bit string type.
 const maxBits = 83886080
 
 func digitsOf(v value.Value) string { return value.TextOf(v, nil) }
@@ -48,7 +49,7 @@ func notBits(a value.Value) value.Value {
 	return bitString(value.Bit, string(x))
 }
 
-// shiftBits shifts to the left, with dir -1 to the right; the length stays.
+// shiftBits shifts left if dir is 1 and right if dir is -1. The length is unchanged.
 func shiftBits(dir int64) fn.Pure2 {
 	return func(a, n value.Value) value.Value {
 		x, by := digitsOf(a), dir*n.Int()
@@ -67,7 +68,7 @@ func concatBits(a, b value.Value) (value.Value, error) {
 	return bitString(value.Varbit, digitsOf(a)+digitsOf(b)), nil
 }
 
-// onDigits makes a function on text one on bit strings.
+// onDigits adapts a text function to bit strings.
 func onDigits(f fn.FN) fn.FN {
 	return func(c *fn.Ctx, args []value.Value) (value.Value, error) {
 		texts := make([]value.Value, len(args))
@@ -119,7 +120,7 @@ func withBit(a, n, to value.Value) (value.Value, error) {
 	return bitString(value.Bit, string(x)), nil
 }
 
-// FromInt has the lowest n bits of an integer, the sign in front of them.
+// FromInt returns the lowest n bits of an integer, sign-extended if n exceeds its width.
 func FromInt(a, n value.Value) (value.Value, error) {
 	if n.Int() > maxBits {
 		return null, dberr.New(dberr.ProgramLimitExceeded, "bit string length %d exceeds the maximum allowed (%d)", n.Int(), maxBits)

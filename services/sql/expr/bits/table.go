@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions has the functions on bit strings.
+// Functions lists the functions on bit strings.
 var Functions = []fn.Def{
 	{1581, "biteq(bit, bit) bool", "", compare.Ordered(compare.EQ)},
 	{1582, "bitne(bit, bit) bool", "", compare.Ordered(compare.NE)},
