@@ -1,8 +1,8 @@
-// Package compare has the comparisons of SQL: =, <>, <, <=, > and >= between values of
-// btree order, and that order.
+// Package compare implements the btree ordering of values and the SQL comparisons =, <>, <, <=, >
+// and >=.
 //
-// Whether a comparison may be made, and with which casts, package expr has resolved
-// before. How whole columns are compared without a call for each row is its work too.
+// Package expr resolves which comparison and which casts apply, and provides the fast paths for
+// comparing columns.
 package compare
 
 import (
@@ -14,10 +14,10 @@ import (
 	"nodedb.internal/services/sql/value/temporal"
 )
 
-// Op is what a comparison function asks.
+// Op is a comparison operator.
 type Op uint8
 
-// What may be asked; NoCompare is of functions that do not compare.
+// The comparison operators. NoCompare stands for a function that is not a comparison.
 const (
 	NoCompare Op = iota
 	EQ
@@ -60,8 +60,8 @@ func (op Op) Swapped() Op {
 	return op
 }
 
-// Func is the implementation of a btree comparison: what is asked, and how
-// operands of the declared types compare.
+// Func implements a btree comparison. It consists of the operator and the way in which operands of
+// the declared types are compared.
 type Func struct {
 	Op Op
 	As class
@@ -82,8 +82,8 @@ const (
 // Ordered is the comparison of values that value.Compare orders.
 func Ordered(op Op) Func { return Func{op, ByValue} }
 
-// order returns the comparison of class as; ByMoment depends on the session and
-// is compiled apart.
+// order returns the ordering function for the class. ByMoment depends on the session and is handled
+// by Moment instead.
 func (as class) order() func(a, b value.Value) int {
 	switch as {
 	case ByInt:
@@ -128,9 +128,9 @@ func (k Func) Test() func(a, b value.Value) bool {
 	return func(a, b value.Value) bool { return op.Holds(order(a, b)) }
 }
 
-// Moment compares a date, timestamp or timestamptz with another of these: the
-// first two as midnight and as wall clock in the session's zone. A date outside
-// of the other's range is beyond all of them.
+// Moment compares values of different types among date, timestamp and timestamptz. A date counts as
+// midnight, and a timestamp as local time in the session's zone. A value outside the range of the
+// other type sorts before or after all values of that type.
 func (k Func) Moment(c *fn.Ctx, a, b value.Value) (value.Value, error) {
 	to := max(a.Kind(), b.Kind()) // Date < Timestamp < Timestamptz
 	x, y := a, b
@@ -202,5 +202,5 @@ func compareFloat(a, b float64) int {
 	return -1
 }
 
-// TrimBlanks cuts the blanks that char(n) ends with.
+// TrimBlanks removes the trailing padding of a char(n) value.
 func TrimBlanks(s string) string { return strings.TrimRight(s, " ") }

@@ -2,7 +2,7 @@ package compare
 
 import "nodedb.internal/services/sql/expr/fn"
 
-// Functions has the comparison functions of btree order.
+// Functions lists the comparison functions of btree order.
 var Functions = []fn.Def{
 	{56, "boollt(bool, bool) bool", "", Func{LT, ByInt}},
 	{57, "boolgt(bool, bool) bool", "", Func{GT, ByInt}},
