@@ -30,8 +30,8 @@ func addDays(sign int64) fn.Try2 {
 	return func(d, n value.Value) (value.Value, error) { return temporal.AddDays(d, sign*n.Int()) }
 }
 
-// addInterval adds or subtracts an interval; days and months of a timestamptz
-// are those of the session's zone.
+// addInterval adds or subtracts an interval. For a timestamptz, days and months are counted in the
+// session's time zone.
 func addInterval(sign int) fn.F2 {
 	return func(c *fn.Ctx, v, iv value.Value) (value.Value, error) {
 		return temporal.AddInterval(v, iv, sign, c.Env)
@@ -175,7 +175,8 @@ func extract(c *fn.Ctx, field, v value.Value) (value.Value, error) {
 	return temporal.Extract(field.Str(), v, c.Env)
 }
 
-// overlaps takes two periods, each as beginning and end or length.
+// overlaps implements OVERLAPS for two periods, each given as a start and either an end or a
+// length.
 func overlaps(c *fn.Ctx, a []value.Value) (value.Value, error) {
 	p := [4]value.Value(a)
 	for i := 1; i < 4; i += 2 {

@@ -1,7 +1,8 @@
-// Package datetime has the functions of dates, times and intervals, and the clocks.
+// Package datetime implements the SQL functions for dates, times and intervals, and the current
+// time.
 //
-// The calendar is package value's work; to_char and to_date are in tochar, series of
-// times in array.
+// The arithmetic itself is in value/temporal. to_char and to_date are in package tochar, and
+// generate_series is in package array.
 package datetime
 
 import (
@@ -10,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value/temporal"
 )
 
-// Functions has the functions and operators on dates and times.
+// Functions lists the functions and operators on dates and times.
 var Functions = []fn.Def{
 	{1141, "date_pli(date, int4) date", "", addDays(1)},
 	{2550, "integer_pl_date(int4, date) date", "", exchange(addDays(1))},
