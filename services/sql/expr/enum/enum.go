@@ -1,5 +1,5 @@
-// Package enum has the functions and operators of enums. Values compare as the integers that they
-// are; which ones a type has, the Types of the execution know.
+// Package enum implements the functions and operators of enums. Enum values are integers and
+// compare as such. The labels of a type come from fn.Ctx.Types.
 package enum
 
 import (
@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions is the package's table.
+// Functions lists the enum functions.
 var Functions = []fn.Def{
 	{3508, "enum_eq(anyenum, anyenum) bool", "", comparison(compare.EQ)},
 	{3509, "enum_ne(anyenum, anyenum) bool", "", comparison(compare.NE)},
@@ -64,7 +64,8 @@ func end(last bool) fn.Typed {
 	}
 }
 
-// between is enum_range: a bound that is NULL, or alone, is none.
+// between implements enum_range. A NULL bound is open, and the one-argument form returns all
+// values.
 func between(types []value.Type, _ value.Type) any {
 	return func(c *fn.Ctx, bounds []value.Value) (value.Value, error) {
 		all, err := labels(c, types[0])
