@@ -1,5 +1,5 @@
-// Package extension has the extensions of PostgreSQL that are built in. Their functions are
-// always there by number; CREATE EXTENSION gives them names in a schema.
+// Package extension implements the PostgreSQL extensions that NodeDB has built in. Their functions
+// are always registered by OID. CREATE EXTENSION makes them available by name in a schema.
 package extension
 
 import (
@@ -9,25 +9,25 @@ import (
 	"nodedb.internal/services/sql/expr/fn"
 )
 
-// Extension is one that can be created. Version and Comment are those of its control file in
-// PostgreSQL 15, which dumps repeat.
+// Extension is an extension that CREATE EXTENSION accepts. Version and Comment match its PostgreSQL
+// 15 control file, because dumps contain them.
 type Extension struct {
 	Name, Version, Comment string
-	// Trusted: it takes no superuser to create it.
+	// Trusted is set if a role other than a superuser may create the extension.
 	Trusted bool
 
 	functions []fn.Def
-	lacks     string // names of functions that only PostgreSQL's has
+	lacks     string // names of the extension's unimplemented functions
 }
 
-// All are the extensions, by name.
+// All lists the extensions, sorted by name.
 var All = []*Extension{
 	{Name: "pg_stat_statements", Version: "1.10", Comment: "track planning and execution statistics of all SQL statements executed"},
 	{Name: "pgcrypto", Version: "1.3", Comment: "cryptographic functions", Trusted: true, functions: cryptoFunctions, lacks: cryptoLacks},
 	{Name: "uuid-ossp", Version: "1.1", Comment: "generate universally unique identifiers (UUIDs)", Trusted: true, functions: uuidFunctions},
 }
 
-// Functions has those of all extensions.
+// Functions lists the functions of all extensions.
 var Functions = slices.Concat(cryptoFunctions, uuidFunctions)
 
 // Named returns an extension, nil if there is none.
@@ -38,8 +38,8 @@ func Named(name string) *Extension {
 	return nil
 }
 
-// Of returns the extension to which a function of that name belongs, offered or not; nil for
-// other names.
+// Of returns the extension that a function belongs to, whether or not the function is implemented.
+// It returns nil for any other name.
 func Of(function string) *Extension { return byFunction[function] }
 
 var byFunction = func() map[string]*Extension {

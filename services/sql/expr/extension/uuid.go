@@ -33,10 +33,10 @@ func hashed(version byte, h func() hash.Hash) fn.Pure2 {
 	return func(space, name value.Value) value.Value { return stamp(version, sum(h(), space.Str()+name.Str())) }
 }
 
-// gregorian is how many ticks of 100 ns lie between 1582-10-15 and 1970.
+// gregorian is the number of 100 ns ticks from 1582-10-15 to the Unix epoch.
 const gregorian = 122192928000000000
 
-// timed makes version 1, with a random multicast address in the place of the machine's.
+// timed generates a version 1 UUID, using a random multicast address instead of the MAC address.
 func timed(*fn.Ctx) (value.Value, error) {
 	b, ticks := random(16), uint64(clock.Now().UnixNano()/100+gregorian)
 	binary.BigEndian.PutUint64(b, ticks<<32|ticks>>32&0xffff<<16|ticks>>48)
@@ -44,7 +44,7 @@ func timed(*fn.Ctx) (value.Value, error) {
 	return stamp(1, b), nil
 }
 
-// stamp makes a UUID of a version out of the first 16 bytes.
+// stamp returns the first 16 bytes of b as a UUID, with the version and variant bits set.
 func stamp(version byte, b []byte) value.Value {
 	b[6], b[8] = b[6]&0x0f|version<<4, b[8]&0x3f|0x80
 	return value.NewString(value.UUID, string(b[:16]))
