@@ -7,13 +7,13 @@ import (
 
 // Aggregate is the state of one aggregate over one group.
 type Aggregate interface {
-	// Add takes one row: the values of AggInputs. The caller has applied
-	// AggCall.Filter. Values are kept where needed; args itself is not.
+	// Add adds one row, given as the values of expr.AggInputs. The caller has already applied
+	// AggCall.Filter. The state may retain the values, but not the args slice.
 	Add(c *Ctx, args []value.Value) error
 	// AppendPartial appends the state as values of PartialTypes; nothing if the
 	// call is not Splittable.
 	AppendPartial(dst []value.Value) []value.Value
-	// Merge adds a state that AppendPartial gave.
+	// Merge merges a partial state produced by AppendPartial.
 	Merge(partial []value.Value) error
 	// Final returns the result; the state is not used afterwards.
 	Final(c *Ctx) (value.Value, error)
@@ -21,20 +21,19 @@ type Aggregate interface {
 	Size() int
 }
 
-// Start is the implementation of an aggregate in the catalogue: it makes an
-// empty state.
+// Start is how a function table implements an aggregate. It returns the initial state.
 type Start func(g Aggregation) Aggregate
 
-// Aggregation is what the state of an aggregate depends on.
+// Aggregation describes an aggregate call to the function that creates its state.
 type Aggregation struct {
 	Name string
 	Args []value.Type // as declared
 	Ret  value.Type   // of this call
-	Last *value.Value // the last argument, if it is a constant; not one that is sorted by
+	Last *value.Value // the last argument if constant; never a sort key
 	Desc bool         // WITHIN GROUP sorts descending
 }
 
-// Splittable is a state with a partial form.
+// Splittable is an aggregate that supports partial aggregation.
 type Splittable interface {
 	Aggregate
 	PartialTypes() []value.Type
@@ -46,13 +45,13 @@ type Growing interface {
 	Grows()
 }
 
-// Whole is what states without a partial form have in its place.
+// Whole is embedded by aggregates that do not support partial aggregation.
 type Whole struct{}
 
 // AppendPartial appends nothing.
 func (Whole) AppendPartial(dst []value.Value) []value.Value { return dst }
 
-// Merge fails: there is nothing to merge.
+// Merge always returns an error.
 func (Whole) Merge([]value.Value) error {
 	return dberr.New(dberr.Internal, "aggregate has no partial form")
 }

@@ -9,42 +9,42 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Ctx is what an evaluation may look at beside its row. Storage fills Context,
-// Env, Params and Types only. A Ctx belongs to one goroutine.
+// Ctx holds everything besides the current row that an evaluation may use. Storage nodes set only
+// Context, Env, Params and Types. A Ctx belongs to one goroutine.
 type Ctx struct {
-	Context context.Context // long loops look at it now and then
+	Context context.Context // long loops poll it for cancellation
 	Env     *value.Env
 	Params  []value.Value
 	Types   value.Types
 
-	// Gateways only.
+	// The following fields are set only on gateways.
 	TxnTime  time.Time // now(), current_timestamp
 	StmtTime time.Time // statement_timestamp()
 	Session  Session
 	Catalog  Catalog
-	// Sequences is nil where none can be used.
+	// Sequences is nil if sequences cannot be used.
 	Sequences Sequences
-	// Memory is what the execution may keep; nil is unlimited.
+	// Memory is the execution's memory budget. Nil means unlimited.
 	Memory Memory
 	// Outer holds the rows of the enclosing queries, nearest last.
 	Outer [][]value.Value
-	// Subquery runs subplan id with the rows of Outer; the batches' rows are
-	// handed to row until it returns false.
+	// Subquery runs subplan id with Outer as its outer rows. It calls row for each result row until
+	// row returns false.
 	Subquery func(c *Ctx, id int, row func(vals []value.Value) (bool, error)) error
 
-	// Stack holds the arguments of the calls under way: package expr's.
+	// Stack holds the arguments of the calls in progress. Only package expr uses it.
 	Stack []value.Value
-	// Guarded is where in Stack the value is that a domain's constraints look at.
+	// Guarded is the index in Stack of the value that a domain's constraints are checking.
 	Guarded int
 	// Operand is the value of the volatile operand of the CASE or NULLIF that is being evaluated.
 	Operand value.Value
-	// Random is what random() draws from after setseed(), before that nil.
+	// Random is the source for random() after setseed(). It is nil until then.
 	Random *rand.Rand
-	// fullEnv is what env made of envOf.
+	// fullEnv caches the result of TextEnv, and envOf is the Env that it was built from.
 	fullEnv, envOf *value.Env
 }
 
-// Session answers the functions that ask about the session.
+// Session provides the session information that SQL functions need.
 type Session interface {
 	User() string
 	SessionUser() string
@@ -56,28 +56,27 @@ type Session interface {
 	TransactionID() int64
 }
 
-// Catalog answers the functions that ask about schema objects, by OID.
+// Catalog provides information about schema objects, by OID, to SQL functions.
 type Catalog interface {
 	// RegName returns the name of an object for display (regclass and others);
 	// empty if there is none.
 	RegName(k value.Kind, oid uint32) string
 	RegOID(k value.Kind, name string) (uint32, error)
-	// Visible serves pg_table_is_visible and its kin.
+	// Visible implements pg_table_is_visible and related functions.
 	Visible(k value.Kind, oid uint32) (visible, exists bool)
-	// Definition serves pg_get_indexdef, pg_get_constraintdef, pg_get_viewdef,
-	// pg_get_expr and their kin: fn is the function's name.
+	// Definition implements pg_get_indexdef, pg_get_constraintdef, pg_get_viewdef and related
+	// functions. fn is the name of the SQL function.
 	Definition(fn string, oid uint32, column int, pretty bool) (string, bool)
 }
 
-// Builtin finds the types, functions and operators that need no catalog: package
-// expr, which has their tables, sets it before use.
+// Builtin looks up built-in types, functions and operators without a catalog. Package expr, which
+// owns their tables, sets it during initialization.
 var Builtin struct {
 	Name func(k value.Kind, oid uint32) string
 	OID  func(k value.Kind, name string) (uint32, error)
 }
 
-// Plain is text as a cast to text gives it: char(n) without its blanks, true
-// and false in full.
+// Plain is like Text, but trims the padding of char(n) values, as a cast to text does.
 func (c *Ctx) Plain(v value.Value) string {
 	switch v.Kind() {
 	case value.Bpchar:
@@ -94,8 +93,8 @@ func (c *Ctx) Text(v value.Value) string {
 	return value.TextOf(v, c.TextEnv())
 }
 
-// TextEnv returns the session's Env with a clock and with names of objects, as far
-// as the Ctx has them.
+// TextEnv returns the session's Env, with the current time, the types and the object name lookups
+// filled in from the Ctx.
 func (c *Ctx) TextEnv() *value.Env {
 	if c.fullEnv != nil && c.envOf == c.Env && (c.Env != nil && !c.Env.Now.IsZero() || c.fullEnv.Now.Equal(c.TxnTime)) {
 		return c.fullEnv
@@ -120,7 +119,7 @@ func (c *Ctx) TextEnv() *value.Env {
 	return c.fullEnv
 }
 
-// regName and regOID ask the catalog, if there is one, before what is built in.
+// regName and regOID try the catalog, if there is one, before the built-in objects.
 func (c *Ctx) regName(k value.Kind, oid uint32) string {
 	if c.Catalog != nil {
 		if s := c.Catalog.RegName(k, oid); s != "" {

@@ -1,18 +1,17 @@
-// Package fn is what the functions of SQL are made of: the shapes that an
-// implementation may have, the tables that declare them, and what they see of the
-// execution that calls them.
+// Package fn defines the building blocks of SQL functions: the signatures that an implementation
+// may have, the tables that declare functions, and the execution context that they receive.
 //
-// The functions are in the packages beside this one, by subject. Each has one table,
-// Functions, which package expr lists; resolving names, casting arguments and calling
-// are its work. A function keeps nothing between calls and may run in many executions
-// at once; a Ctx belongs to one goroutine.
+// The functions themselves are in sibling packages, by subject. Each package exports one table,
+// Functions, which package expr registers. Package expr also resolves names, casts arguments and
+// makes the calls. A function keeps no state between calls and may run in many executions at once.
+// A Ctx belongs to one goroutine.
 package fn
 
 import "nodedb.internal/services/sql/value"
 
-// The shapes that the implementation of an overload may have. Those without a
-// Ctx depend on their arguments alone. A strict one never sees NULL. args is
-// good until the function returns.
+// These are the signatures that an overload's implementation may have. Those without a Ctx depend
+// only on their arguments. A strict function never receives NULL. args is valid only until the
+// function returns.
 type (
 	F0    = func(c *Ctx) (value.Value, error)
 	F1    = func(c *Ctx, a value.Value) (value.Value, error)
@@ -28,25 +27,29 @@ type (
 	Pred2 = func(a, b value.Value) bool
 	// Set starts a set-returning function.
 	Set = func(c *Ctx, args []value.Value) (Rows, error)
-	// Typed is told the static types of its arguments and of its result, for
-	// functions whose answer depends on them (pg_typeof, array_agg over no rows).
+	// Typed receives the static argument and result types and returns the implementation. It is for
+	// functions whose result depends on those types, such as pg_typeof.
 	Typed func(args []value.Type, ret value.Type) any
 )
 
-// ID names one overload of a function, operator or aggregate: PostgreSQL's
-// pg_proc OID where PostgreSQL has the function, from 20000 on for ours. It
-// travels in plans and descriptors: never reuse one.
+// ID identifies one overload of a function, operator or aggregate. It is the pg_proc OID if
+// PostgreSQL has the function, and 20000 or above otherwise. IDs appear in plans and stored
+// descriptors, so never reuse one.
 type ID uint32
 
-// Def is a line of a function table. Sig reads like a declaration:
+// Def is an entry in a function table. Sig is written like a declaration:
 //
 //	name(type, name type = default, variadic type[]) [setof] type
 //	name(type) setof (column type, ...)
 //	name(direct types order by types) type
 //
-// Flags has one letter for each way in which the function differs from an
-// immutable strict one: s stable, v volatile, o never to be repeated for a lost answer,
-// n called with NULLs, a aggregate, w window.
+// By default a function is immutable and strict. Each letter in Flags changes that:
+//   - s: stable
+//   - v: volatile
+//   - o: must not be retried after a lost response
+//   - n: called on NULL input
+//   - a: aggregate
+//   - w: window function
 type Def = struct {
 	ID    ID
 	Sig   string
@@ -63,8 +66,8 @@ type Operator = struct {
 	Commutator, Negator uint32
 }
 
-// Prepared is an implementation of two arguments that gains from knowing the
-// second, a pattern, beforehand.
+// Prepared is a two-argument predicate that runs faster if its second argument, a pattern, is
+// compiled in advance.
 type Prepared interface {
 	Prepare(pattern value.Value) (pred func(s string) (bool, error), err error)
 	Match(s, pattern value.Value) (bool, error)

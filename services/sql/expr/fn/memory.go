@@ -5,17 +5,17 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Memory is charged with what an execution keeps, by the name of what keeps it;
-// negative gives back.
+// Memory accounts for an execution's memory. Use charges n bytes to the consumer named by what. A
+// negative n releases memory.
 type Memory interface {
 	Use(n int, what string) error
 }
 
-// elemBytes is what an element of an array takes while the array is made.
+// elemBytes is the memory used per element while an array is being built.
 const elemBytes = 48
 
-// Room refuses an array of n elements that the execution has no memory for. An
-// array is soon gone, so that it is not charged for longer.
+// Room returns an error if the execution lacks the memory for an array of n elements. Arrays are
+// short-lived, so the memory is checked but does not stay charged.
 func (c *Ctx) Room(n int) error {
 	if c.Memory == nil || n < 1<<10 {
 		return nil
@@ -25,8 +25,8 @@ func (c *Ctx) Room(n int) error {
 	return err
 }
 
-// Long refuses a string of n bytes that is longer than MaxString, that the execution
-// has no memory for, or that comes after its end. Who builds one in steps asks at each.
+// Long returns an error if a string of n bytes would exceed MaxString or the execution's memory, or
+// if the execution was canceled. Call it at each step when building a string incrementally.
 func (c *Ctx) Long(n int) error {
 	if n < 1<<16 {
 		return nil
@@ -58,8 +58,8 @@ func (c *Ctx) DecodeEnv(n int) *value.Env {
 	return &metered
 }
 
-// More is asked now and then by loops that have gathered n elements: they end when
-// the execution does, or its memory.
+// More returns an error if the execution was canceled or lacks the memory for n elements. Loops
+// that collect elements call it periodically.
 func (c *Ctx) More(n int) error {
 	if err := c.ended(); err != nil {
 		return err

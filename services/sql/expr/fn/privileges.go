@@ -2,18 +2,18 @@ package fn
 
 import "nodedb.internal/services/sql/value"
 
-// Question is a call of has_table_privilege or one of its kin.
+// Question holds the arguments of has_table_privilege or a related function.
 type Question struct {
 	What string // the kind of object: "table", "schema", "role", ...
-	// Each is a name or a number. Without a User the current one is meant.
+	// User, Object and Column are each a name or a number. A NULL User means the current user.
 	User, Object, Column value.Value
-	Privileges           string // with commas between them: any will do
+	Privileges           string // comma-separated; holding any one is enough
 }
 
-// Privileges is implemented by a Catalog that knows who may do what. An ACL is an array of texts,
-// each as PostgreSQL writes an aclitem.
+// Privileges is implemented by a Catalog that can check privileges. An ACL is a text array whose
+// elements use PostgreSQL's aclitem format.
 type Privileges interface {
-	// HasPrivilege returns a boolean; NULL where a number names no object.
+	// HasPrivilege returns a boolean, or NULL if an OID does not refer to an object.
 	HasPrivilege(Question) (value.Value, error)
 	// RoleName is empty if there is no such role.
 	RoleName(oid uint32) string

@@ -11,7 +11,7 @@ func Int4(n int) value.Value { return value.NewInt(value.Int4, int64(n)) }
 // Float8 returns a float8.
 func Float8(f float64) value.Value { return value.NewFloat(value.Float8, f) }
 
-// Name returns a name, cut to the length of one.
+// Name returns s as a value of type name, truncated to the maximum length.
 func Name(s string) value.Value { return value.NewString(value.Name, value.TruncateName(s)) }
 
 // Int returns n as an integer of kind k, or the overflow error.
@@ -33,7 +33,7 @@ func FitsInt(k value.Kind, n int64) bool {
 	return true
 }
 
-// OutOfRange is the error of an integer type that a value does not fit in.
+// OutOfRange returns the error for a value that does not fit in integer kind k.
 func OutOfRange(k value.Kind) error {
 	return dberr.New(dberr.NumericValueOutOfRange, "%s out of range", value.FormatType(value.Of(k)))
 }
@@ -41,25 +41,25 @@ func OutOfRange(k value.Kind) error {
 // MaxString bounds the strings that functions build, in bytes.
 const MaxString = 256 << 20
 
-// ErrTooLong is the error of a string beyond MaxString.
+// ErrTooLong returns the error for a string longer than MaxString.
 func ErrTooLong() error {
 	return dberr.New(dberr.ProgramLimitExceeded, "requested length too large")
 }
 
-// ErrDivisionByZero is the error of /, % and their kin.
+// ErrDivisionByZero returns the error for division or modulo by zero.
 func ErrDivisionByZero() error { return dberr.New(dberr.DivisionByZero, "division by zero") }
 
-// ErrFloatOverflow is the error of a float that became infinite.
+// ErrFloatOverflow returns the error for a float result that overflowed to infinity.
 func ErrFloatOverflow() error {
 	return dberr.New(dberr.NumericValueOutOfRange, "value out of range: overflow")
 }
 
-// ErrFloatUnderflow is the error of a float that became zero.
+// ErrFloatUnderflow returns the error for a float result that underflowed to zero.
 func ErrFloatUnderflow() error {
 	return dberr.New(dberr.NumericValueOutOfRange, "value out of range: underflow")
 }
 
-// ErrNoSession is the answer where only a gateway could tell.
+// ErrNoSession returns the error for a function that only a gateway can evaluate.
 func ErrNoSession(what string) error {
 	return dberr.New(dberr.FeatureNotSupported, "%s cannot be evaluated here", what)
 }

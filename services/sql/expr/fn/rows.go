@@ -8,7 +8,7 @@ type Rows interface {
 	Next(c *Ctx, dst []value.Value) (bool, error)
 }
 
-// Values yields single values that are there already.
+// Values yields precomputed single-column rows.
 type Values struct {
 	Vals []value.Value
 	i    int

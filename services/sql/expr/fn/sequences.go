@@ -6,16 +6,17 @@ import (
 	"nodedb.internal/services/sql/sequence"
 )
 
-// Sequences answers nextval() and its kin, by the OID of a sequence.
+// Sequences implements nextval() and related functions. Sequences are identified by OID.
 type Sequences interface {
 	Next(ctx context.Context, oid uint32) (int64, error)
-	// Current is the value that the session got last; Last that of any sequence.
+	// Current implements currval, and Last implements lastval.
 	Current(oid uint32) (int64, error)
 	Last() (int64, error)
-	// Set lets v, if called, count as drawn; else it comes next.
+	// Set implements setval. If called is true, v counts as already used. Otherwise v is the next
+	// value.
 	Set(ctx context.Context, oid uint32, v int64, called bool) error
-	// Standing returns the value that was drawn last by anybody; ok is false if there is
-	// none yet.
+	// Standing returns the last value allocated by any session. ok is false if none has been
+	// allocated yet.
 	Standing(ctx context.Context, oid uint32) (v int64, ok bool, err error)
 }
 
