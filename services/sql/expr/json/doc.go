@@ -6,9 +6,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// jsonDoc is a place in a json or jsonb value. JSON keeps its text as it was
-// given, so that its parts are found by scanning; the text was validated when
-// it came in.
+// jsonDoc is a node within a json or jsonb value. A json value keeps its original text, which was
+// validated on input, so its parts are found by scanning.
 type jsonDoc struct {
 	text   string
 	node   value.Node
@@ -52,7 +51,7 @@ func mayHaveBadEscape(s string) bool {
 
 const jsonBlanks = " \t\r\n"
 
-// kind tells what the place holds; absent for damaged text.
+// kind returns the kind of the node, or NodeAbsent if there is none.
 func (d jsonDoc) kind() value.NodeKind {
 	if d.binary {
 		return d.node.Kind()
@@ -75,7 +74,7 @@ func (d jsonDoc) kind() value.NodeKind {
 	return value.NodeNumber
 }
 
-// typeName is json_typeof's answer.
+// typeName returns the result of json_typeof.
 func (d jsonDoc) typeName() string {
 	switch d.kind() {
 	case value.NodeObject:
@@ -92,7 +91,7 @@ func (d jsonDoc) typeName() string {
 	return "number"
 }
 
-// value returns the place as a value of the document's kind.
+// value returns the node as a json or jsonb value, matching the document's type.
 func (d jsonDoc) value() value.Value {
 	if d.binary {
 		if d.node.Kind() == value.NodeAbsent {
@@ -106,7 +105,7 @@ func (d jsonDoc) value() value.Value {
 	return value.NewString(value.JSON, d.text)
 }
 
-// asText is ->>: strings without quotes, null as NULL.
+// asText implements ->>. Strings are unquoted, and JSON null becomes NULL.
 func (d jsonDoc) asText() value.Value {
 	if d.binary {
 		if s, ok := d.node.Text(); ok {
@@ -123,7 +122,7 @@ func (d jsonDoc) asText() value.Value {
 	return value.NewText(d.text)
 }
 
-// unquoteJSON reads a JSON string; what cannot be read stays as it is.
+// unquoteJSON decodes a JSON string. It returns invalid input unchanged.
 func unquoteJSON(s string) string {
 	if len(s) >= 2 && strings.IndexByte(s, '\\') < 0 {
 		return s[1 : len(s)-1]
@@ -135,8 +134,8 @@ func unquoteJSON(s string) string {
 	return value.JSONRoot(v).Str()
 }
 
-// each calls visit for the members of an object, in order, or the elements of an
-// array, until it returns false. Keys of text may repeat.
+// each calls visit for each member of an object or element of an array, in order, until visit
+// returns false. A json object may have duplicate keys.
 func (d jsonDoc) each(visit func(key string, x jsonDoc) bool) {
 	kind := d.kind()
 	if d.binary {
@@ -179,7 +178,7 @@ func (d jsonDoc) each(visit func(key string, x jsonDoc) bool) {
 	}
 }
 
-// jsonEnd returns where the value that s begins with ends.
+// jsonEnd returns the length of the JSON value at the start of s.
 func jsonEnd(s string) int {
 	depth := 0
 	for i := 0; i < len(s); {
@@ -219,7 +218,7 @@ func jsonEnd(s string) int {
 	return len(s)
 }
 
-// field returns a member of an object, the last of that name.
+// field returns the last member of an object with the given key.
 func (d jsonDoc) field(key string) jsonDoc {
 	if d.kind() != value.NodeObject {
 		return jsonDoc{}
@@ -249,7 +248,7 @@ func (d jsonDoc) length() int {
 // elem returns an element of an array, counted from the end if i is negative.
 func (d jsonDoc) elem(i int64) jsonDoc {
 	if k := d.kind(); d.binary && k != value.NodeArray && k != value.NodeObject && (i == 0 || i == -1) {
-		return d // a jsonb scalar passes for an array of one, as in PostgreSQL
+		return d // as in PostgreSQL, a jsonb scalar acts as a one-element array
 	}
 	if d.kind() != value.NodeArray {
 		return jsonDoc{}
@@ -291,7 +290,7 @@ func (d jsonDoc) path(path []string) jsonDoc {
 	return d
 }
 
-// arrayIndex reads an integer as strtol does, blanks in front allowed.
+// arrayIndex parses an integer like strtol, allowing leading whitespace.
 func arrayIndex(s string) (int64, bool) {
 	s = strings.TrimLeft(s, " \t\n\v\f\r")
 	neg := strings.HasPrefix(s, "-")

@@ -16,7 +16,8 @@ func FromNode(n value.Node, to value.Type, env *value.Env) (value.Value, error) 
 	return jsonTo(&fn.Ctx{Env: env}, newJSONDoc(n.Value()), to)
 }
 
-// ETag names the contents of a row. It depends on no setting, nor on NULLs at the end.
+// ETag returns a hash of a row's contents. It does not depend on session settings or on trailing
+// NULLs.
 func ETag(row []value.Value) value.Value {
 	ids := make([]uint32, len(row))
 	for i := range ids {

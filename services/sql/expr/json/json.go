@@ -118,7 +118,7 @@ func stripNulls(b *strings.Builder, d jsonDoc) {
 		})
 		b.WriteByte(']')
 	case value.NodeString:
-		if v, err := value.ParseJSON(d.text); err == nil { // its escapes are written anew
+		if v, err := value.ParseJSON(d.text); err == nil { // re-encode the string to normalize its escapes
 			b.Write(value.AppendText(nil, v, nil))
 			break
 		}
@@ -405,8 +405,8 @@ func toJSONB(c *fn.Ctx, v value.Value) (value.Value, error) {
 	return value.ToJSON(v, c.TextEnv())
 }
 
-// rowToJSON and arrayToJSON put, if asked to, a line feed between the parts of
-// the outermost level.
+// rowToJSON and arrayToJSON add a line feed between top-level elements if their second argument is
+// true.
 func rowToJSON(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	if len(args) < 2 || !args[1].Bool() {
 		return toJSON(c, args[0])

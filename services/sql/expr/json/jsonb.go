@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value/jsonb"
 )
 
-// changePath reads the path of a changing function, whose elements may not be
+// changePath converts the path argument of a function that modifies jsonb. Its elements must not be
 // NULL.
 func changePath(a value.Value) ([]string, error) {
 	if len(value.ArrayDims(a)) > 1 {
@@ -30,8 +30,8 @@ func jsonbSet(_ *fn.Ctx, args []value.Value) (value.Value, error) {
 	return jsonb.Set(args[0], path, args[2], args[3].Bool())
 }
 
-// JSONBAssign is the function jsonb_assign(j, path, x): j with x at the path, as
-// UPDATE ... SET j['a'][1] = x makes it.
+// JSONBAssign is the function jsonb_assign(j, path, x), which implements UPDATE ... SET j['a'][1] =
+// x.
 const JSONBAssign fn.ID = 20071
 
 func jsonbAssign(_ *fn.Ctx, args []value.Value) (value.Value, error) {

@@ -62,7 +62,7 @@ func checkRowType(to value.Type) error {
 	return nil
 }
 
-// populate makes a value of a composite type of an object; what that lacks is taken from base.
+// populate converts a JSON object to a composite type. Missing fields are taken from base.
 func populate(c *fn.Ctx, base value.Value, d jsonDoc, to value.Type) (value.Value, error) {
 	if err := checkRowType(to); err != nil {
 		return null, err

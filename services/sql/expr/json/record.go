@@ -28,8 +28,8 @@ func (r *jsonRows) Next(c *fn.Ctx, dst []value.Value) (bool, error) {
 	return true, nil
 }
 
-// jsonToRecord is json_to_record. It and its kin get the columns that the statement
-// defines as a last argument: a row of NULLs with their names and types (see
+// jsonToRecord implements json_to_record. It and related functions receive the statement's column
+// definition list as their last argument, a row of NULLs with the column names and types (see
 // fn.DefinedColumns).
 func jsonToRecord(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 	r := &jsonRows{cols: fn.DefinedColumns(args[1]), docs: []jsonDoc{{}}}
@@ -72,8 +72,7 @@ func jsonToRecordset(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 	return r, err
 }
 
-// jsonTo reads a JSON value as one of a type: what is no array through its text
-// form.
+// jsonTo converts a JSON value to a type. Scalars are converted through their text form.
 func jsonTo(c *fn.Ctx, d jsonDoc, to value.Type) (value.Value, error) {
 	switch kind := d.kind(); {
 	case kind == value.NodeNull || kind == value.NodeAbsent:

@@ -1,7 +1,7 @@
-// Package json has the functions and aggregates of json and jsonb: to look inside, to
-// build, to change, to make rows of.
+// Package json implements the functions and aggregates that inspect, build and modify json and
+// jsonb values, and convert them to rows.
 //
-// How jsonb is stored is package value's to know; paths of SQL/JSON are in jsonpath.
+// Package value defines how jsonb is stored. SQL/JSON paths are in package jsonpath.
 package json
 
 import (
@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value/jsonb"
 )
 
-// Functions has the functions and operators on json and jsonb.
+// Functions lists the functions and operators on json and jsonb.
 var Functions = []fn.Def{
 	{3947, "json_object_field(from_json json, field_name text) json", "", jsonField},
 	{3948, "json_object_field_text(from_json json, field_name text) text", "", jsonFieldText},
