@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// access reads a primary and the accessors behind it.
+// access parses a primary and the accessors that follow it.
 func (k *pathParser) access() (*pathStep, error) {
 	x, err := k.primary()
 	for err == nil {

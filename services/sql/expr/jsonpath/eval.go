@@ -24,9 +24,8 @@ const (
 // maxPathItems bounds what one step of a path may yield.
 const maxPathItems = 1 << 20
 
-// pathRun evaluates a path over one document. In lax mode arrays are unwrapped
-// where a single item is wanted, and what is missing is nothing; in strict mode
-// both are errors.
+// pathRun evaluates a path over one document. In lax mode, arrays are unwrapped where a single item
+// is expected, and a missing item yields nothing. In strict mode both cases are errors.
 type pathRun struct {
 	c      *fn.Ctx
 	strict bool
@@ -55,8 +54,8 @@ func jsonNumber(n value.Value) value.Value {
 
 func node(v value.Value) value.Node { return value.JSONRoot(v) }
 
-// eval returns the items of a step. With an error come the items found before
-// it: what only asks whether there are any may be content.
+// eval returns the items that a step yields. On error it also returns the items found so far, which
+// may be enough for an existence check.
 func (r *pathRun) eval(s *pathStep, cur value.Node) ([]value.Node, error) {
 	switch s.op {
 	case pathRoot:
@@ -106,7 +105,7 @@ func (r *pathRun) eval(s *pathStep, cur value.Node) ([]value.Node, error) {
 	return out, failed
 }
 
-// unwraps reports the accessors that look into an array's elements in lax mode.
+// unwraps reports whether the accessor is applied to an array's elements in lax mode.
 func (s *pathStep) unwraps() bool {
 	switch s.op {
 	case pathKey, pathAnyKey, pathFilter:
@@ -333,7 +332,7 @@ func (r *pathRun) keyValue(out []value.Node, n value.Node) ([]value.Node, error)
 	return out, nil
 }
 
-// unwrapped evaluates an operand; lax mode looks into arrays.
+// unwrapped evaluates an operand and, in lax mode, unwraps arrays in the result.
 func (r *pathRun) unwrapped(s *pathStep, cur value.Node) ([]value.Node, error) {
 	items, err := r.eval(s, cur)
 	if err != nil || r.strict {
@@ -483,8 +482,8 @@ func truthOf(b bool) truth {
 	return isFalse
 }
 
-// compare tests pairs of items: one that is true decides, unless strict mode
-// meets one that cannot be told.
+// compare tests all pairs of items. The result is true if any pair is true, except that in strict
+// mode any unknown pair makes it unknown.
 func (r *pathRun) compare(s *pathStep, cur value.Node) (truth, error) {
 	left, err := r.unwrapped(s.x, cur)
 	if err != nil {

@@ -37,9 +37,9 @@ func cachedPath(s string) (*jsonPathExpr, error) {
 	return p, nil
 }
 
-// runPath evaluates args: document, path, and perhaps variables and silent. ok
-// is false after an error that silence covers; the items are those before it. With exists, in lax mode, an error
-// behind the first item does not matter.
+// runPath evaluates a path. args holds the document, the path, and optionally the variables and the
+// silent flag. If an error was suppressed, ok is false and items holds the items found before it.
+// If exists is set, lax mode ignores errors after the first item.
 func runPath(c *fn.Ctx, args []value.Value, silent, exists bool) (items []value.Node, ok bool, err error) {
 	p, err := cachedPath(args[1].Str())
 	if err != nil {

@@ -83,8 +83,8 @@ type pathParser struct {
 	in    string
 	i     int
 	depth int
-	inner int // within filters, where @ is known
-	subs  int // within subscripts, where last is known
+	inner int // filter nesting depth; @ is valid if positive
+	subs  int // subscript nesting depth; last is valid if positive
 }
 
 func parseJSONPath(s string) (p *jsonPathExpr, err error) {
@@ -144,7 +144,7 @@ func (k *pathParser) blank() {
 	}
 }
 
-// word returns the identifier that comes next, without taking it.
+// word returns the next identifier without consuming it.
 func (k *pathParser) word() string {
 	k.blank()
 	i := k.i
@@ -158,7 +158,7 @@ func (k *pathParser) word() string {
 	return k.in[k.i:i]
 }
 
-// take consumes a token if it comes next. Words must end there.
+// take consumes tok if it is the next token. A keyword must match a whole word.
 func (k *pathParser) take(tok string) bool {
 	k.blank()
 	if !strings.HasPrefix(k.in[k.i:], tok) {
@@ -377,7 +377,7 @@ func (k *pathParser) unary() (*pathStep, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := literalNumber(x); !n.IsNull() { // the sign is part of it
+	if n := literalNumber(x); !n.IsNull() { // fold the sign into the literal
 		if op == pathMinus {
 			n = value.NumericNeg(n)
 		}
@@ -386,7 +386,7 @@ func (k *pathParser) unary() (*pathStep, error) {
 	return &pathStep{op: op, x: x}, nil
 }
 
-// literalNumber returns the number that a step is, else NULL.
+// literalNumber returns the value of a numeric literal, or NULL for any other step.
 func literalNumber(s *pathStep) value.Value {
 	if s.op != pathLiteral || node(s.lit).Kind() != value.NodeNumber {
 		return null

@@ -1,7 +1,7 @@
-// Package jsonpath has the SQL/JSON path language: it parses, prints and evaluates
-// paths, for jsonb_path_query and its kin.
+// Package jsonpath parses, prints and evaluates SQL/JSON paths for jsonb_path_query and related
+// functions.
 //
-// Other ways into JSON are in package json.
+// The other JSON functions are in package json.
 package jsonpath
 
 import (
@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions has the functions and operators on SQL/JSON paths.
+// Functions lists the functions and operators on SQL/JSON paths.
 var Functions = []fn.Def{
 	{4005, "jsonb_path_exists(target jsonb, path jsonpath, vars jsonb = {}, silent bool = false) bool", "", jsonPathExists(false)},
 	{4009, "jsonb_path_match(target jsonb, path jsonpath, vars jsonb = {}, silent bool = false) bool", "", jsonPathMatch(false)},

@@ -18,14 +18,14 @@ func (p *jsonPathExpr) String() string {
 	return b.String()
 }
 
-// pathSigns are the operators between two operands and before one.
+// pathSigns holds the symbols of the binary and unary operators.
 var pathSigns = map[pathOp]string{
 	pathAdd: "+", pathSub: "-", pathMul: "*", pathDiv: "/", pathMod: "%", pathPlus: "+", pathMinus: "-",
 	pathAnd: "&&", pathOr: "||", pathEQ: "==", pathNE: "!=", pathLT: "<", pathLE: "<=", pathGT: ">", pathGE: ">=",
 	pathStarts: "starts with",
 }
 
-// priority says how strongly a step binds.
+// priority returns the step's operator precedence.
 func (s *pathStep) priority() int {
 	switch s.op {
 	case pathOr:
@@ -46,8 +46,8 @@ func (s *pathStep) priority() int {
 
 func (s *pathStep) accessor() bool { return s.op >= pathKey && s.op <= pathMethod }
 
-// write appends a step after all that it is applied to. An operator at the front
-// is put into parentheses if asked.
+// write prints a step, preceded by the steps that it is applied to. If parens is set, a leading
+// operator expression is parenthesized.
 func (s *pathStep) write(b *strings.Builder, parens bool) {
 	var chain []*pathStep
 	for ; s.accessor(); s = s.x {
