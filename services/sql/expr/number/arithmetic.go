@@ -11,7 +11,7 @@ import (
 
 func same(a value.Value) value.Value { return a }
 
-// addInt and its kin compute in 64 bits and check that the result fits kind k;
+// addInt and related functions compute in 64 bits and check that the result fits in kind k. The
 // operands may be narrower.
 func addInt(k value.Kind) fn.Try2 {
 	if k == value.Int8 {
@@ -75,7 +75,7 @@ func divInt(k value.Kind) fn.Try2 {
 		switch y {
 		case 0:
 			return null, fn.ErrDivisionByZero()
-		case -1: // the least integer has no counterpart
+		case -1: // the minimum integer cannot be negated
 			if x == math.MinInt64 {
 				return null, fn.OutOfRange(k)
 			}
@@ -144,7 +144,8 @@ func absInt(k value.Kind) fn.Try1 {
 	}
 }
 
-// Float checks a result r of finite operands: infinite is an overflow.
+// Float returns r, the result of an operation on a and b, as kind k. It reports an overflow if r is
+// infinite although both operands are finite.
 func Float(k value.Kind, r, a, b float64) (value.Value, error) {
 	if k == value.Float4 {
 		r = float64(float32(r))

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/sql/value/numeric"
 )
 
-// floatFn makes a function of one float that has no errors.
+// floatFn wraps a float function that cannot fail.
 func floatFn(f func(float64) float64) fn.Pure1 {
 	return func(a value.Value) value.Value { return fn.Float8(f(a.Float())) }
 }
@@ -22,7 +22,7 @@ func errInputRange() error {
 	return dberr.New(dberr.NumericValueOutOfRange, "input is out of range")
 }
 
-// trigFn is a function that infinities are no arguments of.
+// trigFn wraps a function that rejects infinite arguments.
 func trigFn(f func(float64) float64) fn.Try1 {
 	return func(a value.Value) (value.Value, error) {
 		if math.IsInf(a.Float(), 0) {
@@ -36,7 +36,7 @@ func trigFn(f func(float64) float64) fn.Try1 {
 	}
 }
 
-// arcFn is a function of arguments from -1 to 1.
+// arcFn wraps a function whose domain is [-1, 1].
 func arcFn(f func(float64) float64) fn.Try1 {
 	return func(a value.Value) (value.Value, error) {
 		if x := a.Float(); x < -1 || x > 1 {
@@ -67,7 +67,8 @@ func atan2d(a, b value.Value) value.Value {
 	return fn.Float8(math.Atan2(a.Float(), b.Float()) * 180 / math.Pi)
 }
 
-// Degrees are exact at the multiples of 30 and 45 that have exact results.
+// sind and the other degree-based functions return exact results at the multiples of 30 and 45
+// degrees where such results are representable.
 
 func sind(x float64) float64 {
 	x = math.Mod(x, 360)
@@ -207,8 +208,8 @@ func radians(a value.Value) value.Value { return fn.Float8(a.Float() * (math.Pi 
 func roundNumeric(a value.Value) (value.Value, error) { return value.NumericRound(a, 0) }
 func truncNumeric(a value.Value) (value.Value, error) { return value.NumericTrunc(a, 0) }
 
-// The digits of a numeric are bounded, and so is what round and trunc are asked
-// for.
+// roundNumericTo needs no range check, because NumericRound clamps the scale. The same holds for
+// truncNumericTo.
 func roundNumericTo(a, n value.Value) (value.Value, error) {
 	return value.NumericRound(a, int(n.Int()))
 }

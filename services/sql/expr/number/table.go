@@ -1,7 +1,7 @@
-// Package number has arithmetic and mathematics on integers, floats and numerics.
+// Package number implements arithmetic and mathematical functions on integers, floats and numerics.
 //
-// The digits of numerics are package value's work; here are the functions' names, their
-// ranges and their errors.
+// Arbitrary-precision arithmetic is in value/numeric. This package declares the SQL functions and
+// checks their ranges.
 package number
 
 import (
@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/sql/value/numeric"
 )
 
-// Functions has the functions and operators on numbers.
+// Functions lists the functions and operators on numbers.
 var Functions = []fn.Def{
 	{2308, "ceil(float8) float8", "", floatFn(math.Ceil)},
 	{2320, "ceiling(float8) float8", "", floatFn(math.Ceil)},
