@@ -14,8 +14,8 @@ import (
 // Flags are the letters of PostgreSQL's flags argument.
 type Flags struct {
 	IgnoreCase, Literal, expanded, global bool
-	// newline: n, m: . and [^x] stop at newlines and ^ $ match at lines;
-	// p: the first only; w: the second only.
+	// Stop is set if . and [^x] do not match a newline. Lines is set if ^ and $ match at line
+	// boundaries. The flags n and m set both, p sets only Stop, and w sets only Lines.
 	Stop, Lines bool
 }
 
@@ -53,8 +53,7 @@ type regexKey struct {
 	flags   Flags
 }
 
-// regexCache keeps compiled patterns; when full it starts anew, which is simple
-// and bounded.
+// regexCache caches compiled patterns. It is cleared when full, which keeps it simple and bounded.
 var regexCache struct {
 	sync.RWMutex
 	m map[regexKey]*pattern
@@ -69,7 +68,7 @@ const (
 	maxPatternLength = 1 << 20
 )
 
-// Compile returns a pattern, perhaps one that it has compiled before.
+// Compile returns the compiled pattern, from the cache if possible.
 func Compile(src string, f Flags) (*pattern, error) {
 	if len(src) > maxPatternLength {
 		return nil, dberr.New(dberr.ProgramLimitExceeded, "regular expression is longer than %d MiB", maxPatternLength>>20)
@@ -104,7 +103,7 @@ func Compile(src string, f Flags) (*pattern, error) {
 	return re, nil
 }
 
-// regexMessage words Go's complaints as PostgreSQL does.
+// regexMessage translates Go's error messages to PostgreSQL's.
 func regexMessage(msg string) string {
 	switch {
 	case strings.Contains(msg, "missing closing )"), strings.Contains(msg, "unexpected )"):
@@ -123,8 +122,8 @@ func regexMessage(msg string) string {
 	return msg
 }
 
-// goRegex translates an advanced regular expression (manual section 9.7.3) to
-// Go's syntax. Back references and lookaround are beyond it.
+// goRegex translates a PostgreSQL advanced regular expression (manual section 9.7.3) to Go's
+// syntax. Back references and lookaround are not supported.
 func goRegex(p string, f Flags) (string, error) {
 	switch {
 	case strings.HasPrefix(p, "***="):
@@ -257,8 +256,8 @@ func (t *regexTranslator) escape() error {
 		t.out.WriteString(unicodeClass(c))
 		t.i += 2
 	case 'm', 'M', 'y':
-		// Beginning and end of a word have no counterpart; a boundary is as near
-		// as it gets.
+		// Go cannot match only the start or the end of a word, so a word boundary is the closest
+		// equivalent.
 		replace(`\b`)
 	case 'Y':
 		replace(`\B`)

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/expr/fn"
 )
 
-// A text is searched in steps; what surrounds each match counts all the same.
+// A search that resumes in the middle of a text still sees the context of each match.
 func TestStepsSeeTheirContext(t *testing.T) {
 	text := strings.Repeat("ab, a b;\näb a\n\n", 8)
 	for _, src := range []string{`^a`, `b$`, `\ya`, `a\y`, `\y`, `\Ya`, `^`, `$`, `^a|b`, `(a)?\y`, `a*\y`, `^.*$`, `\yä?b`, `b+?\y`, `\Aa`, `\n$`} {
@@ -28,7 +28,7 @@ func TestStepsSeeTheirContext(t *testing.T) {
 			}
 			var got [][]int
 			for i, m := range all {
-				if i == 0 || m[1] > all[i-1][1] { // Go has no empty match right behind another
+				if i == 0 || m[1] > all[i-1][1] { // Go omits an empty match right after another
 					got = append(got, m)
 				}
 			}
@@ -40,7 +40,7 @@ func TestStepsSeeTheirContext(t *testing.T) {
 	}
 }
 
-// A search that is canceled takes a small part of the time that it would take.
+// A canceled search returns in a fraction of the time of a full search.
 func TestSearchesEndWithTheExecution(t *testing.T) {
 	text := strings.Repeat("word ", 1<<18)
 	p, err := Compile(`\yw`, Flags{})

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// patternOf compiles the pattern in args[1] with the flags in args[f], if any.
-// The flag g is refused where one names the function that has no use for it.
+// patternOf compiles the pattern in args[1] with the flags in args[f], if present. If single is not
+// empty, it names a function that rejects the flag g.
 func patternOf(args []value.Value, f int, single string) (*pattern, Flags, error) {
 	var flags Flags
 	if f < len(args) {
@@ -71,7 +71,7 @@ func similarPattern(p, esc string, hasEsc bool) (string, error) {
 		i += n
 		if esc != "" && c == esc {
 			if i >= len(p) {
-				break // it escapes nothing
+				break // a trailing escape character is ignored
 			}
 			_, n = utf8.DecodeRuneInString(p[i:])
 			next := p[i : i+n]
@@ -118,8 +118,8 @@ func similarPattern(p, esc string, hasEsc bool) (string, error) {
 	return b.String(), nil
 }
 
-// similarClass follows the brackets of a character class, in which % and _ are
-// themselves. A ] at its start, or behind the ^ there, is one of the characters.
+// similarClass tracks the brackets of a character class, within which % and _ are literal. A ] at
+// the start of the class, or after a leading ^, is also literal.
 type similarClass struct {
 	depth        int
 	start, caret bool
@@ -189,8 +189,8 @@ func expandReplacement(b *strings.Builder, repl, s string, m []int) {
 	}
 }
 
-// replaceRegex replaces match number n, all from the first on if n is 0, in what
-// follows the first skip bytes.
+// replaceRegex replaces the nth match, or all matches if n is 0. The search starts after skip
+// bytes.
 func replaceRegex(c *fn.Ctx, re *pattern, s, repl string, skip, n int) (value.Value, error) {
 	limit := n
 	if n == 0 {
@@ -237,8 +237,8 @@ func errRegexArg(name string, n int64) error {
 	return dberr.New(dberr.InvalidParameterValue, "invalid value for parameter \"%s\": %d", name, n)
 }
 
-// startByte returns the byte offset of character n of s, counted from 1; -1 is
-// behind the end, where nothing matches.
+// startByte returns the byte offset of the 1-based character position n in s. It returns -1 if the
+// position is past the end, where nothing can match.
 func startByte(s string, n value.Value) (int, error) {
 	if n.Int() < 1 {
 		return 0, errRegexArg("start", n.Int())
@@ -335,7 +335,7 @@ func splitRegex(c *fn.Ctx, args []value.Value, name string) ([]value.Value, erro
 		return nil, err
 	}
 	for _, m := range all {
-		// An empty match at either end, or right behind another, splits nothing.
+		// An empty match at either end, or directly after another match, does not split.
 		if m[0] == m[1] && (m[0] == 0 || m[0] == len(s) || m[0] == end) {
 			continue
 		}

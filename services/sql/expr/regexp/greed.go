@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// greed says whether an expression as a whole takes the longest match or the shortest
-// (manual section 9.7.3.5). In Go each quantifier decides for itself.
+// greed says whether an expression as a whole prefers the longest or the shortest match (manual
+// section 9.7.3.5). Go has no such concept: each quantifier has its own preference.
 type greed uint8
 
 const (
@@ -19,16 +19,16 @@ const (
 // lexeme cuts Go's syntax into escapes, classes, beginnings of groups, quantifiers and characters.
 var lexeme = regexp.MustCompile(`(?s)\\[px]\{\w*\}|\\.|\[(?:\[:\w*:\]|\\.|[^]])*\]|\(\??|(?:[*+?]|\{[\d,]+\})\??|.`)
 
-// greedOf returns the greed of a valid expression: longest if it has branches, else that of the
-// first part that has one. lazy tells that some quantifier is not greedy. It reads the text,
-// since Go's parser merges branches.
+// greedOf returns the greediness of a valid expression. An alternation is greedy. Any other
+// expression takes the preference of its first part that has one. lazy reports whether any
+// quantifier is non-greedy. greedOf scans the text because Go's parser merges alternatives.
 func greedOf(text string) (whole greed, lazy bool) {
-	var around []greed // of the open groups, so far
+	var around []greed // greediness so far of each open group
 	last := undecided  // of the atom that a quantifier would repeat
 	for _, l := range append(lexeme.FindAllString(text, -1), " ") {
 		if strings.IndexByte("*+?{", l[0]) >= 0 {
 			switch {
-			case l[0] == '{' && !strings.Contains(l, ","): // a fixed count has its atom's
+			case l[0] == '{' && !strings.Contains(l, ","): // a fixed count keeps the atom's greediness
 			case len(l) > 1 && l[len(l)-1] == '?':
 				last, lazy = shortest, true
 			default:
@@ -52,8 +52,8 @@ func greedOf(text string) (whole greed, lazy bool) {
 	return whole, lazy
 }
 
-// inherit gives what a quantifier repeats the quantifier's preference: in
-// PostgreSQL (a*){1,1}? is as short as can be, whatever is in it.
+// inherit propagates each quantifier's greediness to the expression that it repeats. In PostgreSQL,
+// (a*){1,1}? matches as little as possible regardless of its contents.
 func inherit(re *syntax.Regexp) {
 	for _, sub := range re.Sub {
 		inherit(sub)

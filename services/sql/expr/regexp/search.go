@@ -16,10 +16,11 @@ import (
 type pattern struct {
 	*regexp.Regexp
 	contextual bool
-	// behind matches any character and the pattern behind it: so a contextual one
-	// sees what a search that goes on within a text has before it.
+	// behind returns a regexp that matches any one character followed by the pattern. It lets a
+	// contextual pattern see the preceding character when a search resumes in the middle of a text.
 	behind func() (*regexp.Regexp, error)
-	// parts finds the groups within a shortest match; nil if Regexp has found them.
+	// parts finds the submatches within a shortest match. It is nil if Regexp already finds them
+	// correctly.
 	parts *regexp.Regexp
 }
 
@@ -99,9 +100,9 @@ func (p *pattern) next(s string, at int) ([]int, error) {
 	return m, nil
 }
 
-// all finds up to n matches (all if n is negative) that begin at or after byte
-// from, with their groups. Behind a match that was not empty an empty one may
-// follow at once, other than in Go. It ends with the execution.
+// all returns up to n matches, or all if n is negative, that start at or after byte from, with
+// their submatches. Unlike in Go, an empty match may directly follow a non-empty one. The search
+// stops if the execution is canceled.
 func (p *pattern) all(c *fn.Ctx, s string, from, n int) ([][]int, error) {
 	var out [][]int
 	for at := from; at <= len(s) && len(out) != n; {

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions has the functions on regular expressions.
+// Functions lists the functions on regular expressions.
 var Functions = []fn.Def{
 	{1987, "similar_to_escape(text) text", "", similarTo},
 	{1986, "similar_to_escape(text, text) text", "", similarToEscape},
