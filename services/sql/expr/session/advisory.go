@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// manner has the words in the name of a function of advisory locks.
+// manner is a set of flags for the words in an advisory lock function's name.
 type manner uint8
 
 const (

@@ -9,16 +9,17 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Backend is a fn.Session that reaches the others.
+// Backend is implemented by a fn.Session that can signal other sessions.
 type Backend interface {
 	// Notify sends a notification when the transaction commits.
 	Notify(channel, payload string) error
 	// Channels are those that the session listens to.
 	Channels() []string
-	// Interrupt cancels a session's statement, or terminates the session and waits for its
-	// end at most that long.
+	// Interrupt cancels a session's statement or terminates the session. When terminating, it waits
+	// up to wait for the session to end.
 	Interrupt(ctx context.Context, pid int32, terminate bool, wait time.Duration) (bool, error)
-	// ResetStatements forgets rows of pg_stat_statements; a zero stands for all.
+	// ResetStatements deletes matching rows of pg_stat_statements. A zero argument matches
+	// everything.
 	ResetStatements(ctx context.Context, user, database uint32, query int64) error
 }
 

@@ -9,10 +9,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Temporary is a Session that may have a temporary schema, which it searches unasked.
+// Temporary is implemented by a Session that may have a temporary schema, which is searched
+// implicitly.
 type Temporary interface {
-	TempSchema() string  // empty: it has none
-	NamedPath() []string // what search_path names of its SearchPath
+	TempSchema() string  // empty if there is none
+	NamedPath() []string // the part of SearchPath listed in search_path
 }
 
 func currentSchema(c *fn.Ctx) (value.Value, error) {
@@ -33,7 +34,7 @@ func currentSchemas(c *fn.Ctx, implicit value.Value) (value.Value, error) {
 	return value.NewArray(value.Of(value.Name), schemas(c, implicit.Bool())), nil
 }
 
-// schemas are those of the search path that there are.
+// schemas returns the schemas in the search path that exist.
 func schemas(c *fn.Ctx, implicit bool) (names []value.Value) {
 	path := c.Session.SearchPath()
 	if t, ok := c.Session.(Temporary); ok && !implicit {

@@ -49,7 +49,7 @@ func currentSetting(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	return null, dberr.New(dberr.UndefinedObject, "unrecognized configuration parameter \"%s\"", args[0].Str())
 }
 
-// setConfig is set_config(name, value, local); a NULL value is the empty one.
+// setConfig implements set_config(name, value, local). A NULL value is treated as an empty string.
 func setConfig(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	if c.Session == nil {
 		return null, fn.ErrNoSession("set_config()")
@@ -142,12 +142,12 @@ func statZero(value.Value) value.Value                   { return value.NewInt(v
 func alwaysVisible(value.Value) value.Value              { return trueVal }
 func noPIDs(value.Value) value.Value                     { return value.NewArray(value.Of(value.Int4), nil) }
 
-// started is when the process began, as far as anybody asks.
+// started is the start time that pg_postmaster_start_time reports.
 var started = time.Now()
 
 func startTime(*fn.Ctx) (value.Value, error) { return value.FromTime(value.Timestamptz, started) }
 
-// sleepAtMost bounds pg_sleep where no context ends it.
+// sleepAtMost is the maximum duration of pg_sleep.
 const sleepAtMost = 24 * time.Hour
 
 func pause(c *fn.Ctx, d time.Duration) (value.Value, error) {
@@ -232,7 +232,7 @@ func sizeBytes(a value.Value) (value.Value, error) {
 	bad := dberr.New(dberr.InvalidParameterValue, "invalid size: \"%s\"", a.Str())
 	i := 0
 	for i < len(s) && strings.IndexByte("+-.0123456789eE", s[i]) >= 0 {
-		// An e that no digit follows begins a unit.
+		// An e that is not followed by a digit or a sign starts the unit.
 		if (s[i] == 'e' || s[i] == 'E') && (i+1 >= len(s) || strings.IndexByte("+-0123456789", s[i+1]) < 0) {
 			break
 		}

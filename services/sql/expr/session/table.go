@@ -1,8 +1,9 @@
-// Package session has the functions that ask about the session and the server: users,
-// settings, encodings, sizes in words, sleeping, advisory locks, and what is always so here.
+// Package session implements the functions that report on the session and the server: users,
+// settings, encodings, human-readable sizes, sleeping, advisory locks, and compatibility functions
+// with constant results.
 //
-// Functions about tables and other objects are in package expr, as they need its
-// catalogue.
+// Functions about tables and other objects are in package expr, because they need its function
+// registry.
 package session
 
 import (
@@ -10,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions has the functions about the session and the server.
+// Functions lists the functions about the session and the server.
 var Functions = []fn.Def{
 	{745, "current_user() name", "s", currentUser},
 	{746, "session_user() name", "s", sessionUser},
