@@ -230,7 +230,8 @@ func bitCount(a value.Value) value.Value {
 	return value.NewInt(value.Int8, int64(n))
 }
 
-// charsetOf returns an encoding by name; which is whether it is the source's or the destination's.
+// charsetOf looks up an encoding by name. which is "source" or "destination", for the error
+// message.
 func charsetOf(name, which string) (*charset.Charset, error) {
 	e, err := charset.Lookup(name)
 	if e == nil && err == nil {
@@ -350,8 +351,8 @@ func unistr(a value.Value) (value.Value, error) {
 	return value.NewText(b.String()), nil
 }
 
-// NameChar is the function name_char(n, i): n[i], a byte of a name, which is an array
-// of 64 from 0.
+// NameChar is the function name_char(n, i), which implements n[i] for the type name. A name is
+// treated as a zero-based array of 64 bytes.
 const NameChar fn.ID = 20072
 
 func nameChar(n, i value.Value) value.Value {

@@ -374,7 +374,7 @@ func isIdentStart(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c >= 0x80
 }
 
-// foldASCII lowers a letter of a name without quotes: others than those of ASCII stay.
+// foldASCII lowercases a letter of an unquoted identifier. Non-ASCII letters are unchanged.
 func foldASCII(r rune) rune {
 	if 'A' <= r && r <= 'Z' {
 		r += 'a' - 'A'

@@ -7,8 +7,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// keywordList has PostgreSQL 15's keywords with their class: U, C (no function or
-// type), T (function or type only), R; - where a label needs AS.
+// keywordList lists PostgreSQL 15's keywords with their category: U (unreserved), C (cannot be a
+// function or type name), T (can only be a function or type name) or R (reserved). A trailing -
+// marks keywords that need AS to be used as a column label.
 const keywordList = `
 abort:U absolute:U access:U action:U add:U admin:U after:U aggregate:U all:R also:U alter:U always:U
 analyse:R analyze:R and:R any:R array:R- as:R- asc:R asensitive:U assertion:U assignment:U asymmetric:R at:U
@@ -55,7 +56,7 @@ write:U xml:U xmlattributes:C xmlconcat:C xmlelement:C xmlexists:C xmlforest:C x
 xmlpi:C xmlroot:C xmlserialize:C xmltable:C year:U- yes:U zone:U
 `
 
-// keywordClasses are the words of the classes, as pg_get_keywords describes them.
+// keywordClasses holds the category descriptions that pg_get_keywords returns.
 var keywordClasses = map[byte]string{
 	'U': "unreserved", 'C': "unreserved (cannot be function or type name)",
 	'T': "reserved (can be function or type name)", 'R': "reserved",

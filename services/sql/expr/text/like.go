@@ -64,9 +64,9 @@ func likeTest(p string, bytes bool) func(s string) (bool, error) {
 // work. A match cannot be canceled while it runs.
 const maxLikeSteps = 1 << 28
 
-// like matches s against p. The work is at most the product of their lengths:
-// only the last % is returned to, as what stands before it has matched at the
-// earliest place.
+// like matches s against p in time proportional to at most the product of their lengths. It
+// backtracks only to the last %, because everything before it has already matched at the earliest
+// possible position.
 func like(s, p string, bytes bool) (bool, error) {
 	step := func(s string) int {
 		if bytes || s[0] < utf8.RuneSelf {

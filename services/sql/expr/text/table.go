@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions has the functions and operators on strings and bytea.
+// Functions lists the functions and operators on strings and bytea.
 var Functions = []fn.Def{
 	{1258, "textcat(text, text) text", "", concatStrings},
 	{NameChar, "name_char(name, int4) char", "", nameChar},

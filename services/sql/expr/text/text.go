@@ -118,7 +118,7 @@ func pad(c *fn.Ctx, a, n, fill value.Value, left bool) (value.Value, error) {
 	return value.NewText(s + padding), nil
 }
 
-// trimSide says from which ends is trimmed.
+// trimSide selects the ends of a string to trim.
 type trimSide uint8
 
 const (
