@@ -13,13 +13,12 @@ import (
 	"nodedb.internal/services/sql/value/numeric"
 )
 
-// numberTemplate is a template of to_char and to_number for numbers, taken
-// apart.
+// numberTemplate is a parsed numeric template of to_char or to_number.
 type numberTemplate struct {
 	tokens []numberToken
 	pre    int // digit positions before the decimal point
-	post   int // behind it
-	multi  int // behind V
+	post   int // digit positions after the decimal point
+	multi  int // digit positions after V
 
 	decimal, fill, zero    bool
 	plus, minus, bracket   bool
@@ -35,8 +34,8 @@ type signPlace uint8
 
 const (
 	signDefault signPlace = iota // before the first digit
-	signFront                    // S: before the first digit, + too
-	signBack                     // S behind the digits
+	signFront                    // leading S: also prints +
+	signBack                     // trailing S
 )
 
 // numberToken is a pattern or, with an empty one, literal text.
@@ -202,7 +201,7 @@ func toCharNumber(c *fn.Ctx, v, format value.Value) (value.Value, error) {
 	return value.NewText(s), w.err
 }
 
-// shown is how many digits stand behind the point.
+// shown returns the number of digits to print after the decimal point.
 func (t *numberTemplate) shown(v value.Value) int {
 	most := math.MaxInt
 	switch v.Kind() {
@@ -286,7 +285,7 @@ func (t *numberTemplate) scientific(c *fn.Ctx, v value.Value) (value.Value, erro
 		f = float64(v.Int())
 	}
 	if math.IsNaN(f) || math.IsInf(f, 0) {
-		// Digits that are none: a # for each.
+		// NaN and infinity print a # in each digit position.
 		return value.NewText(" " + strings.Repeat("#", t.pre) + "." + strings.Repeat("#", t.post+4)), nil
 	}
 	s := strconv.FormatFloat(f, 'e', t.post, 64)
@@ -306,7 +305,7 @@ func (t *numberTemplate) romanNumeral(c *fn.Ctx, v value.Value) (value.Value, er
 	var err error
 	switch v.Kind() {
 	case value.Float4, value.Float8:
-		// What does not fit is no Roman numeral either.
+		// A value that is out of range has no Roman numeral and is treated as 0.
 		n = 0
 		if f := math.RoundToEven(v.Float()); math.Abs(f) < 1<<31 {
 			n = int64(f)
@@ -406,7 +405,7 @@ func (w *numberWriter) token(i int, k numberToken) {
 		}
 	case ".", "D":
 		w.digitAhead = false
-		// A point follows the digits even if FM has dropped what comes behind.
+		// The decimal point is printed even if FM has dropped all digits after it.
 		w.at = w.pre
 		if w.point {
 			w.putSign()
@@ -456,8 +455,8 @@ func (w *numberWriter) token(i int, k numberToken) {
 	}
 }
 
-// hidden reports the lone 0 before the point, which is not printed unless the
-// template says 0.
+// hidden reports whether the integer part is a lone 0 that is omitted because the template has no 0
+// pattern.
 func (w *numberWriter) hidden() bool { return w.whole == "0" && w.t.post > 0 && !w.t.zero }
 
 func (w *numberWriter) integer() {
@@ -495,7 +494,7 @@ func (w *numberWriter) fraction() {
 	w.fracAt++
 }
 
-// putSign writes what stands before the first digit, once.
+// putSign writes the leading sign, unless it was already written.
 func (w *numberWriter) putSign() {
 	if w.signDone {
 		return
@@ -526,7 +525,7 @@ func (w *numberWriter) putSign() {
 	}
 }
 
-// close writes what stands behind the last digit.
+// close writes the trailing sign or bracket after the last digit.
 func (w *numberWriter) close() {
 	switch {
 	case w.t.sign == signBack && w.negative:

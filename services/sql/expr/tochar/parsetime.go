@@ -16,10 +16,10 @@ import (
 
 // timeParser reads text by a template, for to_timestamp and to_date.
 type timeParser struct {
-	s     string // what is left
+	s     string // remaining input
 	exact bool   // FX
-	// minus says that a minus just before s went as a separator, although the
-	// template has none for it: TZH takes it for its sign.
+	// minus is set if a minus sign just before s was consumed as a separator that the template does
+	// not have. TZH then uses it as its sign.
 	minus bool
 	// precision is the number of digits that FFn rounds to; 0: all.
 	precision int
@@ -95,7 +95,7 @@ func parseByTemplate(s, format string) (*timeParser, error) {
 	}
 	fields, exact := parseTimeTemplate(format)
 	p := &timeParser{s: s, exact: exact, offsetSign: 1}
-	extra := 0 // blanks of the input that the template did not ask for
+	extra := 0 // input spaces skipped beyond those in the template
 	blanks := func() {
 		for isSpaceAt(p.s) {
 			p.s = p.s[1:]
@@ -134,7 +134,7 @@ func parseByTemplate(s, format string) (*timeParser, error) {
 	return p, nil
 }
 
-// convention notes which calendar a pattern belongs to: a template has one.
+// convention records whether a pattern is Gregorian or ISO. A template must not mix the two.
 func (p *timeParser) convention(pattern string) error {
 	switch pattern {
 	case "D", "DD", "DDD", "MM", "MON", "MONTH", "RM", "W", "WW":
@@ -161,8 +161,8 @@ func digitField(f *timeField) bool {
 	return true
 }
 
-// literal passes over the text between fields, one character for each of the
-// template's: separators need not agree, and may be missing.
+// literal skips the text between fields, one input character per template character. Separators
+// need not match and may be missing.
 func (p *timeParser) literal(f *timeField, extra *int) {
 	for _, c := range f.literal {
 		if p.s == "" {
@@ -177,7 +177,7 @@ func (p *timeParser) literal(f *timeField, extra *int) {
 				continue
 			}
 			*extra++
-		case *extra > 0: // it was a blank too many that stood for this one
+		case *extra > 0: // a space that was already skipped stands for this character
 			*extra--
 			continue
 		}
@@ -186,7 +186,7 @@ func (p *timeParser) literal(f *timeField, extra *int) {
 	}
 }
 
-// word matches one of the names at the beginning, whatever the case.
+// word consumes one of names, ignoring case, and returns its index.
 func (p *timeParser) word(f *timeField, names []string, short bool) (int, error) {
 	for i, n := range names {
 		if short {
@@ -205,8 +205,8 @@ func (p *timeParser) word(f *timeField, names []string, short bool) (int, error)
 		WithDetail("The given value did not match any of the allowed values for this field.")
 }
 
-// number reads an integer. Where another number follows at once, it has exactly
-// width characters.
+// number parses an integer. If another numeric field follows directly, the integer must have
+// exactly width characters.
 func (p *timeParser) number(f *timeField, width int, open bool) (int, error) {
 	for isSpaceAt(p.s) {
 		p.s = p.s[1:]
@@ -249,7 +249,7 @@ func (p *timeParser) number(f *timeField, width int, open bool) (int, error) {
 	return n, nil
 }
 
-// assign keeps a field; another value for the same one is a conflict.
+// assign sets a field. It fails if the field already has a different value.
 func (p *timeParser) assign(f *timeField, dst *int, n int) error {
 	if *dst != 0 && *dst != n {
 		return dberr.New(dberr.InvalidDatetimeFormat, "conflicting values for \"%s\" field in formatting string", f.word).
@@ -374,7 +374,7 @@ func (p *timeParser) offset(f *timeField, open bool) error {
 	return err
 }
 
-// fraction reads MS, US and FFn: digits behind the point.
+// fraction parses the fractional seconds of MS, US and FFn.
 func (p *timeParser) fraction(f *timeField, open bool) (error, bool) {
 	width := 0
 	switch f.pattern {
@@ -404,7 +404,7 @@ func (p *timeParser) fraction(f *timeField, open bool) (error, bool) {
 	return p.assign(f, dst, n), true
 }
 
-// shortYear reads years of one to three digits, which are near 2020, and Y,YYY.
+// shortYear parses Y,YYY and years of one to three digits, which are adjusted to be near 2020.
 func (p *timeParser) shortYear(f *timeField, open bool) (error, bool) {
 	if f.pattern == "Y,YYY" {
 		i := strings.IndexByte(p.s, ',')
@@ -472,7 +472,7 @@ func (p *timeParser) fullYear() int {
 	return y
 }
 
-// date works out the year (0 is 1 BC), month and day. Fields that say more overrule others.
+// date computes the year (0 is 1 BC), month and day. More specific fields take precedence.
 func (p *timeParser) date(src string) (y, m, d int, err error) {
 	y, m, d = p.fullYear(), 1, 1
 	if p.julian != 0 {

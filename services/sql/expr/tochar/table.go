@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions has to_char and its kin.
+// Functions lists to_char and its inverses.
 var Functions = []fn.Def{
 	{1778, "to_timestamp(text, text) timestamptz", "s", toTimestampText},
 	{1780, "to_date(text, text) date", "s", toDate},

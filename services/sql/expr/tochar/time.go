@@ -32,7 +32,7 @@ var timePatterns = []string{
 	"D", "I", "J", "Q", "W", "Y",
 }
 
-// titlePatterns may be written with a capital first letter only.
+// titlePattern reports whether the pattern may be written in title case, such as Month.
 func titlePattern(p string) bool { return p == "MONTH" || p == "MON" || p == "DAY" || p == "DY" }
 
 func matchPattern(s string) (pattern, word string) {
@@ -376,7 +376,7 @@ func offsetText(seconds int, fill bool) string {
 	return s
 }
 
-// dateOnly are the numeric patterns that an interval has no answer to.
+// dateOnly reports whether a numeric pattern is invalid for an interval.
 func dateOnly(p string) bool {
 	switch p {
 	case "D", "ID", "J", "W", "WW", "IW", "IYYY", "IYY", "IY", "I", "IDDD", "TZH", "TZM":
@@ -397,7 +397,7 @@ func (m *moment) number(f *timeField) (n, width int, err error) {
 		if n == 0 {
 			n = 12
 		}
-		if n == 12 && m.hours < 0 { // the place of the sign is filled
+		if n == 12 && m.hours < 0 { // the width includes the position of the sign
 			return n, 3, nil
 		}
 		return n, 2, nil
