@@ -26,9 +26,9 @@ var lastUUID struct {
 	at uint64
 }
 
-// uuidV7 makes a UUID that begins with the time (RFC 9562, version 7): 48 bits
-// of milliseconds, 12 of a fraction of one, which is raised where two would be
-// equal so that one process's UUIDs ascend, and 62 random ones.
+// uuidV7 generates a time-ordered UUID (RFC 9562, version 7) from 48 bits of milliseconds, 12 bits
+// of sub-millisecond time and 62 random bits. The time is incremented if necessary so that the
+// UUIDs of one process strictly increase.
 func uuidV7(*fn.Ctx) (value.Value, error) {
 	t := clock.Now()
 	at := uint64(t.UnixMilli())<<12 | uint64(t.Nanosecond()%1_000_000)<<12/1_000_000
@@ -43,7 +43,7 @@ func uuidV7(*fn.Ctx) (value.Value, error) {
 	return value.NewString(value.UUID, string(b[:])), nil
 }
 
-// Functions has the generators of UUIDs; uuidv7 and uuidv4 are PostgreSQL 18's.
+// Functions lists the generators of UUIDs; uuidv7 and uuidv4 are PostgreSQL 18's.
 var Functions = []fn.Def{
 	{20010, "uuidv7() uuid", "v", uuidV7},
 	{20011, "uuidv4() uuid", "v", genUUID},
