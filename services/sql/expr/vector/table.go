@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Functions has the functions of vectors, by pgvector's names.
+// Functions lists the functions of vectors, by pgvector's names.
 var Functions = []fn.Def{
 	{20040, "l2_distance(vector, vector) float8", "", distance(l2)},
 	{20041, "inner_product(vector, vector) float8", "", distance(innerProduct)},

@@ -163,7 +163,7 @@ func (a *vectorAvg) Final(*fn.Ctx) (value.Value, error) {
 
 func (a *vectorAvg) Size() int { return 48 + 8*cap(a.total) }
 
-// FromArray casts arrays of numbers, which toFloat4 casts one by one.
+// FromArray returns the cast from an array of numbers to a vector. toFloat4 casts each element.
 func FromArray(toFloat4 fn.F1) fn.F1 {
 	return func(c *fn.Ctx, v value.Value) (value.Value, error) {
 		if len(value.ArrayDims(v)) > 1 {
