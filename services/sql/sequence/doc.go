@@ -1,18 +1,20 @@
-// Package sequence is what gateways and the shard that keeps a sequence agree on:
-// which value follows which (Options), where the sequence stands (State), what a
-// gateway takes of it at once (Range), and how long it may use that (Leases).
+// Package sequence holds the logic that gateways share with the shard that stores a sequence: how
+// one value follows another (Options), the sequence's position (State), a block of values allocated
+// to a gateway (Range), and how long the gateway may use it (Leases).
 //
-// Values are drawn in ranges, outside of transactions, and each range is drawn once:
-// what is lost on its way leaves a gap. Only the newest range can be given back, as the
-// State's Stamp proves. setval, RESTART and ALTER SEQUENCE raise the Epoch. Ranges of
-// an older one are worth nothing, which their holders may not know: so a range is good
-// for a Lease, then its holder asks for the epoch again, and a new epoch is made known
-// when the leases of the others are over.
+// Values are allocated in ranges, outside of transactions. Each range is allocated only once, so a
+// lost response leaves a gap. Only the newest range can be returned, which the State's Stamp
+// verifies.
 //
-// Everything here is a pure function of its arguments, time included, but for Leases.
+// setval, RESTART and ALTER SEQUENCE increment the Epoch, which invalidates all earlier ranges. A
+// gateway does not learn of this at once, so it may use a range only for the length of a Lease and
+// must then check the epoch again. The statement that starts a new epoch returns only after the
+// leases of all other gateways have expired.
+//
+// Except for Leases, everything here is a pure function of its arguments, including the time.
 //
 // # Format of a State
 //
-// A byte for the version, 1; a byte that is 1 if Last was drawn, else 0; Last as a
-// zigzag varint; Epoch and Stamp as varints.
+// A State is encoded as a version byte (1), a byte that is 1 if Called is set and 0 otherwise, Last
+// as a zigzag varint, and Epoch and Stamp as unsigned varints.
 package sequence

@@ -2,28 +2,28 @@ package sequence
 
 import "time"
 
-// Lease is how long a gateway may use its ranges after it sent the request whose answer
-// told it their epoch.
+// Lease is how long a gateway may use its ranges after sending the request that confirmed their
+// epoch.
 const Lease = time.Second
 
-// Leases knows until when gateways may use values of one sequence. The leader of its
-// shard keeps them in memory. They are not safe for concurrent use.
+// Leases tracks until when each gateway may use its values of one sequence. The shard's leader
+// keeps it in memory. It is not safe for concurrent use.
 type Leases struct {
-	before time.Time            // when those end that earlier leaders gave
+	before time.Time            // expiry of leases granted by earlier leaders
 	until  map[string]time.Time // by gateway
 }
 
-// NewLeases returns the Leases of a leader that began at start.
+// NewLeases returns the Leases of a leader whose term began at start.
 func NewLeases(start time.Time) *Leases {
 	return &Leases{before: start.Add(Lease), until: map[string]time.Time{}}
 }
 
-// Grant gives a gateway a lease. It comes before the State is read for the answer.
+// Grant grants a lease to a gateway. Call it before reading the State for the response.
 func (l *Leases) Grant(gateway string, now time.Time) { l.until[gateway] = now.Add(Lease) }
 
-// Left returns how long the answer to a new epoch has to wait once that is applied:
-// until the leases of all but the gateway that asked for it are over. Later ones are of
-// the new epoch already.
+// Left returns how long to delay the response after a new epoch has been applied: until the leases
+// of all gateways except the requesting one have expired. Leases granted later already belong to
+// the new epoch.
 func (l *Leases) Left(gateway string, now time.Time) time.Duration {
 	last := l.before
 	for g, until := range l.until {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A new epoch waits for the other gateways, and for what the leader before may have
-// promised.
+// A new epoch waits for the leases of other gateways, including those that the previous leader may
+// have granted.
 func TestLeases(t *testing.T) {
 	start := time.Unix(1000, 0)
 	after := func(ms int) time.Time { return start.Add(time.Duration(ms) * time.Millisecond) }

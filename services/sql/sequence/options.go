@@ -5,13 +5,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Options are those of CREATE SEQUENCE, all of them decided.
+// Options holds the options of CREATE SEQUENCE, with all defaults filled in.
 type Options struct {
 	Type      value.Kind `json:"type"` // Int2, Int4 or Int8
 	Start     int64      `json:"start"`
-	Increment int64      `json:"increment"` // not 0; below it the sequence descends
+	Increment int64      `json:"increment"` // never 0; negative for a descending sequence
 	Min       int64      `json:"min"`
-	Max       int64      `json:"max"`   // more than Min; Start lies between them
+	Max       int64      `json:"max"`   // greater than Min; Start is in [Min, Max]
 	Cache     int64      `json:"cache"` // at least 1
 	Cycle     bool       `json:"cycle,omitempty"`
 }
@@ -29,8 +29,8 @@ func (o *Options) after(v int64) (next int64, ok bool) {
 	return o.Max, true
 }
 
-// steps counts the steps from v that stay within the bounds. Differences of two
-// int64 fit into a uint64.
+// steps returns how many increments from v stay within the bounds. The difference of two int64
+// values always fits in a uint64.
 func (o *Options) steps(v int64) uint64 {
 	switch {
 	case o.Increment > 0 && v < o.Max:
@@ -41,7 +41,7 @@ func (o *Options) steps(v int64) uint64 {
 	return 0
 }
 
-// Exhausted is the error of a sequence that has no value left.
+// Exhausted returns the error for a sequence that has no values left.
 func (o *Options) Exhausted(name string) error {
 	if o.Increment > 0 {
 		return dberr.New(dberr.SequenceLimitExceeded, "nextval: reached maximum value of sequence \"%s\" (%d)", name, o.Max)

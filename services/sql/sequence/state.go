@@ -6,31 +6,32 @@ import (
 	"math"
 )
 
-// State is where a sequence stands. The zero State is that of a new sequence, which
-// begins at its START.
+// State is the position of a sequence. The zero State is a new sequence, which begins at its START
+// value.
 type State struct {
 	Last   int64  // PostgreSQL's last_value
-	Called bool   // Last was drawn; else it comes next
-	Epoch  uint64 // ranges of an older one must not be used
-	Stamp  uint64 // raised by every change
+	Called bool   // Last is already allocated; otherwise it is next
+	Epoch  uint64 // ranges from older epochs must not be used
+	Stamp  uint64 // incremented by every change
 }
 
-// Range is a run of values that one gateway drew: Count of them, each Step behind the
-// one before.
+// Range is a block of values allocated to one gateway: Count values, starting at First and Step
+// apart.
 type Range struct {
 	First, Step  int64
 	Count        int64
-	Epoch, Stamp uint64 // the State's, behind the draw
+	Epoch, Stamp uint64 // copied from the State after the allocation
 }
 
-// Rest says where a sequence stands if its newest range goes back.
+// Rest is the position that a sequence is reset to when the unused part of its newest range is
+// returned.
 type Rest struct {
-	Stamp  uint64 // the range's
+	Stamp  uint64 // the Stamp of the range
 	Last   int64  // as in State
 	Called bool
 }
 
-// Cut takes up to n values off r's front.
+// Cut removes up to n values from the front of r and returns them.
 func (r *Range) Cut(n int64) Range {
 	front := *r
 	front.Count = min(n, r.Count)
@@ -39,8 +40,8 @@ func (r *Range) Cut(n int64) Range {
 	return front
 }
 
-// Draw takes up to count values: fewer where the sequence ends or begins anew, none
-// where it has ended. To draw none is to read the epoch; then the State stays as it is.
+// Draw allocates up to count values. It returns fewer if the sequence ends or wraps around, and
+// none if it is exhausted. A count of zero only reads the epoch and leaves the State unchanged.
 func (s State) Draw(o *Options, count int64) (State, Range) {
 	none := Range{Epoch: s.Epoch, Stamp: s.Stamp}
 	first, ok := s.begun(o).Last, true
@@ -56,7 +57,8 @@ func (s State) Draw(o *Options, count int64) (State, Range) {
 	return s, Range{First: first, Step: o.Increment, Count: more + 1, Epoch: s.Epoch, Stamp: s.Stamp}
 }
 
-// Behind returns how many values have to be drawn until none comes that was drawn at t.
+// Behind returns how many values must be allocated from s to move past every value that t has
+// allocated.
 func (s State) Behind(o *Options, t State) int64 {
 	_, next := s.Draw(o, 1)
 	if !t.Called || next.Count == 0 || o.steps(next.First) < o.steps(t.Last) {
@@ -65,8 +67,8 @@ func (s State) Behind(o *Options, t State) int64 {
 	return int64(min(o.steps(next.First)-o.steps(t.Last), math.MaxInt64-1)) + 1
 }
 
-// GiveBack undoes what is left of the newest range. After any other change the rest is
-// a gap: the State stays as it is.
+// GiveBack returns the unused part of the newest range to the sequence. If the State has changed
+// since that range was allocated, it stays unchanged and the values become a gap.
 func (s State) GiveBack(r Rest) State {
 	if r.Stamp != s.Stamp {
 		return s
@@ -74,7 +76,7 @@ func (s State) GiveBack(r Rest) State {
 	return State{Last: r.Last, Called: r.Called, Epoch: s.Epoch, Stamp: s.Stamp + 1}
 }
 
-// Set is setval, and RESTART WITH where called is false.
+// Set implements setval and, with called set to false, RESTART WITH.
 func (s State) Set(last int64, called bool) State {
 	return State{Last: last, Called: called, Epoch: s.Epoch + 1, Stamp: s.Stamp + 1}
 }
@@ -82,14 +84,14 @@ func (s State) Set(last int64, called bool) State {
 // Restart is RESTART: the sequence begins again at its START.
 func (s State) Restart(o *Options) State { return s.Set(o.Start, false) }
 
-// Alter makes ranges worthless that were drawn by the options until now, old. The
-// sequence stays where it stands.
+// Alter starts a new epoch, which invalidates the ranges allocated under the old options. The
+// position does not change.
 func (s State) Alter(old *Options) State {
 	s = s.begun(old)
 	return s.Set(s.Last, s.Called)
 }
 
-// begun returns s with the START of a sequence that nobody has used.
+// begun returns s with Last set to START if the sequence has never been used.
 func (s State) begun(o *Options) State {
 	if s.Stamp == 0 {
 		s.Last = o.Start
@@ -111,7 +113,7 @@ func (s State) Append(dst []byte) []byte {
 
 var errState = errors.New("state of a sequence is damaged, or of a later version")
 
-// Decode reads what Append wrote, and nothing else.
+// Decode decodes a State written by Append. It rejects trailing bytes.
 func Decode(b []byte) (s State, err error) {
 	if len(b) < 2 || b[0] != version || b[1] > 1 {
 		return State{}, errState

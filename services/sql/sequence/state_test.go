@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// ascending has the options of CREATE SEQUENCE without any.
+// ascending returns the default options of CREATE SEQUENCE.
 func ascending() Options {
 	return Options{Type: value.Int8, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1}
 }
@@ -21,7 +21,7 @@ func values(r Range) []int64 {
 	return all
 }
 
-// Values follow each other as nextval's do, however they are drawn.
+// Values follow nextval's order, whatever the sizes of the allocated ranges.
 func TestDraw(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -55,8 +55,8 @@ func TestDraw(t *testing.T) {
 	}
 }
 
-// What is left of the newest range comes again; of an older one it does not, and what
-// is given back twice is given back once.
+// Unused values of the newest range are allocated again, but those of an older range are not.
+// Returning a range twice has no further effect.
 func TestGiveBack(t *testing.T) {
 	o := ascending()
 	s, a := State{}.Draw(&o, 10)
@@ -75,7 +75,7 @@ func TestGiveBack(t *testing.T) {
 	}
 }
 
-// A change of the epoch says where the sequence goes on.
+// An operation that starts a new epoch determines the next value.
 func TestNewEpochs(t *testing.T) {
 	o := ascending()
 	o.Start = 5
