@@ -1,13 +1,13 @@
-// Package sqlword reads the words of a statement, for frontends, which have no parser. That is
-// enough for the statements of transactions, which are nothing but words. Of all others it
-// yields guesses: what a statement does is for the gateway to say.
+// Package sqlword splits a statement into words for frontends, which have no SQL parser. That is
+// enough to recognize transaction control statements, which consist only of words. For other
+// statements the results are only hints, and the gateway decides what the statement does.
 package sqlword
 
 import "strings"
 
-// Next returns the first word of a statement, behind blanks, comments and semicolons,
-// and what follows it: a name as it is known, in lower case unless it is quoted, or a
-// single byte of anything else. At the end it is empty.
+// Next skips whitespace, comments and semicolons, and returns the next word and the remaining text.
+// A word is an identifier or a single other byte. Quoted identifiers are unquoted, and others are
+// lowercased. At the end of the input the word is empty.
 func Next(sql string) (w, rest string) {
 	sql = skipBlank(sql)
 	if strings.HasPrefix(sql, `"`) {
@@ -33,7 +33,7 @@ func Next(sql string) (w, rest string) {
 
 func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' || c == '_' || c >= 0x80 }
 
-// skipBlank returns sql without what stands between statements and words.
+// skipBlank skips leading whitespace, comments and semicolons.
 func skipBlank(sql string) string {
 	for {
 		sql = strings.TrimLeft(sql, " \t\r\n\f\v;")
@@ -60,7 +60,8 @@ func skipBlank(sql string) string {
 	}
 }
 
-// Last returns the last word of a statement: the savepoint, where it is about one.
+// Last returns the last word of a statement. For a savepoint statement, that is the savepoint's
+// name.
 func Last(sql string) (last string) {
 	for sql = skipBlank(sql); sql != ""; sql = skipBlank(sql) {
 		last, sql = Next(sql)
@@ -68,7 +69,7 @@ func Last(sql string) (last string) {
 	return last
 }
 
-// First returns the first word behind any opening parentheses.
+// First returns the first word after any opening parentheses.
 func First(sql string) string {
 	w, rest := Next(sql)
 	for w == "(" {
@@ -77,16 +78,16 @@ func First(sql string) string {
 	return w
 }
 
-// Commits tells whether a statement is a COMMIT.
+// Commits reports whether a statement is COMMIT or END.
 func Commits(sql string) bool {
 	w, _ := Next(sql)
 	return w == "commit" || w == "end"
 }
 
-// Chains tells whether a COMMIT or ROLLBACK begins another block.
+// Chains reports whether a COMMIT or ROLLBACK has AND CHAIN, which starts a new transaction block.
 func Chains(sql string) bool { return Follows(sql, "and", "chain") }
 
-// Follows tells whether b comes right behind a within the first four words.
+// Follows reports whether b directly follows a within the first four words.
 func Follows(sql, a, b string) bool {
 	before, sql := Next(sql)
 	for range 3 {
