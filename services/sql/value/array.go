@@ -85,8 +85,8 @@ func beUint32(s string) uint32 {
 
 func beUint64(s string) uint64 { return uint64(beUint32(s))<<32 | uint64(beUint32(s[4:])) }
 
-// NewArray returns a one-dimensional array from 1. Elements may be NULL; without
-// elements it is the empty array.
+// NewArray returns a one-dimensional array with lower bound 1. Elements may be NULL. Without
+// elements it returns the empty array.
 func NewArray(elem Type, elems []Value) Value {
 	if len(elems) == 0 {
 		return packArray(elem.Kind, nil, nil)
@@ -257,7 +257,7 @@ func (a *arrayView) at(i int) Value {
 	return cellValue(Of(a.elem), a.cells[start:beUint32(a.ends[4*i:])])
 }
 
-// checkArray checks the packed form of an array from outside.
+// checkArray validates the packed form of an untrusted array.
 func checkArray(elem Kind, s string, depth int) bool {
 	if len(s) < 2 || s[0]&^arrayNulls != 0 || s[1] > maxArrayDims || !elem.Known() || elem == Array ||
 		len(s) < 2+8*int(s[1]) {
@@ -311,7 +311,7 @@ func checkArray(elem Kind, s string, depth int) bool {
 // ArrayLen returns the number of elements in all dimensions.
 func ArrayLen(v Value) int { a := viewArray(v); return a.n }
 
-// ArrayDims returns the dimensions, none of an empty array.
+// ArrayDims returns the dimensions. An empty array has none.
 func ArrayDims(v Value) []Dim {
 	a := viewArray(v)
 	dims := make([]Dim, a.ndim)

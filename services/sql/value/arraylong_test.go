@@ -2,7 +2,7 @@ package value
 
 import "testing"
 
-// Each of these took minutes when every element was compared with every other.
+// These operations would take minutes if they compared all pairs of elements.
 func TestLongArraysAreComparedAsSets(t *testing.T) {
 	const n = 1 << 18
 	up, down := make([]Value, n), make([]Value, n)

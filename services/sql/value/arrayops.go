@@ -2,8 +2,8 @@ package value
 
 import "nodedb.internal/services/base/dberr"
 
-// offset returns where the subscripts point in row-major order; ok is false
-// outside of the array, or if there are not as many as dimensions.
+// offset returns the row-major index of the subscripts. ok is false if they are out of bounds or
+// their number differs from the number of dimensions.
 func (a *arrayView) offset(subs []int32) (i int, ok bool) {
 	if a.ndim == 0 || len(subs) != a.ndim {
 		return 0, false
@@ -28,8 +28,8 @@ func ArrayGet(v Value, subs []int32) Value {
 	return Value{}
 }
 
-// ArraySlice is v[lower:upper]...; bounds that are not there take the array's
-// own. The result counts from 1; it is empty if nothing lies inside.
+// ArraySlice implements v[lower:upper]. Omitted bounds default to the array's own. The result has
+// lower bound 1, and is empty if the slice does not overlap the array.
 func ArraySlice(v Value, lower, upper []int32, hasLower, hasUpper []bool) (Value, error) {
 	a := viewArray(v)
 	empty := packArray(a.elem, nil, nil)
@@ -72,8 +72,9 @@ func ArraySlice(v Value, lower, upper []int32, hasLower, hasUpper []bool) (Value
 	return packArray(a.elem, elems, dims), nil
 }
 
-// ArrayAssign is v[subs] = x of an UPDATE: within an array, or of one dimension
-// also beyond its ends, where gaps become NULL. A NULL v is an empty array of elem.
+// ArrayAssign implements v[subs] = x in an UPDATE. A one-dimensional array is extended if the
+// subscript is out of bounds, and any gap is filled with NULLs. A NULL v counts as an empty array
+// of elem.
 func ArrayAssign(v Value, elem Type, subs []int32, x Value) (Value, error) {
 	if v.IsNull() {
 		v = NewArray(elem, nil)
@@ -115,8 +116,8 @@ func ArrayAssign(v Value, elem Type, subs []int32, x Value) (Value, error) {
 	return NewArrayDims(Of(a.elem), elems, []Dim{{Len: int32(len(elems)), Lower: dim.Lower}})
 }
 
-// ArrayConcat is a || b of two arrays: of equal dimensions one behind the other;
-// if one has a dimension less it becomes an element of the other.
+// ArrayConcat implements a || b for two arrays. Arrays with the same number of dimensions are
+// concatenated. An array with one dimension fewer becomes an element of the other.
 func ArrayConcat(a, b Value) (Value, error) {
 	x, y := viewArray(a), viewArray(b)
 	fail := func(detail string, args ...any) (Value, error) {
@@ -204,8 +205,7 @@ func ArrayOverlaps(a, b Value) bool {
 	return false
 }
 
-// lookup returns a test whether an element is in a, which is to be called up to n
-// times.
+// lookup returns a membership test for a, optimized for up to n calls.
 func (a *arrayView) lookup(n int) func(e Value) bool {
 	if !ManyPairs(a.n, n) {
 		return a.has
@@ -231,11 +231,12 @@ func (a *arrayView) has(e Value) bool {
 	return false
 }
 
-// ManyPairs tells when to compare each of m values with each of n takes longer than
-// a KeySet: two long arrays would hold a core for minutes.
+// ManyPairs reports whether comparing each of m values with each of n values would be slower than
+// using a KeySet. Comparing two long arrays pairwise could take minutes.
 func ManyPairs(m, n int) bool { return n > 8 && m > 8 && m*n > 1<<12 }
 
-// KeySet is a set of values, none of them NULL, by what is equal for equal values.
+// KeySet is a set of non-NULL values. It stores their key encodings, which are identical for equal
+// values.
 type KeySet struct {
 	keys map[string]struct{}
 	buf  []byte

@@ -12,12 +12,12 @@ import (
 // arrayParser reads the text of an array, level by level.
 type arrayParser struct {
 	all   string // the whole text, for errors
-	s     string // what is left
+	s     string // remaining input
 	elem  Type
 	env   *Env
 	elems ArrayBuilder
 	dims  []int // lengths by depth; -1 until a level of that depth has ended
-	depth int   // at which elements stand; 0 is not known yet
+	depth int   // depth of the elements; 0 if not yet known
 }
 
 func (p *arrayParser) malformed(format string, args ...any) error {
@@ -73,7 +73,7 @@ func parseArray(t Type, s string, env *Env) (Value, error) {
 	return p.elems.pack(dims), nil
 }
 
-// bounds reads [lower:upper]... and the = behind.
+// bounds parses [lower:upper]... and the = that follows.
 func (p *arrayParser) bounds() ([]Dim, error) {
 	var dims []Dim
 	for {
@@ -117,8 +117,8 @@ func (p *arrayParser) bounds() ([]Dim, error) {
 	return dims, nil
 }
 
-// level reads the members of a brace at a depth, from behind the opening to
-// behind the closing one.
+// level parses the members of one pair of braces. It starts after the opening brace and consumes
+// the closing one.
 func (p *arrayParser) level(depth int) (n int, err error) {
 	if depth > maxArrayDims {
 		return 0, errArrayDims(depth)
@@ -169,7 +169,7 @@ func (p *arrayParser) level(depth int) (n int, err error) {
 	}
 }
 
-// delimiter reads the comma or brace behind a member.
+// delimiter consumes the comma or closing brace after a member.
 func (p *arrayParser) delimiter() (closed bool, err error) {
 	p.blanks()
 	if p.s == "" {
@@ -186,7 +186,7 @@ func (p *arrayParser) delimiter() (closed bool, err error) {
 	return false, p.malformed("Unexpected array element.")
 }
 
-// close checks that all levels of a depth have one length.
+// close checks that all sub-arrays at a depth have the same length.
 func (p *arrayParser) close(depth, n int) error {
 	switch p.dims[depth-1] {
 	case -1:
@@ -254,7 +254,7 @@ func (p *arrayParser) word() (text string, quoted bool, err error) {
 				return "", false, p.malformed("Unexpected end of input.")
 			}
 			b = append(b, p.s[i])
-			keep, quoted = len(b), true // an escape makes it no NULL
+			keep, quoted = len(b), true // an escaped element is never NULL
 		default:
 			b = append(b, c)
 			if !ascii.IsBlank(c) {
@@ -274,7 +274,7 @@ func appendArray(dst []byte, v Value, env *Env) []byte {
 		if a.dim(d).Lower == 1 {
 			continue
 		}
-		// One bound that is not 1 shows them all.
+		// If any lower bound is not 1, all bounds are printed.
 		for d := range a.ndim {
 			dim := a.dim(d)
 			dst = strconv.AppendInt(append(dst, '['), int64(dim.Lower), 10)
@@ -287,7 +287,7 @@ func appendArray(dst []byte, v Value, env *Env) []byte {
 	return a.appendLevel(dst, 0, 0, a.n, env)
 }
 
-// appendLevel appends n elements from at on, as dimension d.
+// appendLevel appends n elements, starting at index at, as dimension d.
 func (a *arrayView) appendLevel(dst []byte, d, at, n int, env *Env) []byte {
 	dst = append(dst, '{')
 	step := n / int(a.dim(d).Len)
@@ -320,7 +320,7 @@ func arrayNeedsQuotes(b []byte) bool {
 	return false
 }
 
-// quoteFrom puts what is in dst from start on in quotes if it needs them.
+// quoteFrom quotes dst[start:] if it needs quotes.
 func quoteFrom(dst []byte, start int, needs func([]byte) bool) []byte {
 	if !needs(dst[start:]) {
 		return dst

@@ -86,8 +86,8 @@ func appendFixedVec(dst []byte, fix []int64) []byte {
 	return dst
 }
 
-// DecodeBatch reads what AppendBatch wrote and checks all of it, so that no use
-// of the batch can fail later. The batch has memory of its own.
+// DecodeBatch decodes a batch written by AppendBatch. It validates everything, so that no later use
+// of the batch can fail. The batch does not alias p.
 func DecodeBatch(p []byte) (b *Batch, rest []byte, err error) {
 	if len(p) == 0 || p[0] != batchVersion {
 		return nil, nil, errWire("batch of an unknown version")

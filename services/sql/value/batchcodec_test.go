@@ -14,7 +14,7 @@ func TestBatchesComeBack(t *testing.T) {
 		for range rows {
 			row := make([]Value, len(types))
 			for i, typ := range types {
-				// Few draws for many rows: most cells are NULL or repeat.
+				// Most cells are NULL, so that many rows need few random draws.
 				if rapid.IntRange(0, 30).Draw(t, "fill") == 0 {
 					row[i] = genValue(t, typ)
 				}
@@ -27,7 +27,7 @@ func TestBatchesComeBack(t *testing.T) {
 			t.Fatalf("DecodeBatch: %v, rest %q", err, rest)
 		}
 		for i := range enc {
-			enc[i] = 0xaa // the batch has memory of its own
+			enc[i] = 0xaa // the batch must not alias its encoding
 		}
 		if got.N != b.N || len(got.Cols) != len(b.Cols) {
 			t.Fatalf("got %d x %d, want %d x %d", got.N, len(got.Cols), b.N, len(b.Cols))
@@ -53,7 +53,7 @@ func TestValuesComeBack(t *testing.T) {
 	})
 }
 
-// use exercises whatever may be asked of a value.
+// use runs every basic operation on a value.
 func use(v Value) {
 	if v.IsNull() {
 		return

@@ -70,7 +70,7 @@ func errShortBinary() error {
 	return dberr.New(dberr.ProtocolViolation, "insufficient data left in message")
 }
 
-// Textual tells whether the binary format of a type is text, too.
+// Textual reports whether the binary format of the type consists of text.
 func (k Kind) Textual() bool {
 	switch k {
 	case Text, Varchar, Bpchar, Name, Unknown, Null, JSON, JSONB, Enum:
@@ -79,8 +79,8 @@ func (k Kind) Textual() bool {
 	return false
 }
 
-// ParseBinary reads PostgreSQL's binary form of type t; the typmod is not
-// applied. The value has memory of its own.
+// ParseBinary parses PostgreSQL's binary format for type t without applying the typmod. The value
+// does not alias b.
 func ParseBinary(t Type, b []byte) (Value, error) { return ParseBinaryOf(t, b, nil) }
 
 func parseBinary(t Type, b []byte, env *Env, depth int) (Value, error) {
@@ -266,7 +266,7 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 	return elems.Done(dims)
 }
 
-// sameBinary reports kinds of one binary form, which clients mix up.
+// sameBinary reports whether two kinds share a binary format. Clients often send one for the other.
 func sameBinary(a, b Kind) bool {
 	text := func(k Kind) bool { return k == Text || k == Varchar || k == Bpchar || k == Name || k == Unknown }
 	return text(a) && text(b) || elemWidth(a) == 4 && elemWidth(b) == 4 && unsignedKey(a) && unsignedKey(b) &&
@@ -391,8 +391,8 @@ func appendArrayBinary(dst []byte, v Value, elem Type, env *Env) ([]byte, error)
 	return dst, nil
 }
 
-// appendIntVectorBinary writes an array of one dimension from 0, without elements
-// too.
+// appendIntVectorBinary writes a one-dimensional array with lower bound 0, even if the vector is
+// empty.
 func appendIntVectorBinary(dst []byte, v Value) []byte {
 	be := binary.BigEndian
 	elem := Int2

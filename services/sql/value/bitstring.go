@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/sql/value/internal/ascii"
 )
 
-// Bit and Varbit are the number of bits(4, big endian), then the bits, the first
-// in the highest place, the rest of the last byte zero.
+// A Bit or Varbit is stored as the bit count (4 bytes, big endian) followed by the bits, most
+// significant first. Unused bits of the last byte are zero.
 
 func parseBits(k Kind, s string) (Value, error) {
 	t, perDigit := s, 1
@@ -56,7 +56,7 @@ func appendBits(dst []byte, s string) []byte {
 	return dst
 }
 
-// resizeBits cuts v or fills it with zero bits.
+// resizeBits truncates v or pads it with zeros to n bits.
 func resizeBits(v Value, n int) Value {
 	b := make([]byte, 4+(n+7)/8)
 	binary.BigEndian.PutUint32(b, uint32(n))
@@ -67,8 +67,7 @@ func resizeBits(v Value, n int) Value {
 	return Value{kind: v.kind, s: aliasString(b)}
 }
 
-// parseInet reads an address with or without a prefix length; the text is kept
-// in its usual form.
+// parseInet parses an address with an optional prefix length and stores its canonical text.
 func parseInet(s string) (Value, error) {
 	p, ok := parseIPv4(s)
 	if !ok {
@@ -85,7 +84,7 @@ func parseInet(s string) (Value, error) {
 	}
 	text := p.Addr().String()
 	if b := p.Addr().As16(); p.Addr().Is6() && b[12]|b[13] != 0 && [12]byte(b[:12]) == [12]byte{} {
-		text = "::" + netip.AddrFrom4([4]byte(b[12:])).String() // an IPv4 address in one of IPv6
+		text = "::" + netip.AddrFrom4([4]byte(b[12:])).String() // an IPv4-compatible IPv6 address
 	}
 	if p.Bits() < p.Addr().BitLen() {
 		text += "/" + strconv.Itoa(p.Bits())
@@ -93,8 +92,8 @@ func parseInet(s string) (Value, error) {
 	return Value{kind: Inet, s: text}, nil
 }
 
-// parseIPv4 reads what PostgreSQL reads: zeros may lead a number, a point may end
-// the address, and where the prefix needs them not the last numbers may be missing.
+// parseIPv4 accepts the same forms as PostgreSQL. Numbers may have leading zeros, the address may
+// end with a dot, and trailing octets that the prefix length does not cover may be omitted.
 func parseIPv4(s string) (netip.Prefix, bool) {
 	addr, bits, cut := strings.Cut(s, "/")
 	var b [4]byte

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// padBlanks fills s up to n characters, as char(n) is stored.
+// padBlanks pads s with spaces to n characters, as char(n) is stored.
 func padBlanks(s string, n int) string {
 	if have := utf8.RuneCountInString(s); have < n {
 		return s + strings.Repeat(" ", n-have)

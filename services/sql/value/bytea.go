@@ -38,7 +38,7 @@ func parseBytea(s string) (Value, error) {
 
 func isOctal(c byte) bool { return c >= '0' && c <= '7' }
 
-// parseHex reads pairs of hex digits; blanks may stand between pairs.
+// parseHex parses pairs of hex digits, with optional whitespace between pairs.
 func parseHex(s string) ([]byte, error) {
 	b := make([]byte, 0, len(s)/2)
 	for i := 0; i < len(s); i++ {

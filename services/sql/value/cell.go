@@ -46,8 +46,7 @@ func cellSize(x Value) int {
 	return len(x.s)
 }
 
-// cellValue reads a cell of type t. Cells from outside are checked by
-// checkCell first.
+// cellValue decodes a cell of type t. Validate untrusted cells with checkCell first.
 func cellValue(t Type, c string) Value {
 	switch t.Kind {
 	case Numeric:
@@ -62,8 +61,8 @@ func cellValue(t Type, c string) Value {
 	return Value{kind: t.Kind, elem: t.Elem, s: c}
 }
 
-// checkCell checks a cell of type t from outside, so that nothing that reads the
-// value later can fail; depth is how much nesting is left.
+// checkCell validates an untrusted cell of type t, so that no later read of the value can fail.
+// depth is the remaining nesting allowance.
 func checkCell(t Type, c string, depth int) bool {
 	switch t.Kind {
 	case JSONB:
@@ -76,8 +75,8 @@ func checkCell(t Type, c string, depth int) bool {
 	return checkShallow(t, c)
 }
 
-// checkShallow checks the length and the outermost layer of a cell. Rows from the
-// store are checked so far only: their checksums vouch for the rest.
+// checkShallow validates only the length and the outermost layer of a cell. That is enough for
+// stored rows, because checksums protect the rest.
 func checkShallow(t Type, c string) bool {
 	switch t.Kind {
 	case Numeric:
@@ -104,10 +103,10 @@ func checkShallow(t Type, c string) bool {
 	return true
 }
 
-// maxCellDepth bounds arrays and records within each other.
+// maxCellDepth limits the nesting of arrays and records.
 const maxCellDepth = 64
 
-// checkFixed checks the range of a fixed kind's integer from outside.
+// checkFixed validates that an untrusted integer is in range for a fixed kind.
 func checkFixed(k Kind, n int64) bool {
 	switch k {
 	case Bool:

@@ -68,8 +68,8 @@ func CompareNulls(a, b Value, desc, nullsFirst bool) int {
 	return Compare(a, b)
 }
 
-// Hash is consistent with Equal; NULL has a hash too. Integers hash alike
-// whatever their width.
+// Hash returns a hash that is consistent with Equal. It accepts NULL. Equal integers of different
+// widths have the same hash.
 func Hash(seed uint64, v Value) uint64 {
 	switch v.kind {
 	case Null:
@@ -112,7 +112,8 @@ func Orderable(t Type) bool {
 
 func compareInt(a, b int64) int { return cmp.Compare(a, b) }
 
-// compareFloat is PostgreSQL's order: NaN equals itself and is above all.
+// compareFloat uses PostgreSQL's order, in which NaN equals itself and is greater than everything
+// else.
 func compareFloat(a, b float64) int {
 	switch {
 	case a < b:

@@ -38,8 +38,7 @@ func CivilOf(v Value, env *Env) Civil {
 	return c
 }
 
-// IsFinite reports a date or timestamp that is not an infinity; other kinds are
-// always finite.
+// IsFinite reports whether a date or timestamp is finite. All other kinds count as finite.
 func IsFinite(v Value) bool {
 	switch v.kind {
 	case Date:
@@ -50,8 +49,8 @@ func IsFinite(v Value) bool {
 	return true
 }
 
-// FromTime converts to Timestamptz, or to the wall clock that t shows: Date,
-// Time, TimeTZ, Timestamp.
+// FromTime converts t to a Timestamptz, or converts its wall-clock reading to a Date, Time, TimeTZ
+// or Timestamp.
 func FromTime(k Kind, t time.Time) (Value, error) {
 	usec := (t.Unix()-calendar.UnixEpoch)*calendar.UsecPerSec + int64(t.Nanosecond()/1000)
 	if s := t.Unix() - calendar.UnixEpoch; s < calendar.MinTimestamp/calendar.UsecPerSec || s >= calendar.EndTimestamp/calendar.UsecPerSec {

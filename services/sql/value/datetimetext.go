@@ -8,7 +8,7 @@ import (
 
 func parseDatetime(k Kind, s string, env *Env) (Value, error) {
 	name := kinds[k].sql
-	if k == Time || k == Timestamp { // PostgreSQL says it shortly here
+	if k == Time || k == Timestamp { // PostgreSQL's errors use the short name for these types
 		name = kinds[k].name
 	}
 	m, err := timetext.ParseMoment(s, name, k == Time || k == TimeTZ, timetext.Reading{Order: env.DateOrder, Zone: env.Location(), Now: env.Now})
@@ -37,7 +37,7 @@ func parseDatetime(k Kind, s string, env *Env) (Value, error) {
 	}
 	ts, ok := m.Timestamp()
 	if k == Timestamptz {
-		// Judge the range after the shift: the last hours may belong to it.
+		// Check the range after applying the offset, which can move a time near the limit into range.
 		if calendar.ValidJulian(m.Year, m.Month) {
 			days := calendar.DaysFromCivil(m.Year, m.Month, m.Day)
 			if ok = days > -3000000 && days < 110000000; ok {

@@ -8,36 +8,37 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Types answers for the types that users have defined, by Type.Ref: a catalog does.
+// Types looks up user-defined types by Type.Ref. The catalog implements it.
 type Types interface {
-	// TypeName is empty for a type that is not there.
+	// TypeName returns "" if the type does not exist.
 	TypeName(ref uint32) string
-	// Label returns the text of an enum's value, Labelled the value of a text, Labels all
-	// values in their order.
+	// Label returns the label of an enum value, Labelled returns the value with a given label, and
+	// Labels returns all values in order.
 	Label(v Value) (string, bool)
 	Labelled(ref uint32, label string) (Value, bool)
 	Labels(ref uint32) []Value
-	// Fields returns those of a composite type; false if it is not there.
+	// Fields returns the fields of a composite type, or false if the type does not exist.
 	Fields(ref uint32) ([]Field, bool)
 }
 
-// Field is a part of a composite type. OID is that of Type, or of a domain over it.
+// Field is a field of a composite type. OID is the OID of Type or of a domain over it.
 type Field struct {
 	Name string
 	Type Type
 	OID  uint32
 }
 
-// mark encloses numbers that stand for a type's name or a label where no Types is at hand, as
-// in most messages. Unicode keeps it for such use within programs.
+// mark delimits a numeric placeholder for a type name or enum label in text that was produced
+// without a Types, such as most error messages. It is a Unicode noncharacter, reserved for internal
+// use.
 const mark = "\ufdd0"
 
 func appendMarked(dst []byte, n int64) []byte {
 	return append(strconv.AppendInt(append(dst, mark...), n, 10), mark...)
 }
 
-// Reveal puts names and labels into a text for people where FormatType, or AppendText without
-// Types, has left numbers.
+// Reveal replaces the placeholders left in s by FormatType, or by AppendText without a Types, with
+// type names and enum labels.
 func Reveal(s string, types Types) string {
 	if !strings.Contains(s, mark) {
 		return s
@@ -99,7 +100,7 @@ func parseComposite(t Type, s string, env *Env) (Value, error) {
 	return ParseRecord(names, types, s, env)
 }
 
-// ParseBinaryOf is ParseBinary for users' types, too.
+// ParseBinaryOf is like ParseBinary, but also supports user-defined types.
 func ParseBinaryOf(t Type, b []byte, env *Env) (Value, error) {
 	return parseBinary(t, b, env.orDefault(), maxCellDepth)
 }
@@ -129,7 +130,8 @@ func (r *binaryReader) composite(t Type, depth int) (Value, error) {
 	return NewComposite(fields, vals), nil
 }
 
-// AppendBinaryOf is AppendBinary for users' types, too, which a value does not tell by itself.
+// AppendBinaryOf is like AppendBinary, but also supports user-defined types. It needs t because a
+// value does not carry its full type.
 func AppendBinaryOf(dst []byte, v Value, t Type, env *Env) ([]byte, error) {
 	switch v.kind {
 	case Enum:

@@ -1,38 +1,37 @@
-// Package value holds the data of NodeDB: types, single values, column batches,
-// and their text, binary, row and key forms.
+// Package value defines NodeDB's data types, values and column batches, and their text, binary, row
+// and key formats.
 //
-// A Value is 32 bytes, carries no pointer but one string, and is passed by
-// value. A Vec is a column of one type with a null bitmap; a Batch is columns of
-// equal length, and is how rows travel between operators and processes.
+// A Value is 32 bytes, contains no pointers except one string, and is passed by value. A Vec is a
+// column of one type with a null bitmap. A Batch is a set of columns of equal length, and is how
+// rows move between operators and processes.
 //
-// The forms of a value, each specified where it is written:
+// Each format is specified next to its implementation:
 //
-//	text      Parse, AppendText     PostgreSQL 15's input and output, by Env
-//	binary    ParseBinary, AppendBinary   PostgreSQL's, as drivers use it
-//	cell      cell.go               inside columns, arrays and rows
-//	key       key.go                sorts as bytes like the values do
-//	tuple     tuple.go              a stored row
-//	wire      valuecodec.go, batchcodec.go   between processes, checked when read
+//	text    Parse, AppendText             PostgreSQL 15's text format, per Env
+//	binary  ParseBinary, AppendBinary     PostgreSQL's binary format, for drivers
+//	cell    cell.go                       inside columns, arrays and rows
+//	key     key.go                        byte order matches value order
+//	tuple   tuple.go                      a stored row
+//	wire    valuecodec.go, batchcodec.go  between processes, validated when read
 //
-// Only forms are here, since Parse, Compare and the codecs need those of every type. What
-// computes with values lies above, in numeric, temporal and jsonb; what needs no Value lies
-// below, in calendar, timetext and internal.
+// This package contains only the formats, because Parse, Compare and the codecs need those of every
+// type. Computation on values is in the packages numeric, temporal and jsonb, which import this
+// one. Code that needs no Value is in calendar, timetext and internal, which this package imports.
 //
-// What is stored is for ever: key, tuple, cell, and the packed forms of numeric,
-// array, record and jsonb never change, except under a new version or tag.
+// Stored formats are permanent. The key, tuple and cell formats and the packed forms of numeric,
+// array, record and jsonb can change only under a new version or tag.
 //
-// Rules, result scales, rounding and error messages are PostgreSQL 15's, with
-// collation C; the files in testdata hold its answers. Where it returns nonsense
-// on overflow (age of infinities, differences of timestamps beyond int64) there
-// is an error here.
+// Semantics, result scales, rounding and error messages match PostgreSQL 15 with collation C, whose
+// results are recorded in testdata. Where PostgreSQL returns a meaningless result on overflow (the
+// age of infinite timestamps, or timestamp differences beyond int64), this package returns an
+// error.
 //
-// Memory: strings inside Values may alias the bytes of the Vec that they came
-// from. That is safe because the bytes of a Vec are only ever appended to:
-// Reset takes new memory for them. Whoever keeps one small value of a large
-// batch for long calls Clone. DecodeKey and DecodeTuple alias their input, which
-// must not change while the values are in use; DecodeValue, DecodeBatch and
-// ParseBinary copy. Parse may alias the text that it is given.
+// Strings inside Values may alias the bytes of the Vec that they came from. That is safe because a
+// Vec's bytes are append-only, and Reset allocates new memory for them. Call Clone before retaining
+// a small value from a large batch. DecodeKey and DecodeTuple alias their input, which must not
+// change while the values are in use. DecodeValue, DecodeBatch and ParseBinary copy their input.
+// Parse may alias its input.
 //
-// Values and Types are safe for concurrent use; a Vec or Batch is safe for
-// concurrent reading once its producer has handed it on.
+// Values and Types are safe for concurrent use. A Vec or Batch is safe for concurrent reads once
+// its producer has handed it over.
 package value

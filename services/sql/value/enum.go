@@ -2,11 +2,10 @@ package value
 
 import "nodedb.internal/services/base/dberr"
 
-// An Enum is the catalog ID of its type and the label's place in the type's
-// order, in one integer, so that values sort by place. Labels are known to the
-// catalog only: Env.Types asks it.
+// An Enum packs the catalog ID of its type and the label's sort position into one integer, so that
+// values sort by position. Only the catalog knows the labels, and Env.Types looks them up.
 
-// NewEnum returns the label at a place of enum type ref.
+// NewEnum returns the value at the given sort position of enum type ref.
 func NewEnum(ref, place uint32) Value {
 	return Value{kind: Enum, n: int64(ref&(1<<31-1))<<32 | int64(place)}
 }
@@ -28,7 +27,8 @@ func parseEnum(t Type, s string, env *Env) (Value, error) {
 
 var errNoLabel = dberr.New(dberr.SchemaChanged, "could not serialize access: an enum was altered")
 
-// EnumLabel returns the text of an enum's value. It fails if the label is younger than env's Types.
+// EnumLabel returns the label of an enum value. It fails if the label was added after env.Types was
+// loaded.
 func EnumLabel(v Value, env *Env) (string, error) {
 	if env != nil && env.Types != nil {
 		if label, ok := env.Types.Label(v); ok {

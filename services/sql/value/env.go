@@ -6,28 +6,28 @@ import (
 	"nodedb.internal/services/sql/value/timetext"
 )
 
-// Env is what text input and output of some types depend on. A nil *Env is the
-// default: UTC, ISO dates read month first, interval style postgres, shortest
-// floats, hex bytea.
+// Env holds the session settings that affect text input and output. A nil *Env means the defaults:
+// UTC, ISO dates with the month first, interval style postgres, shortest floats and hex bytea.
 type Env struct {
 	Zone *time.Location // nil: UTC
-	// ZoneName is the setting's own spelling; empty: Zone's name.
+	// ZoneName is the zone as spelled in the setting. If it is empty, Zone's name is used.
 	ZoneName      string
 	DateStyle     timetext.DateStyle
 	DateOrder     timetext.DateOrder
 	IntervalStyle timetext.IntervalStyle
-	// ExtraFloatDigits as in PostgreSQL: above 0 is shortest-exact, below drops
-	// digits. A nil Env means 1.
+	// ExtraFloatDigits works as in PostgreSQL. A positive value prints the shortest exact form, and
+	// a negative value drops digits. A nil Env means 1.
 	ExtraFloatDigits int
 	ByteaEscape      bool
-	// Now is the time that 'now', 'today' and zone-less times of the current day
-	// refer to; zero: these words are refused.
+	// Now is the current time, used for 'now', 'today' and times without a date. If it is zero,
+	// those words are rejected.
 	Now time.Time
-	// RegName names an object for regclass and its kin; nil or an empty answer
-	// prints the number. RegOID finds one by name; nil refuses names.
+	// RegName returns an object's name for regclass and related types. If it is nil or returns "",
+	// the OID is printed. RegOID looks up an object by name. If it is nil, names are rejected.
 	RegName func(k Kind, oid uint32) string
 	RegOID  func(k Kind, name string) (uint32, error)
-	// Types knows those of users. Without it they are refused as input, and labels are left for Reveal.
+	// Types looks up user-defined types. Without it, their input is rejected and enum labels are
+	// printed as placeholders for Reveal.
 	Types Types
 	// Meter limits the jsonb values and arrays that are decoded. If it is nil, MaxDecoded does.
 	Meter Meter

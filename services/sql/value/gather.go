@@ -1,7 +1,7 @@
 package value
 
-// Reset empties b for rows of these types, keeping its memory. Values handed
-// out stay good.
+// Reset empties b and prepares it for rows of the given types, reusing its memory. Values obtained
+// from b earlier remain valid.
 func (b *Batch) Reset(types []Type) {
 	b.N = 0
 	if cap(b.Cols) < len(types) {
@@ -15,8 +15,8 @@ func (b *Batch) Reset(types []Type) {
 	}
 }
 
-// Gather adds the rows of src that sel names, in its order. src has the columns
-// of b.
+// Gather appends the rows of src at the indexes in sel, in that order. src must have the same
+// columns as b.
 func (b *Batch) Gather(src *Batch, sel []int32) {
 	for i := range b.Cols {
 		b.Cols[i].Gather(&src.Cols[i], sel)
@@ -24,8 +24,8 @@ func (b *Batch) Gather(src *Batch, sel []int32) {
 	b.N += len(sel)
 }
 
-// Gather adds the values of src that sel names; a negative one is NULL. src
-// has the type of v but for modifiers.
+// Gather appends the values of src at the indexes in sel. A negative index appends NULL. src must
+// have the same type as v, except for the typmod.
 func (v *Vec) Gather(src *Vec, sel []int32) {
 	if v.Type.Kind.IsFixed() {
 		for _, i := range sel {

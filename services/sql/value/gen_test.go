@@ -21,7 +21,7 @@ var keyTypes = []Type{
 
 var smallText = rapid.StringOfN(rapid.RuneFrom([]rune("ab\x01 é\U0010ffff\"\\,{}")), 0, 6, -1)
 
-// genValue draws a value of type t, never NULL, often close to others.
+// genValue generates a non-NULL value of type typ. Values are often close to each other.
 func genValue(t *rapid.T, typ Type) Value {
 	switch typ.Kind {
 	case Bool:
@@ -159,10 +159,10 @@ func genJSON(t *rapid.T, b *JSONBuilder, depth int) {
 	}
 }
 
-// genType draws one of keyTypes.
+// genType picks one of keyTypes.
 func genType(t *rapid.T) Type { return rapid.SampledFrom(keyTypes).Draw(t, "type") }
 
-// genNullable draws a value of typ or NULL.
+// genNullable generates a value of typ or NULL.
 func genNullable(t *rapid.T, typ Type) Value {
 	if rapid.IntRange(0, 5).Draw(t, "null") == 0 {
 		return Value{}

@@ -24,8 +24,8 @@ func IntervalParts(v Value) (months, days int32, usec int64) {
 	return int32(beUint32(v.s[12:])), int32(beUint32(v.s[8:])), int64(beUint64(v.s))
 }
 
-// intervalSpan returns what PostgreSQL compares: days, months counted as 30, and
-// the microseconds within the last day.
+// intervalSpan normalizes an interval as PostgreSQL does for comparison. It returns the total days,
+// counting a month as 30, and the remaining microseconds.
 func intervalSpan(v Value) (days, usec int64) {
 	m, d, u := IntervalParts(v)
 	days = int64(m)*calendar.DaysPerMonth + int64(d) + calendar.FloorDiv(u, calendar.UsecPerDay)

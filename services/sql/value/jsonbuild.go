@@ -9,10 +9,9 @@ import (
 	"nodedb.internal/services/sql/value/internal/jsonscan"
 )
 
-// JSONBuilder builds a JSONB from its parts in document order: BeginObject, Key,
-// a value, ..., End. Keys may come in any order; of equal ones the last wins.
-// Mistakes and limits show in Done. The zero JSONBuilder is ready for use, and
-// after Done for the next document.
+// JSONBuilder builds a JSONB value from its parts in document order: BeginObject, Key, a value, and
+// so on until End. Keys may come in any order, and the last duplicate wins. Done reports any misuse
+// or exceeded limit. The zero JSONBuilder is ready to use, and can be reused after Done.
 type JSONBuilder struct {
 	buf    []byte      // finished nodes of the open containers, one after the other
 	keys   []byte      // keys of the open objects
@@ -20,7 +19,7 @@ type JSONBuilder struct {
 	ends   []uint32    // where in buf the elements of the open arrays end
 	frames []jsonFrame
 	tmp    []byte
-	zeros  int // that the large exponents of its texts stand for
+	zeros  int // zeros implied by large exponents so far
 	err    error
 
 	limited bool // whether limit applies
@@ -195,7 +194,8 @@ func (b *JSONBuilder) packArray(start int, ends []uint32) {
 	}
 }
 
-// packObject writes an object of ents to tmp: sorted, the last of equal keys.
+// packObject writes the object made of ents to tmp, with keys sorted and only the last of any
+// duplicates.
 func (b *JSONBuilder) packObject(ents []jsonEntry) {
 	key := func(e jsonEntry) string { return aliasString(b.keys[e.key:e.keyEnd]) }
 	order := func(x, y jsonEntry) int {

@@ -76,7 +76,7 @@ func deeper(level int) int {
 	return level + 1
 }
 
-// appendBreak separates member i from what is before it.
+// appendBreak appends the separator that precedes member i.
 func appendBreak(dst []byte, i, level int) []byte {
 	if i > 0 {
 		dst = append(dst, ',')
@@ -98,8 +98,7 @@ func appendIndent(dst []byte, level int) []byte {
 	return dst
 }
 
-// Text is the ->> form: strings without quotes; false for an absent n and for
-// null.
+// Text returns n as ->> does, with strings unquoted. It returns false if n is absent or JSON null.
 func (n Node) Text() (string, bool) {
 	switch n.Kind() {
 	case NodeAbsent, NodeNull:
@@ -115,13 +114,14 @@ func JSONTypeOf(n Node) string {
 	return [...]string{"", "null", "string", "number", "boolean", "array", "object"}[n.Kind()]
 }
 
-// jsonReader builds what a text says.
+// jsonReader is the jsonscan.Sink that builds a JSONB value.
 type jsonReader struct{ *JSONBuilder }
 
 // Err stops the scanner when the builder has failed.
 func (b jsonReader) Err() error { return b.err }
 
-// Numbers are kept and shown with all their digits, so that a few bytes of exponents could ask for gigabytes.
+// Numbers are stored and printed with all their digits, so a few bytes of exponents could expand to
+// gigabytes. Exponents above floatExponent therefore count toward a limit of maxZeros per document.
 const floatExponent, maxZeros = 400, 1 << 20
 
 func (b jsonReader) Numeral(text string) error {

@@ -29,7 +29,7 @@ import (
 //	vector     per dimension 0x01, float; then 0x00
 //
 // Values that compare equal have equal keys; KeyExact tells for which types the
-// value itself can be had back.
+// exact value can be recovered.
 const (
 	keyNull0 = 0x00
 	keyValue = 0x01
@@ -64,8 +64,7 @@ func invert(b []byte) {
 	}
 }
 
-// PrefixEnd returns the smallest key above all that begin with p; nil if there is
-// none.
+// PrefixEnd returns the smallest key greater than all keys with prefix p, or nil if there is none.
 func PrefixEnd(p []byte) []byte {
 	for i := len(p) - 1; i >= 0; i-- {
 		if p[i] != 0xff {
@@ -77,10 +76,10 @@ func PrefixEnd(p []byte) []byte {
 	return nil
 }
 
-// KeyExact reports whether DecodeKey gives back exactly what AppendKey took.
-// Otherwise it gives an equal value: a numeric without trailing zeros, a char(n)
-// without trailing blanks unless the type has n, 0 for -0, an interval in days
-// and microseconds.
+// KeyExact reports whether DecodeKey returns exactly the value passed to AppendKey. For other types
+// it returns an equal value that may differ in form: a numeric loses trailing zeros, a char(n)
+// loses trailing blanks unless the type has a length, -0 becomes 0, and an interval is normalized
+// to days and microseconds.
 func KeyExact(t Type) bool {
 	switch t.Kind {
 	case Float4, Float8, Numeric, Interval, JSONB, Record, Vector:
@@ -131,7 +130,7 @@ func appendKeyBody(dst []byte, v Value) []byte {
 	return appendKeyString(dst, v.s)
 }
 
-// unsignedKey reports the fixed kinds whose integer has no sign.
+// unsignedKey reports whether a fixed kind is unsigned.
 func unsignedKey(k Kind) bool {
 	return elemWidth(k) == 1 || elemWidth(k) == 4 && k != Int4 && k != Date
 }

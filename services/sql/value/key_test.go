@@ -68,7 +68,7 @@ func FuzzDecodeKey(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// What was accepted is a value that everything else can work with.
+		// A decoded key yields a value that every other operation accepts.
 		again := AppendKey(nil, v, desc, false)
 		w, _, err := DecodeKey(typ, again, desc, false)
 		if err != nil || CompareNulls(v, w, false, false) != 0 {

@@ -10,9 +10,8 @@ import (
 	"nodedb.internal/services/sql/value/internal/jsonscan"
 )
 
-// DecodeKey reads the first part of key, which AppendKey wrote for a column of
-// type t. Strings may alias key. What comes back equals what was written; see
-// KeyExact for where it may differ in form.
+// DecodeKey decodes the first part of key, which AppendKey wrote for a column of type t. Strings
+// may alias key. The result equals the encoded value, but may differ in form (see KeyExact).
 func DecodeKey(t Type, key []byte, desc, nullsFirst bool) (v Value, rest []byte, err error) {
 	d := keyDecoder{b: key}
 	switch tag := d.byte(); {
@@ -33,8 +32,8 @@ func DecodeKey(t Type, key []byte, desc, nullsFirst bool) (v Value, rest []byte,
 	return v, d.b, nil
 }
 
-// keyDecoder reads key bytes, inverted by mask. After a mistake bad is set and
-// every read yields zeros.
+// keyDecoder reads key bytes, XORed with mask. After an error, bad is set and every read returns
+// zeros.
 type keyDecoder struct {
 	b    []byte
 	mask byte
@@ -80,7 +79,7 @@ func (d *keyDecoder) raw(n int) string {
 
 // str reads an escaped string.
 func (d *keyDecoder) str() string {
-	zero := d.mask // a zero byte as it stands in b
+	zero := d.mask // how a zero byte appears in b
 	at := bytes.IndexByte(d.b, zero)
 	if at >= 0 && at+1 < len(d.b) && d.b[at+1]^d.mask == keyEnd {
 		s := d.raw(at)
@@ -221,7 +220,7 @@ func (d *keyDecoder) decimal(pairs []byte, exp int, neg bool) Value {
 		}
 		p--
 		if i == 0 && p < 10 || i == len(pairs)-1 && p == 0 {
-			return d.fail() // zeros in front or behind are not the normal form
+			return d.fail() // leading or trailing zeros are not canonical
 		}
 		if i == len(pairs)-1 && p%10 == 0 {
 			n--
@@ -269,13 +268,13 @@ func (d *keyDecoder) interval() Value {
 	if int64(int32(days)) != days {
 		months, days = days/calendar.DaysPerMonth, days%calendar.DaysPerMonth
 		if int64(int32(months)) != months {
-			// Months at their limit and days beyond: shift what does not fit.
+			// The months overflow, so move the excess to the days.
 			m := max(min(months, 1<<31-1), -1<<31)
 			days += (months - m) * calendar.DaysPerMonth
 			months = m
 		}
 		if int64(int32(days)) != days {
-			// Only microseconds can hold the rest.
+			// The days overflow too, so move the excess to the microseconds.
 			e := max(min(days, 1<<31-1), -1<<31)
 			usec += (days - e) * calendar.UsecPerDay
 			days = e

@@ -15,8 +15,8 @@ import (
 //	'{'  count(4), count * {key end(4) value end(4)}, the keys, the values
 //
 // Ends count from where the elements, keys or values begin. Keys are unique and
-// sorted by length, then bytes, which is PostgreSQL's order and lets Field search
-// by halves.
+// sorted by length, then bytes, which is PostgreSQL's order and lets Field use
+// binary search.
 const (
 	tagNull   = 'n'
 	tagTrue   = 't'
@@ -56,7 +56,7 @@ func JSONRoot(v Value) Node {
 	return Node{v.s}
 }
 
-// Kind returns what n is.
+// Kind returns the kind of the node.
 func (n Node) Kind() NodeKind {
 	if n.b == "" {
 		return NodeAbsent
@@ -81,7 +81,7 @@ func (n Node) Kind() NodeKind {
 // Exists reports whether n is not absent.
 func (n Node) Exists() bool { return n.b != "" }
 
-// IsContainer reports an array or object.
+// IsContainer reports whether n is an array or an object.
 func (n Node) IsContainer() bool {
 	return n.b != "" && (n.b[0] == tagArray || n.b[0] == tagObject)
 }
@@ -94,7 +94,7 @@ func (n Node) Value() Value {
 	return Value{kind: JSONB, s: n.b}
 }
 
-// Bool returns the truth of a boolean.
+// Bool returns the value of a boolean node.
 func (n Node) Bool() bool { return n.b != "" && n.b[0] == tagTrue }
 
 // Number returns the Numeric of a number.
@@ -111,7 +111,8 @@ func (n Node) Len() int {
 	return int(beUint32(n.b[1:]))
 }
 
-// span returns the bounds that entry i of a table of ends with that stride has.
+// span returns the start and end of entry i in a container's offset table. stride is the size of an
+// entry, and at is the position of the offset within it.
 func (n Node) span(i, stride, at int) (start, end int) {
 	if i > 0 {
 		start = int(beUint32(n.b[5+(i-1)*stride+at:]))
@@ -145,14 +146,14 @@ func (n Node) Val(i int) Node {
 	return Node{n.b[base+start : base+end]}
 }
 
-// find returns the place of key in an object, or where it would be.
+// find returns the index of key in an object, or the index at which it would be inserted.
 func (n Node) find(key string) (i int, found bool) {
 	count := n.Len()
 	i = sort.Search(count, func(i int) bool { return !keyLess(n.Key(i), key) })
 	return i, i < count && n.Key(i) == key
 }
 
-// Field returns the value of a key; absent if n is no object or has no such key.
+// Field returns the value for a key. The result is absent if n is not an object or has no such key.
 func (n Node) Field(key string) Node {
 	if n.Kind() != NodeObject {
 		return Node{}
@@ -171,7 +172,7 @@ func keyLess(a, b string) bool {
 	return a < b
 }
 
-// checkNode checks a node from outside; depth is how much nesting is left.
+// checkNode validates an untrusted node. depth is the remaining nesting allowance.
 func checkNode(s string, depth int) bool {
 	if s == "" || depth < 0 || len(s) > math.MaxInt32 {
 		return false
@@ -182,7 +183,7 @@ func checkNode(s string, depth int) bool {
 	case tagString:
 		return true
 	case tagNumber:
-		// A document has no NaN, infinity is no number either.
+		// JSON numbers cannot be NaN or infinite.
 		return checkCell(Of(Numeric), s[1:], 0) && NumericIsFinite(Node{s}.Number())
 	case tagArray:
 		if len(s) < 5 || int64(beUint32(s[1:])) > int64(len(s)-5)/4 {
@@ -232,7 +233,7 @@ func checkObject(s string, depth int) bool {
 	return base+prev == len(s)
 }
 
-// Equal reports nodes that say the same.
+// Equal reports whether two nodes have equal values.
 func (n Node) Equal(m Node) bool { return compareJSON(n, m, false) == 0 }
 
 // EmptyJSONObject returns {}.

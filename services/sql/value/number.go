@@ -28,8 +28,8 @@ func parseInt(k Kind, s string, bits int) (Value, error) {
 	return Value{kind: k, n: n}, nil
 }
 
-// parseOID reads an unsigned 32-bit number; as in PostgreSQL negative ones of 32
-// bits are taken for their unsigned form.
+// parseOID parses an unsigned 32-bit number. As in PostgreSQL, a negative 32-bit number is
+// reinterpreted as unsigned.
 func parseOID(k Kind, s string) (Value, error) {
 	t := strings.Trim(s, ascii.Blanks)
 	digits := strings.TrimLeft(t, "+-")
@@ -67,9 +67,9 @@ func mantissa(s string) string {
 	return s
 }
 
-// appendFloat appends a float as PostgreSQL prints it: the shortest digits that
-// give it back, with an exponent from 15 digits on (6 of a float4); or, where
-// extra is 0 or less, rounded to 15+extra (6+extra) digits.
+// appendFloat formats a float as PostgreSQL does. If extra is positive, it prints the shortest form
+// that round-trips, with an exponent from 15 digits up (6 for a float4). Otherwise it rounds to
+// 15+extra digits (6+extra for a float4).
 func appendFloat(dst []byte, k Kind, f float64, extra int) []byte {
 	switch {
 	case math.IsNaN(f):

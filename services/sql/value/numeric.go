@@ -43,8 +43,8 @@ func NumericInf(sign int) Value {
 // NumericFromInt64 returns n with scale 0.
 func NumericFromInt64(n int64) Value { return Value{kind: Numeric, n: n} }
 
-// NumericSmall returns the parts of the small form, if v has it. It takes a pointer since to copy
-// a Value takes as long as to add two.
+// NumericSmall returns the parts of v if it has the small form. It takes a pointer because copying
+// a Value costs as much as adding two.
 func NumericSmall(v *Value) (coef int64, scale int, ok bool) { return v.n, int(v.scale), v.s == "" }
 
 // NewNumeric returns coef * 10^-scale. The caller has checked the range of scale.
@@ -65,7 +65,7 @@ func NumericFromBig(coef *big.Int, scale int) (Value, error) {
 	return packNumeric(coef, scale), nil
 }
 
-// packNumeric makes the form that fits, without a check of the range.
+// packNumeric returns the small or the packed form, whichever fits. It does not check the range.
 func packNumeric(coef *big.Int, scale int) Value {
 	if coef.IsInt64() {
 		return NewNumeric(coef.Int64(), scale)
@@ -80,7 +80,7 @@ func packNumeric(coef *big.Int, scale int) Value {
 	return Value{kind: Numeric, s: aliasString(b)}
 }
 
-// checkNumeric checks a packed form from outside.
+// checkNumeric validates an untrusted packed form.
 func checkNumeric(s string) bool {
 	switch {
 	case s == numNaN || s == numInf || s == numNegInf:
@@ -97,15 +97,15 @@ func checkNumeric(s string) bool {
 	return len(s) < 3+decimal.MaxMagnitude-1000 || decimal.Digits(bigOf(s)) <= decimal.MaxWhole+decimal.MaxScale
 }
 
-// NumericIsNaN reports NaN.
+// NumericIsNaN reports whether v is NaN.
 func NumericIsNaN(v Value) bool { return v.s == numNaN }
 
-// NumericIsInf reports an infinity of that sign; sign 0 is either.
+// NumericIsInf reports whether v is an infinity with the given sign. A sign of 0 matches both.
 func NumericIsInf(v Value, sign int) bool {
 	return v.s == numInf && sign >= 0 || v.s == numNegInf && sign <= 0
 }
 
-// NumericIsFinite reports a number that is neither NaN nor an infinity.
+// NumericIsFinite reports whether v is neither NaN nor infinite.
 func NumericIsFinite(v Value) bool { return len(v.s) != 1 }
 
 // NumericSign returns -1, 0 or 1; NaN counts as 1.
@@ -130,8 +130,8 @@ func NumericScale(v Value) int {
 	return int(v.s[1])<<8 | int(v.s[2])
 }
 
-// NumericCoefficient returns the coefficient of a finite v: v is the coefficient
-// times 10^-scale. The result is the caller's own.
+// NumericCoefficient returns the coefficient of a finite v, so that v equals the coefficient times
+// 10^-scale. The caller may modify the result.
 func NumericCoefficient(v Value) *big.Int {
 	if v.s == "" {
 		return big.NewInt(v.n)

@@ -49,9 +49,9 @@ func appendNumericBinary(dst []byte, v Value) []byte {
 	}
 	scale := NumericScale(v)
 	var buf [16]uint16
-	digits := buf[:0] // least first
+	digits := buf[:0] // least significant first
 	fracDigits := (scale + decimal.BaseDigits - 1) / decimal.BaseDigits
-	pad := fracDigits*decimal.BaseDigits - scale // brings the scale to whole digits
+	pad := fracDigits*decimal.BaseDigits - scale // pads the scale to whole base-10000 digits
 	if m := decimal.Magnitude(v.n); v.s == "" && m < 1<<62/1000 {
 		for m *= decimal.Pow10s[pad]; m > 0; m /= numericBase {
 			digits = append(digits, uint16(m%numericBase))

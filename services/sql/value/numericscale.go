@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/services/sql/value/internal/decimal"
 )
 
-// NumericRound rounds half away from zero to a scale, which becomes the result's;
-// a negative one rounds before the point.
+// NumericRound rounds half away from zero to the given scale, which becomes the result's scale. A
+// negative scale rounds to the left of the decimal point.
 func NumericRound(v Value, scale int) (Value, error) { return toScale(v, scale, true) }
 
 // NumericTrunc is NumericRound towards zero.

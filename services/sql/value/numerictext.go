@@ -153,9 +153,8 @@ func NumericFromFloat(k Kind, f float64) (Value, error) {
 	return ParseNumeric(strconv.FormatFloat(f, 'g', digits, 64))
 }
 
-// NumericScientific prints a finite v with places digits behind the point, and an
-// exponent. As in PostgreSQL the exponent is that before rounding: 9.99 becomes
-// 10.0e+00.
+// NumericScientific formats a finite v in scientific notation with places digits after the decimal
+// point. As in PostgreSQL, the exponent is chosen before rounding, so 9.99 becomes 10.0e+00.
 func NumericScientific(v Value, places int) (string, error) {
 	coef, exp := NumericCoefficient(v), 0
 	if coef.Sign() != 0 {
@@ -195,8 +194,8 @@ func NumericToFloat(v Value) float64 {
 	return f
 }
 
-// NumericToInt64 rounds half away from zero; what names the SQL type, for range
-// and error: "bigint", "integer", "smallint".
+// NumericToInt64 converts v to an integer, rounding half away from zero. what is "bigint",
+// "integer" or "smallint", and determines the range and the error message.
 func NumericToInt64(v Value, what string) (int64, error) {
 	if !NumericIsFinite(v) {
 		word := "infinity"

@@ -18,7 +18,7 @@ const (
 	maxRecordFields = 1664 // PostgreSQL's limit of a row's columns
 )
 
-// NewRecord returns an anonymous row. Fields beside types; NULLs allowed.
+// NewRecord returns an anonymous row. fields[i] is NULL or has type types[i].
 func NewRecord(types []Type, fields []Value) Value { return NewNamedRecord(nil, types, fields) }
 
 // NewNamedRecord returns a row whose fields have names, as row_to_json shows
@@ -101,7 +101,7 @@ func (r *recordReader) next() bool {
 	return true
 }
 
-// checkRecord checks the packed form of a record from outside.
+// checkRecord validates the packed form of an untrusted record.
 func checkRecord(s string, depth int) bool {
 	if len(s) < 3 || s[0]&^recordNames != 0 {
 		return false

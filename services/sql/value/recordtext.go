@@ -89,8 +89,8 @@ func ParseRecord(names []string, types []Type, s string, env *Env) (Value, error
 	return NewNamedRecord(names, types, fields), nil
 }
 
-// recordField reads one field up to the comma or parenthesis behind it; an empty
-// one without quotes is NULL.
+// recordField parses one field, up to the next comma or closing parenthesis. An empty unquoted
+// field is NULL.
 func recordField(s string) (text string, null bool, rest string, ok bool) {
 	if s != "" && (s[0] == ',' || s[0] == ')') {
 		return "", true, s, true

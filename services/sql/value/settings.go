@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/services/sql/value/timetext"
 )
 
-// NewEnv makes an Env of a session's settings by lower-case name: timezone,
-// datestyle, intervalstyle, extra_float_digits, bytea_output. Others are
-// overlooked; absent ones have PostgreSQL's defaults.
+// NewEnv builds an Env from a session's settings, keyed by lowercase name: timezone, datestyle,
+// intervalstyle, extra_float_digits and bytea_output. Other settings are ignored, and missing ones
+// get PostgreSQL's defaults.
 func NewEnv(settings map[string]string) (*Env, error) {
 	env := &Env{ExtraFloatDigits: 1, Zone: time.UTC}
 	if z, ok := settings["timezone"]; ok {
@@ -80,7 +80,7 @@ func ParseZoneSetting(s string) (*time.Location, error) {
 	if hours, err := strconv.ParseFloat(t, 64); err == nil && hours > -168 && hours < 168 {
 		return calendar.FixedZone(int(hours * 3600)), nil
 	}
-	// The session's own form of a fixed offset comes back: <+02>-02.
+	// LoadZone also accepts the form in which a session reports a fixed offset, such as <+02>-02.
 	loc, err := calendar.LoadZone(t)
 	if err != nil {
 		return nil, errSetting("TimeZone", s)
@@ -88,8 +88,8 @@ func ParseZoneSetting(s string) (*time.Location, error) {
 	return loc, nil
 }
 
-// ParseDateStyle reads the value of the setting DateStyle: a style, an order, or
-// both. What it does not name stays as given, but for the order that German implies.
+// ParseDateStyle parses the DateStyle setting, which names a style, an order or both. A part that
+// is not named keeps the value passed in, except that German implies DMY.
 func ParseDateStyle(s string, style timetext.DateStyle, order timetext.DateOrder) (timetext.DateStyle, timetext.DateOrder, error) {
 	if strings.Trim(s, ascii.Blanks) == "" {
 		return style, order, nil

@@ -127,7 +127,7 @@ func TextOf(v Value, env *Env) string {
 	return string(AppendText(nil, v, env))
 }
 
-// CheckText refuses what no text may hold: broken UTF-8 and zero bytes.
+// CheckText rejects invalid UTF-8 and zero bytes.
 func CheckText(s string) error {
 	if strings.IndexByte(s, 0) >= 0 {
 		return dberr.New(dberr.CharacterNotInRepertoire, `invalid byte sequence for encoding "UTF8": 0x00`)
@@ -138,7 +138,7 @@ func CheckText(s string) error {
 	for i := 0; i < len(s); {
 		r, n := utf8.DecodeRuneInString(s[i:])
 		if r == utf8.RuneError && n == 1 {
-			// As many bytes as the first one announces.
+			// The error shows as many bytes as the lead byte announces.
 			want := 1
 			switch b := s[i]; {
 			case b >= 0xf0 && b < 0xf8:
@@ -164,8 +164,7 @@ func CheckText(s string) error {
 // maxNameBytes is PostgreSQL's NAMEDATALEN - 1.
 const maxNameBytes = 63
 
-// TruncateName cuts an identifier to the length that names have, between
-// characters.
+// TruncateName truncates an identifier to the maximum name length, at a character boundary.
 func TruncateName(s string) string {
 	if len(s) <= maxNameBytes {
 		return s
@@ -205,7 +204,7 @@ func appendChar(dst []byte, c byte) []byte {
 	switch {
 	case c == 0:
 		return dst
-	case c >= utf8.RuneSelf: // on its own it is no UTF-8
+	case c >= utf8.RuneSelf: // not valid UTF-8 by itself
 		return append(dst, '\\', '0'+c>>6, '0'+c>>3&7, '0'+c&7)
 	}
 	return append(dst, c)

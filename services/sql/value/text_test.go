@@ -58,7 +58,7 @@ func typeNamed(name string) Type {
 	return t
 }
 
-// rows are the rows that the golden file names by their SQL.
+// testRows returns the rows that the golden file refers to, keyed by their SQL text.
 func testRows() map[string]Value {
 	n := func(i int64) Value { return NewInt(Int4, i) }
 	u := func(s string) Value { return NewString(Unknown, s) }
@@ -188,7 +188,7 @@ func TestTextsAndBinariesComeBack(t *testing.T) {
 	})
 }
 
-// genTime draws a date or timestamp within PostgreSQL's range.
+// genTime generates a date, timestamp or interval within PostgreSQL's range.
 func genTime(t *rapid.T, k Kind) Value {
 	switch k {
 	case Date:
@@ -217,7 +217,7 @@ func TestDatesAndTimesComeBackInEveryStyle(t *testing.T) {
 			IntervalStyle: rapid.SampledFrom([]timetext.IntervalStyle{timetext.IntervalPostgres, timetext.IntervalPostgresVerbose, timetext.IntervalSQLStandard, timetext.IntervalISO8601}).Draw(t, "istyle"),
 		}
 		if env.DateStyle != timetext.DateISO && k == Timestamptz {
-			env.Zone = nil // abbreviations do not tell the offset of old times
+			env.Zone = nil // abbreviations do not identify historical offsets
 		}
 		if env.DateStyle == timetext.DateGerman {
 			env.DateOrder = timetext.OrderDMY
@@ -254,7 +254,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// Whatever is accepted prints as something that is accepted as the same.
+		// Any accepted input must print as text that parses to an equal value.
 		text := TextOf(v, nil)
 		w, err := Parse(typ, text, nil)
 		if err != nil || v.Kind() != JSON && !v.IsNull() && !Equal(v, w) {
@@ -380,9 +380,8 @@ func TestFloatsAgreeWithPostgreSQL(t *testing.T) {
 	})
 }
 
-// IntervalTypmod returns the typmod of an interval type: fields as in SQL ("day
-// to second", empty for all), precision -1 for all digits. ok is false for
-// fields that there are not.
+// IntervalTypmod returns the typmod of an interval type. fields is written as in SQL ("day to
+// second", or empty for all), and precision is -1 for all digits. ok is false if fields is invalid.
 func IntervalTypmod(fields string, precision int) (m int32, ok bool) {
 	bits := -1
 	if fields == "" {

@@ -5,8 +5,9 @@ import (
 	"nodedb.internal/services/sql/value/timetext"
 )
 
-// ToJSON is to_jsonb(v): numbers, booleans, arrays and rows become what they are
-// in JSON, dates and times ISO 8601 strings, all others their text. NULL is null.
+// ToJSON implements to_jsonb(v). Numbers, booleans, arrays and rows become their JSON counterparts,
+// dates and times become ISO 8601 strings, and other values become their text. NULL becomes JSON
+// null.
 func ToJSON(v Value, env *Env) (Value, error) {
 	if v.kind == JSONB {
 		return v, nil
@@ -62,7 +63,7 @@ func addJSON(b *JSONBuilder, v Value, env *Env) error {
 	return nil
 }
 
-// addArrayJSON adds n elements from at on, as dimension d.
+// addArrayJSON adds n elements, starting at index at, as dimension d.
 func addArrayJSON(b *JSONBuilder, a *arrayView, d, at, n int, env *Env) error {
 	b.BeginArray()
 	defer b.End()
@@ -92,7 +93,7 @@ func (r *recordReader) fieldName() string {
 	return RecordFieldName(Value{}, r.i-1)
 }
 
-// appendJSONPlain appends the text that a string in JSON has of v.
+// appendJSONPlain appends the unquoted text that represents v in a JSON string.
 func appendJSONPlain(dst []byte, v Value, env *Env) []byte {
 	switch v.kind {
 	case Date, Timestamp, Timestamptz:
@@ -115,8 +116,8 @@ func appendJSONPlain(dst []byte, v Value, env *Env) []byte {
 	return AppendText(dst, v, env)
 }
 
-// AppendJSONText is to_json(v): JSON text without blanks; json and jsonb as they
-// are.
+// AppendJSONText implements to_json(v). It adds no whitespace, and copies json and jsonb values in
+// their text form.
 func AppendJSONText(dst []byte, v Value, env *Env) ([]byte, error) {
 	switch v.kind {
 	case Null:

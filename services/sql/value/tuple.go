@@ -16,7 +16,7 @@ import (
 //	  2  8 bytes, big endian: floats
 //	  3  length(uvarint) and the cell: all others
 //
-// The class lets a reader step over columns that it does not know any more.
+// The class lets a reader skip columns that it no longer knows.
 // A NULL is left out, unless the column has a default for rows that were there
 // before it (then an absent column does not mean NULL).
 const (
@@ -28,7 +28,8 @@ const (
 	classCell  = 3
 )
 
-// AppendTuple appends a row: ids ascending, vals beside them. NULLs are left out.
+// AppendTuple appends a row in which vals[i] is the value of column ids[i]. ids must be ascending.
+// NULLs are omitted.
 func AppendTuple(dst []byte, ids []uint32, vals []Value) []byte {
 	dst = append(dst, tupleVersion)
 	prev := uint32(0)
@@ -74,8 +75,8 @@ func appendTupleColumn(dst []byte, delta uint32, v *Value) []byte {
 	return appendCell(dst, *v)
 }
 
-// DecodeTuple reads the columns ids (ascending) into dst, beside types. Absent
-// columns leave dst as it was, explicit NULLs set NULL. Strings alias tuple.
+// DecodeTuple decodes column ids[i], of type types[i], into dst[i]. ids must be ascending. An
+// absent column leaves dst[i] unchanged, and an explicit NULL sets it to NULL. Strings alias tuple.
 func DecodeTuple(tuple []byte, ids []uint32, types []Type, dst []Value) error {
 	if len(tuple) == 0 || tuple[0] != tupleVersion {
 		return errTuple("unknown version")

@@ -26,7 +26,7 @@ const (
 	Interval                       // see Interval
 	UUID                           // 16 bytes
 	JSON                           // text as given
-	JSONB                          // binary form, see jsonb.go
+	JSONB                          // binary form, see node.go
 	Array                          // of Type.Elem, see array.go
 	Record                         // a row, see record.go
 	OID                            // uint32
@@ -37,13 +37,13 @@ const (
 	Regproc                        //
 	Regnamespace                   //
 	Regrole                        //
-	Void                           // result of functions for their effect
+	Void                           // result of functions called for their side effects
 	Unknown                        // string literal or parameter whose type is not decided yet
 	TimeTZ                         // n: microseconds since midnight; s: 4 bytes, zone offset in seconds west
 	Bit                            // bit strings, see bitstring.go
 	Varbit                         //
 	Enum                           // a label of the type Type.Ref, see enum.go
-	Vector                         // float32s (reserved)
+	Vector                         // float32s, see vector.go
 	Int2Vector                     // int2 array in the catalog's text form ("1 2 3")
 	OIDVector                      // oid array in the catalog's text form
 	PgNodeTree                     // text in catalogs
@@ -62,16 +62,17 @@ const (
 	AnyNonArray                    // polymorphic, in function signatures only
 	AnyCompatible                  //
 	AnyCompatibleArray             //
-	JSONPath                       // text of a SQL/JSON path; package expr reads it
+	JSONPath                       // text of a SQL/JSON path; expr/jsonpath parses it
 	kindCount
 )
 
-// Type is a kind with its particulars. Types are comparable.
+// Type is a kind together with its element kind, typmod and user-defined type. Types are comparable
+// with ==.
 type Type struct {
 	Kind Kind
 	Elem Kind   // of an Array
 	Mod  int32  // PostgreSQL's typmod + 1, so that 0 means none
-	Ref  uint32 // OID of a user's Enum or composite Record, in arrays of it too
+	Ref  uint32 // OID of a user-defined enum or composite type, also for arrays of it
 }
 
 // Of returns the plain type of a kind.
@@ -165,10 +166,10 @@ var kinds = [kindCount]kindInfo{
 	JSONPath:           {"jsonpath", "jsonpath", 4072, 4073, -1, 'U', false},
 }
 
-// IsFixed reports whether values of the kind live in the integer alone.
+// IsFixed reports whether values of the kind are stored entirely in the integer field.
 func (k Kind) IsFixed() bool { return k < kindCount && kinds[k].fixed }
 
-// IsReg reports whether values of the kind are objects' numbers that are shown by name.
+// IsReg reports whether the kind is one of the reg* types, which are OIDs displayed as names.
 func (k Kind) IsReg() bool {
 	switch k {
 	case Regclass, Regtype, Regproc, Regnamespace, Regrole, Regprocedure, Regoper:

@@ -58,7 +58,7 @@ func TypeByName(name string) (Type, bool) {
 	return ArrayOf(t.Kind), true
 }
 
-// unofferedTypes are PostgreSQL 15's types that are not here.
+// unofferedTypes lists the PostgreSQL 15 types that are not supported.
 var unofferedTypes = strings.Fields(`aclitem box cidr circle datemultirange daterange gtsvector int4multirange
 	int4range int8multirange int8range line lseg macaddr macaddr8 money nummultirange numrange path pg_lsn
 	pg_snapshot point polygon refcursor regcollation regconfig regdictionary regoperator tsmultirange tsquery
@@ -73,8 +73,8 @@ func NoType(name string) error {
 	return dberr.New(dberr.UndefinedObject, "type \"%s\" does not exist", name)
 }
 
-// FormatType returns format_type's name of t, modifiers included. That of a user's type is left
-// for Reveal.
+// FormatType returns the name of t as format_type does, including modifiers. For a user-defined
+// type it returns a placeholder for Reveal.
 func FormatType(t Type) string {
 	if t.Kind == Array && t.Elem != Null {
 		return FormatType(t.ElemType()) + "[]"

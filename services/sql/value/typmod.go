@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value/timetext"
 )
 
-// MaxTimePrecision is the most digits of a second.
+// MaxTimePrecision is the maximum number of fractional digits of a second.
 const MaxTimePrecision = 6
 
 // NumericTypmod returns precision and scale of a numeric with modifier.
@@ -144,8 +144,8 @@ func roundUsec(usec int64, p int) int64 {
 	return -((-usec + unit/2) / unit * unit)
 }
 
-// fitInterval drops what an interval's fields do not hold, and rounds to its
-// precision.
+// fitInterval drops the parts of an interval that the typmod's fields exclude, and rounds to the
+// typmod's precision.
 func fitInterval(v Value, m int) (Value, error) {
 	months, days, usec := IntervalParts(v)
 	fields := m >> 16 & timetext.IntervalFullRange

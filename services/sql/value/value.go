@@ -38,14 +38,14 @@ func NewFloat(k Kind, f float64) Value {
 	if k == Float4 {
 		f = float64(float32(f))
 	}
-	if f != f { // one form of NaN, PostgreSQL's
+	if f != f { // canonicalize NaN to PostgreSQL's bit pattern
 		return Value{kind: k, n: 0x7ff8 << 48}
 	}
 	return Value{kind: k, n: int64(math.Float64bits(f))}
 }
 
-// NewString returns a value of a kind that lives in the string: text kinds,
-// Bytea, JSON, and the packed forms of this package.
+// NewString returns a value of a kind that is stored in the string field: the text kinds, Bytea,
+// JSON, and this package's packed forms.
 func NewString(k Kind, s string) Value { return Value{kind: k, s: s} }
 
 // NewText returns a Text.
@@ -57,28 +57,29 @@ func (v Value) Kind() Kind { return v.kind }
 // Elem returns the element kind of an Array.
 func (v Value) Elem() Kind { return v.elem }
 
-// IsNull reports NULL.
+// IsNull reports whether v is NULL.
 func (v Value) IsNull() bool { return v.kind == Null }
 
-// Bool returns the truth of a Bool.
+// Bool returns the value of a Bool.
 func (v Value) Bool() bool { return v.n != 0 }
 
-// IsTrue reports a Bool that is true, and not NULL.
+// IsTrue reports whether v is a non-NULL Bool that is true.
 func (v Value) IsTrue() bool { return v.kind == Bool && v.n != 0 }
 
 // Int returns the integer of a fixed kind.
 func (v Value) Int() int64 { return v.n }
 
-// KindAndInt is Kind and Int for hot paths: each of those copies the Value.
+// KindAndInt returns Kind and Int together. It is for hot paths, because each of those methods
+// copies the Value.
 func KindAndInt(v *Value) (Kind, int64) { return v.kind, v.n }
 
 // Float returns the number of a Float4 or Float8.
 func (v Value) Float() float64 { return math.Float64frombits(uint64(v.n)) }
 
-// Str returns the string of a kind that lives there.
+// Str returns the string field, for kinds that are stored in it.
 func (v Value) Str() string { return v.s }
 
-// Type returns the type as far as the value knows it: without typmod.
+// Type returns the value's type, without typmod or Ref, which a value does not carry.
 func (v Value) Type() Type { return Type{Kind: v.kind, Elem: v.elem} }
 
 // As returns v relabelled as kind k of the same representation (Text and
@@ -90,11 +91,11 @@ func (v Value) As(k Kind) Value {
 	return v
 }
 
-// Clone returns v with memory of its own.
+// Clone returns a copy of v that shares no memory with it.
 func (v Value) Clone() Value {
 	v.s = strings.Clone(v.s)
 	return v
 }
 
-// Size returns the bytes that v holds, for memory accounts.
+// Size returns the size of v in bytes, for memory accounting.
 func (v Value) Size() int { return 32 + len(v.s) }

@@ -22,8 +22,8 @@ func AppendValue(dst []byte, v Value) []byte {
 	return appendCell(dst, v)
 }
 
-// DecodeValue reads what AppendValue wrote, and checks all of it. The value has
-// memory of its own.
+// DecodeValue decodes and fully validates a value written by AppendValue. The value does not alias
+// b.
 func DecodeValue(b []byte) (v Value, rest []byte, err error) {
 	t, s, ok := typeAt(aliasString(b))
 	switch {

@@ -78,7 +78,7 @@ func (v *Vec) At(i int) Value {
 	return cellValue(v.Type, aliasString(v.data[v.off[i]:v.off[i+1]]))
 }
 
-// Fixed returns the integers of a fixed column; the slice is the column's own.
+// Fixed returns the integers of a column of a fixed kind. The slice aliases the column's memory.
 func (v *Vec) Fixed() []int64 { return v.fix }
 
 // Truncate keeps the first n values.
@@ -91,7 +91,8 @@ func (v *Vec) Truncate(n int) {
 		v.fix = v.fix[:n]
 	} else {
 		v.off = v.off[:n+1]
-		// The bytes stay: what follows is appended behind them in new memory.
+		// Cut the capacity too, so that later appends copy instead of overwriting bytes that earlier
+		// values may alias.
 		v.data = v.data[:v.off[n]:v.off[n]]
 	}
 	if words := (n + 63) / 64; words < len(v.nulls) {
@@ -102,7 +103,7 @@ func (v *Vec) Truncate(n int) {
 	}
 }
 
-// Reset empties the column for another use. Values handed out stay good.
+// Reset empties the column for reuse with type t. Values obtained from it earlier remain valid.
 func (v *Vec) Reset(t Type) {
 	size := cap(v.data)
 	if v.n == 1 && size >= sharedCellBytes {
@@ -117,8 +118,8 @@ func (v *Vec) Reset(t Type) {
 	}
 }
 
-// Batch is rows by column. Every column has N values; a batch may have rows and
-// no column.
+// Batch is a set of rows stored by column. Every column has N values. A batch may have rows but no
+// columns.
 type Batch struct {
 	Cols []Vec
 	N    int
