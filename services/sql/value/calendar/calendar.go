@@ -1,8 +1,8 @@
-// Package calendar counts time as PostgreSQL does, and knows the time zones.
+// Package calendar implements PostgreSQL's calendar arithmetic and time zone lookup.
 //
-// Dates count days, timestamps microseconds since 2000-01-01. The calendar is the
-// Gregorian one for all times; years are astronomical: 1 BC is 0. Nothing here knows
-// of values or of texts: these are package value's.
+// Dates count days since 2000-01-01, and timestamps count microseconds. The calendar is the
+// proleptic Gregorian calendar with astronomical years, so 1 BC is year 0. This package does not
+// depend on value.Value or on text formats.
 package calendar
 
 import "time"
@@ -18,8 +18,7 @@ const (
 	MonthsPerYear = 12
 )
 
-// The epoch, and the bounds of dates and timestamps; those that end are the first
-// beyond.
+// The epoch and the bounds of dates and timestamps. The End constants are exclusive.
 const (
 	EpochJulian  = 2451545   // Julian day number of 2000-01-01
 	UnixEpoch    = 946684800 // Unix time of 2000-01-01
@@ -59,7 +58,7 @@ func CivilFromDays(days int64) (y, m, d int) {
 	return y, m, d
 }
 
-// IsLeap reports a leap year.
+// IsLeap reports whether y is a leap year.
 func IsLeap(y int) bool { return y%4 == 0 && (y%100 != 0 || y%400 == 0) }
 
 // DaysInMonth returns the length of a month.
@@ -76,8 +75,8 @@ func DaysInMonth(y, m int) int {
 	return 31
 }
 
-// ValidJulian reports a date that has a Julian day number of at least 0 and not
-// beyond int32.
+// ValidJulian reports whether a date has a Julian day number that is not negative and fits in an
+// int32.
 func ValidJulian(y, m int) bool {
 	return (y > -4713 || y == -4713 && m >= 11) && (y < 5874898 || y == 5874898 && m < 6)
 }
@@ -85,7 +84,7 @@ func ValidJulian(y, m int) bool {
 // Weekday returns 0 for Sunday.
 func Weekday(days int64) int { return int(FloorMod(days+6, 7)) }
 
-// FloorMod is what FloorDiv leaves: never negative.
+// FloorMod returns the remainder of FloorDiv, which is never negative.
 func FloorMod(a, b int64) int64 { return a - FloorDiv(a, b)*b }
 
 // IsoWeek returns the ISO 8601 year and week of a day.
@@ -124,7 +123,7 @@ func CivilOfTimestamp(ts int64) Civil {
 	return c
 }
 
-// Timestamp puts c together again; ok is false if it is out of range.
+// Timestamp converts c to a wall-clock timestamp. ok is false if it is out of range.
 func (c *Civil) Timestamp() (ts int64, ok bool) {
 	if !ValidJulian(c.Year, c.Month) {
 		return 0, false
@@ -148,9 +147,8 @@ func OffsetAt(ts int64, zone *time.Location) (seconds int, abbrev string) {
 	return seconds, abbrev
 }
 
-// ToUTC reads a wall-clock timestamp in a zone. In the hour that a change of
-// clocks skips the offset before it counts, in one that it repeats the offset
-// after it.
+// ToUTC converts a wall-clock timestamp in a zone to UTC. A time skipped by a clock change uses the
+// offset before the change, and a repeated time uses the offset after it.
 func ToUTC(local int64, zone *time.Location) (ts int64, ok bool) {
 	if zone == time.UTC {
 		return local, true

@@ -13,7 +13,8 @@ type Sum struct {
 	Overflow                  bool
 }
 
-// Add Adds n to *to, of 32 or 64 bits.
+// Add adds n to *to and records any overflow. The limit is 64 bits if wide is set, and 32 bits
+// otherwise.
 func (p *Sum) Add(to *int64, n int64, wide bool) {
 	sum := *to + n
 	if (*to^sum)&(n^sum) < 0 || !wide && int64(int32(sum)) != sum {

@@ -44,7 +44,7 @@ func LoadZone(name string) (*time.Location, error) {
 	return loc, nil
 }
 
-// ErrZone is the error of a zone that there is none of.
+// ErrZone returns the error for an unknown time zone.
 func ErrZone(name string) error {
 	return dberr.New(dberr.InvalidParameterValue, "time zone \"%s\" not recognized", name)
 }
@@ -94,12 +94,12 @@ func titleCase(s string) string {
 	return string(b)
 }
 
-// posixForm is NAME+h[:mm[:ss]], hours west, and perhaps the name of summer time
-// and its rule.
+// posixForm matches NAME+h[:mm[:ss]], in hours west, optionally followed by a daylight saving time
+// name and rule.
 var posixForm = regexp.MustCompile(`^([A-Za-z]{3,}|<[^<>]{3,}>)?([+-]?)(\d{1,3})(?::([0-5]?\d))?(?::([0-5]?\d))?(?:([A-Za-z]{3,}|<[^<>]{3,}>)([^,]*)(,[^,]+,[^,]+)?)?$`)
 
-// posixZone reads the form of the environment variable TZ. Without a rule summer
-// time is that of the United States.
+// posixZone parses a zone in the format of the TZ environment variable. If no rule is given,
+// daylight saving time follows the United States rule.
 func posixZone(name string) *time.Location {
 	name = strings.ToUpper(name)
 	m := posixForm.FindStringSubmatch(name)
@@ -130,7 +130,7 @@ func posixZone(name string) *time.Location {
 	return loc
 }
 
-// zoneFile is the file of a zone (RFC 8536) without transitions: rule says it all.
+// zoneFile builds a TZif file (RFC 8536) that has no transitions and is defined entirely by rule.
 func zoneFile(abbrev string, secondsEast int, rule string) []byte {
 	head := func(version byte, types, chars int) []byte {
 		b := append([]byte("TZif"), version)
@@ -140,7 +140,7 @@ func zoneFile(abbrev string, secondsEast int, rule string) []byte {
 	}
 	b := append(head('2', 0, 0), head('2', 1, len(abbrev)+1)...)
 	b = binary.BigEndian.AppendUint32(b, uint32(int32(secondsEast)))
-	b = append(b, 0, 0) // no summer time, name 0
+	b = append(b, 0, 0) // not daylight saving time; abbreviation index 0
 	b = append(append(b, abbrev...), 0)
 	return append(append(append(b, '\n'), rule...), '\n')
 }

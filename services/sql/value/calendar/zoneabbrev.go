@@ -38,8 +38,8 @@ var Abbreviations = map[string]int{
 	"yakt": 32400, "yapt": 36000, "yekst": 21600, "yekt": 18000, "z": 0, "zulu": 0,
 }
 
-// zoneSpellings are the IANA names that are not written with capitals just after
-// / - and _, nor all in capitals, by lower-case name.
+// zoneSpellings maps lowercase names to IANA names with irregular capitalization, which ianaZone
+// cannot guess.
 var zoneSpellings = map[string]string{
 	"africa/dar_es_salaam":             "Africa/Dar_es_Salaam",
 	"america/argentina/comodrivadavia": "America/Argentina/ComodRivadavia",
