@@ -1,10 +1,10 @@
-// Package ascii classifies the bytes of texts that are read as values, as the locale C does.
+// Package ascii classifies bytes as the C locale does, for parsing values from text.
 package ascii
 
 // Blanks are what isspace() accepts around input.
 const Blanks = " \t\n\v\f\r"
 
-// AllDigits reports that s has nothing but digits.
+// AllDigits reports whether s contains only digits.
 func AllDigits(s string) bool {
 	for i := range len(s) {
 		if s[i] < '0' || s[i] > '9' {
@@ -14,13 +14,13 @@ func AllDigits(s string) bool {
 	return true
 }
 
-// IsDigit reports 0 to 9.
+// IsDigit reports whether c is a decimal digit.
 func IsDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// IsAlpha reports a letter.
+// IsAlpha reports whether c is an ASCII letter.
 func IsAlpha(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }
 
-// IsBlank reports one of Blanks.
+// IsBlank reports whether c is one of Blanks.
 func IsBlank(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
 
 // Lower returns s with A to Z in lower case.
