@@ -1,4 +1,5 @@
-// Package decimal counts, shifts and rounds the decimal digits of Go's numbers. It knows no Value.
+// Package decimal counts, shifts and rounds the decimal digits of Go numbers. It does not depend on
+// value.Value.
 package decimal
 
 import (
@@ -16,10 +17,11 @@ const (
 	MaxMagnitude = 61300  // bytes of the longest coefficient
 )
 
-// BaseDigits decimal digits are one of PostgreSQL's, of base 10000; scales depend on it.
+// BaseDigits is the number of decimal digits in one of PostgreSQL's base-10000 digits. Result
+// scales depend on it.
 const BaseDigits = 4
 
-// ErrOverflow is the error of a number beyond numeric's limits.
+// ErrOverflow returns the error for a number that exceeds the limits of numeric.
 func ErrOverflow() error {
 	return dberr.New(dberr.NumericValueOutOfRange, "value overflows numeric format")
 }
@@ -35,7 +37,7 @@ func Sign(n int64) int {
 	return 0
 }
 
-// Magnitude returns |n|, also of the least int64.
+// Magnitude returns |n|, which is correct even for math.MinInt64.
 func Magnitude(n int64) uint64 {
 	if n < 0 {
 		return -uint64(n)
@@ -85,7 +87,7 @@ func Digits(x *big.Int) int {
 	return n
 }
 
-// ErrDivisionByZero is the error of a divisor 0.
+// ErrDivisionByZero returns the error for division by zero.
 func ErrDivisionByZero() error { return dberr.New(dberr.DivisionByZero, "division by zero") }
 
 // Rescale returns n * 10^by if that fits.

@@ -45,7 +45,7 @@ func ExponentOf(b []byte) int {
 	return 0
 }
 
-// trimZeros drops the zeros that end the fraction of the number from at on.
+// trimZeros removes trailing fractional zeros from the number in dst[at:].
 func trimZeros(dst []byte, at int) []byte {
 	point := false
 	for _, c := range dst[at:] {
