@@ -1,5 +1,5 @@
-// Package jsonscan reads JSON text, and refuses in PostgreSQL's words what that refuses. It builds
-// nothing: a Sink does.
+// Package jsonscan parses JSON text. It rejects the same input as PostgreSQL, with the same error
+// messages. It builds nothing itself, but passes the parts of the document to a Sink.
 package jsonscan
 
 import (
@@ -29,13 +29,13 @@ const (
 	jsonColon
 )
 
-// jsonScanner reads JSON text token by token, always one ahead of the parser, as
-// PostgreSQL does: so errors come in its order, in its words.
+// jsonScanner tokenizes JSON text. Like PostgreSQL's scanner, it stays one token ahead of the
+// parser, so that both report the same error first.
 type jsonScanner struct {
 	s          string
 	start, pos int // the current token
 	tok        jsonToken
-	decode     bool   // strings are wanted, not only checked
+	decode     bool   // decode strings instead of only validating them
 	str        string // the current string, decoded
 	buf        []byte
 	depth      int
@@ -145,8 +145,8 @@ func (p *jsonScanner) scanNumber() error {
 	return nil
 }
 
-// scanString reads a string; the opening quote is behind. Without escapes the
-// result aliases the text.
+// scanString scans a string after its opening quote. If the string has no escapes, the result
+// aliases the input.
 func (p *jsonScanner) scanString() error {
 	i := p.start + 1
 	for i < len(p.s) && p.s[i] != '"' && p.s[i] != '\\' && p.s[i] >= 0x20 {
@@ -157,7 +157,7 @@ func (p *jsonScanner) scanString() error {
 		return nil
 	}
 	p.buf = append(p.buf[:0], p.s[p.start+1:i]...)
-	high := rune(0) // a high surrogate that waits for its other half
+	high := rune(0) // a high surrogate waiting for its low surrogate
 	for {
 		if i >= len(p.s) {
 			p.pos = i
@@ -250,7 +250,7 @@ func (p *jsonScanner) unicode(i int, high rune) (int, rune, error) {
 	return i, 0, nil
 }
 
-// text returns the current token as it stands.
+// text returns the source text of the current token.
 func (p *jsonScanner) text() string { return p.s[p.start:p.pos] }
 
 func errJSON(format string, args ...any) error {
@@ -260,7 +260,7 @@ func errJSON(format string, args ...any) error {
 
 func (p *jsonScanner) badToken() error { return errJSON(`Token "%s" is invalid.`, p.text()) }
 
-// unexpected reports the current token where something else should be.
+// unexpected returns the error for finding the current token instead of want.
 func (p *jsonScanner) unexpected(want string) error {
 	if p.tok == jsonEnd {
 		return errJSON("The input string ended unexpectedly.")
@@ -276,7 +276,7 @@ func (p *jsonScanner) expect(tok jsonToken, want string) error {
 	return p.next()
 }
 
-// Sink takes the parts of a document.
+// Sink receives the parts of a document.
 type Sink interface {
 	BeginObject()
 	BeginArray()
@@ -290,7 +290,7 @@ type Sink interface {
 	Err() error
 }
 
-// noSink only lets the text be checked.
+// noSink discards everything. It is used for validation.
 type noSink struct{}
 
 func (noSink) BeginObject()         {}
@@ -303,7 +303,7 @@ func (noSink) Str(string)           {}
 func (noSink) Numeral(string) error { return nil }
 func (noSink) Err() error           { return nil }
 
-// Check says what is wrong with s.
+// Check returns an error if s is not valid JSON.
 func Check(s string) error { return parseJSON(s, noSink{}, false) }
 
 // Scan hands the parts of s to sink.
@@ -417,7 +417,7 @@ func (p *jsonScanner) array(sink Sink) error {
 // MaxDepth bounds nesting, so that recursion over a document is bounded.
 const MaxDepth = 5000
 
-// ErrDepth is the error of nesting beyond MaxDepth.
+// ErrDepth returns the error for nesting deeper than MaxDepth.
 func ErrDepth() error {
 	return dberr.New(dberr.StatementTooComplex, "stack depth limit exceeded")
 }
