@@ -110,7 +110,7 @@ func jsonCase(c []string) (value.Value, error) {
 	return value.Value{}, fmt.Errorf("no operation %q", c[0])
 }
 
-// toJSONCase knows the values that the golden file names by their SQL.
+// toJSONCase converts a value that the golden file refers to by its SQL text.
 func toJSONCase(op, sql string) (string, error) {
 	parse := func(k value.Kind, s string) value.Value {
 		v, err := value.Parse(value.Of(k), s, nil)

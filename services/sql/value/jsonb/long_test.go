@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// This took minutes when every element was compared with every other.
+// This check would take minutes if it compared all pairs of elements.
 func TestLongDocumentsAreComparedAsSets(t *testing.T) {
 	const n = 1 << 18
 	flat, nested := longJSON(t, n, false), longJSON(t, n, true)
@@ -40,7 +40,8 @@ func longJSON(t *testing.T, n int64, nested bool) value.Node {
 	return value.JSONRoot(j)
 }
 
-// What no set can answer looks at every pair, but not beyond the end of its context.
+// A containment check that cannot use a set compares all pairs, but stops when its context is
+// canceled.
 func TestNestedArraysEndWithTheContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -1,5 +1,6 @@
-// Package jsonb searches documents and makes changed copies of them, as PostgreSQL's operators do.
-// Their form, value.Node, and what builds one are package value's.
+// Package jsonb implements PostgreSQL's operators for searching and modifying jsonb documents.
+// Modifications return a copy. Package value defines the representation (value.Node) and the
+// builder.
 package jsonb
 
 import (
@@ -56,8 +57,8 @@ func pathIndex(step string) (int, bool) {
 	return int(i), err == nil
 }
 
-// Contains is a @> b. At the root an array contains the scalars that it has. It
-// fails when ctx, which may be nil, has ended.
+// Contains implements a @> b. At the top level, an array also contains each of its scalar elements.
+// Contains fails if ctx, which may be nil, is canceled.
 func Contains(ctx context.Context, a, b value.Node) (bool, error) {
 	if !b.IsContainer() {
 		if a.Kind() == value.NodeArray {
@@ -79,8 +80,8 @@ func arrayHas(a, scalar value.Node) bool {
 	return false
 }
 
-// containment is one search for a value within another. Nested arrays of unequal
-// elements take a look at every pair, and that may be long: err ends it.
+// containment is the state of one containment check. Nested arrays may require comparing every pair
+// of elements, which can be slow, so the check stops and sets err if ctx is canceled.
 type containment struct {
 	ctx   context.Context
 	steps int
@@ -116,8 +117,8 @@ func (c *containment) contains(a, b value.Node) bool {
 	return a.Equal(b)
 }
 
-// containsAll looks for the elements of array b in array a. Of long arrays it knows
-// the elements that are equal, scalars or not, by a set.
+// containsAll reports whether array a contains every element of array b. For long arrays it uses a
+// set to find exactly equal elements quickly.
 func (c *containment) containsAll(a, b value.Node) bool {
 	var set value.KeySet
 	many := value.ManyPairs(a.Len(), b.Len())
@@ -265,7 +266,7 @@ func StripNulls(v value.Value) value.Value {
 	var b value.JSONBuilder
 	stripNulls(&b, value.JSONRoot(v))
 	out, err := b.Done()
-	if err != nil { // no larger and no deeper than v
+	if err != nil { // cannot happen: the result is no larger or deeper than v
 		return v
 	}
 	return out

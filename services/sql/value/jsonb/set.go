@@ -8,12 +8,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// What a change does at the end of its path.
+// jsonChange is the operation applied at the end of a path.
 type jsonChange uint8
 
 const (
-	jsonReplace      jsonChange = iota // an existing value only
-	jsonCreate                         // or add it
+	jsonReplace      jsonChange = iota // replace an existing value only
+	jsonCreate                         // replace or add the value
 	jsonInsertBefore                   // never replace
 	jsonInsertAfter
 	jsonDelete
@@ -170,12 +170,12 @@ func (e *pathEditor) array(n value.Node, level int) error {
 	return nil
 }
 
-// maxJSONGap is how many nulls an assignment puts before an element: a short
-// statement must not make a document of gigabytes.
+// maxJSONGap limits the number of nulls that an assignment inserts before an element, so that a
+// short statement cannot create a huge document.
 const maxJSONGap = 1 << 20
 
-// Assign is v[path...] = repl of an UPDATE: unlike Set it fills gaps with
-// nulls and makes the containers that are missing.
+// Assign implements v[path...] = repl in an UPDATE. Unlike Set, it fills gaps with nulls and
+// creates missing containers.
 func Assign(v value.Value, path []string, repl value.Value) (value.Value, error) {
 	e := pathEditor{path: path, repl: value.JSONRoot(repl)}
 	if err := e.assign(value.JSONRoot(v), 0); err != nil {
@@ -241,8 +241,9 @@ func (e *pathEditor) assign(n value.Node, level int) error {
 	return nil
 }
 
-// assignChild goes on in a member; one that is missing becomes an array for an
-// index, whose first element a negative one is, and an object for a key.
+// assignChild continues the assignment in a member. A missing member is created as an array if the
+// next step is an index, and as an object otherwise. A negative index into a new array means its
+// first element.
 func (e *pathEditor) assignChild(n value.Node, level int) error {
 	if n.Exists() || level == len(e.path) {
 		return e.assign(n, level)
