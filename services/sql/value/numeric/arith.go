@@ -1,5 +1,5 @@
-// Package numeric computes with values of type numeric, to the scales that PostgreSQL 15 chooses.
-// Their forms, their order and rounding to a typmod are package value's.
+// Package numeric implements arithmetic on the numeric type, with the result scales that PostgreSQL
+// 15 chooses. Package value defines the representation, the ordering and rounding to a typmod.
 package numeric
 
 import (
@@ -14,8 +14,8 @@ import (
 
 // Result scales follow PostgreSQL 15's numeric.c.
 const (
-	minSigDigits    = 16   // significant digits that a quotient has at least
-	maxDisplayScale = 1000 // of results whose scale is chosen, as in quotients
+	minSigDigits    = 16   // minimum significant digits of a quotient
+	maxDisplayScale = 1000 // maximum scale chosen for a result such as a quotient
 	maxResultScale  = 2000 // of exp and ln
 )
 
@@ -116,8 +116,8 @@ func roundBig(x *big.Int, from, to int) *big.Int {
 	return decimal.QuoRound(x, decimal.BigPow10(from-to))
 }
 
-// weightOf returns where v's first digit stands in base 10000, and that digit;
-// zeros for 0.
+// weightOf returns the position and the value of v's first base-10000 digit. Both are 0 if v is
+// zero.
 func weightOf(v value.Value) (weight, digit int) {
 	lead, exp := value.NumericLeadingDigits(v, decimal.BaseDigits)
 	if lead == 0 {
@@ -127,12 +127,12 @@ func weightOf(v value.Value) (weight, digit int) {
 	if exp%decimal.BaseDigits < 0 {
 		weight--
 	}
-	keep := exp - weight*decimal.BaseDigits + 1 // digits that make the first one
+	keep := exp - weight*decimal.BaseDigits + 1 // decimal digits in the first base-10000 digit
 	return weight, int(lead / decimal.Pow10s[decimal.BaseDigits-keep])
 }
 
-// divScale chooses a quotient's scale: at least 16 significant digits, and no
-// less than what either side shows.
+// divScale chooses the scale of a quotient. It gives at least 16 significant digits and is no less
+// than the scale of either operand.
 func divScale(a, b value.Value) int {
 	wa, da := weightOf(a)
 	wb, db := weightOf(b)
@@ -283,7 +283,7 @@ func Factorial(n int64) (value.Value, error) {
 	switch {
 	case n < 0:
 		return value.Value{}, dberr.New(dberr.NumericValueOutOfRange, "factorial of a negative number is undefined")
-	case n > 32177: // the first that does not fit
+	case n > 32177: // the largest n whose factorial fits
 		return value.Value{}, decimal.ErrOverflow()
 	}
 	return value.NumericFromBig(new(big.Int).MulRange(1, n), 0)

@@ -197,13 +197,13 @@ func powInfinite(base, exp value.Value) value.Value {
 	return value.NumericInf(1)
 }
 
-// isOdd tells of an integral v whether it is odd.
+// isOdd reports whether the integer v is odd.
 func isOdd(v value.Value) bool {
 	c := value.NumericCoefficient(value.NumericTrimScale(v))
 	return c.Bit(0) == 1
 }
 
-// powInteger multiplies by squares, keeping as many digits as the result needs.
+// powInteger exponentiates by squaring, keeping only as many digits as the result needs.
 func powInteger(base value.Value, n int64) (value.Value, error) {
 	weight := 0.0
 	zero := value.NumericSign(base) == 0
@@ -281,7 +281,7 @@ func powReal(base, exp value.Value) (value.Value, error) {
 	if err != nil {
 		return value.Value{}, err
 	}
-	// To as many digits as PostgreSQL looks at, since the scale hangs on it.
+	// Round to the same number of digits as PostgreSQL, because the result scale depends on it.
 	low := max(8-w, 0)
 	ln1, err := fromDecimal(rough, low)
 	if err != nil {
@@ -304,7 +304,7 @@ func powReal(base, exp value.Value) (value.Value, error) {
 	weight := f * 0.434294481903252 // PostgreSQL's log10(e)
 	scale := displayScale(minSigDigits-int(weight), value.NumericScale(base), value.NumericScale(exp))
 	prec := precisionFor(weight, scale)
-	// The logarithm needs as many digits more as the power has before its point.
+	// The logarithm needs extra precision for the digits before the exponent's decimal point.
 	inner := prec + 8 + uint32(max(w, -w))
 	ln, err := lnDecimal(base, inner)
 	if err != nil {

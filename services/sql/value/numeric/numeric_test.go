@@ -122,7 +122,7 @@ func BenchmarkNumeric(b *testing.B) {
 	}
 }
 
-// genFinite draws numbers of both forms.
+// genFinite generates numbers in both the small and the packed form.
 func genFinite(t *rapid.T) value.Value {
 	x := big.NewInt(rapid.OneOf(rapid.Int64Range(-200, 200), rapid.Int64()).Draw(t, "coefficient"))
 	if rapid.IntRange(0, 3).Draw(t, "form") == 0 {

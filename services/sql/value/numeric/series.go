@@ -8,13 +8,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// The series are summed in binary, over arguments that were made small. Those of apd take a
-// hundred times as long for a thousand digits, and nothing can cancel them.
+// These series are summed in binary floating point after argument reduction. The equivalents in apd
+// take a hundred times as long for a thousand digits, and cannot be canceled.
 
-// small is the power of two below which the argument of a series lies.
+// small is the binary exponent below which arguments are reduced before a series is summed.
 const small = -16
 
-// toBinary returns d with room for so many digits, and for those that making it small loses.
+// toBinary converts d to a big.Float with enough precision for digits decimal digits, plus those
+// lost in argument reduction.
 func toBinary(d *apd.Decimal, digits int) (*big.Float, error) {
 	f, _, err := big.ParseFloat(d.Text('e'), 10, uint(digits*10/3+128), big.ToNearestEven)
 	return f, err
@@ -30,7 +31,8 @@ func counts(term, sum *big.Float) bool {
 	return term.Sign() != 0 && sum.MantExp(nil)-term.MantExp(nil) <= int(sum.Prec())
 }
 
-// expDecimal returns so many digits of e^d, which is the square of e^(d/2).
+// expDecimal returns e^d to the given number of digits. It reduces the argument with e^d =
+// (e^(d/2))^2.
 func expDecimal(d *apd.Decimal, digits uint32) (*apd.Decimal, error) {
 	x, err := toBinary(d, int(digits))
 	if err != nil {
@@ -49,9 +51,10 @@ func expDecimal(d *apd.Decimal, digits uint32) (*apd.Decimal, error) {
 	return fromBinary(sum, digits)
 }
 
-// lnDecimal returns so many digits of ln v, which is twice that of its root, and 2 atanh((v-1)/(v+1)).
+// lnDecimal returns ln v to the given number of digits. It reduces the argument with ln v = 2 ln
+// sqrt(v), then sums the series for ln v = 2 atanh((v-1)/(v+1)).
 func lnDecimal(v value.Value, digits uint32) (*apd.Decimal, error) {
-	x, err := toBinary(toDecimal(v), int(digits)+max(-lnWeight(v), 0)) // which v-1 loses
+	x, err := toBinary(toDecimal(v), int(digits)+max(-lnWeight(v), 0)) // extra digits that v-1 cancels
 	if err != nil {
 		return nil, err
 	}
