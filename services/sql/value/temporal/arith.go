@@ -1,5 +1,6 @@
-// Package temporal computes with dates, times and intervals as PostgreSQL 15 does: sums,
-// differences, zones, fields. Their forms are package value's.
+// Package temporal implements PostgreSQL 15's arithmetic on dates, times and intervals: sums,
+// differences, time zone conversion and field extraction. Package value defines their
+// representations.
 package temporal
 
 import (
@@ -26,10 +27,10 @@ func AddDays(d value.Value, days int64) (value.Value, error) {
 	return value.NewInt(value.Date, n), nil
 }
 
-// AddInterval adds iv (sign 1) or subtracts it (sign -1). Months come first and
-// keep to the month's last day, then days, both on env's clock for a Timestamptz;
-// then microseconds. A Date yields a Timestamp; Time and TimeTZ go round the
-// clock.
+// AddInterval adds iv if sign is 1 and subtracts it if sign is -1. It applies the months first,
+// clamping to the last day of the month, then the days, then the microseconds. For a Timestamptz,
+// months and days are counted in env's time zone. A Date yields a Timestamp. Time and TimeTZ wrap
+// around at midnight.
 func AddInterval(v, iv value.Value, sign int, env *value.Env) (value.Value, error) {
 	kind, at := value.KindAndInt(&v)
 	months, days, usec := value.IntervalParts(iv)
@@ -95,8 +96,8 @@ func addToTimestamp(v value.Value, months, days int32, usec int64, zone *time.Lo
 	return value.NewInt(kind, ts), nil
 }
 
-// SubDatetime is a - b of one kind: of Dates the days as Int4, of others an
-// Interval of days and time.
+// SubDatetime returns a - b for two values of the same kind. For Dates the result is the number of
+// days as an Int4. Otherwise it is an Interval of days and time.
 func SubDatetime(a, b value.Value) (value.Value, error) {
 	switch a.Kind() {
 	case value.Date:
@@ -117,7 +118,7 @@ func SubDatetime(a, b value.Value) (value.Value, error) {
 	return value.NewInterval(0, int32(d/calendar.UsecPerDay), d%calendar.UsecPerDay), nil
 }
 
-// dateToTimestamp is the cast.
+// dateToTimestamp casts a Date to a Timestamp.
 func dateToTimestamp(v value.Value) (value.Value, error) {
 	switch v.Int() {
 	case value.DateInfinity:
@@ -217,7 +218,7 @@ func withZone(v value.Value, zone *time.Location) (value.Value, error) {
 	return value.NewInt(value.Timestamptz, ts), nil
 }
 
-// currentOffset returns a zone's seconds east now, as env knows it.
+// currentOffset returns a zone's offset, in seconds east of UTC, at env.Now.
 func currentOffset(zone *time.Location, env *value.Env) int {
 	now := time.Unix(calendar.UnixEpoch, 0)
 	if env != nil && !env.Now.IsZero() {
@@ -301,8 +302,8 @@ func atZone(v value.Value, zone *time.Location, env *value.Env) (value.Value, er
 	return value.Value{}, errNoDatetime(v.Kind())
 }
 
-// Age is age(a, b) of two Timestamps or two Timestamptz (on env's clock): the
-// difference in years, months, days and time.
+// Age implements age(a, b), the difference in years, months, days and time between two Timestamps,
+// or two Timestamptz values in env's time zone.
 func Age(a, b value.Value, env *value.Env) (value.Value, error) {
 	if !value.IsFinite(a) || !value.IsFinite(b) {
 		return value.Value{}, calendar.ErrTimestampRange()
@@ -327,7 +328,8 @@ func Age(a, b value.Value, env *value.Env) (value.Value, error) {
 	return value.NewInterval(int32(s)*int32(months), int32(s)*int32(days), s*usec), nil
 }
 
-// DateBin is date_bin(stride, v, origin): the begin of the stride that v is in.
+// DateBin implements date_bin(stride, v, origin), which returns the start of the bin that contains
+// v.
 func DateBin(stride, v, origin value.Value) (value.Value, error) {
 	months, days, usec := value.IntervalParts(stride)
 	switch {

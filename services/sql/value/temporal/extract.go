@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value/timetext"
 )
 
-// errField tells a field that does not apply from one that does not exist.
+// errField returns the error for a field that is unknown or does not apply to kind k.
 func errField(field string, k value.Kind) *dberr.Error {
 	field = strings.ToLower(field)
 	if timetext.UnitOf(field) == timetext.UnitNone {
@@ -20,7 +20,7 @@ func errField(field string, k value.Kind) *dberr.Error {
 	return dberr.New(dberr.FeatureNotSupported, "unit \"%s\" not supported for type %s", field, value.FormatType(value.Of(k)))
 }
 
-// errTruncField is errField for date_trunc, which knows the units of length only.
+// errTruncField is errField for date_trunc, which recognizes only units of duration.
 func errTruncField(field string, k value.Kind) *dberr.Error {
 	if timetext.IsUnit(field) {
 		return errField(field, k)
@@ -29,8 +29,8 @@ func errTruncField(field string, k value.Kind) *dberr.Error {
 		strings.ToLower(field), value.FormatType(value.Of(k)))
 }
 
-// DateTrunc is date_trunc(field, v) of a Timestamp, a Timestamptz (on env's
-// clock) or an Interval.
+// DateTrunc implements date_trunc(field, v) for a Timestamp, an Interval, or a Timestamptz in env's
+// time zone.
 func DateTrunc(field string, v value.Value, env *value.Env) (value.Value, error) {
 	unit := timetext.UnitOf(field)
 	if v.Kind() == value.Interval {
@@ -62,7 +62,7 @@ func DateTrunc(field string, v value.Value, env *value.Env) (value.Value, error)
 	return value.NewInt(v.Kind(), ts), nil
 }
 
-// truncCivil sets what is smaller than unit to its least.
+// truncCivil resets all fields smaller than unit. It returns false for an unsupported unit.
 func truncCivil(c *value.Civil, unit int) bool {
 	switch unit {
 	case timetext.UnitMicrosecond:
@@ -125,8 +125,8 @@ func truncInterval(field string, unit int, v value.Value) (value.Value, error) {
 	return value.Value{}, err
 }
 
-// Extract is extract(field from v) of Date, Time, TimeTZ, Timestamp, Timestamptz
-// (on env's clock) and Interval: a Numeric, or NULL for fields that an infinity
+// Extract implements extract(field from v) for Date, Time, TimeTZ, Timestamp, Interval, and
+// Timestamptz in env's time zone. It returns a Numeric, or NULL for a field that an infinite value
 // does not have.
 func Extract(field string, v value.Value, env *value.Env) (value.Value, error) {
 	unit := timetext.UnitOf(field)
@@ -237,8 +237,8 @@ func extractDay(unit int, days int64) (value.Value, bool) {
 	return value.Value{}, false
 }
 
-// eraOf counts spans of n years: the first begins in 1 AD, the one before it,
-// -1, ends in 1 BC.
+// eraOf numbers spans of n years, such as centuries. Span 1 begins in 1 AD, and span -1 ends in 1
+// BC.
 func eraOf(y, n int) int {
 	if y > 0 {
 		return (y + n - 1) / n

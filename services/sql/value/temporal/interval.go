@@ -42,8 +42,8 @@ func IntervalNeg(v value.Value) (value.Value, error) {
 	return IntervalSub(value.NewInterval(0, 0, 0), v)
 }
 
-// IntervalMul returns v * f. What is left of months goes into days of 1/30 month,
-// what is left of days into time, never upwards.
+// IntervalMul returns v * f. Fractional months cascade into days, at 30 days per month, and
+// fractional days cascade into time. Nothing cascades upward.
 func IntervalMul(v value.Value, f float64) (value.Value, error) {
 	return intervalScale(v, func(x float64) float64 { return x * f })
 }
