@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value/internal/ascii"
 )
 
-// decodeClock reads a time of day or a span; mmss takes two fields for minutes
-// and seconds.
+// decodeClock parses a time of day or a duration. If mmss is set, two fields mean minutes and
+// seconds.
 func decodeClock(s string, mmss bool) (hour int64, minute, sec, usec int, f dateFault) {
 	hs, rest, _ := strings.Cut(s, ":")
 	hour, err := strconv.ParseInt(hs, 10, 64)
@@ -30,7 +30,7 @@ func decodeClock(s string, mmss bool) (hour int64, minute, sec, usec int, f date
 		ss, frac = ss[:i], ss[i:]
 	}
 	if minute, err = strconv.Atoi(ms); err != nil {
-		if ms == "" { // C reads no digits as zero
+		if ms == "" { // C parses an empty string as zero
 			minute = 0
 		} else {
 			return 0, 0, 0, 0, rangeOrFormat(err)
@@ -126,7 +126,7 @@ func decodeOffset(s string) (west int, f dateFault) {
 	return west, dateOK
 }
 
-// ParseOffset reads a zone that is written as ISO 8601 has it: +02, -03:30.
+// ParseOffset parses an ISO 8601 zone offset such as +02 or -03:30.
 func ParseOffset(zone string) (*time.Location, error) {
 	west, fault := decodeOffset(zone)
 	switch fault {

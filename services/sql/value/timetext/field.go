@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/value/internal/ascii"
 )
 
-// dateField reads a field with separators: a date, or when there is one already a
-// zone name with separators or a time run together with its zone.
+// dateField parses a field that contains separators. It is a date or, if a date was already seen,
+// either a zone name or a time concatenated with its offset.
 func (p *dateParser) dateField(i int, s string, timeOnly bool) (int, dateFault) {
 	switch {
 	case timeOnly && i == 0 && p.dateComesFirst():
@@ -51,7 +51,7 @@ func (p *dateParser) dateField(i int, s string, timeOnly bool) (int, dateFault) 
 	return got | hasZone, f
 }
 
-// dateComesFirst tells of the first field of a time whether it may be a date.
+// dateComesFirst reports whether the first field of a time value may be a date.
 func (p *dateParser) dateComesFirst() bool {
 	n := len(p.tokens)
 	return n >= 2 && (p.tokens[n-1].kind == fieldDate || p.tokens[1].kind == fieldTime)
@@ -127,7 +127,7 @@ func (p *dateParser) date(s string) (int, dateFault) {
 	return all, dateOK
 }
 
-// setJulian takes the date of a Julian day number.
+// setJulian sets the date from a Julian day number.
 func (p *dateParser) setJulian(s string) bool {
 	n, err := strconv.ParseInt(s, 10, 32)
 	if err != nil || n < 0 {
@@ -164,7 +164,7 @@ func (p *dateParser) number(i int, s string, timeOnly bool) (int, dateFault) {
 	return p.dateNumber(s, p.has)
 }
 
-// labelled reads the number that a unit word or a T announced.
+// labelled parses a number that follows a unit word or a T.
 func (p *dateParser) labelled(s string) (int, dateFault) {
 	unit := p.pending
 	p.pending = 0
@@ -263,8 +263,7 @@ func (p *dateParser) runTogether(s string, has int) (int, dateFault) {
 	return 0, dateBadFormat
 }
 
-// dateNumber decides by what is there already whether a number is year, month or
-// day.
+// dateNumber parses a number as the year, month or day, depending on the fields seen so far.
 func (p *dateParser) dateNumber(s string, has int) (int, dateFault) {
 	whole, frac, dotted := strings.Cut(s, ".")
 	n, err := strconv.ParseInt(whole, 10, 32)
@@ -359,7 +358,7 @@ func (p *dateParser) word(i int, s string, timeOnly bool) (int, dateFault) {
 		return got, f
 	case wordMonth:
 		if p.has&hasMonth != 0 && !p.textMonth && p.has&hasDay == 0 && p.c.Month >= 1 && p.c.Month <= 31 {
-			// What was taken for the month is the day.
+			// The number that was parsed as the month is actually the day.
 			p.c.Day, p.c.Month, p.textMonth = p.c.Month, w.val, true
 			return hasDay, dateOK
 		}
@@ -409,7 +408,7 @@ func (p *dateParser) reserved(word int) (int, dateFault) {
 	shift := map[int]int{resTomorrow: 1, resYesterday: -1}[word]
 	y, m, d := now.AddDate(0, 0, shift).Date()
 	p.c.Year, p.c.Month, p.c.Day = y, int(m), d
-	p.julian = true // the year is what it is
+	p.julian = true // prevents era and two-digit year adjustments
 	if word != resNow {
 		return hasDate, dateOK
 	}

@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/services/sql/value/calendar"
 )
 
-// Span is an interval in the units that are shown; all have the sign of what
-// they come from.
+// Span is an interval broken down into display units. Each field has the sign of the part (months,
+// days or microseconds) that it comes from.
 type Span struct {
 	Year, Month, Day, Hour, Minute, Second, Usec int64
 }
@@ -43,7 +43,7 @@ func (p *Span) hasTime() bool {
 	return p.Hour != 0 || p.Minute != 0 || p.Second != 0 || p.Usec != 0
 }
 
-// negativeTime reports a time below zero; its parts have one sign.
+// negativeTime reports whether the time part is negative. All its fields have the same sign.
 func (p *Span) negativeTime() bool {
 	return p.Hour < 0 || p.Minute < 0 || p.Second < 0 || p.Usec < 0
 }
@@ -59,7 +59,7 @@ func AppendInterval(dst []byte, p Span, style IntervalStyle) []byte {
 		return p.appendISO(dst)
 	}
 	at := len(dst)
-	before := false // the part before was negative: a positive one shows its sign
+	before := false // after a negative part, a positive one shows its sign
 	for _, u := range []struct {
 		n    int64
 		name string
@@ -115,7 +115,7 @@ func (p *Span) appendVerbose(dst []byte) []byte {
 		if n == 0 {
 			continue
 		}
-		// The first part decides on "ago".
+		// The sign of the first part determines whether "ago" is printed.
 		if zero {
 			before = n < 0
 			n = abs64(n)
@@ -177,7 +177,7 @@ func (p *Span) appendStandard(dst []byte) []byte {
 	case !negative && !positive:
 		return append(dst, '0')
 	case negative && positive || yearMonth && dayTime:
-		// Not of the standard: every part shows its sign.
+		// The SQL standard cannot express this interval, so every part is printed with its sign.
 		dst = months(append(dst, sign(p.Year < 0 || p.Month < 0)))
 		dst = append(dst, ' ', sign(p.Day < 0))
 		dst = strconv.AppendInt(dst, abs64(p.Day), 10)

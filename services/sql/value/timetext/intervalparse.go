@@ -61,7 +61,7 @@ func (p *intervalParser) fractDays(frac float64, unit int64) {
 	p.fractUsec(frac-float64(n), calendar.UsecPerDay)
 }
 
-// unit adds a number of units; it returns false for what is no unit of length.
+// unit adds a quantity in unit u. It returns false if u is not a unit of duration.
 func (p *intervalParser) unit(u int, n int64, frac float64) bool {
 	switch u {
 	case UnitMicrosecond:
@@ -98,7 +98,7 @@ func (p *intervalParser) unit(u int, n int64, frac float64) bool {
 	return true
 }
 
-// rightmost returns the unit of a last number that has none.
+// rightmost returns the unit implied for a final number without a unit.
 func rightmost(fields int) int {
 	for _, u := range []struct{ bit, unit int }{
 		{IntervalSecond, UnitSecond}, {IntervalMinute, UnitMinute}, {IntervalHour, UnitHour},
@@ -116,7 +116,7 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 	negative := standard && tokens[0].s[0] == '-'
 	for _, t := range tokens[1:] {
 		if t.s[0] == '-' || t.s[0] == '+' {
-			negative = false // explicit signs: the first is not for all
+			negative = false // with explicit signs, the first applies only to its own field
 		}
 	}
 	unit, ago := UnitNone, false
@@ -139,7 +139,7 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 				continue
 			}
 			if t.s == "ago" {
-				ago, unit = true, UnitEpoch // no length: a number before it needs a unit
+				ago, unit = true, UnitEpoch // not a duration unit, so a preceding number needs its own
 				continue
 			}
 			u, ok := unitWords[cutToken(t.s)]
@@ -256,7 +256,7 @@ func (p *intervalParser) quantity(s string, unit, fields int, negative bool) (ma
 	return mask, next, dateOK
 }
 
-// clockSpan reads hh:mm[:ss] as a span; hours may be many.
+// clockSpan parses hh:mm[:ss] as a duration. The hours may exceed 24.
 func clockSpan(s string, fields int) (int64, dateFault) {
 	h, m, sec, usec, f := decodeClock(s, fields == IntervalMinute|IntervalSecond)
 	if f != dateOK {

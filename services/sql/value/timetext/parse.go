@@ -10,20 +10,20 @@ import (
 // The input of dates and times follows PostgreSQL's rules field by field
 // (datetime.c), so that the same texts are understood and refused.
 
-// dateFault is why a text was refused.
+// dateFault is the reason why input was rejected.
 type dateFault uint8
 
 const (
 	dateOK dateFault = iota
 	dateBadFormat
 	dateOverflow
-	dateMonthDay // out of range, but perhaps only in another order
+	dateMonthDay // out of range, but maybe valid in another date order
 	dateZoneRange
 	dateIntervalRange
 	dateBadZone
 )
 
-// The parts that a text has given, as a mask.
+// These bits record which fields the input has supplied.
 const (
 	hasYear = 1 << iota
 	hasMonth
@@ -64,13 +64,14 @@ type dateParser struct {
 	abbreviation calendar.ChangingAbbreviation
 }
 
-// Moment is what a text says.
+// Moment is a parsed date, time or timestamp.
 type Moment struct {
 	calendar.Civil
 	Infinite int // -1 or 1 for the infinities
 }
 
-// ParseMoment reads a date with or without a time, or with timeOnly a time. Errors call its type name.
+// ParseMoment parses a date with an optional time or, if timeOnly is set, a time. name is the type
+// name to use in errors.
 func ParseMoment(s, name string, timeOnly bool, env Reading) (Moment, error) {
 	p := dateParser{env: env}
 	var ok bool
@@ -211,7 +212,7 @@ func (p *dateParser) validate() dateFault {
 	return dateOK
 }
 
-// late tells that the time of day is beyond its end.
+// late reports whether the time of day is out of range.
 func (p *dateParser) late() bool {
 	c := &p.c
 	return c.Hour > 24 || c.Minute > 59 || c.Second > 60 || c.UsecOfDay() > calendar.UsecPerDay
@@ -274,7 +275,7 @@ func (p *dateParser) finishTime() dateFault {
 	full := p.has&hasDate == hasDate
 	if p.zone != nil {
 		if !full {
-			// A zone's offset depends on the date, unless it has but one.
+			// Without a date, a zone is accepted only if its offset is constant.
 			a, _ := calendar.OffsetAt(0, p.zone)
 			b, _ := calendar.OffsetAt(182*calendar.UsecPerDay, p.zone)
 			if a != b {

@@ -4,11 +4,11 @@ package timetext
 
 import "time"
 
-// Reading is what the meaning of a text depends on.
+// Reading holds the session settings that affect parsing.
 type Reading struct {
 	Order DateOrder
-	Zone  *time.Location // of texts that name none
-	Now   time.Time      // zero: 'now', 'today' and their kin are refused
+	Zone  *time.Location // used if the input names no zone
+	Now   time.Time      // if zero, 'now', 'today' and similar words are rejected
 }
 
 // DateStyle is the output format of dates.
@@ -22,7 +22,7 @@ const (
 	DateGerman
 )
 
-// DateOrder says which of 1/2/2003 is the month.
+// DateOrder is the order of day, month and year in an ambiguous date such as 1/2/2003.
 type DateOrder uint8
 
 // The date orders.
@@ -43,10 +43,10 @@ const (
 	IntervalISO8601
 )
 
-// String returns the setting's value, with the order.
+// String returns the style as it appears in the DateStyle setting.
 func (s DateStyle) String() string { return [...]string{"ISO", "SQL", "Postgres", "German"}[s] }
 
-// String returns the word of the setting DateStyle.
+// String returns the order as it appears in the DateStyle setting.
 func (o DateOrder) String() string { return [...]string{"MDY", "DMY", "YMD"}[o] }
 
 // String returns the value of the setting IntervalStyle.

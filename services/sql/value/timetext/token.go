@@ -2,7 +2,7 @@ package timetext
 
 import "nodedb.internal/services/sql/value/internal/ascii"
 
-// What a field of a date, time or interval text is.
+// dateField is the kind of a field in date, time or interval input.
 type dateField uint8
 
 const (
@@ -24,8 +24,8 @@ type dateToken struct {
 
 func isPunct(c byte) bool { return c > ' ' && c < 0x7f && !ascii.IsDigit(c) && !ascii.IsAlpha(c) }
 
-// splitDate cuts a text into fields as PostgreSQL does, so that the same mixtures
-// are understood. ok is false for what cannot be a date, time or interval.
+// splitDate splits input into fields as PostgreSQL does, so that the same mixed formats are
+// accepted. ok is false if the input cannot be a date, time or interval.
 func splitDate(s string) (tokens []dateToken, ok bool) {
 	i := 0
 	at := func() byte {
@@ -127,7 +127,7 @@ func splitDate(s string) (tokens []dateToken, ok bool) {
 	return tokens, true
 }
 
-// maxTokenLen is how much of a word counts.
+// maxTokenLen is the number of significant characters in a word.
 const maxTokenLen = 10
 
 func cutToken(s string) string { return s[:min(len(s), maxTokenLen)] }
@@ -255,7 +255,8 @@ func UnitOf(field string) int {
 	return UnitNone
 }
 
-// IsUnit reports the name of a unit, where UnitOf also knows fields such as dow and epoch.
+// IsUnit reports whether field names a unit. Unlike UnitOf, it rejects fields such as dow and
+// epoch.
 func IsUnit(field string) bool {
 	_, ok := unitWords[cutToken(ascii.Lower(field))]
 	return ok
