@@ -408,7 +408,7 @@ func TestShortMemoryIsATrouble(t *testing.T) {
 		t.Fatal("a query may keep 3 MB of 1")
 	}
 	all := p.describeTroubles()
-	if len(all) != 1 || !strings.Contains(all[0], "keep 1 MB\n") || !strings.Contains(all[0], "--query-memory") {
+	if len(all) != 1 || !strings.Contains(all[0], "together is 1 MB\n") || !strings.Contains(all[0], "--query-memory") {
 		t.Errorf("got %q", all)
 	}
 }

@@ -31,12 +31,12 @@ func (p *Pool) Short() error {
 	if at == nil || time.Since(*at) > time.Minute {
 		return nil
 	}
-	return dberr.New(dberr.OutOfMemory, "queries were refused within the last minute: all together may keep %d MB", p.limit>>20).
+	return dberr.New(dberr.OutOfMemory, "queries ran out of memory within the last minute: the limit for all queries together is %d MB", p.limit>>20).
 		WithHint(moreMemory)
 }
 
 // moreMemory is the hint for errors about an exhausted pool.
-const moreMemory = "Try again when fewer large queries run, or give the process more with --query-memory."
+const moreMemory = "Retry when fewer large queries are running, or raise --query-memory."
 
 // Budget returns a budget of at most limit bytes for one execution. The caller must close it.
 func (p *Pool) Budget(limit int64) *Budget { return &Budget{Limit: limit, pool: p} }
@@ -65,8 +65,8 @@ func (m *Budget) Use(n int, operator string) error {
 	}
 	if m.used > m.Limit {
 		return dberr.New(dberr.OutOfMemory, "out of memory").
-			WithDetail("The query's %s needs more than the %d MB that a query may keep.", operator, m.Limit>>20).
-			WithHint("Read fewer rows, add an index that yields the wanted order, or raise \"work_mem\".")
+			WithDetail("The query's %s needs more than the per-query memory limit of %d MB.", operator, m.Limit>>20).
+			WithHint("Read fewer rows, add an index that provides the required order, or raise \"work_mem\".")
 	}
 	// The first portion is free: most executions never keep that much.
 	for m.pool != nil && m.used > m.taken+portion {
@@ -76,7 +76,7 @@ func (m *Budget) Use(n int, operator string) error {
 			now := time.Now()
 			m.pool.refused.Store(&now)
 			return dberr.New(dberr.OutOfMemory, "out of memory").
-				WithDetail("The query's %s needs more than is left of the %d MB that all queries of a process may keep.", operator, m.pool.limit>>20).
+				WithDetail("The query's %s needs more than remains of the %d MB shared by all queries in this process.", operator, m.pool.limit>>20).
 				WithHint(moreMemory)
 		}
 		m.taken += portion

@@ -129,17 +129,17 @@ func TestCatalogue(t *testing.T) {
 	}
 	for _, f := range Functions() {
 		if f.impl == nil && f.Kind != KindWindow {
-			t.Errorf("%s (%d) does nothing", f.Name, f.ID)
+			t.Errorf("%s (%d) has no implementation", f.Name, f.ID)
 		}
 		impl := f.impl
 		if typed, ok := impl.(fn.Typed); ok {
 			impl = typed(f.Args, f.Ret)
 		}
 		if _, isSet := impl.(fn.Set); isSet != (f.RetSet || f.AnyRecord()) {
-			t.Errorf("%s (%d): a set or not", f.Name, f.ID)
+			t.Errorf("%s (%d): implementation and signature disagree on whether it returns a set", f.Name, f.ID)
 		}
 		if len(f.Defaults) > len(f.Args) || f.ArgNames != nil && len(f.ArgNames) != len(f.Args) {
-			t.Errorf("%s (%d): names or defaults", f.Name, f.ID)
+			t.Errorf("%s (%d): wrong number of argument names or defaults", f.Name, f.ID)
 		}
 		if op := Comparison(f.ID); op != NoCompare && value.Orderable(f.Args[0]) {
 			if id, ok := Commute(f.ID); !ok || Comparison(id) != op.Swapped() {
@@ -350,7 +350,7 @@ func TestUnoffered(t *testing.T) {
 	}
 	for _, n := range names {
 		if Known(n) {
-			t.Errorf("%s is here", n)
+			t.Errorf("%s is implemented but listed as unsupported", n)
 		}
 	}
 }

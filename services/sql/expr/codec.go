@@ -217,7 +217,7 @@ func Decode(b []byte) (Expr, []byte, error) {
 		return nil, nil, errEncoded("empty")
 	}
 	if b[0] != codecVersion {
-		return nil, nil, dberr.New(dberr.DataCorrupted, "expression has format %d, this version reads %d", b[0], codecVersion)
+		return nil, nil, dberr.New(dberr.DataCorrupted, "encoded expression has format %d, but this version supports only format %d", b[0], codecVersion)
 	}
 	var r reader
 	r.Reader, r.nodes = bytereader.New(b[1:]), maxNodes
@@ -235,7 +235,7 @@ func Decode(b []byte) (Expr, []byte, error) {
 }
 
 func errEncoded(what string) error {
-	return dberr.New(dberr.DataCorrupted, "encoded expression is damaged: %s", what)
+	return dberr.New(dberr.DataCorrupted, "encoded expression is corrupt: %s", what)
 }
 
 // reader decodes an expression.
@@ -261,7 +261,7 @@ func (r *reader) fn() FuncID {
 func (r *reader) typ() value.Type {
 	t, rest, err := value.DecodeType(r.Rest())
 	if err != nil {
-		r.fail("type")
+		r.fail("invalid type")
 		return value.Type{}
 	}
 	r.Resume(rest)
@@ -289,7 +289,7 @@ func (r *reader) list() []Expr {
 func (r *reader) must() Expr {
 	e := r.expr()
 	if e == nil && r.Err() == nil {
-		r.fail("part missing")
+		r.fail("missing operand")
 	}
 	return e
 }
@@ -357,12 +357,12 @@ func (r *reader) constant() Expr {
 	c := &Const{Typ: r.typ()}
 	v, rest, err := value.DecodeValue(r.Rest())
 	if err != nil {
-		r.fail("constant")
+		r.fail("invalid constant")
 		return nil
 	}
 	r.Resume(rest)
 	if !v.IsNull() && (v.Kind() != c.Typ.Kind || v.Elem() != c.Typ.Elem && v.Kind() == value.Array) {
-		r.fail("constant of another type")
+		r.fail("constant does not match its type")
 		return nil
 	}
 	c.Value = v
@@ -400,7 +400,7 @@ func (r *reader) row() Expr {
 	x := &RowCtor{Fields: r.list()}
 	n := r.Count(1)
 	if n != 0 && n != len(x.Fields) {
-		r.fail("names of a row")
+		r.fail("wrong number of field names in a row")
 		return nil
 	}
 	for range n {

@@ -295,7 +295,7 @@ func typed(what string, parts []Expr, t value.Type) error {
 			continue
 		}
 		if !represents(p.Type(), t) {
-			return dberr.New(dberr.Internal, "%s of %s has a part of %s", what, value.FormatType(t), value.FormatType(p.Type()))
+			return dberr.New(dberr.Internal, "%s of type %s has an operand of type %s", what, value.FormatType(t), value.FormatType(p.Type()))
 		}
 	}
 	return nil

@@ -96,7 +96,7 @@ func TestCompileOverRows(t *testing.T) {
 		{"IN over columns", &In{X: n, List: []Expr{n, intConst(9)}, Eq: int4eq}, [4]string{"t", "t", "NULL", "t"}},
 		{"CASE", &Case{Whens: []When{{eq(n, intConst(1)), textConst("a")}, {flag, textConst("b")}}, Typ: value.Of(value.Text)}, [4]string{"a", "NULL", "NULL", "b"}},
 		{"COALESCE", &Coalesce{Args: []Expr{s, textConst("-")}, Typ: value.Of(value.Text)}, [4]string{"one", "two", "-", ""}},
-		{"GREATEST overlooks NULL", &MinMax{Greatest: true, Args: []Expr{n, intConst(0)}, Typ: value.Of(value.Int4)}, [4]string{"1", "2", "0", "0"}},
+		{"GREATEST ignores NULL", &MinMax{Greatest: true, Args: []Expr{n, intConst(0)}, Typ: value.Of(value.Int4)}, [4]string{"1", "2", "0", "0"}},
 		{"LEAST", &MinMax{Args: []Expr{n, intConst(0)}, Typ: value.Of(value.Int4)}, [4]string{"0", "0", "0", "-7"}},
 		{"LIKE", operator(t, "~~", s, textConst("%o%")), [4]string{"t", "t", "NULL", "f"}},
 		{"NOT LIKE", operator(t, "!~~", s, textConst("_ne")), [4]string{"f", "t", "NULL", "t"}},
@@ -211,11 +211,11 @@ func TestFold(t *testing.T) {
 		{"a constant call", one, "3"},
 		{"under a column", operator(t, "=", col, one), "(#0 = 3)"},
 		{"an error stays", bad, "(1 / 0)"},
-		{"what is not reached goes", &Case{Whens: []When{{&Const{Value: falseVal, Typ: value.Of(value.Bool)}, bad}}, Else: col, Typ: col.Typ}, "#0"},
+		{"unreachable branches are dropped", &Case{Whens: []When{{&Const{Value: falseVal, Typ: value.Of(value.Bool)}, bad}}, Else: col, Typ: col.Typ}, "#0"},
 		{"true drops out of AND", &And{Args: []Expr{&Const{Value: trueVal, Typ: value.Of(value.Bool)}, &IsNull{X: col}}}, "(#0 IS NULL)"},
 		{"false decides AND", &And{Args: []Expr{&IsNull{X: col}, &Const{Value: falseVal, Typ: value.Of(value.Bool)}}}, "false"},
-		{"stable functions wait", now, "now()"},
-		{"parameters wait", operator(t, "+", &Param{Index: 0, Typ: value.Of(value.Int4)}, one), "($1 + 3)"},
+		{"stable functions are not folded", now, "now()"},
+		{"parameters are not folded", operator(t, "+", &Param{Index: 0, Typ: value.Of(value.Int4)}, one), "($1 + 3)"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -85,7 +85,7 @@ type planning struct{}
 
 func (planning) Use(n int, what string) error {
 	if n > 1<<20 {
-		return dberr.New(dberr.OutOfMemory, "%s is too large to be made while planning", what)
+		return dberr.New(dberr.OutOfMemory, "%s is too large to compute during planning", what)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ func privileges(c *Ctx) (fn.Privileges, error) {
 	if p, ok := c.Catalog.(fn.Privileges); ok {
 		return p, nil
 	}
-	return nil, fn.ErrNoSession("a question about privileges")
+	return nil, fn.ErrNoSession("a privilege check")
 }
 
 // aboutPrivileges wraps a function that needs the catalog's privilege interface.

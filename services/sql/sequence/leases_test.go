@@ -23,6 +23,6 @@ func TestLeases(t *testing.T) {
 		t.Errorf("two gateways wait %v and %v for each other", a, b)
 	}
 	if got := l.Left("c", after(3050)); got != 0 {
-		t.Errorf("a lease that is over holds up for %v", got)
+		t.Errorf("an expired lease causes a wait of %v", got)
 	}
 }

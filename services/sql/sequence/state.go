@@ -111,7 +111,7 @@ func (s State) Append(dst []byte) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, s.Epoch), s.Stamp)
 }
 
-var errState = errors.New("state of a sequence is damaged, or of a later version")
+var errState = errors.New("stored sequence state is corrupt or was written by a newer version")
 
 // Decode decodes a State written by Append. It rejects trailing bytes.
 func Decode(b []byte) (s State, err error) {

@@ -29,16 +29,16 @@ func TestDraw(t *testing.T) {
 		draws []int64
 		want  [][]int64
 	}{
-		{"one behind the other", Options{Start: 1, Increment: 1, Min: 1, Max: 100}, []int64{2, 1, 3}, [][]int64{{1, 2}, {3}, {4, 5, 6}}},
-		{"fewer where it ends", Options{Start: 8, Increment: 5, Min: 1, Max: 20}, []int64{9, 9}, [][]int64{{8, 13, 18}, nil}},
+		{"consecutive ranges", Options{Start: 1, Increment: 1, Min: 1, Max: 100}, []int64{2, 1, 3}, [][]int64{{1, 2}, {3}, {4, 5, 6}}},
+		{"short range at the end", Options{Start: 8, Increment: 5, Min: 1, Max: 20}, []int64{9, 9}, [][]int64{{8, 13, 18}, nil}},
 		{"a cycle begins at the bound", Options{Start: 8, Increment: 5, Min: 2, Max: 20, Cycle: true}, []int64{9, 2, 9}, [][]int64{{8, 13, 18}, {2, 7}, {12, 17}}},
 		{"descending", Options{Start: -1, Increment: -2, Min: -6, Max: -1}, []int64{2, 9, 1}, [][]int64{{-1, -3}, {-5}, nil}},
 		{"descending cycle", Options{Start: -4, Increment: -2, Min: -6, Max: -1, Cycle: true}, []int64{9, 9}, [][]int64{{-4, -6}, {-1, -3, -5}}},
 		{"to the last int64", Options{Start: math.MaxInt64 - 1, Increment: 1, Min: 1, Max: math.MaxInt64}, []int64{9, 1}, [][]int64{{math.MaxInt64 - 1, math.MaxInt64}, nil}},
-		{"to the least int64", Options{Start: math.MinInt64 + 3, Increment: -2, Min: math.MinInt64, Max: 0}, []int64{9, 1}, [][]int64{{math.MinInt64 + 3, math.MinInt64 + 1}, nil}},
+		{"to the minimum int64", Options{Start: math.MinInt64 + 3, Increment: -2, Min: math.MinInt64, Max: 0}, []int64{9, 1}, [][]int64{{math.MinInt64 + 3, math.MinInt64 + 1}, nil}},
 		{"the widest steps", Options{Start: math.MinInt64, Increment: math.MaxInt64, Min: math.MinInt64, Max: math.MaxInt64}, []int64{9}, [][]int64{{math.MinInt64, -1, math.MaxInt64 - 1}}},
 		{"the widest steps down", Options{Start: math.MaxInt64, Increment: math.MinInt64, Min: math.MinInt64, Max: math.MaxInt64}, []int64{9}, [][]int64{{math.MaxInt64, -1}}},
-		{"none asked for", Options{Start: 1, Increment: 1, Min: 1, Max: 100}, []int64{0, -1, 1}, [][]int64{nil, nil, {1}}},
+		{"no values requested", Options{Start: 1, Increment: 1, Min: 1, Max: 100}, []int64{0, -1, 1}, [][]int64{nil, nil, {1}}},
 	} {
 		var s State
 		for i, n := range c.draws {
@@ -62,7 +62,7 @@ func TestGiveBack(t *testing.T) {
 	s, a := State{}.Draw(&o, 10)
 	s, b := s.Draw(&o, 10)
 	if got := s.GiveBack(Rest{Stamp: a.Stamp, Last: 3, Called: true}); got != s {
-		t.Errorf("a range that is not the newest came back: %+v", got)
+		t.Errorf("an older range was returned to the sequence: %+v", got)
 	}
 	rest := Rest{Stamp: b.Stamp, Last: 13, Called: true}
 	s = s.GiveBack(rest)
@@ -71,7 +71,7 @@ func TestGiveBack(t *testing.T) {
 		t.Errorf("after 13 came %d", got)
 	}
 	if got := s.GiveBack(rest); got != s {
-		t.Errorf("a range came back twice: %+v", got)
+		t.Errorf("a range was returned twice: %+v", got)
 	}
 }
 

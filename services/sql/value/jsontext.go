@@ -135,7 +135,7 @@ func (b jsonReader) Numeral(text string) error {
 		}
 	}
 	if b.zeros > maxZeros {
-		return dberr.New(dberr.ProgramLimitExceeded, "the exponents of a jsonb value stand for more than %d digits", maxZeros)
+		return dberr.New(dberr.ProgramLimitExceeded, "the exponents in a jsonb value expand to more than %d digits", maxZeros)
 	}
 	b.Number(v)
 	return b.err

@@ -276,7 +276,7 @@ func (t *topK) Add(_ *fn.Ctx, args []value.Value) error {
 	if t.k == 0 {
 		k := args[1].Int()
 		if args[1].IsNull() || k < 1 || k > topMost {
-			return dberr.New(dberr.InvalidParameterValue, "approx_topk takes a number of values from 1 to %d", topMost)
+			return dberr.New(dberr.InvalidParameterValue, "the second argument of approx_topk must be between 1 and %d", topMost)
 		}
 		t.k = int(k)
 	}

@@ -69,7 +69,7 @@ func now(t time.Time) (value.Value, error) { return value.FromTime(value.Timesta
 
 func txnTime(c *fn.Ctx) (value.Value, error) {
 	if c.TxnTime.IsZero() {
-		return null, dberr.New(dberr.Internal, "the transaction's time is not known here")
+		return null, dberr.New(dberr.Internal, "the transaction timestamp is not available in this context")
 	}
 	return now(c.TxnTime)
 }

@@ -35,7 +35,7 @@ func populateRecordset(_ []value.Type, to value.Type) any {
 			return nil, err
 		}
 		if d.kind() != value.NodeArray {
-			return nil, dberr.New(dberr.InvalidParameterValue, "cannot make rows of a JSON %s", d.typeName())
+			return nil, dberr.New(dberr.InvalidParameterValue, "cannot convert a JSON %s to rows", d.typeName())
 		}
 		size := 0
 		d.each(func(_ string, x jsonDoc) bool {

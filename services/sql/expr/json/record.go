@@ -47,7 +47,7 @@ func jsonToRecord(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 }
 
 func errNoObject(d jsonDoc) error {
-	return dberr.New(dberr.InvalidParameterValue, "cannot make a row of a JSON %s", d.typeName())
+	return dberr.New(dberr.InvalidParameterValue, "cannot convert a JSON %s to a row", d.typeName())
 }
 
 func jsonToRecordset(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
@@ -60,7 +60,7 @@ func jsonToRecordset(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 		return nil, err
 	}
 	if d.kind() != value.NodeArray {
-		return nil, dberr.New(dberr.InvalidParameterValue, "cannot make rows of a JSON %s", d.typeName())
+		return nil, dberr.New(dberr.InvalidParameterValue, "cannot convert a JSON %s to rows", d.typeName())
 	}
 	d.each(func(_ string, x jsonDoc) bool {
 		if x.kind() != value.NodeObject {

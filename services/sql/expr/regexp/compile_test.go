@@ -20,7 +20,7 @@ func TestStepsSeeTheirContext(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !p.contextual {
-				t.Errorf("%s looks at no context", src)
+				t.Errorf("%s was not recognized as contextual", src)
 			}
 			all, err := p.all(&fn.Ctx{}, text, 0, -1)
 			if err != nil {
@@ -56,7 +56,7 @@ func TestSearchesEndWithTheExecution(t *testing.T) {
 	cancel()
 	start = time.Now()
 	if _, err := p.all(&fn.Ctx{Context: ctx}, text, 0, -1); err == nil {
-		t.Error("a canceled search has an answer")
+		t.Error("a canceled search returned no error")
 	}
 	if took := time.Since(start); took > whole/4 {
 		t.Errorf("canceled after %v of %v", took, whole)

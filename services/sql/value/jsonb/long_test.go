@@ -59,6 +59,6 @@ func TestNestedArraysEndWithTheContext(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Contains(ctx, value.JSONRoot(pairs), longJSON(t, 1<<16, true)); err == nil {
-		t.Error("a search went on without its context")
+		t.Error("the search ignored its canceled context")
 	}
 }

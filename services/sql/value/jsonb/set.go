@@ -220,7 +220,7 @@ func (e *pathEditor) assign(n value.Node, level int) error {
 			at += size
 		}
 		if at-size > maxJSONGap {
-			return dberr.New(dberr.ProgramLimitExceeded, "path element at position %d is %d elements behind the end of the array", level+1, at-size)
+			return dberr.New(dberr.ProgramLimitExceeded, "path element at position %d is %d elements past the end of the array", level+1, at-size)
 		}
 		e.out.BeginArray()
 		for i := range max(size, at+1) {

@@ -61,7 +61,7 @@ func AddInterval(v, iv value.Value, sign int, env *value.Env) (value.Value, erro
 }
 
 func errNoDatetime(k value.Kind) error {
-	return dberr.New(dberr.DatatypeMismatch, "%s is no date or time", k)
+	return dberr.New(dberr.DatatypeMismatch, "type %s is not a date or time type", k)
 }
 
 func addToTimestamp(v value.Value, months, days int32, usec int64, zone *time.Location) (value.Value, error) {
