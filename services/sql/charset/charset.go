@@ -43,7 +43,7 @@ var UTF8 = &Charset{name: "UTF8"}
 var all, missing = func() (map[string]*Charset, map[string]string) {
 	m := map[string]*Charset{}
 	add := func(c *Charset, names ...string) {
-		for _, n := range append(names, clean(c.name)) {
+		for _, n := range append(names, normalizeName(c.name)) {
 			m[n] = c
 		}
 	}
@@ -103,8 +103,8 @@ var all, missing = func() (map[string]*Charset, map[string]string) {
 	}
 }()
 
-// clean lowercases a name and removes everything except letters and digits.
-func clean(name string) string {
+// normalizeName lowercases a name and removes everything except letters and digits.
+func normalizeName(name string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r >= 'A' && r <= 'Z':
@@ -119,7 +119,7 @@ func clean(name string) string {
 // Lookup returns the encoding with the given name, or nil if the name is unknown. It returns an
 // error for an encoding that PostgreSQL supports and NodeDB does not.
 func Lookup(name string) (*Charset, error) {
-	n := clean(name)
+	n := normalizeName(name)
 	if other, ok := missing[n]; ok {
 		return nil, dberr.New(dberr.FeatureNotSupported, "encoding \"%s\" is not supported", other).
 			WithHint("Use UTF8.")
@@ -133,8 +133,8 @@ func (c *Charset) Name() string { return c.name }
 // Converts reports whether text needs conversion between this encoding and UTF-8.
 func (c *Charset) Converts() bool { return c.table != nil }
 
-// ascii returns the length of the ASCII prefix of b.
-func ascii[T string | []byte](b T) int {
+// asciiPrefixLen returns the length of the ASCII prefix of b.
+func asciiPrefixLen[T string | []byte](b T) int {
 	for i := range len(b) {
 		if b[i] >= utf8.RuneSelf {
 			return i
@@ -148,7 +148,7 @@ func ascii[T string | []byte](b T) int {
 // is an error only if last is set. Zero bytes are rejected.
 func (c *Charset) Decode(dst, src []byte, last bool) ([]byte, int, error) {
 	if c.table == nil {
-		n, err := valid(src, last)
+		n, err := validUTF8PrefixLen(src, last)
 		if zero := bytes.IndexByte(src[:n], 0); zero >= 0 {
 			n, err = zero, errInvalid([]byte{0}, UTF8.name)
 		}
@@ -156,7 +156,7 @@ func (c *Charset) Decode(dst, src []byte, last bool) ([]byte, int, error) {
 	}
 	decoder := c.table.NewDecoder()
 	for at := 0; ; {
-		n := ascii(src[at:])
+		n := asciiPrefixLen(src[at:])
 		if zero := bytes.IndexByte(src[at:at+n], 0); zero >= 0 {
 			return append(dst, src[at:at+zero]...), at + zero, errInvalid([]byte{0}, c.name)
 		}
@@ -187,8 +187,8 @@ func (c *Charset) Decode(dst, src []byte, last bool) ([]byte, int, error) {
 	}
 }
 
-// valid returns the length of the valid UTF-8 prefix of b. last means the same as in Decode.
-func valid(b []byte, last bool) (int, error) {
+// validUTF8PrefixLen returns the length of the valid UTF-8 prefix of b. last means the same as in Decode.
+func validUTF8PrefixLen(b []byte, last bool) (int, error) {
 	if utf8.Valid(b) {
 		return len(b), nil
 	}
@@ -223,7 +223,7 @@ func (c *Charset) Text(b []byte) ([]byte, error) {
 		return nil, errInvalid([]byte{0}, UTF8.name)
 	}
 	if c.table == nil {
-		_, err := valid(b, true)
+		_, err := validUTF8PrefixLen(b, true)
 		return b, err
 	}
 	text, _, err := c.Decode(nil, b, true)
@@ -255,7 +255,7 @@ func (c *Charset) Encode(dst []byte, src string) ([]byte, error) {
 	}
 	encoder := c.table.NewEncoder()
 	for len(src) > 0 {
-		if n := ascii(src); n > 0 {
+		if n := asciiPrefixLen(src); n > 0 {
 			dst, src = append(dst, src[:n]...), src[n:]
 			continue
 		}
