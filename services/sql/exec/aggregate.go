@@ -35,8 +35,8 @@ type aggCall struct {
 	call   expr.AggCall
 	inputs []Compiled
 	filter *Compiled
-	// keeps is set if the state grows with the input, as for array_agg.
-	keeps bool
+	// retainsInput is set if the state grows with the input, as for array_agg.
+	retainsInput bool
 	// grows is set if the state is splittable but has no fixed size, as for rate and histogram.
 	grows   bool
 	partial int // columns of the partial state
@@ -89,7 +89,7 @@ func NewAggregation(mode AggMode, groupBy []expr.Expr, calls []expr.AggCall) (*A
 				}
 				c.filter = &cf
 			}
-			c.keeps = !expr.Splittable(&c.call)
+			c.retainsInput = !expr.Splittable(&c.call)
 		}
 		a.calls = append(a.calls, c)
 	}
@@ -140,7 +140,7 @@ func (a *Aggregate) Next(ctx context.Context, b *value.Batch) error {
 		return io.EOF
 	}
 	for ; a.at < a.groups.len() && b.N < BatchRows; a.at++ {
-		if err := a.yield(b, a.at); err != nil {
+		if err := a.appendGroup(b, a.at); err != nil {
 			return err
 		}
 	}
@@ -151,11 +151,11 @@ func (a *Aggregate) read(ctx context.Context) error {
 	a.groups = newTable(a.keyTypes)
 	if len(a.groupBy) == 0 {
 		none := value.Batch{N: 1}
-		if _, err := a.group(&none, 0); err != nil {
+		if _, err := a.findOrCreateGroup(&none, 0); err != nil {
 			return err
 		}
 	}
-	if err := a.totals(); err != nil {
+	if err := a.createTotalGroups(); err != nil {
 		return err
 	}
 	for {
@@ -190,7 +190,7 @@ func (a *Aggregate) add() error {
 	for row := range a.in.N {
 		var err error
 		if grouped && a.Sets == nil {
-			groups[0], err = a.group(&a.keys, row)
+			groups[0], err = a.findOrCreateGroup(&a.keys, row)
 		}
 		for set := 0; set < len(a.Sets) && err == nil; set++ {
 			groups[set], err = a.groupIn(set, row)
@@ -231,7 +231,7 @@ func (a *Aggregate) add() error {
 				if err != nil {
 					return err
 				}
-				if c.keeps {
+				if c.retainsInput {
 					kept += v.Size() * len(groups)
 				}
 				a.args = append(a.args, v)
@@ -264,8 +264,8 @@ func (a *Aggregate) charge(kept int) error {
 	return a.Memory.Use(d, "aggregation")
 }
 
-// group returns the group number for the row's key. It creates the states of a new group.
-func (a *Aggregate) group(keys *value.Batch, row int) (int, error) {
+// findOrCreateGroup returns the group number for the row's key. It creates the states of a new group.
+func (a *Aggregate) findOrCreateGroup(keys *value.Batch, row int) (int, error) {
 	g, fresh := a.groups.add(keys, row)
 	if !fresh {
 		return g, nil
@@ -280,8 +280,8 @@ func (a *Aggregate) group(keys *value.Batch, row int) (int, error) {
 	return g, nil
 }
 
-// yield appends the row of group g to b.
-func (a *Aggregate) yield(b *value.Batch, g int) error {
+// appendGroup appends the row of group g to b.
+func (a *Aggregate) appendGroup(b *value.Batch, g int) error {
 	col := 0
 	for ; col < len(a.groupBy); col++ {
 		b.Cols[col].Append(a.groups.keys.Cols[col].At(g))

@@ -106,7 +106,7 @@ func (w *Window) bound(b *windowBound, isEnd bool) (frameBound, error) {
 		f.keys.Append(k)
 		f.edges.Append(e)
 	}
-	if err := w.keep(f.keys.Bytes() + f.edges.Bytes()); err != nil {
+	if err := w.chargeExtra(f.keys.Bytes() + f.edges.Bytes()); err != nil {
 		return f, err
 	}
 	// NULL keys are contiguous, at one end of the partition.

@@ -108,7 +108,7 @@ func (w *Window) fillGaps(ctx context.Context) error {
 			}
 			if grown := filled.Bytes() - charged; grown > BatchBytes {
 				charged += grown
-				if err := w.keep(grown); err != nil {
+				if err := w.chargeExtra(grown); err != nil {
 					return err
 				}
 			}

@@ -7,8 +7,8 @@ import "nodedb.internal/services/sql/value"
 // those positions, and the set's 1-based number, an int4, as their last value.
 type GroupingSet []int
 
-// totals creates the groups of the empty grouping sets, which exist even without input rows.
-func (a *Aggregate) totals() error {
+// createTotalGroups creates the groups of the empty grouping sets, which exist even without input rows.
+func (a *Aggregate) createTotalGroups() error {
 	for n, set := range a.Sets {
 		if len(set) == len(a.groupBy)-1 {
 			if _, err := a.groupIn(n, 0); err != nil {
@@ -34,5 +34,5 @@ func (a *Aggregate) groupIn(set, row int) (int, error) {
 	}
 	a.key.Cols[last].Append(value.NewInt(value.Int4, int64(set+1)))
 	a.key.N = 1
-	return a.group(&a.key, 0)
+	return a.findOrCreateGroup(&a.key, 0)
 }

@@ -44,23 +44,23 @@ type HashJoin struct {
 	C                     *expr.Ctx
 	Memory                *Budget
 
-	built    bool
-	nulls    bool        // a right row has a NULL key
-	rows     value.Batch // right rows
-	keys     *table
-	heads    []int32  // by key number: the first right row with the key
-	tails    []int32  // by key number: the last one
-	next     []int32  // by right row: the next row with its key, -1 at the end
-	matched  []uint64 // bitmap of right rows, for right and full
-	out      joinOutput
-	left     value.Batch
-	leftKeys value.Batch
-	leftRow  int
-	chain    int32 // next right row to try for leftRow; -2: look it up
-	hit      bool  // leftRow has had a match
-	rest     int   // next right row to check once the left side ends
-	leftDone bool
-	charged  int
+	built         bool
+	nulls         bool        // a right row has a NULL key
+	rows          value.Batch // right rows
+	keys          *table
+	heads         []int32  // by key number: the first right row with the key
+	tails         []int32  // by key number: the last one
+	next          []int32  // by right row: the next row with its key, -1 at the end
+	matched       []uint64 // bitmap of right rows, for right and full
+	out           joinOutput
+	left          value.Batch
+	leftKeys      value.Batch
+	leftRow       int
+	chain         int32 // next right row to try for leftRow; -2: look it up
+	hit           bool  // leftRow has had a match
+	nextUnmatched int   // next right row to check once the left side ends
+	leftDone      bool
+	charged       int
 }
 
 var _ Operator = (*HashJoin)(nil)
@@ -236,9 +236,9 @@ func (j *HashJoin) finish(b *value.Batch) error {
 	o := &j.out
 	o.begin(&j.rows)
 	if j.matched != nil {
-		for ; j.rest < j.rows.N && !o.full(); j.rest++ {
-			if j.matched[j.rest>>6]&(1<<(j.rest&63)) == 0 {
-				o.add(-1, int32(j.rest))
+		for ; j.nextUnmatched < j.rows.N && !o.full(); j.nextUnmatched++ {
+			if j.matched[j.nextUnmatched>>6]&(1<<(j.nextUnmatched&63)) == 0 {
+				o.add(-1, int32(j.nextUnmatched))
 			}
 		}
 	}

@@ -41,17 +41,17 @@ const moreMemory = "Retry when fewer large queries are running, or raise --query
 // Budget returns a budget of at most limit bytes for one execution. The caller must close it.
 func (p *Pool) Budget(limit int64) *Budget { return &Budget{Limit: limit, pool: p} }
 
-// portion is how many bytes a Budget reserves from its pool at a time, so that small executions do
+// reservationBytes is how many bytes a Budget reserves from its pool at a time, so that small executions do
 // not contend on the pool's counter.
-const portion = 1 << 20
+const reservationBytes = 1 << 20
 
 // Budget is the memory that one execution may keep in its operators. A nil
 // Budget is unlimited. It belongs to the goroutine of the execution.
 type Budget struct {
-	Limit int64 // bytes
-	used  int64
-	pool  *Pool
-	taken int64 // bytes reserved from the pool
+	Limit    int64 // bytes
+	used     int64
+	pool     *Pool
+	reserved int64 // bytes reserved from the pool
 }
 
 // Use charges n bytes to the named operator. A negative n releases memory.
@@ -68,10 +68,10 @@ func (m *Budget) Use(n int, operator string) error {
 			WithDetail("The query's %s needs more than the per-query memory limit of %d MB.", operator, m.Limit>>20).
 			WithHint("Read fewer rows, add an index that provides the required order, or raise \"work_mem\".")
 	}
-	// The first portion is free: most executions never keep that much.
-	for m.pool != nil && m.used > m.taken+portion {
-		if m.pool.used.Add(portion) > m.pool.limit {
-			m.pool.used.Add(-portion)
+	// The first reservationBytes are not reserved from the pool, because most executions use less.
+	for m.pool != nil && m.used > m.reserved+reservationBytes {
+		if m.pool.used.Add(reservationBytes) > m.pool.limit {
+			m.pool.used.Add(-reservationBytes)
 			m.pool.Refused.Add(1)
 			now := time.Now()
 			m.pool.refused.Store(&now)
@@ -79,18 +79,18 @@ func (m *Budget) Use(n int, operator string) error {
 				WithDetail("The query's %s needs more than remains of the %d MB shared by all queries in this process.", operator, m.pool.limit>>20).
 				WithHint(moreMemory)
 		}
-		m.taken += portion
+		m.reserved += reservationBytes
 	}
 	return nil
 }
 
 // Close returns the reserved memory to the pool. The Budget can be reused.
 func (m *Budget) Close() {
-	if m == nil || m.taken == 0 {
+	if m == nil || m.reserved == 0 {
 		return
 	}
-	m.pool.used.Add(-m.taken)
-	m.used, m.taken = 0, 0
+	m.pool.used.Add(-m.reserved)
+	m.used, m.reserved = 0, 0
 }
 
 // Used returns the bytes charged.

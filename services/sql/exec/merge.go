@@ -58,7 +58,7 @@ func (m *Merge) Next(ctx context.Context, b *value.Batch) error {
 				m.heads = m.heads[:last]
 			}
 		}
-		m.down(0)
+		m.siftDown(0)
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (m *Merge) begin(ctx context.Context) error {
 		}
 	}
 	for i := len(m.heads)/2 - 1; i >= 0; i-- {
-		m.down(i)
+		m.siftDown(i)
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (m *Merge) less(i, j int) bool {
 	return c < 0 || c == 0 && a.number < b.number
 }
 
-func (m *Merge) down(i int) {
+func (m *Merge) siftDown(i int) {
 	for {
 		c := 2*i + 1
 		if c >= len(m.heads) {

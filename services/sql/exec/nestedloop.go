@@ -122,7 +122,7 @@ func (j *NestedLoop) step(ctx context.Context, b *value.Batch) error {
 		}
 		j.hit = true
 		if j.Kind == RightJoin || j.Kind == FullJoin {
-			j.mark(j.rightBase + j.rightRow)
+			j.markMatched(j.rightBase + j.rightRow)
 		}
 		if o.leftOnly {
 			o.end(j.Kind, true, int32(j.leftRow))
@@ -153,7 +153,7 @@ func (j *NestedLoop) emptyRight() *value.Batch {
 	return &j.rest
 }
 
-func (j *NestedLoop) mark(r int) {
+func (j *NestedLoop) markMatched(r int) {
 	for len(j.matched) <= r>>6 {
 		j.matched = append(j.matched, 0)
 	}
@@ -214,14 +214,14 @@ func (r *Replay) Open(ctx context.Context, _ *value.Batch, _ int) (Operator, err
 	if err := r.Load(ctx); err != nil {
 		return nil, err
 	}
-	return &replayed{r: r}, nil
+	return &replayReader{r: r}, nil
 }
 
 // Load reads Input to its end, if that has not happened yet.
 func (r *Replay) Load(ctx context.Context) error { return r.load(ctx, math.MaxInt) }
 
 // Follow returns a reader positioned at the first row that loads Input only on demand.
-func (r *Replay) Follow() Operator { return &replayed{r: r} }
+func (r *Replay) Follow() Operator { return &replayReader{r: r} }
 
 // batchOverhead is the memory that a kept batch, and each of its columns, takes besides its values.
 // It dominates when batches have few rows.
@@ -262,13 +262,13 @@ func (r *Replay) Rows() int {
 	return n
 }
 
-type replayed struct {
+type replayReader struct {
 	r  *Replay
 	at int
 }
 
 // Next fills b with a copy: consumers may take columns out of their batches.
-func (p *replayed) Next(ctx context.Context, b *value.Batch) error {
+func (p *replayReader) Next(ctx context.Context, b *value.Batch) error {
 	if err := p.r.load(ctx, p.at+1); err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (s *SetOp) Next(ctx context.Context, b *value.Batch) error {
 				return err
 			}
 			for i := range s.in.N {
-				s.counts[s.number(i)]++
+				s.counts[s.keyNumber(i)]++
 			}
 			if err := s.charge(); err != nil {
 				return err
@@ -73,7 +73,7 @@ func (s *SetOp) Next(ctx context.Context, b *value.Batch) error {
 		}
 		s.sel = s.sel[:0]
 		for i := range s.in.N {
-			if s.keep(s.number(i)) {
+			if s.shouldYield(s.keyNumber(i)) {
 				s.sel = append(s.sel, int32(i))
 			}
 		}
@@ -91,7 +91,7 @@ func (s *SetOp) Next(ctx context.Context, b *value.Batch) error {
 // used marks a key that an operation without ALL has already yielded or must not yield.
 const used = -1
 
-func (s *SetOp) keep(k int) bool {
+func (s *SetOp) shouldYield(k int) bool {
 	n := &s.counts[k]
 	if s.All {
 		if *n > 0 {
@@ -108,7 +108,7 @@ func (s *SetOp) keep(k int) bool {
 	return keep
 }
 
-func (s *SetOp) number(row int) int {
+func (s *SetOp) keyNumber(row int) int {
 	k, fresh := s.keys.add(&s.in, row)
 	if fresh {
 		s.counts = append(s.counts, 0)

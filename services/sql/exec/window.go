@@ -28,9 +28,9 @@ type windowCall struct {
 	args       []Compiled
 	filter     *Compiled
 	start, end windowBound
-	// goesOn is set if the aggregate's state accepts more rows after Final was called. anyhow is set
+	// resumable is set if the aggregate's state accepts more rows after Final was called. orderInsensitive is set
 	// if, in addition, the result does not depend on row order.
-	goesOn, anyhow bool
+	resumable, orderInsensitive bool
 }
 
 type windowBound struct {
@@ -60,12 +60,12 @@ func NewWindowing(input []value.Type, partition []expr.Expr, order []expr.SortKe
 			return nil, err
 		}
 		if c.aggregate && expr.Splittable(&c.AggCall) {
-			c.goesOn, c.anyhow = true, true
+			c.resumable, c.orderInsensitive = true, true
 			for _, a := range c.args {
-				c.anyhow = c.anyhow && a.Type.Kind != value.Float4 && a.Type.Kind != value.Float8
+				c.orderInsensitive = c.orderInsensitive && a.Type.Kind != value.Float4 && a.Type.Kind != value.Float8
 			}
 		}
-		if err = compileSome(&c.filter, c.Filter); err != nil {
+		if err = compileOptional(&c.filter, c.Filter); err != nil {
 			return nil, err
 		}
 		if c.start, err = compileBound(&c.Frame.Start); err != nil {
@@ -89,15 +89,15 @@ func compileBound(b *expr.Bound) (out windowBound, err error) {
 		to **Compiled
 		x  expr.Expr
 	}{{&out.offset, b.Offset}, {&out.key, b.Key}, {&out.edge, b.Edge}, {&out.negative, b.Negative}} {
-		if err := compileSome(x.to, x.x); err != nil {
+		if err := compileOptional(x.to, x.x); err != nil {
 			return out, err
 		}
 	}
 	return out, nil
 }
 
-// compileSome compiles x unless it is nil.
-func compileSome(to **Compiled, x expr.Expr) error {
+// compileOptional compiles x unless it is nil.
+func compileOptional(to **Compiled, x expr.Expr) error {
 	if x == nil {
 		return nil
 	}
@@ -203,10 +203,10 @@ func (w *Window) read(ctx context.Context) error {
 }
 
 // charge resets the charged memory to the size of the buffered partition.
-func (w *Window) charge() error { return w.keep(w.rows.Bytes() + 8*w.rows.N - w.charged) }
+func (w *Window) charge() error { return w.chargeExtra(w.rows.Bytes() + 8*w.rows.N - w.charged) }
 
-// keep charges n additional bytes until the next call of charge.
-func (w *Window) keep(n int) error {
+// chargeExtra charges n additional bytes until the next call of charge.
+func (w *Window) chargeExtra(n int) error {
 	w.charged += n
 	return w.Memory.Use(n, "window")
 }
@@ -230,12 +230,12 @@ func (w *Window) compute(ctx context.Context) error {
 		if err := w.charge(); err != nil {
 			return err
 		}
-		if err := w.keep(order.Bytes()); err != nil {
+		if err := w.chargeExtra(order.Bytes()); err != nil {
 			return err
 		}
 		var out value.Vec
 		out.Reset(c.Typ)
-		of := w.number
+		of := w.computeFunction
 		if c.aggregate {
 			of = w.accumulate
 		} else if w.fillsGaps() {
@@ -249,8 +249,8 @@ func (w *Window) compute(ctx context.Context) error {
 	return w.charge()
 }
 
-// number computes a window function that is not an aggregate.
-func (w *Window) number(_ context.Context, c *windowCall, out *value.Vec) error {
+// computeFunction computes a window function that is not an aggregate.
+func (w *Window) computeFunction(_ context.Context, c *windowCall, out *value.Vec) error {
 	n := w.rows.N
 	int8 := func(x int32) value.Value { return value.NewInt(value.Int8, int64(x)) }
 	var fs *frames
@@ -298,9 +298,9 @@ func (w *Window) number(_ context.Context, c *windowCall, out *value.Vec) error 
 				v = value.NewInt(value.Int4, int64(left+(i-big*left)/(big-1)+1))
 			}
 		case "lag", "lead":
-			v, err = w.shifted(c, i)
+			v, err = w.lagOrLead(c, i)
 		default:
-			v, err = w.inFrame(c, fs, i)
+			v, err = w.valueInFrame(c, fs, i)
 		}
 		if err != nil {
 			return err
@@ -310,8 +310,8 @@ func (w *Window) number(_ context.Context, c *windowCall, out *value.Vec) error 
 	return nil
 }
 
-// shifted implements lag and lead.
-func (w *Window) shifted(c *windowCall, i int) (value.Value, error) {
+// lagOrLead implements lag and lead.
+func (w *Window) lagOrLead(c *windowCall, i int) (value.Value, error) {
 	off := int64(1)
 	if len(c.args) > 1 {
 		v, err := c.args[1].at(w.C, &w.rows, i)
@@ -332,8 +332,8 @@ func (w *Window) shifted(c *windowCall, i int) (value.Value, error) {
 	return value.Value{}, nil
 }
 
-// inFrame implements first_value, last_value and nth_value.
-func (w *Window) inFrame(c *windowCall, fs *frames, i int) (value.Value, error) {
+// valueInFrame implements first_value, last_value and nth_value.
+func (w *Window) valueInFrame(c *windowCall, fs *frames, i int) (value.Value, error) {
 	f := fs.of(i)
 	nth := int64(1)
 	switch c.name {
@@ -364,13 +364,13 @@ func (w *Window) accumulate(ctx context.Context, c *windowCall, out *value.Vec) 
 	if err := evalAll(w.C, c.args, Types(c.args), &w.rows, &a.args); err != nil {
 		return err
 	}
-	if err := w.keep(a.args.Bytes()); err != nil {
+	if err := w.chargeExtra(a.args.Bytes()); err != nil {
 		return err
 	}
 	// Frames that extend to the end of the partition are computed backwards, so that each one only
 	// adds rows to the previous one.
-	if c.anyhow && c.end.kind == expr.UnboundedFollowing && c.start.kind != expr.UnboundedPreceding {
-		if err := w.keep(w.rows.N * int(unsafe.Sizeof(value.Value{}))); err != nil {
+	if c.orderInsensitive && c.end.kind == expr.UnboundedFollowing && c.start.kind != expr.UnboundedPreceding {
+		if err := w.chargeExtra(w.rows.N * int(unsafe.Sizeof(value.Value{}))); err != nil {
 			return err
 		}
 		results := make([]value.Value, w.rows.N)
@@ -393,7 +393,7 @@ func (w *Window) accumulate(ctx context.Context, c *windowCall, out *value.Vec) 
 		out.Append(v)
 		if d := out.Bytes() - charged; d > BatchBytes { // array_agg can yield a large value per row
 			charged += d
-			if err := w.keep(d); err != nil {
+			if err := w.chargeExtra(d); err != nil {
 				return err
 			}
 		}
@@ -420,9 +420,9 @@ func (a *accumulation) over(ctx context.Context, f frame) (value.Value, error) {
 	switch {
 	case a.state != nil && f == a.last:
 		return a.result, nil
-	case whole && a.c.goesOn && f.from == a.last.from && f.to >= a.last.to:
+	case whole && a.c.resumable && f.from == a.last.from && f.to >= a.last.to:
 		err = a.add(ctx, a.last.to, f.to)
-	case whole && a.c.anyhow && f.to == a.last.to && f.from <= a.last.from:
+	case whole && a.c.orderInsensitive && f.to == a.last.to && f.from <= a.last.from:
 		err = a.add(ctx, f.from, a.last.from)
 	default:
 		if a.state, err = expr.NewAggregate(&a.c.AggCall); err != nil {
