@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// normal converts impl to one of the signatures fn.F0, fn.F1, fn.F2, fn.F3 or fn.FN. Other kinds of
+// normalizeImpl converts impl to one of the signatures fn.F0, fn.F1, fn.F2, fn.F3 or fn.FN. Other kinds of
 // implementation are returned unchanged.
-func normal(impl any) any {
+func normalizeImpl(impl any) any {
 	switch f := impl.(type) {
 	case fn.Try1:
 		return func(_ *Ctx, a value.Value) (value.Value, error) { return f(a) }
@@ -37,7 +37,7 @@ func (f *Overload) caller(args []value.Type, ret value.Type) (fn.FN, error) {
 		impl = t(args, ret)
 	}
 	var call fn.FN
-	switch g := normal(impl).(type) {
+	switch g := normalizeImpl(impl).(type) {
 	case fn.F0:
 		call = func(c *Ctx, _ []value.Value) (value.Value, error) { return g(c) }
 	case fn.F1:

@@ -149,7 +149,7 @@ func (k *compiler) cast(e *Cast) (Func, error) {
 	}
 	f, err := castFn(e.X.Type(), e.To, e.Explicit)
 	if err != nil {
-		return nil, at(err, e.Pos)
+		return nil, withPosition(err, e.Pos)
 	}
 	// An error in a literal is reported at the literal's position.
 	pos := 0
@@ -163,7 +163,7 @@ func (k *compiler) cast(e *Cast) (Func, error) {
 		}
 		out, err := f(c, v)
 		if err != nil && pos > 0 {
-			return null, at(err, pos)
+			return null, withPosition(err, pos)
 		}
 		return out, err
 	}, nil

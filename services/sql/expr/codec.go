@@ -136,11 +136,11 @@ func (w *writer) expr(e Expr) {
 		}
 		w.expr(e.Else)
 	default:
-		w.rest(e)
+		w.otherExpr(e)
 	}
 }
 
-func (w *writer) rest(e Expr) {
+func (w *writer) otherExpr(e Expr) {
 	switch e := e.(type) {
 	case *Cast:
 		w.tag(tagCast)
@@ -277,7 +277,7 @@ func (r *reader) list() []Expr {
 	}
 	es := make([]Expr, 0, min(n, 64))
 	for range n {
-		e := r.must()
+		e := r.requiredExpr()
 		if r.Err() != nil {
 			return nil
 		}
@@ -286,7 +286,7 @@ func (r *reader) list() []Expr {
 	return es
 }
 
-func (r *reader) must() Expr {
+func (r *reader) requiredExpr() Expr {
 	e := r.expr()
 	if e == nil && r.Err() == nil {
 		r.fail("missing operand")
@@ -328,24 +328,24 @@ func (r *reader) expr() Expr {
 	case tagOr:
 		e = &Or{Args: r.list()}
 	case tagNot:
-		e = &Not{X: r.must()}
+		e = &Not{X: r.requiredExpr()}
 	case tagIsNull:
 		f := r.Byte()
-		e = &IsNull{Negate: r.flag(f, 0), X: r.must()}
+		e = &IsNull{Negate: r.flag(f, 0), X: r.requiredExpr()}
 	case tagIsBool:
 		f := r.Byte()
-		x := &IsBool{Negate: r.flag(f, 0), Want: value.NewBool(r.flag(f, 2)), X: r.must()}
+		x := &IsBool{Negate: r.flag(f, 0), Want: value.NewBool(r.flag(f, 2)), X: r.requiredExpr()}
 		if r.flag(f, 1) {
 			x.Want = null
 		}
 		e = x
 	case tagIsDistinct:
 		f := r.Byte()
-		e = &IsDistinct{Negate: r.flag(f, 0), Eq: r.fn(), L: r.must(), R: r.must()}
+		e = &IsDistinct{Negate: r.flag(f, 0), Eq: r.fn(), L: r.requiredExpr(), R: r.requiredExpr()}
 	case tagCase:
 		e = r.caseOf()
 	default:
-		e = r.rest(tag)
+		e = r.otherExpr(tag)
 	}
 	if r.Err() != nil {
 		return nil
@@ -386,7 +386,7 @@ func (r *reader) caseOf() Expr {
 	c := &Case{Typ: r.typ()}
 	n := r.Count(1)
 	for range n {
-		w := When{Cond: r.must(), Then: r.must()}
+		w := When{Cond: r.requiredExpr(), Then: r.requiredExpr()}
 		if r.Err() != nil {
 			return nil
 		}
@@ -409,17 +409,17 @@ func (r *reader) row() Expr {
 	return x
 }
 
-func (r *reader) rest(tag byte) Expr {
+func (r *reader) otherExpr(tag byte) Expr {
 	switch tag {
 	case tagCast:
 		f := r.Byte()
-		return &Cast{Explicit: r.flag(f, 0), To: r.typ(), X: r.must()}
+		return &Cast{Explicit: r.flag(f, 0), To: r.typ(), X: r.requiredExpr()}
 	case tagIn:
 		f := r.Byte()
-		return &In{Negate: r.flag(f, 0), Eq: r.fn(), X: r.must(), List: r.list()}
+		return &In{Negate: r.flag(f, 0), Eq: r.fn(), X: r.requiredExpr(), List: r.list()}
 	case tagQuantified:
 		f := r.Byte()
-		return &Quantified{All: r.flag(f, 0), Op: r.fn(), X: r.must(), Array: r.must()}
+		return &Quantified{All: r.flag(f, 0), Op: r.fn(), X: r.requiredExpr(), Array: r.requiredExpr()}
 	case tagCoalesce:
 		return &Coalesce{Typ: r.typ(), Args: r.list()}
 	case tagMinMax:
@@ -431,9 +431,9 @@ func (r *reader) rest(tag byte) Expr {
 	case tagRowCtor:
 		return r.row()
 	case tagField:
-		return &Field{Index: r.index(), Typ: r.typ(), X: r.must()}
+		return &Field{Index: r.index(), Typ: r.typ(), X: r.requiredExpr()}
 	case tagSubscript:
-		s := &Subscript{Typ: r.typ(), X: r.must()}
+		s := &Subscript{Typ: r.typ(), X: r.requiredExpr()}
 		for range r.Count(1) {
 			f := r.Byte()
 			ix := SubscriptIndex{Slice: r.flag(f, 0), Lower: r.expr(), Upper: r.expr()}

@@ -102,11 +102,11 @@ func Coerce(e Expr, to value.Type, ctx CastContext, pos int) (Expr, error) {
 			if !readsEnv(to) {
 				v, err := readLiteral(x.Value.Str(), to, explicit)
 				if err != nil {
-					return nil, at(err, pos)
+					return nil, withPosition(err, pos)
 				}
 				return &Const{Value: v, Typ: to}, nil
 			}
-			if v, ok := sameEverywhere(x.Value.Str(), to, explicit); ok {
+			if v, ok := parseIfSessionIndependent(x.Value.Str(), to, explicit); ok {
 				return &Const{Value: v, Typ: to}, nil
 			}
 		case *Param:
@@ -136,22 +136,22 @@ func Coerce(e Expr, to value.Type, ctx CastContext, pos int) (Expr, error) {
 	return &Cast{X: e, To: to, Explicit: explicit, Pos: pos}, nil
 }
 
-// settingsApart holds session settings that differ enough to reveal whether a literal's meaning
+// probeSettings holds session settings that differ enough to reveal whether a literal's meaning
 // depends on the session.
-var settingsApart = [...]value.Env{
+var probeSettings = [...]value.Env{
 	{DateOrder: timetext.OrderMDY},
 	{DateOrder: timetext.OrderDMY, Zone: time.FixedZone("", 3601), IntervalStyle: timetext.IntervalSQLStandard},
 	{DateOrder: timetext.OrderYMD, Zone: time.FixedZone("", -3601)},
 }
 
-// sameEverywhere parses a date, time or interval literal if it has the same value in every session.
+// parseIfSessionIndependent parses a date, time or interval literal if it has the same value in every session.
 // That is true of '2024-05-06', but not of '5/6/2024' or 'now'.
-func sameEverywhere(s string, to value.Type, explicit bool) (out value.Value, ok bool) {
+func parseIfSessionIndependent(s string, to value.Type, explicit bool) (out value.Value, ok bool) {
 	if to.Kind.IsReg() || to.Kind == value.Array || to.Kind == value.Record || to.Kind == value.Interval && to.Mod != 0 {
 		return null, false
 	}
-	for i := range settingsApart {
-		v, err := jsonpath.ParseText(to.Bare(), s, &settingsApart[i])
+	for i := range probeSettings {
+		v, err := jsonpath.ParseText(to.Bare(), s, &probeSettings[i])
 		if err != nil || i > 0 && v != out {
 			return null, false
 		}
@@ -182,8 +182,8 @@ func coerceElems(a *ArrayCtor, to value.Type, ctx CastContext, pos int) (Expr, e
 	return out, nil
 }
 
-// at adds a position to an error that has none.
-func at(err error, pos int) error {
+// withPosition adds a position to an error that has none.
+func withPosition(err error, pos int) error {
 	if e, ok := dberr.As(err); ok && pos > 0 {
 		return e.At(pos)
 	}

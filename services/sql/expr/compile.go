@@ -109,7 +109,7 @@ func (k *compiler) compile(e Expr) (Func, error) {
 	return nil, dberr.New(dberr.Internal, "expression %T cannot be compiled", e)
 }
 
-func (k *compiler) all(es []Expr) ([]Func, error) {
+func (k *compiler) compileList(es []Expr) ([]Func, error) {
 	fs := make([]Func, len(es))
 	for i, e := range es {
 		f, err := k.compile(e)
@@ -145,7 +145,7 @@ func outerRef(e *OuterRef) Func {
 // and compiles AND if decide is false, or OR if decide is true. decide is the argument value that
 // determines the result.
 func (k *compiler) and(args []Expr, decide bool) (Func, error) {
-	fs, err := k.all(args)
+	fs, err := k.compileList(args)
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +250,7 @@ func (k *compiler) isDistinct(e *IsDistinct) (Func, error) {
 	if err != nil {
 		return nil, err
 	}
-	eq, err := k.pairOf(e.Eq, e.L.Type(), e.R.Type())
+	eq, err := k.checkedBinaryFunc(e.Eq, e.L.Type(), e.R.Type())
 	if err != nil {
 		return nil, err
 	}
@@ -276,8 +276,8 @@ func (k *compiler) isDistinct(e *IsDistinct) (Func, error) {
 	}, nil
 }
 
-// pairOf is like pair, but first checks that the function accepts operands of types l and r.
-func (k *compiler) pairOf(id FuncID, l, r value.Type) (fn.F2, error) {
+// checkedBinaryFunc is like binaryFunc, but first checks that the function accepts operands of types l and r.
+func (k *compiler) checkedBinaryFunc(id FuncID, l, r value.Type) (fn.F2, error) {
 	f := Lookup(id)
 	if f == nil || len(f.Args) != 2 {
 		return nil, dberr.New(dberr.Internal, "no operator function %d", id)
@@ -285,11 +285,11 @@ func (k *compiler) pairOf(id FuncID, l, r value.Type) (fn.F2, error) {
 	if !represents(l, f.Args[0]) || !represents(r, f.Args[1]) {
 		return nil, dberr.New(dberr.Internal, "operator %s called with %s and %s", f.Name, value.FormatType(l), value.FormatType(r))
 	}
-	return k.pair(id)
+	return k.binaryFunc(id)
 }
 
-// typed checks that every expression in parts has the representation of type t.
-func typed(what string, parts []Expr, t value.Type) error {
+// checkOperandTypes checks that every expression in parts has the representation of type t.
+func checkOperandTypes(what string, parts []Expr, t value.Type) error {
 	for _, p := range parts {
 		if c, ok := p.(*Const); ok && c.Value.IsNull() {
 			continue
@@ -301,13 +301,13 @@ func typed(what string, parts []Expr, t value.Type) error {
 	return nil
 }
 
-// pair returns a two-argument overload as a function that also handles strictness.
-func (k *compiler) pair(id FuncID) (fn.F2, error) {
+// binaryFunc returns a two-argument overload as a function that also handles strictness.
+func (k *compiler) binaryFunc(id FuncID) (fn.F2, error) {
 	f := Lookup(id)
 	if f == nil || len(f.Args) != 2 {
 		return nil, dberr.New(dberr.Internal, "no operator function %d", id)
 	}
-	switch g := normal(f.impl).(type) {
+	switch g := normalizeImpl(f.impl).(type) {
 	case compare.Func:
 		if g.As == compare.ByMoment {
 			return strict2(g.Moment), nil
@@ -348,12 +348,12 @@ func strict2(f fn.F2) fn.F2 {
 
 func (k *compiler) caseOf(e *Case) (Func, error) {
 	for _, w := range e.Whens {
-		if err := typed("CASE", []Expr{w.Then}, e.Typ); err != nil {
+		if err := checkOperandTypes("CASE", []Expr{w.Then}, e.Typ); err != nil {
 			return nil, err
 		}
 	}
 	if e.Else != nil {
-		if err := typed("CASE", []Expr{e.Else}, e.Typ); err != nil {
+		if err := checkOperandTypes("CASE", []Expr{e.Else}, e.Typ); err != nil {
 			return nil, err
 		}
 	}
@@ -393,10 +393,10 @@ func (k *compiler) caseOf(e *Case) (Func, error) {
 }
 
 func (k *compiler) coalesce(e *Coalesce) (Func, error) {
-	if err := typed("COALESCE", e.Args, e.Typ); err != nil {
+	if err := checkOperandTypes("COALESCE", e.Args, e.Typ); err != nil {
 		return nil, err
 	}
-	fs, err := k.all(e.Args)
+	fs, err := k.compileList(e.Args)
 	if err != nil {
 		return nil, err
 	}
@@ -412,10 +412,10 @@ func (k *compiler) coalesce(e *Coalesce) (Func, error) {
 }
 
 func (k *compiler) minMax(e *MinMax) (Func, error) {
-	if err := typed("GREATEST", e.Args, e.Typ); err != nil {
+	if err := checkOperandTypes("GREATEST", e.Args, e.Typ); err != nil {
 		return nil, err
 	}
-	fs, err := k.all(e.Args)
+	fs, err := k.compileList(e.Args)
 	if err != nil {
 		return nil, err
 	}

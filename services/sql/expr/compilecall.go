@@ -41,11 +41,11 @@ func (k *compiler) call(e *Call) (Func, error) {
 	if cmp, ok := impl.(compare.Func); ok {
 		return k.compare(e, cmp)
 	}
-	args, err := k.all(e.Args)
+	args, err := k.compileList(e.Args)
 	if err != nil {
 		return nil, err
 	}
-	switch g := normal(impl).(type) {
+	switch g := normalizeImpl(impl).(type) {
 	case fn.Prepared:
 		return callPrepared(g, e, args[0], args[1]), nil
 	case fn.F0:

@@ -16,7 +16,7 @@ func (k *compiler) in(e *In) (Func, error) {
 	if f == nil || len(f.Args) != 2 || !represents(e.X.Type(), f.Args[0]) {
 		return nil, dberr.New(dberr.Internal, "IN by function %d", e.Eq)
 	}
-	if err := typed("IN", e.List, f.Args[1]); err != nil {
+	if err := checkOperandTypes("IN", e.List, f.Args[1]); err != nil {
 		return nil, err
 	}
 	x, err := k.compile(e.X)
@@ -26,11 +26,11 @@ func (k *compiler) in(e *In) (Func, error) {
 	if f := k.inConst(e, x); f != nil {
 		return f, nil
 	}
-	list, err := k.all(e.List)
+	list, err := k.compileList(e.List)
 	if err != nil {
 		return nil, err
 	}
-	eq, err := k.pair(e.Eq)
+	eq, err := k.binaryFunc(e.Eq)
 	if err != nil {
 		return nil, err
 	}
@@ -153,7 +153,7 @@ func (k *compiler) quantified(e *Quantified) (Func, error) {
 	if e.Array.Type().Kind != value.Array {
 		return nil, dberr.New(dberr.WrongObjectType, "op ANY/ALL (array) requires array on right side").At(e.Pos)
 	}
-	op, err := k.pairOf(e.Op, e.X.Type(), e.Array.Type().ElemType())
+	op, err := k.checkedBinaryFunc(e.Op, e.X.Type(), e.Array.Type().ElemType())
 	if err != nil {
 		return nil, err
 	}
@@ -209,10 +209,10 @@ func (k *compiler) arrayCtor(e *ArrayCtor) (Func, error) {
 	if e.Typ.Kind != value.Array {
 		return nil, dberr.New(dberr.Internal, "ARRAY of type %s", value.FormatType(e.Typ))
 	}
-	if err := typed("ARRAY", e.Elems, part); err != nil {
+	if err := checkOperandTypes("ARRAY", e.Elems, part); err != nil {
 		return nil, err
 	}
-	elems, err := k.all(e.Elems)
+	elems, err := k.compileList(e.Elems)
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +235,7 @@ func (k *compiler) arrayCtor(e *ArrayCtor) (Func, error) {
 }
 
 func (k *compiler) rowCtor(e *RowCtor) (Func, error) {
-	fields, err := k.all(e.Fields)
+	fields, err := k.compileList(e.Fields)
 	if err != nil {
 		return nil, err
 	}

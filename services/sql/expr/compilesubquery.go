@@ -18,13 +18,13 @@ func (k *compiler) subquery(e *Subquery) (Func, error) {
 	case ArrayOfQ:
 		return arrayQuery(e), nil
 	}
-	left, err := k.all(e.Left)
+	left, err := k.compileList(e.Left)
 	if err != nil {
 		return nil, err
 	}
 	ops := make([]fn.F2, len(e.Ops))
 	for i, id := range e.Ops {
-		if ops[i], err = k.pair(id); err != nil {
+		if ops[i], err = k.binaryFunc(id); err != nil {
 			return nil, err
 		}
 	}

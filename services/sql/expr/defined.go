@@ -49,7 +49,7 @@ func recordPath(from, to value.Type) (path, bool) {
 // ReadDefined parses a literal of a user-defined type or of an array of one. It returns NULL and no
 // error if the value may depend on the session.
 func ReadDefined(s string, to value.Type, types value.Types) (out value.Value, err error) {
-	for i, env := range settingsApart {
+	for i, env := range probeSettings {
 		env.Types = types
 		v, err := value.Parse(to, s, &env)
 		if to.Kind == value.Enum || to.Elem == value.Enum {

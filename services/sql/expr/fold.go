@@ -73,17 +73,17 @@ func evalConst(c *Ctx, e Expr) (value.Value, error) {
 		return null, err
 	}
 	if c == nil {
-		c = &Ctx{Memory: planning{}}
+		c = &Ctx{Memory: planTimeMemory{}}
 	}
 	v, err := f(c, nil, 0)
 	return v, err
 }
 
-// planning is the Memory used for constant folding at plan time. It rejects large values, which are
+// planTimeMemory is the Memory used for constant folding at plan time. It rejects large values, which are
 // then computed during execution, under its memory limit.
-type planning struct{}
+type planTimeMemory struct{}
 
-func (planning) Use(n int, what string) error {
+func (planTimeMemory) Use(n int, what string) error {
 	if n > 1<<20 {
 		return dberr.New(dberr.OutOfMemory, "%s is too large to compute during planning", what)
 	}

@@ -106,7 +106,7 @@ func (p *printer) expr(e Expr) {
 		}
 		p.b.WriteString(" END")
 	default:
-		p.rest(e)
+		p.otherExpr(e)
 	}
 }
 
@@ -120,7 +120,7 @@ func (p *printer) postfix(x Expr, is string, negate bool, what string) {
 	p.b.WriteString(" " + what + ")")
 }
 
-func (p *printer) rest(e Expr) {
+func (p *printer) otherExpr(e Expr) {
 	switch e := e.(type) {
 	case *Cast:
 		p.b.WriteString("(")

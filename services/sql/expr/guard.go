@@ -63,7 +63,7 @@ func (k *compiler) guard(e *Call) (Func, error) {
 		return nil, dberr.New(dberr.Internal, "the guard of a domain has %d arguments", len(e.Args))
 	}
 	k.guards++
-	rest, err := k.all(e.Args[2:])
+	rest, err := k.compileList(e.Args[2:])
 	if k.guards--; err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (k *compiler) guard(e *Call) (Func, error) {
 				if ok, err := rules[i+1](c, b, row); err != nil {
 					return null, err
 				} else if ok == falseVal {
-					return null, violated(constant(schema).Str(), constant(name).Str(), constant(rules[i]).Str())
+					return null, errDomainViolation(constant(schema).Str(), constant(name).Str(), constant(rules[i]).Str())
 				}
 			}
 		}
@@ -95,7 +95,7 @@ func (k *compiler) guard(e *Call) (Func, error) {
 	}, err
 }
 
-func violated(schema, domain, rule string) error {
+func errDomainViolation(schema, domain, rule string) error {
 	e := dberr.New(dberr.CheckViolation, "value for domain %s violates check constraint \"%s\"", QuoteIdent(domain), rule)
 	if rule == "" {
 		e = dberr.New(dberr.NotNullViolation, "domain %s does not allow null values", QuoteIdent(domain))

@@ -13,8 +13,8 @@ func privileges(c *Ctx) (fn.Privileges, error) {
 	return nil, fn.ErrNoSession("a privilege check")
 }
 
-// aboutPrivileges wraps a function that needs the catalog's privilege interface.
-func aboutPrivileges(ask func(p fn.Privileges, args []value.Value) (value.Value, error)) fn.FN {
+// withPrivileges wraps a function that needs the catalog's privilege interface.
+func withPrivileges(ask func(p fn.Privileges, args []value.Value) (value.Value, error)) fn.FN {
 	return func(c *Ctx, args []value.Value) (value.Value, error) {
 		p, err := privileges(c)
 		if err != nil {
@@ -27,7 +27,7 @@ func aboutPrivileges(ask func(p fn.Privileges, args []value.Value) (value.Value,
 // hasPrivilege implements has_table_privilege([user,] object, [column,] privilege) and related
 // functions.
 func hasPrivilege(what string) fn.FN {
-	return aboutPrivileges(func(p fn.Privileges, args []value.Value) (value.Value, error) {
+	return withPrivileges(func(p fn.Privileges, args []value.Value) (value.Value, error) {
 		last := len(args) - 1
 		q := fn.Question{What: what, Privileges: args[last].Str()}
 		if what == "column" {
@@ -42,13 +42,13 @@ func hasPrivilege(what string) fn.FN {
 }
 
 var (
-	defaultACL = aboutPrivileges(func(p fn.Privileges, args []value.Value) (value.Value, error) {
+	defaultACL = withPrivileges(func(p fn.Privileges, args []value.Value) (value.Value, error) {
 		return p.DefaultACL(byte(args[0].Int()), uint32(args[1].Int()))
 	})
-	makeACLItem = aboutPrivileges(func(p fn.Privileges, args []value.Value) (value.Value, error) {
+	makeACLItem = withPrivileges(func(p fn.Privileges, args []value.Value) (value.Value, error) {
 		return p.MakeACLItem(uint32(args[0].Int()), uint32(args[1].Int()), args[2].Str(), args[3].Bool())
 	})
-	aclContains = aboutPrivileges(func(p fn.Privileges, args []value.Value) (value.Value, error) {
+	aclContains = withPrivileges(func(p fn.Privileges, args []value.Value) (value.Value, error) {
 		return p.ACLContains(args[0], args[1].Str())
 	})
 )

@@ -278,7 +278,7 @@ func selectCandidate(cands []candidate, args []value.Type) (*candidate, int) {
 		}
 	}
 	if len(fit) > 1 {
-		fit = narrow(fit, args)
+		fit = narrowCandidates(fit, args)
 	}
 	if len(fit) == 0 {
 		return nil, 0
@@ -318,8 +318,8 @@ func keepBest(cands []*candidate, score func(*candidate) int) []*candidate {
 	return kept
 }
 
-// narrow follows PostgreSQL's func_select_candidate.
-func narrow(cands []*candidate, args []value.Type) []*candidate {
+// narrowCandidates follows PostgreSQL's func_select_candidate.
+func narrowCandidates(cands []*candidate, args []value.Type) []*candidate {
 	unknown := 0
 	for _, t := range args {
 		if isUnknown(t) {
