@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/sql/value/temporal"
 )
 
-// exchange turns f(a, b) into f(b, a), for operators that commute.
-func exchange(f any) any {
+// swapArgs turns f(a, b) into f(b, a), for operators that commute.
+func swapArgs(f any) any {
 	switch f := f.(type) {
 	case fn.F2:
 		return func(c *fn.Ctx, a, b value.Value) (value.Value, error) { return f(c, b, a) }
