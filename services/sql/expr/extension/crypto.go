@@ -23,7 +23,7 @@ var cryptoFunctions = []fn.Def{
 	{20204, "gen_random_bytes(int4) bytea", "v", randomBytes},
 }
 
-const cryptoLacks = `armor crypt dearmor decrypt decrypt_iv encrypt encrypt_iv gen_salt pgp_armor_headers pgp_key_id
+const cryptoUnimplemented = `armor crypt dearmor decrypt decrypt_iv encrypt encrypt_iv gen_salt pgp_armor_headers pgp_key_id
 	pgp_pub_decrypt pgp_pub_decrypt_bytea pgp_pub_encrypt pgp_pub_encrypt_bytea
 	pgp_sym_decrypt pgp_sym_decrypt_bytea pgp_sym_encrypt pgp_sym_encrypt_bytea`
 

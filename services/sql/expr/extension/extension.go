@@ -16,14 +16,14 @@ type Extension struct {
 	// Trusted is set if a role other than a superuser may create the extension.
 	Trusted bool
 
-	functions []fn.Def
-	lacks     string // names of the extension's unimplemented functions
+	functions     []fn.Def
+	unimplemented string // names of the extension's unimplemented functions
 }
 
 // All lists the extensions, sorted by name.
 var All = []*Extension{
 	{Name: "pg_stat_statements", Version: "1.10", Comment: "track planning and execution statistics of all SQL statements executed"},
-	{Name: "pgcrypto", Version: "1.3", Comment: "cryptographic functions", Trusted: true, functions: cryptoFunctions, lacks: cryptoLacks},
+	{Name: "pgcrypto", Version: "1.3", Comment: "cryptographic functions", Trusted: true, functions: cryptoFunctions, unimplemented: cryptoUnimplemented},
 	{Name: "uuid-ossp", Version: "1.1", Comment: "generate universally unique identifiers (UUIDs)", Trusted: true, functions: uuidFunctions},
 }
 
@@ -49,7 +49,7 @@ var byFunction = func() map[string]*Extension {
 			name, _, _ := strings.Cut(f.Sig, "(")
 			all[name] = e
 		}
-		for name := range strings.FieldsSeq(e.lacks) {
+		for name := range strings.FieldsSeq(e.unimplemented) {
 			all[name] = e
 		}
 	}

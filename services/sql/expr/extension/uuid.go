@@ -21,7 +21,7 @@ var uuidFunctions = []fn.Def{
 	{20225, "uuid_generate_v1() uuid", "v", timed},
 	{20226, "uuid_generate_v1mc() uuid", "v", timed},
 	{20227, "uuid_generate_v3(namespace uuid, name text) uuid", "", hashed(3, md5.New)},
-	{20228, "uuid_generate_v4() uuid", "v", func(*fn.Ctx) (value.Value, error) { return stamp(4, random(16)), nil }},
+	{20228, "uuid_generate_v4() uuid", "v", func(*fn.Ctx) (value.Value, error) { return newUUID(4, random(16)), nil }},
 	{20229, "uuid_generate_v5(namespace uuid, name text) uuid", "", hashed(5, sha1.New)},
 }
 
@@ -30,7 +30,7 @@ func fixed(text string) fn.F0 {
 }
 
 func hashed(version byte, h func() hash.Hash) fn.Pure2 {
-	return func(space, name value.Value) value.Value { return stamp(version, sum(h(), space.Str()+name.Str())) }
+	return func(space, name value.Value) value.Value { return newUUID(version, sum(h(), space.Str()+name.Str())) }
 }
 
 // gregorian is the number of 100 ns ticks from 1582-10-15 to the Unix epoch.
@@ -41,11 +41,11 @@ func timed(*fn.Ctx) (value.Value, error) {
 	b, ticks := random(16), uint64(clock.Now().UnixNano()/100+gregorian)
 	binary.BigEndian.PutUint64(b, ticks<<32|ticks>>32&0xffff<<16|ticks>>48)
 	b[10] |= 3
-	return stamp(1, b), nil
+	return newUUID(1, b), nil
 }
 
-// stamp returns the first 16 bytes of b as a UUID, with the version and variant bits set.
-func stamp(version byte, b []byte) value.Value {
+// newUUID returns the first 16 bytes of b as a UUID, with the version and variant bits set.
+func newUUID(version byte, b []byte) value.Value {
 	b[6], b[8] = b[6]&0x0f|version<<4, b[8]&0x3f|0x80
 	return value.NewString(value.UUID, string(b[:16]))
 }
