@@ -38,7 +38,7 @@ func (c *Ctx) checkSize(n int, what string) error {
 	if n > MaxString {
 		return ErrTooLong()
 	}
-	if err := c.ended(); err != nil || c.Memory == nil {
+	if err := c.checkCanceled(); err != nil || c.Memory == nil {
 		return err
 	}
 	err := c.Memory.Use(n, what)
@@ -61,13 +61,13 @@ func (c *Ctx) DecodeEnv(n int) *value.Env {
 // More returns an error if the execution was canceled or lacks the memory for n elements. Loops
 // that collect elements call it periodically.
 func (c *Ctx) More(n int) error {
-	if err := c.ended(); err != nil {
+	if err := c.checkCanceled(); err != nil {
 		return err
 	}
 	return c.Room(n)
 }
 
-func (c *Ctx) ended() error {
+func (c *Ctx) checkCanceled() error {
 	if c.Context != nil && c.Context.Err() != nil {
 		return dberr.Wrap(c.Context.Err(), dberr.QueryCanceled, "canceling statement due to user request")
 	}
