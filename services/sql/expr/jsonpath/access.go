@@ -12,7 +12,7 @@ import (
 func (k *pathParser) access() (*pathStep, error) {
 	x, err := k.primary()
 	for err == nil {
-		k.blank()
+		k.skipSpace()
 		rest := k.in[k.i:]
 		switch {
 		case strings.HasPrefix(rest, ".**"):
@@ -36,21 +36,21 @@ func (k *pathParser) access() (*pathStep, error) {
 
 func (k *pathParser) levels(x *pathStep) (*pathStep, error) {
 	s := &pathStep{op: pathAnyLevel, x: x, upto: -1}
-	if !k.take("{") {
+	if !k.accept("{") {
 		return s, nil
 	}
 	level := func() (int, error) {
-		if k.take("last") {
+		if k.accept("last") {
 			return -1, nil
 		}
-		k.blank()
+		k.skipSpace()
 		start := k.i
 		for k.i < len(k.in) && k.in[k.i] >= '0' && k.in[k.i] <= '9' {
 			k.i++
 		}
 		n, err := strconv.Atoi(k.in[start:k.i])
 		if err != nil {
-			return 0, k.syntax()
+			return 0, k.syntaxError()
 		}
 		return n, nil
 	}
@@ -59,13 +59,13 @@ func (k *pathParser) levels(x *pathStep) (*pathStep, error) {
 		return nil, err
 	}
 	s.upto = s.from
-	if k.take("to") {
+	if k.accept("to") {
 		if s.upto, err = level(); err != nil {
 			return nil, err
 		}
 	}
-	if !k.take("}") {
-		return nil, k.syntax()
+	if !k.accept("}") {
+		return nil, k.syntaxError()
 	}
 	return s, nil
 }
@@ -73,7 +73,7 @@ func (k *pathParser) levels(x *pathStep) (*pathStep, error) {
 var pathMethods = map[string]bool{"type": true, "size": true, "double": true, "ceiling": true, "floor": true, "abs": true, "keyvalue": true, "datetime": true}
 
 func (k *pathParser) member(x *pathStep) (*pathStep, error) {
-	k.blank()
+	k.skipSpace()
 	if k.i < len(k.in) && k.in[k.i] == '*' {
 		k.i++
 		return &pathStep{op: pathAnyKey, x: x}, nil
@@ -86,12 +86,12 @@ func (k *pathParser) member(x *pathStep) (*pathStep, error) {
 	if err != nil {
 		return nil, err
 	}
-	if pathMethods[w] && k.take("(") {
+	if pathMethods[w] && k.accept("(") {
 		if w == "datetime" {
 			return nil, dberr.New(dberr.FeatureNotSupported, "jsonpath item method .datetime() is not supported")
 		}
-		if !k.take(")") {
-			return nil, k.syntax()
+		if !k.accept(")") {
+			return nil, k.syntaxError()
 		}
 		return &pathStep{op: pathMethod, name: w, x: x}, nil
 	}
@@ -99,9 +99,9 @@ func (k *pathParser) member(x *pathStep) (*pathStep, error) {
 }
 
 func (k *pathParser) subscripts(x *pathStep) (*pathStep, error) {
-	if k.take("*") {
-		if !k.take("]") {
-			return nil, k.syntax()
+	if k.accept("*") {
+		if !k.accept("]") {
+			return nil, k.syntaxError()
 		}
 		return &pathStep{op: pathAnyElem, x: x}, nil
 	}
@@ -114,24 +114,24 @@ func (k *pathParser) subscripts(x *pathStep) (*pathStep, error) {
 		if r.from, err = k.sum(); err != nil {
 			return nil, err
 		}
-		if k.take("to") {
+		if k.accept("to") {
 			if r.to, err = k.sum(); err != nil {
 				return nil, err
 			}
 		}
 		s.subs = append(s.subs, r)
-		if k.take("]") {
+		if k.accept("]") {
 			return s, nil
 		}
-		if !k.take(",") {
-			return nil, k.syntax()
+		if !k.accept(",") {
+			return nil, k.syntaxError()
 		}
 	}
 }
 
 func (k *pathParser) filter(x *pathStep) (*pathStep, error) {
-	if !k.take("(") {
-		return nil, k.syntax()
+	if !k.accept("(") {
+		return nil, k.syntaxError()
 	}
 	k.inner++
 	defer func() { k.inner-- }()
@@ -139,16 +139,16 @@ func (k *pathParser) filter(x *pathStep) (*pathStep, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !y.predicate() || !k.take(")") {
-		return nil, k.syntax()
+	if !y.predicate() || !k.accept(")") {
+		return nil, k.syntaxError()
 	}
 	return &pathStep{op: pathFilter, x: x, y: y}, nil
 }
 
 func (k *pathParser) primary() (*pathStep, error) {
-	k.blank()
+	k.skipSpace()
 	if k.i >= len(k.in) {
-		return nil, k.syntax()
+		return nil, k.syntaxError()
 	}
 	switch c := k.in[k.i]; {
 	case c == '$':
@@ -158,7 +158,7 @@ func (k *pathParser) primary() (*pathStep, error) {
 			return &pathStep{op: pathVar, name: name}, err
 		}
 		if k.i < len(k.in) && !isSpace(k.in[k.i]) {
-			if w := k.word(); w != "" {
+			if w := k.peekWord(); w != "" {
 				k.i += len(w)
 				return &pathStep{op: pathVar, name: w}, nil
 			}
@@ -187,12 +187,12 @@ func (k *pathParser) group() (*pathStep, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !k.take(")") {
-		return nil, k.syntax()
+	if !k.accept(")") {
+		return nil, k.syntaxError()
 	}
-	if x.predicate() && k.take("is") {
-		if !k.take("unknown") {
-			return nil, k.syntax()
+	if x.predicate() && k.accept("is") {
+		if !k.accept("unknown") {
+			return nil, k.syntaxError()
 		}
 		return &pathStep{op: pathIsUnknown, x: x}, nil
 	}
@@ -200,7 +200,7 @@ func (k *pathParser) group() (*pathStep, error) {
 }
 
 func (k *pathParser) keyword() (*pathStep, error) {
-	switch w := k.word(); w {
+	switch w := k.peekWord(); w {
 	case "true", "false", "null":
 		k.i += len(w)
 		v, err := value.ParseJSON(w)
@@ -213,17 +213,17 @@ func (k *pathParser) keyword() (*pathStep, error) {
 		return &pathStep{op: pathLast}, nil
 	case "exists":
 		k.i += len(w)
-		if !k.take("(") {
-			return nil, k.syntax()
+		if !k.accept("(") {
+			return nil, k.syntaxError()
 		}
 		x, err := k.sum()
 		if err != nil {
 			return nil, err
 		}
-		if !k.take(")") {
-			return nil, k.syntax()
+		if !k.accept(")") {
+			return nil, k.syntaxError()
 		}
 		return &pathStep{op: pathExists, x: x}, nil
 	}
-	return nil, k.syntax()
+	return nil, k.syntaxError()
 }

@@ -498,7 +498,7 @@ func (r *pathRun) compare(s *pathStep, cur value.Node) (truth, error) {
 	found, failed := false, false
 	for _, a := range left {
 		for _, b := range right {
-			switch t := r.pair(s, a, b); {
+			switch t := r.comparePair(s, a, b); {
 			case t == isUnknownTruth && r.strict:
 				return isUnknownTruth, nil
 			case t == isUnknownTruth:
@@ -519,7 +519,7 @@ func (r *pathRun) compare(s *pathStep, cur value.Node) (truth, error) {
 	return isFalse, nil
 }
 
-func (r *pathRun) pair(s *pathStep, a, b value.Node) truth {
+func (r *pathRun) comparePair(s *pathStep, a, b value.Node) truth {
 	switch s.op {
 	case pathLike:
 		if a.Kind() != value.NodeString {

@@ -55,7 +55,7 @@ func (k *pathParser) numeral() (*pathStep, error) {
 	}
 	n, err := value.ParseNumeric(k.in[start:k.i])
 	if err != nil {
-		return nil, k.syntax()
+		return nil, k.syntaxError()
 	}
 	return &pathStep{op: pathLiteral, lit: jsonNumber(n)}, nil
 }
@@ -63,7 +63,7 @@ func (k *pathParser) numeral() (*pathStep, error) {
 // str reads a string in double quotes.
 func (k *pathParser) str() (string, error) {
 	if k.peek() != '"' {
-		return "", k.syntax()
+		return "", k.syntaxError()
 	}
 	k.i++
 	s, err := k.unescapeWhile(func(c byte) bool { return c != '"' })
@@ -80,7 +80,7 @@ func (k *pathParser) str() (string, error) {
 // unquotedKey reads the key or the method name that follows a point.
 func (k *pathParser) unquotedKey() (string, error) {
 	if c := k.peek(); c >= '0' && c <= '9' || c != '\\' && !isKeyByte(c) {
-		return "", k.syntax()
+		return "", k.syntaxError()
 	}
 	return k.unescapeWhile(isKeyByte)
 }

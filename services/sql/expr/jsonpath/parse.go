@@ -93,32 +93,32 @@ func parseJSONPath(s string) (p *jsonPathExpr, err error) {
 	}
 	k := &pathParser{in: s}
 	out := &jsonPathExpr{}
-	switch k.word() {
+	switch k.peekWord() {
 	case "strict":
 		out.strict = true
-		k.take("strict")
+		k.accept("strict")
 	case "lax":
-		k.take("lax")
+		k.accept("lax")
 	}
 	if out.root, err = k.or(); err != nil {
 		return nil, err
 	}
-	k.blank()
+	k.skipSpace()
 	if k.i < len(k.in) {
-		return nil, k.syntax()
+		return nil, k.syntaxError()
 	}
 	return out, nil
 }
 
-func (k *pathParser) syntax() error {
-	k.blank()
+func (k *pathParser) syntaxError() error {
+	k.skipSpace()
 	if k.i >= len(k.in) {
 		if strings.TrimSpace(k.in) == "" {
 			return dberr.New(dberr.InvalidTextRepresentation, "invalid input syntax for type jsonpath: \"%s\"", k.in)
 		}
 		return dberr.New(dberr.SyntaxError, "syntax error at end of jsonpath input")
 	}
-	w := k.word()
+	w := k.peekWord()
 	if w == "" {
 		_, n := utf8.DecodeRuneInString(k.in[k.i:])
 		w = k.in[k.i : k.i+n]
@@ -126,7 +126,7 @@ func (k *pathParser) syntax() error {
 	return dberr.New(dberr.SyntaxError, "syntax error at or near \"%s\" of jsonpath input", w)
 }
 
-func (k *pathParser) blank() {
+func (k *pathParser) skipSpace() {
 	for k.i < len(k.in) {
 		switch {
 		case isSpace(k.in[k.i]) || k.in[k.i] == '\f':
@@ -144,9 +144,9 @@ func (k *pathParser) blank() {
 	}
 }
 
-// word returns the next identifier without consuming it.
-func (k *pathParser) word() string {
-	k.blank()
+// peekWord returns the next identifier without consuming it.
+func (k *pathParser) peekWord() string {
+	k.skipSpace()
 	i := k.i
 	for i < len(k.in) {
 		r, n := utf8.DecodeRuneInString(k.in[i:])
@@ -158,13 +158,13 @@ func (k *pathParser) word() string {
 	return k.in[k.i:i]
 }
 
-// take consumes tok if it is the next token. A keyword must match a whole word.
-func (k *pathParser) take(tok string) bool {
-	k.blank()
+// accept consumes tok if it is the next token. A keyword must match a whole word.
+func (k *pathParser) accept(tok string) bool {
+	k.skipSpace()
 	if !strings.HasPrefix(k.in[k.i:], tok) {
 		return false
 	}
-	if unicode.IsLetter(rune(tok[0])) && k.word() != tok {
+	if unicode.IsLetter(rune(tok[0])) && k.peekWord() != tok {
 		return false
 	}
 	k.i += len(tok)
@@ -195,13 +195,13 @@ func (k *pathParser) logic(tok string, op pathOp, next func(*pathParser) (*pathS
 	if err != nil {
 		return nil, err
 	}
-	for k.take(tok) {
+	for k.accept(tok) {
 		y, err := next(k)
 		if err != nil {
 			return nil, err
 		}
 		if !x.predicate() || !y.predicate() {
-			return nil, k.syntax()
+			return nil, k.syntaxError()
 		}
 		x = &pathStep{op: op, x: x, y: y}
 	}
@@ -209,19 +209,19 @@ func (k *pathParser) logic(tok string, op pathOp, next func(*pathParser) (*pathS
 }
 
 func (k *pathParser) not() (*pathStep, error) {
-	k.blank()
+	k.skipSpace()
 	if strings.HasPrefix(k.in[k.i:], "!") && !strings.HasPrefix(k.in[k.i:], "!=") {
 		k.i++
-		k.blank()
-		if !strings.HasPrefix(k.in[k.i:], "(") && k.word() != "exists" {
-			return nil, k.syntax()
+		k.skipSpace()
+		if !strings.HasPrefix(k.in[k.i:], "(") && k.peekWord() != "exists" {
+			return nil, k.syntaxError()
 		}
 		x, err := k.compare()
 		if err != nil {
 			return nil, err
 		}
 		if !x.predicate() {
-			return nil, k.syntax()
+			return nil, k.syntaxError()
 		}
 		return &pathStep{op: pathNot, x: x}, nil
 	}
@@ -242,7 +242,7 @@ func (k *pathParser) compare() (*pathStep, error) {
 		return x, nil
 	}
 	for _, c := range pathComparisons {
-		if k.take(c.tok) {
+		if k.accept(c.tok) {
 			y, err := k.sum()
 			if err != nil {
 				return nil, err
@@ -251,11 +251,11 @@ func (k *pathParser) compare() (*pathStep, error) {
 		}
 	}
 	switch {
-	case k.take("like_regex"):
+	case k.accept("like_regex"):
 		return k.like(x)
-	case k.take("starts"):
-		if !k.take("with") {
-			return nil, k.syntax()
+	case k.accept("starts"):
+		if !k.accept("with") {
+			return nil, k.syntaxError()
 		}
 		y, err := k.primary()
 		if err != nil {
@@ -267,14 +267,14 @@ func (k *pathParser) compare() (*pathStep, error) {
 }
 
 func (k *pathParser) like(x *pathStep) (*pathStep, error) {
-	k.blank()
+	k.skipSpace()
 	pattern, err := k.str()
 	if err != nil {
 		return nil, err
 	}
 	s := &pathStep{op: pathLike, x: x, lit: value.NewText(pattern)}
-	if k.take("flag") {
-		k.blank()
+	if k.accept("flag") {
+		k.skipSpace()
 		if s.name, err = k.str(); err != nil {
 			return nil, err
 		}
@@ -322,8 +322,8 @@ func (k *pathParser) sum() (*pathStep, error) {
 	for {
 		op := pathAdd
 		switch {
-		case k.take("+"):
-		case k.take("-"):
+		case k.accept("+"):
+		case k.accept("-"):
 			op = pathSub
 		default:
 			return x, nil
@@ -344,10 +344,10 @@ func (k *pathParser) product() (*pathStep, error) {
 	for {
 		op := pathMul
 		switch {
-		case k.take("*"):
-		case k.take("/"):
+		case k.accept("*"):
+		case k.accept("/"):
 			op = pathDiv
-		case k.take("%"):
+		case k.accept("%"):
 			op = pathMod
 		default:
 			return x, nil
@@ -363,8 +363,8 @@ func (k *pathParser) product() (*pathStep, error) {
 func (k *pathParser) unary() (*pathStep, error) {
 	op := pathPlus
 	switch {
-	case k.take("+"):
-	case k.take("-"):
+	case k.accept("+"):
+	case k.accept("-"):
 		op = pathMinus
 	default:
 		return k.access()
