@@ -52,25 +52,25 @@ func greedOf(text string) (whole greed, lazy bool) {
 	return whole, lazy
 }
 
-// inherit propagates each quantifier's greediness to the expression that it repeats. In PostgreSQL,
+// propagateGreed propagates each quantifier's greediness to the expression that it repeats. In PostgreSQL,
 // (a*){1,1}? matches as little as possible regardless of its contents.
-func inherit(re *syntax.Regexp) {
+func propagateGreed(re *syntax.Regexp) {
 	for _, sub := range re.Sub {
-		inherit(sub)
+		propagateGreed(sub)
 	}
 	if quantifies(re) {
 		for _, sub := range re.Sub {
-			prefer(sub, re.Flags&syntax.NonGreedy)
+			setGreed(sub, re.Flags&syntax.NonGreedy)
 		}
 	}
 }
 
-func prefer(re *syntax.Regexp, how syntax.Flags) {
+func setGreed(re *syntax.Regexp, how syntax.Flags) {
 	if quantifies(re) {
 		re.Flags = re.Flags&^syntax.NonGreedy | how
 	}
 	for _, sub := range re.Sub {
-		prefer(sub, how)
+		setGreed(sub, how)
 	}
 }
 

@@ -16,9 +16,9 @@ import (
 type pattern struct {
 	*regexp.Regexp
 	contextual bool
-	// behind returns a regexp that matches any one character followed by the pattern. It lets a
+	// withPrecedingChar returns a regexp that matches any one character followed by the pattern. It lets a
 	// contextual pattern see the preceding character when a search resumes in the middle of a text.
-	behind func() (*regexp.Regexp, error)
+	withPrecedingChar func() (*regexp.Regexp, error)
 	// parts finds the submatches within a shortest match. It is nil if Regexp already finds them
 	// correctly.
 	parts *regexp.Regexp
@@ -33,14 +33,14 @@ func newPattern(text string) (*pattern, error) {
 	p := &pattern{contextual: isContextual(tree)}
 	whole, lazy := greedOf(text)
 	if lazy {
-		inherit(tree)
+		propagateGreed(tree)
 		text = tree.String()
 	}
 	if whole == shortest && !p.contextual {
 		if p.parts, err = regexp.Compile(`\A(?:` + text + `)\z`); err != nil {
 			return nil, err
 		}
-		prefer(tree, syntax.NonGreedy)
+		setGreed(tree, syntax.NonGreedy)
 		text = tree.String()
 	}
 	compile := func(text string) (*regexp.Regexp, error) {
@@ -50,7 +50,7 @@ func newPattern(text string) (*pattern, error) {
 		}
 		return re, err
 	}
-	p.behind = sync.OnceValues(func() (*regexp.Regexp, error) { return compile("(?s:.)(?:" + text + ")") })
+	p.withPrecedingChar = sync.OnceValues(func() (*regexp.Regexp, error) { return compile("(?s:.)(?:" + text + ")") })
 	p.Regexp, err = compile(text)
 	return p, err
 }
@@ -68,12 +68,12 @@ func isContextual(re *syntax.Regexp) bool {
 func (p *pattern) first(s string) []int {
 	m := p.FindStringSubmatchIndex(s)
 	if len(m) > 2 && p.parts != nil {
-		return shifted(p.parts.FindStringSubmatchIndex(s[m[0]:m[1]]), m[0])
+		return shiftOffsets(p.parts.FindStringSubmatchIndex(s[m[0]:m[1]]), m[0])
 	}
 	return m
 }
 
-func shifted(m []int, by int) []int {
+func shiftOffsets(m []int, by int) []int {
 	for i := range m {
 		if m[i] >= 0 {
 			m[i] += by
@@ -85,14 +85,14 @@ func shifted(m []int, by int) []int {
 // next finds the first match that begins at or after byte at.
 func (p *pattern) next(s string, at int) ([]int, error) {
 	if at == 0 || !p.contextual {
-		return shifted(p.first(s[at:]), at), nil
+		return shiftOffsets(p.first(s[at:]), at), nil
 	}
-	behind, err := p.behind()
+	behind, err := p.withPrecedingChar()
 	if err != nil {
 		return nil, dberr.New(dberr.InvalidRegularExpression, "invalid regular expression: regular expression is too complex")
 	}
 	_, size := utf8.DecodeLastRuneInString(s[:at])
-	m := shifted(behind.FindStringSubmatchIndex(s[at-size:]), at-size)
+	m := shiftOffsets(behind.FindStringSubmatchIndex(s[at-size:]), at-size)
 	if m != nil {
 		_, size = utf8.DecodeRuneInString(s[m[0]:])
 		m[0] += size
