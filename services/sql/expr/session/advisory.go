@@ -6,17 +6,17 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// manner is a set of flags for the words in an advisory lock function's name.
-type manner uint8
+// advisoryFlags is a set of flags for the words in an advisory lock function's name.
+type advisoryFlags uint8
 
 const (
-	try manner = 1 << iota
+	try advisoryFlags = 1 << iota
 	xact
 	shared
 	unlock
 )
 
-func advisory(how manner) fn.FN {
+func advisory(how advisoryFlags) fn.FN {
 	mode := lock.Exclusive
 	if how&shared != 0 {
 		mode = lock.Share

@@ -58,7 +58,7 @@ func terminateBackend(c *fn.Ctx, pid, timeout value.Value) (value.Value, error) 
 	if timeout.Int() < 0 {
 		return null, dberr.New(dberr.NumericValueOutOfRange, "\"timeout\" must not be negative")
 	}
-	wait := time.Duration(min(timeout.Int(), sleepAtMost.Milliseconds())) * time.Millisecond
+	wait := time.Duration(min(timeout.Int(), maxSleep.Milliseconds())) * time.Millisecond
 	done, err := b.Interrupt(c.Context, int32(pid.Int()), true, wait)
 	return value.NewBool(done), err
 }

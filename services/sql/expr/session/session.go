@@ -147,8 +147,8 @@ var started = time.Now()
 
 func startTime(*fn.Ctx) (value.Value, error) { return value.FromTime(value.Timestamptz, started) }
 
-// sleepAtMost is the maximum duration of pg_sleep.
-const sleepAtMost = 24 * time.Hour
+// maxSleep is the maximum duration of pg_sleep.
+const maxSleep = 24 * time.Hour
 
 func pause(c *fn.Ctx, d time.Duration) (value.Value, error) {
 	ctx := c.Context
@@ -156,7 +156,7 @@ func pause(c *fn.Ctx, d time.Duration) (value.Value, error) {
 		ctx = context.Background()
 	}
 	if d > 0 {
-		t := time.NewTimer(min(d, sleepAtMost))
+		t := time.NewTimer(min(d, maxSleep))
 		defer t.Stop()
 		select {
 		case <-t.C:
@@ -168,7 +168,7 @@ func pause(c *fn.Ctx, d time.Duration) (value.Value, error) {
 }
 
 func sleep(c *fn.Ctx, s value.Value) (value.Value, error) {
-	f := min(max(s.Float(), 0), sleepAtMost.Seconds())
+	f := min(max(s.Float(), 0), maxSleep.Seconds())
 	return pause(c, time.Duration(f*float64(time.Second)))
 }
 
@@ -181,7 +181,7 @@ func sleepFor(c *fn.Ctx, iv value.Value) (value.Value, error) {
 func sleepUntil(c *fn.Ctx, ts value.Value) (value.Value, error) {
 	t, ok := value.ToTime(ts)
 	if !ok {
-		return pause(c, sleepAtMost)
+		return pause(c, maxSleep)
 	}
 	return pause(c, time.Until(t))
 }
