@@ -113,8 +113,8 @@ func (f *formatter) number() (n int, ok bool, err error) {
 	return n, ok, nil
 }
 
-// take returns argument n counted from 1, or the next one for 0.
-func (f *formatter) take(n int) (value.Value, error) {
+// argument returns argument n counted from 1, or the next one for 0.
+func (f *formatter) argument(n int) (value.Value, error) {
 	if n == 0 {
 		f.next++
 		n = f.next
@@ -166,7 +166,7 @@ func (f *formatter) spec() error {
 			WithHint("For a single \"%%\" use \"%%%%\".")
 	}
 	f.i++
-	v, err := f.take(position)
+	v, err := f.argument(position)
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (f *formatter) starWidth() (int, error) {
 		}
 		f.i++
 	}
-	v, err := f.take(n)
+	v, err := f.argument(n)
 	if err != nil || v.IsNull() {
 		return 0, err
 	}
