@@ -192,7 +192,7 @@ func toCharNumber(c *fn.Ctx, v, format value.Value) (value.Value, error) {
 	pre := t.pre + t.multi
 	if len(whole) > pre {
 		whole = strings.Repeat("#", pre)
-		frac = strings.Repeat("#", t.shown(v))
+		frac = strings.Repeat("#", t.fractionDigits(v))
 		w := numberWriter{t: t, pre: pre, negative: negative, whole: whole, frac: frac, point: true}
 		return value.NewText(w.run()), w.err
 	}
@@ -201,8 +201,8 @@ func toCharNumber(c *fn.Ctx, v, format value.Value) (value.Value, error) {
 	return value.NewText(s), w.err
 }
 
-// shown returns the number of digits to print after the decimal point.
-func (t *numberTemplate) shown(v value.Value) int {
+// fractionDigits returns the number of digits to print after the decimal point.
+func (t *numberTemplate) fractionDigits(v value.Value) int {
 	most := math.MaxInt
 	switch v.Kind() {
 	case value.Float4:
@@ -257,7 +257,7 @@ func (t *numberTemplate) floatDigits(v value.Value) string {
 	case math.IsInf(f, -1):
 		return "-Infinity"
 	}
-	return strconv.FormatFloat(f, 'f', t.shown(v), 64)
+	return strconv.FormatFloat(f, 'f', t.fractionDigits(v), 64)
 }
 
 func (t *numberTemplate) scientific(c *fn.Ctx, v value.Value) (value.Value, error) {
@@ -451,13 +451,13 @@ func (w *numberWriter) token(i int, k numberToken) {
 		}
 	}
 	if i == w.t.lastDigit {
-		w.close()
+		w.putTrailingSign()
 	}
 }
 
-// hidden reports whether the integer part is a lone 0 that is omitted because the template has no 0
+// omitsLeadingZero reports whether the integer part is a lone 0 that is omitted because the template has no 0
 // pattern.
-func (w *numberWriter) hidden() bool { return w.whole == "0" && w.t.post > 0 && !w.t.zero }
+func (w *numberWriter) omitsLeadingZero() bool { return w.whole == "0" && w.t.post > 0 && !w.t.zero }
 
 func (w *numberWriter) integer() {
 	pad := w.pre - len(w.whole)
@@ -471,7 +471,7 @@ func (w *numberWriter) integer() {
 		w.digitAhead = true
 	case i < pad:
 		w.blank()
-	case w.hidden():
+	case w.omitsLeadingZero():
 		if w.t.fill && w.kept == 0 {
 			w.putSign()
 			w.b.WriteByte('0')
@@ -525,8 +525,8 @@ func (w *numberWriter) putSign() {
 	}
 }
 
-// close writes the trailing sign or bracket after the last digit.
-func (w *numberWriter) close() {
+// putTrailingSign writes the trailing sign or bracket after the last digit.
+func (w *numberWriter) putTrailingSign() {
 	switch {
 	case w.t.sign == signBack && w.negative:
 		w.b.WriteByte('-')

@@ -117,7 +117,7 @@ func parseByTemplate(s, format string) (*timeParser, error) {
 		open := f.ordinal != "" || i+1 >= len(fields) || !digitField(&fields[i+1])
 		at := len(s) - len(p.s)
 		p.minus = extra > 0 && at > 0 && s[at-1] == '-'
-		if err := p.convention(f.pattern); err != nil {
+		if err := p.checkConvention(f.pattern); err != nil {
 			return nil, err
 		}
 		if err := p.field(f, open); err != nil {
@@ -134,8 +134,8 @@ func parseByTemplate(s, format string) (*timeParser, error) {
 	return p, nil
 }
 
-// convention records whether a pattern is Gregorian or ISO. A template must not mix the two.
-func (p *timeParser) convention(pattern string) error {
+// checkConvention records whether a pattern is Gregorian or ISO. A template must not mix the two.
+func (p *timeParser) checkConvention(pattern string) error {
 	switch pattern {
 	case "D", "DD", "DDD", "MM", "MON", "MONTH", "RM", "W", "WW":
 		p.gregorian = true
