@@ -44,7 +44,7 @@ func (r *Range) Cut(n int64) Range {
 // none if it is exhausted. A count of zero only reads the epoch and leaves the State unchanged.
 func (s State) Draw(o *Options, count int64) (State, Range) {
 	none := Range{Epoch: s.Epoch, Stamp: s.Stamp}
-	first, ok := s.begun(o).Last, true
+	first, ok := s.withStart(o).Last, true
 	if s.Called {
 		first, ok = o.after(s.Last)
 	}
@@ -87,12 +87,12 @@ func (s State) Restart(o *Options) State { return s.Set(o.Start, false) }
 // Alter starts a new epoch, which invalidates the ranges allocated under the old options. The
 // position does not change.
 func (s State) Alter(old *Options) State {
-	s = s.begun(old)
+	s = s.withStart(old)
 	return s.Set(s.Last, s.Called)
 }
 
-// begun returns s with Last set to START if the sequence has never been used.
-func (s State) begun(o *Options) State {
+// withStart returns s with Last set to START if the sequence has never been used.
+func (s State) withStart(o *Options) State {
 	if s.Stamp == 0 {
 		s.Last = o.Start
 	}
