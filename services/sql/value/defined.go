@@ -28,25 +28,25 @@ type Field struct {
 	OID  uint32
 }
 
-// mark delimits a numeric placeholder for a type name or enum label in text that was produced
+// placeholderMark delimits a numeric placeholder for a type name or enum label in text that was produced
 // without a Types, such as most error messages. It is a Unicode noncharacter, reserved for internal
 // use.
-const mark = "\ufdd0"
+const placeholderMark = "\ufdd0"
 
 func appendMarked(dst []byte, n int64) []byte {
-	return append(strconv.AppendInt(append(dst, mark...), n, 10), mark...)
+	return append(strconv.AppendInt(append(dst, placeholderMark...), n, 10), placeholderMark...)
 }
 
 // Reveal replaces the placeholders left in s by FormatType, or by AppendText without a Types, with
 // type names and enum labels.
 func Reveal(s string, types Types) string {
-	if !strings.Contains(s, mark) {
+	if !strings.Contains(s, placeholderMark) {
 		return s
 	}
 	var b strings.Builder
 	for {
-		before, rest, _ := strings.Cut(s, mark)
-		number, after, closed := strings.Cut(rest, mark)
+		before, rest, _ := strings.Cut(s, placeholderMark)
+		number, after, closed := strings.Cut(rest, placeholderMark)
 		if !closed {
 			return b.String() + s
 		}
@@ -57,7 +57,7 @@ func Reveal(s string, types Types) string {
 			ok = text != ""
 		}
 		if !ok {
-			text, after = mark, rest
+			text, after = placeholderMark, rest
 		}
 		b.WriteString(before + text)
 		s = after

@@ -69,8 +69,8 @@ func (moods) Labelled(ref uint32, label string) (Value, bool) {
 }
 
 func TestRevealLeavesOtherTextAlone(t *testing.T) {
-	other := mark + "x" + mark + "5" + mark
-	if got := Reveal(other+TextOf(NewEnum(77, 2), nil)+mark, moods{}); got != other+"happy"+mark {
+	other := placeholderMark + "x" + placeholderMark + "5" + placeholderMark
+	if got := Reveal(other+TextOf(NewEnum(77, 2), nil)+placeholderMark, moods{}); got != other+"happy"+placeholderMark {
 		t.Errorf("got %q", got)
 	}
 }

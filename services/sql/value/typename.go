@@ -58,8 +58,8 @@ func TypeByName(name string) (Type, bool) {
 	return ArrayOf(t.Kind), true
 }
 
-// unofferedTypes lists the PostgreSQL 15 types that are not supported.
-var unofferedTypes = strings.Fields(`aclitem box cidr circle datemultirange daterange gtsvector int4multirange
+// unsupportedTypes lists the PostgreSQL 15 types that are not supported.
+var unsupportedTypes = strings.Fields(`aclitem box cidr circle datemultirange daterange gtsvector int4multirange
 	int4range int8multirange int8range line lseg macaddr macaddr8 money nummultirange numrange path pg_lsn
 	pg_snapshot point polygon refcursor regcollation regconfig regdictionary regoperator tsmultirange tsquery
 	tsrange tstzmultirange tstzrange tsvector txid_snapshot xid8 xml`)
@@ -67,7 +67,7 @@ var unofferedTypes = strings.Fields(`aclitem box cidr circle datemultirange date
 // NoType is the error for a name that TypeByName does not find.
 func NoType(name string) error {
 	base := strings.TrimPrefix(strings.TrimPrefix(name, "pg_catalog."), "_")
-	if slices.Contains(unofferedTypes, strings.TrimRight(base, "[]")) {
+	if slices.Contains(unsupportedTypes, strings.TrimRight(base, "[]")) {
 		return dberr.New(dberr.FeatureNotSupported, "type %s is not supported", name)
 	}
 	return dberr.New(dberr.UndefinedObject, "type \"%s\" does not exist", name)
