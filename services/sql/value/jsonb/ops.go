@@ -88,7 +88,7 @@ type containment struct {
 	err   error
 }
 
-func (c *containment) ended() bool {
+func (c *containment) canceled() bool {
 	if c.steps++; c.steps&0xfff == 0 && c.err == nil && c.ctx != nil {
 		c.err = c.ctx.Err()
 	}
@@ -96,7 +96,7 @@ func (c *containment) ended() bool {
 }
 
 func (c *containment) contains(a, b value.Node) bool {
-	if a.Kind() != b.Kind() || c.ended() {
+	if a.Kind() != b.Kind() || c.canceled() {
 		return false
 	}
 	switch b.Kind() {
@@ -140,7 +140,7 @@ func (c *containment) containsAll(a, b value.Node) bool {
 		}
 		found := false
 		for j := 0; j < a.Len() && !found; j++ {
-			if c.ended() {
+			if c.canceled() {
 				return false
 			}
 			found = a.Elem(j).IsContainer() && c.contains(a.Elem(j), e)
