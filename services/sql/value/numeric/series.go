@@ -26,8 +26,8 @@ func fromBinary(f *big.Float, digits uint32) (*apd.Decimal, error) {
 	return d, err
 }
 
-// counts reports whether adding term changes sum.
-func counts(term, sum *big.Float) bool {
+// changesSum reports whether adding term changes sum.
+func changesSum(term, sum *big.Float) bool {
 	return term.Sign() != 0 && sum.MantExp(nil)-term.MantExp(nil) <= int(sum.Prec())
 }
 
@@ -41,7 +41,7 @@ func expDecimal(d *apd.Decimal, digits uint32) (*apd.Decimal, error) {
 	halved := max(x.MantExp(nil)-small, 0)
 	x.SetMantExp(x, -halved)
 	sum, term := big.NewFloat(1).SetPrec(x.Prec()), new(big.Float).Set(x)
-	for n := 2.0; counts(term, sum); n++ {
+	for n := 2.0; changesSum(term, sum); n++ {
 		sum.Add(sum, term)
 		term.Mul(term, x).Quo(term, big.NewFloat(n))
 	}
@@ -64,7 +64,7 @@ func lnDecimal(v value.Value, digits uint32) (*apd.Decimal, error) {
 	}
 	z.Quo(z, x.Add(x, one))
 	square, sum, term := new(big.Float).Mul(z, z), new(big.Float).Set(z), new(big.Float)
-	for n := 3.0; counts(z.Mul(z, square), sum); n += 2 {
+	for n := 3.0; changesSum(z.Mul(z, square), sum); n += 2 {
 		sum.Add(sum, term.Quo(z, big.NewFloat(n)))
 	}
 	return fromBinary(sum.SetMantExp(sum, roots+1), digits+guardDigits)
