@@ -47,7 +47,7 @@ func (p *dateParser) dateField(i int, s string, timeOnly bool) (int, dateFault) 
 	if timeOnly {
 		has |= hasDate
 	}
-	got, f := p.runTogether(s[:minus], has)
+	got, f := p.concatenatedDigits(s[:minus], has)
 	return got | hasZone, f
 }
 
@@ -149,7 +149,7 @@ func (p *dateParser) number(i int, s string, timeOnly bool) (int, dateFault) {
 		case dot >= 0 && i == 0 && n >= 2 && p.tokens[n-1].kind == fieldDate:
 			return p.date(s)
 		case dot > 2, dot < 0 && len(s) > 4:
-			return p.runTogether(s, p.has|hasDate)
+			return p.concatenatedDigits(s, p.has|hasDate)
 		case dot >= 0:
 			return 0, dateBadFormat
 		}
@@ -159,7 +159,7 @@ func (p *dateParser) number(i int, s string, timeOnly bool) (int, dateFault) {
 	case dot >= 0 && p.has&hasDate == 0:
 		return p.date(s)
 	case dot > 2, len(s) >= 6 && (p.has&hasDate == 0 || p.has&hasTime == 0):
-		return p.runTogether(s, p.has)
+		return p.concatenatedDigits(s, p.has)
 	}
 	return p.dateNumber(s, p.has)
 }
@@ -221,7 +221,7 @@ func (p *dateParser) labelled(s string) (int, dateFault) {
 		p.c.SetTime(int64(f * calendar.UsecPerDay))
 		return hasDate | hasTime, dateOK
 	case unitTimeT:
-		got, f := p.runTogether(s, p.has|hasDate)
+		got, f := p.concatenatedDigits(s, p.has|hasDate)
 		if f == dateOK && got != hasTime {
 			f = dateBadFormat
 		}
@@ -230,8 +230,8 @@ func (p *dateParser) labelled(s string) (int, dateFault) {
 	return 0, dateBadFormat
 }
 
-// runTogether reads yyyymmdd, yymmdd, hhmmss[.f] or hhmm.
-func (p *dateParser) runTogether(s string, has int) (int, dateFault) {
+// concatenatedDigits reads yyyymmdd, yymmdd, hhmmss[.f] or hhmm.
+func (p *dateParser) concatenatedDigits(s string, has int) (int, dateFault) {
 	whole, frac, dotted := strings.Cut(s, ".")
 	if !ascii.AllDigits(whole) || len(whole) > 18 {
 		return 0, dateBadFormat
@@ -272,7 +272,7 @@ func (p *dateParser) dateNumber(s string, has int) (int, dateFault) {
 	}
 	if dotted {
 		if len(whole) > 2 {
-			return p.runTogether(s, has|hasDate)
+			return p.concatenatedDigits(s, has|hasDate)
 		}
 		usec, ok := fraction("." + frac)
 		if !ok {
@@ -313,7 +313,7 @@ func (p *dateParser) dateNumber(s string, has int) (int, dateFault) {
 	case hasMonth | hasDay:
 		got = hasYear
 	case hasDate:
-		return p.runTogether(s, has)
+		return p.concatenatedDigits(s, has)
 	default:
 		return 0, dateBadFormat
 	}

@@ -98,8 +98,8 @@ func (p *intervalParser) unit(u int, n int64, frac float64) bool {
 	return true
 }
 
-// rightmost returns the unit implied for a final number without a unit.
-func rightmost(fields int) int {
+// implicitUnit returns the unit implied for a final number without a unit.
+func implicitUnit(fields int) int {
 	for _, u := range []struct{ bit, unit int }{
 		{IntervalSecond, UnitSecond}, {IntervalMinute, UnitMinute}, {IntervalHour, UnitHour},
 		{IntervalDay, UnitDay}, {IntervalMonth, UnitMonth}, {IntervalYear, UnitYear},
@@ -184,7 +184,7 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 // what it set and the unit for the number to its left.
 func (p *intervalParser) quantity(s string, unit, fields int, negative bool) (mask, next int, f dateFault) {
 	if unit == UnitNone {
-		unit = rightmost(fields)
+		unit = implicitUnit(fields)
 	}
 	end := 0
 	if s != "" && (s[0] == '-' || s[0] == '+') {

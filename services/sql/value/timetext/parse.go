@@ -212,8 +212,8 @@ func (p *dateParser) validate() dateFault {
 	return dateOK
 }
 
-// late reports whether the time of day is out of range.
-func (p *dateParser) late() bool {
+// timeOutOfRange reports whether the time of day is out of range.
+func (p *dateParser) timeOutOfRange() bool {
 	c := &p.c
 	return c.Hour > 24 || c.Minute > 59 || c.Second > 60 || c.UsecOfDay() > calendar.UsecPerDay
 }
@@ -225,7 +225,7 @@ func (p *dateParser) finishDate() dateFault {
 	if p.has&hasDate != hasDate || p.pending != 0 {
 		return dateBadFormat
 	}
-	if p.late() {
+	if p.timeOutOfRange() {
 		return dateOverflow
 	}
 	if p.zone == nil && p.has&hasZone == 0 {
@@ -266,7 +266,7 @@ func (p *dateParser) offsetHere(zone *time.Location) int {
 }
 
 func (p *dateParser) finishTime() dateFault {
-	if p.special == 0 && p.late() {
+	if p.special == 0 && p.timeOutOfRange() {
 		return dateOverflow
 	}
 	if p.special != 0 || p.has&hasTime != hasTime {
