@@ -1,8 +1,7 @@
-// Package api serves the membership service's part of the control interface over
-// gRPC: the catalog, for processes that follow it, and the cluster, for those that
-// join it and for operators.
+// Package api serves the membership service's part of the gRPC control interface. Processes use it
+// to follow the catalog and to join the cluster, and operators use it to manage the cluster.
 //
-// Every member answers. What only the leader of the metadata group can do is
-// handed on to it, once: a caller needs to know one member. Who may call what is
-// the process's to check. A Server is safe for concurrent use.
+// Every member accepts calls. A call that needs the leader of the metadata group is forwarded to it
+// at most once, so a caller only has to know one member. The hosting process is responsible for
+// authorizing calls. A Server is safe for concurrent use.
 package api

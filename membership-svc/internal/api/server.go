@@ -14,48 +14,47 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Cluster is the membership service. What needs the leader of the metadata group
-// fails with NotLeader elsewhere.
+// Cluster is the membership service. Methods that need the leader of the metadata group fail with
+// NotLeader on other members.
 type Cluster interface {
 	// Watch sends the catalog's snapshot, then each later one.
 	Watch(ctx context.Context, f func(*catalog.Snapshot) error) error
-	// Confides tells whether who shows a certificate gets the catalog's secrets. A gateway may ask for
-	// them on behalf of a superuser.
+	// Confides reports whether the holder of a certificate may receive the catalog's secrets. A
+	// gateway may request them on behalf of a superuser.
 	Confides(peer *x509.Certificate, superuser string) (bool, error)
-	// Admit checks who wants to join: peer is the certificate of the connection, nil
-	// if none was shown. It returns what is to be registered, and what makes the
-	// answer once it is.
+	// Admit authenticates a join request. peer is the connection's certificate, or nil if none was
+	// presented. Admit returns the node to register and a function that builds the response after
+	// the registration.
 	Admit(peer *x509.Certificate, r rpcclient.JoinRequest) (self catalog.Node, answer func() (*rpcclient.JoinReply, error), err error)
-	// Register enters a process into the catalog. Only the leader can.
+	// Register records a process in the catalog. It requires leadership.
 	Register(ctx context.Context, self catalog.Node) error
-	// Status is how this member sees the cluster.
+	// Status returns the cluster status as this member sees it.
 	Status() rpcclient.ClusterStatus
 	Members() []rpcclient.MemberStatus
-	// Nodes returns the processes and what the leader hears of them. Only the leader
-	// can.
+	// Nodes returns the processes and their liveness. It requires leadership.
 	Nodes() ([]rpcclient.NodeStatus, error)
-	// View is who lives as this process has it.
+	// View returns the liveness of all processes as this process sees it.
 	View(ctx context.Context) (*rpcclient.View, error)
 	Shards(ctx context.Context) []rpcclient.ShardStatus
-	// AddMember, RemoveMember and TransferLeader change the metadata group. Only its
-	// leader can. RemoveMember of the leader itself hands over the lead, and then
-	// fails with NotLeader.
+	// AddMember, RemoveMember and TransferLeader change the metadata group and require leadership.
+	// If the leader is asked to remove itself, it transfers leadership and then fails with
+	// NotLeader.
 	AddMember(ctx context.Context, node string) error
 	RemoveMember(ctx context.Context, node string) error
 	TransferLeader(ctx context.Context, to string) error
 	TransferShard(ctx context.Context, shard uint32, to string) error
-	// MarkDraining notes that a process is told to drain. Only the leader can.
+	// MarkDraining records that a process has been asked to drain. It requires leadership.
 	MarkDraining(ctx context.Context, node string) (*catalog.Node, error)
-	// Leave takes a process off the list that is gone. Only the leader can.
+	// Leave removes a stopped process from the node list. It requires leadership.
 	Leave(ctx context.Context, node string) error
-	// Decommission and MoveReplica say where replicas are to be, SplitShard which shards
-	// there are to be. Only the leader can.
+	// Decommission and MoveReplica change the placement of replicas, and SplitShard starts a split.
+	// They require leadership.
 	Decommission(ctx context.Context, node string, cancel bool) (*rpcclient.Decommissioning, error)
 	MoveReplica(ctx context.Context, shard uint32, from, to string) error
 	SplitShard(ctx context.Context, shard uint32, at uint16) (*catalog.Split, error)
-	// Explain says what is wrong. Only the leader can, if there is one.
+	// Explain returns the cluster's problems. If there is a leader, only the leader can run it.
 	Explain(ctx context.Context) ([]rpcclient.Finding, error)
-	// CreateToken, Tokens and RevokeToken look after join tokens. Only the leader can.
+	// CreateToken, Tokens and RevokeToken manage join tokens. They require leadership.
 	CreateToken(ctx context.Context, r rpcclient.TokenRequest) (t *rpcclient.JoinToken, text string, err error)
 	Tokens() ([]rpcclient.JoinToken, error)
 	RevokeToken(ctx context.Context, id string) error
@@ -69,25 +68,26 @@ type Server struct {
 	membershipv1.UnimplementedCatalogServiceServer
 
 	cluster Cluster
-	// certificate returns that of the connection; nil if none was shown.
+	// certificate returns the connection's certificate, or nil if none was presented.
 	certificate func(ctx context.Context) *x509.Certificate
 }
 
-// Register adds the interfaces of c to a gRPC server. certificate returns the
-// verified certificate of who makes a call.
+// Register adds the services of c to a gRPC server. certificate returns the caller's verified
+// certificate.
 func Register(r grpc.ServiceRegistrar, c Cluster, certificate func(context.Context) *x509.Certificate) {
 	s := &Server{cluster: c, certificate: certificate}
 	membershipv1.RegisterClusterServiceServer(r, s)
 	membershipv1.RegisterCatalogServiceServer(r, s)
 }
 
-// piece is how much of a document a message carries.
+// piece is the maximum number of bytes of an encoded catalog in one message.
 const piece = 256 << 10
 
-// errOnce ends a watch on behalf of a superuser: he may be none by the next version.
+// errOnce ends a watch made on behalf of a superuser after one version, because the role may no
+// longer be a superuser in the next version.
 var errOnce = dberr.New(dberr.CannotConnectNow, "secrets are sent once")
 
-// Watch streams the catalog: the whole first, then what changes.
+// Watch streams the catalog: first a full snapshot, then only the changes.
 func (s *Server) Watch(r *membershipv1.WatchRequest, stream grpc.ServerStreamingServer[membershipv1.WatchResponse]) error {
 	secrets, err := s.cluster.Confides(s.certificate(stream.Context()), r.SecretsFor)
 	if err != nil {
@@ -136,13 +136,13 @@ func (s *Server) Join(ctx context.Context, r *membershipv1.JoinRequest) (*member
 	}
 	self, answer, err := s.cluster.Admit(s.certificate(ctx), req)
 	if err != nil {
-		// Only the leader knows for sure which tokens are good.
+		// Only the leader knows for certain which tokens are valid.
 		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.JoinResponse, error) {
 			return c.Join(ctx, r)
 		})
 	}
 	if err := s.cluster.Register(ctx, self); err != nil {
-		// The leader takes a member's word for who was admitted.
+		// The leader trusts this member's decision to admit the process.
 		_, err = handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.JoinResponse, error) {
 			return c.Join(ctx, &membershipv1.JoinRequest{
 				Node: self.Name, Role: string(self.Role), Epoch: self.Epoch, Control: self.Control, Transport: self.Transport, Version: self.Version,
@@ -160,11 +160,12 @@ func (s *Server) Join(ctx context.Context, r *membershipv1.JoinRequest) (*member
 	return &membershipv1.JoinResponse{Cluster: reply.Cluster, Certificate: reply.Certificate, Authorities: reply.Authorities}, nil
 }
 
-// handedOn marks a call that a member has handed on to the leader: it is not
-// handed on again.
+// handedOn is the metadata key that marks a call as forwarded to the leader. Such a call is not
+// forwarded again.
 const handedOn = "nodedb-handed-on"
 
-// handOn calls the leader that err names; otherwise it returns err.
+// handOn forwards a call to the leader that err names. If err names no leader or the call was
+// already forwarded, it returns err.
 func handOn[T any](ctx context.Context, s *Server, err error, call func(context.Context, membershipv1.ClusterServiceClient) (T, error)) (none T, _ error) {
 	e, ok := dberr.As(err)
 	if !ok || e.Code != dberr.NotLeader || e.Leader == "" {
@@ -212,7 +213,7 @@ func (s *Server) ListNodes(ctx context.Context, r *membershipv1.ListNodesRequest
 	return resp, nil
 }
 
-// GetLiveness returns who lives as this process has it.
+// GetLiveness returns the liveness of all processes as this process sees it.
 func (s *Server) GetLiveness(ctx context.Context, _ *membershipv1.GetLivenessRequest) (*membershipv1.GetLivenessResponse, error) {
 	v, err := s.cluster.View(ctx)
 	if err != nil {
@@ -256,11 +257,11 @@ func (s *Server) AddMember(ctx context.Context, r *membershipv1.AddMemberRequest
 	return &membershipv1.AddMemberResponse{Members: members(s.cluster.Members())}, nil
 }
 
-// electionPause is how long a call waits for a new leader before it looks again.
+// electionPause is how long a call waits for a new leader before it retries.
 const electionPause = 50 * time.Millisecond
 
-// RemoveMember removes a member of the metadata group. Where that is the leader,
-// the next leader does it.
+// RemoveMember removes a member of the metadata group. If that member is the leader, its successor
+// performs the removal.
 func (s *Server) RemoveMember(ctx context.Context, r *membershipv1.RemoveMemberRequest) (*membershipv1.RemoveMemberResponse, error) {
 	for {
 		err := s.cluster.RemoveMember(ctx, r.Node)
@@ -284,7 +285,7 @@ func (s *Server) RemoveMember(ctx context.Context, r *membershipv1.RemoveMemberR
 	}
 }
 
-// TransferLeader hands over the lead of the metadata group or a shard.
+// TransferLeader transfers leadership of the metadata group or of a shard.
 func (s *Server) TransferLeader(ctx context.Context, r *membershipv1.TransferLeaderRequest) (*membershipv1.TransferLeaderResponse, error) {
 	if r.Shard != 0 {
 		if err := s.cluster.TransferShard(ctx, r.Shard, r.To); err != nil {
@@ -300,7 +301,7 @@ func (s *Server) TransferLeader(ctx context.Context, r *membershipv1.TransferLea
 	return &membershipv1.TransferLeaderResponse{}, nil
 }
 
-// Drain marks a process as draining, and tells it to shut down in order.
+// Drain marks a process as draining and asks it to shut down gracefully.
 func (s *Server) Drain(ctx context.Context, r *membershipv1.DrainRequest) (*membershipv1.DrainResponse, error) {
 	if _, err := s.cluster.MarkDraining(ctx, r.Node); err != nil {
 		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.DrainResponse, error) {
@@ -317,7 +318,7 @@ func (s *Server) Drain(ctx context.Context, r *membershipv1.DrainRequest) (*memb
 	return &membershipv1.DrainResponse{}, nil
 }
 
-// Leave takes a process off the list that is gone.
+// Leave removes a stopped process from the node list.
 func (s *Server) Leave(ctx context.Context, r *membershipv1.LeaveRequest) (*membershipv1.LeaveResponse, error) {
 	if err := s.cluster.Leave(ctx, r.Node); err != nil {
 		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.LeaveResponse, error) {
@@ -327,7 +328,7 @@ func (s *Server) Leave(ctx context.Context, r *membershipv1.LeaveRequest) (*memb
 	return &membershipv1.LeaveResponse{}, nil
 }
 
-// Decommission empties a storage process, and tells how far that has come.
+// Decommission starts moving all replicas off a storage process and reports the progress.
 func (s *Server) Decommission(ctx context.Context, r *membershipv1.DecommissionRequest) (*membershipv1.DecommissionResponse, error) {
 	d, err := s.cluster.Decommission(ctx, r.Node, r.Cancel)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// CreateToken makes a join token.
+// CreateToken creates a join token.
 func (s *Server) CreateToken(ctx context.Context, r *membershipv1.CreateTokenRequest) (*membershipv1.CreateTokenResponse, error) {
 	t, text, err := s.cluster.CreateToken(ctx, rpcclient.TokenRequest{Lifetime: r.Lifetime.AsDuration(), Roles: r.Roles, Once: r.Once})
 	if err != nil {
@@ -26,7 +26,7 @@ func joinToken(t *rpcclient.JoinToken) *membershipv1.JoinToken {
 	}
 }
 
-// ListTokens returns the tokens that are good.
+// ListTokens returns the valid join tokens.
 func (s *Server) ListTokens(ctx context.Context, r *membershipv1.ListTokensRequest) (*membershipv1.ListTokensResponse, error) {
 	tokens, err := s.cluster.Tokens()
 	if err != nil {
@@ -41,7 +41,7 @@ func (s *Server) ListTokens(ctx context.Context, r *membershipv1.ListTokensReque
 	return resp, nil
 }
 
-// RevokeToken ends a token.
+// RevokeToken invalidates a join token.
 func (s *Server) RevokeToken(ctx context.Context, r *membershipv1.RevokeTokenRequest) (*membershipv1.RevokeTokenResponse, error) {
 	if err := s.cluster.RevokeToken(ctx, r.Id); err != nil {
 		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.RevokeTokenResponse, error) {
