@@ -9,7 +9,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// actions says what records do to a catalog, by the names of things: values may be secrets.
+// actions describes what the records in course do to catalog s. It mentions objects by name and
+// omits their values, which may be secrets.
 func actions(s *catalog.Snapshot, course []catalog.Record) (all []string) {
 	b, last := catalog.Edit(s), map[string]int{}
 	for i, r := range course {
@@ -17,7 +18,7 @@ func actions(s *catalog.Snapshot, course []catalog.Record) (all []string) {
 		last[r.Place()] = i
 	}
 	n := &names{before: s, after: b.Snapshot(s.Version)}
-	at := map[string]int{} // in all, by what is named
+	at := map[string]int{} // index into all, by object name
 	for i, r := range course {
 		if last[r.Place()] != i || r.Kind == catalog.Holds.Name() || r.Kind == catalog.Drafts.Name() {
 			continue
@@ -27,7 +28,7 @@ func actions(s *catalog.Snapshot, course []catalog.Record) (all []string) {
 		switch {
 		case was == "" && is == "":
 			continue
-		case r.Kind == catalog.ACLs.Name(): // without a record there are privileges, too
+		case r.Kind == catalog.ACLs.Name(): // An object has default privileges even without a record.
 			name = max(was, is)
 			action = "alter " + name
 		case r.Kind == catalog.Settings.Name():
@@ -49,14 +50,15 @@ func actions(s *catalog.Snapshot, course []catalog.Record) (all []string) {
 	return all
 }
 
-// names finds those of IDs, in whichever catalog has them.
+// names resolves IDs to names, using the catalogs from before and after a change.
 type names struct {
 	before, after *catalog.Snapshot
 	roles         map[catalog.ID]string
 	objects       map[catalog.Object]string
 }
 
-// of returns what people call the value of a record; "" if there is none for them.
+// of returns a readable name for the value of a record, or "" if the value is absent or hidden from
+// users.
 func (n *names) of(r catalog.Record) string {
 	switch v := r.Value.(type) {
 	case nil:

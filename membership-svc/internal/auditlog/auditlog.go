@@ -1,7 +1,9 @@
-// Package auditlog makes the records by which the metadata group's audit log grows, and reads it.
+// Package auditlog builds the records that append to the metadata group's audit log, and reads that
+// log.
 //
-// Its functions are pure. Their records go into the entry of the change that they tell of, so that
-// the two are durable together. Package services/auth/audit has the form of entries.
+// Its functions are pure. Their records go into the same Raft entry as the change that they
+// describe, so both become durable together. Package services/auth/audit defines the format of
+// audit entries.
 package auditlog
 
 import (
@@ -14,10 +16,11 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// maxTrimmed is how many old entries go with a new one.
+// maxTrimmed is the maximum number of old entries that one append removes.
 const maxTrimmed = 1000
 
-// Append returns the records that add an event to the log of s, and remove what is too much then.
+// Append returns the records that add an event to the log of s and remove the entries that exceed
+// the retention limits.
 func Append(s *metagroup.State, now time.Time, e audit.Event) (records []metagroup.Record) {
 	e.Time = now
 	x, text, keep := s.AuditExtent(), e.Text(), keeps(s)
@@ -44,8 +47,8 @@ func keeps(s *metagroup.State) uint64 {
 	return audit.DefaultKeep
 }
 
-// Began returns the records of a change's entry: of one that will put course in the catalog, unless its
-// jobs are undone.
+// Began returns the records that log the start of a change. course holds the records that the
+// change will put in the catalog unless its jobs are rolled back.
 func Began(s *metagroup.State, now time.Time, c *catalog.Change, course []metagroup.Record, jobs []uint64) []metagroup.Record {
 	e := audit.Event{Actions: actions(s.Catalog, course), Jobs: jobs}
 	if d := c.Drafted; d != nil {
@@ -60,12 +63,14 @@ func Began(s *metagroup.State, now time.Time, c *catalog.Change, course []metagr
 	return Append(s, now, e)
 }
 
-// JobEnded returns the records which say that a job is past the point of no return, or is undone.
+// JobEnded returns the records which log that a job has passed its point of no return or is being
+// rolled back.
 func JobEnded(s *metagroup.State, now time.Time, job uint64, how audit.Outcome) []metagroup.Record {
 	return Append(s, now, audit.Event{Jobs: []uint64{job}, Ends: how})
 }
 
-// DraftEnded returns the records which say what has become of a draft's changes behind a mark.
+// DraftEnded returns the records which log that a transaction's DDL after the savepoint mark was
+// committed or rolled back.
 func DraftEnded(s *metagroup.State, now time.Time, id catalog.DraftID, mark int, committed bool) []metagroup.Record {
 	if catalog.Drafts.Get(s.Catalog, id.Key()) == nil {
 		return nil
@@ -77,10 +82,10 @@ func DraftEnded(s *metagroup.State, now time.Time, id catalog.DraftID, mark int,
 	return Append(s, now, e)
 }
 
-// Newest is rpcclient.Steward.AuditLog.
+// Newest returns audit entries, the newest first. It implements rpcclient.Steward.AuditLog.
 func Newest(s *metagroup.State, limit int) []*audit.Entry {
 	x := s.AuditExtent()
-	if limit <= 0 { // whatever there is, also outside of the extent
+	if limit <= 0 { // Return every stored entry, even those outside the extent.
 		all := metagroup.AuditEntries.All(s.Kept)
 		if x.Last > 0 && (len(all) == 0 || all[len(all)-1].Number < x.Last) {
 			all = append(all, &audit.Entry{Number: x.Last})
@@ -99,7 +104,7 @@ func Newest(s *metagroup.State, limit int) []*audit.Entry {
 	return some
 }
 
-// Verify checks the chain, and that it ends where the group has left it.
+// Verify checks the hash chain, and checks that it ends at the head that the group has recorded.
 func Verify(s *metagroup.State) error {
 	all, x := Newest(s, 0), s.AuditExtent()
 	slices.Reverse(all)

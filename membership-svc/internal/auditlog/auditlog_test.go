@@ -39,7 +39,7 @@ func TestRetentionKeepsTheChainVerifiable(t *testing.T) {
 	}
 }
 
-// What is forged shows in what the log hands out, without a head that was kept.
+// A forged record is detectable from the log's own output, without a separately saved head.
 func TestAForgedRecordBreaksTheChain(t *testing.T) {
 	sound := logOf(110, "100")
 	for _, n := range []uint64{5, 11, 60, 110, 111} {
