@@ -1,6 +1,5 @@
-// Package explain says in words what is wrong with a cluster, and what to do about
-// it. It is pure: what the leader of the metadata group has gathered comes in as
-// Facts.
+// Package explain describes the problems of a cluster in words and suggests remedies. It is pure:
+// the leader of the metadata group gathers the input and passes it in as Facts.
 package explain
 
 import (
@@ -14,18 +13,18 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Facts are what is known of a cluster.
+// Facts holds everything that is known about a cluster.
 type Facts struct {
 	Now     time.Time
 	Nodes   []Node
 	Shards  []Shard
 	Members []rpcclient.MemberStatus
-	// Replication is how many replicas shards should have, StorageNodes for how many
-	// processes the first map waits.
+	// Replication is the desired number of replicas per shard. StorageNodes is the number of storage
+	// processes that must join before the first shard map is created.
 	Replication, StorageNodes int
-	// ReplaceAfter: see membership.Config.
+	// ReplaceAfter is the setting of the same name in membership.Config.
 	ReplaceAfter time.Duration
-	// AuthorityEnds is when the authority's certificate ends; zero: there is none.
+	// AuthorityEnds is when the CA certificate expires. It is zero if there is no CA.
 	AuthorityEnds time.Time
 }
 
@@ -33,25 +32,26 @@ type Facts struct {
 type Node struct {
 	catalog.Node
 	Liveness rpcclient.Liveness
-	// Seen is what the leader's failure detector has of it.
+	// Seen is what the leader's failure detector knows about the process.
 	Seen rpcclient.Seen
-	// Silent and Draining are for how long it is so; 0: it is not.
+	// Silent and Draining are how long the process has been unresponsive and draining. They are 0 if
+	// it is not.
 	Silent, Draining time.Duration
-	// Process is what its control interface answered; nil: nothing, because of Err.
+	// Process is the response from its control interface. It is nil if the call failed with Err.
 	Process *rpcclient.ProcessStatus
 	Err     error
 }
 
-// Shard is a shard and how its leader says that it stands.
+// Shard is a shard together with the status that its leader reports.
 type Shard struct {
 	catalog.Shard
-	Leader string // empty: nobody leads, as far as the replicas say
-	// Lags is by how many entries replicas are behind; who is not in it did not answer
-	// its leader.
+	Leader string // empty if no replica knows of a leader
+	// Lags holds the number of entries by which each replica lags. A replica that is missing did not
+	// respond to the leader.
 	Lags map[string]uint64
 }
 
-// From when on things are worth a finding.
+// These are the thresholds at which a condition is reported as a finding.
 const (
 	drainsLong      = time.Minute
 	clockOff        = 500 * time.Millisecond
@@ -65,10 +65,10 @@ type finder struct {
 	f     *Facts
 	found []rpcclient.Finding
 	dead  map[string]bool
-	all   map[string]bool // who hosts all services
+	all   map[string]bool // true for processes that host all services
 }
 
-// Explain returns what is wrong, the worst first.
+// Explain returns the cluster's problems, the most severe first.
 func Explain(f *Facts) []rpcclient.Finding {
 	x := &finder{f: f, dead: map[string]bool{}, all: map[string]bool{}}
 	for _, n := range f.Nodes {
@@ -139,7 +139,7 @@ func (x *finder) node(n *Node) {
 	}
 }
 
-// notReady says what a process waits for that starts, and what to do about it.
+// notReady describes what a starting process is waiting for, and suggests a remedy.
 func (x *finder) notReady(p *rpcclient.ProcessStatus) (problem, advice string) {
 	awaits := func(what string) bool {
 		return slices.ContainsFunc(p.Gates, func(gate string) bool { return strings.HasSuffix(gate, what) })
@@ -206,7 +206,7 @@ func (x *finder) deadNode(n *Node, subject string) {
 	}
 }
 
-// replicas returns how many shards a node has, or gets.
+// replicas returns the number of replicas on a node, including learners.
 func (x *finder) replicas(node string) (n int) {
 	for i := range x.f.Shards {
 		if x.f.Shards[i].On(node) || x.f.Shards[i].Learner == node {
@@ -283,7 +283,7 @@ func (x *finder) members() {
 	voters, alive, waiting := 0, 0, 0
 	for _, m := range x.f.Members {
 		if !m.Voter && x.all[m.Node] {
-			waiting++ // for a third one
+			waiting++ // It gets a vote when a third node joins.
 			continue
 		}
 		if !m.Voter {
@@ -324,7 +324,7 @@ func (x *finder) cluster() {
 	}
 }
 
-// Leaderless is the finding of a member that knows no leader.
+// Leaderless returns the finding that a member reports when it knows of no leader.
 func Leaderless(node string, members []rpcclient.MemberStatus) []rpcclient.Finding {
 	var names []string
 	for _, m := range members {

@@ -17,7 +17,7 @@ func process() *rpcclient.ProcessStatus {
 	return &rpcclient.ProcessStatus{Phase: "GatewayEnable", Ready: true, CertificateEnds: now.Add(60 * 24 * time.Hour)}
 }
 
-// healthy is a cluster that nothing is wrong with.
+// healthy returns the facts of a cluster without problems.
 func healthy() *Facts {
 	f := &Facts{
 		Now: now, Replication: 3, StorageNodes: 3, ReplaceAfter: time.Hour, AuthorityEnds: now.AddDate(5, 0, 0),
@@ -33,7 +33,7 @@ func healthy() *Facts {
 	return f
 }
 
-// catalogShards are two shards that are well.
+// catalogShards returns two healthy shards.
 func catalogShards(nodes ...string) (all []Shard) {
 	for _, sh := range catalog.EvenShards(2, nodes...) {
 		lags := map[string]uint64{}
@@ -58,7 +58,7 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 	for _, x := range []struct {
 		name string
 		make func(f *Facts)
-		want []string // severity, subject, a part of the words
+		want []string // "severity|subject|substring of the text"
 	}{
 		{"nothing", func(*Facts) {}, nil},
 		{"a gateway is dead", func(f *Facts) { f.kill("g1") }, []string{"notice|node g1|it has been unresponsive for 3m0s"}},
