@@ -15,8 +15,8 @@ import (
 	"nodedb.internal/services/base/panics"
 )
 
-// givenUp is why work stops that its caller does not want any more: it canceled it, ran
-// out of time, or cannot be reached.
+// givenUp is the cause of work that stops because its caller canceled it, timed out or
+// disconnected.
 type givenUp struct{ cause error }
 
 // Error returns the caller's reason.
@@ -25,7 +25,7 @@ func (g *givenUp) Error() string { return g.cause.Error() }
 // Unwrap returns the caller's reason.
 func (g *givenUp) Unwrap() error { return g.cause }
 
-// giveUp returns why a change is given up whose caller's context has ended.
+// giveUp returns the error for a change whose caller's context is done.
 func giveUp(ctx context.Context) *givenUp {
 	cause := context.Cause(ctx)
 	if _, ok := dberr.As(cause); !ok {
@@ -43,8 +43,7 @@ func isGivenUp(err error) bool {
 	return errors.As(err, &g)
 }
 
-// errElsewhere is the answer to who waits for a job that this member does not
-// carry to its end.
+// errElsewhere is returned to a caller that waits for a job which this member will not finish.
 var errElsewhere = dberr.New(dberr.StatementCompletionUnknown, "the schema change goes on when membership has a leader again")
 
 // carry runs a job to its end. It returns earlier only when ctx is done, which means that this member
@@ -128,7 +127,8 @@ func (e *Engine) runStep(ctx context.Context, r *run, j *metagroup.Job, steps []
 	return true, e.advance(ctx, j, steps)
 }
 
-// rollbackCause returns the error for which a job is being rolled back, or nil if it is not.
+// rollbackCause returns the error that caused a job's rollback, or nil if it is not being rolled
+// back.
 func (r *run) rollbackCause(j *metagroup.Job) error {
 	if r.failure == nil && j.Failure != nil {
 		return j.Failure.Err()
@@ -136,7 +136,8 @@ func (r *run) rollbackCause(j *metagroup.Job) error {
 	return r.failure
 }
 
-// do raises a step's floors and does its work.
+// do raises the minimum schema versions that a step requires, and then does the step's work. A
+// cancellation interrupts it only while the job is reversible.
 func (e *Engine) do(ctx context.Context, r *run, j *metagroup.Job, step *schema.Step) error {
 	if reversible(j, step) {
 		var cancel context.CancelCauseFunc
@@ -165,8 +166,8 @@ func (e *Engine) do(ctx context.Context, r *run, j *metagroup.Job, step *schema.
 	return err
 }
 
-// advance publishes the step after a job's present one, or ends the job. A last
-// step that is a record alone is published with the end.
+// advance publishes the job's next step, or ends the job after its last one. If the next step is
+// the last and consists only of records, the same entry also ends the job.
 func (e *Engine) advance(ctx context.Context, j *metagroup.Job, steps []schema.Step) error {
 	var ts uint64
 	if j.Step < len(steps) && steps[j.Step].PublishAt != nil {
@@ -178,7 +179,7 @@ func (e *Engine) advance(ctx context.Context, j *metagroup.Job, steps []schema.S
 	_, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 		now := s.Jobs[j.ID]
 		if now == nil || now.Step != j.Step || now.Undo != j.Undo {
-			return nil, nil // it went on already
+			return nil, nil // The job has already advanced.
 		}
 		if j.Step == len(steps) {
 			return []metagroup.Record{metagroup.EndJob(j.ID)}, nil
@@ -199,7 +200,7 @@ func (e *Engine) advance(ctx context.Context, j *metagroup.Job, steps []schema.S
 	return err
 }
 
-// undo publishes the first step of the way back.
+// undo starts the rollback of a job by publishing the first rollback step.
 func (e *Engine) undo(ctx context.Context, j *metagroup.Job, cause error) error {
 	_, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 		now := s.Jobs[j.ID]
@@ -219,7 +220,7 @@ func (e *Engine) undo(ctx context.Context, j *metagroup.Job, cause error) error 
 	return err
 }
 
-// progress keeps how far a job's work has come in a shard.
+// progress stores the progress of the current step's work in one shard.
 func (e *Engine) progress(ctx context.Context, j *metagroup.Job, shard uint32, p metagroup.Progress) error {
 	_, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 		now := s.Jobs[j.ID]
@@ -237,7 +238,7 @@ func (e *Engine) progress(ctx context.Context, j *metagroup.Job, shard uint32, p
 	return err
 }
 
-// permanent reports whether trying again cannot be expected to help.
+// permanent reports whether a retry cannot be expected to fix err.
 func permanent(err error) bool {
 	c := dberr.CodeOf(err)
 	return c.Info().Safety == dberr.Final || c == dberr.DiskFull || c == dberr.OutOfMemory || c == dberr.SnapshotTooOld

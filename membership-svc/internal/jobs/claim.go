@@ -15,8 +15,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// claimKeys claims the keys that the old rows of a table have in a unique index, while
-// writers claim those of theirs (decision 47). What was claimed before a crash is found so.
+// claimKeys creates the unique-key entries for the existing rows of a table, while concurrent
+// writers create the entries for their own rows. It can be repeated after a crash, because an entry
+// that already points to the same row is accepted.
 func (e *Engine) claimKeys(ctx context.Context, w *schema.ClaimKeys) error {
 	c, err := e.collection(w.Collection)
 	if err != nil {
@@ -32,7 +33,7 @@ func (e *Engine) claimKeys(ctx context.Context, w *schema.ClaimKeys) error {
 	return nil
 }
 
-// claimer claims the keys of one index.
+// claimer creates the unique-key entries of one index.
 type claimer struct {
 	e     *Engine
 	table *catalog.Collection
@@ -48,7 +49,7 @@ func (e *Engine) claimIndex(ctx context.Context, c *catalog.Collection, d *catal
 	return e.eachShard(ctx, (&claimer{e: e, table: c, index: x, rows: rowsOf(c)}).shard)
 }
 
-// shard goes through one shard's rows, each portion at a timestamp of its own.
+// shard processes the rows of one shard in portions, reading each portion at a fresh timestamp.
 func (c *claimer) shard(ctx context.Context, sh catalog.Shard) error {
 	for span := (plan.Span{}); ; {
 		p, err := c.read(ctx, sh, &plan.RangeScan{Source: c.rows.Source, Span: span})
@@ -68,7 +69,8 @@ func (c *claimer) shard(ctx context.Context, sh catalog.Shard) error {
 	}
 }
 
-// row claims the key of a row, once no writer comes between reading and claiming it.
+// row creates the unique-key entry of one row. It retries until no writer changes the row between
+// the read and the write.
 func (c *claimer) row(ctx context.Context, sh catalog.Shard, row plan.Owner) error {
 	for {
 		p, err := c.read(ctx, sh, &plan.PointGet{Source: c.rows.Source, Keys: []plan.Key{row.Row()}})
@@ -81,15 +83,15 @@ func (c *claimer) row(ctx context.Context, sh catalog.Shard, row plan.Owner) err
 	}
 }
 
-// portion is the keys that some rows had at a timestamp.
+// portion holds the unique keys of a group of rows, as read at one timestamp.
 type portion struct {
 	at   uint64
 	keys plan.OwnedKeys
-	rows int    // those without a key too
-	last []byte // primary key
+	rows int    // includes rows that have no unique key
+	last []byte // primary key of the last row
 }
 
-// read returns the keys that the rows of op have now.
+// read executes op at a fresh timestamp and returns the unique keys of the resulting rows.
 func (c *claimer) read(ctx context.Context, sh catalog.Shard, op plan.Op) (p portion, err error) {
 	ts, err := c.e.deps.Timestamp(ctx, 0)
 	if err != nil {
@@ -117,8 +119,8 @@ func (c *claimer) read(ctx context.Context, sh catalog.Shard, op plan.Op) (p por
 	return p, err
 }
 
-// claim sends keys to the shards that they belong to, and returns the rows that have to be
-// read again.
+// claim sends unique keys to the shards that own them, and returns the rows that must be read
+// again.
 func (c *claimer) claim(ctx context.Context, p portion) (again []plan.Owner, err error) {
 	keys := p.keys
 	slices.SortFunc(keys, func(a, b plan.OwnedKey) int { return int(a.VShard) - int(b.VShard) })
@@ -143,14 +145,14 @@ func (c *claimer) claim(ctx context.Context, p portion) (again []plan.Owner, err
 			keys = keys[n:]
 		case errors.Is(err, dberr.UniqueViolation):
 			return nil, duplicates(err)
-		case !errors.Is(err, dberr.ShardMoved): // else to those that it was split into
+		case !errors.Is(err, dberr.ShardMoved): // After a split, retry with the new shards.
 			return nil, err
 		}
 	}
 	return again, nil
 }
 
-// duplicates is the error of rows that stand in the way of a unique index.
+// duplicates converts a unique violation into the error for a unique index that cannot be built.
 func duplicates(err error) error {
 	e, _ := dberr.As(err)
 	found := dberr.New(dberr.UniqueViolation, "could not create unique index %q", e.Constraint).On(e.Schema, e.Table).WithConstraint(e.Constraint)

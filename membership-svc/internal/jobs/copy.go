@@ -20,16 +20,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// errFound ends a search that has found something.
+// errFound stops a search at its first match.
 var errFound = errors.New("found")
 
 func isFound(err error) bool { return errors.Is(err, errFound) }
 
 const (
-	rowsAtOnce   = 4096      // that one request reads
-	keysAtOnce   = 16384     // that are brought in order
-	insertRows   = 512       // that one request writes, at most
-	insertBytes  = 256 << 10 // of one request, about
+	rowsAtOnce   = 4096      // rows read per request
+	keysAtOnce   = 16384     // keys sorted in memory at a time
+	insertRows   = 512       // maximum rows written per request
+	insertBytes  = 256 << 10 // approximate maximum size of a write request
 	copyAttempts = 5
 )
 
@@ -37,24 +37,25 @@ const (
 type copier struct {
 	e              *Engine
 	source, target *catalog.Collection
-	from, to       wholeRows // of these
-	kept           []int     // for each value of to its place in from; -1: fill has it
+	from, to       wholeRows // row layouts of source and target
+	kept           []int     // position in from of each value of to; -1 if fill computes it
 	fill           *filler
 	ts             uint64
-	span           plan.Span // of the keys whose rows are being copied
-	// rowID counts the rows that lose their primary key. Those of gateways are made of the time, and far above.
+	span           plan.Span // key range that is being copied
+	// rowID generates hidden keys for a table that loses its primary key. Gateways derive their row
+	// IDs from the time, so those are far larger.
 	rowID atomic.Int64
 
 	mu    sync.Mutex
-	begun []catalog.Shard // guarded by mu; those whose rows are copied, or are being
+	begun []catalog.Shard // shards whose copy has started; guarded by mu
 }
 
-// copyRows makes the target hold what the source holds. No write reaches the
-// source since its floor was raised. Where a scan broke off the copying begins anew.
+// copyRows copies all rows from the source to the target. The source accepts no writes, because its
+// minimum schema version has been raised. If a scan is interrupted, the copy starts over.
 //
-// Each attempt empties the target with a version of its own, below which shards then
-// take nothing. Only who leads can publish one, so that a member which has not
-// noticed that another one leads can neither empty the target nor add to it.
+// Each attempt publishes a new version of the target and truncates the target at that version,
+// after which the shards reject older versions. Only the leader can publish a version, so a deposed
+// leader can neither truncate the target nor insert into it.
 func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyRows) error {
 	source, err := e.collection(w.Source)
 	if err != nil {
@@ -89,11 +90,11 @@ func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyR
 	}
 }
 
-// anew returns the target at a version that no attempt before has.
+// anew publishes and returns a version of the target that no earlier attempt has used.
 func (e *Engine) anew(ctx context.Context, j *metagroup.Job, w *schema.CopyRows) (*catalog.Collection, error) {
 	s, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 		if now := s.Jobs[j.ID]; now == nil || now.Step != j.Step || now.Undo != j.Undo {
-			return nil, errElsewhere // another member went on
+			return nil, errElsewhere // Another member has advanced the job.
 		}
 		return w.Anew(s), nil
 	})
@@ -103,8 +104,8 @@ func (e *Engine) anew(ctx context.Context, j *metagroup.Job, w *schema.CopyRows)
 	return s.Catalog.Collection(w.Target), nil
 }
 
-// all copies all rows. Where they draw from sequences they do so in the order of their keys,
-// whichever shards have them: one span of keys after the other.
+// all copies all rows. If new columns take values from sequences, the values are assigned in key
+// order across all shards, so the rows are copied one key range at a time.
 func (c *copier) all(ctx context.Context) error {
 	for c.span = (plan.Span{}); ; c.span = (plan.Span{Lower: c.span.Upper}) {
 		if c.fill.draws() {
@@ -120,14 +121,14 @@ func (c *copier) all(ctx context.Context) error {
 		if err := c.e.eachShard(ctx, c.shard); err != nil || c.span.Upper == nil {
 			return err
 		}
-		if _, err := c.e.deps.Timestamp(ctx, c.ts); err != nil { // ts is still read at
+		if _, err := c.e.deps.Timestamp(ctx, c.ts); err != nil { // Report that ts is still in use.
 			return err
 		}
 	}
 }
 
-// bound ends the span where a shard has had its share of keysAtOnce, and returns the keys
-// within it in order.
+// bound ends the current key range at the first key where a shard has returned its share of
+// keysAtOnce. It returns the sorted keys in that range.
 func (c *copier) bound(ctx context.Context) ([]string, error) {
 	src := c.from.Source
 	src.Limit = int64(min(keysAtOnce/max(len(c.e.deps.Group.State().Catalog.Shards()), 1), rowsAtOnce))
@@ -156,10 +157,10 @@ func (c *copier) bound(ctx context.Context) ([]string, error) {
 		all, c.span.Upper = slices.DeleteFunc(all, func(k string) bool { return k > end }), append([]byte(end), 0)
 	}
 	slices.Sort(all)
-	return slices.Compact(all), err // a shard that was split may have answered too
+	return slices.Compact(all), err // A shard and its successors after a split may return the same keys.
 }
 
-// shard copies one shard's rows, a bounded number a request.
+// shard copies the rows of one shard, with a bounded number of rows per request.
 func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
 	if err := c.begin(&sh); err != nil {
 		return err
@@ -172,8 +173,8 @@ func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
 		var last []byte
 		rows := 0
 		op := &plan.RangeScan{Source: c.from.Source, Span: span}
-		// What a broken attempt has delivered is inserted or buffered already, so a
-		// second attempt would deliver it twice: it fails, and all begins anew.
+		// Rows from a failed attempt are already inserted or buffered, and a retry would deliver them
+		// again. The retry therefore fails, and the whole copy starts over.
 		attempts := 0
 		err := c.e.execute(ctx, sh, op, c.ts, func() { attempts++ }, func(b *value.Batch) error {
 			if attempts > 1 && rows > 0 {
@@ -208,14 +209,14 @@ func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
 		if span.Lower = append(last, 0); rows < rowsAtOnce || bytes.Equal(span.Lower, span.Upper) {
 			return nil
 		}
-		if _, err := c.e.deps.Timestamp(ctx, c.ts); err != nil { // ts is still read at
+		if _, err := c.e.deps.Timestamp(ctx, c.ts); err != nil { // Report that ts is still in use.
 			return err
 		}
 	}
 }
 
-// begin refuses a shard whose rows may have been copied from the one that it came out
-// of, by however many splits: all begins anew.
+// begin records that the copy of a shard has started. It fails if the rows may already have been
+// copied from an ancestor of the shard, before one or more splits. The whole copy then starts over.
 func (c *copier) begin(sh *catalog.Shard) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -270,8 +271,8 @@ func (c *copier) row(ctx context.Context, buffers map[uint32]*buffer, row []valu
 	return nil
 }
 
-// flush inserts what a buffer holds, once: it asks what became of an insert before it
-// sends the rows again.
+// flush inserts the buffered rows exactly once. If the outcome of an insert is unknown, it resolves
+// the outcome before it sends the rows again.
 func (c *copier) flush(ctx context.Context, buf *buffer) error {
 	if len(buf.rows) == 0 {
 		return nil
@@ -321,7 +322,7 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 	}
 }
 
-// duplicate says what PostgreSQL says when a key cannot be made unique.
+// duplicate returns the error that PostgreSQL reports when existing rows violate a new primary key.
 func (c *copier) duplicate(cause *dberr.Error) error {
 	err := dberr.New(dberr.UniqueViolation, "could not create unique index %q", c.target.PrimaryKeyName).On(c.source.Schema, c.source.Name)
 	err.Constraint = c.target.PrimaryKeyName

@@ -9,7 +9,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// sleeper is a member that has slept through an election: it learns of that when it asks the others.
+// sleeper is a leader that has missed an election. It finds out only when it confirms its
+// leadership.
 type sleeper struct{ *world }
 
 func (sleeper) Confirm(context.Context) error { return dberr.New(dberr.NotLeader, "another one leads") }

@@ -13,8 +13,9 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// settle ends a draft as its transaction ends, unless this member's reign does before. The anchor
-// aborts a transaction that it is asked about once nobody renews it.
+// settle waits for the outcome of a transaction and then publishes or discards its uncommitted DDL.
+// It returns early if this member loses leadership. The primary shard aborts the transaction when
+// it is asked about one that is no longer being renewed.
 func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
 	for pause := (retryDelay{}); ctx.Err() == nil; pause.wait(ctx) {
 		sh := e.deps.Group.State().Catalog.ShardOf(catalog.DraftAnchor)
@@ -28,7 +29,7 @@ func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
 		})
 		if err != nil {
 			panics.Log(e.deps.Logger, jobWork, err)
-			continue // a transaction may take longer than a request
+			continue // A transaction may outlast the request timeout.
 		}
 		_, err = e.interrupting(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 			records, err := schema.End(s, id, reply.CommitTS, e.deps.Now())
@@ -42,13 +43,14 @@ func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
 	}
 }
 
-// interrupting updates the state once the jobs in the way have ended, which are undone if they can be.
+// interrupting applies edit to the state. If a job blocks the edit, it cancels the job if that is
+// still possible, waits for it to end and retries.
 func (e *Engine) interrupting(ctx context.Context, edit func(*metagroup.State) ([]metagroup.Record, error)) (version uint64, err error) {
 	for {
 		var busy *schema.BusyError
 		state, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 			records, err := edit(s)
-			if errors.As(err, &busy) { // while the job cannot end
+			if errors.As(err, &busy) { // The job cannot end during this update.
 				e.run(busy.Job).cancel(&givenUp{catalog.ErrGivenUp})
 			}
 			return records, err
@@ -65,9 +67,10 @@ func (e *Engine) interrupting(ctx context.Context, edit func(*metagroup.State) (
 	}
 }
 
-// settled returns a version of the catalog in which a draft is no more.
+// settled waits until the uncommitted DDL with this ID has been published or discarded, and returns
+// the catalog version.
 func (e *Engine) settled(ctx context.Context, id catalog.DraftID) (uint64, error) {
-	if _, err := e.deps.Group.Leading(); err != nil { // else it may not know of the draft yet
+	if _, err := e.deps.Group.Leading(); err != nil { // A follower may not know of the draft yet.
 		return 0, err
 	}
 	for {
@@ -83,14 +86,16 @@ func (e *Engine) settled(ctx context.Context, id catalog.DraftID) (uint64, error
 	}
 }
 
-// jobKey is that of the *metagroup.Job in the context of its floors and work.
+// jobKey is the context key under which a step's requests find their *metagroup.Job.
 type jobKey struct{}
 
-// onBehalf returns the transaction that a job of a draft names in a request: reads see what that has
-// written, and floors spare it. What jobs write is no part of it, but goes where only it looks.
+// onBehalf returns the transaction that a request names when its job belongs to uncommitted DDL.
+// Reads then see the transaction's writes, and raising the minimum schema version does not abort
+// it. The job's own writes are not part of the transaction, but they go to objects that only the
+// transaction sees.
 func onBehalf(ctx context.Context, shard uint32, op plan.Op) wire.Txn {
 	j, _ := ctx.Value(jobKey{}).(*metagroup.Job)
-	if j == nil || j.Statements[shard] == 0 && op.Kind() != plan.KindRangeScan { // which may look at its labels
+	if j == nil || j.Statements[shard] == 0 && op.Kind() != plan.KindRangeScan { // A scan may need the transaction's new enum labels.
 		return wire.Txn{}
 	}
 	if k := op.Kind(); k != plan.KindFloor && k != plan.KindBackfillIndex && op.About().Class != plan.Reads {

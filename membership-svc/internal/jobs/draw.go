@@ -12,11 +12,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// drawer answers nextval() for a job. It draws from the shards as a gateway does, and never sets
-// a sequence: an attempt that is repeated, or a member that was deposed, leaves a gap at most.
+// drawer implements nextval() for a job. It allocates values from the shards as a gateway does, and
+// never sets a sequence. A repeated attempt or a deposed leader therefore leaves at most a gap.
 type drawer struct {
 	e      *Engine
-	wanted int64 // how many values are drawn when none is left
+	wanted int64 // number of values to allocate when none is left
 	left   map[uint32]sequence.Range
 }
 
@@ -65,14 +65,14 @@ func (d *drawer) draw(ctx context.Context, id catalog.ID) (r sequence.Range, err
 
 var errNoSession = dberr.New(dberr.FeatureNotSupported, "of the functions of sequences only nextval() can fill a new column")
 
-// Current is refused: a job has no session.
+// Current always fails, because a job has no session.
 func (*drawer) Current(uint32) (int64, error) { return 0, errNoSession }
 
-// Last is refused.
+// Last always fails, because a job has no session.
 func (*drawer) Last() (int64, error) { return 0, errNoSession }
 
-// Set is refused.
+// Set always fails, because a job must not set a sequence.
 func (*drawer) Set(context.Context, uint32, int64, bool) error { return errNoSession }
 
-// Standing is refused.
+// Standing always fails, because a job supports only nextval().
 func (*drawer) Standing(context.Context, uint32) (int64, bool, error) { return 0, false, errNoSession }

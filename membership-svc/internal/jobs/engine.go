@@ -19,16 +19,17 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Deps is what an Engine works with.
+// Deps holds the dependencies of an Engine.
 type Deps struct {
 	Group *metagroup.Group
-	// Registries are those by which the changes of clients are judged.
+	// Registries provides the roles and privileges used to authorize clients' changes.
 	Registries *security.Registries
-	// Storage reaches the storage process of a node.
+	// Storage returns a client for the storage process of a node.
 	Storage func(node string) rpcclient.Storage
-	// Timestamp returns a fresh timestamp; oldest is what the engine still reads at.
+	// Timestamp returns a fresh timestamp. oldest is a timestamp at which the engine is still
+	// reading, or 0.
 	Timestamp func(ctx context.Context, oldest uint64) (uint64, error)
-	// Spread waits, not for long, until gateways have the catalog of a version. May be nil.
+	// Spread waits briefly until the gateways have received a catalog version. It may be nil.
 	Spread func(ctx context.Context, version uint64)
 	Now    func() time.Time
 	Logger *slog.Logger
@@ -37,21 +38,21 @@ type Deps struct {
 	LeaderTimeout time.Duration
 }
 
-// Engine carries out changes. It is safe for concurrent use.
+// Engine executes catalog changes. It is safe for concurrent use.
 type Engine struct {
 	deps  Deps
 	wake  chan struct{}
-	lanes *idempotency.Lanes // of inserts
+	lanes *idempotency.Lanes // idempotency keys for inserts
 
 	mu   sync.Mutex // guards runs and halted
 	runs map[uint64]*run
 	// halted is closed and replaced whenever a job is halted.
 	halted chan struct{}
-	// settling has the IDs of the drafts whose end is awaited.
+	// settling holds the IDs of the drafts whose transaction outcome a goroutine is waiting for.
 	settling sync.Map
 }
 
-// run is a job as this process knows it.
+// run is the in-memory state of a job in this process.
 type run struct {
 	id       uint64
 	launched bool // guarded by Engine.mu
@@ -62,29 +63,29 @@ type run struct {
 	// failure is why this member began the rollback. It has details that Job.Failure does not store.
 	failure error
 
-	// cancel asks for the way back, if there still is one.
+	// canceled is closed to request a rollback, which happens only if the job is still reversible.
 	canceled chan struct{}
-	why      error // it is canceled; set before
+	why      error // cause of the cancellation; set before canceled is closed
 	once     sync.Once
 
 	// stalled passes a leader timeout to the caller that waits, if there is one.
 	stalled chan *dberr.Error
 
-	// complete is closed when the change is made, or undone because of err.
+	// complete is closed when the change has taken effect, or has been rolled back because of err.
 	complete chan struct{}
 	version  uint64
 	err      error
 }
 
-// New returns an Engine; Run makes it work.
+// New returns an Engine. It executes no jobs until Run is called.
 func New(deps Deps) *Engine {
 	return &Engine{deps: deps, lanes: idempotency.New(), wake: make(chan struct{}, 1), runs: map[uint64]*run{}, halted: make(chan struct{})}
 }
 
-// Lanes returns how many inserts of copied rows are under way.
+// Lanes returns the number of inserts of copied rows that are in flight.
 func (e *Engine) Lanes() int64 { return e.lanes.Taken() }
 
-// Wake makes Run look again whether this member leads.
+// Wake makes Run check again whether this member is the leader.
 func (e *Engine) Wake() {
 	select {
 	case e.wake <- struct{}{}:
@@ -92,8 +93,8 @@ func (e *Engine) Wake() {
 	}
 }
 
-// Run carries out the jobs of the catalog while this member leads, those of
-// earlier leaders first. It returns when ctx is done and nothing runs any more.
+// Run executes the catalog's jobs while this member is the leader, including jobs that earlier
+// leaders began. It returns when ctx is done and all of its goroutines have exited.
 func (e *Engine) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -144,7 +145,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	}
 }
 
-// reign is a term in which this member leads; its runs end with it.
+// reign is a term in which this member is the leader. Jobs stop running here when the term ends.
 type reign struct {
 	term uint64
 	ctx  context.Context
@@ -157,7 +158,7 @@ func newReign(ctx context.Context, term uint64) reign {
 	return r
 }
 
-// run returns the run of a job, a new one if it has none.
+// run returns the in-memory state of a job, and creates it if necessary.
 func (e *Engine) run(id uint64) *run {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -169,8 +170,8 @@ func (e *Engine) run(id uint64) *run {
 	return r
 }
 
-// disown answers those who wait for jobs of the catalog that another member will
-// carry out: they were agreed on just before this one lost the lead.
+// disown releases the callers that wait for jobs which were committed just before this member lost
+// leadership. Another member will execute those jobs.
 func (e *Engine) disown(state *metagroup.State) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -192,13 +193,12 @@ func (e *Engine) launch(r *run) bool {
 	return true
 }
 
-// undoPatience is how long a change that its caller gave up is waited for, to
-// tell whether it was undone.
+// undoPatience is how long a canceled change waits to find out whether it was rolled back.
 const undoPatience = 2 * time.Second
 
-// Change makes one change and returns the catalog's version from which it is
-// seen, when it is complete. When ctx ends first, the change is undone, if that
-// is still possible.
+// Change executes one change and waits until it is complete. It returns the first catalog version
+// in which the change is visible. If ctx is done first, the change is rolled back if that is still
+// possible.
 func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64, err error) {
 	defer func() { panics.Log(e.deps.Logger, "a schema change", err) }()
 	defer panics.Recover(&err)
@@ -223,7 +223,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			if err := e.judge(s.Catalog, c.Drafted); err != nil {
 				return nil, err
 			}
-			// Known before the entry is agreed on, so that no run can end unseen.
+			// Register the runs before the entry commits, so that no job can end unobserved.
 			runs = runs[:0]
 			for _, id := range started.Jobs {
 				runs = append(runs, e.run(id))
@@ -239,7 +239,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			}
 			continue
 		}
-		if err == nil && len(started.Records) == 0 { // a deposed leader may not know of the GRANT that is to be revoked
+		if err == nil && len(started.Records) == 0 { // A deposed leader may not know of the GRANT that is being revoked.
 			if err = e.deps.Group.Confirm(ctx); err == nil && e.deps.Group.State().Catalog.Schema != state.Catalog.Schema {
 				continue
 			}
@@ -266,8 +266,9 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 	return version, nil
 }
 
-// judge refuses what a client may not do to the catalog as his transaction sees it. A change that
-// names no client is from within this process: others may send none.
+// judge authorizes a change against the catalog as the client's transaction sees it. A change that
+// names no client is not checked: it comes from this process, because other processes may not send
+// one.
 func (e *Engine) judge(s *catalog.Snapshot, d *catalog.Drafted) error {
 	if d == nil || d.By == nil || d.Change == nil {
 		return nil
@@ -296,7 +297,7 @@ func (e *Engine) ended(ctx context.Context, job uint64) error {
 	}
 }
 
-// await returns when a change is complete.
+// await waits until a job's change is complete. If ctx is done first, it cancels the job.
 func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
 	select {
 	case <-r.complete:
@@ -316,7 +317,7 @@ func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
 	}
 }
 
-// cancel asks for the way back.
+// cancel requests a rollback of the job.
 func (r *run) cancel(why *givenUp) {
 	r.once.Do(func() {
 		r.why = why
@@ -324,7 +325,7 @@ func (r *run) cancel(why *givenUp) {
 	})
 }
 
-// answer completes a run for who waits. Only the first answer counts.
+// answer delivers the job's result to the waiting caller. Only the first result counts.
 func (r *run) answer(version uint64, err error) {
 	select {
 	case <-r.complete:

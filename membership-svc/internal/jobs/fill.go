@@ -15,24 +15,24 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// filler gives rows that are copied their values in new columns, and in those of new types.
+// filler computes the values of new and retyped columns for the rows that are copied.
 type filler struct {
 	to    *wholeRows
 	env   *value.Env
 	now   time.Time
 	types value.Types
 
-	drawing   []filling // evaluated ahead, in the order of keys
-	plain     []filling // over the row as it was
-	generated []filling // over all the others
+	drawing   []filling // use sequences; evaluated in advance, in key order
+	plain     []filling // evaluated over the old row
+	generated []filling // evaluated last, over the new row
 
 	sequences drawer
-	drawn     map[string][]value.Value // of drawing, by the rows' old keys
+	drawn     map[string][]value.Value // results of drawing, by the row's old key
 }
 
-// filling is how the values of one column come about.
+// filling computes the values of one column.
 type filling struct {
-	at   int // in the row
+	at   int // position in the row
 	eval expr.Func
 }
 
@@ -72,7 +72,8 @@ func (f *filler) retype(from *wholeRows, t *catalog.SetType) error {
 	return err
 }
 
-// read returns a session's expression, and among which it is evaluated.
+// read decodes an expression and applies the session settings stored with it. It also returns the
+// list to which the expression belongs.
 func (f *filler) read(fill *catalog.Fill) (x expr.Expr, among *[]filling, err error) {
 	if x, _, err = expr.Decode(fill.Bound); err != nil {
 		return nil, nil, err
@@ -125,10 +126,12 @@ func (f *filler) context(ctx context.Context) *expr.Ctx {
 	return &expr.Ctx{Context: ctx, Env: f.env, Types: f.types, TxnTime: f.now, StmtTime: f.now}
 }
 
-// draws tells whether draw has to come before rows are filled.
+// draws reports whether any column uses a sequence, in which case draw must be called before rows
+// are filled.
 func (f *filler) draws() bool { return len(f.drawing) > 0 }
 
-// draw evaluates what comes of sequences for the rows of some keys, and forgets those before.
+// draw evaluates the expressions that use sequences for the rows with the given keys. It discards
+// the results of the previous call.
 func (f *filler) draw(ctx context.Context, keys []string) (err error) {
 	c := f.context(ctx)
 	c.Sequences, f.drawn = &f.sequences, make(map[string][]value.Value, len(keys))
@@ -145,8 +148,8 @@ func (f *filler) draw(ctx context.Context, keys []string) (err error) {
 	return nil
 }
 
-// rows returns a function, for one goroutine, that completes the row which had a key, and was the
-// i-th of a batch.
+// rows returns a function that completes a new row, given the old row's key and its position i in
+// the batch old. The function is for use by one goroutine.
 func (f *filler) rows(ctx context.Context) func(key []byte, old *value.Batch, i int, row []value.Value) error {
 	c := f.context(ctx)
 	var b value.Batch

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// checkReferences looks, at one timestamp, for rows whose parent is not there. Those who
-// write obey the foreign key already.
+// checkReferences searches one snapshot for rows whose parent row is missing. Concurrent writers
+// already enforce the foreign key.
 func (e *Engine) checkReferences(ctx context.Context, w *schema.CheckReferences) error {
 	c, err := e.collection(w.Collection)
 	if err != nil {
@@ -69,14 +69,14 @@ func (e *Engine) checkReferences(ctx context.Context, w *schema.CheckReferences)
 				return err
 			}
 			span.Lower = append(last, 0)
-			if _, err := e.deps.Timestamp(ctx, ts); err != nil { // ts is still read at
+			if _, err := e.deps.Timestamp(ctx, ts); err != nil { // Report that ts is still in use.
 				return err
 			}
 		}
 	})
 }
 
-// parentsAt fails if one of some keys has no row at a timestamp.
+// parentsAt fails if any of the keys has no parent row at timestamp ts.
 func (e *Engine) parentsAt(ctx context.Context, r catalog.Reference, parent *catalog.Collection, keys map[string]plan.Key, ts uint64) error {
 	return e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
 		var here plan.Keys

@@ -26,8 +26,8 @@ func int4(id uint32, name string) catalog.Column {
 	return catalog.Column{ID: id, Name: name, Type: value.Of(value.Int4)}
 }
 
-// withTable makes table t with columns a (unique, not NULL) and b, an index over
-// b, no primary key, and rows.
+// withTable creates and populates table t. It has columns a (unique, never NULL) and b, an index on
+// b, and no primary key.
 func (w *world) withTable() {
 	w.live(func(ctx context.Context, e *Engine) {
 		_, err := e.Change(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: catalog.Collection{
@@ -45,13 +45,14 @@ func (w *world) withTable() {
 	w.points = 0
 }
 
-// story is a schema change to be interrupted.
+// story is a schema change that a test interrupts.
 type story struct {
 	name   string
 	change func(t *catalog.Collection) *catalog.Change
-	// made reports whether the change took effect; it must have, or nothing.
+	// made reports whether the change took effect. A change must take effect completely or not at
+	// all.
 	made func(w *world, before, after *catalog.Collection) bool
-	// fails: gateways that write NULLs may make it fail.
+	// fails is true if concurrent writes of NULL may make the change fail.
 	fails bool
 }
 
@@ -125,7 +126,7 @@ var stories = []story{
 		fails: true,
 	},
 	{
-		name: "add check", // that b is not NULL: in every state gateways obey it
+		name: "add check", // b IS NOT NULL, which gateways enforce in every state
 		change: func(t *catalog.Collection) *catalog.Change {
 			x := &expr.IsNull{X: &expr.Column{Index: 2, Typ: value.Of(value.Int4)}, Negate: true}
 			return alter(t, catalog.Action{AddCheck: &catalog.Check{Expr: catalog.Expr{SQL: "b IS NOT NULL", Bound: expr.Append(nil, x)}}})
@@ -190,12 +191,12 @@ func storyNamed(name string) *story {
 	panic(name)
 }
 
-// attempt runs the story with a crash at one of its points, restarts, and reports
-// what is wrong; more is false once the point lies behind the end.
+// attempt runs the change with a crash at one crash point, restarts the member, and returns any
+// inconsistency. more is false if the change ended before that point.
 func attempt(t *testing.T, s *story, crashAt int, plant func(*world)) (more bool, err error) {
 	w := newWorld(t, uint64(crashAt))
 	defer func() { w.fsm.Close() }()
-	w.crashAt = -1 // for nulls
+	w.crashAt = -1 // No crash and no NULLs during setup.
 	w.withTable()
 	if plant != nil {
 		plant(w)
@@ -209,7 +210,7 @@ func attempt(t *testing.T, s *story, crashAt int, plant func(*world)) (more bool
 		w.restart()
 		w.live(func(context.Context, *Engine) {})
 	}
-	for range 20 { // gateways that still sleep wake up now
+	for range 20 { // Stale gateways write now.
 		w.mu.Lock()
 		w.write()
 		w.mu.Unlock()
@@ -232,9 +233,9 @@ func attempt(t *testing.T, s *story, crashAt int, plant func(*world)) (more bool
 	return crashed, nil
 }
 
-// A schema change is interrupted at every entry and at every request to a shard,
-// before and after it takes effect, while gateways write with old descriptors.
-// The next member completes it or undoes it; what shards hold fits the result.
+// A schema change is interrupted before and after every Raft entry and every shard request, while
+// gateways write with old descriptors. The next leader must complete it or roll it back, and the
+// data in the shards must match the result.
 func TestACrashAtAnyStepLeavesNothingHalfDone(t *testing.T) {
 	for i := range stories {
 		s := &stories[i]
@@ -259,13 +260,13 @@ func TestACrashAtAnyStepLeavesNothingHalfDone(t *testing.T) {
 	}
 }
 
-// Floors are what keeps a process that slept from writing by an old schema:
-// without them the worlds above break.
+// Minimum schema versions are what stops a stale process from writing with an old schema. Without
+// them, the scenarios above must fail.
 func TestWithoutFloorsTheyBreak(t *testing.T) {
 	for i := range stories {
 		s := &stories[i]
 		if s.name == "rename" || s.name == "add column that is not null to a table with rows" {
-			continue // the one needs none, the other is undone
+			continue // The first needs no minimum version, and the second is rolled back.
 		}
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
@@ -305,7 +306,7 @@ func TestAnIndexThatCannotBeFilledIsTakenBack(t *testing.T) {
 	}
 }
 
-// However many rows there are, no request looks at more than a shard has time for.
+// Regardless of the table's size, each request reads a bounded number of rows.
 func TestManyRowsAreCheckedInPieces(t *testing.T) {
 	for _, name := range []string{"set not null, and more", "add check"} {
 		t.Run(name, func(t *testing.T) {
@@ -339,8 +340,8 @@ func TestManyRowsAreCheckedInPieces(t *testing.T) {
 	}
 }
 
-// However long a change reads at a timestamp, the oracle hears of it with every piece: old
-// versions stay so long.
+// A change that reads at one timestamp reports it to the oracle with every request, so that old row
+// versions are retained.
 func TestWhatIsReadInPiecesIsKept(t *testing.T) {
 	parent := catalog.Collection{
 		Schema: "public", Name: "p", Owner: "nodedb", Engine: catalog.Document,
@@ -372,7 +373,7 @@ func TestWhatIsReadInPiecesIsKept(t *testing.T) {
 				}
 				w.shards[1].rows[c.ID] = rows
 				if len(scan.Span.Lower) > 0 {
-					fresh := name == "create unique index" && w.clock > clock // it has one for each
+					fresh := name == "create unique index" && w.clock > clock // It uses a new timestamp for each request.
 					clock = w.clock
 					if pieces++; w.kept < pieces && !fresh {
 						t.Errorf("piece %d is read at a timestamp that was reported %d times", pieces+1, w.kept)
@@ -402,7 +403,7 @@ func TestAddPrimaryKeyCopiesEveryRow(t *testing.T) {
 	w.withTable()
 	before := w.table("t")
 	var copied map[int64]map[uint32]int64
-	w.refuse = func(op plan.Op) error { // the last look at the old rows, none is written any more
+	w.refuse = func(op plan.Op) error { // Capture the old rows, which no longer change.
 		if _, ok := op.(*plan.BatchInsert); ok {
 			copied = w.rowsOf(before)
 		}
@@ -433,8 +434,8 @@ func TestAddPrimaryKeyCopiesEveryRow(t *testing.T) {
 	}
 }
 
-// A shard whose rows are copied is split, and so are the two that it was split into, before
-// anybody looks: no row is copied twice, nor taken for a duplicate.
+// A shard is split during its copy, and both halves are split again before the job notices. No row
+// may be copied twice or mistaken for a duplicate.
 func TestAddPrimaryKeyBesideSplitsInARow(t *testing.T) {
 	w := newWorld(t, 3)
 	defer func() { w.fsm.Close() }()
@@ -453,7 +454,7 @@ func TestAddPrimaryKeyBesideSplitsInARow(t *testing.T) {
 	w.refuse = func(op plan.Op) error {
 		if _, ok := op.(*plan.BatchInsert); ok {
 			if inserts++; inserts == 2 {
-				want = w.rowsOf(before) // nobody writes to it any more
+				want = w.rowsOf(before) // The table no longer accepts writes.
 				w.split(1, 3, 4)
 				w.split(3, 5, 6)
 				w.split(4, 7, 8)
@@ -471,12 +472,12 @@ func TestAddPrimaryKeyBesideSplitsInARow(t *testing.T) {
 	}
 }
 
-// deposed is a member that stops in the midst of its work, while another one is
-// elected. It believes that it leads until the others, or a shard, tell it.
+// deposed is a leader that pauses in the middle of its work while another member is elected. It
+// believes that it is the leader until the group or a shard rejects a request.
 type deposed struct {
 	*world
 	stopsAt  func(plan.Op) bool
-	then     error // what such requests end with; nil: they are carried out
+	then     error // result of the requests that stopsAt matches; nil executes them
 	stop     sync.Once
 	stopped  chan struct{}
 	goesOn   chan struct{}
@@ -533,7 +534,7 @@ func (d *deposed) Execute(ctx context.Context, req *wire.ExecuteRequest, sink fu
 	return reply, err
 }
 
-// watched are shards that call seen before they carry something out.
+// watched wraps the shards and calls seen before each operation.
 type watched struct {
 	*world
 	seen func(plan.Op)
@@ -544,8 +545,8 @@ func (s watched) Execute(ctx context.Context, req *wire.ExecuteRequest, sink fun
 	return s.world.Execute(ctx, req, sink)
 }
 
-// A member that copies a table stops, another one is elected and copies the table;
-// then the first goes on. Whatever it still does, no row is lost.
+// A leader pauses while it copies a table, and a new leader copies the table. The old leader then
+// resumes. Nothing that it does may lose a row.
 func TestADeposedMemberDoesNotSpoilTheCopy(t *testing.T) {
 	for name, d := range map[string]*deposed{
 		"it empties the copy": {stopsAt: func(op plan.Op) bool { _, ok := op.(*plan.Truncate); return ok }},
@@ -569,16 +570,16 @@ func TestADeposedMemberDoesNotSpoilTheCopy(t *testing.T) {
 			gone := make(chan struct{})
 			go func() {
 				defer close(gone)
-				// It may learn that the other member has made the change, or not.
+				// It may or may not learn that the new leader has completed the change.
 				_, err := d.believer.Change(ctx, storyNamed("add primary key").change(before))
 				t.Logf("the deposed member answers: %v", err)
 			}()
 			<-d.stopped
 			w.mu.Lock()
-			want := w.rowsOf(before) // nobody writes to it any more
+			want := w.rowsOf(before) // The table no longer accepts writes.
 			w.mu.Unlock()
 
-			// The copy is whole when it gets the floor with which it takes the name.
+			// The copy is complete when its minimum schema version is raised for the swap.
 			var whole sync.Once
 			next := w.member(w, watched{w, func(op plan.Op) {
 				if f, ok := op.(*plan.Floor); ok && f.Collection != before.ID {
@@ -602,8 +603,8 @@ func TestADeposedMemberDoesNotSpoilTheCopy(t *testing.T) {
 	}
 }
 
-// A member that builds a unique index stops, another one is elected and builds it; then
-// the first goes on. What shards make of its keys, test/schemachange shows.
+// A leader pauses while it builds a unique index, and a new leader builds the index. The old leader
+// then resumes. The tests in test/schemachange check how real shards handle its keys.
 func TestADeposedMemberDoesNotSpoilTheIndex(t *testing.T) {
 	w := newWorld(t, 3)
 	defer func() { w.fsm.Close() }()
@@ -644,8 +645,8 @@ func TestADeposedMemberDoesNotSpoilTheIndex(t *testing.T) {
 	}
 }
 
-// Earlier versions closed a table for a unique index, in three steps and two back. A job of
-// theirs ends from each of them, and the table is open.
+// Earlier releases closed a table to writes while they built a unique index, with three steps and
+// two rollback steps. Such a job must finish from any of these steps and leave the table open.
 func TestUniqueIndexesThatAnEarlierVersionBegan(t *testing.T) {
 	for name, x := range map[string]struct {
 		step  int
@@ -706,7 +707,8 @@ func TestAddPrimaryKeyOverDuplicatesSaysWhich(t *testing.T) {
 	}
 }
 
-// What is answered is why it was given up: not every caller that is gone has canceled it.
+// The error reports the actual cause, because a caller can disappear without having canceled the
+// change.
 func TestAChangeThatIsGivenUpIsUndone(t *testing.T) {
 	for name, x := range map[string]struct {
 		cause   error
@@ -769,7 +771,7 @@ func TestChangesOfOneTableFollowEachOther(t *testing.T) {
 			first <- err
 		}()
 		<-begun
-		// Made over the version before the first change: it waits, then is refused.
+		// This change is based on the version before the first change, so it waits and then fails.
 		_, err := e.Change(ctx, alter(before, catalog.Action{DropColumn: 2}))
 		if !errors.Is(err, dberr.SchemaChanged) {
 			t.Errorf("second change: got %v, want SchemaChanged", err)

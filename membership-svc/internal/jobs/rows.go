@@ -8,13 +8,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// wholeRows is the rows of a table with all that they have: the hidden key, if there is one,
-// and then the columns. Its Source reads rowsAtOnce of them.
+// wholeRows describes complete rows of a table: the hidden key, if there is one, followed by all
+// columns. Its Source reads rowsAtOnce rows per request.
 type wholeRows struct {
 	plan.Source
 	of     *catalog.Collection
-	first  int   // place of the table's first column
-	places []int // of the primary key's columns
+	first  int   // position of the table's first column
+	places []int // positions of the primary key columns
 }
 
 func rowsOf(c *catalog.Collection) wholeRows {
@@ -31,7 +31,7 @@ func rowsOf(c *catalog.Collection) wholeRows {
 	return r
 }
 
-// key returns where a row lies.
+// key returns the vshard and primary key of a row.
 func (r *wholeRows) key(row []value.Value) plan.Key {
 	key := make([]value.Value, len(r.places))
 	for i, at := range r.places {

@@ -16,15 +16,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// parallel is in how many shards work is done at a time.
+// parallel is the number of shards that a job works on concurrently.
 const parallel = 8
 
 // requestTimeoutMS bounds one request to a shard.
 const requestTimeoutMS = 60_000
 
-// eachShard calls f for every shard, several at a time, until all have
-// succeeded; then for those that the shard map has meanwhile changed, such as the two
-// that one was split into. The first error ends it.
+// eachShard calls f for every shard, several at a time. It then calls f for the shards that have
+// appeared or changed in the meantime, for example through a split. It stops at the first error.
 func (e *Engine) eachShard(ctx context.Context, f func(ctx context.Context, sh catalog.Shard) error) error {
 	done := map[uint32]uint64{} // epoch by shard
 	for {
@@ -44,7 +43,7 @@ func (e *Engine) eachShard(ctx context.Context, f func(ctx context.Context, sh c
 		err := together(ctx, todo, func(ctx context.Context, sh catalog.Shard) error {
 			err := f(ctx, sh)
 			if errors.Is(err, dberr.ShardMoved) && e.shard(sh.ID) == nil {
-				return nil // its successors are next
+				return nil // The next round visits the shards that replaced it.
 			}
 			return err
 		})
@@ -57,7 +56,7 @@ func (e *Engine) eachShard(ctx context.Context, f func(ctx context.Context, sh c
 	}
 }
 
-// together calls f for every shard and returns the first error.
+// together calls f concurrently for the given shards and returns the first error.
 func together(ctx context.Context, shards []catalog.Shard, f func(context.Context, catalog.Shard) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -87,16 +86,15 @@ func together(ctx context.Context, shards []catalog.Shard, f func(context.Contex
 	return first
 }
 
-// execute carries out an operation that may be repeated at the leader of a
-// shard. rows gets what it returns; its batches begin anew with each attempt,
-// which again tells. It gives up on errors of rows, and on those that no other
-// attempt can mend.
+// execute runs an idempotent operation on a shard's leader and retries transient errors. It passes
+// the results to rows. Each attempt delivers them from the start, so execute calls again before
+// every attempt. It returns an error from rows or a permanent error without retrying.
 func (e *Engine) execute(ctx context.Context, sh catalog.Shard, op plan.Op, readTS uint64, again func(), rows func(*value.Batch) error) error {
 	_, err := e.ask(ctx, sh, op, readTS, again, rows)
 	return err
 }
 
-// ask is execute for those who want the reply.
+// ask is like execute, but also returns the reply.
 func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS uint64, again func(), rows func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	pause := retryDelay{}
 	wait := rpcclient.LeaderWait{Timeout: e.deps.LeaderTimeout}
@@ -129,7 +127,7 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if txn.Statement > 0 && errors.Is(err, dberr.SerializationFailure) { // the shard has lost it
+		if txn.Statement > 0 && errors.Is(err, dberr.SerializationFailure) { // The shard has lost the transaction.
 			return nil, &givenUp{err}
 		}
 		if permanent(err) || errors.Is(err, dberr.SchemaChanged) && e.outdated(op.About().Table) {
@@ -167,15 +165,16 @@ func (e *Engine) reportStall(ctx context.Context, timeout error) {
 	}
 }
 
-// outdated tells whether a collection has changed since an operation was made, as it may by the
-// job of another one: a sequence is altered, a parent is replaced.
+// outdated reports whether a collection has changed since an operation was built. The job of
+// another collection can cause that, for example by altering a sequence or replacing a parent
+// table.
 func (e *Engine) outdated(t plan.Table) bool {
 	c := e.deps.Group.State().Catalog.Collection(t.ID)
 	return t.ID != 0 && (c == nil || c.Version > t.Version)
 }
 
-// replica chooses whom to ask: the leader that a replica named, else each in
-// turn.
+// replica chooses the node for a request: the leader hint if there is one, otherwise each replica
+// in turn.
 func replica(sh *catalog.Shard, hint string, attempt int) (string, error) {
 	if hint != "" {
 		return hint, nil
@@ -195,8 +194,8 @@ func (e *Engine) shard(id uint32) *catalog.Shard {
 	return nil
 }
 
-// raiseFloors makes the present versions of collections floors in every shard, once
-// gateways plan by them.
+// raiseFloors makes the current version of each collection the minimum schema version in every
+// shard. It first gives the gateways time to receive that version.
 func (e *Engine) raiseFloors(ctx context.Context, ids []catalog.ID) error {
 	if len(ids) > 0 && e.deps.Spread != nil {
 		e.deps.Spread(ctx, e.deps.Group.State().Catalog.Version)

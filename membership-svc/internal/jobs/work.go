@@ -13,7 +13,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// work does one piece of a step's work. A collection that is gone needs none.
+// work executes one work item of a step. Removing the rows of a collection that no longer exists
+// does nothing.
 func (e *Engine) work(ctx context.Context, j *metagroup.Job, w schema.Work) error {
 	switch w := w.(type) {
 	case *schema.Backfill:
@@ -63,7 +64,7 @@ func (e *Engine) removeRows(ctx context.Context, id catalog.ID) error {
 	return e.truncate(ctx, c)
 }
 
-// dropKeys removes the claims of a unique index; 0: it has none.
+// dropKeys removes the unique-key entries of an index. keys is 0 if the index has none.
 func (e *Engine) dropKeys(ctx context.Context, keys catalog.ID) error {
 	if keys == 0 {
 		return nil
@@ -73,8 +74,8 @@ func (e *Engine) dropKeys(ctx context.Context, keys catalog.ID) error {
 	})
 }
 
-// restartSequences lets sequences begin at their START. Shards answer when no other gateway
-// uses what it has drawn before.
+// restartSequences resets a table's sequences to their START values. A shard responds once no other
+// gateway can use values that it allocated earlier.
 func (e *Engine) restartSequences(ctx context.Context, w *schema.RestartSequences) error {
 	s := e.deps.Group.State().Catalog
 	for _, c := range s.Collections() {
@@ -98,16 +99,16 @@ func (e *Engine) truncate(ctx context.Context, c *catalog.Collection) error {
 	})
 }
 
-// backfillRows is how many rows one request looks at; keepEvery is after how many
-// requests to a shard the progress is kept.
+// backfillRows is the number of rows that one request processes. keepEvery is the number of
+// requests to a shard after which the progress is stored.
 const (
 	backfillRows = 1000
 	keepEvery    = 64
 )
 
-// backfill goes through the rows of every shard. It reads at a timestamp fetched
-// after the floors: whatever was prepared below them is decided by then, or
-// waited for.
+// backfill builds index entries for the rows of every shard. It fetches its read timestamp after
+// the minimum schema version was raised, so every transaction that prepared with an older version
+// is either decided or waited for.
 func (e *Engine) backfill(ctx context.Context, j *metagroup.Job, w *schema.Backfill) error {
 	c, err := e.collection(w.Collection)
 	if err != nil {
@@ -147,13 +148,13 @@ func (e *Engine) backfill(ctx context.Context, j *metagroup.Job, w *schema.Backf
 			}
 			p.After, p.Rows, p.Done = last, p.Rows+seen, last == nil
 			if p.Done && requests < keepEvery && p.Rows <= keepEvery*backfillRows {
-				return nil // not worth an entry: it is soon done again
+				return nil // Repeating this little work is cheaper than a Raft entry.
 			}
 			if p.Done || requests%keepEvery == 0 {
 				if err := e.progress(ctx, j, sh.ID, p); err != nil {
 					return err
 				}
-				if _, err := e.deps.Timestamp(ctx, ts); err != nil { // ts is still read at
+				if _, err := e.deps.Timestamp(ctx, ts); err != nil { // Report that ts is still in use.
 					return err
 				}
 			}
@@ -162,8 +163,8 @@ func (e *Engine) backfill(ctx context.Context, j *metagroup.Job, w *schema.Backf
 	})
 }
 
-// checkRows looks for rows that break what new rows already obey. It reads at a
-// timestamp fetched after the floors, as backfill does.
+// checkRows searches for existing rows that violate constraints which writers already enforce. Like
+// backfill, it fetches its read timestamp after the minimum schema version was raised.
 func (e *Engine) checkRows(ctx context.Context, w *schema.CheckRows) error {
 	c, err := e.collection(w.Collection)
 	if err != nil {
@@ -228,8 +229,8 @@ func check(c *catalog.Collection, id catalog.ID) *catalog.Check {
 	return nil
 }
 
-// judged returns a source that yields of each row its key, and behind it whether a
-// condition holds. The condition names columns by their IDs.
+// judged returns a source that yields each row's primary key, followed by the value of a condition.
+// The condition refers to columns by ID.
 func judged(c *catalog.Collection, cond expr.Expr) (plan.Source, error) {
 	used := map[uint32]bool{}
 	for _, id := range c.PrimaryKey {
@@ -246,7 +247,7 @@ func judged(c *catalog.Collection, cond expr.Expr) (plan.Source, error) {
 	if c.HiddenKey {
 		add(catalog.RowID, value.Of(value.Int8))
 	}
-	for i := range c.Columns { // ascending: columns are in order of creation
+	for i := range c.Columns { // IDs ascend, because columns are in creation order.
 		if used[c.Columns[i].ID] {
 			add(c.Columns[i].ID, c.Columns[i].Type)
 		}
@@ -293,7 +294,7 @@ func (e *Engine) anyRow(ctx context.Context, c *catalog.Collection, cond expr.Ex
 				return nil
 			}
 			span.Lower = append(last, 0)
-			if _, err := e.deps.Timestamp(ctx, ts); err != nil { // ts is still read at
+			if _, err := e.deps.Timestamp(ctx, ts); err != nil { // Report that ts is still in use.
 				return err
 			}
 		}
