@@ -12,27 +12,29 @@ import (
 // MaxEntry is the size of the largest entry in bytes.
 const MaxEntry = 4 << 20
 
-// entryFormat is the version of an entry's encoding, and of an image's. In the first one
-// records were of other forms (see old.go).
+// entryFormat is the encoding version of entries and Raft snapshots. Format 1 encoded records
+// differently (see old.go).
 const entryFormat = 2
 
 // Entry is one entry of the group's log.
 type Entry struct {
 	Format int `json:"format"`
-	// Expect is the revision of the state that Records were made over. Applied to
-	// any other state the entry does nothing. Without Records it is not looked at.
+	// Expect is the revision of the state from which Records were computed. The entry has no effect
+	// on any other state. Expect is ignored if there are no Records.
 	Expect uint64 `json:"expect,omitempty"`
-	// Time is when the leader made it, in microseconds since 1970: for people.
+	// Time is when the leader created the entry, in microseconds since 1970. It is informational
+	// only.
 	Time    int64    `json:"time,omitempty"`
 	Records []Record `json:"records,omitempty"`
-	// Bound raises the oracle's bound; a lower one does nothing.
+	// Bound raises the timestamp oracle's upper bound. A value below the current bound has no
+	// effect.
 	Bound uint64 `json:"bound,omitempty"`
 }
 
-// Record puts or removes one thing: of the catalog, or of the group's own kinds.
+// Record writes or removes one object, either of the catalog or of one of the group's own kinds.
 type Record = catalog.Record
 
-// Counters hand out IDs; what they have passed is never handed out again.
+// Counters holds the next IDs to allocate. An ID is never reused.
 type Counters struct {
 	NextID  catalog.ID `json:"next_id"`
 	NextJob uint64     `json:"next_job"`
@@ -42,26 +44,29 @@ type Counters struct {
 type Cluster struct {
 	ID      string `json:"id"`
 	Created int64  `json:"created"` // microseconds since 1970
-	// What the first start was asked for; 0 is a cluster of a version that had one
-	// process only.
+	// These fields hold the settings of the first start. They are 0 in a cluster created by a
+	// release that supported only one process.
 	Shards       int `json:"shards,omitempty"`
 	Replication  int `json:"replication,omitempty"`
 	StorageNodes int `json:"storage_nodes,omitempty"`
-	// Rights: it was made by a version that has them, or its users of before have got theirs.
+	// Rights is true if the cluster was created by a release with privileges, or if its existing
+	// users have since been granted theirs.
 	Rights bool `json:"rights,omitempty"`
-	// Tokens are join tokens, beside those in the members' directories of certificates.
+	// Tokens holds join tokens, in addition to those in the members' certificate directories.
 	Tokens []Token `json:"tokens,omitempty"`
 }
 
-// Token is what is kept of a join token.
+// Token is the stored form of a join token.
 type Token struct {
 	Hash []byte `json:"hash"` // see pki.Token
-	// When it was made and ends, in microseconds since 1970.
+	// Created and Expires are in microseconds since 1970.
 	Created int64 `json:"created"`
 	Expires int64 `json:"expires"`
-	// Roles are those that it admits, for who lists it: the hash is over them, too. None: all.
+	// Roles lists the process roles that the token admits, or is empty for all roles. It is stored
+	// for display, because the hash also covers the roles.
 	Roles []string `json:"roles,omitempty"`
-	// Once: it admits one process, which is that of Node and Key once these are set.
+	// Once is true if the token admits only one process. Node and Key identify that process after
+	// the token has been used.
 	Once bool   `json:"once,omitempty"`
 	Node string `json:"node,omitempty"`
 	Key  string `json:"key,omitempty"`
@@ -80,11 +85,10 @@ func (e *Entry) Append(dst []byte) ([]byte, error) {
 	return append(dst, b...), nil
 }
 
-// currentPrefix is how Append begins an entry that has more than its format.
+// currentPrefix is how the output of Append begins for any entry that is not empty.
 var currentPrefix = fmt.Appendf(nil, `{"format":%d,`, entryFormat)
 
-// DecodeEntry reads what Append wrote, and refuses what apply could not carry
-// out.
+// DecodeEntry decodes the output of Append. It rejects an entry that could not be applied.
 func DecodeEntry(b []byte) (*Entry, error) {
 	if len(b) > MaxEntry {
 		return nil, dberr.New(dberr.DataCorrupted, "catalog entry has %d bytes, at most %d are allowed", len(b), MaxEntry)

@@ -20,8 +20,8 @@ var (
 	_ raftgroup.Streamer = (*FSM)(nil)
 )
 
-// FSM is the state machine. Its methods are called as raftgroup says; State and
-// Changed by anybody.
+// FSM is the state machine. Package raftgroup defines how its methods are called. State and Watch
+// may be called from any goroutine.
 type FSM struct {
 	store *store // guarded by mu
 	fatal func(error)
@@ -30,26 +30,26 @@ type FSM struct {
 	proposed atomic.Pointer[proposal]
 
 	mu sync.Mutex // held while entries are applied and the file is written
-	// The file is behind what is applied only while the disk has no room for it.
+	// The file lags behind the applied state only while the disk is full.
 	applied, stored version // guarded by mu
-	broken          error   // guarded by mu: why nothing is applied any more
+	broken          error   // guarded by mu; the fatal error that stopped the state machine
 }
 
-// version is a state, and the last entry that has led to it.
+// version is a state and the position of the last entry applied to it.
 type version struct {
 	state       *State
 	index, term uint64
 }
 
-// published is a state and the channel that closes when the next one is there.
+// published is a state and a channel that is closed when the next state is published.
 type published struct {
 	state *State
 	next  chan struct{}
 }
 
-// Open opens the catalog in dir and checks all of it. fatal is called when the
-// file cannot be written any more, but for want of room: what was agreed on is then in
-// the log only, and the process should exit.
+// Open opens the catalog in dir and verifies all of it. fatal is called if the file can no longer
+// be written for any reason other than a full disk. Committed entries are then only in the Raft
+// log, and the process should exit.
 func Open(dir string, fatal func(error)) (*FSM, error) {
 	s, state, err := openStore(dir)
 	if err != nil {
@@ -91,9 +91,9 @@ func (f *FSM) publish(s *State) {
 	}
 }
 
-// ApplyBatch applies entries in one transaction. The answer to an entry is the
-// *State that it led to, or ErrConflict. An entry that this version cannot read
-// is fatal: to pass over it would make this replica differ from the others.
+// ApplyBatch applies entries in one transaction. The result for each entry is the *State after it,
+// or ErrConflict. An entry that this release cannot decode is fatal, because skipping it would make
+// this replica diverge.
 func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -146,8 +146,8 @@ func (f *FSM) decode(data []byte) (*Entry, error) {
 	return DecodeEntry(data)
 }
 
-// save brings the file to v. Without room it stays as it is, and the error is DiskFull; any
-// other is fatal. Caller holds mu.
+// save writes version v to the file. If the disk is full, the file is unchanged and the error is
+// DiskFull. Any other error is fatal. The caller holds mu.
 func (f *FSM) save(v version) error {
 	if f.broken != nil {
 		return f.broken
@@ -162,7 +162,7 @@ func (f *FSM) save(v version) error {
 	return nil
 }
 
-// fail has nothing applied any more.
+// fail stops the state machine from applying further entries and reports the fatal error.
 func (f *FSM) fail(err error) error {
 	f.broken = err
 	f.fatal(err)
@@ -176,8 +176,8 @@ func fill(answers []any, err error) []any {
 	return answers
 }
 
-// Persisted returns the position of the file, once that has all that is applied. While there is
-// no room for it the error is DiskFull, so that the log keeps its entries.
+// Persisted writes any unsaved state to the file and returns the file's log position. It fails with
+// DiskFull while the disk is full, so that the Raft log keeps its entries.
 func (f *FSM) Persisted(ctx context.Context) (index, term uint64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -189,7 +189,7 @@ func (f *FSM) Persisted(ctx context.Context) (index, term uint64, err error) {
 	return f.store.position(ctx)
 }
 
-// Stream returns the whole state for another replica's Restore. It may run beside
+// Stream returns a Raft snapshot for another replica's Restore. It may run concurrently with
 // ApplyBatch.
 func (f *FSM) Stream(_ context.Context, after uint64) (raftgroup.State, error) {
 	f.mu.Lock()
@@ -205,7 +205,7 @@ func (f *FSM) Stream(_ context.Context, after uint64) (raftgroup.State, error) {
 	return raftgroup.State{Index: index, Term: term, Size: int64(len(b)), Data: io.NopCloser(bytes.NewReader(b))}, nil
 }
 
-// Restore replaces the state by what another replica's Send wrote.
+// Restore replaces the state with a Raft snapshot from another replica's Stream.
 func (f *FSM) Restore(r io.Reader) error {
 	b, err := io.ReadAll(r)
 	if err != nil {

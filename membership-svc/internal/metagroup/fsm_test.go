@@ -68,7 +68,7 @@ func collection(id catalog.ID, version uint32) *catalog.Collection {
 	}
 }
 
-// drawEntry draws an entry over a state, or one that conflicts with it.
+// drawEntry generates a random entry for state s. Some entries deliberately conflict with it.
 func drawEntry(rt *rapid.T, s *State) *Entry {
 	e := &Entry{Expect: s.Revision, Time: rapid.Int64Range(0, 1<<50).Draw(rt, "time")}
 	if rapid.IntRange(0, 9).Draw(rt, "conflict") == 0 {
@@ -110,7 +110,7 @@ func drawEntry(rt *rapid.T, s *State) *Entry {
 			r = IDs.Put(&Counters{NextID: id, NextJob: uint64(id)})
 		case 11:
 			r = catalog.Nodes.Drop(name)
-		case 12: // of a newer version
+		case 12: // a kind from a newer release
 			r = Record{Kind: "unheard of", Key: name, Value: json.RawMessage(fmt.Sprint(id))}
 		}
 		e.Records = append(e.Records, r)
@@ -118,8 +118,7 @@ func drawEntry(rt *rapid.T, s *State) *Entry {
 	return e
 }
 
-// Whatever the batches, however often the process starts anew, and whatever is
-// delivered again: the state is the one that the entries make.
+// The state depends only on the entries, regardless of batching, restarts and redelivery.
 func TestReplicasAgree(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		dir, err := os.MkdirTemp(t.TempDir(), "fsm")
@@ -161,7 +160,7 @@ func TestReplicasAgree(t *testing.T) {
 			rt.Fatalf("persisted %d, %d, %v; want %d, %d", index, term, err, last.Index, last.Term)
 		}
 
-		// Another replica gets all of it at once.
+		// Another replica receives the same state as a Raft snapshot.
 		if err := f.Verify(); err != nil {
 			rt.Fatal(err)
 		}
@@ -192,9 +191,9 @@ func TestReplicasAgree(t *testing.T) {
 	})
 }
 
-// Whatever kinds there are: a record goes through the log, the file and an image as it is.
+// A record of every kind passes unchanged through the log, the file and a Raft snapshot.
 func TestEveryKindIsKept(t *testing.T) {
-	samples := []Record{ // in the order of changes
+	samples := []Record{ // in the order in which changes returns them
 		catalog.ACLs.Put(&catalog.ACL{Object: catalog.Database}),
 		catalog.APIKeys.Put(&catalog.APIKey{Name: "ci", Role: 10, SCRAM: "v"}),
 		catalog.Collections.Put(collection(16384, 2)),
@@ -326,8 +325,8 @@ func TestAFileThatCannotBeWrittenStopsTheReplica(t *testing.T) {
 	}
 }
 
-// A damaged file is found at open, or the damage lies where nothing is kept; it
-// never changes what is read.
+// Corruption is either detected when the file is opened or affects only unused bytes. It never
+// changes the data that is read.
 func TestDamageIsFound(t *testing.T) {
 	dir := t.TempDir()
 	f := mustOpen(t, dir)
@@ -352,7 +351,7 @@ func TestDamageIsFound(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	try := func(what string, content []byte) (found bool) {
 		t.Helper()
-		// A place of its own: bbolt may give up on a file without unlocking it.
+		// Use a separate directory, because bbolt may reject a file without unlocking it.
 		dir, err := os.MkdirTemp(t.TempDir(), "damaged")
 		if err != nil {
 			t.Fatal(err)
@@ -368,7 +367,8 @@ func TestDamageIsFound(t *testing.T) {
 			return true
 		}
 		defer f.Close()
-		// A broken meta page leads one batch back, and says so: raft's log has it.
+		// A corrupt meta page loses the last batch. The reported position reflects that, so Raft
+		// replays the batch.
 		index, _, err := f.Persisted(t.Context())
 		if got := bytesOf(t, f.State()); err != nil || index < 19 || !bytes.Equal(got, want[index]) {
 			t.Errorf("%s: index %d, %v, and a state that never was", what, index, err)

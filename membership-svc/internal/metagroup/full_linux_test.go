@@ -16,7 +16,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// On a full disk entries are applied, but not called durable; the file stays whole, and catches up.
+// On a full disk, entries are applied but not reported as persisted. The file stays intact and
+// catches up later.
 func TestTheFileCatchesUpWhenThereIsRoom(t *testing.T) {
 	const size = 4 << 20
 	dir := t.TempDir()
@@ -35,7 +36,7 @@ func TestTheFileCatchesUpWhenThereIsRoom(t *testing.T) {
 		t.Fatalf("the disk is not full: %v", err)
 	}
 	const entries = 3
-	for range 2 { // the second time as the log is replayed
+	for range 2 { // The second round simulates a replay of the log.
 		reopen()
 		for i := range uint64(entries) {
 			r := catalog.Settings.Put(&catalog.Setting{Name: fmt.Sprint("s", i), Value: strings.Repeat("v", 50_000)})

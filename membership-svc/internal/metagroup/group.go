@@ -11,19 +11,19 @@ import (
 	"nodedb.internal/services/cluster/raftgroup"
 )
 
-// Agreement is what Group needs of a Raft group; *raftgroup.Group has it by
-// Raft.
+// Agreement is the part of a Raft group that Group needs. The function Raft adapts a
+// *raftgroup.Group to it.
 type Agreement interface {
-	// Propose returns the state machine's answer to an entry.
+	// Propose commits an entry and returns the state machine's result for it.
 	Propose(ctx context.Context, data []byte) (any, error)
-	// Confirm returns nil if this member led at some moment after the call.
+	// Confirm returns nil if this member was the leader at some moment after the call began.
 	Confirm(ctx context.Context) error
-	// Leadership tells whether this member leads with all applied, in which term,
-	// and else who does, if that is known.
+	// Leadership reports whether this member is the leader and has applied all earlier entries. It
+	// also returns the term and, if known, the current leader.
 	Leadership() (leading bool, term uint64, leader string)
 }
 
-// Raft makes an Agreement of a group.
+// Raft adapts a Raft group to the Agreement interface.
 func Raft(g *raftgroup.Group) Agreement { return overRaft{g} }
 
 type overRaft struct{ g *raftgroup.Group }
@@ -40,25 +40,25 @@ func (r overRaft) Leadership() (bool, uint64, string) {
 	return l.Leading, l.Term, l.Leader
 }
 
-// Group changes the state by agreement. It is safe for concurrent use.
+// Group changes the state through Raft consensus. It is safe for concurrent use.
 type Group struct {
 	fsm *FSM
 	via Agreement
 	now func() time.Time
-	// turn holds a token while an entry with records is made and agreed on: who
-	// waits for it can give up.
+	// turn serializes updates. It holds a token while an entry with records is built and committed.
+	// It is a channel so that waiting for it can be canceled.
 	turn chan struct{}
-	// waiting counts who has the turn or waits for it.
+	// waiting counts the updates that hold the token or are waiting for it.
 	waiting atomic.Int64
 }
 
-// New returns the Group over a state machine that via's entries are applied to.
-// now dates entries.
+// New returns a Group for a state machine to which via's entries are applied. now supplies the time
+// of each entry.
 func New(fsm *FSM, via Agreement, now func() time.Time) *Group {
 	return &Group{fsm: fsm, via: via, now: now, turn: make(chan struct{}, 1)}
 }
 
-// Waiting returns how many updates are under way or wait for their turn.
+// Waiting returns the number of updates that are running or queued.
 func (g *Group) Waiting() int64 { return g.waiting.Load() }
 
 // State returns the newest state that is applied here.
@@ -68,11 +68,11 @@ func (g *Group) State() *State { return g.fsm.State() }
 // newer one.
 func (g *Group) Watch() (*State, <-chan struct{}) { return g.fsm.Watch() }
 
-// Confirm returns nil if this member led at some moment after the call.
+// Confirm returns nil if this member was the leader at some moment after the call began.
 func (g *Group) Confirm(ctx context.Context) error { return g.via.Confirm(ctx) }
 
-// Leading returns the term in which this member leads; else NotLeader, or
-// NoLeader where nobody is known to lead.
+// Leading returns the current term if this member is the leader. Otherwise it fails with NotLeader,
+// or with NoLeader if no leader is known.
 func (g *Group) Leading() (term uint64, err error) {
 	leading, term, leader := g.via.Leadership()
 	switch {
@@ -86,11 +86,11 @@ func (g *Group) Leading() (term uint64, err error) {
 	return 0, dberr.New(dberr.NoLeader, "membership has no leader")
 }
 
-// Update agrees on the records that edit yields over the newest state, and
-// returns the state that they led to. Updates follow each other; when another
-// leader came between, edit is called again. Without records nothing is agreed
-// on and the state is returned as it is. A panic in edit is returned as an error, because
-// nothing has been proposed at that point.
+// Update calls edit with the newest state, commits the records that it returns, and returns the
+// resulting state. Updates are serialized. If another leader changed the state in between, edit is
+// called again. If edit returns no records, nothing is committed and the state is returned
+// unchanged. A panic in edit is returned as an error, because nothing has been proposed at that
+// point.
 func (g *Group) Update(ctx context.Context, edit func(*State) ([]Record, error)) (*State, error) {
 	g.waiting.Add(1)
 	defer g.waiting.Add(-1)
@@ -124,8 +124,8 @@ func (g *Group) Update(ctx context.Context, edit func(*State) ([]Record, error))
 	}
 }
 
-// RaiseBound agrees that no timestamp at or above bound was issued yet, and that
-// those below may be.
+// RaiseBound commits a new upper bound for the timestamp oracle. Only timestamps below the bound
+// may be issued.
 func (g *Group) RaiseBound(ctx context.Context, bound uint64) error {
 	_, err := g.propose(ctx, &Entry{Bound: bound, Time: g.now().UnixMicro()})
 	return err
@@ -136,7 +136,7 @@ func (g *Group) propose(ctx context.Context, e *Entry) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	decoded, err := DecodeEntry(data) // what apply could not read must not get into the log
+	decoded, err := DecodeEntry(data) // An entry that cannot be decoded must not enter the log.
 	if err != nil {
 		return nil, dberr.Wrap(err, dberr.Internal, "catalog entry would not be readable")
 	}
@@ -156,5 +156,5 @@ func (g *Group) propose(ctx context.Context, e *Entry) (*State, error) {
 	return nil, dberr.New(dberr.Internal, "catalog entry was answered by %T", answer)
 }
 
-// Bound returns the oracle's bound that is applied.
+// Bound returns the timestamp oracle's upper bound in the applied state.
 func (g *Group) Bound() uint64 { return g.State().Bound }

@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// member is a real group of one member over real files.
+// member is a real one-member Raft group that uses real files.
 type member struct {
 	log  *raftlog.Log
 	fsm  *FSM
@@ -36,7 +36,7 @@ func startMember(t *testing.T, dir string) *member {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// So small that the log is truncated again and again.
+	// SnapshotBytes is small so that the log is truncated often.
 	r, err := raftgroup.Start(raftgroup.Config{ID: 1, Node: "n1", Log: log.Group(1), FSM: fsm, Logger: logger, SnapshotBytes: 4 << 10})
 	if err != nil {
 		t.Fatal(err)
@@ -60,8 +60,7 @@ func (m *member) stop(t *testing.T) {
 	}
 }
 
-// Concurrent updates follow each other, none is lost, also not to the truncation
-// of the log and to restarts.
+// Concurrent updates are serialized, and none is lost across log truncation and restarts.
 func TestUpdatesOutliveTruncationAndRestarts(t *testing.T) {
 	dir := t.TempDir()
 	var want []byte
@@ -107,7 +106,7 @@ func TestUpdatesOutliveTruncationAndRestarts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// 0 is a log that a snapshot has just emptied.
+		// The first index is 0 if a snapshot has just emptied the log.
 		if first != 0 && first <= began {
 			t.Errorf("round %d: the log was not truncated: it begins at %d, as before", round, first)
 		}
@@ -127,7 +126,7 @@ func TestNothingToUpdateNeedsNoEntry(t *testing.T) {
 	if _, err := m.g.Update(t.Context(), func(*State) ([]Record, error) { return nil, boom }); err != boom {
 		t.Errorf("got %v, want boom", err)
 	}
-	// What could not be read must not get into the log.
+	// An entry that cannot be decoded must not enter the log.
 	if _, err := m.g.Update(t.Context(), func(*State) ([]Record, error) { return []Record{{}}, nil }); err == nil || m.raft.AppliedIndex() != before {
 		t.Errorf("an empty record: got %v", err)
 	}

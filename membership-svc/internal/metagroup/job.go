@@ -5,45 +5,48 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Job is a change of the schema that takes several steps. It is kept in the
-// catalog until its last step is done, so that whoever leads next goes on with
-// it. What its steps are follows from the other fields alone (package schema).
+// Job is a schema change that takes several steps. It stays in the replicated state until its last
+// step is done, so that a new leader can resume it. Package schema derives the steps from these
+// fields alone.
 type Job struct {
 	ID         uint64     `json:"id"`
 	Collection catalog.ID `json:"collection"`
-	// Change is what was asked for, with its IDs assigned; of ALTER and CREATE
-	// INDEX, DROP INDEX, DROP or TRUNCATE of one collection.
+	// Change is the requested change with its IDs assigned. It is an ALTER, CREATE INDEX, DROP
+	// INDEX, DROP or TRUNCATE of one collection.
 	Change catalog.Change `json:"change"`
-	// Before is the collection as it was.
+	// Before is the collection's descriptor from before the job.
 	Before *catalog.Collection `json:"before"`
-	// Target is the collection that takes the name, where another one does.
+	// Target is the replacement collection that takes over the name, if there is one.
 	Target catalog.ID `json:"target,omitempty"`
-	// Draft is the one that the change is part of, Statements as in catalog.Drafted.
+	// Draft identifies the uncommitted DDL that the change belongs to, if any. Statements is as in
+	// catalog.Drafted.
 	Draft      catalog.DraftID   `json:"draft,omitzero"`
 	Statements map[uint32]uint32 `json:"statements,omitempty"`
-	// Sweeps: the job has no Change, but removes what a draft has left.
+	// Sweeps is true for a cleanup job, which has no Change and removes the data that a draft has
+	// left behind.
 	Sweeps bool `json:"sweeps,omitempty"`
-	// Step counts the steps whose descriptor is published, from 1: step Step's own
-	// floors and work may be outstanding. With Undo it counts those of the way back.
+	// Step is the number of the last step whose descriptor has been published, starting at 1. That
+	// step may still have to raise minimum schema versions and do its work. If Undo is true, Step
+	// counts rollback steps.
 	Step int  `json:"step"`
 	Undo bool `json:"undo,omitempty"`
-	// UndoFrom is the Step at which the way back began.
+	// UndoFrom is the Step at which the rollback began.
 	UndoFrom int `json:"undo_from,omitempty"`
-	// Failure is why the change is undone.
+	// Failure is the error that caused the rollback.
 	Failure *Failure `json:"failure,omitempty"`
 	// Progress of the current step's work, by shard.
 	Progress map[uint32]Progress `json:"progress,omitempty"`
 	Created  int64               `json:"created"` // microseconds since 1970
 }
 
-// Progress is how far a job's work has come in one shard.
+// Progress records how far a job's work has advanced in one shard.
 type Progress struct {
 	After []byte `json:"after,omitempty"`
 	Rows  int64  `json:"rows,omitempty"`
 	Done  bool   `json:"done,omitempty"`
 }
 
-// Failure is an error as it is kept: the fields of dberr.Error that clients see.
+// Failure is the stored form of an error. It has the fields of dberr.Error that clients see.
 type Failure struct {
 	Code       string `json:"code"`
 	Message    string `json:"message"`
@@ -55,7 +58,7 @@ type Failure struct {
 	Constraint string `json:"constraint,omitempty"`
 }
 
-// Fail returns err in the form that is kept.
+// Fail converts err to its stored form.
 func Fail(err error) *Failure {
 	e := dberr.From(err)
 	return &Failure{
@@ -72,7 +75,7 @@ func (f *Failure) Err() error {
 	}
 }
 
-// ProgressIn returns how far the present step's work has come in a shard.
+// ProgressIn returns the progress of the current step's work in a shard.
 func (j *Job) ProgressIn(shard uint32) Progress {
 	if j == nil {
 		return Progress{}

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// The kinds of State.Kept.
+// These are the record kinds stored in State.Kept.
 var (
 	AuditEntries = catalog.NewKind("audit", func(e *audit.Entry) string { return NumberKey(e.Number) })
 	AuditExtents = catalog.NewKind("audit extent", func(*AuditExtent) string { return "log" })
@@ -22,11 +22,11 @@ func NumberKey(n uint64) string { return fmt.Sprintf("%020d", n) }
 type AuditExtent struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
-	Hash  string `json:"hash"`  // of the last
-	Bytes int    `json:"bytes"` // of their texts
+	Hash  string `json:"hash"`  // hash of the last entry
+	Bytes int    `json:"bytes"` // total size of the entries' texts
 }
 
-// AuditExtent returns that of the state's log; Last is 0 while it is empty.
+// AuditExtent returns the extent of the audit log. Last is 0 while the log is empty.
 func (s *State) AuditExtent() AuditExtent {
 	if x := AuditExtents.Get(s.Kept, "log"); x != nil {
 		return *x

@@ -12,10 +12,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// This file reads the first format: of entries, images, and the file. There each kind of
-// record had a field, or a bucket, of its own.
+// This file reads format 1 of entries, Raft snapshots and the catalog file. In that format, each
+// kind of record had its own field or bucket.
 
-// readOld reads an entry.
+// readOld decodes an entry in format 1.
 func (e *Entry) readOld(b []byte) error {
 	var old struct {
 		Expect  uint64      `json:"expect"`
@@ -37,7 +37,7 @@ func (e *Entry) readOld(b []byte) error {
 	return nil
 }
 
-// oldRecord has one field.
+// oldRecord is a record in format 1. Exactly one field is set.
 type oldRecord struct {
 	Collection     *catalog.Collection `json:"collection"`
 	DropCollection catalog.ID          `json:"drop_collection"`
@@ -86,7 +86,7 @@ func (o *oldRecord) record() (r Record, err error) {
 	return r, err
 }
 
-// oldImage reads a state that another replica sends.
+// oldImage decodes a Raft snapshot in format 1.
 func oldImage(b []byte) (*image, error) {
 	var old struct {
 		Index, Term, Revision, Bound uint64
@@ -109,14 +109,14 @@ func oldImage(b []byte) (*image, error) {
 	return &image{1, s.totals(old.Index, old.Term), changes(nil, s)}, nil
 }
 
-// oldBuckets are those of the file, with the kinds that they have.
+// oldBuckets maps the buckets of a format 1 file to their record kinds.
 var oldBuckets = map[string]string{
 	"collections": catalog.Collections.Name(), "previous": catalog.Previous.Name(), "users": catalog.Users.Name(),
 	"settings": catalog.Settings.Name(), "shards": catalog.ShardMap.Name(), "nodes": catalog.Nodes.Name(), "jobs": Jobs.Name(),
 }
 
-// refuseOld has a file tell versions that know the first format only that it is newer. Where
-// buckets were missing they would take it for damaged, and their users go back to a copy.
+// refuseOld marks the file so that releases which know only format 1 report it as too new. If its
+// buckets were missing, they would report corruption, and users might restore a backup.
 func refuseOld(tx *bbolt.Tx) error {
 	for name := range oldBuckets {
 		if _, err := tx.CreateBucket([]byte(name)); err != nil {
@@ -127,8 +127,8 @@ func refuseOld(tx *bbolt.Tx) error {
 	return tx.Bucket(metaBucket).Put(key, seal(metaBucket, key, nil))
 }
 
-// readOldFile reads the file. Keys that are IDs were big-endian there; the counts of records
-// were by bucket, the shards counted one by one.
+// readOldFile reads a file in format 1. That format stored IDs as big-endian keys and counted
+// records per bucket, with each shard counted separately.
 func readOldFile(tx *bbolt.Tx) (totals, []Record, error) {
 	var t struct {
 		totals
@@ -187,7 +187,7 @@ func readOldFile(tx *bbolt.Tx) (totals, []Record, error) {
 		}
 		found[name] = 0
 		err := b.ForEach(func(k, v []byte) error {
-			found[name]++ // add counts the shards
+			found[name]++ // For the shard map, add overwrites this count.
 			key := string(k)
 			switch {
 			case name == "jobs" && len(k) == 8:

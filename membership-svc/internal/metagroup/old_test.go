@@ -14,8 +14,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// testdata/format1 was written by the first format: a log of entries, the file that they
-// led to, and the image of it for another replica. All three are the same state.
+// testdata/format1 holds one state in format 1, in three forms: a log of entries, the resulting
+// file, and a Raft snapshot.
 func TestTheFirstFormatIsRead(t *testing.T) {
 	released := func(name string) []byte {
 		t.Helper()
@@ -97,8 +97,8 @@ func TestTheFirstFormatIsRead(t *testing.T) {
 	})
 }
 
-// A version that knows the first format only looks for its buckets, and calls a file damaged
-// that lacks one; then it reads the counters, and refuses a newer format by name.
+// A release that knows only format 1 reports corruption if one of its buckets is missing. Otherwise
+// it reads the counters, and reports that their format is too new.
 func TestTheFirstFormatsReadersAreToldOfANewerFile(t *testing.T) {
 	for _, from := range []string{"a new file", "a file of the first format"} {
 		dir := t.TempDir()

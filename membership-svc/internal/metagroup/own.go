@@ -10,14 +10,14 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// The group's own kinds of records: services do not see them.
+// These are the group's own record kinds, which other services do not see.
 var (
 	Jobs     = catalog.NewKind("job", func(j *Job) string { return jobKey(j.ID) })
 	IDs      = catalog.NewKind("ids", func(*Counters) string { return "next" })
 	Identity = catalog.NewKind("cluster", func(*Cluster) string { return "this" })
 )
 
-// EndJob returns the record by which a job is done.
+// EndJob returns the record that removes a finished job.
 func EndJob(id uint64) Record { return Jobs.Drop(jobKey(id)) }
 
 func jobKey(id uint64) string {
@@ -27,8 +27,8 @@ func jobKey(id uint64) string {
 	return strconv.FormatUint(id, 10)
 }
 
-// own has how each of the kinds is read, and how it enters a State that is being made;
-// its Jobs are its own.
+// own defines how each of the group's own kinds is decoded and added to a State under construction.
+// That State must have a private copy of the Jobs map.
 var own = map[string]ownKind{
 	Jobs.Name(): ownKindOf(Jobs, func(s *State, key string, j *Job) {
 		if j != nil {
@@ -52,7 +52,7 @@ var own = map[string]ownKind{
 
 type ownKind struct {
 	decode func(key string, value []byte) (any, error)
-	enter  func(s *State, key string, value any) // nil: it is of State.Kept
+	enter  func(s *State, key string, value any) // nil for kinds stored in State.Kept
 }
 
 func (k ownKind) put(s *State, kept *catalog.Builder, r Record) {
@@ -75,7 +75,7 @@ func ownKindOf[V any](k *catalog.Kind[V], enter func(s *State, key string, v *V)
 	}
 }
 
-// resolve reads the values of the group's own kinds, which package catalog leaves as they are.
+// resolve decodes the values of the group's own kinds, which package catalog leaves as raw JSON.
 func resolve(records []Record) error {
 	for i := range records {
 		r := &records[i]
@@ -92,7 +92,7 @@ func resolve(records []Record) error {
 	return nil
 }
 
-// ownRecords returns what the state has of the group's own kinds, but for Kept.
+// ownRecords returns the state's records of the group's own kinds, except those in Kept.
 func (s *State) ownRecords() []Record {
 	all := []Record{IDs.Put(&s.Counters)}
 	if s.Cluster != nil {
@@ -104,7 +104,8 @@ func (s *State) ownRecords() []Record {
 	return all
 }
 
-// changes returns the records that make one state of another; out of nil all there are.
+// changes returns the records that turn one state into another. If from is nil, it returns all
+// records.
 func changes(from, to *State) []Record {
 	if from == nil {
 		return slices.Concat(catalog.Changes(nil, to.Catalog), catalog.Changes(nil, to.Kept), to.ownRecords())

@@ -7,15 +7,16 @@ import (
 	"hash/fnv"
 )
 
-// bbolt checks a file in goroutines of its own, whose panics over damaged pages
-// nobody can catch, and believes much while it opens one. So the pages are
-// checked here first, as bytes: what passes can be opened and read without
-// surprises. Sums of the records find what the structure does not show.
+// bbolt checks a file in its own goroutines, where a panic caused by a corrupt page cannot be
+// recovered, and it trusts much of a file while opening it. This file therefore checks the raw
+// pages first, so that a file that passes can be opened and read safely. Record checksums detect
+// the corruption that the structure does not reveal.
 //
-// The format is bbolt's version 2, little-endian: pages of pageSize, each with a
-// header {id u64, flags u16, count u16, overflow u32}. Pages 0 and 1 are metas.
+// The format is bbolt's version 2, little-endian. Each page has pageSize bytes and a header {id
+// u64, flags u16, count u16, overflow u32}. Pages 0 and 1 are meta pages.
 
-// pageSize is that of files that this package makes, whatever the machine's.
+// pageSize is the page size of the files that this package creates, regardless of the machine's
+// page size.
 const pageSize = 4096
 
 const (
@@ -38,7 +39,7 @@ const (
 // pageMeta is a meta page's content.
 type pageMeta struct{ root, freelist, pages, txid uint64 }
 
-// readMeta returns the meta of page n, if it is whole.
+// readMeta decodes meta page n and reports whether it is intact.
 func readMeta(b []byte, n int) (pageMeta, bool) {
 	if len(b) < (n+1)*pageSize {
 		return pageMeta{}, false
@@ -53,8 +54,8 @@ func readMeta(b []byte, n int) (pageMeta, bool) {
 	return pageMeta{root: u64(m[16:]), freelist: u64(m[32:]), pages: u64(m[40:]), txid: u64(m[48:])}, true
 }
 
-// checkPages reports what is wrong with the structure of a file. One broken meta
-// is what a crash may leave behind: the other one counts then.
+// checkPages verifies the structure of a file. A crash can leave one meta page corrupt, in which
+// case the other one is used.
 func checkPages(b []byte) error {
 	m, ok := readMeta(b, 0)
 	if other, ok1 := readMeta(b, 1); ok1 && (!ok || other.txid > m.txid) {
@@ -80,7 +81,8 @@ type pageCheck struct {
 	used  map[uint64]bool
 }
 
-// take returns a page that nothing else may refer to, overflow included.
+// take returns a page, including its overflow pages, and marks it as used. It fails if the page is
+// referenced twice.
 func (c *pageCheck) take(id uint64) ([]byte, error) {
 	if id < 2 || id >= c.pages {
 		return nil, fmt.Errorf("page %d is out of range", id)
@@ -102,10 +104,11 @@ func (c *pageCheck) take(id uint64) ([]byte, error) {
 	return p[:(end-id)*pageSize], nil
 }
 
-// maxDepth is deeper than any tree of sane pages.
+// maxDepth exceeds the depth of any valid tree.
 const maxDepth = 64
 
-// tree checks the tree below a page; its keys lie in [low, high), where known.
+// tree checks the subtree rooted at a page. Its keys must be in [low, high), where a nil bound is
+// unlimited.
 func (c *pageCheck) tree(id uint64, low, high []byte, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("page %d lies deeper than %d pages", id, maxDepth)
@@ -120,7 +123,7 @@ func (c *pageCheck) tree(id uint64, low, high []byte, depth int) error {
 	return nil
 }
 
-// page checks a branch or leaf page, which may be one inside of a value.
+// page checks a branch or leaf page, which may be inlined in a value.
 func (c *pageCheck) page(p, low, high []byte, depth int) error {
 	if len(p) < pageHeader {
 		return fmt.Errorf("it has %d bytes", len(p))
@@ -136,7 +139,7 @@ func (c *pageCheck) page(p, low, high []byte, depth int) error {
 	if flags == branchPage && count == 0 {
 		return fmt.Errorf("it is a branch to nothing")
 	}
-	// span returns bytes of the page, counted from an element.
+	// span returns n bytes of the page, starting pos bytes after the element at offset at.
 	span := func(at int, pos uint64, n uint64) ([]byte, error) {
 		from := uint64(at) + pos
 		if from+n > uint64(len(p)) || from < uint64(pageHeader+count*elemSize) {
@@ -191,7 +194,8 @@ func (c *pageCheck) page(p, low, high []byte, depth int) error {
 	return nil
 }
 
-// bucket checks a bucket: a tree of its own, or a page that follows its header.
+// bucket checks a bucket, which is either a separate tree or an inline page after the bucket
+// header.
 func (c *pageCheck) bucket(v []byte, depth int) error {
 	if len(v) < bucketHeader {
 		return fmt.Errorf("its header has %d bytes", len(v))

@@ -14,22 +14,22 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// errMemory is the cause of a difference where the file has what was written to it.
+// errMemory means that the file is intact and the state in memory differs from it.
 var errMemory = errors.New("memory differs from it")
 
-// Verify compares the state in memory with the file; a difference is DataCorrupted. It may run
-// beside ApplyBatch.
+// Verify compares the state in memory with the file and fails with DataCorrupted if they differ. It
+// may run concurrently with ApplyBatch.
 func (f *FSM) Verify() error {
 	f.mu.Lock()
 	_, err := f.compare(f.mu.Unlock)
 	return err
 }
 
-// compare returns what the file has, and how it differs from memory. Caller holds mu, which is
-// needed until begun is called.
+// compare reads the state from the file and returns an error if it differs from the state in
+// memory. The caller must hold mu until begun is called.
 func (f *FSM) compare(begun func()) (file *State, err error) {
 	s, stored, sum, memory := f.store, f.stored, f.store.sum, f.State()
-	if f.stored != f.applied { // the file is behind for want of room
+	if f.stored != f.applied { // The file lags because the disk is full.
 		memory = stored.state
 	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
@@ -67,8 +67,9 @@ func (f *FSM) compare(begun func()) (file *State, err error) {
 	return file, err
 }
 
-// Repair makes the file and memory agree, and says what it has done; "" if they did. The file is right
-// if it has what was written to it. Else it is written anew from memory, unless distrust objects.
+// Repair makes the file and memory consistent and describes what it did. It returns "" if they
+// already were. An intact file takes precedence. A corrupt file is rewritten from memory, unless
+// distrust returns an error for the state in memory.
 func (f *FSM) Repair(distrust func(*State) error) (done string, err error) {
 	if err := f.Verify(); !errors.Is(err, dberr.DataCorrupted) {
 		return "", err
@@ -80,7 +81,7 @@ func (f *FSM) Repair(distrust func(*State) error) (done string, err error) {
 	case !errors.Is(damage, dberr.DataCorrupted):
 		return "", damage
 	case errors.Is(damage, errMemory) && f.stored != f.applied:
-		return "", damage // what is applied beyond the file rests on it
+		return "", damage // The unsaved changes are based on the corrupt state in memory.
 	case errors.Is(damage, errMemory):
 		f.applied.state = file
 		f.stored = f.applied
@@ -96,11 +97,12 @@ func (f *FSM) Repair(distrust func(*State) error) (done string, err error) {
 	return damage.Error() + "; it was written anew from memory", nil
 }
 
-// rewrite puts a new file in the place of the store's, whose pages may be in any state. Caller holds mu.
+// rewrite replaces the store's file, which may be arbitrarily corrupt, with a new one. The caller
+// holds mu.
 func (f *FSM) rewrite() error {
 	path := f.store.path
 	dir := path + ".new"
-	if err := os.RemoveAll(dir); err != nil { // a crash has left it
+	if err := os.RemoveAll(dir); err != nil { // A crash may have left it behind.
 		return err
 	}
 	defer os.RemoveAll(dir)

@@ -19,8 +19,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// aboutAccess returns a record of each kind that registries are made of, and of the audit log. Those of
-// one number have the same places, and differ by variant.
+// aboutAccess returns one record of each kind that affects access control, and an audit entry.
+// Records with the same number have the same keys, and variant changes their values.
 func aboutAccess(number, variant catalog.ID) []Record {
 	id := catalog.FirstID + 10*number
 	table := collection(id+1, 1)
@@ -36,7 +36,8 @@ func aboutAccess(number, variant catalog.ID) []Record {
 	}
 }
 
-// eachFault runs f with a state machine, and a record that is dropped, changed or added.
+// eachFault runs f with a state machine and a faulty record, once for each way to drop, change or
+// add a record.
 func eachFault(t *testing.T, f func(t *testing.T, fsm *FSM, dir string, fault Record)) {
 	for i, r := range aboutAccess(0, 1) {
 		for how, fault := range map[string]Record{"dropped": {Kind: r.Kind, Key: r.Key}, "changed": aboutAccess(0, 2)[i], "added": aboutAccess(1, 1)[i]} {
@@ -52,7 +53,7 @@ func eachFault(t *testing.T, f func(t *testing.T, fsm *FSM, dir string, fault Re
 	}
 }
 
-// forge writes a record to the file with a checksum that fits it.
+// forge writes a record directly to the file, with a valid checksum.
 func forge(t *testing.T, f *FSM, r Record) {
 	t.Helper()
 	err := f.store.db.Update(func(tx *bbolt.Tx) error {
@@ -70,7 +71,8 @@ func forge(t *testing.T, f *FSM, r Record) {
 
 func trusting(*State) error { return nil }
 
-// repairs wants a repair that says so, and leaves memory and file as they were before the fault.
+// repairs checks that Repair reports the expected action and restores memory and the file to the
+// state before the fault.
 func repairs(t *testing.T, f *FSM, dir, says string, want []byte) {
 	t.Helper()
 	if done, err := f.Repair(trusting); err != nil || !strings.Contains(done, says) {
@@ -128,7 +130,7 @@ func TestAFileThatIsGoneOrBehindIsWrittenAnew(t *testing.T) {
 		dir := t.TempDir()
 		f := mustOpen(t, dir)
 		f.ApplyBatch([]*hraft.Log{logOf(t, 1, &Entry{Records: aboutAccess(0, 1)})})
-		// What a crash in an earlier repair has left is not in the way.
+		// A leftover from an interrupted repair must not block this one.
 		left := filepath.Join(dir, FileName+".new")
 		if err := errors.Join(spoil(f), os.Mkdir(left, 0o700), os.WriteFile(filepath.Join(left, FileName), []byte("half"), 0o600)); err != nil {
 			t.Fatal(name, err)
@@ -137,14 +139,15 @@ func TestAFileThatIsGoneOrBehindIsWrittenAnew(t *testing.T) {
 	}
 }
 
-// crashes returns what a crash may leave of a file on its way between two contents: bbolt writes pages
-// that are free, syncs, and then writes one of the first two. Each page may be cut off in the middle.
+// crashes returns the file contents that a crash can leave during a write from before to after.
+// bbolt writes to free pages, syncs, and then writes one of the two meta pages. Any page write may
+// be torn.
 func crashes(before, after []byte) (all [][]byte) {
 	now := append(slices.Clone(before), make([]byte, max(0, len(after)-len(before)))...)
 	pages := len(after) / pageSize
 	for i := range pages {
 		at := (i + 2) % pages * pageSize
-		for _, n := range []int{40, pageSize} { // 40 is within what the first two have
+		for _, n := range []int{40, pageSize} { // 40 tears a meta page within its used bytes.
 			if !bytes.Equal(now[at:at+n], after[at:at+n]) {
 				copy(now[at:at+n], after[at:])
 				all = append(all, slices.Clone(now))
@@ -176,7 +179,7 @@ func TestACrashAtAnyWriteOfTheFileLosesNothing(t *testing.T) {
 		before := content()
 		if i < len(log) {
 			f.ApplyBatch(log[i : i+1])
-		} else if err := f.store.replace(f.applied.index, f.applied.term, f.State()); err != nil { // as for a state received
+		} else if err := f.store.replace(f.applied.index, f.applied.term, f.State()); err != nil { // as when a Raft snapshot is installed
 			t.Fatal(err)
 		}
 		images = append(images, crashes(before, content())...)

@@ -9,21 +9,22 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// State is all that the group knows, at one revision. It is immutable.
+// State is the complete state of the metadata group at one revision. It is immutable.
 type State struct {
-	// Revision counts the entries with records; the catalog's version those that
-	// services see something of.
+	// Revision counts the applied entries that had records. The catalog's version counts only those
+	// that are visible to other services.
 	Revision uint64
 	Catalog  *catalog.Snapshot
-	// Kept has what is of many records, and goes to no follower: the audit log and the quarantine.
+	// Kept holds the large record sets that are not sent to catalog followers: the audit log and the
+	// quarantine.
 	Kept     *catalog.Snapshot
 	Jobs     map[uint64]*Job
 	Counters Counters
 	Cluster  *Cluster // nil before bootstrap
-	Bound    uint64   // no timestamp at or above it was issued
+	Bound    uint64   // every issued timestamp is below it
 }
 
-// ErrConflict is what applying an entry yields that was made over another state.
+// ErrConflict is the result of applying an entry that was computed from a different state.
 var ErrConflict = dberr.New(dberr.SchemaChanged, "the catalog changed meanwhile")
 
 func empty() *State {
@@ -35,7 +36,7 @@ func empty() *State {
 	}
 }
 
-// with returns the state after e; ErrConflict if e was made over another.
+// with returns the state after e, or ErrConflict if e was computed from a different state.
 func (s *State) with(e *Entry) (*State, error) {
 	n := *s
 	n.Bound = max(s.Bound, e.Bound)
@@ -48,13 +49,13 @@ func (s *State) with(e *Entry) (*State, error) {
 	return n.After(e.Records), nil
 }
 
-// After returns the state that records lead to.
+// After returns the state that results from applying records.
 func (s *State) After(records []Record) *State {
 	n := *s
 	n.Revision++
 	n.Jobs = maps.Clone(s.Jobs)
 	b, kept := catalog.Edit(s.Catalog), catalog.Edit(s.Kept)
-	seen := false // by services
+	seen := false // whether any record is visible to other services
 	for _, r := range records {
 		if k, ok := own[r.Kind]; ok {
 			k.put(&n, kept, r)
@@ -70,7 +71,7 @@ func (s *State) After(records []Record) *State {
 	return &n
 }
 
-// JobList returns the jobs by ID.
+// JobList returns the jobs, sorted by ID.
 func (s *State) JobList() []*Job {
 	return slices.SortedFunc(maps.Values(s.Jobs), func(a, b *Job) int {
 		if a.ID < b.ID {
@@ -90,18 +91,19 @@ func (s *State) JobOf(id catalog.ID) *Job {
 	return nil
 }
 
-// totals is what is counted in a state, and where in the log it is.
+// totals holds a state's counters and its position in the log.
 type totals struct {
-	Index    uint64 `json:"index"` // of the last entry that is in it
+	Index    uint64 `json:"index"` // of the last applied entry
 	Term     uint64 `json:"term"`
 	Revision uint64 `json:"revision"`
 	Version  uint64 `json:"version"` // of the catalog
 	Schema   uint64 `json:"schema"`
 	Bound    uint64 `json:"bound"`
-	// Count is how many records there are: a page that has lost its last ones looks sound.
+	// Count is the number of records. It detects a page that has lost its last records, which would
+	// otherwise look valid.
 	Count int `json:"count"`
-	// Sum adds up the checksums of a file's records: one that another has replaced looks sound.
-	// 0 is not known.
+	// Sum is the sum of the checksums of a file's records. It detects a record that was replaced by
+	// another valid one. It is 0 if unknown.
 	Sum uint64 `json:"sum,omitempty"`
 }
 
@@ -109,7 +111,7 @@ func (s *State) totals(index, term uint64) totals {
 	return totals{index, term, s.Revision, s.Catalog.Version, s.Catalog.Schema, s.Bound, s.Catalog.Len() + s.Kept.Len() + len(s.ownRecords()), 0}
 }
 
-// restore returns the state that has these records.
+// restore builds a state from its totals and records.
 func restore(t totals, records []Record) (*State, error) {
 	if err := resolve(records); err != nil {
 		return nil, err
@@ -134,7 +136,7 @@ func restore(t totals, records []Record) (*State, error) {
 	return s, err
 }
 
-// image is a whole state as it travels to another replica.
+// image is a Raft snapshot: the complete state as it is sent to another replica.
 type image struct {
 	Format int `json:"format"`
 	totals

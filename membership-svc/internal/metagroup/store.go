@@ -25,8 +25,8 @@ import (
 // FileName is the catalog's file in the group's directory.
 const FileName = "catalog.db"
 
-// recordFormat is the version of a stored record's encoding: that of the descriptors in it.
-// The totals, which every write replaces, have the newest of a file.
+// recordFormat is the encoding version of a stored record, which is the version of the descriptors
+// in it. Every write replaces the totals, so they carry the newest version in the file.
 const recordFormat = catalog.Format
 
 var (
@@ -38,19 +38,19 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// store is the file. One goroutine writes at a time; it may be read beside that.
+// store is the catalog file. One goroutine writes at a time, and others may read concurrently.
 type store struct {
 	db   *bbolt.DB
 	path string
-	file fs.FileInfo // of the one that is open
+	file fs.FileInfo // identifies the open file
 	sum  uint64      // totals.Sum of what was written
 }
 
-// openStore opens the file, creating it if there is none, and checks all of it:
-// bbolt's own structure, and the sum of every record. Damage is DataCorrupted.
+// openStore opens the file, creating it if necessary. It verifies bbolt's page structure and the
+// checksum of every record, and fails with DataCorrupted if either is wrong.
 func openStore(dir string) (s *store, state *State, err error) {
 	path := filepath.Join(dir, FileName)
-	// bbolt reads through a memory map, which faults where the disk fails.
+	// bbolt reads through a memory map, so a disk error causes a fault.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
@@ -67,14 +67,14 @@ func openStore(dir string) (s *store, state *State, err error) {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return nil, nil, dberr.Wrap(err, dberr.IOError, "read catalog file %s", path)
-	case len(content) == 0: // a crash came while it was made
+	case len(content) == 0: // A crash interrupted the file's creation.
 	default:
 		if err := checkPages(content); err != nil {
 			return nil, nil, corrupted(path, err)
 		}
 	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{
-		Timeout:      time.Second, // for the lock: somebody else has the file
+		Timeout:      time.Second, // how long to wait for another process's file lock
 		FreelistType: bbolt.FreelistMapType,
 		PageSize:     pageSize,
 	})
@@ -100,7 +100,7 @@ func openStore(dir string) (s *store, state *State, err error) {
 	return s, state, nil
 }
 
-// abandon closes a file that may be too damaged to be closed in order.
+// abandon closes a file that may be too corrupt to close cleanly.
 func abandon(db *bbolt.DB) {
 	defer func() { _ = recover() }()
 	_ = db.Close()
@@ -110,8 +110,8 @@ func corrupted(path string, cause error) error {
 	return dberr.Wrap(cause, dberr.DataCorrupted, "catalog file %s is damaged", path)
 }
 
-// load makes a new file ready, or checks and reads an old one. One of the first form is
-// written anew.
+// load initializes a new file, or verifies and reads an existing one. It rewrites a file that is in
+// format 1.
 func (s *store) load() (*State, error) {
 	var buckets [][]byte
 	err := s.db.View(func(tx *bbolt.Tx) error {
@@ -140,7 +140,7 @@ func (s *store) load() (*State, error) {
 	return state, err
 }
 
-// readTotals returns what is counted in the file.
+// readTotals returns the totals stored in the file.
 func readTotals(tx *bbolt.Tx) (t totals, err error) {
 	payload, err := open(metaBucket, totalsKey, tx.Bucket(metaBucket).Get(totalsKey))
 	if err == nil {
@@ -189,7 +189,7 @@ func checksumOf(v []byte) uint64 {
 	return uint64(binary.LittleEndian.Uint32(v))
 }
 
-// seal returns payload as a stored value.
+// seal prefixes payload with its checksum and format.
 func seal(bucket, key, payload []byte) []byte {
 	v := make([]byte, 5, 5+len(payload))
 	v[4] = recordFormat
@@ -257,7 +257,7 @@ func (s *store) write(index, term uint64, from, to *State) error {
 	return s.update(func(tx *bbolt.Tx, sum *uint64) error { return put(tx, sum, index, term, from, to) })
 }
 
-// update is a transaction that changes the records, and their sum.
+// update runs f in a write transaction, and adopts the new checksum sum if it commits.
 func (s *store) update(f func(tx *bbolt.Tx, sum *uint64) error) error {
 	sum := s.sum
 	err := s.db.Update(func(tx *bbolt.Tx) error { return f(tx, &sum) })
@@ -267,8 +267,9 @@ func (s *store) update(f func(tx *bbolt.Tx, sum *uint64) error) error {
 	return err
 }
 
-// refused reports a write for which there was no room: the file holds what it held. A sync that
-// fails is none, since nobody knows what it has left; bbolt returns its error bare.
+// refused reports whether a write failed because the disk is full, which leaves the file's contents
+// unchanged. A failed sync does not qualify, because its effect is unknown. bbolt returns the error
+// of a sync unwrapped.
 func refused(err error) bool {
 	op, ok := errors.AsType[*fs.PathError](err)
 	return ok && op.Op == "write" && dberr.NoSpace(err)
