@@ -1,17 +1,17 @@
-// Package oracle issues timestamps: unique, rising, and never by two at once.
+// Package oracle implements the timestamp oracle, which issues unique, increasing timestamps.
 //
-// The oracle is the leader of the metadata group. Three things keep a timestamp
-// from being issued twice, or after a later one:
+// The oracle runs on the leader of the metadata group. Three rules prevent a timestamp from being
+// issued twice or out of order:
 //
-//   - Nothing at or above the persisted bound is issued. The bound is raised
-//     through the group before it is needed, a window at a time.
-//   - A new leader begins at the bound, above all that earlier leaders issued.
-//   - Every batch of fetches is answered after the group confirmed, after the
-//     fetches arrived, that this member still leads in the term that it began to
-//     issue in. A deposed leader that wakes up answers nothing.
+//   - No timestamp at or above the persisted bound is issued. The bound is raised through Raft
+//     before it is needed, one window at a time.
+//   - A new leader starts at the bound, which is above every timestamp that earlier leaders issued.
+//   - A batch of fetches is served only after a quorum has confirmed that this member is still the
+//     leader in the same term. The confirmation starts after the fetches arrived, so a deposed
+//     leader that resumes after a pause issues nothing.
 //
-// Timestamps follow the wall clock (package tso) as far as that moves forward;
-// no guarantee rests on it.
+// Timestamps follow the wall clock (see package tso) while it moves forward, but no guarantee
+// depends on the clock.
 package oracle
 
 import (
@@ -24,7 +24,7 @@ import (
 	"nodedb.internal/services/base/tso"
 )
 
-// Window is how far the bound is moved ahead: what a restart may skip.
+// Window is how far ahead the bound is raised. A restart may skip that many timestamps.
 const Window = 3 * time.Second
 
 // MaxFetch is how many timestamps may be fetched at once.
@@ -32,45 +32,44 @@ const MaxFetch = 1 << 20
 
 const window = uint64(Window/time.Microsecond) * tso.Step
 
-// Group is the metadata group as the oracle needs it.
+// Group is the part of the metadata group that the oracle needs.
 type Group interface {
-	// Leading returns the term in which this member leads with everything
-	// committed before applied; an error says who does.
+	// Leading returns the current term if this member is the leader and has applied all entries of
+	// earlier terms. Otherwise the error names the leader.
 	Leading() (term uint64, err error)
-	// Confirm returns nil if this member led at some moment after the call.
+	// Confirm returns nil if this member was the leader at some moment after the call began.
 	Confirm(ctx context.Context) error
-	// Bound returns the bound that is applied.
+	// Bound returns the bound in the applied state.
 	Bound() uint64
-	// RaiseBound returns when a bound is agreed on and applied.
+	// RaiseBound returns after a new bound is committed and applied.
 	RaiseBound(ctx context.Context, bound uint64) error
 }
 
-// Oracle issues timestamps while its member leads. It is safe for concurrent
-// use.
+// Oracle issues timestamps while its member is the leader. It is safe for concurrent use.
 type Oracle struct {
 	group   Group
 	now     func() time.Time
 	readers readers
 
 	mu      sync.Mutex
-	round   *round        // gathers the fetches of the next confirmation; nil: none wait
-	busy    bool          // a confirmation is under way, or its baton
-	term    uint64        // in which next and bound hold; 0 before the first
-	next    uint64        // the lowest timestamp that was not issued
-	bound   uint64        // nothing at or above it may be issued
+	round   *round        // fetches waiting for the next confirmation; nil if there are none
+	busy    bool          // a confirmation is running or its baton is being passed
+	term    uint64        // term for which next and bound are valid; initially 0
+	next    uint64        // lowest timestamp that may be issued next
+	bound   uint64        // only timestamps below it may be issued
 	waiting atomic.Int64  // callers of confirm
-	raising chan struct{} // closed when the raise under way ends; nil: none is
+	raising chan struct{} // closed when the running raise of the bound ends; nil if there is none
 	reign   reign         // for Horizon
 }
 
-// reign is since when Horizon has seen this member lead.
+// reign records when Horizon first saw this member as the leader in a term.
 type reign struct {
 	term  uint64
 	since time.Time
 }
 
-// round is fetches that are confirmed together. One of their callers does it:
-// who gets the baton.
+// round is a batch of fetches that share one leadership confirmation. The caller that receives from
+// baton performs it.
 type round struct {
 	baton chan struct{}
 	done  chan struct{}
@@ -78,14 +77,14 @@ type round struct {
 	err   error
 }
 
-// New returns an Oracle that takes the time from now.
+// New returns an Oracle that uses now as its clock.
 func New(g Group, now func() time.Time) *Oracle {
 	return &Oracle{group: g, now: now, readers: readers{now: now}}
 }
 
-// Fetch returns the first of n fresh timestamps, tso.Step apart: each above all
-// that were issued before the call. oldest is the lowest timestamp that the
-// caller still reads at, 0 if it reads none.
+// Fetch returns the first of n fresh timestamps, which are tso.Step apart. Each is greater than
+// every timestamp issued before the call. oldest is the lowest timestamp at which the caller is
+// still reading, or 0 if there is none.
 func (o *Oracle) Fetch(ctx context.Context, n int, oldest uint64) (uint64, error) {
 	if n < 1 || n > MaxFetch {
 		return 0, dberr.New(dberr.InvalidParameterValue, "%d timestamps asked for at once, at most %d are given", n, MaxFetch)
@@ -106,11 +105,11 @@ func (o *Oracle) Fetch(ctx context.Context, n int, oldest uint64) (uint64, error
 	}
 }
 
-// Waiting returns how many fetches wait for the confirmation of the lead.
+// Waiting returns the number of fetches that are waiting for a leadership confirmation.
 func (o *Oracle) Waiting() int64 { return o.waiting.Load() }
 
-// confirm returns a term in which this member led at some moment after the call.
-// Callers that come while a confirmation is under way share the next one.
+// confirm returns a term in which this member was the leader at some moment after the call began.
+// Callers that arrive during a confirmation share the next one.
 func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
 	o.waiting.Add(1)
 	defer o.waiting.Add(-1)
@@ -137,7 +136,7 @@ func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
 		if ctx.Err() != nil {
 			return 0, canceled(ctx)
 		}
-		// Who carried the round gave up, for reasons of its own.
+		// The caller that ran the round was canceled, so try again.
 		if _, gaveUp := r.err.(interface{ gaveUp() }); gaveUp {
 			continue
 		}
@@ -145,7 +144,7 @@ func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
 	}
 }
 
-// alone confirms leadership for a caller who found nobody else at it, and needs no round.
+// alone confirms leadership without a round, for a caller that found no confirmation running.
 func (o *Oracle) alone(ctx context.Context) (uint64, error) {
 	defer o.handOn()
 	term, err := o.lead(ctx)
@@ -155,10 +154,10 @@ func (o *Oracle) alone(ctx context.Context) (uint64, error) {
 	return term, err
 }
 
-// carry confirms leadership for a round and hands the baton on.
+// carry confirms leadership for a round and then passes the baton to the next round.
 func (o *Oracle) carry(ctx context.Context, r *round) {
 	o.mu.Lock()
-	o.round = nil // whoever comes from here on asks after the round was sent
+	o.round = nil // Later callers must wait for a confirmation that starts after this one.
 	o.mu.Unlock()
 	if r.term, r.err = o.lead(ctx); r.err != nil && ctx.Err() != nil {
 		r.err = carrierLeft{r.err}
@@ -167,7 +166,7 @@ func (o *Oracle) carry(ctx context.Context, r *round) {
 	o.handOn()
 }
 
-// handOn ends a confirmation.
+// handOn ends a confirmation and starts the next round, if one is waiting.
 func (o *Oracle) handOn() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -178,12 +177,12 @@ func (o *Oracle) handOn() {
 	}
 }
 
-// carrierLeft is the error of a round whose carrier was cancelled.
+// carrierLeft is the error of a round whose confirming caller was canceled.
 type carrierLeft struct{ error }
 
 func (carrierLeft) gaveUp() {}
 
-// lead returns the term in which this member led before, during and after a
+// lead confirms leadership with a quorum, and returns a term that was the same before and after the
 // confirmation.
 func (o *Oracle) lead(ctx context.Context) (uint64, error) {
 	for {
@@ -201,8 +200,8 @@ func (o *Oracle) lead(ctx context.Context) (uint64, error) {
 	}
 }
 
-// take issues size units in term, once the bound allows it. ok is false if the
-// oracle went on to a later term.
+// take issues a range of size timestamp units in term, waiting for the bound to be raised if
+// necessary. ok is false if the oracle has moved on to a later term.
 func (o *Oracle) take(ctx context.Context, term, size uint64) (first uint64, ok bool, err error) {
 	for {
 		o.mu.Lock()
@@ -211,7 +210,7 @@ func (o *Oracle) take(ctx context.Context, term, size uint64) (first uint64, ok 
 			return 0, false, nil
 		}
 		if term > o.term {
-			// All that earlier leaders issued lies below what is applied now.
+			// Every timestamp that earlier leaders issued is below the applied bound.
 			o.term, o.next, o.bound = term, o.group.Bound(), o.group.Bound()
 		}
 		first = max(o.next, tso.FromTime(o.now()))
@@ -240,7 +239,7 @@ func (o *Oracle) take(ctx context.Context, term, size uint64) (first uint64, ok 
 	}
 }
 
-// raise begins to raise the bound a window above from; called with mu held.
+// raise starts raising the bound to one window above from. The caller holds mu.
 func (o *Oracle) raise(ctx context.Context, from uint64) (done chan struct{}, failed *error) {
 	done, failed = make(chan struct{}), new(error)
 	o.raising = done

@@ -18,25 +18,24 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// cluster is a metadata group of several members, of which one leads at a time:
-// what raft would agree on, without raft.
+// cluster simulates a metadata group with one leader at a time, without running Raft.
 type cluster struct {
 	mu    sync.Mutex
 	term  uint64
 	lead  *member
-	bound uint64 // agreed on
+	bound uint64 // the committed bound
 	rng   *rand.Rand
 
-	// bugs to plant
-	confirmsBlindly bool // Confirm does not ask
+	// The remaining fields inject bugs.
+	confirmsBlindly bool // Confirm always succeeds
 	forgetsBound    bool // a new leader begins at 0
-	raisesAlone     bool // RaiseBound agrees on nothing
+	raisesAlone     bool // RaiseBound commits nothing
 }
 
-// member is one member's view; it may not know yet that it leads no more.
+// member is one member's view of the cluster. It may not know yet that it has been deposed.
 type member struct {
 	c    *cluster
-	term uint64 // in which it believes to lead; 0: it does not
+	term uint64 // term in which it believes it is the leader, or 0
 }
 
 func (m *member) Leading() (uint64, error) {
@@ -79,7 +78,7 @@ func (m *member) RaiseBound(_ context.Context, bound uint64) error {
 	return nil
 }
 
-// elect makes m the leader. The old one does not hear of it.
+// elect makes m the leader without notifying the old leader.
 func (c *cluster) elect(m *member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,8 +87,8 @@ func (c *cluster) elect(m *member) {
 	c.lead = m
 }
 
-// history runs random elections, restarts, clock jumps and fetches, and returns
-// what went wrong. Each fetch that begins after another has ended must get more.
+// history runs random elections, restarts, clock jumps and fetches, and returns the first
+// violation. A fetch that begins after another has ended must get a greater timestamp.
 func history(seed uint64, plant func(*cluster)) error {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	c := &cluster{rng: rng}
@@ -112,7 +111,7 @@ func history(seed uint64, plant func(*cluster)) error {
 		switch rng.IntN(8) {
 		case 0:
 			c.elect(members[i])
-		case 1: // a restart: what was in memory is gone
+		case 1: // A restart loses the state in memory.
 			oracles[i] = New(members[i], now)
 			c.mu.Lock()
 			members[i].term = 0
@@ -156,7 +155,7 @@ func TestTimestampsRiseWhoeverLeads(t *testing.T) {
 	}
 }
 
-// Each of the three rules is needed: without it the history shows a fault.
+// Each of the three rules is necessary: without it, the history shows a violation.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	for name, plant := range map[string]func(*cluster){
 		"leadership is not confirmed":           func(c *cluster) { c.confirmsBlindly = true },
@@ -196,7 +195,7 @@ func TestTheClockIsFollowedAndNeverBackwards(t *testing.T) {
 	}
 }
 
-// gated is a group whose Confirm waits until it is let go.
+// gated is a group whose Confirm blocks until the test releases it.
 type gated struct {
 	*member
 	calls chan chan error
@@ -270,8 +269,8 @@ func TestAFetchThatIsGivenUpDoesNotHoldOthersUp(t *testing.T) {
 			carrier <- err
 		}()
 		<-g.calls
-		// These two wait for the next round; the one that gives up first may have
-		// been handed it.
+		// These two wait for the next round. The one that is canceled may already have received the
+		// baton.
 		left := make(chan error, 1)
 		go func() {
 			_, err := o.Fetch(ctx, 1, 0)
@@ -341,12 +340,12 @@ func TestHorizonStaysBelowReaders(t *testing.T) {
 	if h, want := horizon(), tso.FromTime(clock.Add(-time.Hour)); h != want {
 		t.Errorf("after the lease: got %d, want %d", h, want)
 	}
-	c.elect(m) // another term: what others were told is not known
+	c.elect(m) // In a new term, reports to other leaders are unknown.
 	if h := horizon(); h != 0 {
 		t.Errorf("after an election: got %d, want 0", h)
 	}
 	clock = clock.Add(2 * Lease)
-	c.elect(&member{c: c}) // of which m does not hear
+	c.elect(&member{c: c}) // m is not notified.
 	if _, err := o.Horizon(t.Context(), time.Hour); !errors.Is(err, dberr.NotLeader) {
 		t.Errorf("deposed: got %v", err)
 	}
@@ -361,7 +360,7 @@ func TestTooManyAtOnceAreRefused(t *testing.T) {
 	}
 }
 
-// A fetch by a sole voter; and what a batch of a thousand costs each.
+// BenchmarkFetch measures fetches of 1 and of 1000 timestamps from a single voter.
 func BenchmarkFetch(b *testing.B) {
 	for _, n := range []int{1, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -8,12 +8,12 @@ import (
 	"nodedb.internal/services/base/tso"
 )
 
-// Lease is how long a reader's report of its oldest timestamp holds.
+// Lease is how long a reader's report of its oldest timestamp stays valid.
 const Lease = 30 * time.Second
 
-// readers keeps the lowest timestamp that was reported in each of the last
-// seconds. Reports carry no name: one holds for its lease even when the same
-// reader has moved on, which removes versions later than possible, never sooner.
+// readers keeps the lowest timestamp that was reported in each recent second. Reports are
+// anonymous, so a report stays valid for its lease even if the reader has moved on. That can delay
+// garbage collection, but never makes it run too early.
 type readers struct {
 	now func() time.Time
 
@@ -27,7 +27,7 @@ type slot struct {
 	oldest uint64
 }
 
-// second returns the seconds since the first call, from 1; monotonic where the
+// second returns the number of seconds since the first call, starting at 1. It is monotonic if the
 // clock is.
 func (r *readers) second() int64 {
 	now := r.now()
@@ -52,7 +52,7 @@ func (r *readers) report(oldest uint64) {
 	s.oldest = min(s.oldest, oldest)
 }
 
-// lowest returns the lowest timestamp whose report holds; 0 is none.
+// lowest returns the lowest timestamp with a valid report, or 0 if there is none.
 func (r *readers) lowest() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,12 +66,13 @@ func (r *readers) lowest() uint64 {
 	return low
 }
 
-// Horizon returns the timestamp below which old versions are not needed: keep
-// behind the clock, and not above what any reader reported within its lease. It
-// is 0, so that nothing is removed, until this member has led for a lease: what
-// was reported to the leader before is not known here. As a fetch it is answered
-// after a quorum confirmed that this member still leads: to a deposed leader that
-// wakes up, readers have long reported no more.
+// Horizon returns the timestamp below which old row versions may be garbage collected. It is at
+// least keep behind the clock, and not above any timestamp that a reader has reported within its
+// lease.
+//
+// Horizon returns 0, which prevents collection, until this member has been the leader for one
+// lease, because it does not know the reports that the previous leader received. Like Fetch, it
+// first confirms leadership with a quorum, because readers stop reporting to a deposed leader.
 func (o *Oracle) Horizon(ctx context.Context, keep time.Duration) (uint64, error) {
 	term, err := o.confirm(ctx)
 	if err != nil {
