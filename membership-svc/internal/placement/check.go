@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// CheckDecommission reports why a node must not be emptied: nil if it may.
+// CheckDecommission returns an error if a node cannot safely be decommissioned.
 func CheckDecommission(v View, node string) error {
 	p := newPlan(v)
 	n := p.nodes[node]
@@ -36,7 +36,7 @@ func CheckDecommission(v View, node string) error {
 	return nil
 }
 
-// CheckMove reports why a replica must not be moved: nil if it may.
+// CheckMove returns an error if a replica cannot safely be moved.
 func CheckMove(v View, shard uint32, from, to string) error {
 	p := newPlan(v)
 	i := slices.IndexFunc(v.Shards, func(sh catalog.Shard) bool { return sh.ID == shard })
@@ -61,8 +61,8 @@ func CheckMove(v View, shard uint32, from, to string) error {
 	return p.checkQuorum(sh)
 }
 
-// CheckSplit reports why a shard must not be split at a vshard, and returns how it is
-// split if it may: at 0 is its middle.
+// CheckSplit checks that a shard can be split at a vshard, and returns the split. If at is 0, the
+// shard is split in the middle.
 func CheckSplit(v View, shard uint32, at uint16) (*catalog.Split, error) {
 	i := slices.IndexFunc(v.Shards, func(sh catalog.Shard) bool { return sh.ID == shard })
 	if i < 0 {
@@ -81,7 +81,7 @@ func CheckSplit(v View, shard uint32, at uint16) (*catalog.Split, error) {
 		return nil, dberr.New(dberr.InvalidParameterValue, "shard %d has vshards %d to %d: it can be split at %d to %d, not at %d",
 			shard, sh.First, sh.Last, sh.First+1, sh.Last, at)
 	}
-	last := uint32(0) // IDs only grow, as the newest shards are never merged
+	last := uint32(0) // IDs are never reused, because shards are never merged.
 	for i := range v.Shards {
 		last = max(last, v.Shards[i].ID)
 		if s := v.Shards[i].Split; s != nil {
@@ -91,7 +91,7 @@ func CheckSplit(v View, shard uint32, at uint16) (*catalog.Split, error) {
 	return &catalog.Split{At: at, Lower: last + 1, Upper: last + 2}, newPlan(v).checkQuorum(sh)
 }
 
-// checkQuorum reports a shard that cannot change its replicas.
+// checkQuorum returns an error if a shard has no quorum and therefore cannot change its replicas.
 func (p *plan) checkQuorum(sh *catalog.Shard) error {
 	if p.quorum(sh.Replicas) {
 		return nil

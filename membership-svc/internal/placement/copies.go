@@ -8,41 +8,41 @@ import (
 )
 
 const (
-	// copyPatience is how long a copy may get no further, while no other one does: a process
-	// sends one at a time, and takes one. A copy that did get further has as long again: it
-	// may have had to begin anew.
+	// copyPatience is how long a copy may stall while no other copy makes progress either. Other
+	// copies count because a process sends and receives only one at a time. A copy also gets as much
+	// extra time as it has already spent making progress, because it may have had to start over.
 	copyPatience = 3 * time.Minute
-	// avoidFor is how long a node gets no copies after one got no further there.
+	// avoidFor is how long a node receives no new replicas after a copy to it has stalled.
 	avoidFor = 10 * time.Minute
-	// lookEvery is the longest time between two looks that counts: after a pause of this
-	// process it is not the copies that stood still.
+	// lookEvery limits the time that counts between two calls of Look, so that a pause of this
+	// process is not mistaken for stalled copies.
 	lookEvery = 10 * time.Second
 )
 
-// Copies notes which copies get further, as far as one leader has seen. It is safe for
-// concurrent use.
+// Copies tracks the progress of replica copies as observed by one leader. It is safe for concurrent
+// use.
 type Copies struct {
 	mu      sync.Mutex // guards the fields below
 	looked  time.Time
 	shards  map[uint32]*copying
-	avoided map[string]time.Duration // for how long still
+	avoided map[string]time.Duration // remaining time, by node
 }
 
-// copying is a copy under way.
+// copying is a copy in progress.
 type copying struct {
 	node            string
-	applied, copied uint64        // as far as it ever got
-	worked, idle    time.Duration // until it last got further, and since any copy did
+	applied, copied uint64        // highest values seen
+	worked, idle    time.Duration // time until its last progress; time since any copy progressed
 	stuck           bool
 }
 
-// NewCopies returns Copies that has seen none.
+// NewCopies returns an empty tracker.
 func NewCopies() *Copies {
 	return &Copies{shards: map[uint32]*copying{}, avoided: map[string]time.Duration{}}
 }
 
-// Saw notes how far the copy of a shard on a node is: the log's index up to which it has
-// all, and how many bytes of a state it has taken.
+// Saw records the progress of a shard's copy on a node: the applied log index and the number of
+// Raft snapshot bytes received.
 func (c *Copies) Saw(shard uint32, node string, applied, copied uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,7 +59,8 @@ func (c *Copies) Saw(shard uint32, node string, applied, copied uint64) {
 	}
 }
 
-// Look returns the shards whose copies stand still, and the nodes that get none for that.
+// Look returns the shards whose copies have stalled, and the nodes that should therefore receive no
+// new replicas.
 func (c *Copies) Look(shards []catalog.Shard, now time.Time) (stuck map[uint32]bool, avoid map[string]bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

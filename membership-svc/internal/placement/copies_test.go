@@ -8,15 +8,15 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// intake is a cluster in which copies take time, and some nodes get no further with theirs.
+// intake simulates a cluster in which copies take time, and stall on some nodes.
 type intake struct {
 	*world
 	copies *Copies
 	now    time.Time
-	// took returns how far a copy is after so long; done: all of it is there.
+	// took returns the progress of a copy after the given time, and whether the copy is complete.
 	took  func(shard uint32, node string, after time.Duration) (copied uint64, done bool)
-	begun map[uint32]time.Time // copies, by shard
-	taken map[string]int       // copies that were taken back, by node
+	begun map[uint32]time.Time // start of each shard's copy
+	taken map[string]int       // abandoned copies, by node
 }
 
 func newIntake(g Goal, has, joined int, took func(shard uint32, node string, after time.Duration) (uint64, bool)) *intake {
@@ -31,7 +31,7 @@ func newIntake(g Goal, has, joined int, took func(shard uint32, node string, aft
 	return x
 }
 
-// run lets time pass, in which every step is tried at once.
+// run advances the simulated time, and attempts every step as soon as it is proposed.
 func (x *intake) run(d time.Duration) {
 	for end := x.now.Add(d); x.now.Before(end); x.now = x.now.Add(5 * time.Second) {
 		v := x.view()
@@ -56,7 +56,8 @@ func (x *intake) run(d time.Duration) {
 	}
 }
 
-// full is a disk that has room for a part of a copy only: each attempt ends there.
+// full simulates disks that have space for only part of a copy, so every attempt stops at the same
+// point.
 func full(broken ...string) func(uint32, string, time.Duration) (uint64, bool) {
 	return func(_ uint32, node string, after time.Duration) (uint64, bool) {
 		if slices.Contains(broken, node) {
@@ -66,8 +67,8 @@ func full(broken ...string) func(uint32, string, time.Duration) (uint64, bool) {
 	}
 }
 
-// Nodes that run and take no copies keep none of the others from being repaired or evened
-// out, however many they are.
+// Live nodes that cannot receive copies do not block repair or balancing, however many of them
+// there are.
 func TestRepairBesideNodesThatTakeNoCopies(t *testing.T) {
 	broken := []string{"s02", "s03", "s04"}
 	x := newIntake(Goal{Shards: 12, Replication: 3, StorageNodes: 2}, 2, 5, full(broken...))
@@ -92,8 +93,8 @@ func TestRepairBesideNodesThatTakeNoCopies(t *testing.T) {
 	}
 }
 
-// Where no other node can take a copy it stays where it is, and goes on when there is room.
-// What has nothing to do with it is evened out meanwhile.
+// A stalled copy stays in place if no other node can take it, and resumes when there is free space.
+// Unrelated balancing continues in the meantime.
 func TestACopyThatHasNowhereElseToGo(t *testing.T) {
 	room := false
 	x := newIntake(Goal{Shards: 4, Replication: 3, StorageNodes: 2}, 2, 1, func(shard uint32, node string, after time.Duration) (uint64, bool) {
@@ -106,7 +107,7 @@ func TestACopyThatHasNowhereElseToGo(t *testing.T) {
 	if n := x.taken["s02"]; n > 0 {
 		t.Errorf("%d copies were taken back, and nobody else can take them", n)
 	}
-	for i := range x.shards { // one node leads all
+	for i := range x.shards { // Make one node the leader of all shards.
 		x.shards[i].Replicas = []string{"s00", "s01"}
 	}
 	x.run(time.Minute)
@@ -124,8 +125,8 @@ func TestACopyThatHasNowhereElseToGo(t *testing.T) {
 	}
 }
 
-// A copy that gets further is never taken back, however long it takes, nor is one that has
-// to begin anew when it was far.
+// A copy that makes progress is never abandoned, however long it takes, even if it has to start
+// over at a late stage.
 func TestCopiesThatGetFurtherStay(t *testing.T) {
 	x := newIntake(Goal{Shards: 1, Replication: 3, StorageNodes: 2}, 2, 2, func(_ uint32, _ string, after time.Duration) (uint64, bool) {
 		if after > 8*time.Hour {
@@ -140,7 +141,7 @@ func TestCopiesThatGetFurtherStay(t *testing.T) {
 	}
 }
 
-// Copies are made one after the other: who waits for his turn is not taken back.
+// Copies run one at a time, and a queued copy is not abandoned.
 func TestCopiesWaitForTheirTurn(t *testing.T) {
 	turn, copied := uint32(0), map[uint32]uint64{}
 	x := newIntake(Goal{Shards: 6, Replication: 3, StorageNodes: 2}, 2, 2, func(shard uint32, _ string, _ time.Duration) (uint64, bool) {

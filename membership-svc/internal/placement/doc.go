@@ -1,28 +1,27 @@
-// Package placement decides which nodes have replicas of which shards, and which of
-// them is to lead.
+// Package placement decides which nodes hold the replicas of each shard, and which replica should
+// be the leader.
 //
-// It is pure: First and Next look at the catalog and say what it should say next;
-// who carries that out is a Mover. A replica is added, and another one goes for it,
-// in steps, each of which is in the catalog before the next one begins, so that
-// whoever leads goes on from there:
+// The package is pure: First and Next inspect the catalog and return what should change, and the
+// membership service executes that. A replica is moved in steps. Each step is recorded in the
+// catalog before the next one begins, so that a new metadata leader can resume the move:
 //
-//   - Shard.Learner names the node: it opens an empty replica without a vote.
-//     Shard.Leaving names the replica that is to go, if one is.
-//   - The shard's group has the node as learner, and it has caught up.
-//   - The group gives it a vote; the catalog lists it in Shard.Replicas.
-//   - The one that leaves hands over the lead, then the group removes it, then the
-//     catalog.
+//   - Shard.Learner names the new node, which opens an empty replica without a vote. Shard.Leaving
+//     names the replica to be removed, if there is one.
+//   - The shard's Raft group adds the node as a learner, and the learner catches up.
+//   - The group promotes the learner to a voter, and the catalog lists it in Shard.Replicas.
+//   - The leaving replica transfers leadership. It is then removed from the group, and finally from
+//     the catalog.
 //
-// A learner that dies before that is given up: the group removes it, then the
-// catalog forgets it, and the replica that was to go stays. So is one that gets no further
-// for minutes, for its disk is full, once another node may take the copy; the node gets none
-// for a while then. Copies knows which they are.
+// If a learner dies before its promotion, the move is abandoned: the learner is removed from the
+// group and then from the catalog, and the leaving replica stays. A learner that makes no progress
+// for minutes, for example because its disk is full, is also abandoned once another node can take
+// the replica. Its node then receives no replicas for a while. Copies tracks such learners.
 //
-// A shard that is to be split has the IDs of the new ones in Shard.Split; they take its
-// place in the map once they have its rows.
+// While a shard is being split, Shard.Split holds the IDs of the new shards. They replace it in the
+// shard map once they have its rows.
 //
-// What comes first: moves and splits under way; shards that have too few replicas; leads and
-// replicas on nodes that are decommissioned, or dead for so long that they are
-// replaced; and then what makes counts even, within one of each other. Nothing is
-// begun that a shard without a quorum could not finish, or that would cost it one.
+// The order of priority is: moves and splits in progress; shards with too few replicas; leaders and
+// replicas on nodes that are being decommissioned or have been dead long enough to be replaced; and
+// finally balancing, until the counts per node differ by at most one. No move is started that lacks
+// the quorum to finish or that would cost a shard its quorum.
 package placement

@@ -8,45 +8,45 @@ import (
 )
 
 const (
-	// MaxMoves is how many shards are moved at the same time to make counts even, and
-	// how many copies one node gets: a copy takes disk and network from those who serve.
+	// MaxMoves limits both the shards that are moved concurrently for balancing and the copies that
+	// one node receives concurrently. A copy takes disk and network bandwidth away from clients.
 	MaxMoves = 2
-	// maxCopies is how many copies may be under way when a repair begins. It is more than
-	// one node gets: one that cannot take any, for its disk is full or nobody reaches it,
-	// must not keep the others from being repaired until its copies are known to stand still.
+	// maxCopies is the number of copies in progress at which no further repair starts. It exceeds
+	// the limit per node, so that a node that is full or unreachable does not block other repairs
+	// until its copies are detected as stalled.
 	maxCopies = 2 * MaxMoves
 )
 
-// View is what placement looks at.
+// View is the input to placement decisions.
 type View struct {
 	Goal   Goal
 	Shards []catalog.Shard
 	Nodes  []*catalog.Node
-	// Down reports who is taken for dead, Gone who is for so long that its replicas
-	// are replaced.
+	// Down reports whether a node is considered dead. Gone reports whether it has been dead long
+	// enough for its replicas to be replaced.
 	Down, Gone func(node string) bool
-	// Stuck are the shards whose copies stand still, Avoid the nodes that get none since
-	// that happened there: see Copies. Nil is none.
+	// Stuck holds the shards whose copies have stalled, and Avoid holds the nodes that receive no
+	// replicas for that reason (see Copies). Both may be nil.
 	Stuck map[uint32]bool
 	Avoid map[string]bool
 }
 
-// plan is the making of the next steps.
+// plan holds the working state while the next steps are chosen.
 type plan struct {
 	View
 	nodes map[string]*catalog.Node
-	// load and leads are how many replicas, and leads, the nodes have that may get
-	// some: leavers are not counted, learners are.
+	// load and leads count the replicas and leaders on each node that is eligible for more. Learners
+	// are counted, and leaving replicas are not.
 	load, leads map[string]int
-	copies      map[string]int // under way and not stuck, by the node that gets them
-	handed      int            // leads that repair hands on
+	copies      map[string]int // running copies that have not stalled, by receiving node
+	handed      int            // leadership transfers started by repair
 	steps       []Step
-	kept        int             // steps that are about stuck copies
-	taken       map[uint32]bool // shards with a step, or a move under way
+	kept        int             // steps that concern stalled copies
+	taken       map[uint32]bool // shards that have a step or a move in progress
 }
 
-// Next returns the steps that bring shards closer to the goal, one a shard: those
-// under way first. Nodes that are down get nothing new.
+// Next returns the steps that bring the shards closer to the goal, at most one per shard. Steps of
+// moves in progress come first. Nodes that are down receive nothing new.
 func Next(v View) []Step {
 	p := newPlan(v)
 	for i := range v.Shards {
@@ -105,7 +105,7 @@ func (p *plan) add(s Step) {
 	p.steps = append(p.steps, s)
 }
 
-// goOn adds the next step of a move under way.
+// goOn adds the next step of a move or split that is in progress.
 func (p *plan) goOn(sh *catalog.Shard) {
 	if !busy(sh) {
 		return
@@ -128,7 +128,7 @@ func (p *plan) goOn(sh *catalog.Shard) {
 		p.add(Step{Shard: sh.ID, Node: sh.Learner, Do: do})
 	case sh.Replicas[0] == sh.Leaving:
 		heir := p.heir(sh)
-		if heir == "" { // all are to go: one after the other
+		if heir == "" { // All replicas must move, one after another.
 			if i := slices.IndexFunc(sh.Replicas[1:], func(r string) bool { return !p.Down(r) }); i >= 0 {
 				heir = sh.Replicas[1+i]
 			}
@@ -146,8 +146,7 @@ func (p *plan) needy(sh *catalog.Shard) bool {
 	return len(sh.Replicas) < p.Goal.Replication || sh.Leaving != "" && p.unfit(sh.Leaving)
 }
 
-// repair begins what gives a shard the replicas that it should have, on nodes where
-// they may stay.
+// repair starts a move if a shard has too few replicas or has one on a node that must be emptied.
 func (p *plan) repair(sh *catalog.Shard) {
 	if p.taken[sh.ID] || len(sh.Replicas) == 0 || !p.quorum(sh.Replicas) {
 		return
@@ -170,14 +169,14 @@ func (p *plan) repair(sh *catalog.Shard) {
 	}
 }
 
-// taker returns the node that is to get a replica by a repair; empty if none may now.
+// taker returns the node that should receive a replica for a repair, or "" if no node can now.
 func (p *plan) taker(sh *catalog.Shard) string {
 	without, underWay := slices.Clone(sh.Replicas), 0
 	for node, n := range p.copies {
 		if n >= MaxMoves {
 			without = append(without, node)
 		}
-		underWay += min(n, MaxMoves) // an operator may have begun more
+		underWay += min(n, MaxMoves) // An operator may have started more.
 	}
 	if underWay >= maxCopies {
 		return ""
@@ -185,7 +184,8 @@ func (p *plan) taker(sh *catalog.Shard) string {
 	return least(p.load, without)
 }
 
-// begin begins to give a node a replica, if there is one.
+// begin starts adding a replica on node. It does nothing if node is empty or the shard would lack a
+// quorum.
 func (p *plan) begin(sh *catalog.Shard, node, from string) {
 	if node == "" || !p.quorum(append(slices.Clone(sh.Replicas), node)) {
 		return
@@ -206,8 +206,8 @@ func (p *plan) unfit(node string) bool {
 	return n == nil || n.State == catalog.Left || n.Decommissioning || p.Gone(node)
 }
 
-// heir returns the replica that is to lead in place of the first one: of those that
-// may stay and are alive the one that leads the least; empty if there is none.
+// heir returns the replica that should take over leadership from the first one: the live, staying
+// replica whose node leads the fewest shards. It returns "" if there is none.
 func (p *plan) heir(sh *catalog.Shard) string {
 	able := map[string]int{}
 	for _, r := range without(sh.Replicas[1:], sh.Leaving) {
@@ -230,16 +230,16 @@ func (p *plan) alive(replicas []string) (n int) {
 	return n
 }
 
-// weak reports whether some shard needs a repair that no step has begun: what is
-// even now would not be so afterwards.
+// weak reports whether some shard needs a repair that has not started. Balancing waits for that,
+// because the repair would change the counts.
 func (p *plan) weak() bool {
 	return slices.ContainsFunc(p.Shards, func(sh catalog.Shard) bool {
 		return slices.ContainsFunc(without(sh.Replicas, sh.Leaving), p.unfit)
 	})
 }
 
-// evenReplicas moves replicas from the nodes with the most to those with the least.
-// Shards of which a replica is down stay as they are.
+// evenReplicas moves replicas from the nodes with the most to those with the fewest. It skips
+// shards that have a replica down.
 func (p *plan) evenReplicas() {
 	for len(p.steps)-p.kept < MaxMoves {
 		from, to := most(p.load), least(p.load, nil)
@@ -252,7 +252,7 @@ func (p *plan) evenReplicas() {
 			if p.taken[sh.ID] || !sh.On(from) || sh.On(to) || p.alive(sh.Replicas) < len(sh.Replicas) {
 				continue
 			}
-			if found == nil || found.Replicas[0] == from { // rather one that it does not lead
+			if found == nil || found.Replicas[0] == from { // Prefer a shard that the node does not lead.
 				found = sh
 			}
 		}
@@ -264,16 +264,16 @@ func (p *plan) evenReplicas() {
 	}
 }
 
-// evenLeads hands one lead on, if some node has two more than another: along the
-// shortest chain of shards that leads from the one to the other, so that the next
-// call finds a shorter one.
+// evenLeads transfers one leadership if some node leads at least two shards more than another. It
+// takes the first step of the shortest chain of transfers between such nodes, so the next call
+// finds a shorter chain.
 func (p *plan) evenLeads() {
 	top := most(p.leads)
 	if top == "" {
 		return
 	}
 	var queue []string
-	first := map[string]Step{} // the first step of the way to a node
+	first := map[string]Step{} // first step of the chain to each node
 	for _, name := range sorted(p.leads) {
 		if p.leads[name] == p.leads[top] {
 			first[name] = Step{}
@@ -319,7 +319,7 @@ func without(replicas []string, node string) []string {
 	return slices.DeleteFunc(slices.Clone(replicas), func(r string) bool { return r == node })
 }
 
-// sorted returns the names of counts.
+// sorted returns the keys of counts in order.
 func sorted(counts map[string]int) []string {
 	names := make([]string, 0, len(counts))
 	for name := range counts {
@@ -329,8 +329,8 @@ func sorted(counts map[string]int) []string {
 	return names
 }
 
-// least returns the node with the smallest count that is none of without; of
-// several the first by name; empty if there is none.
+// least returns the node with the smallest count that is not in without, or "" if there is none.
+// Ties are broken by name.
 func least(counts map[string]int, without []string) string {
 	best := ""
 	for name, n := range counts {
@@ -344,8 +344,7 @@ func least(counts map[string]int, without []string) string {
 	return best
 }
 
-// most returns the node with the largest count; of several the first by name; empty
-// if there is none.
+// most returns the node with the largest count, or "" if there is none. Ties are broken by name.
 func most(counts map[string]int) string {
 	best := ""
 	for name, n := range counts {

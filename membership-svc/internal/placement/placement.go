@@ -6,18 +6,17 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Goal is what the cluster was asked for at its first start.
+// Goal holds the placement settings from the cluster's first start.
 type Goal struct {
 	// Shards is how many shards the first map has.
 	Shards int
 	// Replication is how many replicas a shard should have.
 	Replication int
-	// StorageNodes is how many storage processes there must be before the first map
-	// is made.
+	// StorageNodes is how many storage processes must exist before the first shard map is created.
 	StorageNodes int
 }
 
-// storage returns the nodes that may get replicas, by name.
+// storage returns the sorted names of the nodes that may receive replicas.
 func storage(nodes []*catalog.Node) []string {
 	var names []string
 	for _, n := range nodes {
@@ -29,9 +28,9 @@ func storage(nodes []*catalog.Node) []string {
 	return names
 }
 
-// First returns the first shard map, nil while there are too few storage
-// processes. Each shard has as many replicas as the goal says, or as there are
-// nodes; replicas and first leaders are spread within one of each other.
+// First returns the first shard map, or nil while there are too few storage processes. Each shard
+// gets the goal's number of replicas, limited by the number of nodes. The counts of replicas and of
+// initial leaders per node differ by at most one.
 func First(g Goal, nodes []*catalog.Node) []catalog.Shard {
 	names := storage(nodes)
 	if len(names) < max(g.StorageNodes, 1) {
@@ -41,8 +40,8 @@ func First(g Goal, nodes []*catalog.Node) []catalog.Shard {
 	n, r := len(names), min(max(g.Replication, 1), len(names))
 	leads := make([]int, n)
 	for i := range shards {
-		// The slots of all shards go around once after the other, so that no node has
-		// two more than another; a shard's are neighbours, so that none has two of it.
+		// Replicas are assigned round-robin, which keeps the nodes balanced. A shard's replicas go to
+		// consecutive nodes, so no node gets two of them.
 		slots := make([]int, r)
 		for k := range slots {
 			slots[k] = (i*r + k) % n

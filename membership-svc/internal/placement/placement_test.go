@@ -19,7 +19,8 @@ func nodes(n int) []*catalog.Node {
 	return all
 }
 
-// show prints a map: a shard's replicas, the leader first; its learner behind +.
+// show formats a shard map. It lists each shard's replicas, the leader first, followed by "+" and
+// the learner.
 func show(shards []catalog.Shard) string {
 	var parts []string
 	for _, sh := range shards {
@@ -58,7 +59,7 @@ func TestTheFirstMap(t *testing.T) {
 	}
 }
 
-// spread returns by how much counts of the nodes differ.
+// spread returns the difference between the highest and the lowest count.
 func spread(nodes []*catalog.Node, count map[string]int) int {
 	low, high := 1<<30, 0
 	for _, n := range nodes {
@@ -67,7 +68,7 @@ func spread(nodes []*catalog.Node, count map[string]int) int {
 	return high - low
 }
 
-// check reports what is wrong with a map.
+// check returns an error if a shard map is invalid or unbalanced.
 func check(g Goal, all []*catalog.Node, shards []catalog.Shard) error {
 	if err := catalog.CheckShards(shards); err != nil {
 		return err
@@ -108,13 +109,13 @@ func TestTheFirstMapIsEven(t *testing.T) {
 	}
 }
 
-// world is a cluster to which things happen.
+// world is a simulated cluster.
 type world struct {
 	goal       Goal
 	shards     []catalog.Shard
 	nodes      []*catalog.Node
 	down, gone map[string]bool
-	full       map[string]bool // copies get no further there
+	full       map[string]bool // nodes on which copies stall
 }
 
 func (w *world) view() View {
@@ -132,7 +133,7 @@ func (w *world) join() {
 	w.nodes = append(w.nodes, nodes(len(w.nodes) + 1)[len(w.nodes)])
 }
 
-// step carries out one of the next steps, and reports whether there is one.
+// step executes one of the next steps, and reports whether there was one.
 func (w *world) step(t interface{ Fatalf(string, ...any) }, pick func(n int) int) bool {
 	steps := Next(w.view())
 	seen := map[uint32]bool{}
@@ -163,7 +164,7 @@ func (w *world) step(t interface{ Fatalf(string, ...any) }, pick func(n int) int
 	return true
 }
 
-// safe reports what a step must not have done to a shard.
+// safe returns an error if a step changed a shard in an unsafe way.
 func (w *world) safe(before, after *catalog.Shard) error {
 	alive := func(sh *catalog.Shard) (n int) {
 		for _, r := range sh.Replicas {
@@ -186,11 +187,10 @@ func (w *world) safe(before, after *catalog.Shard) error {
 	return nil
 }
 
-// Nodes join, die for a while or for good, are full, are decommissioned, and moves are
-// interrupted at every step: whatever happens, a shard changes one replica at a
-// time, never loses its quorum by it, and in the end all have as many replicas as
-// they should, on nodes where they may be, replicas and leads within one of each
-// other.
+// Nodes join, die temporarily or permanently, fill up and are decommissioned, and moves are
+// interrupted at every step. A shard must change one replica at a time and never lose its quorum
+// through a move. In the end, every shard has the right number of replicas on eligible nodes, and
+// the counts of replicas and leaders per node differ by at most one.
 func TestShardsMoveWhateverHappens(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := &world{
@@ -246,7 +246,7 @@ func TestShardsMoveWhateverHappens(t *testing.T) {
 			}
 		}
 		if len(able) < w.goal.Replication {
-			return // some have to stay where they are
+			return // Some replicas have nowhere to go.
 		}
 		if err := check(w.goal, able, w.shards); err != nil {
 			rt.Fatalf("%s: %v", show(w.shards), err)
@@ -261,8 +261,7 @@ func TestShardsMoveWhateverHappens(t *testing.T) {
 	})
 }
 
-// Five processes share what three had, and three again what five had; nothing moves
-// that need not.
+// A cluster grows from three to five processes and shrinks back, without unnecessary moves.
 func TestPlacementFollowsTheProcesses(t *testing.T) {
 	w := &world{goal: Goal{8, 3, 3}, nodes: nodes(3), down: map[string]bool{}, gone: map[string]bool{}}
 	w.shards = First(w.goal, w.nodes)
@@ -288,7 +287,7 @@ func TestPlacementFollowsTheProcesses(t *testing.T) {
 	if err := check(w.goal, w.nodes, w.shards); err != nil {
 		t.Errorf("with five: %v", err)
 	}
-	// Who is down for a while, or drains, keeps what it has.
+	// A node that is briefly down or draining keeps its replicas.
 	before := show(w.shards)
 	w.down["s01"] = true
 	w.nodes[2].State = catalog.Draining
@@ -298,7 +297,7 @@ func TestPlacementFollowsTheProcesses(t *testing.T) {
 	}
 	clear(w.down)
 	w.nodes[2].State = catalog.Serving
-	w.nodes[3].Role = catalog.RoleAll // the first node of a cluster may go, too
+	w.nodes[3].Role = catalog.RoleAll // A cluster's first node can also be decommissioned.
 	for _, n := range []int{3, 4} {
 		if err := CheckDecommission(w.view(), w.nodes[n].Name); err != nil {
 			t.Fatal(err)
@@ -331,9 +330,8 @@ func TestWhatIsDeadForLongIsReplaced(t *testing.T) {
 	}
 }
 
-// A node joins that can take no copy: replicas of a dead node, and of one that is
-// decommissioned, are replaced nevertheless, whether the copies that never end were begun
-// before or for that.
+// A node joins that cannot receive copies. The replicas of a dead node and of a decommissioned node
+// are still replaced, whether the stalled copies began before the repair or as part of it.
 func TestRepairGoesOnWhereOneNodeTakesNoCopies(t *testing.T) {
 	for _, joinsFirst := range []bool{true, false} {
 		t.Run(fmt.Sprintf("it joins first: %v", joinsFirst), func(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 // Step is one step of one shard's move.
 type Step struct {
 	Shard uint32
-	Node  string // that the step is about
+	Node  string // the node that the step concerns
 	Do    Action
-	From  string // of Begin: the replica that goes for it; empty: none
+	From  string // for Begin: the replica that the new one replaces, if any
 }
 
 // Action is what a step does.
@@ -19,11 +19,11 @@ type Action uint8
 
 const (
 	Begin   Action = iota // the node becomes the shard's learner in the catalog
-	Finish                // the learner is caught up and gets its vote
-	Abandon               // the learner is removed again
-	Lead                  // the node, which has a replica, is the one that is to lead
-	Remove                // the replica that leaves is removed
-	Split                 // two new shards take the place of the one
+	Finish                // the learner has caught up and becomes a voter
+	Abandon               // the learner is removed
+	Lead                  // the node's replica becomes the preferred leader
+	Remove                // the leaving replica is removed
+	Split                 // two new shards replace the shard
 )
 
 var actions = [...]string{Begin: "begin", Finish: "finish", Abandon: "abandon", Lead: "lead", Remove: "remove", Split: "split"}
@@ -31,8 +31,7 @@ var actions = [...]string{Begin: "begin", Finish: "finish", Abandon: "abandon", 
 // String returns the action's name.
 func (a Action) String() string { return actions[a] }
 
-// Apply returns the map after a step was carried out; ok is false if the step does
-// not fit the map any more.
+// Apply returns the shard map after a step. ok is false if the step no longer applies to the map.
 func Apply(shards []catalog.Shard, s Step) (next []catalog.Shard, ok bool) {
 	next = slices.Clone(shards)
 	i := slices.IndexFunc(next, func(sh catalog.Shard) bool { return sh.ID == s.Shard })
@@ -67,7 +66,8 @@ func Apply(shards []catalog.Shard, s Step) (next []catalog.Shard, ok bool) {
 // busy reports whether a move or a split of the shard is under way.
 func busy(sh *catalog.Shard) bool { return sh.Learner != "" || sh.Leaving != "" || sh.Split != nil }
 
-// halves returns the shards that one is split into. They begin where its replicas are.
+// halves returns the two shards that result from a split. They start with the same replicas as
+// their parent.
 func halves(sh *catalog.Shard) (lower, upper catalog.Shard) {
 	lower = catalog.Shard{
 		ID: sh.Split.Lower, First: sh.First, Last: sh.Split.At - 1, Epoch: sh.Epoch + 1, Replicas: slices.Clone(sh.Replicas), Parent: sh.ID,
