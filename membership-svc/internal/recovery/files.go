@@ -13,21 +13,22 @@ import (
 	"nodedb.internal/services/cluster/raftlog"
 )
 
-// MarkerSuffix is what the names of markers end with. Those of all services of a process
-// lie beside each other in its data directory, and none is set before all logs are there.
+// MarkerSuffix ends the name of each marker file. The markers of all services of a process are in
+// its data directory, and none is written until all logs exist.
 const MarkerSuffix = ".exists"
 
-// Files are where a member keeps its catalog. A log that was not cut makes the catalog
-// again; without the log a start would make a new one, over the rows of the old one.
+// Files holds the paths of a member's catalog files. A lost catalog file can be rebuilt from a log
+// that was never truncated. A lost log must be detected, because a start would otherwise create a
+// new catalog on top of the old one's rows.
 type Files struct {
-	Marker  string // a file outside of Log's directory, which says that there is a log
+	Marker  string // a file outside Log's directory that records that a log exists
 	Log     string // a directory
-	Catalog string // beside Log
-	// Certificates is the directory of the process's own key; it matters in a cluster.
+	Catalog string // in the same directory as Log
+	// Certificates is the directory that holds the process's key. It matters only in a cluster.
 	Certificates string
 }
 
-// Check refuses a member whose log is gone.
+// Check returns an error if the member's log has been lost.
 func (f Files) Check() error {
 	path, err := f.Lost()
 	if path == "" {
@@ -37,8 +38,8 @@ func (f Files) Check() error {
 		WithHint("Restore the whole data directory from a copy.")
 }
 
-// Lost returns the path of what has vanished, "" if nothing has that the log does not make
-// again.
+// Lost returns the path of what has been lost. It returns "" if nothing is missing that cannot be
+// rebuilt from the log.
 func (f Files) Lost() (string, error) {
 	if there, err := raftlog.Exists(f.Log); err != nil || there {
 		return "", err
@@ -56,8 +57,8 @@ func (f Files) Lost() (string, error) {
 	return filepath.Dir(f.Log), nil
 }
 
-// CheckKey compares the key that the catalog knows the member by with its own one, which
-// a start makes anew where it is gone. Empty is that of a process alone.
+// CheckKey compares the key registered in the catalog with the member's own key, which a start
+// generates again if it is missing. A standalone server has an empty key.
 func (f Files) CheckKey(registered, own string) error {
 	if registered == "" || own == "" || registered == own {
 		return nil
@@ -66,7 +67,7 @@ func (f Files) CheckKey(registered, own string) error {
 		WithHint("Restore the directory from a copy.")
 }
 
-// marked tells whether there is a marker, of whichever service.
+// marked reports whether any service has written a marker.
 func (f Files) marked() (bool, error) {
 	entries, err := os.ReadDir(filepath.Dir(f.Marker))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +76,7 @@ func (f Files) marked() (bool, error) {
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), MarkerSuffix) }), err
 }
 
-// Mark notes that there is a log, durably.
+// Mark durably records that a log exists.
 func (f Files) Mark() error {
 	if _, err := os.Stat(f.Marker); err == nil {
 		return nil

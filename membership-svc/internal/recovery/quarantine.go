@@ -12,14 +12,16 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// maxQuarantined is how many records, and about how many bytes of them, one entry sets aside.
+// maxQuarantined and quarantinedBytes limit the records that one entry quarantines. The size limit
+// is approximate.
 const (
 	maxQuarantined   = 256
 	quarantinedBytes = metagroup.MaxEntry / 4
 )
 
-// Quarantine returns the records that set aside some of what dangles in s, none if nothing does; and
-// what they set aside. What a draft holds is not judged before that has ended.
+// Quarantine returns the records that quarantine one batch of the dangling access records in s,
+// together with the quarantine items. It returns no records if nothing dangles. A record that
+// uncommitted DDL has locked is skipped until that transaction ends.
 func Quarantine(s *metagroup.State, now time.Time) (records []metagroup.Record, aside []*rpcclient.Quarantined, err error) {
 	committed := s.Catalog.Committed()
 	there, size := committed.Targets(), 0

@@ -1,8 +1,9 @@
-// Package recovery compares what the catalog holds: with the log that it was
-// made from, and its tables with each other.
+// Package recovery checks the catalog's consistency, both against its Raft log and between its
+// records.
 //
-// What makes the catalog unusable is an error that says so. A record about access
-// that refers to nothing is quarantined; what else dangles is reported and left where it is.
+// A problem that makes the catalog unusable is returned as an error. A record that grants access
+// and refers to a missing object is quarantined. Other dangling references are reported and left in
+// place.
 package recovery
 
 import (
@@ -15,9 +16,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Position compares the position of the catalog's file with the last entry of
-// the log; 0 is none. (A gap between the two is for raftgroup to find, which
-// knows what was truncated.)
+// Position checks that the catalog file is not ahead of the last entry of the log. last is 0 for an
+// empty log. Package raftgroup detects a gap between the two, because it knows what was truncated.
 func Position(applied, last uint64) error {
 	if last != 0 && applied > last {
 		return dberr.New(dberr.DataCorrupted, "the catalog has applied entry %d, but its log ends at %d", applied, last)
@@ -25,12 +25,12 @@ func Position(applied, last uint64) error {
 	return nil
 }
 
-// CheckNode compares who a process says that it is, and how often it has started, with what
-// the catalog knows of it. It returns what cannot be, "" if all is well.
+// CheckNode compares a process's name and start count with its catalog record. It describes the
+// contradiction, or returns "" if there is none.
 func CheckNode(s *metagroup.State, name string, starts uint64) string {
 	nodes := s.Catalog.Nodes()
 	switch known := s.Catalog.Node(name); {
-	case known == nil && len(nodes) == 1 && nodes[0].Key == "": // it never was a cluster
+	case known == nil && len(nodes) == 1 && nodes[0].Key == "": // a standalone server
 		return fmt.Sprintf("it is that of node %s, but the catalog that of %s", name, nodes[0].Name)
 	case known != nil && known.Epoch > starts:
 		return fmt.Sprintf("it counts %d starts of %s, the catalog %d", starts, name, known.Epoch)
@@ -40,7 +40,8 @@ func CheckNode(s *metagroup.State, name string, starts uint64) string {
 
 // Report is what a check found.
 type Report struct {
-	// Fatal says what must not be served; Dangling what refers to nothing.
+	// Fatal lists the problems that make the catalog unusable. Dangling lists references to missing
+	// objects.
 	Fatal, Dangling []string
 }
 
@@ -60,7 +61,7 @@ func (r *Report) dangling(format string, args ...any) {
 	r.Dangling = append(r.Dangling, fmt.Sprintf(format, args...))
 }
 
-// Check compares the tables of the catalog with each other.
+// Check checks the records of the catalog against each other.
 func Check(s *metagroup.State) *Report {
 	r := &Report{}
 	if err := catalog.CheckShards(s.Catalog.Shards()); err != nil {
@@ -118,7 +119,7 @@ func (r *Report) checkReferences(s *catalog.Snapshot, existing catalog.Targets, 
 	}
 }
 
-// id notes an ID, which must be the only one and given out.
+// id records an ID, and checks that it is unique and has been allocated.
 func (r *Report) id(s *metagroup.State, ids map[catalog.ID]string, id catalog.ID, who string) {
 	if other, ok := ids[id]; ok {
 		r.fatal("%s and %s have the same ID %d", other, who, id)
@@ -163,7 +164,7 @@ func (r *Report) collection(s *metagroup.State, c *catalog.Collection, ids map[c
 		}
 	}
 	if !c.HiddenKey {
-		// A copy under way shares nothing but index IDs with its original.
+		// A table copy in progress shares only index IDs with its original.
 		r.id(s, ids, c.PrimaryKeyID, "key of "+who)
 	}
 	for _, ix := range c.Indexes {
