@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// alterCollection checks the actions by carrying them out on a copy, one after
-// the other, as each sees the ones before it.
+// alterCollection validates the actions by applying them in order to a copy of the descriptor, so
+// that each action sees the earlier ones.
 func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 	c, err := b.behind(x.ID, x.Version)
 	if err != nil {
@@ -37,7 +37,8 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 		if err := b.prepare(n, &change.Actions[i]); err != nil {
 			return err
 		}
-		// An owner gets past policies: shards must refuse the plans that were made for the old one.
+		// An owner bypasses policies, so the shards must reject plans that were made for the previous
+		// owner.
 		stepwise = stepwise || !namesOnly(&change.Actions[i]) || change.Actions[i].SetOwner != "" && c.RowSecurity
 		if err := b.dropsAlong(c, &change, &change.Actions[i]); err != nil {
 			return err
@@ -49,8 +50,7 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 	}
 	j := &metagroup.Job{Collection: c.ID, Before: c, Change: catalog.Change{AlterCollection: &change}}
 	for i := range change.Actions {
-		// While rows are checked, the column that goes and the one that comes would
-		// both be seen.
+		// While rows are checked, the dropped column and the new column would both be visible.
 		if col := change.Actions[i].AddColumn; col != nil && c.ColumnNamed(col.Name) != nil && rowsToCheck(j) != nil {
 			return dberr.New(dberr.FeatureNotSupported, "column %q cannot be replaced in a statement that checks rows", col.Name).
 				WithHint("Use two statements.")
@@ -59,18 +59,18 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 	return b.start(j)
 }
 
-// namesOnly reports whether writers need not care about an action.
+// namesOnly reports whether an action has no effect on writers.
 func namesOnly(a *catalog.Action) bool {
 	return a.RenameTo != "" || a.RenameColumn != nil || a.RenameIndex != nil || a.RenameConstraint != nil || a.SetOwner != "" || a.SetOwnedBy != nil ||
 		a.AdoptIndex != 0
 }
 
-// dropsAlong notes the sequences that go with what an action drops.
+// dropsAlong adds to x.Drops the sequences that are dropped as a result of an action.
 func (b *beginning) dropsAlong(c *catalog.Collection, x *catalog.AlterCollection, a *catalog.Action) error {
 	var ids []catalog.ID
 	switch {
 	case a.DropColumn != 0:
-		if _, err := publicColumn(c, a.DropColumn); err != nil { // the statement itself adds it
+		if _, err := publicColumn(c, a.DropColumn); err != nil { // The same statement adds the column.
 			return err
 		}
 		ids = owned(b.s, c.ID, a.DropColumn)
@@ -85,8 +85,8 @@ func (b *beginning) dropsAlong(c *catalog.Collection, x *catalog.AlterCollection
 	return nil
 }
 
-// prepare checks action a over n, assigns its IDs, and carries it out on n as far
-// as later actions of the same statement have to see it.
+// prepare validates action a against n and assigns its IDs. It then applies the action to n as far
+// as later actions of the same statement need to see it.
 func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 	if err := one("an action of ALTER", a); err != nil {
 		return err
@@ -268,7 +268,7 @@ func (b *beginning) prepareAddColumn(n *catalog.Collection, a *catalog.Action) e
 	return nil
 }
 
-// maxAttribute is the highest column ID: it travels as an int2.
+// maxAttribute is the highest column ID, because clients receive the ID as an int2.
 const maxAttribute = 32767
 
 func prepareDropColumn(n *catalog.Collection, id uint32) error {
@@ -306,8 +306,8 @@ func freeColumnName(c *catalog.Collection, name string) error {
 	return nil
 }
 
-// carryOut makes n what it is once action a is complete. Columns are dropped with
-// the indexes and checks that use them.
+// carryOut applies the final effect of action a to n. Dropping a column also drops the indexes and
+// constraints that use it.
 func carryOut(n *catalog.Collection, a *catalog.Action) {
 	switch {
 	case a.AddColumn != nil:
@@ -402,7 +402,8 @@ func carryOut(n *catalog.Collection, a *catalog.Action) {
 	}
 }
 
-// constraintName finds the name of a check or foreign key; nil if there is none.
+// constraintName returns a pointer to the name of a check or foreign key, or nil if there is no
+// such constraint.
 func constraintName(n *catalog.Collection, id catalog.ID) *string {
 	for i := range n.Checks {
 		if n.Checks[i].ID == id {
@@ -423,8 +424,8 @@ func withColumn(n *catalog.Collection, id uint32, f func(*catalog.Column)) {
 	}
 }
 
-// uses reports whether a stored expression looks at a column. One that cannot be
-// read is taken to look at every column.
+// uses reports whether a stored expression refers to a column. An expression that cannot be decoded
+// is assumed to refer to every column.
 func uses(e *catalog.Expr, column uint32) bool {
 	x, _, err := expr.Decode(e.Bound)
 	if err != nil || x == nil {

@@ -7,17 +7,16 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// alterSteps orders what the actions of one ALTER need:
+// alterSteps returns the steps of an ALTER that does not rewrite the table. It omits the steps that
+// no action needs:
 //
-//	new columns are kept up by writers, seen by nobody
-//	they are seen; new rows obey new checks and NOT NULLs; then old rows are checked
-//	   (up to here it can be undone)
-//	dropped columns are seen by nobody, nor are dropped indexes used
-//	these indexes get no new entries
-//	everything is as asked
-//	entries of dropped indexes are removed
-//
-// Steps that no action needs are left out.
+//  1. Writers preserve the new columns, which are still hidden.
+//  2. The new columns become visible, and writers enforce the new CHECK and NOT NULL constraints.
+//     Existing rows are then checked. This is the last step that can be rolled back.
+//  3. Dropped columns are hidden, and readers stop using dropped indexes.
+//  4. Writers stop adding entries to the dropped indexes.
+//  5. The descriptor takes its final form.
+//  6. The entries of the dropped indexes are removed.
 func alterSteps(j *metagroup.Job) []Step {
 	id, before, actions := j.Collection, j.Before, j.Change.AlterCollection.Actions
 	floor := []catalog.ID{id}
@@ -109,8 +108,8 @@ func indexState(n *catalog.Collection, indexes []catalog.ID, state catalog.State
 	}
 }
 
-// mustCheckNotNull reports whether a new column's NOT NULL has to be checked: it
-// has no value for the rows that are there.
+// mustCheckNotNull reports whether a new column is NOT NULL but has no value for existing rows,
+// which must therefore be checked.
 func mustCheckNotNull(c *catalog.Column) bool { return c.NotNull && c.Missing == nil }
 
 func addColumn(n *catalog.Collection, col *catalog.Column, state catalog.State) {
@@ -130,7 +129,7 @@ func addColumn(n *catalog.Collection, col *catalog.Column, state catalog.State) 
 	n.Columns = append(n.Columns, c)
 }
 
-// obey makes new rows obey an action, before old rows were looked at.
+// obey makes writers enforce an action, before the existing rows are checked.
 func obey(n *catalog.Collection, a *catalog.Action) {
 	switch {
 	case a.AddColumn != nil:
@@ -150,7 +149,7 @@ func obey(n *catalog.Collection, a *catalog.Action) {
 	}
 }
 
-// rowsToCheck returns what old rows have to be checked for; nil is nothing.
+// rowsToCheck returns the checks that existing rows must pass, or nil if there are none.
 func rowsToCheck(j *metagroup.Job) *CheckRows {
 	w := &CheckRows{Collection: j.Collection}
 	for _, a := range j.Change.AlterCollection.Actions {
@@ -177,8 +176,8 @@ func rowsToCheck(j *metagroup.Job) *CheckRows {
 	return w
 }
 
-// undoAlter makes the collection what it was. Column IDs that were given out stay
-// used: rows may hold values under them.
+// undoAlter returns the step that restores the collection's earlier descriptor. Allocated column
+// IDs are not reused, because rows may hold values under them.
 func undoAlter(j *metagroup.Job) []Step {
 	id := j.Collection
 	restore := publish(id, func(n *catalog.Collection) { become(n, j.Before) })
@@ -186,7 +185,7 @@ func undoAlter(j *metagroup.Job) []Step {
 		Name: "as before", Publish: func(s *metagroup.State) []metagroup.Record {
 			records := restore(s)
 			for _, sequence := range identitySequences(j) {
-				records = append(records, forget(sequence)(s)...) // nothing was drawn of it
+				records = append(records, forget(sequence)(s)...) // No value has been allocated from it.
 			}
 			return records
 		},

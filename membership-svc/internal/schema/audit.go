@@ -38,7 +38,7 @@ func checkAuditKeep(v string) error {
 	return nil
 }
 
-// Undoable returns the jobs of a change if all of them may yet be undone.
+// Undoable returns the jobs of a change if all of them can still be rolled back.
 func (st *Started) Undoable() []uint64 {
 	for _, r := range st.Records {
 		if j, ok := r.Value.(*metagroup.Job); ok {

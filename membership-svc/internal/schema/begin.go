@@ -12,21 +12,21 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Started is what a change begins with. Without records there is nothing to do.
+// Started is the result of beginning a change. If it has no records, there is nothing to do.
 type Started struct {
 	Records []metagroup.Record
-	// Jobs were begun; the change is complete when they say so. Without jobs it is
-	// complete with the records.
+	// Jobs holds the IDs of the new jobs. The change is complete when all of them are. Without jobs,
+	// it is complete once the records are committed.
 	Jobs []uint64
 }
 
-// BusyError says that a job has to end before the change can begin.
+// BusyError reports that a job must end before the change can begin.
 type BusyError struct{ Job uint64 }
 
-// Error says so in words.
+// Error names the blocking job.
 func (e *BusyError) Error() string { return fmt.Sprintf("schema change %d is under way", e.Job) }
 
-// begin is Begin where there are no drafts.
+// begin implements Begin without regard to uncommitted DDL.
 func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
 	if err := one("a change of the catalog", c); err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 	return &b.Started, nil
 }
 
-// one refuses a change, or an action of one, unless exactly one of its fields is set.
+// one returns an error unless exactly one field of a change or an action is set.
 func one[T any](what string, x *T) error {
 	n, v := 0, reflect.ValueOf(x).Elem()
 	for i := range v.NumField() {
@@ -99,7 +99,7 @@ func one[T any](what string, x *T) error {
 	return nil
 }
 
-// beginning is a change while its first records are gathered.
+// beginning collects the first records of a change.
 type beginning struct {
 	Started
 	s        *metagroup.State
@@ -109,14 +109,14 @@ type beginning struct {
 
 func (b *beginning) put(r metagroup.Record) { b.Records = append(b.Records, r) }
 
-// id returns an ID that was never used and never will be again.
+// id allocates an ID. IDs are never reused.
 func (b *beginning) id() catalog.ID {
 	id := b.counters.NextID
 	b.counters.NextID++
 	return id
 }
 
-// start begins a job: its first step is published with it.
+// start creates a job and publishes its first step in the same entry.
 func (b *beginning) start(j *metagroup.Job) error {
 	j.ID = b.counters.NextJob
 	b.counters.NextJob++
@@ -143,7 +143,8 @@ func (b *beginning) current(id catalog.ID) (*catalog.Collection, error) {
 	return c, nil
 }
 
-// at is current for a change that was made over a certain version.
+// at is like current, but also checks that the collection has the version on which the change was
+// based.
 func (b *beginning) at(id catalog.ID, version uint32) (*catalog.Collection, error) {
 	c, err := b.current(id)
 	if err != nil {
@@ -155,8 +156,8 @@ func (b *beginning) at(id catalog.ID, version uint32) (*catalog.Collection, erro
 	return c, nil
 }
 
-// behind is at for a change that may come behind others of the same statement: then it has
-// no version.
+// behind is like at, but accepts version 0, which a change has when it follows other changes of the
+// same statement.
 func (b *beginning) behind(id catalog.ID, version uint32) (*catalog.Collection, error) {
 	if version == 0 {
 		return b.current(id)
@@ -168,8 +169,8 @@ func changed(format string, args ...any) error {
 	return dberr.New(dberr.SchemaChanged, format, args...)
 }
 
-// settings that this package can judge; others are the business of who reads
-// them.
+// settings holds the validators of the settings that this package knows. Other settings are
+// validated by the code that reads them.
 var settings = map[string]func(string) error{
 	audit.DataSetting: checkAuditLevel,
 	audit.KeepSetting: checkAuditKeep,
@@ -182,8 +183,8 @@ var settings = map[string]func(string) error{
 	},
 }
 
-// GCWindow is the setting that says how long old versions are kept, a Go
-// duration; MinGCWindow is the least that is accepted.
+// GCWindow names the setting for how long old row versions are kept, as a Go duration. MinGCWindow
+// is the smallest accepted value.
 const (
 	GCWindow        = "gc_window"
 	DefaultGCWindow = time.Hour
@@ -247,8 +248,8 @@ func commentOf(n *catalog.Collection, x *catalog.Comment) *string {
 	return nil
 }
 
-// next returns the following version of c, as edit makes it. edit may change
-// elements of n's slices; what pointers lead to is shared.
+// next returns the next version of c, as modified by edit. edit may change elements of the slices
+// that are cloned here. Data behind pointers is shared with c.
 func next(c *catalog.Collection, edit func(n *catalog.Collection)) *catalog.Collection {
 	n := *c
 	n.Columns = slices.Clone(c.Columns)

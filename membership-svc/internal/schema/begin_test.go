@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// finish carries out a change with all its steps.
+// finish applies a change and all steps of its jobs.
 func finish(t *testing.T, s *metagroup.State, c *catalog.Change) *metagroup.State {
 	t.Helper()
 	started, err := Begin(s, c, time.Unix(1, 0))
@@ -94,7 +94,8 @@ func TestCreatedCollectionsAreComplete(t *testing.T) {
 	}
 }
 
-// A backup that was made while a unique index was built has its table as it was then.
+// A backup taken during a unique index build can contain a closed table. Restoring it must open the
+// table.
 func TestCreatedCollectionsAreOpen(t *testing.T) {
 	s, _, _ := fixture(t)
 	c := tableOf("restored")
@@ -122,7 +123,7 @@ func TestChangesThatAreRefused(t *testing.T) {
 		name    string
 		change  *catalog.Change
 		code    dberr.Code
-		message string // PostgreSQL's, where it has one
+		message string // PostgreSQL's message, if it has one
 	}{
 		{"nothing", &catalog.Change{}, dberr.InvalidParameterValue, ""},
 		{"two things", &catalog.Change{PutSetting: &catalog.PutSetting{Name: "a"}, Comment: &catalog.Comment{}}, dberr.InvalidParameterValue, ""},
@@ -205,7 +206,7 @@ func TestChangesThatAreRefused(t *testing.T) {
 	}
 }
 
-// A UNIQUE constraint and its index have one name, and a comment each.
+// A UNIQUE constraint and its index share one name, but have separate comments.
 func TestUniqueConstraintsAreNamedAndCommentedOn(t *testing.T) {
 	s, c, _ := fixture(t)
 	s = finish(t, s, &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Version: c.Version, Index: catalog.Index{

@@ -8,8 +8,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// prepareType admits a type that all values of the old one have, and shorter text if the rows
-// turn out to fit; any other one if the rows are copied.
+// prepareType validates a change of a column's type. Without a rewrite, it accepts a type that
+// includes all values of the old one, or a shorter text type if the rows turn out to fit. Any other
+// type requires copying the rows.
 func (b *beginning) prepareType(n *catalog.Collection, a *catalog.Action) error {
 	x := *a.SetType
 	a.SetType = &x
@@ -40,12 +41,14 @@ func (b *beginning) prepareType(n *catalog.Collection, a *catalog.Action) error 
 	return nil
 }
 
-// NeedsRewrite refuses a change of a column's type that comes without Using.
+// NeedsRewrite returns the error for a type change that needs a rewrite but has no Using
+// expression.
 func NeedsRewrite(col *catalog.Column) error {
 	return dberr.New(dberr.FeatureNotSupported, "type of column %q cannot be changed: its stored values would have to be rewritten", col.Name)
 }
 
-// narrows reports whether a check stands for the type that a column has after the actions.
+// narrows reports whether a check is the temporary constraint that enforces a column's new, shorter
+// type.
 func narrows(actions []catalog.Action, after *catalog.Collection, check catalog.ID) bool {
 	return slices.ContainsFunc(actions, func(a catalog.Action) bool {
 		x := a.SetType
@@ -53,8 +56,8 @@ func narrows(actions []catalog.Action, after *catalog.Collection, check catalog.
 	})
 }
 
-// compatible reports whether every stored value of type from is one of type to
-// as it stands, in rows and in keys.
+// compatible reports whether every stored value of type from is a valid value of type to without
+// conversion, both in rows and in keys.
 func compatible(from, to value.Type) bool {
 	if from == to {
 		return true
@@ -69,7 +72,8 @@ func compatible(from, to value.Type) bool {
 	return text(from.Kind) && text(to.Kind) && (to.Typmod() < 0 || from.Typmod() >= 0 && to.Typmod() >= from.Typmod())
 }
 
-// widens reports whether modifier to admits all that modifier from does.
+// widens reports whether the type modifier of to accepts every value that the modifier of from
+// accepts.
 func widens(k value.Kind, from, to value.Type) bool {
 	a, b := from.Typmod(), to.Typmod()
 	if a == b {
@@ -78,7 +82,7 @@ func widens(k value.Kind, from, to value.Type) bool {
 	switch k {
 	case value.Varchar, value.Time, value.TimeTZ, value.Timestamp, value.Timestamptz, value.Varbit:
 		return b < 0 || a >= 0 && b >= a
-	case value.Numeric: // precision above scale, both behind 4 bytes; values keep their scale
+	case value.Numeric: // The modifier is (precision<<16 | scale) + 4. The scale must not change.
 		if b < 0 {
 			return true
 		}

@@ -14,7 +14,7 @@ func retyped(to value.Type) catalog.Action {
 	return catalog.Action{SetType: &catalog.SetType{Column: 3, Type: to, Fits: &catalog.Check{Expr: overB(3)}}}
 }
 
-// Writers are held to a shorter type in every version, also while a column is dropped with its
+// Writers must enforce a shorter type in every version, even while a column is dropped with its
 // checks.
 func TestAShorterTypeTakesThePlaceOfItsCheck(t *testing.T) {
 	s, c, _ := fixture(t)

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Limits, as in PostgreSQL.
+// These limits match PostgreSQL's.
 const (
 	maxColumns    = 1600
 	maxIndexParts = 32
@@ -73,7 +73,7 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	}
 	for i := range c.Indexes {
 		ix := c.Indexes[i]
-		c.Indexes[i].Name = "" // so that it does not find itself
+		c.Indexes[i].Name = "" // so that the index does not conflict with itself
 		if err := b.defineIndex(c, &ix); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	}
 	for i := range c.ForeignKeys {
 		k := &c.ForeignKeys[i]
-		if k.Parent == 0 { // the table itself
+		if k.Parent == 0 { // The table refers to itself.
 			k.Parent = c.ID
 		}
 		if err := b.defineForeignKey(c, k); err != nil {
@@ -102,8 +102,7 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	return nil
 }
 
-// defineColumns checks the columns and gives IDs to those without, if none has
-// one.
+// defineColumns validates the columns. If none of them has an ID, it assigns IDs.
 func defineColumns(c *catalog.Collection) error {
 	if len(c.Columns) > maxColumns {
 		return dberr.New(dberr.TooManyColumns, "tables can have at most %d columns", maxColumns)
@@ -141,7 +140,7 @@ func defineColumns(c *catalog.Collection) error {
 	return nil
 }
 
-// checkType refuses types that values cannot have.
+// checkType rejects pseudo-types and unknown types.
 func checkType(column string, t value.Type) error {
 	if !t.Kind.Known() || !t.Elem.Known() || t.Kind == value.Null || t.Kind == value.Array && t.Elem == value.Null || t.Category() == 'P' {
 		return dberr.New(dberr.InvalidTableDefinition, "column %q has pseudo-type %v", column, t.Kind)

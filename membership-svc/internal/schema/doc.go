@@ -1,25 +1,25 @@
-// Package schema turns changes of the catalog into records and steps: what a
-// change begins with, which descriptor versions it goes through, what has to
-// happen between them, and the way back.
+// Package schema translates catalog changes into records and job steps. It determines the records
+// with which a change begins, the descriptor versions that it goes through, the work between those
+// versions, and the rollback.
 //
-// Everything here is a function of its arguments. Who carries steps out is
-// package jobs.
+// Everything here is a function of its arguments. Package jobs executes the steps, and its
+// documentation describes the life of a job.
 //
-// A change that matters to writers takes several versions of the descriptor, any
-// two neighbours of which may be in use at once without harm:
+// A change that affects writers goes through several descriptor versions. Any two consecutive
+// versions can safely be in use at the same time:
 //
 //	CREATE INDEX     delete_only, write_only, backfilling, public
-//	DROP INDEX       write_only, delete_only, gone
-//	UNIQUE           closed to writers while keys are claimed, public
-//	FOREIGN KEY      closed to writers until both tables know it, rows checked, valid
-//	ADD COLUMN       write_only (kept by writers, seen by nobody), public
-//	DROP COLUMN      write_only, gone; its indexes go along
-//	SET NOT NULL     new NULLs refused, rows checked, not null
-//	ADD CHECK        new rows checked, old rows checked, public
-//	ADD PRIMARY KEY  the table is closed, copied to a new collection, replaced
-//	DROP TABLE       the name goes, the rows follow
+//	DROP INDEX       write_only, delete_only, removed
+//	UNIQUE           like CREATE INDEX; the backfill also creates unique-key entries
+//	FOREIGN KEY      closed to writes until both tables have the key, rows checked, valid
+//	ADD COLUMN       write_only (preserved by writers, hidden from readers), public
+//	DROP COLUMN      write_only, removed together with its indexes
+//	SET NOT NULL     new NULLs rejected, existing rows checked, not null
+//	ADD CHECK        new rows checked, existing rows checked, public
+//	ADD PRIMARY KEY  the table is closed, copied to a new collection, and replaced
+//	DROP TABLE       the name is removed first, and then the rows
 //
-// Each version is made a floor in every shard's log before the next one is
-// published: a process that slept through it is refused. Versions that differ in
-// names only need no floor of their own.
+// Before the next version is published, each version is recorded in every shard's log as the
+// minimum schema version (the floor). The shards then reject a process that still uses an older
+// version. A version that only changes names needs no floor.
 package schema

@@ -13,17 +13,20 @@ import (
 )
 
 const (
-	// maxMarks is to how many savepoints between its changes a draft may go back.
+	// maxMarks is the maximum number of savepoints between the DDL statements of one transaction.
 	maxMarks = 1024
-	// maxHeld bounds the Bytes of a draft's holds, so that one entry can end it. For each hold that
-	// entry needs about endBytes more, and a quarter of that for each of its indexes.
+	// maxHeld limits the total Bytes of a draft's record locks, so that a single entry can end the
+	// draft. That entry needs about endBytes more per lock, and a quarter of that per index.
 	maxHeld  = metagroup.MaxEntry * 7 / 8
 	endBytes = 512
 )
 
-// Begin returns what change c begins with over state s. now dates jobs. Errors are those that
-// PostgreSQL gives, SchemaChanged where c was made over a descriptor that is not current any more,
-// the ErrHeld of a draft, or a *BusyError.
+// Begin returns the records and jobs with which change c begins in state s. now is the creation
+// time of the jobs.
+//
+// Besides the errors that PostgreSQL would report, it returns SchemaChanged if c is based on an
+// outdated descriptor, the ErrHeld of a draft (another transaction's uncommitted DDL) that c
+// depends on, or a *BusyError.
 func Begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
 	in := c.Drafted
 	if in == nil || in.Change == nil {
@@ -45,8 +48,9 @@ func Begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 	return started, started.draft(s, in)
 }
 
-// depends tells whether a change touches what a draft holds, or comes out otherwise once the draft
-// goes back. So no rule has to know of drafts.
+// depends reports whether a change touches a record that a draft has locked, or would have a
+// different result if the draft were rolled back. Because of this check, no validation rule needs
+// to know about drafts.
 func depends(s *metagroup.State, c *catalog.Change, d *catalog.Draft, now time.Time) bool {
 	outcome := func(over *catalog.Snapshot) (records []metagroup.Record, failure string) {
 		state := *s
@@ -69,8 +73,8 @@ func depends(s *metagroup.State, c *catalog.Change, d *catalog.Draft, now time.T
 	})
 }
 
-// Course returns the records that a change will have put in the catalog when it is complete, those
-// on the way included.
+// Course returns the records that a change will have put in the catalog when it is complete,
+// including those of intermediate steps.
 func (st *Started) Course(s *metagroup.State) []metagroup.Record {
 	after := s.After(st.Records)
 	all := changesOf(s, after)
@@ -82,7 +86,7 @@ func (st *Started) Course(s *metagroup.State) []metagroup.Record {
 
 // ahead returns the records that a job has yet to put in the catalog before its change is complete.
 func ahead(s *metagroup.State, j *metagroup.Job) (all []metagroup.Record) {
-	steps, _ := Steps(j) // a job without steps puts nothing
+	steps, _ := Steps(j) // A job with invalid steps writes nothing.
 	steps = untilComplete(steps)
 	for i := j.Step; i < len(steps); i++ {
 		after := s.After(steps[i].Records(s, 0))
@@ -91,7 +95,7 @@ func ahead(s *metagroup.State, j *metagroup.Job) (all []metagroup.Record) {
 	return all
 }
 
-// untilComplete leaves out the steps that remove what nobody uses any more.
+// untilComplete omits the cleanup steps that follow the Complete step.
 func untilComplete(steps []Step) []Step {
 	return steps[:slices.IndexFunc(steps, func(s Step) bool { return s.Complete })+1]
 }
@@ -100,7 +104,8 @@ func changesOf(from, to *metagroup.State) []metagroup.Record {
 	return slices.DeleteFunc(catalog.Changes(from.Catalog, to.Catalog), func(r metagroup.Record) bool { return r.Kind == catalog.Previous.Name() })
 }
 
-// draft makes the change part of a draft, which holds from now on all that its jobs will touch.
+// draft adds the change to a transaction's uncommitted DDL, and locks every record that the change
+// and its jobs will touch.
 func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
 	if in.Number < 1 || len(in.Draft.Marks) > maxMarks {
 		return dberr.New(dberr.ProgramLimitExceeded, "the transaction has more than %d savepoints between changes of the schema", maxMarks)
@@ -138,7 +143,8 @@ func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
 	return nil
 }
 
-// hold returns the hold on a record that is about to change. It keeps what a mark leads back to.
+// hold returns the lock on a record that is about to change. The lock keeps the earlier values that
+// a rollback to each savepoint needs.
 func hold(s *catalog.Snapshot, in *catalog.Drafted, r *catalog.Record) *catalog.Hold {
 	h := &catalog.Hold{Draft: in.Draft.ID, Indexes: map[catalog.ID]catalog.ID{}}
 	all := []catalog.Before{{Change: in.Number, Record: s.Now(r)}}
@@ -155,9 +161,9 @@ func hold(s *catalog.Snapshot, in *catalog.Drafted, r *catalog.Record) *catalog.
 	return h
 }
 
-// note lets a hold know of a value that its record has at some time.
+// note updates a lock's size and its set of indexes for one value that the record takes.
 func note(h *catalog.Hold, r catalog.Record) {
-	b, _ := json.Marshal(r) // else no entry can be made of it
+	b, _ := json.Marshal(r) // A failure is reported when the entry is encoded.
 	h.Bytes = max(h.Bytes, len(b))
 	if c, ok := r.Value.(*catalog.Collection); ok {
 		for i := range c.Indexes {

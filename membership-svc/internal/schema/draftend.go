@@ -9,10 +9,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// A draft goes back, or ends, in one step: nobody but its transaction has written by the versions
-// in between, and what that has written goes back or ends with them.
+// A draft is rolled back or committed in a single step. Only its own transaction has written with
+// the intermediate versions, and those writes are rolled back or committed with it.
 
-// Revert returns the records that take a draft back to a mark. It goes on holding them.
+// Revert returns the records that roll a draft back to a savepoint. The draft keeps its locks.
 func Revert(s *metagroup.State, x *catalog.Revert) (records []metagroup.Record, err error) {
 	for _, h := range s.Catalog.HoldsOf(x.Draft) {
 		if r := h.At(x.Mark); r != nil {
@@ -22,8 +22,8 @@ func Revert(s *metagroup.State, x *catalog.Revert) (records []metagroup.Record, 
 	return records, idle(s, x.Draft)
 }
 
-// End returns the records that end a draft whose transaction was committed at a timestamp, or
-// aborted (0), and that begin to remove the rows and entries which nobody needs now.
+// End returns the records that end a draft and start removing the rows and index entries that are
+// no longer needed. commit is the transaction's commit timestamp, or 0 if it aborted.
 func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) ([]metagroup.Record, error) {
 	b := &beginning{s: s, counters: s.Counters, created: now.UnixMicro()}
 	for _, h := range s.Catalog.HoldsOf(id) {
@@ -52,8 +52,9 @@ func idle(s *metagroup.State, id catalog.DraftID) error {
 	return nil
 }
 
-// restored returns the record that brings back an earlier one. The versions of a collection only
-// rise, and one that was not there may have rows by now.
+// restored returns the record that restores an earlier value. A collection gets a new version,
+// because versions only increase. A collection that did not exist before is marked for dropping,
+// because it may have rows by now.
 func restored(s *catalog.Snapshot, before *catalog.Record) metagroup.Record {
 	was, _ := before.Value.(*catalog.Collection)
 	now, _ := s.Now(before).Value.(*catalog.Collection)
@@ -66,9 +67,10 @@ func restored(s *catalog.Snapshot, before *catalog.Record) metagroup.Record {
 	return catalog.Collections.Put(next(was, func(n *catalog.Collection) { n.Version = now.Version + 1 }))
 }
 
-// committed returns a record as others are to see it. Copies and new indexes have had the
-// transaction's rows before their time, so nobody may read them at an earlier one. Each collection
-// gets a version, since others have planned with the old descriptor under the present one.
+// committed returns a record as other transactions will see it. Table copies and new indexes
+// contain the transaction's rows at timestamps before its commit, so they must not be read at an
+// earlier timestamp. Each collection gets a new version, because other sessions have planned with
+// the old descriptor under the current version number.
 func committed(s *catalog.Snapshot, before *catalog.Record, commit uint64) metagroup.Record {
 	was, _ := before.Value.(*catalog.Collection)
 	now, _ := s.Now(before).Value.(*catalog.Collection)
@@ -87,8 +89,9 @@ func committed(s *catalog.Snapshot, before *catalog.Record, commit uint64) metag
 	}))
 }
 
-// sweep begins the job that removes what a draft has left of a collection, which has had some
-// indexes. The job's Before has no more than these, and the Life.
+// sweep starts a job that removes the data that a draft has left behind in a collection. had holds
+// every index that the collection had during the draft. The job's Before contains only the indexes
+// to remove and the Life.
 func (b *beginning) sweep(c *catalog.Collection, had map[catalog.ID]catalog.ID) {
 	left := &catalog.Collection{ID: c.ID, Life: c.Life}
 	for _, id := range slices.Sorted(maps.Keys(had)) {
@@ -107,7 +110,8 @@ func (b *beginning) startSweep(left *catalog.Collection) {
 	b.counters.NextJob++
 }
 
-// sweepSteps begin with a floor, which waits until what the transaction has written is in its place.
+// sweepSteps returns the steps of a cleanup job. They first raise the minimum schema version, which
+// waits until the transaction's intents are resolved.
 func sweepSteps(j *metagroup.Job) []Step {
 	steps := []Step{{Name: "remove the entries", Publish: nothing, Floor: []catalog.ID{j.Collection}, Complete: true, Final: true}}
 	for _, x := range j.Before.Indexes {

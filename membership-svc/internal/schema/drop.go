@@ -16,7 +16,7 @@ func (b *beginning) dropCollections(x *catalog.DropCollections) error {
 	for _, id := range x.IDs {
 		c := b.s.Catalog.Collection(id)
 		if c == nil {
-			continue // each says so
+			continue // forEachCollection reports the error.
 		}
 		stays := func(r catalog.Reference) bool { return !slices.Contains(all, r.Child.ID) }
 		if err := b.unreferred(c, "table "+c.Name, "table "+c.Name, stays); err != nil {
@@ -34,7 +34,7 @@ func (b *beginning) dropCollections(x *catalog.DropCollections) error {
 		return err
 	}
 	return b.each(all, func(c *catalog.Collection, id []catalog.ID) error {
-		if c.IsView() { // no shard knows of it
+		if c.IsView() { // Shards store nothing for a view.
 			b.put(catalog.Collections.Drop(c.ID.Key()))
 			return nil
 		}
@@ -44,7 +44,8 @@ func (b *beginning) dropCollections(x *catalog.DropCollections) error {
 	})
 }
 
-// each calls f with every collection of ids, once, and with its ID alone.
+// each calls f once for every distinct collection in ids. It also passes a slice that holds only
+// that collection's ID.
 func (b *beginning) each(ids []catalog.ID, f func(c *catalog.Collection, id []catalog.ID) error) error {
 	for i, id := range ids {
 		if slices.Contains(ids[:i], id) {
@@ -61,8 +62,8 @@ func (b *beginning) each(ids []catalog.ID, f func(c *catalog.Collection, id []ca
 	return nil
 }
 
-// dropSteps: nobody finds the collection any more, and no shard takes a write of
-// who found it before; then the rows go.
+// dropSteps returns the steps of a DROP. The name is removed first, and the shards reject writes
+// that were planned earlier. The rows are removed after that.
 func dropSteps(j *metagroup.Job) []Step {
 	id := j.Collection
 	return append([]Step{{
@@ -72,7 +73,8 @@ func dropSteps(j *metagroup.Job) []Step {
 	}}, removeSteps(id)...)
 }
 
-// removeSteps come after those that have left a collection to be dropped.
+// removeSteps returns the steps that remove the rows and the descriptor of a collection in state
+// Dropping.
 func removeSteps(id catalog.ID) []Step {
 	return []Step{
 		{Name: "remove the rows", Publish: nothing, Work: []Work{&RemoveRows{id}}, Final: true},
@@ -83,7 +85,7 @@ func removeSteps(id catalog.ID) []Step {
 func (b *beginning) emptyCollections(x *catalog.EmptyCollections) error {
 	for _, id := range x.IDs {
 		for _, r := range b.s.Catalog.Referring(id) {
-			if !slices.Contains(x.IDs, r.Child.ID) { // who asked did not know of it
+			if !slices.Contains(x.IDs, r.Child.ID) { // The gateway did not know of this foreign key.
 				return changed("table %q refers to one that is emptied", r.Child.Name)
 			}
 		}
@@ -97,10 +99,10 @@ func (b *beginning) emptyCollections(x *catalog.EmptyCollections) error {
 	})
 }
 
-// emptySteps: no shard takes a write of the old collection any more before anybody
-// sees the new one, so that no row is written behind the back of who has seen that
-// there is none. The new one needs no floor: nothing was planned with it before.
-// There is no way back, so that of several tables none stays as it was.
+// emptySteps returns the steps of a TRUNCATE. All shards reject writes to the old collection before
+// the new one becomes visible, so no row can be written after a client has seen the table empty.
+// The new collection needs no minimum version, because no plan has used it yet. The steps cannot be
+// rolled back, so a TRUNCATE of several tables empties all of them.
 func emptySteps(j *metagroup.Job) []Step {
 	id := j.Collection
 	var restart []Work

@@ -10,9 +10,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// A foreign key is obeyed by two tables: who writes to one has to know it as well as who
-// writes to the other. So both are raised, and made floors, before anybody writes to the
-// one that has it.
+// Two tables enforce a foreign key, so the writers of both must know about it. Both therefore get a
+// new version, which becomes their minimum schema version, before the referencing table accepts
+// writes.
 
 // defineForeignKey checks a foreign key of c, and gives it its ID.
 func (b *beginning) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKey) error {
@@ -51,7 +51,7 @@ func (b *beginning) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKe
 	return nil
 }
 
-// parents are the tables that foreign keys lead to, without the one that has them.
+// parents returns the tables that the foreign keys reference, except the table id itself.
 func parents(id catalog.ID, keys []catalog.ForeignKey) (ids []catalog.ID) {
 	for i := range keys {
 		if p := keys[i].Parent; p != id && !slices.Contains(ids, p) {
@@ -61,8 +61,8 @@ func parents(id catalog.ID, keys []catalog.ForeignKey) (ids []catalog.ID) {
 	return ids
 }
 
-// refer returns a Publish that marks what some foreign keys lead to as referenced, and does what
-// edit does with the table that has them.
+// refer returns a Publish function that marks the targets of the foreign keys as referenced, and
+// applies edit to the referencing table.
 func refer(id catalog.ID, keys []catalog.ForeignKey, edit func(n *catalog.Collection)) func(*metagroup.State) []metagroup.Record {
 	return func(s *metagroup.State) []metagroup.Record {
 		records := publish(id, func(n *catalog.Collection) {
@@ -76,7 +76,7 @@ func refer(id catalog.ID, keys []catalog.ForeignKey, edit func(n *catalog.Collec
 	}
 }
 
-// referenced marks a table, and its indexes, as far as some foreign keys lead there.
+// referenced marks table n and its indexes as referenced if any of the foreign keys points to them.
 func referenced(n *catalog.Collection, keys []catalog.ForeignKey) {
 	for i := range keys {
 		if k := &keys[i]; k.Parent == n.ID {
@@ -88,8 +88,9 @@ func referenced(n *catalog.Collection, keys []catalog.ForeignKey) {
 	}
 }
 
-// become makes n what a job has planned for it. Its parents, and the sources of its policies, may
-// have been replaced meanwhile: so the policies stay as they are.
+// become replaces n with the descriptor that a job planned. It keeps n's policies and the parent
+// IDs of its foreign keys, because the tables that they refer to may have been replaced in the
+// meantime.
 func become(n, planned *catalog.Collection) {
 	keys := slices.Clone(planned.ForeignKeys)
 	for i := range keys {
@@ -102,7 +103,7 @@ func become(n, planned *catalog.Collection) {
 	n.Version, n.NextColumn, n.ForeignKeys, n.Policies = version, column, keys, policies
 }
 
-// bornSteps open a new table that refers to others for writers.
+// bornSteps returns the steps that open a new table with foreign keys for writes.
 func bornSteps(j *metagroup.Job) []Step {
 	id, to := j.Collection, parents(j.Collection, j.Before.ForeignKeys)
 	return []Step{
@@ -114,7 +115,7 @@ func bornSteps(j *metagroup.Job) []Step {
 	}
 }
 
-// foreign returns the foreign key that an ALTER adds; nil: none.
+// foreign returns the foreign key that an ALTER adds, or nil.
 func foreign(x *catalog.AlterCollection) *catalog.ForeignKey {
 	for i := range x.Actions {
 		if k := x.Actions[i].AddForeignKey; k != nil {
@@ -137,8 +138,8 @@ func (b *beginning) addForeignKey(c *catalog.Collection, x *catalog.AlterCollect
 	return b.start(&metagroup.Job{Collection: c.ID, Before: c, Change: catalog.Change{AlterCollection: x}})
 }
 
-// foreignSteps close the table for a moment, until both know the key; then old rows are
-// looked at.
+// foreignSteps returns the steps of ADD FOREIGN KEY. The table is briefly closed to writes until
+// both tables have the key. Existing rows are then checked.
 func foreignSteps(j *metagroup.Job) []Step {
 	id, k := j.Collection, *foreign(j.Change.AlterCollection)
 	to := parents(id, []catalog.ForeignKey{k})
@@ -172,7 +173,8 @@ func foreignSteps(j *metagroup.Job) []Step {
 	}
 }
 
-// undoForeign takes a foreign key back. Its parents go on telling which keys go.
+// undoForeign returns the step that removes a new foreign key again. The parent table stays marked
+// as referenced, so its writes still report the keys that they remove.
 func undoForeign(j *metagroup.Job) []Step {
 	id, k := j.Collection, foreign(j.Change.AlterCollection)
 	return []Step{{
@@ -184,8 +186,8 @@ func undoForeign(j *metagroup.Job) []Step {
 	}}
 }
 
-// unreferred refuses to drop something of a table while a foreign key needs it. Errors call it
-// what, and what the key depends on so.
+// unreferred returns an error if a foreign key needs a part of table c that is being dropped. In
+// the error, what names the dropped object and on names the object that the key depends on.
 func (b *beginning) unreferred(c *catalog.Collection, what, on string, needs func(catalog.Reference) bool) error {
 	var lines []string
 	for _, r := range b.s.Catalog.Referring(c.ID) {
@@ -211,7 +213,8 @@ func (b *beginning) unreferredIndex(c *catalog.Collection, x *catalog.Index) err
 	})
 }
 
-// unreferredColumn is unreferred for a column of n, whose own keys may be gone, or go with it.
+// unreferredColumn is unreferred for a column of n. It ignores n's own foreign keys that are
+// already dropped or are dropped with the column.
 func (b *beginning) unreferredColumn(n *catalog.Collection, id uint32) error {
 	what := "column " + n.Column(id).Name + " of table " + n.Name
 	return b.unreferred(n, what, what, func(r catalog.Reference) bool {

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Whatever a change says, it is refused with a typed error, or each of its steps
-// leaves a catalog that agrees with itself, there and on the way back.
+// Any change is either rejected with a typed error or leaves a consistent catalog after each of its
+// steps and rollback steps.
 func FuzzBegin(f *testing.F) {
 	for _, ch := range []*catalog.Change{
 		create(tableOf("n")),

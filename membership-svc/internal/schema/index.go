@@ -47,8 +47,9 @@ func setIndex(n *catalog.Collection, index catalog.Index, state catalog.State) {
 	}
 }
 
-// createIndexSteps go beside writers. A job that an earlier version began may have closed the
-// table: from whichever step it goes on, the end opens it, as does the way back.
+// createIndexSteps returns the steps of CREATE INDEX, which run concurrently with writers. A job
+// that an earlier release began may have closed the table, so both the last step and the rollback
+// open it.
 func createIndexSteps(j *metagroup.Job) []Step {
 	id, ix := j.Collection, j.Change.CreateIndex.Index
 	floor := []catalog.ID{id}
@@ -72,7 +73,8 @@ func createIndexSteps(j *metagroup.Job) []Step {
 	}
 }
 
-// undoCreateIndex takes back what the index's writers and the backfill added.
+// undoCreateIndex returns the steps that remove the index and the entries that writers and the
+// backfill have added.
 func undoCreateIndex(j *metagroup.Job) []Step {
 	id, ix := j.Collection, j.Change.CreateIndex.Index
 	floor := []catalog.ID{id}

@@ -29,7 +29,8 @@ func prepareKeyspace(a *catalog.Action) error {
 	return checkEvents(a.SetEvents)
 }
 
-// checkEvents leaves each letter once, so that they fit into a mark.
+// checkEvents validates the event letters and removes duplicates, so that they fit into a dump
+// marker.
 func checkEvents(letters *string) error {
 	e, ok := keyspace.ParseEvents(*letters)
 	if !ok {

@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// How many there may be. The parts of a rule are its names and networks.
+// These are the limits on API keys, deny list entries and login rules. The parts of a rule are its
+// names and networks.
 const maxKeys, maxDenials, maxRules, maxRuleParts = 10_000, 10_000, 256, 32
 
 func (b *beginning) putKey(k *catalog.APIKey) error {
@@ -22,7 +23,7 @@ func (b *beginning) putKey(k *catalog.APIKey) error {
 		return dberr.New(dberr.InvalidParameterValue, "API key %q has no verifier", k.Name)
 	}
 	switch old := catalog.APIKeys.Get(b.s.Catalog, k.Name); {
-	case old != nil && !reflect.DeepEqual(old, k): // a restore may repeat itself
+	case old != nil && !reflect.DeepEqual(old, k): // A restore may send the same key again.
 		return dberr.New(dberr.DuplicateObject, "API key %q already exists", k.Name)
 	case old == nil && len(catalog.APIKeys.All(b.s.Catalog)) >= maxKeys:
 		return dberr.New(dberr.ProgramLimitExceeded, "there can be at most %d API keys", maxKeys)
@@ -67,7 +68,7 @@ func (b *beginning) putLoginRules(l *catalog.RuleList) error {
 	return nil
 }
 
-// loginKinds are the kinds of records that say who gets in.
+// loginKinds lists the record kinds that determine which roles can log in.
 var loginKinds = []string{catalog.Users.Name(), catalog.Memberships.Name(), catalog.Denials.Name(), catalog.LoginRules.Name()}
 
 // besideLogins refuses a change that locks the last superuser out.
@@ -86,7 +87,7 @@ func (b *beginning) besideLogins() error {
 		}
 	}
 	after, now := edit.Snapshot(b.s.Catalog.Version), time.UnixMicro(b.created)
-	restoring, _ := after.Setting(backup.RestoreSetting) // which brings its ways in one by one
+	restoring, _ := after.Setting(backup.RestoreSetting) // A restore adds the login records one at a time.
 	if restoring == "" && !security.WayIn(after, now) && security.WayIn(b.s.Catalog, now) {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "no superuser could log in with a password any more").
 			WithHint("Give another superuser a way in first.")

@@ -25,8 +25,8 @@ func checkName(what, name string) error {
 	return nil
 }
 
-// taken reports whether a table or an index of that name exists. Tables that are
-// being rewritten keep theirs; those that are dropped have none.
+// taken reports whether a table or an index with this name exists. A table that is being rewritten
+// keeps its names, and one that is being dropped does not.
 func taken(s *metagroup.State, schema, name string) bool {
 	for _, c := range s.Catalog.AllCollections() {
 		if c.Schema != schema || c.Life == catalog.Dropping {
@@ -55,7 +55,8 @@ func relationName(s *metagroup.State, schema, name string) error {
 	return nil
 }
 
-// chooseOf returns table_column_suffix as PostgreSQL makes it: the longer one is cut.
+// chooseOf generates the name table_column_suffix as PostgreSQL does, truncating the longer of the
+// two names.
 func chooseOf(table, column, suffix string, taken func(string) bool) string {
 	for n := 0; ; n++ {
 		end := "_" + suffix
@@ -84,8 +85,8 @@ func cutRunes(s string, n int) string {
 	return s[:n]
 }
 
-// choose returns stem_suffix as PostgreSQL makes it: cut to length, numbered if
-// taken says that it must be.
+// choose generates the name stem_suffix as PostgreSQL does. It truncates the stem to fit, and
+// appends a number if the name is taken.
 func choose(stem, suffix string, taken func(string) bool) string {
 	for n := 0; ; n++ {
 		end := "_" + suffix

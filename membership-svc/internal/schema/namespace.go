@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// inSchema refuses a schema that nothing can be put into.
+// inSchema returns an error if the schema does not exist.
 func (b *beginning) inSchema(name string) error {
 	if b.s.Catalog.SchemaNamed(name) == nil {
 		return dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", name)
@@ -35,7 +35,7 @@ func (b *beginning) createSchema(x *catalog.CreateSchema) error {
 	return nil
 }
 
-// schemaRecord drops a schema, or has it be as a backup says.
+// schemaRecord drops a schema, or restores it from a backup's record.
 func (b *beginning) schemaRecord(r catalog.Record) error {
 	v, ok := r.Value.(*catalog.Schema)
 	if !ok || v.Dropped {
@@ -55,7 +55,7 @@ func (b *beginning) dropSchema(name string) error {
 	if err != nil {
 		return err
 	}
-	if len(within) > 0 { // who asked did not know of it
+	if len(within) > 0 { // The gateway did not know of these objects.
 		return changed("something was created in schema %q meanwhile", name)
 	}
 	b.forgetSchema(name)
@@ -92,7 +92,7 @@ func (b *beginning) alterSchema(x *catalog.AlterSchema) error {
 	return nil
 }
 
-// rehoused returns all that lies in a schema, as it would be in another one.
+// rehoused returns the records that move every object in schema from to schema to.
 func (b *beginning) rehoused(from, to string) (all []catalog.Record, _ error) {
 	for _, e := range b.s.Catalog.Entities() {
 		if e.Schema == "" || e.Schema != from {
@@ -108,7 +108,7 @@ func (b *beginning) rehoused(from, to string) (all []catalog.Record, _ error) {
 	return all, nil
 }
 
-// moved returns a collection as it would be in another schema.
+// moved returns the record that moves a collection to another schema.
 func (b *beginning) moved(id catalog.ID, to string) (catalog.Record, error) {
 	c, err := b.current(id)
 	if err != nil {
@@ -156,5 +156,6 @@ func (b *beginning) putExtension(e *catalog.Extension) error {
 	return b.inSchema(e.Schema)
 }
 
-// dropExtension has nothing against it: stored expressions call its functions by number.
+// dropExtension always allows the drop, because stored expressions call an extension's functions by
+// number.
 func (b *beginning) dropExtension(string) error { return nil }

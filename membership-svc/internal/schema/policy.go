@@ -9,15 +9,16 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Limits of a table's policies: their number, the size of all their conditions in bytes, and the
-// roles of one.
+// These limits apply to the number of a table's policies, the total size of their conditions in
+// bytes, and the roles of one policy.
 const (
 	maxPolicies    = 256
 	maxPolicyText  = maxViewQuery
 	maxPolicyRoles = 1024
 )
 
-// preparePolicies judges an action for the policies that it concerns: those of n, or those that use it.
+// preparePolicies validates an action against the policies that it affects: those of n and those
+// that use n.
 func (b *beginning) preparePolicies(n *catalog.Collection, a *catalog.Action) error {
 	switch {
 	case a.PutPolicy != nil, a.SetRowSecurity != nil, a.ForceRowSecurity != nil:
@@ -99,15 +100,16 @@ func dropPolicy(n *catalog.Collection, id catalog.ID) {
 	n.Policies = slices.DeleteFunc(slices.Clone(n.Policies), func(p catalog.Policy) bool { return p.ID == id })
 }
 
-// putPolicy keeps them in the order of their names, in which they are checked.
+// putPolicy adds or replaces a policy. Policies are sorted by name, which is the order in which
+// they are checked.
 func putPolicy(n *catalog.Collection, p *catalog.Policy) {
 	dropPolicy(n, p.ID)
 	n.Policies = append(n.Policies, *p)
 	slices.SortFunc(n.Policies, func(a, b catalog.Policy) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// policiesOn returns a line for each policy that uses what, a collection or its column, but for those
-// of tables that go.
+// policiesOn returns one line of error detail for each policy that uses a collection or its column,
+// which what names. It skips the policies of the tables in gone.
 func (b *beginning) policiesOn(id catalog.ID, column uint32, what string, gone []catalog.ID) (lines []string) {
 	for _, p := range b.s.Catalog.Policies(func(p *catalog.Policy) bool { return p.Uses(id, column) }) {
 		if !slices.Contains(gone, p.Table.ID) {
@@ -117,7 +119,8 @@ func (b *beginning) policiesOn(id catalog.ID, column uint32, what string, gone [
 	return lines
 }
 
-// following returns policies with another collection in the place of one.
+// following returns a copy of policies in which references to collection from point to collection
+// to.
 func following(policies []catalog.Policy, from, to catalog.ID) []catalog.Policy {
 	policies = slices.Clone(policies)
 	for i := range policies {

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// A gateway that has not heard of such a change must be refused by the shards before it is complete.
+// Before such a change completes, the shards must reject a gateway that has not received it.
 func TestWhatHidesRowsRaisesTheFloor(t *testing.T) {
 	s, c, _ := fixture(t)
 	policy := catalog.Policy{Name: "p", Roles: []catalog.ID{catalog.Everybody}}

@@ -5,8 +5,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// rules has what is checked, and assigned, before a record of a kind is put or dropped as
-// it is. Kinds that are not here change in other ways.
+// rules holds, for each kind of record that can be put or dropped directly, the function that
+// validates the record and assigns its IDs. Other kinds are changed in other ways.
 var rules = map[string]func(b *beginning, r catalog.Record) error{
 	catalog.Users.Name():    rule(catalog.Users, (*beginning).putUser, nil),
 	catalog.Settings.Name(): rule(catalog.Settings, (*beginning).putSetting, nil),
@@ -24,8 +24,8 @@ var rules = map[string]func(b *beginning, r catalog.Record) error{
 	catalog.LoginRules.Name(): rule(catalog.LoginRules, (*beginning).putLoginRules, nil),
 }
 
-// rule is that of a kind. put may change its copy of the value; without drop nothing is
-// dropped.
+// rule builds the rule for one kind. put may modify its copy of the value. If drop is nil, records
+// of the kind cannot be dropped.
 func rule[V any](k *catalog.Kind[V], put func(*beginning, *V) error, drop func(b *beginning, key string) error) func(*beginning, catalog.Record) error {
 	return func(b *beginning, r catalog.Record) error {
 		v, ok := r.Value.(*V)

@@ -19,7 +19,7 @@ func TestRecordsAreChangedByTheRulesOfTheirKind(t *testing.T) {
 	for _, x := range []struct {
 		name string
 		r    catalog.Record
-		want error // nil: it is made
+		want error // nil if the change succeeds
 	}{
 		{"a user", catalog.Users.Put(&catalog.User{Name: "ada"}), nil},
 		{"a user goes unjudged", catalog.Users.Drop("nodedb"), dberr.FeatureNotSupported},

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// rewrites reports whether an ALTER copies the collection to a new one: the rows get other
-// keys, or each a value of its own in a new column, or one of another type.
+// rewrites reports whether an ALTER must copy the collection to a new one. That is the case if the
+// primary key changes, a new column needs a value per row, or values are converted to another type.
 func rewrites(x *catalog.AlterCollection) bool {
 	return slices.ContainsFunc(x.Actions, func(a catalog.Action) bool {
 		c := a.AddColumn
@@ -18,8 +18,8 @@ func rewrites(x *catalog.AlterCollection) bool {
 	})
 }
 
-// rewrite begins such an ALTER. The rows are copied to a collection with an ID of its own,
-// which is what all actions make of c, and then takes the name.
+// rewrite begins an ALTER that copies the table. The rows are copied to a new collection, which has
+// its own ID and all actions applied, and which then takes over the name.
 func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) error {
 	n := next(c, func(*catalog.Collection) {})
 	for i := range x.Actions {
@@ -37,7 +37,8 @@ func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) e
 	}
 	target := b.replacement(n)
 	for _, r := range b.Records {
-		// The sequences of new identity columns belong to the copy, which may be alone in having the column.
+		// The sequences of new identity columns belong to the copy, because the original may lack the
+		// column.
 		if s, ok := r.Value.(*catalog.Collection); ok && s.OwnedBy != nil && b.s.Catalog.Collection(s.ID) == nil {
 			s.OwnedBy.Collection = target.ID
 		}
@@ -76,13 +77,14 @@ func (b *beginning) addPrimaryKey(old, target *catalog.Collection, key *catalog.
 	if !freed {
 		return b.defineKey(target)
 	}
-	target.PrimaryKeyName = "" // the key or index that it replaces has the name still
+	target.PrimaryKeyName = "" // The key or index that it replaces still has the name.
 	err := b.defineKey(target)
 	target.PrimaryKeyName = key.Name
 	return err
 }
 
-// dropPrimaryKey gives n, whose own foreign keys may be gone, a hidden key.
+// dropPrimaryKey replaces the primary key of n with a hidden key. It ignores n's own foreign keys
+// that are already dropped.
 func (b *beginning) dropPrimaryKey(n *catalog.Collection) error {
 	switch {
 	case n.HiddenKey:
@@ -108,8 +110,9 @@ func (b *beginning) dropPrimaryKey(n *catalog.Collection) error {
 	return b.defineKey(n)
 }
 
-// addFilled creates the sequence of a new column, if it asks for one. The job keeps added, which
-// says what old rows get; later actions may have given the stored column another default.
+// addFilled creates the sequence of a new column, if it needs one. The job stores added, which
+// determines the values of existing rows. Later actions may have given the target's column a
+// different default.
 func (b *beginning) addFilled(target *catalog.Collection, added *catalog.Column) (err error) {
 	stored := target.Column(added.ID)
 	if added.Sequence = 0; added.New != nil {
@@ -132,7 +135,7 @@ func added(j *metagroup.Job) (all []catalog.Column) {
 	return all
 }
 
-// converted returns the changes of types for which a job computes values.
+// converted returns the type changes for which a job must compute new values.
 func converted(j *metagroup.Job) (all []*catalog.SetType) {
 	for _, a := range j.Change.AlterCollection.Actions {
 		if a.SetType != nil && a.SetType.Using != nil {
@@ -148,7 +151,7 @@ func (b *beginning) replacement(c *catalog.Collection) *catalog.Collection {
 		n.Origin = n.Object().ID
 		n.ID, n.Version, n.Life = b.id(), 1, catalog.Building
 		if !n.HiddenKey {
-			n.PrimaryKeyID = b.id() // both are there for a while
+			n.PrimaryKeyID = b.id() // Both collections exist for a while.
 		}
 		for i := range n.Indexes {
 			if n.Indexes[i].Unique {
@@ -156,24 +159,26 @@ func (b *beginning) replacement(c *catalog.Collection) *catalog.Collection {
 			}
 		}
 		for i := range n.Columns {
-			n.Columns[i].Missing = nil // its rows will have all their values
+			n.Columns[i].Missing = nil // The copied rows store every value.
 		}
 	})
 }
 
-// rewriteSteps: nobody finds the table and no shard takes a write for it, as
-// under PostgreSQL's lock; the rows are copied; the copy takes the name.
+// rewriteSteps returns the steps of a table rewrite. The table is first hidden and closed to
+// writes, as it would be under PostgreSQL's exclusive lock. The rows are then copied, and the copy
+// takes over the name.
 func rewriteSteps(j *metagroup.Job) []Step {
 	id, target := j.Collection, j.Target
 	steps := []Step{{
 		Name: "copying", Publish: publish(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
 		Floor: []catalog.ID{id}, Work: []Work{&CopyRows{id, target, added(j), converted(j)}},
 	}}
-	if rows := rowsToCheck(j); rows != nil { // NULLs are not copied in the first place
+	if rows := rowsToCheck(j); rows != nil { // The copy itself rejects NULLs.
 		steps[0].Work = append(steps[0].Work, &CheckRows{Collection: target, Checks: rows.Checks})
 	}
 	if slices.ContainsFunc(j.Before.Indexes, func(x catalog.Index) bool { return x.Unique }) {
-		// A step of its own: rows that have claims are not copied anew, with other keys maybe.
+		// This is a separate step so that rows with unique-key entries are never copied again, which
+		// could give them different keys.
 		steps = append(steps, Step{Name: "claiming", Publish: publish(target, func(*catalog.Collection) {}),
 			Floor: []catalog.ID{target}, Work: []Work{&ClaimKeys{target, 0}},
 		})
@@ -188,8 +193,8 @@ func rewriteSteps(j *metagroup.Job) []Step {
 	return append(steps, removeSteps(id)...)
 }
 
-// replace returns a PublishAt that gives a collection's name to target, and its sequences
-// but those that are dropped.
+// replace returns a PublishAt function that transfers a collection's name and sequences to target.
+// The sequences in drops are dropped.
 func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, uint64) []metagroup.Record {
 	return func(s *metagroup.State, ts uint64) []metagroup.Record {
 		follow := func(n *catalog.Collection) {
@@ -207,7 +212,7 @@ func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, 
 				n.Life, n.Since = catalog.InUse, ts
 				follow(n)
 			})(s)...)
-		for _, c := range s.Catalog.AllCollections() { // copies that are being built, too
+		for _, c := range s.Catalog.AllCollections() { // This includes table copies that are being built.
 			names := slices.ContainsFunc(c.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent == id }) ||
 				slices.ContainsFunc(c.Policies, func(p catalog.Policy) bool { return p.Uses(id, 0) })
 			if c.View.Uses(id, 0) || c.ID != id && c.ID != target && names {
@@ -226,7 +231,8 @@ func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, 
 	}
 }
 
-// undoRewrite gives the table back, and removes the copy and the sequences of its new columns.
+// undoRewrite returns the steps that reopen the original table, and remove the copy and the
+// sequences of its new columns.
 func undoRewrite(j *metagroup.Job) []Step {
 	id, gone := j.Collection, []catalog.ID{j.Target}
 	for _, col := range added(j) {

@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// rights carries out a statement about roles or privileges.
+// rights executes a statement that changes roles or privileges.
 func (b *beginning) rights(x *catalog.RightsChange) error {
-	if c := b.s.Cluster; c != nil && !c.Rights { // a new role would be taken for an old one
+	if c := b.s.Cluster; c != nil && !c.Rights { // The upgrade would mistake a new role for an existing user.
 		return dberr.New(dberr.CannotConnectNow, "the users of the earlier version have not got their rights yet")
 	}
 	out, err := grant.Apply(b.s.Catalog, x, b.id)
@@ -47,13 +47,14 @@ func (b *beginning) noHeir(role string) error {
 	return nil
 }
 
-// withACLs returns records and what follows from them for ACLs.
+// withACLs returns records together with the ACL changes that they imply.
 func withACLs(s *metagroup.State, records []metagroup.Record) []metagroup.Record {
 	return append(records, grant.Along(s.Catalog, s.After(records).Catalog, records)...)
 }
 
-// ownersStay refuses owners that a draft has dropped or renamed, so that the change waits for that.
-// The change itself may give a role that name. Others need not exist: a restore brings them last.
+// ownersStay rejects an owner that uncommitted DDL has dropped or renamed, which makes the change
+// wait for that transaction. It accepts a name that the change itself gives to a role. Other owners
+// need not exist, because a restore creates roles last.
 func (b *beginning) ownersStay() error {
 	check := func(owner string) error {
 		named := func(r catalog.Record) bool { return r.Kind == catalog.Users.Name() && r.Key == owner && r.Value != nil }
@@ -72,7 +73,7 @@ func (b *beginning) ownersStay() error {
 	return nil
 }
 
-// The rules of what a restore puts: its roles are there.
+// The following rules validate records from a restore: the roles that they mention must exist.
 
 func (b *beginning) putMembership(m *catalog.Membership) error { return b.roles(nil, m.Member, m.Role) }
 func (b *beginning) putDefaultACL(d *catalog.DefaultACL) error { return b.roles(d.Grants, d.Role) }

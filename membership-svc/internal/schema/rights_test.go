@@ -54,7 +54,7 @@ func TestACLsGoWithTheirObjects(t *testing.T) {
 	}
 }
 
-// What one transaction does to a role, others wait for where it concerns them.
+// A change that involves a role waits for another transaction's uncommitted change of that role.
 func TestChangesWaitForDraftedRoles(t *testing.T) {
 	s, c := withRoles(t)
 	draft := catalog.Draft{ID: catalog.DraftID{1}}

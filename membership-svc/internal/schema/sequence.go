@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/sequence"
 )
 
-// checkSequence refuses options that no sequence can have.
+// checkSequence rejects inconsistent sequence options.
 func checkSequence(name string, o *sequence.Options) error {
 	if o == nil || o.Increment == 0 || o.Min >= o.Max || o.Start < o.Min || o.Start > o.Max || o.Cache < 1 {
 		return dberr.New(dberr.InvalidParameterValue, "the options of sequence \"%s\" contradict each other", name)
@@ -19,7 +19,7 @@ func checkSequence(name string, o *sequence.Options) error {
 	return nil
 }
 
-// defineSequence completes a sequence that is created by itself.
+// defineSequence validates and completes the descriptor for CREATE SEQUENCE.
 func (b *beginning) defineSequence(c *catalog.Collection) error {
 	if len(c.Columns)+len(c.Indexes)+len(c.Checks) > 0 {
 		return dberr.New(dberr.InvalidParameterValue, "sequence \"%s\" has columns", c.Name)
@@ -31,7 +31,7 @@ func (b *beginning) defineSequence(c *catalog.Collection) error {
 	return b.checkOwner(c, c.OwnedBy)
 }
 
-// checkOwner refuses an owner that a sequence cannot have.
+// checkOwner validates the OWNED BY column of a sequence.
 func (b *beginning) checkOwner(c *catalog.Collection, ref *catalog.ColumnRef) error {
 	if ref == nil || ref.Collection == 0 {
 		return nil
@@ -49,7 +49,7 @@ func (b *beginning) checkOwner(c *catalog.Collection, ref *catalog.ColumnRef) er
 	return nil
 }
 
-// ownSequence creates the sequence that a column of c asks for.
+// ownSequence creates the sequence of a serial or identity column of c.
 func (b *beginning) ownSequence(c *catalog.Collection, column *catalog.Column, x *catalog.NewSequence) (catalog.ID, error) {
 	used := func(n string) bool {
 		return n == c.Name || taken(b.s, c.Schema, n) ||
@@ -78,7 +78,7 @@ func (b *beginning) ownSequence(c *catalog.Collection, column *catalog.Column, x
 	return s.ID, nil
 }
 
-// ownSequences creates those that the columns of a new collection ask for.
+// ownSequences creates the sequences of a new collection's serial and identity columns.
 func (b *beginning) ownSequences(c *catalog.Collection) error {
 	for i := range c.Columns {
 		col := &c.Columns[i]
@@ -94,7 +94,7 @@ func (b *beginning) ownSequences(c *catalog.Collection) error {
 	return nil
 }
 
-// owned returns the sequences that go with a collection, or with one column of it.
+// owned returns the sequences owned by a collection or, if column is not 0, by that column.
 func owned(s *metagroup.State, id catalog.ID, column uint32) (all []catalog.ID) {
 	for _, c := range s.Catalog.AllCollections() {
 		if o := c.OwnedBy; o != nil && o.Collection == id && (column == 0 || o.Column == column) && c.Life != catalog.Dropping {
@@ -104,8 +104,9 @@ func owned(s *metagroup.State, id catalog.ID, column uint32) (all []catalog.ID) 
 	return all
 }
 
-// unused refuses to drop sequences that columns draw from which stay. What goes with
-// them are the collections dropped, or the column that owns them; it is named by what.
+// unused returns an error if a remaining column uses one of the sequences in ids. It ignores the
+// collections in dropped, and the owning column if that is being dropped. what names the dropped
+// object in the error.
 func (b *beginning) unused(what string, ids, dropped []catalog.ID, column uint32) error {
 	var uses []string
 	for _, id := range ids {
@@ -138,7 +139,7 @@ func (b *beginning) unused(what string, ids, dropped []catalog.ID, column uint32
 		WithDetail("%s", strings.Join(uses, "\n")).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
-// draws tells whether a column's default is drawn from a sequence.
+// draws reports whether a column's default uses a sequence.
 func draws(col *catalog.Column, id catalog.ID) bool {
 	if col.Default == nil {
 		return col.Sequence == id

@@ -6,26 +6,25 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Step is one step of a job. It is done when its floors are in every shard's log
-// and then its work is finished; then the next one is published.
+// Step is one step of a job. A step publishes its records, raises the minimum schema versions in
+// every shard, and then does its work. Only then is the next step published.
 type Step struct {
 	Name string
-	// Publish returns the records that the step begins with; never nil, but it may
-	// yield none.
+	// Publish returns the records that begin the step, if any. It must be set unless PublishAt is.
 	Publish func(s *metagroup.State) []metagroup.Record
-	// PublishAt is Publish for a step that has to know the time: a timestamp above
-	// everything that the steps before it have written.
+	// PublishAt replaces Publish in a step that needs a timestamp. ts is greater than that of every
+	// write of the earlier steps.
 	PublishAt func(s *metagroup.State, ts uint64) []metagroup.Record
-	// Floor names collections whose present version becomes a floor.
+	// Floor lists the collections whose current version becomes their minimum schema version.
 	Floor []catalog.ID
 	Work  []Work
-	// Complete: once the step is done, so is the change for who asked for it.
+	// Complete is true if the client gets its response once this step is done.
 	Complete bool
-	// Final: once the step is published there is no way back.
+	// Final is true if the job cannot be rolled back once this step is published.
 	Final bool
 }
 
-// Records returns what the step begins with. ts matters where PublishAt is set.
+// Records returns the records that begin the step. ts is used only if PublishAt is set.
 func (st *Step) Records(s *metagroup.State, ts uint64) []metagroup.Record {
 	if st.PublishAt != nil {
 		return withACLs(s, st.PublishAt(s, ts))
@@ -33,8 +32,8 @@ func (st *Step) Records(s *metagroup.State, ts uint64) []metagroup.Record {
 	return withACLs(s, st.Publish(s))
 }
 
-// Work is what has to be done in every shard before a step is done. The set is
-// closed. All of it may be done again from the beginning.
+// Work is a task that must be done in every shard before a step is done. Only this package
+// implements it. Every task can safely be repeated from the beginning.
 type Work interface{ work() }
 
 // Backfill adds the entries of an index for rows written before it.
@@ -46,38 +45,38 @@ type CheckRows struct {
 	Collection catalog.ID
 	NotNull    []uint32
 	Checks     []catalog.ID
-	Types      []*catalog.SetType // those whose Fits is among Checks
+	Types      []*catalog.SetType // type changes whose Fits is in Checks
 }
 
 // RemoveRows removes all rows of a collection.
 type RemoveRows struct{ Collection catalog.ID }
 
-// RemoveEntries removes all entries of an index, and the claims under Keys.
+// RemoveEntries removes all entries of an index, and the unique-key entries stored under Keys.
 type RemoveEntries struct{ Collection, Index, Keys catalog.ID }
 
-// ClaimKeys claims the keys that rows have in a unique index; Index 0: in all of them. It
-// fails if two rows have the same.
+// ClaimKeys creates the unique-key entries of existing rows for one unique index, or for all of
+// them if Index is 0. It fails if two rows have the same key.
 type ClaimKeys struct{ Collection, Index catalog.ID }
 
-// CheckReferences fails if a row has no parent by a foreign key.
+// CheckReferences fails if a row violates a foreign key.
 type CheckReferences struct{ Collection, Key catalog.ID }
 
-// CopyRows makes Target hold the rows of Source, whatever it held. Each attempt
-// begins with a version of Target of its own.
+// CopyRows replaces the contents of Target with the rows of Source. Each attempt begins with a new
+// version of Target.
 type CopyRows struct {
 	Source, Target catalog.ID
-	Added          []catalog.Column // those that Source lacks, with what its rows get in them
+	Added          []catalog.Column // new columns, with the values that existing rows get
 	Retyped        []*catalog.SetType
 }
 
-// RestartSequences lets the sequences that a collection owns begin anew. Gateway uses nothing of
-// what it has drawn of them.
+// RestartSequences resets the sequences that a collection owns. Gateway names a gateway that no
+// longer uses the values it allocated from them.
 type RestartSequences struct {
 	Collection catalog.ID
 	Gateway    string
 }
 
-// Anew returns the records that an attempt begins with.
+// Anew returns the records that begin an attempt by publishing a new version of Target.
 func (w *CopyRows) Anew(s *metagroup.State) []metagroup.Record {
 	return publish(w.Target, func(*catalog.Collection) {})(s)
 }
@@ -91,10 +90,10 @@ func (*CheckReferences) work()  {}
 func (*CopyRows) work()         {}
 func (*RestartSequences) work() {}
 
-// Steps returns the steps of a job: its way back, if it is undone.
+// Steps returns the steps of a job, or its rollback steps if it is being rolled back.
 func Steps(j *metagroup.Job) ([]Step, error) {
 	steps, err := allSteps(j)
-	if j.Draft != (catalog.DraftID{}) { // nothing is removed before its end
+	if j.Draft != (catalog.DraftID{}) { // No data is removed until the transaction ends.
 		steps = untilComplete(steps)
 	}
 	return steps, err
@@ -136,8 +135,8 @@ func allSteps(j *metagroup.Job) ([]Step, error) {
 	return nil, dberr.New(dberr.DataCorrupted, "schema change %d of the catalog is of no known kind", j.ID)
 }
 
-// publish returns a Publish that makes the next version of a collection, and
-// nothing if the collection is gone.
+// publish returns a Publish function that creates the next version of a collection. That function
+// returns no records if the collection no longer exists.
 func publish(id catalog.ID, edit func(n *catalog.Collection)) func(*metagroup.State) []metagroup.Record {
 	return func(s *metagroup.State) []metagroup.Record {
 		c := s.Catalog.Collection(id)
@@ -148,10 +147,10 @@ func publish(id catalog.ID, edit func(n *catalog.Collection)) func(*metagroup.St
 	}
 }
 
-// nothing is the Publish of a step that is work alone.
+// nothing is the Publish function of a step that only does work.
 func nothing(*metagroup.State) []metagroup.Record { return nil }
 
-// forget drops a descriptor.
+// forget returns a Publish function that removes a descriptor.
 func forget(id catalog.ID) func(*metagroup.State) []metagroup.Record {
 	return func(s *metagroup.State) []metagroup.Record {
 		if s.Catalog.Collection(id) == nil {

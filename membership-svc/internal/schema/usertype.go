@@ -9,11 +9,12 @@ import (
 	"nodedb.internal/services/schema/usertype"
 )
 
-// maxNesting is how deep types may lie within each other: values of arrays of them nest twice as deep.
+// maxNesting limits how deeply types can be nested. With arrays, their values can nest twice as
+// deep.
 const maxNesting = 24
 
-// putType creates a type that has no ID, restores one that has no Version, and else replaces that
-// version of it. Labels and checks without an ID get one.
+// putType creates a type that has no ID, restores one that has no Version, and otherwise replaces
+// the given version. It assigns IDs to new labels and checks.
 func (b *beginning) putType(t *catalog.Type) error {
 	*t = *t.Clone()
 	old, restored := catalog.Types.Get(b.s.Catalog, t.ID.Key()), t.ID != 0 && t.Version == 0
@@ -43,7 +44,7 @@ func (b *beginning) putType(t *catalog.Type) error {
 	if err := b.typeName(t); err != nil {
 		return err
 	}
-	if err := b.number(t); err != nil || restored { // what it needs may follow it
+	if err := b.number(t); err != nil || restored { // A restore may send the type's dependencies later.
 		return err
 	}
 	if old != nil && !sameFields(old, t) {
@@ -92,7 +93,7 @@ func checkDefinition(t *catalog.Type) error {
 	return checkName("type", t.Name)
 }
 
-// typeName refuses a name that is not to be had.
+// typeName checks that a type's name is available and that its schema exists.
 func (b *beginning) typeName(t *catalog.Type) error {
 	if other := b.s.Catalog.TypeNamed(t.Schema, t.Name); other != nil && other.ID != t.ID {
 		return errTypeExists(t.Name)
@@ -112,7 +113,8 @@ func errTypeExists(name string) *dberr.Error {
 	return dberr.New(dberr.DuplicateObject, "type \"%s\" already exists", name)
 }
 
-// number gives out the IDs that a type lacks, and sees to it that those it has come to nobody else.
+// number assigns the IDs that a type lacks, and advances the counter past the IDs that it already
+// has.
 func (b *beginning) number(t *catalog.Type) error {
 	ids := []*catalog.ID{new(t.Origin())}
 	for i := range t.Labels {
@@ -146,7 +148,8 @@ func (b *beginning) nesting(t *catalog.Type, known map[catalog.ID]int) int {
 	return known[t.ID]
 }
 
-// usable refuses to store what needs a type that is gone, or may go by itself.
+// usable rejects the use of a type that no longer exists, or of a table's row type, which can
+// disappear with its table.
 func (b *beginning) usable(u usertype.Use) error {
 	switch t := b.s.Catalog.Type(u.Of); {
 	case t == nil:
@@ -174,8 +177,8 @@ func (b *beginning) dropType(key string) error {
 	return nil
 }
 
-// usesHeld reports whether a record needs a domain or composite type that a draft has changed:
-// values that are written meanwhile might not be any of what it becomes.
+// usesHeld reports whether a record uses a domain or composite type that a draft has changed.
+// Values written in the meantime might be invalid under the new definition.
 func usesHeld(s *catalog.Snapshot, r catalog.Record, draft catalog.DraftID) bool {
 	var uses []usertype.Use
 	switch v := r.Value.(type) {
@@ -197,8 +200,8 @@ func usesHeld(s *catalog.Snapshot, r catalog.Record, draft catalog.DraftID) bool
 	return false
 }
 
-// besideTypes checks what is new in the collections that the change puts: that no type has their
-// names, and that the types which they use are there.
+// besideTypes checks the collections that the change puts: no type may have the same name, and
+// newly used types must exist.
 func (b *beginning) besideTypes() error {
 	for _, r := range b.Records {
 		c, ok := r.Value.(*catalog.Collection)

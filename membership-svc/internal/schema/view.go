@@ -12,7 +12,8 @@ import (
 // maxViewQuery is the size of the longest query of a view, in bytes.
 const maxViewQuery = 256 << 10
 
-// checkView sees to it that all which c's query uses, if it has one, is there and not about to go.
+// checkView validates the query of a view. Every object that it uses must exist and have no running
+// job. It accepts a collection that is not a view.
 func (b *beginning) checkView(c *catalog.Collection) error {
 	v := c.View
 	switch {
@@ -28,7 +29,8 @@ func (b *beginning) checkView(c *catalog.Collection) error {
 	return b.checkSources(v)
 }
 
-// checkSources is checkView for any query.
+// checkSources checks that the collections and columns that a stored query uses exist and have no
+// running job.
 func (b *beginning) checkSources(v *catalog.View) error {
 	for _, s := range v.Sources {
 		of, err := b.current(s.ID)
@@ -44,7 +46,8 @@ func (b *beginning) checkSources(v *catalog.View) error {
 	return nil
 }
 
-// prepareView judges an action for the views that it concerns: n itself, or those that use it.
+// prepareView validates an action against the views that it affects: n itself and the views that
+// use n.
 func (b *beginning) prepareView(n *catalog.Collection, a *catalog.Action) error {
 	switch {
 	case a.SetView != nil:
@@ -81,7 +84,8 @@ func (b *beginning) viewing(c *catalog.Collection, column uint32) ([]*catalog.Co
 	return nil, ""
 }
 
-// unviewed refuses to drop collections that other views or policies use: those that are named, and all with them.
+// unviewed returns an error if a remaining view or policy uses a dropped collection. named holds
+// the collections that the statement names, and all also includes those dropped with them.
 func (b *beginning) unviewed(named, all []catalog.ID) error {
 	lines := b.dependents(all...)
 	for _, id := range all {
