@@ -9,21 +9,21 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// lostAfter is for how long a member may know no leader before it sends those who watch
-// its catalog to another one. Most elections are shorter.
+// lostAfter is how long a member may be without a leader before it disconnects its catalog
+// watchers, so that they try another member. Most elections are shorter.
 const lostAfter = 3 * time.Second
 
-// Watch sends the catalog's snapshot, then each later one. Versions that follow each
-// other while f runs are left out but for the last.
+// Watch passes the current catalog snapshot to f, and then each later one. If several versions are
+// published while f runs, only the last is passed.
 //
-// It ends with CannotConnectNow where nothing newer would come: after lostAfter in which
-// this member is not ready, or knows no leader; and at once if it knows that it was
-// removed, which not all learn who are. Without a leader it sends what it has before
-// that: all members may have lost each other.
+// Watch fails with CannotConnectNow when this member cannot expect newer versions. That happens
+// after lostAfter without being ready or without a leader, and immediately if the member knows that
+// it was removed (a removed member does not always find out). Even without a leader, Watch first
+// sends the snapshot that it has, because all members may be partitioned from each other.
 func (s *Service) Watch(ctx context.Context, f func(*catalog.Snapshot) error) error {
 	select {
 	case <-s.ready:
-	case <-time.After(lostAfter): // who waits to be added may do so for long
+	case <-time.After(lostAfter): // A member may wait a long time to be added.
 		return dberr.New(dberr.CannotConnectNow, "the membership service is starting")
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -60,8 +60,8 @@ func (s *Service) Watch(ctx context.Context, f func(*catalog.Snapshot) error) er
 	}
 }
 
-// Change makes one change of the catalog, and has it seen wherever clients are. See
-// jobs.Engine.
+// Change executes one catalog change and waits briefly for it to reach the processes that serve
+// clients. See jobs.Engine.
 func (s *Service) Change(ctx context.Context, c *catalog.Change) (uint64, error) {
 	if err := s.up(); err != nil {
 		return 0, err
@@ -73,11 +73,11 @@ func (s *Service) Change(ctx context.Context, c *catalog.Change) (uint64, error)
 	return version, err
 }
 
-// spread waits, not for long, until others have the catalog of a version.
+// spread waits briefly until other processes have received a catalog version.
 func (s *Service) spread(ctx context.Context, version uint64) {
 	if s.peers.Spread != nil {
-		// Members that follow learn what is agreed on with the next entry.
-		_ = s.raft.Barrier(ctx) // else it takes them longer
+		// Followers learn that an entry is committed from the next entry.
+		_ = s.raft.Barrier(ctx) // A failure only delays them.
 		s.peers.Spread(ctx, version)
 	}
 }
@@ -90,8 +90,8 @@ func (s *Service) Timestamps(ctx context.Context, n int, oldest uint64) (uint64,
 	return s.oracle.Fetch(ctx, n, oldest)
 }
 
-// Horizon returns the timestamp below which old versions are not needed; the
-// setting gc_window says how far behind the clock it stays.
+// Horizon returns the timestamp below which old row versions may be garbage collected. The setting
+// gc_window determines how far it stays behind the clock.
 func (s *Service) Horizon(ctx context.Context) (uint64, error) {
 	if err := s.up(); err != nil {
 		return 0, err

@@ -23,8 +23,8 @@ func start(b *testing.B) (*membership.Service, func()) {
 	return m, func() { _ = p.Stop(context.Background()) }
 }
 
-// Timestamps of a sole voter, confirmation included: requests, and what one of a
-// thousand in a request costs.
+// BenchmarkTimestamps measures requests for 1 and for 1000 timestamps from a single voter,
+// including the leadership confirmation.
 func BenchmarkTimestamps(b *testing.B) {
 	m, stop := start(b)
 	defer stop()
@@ -42,7 +42,7 @@ func BenchmarkTimestamps(b *testing.B) {
 	}
 }
 
-// CREATE TABLE and DROP TABLE, durable, one after the other.
+// BenchmarkCreateDrop measures a durable CREATE TABLE followed by DROP TABLE.
 func BenchmarkCreateDrop(b *testing.B) {
 	m, stop := start(b)
 	defer stop()

@@ -17,8 +17,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// bootstrap makes the cluster, once: its name, the shard map, the first user. This
-// process is registered as a node. A cluster of a version without rights gets them.
+// bootstrap creates the cluster if it does not exist yet: its ID, the shard map and the first user.
+// It also registers this process as a node, and upgrades a cluster created by a release without
+// privileges.
 func (s *Service) bootstrap(ctx context.Context) error {
 	var verifier string
 	if _, err := s.group.Leading(); err != nil {
@@ -68,7 +69,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 	return nil
 }
 
-// goal returns what a cluster was asked for.
+// goal returns the placement settings of a cluster, with defaults applied.
 func goal(c *metagroup.Cluster) placement.Goal {
 	g := placement.Goal{Shards: c.Shards, Replication: c.Replication, StorageNodes: c.StorageNodes}
 	if g.Shards == 0 {
@@ -80,8 +81,8 @@ func goal(c *metagroup.Cluster) placement.Goal {
 	return g
 }
 
-// password returns the first user's password: the configured one, the one that an
-// interrupted first start has written, or a new one, which is written before
+// password returns the first user's password. It prefers the configured one, and then one written
+// by an interrupted first start. Otherwise it generates a password and writes it to the file before
 // anything depends on it.
 func (s *Service) password() (string, error) {
 	if s.cfg.Password != "" {

@@ -18,12 +18,12 @@ import (
 	"nodedb.internal/services/rpc/pki"
 )
 
-// Check reads what the service keeps in a data directory beside its log, and changes
-// nothing. found is told of each damage. applied is up to which entry of its log the
-// catalog has come; known is false if that cannot be told.
+// Check verifies the service's files in a data directory, except the contents of the Raft log, and
+// changes nothing. It calls found for each corruption. applied is the index of the last log entry
+// in the catalog file, and known is false if that cannot be determined.
 //
-// id is that of the process, nil if it is damaged itself. Nobody may have the directory
-// open.
+// id is the identity of the process, or nil if the identity file is corrupt. No process may have
+// the directory open.
 func Check(dataDir string, id *process.Identity, found func(file string, offset int64, reason string)) (applied uint64, known bool, err error) {
 	files := filesIn(dataDir)
 	lost, err := files.Lost()
@@ -42,7 +42,7 @@ func Check(dataDir string, id *process.Identity, found func(file string, offset 
 		return 0, true, nil
 	case errors.Is(err, dberr.DataCorrupted):
 		if e, ok := dberr.As(err); ok && e.Cause != nil {
-			err = e.Cause // its message names the copy
+			err = e.Cause // The outer message names the temporary copy.
 		}
 		found(files.Catalog, pageIn(err.Error()), err.Error())
 		return 0, false, nil
@@ -69,10 +69,10 @@ func Check(dataDir string, id *process.Identity, found func(file string, offset 
 	return applied, true, nil
 }
 
-// pageSize is that of the catalog's file.
+// pageSize is the page size of the catalog file.
 const pageSize = 4096
 
-// pageOf is how damage of the catalog's file names the page that it is in.
+// pageOf matches the page number in an error about a corrupt catalog file.
 var pageOf = regexp.MustCompile(`page (\d+)`)
 
 // pageIn returns the offset of the first page that a message names, -1 without one.
@@ -88,7 +88,7 @@ func pageIn(message string) int64 {
 	return n * pageSize
 }
 
-// readCatalog reads a copy of a catalog's file: to open one is to write to it.
+// readCatalog reads a temporary copy of a catalog file, because opening the file writes to it.
 func readCatalog(path string) (state *metagroup.State, applied uint64, err error) {
 	from, err := os.Open(path)
 	if err != nil {

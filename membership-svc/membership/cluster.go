@@ -17,7 +17,7 @@ import (
 
 var _ api.Cluster = (*Service)(nil)
 
-// Admit checks who wants to join; see api.Cluster.
+// Admit authenticates a join request. See api.Cluster.
 func (s *Service) Admit(peer *x509.Certificate, r rpcclient.JoinRequest) (catalog.Node, func() (*rpcclient.JoinReply, error), error) {
 	if err := s.up(); err != nil {
 		return catalog.Node{}, nil, err
@@ -28,7 +28,7 @@ func (s *Service) Admit(peer *x509.Certificate, r rpcclient.JoinRequest) (catalo
 			WithHint("See `nodedb certs init --help`.")
 	}
 	if peer != nil && r.Node.Key != "" {
-		// A member has admitted the process, and hands it on to the leader.
+		// Another member has admitted the process and is forwarding the request to the leader.
 		id, err := pki.IdentityOf(peer)
 		if err != nil || !id.Role.Hosts(pki.Membership) {
 			return catalog.Node{}, nil, dberr.New(dberr.InvalidAuthorization, "only a membership process may name the key of another")
@@ -37,7 +37,7 @@ func (s *Service) Admit(peer *x509.Certificate, r rpcclient.JoinRequest) (catalo
 	}
 	if peer != nil && r.Token != "" {
 		if id, err := pki.IdentityOf(peer); err == nil && id.Role.Hosts(pki.Membership) {
-			peer = nil // a member hands on who came to it with a token
+			peer = nil // A member is forwarding a request that presented a token.
 		}
 	}
 	grant, err := s.admission.Admit(pki.Application{
@@ -57,7 +57,7 @@ func (s *Service) Admit(peer *x509.Certificate, r rpcclient.JoinRequest) (catalo
 	}, nil
 }
 
-// Confides tells who gets the catalog's secrets; see api.Cluster.
+// Confides reports whether a peer may receive the catalog's secrets. See api.Cluster.
 func (s *Service) Confides(peer *x509.Certificate, superuser string) (bool, error) {
 	id, err := pki.IdentityOf(peer)
 	if err != nil || id.Role.KnowsSecrets() || superuser == "" {
@@ -73,7 +73,7 @@ func (s *Service) Confides(peer *x509.Certificate, superuser string) (bool, erro
 	return true, nil
 }
 
-// Status is how this member sees the cluster.
+// Status returns the cluster status as this member sees it.
 func (s *Service) Status() rpcclient.ClusterStatus {
 	startup := s.startup()
 	st := rpcclient.ClusterStatus{Node: s.node, Phase: startup.Phase, Ready: startup.Ready && s.unavailable() == nil}
@@ -108,7 +108,7 @@ func (s *Service) isMember(node string) bool {
 	return slices.ContainsFunc(s.Members(), func(m rpcclient.MemberStatus) bool { return m.Node == node })
 }
 
-// Nodes returns the processes and what this member, who must lead, hears of them.
+// Nodes returns the processes and their liveness. It requires leadership.
 func (s *Service) Nodes() ([]rpcclient.NodeStatus, error) {
 	if err := s.leading(); err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (s *Service) Nodes() ([]rpcclient.NodeStatus, error) {
 	return all, nil
 }
 
-// View is who lives as this process has it.
+// View returns the liveness of all processes as this process sees it.
 func (s *Service) View(ctx context.Context) (*rpcclient.View, error) {
 	if s.peers.Liveness == nil {
 		return &rpcclient.View{Node: s.node}, nil
@@ -139,8 +139,8 @@ var livenessNames = map[liveness.State]rpcclient.Liveness{
 	liveness.Left: rpcclient.Dead,
 }
 
-// unheard is after how long a process is taken for dead of which nothing was ever
-// heard here.
+// unheard is how long it takes until a process that has never responded to this member is
+// considered dead.
 const unheard = 5 * time.Second
 
 func (s *Service) alive(node string) rpcclient.Liveness {
@@ -152,7 +152,7 @@ func (s *Service) alive(node string) rpcclient.Liveness {
 	}
 	state := s.peers.Liveness.State(node)
 	if a := s.absent.Load(); state == liveness.Unknown && a != nil && a.longer(node, unheard, time.Now()) {
-		return rpcclient.Dead // since before this member led
+		return rpcclient.Dead // It died before this member became the leader.
 	}
 	return livenessNames[state]
 }
@@ -203,8 +203,8 @@ func (s *Service) RemoveMember(ctx context.Context, node string) error {
 	return s.raft.Remove(ctx, node)
 }
 
-// TransferLeader hands over the lead of the metadata group: to a member, or, if to
-// is empty, to the one that is the most caught up.
+// TransferLeader transfers leadership of the metadata group to a member. If to is empty, it chooses
+// the most up-to-date one.
 func (s *Service) TransferLeader(ctx context.Context, to string) error {
 	if err := s.leading(); err != nil {
 		return err
@@ -212,7 +212,7 @@ func (s *Service) TransferLeader(ctx context.Context, to string) error {
 	return s.raft.Transfer(ctx, to)
 }
 
-// MarkDraining notes in the catalog that a process is told to drain.
+// MarkDraining records in the catalog that a process has been asked to drain.
 func (s *Service) MarkDraining(ctx context.Context, node string) (*catalog.Node, error) {
 	if err := s.up(); err != nil {
 		return nil, err

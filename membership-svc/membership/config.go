@@ -11,34 +11,34 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Config is the settings of the service. Zero fields have defaults. They
-// matter at the first start only, which makes the cluster.
+// Config holds the settings of the service. Zero fields have defaults. Unless stated otherwise, a
+// setting applies only at the first start, which creates the cluster.
 type Config struct {
-	// InitialShards is how many shards the first start makes: 1 to 1024, 0 is 8.
+	// InitialShards is the number of shards to create, from 1 to 1024. The default is 8.
 	InitialShards int
-	// Replication is how many replicas a shard has, where there are as many storage
-	// processes: 1, 3 or 5; 0 is 3.
+	// Replication is the number of replicas per shard (1, 3 or 5), provided there are enough storage
+	// processes. The default is 3.
 	Replication int
-	// InitialStorageNodes is how many storage processes must have joined before the
-	// shards are made; 0 is 1.
+	// InitialStorageNodes is how many storage processes must join before the shards are created. The
+	// default is 1.
 	InitialStorageNodes int
-	// InitialMembers are the nodes of the metadata group at its first start, the same
-	// in each of them: 1, 3 or 5; the first one makes the cluster, while it can. Empty
-	// is this process alone or, if it was told whom to join, others. A process that is
-	// none of them waits to be added.
+	// InitialMembers names the 1, 3 or 5 nodes that form the metadata group at its first start, and
+	// must be the same on each. The first one creates the cluster if it is available. If the list is
+	// empty, this process forms the group alone, unless it is configured to join an existing
+	// cluster. A process that is not listed waits to be added.
 	InitialMembers []string
-	// Superuser is the name of the first user; empty is "nodedb".
+	// Superuser is the name of the first user. The default is "nodedb".
 	Superuser string
-	// Password is the first user's. Without one it is made up and written to
-	// PasswordFile, readable by the owner only.
+	// Password is the first user's password. If it is empty, one is generated and written to
+	// PasswordFile, which only the owner can read.
 	Password string
-	// PasswordFile: empty is "password" in the data directory.
+	// PasswordFile defaults to "password" in the data directory.
 	PasswordFile string
-	// ForgetAfter is how long a process that has left, or a gateway or a frontend, is
-	// silent before it is taken off the list; 0: never. It matters at every start.
+	// ForgetAfter is how long a gateway, a frontend or a process that has left must be unresponsive
+	// before it is removed from the node list. 0 means never. It applies at every start.
 	ForgetAfter time.Duration
-	// ReplaceAfter is how long a storage process is dead before its replicas are
-	// placed elsewhere; 0: never. It matters at every start.
+	// ReplaceAfter is how long a storage process must be dead before its replicas are rebuilt
+	// elsewhere. 0 means never. It applies at every start.
 	ReplaceAfter time.Duration
 }
 
@@ -50,7 +50,7 @@ const (
 	defaultForgetAfter  = 10 * time.Minute
 	defaultReplaceAfter = 30 * time.Minute
 
-	// maxStorageNodes bounds what may be waited for.
+	// maxStorageNodes is the upper limit of InitialStorageNodes.
 	maxStorageNodes = 1000
 )
 
@@ -102,8 +102,8 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// Configure registers the settings. The password has no flag, which others could
-// see: it comes from NODEDB_PASSWORD.
+// Configure registers the settings. The password comes from NODEDB_PASSWORD and has no flag,
+// because other users can see a command line.
 func (s *Service) Configure(set *config.Set) {
 	s.cfg.complete()
 	if s.cfg.ForgetAfter == 0 {

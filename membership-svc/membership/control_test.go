@@ -20,7 +20,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// admin shows the admin's certificate.
+// admin returns credentials that present the admin certificate.
 func (g *group) admin() credentials.TransportCredentials {
 	g.t.Helper()
 	creds, err := pki.LoadAdmin(g.certs)
@@ -34,7 +34,7 @@ func (g *group) admin() credentials.TransportCredentials {
 	return credentials.NewTLS(keys.Client(pki.Expect{Roles: []pki.Role{pki.Membership}}, "h2"))
 }
 
-// join has a process join through a member by the cluster's token.
+// join joins a process through a member, using the cluster's token file.
 func (g *group) join(m *member, node catalog.Node, key crypto.Signer) (*rpcclient.JoinReply, error) {
 	g.t.Helper()
 	tokens, err := pki.LoadTokens(filepath.Join(g.certs, pki.TokenFile))
@@ -44,7 +44,7 @@ func (g *group) join(m *member, node catalog.Node, key crypto.Signer) (*rpcclien
 	return g.joinBy(tokens[0], m, node, key)
 }
 
-// joinBy has a process join through a member by a token.
+// joinBy joins a process through a member, using the given token.
 func (g *group) joinBy(token pki.Token, m *member, node catalog.Node, key crypto.Signer) (*rpcclient.JoinReply, error) {
 	g.t.Helper()
 	request, err := pki.NewRequest(pki.Identity{Cluster: "test", Role: pki.Role(node.Role), Node: node.Name}, pki.LocalNames(), key)
@@ -84,23 +84,23 @@ func (g *group) control(m *member) *rpcclient.Control {
 	return rpcclient.NewControl(conn)
 }
 
-// unsettled reports whether an error says only that the lead changed, as it does
-// on a machine that is too busy for leases.
+// unsettled reports whether an error only means that leadership changed, which happens on an
+// overloaded machine.
 func unsettled(err error) bool {
 	return errors.Is(err, dberr.NotLeader) || errors.Is(err, dberr.NoLeader) || errors.Is(err, dberr.StatementCompletionUnknown)
 }
 
-// settled calls f again until it ends in something else.
+// settled retries f while it fails because of a leadership change.
 func settled(f func() error) error {
 	for {
 		if err := f(); !unsettled(err) {
 			return err
 		}
-		time.Sleep(10 * time.Millisecond) // an election has no event that all members share
+		time.Sleep(10 * time.Millisecond) // No event signals an election to all members.
 	}
 }
 
-// change makes a change at whoever leads, and returns a version that has it.
+// change executes a change on the current leader, and returns a catalog version that includes it.
 func (g *group) change(c *catalog.Change) uint64 {
 	g.t.Helper()
 	for {
@@ -109,7 +109,7 @@ func (g *group) change(c *catalog.Change) uint64 {
 		switch {
 		case err == nil:
 			return v
-		case errors.Is(err, dberr.DuplicateTable): // by an attempt whose outcome was not known
+		case errors.Is(err, dberr.DuplicateTable): // An earlier attempt with an unknown outcome succeeded.
 			return snapshot(g.t, lead, 0).Version
 		case !unsettled(err):
 			g.t.Fatal(err)
@@ -151,11 +151,11 @@ func TestEveryMemberAnswersOperators(t *testing.T) {
 	if e, ok := dberr.As(err); !ok || e.Code != dberr.ObjectNotInPrerequisiteState || e.Hint == "" {
 		t.Errorf("the dead self of a process joins: got %#v", err)
 	}
-	// Whoever lost its directory has another key.
+	// A process that lost its data directory has a different key.
 	if _, err := g.join(g.follower(), catalog.Node{Name: "s0", Role: catalog.RoleStorage, Epoch: 3}, newKey(t)); !errors.Is(err, dberr.DuplicateObject) {
 		t.Errorf("a wiped process joins under its old name: got %v", err)
 	}
-	// Only a member's word counts for somebody else's key.
+	// Only a member may vouch for another process's key.
 	if _, err := c.Join(ctx, rpcclient.JoinRequest{Node: catalog.Node{Name: "x", Role: catalog.RoleStorage, Epoch: 3, Key: "k"}}); !errors.Is(err, dberr.InvalidAuthorization) {
 		t.Errorf("an admin hands on a process: got %v", err)
 	}
@@ -187,7 +187,7 @@ func TestEveryMemberAnswersOperators(t *testing.T) {
 	if err := settled(func() error { return c.TransferLeader(ctx, 0, to) }); err != nil {
 		t.Fatal(err)
 	}
-	for g.leader().name != to { // a busy machine may have lost it again
+	for g.leader().name != to { // On a busy machine, it may have lost leadership again.
 		_ = c.TransferLeader(ctx, 0, to)
 	}
 	if err := c.TransferLeader(ctx, 9, ""); !errors.Is(err, dberr.UndefinedObject) {
@@ -198,8 +198,8 @@ func TestEveryMemberAnswersOperators(t *testing.T) {
 	}
 }
 
-// A watcher sees every newest version, whatever happens to the member that it
-// follows, and catalogs that no message could carry.
+// A watcher receives the newest version even if the member that it follows stops, and even if the
+// catalog is too large for one message.
 func TestWatchersFollowWhicheverMemberAnswers(t *testing.T) {
 	g := newGroup(t, membership.Config{}, "m1", "m2", "m3")
 	for _, n := range g.names {
@@ -242,7 +242,7 @@ func TestWatchersFollowWhicheverMemberAnswers(t *testing.T) {
 	if s, err = f.AtLeast(ctx, g.change(create("t"))); err != nil {
 		t.Fatal(err)
 	}
-	// The changes that were sent have led to what a member has itself.
+	// The received changes must produce the same catalog as the member has.
 	for {
 		own, err := g.all()[0].catalog.AtLeast(ctx, s.Version)
 		if err != nil {
@@ -264,7 +264,7 @@ func TestWatchersFollowWhicheverMemberAnswers(t *testing.T) {
 	<-done
 }
 
-// One member becomes three and one again; each step leaves a group that agrees.
+// The group grows from one member to three and shrinks back, and works after each step.
 func TestMembersAreAddedAndRemoved(t *testing.T) {
 	g := newGroup(t, membership.Config{}, "m1")
 	g.start("m1")
@@ -277,7 +277,7 @@ func TestMembersAreAddedAndRemoved(t *testing.T) {
 	}
 	v := g.change(create("a"))
 	for _, n := range []string{"m2", "m3"} {
-		g.start(n) // is registered, and not ready before it is added
+		g.start(n) // It registers, but is not ready until it is added.
 		await(t, first, func(s *catalog.Snapshot) bool { return s.Node(n) != nil })
 		var members []rpcclient.MemberStatus
 		err := settled(func() (err error) {
@@ -299,14 +299,14 @@ func TestMembersAreAddedAndRemoved(t *testing.T) {
 			t.Errorf("%s lacks the table", m.name)
 		}
 	}
-	// The leader goes first, as asked through itself.
+	// The leader is removed first, by a request sent to itself.
 	for _, n := range []string{"m1", "m2"} {
 		var members []rpcclient.MemberStatus
 		err := settled(func() (err error) {
 			members, err = g.control(g.leader()).RemoveMember(ctx, n)
 			return err
 		})
-		if err != nil && !errors.Is(err, dberr.UndefinedObject) { // an attempt whose outcome was not known did it
+		if err != nil && !errors.Is(err, dberr.UndefinedObject) { // An earlier attempt may have succeeded.
 			t.Fatalf("remove %s: %v", n, err)
 		}
 		for _, x := range members {

@@ -44,7 +44,7 @@ func (c *controls) to(addr string, creds credentials.TransportCredentials) (*grp
 	return conn, nil
 }
 
-// keep closes the connections to addresses that no process has any more.
+// keep closes the connections to all addresses that are not in addrs.
 func (c *controls) keep(addrs map[string]bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

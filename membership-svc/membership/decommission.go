@@ -12,8 +12,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Decommission empties a storage process, or stops doing so, and tells how far it
-// has come. What it notes in the catalog placement carries out, whoever leads.
+// Decommission starts or cancels moving all replicas off a storage process, and reports the
+// progress. It only records the request in the catalog. The placement loop of whichever member is
+// the leader executes it.
 func (s *Service) Decommission(ctx context.Context, node string, cancel bool) (*rpcclient.Decommissioning, error) {
 	if err := s.leading(); err != nil {
 		return nil, err
@@ -53,7 +54,8 @@ func (s *Service) Decommission(ctx context.Context, node string, cancel bool) (*
 	return d, nil
 }
 
-// MoveReplica begins to move a replica; placement goes on with it, whoever leads.
+// MoveReplica starts moving a replica. The placement loop of whichever member is the leader
+// completes the move.
 func (s *Service) MoveReplica(ctx context.Context, shard uint32, from, to string) error {
 	if err := s.leading(); err != nil {
 		return err
@@ -71,8 +73,8 @@ func (s *Service) MoveReplica(ctx context.Context, shard uint32, from, to string
 	return err
 }
 
-// SplitShard begins to split a shard at a vshard, 0 for its middle; placement goes on
-// with it, whoever leads.
+// SplitShard starts splitting a shard at a vshard, or in the middle if at is 0. The placement loop
+// of whichever member is the leader completes the split.
 func (s *Service) SplitShard(ctx context.Context, shard uint32, at uint16) (*catalog.Split, error) {
 	if err := s.leading(); err != nil {
 		return nil, err
@@ -97,8 +99,8 @@ func (s *Service) SplitShard(ctx context.Context, shard uint32, at uint16) (*cat
 	return split, err
 }
 
-// grownUp refuses a shard that came out of a split which some node has not finished: it
-// may yet need what this shard is made of.
+// grownUp returns an error if a replica has not yet finished the split that created this shard.
+// That replica may still need the shard's data.
 func (s *Service) grownUp(ctx context.Context, shard uint32) error {
 	sh, err := s.shard(shard)
 	if err != nil || sh.Parent == 0 {
@@ -114,7 +116,7 @@ func (s *Service) grownUp(ctx context.Context, shard uint32) error {
 	return nil
 }
 
-// counts returns how many replicas, and leads, the nodes have or get.
+// counts returns the number of replicas, including learners, and of preferred leaders on each node.
 func counts(shards []catalog.Shard) (replicas, leads map[string]uint32) {
 	replicas, leads = map[string]uint32{}, map[string]uint32{}
 	for i := range shards {

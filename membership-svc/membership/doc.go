@@ -1,7 +1,7 @@
-// Package membership is the membership service: the catalog and its changes, the
-// shard map, and the timestamp oracle.
+// Package membership implements the membership service, which manages the catalog, schema changes,
+// the shard map and the timestamp oracle.
 //
-// A Service is one process's member of the metadata group. It answers as a
-// rpcclient.Membership while it leads. Its files are under meta/ of the data
-// directory: log/ is the group's log, catalog.db the catalog.
+// A Service is one process's member of the metadata group, the Raft group that replicates the
+// catalog. While it is the leader, it serves rpcclient.Membership. Its files are under meta/ in the
+// data directory: log/ is the Raft log, and catalog.db is the catalog.
 package membership

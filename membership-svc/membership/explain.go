@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Explain says what is wrong with the cluster. It needs the leader, unless nobody
-// leads: that is what is wrong then.
+// Explain returns the cluster's problems. It requires leadership, unless there is no leader, which
+// it then reports as the problem.
 func (s *Service) Explain(ctx context.Context) ([]rpcclient.Finding, error) {
 	if err := s.leading(); err != nil {
 		if e, ok := dberr.As(err); ok && (e.Code == dberr.NoLeader || e.Code == dberr.NotLeader && e.Leader == "") {
@@ -25,7 +25,7 @@ func (s *Service) Explain(ctx context.Context) ([]rpcclient.Finding, error) {
 	return explain.Explain(s.facts(ctx, s.group.State())), nil
 }
 
-// facts gathers what is known, each thing within shardCall.
+// facts gathers the status of all nodes and shards. Each request is limited to shardCall.
 func (s *Service) facts(ctx context.Context, state *metagroup.State) *explain.Facts {
 	g := goal(state.Cluster)
 	f := &explain.Facts{
@@ -51,7 +51,7 @@ func (s *Service) facts(ctx context.Context, state *metagroup.State) *explain.Fa
 	absent := s.absent.Load()
 	view, err := s.View(ctx)
 	if err != nil {
-		view = &rpcclient.View{} // the words go without who says so
+		view = &rpcclient.View{} // The findings then omit which nodes reported a failure.
 	}
 	for i, n := range state.Catalog.Nodes() {
 		look(func(ctx context.Context) { f.Nodes[i] = s.aboutNode(ctx, n, view, absent, f.Now) })

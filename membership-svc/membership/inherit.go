@@ -12,19 +12,21 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// lacksRights tells a cluster that was made by a version in which every user could do everything.
+// lacksRights reports whether the cluster was created by a release without privileges and has not
+// been upgraded yet.
 func lacksRights(st *metagroup.State) bool { return st.Cluster != nil && !st.Cluster.Rights }
 
-// inherit returns the records by which such a cluster comes to have rights, and the users who keep theirs.
+// inherit returns the records that introduce privileges in such a cluster, and the names of the
+// users who keep full access.
 func inherit(st *metagroup.State, now time.Time) (records []metagroup.Record, heirs []string) {
 	users := st.Catalog.Users()
-	for _, u := range st.Catalog.Committed().Users() { // a transaction may be about to drop them
+	for _, u := range st.Catalog.Committed().Users() { // Include users that an open transaction is dropping.
 		if st.Catalog.User(u.Name) == nil {
 			users = append(users, u)
 		}
 	}
 	records, heirs = grant.Inheritance(users)
-	if st.Catalog.RoleByID(catalog.FirstUser) == nil { // he could be dropped: the oldest superuser takes his place
+	if st.Catalog.RoleByID(catalog.FirstUser) == nil { // Earlier releases could drop the first user. The oldest superuser gets its ID.
 		all := st.Catalog.Users()
 		slices.SortFunc(all, func(a, b *catalog.User) int { return int(a.ID) - int(b.ID) })
 		if i := slices.IndexFunc(all, func(u *catalog.User) bool { return u.Superuser }); i >= 0 {

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// The leader takes a gateway's word for who asks, and for nothing else.
+// The leader trusts a gateway only for the client's identity, and authorizes the change itself.
 func TestTheLeaderJudgesChangesItself(t *testing.T) {
 	m, stop := run(t, t.TempDir(), membership.Config{Password: "x"})
 	defer stop()
@@ -74,7 +74,8 @@ func TestTheLeaderJudgesChangesItself(t *testing.T) {
 	}
 }
 
-// A change that has waited for DROP ROLE comes again as it was planned.
+// A change that waited for DROP ROLE is resubmitted as it was planned, so it may name the dropped
+// role.
 func TestARoleThatIsGoneIsGivenNothing(t *testing.T) {
 	m, stop := run(t, t.TempDir(), membership.Config{Password: "x"})
 	defer stop()

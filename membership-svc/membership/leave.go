@@ -12,8 +12,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// leaves reports whether a process that stops in order is gone for good: gateways
-// and frontends keep nothing, a storage process leaves once it was emptied.
+// leaves reports whether a graceful stop removes a process from the cluster. That is true for
+// gateways and frontends, which are stateless, and for a storage process that has been
+// decommissioned.
 func leaves(shards []catalog.Shard, n *catalog.Node) bool {
 	switch n.Role {
 	case catalog.RoleGateway, catalog.RoleFrontend:
@@ -24,12 +25,12 @@ func leaves(shards []catalog.Shard, n *catalog.Node) bool {
 	return false
 }
 
-// hosts reports whether a node has a replica of a shard, or gets one.
+// hosts reports whether a node has a replica or a learner of any shard.
 func hosts(shards []catalog.Shard, node string) bool {
 	return slices.ContainsFunc(shards, func(sh catalog.Shard) bool { return sh.On(node) || sh.Learner == node })
 }
 
-// Leave takes a process off the list that is gone for good.
+// Leave removes a permanently stopped process from the node list.
 func (s *Service) Leave(ctx context.Context, node string) error {
 	if err := s.leading(); err != nil {
 		return err
@@ -54,7 +55,8 @@ func (s *Service) Leave(ctx context.Context, node string) error {
 	return err
 }
 
-// silent reports whether nothing is heard of a process, as far as this one would.
+// silent reports whether a process is unresponsive. It returns false if this process has no failure
+// detector.
 func (s *Service) silent(node string) bool {
 	if node == s.node || s.peers.Liveness == nil {
 		return false
@@ -66,19 +68,19 @@ func (s *Service) silent(node string) bool {
 	return true
 }
 
-// absence is since when processes are silent, or drain, as far as one leader knows:
-// the next one listens anew before it judges.
+// absence tracks since when processes have been unresponsive or draining. It belongs to one leader
+// term, so a new leader starts its own observation.
 type absence struct {
 	mu               sync.Mutex // guards the fields below
 	silent, draining map[string]time.Time
-	records          map[string]catalog.Node // as they were observed last
+	records          map[string]catalog.Node // node records at the last observation
 }
 
 func newAbsence() *absence {
 	return &absence{silent: map[string]time.Time{}, draining: map[string]time.Time{}, records: map[string]catalog.Node{}}
 }
 
-// observe notes who is silent now, and who drains.
+// observe records which processes are unresponsive or draining now.
 func (a *absence) observe(nodes []*catalog.Node, silent func(string) bool, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -86,7 +88,7 @@ func (a *absence) observe(nodes []*catalog.Node, silent func(string) bool, now t
 	for _, n := range nodes {
 		is[n.Name] = n
 		if *n != a.records[n.Name] {
-			delete(a.silent, n.Name) // it was heard since then, if only to say that it leaves
+			delete(a.silent, n.Name) // A changed record shows that the process was alive.
 		}
 	}
 	clear(a.records)
@@ -97,7 +99,8 @@ func (a *absence) observe(nodes []*catalog.Node, silent func(string) bool, now t
 	note(a.draining, is, now, func(n *catalog.Node) bool { return n.State == catalog.Draining })
 }
 
-// note keeps in since the nodes of which is holds, with the time when it began to.
+// note updates since so that it holds exactly the nodes that satisfy is, each with the time when it
+// first did.
 func note(since map[string]time.Time, nodes map[string]*catalog.Node, now time.Time, is func(*catalog.Node) bool) {
 	for name, n := range nodes {
 		if _, ok := since[name]; !is(n) {
@@ -113,7 +116,8 @@ func note(since map[string]time.Time, nodes map[string]*catalog.Node, now time.T
 	}
 }
 
-// since returns for how long a process is silent, and drains; 0: it is not.
+// since returns how long a process has been unresponsive and how long it has been draining. Each is
+// 0 if it is not.
 func (a *absence) since(node string, now time.Time) (silent, draining time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -126,14 +130,15 @@ func (a *absence) since(node string, now time.Time) (silent, draining time.Durat
 	return silent, draining
 }
 
-// longer reports whether a process is silent for longer than d; 0 is for ever.
+// longer reports whether a process has been unresponsive for longer than d. It returns false if d
+// is 0.
 func (a *absence) longer(node string, d time.Duration, now time.Time) bool {
 	silent, _ := a.since(node, now)
 	return d > 0 && silent > d
 }
 
-// forget takes the processes off the list that are silent for so long that they are
-// gone for good. One that comes back nevertheless registers anew.
+// forget removes from the node list the eligible processes that have been unresponsive for longer
+// than ForgetAfter. A process that does come back registers again.
 func (s *Service) forget(ctx context.Context, state *metagroup.State, a *absence, now time.Time) error {
 	var gone []catalog.Node
 	for _, n := range state.Catalog.Nodes() {

@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// A process is silent from when it was heard last, also where nobody looked when it was
-// heard: what it says of itself stands in the catalog.
+// A change of a process's catalog record shows that it was alive, and restarts its unresponsive
+// time even if the failure detector never saw it respond.
 func TestSilenceBeginsAnewWithEachWord(t *testing.T) {
 	a, began := newAbsence(), time.Now()
 	silent := func(string) bool { return true }

@@ -20,7 +20,7 @@ import (
 	"nodedb.internal/services/testkit/memnet"
 )
 
-// group is membership processes that reach each other in memory.
+// group is a set of membership processes connected by an in-memory network.
 type group struct {
 	t       *testing.T
 	dir     string
@@ -30,7 +30,7 @@ type group struct {
 	mu      sync.Mutex
 	members map[string]*member
 	wires   *memnet.Net
-	// directory replaces the process's; may be nil.
+	// directory, if set, replaces the process's Directory.
 	directory func(*process.Env) rpcclient.Directory
 	options   []membership.Option
 }
@@ -75,7 +75,7 @@ func (g *group) start(name string) *member {
 	m := &member{name: name}
 	var register func(context.Context, catalog.Node) error
 	if !slices.Contains(g.names, name) {
-		register = g.register // it knows no leader to ask
+		register = g.register // It does not know the leader.
 	}
 	m.net = raftnet.New(raftnet.Config{Node: name, Peers: g.wires.From(name)})
 	g.wires.Serve(name, m.net.Handle)
@@ -124,14 +124,14 @@ func (g *group) register(ctx context.Context, self catalog.Node) error {
 	return err
 }
 
-// cut takes a member off the network.
+// cut partitions a member from the others.
 func (g *group) cut(name string) {
 	for _, o := range g.all() {
 		g.wires.Isolate(name, o.name)
 	}
 }
 
-// heal brings all back.
+// heal removes all partitions.
 func (g *group) heal() { g.wires.Heal() }
 
 func (g *group) stop(name string) {
@@ -156,7 +156,7 @@ func (g *group) ready() {
 	}
 }
 
-// leader waits for a member that answers as the leader, other than those in not.
+// leader waits until a member serves requests as the leader. It skips the member named by not.
 func (g *group) leader(not ...string) *member {
 	g.t.Helper()
 	for {
@@ -168,7 +168,7 @@ func (g *group) leader(not ...string) *member {
 				return m
 			}
 		}
-		select { // leadership has no event that all members share
+		select { // No event signals an election to all members.
 		case <-time.After(5 * time.Millisecond):
 		case <-g.t.Context().Done():
 			g.t.Fatal("nobody leads")
@@ -215,7 +215,7 @@ func TestThreeMembersAreReadyAndOneLeads(t *testing.T) {
 	}
 }
 
-// await returns when the member's catalog is as wanted.
+// await waits until the member's catalog satisfies ok.
 func await(t *testing.T, m rpcclient.Membership, ok func(*catalog.Snapshot) bool) {
 	t.Helper()
 	watch(t, m, func(s *catalog.Snapshot) error {
@@ -226,8 +226,8 @@ func await(t *testing.T, m rpcclient.Membership, ok func(*catalog.Snapshot) bool
 	})
 }
 
-// Timestamps rise strictly over leaders that stop, and over one that is cut off
-// and does not know it: it issues nothing.
+// Timestamps increase strictly across leader changes. A partitioned leader that does not know it
+// was deposed issues none.
 func TestTimestampsRiseOverLeaders(t *testing.T) {
 	g := newGroup(t, membership.Config{}, "m1", "m2", "m3")
 	for _, n := range g.names {
@@ -256,7 +256,7 @@ func TestTimestampsRiseOverLeaders(t *testing.T) {
 	fetch(first)
 
 	g.cut(first.name)
-	// It still takes itself for the leader, or does not; in neither case it answers.
+	// Whether or not it still believes that it is the leader, it must not issue a timestamp.
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	asked := make(chan error, 1)
@@ -289,15 +289,15 @@ func TestTimestampsRiseOverLeaders(t *testing.T) {
 	await(t, g.leader(), func(s *catalog.Snapshot) bool { return s.Node(third.name).Epoch == 2 })
 }
 
-// Who watches a member that was removed, or is cut off from the leader, hears of new
-// tables nevertheless: the member sends it to another one.
+// A member that was removed or partitioned from the leader disconnects its watchers, so they learn
+// of new tables from another member.
 func TestWatchersLeaveAMemberThatHearsNothing(t *testing.T) {
 	g := newGroup(t, membership.Config{}, "m1", "m2", "m3", "m4", "m5")
 	for _, n := range g.names {
 		g.start(n)
 	}
 	g.ready()
-	for _, n := range g.names { // by the catalog others are found
+	for _, n := range g.names { // Watchers find other members in the catalog.
 		await(t, g.leader(), func(s *catalog.Snapshot) bool { return s.Node(n) != nil })
 	}
 	var away []*member
@@ -308,7 +308,7 @@ func TestWatchersLeaveAMemberThatHearsNothing(t *testing.T) {
 		}
 	}
 	removed, lost := away[0], away[1]
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // raft's timers take a quarter of it
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // Raft's timers take a quarter of this.
 	defer cancel()
 	follow := func(m *member) <-chan error {
 		ended, c := make(chan error, 1), g.control(m)
@@ -317,7 +317,7 @@ func TestWatchersLeaveAMemberThatHearsNothing(t *testing.T) {
 	}
 	watches := map[string]<-chan error{"removed": follow(removed), "cut off": follow(lost)}
 	err := settled(func() error { return g.leader().RemoveMember(t.Context(), removed.name) })
-	if err != nil && !errors.Is(err, dberr.UndefinedObject) { // an attempt whose outcome was not known did it
+	if err != nil && !errors.Is(err, dberr.UndefinedObject) { // An earlier attempt may have succeeded.
 		t.Fatal(err)
 	}
 	g.cut(lost.name)
@@ -332,7 +332,7 @@ func TestWatchersLeaveAMemberThatHearsNothing(t *testing.T) {
 			t.Errorf("a watch of a member that is %s: got %v", what, err)
 		}
 	}
-	// All members of a cluster may have lost each other: what they have is served.
+	// A partitioned member still serves its catalog, because all members may be partitioned.
 	snapshot(t, lost, 1)
 }
 
@@ -368,7 +368,7 @@ func TestProcessesAreRegistered(t *testing.T) {
 	await(t, m, func(s *catalog.Snapshot) bool { n := s.Node("s1"); return n.Epoch == 4 && n.Control == "b:1" })
 }
 
-// The shard map is made when enough storage processes have joined.
+// The shard map is created when enough storage processes have joined.
 func TestShardsArePlacedWhenStorageHasJoined(t *testing.T) {
 	g := newGroup(t, membership.Config{InitialShards: 8, Replication: 3, InitialStorageNodes: 3}, "m1")
 	m := g.start("m1")

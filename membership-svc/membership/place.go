@@ -16,15 +16,14 @@ import (
 )
 
 const (
-	// placePause is how long the placement of shards rests after a failure.
+	// placePause is how long placement waits after a failure.
 	placePause = time.Second
-	// placeEvery is how often it looks without a reason: liveness has no news for it.
+	// placeEvery is the polling interval of placement, which is not notified of liveness changes.
 	placeEvery = 5 * time.Second
 )
 
-// place makes the shard map, once there are enough storage processes for it, and
-// then sees to it that shards have the replicas that they should have, while this
-// member leads.
+// place runs the placement loop while this member is the leader. It creates the shard map once
+// there are enough storage processes, and then keeps the replicas where they should be.
 func (s *Service) place(ctx context.Context) error {
 	m := &movers{running: map[uint32]bool{}, ended: make(chan struct{}, 1), moving: &s.moving}
 	defer m.wg.Wait()
@@ -65,7 +64,8 @@ func (s *Service) place(ctx context.Context) error {
 	}
 }
 
-// reign is a term in which this member leads; the moves that it began end with it.
+// reign is a term in which this member is the leader. The steps that it started are canceled when
+// it ends.
 type reign struct {
 	term   uint64
 	ctx    context.Context
@@ -86,10 +86,10 @@ func (r *reign) end() {
 	}
 }
 
-// movers are the moves under way, one a shard.
+// movers tracks the running placement steps, at most one per shard.
 type movers struct {
 	wg      sync.WaitGroup
-	ended   chan struct{} // has room for one: a step has ended
+	ended   chan struct{} // signals that a step has ended; capacity 1
 	moving  *atomic.Int64 // the length of running
 	mu      sync.Mutex    // guards running
 	running map[uint32]bool
@@ -107,8 +107,8 @@ func (m *movers) begin(shard uint32) bool {
 	return true
 }
 
-// try has a step taken in the background, unless one of the shard is under way. After an
-// error the shard rests.
+// try runs a step in the background, unless the shard already has a running step. After an error,
+// the shard stays reserved for placePause.
 func (m *movers) try(ctx context.Context, shard uint32, step func() error) {
 	if !m.begin(shard) {
 		return
@@ -155,7 +155,7 @@ func (s *Service) placeNow(r *reign, state *metagroup.State, m *movers) error {
 	return nil
 }
 
-// view is what placement looks at. Nobody is replaced in it.
+// view returns the input for placement decisions. It marks no node as Gone.
 func (s *Service) view(state *metagroup.State) placement.View {
 	return placement.View{
 		Goal: goal(state.Cluster), Shards: state.Catalog.Shards(), Nodes: state.Catalog.Nodes(),
@@ -163,12 +163,12 @@ func (s *Service) view(state *metagroup.State) placement.View {
 	}
 }
 
-// dead reports whether a node is taken for dead.
+// dead reports whether a node is considered dead.
 func (s *Service) dead(node string) bool { return s.alive(node) == rpcclient.Dead }
 
-// step carries out one step at the shard, and then in the catalog. Any part of it
-// may have been done before, by this leader or an earlier one. How far copies are it tells
-// copies.
+// step executes one placement step in the shard's Raft group, and then records it in the catalog.
+// Any part of it may already have been done by this leader or an earlier one. It reports the
+// progress of a copy to copies.
 func (s *Service) step(ctx context.Context, step placement.Step, copies *placement.Copies) error {
 	sh, err := s.shard(step.Shard)
 	if err != nil {
@@ -176,7 +176,7 @@ func (s *Service) step(ctx context.Context, step placement.Step, copies *placeme
 	}
 	switch step.Do {
 	case placement.Finish:
-		// It opens its replica when its catalog says so.
+		// The node opens its replica once it has received the catalog change.
 		st, err := s.replica(ctx, step.Node, shardCall, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardLook})
 		if err != nil {
 			return err
@@ -202,17 +202,17 @@ func (s *Service) step(ctx context.Context, step placement.Step, copies *placeme
 		}
 	case placement.Split:
 		if sh.Split == nil {
-			return nil // it is done
+			return nil // The split is already finished.
 		}
 		st, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardSplit, Split: *sh.Split})
 		if err != nil || st.Epoch == sh.Epoch {
-			return err // the next step goes on with it
+			return err // The next attempt continues the split.
 		}
 	}
 	_, err = s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
 		next, ok := placement.Apply(st.Catalog.Shards(), step)
 		if !ok {
-			return nil, nil // somebody else was faster
+			return nil, nil // The step has already been recorded.
 		}
 		return []metagroup.Record{catalog.ShardMap.Put(&next)}, nil
 	})
@@ -222,7 +222,8 @@ func (s *Service) step(ctx context.Context, step placement.Step, copies *placeme
 	return err
 }
 
-// removeReplica takes a replica out of its group; it hands over the lead first.
+// removeReplica removes a replica from its Raft group. If the replica is the leader, leadership is
+// transferred first.
 func (s *Service) removeReplica(ctx context.Context, sh *catalog.Shard, node string) error {
 	st, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardStatusOf})
 	if err != nil {
@@ -231,7 +232,7 @@ func (s *Service) removeReplica(ctx context.Context, sh *catalog.Shard, node str
 	if st.Node == node {
 		heir := sh.Replicas[0]
 		if heir == node || s.dead(heir) {
-			heir = "" // whoever is the most caught up
+			heir = "" // Choose the most up-to-date replica.
 		}
 		if _, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardTransfer, Node: heir}); err != nil {
 			return err
@@ -241,7 +242,7 @@ func (s *Service) removeReplica(ctx context.Context, sh *catalog.Shard, node str
 	return err
 }
 
-// firstMap makes the shard map where there is none, and enough nodes for it.
+// firstMap creates the shard map if there is none and enough nodes have joined.
 func (s *Service) firstMap(ctx context.Context, state *metagroup.State) error {
 	edit := func(st *metagroup.State) ([]metagroup.Record, error) {
 		if st.Cluster == nil {

@@ -16,8 +16,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// shards are the Raft groups of a cluster's shards, as far as placement sees them.
-// They refuse at random, before or after they have done what was asked.
+// shards simulates the shards' Raft groups as placement sees them. Requests fail at random, before
+// or after they take effect.
 type shards struct {
 	t   *testing.T
 	mu  sync.Mutex
@@ -26,7 +26,7 @@ type shards struct {
 	ask int
 }
 
-// replica is what one node says of them.
+// replica is one node's interface to the simulated shards.
 type replica struct {
 	*shards
 	node string
@@ -83,9 +83,8 @@ type directory struct {
 
 func (d directory) Storage(node string) rpcclient.Storage { return replica{d.shards, node} }
 
-// Shards gain the replicas that they should have when storage joins, whoever leads
-// the metadata group meanwhile, and whatever is refused. The catalog lists no
-// replica that has no vote.
+// Shards gain their replicas when storage processes join, despite metadata leader changes and
+// failed requests. The catalog never lists a replica that has no vote.
 func TestShardsGainReplicasOverFailures(t *testing.T) {
 	sh := &shards{t: t, rng: rand.New(rand.NewPCG(1, 9)), at: map[uint32]map[string]bool{}}
 	for i := range 3 {

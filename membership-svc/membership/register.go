@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// asRegistered returns the record of a process that says it is self, where known
-// is there already: what an operator said of this start stays, where starts are
-// counted, and that it is to be emptied, until it has left.
+// asRegistered merges what a process reports about itself (self) with its existing record (known).
+// A state that an operator set is kept for the same nonzero epoch. The decommissioning flag is kept
+// until the process has left.
 func asRegistered(self catalog.Node, known *catalog.Node) catalog.Node {
 	self.Decommissioning = known != nil && known.Decommissioning && known.State != catalog.Left
 	if known != nil && known.Epoch == self.Epoch && self.Epoch != 0 && self.State == catalog.Serving {
@@ -25,9 +25,9 @@ func asRegistered(self catalog.Node, known *catalog.Node) catalog.Node {
 	return self
 }
 
-// register returns the records that enter a process into the catalog, none where
-// it is there as it is. It refuses a process whose name another one has, and the
-// dead self of one that has started again since.
+// register returns the records that add a process to the catalog, or none if its record is up to
+// date. It rejects a name that belongs to another process, and a registration from an earlier start
+// of a process that has since restarted.
 func register(st *metagroup.State, self catalog.Node) ([]metagroup.Record, error) {
 	if err := self.Check(); err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func register(st *metagroup.State, self catalog.Node) ([]metagroup.Record, error
 		}
 	}
 	if self.State == catalog.Left && !leaves(st.Catalog.Shards(), &self) {
-		self.State = catalog.Draining // a stop is not leaving
+		self.State = catalog.Draining // Stopping does not remove this process from the cluster.
 		if known != nil && self == *known {
 			return nil, nil
 		}
@@ -66,8 +66,8 @@ func register(st *metagroup.State, self catalog.Node) ([]metagroup.Record, error
 	return []metagroup.Record{catalog.Nodes.Put(&self)}, nil
 }
 
-// freeNumber returns a number that no node has, or 0. The search begins further on each time,
-// so that the number of a node that was forgotten does not come again soon.
+// freeNumber returns a number that no node has, or 0 if there is none. The search starts at a
+// different point each time, so that a removed node's number is not reused soon.
 func freeNumber(snap *catalog.Snapshot) int {
 	taken := map[int]bool{}
 	for _, n := range snap.Nodes() {
@@ -81,8 +81,8 @@ func freeNumber(snap *catalog.Snapshot) int {
 	return 0
 }
 
-// Register enters a process into the catalog, or brings its entry up to date. See
-// register for what is refused.
+// Register adds a process to the catalog or updates its record. The function register describes
+// which requests are rejected.
 func (s *Service) Register(ctx context.Context, self catalog.Node) error {
 	if err := s.up(); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (s *Service) Register(ctx context.Context, self catalog.Node) error {
 	if err != nil || self.Role != catalog.RoleAll || self.State != catalog.Serving {
 		return err
 	}
-	// It has the catalog from its own membership service.
+	// A process with all roles gets the catalog from its own membership service.
 	err = s.raft.AddLearner(ctx, self.Name)
 	select {
 	case s.enrolled <- struct{}{}:
@@ -105,12 +105,12 @@ func (s *Service) Register(ctx context.Context, self catalog.Node) error {
 	return err
 }
 
-// ownVoters is how many processes of all services have a vote in the metadata group
-// without being asked for it.
+// ownVoters is the number of voters in the metadata group up to which processes with all roles are
+// promoted automatically.
 const ownVoters = 3
 
-// due returns the learners that are to get a vote: processes of all services, until
-// there are three voters. Two get it at once, since two voters stand less than one.
+// due returns the learners to promote so that there are three voters. It returns none until enough
+// learners are available, because two voters are less available than one.
 func due(members []rpcclient.MemberStatus, able func(node string) bool) []string {
 	missing := ownVoters
 	var learners []string
@@ -131,7 +131,7 @@ func due(members []rpcclient.MemberStatus, able func(node string) bool) []string
 // promoteTime is how long a learner may take to catch up and get its vote.
 const promoteTime = 10 * time.Second
 
-// promote gives votes to learners that are due one.
+// promote promotes the learners that learnersToPromote selects.
 func (s *Service) promote(ctx context.Context, state *metagroup.State, m *movers) {
 	able := func(node string) bool {
 		n := state.Catalog.Node(node)

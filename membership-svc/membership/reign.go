@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// leadership is who leads the metadata group, as something to wait on.
+// leadership holds the current leader of the metadata group, and lets goroutines wait for a change.
 type leadership struct {
 	mu      sync.Mutex
 	now     raftgroup.Leadership
@@ -36,9 +36,9 @@ func (l *leadership) get() (raftgroup.Leadership, <-chan struct{}) {
 	return l.now, l.changed
 }
 
-// settle waits until this member can answer: until it leads a cluster, which it
-// makes if there is none; or until it is one of several in a cluster that it
-// knows.
+// settle waits until this member can serve requests. That is the case when it is the leader, after
+// creating the cluster if necessary, or when it is one of several members and has received the
+// cluster's state.
 func (s *Service) settle(ctx context.Context) error {
 	for {
 		now, elected := s.leads.get()
@@ -62,13 +62,11 @@ func (s *Service) settle(ctx context.Context) error {
 	}
 }
 
-// yieldPatience is how long a leader tries to leave the making of the cluster to
-// the first of the initial members.
+// yieldPatience is how long a leader tries to let the first initial member create the cluster.
 const yieldPatience = 5 * time.Second
 
-// yields hands the lead to the first of the initial members, so that it is the one
-// that makes the cluster, and up the first password, where operators look for it.
-// It reports whether it did.
+// yields transfers leadership to the first initial member, and reports whether it succeeded. That
+// member then creates the cluster and writes the generated password where operators expect it.
 func (s *Service) yields(ctx context.Context) bool {
 	if len(s.cfg.InitialMembers) == 0 || s.cfg.InitialMembers[0] == s.node {
 		return false
@@ -83,11 +81,11 @@ func (s *Service) yields(ctx context.Context) bool {
 	return err == nil
 }
 
-// announceTime is how long a leader that stops waits until that is known.
+// announceTime is how long a stopping leader waits for the catalog to record that it is stopping.
 const announceTime = 300 * time.Millisecond
 
-// handOver gives the lead away before this process stops, and before that has its
-// announcement enter the catalog: without a leader it would not.
+// handOver transfers leadership before this process stops. It first waits for the catalog to record
+// that the process is stopping, which cannot happen while there is no leader.
 func (s *Service) handOver(ctx context.Context) error {
 	if s.leading() != nil || s.raft.Sole() {
 		return nil
@@ -108,13 +106,13 @@ func (s *Service) handOver(ctx context.Context) error {
 	return nil
 }
 
-// leaderGone reports whether an error says only that this member leads no more.
+// leaderGone reports whether an error only means that this member has lost leadership.
 func leaderGone(err error) bool {
 	return errors.Is(err, dberr.NotLeader) || errors.Is(err, dberr.NoLeader) || errors.Is(err, dberr.StatementCompletionUnknown)
 }
 
-// self is this process as it registers itself: its key is known to whoever has
-// admitted it.
+// self returns the node record with which this process registers. If the process does not know its
+// key ID, the registered one is kept.
 func (s *Service) self(known *catalog.Node) catalog.Node {
 	self := s.peers.Self
 	if self.Key == "" && known != nil {
@@ -123,13 +121,14 @@ func (s *Service) self(known *catalog.Node) catalog.Node {
 	return self
 }
 
-// Pauses between attempts to register this process.
+// These are the initial and maximum pauses between attempts to register this process.
 const (
 	registerPause    = 50 * time.Millisecond
 	registerMaxPause = 2 * time.Second
 )
 
-// introduce has this process registered, which waits to be added to the group.
+// introduce registers a process that is waiting to be added to the group. It retries until it
+// succeeds or fails permanently.
 func (s *Service) introduce(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
 		err := s.peers.Register(ctx, s.peers.Self)
@@ -153,8 +152,8 @@ func (s *Service) askLeader(ctx context.Context, leader string) error {
 	return err
 }
 
-// keepRegistered has this process in the catalog as it is: by itself while it
-// leads, and else by asking who does.
+// keepRegistered keeps the catalog record of this process up to date. It writes the record itself
+// while it is the leader, and otherwise asks the leader.
 func (s *Service) keepRegistered(ctx context.Context) error {
 	for failures := 0; ; {
 		now, elected := s.leads.get()

@@ -43,8 +43,8 @@ const (
 	LogDirectory = "log"
 )
 
-// certificates is the process's directory of its own key and certificate within the data
-// directory.
+// certificates is the directory, within the data directory, that holds the process's key and
+// certificate.
 const certificates = "certs"
 
 // LogGroup is the metadata group's number in its log.
@@ -72,30 +72,30 @@ type Service struct {
 	storage     func(node string) rpcclient.Storage
 	controls    controls
 	processes   processes
-	// registries are the process's.
+	// registries is shared with the other services of the process.
 	registries *security.Registries
 	// admission and credentials are nil in a process without certificates.
 	admission   *pki.Admission
 	credentials credentials.TransportCredentials
 	keys        *pki.Keyring
-	absent      atomic.Pointer[absence] // of the last reign of this member
-	joins       bool                    // a group that there is
-	enrolled    chan struct{}           // has room for one: the metadata group may have a new learner
+	absent      atomic.Pointer[absence] // from this member's latest term as leader
+	joins       bool                    // the process joins an existing group
+	enrolled    chan struct{}           // signals that the group may have a new learner; capacity 1
 
-	watchers, moving atomic.Int64 // of the catalog; shards whose replicas change
+	watchers, moving atomic.Int64 // counts of catalog watchers and of running placement steps
 
 	mu     sync.Mutex // guards what is opened and closed by lifecycle tasks
 	wal    *raftlog.Log
 	fsm    *metagroup.FSM
 	raft   *raftgroup.Group
 	stopUp func() // ends the subscription to raft's leadership
-	gone   bool   // shutdown has come by: nothing is opened any more
+	gone   bool   // shutdown has begun, so nothing may be opened
 
-	// Set before ready is closed, and not changed afterwards.
+	// These fields are set before ready is closed, and never change afterwards.
 	group  *metagroup.Group
 	oracle *oracle.Oracle
 	engine *jobs.Engine
-	ready  chan struct{} // closed when this member can answer, as leader or not
+	ready  chan struct{} // closed when this member can serve requests
 }
 
 var (
@@ -118,7 +118,7 @@ func New(cfg Config, opts ...Option) *Service {
 // Name is "membership-svc".
 func (s *Service) Name() string { return "membership-svc" }
 
-// Build connects the parts of the service and tells env what runs when.
+// Build wires up the service and registers its startup and shutdown tasks with env.
 func (s *Service) Build(env *process.Env) error {
 	s.cfg.complete()
 	if err := s.cfg.Validate(); err != nil {
@@ -160,15 +160,15 @@ func (s *Service) Build(env *process.Env) error {
 	env.Trouble(s.haltedJobs)
 	env.Go(lifecycle.MetadataReplay, "registration", s.keepRegistered)
 	env.Go(lifecycle.MetadataReplay, "placement", s.place)
-	// Jobs need the shards, and end before the group does.
+	// Jobs need the shards, and must stop before the metadata group does.
 	env.Go(lifecycle.ShardReplay, "schema changes", func(ctx context.Context) error { return s.engine.Run(ctx) },
 		process.StopIn(lifecycle.DrainingControlPlane))
 
-	// Whoever wants a timestamp waits from when this process refuses requests until
-	// another one leads: that comes first.
+	// Leadership is transferred first, because timestamp requests stall from the moment this process
+	// rejects requests until there is a new leader.
 	env.Leave("lead of the metadata group", s.handOver)
-	// Shards that hand over and writes in flight still need timestamps while the
-	// data plane drains.
+	// Shard leadership transfers and writes in flight still need timestamps while the data plane
+	// drains.
 	env.Drain(lifecycle.DrainingEventPlane, "metadata group", s.stop)
 	env.Drain(lifecycle.PersistingWatermarks, "connections to other processes", func(context.Context) error { return s.controls.close() })
 	env.Drain(lifecycle.PersistingWatermarks, "catalog", func(context.Context) error { return s.closeCatalog() })
@@ -176,7 +176,7 @@ func (s *Service) Build(env *process.Env) error {
 	return nil
 }
 
-// filesIn are the service's files in a data directory.
+// filesIn returns the paths of the service's files in a data directory.
 func filesIn(dataDir string) recovery.Files {
 	dir := filepath.Join(dataDir, Directory)
 	return recovery.Files{
@@ -198,7 +198,7 @@ func (s *Service) openLog(fatal func(error)) error {
 	wal, err := raftlog.Open(s.files.Log, raftlog.Options{
 		SegmentSize: segmentSize, Logger: s.log, Fatal: fatal,
 	})
-	s.wal = wal // nil with an error
+	s.wal = wal // nil on error
 	return err
 }
 
@@ -215,7 +215,7 @@ func (s *Service) openCatalog(fatal func(error)) error {
 	return s.files.Mark()
 }
 
-// meet learns who this process is among others.
+// meet determines the node record, the peers and the initial members of this process.
 func (s *Service) meet(env *process.Env) error {
 	if s.findPeers != nil {
 		var err error
@@ -244,7 +244,7 @@ func (s *Service) meet(env *process.Env) error {
 	return s.peers.Self.Check()
 }
 
-// join starts the group, and returns when this member can answer.
+// join starts the Raft group, and returns when this member can serve requests.
 func (s *Service) join(ctx context.Context, env *process.Env) error {
 	if s.findPeers == nil && env.Clustered() {
 		s.peers.Self = env.Self() // Its addresses may have been unknown during Build.
@@ -254,7 +254,7 @@ func (s *Service) join(ctx context.Context, env *process.Env) error {
 	}
 	s.group = metagroup.New(s.fsm, metagroup.Raft(s.raft), s.now)
 	if n := len(s.group.State().Catalog.Nodes()); s.peers.Network == nil && n > 1 {
-		// Others have replicas of what this process would change, or votes.
+		// Other nodes hold votes, or replicas of data that this process would change.
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is one of %d nodes of a cluster, and cannot run without it: start it with --cluster", s.node, n)
 	}
 	if s.joins && s.group.State().Cluster != nil && s.raft.Sole() {
@@ -279,7 +279,7 @@ func (s *Service) join(ctx context.Context, env *process.Env) error {
 	})
 	s.mu.Unlock()
 	if !slices.Contains(s.cfg.InitialMembers, s.node) && s.peers.Register != nil && s.group.State().Cluster == nil {
-		// Nobody adds a process that is not registered.
+		// A process must be registered before it can be added.
 		if err := s.introduce(ctx); err != nil {
 			return err
 		}

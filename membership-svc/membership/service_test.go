@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// storage is a storage service that says yes.
+// storage is a stub storage service that accepts every request.
 type storage struct {
 	mu  sync.Mutex
 	ops []plan.Kind
@@ -40,7 +40,7 @@ func (s *storage) Execute(_ context.Context, req *wire.ExecuteRequest, _ func(*v
 	return &wire.ExecuteReply{}, nil
 }
 
-// run starts the service in dir and returns it and how to stop it.
+// run starts the service in dir, and returns it with a function that stops it.
 func run(t *testing.T, dir string, cfg membership.Config) (*membership.Service, func()) {
 	t.Helper()
 	m := membership.New(cfg)
@@ -78,7 +78,7 @@ func snapshot(t *testing.T, m rpcclient.Membership, version uint64) *catalog.Sna
 	return got
 }
 
-// watch watches the catalog until f has enough, also while nobody leads.
+// watch watches the catalog until f returns errEnough. It retries while there is no leader.
 func watch(t *testing.T, m rpcclient.Membership, f func(*catalog.Snapshot) error) {
 	t.Helper()
 	err := m.Watch(t.Context(), f)
@@ -121,7 +121,7 @@ func TestTheFirstStartMakesACluster(t *testing.T) {
 		t.Fatalf("got password file %v, %v", fi, err)
 	}
 
-	// The second start changes nothing, whatever it is told.
+	// The second start ignores the first-start settings.
 	m, stop = run(t, dir, membership.Config{InitialShards: 16, Password: "other", Superuser: "root"})
 	defer stop()
 	again := snapshot(t, m, 1)
@@ -268,7 +268,7 @@ func TestADamagedCatalogIsNotServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := strings.Index(string(b), `"name":"a"`)
-	for ; at >= 0; at = strings.Index(string(b), `"name":"a"`) { // old pages hold it as well
+	for ; at >= 0; at = strings.Index(string(b), `"name":"a"`) { // Free pages contain it too.
 		b[at+9] = 'z'
 	}
 	if err := os.WriteFile(path, b, 0o600); err != nil {
@@ -286,7 +286,7 @@ func TestADamagedCatalogIsNotServed(t *testing.T) {
 	}
 }
 
-// Without its log the catalog may lack what others were told: it is not served.
+// Without its log, the catalog may lack acknowledged changes, so it is not served.
 func TestACatalogWithoutItsLogIsNotServed(t *testing.T) {
 	dir := t.TempDir()
 	m, stop := run(t, dir, membership.Config{Password: "x"})
@@ -307,8 +307,7 @@ func TestACatalogWithoutItsLogIsNotServed(t *testing.T) {
 	_ = p.Wait()
 }
 
-// And without its catalog the log alone makes it again, as long as none of it was
-// truncated.
+// A lost catalog file is rebuilt from the log, provided the log was never truncated.
 func TestACatalogIsMadeAgainFromItsLog(t *testing.T) {
 	dir := t.TempDir()
 	m, stop := run(t, dir, membership.Config{Password: "x"})

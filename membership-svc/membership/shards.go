@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// shardCall is the time for one answer of a replica that waits for nothing.
+	// shardCall is the timeout for a request that a replica can serve immediately.
 	shardCall = 2 * time.Second
-	// shardChange is the time for a change of a shard's replicas.
+	// shardChange is the timeout for a change of a shard's replicas.
 	shardChange = 30 * time.Second
 )
 
-// replica asks one replica of a shard.
+// replica sends a request to one replica of a shard.
 func (s *Service) replica(ctx context.Context, node string, timeout time.Duration, req wire.ShardRequest) (*wire.ShardStatus, error) {
 	r, ok := s.storage(node).(rpcclient.Replicas)
 	if !ok {
@@ -29,8 +29,8 @@ func (s *Service) replica(ctx context.Context, node string, timeout time.Duratio
 	return r.Shard(ctx, &req)
 }
 
-// atLeader asks the leader of a shard: each replica in turn, and whom they name,
-// once.
+// atLeader sends a request to the leader of a shard. It tries each replica and each leader hint at
+// most once.
 func (s *Service) atLeader(ctx context.Context, sh *catalog.Shard, req wire.ShardRequest) (st *wire.ShardStatus, err error) {
 	err = dberr.New(dberr.NoLeader, "shard %d has no replicas", sh.ID)
 	asked := map[string]bool{}
@@ -58,7 +58,7 @@ func (s *Service) atLeader(ctx context.Context, sh *catalog.Shard, req wire.Shar
 	return nil, err
 }
 
-// lookers is how many shards are asked at the same time who leads them.
+// lookers is the number of status requests that run concurrently.
 const lookers = 16
 
 // Shards returns the shard map, and the leaders that the replicas name.
@@ -88,9 +88,9 @@ func (s *Service) Shards(ctx context.Context) []rpcclient.ShardStatus {
 	return all
 }
 
-// standing returns who leads a shard: who says so of itself, in the latest term; else
-// who is named in the latest term; else nobody. lags are by how many entries the
-// replicas that have answered are behind.
+// standing returns a shard's leader. It prefers a replica that reports itself as the leader, and
+// otherwise takes the leader that a replica names, in both cases for the highest term. lags holds
+// the number of entries by which each responding replica lags.
 func (s *Service) standing(ctx context.Context, sh *catalog.Shard) (leader string, term uint64, lags map[string]uint64) {
 	var mu sync.Mutex
 	var sure bool
@@ -134,8 +134,8 @@ func (s *Service) shard(id uint32) (*catalog.Shard, error) {
 	return nil, dberr.New(dberr.UndefinedObject, "there is no shard %d", id)
 }
 
-// TransferShard hands over the lead of a shard: to a replica, or, if to is empty,
-// to the one that is the most caught up.
+// TransferShard transfers leadership of a shard to a replica. If to is empty, it chooses the most
+// up-to-date one.
 func (s *Service) TransferShard(ctx context.Context, id uint32, to string) error {
 	if err := s.up(); err != nil {
 		return err

@@ -12,14 +12,15 @@ import (
 
 var _ rpcclient.Steward = (*Service)(nil)
 
-// processes is what the service asks of the process that it runs in; *process.Env has it.
+// processes is what the service needs from its hosting process. *process.Env implements it.
 type processes interface {
 	Confirm(ctx context.Context, version uint64) []string
 	CheckAll(ctx context.Context) []rpcclient.Repair
 	CheckServices(ctx context.Context) ([]rpcclient.Repair, error)
 }
 
-// newest returns the state as it was at some moment after the call. Only the leader can.
+// newest returns a state that includes every change committed before the call. It requires
+// leadership.
 func (s *Service) newest(ctx context.Context) (*metagroup.State, error) {
 	if err := s.leading(); err != nil {
 		return nil, err
@@ -30,7 +31,7 @@ func (s *Service) newest(ctx context.Context) (*metagroup.State, error) {
 	return s.group.State(), nil
 }
 
-// Version returns that of the newest catalog.
+// Version returns the version of the newest catalog.
 func (s *Service) Version(ctx context.Context) (uint64, error) {
 	st, err := s.newest(ctx)
 	if err != nil {
@@ -39,7 +40,8 @@ func (s *Service) Version(ctx context.Context) (uint64, error) {
 	return st.Catalog.Version, nil
 }
 
-// Digest returns that of the newest catalog.
+// Digest returns the digest of the newest catalog. If doubt is true, the leader runs its own
+// recovery check first.
 func (s *Service) Digest(ctx context.Context, doubt bool) (d rpcclient.Digest, err error) {
 	if doubt && s.leading() == nil {
 		if _, err := s.processes.CheckServices(ctx); err != nil {
@@ -57,7 +59,7 @@ func (s *Service) Digest(ctx context.Context, doubt bool) (d rpcclient.Digest, e
 	return d, err
 }
 
-// Confirm names the processes that do not confirm a version of the catalog.
+// Confirm returns the names of the processes that do not confirm a catalog version.
 func (s *Service) Confirm(ctx context.Context, version uint64) ([]string, error) {
 	if err := s.leading(); err != nil {
 		return nil, err
@@ -73,7 +75,7 @@ func (s *Service) CheckAll(ctx context.Context) ([]rpcclient.Repair, error) {
 	return s.processes.CheckAll(ctx), nil
 }
 
-// Quarantine returns what the recovery check has set aside.
+// Quarantine returns the records that recovery checks have quarantined.
 func (s *Service) Quarantine(ctx context.Context) ([]*rpcclient.Quarantined, error) {
 	st, err := s.newest(ctx)
 	if err != nil {
@@ -91,7 +93,8 @@ func (s *Service) AuditLog(ctx context.Context, limit int) ([]*audit.Entry, erro
 	return auditlog.Newest(st, limit), nil
 }
 
-// Audit adds a gateway's event. That cannot be, or end, a change of the catalog.
+// Audit appends a gateway's event to the audit log. It rewrites the event's identifiers so that the
+// event cannot pass for a catalog change or its outcome.
 func (s *Service) Audit(ctx context.Context, e audit.Event) error {
 	if err := s.up(); err != nil {
 		return err
@@ -103,8 +106,9 @@ func (s *Service) Audit(ctx context.Context, e audit.Event) error {
 	return err
 }
 
-// check is the service's part of the recovery check: the catalog in memory against its file, its
-// records against each other, and the audit log. What must not be served is an error.
+// check is the service's part of the recovery check. It compares the catalog in memory with its
+// file, checks the records against each other, and verifies the audit log. It returns an error if
+// the catalog is unusable.
 func (s *Service) check(ctx context.Context) (found []rpcclient.Repair, err error) {
 	if err := s.up(); err != nil {
 		return nil, err
@@ -152,7 +156,7 @@ func (s *Service) repairFile() (done string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.fsm == nil {
-		return "", nil // shutdown came first
+		return "", nil // The service is shutting down.
 	}
 	return s.fsm.Repair(func(st *metagroup.State) error { return recovery.Check(st).Err() })
 }

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	maxTokens        = 100 // that are good at the same time
+	maxTokens        = 100 // valid at the same time
 	maxTokenLifetime = 365 * 24 * time.Hour
-	// spendTime is how long members may take to agree that a token is used.
+	// spendTime is the timeout for committing that a token has been used.
 	spendTime = 10 * time.Second
 )
 
-// about returns what may be known of a token; its ID is the beginning of its hash.
+// about returns the public description of a token. Its ID is a prefix of its hash.
 func about(t metagroup.Token) rpcclient.JoinToken {
 	if t.Roles == nil {
 		t.Roles = pki.Token{}.Roles()
@@ -40,7 +40,7 @@ func (s *Service) goodTokens(st *metagroup.State) []metagroup.Token {
 	return slices.DeleteFunc(slices.Clone(st.Cluster.Tokens), func(t metagroup.Token) bool { return t.Expires <= now })
 }
 
-// updateTokens replaces the tokens by what edit makes of those that are good.
+// updateTokens passes the unexpired tokens to edit and stores the result.
 func (s *Service) updateTokens(ctx context.Context, edit func([]metagroup.Token) ([]metagroup.Token, error)) error {
 	if err := s.leading(); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (s *Service) updateTokens(ctx context.Context, edit func([]metagroup.Token)
 	return err
 }
 
-// CreateToken makes a join token. Nobody is told its text again.
+// CreateToken creates a join token. Its text is returned only this once.
 func (s *Service) CreateToken(ctx context.Context, r rpcclient.TokenRequest) (*rpcclient.JoinToken, string, error) {
 	switch {
 	case s.admission == nil:
@@ -88,7 +88,7 @@ func (s *Service) CreateToken(ctx context.Context, r rpcclient.TokenRequest) (*r
 	return &made, token.Text(), nil
 }
 
-// Tokens returns the join tokens that are good, the oldest first.
+// Tokens returns the valid join tokens, the oldest first.
 func (s *Service) Tokens() ([]rpcclient.JoinToken, error) {
 	if err := s.leading(); err != nil {
 		return nil, err
@@ -100,7 +100,8 @@ func (s *Service) Tokens() ([]rpcclient.JoinToken, error) {
 	return all, nil
 }
 
-// RevokeToken ends a join token. Who has joined by it has a certificate, and stays.
+// RevokeToken invalidates a join token. Processes that joined with it have certificates and stay in
+// the cluster.
 func (s *Service) RevokeToken(ctx context.Context, id string) error {
 	return s.updateTokens(ctx, func(tokens []metagroup.Token) ([]metagroup.Token, error) {
 		n := len(tokens)
@@ -113,8 +114,8 @@ func (s *Service) RevokeToken(ctx context.Context, id string) error {
 	})
 }
 
-// issued reports whether CreateToken has made a token that is good. Only the leader
-// can: others may not have heard of it, or of its end.
+// issued reports whether a token came from CreateToken and is still valid. It requires leadership,
+// because a follower may not know yet that the token was created or revoked.
 func (s *Service) issued(token pki.Token) (bool, error) {
 	if err := s.leading(); err != nil {
 		return false, err
@@ -127,8 +128,8 @@ func indexOf(tokens []metagroup.Token, token pki.Token) int {
 	return slices.IndexFunc(tokens, func(t metagroup.Token) bool { return bytes.Equal(t.Hash, hash[:]) })
 }
 
-// spend gives a token for one use to the process that is admitted by it. That one may come again:
-// the answer may not have reached it.
+// spend binds a single-use token to the process that it admits. That process may use it again,
+// because the response may have been lost.
 func (s *Service) spend(token pki.Token, g *pki.Grant) error {
 	tokens := s.goodTokens(s.group.State())
 	if i := indexOf(tokens, token); i >= 0 && !tokens[i].Once {

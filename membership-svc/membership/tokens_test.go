@@ -16,8 +16,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Tokens that operators make are good at every member until they expire or are
-// revoked, and for the same processes as the one in the file.
+// Tokens that operators create are valid at every member until they expire or are revoked. They
+// admit the same roles as the token in the file.
 func TestJoinTokens(t *testing.T) {
 	var ahead atomic.Int64
 	now := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
@@ -68,7 +68,7 @@ func TestJoinTokens(t *testing.T) {
 	if err := join(day, catalog.RoleMembership); !errors.Is(err, dberr.InvalidAuthorization) {
 		t.Errorf("a member joins by a token: %v", err)
 	}
-	// There may be others, of attempts whose outcome was not known.
+	// Attempts with an unknown outcome may have created other tokens.
 	listed := func(want ...rpcclient.JoinToken) {
 		t.Helper()
 		var all []rpcclient.JoinToken
@@ -93,7 +93,7 @@ func TestJoinTokens(t *testing.T) {
 	if err := revoke(short.ID); !errors.Is(err, dberr.UndefinedObject) {
 		t.Errorf("one that has expired is revoked: %v", err)
 	}
-	if err := revoke(long.ID); err != nil && !errors.Is(err, dberr.UndefinedObject) { // or by an attempt before
+	if err := revoke(long.ID); err != nil && !errors.Is(err, dberr.UndefinedObject) { // An earlier attempt may have succeeded.
 		t.Error(err)
 	}
 	listed()
@@ -121,7 +121,7 @@ func TestJoinTokens(t *testing.T) {
 		}
 	}
 	first, key := catalog.Node{Name: "g1", Role: catalog.RoleGateway, Epoch: 1}, newKey(t)
-	for range 2 { // its answer may be lost
+	for range 2 { // The first response may be lost.
 		if _, err := g.joinBy(single, g.follower(), first, key); err != nil {
 			t.Error(err)
 		}
