@@ -1,9 +1,9 @@
-// Package liveness tells which processes of the cluster are alive, as far as this
-// process knows, and who says so.
+// Package liveness records which processes of the cluster this process believes to be alive, and
+// which process reported each state.
 //
-// It only hints: it starts decisions, and Raft decides who owns what. The states come
-// from the failure detector, package swim/detector. What has to know within half a
-// second, Raft's failover and calls under way, goes by the beats of package transport.
+// Liveness is only a hint. It can trigger a decision, but Raft decides ownership. The states come
+// from the failure detector in package swim/detector. Raft failover and in-flight calls must react
+// within half a second, so they use the heartbeats of package transport instead.
 //
 // A Tracker is safe for concurrent use.
 package liveness

@@ -13,7 +13,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func next(t *testing.T, s *Events) (Event, bool) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // what is pending comes first
+	cancel() // Next returns pending events even after cancellation
 	e, err := s.Next(ctx)
 	return e, err == nil
 }
@@ -24,7 +24,7 @@ func TestChangesComeInOrderAndJoined(t *testing.T) {
 	defer s.Close()
 	tr.Put("a", 1, Alive, "me")
 	tr.Put("b", 1, Suspect, "me")
-	tr.Put("a", 1, Suspect, "you") // joins the first, and comes later
+	tr.Put("a", 1, Suspect, "you") // is merged with the first event and moves to the end
 	tr.Put("c", 1, Suspect, "me")
 	tr.Put("b", 1, Suspect, "me") // no change
 	for _, want := range []Event{
@@ -84,7 +84,7 @@ func TestTheDeadSelfOfAProcessIsNotJudged(t *testing.T) {
 	if tr.State("a") != Alive {
 		t.Errorf("a process that has started again is %v", tr.State("a"))
 	}
-	tr.Put("a", 0, Dead, "me") // of whichever epoch it is
+	tr.Put("a", 0, Dead, "me") // epoch 0 applies to any epoch
 	if tr.State("a") != Dead {
 		t.Errorf("got %v", tr.State("a"))
 	}

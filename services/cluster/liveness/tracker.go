@@ -6,15 +6,15 @@ import (
 	"sync"
 )
 
-// State is how a process seems to be.
+// State is the liveness of a process, as seen by this process.
 type State uint8
 
 const (
-	Unknown State = iota // nothing was ever heard
+	Unknown State = iota // no state has been reported yet
 	Alive
-	Suspect // silent, for longer than it should be
-	Dead    // silent for so long that it is taken for gone
-	Left    // it said that it goes
+	Suspect // unresponsive for longer than expected
+	Dead    // unresponsive for so long that it is considered gone
+	Left    // announced that it is leaving
 )
 
 var names = [...]string{Unknown: "unknown", Alive: "alive", Suspect: "suspect", Dead: "dead", Left: "left"}
@@ -22,22 +22,22 @@ var names = [...]string{Unknown: "unknown", Alive: "alive", Suspect: "suspect", 
 // String returns the state's name.
 func (s State) String() string { return names[s] }
 
-// Event is a change of a member.
+// Event describes a change in a member's liveness.
 type Event struct {
 	Member string
-	// Epoch is the boot epoch that was judged, 0 if it is not known; Counter counts the
-	// member's refutations and changes in it.
+	// Epoch is the boot epoch that the event refers to, or 0 if it is unknown. Counter counts the
+	// member's refutations and changes within that epoch.
 	Epoch, Counter uint64
 	// From and To are the same if only Draining changed.
 	From, To State
-	// By names the process that judged; Confirmations counts others that agreed when it
-	// was this process that declared the member dead.
+	// By names the process that reported the state. If this process declared the member dead,
+	// Confirmations is the number of other processes that agreed.
 	By            string
 	Confirmations int
-	Draining      bool // the member is about to stop, and wants no new work
+	Draining      bool // the member is about to stop and wants no new work
 }
 
-// Tracker keeps the states of all members. The zero Tracker knows nobody.
+// Tracker holds the states of all members. The zero value is an empty Tracker.
 type Tracker struct {
 	mu      sync.Mutex // guards the fields below
 	members map[string]judgement
@@ -50,14 +50,13 @@ type judgement struct {
 	draining bool
 }
 
-// Put takes over that a member is in a state, as by says.
+// Put records a member's state, as reported by the process named in by.
 func (t *Tracker) Put(member string, epoch uint64, state State, by string) {
 	t.Tell(Event{Member: member, Epoch: epoch, To: state, By: by})
 }
 
-// Tell takes a judgement over; the event's From does not matter. One about an older
-// epoch than the last counts for nothing: it is about a process that has started
-// again since.
+// Tell records the state in e and ignores e.From. It discards an event for an older epoch than the
+// last one recorded, because the member has restarted since then.
 func (t *Tracker) Tell(e Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -79,7 +78,7 @@ func (t *Tracker) Tell(e Event) {
 	}
 }
 
-// Forget drops a member that is no more.
+// Forget drops a member that has been removed from the cluster.
 func (t *Tracker) Forget(member string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,7 +92,7 @@ func (t *Tracker) State(member string) State {
 	return t.members[member].state
 }
 
-// Subscribe returns a subscription to what happens from now on. It must be closed.
+// Subscribe returns a subscription to future changes. The caller must close it.
 func (t *Tracker) Subscribe() *Events {
 	s := &Events{t: t, pending: map[string]pending{}, more: make(chan struct{}, 1)}
 	t.mu.Lock()
@@ -102,22 +101,22 @@ func (t *Tracker) Subscribe() *Events {
 	return s
 }
 
-// Events is a subscription: changes in the order in which they came up, at most one
-// a member. A later one joins one that was not taken yet; where they cancel each
-// other out, neither is left. It belongs to one goroutine.
+// Events is a subscription that delivers changes in order. It holds at most one undelivered event
+// per member: a later event is merged with the undelivered one, and both are dropped if they cancel
+// out. Only one goroutine may use it.
 type Events struct {
 	t *Tracker
 
 	mu      sync.Mutex // guards pending and order
 	pending map[string]pending
 	order   []string
-	more    chan struct{} // has room for one
+	more    chan struct{} // has a capacity of one
 }
 
-// pending is an event that was not taken yet.
+// pending is an event that has not been delivered yet.
 type pending struct {
 	event    Event
-	draining bool // whether the member was, when the subscriber was told last
+	draining bool // the member's Draining flag as the subscriber last saw it
 }
 
 func (s *Events) put(e Event, draining bool) {
