@@ -24,7 +24,8 @@ func (d *discard) Persisted(context.Context) (uint64, uint64, error) { return d.
 
 func (d *discard) Restore(io.Reader) error { return nil }
 
-// BenchmarkPropose is what an entry costs beside its sync: the disk is memory.
+// BenchmarkPropose measures the cost of an entry without the sync, by using an in-memory file
+// system.
 func BenchmarkPropose(b *testing.B) {
 	l, err := raftlog.Open("/log", raftlog.Options{FS: vfs.NewMem(), SegmentSize: 16 << 20})
 	if err != nil {

@@ -30,7 +30,7 @@ func (c *counter) Stream(context.Context, uint64) (State, error) {
 	return State{Index: c.at.index, Term: c.at.term, Size: int64(len(b)), Data: io.NopCloser(bytes.NewReader(b))}, nil
 }
 
-// restores counts how often a state was received.
+// restores is an FSM that counts the snapshots it has restored.
 type restores struct {
 	counter
 	n int
@@ -91,7 +91,7 @@ func (m *replica) stop(t testing.TB) {
 func (m *replica) lead(t testing.TB) uint64 {
 	t.Helper()
 	for range 40 {
-		if !m.group.Sole() { // who is stands by itself, and would lose the lead that it has
+		if !m.group.Sole() { // a sole voter campaigns by itself and would lose leadership
 			m.group.trans.Campaign()
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -210,8 +210,8 @@ func TestLostQuorumLeavesOutcomeUnknown(t *testing.T) {
 	})
 }
 
-// parted is a leader whose log was cut behind entry 50, and a follower whose log has 70
-// entries: from the 11th on they are none of the leader's. Others have only the first 10.
+// parted returns a leader whose log was truncated up to entry 50, and a follower with 70 entries
+// that diverge from the leader's log from entry 11 on. A third node has only the first 10 entries.
 func parted(t *testing.T, names ...string) []*replica {
 	t.Helper()
 	all := network(t, names...)
@@ -251,8 +251,8 @@ func parted(t *testing.T, names ...string) []*replica {
 	return all
 }
 
-// Raft v1.8.0 installs snapshots forever on a follower whose log diverges behind
-// the snapshot (hashicorp/raft #697). The metadata's no-op ends that.
+// Raft v1.8.0 installs snapshots forever on a follower whose log diverges from the snapshot
+// (hashicorp/raft #697). The no-op that repair writes ends the loop.
 func TestDivergentFollowerTakesOneSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := parted(t, "n1", "n2")
@@ -276,7 +276,7 @@ func TestDivergentFollowerTakesOneSnapshot(t *testing.T) {
 		for _, m := range all {
 			m.stop(t)
 		}
-		// And what it has now survives a restart.
+		// The follower can restart from its new state.
 		follower.log = openLog(t, follower.log.Dir())
 		follower.connect()
 		follower.start(t)
@@ -284,8 +284,8 @@ func TestDivergentFollowerTakesOneSnapshot(t *testing.T) {
 	})
 }
 
-// Who has received a state keeps nothing in its log that was not its sender's: as a leader
-// it would pass it on.
+// A member that receives a snapshot must drop the log entries that the sender did not have, or it
+// would replicate them as a leader.
 func TestReceivedStateEndsADivergentLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := parted(t, "n1", "n2", "n3")
@@ -312,8 +312,8 @@ func TestReceivedStateEndsADivergentLog(t *testing.T) {
 	})
 }
 
-// A crash between the receipt of a state and its restore: the copy is kept until
-// the state machine has it.
+// The spool file is kept until the FSM is durable, so a snapshot survives a crash between its
+// receipt and its restore.
 func TestReceivedStateIsRestoredAfterCrash(t *testing.T) {
 	l := openLog(t, t.TempDir())
 	sender := &counter{sum: 77, n: 7, at: position{40, 3}}
@@ -439,7 +439,7 @@ func TestManyGroupsShareOneLog(t *testing.T) {
 	}
 }
 
-// After a failure of the log, nothing hangs and nothing is reported as done.
+// After the log fails, no call hangs and no proposal reports success.
 func TestFailedLogEndsTheGroup(t *testing.T) {
 	f := newFailing(t)
 	g := startAlone(t, f.log, 1, &counter{})
@@ -463,8 +463,8 @@ func TestFailedLogEndsTheGroup(t *testing.T) {
 	}
 }
 
-// A state that is fresher than the snapshot's entry in the log comes with the
-// members of its own index: the entries that made them never reach its receiver.
+// A streamed snapshot that is newer than the snapshot metadata carries the configuration at its own
+// index, because the receiver never gets the configuration entries.
 func TestSnapshotBringsTheNewestMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := network(t, "n1", "n2", "n3")
@@ -482,7 +482,7 @@ func TestSnapshotBringsTheNewestMembers(t *testing.T) {
 			}
 			m.group = g
 			m.wires.Refuse(true)
-			m.wires.Isolate(m.name, "n1", "n2", "n3") // the state is sent once it has the change
+			m.wires.Isolate(m.name, "n1", "n2", "n3") // delay the snapshot until it includes the change
 			if err := leader.group.Raft().AddNonvoter(raft.ServerID(m.name), raft.ServerAddress(m.name), 0, 0).Error(); err != nil {
 				t.Fatal(err)
 			}
@@ -507,7 +507,7 @@ func TestSnapshotBringsTheNewestMembers(t *testing.T) {
 	})
 }
 
-// A received state that the state machine refuses leaves nothing behind.
+// A snapshot that the FSM rejects leaves nothing behind.
 func TestRefusedStateLeavesNoTrace(t *testing.T) {
 	l := openLog(t, t.TempDir())
 	defer l.Close()
@@ -529,7 +529,7 @@ func TestRefusedStateLeavesNoTrace(t *testing.T) {
 	if names, err := fs.List(dir); err != nil || len(names) > 0 || store.newest() != nil {
 		t.Errorf("left behind: %v, %v, snapshot %v", names, err, store.newest())
 	}
-	// What a crash left goes at the next start.
+	// A spool file left by a crash is removed at the next start.
 	k, _ = store.Create(1, 40, 3, raft.Configuration{}, 1, nil)
 	k.Write([]byte("whatever"))
 	if _, err := openSnapshots(l.Group(1), &picky{}); err != nil {
@@ -540,7 +540,7 @@ func TestRefusedStateLeavesNoTrace(t *testing.T) {
 	}
 }
 
-// picky refuses every state.
+// picky is an FSM that rejects every snapshot.
 type picky struct{ counter }
 
 func (*picky) Verify(io.Reader, int64, uint64, uint64) error { return errors.New("not this one") }

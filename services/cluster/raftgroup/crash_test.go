@@ -24,8 +24,8 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// ledger is an FSM that notes how often each command was applied. What Persisted
-// made durable is all that a crash leaves of it.
+// ledger is an FSM that counts how often each command was applied. Only the state that Persisted
+// made durable survives a crash.
 type ledger struct {
 	mu      sync.Mutex
 	applied map[uint64]int
@@ -33,8 +33,8 @@ type ledger struct {
 	durable map[uint64]int
 	saved   position
 
-	received  int           // states from others
-	restoring time.Duration // that each of them takes
+	received  int           // number of snapshots restored
+	restoring time.Duration // duration of each restore
 }
 
 func newLedger(applied map[uint64]int, at position) *ledger {
@@ -63,7 +63,7 @@ func (l *ledger) Persisted(context.Context) (uint64, uint64, error) {
 	return l.at.index, l.at.term, nil
 }
 
-// image is a ledger's state as it travels.
+// image is the serialized form of a ledger.
 type image struct {
 	Applied     map[uint64]int
 	Index, Term uint64
@@ -90,7 +90,7 @@ func (l *ledger) Restore(r io.Reader) error {
 	return nil
 }
 
-// shardTest is one group with what its proposers know.
+// shardTest is one group, with the commands that were proposed to it and acknowledged.
 type shardTest struct {
 	id    uint64
 	fsm   *ledger
@@ -101,7 +101,7 @@ type shardTest struct {
 	proposed map[uint64]bool
 }
 
-// crashTrial runs groups over a disk that forgets.
+// crashTrial runs groups on a disk that loses unsynced writes in a crash.
 type crashTrial struct {
 	rng    *rand.Rand
 	disk   *testkit.Disk
@@ -110,7 +110,7 @@ type crashTrial struct {
 }
 
 func (t *crashTrial) crash(percent int) (*testkit.Disk, []*shardTest) {
-	// State machines and proposers stand still while the power fails.
+	// Freeze the state machines and proposers during the simulated power failure.
 	var left []*shardTest
 	for _, s := range t.shards {
 		s.fsm.mu.Lock()
@@ -210,7 +210,8 @@ func (t *crashTrial) work(s *shardTest) error {
 	return nil
 }
 
-// check compares the state of a group that leads again with what was promised.
+// check verifies, after a restart, that the group has applied every acknowledged command exactly
+// once.
 func (s *shardTest) check() error {
 	s.fsm.mu.Lock()
 	defer s.fsm.mu.Unlock()
@@ -230,8 +231,8 @@ func (s *shardTest) check() error {
 	return nil
 }
 
-// seeds yields those of a test's trials: 1 to all, or to soak in a soak; with -short a few that
-// differ from run to run.
+// seeds yields the seeds for a test's trials: 1 to all, or 1 to soak in a soak run. With -short it
+// yields a few random seeds.
 func seeds(t *testing.T, all, soak, few int) iter.Seq[uint64] {
 	s := seed.First(length.Of(all, all, soak))
 	if testing.Short() && !length.Soak() {

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// notProposed is the error of a proposal that never entered the log.
+// notProposed returns the error for a proposal that never entered the log.
 func (g *Group) notProposed(cause error) error {
 	if err := g.failed(); err != nil {
 		return err
@@ -23,7 +23,7 @@ func (g *Group) notProposed(cause error) error {
 	return e
 }
 
-// failed returns the error of a log that accepts nothing any more.
+// failed returns an error if the log has failed and no longer accepts writes.
 func (g *Group) failed() error {
 	if err := g.cfg.Log.Log().Err(); err != nil {
 		return dberr.Wrap(err, dberr.IOError, "the log of group %d has failed", g.cfg.ID)
@@ -31,9 +31,9 @@ func (g *Group) failed() error {
 	return nil
 }
 
-// outcome translates raft's error for an entry that got index; index 0 means
-// that raft never appended it, whatever the error says: raft answers
-// ErrRaftShutdown both to what it never took and to what it had committed.
+// outcome translates raft's error for the entry at index. Index 0 means that raft never appended
+// the entry. The error alone does not show this, because raft returns ErrRaftShutdown both for
+// entries that it never accepted and for entries that it has committed.
 func (g *Group) outcome(index uint64, err error) error {
 	switch {
 	case err == nil:
@@ -41,8 +41,8 @@ func (g *Group) outcome(index uint64, err error) error {
 	case index == 0:
 		return g.notProposed(err)
 	case errors.Is(err, dberr.DiskFull):
-		// The log refuses entries whole, before it writes any; raft hands on only what
-		// is stored.
+		// The outcome is known: a full log rejects the whole batch before writing any of it, and raft
+		// replicates only entries that it has stored.
 		return dberr.Wrap(err, dberr.DiskFull, "the disk is full: group %d has no room in its log", g.cfg.ID)
 	case g.failed() != nil:
 		return dberr.Wrap(err, dberr.IOError, "the log of group %d failed while it stored entry %d", g.cfg.ID, index)
@@ -50,7 +50,7 @@ func (g *Group) outcome(index uint64, err error) error {
 	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "group %d lost its leader while entry %d was in flight", g.cfg.ID, index)
 }
 
-// abandoned is the error of a proposal that raft will never answer.
+// abandoned returns the error for a proposal that raft will never complete.
 func (g *Group) abandoned() error {
 	if err := g.failed(); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (g *Group) abandoned() error {
 	return dberr.Wrap(raft.ErrRaftShutdown, dberr.StatementCompletionUnknown, "group %d stopped while a proposal was in flight", g.cfg.ID)
 }
 
-// waitError is the error of a wait that ctx ended; what was waited for goes on.
+// waitError returns the error for a wait that ctx interrupted. The operation itself continues.
 func waitError(ctx context.Context, what string) error {
 	return dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "%s was not awaited to its end", what)
 }

@@ -29,13 +29,13 @@ type sim struct {
 	t      *testing.T
 	names  []string
 	groups int
-	// snapshots is the size of the log at which it is cut; 0 is never.
+	// snapshots is the log size that triggers truncation. Zero disables truncation.
 	snapshots int64
-	trailing  int64         // bytes of it that are kept then
-	join      bool          // who starts waits to be added
-	segment   int64         // of the logs
+	trailing  int64         // bytes of log that truncation keeps
+	join      bool          // new nodes wait to be added
+	segment   int64         // segment size of the logs
 	forgets   bool          // disks can crash, which makes their syncs slow
-	syncs     time.Duration // that a sync takes
+	syncs     time.Duration // duration of a sync
 	wires     *memnet.Net
 	quiet     *slog.Logger
 	ctx       context.Context
@@ -43,7 +43,7 @@ type sim struct {
 	tasks     sync.WaitGroup
 
 	mu    sync.Mutex
-	nodes map[string]*simNode // guarded by mu; those that are not down
+	nodes map[string]*simNode // guarded by mu; the running nodes
 	acked []map[uint64]bool   // guarded by mu; by group
 	next  uint64              // guarded by mu
 }
@@ -91,7 +91,7 @@ func (s *sim) newDisk(seed uint64) *testkit.Disk {
 	return testkit.NewDisk(seed)
 }
 
-// start runs a process on what its disk and its state machines hold.
+// start starts a node from the given disk and state machines.
 func (s *sim) start(name string, disk *testkit.Disk, fsms []*ledger) {
 	n := &simNode{name: name, disk: disk, fsms: fsms}
 	var fs vfs.FS = vfs.NewMem()
@@ -132,7 +132,7 @@ func (s *sim) start(name string, disk *testkit.Disk, fsms []*ledger) {
 	s.mu.Unlock()
 }
 
-// leader returns who leads a group, of those that are not without.
+// leader returns the leader of a group and its term, ignoring the nodes in without.
 func (s *sim) leader(group int, without map[string]bool) (string, uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,8 +145,7 @@ func (s *sim) leader(group int, without map[string]bool) (string, uint64) {
 	return name, highest
 }
 
-// led waits until every group is led by a node that is not without, and returns
-// how long that took.
+// led waits until every group has a leader that is not in without, and returns how long that took.
 func (s *sim) led(without map[string]bool) time.Duration {
 	s.t.Helper()
 	began := time.Now()
@@ -172,7 +171,7 @@ func (s *sim) terms() []uint64 {
 	return all
 }
 
-// gather makes one node lead all groups.
+// gather makes one node the leader of all groups.
 func (s *sim) gather(name string) {
 	s.t.Helper()
 	var wg sync.WaitGroup
@@ -192,10 +191,11 @@ func (s *sim) gather(name string) {
 		})
 	}
 	wg.Wait()
-	time.Sleep(2 * time.Second) // everybody knows
+	time.Sleep(2 * time.Second) // let all nodes learn the new leader
 }
 
-// load proposes to whoever leads, until stop is called. With -short it is a sample.
+// load sends proposals to the current leaders until stop is called. With -short it uses a lower
+// rate.
 func (s *sim) load() (stop func()) {
 	pause := 5 * time.Millisecond
 	if testing.Short() {
@@ -216,7 +216,7 @@ func (s *sim) load() (stop func()) {
 					_, _, err := n.groups[g].Propose(add(id)).Wait(wait)
 					end()
 					s.mu.Lock()
-					// Who has crashed answers nobody, though it goes on in the dark.
+					// A crashed node keeps running in isolation, so its acknowledgements do not count.
 					if err == nil && s.nodes[name] == n {
 						s.acked[g][id] = true
 					}
@@ -270,18 +270,18 @@ func (n *simNode) stop(t *testing.T) {
 	}
 }
 
-// are says which processes belong to the cluster now.
+// are sets the names of the nodes that belong to the cluster.
 func (s *sim) are(names ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.names = names
 }
 
-// kill takes a process away; it goes on in the dark until stop.
+// kill disconnects a node. The node keeps running in isolation until stop is called.
 func (s *sim) kill(name string) { s.wires.Serve(name, nil) }
 
-// The process that leads everything dies: all groups are led again within a
-// second, and nothing that was acknowledged is lost.
+// When the node that leads all groups dies, every group has a new leader within a second, and no
+// acknowledged command is lost.
 func TestDeathOfALeaderIsHealedWithinASecond(t *testing.T) {
 	for _, c := range []struct {
 		groups int
@@ -322,15 +322,15 @@ func TestDeathOfALeaderIsHealedWithinASecond(t *testing.T) {
 	}
 }
 
-// One follower hears the leader's process no more, or its link to it is cut in
-// one direction: nobody else says so, and no group changes.
+// Only one follower loses contact with the leader's node, for example through a one-way partition.
+// No other node confirms the failure, so no group changes its leader.
 func TestAlarmOfAMinorityChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 2, "n1", "n2", "n3")
 		s.gather("n1")
 		before := s.terms()
 		end := s.load()
-		s.wires.Cut("n1", "n2") // beats, entries and heartbeats are lost
+		s.wires.Cut("n1", "n2") // node heartbeats, entries and Raft heartbeats are lost
 		time.Sleep(5 * time.Second)
 		s.wires.Heal()
 		time.Sleep(5 * time.Second)
@@ -338,7 +338,7 @@ func TestAlarmOfAMinorityChangesNothing(t *testing.T) {
 		if after := s.terms(); !slices.Equal(before, after) {
 			t.Errorf("terms went from %v to %v", before, after)
 		}
-		// Its beats alone are lost, or it is told so by mistake.
+		// Now only the node heartbeats are lost, or a failure is reported by mistake.
 		s.nodes["n3"].net.Observe(raftnet.Beat{Node: "n1", Silent: true, Since: time.Now().Add(-time.Second)})
 		time.Sleep(5 * time.Second)
 		if after := s.terms(); !slices.Equal(before, after) {
@@ -349,8 +349,8 @@ func TestAlarmOfAMinorityChangesNothing(t *testing.T) {
 	})
 }
 
-// What is committed last is soon applied everywhere, although nothing follows that would
-// tell so.
+// Followers promptly apply the last committed entry, even though no later entry carries the commit
+// index to them.
 func TestFollowersHearHowFarIsCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 2, "n1", "n2", "n3")
@@ -372,8 +372,8 @@ func TestFollowersHearHowFarIsCommitted(t *testing.T) {
 	})
 }
 
-// A leader is started anew before anybody misses its process: it says that it leads no
-// more, and others do not wait for raft's timers.
+// A leader restarts before its failure is detected. It announces that it is no longer the leader,
+// so the followers do not wait for raft's timeouts.
 func TestLeaderThatIsBackLeadsNoMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 3, func(s *sim) { s.forgets = true }, "n1", "n2", "n3")
@@ -387,8 +387,8 @@ func TestLeaderThatIsBackLeadsNoMore(t *testing.T) {
 	})
 }
 
-// A leader dies when a learner has got a vote of which it does not know yet: without it there
-// is no majority that misses the leader.
+// The leader dies after promoting a learner that does not know about its promotion yet. That node
+// is needed for a majority that reports the leader as failed.
 func TestVoterThatDoesNotKnowItsVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 1, "n1", "n2", "n3")
@@ -409,7 +409,7 @@ func TestVoterThatDoesNotKnowItsVote(t *testing.T) {
 		if err := leader.Promote(t.Context(), "n4"); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(300 * time.Millisecond) // the others know
+		time.Sleep(300 * time.Millisecond) // the other nodes learn about the promotion
 		s.kill("n1")
 		if took := s.led(map[string]bool{"n1": true}); took > time.Second {
 			t.Errorf("led again after %v", took)
@@ -418,8 +418,8 @@ func TestVoterThatDoesNotKnowItsVote(t *testing.T) {
 	})
 }
 
-// A report that a process heard no leader arrives late, after it was elected itself: nobody
-// takes that for the end of its lead.
+// A node's report that it has no leader arrives late, after that node was itself elected. The
+// report must not end its leadership.
 func TestLateReportDeposesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 1, "n1", "n2", "n3")
@@ -441,8 +441,8 @@ func TestLateReportDeposesNobody(t *testing.T) {
 	})
 }
 
-// Both followers of a leader that died stand for election in the same moment, and vote for
-// themselves: they do not wait for raft's timers.
+// Both followers of a dead leader campaign at the same moment and vote for themselves. They retry
+// without waiting for raft's timeouts.
 func TestSplitVotesAreRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 8, "n1", "n2", "n3")
@@ -471,8 +471,8 @@ func TestSplitVotesAreRepeated(t *testing.T) {
 	})
 }
 
-// The leader of everything is cut off. It goes on believing in itself for a
-// while; its reads fail, and its writes are not acknowledged.
+// The leader of all groups is partitioned and considers itself the leader for a while longer. Its
+// reads must fail, and its writes must not be acknowledged.
 func TestLeaderThatIsCutOffServesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 3, "n1", "n2", "n3")
@@ -514,8 +514,7 @@ func TestLeaderThatIsCutOffServesNothing(t *testing.T) {
 	})
 }
 
-// Nobody stands against the member that a lead is handed to, however long its
-// election takes.
+// No member campaigns against the target of a leadership transfer, however long the election takes.
 func TestTransferredLeadIsNotContested(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 8, func(s *sim) { s.syncs = 20 * time.Millisecond }, "n1", "n2", "n3")
@@ -533,7 +532,7 @@ func TestTransferredLeadIsNotContested(t *testing.T) {
 	})
 }
 
-// A cluster that starts has leaders before raft's own timers fire.
+// A starting cluster elects leaders before raft's own timeouts expire.
 func TestStartingClusterIsLedSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -545,8 +544,8 @@ func TestStartingClusterIsLedSoon(t *testing.T) {
 	})
 }
 
-// A process that stops hands over all that it leads in less than its drain may take, also
-// where that are a thousand groups on one disk.
+// A stopping node transfers leadership of all its groups within the drain timeout, even with a
+// thousand groups on one disk.
 func TestAThousandLeadsAreHandedOver(t *testing.T) {
 	groups := 1000
 	if testing.Short() || length.Sample() {

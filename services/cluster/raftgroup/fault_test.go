@@ -19,9 +19,8 @@ import (
 	"nodedb.internal/services/testkit/memnet"
 )
 
-// crash takes the power from a process: what its disk had not synced is gone in
-// part, and what its state machines had not made durable is gone. It returns what
-// is left.
+// crash simulates a power failure of a node. The node loses part of its unsynced writes and all FSM
+// state that was not durable. The function returns what survives.
 func (s *sim) crash(name string, percent int) (*testkit.Disk, []*ledger) {
 	s.mu.Lock()
 	n := s.nodes[name]
@@ -37,15 +36,15 @@ func (s *sim) crash(name string, percent int) (*testkit.Disk, []*ledger) {
 		left = append(left, newLedger(maps.Clone(f.durable), f.saved))
 		f.mu.Unlock()
 	}
-	n.stop(s.t) // in the dark
+	n.stop(s.t) // the node is already disconnected
 	return disk, left
 }
 
-// cutAt has the log cut at that size.
+// cutAt makes the groups truncate their logs at the given size.
 func cutAt(size int64) func(*sim) { return func(s *sim) { s.snapshots = size } }
 
-// agree waits until all replicas have applied the same, and compares it with what
-// was acknowledged.
+// agree waits until all replicas have applied the same entries, and compares those with the
+// acknowledged commands.
 func (s *sim) agree() (received int) {
 	s.t.Helper()
 	for g := range s.groups {
@@ -70,8 +69,8 @@ func (s *sim) agree() (received int) {
 	return received
 }
 
-// await waits, in virtual time, until a replica has applied the log up to an index, and
-// knows who leads.
+// await waits, in virtual time, until a replica has applied the log up to an index and knows the
+// leader.
 func (s *sim) await(name string, group int, index uint64) {
 	s.t.Helper()
 	g := s.nodes[name].groups[group]
@@ -82,8 +81,8 @@ func (s *sim) await(name string, group int, index uint64) {
 	}
 }
 
-// settle returns the index of an entry behind all those that were proposed before, also
-// where nobody waits for them any more.
+// settle commits a new entry and returns its index. The entry follows all earlier proposals,
+// including abandoned ones.
 func (s *sim) settle(group int) uint64 {
 	for {
 		s.led(nil)
@@ -116,8 +115,8 @@ func (l *ledger) problems(acked map[uint64]bool) (found []string) {
 	return found
 }
 
-// Disks that lie about a sync lose what a majority had acknowledged: the check
-// must see that, and a command that is applied twice.
+// Disks that skip syncs lose commands that a majority acknowledged. The checker must detect that,
+// and must also detect a command that is applied twice.
 func TestFaultsThatArePlantedAreFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 1, func(s *sim) { s.forgets = true }, "n1", "n2", "n3")
@@ -129,7 +128,7 @@ func TestFaultsThatArePlantedAreFound(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		end()
 		var starts []func()
-		for _, n := range s.names { // all at once
+		for _, n := range s.names { // crash all nodes before restarting any
 			disk, fsms := s.crash(n, 0)
 			starts = append(starts, func() { s.start(n, disk, fsms) })
 		}
@@ -151,7 +150,7 @@ func TestFaultsThatArePlantedAreFound(t *testing.T) {
 	}
 }
 
-// trial runs a cluster under load while things go wrong, a few seconds each.
+// trial runs a cluster under load and injects faults that last a few seconds each.
 func trial(t *testing.T, seed uint64, nodes int) {
 	rng := rand.New(rand.NewPCG(seed, 11))
 	var names []string
@@ -160,7 +159,7 @@ func trial(t *testing.T, seed uint64, nodes int) {
 	}
 	s := newSimWith(t, 2, func(s *sim) {
 		s.forgets, s.segment, s.snapshots = true, 128<<10, 24<<10
-		if testing.Short() { // as the load is thinner
+		if testing.Short() { // because the load is lighter
 			s.snapshots /= 4
 		}
 	}, names...)
@@ -174,7 +173,7 @@ func trial(t *testing.T, seed uint64, nodes int) {
 			s.wires.Isolate(any(), names...)
 		case 2:
 			s.wires.Faults(0.05*rng.Float64(), 0, time.Duration(1+rng.IntN(60))*time.Millisecond)
-		case 3: // a pause: nothing reaches it, and it reaches nobody
+		case 3: // simulate a pause by isolating the node briefly
 			n := any()
 			s.wires.Isolate(n, names...)
 			time.Sleep(700 * time.Millisecond)
@@ -204,7 +203,7 @@ func trial(t *testing.T, seed uint64, nodes int) {
 	s.stop()
 }
 
-// With -short there is a group of one, and one of three or of five.
+// With -short, the test runs a group of one node and a group of either three or five nodes.
 func TestNothingIsLostUnderFaults(t *testing.T) {
 	spared := 3 + 2*rand.IntN(2)
 	for _, c := range []struct{ nodes, seeds int }{{1, 1}, {3, 2}, {5, 1}} {
@@ -219,8 +218,8 @@ func TestNothingIsLostUnderFaults(t *testing.T) {
 	}
 }
 
-// A follower that was away while the log was cut catches up by a state, while
-// proposals go on; then it votes again.
+// A follower that was partitioned while the log was truncated catches up from a snapshot while
+// proposals continue, and then votes again.
 func TestLaggingFollowerCatchesUpUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 2, cutAt(16<<10), "n1", "n2", "n3")
@@ -241,7 +240,7 @@ func TestLaggingFollowerCatchesUpUnderLoad(t *testing.T) {
 		if received := s.agree(); received == 0 {
 			t.Error("no state was sent: the log was not cut")
 		}
-		// It takes over.
+		// The follower is needed to elect the next leader.
 		s.kill("n1")
 		if took := s.led(map[string]bool{"n1": true}); took > time.Second {
 			t.Errorf("led again after %v", took)
@@ -250,8 +249,8 @@ func TestLaggingFollowerCatchesUpUnderLoad(t *testing.T) {
 	})
 }
 
-// A follower that was cut off for long has everything soon after it is heard again, although
-// its leader had no luck with it many times.
+// A follower catches up promptly after a long partition, even though the leader has failed to reach
+// it many times.
 func TestFollowerThatIsBackIsServedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 2, "n1", "n2", "n3")
@@ -275,8 +274,8 @@ func TestFollowerThatIsBackIsServedAtOnce(t *testing.T) {
 	})
 }
 
-// A leader that is cut off for a moment, in which nobody misses it, goes on with what it was
-// asked for before, although nothing follows that would have raft send entries again.
+// After a partition that is too short to be detected, the leader resends the lost entries, even
+// though no new proposal prompts raft to do so.
 func TestLostEntriesAreSentAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 1, "n1", "n2", "n3")
@@ -303,8 +302,8 @@ func TestLostEntriesAreSentAgain(t *testing.T) {
 	})
 }
 
-// A leader whose heartbeats are lost once leads on: the next ones would come when its time is
-// over.
+// A leader survives the loss of one round of heartbeats, even though the next regular round would
+// come after its lease expires.
 func TestLostHeartbeatDeposesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 2, "n1", "n2", "n3")
@@ -313,7 +312,7 @@ func TestLostHeartbeatDeposesNobody(t *testing.T) {
 		before := s.terms()
 		var lost atomic.Int64
 		for range 5 {
-			time.Sleep(clock.Until(4*time.Second) - time.Millisecond) // then they are sent
+			time.Sleep(clock.Until(4*time.Second) - time.Millisecond) // just before heartbeats are sent
 			s.wires.Hook(func(l memnet.Leg) bool {
 				if l.Method != wire.RaftHeartbeat {
 					return false
@@ -332,8 +331,8 @@ func TestLostHeartbeatDeposesNobody(t *testing.T) {
 	})
 }
 
-// Followers of many groups need states at once, and take one after the other: nobody waits
-// for raft, which offers what was refused after long pauses only.
+// A node needs snapshots for many groups at once and accepts them one at a time. Rejected snapshots
+// must be offered again without waiting for raft's long backoff.
 func TestRefusedStatesAreOfferedAgainSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 6, cutAt(16<<10), "n1", "n2", "n3")
@@ -357,8 +356,8 @@ func TestRefusedStatesAreOfferedAgainSoon(t *testing.T) {
 	})
 }
 
-// A follower of a group at rest is started anew: it knows soon who leads, and has
-// applied everything, although there is nothing to send.
+// A restarted follower of an idle group promptly learns the leader and applies all entries, even
+// though the leader has nothing to send.
 func TestFollowerAtRestIsStartedAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 2, func(s *sim) { s.forgets = true }, "n1", "n2", "n3")
@@ -382,7 +381,7 @@ func TestFollowerAtRestIsStartedAnew(t *testing.T) {
 	})
 }
 
-// One member becomes three under load, and one again.
+// A group grows from one member to three under load, and shrinks back to one.
 func TestMembersChangeUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 2, cutAt(16<<10), "n1")
@@ -450,14 +449,14 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 	})
 }
 
-// agreeLater ends the load and compares.
+// agreeLater stops the load and compares the replicas.
 func (s *sim) agreeLater(end func()) {
 	s.t.Helper()
 	end()
 	s.agree()
 }
 
-// A graceful stop hands the lead over: others serve at once.
+// A graceful stop transfers leadership, so other nodes can serve immediately.
 func TestStoppingLeaderHandsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 4, "n1", "n2", "n3")
@@ -489,8 +488,8 @@ func TestStoppingLeaderHandsOver(t *testing.T) {
 	})
 }
 
-// Entries that are longer than a message travel in chunks, and many long ones in
-// several messages; a follower gets all of them.
+// An entry that exceeds the message size is sent in chunks, and a batch of large entries is split
+// across messages. The follower must receive all of them.
 func TestLongEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 1, func(s *sim) {

@@ -12,16 +12,16 @@ import (
 // Future is the outcome of a proposal.
 type Future struct {
 	done chan struct{}
-	then func(resp any, err error) // instead of done, for who does not wait
+	then func(resp any, err error) // replaces done if the proposer does not wait
 	once sync.Once
 	raft raft.Future
-	// Written before done is closed.
+	// These fields are written before done is closed.
 	resp  any
 	index uint64
 	err   error
 }
 
-// closed is the done channel of futures that failed at once.
+// closed is the done channel of futures that fail immediately.
 var closed = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
@@ -37,10 +37,9 @@ func failedFuture(err error) *Future {
 // Done is closed when the outcome is known.
 func (f *Future) Done() <-chan struct{} { return f.done }
 
-// Wait returns the FSM's answer and the entry's index. Errors are dberr errors:
-// those with Safety Safe are proven not proposed; StatementCompletionUnknown
-// says that the entry may be applied, now or later. The end of ctx ends the
-// wait only.
+// Wait returns the FSM's response and the entry's index. All errors are dberr errors. An error
+// whose Safety is Safe guarantees that the entry was not proposed. StatementCompletionUnknown means
+// that the entry may be applied, now or later. Cancelling ctx ends the wait but not the proposal.
 func (f *Future) Wait(ctx context.Context) (resp any, index uint64, err error) {
 	select {
 	case <-f.done:
@@ -54,7 +53,7 @@ func (f *Future) Wait(ctx context.Context) (resp any, index uint64, err error) {
 	return f.resp, f.index, f.err
 }
 
-// complete ends the future; only the first call counts.
+// complete sets the future's outcome. Only the first call has an effect.
 func (f *Future) complete(resp any, index uint64, err error) {
 	f.once.Do(func() {
 		if f.then != nil {
@@ -66,25 +65,26 @@ func (f *Future) complete(resp any, index uint64, err error) {
 	})
 }
 
-// settleAfter is how late who does not wait may hear of an outcome.
+// callbackDelay is how long the callback of ProposeThen may be delayed so that callbacks are
+// batched.
 const settleAfter = 20 * time.Millisecond
 
-// queue hands futures to the goroutine that awaits raft's answers. One
-// goroutine a group suffices: raft answers in the order of the log, and those
-// that it refuses at once.
+// queue passes futures to the goroutine that waits for raft's results. One goroutine per group is
+// enough, because raft completes proposals in log order and rejects the others immediately.
 //
-// It is woken at once for those who wait. The others it looks at together, a little
-// later, when most are answered: so they cost it nothing.
+// A future with a waiting caller wakes the goroutine at once. Futures with a callback are handled
+// in a batch a little later, when most of them are already complete, so the goroutine rarely blocks
+// for them.
 type queue struct {
 	g       *Group
 	pending chan *Future
 	wake    chan struct{}
 	later   *time.Timer
-	armed   atomic.Bool // later is to come
+	armed   atomic.Bool // the timer in later is running
 	drained chan struct{}
 
 	mu      sync.Mutex
-	current *Future // being awaited
+	current *Future // the future that the goroutine is waiting for
 }
 
 func newQueue(g *Group) *queue {
@@ -119,7 +119,7 @@ func (q *queue) add(f *Future) {
 func (q *queue) run() {
 	defer close(q.drained)
 	for range q.wake {
-		q.armed.Store(false) // who adds one from now on wakes it again
+		q.armed.Store(false) // the next call to add must schedule a new wakeup
 		for more := true; more; {
 			select {
 			case f, ok := <-q.pending:
@@ -153,15 +153,15 @@ func (q *queue) await(f *Future) {
 	q.mu.Unlock()
 }
 
-// close lets the goroutine end once all is answered. No future is added any more.
+// close makes the goroutine exit once all futures are complete. No future may be added afterwards.
 func (q *queue) close() {
 	close(q.pending)
 	q.later.Stop()
 	q.kick()
 }
 
-// abandon completes what raft will never answer: futures that were in its
-// channel when it stopped.
+// abandon fails the futures that raft will never complete because they were still in its channel
+// when it stopped.
 func (q *queue) abandon() {
 	err := q.g.abandoned()
 	q.mu.Lock()
@@ -174,12 +174,12 @@ func (q *queue) abandon() {
 	}
 }
 
-// Queued returns how many proposals wait for raft's answer, behind the one that is
-// awaited.
+// Queued returns the number of proposals that are waiting for a result from raft, not counting the
+// oldest one.
 func (g *Group) Queued() int { return len(g.queue.pending) }
 
-// enqueue starts a raft operation unless the group is closing. then is nil for who
-// waits for the future.
+// enqueue starts a raft operation unless the group is closing. The callback then is nil if the
+// caller waits for the future.
 func (g *Group) enqueue(start func() raft.Future, then func(resp any, err error)) *Future {
 	g.gate.RLock()
 	defer g.gate.RUnlock()

@@ -15,12 +15,13 @@ import (
 	"nodedb.internal/services/cluster/raftnet"
 )
 
-// raft's timers. Groups beat slowly, since waking up for them is most of what many
-// groups at rest cost: death of a process is found out elsewhere, once for all of its
-// groups, and how far is committed is told when it changes (raftnet).
+// These are raft's timeouts and limits. Heartbeats are infrequent because waking up for them is the
+// main cost of a large number of idle groups. Package raftnet makes up for that: it handles the
+// failure of a process once for all of its groups, and it announces the commit index whenever it
+// changes.
 const (
 	heartbeat        = 8 * time.Second
-	lease            = heartbeat - heartbeat/8 // answers come within 5.6 s (raftnet.beatEvery)
+	lease            = heartbeat - heartbeat/8 // responses arrive within 5.6 s (see raftnet.beatEvery)
 	commitTimeout    = heartbeat
 	maxAppendEntries = 256
 	defaultTrailing  = 8 << 20
@@ -31,17 +32,17 @@ type Group struct {
 	cfg     Config
 	logger  *slog.Logger
 	raft    *raft.Raft
-	net     *raftnet.Network // its own, if it was given none
+	net     *raftnet.Network // a private network, if Config.Network is nil
 	trans   *raftnet.Transport
 	machine *machine
 	store   *snapshots
 	entries *entries
 	queue   *queue
 
-	gate    sync.RWMutex // held for writing to close
+	gate    sync.RWMutex // write-locked to close the group
 	closing bool         // guarded by gate
 
-	snapMu sync.Mutex // one Snapshot at a time
+	snapMu sync.Mutex // serializes calls to Snapshot
 
 	view    atomic.Pointer[Leadership]
 	watcher *watcher
@@ -53,8 +54,8 @@ type Group struct {
 	stopErr  error
 }
 
-// Start runs the group. A group without state is bootstrapped with cfg.Voters.
-// It returns once raft runs, which is before somebody leads: see WaitLeading.
+// Start starts the group, and bootstraps it with cfg.Voters if it has no state. It returns as soon
+// as raft is running, before a leader is elected. Use WaitLeading to wait for leadership.
 func Start(cfg Config) (*Group, error) {
 	if cfg.Log == nil || cfg.FSM == nil || cfg.Node == "" {
 		return nil, dberr.New(dberr.Internal, "a raft group needs a log, a state machine and a node")
@@ -130,7 +131,7 @@ func (g *Group) applied() {
 	}
 }
 
-// leave takes the group off the network.
+// leave detaches the group from the network.
 func (g *Group) leave() {
 	g.trans.Leave()
 	if g.net != nil {
@@ -152,22 +153,23 @@ func (g *Group) raftConfig(notify chan<- bool) *raft.Config {
 	c.RestoreCommittedLogs = false
 	c.ShutdownOnRemove = false
 	c.NotifyCh = notify
-	// Snapshots are driven by bytes, through Snapshot.
+	// Disable raft's automatic snapshots. The trimmer calls Snapshot based on the log's size in
+	// bytes.
 	c.SnapshotInterval = 24 * time.Hour
 	c.SnapshotThreshold = math.MaxUint64
 	c.Logger = raftLogger(g.logger)
 	return c
 }
 
-// recover compares the state with the log, before raft sees either.
+// recover checks the FSM's state against the log before raft starts.
 func (g *Group) recover(ctx context.Context) error {
 	index, term, err := g.cfg.FSM.Persisted(ctx)
 	if err != nil {
 		return err
 	}
 	if meta := g.store.newest(); meta != nil && meta.Spool != "" {
-		// A crash came between the receipt of a state and the end of its restore, however
-		// far the state says that it got.
+		// The process crashed after it received a snapshot and before the restore was recorded as
+		// finished. Restore it again, whatever position the FSM reports.
 		if err := g.restore(meta); err != nil {
 			return err
 		}
@@ -185,7 +187,7 @@ func (g *Group) recover(ctx context.Context) error {
 	return g.configurations(index)
 }
 
-// restore gives the FSM a state that was received.
+// restore loads a received snapshot into the FSM.
 func (g *Group) restore(meta *metadata) error {
 	rc, err := g.store.openSpool(meta)
 	if err != nil {
@@ -195,8 +197,8 @@ func (g *Group) restore(meta *metadata) error {
 	return g.cfg.FSM.Restore(rc)
 }
 
-// configurations finds those in the log up to an index that is applied: no FSM
-// is told of them again.
+// configurations reads the configuration entries up to the applied index from the log, because they
+// will not be applied to the FSM again.
 func (g *Group) configurations(applied uint64) error {
 	first, err := g.cfg.Log.FirstIndex()
 	if err != nil {
@@ -218,7 +220,7 @@ func (g *Group) configurations(applied uint64) error {
 	return nil
 }
 
-// consistent reports state and log that cannot belong together.
+// consistent returns an error if the FSM's position does not match the log.
 func (g *Group) consistent(state position) error {
 	id := g.cfg.ID
 	var snap uint64
@@ -251,7 +253,7 @@ func (g *Group) consistent(state position) error {
 	var l raft.Log
 	if err := g.cfg.Log.GetLog(state.index, &l); err != nil {
 		if err == raft.ErrLogNotFound {
-			return nil // in a gap that a snapshot left
+			return nil // the index is in a gap left by a snapshot
 		}
 		return err
 	}
@@ -262,8 +264,8 @@ func (g *Group) consistent(state position) error {
 	return nil
 }
 
-// bootstrap stores the first configuration. Unlike raft's own it can be
-// repeated: a crash may leave the term without the entry.
+// bootstrap stores the initial configuration. Unlike raft's own bootstrap, which a crash can leave
+// with a term but no entry, it is safe to repeat.
 func (g *Group) bootstrap() error {
 	if g.cfg.Join || g.store.newest() != nil {
 		return nil
@@ -279,7 +281,7 @@ func (g *Group) bootstrap() error {
 	return g.cfg.Log.SetUint64(currentTerm, 1)
 }
 
-// currentTerm is raft's key of it.
+// currentTerm is the stable store key under which raft keeps its term.
 var currentTerm = []byte("CurrentTerm")
 
 // firstConfiguration returns raft's encoding of cfg.Voters.
@@ -295,8 +297,8 @@ func (g *Group) firstConfiguration() []byte {
 	return raft.EncodeConfiguration(c)
 }
 
-// found begins the log behind a state that stands at index 1 already; see
-// Config.Founded. It does nothing the second time.
+// found makes the log start after an FSM state that is already at index 1 (see Config.Founded). It
+// is idempotent.
 func (g *Group) found(ctx context.Context) error {
 	last, err := g.cfg.Log.LastIndex()
 	if err != nil || last > 0 || g.store.newest() != nil {
@@ -319,13 +321,13 @@ func (g *Group) found(ctx context.Context) error {
 // sole reports whether this member is the only voter.
 func (g *Group) sole() bool { return g.entries.now.Load().sole }
 
-// Propose appends data to the log. Data must not be changed any more. It may
-// block while the log is busy; it never waits for the entry to be applied.
+// Propose appends data to the log. The caller must not modify data afterwards. Propose may block
+// while the log is busy, but it never waits for the entry to be applied.
 func (g *Group) Propose(data []byte) *Future { return g.propose(data, nil) }
 
-// ProposeThen is Propose for who learns from the FSM what is applied. It calls then with
-// the outcome, a moment after it is known, from a goroutine that must not be held up. An
-// error says that nothing was proposed and then is never called.
+// ProposeThen is like Propose, for callers that learn about applied entries from the FSM. It calls
+// then with the outcome shortly after the outcome is known. The callback must not block. If
+// ProposeThen returns an error, nothing was proposed and then is never called.
 func (g *Group) ProposeThen(data []byte, then func(resp any, err error)) error {
 	return g.propose(data, then).err
 }
@@ -340,7 +342,7 @@ func (g *Group) propose(data []byte, then func(resp any, err error)) *Future {
 	return g.enqueue(func() raft.Future { return g.raft.Apply(data, 0) }, then)
 }
 
-// Barrier returns when everything that was proposed before is applied.
+// Barrier waits until all earlier proposals have been applied.
 func (g *Group) Barrier(ctx context.Context) error {
 	_, _, err := g.enqueue(func() raft.Future { return g.raft.Barrier(0) }, nil).Wait(ctx)
 	return err
@@ -349,18 +351,18 @@ func (g *Group) Barrier(ctx context.Context) error {
 // AppliedIndex returns the index of the last entry that the FSM has applied.
 func (g *Group) AppliedIndex() uint64 { return g.machine.applied.Load() }
 
-// CommitIndex returns the index up to which entries are known as committed. Of a sole
-// voter later ones may have been answered: no reader may go by it.
+// CommitIndex returns the highest index that is known to be committed. A sole voter may already
+// have acknowledged later entries, so reads must not rely on this index.
 func (g *Group) CommitIndex() uint64 { return g.raft.CommitIndex() }
 
 // LogBytes returns the size of the group's entries in the log.
 func (g *Group) LogBytes() int64 { return g.cfg.Log.Bytes() }
 
-// Raft is for what this package does not wrap: members and transfers.
+// Raft returns the underlying raft instance, for operations that this package does not wrap.
 func (g *Group) Raft() *raft.Raft { return g.raft }
 
-// Snapshot makes the state durable (FSM.Persisted), records it, and truncates
-// the log up to it, but for TrailingBytes if there are followers.
+// Snapshot makes the state durable with FSM.Persisted, records its position, and truncates the log
+// up to that position. If there are other voters, it keeps TrailingBytes of the log.
 func (g *Group) Snapshot(ctx context.Context) error {
 	g.snapMu.Lock()
 	defer g.snapMu.Unlock()
@@ -391,10 +393,9 @@ func (g *Group) Snapshot(ctx context.Context) error {
 	}
 }
 
-// Shutdown hands the lead over if it can, refuses new proposals, waits for those
-// in flight, and stops raft.
-// Proposals that are still in flight at the end of ctx fail as unknown. The log
-// stays open. Later calls return what the first one returned.
+// Shutdown transfers leadership if possible, rejects new proposals, waits for in-flight proposals,
+// and stops raft. Proposals that are still in flight when ctx ends fail with an unknown outcome.
+// The log stays open. Later calls return the result of the first call.
 func (g *Group) Shutdown(ctx context.Context) error {
 	g.stopOnce.Do(func() {
 		g.stopErr = g.shutdown(ctx)
@@ -408,7 +409,7 @@ func (g *Group) shutdown(ctx context.Context) error {
 	g.HandOver(ctx)
 	close(g.stopping)
 	if g.failed() != nil {
-		// Nothing in flight can end well, and raft's goroutine may be gone.
+		// No in-flight proposal can succeed, and raft's goroutine may already have exited.
 		g.raft.Shutdown()
 	}
 	g.trimmer.stop(ctx)

@@ -18,8 +18,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// counter is an FSM that is not idempotent: it adds up, so that an entry that
-// is applied twice or not at all shows.
+// counter is an FSM that sums its commands. It is not idempotent, so a duplicated or lost entry
+// changes the sum.
 type counter struct {
 	mu      sync.Mutex
 	sum     uint64
@@ -77,7 +77,7 @@ func (c *counter) Restore(r io.Reader) error {
 	return nil
 }
 
-// crash returns what a machine that lost its memory has left.
+// crash returns a counter with only the durable state.
 func (c *counter) crash() *counter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,7 +212,7 @@ func TestLogIsTruncatedBySize(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// The state stands behind the snapshot by the barriers that it never saw.
+	// The FSM's index is lower than the snapshot's index, because barriers never reach the FSM.
 	l = openLog(t, l.Dir())
 	g = startAlone(t, l, 1, fsm.crash())
 	shutdown(t, g)

@@ -8,23 +8,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Leadership says who leads, as far as this member knows.
+// Leadership describes the group's leader, as far as this member knows.
 type Leadership struct {
-	// Leading is true while this member leads and has applied an entry of its
-	// own term: everything that earlier leaders committed is applied.
+	// Leading is true while this member is the leader and has applied an entry of its own term. That
+	// guarantees that it has applied everything that earlier leaders committed.
 	Leading bool
-	// Term is the term of that leadership; for a follower, the term that it is in.
+	// Term is the leader's term. On a follower, it is the follower's current term.
 	Term uint64
 	// Leader is the name of the leader, empty if unknown.
 	Leader string
 }
 
-// retryCampaign is the pause before a sole voter that lost the lead, because
-// its log had no room, stands again.
+// retryCampaign is how long a sole voter waits before it campaigns again, after it lost leadership
+// because its log was full.
 const retryCampaign = 50 * time.Millisecond
 
-// Leadership returns whether this member leads, and its term. It is cheap, and
-// false from the moment on that raft itself stepped down.
+// Leadership reports whether this member is the leader, and returns its term. It is cheap, and it
+// returns false as soon as raft has stepped down.
 func (g *Group) Leadership() (leading bool, term uint64) {
 	v := g.view.Load()
 	if v.Leading && g.raft.State() == raft.Leader && g.raft.CurrentTerm() == v.Term {
@@ -40,9 +40,9 @@ func (g *Group) Leader() Leadership {
 	return Leadership{Leading: leading, Term: term, Leader: string(id)}
 }
 
-// Subscribe calls f with the present leadership and after every change, one
-// call at a time, in order. f must not block for long, and must call neither
-// Shutdown nor Subscribe. The returned function ends the subscription.
+// Subscribe calls f with the current leadership and again after every change, one call at a time
+// and in order. The function f must not block for long and must not call Shutdown or Subscribe. The
+// returned function ends the subscription.
 func (g *Group) Subscribe(f func(Leadership)) (cancel func()) {
 	w := g.watcher
 	w.mu.Lock()
@@ -58,7 +58,7 @@ func (g *Group) Subscribe(f func(Leadership)) (cancel func()) {
 	}
 }
 
-// WaitLeading waits until this member leads.
+// WaitLeading waits until this member is the leader.
 func (g *Group) WaitLeading(ctx context.Context) (term uint64, err error) {
 	led := make(chan uint64, 1)
 	cancel := g.Subscribe(func(l Leadership) {
@@ -80,8 +80,8 @@ func (g *Group) WaitLeading(ctx context.Context) (term uint64, err error) {
 	}
 }
 
-// watcher follows raft's state, turns it into Leadership, and has sole voters
-// stand for election without waiting for a timer.
+// watcher observes raft's state and publishes it as Leadership. It also makes a sole voter campaign
+// without waiting for the election timeout.
 type watcher struct {
 	g        *Group
 	notify   <-chan bool
@@ -94,8 +94,8 @@ type watcher struct {
 	subs map[int]func(Leadership)
 	next int
 
-	// Owned by run.
-	barrier *Future // of the term that is being proven
+	// Only run uses the fields below.
+	barrier *Future // the pending barrier that proves leadership in term
 	term    uint64
 	retry   <-chan time.Time
 }
@@ -120,7 +120,7 @@ func newWatcher(g *Group, notify <-chan bool) *watcher {
 func (w *watcher) run() {
 	defer close(w.done)
 	failed := w.g.cfg.Log.Log().Failed()
-	w.follow() // a leader that was heard before the observer was there
+	w.follow() // raft may have found a leader before the observer was registered
 	for {
 		var proven <-chan struct{}
 		if w.barrier != nil {
@@ -136,7 +136,7 @@ func (w *watcher) run() {
 		case <-w.events:
 			w.follow()
 		case <-failed:
-			// A log that failed takes no votes either: raft must not go on.
+			// A failed log cannot store votes either, so raft must stop.
 			failed = nil
 			w.g.raft.Shutdown()
 			w.publish(Leadership{Term: w.g.raft.CurrentTerm()})
@@ -148,7 +148,7 @@ func (w *watcher) run() {
 	}
 }
 
-// changed handles raft's own gain and loss of the lead.
+// changed handles raft's notification that it gained or lost leadership.
 func (w *watcher) changed(leading bool) {
 	w.barrier, w.retry = nil, nil
 	if w.g.view.Load().Leading {
@@ -161,7 +161,8 @@ func (w *watcher) changed(leading bool) {
 	}
 }
 
-// begin proposes the barrier whose application proves the lead of this term.
+// begin proposes a barrier. Once the barrier is applied, this member counts as the leader of the
+// current term.
 func (w *watcher) begin() {
 	w.term = w.g.raft.CurrentTerm()
 	w.barrier = w.g.enqueue(func() raft.Future { return w.g.raft.Barrier(0) }, nil)
@@ -171,17 +172,17 @@ func (w *watcher) prove() {
 	_, _, err := w.barrier.Wait(context.Background())
 	w.barrier = nil
 	if w.g.raft.State() != raft.Leader || w.g.raft.CurrentTerm() != w.term {
-		return // the loss was or will be notified
+		return // raft reports the loss of leadership separately
 	}
 	if err != nil {
 		w.retry = time.After(retryCampaign)
 		return
 	}
 	w.publish(Leadership{Leading: true, Term: w.term, Leader: w.g.cfg.Node})
-	w.g.trans.Announce() // what the leader before has committed, too
+	w.g.trans.Announce() // also covers entries committed by the previous leader
 }
 
-// again repeats what did not succeed.
+// again retries a failed barrier or campaign.
 func (w *watcher) again() {
 	w.retry = nil
 	switch {
@@ -190,11 +191,11 @@ func (w *watcher) again() {
 		w.begin()
 	case w.g.sole():
 		w.g.trans.Campaign()
-		w.retry = time.After(heartbeat) // raft's own timer has come first, or there is no room still
+		w.retry = time.After(heartbeat) // in case raft's own timer won or the log is still full
 	}
 }
 
-// follow tells subscribers of a follower who leads now.
+// follow publishes the current leader if this member is not the leader.
 func (w *watcher) follow() {
 	if w.g.raft.State() != raft.Leader {
 		l := w.g.Leader()

@@ -8,9 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLogger passes raft's own messages on. Each is one level lower than raft
-// thinks: elections are everyday matters, and what its warnings are about is
-// reported by this package when it matters.
+// raftLogger forwards raft's log messages, each one level lower than raft chose. Elections are
+// routine, and this package reports the causes of raft's warnings itself when they matter.
 func raftLogger(to *slog.Logger) hclog.Logger {
 	level := hclog.Error
 	switch ctx := context.Background(); {

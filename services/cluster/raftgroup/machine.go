@@ -15,8 +15,8 @@ import (
 // position is a place in the log.
 type position struct{ index, term uint64 }
 
-// machine stands between raft and the FSM: it knows what was delivered, and
-// makes snapshots mean durability.
+// machine adapts an FSM to raft.FSM. It tracks which entries have been applied, and it implements
+// snapshots by making the FSM durable.
 type machine struct {
 	fsm     FSM
 	store   *snapshots
@@ -25,16 +25,17 @@ type machine struct {
 	applyDone func()
 
 	mu        sync.Mutex
-	delivered position      // guarded by mu; of the last entry that the FSM has applied
-	moved     chan struct{} // guarded by mu; closed at the next entry, nil if nobody waits
-	// settled is at or above applied: what lies between never reaches an FSM.
+	delivered position      // guarded by mu; the last entry that the FSM has applied
+	moved     chan struct{} // guarded by mu; closed on the next apply, nil without waiters
+	// settled may run ahead of applied. The entries between the two, such as no-ops and barriers,
+	// are never delivered to an FSM.
 	settled atomic.Uint64
-	// configs are the configurations that were committed since the newest snapshot
-	// at the start, in order.
+	// configs lists, in order, the configurations committed after the snapshot that was the newest
+	// at startup.
 	configs []configuration // guarded by mu
 }
 
-// configuration is a group's, as its entry says.
+// configuration is the content of a Raft configuration entry.
 type configuration struct {
 	index uint64
 	data  []byte // raft's encoding
@@ -44,7 +45,7 @@ var _ raft.BatchingFSM = (*machine)(nil)
 
 // ApplyBatch implements raft.BatchingFSM.
 func (m *machine) ApplyBatch(entries []*raft.Log) []any {
-	for _, e := range entries { // before the state shows them as applied
+	for _, e := range entries { // record configurations before the FSM shows them as applied
 		if e.Type == raft.LogConfiguration {
 			m.configure(configuration{e.Index, e.Data})
 		}
@@ -62,7 +63,7 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 // Apply implements raft.FSM; raft prefers ApplyBatch.
 func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
 
-// configure notes a committed configuration.
+// configure records a committed configuration.
 func (m *machine) configure(c configuration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -71,8 +72,8 @@ func (m *machine) configure(c configuration) {
 	}
 }
 
-// configAt returns the configuration that is in force at an index, if it was
-// committed after the newest snapshot of the start.
+// configAt returns the configuration in effect at an index, if it was committed after the snapshot
+// that was the newest at startup.
 func (m *machine) configAt(index uint64) (c configuration, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -99,11 +100,13 @@ func (m *machine) deliver(p position) {
 	}
 }
 
-// reached returns up to which index everything is applied that reaches an FSM.
+// reached returns the index up to which all entries are either applied or of a type that the FSM
+// never sees.
 func (m *machine) reached() uint64 { return max(m.applied.Load(), m.settled.Load()) }
 
-// await waits until everything up to index is applied that reaches an FSM. committed
-// tells how far the log is final: a follower's may end in what its leader does not have.
+// await waits until all entries up to index that are delivered to the FSM have been applied. The
+// function committed returns the commit index. It is needed because a follower's log may end with
+// entries that the leader does not have.
 func (m *machine) await(ctx context.Context, index uint64, log raft.LogStore, committed func() uint64) error {
 	for {
 		next := m.reached() + 1
@@ -127,8 +130,8 @@ func (m *machine) await(ctx context.Context, index uint64, log raft.LogStore, co
 			m.settle(next)
 			continue
 		case err == raft.ErrLogNotFound:
-			// Up to its snapshot a member has applied all that can be, unless it has
-			// just received it.
+			// A member has applied everything up to its snapshot, unless it has just received that
+			// snapshot and not restored it yet.
 			if s := m.store.newest(); s != nil && s.Index >= next && s.Spool == "" {
 				m.settle(s.Index)
 				continue
@@ -149,15 +152,15 @@ func (m *machine) settle(index uint64) {
 	}
 }
 
-// Snapshot implements raft.FSM. It costs nothing: the work is in Persist, which
-// runs beside ApplyBatch.
+// Snapshot implements raft.FSM. It is cheap, because the work happens in Persist, which runs
+// concurrently with ApplyBatch.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return &barrier{m: m, need: m.delivered}, nil
 }
 
-// Restore implements raft.FSM: the snapshot that was received is in the store.
+// Restore implements raft.FSM. The received snapshot is already in the snapshot store.
 func (m *machine) Restore(rc io.ReadCloser) error {
 	if err := m.fsm.Restore(rc); err != nil {
 		return err
@@ -165,8 +168,8 @@ func (m *machine) Restore(rc io.ReadCloser) error {
 	return m.restored(context.Background())
 }
 
-// restored learns where a restored state stands, as it is durable, and lets the copy of
-// it go that was kept for the case of a crash.
+// restored reads the durable position of the restored FSM and deletes the spool file, which was
+// kept in case of a crash.
 func (m *machine) restored(ctx context.Context) error {
 	index, term, err := m.fsm.Persisted(ctx)
 	if err != nil {
@@ -179,15 +182,15 @@ func (m *machine) restored(ctx context.Context) error {
 	return nil
 }
 
-// barrier is a snapshot of which only the durability matters.
+// barrier is a raft.FSMSnapshot that copies no data and only makes the FSM durable.
 type barrier struct {
 	m    *machine
 	need position
 }
 
-// Persist implements raft.FSMSnapshot: the state becomes durable at least to
-// where it stood when the snapshot was taken. raft's index may be higher; what
-// lies between never reaches an FSM.
+// Persist implements raft.FSMSnapshot. It makes the FSM durable at least up to its position when
+// the snapshot was taken. Raft's snapshot index may be higher, but the entries in between are never
+// delivered to an FSM.
 func (b *barrier) Persist(s raft.SnapshotSink) error {
 	own := s.(*sink)
 	index, term, err := b.m.fsm.Persisted(own.ctx())

@@ -16,12 +16,12 @@ import (
 // Member is one member of a group's configuration.
 type Member struct {
 	Node string
-	// Voter: its vote counts; else it is a learner, which only receives.
+	// Voter is true if the member votes. Otherwise it is a learner, which only receives entries.
 	Voter bool
 }
 
-// Members returns the newest configuration that this member knows, by name. It
-// may not be committed yet.
+// Members returns the newest configuration that this member knows, sorted by name. The
+// configuration may not be committed yet.
 func (g *Group) Members() []Member {
 	var all []Member
 	for _, s := range g.entries.now.Load().servers {
@@ -40,12 +40,12 @@ func (g *Group) member(node string) (m Member, ok bool) {
 	return Member{}, false
 }
 
-// AddLearner makes a node a learner of the group; one that is a member stays what
-// it is. Only the leader can. It returns when the configuration is committed,
-// which is before the learner has caught up.
+// AddLearner adds a node to the group as a learner. An existing member keeps its role. Only the
+// leader can add a learner. AddLearner returns when the configuration is committed, without waiting
+// for the learner to catch up.
 func (g *Group) AddLearner(ctx context.Context, node string) error {
 	if _, ok := g.member(node); ok {
-		return g.Barrier(ctx) // what adds it may still be on its way
+		return g.Barrier(ctx) // the entry that added it may not be committed yet
 	}
 	return g.configure(ctx, func() raft.Future {
 		return g.raft.AddNonvoter(raft.ServerID(node), raft.ServerAddress(node), 0, 0)
@@ -53,16 +53,16 @@ func (g *Group) AddLearner(ctx context.Context, node string) error {
 }
 
 const (
-	// caughtUp is how many entries a learner may lack when it becomes a voter: it
-	// gets them in less than an election's time.
+	// caughtUp is the number of entries by which a learner may lag when it is promoted. It can
+	// receive that many in less time than an election takes.
 	caughtUp = 256
-	// lookEvery is how often Promote looks.
+	// lookEvery is how often a member's replication progress is polled.
 	lookEvery = 20 * time.Millisecond
 )
 
-// Promote gives a member a vote, once it has caught up, for which it waits. The
-// vote counts from the moment on that the leader has appended the change: a
-// member that lacks much of the log would halt the group.
+// Promote waits until a learner has caught up and then makes it a voter. It must wait because the
+// vote counts as soon as the leader appends the change, so a member that lags far behind would
+// stall the group.
 func (g *Group) Promote(ctx context.Context, node string) error {
 	for {
 		if leading, _ := g.Leadership(); !leading {
@@ -90,8 +90,8 @@ func (g *Group) Promote(ctx context.Context, node string) error {
 	})
 }
 
-// Remove takes a member out of the group. The last voter, and the leader itself,
-// are refused: see Transfer.
+// Remove removes a member from the group. It refuses to remove the last voter or the leader itself.
+// Use Transfer first to remove the leader.
 func (g *Group) Remove(ctx context.Context, node string) error {
 	m, ok := g.member(node)
 	switch {
@@ -106,7 +106,7 @@ func (g *Group) Remove(ctx context.Context, node string) error {
 	return g.configure(ctx, func() raft.Future { return g.raft.RemoveServer(raft.ServerID(node), 0, 0) })
 }
 
-// configure awaits a change of the configuration.
+// configure starts a configuration change and waits for its outcome.
 func (g *Group) configure(ctx context.Context, start func() raft.Future) error {
 	if leading, _ := g.Leadership(); !leading {
 		return g.notProposed(raft.ErrNotLeader)
@@ -115,12 +115,13 @@ func (g *Group) configure(ctx context.Context, start func() raft.Future) error {
 	return err
 }
 
-// followsWithin is how long the next leader may take for what the log has.
+// followsWithin is how long the target of a leadership transfer may take to catch up with the log.
 const followsWithin = time.Second
 
-// follows tells whether a member gets to where the log ends now. One that receives or
-// restores a state answers, but takes no entries: raft would refuse all writes while it waits
-// for it, and for as long as that takes once a transfer to it was given up before.
+// follows reports whether a member catches up with the current end of the log in time. A member
+// that is receiving or restoring a snapshot responds to requests but accepts no entries. During a
+// transfer to such a member, raft would reject all writes while it waits. If an earlier transfer to
+// that member was abandoned, the wait would last until the member has caught up.
 func (g *Group) follows(ctx context.Context, node string) bool {
 	last, term := g.raft.LastIndex(), g.raft.CurrentTerm()
 	late := time.NewTimer(followsWithin)
@@ -137,8 +138,8 @@ func (g *Group) follows(ctx context.Context, node string) bool {
 	return true
 }
 
-// Successor returns who would get the leadership by Transfer now, and refuses who cannot
-// take it.
+// Successor returns the node to which Transfer would hand leadership now. It returns an error if
+// that node cannot take over.
 func (g *Group) Successor(ctx context.Context, node string) (string, error) {
 	if leading, _ := g.Leadership(); !leading {
 		return "", g.notProposed(raft.ErrNotLeader)
@@ -154,7 +155,8 @@ func (g *Group) Successor(ctx context.Context, node string) (string, error) {
 			return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "group %d has no other voter that answers", g.cfg.ID)
 		}
 	}
-	// Writes wait until raft gives up a transfer, which takes seconds.
+	// Check the target first, because writes are blocked until raft abandons a failed transfer,
+	// which takes seconds.
 	if !g.trans.Answers(ctx, node) {
 		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "%s does not answer for group %d", node, g.cfg.ID)
 	}
@@ -164,9 +166,9 @@ func (g *Group) Successor(ctx context.Context, node string) (string, error) {
 	return node, nil
 }
 
-// Transfer hands the leadership to a voter, or, if node is empty, to the one that
-// is most caught up. It returns when this member leads no more; who leads then is
-// for the group to decide.
+// Transfer hands leadership to the given voter or, if node is empty, to the most up-to-date voter.
+// It returns when this member is no longer the leader. The election that follows may still choose a
+// different node.
 func (g *Group) Transfer(ctx context.Context, node string) error {
 	node, err := g.Successor(ctx, node)
 	if err != nil || node == g.cfg.Node {

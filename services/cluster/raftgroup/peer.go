@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// peer is the group as the network sees it.
+// peer adapts a Group to raftnet.Member.
 type peer struct{ g *Group }
 
 // CurrentTerm implements raftnet.Member.
@@ -40,7 +40,8 @@ func (m peer) Has(node string) bool {
 	return slices.ContainsFunc(m.g.entries.now.Load().servers, func(s raft.Server) bool { return string(s.ID) == node })
 }
 
-// Resend implements raftnet.Member: raft looks at what to send when there is a new entry.
+// Resend implements raftnet.Member. It appends a barrier, because a new entry makes raft check what
+// each follower is missing.
 func (m peer) Resend() { m.g.raft.Barrier(time.Second) }
 
 // LastContact implements raftnet.Member.

@@ -7,12 +7,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// catchUp is how long a follower's reader waits for what the leader had committed.
+// catchUp is how long a follower read waits for the follower to apply the leader's commit index.
 const catchUp = 20 * time.Millisecond
 
-// Follow returns nil at a follower when everything is applied that was committed when
-// the call began: what the state machine holds then may be read as the newest. Another
-// error than the end of ctx says that the leader has to be asked.
+// Follow prepares a linearizable read on a follower. It returns nil once the follower has applied
+// everything that was committed when the call began. Any error other than the end of ctx means that
+// the caller must read from the leader.
 func (g *Group) Follow(ctx context.Context) error {
 	_, index, err := g.trans.Confirm(ctx)
 	switch {
@@ -21,7 +21,7 @@ func (g *Group) Follow(ctx context.Context) error {
 	case err != nil:
 		return g.notProposed(err)
 	case index == 0:
-		return g.notProposed(raft.ErrNotLeader) // there was none to ask
+		return g.notProposed(raft.ErrNotLeader) // no leader could be asked
 	case g.machine.reached() >= index:
 		return nil
 	}
@@ -36,9 +36,9 @@ func (g *Group) Follow(ctx context.Context) error {
 	return nil
 }
 
-// Confirm returns nil if this member led the group at some moment after the
-// call, and all that was committed when the call began is applied: what the
-// state machine holds then may be read as the newest.
+// Confirm prepares a linearizable read on the leader. It returns nil if this member was the leader
+// at some moment after the call began, and has applied everything that was committed when the call
+// began.
 func (g *Group) Confirm(ctx context.Context) error {
 	commit, err := g.confirm(ctx)
 	if err != nil {
@@ -47,14 +47,16 @@ func (g *Group) Confirm(ctx context.Context) error {
 	return g.machine.await(ctx, commit, g.cfg.Log, g.raft.CommitIndex)
 }
 
-// Leads is Confirm for who knows what was committed, and need not wait for the state machine.
+// Leads is like Confirm, but does not wait for the state machine. It is for callers that already
+// know which entries are committed.
 func (g *Group) Leads(ctx context.Context) error {
 	_, err := g.confirm(ctx)
 	return err
 }
 
-// confirm returns what was committed when the call began. A sole voter need ask nobody. Of several a
-// quorum must say that it is in this member's term still; see package raftnet.
+// confirm verifies leadership and returns the commit index from the start of the call. A sole voter
+// needs no round trip. Otherwise a quorum must confirm that it is still in this member's term (see
+// package raftnet).
 func (g *Group) confirm(ctx context.Context) (commit uint64, err error) {
 	leading, term := g.Leadership()
 	if !leading {
@@ -65,7 +67,7 @@ func (g *Group) confirm(ctx context.Context) (commit uint64, err error) {
 	}
 	switch confirmed, _, err := g.trans.Confirm(ctx); {
 	case err != nil && ctx.Err() != nil:
-		return 0, context.Cause(ctx) // nothing was proposed: no outcome is unknown
+		return 0, context.Cause(ctx) // nothing was proposed, so the outcome is not unknown
 	case err != nil:
 		return 0, g.notProposed(err)
 	case confirmed != term:

@@ -12,10 +12,9 @@ import (
 	"nodedb.internal/services/cluster/raftlog"
 )
 
-// roster is who belongs to the group, for readers that cannot wait for a
-// future of raft's.
+// roster is the group's membership, cached for readers that cannot wait for a raft future.
 type roster struct {
-	index   uint64 // of its entry
+	index   uint64 // index of the configuration entry
 	servers []raft.Server
 	voters  []string
 	sole    bool // this member is the only voter
@@ -32,28 +31,29 @@ func newRoster(index uint64, c raft.Configuration, node string) *roster {
 	return v
 }
 
-// entries is the log as raft sees it. It follows the configuration: one counts
-// from when it is stored, before it is committed, so that what has been applied
-// says too little.
+// entries is the raft.LogStore of a group. It also tracks the current configuration. A
+// configuration takes effect when it is stored, before it is committed, so it cannot be derived
+// from the applied entries.
 type entries struct {
 	*raftlog.Group
 	node  string
 	store *snapshots
-	// committed is told of entries that were committed as they were stored; may be nil.
+	// committed receives entries that were committed by being stored, which happens on a sole voter.
+	// It may be nil.
 	committed func([]*raft.Log)
-	// final is the last of them. Raft counts them a little later, and a replica that gets a
-	// vote in between may read.
+	// final is the index of the last such entry. Raft advances its commit index slightly later, and
+	// a replica that becomes a voter in between may already serve reads.
 	final atomic.Uint64
-	// stored is told where the log ends after each write.
+	// stored is called with the last index after each write.
 	stored func(last uint64)
 
 	now atomic.Pointer[roster]
 
 	mu     sync.Mutex
-	before *roster // guarded by mu; the one that now replaced
+	before *roster // guarded by mu; the configuration that preceded now
 
 	starting atomic.Bool
-	read     map[uint64]*roster // by NewRaft, which is alone
+	read     map[uint64]*roster // configurations read by NewRaft, which needs no lock
 }
 
 var _ raft.LogStore = (*entries)(nil)
@@ -81,9 +81,11 @@ func (e *entries) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
-// standIn makes l the last entry of a received state, which the log never had. Raft asks for its
-// term when the entries behind it come twice; without it they are refused, and the state is sent
-// again. It is never sent itself: that takes the term of the one before.
+// standIn fills l with a placeholder for the last entry of a received snapshot, which the log never
+// contained. Raft looks up that entry's term when the entries after it arrive twice. Without the
+// placeholder it would reject them, and the leader would send the snapshot again. The placeholder
+// is never replicated, because sending it would require the term of the preceding entry, which is
+// missing.
 func (e *entries) standIn(index uint64, l *raft.Log) bool {
 	m := e.store.newest()
 	if m == nil || m.Index != index || index < 2 ||
@@ -94,8 +96,7 @@ func (e *entries) standIn(index uint64, l *raft.Log) bool {
 	return true
 }
 
-// begin takes the configurations that NewRaft has read. No message has reached
-// raft yet.
+// begin adopts the configurations that NewRaft has read. It runs before raft receives any message.
 func (e *entries) begin() {
 	e.starting.Store(false)
 	e.mu.Lock()
@@ -112,8 +113,9 @@ func (e *entries) begin() {
 // StoreLog implements raft.LogStore.
 func (e *entries) StoreLog(l *raft.Log) error { return e.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. A configuration counts before it is
-// stored: raft uses it right after, and until then quorums of both meet.
+// StoreLogs implements raft.LogStore. It adopts a new configuration before storing it. That is safe
+// because raft uses the configuration immediately afterwards, and until then the quorums of the old
+// and new configurations overlap.
 func (e *entries) StoreLogs(ls []*raft.Log) error {
 	for _, l := range ls {
 		if l.Type == raft.LogConfiguration {
@@ -142,8 +144,8 @@ func (e *entries) replace(index uint64, c raft.Configuration) {
 	e.now.Store(newRoster(index, c, e.node))
 }
 
-// revert forgets a configuration whose entry is at first or behind it. The one
-// before it is committed: raft has one change at a time.
+// revert discards the current configuration if its entry is at or after first. The previous
+// configuration is committed, because raft allows only one change at a time.
 func (e *entries) revert(first uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -152,10 +154,11 @@ func (e *entries) revert(first uint64) {
 	}
 }
 
-// DeleteRange implements raft.LogStore. Entries behind the snapshot go because
-// they were not the leader's; others, because they are not needed any more. The one at the
-// snapshot's index stays while there are some behind it: if these are not the next
-// leader's, it is where the logs part, and raft looks for that in the log only.
+// DeleteRange implements raft.LogStore. Raft deletes entries after the snapshot because they
+// conflict with the leader's log, and earlier entries because they are no longer needed. The entry
+// at the snapshot's index is kept while later entries exist. If those conflict with the next
+// leader's log, it is the point where the logs diverge, and raft looks for that point only in the
+// log.
 func (e *entries) DeleteRange(first, last uint64) error {
 	m := e.store.newest()
 	if m == nil || last > m.Index {

@@ -25,22 +25,22 @@ import (
 // keys begin with a capital letter.
 var snapshotKey = []byte("snapshot")
 
-// snapshotFormat is the newest format of the metadata that is understood.
+// snapshotFormat is the newest metadata format that this version can read.
 const snapshotFormat = 1
 
 var crcTable = crc64.MakeTable(crc64.ECMA)
 
-// metadata describes the newest snapshot, as JSON in the stable store.
+// metadata describes the newest snapshot. It is stored as JSON in the stable store.
 type metadata struct {
 	Format             int
 	Index, Term        uint64
 	ConfigurationIndex uint64
 	Configuration      []byte // raft's encoding
-	// FSMIndex and FSMTerm are of the entry up to which the state is durable.
-	// Entries from there to Index never reach an FSM. While there is a Spool they are
-	// Index and Term: where its state stands only the FSM can tell that restores it.
+	// FSMIndex and FSMTerm identify the entry up to which the FSM is durable. The entries from there
+	// to Index are never delivered to an FSM. While Spool is set, they equal Index and Term, because
+	// the true position is known only after the FSM has restored the snapshot.
 	FSMIndex, FSMTerm uint64
-	// Spool is the file with a received state that is not durable elsewhere yet.
+	// Spool names the file that holds a received snapshot until the FSM has made it durable.
 	Spool string `json:",omitempty"`
 	Size  int64  `json:",omitempty"`
 	CRC   uint64 `json:",omitempty"`
@@ -60,37 +60,36 @@ func (m *metadata) raft() *raft.SnapshotMeta {
 	}
 }
 
-// State is a copy of an FSM's state for another replica.
+// State is a snapshot of an FSM that is sent to another replica.
 type State struct {
 	Index, Term uint64
-	Size        int64 // exact
+	Size        int64 // exact size of Data in bytes
 	Data        io.ReadCloser
 }
 
-// Streamer is an FSM whose state can be sent to a replica that is too far
-// behind for the log.
+// Streamer is an FSM whose state can be sent to a replica that is too far behind to catch up from
+// the log.
 type Streamer interface {
 	// Stream returns the state at an index that is at least after.
 	Stream(ctx context.Context, after uint64) (State, error)
 }
 
-// snapshots implements raft.SnapshotStore. It keeps one snapshot: the metadata
-// of the newest durable state. The state itself is the FSM's.
+// snapshots implements raft.SnapshotStore. It keeps only the metadata of the newest snapshot. The
+// data itself stays in the FSM.
 type snapshots struct {
 	log *raftlog.Group
 	fsm FSM
-	// configAt finds the configuration in force at an index, if it is newer than
-	// the snapshot's. Set before raft runs.
+	// configAt finds the configuration in effect at an index, if it is newer than the snapshot's
+	// configuration. It is set before raft starts.
 	configAt func(index uint64) (configuration, bool)
-	// received is called with the configuration of a state that another replica
-	// sent.
+	// received is called with the configuration of a snapshot that another replica sent.
 	received func(index uint64, c raft.Configuration)
 
-	copied  atomic.Uint64 // bytes written and read of the state that came last
-	saving  sync.Mutex    // one snapshot becomes the newest at a time
+	copied  atomic.Uint64 // bytes written and read for the last received snapshot
+	saving  sync.Mutex    // serializes updates of the newest snapshot
 	mu      sync.Mutex
 	latest  *metadata
-	request context.Context // of the running Snapshot call
+	request context.Context // context of the running Snapshot call
 }
 
 // openSnapshots reads the metadata, and finishes what a crash interrupted.
@@ -118,7 +117,7 @@ func openSnapshots(log *raftlog.Group, fsm FSM) (*snapshots, error) {
 	return s, s.repair(m)
 }
 
-// sweep removes what a crash left of received states, but for keep.
+// sweep removes spool files left behind by a crash, except for keep.
 func (s *snapshots) sweep(keep string) error {
 	fs, dir := s.spoolDir()
 	names, err := fs.List(dir)
@@ -138,7 +137,7 @@ func (s *snapshots) sweep(keep string) error {
 	return nil
 }
 
-// room refuses to receive a state that would take of the disk's reserve.
+// room returns an error if receiving a snapshot of this size would use the disk's reserved space.
 func (s *snapshots) room(size int64) error {
 	if sp := s.log.Log().Space(); sp.Reserve > 0 && (size < 0 || sp.Free < uint64(size)+sp.Reserve) {
 		return dberr.New(dberr.DiskFull, "the disk is full: a snapshot of group %d has %d MB, %d MB are free, %d MB are kept in reserve",
@@ -168,14 +167,20 @@ func (s *snapshots) save(m *metadata) error {
 	return nil
 }
 
-// repair brings the log in line with a received state. If it has the entry at the state's
-// index, all before that is the sender's as well. Else nothing says so: entries before go,
-// or this member would pass them on as a leader. And if the stored entry is of another
-// term, a no-op of the snapshot's takes its place: raft compares the leader's entries with
-// it instead of with the snapshot, and would ask for the snapshot again, forever
-// (hashicorp/raft #697). The no-op matches, and ordinary conflict handling then removes the
-// rest. All this must come after the metadata, or the log would claim a prefix that it lacks,
-// and after the restore, or raft would miss entries if that fails.
+// repair makes the log consistent with a received snapshot. If the log has the entry at the
+// snapshot's index with the same term, all earlier entries match the sender's log too, and there is
+// nothing to do.
+//
+// Otherwise the earlier entries may be divergent, so repair deletes them. If it did not, this
+// member could replicate them as a leader. If the log has an entry of a different term at that
+// index, repair also replaces it with a no-op of the snapshot's term. Raft compares the leader's
+// entries with the stored entry instead of with the snapshot, and would request the snapshot
+// forever (hashicorp/raft #697). The no-op matches, and normal conflict handling then removes the
+// remaining entries.
+//
+// The repair must happen after the metadata is saved, or the log would claim a prefix that it
+// lacks. It must also happen after the restore, or raft would be missing entries if the restore
+// failed.
 func (s *snapshots) repair(m *metadata) error {
 	var l raft.Log
 	err := s.log.GetLog(m.Index, &l)
@@ -209,8 +214,8 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{m.raft()}, nil
 }
 
-// Open implements raft.SnapshotStore. A received state is read from its spool;
-// otherwise the state is streamed from the FSM, as fresh as it is now.
+// Open implements raft.SnapshotStore. It reads a received snapshot from its spool file. Otherwise
+// it streams the FSM's current state.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	m := s.newest()
 	if m == nil || m.id() != id {
@@ -233,15 +238,16 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if st.Index > m.Index {
 		fresh.Index, fresh.Term = st.Index, st.Term
 	}
-	// Who receives this gets no entry up to its index, those of members included.
+	// The receiver gets no entries up to this index, including configuration entries, so the
+	// snapshot must carry the configuration at that index.
 	if c, ok := s.configAt(fresh.Index); ok && c.index > fresh.ConfigurationIndex {
 		fresh.Configuration, fresh.ConfigurationIndex = raft.DecodeConfiguration(c.data), c.index
 	}
 	return fresh, &once{ReadCloser: st.Data}, nil
 }
 
-// once is a state on its way. It is closed when it has been read, since it keeps room on
-// the disk, and its receiver may take long to restore it.
+// closeAtEOF wraps an outgoing snapshot and closes it as soon as it has been read. An open snapshot
+// holds disk space, and the receiver may take a long time to restore it.
 type once struct {
 	io.ReadCloser
 	closed bool
@@ -254,7 +260,7 @@ func (o *once) Read(p []byte) (int, error) {
 	}
 	n, err := o.ReadCloser.Read(p)
 	if err == io.EOF {
-		_ = o.Close() // raft ignores it, too
+		_ = o.Close() // raft ignores this error too
 	}
 	return n, err
 }
@@ -268,7 +274,7 @@ func (o *once) Close() error {
 	return o.ReadCloser.Close()
 }
 
-// spoolPrefix begins the names of the group's received states.
+// spoolPrefix returns the name prefix of the group's spool files.
 func (s *snapshots) spoolPrefix() string { return fmt.Sprintf("%d-", s.log.ID()) }
 
 func (s *snapshots) spoolDir() (vfs.FS, string) {
@@ -276,7 +282,7 @@ func (s *snapshots) spoolDir() (vfs.FS, string) {
 	return l.FS(), l.FS().PathJoin(l.Dir(), "received")
 }
 
-// openSpool reads a received state; its checksum is compared at the end.
+// openSpool opens a received snapshot. The reader verifies the checksum at EOF.
 func (s *snapshots) openSpool(m *metadata) (io.ReadCloser, error) {
 	fs, dir := s.spoolDir()
 	f, err := fs.Open(fs.PathJoin(dir, m.Spool))
@@ -286,7 +292,7 @@ func (s *snapshots) openSpool(m *metadata) (io.ReadCloser, error) {
 	return &spoolReader{f: f, meta: m, copied: &s.copied}, nil
 }
 
-// release forgets a received state, which the FSM now holds durably, up to at.
+// release deletes the spool file of a received snapshot, now that the FSM is durable up to at.
 func (s *snapshots) release(at position) error {
 	m := s.newest()
 	if m == nil || m.Spool == "" {
@@ -310,7 +316,7 @@ func (s *snapshots) release(at position) error {
 	return fs.Remove(fs.PathJoin(dir, m.Spool))
 }
 
-// spoolReader checks what it reads.
+// spoolReader reads a spool file and verifies its size and checksum.
 type spoolReader struct {
 	f      vfs.File
 	meta   *metadata
@@ -341,7 +347,7 @@ type sink struct {
 	file  vfs.File
 }
 
-// ctx is the context of the Snapshot call that made this sink, if any.
+// ctx returns the context of the Snapshot call that created this sink, if there is one.
 func (k *sink) ctx() context.Context {
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()
@@ -351,14 +357,14 @@ func (k *sink) ctx() context.Context {
 // ID implements raft.SnapshotSink.
 func (k *sink) ID() string { return k.meta.id() }
 
-// Write takes a part of a received state.
+// Write appends part of a received snapshot to the spool file.
 func (k *sink) Write(p []byte) (int, error) {
 	if k.file == nil {
 		fs, dir := k.store.spoolDir()
 		if err := fs.MkdirAll(dir, 0o755); err != nil {
 			return 0, err
 		}
-		// A name that no earlier attempt has: its file may be the one that counts.
+		// Use a unique name, because the metadata may still refer to the file of an earlier attempt.
 		k.meta.Spool = fmt.Sprintf("%s%s-%s.snapshot", k.store.spoolPrefix(), k.meta.id(), rand.Text()[:8])
 		f, err := fs.Create(fs.PathJoin(dir, k.meta.Spool), vfs.WriteCategoryUnspecified)
 		if err != nil {
@@ -367,7 +373,7 @@ func (k *sink) Write(p []byte) (int, error) {
 		k.file = f
 		k.store.copied.Store(0)
 	}
-	// A file may change the bytes that it is given.
+	// Copy p, because vfs.File.Write may modify its argument.
 	n, err := k.file.Write(bytes.Clone(p))
 	k.meta.Size += int64(n)
 	k.store.copied.Add(uint64(n))
@@ -406,7 +412,7 @@ func (k *sink) Close() error {
 	return nil
 }
 
-// verify shows a received state to the FSM before anything rests on it.
+// verify lets the FSM validate a received snapshot before the metadata refers to it.
 func (k *sink) verify() error {
 	v, ok := k.store.fsm.(Verifier)
 	if !ok {
@@ -454,7 +460,7 @@ func (k *sink) Cancel() error {
 	return errors.Join(k.file.Close(), k.discard(k.meta.Spool))
 }
 
-// serve lends ctx to the snapshot that is taken next; done ends that.
+// serve makes the next snapshot use ctx, until done is called.
 func (s *snapshots) serve(ctx context.Context) (done func()) {
 	set := func(c context.Context) {
 		s.mu.Lock()
@@ -465,7 +471,8 @@ func (s *snapshots) serve(ctx context.Context) (done func()) {
 	return func() { set(context.Background()) }
 }
 
-// HasSnapshot reports whether a group's log was ever cut.
+// HasSnapshot reports whether a group has a snapshot, which means that its log may have been
+// truncated.
 func HasSnapshot(g *raftlog.Group) (bool, error) {
 	b, err := g.Get(snapshotKey)
 	return len(b) > 0, err

@@ -9,16 +9,16 @@ import (
 	"nodedb.internal/services/cluster/raftlog"
 )
 
-// stable is the stable store as raft sees it. raft panics when it cannot persist
-// its term. A log that failed has called its Fatal already, and the process is about
-// to exit in order: only raft's goroutine ends here, as if it had been shut down.
-// While the disk has no room even for a term, the group waits for it.
+// stable is the raft.StableStore of a group. It prevents the panic that raft raises when it cannot
+// persist its term. If the log has failed, it has already called its Fatal function and the process
+// is about to exit cleanly, so stable only ends raft's goroutine, as a shutdown would. If the disk
+// is too full to store the term, stable waits for free space.
 type stable struct {
 	*raftlog.Group
 	stopping <-chan struct{} // closed when Shutdown begins
 }
 
-// roomEvery is how often a group whose term finds no room tries again.
+// roomEvery is how often a group retries storing its term while the disk is full.
 const roomEvery = 100 * time.Millisecond
 
 // SetUint64 implements raft.StableStore.

@@ -13,10 +13,10 @@ const handOverTime = time.Second
 // Replica is one member of the group.
 type Replica struct {
 	Node  string
-	Voter bool // else it learns only
-	// Match is the index up to which it has the leader's log, Lag how many entries
-	// it lacks, and Contact when it answered last. A leader knows them of those
-	// that answered it.
+	Voter bool // false for a learner
+	// Match is the index up to which the replica's log matches the leader's log. Lag is the number
+	// of entries that it is missing, and Contact is the time of its last response. A leader knows
+	// these values for the replicas that have responded to it.
 	Match, Lag uint64
 	Contact    time.Time
 }
@@ -28,7 +28,7 @@ type Status struct {
 	Replicas              []Replica
 }
 
-// Status returns who belongs to the group, and how far they are.
+// Status returns the group's members and their replication progress.
 func (g *Group) Status() Status {
 	s := Status{Leadership: g.Leader(), Last: g.raft.LastIndex(), Commit: g.raft.CommitIndex(), Applied: g.machine.applied.Load()}
 	progress := g.trans.Progress(s.Term)
@@ -48,11 +48,11 @@ func (g *Group) Status() Status {
 	return s
 }
 
-// Copied grows while this member takes a state of another one: it is written, checked, and
-// restored. The next one begins at 0.
+// Copied returns a byte count that grows while this member writes, verifies and restores a received
+// snapshot. It restarts at 0 with each snapshot.
 func (g *Group) Copied() uint64 { return g.store.copied.Load() }
 
-// heir returns the voter that is most caught up, of those that answered lately.
+// heir returns the most up-to-date voter among those that responded recently.
 func (g *Group) heir() string {
 	s := g.Status()
 	var best *Replica
@@ -68,8 +68,8 @@ func (g *Group) heir() string {
 	return best.Node
 }
 
-// HandOver gives the lead away before this member stops, if somebody can take it.
-// Shutdown does so too: who calls it before has a member that still answers.
+// HandOver transfers leadership before this member stops, if another voter can take over. Shutdown
+// does this too, but calling HandOver first leaves the member running and able to respond.
 func (g *Group) HandOver(ctx context.Context) {
 	leading, _ := g.Leadership()
 	if !leading || g.failed() != nil || g.sole() || g.heir() == "" {

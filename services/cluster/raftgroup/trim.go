@@ -8,11 +8,10 @@ import (
 	"nodedb.internal/services/cluster/raftlog"
 )
 
-// retryTrim is the pause after a snapshot that failed.
+// retryTrim is the delay after a failed snapshot.
 const retryTrim = time.Second
 
-// lowTrim is the size in bytes at which a snapshot is worth its while when the
-// disk is short of space.
+// lowTrim is the log size in bytes at which a snapshot is worthwhile when disk space is low.
 const lowTrim = 64 << 10
 
 // trimmer takes snapshots when the group's entries have grown to SnapshotBytes,
@@ -34,7 +33,7 @@ func newTrimmer(g *Group) *trimmer {
 	return t
 }
 
-// look wakes the trimmer if a snapshot is due. raft's FSM goroutine calls it.
+// look wakes the trimmer if a snapshot is due. It is called from raft's FSM goroutine.
 func (t *trimmer) look() {
 	if t.due() {
 		select {
@@ -66,7 +65,7 @@ func (t *trimmer) run() {
 			continue
 		}
 		err := t.g.Snapshot(t.ctx)
-		// What followers still need stays in the log and must not trigger again.
+		// The entries that are kept for followers must not trigger the next snapshot immediately.
 		limit := t.g.cfg.SnapshotBytes
 		t.at.Store(max(limit, t.g.cfg.Log.Bytes()+limit/2))
 		if err == nil && !t.due() || t.ctx.Err() != nil {
@@ -85,7 +84,7 @@ func (t *trimmer) run() {
 	}
 }
 
-// stop waits for a snapshot that is being taken, up to the end of ctx.
+// stop stops the trimmer and waits for a running snapshot until ctx ends.
 func (t *trimmer) stop(ctx context.Context) {
 	t.cancel()
 	select {
