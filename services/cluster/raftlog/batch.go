@@ -11,7 +11,7 @@ type batch struct {
 	crc     uint32
 }
 
-// sealBatch fills in the header of b, which holds room for it and the records.
+// sealBatch fills in the header of b, which holds space for the header followed by the records.
 func sealBatch(b []byte, records int, salt, seq uint64) {
 	le.PutUint32(b, uint32(len(b)))
 	le.PutUint32(b[4:], uint32(records))
@@ -21,8 +21,8 @@ func sealBatch(b []byte, records int, salt, seq uint64) {
 	le.PutUint32(b[28:], checksum(b[:28]))
 }
 
-// readBatchHeader decodes the header at the start of b. ok is false if there is
-// none; its records are not looked at.
+// readBatchHeader decodes the header at the start of b and reports whether it is valid. It does not
+// check the records.
 func readBatchHeader(b []byte) (h batch, ok bool) {
 	if len(b) < batchHeader || checksum(b[:28]) != le.Uint32(b[28:]) {
 		return h, false
@@ -34,7 +34,7 @@ func readBatchHeader(b []byte) (h batch, ok bool) {
 	return h, true
 }
 
-// whole reports whether b holds all of the batch, undamaged.
+// whole reports whether b holds the entire batch with a correct checksum.
 func (h *batch) whole(b []byte) bool {
 	return h.length <= len(b) && checksum(b[batchHeader:h.length]) == h.crc
 }

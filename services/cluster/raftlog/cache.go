@@ -1,10 +1,10 @@
 package raftlog
 
-// cacheOverhead is the memory in bytes of a cached entry beside its data.
+// cacheOverhead is the memory in bytes that a cached entry uses in addition to its data.
 const cacheOverhead = 160
 
-// cache bounds the memory of recent entries: the newest ones, of all groups
-// together. It belongs to the commit goroutine.
+// cache limits the memory used by the most recent entries of all groups. Only the committer
+// accesses it.
 type cache struct {
 	items []cached
 	head  int
@@ -24,7 +24,7 @@ func (c *cache) add(g *Group, index, seq uint64, size int) {
 	c.bytes += n
 }
 
-// evict forgets the oldest entries until limit bytes are left.
+// evict drops the oldest entries until at most limit bytes remain.
 func (c *cache) evict(limit int64) {
 	for c.bytes > limit && c.head < len(c.items) {
 		it := &c.items[c.head]

@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Exists tells whether there is a log in dir, whole or not, on the machine's own
-// filesystem. Where there is none Open makes one.
+// Exists reports whether dir, on the default file system, contains a log or part of one. If it does
+// not, Open creates a new log.
 func Exists(dir string) (bool, error) {
 	ids, err := segmentIDs(vfs.Default, dir)
 	if oserror.IsNotExist(err) {
@@ -28,12 +28,12 @@ func Exists(dir string) (bool, error) {
 type Report struct {
 	Segments []SegmentReport
 	Groups   []GroupReport
-	// Torn is set if the log ends with an unfinished batch, which the next Open
-	// would cut off. That is no damage.
+	// Torn is set if the log ends with a torn write, which the next Open would discard. A torn write
+	// is not corruption.
 	Torn *Recovery
-	// Clean tells that the log was closed, and not used since.
+	// Clean is true if the log was closed cleanly and has not been opened since.
 	Clean bool
-	// Damage lists every damage; empty means that the log is sound.
+	// Damage lists all corruption that was found. It is empty if the log is intact.
 	Damage []*CorruptionError
 }
 
@@ -47,7 +47,7 @@ type SegmentReport struct {
 	Records   int
 	FirstSeq  uint64
 	LastSeq   uint64
-	LiveBytes int64 // of entries that are not truncated
+	LiveBytes int64 // bytes of entries that have not been truncated
 }
 
 // GroupReport describes one group.
@@ -64,10 +64,9 @@ type GroupReport struct {
 // Stable returns the value of a stable key, nil if there is none.
 func (g *GroupReport) Stable(key string) []byte { return g.stable[key] }
 
-// Check reads the log in dir without changing it, and goes on behind damage.
-// Groups are reported as far as they are known. The log must not be open. The
-// error is for what keeps it from reading; what is wrong with the log is in the
-// Report.
+// Check reads the log in dir without modifying it, and continues past corruption. It reports the
+// groups as far as they could be replayed. The log must not be open. Check returns an error only if
+// it cannot read the log. Corruption is listed in the Report.
 func Check(fs vfs.FS, dir string) (*Report, error) {
 	s := &scan{fs: fs, dir: dir, all: true}
 	s.run(false)

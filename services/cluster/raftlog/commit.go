@@ -12,24 +12,25 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// maxWindow is the longest that a batch waits for groups that wrote lately.
+// maxWindow is the longest time that a batch waits for groups that wrote recently.
 const maxWindow = 200 * time.Microsecond
 
-// maxYields ends a window where no time passes, as in tests in virtual time. A
-// yield takes 100 ns or more.
+// maxYields ends the wait if the clock does not advance, as in tests that use virtual time. A yield
+// takes at least 100 ns.
 const maxYields = 4096
 
-// committer is the state of who commits: the commit goroutine, or, where nobody else
-// writes, the caller itself. It alone writes batches and changes what groups contain.
+// committer holds the state of the goroutine that is currently committing. That is either the
+// commit goroutine or, if no other commit is running, the caller itself. Only the committer writes
+// batches and changes the contents of groups.
 type committer struct {
 	expected atomic.Uint64 // a bit for each group that has called Expect
 
-	turn chan struct{} // has a value while somebody commits, who alone has what follows
+	turn chan struct{} // a lock: its holder is the committer and owns the fields below
 
 	active   *segment
-	pos      int64  // where the next batch goes
+	pos      int64  // offset of the next batch
 	next     uint64 // sequence of the next record
-	cleared  int64  // end of what cut cleared in active, else 0
+	cleared  int64  // end of the torn write cleared in active, or 0
 	buf      []byte
 	batch    uint64 // number of the batch that is being gathered
 	recent   int    // groups in the last batch that was written
@@ -45,14 +46,14 @@ func (l *Log) commitLoop() {
 		l.commitBatch()
 		<-l.commit.turn
 	}
-	l.commit.turn <- struct{}{} // whoever had it was the last
+	l.commit.turn <- struct{}{} // never released, so no commit can follow
 	if l.Err() != nil {
 		l.abort()
 	}
 }
 
-// commitNow commits in the caller's goroutine if nobody else commits: who writes alone
-// is spared two changes of goroutines, which cost as much as a third of a sync.
+// commitNow commits in the caller's goroutine if no other commit is running. This saves a lone
+// writer two goroutine switches, which cost as much as a third of a sync.
 func (l *Log) commitNow() {
 	select {
 	case l.commit.turn <- struct{}{}:
@@ -86,7 +87,7 @@ func (l *Log) queued() int {
 	return len(l.queue)
 }
 
-// awaitOps waits for ops. It is false when the log closes or has failed.
+// awaitOps waits until ops are queued. It returns false when the log is closing or has failed.
 func (l *Log) awaitOps() bool {
 	for {
 		l.mu.Lock()
@@ -107,7 +108,8 @@ func (l *Log) awaitOps() bool {
 	}
 }
 
-// abort fails what is queued. Waiters see the failure by themselves.
+// abort fails the queued ops that have a callback. Waiting callers notice the failure through
+// l.failed.
 func (l *Log) abort() {
 	l.mu.Lock()
 	rest := l.queue
@@ -120,7 +122,7 @@ func (l *Log) abort() {
 	}
 }
 
-// take returns the ops of the next batch, in order.
+// take removes the ops of the next batch from the queue and returns them in order.
 func (l *Log) take() (batch []*op) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -156,10 +158,12 @@ func (l *Log) waiting() int {
 	return n
 }
 
-// Expect tells that the group is about to write, and that others may be for the same reason.
+// Expect announces that the group is about to write, and that other groups may be about to write
+// for the same reason.
 func (g *Group) Expect() { g.Log().commit.expected.Or(1 << (g.id % 64)) }
 
-// gather waits a moment for the groups that are expected, and for those that have yet to say so.
+// gather briefly waits for the groups that have called Expect, and gives other groups a chance to
+// call it.
 func (l *Log) gather() {
 	c, began := &l.commit, time.Now()
 	for range maxYields {
@@ -171,13 +175,13 @@ func (l *Log) gather() {
 	c.expected.Store(0)
 }
 
-// linger waits a moment for the groups that wrote together lately, so that one
-// sync serves them all. The window adapts: it grows while waiting brings groups
-// in, and shrinks to nothing while it does not. One group alone never waits.
+// linger briefly waits for the groups that recently wrote together, so that one sync serves them
+// all. The window grows while waiting brings in more groups, and shrinks to zero while it does not.
+// A single active group never waits.
 //
-// It yields instead of sleeping: who is to come is runnable already or does not
-// come in time, and an idle Go process rounds short sleeps up to a millisecond,
-// which is more than a sync.
+// It yields instead of sleeping for two reasons. A writer that can arrive in time is already
+// runnable. An idle Go process also rounds short sleeps up to a millisecond, which is longer than a
+// sync.
 func (l *Log) linger() {
 	c := &l.commit
 	if c.expected.Load() != 0 {
@@ -189,7 +193,7 @@ func (l *Log) linger() {
 		return
 	}
 	if c.window == 0 {
-		c.window = maxWindow / 16 // try again
+		c.window = maxWindow / 16 // probe whether waiting helps again
 	}
 	first := have
 	began := time.Now()
@@ -202,7 +206,7 @@ func (l *Log) linger() {
 	} else {
 		c.window /= 2
 	}
-	// Groups that fell silent are forgotten little by little.
+	// Gradually stop waiting for groups that have become idle.
 	c.recent = max(have, c.recent-1)
 }
 
@@ -247,9 +251,9 @@ func (l *Log) write(batch []*op) {
 	l.complete(batch, nil)
 }
 
-// arrange puts copies first, since they are right for what the batches before
-// left, and drops those of entries that are not live any more. It returns the
-// size of the batch, too.
+// arrange drops copies of entries that are no longer live and moves the remaining copies to the
+// front, because they were validated against the state left by the previous batch. It also returns
+// the size of the batch.
 func (l *Log) arrange(batch []*op) ([]*op, int) {
 	ordered := make([]*op, 0, len(batch))
 	need := batchHeader
@@ -277,9 +281,9 @@ func (l *Log) complete(batch []*op, err error) {
 	}
 }
 
-// fits reports whether a write of need bytes may go to the active segment. Some room
-// is kept for what frees space, also while there is a spare: whether that will do for
-// what comes next is not known yet.
+// fits reports whether a write of need bytes may go to the active segment. The segment's reserve is
+// kept for ops that free space. This holds even while a spare segment exists, because the spare may
+// turn out to be too small for the next write.
 func (l *Log) fits(need int, batch []*op) bool {
 	c := &l.commit
 	if need > c.active.unit {
@@ -300,14 +304,14 @@ func (l *Log) fits(need int, batch []*op) bool {
 	return true
 }
 
-// maxKept is the most that a segment keeps, in bytes: see kept.
+// maxKept is the largest reserve of a segment, in bytes (see kept).
 const maxKept = 64 << 10
 
-// kept is the room in bytes at the end of a segment that is kept for deletes,
-// votes and no-ops, which have to go through when the disk is full.
+// kept returns the number of bytes reserved at the end of a segment for deletes, votes and no-ops,
+// which must succeed when the disk is full.
 func (s *segment) kept() int64 { return min(maxKept, (s.size-dataStart(s.size))/8) }
 
-// refuse fails the ops for which there is no room, and returns the others.
+// refuse fails the ops for which there is no space, and returns the others.
 func (l *Log) refuse(batch []*op, cause error) []*op {
 	var rest []*op
 	need := batchHeader
@@ -323,7 +327,7 @@ func (l *Log) refuse(batch []*op, cause error) []*op {
 	return rest
 }
 
-// writeBatch writes and syncs c.buf, whose first bytes are room for the header.
+// writeBatch writes and syncs c.buf, which starts with space for the batch header.
 func (l *Log) writeBatch(records, groups int) error {
 	c := &l.commit
 	seg := c.active
@@ -331,7 +335,7 @@ func (l *Log) writeBatch(records, groups int) error {
 	sealBatch(c.buf, records, seg.salt, c.next)
 	end := c.pos + int64(length)
 	if c.pos%block == 0 || end > blockEnd(c.pos) {
-		// The rest of a block that is entered must read as zero.
+		// The batch starts a new block, so zero the rest of its last block.
 		c.buf = append(c.buf, zeros[:blockEnd(end)-end]...)
 	}
 	began := time.Now()
@@ -390,9 +394,9 @@ func (l *Log) apply(o *op, pos int64, seq uint64) {
 	}
 }
 
-// rotate opens the next segment, which must have room for need bytes behind its
-// checkpoint. With a spare it needs no disk space. An error of a full disk leaves the log
-// as it was, unless the log has failed by it.
+// rotate switches to the next segment, which must have space for need bytes after its checkpoint.
+// If a spare segment is ready, this needs no disk space. A disk-full error leaves the log
+// unchanged, unless it has put the log into the failed state.
 func (l *Log) rotate(need int) error {
 	c := &l.commit
 	ck, _ := appendCheckpoint(nil, l.contents())
@@ -400,7 +404,7 @@ func (l *Log) rotate(need int) error {
 	if err != nil {
 		return err
 	}
-	l.mu.Lock() // the keeper looks at the size of the spare
+	l.mu.Lock() // the segment manager reads the size of the spare
 	next.header = header{
 		id: l.lastID() + 1, salt: rand.Uint64(), first: c.next, size: next.size,
 		unit: int(min(int64(l.unit), next.size-dataStart(next.size))), tableCRC: checksum(next.table),
@@ -417,7 +421,7 @@ func (l *Log) rotate(need int) error {
 	err = l.activate(next)
 	c.watchdog.Stop()
 	if err != nil {
-		l.fail(err) // whether the segment exists is unknown now
+		l.fail(err) // it is now unknown whether the segment exists
 		return err
 	}
 	c.active, c.pos, c.cleared = next, dataStart(next.size), 0
@@ -425,7 +429,7 @@ func (l *Log) rotate(need int) error {
 		l.fail(err)
 		return err
 	}
-	// Only now may older segments go.
+	// The checkpoint is durable, so older segments may be removed from now on.
 	l.mu.Lock()
 	l.segs = append(l.segs, next)
 	l.spare = nil
@@ -447,10 +451,10 @@ func (l *Log) lastID() uint64 {
 	return l.commit.active.id
 }
 
-// activate makes a prepared file the segment of its header. The state file that
-// names it is staged.
+// activate turns a prepared file into the segment that its header describes. The state file that
+// names the segment must already be staged.
 func (l *Log) activate(s *segment) error {
-	// A file may change the bytes that it is given.
+	// Use a new buffer, because vfs.File.WriteAt may modify its argument.
 	b := append(s.header.encode(), s.table...)
 	if _, err := s.file.WriteAt(b, 0); err != nil {
 		return err
@@ -469,7 +473,7 @@ func (l *Log) activate(s *segment) error {
 	return commitState(l.fs, l.dir)
 }
 
-// contents returns what the groups contain; the commit goroutine may read it.
+// contents returns the contents of all groups. Only the committer may read them without locking.
 func (l *Log) contents() map[uint64]*content {
 	m := make(map[uint64]*content)
 	for _, g := range l.list() {

@@ -6,11 +6,11 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// CorruptionError says where the log is damaged. It carries
-// dberr.DataCorrupted, and is never returned for what a crash may leave behind.
+// CorruptionError describes where the log is corrupt. Its code is dberr.DataCorrupted. It is never
+// returned for a state that a crash can leave behind.
 type CorruptionError struct {
 	File   string
-	Offset int64  // of the first byte of the damaged unit, -1 if the file is missing
+	Offset int64  // start of the corrupt unit, or -1 if the file is missing
 	Group  uint64 // 0 if unknown
 	Index  uint64 // 0 if unknown
 	Reason string

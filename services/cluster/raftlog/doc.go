@@ -1,29 +1,29 @@
-// Package raftlog keeps the logs and the stable state of many Raft groups in
-// one shared, segmented, checksummed log, so that one sync makes the entries of
-// all groups that wait durable.
+// Package raftlog stores the logs and the stable state of many Raft groups in one
+// shared, segmented, checksummed log, so that a single sync makes the pending entries
+// of all groups durable.
 //
-// A Group implements raft.LogStore and raft.StableStore. Its indexes may have
-// gaps: after a snapshot was installed, the log goes on behind a hole. A call
-// that writes returns when it is durable. All groups and the Log are safe for
-// concurrent use; of one group's StoreLogs calls the caller keeps the order.
+// A Group implements raft.LogStore and raft.StableStore. Its indexes may have gaps,
+// because the log continues after the index of an installed snapshot. A write returns
+// when it is durable. The Log and all groups are safe for concurrent use, but the
+// caller must order the StoreLogs calls of each group.
 //
-// What is not here: what entries mean, when to truncate (see Group.Bytes), and
-// Raft itself.
+// The package does not implement Raft, interpret entries, or decide when to truncate
+// (see Group.Bytes).
 //
 // # Files
 //
-// The directory holds segments (ID.seg, 16 hexadecimal digits, without gaps),
-// segments in preparation (*.prep, of no value after a crash), the state file, the
-// next one in preparation (state.tmp, likewise), a ballast file that is deleted when
-// the disk is full, and LOCK. Numbers are little endian; checksums are CRC-32C; a
-// block has 4096 bytes.
+// The directory holds the segments (ID.seg, with consecutive IDs of 16 hexadecimal
+// digits), the state file, a ballast file that is deleted when the disk is full, and
+// LOCK. Segments in preparation (*.prep) and the next state file (state.tmp) hold
+// nothing that recovery needs. Numbers are little endian, checksums are CRC-32C, and a
+// block is 4096 bytes.
 //
 // The state file has 48 bytes: magic "nodedbst", u32 version, u32 flags (1:
 // cleanly closed), u64 ID of a segment that was in use when the file was
 // written, and, if cleanly closed, u64 end offset of its batches and u64 next
 // sequence, then u32 0 and u32 checksum of the rest. It is replaced by rename.
-// So a newest segment that vanished, and acknowledged batches that vanished
-// from a closed log, are noticed.
+// It lets recovery detect that the newest segment is missing, or that a cleanly
+// closed log has lost acknowledged batches.
 //
 // # Segments
 //
@@ -35,17 +35,17 @@
 //	24  u64 salt, random for each use of the file
 //	32  u64 sequence of its first record
 //	40  u64 size of the file
-//	48  u64 end of the batches of the segment before it (0: it was gone)
-//	56  u64 end of the bytes that were cleared behind that (see Recovery)
+//	48  u64 end of the batches of the previous segment (0 if there was none)
+//	56  u64 end of the bytes that were cleared after that (see Recovery)
 //	64  u32 limit in bytes of one write
 //	68  u32 checksum of the table
-//	72  u32 checksum of all this; zeros to the end of the block
+//	72  u32 checksum of the fields above; zeros to the end of the block
 //
-// The table has the u32 checksum of each data block as it was before the
-// segment came into use: blocks of zeros, or what a recycled file still holds.
-// Data blocks that batches have not reached must still match it; in the block
-// where the batches end, the rest is zero. So every byte of a segment is
-// covered by some checksum, also where nothing was written yet.
+// The table holds the u32 checksum of each data block as it was before the segment was
+// activated: zeros in a new file, or old content in a recycled one. Blocks that no
+// batch has reached must still match the table. In the block where the batches end, the
+// remainder is zero. Every byte of a segment can therefore be verified, including space
+// that has not been written yet.
 //
 // # Batches
 //
@@ -74,39 +74,37 @@
 //	7 begin    7 bytes 0: a checkpoint begins
 //	8 end      7 bytes 0: it is complete
 //
-// A segment begins with a checkpoint: for each group a group record and its
-// stable keys. With it, and with the entries that its ranges name, everything
-// before the segment is known, so older segments may go, oldest first. The
-// oldest segment that is there takes its checkpoint for the state; the ranges
-// are promises that later copies keep or later deletes waive. Later segments'
-// checkpoints must agree with the replay.
+// A segment begins with a checkpoint, which has a group record and the stable keys of
+// each group. The checkpoint and the entries in its ranges describe the complete state
+// at that point, so older segments can be removed, oldest first. Replay takes its
+// initial state from the oldest checkpoint. Each entry in that checkpoint's ranges must
+// be supplied by a later copy or removed by a later delete. Later checkpoints must
+// agree with the replayed state.
 //
 // # Copies
 //
-// A segment is recycled once no live entry lies in it. So that a group that
-// sleeps does not pin old segments, its entries are copied forward when more
-// than half of the log is dead. A copy carries the sequence of the original
-// record, and counts at replay only where exactly that original is live: a
-// copy must not bring back what was truncated or replaced. The goroutine that
-// writes decides about each copy, so that no delete can come between.
-// (The idea of rewriting is TiKV raft-engine's.)
+// A segment is recycled once it holds no live entries. To keep an idle group from
+// pinning old segments, its entries are copied forward when more than half of the log
+// is garbage. A copy carries the sequence of the original record, and replay accepts it
+// only if that original is still live, because a copy must not bring back a truncated
+// or replaced entry. The committing goroutine checks each copy just before writing it,
+// so that no delete can intervene. The idea of rewriting comes from TiKV's raft-engine.
 //
 // # Full disks
 //
-// Votes, deletes and entries of raft's own go through when the disk is full. For
-// them each segment keeps its last 64 KiB, or an eighth if that is less, which
-// commands never get. The next segment is prepared together with the state file
-// that names it, so that it comes into use without any disk space.
+// Votes, deletes and raft's internal entries still succeed when the disk is full. Each
+// segment reserves its last 64 KiB for them, or an eighth of its size if that is less,
+// and commands never use this reserve. The next segment is prepared together with the
+// state file that names it, so activating it needs no disk space.
 //
-// A call that stores more than 1 MiB takes several batches. If the disk is full
-// before the last one, a delete takes back the others, and only then is the call
-// refused.
+// A call that stores more than 1 MiB is written as several batches. If the disk fills
+// up before the last batch, the earlier batches are undone with a delete record before
+// the call is rejected.
 //
 // # Recovery
 //
-// Open reads every byte. If the last segment's batches end in bytes that are
-// neither zero nor what the table expects, the log was not closed cleanly, no
-// valid batch follows, and the bytes lie within one write, then that is the
-// unfinished last write of a crash: it is cleared, synced and reported, and the
-// log goes on in a new segment. Everything else is a CorruptionError.
+// Open verifies every byte. The only inconsistency that it repairs is a torn final
+// write left by a crash: it zeroes the write, reports it, and continues in a new
+// segment. Anything else is a CorruptionError. The comment on Log.open in log.go walks
+// through the steps and invariants.
 package raftlog

@@ -23,10 +23,10 @@ type Group struct {
 	id  uint64
 
 	mu      sync.RWMutex
-	content content // guarded by mu; changed by the commit goroutine only
+	content content // guarded by mu; changed only by the committer
 	writing int     // guarded by mu: stable writes in flight
 
-	mark uint64 // owned by the commit goroutine: the batch that counted the group
+	mark uint64 // owned by the committer; the last batch that counted the group
 }
 
 // ID returns the group's id.
@@ -35,8 +35,8 @@ func (g *Group) ID() uint64 { return g.id }
 // Log returns the log that the group belongs to.
 func (g *Group) Log() *Log { return g.log }
 
-// Bytes returns the size in the log of the group's entries. It survives
-// restarts, unlike counts of what was written.
+// Bytes returns the total size of the group's entries in the log. Unlike the write counters, it
+// survives restarts.
 func (g *Group) Bytes() int64 {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -60,14 +60,14 @@ func (g *Group) Tail(bytes int64) uint64 {
 	return n
 }
 
-// FirstIndex implements raft.LogStore; 0 is an empty log.
+// FirstIndex implements raft.LogStore. It returns 0 for an empty log.
 func (g *Group) FirstIndex() (uint64, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return g.content.index.first(), nil
 }
 
-// LastIndex implements raft.LogStore; 0 is an empty log.
+// LastIndex implements raft.LogStore. It returns 0 for an empty log.
 func (g *Group) LastIndex() (uint64, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -77,8 +77,8 @@ func (g *Group) LastIndex() (uint64, error) {
 // IsMonotonic tells raft that gaps are fine.
 func (g *Group) IsMonotonic() bool { return false }
 
-// GetLog implements raft.LogStore. Its checksum is verified if the entry is
-// read from the disk; damage poisons the log.
+// GetLog implements raft.LogStore. It verifies the checksum of an entry that it reads from disk.
+// Corruption puts the whole log into the failed state.
 func (g *Group) GetLog(i uint64, out *raft.Log) error {
 	g.mu.RLock()
 	found := g.content.index.get(i)
@@ -92,8 +92,8 @@ func (g *Group) GetLog(i uint64, out *raft.Log) error {
 		return nil
 	}
 	at := *found
-	// While it is counted as a reader, the segment is not recycled: new readers
-	// come only through live entries, under mu.
+	// A segment is not recycled while it has readers. New readers can reach it only through live
+	// entries, while holding mu.
 	at.seg.readers.Add(1)
 	g.mu.RUnlock()
 	err := g.read(i, &at, out)
@@ -127,9 +127,9 @@ func (g *Group) read(i uint64, at *ref, out *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (g *Group) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. It returns when the entries are durable.
-// The byte slices of entries must not be changed afterwards. Of entries that are refused
-// none is in the log; a crash before that may leave the first ones.
+// StoreLogs implements raft.LogStore. It returns when the entries are durable. The caller must not
+// modify their byte slices afterwards. If the call is rejected, none of the entries is in the log.
+// A crash during the call may leave a prefix of them.
 func (g *Group) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -150,8 +150,8 @@ func (g *Group) StoreLogs(logs []*raft.Log) error {
 			ops = append(ops, o)
 			o, from = g.log.newOp(opEntries, g), i
 		}
-		// What lets a group choose its leader and truncate has to go through
-		// when there is no room for data.
+		// Entries that a group needs to elect a leader and truncate its log must succeed even when
+		// there is no space for commands.
 		o.small = o.small && l.Type != raft.LogCommand
 		o.buf = appendEntry(o.buf, g.id, l)
 		o.records++
@@ -199,7 +199,7 @@ func (g *Group) Drop() error {
 	return g.log.do(o)
 }
 
-// Set implements raft.StableStore. A value that does not change costs nothing.
+// Set implements raft.StableStore. It writes nothing if the value is unchanged.
 func (g *Group) Set(key []byte, val []byte) error {
 	g.mu.Lock()
 	old, ok := g.content.stable[string(key)]
@@ -225,7 +225,7 @@ func (g *Group) Set(key []byte, val []byte) error {
 	return err
 }
 
-// Get implements raft.StableStore; a key that is not there has no value.
+// Get implements raft.StableStore. It returns nil for a missing key.
 func (g *Group) Get(key []byte) ([]byte, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -237,7 +237,7 @@ func (g *Group) SetUint64(key []byte, val uint64) error {
 	return g.Set(key, binary.BigEndian.AppendUint64(nil, val))
 }
 
-// GetUint64 implements raft.StableStore; a key that is not there is 0.
+// GetUint64 implements raft.StableStore. It returns 0 for a missing key.
 func (g *Group) GetUint64(key []byte) (uint64, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()

@@ -6,10 +6,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ref says where an entry lies. A ref without a segment is a promise of a
-// checkpoint: the entry was live then, and must turn up as a copy.
+// ref is the location of an entry. A ref without a segment is a placeholder created during replay:
+// the oldest checkpoint lists the entry as live, so a later copy must supply it or a later delete
+// must remove it.
 type ref struct {
-	seq  uint64 // of the original record
+	seq  uint64 // sequence of the original record
 	term uint64
 	seg  *segment
 	pos  uint32
@@ -25,8 +26,8 @@ type run struct {
 
 func (r *run) last() uint64 { return r.first + uint64(len(r.refs)) - 1 }
 
-// index finds a group's entries. There is mostly one run; a snapshot that was
-// installed leaves a gap, and with it a second one.
+// index locates a group's entries. It usually has one run. Installing a snapshot leaves a gap,
+// which starts a second run.
 type index struct {
 	runs  []run
 	bytes int64
@@ -47,12 +48,12 @@ func (x *index) last() uint64 {
 	return x.runs[len(x.runs)-1].last()
 }
 
-// overlaps reports whether an entry of [first, last] may be there.
+// overlaps reports whether the index may contain an entry in [first, last].
 func (x *index) overlaps(first, last uint64) bool {
 	return len(x.runs) > 0 && first <= x.last() && last >= x.first()
 }
 
-// find returns the position of the first run that ends at or behind i.
+// find returns the position of the first run that ends at or after i.
 func (x *index) find(i uint64) int {
 	if n := len(x.runs); n > 0 && x.runs[n-1].first <= i && x.runs[n-1].last() >= i {
 		return n - 1
@@ -100,7 +101,7 @@ func (x *index) put(i uint64, r ref) {
 	x.runs[k] = run{first: i, refs: []ref{r}}
 }
 
-// remove removes the entries of [first, last] that there are.
+// remove removes all entries in [first, last].
 func (x *index) remove(first, last uint64) {
 	var kept []run
 	for _, r := range x.runs {
@@ -112,7 +113,7 @@ func (x *index) remove(first, last uint64) {
 		for i := from; i < to; i++ {
 			r.refs[i].account(-1)
 			x.bytes -= int64(r.refs[i].size)
-			r.refs[i] = ref{} // so that the cached entry can go
+			r.refs[i] = ref{} // let the cached entry be garbage collected
 		}
 		x.count -= int(to - from)
 		if from > 0 {
@@ -138,7 +139,8 @@ func (x *index) spans() []span {
 	return s
 }
 
-// account adds the entry to the live bytes of its segment, or takes it away.
+// account adds the entry's size to the live bytes of its segment, or subtracts it if sign is
+// negative.
 func (r *ref) account(sign int64) {
 	if r.seg != nil {
 		r.seg.live.Add(sign * int64(r.size))

@@ -9,16 +9,16 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// keeper is the state of the goroutine that prepares segments, lets old ones
-// go, copies cold entries forward and watches the disk.
+// segmentManager holds the state of the goroutine that prepares segments, removes old ones, copies
+// cold entries forward and monitors disk space.
 type keeper struct {
-	raw      []string // files that can be used again
+	raw      []string // files that can be recycled
 	prepared uint64   // number of the last .prep file
 	copying  chan struct{}
 	ballast  int64 // bytes of the ballast file
 }
 
-// maxRaw is how many files wait to be used again; others are removed.
+// maxRaw is the number of retired files that are kept for recycling. Others are removed.
 const maxRaw = 1
 
 func (l *Log) keepLoop() {
@@ -50,19 +50,19 @@ func (l *Log) keepLoop() {
 	}
 }
 
-// prepPath names the next file in preparation.
+// prepPath returns a new path for a segment in preparation.
 func (l *Log) prepPath() string {
 	l.keep.prepared++
 	return l.fs.PathJoin(l.dir, fmt.Sprintf("%016x.prep", l.keep.prepared))
 }
 
-// restock sees to it that a spare is ready.
+// restock ensures that a spare segment is ready.
 func (l *Log) restock() error {
 	l.mu.Lock()
 	size, id := l.nextSize(), l.segs[len(l.segs)-1].id+1
 	spare := l.spare
 	if spare != nil && spare.size < l.want {
-		l.spare = nil // too small for what waits
+		l.spare = nil // too small for the pending write
 	} else if spare != nil {
 		l.mu.Unlock()
 		return nil
@@ -84,12 +84,12 @@ func (l *Log) restock() error {
 	l.spare, l.noSpace = s, err
 	l.changed.Broadcast()
 	l.mu.Unlock()
-	l.measure() // a segment more may be what makes space low
+	l.measure() // the new segment may have made disk space low
 	return nil
 }
 
-// stock makes ready what the next segment needs of the disk: a file of that size, and
-// the state file that names its id.
+// stock allocates all the disk space that the next segment needs: a file of the given size, and a
+// staged state file that names its ID.
 func (l *Log) stock(size int64, id uint64) (*segment, error) {
 	if err := stageState(l.fs, l.dir, state{active: id}); err != nil {
 		return nil, err
@@ -97,8 +97,8 @@ func (l *Log) stock(size int64, id uint64) (*segment, error) {
 	return l.prepare(size)
 }
 
-// prepare makes a file of that size ready to become a segment: one that is there
-// already, or a new one full of zeros.
+// prepare returns a file of the given size that is ready to become a segment. It recycles a retired
+// file or creates one filled with zeros.
 func (l *Log) prepare(size int64) (*segment, error) {
 	for len(l.keep.raw) > 0 {
 		path := l.keep.raw[0]
@@ -124,13 +124,13 @@ func (l *Log) prepare(size int64) (*segment, error) {
 	return s, nil
 }
 
-// fillZero writes zeros, so that later writes need not allocate. It syncs
-// piecemeal, so that syncs of batches do not wait for all of it; the last piece
-// is synced with the header, when the file comes into use.
+// fillZero writes zeros, so that later writes need not allocate disk blocks. It syncs in pieces, so
+// that batch syncs do not wait for the whole file. The last piece is synced with the header when
+// the segment is activated.
 func fillZero(f vfs.File, size int64) error {
 	buf := make([]byte, min(size, 1<<20))
 	for off := int64(0); off < size; {
-		clear(buf) // a file may change the bytes that it is given
+		clear(buf) // vfs.File.Write may modify its argument
 		n := min(int64(len(buf)), size-off)
 		if _, err := f.Write(buf[:n]); err != nil {
 			return err
@@ -146,7 +146,8 @@ func fillZero(f vfs.File, size int64) error {
 	return nil
 }
 
-// reuse makes an existing file ready. It returns nil if the file does not fit.
+// reuse prepares an existing file for recycling. If the file has the wrong size, it removes the
+// file and returns nil.
 func (l *Log) reuse(path string, size int64) (*segment, error) {
 	f, err := l.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -161,7 +162,7 @@ func (l *Log) reuse(path string, size int64) (*segment, error) {
 		f.Close()
 		return nil, l.fs.Remove(path)
 	}
-	// The table must describe what is durable.
+	// Sync first, because the checksum table must describe durable content.
 	if err := f.Sync(); err != nil {
 		f.Close()
 		return nil, err
@@ -182,8 +183,9 @@ func (l *Log) remove(s *segment) error {
 	return l.fs.Remove(s.path)
 }
 
-// takeSpare waits for a prepared segment with room for that many bytes of data. It stays
-// the spare until it is in use, so that the keeper leaves it and the staged state alone.
+// takeSpare waits for a prepared segment with space for room bytes of data. The segment remains
+// l.spare until it is active, so that the segment manager does not touch it or the staged state
+// file.
 func (l *Log) takeSpare(room int64) (*segment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -204,14 +206,14 @@ func (l *Log) takeSpare(room int64) (*segment, error) {
 	}
 }
 
-// sizeFor is the size of a file with room for that many bytes of data, besides its
-// header, its table and what is kept.
+// sizeFor returns the size of a file that holds room bytes of data in addition to its header,
+// checksum table and reserve.
 func sizeFor(room int64) int64 {
 	room += min(maxKept, room/7)
 	return blockEnd(room + room/512 + 4*block)
 }
 
-// retire lets the oldest segments go while no live entry is in them.
+// retire recycles or removes the oldest segments, as long as they contain no live entries.
 func (l *Log) retire() error {
 	for {
 		l.mu.Lock()
@@ -237,8 +239,8 @@ func (l *Log) retire() error {
 		} else if err := l.fs.Remove(old.path); err != nil {
 			return err
 		}
-		// Segments must disappear in order, and a file must have lost its old
-		// name before it gets new content.
+		// Sync the directory, because segments must disappear in order, and a file must durably lose
+		// its old name before it is overwritten.
 		if err := syncDir(l.fs, l.dir); err != nil {
 			return err
 		}

@@ -18,10 +18,11 @@ import (
 
 const (
 	defaultSegment = 64 << 20
-	firstSegment   = 1 << 20 // later ones grow by growth, so that a small log starts fast
+	firstSegment   = 1 << 20 // a small first segment makes a new log start quickly
 	growth         = 4
 	maxUnit        = 16<<20 + 64<<10
-	// batchTarget is where a batch is full enough: a larger sync saves nothing.
+	// batchTarget is the size at which a batch is considered full. Larger batches do not improve
+	// throughput.
 	batchTarget    = 1 << 20
 	defaultCache   = 32 << 20
 	defaultReserve = 2 << 30
@@ -44,35 +45,35 @@ type Log struct {
 	groups  map[uint64]*Group   // guarded by mu
 	queue   []*op               // guarded by mu
 	closing bool                // guarded by mu
-	segs    []*segment          // guarded by mu; oldest first, the last one is in use
-	changed sync.Cond           // of mu: spare, noSpace, failure
-	spare   *segment            // guarded by mu: ready for use
-	want    int64               // guarded by mu: size that a spare must have at least
+	segs    []*segment          // guarded by mu; oldest first, and the last one is active
+	changed sync.Cond           // uses mu; signals changes of spare, noSpace and failure
+	spare   *segment            // guarded by mu; the prepared next segment
+	want    int64               // guarded by mu; minimum size of the spare
 	noSpace error               // guarded by mu: why there is no spare
 	space   Space               // guarded by mu
 	low     atomic.Bool         // space.Low
 	watch   map[int]func(Space) // guarded by mu
 	watched int                 // guarded by mu: the last key of watch
 
-	wake chan struct{} // the queue is not empty, or the log closes
-	kick chan struct{} // the keeper has work
-	quit chan struct{} // the keeper ends
+	wake chan struct{} // signals that ops are queued or the log is closing
+	kick chan struct{} // wakes the segment manager
+	quit chan struct{} // stops the segment manager
 
 	failOnce sync.Once
 	failed   chan struct{}
 	failure  error // written before failed is closed
 
-	committed chan struct{} // the commit goroutine has ended
-	kept      chan struct{} // the keeper has ended
+	committed chan struct{} // closed when the commit goroutine has exited
+	kept      chan struct{} // closed when the segment manager has exited
 	closeOnce sync.Once
 	closeErr  error
 
-	// files is held by who reads a segment: raft's metrics do so after it has
-	// stopped.
+	// files is read-locked while a segment is being read, because raft's metrics may read entries
+	// after raft has stopped.
 	files     sync.RWMutex
 	filesGone bool // guarded by files
 
-	ops     sync.Pool // of *op; each log has its own, so that tests in virtual time do not share channels
+	ops     sync.Pool // holds *op; per log, so that tests in virtual time do not share channels
 	commit  committer
 	keep    keeper
 	counter counters
@@ -82,9 +83,9 @@ type counters struct {
 	syncs, bytes, records, syncTime, rewritten, recycled atomic.Uint64
 }
 
-// Open opens the log in dir, creating it if there is none, and validates every
-// byte of it. Damage is a *CorruptionError. See the package doc for what a
-// crash may leave behind.
+// Open opens the log in dir, or creates it if there is none, and validates every byte. It reports
+// corruption as a *CorruptionError. A torn final write left by a crash is not corruption: Open
+// discards it and reports it through Recovered.
 func Open(dir string, o Options) (*Log, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
@@ -98,7 +99,8 @@ func Open(dir string, o Options) (*Log, error) {
 	}
 	l := newLog(dir, o)
 	err = l.open()
-	// Once the log has failed, Fatal was called.
+	// Retry without the ballast if the disk is full, unless the log has failed, in which case Fatal
+	// has already been called.
 	if err != nil && l.Err() == nil && dberr.NoSpace(err) && l.dropBallast() {
 		l.closeFiles()
 		l = newLog(dir, o)
@@ -151,7 +153,7 @@ func newLog(dir string, o Options) *Log {
 	return l
 }
 
-// segmentFor is the segment size for the disk that dir is on.
+// segmentFor returns the default segment size for the disk that holds dir.
 func segmentFor(fs vfs.FS, dir string) int64 {
 	size := int64(defaultSegment)
 	if u, err := fs.GetDiskUsage(dir); err == nil && u.TotalBytes > 0 {
@@ -162,7 +164,57 @@ func segmentFor(fs vfs.FS, dir string) int64 {
 	return size
 }
 
-// open scans what is there, repairs a torn tail, and makes the log writable.
+// open recovers the log and makes it writable. It runs on every start, whether or not the log was
+// closed cleanly.
+//
+// Recovery must keep every acknowledged write, and must tell a write that a crash interrupted from
+// corruption. It relies on these invariants of the write path:
+//   - A batch is synced before it is acknowledged and before the next batch is written. A crash can
+//     therefore tear only the last batch of the newest segment, and that batch was never
+//     acknowledged.
+//   - A batch carries its segment's random salt and continues the record sequence, so old batches
+//     in a recycled file are never mistaken for new ones.
+//   - The content of unwritten space is known. It is zero up to the end of the last written block,
+//     and matches the segment's checksum table after that.
+//   - Every segment begins with a checkpoint of all groups. Segments are removed oldest first, and
+//     only after a newer checkpoint is durable and they hold no live entries.
+//   - A segment gets its final name only after its header is synced, and the state file names it
+//     only after that. The state file may lag behind the newest segment, but is never ahead of it.
+//
+// Steps 1 to 4 are performed by scan, which Check also uses, and modify nothing.
+//
+// Step 1 checks that no file is missing. Segment IDs must be consecutive and must reach the ID in
+// the state file, and segments must not exist without a state file. Each segment's header and
+// checksum table must be valid.
+//
+// Step 2 replays the segments, oldest first. The first complete checkpoint supplies each group's
+// stable keys and its ranges of live indexes. The original records of those entries were in
+// segments that have been removed, so they enter the index as placeholders. The records that follow
+// add, replace and delete entries and set stable keys. A copy fills a placeholder, or relocates an
+// entry whose original record is still the live one. Any other copy is ignored, so that a copy
+// cannot bring back a truncated or replaced entry. Each later checkpoint must agree with the
+// replayed state. Replay of a segment stops at the first batch whose salt, sequence, length or
+// checksum is wrong.
+//
+// Step 3, which follows the replay of each segment, checks the bytes after its last valid batch. In
+// an older segment, the batches must end exactly where the next segment's header says, and the
+// remainder must be untouched. If the log was closed cleanly, the same holds for the newest
+// segment, with the end taken from the state file. Otherwise, modified bytes in the newest segment
+// count as a torn write, provided that no valid batch follows them and that a single write could
+// have reached them. Anything else is a CorruptionError. After a crash, corruption of the very last
+// batch looks the same as a torn write and is treated as one.
+//
+// Step 4 checks that no placeholder is left. A remaining placeholder means that a segment with live
+// entries is missing.
+//
+// Step 5 syncs the newest segment. A killed process may have left a complete batch only in the page
+// cache, and replay has just accepted that batch.
+//
+// Step 6 prepares for writing. A torn write is overwritten with zeros and synced, and the log
+// continues in a new segment. That segment's header records the zeroed range, because the range may
+// no longer match the old segment's checksum table. Without a torn write, the log continues in the
+// newest segment: open clears the clean flag in the state file before any new batch is written, and
+// writes the checkpoint again if a crash interrupted it.
 func (l *Log) open() error {
 	s := &scan{fs: l.fs, dir: l.dir}
 	s.run(true)
@@ -185,8 +237,7 @@ func (l *Log) open() error {
 		return l.create(s.state)
 	}
 	l.commit.active, l.commit.pos = l.segs[len(l.segs)-1], s.end
-	// A process that was killed may have left a batch in the page cache only. It
-	// counts from now on, so it must be on the disk.
+	// Step 5: make everything that replay accepted durable.
 	if err := l.commit.active.file.SyncData(); err != nil {
 		return err
 	}
@@ -202,8 +253,8 @@ func (l *Log) open() error {
 	return nil
 }
 
-// create makes an empty log. The state file is first: segments without one are
-// taken for damage.
+// create initializes an empty log. It writes the state file first, because segments without a state
+// file count as corruption.
 func (l *Log) create(s *state) error {
 	if s == nil {
 		if err := writeState(l.fs, l.dir, state{}); err != nil {
@@ -214,7 +265,8 @@ func (l *Log) create(s *state) error {
 	return l.openSegment()
 }
 
-// openSegment prepares and opens the next segment, before goroutines run.
+// openSegment prepares and activates the next segment. It is used before the background goroutines
+// start.
 func (l *Log) openSegment() error {
 	ck, _ := appendCheckpoint(nil, l.contents())
 	l.want = sizeFor(l.room(ck, 0))
@@ -225,8 +277,8 @@ func (l *Log) openSegment() error {
 	return l.rotate(0)
 }
 
-// cut clears a torn tail and goes on in a new segment, whose header tells what
-// was cleared.
+// cut overwrites a torn write with zeros and continues in a new segment, whose header records the
+// zeroed range.
 func (l *Log) cut(t *Recovery) error {
 	seg := l.commit.active
 	clear := make([]byte, t.Bytes)
@@ -242,7 +294,7 @@ func (l *Log) cut(t *Recovery) error {
 	return l.openSegment()
 }
 
-// leftovers notes the files that can be used again.
+// leftovers collects the .prep files of a previous run for recycling.
 func (l *Log) leftovers() error {
 	names, err := l.fs.List(l.dir)
 	if err != nil {
@@ -267,8 +319,8 @@ func (l *Log) nextSize() int64 {
 	return max(size, blockEnd(l.want))
 }
 
-// Group returns the log of one group; an unknown group is empty. Calls with the
-// same id return the same Group.
+// Group returns the log of one group, which is empty if the group is new. Calls with the same id
+// return the same Group.
 func (l *Log) Group(id uint64) *Group {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -306,18 +358,18 @@ func (l *Log) Groups() []uint64 {
 	return ids
 }
 
-// Recovered describes the torn tail that Open cut off, nil if there was none.
+// Recovered describes the torn write that Open discarded. It returns nil if there was none.
 func (l *Log) Recovered() *Recovery { return l.torn }
 
-// Space returns the room on the disk as last measured.
+// Space returns the most recent measurement of disk space.
 func (l *Log) Space() Space {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.space
 }
 
-// WatchSpace calls f, from a goroutine of the log, when Space().Low changes. The
-// returned function ends that.
+// WatchSpace calls f from a background goroutine whenever Space().Low changes. The returned
+// function cancels the watch.
 func (l *Log) WatchSpace(f func(Space)) (cancel func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -355,7 +407,7 @@ func (l *Log) Stats() Stats {
 	return s
 }
 
-// Err returns why the log stopped accepting anything, or nil.
+// Err returns the error that made the log fail, or nil if it has not failed.
 func (l *Log) Err() error {
 	select {
 	case <-l.failed:
@@ -365,7 +417,7 @@ func (l *Log) Err() error {
 	}
 }
 
-// Failed is closed when the log stops accepting anything: see Err.
+// Failed returns a channel that is closed when the log fails. Err returns the cause.
 func (l *Log) Failed() <-chan struct{} { return l.failed }
 
 // FS is the filesystem that the log lives in.
@@ -374,11 +426,11 @@ func (l *Log) FS() vfs.FS { return l.fs }
 // Dir is the log's directory.
 func (l *Log) Dir() string { return l.dir }
 
-// MaxEntry is the size in bytes of the largest entry, data and extensions.
+// MaxEntry returns the maximum combined size in bytes of an entry's data and extensions.
 func (l *Log) MaxEntry() int { return l.unit - block }
 
-// fail poisons the log: what was written last may or may not be durable, and a
-// later sync that succeeds would prove nothing.
+// fail permanently stops the log from accepting writes. The last write may or may not be durable,
+// and a later successful sync would not prove that it is.
 func (l *Log) fail(err error) {
 	l.failOnce.Do(func() {
 		l.failure = dberr.Wrap(err, failureCode(err), "the raft log in %s has failed", l.dir)
@@ -400,9 +452,8 @@ func failureCode(err error) dberr.Code {
 	return dberr.IOError
 }
 
-// Close waits for writes that were begun, and marks the log as cleanly closed:
-// no torn tail is accepted by the next Open. Later calls return what the first
-// one returned.
+// Close waits for pending writes and marks the log as cleanly closed, so that the next Open treats
+// a torn write as corruption. Later calls return the result of the first call.
 func (l *Log) Close() error {
 	l.closeOnce.Do(func() { l.closeErr = l.close() })
 	return l.closeErr
@@ -414,7 +465,7 @@ func (l *Log) close() error {
 	l.mu.Unlock()
 	notify(l.wake)
 	if !l.ended() {
-		return l.failure // the files must stay open for who hangs in a sync
+		return l.failure // leave the files open for the goroutine that is stuck in a sync
 	}
 	l.commit.watchdog.Stop()
 	err := l.Err()
@@ -425,10 +476,10 @@ func (l *Log) close() error {
 	return err
 }
 
-// ended waits for the goroutines. It gives up on a log that failed if one of
-// them does not come back.
+// ended waits for the background goroutines to exit. It returns false if the log has failed and one
+// of them does not exit in time.
 func (l *Log) ended() bool {
-	// What is queued may need a new segment, so the keeper is the last to go.
+	// Queued writes may need a new segment, so stop the segment manager last.
 	committed := l.await(l.committed)
 	close(l.quit)
 	return l.await(l.kept) && committed

@@ -20,15 +20,15 @@ type op struct {
 	group   *Group
 	buf     []byte // encoded records
 	records int
-	small   bool // may use the room that is kept for freeing space
+	small   bool // may use the segment's reserve
 
 	entries     []raft.Log  // opEntries
-	parts       []*op       // opEntries: in place of entries that are too many for one batch
+	parts       []*op       // opEntries: replaces entries if they need several batches
 	first, last uint64      // opDelete, opDrop, and opEntries with parts
 	key         string      // opStable
 	val         []byte      // opStable
-	copies      []copied    // opCopy, one a record
-	after       func(error) // opCopy: nobody waits
+	copies      []copied    // opCopy: one per record
+	after       func(error) // opCopy: a callback, because no caller waits
 
 	done chan error
 }
@@ -50,7 +50,7 @@ func (l *Log) newOp(k opKind, g *Group) *op {
 	return o
 }
 
-// free returns an op that nobody will complete any more.
+// free returns an op to the pool. The committer must be finished with it.
 func (l *Log) free(o *op) {
 	if cap(o.buf) > 1<<20 {
 		o.buf = nil
@@ -59,8 +59,8 @@ func (l *Log) free(o *op) {
 	l.ops.Put(o)
 }
 
-// do hands an op over and waits until it is durable. A sync that hangs holds up who
-// makes it until the end; all others are told that the log has failed.
+// do queues an op and waits until it is durable. If a sync hangs, only the goroutine that issued it
+// stays blocked. All other callers receive the log's failure.
 func (l *Log) do(o *op) error {
 	if err := l.enqueue(o); err != nil {
 		return err
@@ -71,12 +71,12 @@ func (l *Log) do(o *op) error {
 		l.free(o)
 		return err
 	case <-l.failed:
-		// The op stays with who commits, and may hang.
+		// Do not free the op, because the committer, which may be stuck, still holds it.
 		return l.failure
 	}
 }
 
-// enqueue hands an op over. Somebody has to see to it that it is committed.
+// enqueue queues an op. The caller must then commit it or wake the commit goroutine.
 func (l *Log) enqueue(o *op) error {
 	if err := l.Err(); err != nil {
 		return err

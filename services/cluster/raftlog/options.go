@@ -7,25 +7,25 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Options are the tunables and seams of a Log. The zero value is usable.
+// Options holds the settings and test hooks of a Log. The zero value is usable.
 type Options struct {
 	// FS is where the log lives; vfs.Default if nil.
 	FS vfs.FS
 	// SegmentSize is the size in bytes of a full segment. 0 means 64 MiB, and
 	// less on a small disk. It is rounded to whole blocks.
 	SegmentSize int64
-	// CacheBytes bounds the memory of recent entries that are kept so that
-	// followers can be fed without reading the disk; 0 means 32 MiB.
+	// CacheBytes limits the memory for recent entries, which are cached so that replication does not
+	// read from disk. The default is 32 MiB.
 	CacheBytes int64
-	// Reserve is the free disk space in bytes below which Space reports Low.
-	// The least of it, 2 GiB and a tenth of the disk counts, and at least two
-	// segments. 0 means 2 GiB.
+	// Reserve is the free disk space in bytes below which Space reports Low. The default is 2 GiB or
+	// a tenth of the disk, whichever is less. The reserve is always at least two segments.
 	Reserve int64
-	// Logger gets recoveries, low space and failures; slog.Default if nil.
+	// Logger receives messages about recovery, low disk space and failures. It defaults to
+	// slog.Default.
 	Logger *slog.Logger
-	// Fatal is called once, from a goroutine of its own, when a write or a sync
-	// failed or hung. The log accepts nothing any more, and the process should
-	// exit: whether unsynced data reached the disk can no longer be known.
+	// Fatal is called once, in its own goroutine, when a write or sync fails or hangs. The log then
+	// rejects all writes. The process should exit, because it can no longer know whether unsynced
+	// data reached the disk.
 	Fatal func(error)
 	// OnSpace is called when Space().Low changes.
 	OnSpace func(Space)
@@ -40,20 +40,20 @@ type Options struct {
 
 // Sync describes one write and sync of a batch.
 type Sync struct {
-	Bytes   int           // written
-	Records int           // in the batch
-	Groups  int           // that had records in it
-	Took    time.Duration // of the write and the sync
+	Bytes   int           // bytes written
+	Records int           // records in the batch
+	Groups  int           // groups with records in the batch
+	Took    time.Duration // duration of the write and the sync
 }
 
-// Space tells how much room the log has.
+// Space describes the disk space available to the log.
 type Space struct {
-	// Low asks the user of the log to refuse what adds data, and to go on with
-	// what frees space (snapshots, truncation). It clears by itself.
+	// Low tells the log's user to reject operations that add data and to continue those that free
+	// space, such as snapshots and truncation. It is cleared automatically.
 	Low bool
-	// Free and Reserve are in bytes; both are 0 where the filesystem cannot tell.
+	// Free and Reserve are in bytes. Both are 0 if the file system does not report its usage.
 	Free, Reserve uint64
-	// Refused is why the next segment could not be prepared, nil if it could.
+	// Refused is the error that prevented preparing the next segment, or nil.
 	Refused error
 }
 
@@ -61,20 +61,20 @@ type Space struct {
 type Stats struct {
 	Syncs     uint64        // batches synced
 	Bytes     uint64        // bytes of batches, padding included
-	Records   uint64        // records in them
+	Records   uint64        // records in those batches
 	SyncTime  time.Duration // spent in writes and syncs
 	Segments  int           // files that hold data now
-	DiskBytes int64         // of those files
-	LiveBytes int64         // of entries that are not truncated
+	DiskBytes int64         // size of those files
+	LiveBytes int64         // bytes of entries that have not been truncated
 	Rewritten uint64        // bytes of entries that were copied forward
-	Recycled  uint64        // segments used again
+	Recycled  uint64        // segments recycled
 	Queued    int           // writes that wait for the next batch
 }
 
-// Recovery describes what Open did to a log that was not closed cleanly: the
-// last, unfinished batch was cut off. Nothing in it had been acknowledged.
+// Recovery describes the torn write that Open discarded from a log that was not closed cleanly.
+// Nothing in that write had been acknowledged.
 type Recovery struct {
 	File   string
-	Offset int64 // where the cut is
-	Bytes  int64 // that were cleared
+	Offset int64 // start of the torn write
+	Bytes  int64 // number of bytes cleared
 }

@@ -15,8 +15,9 @@ func (l *Log) writeParts(o *op) {
 	o.complete(err)
 }
 
-// undo deletes the parts of o that were written before the disk was full, so that o can
-// be refused for that cause. There is room for it, since entries leave some: see fits.
+// undo deletes the parts of o that were written before the disk filled up, so that o can be
+// rejected as a whole. The delete fits into the segment's reserve (see fits). If o replaced
+// existing entries, they cannot be restored, and the log fails.
 func (l *Log) undo(o *op, replaced bool, cause error) error {
 	if replaced {
 		l.fail(fmt.Errorf("entries %d to %d were replaced in part: %w", o.first, o.last, cause))
@@ -24,12 +25,12 @@ func (l *Log) undo(o *op, replaced bool, cause error) error {
 		l.fail(err)
 	}
 	if err := l.Err(); err != nil {
-		return err // what is in the log is unknown
+		return err // the log's content is unknown
 	}
 	return cause
 }
 
-// writeAlone writes a batch of one op that nobody else waits for.
+// writeAlone writes one op as a batch of its own and returns its result.
 func (l *Log) writeAlone(o *op) error {
 	if err := l.Err(); err != nil {
 		return err

@@ -243,7 +243,7 @@ func decodeEntry(r record, typ raft.LogType, extensions int, rest []byte) (recor
 	return r, ""
 }
 
-// fill makes l the entry of r. Slices alias r.
+// fill sets l to the entry in r. The slices of l alias those of r.
 func (r *record) fill(l *raft.Log) {
 	*l = raft.Log{Index: r.index, Term: r.term, Type: r.typ}
 	if len(r.data) > 0 {

@@ -9,12 +9,12 @@ import (
 // replay rebuilds groups from records, in the order of the log.
 type replay struct {
 	groups map[uint64]*content
-	// checkpoint says where a checkpoint stands.
+	// checkpoint is the progress of the current segment's checkpoint.
 	checkpoint checkpoint
-	// known is false until the first checkpoint is complete: before, the groups
-	// are unknown, and after it, checkpoints must agree with them.
+	// known is false until the first checkpoint is complete. That checkpoint initializes the groups,
+	// and later checkpoints must agree with them.
 	known bool
-	seen  map[uint64]bool // groups of the running checkpoint
+	seen  map[uint64]bool // groups in the current checkpoint
 }
 
 type checkpoint int
@@ -25,7 +25,7 @@ const (
 	checkpointDone
 )
 
-// content is what the log holds of one group.
+// content holds the entries and stable keys of one group.
 type content struct {
 	index  index
 	stable map[string][]byte
@@ -47,7 +47,7 @@ func (p *replay) group(id uint64) *content {
 	return c
 }
 
-// record applies one record. reason is empty if it makes sense.
+// record applies one record. It returns a reason if the record is inconsistent with the log.
 func (p *replay) record(s *segment, pos int64, size int, seq uint64, r *record) (reason string) {
 	if p.checkpoint != checkpointDone {
 		return p.checkpointRecord(r)
@@ -57,8 +57,8 @@ func (p *replay) record(s *segment, pos int64, size int, seq uint64, r *record) 
 		p.group(r.group).index.put(r.index, ref{seq: seq, term: r.term, seg: s, pos: uint32(pos), size: uint32(size)})
 	case kindCopy:
 		x := &p.group(r.group).index
-		// A promise of a checkpoint has no segment and is kept by any copy: the
-		// copy was made of what was live.
+		// A placeholder from a checkpoint has no segment and accepts any copy, because only live
+		// entries are copied.
 		if old := x.get(r.index); old != nil && (old.seg == nil || old.seq == r.original) {
 			x.put(r.index, ref{seq: r.original, term: r.term, seg: s, pos: uint32(pos), size: uint32(size)})
 		}
@@ -86,7 +86,7 @@ func (p *replay) checkpointRecord(r *record) (reason string) {
 	}
 	switch r.kind {
 	case kindBegin:
-		// A crash may have cut an earlier one off.
+		// Start over, because a crash may have interrupted an earlier checkpoint.
 		p.checkpoint = checkpointRuns
 		p.seen = make(map[uint64]bool)
 		if !p.known {
@@ -133,8 +133,7 @@ func (p *replay) checkpointEnd() (reason string) {
 	return ""
 }
 
-// missing returns the first entry that a checkpoint promised and that is in no
-// segment.
+// missing returns the first entry that a checkpoint lists as live but that no segment contains.
 func (p *replay) missing() (group, index uint64, found bool) {
 	for id, c := range p.groups {
 		for _, r := range c.index.runs {

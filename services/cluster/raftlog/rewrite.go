@@ -7,8 +7,8 @@ const (
 	copyEntries = 4096
 )
 
-// rewrite copies live entries of the oldest segment forward while most of the
-// log is dead, one batch at a time.
+// rewrite copies live entries of the oldest segment forward, one batch at a time, while most of the
+// log is garbage.
 func (l *Log) rewrite() error {
 	if c := l.keep.copying; c != nil {
 		select {
@@ -49,8 +49,8 @@ func (l *Log) rewrite() error {
 	return nil
 }
 
-// victim returns the oldest segment if its entries should be copied forward:
-// the segments that are full hold more dead than live bytes, by two segments.
+// victim returns the oldest segment if its entries should be copied forward. That is the case when
+// the garbage in the full segments exceeds their live bytes by the size of two segments.
 func (l *Log) victim() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,7 +91,7 @@ func (g *Group) collect(seg *segment, o *op) {
 	}
 }
 
-// encode appends the copy's record to o. The entry was counted as being read.
+// encode appends the copy's record to o and releases the reader reference that collect took.
 func (c *copied) encode(o *op) error {
 	defer c.ref.seg.readers.Add(-1)
 	var entry raft.Log
@@ -107,8 +107,8 @@ func (c *copied) encode(o *op) error {
 	return nil
 }
 
-// filter drops the copies of entries that are not live where they were copied
-// from. Only the commit goroutine may tell.
+// filter drops copies whose source entry has since been deleted, replaced or moved. Only the
+// committer can decide that without a race.
 func (o *op) filter() {
 	kept, buf, pos := o.copies[:0], o.buf[:0], 0
 	for _, c := range o.copies {
@@ -122,7 +122,7 @@ func (o *op) filter() {
 	o.copies, o.buf, o.records = kept, buf, len(kept)
 }
 
-// applyCopies lets the entries be found in their copies, which begin at pos.
+// applyCopies points the index at the copies, which begin at pos.
 func (l *Log) applyCopies(o *op, pos int64) {
 	for _, c := range o.copies {
 		c.group.mu.Lock()

@@ -9,7 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// scan reads a whole log and validates every byte of it. It changes nothing.
+// scan reads a whole log and validates every byte without modifying anything. Log.open describes
+// the steps.
 type scan struct {
 	fs    vfs.FS
 	dir   string
@@ -17,25 +18,25 @@ type scan struct {
 	segs  []*segment
 	*replay
 	next    uint64 // sequence that follows the last record
-	end     int64  // of the batches in the last segment
+	end     int64  // end of the batches in the last segment
 	torn    *Recovery
 	reports []SegmentReport
 
-	// all makes the scan go on behind damage, and collect it.
+	// all makes the scan continue past corruption and collect all of it.
 	all    bool
 	damage []*CorruptionError
-	err    error // what ends the scan and is no damage
+	err    error // an error, other than corruption, that ended the scan
 
 	buf []byte
 }
 
-// fail records damage. It returns whether the scan ends here.
+// fail records corruption and reports whether the scan must stop.
 func (s *scan) fail(e *CorruptionError) bool {
 	s.damage = append(s.damage, e)
 	return !s.all
 }
 
-// failErr is fail for an error that may be damage.
+// failErr is like fail, for an error that may or may not be corruption.
 func (s *scan) failErr(err error) bool {
 	if e, ok := err.(*CorruptionError); ok {
 		return s.fail(e)
@@ -46,7 +47,7 @@ func (s *scan) failErr(err error) bool {
 	return true
 }
 
-// files returns the IDs of the segments in dir, ascending.
+// segmentIDs returns the IDs of the segments in dir in ascending order.
 func segmentIDs(fs vfs.FS, dir string) ([]uint64, error) {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -193,7 +194,7 @@ func (s *scan) segment(i int, seg *segment) (stop bool) {
 		return s.sealed(seg, data, end, &s.segs[i+1].header)
 	}
 	if i+1 < len(s.segs) {
-		return false // the next one is missing, which is reported
+		return false // the next segment is missing, which was already reported
 	}
 	return s.unfinished(seg, data, end)
 }
@@ -217,7 +218,7 @@ func (s *scan) batches(seg *segment, data []byte, rep *SegmentReport) (end int64
 	}
 }
 
-// records replays the records of one batch, whose checksum was right.
+// records replays the records of a batch whose checksum has been verified.
 func (s *scan) records(seg *segment, b []byte, pos int64, h *batch) (stop bool) {
 	seq := h.seq
 	for len(b) > 0 {
@@ -226,8 +227,8 @@ func (s *scan) records(seg *segment, b []byte, pos int64, h *batch) (stop bool) 
 			return s.fail(&CorruptionError{File: seg.path, Offset: pos, Reason: "the checksum of a record is wrong"})
 		}
 		r, reason := decode(body)
-		// Behind damage the replay cannot be right any more; only checksums and
-		// lengths are looked at.
+		// After corruption the replayed state is unreliable, so only checksums and lengths are
+		// checked.
 		if reason == "" && len(s.damage) == 0 {
 			reason = s.replay.record(seg, pos, size, seq, &r)
 		}
@@ -242,7 +243,7 @@ func (s *scan) records(seg *segment, b []byte, pos int64, h *batch) (stop bool) 
 	return false
 }
 
-// sealed checks a segment that was left for the next one.
+// sealed checks the end of a segment against the header of its successor.
 func (s *scan) sealed(seg *segment, data []byte, end int64, next *header) (stop bool) {
 	if next.prevEnd != end {
 		return s.fail(s.explain(seg, data, end, fmt.Sprintf("the batches end here instead of at %d", next.prevEnd)))
@@ -286,9 +287,9 @@ func (s *scan) unfinished(seg *segment, data []byte, end int64) (stop bool) {
 	return false
 }
 
-// dirt finds the bytes behind the batches, from end on, that are not as they
-// should be: zero up to the later of the end of the block and zero, and as the
-// table says behind that. Blocks count whole.
+// dirt finds the range of unexpected bytes after the batches, which stop at end. Bytes must be zero
+// up to the offset zero or the end of the block, whichever is later. After that, each block must
+// match the checksum table, and a mismatch counts for the whole block.
 func (seg *segment) dirt(data []byte, end, zero int64) (first, last int64, found bool) {
 	note := func(from, to int64) {
 		if !found {
@@ -311,7 +312,7 @@ func (seg *segment) dirt(data []byte, end, zero int64) (first, last int64, found
 	return first, last, found
 }
 
-// follows reports whether a valid batch of this segment lies behind end.
+// follows reports whether this segment has a valid batch after the offset end.
 func (s *scan) follows(seg *segment, data []byte, end int64) bool {
 	for off := end; off+batchHeader <= seg.size; off += 8 {
 		if le.Uint64(data[off+8:]) != seg.salt {
@@ -324,8 +325,8 @@ func (s *scan) follows(seg *segment, data []byte, end int64) bool {
 	return false
 }
 
-// explain names the place in the batch at end that is damaged as exactly as can
-// be told.
+// explain returns an error that locates the corruption in the batch at end as precisely as
+// possible.
 func (s *scan) explain(seg *segment, data []byte, end int64, reason string) *CorruptionError {
 	e := &CorruptionError{File: seg.path, Offset: end, Reason: reason}
 	h, ok := readBatchHeader(data[end:])
@@ -338,7 +339,7 @@ func (s *scan) explain(seg *segment, data []byte, end int64, reason string) *Cor
 		if !ok {
 			e.Offset = pos
 			e.Reason = "the checksum of a record is wrong; " + reason
-			// What the record says of itself may be what is damaged.
+			// The group and index are only a hint, because those fields may be the corrupt ones.
 			if n := int(le.Uint32(b[4:])); n > 0 && n <= len(b)-recordHeader {
 				if r, bad := decode(b[recordHeader : recordHeader+n]); bad == "" {
 					e.Group, e.Index = r.group, r.index
@@ -351,7 +352,7 @@ func (s *scan) explain(seg *segment, data []byte, end int64, reason string) *Cor
 	return e
 }
 
-// finish checks what only the whole log can tell.
+// finish runs the checks that need the whole log.
 func (s *scan) finish() {
 	if len(s.damage) > 0 || len(s.segs) == 0 {
 		return

@@ -34,7 +34,7 @@ type header struct {
 	tableCRC uint32
 }
 
-// segment is one file of the log. Where it ends is known to who writes it.
+// segment is one file of the log. Only the committer knows where its batches end.
 type segment struct {
 	header
 	path  string
@@ -42,7 +42,7 @@ type segment struct {
 	table []byte
 
 	live    atomic.Int64 // bytes of live entries
-	readers atomic.Int32 // of live entries, while they read the file
+	readers atomic.Int32 // reads of entries in progress
 }
 
 func segmentName(id uint64) string { return fmt.Sprintf("%016x.seg", id) }
@@ -86,7 +86,7 @@ func (h *header) encode() []byte {
 	return b
 }
 
-// decodeHeader reads the header block of the file at path, whose name says id.
+// decodeHeader decodes the header block of the file at path. The id comes from the file name.
 func decodeHeader(path string, id uint64, size int64, b []byte) (h header, err error) {
 	damage := func(offset int64, reason string) (header, error) {
 		return h, &CorruptionError{File: path, Offset: offset, Reason: reason}
@@ -155,7 +155,7 @@ func zeroTable(size int64) []byte {
 	return t
 }
 
-// readTable makes the table of a file that is used again: its present content.
+// readTable computes the checksum table of a recycled file from its current content.
 func readTable(f vfs.File, size int64) ([]byte, error) {
 	t := make([]byte, tableBlocks(size)*block)
 	buf := make([]byte, 256*block)

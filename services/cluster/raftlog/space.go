@@ -22,7 +22,7 @@ func (l *Log) measure() {
 	if u, err := l.fs.GetDiskUsage(l.dir); err == nil && u.TotalBytes > 0 {
 		now.Free = u.AvailBytes
 		now.Reserve = max(l.reserve(u.TotalBytes), 2*uint64(l.opts.SegmentSize))
-		// A little more must be free for the alarm to end than for it to begin.
+		// Apply hysteresis: clearing Low requires more free space than setting it.
 		need := now.Reserve
 		if was.Low {
 			need += need / 4
@@ -47,8 +47,8 @@ func (l *Log) measure() {
 	}
 }
 
-// reserve returns how much of a disk of that size is to stay free: what was asked for, or
-// by default no more than a tenth.
+// reserve returns the number of bytes to keep free on a disk of the given size: Options.Reserve if
+// it is set, and otherwise at most a tenth of the disk.
 func (l *Log) reserve(total uint64) uint64 {
 	if l.opts.Reserve > 0 {
 		return uint64(l.opts.Reserve)
@@ -56,15 +56,15 @@ func (l *Log) reserve(total uint64) uint64 {
 	return min(defaultReserve, total/10)
 }
 
-// keepBallast holds some space that a full disk gets back: with it, the segment
-// can be prepared that snapshots and truncation need.
+// keepBallast allocates a ballast file. Deleting it when the disk is full frees enough space for
+// the segment that snapshots and truncation need.
 func (l *Log) keepBallast(u vfs.DiskUsage, now Space) {
 	size := int64(min(maxBallast, u.TotalBytes/50))
 	if l.keep.ballast > 0 || now.Low || now.Free < now.Reserve+2*uint64(size) {
 		return
 	}
 	path := l.fs.PathJoin(l.dir, ballastName)
-	// One that an earlier process left keeps its space.
+	// Do not truncate the file, so that the ballast of an earlier process keeps its space.
 	f, err := l.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return // the next measurement tries again
@@ -82,7 +82,7 @@ func (l *Log) keepBallast(u vfs.DiskUsage, now Space) {
 	l.keep.ballast = size
 }
 
-// dropBallast gives the ballast's space back. It reports whether there was any.
+// dropBallast deletes the ballast file and reports whether there was one.
 func (l *Log) dropBallast() bool {
 	path := l.fs.PathJoin(l.dir, ballastName)
 	if err := l.fs.Remove(path); err != nil {

@@ -20,8 +20,8 @@ const (
 type state struct {
 	clean  bool
 	active uint64 // a segment that was in use; 0 before the first
-	end    int64  // if clean
-	next   uint64 // if clean
+	end    int64  // set only if clean
+	next   uint64 // set only if clean
 }
 
 func (s *state) encode() []byte {
@@ -73,8 +73,8 @@ func readState(fs vfs.FS, dir string) (*state, error) {
 	}, nil
 }
 
-// stageState writes the next state file beside the present one. Only this needs
-// disk space, and none if one was staged before; commitState does not.
+// stageState writes the next state file under a temporary name. It needs disk space only if no
+// staged file exists yet. The rename in commitState needs none.
 func stageState(fs vfs.FS, dir string, s state) error {
 	f, err := fs.OpenReadWrite(fs.PathJoin(dir, stateTemp), vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -90,7 +90,7 @@ func stageState(fs vfs.FS, dir string, s state) error {
 	return err
 }
 
-// commitState puts the staged state file in force.
+// commitState atomically replaces the state file with the staged one.
 func commitState(fs vfs.FS, dir string) error {
 	if err := fs.Rename(fs.PathJoin(dir, stateTemp), fs.PathJoin(dir, stateName)); err != nil {
 		return err
