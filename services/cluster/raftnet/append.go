@@ -14,25 +14,25 @@ import (
 )
 
 const (
-	// sendBytes is how long a message may grow; what is longer is cut.
+	// sendBytes is the size at which an append request is split into several messages.
 	sendBytes = 1 << 20
-	// chunkBytes is the size of a piece of an entry that is too long.
+	// chunkBytes is the size of one chunk of an oversized entry.
 	chunkBytes = 512 << 10
-	// assembleBytes bounds what a process holds of unfinished transfers.
+	// assembleBytes limits the memory that a process uses for incomplete chunked transfers.
 	assembleBytes = 2 * wire.MaxRaftTransfer
-	// appendAgain is the pause after a follower did not answer, twice as long each time, up
+	// appendAgain is the first retry delay after a follower fails to respond. The delay doubles up
 	// to appendAgainLast.
 	appendAgain     = 20 * time.Millisecond
 	appendAgainLast = 500 * time.Millisecond
-	// turnTimeout is how long a message waits for one before it that does not come.
+	// turnTimeout is how long a pipelined message waits for a missing predecessor.
 	turnTimeout = 2 * time.Second
-	// assembleTimeout is how long an unfinished transfer may stand still.
+	// assembleTimeout is how long an incomplete transfer may go without a new chunk.
 	assembleTimeout = 10 * time.Second
 )
 
-// AppendEntries implements raft.Transport. It does not soon give a follower up, and one that is
-// silent not at all while this member leads: raft would try again after ever longer pauses,
-// of up to ten seconds.
+// AppendEntries implements raft.Transport. It retries failed requests itself, because raft would
+// back off for up to ten seconds. If the follower's process is unresponsive, it keeps waiting for
+// as long as this member is the leader.
 func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	if isHeartbeat(a) {
 		return t.heartbeat(string(id), a, r)
@@ -47,7 +47,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, a *raf
 			return err
 		}
 		for t.net.detector.silences(string(id)) {
-			a.Entries = nil // which need no memory until it is back: raft reads them anew
+			a.Entries = nil // free the entries while waiting; raft reads them again
 			if !t.leadsAfter(appendAgainLast, a.Term, string(id)) {
 				return err
 			}
@@ -55,8 +55,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, a *raf
 	}
 }
 
-// leadsAfter waits. It tells whether this member leads in a term still then, and a follower
-// belongs to its group.
+// leadsAfter waits for pause and then returns the result of leads.
 func (t *Transport) leadsAfter(pause time.Duration, term uint64, peer string) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
@@ -68,7 +67,7 @@ func (t *Transport) leadsAfter(pause time.Duration, term uint64, peer string) bo
 	return t.leads(term, peer)
 }
 
-// leads tells whether this member leads in a term, and a follower belongs to its group.
+// leads reports whether this member is the leader in the given term and peer belongs to the group.
 func (t *Transport) leads(term uint64, peer string) bool {
 	m := t.Member()
 	return m != nil && m.Leader() == t.net.cfg.Node && m.CurrentTerm() == term && m.Has(peer)
@@ -96,9 +95,9 @@ func fill(r *raft.AppendEntriesResponse, m *wire.RaftAppended) {
 	r.Term, r.LastLog, r.Success, r.NoRetryBackoff = m.Term, m.LastIndex, m.Success, m.NoBackoff
 }
 
-// cut makes messages of a request, one at least. The follower may take for
-// committed what a message vouches for, and no more: what lies behind it in its
-// log may not be the leader's.
+// cut splits a request into one or more messages. It caps each message's commit index at the last
+// entry that the message verifies, because later entries in the follower's log may differ from the
+// leader's.
 func cut(group uint64, a *raft.AppendEntriesRequest) []*wire.RaftAppend {
 	next := func(prev, term uint64) *wire.RaftAppend {
 		return &wire.RaftAppend{Group: group, Term: a.Term, PrevIndex: prev, PrevTerm: term, Commit: min(a.LeaderCommitIndex, prev)}
@@ -168,14 +167,14 @@ func (n *Network) sendBody(ctx context.Context, peer string, body []byte) (answe
 	return answer, nil
 }
 
-// transfers are the entries that come in chunks.
+// transfers reassembles entries that arrive in chunks.
 type transfers struct {
-	number atomic.Uint64 // of the last one sent
+	number atomic.Uint64 // ID of the last transfer sent
 
-	full atomic.Uint64 // how often there was no room
+	full atomic.Uint64 // transfers rejected for lack of memory
 
 	mu   sync.Mutex
-	held int                       // guarded by mu: bytes of all
+	held int                       // guarded by mu; total bytes buffered
 	open map[transferKey]*transfer // guarded by mu
 }
 
@@ -186,17 +185,17 @@ type transferKey struct {
 
 type transfer struct {
 	body []byte
-	at   time.Time // of the last chunk
+	at   time.Time // arrival of the last chunk
 }
 
-// init numbers transfers so that those of a process that ran before are not
-// continued.
+// init seeds the transfer IDs from the clock, so that a restarted process does not continue a
+// transfer of its predecessor.
 func (x *transfers) init() {
 	x.number.Store(uint64(time.Now().UnixNano()))
 	x.open = map[transferKey]*transfer{}
 }
 
-// add takes a chunk. It returns the body when it is whole.
+// add appends a chunk and returns the body once it is complete.
 func (x *transfers) add(peer string, c *wire.RaftChunk) ([]byte, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -270,7 +269,7 @@ func (n view) receive(ctx context.Context, peer string, body []byte) ([]byte, er
 	return answer.Append(nil), nil
 }
 
-// receive hands entries to raft, those of a pipeline in their order.
+// receive passes entries to raft. It delivers pipelined messages in sequence order.
 func (t *Transport) receive(ctx context.Context, peer string, m *wire.RaftAppend) (*wire.RaftAppended, error) {
 	rpc := raft.RPC{Command: request(peer, m)}
 	if m.Stream == 0 {
@@ -323,18 +322,19 @@ type streams struct {
 	by map[string]*stream // guarded by mu; the newest pipeline of each peer
 }
 
-// stream is one pipeline that comes in.
+// stream is the receiving end of one pipeline.
 type stream struct {
 	id      uint64
-	at      time.Time                // guarded by streams.mu: of the last message that raft got
-	next    uint64                   // guarded by streams.mu: sequence that raft gets next
-	over    bool                     // guarded by streams.mu: nothing of it is handed on any more
+	at      time.Time                // guarded by streams.mu; when raft got the last message
+	next    uint64                   // guarded by streams.mu; the next sequence to deliver
+	over    bool                     // guarded by streams.mu; no more messages are delivered
 	waiting map[uint64]chan struct{} // guarded by streams.mu
 }
 
-// turn waits until all before sequence were handed on. A lower id than the newest is of a
-// pipeline that was given up; but when that one has been quiet for longer than any message
-// takes, the peer was started anew with a clock that was set back.
+// turn waits until all messages before sequence have been passed to raft. An id below the newest
+// one normally belongs to an abandoned pipeline and is rejected. If the newest pipeline has been
+// idle for longer than any message can take, the lower id is accepted, because the peer must have
+// restarted with its clock set back.
 func (x *streams) turn(ctx, group context.Context, peer string, id, sequence uint64) (*stream, error) {
 	for {
 		x.mu.Lock()
@@ -377,7 +377,7 @@ func (x *streams) turn(ctx, group context.Context, peer string, id, sequence uin
 	}
 }
 
-// passed lets the next message go.
+// passed allows the next message to be delivered.
 func (x *streams) passed(s *stream) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -389,14 +389,14 @@ func (x *streams) passed(s *stream) {
 	}
 }
 
-// broken ends a stream of which a message is missing, or was refused.
+// broken ends a stream in which a message was lost or rejected.
 func (x *streams) broken(s *stream) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.end(s)
 }
 
-// end wakes who waits. Caller holds mu.
+// end ends the stream and wakes its waiters. The caller must hold mu.
 func (x *streams) end(s *stream) {
 	s.over = true
 	for k, wait := range s.waiting {

@@ -14,28 +14,28 @@ import (
 )
 
 const (
-	// beatEvery is how often heartbeats and idle messages are sent, those of all groups
-	// at once: at most so long they wait.
+	// beatEvery is the interval at which the heartbeats and idle messages of all groups are sent
+	// together, and therefore the longest time that they wait.
 	beatEvery = 4 * time.Second
-	// quietAfter is how long a leader that has committed something waits for entries to
-	// follow, which tell how far, before it does so itself.
+	// quietAfter is how long a leader waits for new entries to carry its commit index to the
+	// followers before it sends the index separately.
 	quietAfter = 100 * time.Millisecond
 	// idleTimeout is how long a group may take to answer an idle message.
 	idleTimeout = time.Second
 )
 
-// lane is what goes from this process to another on behalf of many groups.
+// peerBatcher combines the messages that many groups send to one peer process.
 type lane struct {
 	net  *Network
 	peer string
 
 	mu     sync.Mutex
-	beats  []*beat             // guarded by mu: heartbeats that wait
-	idle   []*beat             // guarded by mu: idle messages that wait
-	due    time.Time           // guarded by mu: when the next flush comes; zero if none does
-	asks   map[uint64][]*round // guarded by mu: groups to ask about
-	asking bool                // guarded by mu: a goroutine asks
-	asked  time.Time           // guarded by mu: when the question under way was asked; zero if none is
+	beats  []*beat             // guarded by mu; queued heartbeats
+	idle   []*beat             // guarded by mu; queued idle messages
+	due    time.Time           // guarded by mu; time of the next flush, or zero
+	asks   map[uint64][]*round // guarded by mu; queued confirmation requests by group
+	asking bool                // guarded by mu; askAll is running
+	asked  time.Time           // guarded by mu; start of the in-flight request, or zero
 }
 
 // beat is one group's part of a RaftBeats.
@@ -44,8 +44,8 @@ type beat struct {
 	done func(*wire.RaftAppended, error) // called once, must not block
 }
 
-// heartbeat sends a heartbeat with those of other groups. One that fails is repeated soon:
-// until the next one raft's lease would be over.
+// heartbeat sends a heartbeat together with those of other groups. It retries a failed heartbeat
+// promptly, because raft's leader lease would expire before the next regular one.
 func (t *Transport) heartbeat(peer string, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	err := t.heartbeatWithin(beatEvery, peer, a, r)
 	if err != nil && t.ctx.Err() == nil && !t.net.detector.silences(peer) {
@@ -75,8 +75,8 @@ func (t *Transport) heartbeatWithin(every time.Duration, peer string, a *raft.Ap
 	}
 }
 
-// Announce is called when the leader has applied entries. Its followers hear how far is
-// committed with the next ones; if none follow soon they are told by themselves.
+// Announce is called when the leader has applied entries. Followers normally learn the commit index
+// from the next entries. If none follow soon, Announce sends the index separately.
 func (t *Transport) Announce() {
 	m := t.Member()
 	if m == nil || t.announcing.Swap(true) {
@@ -85,7 +85,7 @@ func (t *Transport) Announce() {
 	index := m.Committed()
 	time.AfterFunc(quietAfter, func() {
 		t.announcing.Store(false)
-		term := m.CurrentTerm() // before it is asked whether it leads
+		term := m.CurrentTerm() // read the term before checking leadership
 		switch {
 		case t.ctx.Err() != nil || !m.Leads():
 		case m.Committed() > index:
@@ -96,8 +96,9 @@ func (t *Transport) Announce() {
 	})
 }
 
-// tell tells the followers how far is committed. The entry there is of the leader's term,
-// as it is where the leader has committed any: others refuse, and hear it from raft later.
+// tell sends the commit index to the followers. It assumes that the entry at that index has the
+// leader's term, which is true once the leader has committed an entry of its own. Otherwise the
+// followers reject the message and learn the index from raft later.
 func (t *Transport) tell(term, index uint64) {
 	m := t.Member()
 	for peer := range t.Progress(term) {
@@ -111,7 +112,7 @@ func (t *Transport) tell(term, index uint64) {
 	}
 }
 
-// add sends b at the next multiple of every, or with others before.
+// add queues b to be sent at the next multiple of every, or with an earlier flush.
 func (l *lane) add(b *beat, idle bool, every time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -183,8 +184,8 @@ func (l *lane) send(bs []*beat, idle bool) {
 	}
 }
 
-// receiveBeats answers for each group. Heartbeats do not wait for raft's loop,
-// nor so for its disk; idle messages go through it.
+// receiveBeats responds for each group. Heartbeats bypass raft's main loop, so they do not wait for
+// the disk. Idle messages go through the loop.
 func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byte, error) {
 	m, err := wire.DecodeRaftBeats(body)
 	if err != nil {
@@ -206,7 +207,7 @@ func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byt
 			continue
 		}
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, idleTimeout) // the others do not wait for a slow one
+			ctx, cancel := context.WithTimeout(ctx, idleTimeout) // a slow group must not delay the others
 			defer cancel()
 			if r, err := answered(t.deliver(ctx, raft.RPC{Command: request(peer, a)}, nil)); err == nil {
 				answers[i] = *r
@@ -217,7 +218,7 @@ func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byt
 	return wire.AppendRaftAnswers(nil, answers), nil
 }
 
-// fast lets raft answer a heartbeat beside its loop.
+// fast lets raft handle a heartbeat outside its main loop.
 func (t *Transport) fast(peer string, a *wire.RaftAppend) *wire.RaftAppended {
 	f := t.beat.Load()
 	if f == nil || t.ctx.Err() != nil {
@@ -237,7 +238,8 @@ func (t *Transport) fast(peer string, a *wire.RaftAppend) *wire.RaftAppended {
 	}
 }
 
-// ask asks the peer how it stands in the group, with all that is to be asked by then.
+// ask queues a request for the peer's term in the group. It is sent together with the other queued
+// requests.
 func (l *lane) ask(group uint64, r *round) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -251,18 +253,18 @@ func (l *lane) ask(group uint64, r *round) {
 	}
 }
 
-// late tells that the peer owes an answer for longer than it may take.
+// late reports whether the peer's response to a confirmation request is overdue.
 func (l *lane) late() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.asked.IsZero() && time.Since(l.asked) > patience
 }
 
-// askAll asks until there is nothing to ask: one call at a time, about all
-// groups.
+// askAll sends the queued confirmation requests until none are left. It makes one call at a time,
+// and each call covers all groups.
 func (l *lane) askAll() {
 	for {
-		runtime.Gosched() // who is about to ask comes along
+		runtime.Gosched() // let runnable goroutines join this call
 		l.mu.Lock()
 		l.asked = time.Time{}
 		asks := l.asks

@@ -14,32 +14,35 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Linearizable reads. raft's VerifyLeader queues behind what the leader writes to
-// its disk, and takes a heartbeat for an answer that was given before it was
-// asked. Here a quorum of the latest configuration's voters says, asked after the
-// reader came, that it is in the leader's term still: no other can have been
-// elected before that, since a vote raises the voter's term first. Readers that
-// come while a round is under way wait for the next one, together. No more are asked
-// than must agree; the others are if one of these does not, or not soon.
+// This file confirms leadership for linearizable reads. Raft's VerifyLeader is not used, because it
+// queues behind the leader's disk writes and accepts heartbeat responses that were sent before the
+// read began.
 //
-// A follower asks the leader alone. Where the two are a quorum, as of three voters, the
-// leader says how far is committed: what was answered before the reader came lies below
-// that (the ReadIndex of Ongaro's thesis, section 6.4, with the question for a vote).
+// Instead, after the read begins, a quorum of the latest configuration's voters must report that
+// they are still in the leader's term. No other leader can have been elected before then, because a
+// voter raises its term before it votes. Reads that arrive during a round share the next round. A
+// round first asks only as many voters as it needs, and asks the rest if one of them disagrees or
+// is slow.
+//
+// A follower asks only the leader. If the two form a quorum, as they do among three voters, the
+// leader returns its commit index, which covers every write acknowledged before the read began.
+// This is ReadIndex from section 6.4 of Ongaro's thesis, with the follower's request counting as
+// its vote.
 
-// patience is how long a voter may take for its answer before others are asked too.
+// confirmHedgeDelay is how long a round waits for the first voters before it also asks the others.
 const patience = 10 * time.Millisecond
 
-// ErrNoQuorum is what Confirm returns where too few voters answered.
+// ErrNoQuorum is returned by Confirm if too few voters responded.
 var ErrNoQuorum = dberr.New(dberr.NoLeader, "too few voters confirm the leader")
 
-// rounds are the confirmations of a group.
+// rounds holds the confirmation rounds of a group.
 type rounds struct {
 	mu     sync.Mutex
-	next   *round // guarded by mu: gathers readers
+	next   *round // guarded by mu; the round that new readers join
 	flying bool   // guarded by mu: a round is under way
 }
 
-// round is one confirmation for some readers.
+// round is one leadership confirmation, shared by several readers.
 type round struct {
 	group   *Transport
 	done    chan struct{}
@@ -47,19 +50,18 @@ type round struct {
 
 	mu      sync.Mutex
 	term    uint64
-	leader  string   // whom a follower asks; else empty
-	index   uint64   // guarded by mu until done is closed: what a follower's leader has committed
+	leader  string   // set if this member is a follower
+	index   uint64   // guarded by mu until done is closed; the leader's commit index, on a follower
 	missing int      // guarded by mu: voters that must still agree
 	open    int      // guarded by mu: voters that may still answer
-	spare   []string // guarded by mu: those of them that are not asked yet
+	spare   []string // guarded by mu; voters that have not been asked yet
 	ended   bool     // guarded by mu
 	err     error    // written before done is closed
 }
 
-// Confirm returns the term of this member of which a quorum of voters said,
-// after the call began, that it is in it too. Whether the member led in it is
-// for the caller to compare. A follower also learns the index up to which its
-// leader has committed; of a leader it is 0.
+// Confirm returns a term of this member that a quorum of voters confirmed after the call began. The
+// caller must check whether the member was the leader in that term. On a follower, index is the
+// leader's commit index. On a leader, it is 0.
 func (t *Transport) Confirm(ctx context.Context) (term, index uint64, err error) {
 	x := &t.rounds
 	x.mu.Lock()
@@ -86,10 +88,10 @@ func (t *Transport) Confirm(ctx context.Context) (term, index uint64, err error)
 	}
 }
 
-// confirmAll makes rounds while somebody waits for one.
+// confirmAll runs rounds for as long as readers are waiting.
 func (t *Transport) confirmAll() {
 	for {
-		runtime.Gosched() // who is about to read comes along
+		runtime.Gosched() // let runnable readers join this round
 		t.rounds.mu.Lock()
 		r := t.rounds.next
 		t.rounds.next = nil
@@ -114,7 +116,7 @@ func (t *Transport) confirmAll() {
 	}
 }
 
-// confirm asks the voters. Nobody may have joined r after this began.
+// confirm asks the voters. No reader may join r once it has started.
 func (t *Transport) confirm(r *round) {
 	m := t.Member()
 	if m == nil {
@@ -148,8 +150,9 @@ func (t *Transport) confirm(r *round) {
 	r.ask(voters[:n])
 }
 
-// inTurn returns voters in the order in which this process asks them. All of its groups
-// begin with the same one, in one call, and each process with another.
+// inTurn returns the voters in the order in which this process asks them. All groups of a process
+// start with the same voter, so that they share one call, and different processes start with
+// different voters.
 func (n *Network) inTurn(voters []string) []string {
 	voters = slices.Clone(voters)
 	slices.SortFunc(voters, func(a, b string) int { return cmp.Or(cmp.Compare(n.turn(a), n.turn(b)), cmp.Compare(a, b)) })
@@ -159,7 +162,7 @@ func (n *Network) inTurn(voters []string) []string {
 func (n *Network) turn(voter string) int {
 	switch {
 	case voter == n.cfg.Node:
-		return 3 // needs not be asked
+		return 3 // this node does not need to ask itself
 	case n.lane(voter).late():
 		return 2
 	case voter < n.cfg.Node:
@@ -174,7 +177,7 @@ func (r *round) ask(voters []string) {
 	}
 }
 
-// askSpare asks those that were spared.
+// askSpare asks the voters that have not been asked yet.
 func (r *round) askSpare() {
 	r.mu.Lock()
 	spare := r.spare
@@ -183,7 +186,7 @@ func (r *round) askSpare() {
 	r.ask(spare)
 }
 
-// answer counts what a voter says of itself; ok is false where it says nothing.
+// answer counts a voter's response. The argument ok is false if the voter did not respond.
 func (r *round) answer(s wire.RaftStand, ok bool) {
 	r.mu.Lock()
 	r.open--
@@ -222,8 +225,8 @@ func (r *round) end(err error) {
 	}
 }
 
-// advance lets the raft of a follower know what it has learned of its leader, as the
-// next message with entries would: readers wait for that.
+// advance passes the commit index that a follower learned in a round to its raft, as the next
+// append would. Readers are waiting for those entries to be applied.
 func (t *Transport) advance(r *round) {
 	if r.err != nil || r.index == 0 {
 		return
@@ -235,8 +238,9 @@ func (t *Transport) advance(r *round) {
 	}
 }
 
-// Stored tells that the log has entries up to last. Where that is what the leader has
-// committed, raft hears of it. The last committed entry is of the leader's term.
+// Stored reports that the log has entries up to last. Once the log reaches the commit index learned
+// from the leader, Stored passes that index to raft. The last committed entry has the leader's
+// term.
 func (t *Transport) Stored(last uint64) {
 	r := t.ahead.Load()
 	if r == nil || last < r.index || !t.ahead.CompareAndSwap(r, nil) || t.Member().Committed() >= r.index {
@@ -247,7 +251,7 @@ func (t *Transport) Stored(last uint64) {
 	})
 }
 
-// Answers asks another member how it stands, and tells whether it said so.
+// Answers reports whether another member of the group responds to a status request.
 func (t *Transport) Answers(ctx context.Context, node string) bool {
 	body, err := t.net.call(ctx, reportTimeout, node, wire.RaftConfirm, wire.AppendRaftNumbers(nil, []uint64{t.id}))
 	if err != nil {
@@ -257,7 +261,8 @@ func (t *Transport) Answers(ctx context.Context, node string) bool {
 	return err == nil && len(s) == 1 && s[0].Term > 0
 }
 
-// stands answers for the groups that a peer asks about.
+// stands returns the term of each group that a peer asks about, and the commit index if the peer
+// may use it for a follower read.
 func (n view) stands(peer string, body []byte) ([]byte, error) {
 	groups, err := wire.DecodeRaftNumbers(body)
 	if err != nil {
@@ -278,8 +283,9 @@ func (n view) stands(peer string, body []byte) ([]byte, error) {
 	return wire.AppendRaftStands(nil, answer), nil
 }
 
-// quorum tells whether this process and a peer are one, as two of at most three voters. A
-// sole voter is one by itself, but answers writes before raft calls them committed.
+// quorum reports whether this process and peer form a quorum, as two of at most three voters. A
+// sole voter with a learner does not qualify, because it acknowledges writes before raft counts
+// them as committed.
 func (n *Network) quorum(voters []string, peer string) bool {
 	return len(voters) <= 3 && slices.Contains(voters, peer) && slices.Contains(voters, n.cfg.Node)
 }

@@ -1,29 +1,29 @@
-// Package raftnet carries the messages of all Raft groups of a process to the
-// other processes, over rpcclient.Conn calls.
+// Package raftnet carries the messages of all Raft groups in a process to other processes, using
+// rpcclient.Conn calls.
 //
-// A process has one Network; a group's Transport is its part of it. Where many
-// groups have something to say to the same process, it says it once: heartbeats
-// and idle messages wait a moment for each other (beats.go), and so do the
-// questions of readers whether their leader still leads (confirm.go).
+// A process has one Network, and each group has a Transport on that Network. Messages that many
+// groups send to the same process are combined into one call. This applies to heartbeats and idle
+// messages, which are appends without entries (beats.go), and to leadership confirmations for reads
+// (confirm.go).
 //
 // # Entries
 //
-// A pipeline numbers its messages, since calls may overtake each other; the
-// receiver hands them to raft in order. What is longer than a message should be
-// is cut between entries, and a single entry that is too long travels in chunks.
-// The leader's raft hears of success only when all of it is stored.
+// Calls can overtake each other, so a pipeline numbers its messages and the receiver passes them to
+// raft in order. An oversized request is split between entries, and a single oversized entry is
+// sent in chunks. The leader's raft sees success only after the follower has stored the whole
+// request.
 //
 // # Snapshots
 //
-// A leader offers, and the follower fetches: a streamed answer, with offsets, an
-// exact size and a checksum. A process takes one snapshot at a time. Whoever does
-// not get on for stallTimeout is given up; a follower that restores what it has got says
-// every aliveEvery that it is at work.
+// The leader offers a snapshot, and the follower fetches it as a streamed response with offsets, an
+// exact size and a checksum. A process receives one snapshot at a time. A transfer that makes no
+// progress for stallTimeout is cancelled. While the follower restores the snapshot, it sends a
+// keepalive every aliveEvery.
 //
 // # Failover
 //
-// Groups beat slowly. A process that falls silent is noticed by the beat between
-// processes (Network.Observe), once for all of its groups; see failover.go.
+// Raft heartbeats are infrequent. An unresponsive process is detected by the heartbeat between
+// processes (Network.Observe), once for all of its groups. See failover.go.
 //
 // A Network is safe for concurrent use.
 package raftnet

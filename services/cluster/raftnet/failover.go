@@ -10,40 +10,42 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Failover. A process reports to the others the groups for which it hears nobody
-// who leads: the leader is unknown, or its process is silent. Where a majority of
-// a group's voters reports it, and raft itself has not heard the leader for
-// contactSilence either, the follower with the longest log stands for election,
-// the next one stepRank later, and so on in turn until somebody leads. Who is
-// handed the lead has that long, too, before others stand. A minority
-// that is cut off changes nothing; a leader that lost its followers' ears to a
-// cut believes in itself for a while, which is why nothing trusts that belief:
-// writes need a quorum, and reads a round of confirmation.
+// These timeouts control failover, which works as follows.
+//
+// Each process reports to the others the groups for which it has no leader, because the leader is
+// unknown or its process is unresponsive. An election starts when a majority of a group's voters
+// report that, and raft has not heard from the leader for contactSilence either. The follower with
+// the longest log campaigns first, the next one stepRank later, and so on until there is a leader.
+// The target of a leadership transfer also gets contactSilence before others campaign.
+//
+// A partitioned minority cannot start an election. A partitioned leader still considers itself the
+// leader for a while, so nothing relies on that belief: writes need a quorum, and reads need a
+// confirmation round.
 const (
-	beatSilence    = 500 * time.Millisecond  // of a process, until it counts as gone
-	contactSilence = 650 * time.Millisecond  // of a leader, until somebody stands
-	cutOff         = 1500 * time.Millisecond // of a majority, until a leader gives up
-	stepRank       = 300 * time.Millisecond  // between those who may stand
-	electionLasts  = time.Second             // until votes count as split; twice as long each time
+	beatSilence    = 500 * time.Millisecond  // until an unresponsive process counts as failed
+	contactSilence = 650 * time.Millisecond  // without leader contact until a campaign
+	cutOff         = 1500 * time.Millisecond // without a majority until a leader steps down
+	stepRank       = 300 * time.Millisecond  // between successive candidates
+	electionLasts  = time.Second             // until a vote counts as split; doubles each time
 	reportEvery    = 250 * time.Millisecond  // while there is something to report
-	reportLasts    = time.Second             // without being repeated
-	tickIdle       = 500 * time.Millisecond  // where nothing happens
+	reportLasts    = time.Second             // until a report expires unless it is repeated
+	tickIdle       = 500 * time.Millisecond  // tick interval while all groups have leaders
 	tickBusy       = 20 * time.Millisecond
-	// ownPause is how late a tick is after which it is this process that was away, and
-	// others may have spoken meanwhile.
+	// ownPause is the tick delay above which this process assumes that it was paused itself and may
+	// have missed messages.
 	ownPause = 300 * time.Millisecond
 )
 
-// Beat tells that a process fell silent, or is heard again. It comes from
-// whoever exchanges beats with all processes.
+// Beat reports that a process has become unresponsive or is responding again. It comes from the
+// component that exchanges heartbeats with all processes.
 type Beat struct {
 	Node   string
 	Silent bool
-	// Since is when it was heard last, if it is silent.
+	// Since is the time of the last heartbeat, if Silent is set.
 	Since time.Time
 }
 
-// Observe takes a Beat. It does not block.
+// Observe records a Beat. It does not block.
 func (n *Network) Observe(b Beat) {
 	d := n.detector
 	d.mu.Lock()
@@ -57,18 +59,18 @@ func (n *Network) Observe(b Beat) {
 	d.look()
 }
 
-// place is where a log ends.
+// place is the position of the last entry of a log.
 type place struct{ index, term uint64 }
 
 func (p place) less(q place) bool { return p.term < q.term || p.term == q.term && p.index < q.index }
 
-// report is what a process told last.
+// report is a peer's latest list of groups without a leader.
 type report struct {
 	at     time.Time
 	groups map[uint64]place
 }
 
-// has tells whether a group hears no leader at the process, as it said lately.
+// has reports whether the report is still current and lists the group as leaderless.
 func (r report) has(group uint64, now time.Time) bool {
 	_, ok := r.groups[group]
 	return ok && now.Sub(r.at) <= reportLasts
@@ -81,28 +83,28 @@ type detector struct {
 	once sync.Once
 
 	mu      sync.Mutex
-	silent  map[string]time.Time // guarded by mu: last heard
+	silent  map[string]time.Time // guarded by mu; last heartbeat of each unresponsive peer
 	reports map[string]report    // guarded by mu
 
-	// Owned by run.
-	due     time.Time // when there is a tick at the latest
-	resumed time.Time // when this process was back from a pause
+	// Only run uses the fields below.
+	due     time.Time // latest expected time of the next tick
+	resumed time.Time // when this process resumed after a pause
 	orphans map[uint64]*orphan
-	told    map[string]time.Time // peers that were sent a report that says something
-	changed bool                 // since the last report
+	told    map[string]time.Time // peers that were sent a non-empty report
+	changed bool                 // orphans has changed since the last report
 }
 
-// orphan is a group of ours that has no leader as far as we hear.
+// orphan is a local group that has no known live leader.
 type orphan struct {
 	at place
-	// since is when its leader, which was not silent, became unknown, or said that it does
-	// not lead: somebody stands for election, or was handed the lead. Zero: the leader fell
-	// silent. Who was the leader itself has heard none for as long as it led: that is no
-	// silence.
+	// since is the time at which a responsive leader became unknown or reported that it is not the
+	// leader, which indicates an election or a leadership transfer. It is zero if the leader became
+	// unresponsive. It is needed because a former leader has had no leader contact for its whole
+	// term, and that must not count as a timeout.
 	since time.Time
-	due   time.Time // when we stand; zero while no majority agrees
-	stood time.Time // when we did last
-	split int       // elections that nobody has won
+	due   time.Time // when to campaign; zero until a majority agrees
+	stood time.Time // time of the last campaign
+	split int       // number of elections without a winner
 	peer  []string  // the other voters
 }
 
@@ -113,13 +115,13 @@ func newDetector(n *Network) *detector {
 	}
 }
 
-// start runs the detector; once there is a group.
+// start starts the detector when the first group is attached.
 func (d *detector) start() {
 	d.once.Do(func() { d.net.spawn(d.run) })
 	d.look()
 }
 
-// look has things looked at now.
+// look triggers an immediate tick.
 func (d *detector) look() {
 	select {
 	case d.wake <- struct{}{}:
@@ -127,7 +129,7 @@ func (d *detector) look() {
 	}
 }
 
-// receive takes a peer's report.
+// receive records a peer's report.
 func (d *detector) receive(peer string, body []byte) ([]byte, error) {
 	m, err := wire.DecodeRaftOrphans(body)
 	if err != nil {
@@ -186,7 +188,7 @@ func (d *detector) tick(now time.Time) {
 	d.report(now, silent)
 }
 
-// group looks at one group.
+// group checks one group, and campaigns or steps down if necessary.
 func (d *detector) group(t *Transport, now time.Time, silent map[string]time.Time, reports map[string]report) {
 	m := t.Member()
 	if m != nil && m.Leader() == d.net.cfg.Node && d.alone(m, now, silent) {
@@ -256,15 +258,16 @@ func (d *detector) group(t *Transport, now time.Time, silent map[string]time.Tim
 	case o.stood.IsZero():
 		o.stood = now
 	case now.Sub(o.stood) >= electionLasts<<o.split:
-		// Several stood at once and voted for themselves. They try again in turn, before
-		// raft's timers have them do so.
+		// Several members campaigned at once and split the vote. They retry one after another,
+		// without waiting for raft's timeouts.
 		o.stood, o.due = now, now.Add(time.Duration(ahead)*stepRank)
 		o.split = min(o.split+1, 4)
 		t.stepDown()
 	}
 }
 
-// serve has followers that hear no leader, as those that were started anew, hear of one.
+// serve makes a leader contact followers that report having no leader, such as those that have just
+// restarted.
 func (d *detector) serve(t *Transport, m Member, now time.Time, reports map[string]report) {
 	for v, r := range reports {
 		if !r.has(t.id, now) || !m.Has(v) {
@@ -278,7 +281,7 @@ func (d *detector) serve(t *Transport, m Member, now time.Time, reports map[stri
 	}
 }
 
-// silences tells whether a process is silent.
+// silences reports whether a process is unresponsive.
 func (d *detector) silences(peer string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -286,7 +289,7 @@ func (d *detector) silences(peer string) bool {
 	return silent
 }
 
-// alone tells whether a leader has not heard a majority for long.
+// alone reports whether a leader has been out of contact with a majority for cutOff.
 func (d *detector) alone(m Member, now time.Time, silent map[string]time.Time) bool {
 	if len(silent) == 0 {
 		return false
@@ -301,8 +304,9 @@ func (d *detector) alone(m Member, now time.Time, silent map[string]time.Time) b
 	return heard <= len(voters)/2
 }
 
-// abandoned tells whether a member hears nobody who leads, or its leader says that it does
-// not. A learner may have a vote without knowing: others need it for their majority.
+// abandoned reports whether a member has no responsive leader, or its leader has reported that it
+// is not the leader. Learners are included, because a learner may have been promoted without
+// knowing it, and the others then need its report for a majority.
 func (d *detector) abandoned(group uint64, m Member, now time.Time, silent map[string]time.Time, reports map[string]report) bool {
 	if len(m.Voters()) < 2 {
 		return false
@@ -316,7 +320,8 @@ func (d *detector) abandoned(group uint64, m Member, now time.Time, silent map[s
 	}
 	since, ok := silent[leader]
 	r := reports[leader]
-	// What it said before it was elected may come later: its log had no entry of its term.
+	// Ignore a delayed report from before the leader's election. Such a report shows a log without
+	// an entry of the current term.
 	denies := r.has(group, now) && r.at.After(m.LastContact()) && r.groups[group].term >= m.CurrentTerm()
 	return denies || ok && now.Sub(later(since, d.resumed)) >= beatSilence
 }
@@ -328,8 +333,8 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// report tells the other voters what changed, and repeats it while it lasts. A
-// process to which there is nothing to tell any more is told that.
+// report sends the leaderless groups to the other voters whenever the list changes, and repeats it
+// periodically. A peer gets an empty report when there is nothing left to report.
 func (d *detector) report(now time.Time, silent map[string]time.Time) {
 	groups := map[string][]wire.RaftOrphan{}
 	for id, o := range d.orphans {
@@ -357,7 +362,7 @@ func (d *detector) report(now time.Time, silent map[string]time.Time) {
 func (d *detector) send(peer string, os []wire.RaftOrphan) {
 	body := (&wire.RaftOrphans{Groups: os}).Append(nil)
 	d.net.spawn(func() {
-		// A report that is lost is repeated.
+		// Ignore the error, because reports are repeated.
 		_, _ = d.net.call(d.net.ctx, reportTimeout, peer, wire.RaftReport, body)
 	})
 }

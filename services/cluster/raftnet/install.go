@@ -18,28 +18,29 @@ import (
 const (
 	// pieceBytes is the size of a part of a snapshot.
 	pieceBytes = 256 << 10
-	// acceptTimeout is how long a follower may take to begin: it is away, else.
+	// acceptTimeout is how long a follower may take to start fetching before it counts as
+	// unreachable.
 	acceptTimeout = 3 * time.Second
-	// offerAgain is the pause after a follower received another snapshot.
+	// offerAgain is the retry delay when a follower is busy receiving another snapshot.
 	offerAgain = 200 * time.Millisecond
-	// stallTimeout is how long a transfer may stand still, or a follower be silent that
-	// restores what it has received.
+	// stallTimeout is how long a transfer may make no progress, and how long a follower that is
+	// restoring a snapshot may go without a keepalive.
 	stallTimeout = 10 * time.Second
-	// aliveEvery is how often a follower says that it is at work.
+	// aliveEvery is how often a follower sends a keepalive.
 	aliveEvery = 2 * time.Second
 )
 
-// restoreTimeout is how long a follower may take once it has all of a snapshot, though it
-// says that it is at work. Nothing that works is expected to take so long.
+// restoreTimeout is how long a follower may take to restore a fully received snapshot, even while
+// it sends keepalives. A healthy restore is not expected to come close.
 func restoreTimeout(size uint64) time.Duration {
-	const slowest = 1 << 20 // bytes a second
+	const slowest = 1 << 20 // bytes per second
 	return time.Hour + time.Duration(size/slowest)*time.Second
 }
 
-// muteTimeout is how long a follower of an older version may take, which says nothing until
-// it has restored a snapshot: it gives up by itself then.
+// muteTimeout is the restore timeout for a follower of an older version, which sends no keepalives.
+// Such a follower gives up by itself after this time.
 func muteTimeout(size uint64) time.Duration {
-	const slowest = 5 << 20 // bytes a second
+	const slowest = 5 << 20 // bytes per second
 	return time.Minute + time.Duration(size/slowest)*time.Second
 }
 
@@ -56,10 +57,10 @@ type offer struct {
 	group  uint64
 	peer   string
 	taken  atomic.Bool
-	speaks atomic.Bool // the follower says that it is at work
-	sent   atomic.Bool // the follower has all of it
+	speaks atomic.Bool // the follower sends keepalives
+	sent   atomic.Bool // the follower has the whole snapshot
 	watch  *watchdog
-	over   func() bool // nobody waits for the follower any more
+	over   func() bool // reports that the leader should stop waiting
 
 	mu   sync.Mutex
 	data io.Reader // guarded by mu; nil when the offer is withdrawn
@@ -74,8 +75,9 @@ func (o *offer) read(p []byte) (int, error) {
 	return io.ReadFull(o.data, p)
 }
 
-// alive notes that the follower is at work. While a snapshot is on its way, only pieces
-// count as progress. Once it is there, the follower goes on without who waits for it.
+// alive handles a keepalive from the follower. During the transfer, only data counts as progress.
+// After the transfer, the leader may stop waiting, and the follower continues the restore
+// regardless.
 func (o *offer) alive([]byte) error {
 	o.speaks.Store(true)
 	if !o.sent.Load() {
@@ -98,8 +100,7 @@ func (o *offer) end(size uint64) {
 	o.sent.Store(true)
 }
 
-// InstallSnapshot implements raft.Transport. It waits for the follower as long as that one
-// says that it is at work.
+// InstallSnapshot implements raft.Transport. It waits for as long as the follower sends keepalives.
 func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, a *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
 	n := t.net
 	if n.cfg.Peers == nil {
@@ -122,7 +123,8 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, a *r
 	var err error
 	for until := time.Now().Add(stallTimeout); ; watch.progress(acceptTimeout) {
 		b, err = n.cfg.Peers.Conn(o.peer).Call(ctx, wire.RaftOffer, m.Append(nil), o.alive)
-		// Raft would wait for long. Here the state waits, which costs room: not for who is away.
+		// Retry here if the follower is busy, because raft would back off for a long time. The open
+		// snapshot holds disk space meanwhile, so do not wait for an unreachable follower.
 		if dberr.CodeOf(err) != dberr.Busy || time.Now().After(until) || !t.leadsAfter(offerAgain, a.Term, o.peer) {
 			break
 		}
@@ -143,7 +145,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, a *r
 	return nil
 }
 
-// withdraw ends an offer: its data is not read any more.
+// withdraw ends an offer, after which its data is no longer read.
 func (n *Network) withdraw(number uint64) {
 	n.offers.mu.Lock()
 	o := n.offers.open[number]
@@ -199,8 +201,8 @@ func (n *Network) fetch(ctx context.Context, peer string, body []byte, part func
 	}
 }
 
-// install takes an offer: it fetches the snapshot while raft stores it, and sends empty
-// parts of its answer for as long as that takes.
+// install accepts an offer. It fetches the snapshot while raft stores it, and sends empty response
+// parts as keepalives until raft is done.
 func (n view) install(ctx context.Context, peer string, body []byte, part func([]byte) error) ([]byte, error) {
 	m, err := wire.DecodeRaftInstall(body)
 	if err != nil {
@@ -227,7 +229,7 @@ func (n view) install(ctx context.Context, peer string, body []byte, part func([
 		n.installing.Add(1)
 		return nil, dberr.New(dberr.Busy, "%s receives another snapshot now", n.cfg.Node)
 	}
-	taken := false // raft has it, and n.incoming's token with it
+	taken := false // set once the goroutine below owns the token of n.incoming
 	defer func() {
 		if !taken {
 			<-n.incoming
@@ -248,7 +250,7 @@ func (n view) install(ctx context.Context, peer string, body []byte, part func([
 	answers := make(chan raft.RPCResponse, 1)
 	taken = n.spawn(func() {
 		defer func() { <-n.incoming }()
-		// Raft may go on for long when nobody waits for it any more.
+		// Raft may keep restoring long after the leader has stopped waiting.
 		resp, err := t.deliver(t.ctx, raft.RPC{Reader: r, Command: &raft.InstallSnapshotRequest{
 			RPCHeader: from(peer), SnapshotVersion: raft.SnapshotVersion(m.Version), Term: m.Term, Leader: []byte(peer),
 			LastLogIndex: m.LastIndex, LastLogTerm: m.LastTerm, Configuration: m.Configuration, ConfigurationIndex: m.ConfigurationIndex, Size: m.Size,
@@ -265,7 +267,7 @@ func (n view) install(ctx context.Context, peer string, body []byte, part func([
 	return (&wire.RaftVoted{Term: a.Term, Granted: a.Success}).Append(nil), nil
 }
 
-// installed waits for raft's answer, and tells the leader meanwhile that it will come.
+// installed waits for raft's response and sends keepalives to the leader meanwhile.
 func installed(ctx context.Context, answers <-chan raft.RPCResponse, part func([]byte) error) (*raft.InstallSnapshotResponse, error) {
 	alive := time.NewTicker(aliveEvery)
 	defer alive.Stop()
@@ -287,7 +289,7 @@ func installed(ctx context.Context, answers <-chan raft.RPCResponse, part func([
 	}
 }
 
-// pull fetches a snapshot into w. It returns io.EOF only if all of it came.
+// pull fetches a snapshot into w. It returns io.EOF only if the snapshot arrived completely.
 func (n *Network) pull(ctx context.Context, watch *watchdog, peer string, m *wire.RaftInstall, w io.Writer) error {
 	var size, crc uint64
 	b, err := n.cfg.Peers.Conn(peer).Call(ctx, wire.RaftFetch, wire.AppendRaftNumbers(nil, []uint64{m.Group, m.Offer}), func(p []byte) error {
@@ -321,7 +323,7 @@ func (n *Network) pull(ctx context.Context, watch *watchdog, peer string, m *wir
 	return io.EOF
 }
 
-// watchdog ends a context when nothing moves for a while.
+// watchdog cancels a context when no progress is reported for a while.
 type watchdog struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc

@@ -2,7 +2,7 @@ package raftnet
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics are what the raft groups of a process count.
+// Metrics holds the metrics of all Raft groups in a process.
 type Metrics struct {
 	elections, injected, rounds, readers, asks, snapshotSent, snapshotReceived prometheus.Counter
 	silent, appends                                                            prometheus.Gauge

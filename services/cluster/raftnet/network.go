@@ -20,19 +20,19 @@ type Caller interface {
 	Conn(node string) rpcclient.Conn
 }
 
-// Config says what New connects.
+// Config holds the parameters of New.
 type Config struct {
 	// Node is the name of this process, under which its peers know it.
 	Node string
 	// Peers reaches the other processes; nil if there are none.
 	Peers Caller
-	// Logger gets what goes wrong; slog.Default if nil.
+	// Logger receives failover messages. It defaults to slog.Default.
 	Logger *slog.Logger
-	// Metrics count; nil counts nothing that anybody sees.
+	// Metrics may be nil, in which case no metrics are exported.
 	Metrics *Metrics
 }
 
-// How long a call may take.
+// These are the timeouts of the different calls.
 const (
 	appendTimeout  = 5 * time.Second
 	beatTimeout    = 2 * time.Second
@@ -55,7 +55,7 @@ type Network struct {
 	transfers transfers
 	offers    offers
 	incoming  chan struct{} // holds a token while a snapshot is being received
-	// installing counts snapshots that were refused meanwhile.
+	// installing counts snapshots that were rejected because another one was being received.
 	installing atomic.Uint64
 	detector   *detector
 }
@@ -79,7 +79,7 @@ func New(cfg Config) *Network {
 	return n
 }
 
-// Queues registers what waits in the network.
+// Queues registers metrics for the network's queues.
 func (n *Network) Queues(r prometheus.Registerer) {
 	telemetry.Queue(r, "raft_requests", func() (waiting int64) {
 		for _, t := range n.all() {
@@ -98,7 +98,7 @@ func (n *Network) Queues(r prometheus.Registerer) {
 // Node returns the name of this process.
 func (n *Network) Node() string { return n.cfg.Node }
 
-// Close ends all calls and waits for them. Its groups have been shut down.
+// Close cancels all calls and waits for them to end. The groups must already have been shut down.
 func (n *Network) Close() {
 	n.mu.Lock()
 	n.closed = true
@@ -107,8 +107,8 @@ func (n *Network) Close() {
 	n.tasks.Wait()
 }
 
-// Group returns the transport of a group, which one member of this process may
-// have at a time. room, unless nil, refuses snapshots that are too large.
+// Group returns the transport of a group. A group can have only one transport in a process at a
+// time. If room is not nil, it is called to reject snapshots that are too large.
 func (n *Network) Group(id uint64, room func(size int64) error) (*Transport, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -143,7 +143,8 @@ func (n *Network) all() []*Transport {
 	return ts
 }
 
-// spawn runs f in a goroutine that Close waits for. It reports whether it will.
+// spawn runs f in a goroutine that Close waits for. It returns false without running f if the
+// network is closed.
 func (n *Network) spawn(f func()) bool {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
@@ -183,7 +184,7 @@ func (n *Network) call(ctx context.Context, timeout time.Duration, peer string, 
 // Handles tells whether Handle serves a method.
 func (n *Network) Handles(m wire.Method) bool { return m >= wire.RaftSend && m <= wire.RaftReport }
 
-// Metadata is the number of the metadata group. Those of shards are above it.
+// Metadata is the ID of the metadata group. Shard groups have higher IDs.
 const Metadata = 0
 
 // Handle serves a call of a peer, whose name the transport has verified.
@@ -191,12 +192,12 @@ func (n *Network) Handle(ctx context.Context, peer string, m wire.Method, body [
 	return view{n, true}.handle(ctx, peer, m, body, part)
 }
 
-// HandleShards is Handle for a peer that may speak of shards only.
+// HandleShards is like Handle, for a peer that may not access the metadata group.
 func (n *Network) HandleShards(ctx context.Context, peer string, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	return view{n, false}.handle(ctx, peer, m, body, part)
 }
 
-// view is the groups of which a peer may speak.
+// view restricts a Network to the groups that a peer may access.
 type view struct {
 	*Network
 	metadata bool

@@ -13,35 +13,36 @@ import (
 )
 
 const (
-	// maxFlying and maxFlyingBytes bound what one follower of one group has not
-	// answered. Few suffice: a follower stores one message after the other, and
-	// what waits here is joined by later entries. Many would take the connection's
-	// slots from those that they wait for.
+	// maxFlying and maxFlyingBytes limit the unacknowledged messages per follower and group. A few
+	// are enough, because a follower stores messages one at a time, and entries that wait here are
+	// batched with later ones. A larger limit would let waiting messages take connection slots from
+	// the messages that they wait for.
 	maxFlying      = 4
 	maxFlyingBytes = 4 << 20
 )
 
-// pipelineID numbers pipelines so that a newer one is higher, over restarts too.
+// pipelineID generates increasing pipeline IDs. It is seeded from the clock, so that IDs also
+// increase across restarts.
 var pipelineID = func() *atomic.Uint64 {
 	var n atomic.Uint64
 	n.Store(uint64(time.Now().UnixNano()))
 	return &n
 }()
 
-// pipeline sends entries without waiting for the answers to those before. What
-// follows when all are answered is another stream to the follower: it may have been
-// started anew meanwhile, and would wait for messages that it has never seen.
+// pipeline sends entries without waiting for earlier responses. Whenever all messages have been
+// acknowledged, it starts a new stream. The follower may have restarted in the meantime, and would
+// otherwise wait for messages that it has never seen.
 type pipeline struct {
 	t      *Transport
 	peer   string
-	id     uint64 // of the stream; raft's replicating goroutine owns it
+	id     uint64 // stream ID, owned by raft's replication goroutine
 	ctx    context.Context
 	cancel context.CancelFunc
 	order  chan *appending        // sent, in order
 	ready  chan raft.AppendFuture // answered, in order
 	freed  chan struct{}
-	next   uint64      // sequence; raft's replicating goroutine owns it
-	broken atomic.Bool // an answer is missing, or was no success
+	next   uint64      // next sequence, owned by raft's replication goroutine
+	broken atomic.Bool // a response was lost or reported failure
 
 	mu     sync.Mutex
 	flying int // guarded by mu
@@ -126,8 +127,8 @@ func (p *pipeline) idle() bool {
 	return p.flying == 0
 }
 
-// idleBeat sends what has no entries with that of other groups, beside the
-// pipeline. Nothing is in flight that it could overtake.
+// idleBeat sends an append without entries outside the pipeline, batched with those of other
+// groups. No message is in flight that it could overtake.
 func (p *pipeline) idleBeat(f *appending) error {
 	if p.ctx.Err() != nil {
 		return raft.ErrPipelineShutdown
@@ -148,7 +149,7 @@ func (p *pipeline) idleBeat(f *appending) error {
 			close(f.done)
 			select {
 			case p.ready <- f:
-			default: // raft has stopped to listen
+			default: // raft is no longer reading responses
 			}
 		},
 	}
@@ -156,7 +157,8 @@ func (p *pipeline) idleBeat(f *appending) error {
 	return nil
 }
 
-// admit waits for room. first tells that all before are answered.
+// admit waits until the pipeline has capacity. The result first is true if no other message is in
+// flight.
 func (p *pipeline) admit(size int) (first bool, err error) {
 	for {
 		p.mu.Lock()
@@ -198,7 +200,7 @@ func (p *pipeline) send(f *appending, pieces []*wire.RaftAppend, size int) {
 			p.broken.Store(true)
 		}
 		if err != nil {
-			*f.resp = raft.AppendEntriesResponse{} // the pieces before do not count
+			*f.resp = raft.AppendEntriesResponse{} // discard the responses to earlier pieces
 			f.err = dberr.Wrap(err, dberr.ConnectionFailure, "append to %s", p.peer)
 			return
 		}
@@ -209,8 +211,8 @@ func (p *pipeline) send(f *appending, pieces []*wire.RaftAppend, size int) {
 	}
 }
 
-// deliver hands answers to raft in order. raft gives the pipeline up after the
-// first that is no success, and so do we.
+// deliver passes responses to raft in order. It stops after the first failure, because raft
+// abandons the pipeline then.
 func (p *pipeline) deliver() {
 	for {
 		select {
@@ -238,8 +240,8 @@ func (p *pipeline) deliver() {
 // Consumer implements raft.AppendPipeline.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
 
-// Close implements raft.AppendPipeline. Raft sends what a broken one has lost with the next
-// entries, or when its timer has it look: they are not to wait so long.
+// Close implements raft.AppendPipeline. It triggers a resend if entries may have been lost, because
+// raft would resend them only with the next entries or after a long timeout.
 func (p *pipeline) Close() error {
 	lost := p.broken.Load() || !p.idle()
 	p.cancel()
@@ -249,11 +251,12 @@ func (p *pipeline) Close() error {
 	return nil
 }
 
-// resendAfter is the pause before what broken pipelines lost is sent again. It takes an
-// entry in the log, and a follower may break one pipeline after the other.
+// resendAfter is the delay before lost entries are resent. Each resend adds an entry to the log,
+// and a follower may break many pipelines in a row.
 const resendAfter = 20 * time.Millisecond
 
-// resend has raft send what its followers lack, once for all that ask for it in a while.
+// resend makes raft send the entries that followers are missing. Calls within resendAfter are
+// combined.
 func (t *Transport) resend() {
 	m := t.Member()
 	if m == nil || t.resending.Swap(true) {
