@@ -13,14 +13,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// sample is a message with every field set, or with none.
+// sample is a named test message.
 type sample struct {
 	name    string
 	message any
 }
 
-// samples holds every message; a new one is added here, and to testdata by
-// running the golden test with -update.
+// samples returns an example of every message. Add a new message here, and run the golden test with
+// -update to add it to testdata.
 func samples() []sample {
 	int4, text := value.Of(value.Int4), value.Of(value.Text)
 	col := &expr.Column{Index: 1, Typ: int4}
@@ -296,7 +296,7 @@ type (
 	raftStands  []RaftStand
 )
 
-// encode and decode go from message to body and back, by the message's type.
+// encode serializes a message according to its type. The function decode reverses it.
 func encode(m any) []byte {
 	switch m := m.(type) {
 	case *dberr.Error:

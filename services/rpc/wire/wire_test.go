@@ -23,9 +23,9 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files of messages that have none")
 
-// version is where -update writes the golden files of messages that are new, or are written
-// in another way than in the version before. No file is ever written again: each stands for
-// processes that may still run.
+// version is the directory in which -update writes golden files for new messages and for messages
+// whose encoding has changed. Existing files are never overwritten, because processes that use
+// those encodings may still be running.
 const version = "v9"
 
 // golden returns the newest golden file of a message; "" if there is none.
@@ -51,8 +51,8 @@ func TestMessagesSurviveTheWire(t *testing.T) {
 	}
 }
 
-// TestEveryReleasedMessageIsStillRead reads the golden files of all versions. The
-// newest of each message is also what is written today.
+// TestEveryReleasedMessageIsStillRead decodes the golden files of all versions. It also checks that
+// the newest file of each message matches the current encoding.
 func TestEveryReleasedMessageIsStillRead(t *testing.T) {
 	byName := map[string]any{}
 	for _, s := range samples() {
@@ -146,8 +146,8 @@ func TestEveryOperationHasAForm(t *testing.T) {
 	}
 }
 
-// A newer version adds fields at the end; they are skipped. An older one leaves
-// out what it does not know.
+// A newer version appends fields, which the decoder skips. An older version omits the fields that
+// it does not know.
 func TestMessagesOfOtherVersionsAreRead(t *testing.T) {
 	type newer struct {
 		N     int64
@@ -278,7 +278,8 @@ func TestSwimSizesAreKnownBeforehand(t *testing.T) {
 	}
 }
 
-// Long bytes are not copied while they are read, and share nothing with the body.
+// Decoding a long byte string does not copy it repeatedly, and the result does not alias the
+// message body.
 func TestLongBytesAreReadAtOnce(t *testing.T) {
 	m := &RaftPiece{Data: bytes.Repeat([]byte("x"), 2<<20)}
 	b := m.Append(nil)
@@ -319,7 +320,8 @@ func TestHeadersAreChecked(t *testing.T) {
 	}
 }
 
-// Decoding takes memory in proportion to what came, whatever it claims.
+// Decoding allocates memory in proportion to the bytes received, whatever lengths the message
+// declares.
 func TestDecodingIsBoundedByWhatCame(t *testing.T) {
 	bomb := marshal(nil, &executeRequestForm{
 		Kind: uint8(plan.KindRenew), Op: marshal(nil, &listForm{Txns: bytes.Repeat([]byte{0xff}, 9)}),
@@ -393,7 +395,7 @@ func BenchmarkExecuteRequest(b *testing.B) {
 	}
 }
 
-// Only statements may be larger than MaxMessage on their way to a gateway.
+// Only statements and COPY data sent to a gateway may be larger than MaxMessage.
 func TestRequestLimits(t *testing.T) {
 	for m, ok := range map[Method]bool{GatewayExecute: true, GatewayCopyData: true, StorageExecute: false, MembershipChange: false} {
 		h := Header{Length: MaxMessage + 1, Type: Request, Method: m}
