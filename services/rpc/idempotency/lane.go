@@ -1,10 +1,10 @@
-// Package idempotency gives out the keys of statements that must not be carried out
-// twice (wire.Idempotency).
+// Package idempotency allocates idempotency keys (wire.Idempotency), so that a retried write
+// executes at most once.
 //
-// A key's session stands for a lane of the process: one statement after the other
-// goes through it, and shards remember the last one's outcome. So there are about
-// as many lanes as statements were ever under way at the same time. Lanes are safe
-// for concurrent use.
+// Each key belongs to an idempotency session, called a lane in this package. A session runs one
+// statement at a time, and shards remember the outcome of its last statement. Sessions are reused,
+// so a process has about as many as its peak number of concurrent statements. Lanes is safe for
+// concurrent use.
 package idempotency
 
 import (
@@ -15,23 +15,23 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Lanes are those of one process.
+// Lanes is the pool of idempotency sessions of one process.
 type Lanes struct {
 	mu      sync.Mutex
-	process [14]byte // random, before the lane's number
+	process [14]byte // random prefix of every session ID
 	made    int
 	taken   int
-	free    []wire.Idempotency // last used ones, the newest at the end
+	free    []wire.Idempotency // last key of each idle session, newest last
 }
 
-// New returns Lanes that no other process has.
+// New returns a pool whose session IDs are unique to this process.
 func New() *Lanes {
 	l := new(Lanes)
 	rand.Read(l.process[:])
 	return l
 }
 
-// Take returns the key of a statement in a lane that nobody uses.
+// Take reserves an idle session and returns the key for its next statement.
 func (l *Lanes) Take() wire.Idempotency {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -52,8 +52,8 @@ func (l *Lanes) Take() wire.Idempotency {
 	return k.Statement()
 }
 
-// Free gives a lane back: nobody will ask any more for the outcome of anything up
-// to k.
+// Free returns a session to the pool. The caller must not ask for the outcome of k or any earlier
+// key afterwards.
 func (l *Lanes) Free(k wire.Idempotency) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +61,7 @@ func (l *Lanes) Free(k wire.Idempotency) {
 	l.free = append(l.free, k)
 }
 
-// Taken returns how many lanes are in use.
+// Taken returns the number of sessions in use.
 func (l *Lanes) Taken() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
