@@ -9,56 +9,55 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Admission decides who may join a cluster, and signs.
+// Admission decides which processes may join a cluster, and signs their certificates.
 type Admission struct {
-	// Authority signs; nil while there is none.
+	// Authority returns the signing CA, or nil if there is none yet.
 	Authority func() *Authority
-	// Tokens are those that are good now.
+	// Tokens returns the join tokens that are currently valid.
 	Tokens func() []Token
-	// Issued reports whether a token that is none of Tokens is good, too; nil: none is.
+	// Issued reports whether a token that is not in Tokens is valid. If Issued is nil, no such token
+	// is valid.
 	Issued func(Token) (bool, error)
-	// Spend is told last who is admitted by such a token, and may still refuse him; may be nil.
+	// Spend is called as the last step of admitting a process with a token that Issued accepted, and
+	// may still reject the process. It may be nil.
 	Spend func(Token, *Grant) error
-	// Trusted are all authorities to trust; nil: Authority alone.
+	// Trusted returns all trusted CAs. If it is nil, only the signing CA is trusted.
 	Trusted func() []*x509.Certificate
-	// Names are put into every certificate beside those that were asked for; nil:
-	// none.
+	// Names returns names that are added to every certificate. It may be nil.
 	Names func() Names
-	// Now is the clock; nil is the machine's.
+	// Now returns the current time. It defaults to time.Now.
 	Now func() time.Time
 }
 
-// Application is what a process shows in order to join, or to have its
-// certificate renewed.
+// Application holds what a process presents in order to join or to renew its certificate.
 type Application struct {
-	// Peer is the certificate of the connection, verified; nil if none was shown.
+	// Peer is the connection's verified client certificate, or nil if there is none.
 	Peer *x509.Certificate
-	// Token counts only without Peer.
+	// Token is used only if Peer is nil.
 	Token string
 	Role  Role
 	Node  string
-	// Request is a certificate request; nil: no certificate is asked for.
+	// Request is a certificate request, or nil if the process does not need a certificate.
 	Request []byte
 }
 
-// Grant is the answer to an Application that may join.
+// Grant is the result of an accepted Application.
 type Grant struct {
 	Identity Identity
-	// Key names the process's key, see KeyID. Who keeps the list of processes
-	// admits a name only with the key that it had first: another key under the same
-	// name is a directory that was wiped, or somebody else.
+	// Key identifies the process's key (see KeyID). The node registry accepts a name only with the
+	// key that first used it. A different key means a wiped data directory or a different process.
 	Key string
-	// ByToken: the process has no certificate yet.
+	// ByToken is true if the process used a token because it has no certificate yet.
 	ByToken bool
 
-	issued    *Token // nil: it is not by a token that Issued knows
+	issued    *Token // set if the token was accepted by Issued
 	admission *Admission
 	request   *Request
 }
 
-// Admit checks an application. It signs nothing yet, see Grant.Sign. Errors are
-// dberr's: InvalidAuthorization for who may not join, InvalidParameterValue for
-// what makes no sense.
+// Admit checks an application without signing anything (see Grant.Sign). It fails with
+// InvalidAuthorization if the process may not join, and with InvalidParameterValue if the
+// application is malformed.
 func (a *Admission) Admit(p Application) (*Grant, error) {
 	if p.Role == Admin {
 		return nil, dberr.New(dberr.InvalidParameterValue, "an admin does not join: see `nodedb certs`")
@@ -96,7 +95,7 @@ func (a *Admission) Admit(p Application) (*Grant, error) {
 	return g, nil
 }
 
-// authenticate finds out who applies, by certificate or by token.
+// authenticate identifies the applicant by its certificate or token.
 func (a *Admission) authenticate(p Application, g *Grant) error {
 	if p.Peer != nil {
 		id, err := IdentityOf(p.Peer)
@@ -131,7 +130,7 @@ func (a *Admission) authenticate(p Application, g *Grant) error {
 			WithHint("Make another one: nodedb cluster token create")
 	}
 	if p.Role.Hosts(Membership) {
-		// Its certificate lets it sign others: more than a token is worth.
+		// A membership process can sign certificates, which is more than a token may grant.
 		return dberr.New(dberr.InvalidAuthorization, "a membership process has its certificate from the authority's key, not by a token").
 			WithHint("Give it the directory of certificates that holds ca.key.")
 	}
@@ -143,8 +142,8 @@ func (a *Admission) authenticate(p Application, g *Grant) error {
 	return nil
 }
 
-// Sign returns the certificate that was asked for, DER, nil if none was. It is
-// called once the list of processes has the process.
+// Sign returns the requested certificate in DER form, or nil if none was requested. It is called
+// after the process has been registered.
 func (g *Grant) Sign() ([]byte, error) {
 	if g.request == nil {
 		return nil, nil
@@ -168,7 +167,7 @@ func (g *Grant) Sign() ([]byte, error) {
 	return cert.Raw, nil
 }
 
-// Authorities returns the certificates of the authorities to trust, DER.
+// Authorities returns the trusted CA certificates in DER form.
 func (g *Grant) Authorities() [][]byte {
 	var all [][]byte
 	if trusted := g.admission.Trusted; trusted != nil {

@@ -17,25 +17,25 @@ import (
 )
 
 const (
-	// AuthorityLifetime is how long an authority's certificate is good for.
+	// AuthorityLifetime is how long a CA certificate is valid.
 	AuthorityLifetime = 10 * 365 * 24 * time.Hour
-	// ProcessLifetime is how long a process's certificate is good for; it is
-	// renewed after two thirds of it.
+	// ProcessLifetime is how long a process certificate is valid. The certificate is renewed after
+	// two thirds of that time.
 	ProcessLifetime = 90 * 24 * time.Hour
-	// AdminLifetime is how long an admin's certificate is good for.
+	// AdminLifetime is how long an admin certificate is valid.
 	AdminLifetime = 2 * 365 * 24 * time.Hour
 	// skew is how far clocks of a cluster may differ.
 	skew = 5 * time.Minute
 )
 
-// Authority signs the certificates of one cluster.
+// Authority is the certificate authority (CA) of one cluster.
 type Authority struct {
 	cluster string
 	cert    *x509.Certificate
 	key     crypto.Signer
 }
 
-// NewAuthority makes up an authority for a cluster.
+// NewAuthority generates a CA for a cluster.
 func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	key, err := NewKey()
 	if err != nil {
@@ -56,7 +56,7 @@ func newAuthority(cluster string, key crypto.Signer, now time.Time) (*Authority,
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,
-		MaxPathLenZero:        true, // it signs no other authorities
+		MaxPathLenZero:        true, // no intermediate CAs
 	}
 	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	if err != nil {
@@ -89,11 +89,11 @@ func AuthorityOf(cert *x509.Certificate, key crypto.Signer) (*Authority, error) 
 // Cluster is the name of the cluster.
 func (a *Authority) Cluster() string { return a.cluster }
 
-// Certificate is the authority's own.
+// Certificate returns the CA's own certificate.
 func (a *Authority) Certificate() *x509.Certificate { return a.cert }
 
-// Issue signs a certificate for the owner of key: names are what it may be called
-// by beside its identity. It ends after lifetime, or with the authority's.
+// Issue signs a certificate for key, with the given identity and additional DNS names and
+// addresses. The certificate expires after lifetime or with the CA, whichever is earlier.
 func (a *Authority) Issue(id Identity, key crypto.PublicKey, names Names, lifetime time.Duration, now time.Time) (*x509.Certificate, error) {
 	if err := id.Validate(); err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (a *Authority) Issue(id Identity, key crypto.PublicKey, names Names, lifeti
 	}
 	t := &x509.Certificate{
 		SerialNumber: serial(),
-		// Names at most 64 long, by RFC 5280; the URI is what counts.
+		// RFC 5280 limits these names to 64 characters. Only the URI identifies the process.
 		Subject:               pkix.Name{CommonName: id.Node, Organization: []string{organization}, OrganizationalUnit: []string{string(id.Role)}},
 		NotBefore:             now.Add(-skew),
 		NotAfter:              until,
@@ -138,7 +138,7 @@ func (a *Authority) Issue(id Identity, key crypto.PublicKey, names Names, lifeti
 	return x509.ParseCertificate(der)
 }
 
-// NewKey makes up a key: ECDSA on P-256, the only kind that is used here.
+// NewKey generates an ECDSA P-256 key, the only key type that this package accepts.
 func NewKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
 func checkKey(key crypto.PublicKey) error {
@@ -148,8 +148,8 @@ func checkKey(key crypto.PublicKey) error {
 	return nil
 }
 
-// KeyID names a public key: the SHA-256 of its DER form, in hexadecimal. It is ""
-// for keys that have none.
+// KeyID returns the hexadecimal SHA-256 of a public key's DER encoding, or "" if the key cannot be
+// encoded.
 func KeyID(key crypto.PublicKey) string {
 	der, err := x509.MarshalPKIXPublicKey(key)
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 	"slices"
 )
 
-// Deal gives each kind of process what it needs of a cluster's directory of certificates, in a
-// directory within to that is called as its role: membership what signs and admits, the others a
-// token that admits their own kind only. The cluster's join-token gains those that it lacks.
+// Deal distributes a cluster's certificate directory into one subdirectory of to per role.
+// Membership gets the CA and all join tokens. Every other role gets a token that admits only that
+// role. Missing tokens are generated and added to the cluster's join-token file.
 func Deal(dir, to string) error {
 	f, err := LoadFiles(dir)
 	if err != nil {
@@ -23,10 +23,10 @@ func Deal(dir, to string) error {
 			return err
 		}
 	}
-	// The authorities come before the key: members take no key that none of them has.
+	// Write the CA certificates before the key, because members reject a key that matches no CA.
 	for _, name := range []string{AuthorityCertFile, AuthorityKeyFile, NamesFile, TokenFile} {
 		content, err := readFile(filepath.Join(dir, name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // there need be no names
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the names file is optional
 			return err
 		}
 		if err := give(to, Membership, name, content); err != nil {
@@ -41,7 +41,7 @@ func Deal(dir, to string) error {
 	return nil
 }
 
-// tokenFor returns the token of the signing authority that is for one role, and makes it if there is none.
+// tokenFor returns the signing CA's token for one role, and generates it if there is none.
 func tokenFor(dir string, f *Files, r Role) (Token, error) {
 	fresh, err := NewToken(f.Authority).For(string(r))
 	if err != nil {

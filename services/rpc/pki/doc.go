@@ -1,6 +1,6 @@
-// Package pki says who the processes of a cluster are, and proves it: a private
-// authority signs certificates, a Keyring uses them in TLS connections, a Token
-// lets a new process ask for its first one.
+// Package pki authenticates the processes of a cluster. A private certificate authority
+// (CA) signs certificates, a Keyring uses them in TLS connections, and a Token lets a
+// new process request its first certificate.
 //
 // # Identities
 //
@@ -8,22 +8,21 @@
 //
 //	nodedb://<cluster>/<role>/<node>
 //
-// Between processes nothing else counts: addresses and DNS names change and are
-// not compared. Certificates name DNS names and addresses too, for tools that
-// know no identities: grpcurl, browsers. A certificate of role admin belongs to a
-// person or a tool: it proves who calls, and cannot be a server's.
+// Processes check only this identity, because addresses and DNS names change.
+// Certificates also list DNS names and addresses, for tools such as grpcurl and
+// browsers. A certificate with the admin role belongs to a person or a tool. It
+// authenticates a client and cannot be used by a server.
 //
 // # Connections
 //
-// TLS 1.3 only, with certificates on both sides. One exception: a server for
-// which NoCertificate is set lets callers in who show none, and its methods
-// decide what those may do. Session tickets are off, so that every connection
-// shows the present certificates. Certificates and authorities are replaced by
-// Keyring.Install: connections that are open stay, later ones use the new.
+// Connections use TLS 1.3 with certificates on both sides. The one exception is a
+// server with NoCertificate set, which accepts clients without a certificate and leaves
+// authorization to its methods. Session tickets are disabled, so that every connection
+// presents the current certificates. Keyring.Install replaces the certificate and the
+// CAs for new connections, and open connections are unaffected.
 //
-// A cluster may trust several authorities at once, the first of which signs; so
-// an authority is replaced by one of them after the other, see
-// docs/operate/certificates.md.
+// A cluster may trust several CAs at once, and the first one signs. This allows a CA to
+// be replaced in stages, as docs/operate/certificates.md describes.
 //
 // # Tokens
 //
@@ -32,18 +31,19 @@
 //	nodedb-join-1.<cluster>.<authority>.<secret>
 //	nodedb-join-2.<roles>.<cluster>.<authority>.<secret>
 //
-// with the SHA-256 of the authority's certificate and 24 random bytes, both in
-// unpadded base64url. Who joins by it sends the secret only to a server that the
-// authority has certified as role membership. The first form admits storage, gateway
-// and frontend; the second those that it names, in this order and joined by "+".
+// The authority field is the SHA-256 of the CA certificate, and the secret is 24 random
+// bytes. Both are in unpadded base64url. A joining process sends the secret only to a
+// server that this CA has certified for the membership role. The first form admits
+// storage, gateway and frontend processes. The second admits only the roles that it
+// lists, in that order and joined by "+".
 //
 // # Admission
 //
-// A process makes its key, which never leaves it, and sends a certificate request
-// (PKCS #10) with its Identity in it. An Admission checks the token, or the
-// certificate that the process has already, and signs. A process keeps its key
-// for life: a name belongs to the key that had it first (Grant.Key), so that a
-// directory that was wiped, and made another key, cannot have its old name.
+// A process generates its key, which never leaves it, and sends a certificate request
+// (PKCS #10) that contains its Identity. An Admission checks the token or the process's
+// existing certificate, and signs the request. A process keeps its key for life. A node
+// name belongs to the key that first used it (Grant.Key), so a process whose directory
+// was wiped cannot reuse its old name.
 //
 // All types are safe for concurrent use unless they say otherwise.
 package pki

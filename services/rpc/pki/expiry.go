@@ -9,23 +9,22 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// RenewAt is when a certificate ought to be renewed: two thirds of its time have
-// passed.
+// RenewAt returns the time at which two thirds of a certificate's lifetime have passed and it
+// should be renewed.
 func RenewAt(cert *x509.Certificate) time.Time {
 	return cert.NotAfter.Add(-cert.NotAfter.Sub(cert.NotBefore) / 3)
 }
 
 const (
-	// checkEvery is how often Watch looks.
+	// checkEvery is how often Watch checks the certificates.
 	checkEvery = time.Hour
-	// authorityWarning is how long before an authority's end there are warnings:
-	// nothing renews it by itself.
+	// authorityWarning is how long before a CA expires the warnings begin. A CA is never renewed
+	// automatically.
 	authorityWarning = 90 * 24 * time.Hour
 )
 
-// Watch warns in the log, each hour, of certificates that will end soon, until
-// ctx ends. A process's own is renewed after two thirds of its time; the warning
-// comes when five sixths have passed.
+// Watch logs an hourly warning about certificates that expire soon, until ctx ends. The process
+// certificate is renewed after two thirds of its lifetime, so its warning begins after five sixths.
 func (k *Keyring) Watch(ctx context.Context, log *slog.Logger) error {
 	t := time.NewTicker(checkEvery)
 	defer t.Stop()
@@ -56,7 +55,7 @@ var secondsLeft = prometheus.NewDesc("nodedb_certificate_seconds_left",
 // Describe sends the metric's description.
 func (k *Keyring) Describe(ch chan<- *prometheus.Desc) { ch <- secondsLeft }
 
-// Collect sends how many seconds certificates are still good for.
+// Collect reports the seconds until the certificates expire.
 func (k *Keyring) Collect(ch chan<- prometheus.Metric) {
 	h := k.current.Load()
 	if h == nil {

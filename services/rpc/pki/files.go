@@ -23,16 +23,16 @@ import (
 
 // The files in a cluster's directory of certificates.
 const (
-	AuthorityCertFile = "ca.crt"     // authorities, PEM: the first that fits ca.key signs, all are trusted
+	AuthorityCertFile = "ca.crt"     // trusted CAs in PEM; the first that matches ca.key signs
 	AuthorityKeyFile  = "ca.key"     // for membership processes only
-	TokenFile         = "join-token" // one a line
-	NamesFile         = "names"      // that every certificate of a process has, one a line
+	TokenFile         = "join-token" // one token per line
+	NamesFile         = "names"      // names added to every process certificate, one per line
 	AdminCertFile     = "admin.crt"
 	AdminKeyFile      = "admin.key"
 )
 
-// The files in a process's own directory. The second holds the certificate and
-// then the authorities, so that a crash leaves all of them or none.
+// These are the files in a process's own directory. The certificate file also holds the CAs, so
+// that all of them are replaced atomically.
 const (
 	processKeyFile  = "process.key"
 	processCertFile = "process.crt"
@@ -55,7 +55,7 @@ func EncodeCertificates(certs ...*x509.Certificate) []byte {
 	return b
 }
 
-// DecodeCertificates reads certificates from PEM; text between them is left out.
+// DecodeCertificates parses PEM certificates and ignores any text between them.
 func DecodeCertificates(b []byte) ([]*x509.Certificate, error) {
 	var certs []*x509.Certificate
 	for {
@@ -174,7 +174,7 @@ func LoadAdmin(dir string) (*Credentials, error) {
 // Own is a process's own directory of certificates.
 type Own struct{ Dir string }
 
-// Key returns the process's key, which the first call makes.
+// Key returns the process's key, and generates it on first use.
 func (o Own) Key() (crypto.Signer, error) {
 	path := filepath.Join(o.Dir, processKeyFile)
 	key, err := readKey(path)
@@ -198,8 +198,8 @@ func (o Own) Key() (crypto.Signer, error) {
 	return fresh, atomicfile.SyncDir(filepath.Dir(o.Dir))
 }
 
-// Secret returns a secret of the process for one purpose, the same one as long as
-// it has its key (HKDF, RFC 5869).
+// Secret derives a secret for one purpose from the process's key (HKDF, RFC 5869). The result stays
+// the same for as long as the key does.
 func (o Own) Secret(purpose string) (secret [32]byte, err error) {
 	key, err := o.Key()
 	if err != nil {
@@ -236,9 +236,8 @@ func (o Own) Save(c *Credentials) error {
 	return atomicfile.Write(filepath.Join(o.Dir, processCertFile), b, 0o600)
 }
 
-// Ensure returns credentials by the cluster's own authority for a process that
-// can read its key. Those of the last start are kept while they are good: of this
-// authority, with these names, not yet to be renewed.
+// Ensure issues credentials for a process that can read the CA's key. It reuses the stored
+// certificate if the current CA signed it, it has all the names, and it is not due for renewal.
 func (o Own) Ensure(f *Files, node string, role Role, names Names, now time.Time) (*Credentials, error) {
 	id := Identity{Cluster: f.Authority.Cluster(), Role: role, Node: node}
 	names = names.With(f.Names)
@@ -282,14 +281,14 @@ func sameCertificates(a, b []*x509.Certificate) bool {
 // it.
 type Files struct {
 	Authority *Authority
-	// Trusted are all authorities, that of Authority first: who is told of them sees
-	// when another one signs.
+	// Trusted lists all CAs with the signing CA first, so that a recipient of the list notices when
+	// the signing CA changes.
 	Trusted []*x509.Certificate
 	Tokens  []Token
 	Names   Names
 }
 
-// LoadFiles reads a cluster's directory of certificates: all but the admin's.
+// LoadFiles reads a cluster's certificate directory, except for the admin's files.
 func LoadFiles(dir string) (*Files, error) {
 	key, err := readKey(filepath.Join(dir, AuthorityKeyFile))
 	if err != nil {
@@ -323,7 +322,7 @@ func LoadFiles(dir string) (*Files, error) {
 	return f, nil
 }
 
-// LoadTokens reads a file of tokens, one a line.
+// LoadTokens reads a file with one token per line.
 func LoadTokens(path string) ([]Token, error) {
 	lines, err := readLines(path)
 	if err != nil {
@@ -358,10 +357,9 @@ func readLines(path string) ([]string, error) {
 // ErrExists means that a directory has certificates already.
 var ErrExists = errors.New("there are certificates already")
 
-// InitFiles makes a cluster's directory of certificates: an authority, a join
-// token, an admin's certificate. Every certificate of a process will have names
-// beside those of its owner. Where files are there already nothing is changed:
-// ErrExists.
+// InitFiles creates a cluster's certificate directory with a CA, a join token and an admin
+// certificate. The given names will be added to every process certificate. If any of the files
+// exists, InitFiles changes nothing and returns ErrExists.
 func InitFiles(dir, cluster string, names Names, now time.Time) error {
 	for _, name := range []string{AuthorityCertFile, AuthorityKeyFile, TokenFile, NamesFile, AdminCertFile, AdminKeyFile} {
 		if there, err := exists(filepath.Join(dir, name)); err != nil {
@@ -373,8 +371,8 @@ func InitFiles(dir, cluster string, names Names, now time.Time) error {
 	return writeFiles(dir, cluster, names, now)
 }
 
-// EnsureFiles does what InitFiles does, unless it was done before; what was begun
-// it finishes. It reports whether it wrote anything.
+// EnsureFiles is an idempotent InitFiles that also completes an interrupted run. It reports whether
+// it wrote anything.
 func EnsureFiles(dir, cluster string, names Names, now time.Time) (bool, error) {
 	there, err := exists(filepath.Join(dir, AuthorityCertFile)) // written last
 	if there || err != nil {
@@ -391,7 +389,8 @@ func exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-// writeFiles keeps an authority's key that is there: it may have signed.
+// writeFiles writes the certificate directory. It keeps an existing CA key, because that key may
+// already have signed certificates.
 func writeFiles(dir, cluster string, names Names, now time.Time) error {
 	if err := names.Validate(); err != nil {
 		return err
@@ -439,8 +438,8 @@ func writeFiles(dir, cluster string, names Names, now time.Time) error {
 	return nil
 }
 
-// IssueAdmin makes or renews the certificate of an admin in a cluster's directory
-// of certificates, and returns until when it is good.
+// IssueAdmin creates or renews an admin certificate in a cluster's certificate directory, and
+// returns its expiry time.
 func IssueAdmin(dir, name string, now time.Time) (time.Time, error) {
 	if name+".crt" == AuthorityCertFile {
 		return time.Time{}, errors.New("an admin cannot be called ca")
@@ -452,7 +451,7 @@ func IssueAdmin(dir, name string, now time.Time) (time.Time, error) {
 	return issueAdmin(dir, f.Authority, name, now)
 }
 
-// issueAdmin keeps a key that is there.
+// issueAdmin writes an admin certificate, reusing the admin's key if it exists.
 func issueAdmin(dir string, a *Authority, name string, now time.Time) (time.Time, error) {
 	key, err := readKey(filepath.Join(dir, name+".key"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -475,8 +474,8 @@ func issueAdmin(dir string, a *Authority, name string, now time.Time) (time.Time
 	return cert.NotAfter, writeAsOwner(dir, name+".crt", EncodeCertificates(cert), 0o644)
 }
 
-// writeAsOwner writes a file that belongs to the directory's owner, also where
-// root writes: a container, into a directory of the host.
+// writeAsOwner writes a file and, when running as root, gives it to the directory's owner. That
+// matters when a container writes into a host directory.
 func writeAsOwner(dir, name string, content []byte, mode os.FileMode) error {
 	path := filepath.Join(dir, name)
 	if err := atomicfile.Write(path, content, mode); err != nil {

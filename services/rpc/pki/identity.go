@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// Role is what a process is for.
+// Role is the function of a process in the cluster.
 type Role string
 
-// The roles. Admin is that of people and tools.
+// These are the roles. Admin is for people and tools.
 const (
 	Membership Role = "membership"
 	Storage    Role = "storage"
@@ -29,11 +29,12 @@ func Roles() []Role { return []Role{Membership, Storage, Gateway, Frontend, All,
 // Hosts reports whether a process of role r has the service of another role.
 func (r Role) Hosts(service Role) bool { return r == service || r == All && service != Admin }
 
-// KnowsSecrets tells who gets the catalog with verifiers and hashes of keys: who keeps them, who
-// lets clients in, and admins, who may let any process join.
+// KnowsSecrets reports whether the role receives the catalog with password verifiers and key
+// hashes. Membership stores them, frontends authenticate clients with them, and an admin can let
+// any process join anyway.
 func (r Role) KnowsSecrets() bool { return r.Hosts(Membership) || r.Hosts(Frontend) || r == Admin }
 
-// Validate refuses what is none of the roles.
+// Validate rejects an unknown role.
 func (r Role) Validate() error {
 	if !slices.Contains(Roles(), r) {
 		return fmt.Errorf("role %.40q is none of %v", string(r), Roles())
@@ -41,7 +42,7 @@ func (r Role) Validate() error {
 	return nil
 }
 
-// Identity is who a process is.
+// Identity identifies a process.
 type Identity struct {
 	Cluster string
 	Role    Role
@@ -117,8 +118,8 @@ var errNoIdentity = errors.New("the certificate names no process of a cluster")
 // the certificate.
 func IdentityOf(cert *x509.Certificate) (Identity, error) { return identityIn(cert.URIs) }
 
-// identityIn wants exactly one URI: with two, one reader could take the first for
-// the identity and another the second.
+// identityIn requires exactly one URI. With two, different readers could disagree about the
+// identity.
 func identityIn(uris []*url.URL) (Identity, error) {
 	if len(uris) != 1 {
 		return Identity{}, errNoIdentity
@@ -126,14 +127,14 @@ func identityIn(uris []*url.URL) (Identity, error) {
 	return ParseIdentity(uris[0].String())
 }
 
-// Expect says who the other end of a connection must be. Zero fields are not
-// compared; the cluster always is, with one's own.
+// Expect describes the required identity of a peer. Zero fields match anything. The peer must
+// always belong to the same cluster.
 type Expect struct {
 	Roles []Role
 	Node  string
 }
 
-// Check refuses a peer that is not who was expected by own.
+// Check returns an error if peer does not match e or is in a different cluster than own.
 func (e Expect) Check(own, peer Identity) error {
 	switch {
 	case peer.Cluster != own.Cluster:

@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// Credentials are a certificate with its key, and whom its owner trusts. They are
-// not changed once they are made.
+// Credentials holds a certificate, its key and the trusted CAs. It is immutable.
 type Credentials struct {
 	Key  crypto.Signer
 	Leaf *x509.Certificate
@@ -20,7 +19,7 @@ type Credentials struct {
 	Authorities []*x509.Certificate
 }
 
-// maxAuthorities are trusted at once.
+// maxAuthorities is the maximum number of CAs that are trusted at once.
 const maxAuthorities = 8
 
 // ErrNoCertificate means that a process has no certificate yet.
@@ -34,16 +33,16 @@ type Keyring struct {
 	current atomic.Pointer[held]
 }
 
-// held is what connections that begin now use.
+// validatedCredentials holds the checked credentials that new connections use.
 type held struct {
 	*Credentials
 	id    Identity
 	pool  *x509.CertPool
 	chain *tls.Certificate
-	first *x509.Certificate // the authority whose time ends first
+	first *x509.Certificate // the CA that expires first
 }
 
-// NewKeyring returns an empty Keyring; now is the clock, nil is the machine's.
+// NewKeyring returns an empty Keyring. If now is nil, it uses time.Now.
 func NewKeyring(now func() time.Time) *Keyring {
 	if now == nil {
 		now = time.Now
@@ -51,9 +50,8 @@ func NewKeyring(now func() time.Time) *Keyring {
 	return &Keyring{now: now}
 }
 
-// Install replaces the credentials. Connections that are open stay as they are.
-// Credentials that do not fit together, are out of date or name somebody else
-// than those before are refused, and change nothing.
+// Install replaces the credentials without affecting open connections. It rejects credentials that
+// are inconsistent, have expired, or name a different identity than the current ones.
 func (k *Keyring) Install(c *Credentials) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -94,7 +92,8 @@ func hold(c *Credentials, now time.Time) (*held, error) {
 	if err != nil {
 		return nil, fmt.Errorf("certificate of %v: %w", h.id, err)
 	}
-	// The authority goes with it, so that who has but its fingerprint can find it.
+	// Send the CA certificate too, so that a client that knows only its fingerprint can verify the
+	// chain.
 	h.chain = &tls.Certificate{PrivateKey: c.Key, Leaf: c.Leaf}
 	for _, cert := range chains[0] {
 		h.chain.Certificate = append(h.chain.Certificate, cert.Raw)
@@ -110,7 +109,7 @@ func (k *Keyring) Credentials() *Credentials {
 	return nil
 }
 
-// Identity returns who this process is, false while it has no certificate.
+// Identity returns the identity of this process, or false if it has no certificate yet.
 func (k *Keyring) Identity() (Identity, bool) {
 	if h := k.current.Load(); h != nil {
 		return h.id, true
@@ -118,12 +117,12 @@ func (k *Keyring) Identity() (Identity, bool) {
 	return Identity{}, false
 }
 
-// ServerOptions say whom a server talks to.
+// ServerOptions says which clients a server accepts.
 type ServerOptions struct {
-	// Expect is who may connect; the zero Expect is everybody in the cluster.
+	// Expect restricts the clients. The zero value accepts every identity in the cluster.
 	Expect Expect
-	// NoCertificate lets in clients that show no certificate, too. Those that show
-	// a wrong one are refused all the same.
+	// NoCertificate also accepts clients without a certificate. An invalid certificate is still
+	// rejected.
 	NoCertificate bool
 	// Protocols are offered in ALPN.
 	Protocols []string
@@ -158,7 +157,7 @@ func (k *Keyring) Server(o ServerOptions) *tls.Config {
 		}
 		return c, nil
 	}
-	// Servers that look for a certificate before they listen find this one.
+	// Some servers check that a certificate is configured before they listen.
 	outer.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return k.chain() }
 	return outer
 }
@@ -172,8 +171,8 @@ func (k *Keyring) Client(e Expect, protocols ...string) *tls.Config {
 		SessionTicketsDisabled: true,
 		Time:                   k.now,
 		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return k.chain() },
-		// Identities count, not the names that crypto/tls would compare; the
-		// authorities are those of the moment. VerifyConnection checks both.
+		// The default verification would compare host names and use a fixed set of CAs.
+		// VerifyConnection checks the identity against the current CAs instead.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			h := k.current.Load()
@@ -192,7 +191,7 @@ func (k *Keyring) chain() (*tls.Certificate, error) {
 	return nil, ErrNoCertificate
 }
 
-// verify checks the other side's certificate and who it is.
+// verify checks the peer's certificate and identity.
 func (h *held) verify(s tls.ConnectionState, e Expect, usage x509.ExtKeyUsage, now time.Time) error {
 	peer, err := verifyPeer(s, h.pool, usage, now)
 	if err != nil {
@@ -201,8 +200,7 @@ func (h *held) verify(s tls.ConnectionState, e Expect, usage x509.ExtKeyUsage, n
 	return e.Check(h.id, peer)
 }
 
-// verifyPeer returns who the other side is, by a certificate that one of roots
-// signed itself.
+// verifyPeer returns the peer's identity if one of roots directly signed its certificate.
 func verifyPeer(s tls.ConnectionState, roots *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) (Identity, error) {
 	if len(s.PeerCertificates) == 0 {
 		return Identity{}, errors.New("the other side shows no certificate")
@@ -214,8 +212,8 @@ func verifyPeer(s tls.ConnectionState, roots *x509.CertPool, usage x509.ExtKeyUs
 	return IdentityOf(leaf)
 }
 
-// PeerOf returns who is at the other end of a connection that a configuration of
-// this package has verified, and false if it has shown no certificate.
+// PeerOf returns the peer's identity for a connection that this package has verified, or false if
+// the peer presented no certificate.
 func PeerOf(s tls.ConnectionState) (Identity, bool) {
 	if len(s.PeerCertificates) == 0 {
 		return Identity{}, false
@@ -243,7 +241,7 @@ func JoinClient(t Token, now func() time.Time, protocols ...string) *tls.Config 
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             protocols,
 		SessionTicketsDisabled: true,
-		InsecureSkipVerify:     true, // VerifyConnection does: see Client
+		InsecureSkipVerify:     true, // VerifyConnection verifies instead, as in Client
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if len(s.PeerCertificates) == 0 {
 				return errors.New("the server shows no certificate")

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Names are what a certificate's owner is called by those who know no
-// identities.
+// Names holds the DNS names and IP addresses in a certificate, for clients that do not understand
+// NodeDB identities.
 type Names struct {
 	DNS []string
 	IPs []net.IP
@@ -19,7 +19,7 @@ const (
 	maxDNSName = 253
 )
 
-// LocalNames are those of the machine itself.
+// LocalNames returns localhost and the loopback addresses.
 func LocalNames() Names {
 	return Names{DNS: []string{"localhost"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1).To4(), net.IPv6loopback}}
 }
@@ -61,7 +61,7 @@ func (n Names) With(o Names) Names {
 	return r
 }
 
-// Validate refuses too many names, and what is no name: wildcards too.
+// Validate rejects too many names, malformed names and wildcards.
 func (n Names) Validate() error {
 	if len(n.DNS)+len(n.IPs) > maxNames {
 		return fmt.Errorf("%d names, at most %d are allowed", len(n.DNS)+len(n.IPs), maxNames)

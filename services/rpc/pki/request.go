@@ -14,8 +14,7 @@ import (
 type Request struct {
 	Identity Identity
 	Names    Names
-	// Key is the public key; who made the request has shown that it has the
-	// private one.
+	// Key is the public key. The request's signature proves possession of the private key.
 	Key crypto.PublicKey
 }
 
@@ -38,8 +37,8 @@ func NewRequest(id Identity, names Names, key crypto.Signer) ([]byte, error) {
 	}, key)
 }
 
-// ParseRequest reads and checks what NewRequest returns. Of a request only what
-// Request holds is used.
+// ParseRequest parses and verifies the output of NewRequest. It ignores everything that Request
+// does not hold.
 func ParseRequest(der []byte) (*Request, error) {
 	if len(der) > MaxRequest {
 		return nil, fmt.Errorf("certificate request: %d bytes are too many", len(der))

@@ -29,15 +29,15 @@ const (
 	maxToken    = 256
 )
 
-// Token lets who has it join a cluster. The zero Token is none.
+// Token allows its holder to join a cluster. The zero Token is invalid.
 type Token struct {
 	Cluster   string
 	Authority Fingerprint
-	roles     string // those that it admits, joined by "+"; empty: all Joiners
+	roles     string // admitted roles joined by "+"; empty means all Joiners
 	secret    [secretBytes]byte
 }
 
-// NewToken makes up a token for the cluster of an authority.
+// NewToken generates a token for the cluster of a CA.
 func NewToken(a *Authority) Token {
 	t := Token{Cluster: a.Cluster(), Authority: FingerprintOf(a.Certificate())}
 	rand.Read(t.secret[:])
@@ -47,8 +47,8 @@ func NewToken(a *Authority) Token {
 // Joiners returns the roles that can join by a token.
 func Joiners() []Role { return []Role{Storage, Gateway, Frontend} }
 
-// For returns a token that admits some roles only; without any it admits all Joiners. It is
-// another token than t: what it admits is part of what members compare.
+// For returns a token that admits only the given roles, or all Joiners if none are given. The
+// result is a different token from t, because members also compare the roles.
 func (t Token) For(roles ...string) (Token, error) {
 	var names []string
 	for _, r := range Joiners() {
@@ -68,7 +68,7 @@ func (t Token) For(roles ...string) (Token, error) {
 // Admits tells whether a process of a role may join by the token.
 func (t Token) Admits(r Role) bool { return slices.Contains(t.Roles(), string(r)) }
 
-// Roles returns the names of those that it admits.
+// Roles returns the names of the roles that the token admits.
 func (t Token) Roles() (names []string) {
 	for _, r := range Joiners() {
 		if t.roles == "" || slices.Contains(strings.Split(t.roles, "+"), string(r)) {
@@ -83,7 +83,7 @@ func (t Token) String() string {
 	return "join token of cluster " + t.Cluster + ", authority " + t.Authority.String()
 }
 
-// Text returns the whole token: a secret.
+// Text returns the complete token, which must be kept secret.
 func (t Token) Text() string {
 	enc := base64.RawURLEncoding
 	parts := []string{tokenV1, t.Cluster, enc.EncodeToString(t.Authority[:]), enc.EncodeToString(t.secret[:])}
@@ -93,8 +93,8 @@ func (t Token) Text() string {
 	return strings.Join(parts, ".")
 }
 
-// Hash returns the token's SHA-256, which is no secret: what it is made from has too
-// many values to be tried.
+// Hash returns the token's SHA-256. The hash need not be kept secret, because the token has too
+// much entropy for a brute-force search.
 func (t Token) Hash() [sha256.Size]byte { return sha256.Sum256([]byte(t.Text())) }
 
 // ParseToken reads what Text returns. Errors do not show the token.
@@ -131,7 +131,7 @@ func ParseToken(s string) (Token, error) {
 	return t, nil
 }
 
-// decodeExactly fills dst from unpadded base64url that has one spelling only.
+// decodeExactly fills dst from unpadded base64url and accepts only the canonical encoding.
 func decodeExactly(dst []byte, s string) bool {
 	enc := base64.RawURLEncoding.Strict()
 	if len(s) != enc.EncodedLen(len(dst)) || strings.ContainsAny(s, "\r\n") {
@@ -141,7 +141,7 @@ func decodeExactly(dst []byte, s string) bool {
 	return err == nil && n == len(dst)
 }
 
-// Equal compares two tokens in a time that tells nothing about the secret.
+// Equal compares two tokens, using a constant-time comparison for the secret.
 func (t Token) Equal(o Token) bool {
 	return t.Cluster == o.Cluster && t.Authority == o.Authority && t.roles == o.roles && subtle.ConstantTimeCompare(t.secret[:], o.secret[:]) == 1
 }
