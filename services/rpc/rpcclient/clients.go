@@ -16,8 +16,8 @@ import (
 // NewStorage returns the storage service at the other end of c.
 func NewStorage(c Conn) Storage { return storageClient{c} }
 
-// NewMembership returns the membership service at the other end of c. It also
-// is a Horizon.
+// NewMembership returns a client for the membership service at the other end of c. The client also
+// implements Horizon.
 func NewMembership(c Conn) Membership { return membershipClient{c} }
 
 // NewGateway returns the gateway at the other end of c.
@@ -38,7 +38,7 @@ func (s storageClient) Execute(ctx context.Context, req *wire.ExecuteRequest, si
 	}
 	var ahead pieces
 	m := executeMethod(req)
-	if m == wire.StorageKeyspace { // which has no rows
+	if m == wire.StorageKeyspace { // keyspace responses carry bytes instead of rows
 		take = ahead.take
 	}
 	b, err := s.conn.Call(ctx, m, req.Append(nil), take)
@@ -74,8 +74,8 @@ func (s storageClient) Waits(ctx context.Context, w *wire.LockWaits) (wire.LockV
 	return wire.DecodeLockVictims(b)
 }
 
-// executeMethod returns the method of a request: what keeps or ends transactions
-// has capacity of its own.
+// executeMethod returns the RPC method for a request. Operations that renew or end transactions use
+// reserved capacity.
 func executeMethod(req *wire.ExecuteRequest) wire.Method {
 	switch req.Op.Kind() {
 	case plan.KindKeyspaceRun, plan.KindKeyspaceAwait, plan.KindKeyspaceStore, plan.KindFeed:
@@ -87,8 +87,8 @@ func executeMethod(req *wire.ExecuteRequest) wire.Method {
 	return wire.StorageExecute
 }
 
-// withDeadline returns req with what is left of ctx's deadline in it: a context
-// does not travel.
+// withDeadline returns req with the time remaining until ctx's deadline as its timeout, because a
+// context cannot be sent over the network.
 func withDeadline(ctx context.Context, req *wire.ExecuteRequest) *wire.ExecuteRequest {
 	left := int64(wire.MaxTimeoutMS)
 	if req.TimeoutMS > 0 {

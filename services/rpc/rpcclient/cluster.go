@@ -11,17 +11,16 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Dialer gives connections to processes by node name. They may be kept: a call
-// finds the process wherever it is by then.
+// Dialer provides connections to processes by node name. A Conn may be kept, because each call
+// resolves the node's current address.
 type Dialer interface {
 	Conn(node string) Conn
-	// Connected tells whether there is a connection to the process now, and it is
-	// not silent.
+	// Connected reports whether the process is connected and responsive.
 	Connected(node string) bool
 }
 
-// Cluster is the Directory of a process that is one of several. Services of the
-// own process are called, all others are reached through a Dialer.
+// Cluster is the Directory of a process in a cluster. It calls local services directly and reaches
+// all others through a Dialer.
 type Cluster struct {
 	// LeaderTimeout bounds each search for the metadata group's leader. NewCluster sets it to
 	// DefaultLeaderTimeout. It must not change after the first call.
@@ -29,7 +28,7 @@ type Cluster struct {
 
 	node    string
 	own     Directory
-	hosts   map[catalog.Role]bool // services of the own process
+	hosts   map[catalog.Role]bool // the services of this process
 	dialer  Dialer
 	catalog *catalog.Follower
 	watch   Watch
@@ -46,10 +45,10 @@ var _ Directory = (*Cluster)(nil)
 // Watch follows the catalog of some member, as Membership.Watch does.
 type Watch func(ctx context.Context, f func(*catalog.Snapshot) error) error
 
-// NewCluster returns the Directory of the process named node, which hosts the
-// services of roles: these it finds in own. Who else there is, it reads in f. The catalog of a process
-// that is no member, or was removed, comes from watch. Who uses Gateway has to run
-// KeepSessions: gateways end sessions that are not named.
+// NewCluster returns the Directory of the process named node. The process hosts the services in
+// roles, which it finds in own. It reads the other nodes from f. If the process is not a member of
+// the metadata group, or was removed, it gets the catalog from watch. A caller that uses Gateway
+// must also run KeepSessions, because gateways end sessions whose lease is not renewed.
 func NewCluster(node string, roles []catalog.Role, own Directory, d Dialer, f *catalog.Follower, watch Watch) *Cluster {
 	c := &Cluster{
 		node: node, own: own, hosts: map[catalog.Role]bool{}, dialer: d, catalog: f, watch: watch,
@@ -63,8 +62,7 @@ func NewCluster(node string, roles []catalog.Role, own Directory, d Dialer, f *c
 	return c
 }
 
-// Lanes returns how many statements that must not be carried out twice are on
-// their way to gateways.
+// Lanes returns the number of in-flight gateway requests that have an idempotency key.
 func (c *Cluster) Lanes() int64 { return c.gateways.lanes.Taken() }
 
 // Membership returns a client that finds the metadata group's leader.
@@ -110,11 +108,11 @@ func (c *Cluster) ownMemberHasQuorum(ctx context.Context) bool {
 	return true
 }
 
-// Connected tells whether a node can be reached now. Nodes to which no connection
-// is kept are reached when they are called.
+// Connected reports whether a node is connected and responsive. A node without a connection may
+// still be reachable, because calls dial on demand.
 func (c *Cluster) Connected(node string) bool { return c.dialer.Connected(node) }
 
-// Here returns the own node if it has a storage service, or "".
+// Here returns this node's name if it hosts a storage service, and "" otherwise.
 func (c *Cluster) Here() string {
 	if c.hosts[catalog.RoleStorage] {
 		return c.node
@@ -150,17 +148,17 @@ func (c *Cluster) Gateway() Gateway {
 	return c.gateways
 }
 
-// KeepSessions tells gateways which sessions this frontend has, until ctx ends.
+// KeepSessions renews this frontend's session leases at the gateways until ctx ends.
 func (c *Cluster) KeepSessions(ctx context.Context) error {
 	c.gateways.keep(ctx)
 	return nil
 }
 
-// announceFor is how long a gateway may take to hear who leads.
+// announceFor is the timeout of Announce.
 const announceFor = time.Second
 
-// Announce tells the gateways that there are connections to which shards are led here.
-// Who misses it learns by asking.
+// Announce tells the connected gateways which shards this node leads. A gateway that misses the
+// announcement finds the leader with its next request.
 func (c *Cluster) Announce(ctx context.Context, l *wire.Leads) {
 	ctx, cancel := context.WithTimeout(ctx, announceFor)
 	defer cancel()
@@ -182,9 +180,9 @@ func (c *Cluster) Announce(ctx context.Context, l *wire.Leads) {
 // spreadFor is how long a process may take to have the newest catalog.
 const spreadFor = time.Second
 
-// Spread waits until the processes that clients reach have the catalog of that version:
-// what a schema change has made is there, whichever of them is asked next. Who cannot be
-// reached or takes too long is left behind.
+// Spread waits until all gateways and frontends have the given catalog version, so that a client
+// sees a schema change whichever of them it uses next. It skips processes that are unreachable or
+// too slow.
 func (c *Cluster) Spread(ctx context.Context, version uint64) {
 	ctx, cancel := context.WithTimeout(ctx, spreadFor)
 	defer cancel()
@@ -197,7 +195,7 @@ func (c *Cluster) Spread(ctx context.Context, version uint64) {
 	wg.Wait()
 }
 
-// nodes returns the names of the nodes of a role that take work.
+// nodes returns the names of the serving nodes that host a role.
 func (c *Cluster) nodes(r catalog.Role) []string {
 	var names []string
 	for _, n := range c.catalog.Current().Nodes() {
@@ -208,8 +206,8 @@ func (c *Cluster) nodes(r catalog.Role) []string {
 	return names
 }
 
-// unreached tells whether an error proves that a call did not get to the service
-// or was not begun there, so that another process may be asked.
+// unreached reports whether err proves that a call was not started, so that it can be sent to
+// another process.
 func unreached(err error) bool {
 	switch dberr.CodeOf(err) {
 	case dberr.CannotConnectNow, dberr.Draining, dberr.Busy, dberr.Overloaded:

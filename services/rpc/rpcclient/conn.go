@@ -10,16 +10,15 @@ import (
 
 // Conn carries calls to one process.
 type Conn interface {
-	// Call sends a request and returns the body of its answer. The parts of a
-	// streamed answer go to part first, one at a time: the next is not sent before
-	// part returns. part's error is what the other side's sink returns; if the
-	// other side then fails, Call returns part's error as it was. What the other
-	// side refuses comes as the error that it refused with.
+	// Call sends a request and returns the response body. The parts of a streamed response are first
+	// passed to part, one at a time, with back pressure. An error from part is returned by the
+	// remote sink. If the remote call then fails, Call returns the error from part unchanged. Other
+	// remote errors are returned as the remote side reported them.
 	Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error)
 }
 
-// AppendError appends the form in which err travels: a dberr.Error with its
-// fields, what programs compare by identity, or the text alone.
+// AppendError appends the wire encoding of err. It preserves the fields of a dberr.Error and the
+// identity of sentinel errors. Of other errors it keeps only the text.
 func AppendError(dst []byte, err error) []byte {
 	signal := wire.NoSignal
 	switch {
@@ -39,7 +38,7 @@ func AppendError(dst []byte, err error) []byte {
 	case !ok:
 		e = dberr.New(dberr.Internal, "%s", err.Error())
 	case e.Code == dberr.Internal && e.Cause != nil:
-		// Nobody will look for an internal error's cause elsewhere.
+		// Include the cause in the message, because it would otherwise be lost.
 		c := *e
 		c.Message = e.Error()
 		e = &c

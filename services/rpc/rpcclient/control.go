@@ -17,16 +17,15 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// maxSnapshot bounds the catalog that a watch takes over.
+// maxSnapshot limits the size of a catalog snapshot that a watch receives.
 const maxSnapshot = 1 << 30
 
 // maxControlMessage bounds an answer of a control interface.
 const maxControlMessage = 16 << 20
 
-// DialControl returns a connection to the control interface at addr, host:port.
-// It connects when it is used, and again after it was lost; a call fails at once
-// where nobody answers. A process that is paused or cut off is given up after
-// some seconds of silence.
+// DialControl returns a connection to the control interface at addr (host:port). It connects on
+// first use and reconnects after a failure. A call fails immediately if nothing is listening. A
+// paused or partitioned process is disconnected after several seconds without a response.
 func DialControl(addr string, creds credentials.TransportCredentials) (*grpc.ClientConn, error) {
 	conn, err := grpc.NewClient("passthrough:///"+addr,
 		grpc.WithTransportCredentials(creds),
@@ -45,8 +44,8 @@ func DialControl(addr string, creds credentials.TransportCredentials) (*grpc.Cli
 	return conn, nil
 }
 
-// Control is the control interface of a membership process. Errors are those that
-// the process answered with. It is safe for concurrent use.
+// Control is a client for the control interface of a membership process. It returns the errors that
+// the process reported. It is safe for concurrent use.
 type Control struct {
 	cluster  membershipv1.ClusterServiceClient
 	catalog  membershipv1.CatalogServiceClient
@@ -101,19 +100,20 @@ func (c *Control) watch(ctx context.Context, r *membershipv1.WatchRequest, f fun
 	}
 }
 
-// JoinRequest is what a process says of itself when it joins.
+// JoinRequest describes a process that joins the cluster.
 type JoinRequest struct {
 	Node catalog.Node
-	// Token of a process without a certificate.
+	// Token authenticates a process that has no certificate.
 	Token string
-	// Request asks for a certificate, see pki.NewRequest; nil does not.
+	// Request is an optional certificate request (see pki.NewRequest).
 	Request []byte
 }
 
-// JoinReply is what the process gets.
+// JoinReply is the response to a JoinRequest.
 type JoinReply struct {
 	Cluster string
-	// Certificate is the one that was asked for, Authorities whom to trust: DER.
+	// Certificate is the requested certificate, and Authorities lists the trusted CAs. Both are in
+	// DER form.
 	Certificate []byte
 	Authorities [][]byte
 }
@@ -132,7 +132,7 @@ func (c *Control) Join(ctx context.Context, r JoinRequest) (*JoinReply, error) {
 	return &JoinReply{Cluster: reply.Cluster, Certificate: reply.Certificate, Authorities: reply.Authorities}, nil
 }
 
-// Liveness is how a process seems to be.
+// Liveness is the state of a process according to the failure detector.
 type Liveness string
 
 const (
@@ -140,7 +140,7 @@ const (
 	Alive   Liveness = "alive"
 	Suspect Liveness = "suspect"
 	Dead    Liveness = "dead"
-	Left    Liveness = "left" // it said that it goes
+	Left    Liveness = "left" // announced that it is leaving
 )
 
 // NodeStatus is a process and whether it is alive.
@@ -153,25 +153,26 @@ type NodeStatus struct {
 	State     string   `json:"state"`
 	Liveness  Liveness `json:"liveness"`
 	Version   string   `json:"version"`
-	// Decommissioning: its replicas are moved to others.
+	// Decommissioning is true while the node's replicas are being moved to other nodes.
 	Decommissioning bool `json:"decommissioning"`
-	// Replicas that it has or gets, and how many of their shards it is to lead.
+	// Replicas counts the node's current and incoming replicas. Leads counts the shards that it is
+	// assigned to lead.
 	Replicas uint32 `json:"replicas"`
 	Leads    uint32 `json:"leads"`
 }
 
-// Decommissioning is how far the emptying of a storage process has come.
+// Decommissioning reports the progress of emptying a storage process.
 type Decommissioning struct {
-	// Replicas and leads that it still has.
+	// Replicas and Leads count the node's remaining replicas and led shards.
 	Replicas uint32 `json:"replicas"`
 	Leads    uint32 `json:"leads"`
-	// Moving are shards with a replica under way from it.
+	// Moving lists the shards whose replica is being moved off the node.
 	Moving []uint32 `json:"moving"`
-	// Done: it has none and may be stopped.
+	// Done is true when the node has no replicas left and may be stopped.
 	Done bool `json:"done"`
 }
 
-// ShardStatus is a shard and who leads it; an empty Leader is not known.
+// ShardStatus describes a shard and its leader. Leader is empty if it is unknown.
 type ShardStatus struct {
 	ID       uint32   `json:"id"`
 	First    uint32   `json:"first"`
@@ -182,9 +183,9 @@ type ShardStatus struct {
 	Leaving  string   `json:"leaving,omitempty"`
 	Leader   string   `json:"leader"`
 	Term     uint64   `json:"term"`
-	// Lags is by how many entries replicas are behind; who is not in it did not answer.
+	// Lags holds each replica's lag in entries. Replicas that did not respond are omitted.
 	Lags map[string]uint64 `json:"lags"`
-	// SplitInto has the two shards that are being made out of it, if it is split.
+	// SplitInto holds the IDs of the two new shards while this shard is being split.
 	SplitInto []uint32 `json:"split_into,omitempty"`
 }
 
@@ -286,27 +287,27 @@ func (c *Control) RemoveMember(ctx context.Context, node string) ([]MemberStatus
 	return memberList(r.Members), nil
 }
 
-// TransferLeader hands over the lead of a shard, or of the metadata group where
-// shard is 0; to is empty, or who is to lead.
+// TransferLeader transfers the leadership of a shard, or of the metadata group if shard is 0. The
+// argument to optionally names the new leader.
 func (c *Control) TransferLeader(ctx context.Context, shard uint32, to string) error {
 	_, err := c.cluster.TransferLeader(ctx, &membershipv1.TransferLeaderRequest{Shard: shard, To: to})
 	return FromStatus(err)
 }
 
-// Drain has a process shut down in order. It returns when the process has begun.
+// Drain starts the graceful shutdown of a process and returns without waiting for it to finish.
 func (c *Control) Drain(ctx context.Context, node string) error {
 	_, err := c.cluster.Drain(ctx, &membershipv1.DrainRequest{Node: node})
 	return FromStatus(err)
 }
 
-// Leave takes a process off the list that is gone for good.
+// Leave removes a permanently stopped process from the cluster.
 func (c *Control) Leave(ctx context.Context, node string) error {
 	_, err := c.cluster.Leave(ctx, &membershipv1.LeaveRequest{Node: node})
 	return FromStatus(err)
 }
 
-// Decommission empties a storage process, or, with cancel, stops doing so. It
-// returns at once; called again it tells how far that has come.
+// Decommission starts moving all replicas off a storage process, or stops doing so if cancel is
+// set. It returns immediately. Repeated calls report the progress.
 func (c *Control) Decommission(ctx context.Context, node string, cancel bool) (*Decommissioning, error) {
 	r, err := c.cluster.Decommission(ctx, &membershipv1.DecommissionRequest{Node: node, Cancel: cancel})
 	if err != nil {
@@ -339,8 +340,8 @@ func memberList(list []*membershipv1.Member) []MemberStatus {
 	return all
 }
 
-// DrainProcess has the process at the other end of conn shut down in order. It
-// returns when the process has begun.
+// DrainProcess starts the graceful shutdown of the process at the other end of conn and returns
+// without waiting for it to finish.
 func DrainProcess(ctx context.Context, conn grpc.ClientConnInterface) error {
 	_, err := lifecyclev1.NewLifecycleServiceClient(conn).Drain(ctx, &lifecyclev1.DrainRequest{})
 	return FromStatus(err)

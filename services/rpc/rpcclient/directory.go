@@ -1,8 +1,8 @@
 package rpcclient
 
-// Directory finds the services of the cluster. What it returns may be kept for
-// the life of the process: calls find whoever serves when they are made, and
-// fail with CannotConnectNow while nobody does.
+// Directory locates the services of the cluster. The clients that it returns may be kept for the
+// life of the process. Each call goes to the process that currently provides the service, and fails
+// with CannotConnectNow if there is none.
 type Directory interface {
 	// Membership is the metadata group's leader.
 	Membership() Membership

@@ -17,15 +17,15 @@ import (
 type Severity string
 
 const (
-	// SeverityNotice: something goes on, or is worth knowing.
+	// SeverityNotice marks an operation in progress or other information.
 	SeverityNotice Severity = "notice"
-	// SeverityWarning: nothing is lost yet.
+	// SeverityWarning marks a problem that has not caused an outage yet.
 	SeverityWarning Severity = "warning"
-	// SeverityCritical: something is not served.
+	// SeverityCritical means that part of the cluster is unavailable.
 	SeverityCritical Severity = "critical"
 )
 
-// Rank orders severities: the worse, the higher.
+// Rank returns a higher number for a more serious severity.
 func (s Severity) Rank() int { return int(s.wire()) }
 
 func (s Severity) wire() membershipv1.Severity {
@@ -50,7 +50,7 @@ type Finding struct {
 	Advice  string `json:"advice"`
 }
 
-// FindingsToWire returns the form in which findings travel.
+// FindingsToWire converts findings to their protobuf form.
 func FindingsToWire(all []Finding) *membershipv1.ExplainResponse {
 	r := &membershipv1.ExplainResponse{}
 	for _, f := range all {
@@ -78,26 +78,26 @@ func (c *Control) Explain(ctx context.Context) ([]Finding, error) {
 	return all, nil
 }
 
-// What a process that serves clients waits for before it is ready, as its Gates end.
+// These are the suffixes of the gates that a client-facing process waits for before it is ready.
 const (
 	AwaitsStorage = "enough storage processes for the shards"
 	AwaitsGateway = "a gateway"
 )
 
-// ProcessStatus is how a process says that it is.
+// ProcessStatus is the status that a process reports about itself.
 type ProcessStatus struct {
 	Phase           string
 	Ready, Draining bool
 	Error           string   // why startup failed
-	Gates           []string // that the phase waits for
-	Troubles        []string // what hinders it although it runs; a second line says what to do
-	// Offset is its clock less that of who asked, give or take Uncertain.
+	Gates           []string // gates that the current phase is waiting for
+	Troubles        []string // runtime problems; a second line gives advice
+	// Offset is the process's clock minus the caller's clock, plus or minus Uncertain.
 	Offset, Uncertain time.Duration
-	// CertificateEnds is zero where it shows none.
+	// CertificateEnds is the expiry time of the process's certificate, or zero if it presented none.
 	CertificateEnds time.Time
 }
 
-// AskProcess asks the process at the other end of conn how it is.
+// AskProcess returns the status of the process at the other end of conn.
 func AskProcess(ctx context.Context, conn grpc.ClientConnInterface) (*ProcessStatus, error) {
 	var p peer.Peer
 	asked := clock.Now()

@@ -9,9 +9,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Follow keeps f at the catalog's newest snapshot until ctx ends, whatever
-// happens to the connection: a watch that fails is begun again, after 10 ms at
-// first and 1 s at the most.
+// Follow keeps f at the newest catalog snapshot until ctx ends. It restarts a failed watch with a
+// backoff from 10 ms to 1 s.
 func Follow(ctx context.Context, m Membership, f *catalog.Follower, log *slog.Logger) {
 	const firstWait, maxWait = 10 * time.Millisecond, time.Second
 	for attempt := 0; ; attempt++ {

@@ -1,5 +1,6 @@
 package rpcclient
 
-// EitherFormat is the one entry of a cursor's Formats, since only each FETCH tells. Columns whose
-// forms need the catalog then come as arrays of bytea: the text, and the binary form if there is one.
+// EitherFormat is the only entry in a cursor's Formats, because each FETCH chooses its own format.
+// Columns whose encoding needs the catalog are then sent as bytea arrays that hold the text form
+// and, if there is one, the binary form.
 const EitherFormat = 2

@@ -8,17 +8,17 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Frontend is what gateways ask of a process that has clients' sessions.
+// Frontend is the interface through which gateways reach a process that holds client sessions.
 type Frontend interface {
-	// Sessions returns all that it has.
+	// Sessions returns all sessions of the process.
 	Sessions(ctx context.Context) (wire.Activities, error)
-	// Interrupt cancels or ends a session, and tells whether it has one of that PID.
+	// Interrupt cancels or terminates a session, and reports whether a session with that PID exists.
 	Interrupt(ctx context.Context, req *wire.Interruption) (found bool, err error)
-	// Post takes notifications for its sessions. It may be repeated.
+	// Post delivers notifications to the sessions. It is idempotent.
 	Post(ctx context.Context, p *wire.Post) error
 }
 
-// Tallier is a Gateway that tells others what its statements have cost.
+// Tallier is a Gateway that reports its statement statistics to other gateways.
 type Tallier interface {
 	Tallies(ctx context.Context) (wire.Tallies, error)
 	ResetTallies(ctx context.Context, f *wire.TallyFilter) error
@@ -100,10 +100,10 @@ func (s *Server) tallier(ctx context.Context, m wire.Method, body []byte, part f
 	return wire.AppendEmpty(nil), t.ResetTallies(ctx, f)
 }
 
-// listPart is how many elements of a list travel together.
+// listPart is the number of list elements per response part.
 const listPart = 512
 
-// sendList answers with a list, in parts.
+// sendList streams a list as response parts.
 func sendList[L ~[]E, E any](ctx context.Context, list func(context.Context) (L, error), form func(L, []byte) []byte, part func([]byte) error) ([]byte, error) {
 	if part == nil {
 		return nil, dberr.New(dberr.ProtocolViolation, "nobody takes the list")
@@ -120,7 +120,7 @@ func sendList[L ~[]E, E any](ctx context.Context, list func(context.Context) (L,
 	return wire.AppendEmpty(nil), nil
 }
 
-// takeList asks for what sendList sends.
+// takeList requests a list and collects the parts that sendList streams.
 func takeList[L ~[]E, E any](ctx context.Context, c Conn, m wire.Method, decode func([]byte) (L, error)) (all L, err error) {
 	_, err = c.Call(ctx, m, wire.AppendEmpty(nil), func(b []byte) error {
 		some, err := decode(b)

@@ -18,21 +18,20 @@ type Gateway interface {
 	// back pressure: the next batch is not produced before sink returns. A text
 	// of several statements runs nothing and yields Result.Statements.
 	Execute(ctx context.Context, req *GatewayRequest, sink Sink) (*Result, error)
-	// CopyData feeds rows to the COPY FROM STDIN that Execute has begun on the
-	// session: raw bytes of the client, cut anywhere. With Done it ends: the
-	// Result is the command's. With Fail, the client's message, it is undone.
-	// Before that a Result says nothing but Err, and may be nil.
+	// CopyData feeds raw client bytes, split at any position, to the COPY FROM STDIN that Execute
+	// started on the session. Done completes the COPY and returns the command's Result. Fail aborts
+	// it with the client's message. For earlier calls, the Result carries only Err and may be nil.
 	CopyData(ctx context.Context, req *CopyDataRequest) (*Result, error)
-	// End ends the implicit transaction block of a session (at Sync or the end
-	// of a script): committed, or rolled back.
+	// End commits or rolls back the implicit transaction block of a session, at Sync or at the end
+	// of a script.
 	End(ctx context.Context, session *Session, commit bool) (*Result, error)
 	// Close forgets the session; an open transaction is rolled back.
 	Close(ctx context.Context, session SessionID) error
 	// Cancel stops what the session is running now.
 	Cancel(ctx context.Context, session SessionID) error
-	// Keyspace carries out an operation of Redis's clients, which belongs to no session. The answer is
-	// the caller's: that of a plan.KeyspaceRun or plan.Feed; a plan.KeyspaceAwait has none.
-	// After an error whose Safety is not Unknown nothing of a batch was done.
+	// Keyspace executes an operation for Redis clients, outside any session. The caller owns the
+	// response of a plan.KeyspaceRun or plan.Feed. A plan.KeyspaceAwait has no response. An error
+	// whose Safety is not Unknown means that no part of the batch was executed.
 	Keyspace(ctx context.Context, req *KeyspaceRequest) ([]byte, error)
 }
 
@@ -48,20 +47,20 @@ var ErrEnough = errors.New("the client wants no more rows")
 
 // Router is a Gateway that finds the leaders of shards.
 type Router interface {
-	// Learn takes news of a storage process.
+	// Learn records which shards a storage process leads.
 	Learn(l *wire.Leads)
 }
 
-// Keeper is a Gateway at which sessions of other processes have a lease.
+// Keeper is a Gateway that holds leases for the sessions of other processes.
 type Keeper interface {
-	// Keep names sessions that a frontend has, which it does every second (KeepEvery).
-	// A session of another process (IsRemote) that is not named is ended.
+	// Keep renews the leases of a frontend's sessions. Frontends call it every KeepEvery. The
+	// gateway ends a remote session (see IsRemote) whose lease is not renewed.
 	Keep(ids []SessionID)
 }
 
 type remoteKey struct{}
 
-// Remote marks the request of another process.
+// Remote marks a request as coming from another process.
 func Remote(ctx context.Context) context.Context { return context.WithValue(ctx, remoteKey{}, true) }
 
 // IsRemote tells whether a request came from another process.
@@ -69,19 +68,19 @@ func IsRemote(ctx context.Context) bool { return ctx.Value(remoteKey{}) != nil }
 
 // Sink takes the rows of one statement.
 type Sink interface {
-	// Columns comes first, once, if the statement yields rows.
+	// Columns is called once, before any batch, if the statement returns rows.
 	Columns(cols []Column) error
-	// Batch comes any number of times. Columns of the reg* types may come as
-	// vectors of Text, which hold what the client is to see.
+	// Batch is called any number of times. Columns of the reg* types may arrive as Text vectors that
+	// hold the text for the client.
 	Batch(b *value.Batch) error
-	// CopyOut comes instead of Columns for COPY TO STDOUT; CopyOutData then has its rows,
-	// each behind its length (4 bytes, the highest first). They may be cut anywhere.
+	// CopyOut replaces Columns for COPY TO STDOUT. CopyOutData then receives the rows, each preceded
+	// by its 4-byte big-endian length. The data may be split at any position.
 	CopyOut(columns int, binary bool) error
 	CopyOutData(p []byte) error
 }
 
-// Reader is a Sink that is told, before anything comes, that a statement outside of a
-// block only reads. What it yields may then be taken after the statement has ended.
+// Reader is a Sink whose Reads method is called, before any output, if the statement is read-only
+// and outside a transaction block. Its output may then be delivered after the statement has ended.
 type Reader interface {
 	Sink
 	Reads()
@@ -112,7 +111,7 @@ type (
 	Fetch             = wire.Fetch
 )
 
-// The blocks of a session.
+// These are the kinds of transaction block.
 const (
 	NoBlock       = wire.NoBlock
 	ExplicitBlock = wire.ExplicitBlock

@@ -17,16 +17,15 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// gateways are all gateways as one. A session that has a transaction block or a
-// statement under way stays where that is; any other statement goes to the less
-// busy of two gateways, which are the same for a session as long as the gateways
-// are.
+// gateways presents all gateways as a single Gateway. A session with an open transaction block or a
+// running statement stays bound to its gateway. Any other statement goes to the less busy of two
+// candidates, which stay the same for a session until the set of gateways changes.
 type gateways struct {
 	c *Cluster
 
 	mu       sync.Mutex
 	sessions map[SessionID]*visit
-	visits   uint64         // guarded by mu: the number of the last one
+	visits   uint64         // guarded by mu; the last binding's generation number
 	load     map[string]int // calls under way, by node
 	lanes    *idempotency.Lanes
 	catalog  atomic.Uint64 // the newest version that any gateway has answered with
@@ -35,10 +34,10 @@ type gateways struct {
 
 var _ Gateway = (*gateways)(nil)
 
-// visit is a session's stay at a gateway, where it has something.
+// binding ties a session to the gateway that holds its state.
 type visit struct {
 	node   string
-	number uint64 // Session.Visit
+	number uint64 // generation number, sent as Session.Visit
 	uses   int    // calls under way
 	open   bool   // a block or a COPY is open there
 }
@@ -53,9 +52,8 @@ const (
 	gatewaySearch  = 30 * time.Second // where the caller has no deadline
 )
 
-// enter returns where a call of a session goes: to where the session has something, or to
-// a gateway that is chosen. Those in tried are chosen only if there is no other. leave must
-// follow.
+// enter returns the session's binding, and chooses a gateway if there is none. It chooses a gateway
+// in tried only as a last resort. The caller must call leave afterwards.
 func (g *gateways) enter(id SessionID, tried []string) (*visit, error) {
 	nodes := g.c.nodes(catalog.RoleGateway)
 	g.mu.Lock()
@@ -98,8 +96,8 @@ func (g *gateways) choose(id SessionID, nodes, tried []string) string {
 	return first.node
 }
 
-// candidate is a gateway that may be chosen; one that is bad is the last resort. One that
-// is gone stays in the catalog for a while, so that connections count, not the list.
+// candidate is a gateway that may be chosen. A bad candidate is the last resort. A failed gateway
+// stays in the catalog for a while, so the state of its connection decides.
 type candidate struct {
 	node string
 	bad  bool
@@ -125,7 +123,8 @@ func rank(id SessionID, node string) uint64 {
 	return h.Sum64()
 }
 
-// leave ends a call. open says whether the session has something open there now.
+// leave ends a call. The argument open says whether the session still has an open block or COPY at
+// the gateway.
 func (g *gateways) leave(id SessionID, v *visit, open bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -138,8 +137,8 @@ func (g *gateways) leave(id SessionID, v *visit, open bool) {
 	}
 }
 
-// lost notes that a gateway cannot be reached, or does not take work. What the session had
-// there is over if gone, also if the gateway is heard again.
+// lost records that a gateway is unreachable or is rejecting work. If gone is set, the session's
+// binding is dropped, even if the gateway comes back.
 func (g *gateways) lost(id SessionID, v *visit, gone bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -147,7 +146,7 @@ func (g *gateways) lost(id SessionID, v *visit, gone bool) {
 		g.down = map[string]time.Time{}
 	}
 	now := time.Now()
-	for n, until := range g.down { // names of gateways that are gone come back never
+	for n, until := range g.down { // prune entries, because removed gateways never return
 		if now.After(until) {
 			delete(g.down, n)
 		}
@@ -158,12 +157,11 @@ func (g *gateways) lost(id SessionID, v *visit, gone bool) {
 	}
 }
 
-// KeepEvery is how often a frontend names its sessions to the gateways that have something
-// of them.
+// KeepEvery is how often a frontend renews its sessions' leases at their gateways.
 const KeepEvery = time.Second
 
-// keep names sessions to their gateways until ctx ends. What is not named any more, since
-// this process has died or took the gateway for dead, ends there.
+// keep renews session leases until ctx ends. A gateway ends the sessions that are no longer renewed
+// because this process has died or considers the gateway dead.
 func (g *gateways) keep(ctx context.Context) {
 	for {
 		select {
@@ -195,21 +193,21 @@ func (g *gateways) at(node string) Gateway { return NewGateway(g.c.dialer.Conn(n
 
 // attempt is one call at one gateway.
 type attempt struct {
-	// session is the caller's, with the number of its visit.
+	// session is a copy of the caller's session with the binding's generation number.
 	session *Session
-	// begun: a part of the answer has gone to the caller; nothing is repeated.
+	// begun is set once the caller has received part of the response, which rules out a retry.
 	begun bool
-	// repeat: the call may be repeated elsewhere whatever became of it.
+	// repeat is set if the call may be retried elsewhere regardless of its outcome.
 	repeat bool
 	called bool // the gateway itself answered
-	open   bool // the session has something there afterwards
+	open   bool // the session keeps state at the gateway after the call
 }
 
-// call makes a call for a session: again, and elsewhere, where it surely was not
-// begun and the session has nothing open.
+// call makes a call for a session. It retries at another gateway if the call certainly did not
+// start and the session has no open state.
 func (g *gateways) call(ctx context.Context, s *Session, f func(ctx context.Context, gw Gateway, a *attempt) error) error {
 	if _, ok := ctx.Deadline(); !ok {
-		// A statement may take for ever, but the search for a gateway may not.
+		// A statement may run indefinitely, but the search for a gateway must not.
 		begin := time.Now()
 		return g.search(ctx, s, func() bool { return time.Since(begin) < gatewaySearch }, f)
 	}
@@ -236,12 +234,13 @@ func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f f
 				return err
 			case safe:
 				code := dberr.CodeOf(err)
-				// One that is stopping refuses only whom it has nothing of, or is about to end.
+				// A draining gateway rejects a session only if it has no state for it or is about to
+				// exit.
 				gone := code == dberr.CannotConnectNow || code == dberr.Draining
 				g.lost(s.ID, v, gone)
 				g.leave(s.ID, v, open && !gone)
 				if open && gone {
-					// The block is gone with its gateway: let another one say so.
+					// The transaction block is lost with its gateway. Another gateway will report that.
 					open = false
 				}
 			case dberr.CodeOf(err) == dberr.ConnectionFailure:
@@ -250,7 +249,7 @@ func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f f
 				if !a.repeat {
 					return err
 				}
-				open = false // let another gateway say what became of the block
+				open = false // another gateway reports the outcome of the block
 			default:
 				g.leave(s.ID, v, open)
 				return err
@@ -258,7 +257,7 @@ func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f f
 			if !slices.Contains(tried, v.node) {
 				tried = append(tried, v.node)
 				if len(tried) < len(g.c.nodes(catalog.RoleGateway)) && !open {
-					continue // another one, at once
+					continue // try the next gateway without waiting
 				}
 			}
 			tried = tried[:0]
@@ -272,8 +271,8 @@ func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f f
 	}
 }
 
-// learn notes the version of the catalog that a gateway has: whichever gateway is
-// asked next has to have it, too.
+// learn records a gateway's catalog version. Later requests require at least that version from
+// every gateway.
 func (g *gateways) learn(res *Result) {
 	for res != nil {
 		v := g.catalog.Load()
@@ -312,13 +311,13 @@ func (g *gateways) Execute(ctx context.Context, req *GatewayRequest, sink Sink) 
 	return res, err
 }
 
-// execute runs a statement if it has no more than that effect.
+// execute runs a statement, provided that its effect does not exceed the given one.
 func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire.Effect, sink Sink) (res *Result, err error) {
 	// A statement that finds no transaction block open loses nothing with its gateway, even if
 	// it was about to open one. If it has no effect either, another gateway can run it.
 	repeatable := req.Session.Block == NoBlock && effect == wire.NoEffect
-	// A key lets another gateway find out what became of it. The caller's request
-	// stays as it is.
+	// An idempotency key lets another gateway find out the outcome. Copy the request so that the
+	// caller's is unchanged.
 	r := *req
 	r.Expected = effect
 	keyed := effect == wire.KeyedEffect
@@ -347,7 +346,7 @@ func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire
 	return res, broken(err, effect == wire.NoEffect)
 }
 
-// CopyData feeds rows to a COPY where it has begun.
+// CopyData sends rows to the gateway where the COPY started.
 func (g *gateways) CopyData(ctx context.Context, req *CopyDataRequest) (res *Result, err error) {
 	r := *req
 	last := req.Done || req.Fail != ""
@@ -356,7 +355,7 @@ func (g *gateways) CopyData(ctx context.Context, req *CopyDataRequest) (res *Res
 		r.Session = a.session
 		res, err = gw.CopyData(ctx, &r)
 		if err == nil && !last && (res == nil || res.Err == nil) {
-			a.called, a.open = true, true // it goes on
+			a.called, a.open = true, true // the COPY continues
 			return nil
 		}
 		return a.settle(res, err)
@@ -373,8 +372,8 @@ func (g *gateways) End(ctx context.Context, session *Session, commit bool) (res 
 	return res, broken(err, !commit)
 }
 
-// broken says what became of a statement whose gateway went away under it:
-// nothing, if it surely committed nothing.
+// broken translates the loss of a gateway during a statement. The error is a serialization failure
+// if the statement certainly committed nothing, and an unknown outcome otherwise.
 func broken(err error, nothing bool) error {
 	switch {
 	case dberr.CodeOf(err) != dberr.ConnectionFailure:
@@ -386,7 +385,7 @@ func broken(err error, nothing bool) error {
 	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the gateway went away while it ran the statement")
 }
 
-// Close forgets the session where it has something.
+// Close ends the session at the gateway to which it is bound, if any.
 func (g *gateways) Close(ctx context.Context, id SessionID) error {
 	g.mu.Lock()
 	v := g.sessions[id]
@@ -409,7 +408,7 @@ func (g *gateways) Cancel(ctx context.Context, id SessionID) error {
 	return g.at(v.node).Cancel(ctx, id)
 }
 
-// settle notes what a call's end leaves open at its gateway.
+// settle records whether the call left a transaction block or COPY open at the gateway.
 func (a *attempt) settle(res *Result, err error) error {
 	if err != nil {
 		return err
@@ -421,19 +420,19 @@ func (a *attempt) settle(res *Result, err error) error {
 	return nil
 }
 
-// noted is a Sink that notes that something went to the client.
+// trackingSink is a Sink that records when output has reached the client.
 type noted struct {
 	Sink
 	a *attempt
 }
 
-// Columns notes and passes on.
+// Columns marks the attempt as begun and forwards the call.
 func (n *noted) Columns(cols []Column) error {
 	n.a.begun = true
 	return n.Sink.Columns(cols)
 }
 
-// CopyOut notes and passes on.
+// CopyOut marks the attempt as begun and forwards the call.
 func (n *noted) CopyOut(columns int, binary bool) error {
 	n.a.begun = true
 	return n.Sink.CopyOut(columns, binary)

@@ -23,7 +23,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Joiner makes a process known to its cluster, and gets its certificate.
+// Joiner registers a process with its cluster and obtains its certificate.
 type Joiner struct {
 	// Addrs are control addresses of membership processes, host:port. They are
 	// asked one after the other.
@@ -35,34 +35,34 @@ type Joiner struct {
 	Epoch uint64
 	// Control and Transport are where others reach the process, host:port.
 	Control, Transport string
-	// State is what the process says of itself; Serving leaves what is known.
+	// State is the state that the process reports. Serving leaves the recorded state unchanged.
 	State catalog.NodeState
-	// Names are those that the certificate is to name.
+	// Names are the DNS names and addresses to request in the certificate.
 	Names pki.Names
-	// Own keeps key and certificate; Keys gets them.
+	// Own stores the key and certificate on disk, and Keys receives them for use in connections.
 	Own  pki.Own
 	Keys *pki.Keyring
 	// CheckIn is how often KeepCertificate asks for the cluster's authorities; 0 is
 	// an hour.
 	CheckIn time.Duration
-	// Log hears why it takes so long.
+	// Log receives messages about retries and renewals.
 	Log *slog.Logger
-	// Now is the clock; nil is the machine's.
+	// Now returns the current time. It defaults to time.Now.
 	Now func() time.Time
 }
 
 const (
 	// joinCall is the time for one membership process to answer.
 	joinCall = 10 * time.Second
-	// Rounds through the addresses follow each other after these times.
+	// These bound the backoff between rounds through the addresses.
 	firstJoinWait = 100 * time.Millisecond
 	maxJoinWait   = 2 * time.Second
 )
 
-// Join tells the cluster that the process has started, and installs its
-// certificate: the one of the last start if that is still good, else a new one.
-// It goes on until a membership process has answered, or ctx ends. An error of
-// another kind is final: a wrong token, another cluster, a name that is taken.
+// Join registers the process with the cluster and installs its certificate. It reuses the stored
+// certificate if that is still valid, and requests a new one otherwise. It retries until a
+// membership process responds or ctx ends. Errors such as a wrong token, a different cluster or a
+// name that is taken are final.
 func (j *Joiner) Join(ctx context.Context) error {
 	key, err := j.Own.Key()
 	if err != nil {
@@ -77,12 +77,12 @@ func (j *Joiner) Join(ctx context.Context) error {
 			return err
 		}
 	}
-	// One that is good for long enough is kept.
+	// Keep a certificate that is not due for renewal.
 	renew := j.renewAt().Before(j.now())
 	return j.rounds(ctx, key, renew)
 }
 
-// installStored installs the certificate of the last start unless it has ended.
+// installStored installs the stored certificate unless it has expired.
 func (j *Joiner) installStored(c *pki.Credentials) error {
 	if !j.now().Before(c.Leaf.NotAfter) {
 		j.Log.Warn("the process's certificate has ended; a join token gets a new one", "ended", c.Leaf.NotAfter)
@@ -101,7 +101,7 @@ func (j *Joiner) installStored(c *pki.Credentials) error {
 	return nil
 }
 
-// rounds asks all addresses again and again.
+// rounds tries all addresses repeatedly, with backoff.
 func (j *Joiner) rounds(ctx context.Context, key crypto.Signer, certificate bool) error {
 	if len(j.Addrs) == 0 {
 		return errors.New("no address of a membership process: name some with --join host:port")
@@ -120,7 +120,7 @@ func (j *Joiner) rounds(ctx context.Context, key crypto.Signer, certificate bool
 	}
 }
 
-// round asks all addresses, until one answers or has a reason that is final.
+// round tries each address until one succeeds or returns a final error.
 func (j *Joiner) round(ctx context.Context, key crypto.Signer, certificate bool) error {
 	var errs []error
 	for _, addr := range j.Addrs {
@@ -137,7 +137,7 @@ func (j *Joiner) round(ctx context.Context, key crypto.Signer, certificate bool)
 	return errors.Join(errs...)
 }
 
-// finalJoin tells that asking again, or somebody else, does not help.
+// finalJoin reports whether retrying, at the same or another address, cannot fix err.
 func finalJoin(err error) bool {
 	var cluster *pki.WrongClusterError
 	if errors.As(err, &cluster) {
@@ -188,9 +188,9 @@ func (j *Joiner) ask(ctx context.Context, addr string, key crypto.Signer, certif
 	if req.Request != nil {
 		return j.accept(reply, key, cluster)
 	}
-	// A membership process has its certificate from the authority's key.
+	// A membership process signs its own certificate with the CA's key.
 	if !j.Role.Hosts(pki.Membership) && !sameAuthorities(j.Keys.Credentials().Authorities, reply.Authorities) {
-		// A certificate by whoever signs now, and whom to trust, come together.
+		// The CAs have changed. Request a certificate from the current CA together with the new list.
 		return j.ask(ctx, addr, key, true)
 	}
 	return nil
@@ -200,8 +200,8 @@ func sameAuthorities(have []*x509.Certificate, told [][]byte) bool {
 	return slices.EqualFunc(have, told, func(c *x509.Certificate, der []byte) bool { return bytes.Equal(c.Raw, der) })
 }
 
-// secure returns how to connect: with the certificate, or by the token, which
-// then goes into the request.
+// secure returns the TLS configuration and the cluster name. Without a certificate it uses the join
+// token, which it adds to req.
 func (j *Joiner) secure(req *JoinRequest) (*tls.Config, string, error) {
 	if id, ok := j.Keys.Identity(); ok {
 		return j.Keys.Client(pki.Expect{Roles: []pki.Role{pki.Membership}}, "h2"), id.Cluster, nil
@@ -218,7 +218,7 @@ func (j *Joiner) secure(req *JoinRequest) (*tls.Config, string, error) {
 	return pki.JoinClient(token, j.Now, "h2"), token.Cluster, nil
 }
 
-// accept installs and keeps what a membership process has answered.
+// accept stores and installs the certificate and CAs from a response.
 func (j *Joiner) accept(reply *JoinReply, key crypto.Signer, cluster string) error {
 	c := &pki.Credentials{Key: key}
 	var err error
@@ -236,7 +236,7 @@ func (j *Joiner) accept(reply *JoinReply, key crypto.Signer, cluster string) err
 	if err != nil || id != (pki.Identity{Cluster: cluster, Role: j.Role, Node: j.Node}) {
 		return fmt.Errorf("the certificate in the answer is that of %v (%v), this process is %s %s", id, err, j.Role, j.Node)
 	}
-	// Before it is used: what others have seen must be there after a crash.
+	// Save the certificate before using it, so that one that peers have seen survives a crash.
 	if err := j.Own.Save(c); err != nil {
 		return fmt.Errorf("keep the certificate: %w", err)
 	}
@@ -259,14 +259,14 @@ func (j *Joiner) renewAt() time.Time {
 	return pki.RenewAt(c.Leaf)
 }
 
-// refusal remembers why a server was refused: gRPC keeps the text only.
+// refusal captures the error from server verification, because gRPC keeps only its text.
 type refusal struct {
 	config *tls.Config
 	mu     sync.Mutex // guards cause
 	cause  error
 }
 
-// watched returns the configuration with an ear on its check.
+// watched returns a copy of the configuration that records verification errors.
 func (r *refusal) watched() *tls.Config {
 	c := r.config.Clone()
 	check := c.VerifyConnection
@@ -282,7 +282,7 @@ func (r *refusal) watched() *tls.Config {
 	return c
 }
 
-// err returns the reason, in words that say what to do, nil if there was none.
+// err returns the verification error with advice, or nil if there was none.
 func (r *refusal) err() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -312,7 +312,7 @@ func (j *Joiner) KeepCertificate(ctx context.Context) error {
 		if failures > 0 {
 			wait = min(backoff.Delay(failures, firstRenewWait, maxRenewWait), every)
 		}
-		// Processes that started together do not all come at once.
+		// Add jitter, so that processes that started together do not renew at once.
 		if !backoff.Sleep(ctx, wait+rand.N(wait/10+time.Second/10)) {
 			return nil
 		}
@@ -336,9 +336,9 @@ func (j *Joiner) KeepCertificate(ctx context.Context) error {
 const (
 	// defaultCheckIn is how often a process asks for the authorities.
 	defaultCheckIn = time.Hour
-	// minRenewWait is the time between two renewals, whatever the clocks say.
+	// minRenewWait is the minimum time between two renewals, even with skewed clocks.
 	minRenewWait = time.Minute
-	// After a failure the next attempt comes after these times.
+	// These bound the backoff after a failed renewal.
 	firstRenewWait = time.Second
 	maxRenewWait   = 10 * time.Minute
 )

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// KeyspaceRequest is what Gateway.Keyspace is asked.
+// KeyspaceRequest is the argument of Gateway.Keyspace.
 type KeyspaceRequest = wire.KeyspaceRequest
 
 func (g gatewayClient) Keyspace(ctx context.Context, req *KeyspaceRequest) ([]byte, error) {
@@ -25,7 +25,7 @@ func (g gatewayClient) Keyspace(ctx context.Context, req *KeyspaceRequest) ([]by
 	return ahead.join(last), nil
 }
 
-// pieces are the parts of an answer that is bytes.
+// pieces collects the parts of a raw byte response.
 type pieces [][]byte
 
 func (p *pieces) take(piece []byte) error {
@@ -35,7 +35,7 @@ func (p *pieces) take(piece []byte) error {
 
 func (p pieces) join(last []byte) []byte { return bytes.Join(append(p, last), nil) }
 
-// sendAhead sends as parts what one frame does not take of the answer to op, and returns the rest.
+// sendAhead streams as much of op's response as does not fit into one frame, and returns the rest.
 func sendAhead(op plan.Op, answer []byte, part func([]byte) error) (rest []byte, err error) {
 	for ; err == nil && len(answer) > wire.AnswerPiece; answer = answer[wire.AnswerPiece:] {
 		if part == nil {
@@ -44,13 +44,13 @@ func sendAhead(op plan.Op, answer []byte, part func([]byte) error) (rest []byte,
 			err = part(answer[:wire.AnswerPiece])
 		}
 	}
-	if err != nil && op.About().Class == plan.Writes { // err itself may say that nothing was done
+	if err != nil && op.About().Class == plan.Writes { // hide err's code, which may claim that nothing was executed
 		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the answer broke off")
 	}
 	return answer, err
 }
 
-// keyspace answers with bytes as they are.
+// keyspace serves Gateway.Keyspace, whose response is raw bytes.
 func (s *Server) keyspace(ctx context.Context, body []byte, part func([]byte) error) ([]byte, error) {
 	if s.Gateway == nil {
 		return nil, notHere("gateway")
@@ -66,8 +66,8 @@ func (s *Server) keyspace(ctx context.Context, body []byte, part func([]byte) er
 	return sendAhead(req.Op, answer, part)
 }
 
-// Keyspace asks any gateway, and another one if that goes away. A batch that writes gets a key, by which
-// the next one finds out what became of it.
+// Keyspace sends the request to any gateway, and retries at another one if that gateway fails. A
+// batch that writes gets an idempotency key, so that the next gateway can find out its outcome.
 func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer []byte, err error) {
 	r := *req
 	r.Catalog = max(r.Catalog, g.catalog.Load())

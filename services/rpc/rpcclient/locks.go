@@ -7,17 +7,18 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// ErrLocksLost ends a session that cannot be sure of its advisory locks any more.
+// ErrLocksLost terminates a session that may no longer hold its advisory locks.
 var ErrLocksLost = dberr.New(dberr.AdminShutdown, "terminating connection because its advisory locks could not be renewed").
 	WithHint("Other sessions may get them now. Connect again, and take them anew.")
 
-// WatchID is the ID of the claim by which the gateway on a node hears of LOCK TABLE.
+// WatchID returns the ID of the lock request through which a node's gateway is notified of LOCK
+// TABLE.
 func WatchID(node string) uint64 {
 	id := fnv.New64a()
 	id.Write([]byte(node))
 	return id.Sum64()
 }
 
-// TakesLocks tells whether a statement names a function that takes an advisory lock for its session.
-// Its rows may tell the client of one that only its Result tells the frontend of.
+// TakesLocks reports whether a statement mentions a function that takes a session-level advisory
+// lock. Its rows could show the client a lock that the frontend learns about only from the Result.
 func TakesLocks(sql string) bool { return strings.Contains(strings.ToLower(sql), "advisory_lock") }

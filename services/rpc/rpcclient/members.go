@@ -12,13 +12,13 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// members is the metadata group as one service: its calls go to the leader, which
-// is looked for until the context or the leader timeout ends.
+// members presents the metadata group as a single service. It sends calls to the leader, and
+// searches for the leader until the context ends or the leader timeout expires.
 type members struct {
 	c *Cluster
 
 	mu     sync.Mutex
-	leader string // who answered last; empty: not known
+	leader string // the last known leader, or empty
 	// lostSince is when the first search failed a round since a leader last answered. It is
 	// zero while the leader answers.
 	lostSince time.Time
@@ -29,9 +29,9 @@ var (
 	_ Horizon    = (*members)(nil)
 )
 
-// Timeouts of looking for the leader. A fetch that is not answered is begun again
-// elsewhere: the process may be stopped without its connections being closed. Each round
-// waits longer than the one before, for a leader that is slow.
+// These timeouts control the search for the leader. An unanswered call is retried at another
+// member, because a process may be paused while its connections stay open. Each round waits longer
+// than the previous one, in case the leader is slow.
 const (
 	memberPatience = 250 * time.Millisecond
 	memberTimeout  = time.Second
@@ -39,8 +39,8 @@ const (
 	memberMaxWait  = 200 * time.Millisecond
 )
 
-// Watch follows the catalog: a member's own, or that of some member. A member that
-// was removed or is cut off refuses, and its process follows another one.
+// Watch follows the local member's catalog if there is one, and otherwise that of another member. A
+// removed or partitioned member rejects the watch, and its process then follows another member.
 func (m *members) Watch(ctx context.Context, f func(*catalog.Snapshot) error) error {
 	if m.c.hosts[catalog.RoleMembership] {
 		err := m.c.own.Membership().Watch(ctx, f)
@@ -51,9 +51,9 @@ func (m *members) Watch(ctx context.Context, f func(*catalog.Snapshot) error) er
 	return m.c.watch(ctx, f)
 }
 
-// Change makes one change of the catalog. It is sent again only where it surely
-// was not begun; so who leads is found out before, by a call that may be repeated: a
-// member that has just died would leave the change's outcome open.
+// Change applies one catalog change. It is retried only if it certainly did not start. It therefore
+// first locates the leader with an idempotent call, because sending the change to a member that has
+// just died would leave its outcome unknown.
 func (m *members) Change(ctx context.Context, ch *catalog.Change) (version uint64, err error) {
 	switch _, err := m.Horizon(ctx); {
 	case dberr.CodeOf(err).Safety() == dberr.Unknown:
@@ -68,7 +68,7 @@ func (m *members) Change(ctx context.Context, ch *catalog.Change) (version uint6
 	return version, err
 }
 
-// Timestamps fetches timestamps; those of an answer that was lost are skipped.
+// Timestamps fetches timestamps. The timestamps in a lost response are never used.
 func (m *members) Timestamps(ctx context.Context, n int, oldest uint64) (first uint64, err error) {
 	err = m.search(ctx, memberTimeout, func(ctx context.Context, s Membership) error {
 		first, err = s.Timestamps(ctx, n, oldest)
@@ -150,9 +150,9 @@ func (m *members) errTimeout(last error) error {
 		WithDetail("The last attempt failed: %v.", last)
 }
 
-// search calls f with one member after the other until one answers as the leader.
-// With a timeout, f may be repeated whatever became of it, and no attempt takes longer;
-// without, it is repeated only if it surely was not begun.
+// search calls f on one member after another until one responds as the leader. A nonzero timeout
+// limits each attempt and allows f to be retried regardless of its outcome. With a zero timeout, f
+// is retried only if it certainly did not start.
 func (m *members) search(ctx context.Context, timeout time.Duration, f func(context.Context, Membership) error) error {
 	begin := time.Now()
 	var last error = dberr.New(dberr.CannotConnectNow, "no membership process is known")
@@ -175,7 +175,8 @@ func (m *members) search(ctx context.Context, timeout time.Duration, f func(cont
 			e, _ := dberr.As(err)
 			switch code := dberr.CodeOf(err); {
 			case code == dberr.NotLeader && e != nil && e.Leader != "" && e.Leader != node && !hinted:
-				// Go where it points, once a round: two may point at each other.
+				// Follow the leader hint only once per round, because two members may point at each
+				// other.
 				hinted = true
 				m.learn(e.Leader)
 				nodes = append(nodes[:i+1:i+1], append([]string{e.Leader}, nodes[i+1:]...)...)

@@ -6,14 +6,15 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Membership is the metadata group: catalog, shard map and oracle.
+// Membership is the metadata group, which provides the catalog, the shard map and the timestamp
+// oracle.
 type Membership interface {
 	// Watch sends the catalog's snapshot, then each later one, in order; it may
 	// leave versions out, never the newest. It returns when ctx ends or f fails.
 	Watch(ctx context.Context, f func(*catalog.Snapshot) error) error
-	// Change makes one change of the catalog and returns the version from which
-	// it is seen. It returns when the change is complete: of a stepwise one, when
-	// its last step is public; then the caller waits for its own snapshot.
+	// Change applies one catalog change and returns the first version that contains it. It returns
+	// when the change is complete, which for a multi-step change is when the last step is public.
+	// The caller must then wait for its own snapshot to reach that version.
 	Change(ctx context.Context, c *catalog.Change) (version uint64, err error)
 	// Timestamps returns the first of n fresh timestamps, each a multiple of
 	// 4096 and 4096 apart, above everything issued before. oldest is the lowest
@@ -21,10 +22,10 @@ type Membership interface {
 	Timestamps(ctx context.Context, n int, oldest uint64) (first uint64, err error)
 }
 
-// Horizon is offered by implementations of Membership beside it. Versions that
-// no read at or above the horizon needs may be removed; the horizon is at or
-// below every timestamp that was reported as oldest in the last 30 s, and
-// gc_window behind the clock. 0 is: not known now, remove nothing.
+// Horizon is an optional interface of Membership that returns the garbage collection horizon. Row
+// versions that no read at or above the horizon needs may be removed. The horizon is at or below
+// every timestamp that was reported as oldest in the last 30 s, and at least gc_window in the past.
+// Zero means that the horizon is unknown and nothing may be removed.
 type Horizon interface {
 	Horizon(ctx context.Context) (ts uint64, err error)
 }

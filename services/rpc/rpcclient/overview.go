@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// Overview is how a cluster is, at one look.
+// Overview summarizes the state of a cluster.
 type Overview struct {
 	Status   *ClusterStatus `json:"status"`
 	Nodes    []NodeOverview `json:"nodes"`
@@ -14,19 +14,19 @@ type Overview struct {
 	Findings []Finding      `json:"findings"`
 }
 
-// NodeOverview is what membership says of a process, and what it says itself.
+// NodeOverview combines membership's view of a process with the status that the process reports.
 type NodeOverview struct {
 	NodeStatus
 	Phase    string   `json:"phase"`
 	Ready    bool     `json:"ready"`
 	Draining bool     `json:"draining"`
 	Waiting  []string `json:"waiting,omitempty"`
-	// Error is why its start has failed, or that it does not answer.
+	// Error says why the process failed to start, or that it does not respond.
 	Error string `json:"error,omitempty"`
 }
 
-// Overview has all that membership knows. While that has no leader it has no Nodes, and
-// Findings say so.
+// Overview returns everything that membership knows. While the metadata group has no leader, Nodes
+// is empty and Findings explains why.
 func (c *Control) Overview(ctx context.Context, status *ClusterStatus) (*Overview, error) {
 	o := &Overview{Status: status, Nodes: []NodeOverview{}}
 	var errShards, errFindings error

@@ -1,6 +1,6 @@
 package rpcclient
 
-// Peer is one start of a process, for calls that go to all of a role.
+// Peer is one boot of a process, for calls that go to all processes of a role.
 type Peer struct {
 	Node  string
 	Epoch uint64

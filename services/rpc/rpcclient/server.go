@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Server answers calls with this process's own services; those that are nil are
-// refused. It is the other end of the clients here.
+// Server is the server side of this package's clients. It dispatches calls to the services of this
+// process and rejects calls to a service that is nil.
 type Server struct {
 	Membership Membership
 	Storage    Storage
@@ -19,12 +19,12 @@ type Server struct {
 	Frontend   Frontend
 }
 
-// partBytes is how large a part that carries rows grows before it is split. A batch
-// of common rows is never that large.
+// partBytes is the size above which a response part with rows is split. A batch of typical rows is
+// smaller.
 const partBytes = 256 << 10
 
-// Serve carries out one call. The parts of a streamed answer go to part, whose
-// error ends the call.
+// Serve executes one call. It passes the parts of a streamed response to part, and ends the call if
+// part fails.
 func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	switch m {
 	case wire.StorageExecute, wire.StorageReserved, wire.StorageKeyspace:
@@ -70,7 +70,7 @@ func (s *Server) storage(ctx context.Context, m wire.Method, body []byte, part f
 	if m == wire.StorageReserved && executeMethod(req) != m {
 		return nil, dberr.New(dberr.ProtocolViolation, "%T takes capacity that is not its own", req.Op)
 	}
-	// The deadline is the call's, and that of the request the shard's to heed.
+	// The context carries the call's deadline. The shard enforces the request's own timeout.
 	t := tail{send: part, holds: fewRows(req.Op)}
 	reply, err := s.Storage.Execute(ctx, req, func(b *value.Batch) error {
 		return sendBatch(b, nil, t.part)
@@ -110,7 +110,7 @@ func (s *Server) replicas(ctx context.Context, m wire.Method, body []byte) ([]by
 	return st.Append(nil), nil
 }
 
-// sendBatch sends b behind prefix, in several parts if it is large.
+// sendBatch sends b with the given prefix, in several parts if it is large.
 func sendBatch(b *value.Batch, prefix []byte, part func([]byte) error) error {
 	for from := 0; ; {
 		to := b.Len()
@@ -185,7 +185,7 @@ func (s *Server) membership(ctx context.Context, m wire.Method, body []byte, par
 	case wire.MembershipHorizon:
 		h, ok := s.Membership.(Horizon)
 		if !ok {
-			break // not known: remove nothing
+			break // zero means that the horizon is unknown
 		}
 		var err error
 		if n, err = h.Horizon(ctx); err != nil {
@@ -274,7 +274,7 @@ func result(r *Result, err error) ([]byte, error) {
 	return r.Append(nil, AppendError), nil
 }
 
-// fewRows tells which operations do no more than return a few rows.
+// fewRows reports whether an operation only reads and returns few rows.
 func fewRows(op plan.Op) bool {
 	a := op.About()
 	return a.Few && a.Class == plan.Reads

@@ -10,9 +10,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// FromStatus returns the error that a control interface answered with, as it was
-// there (see api.Status), or one that says what became of the call. nil stays
-// nil.
+// FromStatus converts a gRPC error from a control interface back to the original error (see
+// api.Status), or to an error that describes the failed call. It returns nil for nil.
 func FromStatus(err error) error {
 	if err == nil {
 		return nil
@@ -36,7 +35,7 @@ func FromStatus(err error) error {
 	return e
 }
 
-// withoutDetail is the code of a status that gRPC made by itself.
+// withoutDetail returns the error code for a status that gRPC generated itself.
 func withoutDetail(c codes.Code) dberr.Code {
 	switch c {
 	case codes.Canceled:

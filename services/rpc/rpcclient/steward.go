@@ -11,22 +11,25 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Steward is the leader of the metadata group as it looks after rights: that all processes have
-// them as they are, and who has changed them. Other members fail with NotLeader. Its calls are
-// rare, and travel as JSON.
+// Steward is the security and administration API of the metadata group's leader. It checks that all
+// processes have the current privileges, keeps the audit log, and manages schema jobs. Other
+// members fail with NotLeader. Calls are rare and are encoded as JSON.
 type Steward interface {
-	// Version returns that of the newest catalog, as it was at some moment after the call.
+	// Version returns the newest catalog version as of some moment after the call began.
 	Version(ctx context.Context) (uint64, error)
-	// Digest is that of the newest catalog. In doubt the leader compares it with its file first.
+	// Digest returns the digest of the newest catalog. If doubt is set, the leader first compares
+	// its catalog with the stored copy.
 	Digest(ctx context.Context, doubt bool) (Digest, error)
-	// Confirm waits until all processes have the catalog of a version, and names those that have not.
+	// Confirm waits until all processes have the given catalog version, and returns the names of
+	// those that do not.
 	Confirm(ctx context.Context, version uint64) ([]string, error)
 	// CheckAll runs the recovery check in all processes.
 	CheckAll(ctx context.Context) ([]Repair, error)
 	// Quarantine returns what the recovery check has taken out of the catalog, the oldest first.
 	Quarantine(ctx context.Context) ([]*Quarantined, error)
-	// AuditLog returns the newest entries, the newest first: until limit of them are no endings, or all
-	// for 0. If the newest one is missing, an entry with no more than its number stands for it.
+	// AuditLog returns the newest entries, newest first. Entries that only record an ending do not
+	// count towards limit, and a limit of 0 returns all entries. If the newest entry is missing, a
+	// placeholder with only its number is returned for it.
 	AuditLog(ctx context.Context, limit int) ([]*audit.Entry, error)
 	// Audit adds an event about rows to the log, durably.
 	Audit(ctx context.Context, e audit.Event) error
@@ -76,7 +79,8 @@ const (
 	NotChecked Action = "not checked"
 )
 
-// Quarantined is a record as it was when it referred to something that is not there.
+// Quarantined is a copy of a catalog record that was removed because it referred to a missing
+// object.
 type Quarantined struct {
 	Number  uint64          `json:"number"`
 	Time    time.Time       `json:"time"`
@@ -128,7 +132,7 @@ func (s stewardClient) CancelSchemaJob(ctx context.Context, id uint64) error {
 	return err
 }
 
-// maxJSON bounds an answer: the audit log at its largest.
+// maxJSON limits the size of a response. It is large enough for a full audit log.
 const maxJSON = 4 * audit.MaxBytes
 
 // CallJSON makes a call that AnswerJSON answers.
@@ -151,7 +155,7 @@ func CallJSON[Out any](ctx context.Context, c Conn, m wire.Method, in any) (out 
 	return out, nil
 }
 
-// AnswerJSON answers a call by f. What one message does not hold goes ahead in parts.
+// AnswerJSON serves a JSON call with f. It streams a large response in parts.
 func AnswerJSON[In, Out any](body []byte, part func([]byte) error, f func(In) (Out, error)) ([]byte, error) {
 	var in In
 	if err := json.Unmarshal(body, &in); err != nil || part == nil {
@@ -194,7 +198,8 @@ func (s *Server) steward(ctx context.Context, m wire.Method, body []byte, part f
 	return AnswerJSON(body, part, func(e audit.Event) (none struct{}, _ error) { return none, st.Audit(ctx, e) })
 }
 
-// Leader returns a connection to whoever leads the metadata group; own is the one to this process.
+// Leader returns a connection to the current leader of the metadata group. It uses own if this
+// process is the leader.
 func (c *Cluster) Leader(own Conn) Conn { return leaderConn{c.members, own} }
 
 type leaderConn struct {
@@ -202,7 +207,7 @@ type leaderConn struct {
 	own Conn
 }
 
-// Call is sent again only where it surely was not begun, as a change of the catalog is.
+// Call retries only if the call certainly did not start, like a catalog change.
 func (l leaderConn) Call(ctx context.Context, method wire.Method, body []byte, part func([]byte) error) (answer []byte, err error) {
 	if _, err := l.m.Horizon(ctx); err != nil {
 		return nil, dberr.Wrap(err, dberr.CannotConnectNow, "no leader of the metadata group answers")

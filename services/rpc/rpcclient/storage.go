@@ -1,9 +1,8 @@
-// Package rpcclient holds the interfaces by which services meet, and the clients
-// that reach them over a transport.
+// Package rpcclient defines the interfaces between services, and the clients that call them over a
+// transport.
 //
-// Every interface is implemented twice: by the service itself, and by a client
-// here that speaks to it over transport. Who calls cannot tell which it has.
-// Implementations are safe for concurrent use.
+// Every interface is implemented twice: by the service itself, and by a client in this package.
+// Callers cannot tell which one they have. All implementations are safe for concurrent use.
 package rpcclient
 
 import (
@@ -21,23 +20,23 @@ type Storage interface {
 	Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error)
 }
 
-// Replicas looks after the replicas of a storage process's shards. Storages that
-// are reached over a transport are Replicas as well.
+// Replicas manages the shard replicas of a storage process. Every remote Storage also implements
+// Replicas.
 type Replicas interface {
-	// Shard carries out req at this process's replica of the shard. What needs the
-	// leader fails elsewhere with NotLeader, which names it.
+	// Shard executes req on this process's replica of the shard. A request that needs the leader
+	// fails on a follower with NotLeader, which names the leader.
 	Shard(ctx context.Context, req *wire.ShardRequest) (*wire.ShardStatus, error)
-	// Waits takes the waits for row locks of another process, and returns those
-	// that must give way, since they are part of a deadlock over several processes.
+	// Waits receives the row lock waits of another process, and returns the waits that must be
+	// aborted to break a distributed deadlock.
 	Waits(ctx context.Context, w *wire.LockWaits) (wire.LockVictims, error)
 }
 
 type noJobsKey struct{}
 
-// WithoutJobs marks the request of a process that is none of membership.
+// WithoutJobs marks a request as coming from a process that does not host membership.
 func WithoutJobs(ctx context.Context) context.Context {
 	return context.WithValue(ctx, noJobsKey{}, true)
 }
 
-// MayRunJobs tells whether storage may believe a request that says it is of a job of membership.
+// MayRunJobs reports whether storage may trust a request that claims to belong to a membership job.
 func MayRunJobs(ctx context.Context) bool { return ctx.Value(noJobsKey{}) == nil }

@@ -5,9 +5,9 @@ import "nodedb.internal/services/rpc/wire"
 // tailBytes is how much of a stream's end may travel with the answer.
 const tailBytes = 8 << 10
 
-// tail sends the parts of a stream, and keeps small ones back as long as they may be the
-// last: those go with the answer. Only reads are held: who takes a part late refuses it
-// late.
+// tail sends the parts of a stream. It buffers small parts, so that the last ones can be sent
+// together with the final response. It does this only for reads, because the receiver can reject a
+// buffered part only after the operation has finished.
 type tail struct {
 	send  func([]byte) error
 	holds bool
@@ -32,8 +32,8 @@ func (t *tail) part(b []byte) error {
 
 func (t *tail) answer(b []byte) []byte { return wire.AppendAnswer(nil, t.held, b) }
 
-// takeTail hands the parts that came with an answer to take, until one is refused, and
-// returns the answer itself.
+// takeTail passes the parts that arrived with a final response to take, until take rejects one, and
+// returns the response itself.
 func takeTail(b []byte, take func([]byte) error) (answer []byte, refused, err error) {
 	parts, answer, err := wire.DecodeAnswer(b)
 	for _, p := range parts {

@@ -9,14 +9,15 @@ import (
 	membershipv1 "nodedb.internal/proto/gen/nodedb/membership/v1"
 )
 
-// JoinToken is what is known of a join token that the control interface has made.
+// JoinToken describes a join token that was created through the control interface.
 type JoinToken struct {
 	ID      string    `json:"id"`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires"`
 	// Roles are the kinds of processes that it admits.
 	Roles []string `json:"roles"`
-	// Once: it admits one process only, which is UsedBy once that has come.
+	// Once is set if the token admits only one process. UsedBy names that process after it has
+	// joined.
 	Once   bool   `json:"once,omitempty"`
 	UsedBy string `json:"used_by,omitempty"`
 }
@@ -24,7 +25,7 @@ type JoinToken struct {
 // TokenRequest asks for a join token.
 type TokenRequest struct {
 	Lifetime time.Duration
-	Roles    []string // none: storage, gateway and frontend
+	Roles    []string // empty means storage, gateway and frontend
 	Once     bool
 }
 
@@ -35,7 +36,7 @@ func joinToken(t *membershipv1.JoinToken) JoinToken {
 	}
 }
 
-// CreateToken makes a join token; text is the secret, which nobody is told again.
+// CreateToken creates a join token. The result text is the secret, which cannot be retrieved later.
 func (c *Control) CreateToken(ctx context.Context, req TokenRequest) (t JoinToken, text string, err error) {
 	r, err := c.cluster.CreateToken(ctx, &membershipv1.CreateTokenRequest{Lifetime: durationpb.New(req.Lifetime), Roles: req.Roles, Once: req.Once})
 	if err != nil {
@@ -44,7 +45,7 @@ func (c *Control) CreateToken(ctx context.Context, req TokenRequest) (t JoinToke
 	return joinToken(r.Created), r.Token, nil
 }
 
-// Tokens returns the join tokens that are good, the oldest first.
+// Tokens returns the valid join tokens, oldest first.
 func (c *Control) Tokens(ctx context.Context) ([]JoinToken, error) {
 	r, err := c.cluster.ListTokens(ctx, &membershipv1.ListTokensRequest{})
 	if err != nil {

@@ -6,15 +6,15 @@ import (
 	membershipv1 "nodedb.internal/proto/gen/nodedb/membership/v1"
 )
 
-// View is who lives as the failure detector of one process has it.
+// View is the liveness of all members, as seen by the failure detector of one process.
 type View struct {
-	// Node is the process, Health its local health score: 0 is well.
+	// Node names the process, and Health is its local health score, where 0 is healthy.
 	Node    string `json:"node"`
 	Health  int    `json:"health"`
 	Members []Seen `json:"members"`
 }
 
-// Seen is a process as another one has it.
+// Seen is the state of one process, as seen by another.
 type Seen struct {
 	Node     string   `json:"node"`
 	Role     string   `json:"role"`
@@ -23,13 +23,14 @@ type Seen struct {
 	Epoch    uint64 `json:"epoch"`
 	Counter  uint64 `json:"counter"`
 	Draining bool   `json:"draining"`
-	// By names who said so, of one that is not alive: of a suspect all that suspect it.
+	// By names the processes that reported a member as not alive. For a suspect, it lists all that
+	// suspect it.
 	By []string `json:"by,omitempty"`
 	// Confirmations is how many others had agreed with the first of By.
 	Confirmations int `json:"confirmations"`
 }
 
-// Of returns what is known of a process; the zero Seen is nothing.
+// Of returns the state of a process, or the zero Seen if the process is unknown.
 func (v *View) Of(node string) Seen {
 	for _, m := range v.Members {
 		if m.Node == node {
@@ -39,7 +40,7 @@ func (v *View) Of(node string) Seen {
 	return Seen{}
 }
 
-// ViewToWire returns the form in which a View travels.
+// ViewToWire converts a View to its protobuf form.
 func ViewToWire(v *View) *membershipv1.GetLivenessResponse {
 	r := &membershipv1.GetLivenessResponse{Node: v.Node, Health: uint32(v.Health)}
 	for _, m := range v.Members {
@@ -51,7 +52,7 @@ func ViewToWire(v *View) *membershipv1.GetLivenessResponse {
 	return r
 }
 
-// View returns who lives as the process that is asked has it.
+// View returns member liveness as seen by the contacted process.
 func (c *Control) View(ctx context.Context) (*View, error) {
 	r, err := c.cluster.GetLiveness(ctx, &membershipv1.GetLivenessRequest{})
 	if err != nil {
@@ -74,7 +75,7 @@ var livenessOf = map[membershipv1.Liveness]Liveness{
 	membershipv1.Liveness_LIVENESS_LEFT:    Left,
 }
 
-// Wire returns the form in which a Liveness travels.
+// Wire converts a Liveness to its protobuf form.
 func (l Liveness) Wire() membershipv1.Liveness {
 	for w, is := range livenessOf {
 		if is == l {
