@@ -15,26 +15,25 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// errBroken is in the errors of links that are closed for what the peer did, or
-// did not do.
+// errBroken is wrapped by the errors of links that are closed because the peer misbehaved or
+// stopped responding.
 var errBroken = errors.New("connection broken")
 
 // stallLimit is how long a peer may leave a write waiting.
 const stallLimit = 15 * time.Second
 
-// forgetAfter is how long a node that nobody asks for is remembered.
+// forgetAfter is how long the state of an unused peer is kept.
 const forgetAfter = 10 * time.Minute
 
-// Pulse says that a node fell silent, or was heard again.
+// Pulse reports that a node became unresponsive or is responding again.
 type Pulse struct {
 	Node   string
-	Epoch  uint64        // of its last boot that was seen
-	Silent time.Duration // 0: it was heard again
+	Epoch  uint64        // the node's last known boot epoch
+	Silent time.Duration // 0 if the node is responding again
 }
 
-// Pulses is a subscription: events in the order in which they came up, at most one
-// a node: a later one replaces an earlier one that was not taken. It is safe for
-// concurrent use.
+// Pulses is a subscription that delivers events in order. It holds at most one event per node, so a
+// later event replaces an undelivered one. It is safe for concurrent use.
 type Pulses struct {
 	e     *Endpoint
 	after time.Duration
@@ -42,12 +41,12 @@ type Pulses struct {
 	mu      sync.Mutex // guards the fields below
 	pending map[string]Pulse
 	order   []string
-	more    chan struct{} // has room for one
+	more    chan struct{} // has a capacity of one
 }
 
-// Pulses subscribes to nodes that fall silent for longer than after, and are heard
-// again. Only nodes that were connected once can fall silent: see Keep. While this
-// process itself does not run, nobody's silence counts.
+// Pulses subscribes to nodes that are unresponsive for longer than after, and to their recovery.
+// Only nodes that have been connected are reported (see Keep). Time during which this process was
+// paused does not count.
 func (e *Endpoint) Pulses(after time.Duration) *Pulses {
 	s := &Pulses{e: e, after: after, pending: map[string]Pulse{}, more: make(chan struct{}, 1)}
 	e.mu.Lock()
@@ -104,7 +103,7 @@ func (s *Pulses) put(p Pulse) {
 	}
 }
 
-// Connected tells whether there is a connection to a node, and it is not silent.
+// Connected reports whether a node is connected and responsive.
 func (e *Endpoint) Connected(node string) bool {
 	if node == e.cfg.Node {
 		return true
@@ -119,7 +118,8 @@ func (e *Endpoint) Connected(node string) bool {
 	return connected && silent < e.cfg.Suspect
 }
 
-// Silence returns for how long a node has not been heard; false if it never was.
+// Silence returns how long a node has been unresponsive, or false if nothing was ever received from
+// it.
 func (e *Endpoint) Silence(node string) (time.Duration, bool) {
 	e.mu.Lock()
 	p := e.peers[node]
@@ -132,8 +132,8 @@ func (e *Endpoint) Silence(node string) (time.Duration, bool) {
 	return p.silent(time.Now()), !p.heard.IsZero()
 }
 
-// silent returns for how long the node has not been heard, as far as this process
-// could listen; 0 if it never was. mu is held.
+// silent returns how long the node has been unresponsive while this process was listening, or 0 if
+// nothing was ever received from it. The caller must hold mu.
 func (p *peer) silent(now time.Time) time.Duration {
 	switch {
 	case p.heard.IsZero():
@@ -144,7 +144,7 @@ func (p *peer) silent(now time.Time) time.Duration {
 	return now.Sub(p.heard)
 }
 
-// listenTo takes the beats of a link.
+// listenTo reads the heartbeats of a link.
 func (e *Endpoint) listenTo(l *link, r *bufio.Reader) {
 	p := e.peer(l.peer.Node)
 	var head [wire.HeaderSize]byte
@@ -164,7 +164,7 @@ func (e *Endpoint) listenTo(l *link, r *bufio.Reader) {
 	}
 }
 
-// beat sends a beat over every link each interval, and looks who is silent.
+// beat periodically sends heartbeats and checks for unresponsive peers.
 func (e *Endpoint) beat() {
 	frame := wire.Header{Type: wire.Beat}.Append(nil)
 	tick := time.NewTimer(clock.Until(e.cfg.BeatInterval))
@@ -197,8 +197,8 @@ func (e *Endpoint) beat() {
 	}
 }
 
-// listen takes what came since the last look for a sign of life: acknowledgements of
-// beats too. mu is held.
+// listen counts any packet received since the last check as a sign of life, including heartbeat
+// acknowledgements. The caller must hold mu.
 func (p *peer) listen(now time.Time) {
 	for _, l := range p.links {
 		if n := l.conn.ConnectionStats().PacketsReceived; n != l.packets {
@@ -207,8 +207,8 @@ func (p *peer) listen(now time.Time) {
 	}
 }
 
-// resting tells whether nothing is expected of the node: its role need not beat, and it
-// owes no answer. mu is held.
+// resting reports whether no traffic is expected from the node, because its role needs no
+// heartbeats and no request to it is in flight. The caller must hold mu.
 func (p *peer) resting() bool {
 	waiting := len(p.links) == 0
 	for _, l := range p.links {
@@ -220,7 +220,7 @@ func (p *peer) resting() bool {
 	return !waiting
 }
 
-// check is one peer's part of a beat.
+// check does the periodic heartbeat work for one peer.
 func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, frame []byte) {
 	e.mu.Lock()
 	kept := e.kept[p.node]
@@ -228,7 +228,7 @@ func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, fr
 	p.mu.Lock()
 	p.listen(now)
 	if paused || p.resting() {
-		p.resumed = now // what was sent meanwhile was not read, or there was nothing to hear
+		p.resumed = now // restart the timeout, because this process was paused or expected nothing
 	}
 	silent := p.silent(now)
 	for _, s := range subs {
@@ -244,7 +244,7 @@ func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, fr
 		}
 	}
 	if kept && !p.dialing && p.current() == nil {
-		_ = p.startDial() // else in a later beat
+		_ = p.startDial() // on failure, a later tick retries
 	}
 	links := slices.Clone(p.links)
 	idle := len(links) == 0 && !p.dialing && !kept && len(p.told) == 0
@@ -254,9 +254,10 @@ func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, fr
 		if l.peer.Role != string(catalog.RoleStorage) {
 			giveUp *= 2
 		}
-		// Of two that beat one does: the other's acknowledgement is as good, and a packet.
+		// Only one side of a pair sends heartbeats. The other side's QUIC acknowledgement proves its
+		// liveness equally well.
 		if e.cfg.Beats(l.peer.Role) && e.cfg.Node < l.peer.Node || l.session.Running() > 0 {
-			// A beat for which there is no room is as good as lost.
+			// If the stream is full, drop the heartbeat.
 			_ = l.control.TryWriteAll(frame)
 		}
 		var why error
@@ -268,7 +269,7 @@ func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, fr
 		default:
 			continue
 		}
-		// Closing waits for QUIC's loop.
+		// Close in a goroutine, because closing waits for QUIC's loop.
 		e.wg.Go(func() { l.session.Close(why) })
 	}
 	if idle && silent > forgetAfter {

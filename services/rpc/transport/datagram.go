@@ -7,12 +7,12 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// maxPosted is how many datagrams wait on a connection that takes none.
+// maxPosted is the number of datagrams that can be queued on a connection.
 const maxPosted = 64
 
-// Post sends a datagram to a node, if there is a connection to it, the datagram fits
-// into a packet and not too many wait already; it tells whether. That it arrives
-// nobody promises. b must not change any more.
+// Post queues a datagram for a node. It returns false if the node is not connected, the datagram
+// does not fit into a packet, or the queue is full. Delivery is not guaranteed. The caller must not
+// modify b afterwards.
 func (e *Endpoint) Post(node string, b []byte) bool {
 	e.mu.Lock()
 	p := e.peers[node]
@@ -34,8 +34,8 @@ func (e *Endpoint) Post(node string, b []byte) bool {
 	}
 }
 
-// maxDatagram is what fits into the smallest packet that QUIC sends, 1,200 bytes on
-// every path, less what QUIC needs of it.
+// maxDatagram is the 1,200-byte packet size that QUIC guarantees on every path, minus QUIC's
+// overhead.
 const maxDatagram = 1150
 
 // post sends what is posted until the link ends.

@@ -45,8 +45,8 @@ func (c directMembership) Timestamps(ctx context.Context, n int, oldest uint64) 
 	return m.Timestamps(ctx, n, oldest)
 }
 
-// Horizon makes the client a rpcclient.Horizon; one that the service does not
-// know is 0.
+// Horizon implements rpcclient.Horizon. It returns 0 if the service does not implement that
+// interface.
 func (c directMembership) Horizon(ctx context.Context) (uint64, error) {
 	m, err := resolve(&c.l.membership, "membership")
 	if err != nil {
@@ -68,7 +68,7 @@ func (c directStorage) Execute(ctx context.Context, req *wire.ExecuteRequest, si
 	return s.Execute(ctx, req, sink)
 }
 
-// replicas makes the client a rpcclient.Replicas.
+// replicas returns the storage service as an rpcclient.Replicas.
 func (c directStorage) replicas() (rpcclient.Replicas, error) {
 	s, err := resolve(&c.l.storage, "storage")
 	if err != nil {

@@ -1,36 +1,34 @@
 // Package transport carries calls between services.
 //
-// The Loopback connects services that share a process, in two modes. Direct
-// hands pointers over: messages are immutable, so nothing is copied. Encoded
-// sends every message, batch and error through the codec of package wire, as a
-// network would, so that tests see what another process would see.
+// A Loopback connects services within one process, in one of two modes. Direct passes pointers and
+// copies nothing, because messages are immutable. Encoded sends every message, batch and error
+// through the codec of package wire, so that tests see what another process would see.
 //
-// The Endpoint connects processes: QUIC over one UDP socket, on which it listens
-// and from which it dials, with mutual TLS 1.3. Who is at the other end stands in
-// its certificate: a handler is told, and a dialed connection must be to the node
-// that was asked for. Between two processes there is one connection, whoever made
-// it; package mux carries the requests of both over three of its streams, and
-// says how. The fourth, control, is this package's:
+// An Endpoint connects processes using QUIC with mutual TLS 1.3. It listens and dials on a single
+// UDP socket. A peer's identity comes from its certificate: handlers receive it, and a dialed
+// connection must reach the requested node. Two processes share one connection, regardless of which
+// one dialed. Package mux multiplexes the requests of both over three of its streams. The fourth
+// stream, control, belongs to this package and carries these frames:
 //
-//	Hello   first, from each end: a wire.Greeting
-//	Beat    each 100 ms, from the end whose name comes first; see Config.Beats
+//	Hello  first, from each end: a wire.Greeting
+//	Beat   every 100 ms, from the end whose name sorts first; see Config.Beats
 //
-// Datagrams go beside the streams, for whoever sets Config.Datagram: they may be
-// lost, and need no room in anybody's queue.
+// If Config.Datagram is set, the connection also carries datagrams. They may be lost, and they do
+// not wait in the streams' queues.
 //
-// The dialer opens the streams, in the order small, bulk, snapshot, control. ALPN
-// is "nodedb/10". There is no 0-RTT: it can be replayed.
+// The dialer opens the streams in the order small, bulk, snapshot, control. The ALPN protocol is
+// "nodedb/10". 0-RTT is disabled, because such data can be replayed.
 //
 // # Failures
 //
-// What surely was not sent fails with CannotConnectNow, which may be sent again:
-// no address, no connection, a peer that has been silent for Config.Suspect. Nobody
-// waits for a node that was there and is away; one that was never called is dialed
-// first. What was sent and is not answered when its connection ends fails with
-// ConnectionFailure, whose outcome is unknown. Busy and Draining come from the
-// peer before it did anything.
+// A request that was certainly not sent fails with CannotConnectNow and may be retried. That
+// happens if the peer has no address or no connection, or has been unresponsive for Config.Suspect.
+// A call does not wait for a node that was reachable and is now down, but it does wait for the
+// first dial to a node. A request that was sent and is unanswered when its connection ends fails
+// with ConnectionFailure, and its outcome is unknown. A peer returns Busy and Draining before it
+// executes anything.
 //
-// A process that was killed says nothing. It is noticed by its silence; by the
-// stateless reset with which its successor at the same address answers old
-// connections; or by the higher epoch in the successor's greeting.
+// A killed process does not close its connections. Its peers detect the failure through missing
+// heartbeats, through a stateless reset from the restarted process at the same address, or through
+// the higher epoch in that process's greeting.
 package transport

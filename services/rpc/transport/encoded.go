@@ -11,24 +11,23 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// encodedConn is a connection of the process to itself: each call is frames, as
-// on a network, and is served by a goroutine of its own under a context that
-// shares nothing with the caller's but its end.
+// encodedConn is an in-process connection that encodes each call as frames, as a network would.
+// Each call is served by its own goroutine, with a context that inherits only the caller's deadline
+// and cancellation.
 type encodedConn struct{ serve mux.Handler }
 
 var _ rpcclient.Conn = encodedConn{}
 
-// call is one call under way. frames go to the caller and credits back: a server
-// waits for the credit of a part before it makes the next.
+// call is one in-flight call. Frames flow to the caller and credits flow back. The server waits for
+// a part's credit before it produces the next part.
 type call struct {
 	method  wire.Method
 	frames  chan []byte
 	credits chan []byte // empty, or a Cancel frame
 }
 
-// Call sends the request, passes the parts on and returns the answer. When ctx
-// ends, the server is told, and its answer is still awaited: what it did is known
-// then.
+// Call sends the request, forwards the parts and returns the response. When ctx ends, it cancels
+// the server's context but still waits for the response, so that the outcome is known.
 func (c encodedConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	if err := wire.CheckSize(body, m.MaxRequest()); err != nil {
 		return nil, err
@@ -127,8 +126,7 @@ func (l *Loopback) Server() *rpcclient.Server {
 	return s
 }
 
-// frame returns header and body in memory of their own, so that neither end can
-// see the other's.
+// frame copies the header and body into a new buffer, so that the two ends share no memory.
 func (x *call) frame(t wire.FrameType, flags uint8, body []byte) []byte {
 	h := wire.Header{Length: uint32(len(body)), Type: t, Flags: flags, Method: x.method}
 	f := make([]byte, 0, wire.HeaderSize+len(body))

@@ -22,50 +22,52 @@ import (
 // ALPN names the protocol of connections between processes, with its version.
 const ALPN = "nodedb/10"
 
-// Peer is who is at the other end of a connection, by its certificate.
+// Peer identifies the other end of a connection, according to its certificate.
 type Peer struct {
 	Role, Node string
-	Epoch      uint64 // of its boot, as it says itself
+	Epoch      uint64 // the boot epoch that the peer reported
 }
 
 // Handler answers a request of a peer. The rules are mux.Handler's.
 type Handler func(ctx context.Context, p Peer, m wire.Method, body []byte, part func([]byte) error) ([]byte, error)
 
-// Credentials give an Endpoint its certificates and tell who a peer is. They are
-// asked for each connection anew, so that certificates may be replaced.
+// Credentials provides an Endpoint's TLS configurations and identifies peers. The functions are
+// called for each connection, so that certificates can be replaced.
 type Credentials struct {
 	Server, Client func() *tls.Config
 	// Identify reads a verified connection's certificate.
 	Identify func(tls.ConnectionState) (role, node string, err error)
 }
 
-// Config says what an Endpoint is. Node, Credentials and Resolve are required.
+// Config configures an Endpoint. Node, Credentials and Resolve are required.
 type Config struct {
 	Addr        string // host:port to listen on; an empty host is every address, port 0 any
-	Node, Role  string // who this process is, as in its certificate
-	Epoch       uint64 // of its boot: a peer that sees a higher one drops what it had before
+	Node, Role  string // must match this process's certificate
+	Epoch       uint64 // boot epoch; a peer that sees a higher one drops its old connections
 	Credentials Credentials
 	// Resolve returns the address of a node, host:port, or "" if it has none yet.
 	Resolve func(node string) string
-	// ResetKey lets a restarted process tell its peers that their connections are
-	// gone. It must stay the same and be secret; zero makes one for this life.
+	// ResetKey lets a restarted process tell its peers that their connections are gone. It must be
+	// secret and stable across restarts. If it is zero, a random key is used until the process
+	// exits.
 	ResetKey [32]byte
-	Logger   *slog.Logger // nil is silence
-	// Datagram takes what others Post; nil: nothing can be posted either way. It is
-	// called by one goroutine a connection, and what it is given is its own.
+	Logger   *slog.Logger // nil discards log messages
+	// Datagram receives the datagrams that peers Post. If it is nil, datagrams are disabled in both
+	// directions. It is called by one goroutine per connection and may keep b.
 	Datagram func(from Peer, b []byte)
 
-	MaxRequests  int           // ordinary requests that run at once, of all peers; 0 is 4096
+	MaxRequests  int           // limit on concurrent ordinary requests from all peers; 0 is 4096
 	DialTimeout  time.Duration // 0 is 1 s
 	Grace        time.Duration // see mux.Config; 0 is 2 s
 	BeatInterval time.Duration // 0 is 100 ms
-	// Beats tells with processes of which role beats are always exchanged; nil: all. With
-	// others they are while a request waits for its answer, and only then is silence one.
+	// Beats reports whether heartbeats are always exchanged with peers of a role. If it is nil, that
+	// applies to all roles. Other peers exchange heartbeats, and can become unresponsive, only while
+	// a request is in flight.
 	Beats func(role string) bool
-	// After Suspect of silence a peer gets no new ordinary requests (0 is 500 ms),
-	// after GiveUp its connection is closed (0 is 0.7 s): the outcome of what it was
-	// asked is unknown then. Where it is no storage process nobody else can do its work
-	// without asking what became of it: it has twice as long.
+	// A peer that is unresponsive for Suspect (default 500 ms) gets no new ordinary requests. After
+	// GiveUp (default 700 ms) its connection is closed, and its in-flight requests have an unknown
+	// outcome. A peer that is not a storage process gets twice as long, because no other process can
+	// take over its work without first resolving that outcome.
 	Suspect, GiveUp time.Duration
 
 	NoYield bool // see mux.Config
@@ -106,7 +108,7 @@ type Endpoint struct {
 	stats    mux.Stats
 	counters counters
 	draining atomic.Bool
-	places   chan struct{} // taken by those who are not through with the greeting
+	places   chan struct{} // semaphore for connections that are still exchanging greetings
 	self     selfConn
 
 	ctx    context.Context // ends when the endpoint closes
@@ -160,7 +162,7 @@ func Listen(cfg Config) (*Endpoint, error) {
 // Addr is where the endpoint listens.
 func (e *Endpoint) Addr() *net.UDPAddr { return e.udp.LocalAddr().(*net.UDPAddr) }
 
-// Handle has h answer requests from now on.
+// Handle sets the handler for incoming requests.
 func (e *Endpoint) Handle(h Handler) { e.handler.Store(&h) }
 
 func (e *Endpoint) serve(ctx context.Context, p Peer, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
@@ -181,8 +183,8 @@ func (e *Endpoint) Conn(node string) rpcclient.Conn {
 	return &nodeConn{e, node}
 }
 
-// Keep replaces the set of nodes to which the endpoint keeps a connection, so that
-// their silence is noticed. Others are connected while they are used.
+// Keep replaces the set of nodes to which the endpoint stays connected, so that it notices when
+// they become unresponsive. Other nodes are connected only while they are in use.
 func (e *Endpoint) Keep(nodes []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
