@@ -1,12 +1,11 @@
-// Package capacity lets a request that waits for others give back its part of the
-// limits on requests, so that those others get through.
+// Package capacity lets a blocked request stop counting against the request limits, so that the
+// requests it is waiting for can get through.
 //
-// A statement that waits for a row's lock waits for the next statements of who holds
-// it, and for its COMMIT. They are requests as well, mostly over the same connections:
-// if those that wait kept their capacity, enough of them would keep them out for ever.
-// Capacity of its own for who holds something would not do, since all those who wait for
-// each other's rows may hold some. Where waits are not counted it is only work that is,
-// and that ends by itself.
+// A statement that waits for a row lock is waiting for the lock holder's next statements and its
+// COMMIT. Those are requests too, usually on the same connections. If waiting requests kept their
+// capacity, enough of them would block the lock holder forever. Reserving capacity for lock holders
+// would not help, because the waiting transactions may all hold locks too. When waits are not
+// counted, the limits apply only to active work, which finishes by itself.
 package capacity
 
 import (
@@ -14,22 +13,23 @@ import (
 	"time"
 )
 
-// Briefly is how long a request that waits keeps its capacity. Most waits are shorter, and
-// giving it back costs a message to each process that the request came through.
+// Briefly is how long a waiting request keeps its capacity. Most waits are shorter, and releasing
+// capacity costs a message to each process that the request came through.
 const Briefly = 20 * time.Millisecond
 
-// Key is where a request's context has its Holder.
+// Key is the context key of a request's Holder.
 type Key struct{}
 
-// Holder has the capacity that a request takes. It is safe for concurrent use.
+// Holder represents the capacity that a request occupies. It is safe for concurrent use.
 type Holder interface {
-	// GiveBack gives it back for good: what the request does after its wait is not
-	// counted. An error means that too many wait already, and that this one must not.
+	// GiveBack releases the capacity permanently, so the work that the request does after its wait
+	// is not counted. An error means that too many requests are already waiting, and this one must
+	// not wait.
 	GiveBack() error
 }
 
-// GiveBack gives back the capacity that the request of ctx takes, here and at the
-// processes that it came through. Once is enough, and it may have ended.
+// GiveBack releases the capacity of the request in ctx, in this process and in the processes that
+// the request came through. It is harmless to call it again, or after the request has ended.
 func GiveBack(ctx context.Context) error {
 	if h, ok := ctx.Value(Key{}).(Holder); ok {
 		return h.GiveBack()
