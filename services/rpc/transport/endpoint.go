@@ -196,9 +196,9 @@ func (e *Endpoint) Keep(nodes []string) {
 	}
 }
 
-// Drain has peers send no more ordinary requests, refuses those that come all the
-// same with dberr.Draining, and waits until none run or ctx ends. The process's
-// own requests, and what is reserved or raft's, go on.
+// Drain tells peers to stop sending ordinary requests, rejects any that still arrive with
+// dberr.Draining, and waits until none are running or ctx ends. Outgoing, reserved and Raft
+// requests continue.
 func (e *Endpoint) Drain(ctx context.Context) error {
 	e.draining.Store(true)
 	for _, p := range e.allPeers() {
@@ -212,12 +212,11 @@ func (e *Endpoint) Drain(ctx context.Context) error {
 	return nil
 }
 
-// partingTime is how long Close lets peers take what was answered and sent.
+// partingTime is how long Close waits for peers to receive pending responses.
 const partingTime = 300 * time.Millisecond
 
-// Close ends all connections and frees the socket. Answers that are on their way
-// arrive before, at peers that take them within partingTime. Handlers that still run
-// are canceled and awaited until ctx ends.
+// Close closes all connections and the socket. It first gives peers partingTime to receive pending
+// responses. It then cancels running handlers and waits for them until ctx ends.
 func (e *Endpoint) Close(ctx context.Context) error {
 	e.mu.Lock()
 	was := e.closed
@@ -244,8 +243,8 @@ func (e *Endpoint) Close(ctx context.Context) error {
 	return errors.Join(err, e.quic.Close(), e.udp.Close())
 }
 
-// part says GoAway on all connections, and waits until they have ended: a peer that
-// has all its answers ends its own.
+// part sends GoAway on all connections and waits for them to end. A peer closes its connection once
+// it has received all its responses.
 func (e *Endpoint) part(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, partingTime)
 	defer cancel()
@@ -265,7 +264,8 @@ func (e *Endpoint) part(ctx context.Context) {
 	}
 }
 
-// spawn runs f in a goroutine that Close awaits, unless it is too late.
+// spawn runs f in a goroutine that Close waits for. It returns false if the endpoint is already
+// closed.
 func (e *Endpoint) spawn(f func()) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -298,7 +298,7 @@ func (e *Endpoint) allPeers() []*peer {
 	return all
 }
 
-// nodeConn is the connection to a node, whichever it is when a call is made.
+// nodeConn sends each call over the current connection to a node.
 type nodeConn struct {
 	e    *Endpoint
 	node string
@@ -306,12 +306,11 @@ type nodeConn struct {
 
 var _ rpcclient.Conn = (*nodeConn)(nil)
 
-// attempts is how often a call may find that its connection went away before
-// anything was sent.
+// attempts limits the retries of a call whose connection closed before anything was sent.
 const attempts = 4
 
-// Call is rpcclient.Conn's. When there is no connection, and none can be made, the
-// error is CannotConnectNow: nothing was done.
+// Call implements rpcclient.Conn. If no connection can be established, it fails with
+// CannotConnectNow, which means that nothing was executed.
 func (c *nodeConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	p := c.e.peer(c.node)
 	if connected, silent := p.state(); connected && silent >= c.e.cfg.Suspect && m.Class() == wire.Ordinary {

@@ -16,8 +16,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// The streams of a connection, in the order in which the dialer opens them.
-// Greetings on the last show the acceptor all four.
+// These are the streams of a connection, in the order in which the dialer opens them. The greeting
+// on the last stream makes all four visible to the acceptor.
 const (
 	smallStream = iota
 	bulkStream
@@ -59,7 +59,7 @@ func (e *Endpoint) serverTLS() *tls.Config {
 		NextProtos: []string{ALPN},
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			c := e.cfg.Credentials.Server()
-			if c.GetConfigForClient != nil { // crypto/tls asks once only
+			if c.GetConfigForClient != nil { // crypto/tls does not call nested callbacks
 				inner, err := c.GetConfigForClient(hello)
 				if err != nil {
 					return nil, err
@@ -73,7 +73,7 @@ func (e *Endpoint) serverTLS() *tls.Config {
 	}
 }
 
-// strict returns c with what the protocol demands of it.
+// strict returns a copy of c that requires TLS 1.3 and NodeDB's ALPN protocol.
 func strict(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	c.MinVersion = tls.VersionTLS13
@@ -87,14 +87,14 @@ type link struct {
 	conn    *quic.Conn
 	control *quic.Stream
 	session *mux.Session
-	posted  chan []byte // datagrams that wait to be sent; nil if one end takes none
-	packets uint64      // that had come at the last look; Endpoint.beat owns it
+	posted  chan []byte // queued datagrams; nil if either end has them disabled
+	packets uint64      // packets received as of the last check; owned by the heartbeat loop
 }
 
 // stream lets a session write to QUIC.
 type stream struct{ *quic.Stream }
 
-// TryWrite is mux.Stream's.
+// TryWrite implements mux.Stream.
 func (s stream) TryWrite(p []byte) (bool, error) {
 	err := s.TryWriteAll(p)
 	if errors.Is(err, quic.ErrWouldBlock) {
@@ -130,8 +130,8 @@ func (e *Endpoint) accept() {
 	}
 }
 
-// The codes with which connections are closed. They are for people: peers treat
-// all alike.
+// These are the codes with which connections are closed. They are only for diagnostics, and peers
+// treat them all the same.
 const (
 	codeClosing quic.ApplicationErrorCode = 0
 	codeRefused quic.ApplicationErrorCode = 1
@@ -157,7 +157,7 @@ func (e *Endpoint) accepted(ctx context.Context, conn *quic.Conn) error {
 	return e.greet(ctx, conn, Peer{Role: role, Node: node}, all, false)
 }
 
-// errOtherVersion is why a node is not called that speaks another version of the protocol.
+// errOtherVersion is returned when a node uses a different protocol version.
 var errOtherVersion = errors.New("another version of NodeDB runs there; all processes of a cluster need the same one")
 
 // noCommonProtocol is how QUIC passes on TLS's alert 120, no_application_protocol.
@@ -204,8 +204,8 @@ func (e *Endpoint) dialed(ctx context.Context, conn *quic.Conn, node string) err
 	return e.greet(ctx, conn, Peer{Role: role, Node: node}, all, true)
 }
 
-// greet exchanges greetings and makes the connection one of the peer's links. The
-// dialer greets first: one that is refused gets no greeting, and sends nothing.
+// greet exchanges greetings and adds the connection to the peer's links. The dialer greets first,
+// so a rejected dialer never receives a greeting and sends no requests.
 func (e *Endpoint) greet(ctx context.Context, conn *quic.Conn, peer Peer, all [streams]*quic.Stream, dialer bool) error {
 	control := all[controlStream]
 	if t, ok := ctx.Deadline(); ok {
@@ -285,8 +285,8 @@ func readGreeting(r *bufio.Reader) (*wire.Greeting, error) {
 	return wire.DecodeGreeting(body)
 }
 
-// close ends the connection under a session. QUIC drops what it has not sent by then: who
-// wants its answers to arrive says GoAway first, and waits for the other end's.
+// close closes a session's connection. QUIC discards unsent data, so a caller that wants its
+// responses delivered must first send GoAway and wait for the peer's GoAway.
 func (l *link) close(err error) {
 	code := codeClosing
 	if errors.Is(err, errBroken) {
@@ -295,7 +295,7 @@ func (l *link) close(err error) {
 	l.conn.CloseWithError(code, short(err))
 }
 
-// attend waits for the end of a link and clears up behind it.
+// attend waits for a link to end and then cleans up.
 func (e *Endpoint) attend(l *link) {
 	<-l.session.Done()
 	e.peer(l.peer.Node).remove(l)

@@ -14,7 +14,7 @@ import (
 type Mode uint8
 
 const (
-	Direct  Mode = iota // hands pointers over
+	Direct  Mode = iota // passes pointers
 	Encoded             // sends everything through the codec
 )
 
@@ -44,17 +44,17 @@ type Loopback struct {
 
 var _ rpcclient.Directory = (*Loopback)(nil)
 
-// NewLoopback returns a Loopback that nobody serves yet.
+// NewLoopback returns a Loopback without any services.
 func NewLoopback(mode Mode) *Loopback { return &Loopback{mode: mode} }
 
-// Intercept returns a Loopback, in the Encoded mode, whose calls go through what f
-// makes of its connection: where tests lose, repeat and delay messages.
+// Intercept returns an Encoded Loopback whose connection is wrapped by f. Tests use it to drop,
+// duplicate and delay messages.
 func Intercept(f func(rpcclient.Conn) rpcclient.Conn) *Loopback {
 	return &Loopback{mode: Encoded, intercept: f}
 }
 
-// Serve makes impl the one that the Directory's clients reach. It panics unless
-// impl is a Membership, a Storage, a Gateway or a Frontend.
+// Serve registers impl as the service that the Loopback's clients reach. It panics unless impl is a
+// Membership, a Storage, a Gateway or a Frontend.
 func (l *Loopback) Serve(impl any) {
 	known := false
 	if m, ok := impl.(rpcclient.Membership); ok {
@@ -110,7 +110,7 @@ func (l *Loopback) encoded() encodedConn {
 	}}
 }
 
-// Conn is what this process's clients call over.
+// Conn returns the connection that this process's clients use.
 func (l *Loopback) Conn() rpcclient.Conn {
 	if l.intercept != nil {
 		return l.intercept(l.encoded())

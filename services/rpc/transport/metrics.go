@@ -10,10 +10,10 @@ import (
 	"nodedb.internal/services/base/telemetry"
 )
 
-// counters are an Endpoint's own; a mux.Stats has those of its sessions.
+// counters holds the Endpoint's own statistics. Those of its sessions are in a mux.Stats.
 type counters struct {
 	dials, dialsFailed, refused, silences atomic.Uint64
-	crowded                               atomic.Uint64 // connections for whose greeting there was no place
+	crowded                               atomic.Uint64 // connections refused because too many were being opened
 
 	mu                                sync.Mutex // guards the packets of connections that ended
 	packetsIn, packetsOut, packetLost uint64
@@ -63,7 +63,7 @@ var (
 
 var _ prometheus.Collector = (*Endpoint)(nil)
 
-// Register registers the endpoint's metrics, and what waits in it.
+// Register registers the endpoint's metrics, including those of its queues.
 func (e *Endpoint) Register(r prometheus.Registerer) {
 	r.MustRegister(e)
 	telemetry.Queue(r, "transport_requests", e.stats.Served.Load, &e.stats.Busy)
@@ -83,14 +83,14 @@ func (e *Endpoint) Register(r prometheus.Registerer) {
 	}, nil)
 }
 
-// Describe is prometheus.Collector's.
+// Describe implements prometheus.Collector.
 func (e *Endpoint) Describe(ch chan<- *prometheus.Desc) {
 	for _, m := range allMetrics {
 		ch <- m.desc
 	}
 }
 
-// Collect is prometheus.Collector's.
+// Collect implements prometheus.Collector.
 func (e *Endpoint) Collect(ch chan<- prometheus.Metric) {
 	c := &e.counters
 	c.mu.Lock()

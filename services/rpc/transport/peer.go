@@ -15,13 +15,12 @@ import (
 	"nodedb.internal/services/rpc/transport/mux"
 )
 
-// peer is what an Endpoint knows of another node.
+// peer holds an Endpoint's state for another node.
 //
-// Both ends may dial at once. Then there are two links, and the one of the two
-// processes whose name is the lesser settles it: it says GoAway on all but the
-// newest, upon which the others end when their requests are answered. The other
-// process uses its newest until it hears so; nothing is lost either way. A link
-// of an older boot than the newest is dead.
+// If both ends dial at once, there are two links. The process whose name sorts first resolves this
+// by sending GoAway on all links except its newest, and those links close once their requests are
+// answered. The other process uses its own newest link until it receives the GoAway, so no request
+// is lost. A link from an older boot epoch is closed immediately.
 type peer struct {
 	e    *Endpoint
 	node string
@@ -31,14 +30,14 @@ type peer struct {
 	epoch   uint64     // of the newest boot seen
 	changed chan struct{}
 	dialing bool
-	// failed is why there is no link: of the last dial, or of the last link; nil before
-	// the first. While it is set nobody waits for a dial.
+	// failed is the error of the last dial or link, and is nil before the first dial. While it is
+	// set, calls fail without waiting for a dial.
 	failed  error
-	retry   time.Time             // when the next may be made
+	retry   time.Time             // earliest time of the next dial
 	redials int                   // dials that have failed in a row
-	heard   time.Time             // the last beat; zero is never
+	heard   time.Time             // when a packet was last received; zero if never
 	resumed time.Time             // when this process ran again after a pause of its own
-	told    map[*Pulses]time.Time // who was told of the silence, when
+	told    map[*Pulses]time.Time // when each subscriber was told that the node is unresponsive
 }
 
 const (
@@ -46,16 +45,16 @@ const (
 	maxBackoff = time.Second
 )
 
-// errStopping is why no link of a node that says goodbye is used.
+// errStopping is returned for a node that has announced its shutdown.
 var errStopping = errors.New("the process there is about to stop")
 
 func newPeer(e *Endpoint, node string) *peer {
 	return &peer{e: e, node: node, changed: make(chan struct{}), told: map[*Pulses]time.Time{}}
 }
 
-// session returns the newest session that takes calls, or dials. Who calls a node
-// that was there, or could not be reached, hears at once that it is away: others may
-// do instead, and what is tried again finds it when it is back.
+// session returns the newest usable session, or dials. A call to a node that has disconnected or
+// could not be reached fails immediately, so that the caller can try another node. A retry succeeds
+// once the node is back.
 func (p *peer) session(ctx context.Context) (*mux.Session, error) {
 	for {
 		p.mu.Lock()
@@ -116,7 +115,7 @@ func (p *peer) startDial() error {
 		p.dialing = false
 		level := slog.LevelDebug
 		if errors.Is(err, errOtherVersion) && !errors.Is(p.failed, errOtherVersion) {
-			level = slog.LevelWarn // once: it stays so until somebody replaces a program
+			level = slog.LevelWarn // warn once, because this lasts until a binary is replaced
 		}
 		p.failed = err
 		if err == nil {
@@ -136,13 +135,13 @@ func (p *peer) startDial() error {
 	return nil
 }
 
-// signal wakes who waits for a change; mu is held.
+// signal wakes the goroutines that wait for a change. The caller must hold mu.
 func (p *peer) signal() {
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
 
-// welcome refuses a boot that another has followed.
+// welcome rejects a connection from an older boot epoch than the newest one seen.
 func (p *peer) welcome(epoch uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,7 +159,7 @@ func (p *peer) check(epoch uint64) error {
 	return nil
 }
 
-// add makes l a link; start makes its session.
+// add registers l as a link and calls start to create its session.
 func (p *peer) add(l *link, start func()) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -204,16 +203,15 @@ func (p *peer) alive() []*link {
 	return slices.Clone(p.links)
 }
 
-// state tells whether there is a session that takes calls, and for how long the
-// node has been silent.
+// state reports whether there is a usable session, and how long the node has been unresponsive.
 func (p *peer) state() (connected bool, silent time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.current() != nil, p.silent(time.Now())
 }
 
-// resolveUDP finds the address of host:port; IPv4 goes first, which every socket
-// of ours can reach unless it is bound to an IPv6 address.
+// resolveUDP resolves host:port. It prefers IPv4, which the socket can reach unless it is bound to
+// an IPv6 address.
 func resolveUDP(ctx context.Context, hostport string) (*net.UDPAddr, error) {
 	host, port, err := net.SplitHostPort(hostport)
 	if err != nil {

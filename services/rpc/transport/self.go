@@ -10,7 +10,7 @@ import (
 // without a network.
 type selfConn struct{ e *Endpoint }
 
-// Call is rpcclient.Conn's.
+// Call implements rpcclient.Conn.
 func (c *selfConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	self := Peer{Node: c.e.cfg.Node, Epoch: c.e.cfg.Epoch, Role: c.e.cfg.Role}
 	return encodedConn{serve: func(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
