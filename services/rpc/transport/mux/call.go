@@ -12,33 +12,34 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// call is a slot of the calling end. Its fields but events are guarded by callsMu.
+// call is a request slot on the calling side. All fields except events are guarded by callsMu.
 type call struct {
-	id    uint64 // of the request that holds the slot, or of the last one
+	id    uint64 // ID of the slot's current or last request
 	class wire.Class
-	open  bool // no final answer has come
-	// orphaned means that nobody awaits the answer. The slot is free when it comes.
+	open  bool // the final response has not arrived
+	// orphaned means that the caller has stopped waiting. The slot is freed when the response
+	// arrives.
 	orphaned bool
-	waits    bool            // takes no capacity
+	waits    bool            // the request has released its capacity
 	ctx      context.Context // the caller's
 	via      *writer         // the stream that partial comes over
 	partial  []byte
-	dropping bool    // the rest of the message that partial began is not kept
-	left     [4]byte // for the caller: the deadline's form
-	// events has room for a part that is not taken yet and the final answer behind it.
+	dropping bool    // the rest of the current message is discarded
+	left     [4]byte // scratch space for the encoded deadline
+	// events has a capacity of two, for one unconsumed part and the final response.
 	events chan event
 }
 
 // event is a complete message from the server.
 type event struct {
-	kind wire.FrameType // Response or Failure; 0 is a message that was too much
+	kind wire.FrameType // Response or Failure, or 0 if the message exceeded BufferLimit
 	part bool
 	body []byte
 }
 
-// Call is rpcclient.Conn's. When ctx ends the server is told, and its answer is
-// awaited for Config.Grace: what it did is known then. Errors that wrap ErrNotSent
-// mean that the request did not leave this process.
+// Call implements rpcclient.Conn. When ctx ends, it cancels the request on the server and waits up
+// to Config.Grace for the response, so that the outcome is known. An error that wraps ErrNotSent
+// means that the request did not leave this process.
 func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	if err := wire.CheckSize(body, m.MaxRequest()); err != nil {
 		return nil, err
@@ -51,7 +52,7 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 	prefix := c.left[:0]
 	if t, ok := ctx.Deadline(); ok {
 		h.Flags |= wire.FlagDeadline
-		// Rounded up: the caller's own clock decides when it is too late.
+		// Round up, so that the caller's own deadline expires first.
 		ms := min(max((time.Until(t)+time.Millisecond-1).Milliseconds(), 1), math.MaxUint32)
 		prefix = binary.LittleEndian.AppendUint32(prefix, uint32(ms))
 	}
@@ -62,7 +63,7 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 		return s.await(ctx, w, c, m, part)
 	case !began:
 		s.release(c)
-	default: // the server has a piece of it, and runs nothing
+	default: // the server has only part of the request and will not run it
 		s.cancel(w, c, m, 0, err)
 		s.leave(c)
 	}
@@ -172,7 +173,7 @@ func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, 
 			return nil, dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "the call was given up, and no answer came")
 		case <-s.dead:
 			select {
-			case e = <-c.events: // it came before
+			case e = <-c.events: // the response arrived before the session ended
 			default:
 				return nil, dberr.Wrap(s.err, dberr.ConnectionFailure, "the connection ended before the answer came")
 			}
@@ -200,9 +201,9 @@ func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, 
 	}
 }
 
-// Failed returns the error in body. Where the call ended because ctx did, it is
-// ctx's own error that shows: the server knows only that it was told to stop. An
-// outcome that is not known stays so.
+// Failed decodes the error in body. If the call ended because ctx did, it returns ctx's own error,
+// because the server knows only that it was told to stop. An unknown-outcome error is never
+// replaced.
 func Failed(ctx context.Context, body []byte) error {
 	err := rpcclient.DecodeError(body)
 	if dberr.CodeOf(err).Safety() == dberr.Unknown {
@@ -223,7 +224,8 @@ func GivenUp(ctx context.Context) error {
 	return dberr.Wrap(context.Cause(ctx), code, "the call was given up")
 }
 
-// cancel tells the server why the call is given up, behind what it knows already.
+// cancel tells the server why the call is cancelled. It uses the request's stream, so that it
+// cannot overtake the request.
 func (s *Session) cancel(w *writer, c *call, m wire.Method, flags uint8, why error) {
 	h := wire.Header{Type: wire.Cancel, Flags: flags, Method: m, Request: c.id}
 	if err := w.force(h, clip(rpcclient.AppendError(nil, why), why)); err != nil {
@@ -242,14 +244,14 @@ func (s *Session) credit(w *writer, c *call, m wire.Method, refused error) {
 	}
 }
 
-// fail ends the session for an error of the peer's.
+// fail closes the session if err is a protocol violation.
 func (s *Session) fail(err error) {
 	if errors.Is(err, dberr.ProtocolViolation) {
 		s.Close(err)
 	}
 }
 
-// clip returns the form b of err, or a shorter one if b does not fit a frame.
+// clip returns b, the encoding of err, or a shortened encoding if b does not fit into one frame.
 func clip(b []byte, err error) []byte {
 	if len(b) <= wire.MaxChunk {
 		return b
@@ -258,7 +260,7 @@ func clip(b []byte, err error) []byte {
 	return rpcclient.AppendError(nil, dberr.New(e.Code, "%.2000s", e.Message))
 }
 
-// orphan leaves a call to itself. It is false if the answer has come meanwhile.
+// orphan stops waiting for a call's response. It returns false if the response has already arrived.
 func (s *Session) orphan(c *call) bool {
 	s.callsMu.Lock()
 	defer s.callsMu.Unlock()
@@ -267,13 +269,13 @@ func (s *Session) orphan(c *call) bool {
 	}
 	c.orphaned = true
 	select {
-	case <-c.events: // a part that nobody will take
+	case <-c.events: // discard an unconsumed part
 	default:
 	}
 	return true
 }
 
-// leave leaves a call to itself, whatever has come.
+// leave abandons a call, whether or not its response has arrived.
 func (s *Session) leave(c *call) {
 	if s.orphan(c) {
 		return
@@ -288,7 +290,7 @@ func (s *Session) leave(c *call) {
 
 var errTooMuch = dberr.New(dberr.ConnectionFailure, "the answer was dropped: incomplete answers of more than %d bytes", BufferLimit)
 
-// answer takes a frame of an answer to its call.
+// answer delivers a response frame to its call.
 func (s *Session) answer(f *frames, h wire.Header, w *writer) error {
 	s.callsMu.Lock()
 	c := s.calls.at(h.Request & slotMask)
@@ -333,8 +335,8 @@ func (s *Session) answer(f *frames, h wire.Header, w *writer) error {
 	return err
 }
 
-// keep stores a message that is not complete yet, or gives up on it if there are
-// too many; callsMu is held.
+// keep buffers an incomplete response, or drops it if BufferLimit is exceeded. The caller must hold
+// callsMu.
 func (s *Session) keep(c *call, body []byte, more int) error {
 	s.cfg.Stats.Buffered.Add(int64(more))
 	if s.bufIn += more; s.bufIn <= BufferLimit {
@@ -350,7 +352,7 @@ func (s *Session) keep(c *call, body []byte, more int) error {
 	return c.deliver(event{})
 }
 
-// drop takes a frame of a message that was too much.
+// drop discards a frame of a response that exceeded BufferLimit.
 func (s *Session) drop(f *frames, c *call, h wire.Header) error {
 	if err := f.skip(h); err != nil || h.Flags&wire.FlagChunk != 0 {
 		return err

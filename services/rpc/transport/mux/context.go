@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/rpc/transport/capacity"
 )
 
-// requestContext is the context of a request that runs here. A fast handler never
-// asks it for its channel, and then neither channel nor timer are made.
+// requestContext is the context of a request that runs in this process. It creates its channel and
+// timer lazily, because fast handlers never need them.
 type requestContext struct {
 	deadline time.Time // zero is none
 	session  *Session  // nil before the request runs
@@ -27,10 +27,11 @@ var (
 	_ capacity.Holder = (*requestContext)(nil)
 )
 
-// Deadline is context.Context's.
+// Deadline implements context.Context.
 func (c *requestContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
-// Value is context.Context's; values do not travel. The capacity is this end's.
+// Value implements context.Context. The caller's values are not transmitted, so the only value is
+// the local capacity.Holder.
 func (c *requestContext) Value(key any) any {
 	if key == (capacity.Key{}) {
 		return c
@@ -38,7 +39,7 @@ func (c *requestContext) Value(key any) any {
 	return nil
 }
 
-// Err is context.Context's. What the caller gave as its reason is found in it.
+// Err implements context.Context. The error carries the caller's reason for cancelling.
 func (c *requestContext) Err() error {
 	c.mu.Lock()
 	err := c.err
@@ -50,7 +51,7 @@ func (c *requestContext) Err() error {
 	return err
 }
 
-// Done is context.Context's.
+// Done implements context.Context.
 func (c *requestContext) Done() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,7 +95,7 @@ func (c *requestContext) arm() {
 	}
 }
 
-// cancel ends the context; the first reason stays.
+// cancel ends the context. Only the first reason is kept.
 func (c *requestContext) cancel(why error) {
 	c.mu.Lock()
 	if c.err != nil {

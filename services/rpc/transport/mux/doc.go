@@ -23,41 +23,46 @@
 //	                            <-         Response with FlagMore: a part
 //	Credit                      ->         the part was taken, or
 //	Cancel with FlagMore        ->         the part was refused: body says why
-//	                            <-         Waits: it takes no capacity from now on
+//	                            <-         Waits: the request released its capacity
 //	                            <-         Response or Failure: the end
 //
-// The next part is not sent before Credit or Cancel: rpcclient.Conn promises that
-// a sink's error reaches the very call that sent the part. Cancel without FlagMore
-// asks the server to give up; every request that began is answered by exactly one
-// Response without FlagMore or Failure, so that both ends know when a slot is free.
+// The server does not send the next part until it receives Credit or Cancel, because
+// rpcclient.Conn guarantees that a sink's error is returned by the call that sent that
+// part. Cancel without FlagMore cancels the whole request. Every request that was
+// started gets exactly one final frame, either a Response without FlagMore or a
+// Failure, so both ends know when its slot is free.
 //
 // # Streams
 //
-// Small carries what fits one frame, Bulk what does not, Snapshot all of the class
-// of that name. A message stays on the stream that it began on, and once anything
-// of a request went over Bulk the rest of its answer does too, so that nothing of
-// it overtakes. Up to 16 messages alternate on a stream, chunk by chunk.
+// The Small stream carries messages that fit into one frame, Bulk carries larger ones,
+// and Snapshot carries all requests of the snapshot class. A message stays on the
+// stream that it began on. Once any part of a request has used Bulk, the rest of its
+// response does too, so that its frames stay in order. Up to 16 chunked messages are
+// interleaved on a stream.
 //
 // # Limits
 //
-// The slots are the limit of requests in flight, by class: 1,024 ordinary, 128
-// reserved, 256 raft, 4 snapshot. Callers wait for a free one as long as their
-// context allows. An ordinary request that waits for others, or for a part of its answer to
-// be taken, does not count for long, here and in the Gate (package capacity): its server
-// says so with Waits, on Small, once, and it keeps its slot, of which there are 15,360 more
-// for that. Waits may come behind the answer, and says nothing then. Each running request has a goroutine (idle ones are kept for
-// reuse), so one that waits holds up nobody; all sessions of a process share a
-// Gate on ordinary requests. Who is over a limit is answered Busy. Messages of
-// several frames may take wire.MaxPart each and BufferLimit together, counted as
-// bytes arrive.
+// Slots limit the in-flight requests of each class: 1,024 ordinary, 128 reserved, 256
+// raft and 4 snapshot. A caller waits for a free slot until its context ends. All
+// sessions of a process also share a Gate that limits ordinary requests. A request that
+// exceeds a limit fails with Busy. A chunked message may use up to wire.MaxPart, and
+// all of them together up to BufferLimit, counted as the bytes arrive.
 //
-// The goroutine that reads a stream never waits for anything but bytes. Whoever
-// breaks these rules loses the connection.
+// Each running request has its own goroutine, so a blocked request delays no other.
+// Idle goroutines are reused. An ordinary request that is blocked by other requests, or
+// by a caller that is slow to accept a part, soon stops counting against these limits
+// (see package capacity). The server announces this once, with a Waits frame on Small.
+// The request keeps its slot, and there are 15,360 extra slots for this purpose. A
+// Waits frame that arrives after the response is ignored.
 //
-// # The end
+// The goroutine that reads a stream blocks only on that read. A peer that violates the
+// protocol is disconnected.
 //
-// GoAway says that its sender takes no more requests here. Each end then answers
-// with its own GoAway and begins nothing either; FlagMore is absent from the one
-// that follows the answer to its last request. With FlagDrain it concerns ordinary
-// requests only, and its sender may still begin its own.
+// # Shutdown
+//
+// GoAway means that its sender accepts no more requests on this connection. The other
+// end responds with its own GoAway, and neither end starts new requests. Each end sends
+// a final GoAway without FlagMore once its last request has been answered. A GoAway
+// with FlagDrain applies only to ordinary requests, and its sender may still start its
+// own.
 package mux

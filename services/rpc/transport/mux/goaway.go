@@ -11,15 +11,15 @@ import (
 // errReplaced ends a session whose requests are all answered after a GoAway.
 var errReplaced = errors.New("the connection was given up in order")
 
-// away is how far a session is in going away.
+// away tracks the graceful shutdown of a session.
 type away struct {
 	awayMu   sync.Mutex    // guards the fields below
-	gone     chan struct{} // closed when this end begins nothing any more
+	gone     chan struct{} // closed when this end stops starting requests
 	leaving  bool          // gone is closed
-	drains   bool          // the other end takes no ordinary requests
-	n        int           // requests of this end that are not answered
-	done     bool          // the other end was told that none are left
-	peerDone bool          // and has told so
+	drains   bool          // the peer is draining and rejects ordinary requests
+	n        int           // unanswered requests of this end
+	done     bool          // this end has sent its final GoAway
+	peerDone bool          // the peer has sent its final GoAway
 }
 
 // begin counts a request that is about to be sent, if any may be.
@@ -71,7 +71,7 @@ func (s *Session) Stopping() bool {
 // Drain tells the other end that ordinary requests are refused from now on.
 func (s *Session) Drain() { s.sayGoAway(wire.FlagDrain | wire.FlagMore) }
 
-// depart begins to go away; awayMu is held.
+// depart starts the graceful shutdown. The caller must hold awayMu.
 func (s *Session) depart() {
 	if s.leaving {
 		return
@@ -84,7 +84,8 @@ func (s *Session) depart() {
 	s.sayDone()
 }
 
-// sayDone tells that all is answered, once; awayMu is held.
+// sayDone sends the final GoAway once all requests of this end are answered. The caller must hold
+// awayMu.
 func (s *Session) sayDone() {
 	if !s.leaving || s.n > 0 || s.done {
 		return
@@ -94,14 +95,14 @@ func (s *Session) sayDone() {
 	s.end()
 }
 
-// end closes the session when nothing is under way; awayMu is held.
+// end closes the session once both ends have sent their final GoAway. The caller must hold awayMu.
 func (s *Session) end() {
 	if s.done && s.peerDone {
 		go s.Close(errReplaced)
 	}
 }
 
-// goneAway takes the other end's GoAway.
+// goneAway handles the peer's GoAway.
 func (s *Session) goneAway(h wire.Header) {
 	s.awayMu.Lock()
 	defer s.awayMu.Unlock()

@@ -19,10 +19,10 @@ type request struct {
 	state    state
 	id       uint64
 	method   wire.Method
-	via      *writer // the stream that a request in part comes over
+	via      *writer // the stream on which a partial request is arriving
 	partial  []byte
-	dropping bool // the rest of the message is not kept: the answer is Busy
-	waits    bool // takes no capacity
+	dropping bool // the rest of the message is discarded and answered with Busy
+	waits    bool // the request has released its capacity
 	ctx      *requestContext
 	credit   chan error
 }
@@ -30,13 +30,13 @@ type request struct {
 type state uint8
 
 const (
-	vacant  state = iota // its request, if any, needs only to be answered
-	partial              // it has come in part
+	vacant  state = iota // free, although the last response may still be unsent
+	partial              // the request has partly arrived
 	running
 )
 
-// job is a request for a worker. Jobs are used again: what a handler may keep, its
-// body and its context, is not in it.
+// job is a request for a worker. Jobs are reused, so the body and context, which a handler may
+// keep, are allocated separately.
 type job struct {
 	s        *Session
 	r        *request
@@ -44,22 +44,22 @@ type job struct {
 	body     []byte
 	ctx      *requestContext
 	credit   chan error
-	bulk     bool // came over that stream: so does the answer
+	bulk     bool // the response must use the bulk stream
 	ordinary bool
 	waited   bool               // the capacity was given back
 	part     func([]byte) error // sendPart, bound once
 }
 
-// incoming is what a short request takes: its context, and room for its body.
+// incoming combines the context and body of a short request in one allocation.
 type incoming struct {
 	ctx  requestContext
 	body [shortBody]byte
 }
 
-// shortBody is the longest body for which a request takes no memory of its own.
+// shortBody is the longest body that fits into an incoming.
 const shortBody = 256
 
-// request takes a frame of a request.
+// request handles a request frame.
 func (s *Session) request(f *frames, h wire.Header, w *writer) error {
 	class := h.Method.Class()
 	s.servedMu.Lock()
@@ -126,7 +126,7 @@ func (s *Session) keepRequest(r *request, body []byte, more int) {
 	r.dropping = true
 }
 
-// vacateRequest ends what r has, and tells whether its capacity was given back.
+// vacateRequest frees r's slot and reports whether the request had released its capacity.
 func (s *Session) vacateRequest(r *request) (waited bool) {
 	s.servedMu.Lock()
 	defer s.servedMu.Unlock()
@@ -159,8 +159,9 @@ func (s *Session) start(r *request, h wire.Header, ctx *requestContext, body []b
 	return nil
 }
 
-// admit takes capacity for a request. Its goroutine outlives its slot while the
-// answer waits for room; a peer that does not read ends at twice the slots.
+// admit acquires capacity for a request. A request's goroutine outlives its slot while the response
+// waits to be written. To bound that for a peer that does not read, the goroutines are limited to
+// twice the number of slots.
 func (s *Session) admit(r *request, ctx *requestContext) (*job, error) {
 	ordinary := r.class == wire.Ordinary
 	if ordinary && s.cfg.Draining != nil && s.cfg.Draining() {
@@ -223,7 +224,7 @@ func (s *Session) finish(j *job) {
 	}
 }
 
-// refuse answers from the reader, which must not wait.
+// refuse sends a failure from the reader goroutine, which must not block.
 func (s *Session) refuse(h wire.Header, w *writer, why error) error {
 	if errors.Is(why, dberr.Busy) {
 		s.cfg.Stats.Busy.Add(1)
@@ -231,7 +232,7 @@ func (s *Session) refuse(h wire.Header, w *writer, why error) error {
 	return w.force(wire.Header{Type: wire.Failure, Method: h.Method, Request: h.Request}, clip(rpcclient.AppendError(nil, why), why))
 }
 
-// worker runs a request and then stays for others, if few wait already.
+// worker runs a request and then waits for more, unless enough workers are idle already.
 func (s *Session) worker(j *job) {
 	defer s.wg.Done()
 	for {
@@ -264,11 +265,11 @@ func (s *Session) serve(j *job) {
 		h.Type = wire.Failure
 		body = rpcclient.AppendError(nil, err)
 	}
-	// An error means that the session is dead: nobody waits.
+	// An error means that the session has ended, so the response is not needed.
 	_ = s.send(j, h, body)
 }
 
-// run calls the handler; a panic stays here.
+// run calls the handler and converts a panic to an error.
 func (s *Session) run(j *job) (body []byte, err error) {
 	defer func() {
 		if s.cfg.Logger != nil {
@@ -290,7 +291,7 @@ func (s *Session) send(j *job, h wire.Header, body []byte) error {
 	return err
 }
 
-// sendPart sends a part and returns what the caller said to it.
+// sendPart sends a part and waits for the caller to accept or reject it.
 func (j *job) sendPart(p []byte) error {
 	s := j.s
 	if err := wire.CheckSize(p, wire.MaxPart); err != nil {
@@ -317,7 +318,7 @@ func (j *job) sendPart(p []byte) error {
 			return err
 		case <-j.ctx.Done():
 			return j.ctx.Err()
-		case <-long.C: // a client that fetches now and then keeps nobody out
+		case <-long.C: // a client that fetches slowly must not block other requests
 			if err := j.ctx.GiveBack(); err != nil {
 				return err
 			}
@@ -325,8 +326,7 @@ func (j *job) sendPart(p []byte) error {
 	}
 }
 
-// control takes a Credit or a Cancel. What it is about may have ended: then it
-// says nothing.
+// control handles a Credit or Cancel frame. It ignores the frame if the request has already ended.
 func (s *Session) control(f *frames, h wire.Header, w *writer) error {
 	body, err := f.body(nil, h)
 	if err != nil {
@@ -347,7 +347,7 @@ func (s *Session) control(f *frames, h wire.Header, w *writer) error {
 			refused = rpcclient.DecodeError(body)
 		}
 		select {
-		case credit <- refused: // nil where nothing was sent yet
+		case credit <- refused: // the channel is nil if no part has been sent
 		default:
 		}
 	case st == running:
@@ -370,7 +370,7 @@ func (s *Session) forget(r *request) {
 	r.state, r.partial, r.dropping = vacant, nil, false
 }
 
-// cancelAll ends the requests that run: nobody waits for them.
+// cancelAll cancels the running requests after the session has ended.
 func (s *Session) cancelAll() {
 	why := dberr.Wrap(context.Canceled, dberr.QueryCanceled, "the caller's connection ended")
 	var all []*requestContext

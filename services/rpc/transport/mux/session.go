@@ -12,17 +12,16 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Handler answers a request. The parts of a streamed answer go to part, whose
-// error ends the call; part must not be used after Handler returned. body is the
-// handler's own.
+// Handler serves a request. It passes the parts of a streamed response to part, and an error from
+// part ends the call. It must not use part after returning. It may keep body.
 type Handler func(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error)
 
 // Gate bounds the ordinary requests that run in a process at once.
 type Gate struct {
 	limit   int64
 	n       atomic.Int64
-	waiting atomic.Int64                  // those of n that do not count: they have given back their capacity
-	idle    atomic.Pointer[chan struct{}] // closed when none runs; nil: nobody waits for that
+	waiting atomic.Int64                  // requests in n that have released their capacity
+	idle    atomic.Pointer[chan struct{}] // closed when no request is running; nil without waiters
 }
 
 // NewGate returns a Gate for limit requests.
@@ -75,7 +74,7 @@ type Config struct {
 	Stats   *Stats
 	// Draining tells whether ordinary requests are refused; nil is never.
 	Draining func() bool
-	// Grace is how long the answer of a request is awaited whose caller gave up.
+	// Grace is how long a cancelled call still waits for its response.
 	Grace time.Duration
 	// Closed is called once when the session ends: it closes the streams. It must
 	// not wait for the session.
@@ -96,15 +95,15 @@ const (
 	idleWorkers = 64
 	// spareJobs is how many jobs a session keeps.
 	spareJobs = 256
-	// maxWaiting is how many ordinary requests of a session may wait for others: a
-	// gateway has 10,000 sessions.
+	// maxWaiting is how many ordinary requests of a session may be blocked at once. It leaves room
+	// for a gateway's 10,000 client sessions.
 	maxWaiting = 15 << 10
 )
 
-// slots is how many requests of each class may be in flight, but for those that wait.
+// slots is the limit on in-flight requests of each class, not counting blocked requests.
 var slots = [wire.Classes]int{wire.Ordinary: 1024, wire.Reserved: 128, wire.Raft: 256, wire.Snapshot: 4}
 
-// slotOf maps a slot to its class. Behind these are maxWaiting more, which are ordinary.
+// slotOf maps a slot to its class. Another maxWaiting ordinary slots follow these.
 var slotOf = func() (all []wire.Class) {
 	for class, n := range slots {
 		for range n {
@@ -116,8 +115,8 @@ var slotOf = func() (all []wire.Class) {
 
 var (
 	errClosed = errors.New("the session is closed")
-	// ErrNotSent is in the errors of calls of which nothing was sent: another
-	// session may take them.
+	// ErrNotSent is wrapped by the error of a call that sent nothing, and can therefore be retried
+	// on another session.
 	ErrNotSent = errors.New("nothing was sent")
 )
 
@@ -132,22 +131,22 @@ type Session struct {
 	dead chan struct{}
 	err  error // why it is dead; set before dead is closed
 
-	// As the caller.
+	// These fields hold the state of outgoing calls.
 	callsMu  sync.Mutex // guards calls and their fields, and free
 	calls    table[call]
-	free     [wire.Classes][]*call       // the last used first, which is in the cache
-	taken    [wire.Classes]chan struct{} // has an element for each request that does not wait
-	more     int                         // slots behind those of slotOf that were ever used
+	free     [wire.Classes][]*call       // used as a stack, for CPU cache locality
+	taken    [wire.Classes]chan struct{} // semaphores for the requests that are not blocked
+	more     int                         // number of slots allocated beyond slotOf
 	inFlight atomic.Int64
 	bufIn    int // bytes of incomplete answers; callsMu
 
-	// As the server.
+	// These fields hold the state of incoming requests.
 	servedMu sync.Mutex // guards requests and their fields, and those below
 	requests table[request]
 	bufServe int
 	stopped  bool              // nothing more is started
-	running  [wire.Classes]int // goroutines of handlers, answers included
-	waiting  int               // those of the ordinary ones that wait
+	running  [wire.Classes]int // handler goroutines, including those sending a response
+	waiting  int               // ordinary requests that are blocked
 	jobs     []*job            // not in use
 	work     chan *job
 	idle     atomic.Int32
@@ -199,8 +198,8 @@ func (s *Session) Close(err error) {
 	})
 }
 
-// Wait returns when all goroutines of a closed session have ended; handlers that
-// ignore their context keep it. It is called once.
+// Wait waits until all goroutines of a closed session have exited. A handler that ignores its
+// context delays it. It must be called only once.
 func (s *Session) Wait() {
 	s.wg.Wait()
 	s.cfg.Stats.Buffered.Add(-int64(s.bufIn + s.bufServe))
@@ -233,7 +232,7 @@ func (s *Session) Running() int {
 	return n
 }
 
-// Stalled returns for how long the peer has let a write wait.
+// Stalled returns how long the current write has been blocked by the peer.
 func (s *Session) Stalled() time.Duration {
 	return max(s.small.stalled(), s.bulk.stalled(), s.snapshot.stalled())
 }
@@ -249,8 +248,8 @@ func (s *Session) route(class wire.Class, length int) *writer {
 	return s.small
 }
 
-// message sends a body, in chunks if it is large. began tells whether anything was
-// sent: an error before leaves no trace.
+// message sends a body, in chunks if it is large. The result began reports whether any frame was
+// queued.
 func message(ctx context.Context, w *writer, h wire.Header, prefix, body []byte) (began bool, err error) {
 	if len(body) > wire.MaxChunk {
 		if err := w.turn(ctx); err != nil {
@@ -270,7 +269,7 @@ func message(ctx context.Context, w *writer, h wire.Header, prefix, body []byte)
 	return began || err == nil, err
 }
 
-// turn waits until one more message may be under way in chunks.
+// turn waits until another chunked message may be sent.
 func (w *writer) turn(ctx context.Context) error {
 	w.stats.Senders.Add(1)
 	defer w.stats.Senders.Add(-1)
@@ -317,10 +316,10 @@ func (s *Session) read(w *writer) error {
 	}
 }
 
-// slotMask covers the bits of a request's name that are its slot.
+// slotMask selects the slot number in a request ID.
 const slotMask = 1<<16 - 1
 
-// busy is the answer to those who are over a limit.
+// busy returns the error for a request that exceeds a limit.
 func busy(what string) error {
 	return dberr.New(dberr.Busy, "the server is at its limit of %s", what)
 }

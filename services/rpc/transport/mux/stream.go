@@ -14,7 +14,7 @@ import (
 type Stream interface {
 	io.Reader
 	io.Writer
-	// TryWrite writes all of p if that needs no waiting, else nothing.
+	// TryWrite writes all of p if it can do so without blocking, and otherwise writes nothing.
 	TryWrite(p []byte) (bool, error)
 }
 
@@ -32,10 +32,10 @@ type Stats struct {
 	Queued              atomic.Int64  // bytes that wait to be written
 	Buffered            atomic.Int64  // bytes of messages that are not complete
 	Served              atomic.Int64  // requests that run here
-	Senders             atomic.Int64  // messages that wait for room or for their turn
+	Senders             atomic.Int64  // messages that wait for queue space or for their turn
 }
 
-// maxBody is the longest body of one frame: a chunk behind a deadline.
+// maxBody is the longest frame body: a deadline followed by a chunk.
 const maxBody = wire.MaxChunk + 4
 
 // frames reads frames off a stream.
@@ -88,8 +88,8 @@ func (f *frames) body(dst []byte, h wire.Header) ([]byte, error) {
 	return dst, nil
 }
 
-// grow returns the capacity for a message that has n bytes and needs some more: it
-// doubles, since nobody's word is taken for how long the message will be.
+// grow returns the new capacity for a buffer that has n bytes and needs more. It doubles the
+// buffer, because the peer is not trusted to declare the message's total length.
 func grow(n, need int) int {
 	if n == 0 {
 		return need

@@ -5,17 +5,18 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// A request that waits for others keeps its slot, for its name is in it, but counts in no
-// limit on those that run. So there are more slots than requests that may run.
+// A blocked request keeps its slot, because its ID contains the slot number, but it does not count
+// against the limits on running requests. There are therefore more slots than requests that may
+// run.
 
-// pageSlots is how many slots come into being at once.
+// pageSlots is the number of slots that are allocated at once.
 const pageSlots = 1 << 10
 
-// allSlots is how many there may be.
+// allSlots is the maximum number of slots.
 var allSlots = uint64(len(slotOf) + maxWaiting)
 
-// table has the slots of one end. Those of slotOf are there from the beginning, the others
-// come with the first use of their page.
+// table holds the slots of one end. The slots in slotOf are preallocated, and the others are
+// allocated a page at a time on first use.
 type table[T any] struct {
 	first []T
 	more  [maxWaiting / pageSlots]*[pageSlots]T
@@ -53,8 +54,8 @@ func (t *table[T]) all(yield func(*T) bool) {
 	}
 }
 
-// vacant takes a slot for a request of a class that has capacity. It is nil only where the
-// other end lets more wait than it should. Caller holds callsMu.
+// vacant takes a free slot for a request that has acquired capacity. It returns nil only if the
+// peer allows too many blocked requests. The caller must hold callsMu.
 func (s *Session) vacant(class wire.Class) *call {
 	if n := len(s.free[class]) - 1; n >= 0 {
 		c := s.free[class][n]
@@ -71,9 +72,9 @@ func (s *Session) vacant(class wire.Class) *call {
 	return c
 }
 
-// waits takes the news that a call waits for others at the other end: it gives its capacity
-// to the next, and so does the request that it is part of, if it is one's. The call may have
-// ended meanwhile.
+// waits handles a Waits frame, which says that a call is blocked at the other end. It releases the
+// call's capacity, and that of the incoming request that made the call, if there is one. The call
+// may already have ended.
 func (s *Session) waits(f *frames, h wire.Header) error {
 	if err := f.skip(h); err != nil {
 		return err
@@ -88,12 +89,13 @@ func (s *Session) waits(f *frames, h wire.Header) error {
 	ctx := c.ctx
 	s.callsMu.Unlock()
 	<-s.taken[c.class]
-	// Where too many wait already the request keeps its capacity: it is the call's that is short.
+	// If too many requests are blocked already, the incoming request keeps its capacity. Releasing
+	// the call's capacity is what matters.
 	_ = capacity.GiveBack(ctx)
 	return nil
 }
 
-// GiveBack is capacity.Holder's.
+// GiveBack implements capacity.Holder.
 func (c *requestContext) GiveBack() error {
 	s, r := c.session, c.request
 	if s == nil {

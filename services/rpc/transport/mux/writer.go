@@ -14,35 +14,35 @@ import (
 const (
 	// maxPending is how many bytes may wait for a stream.
 	maxPending = 1 << 20
-	// maxForced is how many may wait where the writer must not wait for room. Only
-	// a peer that sends and does not read comes near it.
+	// maxForced is the queue limit for senders that must not block. Only a peer that sends without
+	// reading comes close to it.
 	maxForced = 4 << 20
-	// maxTurns is how many messages in chunks may be under way at once: what they
-	// take at the other end is bounded by it.
+	// maxTurns limits concurrent chunked messages, and therefore the memory that the peer needs to
+	// reassemble them.
 	maxTurns = 16
 	// maxBatch is the most that is written at once.
 	maxBatch = 64 << 10
-	// yieldBelow is how little must be pending for a flush to be put off once.
+	// yieldBelow is the batch size below which a flush first yields to other senders.
 	yieldBelow = 1200
-	// tryBelow is the largest write that a caller does itself. QUIC splits what
-	// TryWrite queued by copying the rest, so large writes go the other way.
+	// tryBelow is the largest batch that a caller writes itself. QUIC copies the remainder each time
+	// it splits data queued by TryWrite, so larger batches go to the writer's goroutine.
 	tryBelow = 4 << 10
 )
 
-// writer sends frames in batches. The first caller to find it idle flushes: it
-// yields once, so that others can append to the same batch, and writes unlocked.
-// Without the yield nothing is batched, since a write to QUIC returns as soon as
-// the bytes are copied. What a caller cannot write without waiting, and what came
-// meanwhile, is left to the writer's own goroutine.
+// writer sends frames in batches. The first caller to find it idle performs the flush. That caller
+// yields once, so that others can append to the batch, and then writes without holding the lock.
+// Without the yield nothing would be batched, because a QUIC write returns as soon as the bytes are
+// copied. The writer's own goroutine takes over any batch that would block, and any frames that
+// arrive during the flush.
 type writer struct {
 	stream Stream
 	stats  *Stats
 	yield  bool
 	limit  int
 	dead   <-chan struct{}
-	kick   chan struct{} // has room for one: run has work
-	turns  chan struct{} // has room for the messages that may be under way in chunks
-	began  atomic.Int64  // when the write under way began, since epoch; 0 is none
+	kick   chan struct{} // wakes run; has a capacity of one
+	turns  chan struct{} // semaphore for chunked messages
+	began  atomic.Int64  // start of the current write, relative to epoch, or 0
 
 	mu       sync.Mutex // guards the fields below
 	pending  []byte
@@ -54,7 +54,7 @@ type writer struct {
 	err      error
 }
 
-// waiter waits for room, first come first served.
+// waiter is a sender that waits for queue space. Waiters are served in FIFO order.
 type waiter struct {
 	need  int
 	ready chan struct{}
@@ -65,9 +65,9 @@ func newWriter(s Stream, stats *Stats, limit int, yield bool, dead <-chan struct
 	return &writer{stream: s, stats: stats, yield: yield, limit: limit, dead: dead, kick: make(chan struct{}, 1), turns: make(chan struct{}, maxTurns)}
 }
 
-// send queues one frame and sees to it that it is written. It waits for room until
-// ctx ends; an error means that nothing of the frame was or will be written.
-// prefix is the first part of the body.
+// send queues one frame, whose body is prefix followed by body, and ensures that it is written. It
+// waits for queue space until ctx ends. After an error, no part of the frame was or will be
+// written.
 func (w *writer) send(ctx context.Context, h wire.Header, prefix, body []byte) error {
 	need := wire.HeaderSize + len(prefix) + len(body)
 	w.mu.Lock()
@@ -79,8 +79,8 @@ func (w *writer) send(ctx context.Context, h wire.Header, prefix, body []byte) e
 	return w.append(h, prefix, body)
 }
 
-// force queues one frame whether there is room or not. It never waits; an error
-// means that the peer takes nothing and the session has to end.
+// force queues one frame without waiting for queue space. An error means that the peer is not
+// reading and the session must end.
 func (w *writer) force(h wire.Header, body []byte) error {
 	w.mu.Lock()
 	if w.err == nil && len(w.pending) > maxForced {
@@ -124,7 +124,7 @@ func (w *writer) waitLocked(ctx context.Context, need int) error {
 	return err
 }
 
-// grant lets waiters go on as far as there is room.
+// grant wakes as many waiters as the queue has space for.
 func (w *writer) grant() {
 	for len(w.waiters) > 0 && w.fits(w.waiters[0].need) {
 		x := w.waiters[0]
@@ -135,7 +135,7 @@ func (w *writer) grant() {
 	}
 }
 
-// append queues the frame, unlocks mu, and flushes if nobody does.
+// append queues the frame, unlocks mu, and flushes unless a flush is already running.
 func (w *writer) append(h wire.Header, prefix, body []byte) error {
 	if w.err != nil {
 		defer w.mu.Unlock()
@@ -160,8 +160,8 @@ func (w *writer) append(h wire.Header, prefix, body []byte) error {
 	return nil
 }
 
-// flush writes the batch, or has run do so; run also meets the error if there is
-// one.
+// flush writes the batch or hands it to run. After a write error it also hands the batch over, so
+// that run reports the error.
 func (w *writer) flush(small bool) {
 	if w.yield && small {
 		runtime.Gosched()
@@ -192,8 +192,7 @@ func (w *writer) swap() []byte {
 	return batch
 }
 
-// idle ends the flush if nothing is pending. batch, which was written, becomes
-// memory again.
+// idle recycles the written batch's buffer, and ends the flush if nothing is pending.
 func (w *writer) idle(batch []byte) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
