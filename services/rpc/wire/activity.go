@@ -1,13 +1,14 @@
 package wire
 
-// Activity is a session as pg_stat_activity shows it. It is its own form.
+// Activity is a session as pg_stat_activity shows it. The struct is encoded directly.
 type Activity struct {
 	PID                         int32
 	User, Database, Application string
 	RemoteAddr                  string
-	// Frontend is the node that has the session, Door the protocol that it came by.
+	// Frontend is the node that holds the session, and Door is the protocol that the client used.
 	Frontend, Door string
-	// Active: Query runs. Otherwise it was the last one, and left Status.
+	// Active is true while Query is running. Otherwise Query is the last statement, and Status is
+	// the transaction status after it.
 	Active bool
 	Status TxnStatus
 	Query  string
@@ -24,11 +25,12 @@ func (a Activities) Append(dst []byte) []byte { return appendFlat(dst, a) }
 // DecodeActivities reads what Append wrote.
 func DecodeActivities(b []byte) (Activities, error) { return decodeFlat[Activity](b) }
 
-// Interruption cancels the statement of a session, or ends the session. It is its own form.
+// Interruption cancels a session's statement or terminates the session. The struct is encoded
+// directly.
 type Interruption struct {
 	PID       int32
 	Terminate bool
-	// User is who asks for it.
+	// User is the role that makes the request.
 	User string
 }
 
@@ -41,18 +43,19 @@ func DecodeInterruption(b []byte) (*Interruption, error) {
 	return i, unmarshal(b, i)
 }
 
-// Tally is what the statements of a user have cost that differ in constants alone. It is
-// its own form.
+// Tally holds the statistics of one user's statements that differ only in their constants. The
+// struct is encoded directly.
 type Tally struct {
 	User        string
 	ID          int64
 	Query       string
 	Calls, Rows int64
-	// Of their times, in milliseconds; Squares sums the squared distances from the mean.
+	// These summarize the execution times in milliseconds. Squares is the sum of squared deviations
+	// from the mean.
 	Total, Min, Max, Squares float64
 }
 
-// Tallies are those of several statements.
+// Tallies is a list of statement statistics.
 type Tallies []Tally
 
 // Append appends the list's form.
@@ -61,7 +64,8 @@ func (t Tallies) Append(dst []byte) []byte { return appendFlat(dst, t) }
 // DecodeTallies reads what Append wrote.
 func DecodeTallies(b []byte) (Tallies, error) { return decodeFlat[Tally](b) }
 
-// TallyFilter chooses tallies; a zero field chooses all. It is its own form.
+// TallyFilter selects statement statistics. A zero field matches everything. The struct is encoded
+// directly.
 type TallyFilter struct {
 	User string
 	ID   int64
@@ -78,7 +82,7 @@ func DecodeTallyFilter(b []byte) (*TallyFilter, error) {
 
 type flatForm struct{ List []byte }
 
-// appendFlat appends a list of structs that are their own forms.
+// appendFlat appends a list of structs that are encoded directly.
 func appendFlat[T any](dst []byte, all []T) []byte {
 	return marshal(dst, &flatForm{pack(all, func(dst []byte, x T) []byte { return appendBytes(dst, marshal(nil, &x)) })})
 }

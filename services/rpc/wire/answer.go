@@ -5,9 +5,9 @@ import "encoding/binary"
 // MaxTail is how many parts may come with an answer.
 const MaxTail = 4
 
-// AppendAnswer appends an answer and the last parts of its stream, which saves them, and
-// whoever takes them, a way there and back: a count, each part behind its length, and the
-// answer.
+// AppendAnswer appends a final response together with the last parts of its stream, which saves a
+// round trip per part. The encoding is the number of parts, each part preceded by its length, and
+// the response.
 func AppendAnswer(dst []byte, parts [][]byte, answer []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(parts)))
 	for _, p := range parts {
@@ -17,7 +17,7 @@ func AppendAnswer(dst []byte, parts [][]byte, answer []byte) []byte {
 	return append(dst, answer...)
 }
 
-// DecodeAnswer reads what AppendAnswer wrote; the results are parts of b.
+// DecodeAnswer reads what AppendAnswer wrote. The results alias b.
 func DecodeAnswer(b []byte) (parts [][]byte, answer []byte, err error) {
 	number := func(most int) int {
 		u, n := binary.Uvarint(b)

@@ -8,21 +8,24 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Authority says on whose behalf storage is asked. The zero Authority is nobody's.
+// Authority says on whose behalf a storage request is made. The zero value names no user.
 type Authority struct {
-	// User runs the statement, which has these Needs. Those of a superuser himself are left out.
+	// User runs the statement, and Needs lists the privileges that it requires. A superuser's own
+	// requirements are omitted.
 	User  string
 	Needs []plan.Need
-	// Login is who has logged in, if that is another role: a member of User, unless the gateway has
-	// Lent him that for the statement.
+	// Login is the role that logged in, if it differs from User. It must be a member of User, unless
+	// Lent says that the gateway granted it that role for this statement.
 	Login string
 	Lent  bool
-	// Catalog is the version by which the gateway has found them met, with the changes of Draft.
+	// Catalog is the catalog version against which the gateway checked the privileges, including the
+	// uncommitted DDL in Draft.
 	Catalog uint64
 	Draft   catalog.DraftID
-	// Upkeep: the operation sees to a constraint or to isolation, in the name of its table's owner.
+	// Upkeep is set if the operation enforces a constraint or isolation on behalf of the table's
+	// owner.
 	Upkeep bool
-	// Job: membership asks, for a change of the schema.
+	// Job is set if membership makes the request for a schema change.
 	Job bool
 }
 

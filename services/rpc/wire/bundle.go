@@ -11,7 +11,8 @@ type bundleForm struct {
 	Keys uint32
 }
 
-// The form is made of those of other operations: it cannot be in their table from the start.
+// The bundle codec uses the codecs of other operations, so it is registered here to avoid an
+// initialization cycle.
 func init() {
 	ops[plan.KindBundle] = in(func(op *plan.Bundle) bundleForm {
 		return bundleForm{Ops: pack(op.Ops, appendBundled), Keys: op.Keys}

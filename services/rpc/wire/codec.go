@@ -7,13 +7,13 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// maxDepth bounds the nesting of a body; forms do not nest, so that anything
-// deeper is rubbish that is being skipped.
+// maxDepth limits the nesting of a body. Valid forms do not nest, so it applies only to malformed
+// data that is being skipped.
 const maxDepth = 64
 
-// handles are for bodies of up to 1<<i bytes: that much is allocated at once for
-// bytes that a body announces. Less would have them copied again and again while
-// they are read; more would not be in proportion to what came.
+// handles[i] decodes bodies of up to 1<<i bytes and preallocates at most that much for a declared
+// length. A smaller limit would copy long strings repeatedly, and a larger one would let a small
+// message allocate a lot of memory.
 var handles = func() (hs [handleCount]*codec.MsgpackHandle) {
 	for i := range hs {
 		h := &codec.MsgpackHandle{WriteExt: true} // else []byte is written as a string

@@ -1,5 +1,5 @@
-// Package wire holds the messages between processes and their codec: a header
-// and a MessagePack array, one file a category.
+// Package wire defines the messages between processes and their encoding, which is a
+// header followed by a MessagePack array. Each file covers one category of messages.
 //
 // Messages are immutable once sent, since the loopback's direct mode hands over
 // the sender's pointers. Decoding checks every length, count and depth before it
@@ -7,18 +7,19 @@
 //
 // # Form
 //
-// A frame is a Header and a body. A body is one MessagePack array: the fields of
-// the message's form, an unexported struct beside its conversion, in order.
-// Fields are only ever added at the end: an older reader skips what it does not
-// know, and finds the zero value for what an older writer left out. testdata
-// holds every message as each released version wrote it.
+// A frame is a Header and a body. The body is one MessagePack array that holds the
+// fields of the message's form in order. A form is an unexported struct that is
+// declared next to its conversion functions. New fields are added only at the end. An
+// older reader skips unknown fields, and a newer reader sees zero values for fields
+// that an older writer omitted. The testdata directory holds every message as each
+// released version wrote it.
 //
-// Repeated and nested things travel as byte strings within that array, since
-// reflection over many small elements is what costs: integers of a list as
-// uvarints, types, values and batches in the forms of package value, expressions
-// in that of package expr, lists with their count first. So MessagePack never
-// nests deeper than one level, and a count is believed only as far as the bytes
-// that came could fill it.
+// Repeated and nested values are packed into byte strings within that array, because
+// reflection over many small elements is slow. Integers are uvarints, lists start with
+// their count, types, values and batches use the encodings of package value, and
+// expressions use that of package expr. MessagePack therefore never nests deeper than
+// one level. A count is accepted only if the remaining bytes could hold that many
+// elements.
 //
 // An operation travels as its Kind and its own body.
 package wire

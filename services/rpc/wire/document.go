@@ -168,7 +168,7 @@ func unpackOwned(b []byte) (plan.OwnedKeys, error) {
 	})
 }
 
-// owner reads the name of a row, nil being none.
+// owner reads the reference to the row that owns a unique key. It returns nil if there is none.
 func (r *reader) owner() plan.Owner {
 	b := r.Bytes()
 	switch {

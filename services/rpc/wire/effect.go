@@ -1,15 +1,16 @@
 package wire
 
-// Effect is what may be left of a statement whose gateway goes away under it.
+// Effect describes what a statement may leave behind if its gateway fails while running it.
 type Effect uint8
 
-// The effects, each less than the one before. They are sent by number.
+// These are the effects, from strongest to weakest. Their numbers are part of the wire format.
 const (
-	// AnyEffect may be one that nobody can find out about.
+	// AnyEffect may include changes whose outcome cannot be determined afterwards.
 	AnyEffect Effect = iota
-	// KeyedEffect is a commit, which any gateway finds by the request's key.
+	// KeyedEffect is a commit whose outcome any gateway can look up by the request's idempotency
+	// key.
 	KeyedEffect
-	// NoEffect is that of a read, and of what is lost with its transaction block.
+	// NoEffect applies to reads, and to changes that are lost with their transaction block.
 	NoEffect
 )
 

@@ -32,9 +32,9 @@ type errorForm struct {
 	Row        []byte
 }
 
-// AppendError appends the form of an error. What wrapped it and what it wraps
-// stays behind: only the text of its causes travels, within the message of an
-// error that has no code of its own.
+// AppendError appends the encoding of an error. It does not encode the errors that wrap e or that e
+// wraps. The text of a cause is transmitted only as part of the message of an error without its own
+// code.
 func AppendError(dst []byte, e *dberr.Error, s Signal) []byte {
 	return marshal(dst, &errorForm{
 		Signal: uint8(s), Code: e.Code.String(), SQLState: e.Code.SQLState(),
@@ -44,8 +44,7 @@ func AppendError(dst []byte, e *dberr.Error, s Signal) []byte {
 	})
 }
 
-// DecodeError reads what AppendError wrote. The last result is not nil where b
-// holds no error.
+// DecodeError reads what AppendError wrote. The last result is non-nil if b is malformed.
 func DecodeError(b []byte) (*dberr.Error, Signal, error) {
 	var w errorForm
 	if err := unmarshal(b, &w); err != nil {

@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// ExecuteRequest asks the leader of a shard to carry out one operation.
+// ExecuteRequest asks the leader of a shard to execute one operation.
 type ExecuteRequest struct {
 	Shard uint32
 	// Epoch of the shard map entry that the gateway used.
@@ -21,8 +21,8 @@ type ExecuteRequest struct {
 	ReadTS uint64
 	// TimeoutMS is what is left of the deadline; at most MaxTimeoutMS.
 	TimeoutMS int64
-	// Prepare travels with a statement: evaluate, then prepare at once; the
-	// statement never waits for a lock (WouldWait instead).
+	// Prepare, if set, makes the shard prepare the transaction right after evaluating the statement.
+	// Such a statement fails with WouldWait instead of waiting for a lock.
 	Prepare *plan.Prepare
 	// Idempotency names the evaluation; zero is none.
 	Idempotency Idempotency
@@ -30,15 +30,16 @@ type ExecuteRequest struct {
 	Trace       [16]byte
 	// LockTimeoutMS limits the wait for each row lock; 0 waits to the deadline.
 	LockTimeoutMS int64
-	// Together makes it a small read of these shards, Shard among them, as if they were one:
-	// order, limits and aggregates hold for the whole, and keys of other shards are left out.
-	// Several need ReadTS. It fails if one of them does, and with Spreads after SmallRows rows.
+	// Together makes the request a small read over several shards, including Shard, as if they were
+	// one. Ordering, limits and aggregates apply to the combined result, and keys of other shards
+	// are ignored. Reading more than one shard requires ReadTS. The read fails if any shard fails,
+	// and fails with Spreads after SmallRows rows.
 	Together []ReadPart
-	// Session is that of the statement (SessionID.Short): while it waits for a row, so do those who
-	// want its tables and advisory locks.
+	// Session identifies the statement's session (SessionID.Short). While the statement waits for a
+	// row, the sessions that want its table and advisory locks indirectly wait for that row too.
 	Session uint64
-	// Unchanged: the read returns nothing, and fails unless it finds the same at Txn.Snapshot as at
-	// ReadTS, the writes of Txn aside.
+	// Unchanged makes the read return no rows and fail unless it finds the same data at Txn.Snapshot
+	// as at ReadTS, ignoring the transaction's own writes.
 	Unchanged bool
 
 	By Authority
@@ -49,7 +50,7 @@ type ReadPart struct {
 	Shard       uint32
 	Epoch       uint64
 	First, Last uint16 // its vshards
-	// Statement is Txn.Statement at this shard; 0: the transaction has nothing to see there.
+	// Statement is Txn.Statement at this shard, or 0 if the transaction has no writes there.
 	Statement uint32
 }
 
@@ -60,8 +61,8 @@ const (
 	SmallRows = 512
 )
 
-// MaxTimeoutMS is the longest that a request may live: far below the time that
-// transaction records stay.
+// MaxTimeoutMS is the longest lifetime of a request. It is far shorter than the retention of
+// transaction records.
 const MaxTimeoutMS = 5 * 60 * 1000
 
 // Txn is the transaction that an operation belongs to. The zero Txn is
@@ -69,38 +70,40 @@ const MaxTimeoutMS = 5 * 60 * 1000
 type Txn struct {
 	ID     plan.TxnID
 	Anchor uint16
-	// Statement counts the write statements, and the reads that lock rows, that
-	// have succeeded at this shard in this transaction: such a one carries the
-	// next number, other reads the last one's.
+	// Statement counts the transaction's successful writes and locking reads at this shard. Such a
+	// statement carries the next number, and any other read carries the last number.
 	Statement uint32
 	// Snapshot is REPEATABLE READ's timestamp; 0 at READ COMMITTED.
 	Snapshot uint64
-	// Born orders transactions by age: in a deadlock the youngest gives way.
+	// Born orders transactions by age. The youngest transaction in a deadlock is aborted.
 	Born int64
 }
 
 // ExecuteReply ends an execution; its rows were streamed before it.
 type ExecuteReply struct {
 	Affected int64
-	// CommitTS is the timestamp of what was written; of Decide and Inquire the
-	// outcome's: 0 is aborted.
+	// CommitTS is the commit timestamp of the write. For Decide and Inquire it is the transaction's
+	// commit timestamp, or 0 if it aborted.
 	CommitTS uint64
 	// Outcome of Decide, Inquire and Commit.
 	Outcome Outcome
-	// MinCommit is Prepare's answer; Marks are the vshards that it marked.
+	// MinCommit is the result of Prepare, and Marks lists the vshards in which it wrote prepare
+	// records.
 	MinCommit uint64
 	Marks     []uint16
-	// Applied is the log index that the answer rests on.
+	// Applied is the log index that the response is based on.
 	Applied uint64
 	// Term of the leader that answered.
 	Term uint64
-	// VShards that a write statement of a transaction was the first to touch.
+	// VShards lists the vshards that this write statement touched for the first time in its
+	// transaction.
 	VShards []uint16
-	// Data is an answer that is bytes. In a message it has at most AnswerPiece; the rest goes ahead in parts.
+	// Data is a raw byte response. A message holds at most AnswerPiece bytes of it, and the earlier
+	// bytes are streamed as parts.
 	Data []byte
 }
 
-// Outcome is how a transaction stands.
+// Outcome is the state of a transaction.
 type Outcome uint8
 
 const (
@@ -108,5 +111,5 @@ const (
 	Committed
 	Aborted
 	Pending
-	UnknownOutcome // no record, and the floor passed
+	UnknownOutcome // there is no record, and it may have been garbage collected
 )

@@ -11,35 +11,34 @@ type SessionID [16]byte
 // Session is what a gateway needs to know of a client session.
 type Session struct {
 	ID         SessionID
-	User       string // who logged in, by the name of that time
-	UserID     uint32 // which outlasts the name; 0: whoever has that
+	User       string // the role's name at login
+	UserID     uint32 // survives a rename; 0 means to look up User
 	Database   string
 	PID        int32 // what the client saw as its backend's process ID
 	RemoteAddr string
 	// Settings that differ from the defaults, by lower-case name.
 	Settings map[string]string
-	// Failed: the frontend itself refused a statement since the gateway's last
-	// answer (a parameter that does not parse, a cursor that does not exist). An
-	// open transaction counts as failed from there on, as if the gateway had
-	// refused the statement; the Result then says so in TxnStatus.
+	// Failed is set if the frontend itself has rejected a statement since the gateway's last
+	// response, for example because of an invalid parameter or an unknown cursor. An open
+	// transaction then counts as failed, as if the gateway had rejected the statement, and
+	// Result.TxnStatus reports that.
 	Failed bool
-	// Block is the transaction block that the frontend knows to be open. A gateway
-	// that has none of the session has to refuse: the one that had it is gone.
+	// Block is the transaction block that the frontend knows to be open. A gateway without that
+	// block must reject the request, because the gateway that had it has failed.
 	Block Block
-	// Visit numbers the session's stays at gateways, ascending; it is 0 at the gateway of
-	// its own process. A stay lasts while the session has something there. What an earlier
-	// one left behind is over for the client: a gateway ends it before it does anything
-	// else for the session, and refuses what comes late of it.
+	// Visit is the generation number of the session's gateway binding. It increases each time the
+	// session binds to a gateway, and is 0 for a gateway in the same process. A binding lasts while
+	// the session has state at the gateway. A gateway discards the state of an earlier generation
+	// before it does anything else for the session, and rejects late requests of that generation.
 	Visit uint64
-	// Changes are those of settings in that block, as the last Result told them: if
-	// the gateway that had the block is gone, the next one undoes them.
+	// Changes lists the settings changed in the open block, as reported by the last Result. If the
+	// block's gateway has failed, the next gateway undoes them.
 	Changes []SettingChange
-	// Drawn has what the session got of sequences: currval(), and of the last one
-	// lastval().
+	// Drawn holds the session's currval() for each sequence. The last element is also lastval().
 	Drawn []Drawn
 }
 
-// Drawn is the last value that a session got of a sequence.
+// Drawn is the last value that a session allocated from a sequence.
 type Drawn struct {
 	Sequence uint32
 	Value    int64
@@ -67,15 +66,15 @@ const (
 type GatewayRequest struct {
 	Session *Session
 	SQL     string
-	// Operation, if there is one, is the statement; SQL is then what operators see of it.
+	// Operation, if set, is the statement to run. SQL is then only the text shown to operators.
 	Operation *Operation
 	// ParamTypes are the OIDs that the client gave at Parse, 0 is undecided.
 	ParamTypes []uint32
 	// Params have the types that Describe answered. Names for parameters of the
 	// reg* types (regclass, ...) come as Text: only gateways know them.
 	Params []value.Value
-	// Arguments, a JSON array, stand for Params: the gateway reads them as the types that the
-	// statement takes, so that nobody has to ask for those first.
+	// Arguments is a JSON array that replaces Params. The gateway converts its elements to the
+	// statement's parameter types, which saves a Describe call.
 	Arguments string
 	// Formats are a Bind's formats of result columns: none, one for all, or one
 	// each; 0 is text, 1 binary. Columns of the reg* types come as names where they
@@ -84,28 +83,26 @@ type GatewayRequest struct {
 	// Implicit runs the statement in the session's implicit transaction block,
 	// beginning one if there is none (several statements before Sync, scripts).
 	Implicit bool
-	// Prepared finds a prepared statement of the session for EXECUTE; nil where
-	// the text is not EXECUTE. Set by the frontend on the second round: see
-	// Result.Prepared.
+	// Prepared is the prepared statement that an EXECUTE refers to, and is nil for other statements.
+	// The frontend sets it when it repeats the request (see Result.NeedsPrepared).
 	Prepared *PreparedStatement
-	// Kept comes on the second round of a statement that reads it: see
-	// Result.NeedsKept.
+	// Kept is set when the frontend repeats a request that needs it (see Result.NeedsKept).
 	Kept *Kept
-	// Idempotency is the key of the statement, or of the transaction that it
-	// commits. One that was tried before is answered with its outcome, and carried
-	// out only if it had none.
+	// Idempotency is the key of the statement, or of the transaction that it commits. A retried
+	// request returns the earlier outcome, and is executed only if there was none.
 	Idempotency Idempotency
-	// Catalog is the newest version of the schema that the frontend has heard of:
-	// the gateway waits until it has it, too.
+	// Catalog is the newest schema version that the frontend has seen. The gateway waits until it
+	// has that version too.
 	Catalog uint64
-	// Locks are the advisory locks of the session. With Tend, which is lock.Renew or lock.Release,
-	// that is done with them, and nothing is run.
+	// Locks lists the session's advisory locks. If Tend is lock.Renew or lock.Release, the gateway
+	// applies that verb to them and runs no statement.
 	Locks []lock.Claim
 	Tend  lock.Verb
-	// Expected is what the sender will count on if it gets no answer: see Result.Unexpected.
+	// Expected is the effect that the sender will assume if it gets no response (see
+	// Result.Unexpected).
 	Expected Effect
-	// Own: the statement is the frontend's, about OwnSchema. It runs as the first superuser, in the
-	// transaction of the client.
+	// Own marks a statement that the frontend itself issues against OwnSchema. It runs as the first
+	// superuser, inside the client's transaction.
 	Own bool
 }
 
@@ -127,10 +124,11 @@ type Description struct {
 	Params  []value.Type
 	Columns []Column // nil: no rows
 	Empty   bool     // no statement in the text
-	// NeedsPrepared: the text is EXECUTE of that statement; ask again with it.
+	// NeedsPrepared names the prepared statement that an EXECUTE refers to. The caller must repeat
+	// the request with that statement.
 	NeedsPrepared string
-	// Cursor: the text is FETCH from that cursor, whose columns the frontend
-	// knows; Columns is nil then.
+	// Cursor names the cursor that a FETCH reads. Columns is then nil, because the frontend knows
+	// the cursor's columns.
 	Cursor string
 }
 
@@ -160,7 +158,7 @@ type Kept struct {
 // KeptStatement is a prepared statement.
 type KeptStatement struct {
 	Name string
-	// Text is what the client sent: with PREPARE, where it was that.
+	// Text is the text that the client sent, including the PREPARE keyword if it was used.
 	Text    string
 	Params  []uint32 // type OIDs
 	FromSQL bool
@@ -188,7 +186,7 @@ const (
 // that the transaction status is known; the error of Execute itself is for what
 // never reached the gateway.
 type Result struct {
-	// Tag is the command tag: "INSERT 0 1". Empty: the text held no statement.
+	// Tag is the command tag, such as "INSERT 0 1". Empty is set if the text held no statement.
 	Tag   string
 	Empty bool
 	Err   error
@@ -198,31 +196,35 @@ type Result struct {
 	// status shown to the client at Sync is Idle once End was called.
 	ImplicitOpen bool
 	Notices      []Notice
-	// Settings that changed; the frontend keeps them and reports those that
-	// clients watch. A nil value in Unset goes back to the default.
+	// Settings holds the settings that changed. The frontend stores them and reports those that
+	// clients track. Unset lists the settings that return to their defaults.
 	Settings map[string]string
 	Unset    []string
-	// Changes of settings in the block that is open now: all of them.
+	// Changes lists all settings changed in the currently open block.
 	Changes []SettingChange
-	// Drew: Drawn replaces what the session has of it, whether the statement failed or not.
+	// Drew is set if Drawn replaces the session's sequence values. This applies even if the
+	// statement failed.
 	Drew  bool
 	Drawn []Drawn
-	// Statements: the text holds several; nothing was run.
+	// Statements is set if the text holds several statements. Nothing was run in that case.
 	Statements []StatementSpan
 	// CopyIn: the statement is COPY FROM STDIN and waits for CopyData.
 	CopyIn *CopyIn
-	// What the frontend is to do with its own state.
+	// Session lists the changes that the frontend must make to its own state.
 	Session []SessionAction
-	// NeedsPrepared: the text is EXECUTE of that statement; ask again with it.
+	// NeedsPrepared names the prepared statement that an EXECUTE refers to. The caller must repeat
+	// the request with that statement.
 	NeedsPrepared string
-	// NeedsKept: the statement reads what the frontend keeps; ask again with it.
+	// NeedsKept is set if the statement reads the frontend's prepared statements or cursors. The
+	// caller must repeat the request with Kept.
 	NeedsKept bool
 	// Catalog is the version of the catalog that last changed the schema, as far as the
 	// gateway knows.
 	Catalog uint64
-	// Locks are those of the session whose Count has changed, whether the statement failed or not.
+	// Locks lists the session's locks whose Count has changed, even if the statement failed.
 	Locks []lock.Claim
-	// Unexpected: the statement has more of an effect than was expected; nothing was run.
+	// Unexpected is set if the statement's effect exceeds GatewayRequest.Expected. Nothing was run
+	// in that case.
 	Unexpected bool
 }
 
@@ -243,7 +245,7 @@ type CopyDataRequest struct {
 	Fail    string
 }
 
-// Notice is a message beside the result: severity NOTICE, WARNING or INFO.
+// Notice is a message that accompanies a result, with severity NOTICE, WARNING or INFO.
 type Notice struct {
 	Severity string
 	SQLState string
@@ -255,7 +257,7 @@ type Notice struct {
 
 // SessionAction is a change of what the frontend keeps.
 type SessionAction struct {
-	Prepare       *PreparedStatement // PREPARE: a name that exists is an error of the gateway's asking
+	Prepare       *PreparedStatement // PREPARE; a duplicate name is an error
 	Deallocate    string             // DEALLOCATE name
 	DeallocateAll bool               // DEALLOCATE ALL, DISCARD ALL
 	Declare       *Cursor            // DECLARE: open a portal

@@ -144,7 +144,7 @@ func DecodeSessionID(b []byte) (SessionID, error) {
 	return id, f.err
 }
 
-// SessionIDs names sessions that have something at a gateway.
+// SessionIDs lists sessions that have state at a gateway.
 type SessionIDs []SessionID
 
 // MaxSessionIDs is how many one message may name.

@@ -1,7 +1,7 @@
 package wire
 
-// Greeting is what both ends of a connection say first, on its control stream. Who
-// they are stands in their certificates.
+// Greeting is the first message that each end sends on the control stream. It carries no identity,
+// because that is in the certificates.
 type Greeting struct {
 	Epoch uint64 // of the sender's boot
 }

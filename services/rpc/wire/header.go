@@ -22,8 +22,8 @@ const (
 	// snapshot of the catalog. Senders split batches long before; only a single
 	// row comes near it.
 	MaxPart = 64 << 20
-	// MaxChunk is the longest body of one frame on a network: longer bodies travel
-	// in chunks, so that frames of other requests get between them.
+	// MaxChunk is the longest body of one frame on a network. Longer bodies are sent in chunks, so
+	// that frames of other requests can be interleaved.
 	MaxChunk = 16 << 10
 )
 
@@ -35,12 +35,12 @@ const (
 	Request  FrameType = 1
 	Response FrameType = 2 // with FlagMore: a part of the answer, more follow
 	Failure  FrameType = 3 // the answer is an error
-	Cancel   FrameType = 4 // the caller wants no answer any more; the body is an error: why
+	Cancel   FrameType = 4 // the caller cancels; the body is an error with the reason
 	GoAway   FrameType = 5 // the sender takes no more requests on this connection
 	Credit   FrameType = 6 // the caller took a part; the next may be sent
 	Hello    FrameType = 7 // the first frame of the control stream
-	Beat     FrameType = 8 // the sender lives
-	Waits    FrameType = 9 // the request waits for others, and takes no capacity from now on
+	Beat     FrameType = 8 // heartbeat
+	Waits    FrameType = 9 // the request is blocked and has released its capacity
 )
 
 // The flags of a frame.
@@ -65,12 +65,13 @@ type Method uint16
 // The methods.
 const (
 	StorageExecute Method = 1
-	// StorageReserved is StorageExecute of what keeps or ends transactions: Prepare,
-	// Commit, Decide, Resolve, Renew, Release.
+	// StorageReserved is StorageExecute for operations that renew or end transactions: Prepare,
+	// Commit, Decide, Resolve, Renew and Release.
 	StorageReserved Method = 2
 	StorageShard    Method = 3 // ShardRequest
 	StorageWaits    Method = 4 // LockWaits
-	// StorageKeyspace is StorageExecute of what brings values of a keyspace, which may be long.
+	// StorageKeyspace is StorageExecute for operations that carry keyspace values, which may be
+	// large.
 	StorageKeyspace Method = 5
 
 	MembershipWatch      Method = 16
@@ -78,7 +79,7 @@ const (
 	MembershipTimestamps Method = 18
 	MembershipHorizon    Method = 19
 
-	// Those of rpcclient.Steward.
+	// These are the methods of rpcclient.Steward.
 	MembershipJobs       Method = 22
 	MembershipCancelJob  Method = 23
 	MembershipVersion    Method = 24
@@ -127,9 +128,9 @@ type Class uint8
 // The classes.
 const (
 	Ordinary Class = iota
-	Reserved       // what must get through while the rest is at its limit
+	Reserved       // requests that must get through when ordinary capacity is exhausted
 	Raft           // replication
-	Snapshot       // long streams of state
+	Snapshot       // Raft snapshot streams
 	Classes        // how many there are
 )
 
@@ -147,7 +148,7 @@ func (m Method) Class() Class {
 	return Ordinary
 }
 
-// OfSession tells whether a request is a session's, which a gateway keeps for it.
+// OfSession reports whether a request belongs to a session for which the gateway holds state.
 func (m Method) OfSession() bool { return m >= GatewayDescribe && m <= GatewayEnd }
 
 // Executes tells whether a request is an ExecuteRequest.

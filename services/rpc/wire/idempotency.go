@@ -1,14 +1,14 @@
 package wire
 
-// Idempotency names one evaluation of a statement, so that its outcome can be
-// asked for when its answer was lost: docs/internals/decisions/021. A session asks for one
-// statement after the other, and begins none while the outcome of the last one may
-// still be asked for: so shards remember only that.
+// Idempotency identifies one evaluation of a statement, so that its outcome can be looked up if the
+// response is lost (see docs/internals/decisions/021). An idempotency session runs one statement at
+// a time, and starts none while the previous outcome may still be requested. Shards therefore
+// remember only the last outcome of each session.
 type Idempotency struct {
 	Session [16]byte
-	// Sequence is, from the top, the number of the statement (32 bits), from 1 on,
-	// of the try (16), in which a frontend asks another gateway, and of the
-	// evaluation (16), which the gateway counts.
+	// Sequence packs three counters, from the most significant bits: the statement number, starting
+	// at 1 (32 bits); the try, which a frontend increments when it retries at another gateway (16
+	// bits); and the evaluation, which the gateway increments (16 bits).
 	Sequence uint64
 }
 
@@ -25,8 +25,8 @@ func (k Idempotency) First() uint64 {
 	return k.Sequence &^ (1<<(tryBits+evaluationBits) - 1)
 }
 
-// Tried reports whether the statement was asked for before, perhaps elsewhere:
-// its outcome is to be found before it is evaluated.
+// Tried reports whether this is a retry, in which case the earlier outcome must be resolved before
+// the statement is evaluated.
 func (k Idempotency) Tried() bool { return (k.Sequence-k.First())>>evaluationBits > 0 }
 
 // Statement returns the key of the session's next statement.

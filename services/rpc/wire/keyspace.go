@@ -9,12 +9,13 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// KeyspaceRequest asks a gateway for a plan.KeyspaceRun, a plan.KeyspaceAwait or a plan.Feed. The gateway
-// fills in what depends on rights and shards.
+// KeyspaceRequest asks a gateway to execute a plan.KeyspaceRun, a plan.KeyspaceAwait or a
+// plan.Feed. The gateway fills in the fields that depend on privileges and shards.
 type KeyspaceRequest struct {
 	Op   plan.Op
 	User string // none for a Feed
-	// Catalog is a version that the gateway has to have, Idempotency the key of a batch that Writes.
+	// Catalog is the minimum catalog version that the gateway must have. Idempotency is the key of a
+	// batch that writes.
 	Catalog     uint64
 	Idempotency Idempotency
 }

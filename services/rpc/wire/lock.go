@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// Short names the session where locks are kept and waited for.
+// Short returns the 64-bit session ID that lock managers use.
 func (id SessionID) Short() uint64 {
 	return binary.BigEndian.Uint64(id[:8]) ^ binary.BigEndian.Uint64(id[8:])
 }
@@ -41,7 +41,7 @@ type lockingForm struct {
 	Born   int64
 }
 
-// PackClaims returns the form in which claims travel and are stored.
+// PackClaims encodes lock requests for transmission and storage.
 func PackClaims(claims []lock.Claim) []byte {
 	return pack(claims, func(dst []byte, c lock.Claim) []byte {
 		for _, n := range [...]uint64{c.ID, uint64(c.Key.Space), c.Key.Number, uint64(c.Mode), c.Session, uint64(uint32(c.PID)), c.Count} {

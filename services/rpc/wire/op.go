@@ -23,7 +23,8 @@ var ops = func() (all [256]opForm) {
 	return all
 }()
 
-// in makes an operation travel as the struct F, which pack fills and unpack reads.
+// in returns the codec that encodes an operation as the struct F, which pack fills and unpack
+// reads.
 func in[F any, O plan.Op](pack func(O) F, unpack func(*F) (O, error)) opForm {
 	return opForm{
 		append: func(dst []byte, op plan.Op) []byte {
@@ -44,7 +45,7 @@ func in[F any, O plan.Op](pack func(O) F, unpack func(*F) (O, error)) opForm {
 func AppendOp(dst []byte, op plan.Op) []byte {
 	f := ops[op.Kind()]
 	if f.append == nil {
-		panic(fmt.Sprintf("wire: %T has no form", op)) // the set is closed; a test goes through it
+		panic(fmt.Sprintf("wire: %T has no form", op)) // unreachable: a test covers every kind of operation
 	}
 	return f.append(dst, op)
 }

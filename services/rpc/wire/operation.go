@@ -7,10 +7,10 @@ import (
 	"nodedb.internal/services/sql/series"
 )
 
-// Operation reads or changes rows of one collection as documents, without SQL. It is a
-// statement in all other respects. Its rows are key (text[]), ETag and document (text), and
-// for List the cursor behind the row if it is the last of a page that others follow. Its tag
-// ends with the number of rows that it found.
+// Operation reads or changes the rows of one collection as documents, without SQL. In all other
+// respects it is a statement. Its result rows hold the key (text[]), the ETag and the document
+// (text). For List, the last row of a page also holds the cursor for the next page, if there is
+// one. The command tag ends with the number of rows found.
 //
 // Ingest differs: it writes Points to a time-series collection, outside any transaction. Its result
 // has one row for each rejected point, in ascending order: the position in Points (int8), the
@@ -23,11 +23,11 @@ type Operation struct {
 	Key []string
 	// Document is a JSON object; for Patch a merge patch (RFC 7396).
 	Document string
-	// IfMatch demands that there is a row with one of these ETags; "*" is any.
+	// IfMatch requires an existing row with one of these ETags. "*" matches any row.
 	IfMatch []string
-	// IfAbsent demands of Put that there is none.
+	// IfAbsent makes Put require that the row does not exist.
 	IfAbsent bool
-	// Cursor and Limit choose a page of List: the zero values the first 100 rows.
+	// Cursor and Limit select a page for List. The zero values select the first 100 rows.
 	Cursor string
 	Limit  int
 	// Points are the rows of Ingest.

@@ -131,7 +131,8 @@ func appendExpr(dst []byte, e expr.Expr) []byte {
 	return expr.Append(append(dst, 1), e)
 }
 
-// Lists that stand alone in a field of a form: nil where there is nothing.
+// The following functions encode lists that fill a whole field of a form. An empty list is encoded
+// as nil.
 
 func packUint32s(xs []uint32) []byte {
 	return pack(xs, func(dst []byte, x uint32) []byte { return binary.AppendUvarint(dst, uint64(x)) })
@@ -229,7 +230,7 @@ func (f *fields) exprs(p []byte) []expr.Expr {
 }
 func (f *fields) id(p []byte) [16]byte { v, err := unpackID(p); return field(f, v, err) }
 
-// expr unpacks an expression alone; no bytes are no expression.
+// expr unpacks a single expression, or returns nil if p is empty.
 func (f *fields) expr(p []byte) expr.Expr {
 	if len(p) == 0 {
 		return nil
@@ -246,7 +247,7 @@ func packExpr(e expr.Expr) []byte {
 	return appendExpr(nil, e)
 }
 
-// unpackForms reads a list of bodies, each with one.
+// unpackForms reads a list of bodies and decodes each with the function one.
 func unpackForms[T any](p []byte, one func([]byte) (T, error)) ([]T, error) {
 	var err error
 	out, listErr := unpack(p, 2, func(r *reader) T {

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Listening is the setting that has a session's channels, with zero bytes between them.
-// As a setting they follow commits, rollbacks and savepoints, and outlive gateways. No client
-// can name it: theirs are in lower case.
+// Listening is the name of the setting that holds a session's LISTEN channels, separated by zero
+// bytes. As a setting, the channels follow commits, rollbacks and savepoints, and survive a gateway
+// failure. Clients cannot access it, because their setting names are lower case.
 const Listening = "LISTEN"
 
 // Channels returns the names in a value of Listening.
@@ -15,7 +15,7 @@ func Channels(setting string) []string {
 	return strings.FieldsFunc(setting, func(r rune) bool { return r == 0 })
 }
 
-// Channels returns what the session listens to, whatever its open block has asked for.
+// Channels returns the channels that the session listens to, ignoring uncommitted changes.
 func (s *Session) Channels() []string {
 	for _, c := range s.Changes {
 		switch {
@@ -35,20 +35,20 @@ type Notification struct {
 	Channel, Payload string
 }
 
-// Size is about the bytes that it takes in memory, and more than in a message.
+// Size estimates the notification's memory in bytes, which is an upper bound on its encoded size.
 func (n Notification) Size() int { return 40 + len(n.Channel) + len(n.Payload) }
 
-// Post is what a gateway tells a frontend of notifications; see docs/internals/notifications.md.
-// Without letters it says that the gateway lives.
+// Post carries notification messages from a gateway to a frontend (see
+// docs/internals/notifications.md). A Post without messages is a heartbeat.
 type Post struct {
-	// Sender names the gateway, another after each start.
+	// Sender identifies the gateway and changes with each restart.
 	Sender  uint64
 	Letters []Letter
 }
 
-// Letter is news of one transaction.
+// Letter is a message about the notifications of one transaction.
 type Letter struct {
-	// Number ascends with a sender's letters: one that comes again is known by it.
+	// Number increases with each message of a sender, which allows duplicates to be detected.
 	Number uint64
 	Kind   LetterKind
 	// Of is the number of the announcement that an outcome belongs to.
@@ -56,7 +56,7 @@ type Letter struct {
 	Notifications []Notification
 }
 
-// Size is about the bytes that it takes in memory, and more than in a message.
+// Size estimates the message's memory in bytes, which is an upper bound on its encoded size.
 func (l *Letter) Size() int {
 	size := 48
 	for _, n := range l.Notifications {
@@ -73,7 +73,7 @@ const (
 	LetterAnnounced LetterKind = iota // a transaction with these notifications is about to commit
 	LetterCommitted
 	LetterAborted
-	LetterInDoubt // nobody knows whether it has committed
+	LetterInDoubt // the transaction's outcome is unknown
 	LetterMissed  // letters up to this one were dropped
 )
 

@@ -21,15 +21,14 @@ type RaftEntry struct {
 	Data, Extensions []byte
 }
 
-// RaftAppend asks a follower to append entries behind PrevIndex. Who leads is
-// who sends.
+// RaftAppend asks a follower to append entries after PrevIndex. The sender is the leader.
 type RaftAppend struct {
 	Group               uint64
 	Term                uint64
 	PrevIndex, PrevTerm uint64
 	Commit              uint64
-	// Stream orders the messages of one pipeline: Sequence counts from 0. 0 is a
-	// message that is alone.
+	// Stream identifies a pipeline, and Sequence orders its messages starting from 0. Stream is 0
+	// for a message outside a pipeline.
 	Stream, Sequence uint64
 	Entries          []RaftEntry
 }
@@ -90,7 +89,7 @@ func DecodeRaftAppend(b []byte) (*RaftAppend, error) {
 type RaftAppended struct {
 	Term, LastIndex    uint64
 	Success, NoBackoff bool
-	Unknown            bool // the group is not here, or cannot answer: nothing else counts
+	Unknown            bool // the group is absent or cannot respond; ignore the other fields
 }
 
 type raftAppendedForm struct {
@@ -163,11 +162,11 @@ func DecodeRaftChunk(b []byte) (*RaftChunk, error) {
 	return &RaftChunk{w.Transfer, w.Size, w.Offset, w.Data}, nil
 }
 
-// RaftVote asks for a vote, or whether there would be one (RaftPreVote).
+// RaftVote requests a vote (RaftAskVote) or a pre-vote (RaftAskPreVote).
 type RaftVote struct {
 	Group, Term         uint64
 	LastIndex, LastTerm uint64
-	Handover            bool // a leader asked the sender to stand
+	Handover            bool // the campaign is for a leadership transfer
 }
 
 type raftVoteForm struct {
@@ -189,7 +188,8 @@ func DecodeRaftVote(b []byte) (*RaftVote, error) {
 	return &RaftVote{w.Group, w.Term, w.LastIndex, w.LastTerm, w.Handover}, nil
 }
 
-// RaftVoted answers RaftVote, and RaftInstall: granted is installed.
+// RaftVoted is the response to RaftVote and to RaftInstall. For RaftInstall, Granted means that the
+// snapshot was installed.
 type RaftVoted struct {
 	Term    uint64
 	Granted bool
@@ -212,14 +212,14 @@ func DecodeRaftVoted(b []byte) (*RaftVoted, error) {
 	return &RaftVoted{w.Term, w.Granted}, nil
 }
 
-// RaftBeats are the heartbeats of many groups that the sender leads, or, as
-// Idle, messages without entries that tell how far each is committed.
+// RaftBeats carries the heartbeats of many groups that the sender leads. If Idle is set, it instead
+// carries appends without entries, which report each group's commit index.
 type RaftBeats struct {
 	Idle  bool
 	Beats []RaftBeat
 }
 
-// RaftBeat is one group's. The last three are those of RaftAppend, and 0 in a
+// RaftBeat is the message of one group. The last three fields are as in RaftAppend, and are 0 in a
 // heartbeat.
 type RaftBeat struct {
 	Group, Term                 uint64
@@ -276,11 +276,11 @@ func DecodeRaftAnswers(b []byte) ([]RaftAppended, error) {
 	return unpack(w.List, 3, func(r *reader) RaftAppended { return raftAppended(r.Uvarint(), r.Uvarint(), r.Byte()) })
 }
 
-// RaftStand is how a member stands in a group of a RaftConfirm.
+// RaftStand is a member's response for one group of a RaftConfirm request.
 type RaftStand struct {
-	Term uint64 // 0: it is no member
-	// Committed is how far a leader has committed. It is 0 of others, and where the
-	// leader and who asks are no quorum.
+	Term uint64 // 0 if the process is not a member
+	// Committed is the leader's commit index. It is 0 if the member is not the leader, or if the
+	// leader and the requester do not form a quorum.
 	Committed uint64
 }
 
@@ -408,11 +408,11 @@ func DecodeRaftFetched(b []byte) (*RaftFetched, error) {
 	return &RaftFetched{w.Size, w.CRC}, nil
 }
 
-// RaftOrphans tells for which groups the sender hears nobody who leads, and
-// where its own log ends. It replaces what the sender told before.
+// RaftOrphans lists the groups for which the sender has no responsive leader, with the end of the
+// sender's log for each. It replaces the sender's previous report.
 type RaftOrphans struct{ Groups []RaftOrphan }
 
-// RaftOrphan is one group.
+// RaftOrphan is one leaderless group in RaftOrphans.
 type RaftOrphan struct{ Group, LastIndex, LastTerm uint64 }
 
 // Append appends the message's form.
