@@ -181,7 +181,7 @@ func (n *Network) call(ctx context.Context, timeout time.Duration, peer string, 
 	return n.cfg.Peers.Conn(peer).Call(ctx, m, body, nil)
 }
 
-// Handles tells whether Handle serves a method.
+// Handles reports whether Handle serves a method.
 func (n *Network) Handles(m wire.Method) bool { return m >= wire.RaftSend && m <= wire.RaftReport }
 
 // Metadata is the ID of the metadata group. Shard groups have higher IDs.

@@ -17,31 +17,32 @@ import (
 type Member interface {
 	// CurrentTerm returns the member's term.
 	CurrentTerm() uint64
-	// Leads tells whether the member leads and has committed an entry of its term.
+	// Leads reports whether the member is the leader and has committed an entry of its term.
 	Leads() bool
-	// Committed returns how far the member knows the log as committed: as far as anybody was
-	// answered, at least.
+	// Committed returns the member's commit index. It covers at least every write that the member
+	// has acknowledged.
 	Committed() uint64
-	// Following tells whether the member follows: it neither leads nor stands.
+	// Following reports whether the member is a follower, as opposed to a leader or candidate.
 	Following() bool
-	// Leader returns who leads as far as the member knows, or "".
+	// Leader returns the name of the known leader, or "".
 	Leader() string
-	// Voters returns the names of the voters in the latest configuration that the
-	// member has stored, committed or not. They are not changed.
+	// Voters returns the names of the voters in the latest stored configuration, whether or not it
+	// is committed. The slice must not be modified.
 	Voters() []string
-	// Has tells whether a node has a replica, with a vote or not, as Voters knows it.
+	// Has reports whether a node is a voter or learner in that configuration.
 	Has(node string) bool
-	// Resend has a leader send its followers what they lack. It returns soon.
+	// Resend makes a leader send its followers the entries that they are missing. It does not block
+	// for long.
 	Resend()
-	// LastContact returns when the member heard a leader last.
+	// LastContact returns the time of the last message from a leader.
 	LastContact() time.Time
 	// Last returns where the member's log ends.
 	Last() (index, term uint64)
 }
 
-// Progress is how far a follower is, as its answers told.
+// Progress is a follower's replication progress, according to its responses.
 type Progress struct {
-	Term    uint64 // of the leadership in which it answered
+	Term    uint64 // the leader term in which it responded
 	Match   uint64 // the follower's log is the leader's up to here
 	Contact time.Time
 }
@@ -57,14 +58,14 @@ type Transport struct {
 	member atomic.Pointer[Member]
 	inward streams
 	rounds rounds
-	ahead  atomic.Pointer[round] // whose index the log may not have reached; see Stored
+	ahead  atomic.Pointer[round] // a round whose commit index the log may not have reached; see Stored
 	since  atomic.Int64          // when it was attached, in Unix ns
 	room   func(size int64) error
 
-	resent time.Time // when a follower was found to lack entries; the detector owns it
+	resent time.Time // last resend to a lagging follower; owned by the detector
 
-	announcing atomic.Bool // followers will be told how far is committed
-	resending  atomic.Bool // followers will be sent what they lack
+	announcing atomic.Bool // an announcement of the commit index is scheduled
+	resending  atomic.Bool // a resend is scheduled
 
 	mu       sync.Mutex
 	progress map[string]Progress // guarded by mu; by node
@@ -82,14 +83,14 @@ func newTransport(n *Network, id uint64, room func(int64) error) *Transport {
 	return t
 }
 
-// Attach says whose transport it is, once raft runs.
+// Attach connects the transport to its member once raft is running.
 func (t *Transport) Attach(m Member) {
 	t.since.Store(time.Now().UnixNano())
 	t.member.Store(&m)
 	t.net.detector.start()
 }
 
-// Changed tells that the group has another leader, or none.
+// Changed reports that the group's leader has changed or become unknown.
 func (t *Transport) Changed() {
 	if m := t.Member(); m != nil && m.Leader() == t.net.cfg.Node {
 		t.net.cfg.Metrics.elections.Inc()
@@ -119,7 +120,7 @@ func (t *Transport) Leave() {
 	}
 }
 
-// Progress returns how far the followers are in a term of this member's.
+// Progress returns the progress of the followers that responded in the given term.
 func (t *Transport) Progress(term uint64) map[string]Progress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -132,7 +133,8 @@ func (t *Transport) Progress(term uint64) map[string]Progress {
 	return out
 }
 
-// reached notes an answer of a follower in term; match is 0 where it told none.
+// reached records a follower's response in term. The argument match is 0 if the response confirmed
+// no index.
 func (t *Transport) reached(peer string, term, match uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -144,8 +146,8 @@ func (t *Transport) reached(peer string, term, match uint64) {
 	t.progress[peer] = p
 }
 
-// Campaign makes this member stand for election at once, without a pre-vote and
-// although the others may hear a leader. It does nothing if raft is busy.
+// Campaign starts an election immediately, without a pre-vote and even if other members still have
+// a leader. It does nothing if raft's queue is full.
 func (t *Transport) Campaign() {
 	t.post(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
 }
@@ -159,7 +161,8 @@ func (t *Transport) stepDown() {
 	})
 }
 
-// post hands a message to raft and does not wait for its answer; a busy raft gets none.
+// post passes a message to raft without waiting for a response. It drops the message if raft's
+// queue is full.
 func (t *Transport) post(cmd any) {
 	select {
 	case t.rpcs <- raft.RPC{Command: cmd, RespChan: make(chan raft.RPCResponse, 1)}:
@@ -282,9 +285,9 @@ func (n view) vote(ctx context.Context, peer string, pre bool, body []byte) ([]b
 	return answer.Append(nil), nil
 }
 
-// lostTo tells whether this member stands in an election that a peer has won. Raft has who
-// stood by Campaign wait for the end of that one, which takes seconds: it accepts the leader's
-// entries meanwhile, and is deaf to being handed the lead.
+// lostTo reports whether this member is still a candidate in an election that peer has won. After
+// Campaign, raft stays a candidate until the election times out, which takes seconds. Meanwhile it
+// accepts the leader's entries but ignores a leadership transfer.
 func (t *Transport) lostTo(peer string) bool {
 	m := t.Member()
 	if m == nil || m.Following() || m.Leader() != peer {
