@@ -10,8 +10,8 @@ import (
 
 // Rules are the parts of the protocol that can be switched off.
 type Rules struct {
-	LHAProbe, LHASuspicion, Buddy bool // Lifeguard's
-	Pauses, Patience              bool // this package's
+	LHAProbe, LHASuspicion, Buddy bool // from Lifeguard
+	Pauses, Patience              bool // specific to this package
 }
 
 // AllRules is everything switched on.
@@ -24,18 +24,18 @@ type Config struct {
 	Helpers  int           // how many are asked
 
 	GossipInterval time.Duration
-	GossipFanout   int           // members that get news each GossipInterval
-	DeadGossip     time.Duration // how long the dead still get news
-	RetransmitMult int           // news is sent mult * ceil(log10(n+1)) times
+	GossipFanout   int           // members that receive gossip in each GossipInterval
+	DeadGossip     time.Duration // how long dead members still receive gossip
+	RetransmitMult int           // an update is sent mult * ceil(log10(n+1)) times
 
-	SuspicionMult    int // the least timeout is mult * max(1, log10 n) * Interval
-	SuspicionMaxMult int // the longest timeout is that many times the least
+	SuspicionMult    int // the minimum timeout is mult * max(1, log10 n) * Interval
+	SuspicionMaxMult int // the maximum timeout as a multiple of the minimum
 	MaxHealth        int // the worst health score
 
-	SyncInterval time.Duration // between two exchanges of everything, for up to 32 members; longer for more
+	SyncInterval time.Duration // between full syncs for up to 32 members; longer for more
 	RejoinMin    time.Duration // first wait until a dead member is tried again
-	RejoinMax    time.Duration // longest
-	Forget       time.Duration // after that, the dead who are not in the roster are forgotten
+	RejoinMax    time.Duration // longest such wait
+	Forget       time.Duration // how long dead members outside the roster are remembered
 
 	MaxDatagram int // bytes of a message, unless it is Sync or Synced
 	MaxMembers  int
@@ -72,7 +72,7 @@ func (c *Config) Configure(set *config.Set) {
 	set.Check(func() error { return c.Validate() })
 }
 
-// Validate returns what is wrong, by the names of settings where there are such.
+// Validate checks the configuration. Its errors use the flag's name if the field has one.
 func (c Config) Validate() error {
 	for _, x := range []struct {
 		name       string

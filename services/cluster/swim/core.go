@@ -12,12 +12,11 @@ import (
 type Event struct {
 	Contact     *wire.SwimContact
 	Incarnation wire.Incarnation
-	// From and To are the same if only the Contact changed. To is Unknown of those who
-	// are forgotten.
+	// From and To are equal if only the Contact changed. To is Unknown if the member was forgotten.
 	From, To State
-	By       string // who says so, of his own knowledge
-	// Confirmations tells how many others had agreed when a suspect was declared dead
-	// here; 0 if that came from elsewhere.
+	By       string // the original reporter
+	// Confirmations is the number of other members that had confirmed the suspicion when this member
+	// declared the suspect dead. It is 0 if another member declared it dead.
 	Confirmations int
 }
 
@@ -34,15 +33,14 @@ type (
 		Message *wire.SwimMessage
 	}
 
-	// Roster replaces the list of those who should be members: the nodes of the
-	// catalog, the seeds.
+	// Roster replaces the list of expected members, which are the catalog's nodes and the seeds.
 	Roster struct{ Members []string }
 
 	// Drain says whether this member is about to stop.
 	Drain struct{ Draining bool }
 
-	// Leave says that this member goes away for good in this life. The Core spreads
-	// it; Quiet tells when that is done.
+	// Leave announces that this member is leaving for the rest of its boot epoch. The Core gossips
+	// the update, and Quiet reports when it has finished.
 	Leave struct{}
 )
 
@@ -58,7 +56,7 @@ type Send struct {
 	Message *wire.SwimMessage
 }
 
-// Output is what comes of a Step. Its memory is the Core's, until the next Step.
+// Output is the result of a Step. Its slices are valid only until the next Step.
 type Output struct {
 	Send   []Send
 	Events []Event
@@ -66,8 +64,8 @@ type Output struct {
 
 // Stats counts what a Core did.
 type Stats struct {
-	Probes uint64 // that ended
-	Failed uint64 // of these, without any Ack
+	Probes uint64 // completed probes
+	Failed uint64 // probes that got no Ack
 }
 
 // Info is what a Core knows of a member.
@@ -75,16 +73,16 @@ type Info struct {
 	Contact     *wire.SwimContact
 	State       State
 	Incarnation wire.Incarnation
-	// Since is when the state began, 0 of those who are Alive; By names who said so,
-	// and of a suspect those who confirmed it.
+	// Since is when the state began, or 0 for an Alive member. By names the reporter and, for a
+	// suspect, the members that confirmed the suspicion.
 	Since time.Duration
 	By    []string
-	// Confirmations tells how many others agreed with the first of By, as far as it came
-	// here before the member was declared dead.
+	// Confirmations is the number of other members known to have agreed with the first entry of By
+	// before the member was declared dead.
 	Confirmations int
 }
 
-// member is what is known of another.
+// member is the state of another member.
 type member struct {
 	contact *wire.SwimContact
 	inc     wire.Incarnation
@@ -92,21 +90,20 @@ type member struct {
 	state   State
 }
 
-// trouble is what is known of a member that is not Alive.
+// trouble holds the additional state of a member that is not Alive.
 type trouble struct {
 	since time.Duration
 	by    []string
-	// agreed is how many others had confirmed the suspicion, of one who was declared
-	// dead here.
+	// agreed is the number of confirmations at the time when this member declared the suspect dead.
 	agreed int
-	// Of a suspect: the least and the longest timeout, and how many confirmations
-	// bring it from the one to the other.
+	// For a suspect, least and most are the minimum and maximum timeout, and wanted is the number of
+	// confirmations that reduces the timeout to the minimum.
 	least, most time.Duration
 	wanted      int
 }
 
-// Core is the state machine of one member. Times are since any moment that the
-// driver chooses.
+// Core is the state machine of one member. Times are durations since an origin that the driver
+// chooses.
 type Core struct {
 	cfg Config
 	rng *rand.Rand
@@ -114,7 +111,7 @@ type Core struct {
 	self   *wire.SwimContact
 	inc    wire.Incarnation
 	left   bool
-	health int // Lifeguard's local health score, 0 is well
+	health int // Lifeguard's local health score; 0 is healthy
 
 	members []member
 	index   map[string]int32
@@ -134,7 +131,7 @@ type Core struct {
 	roster   map[string]bool
 
 	due     time.Duration // when Step should run again
-	resumed time.Duration // when a pause of this member's own ended last
+	resumed time.Duration // when this member last resumed after a pause
 
 	nextGossip, nextSync, nextRejoin, nextMeet, nextDead time.Duration
 
@@ -144,8 +141,8 @@ type Core struct {
 // never is later than everything.
 const never = time.Duration(1<<63 - 1)
 
-// New returns a member that knows nobody. epoch is that of its boot, higher than
-// that of any earlier. Its first probe is due one interval after now.
+// New returns a member that knows no other members. The boot epoch must be higher than that of any
+// earlier boot. The first probe is due one interval after now.
 func New(cfg Config, self wire.SwimContact, epoch uint64, rng *rand.Rand, now time.Duration) (*Core, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -167,8 +164,8 @@ func New(cfg Config, self wire.SwimContact, epoch uint64, rng *rand.Rand, now ti
 	return c, nil
 }
 
-// Step takes over what happened. What is due by the clock comes first: now must not
-// be before that of an earlier Step.
+// Step first runs the timers that are due and then processes the input. The time now must never
+// decrease between calls.
 func (c *Core) Step(now time.Duration, in Input) Output {
 	c.out.Send, c.out.Events = c.out.Send[:0], c.out.Events[:0]
 	c.resume(now)
@@ -199,10 +196,10 @@ func (c *Core) Step(now time.Duration, in Input) Output {
 // Next is when Step should be called with a Tick, unless something happens before.
 func (c *Core) Next() time.Duration { return c.due }
 
-// Quiet tells whether there is no news to spread, or nobody to tell it.
+// Quiet reports whether there are no updates to gossip, or no members to send them to.
 func (c *Core) Quiet() bool { return c.queue.len() == 0 || c.living == 0 }
 
-// Self returns what the member says of itself.
+// Self returns this member's contact data and incarnation.
 func (c *Core) Self() (*wire.SwimContact, wire.Incarnation) { return c.self, c.inc }
 
 // Health is the local health score: 0 is well, Config.MaxHealth the worst.
@@ -211,7 +208,7 @@ func (c *Core) Health() int { return c.health }
 // Stats returns what the Core did so far.
 func (c *Core) Stats() Stats { return c.stats }
 
-// State returns how a member seems to be.
+// State returns the known state of a member.
 func (c *Core) State(name string) State {
 	if m := c.find(name); m != nil {
 		return m.state
@@ -240,10 +237,10 @@ func (c *Core) Introduce(contact *wire.SwimContact, inc wire.Incarnation) {
 	}
 }
 
-// resume looks whether this member has just not run for a while. What others sent
-// meanwhile is still to be read: the probe under way gets its time again, once, and
-// the suspects get back the time that was lost. Neither lets a member that is always
-// late judge nobody.
+// resume detects that this member was paused and has not read its messages yet. It restarts the
+// timeout of the current probe, at most once, and extends the deadlines of suspects by the length
+// of the pause. Both extensions are bounded, so a member that is always late still detects failures
+// eventually.
 func (c *Core) resume(now time.Duration) {
 	late := now - c.due
 	if !c.cfg.Rules.Pauses || late <= c.cfg.Timeout/2 {
@@ -327,13 +324,13 @@ func (c *Core) add(m member) *member {
 	return &c.members[i]
 }
 
-// lives tells whether a member in that state is probed.
+// lives reports whether a member in this state is probed.
 func lives(s State) bool { return s == Alive || s == Suspect }
 
 // size is how many members live, this one included.
 func (c *Core) size() int { return c.living + 1 }
 
-// pick appends up to n living members to dst, at random, whom the test ok allows.
+// pick appends up to n random members that satisfy ok to dst.
 func (c *Core) pick(dst []string, n int, ok func(*member) bool) []string {
 	if len(c.members) == 0 {
 		return dst
@@ -358,7 +355,7 @@ next:
 	return dst
 }
 
-// send sends a message with as much news as has room. first goes before the rest.
+// send sends a message with as many piggybacked updates as fit. The updates in first take priority.
 func (c *Core) send(to string, m *wire.SwimMessage, first ...wire.SwimUpdate) {
 	budget := c.cfg.MaxDatagram - wire.SwimOverhead - len(m.Target)
 	m.Updates = make([]wire.SwimUpdate, 0, len(first)+min(c.queue.len(), 8))
@@ -376,7 +373,7 @@ func (c *Core) send(to string, m *wire.SwimMessage, first ...wire.SwimUpdate) {
 	c.out.Send = append(c.out.Send, Send{to, m})
 }
 
-// retransmits is how often a member sends a piece of news.
+// retransmits returns how many times a member sends each update.
 func (c *Core) retransmits() int {
 	digits := 0 // ceil(log10(size+1))
 	for p := 1; p < c.size()+1; p *= 10 {

@@ -2,10 +2,10 @@ package swim
 
 import "nodedb.internal/services/rpc/wire"
 
-// State is how a member seems to be.
+// State is the liveness of a member.
 type State = wire.SwimState
 
-// The states. Unknown is of those of whom nothing was ever said.
+// These are the states. Unknown means that there has been no update about the member.
 const (
 	Unknown = State(0)
 	Alive   = wire.SwimAlive
@@ -14,24 +14,23 @@ const (
 	Left    = wire.SwimLeft
 )
 
-// verdict is what comes of an update.
+// verdict is the action to take for an update.
 type verdict uint8
 
 const (
 	ignore  verdict = iota
-	take            // it becomes what is known
-	confirm         // it says again that a suspect is suspect
+	take            // the update replaces the known state
+	confirm         // the update confirms an existing suspicion
 )
 
-// merge compares what is said of a member with what is known of it. What is said
-// is never Unknown.
+// merge compares an update with the known state of a member. The state said is never Unknown.
 func merge(known State, knownInc wire.Incarnation, said State, saidInc wire.Incarnation) verdict {
 	order := saidInc.Compare(knownInc)
 	switch {
 	case known == Unknown:
 		return take
 	case known == Left && saidInc.Epoch <= knownInc.Epoch:
-		return ignore // it does not come back in this life
+		return ignore // Left is final for the epoch
 	case order > 0:
 		return take
 	case order < 0 || said < known:

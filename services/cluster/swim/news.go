@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// learn takes over what another says. all says that it stands in a list of all
-// that the sender knows.
+// learn applies an update from another member. The argument all is true if the update is part of a
+// full sync.
 func (c *Core) learn(now time.Duration, from string, u *wire.SwimUpdate, all bool) {
 	name := u.Contact.Member
 	if name == c.self.Member {
@@ -19,7 +19,7 @@ func (c *Core) learn(now time.Duration, from string, u *wire.SwimUpdate, all boo
 	}
 	m := c.find(name)
 	if m == nil {
-		// Names alone make nobody known.
+		// Other updates may carry only a name, which is not enough to add a member.
 		if (u.State == Alive || all) && len(c.members) < c.cfg.MaxMembers {
 			m = c.add(member{contact: u.Contact})
 			c.become(now, m, u, u.By)
@@ -29,7 +29,7 @@ func (c *Core) learn(now time.Duration, from string, u *wire.SwimUpdate, all boo
 	by := u.By
 	said := *u
 	if said.State == Dead && all && lives(m.state) {
-		said.State, by = Suspect, from // it may be alive, where we come from
+		said.State, by = Suspect, from // the member may be alive on this side of a partition
 		said.By = from
 	}
 	switch merge(m.state, m.inc, said.State, said.Incarnation) {
@@ -43,8 +43,8 @@ func (c *Core) learn(now time.Duration, from string, u *wire.SwimUpdate, all boo
 	}
 }
 
-// aboutSelf refutes what others say of this member, and outbids what it said in an
-// earlier life.
+// aboutSelf handles an update about this member. It refutes suspicions and supersedes updates from
+// an earlier boot.
 func (c *Core) aboutSelf(u *wire.SwimUpdate) {
 	order := u.Incarnation.Compare(c.inc)
 	if c.left || order < 0 || order == 0 && u.State == Alive && *u.Contact == *c.self {
@@ -60,9 +60,9 @@ func (c *Core) aboutSelf(u *wire.SwimUpdate) {
 	c.announce(above)
 }
 
-// announce spreads what this member says of itself, with the incarnation after
-// above. After the last that there can be there is none: whoever claims it for
-// another has the cluster's trust, and breaks it.
+// announce gossips that this member is alive, with the next incarnation after above. The maximum
+// incarnation has no successor. Only an authenticated member that misbehaves could claim it for
+// another member.
 func (c *Core) announce(above wire.Incarnation) {
 	switch {
 	case above.Counter < wire.MaxIncarnation:
@@ -74,12 +74,12 @@ func (c *Core) announce(above wire.Incarnation) {
 	c.queue.put(c.about(Alive))
 }
 
-// about is what this member says of itself.
+// about returns an update about this member.
 func (c *Core) about(s State) wire.SwimUpdate {
 	return wire.SwimUpdate{Contact: c.self, State: s, Incarnation: c.inc}
 }
 
-// become makes an update what is known of a member, and spreads it.
+// become records an update as the member's state and gossips it.
 func (c *Core) become(now time.Duration, m *member, u *wire.SwimUpdate, by string) {
 	old := m.state
 	switch {
@@ -120,14 +120,14 @@ func (c *Core) become(now time.Duration, m *member, u *wire.SwimUpdate, by strin
 	c.queue.put(*u)
 }
 
-// suspicion is a suspect that may be declared dead; it is void once the member's
-// trouble is another.
+// suspicion is a pending timeout for a suspect. It is obsolete once the member's trouble has been
+// replaced.
 type suspicion struct {
 	name    string
 	trouble *trouble
 }
 
-// accuse suspects a member, of this member's own knowledge.
+// accuse suspects a member because this member's own probe failed.
 func (c *Core) accuse(now time.Duration, name string) {
 	m := c.find(name)
 	if m == nil {
@@ -165,7 +165,7 @@ func (c *Core) deadline(t *trouble) time.Duration {
 	case t.wanted > 0:
 		d = timeout(t.least, t.most, len(t.by)-1, t.wanted)
 	case c.health > 0:
-		d = t.most // there is nobody to confirm it, and we are not well
+		d = t.most // no member can confirm, and this member is unhealthy
 	}
 	if c.cfg.Rules.Patience && c.health > 0 && 2*c.health >= c.cfg.MaxHealth {
 		d = t.most
@@ -173,13 +173,13 @@ func (c *Core) deadline(t *trouble) time.Duration {
 	return t.since + d
 }
 
-// timeout is Lifeguard's, after c confirmations of k.
+// timeout returns Lifeguard's suspicion timeout after c of k confirmations.
 func timeout(least, most time.Duration, c, k int) time.Duration {
 	return max(least, most-time.Duration(float64(most-least)*math.Log(float64(c+1))/math.Log(float64(k+1))))
 }
 
-// confirmed takes over that one more suspects a member, and passes that on as long
-// as it shortens the timeout.
+// confirmed records another member's confirmation of a suspicion, and gossips it as long as it
+// shortens the timeout.
 func (c *Core) confirmed(now time.Duration, m *member, by string) {
 	t := m.trouble
 	if by == "" || len(t.by) > t.wanted || slices.Contains(t.by, by) {
@@ -213,7 +213,7 @@ func (c *Core) tickSuspects(now time.Duration) {
 	}
 }
 
-// gossip sends news to some members.
+// gossip sends pending updates to a few random members.
 func (c *Core) gossip(now time.Duration) {
 	c.nextGossip = now + c.cfg.GossipInterval
 	var to [16]string
@@ -227,7 +227,7 @@ func (c *Core) gossip(now time.Duration) {
 	}
 }
 
-// sync exchanges all that is known with a member.
+// sync starts a full exchange of member lists with a random member.
 func (c *Core) sync(now time.Duration) {
 	every := c.cfg.SyncInterval
 	if n := c.size(); n > 32 {
@@ -244,7 +244,7 @@ func (c *Core) sync(now time.Duration) {
 	}
 }
 
-// everything is a message with all that is known.
+// everything returns a message with the full member list.
 func (c *Core) everything(kind wire.SwimKind) *wire.SwimMessage {
 	m := &wire.SwimMessage{Kind: kind, Updates: make([]wire.SwimUpdate, 0, len(c.members)+1)}
 	state := Alive

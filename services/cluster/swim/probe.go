@@ -16,7 +16,7 @@ type probe struct {
 	sequence uint64
 	ask, end time.Duration // when helpers are asked, when the next probe begins
 	asked    bool
-	resumed  bool // it got its time again, after a pause of this member's own
+	resumed  bool // the timeout was restarted after this member was paused
 	done     bool // answered, or there was nobody to ask
 	helpers  []string
 	nacked   []string // helpers that sent Nack
@@ -44,7 +44,7 @@ func (r *relay) due() time.Duration {
 	return r.nack
 }
 
-// stretch is a duration as the local health has it.
+// stretch scales a duration by the local health score.
 func (c *Core) stretch(d time.Duration) time.Duration { return d * time.Duration(c.health+1) }
 
 func (c *Core) tickProbe(now time.Duration) {
@@ -76,10 +76,10 @@ func (c *Core) tickProbe(now time.Duration) {
 	c.startProbe(now)
 }
 
-// nacks tells whether helpers send Nacks.
+// nacks reports whether helpers send Nacks.
 func (c *Core) nacks() bool { return c.cfg.Rules.LHAProbe }
 
-// feel moves the local health score; more is worse.
+// feel adjusts the local health score. Higher is worse.
 func (c *Core) feel(by int) {
 	if c.cfg.Rules.LHAProbe {
 		c.health = min(max(c.health+by, 0), c.cfg.MaxHealth)
@@ -109,7 +109,8 @@ func (c *Core) startProbe(now time.Duration) {
 	}
 }
 
-// ping sends a ping, which by the buddy rule tells a suspect what is said of it.
+// ping sends a ping. It tells a dead member that it is considered dead and, with the Buddy rule,
+// tells a suspect that it is suspected.
 func (c *Core) ping(m *member, sequence uint64) {
 	msg := &wire.SwimMessage{Kind: wire.SwimPing, Sequence: sequence}
 	if m.state == Dead || m.state == Suspect && c.cfg.Rules.Buddy {
@@ -119,7 +120,7 @@ func (c *Core) ping(m *member, sequence uint64) {
 	c.send(m.contact.Member, msg)
 }
 
-// verdictOn is the update that says how a member seems to be, without its contact.
+// verdictOn returns an update with a member's state and name, without the rest of its contact data.
 func verdictOn(m *member) wire.SwimUpdate {
 	u := wire.SwimUpdate{Contact: &wire.SwimContact{Member: m.contact.Member}, State: m.state, Incarnation: m.inc}
 	if m.trouble != nil && len(m.trouble.by) > 0 {
@@ -133,7 +134,7 @@ func (c *Core) receive(now time.Duration, from string, m *wire.SwimMessage) {
 		return
 	}
 	all := m.Kind == wire.SwimSync || m.Kind == wire.SwimSynced
-	outdated := false // the sender thinks worse of us than we have let know
+	outdated := false // the sender holds a suspicion that this member has already refuted
 	for i := range m.Updates {
 		u := &m.Updates[i]
 		if u.Contact.Member == c.self.Member && u.State != Alive && u.Incarnation.Compare(c.inc) < 0 {
@@ -161,7 +162,8 @@ func (c *Core) receive(now time.Duration, from string, m *wire.SwimMessage) {
 	}
 }
 
-// answer answers a ping or a request. Who is taken for dead is told so.
+// answer responds to a ping or ping request. If the recipient is considered dead, the response says
+// so.
 func (c *Core) answer(to string, kind wire.SwimKind, sequence uint64, first ...wire.SwimUpdate) {
 	if m := c.find(to); m != nil && m.state == Dead {
 		first = append(first, verdictOn(m))

@@ -6,12 +6,12 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// queue is the news that is still to be spread: at most one update a member, the
-// newest. What was sent least often goes first, and of that the newest.
+// queue holds the updates that still have to be gossiped, and only the newest one per member. The
+// least often sent updates go first, and among those the newest.
 type queue struct {
 	levels [][]*news // by how often it was sent
 	of     map[string]*news
-	held   int     // in levels, the replaced included
+	held   int     // entries in levels, including replaced ones
 	moved  []*news // scratch of fill
 }
 
@@ -24,7 +24,7 @@ type news struct {
 
 func (q *queue) len() int { return len(q.of) }
 
-// put replaces what was to be said of a member.
+// put queues an update and replaces any earlier one about the same member.
 func (q *queue) put(u wire.SwimUpdate) {
 	if q.of == nil {
 		q.of = map[string]*news{}
@@ -52,16 +52,15 @@ func (q *queue) push(n *news) {
 	q.held++
 }
 
-// fill appends what fits into budget bytes, and counts it as sent; what was sent
-// limit times is dropped. dst may hold updates already: nothing else about their
-// members goes in.
+// fill appends the updates that fit into budget bytes and counts them as sent. It drops an update
+// after limit transmissions. It skips members that already have an update in dst.
 func (q *queue) fill(dst []wire.SwimUpdate, budget, limit int) []wire.SwimUpdate {
 	first := dst
 	q.moved = q.moved[:0]
 	full := false
 	for level := range q.levels {
 		l := q.levels[level]
-		kept := len(l) // what is behind it was taken, or is dropped
+		kept := len(l) // entries from this index on were sent or dropped
 		for kept > 0 && !full {
 			n := l[kept-1]
 			if n.replaced {
@@ -69,7 +68,7 @@ func (q *queue) fill(dst []wire.SwimUpdate, budget, limit int) []wire.SwimUpdate
 				continue
 			}
 			if slices.ContainsFunc(first, func(u wire.SwimUpdate) bool { return u.Contact.Member == n.update.Contact.Member }) {
-				// Rare, and no worse than being sent once in vain: it loses its turn.
+				// Count the update as sent. This is rare and no worse than one lost transmission.
 				q.moved = append(q.moved, n)
 				n.sent++
 				kept--

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// lost is a member that is dead, or of the roster and not known.
+// lost is a member that is dead, or is in the roster but still unknown.
 type lost struct {
 	name     string
 	next     time.Duration // when it may be tried again
@@ -44,7 +44,7 @@ func (c *Core) setRoster(now time.Duration, names []string) {
 	}
 }
 
-// rejoin tries one of the lost, or several while nobody is known.
+// rejoin contacts one lost member, or several while no live member is known.
 func (c *Core) rejoin(now time.Duration) {
 	c.nextRejoin = now + c.cfg.Interval
 	want := 1
@@ -52,7 +52,7 @@ func (c *Core) rejoin(now time.Duration) {
 		want = max(1, c.cfg.Helpers)
 	}
 	for looked := 0; looked < tries && len(c.lost) > 0 && want > 0 && !c.left; looked++ {
-		// The first goes to the end, unless it is found.
+		// Move the first entry to the end, unless the member is no longer lost.
 		l := c.lost[0]
 		c.lost = c.lost[1:]
 		m := c.find(l.name)
@@ -75,9 +75,8 @@ func (c *Core) rejoin(now time.Duration) {
 	}
 }
 
-// meet exchanges all that is known with a member that was lost and speaks for
-// itself again, but with one an interval only: it may have been on the other side of
-// a partition.
+// meet starts a full sync with a lost member that has announced itself again, because it may have
+// been on the other side of a partition. It does this at most once per interval.
 func (c *Core) meet(now time.Duration, name string) {
 	if c.isLost[name] && now >= c.nextMeet {
 		c.nextMeet = now + c.cfg.Interval
@@ -87,7 +86,7 @@ func (c *Core) meet(now time.Duration, name string) {
 	}
 }
 
-// forget drops those who are gone for long, and are not to be members.
+// forget drops members that have long been dead or gone and are not in the roster.
 func (c *Core) forget(now time.Duration) {
 	gone := func(m *member) bool {
 		return (m.state == Dead || m.state == Left) && now-m.trouble.since > c.cfg.Forget && !c.roster[m.contact.Member]
