@@ -1,9 +1,8 @@
-// Package detector runs a member of package swim in real time: over the datagrams
-// of the process's transport, and over its streams for what does not fit, or has no
-// connection yet.
+// Package detector runs a swim.Core in real time. It sends messages as datagrams over the process's
+// transport, and uses streams if a message is too large or there is no connection yet.
 //
-// It is a liveness.Tracker: whoever subscribes is told in order of what happens to
-// members, at most one change a member waiting.
+// A Detector embeds a liveness.Tracker, so subscribers receive member changes in order, with at
+// most one pending change per member.
 //
 // A Detector is safe for concurrent use.
 package detector
@@ -31,10 +30,10 @@ import (
 )
 
 const (
-	// inbox is how many messages wait while the member is busy; more are lost, as a
-	// network loses them.
+	// inbox is the number of received messages that can be queued. Further messages are dropped, as
+	// a network would drop them.
 	inbox = 1024
-	// streams is how many messages are under way over streams; more are lost.
+	// streams limits the messages in flight over streams. Further messages are dropped.
 	streams = 64
 )
 
@@ -44,11 +43,11 @@ type Network interface {
 	Conn(node string) rpcclient.Conn
 }
 
-// Config says who a member is.
+// Config configures a Detector.
 type Config struct {
 	Swim    swim.Config
 	Contact wire.SwimContact
-	Epoch   uint64 // of this boot, durable already
+	Epoch   uint64 // the boot epoch, which must already be durable
 	Logger  *slog.Logger
 }
 
@@ -61,7 +60,7 @@ type Detector struct {
 	in    chan any // swim.Input, or func(*swim.Core)
 	slots chan struct{}
 
-	// Run's alone.
+	// Only Run uses these fields.
 	core       *swim.Core
 	awaitQuiet []chan struct{}
 
@@ -77,14 +76,14 @@ func New(cfg Config, net Network) (*Detector, error) {
 	}
 	d := &Detector{cfg: cfg, net: net, start: time.Now(), in: make(chan any, inbox), slots: make(chan struct{}, streams)}
 	rng := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	// Members that start together do not probe together.
+	// Randomize the phase, so that members that start together do not probe together.
 	phase := time.Duration(rng.Int64N(int64(max(cfg.Swim.Interval, 1))))
 	core, err := swim.New(cfg.Swim, cfg.Contact, cfg.Epoch, rng, -phase)
 	d.core = core
 	return d, err
 }
 
-// Datagram takes a datagram: it is for transport.Config.
+// Datagram handles a received datagram. It is meant for transport.Config.Datagram.
 func (d *Detector) Datagram(p transport.Peer, b []byte) {
 	if err := d.take(p.Node, b); err != nil {
 		d.cfg.Logger.Debug("a datagram is dropped", "node", p.Node, "error", err)
@@ -99,8 +98,8 @@ func (d *Detector) Serve(_ context.Context, p transport.Peer, body []byte) ([]by
 	return wire.AppendEmpty(nil), nil
 }
 
-// take puts a message into the inbox. Who sent it stands in the certificate of the
-// connection.
+// take decodes a message and queues it in the inbox. The sender's name comes from the connection's
+// certificate.
 func (d *Detector) take(from string, b []byte) error {
 	d.received.Add(1)
 	d.bytesIn.Add(uint64(len(b)))
@@ -138,7 +137,8 @@ func (d *Detector) Drain(ctx context.Context, draining bool) error {
 	return d.put(ctx, swim.Drain{Draining: draining})
 }
 
-// Leave says goodbye, and waits until that is spread or ctx ends. Run goes on.
+// Leave announces that this member is leaving, and waits until that has been gossiped or ctx ends.
+// Run continues.
 func (d *Detector) Leave(ctx context.Context) error {
 	if err := d.put(ctx, swim.Leave{}); err != nil {
 		return err
@@ -159,8 +159,7 @@ func wait(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// View returns what this member knows of all, itself among them, in the order of
-// their names.
+// View returns the state of all members, including this one, sorted by name.
 func (d *Detector) View(ctx context.Context) (*rpcclient.View, error) {
 	var all []swim.Info
 	v := &rpcclient.View{Node: d.cfg.Contact.Member}
@@ -169,7 +168,7 @@ func (d *Detector) View(ctx context.Context) (*rpcclient.View, error) {
 		all, v.Health = append(c.Members(), swim.Info{Contact: self, State: swim.Alive, Incarnation: inc}), c.Health()
 	})
 	if err != nil {
-		return nil, err // what look was given may run still
+		return nil, err // do not read the results, because the callback may still run
 	}
 	for _, m := range all {
 		v.Members = append(v.Members, rpcclient.Seen{
@@ -181,7 +180,7 @@ func (d *Detector) View(ctx context.Context) (*rpcclient.View, error) {
 	return v, nil
 }
 
-// look has Run call f, and waits for it.
+// look runs f in the goroutine of Run and waits for it.
 func (d *Detector) look(ctx context.Context, f func(*swim.Core)) error {
 	done := make(chan struct{})
 	if err := d.put(ctx, func(c *swim.Core) { f(c); close(done) }); err != nil {
@@ -190,11 +189,11 @@ func (d *Detector) look(ctx context.Context, f func(*swim.Core)) error {
 	return wait(ctx, done)
 }
 
-// Run is the member's life, until ctx ends.
+// Run runs the failure detector until ctx ends.
 func (d *Detector) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	defer func() { // messages on streams end with ctx
+	defer func() { // wait for the senders on streams, which end with ctx
 		for range streams {
 			d.slots <- struct{}{}
 		}
@@ -248,8 +247,8 @@ func (d *Detector) tell(e swim.Event) {
 	})
 }
 
-// send sends a message: as a datagram if it can, else over a stream, for which a
-// connection is made. It does not wait.
+// send sends a message without blocking. It uses a datagram if possible, and otherwise a stream,
+// which dials the peer if necessary.
 func (d *Detector) send(ctx context.Context, s swim.Send) {
 	b := s.Message.Append(nil)
 	d.bytesOut.Add(uint64(len(b)))
@@ -282,20 +281,20 @@ var (
 
 var _ prometheus.Collector = (*Detector)(nil)
 
-// Register registers the detector's metrics, and what waits in it.
+// Register registers the detector's metrics, including that of its queue.
 func (d *Detector) Register(r prometheus.Registerer) {
 	r.MustRegister(d)
 	telemetry.Queue(r, "swim_messages", func() int64 { return int64(len(d.in) + len(d.slots)) }, &d.lost)
 }
 
-// Describe is prometheus.Collector's.
+// Describe implements prometheus.Collector.
 func (d *Detector) Describe(ch chan<- *prometheus.Desc) {
 	for _, m := range []*prometheus.Desc{mMessages, mBytes, mHealth} {
 		ch <- m
 	}
 }
 
-// Collect is prometheus.Collector's.
+// Collect implements prometheus.Collector.
 func (d *Detector) Collect(ch chan<- prometheus.Metric) {
 	for way, n := range map[string]*atomic.Uint64{
 		"datagram": &d.posted, "stream": &d.streamed, "lost": &d.lost, "received": &d.received, "malformed": &d.malformed,
