@@ -31,7 +31,7 @@ func PaperSlow(mode Pause, seed uint64) Slow {
 	}
 }
 
-// Variant is a way to set package swim up.
+// Variant is a named configuration of package swim.
 type Variant struct {
 	Name   string
 	Config swim.Config
@@ -64,22 +64,21 @@ func Variants() []Variant {
 	}
 }
 
-// Tally is what the runs of a variant come to.
+// Tally summarizes the runs of one variant.
 type Tally struct {
 	Variant string
-	// FalsePositives are verdicts of Dead about members that were well; Healthy are
-	// those of them that came from members that were well too.
+	// FalsePositives counts Dead events about healthy members. Healthy counts those that also
+	// occurred at a healthy member.
 	FalsePositives, Healthy int
 	Counts
-	// First and Full are medians: from the crash to the first verdict at a member that
-	// is well, and to the last. Missed counts runs in which some never noticed.
+	// First and Full are the median times from the crash until the first and the last healthy member
+	// declares it dead. Missed counts the runs in which some member never did.
 	First, Full time.Duration
 	Missed      int
 	Runs        int
 }
 
-// Compare runs the experiment for each variant. done is told after each run; it may
-// be nil.
+// Compare runs the experiment for each variant. It calls done, if not nil, after each run.
 func Compare(s Slow, variants []Variant, done func()) ([]Tally, error) {
 	var all []Tally
 	for _, v := range variants {
@@ -129,7 +128,7 @@ type slowRun struct {
 	first, full             time.Duration
 }
 
-// The course of a run.
+// These times define the timeline of a run.
 const (
 	slowFrom  = 5 * time.Second
 	slowCrash = 65 * time.Second

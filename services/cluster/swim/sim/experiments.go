@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/cluster/swim"
 )
 
-// lan is a network as in one machine room.
+// lan returns a configuration with the delays of a local network.
 func lan(c swim.Config, members int, seed uint64) Config {
 	return Config{Swim: c, Members: members, Seed: seed, LeastDelay: 200 * time.Microsecond, MostDelay: 2 * time.Millisecond}
 }
@@ -19,7 +19,7 @@ func plain() swim.Config {
 	return c
 }
 
-// Share is how often something happened, and how often it should.
+// Share holds the observed and expected rate of failed probes.
 type Share struct {
 	Loss     float64 // of messages
 	Probes   uint64
@@ -37,7 +37,7 @@ func (s Share) Sigmas() float64 {
 // A ping and its Ack must both arrive, q^2, or one of the helpers' four messages,
 // q^4 each: with three helpers (1-q^2)(1-q^4)^3 of them fail.
 func ProbeLoss(c swim.Config, loss float64, probes uint64, seed uint64) (Share, error) {
-	c.SuspicionMult = 64 // nobody dies of it
+	c.SuspicionMult = 64 // so that no member is declared dead
 	cfg := lan(c, 32, seed)
 	cfg.Loss = loss
 	w, err := New(cfg)
@@ -115,8 +115,7 @@ func Detection(members, clusters, crashes int, seed uint64) (Latency, error) {
 	return l, nil
 }
 
-// Dissemination measures how many gossip intervals pass until all members know
-// something that one begins to tell.
+// Dissemination measures how many gossip intervals an update takes to reach all members.
 func Dissemination(members, trials int, seed uint64) (Latency, error) {
 	var samples []float64
 	cfg := lan(swim.DefaultConfig(), members, seed)
@@ -136,8 +135,8 @@ func Dissemination(members, trials int, seed uint64) (Latency, error) {
 	return latency(members, samples), nil
 }
 
-// Split cuts a cluster in two for a while. It returns how long it takes then until
-// all take each other for alive, and whether they ever do, within two minutes.
+// Split partitions a cluster in two for a while. It returns how long the members then take to see
+// each other as alive, and whether they do so within two minutes.
 func Split(members int, part float64, length time.Duration, seed uint64) (time.Duration, bool, error) {
 	w, err := New(lan(swim.DefaultConfig(), members, seed))
 	if err != nil {
@@ -165,8 +164,7 @@ func Split(members int, part float64, length time.Duration, seed uint64) (time.D
 	return w.now - healed, ok, nil
 }
 
-// Whole tells whether all members that are up take each other for alive, and the
-// others not.
+// Whole reports whether every running member considers exactly the other running members alive.
 func (w *World) Whole() bool {
 	for i, n := range w.nodes {
 		if !n.up {
@@ -181,15 +179,15 @@ func (w *World) Whole() bool {
 	return true
 }
 
-// Quiet is what a cluster without failures sends, and says wrongly.
+// Quiet holds the traffic and the false alarms of a cluster without failures.
 type Quiet struct {
 	Members           int
 	Loss              float64
-	Messages, Bytes   float64 // of a member in a second
-	Suspected, Buried int     // events about the living
+	Messages, Bytes   float64 // per member and second
+	Suspected, Buried int     // false Suspect and Dead events
 }
 
-// Calm runs a cluster in which nothing happens but that messages are lost.
+// Calm runs a cluster whose only fault is message loss.
 func Calm(members int, loss float64, length time.Duration, seed uint64) (Quiet, error) {
 	cfg := lan(swim.DefaultConfig(), members, seed)
 	cfg.Loss = loss

@@ -23,12 +23,12 @@ type Report struct {
 	Slow          []Comparison
 }
 
-// Healed is how a cluster found together after it was split.
+// Healed describes how a cluster recovered from a partition.
 type Healed struct {
 	Members int
 	Part    float64       // of the members, cut off from the rest
-	Whole   bool          // whether all took each other for alive, within two minutes
-	After   time.Duration // the end of the split
+	Whole   bool          // whether it healed within two minutes
+	After   time.Duration // time from the end of the partition
 }
 
 // Comparison is the Lifeguard experiment with one way to be slow.
@@ -47,7 +47,7 @@ type Options struct {
 	// Long runs the Lifeguard experiment with all combinations: hours instead of
 	// minutes.
 	Long     bool
-	Progress func(what string) // told what begins; nil is nobody
+	Progress func(what string) // called when an experiment begins; may be nil
 }
 
 // Least and Most members of a cluster that Measure takes.

@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Config is a World's.
+// Config configures a World.
 type Config struct {
 	Swim    swim.Config
 	Members int
@@ -46,15 +46,15 @@ type World struct {
 	cfg   Config
 	now   time.Duration
 	rng   *rand.Rand // the network's
-	seeds *rand.Rand // makes those of the members: of numbers in a row PCG makes similar orders
+	seeds *rand.Rand // seeds the members, because PCG gives similar orders for consecutive seeds
 	heap  heap
 	seq   uint64
 	nodes []*node
 	index map[string]int
 
-	// OnEvent, if set, is told each event of each member.
+	// OnEvent, if set, is called for each event of each member.
 	OnEvent func(member int, e swim.Event)
-	// OnSend, if set, is told each message when it is sent.
+	// OnSend, if set, is called for each message that is sent.
 	OnSend func(from, to int, m *wire.SwimMessage)
 	// Link, if set, says how many of the messages from one member to another are
 	// lost; 1 cuts the streams too.
@@ -75,7 +75,7 @@ type node struct {
 	outbox  []letter
 }
 
-// letter is a message on its way.
+// envelope is a message in flight.
 type letter struct {
 	from, to int
 	message  *wire.SwimMessage
@@ -112,7 +112,7 @@ func New(cfg Config) (*World, error) {
 	return w, nil
 }
 
-// boot starts a member's next life.
+// boot starts a member with its next boot epoch.
 func (w *World) boot(i int) error {
 	n := w.nodes[i]
 	n.epoch++
@@ -142,7 +142,7 @@ func (w *World) Name(i int) string { return w.nodes[i].contact.Member }
 // Number returns which member has a name.
 func (w *World) Number(name string) int { return w.index[name] }
 
-// Up tells whether a member runs.
+// Up reports whether a member runs.
 func (w *World) Up(i int) bool { return w.nodes[i].up }
 
 // At has f run at a time.
@@ -166,7 +166,7 @@ func (w *World) Run(until time.Duration) {
 }
 
 // RunUntil runs until ok holds, which it asks each step of time, or until a time;
-// it tells whether ok held.
+// it reports whether ok held.
 func (w *World) RunUntil(until, step time.Duration, ok func() bool) bool {
 	for !ok() {
 		if w.now >= until {
@@ -278,7 +278,7 @@ func (w *World) tick(i int, at time.Duration) {
 	w.arm(i)
 }
 
-// Crash ends a member without a word.
+// Crash stops a member without notifying the others.
 func (w *World) Crash(i int) {
 	n := w.nodes[i]
 	n.up, n.inbox, n.outbox = false, nil, nil
