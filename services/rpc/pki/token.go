@@ -65,7 +65,7 @@ func (t Token) For(roles ...string) (Token, error) {
 	return t, nil
 }
 
-// Admits tells whether a process of a role may join by the token.
+// Admits reports whether a process of a role may join by the token.
 func (t Token) Admits(r Role) bool { return slices.Contains(t.Roles(), string(r)) }
 
 // Roles returns the names of the roles that the token admits.
