@@ -63,7 +63,7 @@ type remoteKey struct{}
 // Remote marks a request as coming from another process.
 func Remote(ctx context.Context) context.Context { return context.WithValue(ctx, remoteKey{}, true) }
 
-// IsRemote tells whether a request came from another process.
+// IsRemote reports whether a request came from another process.
 func IsRemote(ctx context.Context) bool { return ctx.Value(remoteKey{}) != nil }
 
 // Sink takes the rows of one statement.

@@ -282,7 +282,7 @@ func (g *gateways) learn(res *Result) {
 	}
 }
 
-// settled tells whether the outcome of a statement is known.
+// settled reports whether the outcome of a statement is known.
 func settled(res *Result, err error) bool {
 	if err == nil && res != nil {
 		err = res.Err
