@@ -88,7 +88,7 @@ func (c *requestContext) AfterFunc(f func()) (stop func() bool) {
 	}
 }
 
-// arm starts the timer of the deadline; mu is held.
+// arm starts the timer of the deadline. The caller must hold mu.
 func (c *requestContext) arm() {
 	if c.timer == nil && c.err == nil && !c.deadline.IsZero() {
 		c.timer = time.AfterFunc(time.Until(c.deadline), func() { c.cancel(context.DeadlineExceeded) })

@@ -54,14 +54,14 @@ func (s *Session) GoAway() {
 	s.depart()
 }
 
-// Leaving tells whether the session takes no more calls.
+// Leaving reports whether the session takes no more calls.
 func (s *Session) Leaving() bool {
 	s.awayMu.Lock()
 	defer s.awayMu.Unlock()
 	return s.leaving
 }
 
-// Stopping tells whether the other end has said that its process is about to stop.
+// Stopping reports whether the other end has said that its process is about to stop.
 func (s *Session) Stopping() bool {
 	s.awayMu.Lock()
 	defer s.awayMu.Unlock()

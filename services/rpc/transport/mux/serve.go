@@ -191,7 +191,7 @@ func (s *Session) admit(r *request, ctx *requestContext) (*job, error) {
 	return j, nil
 }
 
-// takeJob returns a job that is not in use; servedMu is held.
+// takeJob returns a job that is not in use. The caller must hold servedMu.
 func (s *Session) takeJob() *job {
 	if n := len(s.jobs); n > 0 {
 		j := s.jobs[n-1]

@@ -90,7 +90,7 @@ func (w *writer) force(h wire.Header, body []byte) error {
 	return w.append(h, nil, body)
 }
 
-// fits tells whether need bytes have room. A frame that is larger than the limit
+// fits reports whether need bytes have room. A frame that is larger than the limit
 // fits an empty queue.
 func (w *writer) fits(need int) bool {
 	return len(w.pending)+w.granted == 0 || len(w.pending)+w.granted+need <= w.limit
@@ -184,7 +184,7 @@ func (w *writer) flush(small bool) {
 	w.kick <- struct{}{}
 }
 
-// swap takes what is pending; mu is held.
+// swap takes what is pending. The caller must hold mu.
 func (w *writer) swap() []byte {
 	batch := w.pending
 	w.pending = nil
