@@ -83,7 +83,7 @@ func (p *peer) session(ctx context.Context) (*mux.Session, error) {
 	}
 }
 
-// current returns the newest session that takes calls; mu is held.
+// current returns the newest session that takes calls. The caller must hold mu.
 func (p *peer) current() *mux.Session {
 	if l := p.newest(); l != nil {
 		return l.session
@@ -91,7 +91,7 @@ func (p *peer) current() *mux.Session {
 	return nil
 }
 
-// newest returns the newest link that takes calls; mu is held.
+// newest returns the newest link that takes calls. The caller must hold mu.
 func (p *peer) newest() *link {
 	for _, l := range slices.Backward(p.links) {
 		if l.session.Err() == nil && !l.session.Leaving() {
@@ -101,7 +101,7 @@ func (p *peer) newest() *link {
 	return nil
 }
 
-// startDial dials, unless the last attempt failed a moment ago; mu is held.
+// startDial dials, unless the last attempt failed a moment ago. The caller must hold mu.
 func (p *peer) startDial() error {
 	if time.Now().Before(p.retry) {
 		return nil // failed is set
