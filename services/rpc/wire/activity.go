@@ -19,7 +19,7 @@ type Activity struct {
 // Activities are sessions.
 type Activities []Activity
 
-// Append appends the list's form.
+// Append appends the list's encoding.
 func (a Activities) Append(dst []byte) []byte { return appendFlat(dst, a) }
 
 // DecodeActivities reads what Append wrote.
@@ -34,7 +34,7 @@ type Interruption struct {
 	User string
 }
 
-// Append appends the request's form.
+// Append appends the request's encoding.
 func (i *Interruption) Append(dst []byte) []byte { return marshal(dst, i) }
 
 // DecodeInterruption reads what Append wrote.
@@ -58,7 +58,7 @@ type Tally struct {
 // Tallies is a list of statement statistics.
 type Tallies []Tally
 
-// Append appends the list's form.
+// Append appends the list's encoding.
 func (t Tallies) Append(dst []byte) []byte { return appendFlat(dst, t) }
 
 // DecodeTallies reads what Append wrote.
@@ -71,7 +71,7 @@ type TallyFilter struct {
 	ID   int64
 }
 
-// Append appends the filter's form.
+// Append appends the filter's encoding.
 func (f *TallyFilter) Append(dst []byte) []byte { return marshal(dst, f) }
 
 // DecodeTallyFilter reads what Append wrote.

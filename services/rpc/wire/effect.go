@@ -14,5 +14,5 @@ const (
 	NoEffect
 )
 
-// Exceeds tells whether e is more than other.
+// Exceeds reports whether e is more than other.
 func (e Effect) Exceeds(other Effect) bool { return e < other }

@@ -41,7 +41,7 @@ type executeRequestForm struct {
 	Lent          bool
 }
 
-// Append appends the request's form.
+// Append appends the request's encoding.
 func (r *ExecuteRequest) Append(dst []byte) []byte {
 	f := executeRequestForm{
 		Shard: r.Shard, Epoch: r.Epoch, Kind: uint8(r.Op.Kind()), Op: AppendOp(nil, r.Op),
@@ -126,7 +126,7 @@ type executeReplyForm struct {
 	Data      []byte
 }
 
-// Append appends the reply's form.
+// Append appends the reply's encoding.
 func (r *ExecuteReply) Append(dst []byte) []byte {
 	return marshal(dst, &executeReplyForm{
 		Affected: r.Affected, CommitTS: r.CommitTS, Outcome: uint8(r.Outcome), MinCommit: r.MinCommit,

@@ -44,7 +44,7 @@ func unpackFormats(b []byte) []int16 {
 	return formats
 }
 
-// Append appends the request's form.
+// Append appends the request's encoding.
 func (r *GatewayRequest) Append(dst []byte) []byte {
 	return marshal(dst, &gatewayForm{
 		Session: packSession(r.Session), SQL: r.SQL, ParamTypes: packUint32s(r.ParamTypes),
@@ -71,7 +71,7 @@ func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
 	return r, f.needs(r.Session)
 }
 
-// Append appends the request's form.
+// Append appends the request's encoding.
 func (r *DescribeRequest) Append(dst []byte) []byte {
 	return marshal(dst, &gatewayForm{
 		Session: packSession(r.Session), SQL: r.SQL, ParamTypes: packUint32s(r.ParamTypes), Prepared: packPrepared(r.Prepared),
@@ -92,7 +92,7 @@ func DecodeDescribeRequest(b []byte) (*DescribeRequest, error) {
 	return r, f.needs(r.Session)
 }
 
-// Append appends the request's form.
+// Append appends the request's encoding.
 func (r *CopyDataRequest) Append(dst []byte) []byte {
 	return marshal(dst, &gatewayForm{Session: packSession(r.Session), Data: r.Data, Implicit: r.Done, SQL: r.Fail})
 }
@@ -113,7 +113,7 @@ type EndRequest struct {
 	Commit  bool
 }
 
-// Append appends the request's form.
+// Append appends the request's encoding.
 func (r *EndRequest) Append(dst []byte) []byte {
 	return marshal(dst, &gatewayForm{Session: packSession(r.Session), Implicit: r.Commit})
 }
@@ -152,7 +152,7 @@ const MaxSessionIDs = 8192
 
 type sessionIDsForm struct{ IDs []byte }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m SessionIDs) Append(dst []byte) []byte {
 	return marshal(dst, &sessionIDsForm{pack(m, func(dst []byte, id SessionID) []byte { return appendBytes(dst, id[:]) })})
 }

@@ -8,7 +8,7 @@ type Greeting struct {
 
 type greetingForm struct{ Epoch uint64 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (g *Greeting) Append(dst []byte) []byte { return marshal(dst, &greetingForm{g.Epoch}) }
 
 // DecodeGreeting reads what Append wrote.

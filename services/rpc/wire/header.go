@@ -151,7 +151,7 @@ func (m Method) Class() Class {
 // OfSession reports whether a request belongs to a session for which the gateway holds state.
 func (m Method) OfSession() bool { return m >= GatewayDescribe && m <= GatewayEnd }
 
-// Executes tells whether a request is an ExecuteRequest.
+// Executes reports whether a request is an ExecuteRequest.
 func (m Method) Executes() bool {
 	return m == StorageExecute || m == StorageReserved || m == StorageKeyspace
 }
@@ -174,7 +174,7 @@ type Header struct {
 	Request uint64
 }
 
-// Append appends the header's form.
+// Append appends the header's encoding.
 func (h Header) Append(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, h.Length)
 	dst = append(dst, byte(h.Type), h.Flags)

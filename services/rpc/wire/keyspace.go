@@ -32,7 +32,7 @@ type keyspaceRequestForm struct {
 	Sequence uint64
 }
 
-// Append appends the request's form.
+// Append appends the request's encoding.
 func (r *KeyspaceRequest) Append(dst []byte) []byte {
 	return marshal(dst, &keyspaceRequestForm{
 		uint8(r.Op.Kind()), AppendOp(nil, r.Op), r.User, r.Catalog, packID(r.Idempotency.Session), r.Idempotency.Sequence,

@@ -54,7 +54,7 @@ type numbersForm struct {
 	U uint64
 }
 
-// Append appends the request's form.
+// Append appends the request's encoding.
 func (r *TimestampsRequest) Append(dst []byte) []byte {
 	return marshal(dst, &numbersForm{N: int64(r.N), U: r.Oldest})
 }

@@ -61,7 +61,7 @@ func (v Verb) String() string {
 	return verbs[v]
 }
 
-// Writes tells whether the operation may change a row.
+// Writes reports whether the operation may change a row.
 func (o *Operation) Writes() bool { return o.Verb != Get && o.Verb != List }
 
 func packOperation(o *Operation) []byte {

@@ -82,7 +82,7 @@ type postForm struct {
 	Letters []byte
 }
 
-// Append appends the post's form.
+// Append appends the post's encoding.
 func (p *Post) Append(dst []byte) []byte {
 	return marshal(dst, &postForm{p.Sender, pack(p.Letters, func(dst []byte, l Letter) []byte {
 		dst = binary.AppendUvarint(append(binary.AppendUvarint(dst, l.Number), byte(l.Kind)), l.Of)

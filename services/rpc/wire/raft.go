@@ -38,7 +38,7 @@ type raftAppendForm struct {
 	Entries                                                    []byte
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftAppend) Append(dst []byte) []byte {
 	size := 16
 	for i := range m.Entries {
@@ -116,7 +116,7 @@ func raftAppended(term, last uint64, flags uint8) RaftAppended {
 	return RaftAppended{term, last, flags&flagSuccess != 0, flags&flagNoBackoff != 0, flags&flagUnknown != 0}
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftAppended) Append(dst []byte) []byte {
 	return marshal(dst, &raftAppendedForm{m.Term, m.LastIndex, m.flags()})
 }
@@ -145,7 +145,7 @@ type raftChunkForm struct {
 	Data                   []byte
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftChunk) Append(dst []byte) []byte {
 	return marshal(dst, &raftChunkForm{m.Transfer, m.Size, m.Offset, m.Data})
 }
@@ -174,7 +174,7 @@ type raftVoteForm struct {
 	Handover                         bool
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftVote) Append(dst []byte) []byte {
 	return marshal(dst, &raftVoteForm{m.Group, m.Term, m.LastIndex, m.LastTerm, m.Handover})
 }
@@ -200,7 +200,7 @@ type raftVotedForm struct {
 	Granted bool
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftVoted) Append(dst []byte) []byte { return marshal(dst, &raftVotedForm{m.Term, m.Granted}) }
 
 // DecodeRaftVoted reads what Append wrote.
@@ -231,7 +231,7 @@ type raftBeatsForm struct {
 	Beats []byte
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftBeats) Append(dst []byte) []byte {
 	return marshal(dst, &raftBeatsForm{m.Idle, pack(m.Beats, func(dst []byte, b RaftBeat) []byte {
 		for _, u := range []uint64{b.Group, b.Term, b.PrevIndex, b.PrevTerm, b.Commit} {
@@ -344,7 +344,7 @@ type raftInstallForm struct {
 	Size                int64
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftInstall) Append(dst []byte) []byte {
 	f := raftInstallForm(*m)
 	return marshal(dst, &f)
@@ -374,7 +374,7 @@ type raftPieceForm struct {
 	Data   []byte
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftPiece) Append(dst []byte) []byte {
 	return marshal(slices.Grow(dst, len(m.Data)+32), &raftPieceForm{m.Offset, m.Data})
 }
@@ -394,7 +394,7 @@ type RaftFetched struct{ Size, CRC uint64 }
 
 type raftFetchedForm struct{ Size, CRC uint64 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftFetched) Append(dst []byte) []byte {
 	return marshal(dst, &raftFetchedForm{m.Size, m.CRC})
 }
@@ -415,7 +415,7 @@ type RaftOrphans struct{ Groups []RaftOrphan }
 // RaftOrphan is one leaderless group in RaftOrphans.
 type RaftOrphan struct{ Group, LastIndex, LastTerm uint64 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *RaftOrphans) Append(dst []byte) []byte {
 	return marshal(dst, &listOfForm{pack(m.Groups, func(dst []byte, o RaftOrphan) []byte {
 		dst = binary.AppendUvarint(dst, o.Group)

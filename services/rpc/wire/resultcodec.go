@@ -16,7 +16,7 @@ type descriptionForm struct {
 	Cursor        string
 }
 
-// Append appends the description's form.
+// Append appends the description's encoding.
 func (d *Description) Append(dst []byte) []byte {
 	return marshal(dst, &descriptionForm{
 		Params: packTypes(d.Params), Columns: packColumns(d.Columns), HasColumns: d.Columns != nil,
@@ -77,7 +77,7 @@ type resultForm struct {
 	Unexpected    bool
 }
 
-// Append appends the result's form. encodeErr appends the form of Result.Err:
+// Append appends the result's encoding. encodeErr appends the form of Result.Err:
 // see AppendError.
 func (r *Result) Append(dst []byte, encodeErr func([]byte, error) []byte) []byte {
 	f := resultForm{
@@ -222,7 +222,7 @@ type Part struct {
 	Data    []byte
 }
 
-// Append appends the part's form: its kind, and what belongs to it. Parts carry
+// Append appends the part's encoding: its kind, and what belongs to it. Parts carry
 // rows, so they are no MessagePack arrays but packed bytes.
 func (p *Part) Append(dst []byte) []byte {
 	dst = append(dst, byte(p.Kind))

@@ -38,7 +38,7 @@ var sequenceOps = map[plan.Kind]opForm{
 	}),
 }
 
-// sequenceForm is the form of all of them.
+// sequenceForm is the form of all sequence operations.
 type sequenceForm struct {
 	Table   uint32
 	Version uint32

@@ -12,7 +12,7 @@ const (
 	MaxShardReplicas = 64
 	// MaxWaits is how many waits for row locks one message tells of.
 	MaxWaits = 4096
-	// MaxWaitTargets is for whom one of them waits at most.
+	// MaxWaitTargets is the maximum number of transactions that one wait may list.
 	MaxWaitTargets = 1024
 )
 
@@ -21,18 +21,17 @@ type ShardAction uint8
 
 // The actions. All but ShardLook need the shard's leader.
 const (
-	ShardLook       ShardAction = 1 // how this replica stands, whether or not it leads
-	ShardStatusOf   ShardAction = 2 // how all replicas stand
-	ShardAddLearner ShardAction = 3 // of Node, which has opened an empty replica
-	ShardPromote    ShardAction = 4 // of Node, which must have caught up
-	ShardRemove     ShardAction = 5 // of Node
-	ShardTransfer   ShardAction = 6 // leadership to Node, or where the log is longest
-	ShardSplit      ShardAction = 7 // by Split; what is not done in time goes on when asked again
+	ShardLook       ShardAction = 1 // status of this replica, leader or not
+	ShardStatusOf   ShardAction = 2 // status of all replicas
+	ShardAddLearner ShardAction = 3 // adds Node, which has opened an empty replica
+	ShardPromote    ShardAction = 4 // promotes Node, which must have caught up
+	ShardRemove     ShardAction = 5 // removes Node
+	ShardTransfer   ShardAction = 6 // transfers leadership to Node, or to the most up-to-date voter
+	ShardSplit      ShardAction = 7 // performs Split; a repeated request resumes an unfinished split
 	shardActions    ShardAction = 8
 )
 
-// ShardRequest asks a replica of a shard to change who the replicas are, or how
-// they stand.
+// ShardRequest asks a replica of a shard to report its status or to change the shard's replicas.
 type ShardRequest struct {
 	Shard  uint32
 	Action ShardAction
@@ -46,7 +45,7 @@ type shardRequestForm struct {
 	At, Lower, Upper uint64
 }
 
-// Append appends the request's form.
+// Append appends the request's encoding.
 func (r *ShardRequest) Append(dst []byte) []byte {
 	return marshal(dst, &shardRequestForm{
 		uint64(r.Shard), uint64(r.Action), r.Node, uint64(r.Split.At), uint64(r.Split.Lower), uint64(r.Split.Upper),
@@ -69,26 +68,26 @@ func DecodeShardRequest(b []byte) (*ShardRequest, error) {
 	}, nil
 }
 
-// ShardReplica is how a replica stands.
+// ShardReplica is the status of one replica.
 type ShardReplica struct {
 	Node    string
 	Voter   bool
-	Reached bool // it has answered; else Applied is 0
+	Reached bool // the replica responded; otherwise Applied is 0
 	Applied uint64
 }
 
-// ShardStatus is how a shard stands, as the replica on Node sees it.
+// ShardStatus is the status of a shard, as seen by the replica on Node.
 type ShardStatus struct {
 	Shard    uint32
 	Node     string
-	Leading  bool // and serving
+	Leading  bool // this replica is the leader and is serving
 	Leader   string
 	Term     uint64
 	Applied  uint64 // of this replica
 	Commit   uint64 // as far as this replica knows
 	Epoch    uint64
 	Replicas []ShardReplica
-	Copied   uint64 // bytes that this replica has taken of a state that it gets
+	Copied   uint64 // progress, in bytes, of an incoming Raft snapshot
 }
 
 type shardStatusForm struct {
@@ -101,7 +100,7 @@ type shardStatusForm struct {
 	Copied                       uint64
 }
 
-// Append appends the status's form.
+// Append appends the status's encoding.
 func (s *ShardStatus) Append(dst []byte) []byte {
 	return marshal(dst, &shardStatusForm{
 		uint64(s.Shard), s.Node, s.Leading, s.Leader, s.Term, s.Applied, s.Commit, s.Epoch,
@@ -152,15 +151,14 @@ type LockWait struct {
 	Session uint64
 }
 
-// LockTarget is for whom a wait is: who holds the lock, or only stands before in
-// its queue.
+// LockTarget is a transaction that a wait is blocked by. It either holds the lock or is ahead in
+// the lock's queue.
 type LockTarget struct {
 	Txn   plan.TxnID
 	Holds bool
 }
 
-// LockWaits tells all waits of a storage process, in place of those that it told
-// before.
+// LockWaits lists all lock waits of a storage process and replaces its previous report.
 type LockWaits struct {
 	Node  string
 	Waits []LockWait
@@ -172,7 +170,7 @@ type lockWaitsForm struct {
 	Sessions []byte // of each wait
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *LockWaits) Append(dst []byte) []byte {
 	return marshal(dst, &lockWaitsForm{m.Node, pack(m.Waits, func(dst []byte, w LockWait) []byte {
 		dst = binary.AppendUvarint(dst, w.Number)
@@ -216,12 +214,12 @@ func DecodeLockWaits(b []byte) (*LockWaits, error) {
 	return &LockWaits{Node: w.Node, Waits: waits}, nil
 }
 
-// LockVictims are the numbers of waits that must give way.
+// LockVictims lists the numbers of the waits that must be aborted to break a deadlock.
 type LockVictims []uint64
 
 type lockVictimsForm struct{ Numbers []byte }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m LockVictims) Append(dst []byte) []byte {
 	return marshal(dst, &lockVictimsForm{pack(m, binary.AppendUvarint)})
 }
@@ -241,7 +239,7 @@ type Leads struct {
 	Shards []Lead
 }
 
-// Lead is the lead of a shard.
+// Lead names a shard and the term in which the sender leads it.
 type Lead struct {
 	Shard uint32
 	Term  uint64
@@ -252,7 +250,7 @@ type leadsForm struct {
 	Shards []byte
 }
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *Leads) Append(dst []byte) []byte {
 	return marshal(dst, &leadsForm{m.Node, pack(m.Shards, func(dst []byte, l Lead) []byte {
 		return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(l.Shard)), l.Term)

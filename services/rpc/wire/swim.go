@@ -13,8 +13,8 @@ const (
 	// address.
 	MaxSwimName = 128
 	MaxSwimAddr = 256
-	// MaxIncarnation bounds both parts of an incarnation, so that one above any that
-	// may come can still be counted.
+	// MaxIncarnation limits both parts of an incarnation, so that incrementing a received value
+	// cannot overflow.
 	MaxIncarnation = 1<<62 - 1
 )
 
@@ -26,10 +26,10 @@ const (
 	SwimPing    SwimKind = 1 // is the receiver alive?
 	SwimPingReq SwimKind = 2 // is Target alive? The receiver pings it
 	SwimAck     SwimKind = 3 // yes, to the ping or the request of that Sequence
-	SwimNack    SwimKind = 4 // the receiver of a PingReq lives, and has not heard Target yet
+	SwimNack    SwimKind = 4 // the helper is alive but has no response from Target yet
 	SwimGossip  SwimKind = 5 // updates alone
-	SwimSync    SwimKind = 6 // all that the sender knows; answered by Synced
-	SwimSynced  SwimKind = 7 // all that the sender knows
+	SwimSync    SwimKind = 6 // the sender's full member list; answered by Synced
+	SwimSynced  SwimKind = 7 // the sender's full member list
 )
 
 // String returns the kind's name.
@@ -41,7 +41,7 @@ func (k SwimKind) String() string {
 	return names[k]
 }
 
-// SwimState is what is said of a member.
+// SwimState is the reported state of a member.
 type SwimState uint8
 
 // The states, in the order in which they take precedence at equal incarnation.
@@ -53,8 +53,7 @@ const (
 	SwimLeft    SwimState = 4
 )
 
-// Incarnation orders what is said of a member. Only the member itself makes a
-// higher one.
+// Incarnation orders the updates about a member. Only the member itself increases it.
 type Incarnation struct{ Epoch, Counter uint64 }
 
 // Compare returns -1, 0 or 1.
@@ -68,7 +67,7 @@ func (i Incarnation) Compare(o Incarnation) int {
 	return 1
 }
 
-// SwimContact is what a member says of itself. It is immutable.
+// SwimContact is a member's description of itself. It is immutable.
 type SwimContact struct {
 	Member   string
 	Role     string
@@ -76,17 +75,17 @@ type SwimContact struct {
 	Draining bool   // it is about to stop, and wants no new work
 }
 
-// SwimUpdate is a piece of news. An update by which somebody suspects or buries a
-// member may say its name only.
+// SwimUpdate is a gossiped update about one member. An update that suspects a member or declares it
+// dead may carry only the member's name in Contact.
 type SwimUpdate struct {
 	Contact     *SwimContact
 	State       SwimState
 	Incarnation Incarnation
-	By          string // who says so, of his own knowledge; empty: the member
+	By          string // the original reporter; empty means the member itself
 }
 
-// SwimMessage is a message of the failure detector. It does not say who sent it:
-// the connection does.
+// SwimMessage is a message of the failure detector. The sender is identified by the connection, not
+// by the message.
 type SwimMessage struct {
 	Kind     SwimKind
 	Sequence uint64 // pairs Ping and PingReq with Ack and Nack
@@ -107,7 +106,7 @@ const (
 	swimDraining  = 1 << 3
 )
 
-// Append appends the message's form.
+// Append appends the message's encoding.
 func (m *SwimMessage) Append(dst []byte) []byte {
 	return marshal(dst, &swimForm{uint8(m.Kind), m.Sequence, m.Target, pack(m.Updates, appendSwimUpdate)})
 }
