@@ -43,7 +43,7 @@ func (g *Group) outcome(index uint64, err error) error {
 	case errors.Is(err, dberr.DiskFull):
 		// The outcome is known: a full log rejects the whole batch before writing any of it, and raft
 		// replicates only entries that it has stored.
-		return dberr.Wrap(err, dberr.DiskFull, "the disk is full: group %d has no room in its log", g.cfg.ID)
+		return dberr.Wrap(err, dberr.DiskFull, "the disk is full: group %d cannot append to its log", g.cfg.ID)
 	case g.failed() != nil:
 		return dberr.Wrap(err, dberr.IOError, "the log of group %d failed while it stored entry %d", g.cfg.ID, index)
 	}
@@ -60,5 +60,5 @@ func (g *Group) abandoned() error {
 
 // waitError returns the error for a wait that ctx interrupted. The operation itself continues.
 func waitError(ctx context.Context, what string) error {
-	return dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "%s was not awaited to its end", what)
+	return dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "stopped waiting for %s; its outcome is unknown", what)
 }

@@ -228,7 +228,7 @@ func (g *Group) consistent(state position) error {
 		snap = meta.Index
 		if state.index < meta.FSMIndex {
 			return dberr.New(dberr.DataCorrupted,
-				"the state of group %d stands at index %d, before its snapshot's %d: applied entries are lost", id, state.index, meta.FSMIndex)
+				"the state of group %d is at index %d, before its snapshot at index %d: applied entries are lost", id, state.index, meta.FSMIndex)
 		}
 	}
 	first, err := g.cfg.Log.FirstIndex()
@@ -241,11 +241,11 @@ func (g *Group) consistent(state position) error {
 	}
 	if first > max(state.index, snap)+1 {
 		return dberr.New(dberr.DataCorrupted,
-			"the log of group %d starts at index %d, but its state stands at %d: entries between are lost", id, first, state.index)
+			"the log of group %d starts at index %d, but its state is at index %d: the entries in between are lost", id, first, state.index)
 	}
 	if max(last, snap) < state.index {
 		return dberr.New(dberr.DataCorrupted,
-			"the log of group %d ends at index %d, but its state stands at %d: log entries are lost", id, max(last, snap), state.index)
+			"the log of group %d ends at index %d, but its state is at index %d: log entries are lost", id, max(last, snap), state.index)
 	}
 	if state.index < first || state.index > last || state.index == 0 {
 		return nil
@@ -259,7 +259,7 @@ func (g *Group) consistent(state position) error {
 	}
 	if state.term != 0 && l.Term != state.term {
 		return dberr.New(dberr.DataCorrupted,
-			"the state of group %d stands at index %d of term %d, but the log has term %d there", id, state.index, state.term, l.Term)
+			"the state of group %d is at index %d of term %d, but the log has term %d there", id, state.index, state.term, l.Term)
 	}
 	return nil
 }
@@ -308,7 +308,7 @@ func (g *Group) found(ctx context.Context) error {
 	case err != nil:
 		return err
 	case index != 1 || term != 1:
-		return dberr.New(dberr.Internal, "the state of group %d stands at index %d of term %d, not at its beginning", g.cfg.ID, index, term)
+		return dberr.New(dberr.Internal, "the state of group %d is at index %d of term %d, but a new group must be at index 1 of term 1", g.cfg.ID, index, term)
 	}
 	if err := g.cfg.Log.SetUint64(currentTerm, 1); err != nil {
 		return err

@@ -71,7 +71,7 @@ func (g *Group) Promote(ctx context.Context, node string) error {
 		m, ok := g.member(node)
 		switch {
 		case !ok:
-			return dberr.New(dberr.UndefinedObject, "%s is no member of group %d", node, g.cfg.ID)
+			return dberr.New(dberr.UndefinedObject, "%s is not a member of group %d", node, g.cfg.ID)
 		case m.Voter:
 			return g.Barrier(ctx)
 		}
@@ -148,20 +148,20 @@ func (g *Group) Successor(ctx context.Context, node string) (string, error) {
 		return node, nil
 	}
 	if m, ok := g.member(node); node != "" && (!ok || !m.Voter) {
-		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is no voter of group %d", node, g.cfg.ID)
+		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is not a voter of group %d", node, g.cfg.ID)
 	}
 	if node == "" {
 		if node = g.heir(); node == "" {
-			return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "group %d has no other voter that answers", g.cfg.ID)
+			return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "group %d has no other responsive voter", g.cfg.ID)
 		}
 	}
 	// Check the target first, because writes are blocked until raft abandons a failed transfer,
 	// which takes seconds.
 	if !g.trans.Answers(ctx, node) {
-		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "%s does not answer for group %d", node, g.cfg.ID)
+		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "the replica on %s does not respond for group %d", node, g.cfg.ID)
 	}
 	if !g.follows(ctx, node) {
-		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "%s lacks entries of group %d", node, g.cfg.ID)
+		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "%s has not caught up with the log of group %d", node, g.cfg.ID)
 	}
 	return node, nil
 }
@@ -187,7 +187,7 @@ func (g *Group) Transfer(ctx context.Context, node string) error {
 	}, nil).Wait(ctx)
 	if err != nil {
 		if leading, _ := g.Leadership(); leading && !errors.Is(err, dberr.StatementCompletionUnknown) {
-			return dberr.Wrap(err, dberr.ObjectNotInPrerequisiteState, "group %d keeps its leader", g.cfg.ID)
+			return dberr.Wrap(err, dberr.ObjectNotInPrerequisiteState, "could not transfer the leadership of group %d", g.cfg.ID)
 		}
 		return err
 	}
@@ -197,6 +197,6 @@ func (g *Group) Transfer(ctx context.Context, node string) error {
 	case <-g.watcher.done:
 		return g.notProposed(raft.ErrRaftShutdown)
 	case <-ctx.Done():
-		return waitError(ctx, "the end of a leadership")
+		return waitError(ctx, "a leadership transfer")
 	}
 }

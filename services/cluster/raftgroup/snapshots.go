@@ -332,7 +332,7 @@ func (r *spoolReader) Read(p []byte) (int, error) {
 	r.copied.Add(uint64(n))
 	r.crc = crc64.Update(r.crc, crcTable, p[:n])
 	if err == io.EOF && (r.n != r.meta.Size || r.crc != r.meta.CRC) {
-		return n, dberr.New(dberr.DataCorrupted, "the received snapshot %s is damaged", r.meta.Spool)
+		return n, dberr.New(dberr.DataCorrupted, "the received snapshot %s is corrupt", r.meta.Spool)
 	}
 	return n, err
 }
@@ -396,7 +396,7 @@ func (k *sink) Close() error {
 	defer k.store.saving.Unlock()
 	before := k.store.newest()
 	if k.file == nil && before != nil && (before.Spool != "" || before.Index > k.meta.Index) {
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "group %d has received a state meanwhile", k.store.log.ID())
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "group %d received a newer snapshot while it was taking its own", k.store.log.ID())
 	}
 	if err := k.store.save(&k.meta); err != nil {
 		return err

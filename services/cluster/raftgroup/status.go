@@ -78,6 +78,6 @@ func (g *Group) HandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
 	if err := g.Transfer(ctx, ""); err != nil {
-		g.logger.Warn("stopping without a successor", "error", err)
+		g.logger.Warn("could not transfer leadership before stopping", "error", err)
 	}
 }
