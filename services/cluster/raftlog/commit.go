@@ -322,7 +322,7 @@ func (l *Log) refuse(batch []*op, cause error) []*op {
 			rest = append(rest, o)
 			continue
 		}
-		o.complete(dberr.Wrap(cause, dberr.DiskFull, "no room for the raft log in %s", l.dir))
+		o.complete(dberr.Wrap(cause, dberr.DiskFull, "no disk space for the raft log in %s", l.dir))
 	}
 	return rest
 }

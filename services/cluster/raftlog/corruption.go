@@ -18,7 +18,7 @@ type CorruptionError struct {
 
 // Error names the file, the offset, and the entry if it is known.
 func (e *CorruptionError) Error() string {
-	s := fmt.Sprintf("raft log is damaged: %s", e.File)
+	s := fmt.Sprintf("raft log is corrupt: %s", e.File)
 	if e.Offset >= 0 {
 		s += fmt.Sprintf(", offset %d", e.Offset)
 	}

@@ -248,5 +248,5 @@ func (g *Group) GetUint64(key []byte) (uint64, error) {
 	case 8:
 		return binary.BigEndian.Uint64(b), nil
 	}
-	return 0, dberr.New(dberr.Internal, "the stable key %q of group %d is no number", key, g.id)
+	return 0, dberr.New(dberr.Internal, "the stable key %q of group %d is not a number", key, g.id)
 }

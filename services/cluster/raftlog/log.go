@@ -288,7 +288,7 @@ func (l *Log) cut(t *Recovery) error {
 	if err := seg.file.SyncData(); err != nil {
 		return err
 	}
-	l.logger.Warn("raft log: an unfinished write was cut off", "file", t.File, "offset", t.Offset, "bytes", t.Bytes)
+	l.logger.Warn("raft log: discarded a torn write left by a crash", "file", t.File, "offset", t.Offset, "bytes", t.Bytes)
 	l.torn = t
 	l.commit.cleared = t.Offset + t.Bytes
 	return l.openSegment()
@@ -438,7 +438,7 @@ func (l *Log) fail(err error) {
 		l.mu.Lock()
 		l.changed.Broadcast()
 		l.mu.Unlock()
-		l.logger.Error("raft log failed, nothing is accepted any more", "error", err)
+		l.logger.Error("raft log failed and no longer accepts writes", "error", err)
 		if l.opts.Fatal != nil {
 			go l.opts.Fatal(l.failure)
 		}

@@ -211,7 +211,7 @@ func decode(body []byte) (r record, reason string) {
 		for ; len(rest) > 0; rest = rest[16:] {
 			s := span{le.Uint64(rest), le.Uint64(rest[8:])}
 			if s.last < s.first || s.first == 0 || s.last-s.first >= 1<<28 {
-				return r, "a group record has a range that is not one"
+				return r, "a group record has an invalid range"
 			}
 			r.spans = append(r.spans, s)
 		}

@@ -73,7 +73,7 @@ func (p *replay) record(s *segment, pos int64, size int, seq uint64, r *record) 
 		p.checkpoint = checkpointRuns
 		p.seen = make(map[uint64]bool)
 	default:
-		return "a part of a checkpoint lies outside of one"
+		return "a checkpoint record appears outside a checkpoint"
 	}
 	return ""
 }
@@ -96,7 +96,7 @@ func (p *replay) checkpointRecord(r *record) (reason string) {
 		p.seen[r.group] = true
 		if p.known {
 			if c := p.groups[r.group]; c == nil || !slices.Equal(c.index.spans(), r.spans) {
-				return "a checkpoint names other entries than the records before it left"
+				return "a checkpoint lists different entries than the preceding records"
 			}
 			return ""
 		}
@@ -108,7 +108,7 @@ func (p *replay) checkpointRecord(r *record) (reason string) {
 	case kindStable:
 		if p.known {
 			if c := p.groups[r.group]; c == nil || !bytes.Equal(c.stable[string(r.key)], r.val) {
-				return "a checkpoint has another value of a stable key than the records before it left"
+				return "a checkpoint has a different value for a stable key than the preceding records"
 			}
 			return ""
 		}
@@ -116,7 +116,7 @@ func (p *replay) checkpointRecord(r *record) (reason string) {
 	case kindEnd:
 		return p.checkpointEnd()
 	default:
-		return "a checkpoint holds a record that is no part of one"
+		return "a checkpoint contains a record that does not belong in a checkpoint"
 	}
 	return ""
 }

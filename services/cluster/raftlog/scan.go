@@ -238,7 +238,7 @@ func (s *scan) records(seg *segment, b []byte, pos int64, h *batch) (stop bool) 
 		b, pos, seq = b[size:], pos+int64(size), seq+1
 	}
 	if seq != h.seq+uint64(h.records) {
-		return s.fail(&CorruptionError{File: seg.path, Offset: pos, Reason: "a batch has another number of records than it says"})
+		return s.fail(&CorruptionError{File: seg.path, Offset: pos, Reason: "a batch has a different number of records than its header says"})
 	}
 	return false
 }
@@ -249,7 +249,7 @@ func (s *scan) sealed(seg *segment, data []byte, end int64, next *header) (stop 
 		return s.fail(s.explain(seg, data, end, fmt.Sprintf("the batches end here instead of at %d", next.prevEnd)))
 	}
 	if off, _, found := seg.dirt(data, end, next.prevZero); found {
-		return s.fail(&CorruptionError{File: seg.path, Offset: off, Reason: "bytes behind the last batch have changed"})
+		return s.fail(&CorruptionError{File: seg.path, Offset: off, Reason: "bytes after the last batch have changed"})
 	}
 	return false
 }
@@ -262,7 +262,7 @@ func (s *scan) unfinished(seg *segment, data []byte, end int64) (stop bool) {
 		case end != s.state.end || s.next != s.state.next:
 			return s.fail(s.explain(seg, data, end, fmt.Sprintf("the log was closed with batches to offset %d", s.state.end)))
 		case dirty:
-			return s.fail(&CorruptionError{File: seg.path, Offset: first, Reason: "bytes behind the last batch have changed since the log was closed"})
+			return s.fail(&CorruptionError{File: seg.path, Offset: first, Reason: "bytes after the last batch have changed since the log was closed"})
 		}
 		return false
 	}
@@ -276,7 +276,7 @@ func (s *scan) unfinished(seg *segment, data []byte, end int64) (stop bool) {
 	limit = blockEnd(end + limit)
 	switch {
 	case s.follows(seg, data, end):
-		return s.fail(s.explain(seg, data, end, "a batch is damaged, and a valid one follows"))
+		return s.fail(s.explain(seg, data, end, "a corrupt batch is followed by a valid one"))
 	case last > limit:
 		if first < limit {
 			first = limit

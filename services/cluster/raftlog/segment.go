@@ -92,10 +92,10 @@ func decodeHeader(path string, id uint64, size int64, b []byte) (h header, err e
 		return h, &CorruptionError{File: path, Offset: offset, Reason: reason}
 	}
 	if len(b) < block || size < minSegment || size%block != 0 {
-		return damage(0, fmt.Sprintf("%d bytes are no size of a segment", size))
+		return damage(0, fmt.Sprintf("%d bytes is not a valid segment size", size))
 	}
 	if string(b[:8]) != segmentMagic {
-		return damage(0, "this is no segment of a raft log")
+		return damage(0, "the file is not a raft log segment")
 	}
 	if checksum(b[:72]) != le.Uint32(b[72:]) {
 		return damage(0, "the checksum of the header is wrong")

@@ -92,6 +92,6 @@ func (l *Log) dropBallast() bool {
 		return false
 	}
 	l.keep.ballast = 0
-	l.logger.Warn("raft log: the disk is full, the ballast was given up")
+	l.logger.Warn("raft log: deleted the ballast file because the disk is full")
 	return true
 }

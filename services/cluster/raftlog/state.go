@@ -60,7 +60,7 @@ func readState(fs vfs.FS, dir string) (*state, error) {
 	case len(b) != stateSize:
 		return damage("the state file has the wrong size")
 	case !bytes.Equal(b[:8], []byte(stateMagic)):
-		return damage("this is no state file of a raft log")
+		return damage("the file is not a raft log state file")
 	case checksum(b[:44]) != le.Uint32(b[44:]):
 		return damage("the checksum of the state file is wrong")
 	}
