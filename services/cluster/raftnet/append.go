@@ -209,19 +209,19 @@ func (x *transfers) add(peer string, c *wire.RaftChunk) ([]byte, error) {
 	o := x.open[key]
 	if o == nil {
 		if c.Offset != 0 {
-			return nil, dberr.New(dberr.Busy, "a transfer that was given up")
+			return nil, dberr.New(dberr.Busy, "received a chunk of an abandoned transfer")
 		}
 		o = &transfer{}
 		x.open[key] = o
 	}
 	if uint64(len(o.body)) != c.Offset {
 		x.drop(key)
-		return nil, dberr.New(dberr.ProtocolViolation, "a chunk at %d, %d bytes are there", c.Offset, len(o.body))
+		return nil, dberr.New(dberr.ProtocolViolation, "received a chunk at offset %d, expected offset %d", c.Offset, len(o.body))
 	}
 	if x.held+len(c.Data) > assembleBytes {
 		x.drop(key)
 		x.full.Add(1)
-		return nil, dberr.New(dberr.Busy, "too many long entries at once")
+		return nil, dberr.New(dberr.Busy, "too many large raft entries are being received at once")
 	}
 	o.body, o.at = append(o.body, c.Data...), now
 	x.held += len(c.Data)

@@ -253,7 +253,7 @@ func (d *detector) group(t *Transport, now time.Time, silent map[string]time.Tim
 	case m.Following():
 		o.stood = now
 		d.net.cfg.Metrics.injected.Inc()
-		d.net.cfg.Logger.Info("standing for election: the leader is not heard", "group", t.id, "leader", m.Leader())
+		d.net.cfg.Logger.Info("starting an election because the leader is unresponsive", "group", t.id, "leader", m.Leader())
 		t.Campaign()
 	case o.stood.IsZero():
 		o.stood = now

@@ -163,7 +163,7 @@ func (n *Network) fetch(ctx context.Context, peer string, body []byte, part func
 		return nil, err
 	}
 	if len(us) != 2 || part == nil {
-		return nil, dberr.New(dberr.ProtocolViolation, "a fetch names a group and an offer, and takes parts")
+		return nil, dberr.New(dberr.ProtocolViolation, "a snapshot fetch must name a group and an offer, and accept a streamed response")
 	}
 	n.offers.mu.Lock()
 	o := n.offers.open[us[1]]
@@ -214,7 +214,7 @@ func (n view) install(ctx context.Context, peer string, body []byte, part func([
 	}
 	switch {
 	case part == nil:
-		return nil, dberr.New(dberr.ProtocolViolation, "an offer is answered in parts")
+		return nil, dberr.New(dberr.ProtocolViolation, "a snapshot offer must accept a streamed response")
 	case n.cfg.Peers == nil:
 		return nil, dberr.New(dberr.CannotConnectNow, "%s has no peers", n.cfg.Node)
 	}
@@ -227,7 +227,7 @@ func (n view) install(ctx context.Context, peer string, body []byte, part func([
 	case n.incoming <- struct{}{}:
 	default:
 		n.installing.Add(1)
-		return nil, dberr.New(dberr.Busy, "%s receives another snapshot now", n.cfg.Node)
+		return nil, dberr.New(dberr.Busy, "%s is already receiving another snapshot", n.cfg.Node)
 	}
 	taken := false // set once the goroutine below owns the token of n.incoming
 	defer func() {
@@ -317,7 +317,7 @@ func (n *Network) pull(ctx context.Context, watch *watchdog, peer string, m *wir
 		return err
 	}
 	if f.Size != size || size != uint64(m.Size) || f.CRC != crc {
-		return dberr.New(dberr.DataCorrupted, "a snapshot of group %d came with %d of %d bytes, or damaged", m.Group, size, m.Size)
+		return dberr.New(dberr.DataCorrupted, "a snapshot of group %d is incomplete or corrupt: received %d of %d bytes", m.Group, size, m.Size)
 	}
 	watch.progress(restoreTimeout(size))
 	return io.EOF
@@ -333,7 +333,7 @@ type watchdog struct {
 func watched(parent context.Context, d time.Duration) (context.Context, *watchdog) {
 	w := &watchdog{}
 	w.ctx, w.cancel = context.WithCancelCause(parent)
-	w.timer = time.AfterFunc(d, func() { w.cancel(dberr.New(dberr.ConnectionFailure, "a snapshot did not get on")) })
+	w.timer = time.AfterFunc(d, func() { w.cancel(dberr.New(dberr.ConnectionFailure, "the snapshot transfer stalled")) })
 	return w.ctx, w
 }
 

@@ -205,7 +205,7 @@ type view struct {
 
 func (n view) group(id uint64) (*Transport, error) {
 	if id == Metadata && !n.metadata {
-		return nil, dberr.New(dberr.InsufficientPrivilege, "only membership processes speak of the metadata group")
+		return nil, dberr.New(dberr.InsufficientPrivilege, "only membership processes may send raft messages for the metadata group")
 	}
 	return n.Network.group(id)
 }
@@ -231,5 +231,5 @@ func (n view) handle(ctx context.Context, peer string, m wire.Method, body []byt
 	case wire.RaftReport:
 		return n.detector.receive(peer, body)
 	}
-	return nil, dberr.New(dberr.ProtocolViolation, "method %d is not of raft", m)
+	return nil, dberr.New(dberr.ProtocolViolation, "method %d is not a raft method", m)
 }
