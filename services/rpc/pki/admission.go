@@ -71,7 +71,7 @@ func (a *Admission) Admit(p Application) (*Grant, error) {
 	}
 	if p.Request == nil {
 		if g.ByToken {
-			return nil, dberr.New(dberr.InvalidParameterValue, "who joins by a token must ask for a certificate")
+			return nil, dberr.New(dberr.InvalidParameterValue, "a process that joins with a token must request a certificate")
 		}
 		return g, nil
 	}
@@ -80,11 +80,11 @@ func (a *Admission) Admit(p Application) (*Grant, error) {
 		return nil, dberr.New(dberr.InvalidParameterValue, "%v", err)
 	}
 	if r.Identity != g.Identity {
-		return nil, dberr.New(dberr.InvalidAuthorization, "the certificate request is for %v, who joins is %v", r.Identity, g.Identity)
+		return nil, dberr.New(dberr.InvalidAuthorization, "the certificate request is for %v, but the joining process is %v", r.Identity, g.Identity)
 	}
 	key := KeyID(r.Key)
 	if !g.ByToken && key != g.Key {
-		return nil, dberr.New(dberr.InvalidAuthorization, "a process keeps its key: the certificate request is for another one than %v has", g.Identity)
+		return nil, dberr.New(dberr.InvalidAuthorization, "a process keeps its key: the certificate request of %v is for a different key", g.Identity)
 	}
 	g.Key, g.request = key, r
 	if g.issued != nil && a.Spend != nil {
@@ -127,16 +127,16 @@ func (a *Admission) authenticate(p Application, g *Grant) error {
 	}
 	if !good {
 		return dberr.New(dberr.InvalidAuthorization, "wrong join token, or it has expired or was revoked").
-			WithHint("Make another one: nodedb cluster token create")
+			WithHint("Create a new token with: nodedb cluster token create")
 	}
 	if p.Role.Hosts(Membership) {
 		// A membership process can sign certificates, which is more than a token may grant.
-		return dberr.New(dberr.InvalidAuthorization, "a membership process has its certificate from the authority's key, not by a token").
+		return dberr.New(dberr.InvalidAuthorization, "a membership process cannot join with a token; it needs the CA key").
 			WithHint("Give it the directory of certificates that holds ca.key.")
 	}
 	if p.Role.Validate() == nil && !t.Admits(p.Role) {
 		return dberr.New(dberr.InvalidAuthorization, "the join token is for %s, not for %s", strings.Join(t.Roles(), " and "), p.Role).
-			WithHint("Make another one: nodedb cluster token create --for %s", p.Role)
+			WithHint("Create a new token with: nodedb cluster token create --for %s", p.Role)
 	}
 	g.Identity, g.ByToken = Identity{Cluster: t.Cluster, Role: p.Role, Node: p.Node}, true
 	return nil
@@ -150,7 +150,7 @@ func (g *Grant) Sign() ([]byte, error) {
 	}
 	authority := g.admission.Authority()
 	if authority == nil {
-		return nil, dberr.New(dberr.CannotConnectNow, "this membership process has no authority's key")
+		return nil, dberr.New(dberr.CannotConnectNow, "this membership process does not have the CA key")
 	}
 	now := time.Now
 	if g.admission.Now != nil {

@@ -74,14 +74,14 @@ const organization = "NodeDB"
 // AuthorityOf returns the authority with that certificate and key.
 func AuthorityOf(cert *x509.Certificate, key crypto.Signer) (*Authority, error) {
 	if !cert.IsCA || len(cert.Subject.OrganizationalUnit) != 1 {
-		return nil, errors.New("the certificate is not that of a cluster's authority")
+		return nil, errors.New("the certificate is not a cluster CA certificate")
 	}
 	cluster := cert.Subject.OrganizationalUnit[0]
 	if err := validateCluster(cluster); err != nil {
 		return nil, fmt.Errorf("the authority's certificate: cluster: %w", err)
 	}
 	if KeyID(cert.PublicKey) != KeyID(key.Public()) {
-		return nil, errors.New("the authority's certificate and key do not belong together")
+		return nil, errors.New("the CA certificate and key do not match")
 	}
 	return &Authority{cluster: cluster, cert: cert, key: key}, nil
 }
@@ -112,7 +112,7 @@ func (a *Authority) Issue(id Identity, key crypto.PublicKey, names Names, lifeti
 		until = a.cert.NotAfter
 	}
 	if !until.After(now) {
-		return nil, fmt.Errorf("the authority's certificate ended at %v", a.cert.NotAfter)
+		return nil, fmt.Errorf("the CA certificate expired at %v", a.cert.NotAfter)
 	}
 	usage := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	if id.Role != Admin {

@@ -43,7 +43,7 @@ func (k *Keyring) Watch(ctx context.Context, log *slog.Logger) error {
 
 func (k *Keyring) warn(log *slog.Logger, which string, cert *x509.Certificate, ahead time.Duration) {
 	if left := cert.NotAfter.Sub(k.now()); left < ahead {
-		log.Warn("a certificate ends soon: see docs/operate/certificates.md",
+		log.Warn("a certificate expires soon: see docs/operate/certificates.md",
 			"certificate", which, "subject", cert.Subject.CommonName, "end", cert.NotAfter, "left", left.Round(time.Minute))
 	}
 }

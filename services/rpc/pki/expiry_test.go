@@ -34,7 +34,7 @@ func TestEndsAreWatched(t *testing.T) {
 		go func() { done <- k.Watch(ctx, slog.New(slog.NewTextHandler(log, nil))) }()
 		lines := func() int {
 			synctest.Wait()
-			return strings.Count(log.String(), "ends soon")
+			return strings.Count(log.String(), "expires soon")
 		}
 		time.Sleep(ProcessLifetime - 16*24*time.Hour)
 		if n := lines(); n != 0 {

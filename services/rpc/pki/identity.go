@@ -72,7 +72,7 @@ func ValidateName(name string) error {
 // validateCluster also refuses dots, which separate the parts of a token.
 func validateCluster(name string) error {
 	if strings.Contains(name, ".") {
-		return fmt.Errorf("name %.70q: a cluster's has no dots", name)
+		return fmt.Errorf("name %.70q: a cluster name must not contain dots", name)
 	}
 	return ValidateName(name)
 }

@@ -74,7 +74,7 @@ func hold(c *Credentials, now time.Time) (*held, error) {
 	h := &held{Credentials: c, pool: x509.NewCertPool(), first: c.Authorities[0]}
 	for _, a := range c.Authorities {
 		if !a.IsCA {
-			return nil, fmt.Errorf("certificate %s among the authorities is none of an authority", a.Subject.CommonName)
+			return nil, fmt.Errorf("certificate %s is listed as a CA but is not a CA certificate", a.Subject.CommonName)
 		}
 		h.pool.AddCert(a)
 		if a.NotAfter.Before(h.first.NotAfter) {

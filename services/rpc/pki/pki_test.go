@@ -272,8 +272,8 @@ func TestTokensAreChecked(t *testing.T) {
 	}
 	parts := strings.Split(want.Text(), ".")
 	for _, c := range []struct{ text, want string }{
-		{"", "this is none"},
-		{"hunter2", "this is none"},
+		{"", "invalid format"},
+		{"hunter2", "invalid format"},
 		{"nodedb-join-3." + strings.Join(parts[1:], "."), "version"},
 		{"nodedb-join-2." + strings.Join(parts[1:], "."), "not copied whole"},
 		{"nodedb-join-2.membership." + strings.Join(parts[1:], "."), "not copied whole"},

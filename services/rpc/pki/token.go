@@ -104,7 +104,7 @@ func ParseToken(s string) (Token, error) {
 	}
 	parts := strings.Split(s, ".")
 	if !strings.HasPrefix(parts[0], tokenPrefix) {
-		return Token{}, errors.New("join token: this is none; one begins with " + tokenV1)
+		return Token{}, errors.New("join token: invalid format; a token begins with " + tokenV1)
 	}
 	want, known := map[string]int{tokenV1: 4, tokenV2: 5}[parts[0]]
 	if !known {
