@@ -43,7 +43,7 @@ func (s storageClient) Execute(ctx context.Context, req *wire.ExecuteRequest, si
 	}
 	b, err := s.conn.Call(ctx, m, req.Append(nil), take)
 	if err != nil && ahead != nil {
-		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the answer of shard %d broke off", req.Shard)
+		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the response from shard %d was interrupted", req.Shard)
 	} else if err != nil {
 		return nil, err
 	}

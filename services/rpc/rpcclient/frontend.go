@@ -106,7 +106,7 @@ const listPart = 512
 // sendList streams a list as response parts.
 func sendList[L ~[]E, E any](ctx context.Context, list func(context.Context) (L, error), form func(L, []byte) []byte, part func([]byte) error) ([]byte, error) {
 	if part == nil {
-		return nil, dberr.New(dberr.ProtocolViolation, "nobody takes the list")
+		return nil, dberr.New(dberr.ProtocolViolation, "the caller does not accept a streamed list")
 	}
 	all, err := list(ctx)
 	if err != nil {

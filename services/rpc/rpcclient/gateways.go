@@ -338,7 +338,7 @@ func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire
 	})
 	if err != nil && r.Idempotency.Tried() {
 		err = dberr.Wrap(err, dberr.StatementCompletionUnknown,
-			"the gateway went away while it ran the statement, and no other could be asked what became of it")
+			"the gateway failed while running the statement, and no other gateway could report its outcome")
 	}
 	if keyed && settled(res, err) {
 		g.lanes.Free(r.Idempotency)
@@ -379,10 +379,10 @@ func broken(err error, nothing bool) error {
 	case dberr.CodeOf(err) != dberr.ConnectionFailure:
 		return err
 	case nothing:
-		return dberr.Wrap(err, dberr.SerializationFailure, "the gateway went away while it ran the statement; nothing was kept").
+		return dberr.Wrap(err, dberr.SerializationFailure, "the gateway failed while running the statement; nothing was committed").
 			WithHint("Run the transaction again.")
 	}
-	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the gateway went away while it ran the statement")
+	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the gateway failed while running the statement")
 }
 
 // Close ends the session at the gateway to which it is bound, if any.

@@ -85,7 +85,7 @@ func (j *Joiner) Join(ctx context.Context) error {
 // installStored installs the stored certificate unless it has expired.
 func (j *Joiner) installStored(c *pki.Credentials) error {
 	if !j.now().Before(c.Leaf.NotAfter) {
-		j.Log.Warn("the process's certificate has ended; a join token gets a new one", "ended", c.Leaf.NotAfter)
+		j.Log.Warn("the process certificate has expired; a join token is needed to get a new one", "ended", c.Leaf.NotAfter)
 		return nil
 	}
 	id, err := pki.IdentityOf(c.Leaf)
@@ -208,7 +208,7 @@ func (j *Joiner) secure(req *JoinRequest) (*tls.Config, string, error) {
 	}
 	if j.Token == "" {
 		return nil, "", dberr.New(dberr.InvalidAuthorization, "this process has no certificate yet, and no join token to get one").
-			WithHint("NODEDB_JOIN_TOKEN takes one, which an operator makes: nodedb cluster token create")
+			WithHint("Set NODEDB_JOIN_TOKEN to a token created with: nodedb cluster token create")
 	}
 	token, err := pki.ParseToken(j.Token)
 	if err != nil {
@@ -289,7 +289,7 @@ func (r *refusal) err() error {
 	var unknown x509.UnknownAuthorityError
 	if errors.As(r.cause, &unknown) {
 		return dberr.Wrap(r.cause, dberr.InvalidAuthorization, "the server is not of the cluster that this process has its certificate from").
-			WithHint("If its authority was replaced meanwhile, remove process.crt from the process's directory of certificates, and give it a present token.")
+			WithHint("If the cluster's CA was replaced, remove process.crt from the process's certificate directory and give it a current join token.")
 	}
 	return r.cause
 }
@@ -322,7 +322,7 @@ func (j *Joiner) KeepCertificate(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			j.Log.Warn("the certificate cannot be renewed, nor the authorities be asked for", "until", was.Leaf.NotAfter, "error", err)
+			j.Log.Warn("could not renew the certificate or fetch the cluster's CAs", "until", was.Leaf.NotAfter, "error", err)
 			failures++
 		default:
 			if now != was {

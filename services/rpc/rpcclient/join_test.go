@@ -294,7 +294,7 @@ func TestJoinThatIsRefused(t *testing.T) {
 		{"another cluster's data", joined, "", func(j *rpcclient.Joiner) { j.Addrs = []string{other.addr} }, "not of the cluster that this process has its certificate from"},
 		{"another node's directory", joined, "", func(j *rpcclient.Joiner) { j.Node = "s2" }, "this process is storage s2"},
 		{"no address", "", m.token.Text(), func(j *rpcclient.Joiner) { j.Addrs = nil }, "--join"},
-		{"membership by a token", "", m.token.Text(), func(j *rpcclient.Joiner) { j.Role = pki.Membership }, "not by a token"},
+		{"membership by a token", "", m.token.Text(), func(j *rpcclient.Joiner) { j.Role = pki.Membership }, "cannot join with a token"},
 	} {
 		dir := c.dir
 		if dir == "" {
@@ -369,7 +369,7 @@ func TestCertificateIsRenewed(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- j.KeepCertificate(ctx) }()
-	log.await(t, "cannot be renewed")
+	log.await(t, "could not renew")
 	log.await(t, "certificate renewed")
 	cancel()
 	if err := <-done; err != nil {

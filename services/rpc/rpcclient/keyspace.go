@@ -39,13 +39,13 @@ func (p pieces) join(last []byte) []byte { return bytes.Join(append(p, last), ni
 func sendAhead(op plan.Op, answer []byte, part func([]byte) error) (rest []byte, err error) {
 	for ; err == nil && len(answer) > wire.AnswerPiece; answer = answer[wire.AnswerPiece:] {
 		if part == nil {
-			err = dberr.New(dberr.ProtocolViolation, "nobody takes the answer")
+			err = dberr.New(dberr.ProtocolViolation, "the caller does not accept a streamed response")
 		} else {
 			err = part(answer[:wire.AnswerPiece])
 		}
 	}
 	if err != nil && op.About().Class == plan.Writes { // hide err's code, which may claim that nothing was executed
-		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the answer broke off")
+		return nil, dberr.Wrap(err, dberr.ConnectionFailure, "the response was interrupted")
 	}
 	return answer, err
 }
@@ -94,7 +94,7 @@ func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer [
 		answer, err = keyspace.PutOff(run.Batch)
 	}
 	if err != nil && keyed && (r.Idempotency.Tried() || ctx.Err() != nil) {
-		err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "nobody says what became of the command")
+		err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "no gateway could report the outcome of the command")
 	}
 	if keyed && settled(nil, err) {
 		g.lanes.Free(r.Idempotency)

@@ -9,7 +9,7 @@ import (
 
 // ErrLocksLost terminates a session that may no longer hold its advisory locks.
 var ErrLocksLost = dberr.New(dberr.AdminShutdown, "terminating connection because its advisory locks could not be renewed").
-	WithHint("Other sessions may get them now. Connect again, and take them anew.")
+	WithHint("Other sessions may acquire them now. Reconnect and acquire the locks again.")
 
 // WatchID returns the ID of the lock request through which a node's gateway is notified of LOCK
 // TABLE.

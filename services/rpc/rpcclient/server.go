@@ -68,7 +68,7 @@ func (s *Server) storage(ctx context.Context, m wire.Method, body []byte, part f
 		return nil, err
 	}
 	if m == wire.StorageReserved && executeMethod(req) != m {
-		return nil, dberr.New(dberr.ProtocolViolation, "%T takes capacity that is not its own", req.Op)
+		return nil, dberr.New(dberr.ProtocolViolation, "%T may not use reserved capacity", req.Op)
 	}
 	// The context carries the call's deadline. The shard enforces the request's own timeout.
 	t := tail{send: part, holds: fewRows(req.Op)}
@@ -150,7 +150,7 @@ func (s *Server) membership(ctx context.Context, m wire.Method, body []byte, par
 	switch m {
 	case wire.MembershipWatch:
 		if part == nil {
-			return nil, dberr.New(dberr.ProtocolViolation, "nobody takes what the watch sends")
+			return nil, dberr.New(dberr.ProtocolViolation, "the caller does not accept a streamed catalog watch")
 		}
 		to := catalog.Sender{Public: isPublic(ctx)}
 		err := s.Membership.Watch(ctx, func(snap *catalog.Snapshot) error {

@@ -159,7 +159,7 @@ func CallJSON[Out any](ctx context.Context, c Conn, m wire.Method, in any) (out 
 func AnswerJSON[In, Out any](body []byte, part func([]byte) error, f func(In) (Out, error)) ([]byte, error) {
 	var in In
 	if err := json.Unmarshal(body, &in); err != nil || part == nil {
-		return nil, dberr.New(dberr.ProtocolViolation, "the request cannot be read, or nobody takes its answer")
+		return nil, dberr.New(dberr.ProtocolViolation, "the request is malformed, or the caller does not accept a streamed response")
 	}
 	out, err := f(in)
 	if err != nil {
