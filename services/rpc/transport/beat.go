@@ -263,9 +263,9 @@ func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, fr
 		var why error
 		switch stalled := l.session.Stalled(); {
 		case silent > giveUp:
-			why = fmt.Errorf("%w: silent for %v", errBroken, silent.Round(time.Millisecond))
+			why = fmt.Errorf("%w: unresponsive for %v", errBroken, silent.Round(time.Millisecond))
 		case stalled > stallLimit:
-			why = fmt.Errorf("%w: a write waits since %v", errBroken, stalled.Round(time.Second))
+			why = fmt.Errorf("%w: a write has been blocked for %v", errBroken, stalled.Round(time.Second))
 		default:
 			continue
 		}

@@ -77,7 +77,7 @@ func (c directStorage) replicas() (rpcclient.Replicas, error) {
 	if r, ok := s.(rpcclient.Replicas); ok {
 		return r, nil
 	}
-	return nil, dberr.New(dberr.FeatureNotSupported, "this storage service does not tell of its replicas")
+	return nil, dberr.New(dberr.FeatureNotSupported, "this storage service does not support replica management")
 }
 
 func (c directStorage) Shard(ctx context.Context, req *wire.ShardRequest) (*wire.ShardStatus, error) {

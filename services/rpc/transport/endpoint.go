@@ -314,7 +314,7 @@ const attempts = 4
 func (c *nodeConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	p := c.e.peer(c.node)
 	if connected, silent := p.state(); connected && silent >= c.e.cfg.Suspect && m.Class() == wire.Ordinary {
-		return nil, dberr.New(dberr.CannotConnectNow, "node %s has been silent for %v", c.node, silent.Round(time.Millisecond))
+		return nil, dberr.New(dberr.CannotConnectNow, "node %s has been unresponsive for %v", c.node, silent.Round(time.Millisecond))
 	}
 	for n := 0; ; n++ {
 		s, err := p.session(ctx)

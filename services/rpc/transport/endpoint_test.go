@@ -416,7 +416,7 @@ func TestASuspectGetsNoOrdinaryRequests(t *testing.T) {
 	if _, err := b.Conn("n1").Call(t.Context(), wire.StorageExecute, nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.Conn("n2").Call(t.Context(), wire.StorageExecute, nil, nil); !errors.Is(err, dberr.CannotConnectNow) || !strings.Contains(err.Error(), "silent") {
+	if _, err := a.Conn("n2").Call(t.Context(), wire.StorageExecute, nil, nil); !errors.Is(err, dberr.CannotConnectNow) || !strings.Contains(err.Error(), "unresponsive") {
 		t.Errorf("an ordinary request: %v", err)
 	}
 	if _, err := a.Conn("n2").Call(t.Context(), wire.RaftSend, nil, nil); err != nil {

@@ -151,7 +151,7 @@ func (p *peer) welcome(epoch uint64) error {
 // check is welcome with mu held.
 func (p *peer) check(epoch uint64) error {
 	if epoch < p.epoch {
-		return fmt.Errorf("boot %d of %s, after %d was seen", epoch, p.node, p.epoch)
+		return fmt.Errorf("stale boot epoch %d of node %s: epoch %d was already seen", epoch, p.node, p.epoch)
 	}
 	if p.e.ctx.Err() != nil {
 		return errClosing

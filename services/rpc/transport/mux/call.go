@@ -170,12 +170,12 @@ func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, 
 				tooLate = nil
 				continue
 			}
-			return nil, dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "the call was given up, and no answer came")
+			return nil, dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "the call was canceled, and no response arrived")
 		case <-s.dead:
 			select {
 			case e = <-c.events: // the response arrived before the session ended
 			default:
-				return nil, dberr.Wrap(s.err, dberr.ConnectionFailure, "the connection ended before the answer came")
+				return nil, dberr.Wrap(s.err, dberr.ConnectionFailure, "the connection closed before the response arrived")
 			}
 		}
 		switch {
@@ -221,7 +221,7 @@ func GivenUp(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		code = dberr.StatementTimeout
 	}
-	return dberr.Wrap(context.Cause(ctx), code, "the call was given up")
+	return dberr.Wrap(context.Cause(ctx), code, "the call was canceled")
 }
 
 // cancel tells the server why the call is cancelled. It uses the request's stream, so that it

@@ -9,7 +9,7 @@ import (
 )
 
 // errReplaced ends a session whose requests are all answered after a GoAway.
-var errReplaced = errors.New("the connection was given up in order")
+var errReplaced = errors.New("the connection was closed gracefully")
 
 // away tracks the graceful shutdown of a session.
 type away struct {
