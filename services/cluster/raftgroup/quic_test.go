@@ -53,7 +53,7 @@ func quicNodes(t *testing.T, names ...string) []*quicNode {
 	return all
 }
 
-// watch tells the network who is silent.
+// watch reports unresponsive peers to the network.
 func (n *quicNode) watch() {
 	ctx, cancel := context.WithCancel(context.Background())
 	pulses := n.endpoint.Pulses(500 * time.Millisecond)
@@ -90,8 +90,8 @@ func (n *quicNode) close(t *testing.T) {
 	}
 }
 
-// The same over QUIC: entries, long ones too, reads, a member that needs a state,
-// and a leader's process that dies.
+// The test runs a group over QUIC. It covers small and large entries, reads, a member that needs a
+// snapshot, and the death of the leader's process.
 func TestGroupOverQUIC(t *testing.T) {
 	all := quicNodes(t, "n1", "n2", "n3", "n4")
 	for _, n := range all[:3] {
@@ -126,7 +126,7 @@ func TestGroupOverQUIC(t *testing.T) {
 	}
 	await(t, "all have all", func() bool { return agreed(all[:3]) })
 
-	// The log is cut, and a fourth comes.
+	// The log is truncated, and a fourth member joins.
 	if err := g.Snapshot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestGroupOverQUIC(t *testing.T) {
 	await(t, "the others follow", func() bool { return agreed(all[1:]) })
 	await(t, "a read is confirmed", func() bool { return next.group.Confirm(ctx) == nil })
 	all[0].stop = func() {}
-	for _, n := range all { // at once: the last one would lead without a quorum
+	for _, n := range all { // close all at once, or the last would lead without a quorum
 		wg.Go(func() { n.close(t) })
 	}
 	wg.Wait()

@@ -18,10 +18,9 @@ import (
 	"nodedb.internal/services/testkit/memnet"
 )
 
-// A leader is paused while answers to its heartbeats are on their way, and
-// deposed. When it wakes it believes in itself, and finds answers that were given
-// before the read came. raft's VerifyLeader takes them for a confirmation and lets
-// the read be stale; Confirm does not.
+// A leader is paused while heartbeat responses are in flight, and is deposed. When it resumes, it
+// still considers itself the leader and receives responses that were sent before the read began.
+// Raft's VerifyLeader accepts them and allows a stale read. Confirm must not.
 func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 1, "n1", "n2", "n3")
@@ -31,10 +30,10 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		time.Sleep(time.Second) // what is committed has been told, in messages that look like heartbeats
+		time.Sleep(time.Second) // let the commit announcements, which look like heartbeats, pass
 
-		// Answers to n1's heartbeats are given and held back; else it is cut off, but
-		// for the questions of readers.
+		// Hold back the responses to n1's heartbeats, and drop all its other traffic except read
+		// confirmations.
 		held, release := make(chan struct{}, 64), make(chan struct{})
 		var released atomic.Bool
 		s.wires.Hook(func(l memnet.Leg) (lost bool) {
@@ -78,8 +77,8 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	})
 }
 
-// A leader asks as many voters as must agree; others when one of these is silent, and
-// then those first until it has answered or its call has ended.
+// A leader asks only as many voters as it needs. If one does not respond, it asks the others, and
+// prefers them until that voter responds or its call ends.
 func TestConfirmAsksOthersInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 1, "n1", "n2", "n3")
@@ -152,7 +151,7 @@ func TestConfirmingReadersShareRounds(t *testing.T) {
 	t.Logf("%d reads took %d calls", readers*reads, calls)
 	all[0].wires.Faults(0, 0, 0)
 
-	// Without a quorum nobody is confirmed, and the error says that it is safe.
+	// Without a quorum no read is confirmed, and the error is safe to retry.
 	all[0].wires.Isolate("n1", "n2", "n3")
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -218,9 +217,9 @@ func BenchmarkConfirm(b *testing.B) {
 	}
 }
 
-// A follower has what was acknowledged before it is read, long before the leader tells of
-// itself how far is committed. One that is cut off, or whose leader is no quorum with it,
-// refuses.
+// A follower read sees every acknowledged write, without waiting for the leader to announce its
+// commit index. A follower rejects the read if it is partitioned or does not form a quorum with the
+// leader.
 func TestFollowersReadTheNewest(t *testing.T) {
 	refuses := func(t *testing.T, g *Group, who string) {
 		t.Helper()
@@ -265,8 +264,8 @@ func TestFollowersReadTheNewest(t *testing.T) {
 	})
 }
 
-// A sole voter answers writes before raft counts them as committed: who learns from it
-// would read too little.
+// A sole voter acknowledges writes before raft counts them as committed, so a read at its learner
+// could be stale.
 func TestALearnerOfASoleVoterDoesNotRead(t *testing.T) {
 	all := network(t, "n1", "n2")
 	all[0].start(t, "n1")
@@ -290,7 +289,7 @@ func TestALearnerOfASoleVoterDoesNotRead(t *testing.T) {
 	}
 }
 
-// committer compares what it may answer with what the group says is committed.
+// committer counts entries that could be acknowledged before the group reports them as committed.
 type committer struct {
 	counter
 	group  atomic.Pointer[Group]
@@ -303,8 +302,8 @@ func (c *committer) Committed(entries []*raft.Log) {
 	}
 }
 
-// A sole voter answers writes as soon as they are stored. A replica that gets a vote just
-// then learns of them, whatever raft counts: it may read from the change on.
+// A sole voter acknowledges writes as soon as they are stored. The commit index that it reports
+// must include them, because a replica that is promoted at that moment may serve reads immediately.
 func TestWhatASoleVoterAnswersIsCommitted(t *testing.T) {
 	l := openLog(t, t.TempDir())
 	defer l.Close()
@@ -320,8 +319,7 @@ func TestWhatASoleVoterAnswersIsCommitted(t *testing.T) {
 	shutdown(t, g)
 }
 
-// Who waits for an entry goes on when it is applied, however close the two are, although
-// nothing is applied after it.
+// A waiter wakes up when its entry is applied, even if the two race and no later entry is applied.
 func TestAwaitedEntryIsAppliedMeanwhile(t *testing.T) {
 	entries := uint64(200_000)
 	if testing.Short() {

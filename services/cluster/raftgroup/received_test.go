@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A group's last entry is one that no state machine sees, as after each change of the
-// schema, when its state is sent: the receiver takes it at once, and can be started anew.
+// A snapshot is sent when the last entry is a barrier that the FSM never sees, as after every
+// schema change. The receiver must accept it at once and be able to restart.
 func TestStateBeforeABarrierIsTaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 1, func(s *sim) { s.forgets, s.trailing = true, 1 }, "n1", "n2", "n3")
@@ -54,7 +54,7 @@ func TestStateBeforeABarrierIsTaken(t *testing.T) {
 	})
 }
 
-// A state that takes long to restore is sent once, also where the lead changes meanwhile.
+// A snapshot that is slow to restore is sent only once, even if the leader changes meanwhile.
 func TestSlowRestoreIsAwaited(t *testing.T) {
 	for _, lead := range []string{"n1", "n2"} {
 		t.Run(lead+" leads at the end", func(t *testing.T) {
@@ -79,8 +79,8 @@ func TestSlowRestoreIsAwaited(t *testing.T) {
 	}
 }
 
-// A follower may restore for long what it has received. Its leader does not keep the state
-// for that.
+// The leader releases a snapshot as soon as it is sent, because the follower's restore may take a
+// long time.
 func TestStateIsLetGoOnceItIsSent(t *testing.T) {
 	read, closed := strings.NewReader("a state"), 0
 	o := &once{ReadCloser: struct {
@@ -102,8 +102,8 @@ type closer func() error
 
 func (c closer) Close() error { return c() }
 
-// A member takes a snapshot of its own at entry 10 while it receives a state at entry 20,
-// which is the one that counts, in whatever order their steps come; also after a restart.
+// A member takes its own snapshot at entry 10 while it receives one at entry 20. The received
+// snapshot must win in every order of the steps, also after a restart.
 func TestReceivedStateAndOwnSnapshot(t *testing.T) {
 	const own, received, restored = "own", "received", "restored"
 	for _, order := range [][]string{
@@ -181,8 +181,8 @@ func TestReceivedStateAndOwnSnapshot(t *testing.T) {
 	}
 }
 
-// A leader that is cut off takes a snapshot, and cuts its log, while there are entries behind
-// it that nobody else has. The next leader finds where their logs part.
+// A partitioned leader takes a snapshot and truncates its log while it has later entries that no
+// other member has. The next leader must find the point where their logs diverge.
 func TestOwnSnapshotBeforeADivergentTail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 1, func(s *sim) { s.trailing = 1 }, "n1", "n2", "n3")
@@ -211,8 +211,9 @@ func TestOwnSnapshotBeforeADivergentTail(t *testing.T) {
 	})
 }
 
-// The first release kept a state that it had refused for the barrier behind it, and did not
-// start any more. What it stored is understood: the form of the metadata is as it was.
+// The first release kept a snapshot that it had rejected because of a trailing barrier, and then
+// failed to start. This version must recover from that stored state, whose metadata format is
+// unchanged.
 func TestRefusedStateOfTheFirstRelease(t *testing.T) {
 	for name, fsm := range map[string]*counter{
 		"it was not restored yet": {sum: 3, n: 3, at: position{4, 2}},
@@ -259,7 +260,7 @@ func TestRefusedStateOfTheFirstRelease(t *testing.T) {
 	}
 }
 
-// stubborn fails to restore while it is told to.
+// stubborn is an FSM whose Restore fails while fails is set.
 type stubborn struct {
 	ledger
 	fails atomic.Bool
@@ -272,7 +273,7 @@ func (s *stubborn) Restore(r io.Reader) error {
 	return s.ledger.Restore(r)
 }
 
-// A state that cannot be restored takes nothing away: the log is as it was.
+// A failed restore leaves the log unchanged.
 func TestFailedRestoreLeavesTheLog(t *testing.T) {
 	l := openLog(t, t.TempDir())
 	defer l.Close()

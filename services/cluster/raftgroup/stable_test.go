@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/testkit"
 )
 
-// A group whose term finds no room on the disk waits for it, until it is stopped:
-// raft would panic.
+// A group that cannot store its term on a full disk waits until there is space or it is stopped,
+// because raft would panic on an error.
 func TestTermWaitsForRoom(t *testing.T) {
 	var full atomic.Bool
 	disk := testkit.NewDisk(1)
@@ -69,8 +69,8 @@ func TestTermWaitsForRoom(t *testing.T) {
 	}
 }
 
-// A snapshot of this member's own that ends after it has received a newer state does not
-// take that one's place: the log lacks what lies between.
+// A local snapshot that finishes after a newer one was received must not replace it, because the
+// log lacks the entries in between.
 func TestOlderSnapshotDoesNotReplaceANewerOne(t *testing.T) {
 	l := openLog(t, t.TempDir())
 	defer l.Close()

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// A member that restores a state answers, and cannot lead: it is not given the lead, and
-// writes go on, however often that is tried.
+// A member that is restoring a snapshot responds but cannot lead. Transfers to it are rejected, and
+// writes continue however often they are tried.
 func TestLeadIsNotHandedToWhoRestores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 1, cutAt(8<<10), "n1", "n2", "n3")
@@ -47,8 +47,8 @@ func TestLeadIsNotHandedToWhoRestores(t *testing.T) {
 	})
 }
 
-// Of two that stand at once one loses. It gets the lead when it is handed to it, and writes
-// do not wait for that.
+// Two members campaign at once and one loses. A transfer to the loser succeeds without delaying
+// writes.
 func TestLeadIsHandedToWhoLostTheElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := network(t, "n1", "n2", "n3")
