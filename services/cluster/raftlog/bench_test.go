@@ -8,7 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// BenchmarkStoreLogs is what storing costs beside the sync: the disk is memory.
+// BenchmarkStoreLogs measures the cost of storing entries without the sync, by using an in-memory
+// file system.
 func BenchmarkStoreLogs(b *testing.B) {
 	l, err := Open("/log", Options{FS: vfs.NewMem(), SegmentSize: 16 << 20})
 	if err != nil {

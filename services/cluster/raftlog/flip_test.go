@@ -38,8 +38,8 @@ func open(t testing.TB, fs vfs.FS, size int64) *Log {
 	return l
 }
 
-// recycledLog makes a closed log of small segments that were used before, so
-// that old batches lie behind the new ones.
+// recycledLog creates a closed log of small recycled segments, so that stale batches follow the
+// current ones.
 func recycledLog(t testing.TB, fs vfs.FS) {
 	t.Helper()
 	l := open(t, fs, minSegment)
@@ -94,8 +94,8 @@ func (d *damaged) set(off int, b byte) {
 	}
 }
 
-// check flips a byte, opens the log, and puts the byte back. The log must be
-// refused with the name of the file and a place in the same record or block.
+// check flips a byte, scans the log, and restores the byte. The scan must report corruption in that
+// file, near the flipped byte.
 func (d *damaged) check(off int, flip byte) {
 	d.t.Helper()
 	d.set(off, d.data[off]^flip)
@@ -159,7 +159,7 @@ func TestEveryByteOfClosedLogIsCovered(t *testing.T) {
 		}
 		t.Logf("%s: %d bytes", p, len(d.data))
 	}
-	open(t, fs, minSegment).Close() // and it was the flips that were refused
+	open(t, fs, minSegment).Close() // the log opens again, so the flips caused the failures
 }
 
 func TestOpenNamesTheDamagedEntry(t *testing.T) {
@@ -211,8 +211,8 @@ func TestFullSegmentsRefuseChangedBytes(t *testing.T) {
 	}
 }
 
-// After a crash only the place of the last write may have changed; what lies
-// elsewhere is refused even then.
+// After a crash, only the bytes of the last write may differ. A change anywhere else is still
+// corruption.
 func TestUnfinishedWriteIsCutAndNothingElse(t *testing.T) {
 	fs := vfs.NewMem()
 	l := open(t, fs, 256<<10)
@@ -241,7 +241,7 @@ func TestUnfinishedWriteIsCutAndNothingElse(t *testing.T) {
 	for _, off := range []int{0, 80, block, int(dataStart(int64(size))), int(last) - 1} {
 		d.check(off, 0x55)
 	}
-	// Far behind the last batch, no write can have been.
+	// No write can have reached this far past the last batch.
 	d.check(size-1, 0x55)
 	// A torn batch is cleared, reported, and gone for good.
 	d.set(int(last)+5000, d.data[int(last)+5000]^1)
@@ -318,8 +318,8 @@ func TestNewerFormatIsRefusedClearly(t *testing.T) {
 	}
 }
 
-// After a crash each changed byte is refused, or lies where the last write may
-// have been; then exactly that write is cut off, and nothing before it.
+// After a crash, each changed byte is either reported as corruption or lies within reach of the
+// last write. In the second case exactly that write is discarded.
 func TestEveryByteOfCrashedLogIsCovered(t *testing.T) {
 	fs := vfs.NewMem()
 	recycledLog(t, fs)

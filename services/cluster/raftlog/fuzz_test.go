@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// FuzzRecord decodes anything, and finds again what it encoded.
+// FuzzRecord decodes arbitrary bytes and checks that valid entries survive a round trip.
 func FuzzRecord(f *testing.F) {
 	f.Add(appendEntry(nil, 7, &raft.Log{Index: 3, Term: 2, Data: []byte("data"), Extensions: []byte("x")}))
 	f.Add(appendCopy(nil, 7, &raft.Log{Index: 3, Term: 2, Type: raft.LogNoop}, 99))
@@ -40,8 +40,8 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// FuzzSegment opens logs whose only segment holds anything behind a valid
-// header; checksums are made right so that the records are reached.
+// FuzzSegment opens a log whose only segment has arbitrary bytes after a valid header. It fixes up
+// the batch checksum so that the records are decoded.
 func FuzzSegment(f *testing.F) {
 	f.Add([]byte{}, uint16(0))
 	ck, n := appendCheckpoint(nil, nil)

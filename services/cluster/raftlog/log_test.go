@@ -70,7 +70,7 @@ func TestGroupsShareSyncs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	// While one sync hangs, everybody else queues up, and one sync serves them.
+	// While one sync is blocked, all other writers queue up and then share one sync.
 	block, entered := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	disk.OnOp(func(_ int, op testkit.Op) {
@@ -195,8 +195,8 @@ func TestFailedWriteOrSyncPoisonsTheLog(t *testing.T) {
 	}
 }
 
-// A disk that hangs is as good as none: after 10 s of one sync nobody waits for it any
-// longer but who makes it, and the process is told to end.
+// A sync that hangs for 10 s fails the log. All callers except the one that issued it return, and
+// Fatal is called.
 func TestHangingSyncIsFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := testkit.NewDisk(1)
@@ -255,8 +255,7 @@ func TestSlowSyncIsAwaited(t *testing.T) {
 	})
 }
 
-// A group that sleeps does not pin the log: its entries are copied forward, and
-// are the same afterwards.
+// An idle group does not pin old segments. Its entries are copied forward unchanged.
 func TestSleepingGroupDoesNotPinSegments(t *testing.T) {
 	fs := vfs.NewMem()
 	l := open(t, fs, minSegment)
@@ -360,8 +359,7 @@ func TestDroppedGroupIsEmpty(t *testing.T) {
 	l.Close()
 }
 
-// Writes that are under way when the log is closed are served, segments that
-// they need included.
+// Close completes pending writes, even if they need a new segment.
 func TestCloseServesWhatIsUnderWay(t *testing.T) {
 	for range 20 {
 		fs := vfs.NewMem()

@@ -173,13 +173,13 @@ type trial struct {
 	disk   *testkit.Disk
 	actors []*actor
 	skip   func(testkit.Op) bool
-	sleepy bool  // one group falls silent after a while
+	sleepy bool  // one group becomes idle after a while
 	at     int64 // the operation at which the next round crashes; 0 is a random one
 	ops    int64 // of the last round
 	seen   coverage
 }
 
-// coverage counts what trials went through, to see that they go everywhere.
+// coverage counts the events that the trials exercised, to verify that all of them occur.
 type coverage struct{ torn, recycled, rewritten, segments, crashes int }
 
 func newTrial(seed uint64) *trial {
@@ -275,8 +275,9 @@ type moment struct {
 	delay int64                 // guarded by mu
 }
 
-// moment draws one. A crash matters most while files come, go and change their names,
-// which is seldom, before a sync, and soon after one that is skipped.
+// moment picks a random crash point. It favors the points that matter most: the rare operations
+// that create, remove or rename files, the moment before a sync, and the time just after a skipped
+// sync.
 func (t *trial) moment(steps int) *moment {
 	if t.skip != nil && t.rng.IntN(2) == 0 {
 		return &moment{of: t.skip, n: 1, delay: 1 << t.rng.IntN(6)}
@@ -346,8 +347,8 @@ func (t *trial) crash(percent int) (*testkit.Disk, []*actor) {
 	return t.disk.Crash(percent), copies
 }
 
-// settle compares a reopened group with what was acknowledged before the crash;
-// the operation in flight then may have come through or not.
+// settle compares a reopened group with what was acknowledged before the crash. The operation that
+// was in flight may or may not have taken effect.
 func (a *actor) settle() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -393,13 +394,12 @@ func (t *trial) run(seed uint64) error {
 	return nil
 }
 
-// everywhere reports whether the trials went through all that can happen.
+// everywhere reports whether the trials exercised every kind of event.
 func (c *coverage) everywhere() bool {
 	return c.torn > 0 && c.recycled > 0 && c.rewritten > 0 && c.crashes > 0
 }
 
-// seedCount returns how many seeds are tried, and how many at most until they went
-// everywhere.
+// seedCount returns the usual number of seeds, and the maximum number to try for full coverage.
 func seedCount() (enough, most int) {
 	switch {
 	case *seeds > 0:
@@ -412,8 +412,8 @@ func seedCount() (enough, most int) {
 	return 200, 200
 }
 
-// sparse is the mean distance of the samples that a test takes where all take long:
-// every in a sample, and short with -short. Soaks take all, and so does CI without -short.
+// sparse returns the mean step for tests that are too slow to try every case: every in a normal
+// run, and short with -short. Soak runs, and CI without -short, try every case.
 func sparse(every, short int) int {
 	if testing.Short() {
 		return length.Of(short, short, 1)
@@ -443,8 +443,8 @@ func TestModelSurvivesCrashes(t *testing.T) {
 	}
 }
 
-// The first operations of a log's life, each of them once the last one before
-// the power fails: creation, rotation, truncation and recycling among them.
+// The test crashes a new log at each of its first file operations, which include creation,
+// rotation, truncation and recycling.
 func TestCrashAtEachOperation(t *testing.T) {
 	rng, step := rand.New(rand.NewPCG(7, 8)), sparse(3, 5)
 	for n := int64(1); ; n += 1 + rng.Int64N(int64(2*step-1)) {

@@ -44,8 +44,8 @@ func awaitSpare(t testing.TB, l *Log) {
 	})
 }
 
-// A full disk: data is refused, what frees space goes through, and the log
-// recovers by itself. It matters what the keeper had ready when the disk got full.
+// On a full disk, commands are rejected, operations that free space succeed, and the log recovers
+// by itself. The cases differ in whether the segment manager had a spare ready.
 func TestFullDiskIsSurvived(t *testing.T) {
 	for name, none := range map[string]error{
 		"with the next segment ready": nil, "with none ready": syscall.ENOSPC, "with none ready, by a quota": syscall.EDQUOT,
@@ -110,7 +110,7 @@ func tooMany(first uint64) []*raft.Log {
 	return logs
 }
 
-// Entries that are refused are not in the log, however many were written before.
+// A rejected call leaves none of its entries in the log, even if some had already been written.
 func TestRefusedEntriesAreNotStored(t *testing.T) {
 	var full atomic.Bool
 	disk := smallDisk(&full)
@@ -151,8 +151,8 @@ func TestRefusedEntriesAreNotStored(t *testing.T) {
 	}
 }
 
-// What was replaced cannot be brought back. Then the log fails, which promises nothing,
-// rather than delete entries that were acknowledged.
+// Replaced entries cannot be restored. The log must then fail rather than delete acknowledged
+// entries.
 func TestFullDiskAmidReplacementFailsTheLog(t *testing.T) {
 	var full atomic.Bool
 	disk := smallDisk(&full)
@@ -173,7 +173,7 @@ func TestFullDiskAmidReplacementFailsTheLog(t *testing.T) {
 	}
 }
 
-// The ballast of a log that was closed is what lets it open when the disk is full.
+// A log can be opened on a full disk by deleting its ballast file.
 func TestFullDiskWithBallastIsOpened(t *testing.T) {
 	disk := smallDisk(new(atomic.Bool))
 	o := Options{FS: disk.FS(), SegmentSize: 1 << 20, SpaceInterval: time.Millisecond}
@@ -278,7 +278,7 @@ func TestLowSpaceIsMeasured(t *testing.T) {
 	})
 }
 
-// Who asks for a reserve gets it; by default it is no more than a tenth of the disk.
+// An explicit reserve is used as given. The default is at most a tenth of the disk.
 func TestTheReserveIsWhatWasAskedFor(t *testing.T) {
 	for _, c := range []struct {
 		asked int64

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/testkit"
 )
 
-// TestEverySyncIsMissed shows that the model test can fail: for each place that
-// must sync, some seed finds out that it does not.
+// TestEverySyncIsMissed shows that the model test can fail. For each required sync, some seed must
+// detect that it was skipped.
 func TestEverySyncIsMissed(t *testing.T) {
 	required := []string{
 		"raftlog.(*Log).writeBatch<raftlog.(*Log).write",
@@ -39,8 +39,8 @@ func TestEverySyncIsMissed(t *testing.T) {
 	}
 }
 
-// The moments between a checkpoint and the next batch are too short for seeds to
-// hit: here the batch waits until the segments before the checkpoint are gone.
+// The window between a checkpoint and the next batch is too short for random seeds to hit. This
+// test delays the batch until the older segments have been removed.
 func TestCheckpointIsDurableBeforeOldSegmentsGo(t *testing.T) {
 	if err := checkpointTrial(nil); err != nil {
 		t.Error(err)
