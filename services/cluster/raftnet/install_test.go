@@ -52,13 +52,12 @@ func (p *pair) install(state string) error {
 	return err
 }
 
-// A leader waits for a follower that restores a snapshot as long as that one works, and not
-// much longer.
+// A leader waits for as long as a follower is restoring a snapshot, and not much longer.
 func TestLeaderWaitsForARestore(t *testing.T) {
 	for name, c := range map[string]struct {
 		takes    time.Duration
-		dies     time.Duration // the follower's process
-		mute     bool          // it is of a version that says nothing meanwhile
+		dies     time.Duration // when the follower's process dies
+		mute     bool          // the follower is of a version without keepalives
 		ok       bool
 		min, max time.Duration
 	}{
@@ -92,7 +91,8 @@ func TestLeaderWaitsForARestore(t *testing.T) {
 	}
 }
 
-// A process that restores a snapshot takes no other, although nobody waits for it any more.
+// A process that is restoring a snapshot accepts no other, even after the leader has stopped
+// waiting.
 func TestRestoreThatNobodyAwaitsIsNotDisturbed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)

@@ -158,8 +158,7 @@ func TestPipelineKeepsItsOrder(t *testing.T) {
 	})
 }
 
-// A message that is lost, or refused, ends the pipeline: nothing behind it is
-// handed on.
+// A lost or rejected message ends the pipeline, and no later message is delivered.
 func TestPipelineEndsAtAGap(t *testing.T) {
 	for _, how := range []string{"lost", "refused"} {
 		t.Run(how, func(t *testing.T) {
@@ -220,8 +219,8 @@ func TestPipelineEndsAtAGap(t *testing.T) {
 	}
 }
 
-// A pipeline goes on at once when the follower was started again between two
-// messages: the new process does not wait for what the old one has answered.
+// A pipeline continues immediately if the follower restarts between two messages. The new process
+// does not wait for messages that the old one acknowledged.
 func TestPipelineGoesOnAtAnotherProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -255,8 +254,8 @@ func TestPipelineGoesOnAtAnotherProcess(t *testing.T) {
 	})
 }
 
-// A process is started anew with a clock that was set back: its pipelines have lower numbers
-// than those of before, and are taken all the same, soon.
+// A process restarts with its clock set back. Its pipelines have lower IDs than before, and must
+// still be accepted soon.
 func TestPipelineOfAClockThatWasSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -289,7 +288,7 @@ func TestPipelineOfAClockThatWasSetBack(t *testing.T) {
 	})
 }
 
-// What is longer than a message is cut between entries, and within one.
+// An oversized request is split between entries, and an oversized entry into chunks.
 func TestLongRequestsAreCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -397,7 +396,7 @@ func TestSnapshotIsFetched(t *testing.T) {
 				t.Errorf("%s: got %v, %+v, %d bytes", name, err, resp, len(f.state))
 			}
 		}
-		// It never gets on.
+		// The transfer stalls.
 		var parts atomic.Int64
 		p.wires.Hook(func(l memnet.Leg) bool {
 			if l.Method == wire.RaftFetch && l.Answer {
@@ -420,8 +419,7 @@ type failing struct{}
 
 func (failing) Read([]byte) (int, error) { return 0, errors.New("the disk is gone") }
 
-// A follower takes one snapshot at a time, and an offer that it does not take
-// up ends soon.
+// A follower accepts one snapshot at a time, and an offer that it does not fetch expires quickly.
 func TestSnapshotsComeOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -490,8 +488,7 @@ func TestHeartbeatsTravelTogether(t *testing.T) {
 	})
 }
 
-// Who may speak of shards only is refused the metadata group, in every method that
-// changes something.
+// A peer that is restricted to shards cannot call any method that changes the metadata group.
 func TestStorageHasNoSayInTheMetadata(t *testing.T) {
 	p := newPair(t)
 	defer p.close()
@@ -517,7 +514,7 @@ func TestStorageHasNoSayInTheMetadata(t *testing.T) {
 	}
 }
 
-// What the network is sent by somebody who means ill is refused.
+// Malformed messages are rejected.
 func TestRubbishIsRefused(t *testing.T) {
 	p := newPair(t)
 	defer p.close()
