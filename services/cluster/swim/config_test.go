@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/base/config"
 )
 
-// Each setting comes from the environment too, and who gives it nonsense is told its name.
+// Each setting can come from the environment, and the error for an invalid value names the setting.
 func TestOperatorsSetTheFailureDetector(t *testing.T) {
 	load := func(env map[string]string) (Config, error) {
 		c, set := DefaultConfig(), config.NewSet("nodedb")

@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// rules says what comes of every pair: a row for what is known and what is said, in
-// it a letter for each incarnation that may be said: of an older epoch, an older
-// counter, the same, a newer counter, a newer epoch.
+// rules has one row for each pair of known and reported state. Each letter is the verdict for one
+// reported incarnation: an older epoch, an older counter, the same incarnation, a newer counter,
+// and a newer epoch.
 var rules = []struct {
 	known, said State
 	verdicts    string
@@ -62,7 +62,7 @@ func TestEveryPairHasAVerdict(t *testing.T) {
 	}
 }
 
-// Whatever order news comes in, what is known at the end is the same.
+// The final state does not depend on the order of the updates.
 func TestOrderDoesNotMatter(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -72,7 +72,7 @@ func TestOrderDoesNotMatter(t *testing.T) {
 				Contact: &wire.SwimContact{Member: "x"}, State: Alive + State(rng.IntN(4)),
 				Incarnation: wire.Incarnation{Epoch: 1 + rng.Uint64N(2), Counter: rng.Uint64N(3)}, By: "y",
 			}
-			if u.State == Left { // the last that a member says in a life
+			if u.State == Left { // Left is a member's last update in an epoch
 				u.Incarnation.Counter = 3
 			}
 			news = append(news, u)
