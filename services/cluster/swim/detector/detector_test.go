@@ -106,7 +106,7 @@ func (c *cluster) start(name string, epoch uint64, roster ...string) *process {
 	return p
 }
 
-// await waits until what p's subscribers are told fits.
+// await waits for an event of p that satisfies fits.
 func (c *cluster) await(p *process, s *liveness.Events, what string, fits func(liveness.Event) bool) liveness.Event {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
@@ -138,7 +138,7 @@ func TestMembersOverQUIC(t *testing.T) {
 	sb := b.Subscribe()
 	defer sb.Close()
 	cc := c.start("c", 1, "a")
-	c.await(b, sb, "b hears of c", is("c", liveness.Alive)) // whom only a has told
+	c.await(b, sb, "b hears of c", is("c", liveness.Alive)) // b learns of c only through a
 	c.await(a, sa, "a hears of c", is("c", liveness.Alive))
 
 	cc.kill()
@@ -181,7 +181,7 @@ func TestMembersOverQUIC(t *testing.T) {
 	a.Register(prometheus.NewRegistry())
 }
 
-// What is no message, and what comes faster than it is read, is dropped.
+// Malformed messages, and messages that overflow the inbox, are dropped.
 func TestRubbishIsDropped(t *testing.T) {
 	c := newCluster(t)
 	a, b := c.start("a", 1, "b"), c.start("b", 1)
