@@ -113,7 +113,7 @@ func TestDetectionDoesNotDependOnSize(t *testing.T) {
 	}
 }
 
-// News reaches everybody in a time that grows with the logarithm of the number.
+// An update reaches all members in a time that grows logarithmically with the cluster's size.
 func TestNewsSpreadsInLogarithmicTime(t *testing.T) {
 	sizes := []int{16, 128, 1024}
 	if soak {
@@ -133,7 +133,7 @@ func TestNewsSpreadsInLogarithmicTime(t *testing.T) {
 	}
 }
 
-// shortSlow is the Lifeguard experiment where it tells most.
+// shortSlow returns the most informative subset of the Lifeguard experiment.
 func shortSlow(mode Pause) Slow {
 	s := PaperSlow(mode, 1)
 	s.Paused = []int{32}
@@ -177,7 +177,7 @@ func TestSlowMembersAccuseNobody(t *testing.T) {
 	}
 }
 
-// Who does not run does not judge.
+// A member that was stopped does not declare healthy members dead when it resumes.
 func TestStoppedMembersAccuseNobody(t *testing.T) {
 	v := Variants()
 	s := shortSlow(Stopped)
@@ -221,7 +221,7 @@ func TestLostMessagesBuryNobody(t *testing.T) {
 	}
 }
 
-// One direction of one link is enough to be pinged by helpers.
+// Indirect probes keep members alive when links fail in one direction.
 func TestOneWayLinksBuryNobody(t *testing.T) {
 	w := world(t, lan(swim.DefaultConfig(), 8, 1))
 	w.Link = func(from, to int) float64 {
@@ -234,7 +234,7 @@ func TestOneWayLinksBuryNobody(t *testing.T) {
 	w.Run(5 * time.Minute)
 }
 
-// A member that hears nobody, and one whom nobody hears, come back.
+// A member that cannot receive and a member that cannot send both rejoin once the network heals.
 func TestDeafAndDumbMembersComeBack(t *testing.T) {
 	w := world(t, lan(swim.DefaultConfig(), 16, 1))
 	w.Link = func(from, to int) float64 {
@@ -362,7 +362,7 @@ func TestThousandsOfMembers(t *testing.T) {
 	}
 }
 
-// What waits while a member is paused is read in order when it wakes.
+// Messages that arrive while a member is paused are read in order when it wakes.
 func TestPausedMembersReadWhatCame(t *testing.T) {
 	for _, how := range []Pause{Stopped, Muted} {
 		w := world(t, lan(swim.DefaultConfig(), 3, 1))
