@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Statements under way at the same time have lanes of their own; a lane that was
-// given back is used again, with higher numbers; one that was not, is not.
+// Concurrent statements get different sessions. A freed session is reused with higher sequence
+// numbers, and a session in use is not.
 func TestLanesAreUsedAgain(t *testing.T) {
 	l := New()
 	a, b := l.Take(), l.Take()
@@ -49,7 +49,7 @@ func TestLanesAtOnce(t *testing.T) {
 	}
 }
 
-// More lanes than a number can tell do not collide.
+// Session IDs stay unique after the 16-bit counter wraps.
 func TestManyLanes(t *testing.T) {
 	l := New()
 	seen := map[[16]byte]bool{}
