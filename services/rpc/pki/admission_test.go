@@ -39,7 +39,7 @@ func TestAdmission(t *testing.T) {
 	}
 	id := Identity{"prod", Storage, "s1"}
 
-	// The first certificate, by a token.
+	// The process gets its first certificate with a token.
 	g, err := adm.Admit(Application{Token: token.Text(), Role: Storage, Node: "s1", Request: request(id, "storage-1", "localhost")})
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestAdmission(t *testing.T) {
 	}
 	keyring(t, &Credentials{Key: key, Leaf: leaf, Authorities: f509(a)})
 
-	// Later, by that certificate: to say that it is there, and to renew.
+	// Later it uses that certificate to check in and to renew.
 	g, err = adm.Admit(Application{Peer: leaf, Token: "ignored", Role: Storage, Node: "s1"})
 	if err != nil || g.ByToken || g.Key != KeyID(key.Public()) {
 		t.Errorf("got %+v, %v", g, err)

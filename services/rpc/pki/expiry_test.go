@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// What ends soon is a metric all the time, and a warning once it matters.
+// Expiry is always exported as a metric, and is logged as a warning when it is near.
 func TestEndsAreWatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := authority(t, "prod")

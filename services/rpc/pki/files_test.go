@@ -56,7 +56,7 @@ func TestDirectoryOfCertificates(t *testing.T) {
 		t.Error("files were overwritten")
 	}
 
-	// What was begun is finished, with the key that is there.
+	// An interrupted run is completed with the existing key.
 	key, err := os.ReadFile(filepath.Join(dir, AuthorityKeyFile))
 	if err != nil {
 		t.Fatal(err)
@@ -117,7 +117,7 @@ func TestDamagedFilesAreNamed(t *testing.T) {
 			t.Errorf("%s %.20q: %v", c.file, c.content, err)
 		}
 	}
-	// Another authority's key.
+	// The key belongs to a different CA.
 	dir, other := t.TempDir(), t.TempDir()
 	for _, d := range []string{dir, other} {
 		if err := InitFiles(d, "prod", Names{}, time.Now()); err != nil {

@@ -20,9 +20,8 @@ func keyring(t testing.TB, c *Credentials) *Keyring {
 	return k
 }
 
-// shake connects a client and a server and returns what each of them says, and
-// the connection's two ends, which have carried a byte each way if both errors
-// are nil.
+// shake connects a client and a server and returns both ends and their errors. If both errors are
+// nil, a byte has been sent each way.
 func shake(t testing.TB, client, server *tls.Config) (c, s *tls.Conn, clientErr, serverErr error) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -65,8 +64,8 @@ func shake(t testing.TB, client, server *tls.Config) (c, s *tls.Conn, clientErr,
 	return c, a.conn.(*tls.Conn), clientErr, a.err
 }
 
-// echo answers one byte, ask asks for it: in TLS 1.3 a client learns only then
-// that its certificate was refused.
+// echo returns one byte to the sender. The exchange is needed because a TLS 1.3 client learns only
+// on its first read that its certificate was rejected.
 func echo(c net.Conn) error {
 	var b [1]byte
 	if _, err := io.ReadFull(c, b[:]); err != nil {
@@ -126,7 +125,7 @@ func TestWhoIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// What only crypto/tls is asked for: no check on this side.
+	// This plain crypto/tls configuration does not verify the server.
 	plain := func(certs ...tls.Certificate) *tls.Config {
 		return &tls.Config{InsecureSkipVerify: true, Certificates: certs}
 	}
@@ -169,8 +168,8 @@ func TestWhoIsRefused(t *testing.T) {
 	}
 }
 
-// issueWithout returns a certificate that names no process, as somebody may have
-// an authority sign by other tools.
+// issueWithout returns a certificate without a NodeDB identity, like one signed with external
+// tools.
 func issueWithout(t *testing.T, a *Authority) tls.Certificate {
 	t.Helper()
 	key, err := NewKey()
@@ -187,7 +186,7 @@ func issueWithout(t *testing.T, a *Authority) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// Tools that know no identities check names, and find the authority's signature.
+// Generic TLS tools can verify a server by its host name and the CA's signature.
 func TestToolsCanVerifyServers(t *testing.T) {
 	a := authority(t, "prod")
 	s := keyring(t, credentials(t, a, Identity{"prod", Membership, "m1"}))
@@ -202,9 +201,9 @@ func TestToolsCanVerifyServers(t *testing.T) {
 	}
 }
 
-// An authority is replaced in three steps: all trust both, all have certificates
-// of the new one, all trust the new one alone. A connection that is open stays
-// through all of them, and new ones work between processes that are a step apart.
+// A CA is replaced in three steps: all processes trust both CAs, all get certificates from the new
+// CA, and all drop the old CA. An open connection survives every step, and processes that are one
+// step apart can connect.
 func TestAuthoritiesAndCertificatesAreReplaced(t *testing.T) {
 	before, after := authority(t, "prod"), authority(t, "prod")
 	step := func(id Identity, n int) *Credentials {
@@ -297,7 +296,7 @@ func TestJoinersKnowTheirCluster(t *testing.T) {
 	if _, _, cerr, _ := shake(t, JoinClient(NewToken(a), nil), s.Server(open)); cerr == nil || !strings.Contains(cerr.Error(), "want role [membership]") {
 		t.Errorf("a storage process asks for the token: %v", cerr)
 	}
-	// Somebody who shows the authority's certificate without one of its own.
+	// An impostor presents the CA's certificate without a certificate signed by that CA.
 	liar := credentials(t, authority(t, "prod"), Identity{"prod", Membership, "m1"})
 	chain := tls.Certificate{Certificate: [][]byte{liar.Leaf.Raw, a.Certificate().Raw}, PrivateKey: liar.Key}
 	if _, _, cerr, _ := shake(t, JoinClient(NewToken(a), nil), &tls.Config{Certificates: []tls.Certificate{chain}}); cerr == nil || !strings.Contains(cerr.Error(), "unknown authority") {

@@ -24,7 +24,7 @@ func authority(t testing.TB, cluster string) *Authority {
 	return a
 }
 
-// credentials of a process, by an authority that it trusts, and others.
+// credentials returns a process's credentials, signed by a, that also trust the CAs in trust.
 func credentials(t testing.TB, a *Authority, id Identity, trust ...*Authority) *Credentials {
 	t.Helper()
 	key, err := NewKey()
@@ -116,7 +116,7 @@ func TestCertificatesNameTheirOwner(t *testing.T) {
 	if verify(admin, x509.ExtKeyUsageClientAuth, now) != nil || verify(admin, x509.ExtKeyUsageServerAuth, now) == nil {
 		t.Error("an admin's certificate is a client's and not a server's")
 	}
-	// The authority's own end is the end of what it signs.
+	// A certificate expires no later than its CA.
 	late := now.Add(AuthorityLifetime - 30*time.Minute)
 	if cert, err := a.Issue(id, key.Public(), names, time.Hour, late); err != nil || cert.NotAfter.After(a.Certificate().NotAfter) {
 		t.Errorf("a certificate outlives its authority: %v", err)
