@@ -26,8 +26,8 @@ type network struct {
 // remote is one process.
 type remote struct {
 	Server
-	refuse error // of calls before they are begun
-	lose   error // of answers
+	refuse error // fails calls before they start
+	lose   error // replaces the response after a call has run
 	calls  int
 }
 
@@ -80,9 +80,10 @@ func (n *network) cluster(roles ...catalog.Node) *Cluster {
 type echo struct {
 	Gateway
 	name string
-	open map[SessionID]uint64 // the visits that have a block
+	open map[SessionID]uint64 // binding generations with an open block
 	keys map[[16]byte]bool    // of all gateways
-	// declined: it did not run the last statement. Only the answers of those that ran are lost.
+	// declined is set if the gateway did not run the last statement. Only the responses of
+	// statements that ran are lost.
 	declined bool
 }
 
@@ -126,8 +127,8 @@ func (e *echo) Close(_ context.Context, id SessionID) error {
 	return nil
 }
 
-// lastWords is a gateway that carries a statement out, and is not heard again, nor is any
-// other.
+// lastWords is a gateway that executes a statement and then fails, together with all other
+// gateways.
 type lastWords struct {
 	Gateway
 	n *network
@@ -142,7 +143,8 @@ func (g lastWords) Execute(context.Context, *GatewayRequest, Sink) (*Result, err
 	return nil, lost
 }
 
-// What may have been carried out is not called undone since nobody can be asked.
+// A statement that may have run is reported as having an unknown outcome if no gateway can be
+// asked.
 func TestNobodyKnowsWhatBecameOfAStatement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, c := gatewaysOf("g1", "g2")
@@ -179,8 +181,8 @@ var (
 	lost    = dberr.New(dberr.ConnectionFailure, "the connection broke")
 )
 
-// A session's block stays at its gateway; what is not in a block goes on at
-// another one when that is gone, if it was not begun or only reads.
+// A transaction block stays at its gateway. A statement outside a block moves to another gateway
+// after a failure, if it had not started or is read-only.
 func TestSessionsAndGateways(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, c := gatewaysOf("g1", "g2", "g3")
@@ -215,7 +217,7 @@ func TestSessionsAndGateways(t *testing.T) {
 		if at, code := run("INSERT 1"); at == home || code != dberr.SuccessfulCompletion {
 			t.Fatalf("at %q: %v", at, code)
 		}
-		n.nodes[home].refuse = nil // it has the block still, which is over for the session
+		n.nodes[home].refuse = nil // the gateway still has the block that the session has lost
 		time.Sleep(2 * avoid)
 
 		for sql, want := range map[string]dberr.Code{
@@ -229,7 +231,7 @@ func TestSessionsAndGateways(t *testing.T) {
 			"SET a TO 1":              dberr.SuccessfulCompletion,
 			"ROLLBACK":                dberr.SuccessfulCompletion,
 			"-- a\rMERGE 1":           dberr.SuccessfulCompletion,
-			// Others may have drawn values since.
+			// Other sessions may have allocated sequence values since then.
 			"SELECT Setval('s', 1)":        dberr.StatementCompletionUnknown,
 			"WITH x AS () SELECT setval()": dberr.StatementCompletionUnknown,
 		} {
@@ -303,8 +305,8 @@ func TestSessionsSpread(t *testing.T) {
 	}
 }
 
-// A gateway that is stopping refuses sessions of which it has nothing: a block that is lost
-// is answered by another one, and at once.
+// A draining gateway rejects sessions for which it has no state. Another gateway then reports the
+// lost block without delay.
 func TestLostBlocksBesideAGatewayThatStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, c := gatewaysOf("g1", "g2")
@@ -321,7 +323,7 @@ func TestLostBlocksBesideAGatewayThatStops(t *testing.T) {
 	})
 }
 
-// What one gateway knows of the catalog, the next one has to know, too.
+// Each gateway must catch up with the catalog version that an earlier gateway reported.
 func TestGatewaysCatchUp(t *testing.T) {
 	n, c := gatewaysOf("g1", "g2")
 	for i, name := range []string{"g1", "g2"} {
@@ -355,7 +357,7 @@ func (v *versioned) Execute(_ context.Context, req *GatewayRequest, _ Sink) (*Re
 	return &Result{Tag: strings.Repeat("x", int(req.Catalog)), TxnStatus: Idle, Catalog: v.version}, nil
 }
 
-// Nothing is sent for ever.
+// The search for a gateway eventually times out.
 func TestNoGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, c := gatewaysOf("g1")
@@ -394,8 +396,8 @@ func (m *member) Change(ctx context.Context, _ *catalog.Change) (uint64, error) 
 	return version, errors.Join(err, m.lose)
 }
 
-// The leader is found, and found again when another member leads; what may have
-// been done is repeated only where that does no harm.
+// The client finds the leader, also after a leader change. It retries a call that may have run only
+// if the call is idempotent.
 func TestFindingTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{nodes: map[string]*remote{}}
@@ -436,14 +438,14 @@ func TestFindingTheLeader(t *testing.T) {
 		if _, err := m.Change(t.Context(), &catalog.Change{PutSetting: &catalog.PutSetting{}}); dberr.CodeOf(err) != dberr.ConnectionFailure {
 			t.Errorf("a change whose answer was lost: %v", err)
 		}
-		// A member that dies, and does not lead, leaves no change's outcome open.
+		// The failure of a follower does not make the outcome of a change unknown.
 		m3.lose, n.nodes["m1"].lose = nil, lost
 		for range 10 {
 			if _, err := n.cluster(all...).Membership().Change(t.Context(), &catalog.Change{PutSetting: &catalog.PutSetting{}}); err != nil {
 				t.Errorf("a change beside a dead member: %v", err)
 			}
 		}
-		// Where nobody answers, nothing was changed.
+		// If no member responds, the error says that nothing was changed.
 		for _, r := range n.nodes {
 			r.lose = lost
 		}
@@ -470,7 +472,7 @@ type router struct {
 
 func (r router) Learn(l *wire.Leads) { r.learned <- l }
 
-// News of leads reach every gateway that there is a connection to, and nobody else.
+// Leadership announcements reach all connected gateways and no other nodes.
 func TestAnnounce(t *testing.T) {
 	g := router{learned: make(chan *wire.Leads, 3)}
 	n := &network{nodes: map[string]*remote{"g1": {Server: Server{Gateway: g}}, "g2": {Server: Server{Gateway: g}}, "s1": {}}}

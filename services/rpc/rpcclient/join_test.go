@@ -28,7 +28,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// member is a membership process as far as Join goes: names belong to keys.
+// member is a fake membership process that implements Join and binds names to keys.
 type member struct {
 	membershipv1.UnimplementedClusterServiceServer
 	token     pki.Token
@@ -203,8 +203,7 @@ func bounded(t *testing.T) context.Context {
 	return ctx
 }
 
-// The first start needs the token, later ones do without; each tells where the
-// process is now.
+// Only the first start needs the token. Every start reports the process's current addresses.
 func TestJoinAndRestart(t *testing.T) {
 	m := start(t, authority(t, "prod"))
 	dir := t.TempDir()
@@ -233,8 +232,8 @@ func TestJoinAndRestart(t *testing.T) {
 	}
 }
 
-// A process that dies before it has kept its certificate asks again, with the
-// same key; one whose directory was wiped is another process.
+// A process that crashes before saving its certificate joins again with the same key. A process
+// with a wiped directory counts as a different process.
 func TestWhoseNameItIs(t *testing.T) {
 	m := start(t, authority(t, "prod"))
 	dir := t.TempDir()
@@ -252,7 +251,7 @@ func TestWhoseNameItIs(t *testing.T) {
 		if err := j.Join(bounded(t)); err != nil {
 			t.Fatal(err)
 		}
-		// Lost: all but the key.
+		// Everything except the key is lost.
 		dir = t.TempDir()
 		if err := keep(filepath.Join(dir, "certs"), j.Own.Dir, "process.key"); err != nil {
 			t.Fatal(err)
@@ -272,7 +271,7 @@ func TestWhoseNameItIs(t *testing.T) {
 	}
 }
 
-// Who will never be let in is told why, at once.
+// A permanent rejection is reported immediately, with its reason.
 func TestJoinThatIsRefused(t *testing.T) {
 	a := authority(t, "prod")
 	m := start(t, a)
@@ -314,7 +313,7 @@ func TestJoinThatIsRefused(t *testing.T) {
 	}
 }
 
-// Nobody there, and somebody who cannot answer yet, are asked again.
+// Join retries both an unreachable member and one that is not ready.
 func TestJoinWaitsForAMember(t *testing.T) {
 	m := start(t, authority(t, "prod"))
 	m.mu.Lock()
@@ -343,8 +342,7 @@ func TestJoinWaitsForAMember(t *testing.T) {
 	}
 }
 
-// A certificate is renewed by itself, with the same key, and the authorities are
-// those of the moment.
+// A certificate is renewed automatically with the same key, and the trusted CAs are updated.
 func TestCertificateIsRenewed(t *testing.T) {
 	a, next := authority(t, "prod"), authority(t, "prod")
 	m := start(t, a, next)
@@ -391,7 +389,7 @@ func TestCertificateIsRenewed(t *testing.T) {
 	}
 }
 
-// While one authority replaces another a process follows, without a restart.
+// A process follows a CA rotation without a restart.
 func TestAuthoritiesAreFollowed(t *testing.T) {
 	before, after := authority(t, "prod"), authority(t, "prod")
 	m := start(t, before)
@@ -422,8 +420,7 @@ func TestAuthoritiesAreFollowed(t *testing.T) {
 	}
 }
 
-// A certificate that has ended while the process was down is replaced by means of
-// the token.
+// A certificate that expired while the process was down is replaced using the token.
 func TestCertificateThatHasEnded(t *testing.T) {
 	m := start(t, authority(t, "prod"))
 	dir := t.TempDir()

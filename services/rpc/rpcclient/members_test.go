@@ -24,8 +24,7 @@ func (slowChange) Change(ctx context.Context, _ *catalog.Change) (uint64, error)
 	}
 }
 
-// Who has no deadline waits for a change as long as it takes, and for a leader half a
-// minute.
+// A caller without a deadline waits indefinitely for a change, but only 30 s for a leader.
 func TestALongChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{nodes: map[string]*remote{"m1": {Server: Server{Membership: slowChange{}}}}}
@@ -72,7 +71,7 @@ func (slow) Timestamps(ctx context.Context, _ int, _ uint64) (uint64, error) {
 	}
 }
 
-// A leader that does not answer is soon left for the next one, and a slow one is found.
+// The client quickly moves on from an unresponsive leader, and still succeeds with a slow one.
 func TestALeaderThatStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{nodes: map[string]*remote{

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Parts come in their order, those that are held with the answer, and none after one that
-// was refused.
+// Parts arrive in order, buffered parts arrive with the final response, and none is delivered after
+// a rejected part.
 func TestTail(t *testing.T) {
 	large := strings.Repeat("x", tailBytes+1)
 	for _, c := range []struct {
