@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Datagrams arrive, with the name that the certificate says, where both ends take
-// them, and only over a connection that is there.
+// A datagram arrives with the sender's certified name, provided that both ends enable datagrams and
+// are already connected.
 func TestDatagrams(t *testing.T) {
 	m := newMesh(t)
 	got := make(chan string, 1000)

@@ -93,7 +93,7 @@ func closeEndpoint(t testing.TB, e *Endpoint) {
 // links returns how many connections e has to a node.
 func (e *Endpoint) links(node string) int { return len(e.peer(node).alive()) }
 
-// until waits for a condition that no event tells.
+// until polls for a condition that has no event to wait for.
 func until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); !ok(); time.Sleep(time.Millisecond) {
@@ -203,7 +203,7 @@ func TestPeersAreWhoTheyShouldBe(t *testing.T) {
 	}
 }
 
-// Nothing is sent to a process that has not said how it serves.
+// An endpoint rejects requests until Handle is called.
 func TestBeforeHandle(t *testing.T) {
 	m := newMesh(t)
 	a := m.start("n1")
@@ -218,8 +218,8 @@ func TestBeforeHandle(t *testing.T) {
 	}
 }
 
-// A node that was restarted, at the same address or another, is called again, and
-// what its old self was asked is unknown.
+// A node that restarts, at the same or another address, can be called again. Requests to its
+// previous boot have an unknown outcome.
 func TestRestarts(t *testing.T) {
 	m := newMesh(t)
 	a := m.start("n1")
@@ -247,7 +247,7 @@ func TestRestarts(t *testing.T) {
 		got, err := a.Conn("n2").Call(t.Context(), wire.StorageExecute, nil, nil)
 		return err == nil && string(got) == "n1>n2:"
 	})
-	// The old self, back from the dead, is not believed.
+	// A connection from the older boot epoch is rejected.
 	m2 := &mesh{t: t, ca: m.ca, addrs: map[string]string{"n1": m.resolve("n1")}}
 	ghost := m2.start("n2")
 	if _, err := ghost.Conn("n1").Call(t.Context(), wire.StorageExecute, nil, nil); !errors.Is(err, dberr.CannotConnectNow) {
@@ -255,7 +255,7 @@ func TestRestarts(t *testing.T) {
 	}
 }
 
-// vanish frees the socket without a word to the peers, as a killed process does.
+// vanish closes the socket without notifying peers, like a killed process.
 func (e *Endpoint) vanish() {
 	e.udp.Close()
 }
@@ -305,8 +305,7 @@ func TestDrainAndClose(t *testing.T) {
 	}
 }
 
-// What was answered before Close reaches those who asked, although it may be on its
-// way still.
+// Responses sent before Close reach their callers, even if they are still in flight.
 func TestCloseLosesNoAnswer(t *testing.T) {
 	for round := range 10 {
 		m := newMesh(t)
@@ -378,7 +377,7 @@ func TestSilenceIsToldAndTakenBack(t *testing.T) {
 	}
 }
 
-// While this process did not run it heard nobody: that is nobody's silence.
+// Time during which this process was paused does not make its peers unresponsive.
 func TestAPauseOfOnesOwnIsNobodysSilence(t *testing.T) {
 	m := newMesh(t)
 	a, b := m.start("n1"), m.start("n2")
@@ -448,8 +447,8 @@ func TestCertificatesAreReplacedWithoutALoss(t *testing.T) {
 	}
 }
 
-// Connections that are cut at any moment: an error that says that nothing was done
-// is never wrong, and what was answered was done once.
+// Connections are closed at arbitrary moments. An error that says nothing was executed must never
+// be wrong, and a successful request must have run exactly once.
 func TestCutConnections(t *testing.T) {
 	m := newMesh(t)
 	a, b := m.start("n1"), m.start("n2")
@@ -536,7 +535,7 @@ func TestCutConnections(t *testing.T) {
 	}
 }
 
-// Who was there and is away is not waited for, and found again when it is back.
+// Calls to a node that has gone down fail immediately, and succeed again once it is back.
 func TestNobodyWaitsForWhoIsAway(t *testing.T) {
 	m := newMesh(t)
 	patient := func(c *Config) { c.DialTimeout = time.Hour }
@@ -559,7 +558,8 @@ func TestNobodyWaitsForWhoIsAway(t *testing.T) {
 	until(t, "it is found again", func() bool { return call() == nil })
 }
 
-// Who need not beat is silent only while it owes an answer, and beats then.
+// A peer without regular heartbeats sends them, and can time out, only while it has a request in
+// flight.
 func TestWhoOwesNothingIsNotSilent(t *testing.T) {
 	m := newMesh(t)
 	seldom := func(c *Config) {

@@ -75,7 +75,7 @@ func rawRequest(n uint64) []byte {
 	return wire.Header{Type: wire.Request, Method: wire.StorageExecute, Request: n<<16 | n%1024}.Append(nil)
 }
 
-// One that floods and never reads disturbs nobody else.
+// A peer that floods requests and never reads does not affect other peers.
 func TestABadNeighbour(t *testing.T) {
 	m := newMesh(t)
 	a, good := m.start("n1"), m.start("n2")
@@ -155,7 +155,7 @@ func TestStreamsAreLimited(t *testing.T) {
 // one writes into the log that they share, and could not be started again.
 const released = "nodedb/4"
 
-// Who calls a node of another version is told so, and its log says it once.
+// A call to a node of another version fails with a clear error, which is logged once.
 func TestAnotherVersionIsNamed(t *testing.T) {
 	m := newMesh(t)
 	var log bytes.Buffer
@@ -203,7 +203,7 @@ func TestOtherProtocolsAreRefused(t *testing.T) {
 		change(c)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		conn, err := quic.DialAddr(ctx, a.Addr().String(), c, a.quicConfig())
-		if err == nil { // the client believes so until it hears of its certificate
+		if err == nil { // the client learns only later that its certificate was rejected
 			<-conn.Context().Done()
 			err = context.Cause(conn.Context())
 		}
@@ -233,7 +233,7 @@ func TestGarbageOnTheSocket(t *testing.T) {
 	}
 }
 
-// Callers that give up at once, by the thousand.
+// Thousands of calls are cancelled immediately.
 func TestACancelStorm(t *testing.T) {
 	m := newMesh(t)
 	a, b := m.start("n1"), m.start("n2")
@@ -269,8 +269,7 @@ func TestACancelStorm(t *testing.T) {
 	}
 }
 
-// A request that asks for more than its class has is told so by its own end, and
-// nothing else is.
+// An oversized request is rejected locally, and other requests are unaffected.
 func TestTooLargeARequest(t *testing.T) {
 	m := newMesh(t)
 	a, _ := m.start("n1"), m.start("n2")

@@ -240,8 +240,7 @@ func TestCancellationReachesTheService(t *testing.T) {
 	})
 }
 
-// A write whose outcome is not known stays so, whatever ended the wait for it:
-// who takes it for canceled does it again.
+// Cancellation must not hide an unknown outcome, because a caller would then repeat the write.
 func TestUnknownOutcomesStayUnknown(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *services, d rpcclient.Directory) {
 		s.execute = func(ctx context.Context, _ *wire.ExecuteRequest, _ func(*value.Batch) error) (*wire.ExecuteReply, error) {
@@ -372,7 +371,7 @@ func TestNobodyServesYet(t *testing.T) {
 	}
 }
 
-// What only a network shows: limits, and panics that stay on the other side.
+// The encoded mode enforces size limits and contains panics, as a network would.
 func TestTheEncodedModeIsANetwork(t *testing.T) {
 	l := NewLoopback(Encoded)
 	s := &services{}
