@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// Who waits for the gate to be empty is woken by the last that leaves, refused ones
-// among them, and not before.
+// Gate.Idle returns when the last request leaves, including rejected requests, and not earlier.
 func TestGateIdle(t *testing.T) {
 	g := NewGate(3)
 	if err := g.Idle(t.Context()); err != nil {

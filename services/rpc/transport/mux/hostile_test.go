@@ -91,7 +91,7 @@ func next(t *testing.T, r io.Reader) (wire.Header, []byte) {
 	return h, body
 }
 
-// Who breaks the protocol loses the connection, and only that.
+// A protocol violation closes the connection and has no other effect.
 func TestBreachesEndTheSession(t *testing.T) {
 	const m = wire.StorageExecute
 	long := make([]byte, wire.MaxChunk)
@@ -127,7 +127,7 @@ func TestARequestOverTwoStreamsIsABreach(t *testing.T) {
 	s, peer := against(t, Config{}, false)
 	go func() {
 		peer.bulk.Write(frame(wire.Request, wire.FlagChunk, wire.StorageExecute, 0, []byte("x")))
-		peer.bulk.Write(frame(wire.Credit, 0, 0, 1<<16, nil)) // read: so was the one before
+		peer.bulk.Write(frame(wire.Credit, 0, 0, 1<<16, nil)) // once this frame is read, the previous one has been handled
 		peer.small.Write(frame(wire.Request, 0, wire.StorageExecute, 0, []byte("y")))
 	}()
 	<-s.Done()
@@ -153,7 +153,7 @@ func TestASecondRequestInASlotIsABreach(t *testing.T) {
 	}
 }
 
-// Answers that nobody asked for, of all kinds.
+// A server that sends parts without waiting for credit is disconnected.
 func TestAServerThatDoesNotWaitForCredit(t *testing.T) {
 	s, peer := against(t, Config{}, true)
 	got := make(chan error, 1)
@@ -181,7 +181,7 @@ func TestAServerThatDoesNotWaitForCredit(t *testing.T) {
 	}
 }
 
-// Lengths are claims: memory is taken as bytes come.
+// Memory is allocated as bytes arrive, not according to declared lengths.
 func TestMemoryIsTakenAsBytesCome(t *testing.T) {
 	stats := new(Stats)
 	_, peer := against(t, Config{Stats: stats}, false)
@@ -201,7 +201,7 @@ func TestMemoryIsTakenAsBytesCome(t *testing.T) {
 	}
 }
 
-// Half a frame keeps its stream waiting, nothing else.
+// An incomplete frame blocks only its own stream.
 func TestHalfAFrame(t *testing.T) {
 	s, peer := against(t, Config{}, true)
 	whole := frame(wire.Request, 0, wire.StorageExecute, 0, make([]byte, 100))
@@ -219,7 +219,7 @@ func TestHalfAFrame(t *testing.T) {
 	}
 }
 
-// Cancels and credits of what does not run are nothing, however many.
+// Cancel and Credit frames for requests that are not running are ignored.
 func TestACancelStorm(t *testing.T) {
 	s, peer := against(t, Config{}, true)
 	why := rpcclient.AppendError(nil, context.Canceled)
@@ -328,7 +328,7 @@ func TestTooManyIncompleteRequests(t *testing.T) {
 	}
 }
 
-// The same on the calling end: an answer that is too much fails its call only.
+// On the calling side, a response that exceeds the buffer limit fails only its own call.
 func TestTooManyIncompleteAnswers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("moves 128 MiB")

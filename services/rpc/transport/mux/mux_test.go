@@ -122,7 +122,7 @@ func TestManyCallsAtOnceKeepApart(t *testing.T) {
 	}
 }
 
-// The next part is not made before the last was taken, large ones too.
+// The next part is not produced until the previous one has been consumed, even for large parts.
 func TestPartsComeOneAtATime(t *testing.T) {
 	var taken atomic.Int64
 	a, _, _ := pair(t, Config{}, Config{Handler: func(_ context.Context, _ wire.Method, _ []byte, part func([]byte) error) ([]byte, error) {
@@ -251,8 +251,8 @@ func TestPanicsStayOnTheirSide(t *testing.T) {
 	}
 }
 
-// Requests that wait hold up nobody, reserved ones get through when all ordinary
-// slots are taken, and a full server says Busy.
+// Blocked requests do not delay others, reserved requests get through when all ordinary slots are
+// taken, and a full server returns Busy.
 func TestCapacity(t *testing.T) {
 	release := make(chan struct{})
 	var waiting sync.WaitGroup
@@ -321,7 +321,7 @@ func TestDrainRefusesOrdinaryRequests(t *testing.T) {
 	}
 }
 
-// After GoAway what is in flight ends, nothing new begins, then the session does.
+// After GoAway, in-flight requests complete, new ones are rejected, and the session then ends.
 func TestGoAwayLosesNothing(t *testing.T) {
 	release, entered := make(chan struct{}), make(chan struct{}, 2)
 	wait := func(_ context.Context, _ wire.Method, body []byte, _ func([]byte) error) ([]byte, error) {

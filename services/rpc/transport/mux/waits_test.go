@@ -29,8 +29,8 @@ func (l *locked) serve(ctx context.Context, _ wire.Method, body []byte, _ func([
 	return body, nil
 }
 
-// Who holds the row that all others wait for gets through, over two connections: as from a
-// frontend by a gateway to a shard.
+// The holder of a row lock gets through while all other requests wait for that row, across two
+// connections as from frontend to gateway to shard.
 func TestWhoWaitsMakesRoom(t *testing.T) {
 	row := &locked{release: make(chan struct{})}
 	gates := []*Gate{NewGate(slots[wire.Ordinary]), NewGate(slots[wire.Ordinary])}
@@ -44,7 +44,7 @@ func TestWhoWaitsMakesRoom(t *testing.T) {
 		_, err := toGateway.Call(ctx, wire.StorageExecute, []byte(body), nil)
 		return err
 	}
-	for range 2 { // what was given back is there again
+	for range 2 { // the second round shows that released capacity is restored
 		var waiters sync.WaitGroup
 		for range 3 * slots[wire.Ordinary] {
 			waiters.Go(func() {
@@ -80,7 +80,7 @@ func TestWhoWaitsMakesRoom(t *testing.T) {
 	}
 }
 
-// Clients that have cursors and do not fetch keep nobody out either.
+// Clients with idle cursors do not block other requests.
 func TestWhoseClientRestsMakesRoom(t *testing.T) {
 	a, _, _ := pair(t, Config{}, Config{Handler: func(_ context.Context, _ wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 		if string(body) != "cursor" {
@@ -111,7 +111,8 @@ func TestWhoseClientRestsMakesRoom(t *testing.T) {
 	cursors.Wait()
 }
 
-// There is an end to it: who may not wait is refused, and can try again.
+// The number of blocked requests is limited. A request over the limit is rejected and can be
+// retried.
 func TestTooManyThatWaitAreRefused(t *testing.T) {
 	row := &locked{release: make(chan struct{})}
 	a, b, stats := pair(t, Config{}, Config{Handler: row.serve})
@@ -147,7 +148,7 @@ func TestTooManyThatWaitAreRefused(t *testing.T) {
 	}
 }
 
-// A request that has ended has nothing to give back, whoever has its slot now.
+// A finished request cannot release the capacity of the request that now has its slot.
 func TestCapacityIsGivenBackOnce(t *testing.T) {
 	var last context.Context
 	a, b, _ := pair(t, Config{}, Config{Handler: func(ctx context.Context, _ wire.Method, _ []byte, _ func([]byte) error) ([]byte, error) {
