@@ -2,8 +2,7 @@ package wire
 
 import "testing"
 
-// Statements, their tries and the evaluations of these follow each other, and
-// each knows where its statement began.
+// The keys of statements, tries and evaluations increase, and each key identifies its statement.
 func TestKeysOfASession(t *testing.T) {
 	var k Idempotency
 	if k.Given() {
