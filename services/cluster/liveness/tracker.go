@@ -40,11 +40,11 @@ type Event struct {
 // Tracker holds the states of all members. The zero value is an empty Tracker.
 type Tracker struct {
 	mu      sync.Mutex // guards the fields below
-	members map[string]judgement
+	members map[string]memberState
 	subs    []*Events
 }
 
-type judgement struct {
+type memberState struct {
 	state    State
 	epoch    uint64
 	draining bool
@@ -65,10 +65,10 @@ func (t *Tracker) Tell(e Event) {
 		return
 	}
 	if t.members == nil {
-		t.members = map[string]judgement{}
+		t.members = map[string]memberState{}
 	}
 	e.Epoch = max(e.Epoch, old.epoch)
-	t.members[e.Member] = judgement{e.To, e.Epoch, e.Draining}
+	t.members[e.Member] = memberState{e.To, e.Epoch, e.Draining}
 	if old.state == e.To && old.draining == e.Draining {
 		return
 	}
